@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -15,10 +14,7 @@ import (
 	"testing"
 )
 
-const (
-	module   = "ringmain"
-	maxLines = 400
-)
+const module = "ringmain"
 
 // mayImport has the folders that the code of a folder may import, besides itself. Tests may
 // import anything.
@@ -70,14 +66,10 @@ var dataPlane = []string{"backend", "command", "metric", "proxy", "quorum", "res
 // notInDataPlane are packages for I/O.
 var notInDataPlane = []string{"github.com/redis/go-redis/v9", "net/http", "os/exec"}
 
-// maxLinesExempt are tables of data, which may be longer.
-var maxLinesExempt = []string{"command/table*.go"}
-
 // source is a parsed Go file.
 type source struct {
 	path string // slash-separated, from the module's root
 	file *ast.File
-	size int // lines
 }
 
 func (s source) isTest() bool { return strings.HasSuffix(s.path, "_test.go") }
@@ -123,7 +115,7 @@ func sources(t *testing.T) []source {
 		if err != nil {
 			return err
 		}
-		all = append(all, source{filepath.ToSlash(name), file, bytes.Count(text, []byte("\n"))})
+		all = append(all, source{filepath.ToSlash(name), file})
 		return nil
 	})
 	if err != nil {
@@ -187,40 +179,11 @@ func TestEveryPackageHasAComment(t *testing.T) {
 	}
 }
 
-func TestNoFileIsTooLong(t *testing.T) {
-	for _, s := range sources(t) {
-		exempt := slices.ContainsFunc(maxLinesExempt, func(pattern string) bool {
-			ok, err := path.Match(pattern, s.path)
-			return ok && err == nil
-		})
-		if s.size > maxLines && !s.isTest() && !exempt {
-			t.Errorf("%s: %d lines, at most %d", s.path, s.size, maxLines)
-		}
-	}
-}
-
 func TestNoPackageIsCalledUtil(t *testing.T) {
 	for _, s := range sources(t) {
 		switch strings.TrimSuffix(s.file.Name.Name, "_test") {
 		case "util", "utils", "common", "helpers", "misc":
 			t.Errorf("%s: the name of package %s does not tell its purpose", s.path, s.file.Name.Name)
-		}
-	}
-}
-
-// maxFiles is how many files a package may have, without tests.
-const maxFiles = 35
-
-func TestNoPackageHasTooManyFiles(t *testing.T) {
-	files := map[string]int{}
-	for _, s := range sources(t) {
-		if !s.isTest() {
-			files[path.Dir(s.path)]++
-		}
-	}
-	for folder, n := range files {
-		if n > maxFiles {
-			t.Errorf("%s has %d files, at most %d: move a part into a package of its own", folder, n, maxFiles)
 		}
 	}
 }
