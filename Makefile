@@ -9,7 +9,8 @@ TESTTIMEOUT ?= 40m
 # the server.
 NEWER = redis-8 valkey-8 valkey-9
 ON_NEWER = EveryCommandReplies|HeldBack|CommandsOfAModule|WaitCounts|LocksCountersAndPlainKeys|LocksAreGranted|ScriptsOfLockLibraries|$\
-	EveryAcknowledgedChange|ALockNeverHasTwoHolders|NothingStaleIsReadWhereServers|ScriptsThatUseKeys|ScriptsWithoutKeys|LostItsScripts
+	EveryAcknowledgedChange|ALockNeverHasTwoHolders|NothingStaleIsReadWhereServers|ScriptsThatUseKeys|ScriptsWithoutKeys|LostItsScripts|$\
+	OwnErrors|ScriptsFollowTheirKeys
 
 INTEGRATION = GO="$(GO)" TESTTIMEOUT=$(TESTTIMEOUT) scripts/integration.sh
 

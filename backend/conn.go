@@ -91,7 +91,17 @@ func (c *Conn) Send(to Receiver, seq uint64, request []byte, mayWrite, slow bool
 		to.Failed(seq, f)
 		return
 	}
-	c.send(&entry{to: to, seq: seq, mayWrite: mayWrite, slow: slow}, request)
+	c.send(&entry{to: to, seq: seq, mayWrite: mayWrite, slow: slow, script: slow && callsScript(request)}, request)
+}
+
+// SendQueued is Send for a command between MULTI and EXEC. The server only queues it, so an error is the server's own
+// even if the command calls a script.
+func (c *Conn) SendQueued(to Receiver, seq uint64, request []byte, slow bool) {
+	if f := c.Refusal(); f != nil {
+		to.Failed(seq, f)
+		return
+	}
+	c.send(&entry{to: to, seq: seq, slow: slow}, request)
 }
 
 // send does the work of Send, but does not check Refusal first. It copies the entry e.
@@ -261,13 +271,13 @@ func (c *Conn) replyPiece(b []byte, last bool) {
 	}
 	e := c.queue.at(c.queue.head)
 	beginsError := !e.started && b[0] == '-'
-	mayBeRedirect := c.server.opt.Cluster && beginsError || len(c.errorStart) > 0
+	mayBeRedirect := c.server.opt.Cluster && beginsError && !e.script || len(c.errorStart) > 0
 	if mayBeRedirect { // only the whole error shows whether it is a redirect
 		if b = c.joinError(b, last); b == nil {
 			return
 		}
 	}
-	to, seq, whole := e.to, e.seq, last && !e.started
+	to, seq, script, whole := e.to, e.seq, e.script, last && !e.started
 	if last {
 		c.endRequest(e)
 		c.arrived = 0
@@ -277,7 +287,7 @@ func (c *Conn) replyPiece(b []byte, last bool) {
 			c.relieve()
 		}
 	}
-	if f := c.serverFailure(b, whole); to != nil && f != nil {
+	if f := c.serverFailure(b, whole, script); to != nil && f != nil {
 		to.Failed(seq, f)
 	} else if to != nil {
 		to.Reply(seq, b, last)

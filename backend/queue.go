@@ -11,6 +11,7 @@ type entry struct {
 	deadline    time.Duration // from this time on, the reply is late; on the connection's clock (see deadlines)
 	mayWrite    bool
 	slow        bool
+	script      bool // the server runs a script, whose errors can have any text
 	started     bool // a piece of the reply has already arrived
 	blocking    bool // the server can delay the reply by up to Dedicated.wait
 	internal    bool // sent by Ringmain itself, not for a client

@@ -49,9 +49,10 @@ func (c RedirectCode) String() string { return redirectCodes[c] }
 // maxRedirect limits the length of a redirect, in bytes.
 const maxRedirect = 512
 
-// redirectFailure returns the Failure for a redirect from a node of a Redis Cluster. If reply is any other error,
-// redirectFailure returns nil, and the client gets this error.
-func (c *Conn) redirectFailure(reply []byte) *Failure {
+// RedirectFailure returns the Failure for a redirect from a node of a Redis Cluster, and reports the redirect to
+// Options.Redirected. If reply is any other error, the result is nil. A Conn calls it for all errors except those in reply
+// to a script: there, the Receiver calls it once it knows that the script has not run.
+func (c *Conn) RedirectFailure(reply []byte) *Failure {
 	s := c.server
 	words := bytes.Fields(reply[1:])
 	if len(words) == 0 {

@@ -35,38 +35,42 @@ func (c *Conn) readMode(mode string) {
 	}
 }
 
-// serverFailure is called for each piece of a reply. Ringmain replaces some errors from servers with errors of its own.
-// If the reply is such an error, serverFailure returns the new error for the client. If not, it returns nil. whole is set
-// if the piece is the complete reply.
-func (c *Conn) serverFailure(reply []byte, whole bool) *Failure {
+// serverFailure is called for each piece of a reply. It returns the Failure that replaces the reply if this is an error
+// about the server rather than the command, and otherwise nil. whole is set if the piece is the complete reply. script
+// is set if it can come from a script: such a reply is never replaced, because the script may have written.
+func (c *Conn) serverFailure(reply []byte, whole, script bool) *Failure {
 	if !whole || reply[0] != '-' {
 		return nil
 	}
-	return c.checkError(reply)
-}
-
-// checkError looks for errors that say something about the server itself, and not about the command. If the client must
-// get another error instead of the reply, checkError returns this error. Otherwise, it returns nil.
-func (c *Conn) checkError(reply []byte) *Failure {
 	s := c.server
-	if s.opt.Cluster {
-		return c.redirectFailure(reply)
-	}
 	word, _, _ := bytes.Cut(reply[1:], []byte(" "))
-	switch string(word) {
-	case "READONLY":
-		if !s.opt.Facts.role.readOnly.Load() {
-			s.suspect(false) // there may have been a failover
-		}
-	case "CLUSTERDOWN", "CROSSSLOT":
-		if !s.opt.Facts.Cluster() {
-			return nil
-		}
+	if string(word) == "READONLY" && !s.opt.Cluster && !s.opt.Facts.role.readOnly.Load() {
+		s.suspect(false) // there may have been a failover; this only brings the next check forward, so a script can do no harm
+	}
+	switch {
+	case script:
+	case s.opt.Cluster:
+		return c.RedirectFailure(reply)
+	case string(word) == "MOVED", string(word) == "ASK":
 		return s.failure(ClusterAdvice)
-	case "MOVED", "ASK":
+	case (string(word) == "CLUSTERDOWN" || string(word) == "CROSSSLOT") && s.opt.Facts.Cluster():
 		return s.failure(ClusterAdvice)
 	}
 	return nil
+}
+
+// callsScript reports whether a request in the Redis protocol is EVAL, EVALSHA, FCALL or a read-only form of these. No
+// other command in the table begins with "eval" or "fcal".
+func callsScript(request []byte) bool {
+	for range 2 { // the lines with the number of arguments and the length of the name
+		request = request[min(bytes.IndexByte(request, '\r')+len(crlf), len(request)):]
+	}
+	if len(request) < 4 {
+		return false
+	}
+	const lower = 'a' - 'A'
+	start := [4]byte{request[0] | lower, request[1] | lower, request[2] | lower, request[3] | lower}
+	return string(start[:]) == "eval" || string(start[:]) == "fcal"
 }
 
 // handshakeError says that the server has replied to a command of the handshake with an error.

@@ -2,6 +2,9 @@ package backend
 
 import (
 	"testing"
+
+	"ringmain/command"
+	"ringmain/resp"
 )
 
 func TestTemporaryErrorsReachClientsUnchanged(t *testing.T) {
@@ -46,6 +49,43 @@ func TestClusterRedirectionsAreExplained(t *testing.T) {
 	l.read(c, 2)
 	peer.send("-CLUSTERDOWN of another kind\r\n")
 	l.expect(2, "-CLUSTERDOWN of another kind\r\n.")
+}
+
+func TestErrorsOfScriptsAreNotInterpreted(t *testing.T) {
+	for _, cluster := range []bool{false, true} {
+		l := newTestLoop(t)
+		l.server.opt.Cluster = cluster
+		l.server.opt.Redirected = func(code RedirectCode) { t.Errorf("a redirect is reported: %v", code) }
+		c := l.server.Conn(2, 0)
+		peer := l.ready(7, "r1")
+		for i, name := range []string{"EVAL", "evalsha", "Eval_RO", "EVALSHA_RO", "FCALL", "fcall_ro"} {
+			c.Send(l, uint64(i), resp.AppendCommand(nil, name, "x", "0"), true, true)
+			peer.send("-MOVED 1 127.0.0.1:7003\r\n")
+			l.expect(uint64(i), "-MOVED 1 127.0.0.1:7003\r\n.")
+		}
+	}
+}
+
+// The parser of clients' requests and callsScript must find the same name.
+func FuzzCallsScript(f *testing.F) {
+	for c := range command.All() {
+		f.Add(resp.AppendCommand(nil, c.Name, "x"))
+	}
+	f.Add([]byte("*1\r$$4\r\rEVAL\r\n"))
+	f.Fuzz(func(t *testing.T, request []byte) {
+		got := callsScript(request)
+		var p resp.Parser
+		var r resp.Request
+		limits := &resp.Limits{Request: 1 << 20, Arguments: 1 << 10, Bulk: resp.MaxBulk, Inline: resp.MaxInline}
+		if n, err := p.Next(request, limits, &r); n == 0 || err != nil || r.Raw == nil || len(r.Args) == 0 {
+			return
+		}
+		if c := command.ByName(r.Args[0]); c != nil {
+			if want := c.Categories&command.CatScripting != 0 && len(c.Keys) > 0; got != want || want && !c.Slow {
+				t.Errorf("%q calls a script: %v, slow: %v", request, got, c.Slow)
+			}
+		}
+	})
 }
 
 // The first connection ends in the middle of an error.

@@ -142,7 +142,7 @@ func (c *redisCluster) beginMigration(t *testing.T, key string) *migration {
 	succeed(t, err)
 	m := &migration{c: c, slot: slot}
 	for i, n := range c.nodes {
-		if _, err := n.Do("GET", key); err == nil {
+		if _, err := n.Do("EXISTS", key); err == nil {
 			m.from, m.to = i, (i+1)%c.primaries
 		}
 	}

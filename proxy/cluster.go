@@ -49,6 +49,28 @@ type inCluster struct {
 	copied int
 }
 
+// nodeTraits is what a loop has found out about a node of a Redis Cluster. A wrong entry, such as that of an earlier node
+// with the same number, is corrected or has no serious effect.
+type nodeTraits struct {
+	// takesMulti is set if the node has executed the latest script that it got inside a transaction. If it has refused the
+	// transaction, it gets scripts without one until bareUntil, by the loop's Elapsed.
+	takesMulti bool
+	bareUntil  time.Duration
+}
+
+// traitsOf returns the loop's entry for a node.
+func (c *Core) traitsOf(server int32) *nodeTraits {
+	t := c.nodeTraits[server]
+	if t == nil {
+		if c.nodeTraits == nil {
+			c.nodeTraits = map[int32]*nodeTraits{}
+		}
+		t = &nodeTraits{}
+		c.nodeTraits[server] = t
+	}
+	return t
+}
+
 // bytes returns how much memory the copies of pending requests take. o may be nil.
 func (o *inCluster) bytes() int {
 	if o == nil {
@@ -118,6 +140,10 @@ func (s *Session) sendToNode(p router.Place, receiver backend.Receiver, cmd *com
 	}
 	seq, keys := s.openSlot(size), keysOf(cmd, r.Args)
 	s.sentKeys(p, keys)
+	if runsScript(cmd.ID()) {
+		s.beginScript(receiver, seq, p, conn, cmd, raw)
+		return true
+	}
 	if s.core.hedgers != nil {
 		receiver = s.hedged(receiver, seq, p, cmd, keys, raw)
 	}
@@ -140,6 +166,8 @@ type nodeRequest struct {
 	hashSlot uint16        // 1 + the hash slot of the request's keys; 0 if it is not known
 	began    time.Duration // when the request was first sent, by the loop's Elapsed
 	request  resender      // sends the request again
+	target   int32         // the node that got the request last
+	asking   bool          // ASKING was sent to target before the request
 	// earlier and later are the neighbours in the list of requests without a reply or redirect, which begins with
 	// inCluster.latestRequest.
 	earlier, later *nodeRequest
@@ -161,6 +189,7 @@ type nodeRequest struct {
 func (n *nodeRequest) begin(s *Session, p router.Place) {
 	o := s.clusterState()
 	n.s, n.server, n.hashSlot, n.began = s, p.Server, p.HashSlot, s.core.loop.Elapsed()
+	n.target, n.asking = p.Server, false
 	if o.latestRequest != nil {
 		n.earlier, o.latestRequest.later = o.latestRequest, n
 	}
@@ -361,9 +390,12 @@ func (n *nodeRequest) follow() {
 	}
 	s.writtenServers |= serverBit(server)
 	conn := s.connTo(router.Place{Server: server})
+	n.target, n.asking = server, ask
 	n.request.loadScripts(conn)
 	if ask { // send ASKING after the scripts, because it only applies to the next command
 		conn.Send(ignoreReply{}, 0, requestAsking, false, false)
+	}
+	if n.failure.Redirect.Kind != backend.Moved { // CLIENT CACHING is not repeated; after Moved, see hashSlotMoved
 		s.dropCached()
 	}
 	n.request.sendAgain(conn)

@@ -2,8 +2,6 @@ package proxy
 
 import (
 	"bytes"
-	"slices"
-	"strings"
 
 	"ringmain/backend"
 	"ringmain/command"
@@ -48,7 +46,7 @@ func (n *nodeCommand) Reply(seq uint64, b []byte, last bool) {
 
 // Failed implements backend.Receiver.
 func (n *nodeCommand) Failed(seq uint64, f *backend.Failure) {
-	if n.seq = seq; f.Redirect != nil && !hedge.Answered(n.receiver) && !n.scriptFailed(f.Redirect, f.Text) {
+	if n.seq = seq; f.Redirect != nil && !hedge.Answered(n.receiver) {
 		n.redirect(f)
 		return
 	}
@@ -67,6 +65,10 @@ func (n *nodeCommand) loadScripts(conn *backend.Conn) {
 
 // sendAgain implements resender.
 func (n *nodeCommand) sendAgain(conn *backend.Conn) {
+	if runsScript(n.cmd.ID()) {
+		n.sendScript(conn)
+		return
+	}
 	conn.Send(n, n.seq, n.text, n.cmd.MayWrite(), n.cmd.Slow)
 }
 
@@ -296,14 +298,3 @@ func mayBeMissingLine(line []byte) bool {
 	}
 	return false
 }
-
-// scriptFailed reports whether an error only looks like the redirect r, but was returned by the script or function that
-// the command calls. For example, a script can return an error that begins with TRYAGAIN. The node has then executed
-// the script, so the command must not be sent again. text is the error.
-func (n *nodeCommand) scriptFailed(r *backend.Redirect, text string) bool {
-	return r.Kind == backend.Later && (callsScript(n.cmd) || callsFunction(n.cmd)) &&
-		!slices.ContainsFunc(nodesSayLater, func(s string) bool { return strings.HasPrefix(text, s) })
-}
-
-// If a node itself refuses to execute a script for now, its error begins with one of the texts in nodesSayLater.
-var nodesSayLater = []string{"TRYAGAIN Multiple keys", "CLUSTERDOWN The cluster is down", "CLUSTERDOWN Hash slot not served"}

@@ -137,25 +137,6 @@ func TestRedirectedBlockingCommandIsSentUnchanged(t *testing.T) {
 	f.gets("+PONG\r\n") // CLIENT REPLY SKIP still applies to BLPOP
 }
 
-func TestScriptWithErrorLikeARedirectIsExecutedOnce(t *testing.T) {
-	f := newClusterScene(t)
-	for text, again := range map[string]bool{"TRYAGAIN the stock is empty": false, "TRYAGAIN Multiple keys request during rehashing of slot": true} {
-		f.sends("EVAL script 1 k\r\n")
-		f.answers(0, "-"+text+"\r\n")
-		if again {
-			f.gets("")
-		} else {
-			f.gets("-" + text + "\r\n")
-		}
-		f.loop.now = f.loop.now.Add(minRedirectPause)
-		f.loop.runTimers()
-		if again {
-			f.answers(0, "+OK\r\n")
-			f.gets("+OK\r\n")
-		}
-	}
-}
-
 // tracksKeys switches CLIENT TRACKING on, and returns the connections to the two nodes that track keys.
 func (f *poolScene) tracksKeys() (nodes [2]ioloop.Handler) {
 	before := len(f.loop.dialled)

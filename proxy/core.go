@@ -129,6 +129,7 @@ type Core struct {
 	slowCommands  int // see maxSlow
 	replicaChoice replicaChoice
 	learned       map[learnedKey]*learned
+	nodeTraits    map[int32]*nodeTraits // by server
 }
 
 // current has buffers for the command that is being executed. The next command overwrites them.

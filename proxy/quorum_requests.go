@@ -195,6 +195,7 @@ func (s *Session) quorumCall(cmd *command.Command, args [][]byte, keys []int) Qu
 // reply.
 func (s *Session) submitQuorum(q *quorumRequest, quorumKeys *QuorumKeys, call QuorumCall, size int, blocks bool) {
 	q.seq = s.openSlot(size)
+	s.replies.at(q.seq).ownError = true
 	if q.next = s.quorumRequests; q.next != nil {
 		q.next.prev = q
 	}

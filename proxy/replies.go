@@ -23,6 +23,7 @@ type slot struct {
 	counted     bool          // the statistics already include this reply
 	noReply     bool          // the client gets no reply (CLIENT REPLY)
 	cached      bool          // the reply is from the near cache
+	ownError    bool          // an error in this slot is from Ringmain or a quorum, not from a script
 	command     uint16        // see commandIndex
 	result      metric.Result
 	// If the reply's Receiver is of the type notedRequests, node is the server that got the request, and hashSlot is
@@ -159,7 +160,9 @@ func (s *Session) Reply(seq uint64, b []byte, last bool) {
 
 // noteFailure records that the reply in a slot is an error. b is the beginning of this reply.
 func (s *Session) noteFailure(sl *slot, b []byte) {
-	sl.result = resultOf(b)
+	if sl.result = resultOf(b); !sl.ownError && runsScript(int(sl.command)) {
+		sl.result = metric.ResultError // whatever the text says
+	}
 	if s.core.Traces != nil {
 		s.core.latestError = append(s.core.latestError[:0], errorWord(b)...)
 		s.core.latestErrorSize = len(b)
@@ -199,7 +202,7 @@ func (s *Session) Failed(seq uint64, f *backend.Failure) {
 		return
 	}
 	s.release(sl)
-	sl.received, sl.edit = 0, nil
+	sl.received, sl.edit, sl.ownError = 0, nil, true
 	s.Reply(seq, f.AppendReply(nil), true)
 }
 

@@ -34,8 +34,9 @@ type execution struct {
 }
 
 const (
-	errExecAbort = "EXECABORT Transaction discarded because of previous errors."
-	errNoMulti   = "UNCERTAIN the server refused MULTI, so the commands may have been executed one by one: "
+	errExecAbort    = "EXECABORT Transaction discarded because of previous errors."
+	errNoMulti      = "UNCERTAIN the server refused MULTI, so the commands may have been executed one by one: "
+	errExecMismatch = "UNCERTAIN the server's reply to EXEC does not match the transaction's commands"
 	// If the reply to EXEC contains a server's error, Ringmain cuts this error after maxReason bytes.
 	maxReason = 512
 	// maxHead is the maximum length of execution.head, in bytes. This is enough for the first line of an array.
@@ -191,7 +192,7 @@ func (x *execution) sendAgain(conn *backend.Conn) {
 	conn.Send(x, 0, requestMulti, false, false)
 	for i, q := range tx.queued {
 		if !q.local() && q.deferred == nil {
-			conn.Send(x, uint64(i)+1, tx.raw[q.start:q.end], false, tx.slow)
+			conn.SendQueued(x, uint64(i)+1, tx.raw[q.start:q.end], tx.slow)
 		}
 	}
 	conn.Send(x, x.execNumber, requestExec, tx.writes, tx.slow)
@@ -235,7 +236,7 @@ func (x *execution) Reply(i uint64, b []byte, last bool) {
 // handleReply is called for each piece of the reply to EXEC, and passes this piece on to the session.
 func (x *execution) handleReply(b []byte, last bool) {
 	s := x.s
-	if x.redirect != nil && resp.IsError(b) {
+	if x.redirect != nil && !x.noMulti && resp.IsError(b) { // without MULTI, other commands may have been executed
 		x.redirected(x.redirect)
 		return
 	}
@@ -354,7 +355,7 @@ func (x *execution) mergeReplies(s *Session, reply []byte) []byte {
 		}
 		element, after, err := resp.Element(rest)
 		if err != nil {
-			return redcon.AppendError(nil, "UNCERTAIN the server's reply to EXEC does not match the transaction's commands")
+			return redcon.AppendError(nil, errExecMismatch)
 		}
 		rest = after
 		if q.edit != nil {
