@@ -12,8 +12,11 @@ func (s *scene) injectFaults(d time.Duration, faults int) {
 	}
 }
 
-// delaysCommands is the kind of fault that interrupts the network from the proxy to a server.
-const delaysCommands = 5
+// Kinds of faults.
+const (
+	losesReply     = 4 // a connection breaks while a reply is on its way
+	delaysCommands = 5 // the network from the proxy to a server is interrupted
+)
 
 // fault causes a fault of one of nine kinds. lasts is the duration of the fault.
 func (s *scene) fault(kind int, host *server, lasts time.Duration) {
@@ -28,7 +31,7 @@ func (s *scene) fault(kind int, host *server, lasts time.Duration) {
 		host.after = func() { s.crash(host, lasts) }
 	case 3:
 		s.w.ResetOne(proxyHost, host.Loop.Host())
-	case 4: // a connection breaks while a reply is on its way
+	case losesReply:
 		host.after = func() {
 			s.chaos.After(s.between(0, time.Millisecond), func() { s.w.ResetOne(proxyHost, host.Loop.Host()) })
 		}

@@ -281,6 +281,9 @@ func runCheckedClients(seed uint64, trace io.Writer, m mutant) (*outcomes, error
 		c.start()
 	}
 	s.injectFaults(time.Second, 2+s.w.Rand().IntN(5))
+	for _, host := range s.servers { // only a lost reply shows that a command is sent twice
+		s.chaos.After(s.between(0, 300*time.Millisecond), func() { s.fault(losesReply, host, 0) })
+	}
 	over := func() bool {
 		for _, c := range all {
 			if !c.ended && b.fault == nil {
