@@ -36,6 +36,8 @@ type Conn struct {
 	backlog []byte // requests to send when the handshake is done
 	written uint64 // how many bytes of requests were passed to conn
 	overdue int32  // how many writes in the queue are overdue, see overdue.go
+	// late is the error for the overdue writes whose clients still wait.
+	late *Failure
 	// If failFast is not nil, new requests get this error at once. This begins when Ringmain cannot connect, or when a
 	// reply is late. It ends when a handshake is complete, or when a reply arrives.
 	failFast *Failure
@@ -199,10 +201,14 @@ func (c *Conn) dial() {
 	c.state = dialling
 	c.attempt = &attempt{Conn: c, address: s.address}
 	c.handshake.deadline = s.loop.Elapsed() + opt.Connect
-	if opt.Dial != nil {
-		opt.Dial(s.loop, s.address, opt.Connect, c.attempt)
+	s.dial(s.address, opt.Connect, c.attempt)
+}
+
+func (s *Server) dial(address string, timeout time.Duration, h ioloop.Handler) {
+	if s.opt.Dial != nil {
+		s.opt.Dial(s.loop, address, timeout, h)
 	} else {
-		s.loop.Dial(s.address, opt.Connect, c.attempt)
+		s.loop.Dial(address, timeout, h)
 	}
 }
 

@@ -16,6 +16,8 @@ const (
 	lateWrite   = `!UNCERTAIN node "b" (127.0.0.1:7002) of pool "main" did not answer within 1s: the command may have been executed`
 	lostRead    = `!CLUSTERDOWN node "b" (127.0.0.1:7002) of pool "main" closed the connection`
 	lostWrite   = `!UNCERTAIN node "b" (127.0.0.1:7002) of pool "main" closed the connection: the command may have been executed`
+	// orLater ends the error for a write if the server has not confirmed the kill of its connection.
+	orLater = ", or may still be executed"
 )
 
 func (l *testLoop) read(c *Conn, seq uint64)  { c.Send(l, seq, []byte(get), false, false) }
@@ -101,6 +103,7 @@ func TestOnlyCompletelySentWritesAreUncertainAfterLoss(t *testing.T) {
 	l.write(c, 3)
 	peer.buffered = 1 // the kernel has not taken the last byte
 	peer.close()
+	l.confirmKill(7, "r1")
 	l.expect(1, lostWrite)
 	l.expect(2, lostRead)
 	l.expect(3, lostRead) // this write was not sent completely, so it gets the same error as a read
@@ -130,12 +133,12 @@ func TestAfterMissedDeadlineRequestsFailAtOnceUntilReply(t *testing.T) {
 	peer.send("$10\r\nabc") // the server sends something, so the connection stays open
 	l.read(c, 3)
 	l.advance(400 * time.Millisecond)
-	l.expect(2, lateWrite)
+	l.expect(2, "")
 	l.read(c, 4)
 	l.expect(4, silent)
-	peer.send("defghij\r\n:1\r\n") // completes reply 1; the late reply to 2 is discarded
+	peer.send("defghij\r\n:1\r\n") // completes reply 1; the late reply to 2 is still passed on
 	l.expect(1, "$10\r\nabcdefghij\r\n.")
-	l.expect(2, "")
+	l.expect(2, ":1\r\n.")
 	peer.send("$1\r\nv\r\n")
 	l.expect(3, "$1\r\nv\r\n.")
 	l.read(c, 5)
@@ -152,7 +155,6 @@ func TestSilentConnectionIsClosedAndFenced(t *testing.T) {
 	l.advance(time.Second)
 	peer.deliverAbort()
 	l.expect(1, lateRead)
-	l.expect(2, lateWrite)
 	l.write(c, 3)
 	l.expect(3, silent)
 	peer2 := l.acceptDial()
@@ -163,7 +165,9 @@ func TestSilentConnectionIsClosedAndFenced(t *testing.T) {
 	}
 	l.write(c, 4)
 	l.expect(4, silent)
+	l.expect(2, "")
 	peer2.send(":1\r\n")
+	l.expect(2, lateWrite)
 	l.write(c, 5)
 	peer2.send(":9\r\n")
 	l.expect(5, ":9\r\n.")

@@ -51,7 +51,6 @@ func TestFenceCoversConnectionsWithDatabase(t *testing.T) {
 	l.advance(maxBackoff) // long enough for the next connection to be dialled at once
 	l.write(c5, 1)
 	peer5.close()
-	l.expect(1, lostWrite)
 	l.write(c0, 2)
 	if want := string(killRequest(pendingKill{id: 8})) + incr; peer0.received != want {
 		t.Fatalf("the other connection sent %q, want %q", peer0.received, want)
@@ -70,6 +69,8 @@ func TestFenceCoversConnectionsWithDatabase(t *testing.T) {
 	if len(l.server.pendingKills) != 0 {
 		t.Errorf("pending kills left: %v", l.server.pendingKills)
 	}
+	peer0.send(":1\r\n")
+	l.expect(1, lostWrite)
 }
 
 func TestErrorNamesRefusedDatabase(t *testing.T) {

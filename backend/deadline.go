@@ -116,11 +116,12 @@ func (d *deadlines) check() {
 		if c.state != ready {
 			return
 		}
-		if d.silent(now) {
+		if d.silent(now) || c.overdue > 0 && c.confirms() && d.allLate() {
 			d.markSilent()
 			c.abort(reasonSilent, nil)
 			return
 		}
+		c.askEarly(now)
 		if c.unused() && now-c.lastByte >= c.server.opt.Facts.maxUnused() {
 			c.closeUnused()
 		} else {
@@ -176,7 +177,7 @@ func (d *deadlines) markSilent() {
 	s.wake() // so that requests that wait for room in the queue fail at once
 }
 
-// expire ends late requests with an error. It only checks requests of one kind, ordinary or slow, and begins at the given
+// expire ends late reads with an error, and makes late writes overdue. It only checks requests of one kind, ordinary or slow, and begins at the given
 // position in the queue. It returns the position of the first request of this kind that is not late. If a late write must not
 // become overdue, expire closes the connection instead.
 func (d *deadlines) expire(position uint64, slow bool, now time.Duration) uint64 {
@@ -187,8 +188,8 @@ func (d *deadlines) expire(position uint64, slow bool, now time.Duration) uint64
 		if e.slow != slow || e.blocking {
 			continue // another kind of request
 		}
-		if e.to == nil || e.started {
-			continue // this request has already failed, or its reply is arriving
+		if e.to == nil || e.overdue || e.started {
+			continue // this request was late before, or its reply is arriving
 		}
 		if d.loopTime(e.deadline) > now {
 			break
@@ -201,13 +202,25 @@ func (d *deadlines) expire(position uint64, slow bool, now time.Duration) uint64
 			c.abort(errs.unknown.Reason, nil)
 			break
 		}
-		to, seq, f := e.to, e.seq, errs.errorFor(e)
-		e.to = nil
 		c.uncountSlow(e)
 		d.markSilent()
+		if e.overdue && c.confirms() {
+			c.late = errs.unknown
+			c.server.witnessAt(c.attempt.address).connect()
+			continue
+		}
+		to, seq, f := e.to, e.seq, errs.errorFor(e)
+		e.to = nil
 		to.Failed(seq, f)
 	}
 	return position
+}
+
+// allLate reports whether closing the connection would take a reply from no request that is still in time. Call it after
+// expire.
+func (d *deadlines) allLate() bool {
+	q := &d.c.queue
+	return d.ordinary == q.tail && d.slow == q.tail && !q.at(q.head).started
 }
 
 // silent reports whether two things are true: the oldest pending request is late, and the server has sent nothing at all

@@ -12,8 +12,8 @@ import (
 type Holder interface {
 	// Pushed is called with each push (RESP3). The bytes of b are only valid during the call.
 	Pushed(d *Dedicated, b []byte)
-	// Lost is called when d was closed. The pending requests on d have already failed. The Holder must not use d any more,
-	// and must not call d.Return.
+	// Lost is called when d was closed. The pending reads on d have already failed; writes may fail later. The Holder must not
+	// use d any more, and must not call d.Return.
 	Lost(d *Dedicated)
 }
 

@@ -92,6 +92,7 @@ func TestBlockingRequestTimesOut(t *testing.T) {
 	l.expect(1, "")
 	l.advance(time.Second)
 	peer.deliverAbort()
+	l.refuseWitness()
 	if got := l.outcome(1); !strings.HasPrefix(got, "!UNCERTAIN ") || h.lost != 1 {
 		t.Errorf("late: %q, called %d times", got, h.lost)
 	}
@@ -175,6 +176,7 @@ func TestLostDedicatedConnectionIsReportedAndNotRedialled(t *testing.T) {
 	l, h, d, peer := newDedicatedLoop(t)
 	l.write(d.Conn(), 1)
 	peer.close()
+	l.confirmKill(7, "r1")
 	l.expect(1, lostWrite)
 	if h.lost != 1 {
 		t.Errorf("called %d times", h.lost)
@@ -237,7 +239,8 @@ func TestClosingAbortedConnectionFencesIt(t *testing.T) {
 	peer.h.HalfClosed() // Closed is called at the end of the iteration
 	d.Close()
 	peer.deliverAbort()
-	l.expect(1, "!UNCERTAIN node \"b\" (127.0.0.1:7002) of pool \"main\" is not used any more: the proxy is stopping: the command may have been executed")
+	l.refuseWitness()
+	l.expect(1, "!UNCERTAIN node \"b\" (127.0.0.1:7002) of pool \"main\" is not used any more: the proxy is stopping: the command may have been executed"+orLater)
 	if len(l.server.pendingKills) != 1 {
 		t.Errorf("pending kills: %v", l.server.pendingKills)
 	}

@@ -90,7 +90,8 @@ func TestDrainWaitsForPendingKillOfAbortedConnection(t *testing.T) {
 	done := l.drain(0)
 	l.expectDrained(done, false)
 	peer.deliverAbort()
-	l.expect(1, lostWrite)
+	l.refuseWitness()
+	l.expect(1, lostWrite+orLater)
 	l.advance(0)
 	l.expectDrained(done, true)
 	if len(l.server.pendingKills) != 1 {
@@ -224,10 +225,13 @@ func TestDrainUnblocksClientsOrClosesConnection(t *testing.T) {
 		l.expectDrained(done, false)
 		l.advance(time.Second)
 		l.expectDrained(done, true)
-		l.expect(1, leftWrite)
+		l.expect(1, "")
 		if h.lost != 1 || len(l.server.pendingKills) != 1 || !peer.aborted {
 			t.Errorf("called %d times, pending kills %v, aborted %v", h.lost, l.server.pendingKills, peer.aborted)
 		}
+		l.advance(250 * time.Millisecond) // the shared connection does not answer
+		l.confirmKill(7, "r1")
+		l.expect(1, leftWrite)
 	}
 }
 
@@ -343,6 +347,7 @@ func TestMoveToOtherProcessAtSameAddressReconnects(t *testing.T) {
 	if !peer.aborted || l.server.RunID() != "r2" {
 		t.Errorf("aborted %v, run id %q", peer.aborted, l.server.RunID())
 	}
+	l.acceptWitness("r2")
 	if got := l.outcome(1); !strings.HasPrefix(got, "!UNCERTAIN ") {
 		t.Errorf("%q", got)
 	}

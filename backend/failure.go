@@ -12,6 +12,8 @@ type Failure struct {
 	// Uncertain is set if the command may have changed data. If Uncertain is not set, either the server has not executed
 	// the command, or the command only reads data.
 	Uncertain bool
+	// Unconfirmed is set, together with Uncertain, if the server may still execute the command.
+	Unconfirmed bool
 	// Node is the name of the server in the configuration.
 	Node string
 	// Text is the error for the client, without '-' and CRLF.
@@ -27,6 +29,16 @@ type Failure struct {
 
 // AppendReply appends the failure to dst, as an error reply in the Redis protocol.
 func (f *Failure) AppendReply(dst []byte) []byte { return redcon.AppendError(dst, f.Text) }
+
+// unconfirmed returns the form of f for a connection whose kill the server has not confirmed.
+func (f *Failure) unconfirmed() *Failure {
+	if !f.Uncertain {
+		return f
+	}
+	u := *f
+	u.Unconfirmed, u.Text = true, f.Text+", or may still be executed"
+	return &u
+}
 
 // If several requests fail for the same reason, failures has the two possible errors. Requests that may have changed data
 // get the error unknown. All other requests get the error notExecuted.
@@ -76,8 +88,10 @@ func (s *Server) lateFailures(timeout time.Duration) failures {
 
 // failAll ends all pending requests with an error. acceptedBytes is the number of bytes on this connection that the
 // kernel has accepted. If the end of a request is not among these bytes, the request was not sent completely, so the
-// server cannot have executed it.
+// server cannot have executed it. The writes that it can have executed only fail later, see witness.go.
 func (c *Conn) failAll(l failures, acceptedBytes uint64) {
+	var held []heldFailure
+	writes := false
 	for n := c.queue.len(); n > 0; n-- {
 		c.uncountSlow(c.queue.at(c.queue.head))
 		e := *c.queue.at(c.queue.head)
@@ -86,8 +100,18 @@ func (c *Conn) failAll(l failures, acceptedBytes uint64) {
 		case e.to == nil:
 		case e.end > acceptedBytes:
 			e.to.Failed(e.seq, l.notExecuted)
+		case e.overdue:
+			held, writes = append(held, heldFailure{e.to, e.seq, c.late}), true
+		case c.confirms() && (e.mayWrite || e.started): // the client of an incomplete reply is disconnected, and may have writes pending, too
+			held, writes = append(held, heldFailure{e.to, e.seq, l.errorFor(&e)}), writes || e.mayWrite
 		default:
 			e.to.Failed(e.seq, l.errorFor(&e))
 		}
+	}
+	if d := (&doubt{closed: c.server.loop.Elapsed(), requests: held}); writes {
+		d.kill = c.pendingKill()
+		c.server.confirm(d)
+	} else {
+		d.end(true)
 	}
 }

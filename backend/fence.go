@@ -162,6 +162,7 @@ func killRequest(k pendingKill) []byte { return resp.AppendCommand(nil, killArgs
 func (s *Server) killReplied(k pendingKill, reply []byte) error {
 	if _, ok := resp.Integer(reply); ok {
 		s.removePendingKill(k)
+		s.settle(k, true)
 		return nil
 	}
 	if !resp.IsError(reply) || !permanentlyRefused(reply) {
@@ -174,6 +175,7 @@ func (s *Server) killReplied(k pendingKill, reply []byte) error {
 			"node", s.name, "address", s.address, "reply", errorText(reply))
 	}
 	s.removePendingKill(k)
+	s.settle(k, false)
 	return nil
 }
 

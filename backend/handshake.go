@@ -90,13 +90,10 @@ func (c *Conn) logIn(password string) {
 // about the server.
 func (c *Conn) firstSteps(password string) (steps []step) {
 	opt := c.server.opt
-	switch {
-	case c.protocol == 3:
+	if c.protocol == 3 {
 		steps = append(steps, step{opt.helloArgs(password), required("HELLO 3", '%')})
-	case password != "" && opt.Username != "":
-		steps = append(steps, step{[]string{"AUTH", opt.Username, password}, required("AUTH", '+')})
-	case password != "":
-		steps = append(steps, step{[]string{"AUTH", password}, required("AUTH", '+')})
+	} else {
+		steps = opt.authSteps(password)
 	}
 	if opt.Primary && !c.control {
 		steps = append(steps, step{[]string{"ROLE"}, c.readRole})
@@ -130,6 +127,17 @@ func (o *Options) password() string {
 		return ""
 	}
 	return o.Password()
+}
+
+// authSteps returns the login of a connection with protocol 2, if it needs one.
+func (o *Options) authSteps(password string) []step {
+	switch {
+	case password == "":
+		return nil
+	case o.Username == "":
+		return []step{{[]string{"AUTH", password}, required("AUTH", '+')}}
+	}
+	return []step{{[]string{"AUTH", o.Username, password}, required("AUTH", '+')}}
 }
 
 func (o *Options) helloArgs(password string) []string {

@@ -62,6 +62,7 @@ func TestUnansweredPingClosesConnection(t *testing.T) {
 		t.Error("the connection is still open")
 	}
 	l.expect(1, silent)
+	l.confirmKill(7, "r1")
 	l.expect(2, strings.Replace(silent, "CLUSTERDOWN", "UNCERTAIN", 1)+": the command may have been executed")
 	l.read(c, 3)
 	l.expect(3, silent)

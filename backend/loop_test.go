@@ -18,6 +18,8 @@ type testLoop struct {
 	now    time.Time
 	timers timers
 	dials  []ioloop.Handler
+	// witnessDials has the dials of witnesses, which are not in dials and dialled.
+	witnessDials []ioloop.Handler
 	// dialled has the addresses of all dials.
 	dialled []string
 	server  *Server
@@ -54,6 +56,10 @@ func (l *testLoop) AtEnd(f func())                  { l.atEnd = append(l.atEnd, 
 func (l *testLoop) Post(f func()) bool              { f(); return true }
 func (l *testLoop) Memory() int                     { return 0 }
 func (l *testLoop) Dial(address string, _ time.Duration, h ioloop.Handler) {
+	if _, is := h.(*witnessConn); is {
+		l.witnessDials = append(l.witnessDials, h)
+		return
+	}
 	l.dialled = append(l.dialled, address)
 	l.dials = append(l.dials, h)
 }
@@ -91,6 +97,42 @@ func (l *testLoop) acceptDial() *testPeer {
 	l.dials = l.dials[1:]
 	peer.h.Opened(peer, nil)
 	return peer
+}
+
+// acceptWitness accepts the dial of a witness, and answers its questions as the process with the given run id.
+func (l *testLoop) acceptWitness(runID string) *testPeer {
+	l.t.Helper()
+	if len(l.witnessDials) == 0 {
+		l.t.Fatal("no witness has dialled")
+	}
+	peer := &testPeer{loop: l, h: l.witnessDials[0]}
+	l.witnessDials = l.witnessDials[1:]
+	peer.h.Opened(peer, nil)
+	peer.received = ""
+	info := "run_id:" + runID + "\r\n"
+	peer.send(fmt.Sprintf("+OK\r\n$%d\r\n%s\r\n", len(info), info))
+	return peer
+}
+
+// confirmKill accepts the dial of a witness, and confirms the CLIENT KILL that it must send for the connection id.
+func (l *testLoop) confirmKill(id int64, runID string) {
+	l.t.Helper()
+	peer := l.acceptWitness(runID)
+	if want := string(killRequest(pendingKill{id: id})); peer.received != want {
+		l.t.Fatalf("the witness sent %q, want %q", peer.received, want)
+	}
+	peer.send(":1\r\n")
+}
+
+// refuseWitness makes the dial of a witness fail.
+func (l *testLoop) refuseWitness() {
+	l.t.Helper()
+	if len(l.witnessDials) == 0 {
+		l.t.Fatal("no witness has dialled")
+	}
+	h := l.witnessDials[0]
+	l.witnessDials = l.witnessDials[1:]
+	h.Opened(nil, fmt.Errorf("connection refused"))
 }
 
 // refuseDial makes the current dial fail.

@@ -39,6 +39,7 @@ func TestMoveFailsPendingRequestsAndSendsNewOnes(t *testing.T) {
 	l.server.Disconnect("is no longer the primary")
 	l.write(c, 4) // in the iteration in which the connection is aborted
 	old.deliverAbort()
+	l.confirmKill(7, "r1")
 	l.expect(1, formerRead)
 	l.expect(2, formerWrite)
 	l.expect(3, formerRead)
@@ -170,6 +171,7 @@ func TestAllKindsOfConnectionsMove(t *testing.T) {
 	for _, peer := range []*testPeer{subscriptionsPeer, usedPeer} {
 		peer.deliverAbort()
 	}
+	l.confirmKill(8, "r1")
 	l.expect(1, formerWrite)
 	o.expect(t, "up", "down false")
 	if holder.lost != 1 {

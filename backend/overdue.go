@@ -3,10 +3,11 @@ package backend
 import (
 	"slices"
 	"sync/atomic"
+	"time"
 )
 
-// overdue counts the overdue writes to a server, on all loops. If the reply to a write is late, the client gets the error
-// UNCERTAIN. If the connection stays open after that, the write is overdue: the server may still execute it at any time,
+// overdue counts the overdue writes to a server, on all loops. A write is overdue if its reply is late and its connection is
+// still open. The server may execute it at any time, also after the client has got the error UNCERTAIN (see witness.go),
 // and could then overwrite a newer value. So Ringmain sends nothing else to the server while there are overdue writes. A
 // write is no longer overdue when its reply has arrived, or when its connection is closed and every loop knows the pending
 // kill.
@@ -73,6 +74,24 @@ func (s *Server) anyNeighbour(f func(*Server) bool) bool {
 	return s.neighbours != nil && slices.ContainsFunc(*s.neighbours, func(other *Server) bool {
 		return other.opt.Fence != s.opt.Fence && f(other)
 	})
+}
+
+// reviewOverdue fails the overdue writes that have waited for Options.Slow, or all of them if the server is silent. It reports
+// whether a client still waits for one.
+func (c *Conn) reviewOverdue(now time.Duration, silent bool) (waiting bool) {
+	var ended doubt
+	for p := c.queue.head; p < c.queue.tail; p++ {
+		switch e := c.queue.at(p); {
+		case !e.overdue || e.to == nil || e.started:
+		case silent || now >= c.deadlines.loopTime(e.deadline)+c.server.opt.Slow:
+			ended.requests = append(ended.requests, heldFailure{e.to, e.seq, c.late})
+			e.to = nil
+		default:
+			waiting = true
+		}
+	}
+	ended.end(false)
+	return waiting
 }
 
 // overdueReplied is called when the reply to an overdue write has arrived. It reduces the number of overdue writes by one.

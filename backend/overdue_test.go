@@ -17,19 +17,16 @@ func TestPoolCannotUseAServerWithOverdueWritesOfAnotherPool(t *testing.T) {
 	other.ShareKills(&all)
 	c := l.server.Conn(2, 0)
 	peer := l.ready(7, "r1")
-	l.read(c, 1)
-	l.advance(500 * time.Millisecond)
+	c.Send(l, 1, []byte(get), false, true) // a slow command keeps the connection open when the write is late
 	l.write(c, 2)
-	l.advance(100 * time.Millisecond)
-	peer.send("$1\r\nv\r\n") // so that the connection stays open when the write is late
-	l.advance(950 * time.Millisecond)
+	l.advance(1250 * time.Millisecond)
 	if got := l.outcome(2); !strings.HasPrefix(got, "!UNCERTAIN ") || peer.aborted {
 		t.Fatalf("the late write returns %q; the connection is closed: %v", got, peer.aborted)
 	}
 	l.write(other.Conn(2, 0), 3)
 	l.ready(8, "r1").deliverAbort()
 	l.expect(3, `!CLUSTERDOWN node "b" (127.0.0.1:7002) of pool "other" does not answer`)
-	peer.send(":1\r\n") // the late reply
+	peer.send("$-1\r\n:1\r\n") // ends with the late reply
 	next := l.ready(9, "r1")
 	l.write(other.Conn(2, 0), 4)
 	next.send(":2\r\n")
@@ -58,6 +55,7 @@ func TestLateWriteKeepsItsConnectionIfNoOtherPoolIsConnected(t *testing.T) {
 		l.write(c, 2)
 		l.advance(100 * time.Millisecond)
 		peer.send("$1\r\nv\r\n")
+		l.read(c, 3) // still in time when the write is late
 		l.advance(950 * time.Millisecond)
 		if peer.aborted != connected {
 			t.Errorf("another pool is connected: %v; the connection is closed: %v", connected, peer.aborted)

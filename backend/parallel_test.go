@@ -18,11 +18,12 @@ func TestParallelConnectionsFenceEachOther(t *testing.T) {
 		t.Errorf("sent %q and %q", peer1.received, peer2.received)
 	}
 	peer1.close()
-	l.expect(1, lostWrite)
 	l.write(second, 2)
 	if want := "*4\r\n$6\r\nCLIENT\r\n$4\r\nKILL\r\n$2\r\nID\r\n$1\r\n7\r\n" + incr; peer2.received != want {
 		t.Errorf("the other connection sent %q, want %q", peer2.received, want)
 	}
+	peer2.send(":1\r\n")
+	l.expect(1, lostWrite)
 }
 
 func TestStalledComparesAgeOfOldestRequest(t *testing.T) {

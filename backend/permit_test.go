@@ -37,6 +37,7 @@ func TestNothingIsSentWithoutPermit(t *testing.T) {
 		t.Fatal("the connection is open, so its output would be sent")
 	}
 	peer.deliverAbort()
+	l.refuseWitness()
 	if got := l.got[3]; !strings.Contains(got, ReasonNoPermit) {
 		t.Errorf("the request got %q", got)
 	}

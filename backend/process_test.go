@@ -19,6 +19,7 @@ func TestProcessChangedReplacesAndFencesConnections(t *testing.T) {
 	if !formerPeer.aborted || presentPeer.aborted {
 		t.Fatalf("aborted: the former server's connection %v, the present one's %v", formerPeer.aborted, presentPeer.aborted)
 	}
+	l.acceptWitness("r2")
 	if got := l.outcome(1); !strings.HasPrefix(got, "!UNCERTAIN ") || !strings.Contains(got, "was replaced by another server") {
 		t.Errorf("the write's outcome is %q", got)
 	}

@@ -87,6 +87,9 @@ type Options struct {
 	// Set Unordered only if it does no harm when the server executes requests from different connections in any order, and
 	// at any later time.
 	Unordered bool
+	// FailAtOnce is for Ringmain's own requests. A write without a reply then fails although the server may still execute it,
+	// see witness.go.
+	FailAtOnce bool
 	// If Permit is not nil, Ringmain only sends commands while this permit is valid.
 	Permit *Permit
 	// Suspect, if not nil, is called when the server may have failed, for example when a connection was lost or a reply is
@@ -156,9 +159,11 @@ type Server struct {
 	pubSub       *PubSubConn  // nil until needed
 	tracker      *PubSubConn  // see Track; nil until needed
 	pendingKills []pendingKill
+	witnesses    []*witness // at most one for each address
 	neighbours   *[]*Server // see ShareKills; may be nil
 	waiters      []Waiter
 	closed       bool
+	stopping     bool // closed, and not even witnesses may connect
 	stats        metric.Server
 	// queuedBound is an upper bound for the result of Queued. It is the last result of Queued, plus all bytes that were
 	// passed to the connections since then.
@@ -259,6 +264,14 @@ func (s *Server) Control() *Conn {
 
 // Close closes all connections. Pending requests fail.
 func (s *Server) Close() {
+	s.stopping = true
+	for len(s.witnesses) > 0 {
+		s.witnesses[0].end()
+	}
+	s.closeConns()
+}
+
+func (s *Server) closeConns() {
 	s.closed = true
 	s.opt.Fence.leave(s)
 	s.eachConn(func(c *Conn) { c.stop(reasonStopping) })
@@ -269,11 +282,11 @@ func (s *Server) Close() {
 func (s *Server) Closed() bool { return s.closed }
 
 // Retire is for a server that will never be used again. It closes all connections, and frees their memory. Pending and later
-// requests fail with the given reason, such as "has left".
+// requests fail with the given reason, such as "has left". Pending writes still wait for their witness.
 func (s *Server) Retire(reason string) {
 	s.SetDown(reason)
 	s.Release()
-	s.Close()
+	s.closeConns()
 	s.conns, s.control, s.free = nil, nil, nil
 }
 

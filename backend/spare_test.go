@@ -153,15 +153,16 @@ func TestSilentConnectionIsReplaced(t *testing.T) {
 	}
 	spare.received = ""
 	peer.deliverAbort()
-	if got := l.outcome(1); !strings.HasPrefix(got, "!UNCERTAIN ") {
-		t.Errorf("the write got %q", got)
-	}
 	if l.shared().Refusal() != nil {
 		t.Error("the server is not used after the late write")
 	}
 	l.write(l.shared(), 4)
 	if want := string(killRequest(pendingKill{id: 7})) + incr; spare.received != want {
 		t.Errorf("sent %q, want %q", spare.received, want)
+	}
+	spare.send(":1\r\n")
+	if got := l.outcome(1); !strings.HasPrefix(got, "!UNCERTAIN ") {
+		t.Errorf("the write got %q", got)
 	}
 	if len(l.server.conns) != 1 {
 		t.Errorf("%d shared connections are left", len(l.server.conns))

@@ -12,10 +12,11 @@ import (
 
 // heldWriteTest has a server behind a relay that can hold back what Ringmain sends.
 type heldWriteTest struct {
-	t     *testing.T
-	redis *redistest.Server
-	relay *redistest.Relay
-	rm    *ringmain
+	t         *testing.T
+	redis     *redistest.Server
+	relay     *redistest.Relay
+	rm        *ringmain
+	uncertain string // the reply to the latest write that was held back
 }
 
 // newHeldWriteTest starts a server, a relay to it, and a Ringmain that uses the relay. If front is not nil, it starts
@@ -92,6 +93,7 @@ func (s *heldWriteTest) holdWrite(w *wire, begin, undo func()) (l *redistest.Lin
 		reply := w.do("SET", "k", "v1")
 		switch {
 		case strings.HasPrefix(reply, "-UNCERTAIN "):
+			s.uncertain = reply
 			return true
 		case reply != "+OK\r\n":
 			s.t.Fatalf("a write that is held back returns %q", reply)
@@ -167,6 +169,46 @@ func TestWriteThatWasHeldBackIsNotExecutedAfterOneOfAnotherLoop(t *testing.T) {
 	s := newHeldWriteTest(t, nil, loops(2))
 	for i := range heldWriteRounds {
 		expect(t, "k", s.heldWrite("2", "2", i%2 == 0), "v2")
+	}
+}
+
+// The second proxy knows nothing of the first one's closed connection.
+func TestWriteThatWasHeldBackIsNotExecutedAfterOneOfAnotherProxy(t *testing.T) {
+	t.Parallel()
+	s := newHeldWriteTest(t, nil)
+	second := dial(t, start(t, servers(s.redis)).Addr())
+	for range heldWriteRounds {
+		var l *redistest.Link
+		eventually(t, "the server confirms the kill in time", func() bool {
+			l = s.holdWrite(s.client("2"), func() {}, func() {})
+			return !strings.Contains(s.uncertain, mayStillBeExecuted)
+		})
+		expect(t, "SET k v2", s.retry(second, "SET", "k", "v2"), "+OK\r\n")
+		deliver(t, l)
+		expect(t, "GET k", s.retry(second, "GET", "k"), "$2\r\nv2\r\n")
+	}
+}
+
+const mayStillBeExecuted = ": the command may have been executed, or may still be executed\r\n"
+
+func TestErrorSaysThatAWriteMayStillBeExecutedIfTheServerIsCutOff(t *testing.T) {
+	t.Parallel()
+	s := newHeldWriteTest(t, nil)
+	eventually(t, "a write is held back while no connection works", func() bool {
+		s.relay.HoldNew(redistest.ToServer, false)
+		for _, l := range live(s.relay) {
+			l.Release(redistest.ToServer)
+		}
+		w := s.client("2")
+		s.relay.HoldNew(redistest.ToServer, true)
+		for _, l := range live(s.relay) {
+			l.Hold(redistest.ToServer)
+		}
+		s.uncertain = w.do("SET", "k", "v1")
+		return strings.HasPrefix(s.uncertain, "-UNCERTAIN ")
+	})
+	if !strings.HasSuffix(s.uncertain, mayStillBeExecuted) {
+		t.Errorf("SET returns %q", s.uncertain)
 	}
 }
 

@@ -113,7 +113,7 @@ func TestAWriteInFlightToAKilledServerIsUncertainAndAReadIsNot(t *testing.T) {
 	list[1].Kill()
 	label := fmt.Sprintf("node \"b\" (%s) of pool \"main\"", list[1].Addr())
 	got := write.next()
-	if !strings.HasPrefix(got, "-UNCERTAIN "+label+" ") || !strings.HasSuffix(got, ": the command may have been executed\r\n") {
+	if !strings.HasPrefix(got, "-UNCERTAIN "+label+" ") || !strings.HasSuffix(got, mayStillBeExecuted) {
 		t.Errorf("the write returns %q", got)
 	}
 	if got := read.next(); !strings.HasPrefix(got, "-CLUSTERDOWN "+label+" ") {

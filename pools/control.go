@@ -108,7 +108,7 @@ func controlOptions(options []*backend.Options) []*backend.Options {
 	var list []*backend.Options
 	for _, opt := range options {
 		own := *opt
-		own.Suspect, own.Changed, own.Permit = nil, nil, nil
+		own.Suspect, own.Changed, own.Permit, own.FailAtOnce = nil, nil, nil, true
 		list = append(list, &own)
 	}
 	return list

@@ -189,7 +189,7 @@ func (m *merge) Reply(part uint64, b []byte, last bool) {
 // Failed implements backend.Receiver.
 func (m *merge) Failed(part uint64, f *backend.Failure) {
 	p := &m.parts[part]
-	p.Failure, p.Uncertain = f.Text, f.Uncertain
+	p.Failure, p.Uncertain, p.Unconfirmed = f.Text, f.Uncertain, f.Unconfirmed
 	m.partDone()
 }
 

@@ -4,6 +4,7 @@ package fanout
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 
 	"github.com/tidwall/redcon"
@@ -77,8 +78,8 @@ type Part struct {
 	Reply [][]byte
 	// Failure is the text of the error if there is no reply, without '-' and CRLF; otherwise "".
 	Failure string
-	// Uncertain is set if the part failed, but may have been executed.
-	Uncertain bool
+	// Uncertain is set if the part failed, but may have been executed. Unconfirmed is set if it may still be executed.
+	Uncertain, Unconfirmed bool
 }
 
 // AppendRequest appends the command for some of the keys. args are all arguments of the client's command, without its
@@ -139,6 +140,9 @@ func (p *Part) usable(kind Kind) bool {
 
 // failureOf returns the error for the whole command. first is the index of the first part that has failed.
 func failureOf(writes bool, parts []Part, first int, kind Kind) string {
+	if i := slices.IndexFunc(parts, func(p Part) bool { return p.Unconfirmed }); i >= 0 {
+		first = i // the client must hear that a part may still be executed
+	}
 	text := parts[first].failure()
 	if !writes {
 		return text

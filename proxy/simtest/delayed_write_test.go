@@ -187,7 +187,7 @@ func TestDelayedWriteIsNotExecutedAfterOneOnTheNewConnection(t *testing.T) {
 		s.all[0].holdOut = true
 		sendTo(s.t, a, "SET", "k", "v1")
 		s.wantReply(a, "-UNCERTAIN ")
-		s.run(50 * time.Millisecond)
+		s.run(60 * time.Millisecond) // longer than the pause before the proxy connects again
 		sendTo(s.t, b, "SET", "k", "v2")
 		s.wantReply(b, "+OK")
 		s.all[0].releaseOut()
@@ -231,10 +231,10 @@ func TestClosedConnectionIsKilledThroughAnotherThatHasJustRecovered(t *testing.T
 		s.at(began, 150*time.Millisecond)
 		other.releaseReply()
 		s.wantReply(b, "_")
-		s.wantReply(b, "-CLUSTERDOWN ") // after 300 ms, when the GET of y times out
-		s.wantReply(a, "-UNCERTAIN ")   // after 320 ms, when the SET times out
-		s.at(began, 335*time.Millisecond)
-		other.releaseIn() // y's reply: this connection has recovered
+		s.wantReply(b, "-CLUSTERDOWN ")   // after 300 ms, when the GET of y times out
+		s.at(began, 335*time.Millisecond) // the SET has timed out after 320 ms
+		other.releaseIn()                 // y's reply: this connection has recovered
+		s.wantReply(a, "-UNCERTAIN ")
 		s.at(began, 345*time.Millisecond)
 		sendTo(s.t, b, "SET", "k", "v2")
 		s.wantReply(b, "+OK")

@@ -8,9 +8,8 @@ import (
 	"ringmain/ioloop/sim"
 )
 
-// overdueWrite makes a client set k to v1. The network holds the write back until it times out, so
-// the client gets the reply UNCERTAIN. At this moment, the proxy's connection to the server still
-// works. overdueWrite returns this connection, which the proxy would close 15 ms later.
+// overdueWrite makes a client set k to v1. The network holds the write back until its reply is late. At this moment, the
+// proxy's connection to the server still works. overdueWrite returns this connection, which the proxy would close 15 ms later.
 func overdueWrite(s *script) *holdConn {
 	v := lateWrite(s)
 	if v.closed {
@@ -34,10 +33,10 @@ func lateWrite(s *script) *holdConn {
 	sendTo(s.t, a, "SET", "k", "v1")
 	s.at(began, 150*time.Millisecond)
 	v.releaseReply()
+	sendTo(s.t, a, "GET", "z") // keeps the connection open
 	s.wantReply(a, "$-1")
-	s.wantReply(a, "-CLUSTERDOWN ") // after 300 ms, when the GET of y times out
-	s.wantReply(a, "-UNCERTAIN ")   // after 320 ms, when the SET times out
-	s.at(began, 335*time.Millisecond)
+	s.wantReply(a, "-CLUSTERDOWN ")   // after 300 ms, when the GET of y times out
+	s.at(began, 335*time.Millisecond) // the SET has been late for 15 ms
 	return v
 }
 
