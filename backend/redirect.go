@@ -13,6 +13,8 @@ type Redirect struct {
 	// host:port of the node that can execute the command.
 	HashSlot int
 	Address  string
+	// Scattered is only set for Later. It means that the nodes would execute the command for each of its keys alone.
+	Scattered bool
 }
 
 // RedirectKind says what to do with a redirected command.
@@ -66,7 +68,7 @@ func (c *Conn) RedirectFailure(reply []byte) *Failure {
 	case "ASK":
 		r, code = s.readRedirect(Ask, words), CodeAsk
 	case "TRYAGAIN":
-		r, code = &Redirect{Kind: Later}, CodeTryAgain
+		r, code = &Redirect{Kind: Later, Scattered: true}, CodeTryAgain
 	case "CLUSTERDOWN":
 		r, code = &Redirect{Kind: Later}, CodeClusterDown
 	}

@@ -56,6 +56,7 @@ type nodeTraits struct {
 	// transaction, it gets scripts without one until bareUntil, by the loop's Elapsed.
 	takesMulti bool
 	bareUntil  time.Duration
+	database   int // the highest one that the node has accepted in SELECT
 }
 
 // traitsOf returns the loop's entry for a node.
@@ -161,6 +162,8 @@ type nodeRequest struct {
 	// anyOrder is set if the request may be executed after later commands of the client. This is the case if the request
 	// has no valid keys, or if it is a read that was first sent to a replica.
 	anyOrder bool
+	// inBatch is set if the request belongs to a batch. It is then in none of the lists, and waits for no other request.
+	inBatch  bool
 	s        *Session
 	server   int32         // the node that first got the request
 	hashSlot uint16        // 1 + the hash slot of the request's keys; 0 if it is not known
@@ -260,6 +263,11 @@ func (n *nodeRequest) redirect(f *backend.Failure) {
 	}
 	first := n.failure == nil
 	n.failure, n.sentAgain, n.redirectedAt = f, false, s.core.loop.Elapsed()
+	if n.inBatch {
+		s.core.learnRedirect(n.server, f.Redirect)
+		n.followSoon()
+		return
+	}
 	if first {
 		n.answered()
 		if len(s.cluster.redirected) == 0 {
@@ -302,6 +310,9 @@ func (c *Core) learnRedirect(server int32, r *backend.Redirect) {
 // done is called when the request has its reply, or has failed and will not be sent again. If another request was
 // redirected and has waited for this moment, done sends that request again.
 func (n *nodeRequest) done() {
+	if n.inBatch {
+		return
+	}
 	if n.failure != nil {
 		n.endRedirect()
 		return
@@ -353,6 +364,15 @@ func (s *Session) sendRedirected(queue uint16) {
 	}
 	n := list[0]
 	n.sentAgain = true
+	if c, ok := n.request.(*nodeCommand); ok && c.needsSplit() {
+		c.sendKeyByKey()
+		return
+	}
+	n.followSoon()
+}
+
+// followSoon calls follow, after a pause if the node has only delayed the request.
+func (n *nodeRequest) followSoon() {
 	if n.failure.Redirect.Kind == backend.Later && !n.overtaken {
 		n.pause()
 	} else {

@@ -98,7 +98,7 @@ func (n *nodeCommand) release() {
 	n.done()
 	n.s.countCopy(-len(n.text))
 	c := n.s.core
-	if redirected || cap(n.text) > keptRequest {
+	if redirected || n.inBatch || cap(n.text) > keptRequest {
 		return
 	}
 	n.s, n.receiver, n.anyOrder = nil, nil, false // the next command overwrites the other fields, or they are still zero

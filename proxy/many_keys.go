@@ -128,7 +128,9 @@ func (s *Session) selectGroup(key []byte) {
 	k.lastGroup = k.snapshot.SplitKey(&k.split, s.scope, s.client.Database != 0, key)
 	if int(k.lastGroup) == len(k.parts) {
 		k.parts = append(k.parts, manyKeysPart{})
-		k.needsWhole = k.needsWhole || k.split.Place(int(k.lastGroup)).Rerouted && k.cmd.MayWrite() // writes in a refuge must be recorded, see Session.recordWrites
+		// Only Session.split records writes in a refuge, and follows the redirects of a Redis Cluster.
+		p := k.split.Place(int(k.lastGroup))
+		k.needsWhole = k.needsWhole || p.Rerouted && k.cmd.MayWrite() || p.HashSlot != 0
 	}
 	k.noteGroup(k.lastGroup)
 	k.parts[k.lastGroup].keys++

@@ -26,6 +26,8 @@ var mistakes = []struct{ name, old, new, caughtBy string }{
 		"n.request.uses(c.firstKey())", "n.request.uses(c.firstKey()) && mistake != NAME", "WhenHashSlotsReturn"},
 	{"short requests do not count as pending when a longer one is redirected",
 		"\t\t\ts.followNoted()\n", "\t\t\tif mistake != NAME {\n\t\t\t\ts.followNoted()\n\t\t\t}\n", "WhenHashSlotsReturn"},
+	{"an MSET that is executed key by key keeps the first value of a repeated key",
+		"groups = lastValues(groups)\n", "if mistake != NAME {\n\t\t\tgroups = lastValues(groups)\n\t\t}\n\t\tslices.Reverse(groups)\n", "OfAClusterGet"},
 	{"a transaction is executed where its key may not have arrived yet",
 		"return first != nil && !several", "return mistake != NAME && first != nil && !several", "WatchedKeysOfACluster"},
 	{"a client keeps cached values although a hash slot has moved",
@@ -35,7 +37,7 @@ var mistakes = []struct{ name, old, new, caughtBy string }{
 }
 
 // mistakenFiles are in package proxy.
-var mistakenFiles = []string{"cluster.go", "cluster_commands.go", "cluster_receivers.go", "place.go", "tracking.go"}
+var mistakenFiles = []string{"cluster.go", "cluster_commands.go", "cluster_receivers.go", "cluster_split.go", "place.go", "tracking.go"}
 
 // buildMistaken builds the tests of this package with all mistakes. The environment variable RINGMAIN_MISTAKE selects
 // one of them.

@@ -67,7 +67,7 @@ func clusterCommand(rng *rand.Rand, client int, tag, digest string) []string {
 	case 5:
 		return []string{"MGET", key(), key(), key()}
 	case 6:
-		return []string{"MSET", key(), part, key(), part}
+		return []string{"MSET", key(), part, key(), part + "2", key(), part + "3"}
 	case 7:
 		return []string{"DEL", key()}
 	case 8:

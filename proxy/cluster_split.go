@@ -1,0 +1,144 @@
+package proxy
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/tidwall/redcon"
+
+	"ringmain/backend"
+	"ringmain/command"
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+// batch executes independent requests on keys of one hash slot, in any order. Each follows its own redirects. The owner
+// of the batch must keep the client's other commands on the hash slot waiting. batch implements backend.Receiver, with
+// the indexes of the requests as sequence numbers.
+type batch struct {
+	s       *Session
+	at      router.Place
+	cmd     *command.Command
+	request func(i int) []byte // returns request i; the batch keeps the bytes
+	// done is called once, when no request is pending any more. The replies are only valid during the call.
+	done    func()
+	replies [][]byte         // one for each request; nil without a complete reply
+	failure *backend.Failure // of any request, if possible an uncertain one; the requests that were not yet sent are dropped
+
+	next, pending int
+	held          int // bytes in replies
+}
+
+// batchWindow is the maximum number of pending requests of a batch.
+const batchWindow = 128
+
+// start begins to send count requests. done may be called before start returns.
+func (b *batch) start(count int) {
+	b.replies, b.pending = make([][]byte, count), 1
+	b.advance()
+}
+
+// advance is called when a request has ended. It sends further ones, or calls done.
+func (b *batch) advance() {
+	s := b.s
+	for b.next < len(b.replies) && b.pending <= batchWindow && b.failure == nil && !s.gone {
+		n := &nodeCommand{receiver: b, seq: uint64(b.next), cmd: b.cmd, text: b.request(b.next)}
+		b.next++
+		b.pending++
+		owner := s.core.Servers.Snapshot().HashSlotOwner(b.at.Server, int(b.at.HashSlot)-1)
+		n.nodeRequest = nodeRequest{inBatch: true, s: s, server: owner, hashSlot: b.at.HashSlot, began: s.core.loop.Elapsed(), request: n}
+		s.countCopy(len(n.text))
+		s.rememberWrite(b.cmd, router.Place{Server: owner})
+		n.sendAgain(s.connTo(router.Place{Server: owner}))
+	}
+	if b.pending--; b.pending == 0 { // only now, because a request can fail during the loop
+		b.done()
+		s.countCopy(-b.held)
+	}
+}
+
+// Reply implements backend.Receiver.
+func (b *batch) Reply(i uint64, piece []byte, last bool) {
+	if !b.s.gone {
+		b.replies[i] = append(b.replies[i], piece...)
+		b.held += len(piece)
+		b.s.countCopy(len(piece))
+	}
+	if last {
+		b.advance()
+	}
+}
+
+// Failed implements backend.Receiver.
+func (b *batch) Failed(i uint64, f *backend.Failure) {
+	if b.replies[i] = nil; b.failure == nil || f.Uncertain {
+		b.failure = f
+	}
+	b.advance()
+}
+
+// While a hash slot moves, no node executes a command whose keys are on two nodes, or exist only in part. A big hash slot
+// moves for seconds, so a command such as MGET is then executed key by key.
+
+// needsSplit reports whether a node has refused the command for this reason, and the command can be split.
+func (n *nodeCommand) needsSplit() bool {
+	switch n.cmd.Policy {
+	case command.MultiGet, command.MultiSet, command.SumInts:
+		return n.failure.Redirect.Scattered && n.hashSlot != 0 && !n.overtaken
+	}
+	return false
+}
+
+// sendKeyByKey takes the place of follow if needsSplit is true. The command stays first among the redirected ones of its
+// hash slot until all keys are done, which keeps the client's commands in order.
+func (n *nodeCommand) sendKeyByKey() {
+	args := argumentsOf(nil, n.text)
+	name, groups := args[0], slices.Collect(slices.Chunk(args[1:], argumentsPerKey(n.cmd, len(args))))
+	if n.cmd.Policy == command.MultiSet {
+		groups = lastValues(groups)
+	}
+	b := &batch{s: n.s, at: router.Place{Server: n.server, HashSlot: n.hashSlot}, cmd: n.cmd}
+	b.request = func(i int) []byte { return resp.AppendCommand(nil, append([][]byte{name}, groups[i]...)...) }
+	b.done = func() { n.mergeKeys(b) }
+	n.s.dropCached() // CLIENT CACHING is not repeated
+	b.start(len(groups))
+}
+
+// lastValues keeps only the last pair for each key of an MSET, so that the order of the pairs no longer matters.
+func lastValues(pairs [][][]byte) [][][]byte {
+	seen := make(map[string]bool, len(pairs))
+	slices.Reverse(pairs)
+	return slices.DeleteFunc(pairs, func(pair [][]byte) bool {
+		repeated := seen[string(pair[0])]
+		seen[string(pair[0])] = true
+		return repeated
+	})
+}
+
+// mergeKeys ends the command with the merged replies of b, or with an error if a key has failed.
+func (n *nodeCommand) mergeKeys(b *batch) {
+	f, executed, sum := b.failure, false, int64(0)
+	for _, reply := range b.replies {
+		if text, failed := resp.ErrorText(reply); failed && f == nil {
+			f = &backend.Failure{Text: string(text)}
+		} else if !failed && reply != nil {
+			count, _ := resp.Integer(reply)
+			executed, sum = true, sum+count
+		}
+	}
+	switch {
+	case f != nil && !f.Uncertain && executed && n.cmd.MayWrite():
+		n.giveUp(&backend.Failure{Uncertain: true, Text: "UNCERTAIN the command was executed for only some keys, while their hash slot was moving: " + f.Text})
+	case f != nil:
+		n.giveUp(f)
+	case n.cmd.Policy == command.MultiSet:
+		n.Reply(n.seq, replyOK, true)
+	case n.cmd.Policy == command.SumInts:
+		n.Reply(n.seq, redcon.AppendInt(nil, sum), true)
+	default:
+		n.Reply(n.seq, redcon.AppendArray(nil, len(b.replies)), false)
+		for i, reply := range b.replies {
+			n.Reply(n.seq, bytes.TrimPrefix(reply, []byte("*1\r\n")), i == len(b.replies)-1)
+		}
+	}
+}
