@@ -1,9 +1,12 @@
 package command
 
 import (
+	"fmt"
 	"math"
 	"strconv"
 	"time"
+
+	"ringmain/resp"
 )
 
 // maxBlock is the longest timeout that BlockTime returns. If a request has a longer timeout, BlockTime
@@ -14,21 +17,7 @@ const maxBlock = 100 * 365 * 24 * time.Hour
 // Blocks returns true for the request. If the request waits without limit, BlockTime returns 0. It
 // also returns 0 if the timeout is invalid: in this case, the server replies with an error at once.
 func (c *Command) BlockTime(args [][]byte) time.Duration {
-	unit, at := time.Second, len(args)-1
-	if c.id == Unlisted() { // the command is not in the table, so the position of its timeout is unknown
-		return 0
-	}
-	switch c.Name {
-	case "blmpop", "bzmpop":
-		at = 1
-	case "wait":
-		unit, at = time.Millisecond, 2
-	case "waitaof":
-		unit, at = time.Millisecond, 3
-	case "xread", "xreadgroup":
-		unit = time.Millisecond
-		_, at = streamOptions(args)
-	}
+	at, unit := c.timeoutArgument(args)
 	if at < 1 || at >= len(args) {
 		return 0
 	}
@@ -40,6 +29,43 @@ func (c *Command) BlockTime(args [][]byte) time.Duration {
 		return 0
 	}
 	return time.Duration(math.Ceil(n * float64(unit)))
+}
+
+// timeoutArgument returns the position and the unit of the timeout in a blocking request. at is 0 if it is not known.
+func (c *Command) timeoutArgument(args [][]byte) (at int, unit time.Duration) {
+	if c.id == Unlisted() {
+		return 0, 0
+	}
+	switch c.Name {
+	case "blmpop", "bzmpop":
+		return 1, time.Second
+	case "wait":
+		return 2, time.Millisecond
+	case "waitaof":
+		return 3, time.Millisecond
+	case "xread", "xreadgroup":
+		_, at = streamOptions(args)
+		return at, time.Millisecond
+	}
+	return len(args) - 1, time.Second
+}
+
+// BlockPosition returns the position of the timeout in a request for which Blocks is true, or 0 if it is not known.
+func (c *Command) BlockPosition(args [][]byte) int {
+	at, _ := c.timeoutArgument(args)
+	return at
+}
+
+// SetBlockTime replaces the timeout in args with d, but at least a millisecond. Only call it if BlockTime is not 0. An
+// invalid timeout stays invalid.
+func (c *Command) SetBlockTime(args [][]byte, d time.Duration) {
+	at, unit := c.timeoutArgument(args)
+	ms := max(1, (d + time.Millisecond - 1).Milliseconds())
+	if unit == time.Second {
+		args[at] = fmt.Appendf(nil, "%d.%03d5", ms/1000, ms%1000) // Redis 7.0 can round 0.001 down to 0, which means forever
+	} else if _, ok := resp.ParseInteger(args[at]); ok {
+		args[at] = strconv.AppendInt(nil, ms, 10)
+	}
 }
 
 // waitsForLock reports whether a RINGMAIN.LOCK request has the option WAIT. The options begin at

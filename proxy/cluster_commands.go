@@ -19,8 +19,13 @@ import (
 // command has its reply. So after a redirect, the session can simply execute the command again.
 type blockingRequest struct {
 	s      *Session
-	server int32  // the node that first got the request
+	server int32 // the node that first got the request
+	cmd    *command.Command
 	text   []byte // the request
+	// until is when the command's own timeout ends, by the loop's Elapsed; 0 if there is none.
+	until   time.Duration
+	caching bool        // the client has sent CLIENT CACHING for the command
+	ends    *streamEnds // nil unless the command is an XREAD with relative IDs
 	// ask says where the command must be sent next. If the latest redirect was an ASK, ask is the node that this redirect
 	// named: it must execute the command, although it does not own the hash slot yet. Otherwise, ask is -1, and the
 	// command is sent to the owner of the hash slot.
@@ -34,20 +39,37 @@ type blockingRequest struct {
 
 // blockingRequest returns the state of a blocking command that is about to be sent to p. After a redirect, this is the
 // blockingRequest that was created for the first attempt.
-func (s *Session) blockingRequest(p router.Place, request []byte) *blockingRequest {
+func (s *Session) blockingRequest(p router.Place, cmd *command.Command, args [][]byte, request []byte) *blockingRequest {
 	r := s.clusterState().blocking
 	if r == nil {
-		s.countCopy(len(request))
-		r = &blockingRequest{s: s, server: p.Server, text: slices.Clone(request), ask: -1}
+		r = &blockingRequest{s: s, server: p.Server, cmd: cmd, ask: -1, caching: s.tracking != nil && s.client.Tracking.Caching}
+		r.setText(slices.Clone(request))
+		if wait := cmd.BlockTime(args); wait > 0 {
+			r.until = s.core.loop.Elapsed() + wait
+		}
 	}
 	r.sentAt = s.core.loop.Elapsed()
 	return r
 }
 
 // release is called when the command has its reply or has failed, so that no copy of the request is needed any more.
-func (r *blockingRequest) release() {
-	r.s.countCopy(-len(r.text))
-	r.text = nil
+func (r *blockingRequest) release() { r.setText(nil) }
+
+// setText replaces the request, and keeps the bytes.
+func (r *blockingRequest) setText(text []byte) {
+	r.s.countCopy(len(text) - len(r.text))
+	r.text = text
+}
+
+// keepMeaning changes a redirected request so that it continues the earlier attempts: it only waits for the rest of its
+// time, and misses no entries of streams.
+func (r *blockingRequest) keepMeaning() {
+	args := argumentsOf(nil, r.text)
+	if r.until != 0 {
+		r.cmd.SetBlockTime(args, r.until-r.s.core.loop.Elapsed())
+	}
+	r.ends.fixEmpty(args)
+	r.setText(resp.AppendCommand(nil, args...))
 }
 
 // askedNode returns the place to which a blocking command must be sent. p is the place of its keys, and usually also
@@ -79,15 +101,18 @@ func (r *dedicatedRequest) redirected(seq uint64, f *backend.Failure) {
 // nodes redirect the command again and again until timeouts.request has passed, the command fails.
 func (r *blockingRequest) redirected(seq uint64, f *backend.Failure) {
 	s, now := r.s, r.s.core.loop.Elapsed()
-	if r.redirectedSince == 0 || now-r.sentAt > maxRedirectPause { // the command was not redirected before, or the last node had accepted it for a while
+	accepted := now-r.sentAt > maxRedirectPause // the last node had accepted the command for a while
+	if r.redirectedSince == 0 || accepted {
 		r.redirectedSince = now
 	}
-	if now-r.redirectedSince >= s.core.Backends[r.server].Request {
+	s.core.learnRedirect(r.server, f.Redirect)
+	wouldSkip := accepted && r.ends != nil && r.ends.unknown
+	if wouldSkip || now-r.redirectedSince >= s.core.Backends[r.server].Request {
 		r.release()
 		s.Failed(seq, f)
 		return
 	}
-	s.core.learnRedirect(r.server, f.Redirect)
+	r.keepMeaning()
 	s.dropLastSlot() // executeAgain opens a new one
 	pause := minRedirectPause
 	if r.ask = -1; f.Redirect.Kind == backend.Ask {
@@ -112,8 +137,13 @@ func (s *Session) executeAgain(r *blockingRequest) {
 		return // not expected: the request was valid before
 	}
 	s.suspended, s.cluster.blocking = false, r
+	if r.caching {
+		s.client.Tracking.Caching = true
+	}
 	done := s.runCommand(s.last, &s.core.request, n)
-	s.cluster.blocking = nil
+	if s.cluster.blocking = nil; r.caching {
+		s.client.Tracking.Caching = false
+	}
 	switch {
 	case !done: // no dedicated connection is free yet
 		s.suspended, r.ask = true, -1 // by the next attempt, the ASK is perhaps out of date

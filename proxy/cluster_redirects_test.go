@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"ringmain/command"
 	"ringmain/ioloop"
@@ -174,4 +175,58 @@ func TestClientsDropCachedValuesAfterASK(t *testing.T) {
 	f.gets(string(invalidateAll))
 	nodes[1].Data([]byte("+OK\r\n_\r\n")) // to ASKING and GET
 	f.gets("_\r\n" + string(invalidateAll))
+}
+
+const tryAgain = "-TRYAGAIN Multiple keys request during rehashing of slot\r\n"
+
+func TestSplitCommandThatFailsForSomeKeysOfAMovingHashSlotIsUncertain(t *testing.T) {
+	const full = "-OOM no memory\r\n"
+	for _, test := range []struct{ command, replies, want string }{
+		{"MSET {k}a 1 {k}b 2", "+OK\r\n" + full, "-UNCERTAIN "},
+		{"MSET {k}a 1 {k}b 2", full + full, full},
+		{"DEL {k}a {k}b", ":1\r\n", "-UNCERTAIN "}, // the connection is lost before the second reply
+		{"MGET {k}a {k}b", "*1\r\n$-1\r\n", "-CLUSTERDOWN "},
+	} {
+		f := newClusterScene(t)
+		f.sends(test.command + "\r\n")
+		f.answers(0, tryAgain)
+		f.answers(0, test.replies)
+		f.loop.dialled[0].Closed(nil)
+		if got := f.client.takeOutput(); !strings.HasPrefix(got, test.want) || strings.Count(got, "\n") != 1 || f.core.copiedBytes != 0 {
+			t.Errorf("%s after %q: the client gets %q, and %d bytes are kept", test.command, test.replies, got, f.core.copiedBytes)
+		}
+	}
+}
+
+func TestRedirectedBlockingCommandWaitsForTheRestOfItsTime(t *testing.T) {
+	for command, want := range map[string]string{
+		"BLPOP k 10":                      "BLPOP k 3.0005",
+		"BLPOP k 7":                       "BLPOP k 0.0015",
+		"BLMPOP 10.5 1 k LEFT":            "BLMPOP 3.5005 1 k LEFT",
+		"XREAD BLOCK 10000 STREAMS k 1-1": "XREAD BLOCK 3000 STREAMS k 1-1",
+		"XREAD BLOCK 1e4 STREAMS k 1-1":   "XREAD BLOCK 1e4 STREAMS k 1-1",
+	} {
+		f := newClusterScene(t)
+		f.sends(command + "\r\n")
+		f.acceptDedicated()
+		f.loop.now = f.loop.now.Add(7 * time.Second)
+		f.newestSends(moved("k"))
+		f.loop.now = f.loop.now.Add(minRedirectPause)
+		f.loop.lastTimer()
+		if got := f.acceptDedicated().takeOutput(); got != string(resp.AppendCommand(nil, strings.Fields(want)...)) {
+			t.Errorf("%s is sent again as %q", command, got)
+		}
+	}
+}
+
+func TestXREADFailsRatherThanSkipEntriesIfTheEndOfItsStreamIsUnknown(t *testing.T) {
+	f := newClusterScene(t)
+	f.sends("XREAD BLOCK 0 STREAMS k $\r\n")
+	f.answers(0, "-NOPERM no\r\n")
+	f.acceptDedicated()
+	f.loop.now = f.loop.now.Add(time.Minute)
+	f.newestSends(moved("k"))
+	if got := f.client.takeOutput(); !strings.HasPrefix(got, "-CLUSTERDOWN ") || f.core.copiedBytes != 0 {
+		t.Errorf("the client gets %q, and %d bytes are kept", got, f.core.copiedBytes)
+	}
 }

@@ -221,7 +221,8 @@ type dedicatedRequest struct {
 
 // Reply implements backend.Receiver.
 func (r *dedicatedRequest) Reply(seq uint64, b []byte, last bool) {
-	if last && r.blocking != nil {
+	again := last && r.blocking != nil && r.blocking.ends != nil && resp.IsNull(b) && !r.s.gone && r.s.replies.at(seq).received == 0
+	if last && r.blocking != nil && !again {
 		r.blocking.release()
 	}
 	if last {
@@ -233,6 +234,10 @@ func (r *dedicatedRequest) Reply(seq uint64, b []byte, last bool) {
 		r.s.returnConn(r.conn, true)
 	case r.conn.Stale():
 		r.s.conns.dropConn(r.conn)
+	}
+	if again {
+		r.blocking.readOnceMore(seq)
+		return
 	}
 	r.s.Reply(seq, b, last)
 	if r.mark != 0 && !last && !r.s.gone && r.s.conn.Buffered() > maxHeavyOutput {

@@ -304,6 +304,11 @@ func (s *Session) runBlocking(p router.Place, cmd *command.Command, r *resp.Requ
 		s.disconnectBlocked()
 		return true
 	}
+	if p.HashSlot != 0 {
+		if handled, done := s.readStreamEnds(p, cmd, r, size); handled {
+			return done
+		}
+	}
 	p, ask := s.askedNode(p)
 	d, tracks, done := s.reserveConn(p)
 	if d == nil {
@@ -319,7 +324,7 @@ func (s *Session) runBlocking(p router.Place, cmd *command.Command, r *resp.Requ
 	s.inBlockingCommand = true
 	receiver := &dedicatedRequest{s: s, conn: d, keep: tracks}
 	if p.HashSlot != 0 {
-		receiver.blocking = s.blockingRequest(p, request)
+		receiver.blocking = s.blockingRequest(p, cmd, r.Args, request)
 	}
 	if ask {
 		d.Conn().Send(ignoreReply{}, 0, requestAsking, false, false)
