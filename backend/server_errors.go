@@ -90,6 +90,10 @@ func (s *Server) connectFailure(address, reason string, cause error) *Failure {
 	if !errors.As(cause, &r) {
 		return f
 	}
+	lacksDatabase := strings.HasPrefix(r.command, "SELECT ") && (strings.HasPrefix(r.text, "ERR ") || strings.HasPrefix(r.text, "NOPERM "))
+	if lacksDatabase && (s.opt.Cluster || s.opt.Facts.Cluster()) { // CLUSTERDOWN would make the client try again
+		f.Text = "ERR " + s.label(address) + " refuses " + r.command + " (" + r.text + "): use database 0 for the keys of this pool"
+	}
 	for _, p := range temporaryErrors {
 		if strings.HasPrefix(r.text, p) {
 			f.Text, f.Reason = r.text, r.text

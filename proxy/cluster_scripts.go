@@ -162,10 +162,15 @@ func (a *scriptAttempt) examine(step uint64, reply []byte) {
 // refused records that the node has refused the transaction with an error.
 func (a *scriptAttempt) refused(text []byte) {
 	pause := bareWhenFull
-	if bytes.HasPrefix(text, []byte("NOPERM ")) || bytes.HasPrefix(text, []byte("ERR ")) {
+	if refusesForGood(text) {
 		pause = bareWhenDenied
 	}
 	a.node.takesMulti, a.node.bareUntil = false, a.n.s.core.loop.Elapsed()+pause
+}
+
+// refusesForGood reports whether the text of a server's error says that trying again will not help.
+func refusesForGood(text []byte) bool {
+	return bytes.HasPrefix(text, []byte("NOPERM ")) || bytes.HasPrefix(text, []byte("ERR "))
 }
 
 // retryBare is called when the node has discarded the transaction. The script is sent again like a redirected command.

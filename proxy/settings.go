@@ -173,6 +173,9 @@ func (s *Session) selectDatabase(args [][]byte) (done bool) {
 		s.fail(resp.TextDatabase)
 		return true
 	}
+	if n != 0 && s.trySelect(n) {
+		return true
+	}
 	s.client.Database = n
 	s.databaseChanged()
 	s.answer(replyOK)
