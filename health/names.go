@@ -9,18 +9,25 @@ import (
 // ClientList returns the server's reply to CLIENT LIST, with the names of all connections. It uses the connection of the
 // latest probe, which must have succeeded. It takes at most the target's Timeout. It must not be called during a probe.
 func (p *Prober) ClientList(ctx context.Context) (string, error) {
+	return p.text(ctx, "CLIENT", "LIST")
+}
+
+// Info is like ClientList, but returns the reply to INFO.
+func (p *Prober) Info(ctx context.Context) (string, error) { return p.text(ctx, "INFO") }
+
+// text sends a command on the connection of the latest probe, and returns the reply.
+func (p *Prober) text(ctx context.Context, args ...any) (string, error) {
 	client := p.current()
 	if client == nil {
 		return "", redis.ErrClosed
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.target.Timeout)
 	defer cancel()
-	var list *redis.StringCmd
+	reply := redis.NewStringCmd(ctx, args...)
 	_, err := client.Pipelined(ctx, func(pipe redis.Pipeliner) error { // other commands would need a second connection
-		list = pipe.ClientList(ctx)
-		return nil
+		return pipe.Process(ctx, reply)
 	})
-	return list.Val(), err
+	return reply.Val(), err
 }
 
 // Rename gives the existing connection its current name, see Target.NameSuffix. If there is no connection yet, it returns

@@ -48,6 +48,9 @@ type Found struct {
 	uptime time.Duration
 }
 
+// Uptime returns for how long the server had been running, in whole seconds.
+func (f Found) Uptime() time.Duration { return f.uptime }
+
 // Prober checks one server, on its own connections. Calls of Probe must not overlap. Close may be
 // called at any time.
 type Prober struct {

@@ -3,6 +3,7 @@ package pools
 import (
 	"context"
 	"sync"
+	"time"
 
 	"ringmain/health"
 	"ringmain/proxy"
@@ -13,12 +14,14 @@ type prober struct {
 	*health.Prober
 	address string // as configured
 	// mu is locked during a probe, because a check of the server can begin while an earlier check is still running.
-	mu sync.Mutex
+	mu    sync.Mutex
+	runID string // from the latest successful probe
+	made  time.Time
 }
 
 // prober returns a prober with the current settings of the server's pool.
 func (h *checker) prober(i int, address string) *prober {
-	return &prober{Prober: health.NewProber(h.target(i, address)), address: address}
+	return &prober{Prober: health.NewProber(h.target(i, address)), address: address, made: time.Now()}
 }
 
 // probe checks the server with the index k in its pool, and passes the results to the event loops.
@@ -50,6 +53,7 @@ func (h *checker) probeWith(ctx context.Context, w *poolCheck, k int, p *prober)
 	if outcome.Kind == health.OK {
 		h.learn(ctx, i, p)
 		h.learnBadges(ctx, i, p)
+		h.noticeRestart(ctx, i, p)
 	}
 	h.availability.probed(ctx, i, outcome)
 	return outcome, true
