@@ -99,7 +99,9 @@ func (a *Admin) processAPI(w http.ResponseWriter, r *http.Request, what string) 
 func (a *Admin) poolAPI(w http.ResponseWriter, r *http.Request, pool, what string) {
 	switch what {
 	case "clean":
-		a.clean(w, r, pool)
+		a.clean(w, r, pool, Configuration.Clean)
+	case "leftovers":
+		a.clean(w, r, pool, Configuration.CleanLeftovers)
 	case "servers":
 		a.servers(w, r, pool)
 	case "adopt":

@@ -16,6 +16,8 @@ type Configuration interface {
 	// Clean counts old copies of keys on the servers of a pool. Clients do not see these copies now, but would see them
 	// after a reload. If remove is set, Clean deletes the copies.
 	Clean(ctx context.Context, pool string, remove bool) ([]Copies, error)
+	// CleanLeftovers is like Clean, but for all keys that the configuration in force does not look for on their server.
+	CleanLeftovers(ctx context.Context, pool string, remove bool) ([]Copies, error)
 	// Config returns the configuration in force.
 	Config() ConfigState
 	// Preview returns what Reload would change. The result can be converted to JSON. An error has a line for each cause.
@@ -29,7 +31,7 @@ type ConfigChange struct {
 	After  string `json:"after"`
 }
 
-// Copies are the keys on one server that clients do not see now, but would see after a reload.
+// Copies are the keys on one server that Clean or CleanLeftovers has found.
 type Copies struct {
 	Node string `json:"node"`
 	Keys int    `json:"keys"`
@@ -96,11 +98,11 @@ func (a *Admin) reload(w http.ResponseWriter, r *http.Request) {
 // notNil returns list, or an empty list instead of nil. In JSON, nil would be null.
 func notNil[E any](list []E) []E { return append([]E{}, list...) }
 
-// clean counts or deletes old copies of keys.
-func (a *Admin) clean(w http.ResponseWriter, r *http.Request, pool string) {
+// clean counts or deletes keys with the given method of the Configuration.
+func (a *Admin) clean(w http.ResponseWriter, r *http.Request, pool string, method func(Configuration, context.Context, string, bool) ([]Copies, error)) {
 	a.withParameter(w, r, "remove", func(remove bool) {
 		a.execute(w, r, func(ctx context.Context) (any, error) {
-			found, err := a.opt.Configuration.Clean(ctx, pool, remove)
+			found, err := method(a.opt.Configuration, ctx, pool, remove)
 			return map[string]any{"done": remove, "servers": found}, err
 		})
 	})

@@ -22,7 +22,7 @@ configuration, it prints a summary, and warnings about settings that may be mist
 checks the servers of quorums. If several proxies share the list of a pool's servers, it checks that
 the file has the same servers. These checks take at most 3 seconds. With --servers, it also checks
 the servers of pools, and exits with 1 if Ringmain cannot use one of them, or if a node refuses
-writes because it is a replica.`,
+writes because it is a replica. It also warns of leftovers in a sample of their keys.`,
 }
 
 // check runs `ringmain check`.
@@ -55,6 +55,7 @@ func check(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		} else {
 			fmt.Fprintln(stdout, "servers: all of them can be used")
 		}
+		printWarnings(stdout, checkLeftovers(ctx, cfg))
 	}
 	notes := cfg.Notes
 	if !*offline {

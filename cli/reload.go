@@ -35,15 +35,19 @@ The reload is also refused if a new quorum cannot be used yet. With --force, it 
 }
 
 var cleanCommand = Command{
-	Name: "clean", Arguments: "POOL [--yes] [--json] [--config FILE]",
-	Summary: "Delete old copies of keys before servers of a pool change",
+	Name: "clean", Arguments: "POOL [--leftovers] [--yes] [--json] [--config FILE]",
+	Summary: "Delete keys that have moved to other servers",
 	Details: `Some keys on the servers of a pool are old copies: clients do not see them now, but would see them
 after a reload of the changed configuration. The command prints how many of them each server has.
 With --yes, it deletes them.
 
 In some cases, these keys have current values, which you must not delete: see ringmain reload. If
 several proxies use the same servers, only run this command before you reload the first proxy. After
-that, it would delete values that clients of the first proxy have written.` + operatorDetails,
+that, it would delete values that clients of the first proxy have written.
+
+With --leftovers, the command is about all keys that the running configuration does not look for on
+their server. Use it after you have added a server, to free memory. Keys that other programs store on
+these servers count as leftovers, too, so look at the examples before you add --yes.` + operatorDetails,
 }
 
 // reload runs `ringmain reload`.
@@ -108,6 +112,7 @@ func clean(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(cleanCommand, stdout, stderr)
 	file := flags.Config()
 	yes := flags.Bool("yes", false, "delete the keys")
+	leftovers := flags.Bool("leftovers", false, "all keys that the running configuration does not look for on their server")
 	asJSON := flags.Bool("json", false, "print JSON")
 	rest, code, done := flags.Parse(args)
 	switch {
@@ -126,14 +131,18 @@ func clean(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		Done    bool           `json:"done"`
 		Servers []admin.Copies `json:"servers"`
 	}
-	path := fmt.Sprintf("/api/pools/%s/clean?remove=%v", url.PathEscape(rest[0]), *yes)
+	route, show := "clean", printCopies
+	if *leftovers {
+		route, show = "leftovers", printLeftovers
+	}
+	path := fmt.Sprintf("/api/pools/%s/%s?remove=%v", url.PathEscape(rest[0]), route, *yes)
 	if err := o.ask(ctx, http.MethodPost, path, &result); err != nil {
 		return flags.Fail(err)
 	}
 	if *asJSON {
 		err = json.NewEncoder(stdout).Encode(result)
 	} else {
-		err = printCopies(stdout, result.Servers, *yes)
+		err = show(stdout, result.Servers, *yes)
 	}
 	if err != nil {
 		return flags.Fail(err)
@@ -144,6 +153,17 @@ func clean(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 // printCopies prints how many old copies of keys each server of a pool has. Such a copy stayed on the server when
 // its key moved to another server. removed is set if Ringmain has deleted these copies.
 func printCopies(w io.Writer, servers []admin.Copies, removed bool) error {
+	return printKeys(w, servers, removed, beforeCleaning, notCleaned)
+}
+
+// printLeftovers is printCopies for --leftovers.
+func printLeftovers(w io.Writer, servers []admin.Copies, removed bool) error {
+	return printKeys(w, servers, removed, beforeCleaningLeftovers, leftoversKept)
+}
+
+// printKeys prints the table of ringmain clean. notYet follows unless the keys are deleted. kept is the format for keys that
+// Ringmain never deletes.
+func printKeys(w io.Writer, servers []admin.Copies, removed bool, notYet, kept string) error {
 	total, unsure := 0, 0
 	var unsureOn []string
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
@@ -167,12 +187,12 @@ func printCopies(w io.Writer, servers []admin.Copies, removed bool) error {
 	case total > 0 && removed:
 		end = "\nThey are deleted.\n"
 	case total > 0:
-		end = beforeCleaning
+		end = notYet
 	case unsure == 0:
 		end = "\nThere is nothing to delete.\n"
 	}
 	if unsure > 0 {
-		end += fmt.Sprintf(notCleaned, strings.Join(unsureOn, ", "))
+		end += fmt.Sprintf(kept, strings.Join(unsureOn, ", "))
 	}
 	_, err := io.WriteString(w, end)
 	return err
@@ -191,5 +211,14 @@ Otherwise, add --yes to delete the keys.
 	notCleaned = `
 Other keys may be old copies, too: %s. Ringmain does not delete them, because clients may still use
 them. If their values are current, use ringmain reload --force. Otherwise, first delete them yourself.
+`
+	// beforeCleaningLeftovers and leftoversKept take their places with --leftovers.
+	beforeCleaningLeftovers = `
+Nothing is deleted yet. Keys of other programs, in any database, and keys that scripts use without
+declaring them also count as leftovers. If there are none, add --yes to delete the keys.
+`
+	leftoversKept = `
+Other keys may be leftovers, too: %s. Ringmain keeps them, because they match a pattern of locks or
+counters, or because it cannot identify the server that should store them.
 `
 )

@@ -104,7 +104,10 @@ func (h *checker) learnBadges(ctx context.Context, i int, p *prober) {
 		return
 	}
 	server := badgeServer{h.servers().options[i].Pool, h.serverNames()[i], p.address}
-	if !slices.Contains(badgeServers(cfg, cfg), server) { // for example a replica
+	if listed := badgeServers(cfg, cfg); len(listed) == 0 {
+		h.pools.ownBadge() // there are no badges to read first
+		return
+	} else if !slices.Contains(listed, server) { // for example a replica
 		return
 	}
 	b.mu.Lock()
@@ -233,7 +236,7 @@ func (h *checker) rename(ctx context.Context, server badgeServer) {
 }
 
 // eachServer calls f with the index of each server, for several servers at the same time.
-func eachServer(servers []badgeServer, f func(i int)) {
+func eachServer[S any](servers []S, f func(i int)) {
 	var work sync.WaitGroup
 	asking := make(chan struct{}, maxAsked)
 	for i := range servers {

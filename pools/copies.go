@@ -92,7 +92,7 @@ func (all *Pools) Clean(ctx context.Context, next *config.Config, pool string, r
 	case !remove || f.undoes():
 	case f.othersUse(placement):
 		return nil, admin.Refused("do not clean pool %q: another proxy already uses the new configuration, so its clients use these keys. Run ringmain reload --force instead", pool)
-	default:
+	case placement != follow.PlacementOf(all.cfg()): // otherwise, no keys move
 		c.guarded = placement
 	}
 	found, err := all.findCopies(ctx, c, pool, remove)
@@ -130,7 +130,6 @@ func (all *Pools) findCopies(ctx context.Context, c *Change, pool string, remove
 		onQuorumBefore: all.quorumKeys(all.cfg()), onQuorumAfter: all.quorumKeys(next)}
 	s.findProcesses(ctx)
 	s.findClusterNodes(ctx)
-	s.kills = all.pendingKills(ctx)
 	nodes := slices.DeleteFunc(slices.Clone(after.Servers), func(server router.Server) bool {
 		if server.Pool != pool || server.Name == "" {
 			return true
@@ -141,17 +140,44 @@ func (all *Pools) findCopies(ctx context.Context, c *Change, pool string, remove
 		}
 		return false
 	})
-	found, errs := make([]admin.Copies, len(nodes)), make([]error, len(nodes))
-	var work sync.WaitGroup
-	for i, n := range nodes {
-		found[i].Node = n.Name
-		work.Go(func() { errs[i] = s.search(ctx, n.Address, all.joinsRerouting(next, pool, n), &found[i]) })
-	}
-	work.Wait()
-	for i, err := range errs {
-		if err != nil {
-			return nil, fmt.Errorf("cannot read the keys on %s: %w", nodes[i].Name, err)
+	return s.searchAll(ctx, nodes)
+}
+
+// searchAll searches servers of the pool, all at the same time. It deletes nothing unless all of them pass the guard.
+func (s *copySearch) searchAll(ctx context.Context, nodes []router.Server) ([]admin.Copies, error) {
+	s.kills = s.all.pendingKills(ctx)
+	found := make([]admin.Copies, len(nodes))
+	each := func(verb string, f func(i int, client *redis.Client) error) error {
+		errs := make([]error, len(nodes))
+		var work sync.WaitGroup
+		for i, n := range nodes {
+			if n.Address == "" {
+				errs[i] = errors.New("its address is not known yet")
+				continue
+			}
+			work.Go(func() { withClient(ctx, s.target(n.Address), func(client *redis.Client) { errs[i] = f(i, client) }) })
 		}
+		work.Wait()
+		for i, err := range errs {
+			if err != nil {
+				return fmt.Errorf("cannot %s the keys on %s: %w", verb, nodes[i].Name, err)
+			}
+		}
+		return nil
+	}
+	verb := "read"
+	if s.remove {
+		verb = "delete"
+		if err := each(verb, func(_ int, client *redis.Client) error { return s.checkGuard(ctx, client) }); err != nil {
+			return nil, err
+		}
+	}
+	if err := each(verb, func(i int, client *redis.Client) error {
+		found[i].Node = nodes[i].Name
+		joins := s.leftovers == nil && s.all.joinsRerouting(s.change.next, s.pool, nodes[i])
+		return s.search(ctx, client, place{address: nodes[i].Address, joins: joins}, &found[i])
+	}); err != nil {
+		return nil, err
 	}
 	return found, nil
 }
@@ -171,6 +197,9 @@ func (all *Pools) usedSnapshot(ctx context.Context) (*router.Snapshot, error) {
 // copySearch looks for old copies. Several goroutines may use it.
 type copySearch struct {
 	all *Pools
+	// If leftovers is set, the search is for all leftovers under the configuration in force, and not only for those that a change
+	// would make visible. The fields about the scopes, the quorums and the placement after the change are then not used.
+	leftovers *homes
 	// placementBefore says where keys are now, and placementAfter says where they are with the new configuration.
 	// scopesBefore and scopesAfter are the scopes of the listeners before and after the change, see scopesOf.
 	placementBefore, placementAfter *router.Snapshot
@@ -272,23 +301,24 @@ func processOf(ctx context.Context, client *redis.Client) (string, error) {
 	return id, err
 }
 
-// search looks for old copies on the server at an address, and adds them to the result found. joins is the result of joinsRerouting for
-// this server.
-func (s *copySearch) search(ctx context.Context, address string, joins bool, found *admin.Copies) error {
-	if address == "" {
-		return errors.New("its address is not known yet")
-	}
+// target returns the settings for a connection to a server of the pool.
+func (s *copySearch) target(address string) health.Target {
 	certificates := s.all.servers().certificates[s.pool]
 	if s.change.isNew(s.all.cfg(), s.pool) {
 		certificates = s.change.certificates[s.pool]
 	}
-	client := health.NewClient(s.all.directTarget(s.pool, s.cfg, certificates, address))
-	defer func() { _ = client.Close() }()
-	process, err := processOf(ctx, client)
-	if err != nil {
+	return s.all.directTarget(s.pool, s.cfg, certificates, address)
+}
+
+// search looks for old copies on a server, and adds them to the result found. at needs neither an identity nor a database.
+func (s *copySearch) search(ctx context.Context, client *redis.Client, at place, found *admin.Copies) (err error) {
+	if at.identity, err = identityOf(ctx, client); err != nil {
 		return err
 	}
-	if err := s.endLateWrites(ctx, client, process); err != nil {
+	if s.leftovers != nil && at.replica {
+		return nil // its keys are those of its primary
+	}
+	if err := s.endLateWrites(ctx, client, at.process); err != nil {
 		return err
 	}
 	databases := []int{s.cfg.Database}
@@ -298,8 +328,8 @@ func (s *copySearch) search(ctx context.Context, address string, joins bool, fou
 		}
 	}
 	for _, database := range databases {
-		at := place{address, process, database, joins}
-		if s.cfg.Reroutes() && database == s.cfg.RefugeDatabase && !joins || s.isRefuge(at) { // see checkRefuges
+		at.database = database
+		if s.cfg.Reroutes() && database == s.cfg.RefugeDatabase && !at.joins || s.isRefuge(at) { // see checkRefuges
 			continue
 		}
 		if err := client.Do(ctx, "SELECT", database).Err(); err != nil {
@@ -324,11 +354,12 @@ func databasesOf(ctx context.Context, client *redis.Client) (list []int, err err
 	return list, err
 }
 
-// place is a database of a server. process is the run id of the server.
+// place is a database of a server.
 type place struct {
-	address, process string
-	database         int
-	joins            bool // see joinsRerouting
+	identity
+	address  string
+	database int
+	joins    bool // see joinsRerouting
 }
 
 // searchDatabase looks for old copies in a database, and adds them to the result found. If s.remove is set, it deletes
@@ -356,19 +387,6 @@ func (s *copySearch) searchDatabase(ctx context.Context, client *redis.Client, a
 			return nil
 		}
 	}
-}
-
-// checkGuard returns an error if another proxy has just changed to the next configuration. The keys that look like old copies can then
-// be new values from its clients.
-func (s *copySearch) checkGuard(ctx context.Context, client *redis.Client) error {
-	if s.change.guarded == "" {
-		return nil
-	}
-	list, err := client.ClientList(ctx).Result() // after an error, such as a missing permission, there is no guard
-	if err == nil && uses(follow.BadgesIn(list, s.all.incarnation), s.change.guarded) {
-		return errors.New("another proxy has just changed to the new configuration, so its clients may use these keys: run ringmain reload")
-	}
-	return nil
 }
 
 // unlink deletes keys on the server to which the client is connected.

@@ -38,6 +38,9 @@ func keptScopes(before, after *router.Snapshot, cfg, next *config.Config) (kept 
 // keys. If the pool begins to reroute, oldCopies returns all keys that clients do not see there now. unsure has further keys
 // that may be old copies: clients would see them, but Ringmain cannot find out whether clients see them now.
 func (s *copySearch) oldCopies(keys []string, at place) (old, unsure []string) {
+	if s.leftovers != nil {
+		return s.leftovers.leftoversAmong(keys, s.pool, at)
+	}
 	for _, key := range keys {
 		if at.joins && !strings.HasPrefix(key, "__ringmain:") {
 			if seen, known := s.isSeenBefore(key, at); seen || !known {

@@ -189,6 +189,7 @@ func (h *checker) replaceServers(ctx context.Context, w *poolCheck, c listChange
 		h.beginChecks(ctx, w, slot, reason)
 	}
 	if len(c.joined)+len(c.left) > 0 {
+		h.pools.keysMoved()
 		h.pools.log.Info("servers have changed", "pool", h.servers().options[w.indices[0]].Pool, "came", slotNames(c.joined), "gone", strings.Join(c.leftNames, " "))
 	}
 }

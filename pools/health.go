@@ -220,7 +220,7 @@ func (h *checker) target(i int, address string) health.Target {
 	if h.pools.inFleet(opt.Pool) {
 		t.ClientName = topology.NamePrefix + topology.FollowerName // health checks write nothing, so the coordinator need not close this connection
 	}
-	if pool.UsesListedServers() {
+	if pool.Embedded == 0 && !pool.Reroutes() {
 		t.NameSuffix = h.pools.badges.suffix
 	}
 	t.Network, t.Address = health.SplitAddress(cmp.Or(pool.Through[address], address))

@@ -66,6 +66,7 @@ type Pools struct {
 	renewed    []*backend.Options // see renewOptions
 	health     *checker
 	badges     *badges
+	moved      chan struct{}                // see keysMoved
 	store      store.Store                  // where several proxies store their decisions; nil if this proxy decides alone or only follows others
 	embedded   map[string]*embedded.Servers // by pool
 	loops      []Loop
@@ -75,7 +76,8 @@ type Pools struct {
 // New finds the servers of the pools, and starts the embedded ones. Close must be called even after
 // an error.
 func New(set Settings) (*Pools, error) {
-	all := &Pools{passwords: set.Passwords, incarnation: set.Incarnation, quorumKeys: set.QuorumKeys, background: set.Background, log: set.Log, badges: newBadges(), embedded: map[string]*embedded.Servers{}}
+	all := &Pools{passwords: set.Passwords, incarnation: set.Incarnation, quorumKeys: set.QuorumKeys, background: set.Background, log: set.Log, badges: newBadges(),
+		moved: make(chan struct{}, 1), embedded: map[string]*embedded.Servers{}}
 	all.current.Store(set.Config)
 	if b := follow.Parse(set.Badge); b.Placement == follow.PlacementOf(set.Config) {
 		all.badges.set(b)
@@ -111,7 +113,7 @@ func (all *Pools) Configure(cfg *proxy.Config) {
 func (all *Pools) Start(loops []Loop) []func(context.Context) error {
 	all.loops = loops
 	all.buildRerouters()
-	return all.work
+	return append(all.work, all.warnOfLeftovers)
 }
 
 // Close closes the store and stops the embedded servers. Call it after the event loops have ended.

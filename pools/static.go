@@ -266,6 +266,9 @@ func (all *Pools) useNodes(ctx context.Context, pool string, nodes []config.Node
 func (all *Pools) Use(ctx context.Context, c *Change) {
 	before, next := all.cfg(), c.next
 	defer all.showBadge(ctx, c)()
+	if follow.PlacementOf(before) != follow.PlacementOf(next) {
+		defer all.keysMoved()
+	}
 	for name := range before.Pools {
 		if next.Pools[name] == nil || c.replaced[name] {
 			all.endChecks(ctx, name) // the health checks use the settings of the pool, and the new configuration does not have them

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 )
@@ -107,4 +108,15 @@ func TestBadgesAreReadFromNamesOfConnections(t *testing.T) {
 	if got := BadgesIn(list, "own"); !reflect.DeepEqual(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
+}
+
+func FuzzProxiesIn(f *testing.F) {
+	f.Add("id=1 name=ringmain-0a:p:1 db=0\nid=2 name=ringmain-0b.3 db=0\nid=3 name=ringmain-app db=0\nid=4 name=ringmain-")
+	f.Fuzz(func(t *testing.T, list string) {
+		for _, proxy := range ProxiesIn(list) {
+			if proxy == "" || proxy == "app" || !strings.Contains(list, " name=ringmain-"+proxy) {
+				t.Errorf("found the proxy %q", proxy)
+			}
+		}
+	})
 }

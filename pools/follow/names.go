@@ -59,3 +59,16 @@ func BadgesIn(clientList, own string) map[string]Badge {
 	}
 	return badges
 }
+
+// ProxiesIn returns the incarnation in each name of a proxy's connection in the reply to CLIENT LIST, with or without a badge.
+func ProxiesIn(clientList string) (proxies []string) {
+	for line := range strings.Lines(clientList) {
+		if _, rest, ours := strings.Cut(line, " name="+topology.NamePrefix); ours {
+			proxy := rest[:strings.IndexAny(rest+" ", " :.\r\n")]
+			if proxy == topology.FollowerName || proxy != "" && strings.Trim(proxy, "0123456789abcdef") == "" {
+				proxies = append(proxies, proxy)
+			}
+		}
+	}
+	return proxies
+}
