@@ -168,6 +168,7 @@ func (a *App) start() error {
 		return err
 	}
 	a.pools.Await()
+	a.quorums.AwaitSearch()
 	if err := a.finishTakeover(); err != nil {
 		return err
 	}

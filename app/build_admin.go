@@ -46,6 +46,7 @@ func (a *App) startTasks() {
 	for _, work := range a.pools.Start(a.poolLoops()) {
 		a.background(work)
 	}
+	a.background(a.quorums.SearchPools)
 }
 
 // watch checks whether the event loops respond. If the service manager has a watchdog (sd_watchdog_enabled(3)), watch

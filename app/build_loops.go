@@ -81,12 +81,17 @@ func (a *App) buildPools() (err error) {
 	}
 	a.pools, err = pools.New(pools.Settings{Badge: badge, Config: a.cfg(), Passwords: a.passwords, Incarnation: a.incarnation, OnQuorum: a.quorums.OpenStore, QuorumKeys: quorums.KeysIn, Background: a.background, Log: a.log})
 	a.onStop(a.pools.Close)
+	a.quorums.UsePools(a.pools)
 	return err
 }
 
 // buildQuorums prepares the quorums. They start after the event loops.
 func (a *App) buildQuorums() (err error) {
-	a.quorums, err = quorums.New(quorums.Settings{Config: a.cfg(), Passwords: a.passwords, ClientName: "ringmain-" + a.incarnation, Log: a.log})
+	inherited := ""
+	if a.takeover.predecessor != nil {
+		inherited = a.takeover.predecessor.Rules
+	}
+	a.quorums, err = quorums.New(quorums.Settings{Inherited: inherited, Config: a.cfg(), Passwords: a.passwords, ClientName: "ringmain-" + a.incarnation, Log: a.log})
 	a.onStop(a.quorums.Close)
 	return err
 }

@@ -137,7 +137,7 @@ func (t *takeover) upgrade(ctx context.Context, a *App) (*successor, error) {
 	if err != nil {
 		return nil, err
 	}
-	next, err := startSuccessor(offer{PID: os.Getpid(), Settings: sharedSettings(a.cfg()), Alone: mustBeAlone(a.cfg()), Badge: badge}, sockets)
+	next, err := startSuccessor(offer{PID: os.Getpid(), Settings: sharedSettings(a.cfg()), Alone: mustBeAlone(a.cfg()), Badge: badge, Rules: a.quorums.Rules()}, sockets)
 	if err != nil {
 		closeSockets(sockets)
 		return nil, err

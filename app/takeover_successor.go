@@ -27,6 +27,7 @@ type offer struct {
 	Alone    bool     `json:"alone"`
 	Sockets  []string `json:"sockets"`         // the names of the listening sockets
 	Badge    string   `json:"badge,omitempty"` // see pools.Settings.Badge
+	Rules    string   `json:"rules,omitempty"` // see quorums.Settings.Inherited
 }
 
 // Each message between the two processes is a line. If the two processes must not serve at the same time, the new

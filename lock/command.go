@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
+	"ringmain/lock/scripts"
 	"ringmain/quorum"
 	"ringmain/resp"
 )
@@ -340,4 +341,19 @@ func (c *command) fence() (cancel func()) {
 		}
 		return resp.AppendNull(nil, c.Protocol)
 	}))
+}
+
+// MayGrant reports whether a command can give a lock to a client that does not hold it yet.
+func MayGrant(request quorum.Command) bool {
+	switch request.Name {
+	case "setnx", "ringmain.lock":
+		return true
+	case "set":
+		o, _ := parseSet(request.Args[min(3, len(request.Args)):])
+		return o.ifeq == nil
+	case "eval", "evalsha":
+		entry, _ := (&command{Command: request, pattern: &Pattern{}}).recognise()
+		return entry != nil && entry.Class != scripts.Query && entry.Class != scripts.Release && entry.Class != scripts.Extend
+	}
+	return false
 }

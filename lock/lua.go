@@ -20,6 +20,9 @@ import (
 // that it expects: if the lock has a different op, the request changes nothing.
 const companionPrefix = "__ringmain:f:"
 
+// CompanionOf returns the name of the key that a server stores together with a lock. It has the same TTL.
+func CompanionOf(key string) string { return companionPrefix + key }
+
 // companion is the parsed value of a lock's companion key.
 type companion struct {
 	grant, op string

@@ -53,6 +53,9 @@ type rules struct {
 	// poolTimeout is the longest request timeout of all pools. Some clients use ordinary keys as locks, and a server
 	// can take this long to grant such a lock.
 	poolTimeout time.Duration
+	// inherited is set for the rules of the process that this one has replaced. Its commands have ended, so ordinaryHolders
+	// finds all ordinary keys that its clients hold.
+	inherited bool
 	// ended is the time when the last event loop or quorum stopped using these rules. It is nil while the rules may still
 	// be in use.
 	ended atomic.Pointer[time.Time]
@@ -113,6 +116,10 @@ type moves struct {
 	// lastExpiry is the time at which all locks on the old servers have expired, with the rules in past and current. It is nil
 	// until the method end sets it.
 	lastExpiry atomic.Pointer[time.Time]
+	// strays has the expiry of each lock that was on the wrong quorum at the start, see findStrays. straysUntil is the latest.
+	strays      map[string]time.Time
+	straysUntil time.Time
+	reloaded    bool // past has rules from before a reload
 }
 
 // longestLockLife is the maximum of rule.lockLife, with the largest max_ttl and drift_factor that a configuration can have.
@@ -128,16 +135,20 @@ func (s *setup) replace(former *setup) error {
 	if err != nil {
 		return err
 	}
-	s.moves, s.epoch = m, former.epoch
+	s.moves, s.epoch, s.ordinary = m, former.epoch, former.ordinary
 	if !m.current.equal(former.moves.current) {
 		s.epoch++
+		s.ordinary = newOrdinaryHolders(m.current, former.ordinary, time.Now())
 	}
 	return nil
 }
 
 // next returns the moves after a reload. current are the new rules.
 func (m *moves) next(current *rules, now time.Time) (*moves, error) {
-	next := &moves{current: current, past: slices.Clone(m.past), forgottenUntil: m.forgottenUntil}
+	next := &moves{current: current, past: slices.Clone(m.past), forgottenUntil: m.forgottenUntil, reloaded: m.reloaded}
+	if now.Before(m.straysUntil) {
+		next.strays, next.straysUntil = m.strays, m.straysUntil
+	}
 	for len(next.past) > 0 && now.After(next.past[0].relevantUntil()) {
 		next.forgottenUntil = next.past[0].relevantUntil()
 		next.past = next.past[1:]
@@ -150,7 +161,7 @@ func (m *moves) next(current *rules, now time.Time) (*moves, error) {
 		wait := next.past[0].relevantUntil().Sub(now)
 		return nil, fmt.Errorf("locks, counters and quorums have changed %d times in about an hour, and clients may still hold locks from before these changes: try again in %d s", maxPast, wait/time.Second+1)
 	}
-	next.past = append(next.past, m.current)
+	next.past, next.reloaded = append(next.past, m.current), true
 	return next, nil
 }
 
@@ -180,7 +191,7 @@ func (m *moves) end(stopped time.Time) {
 // allExpired reports whether all locks on old servers have expired.
 func (m *moves) allExpired(now time.Time) bool {
 	lastExpiry := m.lastExpiry.Load()
-	return len(m.past) == 0 || lastExpiry != nil && now.After(*lastExpiry)
+	return now.After(m.straysUntil) && (len(m.past) == 0 || lastExpiry != nil && now.After(*lastExpiry))
 }
 
 // LocksMoving returns how much longer clients can hold locks on servers that stored these locks before a reload. A new process
@@ -232,7 +243,7 @@ func (r *rules) waitAfter(old, next rule) time.Duration {
 	case old.servers == next.servers:
 	case old.lock:
 		return old.lockLife
-	case next.lock && old.servers == storage{}: // clients may have used the ordinary key as a lock
+	case next.lock && old.servers == storage{} && !r.inherited: // clients may have used the ordinary key as a lock
 		return next.lockLife + r.poolTimeout
 	}
 	return 0
@@ -275,6 +286,9 @@ func (m *moves) remainingWait(key []byte, now time.Time) (wait time.Duration) {
 		}
 		uses = append(uses, use{rules: r, rule: one, ended: end, certain: certain})
 	}
+	if until, found := m.strays[string(key)]; found {
+		return max(wait, until.Sub(now))
+	}
 	return wait
 }
 
@@ -310,7 +324,11 @@ func (r refusal) Execute(_ ioloop.Loop, call proxy.QuorumCall, done func(reply [
 	for _, i := range call.Keys {
 		seconds = max(seconds, int64((r.moves.remainingWait(call.Args[i], time.Now())+time.Second-1)/time.Second))
 	}
-	done(redcon.AppendError(nil, fmt.Sprintf("NOQUORUM the configuration was reloaded, and this key is now stored on other servers. Clients may still hold its lock "+
-		"from before the reload, so the key can be used in %d s", seconds)))
+	lead, event := "NOQUORUM the configuration has changed", "change"
+	if r.moves.reloaded {
+		lead, event = "NOQUORUM the configuration was reloaded", "reload"
+	}
+	done(redcon.AppendError(nil, fmt.Sprintf("%s, and this key is now stored on other servers. Clients may still hold its lock "+
+		"from before the %s, so the key can be used in %d s", lead, event, seconds)))
 	return nil
 }

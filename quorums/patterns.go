@@ -22,13 +22,13 @@ type patterns struct {
 }
 
 // assignPatterns sets s.quorumKeys and s.patterns. Sessions use quorumKeys to find the commands that they must pass to a
-// quorum. patterns has the settings for the engines of each quorum. s.runners and s.moves must already be set.
-func (s *setup) assignPatterns() {
+// quorum. patterns has the settings for the engines of each quorum. All other fields must already be set.
+func (s *setup) assignPatterns(all *Quorums) {
 	s.patterns = map[*runner]*patterns{}
 	for _, q := range s.runners {
 		s.patterns[q] = &patterns{}
 	}
-	if len(s.moves.past) > 0 {
+	if len(s.moves.past)+len(s.moves.strays) > 0 {
 		s.quorumKeys = append(s.quorumKeys, s.moves.quorumKeys())
 	}
 	for _, p := range s.cfg.Patterns() {
@@ -36,6 +36,9 @@ func (s *setup) assignPatterns() {
 		if !p.Owner() { // with mode: owner, a pool stores these keys
 			q := s.findRunner(p.Quorum)
 			quorumKeys.Executor, quorumKeys.Allows = s.patterns[q].add(s.cfg, q, p)
+			if p.Kind == proxy.KindLock {
+				quorumKeys.Executor = &lockExecutor{all, s.ordinary, quorumKeys.Executor}
+			}
 		}
 		s.quorumKeys = append(s.quorumKeys, quorumKeys)
 	}

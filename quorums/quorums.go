@@ -38,6 +38,8 @@ type Settings struct {
 	// ClientName is the name of the connections to servers.
 	ClientName string
 	Log        *slog.Logger
+	// Inherited is the result of Rules in the process that this one replaces, or "".
+	Inherited string
 }
 
 // Quorums has all quorums of the process.
@@ -49,6 +51,10 @@ type Quorums struct {
 	// how long the counter engine tries to load or swap a text. The keys of this map are the names of the quorums. Only
 	// OpenStore changes the map.
 	textDeadlines map[string]time.Duration
+	pools         Pools // see UsePools
+	// rulesChanged tells SearchPools that all event loops use new rules.
+	rulesChanged chan *ordinaryHolders
+	searched     chan struct{} // closed after the first search of the pools
 }
 
 // setup is a configuration with its quorums. A reload does not change the current setup, but replaces it with a new one.
@@ -58,6 +64,7 @@ type setup struct {
 	quorumKeys []proxy.QuorumKeys
 	patterns   map[*runner]*patterns
 	moves      *moves
+	ordinary   *ordinaryHolders
 	epoch      uint64 // grows with each reload that changes moves.current, the rules for quorum keys
 }
 
@@ -91,7 +98,7 @@ type runner struct {
 // New prepares the configured quorums, and starts their embedded servers. The caller must call Close, even if New returns
 // an error.
 func New(s Settings) (*Quorums, error) {
-	all := &Quorums{Settings: s, textDeadlines: map[string]time.Duration{}}
+	all := &Quorums{Settings: s, textDeadlines: map[string]time.Duration{}, rulesChanged: make(chan *ordinaryHolders, 1), searched: make(chan struct{})}
 	current := &setup{cfg: s.Config}
 	all.current.Store(current)
 	for _, name := range slices.Sorted(maps.Keys(s.Config.Quorums)) {
@@ -101,8 +108,9 @@ func New(s Settings) (*Quorums, error) {
 			return all, err
 		}
 	}
-	current.moves = &moves{current: rulesOf(current)}
-	current.assignPatterns()
+	current.moves = all.firstMoves(current)
+	current.ordinary = newOrdinaryHolders(current.moves.current, nil, time.Now())
+	current.assignPatterns(all)
 	return all, nil
 }
 

@@ -83,7 +83,7 @@ func (c *Change) start() error {
 		c.started = nil
 		return err
 	}
-	c.next.assignPatterns()
+	c.next.assignPatterns(all)
 	for i, q := range c.started {
 		q.loop = all.loops[i%len(all.loops)]
 		q.onLoop(func() { all.start(q, c.next) })
@@ -209,6 +209,13 @@ func (c *Change) Finish() {
 	work.Wait()
 	c.all.forgetPasswords(c.before)
 	c.next.moves.end(time.Now())
+	if c.next.ordinary.rules == c.next.moves.current { // the rules have changed
+		select {
+		case <-c.all.rulesChanged: // from an earlier reload
+		default:
+		}
+		c.all.rulesChanged <- c.next.ordinary
+	}
 }
 
 // flush waits until the mailboxes have passed on all their commands to the event loops of the quorums.
