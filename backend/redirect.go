@@ -2,6 +2,7 @@ package backend
 
 import (
 	"bytes"
+	"cmp"
 	"net"
 	"strconv"
 )
@@ -10,7 +11,7 @@ import (
 type Redirect struct {
 	Kind RedirectKind
 	// HashSlot and Address are only set for Moved and Ask. HashSlot is the hash slot of the keys, and Address is the
-	// host:port of the node that can execute the command.
+	// host:port of the node that can execute the command. The host is "?" if it is not known.
 	HashSlot int
 	Address  string
 	// Scattered is only set for Later. It means that the nodes would execute the command for each of its keys alone.
@@ -97,10 +98,15 @@ func (s *Server) readRedirect(kind RedirectKind, words [][]byte) *Redirect {
 	if err != nil || !ok {
 		return nil
 	}
-	if host == "" || host == "?" { // both stand for the host that the command was sent to
+	address := net.JoinHostPort(host, port)
+	switch {
+	case (host == "" || host == "?") && s.opt.Target != nil:
+		address = cmp.Or(s.opt.Target(s.address, kind == Ask, int(slot), host, port), "?:"+port)
+	case host == "":
 		host, _, _ = net.SplitHostPort(s.address)
+		address = net.JoinHostPort(host, port)
 	}
-	return &Redirect{Kind: kind, HashSlot: int(slot), Address: net.JoinHostPort(host, port)}
+	return &Redirect{Kind: kind, HashSlot: int(slot), Address: address}
 }
 
 // cutPort splits an address into host and port. In addresses from nodes, IPv6 addresses have no brackets.

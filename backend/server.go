@@ -50,6 +50,9 @@ type Options struct {
 	// Redirected, if not nil, is called when a node of a Redis Cluster has redirected a command. It must not
 	// block.
 	Redirected func(RedirectCode)
+	// Target returns the address that a redirect from sender means if its host is "" or "?", or "" if this is not known
+	// yet. ask is set for ASK. Target must not block. If it is nil, the empty host means the host of the sender.
+	Target func(sender string, ask bool, hashSlot int, host, port string) string
 	// If Primary is set, each handshake checks with ROLE that the server is a primary.
 	Primary bool
 	// If Dial is not nil, Ringmain calls it instead of the loop's method Dial. This is needed for TLS.

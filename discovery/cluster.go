@@ -1,8 +1,10 @@
 package discovery
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -16,6 +18,9 @@ type ClusterSettings struct {
 	Seeds []string
 	// Ask asks the node at the given address which nodes own which hash slots. Any goroutine may call it.
 	Ask func(ctx context.Context, address string) (*ClusterMap, error)
+	// Keep closes the connections that Ask has opened, except those to the given nodes. It may be nil, and is never called
+	// during Ask.
+	Keep func(addresses []string)
 	// Interval is the time between two questions to the nodes. After a call of Soon, Ringmain asks them earlier.
 	Interval time.Duration
 	Log      *slog.Logger
@@ -55,6 +60,9 @@ const (
 
 // NewCluster returns a Cluster. It asks no nodes before Ask or Run is called.
 func NewCluster(s ClusterSettings) *Cluster {
+	if s.Keep == nil {
+		s.Keep = func([]string) {}
+	}
 	return &Cluster{settings: s, soon: make(chan struct{}, 1), problem: "it has not been asked"}
 }
 
@@ -85,21 +93,30 @@ func (c *Cluster) Age() time.Duration {
 	return time.Since(c.confirmed)
 }
 
-// Unknown returns the reason why there is no map yet, in the form "is not known: …". Any goroutine may call it.
+// Unknown returns the reason why a primary has no address, in the form "is not known: …". Any goroutine may call it.
 func (c *Cluster) Unknown() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.current != nil {
+		return "is not known: the cluster has lost the address of a primary with keys; see CLUSTER NODES"
+	}
 	return "is not known: no node of the cluster has answered (" + c.problem + ")"
 }
 
-// Run asks the nodes at regular intervals until ctx ends, and calls Changed when the map has changed.
+// Run asks the nodes at regular intervals until ctx ends, and calls Changed when the map has changed. While it asks often,
+// it keeps the connections.
 func (c *Cluster) Run(ctx context.Context) error {
+	defer c.settings.Keep(nil)
 	var until time.Time
 	for {
-		wait := c.settings.Interval
+		wait, kept := c.settings.Interval, []string(nil)
 		if time.Now().Before(until) {
-			wait = min(wait, clusterRetry)
+			wait, kept = min(wait, clusterRetry), c.settings.Seeds
+			if m := c.Map(); m != nil {
+				kept = slices.Concat(kept, m.Nodes)
+			}
 		}
+		c.settings.Keep(kept)
 		select {
 		case <-c.soon:
 			until = time.Now().Add(attentive)
@@ -107,7 +124,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		if m := c.Ask(ctx); m != nil && ctx.Err() == nil {
+		if m := c.ask(ctx); m != nil && ctx.Err() == nil {
 			c.Changed(ctx, m)
 		}
 		pause(ctx, clusterSpacing)
@@ -117,28 +134,76 @@ func (c *Cluster) Run(ctx context.Context) error {
 // Ask asks some nodes once. If the map has changed, Ask returns the new map, and otherwise nil. It must not be called
 // while Run is running.
 func (c *Cluster) Ask(ctx context.Context) *ClusterMap {
-	addresses := c.toAsk()
-	maps, errs := make([]*ClusterMap, len(addresses)), make([]error, len(addresses))
-	var all sync.WaitGroup
-	for i, address := range addresses {
-		all.Go(func() { maps[i], errs[i] = c.settings.Ask(ctx, address) })
-	}
-	all.Wait()
-	var newest *ClusterMap
-	for _, m := range maps {
-		if m != nil && (newest == nil || m.Epoch > newest.Epoch) {
-			newest = m
-		}
-	}
+	defer c.settings.Keep(nil)
+	return c.ask(ctx)
+}
+
+// ask is like Ask, but leaves the connections open.
+func (c *Cluster) ask(ctx context.Context) *ClusterMap {
+	asked := c.toAsk()
+	answers, errs := c.askAll(ctx, asked)
 	if ctx.Err() != nil {
 		return nil
 	}
-	c.report(newest != nil, errs)
-	return c.take(newest)
+	c.report(len(answers) > 0, errs)
+	m := best(answers, c.Map())
+	if m != nil && (m.unnamed || m.leftOut) {
+		// It matters where hash slots are moving to, and only their owners know this.
+		owners := slices.DeleteFunc(slices.Clone(m.Primaries), func(address string) bool {
+			return slices.Contains(asked, address) || slices.Contains(m.failed, address) || address == NoAddress
+		})
+		more, _ := c.askAll(ctx, owners) // commands for all servers fail anyway if a primary does not answer
+		m = withMoves(m, append(answers, more...))
+	}
+	return c.take(m)
 }
 
-// take makes m the current map, and returns m. If m is nil, equal to the current map, or older, take keeps the current map
-// and returns nil.
+// askAll asks nodes at the same time, and returns the maps of those that have answered.
+func (c *Cluster) askAll(ctx context.Context, addresses []string) ([]*ClusterMap, []error) {
+	answers, errs := make([]*ClusterMap, len(addresses)), make([]error, len(addresses))
+	var all sync.WaitGroup
+	for i, address := range addresses {
+		all.Go(func() { answers[i], errs[i] = c.settings.Ask(ctx, address) })
+	}
+	all.Wait()
+	return slices.DeleteFunc(answers, func(m *ClusterMap) bool { return m == nil }), errs
+}
+
+// best returns the answer with the highest epoch, or nil if there is none. Nodes can differ within an epoch, for example
+// because one has just joined and knows only a part of the cluster. Then the most complete answer wins, next the most
+// frequent one, and next the one that changes nothing. current may be nil.
+func best(answers []*ClusterMap, current *ClusterMap) *ClusterMap {
+	if len(answers) == 0 {
+		return nil
+	}
+	votes := func(m *ClusterMap, voters ...*ClusterMap) (n int) {
+		for _, other := range voters {
+			if other != nil && m.equals(other) {
+				n++
+			}
+		}
+		return n
+	}
+	return slices.MaxFunc(answers, func(a, b *ClusterMap) int {
+		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), a.covered()-b.covered(), votes(a, answers...)-votes(b, answers...),
+			len(a.Primaries)-len(b.Primaries), votes(a, current)-votes(b, current))
+	})
+}
+
+// withMoves returns a copy of m that knows the moving hash slots of all answers.
+func withMoves(m *ClusterMap, answers []*ClusterMap) *ClusterMap {
+	moves := map[int]string{}
+	for _, answer := range answers {
+		maps.Copy(moves, answer.report.moves)
+	}
+	if complete, err := m.report.mapWith(moves); err == nil {
+		return complete
+	}
+	return m
+}
+
+// take makes m the current map, unless it is nil or older. If this changes the nodes or the owners, it returns m, and
+// otherwise nil.
 func (c *Cluster) take(m *ClusterMap) *ClusterMap {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -146,6 +211,9 @@ func (c *Cluster) take(m *ClusterMap) *ClusterMap {
 	case m == nil:
 		return nil
 	case c.current != nil && m.equals(c.current):
+		if m.Epoch >= c.current.Epoch {
+			c.current = m // it may have other importers
+		}
 		c.older, c.confirmed = 0, time.Now()
 		return nil
 	case c.current != nil && m.Epoch < c.current.Epoch && c.older < acceptOlderAt:
@@ -156,17 +224,23 @@ func (c *Cluster) take(m *ClusterMap) *ClusterMap {
 	return m
 }
 
-// toAsk returns the addresses of the nodes that Ringmain asks next. These are some random nodes of the current map. If
-// there is no map, or if no node has answered the last questions, toAsk returns the seeds.
+// toAsk returns the addresses of the nodes that Ringmain asks next: some random nodes that have not failed. If no node
+// has answered the last questions, it adds the seeds.
 func (c *Cluster) toAsk() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.current == nil || c.problem != "" {
+	if c.current == nil {
 		return c.settings.Seeds
 	}
-	list := slices.Clone(c.current.Nodes)
+	list := slices.DeleteFunc(slices.Clone(c.current.Nodes), func(address string) bool {
+		return c.problem == "" && slices.Contains(c.current.failed, address)
+	})
 	rand.Shuffle(len(list), func(i, k int) { list[i], list[k] = list[k], list[i] })
-	return list[:min(len(list), clusterAsked)]
+	list = list[:min(len(list), clusterAsked)]
+	if c.problem != "" || len(list) == 0 {
+		list = sorted(append(list, c.settings.Seeds...))
+	}
+	return list
 }
 
 // report stores the reason why no node has answered. It logs when the nodes stop answering, and when they answer again.

@@ -3,6 +3,7 @@ package discovery
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"testing"
@@ -16,11 +17,27 @@ type list = []any
 func shard(slots list, nodes ...any) any { return list{"slots", slots, "nodes", nodes} }
 
 func node(endpoint any, port int64, role, health string) any {
-	return list{"id", "x", "port", port, "ip", "10.9.9.9", "endpoint", endpoint, "role", role, "replication-offset", int64(1), "health", health}
+	return list{"id", fmt.Sprint("id", port), "port", port, "ip", "10.9.9.9", "endpoint", endpoint, "role", role, "replication-offset", int64(1), "health", health}
+}
+
+func readShards(reply any, sender string, tls bool) (*ClusterMap, error) {
+	r := &ClusterReport{Sender: sender, TLS: tls}
+	if err := r.ReadShards(reply); err != nil {
+		return nil, err
+	}
+	return r.Map()
+}
+
+func readSlots(reply any, sender string) (*ClusterMap, error) {
+	r := &ClusterReport{Sender: sender}
+	if err := r.ReadSlots(reply); err != nil {
+		return nil, err
+	}
+	return r.Map()
 }
 
 func TestShardsTellTheOwnersOfHashSlots(t *testing.T) {
-	m, err := ReadShards(list{
+	m, err := readShards(list{
 		shard(list{int64(0), int64(99), int64(200), int64(16383)}, node("b.example", 7001, "master", "fail"), node("b.example", 7002, "master", "online")),
 		shard(list{int64(100), int64(199)}, node("10.0.0.1", 7003, "replica", "online"), node("", 7004, "master", "online")),
 		shard(list{}, node("10.0.0.5", 7005, "master", "online")), // has joined, but owns nothing yet
@@ -39,16 +56,16 @@ func TestShardsTellTheOwnersOfHashSlots(t *testing.T) {
 }
 
 func TestMapHasReplicasOfEachPrimary(t *testing.T) {
-	shards, err := ReadShards(list{
+	shards, err := readShards(list{
 		shard(list{int64(0), int64(99)}, node("h", 3, "replica", "online"), node("h", 1, "master", "online"), node("h", 4, "replica", "fail")),
 		shard(list{int64(100), int64(16000)}, node("h", 2, "master", "online")),
 	}, "a:1", false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	slots, err := ReadSlots(list{
-		list{int64(0), int64(99), list{"h", int64(1), "id"}, list{"h", int64(4), "id"}, list{"h", int64(3), "id"}},
-		list{int64(100), int64(16000), list{"h", int64(2), "id"}},
+	slots, err := readSlots(list{
+		list{int64(0), int64(99), list{"h", int64(1), "id1"}, list{"h", int64(4), "id4"}, list{"h", int64(3), "id3"}},
+		list{int64(100), int64(16000), list{"h", int64(2), "id2"}},
 	}, "a:1")
 	if err != nil {
 		t.Fatal(err)
@@ -77,7 +94,7 @@ func TestNodesWithTLSHaveAnotherPort(t *testing.T) {
 		tls  bool
 		want string
 	}{{both, false, "h:7001"}, {both, true, "h:7002"}, {only, false, "h:7002"}} {
-		m, err := ReadShards(list{shard(list{int64(0), int64(16383)}, test.node)}, "a:1", test.tls)
+		m, err := readShards(list{shard(list{int64(0), int64(16383)}, test.node)}, "a:1", test.tls)
 		if err != nil || m.Primaries[0] != test.want {
 			t.Errorf("%v with TLS %v: %v %v, want %s", test.node, test.tls, m, err, test.want)
 		}
@@ -85,9 +102,9 @@ func TestNodesWithTLSHaveAnotherPort(t *testing.T) {
 }
 
 func TestSlotsTellTheOwnersOfHashSlots(t *testing.T) {
-	m, err := ReadSlots(list{
-		list{int64(0), int64(8000), list{"10.0.0.1", int64(7001), "id"}, list{"10.0.0.2", int64(7002), "id"}},
-		list{int64(8001), int64(16383), list{nil, int64(7003), "id"}},
+	m, err := readSlots(list{
+		list{int64(0), int64(8000), list{"10.0.0.1", int64(7001), "id7001"}, list{"10.0.0.2", int64(7002), "id7002"}},
+		list{int64(8001), int64(16383), list{nil, int64(7003), "id7003"}},
 	}, "10.0.0.9:7000")
 	if err != nil || m.Primaries[m.Owners[8000]] != "10.0.0.1:7001" || m.Primaries[m.Owners[8001]] != "10.0.0.9:7003" || len(m.Nodes) != 3 {
 		t.Errorf("%+v, %v", m, err)
@@ -104,7 +121,7 @@ func TestInvalidMapsAreRefused(t *testing.T) {
 		"reversed range": list{shard(list{int64(5), int64(4)}, node("h", 1, "master", "online"))},
 		"invalid host":   list{shard(whole, node("h\r\n", 1, "master", "online"))},
 	} {
-		if m, err := ReadShards(reply, "a:1", false); err == nil {
+		if m, err := readShards(reply, "a:1", false); err == nil {
 			t.Errorf("%s: accepted as %v", name, m.Primaries)
 		}
 	}

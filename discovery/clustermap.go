@@ -1,9 +1,9 @@
 package discovery
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -13,18 +13,38 @@ import (
 // hashSlots is the number of hash slots in a Redis Cluster.
 const hashSlots = 16384
 
+// NoAddress is in ClusterMap.Primaries in place of the primaries that have keys, but whose address the cluster does not know.
+const NoAddress = "(no address)"
+
+// AddressOf returns the address of an element of ClusterMap.Primaries, or "" for NoAddress.
+func AddressOf(primary string) string {
+	if primary == NoAddress {
+		return ""
+	}
+	return primary
+}
+
 // ClusterMap is a description of a Redis Cluster, as one of its nodes has reported it. It says which node owns each
 // hash slot.
 type ClusterMap struct {
 	// Epoch grows with each change that the nodes have agreed on.
 	Epoch uint64
-	// Primaries has the addresses of all primaries. Nodes has the addresses of all nodes, including the primaries. Both
-	// lists are sorted.
+	// Primaries has the addresses of all primaries that can have keys, and possibly NoAddress. Nodes has the addresses of
+	// all nodes, including failed ones. Both lists are sorted.
 	Primaries, Nodes []string
 	// Owners[i] is the owner of hash slot i, as an index in Primaries. It is -1 if the hash slot has no owner.
 	Owners [hashSlots]int16
 	// Replicas are sorted by address.
 	Replicas []ClusterReplica
+
+	report *ClusterReport
+	failed []string // the Nodes that the cluster has marked as failed
+	// unnamed is set if redirects lack the hosts of some nodes. Only then, importers has the addresses to which hash slots
+	// are moving.
+	unnamed   bool
+	importers map[int]string
+	// leftOut is set if a lost primary is not in Primaries, because it owns no hash slot and imports none.
+	leftOut bool
 }
 
 // ClusterReplica is a replica in a Redis Cluster. The field Primary is the index of its primary in
@@ -66,210 +86,160 @@ func (m *ClusterMap) OwnerOf(hashSlot int) (primary string, replicas []string) {
 	return m.Primaries[owner], replicas
 }
 
-// slotRange is a range of hash slots, with the address of the primary that owns them.
-type slotRange struct {
-	first, last int64
-	primary     string
+// covered returns the number of hash slots that have an owner.
+func (m *ClusterMap) covered() (n int) {
+	for _, count := range m.HashSlots() {
+		n += count
+	}
+	return n
 }
 
-var errClusterReply = errors.New("the reply to CLUSTER SHARDS or CLUSTER SLOTS has an unexpected form")
-
-// ReadClusterEpoch returns the epoch in the reply to CLUSTER INFO.
-func ReadClusterEpoch(info string) (uint64, error) {
-	for line := range strings.Lines(info) {
-		if value, ok := strings.CutPrefix(strings.TrimSpace(line), "cluster_current_epoch:"); ok {
-			return strconv.ParseUint(value, 10, 64)
-		}
+// Target returns the address that a redirect means if its host is "" or "?". sender is the address of the node that has
+// sent the redirect, and ask is set for ASK. The result is "" if the map does not know the address yet.
+func (m *ClusterMap) Target(sender string, ask bool, hashSlot int, host, port string) string {
+	if host == "" && !m.unnamed {
+		host, _, _ = net.SplitHostPort(sender)
+		return net.JoinHostPort(host, port)
 	}
-	return 0, errors.New("the reply to CLUSTER INFO has no cluster_current_epoch")
-}
-
-// ReadShards decodes the reply to CLUSTER SHARDS, in RESP2. sender is the address of the node that has sent the reply.
-// If tls is true, the addresses in the result have the ports that the nodes use for TLS.
-func ReadShards(reply any, sender string, tls bool) (*ClusterMap, error) {
-	shards, ok := reply.([]any)
-	if !ok {
-		return nil, errClusterReply
+	hasPort := func(address string) bool { return strings.HasSuffix(address, ":"+port) }
+	target := m.importers[hashSlot]
+	if !ask {
+		target, _ = m.OwnerOf(hashSlot)
 	}
-	b := &mapBuilder{sender: sender}
-	for _, shard := range shards {
-		fields := fieldsOf(shard)
-		nodes, _ := fields["nodes"].([]any)
-		primary, replicas, err := b.shardNodes(nodes, tls)
-		if err != nil {
-			return nil, err
-		}
-		if primary == "" {
-			continue
-		}
-		b.shard(primary, replicas)
-		slots, _ := fields["slots"].([]any)
-		for i := 0; i+1 < len(slots); i += 2 {
-			if err := b.slots(slots[i], slots[i+1], primary); err != nil {
-				return nil, err
-			}
-		}
+	if i := slices.IndexFunc(m.Nodes, hasPort); i >= 0 && !slices.ContainsFunc(m.Nodes[i+1:], hasPort) {
+		target = m.Nodes[i]
 	}
-	return b.build()
-}
-
-// ReadSlots decodes the reply to CLUSTER SLOTS, for older versions of Redis without CLUSTER SHARDS. This reply does not
-// contain primaries without hash slots. sender is the address of the node that has sent the reply.
-func ReadSlots(reply any, sender string) (*ClusterMap, error) {
-	ranges, ok := reply.([]any)
-	if !ok {
-		return nil, errClusterReply
-	}
-	b := &mapBuilder{sender: sender}
-	for _, r := range ranges {
-		fields, _ := r.([]any)
-		if len(fields) < 3 {
-			return nil, errClusterReply
-		}
-		primary, replicas, err := b.rangeNodes(fields[2:])
-		if err != nil {
-			return nil, err
-		}
-		b.shard(primary, replicas)
-		if err := b.slots(fields[0], fields[1], primary); err != nil {
-			return nil, err
-		}
-	}
-	return b.build()
-}
-
-// mapBuilder collects the parts of a ClusterMap.
-type mapBuilder struct {
-	sender           string
-	nodes, primaries []string
-	primaryOf        map[string]string // address of each replica's primary; the key is the address of the replica
-	ranges           []slotRange
-}
-
-// shardNodes adds the nodes of a shard from the reply to CLUSTER SHARDS. The results are the addresses of the shard's
-// primary and replicas. If the shard has no primary, primary is "".
-func (b *mapBuilder) shardNodes(nodes []any, tls bool) (primary string, replicas []string, err error) {
-	for _, node := range nodes {
-		n := fieldsOf(node)
-		port, _ := n["port"].(int64)
-		if tlsPort, has := n["tls-port"].(int64); has && (tls || port == 0) {
-			port = tlsPort
-		}
-		address := b.node(n["endpoint"], port)
-		if address == "" {
-			return "", nil, errClusterReply
-		}
-		switch {
-		case n["role"] == "replica":
-			replicas = append(replicas, address)
-		case n["role"] == "master" && (primary == "" || n["health"] == "online"):
-			primary = address
-		}
-	}
-	return primary, replicas, nil
-}
-
-// rangeNodes adds the nodes that store a range of hash slots. nodes comes from the reply to CLUSTER SLOTS, and its
-// first element is the primary.
-func (b *mapBuilder) rangeNodes(nodes []any) (primary string, replicas []string, err error) {
-	for i, node := range nodes {
-		n, _ := node.([]any)
-		if len(n) < 2 {
-			return "", nil, errClusterReply
-		}
-		port, _ := n[1].(int64)
-		address := b.node(n[0], port)
-		switch {
-		case i == 0:
-			primary = address
-		case address != "":
-			replicas = append(replicas, address)
-		}
-	}
-	if primary == "" {
-		return "", nil, errClusterReply
-	}
-	return primary, replicas, nil
-}
-
-// shard adds a primary and its replicas.
-func (b *mapBuilder) shard(primary string, replicas []string) {
-	b.primaries = append(b.primaries, primary)
-	if b.primaryOf == nil {
-		b.primaryOf = map[string]string{}
-	}
-	for _, address := range replicas {
-		b.primaryOf[address] = primary
-	}
-}
-
-// node adds a node and returns its address, or "" if the address is invalid. If the reply does not contain the node's
-// host, node uses the host of b.sender, the node that sent the reply.
-func (b *mapBuilder) node(endpoint any, port int64) string {
-	host, _ := endpoint.(string)
-	if host == "" || host == "?" {
-		host, _, _ = net.SplitHostPort(b.sender)
-	}
-	if !isHost(host) || port <= 0 || port > 65535 {
+	if target == sender || !hasPort(target) {
 		return ""
 	}
-	address := net.JoinHostPort(host, strconv.FormatInt(port, 10))
-	b.nodes = append(b.nodes, address)
-	return address
+	return target
 }
 
-// slots adds a range of hash slots that a primary owns.
-func (b *mapBuilder) slots(first, last any, primary string) error {
-	from, ok := first.(int64)
-	to, ok2 := last.(int64)
-	if !ok || !ok2 || from < 0 || to >= hashSlots || from > to {
-		return errClusterReply
+// Map returns the map that the report describes, or an error if it has no primary that Ringmain could use. A node that
+// Ringmain cannot use only affects its own keys.
+func (r *ClusterReport) Map() (*ClusterMap, error) { return r.mapWith(r.moves) }
+
+// mapWith is like Map. moves has the ids of the nodes to which hash slots are moving.
+func (r *ClusterReport) mapWith(moves map[int]string) (*ClusterMap, error) {
+	m := &ClusterMap{Epoch: r.Epoch, report: r}
+	var addresses []string
+	addresses, m.unnamed = r.addresses()
+	importing := map[string]bool{}
+	for _, id := range moves {
+		importing[id] = true
 	}
-	b.ranges = append(b.ranges, slotRange{from, to, primary})
-	return nil
-}
-
-// build returns the complete map, or an error if Ringmain cannot use this map.
-func (b *mapBuilder) build() (*ClusterMap, error) {
-	m := &ClusterMap{Primaries: sorted(b.primaries), Nodes: sorted(b.nodes)}
-	if len(b.ranges) == 0 {
+	// Without CLUSTER NODES, a failed primary may own the hash slots that seem to have no owner: some versions leave them out.
+	mayOwn := !r.exact && !r.coversAll()
+	primaries := map[string]string{} // addresses, by id
+	usable := false
+	for i, n := range r.members {
+		address, lost := addresses[i], n.failed || addresses[i] == ""
+		if address != "" {
+			m.Nodes = append(m.Nodes, address)
+		}
+		if address != "" && n.failed {
+			m.failed = append(m.failed, address)
+		}
+		switch {
+		case !n.primary:
+		case lost && len(n.slots) == 0 && !importing[n.id] && !mayOwn:
+			m.leftOut = true
+		default:
+			primaries[n.id] = cmp.Or(address, NoAddress)
+			m.Primaries = append(m.Primaries, primaries[n.id])
+			usable = usable || len(n.slots) > 0 && (address != "" || r.exact)
+		}
+	}
+	m.Primaries, m.Nodes = sorted(m.Primaries), sorted(m.Nodes)
+	if !usable {
 		return nil, errors.New("the node has no hash slots: it does not belong to a working cluster")
 	}
 	if len(m.Primaries) > MaxAddresses {
 		return nil, fmt.Errorf("the cluster has %d primaries: at most %d are supported", len(m.Primaries), MaxAddresses)
 	}
-	for _, address := range slices.Sorted(maps.Keys(b.primaryOf)) {
-		if _, isPrimary := slices.BinarySearch(m.Primaries, address); !isPrimary {
-			primary, _ := slices.BinarySearch(m.Primaries, b.primaryOf[address])
-			m.Replicas = append(m.Replicas, ClusterReplica{address, primary})
-		}
-	}
-	for i := range m.Owners {
-		m.Owners[i] = -1
-	}
-	for _, r := range b.ranges {
-		owner, _ := slices.BinarySearch(m.Primaries, r.primary)
-		for slot := r.first; slot <= r.last; slot++ {
-			m.Owners[slot] = int16(owner)
+	m.addOwnersAndReplicas(addresses, primaries)
+	if m.unnamed {
+		m.importers = map[int]string{}
+		for hashSlot, id := range moves {
+			m.importers[hashSlot] = primaries[id]
 		}
 	}
 	return m, nil
+}
+
+// addOwnersAndReplicas completes a map that has its Primaries. addresses is the result of ClusterReport.addresses, and
+// primaries has the elements of m.Primaries by id.
+func (m *ClusterMap) addOwnersAndReplicas(addresses []string, primaries map[string]string) {
+	for i := range m.Owners {
+		m.Owners[i] = -1
+	}
+	for i, n := range m.report.members {
+		if owner, listed := slices.BinarySearch(m.Primaries, primaries[n.id]); n.primary && listed {
+			for _, r := range n.slots {
+				for slot := r.first; slot <= r.last; slot++ {
+					m.Owners[slot] = int16(owner)
+				}
+			}
+		}
+		primary, follows := slices.BinarySearch(m.Primaries, primaries[n.follows])
+		_, isPrimary := slices.BinarySearch(m.Primaries, addresses[i])
+		if follows && !isPrimary && addresses[i] != "" && m.Primaries[primary] != NoAddress {
+			m.Replicas = append(m.Replicas, ClusterReplica{addresses[i], primary})
+		}
+	}
+	slices.SortStableFunc(m.Replicas, func(a, b ClusterReplica) int { return cmp.Compare(a.Address, b.Address) })
+	m.Replicas = slices.CompactFunc(m.Replicas, func(a, b ClusterReplica) bool { return a.Address == b.Address })
+}
+
+// addresses returns the address of each member, or "" if it has none. unnamed is set if the endpoints do not identify the nodes.
+//
+// The endpoint "?" means that the node lacks a host name, so its IP address is used. An empty endpoint means the host of
+// the sender, for example a load balancer. But this cannot be true of several nodes with one port.
+func (r *ClusterReport) addresses() (list []string, unnamed bool) {
+	senderHost, _, _ := net.SplitHostPort(r.Sender)
+	ports, sharedPort := map[int64]bool{}, false
+	for _, n := range r.members {
+		if n.endpoint == "" && n.port != 0 && !n.failed {
+			sharedPort = sharedPort || ports[n.port]
+			ports[n.port] = true
+		}
+	}
+	list = make([]string, len(r.members))
+	working := map[string]bool{}
+	for i, n := range r.members {
+		host := n.endpoint
+		if n.port <= 0 || n.port > 65535 {
+			continue
+		}
+		if host == "?" || host == "" && (sharedPort || n.failed && ports[n.port]) {
+			host, unnamed = n.ip, true
+		}
+		if host = cmp.Or(host, senderHost); isHost(host) { // a node does not know its own IP address until it has met another one
+			list[i] = net.JoinHostPort(host, strconv.FormatInt(n.port, 10))
+			working[list[i]] = working[list[i]] || !n.failed
+		}
+	}
+	for i, n := range r.members {
+		if n.failed && working[list[i]] { // another node has taken over the address or the host name, but not the keys
+			list[i] = ""
+		}
+	}
+	return list, unnamed
+}
+
+// coversAll reports whether all hash slots have an owner.
+func (r *ClusterReport) coversAll() bool {
+	n := int64(0)
+	for _, member := range r.members {
+		for _, slots := range member.slots {
+			n += slots.last - slots.first + 1
+		}
+	}
+	return n >= hashSlots
 }
 
 // sorted sorts a list and removes duplicates.
 func sorted(list []string) []string {
 	slices.Sort(list)
 	return slices.Compact(list)
-}
-
-// fieldsOf decodes a map in RESP2: an array in which each name is followed by its value.
-func fieldsOf(reply any) map[string]any {
-	list, _ := reply.([]any)
-	fields := map[string]any{}
-	for i := 0; i+1 < len(list); i += 2 {
-		if name, ok := list[i].(string); ok {
-			fields[name] = list[i+1]
-		}
-	}
-	return fields
 }

@@ -12,8 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/backend"
 	"ringmain/config"
 	"ringmain/credentials"
@@ -37,6 +35,14 @@ type clusterNodes struct {
 func (c *clusterNodes) redirected(code backend.RedirectCode) {
 	c.redirects[code].Add(1)
 	c.Soon()
+}
+
+// target implements backend.Options.Target.
+func (c *clusterNodes) target(sender string, ask bool, hashSlot int, host, port string) string {
+	if m := c.Map(); m != nil {
+		return m.Target(sender, ask, hashSlot, host, port)
+	}
+	return ""
 }
 
 // Ringmain asks each cluster for its nodes every clusterInterval. If something suggests a change, for example a redirect,
@@ -91,26 +97,17 @@ func (c *clusterNodes) firstList(snapshot *router.Snapshot) (*router.Listing, er
 // newCluster returns the cluster of a pool, without the field scope. The cluster's map is not known yet. If the pool does not use
 // TLS, certificates is nil.
 func (all *Pools) newCluster(name string, pool *config.Pool, certificates *credentials.Certificates) *clusterNodes {
-	settings := discovery.ClusterSettings{Interval: clusterInterval, Log: all.log.With("pool", name),
-		Ask: func(ctx context.Context, address string) (*discovery.ClusterMap, error) {
-			return all.askNodeOf(ctx, name, address, certificates)
-		}}
-	for _, n := range pool.Nodes {
-		settings.Seeds = append(settings.Seeds, n.Address)
-	}
-	return &clusterNodes{Cluster: discovery.NewCluster(settings), slots: discovery.NewSlots(discovery.MaxAddresses)}
-}
-
-// askNodeOf asks a node of a pool for the map of its cluster.
-func (all *Pools) askNodeOf(ctx context.Context, name, address string, certificates *credentials.Certificates) (*discovery.ClusterMap, error) {
-	pool := all.cfg().Pools[name]
-	login := all.login(name, pool)
-	target := health.Target{Network: "tcp", Address: address, Username: pool.Auth.Username, Password: login.Password, NextPassword: login.NextInFile,
-		ClientName: "ringmain-" + all.incarnation, Timeout: time.Duration(pool.Health.Timeout)}
-	if certificates != nil {
-		target.TLS = func() *tls.Config { return certificates.For(address, &pool.Secure) }
-	}
-	return askNode(ctx, target, pool.Secure.On)
+	cluster := clusterOf(pool, all.log.With("pool", name), func(address string) health.Target {
+		pool := all.cfg().Pools[name]
+		login := all.login(name, pool)
+		target := health.Target{Network: "tcp", Address: address, Username: pool.Auth.Username, Password: login.Password, NextPassword: login.NextInFile,
+			ClientName: "ringmain-" + all.incarnation, Timeout: time.Duration(pool.Health.Timeout)}
+		if certificates != nil {
+			target.TLS = func() *tls.Config { return certificates.For(address, &pool.Secure) }
+		}
+		return target
+	})
+	return &clusterNodes{Cluster: cluster, slots: discovery.NewSlots(discovery.MaxAddresses)}
 }
 
 // AskCluster finds out which nodes have the keys of a pool. It asks the nodes in the configuration. The pool must be a
@@ -120,13 +117,7 @@ func AskCluster(ctx context.Context, cfg *config.Config, pool string) (*discover
 	if err != nil {
 		return nil, fmt.Errorf("whose server is not known: %w", err)
 	}
-	settings := discovery.ClusterSettings{Log: slog.New(slog.DiscardHandler), Ask: func(ctx context.Context, address string) (*discovery.ClusterMap, error) {
-		return askNode(ctx, targetAt(address), cfg.Pools[pool].Secure.On)
-	}}
-	for _, n := range cfg.Pools[pool].Nodes {
-		settings.Seeds = append(settings.Seeds, n.Address)
-	}
-	c := discovery.NewCluster(settings)
+	c := clusterOf(cfg.Pools[pool], slog.New(slog.DiscardHandler), targetAt)
 	if m := c.Ask(ctx); m != nil {
 		return m, nil
 	}
@@ -136,43 +127,6 @@ func AskCluster(ctx context.Context, cfg *config.Config, pool string) (*discover
 	return nil, errors.New("whose server " + c.Unknown())
 }
 
-// askNode asks a node for the map of its cluster. If secure is set, the map has the nodes' ports for TLS.
-func askNode(ctx context.Context, target health.Target, secure bool) (*discovery.ClusterMap, error) {
-	client, address := health.NewClient(target), target.Address
-	defer func() { _ = client.Close() }()
-	info, err := client.ClusterInfo(ctx).Result()
-	if err != nil {
-		return nil, err
-	}
-	epoch, err := discovery.ReadClusterEpoch(info)
-	if err != nil {
-		return nil, err
-	}
-	m, err := askForMap(ctx, client, address, secure)
-	if err != nil {
-		return nil, err
-	}
-	m.Epoch = epoch
-	return m, nil
-}
-
-// askForMap sends CLUSTER SHARDS to a node, and reads the map from the reply. If the node does not know this command,
-// because it is older than Redis 7, askForMap sends CLUSTER SLOTS instead.
-func askForMap(ctx context.Context, client *redis.Client, address string, secure bool) (*discovery.ClusterMap, error) {
-	shards, err := client.Do(ctx, "CLUSTER", "SHARDS").Result()
-	if err == nil {
-		return discovery.ReadShards(shards, address, secure)
-	}
-	if refusal := redis.Error(nil); !errors.As(err, &refusal) {
-		return nil, err
-	}
-	slots, err := client.Do(ctx, "CLUSTER", "SLOTS").Result()
-	if err != nil {
-		return nil, err
-	}
-	return discovery.ReadSlots(slots, address)
-}
-
 // assign gives each primary in the map m a server slot, and returns how this changes the list of servers.
 func (c *clusterNodes) assign(snapshot *router.Snapshot, m *discovery.ClusterMap) (change listChange, err error) {
 	var joined []int
@@ -180,7 +134,7 @@ func (c *clusterNodes) assign(snapshot *router.Snapshot, m *discovery.ClusterMap
 	var slots []router.Slot
 	slotOf := map[string]int{} // by address
 	c.slots.Each(func(i int, address string) {
-		slot := router.Slot{Index: i, Name: address, Address: address, Weight: 1}
+		slot := router.Slot{Index: i, Name: address, Address: discovery.AddressOf(address), Weight: 1}
 		slots = append(slots, slot)
 		slotOf[address] = i
 		if slices.Contains(joined, i) {
@@ -211,6 +165,7 @@ func (h *checker) watchCluster(w *poolCheck, c *clusterNodes, pool *config.Pool)
 	for _, i := range w.indices {
 		opt := h.servers().options[i]
 		opt.Cluster, opt.Replica, opt.Redirected = true, h.servers().isReplica(i), c.redirected
+		opt.Target = c.target
 		suspect := opt.Suspect
 		opt.Suspect = func(refused bool) {
 			suspect(refused)

@@ -206,7 +206,9 @@ func (h *checker) beginChecks(ctx context.Context, w *poolCheck, slot router.Slo
 		h.statuses[i] = status{Verdict: v}
 		h.mu.Unlock()
 		h.availability.reset(i)
-		w.setProber(slot.Index, h.prober(i, slot.Address))
+		if slot.Address != "" {
+			w.setProber(slot.Index, h.prober(i, slot.Address))
+		}
 	})
 }
 

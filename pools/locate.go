@@ -48,8 +48,8 @@ func (all *Pools) locate(ctx context.Context, p *router.Pool, c *Change) {
 		ctx, cancel := context.WithTimeout(ctx, startLookUpTimeout)
 		defer cancel()
 		if m, err := AskCluster(ctx, c.next, p.Name); err == nil {
-			for _, address := range m.Primaries {
-				found = append(found, router.Server{Name: address, Address: address, Weight: 1})
+			for _, name := range m.Primaries {
+				found = append(found, router.Server{Name: name, Address: discovery.AddressOf(name), Weight: 1})
 			}
 		}
 	default:

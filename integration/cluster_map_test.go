@@ -1,0 +1,163 @@
+package integration
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"ringmain/internal/redistest"
+)
+
+// joinByHand makes a cluster of nodes whose address can differ from Addr. The first two own the hash slots: the key b is on
+// the first, and the key a on the second. The others are empty primaries.
+func joinByHand(t *testing.T, nodes ...*redistest.Server) *redisCluster {
+	t.Helper()
+	setting := func(n *redistest.Server, name string) string {
+		values, err := n.Client().ConfigGet(t.Context(), name).Result()
+		succeed(t, err)
+		return values[name]
+	}
+	for i, n := range nodes {
+		tell(t, n, "CLUSTER", "SET-CONFIG-EPOCH", i+1)
+		tell(t, n, "CONFIG", "SET", "cluster-require-full-coverage", "no", "cluster-allow-replica-migration", "no")
+	}
+	tell(t, nodes[0], "CLUSTER", "ADDSLOTSRANGE", 0, 8000)
+	tell(t, nodes[1], "CLUSTER", "ADDSLOTSRANGE", 8001, 16383)
+	for i, n := range nodes {
+		for _, other := range nodes[:i] {
+			tell(t, other, "CLUSTER", "MEET", setting(n, "bind"), setting(n, "port"), setting(n, "cluster-port"))
+		}
+	}
+	c := &redisCluster{nodes: nodes, primaries: len(nodes)}
+	for _, n := range nodes {
+		eventually(t, "the nodes have met", func() bool {
+			info := tell(t, n, "CLUSTER", "INFO")
+			return strings.Contains(info, "cluster_state:ok") && strings.Contains(info, "cluster_slots_ok:16384") &&
+				strings.Count(tell(t, n, "CLUSTER", "NODES"), "master") == len(nodes)
+		})
+	}
+	return c
+}
+
+// tell executes a command on the server's kept connection, which survives a change of the address, and returns the reply as text.
+func tell(t *testing.T, n *redistest.Server, args ...any) string {
+	t.Helper()
+	reply, err := n.Client().Do(t.Context(), args...).Result()
+	succeed(t, err)
+	return fmt.Sprint(reply)
+}
+
+// flagged waits until the given nodes have a node with these flags in their lists.
+func flagged(t *testing.T, flags string, nodes ...*redistest.Server) {
+	t.Helper()
+	for _, n := range nodes {
+		eventually(t, "a node has the flags "+flags, func() bool { return strings.Contains(tell(t, n, "CLUSTER", "NODES"), flags) })
+	}
+}
+
+// replaceByEmptyNode starts a node with another id at the address of n.
+func replaceByEmptyNode(t *testing.T, n *redistest.Server) {
+	t.Helper()
+	n.Kill()
+	succeed(t, os.Remove(filepath.Join(n.Dir(), "nodes.conf")))
+	succeed(t, n.Restart())
+}
+
+// comesTo waits until a command has a reply that begins with want.
+func comesTo(t *testing.T, proxy *ringmain, want string, args ...string) {
+	t.Helper()
+	client := dial(t, proxy.Addr())
+	eventually(t, fmt.Sprintf("%v returns %q", args, want), func() bool { return strings.HasPrefix(client.do(args...), want) })
+}
+
+func TestClusterMapSurvivesNodesWithoutAnAddress(t *testing.T) {
+	t.Parallel()
+	c := joinByHand(t, startNode(t), startNode(t), startNode(t))
+	replaceByEmptyNode(t, c.nodes[2])
+	flagged(t, "noaddr", c.nodes[:2]...)
+	running := start(t, servers(c.nodes[0]), inCluster)
+	comesTo(t, running, "+OK", "MSET", "a", "1", "b", "1")
+	comesTo(t, running, ":2", "DBSIZE")
+
+	replaceByEmptyNode(t, c.nodes[1])
+	eventually(t, "an owner has no address", func() bool { return strings.Count(tell(t, c.nodes[0], "CLUSTER", "NODES"), "noaddr") == 2 })
+	for _, proxy := range []*ringmain{running, start(t, servers(c.nodes[0]), inCluster)} {
+		comesTo(t, proxy, "+OK", "SET", "b", "2")
+		for _, command := range [][]string{{"GET", "a"}, {"DBSIZE"}, {"KEYS", "*"}, {"SCAN", "0"}, {"FLUSHALL"}} {
+			comesTo(t, proxy, `-CLUSTERDOWN node "(no address)"`, command...)
+		}
+	}
+}
+
+func TestClusterMapLeavesOutAFailedPrimaryOnlyIfItHasNoKeys(t *testing.T) {
+	t.Parallel()
+	c := joinByHand(t, startNode(t), startNode(t), startNode(t))
+	tell(t, c.nodes[1], "SET", "a", "1")
+	tell(t, c.nodes[0], "SET", "b", "1")
+	m := c.beginMigration(t, "a")
+	m.move(t, "a")
+	expect(t, "DBSIZE with an empty primary that imports", dial(t, start(t, servers(c.nodes[0]), inCluster).Addr()).do("DBSIZE"), ":2\r\n")
+
+	c.failOverSoon(t)
+	c.nodes[2].Kill()
+	flagged(t, "master,fail ", c.nodes[:2]...)
+	proxy := start(t, servers(c.nodes[0]), inCluster)
+	if reply := dial(t, proxy.Addr()).do("DBSIZE"); !strings.HasPrefix(reply, "-CLUSTERDOWN") {
+		t.Errorf("DBSIZE returns %q, although a key is on the failed node", reply)
+	}
+	tell(t, c.nodes[1], "CLUSTER", "SETSLOT", m.slot, "STABLE")
+	comesTo(t, proxy, ":1", "DBSIZE")
+	comesTo(t, proxy, "*2", "SCAN", "0")
+	comesTo(t, proxy, "+OK", "FLUSHALL")
+}
+
+func TestClusterMapFindsNodesThatRedirectsDoNotName(t *testing.T) {
+	t.Parallel()
+	for _, endpoint := range []string{"hostname", "unknown-endpoint"} {
+		t.Run(endpoint, func(t *testing.T) {
+			t.Parallel()
+			var nodes []*redistest.Server
+			for i := range 3 { // all nodes get the port of the first
+				ip := fmt.Sprint("127.0.0.", i+1)
+				n := startNode(t, "bind", strings.TrimPrefix(ip+" 127.0.0.1", "127.0.0.1 "), "cluster-announce-ip", ip, "cluster-preferred-endpoint-type", endpoint)
+				nodes = append(nodes, n)
+				tell(t, n, "CONFIG", "SET", "bind", ip)
+				tell(t, n, "CONFIG", "SET", "port", nodes[0].Port())
+			}
+			joinByHand(t, nodes...)
+			client := dial(t, start(t, servers(nodes[0]), inCluster).Addr())
+			expect(t, "MSET", client.do("MSET", "a", "1", "b", "1"), "+OK\r\n")
+			slot, from, to := tell(t, nodes[0], "CLUSTER", "KEYSLOT", "a"), tell(t, nodes[1], "CLUSTER", "MYID"), tell(t, nodes[2], "CLUSTER", "MYID")
+			tell(t, nodes[2], "CLUSTER", "SETSLOT", slot, "IMPORTING", from)
+			tell(t, nodes[1], "CLUSTER", "SETSLOT", slot, "MIGRATING", to)
+			tell(t, nodes[1], "MIGRATE", "127.0.0.3", nodes[0].Port(), "a", "0", "5000")
+			expect(t, "INCR after ASK", client.do("INCR", "a"), ":2\r\n")
+			expect(t, "DBSIZE", client.do("DBSIZE"), ":2\r\n")
+			tell(t, nodes[2], "CLUSTER", "SETSLOT", slot, "NODE", to)
+			tell(t, nodes[1], "CLUSTER", "SETSLOT", slot, "NODE", to)
+			expect(t, "INCR after MOVED", client.do("INCR", "a"), ":3\r\n")
+		})
+	}
+}
+
+func TestClusterMapIsReadOnKeptConnectionsAfterARedirect(t *testing.T) {
+	t.Parallel()
+	c := joinByHand(t, startNode(t), startNode(t))
+	client := dial(t, start(t, servers(c.nodes[0]), inCluster).Addr())
+	c.beginMigration(t, "b").finish(t)
+	count := func(section, name string) (n int) {
+		_, rest, _ := strings.Cut(tell(t, c.nodes[0], "INFO", section), name)
+		_, _ = fmt.Sscanf(rest, "%d", &n) // a missing field counts as 0
+		return n
+	}
+	rounds := func() int { return count("commandstats", "cmdstat_cluster|shards:calls=") }
+	connections := func() int { return count("stats", "total_connections_received:") }
+	first, before := rounds(), connections()
+	expect(t, "SET", client.do("SET", "b", "1"), "+OK\r\n")
+	eventually(t, "Ringmain has asked 12 times", func() bool { return rounds() >= first+12 })
+	if opened := connections() - before; opened >= 12 {
+		t.Errorf("Ringmain has opened %d connections", opened)
+	}
+}
