@@ -131,7 +131,7 @@ func version(_ context.Context, args []string, stdout, stderr io.Writer) int {
 func serveFunc(drainCtx context.Context) func(context.Context, []string, io.Writer, io.Writer) int {
 	return func(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		flags := cli.NewFlags(serveCommand, stdout, stderr)
-		file := flags.Config()
+		path := flags.Config()
 		watch := flags.Bool("watch", false, "reload the configuration when the file changes")
 		rest, code, done := flags.Parse(args)
 		if done {
@@ -143,21 +143,22 @@ func serveFunc(drainCtx context.Context) func(context.Context, []string, io.Writ
 		hangups := make(chan os.Signal, 1)
 		signal.Notify(hangups, syscall.SIGHUP)
 		defer signal.Stop(hangups)
-		load := config.LoadDefault
-		if flags.Given("config") {
-			load = func() (*config.Config, error) { return config.Load(*file) }
+		file := config.File{Path: *path, Optional: !flags.Given("config")}
+		if err := file.CanReload(); err != nil && app.TakesOver() { // the old process has emptied the pipe
+			return flags.Fail(err)
 		}
-		contents, _ := config.ReadFile(*file) // with --watch, Ringmain reloads the file when it no longer has these contents
-		cfg, err := load()
+		cfg, contents, err := file.Load()
 		if err != nil {
 			return flags.Fail(err)
 		}
 		lines := app.NewLogWriter(stderr)
 		log := app.NewLog(cfg.Log, lines)
-		source := app.Source{Load: load, Log: log.Use, Hangups: hangups}
+		source := app.Source{Load: file.Reload, CanLoad: file.CanReload, Log: log.Use, Hangups: hangups}
 		if *watch {
-			source.File = *file
-			source.Contents = contents
+			source.File, source.Contents = file.Path, contents
+			if err := file.CanReload(); err != nil {
+				log.Warn("--watch has no effect", "cause", err)
+			}
 		}
 		err = app.Serve(ctx, cfg, source, log.Logger, func(ctx context.Context, proxy *app.App) error {
 			return runUntil(ctx, drainCtx, proxy.Run, proxy.DrainTime)

@@ -19,6 +19,8 @@ import (
 type Source struct {
 	// Load reads the configuration again.
 	Load func() (*config.Config, error)
+	// CanLoad returns an error if neither Load nor a new process can read the configuration again. It may be nil.
+	CanLoad func() error
 	// Log applies the settings of the log.
 	Log func(config.Log)
 	// The channel Hangups gets a value for each SIGHUP to the process. The App then reloads the configuration.

@@ -168,6 +168,11 @@ func (a *App) canUpgrade() (badge string, err error) {
 	if os.Getpid() == 1 {
 		return "", errors.New("this is process 1, so the container would end with it: replace the container instead")
 	}
+	if canLoad := a.reloading.CanLoad; canLoad != nil {
+		if err := canLoad(); err != nil {
+			return "", err
+		}
+	}
 	return a.checkCopies()
 }
 

@@ -20,6 +20,9 @@ type predecessor struct {
 	sockets []socket
 }
 
+// TakesOver reports whether a running Ringmain has started this process for an upgrade. Call it before Serve.
+func TakesOver() bool { return os.Getenv(offerVariable) != "" }
+
 // findPredecessor returns the process that this process replaces, or nil if there is none.
 func findPredecessor(ctx context.Context, log *slog.Logger) *predecessor {
 	text, found := os.LookupEnv(offerVariable)

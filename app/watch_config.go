@@ -55,6 +55,9 @@ type watchedFile struct {
 
 // changed reads the file, and reports whether its contents are new, and have stayed the same since the last call.
 func (f *watchedFile) changed() bool {
+	if (config.File{Path: f.path}).CanReload() != nil {
+		return false
+	}
 	contents, err := config.ReadFile(f.path)
 	complete := err == nil && bytes.Equal(contents, f.last) // an error is normal here: some programs delete the file before they write a new one
 	f.last = contents

@@ -43,10 +43,8 @@ func importFile(_ context.Context, args []string, stdout, stderr io.Writer) int 
 	}
 	imported, err := config.LoadNutcracker(rest[1], *open)
 	if problems := (config.Problems)(nil); errors.As(err, &problems) {
-		for _, f := range problems {
-			fmt.Fprintln(stderr, f.Error())
-		}
-		fmt.Fprintf(stderr, "%s is not imported: %s\n", rest[1], config.Count(len(problems), "error"))
+		fmt.Fprintln(stderr, problems.Error())
+		fmt.Fprintf(stderr, "%s is not imported: %s\n", rest[1], problems.Count())
 		return ExitError
 	}
 	if err == nil {

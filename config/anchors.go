@@ -12,6 +12,9 @@ import (
 // could expand to billions of values.
 const maxCopied = 1 << 15
 
+// maxRepeatedText limits the total length of all values, including those that aliases repeat, in bytes.
+const maxRepeatedText = 4 * maxFile
+
 // references has the YAML anchors (&name) and aliases (*name) of a file.
 type references struct {
 	// targets has the value that each alias refers to.
@@ -27,7 +30,7 @@ type references struct {
 // last anchor before it that has the same name. But an alias within the value of an anchor never refers to this anchor,
 // so no value can contain itself.
 func findReferences(n ast.Node, size int) *references {
-	r := &references{map[*ast.AliasNode]ast.Node{}, map[*ast.AnchorNode]bool{}, size + maxCopied}
+	r := &references{map[*ast.AliasNode]ast.Node{}, map[*ast.AnchorNode]bool{}, min(size, maxTokens) + maxCopied}
 	r.walk(n, map[string]*ast.AnchorNode{})
 	return r
 }
@@ -68,7 +71,7 @@ func (d *decoder) target(n ast.Node, path string, secret bool) (ast.Node, bool) 
 		switch n.(type) {
 		case *ast.AnchorNode, *ast.AliasNode, *ast.TagNode:
 		default:
-			return n, d.withinLimit(n, path)
+			return n, d.withinLimit(n, path, 1)
 		}
 		next, problem := d.dereference(n, secret)
 		if problem != "" {
@@ -110,14 +113,17 @@ func (d *decoder) dereference(n ast.Node, secret bool) (value ast.Node, problem 
 	return n, ""
 }
 
-// withinLimit is called for each value that is decoded. It returns false if aliases and merge keys have repeated too
+// withinLimit is called before count values are decoded. It returns false if aliases and merge keys have repeated too
 // many values.
-func (d *decoder) withinLimit(n ast.Node, path string) bool {
+func (d *decoder) withinLimit(n ast.Node, path string, count int) bool {
 	r := d.references
 	if r == nil {
 		return true
 	}
-	if r.remaining--; r.remaining == 0 {
+	if r.remaining <= 0 {
+		return false
+	}
+	if r.remaining -= count; r.remaining <= 0 {
 		d.unreadable(n, path, "aliases and merge keys repeat more than %d values", maxCopied)
 		d.broken = append(d.broken, "") // "" is the whole file: report no other errors about it, because its rest is not decoded
 	}
@@ -143,7 +149,7 @@ func (d *decoder) merge(list []entry, lines map[string]int, source ast.Node, pat
 		return list
 	}
 	for _, e := range d.entries(n, path, t) {
-		if !d.withinLimit(n, path) {
+		if !d.withinLimit(n, path, 1) {
 			break
 		}
 		if _, known := lines[e.key]; !known {

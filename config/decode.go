@@ -14,6 +14,15 @@ import (
 // Parse reports no errors about the readable values.
 const maxBroken = 1000
 
+// maxEntries is slightly more than any list or mapping may have. The decoder does not read longer ones.
+const maxEntries = 1024
+
+// mostEntries has the limits of the longer lists and mappings, by key.
+var mostEntries = map[string]any{
+	"listeners": maxListeners, "users": maxUsers, "routes": maxRoutes, "pools": maxPools, "nodes": maxServers, "quorums": maxQuorums,
+	"locks": Count(maxPatterns, "pattern"), "counters": Count(maxPatterns, "pattern"),
+}
+
 // decoder stores the values of a syntax tree in the configuration. General YAML decoders stop at the first error, but
 // this one continues. It also records the line of every value, never shows secrets, and limits the number of values
 // that aliases can repeat.
@@ -37,10 +46,15 @@ type decoder struct {
 	replaced map[string]replacement
 	// expanded is the total length of the environment variables that were inserted into values, in bytes.
 	expanded int
+	// textRead is the total length of the single values that were read, in bytes.
+	textRead int
 }
 
 // problem adds an error about a value, with the position of n in the file.
 func (d *decoder) problem(n ast.Node, path, format string, args ...any) {
+	if len(d.problems) >= maxProblems {
+		return
+	}
 	f := Problem{Path: path, Message: fmt.Sprintf(format, args...)}
 	if pos := n.GetToken().Position; pos != nil {
 		f.Line, f.Column = pos.Line, pos.Column
@@ -54,8 +68,25 @@ func (d *decoder) unreadable(n ast.Node, path, format string, args ...any) {
 	d.problem(n, path, format, args...)
 }
 
+// tooMany reports an error and returns true if a list or mapping with this number of entries cannot be valid.
+func (d *decoder) tooMany(n ast.Node, path string, entries int) bool {
+	if entries <= maxEntries {
+		return false
+	}
+	if most, known := mostEntries[path[strings.LastIndexByte(path, '.')+1:]]; known {
+		d.unreadable(n, path, "must be at most %v, are %d", most, entries)
+	} else {
+		d.unreadable(n, path, "has far too many entries: %d", entries)
+	}
+	d.withinLimit(n, path, entries)
+	return true
+}
+
 // decode reads the value of n and stores it in v. The caller has already set v to its default.
 func (d *decoder) decode(n ast.Node, v reflect.Value, path string) {
+	if len(d.problems) >= maxProblems && !within(path, "admin") { // LoadAdmin must work with any other errors
+		return
+	}
 	_, secret := v.Interface().(Secret)
 	n, ok := d.target(n, path, secret)
 	if pos := n.GetToken().Position; pos != nil {
@@ -96,6 +127,13 @@ func (d *decoder) decode(n ast.Node, v reflect.Value, path string) {
 // finalText replaces the environment variables in the text of a single value, and returns the new text. If there is an
 // error, it reports the error and returns false.
 func (d *decoder) finalText(n ast.Node, text, path string, secret bool) (string, bool) {
+	if d.textRead += len(text); d.textRead > maxRepeatedText {
+		if d.textRead-len(text) <= maxRepeatedText {
+			d.unreadable(n, path, "aliases and merge keys repeat more than %v of text", Size(maxRepeatedText))
+			d.broken = append(d.broken, "")
+		}
+		return "", false
+	}
 	if d.source != nil && d.source.notUTF8 && strings.Contains(text, "\ufffd") {
 		d.unreadable(n, path, "contains a character that is not UTF-8: save the file as UTF-8, not as Latin-1, Windows-1252 or \"ANSI\"")
 		return "", false
@@ -288,7 +326,11 @@ func fieldsOf(t reflect.Type) (index map[string]int, names []string) {
 func (d *decoder) decodeMap(n ast.Node, v reflect.Value, path string) {
 	m := reflect.MakeMap(v.Type())
 	settings, _ := fieldsOf(v.Type().Elem().Elem())
-	for _, e := range d.entries(n, path, v.Type()) {
+	entries := d.entries(n, path, v.Type())
+	if d.tooMany(n, path, len(entries)) {
+		return
+	}
+	for _, e := range entries {
 		if has(settings, e.key) && !hasServers(e.value) && !d.literal {
 			d.unreadable(e.at, join(path, e.key), "is a setting of each of the %s, not a name: indent it and the lines below it further", path)
 			continue

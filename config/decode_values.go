@@ -162,6 +162,9 @@ func (d *decoder) decodeList(n ast.Node, text string, scalar bool, v reflect.Val
 		d.unreadable(n, path, "must be a list%s", why)
 		return
 	}
+	if !d.literal && d.tooMany(n, path, len(items)) { // an import checks only the pools that it does not leave out
+		return
+	}
 	list := reflect.MakeSlice(v.Type(), len(items), len(items))
 	for i, item := range items {
 		d.element(item, list.Index(i).Addr(), fmt.Sprintf("%s[%d]", path, i))

@@ -25,12 +25,15 @@ Start with a copy of the [config.yaml](../config.yaml) in the repository. It has
 explains them. Ringmain reads the file that you give with ~--config FILE~, or else ~config.yaml~ in the working directory.
 If there is no such file, it runs three embedded servers inside its own process, so that you can try Ringmain out.
 
-~ringmain check --config FILE~ lists all errors in a file with their lines. It also warns of valid values that are probably
+~ringmain check --config FILE~ lists the first 50 errors with their lines. It also warns of valid values that are probably
 mistakes, such as ~keys: "lock:"~ without a ~*~. When Ringmain starts, it logs the same warnings.
 
 ## Format
 
 - The file is YAML in UTF-8 or UTF-16, of at most 1 MiB. Unknown and duplicate keys are errors.
+- The file can be a pipe, such as /dev/stdin. Ringmain reads it once, so reloads and upgrades are refused.
+- Invisible characters and unusual spaces around a key or an unquoted value are ignored where YAML allows a space. Elsewhere,
+  they are part of the text, and a warning names them. This also applies to variables and to files with secrets.
 - If you leave a setting out, or give it no value, the default applies.
 - Write durations as ~250ms~, ~30s~ or ~1h30m~, and sizes as ~64KiB~, ~64MiB~, ~1GiB~ or in bytes.
 - **Environment variables:** ~${NAME}~ in a value stands for the variable ~NAME~. ~${NAME:-text}~ stands for ~text~ if the

@@ -15,10 +15,15 @@ import (
 	"github.com/goccy/go-yaml/token"
 )
 
+// maxHints is enough for one hint on each server, route and user.
+const maxHints = maxServers + maxRoutes + maxUsers
+
 // hint records a value that is probably a mistake. If the value is valid, the hint becomes a warning. Otherwise, the
 // hint is added to the error about this value.
 func (d *decoder) hint(path, format string, args ...any) {
-	d.hints = append(d.hints, Problem{Path: path, Message: fmt.Sprintf(format, args...)})
+	if len(d.hints) < maxHints {
+		d.hints = append(d.hints, Problem{Path: path, Message: fmt.Sprintf(format, args...)})
+	}
 }
 
 // explain adds each hint to the error about the same value, if there is one.
@@ -29,7 +34,7 @@ func (d *decoder) explain(problems Problems) {
 				problems[i].Message += "; note that it " + hint.Message
 				break
 			}
-			if problems[i].Path+".password" == hint.Path { // the error is about the section with this password
+			if section, is := strings.CutSuffix(hint.Path, ".password"); is && section == problems[i].Path { // the error is about the section with this password
 				problems[i].Message += "; note that password " + hint.Message
 				break
 			}
@@ -83,7 +88,7 @@ func isGluedComment(text string) bool {
 
 // hintText adds a hint if a single value is probably a mistake.
 func (d *decoder) hintText(n ast.Node, text, path string, secret bool) {
-	if d.literal {
+	if d.literal || Size(len(text)) > maxSecret { // no setting is that long, and the search would be slow
 		return
 	}
 	if why := d.suspicion(n, text, path, secret); why != "" {
@@ -151,7 +156,7 @@ func (d *decoder) cutShort(n ast.Node) bool {
 		return false
 	}
 	line := d.source.line(t.Position.Line)
-	for t.Value != "" { // the key or a comment may contain the same text, so try each place where it occurs
+	for t.Value != "" && Size(len(line)) <= 2*maxSecret { // the key or a comment may contain the same text, so try each place where it occurs
 		_, rest, found := strings.Cut(line, t.Value)
 		if !found {
 			return false
@@ -175,23 +180,20 @@ func oddText(text string) string {
 	}
 	first, _ := utf8.DecodeRuneInString(text)
 	last, size := utf8.DecodeLastRuneInString(text)
-	control := strings.IndexFunc(text, unicode.IsControl)
-	odd := strings.IndexFunc(text, func(r rune) bool { return isInvisible(r) || isOddBlank(r) })
+	odd := unseen(text)
 	switch {
 	case strings.Trim(text, "\r\n") == "":
 		return "is an empty line"
 	case strings.ContainsAny(text, "\r\n"):
 		return "contains a line break, which is part of the text: write it on one line; \\n inside double quotes is a line break, too"
-	case control >= 0:
-		r, _ := utf8.DecodeRuneInString(text[control:])
-		return fmt.Sprintf("contains a control character (U+%04X): a backslash inside double quotes begins an escape; use single quotes", r)
+	case strings.Contains(odd, "control"):
+		return odd + ": a backslash inside double quotes begins an escape; use single quotes"
+	case odd != "":
+		return odd + ", probably from copying: type it again"
 	case strings.ContainsRune(text, utf8.RuneError):
 		return "contains a character that is not UTF-8, or was lost in a conversion: type it again, and save the file as UTF-8"
 	case unicode.IsSpace(first) || unicode.IsSpace(last):
 		return "begins or ends with a space, which is part of the text"
-	case odd >= 0:
-		r, _ := utf8.DecodeRuneInString(text[odd:])
-		return fmt.Sprintf("contains an invisible character or an unusual space (U+%04X), probably from copying: type it again", r)
 	case htmlEntity.MatchString(text):
 		return hasEntity
 	case strings.ContainsRune(typographicQuotes, first) || strings.ContainsRune(typographicQuotes, last):

@@ -1,27 +1,21 @@
 package config
 
 import (
-	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 )
 
 // Load reads, validates and resolves a configuration file. The error is Problems, or an error of
 // the file system if the file cannot be read.
 func Load(path string) (*Config, error) {
-	data, err := ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	return Parse(path, data)
+	c, _, err := File{Path: path}.Load()
+	return c, err
 }
 
 // LoadAdmin reads only the section admin of a configuration file. It is for commands that connect to a running
@@ -33,7 +27,7 @@ func LoadAdmin(path string) (Admin, error) {
 		return Admin{}, err
 	}
 	c, d := decodeFile(data)
-	c.findFiles(filepath.Dir(path)) // ignore missing files, because ReadToken reports them later
+	c.findFiles(folderOf(path)) // ignore missing files, because ReadToken reports them later
 	var problems Problems
 	for _, f := range append(d.problems, c.check()...) {
 		if f.Path != "" && !within(f.Path, "admin") {
@@ -43,52 +37,12 @@ func LoadAdmin(path string) (Admin, error) {
 			f.Line = d.lineOfProblem(f)
 		}
 		f.File = path
-		problems = append(problems, f)
+		problems.add(f)
 	}
 	d.explain(problems)
+	d.source.explainUnseen(problems)
 	d.hideReplaced(problems)
 	return c.Admin, problems.orNil()
-}
-
-// whereabouts returns a text to add to an error if the configuration file is missing. The text names the working
-// directory if path is relative, and all files that have the same name but another extension. If err is another error,
-// whereabouts returns "".
-func whereabouts(path string, err error) string {
-	workingDir, absErr := filepath.Abs(".")
-	if !errors.Is(err, fs.ErrNotExist) || absErr != nil || path == "" {
-		return ""
-	}
-	addition := ""
-	if !filepath.IsAbs(path) {
-		addition = " in the working directory " + workingDir
-	}
-	others, _ := filepath.Glob(strings.TrimSuffix(path, filepath.Ext(path)) + ".y*ml")
-	others = slices.DeleteFunc(others, func(other string) bool { return other == path }) // path itself is in the list if it is a broken link
-	switch {
-	case len(others) > 0:
-		addition += ", but there is " + strings.Join(others, ", ")
-	case path == DefaultFile:
-		addition += ": give the name of the configuration file with --config"
-	}
-	return addition
-}
-
-// ReadFile reads a configuration file. If the file is too large, ReadFile reads only one byte more than the maximum size. This is
-// enough for Parse to return an error.
-func ReadFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("configuration: %w%s", err, whereabouts(path, err))
-	}
-	defer func() { _ = f.Close() }()
-	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	if errors.Is(err, syscall.EISDIR) {
-		return nil, fmt.Errorf("configuration: %s is a directory: give the name of a file in it", path)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("configuration: %w", err)
-	}
-	return data, nil
 }
 
 // Parse validates and resolves the contents of a configuration file. Messages show name as the path of the file. Like
@@ -102,21 +56,28 @@ func Parse(name string, data []byte) (*Config, error) {
 // parse does the work of Parse. It looks up the cgroup limits in root, which is the root of the file system except in tests.
 func parse(name string, data []byte, root fs.FS) (*Config, error) {
 	c, d := decodeFile(data)
+	if d.gaveUp() { // no further error would be shown, so save the time for the checks
+		c = Default()
+	}
 	problems := c.check()
-	warnings := c.warnings(d) // call this before readSecrets: afterwards, all passwords look as if they were written in the file
-	missing := c.findFiles(filepath.Dir(name))
+	var warnings []Problem
+	if len(problems)+len(d.problems) == 0 {
+		warnings = c.warnings(d) // call this before readSecrets: afterwards, all passwords look as if they were written in the file
+	}
+	missing := c.findFiles(folderOf(name))
 	secrets := c.readSecrets()
 	// If a file is missing, do not also report that it cannot be read.
 	unread := slices.DeleteFunc(append(secrets.problems, c.readCertificates()...), func(f Problem) bool {
 		return slices.ContainsFunc(missing, func(m Problem) bool { return m.Path == f.Path })
 	})
 	for _, f := range slices.Concat(problems, missing, unread) {
-		if !d.isUnreadable(f.Path) {
+		if len(d.problems) < maxProblems && !d.isUnreadable(f.Path) {
 			f.Line = d.lineOfProblem(f)
 			d.problems = append(d.problems, f)
 		}
 	}
 	d.explain(d.problems)
+	d.source.explainUnseen(d.problems)
 	d.hideReplaced(d.problems)
 	for i := range d.problems {
 		d.problems[i].File = name
@@ -126,9 +87,12 @@ func parse(name string, data []byte, root fs.FS) (*Config, error) {
 	}
 	c.Warnings = slices.Concat(warnings, d.hints, secrets.hints, c.certificateWarnings(time.Now()))
 	for i := range c.Warnings {
-		c.Warnings[i].File, c.Warnings[i].Line = name, d.lineOf(c.Warnings[i].Path)
+		c.Warnings[i].Line = d.lineOf(c.Warnings[i].Path)
 	}
-	sortProblems(c.Warnings)
+	c.Warnings = withoutRepeats(append(c.Warnings, d.source.hiddenLines()...))
+	for i := range c.Warnings {
+		c.Warnings[i].File = name
+	}
 	c.resolve(root)
 	return c, nil
 }
@@ -139,6 +103,7 @@ func decodeFile(data []byte) (*Config, *decoder) {
 	c := Default()
 	d := newDecoder()
 	body, source, problem := readTree(data)
+	d.source = source
 	if problem == nil && body == nil {
 		problem = &Problem{Message: "is empty, or has only comments: " + smallest}
 	}
@@ -147,7 +112,7 @@ func decodeFile(data []byte) (*Config, *decoder) {
 		d.broken = append(d.broken, "") // "" is the path of the whole file, which cannot be read
 		return c, d
 	}
-	d.source, d.references = source, findReferences(body, len(source.text))
+	d.references = findReferences(body, len(source.text))
 	d.decode(body, reflect.ValueOf(c).Elem(), "")
 	return c, d
 }
@@ -167,10 +132,12 @@ const tryOut = "pools: {main: {embedded: 3}}"
 // servers, to try Ringmain out, and with a note for the log. But if there is a file with a similar name, the user probably
 // meant this file, and LoadDefault returns an error.
 func LoadDefault() (*Config, error) {
-	c, err := Load(DefaultFile)
-	if !errors.Is(err, fs.ErrNotExist) {
-		return c, err
-	}
+	c, _, err := File{Path: DefaultFile, Optional: true}.Load()
+	return c, err
+}
+
+// withoutFile returns the result of LoadDefault if there is no DefaultFile. err is the error that says so.
+func withoutFile(err error) (*Config, error) {
 	workingDir, absErr := filepath.Abs(".")
 	if absErr != nil {
 		return nil, err
@@ -180,7 +147,8 @@ func LoadDefault() (*Config, error) {
 			return nil, fmt.Errorf("there is no %s in %s, but there is %s: rename it, or give its name with --config", DefaultFile, workingDir, strings.Join(meant, ", "))
 		}
 	}
-	if c, err = Parse(DefaultFile, []byte(tryOut)); err != nil {
+	c, err := Parse(DefaultFile, []byte(tryOut))
+	if err != nil {
 		return nil, err
 	}
 	c.Warnings = nil

@@ -37,7 +37,7 @@ func LoadNutcracker(path string, allowOpen bool) (*Imported, error) {
 func ImportNutcracker(name string, data []byte, allowOpen bool) (*Imported, error) {
 	i := &nutcrackerImport{decoder: newDecoder(), allowOpen: allowOpen}
 	i.literal = true
-	body, problem := syntaxTree(data)
+	body, source, problem := readTree(data)
 	switch {
 	case problem != nil:
 		i.problems = append(i.problems, *problem)
@@ -52,8 +52,10 @@ func ImportNutcracker(name string, data []byte, allowOpen bool) (*Imported, erro
 	i.convert()
 	result := &Imported{}
 	if len(i.problems) == 0 {
-		result = i.finish(name)
+		i.notes = append(i.notes, source.repairs()...)
+		result = i.finish(name, source)
 	}
+	source.explainUnseen(i.problems)
 	for _, list := range [][]Problem{i.problems, i.notes} {
 		for n := range list {
 			list[n].File = name
@@ -117,7 +119,7 @@ func (i *nutcrackerImport) given(pool, key string) bool {
 // wrong adds an error about a value in the original file.
 func (i *nutcrackerImport) wrong(path, format string, args ...any) {
 	if !i.isUnreadable(path) {
-		i.problems = append(i.problems, Problem{Path: path, Line: i.lineOf(path), Message: fmt.Sprintf(format, args...)})
+		i.problems.add(Problem{Path: path, Line: i.lineOf(path), Message: fmt.Sprintf(format, args...)})
 	}
 }
 
@@ -128,7 +130,7 @@ func (i *nutcrackerImport) note(path, format string, args ...any) {
 
 // finish writes the new configuration and parses it. If there are errors, it reports them with their places in the
 // original file.
-func (i *nutcrackerImport) finish(name string) *Imported {
+func (i *nutcrackerImport) finish(name string, source *fileText) *Imported {
 	c, err := Parse(name, i.write(name, true))
 	if problems, ok := err.(Problems); ok {
 		for _, f := range problems {
@@ -142,13 +144,14 @@ func (i *nutcrackerImport) finish(name string) *Imported {
 		}
 		i.note(i.originalPath(w.Path), "%s", i.withOriginalPaths(w.Message))
 	}
-	sortProblems(i.notes)
 	seen := map[Problem]bool{} // Parse warns twice about the same password, because both servers and clients use it
 	i.notes = slices.DeleteFunc(i.notes, func(note Problem) bool {
 		before := seen[note]
 		seen[note] = true
 		return before
 	})
+	i.notes = withoutRepeats(i.notes)
+	source.explainUnseen(i.notes)
 	return &Imported{YAML: i.write(name, i.allowOpen), Config: c}
 }
 

@@ -91,6 +91,10 @@ func (i *nutcrackerImport) pool(path string, from *nutcrackerPool) *Pool {
 	}
 	i.refuse(path, from)
 	i.timeout(path, from.Timeout, p)
+	if len(from.Servers) > maxEntries {
+		i.wrong(path+".servers", "must be at most %d, are %d", maxServers, len(from.Servers))
+		return p
+	}
 	for n, text := range from.Servers {
 		node, err := nutcrackerServer(text)
 		if err != nil {

@@ -41,24 +41,67 @@ func (p Problem) Error() string {
 	return b.String()
 }
 
-// Problems is the error of Load, Parse and Validate. It has all errors in the order of the file.
+// Problems is the error of Load, Parse and Validate. It has the errors in the order of the file, but at most maxProblems.
 type Problems []Problem
 
-// maxProblemsShown is the maximum number of problems in the text of an error. A file that is not a configuration at all
-// can have thousands of problems.
-const maxProblemsShown = 50
+// A file that is not a configuration at all can have any number of problems. Ringmain collects maxProblems of them, and
+// shows maxProblemsShown.
+const (
+	maxProblems      = 1000
+	maxProblemsShown = 50
+)
 
-// Error has one line for each problem.
+// Error has one line for each of the first problems.
 func (all Problems) Error() string {
 	lines := make([]string, 0, min(len(all), maxProblemsShown+1))
 	for i, p := range all {
 		if i == maxProblemsShown {
-			lines = append(lines, fmt.Sprintf("and %d more", len(all)-i))
+			lines = append(lines, fmt.Sprintf("and %s%d more", all.atLeast(), len(all)-i))
 			break
 		}
 		lines = append(lines, p.Error())
 	}
 	return strings.Join(lines, "\n")
+}
+
+// Count returns a text such as "2 errors".
+func (all Problems) Count() string { return all.atLeast() + Count(len(all), "error") }
+
+func (all Problems) atLeast() string {
+	if len(all) >= maxProblems {
+		return "at least "
+	}
+	return ""
+}
+
+// add appends a problem, unless there are enough already.
+func (all *Problems) add(p Problem) {
+	if len(*all) < maxProblems {
+		*all = append(*all, p)
+	}
+}
+
+// varying matches the parts in which messages of one kind differ.
+var varying = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\d+`)
+
+// withoutRepeats sorts warnings, and keeps the first maxProblemsShown of each kind. The last of these counts the others.
+func withoutRepeats(warnings []Problem) []Problem {
+	sortProblems(warnings)
+	var kept []Problem
+	counts, last := map[string]int{}, map[string]int{} // by kind; last is an index in kept
+	for _, w := range warnings {
+		kind := varying.ReplaceAllString(w.Message, "")
+		kind = kind[:min(len(kind), 24)]
+		if counts[kind]++; counts[kind] <= maxProblemsShown {
+			last[kind], kept = len(kept), append(kept, w)
+		}
+	}
+	for kind, n := range counts {
+		if n > maxProblemsShown {
+			kept[last[kind]].Message += fmt.Sprintf(" (and %d more like this)", n-maxProblemsShown)
+		}
+	}
+	return kept
 }
 
 // orNil sorts the problems and returns them as an error, or nil if there are none. Callers must not return an empty
@@ -105,10 +148,15 @@ func (d *decoder) lineOfProblem(p Problem) int {
 	return line
 }
 
+// gaveUp reports whether the file has so many errors, or such a basic one, that further errors are not reported.
+func (d *decoder) gaveUp() bool {
+	return len(d.problems) >= maxProblems || len(d.broken) > maxBroken || slices.Contains(d.broken, "")
+}
+
 // isUnreadable reports whether the decoder has failed to read the value at path, a part of this value, or a mapping or
 // list that contains the value. In this case, further errors about the value could be wrong.
 func (d *decoder) isUnreadable(path string) bool {
-	if len(d.broken) > maxBroken {
+	if d.gaveUp() {
 		return true
 	}
 	for _, b := range d.broken {

@@ -88,7 +88,9 @@ func (c *Config) lowerLimit(path string, v *Size) {
 
 // note adds a message for the log.
 func (c *Config) note(format string, args ...any) {
-	c.Notes = append(c.Notes, fmt.Sprintf(format, args...))
+	if len(c.Notes) < maxProblemsShown {
+		c.Notes = append(c.Notes, fmt.Sprintf(format, args...))
+	}
 }
 
 // readSecrets reads passwords and other secrets from their files and environment variables.
@@ -124,7 +126,7 @@ func (a *Admin) ReadToken() error {
 func (v *validator) readToken(a *Admin) {
 	v.readSecret("admin", a.source())
 	if token := a.Token.Reveal(); strings.ContainsFunc(token, notVisible) {
-		v.problem("admin", "the token must be visible ASCII characters without spaces")
+		v.problem("admin", "the token must be visible ASCII characters without spaces%s", noteUnseen(a.Token))
 	}
 }
 
@@ -141,7 +143,7 @@ func (v *validator) readSecret(path string, s source) {
 	key, err := s.read()
 	if err != nil {
 		v.problem(path+"."+key, "%v", err)
-	} else if assignment.MatchString(s.secret.Reveal()) && strings.HasSuffix(key, "_file") {
+	} else if assignment.MatchString(s.secret.Reveal()) && s.secret.Unseen() == "" && strings.HasSuffix(key, "_file") {
 		v.hints = append(v.hints, Problem{Path: path + "." + key, Message: "the text in the file begins with the name of a setting, which is part of the secret: the file must only contain the secret"})
 	} else if why := oddText(s.secret.Reveal()); why != "" && key != "" {
 		if cause, _, found := strings.Cut(why, ":"); found && strings.HasPrefix(why, "contains") { // replace the advice after the colon, because it is about YAML

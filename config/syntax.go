@@ -10,25 +10,9 @@ import (
 
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
 )
-
-// These constants limit the size and the complexity of a configuration file. The YAML parser needs a lot of time and
-// memory for deeply nested values, and for mappings with many keys: both grow with the square of the depth, and with
-// the square of the number of keys. The largest valid configuration is well within the limits.
-const (
-	maxFile    = 1 << 20 // bytes
-	maxNesting = 32
-	maxKeys    = 1 << 14
-)
-
-// syntaxTree parses a YAML file, and returns its content as a syntax tree, or nil if the file is empty.
-func syntaxTree(data []byte) (ast.Node, *Problem) {
-	body, _, problem := readTree(data)
-	return body, problem
-}
 
 // readTree parses a YAML file. The result body is its content as a syntax tree, or nil if the file is empty. The result
 // s is the text of the file.
@@ -48,8 +32,8 @@ func readTree(data []byte) (body ast.Node, s *fileText, problem *Problem) {
 	if problem = s.foreignProblem(); problem != nil {
 		return nil, s, problem
 	}
-	tokens := lexer.Tokenize(s.text)
-	if problem := tooComplex(tokens); problem != nil {
+	tokens, problem := tokenize(s.text)
+	if problem != nil {
 		return nil, s, problem
 	}
 	file, err := parser.Parse(tokens, 0, parser.AllowDuplicateMapKey()) // the decoder reports keys that occur twice
@@ -95,38 +79,6 @@ func secondHeader(tokens token.Tokens) *token.Token {
 
 // isHeader reports whether t is a line ---, which begins a document.
 func isHeader(t *token.Token) bool { return t.Type == token.DocumentHeaderType }
-
-// tooComplex returns an error for a file that would take too long to parse, or that contains syntax that Ringmain does not allow.
-func tooComplex(tokens token.Tokens) *Problem {
-	open, keys, dashes, line := 0, 0, 0, 0
-	for i, t := range tokens {
-		if t.Position != nil && t.Position.Line != line {
-			line, dashes = t.Position.Line, 0
-		}
-		switch t.Type {
-		case token.SequenceStartType, token.MappingStartType:
-			open++
-			if i > 0 && unquotedVariable(tokens[i-1], t) {
-				return problemAt(t, "${…} must be in quotes inside [ ] and { }")
-			}
-		case token.SequenceEndType, token.MappingEndType:
-			open--
-		case token.SequenceEntryType:
-			dashes++
-		case token.MappingValueType:
-			keys++
-		case token.MappingKeyType:
-			return problemAt(t, "keys marked with ? are not allowed")
-		}
-		if open > maxNesting || dashes > maxNesting {
-			return problemAt(t, "is nested too deeply")
-		}
-		if keys > maxKeys {
-			return problemAt(t, fmt.Sprintf("has more than %d keys", maxKeys))
-		}
-	}
-	return nil
-}
 
 // unquotedVariable reports whether brace is the { of an environment variable ${…} that is not in quotes. YAML reads
 // this { as the beginning of a mapping. previous is the token before the brace.

@@ -13,7 +13,8 @@ const byteOrderMark = "\ufeff"
 
 // fileText is the text of a configuration file.
 type fileText struct {
-	text string
+	// original is the text before plainBlanks.
+	text, original string
 	// notUTF8 is set if some characters of the file are not valid UTF-8, for example because they are in Latin-1. The
 	// YAML library replaces each of these characters with U+FFFD.
 	notUTF8 bool
@@ -24,7 +25,7 @@ type fileText struct {
 // where YAML expects these.
 func newFileText(data []byte) (*fileText, *Problem) {
 	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(decodeText(data))
-	s := &fileText{text: text, notUTF8: !utf8.ValidString(text)}
+	s := &fileText{text: text, original: text, notUTF8: !utf8.ValidString(text)}
 	if !s.notUTF8 {
 		s.text = plainBlanks(text)
 	}

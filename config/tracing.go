@@ -107,7 +107,7 @@ func (v *validator) readHeaders(t *Tracing) {
 		_, err = t.Header()
 	}
 	if err != nil {
-		v.problem(strings.TrimSuffix("tracing."+key, "."), "%v", err)
+		v.problem(strings.TrimSuffix("tracing."+key, "."), "%v%s", err, noteUnseen(*t.source().secret))
 	}
 }
 

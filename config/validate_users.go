@@ -151,6 +151,7 @@ func (v *validator) userWarnings(c *Config, d *decoder) {
 		for n, r := range c.Routes {
 			if u.KeyPrefix != "" && len(r.Prefix) > len(u.KeyPrefix) && strings.HasPrefix(r.Prefix, u.KeyPrefix) {
 				v.problem(path+".key_prefix", "routes[%d] sends some of this user's keys to another pool: SCAN and KEYS do not return them", n)
+				break
 			}
 		}
 	}

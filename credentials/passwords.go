@@ -134,6 +134,9 @@ func (f *watchedSecret) check(log *slog.Logger) bool {
 	}
 	f.logged = ""
 	changed := renewed.Reveal() != f.secret.Reveal()
+	if why := renewed.Unseen(); changed && why != "" {
+		log.Warn("the new password "+why, "of", f.place)
+	}
 	f.secret = renewed
 	return changed
 }

@@ -77,6 +77,15 @@ func TestFormerPasswordsAreTriedAfterTheNewOne(t *testing.T) {
 	}
 }
 
+func TestAnInvisibleCharacterInANewPasswordIsLogged(t *testing.T) {
+	r := newRotated(t)
+	r.write("beta\u200b")
+	r.Passwords.check(true)
+	if got := r.log.String(); !strings.Contains(got, "(U+200B) at the end") || strings.Contains(got, "beta") {
+		t.Errorf("the log is %s", got)
+	}
+}
+
 func TestRejectedPasswordIsReadAgainAtOnce(t *testing.T) {
 	r := newRotated(t)
 	r.write("beta")
