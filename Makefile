@@ -10,7 +10,7 @@ TESTTIMEOUT ?= 40m
 NEWER = redis-8 valkey-8 valkey-9
 ON_NEWER = ClusterMap|WithWhichDataAServerIsBack|AreNoLeftovers|$\
 	EveryCommandReplies|HeldBack|CommandsOfAModule|WaitCounts|LocksCountersAndPlainKeys|LocksAreGranted|ScriptsOfLockLibraries|$\
-	EveryAcknowledgedChange|ALockNeverHasTwoHolders|NothingStaleIsReadWhereServers|ScriptsThatUseKeys|ScriptsWithoutKeys|LostItsScripts|$\
+	EveryAcknowledgedChange|ALockNeverHasTwoHolders|NothingStaleIsReadWhereServers|ScriptsThatUseKeys|ScriptsWithoutKeys|StrictKeys|ReportedScripts|LostItsScripts|$\
 	OwnErrors|ScriptsFollowTheirKeys|WhileTheirHashSlotMoves|SELECTInACluster
 
 INTEGRATION = GO="$(GO)" TESTTIMEOUT=$(TESTTIMEOUT) scripts/integration.sh

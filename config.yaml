@@ -200,6 +200,10 @@ pools:
     # If a key has text between these two characters, only that text is hashed. So {user1}:a
     # and {user1}:b are on the same server. "" means that the whole key is always hashed.
     hash_tag: "{}"
+    # With true, a command, transaction or script can only use keys with the same hash tag
+    # together, as in a Redis Cluster. MGET, MSET, DEL and the like still take any keys. With
+    # false, Ringmain only reports such uses: run `ringmain plan` to see them.
+    strict_keys: false
     # What happens to the keys of a server that is down. With fail, commands on these keys
     # return an error until the server is back. Ringmain never deletes anything, and several
     # proxies can use the same servers.

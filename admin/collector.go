@@ -135,6 +135,9 @@ func (e emitter) clients(total *LoopStats) {
 	e.counter(descs.clientReceived, total.Received)
 	e.counter(descs.clientSent, total.Sent)
 	e.counter(descs.authFailures, total.AuthFailures)
+	for i, n := range total.MixedKeys {
+		e.counter(descs.mixedKeys, n, metric.Mixed(i).String())
+	}
 	for i, n := range total.Cut {
 		e.counter(descs.cut, n, metric.Cut(i).String())
 	}

@@ -11,7 +11,7 @@ type descriptions struct {
 
 	connected, accepted, refused, cut, clientReceived, clientSent, authFailures *prometheus.Desc
 
-	commands, commandDuration *prometheus.Desc
+	commands, commandDuration, mixedKeys *prometheus.Desc
 
 	nearReads, nearInvalidated, nearBytes *prometheus.Desc
 
@@ -53,6 +53,7 @@ func describe() *descriptions {
 
 	d.authFailures = d.add("auth_failures_total", "Failed logins of clients.")
 
+	d.mixedKeys = d.add("mixed_keys_total", "Requests that have used keys with different hash tags together, which strict_keys would refuse.", "kind")
 	d.commands = d.add("commands_total", "Commands, including those without a reply, by family and result. "+
 		"clusterdown: not executed; uncertain: may have been executed; refused: not supported.", "family", "result")
 	d.commandDuration = d.add("command_duration_seconds",

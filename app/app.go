@@ -52,6 +52,7 @@ type App struct {
 	passwords  *credentials.Passwords
 	users      map[string]*users.Set // the accounts for the listeners of each pool, see useAccounts
 	proxy      *proxy.Config         // the settings that the event loops use
+	peers      proxy.Peers
 	reloading  reloading
 	tracer     tracer
 

@@ -16,7 +16,7 @@ import (
 // buildLoops creates and starts the event loops.
 func (a *App) buildLoops() error {
 	memory := proxy.NewMemory(int(a.cfg().Limits.Memory), a.cfg().Loops)
-	peers := &proxy.Peers{}
+	peers := &a.peers
 	exporter, err := a.newExporter(a.cfg())
 	if err != nil {
 		return err

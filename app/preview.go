@@ -1,6 +1,9 @@
 package app
 
-import "ringmain/preview"
+import (
+	"ringmain/preview"
+	"ringmain/proxy/mixed"
+)
 
 // Preview returns what Reload would change, as a *preview.Preview. Any goroutine may call it. A preview needs much CPU
 // time. So only one preview is made at a time, and the event loops can use the other CPUs.
@@ -16,5 +19,14 @@ func (a *App) Preview() (any, error) {
 		return nil, err
 	}
 	p.Refused = append(p.Refused, a.pools.RefusedNow(next)...)
+	found, unchecked := a.peers.MixedKeys()
+	p.MixedKeys, p.Unchecked = keyUses(found), keyUses(unchecked)
 	return p, nil
+}
+
+func keyUses(findings []mixed.Finding) (uses []preview.KeyUse) {
+	for _, f := range findings {
+		uses = append(uses, preview.KeyUse{Pool: f.Pool, Kind: f.Kind.String(), Name: f.Name, Detail: f.Detail, Count: f.Count})
+	}
+	return uses
 }

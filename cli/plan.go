@@ -19,8 +19,9 @@ notice, and which keys would move to other servers. For the last part, it comput
 100,000 sample keys. It changes nothing.
 
 Without FILE, it asks the running Ringmain, which compares the configuration in use with the
-changed file. With FILE, it compares this file with the file that --config names. In this case, it
-connects to nothing, so it also works on another machine.`,
+changed file, and lists the requests that have used keys with different hash tags together. With
+FILE, it compares this file with the file that --config names. In this case, it connects to
+nothing, so it also works on another machine.`,
 }
 
 // plan runs `ringmain plan`.

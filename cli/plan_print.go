@@ -62,6 +62,8 @@ func printPlan(w io.Writer, p *preview.Preview) error {
 	out := &textWriter{w: w}
 	if len(p.Changes) == 0 {
 		out.add("Both configurations have the same values.")
+		out.begun = true
+		printKeyUses(out, p)
 		return out.err
 	}
 	out.list("A reload would be refused, and change nothing", "", p.Refused)
@@ -71,7 +73,21 @@ func printPlan(w io.Writer, p *preview.Preview) error {
 	for i := range p.Pools {
 		printPool(out, &p.Pools[i])
 	}
+	printKeyUses(out, p)
 	return out.err
+}
+
+// printKeyUses writes the requests that depend on keys being on the same server.
+func printKeyUses(out *textWriter, p *preview.Preview) {
+	var found, unchecked []string
+	for _, u := range p.MixedKeys {
+		found = append(found, fmt.Sprintf("%8d  pool %s: %s %s %s", u.Count, u.Pool, u.Kind, u.Name, u.Detail))
+	}
+	for _, u := range p.Unchecked {
+		unchecked = append(unchecked, fmt.Sprintf("pool %s: %s %s: %s", u.Pool, u.Kind, u.Name, u.Detail))
+	}
+	out.list("Uses of keys with different hash tags since the start, which strict_keys refuses and more servers can break", "", found)
+	out.list("Not checked for such uses", "", unchecked)
 }
 
 // changeLines returns a line for each change. If many elements of a list were added or removed, there is a single line

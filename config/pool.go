@@ -39,6 +39,10 @@ type Pool struct {
 	// HashTag is a pair of characters, such as {}. If a key contains text between them, only this text selects the
 	// server. So keys with the same text are on the same server. "" turns this off.
 	HashTag string `yaml:"hash_tag"`
+	// StrictKeys refuses commands, transactions and scripts that use keys with different hash tags together, as a Redis
+	// Cluster does, even if the keys share a server. This includes keys that a script does not declare. Otherwise,
+	// Ringmain only [reports such uses](keys.md).
+	StrictKeys bool `yaml:"strict_keys"`
 	// OnNodeDown is what happens to the keys of a server that is down. `fail`: commands on these keys return an error
 	// until the server is back. `reroute`, for caches: the other servers take over the keys until the server is back.
 	// For this, Ringmain deletes data on all servers of the pool, so these servers must not be used for anything

@@ -76,7 +76,7 @@ func poolOf(change Change) string {
 func (c *Config) changesInPlace(next *Config, change Change) bool {
 	before, after := c.Pools[poolOf(change)], next.Pools[poolOf(change)]
 	switch {
-	case serverPasswords.MatchString(change.Path):
+	case serverPasswords.MatchString(change.Path), strings.HasSuffix(change.Path, ".strict_keys"):
 		return true
 	case changeableNodes.MatchString(change.Path):
 		return before.ServersCanChange() && after.ServersCanChange() || c.Topology.Shared() && before.Reroutes() && after.Reroutes()

@@ -75,6 +75,23 @@ var serverErrorNames = [ServerErrors]string{"connect", "lost", "deadline", "hand
 // String returns the value for the label of the metric.
 func (e ServerError) String() string { return serverErrorNames[e] }
 
+// Mixed is the kind of request that has used keys with different hash tags together.
+type Mixed uint8
+
+// The kinds of such requests.
+const (
+	MixedCommand Mixed = iota
+	MixedTransaction
+	MixedScript
+	MixedFunction
+	MixedKinds int = iota // the number of kinds
+)
+
+var mixedNames = [MixedKinds]string{"command", "transaction", "script", "function"}
+
+// String returns the value for the label of the metric.
+func (m Mixed) String() string { return mixedNames[m] }
+
 // Clients has an event loop's counters for its clients.
 type Clients struct {
 	Cut [Cuts]uint64
@@ -82,11 +99,14 @@ type Clients struct {
 	Received, Sent uint64
 	// AuthFailures counts logins with a wrong password or an unknown name.
 	AuthFailures uint64
+	// MixedKeys counts the requests that strict_keys would have refused.
+	MixedKeys [MixedKinds]uint64
 }
 
 // Add adds the counters of o.
 func (c *Clients) Add(o *Clients) {
 	addEach(c.Cut[:], o.Cut[:])
+	addEach(c.MixedKeys[:], o.MixedKeys[:])
 	c.Received += o.Received
 	c.Sent += o.Sent
 	c.AuthFailures += o.AuthFailures

@@ -103,7 +103,7 @@ func (all *Pools) servers() *servers { return all.inUse.Load() }
 func (all *Pools) Configure(cfg *proxy.Config) {
 	s := all.servers()
 	cfg.Snapshot, cfg.Backends, cfg.Readers, cfg.Preconnect = s.snapshot, s.options, s.readers, s.preconnect
-	cfg.Unserved, cfg.Hedges = all.unserved(s), Hedges(all.cfg())
+	cfg.Unserved, cfg.Hedges, cfg.StrictKeys = all.unserved(s), Hedges(all.cfg()), strictKeys(all.cfg())
 	cfg.Near = all.nearCache(s)
 	all.near.Store(&nearCaches{cache: cfg.Near})
 }

@@ -39,11 +39,22 @@ func Hedges(cfg *config.Config) map[string]hedge.Settings {
 	return byPool
 }
 
-// Reconfigure is called during a reload. It updates the fields Backends, Readers, Hedges and Near of cfg, the
+// strictKeys returns the value of proxy.Config.StrictKeys for a configuration.
+func strictKeys(cfg *config.Config) map[string]bool {
+	strict := map[string]bool{}
+	for name, p := range cfg.Pools {
+		if p.StrictKeys {
+			strict[name] = true
+		}
+	}
+	return strict
+}
+
+// Reconfigure is called during a reload. It updates the fields Backends, Readers, Hedges, StrictKeys and Near of cfg, the
 // configuration of the proxy.
 func (all *Pools) Reconfigure(cfg *proxy.Config) {
 	cfg.Backends, cfg.Readers, cfg.Hedges = all.renewOptions(), all.servers().readers, Hedges(all.cfg())
-	cfg.Near = all.near.Load().cache
+	cfg.StrictKeys, cfg.Near = strictKeys(all.cfg()), all.near.Load().cache
 }
 
 // renewOptions returns the options of all servers, with the settings of the configuration in force. If the options of a

@@ -25,6 +25,21 @@ type Preview struct {
 	Effects []string `json:"effects"`
 	// Pools are the pools with keys that would move.
 	Pools []Pool `json:"pools"`
+	// MixedKeys has the requests since the start that strict_keys would have refused, and Unchecked the scripts and functions
+	// for which this is not known. Only a running Ringmain fills these lists.
+	MixedKeys []KeyUse `json:"mixed_keys,omitempty"`
+	Unchecked []KeyUse `json:"unchecked,omitempty"`
+}
+
+// KeyUse says how a command, transaction, script or function has used keys.
+type KeyUse struct {
+	Pool string `json:"pool"`
+	Kind string `json:"kind"`
+	// Name is the name of a command or function, or the digest of a script. For a transaction, it is the command that has
+	// added a second hash tag.
+	Name   string `json:"name"`
+	Detail string `json:"detail"`
+	Count  uint64 `json:"count"`
 }
 
 // Compare returns the difference between the configuration in use (current) and a new configuration (next). Both must be

@@ -56,6 +56,8 @@ type Config struct {
 	// Hedges has the settings of the pools with `hedge`, by the name of the pool. If a read in such a pool is late,
 	// Ringmain also sends it to another server that can execute it (see Readers).
 	Hedges map[string]hedge.Settings
+	// StrictKeys has the names of the pools with `strict_keys`.
+	StrictKeys map[string]bool
 	// Unserved lists servers by their indexes in Snapshot. These servers must not be used until a view of their pool
 	// contains them.
 	Unserved []int32
@@ -124,6 +126,7 @@ type Core struct {
 	monitorState
 	hedging
 	nearCaching
+	guarding
 	scripts       scripts.Known
 	heavy         heavy.Commands
 	slowCommands  int // see maxSlow
@@ -136,6 +139,7 @@ type Core struct {
 type current struct {
 	request       resp.Request
 	scratch       []byte // see Session.scratch
+	guardBuffer   []byte // see Session.sendScript
 	noteBuffer    []byte // see Core.requestText
 	split         router.Split
 	fanoutCommand fanout.Command
@@ -253,7 +257,7 @@ func (l *freeList[T]) put(object *T, limit int) {
 
 // Reconfigure replaces the Config, and applies the current settings of the listeners and their accounts to all clients.
 // When Reconfigure has returned on every loop, clients can no longer begin commands that the new settings forbid. Only
-// Limits, Local, Traces, Backends, Hedges, QuorumKeys, QuorumKeysEpoch and Locks of cfg may differ from the earlier
+// Limits, Local, Traces, Backends, Hedges, StrictKeys, QuorumKeys, QuorumKeysEpoch and Locks of cfg may differ from the earlier
 // Config. The comment on backend.Server.Use says which options in Backends can change.
 func (c *Core) Reconfigure(cfg *Config) {
 	for i, opt := range cfg.Backends {

@@ -117,11 +117,9 @@ func (x *explanation) refusal() string {
 	if x.cmd.Policy != command.SameServer {
 		return ""
 	}
-	place, found, text := x.s.commonPlace(x.cmd, x.args)
-	if found && text == "" {
-		text = x.s.placeError(x.cmd, x.args, place)
-	}
-	return text
+	var keys requestKeys
+	x.s.checkKeys(&keys, x.cmd, x.args)
+	return keys.text
 }
 
 // summary returns the first line, which says where the command is executed. keys is the number of its keys.

@@ -76,7 +76,7 @@ func (s *Session) dispatch(r *resp.Request, size int) (done bool) {
 // dispatchSpecial executes the commands that are not simply forwarded. If a client is in a special state, for example
 // in a transaction, dispatchSpecial executes all its commands (see mode.fastPath).
 func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size int) (done bool) {
-	s.currentEdit = nil
+	s.currentEdit, s.guarded = nil, false
 	if s.inSubscribeMode() && s.refusedInSubscribeMode(cmd) {
 		return true
 	}
@@ -93,14 +93,17 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 		}
 		size += grown
 	}
-	if !s.settingsReady(cmd, r.Args) {
+	if !s.settingsReady(cmd, r.Args) || callsFunction(cmd) && !s.librariesReady(cmd, r.Args) {
 		return false
 	}
 	if s.inMulti() && s.isQueued(cmd) {
 		s.queueCommand(cmd, r)
+		s.libraries = nil
 		return true
 	}
-	done = s.runCommand(cmd, r, size)
+	if done = s.runCommand(cmd, r, size); done {
+		s.libraries = nil
+	}
 	if intercepted && done {
 		s.showMonitors(cmd, r.Args)
 	}

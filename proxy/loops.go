@@ -9,6 +9,7 @@ import (
 	"ringmain/command"
 	"ringmain/metric"
 	"ringmain/proxy/local"
+	"ringmain/proxy/mixed"
 	"ringmain/proxy/pubsub"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
@@ -20,6 +21,9 @@ type Peers struct {
 	mu      sync.Mutex
 	cores   []*Core
 	scripts scripts.Shared
+	// mixedKeys has the requests that strict_keys would refuse, and unchecked the scripts and functions for which this is
+	// not known.
+	mixedKeys, unchecked mixed.List
 	// subscriptionCounts counts the subscriptions of the clients of all loops.
 	subscriptionCounts pubsub.Counts
 
@@ -302,9 +306,7 @@ func (s *Session) showQueuedCommands(tx *transaction) {
 		var p resp.Parser
 		var r resp.Request
 		if n, err := p.Next(tx.raw[q.start:q.end], &s.core.Limits.Request, &r); err == nil && n > 0 {
-			if callsScript(q.cmd) {
-				r.Args[1] = scripts.WithoutPrologue(r.Args[1])
-			}
+			copy(r.Args, q.called)
 			s.showMonitors(q.cmd, r.Args)
 		}
 	}

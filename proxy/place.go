@@ -128,56 +128,71 @@ func (s *Session) updateWatchConn(request []byte) {
 
 // sameServer executes a command whose keys must all be at one place.
 func (s *Session) sameServer(cmd *command.Command, r *resp.Request, size int) (done bool) {
-	place, found, text := s.commonPlace(cmd, r.Args)
-	switch {
-	case text != "":
-	case found:
-		text = s.placeError(cmd, r.Args, place)
-	case s.callsWithoutKeys(cmd, r.Args):
-		return s.callWithoutKeys(cmd, r, size)
-	default:
-		place = s.anyPlace()
-		if s.core.Servers.Snapshot().IsCluster(place.Server) { // follow redirects, because the node may find keys that Ringmain has not found
-			return s.sendToNode(place, s, cmd, r, size)
-		}
+	var keys requestKeys
+	s.checkKeys(&keys, cmd, r.Args)
+	if done = s.sendTogether(&keys, cmd, r, size); done && keys.mixed {
+		s.countKeys(&keys, cmd, r.Args)
 	}
-	switch {
-	case text != "":
-		s.fail(text)
-		return true
-	case cmd.Blocks(r.Args):
-		return s.runBlocking(place, cmd, r, size)
-	case found && s.core.Readers != nil:
-		place = s.chooseReplica(cmd, place, keysOf(cmd, r.Args))
-	}
-	return s.sendToPlace(place, cmd, r, size)
+	return done
 }
 
-// commonPlace returns the place of all keys of a request. If the keys are at different places, or if one of them is
-// reserved, text is the error. Otherwise, text is "". found is false if the request has no keys, or if Ringmain cannot
-// find them because the request is invalid. The caller can send an invalid request to any server, which returns the
-// right error.
-func (s *Session) commonPlace(cmd *command.Command, args [][]byte) (place router.Place, found bool, text string) {
-	keys := cmd.KeyPositions(args)
-	for {
-		i, ok := keys.Next()
-		if !ok {
-			break
-		}
-		p := s.place(args[i])
-		switch {
-		case isReserved(args[i]):
-			text = errReserved
-		case found && p != place && text == "":
-			text = resp.TextCrossSlot
-		case !found:
-			place, found = p, true
+// sendTogether sends a command to the place of its keys, or answers with their error.
+func (s *Session) sendTogether(keys *requestKeys, cmd *command.Command, r *resp.Request, size int) (done bool) {
+	place := keys.place
+	switch {
+	case keys.text != "":
+		s.fail(keys.text)
+		return true
+	case !keys.found:
+		place = s.anyPlace()
+	case cmd.Blocks(r.Args):
+	case s.core.Readers != nil:
+		place = s.chooseReplica(cmd, place, keysOf(cmd, r.Args))
+	}
+	switch {
+	case (callsScript(cmd) || callsFunction(cmd)) && !keys.invalid:
+		return s.callScript(place, keys, cmd, r, size)
+	case !keys.found && s.core.Servers.Snapshot().IsCluster(place.Server): // follow redirects, because the node may find keys that Ringmain has not found
+		return s.sendToNode(place, s, cmd, r, size)
+	case cmd.Blocks(r.Args):
+		return s.runBlocking(place, cmd, r, size)
+	}
+	return s.sendWhole(place, cmd, r, size)
+}
+
+// requestKeys describes the keys of a request that cannot be split. The slices are arguments of the request.
+type requestKeys struct {
+	// found is false if the request has no keys, or is invalid. Any server returns the right error for an invalid request.
+	found, invalid bool
+	// If mixed is set, other is a key, or a pattern of SORT, that does not have the hash tag of first.
+	mixed        bool
+	first, other []byte
+	place        router.Place // of first
+	text         string       // the error for the client, or ""
+}
+
+// findKeys fills keys, which must be zero. It sets an error if the keys are at different places, or if one is reserved.
+func (s *Session) findKeys(keys *requestKeys, cmd *command.Command, args [][]byte) {
+	snapshot, positions := s.core.Servers.Snapshot(), cmd.KeyPositions(args)
+	for i, ok := positions.Next(); ok; i, ok = positions.Next() {
+		key := args[i]
+		switch p := s.placeIn(snapshot, key); {
+		case isReserved(key):
+			keys.text = errReserved
+		case !keys.found:
+			keys.place, keys.first, keys.found = p, key, true
+		case !keys.mixed && (p != keys.place || !s.sameTag(keys.first, key)):
+			keys.mixed, keys.other = true, key
+			fallthrough
+		default:
+			if p != keys.place && keys.text == "" {
+				keys.text = resp.TextCrossSlot
+			}
 		}
 	}
-	if keys.Invalid() {
-		return place, false, ""
+	if positions.Invalid() {
+		*keys = requestKeys{invalid: true}
 	}
-	return place, found, text
 }
 
 // anyPlace returns a place of the session's default pool: the first one with a server that is not known to be down. If
@@ -226,26 +241,35 @@ const (
 // sortError returns an error if the BY or GET pattern of a SORT can match keys at other places. Otherwise, it returns
 // "". place is the place of the sorted key. A Redis Cluster returns the same errors.
 func (s *Session) sortError(args [][]byte, place router.Place) string {
+	option, _ := findPattern(args, func(pattern []byte) bool { return !s.patternStaysAt(place, pattern) })
+	switch option {
+	case "BY":
+		return errSortBy
+	case "GET":
+		return errSortGet
+	}
+	return ""
+}
+
+// findPattern returns the first pattern of a SORT for which wanted is true, and its option: BY or GET, or "" if there is none.
+func findPattern(args [][]byte, wanted func(pattern []byte) bool) (option string, pattern []byte) {
 	for i := 2; i+1 < len(args); i++ {
-		option, pattern := args[i], args[i+1]
-		switch {
-		case command.IsWord(option, "limit"):
+		switch arg := args[i]; {
+		case command.IsWord(arg, "limit"):
 			i += 2
-		case command.IsWord(option, "store"):
+		case command.IsWord(arg, "store"):
 			i++
-		case command.IsWord(option, "by"):
-			i++
-			if !s.patternStaysAt(place, pattern) {
-				return errSortBy
+		case command.IsWord(arg, "by"):
+			if i++; wanted(args[i]) {
+				return "BY", args[i]
 			}
-		case command.IsWord(option, "get"):
-			i++
-			if !s.patternStaysAt(place, pattern) {
-				return errSortGet
+		case command.IsWord(arg, "get"):
+			if i++; wanted(args[i]) {
+				return "GET", args[i]
 			}
 		}
 	}
-	return ""
+	return "", nil
 }
 
 // patternStaysAt reports whether the given place has all keys that match a BY or GET pattern of SORT. SORT replaces the

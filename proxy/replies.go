@@ -11,6 +11,7 @@ import (
 	"ringmain/metric/hotkeys"
 	"ringmain/proxy/chunks"
 	"ringmain/proxy/near"
+	"ringmain/proxy/scripts"
 )
 
 // slot is the position of one reply in the order of a session's commands.
@@ -24,6 +25,7 @@ type slot struct {
 	noReply     bool          // the client gets no reply (CLIENT REPLY)
 	cached      bool          // the reply is from the near cache
 	ownError    bool          // an error in this slot is from Ringmain or a quorum, not from a script
+	guarded     bool          // the reply is from a guarded script: unless it is an error, edit only needs its beginning
 	command     uint16        // see commandIndex
 	result      metric.Result
 	// If the reply's Receiver is of the type notedRequests, node is the server that got the request, and hashSlot is
@@ -69,7 +71,7 @@ func (s *Session) openSlot(size int) uint64 {
 	sl.requestSize, sl.noReply, sl.startedAt = size, s.noReply, c.loop.Elapsed()
 	sl.command = commandIndex(s.last)
 	if s.currentEdit != nil {
-		sl.edit = s.currentEdit
+		sl.edit, sl.guarded = s.currentEdit, s.guarded
 	}
 	s.pendingRequests += size
 	text := c.requestText()
@@ -144,6 +146,10 @@ func (s *Session) Reply(seq uint64, b []byte, last bool) {
 	switch {
 	case sl.edit != nil:
 		s.hold(sl, b)
+		if sl.guarded && !last && sl.received >= scripts.MaxReport && sl.result == metric.ResultOK {
+			s.applyEdit(sl) // so that a large reply is passed on as it arrives
+			s.flushReplies()
+		}
 	case sl.noReply:
 	case seq == s.replies.head:
 		s.write(b)
@@ -179,13 +185,16 @@ func (s *Session) hold(sl *slot, b []byte) {
 	s.core.watch(s)
 }
 
-// applyEdit is called when the reply in a slot is complete. It replaces this reply with the result of the slot's
-// editFunc.
+// applyEdit replaces the reply in a slot with the result of the slot's editFunc.
 func (s *Session) applyEdit(sl *slot) {
 	held, change := sl.held, sl.edit
 	sl.held, sl.edit = chunks.Buffer{}, nil
 	s.heldReplies -= held.Len()
-	if reply := change(s, held.Joined()); !sl.noReply {
+	reply := change(s, held.Joined())
+	if sl.guarded && sl.result == metric.ResultOK && isFailure(reply) { // the error was behind a report
+		s.noteFailure(sl, reply)
+	}
+	if !sl.noReply {
 		s.hold(sl, reply)
 	}
 	s.core.chunks.Release(&held) // only now, because reply can be a part of held

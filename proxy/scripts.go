@@ -2,9 +2,7 @@ package proxy
 
 import (
 	"bytes"
-	"crypto/sha1"
 	"slices"
-	"strings"
 
 	"github.com/tidwall/redcon"
 
@@ -36,33 +34,80 @@ func callsScript(cmd *command.Command) bool {
 // callsFunction reports whether a command is FCALL or its read-only form.
 func callsFunction(cmd *command.Command) bool { return cmd.ID() == fcallID || cmd.ID() == fcallROID }
 
-// sendToPlace sends a command to the place of all its keys. If the command is EVALSHA, and Ringmain has the script,
-// sendToPlace makes sure that the server has it, too.
-func (s *Session) sendToPlace(place router.Place, cmd *command.Command, r *resp.Request, size int) (done bool) {
-	switch cmd.ID() {
-	case evalshaID, evalshaROID:
-		return s.evalSHA(place, cmd, r, size)
-	case evalID, evalROID:
-		if !s.sendWhole(place, cmd, r, size) {
-			return false
+// callScript executes a valid call of a script or function at a place.
+func (s *Session) callScript(place router.Place, keys *requestKeys, cmd *command.Command, r *resp.Request, size int) (done bool) {
+	var plan scriptPlan
+	switch s.planScript(&plan, keys, cmd, r.Args); {
+	case plan.failure != nil:
+		s.answer(plan.failure)
+	case !s.sendScript(place, &plan, cmd, r, size):
+		return false
+	}
+	s.countUnchecked(&plan)
+	return true
+}
+
+// sendScript sends a call as its plan says.
+func (s *Session) sendScript(place router.Place, plan *scriptPlan, cmd *command.Command, r *resp.Request, size int) (done bool) {
+	c := s.core
+	if plan.name != "" { // only the server sees the new arguments
+		raw := redcon.AppendBulkString(redcon.AppendBulkString(redcon.AppendArray(c.guardBuffer[:0], len(r.Args)), plan.name), plan.argument)
+		for _, arg := range r.Args[2:] {
+			raw = redcon.AppendBulk(raw, arg)
 		}
-		s.core.scripts.Keep(r.Args[1])
-		return true
+		if cap(raw) <= maxScratch {
+			c.guardBuffer = raw
+		}
+		r, size = &resp.Request{Args: r.Args, Raw: raw}, max(size, len(raw))
+	}
+	if original := plan.original; original != nil {
+		if conn := s.connTo(place); !original.LoadedOn(conn) && conn.Refusal() == nil {
+			if !s.admits(place, size+len(original.Body)) {
+				return false
+			}
+			c.loadScript(original, conn)
+		}
+	}
+	if plan.called != nil {
+		return s.evalSHA(place, plan.called, cmd, r, size)
 	}
 	return s.sendWhole(place, cmd, r, size)
 }
 
-// evalSHA sends an EVALSHA. If Ringmain has the script, but does not know whether the server has it, evalSHA first
+// queueScript adds a valid call of a script or function to the transaction.
+func (s *Session) queueScript(keys *requestKeys, cmd *command.Command, r *resp.Request) {
+	var plan scriptPlan
+	s.planScript(&plan, keys, cmd, r.Args)
+	defer s.countUnchecked(&plan)
+	if plan.failure != nil {
+		s.abortTransaction()
+		s.answer(plan.failure)
+		return
+	}
+	tx, sent := s.tx, r
+	if plan.name != "" {
+		sent = &resp.Request{Args: append([][]byte{[]byte(plan.name), []byte(plan.argument)}, r.Args[2:]...)}
+	}
+	if !s.queueForServer(cmd, sent) {
+		return
+	}
+	if sent != r {
+		tx.queued[len(tx.queued)-1].called = copyArgs(r.Args[:2])
+	}
+	for _, script := range [...]*scripts.Script{plan.original, plan.called} {
+		if script != nil {
+			tx.scripts = append(tx.scripts, script)
+		}
+	}
+}
+
+// evalSHA sends an EVALSHA for a known script. If Ringmain does not know whether the server has it, evalSHA first
 // sends SCRIPT LOAD on the same connection. Otherwise, the server might reply NOSCRIPT. The client would then send the
 // script with EVAL, but later commands in its pipeline would already have been executed.
 //
 // Ringmain also loads a script that the server only knows from an EVAL, because newer servers remove such scripts after
 // a while.
-func (s *Session) evalSHA(place router.Place, cmd *command.Command, r *resp.Request, size int) (done bool) {
-	known := s.core.scripts.FindText(r.Args[1])
-	if known == nil {
-		return s.sendWhole(place, cmd, r, size)
-	}
+func (s *Session) evalSHA(place router.Place, known *scripts.Script, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	if handled, done := s.evalHeavy(place, known, cmd, r, size); handled {
 		return done
 	}
@@ -126,7 +171,7 @@ func (l *scriptLoad) Failed(uint64, *backend.Failure) { l.script.NotLoaded(l.con
 type scriptCall struct {
 	s     *Session
 	conn  *backend.Conn
-	begun bool // a piece of the reply has arrived
+	begun bool          // a piece of the reply has arrived
 }
 
 var noScript = []byte("-NOSCRIPT ")
@@ -160,19 +205,6 @@ func (c *scriptCall) release() {
 	core.scriptCalls.put(c, maxFreeScriptCalls)
 }
 
-// scriptOf is called when a transaction queues a command. If the command is EVALSHA, scriptOf returns its script, or
-// nil if Ringmain does not have it. If the command is EVAL, scriptOf stores the script for later EVALSHAs, and returns
-// nil.
-func (s *Session) scriptOf(cmd *command.Command, args [][]byte) *scripts.Script {
-	switch cmd.ID() {
-	case evalID, evalROID:
-		s.core.scripts.Keep(scripts.WithoutPrologue(args[1]))
-	case evalshaID, evalshaROID:
-		return s.core.scripts.FindText(args[1])
-	}
-	return nil
-}
-
 // scriptEverywhere sends SCRIPT LOAD, EXISTS, FLUSH or KILL, or FUNCTION KILL, to every server of the session's pool.
 func (s *Session) scriptEverywhere(cmd *command.Command, r *resp.Request, size int) (done bool) {
 	if cmd.Policy == command.ScriptKill {
@@ -196,7 +228,17 @@ func (s *Session) scriptEverywhere(cmd *command.Command, r *resp.Request, size i
 	}
 	m := s.newPoolMerge(cmd, places, places.Count, places.Place, size)
 	s.updateKeptScripts(m, r.Args, kept)
-	s.sendParts(m, func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, r.Args...) })
+	args := r.Args
+	if cmd.Policy == command.ScriptExists && s.reachesStrictPool() {
+		// EVALSHA will fail if Ringmain lacks the script, so the client must not hear that it exists.
+		args = slices.Clone(args)
+		for i, stored := range m.pool.stored {
+			if !stored {
+				args[2+i] = []byte(unknownDigest)
+			}
+		}
+	}
+	s.sendParts(m, func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, args...) })
 	return true
 }
 
@@ -243,9 +285,6 @@ func (s *Session) killScripts(cmd *command.Command, r *resp.Request, size int) (
 	return true
 }
 
-// If a script or function declares no keys, Ringmain executes it on any server of the pool. It first adds a prologue to
-// the script: a few lines of Lua, which make commands with keys fail (package scripts).
-
 // callsWithoutKeys reports whether a request calls a script or function without declaring keys, and the pool has
 // several servers.
 func (s *Session) callsWithoutKeys(cmd *command.Command, args [][]byte) bool {
@@ -254,147 +293,4 @@ func (s *Session) callsWithoutKeys(cmd *command.Command, args [][]byte) bool {
 	}
 	n, ok := resp.ParseInteger(args[2])
 	return ok && n == 0 && s.core.Servers.Snapshot().AllPlaces(s.scope).Count > 1
-}
-
-// callWithoutKeys executes a request for which callsWithoutKeys is true.
-func (s *Session) callWithoutKeys(cmd *command.Command, r *resp.Request, size int) (done bool) {
-	place := s.anyPlace()
-	if callsFunction(cmd) {
-		return s.callFunction(place, cmd, r, size)
-	}
-	known, request := s.keylessScript(cmd, r)
-	size = length(request.Args)
-	conn := s.connTo(place)
-	load := known != nil && !known.LoadedOn(conn) && conn.Refusal() == nil
-	if load {
-		size += len(known.Body)
-	}
-	if !s.admits(place, size) {
-		return false
-	}
-	if load { // so that SCRIPT EXISTS finds the client's script: the script with the prologue has another digest
-		s.core.loadScript(known, conn)
-	}
-	s.transmit(s, conn, cmd, request, size)
-	return true
-}
-
-// queueWithoutKeys adds a request to the transaction. It is only called if callsWithoutKeys is true for the request.
-func (s *Session) queueWithoutKeys(cmd *command.Command, r *resp.Request) {
-	if callsFunction(cmd) {
-		s.abortTransaction()
-		s.notSupported(cmd, "not within MULTI without keys, where the pool has several servers")
-		return
-	}
-	_, request := s.keylessScript(cmd, r)
-	s.queueForServer(cmd, request)
-}
-
-// unknownDigest is a digest that no script has. An EVALSHA with this digest makes the server return its own NOSCRIPT error.
-var unknownDigest = []byte(strings.Repeat("0", 2*sha1.Size))
-
-// keylessScript returns the request that is sent in place of r: an EVAL with the prologue and the script. This request
-// is valid as long as r is. known is the script without the prologue, or nil if Ringmain does not store it.
-//
-// If r is an EVALSHA, and Ringmain does not have its script, the returned request makes the server reply NOSCRIPT. The
-// client then usually sends the script with EVAL.
-func (s *Session) keylessScript(cmd *command.Command, r *resp.Request) (known *scripts.Script, request *resp.Request) {
-	args := slices.Clone(r.Args)
-	body := args[1]
-	switch cmd.ID() {
-	case evalID, evalROID:
-		known = s.core.scripts.Keep(body)
-	default:
-		if known = s.core.scripts.FindText(body); known == nil {
-			args[1] = unknownDigest
-			return nil, &resp.Request{Args: args}
-		}
-		body = []byte(known.Body)
-	}
-	args[0], args[1] = []byte("EVAL"), scripts.WithPrologue(body)
-	if cmd.ID() == evalROID || cmd.ID() == evalshaROID {
-		args[0] = []byte("EVAL_RO")
-	}
-	sent, called := args[1], scripts.Digest{}
-	if known != nil {
-		called = known.Digest
-	} else {
-		called = scripts.DigestOf(body)
-	}
-	s.currentEdit = func(_ *Session, reply []byte) []byte { return scripts.Rename(reply, sent, called[:]) }
-	return known, &resp.Request{Args: args}
-}
-
-// functionCall is an FCALL without keys. The function must not use keys, but Ringmain can only enforce this in a
-// script, with the prologue. So it asks a server for its libraries, turns the function's library into a script that
-// calls the function, and executes this script with the prologue.
-//
-// functionCall receives the list of libraries. The session executes nothing else until the FCALL has its reply.
-type functionCall struct {
-	s     *Session
-	seq   uint64 // the slot of the reply to FCALL
-	place router.Place
-	cmd   *command.Command
-	args  [][]byte
-	list  []byte // the part of the server's list of libraries that has arrived
-}
-
-var requestLibraries = resp.AppendCommand(nil, "FUNCTION", "LIST", "WITHCODE")
-
-// maxLibraries is the maximum size of functionCall.list, in bytes.
-const maxLibraries = 16 << 20
-
-// callFunction executes an FCALL without keys, see functionCall.
-func (s *Session) callFunction(place router.Place, cmd *command.Command, r *resp.Request, size int) (done bool) {
-	if !s.admits(place, size+len(requestLibraries)) {
-		return false
-	}
-	c := &functionCall{s: s, place: place, cmd: cmd, args: copyArgs(r.Args)}
-	c.seq = s.openSlot(size)
-	s.suspend()
-	s.connTo(place).Send(c, 0, requestLibraries, false, cmd.Slow)
-	return true
-}
-
-// Reply implements backend.Receiver.
-func (c *functionCall) Reply(_ uint64, b []byte, last bool) {
-	s := c.s
-	if len(c.list) <= maxLibraries {
-		c.list = append(c.list, b...)
-	}
-	switch {
-	case !last || s.gone:
-	case resp.IsError(c.list):
-		s.Reply(c.seq, c.list, true)
-	case len(c.list) > maxLibraries:
-		c.fail("ERR the server has too many libraries of functions to call one without keys")
-	default:
-		c.call()
-	}
-}
-
-// Failed implements backend.Receiver.
-func (c *functionCall) Failed(_ uint64, f *backend.Failure) { c.s.Failed(c.seq, f) }
-
-func (c *functionCall) fail(text string) { c.s.Reply(c.seq, redcon.AppendError(nil, text), true) }
-
-// call sends the script that calls the function. If a server would refuse the FCALL, call answers with the same error.
-func (c *functionCall) call() {
-	s := c.s
-	f, found := scripts.FindFunction(c.list, c.args[1])
-	readOnly := c.cmd.ID() == fcallROID
-	switch {
-	case !found:
-		c.fail("ERR Function not found")
-		return
-	case readOnly && !f.ReadOnly:
-		c.fail("ERR Can not execute a script with write flag using *_ro command.")
-		return
-	}
-	args := append([][]byte{[]byte("EVAL"), f.Script()}, c.args[2:]...)
-	if readOnly {
-		args[0] = []byte("EVAL_RO")
-	}
-	s.replies.at(c.seq).edit = func(_ *Session, reply []byte) []byte { return scripts.Rename(reply, args[1], f.Name) }
-	s.connTo(c.place).Send(s, c.seq, resp.AppendCommand(nil, args...), c.cmd.MayWrite(), c.cmd.Slow)
 }

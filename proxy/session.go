@@ -47,6 +47,7 @@ type Session struct {
 	backlog        *backlog // requests that were read ahead, see long_pipelines.go
 	cluster        *inCluster
 	manyKeys       *manyKeys      // a request with very many keys that is still arriving
+	libraries      *libraries     // for the FCALL that is being executed
 	quorumRequests *quorumRequest // pending commands on quorum keys, a linked list
 	writes         *nearWrite     // pending commands that can change keys in the near cache, a linked list
 
@@ -67,6 +68,7 @@ type mode struct {
 	fastPath   bool
 	noReply    bool // the current command gets no reply (CLIENT REPLY)
 	endsTurn   bool // the last command took long, so it ends the client's turn
+	guarded    bool // currentEdit is for a script with a guard, see slot.guarded
 	monitoring bool // the client has sent MONITOR
 	// databasesQueried is set if the current SELECT has already asked the servers for their number of
 	// databases.

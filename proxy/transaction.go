@@ -25,6 +25,10 @@ var (
 type transaction struct {
 	inMulti bool // the client has sent MULTI, so its commands are queued
 	aborted bool // a command was refused, so EXEC will fail
+	// firstKey is a copy of the first key that was watched or queued; nil if there is none. mixed is set if a later key had
+	// another hash tag, and refused if strict_keys forbids this, so that EXEC will fail with CROSSSLOT.
+	firstKey       []byte
+	mixed, refused bool
 	// dedicated is the connection on which a server watches keys for the client, or nil. During EXEC, it can also be the
 	// dedicated connection for a large transaction without watched keys. If tracks is set, the session
 	// also uses this connection for CLIENT TRACKING, and keeps it after the transaction.
@@ -43,7 +47,7 @@ type transaction struct {
 	raw         []byte            // the queued requests for the server, one after the other
 	slow        bool              // a command can take as long as timeouts.slow
 	writes      bool              // a command can write
-	scripts     []*scripts.Script // the scripts that the transaction calls with EVALSHA
+	scripts     []*scripts.Script // the scripts that the server must have
 	// settings has the servers' settings, if a queued command such as CONFIG GET needs them.
 	settings *local.Settings
 }
@@ -55,6 +59,8 @@ type queuedCommand struct {
 	start int      // if the server executes the command, start and end are the position of its request in transaction.raw
 	end   int
 	edit  editFunc
+	// called has a copy of the client's first two arguments, if the request in transaction.raw has a guarded script instead.
+	called [][]byte
 	// publish is set for PUBLISH and SPUBLISH. The editFunc for their reply depends on the current subscriptions, so it
 	// is only created when the transaction is sent.
 	publish  *publishRequest
@@ -120,15 +126,25 @@ func (s *Session) watchKeys(cmd *command.Command, r *resp.Request, size int) (do
 		s.fail("ERR WATCH inside MULTI is not allowed")
 		return true
 	}
-	place, _, text := s.commonPlace(cmd, r.Args)
-	if text == "" && s.tx != nil {
+	var keys requestKeys
+	s.checkKeys(&keys, cmd, r.Args)
+	if keys.text == "" && s.tx != nil {
 		s.updatePlace()
-		text = s.tx.crossSlot(place)
+		if keys.text = s.tx.crossSlot(keys.place); s.refusesInTransaction(&keys) {
+			keys.text = errMixedKeys
+		}
 	}
-	if text != "" {
-		s.fail(text)
-		return true
+	if keys.text != "" {
+		s.fail(keys.text)
+	} else if !s.watchAt(keys.place, cmd, r, size) {
+		return false
 	}
+	s.addToTransaction(&keys, cmd, r.Args)
+	return true
+}
+
+// watchAt sends a WATCH whose keys are at the given place.
+func (s *Session) watchAt(place router.Place, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	if !s.caughtUp() { // the client's earlier commands may be pending on other connections
 		return false
 	}

@@ -54,6 +54,10 @@ func (s *Session) exec(size int) (done bool) {
 		s.endTransaction()
 		s.fail(errExecAbort)
 		return true
+	case tx.refused:
+		s.endTransaction()
+		s.fail(errMixedKeys)
+		return true
 	case !s.updatePlace():
 		s.endTransaction()
 		s.fail(errKeysMoved)

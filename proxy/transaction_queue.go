@@ -37,34 +37,33 @@ func (s *Session) queueCommand(cmd *command.Command, r *resp.Request) {
 // queueWithKeys adds a command to the transaction, if the command's keys are at the place of the transaction. If the
 // command has no keys, as in some calls of EVAL, the place does not matter.
 func (s *Session) queueWithKeys(cmd *command.Command, r *resp.Request) {
-	place, found, text := s.commonPlace(cmd, r.Args)
-	if text == "" && found {
-		text = s.errorAt(cmd, r.Args, place)
-	}
+	var keys requestKeys
+	s.checkKeys(&keys, cmd, r.Args)
 	switch {
-	case text != "":
+	case keys.text != "" || !keys.found:
+	case s.refusesInTransaction(&keys): // a Redis Cluster only says so on EXEC
+		s.tx.refused = true
+		s.answer(replyQueued)
+		return
+	case !s.updatePlace():
+		keys.text = resp.TextCrossSlot
+	default:
+		keys.text = s.tx.crossSlot(keys.place)
+	}
+	s.addToTransaction(&keys, cmd, r.Args)
+	switch {
+	case keys.text != "":
 		s.abortTransaction()
-		s.fail(text)
+		s.fail(keys.text)
 		return
-	case found:
-		s.tx.setPlace(place, s.core.Servers.Snapshot())
-	case s.callsWithoutKeys(cmd, r.Args):
-		s.queueWithoutKeys(cmd, r)
-		return
+	case keys.found:
+		s.tx.setPlace(keys.place, s.core.Servers.Snapshot())
 	}
-	s.queueForServer(cmd, r)
-}
-
-// errorAt checks whether the transaction can contain a command whose keys are at the given place. It returns the error
-// for the client, or "".
-func (s *Session) errorAt(cmd *command.Command, args [][]byte, place router.Place) string {
-	if text := s.placeError(cmd, args, place); text != "" {
-		return text
+	if (callsScript(cmd) || callsFunction(cmd)) && !keys.invalid {
+		s.queueScript(&keys, cmd, r)
+	} else {
+		s.queueForServer(cmd, r)
 	}
-	if !s.updatePlace() {
-		return resp.TextCrossSlot
-	}
-	return s.tx.crossSlot(place)
 }
 
 // allowedInMulti reports whether a transaction may contain a command that Ringmain answers itself. A transaction must
@@ -79,11 +78,12 @@ var forbiddenInMulti = func() map[int]bool {
 	return ids
 }()
 
-// queueForServer adds a command to the transaction. The server will execute this command on EXEC.
-func (s *Session) queueForServer(cmd *command.Command, r *resp.Request) {
+// queueForServer adds a command to the transaction. The server will execute this command on EXEC. The result is false
+// if EXEC will fail, so that the command was not stored.
+func (s *Session) queueForServer(cmd *command.Command, r *resp.Request) (stored bool) {
 	tx := s.tx
 	if !s.acceptQueued(r) {
-		return
+		return false
 	}
 	start := len(tx.raw)
 	if r.Raw != nil {
@@ -94,9 +94,7 @@ func (s *Session) queueForServer(cmd *command.Command, r *resp.Request) {
 	tx.queued = append(tx.queued, queuedCommand{cmd: cmd, start: start, end: len(tx.raw), edit: s.currentEdit})
 	tx.slow = tx.slow || cmd.Slow
 	tx.writes = tx.writes || cmd.MayWrite()
-	if script := s.scriptOf(cmd, r.Args); script != nil {
-		tx.scripts = append(tx.scripts, script)
-	}
+	return true
 }
 
 // queueLocal adds a command to the transaction. Ringmain will answer this command itself on EXEC.
@@ -205,13 +203,13 @@ func (s *Session) placeQueued(snapshot *router.Snapshot) bool {
 	tx.placed = false
 	together := true
 	tx.eachServerCommand(func(cmd *command.Command, args [][]byte) {
-		place, found, text := s.commonPlace(cmd, args)
-		switch {
-		case text == "" && !found:
-		case text != "" || tx.crossSlot(place) != "" || s.placeError(cmd, args, place) != "":
+		var keys requestKeys
+		switch s.findKeys(&keys, cmd, args); {
+		case keys.text == "" && !keys.found:
+		case keys.text != "" || tx.crossSlot(keys.place) != "" || s.placeError(cmd, args, keys.place) != "":
 			together = false
 		default:
-			tx.setPlace(place, snapshot)
+			tx.setPlace(keys.place, snapshot)
 		}
 	})
 	return together

@@ -10,6 +10,7 @@ import (
 type hashTag struct {
 	enabled     bool
 	open, close byte
+	text        string // both characters
 }
 
 // newHashTag parses a pool's HashTag: two ASCII characters, or nothing.
@@ -20,7 +21,7 @@ func newHashTag(s string) (hashTag, error) {
 	case len(s) != 2 || s[0] >= 0x80 || s[1] >= 0x80:
 		return hashTag{}, fmt.Errorf("hash tag %q: must be two ASCII characters like %q, or empty", s, "{}")
 	}
-	return hashTag{true, s[0], s[1]}, nil
+	return hashTag{true, s[0], s[1], s}, nil
 }
 
 // hashedPart returns the part of a key that is hashed. As in Redis Cluster, this is the text between

@@ -3,25 +3,51 @@ package scripts
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"ringmain/resp"
 )
 
 // Function is a function that a server has loaded.
 type Function struct {
-	Name     []byte // as the library spells it; in calls, the name is not case-sensitive
-	ReadOnly bool   // it has the flag no-writes
-	code     []byte // the code of the whole library
+	Name  []byte // as the library spells it; in calls, the name is not case-sensitive
+	flags []string
+	code  []byte // the code of the whole library
 }
 
-// Script returns a script that does the same as the function. The script begins with the prologue (see prologue.go). Then
-// it replaces redis.register_function with a function that only stores the registered functions in a table, and runs the
-// code of the library. At the end, it calls the function from this table.
-func (f *Function) Script() []byte {
-	_, code, _ := bytes.Cut(f.code, []byte("\n")) // the first line names the library
-	return slices.Concat([]byte(prologue), []byte("local registered={} function redis.register_function(f,callback) "+
-		"if type(f)=='table' then f,callback=f.function_name,f.callback end registered[f]=callback end; (function()\n"),
-		code, []byte("\nend)() return registered['"), f.Name, []byte("'](KEYS,ARGV)"))
+// ReadOnly reports whether the function has the flag no-writes.
+func (f *Function) ReadOnly() bool { return slices.Contains(f.flags, "no-writes") }
+
+// Library returns the library of a function, for the method Proven. It is not a script that a server could run.
+func (k *Known) Library(f *Function) *Script { return k.keepHere(f.code) }
+
+// luaRegister replaces redis.register_function with a function that only stores the callback.
+const luaRegister = `t.callbacks={}
+	function t.register_function(f,callback)
+		if type(f)=='table' then f,callback=f.function_name,f.callback end
+		t.callbacks[f]=callback
+	end `
+
+// GuardedFunction returns a script with a guard that does the same as a function: it runs the code of the library, and
+// then calls the function. The rule must refuse. The result is in the store of this loop only.
+func (k *Known) GuardedFunction(f *Function, rule Rule) *Script {
+	library := k.Library(f)
+	return k.derive(library, guard{rule: rule, function: string(f.Name)}, func() string {
+		_, code := cutShebang(library.Body)
+		body := "#!lua flags=" + strings.Join(f.flags, ",") + "\nreturn (function(redis,load) load() return redis.callbacks[" +
+			quote(string(f.Name)) + "](KEYS,ARGV) end)(redis,function() "
+		a := *library.analysed()
+		code, a.tailCalls = withoutTailCalls(code, a.tailCalls), nil
+		return guarded(body+code+"\nend)", &a, rule, luaRegister)
+	})
+}
+
+// RenameFunction is like Rename, for the result of GuardedFunction.
+func RenameFunction(reply []byte, guarded *Script, name []byte) []byte {
+	if !resp.IsError(reply) {
+		return reply
+	}
+	return bytes.ReplaceAll(Rename(reply, guarded, name), []byte("user_script:"), []byte("user_function:"))
 }
 
 // FindFunction finds a function in a server's reply to FUNCTION LIST WITHCODE, in RESP2 or RESP3. As on the servers,
@@ -38,8 +64,11 @@ func FindFunction(list, name []byte) (f Function, found bool) {
 			code, _ := resp.Bulk(fields["library_code"])
 			f, found = Function{Name: known, code: code}, true
 			eachElement(function["flags"], func(b []byte) {
-				flag, _ := resp.Bulk(b)
-				f.ReadOnly = f.ReadOnly || string(flag) == "no-writes"
+				flag, isBulk := resp.Bulk(b)
+				if !isBulk { // a simple string
+					flag = bytes.TrimSpace(b[1:])
+				}
+				f.flags = append(f.flags, string(flag))
 			})
 		})
 	})

@@ -1,5 +1,5 @@
-// Package scripts stores the Lua scripts that clients have sent, so that EVALSHA works on every server. It also has the
-// Lua code that makes commands with keys fail in scripts that declare no keys.
+// Package scripts stores the Lua scripts that clients have sent, so that EVALSHA works on every server. It also finds
+// out which scripts may use keys that they do not declare, and adds a guard to them.
 package scripts
 
 import (
@@ -56,6 +56,10 @@ type Script struct {
 	// time. If Conn.Epoch now returns another value, the connection was lost in the meantime. The server may then have
 	// been restarted, and have lost the script.
 	loaded map[*backend.Conn]uint64
+	// analysis is nil until it is needed.
+	analysis *analysis
+	guards   []guard
+	reused   bool // Keep has found the script in the store
 }
 
 // LoadedOn reports whether Ringmain has already sent SCRIPT LOAD on this connection. If so, the server knows the script
@@ -161,6 +165,15 @@ func (sh *Shared) find(d Digest) (body string, ok bool) {
 	return "", false
 }
 
+// Has reports whether the store has the script with this digest.
+func (sh *Shared) Has(digest string) bool {
+	d, ok := ParseDigest([]byte(digest))
+	if ok {
+		_, ok = sh.find(d)
+	}
+	return ok
+}
+
 func (sh *Shared) add(d Digest, body string) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -233,11 +246,34 @@ func (k *Known) Keep(body []byte) *Script {
 	}
 	st := k.current()
 	if known := st.findBody(body); known != nil {
+		known.reused = true
 		return known
 	}
 	d, text := DigestOf(body), string(body)
 	k.Shared.add(d, text)
 	return st.add(d, text)
+}
+
+// keepHere is like Keep, but for a text that no client knows as a script, so other loops do not need it. If the text is
+// larger than MaxBody, the result is not stored.
+func (k *Known) keepHere(body []byte) *Script {
+	st := k.current()
+	if known := st.findBody(body); known != nil {
+		return known
+	}
+	if len(body) > MaxBody {
+		return Unstored(body)
+	}
+	return st.add(DigestOf(body), string(body))
+}
+
+// Unstored returns a copy of a script that is too large for Keep.
+func Unstored(body []byte) *Script { return &Script{Digest: DigestOf(body), Body: string(body)} }
+
+// Generated reports whether a script that Keep has returned is probably used only once, because a client generates scripts:
+// the script is new, and the store is more than half full.
+func (k *Known) Generated(s *Script) bool {
+	return !s.reused && (k.store.recent.Len() > maxScripts/2 || k.store.bytes > maxBytes/2)
 }
 
 // Refused forgets a script that a server does not accept.

@@ -1,0 +1,303 @@
+package scripts
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/yuin/gopher-lua/parse"
+
+	"ringmain/resp"
+)
+
+// A guard is Lua code that Ringmain adds to a script that may use other keys than its KEYS. It replaces redis.call and
+// redis.pcall with functions that check the keys first. It has no line breaks, so that errors keep their line numbers.
+// Servers keep no variables between two calls of a script, so a guard only contains what its script needs.
+
+// Rule says which keys a script may use, and what its guard does about others.
+type Rule struct {
+	// Refuse makes a command with other keys fail. Otherwise, it is executed, and the reply has a report (see CutReport).
+	Refuse bool
+	// Keyless is for a call that declares no keys. It may use none, and the following fields are empty.
+	Keyless bool
+	// HashTag has the pool's characters around hash tags. A key must have the hash tag of KEYS[1].
+	HashTag string
+	// Routes is the result of the function Routes. A key must be in the pool of KEYS[1].
+	Routes string
+}
+
+// Routes returns the value of Rule.Routes for the result of router.Snapshot.Borders.
+func Routes(borders map[string]bool) string {
+	if len(borders) == 0 {
+		return ""
+	}
+	var table strings.Builder
+	var lengths []int
+	for _, prefix := range slices.Sorted(maps.Keys(borders)) {
+		fmt.Fprintf(&table, "[%s]=%t,", quote(prefix), borders[prefix])
+		lengths = append(lengths, len(prefix))
+	}
+	slices.Sort(lengths)
+	code := "routes=routes or {" + table.String() + "} local inside "
+	for _, n := range slices.Backward(slices.Compact(lengths)) {
+		code += fmt.Sprintf("if inside==nil then inside=routes[k:sub(1,%d)] end ", n)
+	}
+	return code + "if not inside then return k end "
+}
+
+// quote returns a Lua literal for any string.
+func quote(text string) string {
+	b := []byte{'\''}
+	for _, c := range []byte(text) {
+		if isAlphanumeric(c) {
+			b = append(b, c)
+		} else {
+			b = fmt.Appendf(b, `\%03d`, c)
+		}
+	}
+	return string(b) + "'"
+}
+
+func isAlphanumeric(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'z' }
+
+// The parts of a guard. R is the real table redis, and t replaces it.
+const (
+	luaBegin = `local R,type,used=redis,type local P,t=R.pcall,{} `
+
+	// luaStray has placeholders for Rule.Routes, and for the expressions for the hash tags of `first` and `k`.
+	luaStray = `local first,tag,routes=KEYS[1]
+		local function stray(k)
+			if k==first then return end
+			if type(k)=='number' then k=('%%.17g'):format(k) elseif type(k)~='string' then return end
+			%s tag=tag or %s
+			if (%s)~=tag then return k end
+		end `
+
+	// luaCheck returns the error for a refused command. Its placeholders are the numbers of the checks by name, luaLookUp, the
+	// checks, and luaRefuse or luaReport. Arguments of a wrong type are left to the server, which refuses them.
+	luaCheck = `local checks={%s}
+		local function check(name,...)
+			local c=checks[name] %s
+			if c==0 or c==1 and not stray((...)) then return end
+			local a,n,bad,text={...},select('#',...)
+			%s
+			if not bad then return end
+			for i=1,n do if type(a[i])~='string' and type(a[i])~='number' then return end end
+			%s
+		end `
+	luaLookUp = `if not c then
+			if type(name)~='string' then return end
+			local all='%s'
+			local _,at=all:find(' '..name:lower()..'=',1,true)
+			c=at and tonumber(all:sub(at+1,at+2)) or %d
+			checks[name]=c
+		end`
+	luaRefuse = `return {err='ERR '..(text or 'Script attempted to access a non local key in a cluster node')}`
+	luaReport = `used=used or (name..' '..bad:sub(1,64)):sub(1,100):gsub('[^ -~]','?')`
+
+	// A server adds the line of the function that raises an error, which would be the guard's. So t.call raises the error
+	// with a metatable, which puts in the line of its caller. Before Redis 7, errors were strings.
+	luaCalls = `function t.pcall(...) return check(...) or P(...) end
+		local tables=rawget(R,'REDIS_VERSION_NUM')
+		function t.call(...)
+			local r=check(...)
+			if not tables then if r then error(r.err,0) end return R.call(...) end
+			r=r or P(...)
+			if type(r)~='table' or not r.err then return r end
+			local line=tonumber((select(2,pcall(error,'',3))):match(':(%d+):') or '')
+			error(setmetatable(r,{__newindex=function(e,k,v) rawset(e,k,k=='line' and line or v) end}))
+		end
+		setmetatable(t,{__index=R,__newindex=R})
+		local s=rawget(_G,'server') and t `
+
+	// luaHide hides the real redis.call from a script that reflects.
+	luaHide = `local function none()
+			local text='ERR a script whose keys Ringmain checks cannot compile code'
+			error(tables and {err=text} or text,0)
+		end
+		return t,s,setmetatable({redis=t,server=s,load=none,loadstring=none},{__index=_G,__metatable=false}),none,none `
+)
+
+var oneLine = strings.NewReplacer("\n", " ", "\t", "")
+
+// guarded returns a script with a guard. more is Lua code that can add to the table t. Unless the rule refuses, the script
+// must have been parsed, because it then becomes the body of a function.
+func guarded(body string, a *analysis, rule Rule, more string) string {
+	shebang, code := cutShebang(body)
+	if shebang == "" && strings.HasPrefix(body, "#!") {
+		return body // no server accepts a shebang without a line break
+	}
+	code = withoutTailCalls(code, a.tailCalls)
+	guard := oneLine.Replace(luaBegin + more + strayFunction(rule) + checkFunction(a, rule) + luaCalls)
+	switch {
+	case rule.Refuse && a.reflects:
+		return shebang + "local redis,server,_G,load,loadstring=(function() " + guard + oneLine.Replace(luaHide) + "end)();" + code
+	case rule.Refuse:
+		return shebang + "local redis,server=(function() " + guard + "return t,s end)();" + code
+	}
+	parameters := "redis,server"
+	if strings.Contains(code, "...") {
+		parameters += ",..."
+	}
+	return shebang + "return (function(main) " + guard + "local r=main(t,s) if used then return {{ok='" + reportMark + "'..used},r} end return r end)" +
+		"(function(" + parameters + ") " + code + "\nend)"
+}
+
+// strayFunction returns the Lua function stray.
+func strayFunction(rule Rule) string {
+	if rule.Keyless {
+		return ""
+	}
+	tagOf := func(key string) string { return key }
+	if rule.HashTag != "" {
+		var ends [2]string
+		for i := range ends {
+			if ends[i] = rule.HashTag[i : i+1]; !isAlphanumeric(rule.HashTag[i]) {
+				ends[i] = "%" + ends[i]
+			}
+		}
+		pattern := quote(fmt.Sprintf("^[^%[1]s]*%[1]s([^%[2]s]+)%[2]s", ends[0], ends[1]))
+		tagOf = func(key string) string { return key + ":match(" + pattern + ") or " + key }
+	}
+	return fmt.Sprintf(luaStray, rule.Routes, tagOf("first"), tagOf("k"))
+}
+
+// checkFunction returns the Lua function check.
+func checkFunction(a *analysis, rule Rule) string {
+	c, lookUp, verdict := keyChecks, "", luaReport
+	if rule.Keyless {
+		c = keylessChecks
+	}
+	if rule.Refuse {
+		verdict = luaRefuse
+	}
+	if a.anyName {
+		lookUp = fmt.Sprintf(luaLookUp, c.all, c.unlisted)
+	}
+	var numbers, code strings.Builder
+	needed := make([]bool, len(c.code))
+	for _, name := range a.names {
+		i := c.byName[strings.ToLower(name)]
+		needed[i] = true
+		fmt.Fprintf(&numbers, "[%s]=%d,", quote(name), i)
+	}
+	for i, check := range c.code {
+		if check != "" && (needed[i] || a.anyName) {
+			fmt.Fprintf(&code, "if c==%d then %send ", i, check)
+		}
+	}
+	return fmt.Sprintf(luaCheck, numbers.String(), lookUp, code.String(), verdict)
+}
+
+// withoutTailCalls changes `return redis.call(…)` into `return true and redis.call(…)`, because Lua forgets the line of a
+// tail call. returns is analysis.tailCalls.
+func withoutTailCalls(code string, returns []int) string {
+	if len(returns) == 0 {
+		return code
+	}
+	text := strings.NewReader(code)
+	buffered := bufio.NewReaderSize(text, 1<<13) // so large that the scanner adds no buffer of its own
+	scanner, lexer := parse.NewScanner(buffered, ""), &parse.Lexer{}
+	var out strings.Builder
+	copied := 0
+	for n := 0; len(returns) > 0; {
+		token, err := scanner.Scan(lexer)
+		if err != nil || token.Type == parse.EOF {
+			break
+		}
+		if token.Type != parse.TReturn {
+			continue
+		}
+		if end := len(code) - text.Len() - buffered.Buffered(); n == returns[0] && strings.HasSuffix(code[:end], "return") {
+			out.WriteString(code[copied:end] + " true and ")
+			copied, returns = end, returns[1:]
+		}
+		n++
+	}
+	return out.String() + code[copied:]
+}
+
+const reportMark = "__ringmain:uses "
+
+// MaxReport is more than the size of a report, in bytes.
+const MaxReport = 256
+
+// CutReport separates a guard's report from the script's own reply. It only needs the first MaxReport bytes of the reply.
+// use is the first command that has broken the Rule, followed by its key, or nil if there is no report. protocol is the
+// version of RESP. The results may be slices of reply.
+func CutReport(reply []byte, protocol int) (own, use []byte) {
+	if len(reply) < len("*2\r\n") || reply[0] != '*' {
+		return reply, nil
+	}
+	rest, found := bytes.CutPrefix(reply[len("*2"):], []byte("\r\n+"+reportMark))
+	if !found {
+		return reply, nil
+	}
+	use, own, _ = bytes.Cut(rest, []byte("\r\n"))
+	if reply[1] == '1' { // nil ends a Lua array
+		own = resp.AppendNull(nil, protocol)
+	}
+	return own, bytes.TrimSpace(use)
+}
+
+// Rename replaces the digest of a guarded script in an error reply by the name that the client knows.
+func Rename(reply []byte, guarded *Script, name []byte) []byte {
+	if !resp.IsError(reply) {
+		return reply
+	}
+	return bytes.ReplaceAll(reply, guarded.Digest[:], name)
+}
+
+// analysed analyses the script when it is first called.
+func (s *Script) analysed() *analysis {
+	if s.analysis == nil {
+		s.analysis = analyse(s.Body)
+	}
+	return s.analysis
+}
+
+// Proven reports whether the text of a script or library shows that it uses only its KEYS, so that it needs no guard. If
+// keyless is set, it must use no keys, and work on any server.
+func (s *Script) Proven(keyless bool) bool {
+	if keyless {
+		return s.analysed().anyServer
+	}
+	return s.analysed().onlyKEYS
+}
+
+// Reports says whether a guard that does not refuse can be added to the script (some), and whether it then sees all
+// commands of the script (all).
+func (s *Script) Reports() (some, all bool) { return s.analysed().parsed, !s.analysed().reflects }
+
+// guard is a guarded form of a script. It has the digest and no pointer, so that the store limits the memory.
+type guard struct {
+	rule     Rule
+	function string // for a library
+	digest   Digest
+}
+
+// maxGuards is the number of guarded forms that a script remembers.
+const maxGuards = 64
+
+// Guarded returns a script with the guard for a rule. The result is in the store of this loop only.
+func (k *Known) Guarded(s *Script, rule Rule) *Script {
+	return k.derive(s, guard{rule: rule}, func() string { return guarded(s.Body, s.analysed(), rule, "") })
+}
+
+// derive returns a guarded form of s from the store, or builds it.
+func (k *Known) derive(s *Script, g guard, build func() string) *Script {
+	i := slices.IndexFunc(s.guards, func(old guard) bool { return old.rule == g.rule && old.function == g.function })
+	if i >= 0 {
+		if found := k.current().find(s.guards[i].digest); found != nil {
+			return found
+		}
+	}
+	built := k.keepHere([]byte(build()))
+	if g.digest = built.Digest; i < 0 {
+		s.guards = append(s.guards[max(0, len(s.guards)+1-maxGuards):], g)
+	}
+	return built
+}
