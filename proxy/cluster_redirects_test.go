@@ -191,7 +191,7 @@ func TestSplitCommandThatFailsForSomeKeysOfAMovingHashSlotIsUncertain(t *testing
 		f.sends(test.command + "\r\n")
 		f.answers(0, tryAgain)
 		f.answers(0, test.replies)
-		f.loop.dialled[0].Closed(nil)
+		f.losesServer()
 		if got := f.client.takeOutput(); !strings.HasPrefix(got, test.want) || strings.Count(got, "\n") != 1 || f.core.copiedBytes != 0 {
 			t.Errorf("%s after %q: the client gets %q, and %d bytes are kept", test.command, test.replies, got, f.core.copiedBytes)
 		}

@@ -28,11 +28,14 @@ type scriptAttempt struct {
 	n       *nodeCommand // nil once it has the outcome
 	conn    *backend.Conn
 	node    *nodeTraits
-	header  string // what precedes the script's reply in the reply to EXEC; "" if no EXEC was sent
+	header  string // what precedes the script's reply in the reply to EXEC
 	inMulti bool   // the node has accepted MULTI
 	passing bool   // the reply that is arriving is the outcome
 	held    []byte // the beginning of that reply, while this is not known
 	probed  []byte // the reply to the probe
+	// open counts the steps that can run the script and have not ended: the script itself, and EXEC. They can fail in any
+	// order, so the failure waits for both.
+	open    int
 	failure *backend.Failure
 }
 
@@ -65,7 +68,7 @@ func (s *Session) beginScript(receiver backend.Receiver, seq uint64, p router.Pl
 // sendScript makes an attempt on conn, which leads to n.target. It reports whether it has sent a probe.
 func (n *nodeCommand) sendScript(conn *backend.Conn) (probed bool) {
 	s, mayWrite, asking := n.s, n.cmd.MayWrite(), n.asking
-	a := &scriptAttempt{n: n, conn: conn, node: s.core.traitsOf(n.target)}
+	a := &scriptAttempt{n: n, conn: conn, open: 1, node: s.core.traitsOf(n.target)}
 	watches := s.tx != nil && s.tx.dedicated != nil && s.tx.dedicated.Conn() == conn // EXEC would end the client's WATCH
 	bare := watches || s.core.loop.Elapsed() < a.node.bareUntil
 	// All steps are slow, because a node holds back their replies while the script runs.
@@ -82,7 +85,7 @@ func (n *nodeCommand) sendScript(conn *backend.Conn) (probed bool) {
 		conn.Send(a, stepScript, n.text, mayWrite, true)
 		return probed
 	}
-	a.header = "*1\r\n"
+	a.header, a.open = "*1\r\n", 2
 	conn.Send(a, stepMulti, requestMulti, false, true)
 	if probed && asking { // a refused MULTI would use up the earlier ASKING
 		a.header = "*2\r\n+OK\r\n"
@@ -113,7 +116,9 @@ func (a *scriptAttempt) Reply(step uint64, b []byte, last bool) {
 		a.pass(b, last)
 		return
 	case a.failure != nil:
-		a.Failed(step, a.failure)
+		if last {
+			a.Failed(step, a.failure)
+		}
 		return
 	case len(a.held) > 0:
 		b = append(a.held, b...)
@@ -146,6 +151,7 @@ func (a *scriptAttempt) examine(step uint64, reply []byte) {
 	case step == stepExec: // redirects do not arrive here, see Failed
 		a.retryBare(bytes.TrimPrefix(text, []byte("EXECABORT Transaction discarded because of: ")))
 	case !isError: // QUEUED
+		a.open--
 	case a.inMulti && bytes.HasPrefix(text, []byte("OOM ")): // a full node queues nothing, but runs scripts that need no memory
 		a.retryBare(text)
 	default:
@@ -184,18 +190,24 @@ func (a *scriptAttempt) retryBare(text []byte) {
 	a.fail(&backend.Failure{Text: string(text), Redirect: &backend.Redirect{Kind: backend.Later}})
 }
 
-// Failed implements backend.Receiver. It waits for the last step, because the script can run as long as EXEC is pending.
+// Failed implements backend.Receiver.
 func (a *scriptAttempt) Failed(step uint64, f *backend.Failure) {
 	a.held, a.passing = nil, false
 	if a.n == nil || step < stepScript {
 		return
 	}
-	if a.failure == nil {
-		a.failure = f
-	}
-	if step == stepExec || a.header == "" {
+	a.failure = worse(a.failure, f)
+	if a.open--; a.open == 0 {
 		a.fail(a.failure)
 	}
+}
+
+// worse returns the failure that promises less about the command's effects. known may be nil.
+func worse(known, f *backend.Failure) *backend.Failure {
+	if known == nil || f.Unconfirmed || f.Uncertain && !known.Uncertain {
+		return f
+	}
+	return known
 }
 
 // pass passes on a piece of the script's reply.

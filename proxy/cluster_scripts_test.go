@@ -1,10 +1,12 @@
 package proxy
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
 	"ringmain/metric"
+	"ringmain/router"
 )
 
 // The first script for a node follows a probe. These are the replies to the probe, MULTI, the script and EXEC.
@@ -47,13 +49,38 @@ func TestOnlyErrorsOfTheNodeRedirectAScript(t *testing.T) {
 	}
 }
 
-func TestQueuedScriptIsUncertainIfItsNodeIsLost(t *testing.T) {
-	f := newClusterScene(t)
-	f.sends("EVAL script 1 k\r\n")
-	f.answers(0, "$-1\r\n+OK\r\n+QUEUED\r\n")
-	f.loop.dialled[0].Closed(nil)
-	if got := f.client.takeOutput(); !strings.HasPrefix(got, "-UNCERTAIN ") || strings.Count(got, "\n") != 1 {
-		t.Errorf("the client gets %q", got)
+// losesServer closes the connection to server 0, which also refuses the connection that would confirm the kill.
+func (sc *scene) losesServer() {
+	before := len(sc.loop.dialled)
+	sc.loop.dialled[0].Closed(nil)
+	for _, h := range sc.loop.dialled[before:] {
+		h.Opened(nil, errors.New("refused"))
+	}
+}
+
+func TestScriptIsUncertainIfItsNodeIsLost(t *testing.T) {
+	for _, test := range []struct {
+		replies string
+		unsent  int // bytes
+	}{
+		{"", 0},
+		{"$-1\r\n+OK\r\n+QUEUED\r\n", 0},
+		{"$-1\r\n-NOPERM no MULTI\r\n", len(requestExec)},
+	} {
+		core, loop := newUnconnectedCore(t, router.Pool{Cluster: true, Slots: 2}, 2, nil)
+		conn := &fakeConn{}
+		core.Backends[0].Cluster = true
+		loop.dialled[0].Opened(conn, nil)
+		useNodes(t, core, 0)
+		sc := (&scene{T: t, core: core, loop: loop}).newClient(1)
+		sc.server(handshakeReplies)
+		sc.sends("EVAL script 1 k\r\n")
+		sc.server(test.replies)
+		conn.buffered = test.unsent
+		sc.losesServer()
+		if got := sc.client.takeOutput(); !strings.HasPrefix(got, "-UNCERTAIN ") || strings.Count(got, "\n") != 1 {
+			t.Errorf("after %q, the client gets %q", test.replies, got)
+		}
 	}
 }
 
@@ -70,7 +97,7 @@ func TestErrorsOfScriptsDoNotCountAsOutages(t *testing.T) {
 	sc := newScene(t)
 	sc.sends("EVAL script 1 k\r\nEVAL script 1 k\r\nEVAL script 1 k\r\n")
 	sc.server("-CLUSTERDOWN own\r\n-UNCERTAIN own\r\n")
-	sc.loop.dialled[0].Closed(nil)
+	sc.losesServer()
 	got := sc.core.families[evalID].Results
 	if got[metric.ResultError] != 2 || got[metric.ResultClusterDown] != 0 || got[metric.ResultUncertain] != 1 {
 		t.Errorf("the results are %v", got)

@@ -23,7 +23,7 @@ type batch struct {
 	// done is called once, when no request is pending any more. The replies are only valid during the call.
 	done    func()
 	replies [][]byte         // one for each request; nil without a complete reply
-	failure *backend.Failure // of any request, if possible an uncertain one; the requests that were not yet sent are dropped
+	failure *backend.Failure // the worst one; after the first, no more requests are sent
 
 	next, pending int
 	held          int // bytes in replies
@@ -71,9 +71,7 @@ func (b *batch) Reply(i uint64, piece []byte, last bool) {
 
 // Failed implements backend.Receiver.
 func (b *batch) Failed(i uint64, f *backend.Failure) {
-	if b.replies[i] = nil; b.failure == nil || f.Uncertain {
-		b.failure = f
-	}
+	b.replies[i], b.failure = nil, worse(b.failure, f)
 	b.advance()
 }
 
