@@ -35,10 +35,10 @@ keys, it deletes everything.` + operatorDetails,
 	adoptCommand = Command{
 		Name: "adopt", Arguments: "POOL [--empty] [--config FILE]",
 		Summary: "Let a pool that reroutes use servers that already have data",
-		Details: `A pool that reroutes does not use servers with data of unknown origin until you run this
-command. Without --empty, the pool uses the data as it is. So make sure that the data is up to
-date, and that each key is on the server where the pool looks for it (ringmain explain). With
---empty, Ringmain deletes all data on these servers.` + operatorDetails,
+		Details: `A pool that reroutes neither uses nor deletes data of unknown origin or age until you run this
+command. Without --empty, the pool uses the data. So make sure that the data is up to date, and
+that each key is on the server where the pool looks for it (ringmain explain): Ringmain deletes
+all other keys. With --empty, Ringmain deletes all data on these servers.` + operatorDetails,
 	}
 )
 

@@ -31,7 +31,9 @@ key. Ringmain then refuses the reload until you delete the old copies with ringm
 - The server already has the current data, for example because it was a replica until now.
 - The present configuration was a mistake, and no client has changed data with it.
 
-The reload is also refused if a new quorum cannot be used yet. With --force, it is applied anyway.` + operatorDetails,
+--force deletes no data. In a pool that reroutes, a server whose values may be old then waits for
+ringmain adopt. The reload is also refused if a new quorum cannot be used yet. With --force, it is
+applied anyway.` + operatorDetails,
 }
 
 var cleanCommand = Command{
@@ -75,6 +77,9 @@ func reload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err := o.ask(ctx, http.MethodPost, "/api/reload?force="+strconv.FormatBool(*force), &result); err != nil {
 		return flags.Fail(err)
 	}
+	if len(result.Changes) > 0 {
+		result.Warnings = append(result.Warnings, o.waitingServers(ctx)...)
+	}
 	if *asJSON {
 		err = json.NewEncoder(stdout).Encode(result)
 	} else if err = printChanges(stdout, result.Changes); err == nil {
@@ -87,6 +92,22 @@ func reload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return flags.Fail(err)
 	}
 	return ExitOK
+}
+
+// waitingServers describes the servers that wait for ringmain adopt. It returns nothing if the running Ringmain does not answer.
+func (o *operator) waitingServers(ctx context.Context) (lines []string) {
+	var known struct{ Pools []admin.PoolState }
+	if o.ask(ctx, http.MethodGet, "/api/pools", &known) != nil {
+		return nil
+	}
+	for _, p := range known.Pools {
+		for _, s := range p.Servers {
+			if strings.Contains(s.Reason, "ringmain adopt") {
+				lines = append(lines, fmt.Sprintf("pool %s: node %s is not used: it %s", p.Name, s.Node, s.Reason))
+			}
+		}
+	}
+	return lines
 }
 
 // printChanges prints what a reload has changed.

@@ -25,8 +25,9 @@ var serversCommand = Command{
   move NAME ADDRESS    use another server, at another address, for the same keys
 
 Each action only prints which keys would move, unless you write --yes. Keys that move are missing
-at first, because their new server does not have them. Before Ringmain uses a new server for add or
-move, it deletes all data on it.
+at first, because their new server does not have them. But with move, the same server at a new
+address keeps its keys, and so does a replica that has just taken over with FAILOVER. Any other copy
+of the data waits for ringmain adopt. A server that was in the pool before is emptied.
 
 You can only change the list if several proxies reroute the pool together (topology.store). All
 these proxies then use the new list at once, even if their configuration files have other nodes.
@@ -68,7 +69,7 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	if change == "" {
 		err = o.listServers(ctx, path, *asJSON, stdout)
 	} else {
-		err = o.changeServers(ctx, path+change, *yes, *asJSON, stdout)
+		err = o.changeServers(ctx, path+change, rest[1] == "move", *yes, *asJSON, stdout)
 	}
 	if err != nil {
 		return flags.Fail(err)
@@ -140,8 +141,8 @@ func (o *operator) listServers(ctx context.Context, path string, asJSON bool, w 
 }
 
 // changeServers changes the list of a pool's servers, and prints which keys have moved. If apply is false, it only prints
-// which keys would move, and changes nothing.
-func (o *operator) changeServers(ctx context.Context, path string, apply, asJSON bool, w io.Writer) error {
+// which keys would move, and changes nothing. replaces is set for the action move.
+func (o *operator) changeServers(ctx context.Context, path string, replaces, apply, asJSON bool, w io.Writer) error {
 	var result struct {
 		Done  bool         `json:"done"`
 		Moves []admin.Move `json:"moves"`
@@ -165,10 +166,14 @@ func (o *operator) changeServers(ctx context.Context, path string, apply, asJSON
 	if err := t.Flush(); err != nil {
 		return err
 	}
+	done, planned := ", and were forgotten", ", and be forgotten"
+	if replaces {
+		done, planned = " to the new address", " to the new address, and be missing unless the server there has them"
+	}
 	if apply {
-		fmt.Fprintf(w, "\nThe list has changed: %s of the keys have moved, and were forgotten.\n", percent(all))
+		fmt.Fprintf(w, "\nThe list has changed: %s of the keys have moved%s.\n", percent(all), done)
 	} else {
-		fmt.Fprintf(w, "\n%s of the keys would move, and be forgotten. Nothing has changed: add --yes to change the list.\n", percent(all))
+		fmt.Fprintf(w, "\n%s of the keys would move%s. Nothing has changed: add --yes to change the list.\n", percent(all), planned)
 	}
 	return nil
 }

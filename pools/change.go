@@ -34,9 +34,12 @@ type Change struct {
 	// proxy uses it. Otherwise, it is "".
 	undoes  bool
 	guarded string
-	// unsearched has the names of servers that were down when their pool began to reroute. They may have old copies of keys. The key is
-	// the name of the pool.
+	// unsearched has the names of servers that may have leftovers when their pool begins to reroute: they were down, or the reload
+	// is forced. The key is the name of the pool.
 	unsearched map[string][]string
+	// moved is true for the nodes whose server at the new address has every write of the present one, see findMoved.
+	moved  map[poolNode]bool
+	forced bool // the operator has used --force
 	// embedded has the embedded servers that Prepare has started, by the name of the pool.
 	embedded map[string]*embedded.Servers
 }
@@ -103,7 +106,7 @@ func (s *servers) clone() *servers {
 // it yet.
 func (all *Pools) addPool(ctx context.Context, c *Change, name string) error {
 	all.useEmbedded(c, name)
-	return all.startPool(ctx, name, all.findServers(ctx, name, c.certificates[name]), c.certificates[name], nil, (*proxy.Core).AddPool)
+	return all.startPool(ctx, name, all.findServers(ctx, name, c.certificates[name]), c.certificates[name], handover{forced: c.forced}, (*proxy.Core).AddPool)
 }
 
 // useEmbedded makes a pool use the embedded servers that Prepare has started for it, if there are any.
@@ -146,7 +149,7 @@ func (all *Pools) findReplacement(ctx context.Context, name string, certificates
 // findReplacement, and before is the earlier version of the pool. No event loop uses the new settings before all commands that were
 // sent to the earlier pool have ended.
 func (all *Pools) replacePool(ctx context.Context, c *Change, name string, before *config.Pool, f found) error {
-	final := all.endRerouting(ctx, name) // a change of the view would release the servers
+	final := all.endRerouting(ctx, name, c.moved) // a change of the view would release the servers
 	if next := all.cfg().Pools[name]; next.Reroutes() && !config.SameRefuge(before, next) {
 		final = topology.WithoutMarkers(final, listOf(before), func(s topology.Listed) bool { return slices.Contains(c.unsearched[name], s.Name) })
 	}
@@ -155,9 +158,10 @@ func (all *Pools) replacePool(ctx context.Context, c *Change, name string, befor
 		core.Servers.HoldServers(numbers)
 		core.Servers.DrainServers(numbers, drained)
 	})
+	final.Collect(func(server int) topology.Missed { return all.takeMissed(ctx, int(numbers[server])) })
 	defer all.endEmbedded(name, all.embedded[name])
 	all.useEmbedded(c, name)
-	err := all.startPool(ctx, name, f, c.certificates[name], final, func(core *proxy.Core, a *proxyservers.Addition) {
+	err := all.startPool(ctx, name, f, c.certificates[name], handover{final, c.forced}, func(core *proxy.Core, a *proxyservers.Addition) {
 		core.ReplacePool(a, numbers, "is no longer in use: the settings of its pool have changed")
 	})
 	all.log.Info("pool replaced, because its settings have changed", "pool", name)
@@ -201,8 +205,8 @@ func (all *Pools) reuseLogins(name string) {
 }
 
 // startPool prepares a pool of the configuration in force, calls use on every event loop, and starts the health checks. f is the
-// result of findServers. previous is the last state of the earlier version of this pool, if that version has rerouted.
-func (all *Pools) startPool(ctx context.Context, name string, f found, certificates *credentials.Certificates, previous *topology.Final, use func(*proxy.Core, *proxyservers.Addition)) error {
+// result of findServers.
+func (all *Pools) startPool(ctx context.Context, name string, f found, certificates *credentials.Certificates, from handover, use func(*proxy.Core, *proxyservers.Addition)) error {
 	cfg := all.cfg().Pools[name]
 	s := all.servers().clone()
 	if certificates != nil {
@@ -217,7 +221,7 @@ func (all *Pools) startPool(ctx context.Context, name string, f found, certifica
 	checks := all.health.add(name, cfg, time.Now())
 	var r *reroutingPool
 	if cfg.Reroutes() {
-		r = all.buildRerouting(name, previous)
+		r = all.buildRerouting(name, from)
 	}
 	all.onAllLoops(ctx, func(core *proxy.Core) { use(core, added) })
 	all.background(func(ctx context.Context) error { return all.health.run(ctx, checks) })
@@ -323,7 +327,7 @@ func (all *Pools) RemoveUnused(ctx context.Context) {
 
 // removePool removes a pool. Call endChecks first.
 func (all *Pools) removePool(ctx context.Context, name string, scope router.Scope) {
-	all.endRerouting(ctx, name)
+	all.endRerouting(ctx, name, nil)
 	numbers := all.takeServers(name)
 	servers, sentinels := loginPaths(name)
 	all.passwords.Forget(servers)

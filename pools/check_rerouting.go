@@ -8,6 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"ringmain/admin"
 	"ringmain/config"
 	"ringmain/health"
 	"ringmain/topology"
@@ -20,9 +21,8 @@ import (
 // checkRerouting returns an error if the change c should not be made in a pool that reroutes. gains reports whether the pool would get
 // keys of other pools.
 func (all *Pools) checkRerouting(ctx context.Context, c *Change, pool string, gains bool) error {
-	before, next := all.cfg().Pools[pool], c.next.Pools[pool]
 	switch {
-	case !next.Reroutes():
+	case !c.next.Pools[pool].Reroutes():
 		return nil
 	case all.cfg().Topology.Shared():
 		if err := all.checkSharedList(c, pool); err != nil {
@@ -32,10 +32,8 @@ func (all *Pools) checkRerouting(ctx context.Context, c *Change, pool string, ga
 		if err := all.checkNewServers(ctx, c, pool); err != nil {
 			return err
 		}
-		if before != nil && before.Reroutes() && !(config.SamePlacement(before, next) && config.SameRefuge(before, next)) {
-			if err := all.awaitCleaning(ctx, pool); err != nil {
-				return err
-			}
+		if err := all.awaitCleaning(ctx, c, pool); err != nil {
+			return err
 		}
 		if err := all.checkLeavingServers(ctx, c, pool); err != nil {
 			return err
@@ -47,9 +45,31 @@ func (all *Pools) checkRerouting(ctx context.Context, c *Change, pool string, ga
 	return nil
 }
 
-// awaitCleaning waits until the rerouter of a pool has deleted all old copies of keys, but at most for cleaningLimit. If the keys moved
-// again before that, the rerouter would have to delete all data.
-func (all *Pools) awaitCleaning(ctx context.Context, pool string) error {
+// prepareForced takes the place of the checks in a forced reload. It refuses nothing, but makes sure that the rerouters delete no data
+// that the checks would have protected. Servers with such data wait for ringmain adopt instead.
+func (all *Pools) prepareForced(ctx context.Context, c *Change) {
+	c.forced = true
+	for pool, next := range c.next.Pools {
+		if !all.beginsToReroute(c.next, pool) {
+			_ = all.awaitCleaning(ctx, c, pool)
+			continue
+		}
+		found, err := all.findCopies(ctx, c, pool, false)
+		for _, n := range next.Nodes {
+			if err != nil || slices.ContainsFunc(found, func(f admin.Copies) bool { return f.Node == n.Name && f.Keys+f.Unsure > 0 }) {
+				c.unsearched[pool] = append(c.unsearched[pool], n.Name)
+			}
+		}
+	}
+}
+
+// awaitCleaning waits until the rerouter of a pool has deleted all leftovers, but at most for cleaningLimit. If the change c moved keys
+// again before that, the servers could have old values of their keys.
+func (all *Pools) awaitCleaning(ctx context.Context, c *Change, pool string) error {
+	before, next := all.cfg().Pools[pool], c.next.Pools[pool]
+	if before == nil || !before.Reroutes() || !next.Reroutes() || config.SamePlacement(before, next) && config.SameRefuge(before, next) {
+		return nil
+	}
 	alone, ok := all.servers().rerouting[pool].rerouting.(*rerouter)
 	if !ok {
 		return nil
@@ -72,7 +92,7 @@ func (all *Pools) awaitCleaning(ctx context.Context, pool string) error {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return fmt.Errorf("pool %s: Ringmain still deletes old copies of keys after an earlier change. Try again later, or use ringmain reload --force. Ringmain then deletes all data on the servers that still have such copies", pool)
+			return fmt.Errorf("pool %s: Ringmain still deletes old copies of keys after an earlier change. Try again later", pool)
 		}
 	}
 }
@@ -96,13 +116,16 @@ func (all *Pools) checkSharedList(c *Change, pool string) error {
 	return nil
 }
 
-// checkNewServers returns an error if a server that joins a pool has data. Ringmain does not know whether this data is current, and
-// whether it may delete it.
+// checkNewServers returns an error if a server that joins a pool has data, unless it only has a new address. Ringmain does not
+// know whether this data is current, and whether it may delete it.
 func (all *Pools) checkNewServers(ctx context.Context, c *Change, pool string) error {
 	cfg := c.next.Pools[pool]
 	for _, n := range cfg.Nodes {
-		if before := all.cfg().Pools[pool]; before != nil && before.HasServer(n) {
+		if before := all.cfg().Pools[pool]; before != nil && before.HasServer(n) || c.moved[poolNode{pool, n.Name}] {
 			continue
+		}
+		if all.asker(ctx, pool, cfg, c.certificates[pool])(n.Address).Replica {
+			return fmt.Errorf("pool %s: node %s at %s is a replica: promote it first, with FAILOVER on its primary", pool, n.Name, n.Address)
 		}
 		client := health.NewClient(all.directTarget(pool, cfg, c.certificates[pool], n.Address))
 		databases, err := databasesOf(ctx, client)
@@ -134,7 +157,7 @@ func (all *Pools) checkNewRefuges(ctx context.Context, c *Change, pool string, f
 		foreign, err := tryRefuge(ctx, client, next.RefugeDatabase, pool)
 		_ = client.Close()
 		if err != nil && !force {
-			return fmt.Errorf("pool %s: node %s cannot be used yet: Ringmain cannot use database %d, the refuge_database: %w. Correct this, or use ringmain reload --force. Ringmain then deletes the data on this server", pool, n.Name, next.RefugeDatabase, err)
+			return fmt.Errorf("pool %s: node %s cannot be used yet: Ringmain cannot use database %d, the refuge_database: %w. Correct this, or use ringmain reload --force. The server then stays out of use", pool, n.Name, next.RefugeDatabase, err)
 		}
 		if foreign > 0 {
 			return fmt.Errorf("pools.%s.refuge_database: node %s has %s in database %d: choose a database that no client and no other program uses", pool, n.Name, config.Count(int(foreign), "key"), next.RefugeDatabase)

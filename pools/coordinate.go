@@ -146,7 +146,7 @@ func (f *fleet) lead(ctx context.Context) {
 	f.leading.Store(&w.control)
 	defer f.leading.Store(nil)
 	defer f.ended.Store(nil)
-	controller := topology.New(f.settings(c), c)
+	controller := topology.New(f.settings(ctx, c), c)
 	f.setController(controller)
 	f.pools.log.Info("this proxy decides which servers are in use", "pool", f.pool, "term", c.Term())
 	work.Go(func() { f.takeOrders(ctx, controller) })
@@ -171,12 +171,13 @@ func (w *coordinatorWorld) options(c *topology.Coordinator) []*backend.Options {
 }
 
 // settings returns the settings of the controller.
-func (f *fleet) settings(c *topology.Coordinator) topology.Settings {
+func (f *fleet) settings(ctx context.Context, c *topology.Coordinator) topology.Settings {
 	return topology.Settings{
 		Pool: f.pool, Servers: c.List(), Placement: placementOf(f.cfg), Owner: f.owner, Refuge: f.cfg.RefugeDatabase,
 		MaxOut:      func(n int) int { return min(n*f.cfg.Health.MaxDownPercent/100, (n-1)/2) },
 		Incarnation: topology.ControlName(c.Term()), Interval: time.Duration(f.cfg.Health.Interval), Shared: true, Resume: c.Resume(), FirstEpoch: c.Term() << 20,
 		Log: f.pools.log, StatusChanged: func(int, topology.Status) {}, Lost: c.Lost, Ended: func(reason string) { f.ended.Store(&reason) },
+		Ask: f.pools.asker(ctx, f.pool, f.cfg, f.pools.servers().certificates[f.pool]),
 	}
 }
 

@@ -81,6 +81,7 @@ func (all *Pools) Clean(ctx context.Context, next *config.Config, pool string, r
 	if err != nil {
 		return nil, admin.Refused("%v", err)
 	}
+	all.findMoved(ctx, c)
 	gaining := all.gainingPools(next)
 	if err := all.cfg().CheckEndOfRerouting(next, gaining); err != nil {
 		return nil, admin.Refused("%v", err)
@@ -174,7 +175,7 @@ func (s *copySearch) searchAll(ctx context.Context, nodes []router.Server) ([]ad
 	}
 	if err := each(verb, func(i int, client *redis.Client) error {
 		found[i].Node = nodes[i].Name
-		joins := s.leftovers == nil && s.all.joinsRerouting(s.change.next, s.pool, nodes[i])
+		joins := s.leftovers == nil && s.all.joinsRerouting(s.change.next, s.pool, nodes[i]) && !s.change.moved[poolNode{s.pool, nodes[i].Name}]
 		return s.search(ctx, client, place{address: nodes[i].Address, joins: joins}, &found[i])
 	}); err != nil {
 		return nil, err

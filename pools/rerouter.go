@@ -36,16 +36,25 @@ type rerouter struct {
 	ended      atomic.Pointer[string] // the reason why rerouting has ended; nil if it has not
 }
 
+// handover is what a reload tells the rerouter that it starts. It is empty when the process starts.
+type handover struct {
+	previous *topology.Final // the last state of the pool's earlier rerouter, or nil
+	forced   bool            // see topology.Settings.Forced
+}
+
 // buildRerouter prepares the rerouter of a pool. The rerouter does nothing until its method run is called.
-// previous is the last state of an earlier rerouter of this pool, or nil.
-func (all *Pools) buildRerouter(s *servers, name string, pool *config.Pool, previous *topology.Final) *rerouter {
+func (all *Pools) buildRerouter(s *servers, name string, pool *config.Pool, from handover) *rerouter {
+	previous := from.previous
 	scope, _ := s.snapshot.ScopeOf(name)
 	r := &rerouter{pools: all, pool: name, refuge: pool.RefugeDatabase, isFirst: previous != nil && !previous.HasRerouted(), scope: scope, first: int(s.snapshot.AllPlaces(scope).First), control: control{loop: all.loops[0].Loop},
 		wake: make(chan struct{}, 1), served: make(chan struct{})}
 	set := topology.Settings{
 		Pool: name, Refuge: pool.RefugeDatabase, Flush: pool.OnNodeReturn == "flush", MaxOut: func(n int) int { return n * pool.Health.MaxDownPercent / 100 },
 		Placement: placementOf(pool), Previous: previous, Interval: time.Duration(pool.Health.Interval), Log: all.log, StatusChanged: r.statusChanged,
-		Ended: func(reason string) { r.ended.Store(&reason) },
+		Ended: func(reason string) { r.ended.Store(&reason) }, Forced: from.forced,
+		Ask: func(address string) topology.Process {
+			return all.asker(r.ctx, name, pool, s.certificates[name])(address)
+		},
 		Owner: func([]topology.Listed) (func(key []byte) int, error) { // the list is always the one in s
 			return func(key []byte) int { return int(s.snapshot.Home(scope, key).Server) - r.first }, nil
 		},
@@ -157,16 +166,23 @@ func (r *rerouter) Adopt(ctx context.Context, empty bool) error {
 	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
 		return admin.Refused("pool %q: %s", r.pool, refusal.Reason)
 	}
+	return r.explainWithdrawal(err)
+}
+
+// explainWithdrawal turns topology.ErrWithdrawn into a refusal. Other errors stay as they are.
+func (r *rerouter) explainWithdrawal(err error) error {
+	if errors.Is(err, topology.ErrWithdrawn) {
+		return admin.Refused("pool %q: %v", r.pool, err)
+	}
 	return err
 }
 
-// nameNode adds the names of the node and the pool to a Refusal of the controller. Other errors
-// stay as they are.
+// nameNode adds the names of the node and the pool to a Refusal of the controller.
 func (r *rerouter) nameNode(server int, err error) error {
 	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
 		return admin.Refused("node %q of pool %q %s", r.nodes[server], r.pool, refusal.Reason)
 	}
-	return err
+	return r.explainWithdrawal(err)
 }
 
 // Now implements topology.World.
@@ -230,9 +246,14 @@ func (r *rerouter) Serve(next router.View, uses []topology.Use) {
 
 // TakeMissed implements topology.World.
 func (r *rerouter) TakeMissed(server int) topology.Missed {
-	parts := make(chan proxyservers.Missed, len(r.pools.loops))
-	r.pools.onAllLoops(r.ctx, func(c *proxy.Core) { parts <- c.Servers.TakeMissed(r.first + server) })
-	var whole topology.Missed
+	return r.pools.takeMissed(r.ctx, r.first+server)
+}
+
+// takeMissed takes what all event loops have recorded for the server with this number.
+func (all *Pools) takeMissed(ctx context.Context, server int) topology.Missed {
+	parts := make(chan proxyservers.Missed, len(all.loops))
+	all.onAllLoops(ctx, func(c *proxy.Core) { parts <- c.Servers.TakeMissed(server) })
+	whole := topology.Missed{Incomplete: len(parts) < len(all.loops)} // if ctx has ended, some loops take their keys later
 	for range len(parts) {
 		p := <-parts
 		whole.Keys = append(whole.Keys, p.Keys...)

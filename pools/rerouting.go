@@ -73,20 +73,19 @@ func (r *reroutingPool) end() *topology.Final {
 func (all *Pools) buildRerouters() {
 	for name, pool := range all.cfg().Pools {
 		if pool.Reroutes() {
-			all.work = append(all.work, all.buildRerouting(name, nil).run)
+			all.work = append(all.work, all.buildRerouting(name, handover{}).run)
 		}
 	}
 }
 
-// buildRerouting prepares the rerouting of a pool in the configuration in force. previous has the same meaning as in
-// buildRerouter.
-func (all *Pools) buildRerouting(name string, previous *topology.Final) *reroutingPool {
+// buildRerouting prepares the rerouting of a pool in the configuration in force.
+func (all *Pools) buildRerouting(name string, from handover) *reroutingPool {
 	s, cfg := all.servers().clone(), all.cfg().Pools[name]
 	var r rerouting
 	if all.cfg().Topology.Shared() {
 		r = all.buildFleet(s, name, cfg)
 	} else {
-		r = all.buildRerouter(s, name, cfg, previous)
+		r = all.buildRerouter(s, name, cfg, from)
 	}
 	made := newReroutingPool(r)
 	s.rerouting[name] = made
@@ -153,14 +152,14 @@ func cannotFreeze(pool string, err error) error {
 }
 
 // endRerouting ends the rerouting of a pool that a reload replaces or removes. The result is the same as from reroutingPool.end.
-// It is nil if the pool does not reroute.
-func (all *Pools) endRerouting(ctx context.Context, name string) *topology.Final {
+// It is nil if the pool does not reroute. moved is Change.moved.
+func (all *Pools) endRerouting(ctx context.Context, name string, moved map[poolNode]bool) *topology.Final {
 	r := all.servers().rerouting[name]
 	if r == nil {
 		return nil
 	}
 	if alone, ok := r.rerouting.(*rerouter); ok {
-		alone.leave(ctx, all.cfg().Pools[name])
+		alone.leave(ctx, all.cfg().Pools[name], moved)
 	}
 	return r.end()
 }
@@ -169,15 +168,16 @@ func (all *Pools) endRerouting(ctx context.Context, name string) *topology.Final
 const leaveTimeout = 3 * time.Second
 
 // leave deletes the markers on all servers that are not in the next version of the pool. If this version does not use the same
-// refuges, leave deletes all markers. If the pool is removed, next is nil.
-func (r *rerouter) leave(ctx context.Context, next *config.Pool) {
+// refuges, leave deletes all markers. If the pool is removed, next is nil. Servers that only move keep their markers.
+func (r *rerouter) leave(ctx context.Context, next *config.Pool, moved map[poolNode]bool) {
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	err := r.controller.Leave(ctx, func(s topology.Listed) bool {
-		return next == nil || !next.Reroutes() || next.RefugeDatabase != r.refuge || !next.HasServer(config.Node{Name: s.Name, Address: s.Address})
+		return next == nil || !next.Reroutes() || next.RefugeDatabase != r.refuge ||
+			!next.HasServer(config.Node{Name: s.Name, Address: s.Address}) && !moved[poolNode{r.pool, s.Name}]
 	}, r.wakeUp)
 	if err != nil {
-		r.pools.log.Warn("a server that leaves the pool may still have a marker, so Ringmain could delete its data if it joins again", "pool", r.pool, "cause", err)
+		r.pools.log.Warn("a server that leaves the pool may still have a marker: empty it before it joins again", "pool", r.pool, "cause", err)
 	}
 }
 

@@ -171,7 +171,9 @@ func (all *Pools) check(ctx context.Context, next *config.Config, gaining []stri
 			return nil, err
 		}
 	}
+	all.findMoved(ctx, c)
 	if force {
+		all.prepareForced(ctx, c)
 		if c.badge = f.nextBadge(); c.undoes {
 			c.badge.From = nil // other proxies must not follow, because this one possibly reads old values
 		}

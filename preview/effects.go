@@ -205,7 +205,7 @@ func (s *sentences) pool(current, next *config.Config, c config.Change) {
 	case after.Reroutes() && (before == nil || !before.Reroutes() && next.Topology.Shared()):
 		s.add("Pool %s begins to reroute: Ringmain deletes data on its servers. Until you run `ringmain adopt`, it does not use servers that already have data.", name)
 	case after.Reroutes() && !next.Topology.Shared() && (isNode && c.Before == "" || isAddress):
-		s.add("Pool %s gets other servers. They must be empty: otherwise, `ringmain reload` refuses the change.", name)
+		s.add("Pool %s gets other servers. They must be empty, only have a new address, or have taken over with FAILOVER: otherwise, `ringmain reload` refuses the change.", name)
 	case key == "strict_keys" && after.StrictKeys:
 		s.add("Pool %s refuses commands, transactions and scripts that use keys with different hash tags together.", name)
 	case key == "reads" && c.Before == "primary":

@@ -104,9 +104,12 @@ func (c *Controller) markerOf(server int, epoch uint64) string {
 			m.Servers = append(m.Servers, name)
 		}
 	}
-	m.MaxOut, m.Placement, m.Leftovers = max(c.maxOut(), c.limits.highest), placementOf(c.set.Placement, c.list()), c.servers[server].leftovers
+	m.MaxOut, m.Placement, m.Leftovers = max(c.maxOut(), c.limits.highest), c.placement(), c.servers[server].leftovers
 	return m.encode()
 }
+
+// placement returns the result of placementOf for the present list.
+func (c *Controller) placement() string { return placementOf(c.set.Placement, c.list()) }
 
 // member returns the text that identifies a server in markers: its name and address. The address is part of this text
 // because a server with the same name at another address may belong to another application.
@@ -128,14 +131,17 @@ func (c *Controller) markOthers(skipped int, epoch uint64) error {
 	return nil
 }
 
-// flushAll deletes all data of a server.
-func (c *Controller) flushAll(server int) error {
+// flushAll deletes all data of a server. It logs the reason first, because the command can take effect without a reply.
+func (c *Controller) flushAll(server int, reason string) error {
 	s := &c.servers[server]
-	s.marker = unknownMarker
+	if s.emptying != reason {
+		c.log(server).Warn("server is emptied", "reason", reason)
+	}
+	s.marker, s.emptying = unknownMarker, reason
 	if _, err := c.call(server, homeDatabase, "FLUSHALL", "ASYNC"); err != nil {
 		return err
 	}
-	s.marker, s.record = "", nil
+	s.marker, s.record, s.emptying = "", nil, ""
 	return nil
 }
 
@@ -167,9 +173,12 @@ func (c *Controller) flushRefuge(server int, marker string) error {
 // deleteBatch is how many keys are deleted with one command.
 const deleteBatch = 1000
 
-// delete deletes keys from a server. When the server has confirmed that a key is deleted, the key is also removed from
-// the map.
-func (c *Controller) delete(server int, keys map[string]struct{}) error {
+// deleteRecorded deletes the keys in a server's record. Each key leaves the record when the server has confirmed its deletion.
+func (c *Controller) deleteRecorded(server int) error {
+	keys := c.servers[server].record
+	if len(keys) > 0 {
+		c.log(server).Info("old values are deleted", "keys", len(keys), "reason", "clients have written these keys elsewhere while the server was out")
+	}
 	for len(keys) > 0 {
 		args := append(make([]string, 0, deleteBatch+1), "UNLINK")
 		for key := range keys {
@@ -315,6 +324,7 @@ func (c *Controller) examine(server int) (*findings, error) {
 	if err != nil {
 		return nil, err
 	}
+	g.origin = g.runID
 	g.marker, g.marked = readMarker(text, c.set.Pool)
 	own := 0 // the number of Ringmain's own keys in the refuge
 	if g.marked {

@@ -24,7 +24,7 @@ type Controller struct {
 	// Only Run's goroutine uses the other fields.
 	servers []server
 	latest  []report        // the reports that Run has last seen
-	known   map[string]bool // the servers that have ever been in use, by the result of Controller.member
+	known   map[string]bool // the servers that have been in use and may be emptied unasked, by the result of Controller.member
 	epoch   uint64
 	started bool      // the first view is in use
 	limits  outLimits // see limits.go
@@ -116,18 +116,27 @@ func (c *Controller) Undrain(ctx context.Context, server int, wake func()) error
 	return c.request(ctx, wake, func(c *Controller) error { return c.undrain(server) })
 }
 
-// Adopt lets the pool use all servers that have data without a marker of the pool. If empty is true, this data is deleted
+// Adopt lets the pool use all servers that wait for a decision about their data. If empty is true, this data is deleted
 // first. wake has the same meaning as in Drain.
 func (c *Controller) Adopt(ctx context.Context, empty bool, wake func()) error {
 	return c.request(ctx, wake, func(c *Controller) error { return c.adopt(empty) })
 }
 
-// request passes f to Run, waits until Run has called it, and returns its result. It returns early if ctx ends.
+// Idle returns nil as soon as the Controller can begin a request. wake has the same meaning as in Drain.
+func (c *Controller) Idle(ctx context.Context, wake func()) error {
+	return c.request(ctx, wake, func(*Controller) error { return nil })
+}
+
+// ErrWithdrawn is the error for a request whose context has ended before the request was begun. It is never executed.
+var ErrWithdrawn = errors.New("the request could not be begun in time, and is withdrawn: /api/pools shows the state of the servers")
+
+// request passes f to Run, waits until Run has called it, and returns its result. If ctx ends, request returns ErrWithdrawn,
+// or the error of ctx if Run has already begun to call f.
 func (c *Controller) request(ctx context.Context, wake func(), f func(*Controller) error) error {
 	return c.await(ctx, wake, &request{f, make(chan error, 1), false})
 }
 
-// earlyRequest is like request, but Run also calls f before the first view is in use.
+// earlyRequest is like request, but Run also calls f before the first view is in use, and after ctx has ended.
 func (c *Controller) earlyRequest(ctx context.Context, wake func(), f func(*Controller) error) error {
 	return c.await(ctx, wake, &request{f, make(chan error, 1), true})
 }
@@ -145,8 +154,14 @@ func (c *Controller) await(ctx context.Context, wake func(), r *request) error {
 	case err := <-r.done:
 		return err
 	case <-ctx.Done():
-		return ctx.Err()
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if i := slices.Index(c.requests, r); i >= 0 && !r.early {
+		c.requests = slices.Delete(c.requests, i, i+1)
+		return ErrWithdrawn
+	}
+	return ctx.Err()
 }
 
 // adopt does the work of Adopt on Run's goroutine.
@@ -164,6 +179,10 @@ func (c *Controller) adopt(empty bool) error {
 		}
 		if !c.bringBack(i) {
 			failed = fmt.Errorf("node %q is not in use yet: it %s", s.Name, s.reason)
+			if s.adopted == adoptEmpty && s.unknownData { // the operator gets an error, so nothing may be deleted later
+				s.adopted = notAdopted
+				failed = fmt.Errorf("node %q is not in use yet, because a server has not answered or has refused a command: run the command again", s.Name)
+			}
 		}
 	}
 	if adopted == 0 {

@@ -1,8 +1,10 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -21,8 +23,47 @@ type Final struct {
 	known map[string]bool
 	// leftovers has the servers that may still have old copies of keys, see server.leftovers.
 	leftovers map[string]bool
+	// handed has the servers whose data the next Controller may be able to keep, by name. placement is the result of placementOf.
+	handed    map[string]*handed
+	placement string
 	// unmarked is set if the servers in known have no markers, see WithoutMarkers.
 	unmarked bool
+}
+
+// handed is what a Controller hands over about a server.
+type handed struct {
+	server
+	slot int
+	// open is set until Final.Collect has added the keys that the event loops have recorded.
+	open bool
+}
+
+// Collect completes the records of the servers that are out, so that these servers can keep their other keys. Call it when the
+// event loops send no more commands to the pool. take works like World.TakeMissed. f may be nil.
+func (f *Final) Collect(take func(server int) Missed) {
+	if f == nil {
+		return
+	}
+	for _, h := range f.handed {
+		if h.open {
+			h.note(take(h.slot))
+			h.open = false
+		}
+	}
+}
+
+// inherit continues the record that the previous Controller has kept for the node of s.
+func (c *Controller) inherit(s *server) {
+	if c.set.Previous == nil {
+		return
+	}
+	h := c.set.Previous.handed[s.Name]
+	// A record has only the keys that the server owned, so it is of no use once keys have moved.
+	if h == nil || h.open || h.state != up && c.set.Previous.placement != c.placement() {
+		return
+	}
+	s.inherited, s.wasOut, s.complete = h.runID, h.state != up, true
+	s.record, s.recordLost = maps.Clone(h.record), h.recordLost
 }
 
 // WithoutMarkers returns a Final for a pool that has not rerouted until now, or that will use another refuge. So its servers have no
@@ -50,11 +91,15 @@ func (c *Controller) Final() *Final {
 	if !c.started {
 		return c.set.Previous
 	}
-	f := &Final{epoch: c.epoch, incarnation: c.set.Incarnation, limits: c.limits, runIDs: map[string]string{}, drained: map[string]bool{}, known: map[string]bool{}, leftovers: map[string]bool{}}
+	f := &Final{epoch: c.epoch, incarnation: c.set.Incarnation, limits: c.limits, runIDs: map[string]string{}, drained: map[string]bool{}, known: map[string]bool{}, leftovers: map[string]bool{},
+		handed: map[string]*handed{}, placement: c.placement()}
 	for i := range c.servers {
 		s := &c.servers[i]
 		if s.state == up {
 			f.runIDs[c.member(i)] = s.runID
+			f.handed[s.Name] = &handed{server: server{runID: s.runID}}
+		} else if s.complete {
+			f.handed[s.Name] = &handed{server{state: s.state, runID: cmp.Or(s.runID, s.inherited), record: s.record, recordLost: s.recordLost}, i, true}
 		}
 		f.drained[c.member(i)], f.leftovers[c.member(i)] = s.drained, s.leftovers
 		if c.known[c.member(i)] {
@@ -64,15 +109,20 @@ func (c *Controller) Final() *Final {
 	return f
 }
 
-// hasCurrentData reports whether a server was in use until the Controller ended, and has kept its data since then. member is the
-// result of Controller.member for this server.
-func (f *Final) hasCurrentData(member string, g *findings) bool {
-	return g.hasValidMarker() && processOf(g.marker.Incarnation) == processOf(f.incarnation) && g.runID == f.runIDs[member]
-}
-
-// isCurrent is like hasCurrentData, but for the servers of a Final from WithoutMarkers.
-func (f *Final) isCurrent(member string, g *findings) bool {
-	return f.known[member] && !f.leftovers[member] && (f.runIDs == nil || f.runIDs[member] == g.runID)
+// doubtWithoutMarker judges a server of a Final from WithoutMarkers, see doubtAtStart. member is the result of
+// Controller.member for this server.
+func (f *Final) doubtWithoutMarker(member string, g *findings) string {
+	switch {
+	case !f.known[member]:
+		return "is new in the pool"
+	case f.runIDs == nil && f.leftovers[member]:
+		return "could not be searched for leftovers when the pool began to reroute"
+	case f.leftovers[member]:
+		return "still had leftovers of an earlier list when the refuge_database changed"
+	case f.runIDs != nil && f.runIDs[member] != g.runID:
+		return "failed or was restarted while the refuge_database changed"
+	}
+	return ""
 }
 
 // A process can have several Controllers for a pool, one after the other. processOf gets the incarnation of a Controller, and
@@ -89,7 +139,7 @@ func (c *Controller) Freeze(ctx context.Context, leaves func(Listed) bool, wake 
 	return c.earlyRequest(ctx, wake, func(c *Controller) error {
 		previous := c.set.Previous
 		switch {
-		case c.started && len(c.known) == 0: // all servers wait for ringmain adopt, so no keys were ever rerouted
+		case c.started && len(c.known) == 0 && (previous == nil || !previous.HasRerouted() || len(previous.known) == 0): // all servers wait for ringmain adopt, so no keys were ever rerouted
 		case c.started:
 			if err := c.checkAllInUse(leaves); err != nil {
 				return err

@@ -1,6 +1,10 @@
 package topology
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+)
 
 // MarkerKey is the key of the marker in a server's refuge. From the markers, a starting process finds out which servers
 // have current data.
@@ -46,7 +50,10 @@ func readMarker(text, pool string) (m marker, ok bool) {
 	if text == "" || len(text) > maxMarker || json.Unmarshal([]byte(text), &m) != nil || m.encode() != text {
 		return marker{}, false
 	}
-	return m, m.Pool == pool && m.Epoch > 0
+	if m.Pool != pool || m.Epoch == 0 {
+		return marker{}, false
+	}
+	return m, true
 }
 
 // viewID identifies a view. Markers contain both parts.
@@ -57,15 +64,22 @@ type viewID struct {
 
 // findings are the results of examining a server, see Controller.examine.
 type findings struct {
-	runID  string
+	runID string
+	// origin is the run id of the process whose writes the server has: its own, or that of the primary that it has replaced.
+	origin string
 	marker marker
 	marked bool // the server has a marker of this pool
 	data   bool // the server has keys other than Ringmain's own
 	refuge bool // some of these keys are in the refuge
 }
 
-// hasValidMarker reports whether the marker was written to the current process of the server.
-func (g *findings) hasValidMarker() bool { return g.marked && g.marker.RunID == g.runID }
+// hasValidMarker reports whether the marker was written to the process whose writes the server has.
+func (g *findings) hasValidMarker() bool { return g.marked && g.marker.RunID == g.origin }
+
+// wasAt reports whether the server's marker lists a server of the pool at this address.
+func (g *findings) wasAt(address string) bool {
+	return slices.ContainsFunc(g.marker.Servers, func(member string) bool { return strings.HasSuffix(member, " "+address) })
+}
 
 // isFrom reports whether the server has a valid marker of the same view as m.
 func (g *findings) isFrom(m *marker) bool {
@@ -82,27 +96,27 @@ func latestEpoch(seen []*findings) (epoch uint64) {
 	return epoch
 }
 
-// lastView returns a marker of the newest view for which enough servers have a valid marker. For a marker, needed returns how many
-// servers are enough.
-func lastView(seen []*findings, needed func(*marker) int) (last marker, ok bool) {
+// lastView returns a marker of the newest view for which enough servers have a valid marker, or nil. For a marker, needed returns
+// how many servers are enough.
+func lastView(seen []*findings, needed func(*marker) int) (last *marker) {
 	holders := map[viewID]int{}
 	for _, g := range seen {
 		if g == nil || !g.hasValidMarker() {
 			continue
 		}
 		name := viewID{g.marker.Epoch, g.marker.Incarnation}
-		if holders[name]++; holders[name] >= needed(&g.marker) && (!ok || g.marker.Epoch > last.Epoch) {
-			last, ok = g.marker, true
+		if holders[name]++; holders[name] >= needed(&g.marker) && (last == nil || g.marker.Epoch > last.Epoch) {
+			last = &g.marker
 		}
 	}
-	return last, ok
+	return last
 }
 
-// membersIn returns the servers that are listed in at least one marker.
-func membersIn(seen []*findings) map[string]bool {
+// membersIn returns the servers that are listed in at least one marker with this epoch or a later one.
+func membersIn(seen []*findings, epoch uint64) map[string]bool {
 	names := map[string]bool{}
 	for _, g := range seen {
-		if g != nil && g.marked {
+		if g != nil && g.marked && g.marker.Epoch >= epoch {
 			for _, name := range g.marker.Servers {
 				names[name] = true
 			}

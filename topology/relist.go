@@ -54,11 +54,11 @@ func (c *Controller) changeList(change ListChange) error {
 		}
 	}
 	if joins >= 0 {
-		if err := c.join(lists, joins, next[joins]); err != nil {
+		if err := c.join(lists, joins, next[joins], leaves); err != nil {
 			return err
 		}
 	}
-	if err := c.giveKeys(lists, next); err != nil {
+	if err := c.giveKeys(lists, next, joins, leaves); err != nil {
 		if joins >= 0 {
 			c.removeServer(joins)
 		}
@@ -68,6 +68,9 @@ func (c *Controller) changeList(change ListChange) error {
 		c.removeServer(leaves)
 	}
 	c.set.Log.Info("the list of servers has changed", "pool", c.set.Pool, "change", change.Action, "node", change.Name, "servers", c.count())
+	if joins >= 0 && c.servers[joins].unknownData {
+		return fmt.Errorf("the list has changed, but node %q is not in use yet: it %s", change.Name, c.servers[joins].reason)
+	}
 	return nil
 }
 
@@ -132,8 +135,9 @@ func (c *Controller) list() (list []Listed) {
 // was not completed.
 func (s *server) mustLeave() bool { return s.Name != "" && s.Weight == 0 }
 
-// join brings a new server into use, without keys.
-func (c *Controller) join(lists Lists, i int, new Listed) error {
+// join puts a new server into the list, without keys. replaced is the slot of the server that it replaces, or -1. The new server
+// is emptied, unless it replaces a server and has a copy of the pool's data: see joinWithData.
+func (c *Controller) join(lists Lists, i int, new Listed, replaced int) error {
 	if i == len(c.servers) {
 		c.mu.Lock()
 		c.servers, c.latest, c.reports = append(c.servers, server{}), append(c.latest, report{}), append(c.reports, report{})
@@ -143,12 +147,17 @@ func (c *Controller) join(lists Lists, i int, new Listed) error {
 	c.latest[i] = report{}
 	c.servers[i] = server{state: unserved}
 	lists.Connect(i, new)
-	if err := c.mayJoin(i, new); err != nil {
+	g, err := c.mayJoin(i, new, replaced)
+	if err != nil {
 		lists.Connect(i, Listed{})
 		return err
 	}
 	c.servers[i] = server{Listed: new, state: unserved, reason: unused, since: c.world.Now()}
 	lists.Announce(c.serverUses(), c.view())
+	if replaced >= 0 && c.joinWithData(i, g, replaced) {
+		c.serve()
+		return nil
+	}
 	c.serve()
 	if c.bringBack(i) {
 		return nil
@@ -158,26 +167,53 @@ func (c *Controller) join(lists Lists, i int, new Listed) error {
 	return fmt.Errorf("the server at %s cannot be used: %s", new.Address, reason)
 }
 
-// mayJoin examines a new server before any proxy knows it. It returns an error if the server cannot join.
-func (c *Controller) mayJoin(i int, new Listed) error {
+// joinWithData prepares a server that has the data of the server in the slot replaced. If it has every write, it is in use from
+// now on. Otherwise, it waits for an operator. The result is false if the server is empty, or has data from an earlier time in the pool.
+func (c *Controller) joinWithData(i int, g *findings, replaced int) bool {
+	s, old := &c.servers[i], &c.servers[replaced]
+	switch {
+	case old.state == up && c.continues(s.Address, g.runID, old.Address, old.runID):
+		s.state, s.reason, s.runID, s.marker = up, "is in use", g.runID, unknownMarker
+		s.dirty = true // it has the refuge of the replaced server
+	case g.runID != old.runID && (!g.data || !g.marked || g.wasAt(s.Address)):
+		return false
+	case old.state == up:
+		_ = c.doubtValues(i, unprovenCopy) // changeList reports it
+	default:
+		_ = c.doubtValues(i, "replaces a server that was out of use, and clients may have written its keys elsewhere")
+	}
+	delete(c.known, c.member(i))
+	return true
+}
+
+// mayJoin examines a new server before any proxy knows it. It returns an error if the server cannot join. replaced has the same
+// meaning as in join.
+func (c *Controller) mayJoin(i int, new Listed, replaced int) (*findings, error) {
 	g, err := c.examine(i)
 	if err != nil {
-		return refusal(fmt.Sprintf("the server at %s cannot be used: %v", new.Address, err))
+		return nil, refusal(fmt.Sprintf("the server at %s cannot be used: %v", new.Address, err))
 	}
 	for k := range c.servers {
 		if s := &c.servers[k]; s.Name != "" && s.runID == g.runID {
-			return refusal(fmt.Sprintf("the server at %s is server %q", new.Address, s.Name))
+			if k == replaced {
+				return g, nil
+			}
+			return nil, refusal(fmt.Sprintf("the server at %s is server %q", new.Address, s.Name))
 		}
 	}
-	if g.data && !g.marked && !c.known[new.Name+" "+new.Address] {
-		return refusal(fmt.Sprintf("the server at %s holds data that is not known to be this pool's. Delete it first (FLUSHALL), or choose another server", new.Address))
+	switch {
+	case c.set.Ask != nil && c.set.Ask(new.Address).Replica:
+		return nil, refusal(fmt.Sprintf("the server at %s is a replica: promote it first, with FAILOVER on its primary", new.Address))
+	case !g.data, c.known[memberOf(new)], g.wasAt(new.Address), g.marked && replaced >= 0:
+		return g, nil
 	}
-	return nil
+	return nil, refusal(fmt.Sprintf("the server at %s holds data that is not known to be this pool's. Delete it first (FLUSHALL), or choose another server", new.Address))
 }
 
 // giveKeys brings a new list into force, which decides on which server each key is. It copies no data. Servers that are not
 // in the new list keep their slots, but have no keys any more. After an error, the previous list is in force again.
-func (c *Controller) giveKeys(lists Lists, next []Listed) error {
+// joins and leaves are the slots of the servers that join and leave, or -1.
+func (c *Controller) giveKeys(lists Lists, next []Listed, joins, leaves int) error {
 	before := slices.Clone(c.servers)
 	c.epoch++
 	for i := range c.servers {
@@ -193,7 +229,13 @@ func (c *Controller) giveKeys(lists Lists, next []Listed) error {
 		}
 	}
 	lists.Announce(c.serverUses(), c.view())
-	if err := c.markOthers(-1, c.epoch); err != nil {
+	var err error
+	if joins >= 0 && !c.known[c.member(joins)] {
+		err = c.handOver(lists, joins, leaves)
+	} else {
+		err = c.markOthers(-1, c.epoch)
+	}
+	if err != nil {
 		c.cancelGiveKeys(before)
 		return err
 	}
@@ -203,6 +245,28 @@ func (c *Controller) giveKeys(lists Lists, next []Listed) error {
 			c.cleanRefuge(i)
 		}
 	}
+	return nil
+}
+
+// handOver writes the markers for a move to a server that joinWithData has prepared. No proxy uses the replaced server any more.
+// This server gets no marker, because it may be a replica by now.
+func (c *Controller) handOver(lists Lists, i, replaced int) error {
+	s, old := &c.servers[i], &c.servers[replaced]
+	if s.state != up {
+		return c.markOthers(replaced, c.epoch)
+	}
+	if err := lists.CloseOlder(i); err != nil { // writes to the old address may still be on their way to the same process
+		return err
+	}
+	if !c.continues(s.Address, s.runID, old.Address, old.runID) {
+		return fmt.Errorf("the server at %s %s", s.Address, unprovenCopy)
+	}
+	if err := c.markOthers(replaced, c.epoch); err != nil {
+		return err
+	}
+	c.known[c.member(i)] = true             // not earlier: after a failure, its marker must not show it as a former server, which is emptied
+	old.leftovers, old.dirty = false, false // it can be the same process
+	c.log(i).Info("server has a new address, and keeps its data")
 	return nil
 }
 

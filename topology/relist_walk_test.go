@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -37,6 +38,9 @@ func (w *walk) owner(list []Listed) (func(key []byte) int, error) {
 // Controller. It also chooses the list for the next process.
 func (w *walk) end() (final *Final) {
 	p := w.proxy
+	if w.moves != nil {
+		defer w.moveOne()
+	}
 	if w.lists == nil || w.lists.IntN(3) == 0 {
 		p.stop()
 		return nil
@@ -51,6 +55,7 @@ func (w *walk) end() (final *Final) {
 		}
 	}
 	final = p.controller.Final()
+	final.Collect(p.missedAtEnd)
 	if final != nil && w.stopsRerouting() {
 		p.stop()
 		w.servePlainly()
@@ -60,13 +65,19 @@ func (w *walk) end() (final *Final) {
 		w.list, w.maxOut = next, 1+w.lists.IntN(2)
 		w.trace("the list is now %v, and up to %d servers may be out", w.list, w.maxOut)
 	}
-	if final != nil && w.mutant == "servers that were out are trusted" {
-		for i, s := range p.controller.servers {
-			final.runIDs[p.controller.member(i)] = s.runID
-		}
-	}
 	p.stop()
 	return final
+}
+
+// missedAtEnd is TakeMissed for a process whose Controller has ended.
+func (p *walkProxy) missedAtEnd(server int) (whole Missed) {
+	for _, l := range p.loops {
+		if a := l.missed[server]; a != nil && p.w.mutant != "servers that were out are trusted" {
+			whole.Keys = slices.AppendSeq(whole.Keys, maps.Keys(a.keys))
+			whole.Incomplete, whole.Flushed = whole.Incomplete || a.incomplete, whole.Flushed || a.flushed
+		}
+	}
+	return whole
 }
 
 // leave is the model of Controller.Leave. It returns false if too many servers are out, or if a server that would leave does not
@@ -144,7 +155,7 @@ func (w *walk) servePlainly() {
 func (w *walk) otherList() []Listed {
 	list := make([]Listed, walkServers)
 	for i := range list {
-		list[i] = Listed{string(rune('x' + i)), "", 1 + w.lists.IntN(3)}
+		list[i] = Listed{string(rune('x' + i)), w.servers[i].address, 1 + w.lists.IntN(3)}
 	}
 	if w.lists.IntN(2) == 0 {
 		list[w.lists.IntN(walkServers)] = Listed{}
@@ -180,7 +191,7 @@ func TestRandomHistoriesWithOtherListsHaveNoStaleReads(t *testing.T) {
 // relistMutants are faults in the protocol, each with a seed that leads to a stale read if the list of servers changes.
 var relistMutants = map[string]uint64{
 	"leftovers not deleted":                2951,
-	"no placement in the marker":           1349,
+	"no placement in the marker":           2621,
 	"no leftovers in the marker":           2621,
 	"servers that were out are trusted":    1253,
 	"rerouting ends while a server is out": 118,

@@ -1,6 +1,11 @@
 package topology
 
-import "ringmain/router"
+import (
+	"cmp"
+	"errors"
+
+	"ringmain/router"
+)
 
 // bringBack tries to put a server back into use. If it returns false, the server is still out.
 func (c *Controller) bringBack(i int) bool {
@@ -94,30 +99,22 @@ func (c *Controller) markBack(i int) (acknowledgement, error) {
 	return acknowledged, nil
 }
 
-// takeOverLate takes over a server that could not be reached when the process started. Its data is
-// deleted, unless the operator has adopted it.
+// takeOverLate takes over a server that this Controller has not used yet. emptied has the same meaning as in tryReturn.
 func (c *Controller) takeOverLate(i int) (emptied string, err error) {
 	g, err := c.examine(i)
 	if err != nil {
 		return "", err
 	}
-	if err := c.takeOver(i, g, false); err != nil {
-		return "", err
-	}
-	if s := &c.servers[i]; s.adopted == adoptData {
-		if s.recordLost != "" { // some values may be old, and it is not known which
-			return s.recordLost, c.flushAll(i)
-		}
-		return "", nil
-	}
-	if s := &c.servers[i]; s.Weight == 0 {
-		return "it is new in the list", nil
-	}
-	if c.servers[i].adopted == adoptEmpty {
-		return "it is adopted without its data", nil
-	}
-	return "it was not in use when Ringmain began to use the pool", nil
+	c.traceOrigin(i, g)
+	return c.takeOver(i, g, c.doubtLate(i, g))
 }
+
+// Values of server.recordLost.
+const (
+	flushedByClient = "a client has flushed the pool in the meantime"
+	tooManyKeys     = "too many keys were written in the meantime"
+	notRecorded     = "the proxies of a fleet do not record which keys were written in the meantime"
+)
 
 const (
 	// maxRecord limits the record of a server, in bytes. The record can grow for a long time: if an
@@ -133,13 +130,19 @@ const (
 // emptied.
 func (c *Controller) collect(i int) {
 	s := &c.servers[i]
-	missed := c.world.TakeMissed(i)
+	if s.note(c.world.TakeMissed(i)); c.set.Shared && s.recordLost == tooManyKeys {
+		s.recordLost = notRecorded
+	}
+}
+
+// note adds what a server has missed to its record.
+func (s *server) note(missed Missed) {
 	switch {
+	case missed.Flushed:
+		s.recordLost = cmp.Or(s.recordLost, flushedByClient)
 	case s.recordLost != "":
 	case missed.Incomplete || !s.remember(missed.Keys):
-		s.recordLost = "too many keys were written in the meantime"
-	case missed.Flushed:
-		s.recordLost = "a client has flushed the pool in the meantime"
+		s.recordLost = tooManyKeys
 	}
 	if s.recordLost != "" {
 		s.record = nil
@@ -176,9 +179,9 @@ func (c *Controller) cleanUp(i int, runID string) (emptied string, err error) {
 		return "", c.refuseForeign(i, &findings{data: true, refuge: true}) // another application has used the server in the meantime
 	}
 	if emptied = c.reasonToEmpty(i, runID, markerText); emptied != "" {
-		err = c.flushAll(i)
+		err = c.flushAll(i, emptied)
 	} else {
-		err = c.delete(i, s.record)
+		err = c.deleteRecorded(i)
 	}
 	// After rerouting has ended, a refuge that Ringmain has never used may have keys of another
 	// application. So it is not flushed.
@@ -193,10 +196,12 @@ func (c *Controller) cleanUp(i int, runID string) (emptied string, err error) {
 func (c *Controller) reasonToEmpty(i int, runID, markerText string) string {
 	s := &c.servers[i]
 	switch {
+	case s.adopted == adoptEmpty:
+		return adoptedEmpty
 	case c.set.Flush:
 		return "on_node_return is flush"
 	case runID != s.runID:
-		return "it has been restarted"
+		return "it has been restarted or replaced"
 	case markerText != s.marker:
 		return "its marker has changed"
 	case !s.complete:
@@ -239,13 +244,16 @@ func (c *Controller) deleteLateKeys(i int, emptied *string) error {
 	known := s.recordLost
 	c.collect(i)
 	if s.recordLost != known {
+		if *emptied == "" && !c.known[c.member(i)] {
+			return errors.New(s.recordLost) // takeOver decides at the next attempt
+		}
 		*emptied = s.recordLost
-		if err := c.flushAll(i); err != nil {
+		if err := c.flushAll(i, *emptied); err != nil {
 			return err
 		}
 		return c.flushRefuge(i, "")
 	}
-	return c.delete(i, s.record)
+	return c.deleteRecorded(i)
 }
 
 // dirty returns the dirty flags of all servers.
@@ -261,9 +269,8 @@ func (c *Controller) dirty() (list []bool) {
 // call cancelUncertainReturn.
 func (c *Controller) cancelReturn(i int, before server, dirty []bool) {
 	s := &c.servers[i]
-	record, recordLost, marker, killed := s.record, s.recordLost, s.marker, s.killed
+	before.record, before.recordLost, before.inherited, before.marker, before.killed = s.record, s.recordLost, s.inherited, s.marker, s.killed
 	*s = before
-	s.record, s.recordLost, s.marker, s.killed = record, recordLost, marker, killed
 	for k := range c.servers {
 		c.servers[k].dirty = dirty[k]
 	}
@@ -297,6 +304,7 @@ func (c *Controller) cleanRefuge(i int) {
 		c.log(i).Debug("the refuge of a server is not flushed yet", "cause", err)
 		return
 	}
+	c.log(i).Info("the refuge of a server is flushed", "reason", "its rerouted keys may have other servers now")
 	s.dirty, s.refugeUsed = false, false
 	c.serve()
 }

@@ -280,3 +280,61 @@ func TestRequestsAreRefusedWhileTheProgramStops(t *testing.T) {
 		}
 	}
 }
+
+// An operator adopts a server with its data, but too many of its keys were written elsewhere to know which values are old.
+func TestAdoptionWithDataEmptiesNoServer(t *testing.T) {
+	s := newScene(t)
+	s.away[0] = true
+	s.begin()
+	s.goesOn()
+	s.away[0], s.servers[0].data.home["old"] = false, 1
+	s.goesOn()
+	s.missed[0].Incomplete = true
+	if err := s.adopt(false); err == nil || s.status[0].InUse || len(s.servers[0].data.home) == 0 {
+		t.Errorf("adopted (%v), its status is %+v, and has %v", err, s.status[0], s.servers[0].data.home)
+	}
+	if err := s.adopt(true); err != nil || !s.status[0].InUse || len(s.servers[0].data.home) > 0 {
+		t.Errorf("adopted empty (%v), its status is %+v, and has %v", err, s.status[0], s.servers[0].data.home)
+	}
+}
+
+func TestFailedAdoptionEmptiesNoServerLater(t *testing.T) {
+	s := newScene(t)
+	s.servers[0].data.home["foreign"] = 1
+	s.begin()
+	s.away[0] = true
+	if s.adopt(true) == nil {
+		t.Error("it is adopted")
+	}
+	s.away[0] = false
+	s.goesOn()
+	if len(s.servers[0].data.home) == 0 {
+		t.Error("it is emptied")
+	}
+}
+
+func TestLogSaysWhyAServerIsEmptied(t *testing.T) {
+	for reason, happen := range map[string]func(s, next *scene){
+		"has been restarted":            func(s, _ *scene) { s.servers[0].runID = "another" },
+		"has lost its marker":           func(s, _ *scene) { s.servers[0].data.marker = "" },
+		"too few servers have the same": func(_, next *scene) { next.away[1], next.away[2] = true, true },
+		"written its keys elsewhere":    func(s, _ *scene) { s.HealthChanged(0, "does not answer"); s.goesOn() },
+		"still had leftovers": func(s, next *scene) {
+			s.Controller.servers[0].leftovers = true
+			s.inspect(0)
+			next.Controller.servers[1].Weight = 2
+		},
+	} {
+		s := newScene(t)
+		s.begin()
+		s.servers[0].data.home["a"] = 1
+		next := s.restarted("host:0")
+		happen(s, next)
+		var log strings.Builder
+		next.set.Log = slog.New(slog.NewTextHandler(&log, nil))
+		next.begin()
+		if len(s.servers[0].data.home) > 0 || !strings.Contains(log.String(), reason) {
+			t.Errorf("%s: the server has %v, and the log says: %s", reason, s.servers[0].data.home, log.String())
+		}
+	}
+}

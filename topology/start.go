@@ -3,7 +3,6 @@ package topology
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -20,12 +19,8 @@ func (c *Controller) start() bool {
 	if !reached {
 		return false
 	}
-	last, known := lastView(seen, c.markersNeeded)
-	c.limits = c.knownLimits(seen)
-	c.known = membersIn(seen)
-	if c.set.Previous != nil {
-		maps.Copy(c.known, c.set.Previous.known)
-	}
+	last := lastView(seen, c.markersNeeded)
+	c.limits, c.known = c.knownLimits(seen), c.knownAtStart(seen, last)
 	c.epoch = max(c.epoch, latestEpoch(seen)) + 1
 	now := c.world.Now()
 	for i, g := range seen {
@@ -34,10 +29,11 @@ func (c *Controller) start() bool {
 			continue
 		}
 		s.state, s.since, s.complete, s.unknownData = unserved, now, false, false
+		c.inherit(s)
 		if previous := c.set.Previous; previous != nil && previous.drained[c.member(i)] {
 			s.drained, s.reason = true, "is drained"
 		} else if g != nil {
-			c.useAtStart(i, g, c.hasCurrentData(i, g, known && g.isFrom(&last)))
+			c.useAtStart(i, g, c.doubtAtStart(i, g, last))
 		}
 	}
 	if c.set.Previous != nil && c.set.Previous.unmarked && !slices.ContainsFunc(c.servers, func(s server) bool { return s.state == up || s.unknownData }) {
@@ -59,6 +55,22 @@ func (c *Controller) start() bool {
 		c.publishStatus(i)
 	}
 	return true
+}
+
+// knownAtStart returns the servers that a starting Controller may empty without asking, see Controller.known. last is a marker
+// of the latest view, or nil.
+func (c *Controller) knownAtStart(seen []*findings, last *marker) map[string]bool {
+	known := map[string]bool{}
+	switch {
+	case c.set.Forced:
+	case c.set.Previous != nil:
+		maps.Copy(known, c.set.Previous.known)
+	case last != nil: // earlier markers also list servers that have left the pool since
+		return membersIn(seen, last.Epoch)
+	default:
+		return membersIn(seen, 0)
+	}
+	return known
 }
 
 // enough returns how many servers must have the marker m so that the data of these servers can be trusted. There may have been a
@@ -83,35 +95,23 @@ func (c *Controller) examineAll() (seen []*findings, reached bool) {
 			c.notReached(i, err)
 			continue
 		}
+		c.traceOrigin(i, seen[i])
 		reached = true
 	}
 	return seen, reached
 }
 
-// hasCurrentData reports whether a server has the current values of all keys that it owns. latest is set if the server has a marker of
-// the latest view.
-func (c *Controller) hasCurrentData(i int, g *findings, latest bool) bool {
-	previous := c.set.Previous
-	switch {
-	case previous == nil:
-	case previous.unmarked:
-		if c.servers[i].adopted = notAdopted; previous.isCurrent(c.member(i), g) {
-			c.servers[i].adopted = adoptData
-		}
-		return false
-	default:
-		latest = previous.hasCurrentData(c.member(i), g)
-	}
-	return latest && c.ownKeysAreCurrent(i, g)
-}
-
-// useAtStart takes over a server and changes its state to up. trusted has the same meaning as in takeOver.
-func (c *Controller) useAtStart(i int, g *findings, trusted bool) {
+// useAtStart takes over a server and changes its state to up. doubt has the same meaning as in takeOver.
+func (c *Controller) useAtStart(i int, g *findings, doubt string) {
 	s := &c.servers[i]
-	if err := c.takeOver(i, g, trusted); err != nil {
+	if _, err := c.takeOver(i, g, doubt); err != nil {
 		s.adopted = notAdopted // when the server can be used later, its data is no longer current
 		c.notReached(i, err)
 		return
+	}
+	if doubt == "" && formerAddress(&g.marker, s.Listed) != "" {
+		s.vouched = g.runID
+		c.log(i).Info("server has a new address, and keeps its data")
 	}
 	s.state, s.runID, s.reason = up, g.runID, "is in use"
 	c.known[c.member(i)] = true
@@ -141,17 +141,6 @@ func (c *Controller) markFirstView() bool {
 		s.dirty, s.refugeUsed = c.set.Shared, c.set.Shared
 	}
 	return marked > 0 || refused == ""
-}
-
-// ownKeysAreCurrent reports whether a server has the current values of all keys that it owns. The server may also have
-// old copies of keys that it does not own. In this case, ownKeysAreCurrent sets the field leftovers, so that these
-// copies are deleted later.
-func (c *Controller) ownKeysAreCurrent(i int, g *findings) bool {
-	moved := g.marker.Placement != placementOf(c.set.Placement, c.list())
-	c.servers[i].leftovers = moved || g.marker.Leftovers
-	// Leftovers are old copies of keys that the server did not own when the marker was written. If keys have moved since
-	// then, the server may own some of these keys now.
-	return !moved || !g.marker.Leftovers
 }
 
 // resume continues to use the servers as the previous Controller did, see Settings.Resume.
@@ -204,62 +193,6 @@ func (c *Controller) logTrouble(i int, err error) {
 		s.trouble = cause
 		c.log(i).Warn("server is not in use yet: Ringmain keeps trying", "cause", cause)
 	}
-}
-
-// takeOver prepares a server that this process has never used. It flushes the refuge. Set trusted if all other data on
-// the server is known to be current. Otherwise, takeOver deletes this data, too, unless an operator has adopted it.
-func (c *Controller) takeOver(i int, g *findings, trusted bool) error {
-	s := &c.servers[i]
-	log := c.log(i)
-	foreign := !g.marked && g.data && !c.known[c.member(i)]
-	switch {
-	case foreign && s.adopted == notAdopted, s.adopted == adoptData && !g.marked && g.refuge:
-		return c.refuseForeign(i, g)
-	case trusted, !g.marked && !g.data:
-	case s.adopted == adoptData: // even if the server already has a marker of this pool, from a failed attempt
-		log.Info("server is adopted with its data")
-		s.leftovers = true // the data may include keys of other servers: after a change of the list, clients could read these old copies
-	default:
-		log.Warn("server is emptied", "reason", "it "+distrustReason(g, s))
-		if err := c.flushAll(i); err != nil {
-			return err
-		}
-		s.leftovers = false
-	}
-	if err := c.flushRefuge(i, ""); err != nil {
-		return err
-	}
-	s.unknownData, s.refugeUsed, s.dirty = false, false, false
-	return nil
-}
-
-// distrustReason returns the reason why takeOver deletes the data of a server.
-func distrustReason(g *findings, s *server) string {
-	switch {
-	case s.adopted == adoptEmpty:
-		return "is adopted without its data"
-	case !g.marked:
-		return "has lost its marker, so its data may be old"
-	case !g.hasValidMarker():
-		return "has been restarted, so its data may be old"
-	}
-	return "was not in use when Ringmain last ran, so its data may be old"
-}
-
-// refuseForeign keeps a server out of use because its data may belong to another application. It
-// returns the reason as an error.
-func (c *Controller) refuseForeign(i int, g *findings) error {
-	s := &c.servers[i]
-	s.adopted, s.since = notAdopted, c.world.Now()
-	reason := fmt.Sprintf("holds data that is not known to be this pool's. Run: ringmain adopt %s (to use the data), or: ringmain adopt %s --empty (to delete it)", c.set.Pool, c.set.Pool)
-	if g.refuge {
-		reason = fmt.Sprintf("holds foreign keys in database %d, the refuge_database. Delete them and run: ringmain adopt %s (to use the other data), or run: ringmain adopt %s --empty (to delete all data)", c.set.Refuge, c.set.Pool, c.set.Pool)
-	}
-	if !s.unknownData {
-		c.log(i).Error("server is not used: it " + reason)
-	}
-	s.unknownData, s.reason = true, reason
-	return errors.New(reason)
 }
 
 // startRetry is the pause between two attempts to start.

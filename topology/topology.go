@@ -40,6 +40,12 @@ type Settings struct {
 	// Previous says how an earlier Controller of this process used the servers. If it is nil, there was none, or Shared is
 	// set. A Controller that starts then finds out from the markers which servers were in use last.
 	Previous *Final
+	// Forced is set if an operator has skipped the checks of the reload that starts this Controller. A server whose data may be
+	// old then waits for Adopt, instead of being emptied.
+	Forced bool
+	// Ask asks the server at any address about itself, and returns the zero Process if there is no answer in bounded time.
+	// If Ask is nil, promoted replicas are not recognised.
+	Ask func(address string) Process
 	// Placement has the same meaning as in Plan.
 	Placement string
 	// For a list of servers, Owner returns a function that finds the owner of a key. The result of this function is the
@@ -149,6 +155,15 @@ type server struct {
 	// recordLost is the reason why keys are missing in the record, or "" if no keys are missing. This reason stays set
 	// until the server is back.
 	recordLost string
+	// inherited is the run id that the node's server had under the previous Controller, or "". wasOut is set if this server
+	// was out when that Controller ended.
+	inherited string
+	wasOut    bool
+	// vouched is the run id of a server at a new address whose data an attempt to start has found current. This attempt may
+	// have replaced the marker that has shown it.
+	vouched string
+	// emptying is the logged reason of a FLUSHALL that the server has not confirmed yet.
+	emptying string
 
 	// leftovers is set if the server may still have keys that a change of the list has given to other servers. cleaning is
 	// the progress of their deletion. It is nil before the deletion begins.
@@ -157,7 +172,7 @@ type server struct {
 
 	// killed is set if the connections of other Ringmain processes to this server have been closed.
 	killed bool
-	// unknownData is set if the server has data that may belong to another application.
+	// unknownData is set if the server has data that Ringmain neither uses nor deletes on its own.
 	unknownData bool
 	// adopted is what the operator has decided about this data with "ringmain adopt". It is reset when the server is in use.
 	adopted adoption
@@ -169,7 +184,7 @@ type server struct {
 	retry time.Time
 }
 
-// adoption is the decision of an operator about data that may belong to another application.
+// adoption is the decision of an operator about the data on a server, see server.unknownData.
 type adoption uint8
 
 const (

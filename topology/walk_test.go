@@ -41,6 +41,9 @@ type walk struct {
 	// lists is nil unless the list of servers changes, see relist_walk_test.go. list is the present list.
 	lists *rand.Rand
 	list  []Listed
+	// moves is nil unless servers get new addresses, see moved_walk_test.go. former has the processes at earlier addresses.
+	moves  *rand.Rand
+	former map[string]Process
 	// maxOut is how many servers may be out at the same time.
 	maxOut int
 }
@@ -66,7 +69,8 @@ func (d walkData) clone() walkData {
 func noData() walkData { return walkData{home: map[string]int{}, refuge: map[string]int{}} }
 
 type walkServer struct {
-	name          string
+	name, address string
+	fork          string // see Process
 	alive, paused bool
 	runID         string
 	data, dump    walkData
@@ -189,6 +193,8 @@ func (w *walk) step() {
 		w.start(w.end())
 	case is(k.operates):
 		w.proxy.operate(r.IntN(walkServers))
+	case w.moves != nil && is(10):
+		w.adoptEmpty()
 	}
 }
 
@@ -205,6 +211,7 @@ func (w *walk) restart(s *walkServer) {
 	if s.alive {
 		return
 	}
+	s.fork = ""
 	s.alive, s.runID, s.data = true, "r"+strconv.Itoa(w.id()), s.dump.clone()
 	if w.rng.IntN(3) == 0 {
 		s.data = noData()
@@ -352,6 +359,9 @@ func (w *walk) start(previous *Final) {
 		}}
 	if w.rng.IntN(5) == 0 {
 		set.Flush = true
+	}
+	if w.moves != nil {
+		set.Ask, set.Forced = w.ask, previous != nil && w.moves.IntN(3) == 0
 	}
 	p.controller = New(set, p)
 	p.mutateMarkers()
