@@ -1,7 +1,6 @@
 package pools
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -25,6 +24,9 @@ type order struct {
 	// since the operator's request, this index can belong to another server. So the coordinator also compares the name.
 	Node   string               `json:"node,omitempty"`
 	Change *topology.ListChange `json:"change,omitempty"`
+	// Beat grows while the sender waits for the answer, see orderWatch. Earlier versions do not set it, and drop it when they
+	// change the list of orders.
+	Beat uint64 `json:"beat,omitempty"`
 	// Started is set before a coordinator executes the order. If that coordinator stops before it has written the answer, the
 	// next coordinator finds out whether the order has taken effect.
 	Started bool `json:"started,omitempty"`
@@ -116,14 +118,16 @@ func (f *fleet) request(ctx context.Context, o order) error {
 	f.mu.Unlock()
 	switch {
 	case c != nil:
-		f.execute(ctx, c, &o, false)
+		if err := f.execute(ctx, c, &o, false); errors.Is(err, topology.ErrWithdrawn) {
+			return admin.Refused("pool %q: %v", f.pool, err)
+		}
 		if !o.Done && ctx.Err() == nil {
 			return errors.New("another proxy is the coordinator now: check in /api/pools whether the request was executed")
 		}
 	case f.orders == nil:
 		return admin.Refused("this proxy only follows the others (topology.store: follow): run the command on a machine whose proxy uses the store, such as %s", f.coordinatorHost())
 	default:
-		o.ID = rand.Text()
+		o.ID, o.Beat = rand.Text(), 1
 		if err := f.send(ctx, &o); err != nil {
 			return err
 		}
@@ -137,10 +141,10 @@ func (f *fleet) request(ctx context.Context, o order) error {
 	return ctx.Err()
 }
 
-// execute lets the controller execute an order, and sets the answer. If ctx ends or the controller stops, there is no
-// answer. again is set if another coordinator has perhaps executed the order already.
-func (f *fleet) execute(ctx context.Context, c *topology.Controller, o *order, again bool) {
-	var err error
+// execute lets the controller execute an order, and sets the answer. If ctx ends or the
+// controller stops, there is no answer, and the error says why. again is set if another coordinator has perhaps executed the
+// order already.
+func (f *fleet) execute(ctx context.Context, c *topology.Controller, o *order, again bool) (err error) {
 	switch {
 	case o.Action == changeList && o.Change != nil:
 		err = c.ChangeList(ctx, *o.Change, f.wakeUp)
@@ -156,7 +160,7 @@ func (f *fleet) execute(ctx context.Context, c *topology.Controller, o *order, a
 		err = topology.Refusal{Reason: "the coordinator does not know the request: it runs another version"}
 	}
 	if ctx.Err() != nil || errors.Is(err, topology.ErrStopping) {
-		return
+		return err
 	}
 	o.Done = true
 	refusal := topology.Refusal{}
@@ -167,6 +171,7 @@ func (f *fleet) execute(ctx context.Context, c *topology.Controller, o *order, a
 	if err != nil {
 		o.Error = err.Error()
 	}
+	return nil
 }
 
 // nameNode adds the name of the node to a Refusal of the controller.
@@ -197,35 +202,58 @@ func (f *fleet) store(ctx context.Context, o *order) error {
 	return nil
 }
 
-// send passes an order to the coordinator, and waits for the answer.
+// send passes an order to the coordinator, and waits for the answer. If ctx ends first, it withdraws the order.
 func (f *fleet) send(ctx context.Context, o *order) error {
 	if err := f.store(ctx, o); err != nil {
+		f.withdraw(ctx, o.ID)
 		return err
 	}
 	tick := time.NewTicker(askInterval)
 	defer tick.Stop()
-	for {
+	for beat := o.Beat + 1; ; beat++ {
 		select {
 		case <-ctx.Done():
+			if f.withdraw(ctx, o.ID) {
+				return admin.Refused("pool %q: %v", f.pool, topology.ErrWithdrawn)
+			}
 			return ctx.Err()
 		case <-tick.C:
 		}
-		text, _, err := f.orders.Load(ctx)
-		if err != nil {
-			continue
-		}
-		list, isThis := decodeOrders(text), func(other order) bool { return other.ID == o.ID }
-		i := slices.IndexFunc(list, isThis)
-		if i < 0 {
+		found, err := f.changeOrder(ctx, o.ID, func(stored *order) {
+			stored.Beat = beat
+			*o = *stored
+		})
+		switch {
+		case o.Done:
+			f.withdraw(ctx, o.ID) // if this fails, the coordinator deletes the order later
+			return nil
+		case err == nil && !found:
 			return errors.New("the answer was lost: check in /api/pools whether the request was executed")
 		}
-		if list[i].Done {
-			*o = list[i]
-			// If this fails, the coordinator deletes the order later.
-			_ = f.changeOrders(ctx, func(list []order) []order { return slices.DeleteFunc(list, isThis) })
-			return nil
-		}
 	}
+}
+
+// withdraw deletes an order from the store, even if ctx has ended. It returns true if the order has certainly not been begun.
+func (f *fleet) withdraw(ctx context.Context, id string) (notBegun bool) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), orderLease)
+	defer cancel()
+	err := f.changeOrders(ctx, func(list []order) []order {
+		notBegun = slices.ContainsFunc(list, func(o order) bool { return o.ID == id && !o.Started })
+		return slices.DeleteFunc(list, func(o order) bool { return o.ID == id })
+	})
+	return notBegun && err == nil
+}
+
+// changeOrder calls edit for an order in the store, perhaps several times. found is false if the order is no longer there.
+func (f *fleet) changeOrder(ctx context.Context, id string, edit func(*order)) (found bool, err error) {
+	err = f.changeOrders(ctx, func(list []order) []order {
+		i := slices.IndexFunc(list, func(o order) bool { return o.ID == id })
+		if found = i >= 0; found {
+			edit(&list[i])
+		}
+		return list
+	})
+	return found, err
 }
 
 // changeOrders replaces the list of orders in the store with the result of edit. It calls edit again if another proxy
@@ -257,7 +285,7 @@ func decodeOrders(text string) []order {
 
 // takeOrders executes the orders in the store, one after the other, until ctx ends.
 func (f *fleet) takeOrders(ctx context.Context, c *topology.Controller) {
-	answered := map[string]time.Duration{} // see answerTimes
+	var watch orderWatch
 	tick := time.NewTicker(askInterval)
 	defer tick.Stop()
 	for {
@@ -266,75 +294,66 @@ func (f *fleet) takeOrders(ctx context.Context, c *topology.Controller) {
 			return
 		case <-tick.C:
 		}
+		asked := backend.Clock()
 		text, _, err := f.orders.Load(ctx)
 		if err != nil {
 			continue
 		}
-		list, now := decodeOrders(text), backend.Clock()
-		answered = answerTimes(list, answered, now)
+		list := decodeOrders(text)
+		watch.observe(list, asked)
 		for _, o := range list {
-			if !o.Done {
-				f.takeOrder(ctx, c, o)
+			if left := watch.left(&o, backend.Clock()); left > 0 {
+				f.takeOrder(ctx, c, o, left)
 			}
 		}
-		f.deleteOldOrders(ctx, list, func(o order) bool {
-			since, known := answered[o.ID] // this time is not known yet if the order was answered just now
-			return o.Done && known && now-since > keepAnswer
-		})
+		f.endOldOrders(ctx, list, &watch)
 	}
 }
 
-// deleteOldOrders calls isOld for each order in the store, and deletes the order if the result is true. list has the
-// orders that were in the store just now. If none of them is old, deleteOldOrders does not access the store.
-func (f *fleet) deleteOldOrders(ctx context.Context, list []order, isOld func(order) bool) {
-	if slices.ContainsFunc(list, isOld) {
-		_ = f.changeOrders(ctx, func(list []order) []order { return slices.DeleteFunc(list, isOld) })
+// endOldOrders refuses the orders that their senders have abandoned, and deletes answers that nobody has fetched. list has the
+// orders that were in the store just now. If none of them is old, endOldOrders does not access the store.
+func (f *fleet) endOldOrders(ctx context.Context, list []order, watch *orderWatch) {
+	abandoned := func(o order) bool { return !o.Done && watch.unchangedFor(&o) > abandonedAfter }
+	forgotten := func(o order) bool { return o.Done && watch.unchangedFor(&o) > keepAnswer }
+	if !slices.ContainsFunc(list, abandoned) && !slices.ContainsFunc(list, forgotten) {
+		return
 	}
-}
-
-// Some of the given orders already have an answer. For each of them, answerTimes returns when this proxy first saw the
-// answer. The key in the result is the ID of the order. before is the previous result of answerTimes.
-func answerTimes(list []order, before map[string]time.Duration, now time.Duration) map[string]time.Duration {
-	times := map[string]time.Duration{}
-	for _, o := range list {
-		if o.Done {
-			times[o.ID] = cmp.Or(before[o.ID], now)
+	_ = f.changeOrders(ctx, func(list []order) []order { // after an error, the next call tries again
+		for i := range list {
+			if o := &list[i]; abandoned(*o) {
+				o.Done, o.Refused, o.Error = true, true, "the request has waited too long for the coordinator: check the state in /api/pools, and send it again"
+			}
 		}
-	}
-	return times
+		return slices.DeleteFunc(list, forgotten)
+	})
 }
 
-// takeOrder marks an order as started, executes it, and stores the answer.
-func (f *fleet) takeOrder(ctx context.Context, c *topology.Controller, o order) {
-	again := o.Started // another coordinator has perhaps executed this order
-	if !again {
-		o.Started = true
-		if f.update(ctx, &o) != nil {
+// takeOrder marks an order as started, executes it, and stores the answer. It does nothing if the order is withdrawn, or cannot be
+// begun within the time left.
+func (f *fleet) takeOrder(ctx context.Context, c *topology.Controller, o order, left time.Duration) {
+	lease, cancel := context.WithTimeout(ctx, left)
+	defer cancel()
+	if c.Idle(lease, f.wakeUp) != nil {
+		return
+	}
+	again, done := o.Started, false // again: another coordinator has perhaps executed this order
+	if found, err := f.changeOrder(lease, o.ID, func(stored *order) { stored.Started, done = true, stored.Done }); err != nil || !found || done {
+		return
+	}
+	if f.execute(ctx, c, &o, again) == nil {
+		f.answer(ctx, &o)
+	}
+}
+
+// answer stores the answer to an order. If the store fails, answer tries again until ctx ends.
+func (f *fleet) answer(ctx context.Context, o *order) {
+	for o.Done && ctx.Err() == nil {
+		if _, err := f.changeOrder(ctx, o.ID, func(stored *order) { stored.Done, stored.Refused, stored.Error = true, o.Refused, o.Error }); err == nil {
 			return
 		}
-	}
-	f.execute(ctx, c, &o, again)
-	f.answer(ctx, &o)
-}
-
-// answer stores the answer to an order, if the order has one. If the store fails, answer tries again until ctx ends.
-func (f *fleet) answer(ctx context.Context, o *order) {
-	for o.Done && ctx.Err() == nil && f.update(ctx, o) != nil {
 		select {
 		case <-ctx.Done():
 		case <-time.After(askInterval):
 		}
 	}
-}
-
-// update replaces an order in the store.
-func (f *fleet) update(ctx context.Context, o *order) error {
-	return f.changeOrders(ctx, func(list []order) []order {
-		for i := range list {
-			if list[i].ID == o.ID {
-				list[i] = *o
-			}
-		}
-		return list
-	})
 }
