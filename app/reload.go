@@ -111,15 +111,16 @@ func (a *App) Clean(_ context.Context, pool string, remove bool) ([]admin.Copies
 }
 
 // checkCopies is called before an upgrade. It reads the configuration that the new process would use. If clients would see
-// old copies of keys with this configuration, checkCopies returns an error. Otherwise, it returns the badge for the new process.
-// reloading.mu must be locked.
+// old copies of keys with this configuration, checkCopies returns an error. Otherwise, it returns the badge for the new process,
+// or "" if it cannot read the configuration: see offer.Badge. reloading.mu must be locked.
 func (a *App) checkCopies() (badge string, err error) {
 	if a.reloading.Load == nil {
 		return "", nil
 	}
 	next, err := a.reloading.Load()
 	if err != nil {
-		return "", nil // the new process will read the configuration again, and report this error
+		a.log.Info("upgrade: this version cannot read the configuration, so the new process takes over only if no keys move")
+		return "", nil
 	}
 	if err := a.cfg().CheckUpgrade(next); err != nil {
 		return "", err

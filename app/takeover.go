@@ -13,6 +13,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"ringmain/config"
+	"ringmain/pools/follow"
 )
 
 // Serve runs Ringmain until ctx ends. When an upgrade is requested (SIGUSR2), Serve starts the program again, and the
@@ -137,7 +138,8 @@ func (t *takeover) upgrade(ctx context.Context, a *App) (*successor, error) {
 	if err != nil {
 		return nil, err
 	}
-	next, err := startSuccessor(offer{PID: os.Getpid(), Settings: sharedSettings(a.cfg()), Alone: mustBeAlone(a.cfg()), Badge: badge, Rules: a.quorums.Rules()}, sockets)
+	next, err := startSuccessor(offer{PID: os.Getpid(), Settings: sharedSettings(a.cfg()), Alone: mustBeAlone(a.cfg()), Badge: badge,
+		Placement: follow.PlacementOf(a.cfg()), Rules: a.quorums.Rules()}, sockets)
 	if err != nil {
 		closeSockets(sockets)
 		return nil, err

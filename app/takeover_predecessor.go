@@ -68,6 +68,9 @@ func (a *App) beginTakeover() error {
 		return nil
 	}
 	a.log.Info("upgrade: taking over", "pid", os.Getpid(), "from", p.PID)
+	if err := p.allows(a.cfg()); err != nil {
+		return err
+	}
 	if !p.Alone && !mustBeAlone(a.cfg()) && p.Settings == sharedSettings(a.cfg()) {
 		return nil // both processes can serve at the same time
 	}

@@ -4,12 +4,14 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"ringmain/config"
 	"ringmain/pools"
+	"ringmain/pools/follow"
 )
 
 // mustBeAlone reports whether only one process with this configuration can serve at a time. This is the case if the
@@ -34,9 +36,20 @@ func mustBeAlone(cfg *config.Config) bool {
 	return false
 }
 
+// allows returns an error if the new process must not take over with the configuration cfg. Only the old process knows both
+// configurations and the state of the servers, so only it can check a change that moves keys.
+func (o *offer) allows(cfg *config.Config) error {
+	switch {
+	case o.Badge != "", o.Placement == follow.PlacementOf(cfg), o.Placement == "" && o.Settings == sharedSettings(cfg):
+		return nil
+	}
+	return errors.New("upgrade: the running version cannot read the new configuration, so it has not checked whether clients would see old values. " +
+		"Upgrade with the new settings alone, and then reload your other changes of pools, routes, quorums, listeners and users")
+}
+
 // sharedSettings returns a hash of the settings that decide where keys are. If two processes have different hashes, they
-// must not serve at the same time, because clients could read old values. Different versions of Ringmain should compute the
-// same hash for the same settings. If they do not, an upgrade takes longer, but is still safe.
+// must not serve at the same time, because clients could read old values. Different versions of Ringmain must compute the
+// same hash for the same settings. Otherwise, an upgrade takes longer, or offer.allows refuses it.
 func sharedSettings(cfg *config.Config) string {
 	h := sha256.New()
 	list, routes := pools.Placement(cfg)

@@ -26,8 +26,12 @@ type offer struct {
 	Settings string   `json:"settings"`
 	Alone    bool     `json:"alone"`
 	Sockets  []string `json:"sockets"`         // the names of the listening sockets
-	Badge    string   `json:"badge,omitempty"` // see pools.Settings.Badge
 	Rules    string   `json:"rules,omitempty"` // see quorums.Settings.Inherited
+	// Badge is for pools.Settings.Badge. It is "" if the old process could not read the new configuration, and so has not
+	// checked it.
+	Badge string `json:"badge,omitempty"`
+	// Placement is the result of follow.PlacementOf in the old process. Earlier versions do not send it.
+	Placement string `json:"placement,omitempty"`
 }
 
 // Each message between the two processes is a line. If the two processes must not serve at the same time, the new
