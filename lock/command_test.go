@@ -1,9 +1,12 @@
 package lock
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 	"time"
+
+	"ringmain/quorum"
 )
 
 func TestInvalidCommandsGetErrors(t *testing.T) {
@@ -95,4 +98,17 @@ func TestTTLsAreParsedInAllForms(t *testing.T) {
 func parseInt(reply string) int64 {
 	n, _ := parseNumber([]byte(strings.TrimSpace(reply[1:])))
 	return n
+}
+
+func TestOnlyCommandsThatTakeALockMayGrantIt(t *testing.T) {
+	const release = "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end"
+	for text, want := range map[string]bool{
+		"set|k|t|NX|PX|100": true, "setnx|k|t": true, "ringmain.lock|k|t|PX|100": true,
+		"set|k|t|IFEQ|t|PX|100": false, "get|k": false, "ringmain.unlock|k|t": false, "eval|" + release + "|1|k|t": false, "eval|return 1|1|k": false,
+	} {
+		args := bytes.Split([]byte(text), []byte("|"))
+		if got := MayGrant(quorum.Command{Name: string(args[0]), Args: args}); got != want {
+			t.Errorf("%s: %v", text, got)
+		}
+	}
 }
