@@ -50,6 +50,8 @@ type Options struct {
 	// Redirected, if not nil, is called when a node of a Redis Cluster has redirected a command. It must not
 	// block.
 	Redirected func(RedirectCode)
+	// Outdated, if not nil, is called when the list of a Redis Cluster's nodes lacks a primary. It must not block.
+	Outdated func()
 	// Target returns the address that a redirect from sender means if its host is "" or "?", or "" if this is not known
 	// yet. ask is set for ASK. Target must not block. If it is nil, the empty host means the host of the sender.
 	Target func(sender string, ask bool, hashSlot int, host, port string) string

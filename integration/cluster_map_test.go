@@ -14,11 +14,6 @@ import (
 // the first, and the key a on the second. The others are empty primaries.
 func joinByHand(t *testing.T, nodes ...*redistest.Server) *redisCluster {
 	t.Helper()
-	setting := func(n *redistest.Server, name string) string {
-		values, err := n.Client().ConfigGet(t.Context(), name).Result()
-		succeed(t, err)
-		return values[name]
-	}
 	for i, n := range nodes {
 		tell(t, n, "CLUSTER", "SET-CONFIG-EPOCH", i+1)
 		tell(t, n, "CONFIG", "SET", "cluster-require-full-coverage", "no", "cluster-allow-replica-migration", "no")
@@ -27,18 +22,31 @@ func joinByHand(t *testing.T, nodes ...*redistest.Server) *redisCluster {
 	tell(t, nodes[1], "CLUSTER", "ADDSLOTSRANGE", 8001, 16383)
 	for i, n := range nodes {
 		for _, other := range nodes[:i] {
-			tell(t, other, "CLUSTER", "MEET", setting(n, "bind"), setting(n, "port"), setting(n, "cluster-port"))
+			tell(t, other, "CLUSTER", "MEET", settingOf(t, n, "bind"), settingOf(t, n, "port"), settingOf(t, n, "cluster-port"))
 		}
 	}
 	c := &redisCluster{nodes: nodes, primaries: len(nodes)}
-	for _, n := range nodes {
+	c.met(t)
+	return c
+}
+
+// met waits until all nodes know each other as primaries, and the owners of all hash slots.
+func (c *redisCluster) met(t *testing.T) {
+	t.Helper()
+	for _, n := range c.nodes {
 		eventually(t, "the nodes have met", func() bool {
 			info := tell(t, n, "CLUSTER", "INFO")
 			return strings.Contains(info, "cluster_state:ok") && strings.Contains(info, "cluster_slots_ok:16384") &&
-				strings.Count(tell(t, n, "CLUSTER", "NODES"), "master") == len(nodes)
+				strings.Count(tell(t, n, "CLUSTER", "NODES"), "master") == len(c.nodes)
 		})
 	}
-	return c
+}
+
+func settingOf(t *testing.T, n *redistest.Server, name string) string {
+	t.Helper()
+	values, err := n.Client().ConfigGet(t.Context(), name).Result()
+	succeed(t, err)
+	return values[name]
 }
 
 // tell executes a command on the server's kept connection, which survives a change of the address, and returns the reply as text.
@@ -111,6 +119,32 @@ func TestClusterMapLeavesOutAFailedPrimaryOnlyIfItHasNoKeys(t *testing.T) {
 	comesTo(t, proxy, ":1", "DBSIZE")
 	comesTo(t, proxy, "*2", "SCAN", "0")
 	comesTo(t, proxy, "+OK", "FLUSHALL")
+}
+
+func TestClusterMapIsRenewedBeforeACommandForAllNodesMissesANewOne(t *testing.T) {
+	t.Parallel()
+	c := joinByHand(t, startNode(t), startNode(t))
+	var clients []*wire
+	for range 4 { // each proxy learns of the new node by another command
+		clients = append(clients, dial(t, start(t, servers(c.nodes[0]), inCluster).Addr()))
+	}
+	tell(t, c.nodes[1], "SET", "a", "1")
+	added := startNode(t)
+	tell(t, added, "CLUSTER", "MEET", "127.0.0.1", c.nodes[1].Port(), settingOf(t, c.nodes[1], "cluster-port"))
+	c.nodes, c.primaries = append(c.nodes, added), 3
+	c.met(t)
+	c.beginMigration(t, "a").move(t, "a")
+
+	expect(t, "DBSIZE", clients[0].do("DBSIZE"), ":1\r\n")
+	expect(t, "KEYS", clients[1].do("KEYS", "*"), array("a"))
+	for cursor, found := "0", false; !found; {
+		reply := clients[2].do("SCAN", cursor)
+		if found, cursor = strings.HasSuffix(reply, array("a")), strings.Split(reply+"\r\n0", "\r\n")[2]; !found && cursor == "0" {
+			t.Fatalf("SCAN ends without the key: %q", reply)
+		}
+	}
+	expect(t, "FLUSHALL", clients[3].do("FLUSHALL"), "+OK\r\n")
+	expect(t, "DBSIZE of the new node", tell(t, added, "DBSIZE"), "0")
 }
 
 func TestClusterMapFindsNodesThatRedirectsDoNotName(t *testing.T) {

@@ -165,7 +165,7 @@ func (h *checker) watchCluster(w *poolCheck, c *clusterNodes, pool *config.Pool)
 	for _, i := range w.indices {
 		opt := h.servers().options[i]
 		opt.Cluster, opt.Replica, opt.Redirected = true, h.servers().isReplica(i), c.redirected
-		opt.Target = c.target
+		opt.Target, opt.Outdated = c.target, c.Soon
 		suspect := opt.Suspect
 		opt.Suspect = func(refused bool) {
 			suspect(refused)

@@ -45,6 +45,8 @@ type inCluster struct {
 	redirected map[uint16][]*nodeRequest
 	// blocking is the blocking command that is being executed again after a redirect, or nil.
 	blocking *blockingRequest
+	// check is the check of the nodes for which a command for all of them waits, or nil.
+	check *nodeCheck
 	// copied is the size in bytes of the copies of pending requests.
 	copied int
 }

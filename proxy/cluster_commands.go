@@ -255,7 +255,9 @@ type slotsQuery struct {
 	replies []chunks.Buffer // by the index of the node in the places that askForSlots gets
 	sum     uint64          // a checksum of the answers: it changes if a hash slot gets another owner
 	moving  bool            // a node has answered that keys are moving
+	keyHolders
 	failure *backend.Failure
+	refused bool // failure is an error reply
 	// done is called when all nodes have answered, unless the client has disconnected.
 	done func(q *slotsQuery)
 }
@@ -264,7 +266,7 @@ var requestNodes = resp.AppendCommand(nil, "CLUSTER", "NODES")
 
 // askForSlots sends a slotsQuery to the nodes at the given places.
 func (s *Session) askForSlots(places router.PoolPlaces, done func(*slotsQuery)) {
-	q := &slotsQuery{s: s, pending: places.Count, replies: make([]chunks.Buffer, places.Count), done: done}
+	q := &slotsQuery{s: s, pending: places.Count, replies: make([]chunks.Buffer, places.Count), keyHolders: keyHolders{}, done: done}
 	for i := range places.Count {
 		s.core.Servers.Server(places.Place(i).Server).Conn(2, 0).Send(q, uint64(i), requestNodes, false, false)
 	}
@@ -281,18 +283,22 @@ func (q *slotsQuery) Reply(node uint64, b []byte, last bool) {
 	if !ok && q.failure == nil {
 		reason, _ := resp.ErrorText(buffer.Joined())
 		q.failure = &backend.Failure{Text: "ERR a node does not tell its hash slots: " + string(reason)}
+		q.refused = true
 	}
 	q.add(text)
 	q.s.core.chunks.Release(buffer)
 	q.answered()
 }
 
-// add reads the reply of a node to CLUSTER NODES. It only uses the line that the node marks as its own (myself). This
+// add reads the reply of a node to CLUSTER NODES. The checksum only covers the line that the node marks as its own (myself). This
 // line has the node's id, seven other fields, and the hash slots. Hash slots that are moving are in brackets.
 func (q *slotsQuery) add(text []byte) {
 	for line := range bytes.Lines(text) {
 		fields := bytes.Fields(line)
-		if len(fields) < 8 || !bytes.Contains(fields[2], []byte("myself")) {
+		if len(fields) < 8 {
+			continue
+		}
+		if q.note(fields); !bytes.Contains(fields[2], []byte("myself")) {
 			continue
 		}
 		slots := bytes.Join(fields[8:], []byte(" "))
@@ -304,7 +310,7 @@ func (q *slotsQuery) add(text []byte) {
 // Failed implements backend.Receiver.
 func (q *slotsQuery) Failed(node uint64, f *backend.Failure) {
 	q.s.core.chunks.Release(&q.replies[node])
-	q.failure = f
+	q.failure, q.refused = f, false
 	q.answered()
 }
 
@@ -354,6 +360,9 @@ func (s *Session) scanNodes(cmd *command.Command, r *resp.Request, size int) (do
 // For the second round, mark is the hash of the answers from the beginning of the SCAN. If no keys have moved during
 // the first round, there is no second round, and beginRound ends the SCAN.
 func (s *Session) beginRound(cmd *command.Command, args [][]byte, mark int, second bool, size int) (done bool) {
+	if ok, done := s.knowsAllNodes(); !ok {
+		return done
+	}
 	places := s.keyPlaces()
 	if !s.admitsAll(places.Count, places.Place, size) {
 		return false

@@ -16,6 +16,9 @@ import (
 
 // wholePool executes a command that concerns all keys or all servers of the session's default pool, such as DBSIZE.
 func (s *Session) wholePool(cmd *command.Command, r *resp.Request, size int) (done bool) {
+	if ok, done := s.knowsAllNodes(); !ok {
+		return done
+	}
 	switch {
 	case s.tenant != nil && (cmd.Policy == command.PoolSum || cmd.Policy == command.PoolRandom):
 		return s.tenantScan(cmd, size)
