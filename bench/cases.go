@@ -10,10 +10,19 @@ import (
 type operation string
 
 const (
-	opGet  operation = "GET"
-	opSet  operation = "SET"
-	opMget operation = "MGET"
+	opGet             operation = "GET"
+	opSet             operation = "SET"
+	opMget            operation = "MGET"
+	opScript          operation = "EVALSHA KEYS"
+	opScriptBuildsKey operation = "EVALSHA ARGV"
 )
+
+// scripts has the scripts that operations call with one key. Both read one key with its hash tag, but the second one builds
+// the name from an argument.
+var scripts = map[operation]string{
+	opScript:          "return redis.call('GET', KEYS[1])",
+	opScriptBuildsKey: "return redis.call('GET', KEYS[1] .. ':' .. ARGV[1])",
+}
 
 // mgetKeys is the number of keys in one MGET.
 const mgetKeys = 10
@@ -94,6 +103,8 @@ func abCases(quick bool) []benchCase {
 		return quickCases()
 	}
 	return append(quickCases(),
+		benchCase{opScript, 1, 50, 64}, benchCase{opScript, 16, 50, 64},
+		benchCase{opScriptBuildsKey, 1, 50, 64}, benchCase{opScriptBuildsKey, 16, 50, 64},
 		benchCase{opMget, 1, 50, 64}, benchCase{opMget, 16, 50, 64},
 		benchCase{opGet, 16, 500, 1 << 10}, benchCase{opSet, 16, 500, 1 << 10})
 }

@@ -47,15 +47,36 @@ func benchmark(ctx context.Context, addr string, c benchCase, n int, more ...str
 	args := []string{"-n", strconv.Itoa(n), "-c", strconv.Itoa(c.clients), "-P", strconv.Itoa(c.pipeline),
 		"-r", strconv.Itoa(keySpace(c.size)), "-d", strconv.Itoa(c.size)}
 	args = append(args, more...)
-	if c.op == opMget {
+	switch script := scripts[c.op]; {
+	case script != "":
+		sha, err := loadScript(addr, script)
+		if err != nil {
+			return sample{}, err
+		}
+		args = append(args, "EVALSHA", sha, "1", "{__rand_int__}", "field")
+	case c.op == opMget:
 		args = append(args, "MGET")
 		for range mgetKeys {
 			args = append(args, "key:__rand_int__")
 		}
-	} else {
+	default:
 		args = append(args, "-t", strings.ToLower(string(c.op)))
 	}
 	return redisBenchmark(ctx, addr, args...)
+}
+
+// loadScript loads a script at addr, and returns its SHA-1.
+func loadScript(addr, script string) (string, error) {
+	c, err := redistest.Dial(addr, runLimit)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	sha, err := c.Do("SCRIPT", "LOAD", script)
+	if err != nil {
+		return "", fmt.Errorf("loading a script through %s: %w", addr, err)
+	}
+	return fmt.Sprint(sha), nil
 }
 
 // redisBenchmark runs redis-benchmark with the given flags. redis-benchmark connects to addr.
