@@ -222,6 +222,9 @@ func (d *Dedicated) Blocked() bool {
 	return c.state == ready && c.queue.len() > 0 && c.queue.at(c.queue.tail-1).blocking
 }
 
+// Unblocked reports whether Unblock was called.
+func (d *Dedicated) Unblocked() bool { return d.unblocked }
+
 // Unblock ends the pending blocking request with CLIENT UNBLOCK. reason is the last argument of this command, TIMEOUT
 // or ERROR. The Receiver gets the reply to the CLIENT UNBLOCK.
 func (d *Dedicated) Unblock(reason string, to Receiver) {

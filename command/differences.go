@@ -39,7 +39,7 @@ var Differences = []Difference{
 		"Only works in RESP3, and without REDIRECT. When the proxy loses a connection to a server, and after SELECT, the client is told to drop all cached keys.",
 		"Each server tracks its own keys."},
 	{[]string{"wait", "waitaof"},
-		"Each server counts the replicas that have the client's writes. The proxy asks all servers that the client has written to, and returns the smallest count. If the client has written nothing, the proxy asks all servers. In a pool that [reroutes](failover.md), it leaves out servers that are down. Within MULTI, the reply is the count of the transaction's server, or 0 if the client has also written to another server.",
+		"Each server counts the replicas that have the client's writes. The proxy asks all servers that the client has written to, and returns the smallest count. If the client has written nothing, the proxy asks all servers. If a server was restarted, replaced or taken out after the client's writes, the count is 0 until the client writes again. Within MULTI, the reply is the count of the transaction's server, or 0 if the client has also written to another server. For WAITAOF within MULTI, it is 0 after any write.",
 		"Each server only knows its own replicas."},
 	{[]string{"mset"},
 		"Not atomic if the keys are on several servers.",

@@ -410,7 +410,7 @@ func (n *nodeRequest) follow() {
 		n.pause()
 		return
 	}
-	s.writtenServers |= serverBit(server)
+	s.recordServer(router.Place{Server: server})
 	conn := s.connTo(router.Place{Server: server})
 	n.target, n.asking = server, ask
 	n.request.loadScripts(conn)

@@ -251,9 +251,6 @@ type traffic struct {
 	replyEstimate   int           // expected size of a reply, see learnReplySize
 	pushed          int           // upper bound of the bytes of pushes that the client has not read yet
 	pushedOverSince time.Duration // when the field pushed began to exceed softPushed, by loop.Elapsed(); 0 if it does not exceed softPushed
-	// WAIT needs to know which servers the client has written to. Bit i of writtenServers is set if the client has written
-	// to server i, i+64, i+128 and so on.
-	writtenServers uint64
 }
 
 // windowOpen reports whether the session may execute one more command now. The client's unread replies, and the

@@ -319,7 +319,8 @@ func TestWAITAsksOnlyServersInUse(t *testing.T) {
 	r := newRerouteScene(t, 2)
 	r.takesOut(0)
 	r.sends("WAIT 1 0\r\n")
-	r.expects(r.home(1), "PING", "SPUBLISH __ringmain:mark ", "WAIT 1 0").replies("+PONG\r\n:0\r\n:1\r\n")
+	r.expects(r.home(1), "SPUBLISH __ringmain:mark ").replies(":0\r\n")
+	r.expects(r.home(1), "WAIT 1 0").replies(":1\r\n")
 	r.gets(":1\r\n")
 }
 

@@ -84,7 +84,7 @@ func (w *serverConn) handlesRequests() {
 		case request == "CLIENT ID":
 			w.replies(":7\r\n")
 		case request == "INFO server":
-			w.replies("$8\r\nrun_id:x\r\n")
+			w.replies(fmt.Sprintf("$8\r\nrun_id:%c\r\n", 'a'+w.place.Server))
 		case strings.HasPrefix(request, "CLIENT KILL"):
 			w.replies(":1\r\n")
 		case words[0] == "SELECT":
@@ -412,8 +412,9 @@ func TestCommandsForAllServersWaitForHeldServer(t *testing.T) {
 			case len(w.requests) == 0:
 			case w.place.Server == 0:
 				t.Errorf("%s: the server that is out got %q", request, w.requests)
-			case w.requests[0] == "PING": // Ringmain sends PING and SPUBLISH before WAIT
-				w.replies("+PONG\r\n:0\r\n" + reply)
+			case strings.HasPrefix(w.requests[0], "SPUBLISH"): // the mark before WAIT
+				w.replies(":0\r\n")
+				w.replies(reply)
 			case len(w.requests) == 2: // DBSIZE, and EXISTS for the marker
 				w.replies(reply + ":1\r\n")
 			case w.place.Rerouted && request == "DBSIZE":

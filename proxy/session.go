@@ -38,6 +38,7 @@ type Session struct {
 
 	identity
 	traffic
+	written
 
 	// State that few clients have; nil for the others.
 	subscriber     *pubsub.Client

@@ -91,6 +91,9 @@ func (s *Session) exec(size int) (done bool) {
 // connForExec returns the connection on which the transaction is sent, or nil if the session has to wait.
 func (s *Session) connForExec() (conn *backend.Conn) {
 	tx := s.tx
+	if tx.waits() && !s.caughtUp() { // WAIT must cover the earlier writes
+		return nil
+	}
 	if tx.dedicated != nil {
 		if !s.caughtUp() { // earlier commands use other connections
 			return nil
@@ -124,7 +127,7 @@ func (s *Session) connForExec() (conn *backend.Conn) {
 func (s *Session) sendTransaction(conn *backend.Conn, size int) {
 	tx := s.tx
 	tx.place = tx.at()
-	s.markWrites(tx, conn)
+	s.limitWaits(tx, conn)
 	s.showQueuedCommands(tx)
 	if tx.place.Rerouted {
 		tx.eachServerCommand(func(cmd *command.Command, args [][]byte) { s.recordWrites(cmd, args) })
@@ -159,7 +162,7 @@ func (s *Session) sendTransaction(conn *backend.Conn, size int) {
 	}
 }
 
-// setEdits sets the editFuncs for the replies to PUBLISH and WAIT. They depend on the place of the transaction, which
+// setEdits sets the editFuncs for the replies to PUBLISH. They depend on the place of the transaction, which
 // can change until EXEC. setEdits also calls rememberWrite for each command that the server executes.
 func (x *execution) setEdits() {
 	s, place := x.s, x.tx.place
@@ -169,8 +172,6 @@ func (x *execution) setEdits() {
 		case q.deferred != nil:
 		case q.publish != nil:
 			q.edit = receiversEdit(q.publish.publishing(place))
-		case q.cmd.Policy == command.WaitReplicas && s.wroteToOthers(place):
-			q.edit = editNoneConfirmed
 		}
 		if !q.local() {
 			s.rememberWrite(q.cmd, place)
