@@ -31,6 +31,6 @@ var executedBy = map[Policy]string{
 	PoolInfo:     "the proxy, with sums over all servers",
 	Subscribe:    "the proxy, which subscribes on all servers",
 	Publish:      "one server, chosen by the channel; the proxy adds its own subscribers to the reply",
-	PoolPubSub:   "all servers; the proxy adds its own clients",
+	PoolPubSub:   "all servers that are up, which know the subscriptions of all proxies",
 	QuorumKeys:   "the quorum that stores the key, if there is one (`locks` in the configuration)",
 }

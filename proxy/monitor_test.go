@@ -123,7 +123,7 @@ func TestMonitorLinesAreIntactBehindPendingReply(t *testing.T) {
 	f.client.takeOutput()
 	near := &poolScene{f.newClient(2)}
 	near.sends("AUTH secret\r\n")
-	f.answers(0, ":1\r\n")
+	f.answers(0, ":2\r\n")
 	if got := f.lines(); got != ":2\r\n+T [0 client] \"AUTH\" \"(redacted)\"\r\n" {
 		t.Errorf("the monitor gets %q", got)
 	}

@@ -8,20 +8,12 @@ import (
 
 	"ringmain/backend"
 	"ringmain/command"
-	"ringmain/proxy/fanout"
 	"ringmain/proxy/pubsub"
 	"ringmain/resp"
 	"ringmain/router"
 )
 
-var (
-	spublishID      = command.ByName([]byte("spublish")).ID()
-	channelsID      = command.ByName([]byte("pubsub|channels")).ID()
-	shardChannelsID = command.ByName([]byte("pubsub|shardchannels")).ID()
-	numsubID        = command.ByName([]byte("pubsub|numsub")).ID()
-	shardNumsubID   = command.ByName([]byte("pubsub|shardnumsub")).ID()
-	numpatID        = command.ByName([]byte("pubsub|numpat")).ID()
-)
+var spublishID = command.ByName([]byte("spublish")).ID()
 
 // publish executes PUBLISH and SPUBLISH. It sends the message to one server of the pool. This can be any server,
 // because each Ringmain process subscribes to its clients' channels on all servers. But all messages of a channel must
@@ -229,57 +221,4 @@ func editUncounted(s *Session, reply []byte) []byte {
 		return replyZero
 	}
 	return reply
-}
-
-// pubsubCommand executes PUBSUB. It merges the replies of all servers with the subscriptions of Ringmain's own clients.
-func (s *Session) pubsubCommand(cmd *command.Command, r *resp.Request, size int) (done bool) {
-	places := s.core.Servers.Snapshot().UsedPlaces(s.listenerScope, true)
-	switch {
-	case places.Count == 0:
-		s.failNoServers(places)
-		return true
-	case !s.admitsAll(places.Count, places.Place, size):
-		return false
-	case s.failIfDown(places.Count, places.Place):
-		return true
-	}
-	m := s.newPoolMerge(cmd, places, places.Count, places.Place, size)
-	for part := range m.parts {
-		m.parts[part].Keys = 2 * (len(r.Args) - 2) // only used for NUMSUB, whose reply has two elements for each name
-	}
-	s.sendParts(m, func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, r.Args...) })
-	return true
-}
-
-// pubsubKind returns how the replies to a PUBSUB command are merged.
-func pubsubKind(cmd *command.Command) fanout.Kind {
-	switch cmd.ID() {
-	case numpatID:
-		return fanout.Sum
-	case numsubID, shardNumsubID:
-		return fanout.Counts
-	}
-	return fanout.Union
-}
-
-// countOwnSubscribers makes the merged reply to PUBSUB count the clients of this process. Servers do not see these
-// clients. Instead, they count Ringmain's own subscriptions, so the merge subtracts these subscriptions.
-func (m *merge) countOwnSubscribers(w *fanout.Command) {
-	counts, pool := &m.s.core.Peers.subscriptionCounts, m.pool.first
-	switch m.cmd.ID() {
-	case channelsID, shardChannelsID:
-		w.OwnsKey = func(_ int, channel []byte) bool { return !isReserved(channel) }
-	case numpatID:
-		w.Subscribers = func([]byte) (clients, own int) {
-			return counts.Patterns(pool)
-		}
-	default:
-		kind := pubsub.Channel
-		if m.cmd.ID() == shardNumsubID {
-			kind = pubsub.Shard
-		}
-		w.Subscribers = func(channel []byte) (clients, own int) {
-			return counts.Listeners(pool, kind, channel)
-		}
-	}
 }

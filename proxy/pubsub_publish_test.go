@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/resp"
 	"ringmain/router"
 )
 
@@ -12,7 +11,8 @@ func TestPublishCountsClientsInsteadOfRingmainsSubscriptions(t *testing.T) {
 	sc := newSubscribeScene(t)
 	sc.subscribes()
 	p := sc.publisher
-	p.sends("SUBSCRIBE c\r\nPSUBSCRIBE c*\r\n")
+	p.sends("SUBSCRIBE c\r\n")
+	sc.confirmsTallies()
 	p.sends("PSUBSCRIBE c*\r\n")
 	sc.confirms(0, "psubscribe", "c*")
 	sc.confirms(1, "psubscribe", "c*")
@@ -28,23 +28,4 @@ func TestPublishCountsClientsInsteadOfRingmainsSubscriptions(t *testing.T) {
 	// The server counts five receivers of c. Two of them are Ringmain's subscriptions to c and c*. Ringmain's clients
 	// have three subscriptions.
 	third.gets(":6\r\n:5\r\n")
-}
-
-func TestPubSubCombinesServersAndClients(t *testing.T) {
-	sc := newSubscribeScene(t)
-	sc.subscribes()
-	p := sc.publisher
-	p.sends("PUBSUB CHANNELS\r\n")
-	sc.answers(0, string(resp.AppendCommand(nil, "c", "x", "__ringmain:y")))
-	sc.answers(1, string(resp.AppendCommand(nil, "x", "c", "z")))
-	p.gets(string(resp.AppendCommand(nil, "c", "x", "z")))
-	p.sends("PUBSUB NUMSUB c x\r\n")
-	for i := range 2 { // one of each is Ringmain's own
-		sc.answers(i, "*4\r\n$1\r\nc\r\n:3\r\n$1\r\nx\r\n:1\r\n")
-	}
-	p.gets("*4\r\n$1\r\nc\r\n:5\r\n$1\r\nx\r\n:2\r\n")
-	p.sends("PUBSUB NUMPAT\r\n")
-	sc.answers(0, ":3\r\n")
-	sc.answers(1, "-NOPERM no\r\n")
-	p.gets("-NOPERM no\r\n")
 }

@@ -35,7 +35,7 @@ type subscriber struct {
 	// are not logged.
 	refused bool
 	up      bool         // the connection is up
-	retry   ioloop.Timer // see Failed
+	retry   ioloop.Timer // see retryLater
 }
 
 // minMessageLimit is the lowest limit for the size of messages to subscribers, in bytes. If limits.request is smaller,
@@ -167,21 +167,29 @@ func (s *subscriber) Reconnect(reason string) { s.conn.Reconnect(reason) }
 
 // Reply implements backend.Receiver. Replies on this connection always come in one piece.
 func (s *subscriber) Reply(_ uint64, b []byte, _ bool) {
-	if resp.IsError(b) && !s.refused {
-		s.refused = true
-		text, _ := resp.ErrorText(b)
-		s.core.Log.Warn("server refuses a subscription", "pool", s.core.Servers.Snapshot().Servers[s.index].Pool,
-			"node", s.core.Servers.Snapshot().Servers[s.index].Name, "reply", string(text))
-	}
+	untallied := s.server.Untallied()
 	s.server.Answered(b)
+	text, isError := resp.ErrorText(b)
+	if !isError {
+		return
+	}
+	s.retryLater()
+	switch server := s.core.Servers.Snapshot().Servers[s.index]; {
+	case !untallied && s.server.Untallied():
+		s.core.Log.Warn("server refuses the proxy's own channels, so PUBSUB NUMSUB misses clients of other proxies: "+
+			"permit &"+reserved+"* in its ACL", "pool", server.Pool, "node", server.Name, "reply", string(text))
+	case !s.refused:
+		s.core.Log.Warn("server refuses a subscription", "pool", server.Pool, "node", server.Name, "reply", string(text))
+	}
+	s.refused = true
 }
 
 // Unrequested implements backend.PubSubHandler.
 func (s *subscriber) Unrequested(reply []byte) bool { return s.server.Unrequested(reply) }
 
-// redirectRetry is how long the loop waits after a redirect before it subscribes to the shard channel again. By then,
-// it usually knows the new owner of the channel's hash slot.
-const redirectRetry = 100 * time.Millisecond
+// subscriptionRetry is how long the loop waits after an error or a redirect before it repeats a request. After a redirect,
+// it then usually knows the new owner of the channel's hash slot.
+const subscriptionRetry = 100 * time.Millisecond
 
 // Failed implements backend.Receiver. After a redirect, it subscribes again on the node that now owns the hash slot of
 // the channel. After other failures, it replaces the connection, because it does not know whether the request was
@@ -193,9 +201,14 @@ func (s *subscriber) Failed(_ uint64, f *backend.Failure) {
 	}
 	s.server.Redirected()
 	s.core.learnRedirect(s.index, f.Redirect)
+	s.retryLater()
+}
+
+func (s *subscriber) retryLater() {
 	if s.retry == nil {
-		s.retry = s.core.loop.After(redirectRetry, func() {
+		s.retry = s.core.loop.After(subscriptionRetry, func() {
 			s.retry = nil
+			s.server.Retry()
 			s.group.Moved(pubsub.AllHashSlots)
 		})
 	}
@@ -241,13 +254,13 @@ const (
 )
 
 // push sends a message or an invalidation to the client. Usually, it sends the push at once. But if a reply has only
-// been sent in part, or if replies are waiting in their slots, the push gets a slot of its own, after all pending
-// replies.
+// been sent in part, if replies are waiting in their slots, or if a new subscription is not confirmed yet, the push gets
+// a slot of its own, after all pending replies.
 func (s *Session) push(b []byte) {
 	switch {
 	case s.gone || s.closing:
 		return
-	case s.heldReplies == 0 && !s.partlySent(s.replies.head):
+	case s.heldReplies == 0 && !s.announcing && !s.partlySent(s.replies.head):
 		s.write(b)
 	default:
 		muted := s.noReply

@@ -112,6 +112,7 @@ func TestOnlySlowSubscriberIsDisconnected(t *testing.T) {
 	sc := newSubscribeScene(t)
 	sc.subscribes()
 	sc.publisher.sends("SUBSCRIBE c\r\n")
+	sc.confirmsTallies()
 	big := message("*", "c", strings.Repeat("x", 1<<20))
 	for n := 0; !sc.client.aborted; n++ {
 		if n > maxPushed>>20 {

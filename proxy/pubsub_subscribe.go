@@ -147,10 +147,12 @@ func (sub *subscription) serversAnswered(change *pubsub.Change) {
 		change.Finish(nil, nil)
 		sub.reply = redcon.AppendError(nil, text)
 		s.replies.at(sub.seq).noReply = sub.noReply
-	} else {
-		change.Finish(s.subscriber, func(name string) { sub.confirm(sub.kind.SubscribeCommand(), name) })
+		sub.finish()
+		return
 	}
-	sub.finish()
+	change.Finish(s.subscriber, func(name string) { sub.confirm(sub.kind.SubscribeCommand(), name) })
+	s.announcing = true
+	change.Announce(sub.finish)
 }
 
 // unsubscribe ends subscriptions of the client at once. The client gets the reply when the servers have confirmed that
@@ -191,7 +193,7 @@ func (sub *subscription) appendCount() {
 
 // finish sends the reply.
 func (sub *subscription) finish() {
-	sub.done = true
+	sub.done, sub.s.announcing = true, false
 	if sub.timer != nil {
 		sub.timer.Stop()
 	}

@@ -3,6 +3,7 @@ package proxy
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 
@@ -43,10 +44,19 @@ func (sc *subscribeScene) connects() {
 // confirms checks that server i has got a request to begin or end a subscription, and lets the server confirm it.
 func (sc *subscribeScene) confirms(i int, word, name string) {
 	sc.Helper()
-	if got, want := sc.sent[i].takeOutput(), request(word, name); got != want {
+	if got, want := confirmAll(sc.handlers[i], takeRequests(sc.sent[i])), word+" "+name; !slices.Equal(got, []string{want}) {
 		sc.Errorf("server %d is sent %q, want %q", i, got, want)
 	}
-	sc.handlers[i].Data([]byte(confirmation("*", word, name, 1)))
+	sc.confirmsTallies()
+}
+
+// confirmsTallies lets each server confirm its requests if they are all for tallies.
+func (sc *subscribeScene) confirmsTallies() {
+	for i, conn := range sc.sent {
+		if !slices.ContainsFunc(takeRequests(&fakeConn{text: conn.text}), func(r string) bool { return !isTally(r) }) {
+			confirmAll(sc.handlers[i], takeRequests(conn))
+		}
+	}
 }
 
 // confirmation returns the confirmation of a subscription. kind is "*" for RESP2 and ">" for RESP3.
@@ -154,7 +164,8 @@ func TestClientReplyOffHidesRefusedSubscription(t *testing.T) {
 	sc.sends("CLIENT REPLY OFF\r\nSUBSCRIBE c\r\n")
 	sc.connects()
 	for i := range 2 {
-		sc.handlers[i].Data([]byte("-NOPERM no\r\n"))
+		sc.handlers[i].Data([]byte(strings.Repeat("-NOPERM no\r\n", 2))) // for the tally and the channel
+		confirmAll(sc.handlers[i], takeRequests(sc.sent[i])[2:])
 	}
 	sc.gets("")
 	sc.sends("CLIENT REPLY ON\r\nSUBSCRIBE c\r\n")

@@ -33,12 +33,7 @@ func TestReplacedPoolForgetsItsSubscriptions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f, _ := newRoutedScene(t)
 			f.sends("SUBSCRIBE c\r\n")
-			server := f.loop.dialled[len(f.loop.dialled)-1]
-			server.Opened(&fakeConn{}, nil)
-			server.Data([]byte("+OK\r\n"))
-			if confirmed {
-				server.Data([]byte(confirmation("*", "subscribe", "c", 1)))
-			}
+			opensSubscriptions(f.loop.dialled[len(f.loop.dialled)-1], confirmed)
 			f.replaceMain("x")
 			f.gets(confirmation("*", "subscribe", "c", 1))
 			if f.client.closed == confirmed {
@@ -47,7 +42,7 @@ func TestReplacedPoolForgetsItsSubscriptions(t *testing.T) {
 			if f.client.closed {
 				f.s.Closed(nil)
 			}
-			if clients, own := f.core.Peers.subscriptionCounts.Listeners(0, 0, []byte("c")); clients != 0 || own != 0 {
+			if clients, own := f.core.Peers.subscriptionCounts.Untallied(0, 0, []byte("c")); clients != 0 || own != 0 {
 				t.Errorf("the former pool still counts %d clients and %d subscriptions", clients, own)
 			}
 		})

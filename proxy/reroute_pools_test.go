@@ -78,9 +78,7 @@ func TestQueuedPublishUsesTheNewDefaultPool(t *testing.T) {
 	reroute([]router.Route{{Pool: "q"}})
 	subscriber := f.newClient(2)
 	subscriber.sends("SUBSCRIBE c\r\n")
-	server := f.loop.dialled[len(f.loop.dialled)-1]
-	server.Opened(&fakeConn{}, nil)
-	server.Data([]byte("+OK\r\n" + confirmation("*", "subscribe", "c", 1)))
+	opensSubscriptions(f.loop.dialled[len(f.loop.dialled)-1], true)
 	subscriber.gets(confirmation("*", "subscribe", "c", 1))
 	f.sends("MULTI\r\nPUBLISH c x\r\n")
 	reroute(before)

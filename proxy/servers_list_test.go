@@ -270,9 +270,7 @@ func TestLateWriteOfOnePoolIsKilledBeforeWritesOfAnother(t *testing.T) {
 func TestMessagesOfARemovedServerAreIgnored(t *testing.T) {
 	r := newServerListScene(t)
 	r.sends("SUBSCRIBE c\r\n")
-	removed := r.expects(placeOf('a'), "subscribe c")
-	removed.replies(confirmation("*", "subscribe", "c", 1))
-	r.expects(placeOf('b'), "subscribe c").replies(confirmation("*", "subscribe", "c", 1))
+	removed := r.confirmsSubscriptions("subscribe c", 0, 1)[0]
 	r.gets(confirmation("*", "subscribe", "c", 1))
 	removed.replies(message("*", "c", "1"))
 	r.gets(message("*", "c", "1"))

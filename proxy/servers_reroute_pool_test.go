@@ -366,16 +366,10 @@ func TestINFOCountsKeysInRefugesAsDatabaseZero(t *testing.T) {
 func TestSubscribeDoesNotWaitForServerThatIsOut(t *testing.T) {
 	r := newRerouteScene(t, 2)
 	r.sends("SUBSCRIBE one\r\n")
-	r.settle()
-	for _, w := range r.conns {
-		if len(w.requests) > 0 {
-			w.requests = nil
-			w.replies("*3\r\n$9\r\nsubscribe\r\n$3\r\none\r\n:1\r\n")
-		}
-	}
+	r.confirmsSubscriptions("subscribe one", 0, 1)
 	r.gets("*3\r\n$9\r\nsubscribe\r\n$3\r\none\r\n:1\r\n")
 	r.takesOut(0)
 	r.sends("SUBSCRIBE two\r\n")
-	r.expects(r.home(1), "subscribe two").replies("*3\r\n$9\r\nsubscribe\r\n$3\r\ntwo\r\n:2\r\n")
+	r.confirmsSubscriptions("subscribe two", 1)
 	r.gets("*3\r\n$9\r\nsubscribe\r\n$3\r\ntwo\r\n:2\r\n")
 }

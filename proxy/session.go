@@ -71,6 +71,7 @@ type mode struct {
 	endsTurn   bool // the last command took long, so it ends the client's turn
 	guarded    bool // currentEdit is for a script with a guard, see slot.guarded
 	monitoring bool // the client has sent MONITOR
+	announcing bool // the client has new subscriptions, but not their confirmation yet
 	// databasesQueried is set if the current SELECT has already asked the servers for their number of
 	// databases.
 	databasesQueried bool

@@ -246,10 +246,8 @@ func (m *merge) fanoutCommand() *fanout.Command {
 	switch w.Kind {
 	case fanout.Loaded, fanout.Exist:
 		w.Stored = m.pool.stored
-	case fanout.Sum, fanout.Union, fanout.Counts:
-		if m.cmd.Policy == command.PoolPubSub {
-			m.countOwnSubscribers(w)
-		}
+	case fanout.Union, fanout.Patterns:
+		m.describeSubscriptions(w)
 	case fanout.Arrays, fanout.Random, fanout.Scan:
 		w.OwnsKey, w.Cursors, w.Intn, w.Protocol = m.ownsKey, m.pool.cursors, rand.Int64N, m.s.client.Protocol
 	}

@@ -18,19 +18,19 @@ type Kind uint8
 // The kinds of merging. The comments say what the merged reply is. A part is the part of the command that one server
 // executes (see Part).
 const (
-	Sum    Kind = iota // the sum of the servers' integers
-	Values             // an array with an element for each key, in the order of the client's keys
-	OK                 // +OK if all parts succeed
-	Arrays             // an array with all keys that the servers have returned
-	Random             // one random key, see AppendRandomRequest
-	Scan               // for SCAN: one server's reply, with the client's cursor
-	Same               // the first reply, if all parts succeed
-	Loaded             // for SCRIPT LOAD: like Same, but servers that are down or busy can be skipped, see Command.Stored
-	Exist              // for SCRIPT EXISTS: an array with 0 or 1 for each script, see Command.Stored
-	Killed             // for SCRIPT KILL and FUNCTION KILL: +OK if a server has killed its script
-	Least              // the smallest of the servers' integers; if the replies are arrays, the smallest one at each position
-	Union              // an array with all names that the servers have returned, each of them once
-	Counts             // an array of names, each followed by the sum of its numbers on all servers
+	Sum      Kind = iota // the sum of the servers' integers
+	Values               // an array with an element for each key, in the order of the client's keys
+	OK                   // +OK if all parts succeed
+	Arrays               // an array with all keys that the servers have returned
+	Random               // one random key, see AppendRandomRequest
+	Scan                 // for SCAN: one server's reply, with the client's cursor
+	Same                 // the first reply, if all parts succeed
+	Loaded               // for SCRIPT LOAD: like Same, but servers that are down or busy can be skipped, see Command.Stored
+	Exist                // for SCRIPT EXISTS: an array with 0 or 1 for each script, see Command.Stored
+	Killed               // for SCRIPT KILL and FUNCTION KILL: +OK if a server has killed its script
+	Least                // the smallest of the servers' integers; if the replies are arrays, the smallest one at each position
+	Union                // an array with all names that the servers have returned, each of them once
+	Patterns             // for PUBSUB NUMPAT, see emitPatterns
 )
 
 // Command describes a command that the servers have executed in parts.
@@ -47,11 +47,9 @@ type Command struct {
 	// all other keys. OwnsKey is only used if Kind is Arrays, Random, Scan or Union. For Union, it gets the names of
 	// channels instead of keys.
 	OwnsKey func(part int, key []byte) bool
-	// Subscribers is used for PUBSUB NUMSUB, SHARDNUMSUB and NUMPAT, and is nil for other commands. Servers count the
-	// subscriptions of Ringmain, and not those of its clients. So Subscribers returns two numbers for a channel: clients
-	// is how many clients of Ringmain are subscribed to it, and own is how many of Ringmain's own subscriptions the
-	// servers may have counted. For NUMPAT, name is nil, and both numbers count patterns.
-	Subscribers func(name []byte) (clients, own int)
+	// If Kind is Patterns, ClientPatterns is the number of different patterns of this process's clients, and OwnPatterns is
+	// how many patterns of this process a server may have counted.
+	ClientPatterns, OwnPatterns int
 	// Cursors converts the server's cursor into the client's, if Kind is Scan.
 	Cursors Cursors
 	// Intn returns a random number in [0,n). It is only used if Kind is Random.
@@ -68,7 +66,6 @@ type Part struct {
 	// Node is the name of the server.
 	Node string
 	// Keys is how many of the command's keys this part has. If the command's Kind is Exist, it is the number of scripts.
-	// If the Kind is Counts, it is the number of elements in the reply: two for each name.
 	Keys int
 	// Subtract is set if the reply is the number of Ringmain's own keys on the server. DBSIZE must not count these keys,
 	// so this number is subtracted from the sum.
@@ -117,14 +114,14 @@ func (p *Part) firstChunk() []byte {
 // usable reports whether the reply has the right type.
 func (p *Part) usable(kind Kind) bool {
 	switch kind {
-	case Sum:
+	case Sum, Patterns:
 		_, ok := resp.Integer(p.firstChunk())
 		return ok
 	case Least:
 		_, integer := resp.Integer(p.firstChunk())
 		n, _, array := resp.ArrayHeader(p.firstChunk())
 		return integer || array && n == waitAOFNumbers
-	case Values, Exist, Counts:
+	case Values, Exist:
 		n, _, ok := resp.ArrayHeader(p.firstChunk())
 		return ok && n == p.Keys
 	case Arrays, Union:

@@ -70,11 +70,7 @@ func emitShort(emit func([]byte), cmd *Command, parts []Part) {
 	var line [32]byte
 	switch cmd.Kind {
 	case Sum:
-		sum := sumOf(parts)
-		if cmd.Subscribers != nil {
-			sum = cmd.correctSubscribers(nil, sum)
-		}
-		emit(redcon.AppendInt(line[:0], sum))
+		emit(redcon.AppendInt(line[:0], sumOf(parts)))
 	case Random:
 		emitRandom(emit, cmd, parts)
 	case Same, Loaded:
@@ -83,8 +79,8 @@ func emitShort(emit func([]byte), cmd *Command, parts []Part) {
 		}
 	case Union:
 		emitUnion(emit, cmd, parts)
-	case Counts:
-		emitCounts(emit, cmd, parts)
+	case Patterns:
+		emitPatterns(emit, cmd, parts)
 	case Exist:
 		emitExist(emit, cmd, parts)
 	case Least:

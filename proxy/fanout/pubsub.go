@@ -26,36 +26,13 @@ func emitUnion(emit func([]byte), cmd *Command, parts []Part) {
 	emit(out)
 }
 
-// correctSubscribers returns the true number of subscribers of a channel. sum is the number of
-// subscribers that the servers have counted. The servers cannot see Ringmain's clients, but count
-// Ringmain's own subscriptions. So correctSubscribers subtracts these subscriptions, and adds the
-// clients. While Ringmain's subscriptions change, the result may be too small, but it always
-// includes Ringmain's clients.
-func (cmd *Command) correctSubscribers(name []byte, sum int64) int64 {
-	clients, own := cmd.Subscribers(name)
-	return max(0, sum-int64(own)) + int64(clients)
-}
-
-// emitCounts emits each name with its total number of subscribers.
-func emitCounts(emit func([]byte), cmd *Command, parts []Part) {
-	replies := make([]elements, len(parts))
+// emitPatterns emits the number of different patterns. Servers do not name their patterns, and each one has those of all
+// proxies, so the highest number counts. The patterns of this process's clients replace its own subscriptions.
+func emitPatterns(emit func([]byte), cmd *Command, parts []Part) {
+	var others int64
 	for i := range parts {
-		replies[i] = elements{pieces: parts[i].Reply}
-		replies[i].line()
+		n, _ := resp.Integer(parts[i].firstChunk())
+		others = max(others, n-int64(cmd.OwnPatterns))
 	}
-	out := redcon.AppendArray(nil, parts[0].Keys)
-	for range parts[0].Keys / 2 {
-		name, _ := resp.Bulk(replies[0].next())
-		out = redcon.AppendBulk(out, name)
-		sum := int64(0)
-		for i := range replies {
-			if i > 0 {
-				replies[i].next()
-			}
-			n, _ := resp.Integer(replies[i].next())
-			sum += n
-		}
-		out = redcon.AppendInt(out, cmd.correctSubscribers(name, sum))
-	}
-	emit(out)
+	emit(redcon.AppendInt(nil, others+int64(cmd.ClientPatterns)))
 }

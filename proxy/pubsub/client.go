@@ -116,7 +116,8 @@ func (c *Client) Names(kind Kind) []string {
 // UnsubscribeAll ends all of the client's subscriptions. It calls done when the servers have confirmed this. Sometimes,
 // this happens before UnsubscribeAll returns.
 func (c *Client) UnsubscribeAll(done func()) *Change {
-	ch := &Change{g: c.g, done: done}
+	ch := &Change{g: c.g, tallied: true}
+	ch.done = func() { ch.Announce(done) }
 	var topics []*Topic
 	for kind := range Kind(kinds) {
 		for _, name := range c.Names(kind) {

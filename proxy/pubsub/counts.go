@@ -48,6 +48,7 @@ func (t *topicCounts) stateOn(server int) (state serverState) {
 type serverState struct {
 	possible      bool   // the loop is possibly subscribed, or a request is pending
 	certain       bool   // the loop is subscribed, and no pending request ends the subscription
+	untallied     bool   // the server refuses the loop's tallies
 	since         uint64 // when the field possible last became true, as a value of poolCounts.changes
 	interruptions uint64 // how often the field certain has changed to false
 }
@@ -106,7 +107,7 @@ func (c *Counts) addClients(name string, t *topicCounts, change int) {
 }
 
 // setServer stores whether the loop is subscribed to a topic on a server. In the parameter state, the caller sets only the
-// fields possible and certain.
+// fields possible, certain and untallied.
 func (c *Counts) setServer(pool int32, t *topicCounts, server int, state serverState) {
 	before := t.stateOn(server)
 	state.since, state.interruptions = before.since, before.interruptions
@@ -147,20 +148,23 @@ func (p *poolCounts) eachTopic(kind Kind, channel []byte, f func(*topicCounts)) 
 	}
 }
 
-// Listeners returns two numbers for a channel or shard channel. clients is how many clients of this process are subscribed
-// to it. own is how many subscriptions of this process are included in the numbers that the pool's servers return. While
-// subscriptions change, own can be too high, but never too low. So if a caller subtracts own from the servers' numbers and
-// adds clients, it counts no client twice.
-func (c *Counts) Listeners(pool int32, kind Kind, name []byte) (clients, own int) {
+// Untallied returns what the tallies on the servers lack of a channel or shard channel, because the servers refuse them or
+// a loop is not connected. clients is how many subscribed clients of this process are in no tally. own is how many
+// subscriptions of this process may be in the servers' numbers without a tally.
+func (c *Counts) Untallied(pool int32, kind Kind, name []byte) (clients, own int) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if p := c.pools[pool]; p != nil {
 		for _, t := range p.topics[kind][string(name)] {
-			clients += t.clients
-			for i := range t.servers {
-				if t.servers[i].possible {
+			tallied := false
+			for _, state := range t.servers {
+				if state.possible && state.untallied {
 					own++
 				}
+				tallied = tallied || state.possible && !state.untallied
+			}
+			if !tallied {
+				clients += t.clients
 			}
 		}
 	}
@@ -183,7 +187,7 @@ func (c *Counts) Names(pool int32, kind Kind) int {
 }
 
 // Patterns returns two numbers. clients is the number of different patterns that the clients of this process are
-// subscribed to. own is how many patterns of this process are included in the numbers that the pool's servers return.
+// subscribed to. own is how many patterns of this process are included in the number that a server returns.
 // While subscriptions change, own can be too high, but never too low.
 func (c *Counts) Patterns(pool int32) (clients, own int) {
 	clients = c.Names(pool, Pattern)
@@ -191,16 +195,15 @@ func (c *Counts) Patterns(pool int32) (clients, own int) {
 	defer c.mu.RUnlock()
 	if p := c.pools[pool]; p != nil {
 		for _, topics := range p.topics[Pattern] {
-			most := 0
-			for _, t := range topics {
-				most = max(most, len(t.servers))
-			}
-			for server := range most { // each server counts a pattern once
-				if slices.ContainsFunc(topics, func(t *topicCounts) bool { return t.stateOn(server).possible }) {
-					own++
-				}
+			if slices.ContainsFunc(topics, (*topicCounts).possible) {
+				own++
 			}
 		}
 	}
 	return clients, own
+}
+
+// possible reports whether the loop may be subscribed on any server.
+func (t *topicCounts) possible() bool {
+	return slices.ContainsFunc(t.servers, func(state serverState) bool { return state.possible })
 }

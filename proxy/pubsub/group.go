@@ -43,6 +43,10 @@ type state struct {
 	unconfirmedEnds int32  // how many of the unconfirmed requests end the subscription
 	refresh         bool   // the loop must subscribe once more although it is subscribed, see Server.flush
 	refusal         string // the server's error, or ""
+	lingers         bool   // the request to end the subscription has failed temporarily, see Server.Retry
+	tally           digits // as last sent
+	failed          digits // the request for these digits has failed temporarily
+	tallying        int32  // requests for the tally without a confirmation
 }
 
 // Name returns the name of the channel or pattern.
@@ -130,7 +134,8 @@ func (g *Group) removeIfUnused(t *Topic) {
 		return
 	}
 	for i := range t.states {
-		if st := &t.states[i]; st.requested || st.unconfirmed > 0 || st.queued || st.refresh {
+		if st := &t.states[i]; st.requested || st.unconfirmed > 0 || st.queued || st.refresh ||
+			st.lingers || st.tally|st.failed != 0 || st.tallying > 0 {
 			return
 		}
 	}
@@ -165,17 +170,20 @@ func (t *Topic) refusal() string {
 type Change struct {
 	g *Group
 	// topics are the new subscriptions, in the order of the command.
-	topics    []*Topic
-	unsettled int // how many topics are not settled yet
-	done      func()
-	finished  bool
+	topics     []*Topic
+	unsettled  int // how many topics are not settled yet or, after Announce, how many servers have not answered
+	done       func()
+	finished   bool
+	expired    bool
+	tallied    bool      // the change can affect a tally
+	announcing []*Server // those that Announce waits for
 }
 
 // Subscribe is the first of two steps in which a client subscribes to names: it makes the loop subscribe on the servers.
 // When the servers have confirmed this, Subscribe calls done, perhaps before it returns. The second step is Finish, which
 // the caller must then call.
 func (g *Group) Subscribe(kind Kind, names [][]byte, done func(*Change)) *Change {
-	c := &Change{g: g}
+	c := &Change{g: g, tallied: kind != Pattern}
 	c.done = func() { done(c) }
 	for _, name := range names {
 		t := g.topic(kind, name)
@@ -211,12 +219,13 @@ func (c *Client) Unsubscribe(kind Kind, names []string, f func(name string), don
 		}
 		f(name)
 	}
-	ch := &Change{g: c.g, done: func() {
+	ch := &Change{g: c.g, tallied: kind != Pattern && len(topics) > 0}
+	ch.done = func() {
 		for _, s := range ended {
 			s.topic.removeLeaving(s)
 		}
-		done()
-	}}
+		ch.Announce(done)
+	}
 	for _, t := range topics {
 		c.g.update(t)
 		if t.wanted() {
@@ -244,12 +253,11 @@ func (c *Change) await(topics []*Topic) {
 			t.waiting = append(t.waiting, c)
 		}
 	}
-	c.topicSettled()
+	c.partDone()
 }
 
-// topicSettled is called when one of the topics for which the change waits is settled. When all of them are settled, the
-// change is finished.
-func (c *Change) topicSettled() {
+// partDone is called for each topic or server that the change no longer waits for. After the last one, it is finished.
+func (c *Change) partDone() {
 	if c.unsettled--; c.unsettled == 0 && !c.finished {
 		c.finished = true
 		c.done()
@@ -261,6 +269,11 @@ func (c *Change) topicSettled() {
 func (c *Change) Expire() {
 	if c.finished {
 		return
+	}
+	c.expired = true
+	for _, s := range slices.Clone(c.announcing) {
+		s.slow = true
+		s.announced([]*Change{c})
 	}
 	for t := c.g.first; t != nil; t = t.next {
 		if !slices.Contains(t.waiting, c) {
@@ -308,7 +321,7 @@ func (g *Group) checkSettled(t *Topic) {
 	t.waiting = nil
 	g.waitedFor--
 	for _, c := range waiting {
-		c.topicSettled()
+		c.partDone()
 	}
 	g.removeIfUnused(t)
 }

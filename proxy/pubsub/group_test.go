@@ -13,7 +13,8 @@ import (
 // server is a fake server of the group, and the connection to it. It implements Conn.
 type server struct {
 	state       *Server
-	sent        []string        // unanswered requests, as text
+	all         []string        // unanswered requests, as text
+	sent        []string        // those of them that are not for a tally
 	has         map[string]bool // subscriptions that the server has, such as "p:c*"
 	reconnected bool
 }
@@ -27,15 +28,40 @@ func (s *server) Send(request []byte) {
 		text, _ := resp.Bulk(elem)
 		words = append(words, string(text))
 	}
-	s.sent = append(s.sent, strings.Join(words, " "))
+	text := strings.Join(words, " ")
+	if s.all = append(s.all, text); !isTally(text) {
+		s.sent = append(s.sent, text)
+	}
+}
+
+func isTally(text string) bool { return strings.Contains(text, tallyPrefix) }
+
+// take removes the oldest request.
+func (s *server) take() (text string) {
+	if text, s.all = s.all[0], s.all[1:]; !isTally(text) {
+		s.sent = s.sent[1:]
+	}
+	return text
+}
+
+// confirmTallies confirms the requests before the oldest one in s.sent.
+func (s *server) confirmTallies() {
+	for len(s.all) > 0 && isTally(s.all[0]) {
+		s.confirm()
+	}
 }
 
 func (s *server) Reconnect(string) { s.reconnected = true }
 
-// confirmNext confirms the oldest request.
+// confirmNext confirms the oldest request in s.sent.
 func (s *server) confirmNext() {
-	word, name, _ := strings.Cut(s.sent[0], " ")
-	s.sent = s.sent[1:]
+	s.confirmTallies()
+	s.confirm()
+}
+
+// confirm confirms the oldest request.
+func (s *server) confirm() {
+	word, name, _ := strings.Cut(s.take(), " ")
 	kind, off := strings.CutSuffix(word, "unsubscribe")
 	if !off {
 		kind, _ = strings.CutSuffix(word, "subscribe")
@@ -47,13 +73,18 @@ func (s *server) confirmNext() {
 }
 
 func (s *server) refuseNext(text string) {
-	s.sent = s.sent[1:]
+	s.confirmTallies()
+	s.refuse(text)
+}
+
+func (s *server) refuse(text string) {
+	s.take()
 	s.state.Answered([]byte("-" + text + "\r\n"))
 }
 
 // disconnect ends the connection.
 func (s *server) disconnect(unreachable bool) {
-	s.sent, s.has = nil, map[string]bool{}
+	s.all, s.sent, s.has = nil, nil, map[string]bool{}
 	s.state.Down(unreachable)
 }
 
@@ -119,8 +150,8 @@ func (f *testGroup) answerAll() {
 	for again := true; again; {
 		again = false
 		for _, s := range f.servers {
-			for len(s.sent) > 0 {
-				s.confirmNext()
+			for len(s.all) > 0 {
+				s.confirm()
 				again = true
 			}
 		}
@@ -262,14 +293,14 @@ func TestReceiversMatchRedis(t *testing.T) {
 	f.want("receivers in another pool", f.counts.NewPublishing(8, Channel, []byte("news"), 0).Receivers(1), 1)
 	clients, own := f.counts.Patterns(7)
 	f.want("patterns", fmt.Sprint(clients, own), "3 3")
-	clients, own = f.counts.Listeners(7, Channel, []byte("news"))
-	f.want("listeners", fmt.Sprint(clients, own), "1 1")
+	f.want("subscribers", f.subscribers(Channel, "news"), 1)
 }
 
 func TestWrongConfirmationReplacesConnection(t *testing.T) {
 	for _, reply := range []string{"+OK\r\n", "*3\r\n$9\r\nsubscribe\r\n$1\r\nx\r\n:1\r\n", "*3\r\n$11\r\nunsubscribe\r\n$1\r\nc\r\n:1\r\n"} {
 		f := newTestGroup(t, 1)
 		f.subscribe(f.client(2), Channel, "c")
+		f.servers[0].confirmTallies()
 		f.servers[0].state.Answered([]byte(reply))
 		f.want(reply, f.servers[0].reconnected, true)
 	}
@@ -283,14 +314,14 @@ func TestUnconfirmedRequestsAreLimited(t *testing.T) {
 		names = append(names, fmt.Sprint("c", i))
 	}
 	got := f.subscribe(sub, Channel, names...)
-	f.want("unconfirmed", len(f.servers[0].sent), maxUnconfirmed)
-	for len(f.servers[0].sent) > 0 {
-		f.servers[0].confirmNext()
-		if len(f.servers[0].sent) > maxUnconfirmed {
+	f.want("unconfirmed", len(f.servers[0].all), maxUnconfirmed)
+	for len(f.servers[0].all) > 0 {
+		f.servers[0].confirm()
+		if len(f.servers[0].all) > maxUnconfirmed+tallyDigits {
 			t.Fatal("too many requests are unconfirmed")
 		}
 	}
-	f.want("subscribed", len(f.servers[0].has), len(names))
+	f.want("subscribed", len(f.servers[0].topics()), len(names))
 	f.want("confirmed names", strings.Count(*got, ";"), len(names))
 	f.want("names, in order", sub.Names(Channel), names)
 }
@@ -361,8 +392,8 @@ func (f *randomGroup) event() {
 			s.refuseNext("ERR no")
 		}
 	default:
-		for n := rnd.IntN(4); n > 0 && len(s.sent) > 0; n-- {
-			s.confirmNext()
+		for n := rnd.IntN(12); n > 0 && len(s.all) > 0; n-- {
+			s.confirm()
 		}
 	}
 }
@@ -379,15 +410,17 @@ func (f *randomGroup) checkSubscriptions() {
 		}
 	}
 	for i, s := range f.servers {
-		f.want(fmt.Sprintf("server %d", i), s.has, needed)
+		f.want(fmt.Sprintf("server %d", i), s.topics(), needed)
 	}
 	topics, counted := 0, 0
 	for kind := range f.g.topics {
 		topics += len(f.g.topics[kind])
 		for name := range f.counts.pools[7].topics[kind] {
-			clients, own := f.counts.Listeners(7, Kind(kind), []byte(name))
-			counted += clients
-			f.want("own subscriptions", own, len(f.servers))
+			if Kind(kind) == Pattern {
+				counted += f.counts.pools[7].topics[kind][name][0].clients
+			} else {
+				counted += int(f.subscribers(Kind(kind), name))
+			}
 		}
 	}
 	f.want("topics", topics, len(needed))
@@ -413,9 +446,10 @@ func TestUnconfirmedSubscriptionsAreNotCounted(t *testing.T) {
 	f.subscribe(f.client(2), Channel, "news")
 	// No subscription is confirmed, but both servers may already count those of this process.
 	clients, own := f.counts.Patterns(7)
-	f.want("patterns", fmt.Sprint(clients, own), "0 2")
-	clients, own = f.counts.Listeners(7, Channel, []byte("news"))
-	f.want("listeners", fmt.Sprint(clients, own), "0 2")
+	f.want("patterns", fmt.Sprint(clients, own), "0 1")
+	f.servers[0].confirmNext()
+	f.servers[0].confirmNext()
+	f.want("subscribers", f.subscribers(Channel, "news"), 0)
 }
 
 // slots has the owner of each hash slot, which is the first byte of the channel.
@@ -438,7 +472,8 @@ func TestShardChannelsFollowTheirHashSlot(t *testing.T) {
 	ended := []byte("*3\r\n$12\r\nsunsubscribe\r\n$1\r\na\r\n:0\r\n")
 	f.want("the end is unrequested", f.servers[0].state.Unrequested(ended), true)
 	f.want("sent to the former owner", f.servers[0].sent, []string{"ssubscribe a"})
-	f.servers[0].sent = nil
+	f.servers[0].confirmTallies()
+	f.servers[0].take()
 	f.servers[0].state.Redirected()
 	owners['a'] = 1
 	f.g.Moved('a')

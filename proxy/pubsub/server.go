@@ -29,16 +29,30 @@ type Server struct {
 	// unreachable is set if the last attempt to connect has failed.
 	unreachable bool
 	// slow is set when a Change has waited too long for this server. It is cleared when the server answers.
-	slow     bool
-	queue    []*Topic  // topics for which a request must still be sent
-	requests []request // requests without a confirmation, the oldest first
-	scratch  []byte
+	slow       bool
+	queue      []*Topic  // topics for which a request must still be sent
+	requests   []request // requests without a confirmation, the oldest first
+	scratch    []byte
+	untallied  bool      // see Untallied
+	announcing []*Change // see awaitRequests
 }
 
 // request is a request that waits for its confirmation.
 type request struct {
-	topic     *Topic
-	subscribe bool
+	topic      *Topic
+	kind       Kind   // of the topic, or Channel for its tally
+	name       string // of the topic, or of a channel of its tally
+	subscribe  bool
+	digit      digits    // of the tally; 0 if the request is for the topic itself
+	announcing []*Change // changes that wait for the confirmation, see Announce
+}
+
+// command returns the name of the request's command.
+func (r *request) command() string {
+	if r.subscribe {
+		return r.kind.SubscribeCommand()
+	}
+	return r.kind.UnsubscribeCommand()
 }
 
 // AddServer adds the next server to the group. name is used in errors.
@@ -69,11 +83,16 @@ func (s *Server) Up() {
 func (s *Server) Down(unreachable bool) {
 	wasUp := s.up
 	s.up, s.unreachable, s.slow = false, unreachable, false
-	s.queue, s.requests = nil, nil
+	announcing := s.announcing
+	for _, r := range s.requests {
+		announcing = append(announcing, r.announcing...)
+	}
+	s.queue, s.requests, s.announcing, s.untallied = nil, nil, nil, false
 	if wasUp {
 		s.reset()
 		s.g.Moved(AllHashSlots) // subscriptions on other servers may have waited until those on this server ended, see mustWait
 	}
+	s.announced(announcing)
 	s.g.checkAllSettled()
 }
 
@@ -99,13 +118,17 @@ func (s *Server) unsettled(t *Topic) bool {
 }
 
 // If the loop needs a subscription to the topic on this server, update subscribes. If it no longer needs the subscription,
-// update ends it. If the server has refused the subscription, update does not try again.
+// update ends it. If the server has refused the subscription, update does not try again. It also updates the tally.
 func (s *Server) update(t *Topic) {
-	st, wants := &t.states[s.index], s.wants(t)
-	if !s.up || st.queued || st.requested == wants || wants && (st.refusal != "" || s.mustWait(t)) {
-		return
+	if st := &t.states[s.index]; s.up && !st.queued && (s.needsRequest(t) || st.tally != s.wantedTally(t)) {
+		s.enqueue(t, st)
 	}
-	s.enqueue(t, st)
+}
+
+// needsRequest reports whether the loop must subscribe to the topic on this server now, or end the subscription.
+func (s *Server) needsRequest(t *Topic) bool {
+	st, wants := &t.states[s.index], s.wants(t)
+	return st.requested != wants && !(wants && (st.refusal != "" || s.mustWait(t)))
 }
 
 // enqueue adds a topic to the queue, and sends as many queued requests as possible.
@@ -128,7 +151,7 @@ func (s *Server) flush(t *Topic) {
 	}
 }
 
-// sendQueued sends the requests for the queued topics, up to maxUnconfirmed at a time.
+// sendQueued sends the requests for the queued topics, until maxUnconfirmed requests are unconfirmed.
 func (s *Server) sendQueued() {
 	for s.up && len(s.queue) > 0 && len(s.requests) < maxUnconfirmed {
 		t := s.queue[0]
@@ -136,7 +159,8 @@ func (s *Server) sendQueued() {
 		st, wants := &t.states[s.index], s.wants(t)
 		flushes := st.refresh && st.requested // the request subscribes once more, see flush
 		st.queued, st.refresh = false, false
-		if !flushes && (st.requested == wants || wants && s.mustWait(t)) { // the request is no longer necessary
+		if !flushes && !s.needsRequest(t) {
+			s.sendTally(t)
 			s.g.checkSettled(t)
 			s.g.removeIfUnused(t)
 			continue
@@ -146,21 +170,28 @@ func (s *Server) sendQueued() {
 	if len(s.queue) == 0 {
 		s.queue = nil
 	}
+	s.awaitRequests()
 }
 
-// sendRequest subscribes to a topic on the server, or ends the subscription.
+// sendRequest subscribes to a topic on the server, or ends the subscription. The tally begins before the subscription and
+// ends after it, so that no proxy takes the loop for a direct subscriber.
 func (s *Server) sendRequest(t *Topic, subscribe bool) {
 	st := &t.states[s.index]
-	st.requested = subscribe
+	st.requested, st.lingers = subscribe, false
 	st.unconfirmed++
-	word := t.kind.SubscribeCommand()
-	if !subscribe {
+	if subscribe {
+		s.sendTally(t)
+	} else {
 		st.unconfirmedEnds++
-		word = t.kind.UnsubscribeCommand()
 	}
 	s.updateCounts(t)
-	s.requests = append(s.requests, request{t, subscribe})
-	s.scratch = resp.AppendCommand(s.scratch[:0], word, t.name)
+	s.send(request{topic: t, kind: t.kind, name: t.name, subscribe: subscribe})
+	s.sendTally(t)
+}
+
+func (s *Server) send(r request) {
+	s.requests = append(s.requests, r)
+	s.scratch = resp.AppendCommand(s.scratch[:0], r.command(), r.name)
 	s.conn.Send(s.scratch)
 }
 
@@ -169,26 +200,53 @@ func (s *Server) Answered(reply []byte) {
 	if len(s.requests) == 0 {
 		return // the reply is from a connection that was closed
 	}
+	refusal, isError := resp.ErrorText(reply)
+	if !isError && !s.requests[0].confirmedBy(reply) {
+		s.conn.Reconnect("did not confirm a subscription")
+		return
+	}
+	r := s.takeRequest()
+	if r.digit != 0 {
+		s.tallyAnswered(r, refusal)
+	} else {
+		s.topicAnswered(r, refusal)
+	}
+	s.afterReply(r)
+}
+
+// takeRequest removes the oldest request, which the server has answered.
+func (s *Server) takeRequest() request {
 	r := s.requests[0]
-	s.requests = s.requests[1:]
+	s.requests, s.slow = s.requests[1:], false
+	if st := &r.topic.states[s.index]; r.digit == 0 {
+		st.unconfirmed--
+		if !r.subscribe {
+			st.unconfirmedEnds--
+		}
+	}
+	return r
+}
+
+// afterReply continues whatever has waited for the reply to r.
+func (s *Server) afterReply(r request) {
+	s.sendQueued()
+	s.announced(r.announcing)
+	s.g.checkSettled(r.topic)
+	s.g.removeIfUnused(r.topic)
+}
+
+// topicAnswered handles the reply to a request of sendRequest. text is the server's error, or nil.
+func (s *Server) topicAnswered(r request, text []byte) {
 	t := r.topic
 	st := &t.states[s.index]
-	st.unconfirmed--
-	if !r.subscribe {
-		st.unconfirmedEnds--
-	}
-	s.slow = false
-	switch text, isError := resp.ErrorText(reply); {
+	switch isError := text != nil; {
 	case isError && r.subscribe && st.confirmed: // subscribing once more has failed (see flush), but the subscription still exists
 	case isError && r.subscribe:
 		st.refusal = s.refusal(t.kind, text)
 		// The topic no longer counts as requested, unless another request to subscribe is pending.
 		st.requested = st.requested && st.unconfirmed > 0
 	case isError: // the request to end the subscription has failed, so the server still sends messages, which no client needs
-		st.confirmed = false
-	case !s.confirms(r, reply):
-		s.conn.Reconnect("did not confirm a subscription")
-		return
+		st.confirmed, st.lingers = false, temporary(text) && st.unconfirmed == 0
 	default:
 		st.refusal = ""
 		st.confirmed = r.subscribe
@@ -197,9 +255,6 @@ func (s *Server) Answered(reply []byte) {
 	if s.update(t); s.g.sharded(t) && !r.subscribe {
 		s.g.update(t) // the subscription on the new owner of the hash slot may have waited for this, see mustWait
 	}
-	s.sendQueued()
-	s.g.checkSettled(t)
-	s.g.removeIfUnused(t)
 }
 
 // refusal returns the error for the client if the server has refused a subscription. text is the server's own error.
@@ -210,21 +265,18 @@ func (s *Server) refusal(kind Kind, text []byte) string {
 	return fmt.Sprintf("%s (server %s)", text, s.name)
 }
 
-// confirms reports whether a reply is the confirmation of a request.
-func (s *Server) confirms(r request, reply []byte) bool {
-	word := r.topic.kind.UnsubscribeCommand()
-	if r.subscribe {
-		word = r.topic.kind.SubscribeCommand()
-	}
+// confirmedBy reports whether a reply is the confirmation of the request.
+func (r *request) confirmedBy(reply []byte) bool {
 	command, name, ok := resp.ReadSubscribed(reply)
-	return ok && string(command) == word && string(name) == r.topic.name
+	return ok && string(command) == r.command() && string(name) == r.name
 }
 
 // updateCounts updates the state of a topic on this server in Group.counts.
 func (s *Server) updateCounts(t *Topic) {
 	st := &t.states[s.index]
 	s.g.counts.setServer(s.g.pool, t.counts, s.index, serverState{
-		possible: st.confirmed || st.requested || st.unconfirmed > 0,
-		certain:  st.confirmed && st.requested && st.unconfirmedEnds == 0,
+		possible:  st.confirmed || st.requested || st.unconfirmed > 0,
+		certain:   st.confirmed && st.requested && st.unconfirmedEnds == 0,
+		untallied: s.untallied,
 	})
 }

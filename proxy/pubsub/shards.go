@@ -66,21 +66,13 @@ func (s *Server) Redirected() {
 	if len(s.requests) == 0 {
 		return // the reply is from a connection that was closed
 	}
-	r := s.requests[0]
-	s.requests = s.requests[1:]
-	st := &r.topic.states[s.index]
-	st.unconfirmed--
-	if !r.subscribe {
-		st.unconfirmedEnds--
-	}
-	s.slow = false
-	s.ended(r.topic, st)
-	if !r.subscribe {
+	r := s.takeRequest()
+	if r.digit != 0 { // nodes do not redirect ordinary channels
+		s.tallyAnswered(r, []byte("ERR redirected"))
+	} else if s.ended(r.topic, &r.topic.states[s.index]); !r.subscribe {
 		s.g.update(r.topic)
 	}
-	s.sendQueued()
-	s.g.checkSettled(r.topic)
-	s.g.removeIfUnused(r.topic)
+	s.afterReply(r)
 }
 
 // ended records that the server has ended a subscription.
@@ -88,6 +80,7 @@ func (s *Server) ended(t *Topic, st *state) {
 	st.confirmed = false
 	st.requested = st.requested && st.unconfirmed > 0
 	s.updateCounts(t)
+	s.sendTally(t)
 }
 
 // Unrequested reports whether a reply of a node belongs to no request. There are two kinds of these replies:
@@ -104,7 +97,7 @@ func (s *Server) Unrequested(reply []byte) bool {
 	if len(s.requests) > 0 {
 		next = s.requests[0]
 	}
-	isShard := next.topic != nil && next.topic.kind == Shard
+	isShard := next.kind == Shard
 	if rest, ok := bytes.CutPrefix(reply, []byte("-MOVED ")); ok {
 		word, _, _ := bytes.Cut(rest, []byte(" "))
 		hashSlot, err := strconv.Atoi(string(word))

@@ -1,0 +1,189 @@
+package proxy
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/tidwall/redcon"
+
+	"ringmain/backend"
+	"ringmain/command"
+	"ringmain/proxy/fanout"
+	"ringmain/proxy/pubsub"
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+var (
+	shardChannelsID = command.ByName([]byte("pubsub|shardchannels")).ID()
+	numsubID        = command.ByName([]byte("pubsub|numsub")).ID()
+	shardNumsubID   = command.ByName([]byte("pubsub|shardnumsub")).ID()
+	numpatID        = command.ByName([]byte("pubsub|numpat")).ID()
+)
+
+// pubsubCommand executes the subcommands of PUBSUB that list or count subscriptions.
+func (s *Session) pubsubCommand(cmd *command.Command, r *resp.Request, size int) (done bool) {
+	pool, places := s.subscriptionPlaces(cmd)
+	place := func(i int) router.Place { return places[i] }
+	switch {
+	case len(places) == 0:
+		s.failNoServers(pool)
+		return true
+	case !s.admitsAll(len(places), place, size):
+		return false
+	case s.failIfDown(len(places), place):
+		return true
+	case cmd.ID() == numsubID || cmd.ID() == shardNumsubID:
+		s.countSubscribers(cmd, r.Args[2:], size)
+		return true
+	}
+	m := s.newPoolMerge(cmd, pool, len(places), place, size)
+	s.sendParts(m, func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, r.Args...) })
+	return true
+}
+
+// subscriptionPlaces returns the places that are asked for a PUBSUB command. Each server knows the subscriptions of all
+// proxies, so those that are down are left out, unless all are down. In a Redis Cluster, only one node knows a shard
+// channel, so none is left out.
+func (s *Session) subscriptionPlaces(cmd *command.Command) (pool router.PoolPlaces, places []router.Place) {
+	pool = s.core.Servers.Snapshot().UsedPlaces(s.listenerScope, true)
+	for i := range pool.Count {
+		places = append(places, pool.Place(i))
+	}
+	up := slices.DeleteFunc(slices.Clone(places), func(p router.Place) bool { return s.connTo(p).Refusal() != nil })
+	if len(up) == 0 || s.needsAllNodes(cmd, pool.First) {
+		return pool, places
+	}
+	return pool, up
+}
+
+func (s *Session) needsAllNodes(cmd *command.Command, pool int32) bool {
+	return (cmd.ID() == shardNumsubID || cmd.ID() == shardChannelsID) && s.core.Servers.Snapshot().IsCluster(pool)
+}
+
+// pubsubKind returns how the replies to PUBSUB NUMPAT, CHANNELS or SHARDCHANNELS are merged.
+func pubsubKind(cmd *command.Command) fanout.Kind {
+	if cmd.ID() == numpatID {
+		return fanout.Patterns
+	}
+	return fanout.Union
+}
+
+// describeSubscriptions tells the merge of a PUBSUB command which subscriptions are Ringmain's own.
+func (m *merge) describeSubscriptions(w *fanout.Command) {
+	if w.Kind == fanout.Patterns {
+		w.ClientPatterns, w.OwnPatterns = m.s.core.Peers.subscriptionCounts.Patterns(m.pool.first)
+		return
+	}
+	w.OwnsKey = func(_ int, channel []byte) bool { return !isReserved(channel) }
+}
+
+// subscriberCount is a pending PUBSUB NUMSUB or SHARDNUMSUB. It takes one pubsub.Census after another until all channels
+// are counted. It implements backend.Receiver; the sequence number is the index in replies.
+type subscriberCount struct {
+	s     *Session
+	cmd   *command.Command
+	seq   uint64
+	names [][]byte // those that are not in out yet
+	out   []byte
+	size  int // of the client's request, in bytes
+
+	pool    int32
+	census  *pubsub.Census
+	replies [][]byte // by server
+	pending int      // replies
+	failure []byte   // the error for a server that has not answered
+}
+
+// countSubscribers executes PUBSUB NUMSUB and SHARDNUMSUB. It copies names.
+func (s *Session) countSubscribers(cmd *command.Command, names [][]byte, size int) {
+	c := &subscriberCount{s: s, cmd: cmd, seq: s.openSlot(size), size: size, out: redcon.AppendArray(nil, 2*len(names))}
+	for _, name := range names {
+		c.names = append(c.names, bytes.Clone(name))
+	}
+	s.countCopy(2 * size)
+	if c.next(); c.pending > 0 {
+		s.suspend() // so that a client has only one census at a time
+	}
+}
+
+// batch returns the channels of the current census.
+func (c *subscriberCount) batch() [][]byte { return c.names[:min(len(c.names), pubsub.CensusSize)] }
+
+// next sends the next census, or the reply.
+func (c *subscriberCount) next() {
+	s := c.s
+	if len(c.names) == 0 || s.gone {
+		c.finish(c.out)
+		return
+	}
+	kind := pubsub.Channel
+	if c.cmd.ID() == shardNumsubID {
+		kind = pubsub.Shard
+	}
+	pool, places := s.subscriptionPlaces(c.cmd)
+	c.pool, c.census, c.failure = pool.First, pubsub.NewCensus(kind, c.batch()), nil
+	requests := c.census.Requests()
+	c.replies, c.pending = make([][]byte, len(places)), 1+len(places)*len(requests)
+	for i, p := range places {
+		for _, request := range requests {
+			s.connTo(p).Send(c, uint64(i), request, false, false)
+		}
+	}
+	c.answered()
+}
+
+// Reply implements backend.Receiver.
+func (c *subscriberCount) Reply(server uint64, b []byte, last bool) {
+	// The replies repeat the requests, with a number for each name. Longer ones are cut, and thus invalid.
+	const tallyBytes = 2 << 10
+	if reply := &c.replies[server]; len(*reply) <= 2*c.size+pubsub.CensusSize*tallyBytes {
+		*reply = append(*reply, b...)
+	}
+	if last {
+		c.answered()
+	}
+}
+
+// Failed implements backend.Receiver.
+func (c *subscriberCount) Failed(server uint64, f *backend.Failure) {
+	c.replies[server], c.failure = nil, f.AppendReply(nil)
+	c.answered()
+}
+
+const errNoCount = "ERR no server of the pool has sent a valid number of subscribers: send the command to a server to see its reply"
+
+// answered completes the census after the last reply. Servers without a usable reply count as down.
+func (c *subscriberCount) answered() {
+	if c.pending--; c.pending > 0 {
+		return
+	}
+	counted := 0
+	for _, reply := range c.replies {
+		if text, ok := resp.ErrorText(reply); ok {
+			c.finish(redcon.AppendError(nil, string(text)))
+			return
+		}
+		if c.census.Add(reply) {
+			counted++
+		}
+	}
+	if counted == 0 || counted < len(c.replies) && c.s.needsAllNodes(c.cmd, c.pool) {
+		if c.failure == nil {
+			c.failure = redcon.AppendError(nil, errNoCount)
+		}
+		c.finish(c.failure)
+		return
+	}
+	for i, name := range c.batch() {
+		c.out = redcon.AppendBulk(c.out, name)
+		c.out = redcon.AppendInt(c.out, c.census.Subscribers(i, &c.s.core.Peers.subscriptionCounts, c.pool))
+	}
+	c.names = c.names[len(c.batch()):]
+	c.next()
+}
+
+func (c *subscriberCount) finish(reply []byte) {
+	c.s.countCopy(-2 * c.size)
+	c.s.Reply(c.seq, reply, true)
+}
