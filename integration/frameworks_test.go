@@ -124,3 +124,21 @@ func TestFrameworkProgramsPassOnRedis(t *testing.T) {
 		})
 	}
 }
+
+// socket.io asks PUBSUB NUMSUB how many instances there are, and waits for that many answers.
+func TestSocketIOOnTwoProxiesWorksAsOnOneRedis(t *testing.T) {
+	t.Parallel()
+	program := func(t *testing.T, second string) []string {
+		_, port := hostPort(second)
+		return node("socketio.js", port)(t)
+	}
+	steps := []string{"node-redis", "ioredis", "sharded"}
+	redis := startRedis(t, 3)
+	t.Run("one Redis", func(t *testing.T) {
+		clientTarget{Server: redis[0]}.try(t, program(t, redis[0].Addr()), steps)
+	})
+	t.Run("two proxies", func(t *testing.T) {
+		first, second := start(t, servers(redis...), loops(2)), start(t, servers(redis...), loops(1))
+		clientTarget{inside: first, sharded: true}.try(t, program(t, second.Addr()), steps)
+	})
+}

@@ -49,6 +49,7 @@ if [ "${1:-}" != image ]; then
   need_file /usr/share/php/Malkusch/Lock php-malkusch-lock
   need_file /usr/share/php/Illuminate/Cache php-illuminate-cache
   need_file /usr/share/php/Illuminate/Redis php-illuminate-redis
+  need_file /usr/share/php/Symfony/Component/Cache php-symfony-cache
   need_file /usr/include/hiredis/hiredis.h libhiredis-dev
   need node nodejs
   need npm npm
