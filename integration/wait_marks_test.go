@@ -129,4 +129,10 @@ func TestWaitCountsNoFsyncThatHasNotHappened(t *testing.T) {
 	if got := w.do("WAITAOF", "1", "0", "20"); !strings.HasPrefix(got, "-ERR") {
 		t.Errorf("an account that cannot write a mark: %q", got)
 	}
+	mustDo(t, server, "CONFIG", "SET", "repl-diskless-sync-delay", "0")
+	setReplicaOf(t, redistest.Start(t), server)
+	expect(t, "WAIT", direct.do("WAIT", "1", "0"), ":1\r\n")
+	same("that account with a replica, without fsync", "WAITAOF", "1", "0", "20")
+	mustDo(t, server, "CONFIG", "SET", "appendfsync", "always")
+	same("that account with a replica, with fsync", "WAITAOF", "1", "0", "0")
 }

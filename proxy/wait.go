@@ -133,7 +133,10 @@ type waitPart struct {
 	then    func(reply []byte) // the next step; nil when the part has ended
 }
 
-var requestPing = resp.AppendCommand(nil, "PING")
+var (
+	requestPing    = resp.AppendCommand(nil, "PING")
+	requestMessage = resp.AppendCommand(nil, "SPUBLISH", markName, "")
+)
 
 func (w *waitPart) facts() *backend.Facts { return w.s.core.Backends[w.server].Facts }
 
@@ -164,12 +167,27 @@ func (w *waitPart) mark(works func() bool, otherwise func(), requests ...[]byte)
 
 // markByMessage changes no data, but nodes of a Redis Cluster do not replicate messages, and no AOF has them.
 func (w *waitPart) markByMessage() {
-	replicated := func() bool { return !w.s.core.Servers.Snapshot().IsCluster(w.server) && !w.facts().Cluster() }
-	if w.request.aof || !replicated() {
+	if w.request.aof || !w.replicatesMessages() {
 		w.markByKey(w.markKeys())
 		return
 	}
-	w.mark(replicated, func() { w.markByKey(w.markKeys()) }, resp.AppendCommand(nil, "SPUBLISH", markName, ""))
+	w.mark(w.replicatesMessages, func() { w.markByKey(w.markKeys()) }, requestMessage)
+}
+
+func (w *waitPart) replicatesMessages() bool {
+	return !w.s.core.Servers.Snapshot().IsCluster(w.server) && !w.facts().Cluster()
+}
+
+// markAOFByMessage is the last resort for WAITAOF. The AOF shares its offset with replication, so a message moves it if
+// the server has replicas.
+func (w *waitPart) markAOFByMessage() {
+	w.ask(func(reply []byte) {
+		if offsets, ok := replication.ReadOffsets(reply); ok && offsets.Reached(0) > 0 {
+			w.mark(w.replicatesMessages, w.giveUp, requestMessage)
+		} else {
+			w.giveUp()
+		}
+	}, replication.RequestOffsets)
 }
 
 // markByKey creates and deletes the first of these keys that the server accepts.
@@ -180,6 +198,8 @@ func (w *waitPart) markByKey(keys []string) {
 			resp.AppendCommand(nil, "SET", keys[0], "", "PX", "1"), resp.AppendCommand(nil, "DEL", keys[0]))
 	case w.request.countable:
 		w.countOffsets(w.giveUp)
+	case w.request.aof && w.replicatesMessages():
+		w.markAOFByMessage()
 	default:
 		w.giveUp()
 	}
