@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/config"
 	"ringmain/internal/redistest"
 )
 
@@ -140,5 +141,17 @@ func TestSocketIOOnTwoProxiesWorksAsOnOneRedis(t *testing.T) {
 	t.Run("two proxies", func(t *testing.T) {
 		first, second := start(t, servers(redis...), loops(2)), start(t, servers(redis...), loops(1))
 		clientTarget{inside: first, sharded: true}.try(t, program(t, second.Addr()), steps)
+	})
+}
+
+// To invalidate a tag, a script deletes items that it has not declared. Symfony deletes them itself if the script is refused.
+func TestSymfonyCacheWithTagsWorksAsOnOneRedis(t *testing.T) {
+	t.Parallel()
+	program, steps := interpreted("/usr/bin/php", "php/symfony.php")(t), []string{"sets", "versions"}
+	redis := startRedis(t, 3)
+	t.Run("one Redis", func(t *testing.T) { clientTarget{Server: redis[0]}.try(t, program, steps) })
+	t.Run("three servers", func(t *testing.T) {
+		r := start(t, servers(redis...), func(c *config.Config) { mainPool(c).StrictKeys = true })
+		clientTarget{inside: r, sharded: true}.try(t, program, steps)
 	})
 }
