@@ -21,6 +21,11 @@ func (a *App) Preview() (any, error) {
 	p.Refused = append(p.Refused, a.pools.RefusedNow(next)...)
 	found, unchecked := a.peers.MixedKeys()
 	p.MixedKeys, p.Unchecked = keyUses(found), keyUses(unchecked)
+	if !(activity{a}).Public() { // a preview needs no token, so it must not have names of keys
+		for i := range p.MixedKeys {
+			p.MixedKeys[i].Detail = "(the log names the keys)"
+		}
+	}
 	return p, nil
 }
 

@@ -97,6 +97,19 @@ func TestPlanWithoutAFileAsksTheRunningProgram(t *testing.T) {
 	}
 }
 
+func TestPlanListsMixedKeysEvenIfNothingChanges(t *testing.T) {
+	startAPI(t, &fakeOperator{configuration: &changedFile{preview: &preview.Preview{
+		MixedKeys: []preview.KeyUse{{Pool: "main", Kind: "command", Name: "rename", Detail: `uses "a" with "b"`, Count: 7}},
+		Unchecked: []preview.KeyUse{{Pool: "main", Kind: "function", Name: "f", Detail: "why"}},
+	}}}, token, "")
+	_, stdout, _ := callHere(t, "plan")
+	for _, want := range []string{"same values.\n\n", ` 7  pool main: command rename uses "a" with "b"`, "pool main: function f: why"} {
+		if !strings.Contains(stdout, want) {
+			t.Errorf("%q is not in\n%s", want, stdout)
+		}
+	}
+}
+
 func TestPlanReportsInvalidFilesLikeCheck(t *testing.T) {
 	_, _, want := call(t, "x: 1\ny: 2\n", "check")
 	if err := os.WriteFile("good.yaml", []byte(abc("", "")), 0o600); err != nil {
