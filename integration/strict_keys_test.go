@@ -219,6 +219,23 @@ func TestMixedKeysAreCountedLoggedOnceAndShownUntilAReloadRefusesThem(t *testing
 	}
 }
 
+func TestPlanNamesNoKeysIfClientsNeedALogin(t *testing.T) {
+	r := startReloadable(t, keysConfig(nil, "")+"users: [{name: default, password: secret-one, access: write}]")
+	w := dial(t, r.Addr())
+	w.do("AUTH", "secret-one")
+	w.do("SUNION", "private", "b")
+	if _, plan := r.get(t, "/api/reload"); !strings.Contains(plan, "sunion") || strings.Contains(plan, "private") {
+		t.Error(plan)
+	}
+}
+
+func TestGuardedScriptsWorkOnServersThatRefuseSCRIPT(t *testing.T) {
+	digest := digestOf(t, startRedis(t, 1)[0].Addr(), incrArgument)
+	w := dial(t, startFrom(t, keysConfig(startRedis(t, 1, "rename-command", "SCRIPT SECRET"), "")).Addr())
+	expect(t, "EVAL", w.do("EVAL", incrArgument, "1", "a", "a"), ":1\r\n")
+	expect(t, "EVALSHA", w.do("EVALSHA", digest, "1", "a", "a"), ":2\r\n")
+}
+
 func TestScriptOnTest1AndTest2LearnsWhetherKeysAreSpread(t *testing.T) {
 	w := dial(t, start(t, nil).Addr())
 	three := dial(t, start(t, servers(startRedis(t, 3)...)).Addr())
@@ -233,4 +250,11 @@ func TestScriptOnTest1AndTest2LearnsWhetherKeysAreSpread(t *testing.T) {
 	}
 	one := dial(t, start(t, servers(startRedis(t, 1)...)).Addr())
 	expect(t, "one server", one.do("EVAL", "return 1", "2", "test1", "test2"), ":1\r\n")
+}
+
+// BullMQ's scripts build most of their keys, all with the hash tag of the queue.
+func TestBullMQRunsItsJobsWithMixedKeysRefused(t *testing.T) {
+	list := startRedis(t, 3)
+	target := clientTarget{inside: startFrom(t, keysConfig(list, "strict_keys: true")), nodes: list, sharded: true}
+	target.try(t, node("bullmq.js", "tags")(t), []string{"work", "flow"})
 }

@@ -155,6 +155,9 @@ type scriptLoad struct {
 // Reply implements backend.Receiver. After an error such as BUSY, the script does not count as loaded, so Ringmain
 // loads it again before its next call. The error ERR means that the script itself is invalid.
 func (l *scriptLoad) Reply(_ uint64, b []byte, _ bool) {
+	if bytes.HasPrefix(b, []byte("-NOPERM ")) || bytes.HasPrefix(b, []byte("-ERR unknown ")) {
+		return // the server refuses SCRIPT LOAD itself, so it only gets scripts from EVAL
+	}
 	if resp.IsError(b) {
 		l.script.NotLoaded(l.conn)
 	}
