@@ -215,6 +215,9 @@ func (p *fleetProxy) coordinate() {
 				p.w.returns++
 			}
 		}}
+	if p.w.moves != nil {
+		settings.Ask = p.w.ask
+	}
 	p.controller = New(settings, p.coordinator)
 	if p.w.mutant == "servers join and leave unannounced" {
 		p.controller.world = unannounced{p.coordinator}
@@ -487,7 +490,14 @@ func (p *fleetProxy) operate() {
 				control.servers[i].refugeUsed = false
 			}
 		}
+		if p.w.moves != nil {
+			_ = control.adopt(true) // refused if no server waits
+			p.w.copyFor(change, control)
+		}
 		err := control.changeList(change)
+		for tries := 0; p.w.moves != nil && err != nil && tries < 8; tries++ { // the old server will not come back
+			err = control.changeList(change)
+		}
 		p.w.trace("%s: %+v: %v", p.name, change, err)
 		if err == nil {
 			p.w.relists++
@@ -510,7 +520,7 @@ func (p *fleetProxy) randomChange(control *Controller) ListChange {
 	case x < 2 && len(others) > 0:
 		c.Action, c.Address = AddServer, others[r.IntN(len(others))]
 		c.Name = c.Address
-	case x < 3 && len(others) > 0:
+	case (x < 3 || p.w.moves != nil) && len(others) > 0:
 		c.Action, c.Address = MoveServer, others[r.IntN(len(others))]
 	case x < 6 && len(listed) > 2:
 		c.Action = RemoveServer

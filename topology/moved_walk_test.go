@@ -24,19 +24,8 @@ func (w *walk) moveOne() {
 	if !s.alive || w.list[i].Name == "" {
 		return
 	}
-	if kind := w.moves.IntN(3); kind > 0 {
-		for _, c := range slices.Clone(s.conns) {
-			w.drop(c)
-		}
-		old := Process{RunID: s.runID, Replica: true, history: "new", fork: "old " + strconv.Itoa(w.id())}
-		s.runID, s.fork = "r"+strconv.Itoa(w.id()), old.fork
-		if kind == 2 { // the replica has the present marker, but lacks the latest writes
-			s.data.home = s.dump.clone().home
-			if w.mutant != "any promoted replica is trusted" {
-				old.fork = ""
-			}
-		}
-		w.former[s.address] = old
+	if w.moves.IntN(3) > 0 {
+		w.promote(s, s)
 	}
 	s.address = "host" + strconv.Itoa(w.id())
 	w.list = slices.Clone(w.list)
@@ -44,14 +33,59 @@ func (w *walk) moveOne() {
 	w.trace("%s is at %s with %v", s.name, s.address, s.data)
 }
 
+// promote makes to a new process with a copy of the data of from. The copy has the present marker, but may lack the latest writes.
+func (w *walk) promote(from, to *walkServer) {
+	old := Process{RunID: from.runID, Replica: true, history: "new", fork: "old " + strconv.Itoa(w.id())}
+	data, fork := from.data.clone(), old.fork
+	if w.moves.IntN(2) == 0 {
+		for key := range data.home {
+			data.home[key] = w.writes[key][0].value
+		}
+		if w.mutant != "any promoted replica is trusted" {
+			old.fork = ""
+		}
+	}
+	w.former[from.address] = old
+	for _, c := range slices.Concat(from.conns, to.conns) {
+		w.drop(c)
+	}
+	w.crash(from) // as a replica, it accepts no more writes
+	to.alive, to.runID, to.fork, to.data = true, "r"+strconv.Itoa(w.id()), fork, data
+}
+
+func newMovedFleetWalk(seed uint64, mutant string) *fleetWalk {
+	w := newFleetWalk(2*seed, mutant) // with an odd seed, the list never changes
+	w.moves, w.former = rand.New(rand.NewPCG(seed, 3)), map[string]Process{}
+	for _, s := range w.servers {
+		s.address = s.name
+	}
+	return w
+}
+
+// copyFor gives the new server of a move the data of the server that it replaces, unless the move is likely to fail.
+func (w *fleetWalk) copyFor(change ListChange, c *Controller) {
+	clear(w.former) // these servers can join again
+	if change.Action != MoveServer || slices.ContainsFunc(c.servers, func(s server) bool {
+		return s.Name != "" && (s.Address == change.Address || s.state != up || s.leftovers || !w.servers[w.serverAt(s.Address)].alive)
+	}) {
+		return
+	}
+	if from := w.servers[w.serverAt(c.servers[Find(c.list(), change.Name)].Address)]; !from.paused {
+		w.promote(from, w.servers[w.serverAt(change.Address)])
+	}
+}
+
 // ask is the function for Settings.Ask.
 func (w *walk) ask(address string) Process {
+	if p, found := w.former[address]; found {
+		return p
+	}
 	for _, s := range w.servers {
 		if s.address == address && address != "" && s.alive {
 			return Process{RunID: s.runID, history: "new", fork: s.fork}
 		}
 	}
-	return w.former[address]
+	return Process{}
 }
 
 // adoptEmpty is an operator who gives up the data of all servers that wait.
@@ -79,15 +113,40 @@ func TestRandomHistoriesWithNewAddressesHaveNoStaleReads(t *testing.T) {
 	}
 }
 
-// movedMutants are faults in the protocol, each with a seed that leads to a stale read if servers get new addresses.
-var movedMutants = map[string]uint64{
-	"any promoted replica is trusted": 1562,
+func TestFleetsWithNewAddressesHaveNoStaleReads(t *testing.T) {
+	seeds := 40
+	if os.Getenv("RINGMAIN_TORTURE") != "" {
+		seeds = 10_000
+	}
+	changes := 0
+	for seed := range seeds {
+		w := newMovedFleetWalk(uint64(seed), "")
+		w.run(fleetSteps)
+		if w.lie != "" {
+			t.Fatalf("seed %d: %s", seed, w.lie)
+		}
+		changes += w.relists
+	}
+	t.Logf("%d walks: %d changes of the list", seeds, changes)
+	if changes < seeds/2 {
+		t.Errorf("the list has changed only %d times", changes)
+	}
 }
 
-func TestEveryMutantWithNewAddressesLeadsToAStaleRead(t *testing.T) {
-	expectStaleReads(t, movedMutants, func(seed uint64, mutant string) string {
-		w := newMovedWalk(seed, mutant)
-		w.run(walkSteps)
-		return w.lie
+func TestTrustInAnyPromotedReplicaLeadsToAStaleRead(t *testing.T) {
+	const mutant = "any promoted replica is trusted"
+	t.Run("alone", func(t *testing.T) {
+		expectStaleReads(t, map[string]uint64{mutant: 5}, func(seed uint64, mutant string) string {
+			w := newMovedWalk(seed, mutant)
+			w.run(walkSteps)
+			return w.lie
+		})
+	})
+	t.Run("in a fleet", func(t *testing.T) {
+		expectStaleReads(t, map[string]uint64{mutant: 8}, func(seed uint64, mutant string) string {
+			w := newMovedFleetWalk(seed, mutant)
+			w.run(fleetSteps)
+			return w.lie
+		})
 	})
 }
