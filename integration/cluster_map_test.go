@@ -77,14 +77,21 @@ func replaceByEmptyNode(t *testing.T, n *redistest.Server) {
 func comesTo(t *testing.T, proxy *ringmain, want string, args ...string) {
 	t.Helper()
 	client := dial(t, proxy.Addr())
-	eventually(t, fmt.Sprintf("%v returns %q", args, want), func() bool { return strings.HasPrefix(client.do(args...), want) })
+	var reply string
+	if !happens(testTimeout, func() bool { reply = client.do(args...); return strings.HasPrefix(reply, want) }) {
+		t.Fatalf("%v returns %q, want %q", args, reply, want)
+	}
 }
 
 func TestClusterMapSurvivesNodesWithoutAnAddress(t *testing.T) {
 	t.Parallel()
-	c := joinByHand(t, startNode(t), startNode(t), startNode(t))
-	replaceByEmptyNode(t, c.nodes[2])
-	flagged(t, "noaddr", c.nodes[:2]...)
+	c := joinByHand(t, startNode(t), startNode(t), startNode(t), startNode(t))
+	slot, third := tell(t, c.nodes[0], "CLUSTER", "KEYSLOT", "c"), c.id(t, 2)
+	for _, n := range c.nodes { // with a third owner, the cluster has a majority after the loss of one
+		tell(t, n, "CLUSTER", "SETSLOT", slot, "NODE", third)
+	}
+	replaceByEmptyNode(t, c.nodes[3])
+	flagged(t, "noaddr", c.nodes[:3]...)
 	running := start(t, servers(c.nodes[0]), inCluster)
 	comesTo(t, running, "+OK", "MSET", "a", "1", "b", "1")
 	comesTo(t, running, ":2", "DBSIZE")
@@ -193,5 +200,18 @@ func TestClusterMapIsReadOnKeptConnectionsAfterARedirect(t *testing.T) {
 	eventually(t, "Ringmain has asked 12 times", func() bool { return rounds() >= first+12 })
 	if opened := connections() - before; opened >= 12 {
 		t.Errorf("Ringmain has opened %d connections", opened)
+	}
+}
+
+func TestClusterMapIsReadAlthoughNodesRefuseSomeCommands(t *testing.T) {
+	t.Parallel()
+	c := joinByHand(t, startNode(t), startNode(t))
+	for _, refused := range []string{"-cluster|nodes", "-cluster|shards"} {
+		for _, n := range c.nodes {
+			tell(t, n, "ACL", "SETUSER", "default", "+@all", refused)
+		}
+		client := dial(t, start(t, servers(c.nodes[0]), inCluster).Addr())
+		expect(t, "MSET with "+refused, client.do("MSET", "a", "1", "b", "1"), "+OK\r\n")
+		expect(t, "DBSIZE with "+refused, client.do("DBSIZE"), ":2\r\n")
 	}
 }
