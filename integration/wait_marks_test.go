@@ -35,18 +35,21 @@ func checkWait(t *testing.T, r *ringmain, replica *redistest.Server, key string)
 	w := dial(t, r.Addr())
 	for _, protocol := range []string{"2", "3"} {
 		w.do("HELLO", protocol)
-		expect(t, "RPUSH", w.do("RPUSH", key, "v"), ":1\r\n")
+		expect(t, "DEL", w.do("DEL", key), ":0\r\n") // so WAIT asks only this server
 		expect(t, "WAIT with a healthy replica", w.do("WAIT", "1", "0"), ":1\r\n")
 		succeed(t, replica.Stop())
-		w.do("BLPOP", key, "0") // a write on a dedicated connection
-		expect(t, "WAIT within MULTI while the replica hangs", inMulti(w, "WAIT", "1", "0"), ":0\r\n")
-		expect(t, "SET", w.do("SET", key, "v"), "+OK\r\n")
+		expect(t, "RPUSH", w.do("RPUSH", key, "v", "v"), ":2\r\n")
 		expect(t, "WAIT while the replica hangs", w.do("WAIT", "1", "20"), ":0\r\n")
 		expect(t, "WAIT for no replica while it hangs", w.do("WAIT", "0", "0"), ":0\r\n")
 		succeed(t, replica.Continue())
+		expect(t, "WAIT when the replica has recovered", w.do("WAIT", "1", "0"), ":1\r\n")
+		succeed(t, replica.Stop())
+		w.do("BLPOP", key, "0") // a write on a dedicated connection
+		expect(t, "WAIT within MULTI while the replica hangs", inMulti(w, "WAIT", "1", "0"), ":0\r\n")
+		succeed(t, replica.Continue())
 		expect(t, "DEL", w.do("DEL", key), ":1\r\n")
 	}
-	expect(t, "WAIT with a replica that has recovered", w.do("WAIT", "1", "0"), ":1\r\n")
+	expect(t, "WAIT at the end", w.do("WAIT", "1", "0"), ":1\r\n")
 }
 
 func startWithReplica(t *testing.T, options ...string) (primary, replica *redistest.Server) {
