@@ -174,7 +174,7 @@ func (l *scriptLoad) Failed(uint64, *backend.Failure) { l.script.NotLoaded(l.con
 type scriptCall struct {
 	s     *Session
 	conn  *backend.Conn
-	begun bool          // a piece of the reply has arrived
+	begun bool // a piece of the reply has arrived
 }
 
 var noScript = []byte("-NOSCRIPT ")
