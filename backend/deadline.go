@@ -116,7 +116,7 @@ func (d *deadlines) check() {
 		if c.state != ready {
 			return
 		}
-		if d.silent(now) || c.overdue > 0 && c.confirms() && d.allLate() {
+		if d.silent(now) || c.overdue > 0 && c.confirms() && c.killable() && d.allLate() {
 			d.markSilent()
 			c.abort(reasonSilent, nil)
 			return

@@ -58,6 +58,11 @@ func (f *Fence) tellOthers(k pendingKill, from *Server, overdue int32) {
 	}
 }
 
+// killable reports whether the fence works for the connection, as far as the server has shown.
+func (c *Conn) killable() bool {
+	return c.handshake.id != 0 && c.handshake.runID != "" && !c.server.killRefusalLogged
+}
+
 // fenceOff is called when a connection was closed while requests of clients were pending on it. It tells all loops
 // about the pending kill. overdue is the number of overdue writes among these requests.
 func (s *Server) fenceOff(k pendingKill, overdue int32) {

@@ -144,3 +144,34 @@ func TestIncompleteReplyFailsTogetherWithTheWritesBehindIt(t *testing.T) {
 	l.expect(1, lostRead)
 	l.expect(2, lostWrite)
 }
+
+// Without a fence, only the open connection keeps newer writes behind a late one.
+func TestConnectionThatCannotBeKilledWaitsForItsLateWrite(t *testing.T) {
+	for name, connect := range map[string]func(*testLoop) *testPeer{
+		"no client id": func(l *testLoop) *testPeer {
+			peer := l.acceptDial()
+			peer.send("-NOPERM no\r\n-NOPERM no\r\n-NOPERM no\r\n")
+			return peer
+		},
+		"a refused kill": func(l *testLoop) *testPeer {
+			_ = l.server.killReplied(pendingKill{id: 6}, []byte("-NOPERM no\r\n"))
+			return l.ready(7, "r1")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newTestLoop(t)
+			c := l.server.Conn(2, 0)
+			peer := connect(l)
+			l.read(c, 1)
+			l.write(c, 2)
+			l.advance(700 * time.Millisecond)
+			peer.send("$-1\r\n") // the connection is not silent
+			l.advance(700 * time.Millisecond)
+			if peer.aborted {
+				t.Fatal("the connection is closed")
+			}
+			peer.send(":1\r\n")
+			l.expect(2, ":1\r\n.")
+		})
+	}
+}
