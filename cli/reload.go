@@ -31,7 +31,7 @@ key. Ringmain then refuses the reload until you delete the old copies with ringm
 - The server already has the current data, for example because it was a replica until now.
 - The present configuration was a mistake, and no client has changed data with it.
 
---force deletes no data. In a pool that reroutes, a server whose values may be old then waits for
+--force empties no server. In a pool that reroutes, a server whose values may be old then waits for
 ringmain adopt. The reload is also refused if a new quorum cannot be used yet. With --force, it is
 applied anyway.` + operatorDetails,
 }

@@ -147,7 +147,7 @@ func TestCleanDeletesNothingIfItCannotSeeTheOtherProxies(t *testing.T) {
 	}{
 		"CLIENT LIST":    {[]string{"ACL", "SETUSER", "default", "-client|list"}, "allow CLIENT LIST"},
 		"CLIENT SETNAME": {[]string{"ACL", "SETUSER", "default", "-client|setname"}, "allow CLIENT SETNAME"},
-		"no badge":       {[]string{"CLIENT", "SETNAME", "ringmain-0123abcd"}, "stop this proxy"},
+		"no badge":       {[]string{"CLIENT", "SETNAME", "ringmain-0123abcd"}, "upgrade or stop it"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

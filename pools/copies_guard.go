@@ -30,7 +30,7 @@ func (s *copySearch) checkGuard(ctx context.Context, client *redis.Client) error
 	case err != nil:
 		return err
 	case others.unknown && needsBadges:
-		return errors.New("another proxy is connected that does not show its configuration, so its clients may use these keys: stop this proxy, and try again")
+		return errors.New("another proxy is connected that does not show its configuration, so its clients may use these keys: upgrade or stop it, and try again")
 	case s.leftovers != nil:
 		return s.guardLeftovers(ctx, others)
 	case uses(others.badges, s.change.guarded):
@@ -60,7 +60,7 @@ func (s *copySearch) guardLeftovers(ctx context.Context, others otherProxies) er
 	case others.differFrom(follow.PlacementOf(s.change.next)):
 		return errors.New("another proxy uses a different configuration, so its clients may use these keys: reload all proxies with the same file first")
 	case s.cfg.ByDNS() && len(others.badges) > 0:
-		return errors.New("another proxy may get other servers from DNS, so its clients may use these keys: stop this proxy, and try again")
+		return errors.New("another proxy may get other servers from DNS, so its clients may use these keys: stop it, and try again")
 	}
 	used, err := s.all.usedSnapshot(ctx)
 	if err == nil && (used != s.placementBefore || !slices.Equal(s.all.health.serverAddresses()[:len(s.addresses)], s.addresses)) {
