@@ -97,14 +97,43 @@ func TestLocksDependOnAPoolOnlyUntilItWasSearched(t *testing.T) {
 	expectReplies(t, w, [2]string{"SET lock:a t NX PX 60000", heldInPool + ", and its pool cannot be asked"})
 	eventually(t, "a release reaches the quorum", func() bool { return w.do("RINGMAIN.UNLOCK", "lock:a", "t") == ":0\r\n" })
 	succeed(t, list[0].Restart())
+	awaitEndOfLookups(t, w, list[0])
+	list[0].Kill()
+	takesLock(t, w, "lock:b")
+}
+
+// awaitEndOfLookups waits until a lock is granted without a command to the only server of the pool.
+func awaitEndOfLookups(t *testing.T, w *wire, server *redistest.Server) {
+	t.Helper()
 	n := 0
 	eventually(t, "locks need no lookup", func() bool {
 		n++
-		mustDo(t, list[0], "CONFIG", "RESETSTAT")
-		return w.do("SET", fmt.Sprint("lock:", n), "t", "NX", "PX", "1000") == "+OK\r\n" && !strings.Contains(fmt.Sprint(mustDo(t, list[0], "INFO", "commandstats")), "pttl")
+		mustDo(t, server, "CONFIG", "RESETSTAT")
+		return w.do("SET", fmt.Sprint("lock:", n), "t", "NX", "PX", "1000") == "+OK\r\n" && !strings.Contains(fmt.Sprint(mustDo(t, server, "INFO", "commandstats")), "pttl")
 	})
+}
+
+func TestLocksDoNotDependOnAPoolAgainAfterAnUpgrade(t *testing.T) {
+	list := startRedis(t, 1)
+	u := startUpgradable(t, plainPool(servers(list...)...)+toyLocks)
+	awaitEndOfLookups(t, dial(t, u.Addr()), list[0])
 	list[0].Kill()
-	takesLock(t, w, "lock:b")
+	u.upgrade(t)
+	takesLock(t, dial(t, u.Addr()), "lock:b")
+}
+
+func TestKeyThatTheAccountCannotAccessHasNoHolderInThePool(t *testing.T) {
+	t.Parallel()
+	list := startRedis(t, 1)
+	mustDo(t, list[0], "ACL", "SETUSER", "default", "resetkeys", "~cache:*", "-client|list")
+	w := dial(t, startFrom(t, sharedBy(list, 1)+toyLocks).addr)
+	eventually(t, "the lock is granted", func() bool {
+		reply := w.do("SET", "lock:a", "t", "NX", "PX", "60000")
+		if strings.Contains(reply, "NOPERM") {
+			t.Fatal(reply)
+		}
+		return reply == "+OK\r\n" || w.do("GET", "lock:a") == bulk("t")
+	})
 }
 
 // locksOn returns the part of a configuration with the locks on the quorum safe.

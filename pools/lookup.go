@@ -61,6 +61,9 @@ func (l *lookup) Reply(seq uint64, b []byte, last bool) {
 		return
 	}
 	ms, ok := resp.Integer(reply)
+	if text := string(reply); strings.HasPrefix(text, "-NOPERM") && strings.Contains(text, "permissions to access") {
+		ms, ok = -2, true // clients cannot have used a key that Ringmain's account must not access
+	}
 	if !ok {
 		l.end(fmt.Errorf("its server answers PTTL with %q", strings.TrimSpace(string(reply))))
 		return

@@ -22,6 +22,8 @@ type savedRule struct {
 	Servers  string        `json:"servers,omitempty"`  // storage.quorum
 	Embedded string        `json:"embedded,omitempty"` // the name of the quorum if its servers are embedded
 	LockLife time.Duration `json:"lock_life,omitempty"`
+	// Settled is set if locks no longer need lookups in the pools, see ordinaryHolders.
+	Settled bool `json:"settled,omitempty"`
 }
 
 // Rules returns which keys are on which quorum, for Settings.Inherited. Any goroutine may call it.
@@ -30,7 +32,7 @@ func (all *Quorums) Rules() string {
 	var saved []savedRule
 	for i, p := range s.cfg.Patterns() {
 		one := s.moves.current.list[i]
-		saved = append(saved, savedRule{Pattern: one.pattern, Servers: one.servers.quorum, LockLife: one.lockLife})
+		saved = append(saved, savedRule{Pattern: one.pattern, Servers: one.servers.quorum, LockLife: one.lockLife, Settled: !s.ordinary.looks()})
 		if !p.Owner() && s.cfg.Quorums[p.Quorum].Embedded > 0 {
 			saved[i].Embedded = p.Quorum
 		}
@@ -39,13 +41,13 @@ func (all *Quorums) Rules() string {
 	return string(text)
 }
 
-// inheritedRules reads the result of Rules. It returns nil if there are no rules.
-func inheritedRules(text string, s *setup) *rules {
+// inheritedRules reads the result of Rules. r is nil if there are no rules. settled is savedRule.Settled.
+func inheritedRules(text string, s *setup) (r *rules, settled bool) {
 	var saved []savedRule
 	if json.Unmarshal([]byte(text), &saved) != nil || len(saved) == 0 {
-		return nil
+		return nil, false
 	}
-	r := &rules{inherited: true}
+	r = &rules{inherited: true}
 	for _, one := range saved {
 		made := rule{pattern: one.Pattern, servers: storage{quorum: one.Servers + one.Embedded}, lock: one.LockLife > 0, lockLife: min(one.LockLife, longestLockLife),
 			matches: command.NewGlob(one.Pattern).Matches}
@@ -54,18 +56,23 @@ func inheritedRules(text string, s *setup) *rules {
 		}
 		r.list = append(r.list, made)
 	}
-	return r
+	return r, saved[0].Settled
 }
 
-// firstMoves returns the moves with which the process starts.
-func (all *Quorums) firstMoves(s *setup) *moves {
+// findHolders sets s.moves and s.ordinary for the start of the process.
+func (all *Quorums) findHolders(s *setup) {
 	m := &moves{current: rulesOf(s)}
-	if before := inheritedRules(all.Inherited, s); before != nil && !before.equal(m.current) {
+	s.moves, s.ordinary = m, newOrdinaryHolders(m.current, nil, time.Now())
+	switch before, settled := inheritedRules(all.Inherited, s); {
+	case before == nil:
+	case !before.equal(m.current):
 		m.past = []*rules{before}
 		m.end(time.Now()) // if locks move, the old process has stopped before this one starts
+	case settled:
+		s.ordinary.assumedUntil = time.Time{}
+		s.ordinary.over.Store(true)
 	}
 	all.findStrays(s, m)
-	return m
 }
 
 const (

@@ -47,7 +47,8 @@ const (
 // ordinaryHolders knows whether clients may hold ordinary keys that are locks under some rules. Any goroutine may use it.
 type ordinaryHolders struct {
 	rules *rules
-	// assumedUntil is when locks end that were taken before the rules came into force, if their TTL is not known.
+	// assumedUntil is when locks end that were taken before the process started, if their TTL is not known. After a reload,
+	// moves waits for such locks.
 	assumedUntil time.Time
 	over         atomic.Bool // lookUntil has passed
 
@@ -68,6 +69,7 @@ func newOrdinaryHolders(r *rules, former *ordinaryHolders, now time.Time) *ordin
 		former.mu.Lock()
 		defer former.mu.Unlock()
 		maps.Copy(o.held, former.held)
+		o.assumedUntil = former.assumedUntil
 	}
 	return o
 }

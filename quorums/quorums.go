@@ -108,8 +108,7 @@ func New(s Settings) (*Quorums, error) {
 			return all, err
 		}
 	}
-	current.moves = all.firstMoves(current)
-	current.ordinary = newOrdinaryHolders(current.moves.current, nil, time.Now())
+	all.findHolders(current)
 	current.assignPatterns(all)
 	return all, nil
 }
