@@ -258,3 +258,28 @@ func TestBullMQRunsItsJobsWithMixedKeysRefused(t *testing.T) {
 	target := clientTarget{inside: startFrom(t, keysConfig(list, "strict_keys: true")), nodes: list, sharded: true}
 	target.try(t, node("bullmq.js", "tags")(t), []string{"work", "flow"})
 }
+
+// A client only loads its own script, and knows nothing of the guarded form that the server has lost.
+func TestGuardedScriptWorksWhenItIsLoadedAgainAfterAFlushElsewhere(t *testing.T) {
+	list := startRedis(t, 1)
+	r, server := startFrom(t, keysConfig(list, "")), dial(t, list[0].Addr())
+	clients := []*wire{dial(t, r.Addr()), dial(t, r.Addr()), dial(t, r.Addr())}
+	var call []string
+	for range 3 {
+		server.do("SCRIPT", "FLUSH")
+		call = []string{"EVALSHA", digestOf(t, r.Addr(), incrArgument), "1", "a", "a"}
+		for _, w := range clients {
+			server.do("DEL", "a")
+			expect(t, "EVALSHA after SCRIPT LOAD", w.do(call...), ":1\r\n")
+		}
+	}
+	server.do("SCRIPT", "FLUSH")
+	server.do("SCRIPT", "LOAD", incrArgument)
+	var got string
+	for range 2 { // the first attempt shows that the server has been flushed
+		clients[0].do("MULTI")
+		clients[0].do(call...)
+		got = clients[0].do("EXEC")
+	}
+	expect(t, "EVALSHA in a transaction", got, "*1\r\n:2\r\n")
+}

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"bytes"
 	"fmt"
 
 	"ringmain/command"
@@ -137,6 +138,9 @@ func (s *Session) planGuard(plan *scriptPlan, script *scripts.Script, rule scrip
 			s.countMixed(pool, metric.MixedScript, script.Digest[:], func() string {
 				return fmt.Sprintf("calls %q; the script begins with %.64q", use, script.Body)
 			})
+		}
+		if bytes.HasPrefix(own, noScript) { // the server has been flushed, but may have the original again
+			guarded.LoadAgain()
 		}
 		return scripts.Rename(own, guarded, script.Digest[:])
 	}

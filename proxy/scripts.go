@@ -251,7 +251,9 @@ func (s *Session) scriptEverywhere(cmd *command.Command, r *resp.Request, size i
 func (s *Session) updateKeptScripts(m *merge, args [][]byte, kept bool) {
 	switch m.cmd.Policy {
 	case command.ScriptLoad:
-		s.core.scripts.Keep(args[2])
+		if script := s.core.scripts.Keep(args[2]); script != nil {
+			s.core.scripts.Shared.ClientLoads(script)
+		}
 		m.pool.stored = append(m.pool.stored, kept)
 	case command.ScriptExists:
 		for _, digest := range args[2:] {

@@ -284,7 +284,12 @@ const maxGuards = 64
 
 // Guarded returns a script with the guard for a rule. The result is in the store of this loop only.
 func (k *Known) Guarded(s *Script, rule Rule) *Script {
-	return k.derive(s, guard{rule: rule}, func() string { return guarded(s.Body, s.analysed(), rule, "") })
+	g := k.derive(s, guard{rule: rule}, func() string { return guarded(s.Body, s.analysed(), rule, "") })
+	if loads := k.Shared.loadsOf(s.Digest).Load(); loads != g.loads {
+		g.loads = loads
+		g.LoadAgain()
+	}
+	return g
 }
 
 // derive returns a guarded form of s from the store, or builds it.

@@ -59,7 +59,8 @@ type Script struct {
 	// analysis is nil until it is needed.
 	analysis *analysis
 	guards   []guard
-	reused   bool // Keep has found the script in the store
+	reused   bool   // Keep has found the script in the store
+	loads    uint32 // for a guarded form: Shared.loadsOf its original when it was last used
 }
 
 // LoadedOn reports whether Ringmain has already sent SCRIPT LOAD on this connection. If so, the server knows the script
@@ -80,6 +81,9 @@ func (s *Script) Loading(c *backend.Conn) {
 
 // NotLoaded records that the server of a connection lacks the script.
 func (s *Script) NotLoaded(c *backend.Conn) { delete(s.loaded, c) }
+
+// LoadAgain makes Ringmain load the script again on every connection.
+func (s *Script) LoadAgain() { clear(s.loaded) }
 
 // minGone is the number of connections below which dropGone does nothing.
 const minGone = 64
@@ -152,9 +156,17 @@ func (st *store) drop(e *list.Element) {
 type Shared struct {
 	// flushes counts the calls of Flush and Flushed. After each call, all loops forget their scripts, see Known.current.
 	flushes atomic.Uint64
+	loads   [256]atomic.Uint32 // see loadsOf
 	mu      sync.Mutex
 	store   store
 }
+
+// loadsOf returns the counter of ClientLoads for a script. Many scripts share one.
+func (sh *Shared) loadsOf(d Digest) *atomic.Uint32 { return &sh.loads[d[0]*31+d[1]*7+d[2]] }
+
+// ClientLoads is called when a client sends SCRIPT LOAD. The servers may have been flushed through another proxy, so all
+// loops load the guarded forms of the script again.
+func (sh *Shared) ClientLoads(s *Script) { sh.loadsOf(s.Digest).Add(1) }
 
 func (sh *Shared) find(d Digest) (body string, ok bool) {
 	sh.mu.Lock()
