@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/config"
 	"ringmain/internal/redistest"
 )
 
@@ -282,4 +283,43 @@ func TestGuardedScriptWorksWhenItIsLoadedAgainAfterAFlushElsewhere(t *testing.T)
 		got = clients[0].do("EXEC")
 	}
 	expect(t, "EVALSHA in a transaction", got, "*1\r\n:2\r\n")
+}
+
+func TestUndeclaredKeyWrittenInAnOutageIsNotOldWhenItsOwnerReturns(t *testing.T) {
+	t.Parallel()
+	incr := []string{"EVAL", incrArgument, "1", "{x}", "{x}n"}
+	for name, c := range map[string]struct {
+		requests [][]string
+		emptied  bool
+	}{
+		"script":      {[][]string{incr}, true},
+		"transaction": {[][]string{{"MULTI"}, incr, {"EXEC"}}, true},
+		"function":    {[][]string{{"FCALL", "incr", "1", "{x}", "{x}n"}}, true},
+		"no undeclared write": {[][]string{
+			{"EVAL", "return redis.call('get', ARGV[1])", "1", "{x}", "{x}n"}, {"EVAL", "return redis.call('incr', KEYS[1])", "1", "{x}m"},
+			{"FCALL", "peek", "1", "{x}", "get", "{x}n"},
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := newOutageTest(t, func(c *config.Config) { mainPool(c).StrictKeys = true })
+			w := dial(t, a.proxy.Addr())
+			eventually(t, "all servers have the library", answers(t, a.proxy.Addr(), "$4\r\nkeys\r\n", "FUNCTION", "LOAD", "REPLACE", keysLibrary))
+			expect(t, "SET", w.do("SET", "{x}n", "7"), "+OK\r\n")
+			a.pause()
+			for _, args := range c.requests {
+				if got := w.do(args...); got[0] == '-' {
+					t.Fatalf("%q: %q", args, got)
+				}
+			}
+			a.resume()
+			if !c.emptied {
+				expect(t, "GET", w.do("GET", "{x}n"), "$1\r\n7\r\n")
+				return
+			}
+			if got := w.do("GET", "{x}n"); got == "$1\r\n7\r\n" {
+				t.Fatal("the old value has returned")
+			}
+			eventually(t, "the log has the reason", func() bool { return a.proxy.log.contains("undeclared keys in the meantime") })
+		})
+	}
 }

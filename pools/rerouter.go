@@ -258,6 +258,7 @@ func (all *Pools) takeMissed(ctx context.Context, server int) topology.Missed {
 		p := <-parts
 		whole.Keys = append(whole.Keys, p.Keys...)
 		whole.Incomplete, whole.Flushed = whole.Incomplete || p.Incomplete, whole.Flushed || p.Flushed
+		whole.Undeclared = whole.Undeclared || p.Undeclared
 	}
 	return whole
 }

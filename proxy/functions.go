@@ -119,6 +119,7 @@ func (s *Session) planFunction(plan *scriptPlan, keys *requestKeys, cmd *command
 	default:
 		_, rule := s.ruleFor(keys)
 		guarded, name := s.core.scripts.GuardedFunction(f, rule), bytes.Clone(f.Name)
+		plan.writesUndeclared = !rule.Keyless && !f.ReadOnly() && s.core.scripts.Library(f).MayWrite()
 		if plan.name, plan.argument = "EVAL", guarded.Body; readOnly {
 			plan.name = "EVAL_RO"
 		}

@@ -83,6 +83,12 @@ func (s *Session) recordWrite(key []byte) {
 	s.core.Servers.RecordWrite(s.core.Servers.Snapshot().Home(s.scope, key).Server, key)
 }
 
+// recordUndeclared is recordWrite for a script that may write any key with the hash tag of key. Ringmain never learns their
+// names, so the owner is emptied when it returns.
+func (s *Session) recordUndeclared(key []byte) {
+	s.core.Servers.RecordUndeclared(s.core.Servers.Snapshot().Home(s.scope, key).Server)
+}
+
 // connTo returns the connection on which the session sends commands to a place. Usually, this is the shared connection
 // for all clients of the loop with the same protocol and database.
 func (s *Session) connTo(p router.Place) *backend.Conn {

@@ -20,6 +20,8 @@ type scriptPlan struct {
 	// original is the client's script if a guarded form is called. The server gets it, too, for SCRIPT EXISTS and for the
 	// clients of other proxies.
 	original *scripts.Script
+	// writesUndeclared is set if strict_keys lets the call write undeclared keys, all with the hash tag of its first key.
+	writesUndeclared bool
 	// failure is the reply if nothing is sent.
 	failure []byte
 	// If why is not empty, it says why the keys of the script with this digest in this pool are not checked.
@@ -117,6 +119,7 @@ func (s *Session) planScript(plan *scriptPlan, keys *requestKeys, cmd *command.C
 func (s *Session) planGuard(plan *scriptPlan, script *scripts.Script, rule scripts.Rule, cmd *command.Command) {
 	switch some, all := script.Reports(); {
 	case rule.Refuse:
+		plan.writesUndeclared = !rule.Keyless && cmd.MayWrite() && script.MayWrite()
 	case !some:
 		plan.why, plan.digest = whyUnparsed, script.Digest
 		return

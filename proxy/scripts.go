@@ -42,6 +42,8 @@ func (s *Session) callScript(place router.Place, keys *requestKeys, cmd *command
 		s.answer(plan.failure)
 	case !s.sendScript(place, &plan, cmd, r, size):
 		return false
+	case plan.writesUndeclared && place.Rerouted:
+		s.recordUndeclared(keys.first)
 	}
 	s.countUnchecked(&plan)
 	return true
@@ -91,6 +93,7 @@ func (s *Session) queueScript(keys *requestKeys, cmd *command.Command, r *resp.R
 	if !s.queueForServer(cmd, sent) {
 		return
 	}
+	tx.writesUndeclared = tx.writesUndeclared || plan.writesUndeclared
 	if sent != r {
 		tx.queued[len(tx.queued)-1].called = copyArgs(r.Args[:2])
 	}

@@ -48,6 +48,8 @@ type transaction struct {
 	slow        bool              // a command can take as long as timeouts.slow
 	writes      bool              // a command can write
 	scripts     []*scripts.Script // the scripts that the server must have
+	// writesUndeclared is set if a script has scriptPlan.writesUndeclared.
+	writesUndeclared bool
 	// settings has the servers' settings, if a queued command such as CONFIG GET needs them.
 	settings *local.Settings
 }

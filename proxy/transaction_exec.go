@@ -131,6 +131,9 @@ func (s *Session) sendTransaction(conn *backend.Conn, size int) {
 	s.showQueuedCommands(tx)
 	if tx.place.Rerouted {
 		tx.eachServerCommand(func(cmd *command.Command, args [][]byte) { s.recordWrites(cmd, args) })
+		if tx.writesUndeclared {
+			s.recordUndeclared(tx.firstKey)
+		}
 	}
 	x := &execution{s: s, tx: tx, execNumber: uint64(len(tx.queued)) + 1}
 	if tx.place.HashSlot != 0 {

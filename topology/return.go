@@ -113,6 +113,7 @@ func (c *Controller) takeOverLate(i int) (emptied string, err error) {
 const (
 	flushedByClient = "a client has flushed the pool in the meantime"
 	tooManyKeys     = "too many keys were written in the meantime"
+	undeclaredKeys  = "a script may have written undeclared keys in the meantime"
 	notRecorded     = "the proxies of a fleet do not record which keys were written in the meantime"
 )
 
@@ -141,6 +142,8 @@ func (s *server) note(missed Missed) {
 	case missed.Flushed:
 		s.recordLost = cmp.Or(s.recordLost, flushedByClient)
 	case s.recordLost != "":
+	case missed.Undeclared:
+		s.recordLost = undeclaredKeys
 	case missed.Incomplete || !s.remember(missed.Keys):
 		s.recordLost = tooManyKeys
 	}

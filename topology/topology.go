@@ -94,7 +94,7 @@ type World interface {
 	// Serve makes every event loop use the given view, and use each server in the given way.
 	Serve(view router.View, servers []Use)
 	// TakeMissed returns the keys that event loops have recorded for a server that is out, and
-	// removes them from the recording. Incomplete and Flushed stay set until ForgetMissed is
+	// removes them from the recording. The flags stay set until ForgetMissed is
 	// called.
 	TakeMissed(server int) Missed
 	// ForgetMissed ends the recording for a server.
@@ -119,10 +119,10 @@ type Use struct {
 
 // Missed says which changes a server has missed while it was out. Keys has the names of the server's keys that clients
 // have written on other servers in the meantime. Incomplete is set if there were too many keys to record. Flushed is set
-// if a client has flushed the pool.
+// if a client has flushed the pool, and Undeclared if a script may have written keys that are not in Keys.
 type Missed struct {
-	Keys                []string
-	Incomplete, Flushed bool
+	Keys                            []string
+	Incomplete, Flushed, Undeclared bool
 }
 
 // state is the state of a server in the protocol.

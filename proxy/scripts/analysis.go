@@ -25,6 +25,8 @@ type analysis struct {
 	// names has the names of the commands, as they are written. If anyName is set, there may be others.
 	names   []string
 	anyName bool
+	// writes is set if one of the commands in names can change data.
+	writes bool
 	// reflects is set if the script can reach redis.call without naming it, through _G or code that it compiles.
 	reflects bool
 	// tailCalls has the return statements that consist of a call of redis.call, counted from 0 in the order of the text.
@@ -423,6 +425,7 @@ func (w *walker) command(list []ast.Expr) {
 		return
 	}
 	w.names = append(w.names, string(args.texts[0]))
+	w.writes = w.writes || cmd.IsContainer() || cmd.MayWrite()
 	w.anyServer = w.anyServer && keyless(cmd) && runsAnywhere(cmd)
 	if cmd.IsContainer() && !keyless(cmd) {
 		cmd = command.Lookup(args.texts)

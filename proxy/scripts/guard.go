@@ -268,6 +268,9 @@ func (s *Script) Proven(keyless bool) bool {
 	return s.analysed().onlyKEYS
 }
 
+// MayWrite reports whether a script or library may call a command that changes data.
+func (s *Script) MayWrite() bool { return s.analysed().anyName || s.analysed().writes }
+
 // Reports says whether a guard that does not refuse can be added to the script (some), and whether it then sees all
 // commands of the script (all).
 func (s *Script) Reports() (some, all bool) { return s.analysed().parsed, !s.analysed().reflects }

@@ -9,12 +9,14 @@ type Missed struct {
 	Incomplete bool
 	// Flushed is set if there was a FLUSHALL or FLUSHDB.
 	Flushed bool
+	// Undeclared is set if a script may have written keys that it has not declared.
+	Undeclared bool
 }
 
 // missed is the record of what a server misses. TakeMissed returns it as a Missed.
 type missed struct {
-	keys                map[string]struct{}
-	incomplete, flushed bool
+	keys                            map[string]struct{}
+	incomplete, flushed, undeclared bool
 }
 
 const (
@@ -51,14 +53,21 @@ func (s *Set) RecordFlush(server int32) {
 	}
 }
 
-// TakeMissed returns what a server that is out has missed since the last call of TakeMissed. Once Incomplete
-// or Flushed is set, it stays set in all results until ForgetMissed is called.
+// RecordUndeclared is like RecordWrite, for a script that may write any of the owner's keys.
+func (s *Set) RecordUndeclared(owner int32) {
+	if m := s.missed[owner]; m != nil {
+		m.undeclared = true
+	}
+}
+
+// TakeMissed returns what a server that is out has missed since the last call of TakeMissed. Once a flag
+// is set, it stays set in all results until ForgetMissed is called.
 func (s *Set) TakeMissed(server int) Missed {
 	m := s.missed[int32(server)]
 	if m == nil {
 		return Missed{}
 	}
-	taken := Missed{Incomplete: m.incomplete, Flushed: m.flushed}
+	taken := Missed{Incomplete: m.incomplete, Flushed: m.flushed, Undeclared: m.undeclared}
 	for key := range m.keys {
 		taken.Keys = append(taken.Keys, key)
 		s.recorded.bytes.Add(-int64(len(key) + keyOverhead))
