@@ -99,6 +99,8 @@ func TestStrictKeysInScriptsAndTransactions(t *testing.T) {
 	expect(t, "the pool's tag", w.do("EVAL", incrArgument, "1", "<a>", "<a>x"), ":1\r\n")
 	refused(errNonLocal, "EVAL", incrArgument, "1", "{a}", "{a}x")
 	refused(errNonLocal, "EVAL", "return (rawget(_G, 'server') or redis).call('incr', 'b')", "1", "a")
+	refused(errNonLocal, "EVAL", "return getfenv(0)._G.redis.call('incr', 'b')", "1", "a")
+	refused("attempt to index", "EVAL", "return getmetatable(redis).__index.call('incr', 'b')", "1", "a")
 	refused(errNonLocal, "EVAL", incrArgument+strings.Repeat(" ", 2<<20), "1", "a", "b")
 	refused("BY option of SORT denied in Cluster mode", "EVAL", "return redis.call('sort', KEYS[1], 'by', '*<a>')", "1", "a")
 	expect(t, "SORT", w.do("SORT", "a", "BY", "<a>*", "GET", "#"), "*0\r\n")

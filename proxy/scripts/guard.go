@@ -110,7 +110,7 @@ const (
 			local line=tonumber((select(2,pcall(error,'',3))):match(':(%d+):') or '')
 			error(setmetatable(r,{__newindex=function(e,k,v) rawset(e,k,k=='line' and line or v) end}))
 		end
-		setmetatable(t,{__index=R,__newindex=R})
+		setmetatable(t,{__index=R,__newindex=R,__metatable=false})
 		local s=rawget(_G,'server') and t `
 
 	// luaHide hides the real redis.call from a script that reflects.
@@ -118,7 +118,10 @@ const (
 			local text='ERR a script whose keys Ringmain checks cannot compile code'
 			error(tables and {err=text} or text,0)
 		end
-		return t,s,setmetatable({redis=t,server=s,load=none,loadstring=none},{__index=_G,__metatable=false}),none,none `
+		local G=setmetatable({redis=t,server=s,load=none,loadstring=none},{__index=_G,__metatable=false})
+		local function env() return G end
+		G._G,G.getfenv=G,env
+		return t,s,G,none,none,env `
 )
 
 var oneLine = strings.NewReplacer("\n", " ", "\t", "")
@@ -134,7 +137,7 @@ func guarded(body string, a *analysis, rule Rule, more string) string {
 	guard := oneLine.Replace(luaBegin + more + strayFunction(rule) + checkFunction(a, rule) + luaCalls)
 	switch {
 	case rule.Refuse && a.reflects:
-		return shebang + "local redis,server,_G,load,loadstring=(function() " + guard + oneLine.Replace(luaHide) + "end)();" + code
+		return shebang + "local redis,server,_G,load,loadstring,getfenv=(function() " + guard + oneLine.Replace(luaHide) + "end)();" + code
 	case rule.Refuse:
 		return shebang + "local redis,server=(function() " + guard + "return t,s end)();" + code
 	}
