@@ -147,7 +147,9 @@ func (f *Flags) invalid(file string, err error) int {
 	if !errors.As(err, &problems) {
 		return f.Fail(err)
 	}
-	fmt.Fprintln(f.stderr, problems.Error())
+	for _, one := range problems {
+		fmt.Fprintln(f.stderr, one.Error())
+	}
 	fmt.Fprintf(f.stderr, "%s is not valid: %s\n", file, problems.Count())
 	return ExitError
 }

@@ -25,7 +25,7 @@ Start with a copy of the [config.yaml](../config.yaml) in the repository. It has
 explains them. Ringmain reads the file that you give with ~--config FILE~, or else ~config.yaml~ in the working directory.
 If there is no such file, it runs three embedded servers inside its own process, so that you can try Ringmain out.
 
-~ringmain check --config FILE~ lists the first 50 errors with their lines. It also warns of valid values that are probably
+~ringmain check --config FILE~ lists up to 1,000 errors with their lines. It also warns of valid values that are probably
 mistakes, such as ~keys: "lock:"~ without a ~*~. When Ringmain starts, it logs the same warnings.
 
 ## Format
