@@ -25,7 +25,7 @@ const checkFirstKey = "bad=bad or stray(a[1]) "
 
 // keyChecks is for scripts that declare keys, and keylessChecks for the others.
 var (
-	keyChecks = newChecks(keyCheck, `local keys=P('command','getkeys',name,...)
+	keyChecks = newChecks(keyCheck, `local _,keys=pcall(P,'command','getkeys',name,...)
 		if type(keys)=='table' then for _,k in ipairs(keys) do bad=bad or stray(k) end end `)
 	keylessChecks = newChecks(keylessCheck, refuseKeys)
 )
