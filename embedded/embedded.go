@@ -13,7 +13,13 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	lua "github.com/yuin/gopher-lua"
 )
+
+// A script's guard copies the arguments of each command several times, which overflows the default Lua stack. miniredis has
+// no option for its size.
+func init() { lua.RegistrySize *= 4 }
 
 // MaxServers is the largest number of servers for Start.
 const MaxServers = 16

@@ -135,6 +135,7 @@ func TestStrictKeysWithRoutesAccountsAndEmbeddedServers(t *testing.T) {
 	w.do("AUTH", "secret-one")
 	expect(t, "the same tag", w.do("EVAL", incrArgument, "1", "a", "{a}x"), ":1\r\n")
 	expect(t, "an unknown command", w.do("EVAL", "redis.pcall('nosuch') return 1", "1", "a"), ":1\r\n")
+	expect(t, "many arguments", w.do("EVAL", "local t = {} for i = 1, 5000 do t[i] = '{a}' .. i end return redis.call('del', unpack(t))", "1", "a"), ":0\r\n")
 	for _, key := range []string{"b", "other:{a}"} {
 		if got := w.do("EVAL", incrArgument, "1", "a", key); !strings.Contains(got, errNonLocal) {
 			t.Errorf("%s: %q", key, got)
