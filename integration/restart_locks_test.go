@@ -94,14 +94,21 @@ func TestLockTakenThroughAProxyWithTheOldFileHasNoSecondHolder(t *testing.T) {
 func TestLocksDependOnAPoolOnlyUntilItWasSearched(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 1)
-	list[0].Kill()
+	succeed(t, list[0].Stop())
 	w := dial(t, startFrom(t, sharedBy(list, 1)+toyLocks).addr)
 	expectReplies(t, w, [2]string{"SET lock:a t NX PX 60000", heldInPool + ", and its pool cannot be asked"})
 	eventually(t, "a release reaches the quorum", func() bool { return w.do("RINGMAIN.UNLOCK", "lock:a", "t") == ":0\r\n" })
-	succeed(t, list[0].Restart())
+	succeed(t, list[0].Continue())
 	awaitEndOfLookups(t, w, list[0])
-	list[0].Kill()
+	succeed(t, list[0].Stop())
 	takesLock(t, w, "lock:b")
+}
+
+func TestLocksWorkAfterAStartWithADeadServerInThePool(t *testing.T) {
+	t.Parallel()
+	list := startRedis(t, 1)
+	list[0].Kill()
+	takesLock(t, dial(t, startFrom(t, sharedBy(list, 1)+toyLocks).addr), "lock:a")
 }
 
 // awaitEndOfLookups waits until a lock is granted without a command to the only server of the pool.
@@ -119,7 +126,7 @@ func TestLocksDoNotDependOnAPoolAgainAfterAnUpgrade(t *testing.T) {
 	list := startRedis(t, 1)
 	u := startUpgradable(t, plainPool(servers(list...)...)+toyLocks)
 	awaitEndOfLookups(t, dial(t, u.Addr()), list[0])
-	list[0].Kill()
+	succeed(t, list[0].Stop())
 	u.upgrade(t)
 	takesLock(t, dial(t, u.Addr()), "lock:b")
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/redis/go-redis/v9"
 
@@ -74,6 +75,10 @@ func (l *lookup) Reply(seq uint64, b []byte, last bool) {
 
 // Failed implements backend.Receiver.
 func (l *lookup) Failed(_ uint64, f *backend.Failure) {
+	if errors.Is(f.Cause, syscall.ECONNREFUSED) { // an ordinary lock ends with its server, so a dead cache need not stop a quorum
+		l.end(nil)
+		return
+	}
 	l.end(fmt.Errorf("server %s %s", f.Node, f.Reason))
 }
 
