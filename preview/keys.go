@@ -192,6 +192,7 @@ func (k *movingKeys) compare(name string, before, after *config.Pool) error {
 	}
 	if p := poolOf(name, from, to); p.Moved > 0 {
 		k.pools = append(k.pools, p)
+		k.noteNewAddresses(name, from, to)
 		if before.Reroutes() && after.Reroutes() { // Ringmain deletes old copies itself
 			k.note("Pool %s: %s of the keys move. Clients do not find them at first.", name, Percent(p.Moved))
 			return nil
@@ -202,6 +203,20 @@ func (k *movingKeys) compare(name string, before, after *config.Pool) error {
 		k.compareTags(name, from, to)
 	}
 	return nil
+}
+
+// noteNewAddresses names the servers that only change their address. The files cannot tell whether the data moves with them.
+func (k *movingKeys) noteNewAddresses(pool string, from, to *placement) {
+	var names []string
+	for i, same := range from.matching(to) {
+		name := from.servers[i].name
+		if same < 0 && slices.ContainsFunc(to.servers, func(s placedServer) bool { return s.name == name }) {
+			names = append(names, name)
+		}
+	}
+	if len(names) > 0 {
+		k.note("Pool %s: the keys of %s count as moved because of a new address. They stay if the server there has the same data.", pool, Enumerate(names, "and"))
+	}
 }
 
 // compareTags says how many of the keys with a hash tag would move. The old and the new configuration can use different

@@ -214,3 +214,10 @@ func TestKnowsThatAReloadCannotReuseAPort(t *testing.T) {
 		t.Errorf("%q", p.Refused)
 	}
 }
+
+func TestKeysOfAServerWithANewAddressMayStay(t *testing.T) {
+	const want = "Pool main: the keys of b count as moved because of a new address. They stay if the server there has the same data."
+	if got := of(t, abc("", ""), strings.Replace(abc("", ""), "h:2", "h:9", 1)).Effects; !slices.Contains(got, want) {
+		t.Errorf("got %q", got)
+	}
+}
