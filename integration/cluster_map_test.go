@@ -166,6 +166,7 @@ func TestClusterMapFindsNodesThatRedirectsDoNotName(t *testing.T) {
 				nodes = append(nodes, n)
 				tell(t, n, "CONFIG", "SET", "bind", ip)
 				tell(t, n, "CONFIG", "SET", "port", nodes[0].Port())
+				tell(t, n, "CONFIG", "SET", "cluster-announce-port", nodes[0].Port()) // Redis 7.0 would still announce its first port
 			}
 			joinByHand(t, nodes...)
 			client := dial(t, start(t, servers(nodes[0]), inCluster).Addr())
