@@ -2,6 +2,7 @@ package backend
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"strings"
 	"sync/atomic"
@@ -62,15 +63,18 @@ func (c *Conn) serverFailure(reply []byte, whole, script bool) *Failure {
 // callsScript reports whether a request in the Redis protocol is EVAL, EVALSHA, FCALL or a read-only form of these. No
 // other command in the table begins with "eval" or "fcal".
 func callsScript(request []byte) bool {
-	for range 2 { // the lines with the number of arguments and the length of the name
-		request = request[min(bytes.IndexByte(request, '\r')+len(crlf), len(request)):]
+	name := 0 // follows the lines with the number of arguments and its own length, which are too short for bytes.IndexByte
+	for lines := 0; lines < 2 && name < len(request); name++ {
+		if request[name] == '\n' {
+			lines++
+		}
 	}
-	if len(request) < 4 {
+	if len(request) < name+4 {
 		return false
 	}
-	const lower = 'a' - 'A'
-	start := [4]byte{request[0] | lower, request[1] | lower, request[2] | lower, request[3] | lower}
-	return string(start[:]) == "eval" || string(start[:]) == "fcal"
+	const lower = 0x20202020
+	start := binary.BigEndian.Uint32(request[name:]) | lower
+	return start == 'e'<<24|'v'<<16|'a'<<8|'l' || start == 'f'<<24|'c'<<16|'a'<<8|'l'
 }
 
 // handshakeError says that the server has replied to a command of the handshake with an error.

@@ -89,3 +89,28 @@ func BenchmarkSplit(b *testing.B) {
 		b.Fatalf("the client got %d bytes, want %d", client.wrote, want)
 	}
 }
+
+// BenchmarkScript measures EVALSHA of a script that uses only its KEYS, in batches of 16.
+func BenchmarkScript(b *testing.B) {
+	const batch = 16
+	core, loop := newTestCore(b, 1)
+	script := core.scripts.Keep([]byte("return redis.call('GET', KEYS[1])"))
+	script.Loading(core.Servers.Server(0).Conn(2, 0))
+	client := &fakeConn{}
+	s := core.NewSession(1, router.ByRoutes)
+	s.Opened(client, nil)
+	var requests []byte
+	for i := range batch {
+		requests = resp.AppendCommand(requests, "EVALSHA", string(script.Digest[:]), "1", fmt.Sprint("key:0000000123", 10+i))
+	}
+	replies := bytes.Repeat([]byte("$3\r\nxxx\r\n"), batch)
+	b.ReportAllocs()
+	for range b.N / batch {
+		s.Data(requests)
+		loop.now = loop.now.Add(time.Microsecond)
+		loop.dialled[0].Data(replies)
+	}
+	if want := b.N / batch * len(replies); client.wrote != want {
+		b.Fatalf("the client got %d bytes, want %d", client.wrote, want)
+	}
+}

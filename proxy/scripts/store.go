@@ -245,6 +245,11 @@ func (k *Known) Find(d Digest) *Script {
 // FindText returns the script with a digest that a client sent. The result is nil if no loop knows the script, or if
 // digest is invalid.
 func (k *Known) FindText(digest []byte) *Script {
+	if e := k.current().recent.Front(); e != nil { // clients often call one script many times in a row
+		if latest := e.Value.(*Script); string(digest) == string(latest.Digest[:]) {
+			return latest
+		}
+	}
 	if d, ok := ParseDigest(digest); ok {
 		return k.Find(d)
 	}
