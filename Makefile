@@ -62,7 +62,7 @@ lint: ## runs gofmt, go vet (for macOS and Windows too), staticcheck
 
 torture: deps ## runs the tests with large budgets, the integration tests on newer servers, then fuzzing: FUZZTIME=10m for each target
 	RINGMAIN_TORTURE=1 CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 3h ./...
-	RINGMAIN_TORTURE=1 $(GO) test -vet=off -count=1 -timeout 3h ./proxy/simtest ./lock
+	RINGMAIN_TORTURE=1 $(GO) test -vet=off -count=1 -timeout 3h ./proxy/simtest ./internal/quorums/lock
 	for server in $(NEWER); do \
 	  RINGMAIN_REDIS=$$server $(INTEGRATION) || exit 1; done
 	@$(MAKE) fuzz

@@ -16,12 +16,11 @@ import (
 
 const module = "ringmain"
 
-// mayImport has the folders that the code of a folder may import, besides itself. Tests may
-// import anything.
+// mayImport has the parts that the code of a part may import, besides itself. Tests may import anything. See partOf.
 var mayImport = map[string][]string{
 	"main": {"app", "cli", "config"},
 	"app":  {"admin", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing"},
-	"cli":  {"admin", "app", "command", "config", "health", "pools", "preview", "quorum", "quorums", "resp", "router", "topology"},
+	"cli":  {"admin", "app", "command", "config", "health", "pools", "preview", "voting", "quorums", "resp", "router", "topology"},
 
 	"preview": {"admin", "config", "pools", "router"},
 	"tracing": {"config", "credentials", "proxy"},
@@ -29,13 +28,13 @@ var mayImport = map[string][]string{
 	"pools": {"admin", "backend", "config", "credentials", "discovery", "embedded", "health", "ioloop", "metric", "proxy", "resp", "router",
 		"store", "topology"},
 	"quorums": {"admin", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
-		"proxy", "quorum", "resp", "store"},
+		"proxy", "voting", "resp", "store"},
 
 	"proxy":    {"backend", "command", "ioloop", "metric", "resp", "router"},
 	"backend":  {"ioloop", "metric", "resp"},
-	"admin":    {"dashboard", "health", "metric", "quorum", "router", "topology"},
-	"lock":     {"quorum", "resp"},
-	"counter":  {"quorum", "resp"},
+	"admin":    {"dashboard", "health", "metric", "voting", "router", "topology"},
+	"lock":     {"voting", "resp"},
+	"counter":  {"voting", "resp"},
 	"topology": {"resp", "router"},
 
 	"credentials": {"config", "ioloop"},
@@ -48,20 +47,20 @@ var mayImport = map[string][]string{
 	"health":    nil,
 	"ioloop":    {"metric"},
 	"metric":    nil,
-	"quorum":    {"resp"},
+	"voting":    {"resp"},
 	"resp":      nil,
 	"router":    nil,
 	"store":     nil,
 
 	// Test kits and measurements, which are not part of the program.
-	"bench":       {"app", "cli", "config", "health", "internal"},
-	"integration": {"app", "cli", "config", "internal"},
-	"internal": {"app", "backend", "command", "config", "counter", "embedded", "health", "ioloop", "lock",
-		"metric", "proxy", "quorum", "resp", "router", "topology"},
+	"bench":       {"app", "cli", "config", "health", "testkit"},
+	"integration": {"app", "cli", "config", "testkit"},
+	"testkit": {"app", "backend", "command", "config", "counter", "embedded", "health", "ioloop", "lock",
+		"metric", "proxy", "voting", "resp", "router", "topology"},
 }
 
-// dataPlane are the folders that do no I/O.
-var dataPlane = []string{"backend", "command", "metric", "proxy", "quorum", "resp", "router"}
+// dataPlane are the parts that do no I/O.
+var dataPlane = []string{"backend", "command", "metric", "proxy", "voting", "resp", "router"}
 
 // notInDataPlane are packages for I/O.
 var notInDataPlane = []string{"github.com/redis/go-redis/v9", "net/http", "os/exec"}
@@ -74,12 +73,21 @@ type source struct {
 
 func (s source) isTest() bool { return strings.HasSuffix(s.path, "_test.go") }
 
-// folder is the top-level folder, or main for the root of the module.
-func (s source) folder() string {
-	if first, _, ok := strings.Cut(s.path, "/"); ok {
-		return first
+func (s source) part() string { return partOf(path.Dir(s.path)) }
+
+// partOf returns the part of the program that a folder belongs to. A part is a folder at the top or directly in internal,
+// with all that it contains, except for the folders that mayImport names as parts of their own.
+func partOf(folder string) string {
+	names := strings.Split(strings.TrimPrefix(folder, "internal/"), "/")
+	switch {
+	case folder == ".":
+		return "main"
+	case len(names) > 1:
+		if _, isPart := mayImport[names[1]]; isPart {
+			return names[1]
+		}
 	}
-	return "main"
+	return names[0]
 }
 
 func (s source) imports() []string {
@@ -132,10 +140,10 @@ func TestImportsGoDownwardsOnly(t *testing.T) {
 		if s.isTest() {
 			continue
 		}
-		from := s.folder()
+		from := s.part()
 		allowed, known := mayImport[from]
 		if !known {
-			t.Errorf("%s: folder %s is not in mayImport: add it", s.path, from)
+			t.Errorf("%s: %s is not in mayImport: add it", s.path, from)
 			continue
 		}
 		for _, p := range s.imports() {
@@ -143,7 +151,7 @@ func TestImportsGoDownwardsOnly(t *testing.T) {
 			if !ours {
 				continue
 			}
-			to, _, _ := strings.Cut(rest, "/")
+			to := partOf(rest)
 			if to != from && !slices.Contains(allowed, to) {
 				t.Errorf("%s: %s may not import %s", s.path, from, p)
 			}
@@ -153,7 +161,7 @@ func TestImportsGoDownwardsOnly(t *testing.T) {
 
 func TestDataPlaneDoesNoIO(t *testing.T) {
 	for _, s := range sources(t) {
-		if s.isTest() || !slices.Contains(dataPlane, s.folder()) {
+		if s.isTest() || !slices.Contains(dataPlane, s.part()) {
 			continue
 		}
 		for _, p := range s.imports() {

@@ -16,9 +16,9 @@ import (
 	"syscall"
 	"time"
 
-	"ringmain/app"
-	"ringmain/cli"
-	"ringmain/config"
+	"ringmain/internal/app"
+	"ringmain/internal/cli"
+	"ringmain/internal/config"
 )
 
 func main() {

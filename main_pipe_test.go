@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/cli"
+	"ringmain/internal/cli"
 )
 
 // newPipe returns the path of a named pipe without a writer.

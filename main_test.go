@@ -14,8 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/app"
-	"ringmain/cli"
+	"ringmain/internal/app"
+	"ringmain/internal/cli"
 )
 
 func TestErrorsHaveAnExitCodeAndAMessage(t *testing.T) {

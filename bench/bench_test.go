@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 func TestMedianIgnoresMissingValues(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // The flag -cluster compares two sides: Ringmain in front of a Redis Cluster, and Ringmain in front of plain servers. These

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // Names of the sides that run INCR. A side is one of the implementations that a loadCase compares.

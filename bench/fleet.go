@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // Names of the targets in -targets and in the results.

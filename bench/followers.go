@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/config"
 	"ringmain/health"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 const (

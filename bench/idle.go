@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // idleResult says how much memory a target needs for idle connections.

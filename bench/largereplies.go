@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // side is one of the implementations that a loadCase compares.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // nearKey is the hot key of -near.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // predixyProgram returns a program that runs predixy in front of the given servers. predixy uses a single thread, like

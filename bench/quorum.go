@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // manyClients is the number of clients in loads with many clients.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/certtest"
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/certtest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // Names of the targets of -tls.

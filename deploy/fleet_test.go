@@ -15,7 +15,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"ringmain/config"
+	"ringmain/internal/config"
 )
 
 // fleet has the objects that `kubectl apply -k deploy/fleet/kubernetes` sends, with one difference: the names of

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // testTimeout limits how long a test waits for something that normally happens soon. Only a failing test waits so

@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/json"
 	"sigs.k8s.io/yaml"
 
-	"ringmain/config"
+	"ringmain/internal/config"
 )
 
 // kustomization has the fields that the shipped file uses.

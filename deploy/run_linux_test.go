@@ -15,7 +15,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 func TestImageInTheComposeFileServesAndPassesItsHealthChecks(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/unit"
 
-	"ringmain/config"
+	"ringmain/internal/config"
 )
 
 // systemd returns the settings of the unit, by section and name.

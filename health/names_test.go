@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 func TestNameOfTheConnectionChangesWithoutASecondConnection(t *testing.T) {

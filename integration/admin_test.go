@@ -12,9 +12,9 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
-	"ringmain/admin"
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/admin"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // withAdmin makes Ringmain listen for HTTP on a free port.

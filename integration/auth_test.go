@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
+	"ringmain/internal/config"
 )
 
 const password = "open sesame"

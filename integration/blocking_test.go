@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // blockingScenes are run on Ringmain and on a reference Redis. sceneTest explains the syntax.

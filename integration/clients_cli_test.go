@@ -11,7 +11,7 @@ import (
 
 	"github.com/creack/pty"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // terminal is a program on its own terminal.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // clientTarget is what a client library is tested against.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // The steps of a client library's test. Each step has its own keys.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // newClusterTestbed returns a testbed in which Ringmain uses a Redis Cluster of three primaries.

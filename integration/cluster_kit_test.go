@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // redisCluster is a Redis Cluster. The first nodes are the primaries at the start.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // joinByHand makes a cluster of nodes whose address can differ from Addr. The first two own the hash slots: the key b is on

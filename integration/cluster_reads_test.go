@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // readsFrom sets which servers of a cluster answer reads.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 func TestSELECTInAClusterRepliesAsItsNodesDo(t *testing.T) {

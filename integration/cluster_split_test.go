@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // The hash slot keeps moving during the whole test. {k}moved is on the new node, and {k}stays on the old one.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
-	"ringmain/internal/ledger"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/ledger"
+	"ringmain/internal/testkit/redistest"
 )
 
 // clusterLoad starts a proxy in front of a cluster, and returns a load for it. The load has already written all its

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/countercheck"
+	"ringmain/internal/testkit/countercheck"
 )
 
 // callsPerName is the number of commands after which a load uses a new name for a counter: longer histories take long

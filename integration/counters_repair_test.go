@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // An emptied server has lost the counters that it agreed on with others. It must not vote until it has them again.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // serverInState is a JavaScript expression that tells whether the dashboard shows a server in a state.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"ringmain/internal/difftest"
+	"ringmain/internal/testkit/difftest"
 )
 
 // naming tells how the keys of a request are named: @str becomes {tag}str and a suffix.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/difftest"
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/difftest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // fill sends n requests to Ringmain in pipelines and expects the same reply to each.

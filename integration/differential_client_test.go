@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/difftest"
+	"ringmain/internal/testkit/difftest"
 )
 
 func TestClientReplyOffAndSkipSuppressReplies(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/difftest"
+	"ringmain/internal/testkit/difftest"
 )
 
 // Without torture, one in 8 altered requests is sent to Ringmain, and one in 25 if the test compares two real servers.

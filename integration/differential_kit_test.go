@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/command"
-	"ringmain/internal/difftest"
-	"ringmain/internal/redistest"
+	"ringmain/internal/command"
+	"ringmain/internal/testkit/difftest"
+	"ringmain/internal/testkit/redistest"
 	"ringmain/proxy/tenant"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/command"
-	"ringmain/internal/difftest"
+	"ringmain/internal/command"
+	"ringmain/internal/testkit/difftest"
 )
 
 // tolerated is an intended difference between Ringmain and Redis that no mode allows. Each one must occur in the tests,

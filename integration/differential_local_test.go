@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/command"
-	"ringmain/internal/difftest"
+	"ringmain/internal/command"
+	"ringmain/internal/testkit/difftest"
 )
 
 // localCases are requests without keys, about the connection or the server. Each line uses a new connection, and may

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ringmain/internal/difftest"
+	"ringmain/internal/testkit/difftest"
 )
 
 // mode tells how two replies are compared.

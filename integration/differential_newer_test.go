@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/difftest"
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/difftest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // newer reports whether the tests use a newer server than the system's Redis 7.0. Ringmain's own replies are those of

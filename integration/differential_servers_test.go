@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/difftest"
+	"ringmain/internal/testkit/difftest"
 )
 
 // split has the commands whose keys may be on several servers.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/dnstest"
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/dnstest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // dnsTest is a Ringmain that finds its servers by a DNS name. The servers have different addresses and the same port.

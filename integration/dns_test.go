@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/ledger"
+	"ringmain/internal/testkit/ledger"
 )
 
 // Servers are empty when they join, and the first to join is the first to leave. So no server has

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // blocksOf returns those code blocks of a page that are marked with the given language. If language is "", it returns the
@@ -64,8 +64,8 @@ func TestExamplesOfLocksAndCountersInDocumentsAreValid(t *testing.T) {
 
 // Each row of the table begins with an error, in which … stands for details.
 func TestErrorsOfLocksAndCountersInDocumentsExist(t *testing.T) {
-	code := sourceOf(t, "../lock/*.go") + sourceOf(t, "../counter/*.go") + sourceOf(t, "../quorum/*.go") +
-		sourceOf(t, "../proxy/*.go") + sourceOf(t, "../quorums/*.go") + sourceOf(t, "../lock/scripts/*.go")
+	code := sourceOf(t, "../internal/quorums/lock/*.go") + sourceOf(t, "../internal/quorums/counter/*.go") + sourceOf(t, "../internal/quorums/voting/*.go") +
+		sourceOf(t, "../proxy/*.go") + sourceOf(t, "../internal/quorums/*.go") + sourceOf(t, "../internal/quorums/lock/scripts/*.go")
 	row := regexp.MustCompile("(?m)^\\| (`[A-Z]+ .*?) \\|")
 	details := strings.NewReplacer(`1/3 servers of quorum "safe"`, "…", "the counter may", "the … may")
 	found := 0
@@ -96,7 +96,7 @@ func TestErrorsOfLocksAndCountersInDocumentsExist(t *testing.T) {
 }
 
 func TestLogLinesOfQuorumsInDocumentsExist(t *testing.T) {
-	code, found := sourceOf(t, "../quorum/*.go"), 0
+	code, found := sourceOf(t, "../internal/quorums/voting/*.go"), 0
 	for _, page := range []string{"../docs/quorums.md", "../docs/errors.md"} {
 		data, err := os.ReadFile(page)
 		if err != nil {

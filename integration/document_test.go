@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/config"
+	"ringmain/internal/config"
 	"ringmain/resp"
 )
 
@@ -41,7 +41,7 @@ func TestLimitsPageNamesEverySettingDefaultAndError(t *testing.T) {
 
 // This test checks every metric that a page names, and its labels reason, kind and result.
 func TestMetricsInDocumentsExist(t *testing.T) {
-	known, err := os.ReadFile("../admin/testdata/metrics.txt")
+	known, err := os.ReadFile("../internal/admin/testdata/metrics.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,11 +49,13 @@ func TestMetricsInDocumentsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	designs, err := filepath.Glob("../*/DESIGN.md")
-	if err != nil {
-		t.Fatal(err)
+	for _, folders := range []string{"*", "*/*", "*/*/*"} {
+		designs, err := filepath.Glob("../" + folders + "/DESIGN.md")
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages = append(pages, designs...)
 	}
-	pages = append(pages, designs...)
 	metric, label := regexp.MustCompile(`\bringmain_[a-z_]+`), regexp.MustCompile(`\b(?:reason|kind|result)="[a-z_]+"`)
 	found := 0
 	for _, page := range append(pages, "../README.md", "../ARCHITECTURE.md") {
@@ -125,7 +127,7 @@ func TestErrorsAndLogMessagesInDocumentsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	code := sourceOf(t, "../*/*.go") + sourceOf(t, "../*/*/*.go")
+	code := sourceOf(t, "../*/*.go") + sourceOf(t, "../*/*/*.go") + sourceOf(t, "../internal/*/*/*.go") + sourceOf(t, "../internal/*/*/*/*.go")
 	row := regexp.MustCompile("(?m)^\\| (`.*?) \\|")
 	text := regexp.MustCompile("`([^`]+)`")
 	detail := regexp.MustCompile(`"[a-z]+"|1/3|1s|__ringmain:|\bcounter may\b|…`)
@@ -153,7 +155,7 @@ func TestLogMessagesOfReroutingAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	logged := regexp.MustCompile(`\.(?:Warn|Error)\("([^":]+)`).FindAllStringSubmatch(sourceOf(t, "../topology/*.go"), -1)
+	logged := regexp.MustCompile(`\.(?:Warn|Error)\("([^":]+)`).FindAllStringSubmatch(sourceOf(t, "../internal/pools/topology/*.go"), -1)
 	if len(logged) < 7 {
 		t.Errorf("only %d messages found", len(logged))
 	}
@@ -173,7 +175,7 @@ func sourceOf(t *testing.T, pattern string) string {
 	}
 	var all strings.Builder
 	for _, file := range files {
-		if strings.HasSuffix(file, "_test.go") || strings.HasPrefix(file, "../internal/") {
+		if strings.HasSuffix(file, "_test.go") || strings.HasPrefix(file, "../internal/testkit/") {
 			continue
 		}
 		data, err := os.ReadFile(file)

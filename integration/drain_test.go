@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // drainRounds is how often the process is stopped under load.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // torture reports whether tests run with their large budgets.

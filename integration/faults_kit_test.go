@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"ringmain/internal/ledger"
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/ledger"
+	"ringmain/internal/testkit/redistest"
 )
 
 // faultyServer is a server that faults are injected into. One goroutine uses it.

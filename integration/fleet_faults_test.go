@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
-	"ringmain/internal/ledger"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/ledger"
+	"ringmain/internal/testkit/redistest"
 )
 
 // fleetStore is a store in which the proxies of a test agree.

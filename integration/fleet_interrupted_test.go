@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // sharedPlan is a part of the plan of a fleet, which every server has.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
+	"ringmain/internal/config"
 )
 
 // startFleetQuorum starts a quorum without locks and counters, which is not initialised yet.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // raftMembers are the settings of proxies that keep the store of their fleet themselves.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
-	"ringmain/internal/ledger"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/ledger"
+	"ringmain/internal/testkit/redistest"
 )
 
 // serversOf returns the name, address and weight of each server of a pool, as `ringmain servers` shows them. cleaning is

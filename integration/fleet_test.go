@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // inFleet makes a proxy reroute together with others: it agrees with them in etcd, or only follows if etcd is nil.

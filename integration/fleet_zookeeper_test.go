@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // withZooKeeper makes a proxy agree with others in ZooKeeper.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // expectBoundedMemory checks that a Ringmain with floodLimits has never taken more memory than a flood may cause.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // floodCase is a client that sends requests and never reads replies.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // A pool that reroutes deletes stale keys from its servers. These tests have servers that also hold data of others.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // framework is a library that keeps jobs or a cache in Redis. A program in the folder clients tests it. The program's

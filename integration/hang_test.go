@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // expected is a request with its reply. hung is set if it needs the server that hangs.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/config"
+	"ringmain/internal/config"
 )
 
 // healthChecks sets the interval of the health checks. Their timeout stays the default, so that healthy servers have

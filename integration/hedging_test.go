@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
+	"ringmain/internal/config"
 )
 
 // hedging sends late reads to another replica, too. The timeout of requests is longer than the test may take.

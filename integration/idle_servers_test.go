@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // idleFor waits until a connection of Ringmain to the server is this many seconds old.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
-	"ringmain/pools"
+	"ringmain/internal/config"
+	"ringmain/internal/pools"
+	"ringmain/internal/testkit/redistest"
 	"ringmain/router"
 )
 

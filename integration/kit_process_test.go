@@ -13,8 +13,8 @@ import (
 	"sync"
 	"testing"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // binaryDir holds the built program during the test run.

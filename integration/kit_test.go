@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/app"
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/app"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // testTimeout is the limit for things that should take no time: only a failing test waits so long.

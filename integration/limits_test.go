@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/config"
+	"ringmain/internal/config"
 )
 
 func limits(change func(*config.Limits)) option {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/lockcheck"
+	"ringmain/internal/testkit/lockcheck"
 )
 
 // Clients use two proxies. One server at a time is faulty, and all links lose messages.

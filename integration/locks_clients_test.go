@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // lockSteps are the steps of the test of a lock library. Each step has its own keys, which begin with "lock:".

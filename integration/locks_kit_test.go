@@ -15,7 +15,7 @@ import (
 	redsyncredis "github.com/go-redsync/redsync/v4/redis"
 	redsyncpool "github.com/go-redsync/redsync/v4/redis/goredis/v9"
 
-	"ringmain/internal/lockcheck"
+	"ringmain/internal/testkit/lockcheck"
 )
 
 // lockService takes and releases locks for one client. One goroutine uses it. An error means that the outcome is

@@ -12,7 +12,7 @@ import (
 // lockText returns a script of a library.
 func lockText(t *testing.T, file string) string {
 	t.Helper()
-	text, err := os.ReadFile("../lock/scripts/testdata/" + file + ".lua")
+	text, err := os.ReadFile("../internal/quorums/lock/scripts/testdata/" + file + ".lua")
 	if err != nil {
 		t.Fatal(err)
 	}

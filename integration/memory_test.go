@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/config"
+	"ringmain/internal/config"
 )
 
 // pendingReplies returns the bytes of pending replies of each client with a name, from CLIENT LIST. settled is false

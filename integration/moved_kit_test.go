@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // endpoint is an address that leads to one of two servers. When it moves, existing connections still lead to the

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // servedWithin is the time limit until the keys of a server that has moved are served again.

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"testing"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // nearCache turns on the near cache for keys that begin with near:.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/admin"
+	"ringmain/internal/admin"
 )
 
 // poolState returns the state of the pool main in the HTTP API.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // exchange sends requests in one pipeline and returns their raw replies. segment is the

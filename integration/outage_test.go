@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // unreachable returns the error of commands on the keys of a server that is down.

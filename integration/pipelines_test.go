@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // pipelineRSS limits the memory of Ringmain while clients send pipelines before they read.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // subscribeAt returns a new client that has subscribed to a name.

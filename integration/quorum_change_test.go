@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	program "ringmain/cli"
+	program "ringmain/internal/cli"
 )
 
 // quorumChange runs the command `quorum change`.

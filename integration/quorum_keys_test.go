@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // withQuorumKeys is a configuration with locks and counters on embedded servers.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // soakTime is how long locks and counters are used. RINGMAIN_SOAK=1h sets an hour.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	program "ringmain/cli"
-	"ringmain/internal/redistest"
+	program "ringmain/internal/cli"
+	"ringmain/internal/testkit/redistest"
 )
 
 // durable are the options of a server that persists everything that it acknowledges.

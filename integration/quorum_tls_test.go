@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	program "ringmain/cli"
-	"ringmain/internal/redistest"
+	program "ringmain/internal/cli"
+	"ringmain/internal/testkit/redistest"
 )
 
 // quorumPassword is the password of the servers of a secureQuorum.

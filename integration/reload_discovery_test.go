@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/redistest"
-	"ringmain/internal/sentineltest"
+	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/sentineltest"
 )
 
 // Pools that find their servers with Sentinel or DNS, a Redis Cluster and a pool that reroutes come and go while clients work.

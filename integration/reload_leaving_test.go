@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/ledger"
-	"ringmain/internal/redistest"
-	"ringmain/internal/sentineltest"
+	"ringmain/internal/testkit/ledger"
+	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/sentineltest"
 )
 
 // leaving returns a configuration with the pool main and the ordinary pools p0, p1 and so on, with a server each. main

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/ledger"
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/ledger"
+	"ringmain/internal/testkit/redistest"
 )
 
 // withoutRerouting changes the result of reroutingText: the pool does not reroute.

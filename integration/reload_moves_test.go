@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/lockcheck"
+	"ringmain/internal/testkit/lockcheck"
 )
 
 // withoutQuorum removes quorums, locks and counters from a configuration.

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // pooled returns a configuration with the pool main on the first server. Each of the other pools is on the server with its

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // sharedBy returns the configuration of proxies that share the first n servers of a list.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/ledger"
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/ledger"
+	"ringmain/internal/testkit/redistest"
 )
 
 // reroutingText returns a configuration with a pool that reroutes. settings are further settings of the pool, and weights has the

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/app"
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/app"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // reloadable is a Ringmain whose configuration changes while clients work.

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/command"
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/command"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // replicate starts replicas for each server, and waits until they are connected.

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
-	"ringmain/internal/ledger"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/ledger"
+	"ringmain/internal/testkit/redistest"
 )
 
 // rerouting configures a pool that reroutes, with timeouts derived from the interval of the health checks.

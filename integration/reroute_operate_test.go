@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // withAdminToken makes Ringmain listen for operators who know the token.

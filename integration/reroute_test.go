@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/ledger"
+	"ringmain/internal/testkit/ledger"
 )
 
 // soon is the interval that the timeouts in these tests are based on.

@@ -3,7 +3,7 @@ package integration
 import (
 	"testing"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 func TestLogSaysWithWhichDataAServerIsBack(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // passwordFile returns the name of a file for a password, and a function that writes it.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/difftest"
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/difftest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // sceneTest runs scenes of several clients on Ringmain and on a reference Redis, and compares the replies.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
-	"ringmain/internal/sentineltest"
+	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/sentineltest"
 )
 
 // sentinelTest has two primaries with a replica each, three sentinels that monitor them, and Ringmain.

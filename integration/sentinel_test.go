@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/redistest"
-	"ringmain/internal/sentineltest"
+	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/sentineltest"
 )
 
 func TestAPrimaryThatIsKilledIsReplacedUnderLoadAndNotWrittenToWhenItIsBack(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/ledger"
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/ledger"
+	"ringmain/internal/testkit/redistest"
 )
 
 // checkLedger reports the wrong replies in a load's ledger.

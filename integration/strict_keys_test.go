@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // keysConfig returns a configuration with one pool of these servers, or of embedded ones. more has further settings of the pool.

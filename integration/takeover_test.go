@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // upgradable is a Ringmain whose process is replaced by upgrades.

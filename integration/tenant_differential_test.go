@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // The user whose requests are compared, and the prefix of its keys on the servers. The prefix has every

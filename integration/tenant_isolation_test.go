@@ -19,10 +19,10 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/command"
-	"ringmain/config"
-	"ringmain/internal/difftest"
-	"ringmain/internal/redistest"
+	"ringmain/internal/command"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/difftest"
+	"ringmain/internal/testkit/redistest"
 	"ringmain/proxy/tenant"
 )
 

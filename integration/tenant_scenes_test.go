@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/difftest"
+	"ringmain/internal/testkit/difftest"
 	"ringmain/proxy/tenant"
 )
 

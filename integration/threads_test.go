@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // The fences of package backend and of rerouting rely on this: once a server has executed CLIENT KILL, it executes

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/certtest"
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/certtest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // testCerts has the files of a certificate authority and of a certificate that it has issued.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
-	"ringmain/internal/certtest"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/certtest"
+	"ringmain/internal/testkit/redistest"
 )
 
 func TestClientsAndServersSpeakTLSAndAskForCertificates(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 	"ringmain/router"
 )
 

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 )
 
 func TestUpgradeKeepsTheKeysOfAPromotedReplica(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
-	"ringmain/internal/difftest"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/difftest"
+	"ringmain/internal/testkit/redistest"
 )
 
 // knownUsers configures two users: default with the password "secret", who may do everything, and reader with the

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/config"
-	"ringmain/internal/redistest"
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // restrictedAccount creates an account with these ACL rules on each server, and returns the option to use it.

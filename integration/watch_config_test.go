@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/app"
-	"ringmain/config"
+	"ringmain/internal/app"
+	"ringmain/internal/config"
 )
 
 // limitedTo returns a configuration with this limit for clients. The limit shows a test which configuration is in use.

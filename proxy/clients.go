@@ -10,8 +10,8 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/backend"
-	"ringmain/command"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/proxy/local"
 	"ringmain/proxy/pubsub"
 	"ringmain/proxy/users"

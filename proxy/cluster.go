@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/backend"
-	"ringmain/command"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/resp"
 	"ringmain/router"
 )

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"ringmain/backend"
+	"ringmain/internal/backend"
 	"ringmain/router"
 )
 

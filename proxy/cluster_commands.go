@@ -7,8 +7,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"ringmain/backend"
-	"ringmain/command"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/proxy/chunks"
 	"ringmain/proxy/fanout"
 	"ringmain/resp"

@@ -3,8 +3,8 @@ package proxy
 import (
 	"bytes"
 
-	"ringmain/backend"
-	"ringmain/command"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/proxy/hedge"
 	"ringmain/router"
 )

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/command"
-	"ringmain/ioloop"
+	"ringmain/internal/command"
+	"ringmain/internal/ioloop"
 	"ringmain/proxy/users"
 	"ringmain/resp"
 	"ringmain/router"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/metric"
+	"ringmain/internal/metric"
 	"ringmain/router"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"ringmain/backend"
+	"ringmain/internal/backend"
 	"ringmain/resp"
 )
 

@@ -3,7 +3,7 @@ package proxy
 import (
 	"slices"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/resp"
 	"ringmain/router"
 )

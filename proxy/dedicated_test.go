@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 )
 
 func TestCommandsWaitForBlockingCommandBeforeThem(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/command"
-	"ringmain/metric/hotkeys"
+	"ringmain/internal/command"
+	"ringmain/internal/metric/hotkeys"
 	"ringmain/resp"
 	"ringmain/router"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/metric/hotkeys"
+	"ringmain/internal/metric/hotkeys"
 	"ringmain/resp"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/resp"
 )
 

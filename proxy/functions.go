@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"time"
 
-	"ringmain/backend"
-	"ringmain/command"
-	"ringmain/metric"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/internal/metric"
 	"ringmain/proxy/mixed"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"

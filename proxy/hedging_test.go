@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/metric"
+	"ringmain/internal/metric"
 	"ringmain/proxy/hedge"
 )
 

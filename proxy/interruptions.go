@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/command"
-	"ringmain/ioloop"
-	"ringmain/metric"
+	"ringmain/internal/command"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/metric"
 	"ringmain/proxy/local"
 	"ringmain/proxy/users"
 )

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/backend"
-	"ringmain/ioloop"
+	"ringmain/internal/backend"
+	"ringmain/internal/ioloop"
 	"ringmain/proxy/local"
 	"ringmain/resp"
 	"ringmain/router"

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"time"
 
-	"ringmain/command"
-	"ringmain/metric"
+	"ringmain/internal/command"
+	"ringmain/internal/metric"
 	"ringmain/proxy/local"
 	"ringmain/proxy/tenant"
 	"ringmain/proxy/users"

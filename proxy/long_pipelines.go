@@ -3,7 +3,7 @@ package proxy
 import (
 	"time"
 
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
 	"ringmain/proxy/chunks"
 )
 

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/command"
-	"ringmain/metric"
+	"ringmain/internal/command"
+	"ringmain/internal/metric"
 	"ringmain/proxy/local"
 	"ringmain/proxy/mixed"
 	"ringmain/proxy/pubsub"

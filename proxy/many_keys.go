@@ -7,9 +7,9 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/backend"
-	"ringmain/command"
-	"ringmain/metric/hotkeys"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/internal/metric/hotkeys"
 	"ringmain/proxy/chunks"
 	"ringmain/proxy/fanout"
 	"ringmain/resp"

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/command"
-	"ringmain/ioloop"
+	"ringmain/internal/command"
+	"ringmain/internal/ioloop"
 	"ringmain/resp"
 	"ringmain/router"
 )

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/ioloop"
-	"ringmain/metric"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/metric"
 )
 
 // A Memory limits how many bytes the buffers of all event loops take together. Each loop publishes how much memory it

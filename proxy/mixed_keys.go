@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"fmt"
 
-	"ringmain/command"
-	"ringmain/metric"
+	"ringmain/internal/command"
+	"ringmain/internal/metric"
 	"ringmain/proxy/mixed"
 	"ringmain/proxy/scripts"
 )

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"ringmain/backend"
-	"ringmain/command"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/resp"
 	"ringmain/router"
 )

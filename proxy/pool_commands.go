@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/local"
 	"ringmain/proxy/pubsub"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
 	"ringmain/resp"
 )
 

@@ -6,8 +6,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/tidwall/redcon"
 
-	"ringmain/backend"
-	"ringmain/command"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/proxy/pubsub"
 	"ringmain/resp"
 	"ringmain/router"

@@ -8,9 +8,9 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/backend"
-	"ringmain/ioloop"
-	"ringmain/metric"
+	"ringmain/internal/backend"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/metric"
 	"ringmain/proxy/pubsub"
 	"ringmain/resp"
 	"ringmain/router"

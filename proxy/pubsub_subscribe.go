@@ -5,9 +5,9 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/command"
-	"ringmain/ioloop"
-	"ringmain/metric"
+	"ringmain/internal/command"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/metric"
 	"ringmain/proxy/pubsub"
 	"ringmain/resp"
 	"ringmain/router"

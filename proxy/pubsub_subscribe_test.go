@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
 	"ringmain/resp"
 	"ringmain/router"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strconv"
 
-	"ringmain/command"
-	"ringmain/ioloop"
+	"ringmain/internal/command"
+	"ringmain/internal/ioloop"
 	"ringmain/resp"
 )
 

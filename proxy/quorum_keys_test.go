@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
 	"ringmain/proxy/local"
 	"ringmain/proxy/scripts"
 )

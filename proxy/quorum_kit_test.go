@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
 )
 
 // fakeExecutor is an Executor that answers when the test calls done.

@@ -3,7 +3,7 @@ package proxy
 import (
 	"testing"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/proxy/local"
 	"ringmain/proxy/users"
 	"ringmain/router"

@@ -3,9 +3,9 @@ package proxy
 import (
 	"slices"
 
-	"ringmain/backend"
-	"ringmain/command"
-	"ringmain/metric"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/internal/metric"
 	"ringmain/proxy/near"
 	"ringmain/proxy/servers"
 	"ringmain/router"

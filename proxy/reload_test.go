@@ -3,7 +3,7 @@ package proxy
 import (
 	"testing"
 
-	"ringmain/backend"
+	"ringmain/internal/backend"
 	"ringmain/proxy/servers"
 	"ringmain/router"
 )

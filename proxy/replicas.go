@@ -3,9 +3,9 @@ package proxy
 import (
 	"time"
 
-	"ringmain/backend"
-	"ringmain/command"
-	"ringmain/metric"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/internal/metric"
 	"ringmain/proxy/hedge"
 	"ringmain/resp"
 	"ringmain/router"

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/backend"
+	"ringmain/internal/backend"
 	"ringmain/proxy/servers"
 	"ringmain/router"
 )

@@ -6,8 +6,8 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/backend"
-	"ringmain/command"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
 	"ringmain/router"

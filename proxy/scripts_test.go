@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
 	"ringmain/router"

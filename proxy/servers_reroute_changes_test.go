@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/proxy/users"
 	"ringmain/resp"
 	"ringmain/router"

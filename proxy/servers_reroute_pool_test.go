@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/redistest"
+	"ringmain/internal/testkit/redistest"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
 	"ringmain/router"

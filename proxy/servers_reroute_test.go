@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
 	"ringmain/resp"

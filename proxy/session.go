@@ -3,10 +3,10 @@ package proxy
 import (
 	"time"
 
-	"ringmain/backend"
-	"ringmain/command"
-	"ringmain/ioloop"
-	"ringmain/metric"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/metric"
 	"ringmain/proxy/local"
 	"ringmain/proxy/pubsub"
 	"ringmain/resp"

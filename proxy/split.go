@@ -3,8 +3,8 @@ package proxy
 import (
 	"math/rand/v2"
 
-	"ringmain/backend"
-	"ringmain/command"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/proxy/chunks"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/local"

@@ -8,9 +8,9 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/backend"
-	"ringmain/command"
-	"ringmain/metric"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/internal/metric"
 	"ringmain/proxy/local"
 	"ringmain/proxy/traces"
 	"ringmain/resp"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/backend"
-	"ringmain/command"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/proxy/chunks"
 	"ringmain/proxy/local"
 	"ringmain/proxy/tenant"

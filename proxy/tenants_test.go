@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/proxy/users"
 	"ringmain/router"
 )

@@ -5,10 +5,10 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/backend"
-	"ringmain/command"
-	"ringmain/ioloop"
-	"ringmain/metric"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/metric"
 	"ringmain/proxy/local"
 	"ringmain/resp"
 	"ringmain/router"

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/backend"
-	"ringmain/command"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/proxy/local"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"

@@ -1,7 +1,7 @@
 package proxy
 
 import (
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/resp"
 	"ringmain/router"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/proxy/users"
 	"ringmain/resp"
 	"ringmain/router"

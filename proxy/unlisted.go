@@ -5,8 +5,8 @@ import (
 	"maps"
 	"time"
 
-	"ringmain/backend"
-	"ringmain/command"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/resp"
 )
 

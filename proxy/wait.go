@@ -9,8 +9,8 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/backend"
-	"ringmain/command"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/proxy/replication"
 	"ringmain/resp"
 	"ringmain/router"

@@ -7,4 +7,4 @@ out=${1:?usage: build.sh FILE}
 cd "$(dirname "$0")/.."
 version=$(scripts/version.sh)
 CGO_ENABLED=0 ${GO:-go} build -trimpath -buildvcs=false \
-  -ldflags "-s -w -buildid= -X ringmain/app.Version=$version" -o "$out" .
+  -ldflags "-s -w -buildid= -X ringmain/internal/app.Version=$version" -o "$out" .

@@ -4,7 +4,7 @@
 # also fetches a newer one.
 #
 # Each server has a folder with the executable file `server`. Tests choose one by the folder's name:
-# RINGMAIN_REDIS=valkey-8. internal/redistest uses the same folder.
+# RINGMAIN_REDIS=valkey-8. internal/testkit/redistest uses the same folder.
 set -euo pipefail
 
 servers=( # executable file, suite, package, program

@@ -3,7 +3,7 @@ package hedge
 import (
 	"time"
 
-	"ringmain/metric"
+	"ringmain/internal/metric"
 )
 
 // A budget limits the load that servers get from reads that are sent a second time: the number of these reads, and the

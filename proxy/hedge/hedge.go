@@ -8,10 +8,10 @@ package hedge
 import (
 	"time"
 
-	"ringmain/backend"
-	"ringmain/command"
-	"ringmain/ioloop"
-	"ringmain/metric"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/metric"
 	"ringmain/router"
 )
 

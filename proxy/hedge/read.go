@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"time"
 
-	"ringmain/backend"
+	"ringmain/internal/backend"
 )
 
 // read is a command that reads a key, and that the Hedger can send to two servers.

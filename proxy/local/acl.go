@@ -1,7 +1,7 @@
 package local
 
 import (
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/resp"
 )
 

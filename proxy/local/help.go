@@ -5,7 +5,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 )
 
 // help answers subcommands such as CLIENT HELP. It lists the subcommands that Ringmain supports.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/resp"
 )
 

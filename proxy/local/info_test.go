@@ -7,7 +7,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 )
 
 // viewOf returns a View with the INFO of one server.

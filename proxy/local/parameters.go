@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/resp"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 )
 
 // Records has the slow log, the latency log, and the settings that CONFIG SET can change. All event

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 )
 
 // newAsker returns a function like ask that always uses the same Answers and client.

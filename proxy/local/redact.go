@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 )
 
 // Like Redis, Ringmain shows this text instead of a secret.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 )
 
 func TestPasswordsInAuthAndHelloAreRedacted(t *testing.T) {

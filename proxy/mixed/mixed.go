@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"ringmain/metric"
+	"ringmain/internal/metric"
 )
 
 // Source is a command, transaction or script in a pool.

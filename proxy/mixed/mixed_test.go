@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"ringmain/metric"
+	"ringmain/internal/metric"
 )
 
 func TestGeneratedScriptsDoNotCrowdOutCommands(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 )
 
 const (

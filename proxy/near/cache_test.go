@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/command"
-	"ringmain/ioloop"
+	"ringmain/internal/command"
+	"ringmain/internal/ioloop"
 )
 
 // read is a read whose reply is under way.

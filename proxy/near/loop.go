@@ -3,9 +3,9 @@ package near
 import (
 	"math"
 
-	"ringmain/backend"
-	"ringmain/ioloop"
-	"ringmain/metric"
+	"ringmain/internal/backend"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/metric"
 	"ringmain/resp"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/backend"
-	"ringmain/command"
-	"ringmain/ioloop"
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/internal/ioloop"
 	"ringmain/resp"
 )
 

@@ -1,6 +1,6 @@
 package near
 
-import "ringmain/command"
+import "ringmain/internal/command"
 
 // Write has the keys that a client's command can change. None of these keys is cached until the client gets the reply.
 // The zero value has no keys.

@@ -5,7 +5,7 @@
 // The package does no I/O: requests and messages are passed through interfaces.
 package pubsub
 
-import "ringmain/command"
+import "ringmain/internal/command"
 
 // Kind is the kind of a subscription. Subscriptions of different kinds are independent, even if they have
 // the same name.

@@ -8,7 +8,7 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 	"github.com/yuin/gopher-lua/parse"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 )
 
 // maxAnalysed is the size of the largest script that is analysed, in bytes. The work is linear in the size.

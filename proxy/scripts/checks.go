@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 )
 
 // A check is the Lua code with which a guard examines the arguments of one command. It sees the command's name in `name`

@@ -8,7 +8,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/router"
 )
 

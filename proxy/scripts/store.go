@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/backend"
+	"ringmain/internal/backend"
 )
 
 // Limits for a store of scripts. Each loop has its own store, and there is one that all loops share. If a store exceeds a

@@ -3,7 +3,7 @@ package servers
 import (
 	"slices"
 
-	"ringmain/backend"
+	"ringmain/internal/backend"
 	"ringmain/router"
 )
 

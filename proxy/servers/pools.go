@@ -1,8 +1,8 @@
 package servers
 
 import (
-	"ringmain/backend"
-	"ringmain/ioloop"
+	"ringmain/internal/backend"
+	"ringmain/internal/ioloop"
 	"ringmain/router"
 )
 

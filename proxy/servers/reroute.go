@@ -1,7 +1,7 @@
 package servers
 
 import (
-	"ringmain/backend"
+	"ringmain/internal/backend"
 	"ringmain/router"
 )
 

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"ringmain/backend"
-	"ringmain/ioloop"
+	"ringmain/internal/backend"
+	"ringmain/internal/ioloop"
 	"ringmain/router"
 )
 

@@ -3,7 +3,7 @@ package simtest
 import (
 	"time"
 
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
 	"ringmain/resp"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/backend"
+	"ringmain/internal/backend"
 	"ringmain/proxy"
 	"ringmain/router"
 )

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/ioloop"
-	"ringmain/ioloop/sim"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/ioloop/sim"
 )
 
 // holdConn is a connection from the proxy to a server. A test can hold back its traffic, in each

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
 )
 
 // writeLog records the connection and the time of each write to a server, and when the proxy closed that connection.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"ringmain/internal/history"
+	"ringmain/internal/pools/topology"
+	"ringmain/internal/testkit/history"
 	"ringmain/proxy"
-	"ringmain/topology"
 )
 
 // audit compares the commands that the servers have executed with the replies that clients got.

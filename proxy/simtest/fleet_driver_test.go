@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/backend"
+	"ringmain/internal/backend"
+	"ringmain/internal/pools/topology"
 	"ringmain/proxy"
 	"ringmain/proxy/servers"
 	"ringmain/resp"
 	"ringmain/router"
-	"ringmain/topology"
 )
 
 // driver runs a pool's controller as a coroutine: slow operations start on the proxy's loops, and the controller

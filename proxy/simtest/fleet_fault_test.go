@@ -3,10 +3,10 @@ package simtest
 import (
 	"time"
 
-	"ringmain/internal/simredis"
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/topology"
+	"ringmain/internal/testkit/simredis"
 	"ringmain/resp"
-	"ringmain/topology"
 )
 
 // The kinds of faults. A kind whose name ends in Again is the same fault once more, so that it is

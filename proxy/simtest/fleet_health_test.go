@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/health"
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
 	"ringmain/resp"
 )
 

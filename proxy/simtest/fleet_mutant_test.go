@@ -12,11 +12,11 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/history"
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/topology"
+	"ringmain/internal/testkit/history"
 	"ringmain/resp"
 	"ringmain/router"
-	"ringmain/topology"
 )
 
 // alteredWorld is a topology.World with mistakes. Each function that is not nil replaces the method

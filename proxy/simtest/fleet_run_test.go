@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/topology"
+	"ringmain/internal/pools/topology"
 )
 
 const clientCount = 8

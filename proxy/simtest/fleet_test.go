@@ -7,15 +7,15 @@ import (
 	"log/slog"
 	"time"
 
-	"ringmain/backend"
 	"ringmain/health"
-	"ringmain/internal/history"
-	"ringmain/ioloop"
-	"ringmain/ioloop/sim"
+	"ringmain/internal/backend"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/ioloop/sim"
+	"ringmain/internal/pools/topology"
+	"ringmain/internal/testkit/history"
 	"ringmain/proxy"
 	"ringmain/resp"
 	"ringmain/router"
-	"ringmain/topology"
 )
 
 // A fleet is a pool that reroutes: its servers, and a proxy in front of them that may be killed and restarted.

@@ -3,8 +3,8 @@ package simtest
 import (
 	"strings"
 
-	"ringmain/internal/history"
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/testkit/history"
 	"ringmain/resp"
 )
 

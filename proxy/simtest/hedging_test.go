@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/ioloop"
-	"ringmain/metric"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/metric"
 	"ringmain/proxy"
 	"ringmain/proxy/hedge"
 	"ringmain/resp"

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/ioloop/sim"
+	"ringmain/internal/ioloop/sim"
 	"ringmain/proxy"
 	"ringmain/proxy/scripts"
 	"ringmain/router"

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/backend"
-	"ringmain/ioloop"
+	"ringmain/internal/backend"
+	"ringmain/internal/ioloop"
 	"ringmain/proxy"
 	"ringmain/router"
 )

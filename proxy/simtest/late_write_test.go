@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/ioloop/sim"
+	"ringmain/internal/ioloop/sim"
 )
 
 // overdueWrite makes a client set k to v1. The network holds the write back until its reply is late. At this moment, the

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
 	"ringmain/resp"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"unsafe"
 
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
 	"ringmain/proxy"
 	"ringmain/proxy/near"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
 	"ringmain/proxy"
 	"ringmain/proxy/near"
 	"ringmain/resp"

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
 	"ringmain/resp"
 )
 

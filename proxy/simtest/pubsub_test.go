@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
 	"ringmain/resp"
 )
 

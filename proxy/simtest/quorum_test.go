@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/simredis"
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/testkit/simredis"
 	"ringmain/proxy"
 	"ringmain/resp"
 )

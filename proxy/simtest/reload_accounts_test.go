@@ -3,7 +3,7 @@ package simtest
 import (
 	"time"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/proxy/users"
 )
 

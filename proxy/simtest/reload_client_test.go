@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/history"
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/testkit/history"
 	"ringmain/resp"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/config"
-	"ringmain/internal/history"
-	"ringmain/ioloop"
+	"ringmain/internal/config"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/testkit/history"
 	"ringmain/resp"
 	"ringmain/router"
 )

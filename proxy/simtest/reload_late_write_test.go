@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/config"
-	"ringmain/ioloop/sim"
+	"ringmain/internal/config"
+	"ringmain/internal/ioloop/sim"
 )
 
 // reloadScript is a script in which the list of servers can change.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/config"
+	"ringmain/internal/config"
 	"ringmain/router"
 )
 

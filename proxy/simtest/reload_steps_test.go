@@ -3,9 +3,9 @@ package simtest
 import (
 	"slices"
 
-	"ringmain/backend"
-	"ringmain/config"
-	"ringmain/discovery"
+	"ringmain/internal/backend"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/discovery"
 	"ringmain/proxy"
 	"ringmain/proxy/servers"
 	"ringmain/router"

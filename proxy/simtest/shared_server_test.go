@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/backend"
-	"ringmain/config"
-	"ringmain/ioloop"
+	"ringmain/internal/backend"
+	"ringmain/internal/config"
+	"ringmain/internal/ioloop"
 	"ringmain/proxy"
 	"ringmain/router"
 )

@@ -3,7 +3,7 @@ package simtest
 import (
 	"time"
 
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
 )
 
 // tap wraps the handler of a connection from a core to a server. It sees the traffic between them, and can change it if it

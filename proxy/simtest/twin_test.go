@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/simredis"
-	"ringmain/ioloop"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/testkit/simredis"
 	"ringmain/resp"
 )
 

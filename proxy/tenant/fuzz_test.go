@@ -7,7 +7,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/resp"
 )
 

@@ -3,7 +3,7 @@ package tenant
 import (
 	"bytes"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/resp"
 )
 

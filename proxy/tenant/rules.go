@@ -3,7 +3,7 @@ package tenant
 import (
 	"strings"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 )
 
 // rule says how accounts with a key_prefix can use a command. The zero value refuses the command.

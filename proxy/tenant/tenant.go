@@ -9,7 +9,7 @@ package tenant
 import (
 	"bytes"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/resp"
 )
 

@@ -9,7 +9,7 @@ import (
 	"crypto/subtle"
 	"sync/atomic"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 	"ringmain/proxy/tenant"
 )
 

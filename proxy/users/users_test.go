@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"ringmain/command"
+	"ringmain/internal/command"
 )
 
 func twoUsers() *Set {

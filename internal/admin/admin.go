@@ -1,0 +1,143 @@
+// Package admin is the HTTP server for monitoring and operators: probes, metrics, the dashboard, and the API for
+// operators, for example to drain a server or to reload the configuration.
+//
+// Each event loop has its own counters, which no other goroutine reads. When metrics are requested, each loop makes a
+// copy of its counters.
+package admin
+
+import (
+	"context"
+	"crypto/sha256"
+	"log/slog"
+	"maps"
+	"net"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"ringmain/internal/admin/dashboard"
+	"ringmain/internal/metric/hotkeys"
+)
+
+// Loop is an event loop.
+type Loop interface {
+	// Post calls f on the event loop. If the loop does not accept the call, Post returns false, and f will not be called.
+	// Any goroutine may call Post. It does not block.
+	Post(f func()) bool
+	// Stats returns a copy of the loop's counters. It is called on the loop.
+	Stats() LoopStats
+	// HotKeys returns the hottest keys on this loop for each measure, for example those with the most commands and those
+	// with the most bytes. It is called on the loop.
+	HotKeys(measures ...hotkeys.Measure) hotkeys.Counts
+}
+
+// Options are the parameters of New.
+type Options struct {
+	// Version is the version of Ringmain.
+	Version string
+	Loops   []Loop
+	// Families has the names of the command families, in the order of LoopStats.Commands. A family is a group of commands
+	// that are counted together. Servers returns the names of the servers, in the order of LoopStats.Servers. If an
+	// element has empty names, there is no server at its index. All these names become labels of the metrics, and each
+	// label needs memory. So the names must never come from clients. Any goroutine may call Servers.
+	Families []string
+	Servers  func() []Server
+	// Process returns the counters of the whole process. Any goroutine may call it. It may be nil.
+	Process func() ProcessStats
+	// Operator executes the requests of operators. If it is nil, there is no API.
+	Operator Operator
+	// Configuration lets operators see and reload the configuration. It may be nil.
+	Configuration Configuration
+	// Activity reports what clients do. It may be nil.
+	Activity Activity
+	// Token is required for every change through the API. If it is empty, changes are refused.
+	Token string
+	Log   *slog.Logger
+}
+
+// Server identifies a server by its pool and its name in this pool.
+type Server struct{ Pool, Node string }
+
+// Admin responds to HTTP requests. Any goroutine may call its methods.
+type Admin struct {
+	opt         Options
+	loops       []*loopState
+	reader      *reader[loopCounters]
+	keyReader   *reader[hotkeys.Counts]
+	registry    *prometheus.Registry
+	phase       atomic.Int32
+	all, probes http.Handler                      // the handlers for Serve and ServeProbes
+	token       atomic.Pointer[[sha256.Size]byte] // SHA-256 of the token, nil if there is none
+	last        lastFigures
+}
+
+// New returns an Admin. It starts nothing.
+func New(opt Options) *Admin {
+	a := &Admin{opt: opt, registry: prometheus.NewRegistry()}
+	a.SetToken(opt.Token)
+	a.opt.Token = ""
+	for i, l := range opt.Loops {
+		a.loops = append(a.loops, newLoopState(i, l))
+	}
+	a.reader = newReader(a.loops, (*loopState).counters)
+	a.keyReader = newReader(a.loops, (*loopState).hotKeys)
+	probes := map[string]http.Handler{
+		"/livez":   http.HandlerFunc(a.livez),
+		"/readyz":  http.HandlerFunc(a.readyz),
+		"/metrics": a.metrics(),
+	}
+	a.probes = addSafetyHeaders(guard(probes))
+	everything := map[string]http.Handler{
+		"/":        http.HandlerFunc(index),
+		"/version": http.HandlerFunc(a.version),
+	}
+	maps.Copy(everything, dashboard.Files())
+	maps.Copy(everything, probes)
+	a.all = addSafetyHeaders(localOnly(a.withAPI(guard(everything))))
+	return a
+}
+
+// SetToken replaces the token. If it is empty, all changes are refused.
+func (a *Admin) SetToken(token string) {
+	if token == "" {
+		a.token.Store(nil)
+		return
+	}
+	digest := sha256.Sum256([]byte(token))
+	a.token.Store(&digest)
+}
+
+// Serve responds to requests on the listener l until ctx ends, and then closes l. The address of l must be reachable
+// from this machine only, because Serve also offers the API for operators. Serve returns nil when all its goroutines
+// have ended, or an error if it cannot continue.
+func (a *Admin) Serve(ctx context.Context, l net.Listener) error { return a.serve(ctx, l, a.all) }
+
+// ServeProbes is like Serve, but the address of l can be reachable from other machines. ServeProbes
+// only responds to requests for probes and metrics.
+func (a *Admin) ServeProbes(ctx context.Context, l net.Listener) error {
+	return a.serve(ctx, l, a.probes)
+}
+
+// Alive reports whether all event loops respond. The probe /livez checks the same.
+func (a *Admin) Alive() bool {
+	for _, l := range a.loops {
+		if l.blocked() {
+			return false
+		}
+	}
+	return true
+}
+
+// The phases of the process.
+const (
+	starting int32 = iota
+	ready
+	draining
+)
+
+// SetReady makes /readyz succeed, because clients can connect now. It has no effect after SetDraining.
+func (a *Admin) SetReady() { a.phase.CompareAndSwap(starting, ready) }
+
+// SetDraining makes /readyz fail, because the process is stopping and clients should no longer connect.
+func (a *Admin) SetDraining() { a.phase.Store(draining) }

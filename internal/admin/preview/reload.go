@@ -1,0 +1,129 @@
+package preview
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"ringmain/internal/config"
+)
+
+// atRestart is an effect of all changes that need a restart.
+const atRestart = "All clients are disconnected when you restart Ringmain."
+
+// duringReload returns sentences about what clients would notice while Ringmain applies the changes. They are only true if a
+// reload can make the changes.
+func duringReload(current, next *config.Config, changes []config.Change) []string {
+	s := newSentences()
+	drained := drainedPools(current, next)
+	for _, name := range drained {
+		s.add("During the reload, new commands for %s wait until Ringmain has the replies to the earlier ones. Commands that take longer than timeouts.request can return UNCERTAIN.", "pool "+name)
+		s.add("Clients that are waiting in a blocking command, such as BLPOP, get the error UNBLOCKED from %s.", "pool "+name)
+		s.add("Clients that watch keys of %s with WATCH get nil from EXEC, as if the keys had changed.", "pool "+name)
+	}
+	replaced := current.ReplacedPools(next)
+	for _, name := range slices.Sorted(maps.Keys(replaced)) {
+		if current.Pools[name].Reroutes() && next.Pools[name].Reroutes() {
+			s.add("If a server is down or drained during the reload, Ringmain deletes its data in %s when it is used again.", "pool "+name)
+		}
+	}
+	s.subscribers(current, next)
+	for i, l := range next.Listeners {
+		if k := sameListener(current, l); k >= 0 && usesDatabase(next, next.Listeners[i]) && !usesDatabase(current, current.Listeners[k]) {
+			s.add("Clients of %s are disconnected if they have selected a database with SELECT.", l.Address)
+		}
+	}
+	nearChanges := slices.ContainsFunc(changes, func(c config.Change) bool { return strings.Contains(c.Path, ".near_cache.") })
+	if hasNearCache(current) && hasNearCache(next) && (nearChanges || len(drained) > 0) {
+		s.add("All near caches are empty at first, so the servers get more reads for a while.", "")
+	}
+	s.quorums(current, next)
+	before, after := quorumsByPattern(current), quorumsByPattern(next)
+	for _, p := range next.Patterns() {
+		if key := (patternKey{p.Kind, p.Keys}); before[key] == "" && after[key] != "" {
+			s.add("Transactions return EXECABORT if they have already queued a command on a key that matches %s.", quote(p.Keys))
+		}
+	}
+	return s.list()
+}
+
+// drainedPools returns the names of the pools whose servers or keys a reload would change. Ringmain first waits for the
+// replies to all commands that it has sent to such a pool. Pools that are only in next are not in the result.
+func drainedPools(current, next *config.Config) []string {
+	drained := current.ReplacedPools(next)
+	for name, before := range current.Pools {
+		if after := next.Pools[name]; after != nil && !config.SameNodes(before, after) {
+			drained[name] = true
+		}
+	}
+	for _, r := range slices.Concat(current.Routes, next.Routes, []config.Route{{}}) { // the empty Route stands for keys that match no prefix
+		if from, to := current.PoolFor(r.Prefix), next.PoolFor(r.Prefix); from != to {
+			drained[from], drained[to] = true, true
+		}
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(drained)), func(name string) bool { return current.Pools[name] == nil })
+}
+
+// sameListener returns the index of the listener in c that has the same address and the same pool as l, or -1. The clients of
+// this listener stay connected during a reload.
+func sameListener(c *config.Config, l config.Listener) int {
+	return slices.IndexFunc(c.Listeners, func(other config.Listener) bool {
+		return config.SameAddress(other.Address, l.Address) && other.Pool == l.Pool
+	})
+}
+
+// subscribers adds a sentence for each pool in which clients have to subscribe again. Clients subscribe in the pool of their
+// listener. If it has none, they subscribe in the default pool.
+func (s *sentences) subscribers(current, next *config.Config) {
+	replaced := current.ReplacedPools(next)
+	for _, l := range next.Listeners {
+		if sameListener(current, l) < 0 {
+			continue
+		}
+		from, to := l.Pool, l.Pool
+		if l.Pool == "" {
+			from, to = current.PoolFor(""), next.PoolFor("")
+		}
+		if from != to || replaced[to] {
+			s.add("Subscribers can miss messages for a few milliseconds, until the servers of %s have confirmed the subscriptions.", "pool "+to)
+		}
+	}
+}
+
+// usesDatabase reports whether clients of a listener can use a pool with the setting database. Such clients cannot select
+// another database.
+func usesDatabase(c *config.Config, l config.Listener) bool {
+	pools := []string{l.Pool}
+	if l.Pool == "" {
+		pools[0] = c.PoolFor("")
+		for _, r := range c.Routes {
+			pools = append(pools, r.Pool)
+		}
+	}
+	return slices.ContainsFunc(pools, func(name string) bool { return c.Pools[name] != nil && c.Pools[name].Database != 0 })
+}
+
+func hasNearCache(c *config.Config) bool {
+	for _, p := range c.Pools {
+		if len(p.NearCache.Keys) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// quorums adds sentences about quorums that change or end.
+func (s *sentences) quorums(current, next *config.Config) {
+	for _, name := range slices.Sorted(maps.Keys(current.Quorums)) {
+		before, after := current.Quorums[name], next.Quorums[name]
+		if current.SameQuorum(next, name) {
+			continue
+		}
+		if after != nil && before.Embedded == 0 && after.Embedded == 0 &&
+			(before.SetHash() != after.SetHash() || current.SettingsHash(name) != next.SettingsHash(name)) {
+			s.add("Before the reload, run `ringmain quorum change` for %s. From then on, clients get LOCKSET errors for its locks and counters until the reload. "+
+				"They get no new locks until the earlier ones have ended.", "quorum "+name)
+		}
+		s.add("During the reload, clients that wait for a lock of %s with RINGMAIN.LOCK get NOQUORUM.", "quorum "+name)
+	}
+}

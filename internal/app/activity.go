@@ -1,0 +1,73 @@
+package app
+
+import (
+	"context"
+	"strings"
+
+	"ringmain/internal/admin"
+	"ringmain/proxy"
+)
+
+// activity implements admin.Activity.
+type activity struct{ app *App }
+
+const (
+	// Operators see up to shownSlow slow commands, and up to shownClients clients of each event loop.
+	shownSlow    = 50
+	shownClients = 50
+)
+
+// Public implements admin.Activity. The activity contains names of keys. If no listener requires a login or a client
+// certificate, everybody can read all keys anyway. So in this case, everybody can also see the activity without the
+// operators' token. But if there is a listener on a Unix socket, Public returns false, because the permissions of the
+// socket's file decide who can connect.
+func (a activity) Public() bool {
+	cfg := a.app.cfg()
+	for _, l := range cfg.Listeners {
+		if cfg.RequiresLogin(l) || l.Secure.ClientCAFile != "" || strings.HasPrefix(l.Address, "unix:") {
+			return false
+		}
+	}
+	return true
+}
+
+// SlowCommands implements admin.Activity.
+func (a activity) SlowCommands() []admin.SlowCommand {
+	list := []admin.SlowCommand{}
+	for _, c := range a.app.proxy.Local.Records.Slow(shownSlow) {
+		list = append(list, admin.SlowCommand{At: c.At.UTC(), Seconds: c.Took.Seconds(), Args: c.Args, Address: c.Client, Name: c.Name})
+	}
+	return list
+}
+
+// Clients implements admin.Activity.
+func (a activity) Clients(ctx context.Context) admin.ClientList {
+	parts := make(chan []proxy.ClientInfo, len(a.app.loops))
+	asked := 0
+	for _, w := range a.app.loops {
+		if w.loop.Post(func() { parts <- w.core.SampleClients(shownClients) }) {
+			asked++
+		}
+	}
+	list := admin.ClientList{Connected: a.app.clients(), Clients: []admin.Client{}}
+	for range asked {
+		select {
+		case part := <-parts:
+			for _, c := range part {
+				list.Clients = append(list.Clients, admin.Client{
+					ID: c.ID, Address: c.Address, Name: c.Name, User: c.User, Library: c.Library, Command: c.Command,
+					Age: c.Age.Seconds(), Idle: c.Idle.Seconds(), Bytes: c.Memory,
+				})
+			}
+		case <-ctx.Done():
+			return list
+		}
+	}
+	return list
+}
+
+// Locks implements admin.Activity.
+func (a activity) Locks(ctx context.Context) (*admin.LockList, error) { return a.app.quorums.List(ctx) }
+
+// Events implements admin.Activity.
+func (a activity) Events() []admin.Event { return a.app.events.latest() }

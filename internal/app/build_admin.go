@@ -1,0 +1,135 @@
+package app
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+
+	"ringmain/internal/admin"
+	"ringmain/internal/metric"
+	"ringmain/internal/metric/hotkeys"
+	"ringmain/proxy"
+)
+
+// buildAdmin starts the HTTP servers and the background tasks. When Ringmain stops, the HTTP servers and the tasks
+// continue until all clients are disconnected. If an address is already in use, buildAdmin returns an error.
+func (a *App) buildAdmin() error {
+	a.admin = admin.New(admin.Options{
+		Version: Version, Loops: a.adminLoops(), Families: proxy.Families(), Servers: a.pools.Servers,
+		Process: a.processStats, Operator: a.pools.Operator(), Configuration: a.configuration(), Activity: activity{a}, Token: a.cfg().Admin.Token.Reveal(), Log: a.log,
+	})
+	a.startTasks()
+	servers, err := a.planHTTP(a.cfg())
+	if err != nil {
+		return err
+	}
+	a.useHTTP(a.cfg(), servers)
+	return nil
+}
+
+// startTasks starts all goroutines that serve neither clients nor HTTP.
+func (a *App) startTasks() {
+	ctx, cancel := context.WithCancel(context.Background())
+	a.taskCtx = ctx
+	a.onStop(func() error {
+		cancel()
+		a.tasks.Wait()
+		return nil
+	})
+	a.background(a.watch)
+	a.background(a.passwords.Follow)
+	a.background(a.awaitReloads)
+	a.background(a.freeMemoryWhenQuiet(a.proxy.Peers))
+	a.runExporter(a.tracer.exporter)
+	for _, work := range a.pools.Start(a.poolLoops()) {
+		a.background(work)
+	}
+	a.background(a.quorums.SearchPools)
+}
+
+// watch checks whether the event loops respond. If the service manager has a watchdog (sd_watchdog_enabled(3)), watch
+// notifies it as long as all loops respond.
+func (a *App) watch(ctx context.Context) error {
+	var work sync.WaitGroup
+	defer work.Wait()
+	interval, err := daemon.SdWatchdogEnabled(false)
+	if err != nil {
+		a.log.Warn("the watchdog of the service manager is not notified", "cause", err)
+	}
+	if interval > 0 {
+		work.Go(func() { a.feedWatchdog(ctx, interval/2) })
+	}
+	a.admin.Watch(ctx)
+	return nil
+}
+
+// feedWatchdog notifies the service manager's watchdog at regular intervals, as long as the event loops respond.
+func (a *App) feedWatchdog(ctx context.Context, every time.Duration) {
+	tick := time.NewTicker(every)
+	defer tick.Stop()
+	for {
+		if a.admin.Alive() {
+			a.notify(daemon.SdNotifyWatchdog)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// background runs f on a goroutine until the App stops. If f returns an error, the App stops.
+func (a *App) background(f func(context.Context) error) {
+	a.tasks.Go(func() {
+		if err := f(a.taskCtx); err != nil {
+			a.fail(err)
+		}
+	})
+}
+
+func (a *App) adminLoops() []admin.Loop {
+	var list []admin.Loop
+	for _, w := range a.loops {
+		list = append(list, w)
+	}
+	return list
+}
+
+// Post implements admin.Loop.
+func (w *worker) Post(f func()) bool { return w.loop.Post(f) }
+
+// Stats implements admin.Loop.
+func (w *worker) Stats() admin.LoopStats {
+	counted := w.core.Stats()
+	stats := admin.LoopStats{
+		Clients: counted.Clients, Near: counted.Near, Connected: counted.Connected, Commands: counted.Commands,
+		Iterations: w.loop.Iterations(), Posted: w.loop.Posted(), Buffers: w.loop.Memory(),
+	}
+	for _, s := range counted.Servers {
+		stats.Servers = append(stats.Servers, admin.ServerStats{Server: s.Server, Down: s.Down, InFlight: s.InFlight, Queued: s.Queued, Dedicated: s.Dedicated})
+	}
+	stats.Quorums = w.quorums.StatsOn(w.loop)
+	return stats
+}
+
+// HotKeys implements admin.Loop.
+func (w *worker) HotKeys(measures ...hotkeys.Measure) hotkeys.Counts {
+	return w.core.HotKeys(measures...)
+}
+
+// processStats returns the counters that do not come from the event loops.
+func (a *App) processStats() admin.ProcessStats {
+	stats := admin.ProcessStats{Accepted: uint64(a.nextID.last.Load()), BufferLimit: int(a.cfg().Limits.Memory), FailedUpgrades: uint64(a.takeover.failed.Load()), Reloads: a.reloadStats()}
+	stats.Traces = admin.TraceStats{Sent: a.tracer.counts.Sent.Load(), Dropped: a.tracer.counts.Dropped.Load(), Failed: a.tracer.counts.Failed.Load()}
+	stats.Refused[metric.RefusedMaxClients] = uint64(a.refused.Load())
+	stats.Refused[metric.RefusedTLS] = uint64(a.refusedTLS.Load())
+	for _, n := range stats.Refused {
+		stats.Accepted += n
+	}
+	cached := a.pools.NearStats()
+	stats.NearBytes, stats.NearInvalidated = cached.Bytes, cached.Invalidated
+	return stats
+}

@@ -1,0 +1,111 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"ringmain/internal/config"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools"
+	"ringmain/internal/quorums"
+	"ringmain/proxy"
+	"ringmain/resp"
+)
+
+// buildLoops creates and starts the event loops.
+func (a *App) buildLoops() error {
+	memory := proxy.NewMemory(int(a.cfg().Limits.Memory), a.cfg().Loops)
+	peers := &a.peers
+	exporter, err := a.newExporter(a.cfg())
+	if err != nil {
+		return err
+	}
+	a.tracer.exporter = exporter
+	cfg := &proxy.Config{
+		Limits:     clientLimits(a.cfg()),
+		QuorumKeys: a.quorums.QuorumKeys(), Locks: a.quorums.Locks(),
+		Local: a.answers(memory, peers), Memory: memory, Peers: peers, Traces: exporter.Queue(), Log: a.log,
+	}
+	a.pools.Configure(cfg)
+	a.proxy = cfg
+	for range a.cfg().Loops {
+		loop, err := newLoop()
+		if err != nil {
+			return fmt.Errorf("event loop: %w", err)
+		}
+		a.run(&worker{loop: loop, core: proxy.NewCore(loop, cfg), quorums: a.quorums})
+	}
+	return nil
+}
+
+// clientLimits returns the limits that a configuration sets for each client.
+func clientLimits(cfg *config.Config) proxy.Limits {
+	return proxy.Limits{
+		Request: resp.Limits{
+			Request:   int(cfg.Limits.Request),
+			Arguments: cfg.Limits.Arguments,
+			Bulk:      resp.MaxBulk, Inline: resp.MaxInline,
+		},
+		ClientOutput: int(cfg.Limits.ClientOutput),
+		ClientStall:  time.Duration(cfg.Timeouts.ClientStall),
+	}
+}
+
+// run runs an event loop until the App stops.
+func (a *App) run(w *worker) {
+	a.loops = append(a.loops, w)
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan struct{})
+	a.work.Go(func() {
+		defer close(ended)
+		if err := w.loop.Run(ctx); err != nil {
+			a.fail(err)
+		}
+	})
+	a.onStop(func() error {
+		closing, stop := context.WithTimeout(context.Background(), time.Second)
+		ioloop.PostWithRetry(closing, w.loop, w.core.Close)
+		stop()
+		cancel()
+		<-ended
+		return nil
+	})
+}
+
+// buildPools finds the servers of the pools.
+func (a *App) buildPools() (err error) {
+	badge := ""
+	if a.takeover.predecessor != nil {
+		badge = a.takeover.predecessor.Badge
+	}
+	a.pools, err = pools.New(pools.Settings{Badge: badge, Config: a.cfg(), Passwords: a.passwords, Incarnation: a.incarnation, OnQuorum: a.quorums.OpenStore, QuorumKeys: quorums.KeysIn, Background: a.background, Log: a.log})
+	a.onStop(a.pools.Close)
+	a.quorums.UsePools(a.pools)
+	return err
+}
+
+// buildQuorums prepares the quorums. They start after the event loops.
+func (a *App) buildQuorums() (err error) {
+	inherited := ""
+	if a.takeover.predecessor != nil {
+		inherited = a.takeover.predecessor.Rules
+	}
+	a.quorums, err = quorums.New(quorums.Settings{Inherited: inherited, Config: a.cfg(), Passwords: a.passwords, ClientName: "ringmain-" + a.incarnation, Log: a.log})
+	a.onStop(a.quorums.Close)
+	return err
+}
+
+func (a *App) ioloops() (list []ioloop.Loop) {
+	for _, w := range a.loops {
+		list = append(list, w.loop)
+	}
+	return list
+}
+
+func (a *App) poolLoops() (list []pools.Loop) {
+	for _, w := range a.loops {
+		list = append(list, pools.Loop{Loop: w.loop, Core: w.core})
+	}
+	return list
+}

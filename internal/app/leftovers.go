@@ -1,0 +1,24 @@
+package app
+
+import (
+	"context"
+
+	"ringmain/internal/admin"
+)
+
+// CleanLeftovers implements admin.Configuration. Reloads and upgrades wait until it has returned. Any goroutine may call it.
+func (a *App) CleanLeftovers(_ context.Context, pool string, remove bool) ([]admin.Copies, error) {
+	r := &a.reloading
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := r.ready(); err != nil {
+		return nil, err
+	}
+	found, err := a.pools.CleanLeftovers(r.checking, pool, remove)
+	for _, c := range found {
+		if remove && c.Keys > 0 {
+			a.log.Info("leftovers deleted on request", "pool", pool, "node", c.Node, "keys", c.Keys)
+		}
+	}
+	return found, err
+}

@@ -1,0 +1,37 @@
+package app
+
+import (
+	"ringmain/internal/admin/preview"
+	"ringmain/proxy/mixed"
+)
+
+// Preview returns what Reload would change, as a *preview.Preview. Any goroutine may call it. A preview needs much CPU
+// time. So only one preview is made at a time, and the event loops can use the other CPUs.
+func (a *App) Preview() (any, error) {
+	a.reloading.previewing.Lock()
+	defer a.reloading.previewing.Unlock()
+	next, err := a.reloading.Load()
+	if err != nil {
+		return nil, err
+	}
+	p, err := preview.Compare(a.cfg(), next)
+	if err != nil {
+		return nil, err
+	}
+	p.Refused = append(p.Refused, a.pools.RefusedNow(next)...)
+	found, unchecked := a.peers.MixedKeys()
+	p.MixedKeys, p.Unchecked = keyUses(found), keyUses(unchecked)
+	if !(activity{a}).Public() { // a preview needs no token, so it must not have names of keys
+		for i := range p.MixedKeys {
+			p.MixedKeys[i].Detail = "(the log names the keys)"
+		}
+	}
+	return p, nil
+}
+
+func keyUses(findings []mixed.Finding) (uses []preview.KeyUse) {
+	for _, f := range findings {
+		uses = append(uses, preview.KeyUse{Pool: f.Pool, Kind: f.Kind.String(), Name: f.Name, Detail: f.Detail, Count: f.Count})
+	}
+	return uses
+}

@@ -1,0 +1,227 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ringmain/internal/admin"
+	"ringmain/internal/config"
+	"ringmain/internal/ioloop"
+)
+
+// Source says how a running App gets a new configuration, and when.
+type Source struct {
+	// Load reads the configuration again.
+	Load func() (*config.Config, error)
+	// CanLoad returns an error if neither Load nor a new process can read the configuration again. It may be nil.
+	CanLoad func() error
+	// Log applies the settings of the log.
+	Log func(config.Log)
+	// The channel Hangups gets a value for each SIGHUP to the process. The App then reloads the configuration.
+	Hangups <-chan os.Signal
+	// If File is not "", the App also reloads the configuration when the file at this path changes. Contents is the text
+	// of the first configuration. The App compares the file with it, to notice the first change.
+	File     string
+	Contents []byte
+}
+
+// reloading is the state of reloads.
+type reloading struct {
+	Source
+	// mu is locked during a reload. When stopped is set, no more reloads are possible.
+	mu      sync.Mutex
+	stopped bool
+	// serving is set when clients can connect. Before that, no reloads are possible.
+	serving bool
+	// If a reload would move keys to other servers, Ringmain first searches these servers for old copies of the keys. This
+	// can take long. The field checking is the context of this search. When Ringmain stops, it calls giveUp to end this
+	// context.
+	checking context.Context
+	giveUp   context.CancelFunc
+	// previewing is locked during a Preview.
+	previewing sync.Mutex
+
+	applied, refused atomic.Uint64 // how many new configurations were applied, and how many were refused
+	last             atomic.Pointer[admin.ConfigState]
+}
+
+// ReloadFrom lets operators reload the configuration. Call it before Run.
+func (a *App) ReloadFrom(s Source) { a.reloading.Source = s }
+
+// Reload reads the configuration again, and applies it completely or not at all. It returns what has changed. When Reload
+// returns without an error, all event loops use the new configuration. If clients would see old copies of keys with the
+// new configuration, Reload refuses this configuration, unless force is set. Any goroutine may call Reload.
+func (a *App) Reload(_ context.Context, force bool) ([]admin.ConfigChange, error) {
+	r := &a.reloading
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := r.ready(); err != nil {
+		a.log.Warn("configuration not reloaded", "cause", err)
+		return nil, err
+	}
+	var changes []config.Change
+	next, err := r.Load()
+	if err == nil {
+		changes, err = a.apply(next, force)
+	}
+	a.recordReload(changes, err)
+	if err != nil {
+		return nil, admin.Refused("%v", err)
+	}
+	var list []admin.ConfigChange
+	for _, c := range changes {
+		list = append(list, admin.ConfigChange{Key: c.Path, Before: c.Before, After: c.After})
+	}
+	return list, nil
+}
+
+// ready returns an error if no reload is possible now. mu must be locked.
+func (r *reloading) ready() error {
+	switch {
+	case !r.serving:
+		return admin.Refused("Ringmain is still starting")
+	case r.stopped:
+		return admin.Refused("Ringmain is stopping, or a new process takes over")
+	}
+	return nil
+}
+
+// Clean implements admin.Configuration. Any goroutine may call it.
+func (a *App) Clean(_ context.Context, pool string, remove bool) ([]admin.Copies, error) {
+	r := &a.reloading
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := r.ready(); err != nil {
+		return nil, err
+	}
+	next, err := r.Load()
+	if err == nil {
+		err = a.canChangeTo(next)
+	}
+	if err != nil {
+		return nil, admin.Refused("%v", err)
+	}
+	return a.pools.Clean(r.checking, next, pool, remove)
+}
+
+// checkCopies is called before an upgrade. It reads the configuration that the new process would use. If clients would see
+// old copies of keys with this configuration, checkCopies returns an error. Otherwise, it returns the badge for the new process,
+// or "" if it cannot read the configuration: see offer.Badge. reloading.mu must be locked.
+func (a *App) checkCopies() (badge string, err error) {
+	if a.reloading.Load == nil {
+		return "", nil
+	}
+	next, err := a.reloading.Load()
+	if err != nil {
+		a.log.Info("upgrade: this version cannot read the configuration, so the new process takes over only if no keys move")
+		return "", nil
+	}
+	if err := a.cfg().CheckUpgrade(next); err != nil {
+		return "", err
+	}
+	change, err := a.pools.CheckUpgrade(a.reloading.checking, next)
+	if err != nil {
+		return "", err
+	}
+	return a.pools.BadgeAfter(change), nil
+}
+
+// startReloading allows reloads from now on.
+func (a *App) startReloading() {
+	a.reloading.mu.Lock()
+	defer a.reloading.mu.Unlock()
+	a.reloading.serving = true
+}
+
+// canChangeTo returns an error if some changes in the new configuration need a restart of Ringmain. The error lists these
+// changes.
+func (a *App) canChangeTo(next *config.Config) error {
+	var errs []error
+	for _, c := range a.cfg().Changes(next) {
+		if advice := a.cfg().NeedsRestart(next, c); advice != "" {
+			errs = append(errs, fmt.Errorf("%s cannot change while Ringmain runs: %s", c.Path, advice))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Config returns the configuration in force and the latest reload. Any goroutine may call it.
+func (a *App) Config() admin.ConfigState {
+	state := *a.reloading.last.Load()
+	cfg := a.cfg()
+	state.Config = cfg.Tree()
+	for _, warning := range cfg.Warnings {
+		state.Warnings = append(state.Warnings, warning.Error())
+	}
+	return state
+}
+
+// configuration returns the App as the admin.Configuration of the HTTP server, and prepares reloads. It returns nil if
+// the configuration cannot be reloaded.
+func (a *App) configuration() admin.Configuration {
+	a.reloading.checking, a.reloading.giveUp = context.WithCancel(context.Background())
+	a.reloading.last.Store(&admin.ConfigState{Since: a.started})
+	if a.reloading.Load == nil {
+		return nil
+	}
+	return a
+}
+
+func (a *App) reloadStats() admin.ReloadStats {
+	r := &a.reloading
+	last := r.last.Load()
+	return admin.ReloadStats{Applied: r.applied.Load(), Refused: r.refused.Load(), Since: last.Since, LastFailed: last.Attempt != nil && last.Attempt.Error != ""}
+}
+
+// recordReload logs and counts a reload.
+func (a *App) recordReload(changes []config.Change, err error) {
+	r, now := &a.reloading, time.Now()
+	state := *r.last.Load()
+	state.Attempt = &admin.ReloadAttempt{At: now}
+	if err != nil {
+		state.Attempt.Error = err.Error()
+		r.refused.Add(1)
+		for line := range strings.Lines(err.Error()) {
+			a.log.Error("configuration not reloaded: the earlier one stays in force", "cause", strings.TrimSpace(line))
+		}
+	} else {
+		r.applied.Add(1)
+		if len(changes) > 0 {
+			state.Since = now
+		}
+		for _, c := range changes {
+			a.log.Info("configuration changed", "key", c.Path, "before", c.Before, "after", c.After)
+		}
+		a.log.Info("configuration reloaded", "changes", len(changes))
+	}
+	r.last.Store(&state)
+}
+
+// stopReloading waits until the current reload has ended, if there is one. From then on, all reloads are refused.
+func (a *App) stopReloading() {
+	a.reloading.giveUp()
+	a.reloading.mu.Lock()
+	defer a.reloading.mu.Unlock()
+	a.reloading.stopped = true
+}
+
+// onAllLoops calls f on every event loop, and returns when all these calls have returned.
+func (a *App) onAllLoops(f func(*worker)) {
+	var remaining sync.WaitGroup
+	for _, w := range a.loops {
+		remaining.Add(1)
+		if !ioloop.PostWithRetry(context.Background(), w.loop, func() {
+			defer remaining.Done()
+			f(w)
+		}) {
+			remaining.Done() // the loop has ended, so it will not call f
+		}
+	}
+	remaining.Wait()
+}

@@ -1,0 +1,150 @@
+package app
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"ringmain/internal/config"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools"
+	"ringmain/internal/quorums"
+	"ringmain/internal/tracing"
+	"ringmain/proxy/traces"
+)
+
+// prepared has everything that a new configuration needs and that can fail. Either apply uses it, or discard releases it.
+type prepared struct {
+	pools     *pools.Change
+	exporter  *tracing.Exporter
+	quorums   *quorums.Change
+	listeners *listenerChanges
+	http      []*httpServer
+	undo      []func()
+}
+
+func (p *prepared) discard() {
+	for _, f := range slices.Backward(p.undo) {
+		f()
+	}
+}
+
+// prepare checks a new configuration, and opens its sockets. Nothing changes for clients yet.
+func (a *App) prepare(next *config.Config, changes []config.Change, force bool) (_ *prepared, err error) {
+	p := &prepared{}
+	defer func() {
+		if err != nil {
+			p.discard()
+		}
+	}()
+	// The check continues even if the operator who has requested the reload no longer waits. The check only ends early if
+	// Ringmain stops.
+	if p.pools, err = a.pools.Check(a.reloading.checking, next, force); err != nil {
+		return nil, err
+	}
+	if p.exporter, err = a.nextExporter(next, changes); err != nil {
+		return nil, err
+	}
+	if p.quorums, err = a.quorums.Prepare(a.reloading.checking, next, force); err != nil {
+		return nil, err
+	}
+	p.undo = append(p.undo, p.quorums.Discard)
+	if p.listeners, err = a.planListeners(next); err != nil {
+		return nil, err
+	}
+	p.undo = append(p.undo, p.listeners.abandon)
+	if p.http, err = a.planHTTP(next); err != nil {
+		return nil, err
+	}
+	p.undo = append(p.undo, func() { a.abandonHTTP(p.http) })
+	return p, a.pools.Prepare(a.reloading.checking, p.pools)
+}
+
+// apply makes Ringmain use another configuration. If it returns an error, nothing has changed.
+func (a *App) apply(next *config.Config, force bool) ([]config.Change, error) {
+	changes := a.cfg().Changes(next)
+	if err := a.canChangeTo(next); err != nil {
+		return nil, err
+	}
+	p, err := a.prepare(next, changes, force)
+	if err != nil {
+		return nil, err
+	}
+	// From here on, nothing can fail.
+	a.useSettings(next)
+	p.quorums.Use()
+	a.pools.Use(a.taskCtx, p.pools)
+	a.users = a.useAccounts(next)
+	p.listeners.announce(a, next)
+	a.reconfigureLoops(next, p.exporter.Queue())
+	p.quorums.Finish()
+	a.pools.RemoveUnused(a.taskCtx)
+	a.admission.limit.Store(int64(a.clientLimit(next))) // the limit also depends on the number of servers
+	if p.exporter != a.tracer.exporter {
+		a.runExporter(p.exporter)
+	}
+	p.listeners.finish(a)
+	a.useHTTP(next, p.http)
+	for _, warning := range next.Warnings {
+		if !slices.Contains(a.cfg().Warnings, warning) {
+			a.log.Warn(warning.Error())
+		}
+	}
+	a.current.Store(next)
+	return changes, nil
+}
+
+// useSettings applies the settings that can be changed from this goroutine. For the others, a function must run on each
+// event loop (see reconfigureLoops).
+func (a *App) useSettings(next *config.Config) {
+	current := a.cfg()
+	if next.Log != current.Log {
+		a.reloading.Log(next.Log)
+	}
+	// Clients can also change the following settings with CONFIG SET. A value from CONFIG SET stays in force until the
+	// setting changes in the configuration file.
+	if next.Timeouts.ClientIdle != current.Timeouts.ClientIdle {
+		a.proxy.Local.Records.SetClientIdle(time.Duration(next.Timeouts.ClientIdle))
+	}
+	if next.Slowlog != current.Slowlog {
+		a.proxy.Local.Records.SetSlowLog(time.Duration(next.Slowlog.Threshold), next.Slowlog.Entries)
+	}
+	a.proxy.Memory.SetLimit(int(next.Limits.Memory))
+	a.admin.SetToken(next.Admin.Token.Reveal())
+	for login, password := range next.ServerPasswords() {
+		a.passwords.Change(login, password)
+	}
+}
+
+// reconfigureLoops makes all event loops use the limits and accounts of a configuration.
+func (a *App) reconfigureLoops(next *config.Config, queue *traces.Queue) {
+	cfg, answers := *a.proxy, *a.proxy.Local // copies, because the event loops still use the originals
+	answers.Parameters = a.parameters(next)
+	cfg.Limits, cfg.Local, cfg.Traces = clientLimits(next), &answers, queue
+	a.pools.Reconfigure(&cfg)
+	cfg.QuorumKeys, cfg.QuorumKeysEpoch, cfg.Locks = a.quorums.QuorumKeys(), a.quorums.Epoch(), a.quorums.Locks()
+	a.proxy = &cfg
+	a.onAllLoops(func(w *worker) { w.core.Reconfigure(&cfg) })
+	a.awaitUnblocked()
+}
+
+// A new configuration can forbid commands while clients are still waiting for the replies to such commands. The reload waits for
+// these replies, but no longer than unblockLimit. If the command is a blocking one, Ringmain makes the server end it.
+const unblockLimit = 5 * time.Second
+
+// awaitUnblocked waits until the servers have ended all commands that the new configuration forbids, but no longer than
+// unblockLimit.
+func (a *App) awaitUnblocked() {
+	ctx, cancel := context.WithTimeout(context.Background(), unblockLimit)
+	defer cancel()
+	ended := make(chan struct{}, len(a.loops))
+	for _, w := range a.loops {
+		ioloop.PostWithRetry(ctx, w.loop, func() { w.core.WhenUnblocked(func() { ended <- struct{}{} }) })
+	}
+	for range a.loops {
+		select {
+		case <-ended:
+		case <-ctx.Done():
+		}
+	}
+}

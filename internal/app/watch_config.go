@@ -1,0 +1,75 @@
+package app
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"ringmain/internal/config"
+)
+
+// Ringmain reads the configuration file every watchInterval, to notice changes. If the file has changed, Ringmain does
+// not use the new contents until they have stayed the same for a watchInterval, because another program may still be
+// writing the file.
+const watchInterval = time.Second
+
+// awaitReloads reloads the configuration after each SIGHUP and each change of the configuration file, until ctx ends. It
+// logs all errors.
+func (a *App) awaitReloads(ctx context.Context) error {
+	source := &a.reloading.Source
+	if source.Load == nil {
+		return nil
+	}
+	select {
+	case <-a.Ready():
+	case <-ctx.Done():
+		return nil
+	}
+	var tick <-chan time.Time
+	file := &watchedFile{path: source.File, used: source.Contents}
+	if source.File != "" {
+		ticker := time.NewTicker(watchInterval)
+		defer ticker.Stop()
+		tick = ticker.C
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-source.Hangups:
+			a.reloadBecause(ctx, "SIGHUP")
+		case <-tick:
+			if file.changed() {
+				a.reloadBecause(ctx, "the file has changed")
+			}
+		}
+	}
+}
+
+// watchedFile is the configuration file that Ringmain checks for changes.
+type watchedFile struct {
+	path string
+	used []byte // the contents that were last reported as a change, or read at the start
+	last []byte // the contents at the last call of the method changed
+}
+
+// changed reads the file, and reports whether its contents are new, and have stayed the same since the last call.
+func (f *watchedFile) changed() bool {
+	if (config.File{Path: f.path}).CanReload() != nil {
+		return false
+	}
+	contents, err := config.ReadFile(f.path)
+	complete := err == nil && bytes.Equal(contents, f.last) // an error is normal here: some programs delete the file before they write a new one
+	f.last = contents
+	if !complete || bytes.Equal(contents, f.used) {
+		return false
+	}
+	f.used = contents
+	return true
+}
+
+// reloadBecause reloads the configuration, and logs why.
+func (a *App) reloadBecause(ctx context.Context, why string) {
+	a.log.Info("reloading the configuration", "why", why)
+	_, _ = a.Reload(ctx, false) // Reload logs the error
+}

@@ -1,0 +1,395 @@
+package backend
+
+import (
+	"time"
+
+	"ringmain/internal/ioloop"
+	"ringmain/internal/metric"
+	"ringmain/resp"
+)
+
+type state uint8
+
+const (
+	waiting     state = iota // until it is time to dial again
+	dialling                 // dialling has begun
+	handshaking              // connected, but Ringmain has not sent any client's command yet
+	ready
+	closing // aborted; the loop will call the method Closed before this iteration ends
+	stopped
+)
+
+// Conn is a connection to a server. It sends requests without waiting for the replies to earlier requests. When the
+// connection is lost, Conn reconnects by itself. Conn implements ioloop.Handler.
+type Conn struct {
+	server   *Server
+	protocol int
+	database int
+	index    int // 0, except for additional shared connections (see ParallelConn) and spare connections (see spareIndex)
+	state    state
+	attempt  *attempt // the latest attempt to connect; nil if there was none
+	conn     ioloop.Conn
+	framer   resp.Framer
+	arrived  int // how many bytes of the current reply have arrived
+
+	queue   queue
+	backlog []byte // requests to send when the handshake is done
+	written uint64 // how many bytes of requests were passed to conn
+	overdue int32  // how many writes in the queue are overdue, see overdue.go
+	// late is the error for the overdue writes whose clients still wait.
+	late *Failure
+	// If failFast is not nil, new requests get this error at once. This begins when Ringmain cannot connect, or when a
+	// reply is late. It ends when a handshake is complete, or when a reply arrives.
+	failFast *Failure
+	// lastByte is when the server last sent something, and lastReply is when it last completed a reply. Both are times of
+	// the loop's clock (ioloop.Loop.Elapsed).
+	lastByte, lastReply time.Duration
+	deadlines
+	handshake handshake
+	closeInfo closeInfo
+	// If an error from a node of a Redis Cluster arrives in pieces, errorStart collects them. Only the whole text shows
+	// whether the error is a redirect.
+	errorStart []byte
+	onClosed   []func() // called when the aborted connection is closed
+	epoch      uint64   // how often this connection was lost, see the method Epoch
+	// control is set if the connection is only for SCRIPT KILL and FUNCTION KILL, see Server.Control.
+	control bool
+	// counted is set while the connection counts in Facts.connected.
+	counted bool
+	// dedicated is set if the connection is reserved for one session.
+	dedicated *Dedicated
+	// pubSub is set if the connection is for subscriptions.
+	pubSub *PubSubConn
+
+	attempts   int           // how many attempts to connect have failed since the last success
+	problem    string        // why the last attempt failed, or ""
+	readySince time.Duration // when the connection became ready; 0 after the connection was lost
+	wasReady   bool          // set when the connection is ready for the first time
+	redial     ioloop.Timer  // starts the next attempt
+}
+
+// reasonStopping is the reason that errors give when Ringmain stops.
+const reasonStopping = "is not used any more: the proxy is stopping"
+
+// closeInfo says why a connection was closed. The texts in reason and cause are for the log and for errors. If the
+// connection was ready before, wasReady is set: Ringmain may have sent clients' commands on it.
+type closeInfo struct {
+	wasReady bool
+	reason   string
+	cause    error
+}
+
+func newConn(s *Server, protocol, database int) *Conn {
+	c := &Conn{server: s, protocol: protocol, database: database}
+	c.deadlines.init(c)
+	return c
+}
+
+// Send sends a request, which is one complete command. It copies the request. The Receiver gets the outcome, together
+// with the number seq. Set mayWrite if the command can change data. Set slow if the command can take long. The timeout
+// is then Options.Slow.
+func (c *Conn) Send(to Receiver, seq uint64, request []byte, mayWrite, slow bool) {
+	if f := c.Refusal(); f != nil {
+		to.Failed(seq, f)
+		return
+	}
+	c.send(&entry{to: to, seq: seq, mayWrite: mayWrite, slow: slow, script: slow && callsScript(request)}, request)
+}
+
+// SendQueued is Send for a command between MULTI and EXEC. The server only queues it, so an error is the server's own
+// even if the command calls a script.
+func (c *Conn) SendQueued(to Receiver, seq uint64, request []byte, slow bool) {
+	if f := c.Refusal(); f != nil {
+		to.Failed(seq, f)
+		return
+	}
+	c.send(&entry{to: to, seq: seq, slow: slow}, request)
+}
+
+// send does the work of Send, but does not check Refusal first. It copies the entry e.
+func (c *Conn) send(e *entry, request []byte) {
+	s := c.server
+	e.sent = s.loop.Elapsed()
+	e.deadline = c.deadlines.clock(e.sent) + c.timeout(e)
+	s.queuedBound += len(request)
+	switch c.state {
+	case ready:
+		s.checkPermitLater()
+		c.conn.Write(request)
+		c.written += uint64(len(request))
+		s.stats.Sent += uint64(len(request))
+		e.end = c.written
+	case closing, stopped:
+		reason := reasonStopping
+		if c.state == closing {
+			reason = c.closeInfo.reason
+		}
+		e.to.Failed(e.seq, s.failure(reason))
+		return
+	default:
+		c.backlog = append(c.backlog, request...)
+		e.end = uint64(len(c.backlog))
+	}
+	c.countSlow(e)
+	c.queue.push(e)
+	c.deadlines.added(e.deadline)
+}
+
+// Epoch returns a number that changes each time the connection is lost. The server may have been restarted in the
+// meantime, and a restarted server has lost its scripts. So a script that was loaded in one epoch must be loaded again
+// in the next epoch.
+func (c *Conn) Epoch() uint64 { return c.epoch }
+
+// Gone reports whether the connection is closed for good.
+func (c *Conn) Gone() bool { return c.state == stopped }
+
+// Refusal returns nil if the connection accepts new requests. Otherwise, new requests fail at once, and Refusal returns
+// their error.
+func (c *Conn) Refusal() *Failure {
+	// The control connection and the connections for subscriptions are also used while the server is marked as down, and
+	// without a permit.
+	special := (c.control || c.pubSub != nil) && c.server.address != ""
+	if c.failFast != nil || special {
+		return c.failFast // this error describes the problem more exactly than the errors below
+	}
+	s := c.server
+	if s.markedDown != nil {
+		return s.markedDown
+	}
+	if s.opt.Fence.overdue.any() {
+		return s.failure(reasonSilent)
+	}
+	// If the connection is not ready, a new request has to wait until the connection is ready. Without a valid permit, the
+	// request would even wait for a new permit. By then, its key may be on another server. So the request fails at once.
+	wouldWait := c.state != ready
+	if wouldWait && s.opt.Permit != nil && !s.opt.Permit.Valid() {
+		return s.failure(ReasonNoPermit)
+	}
+	return nil
+}
+
+// Ready reports whether a new request would be sent at once, without waiting for a handshake.
+func (c *Conn) Ready() bool { return c.state == ready && c.Refusal() == nil }
+
+// Stalled reports whether the oldest pending request has at least the given age.
+func (c *Conn) Stalled(age time.Duration) bool {
+	return c.queue.len() > 0 && c.server.loop.Elapsed()-c.queue.at(c.queue.head).sent >= age
+}
+
+// InFlight returns the number of pending requests.
+func (c *Conn) InFlight() int { return c.queue.len() }
+
+func (c *Conn) queued() int {
+	if c.conn == nil {
+		return len(c.backlog)
+	}
+	return len(c.backlog) + c.conn.Buffered()
+}
+
+// dial begins to connect. The handshake must be complete within opt.Connect. If the address of the server is not known,
+// the connection waits until Server.Move calls dial again.
+func (c *Conn) dial() {
+	s, opt := c.server, c.server.opt
+	c.redial = nil
+	if s.address == "" {
+		c.state = waiting
+		if c.pubSub != nil && c.attempt != nil && s.markedDown != nil { // call Down now: a server that is down can be without an address for a long time, and then there is no attempt to connect
+			c.pubSub.handler.Down(true)
+		}
+		return
+	}
+	c.state = dialling
+	c.attempt = &attempt{Conn: c, address: s.address}
+	c.handshake.deadline = s.loop.Elapsed() + opt.Connect
+	s.dial(s.address, opt.Connect, c.attempt)
+}
+
+func (s *Server) dial(address string, timeout time.Duration, h ioloop.Handler) {
+	if s.opt.Dial != nil {
+		s.opt.Dial(s.loop, address, timeout, h)
+	} else {
+		s.loop.Dial(address, timeout, h)
+	}
+}
+
+// Opened implements ioloop.Handler.
+func (c *Conn) Opened(conn ioloop.Conn, err error) {
+	if c.state != dialling { // the connection was stopped in the meantime
+		if conn != nil {
+			conn.Abort()
+		}
+		return
+	}
+	if err != nil {
+		c.server.stats.Errors[metric.ErrorConnect]++
+		c.server.suspect(true)
+		c.attemptFailed("is unreachable", err)
+		return
+	}
+	c.conn = conn
+	c.framer, c.arrived, c.errorStart = resp.Framer{}, 0, nil
+	c.state = handshaking
+	c.beginHandshake()
+}
+
+// Data implements ioloop.Handler.
+func (c *Conn) Data(b []byte) int {
+	c.lastByte = c.server.loop.Elapsed()
+	c.deadlines.received(c.lastByte, len(b))
+	c.server.stats.Received += uint64(len(b))
+	for off := 0; off < len(b) && (c.state == ready || c.state == handshaking); {
+		n, last, err := c.framer.Scan(b[off:])
+		if err != nil {
+			c.server.stats.Errors[metric.ErrorProtocol]++
+			c.abort("sent an invalid reply", err)
+			break
+		}
+		piece := b[off : off+n]
+		off += n
+		switch {
+		case c.framer.Kind() == '>':
+			// A push is not the reply to a request. Commands that make the server send pushes never use a shared
+			// connection. So if a push arrives on a shared connection, Ringmain drops it.
+			switch {
+			case c.state != ready:
+			case c.dedicated != nil:
+				c.dedicated.pushPiece(piece, last)
+			case c.pubSub != nil:
+				c.pubSub.piece(piece, last)
+			}
+		case c.state == handshaking:
+			c.handshakePiece(piece, last)
+		case c.pubSub != nil:
+			c.pubSub.piece(piece, last)
+		default:
+			c.replyPiece(piece, last)
+		}
+	}
+	return len(b)
+}
+
+// replyPiece passes on a piece of the reply to the oldest pending request.
+func (c *Conn) replyPiece(b []byte, last bool) {
+	if c.queue.len() == 0 {
+		c.server.stats.Errors[metric.ErrorProtocol]++
+		c.abort("sent an unexpected reply", errUnexpectedReply)
+		return
+	}
+	e := c.queue.at(c.queue.head)
+	beginsError := !e.started && b[0] == '-'
+	mayBeRedirect := c.server.opt.Cluster && beginsError && !e.script || len(c.errorStart) > 0
+	if mayBeRedirect { // only the whole error shows whether it is a redirect
+		if b = c.joinError(b, last); b == nil {
+			return
+		}
+	}
+	to, seq, script, whole := e.to, e.seq, e.script, last && !e.started
+	if last {
+		c.endRequest(e)
+		c.arrived = 0
+	} else {
+		e.started = true
+		if c.arrived += len(b); c.arrived+c.framer.Left() >= c.server.opt.LargeReply {
+			c.relieve()
+		}
+	}
+	if f := c.serverFailure(b, whole, script); to != nil && f != nil {
+		to.Failed(seq, f)
+	} else if to != nil {
+		to.Reply(seq, b, last)
+	}
+	if last && c.dedicated != nil {
+		c.dedicated.closeIfDrained()
+	}
+}
+
+// endRequest is called when the reply to e, the oldest pending request, is complete. It removes e from the queue.
+func (c *Conn) endRequest(e *entry) {
+	if e.overdue {
+		c.overdueReplied()
+	}
+	if !e.blocking { // the duration of a blocking command says nothing about the server's speed
+		c.server.stats.Duration.Observe(c.lastByte - e.sent)
+	}
+	*c.server.latest = Exchange{Server: c.server, Sent: e.sent, Begun: max(e.sent, c.lastReply), Ended: c.lastByte}
+	c.lastReply = c.lastByte
+	c.uncountSlow(e)
+	c.queue.pop()
+	c.failFast = nil
+}
+
+// Drained implements ioloop.Handler.
+func (c *Conn) Drained() { c.server.wake() }
+
+// HalfClosed implements ioloop.Handler. The server will send nothing more, so the connection is useless.
+func (c *Conn) HalfClosed() { c.abort(reasonClosed, nil) }
+
+// abort closes the connection at once. The loop then calls Closed, which handles the pending requests.
+func (c *Conn) abort(reason string, err error) {
+	if c.state != ready && c.state != handshaking {
+		return
+	}
+	c.closeInfo = closeInfo{c.state == ready, reason, err}
+	c.state = closing
+	c.conn.Abort()
+}
+
+// Closed implements ioloop.Handler.
+func (c *Conn) Closed(err error) {
+	c.deadlines.stop()
+	c.countConnected(false)
+	if c.state == stopped {
+		return
+	}
+	if c.state != closing {
+		c.closeInfo = closeInfo{c.state == ready, reasonClosed, err}
+	}
+	unsent := c.conn.Buffered()
+	c.conn = nil
+	if c.closeInfo.wasReady {
+		c.connectionLost(unsent)
+	} else {
+		c.server.stats.Errors[metric.ErrorHandshake]++
+		c.attemptFailed(c.closeInfo.reason, c.closeInfo.cause)
+	}
+	c.runOnClosed()
+}
+
+// connectionLost is called when a ready connection was closed. unsent is the number of bytes that the kernel has not
+// accepted.
+func (c *Conn) connectionLost(unsent int) {
+	s := c.server
+	isNew := c.isNewLoss()
+	s.opt.Log.Log(noContext, levelOf(isNew), "connection to server lost", "pool", s.opt.Pool,
+		"node", s.name, "address", c.attempt.address, "reason", c.closeInfo.reason, causeOf(c.closeInfo.cause),
+		"pending", c.queue.len())
+	c.state = waiting
+	c.epoch++
+	s.suspect(false)
+	if c.hasClientRequests() {
+		s.fenceOff(c.pendingKill(), c.takeOverdue())
+	}
+	errs := s.failuresAt(c.attempt.address, c.closeInfo.reason)
+	acceptedBytes := c.written - uint64(unsent)
+	c.written = 0
+	if c.dedicated != nil {
+		c.dedicated.lost(errs, acceptedBytes)
+		return
+	}
+	c.failAll(errs, acceptedBytes)
+	if c.pubSub != nil {
+		c.pubSub.handler.Down(false)
+	}
+	c.reconnect()
+	s.wake()
+}
+
+// atCurrentAddress reports whether the connection was opened to the server's current address. If not, the log already has a
+// message about the change of address.
+func (c *Conn) atCurrentAddress() bool { return c.attempt.address == c.server.address }
+
+// mayHaveSent reports whether Ringmain may have sent requests on the connection. This is possible if the connection is
+// ready, or was ready until it was aborted in this iteration of the loop.
+func (c *Conn) mayHaveSent() bool {
+	return c.state == ready || c.state == closing && c.closeInfo.wasReady
+}

@@ -1,0 +1,170 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"ringmain/internal/config"
+	"ringmain/internal/pools"
+	"ringmain/router"
+)
+
+var checkCommand = Command{
+	Name: "check", Arguments: "[--config FILE] [--servers | --offline]",
+	Summary: "Check a configuration file",
+	Details: `Lists all errors in the file with their lines, and exits with 1 if there are any. For a valid
+configuration, it prints a summary, and warnings about settings that may be mistakes. It also
+checks the servers of quorums. If several proxies share the list of a pool's servers, it checks that
+the file has the same servers. These checks take at most 3 seconds. With --servers, it also checks
+the servers of pools, and exits with 1 if Ringmain cannot use one of them, or if a node refuses
+writes because it is a replica. It also warns of leftovers in a sample of their keys.`,
+}
+
+// check runs `ringmain check`.
+func check(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	flags := NewFlags(checkCommand, stdout, stderr)
+	file := flags.Config()
+	offline := flags.Bool("offline", false, "do not connect to any server")
+	servers := flags.Bool("servers", false, "also check the servers of pools")
+	rest, code, done := flags.Parse(args)
+	if done {
+		return code
+	}
+	if len(rest) > 0 {
+		return flags.Unexpected(rest[0])
+	}
+	if *servers && *offline {
+		return flags.UsageError("--servers and --offline cannot be used together")
+	}
+	cfg, _, err := load(*file)
+	if err != nil {
+		return flags.invalid(*file, err)
+	}
+	printSummary(stdout, *file, cfg)
+	exit := ExitOK
+	if *servers {
+		warnings := checkPoolServers(ctx, cfg)
+		printWarnings(stdout, warnings)
+		if len(warnings) > 0 {
+			exit = ExitError
+		} else {
+			fmt.Fprintln(stdout, "servers: all of them can be used")
+		}
+		printWarnings(stdout, checkLeftovers(ctx, cfg))
+	}
+	notes := cfg.Notes
+	if !*offline {
+		warnings, more := checkRunning(ctx, cfg)
+		printWarnings(stdout, warnings)
+		notes = append(notes, more...)
+	}
+	for _, note := range notes {
+		fmt.Fprintf(stdout, "note: %s\n", note)
+	}
+	return exit
+}
+
+func printWarnings(w io.Writer, warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintf(w, "warning: %s\n", warning)
+	}
+}
+
+// printSummary prints what a valid configuration contains, and the warnings in cfg. It connects to no server.
+func printSummary(w io.Writer, file string, cfg *config.Config) {
+	fmt.Fprintf(w, "%s is valid: %s, %s, %s%s, %s%s\n", file,
+		config.Count(len(cfg.Listeners), "listener"), config.Count(len(cfg.Pools), "pool"),
+		serverCount(cfg), replicaCount(cfg), config.Count(len(cfg.Routes), "route"), quorumSummary(cfg))
+	printQuorums(w, cfg)
+	for _, name := range slices.Sorted(maps.Keys(cfg.Pools)) {
+		if p := cfg.Pools[name]; p.Reroutes() {
+			fmt.Fprintf(w, "reroutes: pools.%s: at most %d of %s may be out; Ringmain deletes keys of these servers, and everything in their database %d\n",
+				name, p.MaxDown(), config.Count(len(p.Nodes), "server"), p.RefugeDatabase)
+		}
+	}
+	for _, c := range cfg.Certificates {
+		fmt.Fprintf(w, "certificate: %s: for %s, valid until %s\n", c.Path, c.Name, c.NotAfter.UTC().Format(time.DateTime))
+	}
+	for _, warning := range cfg.Warnings {
+		fmt.Fprintf(w, "warning: %s\n", warning.Error())
+	}
+}
+
+// checkRunning checks the servers of all quorums. If running proxies share the list of a pool's servers, checkRunning
+// also compares this list with the nodes in the configuration. It returns warnings and notes, and takes at most
+// checkTimeout.
+func checkRunning(ctx context.Context, cfg *config.Config) (warnings, notes []string) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	outdated := make(chan []string, 1)
+	go func() { outdated <- checkNodes(ctx, cfg) }()
+	warnings, notes = checkQuorums(ctx, cfg)
+	return append(<-outdated, warnings...), notes
+}
+
+// serverCount returns the number of servers as text, for example "3 servers and those of 2 DNS names". If a pool finds its
+// servers with DNS, the configuration only has the DNS names.
+func serverCount(cfg *config.Config) string {
+	servers, names := 0, 0
+	for _, p := range cfg.Pools {
+		if p.ByDNS() {
+			names += len(p.Nodes)
+		} else {
+			servers += len(p.Nodes) + p.Embedded
+		}
+	}
+	switch {
+	case names == 0:
+		return config.Count(servers, "server")
+	case servers == 0:
+		return "the servers of " + config.Count(names, "DNS name")
+	}
+	return config.Count(servers, "server") + " and those of " + config.Count(names, "DNS name")
+}
+
+// replicaCount returns the number of replicas as text, for example " with 2 replicas", or "" if there are none.
+func replicaCount(cfg *config.Config) string {
+	n := 0
+	for _, pool := range cfg.Pools {
+		for _, node := range pool.Nodes {
+			n += len(node.Replicas)
+		}
+	}
+	if n == 0 {
+		return ""
+	}
+	return " with " + config.Count(n, "replica")
+}
+
+// invalid prints the error that load has returned for a configuration file. It returns the exit code.
+func (f *Flags) invalid(file string, err error) int {
+	problems := config.Problems(nil)
+	if !errors.As(err, &problems) {
+		return f.Fail(err)
+	}
+	for _, one := range problems {
+		fmt.Fprintln(f.stderr, one.Error())
+	}
+	fmt.Fprintf(f.stderr, "%s is not valid: %s\n", file, problems.Count())
+	return ExitError
+}
+
+// load reads a configuration file. It returns the configuration, and the snapshot that a proxy with this configuration
+// would use. In this snapshot, embedded servers have no addresses.
+func load(file string) (*config.Config, *router.Snapshot, error) {
+	cfg, err := config.Load(file)
+	if err != nil {
+		return nil, nil, err
+	}
+	pools, routes := pools.Placement(cfg)
+	snapshot, err := router.New(1, pools, routes)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", file, err)
+	}
+	return cfg, snapshot, nil
+}

@@ -1,0 +1,23 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"ringmain/internal/config"
+	"ringmain/internal/pools"
+	"ringmain/internal/quorums"
+)
+
+// checkLeftovers returns a warning for each pool with leftovers in a sample of its keys. It takes at most checkTimeout.
+func checkLeftovers(ctx context.Context, cfg *config.Config) (warnings []string) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	found := pools.SampleLeftovers(ctx, cfg, quorums.KeysIn(cfg))
+	for _, pool := range slices.Sorted(maps.Keys(found)) {
+		warnings = append(warnings, fmt.Sprintf("pools.%s: with this file, %s are leftovers. %s", pool, found[pool], pools.LeftoversAdvice(pool)))
+	}
+	return warnings
+}

@@ -1,0 +1,161 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
+)
+
+// callChange runs `quorum change` from one configuration to another.
+func callChange(t *testing.T, from, to string, more ...string) (code int, stdout, stderr string) {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	for name, text := range map[string]string{"old.yaml": from, "config.yaml": to} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return callHere(t, append([]string{"quorum", "change", "safe", "--from", "old.yaml"}, more...)...)
+}
+
+// settingsOf returns the two hashes that the servers of a quorum have with this configuration.
+func settingsOf(t *testing.T, text string) (nodes, settings string) {
+	t.Helper()
+	cfg, err := config.Parse("f", []byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cfg.Quorums["safe"].SetHash(), cfg.SettingsHash("safe")
+}
+
+// startQuorum starts the initialised servers of a quorum, each of which has two addresses. text is the configuration with
+// the first address of each server, and elsewhere the configuration with the second.
+func startQuorum(t *testing.T) (servers []*redistest.Server, text, elsewhere string) {
+	t.Helper()
+	var addresses []string
+	for range 3 {
+		s := redistest.Start(t, append([]string{"bind", "127.0.0.1 127.0.0.2"}, durable...)...)
+		servers, addresses = append(servers, s), append(addresses, s.Addr())
+	}
+	text = quorumOf("fsync_always", addresses...)
+	for i, s := range servers {
+		identify(t, text, s, i)
+		do(t, s, "SET", "lock:held", "token")
+	}
+	_, rest, _ := strings.Cut(text, "nodes: [127.0.0.1:")
+	elsewhere = strings.Replace(text, rest, strings.ReplaceAll(rest, "127.0.0.1", "127.0.0.2"), 1)
+	return servers, text, elsewhere
+}
+
+func TestQuorumChangeNeedsTheConfigurationThatServersHave(t *testing.T) {
+	_, old, _ := startQuorum(t)
+	longer := strings.Replace(old, "quorum: safe", "quorum: safe, max_ttl: 2m", 1)
+	other := strings.Replace(old, "quorum: safe", "quorum: safe, max_ttl: 3m", 1)
+
+	if code, stdout, stderr := callChange(t, other, longer); code != ExitError ||
+		strings.Count(stdout, ": uses neither the old nor the new configuration\n") != 3 || !strings.Contains(stderr, "only on 0 of 3 servers") {
+		t.Errorf("exit code %d, %s%s", code, stdout, stderr)
+	}
+}
+
+// Each server must get the new identity and settings, keep its locks, and grant no lock until those with the old TTL of
+// at most 1 minute have ended.
+func TestQuorumChangeKeepsLocksAndGrantsNoneUntilTheyEnd(t *testing.T) {
+	servers, old, _ := startQuorum(t)
+	longer := strings.Replace(old, "quorum: safe", "quorum: safe, max_ttl: 2m", 1)
+	code, stdout, stderr := callChange(t, old, longer)
+	if code != ExitOK || strings.Count(stdout, ": uses the new configuration\n") != 3 ||
+		!strings.HasSuffix(stdout, "locks are granted again in 1m1.6s; start or reload all proxies with the new configuration\n") || stderr != "" {
+		t.Errorf("exit code %d, %s%s", code, stdout, stderr)
+	}
+	nodes, settings := settingsOf(t, longer)
+	for i, s := range servers {
+		id, _ := s.Do("GET", "__ringmain:quorum")
+		has, _ := s.Do("GET", "__ringmain:settings")
+		left, _ := s.Do("PTTL", "__ringmain:quarantine")
+		held, _ := s.Do("GET", "lock:held")
+		if id != fmt.Sprintf("set %d %s g", i, nodes) || has != settings || held != "token" {
+			t.Errorf("server %d has %v, %v, %v", i, id, has, held)
+		}
+		if ms, _ := left.(int64); ms < 1000 || ms > 61_600 {
+			t.Errorf("the quarantine of server %d lasts %v ms", i, left)
+		}
+	}
+	if code, stdout, _ := callChange(t, old, longer); code != ExitOK || strings.Count(stdout, "already\n") != 3 || strings.Contains(stdout, "again in") {
+		t.Errorf("again: exit code %d, %s", code, stdout)
+	}
+}
+
+func TestQuorumChangeCanBeRepeatedForUnreachableServers(t *testing.T) {
+	servers, old, _ := startQuorum(t)
+	shorter := strings.Replace(old, "quorum: safe", "quorum: safe, max_ttl: 1s", 1)
+	servers[1].Kill()
+	code, stdout, stderr := callChange(t, old, shorter)
+	if code != ExitError || strings.Count(stdout, "uses the new") != 2 || !strings.Contains(stdout, servers[1].Addr()+": ") ||
+		!strings.Contains(stderr, "2 of 3 servers use the new configuration: run this again for the others") {
+		t.Errorf("exit code %d, %s%s", code, stdout, stderr)
+	}
+	if err := servers[1].Restart(); err != nil {
+		t.Fatal(err)
+	}
+	if code, stdout, stderr := callChange(t, old, shorter); code != ExitOK || strings.Count(stdout, "already\n") != 2 {
+		t.Errorf("exit code %d, %s%s", code, stdout, stderr)
+	}
+	servers[0].Kill()
+	servers[2].Kill()
+	if code, _, stderr := callChange(t, shorter, old); code != ExitError || !strings.Contains(stderr, "the new configuration is only on 1 of 3 servers, which is not a majority") {
+		t.Errorf("exit code %d, %s", code, stderr)
+	}
+}
+
+func TestQuorumChangeLeavesEmptyServerToRingmain(t *testing.T) {
+	servers, old, _ := startQuorum(t)
+	shorter := strings.Replace(old, "quorum: safe", "quorum: safe, max_ttl: 1s", 1)
+	do(t, servers[1], "FLUSHALL")
+	code, stdout, stderr := callChange(t, old, shorter)
+	if code != ExitOK || strings.Count(stdout, ": uses the new configuration\n") != 2 || !strings.Contains(stdout, servers[1].Addr()+": has no identity: if it is empty, Ringmain") ||
+		!strings.Contains(stdout, "locks are granted again in") || stderr != "" {
+		t.Errorf("exit code %d, %s%s", code, stdout, stderr)
+	}
+	if code, stdout, stderr := callChange(t, old, shorter); code != ExitOK || strings.Contains(stdout, "again in") {
+		t.Errorf("again: exit code %d, %s%s", code, stdout, stderr)
+	}
+	do(t, servers[2], "FLUSHALL")
+	if code, stdout, stderr := callChange(t, shorter, old); code != ExitError || !strings.Contains(stderr, "ringmain quorum init safe") {
+		t.Errorf("without a majority: exit code %d, %s%s", code, stdout, stderr)
+	}
+}
+
+func TestQuorumChangeAllowsOtherAddresses(t *testing.T) {
+	servers, old, elsewhere := startQuorum(t)
+	if code, stdout, stderr := callChange(t, old, elsewhere); code != ExitOK || strings.Count(stdout, "uses the new") != 3 {
+		t.Fatalf("exit code %d, %s%s", code, stdout, stderr)
+	}
+	nodes, _ := settingsOf(t, elsewhere)
+	if id, _ := servers[2].Do("GET", "__ringmain:quorum"); id != "set 2 "+nodes+" g" {
+		t.Errorf("the identity is %v", id)
+	}
+	if lines, _ := checkOutput(t, elsewhere); len(lines) != 3 || !strings.Contains(lines[0], "does not vote for another") {
+		t.Errorf("check prints %q", lines)
+	}
+}
+
+func TestQuorumChangeRefusesUnsuitableConfigurations(t *testing.T) {
+	three := quorumOf("none", "127.0.0.1:2", "127.0.0.1:3", "127.0.0.1:4")
+	for want, to := range map[string]string{
+		"has 1 server instead of 3":                               quorumOf("none", "127.0.0.1:2"),
+		"persistence cannot be changed":                           strings.Replace(three, "persistence: none", "persistence: fsync_always", 1),
+		`quorum "safe" must be in both configurations`:            "pools: {main: {embedded: 1}}",
+		"the two configurations do not differ":                    strings.Replace(three, "quorum: safe", "quorum: safe, split_retries: 7", 1),
+		"embedded servers use the configuration that they are st": strings.Replace(three, "nodes: [127.0.0.1:2, 127.0.0.1:3, 127.0.0.1:4], persistence: none", "embedded: 3", 1),
+		"unknown key": "nosuch: 1",
+	} {
+		if code, stdout, stderr := callChange(t, three, to); code != ExitError || stdout != "" || !strings.Contains(stderr, want) {
+			t.Errorf("%s: exit code %d, %s%s", want, code, stdout, stderr)
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"strings"
+	"testing"
+
+	"ringmain/internal/admin"
+)
+
+func TestCleanSaysWhatToDoWithTheKeysThatItFinds(t *testing.T) {
+	old, unsure := admin.Copies{Node: "a", Keys: 2, Examples: []string{"k1"}}, admin.Copies{Node: "b", Unsure: 78, UnsureExamples: []string{"k2", "k3"}}
+	const warning, done, nothing, left = "Do not delete these keys, but use ringmain reload --force", "They are deleted.", "There is nothing to delete.", "Other keys may be old copies, too: 78 on b (such as k2 k3)."
+	for _, c := range []struct {
+		servers []admin.Copies
+		removed bool
+		want    []string
+	}{
+		{[]admin.Copies{old}, false, []string{warning}},
+		{[]admin.Copies{old}, true, []string{done}},
+		{[]admin.Copies{old, unsure}, false, []string{warning, left}},
+		{[]admin.Copies{old, unsure}, true, []string{done, left}},
+		{[]admin.Copies{unsure}, true, []string{left}},
+		{[]admin.Copies{{Node: "c"}}, false, []string{nothing}},
+	} {
+		var out bytes.Buffer
+		if err := printCopies(&out, c.servers, c.removed); err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, text := range []string{warning, done, nothing, left} {
+			if strings.Contains(out.String(), text) {
+				got = append(got, text)
+			}
+		}
+		if strings.Join(got, "|") != strings.Join(c.want, "|") {
+			t.Errorf("%+v, removed: %v: got\n%s", c.servers, c.removed, out.String())
+		}
+	}
+}
+
+// reloadedFile is the configuration of a running Ringmain. Each reload changes one setting.
+type reloadedFile struct {
+	admin.Configuration
+	warnings []string
+}
+
+func (*reloadedFile) Reload(context.Context, bool) ([]admin.ConfigChange, error) {
+	return []admin.ConfigChange{{Key: "limits.clients", Before: "1", After: "2"}}, nil
+}
+
+func (f *reloadedFile) Config() admin.ConfigState { return admin.ConfigState{Warnings: f.warnings} }
+
+func TestReloadPrintsWarningsOfTheNewConfiguration(t *testing.T) {
+	const changes = "KEY             BEFORE  AFTER\nlimits.clients  1       2\n\nreloaded: 1 change\n"
+	const inJSON = `{"done":true,"changes":[{"key":"limits.clients","before":"1","after":"2"}],"warnings":[`
+	for _, c := range []struct {
+		warnings         []string
+		text, jsonOutput string
+	}{
+		{nil, changes, inJSON + "]}\n"},
+		{[]string{"f:4: x\x1b[31m", "f:5: y"}, changes + "warning: f:4: x?[31m\nwarning: f:5: y\n", inJSON + `"f:4: x\u001b[31m","f:5: y"]}` + "\n"},
+	} {
+		startAPI(t, &fakeOperator{configuration: &reloadedFile{warnings: c.warnings}}, token, token)
+		if code, stdout, stderr := callHere(t, "reload"); code != ExitOK || stdout != c.text || stderr != "" {
+			t.Errorf("exit code %d, %q, %s", code, stdout, stderr)
+		}
+		if code, stdout, stderr := callHere(t, "reload", "--json"); code != ExitOK || stdout != c.jsonOutput || stderr != "" {
+			t.Errorf("exit code %d, %q, %s", code, stdout, stderr)
+		}
+	}
+}

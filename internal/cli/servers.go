@@ -1,0 +1,181 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"text/tabwriter"
+
+	"ringmain/internal/admin"
+)
+
+var serversCommand = Command{
+	Name: "servers", Arguments: "POOL [ACTION NAME [ADDRESS | WEIGHT]] [--weight N] [--yes] [--json] [--config FILE]",
+	Summary: "List the servers of a pool, or change the list while Ringmain runs",
+	Details: `Without an action, it prints the servers of the pool, with their shares of the keys. Actions:
+
+  add NAME ADDRESS     add a server, with --weight N (1 by default)
+  remove NAME          remove a server
+  weight NAME N        change a server's share of the keys
+  move NAME ADDRESS    use another server, at another address, for the same keys
+
+Each action only prints which keys would move, unless you write --yes. Keys that move are missing
+at first, because their new server does not have them. But with move, the same server at a new
+address keeps its keys, and so does a replica that has just taken over with FAILOVER. Any other copy
+of the data waits for ringmain adopt. A server that was in the pool before is emptied.
+
+You can only change the list if several proxies reroute the pool together (topology.store). All
+these proxies then use the new list at once, even if their configuration files have other nodes.
+Still, update the files soon, because each proxy looks for the list on the servers in its own file.
+For other pools, change pools.*.nodes in the configuration instead.` + operatorDetails,
+}
+
+// runServers runs `ringmain servers`.
+func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	flags := NewFlags(serversCommand, stdout, stderr)
+	file := flags.Config()
+	weight := flags.Int("weight", 1, "the share of the keys of a server that is added, relative to the others")
+	yes := flags.Bool("yes", false, "change the list")
+	asJSON := flags.Bool("json", false, "print JSON")
+	rest, code, done := flags.Parse(args)
+	switch {
+	case done:
+		return code
+	case len(rest) == 0:
+		return flags.UsageError("missing argument POOL")
+	case flags.Given("weight") && (len(rest) < 2 || rest[1] != "add"):
+		return flags.UsageError("--weight is only for add")
+	case len(rest) == 1 && *yes:
+		return flags.UsageError("--yes requires an action, such as add")
+	}
+	path := "/api/pools/" + url.PathEscape(rest[0]) + "/servers"
+	change, err := changeRequest(rest[1:], *weight)
+	if err != nil {
+		return flags.UsageError("%v", err)
+	}
+	connect := newOperator
+	if change == "" { // this needs no token
+		connect = newReader
+	}
+	o, err := connect(*file)
+	if err != nil {
+		return flags.Fail(err)
+	}
+	if change == "" {
+		err = o.listServers(ctx, path, *asJSON, stdout)
+	} else {
+		err = o.changeServers(ctx, path+change, rest[1] == "move", *yes, *asJSON, stdout)
+	}
+	if err != nil {
+		return flags.Fail(err)
+	}
+	return ExitOK
+}
+
+// changeRequest returns the last part of the URL that changes the list of servers, such as /a/remove. The first element
+// of args is the action, and the others are its arguments. If args is empty, changeRequest returns "".
+func changeRequest(args []string, weight int) (string, error) {
+	if len(args) == 0 {
+		return "", nil
+	}
+	arguments := map[string][]string{"add": {"NAME", "ADDRESS"}, "remove": {"NAME"}, "weight": {"NAME", "N"}, "move": {"NAME", "ADDRESS"}}
+	wanted, known := arguments[args[0]]
+	switch given := args[1:]; {
+	case !known:
+		return "", fmt.Errorf("unknown action %q: use add, remove, weight or move", args[0])
+	case len(given) < len(wanted):
+		return "", fmt.Errorf("%s: missing argument %s", args[0], wanted[len(given)])
+	case len(given) > len(wanted):
+		return "", fmt.Errorf("unexpected argument %q", given[len(wanted)])
+	}
+	query := url.Values{}
+	switch args[0] {
+	case "add":
+		query.Set("weight", strconv.Itoa(weight))
+		fallthrough
+	case "move":
+		query.Set("address", args[2])
+	case "weight":
+		n, err := strconv.Atoi(args[2])
+		if err != nil {
+			return "", fmt.Errorf("weight %q is not a number", args[2])
+		}
+		weight = n
+		query.Set("weight", args[2])
+	}
+	if weight < 1 {
+		return "", fmt.Errorf("the weight must be at least 1, is %d", weight)
+	}
+	return "/" + url.PathEscape(args[1]) + "/" + args[0] + "?" + query.Encode(), nil
+}
+
+// listServers prints the servers of a pool.
+func (o *operator) listServers(ctx context.Context, path string, asJSON bool, w io.Writer) error {
+	var list admin.ServerList
+	if err := o.ask(ctx, http.MethodGet, path, &list); err != nil {
+		return err
+	}
+	if asJSON {
+		return json.NewEncoder(w).Encode(list)
+	}
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, "NAME\tADDRESS\tWEIGHT\tSTATE\tKEYS")
+	for _, s := range list.Servers {
+		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\n", printable(s.Name), printable(s.Address), s.Weight, s.State, percent(s.Share))
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(list.Servers, func(s admin.ListedServer) bool { return s.Cleaning }) {
+		fmt.Fprintln(w, "\nRingmain is deleting old copies of keys that have moved. The list cannot change until that is done.")
+	}
+	if list.Differs != "" {
+		fmt.Fprintf(w, "\nThe configuration of this proxy has other nodes: %s\n", printable(list.Differs))
+	}
+	return nil
+}
+
+// changeServers changes the list of a pool's servers, and prints which keys have moved. If apply is false, it only prints
+// which keys would move, and changes nothing. replaces is set for the action move.
+func (o *operator) changeServers(ctx context.Context, path string, replaces, apply, asJSON bool, w io.Writer) error {
+	var result struct {
+		Done  bool         `json:"done"`
+		Moves []admin.Move `json:"moves"`
+	}
+	if !apply {
+		path += "&preview=true"
+	}
+	if err := o.ask(ctx, http.MethodPost, path, &result); err != nil {
+		return err
+	}
+	if asJSON {
+		return json.NewEncoder(w).Encode(result)
+	}
+	all := 0.0
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, "FROM\tTO\tKEYS")
+	for _, m := range result.Moves {
+		all += m.Share
+		fmt.Fprintf(t, "%s\t%s\t%s\n", printable(m.From), printable(m.To), percent(m.Share))
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	done, planned := ", and were forgotten", ", and be forgotten"
+	if replaces {
+		done, planned = " to the new address", " to the new address, and be missing unless the server there has them"
+	}
+	if apply {
+		fmt.Fprintf(w, "\nThe list has changed: %s of the keys have moved%s.\n", percent(all), done)
+	} else {
+		fmt.Fprintf(w, "\n%s of the keys would move%s. Nothing has changed: add --yes to change the list.\n", percent(all), planned)
+	}
+	return nil
+}
+
+func percent(share float64) string { return strconv.FormatFloat(100*share, 'f', 1, 64) + "%" }

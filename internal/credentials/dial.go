@@ -1,0 +1,32 @@
+package credentials
+
+import (
+	"cmp"
+	"crypto/tls"
+	"net"
+	"time"
+
+	"ringmain/internal/config"
+	"ringmain/internal/ioloop"
+)
+
+// For returns the TLS configuration for connections to a server. address is the host:port of the server.
+// settings has the TLS settings of its pool or quorum.
+func (c *Certificates) For(address string, settings *config.PoolTLS) *tls.Config {
+	cfg := c.Config().Clone()
+	host, _, _ := net.SplitHostPort(address) // the address is valid, because the configuration was checked
+	cfg.ServerName = cmp.Or(settings.ServerName, host)
+	return cfg
+}
+
+// secureDialer is implemented by event loops that support TLS connections.
+type secureDialer interface {
+	DialTLS(address string, timeout time.Duration, cfg func() *tls.Config, h ioloop.Handler)
+}
+
+// Dialer returns a function that opens TLS connections to the servers of a pool or a quorum.
+func (c *Certificates) Dialer(settings *config.PoolTLS) func(ioloop.Loop, string, time.Duration, ioloop.Handler) {
+	return func(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler) {
+		loop.(secureDialer).DialTLS(address, timeout, func() *tls.Config { return c.For(address, settings) }, h)
+	}
+}

@@ -1,0 +1,168 @@
+//go:build linux
+
+package epoll
+
+import (
+	"golang.org/x/sys/unix"
+
+	"ringmain/internal/ioloop"
+	"ringmain/internal/ioloop/driver"
+)
+
+// readable reads once and delivers the input. It returns false if there was nothing to do.
+func (c *conn) readable(events uint32) (useful bool) {
+	if c.state >= flushing {
+		c.discard()
+		return true
+	}
+	if c.paused || c.eof {
+		if events&(unix.EPOLLHUP|unix.EPOLLERR) != 0 {
+			// Both directions are closed. Because nobody reads from the socket, epoll would report
+			// this event forever.
+			c.closeWith(c.socketError())
+			return true
+		}
+		c.watch(c.interest &^ unix.EPOLLIN) // epoll reports no more input until Resume
+		return true
+	}
+	if c.deliverQueued {
+		return false // the handler must get the kept input first
+	}
+	if c.tls != nil {
+		c.readTLS()
+		return true
+	}
+	if c.Kept() > 0 {
+		c.readMore()
+		return true
+	}
+	n, errno := read(c.fd, c.l.readBuf[:])
+	if !c.readOK(n, errno) {
+		return true
+	}
+	b := c.l.readBuf[:n]
+	if used := c.data(b); used < n && c.state == open {
+		c.in = append(c.l.buffers.Get(n-used), b[used:]...)
+	}
+	c.afterData()
+	return true
+}
+
+// maxRead is the maximum number of bytes that readMore reads.
+const maxRead = 512 << 10
+
+// readMore reads more of a request. The beginning of this request is already in the kept input. The buffer grows only
+// as input arrives. So a client cannot make Ringmain use much memory just by announcing a long request.
+func (c *conn) readMore() {
+	if cap(c.in)-len(c.in) < c.Kept() || cap(c.in)-len(c.in) < driver.SmallChunk {
+		c.growInput(driver.SmallChunk)
+	}
+	n, errno := read(c.fd, c.in[len(c.in):min(cap(c.in), len(c.in)+maxRead)])
+	if !c.readOK(n, errno) {
+		return
+	}
+	c.in = c.in[:len(c.in)+n]
+	c.deliver()
+}
+
+// growInput makes room for at least n bytes of new input after the kept input.
+func (c *conn) growInput(n int) {
+	kept := c.in[c.start:]
+	in := append(c.l.buffers.Get(max(driver.LargeChunk, len(kept)+max(len(kept), n)+driver.SmallChunk)), kept...)
+	c.l.buffers.Put(c.in)
+	c.in, c.start = in, 0
+}
+
+// deliver passes the kept input to the handler.
+func (c *conn) deliver() {
+	if c.state != open || c.paused {
+		return
+	}
+	if c.Kept() > 0 {
+		used := c.data(c.in[c.start:])
+		if c.state != open {
+			return // dropInput was called
+		}
+		if c.start += used; c.Kept() == 0 {
+			c.dropInput()
+		}
+	}
+	c.afterData()
+}
+
+// DeliverKept implements driver.Conn.
+func (c *conn) DeliverKept() {
+	c.deliverQueued = false
+	c.deliver()
+}
+
+// data calls the handler's Data.
+func (c *conn) data(b []byte) int {
+	c.l.delivering = c
+	used := c.h.Data(b)
+	c.l.delivering = nil
+	return used
+}
+
+// If the peer will send nothing more, and the handler has received all input, afterData calls the handler's
+// HalfClosed.
+func (c *conn) afterData() {
+	delivered := !c.paused && !c.deliverQueued
+	if c.eof && delivered && !c.halfClosed && c.state == open {
+		c.halfClosed = true
+		c.h.HalfClosed()
+	}
+}
+
+// readOK handles errors and the end of the input after a read. It returns true if the read has returned input.
+func (c *conn) readOK(n int, errno unix.Errno) bool {
+	switch {
+	case errno == unix.EAGAIN:
+		return false
+	case errno != 0:
+		c.closeWith(errno)
+		return false
+	case n > 0:
+		c.l.received += n
+	default:
+		c.eof = true
+		c.watch(c.interest &^ unix.EPOLLIN)
+		c.afterData()
+		return false
+	}
+	return true
+}
+
+// discard reads and discards input after CloseAfterFlush.
+func (c *conn) discard() {
+	n, errno := read(c.fd, c.l.readBuf[:])
+	switch {
+	case errno == unix.EAGAIN, n > 0 && errno == 0:
+	case errno != 0 && c.state == lingering:
+		c.closeWith(nil) // the peer has sent a reset, but has already received all output
+	case errno != 0:
+		c.closeWith(errno)
+	case c.state == lingering:
+		c.closeWith(nil)
+	default: // the peer sends nothing more, but we still have output for it
+		c.eof = true
+		c.watch(c.interest &^ unix.EPOLLIN)
+	}
+}
+
+// dropInput discards the kept input.
+func (c *conn) dropInput() {
+	if c.in != nil {
+		c.l.buffers.Put(c.in)
+		c.in, c.start = nil, 0
+	}
+}
+
+// socketError returns the socket's pending error, or ErrPeerGone if there is none.
+func (c *conn) socketError() error {
+	code, err := unix.GetsockoptInt(c.fd, unix.SOL_SOCKET, unix.SO_ERROR)
+	if err == nil && code != 0 {
+		return unix.Errno(code)
+	}
+	return ioloop.ErrPeerGone
+}

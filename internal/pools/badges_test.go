@@ -1,0 +1,80 @@
+package pools
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"ringmain/internal/pools/follow"
+	"ringmain/internal/testkit/redistest"
+)
+
+// A server that is down must not keep this proxy from showing its badge forever.
+func TestProxyWaitsOnlyForSomeTimeForTheBadgesOfOthers(t *testing.T) {
+	cfg := parsed(t, "pools: {main: {nodes: [{name: a, address: '127.0.0.1:1'}, {name: b, address: '127.0.0.1:2'}]}}\n")
+	b := newBadges()
+	b.heard[badgeServer{"main", "a", "127.0.0.1:1"}] = follow.Server{Name: "a"}
+	if b.begin(cfg, false); b.suffix() != "" {
+		t.Errorf("the badge is %q before server b has answered", b.suffix())
+	}
+	b.begin(cfg, true)
+	if want := (follow.Badge{Placement: follow.PlacementOf(cfg), Since: b.started.UnixMilli()}).String(); b.suffix() != want {
+		t.Errorf("the badge is %q, want %q", b.suffix(), want)
+	}
+}
+
+// Event loops may use the new list when Use returns, so other proxies must then be able to see this.
+func TestServersShowTheNewPlacementWhenAReloadIsComplete(t *testing.T) {
+	list := []*redistest.Server{redistest.Start(t), redistest.Start(t)}
+	text := func(n int) string {
+		text := "pools:\n  main:\n    health: {interval: 10m}\n    nodes:\n"
+		for i, server := range list[:n] {
+			text += fmt.Sprintf("    - {name: s%d, address: '%s'}\n", i, server.Addr())
+		}
+		return text
+	}
+	all := runPools(t, text(1))
+	for _, n := range []int{2, 1, 2} {
+		reload(t, all, text(n))
+		for i, server := range list[:n] {
+			if _, err := server.Do("PING"); err != nil { // after this, the server has noticed which connections are closed
+				t.Fatal(err)
+			}
+			reply, err := server.Do("CLIENT", "LIST")
+			if err != nil {
+				t.Fatal(err)
+			}
+			badges := follow.BadgesIn(reply.(string), "")
+			if b := badges["test"]; b.Placement != follow.PlacementOf(parsed(t, text(n))) || time.Since(time.UnixMilli(b.Since)) > time.Minute {
+				t.Errorf("with %d servers, server %d shows %v", n, i, badges)
+			}
+			if strings.Count(reply.(string), "name=ringmain-test:") != 1 {
+				t.Errorf("with %d servers, server %d has several connections with a badge:\n%s", n, i, reply)
+			}
+		}
+	}
+}
+
+// On a server of a pool that reroutes, a connection with a badge would look like that of another proxy.
+func TestNoBadgesOnServersThatReroute(t *testing.T) {
+	const reroutes = ", on_node_down: reroute"
+	text := func(settings string) string {
+		return "topology: {sole_proxy: true}\nroutes: [{pool: a}, {prefix: 'b:', pool: b}]\npools:\n  a: {nodes: ['127.0.0.1:1', '127.0.0.1:2']" + settings + "}\n  b: {nodes: ['127.0.0.1:3']}\n"
+	}
+	plain, rerouting := parsed(t, text("")), parsed(t, text(reroutes))
+	for _, c := range []struct {
+		name string
+		got  []badgeServer
+		want int
+	}{
+		{"no pool reroutes", badgeServers(plain, plain), 3},
+		{"pool a reroutes", badgeServers(rerouting, rerouting), 1},
+		{"pool a will reroute", badgeServers(rerouting, plain), 1},
+		{"pool a will no longer reroute", badgeServers(plain, rerouting), 1},
+	} {
+		if len(c.got) != c.want {
+			t.Errorf("%s: badges are on %v, want %d servers", c.name, c.got, c.want)
+		}
+	}
+}

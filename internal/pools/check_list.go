@@ -1,0 +1,67 @@
+package pools
+
+import (
+	"context"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/health"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/topology"
+)
+
+// All proxies that reroute a pool together share a list of its servers. OutdatedNodes compares this list with the nodes in
+// a configuration, and describes the differences. It returns "" if there are none. It also returns "" if no majority of the
+// servers answers before ctx ends, because the list is then not known. It writes nothing to the servers.
+func OutdatedNodes(ctx context.Context, cfg *config.Config, pool string) string {
+	p := cfg.Pools[pool]
+	targetAt, err := targets(cfg, pool)
+	if err != nil {
+		return ""
+	}
+	follower := topology.NewFollower(placementOf(p), 1) // the length of the permit does not matter: Until only shows whether a majority has answered
+	asked := map[string]bool{}
+	// ask asks the given servers for the plan, but no server twice. It returns false if all of them were already asked.
+	ask := func(servers []topology.Listed) bool {
+		answers, waiting := make(chan notice, len(servers)), 0
+		for _, s := range servers {
+			if s.Name != "" && !asked[s.Address] {
+				asked[s.Address] = true
+				waiting++
+				go func() { answers <- readNotice(ctx, targetAt(s.Address), p.RefugeDatabase, s.Address) }()
+			}
+		}
+		for range waiting {
+			n := <-answers
+			follower.Observe(n.address, 1, n.runID, n.text)
+		}
+		return waiting > 0
+	}
+	// The plan may list servers that are not in the configuration.
+	for more := ask(listOf(p)); more && follower.Plan() != nil; {
+		more = ask(follower.Plan().List())
+	}
+	if follower.Until() == 0 {
+		return ""
+	}
+	return differences(listOf(p), follower.Plan().List())
+}
+
+// readNotice asks the server at an address for the plan of its pool. refuge is the number of the database that contains the
+// plan: the refuge.
+func readNotice(ctx context.Context, t health.Target, refuge int, address string) notice {
+	n := notice{address: address}
+	t.ClientName = topology.NamePrefix + topology.FollowerName
+	client := health.NewClient(t)
+	defer func() { _ = client.Close() }() // an error does not matter, because no request is pending
+	var text, info *redis.StringCmd
+	_, err := client.Pipelined(ctx, func(pipe redis.Pipeliner) error {
+		pipe.Do(ctx, "SELECT", refuge)
+		text, info = pipe.Get(ctx, topology.NoticeKey), pipe.Info(ctx, "server")
+		return nil
+	})
+	if err == nil {
+		n.answered, n.text, n.runID = true, text.Val(), health.RunIDIn(info.Val())
+	}
+	return n
+}

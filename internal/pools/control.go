@@ -1,0 +1,115 @@
+package pools
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/ioloop"
+	"ringmain/resp"
+)
+
+// control has the connections on which Ringmain sends its own commands to the servers of a pool that reroutes. These
+// connections run on an event loop. The methods identify a server by its index in the pool.
+type control struct {
+	loop    ioloop.Loop
+	servers []*backend.Server // used on the loop only; empty before open and after close
+}
+
+// open connects to the servers. It returns false if ctx ends first.
+func (c *control) open(ctx context.Context, options []*backend.Options) bool {
+	opened := make(chan struct{})
+	if !ioloop.PostWithRetry(ctx, c.loop, func() {
+		for _, opt := range options {
+			c.servers = append(c.servers, backend.NewServer(c.loop, opt))
+		}
+		close(opened)
+	}) {
+		return false
+	}
+	<-opened
+	return true
+}
+
+// close closes the connections. It gives up after a second if the loop accepts no more work.
+func (c *control) close() {
+	ctx, stop := context.WithTimeout(context.Background(), time.Second)
+	defer stop()
+	closed := make(chan struct{})
+	if ioloop.PostWithRetry(ctx, c.loop, func() {
+		for _, n := range c.servers {
+			n.Close()
+		}
+		c.servers = nil
+		close(closed)
+	}) {
+		<-closed
+	}
+}
+
+// onServer calls f on the loop with the connections to a server, if these are open. It does not wait for f.
+func (c *control) onServer(ctx context.Context, server int, f func(*backend.Server)) {
+	ioloop.PostWithRetry(ctx, c.loop, func() {
+		if c.servers != nil {
+			f(c.servers[server])
+		}
+	})
+}
+
+// maxReply limits the size of a reply, in bytes. CLIENT LIST has about 300 bytes for each connection.
+const maxReply = 32 << 20
+
+var errReplySize = errors.New("the reply is too long")
+
+// call sends a command to a database of a server, and returns the reply.
+func (c *control) call(ctx context.Context, server, database int, args ...string) ([]byte, error) {
+	a := &receiver{done: make(chan struct{})}
+	c.onServer(ctx, server, func(s *backend.Server) {
+		const protocol, mayWrite, slow = 2, true, false
+		s.Conn(protocol, database).Send(a, 0, resp.AppendCommand(nil, args...), mayWrite, slow)
+	})
+	select {
+	case <-a.done:
+		return a.reply, a.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// receiver receives the reply to a command.
+type receiver struct {
+	reply []byte
+	err   error
+	done  chan struct{}
+}
+
+// Reply implements backend.Receiver.
+func (a *receiver) Reply(_ uint64, b []byte, last bool) {
+	if len(a.reply)+len(b) > maxReply {
+		a.err = errReplySize
+	} else {
+		a.reply = append(a.reply, b...)
+	}
+	if last {
+		close(a.done)
+	}
+}
+
+// Failed implements backend.Receiver.
+func (a *receiver) Failed(_ uint64, f *backend.Failure) {
+	a.err = errors.New(f.Reason)
+	close(a.done)
+}
+
+// controlOptions returns the options for the connections of a control. These connections do not report errors to the
+// health checks, and do not need a permit.
+func controlOptions(options []*backend.Options) []*backend.Options {
+	var list []*backend.Options
+	for _, opt := range options {
+		own := *opt
+		own.Suspect, own.Changed, own.Permit, own.FailAtOnce = nil, nil, nil, true
+		list = append(list, &own)
+	}
+	return list
+}

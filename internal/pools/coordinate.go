@@ -1,0 +1,346 @@
+package pools
+
+import (
+	"context"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ringmain/health"
+	"ringmain/internal/backend"
+	"ringmain/internal/pools/store"
+	"ringmain/internal/pools/topology"
+)
+
+// coordination has the fields of the type fleet that are needed if this proxy uses the store (topology.store). The
+// coordinator is one of the proxies that use the store, and decides which servers are in use.
+type coordination struct {
+	// These four fields are nil if this proxy does not use the store. It then only follows the plan.
+	plans   store.Register // the plan
+	beats   store.Register // the coordinator's heartbeat
+	reports store.Register // the findings of each proxy's health checks
+	orders  store.Register // the requests of operators
+
+	wake    chan struct{} // wakes the controller when it waits
+	checked chan struct{} // wakes exchangeReports when the findings of the health checks have changed
+
+	mu         sync.Mutex
+	down       map[int]string       // servers that this proxy's health checks consider down, and why
+	agreed     map[int]string       // servers that most proxies consider down, and why
+	controller *topology.Controller // nil unless this proxy is the coordinator
+
+	leading atomic.Pointer[control] // the coordinator's connections, nil unless this proxy is the coordinator
+	rival   sync.Once               // so that reportRival logs only once
+	ended   atomic.Pointer[string]  // why this coordinator no longer reroutes; nil if it still does
+}
+
+const (
+	// When the coordinator's heartbeat has not changed for heartbeatTimeout, another proxy takes over. But if a proxy is
+	// cut off from a server that most other proxies reach, it waits for cutOffHeartbeatTimeout instead. So a proxy that
+	// reaches all servers takes over first.
+	heartbeatTimeout       = 2 * fleetPermit
+	cutOffHeartbeatTimeout = 3 * heartbeatTimeout
+	// If the coordinator is cut off from a server for longer than resignAfter, it resigns.
+	resignAfter = 2 * heartbeatTimeout
+)
+
+// coordinate makes this proxy the coordinator whenever there is no other coordinator. It returns when ctx ends.
+func (f *fleet) coordinate(ctx context.Context) {
+	tick := time.NewTicker(fleetPermit / 2)
+	defer tick.Stop()
+	seen := &heartbeat{}
+	for ctx.Err() == nil {
+		if f.coordinatorIsMissing(ctx, seen) {
+			f.lead(ctx)
+			seen.text, seen.since = "", 0
+		}
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		}
+	}
+}
+
+// heartbeat is the coordinator's latest heartbeat, as this proxy has seen it in the store.
+type heartbeat struct {
+	text  string        // as it is in the store
+	since time.Duration // when this proxy first saw this text; 0 if it has not seen any heartbeat yet
+	// storeFails is set if the store did not answer the latest request.
+	storeFails bool
+}
+
+// coordinatorIsMissing reads the coordinator's heartbeat, and reports whether this proxy should try to become the
+// coordinator. If the store does not answer, the result is false.
+func (f *fleet) coordinatorIsMissing(ctx context.Context, seen *heartbeat) bool {
+	text, _, err := f.beats.Load(ctx)
+	if fails := err != nil && ctx.Err() == nil; fails != seen.storeFails {
+		seen.storeFails = fails
+		if fails {
+			f.pools.log.Warn("the topology.store does not answer, so no server is taken out of service or put back into service", "pool", f.pool, "cause", err)
+		} else {
+			f.pools.log.Info("the topology.store answers again", "pool", f.pool)
+		}
+	}
+	if err != nil {
+		return false
+	}
+	now := backend.Clock()
+	if text != seen.text || seen.since == 0 {
+		seen.text, seen.since = text, now
+	}
+	if f.isCutOff() {
+		return now-seen.since > cutOffHeartbeatTimeout
+	}
+	return text == "" || now-seen.since > heartbeatTimeout
+}
+
+// resignIfCutOff calls resign if this coordinator has been cut off from a server for longer than resignAfter. It returns
+// then, or when ctx ends.
+func (f *fleet) resignIfCutOff(ctx context.Context, resign func()) {
+	tick := time.NewTicker(fleetPermit / 2)
+	defer tick.Stop()
+	since := backend.Clock()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if now := backend.Clock(); !f.isCutOff() {
+			since = now
+		} else if now-since > resignAfter {
+			f.pools.log.Warn("another proxy should decide which servers are in use: this one does not reach a server that others reach", "pool", f.pool)
+			resign()
+			return
+		}
+	}
+}
+
+// lead tries to make this proxy the coordinator. If this succeeds, lead returns when another proxy takes over, when this
+// proxy resigns, or when ctx ends.
+func (f *fleet) lead(ctx context.Context) {
+	latest := f.latest.Load()
+	if latest == nil || backend.Clock()-latest.askedAt > heartbeatTimeout {
+		return // only a proxy that knows the latest plan can become the coordinator
+	}
+	ctx, stop := context.WithCancel(ctx)
+	w := &coordinatorWorld{fleet: f, ctx: ctx, control: control{loop: f.pools.loops[0].Loop}}
+	var work sync.WaitGroup
+	work.Go(func() { f.beat(ctx) })
+	defer func() {
+		stop()
+		work.Wait()
+	}()
+	set := topology.CoordinatorSettings{Name: f.pools.name(), Host: hostToward(ctx, latest.List()), Refuge: f.cfg.RefugeDatabase, Placement: placementOf(f.cfg), Last: latest.Plan,
+		Permit: fleetPermit, Margin: fleetMargin, Retry: fleetMargin, Rival: f.reportRival()}
+	c := topology.TakeRole(set, w, f.pools.incarnation)
+	if c == nil {
+		return
+	}
+	if !w.control.open(ctx, w.options(c)) {
+		return
+	}
+	defer w.control.close()
+	f.leading.Store(&w.control)
+	defer f.leading.Store(nil)
+	defer f.ended.Store(nil)
+	controller := topology.New(f.settings(ctx, c), c)
+	f.setController(controller)
+	f.pools.log.Info("this proxy decides which servers are in use", "pool", f.pool, "term", c.Term())
+	work.Go(func() { f.takeOrders(ctx, controller) })
+	work.Go(func() { f.resignIfCutOff(ctx, stop) })
+	controller.Run()
+	f.setController(nil)
+	f.pools.log.Info("this proxy no longer decides which servers are in use", "pool", f.pool, "term", c.Term())
+}
+
+// options returns the options for the coordinator's connections to the servers, by server slot.
+func (w *coordinatorWorld) options(c *topology.Coordinator) []*backend.Options {
+	options, list := controlOptions(w.pools.servers().options[w.first:][:topology.MaxSlots]), c.List()
+	for slot, opt := range options {
+		opt.Name, opt.Address, opt.NoAddress = "", "", "is not in the list"
+		if slot < len(list) {
+			opt.Name, opt.Address = list[slot].Name, list[slot].Address
+		}
+		opt.ClientName, opt.Permit = topology.NamePrefix+topology.ControlName(c.Term()), &w.permit
+		opt.Request = min(opt.Request, fleetPermit) // a server that hangs must not delay changes to the other servers
+	}
+	return options
+}
+
+// settings returns the settings of the controller.
+func (f *fleet) settings(ctx context.Context, c *topology.Coordinator) topology.Settings {
+	return topology.Settings{
+		Pool: f.pool, Servers: c.List(), Placement: placementOf(f.cfg), Owner: f.owner, Refuge: f.cfg.RefugeDatabase,
+		MaxOut:      func(n int) int { return min(n*f.cfg.Health.MaxDownPercent/100, (n-1)/2) },
+		Incarnation: topology.ControlName(c.Term()), Interval: time.Duration(f.cfg.Health.Interval), Shared: true, Resume: c.Resume(), FirstEpoch: c.Term() << 20,
+		Log: f.pools.log, StatusChanged: func(int, topology.Status) {}, Lost: c.Lost, Ended: func(reason string) { f.ended.Store(&reason) },
+		Ask: f.pools.asker(ctx, f.pool, f.cfg, f.pools.servers().certificates[f.pool]),
+	}
+}
+
+// setController sets the controller, and tells it which servers are down.
+func (f *fleet) setController(c *topology.Controller) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.controller = c
+	f.tellController()
+}
+
+// decides reports whether this proxy is the coordinator now.
+func (f *fleet) decides() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.controller != nil
+}
+
+// name returns the name under which operators see this proxy.
+func (all *Pools) name() string {
+	host, err := os.Hostname()
+	if err != nil {
+		host = "unknown"
+	}
+	return host + "/" + all.incarnation[:min(8, len(all.incarnation))]
+}
+
+// hostToward returns the address that this machine has in the network of the servers, or "" if it has none.
+func hostToward(ctx context.Context, servers []topology.Listed) string {
+	ctx, cancel := context.WithTimeout(ctx, fleetPermit/4)
+	defer cancel()
+	for _, s := range servers {
+		if network, _ := health.SplitAddress(s.Address); s.Name == "" || network != "tcp" {
+			continue
+		}
+		conn, err := new(net.Dialer).DialContext(ctx, "udp", s.Address) // opens a UDP socket, but sends nothing
+		if err != nil {
+			continue
+		}
+		host, _, _ := net.SplitHostPort(conn.LocalAddr().String())
+		_ = conn.Close()
+		return host
+	}
+	return ""
+}
+
+// beat renews the coordinator's heartbeat in the store until ctx ends.
+func (f *fleet) beat(ctx context.Context) {
+	tick := time.NewTicker(fleetPermit / 3)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		if _, revision, err := f.beats.Load(ctx); err == nil {
+			_, _, _ = f.beats.Swap(ctx, revision, f.pools.incarnation+" "+time.Now().Format(time.RFC3339Nano))
+		}
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		}
+	}
+}
+
+// If the controller is waiting in the method World.Wait, wakeUp ends this wait.
+func (f *fleet) wakeUp() {
+	select {
+	case f.wake <- struct{}{}:
+	default:
+	}
+}
+
+// healthChanged implements the interface rerouting.
+func (f *fleet) healthChanged(_ context.Context, server int, down string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if down == "" {
+		delete(f.down, server-f.first)
+	} else {
+		f.down[server-f.first] = down
+	}
+	select {
+	case f.checked <- struct{}{}:
+	default:
+	}
+}
+
+// The plan has the run id of each server's process. processChanged is called when a new connection to a server has
+// reached a process with another run id.
+func (f *fleet) processChanged(server int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.controller != nil {
+		f.controller.ProcessChanged(server)
+		f.wakeUp()
+	}
+}
+
+// coordinatorWorld implements topology.FleetWorld.
+type coordinatorWorld struct {
+	*fleet
+	ctx     context.Context // ends when this proxy is no longer the coordinator
+	control control
+	permit  backend.Permit
+}
+
+// Now implements topology.FleetWorld. The clock also runs while the machine sleeps.
+func (w *coordinatorWorld) Now() time.Time { return time.Unix(0, int64(backend.Clock())) }
+
+// Wait implements topology.FleetWorld.
+func (w *coordinatorWorld) Wait(until time.Time) bool {
+	timer := time.NewTimer(until.Sub(w.Now()))
+	defer timer.Stop()
+	select {
+	case <-w.wake:
+	case <-timer.C:
+	case <-w.ctx.Done():
+	}
+	return w.ctx.Err() == nil
+}
+
+// Call implements topology.FleetWorld.
+func (w *coordinatorWorld) Call(server, database int, args ...string) ([]byte, error) {
+	return w.control.call(w.ctx, server, database, args...)
+}
+
+// Connect implements topology.FleetWorld.
+func (w *coordinatorWorld) Connect(server int, to topology.Listed) {
+	w.control.onServer(w.ctx, server, func(s *backend.Server) {
+		if to.Name == "" {
+			s.Disconnect("has left the list")
+			return
+		}
+		s.ReplaceWith(to.Name, to.Address)
+		for _, other := range w.control.servers { // the server may have had another slot before, which still has its pending kills
+			if other != s {
+				s.CopyPendingKills(other)
+			}
+		}
+	})
+}
+
+// MayActUntil implements topology.FleetWorld.
+func (w *coordinatorWorld) MayActUntil(t time.Time) {
+	if t.IsZero() {
+		w.permit.Set(0)
+		return
+	}
+	w.permit.Set(time.Duration(t.UnixNano()))
+}
+
+// Load implements topology.FleetWorld.
+func (w *coordinatorWorld) Load() (string, uint64, error) { return w.plans.Load(w.ctx) }
+
+// Swap implements topology.FleetWorld.
+func (w *coordinatorWorld) Swap(revision uint64, value string) (uint64, bool, error) {
+	return w.plans.Swap(w.ctx, revision, value)
+}
+
+// reportRival returns a function to call when another fleet uses the same servers. The function logs this as an error,
+// but only at its first call.
+func (f *fleet) reportRival() func(server string) {
+	return func(server string) {
+		f.rival.Do(func() {
+			f.pools.log.Error("other proxies reroute the same servers with another topology.store or prefix: clients can read old values until all use the same",
+				"pool", f.pool, "node", server)
+		})
+	}
+}

@@ -1,0 +1,350 @@
+package pools
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ringmain/health"
+	"ringmain/internal/admin"
+	"ringmain/internal/backend"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/topology"
+	"ringmain/proxy"
+	"ringmain/router"
+)
+
+// These times must be the same in all proxies of a fleet.
+const (
+	// fleetPermit is how long a proxy may use a plan. This time begins when the proxy asks the servers for the plan.
+	fleetPermit = time.Second
+	// The coordinator waits until the permits of other proxies have expired. It adds fleetMargin to this time, because the
+	// clocks of two machines can differ in speed.
+	fleetMargin = 100 * time.Millisecond
+	// askInterval is how often a proxy asks the servers for the plan.
+	askInterval = fleetPermit / 4
+)
+
+// fleet is the part of a fleet that runs in this proxy. It reroutes a pool together with the other proxies. It reads the
+// plan from the pool's servers, and follows it. If this proxy uses the store, it can also become the coordinator, and then
+// changes the plan. internal/pools/topology/DESIGN.md explains how the proxies work together.
+type fleet struct {
+	pools  *Pools
+	pool   string
+	cfg    *config.Pool
+	scope  router.Scope
+	first  int                               // index of the pool's first server
+	served chan struct{}                     // closed when the pool is in use for the first time
+	listed atomic.Pointer[[]topology.Listed] // the servers that event loops use
+	latest atomic.Pointer[latestPlan]        // see learnLatest; nil until the latest plan is known
+	heard  map[string]time.Duration          // when this proxy sent the latest request that a server has answered, by the server's address
+	differ atomic.Pointer[string]            // the result of fleet.differs; nil until a plan is in use
+	// compared is the result of the method file when compareWithFile was last called.
+	compared *config.Pool
+
+	follower  *topology.Follower
+	permit    backend.Permit                // the permit to use the plan; event loops check it
+	planConns *planConns                    // asks the servers for the plan
+	applied   atomic.Pointer[topology.Plan] // the plan that event loops use
+	since     time.Duration                 // when event loops began to use the applied plan
+	usable    bool                          // the permit was valid when extendPermit last checked it
+	refusals  refusals
+	problem   atomic.Pointer[string] // why this proxy does not serve the pool, nil if it does
+
+	coordination
+}
+
+const (
+	// maxHold is the maximum time for which commands wait while their server is drained or returns to service.
+	maxHold = 5 * time.Second
+	// Commands that have waited for maxHold fail with one of these reasons: unfinished if their server is drained or returns
+	// to service, and unfinishedList if their keys are about to move to another server.
+	unfinished     = "cannot be used yet: its drain or return has not finished"
+	unfinishedList = "cannot be used yet: the change of the list of servers has not finished"
+)
+
+// buildFleet prepares the fleet of a pool. The fleet does nothing until its method run is called.
+func (all *Pools) buildFleet(s *servers, name string, pool *config.Pool) *fleet {
+	scope, _ := s.snapshot.ScopeOf(name)
+	first := int(s.snapshot.AllPlaces(scope).First)
+	f := &fleet{
+		pools: all, pool: name, cfg: pool, scope: scope, first: first, served: make(chan struct{}), heard: map[string]time.Duration{},
+		follower: topology.NewFollower(placementOf(pool), fleetPermit), planConns: newPlanConns(all.loops[0].Loop, s.options[first]),
+		coordination: coordination{wake: make(chan struct{}, 1), checked: make(chan struct{}, 1), down: map[int]string{}},
+	}
+	list := listOf(pool)
+	f.listed.Store(&list)
+	for i := range topology.MaxSlots {
+		opt := s.options[f.first+i]
+		all.health.markUnused(f.first + i)
+		opt.Permit = &f.permit
+		opt.Changed = func() { f.processChanged(i) }
+	}
+	if all.store != nil {
+		f.plans, f.beats = all.store.Register("plan/"+name), all.store.Register("coordinator/"+name)
+		f.reports, f.orders = all.store.Register("reports/"+name), all.store.Register("orders/"+name)
+	}
+	return f
+}
+
+// The list of servers and some settings of the pool decide where keys are. placementOf returns a hash of these settings.
+func placementOf(p *config.Pool) string {
+	h := fnv.New64a()
+	_, _ = fmt.Fprintf(h, "%q %q %q %d", p.Distribution, p.Hash, p.HashTag, p.RefugeDatabase)
+	return strconv.FormatUint(h.Sum64(), 16)
+}
+
+func (f *fleet) inUse() <-chan struct{} { return f.served }
+
+// run follows the plan until ctx ends.
+func (f *fleet) run(ctx context.Context) error {
+	defer f.planConns.close()
+	var work sync.WaitGroup
+	if f.plans != nil {
+		work.Go(func() { f.coordinate(ctx) })
+		work.Go(func() { f.exchangeReports(ctx) })
+	}
+	tick := time.NewTicker(askInterval)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		f.ask(ctx)
+		f.apply(ctx)
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		}
+	}
+	work.Wait()
+	return nil
+}
+
+// file returns the settings of the pool in the configuration in force. A reload can change the list of servers there.
+func (f *fleet) file() *config.Pool {
+	if p := f.pools.cfg().Pools[f.pool]; p != nil {
+		return p
+	}
+	return f.cfg // a reload is just removing the pool
+}
+
+// addresses returns the addresses of the servers in the configuration, and of those in the latest plan.
+func (f *fleet) addresses() map[string]bool {
+	addresses := map[string]bool{}
+	for _, n := range f.file().Nodes {
+		addresses[n.Address] = true
+	}
+	if p := f.follower.Plan(); p != nil {
+		for _, s := range p.List() {
+			if s.Name != "" {
+				addresses[s.Address] = true
+			}
+		}
+	}
+	return addresses
+}
+
+// ask asks the servers for the plan.
+func (f *fleet) ask(ctx context.Context) {
+	addresses, asked := f.addresses(), backend.Clock()
+	f.planConns.ask(ctx, f.cfg.RefugeDatabase, addresses, func(n notice) {
+		f.follower.Observe(n.address, asked, n.runID, n.text)
+		if n.answered {
+			f.heard[n.address] = asked
+		}
+	})
+	maps.DeleteFunc(f.heard, func(address string, _ time.Duration) bool { return !addresses[address] })
+	f.learnLatest()
+}
+
+// latestPlan is a plan of the pool. At the time askedAt, no newer plan was in use.
+type latestPlan struct {
+	*topology.Plan
+	askedAt time.Duration
+}
+
+// learnLatest finds out the latest plan of the pool. If this proxy becomes the coordinator, but the store is empty or has an
+// older plan, the proxy uses the latest plan instead. More than half of the servers must have answered, because then at least
+// one of them knows this plan. If there is no plan yet, learnLatest makes one from the servers in the configuration.
+func (f *fleet) learnLatest() {
+	p := f.follower.Plan()
+	if p == nil {
+		p = f.follower.Foreign()
+	}
+	if p == nil || !slices.ContainsFunc(p.List(), func(s topology.Listed) bool { return s.Weight > 0 }) {
+		p = topology.FirstPlan(listOf(f.file()))
+	}
+	var asked []time.Duration // 0 for servers that have not answered
+	for _, s := range p.List() {
+		if s.Name != "" {
+			asked = append(asked, f.heard[s.Address])
+		}
+	}
+	slices.Sort(asked)
+	if median := asked[(len(asked)-1)/2]; median > 0 { // more than half of the servers have answered a request that was sent at the time median or later
+		f.latest.Store(&latestPlan{p, median})
+	}
+}
+
+// apply makes the event loops use the latest plan, and extends their permit.
+func (f *fleet) apply(ctx context.Context) {
+	p := f.follower.Plan()
+	if other := f.follower.Foreign(); other != nil && !f.permit.Valid() {
+		f.report("this proxy does not serve the pool: " + other.By + ", the coordinator, has other hash settings (distribution, hash, hash_tag or refuge_database) or runs another version of Ringmain")
+	}
+	if p == nil {
+		return
+	}
+	if f.applied.Load() == nil {
+		f.permit.Set(f.follower.Until()) // commands may have waited for this plan, and need the permit at once
+	}
+	if p != f.applied.Load() {
+		if err := f.use(ctx, p); err != nil { // possible if the coordinator runs another version of Ringmain, because that version may allow more servers
+			f.permit.Set(0)
+			f.report("this proxy cannot use the list of servers that " + p.By + " has decided: " + err.Error())
+			return
+		}
+		f.applied.Store(p)
+		f.since = backend.Clock()
+	}
+	if f.file() != f.compared {
+		f.compareWithFile(f.list())
+	}
+	f.extendPermit(p.Epoch)
+	f.refuseUnusable(ctx, p)
+	if f.usable && p.Change == nil {
+		select {
+		case <-f.served:
+		default:
+			close(f.served)
+		}
+	}
+}
+
+// extendPermit sets the permit to use the plan, and logs when it becomes valid or expires.
+func (f *fleet) extendPermit(epoch uint64) {
+	f.permit.Set(f.follower.Until())
+	usable := f.permit.Valid()
+	if usable == f.usable {
+		return
+	}
+	f.usable = usable
+	if !usable {
+		f.report("this proxy does not reach a majority of the pool's servers, so commands on its keys fail")
+		return
+	}
+	f.problem.Store(nil)
+	f.pools.log.Info("pool is served", "pool", f.pool, "epoch", epoch)
+}
+
+// report logs why the pool is not served, unless it has just logged the same problem.
+func (f *fleet) report(problem string) {
+	if old := f.problem.Swap(&problem); old == nil || *old != problem {
+		f.pools.log.Warn("pool is not served: "+problem, "pool", f.pool)
+	}
+}
+
+// Sometimes, a server is in use according to the plan, but this proxy cannot use it. refuseUnusable makes commands for such
+// servers fail at once.
+func (f *fleet) refuseUnusable(ctx context.Context, p *topology.Plan) {
+	general := ""
+	if !f.usable {
+		general = backend.ReasonNoPermit
+	}
+	for _, i := range f.refusals.update(p, general, f.ownFindings(), backend.Clock()-f.since > maxHold) {
+		reason := f.refusals.reasons[i]
+		f.pools.onAllLoops(ctx, func(c *proxy.Core) {
+			if reason == "" {
+				c.Servers.SetDown(f.first+i, "")
+			} else {
+				c.Servers.Refuse(f.first+i, reason)
+			}
+		})
+	}
+}
+
+// use makes the event loops use a plan.
+func (f *fleet) use(ctx context.Context, p *topology.Plan) error {
+	if err := f.useList(ctx, p); err != nil {
+		return err
+	}
+	f.refusals.begin(p)
+	for i, s := range p.Servers {
+		if s.Name != "" {
+			f.publish(i, s, p.Epoch)
+		}
+	}
+	return nil
+}
+
+// publish updates the state of a server for operators, and logs a message if this state has changed.
+func (f *fleet) publish(i int, s topology.Planned, epoch uint64) {
+	was := f.pools.health.states()[f.first+i]
+	now := topology.Status{InUse: s.Down == "", Rerouted: s.Rerouted, Reason: s.Down, Since: time.Now()}
+	if now.InUse {
+		now.Reason = "is in use"
+	}
+	sameState := (was.State == health.Up) == now.InUse && was.rerouted == now.Rerouted
+	if sameState && (now.InUse || was.Reason == now.Reason) {
+		return
+	}
+	f.pools.health.setStatus(f.first+i, now)
+	if sameState || f.decides() { // the coordinator's controller logs changes itself
+		return
+	}
+	log := f.pools.log.With("pool", f.pool, "node", s.Name, "epoch", epoch)
+	switch {
+	case now.InUse:
+		log.Info("server is in use")
+	case now.Rerouted:
+		log.Warn("server is out, its keys are rerouted", "reason", "it "+now.Reason)
+	default:
+		log.Warn("server is out, its keys are not rerouted", "reason", "it "+now.Reason)
+	}
+}
+
+// trouble implements the interface rerouting.
+func (f *fleet) trouble() string {
+	if problem := f.problem.Load(); problem != nil {
+		return *problem
+	}
+	return endedBecause(f.ended.Load())
+}
+
+// view implements the interface rerouting.
+func (f *fleet) view() *admin.View {
+	v := &admin.View{Coordinator: f.coordinatorName(), Decides: f.decides(), PermitSeconds: f.permit.Left().Round(time.Millisecond).Seconds()}
+	if p := f.applied.Load(); p != nil {
+		v.Epoch = p.Epoch
+	}
+	return v
+}
+
+// coordinatorName returns the name of the proxy that has made the plan in use.
+func (f *fleet) coordinatorName() string {
+	if p := f.applied.Load(); p != nil {
+		return p.By
+	}
+	return "unknown"
+}
+
+// coordinatorHost returns the address of the coordinator's machine. If this address is not known, it returns the
+// coordinator's name.
+func (f *fleet) coordinatorHost() string {
+	if p := f.applied.Load(); p != nil && p.Host != "" {
+		return p.Host
+	}
+	return f.coordinatorName()
+}
+
+// reached implements the interface rerouting.
+func (f *fleet) reached(ctx context.Context, server int, address, runID string) {
+	f.planConns.reached(ctx, address, runID)
+	if c := f.leading.Load(); c != nil {
+		c.onServer(ctx, server-f.first, func(s *backend.Server) { s.ProcessChanged(address, runID, false) })
+	}
+}

@@ -1,0 +1,74 @@
+package follow
+
+import (
+	"strconv"
+	"strings"
+
+	"ringmain/internal/pools/topology"
+)
+
+// A proxy shows its badge in the name of a connection: NAME:PLACEMENT:SINCE, and then :PLACEMENT:LEFT for each element of
+// Badge.From. NAME is topology.NamePrefix and the incarnation of the proxy.
+
+// String returns the text that follows the name of a connection. It is "" for the zero Badge.
+func (b Badge) String() string {
+	if b.Placement == "" {
+		return ""
+	}
+	text := ":" + b.Placement + ":" + strconv.FormatInt(b.Since, 10)
+	for _, s := range b.From {
+		text += ":" + s.Placement + ":" + strconv.FormatInt(s.Left, 10)
+	}
+	return text
+}
+
+// Parse reads the text that Badge.String returns. If the text is invalid, the result is the zero Badge.
+func Parse(text string) Badge {
+	_, b, _ := parse(topology.NamePrefix + text)
+	return b
+}
+
+// parse reads the name of a connection. ok is false if it has no valid badge.
+func parse(name string) (proxy string, b Badge, ok bool) {
+	rest, ours := strings.CutPrefix(name, topology.NamePrefix)
+	fields := strings.Split(rest, ":")
+	if !ours || len(fields) < 3 || len(fields)%2 != 1 || len(fields) > 3+2*maxSteps {
+		return "", Badge{}, false
+	}
+	var steps []Step
+	for i := 1; i < len(fields); i += 2 {
+		at, err := strconv.ParseInt(fields[i+1], 10, 64)
+		if err != nil || at <= 0 || fields[i] == "" {
+			return "", Badge{}, false
+		}
+		steps = append(steps, Step{fields[i], at})
+	}
+	return fields[0], Badge{steps[0].Placement, steps[0].Left, steps[1:]}, true
+}
+
+// BadgesIn returns the latest badge of each proxy in the reply to CLIENT LIST, by the proxy's incarnation. It leaves out
+// the proxy with the incarnation own.
+func BadgesIn(clientList, own string) map[string]Badge {
+	badges := map[string]Badge{}
+	for line := range strings.Lines(clientList) {
+		_, rest, _ := strings.Cut(line, " name=")
+		name, _, _ := strings.Cut(rest, " ")
+		if proxy, b, ok := parse(name); ok && proxy != own && b.Since > badges[proxy].Since {
+			badges[proxy] = b
+		}
+	}
+	return badges
+}
+
+// ProxiesIn returns the incarnation in each name of a proxy's connection in the reply to CLIENT LIST, with or without a badge.
+func ProxiesIn(clientList string) (proxies []string) {
+	for line := range strings.Lines(clientList) {
+		if _, rest, ours := strings.Cut(line, " name="+topology.NamePrefix); ours {
+			proxy := rest[:strings.IndexAny(rest+" ", " :.\r\n")]
+			if proxy == topology.FollowerName || proxy != "" && strings.Trim(proxy, "0123456789abcdef") == "" {
+				proxies = append(proxies, proxy)
+			}
+		}
+	}
+	return proxies
+}

@@ -1,0 +1,170 @@
+package pools
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+
+	"ringmain/internal/admin"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/topology"
+	"ringmain/router"
+)
+
+// sampleKeys is how many sample keys Ringmain places on the servers to estimate the share of each server.
+const sampleKeys = 100_000
+
+// owners returns the name of the owner of each sample key. nameOf returns the name of the server with the given index in
+// the snapshot.
+func owners(snapshot *router.Snapshot, scope router.Scope, nameOf func(server int32) string) []string {
+	list, key := make([]string, sampleKeys), []byte(nil)
+	for i := range list {
+		key = strconv.AppendInt(append(key[:0], "key:"...), int64(i), 10)
+		list[i] = nameOf(snapshot.Home(scope, key).Server)
+	}
+	return list
+}
+
+// Servers implements admin.Operator.
+func (o *operator) Servers(pool string) (*admin.ServerList, error) {
+	cfg, known := o.pools.cfg().Pools[pool]
+	if !known {
+		return nil, admin.NotFound("there is no pool %q", pool)
+	}
+	if cfg.ByDNS() {
+		return nil, admin.Refused("pool %q finds its servers in DNS: /api/pools lists them", pool)
+	}
+	if r := o.pools.servers().rerouting[pool]; r != nil {
+		if f, ok := r.rerouting.(*fleet); ok {
+			return f.sharedList()
+		}
+	}
+	snapshot := o.pools.placement()
+	scope, known := snapshot.ScopeOf(pool)
+	if !known { // a reload is just adding this pool
+		return nil, admin.Refused("pool %q is not ready yet: try again later", pool)
+	}
+	places := snapshot.AllPlaces(scope)
+	var list []topology.Listed
+	for _, s := range snapshot.Servers[places.First:][:places.Span] { // includes empty server slots; the method describe leaves them out
+		list = append(list, topology.Listed{Name: s.Name, Address: s.Address, Weight: s.Weight})
+	}
+	return &admin.ServerList{Pool: pool, Servers: o.pools.describe(pool, list, snapshot, nil)}, nil
+}
+
+// sharedList describes the list of servers that all proxies of a fleet share.
+func (f *fleet) sharedList() (*admin.ServerList, error) {
+	list := f.list()
+	snapshot, err := f.snapshotWith(list)
+	if err != nil {
+		return nil, err
+	}
+	cleaning := map[int]bool{}
+	if p := f.applied.Load(); p != nil {
+		for slot, s := range p.Servers {
+			cleaning[slot] = s.Leftovers
+		}
+	}
+	return &admin.ServerList{Pool: f.pool, Shared: true, Differs: f.differs(), Servers: f.pools.describe(f.pool, list, snapshot, cleaning)}, nil
+}
+
+// describe returns the servers of a pool with their states and their shares of the keys. list has the servers by server
+// slot. snapshot says which server each key belongs to. cleaning has the server slots of the servers on which Ringmain is
+// deleting old copies of keys.
+func (all *Pools) describe(pool string, list []topology.Listed, snapshot *router.Snapshot, cleaning map[int]bool) (servers []admin.ListedServer) {
+	scope, _ := snapshot.ScopeOf(pool)
+	first := int(snapshot.AllPlaces(scope).First)
+	keys := map[string]int{} // the number of sample keys of each server slot
+	for _, slot := range owners(snapshot, scope, func(server int32) string { return strconv.Itoa(int(server) - first) }) {
+		keys[slot]++
+	}
+	states := all.health.states()
+	for i, s := range list {
+		if s.Name != "" {
+			servers = append(servers, admin.ListedServer{Name: s.Name, Address: s.Address, Weight: s.Weight, State: states[first+i].label(),
+				Share: float64(keys[strconv.Itoa(i)]) / sampleKeys, Cleaning: cleaning[i]})
+		}
+	}
+	return servers
+}
+
+// ChangeServers implements admin.Operator.
+func (o *operator) ChangeServers(ctx context.Context, pool string, change admin.ServerChange, preview bool) ([]admin.Move, error) {
+	if cfg := o.pools.cfg().Pools[pool]; cfg != nil && !cfg.Reroutes() {
+		return nil, admin.Refused("the servers of pool %q are in the configuration, because it does not reroute (on_node_down: fail): change pools.%s.nodes there, then run ringmain reload", pool, pool)
+	}
+	c, err := o.controls(pool)
+	if err != nil {
+		return nil, err
+	}
+	next := topology.ListChange{Action: change.Action, Name: change.Name, Address: change.Address, Weight: change.Weight}
+	if err := checkListChange(&next); err != nil {
+		return nil, admin.Refused("%v", err)
+	}
+	f, ok := c.rerouting.(*fleet)
+	if !ok {
+		return nil, c.ChangeList(ctx, next)
+	}
+	moves, err := f.moves(&next)
+	if err != nil {
+		return nil, admin.Refused("pool %q: %v", pool, err)
+	}
+	if preview {
+		return moves, nil
+	}
+	return moves, c.ChangeList(ctx, next)
+}
+
+// checkListChange returns an error if a change has an invalid name, address or weight.
+func checkListChange(c *topology.ListChange) error {
+	if (c.Action == topology.AddServer || c.Action == topology.MoveServer) && c.Address == "" {
+		return topology.Refusal{Reason: "an address is required"}
+	}
+	if c.Action == topology.WeighServer && c.Weight < 1 {
+		return topology.Refusal{Reason: "a weight of at least 1 is required"}
+	}
+	return config.CheckServer(c.Name, c.Address)
+}
+
+// moves returns which keys would move if the change c was applied to the list. Each element has the share of the keys that
+// would move from one server to another.
+func (f *fleet) moves(c *topology.ListChange) ([]admin.Move, error) {
+	current := f.list()
+	next, _, _, err := c.Apply(current)
+	if err != nil {
+		return nil, err
+	}
+	before, err := f.ownersIn(current)
+	if err != nil {
+		return nil, err
+	}
+	after, err := f.ownersIn(next)
+	if err != nil {
+		return nil, err
+	}
+	counts := map[[2]string]int{}
+	for i := range before {
+		if from, to := before[i], after[i]; from != to {
+			counts[[2]string{from, to}]++
+		}
+	}
+	var moves []admin.Move
+	for m, n := range counts {
+		moves = append(moves, admin.Move{From: m[0], To: m[1], Share: float64(n) / sampleKeys})
+	}
+	slices.SortFunc(moves, func(a, b admin.Move) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
+	return moves, nil
+}
+
+// ownersIn returns the name and the address of each sample key's owner. It assumes that the pool has the given servers.
+func (f *fleet) ownersIn(list []topology.Listed) ([]string, error) {
+	snapshot, err := f.snapshotWith(list)
+	if err != nil {
+		return nil, err
+	}
+	return owners(snapshot, f.scope, func(server int32) string {
+		s := list[int(server)-f.first]
+		return s.Name + " at " + s.Address
+	}), nil
+}

@@ -1,0 +1,198 @@
+package pools
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/pools/topology"
+)
+
+const (
+	// reportInterval is how often a proxy writes a report even if nothing has changed.
+	reportInterval = time.Second
+	// The proxies vote on which servers are down. If a proxy writes no report within silentAfter, its vote does not count.
+	// After forgetAfter, its last report is deleted.
+	silentAfter = 3 * reportInterval
+	forgetAfter = time.Minute
+)
+
+// report has the findings of one proxy's health checks about the servers of a pool.
+type report struct {
+	// Count grows with each report of the proxy.
+	Count uint64 `json:"count"`
+	// Down says why servers are down, by the index of the server.
+	Down map[int]string `json:"down,omitempty"`
+	// Busy lists the servers on which a long command of this proxy is running. Until this command ends, these servers are
+	// perhaps unable to answer other proxies.
+	Busy []int `json:"busy,omitempty"`
+}
+
+// members are the proxies of a fleet that exchange reports through the store. One text in the store has the latest
+// reports of all members. Only one goroutine may use members.
+type members struct {
+	own   string             // this proxy's incarnation
+	known map[string]*member // by incarnation, including this proxy
+}
+
+// member is one of the proxies in members, with its latest report.
+type member struct {
+	report
+	changed time.Duration // when this proxy first saw the report, on its own clock
+}
+
+func newMembers(own string) *members {
+	return &members{own: own, known: map[string]*member{own: {}}}
+}
+
+// read updates the members from the text in the store. If the text is invalid, it counts as a text without reports.
+func (m *members) read(text string, now time.Duration) {
+	var reports map[string]report
+	if json.Unmarshal([]byte(text), &reports) != nil {
+		reports = nil
+	}
+	for name, r := range reports {
+		known := m.known[name]
+		switch {
+		case name == m.own:
+		case known == nil:
+			m.known[name] = &member{r, now}
+		case known.Count != r.Count:
+			*known = member{r, now}
+		}
+	}
+	maps.DeleteFunc(m.known, func(name string, known *member) bool {
+		_, stored := reports[name]
+		return name != m.own && (!stored || now-known.changed > forgetAfter)
+	})
+}
+
+// write returns a new text for the store, with a new report of this proxy. ok is false if it is too early for a new
+// report.
+func (m *members) write(down map[int]string, busy []int, now time.Duration) (text string, ok bool) {
+	own := m.known[m.own]
+	if own.Count > 0 && now-own.changed < reportInterval && maps.Equal(own.Down, down) {
+		return "", false
+	}
+	*own = member{report{own.Count + 1, down, busy}, now}
+	reports := map[string]report{}
+	for name, known := range m.known {
+		reports[name] = known.report
+	}
+	b, err := json.Marshal(reports)
+	return string(b), err == nil
+}
+
+// agreed returns the servers that more than half of the active proxies consider down, and why. While a server executes a
+// long command, it does not count as down.
+func (m *members) agreed(now time.Duration) map[int]string {
+	active, votes, reasons, busy := 0, map[int]int{}, map[int]string{}, map[int]bool{}
+	for _, name := range slices.Sorted(maps.Keys(m.known)) {
+		known := m.known[name]
+		if name != m.own && now-known.changed > silentAfter {
+			continue
+		}
+		active++
+		for server, reason := range known.Down {
+			votes[server]++
+			reasons[server] = reason
+		}
+		for _, server := range known.Busy {
+			if known.Down[server] == "" { // otherwise, even the proxy that has sent the long command considers the server down
+				busy[server] = true
+			}
+		}
+	}
+	maps.DeleteFunc(reasons, func(server int, _ string) bool { return 2*votes[server] <= active || busy[server] })
+	return reasons
+}
+
+// exchangeReports shares the findings of the health checks with the other proxies, until ctx ends.
+func (f *fleet) exchangeReports(ctx context.Context) {
+	m := newMembers(f.pools.incarnation)
+	tick := time.NewTicker(askInterval)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		if f.exchange(ctx, m) {
+			continue
+		}
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		case <-f.checked:
+		}
+	}
+}
+
+// exchange reads the reports of all proxies. If a report of this proxy is due, it writes one. If another proxy has written
+// a report at the same time, again is true, and this proxy must try again.
+func (f *fleet) exchange(ctx context.Context, m *members) (again bool) {
+	text, revision, err := f.reports.Load(ctx)
+	if err != nil {
+		return false
+	}
+	now := backend.Clock()
+	m.read(text, now)
+	if text, ok := m.write(f.ownFindings(), f.busy(), now); ok {
+		if _, swapped, err := f.reports.Swap(ctx, revision, text); err != nil || !swapped {
+			m.known[m.own].changed = 0 // write makes a new report at the next attempt
+			again = err == nil
+		}
+	}
+	f.setAgreed(m.agreed(now))
+	return again
+}
+
+// ownFindings returns the servers that this proxy's health checks consider down, and why.
+func (f *fleet) ownFindings() map[int]string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return maps.Clone(f.down)
+}
+
+// busy returns the servers that are executing a long command of this proxy.
+func (f *fleet) busy() (list []int) {
+	for i, opt := range f.pools.servers().options[f.first:][:topology.MaxSlots] {
+		if opt.Facts.Slow() {
+			list = append(list, i)
+		}
+	}
+	return list
+}
+
+// isCutOff reports whether this proxy does not reach a server that most other proxies reach.
+func (f *fleet) isCutOff() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for i := range f.down {
+		if f.agreed[i] == "" {
+			return true
+		}
+	}
+	return false
+}
+
+// setAgreed records which servers most proxies consider down, and tells the controller.
+func (f *fleet) setAgreed(down map[int]string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if maps.Equal(f.agreed, down) {
+		return
+	}
+	f.agreed = down
+	f.tellController()
+}
+
+// tellController tells the controller, if this proxy has one, which servers are down. mu must be locked.
+func (f *fleet) tellController() {
+	if f.controller == nil {
+		return
+	}
+	for i := range topology.MaxSlots {
+		f.controller.HealthChanged(i, f.agreed[i])
+	}
+	f.wakeUp()
+}

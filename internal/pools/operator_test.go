@@ -1,0 +1,88 @@
+package pools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"ringmain/internal/admin"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/topology"
+)
+
+// fakeControls records its calls, and returns an error.
+type fakeControls struct {
+	rerouting // nil: the test calls none of its methods, except those that fakeControls has itself
+	calls     []string
+}
+
+var errFake = errors.New("fake")
+
+func (f *fakeControls) note(format string, args ...any) error {
+	f.calls = append(f.calls, fmt.Sprintf(format, args...))
+	return errFake
+}
+
+func (f *fakeControls) Drain(_ context.Context, server int) error { return f.note("drain %d", server) }
+func (f *fakeControls) Undrain(_ context.Context, server int) error {
+	return f.note("undrain %d", server)
+}
+func (f *fakeControls) Adopt(_ context.Context, empty bool) error { return f.note("adopt %v", empty) }
+
+func (f *fakeControls) ChangeList(_ context.Context, change topology.ListChange) error {
+	return f.note("%s %s", change.Action, change.Name)
+}
+
+func changed(o *operator, pool string, c admin.ServerChange) error {
+	_, err := o.ChangeServers(context.Background(), pool, c, false)
+	return err
+}
+
+func (f *fakeControls) slot(node string) int { return strings.Index("ab", node) }
+
+func TestOperatorRequestsReachThePool(t *testing.T) {
+	cfg, err := config.Parse("test", []byte(`
+topology: {sole_proxy: true}
+pools:
+  cache: {on_node_down: reroute, nodes: [{name: a, address: 'h:1'}, {name: b, address: 'h:2'}]}
+  data: {nodes: [{name: a, address: 'h:3'}]}
+  later: {on_node_down: reroute, nodes: [{name: a, address: 'h:4'}, {name: b, address: 'h:5'}]}
+routes: [{pool: cache}, {prefix: d, pool: data}, {prefix: l, pool: later}]
+`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &fakeControls{}
+	all := &Pools{}
+	all.inUse.Store(&servers{rerouting: map[string]*reroutingPool{"cache": newReroutingPool(f)}})
+	all.current.Store(cfg)
+	o := &operator{pools: all}
+	for i, c := range []struct {
+		err  error
+		want string
+	}{
+		{o.Drain(t.Context(), "cache", "b"), "fake"},
+		{o.Undrain(t.Context(), "cache", "a"), "fake"},
+		{o.Adopt(t.Context(), "cache", true), "fake"},
+		{changed(o, "cache", admin.ServerChange{Action: "weight", Name: "a", Weight: 2}), "fake"},
+		{changed(o, "cache", admin.ServerChange{Action: "weight", Name: "a"}), "a weight of at least 1"},
+		{changed(o, "cache", admin.ServerChange{Action: "add", Name: "c"}), "an address is required"},
+		{changed(o, "cache", admin.ServerChange{Action: "add", Name: "c", Address: "nowhere"}), "address"},
+		{changed(o, "data", admin.ServerChange{Action: "remove", Name: "a"}), `the servers of pool "data" are in the configuration`},
+		{o.Drain(t.Context(), "cache", "c"), `pool "cache" has no node "c"`},
+		{o.Drain(t.Context(), "data", "a"), `pool "data" does not reroute`},
+		{o.Adopt(t.Context(), "data", false), `pool "data" does not reroute`},
+		{o.Undrain(t.Context(), "later", "a"), `pool "later" is not ready yet`},
+		{o.Adopt(t.Context(), "nosuch", false), `there is no pool "nosuch"`},
+	} {
+		if c.err == nil || !strings.HasPrefix(c.err.Error(), c.want) {
+			t.Errorf("%d: got %v, want %s", i, c.err, c.want)
+		}
+	}
+	if want := []string{"drain 1", "undrain 0", "adopt true", "weight a"}; !slices.Equal(f.calls, want) {
+		t.Errorf("the calls are %q", f.calls)
+	}
+}

@@ -1,0 +1,359 @@
+package pools
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ringmain/internal/admin"
+	"ringmain/internal/backend"
+	"ringmain/internal/pools/topology"
+)
+
+// order is a request from an operator. Only the coordinator can execute it. So the other proxies write the order into the
+// store, and wait until the store has the answer.
+type order struct {
+	ID     string `json:"id"`
+	Action string `json:"action"`
+	Server int    `json:"server"`
+	// Node is the name of the server. The field Server has the index of the server, but if the list of servers has changed
+	// since the operator's request, this index can belong to another server. So the coordinator also compares the name.
+	Node   string               `json:"node,omitempty"`
+	Change *topology.ListChange `json:"change,omitempty"`
+	// Beat grows while the sender waits for the answer, see orderWatch. Earlier versions do not set it, and drop it when they
+	// change the list of orders.
+	Beat uint64 `json:"beat,omitempty"`
+	// Started is set before a coordinator executes the order. If that coordinator stops before it has written the answer, the
+	// next coordinator finds out whether the order has taken effect.
+	Started bool `json:"started,omitempty"`
+	// Done is set once the coordinator has executed or refused the order. Refused is set if it has refused the order. Error is
+	// empty if the order was executed without an error.
+	Done    bool   `json:"done,omitempty"`
+	Refused bool   `json:"refused,omitempty"`
+	Error   string `json:"error,omitempty"`
+}
+
+// Actions of orders.
+const (
+	drain      = "drain"
+	undrain    = "undrain"
+	adopt      = "adopt"
+	adoptEmpty = "adopt empty"
+	changeList = "change list"
+)
+
+const (
+	// maxOrders is the maximum number of orders in the store for a pool.
+	maxOrders = 100
+	// keepAnswer is how long an answer stays in the store if the proxy that sent the order does not fetch it.
+	keepAnswer = time.Minute
+)
+
+// Drain implements the interface controls.
+func (f *fleet) Drain(ctx context.Context, server int) error {
+	return f.request(ctx, order{Action: drain, Server: server, Node: f.nodeAt(server)})
+}
+
+// Undrain implements the interface controls.
+func (f *fleet) Undrain(ctx context.Context, server int) error {
+	return f.request(ctx, order{Action: undrain, Server: server, Node: f.nodeAt(server)})
+}
+
+// Adopt implements the interface controls.
+func (f *fleet) Adopt(ctx context.Context, empty bool) error {
+	if empty {
+		return f.request(ctx, order{Action: adoptEmpty})
+	}
+	return f.request(ctx, order{Action: adopt})
+}
+
+// ChangeList implements the interface controls. It waits until this proxy uses the new list, too. Otherwise, this proxy would still check
+// the operator's next request against the old list.
+func (f *fleet) ChangeList(ctx context.Context, change topology.ListChange) error {
+	err := f.request(ctx, order{Action: changeList, Change: &change})
+	if err == nil {
+		f.catchUp(ctx)
+	}
+	return err
+}
+
+// catchUp waits until this proxy uses the plan that is in the store now. It waits no longer than maxHold, because a proxy
+// that is cut off from the servers does not get the plan.
+func (f *fleet) catchUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, maxHold)
+	defer cancel()
+	text, _, err := f.plans.Load(ctx)
+	if err != nil {
+		return
+	}
+	tick := time.NewTicker(askInterval / 4)
+	defer tick.Stop()
+	for latest := topology.EpochOf(text); ctx.Err() == nil; {
+		if p := f.applied.Load(); p != nil && p.Epoch >= latest {
+			return
+		}
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		}
+	}
+}
+
+// nodeAt returns the name of the server in a slot, or "" if there is none.
+func (f *fleet) nodeAt(slot int) string {
+	if list := f.list(); slot >= 0 && slot < len(list) {
+		return list[slot].Name
+	}
+	return ""
+}
+
+// request makes the coordinator execute an order, and returns the result. The coordinator may be this proxy.
+func (f *fleet) request(ctx context.Context, o order) error {
+	f.mu.Lock()
+	c := f.controller
+	f.mu.Unlock()
+	switch {
+	case c != nil:
+		if err := f.execute(ctx, c, &o, false); errors.Is(err, topology.ErrWithdrawn) {
+			return admin.Refused("pool %q: %v", f.pool, err)
+		}
+		if !o.Done && ctx.Err() == nil {
+			return errors.New("another proxy is the coordinator now: check in /api/pools whether the request was executed")
+		}
+	case f.orders == nil:
+		return admin.Refused("this proxy only follows the others (topology.store: follow): run the command on a machine whose proxy uses the store, such as %s", f.coordinatorHost())
+	default:
+		o.ID, o.Beat = rand.Text(), 1
+		if err := f.send(ctx, &o); err != nil {
+			return err
+		}
+	}
+	switch {
+	case o.Refused:
+		return admin.Refused("pool %q: %s", f.pool, o.Error)
+	case o.Error != "":
+		return errors.New(o.Error)
+	}
+	return ctx.Err()
+}
+
+// execute lets the controller execute an order, and sets the answer. If ctx ends or the
+// controller stops, there is no answer, and the error says why. again is set if another coordinator has perhaps executed the
+// order already.
+func (f *fleet) execute(ctx context.Context, c *topology.Controller, o *order, again bool) (err error) {
+	switch {
+	case o.Action == changeList && o.Change != nil:
+		err = c.ChangeList(ctx, *o.Change, f.wakeUp)
+	case (o.Action == drain || o.Action == undrain) && (o.Node == "" || f.nodeAt(o.Server) != o.Node):
+		err = topology.Refusal{Reason: "the list of servers has just changed: try again"}
+	case o.Action == drain:
+		err = f.nameNode(o.Server, c.Drain(ctx, o.Server, f.wakeUp))
+	case o.Action == undrain:
+		err = f.nameNode(o.Server, c.Undrain(ctx, o.Server, f.wakeUp))
+	case o.Action == adopt, o.Action == adoptEmpty:
+		err = c.Adopt(ctx, o.Action == adoptEmpty, f.wakeUp)
+	default:
+		err = topology.Refusal{Reason: "the coordinator does not know the request: it runs another version"}
+	}
+	if ctx.Err() != nil || errors.Is(err, topology.ErrStopping) {
+		return err
+	}
+	o.Done = true
+	refusal := topology.Refusal{}
+	o.Refused = errors.As(err, &refusal)
+	if o.Refused && refusal.Done && again { // the other coordinator has already executed the order
+		o.Refused, err = false, nil
+	}
+	if err != nil {
+		o.Error = err.Error()
+	}
+	return nil
+}
+
+// nameNode adds the name of the node to a Refusal of the controller.
+func (f *fleet) nameNode(server int, err error) error {
+	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
+		refusal.Reason = fmt.Sprintf("node %q %s", f.nodeAt(server), refusal.Reason)
+		return refusal
+	}
+	return err
+}
+
+// store writes a new order into the store.
+func (f *fleet) store(ctx context.Context, o *order) error {
+	full := false
+	err := f.changeOrders(ctx, func(list []order) []order {
+		full = len(list) >= maxOrders
+		if full {
+			return list
+		}
+		return append(list, *o)
+	})
+	if err != nil {
+		return fmt.Errorf("the store did not answer, so the request may be executed or not: check in /api/pools: %w", err)
+	}
+	if full {
+		return admin.Refused("pool %q: too many requests are waiting", f.pool)
+	}
+	return nil
+}
+
+// send passes an order to the coordinator, and waits for the answer. If ctx ends first, it withdraws the order.
+func (f *fleet) send(ctx context.Context, o *order) error {
+	if err := f.store(ctx, o); err != nil {
+		f.withdraw(ctx, o.ID)
+		return err
+	}
+	tick := time.NewTicker(askInterval)
+	defer tick.Stop()
+	for beat := o.Beat + 1; ; beat++ {
+		select {
+		case <-ctx.Done():
+			if f.withdraw(ctx, o.ID) {
+				return admin.Refused("pool %q: %v", f.pool, topology.ErrWithdrawn)
+			}
+			return ctx.Err()
+		case <-tick.C:
+		}
+		found, err := f.changeOrder(ctx, o.ID, func(stored *order) {
+			stored.Beat = beat
+			*o = *stored
+		})
+		switch {
+		case o.Done:
+			f.withdraw(ctx, o.ID) // if this fails, the coordinator deletes the order later
+			return nil
+		case err == nil && !found:
+			return errors.New("the answer was lost: check in /api/pools whether the request was executed")
+		}
+	}
+}
+
+// withdraw deletes an order from the store, even if ctx has ended. It returns true if the order has certainly not been begun.
+func (f *fleet) withdraw(ctx context.Context, id string) (notBegun bool) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), orderLease)
+	defer cancel()
+	err := f.changeOrders(ctx, func(list []order) []order {
+		notBegun = slices.ContainsFunc(list, func(o order) bool { return o.ID == id && !o.Started })
+		return slices.DeleteFunc(list, func(o order) bool { return o.ID == id })
+	})
+	return notBegun && err == nil
+}
+
+// changeOrder calls edit for an order in the store, perhaps several times. found is false if the order is no longer there.
+func (f *fleet) changeOrder(ctx context.Context, id string, edit func(*order)) (found bool, err error) {
+	err = f.changeOrders(ctx, func(list []order) []order {
+		i := slices.IndexFunc(list, func(o order) bool { return o.ID == id })
+		if found = i >= 0; found {
+			edit(&list[i])
+		}
+		return list
+	})
+	return found, err
+}
+
+// changeOrders replaces the list of orders in the store with the result of edit. It calls edit again if another proxy
+// changes the orders at the same time.
+func (f *fleet) changeOrders(ctx context.Context, edit func([]order) []order) error {
+	for {
+		text, revision, err := f.orders.Load(ctx)
+		if err != nil {
+			return err
+		}
+		next, err := json.Marshal(edit(decodeOrders(text)))
+		if err != nil {
+			return err
+		}
+		if _, swapped, err := f.orders.Swap(ctx, revision, string(next)); err != nil || swapped {
+			return err
+		}
+	}
+}
+
+// decodeOrders returns the orders in a text from the store. If the text is invalid, it returns nil.
+func decodeOrders(text string) []order {
+	var list []order
+	if json.Unmarshal([]byte(text), &list) != nil {
+		return nil
+	}
+	return list
+}
+
+// takeOrders executes the orders in the store, one after the other, until ctx ends.
+func (f *fleet) takeOrders(ctx context.Context, c *topology.Controller) {
+	var watch orderWatch
+	tick := time.NewTicker(askInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		asked := backend.Clock()
+		text, _, err := f.orders.Load(ctx)
+		if err != nil {
+			continue
+		}
+		list := decodeOrders(text)
+		watch.observe(list, asked)
+		for _, o := range list {
+			if left := watch.left(&o, backend.Clock()); left > 0 {
+				f.takeOrder(ctx, c, o, left)
+			}
+		}
+		f.endOldOrders(ctx, list, &watch)
+	}
+}
+
+// endOldOrders refuses the orders that their senders have abandoned, and deletes answers that nobody has fetched. list has the
+// orders that were in the store just now. If none of them is old, endOldOrders does not access the store.
+func (f *fleet) endOldOrders(ctx context.Context, list []order, watch *orderWatch) {
+	abandoned := func(o order) bool { return !o.Done && watch.unchangedFor(&o) > abandonedAfter }
+	forgotten := func(o order) bool { return o.Done && watch.unchangedFor(&o) > keepAnswer }
+	if !slices.ContainsFunc(list, abandoned) && !slices.ContainsFunc(list, forgotten) {
+		return
+	}
+	_ = f.changeOrders(ctx, func(list []order) []order { // after an error, the next call tries again
+		for i := range list {
+			if o := &list[i]; abandoned(*o) {
+				o.Done, o.Refused, o.Error = true, true, "the request has waited too long for the coordinator: check the state in /api/pools, and send it again"
+			}
+		}
+		return slices.DeleteFunc(list, forgotten)
+	})
+}
+
+// takeOrder marks an order as started, executes it, and stores the answer. It does nothing if the order is withdrawn, or cannot be
+// begun within the time left.
+func (f *fleet) takeOrder(ctx context.Context, c *topology.Controller, o order, left time.Duration) {
+	lease, cancel := context.WithTimeout(ctx, left)
+	defer cancel()
+	if c.Idle(lease, f.wakeUp) != nil {
+		return
+	}
+	again, done := o.Started, false // again: another coordinator has perhaps executed this order
+	if found, err := f.changeOrder(lease, o.ID, func(stored *order) { stored.Started, done = true, stored.Done }); err != nil || !found || done {
+		return
+	}
+	if f.execute(ctx, c, &o, again) == nil {
+		f.answer(ctx, &o)
+	}
+}
+
+// answer stores the answer to an order. If the store fails, answer tries again until ctx ends.
+func (f *fleet) answer(ctx context.Context, o *order) {
+	for o.Done && ctx.Err() == nil {
+		if _, err := f.changeOrder(ctx, o.ID, func(stored *order) { stored.Done, stored.Refused, stored.Error = true, o.Refused, o.Error }); err == nil {
+			return
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(askInterval):
+		}
+	}
+}

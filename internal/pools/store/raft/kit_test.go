@@ -1,0 +1,199 @@
+package raftstore
+
+import (
+	"bytes"
+	"crypto/tls"
+	"log/slog"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"ringmain/internal/pools/store"
+	"ringmain/internal/testkit/redistest"
+)
+
+// testTimeout is the limit for things that should take no time: only a failing test waits so long.
+const testTimeout = 30 * time.Second
+
+// eventually waits until a condition holds.
+func eventually(t *testing.T, what string, condition func() bool) {
+	t.Helper()
+	tick := time.NewTicker(5 * time.Millisecond)
+	defer tick.Stop()
+	for end := time.Now().Add(testTimeout); !condition(); <-tick.C {
+		if time.Now().After(end) {
+			t.Fatalf("timeout waiting until %s", what)
+		}
+	}
+}
+
+// succeed ends the test if there is an error.
+func succeed(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// cluster has members that run until the end of the test.
+type cluster struct {
+	t       *testing.T
+	sets    []Settings
+	members []*member // nil: does not run
+	log     *logBuffer
+}
+
+// newCluster prepares n members, and starts none.
+func newCluster(t *testing.T, n int) *cluster {
+	t.Helper()
+	c := &cluster{t: t, members: make([]*member, n), log: &logBuffer{}}
+	dir := t.TempDir()
+	var addresses []string
+	for range n {
+		addresses = append(addresses, redistest.FreeAddress(t))
+	}
+	for i, address := range addresses {
+		log := slog.New(slog.NewTextHandler(c.log, &slog.HandlerOptions{Level: slog.LevelDebug})).With("of", i)
+		c.sets = append(c.sets, Settings{Address: address, Members: addresses, Data: filepath.Join(dir, strconv.Itoa(i)), Timeout: 5 * time.Second, Log: log})
+	}
+	t.Cleanup(func() {
+		for i := range c.members {
+			c.stop(i)
+		}
+		if t.Failed() {
+			t.Log(c.log.String())
+		}
+	})
+	return c
+}
+
+// startCluster starts n members, and waits until they serve.
+func startCluster(t *testing.T, n int) *cluster {
+	t.Helper()
+	c := newCluster(t, n)
+	for i := range c.members {
+		c.start(i)
+	}
+	c.serve()
+	return c
+}
+
+func (c *cluster) start(i int) {
+	c.t.Helper()
+	s, err := Open(c.sets[i])
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.members[i] = s.(*member)
+}
+
+func (c *cluster) stop(i int) {
+	if m := c.members[i]; m != nil {
+		c.members[i] = nil
+		if err := m.Close(); err != nil {
+			c.t.Error(err)
+		}
+	}
+}
+
+// serve waits until each running member can load a text, and all running members have a vote.
+func (c *cluster) serve() {
+	c.t.Helper()
+	for _, m := range c.members {
+		if m == nil {
+			continue
+		}
+		eventually(c.t, "all members serve", func() bool {
+			_, _, err := m.Register("x").Load(c.t.Context())
+			return err == nil
+		})
+		eventually(c.t, "the member has a vote", func() bool {
+			for _, other := range c.members {
+				if other == nil {
+					continue
+				}
+				if r := other.raft.Load(); r == nil {
+					return false
+				} else if s, known := suffrageOf(r, m.set.Address); !known || s != 0 {
+					return false
+				}
+			}
+			return true
+		})
+	}
+}
+
+// leader returns the index of the leader.
+func (c *cluster) leader() int {
+	c.t.Helper()
+	found := -1
+	eventually(c.t, "there is a leader", func() bool {
+		for i, m := range c.members {
+			if m != nil && m.leader() == m.set.Address {
+				found = i
+			}
+		}
+		return found >= 0
+	})
+	return found
+}
+
+// anyOf returns a running member other than i.
+func (c *cluster) anyOf(i int) *member {
+	for k, m := range c.members {
+		if k != i && m != nil {
+			return m
+		}
+	}
+	return nil
+}
+
+// put replaces the text of a register, whatever it is.
+func put(t *testing.T, s store.Store, name, text string) {
+	t.Helper()
+	r := s.Register(name)
+	eventually(t, "the text is replaced", func() bool {
+		_, revision, err := r.Load(t.Context())
+		if err != nil {
+			return false
+		}
+		_, swapped, err := r.Swap(t.Context(), revision, text)
+		return swapped && err == nil
+	})
+}
+
+// expect checks the text of a register.
+func expect(t *testing.T, s store.Store, name, want string) {
+	t.Helper()
+	if text, _, err := s.Register(name).Load(t.Context()); text != want || err != nil {
+		t.Errorf("%s is %.50q (%v), want %.50q", name, text, err, want)
+	}
+}
+
+// withTLS makes all members use certificates.
+func (c *cluster) withTLS(server, client *tls.Config) {
+	for i := range c.sets {
+		c.sets[i].ServerTLS = func() *tls.Config { return server }
+		c.sets[i].ClientTLS = func(string) *tls.Config { return client }
+	}
+}
+
+// logBuffer is a log that several goroutines may write.
+type logBuffer struct {
+	mu sync.Mutex
+	b  bytes.Buffer
+}
+
+func (l *logBuffer) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.Write(p)
+}
+
+func (l *logBuffer) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.String()
+}

@@ -1,0 +1,213 @@
+// Package raftstore implements store.Store within the proxies themselves, without another system. Three or five of the
+// proxies are members. The members agree on the texts with the algorithm Raft. Each member has all texts in memory, and
+// keeps a journal of the changes in its data folder.
+//
+// The members form a cluster. When the cluster is founded, it gets a random ID. Each member stores this ID in its journal,
+// and sends it with each request. So members with data of another cluster cannot take part. Raft identifies a member by its
+// address.
+package raftstore
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"ringmain/internal/pools/store"
+)
+
+// Settings are the parameters of Open.
+type Settings struct {
+	// Address is this member's host:port. It is one of Members.
+	Address string
+	// Listen is the address on which this member listens for connections from the others. If it is "", the member listens on
+	// Address.
+	Listen  string
+	Members []string
+	// Data is the folder for the journal. If it does not exist, Open creates it. The folder above it must exist.
+	Data string
+	// Timeout is the maximum time that an operation may take.
+	Timeout time.Duration
+	// ServerTLS and ClientTLS return the configurations for connections from and to other members; nil means no TLS.
+	ServerTLS func() *tls.Config
+	ClientTLS func(address string) *tls.Config
+	Log       *slog.Logger
+}
+
+const (
+	// If a follower gets no message from its leader for this long, it starts an election. If a leader gets no answers from a
+	// majority for this long, it gives up its role.
+	silence = 500 * time.Millisecond
+	// askTimeout is the maximum time to connect to another member, and also the maximum time to get its status.
+	askTimeout = time.Second
+)
+
+// member is this process's part of the cluster.
+type member struct {
+	set     Settings
+	others  []string // all members but this one
+	journal *journal
+	wire    *wire
+	machine *machine
+	stop    context.CancelFunc
+	running sync.WaitGroup // the goroutine that executes the method run
+	work    sync.WaitGroup // goroutines of the methods ask and wait; each of them ends by itself
+
+	raft     atomic.Pointer[raft.Raft] // nil until this member belongs to a cluster
+	cluster  atomic.Uint64             // the cluster's ID, or 0 until this member belongs to a cluster
+	barrier  atomic.Uint64             // latest term in which this member, as the leader, has applied all earlier changes
+	hint     atomic.Pointer[string]    // the leader according to other members, "" if unknown
+	trouble  atomic.Pointer[string]    // why there is no leader, "" if unknown
+	changing sync.Mutex                // held while this member, as the leader, changes the list of members
+	changed  chan struct{}             // a value in this channel ends the pause of the method run
+	watch    watch                     // only run uses it
+}
+
+// Open makes this process a member, and returns the Store. The other members need not be reachable yet.
+func Open(set Settings) (store.Store, error) {
+	j, err := openJournal(set.Data, set.Address, set.Log)
+	if err != nil {
+		return nil, fmt.Errorf("topology.raft.data: %w", err)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	m := &member{set: set, journal: j, machine: &machine{}, stop: stop, changed: make(chan struct{}, 1), watch: newWatch(set.Log)}
+	for _, address := range set.Members {
+		if address != set.Address {
+			m.others = append(m.others, address)
+		}
+	}
+	m.wire = newWire(&set, &m.cluster, m.answer)
+	if j.identity().Cluster != 0 {
+		err = m.begin()
+	}
+	if err == nil {
+		err = m.wire.listen()
+	}
+	if err != nil {
+		_ = m.Close()
+		return nil, err
+	}
+	m.running.Go(func() { m.run(ctx) })
+	return m, nil
+}
+
+// begin starts Raft with the state in the journal. The journal must already have the ID of a cluster.
+func (m *member) begin() error {
+	m.cluster.Store(m.journal.identity().Cluster)
+	m.machine.begin(m.cluster.Load())
+	cfg := raft.DefaultConfig()
+	cfg.LocalID, cfg.Logger, cfg.ShutdownOnRemove, cfg.NoLegacyTelemetry = raft.ServerID(m.set.Address), libraryLog(m.set.Log), false, true
+	cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = silence, silence, silence
+	cfg.MaxAppendEntries = maxEntries
+	cfg.CommitTimeout = silence // only the leader's registers are read, so the others need not learn quickly what is committed
+	// Raft takes no snapshots by itself. tend makes Raft take a snapshot when the journal has grown enough. If a member
+	// lacks more than the last TrailingLogs entries, the leader sends it the latest snapshot instead, because snapshots
+	// are small.
+	cfg.SnapshotThreshold, cfg.TrailingLogs = 1<<62, 4*maxEntries
+	r, err := raft.NewRaft(cfg, m.machine, m.journal, m.journal, m.journal, m.wire)
+	if err != nil {
+		return fmt.Errorf("topology.raft.data: %w", m.journal.damaged(err))
+	}
+	r.RegisterObserver(raft.NewObserver(m.watch.events, false, m.watch.wants))
+	m.raft.Store(r)
+	return nil
+}
+
+// Close implements store.Store. If this member is the leader, it first hands over this role. Before the call, all
+// operations on this member's registers must have ended.
+func (m *member) Close() error {
+	r := m.raft.Load()
+	if r != nil && r.State() == raft.Leader && len(m.others) > 0 {
+		_ = r.LeadershipTransfer().Error() // if this fails, the others elect a new leader a little later
+	}
+	m.stop()
+	// When the journal has stopped, Raft may believe that a new term is stored, although it is not. Other members must not
+	// rely on a term that this member will forget. So Close closes the connections first.
+	m.wire.close()
+	m.journal.stop()
+	m.running.Wait()
+	// If Raft ended now, some pending requests might never get an answer. So Close first waits until all requests have
+	// their answers. This takes only a short time, because Raft notices that it no longer reaches the other members.
+	m.work.Wait()
+	if r = m.raft.Load(); r != nil {
+		_ = r.Shutdown().Error() // is always nil
+	}
+	return m.journal.close()
+}
+
+// leader returns the address of the leader, or "" if it is unknown.
+func (m *member) leader() string {
+	if r := m.raft.Load(); r != nil {
+		if address, _ := r.LeaderWithID(); address != "" {
+			return string(address)
+		}
+	}
+	if hint := m.hint.Load(); hint != nil && *hint != m.set.Address {
+		return *hint
+	}
+	return ""
+}
+
+// status is what a member tells the others about itself.
+type status struct {
+	Members []string // as configured
+	Cluster uint64   // 0: this member has no data yet
+	Leader  string
+	Term    uint64
+	Last    uint64 // index of the last entry in the journal
+}
+
+func (m *member) status() *status {
+	s := &status{Members: m.set.Members}
+	if r := m.raft.Load(); r != nil {
+		leader, _ := r.LeaderWithID() // not m.leader(), because its result may come from another member
+		s.Leader, s.Cluster, s.Term, s.Last = string(leader), m.cluster.Load(), r.CurrentTerm(), r.LastIndex()
+	}
+	return s
+}
+
+// sameMembers reports whether another member has the same list of members in its configuration, in any order.
+func (m *member) sameMembers(other *status) bool {
+	return slices.Equal(slices.Sorted(slices.Values(m.set.Members)), slices.Sorted(slices.Values(other.Members)))
+}
+
+// reply is a member's answer to a request for its status, or the error if there is no answer.
+type reply struct {
+	address string
+	status  *status
+	err     error
+}
+
+// ask asks members for their status. Within askTimeout, the channel gets one reply for each member.
+func (m *member) ask(addresses []string) <-chan reply {
+	replies := make(chan reply, len(addresses))
+	for _, address := range addresses {
+		m.work.Go(func() {
+			ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+			defer cancel()
+			r := reply{address: address, status: &status{}}
+			r.err = m.wire.call(ctx, address, askStatus, nil, r.status)
+			replies <- r
+		})
+	}
+	return replies
+}
+
+// answer executes a request of another member.
+func (m *member) answer(ctx context.Context, kind byte, body []byte) (any, error) {
+	switch kind {
+	case askStatus:
+		return m.status(), nil
+	case askJoin:
+		return decoded(body, func(r *joinRequest) (any, error) { return m.admit(ctx, r) })
+	case askRegister:
+		return decoded(body, func(r *request) (any, error) { return m.execute(ctx, r) })
+	}
+	return nil, fmt.Errorf("unknown request %q: the members run different versions", kind)
+}

@@ -1,0 +1,167 @@
+package counter
+
+import "ringmain/internal/quorums/voting"
+
+// These are names of keys on the servers. Most of them are registers. The prefix of a register shows whether it belongs to
+// a client's key or is internal.
+const (
+	clientRegister = "__ringmain:c:"       // followed by the client's key
+	fenceRegister  = "__ringmain:r:fence:" // followed by the number of the counter, from 0 to lock.FenceRegisters-1
+	textRegister   = "__ringmain:r:text:"  // followed by the name of the text
+	// epochRegister has the number of the latest epoch. An epoch begins with each repair of a server. floorKey is an
+	// ordinary key, and not a register. It contains the floor: the ballot that a repaired server has promised for all
+	// registers.
+	epochRegister = "__ringmain:r:epoch"
+	floorKey      = "__ringmain:r:floor"
+	// refillKey contains the same ballot as floorKey, but only while the server is under repair. If the repair fails,
+	// the next repair uses this ballot again. This is safe, because the server promises no other ballot until a repair
+	// has succeeded.
+	refillKey = "__ringmain:refill"
+)
+
+// The content of a register is a single string, so a script writes it completely or not at all. Characters 0 to 32 are
+// the promised ballot, and characters 33 to 65 are the accepted ballot. The rest is the accepted state. The Redis
+// command GETRANGE counts characters from 0, but Lua's string.sub counts from 1.
+
+// The scripts for rounds return one of these codes as the first value of their reply.
+const (
+	rejected  = 0 // the server refuses, because it has promised another ballot; the second value is this other ballot
+	succeeded = 1 // success
+	full      = 2 // the server has too many keys for a new register
+)
+
+// prepareScript promises a ballot for a register. From then on, the server refuses all lower ballots for this register.
+// ARGV: the ballot; the maximum number of keys on the server, or "0" for no limit. After success, the second value of
+// the reply is one string with the accepted ballot and the accepted state. If the register is new, this string is
+// empty.
+var prepareScript = voting.NewScript("counter prepare", voting.Register, `
+local r = redis.call('GET', KEYS[1])
+if not r then
+  local floor = redis.call('GET', '__ringmain:r:floor')
+  if floor and floor >= ARGV[1] then return {0, floor} end
+  if ARGV[2] ~= '0' and redis.call('DBSIZE') >= tonumber(ARGV[2]) then return {2} end
+  redis.call('SET', KEYS[1], ARGV[1] .. '`+noBallot+`')
+  return {1, ''}
+end
+local promise = string.sub(r, 1, 33)
+if promise >= ARGV[1] then return {0, promise} end
+redis.call('SETRANGE', KEYS[1], 0, ARGV[1])
+return {1, string.sub(r, 34)}
+`)
+
+// acceptScript accepts a state, unless the server has promised a higher ballot. ARGV: the ballot; the new content of
+// the register, which consists of the next promised ballot, the accepted ballot and the state.
+var acceptScript = voting.NewScript("counter accept", voting.Register, `
+local promise = redis.call('GETRANGE', KEYS[1], 0, 32)
+if promise == '' then promise = redis.call('GET', '__ringmain:r:floor') or '' end
+if promise > ARGV[1] then return {0, promise} end
+redis.call('SET', KEYS[1], ARGV[2])
+return {1}
+`)
+
+// readScript reads a register with a counter. The second value of the reply is one string with the accepted ballot and
+// the first 21 characters of the state. 21 characters are enough for the longest value and the space after it. If the
+// register is new, the string is empty.
+var readScript = voting.NewScript("counter read", voting.Register,
+	`return {1, redis.call('GETRANGE', KEYS[1], 33, 86)}`)
+
+// textScript reads a register with a text. ARGV: the ballot of the state that the proposer already knows. The second
+// value of the reply is one string with the accepted ballot and the complete state. If the accepted ballot is equal to
+// the one in ARGV, the string has no state.
+var textScript = voting.NewScript("counter text", voting.Register, `
+local accepted = redis.call('GETRANGE', KEYS[1], 33, 65)
+if accepted == ARGV[1] then return {1, accepted} end
+return {1, redis.call('GETRANGE', KEYS[1], 33, -1)}
+`)
+
+// promiseScript promises a ballot for many registers. For each register, it does the same as prepareScript, and returns
+// the same two values. But it does not limit the number of keys. ARGV: the ballot.
+var promiseScript = voting.NewScript("counter promise", voting.Register, `
+local floor = redis.call('GET', '__ringmain:r:floor') or ''
+local answer = {}
+for i, name in ipairs(KEYS) do
+  local r = redis.call('GET', name)
+  local promise = r and string.sub(r, 1, 33) or floor
+  if promise >= ARGV[1] then
+    answer[2*i-1], answer[2*i] = 0, promise
+  elseif r then
+    redis.call('SETRANGE', name, 0, ARGV[1])
+    answer[2*i-1], answer[2*i] = 1, string.sub(r, 34)
+  else
+    redis.call('SET', name, ARGV[1] .. '`+noBallot+`')
+    answer[2*i-1], answer[2*i] = 1, ''
+  end
+end
+return answer
+`)
+
+// proposeScript accepts the states of many registers. For each register, it does the same as acceptScript, but promises
+// no higher ballot. ARGV: the ballot; then, for each register, one string with the same ballot and the state.
+var proposeScript = voting.NewScript("counter propose", voting.Register, `
+local floor = redis.call('GET', '__ringmain:r:floor') or ''
+local answer = {}
+for i, name in ipairs(KEYS) do
+  local promise = redis.call('GETRANGE', name, 0, 32)
+  if promise == '' then promise = floor end
+  if promise > ARGV[1] then
+    answer[i] = 0
+  else
+    redis.call('SET', name, ARGV[1] .. ARGV[i+1])
+    answer[i] = 1
+  end
+end
+return answer
+`)
+
+// begunScript returns the floor that an earlier, failed repair of this server has set. If there was no such repair, it
+// returns "".
+var begunScript = voting.NewScript("counter begun", voting.Refill,
+	`return {redis.call('GET', '__ringmain:refill') or ''}`)
+
+// floorScript sets the floor of a server under repair. This is the ballot that the server promises for all registers.
+// ARGV: the floor.
+var floorScript = voting.NewScript("counter floor", voting.Refill, `
+redis.call('MSET', '__ringmain:r:floor', ARGV[1], '__ringmain:refill', ARGV[1])
+return {}
+`)
+
+// filledScript records that all registers were copied to the server under repair. After that, the server can get an
+// identity, and can promise higher ballots. So the next repair must not use the same floor again.
+var filledScript = voting.NewScript("counter filled", voting.Refill, `
+redis.call('DEL', '__ringmain:refill')
+return {}
+`)
+
+// scanScript returns the server's run id, the next cursor, and the names of some registers. ARGV: the cursor; the
+// approximate number of names to return.
+var scanScript = voting.NewScript("counter scan", voting.Register, `
+local page = redis.call('SCAN', ARGV[1], 'MATCH', '__ringmain:[cr]:*', 'COUNT', ARGV[2])
+local found = {string.match(redis.call('INFO', 'server'), 'run_id:(%x+)'), page[1]}
+for _, name in ipairs(page[2]) do
+  if name ~= '__ringmain:r:floor' then table.insert(found, name) end
+end
+return found
+`)
+
+// missingScript is for a server under repair. It returns the registers in KEYS that must still be copied to this
+// server. ARGV: the floor of the server.
+var missingScript = voting.NewScript("counter missing", voting.Refill, `
+local missing = {}
+for _, name in ipairs(KEYS) do
+  if redis.call('GETRANGE', name, 0, 32) < ARGV[1] then table.insert(missing, name) end
+end
+return missing
+`)
+
+// copyScript writes registers to a server under repair. It leaves out a register if the server has already accepted a
+// newer state of it. ARGV: the floor, which becomes the promised ballot of each register; then, for each register, one
+// string with the accepted ballot and the state.
+var copyScript = voting.NewScript("counter copy", voting.Refill, `
+for i, name in ipairs(KEYS) do
+  local accepted = ARGV[i+1]
+  if redis.call('GETRANGE', name, 33, 65) <= string.sub(accepted, 1, 33) then
+    redis.call('SET', name, ARGV[1] .. accepted)
+  end
+end
+return {}
+`)

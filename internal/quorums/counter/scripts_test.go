@@ -1,0 +1,170 @@
+package counter
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"ringmain/internal/quorums/voting"
+	"ringmain/internal/testkit/redistest"
+)
+
+// runOnServer runs a script on a real server, as voting.Set does. The keys that guard the script have the expected values.
+func runOnServer(t *testing.T, server *redistest.Server, s *voting.Script, keys, args []string) []voting.Value {
+	t.Helper()
+	guards, expected := []string{voting.IdentityKey, voting.SettingsKey}, []string{"identity", "settings"}
+	if s.Kind == voting.Refill {
+		guards, expected = []string{voting.RepairKey}, []string{"mark"}
+	}
+	line := []any{"EVAL", s.Text, len(keys) + len(guards)}
+	for _, k := range slices.Concat(keys, guards, args, expected) {
+		line = append(line, k)
+	}
+	reply, err := server.Do(line...)
+	if err != nil {
+		t.Fatalf("%s %q %q: %v", s.Name, keys, args, err)
+	}
+	list, ok := reply.([]any)
+	if !ok || len(list) == 0 || list[0] != "ok" {
+		t.Fatalf("%s %q %q: %v", s.Name, keys, args, reply)
+	}
+	var values []voting.Value
+	for _, v := range list[1:] {
+		switch v := v.(type) {
+		case int64:
+			values = append(values, voting.Value{Int: v})
+		case string:
+			values = append(values, voting.Value{Text: v})
+		default:
+			t.Fatalf("%s returned %T", s.Name, v)
+		}
+	}
+	return values
+}
+
+// randomCall returns a script with random arguments, for registers that often exist on the model. step is the number of
+// the call: later calls use more registers.
+func randomCall(rng *rand.Rand, model *acceptor, step int, last *state) (script *voting.Script, keys, args []string) {
+	// Numbers of very different sizes, to test the order of ballots.
+	b := ballot{uint64(2+rng.IntN(4))<<epochBits | rng.Uint64()>>(1+rng.IntN(63))>>(64-epochBits), rng.Uint64() >> rng.IntN(64)}
+	key := fmt.Sprintf("__ringmain:c:%d", rng.IntN(6+step/40))
+	switch rng.IntN(9) {
+	case 0, 1:
+		return prepareScript, []string{key}, []string{b.String(), []string{"0", "40"}[rng.IntN(2)]}
+	case 2:
+		*last = last.withBatch(maxBatches, batch{by: rng.Uint64() >> 58, seq: rng.Uint64()}, value{int64(rng.Uint64()), rng.IntN(5) > 0})
+		last.text = []string{"", "a text", "two\nlines"}[rng.IntN(3)]
+		return acceptScript, []string{key}, []string{b.String(), ballot{b.n + 1, b.by}.String() + b.String() + string(last.append(nil))}
+	case 3:
+		return readScript, []string{key}, nil
+	case 4:
+		floor := ballot{uint64(3+rng.IntN(2)) << epochBits, 0}
+		if rng.IntN(10) > 0 {
+			floor = b
+		}
+		return missingScript, []string{key, key + "0", key + "1"}, []string{floor.String()}
+	case 5:
+		return copyScript, []string{key, key + "0"}, []string{b.String(), ballot{b.n >> 1, 1}.String() + "17 5", noBallot}
+	case 6:
+		return promiseScript, []string{key, key + "0", key + "1", key + "2"}, []string{b.String()}
+	case 7:
+		return proposeScript, []string{key, key + "0"}, []string{b.String(), b.String() + "17 5", b.String() + "- 6"}
+	}
+	accepted := noBallot
+	if r := model.keys[key]; r != "" && rng.IntN(2) == 0 {
+		accepted = r[ballotLen : 2*ballotLen]
+	}
+	return textScript, []string{key}, []string{accepted}
+}
+
+// This test runs the same scripts on a real server and on the model, and compares the replies and then all keys.
+func TestModelMatchesScriptsOnRealServer(t *testing.T) {
+	server := redistest.Start(t)
+	model := newAcceptor()
+	put := func(key, value string) {
+		model.keys[key] = value
+		if _, err := server.Do("SET", key, value); err != nil {
+			t.Fatal(err)
+		}
+	}
+	put(voting.IdentityKey, "identity")
+	put(voting.SettingsKey, "settings")
+	put(voting.RepairKey, "mark")
+	put(floorKey, ballot{3 << epochBits, 0}.String())
+	rng := rand.New(rand.NewPCG(5, 6))
+	last := state{}
+	seen := map[string]int{}
+	for i := range 4000 {
+		if i == 2000 {
+			put(floorKey, ballot{5 << epochBits, 0}.String())
+		}
+		script, keys, args := randomCall(rng, model, i, &last)
+		got, want := model.run(script, keys, args), runOnServer(t, server, script, keys, args)
+		if !slices.Equal(got, want) {
+			t.Fatalf("step %d: %s %q %q: the model says %v, the server %v", i, script.Name, keys, args, got, want)
+		}
+		status := int64(0)
+		if len(want) > 0 {
+			status = want[0].Int
+		}
+		seen[fmt.Sprint(script.Name, " ", status)]++
+	}
+	for _, outcome := range []string{"counter prepare 0", "counter prepare 1", "counter prepare 2", "counter accept 0", "counter accept 1", "counter read 1", "counter text 1", "counter missing 0", "counter copy 0", "counter promise 0", "counter promise 1", "counter propose 0", "counter propose 1"} {
+		if seen[outcome] == 0 {
+			t.Errorf("this outcome never occurred: %s", outcome)
+		}
+	}
+	compareRepairScripts(t, server, model)
+	compareScans(t, server, model)
+	delete(model.keys, voting.RepairKey) // on the server, it has a TTL since the scripts of the kind voting.Refill
+	if left, err := server.Do("PTTL", voting.RepairKey); err != nil || left.(int64) <= 0 || left.(int64) > voting.RepairHold.Milliseconds() {
+		t.Errorf("the mark of the repair expires in %v ms (%v)", left, err)
+	}
+	for key, want := range model.keys {
+		if got, err := server.Do("GET", key); err != nil || got != want {
+			t.Errorf("%s: the server has %v (%v), the model %q", key, got, err, want)
+		}
+	}
+}
+
+// compareRepairScripts sets a floor on both sides, as at the beginning of a repair, and ends the repair.
+func compareRepairScripts(t *testing.T, server *redistest.Server, model *acceptor) {
+	t.Helper()
+	runOnServer(t, server, floorScript, nil, []string{noBallot})
+	model.run(floorScript, nil, []string{noBallot})
+	for _, want := range []string{noBallot, ""} { // during the repair, and after it
+		if got := runOnServer(t, server, begunScript, nil, nil); len(got) != 1 || got[0].Text != want || model.run(begunScript, nil, nil)[0].Text != want {
+			t.Errorf("a refill has begun with %v, want %q", got, want)
+		}
+		runOnServer(t, server, filledScript, nil, nil)
+		model.run(filledScript, nil, nil)
+	}
+}
+
+// compareScans checks that a scan finds the same registers on both sides.
+func compareScans(t *testing.T, server *redistest.Server, model *acceptor) {
+	t.Helper()
+	var onServer []string
+	for cursor := "0"; ; {
+		v := runOnServer(t, server, scanScript, nil, []string{cursor, "20"})
+		if len(v[0].Text) != 40 {
+			t.Fatalf("the process is %q", v[0].Text)
+		}
+		for _, name := range v[2:] {
+			onServer = append(onServer, name.Text)
+		}
+		if cursor = v[1].Text; cursor == "0" {
+			break
+		}
+	}
+	slices.Sort(onServer)
+	onServer = slices.Compact(onServer) // a scan may return a name twice
+	var onModel []string
+	for _, v := range model.run(scanScript, nil, []string{"0", "100000"})[2:] {
+		onModel = append(onModel, v.Text)
+	}
+	if !slices.Equal(onServer, onModel) {
+		t.Errorf("a scan finds %q, the model %q", onServer, onModel)
+	}
+}

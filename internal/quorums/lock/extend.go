@@ -1,0 +1,208 @@
+package lock
+
+import (
+	"fmt"
+	"time"
+
+	"ringmain/internal/quorums/voting"
+)
+
+// maxRounds limits how often an operation asks the same server. An operation asks a server again if a lock on this
+// server has an unexpected op.
+const maxRounds = 3
+
+// extension is an extension of locks that is in progress.
+type extension struct {
+	e     *Engine
+	r     Request
+	terms terms
+	op    string // the new op, which this extension stores
+	began voting.Instant
+	// ops[s] has all ops that the locks may have on server s.
+	ops     [][]string
+	states  []extendState
+	rounds  []int         // requests sent to each server
+	left    time.Duration // how long other tokens will still hold the locks, according to the answers so far
+	decided bool
+	done    func(Result)
+}
+
+type extendState uint8
+
+const (
+	extendPending extendState = iota
+	extendDone
+	extendNotHeld // the token does not hold all locks on the server
+	extendTooOld  // the token has held a lock for longer than max_hold
+	extendNotDone // the server has not extended the locks, and never will
+	extendUnknown // the server may have extended the locks
+)
+
+// Extend gives the locks of a request a new TTL. The new TTL starts now. Each server extends either all of these locks
+// or none. If the token does not hold all of them, the result is No. If the error is UNCERTAIN, the locks may have the
+// old TTL or the new one.
+func (e *Engine) Extend(r Request, done func(Result)) (cancel func()) {
+	return e.scheduleUrgent(r, done, func(done func(Result)) {
+		if r.Add {
+			e.addToRemaining(r, done)
+			return
+		}
+		e.extend(r, done)
+	})
+}
+
+// addToRemaining adds the request's TTL to the remaining time of a lock. If the request has several locks, all of them
+// get the same TTL: their longest remaining time plus the TTL of the request.
+func (e *Engine) addToRemaining(r Request, done func(Result)) {
+	e.query(r.Keys, func(states []State, text string) {
+		if text != "" {
+			done(failed(text))
+			return
+		}
+		var left time.Duration
+		for _, s := range states {
+			if !s.Held || s.Token != r.Token {
+				done(Result{Verdict: No, Left: s.Left})
+				return
+			}
+			left = max(left, s.Left)
+		}
+		r.TTL += left.Truncate(time.Millisecond)
+		if longest := e.pattern(r).MaxTTL; r.TTL > longest {
+			done(failed(fmt.Sprintf("ERR the lock would have a TTL of %v, more than max_ttl, %v", r.TTL, longest)))
+			return
+		}
+		e.extend(r, done)
+	})
+}
+
+// extend asks the servers to extend the locks. The caller ensures that no other operation of this proxy works on the
+// same keys (see gate.go).
+func (e *Engine) extend(r Request, done func(Result)) {
+	done = countYes(&e.stats.Extended, done)
+	if text := e.majorityError(voting.Vote); text != "" {
+		done(failed(text))
+		return
+	}
+	n := e.servers.Len()
+	x := &extension{
+		e: e, r: r, terms: e.terms(r), op: e.newOp(), began: e.clock.Now(), ops: e.cachedOps(r.Keys, r.Token),
+		states: make([]extendState, n), rounds: make([]int, n), done: done,
+	}
+	e.callAll(extendScript, r.Keys, x.terms.timeout, func(server int) []string { return x.nextArgs(server, x.ops[server]) }, x.answered)
+}
+
+// nextArgs returns the script's arguments for the next request to a server. ops lists the ops that the server's locks
+// may have at the moment. nextArgs also records that these locks may have the new op, x.op, from now on.
+func (x *extension) nextArgs(server int, ops []string) []string {
+	x.rounds[server]++
+	x.ops[server] = addOps(ops, x.op)
+	pad := fmt.Sprintf("%08x", x.terms.pad.Milliseconds())
+	args := []string{x.r.Token, millis(x.terms.lease), x.op, pad, x.e.oldestGrant(x.e.pattern(x.r))}
+	return append(args, ops...)
+}
+
+// answered handles a server's answer. If locks on the server have unexpected ops, the answer contains these ops, and
+// the method sends them to the server in a new request. Otherwise, the method records the answer, and ends the
+// extension if the outcome is now certain.
+func (x *extension) answered(server int, a voting.Answer) {
+	state := x.read(server, a)
+	if state == extendPending && !x.decided && x.askAgain(server, a.Values[1:]) {
+		return
+	}
+	if state == extendPending {
+		state = extendNotDone // other proxies have changed the lock before each attempt, so give up on this server
+	}
+	x.states[server] = state
+	if x.decided { // the client has its reply, but the engine must still remember which op the server has stored
+		written, absent := state == extendDone, state == extendNotDone || state == extendTooOld
+		x.e.settleOp(x.r.Keys, x.r.Token, server, x.op, written, absent)
+		return
+	}
+	x.decide()
+}
+
+// askAgain asks a server again, with the ops that the server has returned. It returns false if the server has already
+// got maxRounds requests, or if there are too many ops for a request.
+func (x *extension) askAgain(server int, ops []voting.Value) bool {
+	seen := make([]string, 0, len(ops)+1)
+	for _, v := range ops {
+		seen = addOps(seen, v.Text)
+	}
+	if x.rounds[server] >= maxRounds || len(seen) == 0 {
+		return false
+	}
+	call := voting.Call{Server: server, Script: extendScript, Keys: scriptKeys(x.r.Keys), Args: x.nextArgs(server, seen), Within: x.terms.timeout}
+	x.e.servers.Call(call, func(a voting.Answer) { x.answered(server, a) })
+	return true
+}
+
+// read evaluates a server's answer. If a lock on the server has an unexpected op, the result is extendPending. If the
+// server has not stored the new op, read removes this op from x.ops.
+func (x *extension) read(server int, a voting.Answer) extendState {
+	switch {
+	case a.Outcome == voting.NotDone:
+		x.ops[server] = removeOp(x.ops[server], x.op)
+		return extendNotDone
+	case a.Outcome != voting.Done || len(a.Values) == 0:
+		return extendUnknown
+	}
+	switch a.Values[0].Int {
+	case statusDone:
+		x.ops[server] = []string{x.op}
+		return extendDone
+	case statusRefused:
+		x.ops[server] = nil
+		for _, r := range readings(a.Values[1:], len(x.r.Keys)) {
+			if r.held && r.token != x.r.Token {
+				x.left = max(x.left, r.left())
+			}
+		}
+		return extendNotHeld
+	case statusTooOld:
+		x.ops[server] = removeOp(x.ops[server], x.op)
+		return extendTooOld
+	}
+	x.ops[server] = removeOp(x.ops[server], x.op)
+	return extendPending
+}
+
+// decide ends the extension as soon as its outcome is certain.
+func (x *extension) decide() {
+	count := [extendUnknown + 1]int{}
+	for _, s := range x.states {
+		count[s]++
+	}
+	switch {
+	case count[extendDone] >= x.e.majority:
+		elapsed := x.e.clock.Now().Since(x.began)
+		result, inTime := x.terms.grant(x.began, elapsed, false)
+		if !inTime {
+			x.end(failed(fmt.Sprintf("UNCERTAIN extending took %v, which is too long for a TTL of %v",
+				elapsed.Round(time.Millisecond), x.terms.ttl)))
+			return
+		}
+		x.end(result)
+	case count[extendNotHeld]+count[extendTooOld] > x.e.spare() && count[extendTooOld] > 0:
+		x.end(failed(fmt.Sprintf("ERR the lock has been held for longer than max_hold, %v", x.e.pattern(x.r).MaxHold)))
+	case count[extendNotHeld] > x.e.spare():
+		x.end(Result{Verdict: No, Left: x.left})
+	case count[extendPending] > 0: // more answers are needed for a decision
+	case count[extendDone]+count[extendUnknown] == 0:
+		x.end(failed(x.e.servers.Refusal(voting.Vote)))
+	default:
+		x.end(failed("UNCERTAIN the lock may end with its old TTL or with the new one: " + x.e.servers.Missing(voting.Vote)))
+	}
+}
+
+// end updates the cache of ops, and reports the result. If the token does not hold the locks, end removes them from the
+// cache. Otherwise, it stores the ops that the locks may now have on each server.
+func (x *extension) end(result Result) {
+	x.decided = true
+	if result.Verdict == No {
+		x.e.forget(x.r.Keys, x.r.Token, "") // "" removes the locks with all their ops
+	} else {
+		x.e.remember(x.r.Keys, x.r.Token, x.ops, x.terms.lease)
+	}
+	x.done(result)
+}

@@ -1,0 +1,176 @@
+package quorums
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/internal/command"
+	"ringmain/internal/quorums/lock"
+)
+
+// A new process must respect the locks that clients took on a quorum which no longer stores them. In an upgrade, it inherits the
+// rules of the old process. It also looks for such locks on the quorums that it knows.
+
+// savedRule is a rule in the form in which an upgrade passes it on. Later versions must understand it.
+type savedRule struct {
+	Pattern  string        `json:"pattern"`
+	Servers  string        `json:"servers,omitempty"`  // storage.quorum
+	Embedded string        `json:"embedded,omitempty"` // the name of the quorum if its servers are embedded
+	LockLife time.Duration `json:"lock_life,omitempty"`
+	// Settled is set if locks no longer need lookups in the pools, see ordinaryHolders.
+	Settled bool `json:"settled,omitempty"`
+}
+
+// Rules returns which keys are on which quorum, for Settings.Inherited. Any goroutine may call it.
+func (all *Quorums) Rules() string {
+	s := all.current.Load()
+	var saved []savedRule
+	for i, p := range s.cfg.Patterns() {
+		one := s.moves.current.list[i]
+		saved = append(saved, savedRule{Pattern: one.pattern, Servers: one.servers.quorum, LockLife: one.lockLife, Settled: !s.ordinary.looks()})
+		if !p.Owner() && s.cfg.Quorums[p.Quorum].Embedded > 0 {
+			saved[i].Embedded = p.Quorum
+		}
+	}
+	text, _ := json.Marshal(saved) // cannot fail, because the list has only texts and numbers
+	return string(text)
+}
+
+// inheritedRules reads the result of Rules. r is nil if there are no rules. settled is savedRule.Settled.
+func inheritedRules(text string, s *setup) (r *rules, settled bool) {
+	var saved []savedRule
+	if json.Unmarshal([]byte(text), &saved) != nil || len(saved) == 0 {
+		return nil, false
+	}
+	r = &rules{inherited: true}
+	for _, one := range saved {
+		made := rule{pattern: one.Pattern, servers: storage{quorum: one.Servers + one.Embedded}, lock: one.LockLife > 0, lockLife: min(one.LockLife, longestLockLife),
+			matches: command.NewGlob(one.Pattern).Matches}
+		if q := s.findRunner(one.Embedded); q != nil && q.embedded != nil {
+			made.servers = serversOf(q) // every upgrade loses these locks, so waiting would stop them after each one
+		}
+		r.list = append(r.list, made)
+	}
+	return r, saved[0].Settled
+}
+
+// findHolders sets s.moves and s.ordinary for the start of the process.
+func (all *Quorums) findHolders(s *setup) {
+	m := &moves{current: rulesOf(s)}
+	s.moves, s.ordinary = m, newOrdinaryHolders(m.current, nil, time.Now())
+	switch before, settled := inheritedRules(all.Inherited, s); {
+	case before == nil:
+	case !before.equal(m.current):
+		m.past = []*rules{before}
+		m.end(time.Now()) // if locks move, the old process has stopped before this one starts
+	case settled:
+		s.ordinary.assumedUntil = time.Time{}
+		s.ordinary.over.Store(true)
+	}
+	all.findStrays(s, m)
+}
+
+const (
+	// straysLimit is how long the start waits for findStrays.
+	straysLimit = 3 * time.Second
+	// maxStrayBytes limits the memory for strays. Each counts with its name and strayOverhead.
+	maxStrayBytes, strayOverhead = 32 << 20, 64
+)
+
+// findStrays sets m.strays to the locks that a quorum has although its patterns no longer give it their keys. It asks a majority
+// of each quorum, of which at least one server has each lock that is held.
+func (all *Quorums) findStrays(s *setup, m *moves) {
+	m.strays = map[string]time.Time{}
+	var mu sync.Mutex
+	var work sync.WaitGroup
+	size := 0
+	add := func(key string, until time.Time) (ok bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		if size += len(key) + strayOverhead; size <= maxStrayBytes {
+			m.strays[key], m.straysUntil = later(m.strays[key], until), later(m.straysUntil, until)
+		}
+		return size <= maxStrayBytes
+	}
+	for _, q := range s.runners {
+		if q.embedded != nil {
+			continue
+		}
+		own := serversOf(q)
+		isStray := func(key string) bool { return m.current.ruleFor([]byte(key)).servers != own }
+		work.Go(func() {
+			if !askMajority(s, q, func(ctx context.Context, client *redis.Client) bool { return scanStrays(ctx, client, isStray, add) }) {
+				all.Log.Warn("cannot read the locks of a quorum: if this start has moved locks away from it, they can have a second holder", "quorum", q.name)
+			}
+		})
+	}
+	work.Wait()
+}
+
+// askMajority calls ask for all servers of a quorum at the same time, and reports whether it has returned true for a majority
+// within straysLimit. All calls have ended when askMajority returns.
+func askMajority(s *setup, q *runner, ask func(context.Context, *redis.Client) bool) bool {
+	var work sync.WaitGroup
+	defer work.Wait()
+	ctx, cancel := context.WithTimeout(context.Background(), straysLimit)
+	defer cancel()
+	results := make(chan bool, len(q.cfg.Nodes))
+	for i := range q.cfg.Nodes {
+		work.Go(func() {
+			client, err := Client(s.cfg, q.name, i)
+			if err != nil {
+				results <- false
+				return
+			}
+			work.Go(func() {
+				<-ctx.Done()
+				_ = client.Close() // also ends a pending command
+			})
+			results <- ask(ctx, client)
+		})
+	}
+	missing := len(q.cfg.Nodes)/2 + 1
+	for range q.cfg.Nodes {
+		if <-results {
+			if missing--; missing == 0 {
+				break
+			}
+		}
+	}
+	return missing == 0
+}
+
+// scanStrays calls add for the strays on a server. It reports whether it has passed on all of them.
+func scanStrays(ctx context.Context, client *redis.Client, isStray func(key string) bool, add func(key string, until time.Time) bool) bool {
+	const page = 1000
+	prefix := lock.CompanionOf("")
+	for cursor, first := uint64(0), true; first || cursor != 0; first = false {
+		names, next, err := client.Scan(ctx, cursor, prefix+"*", page).Result()
+		if err != nil {
+			return false
+		}
+		cursor = next
+		left := map[string]*redis.DurationCmd{}
+		if _, err := client.Pipelined(ctx, func(p redis.Pipeliner) error {
+			for _, name := range names {
+				if key := strings.TrimPrefix(name, prefix); isStray(key) {
+					left[key] = p.PTTL(ctx, name)
+				}
+			}
+			return nil
+		}); err != nil {
+			return false
+		}
+		for key, reply := range left {
+			if d := reply.Val(); d >= 0 && !add(key, time.Now().Add(min(d+time.Millisecond, longestLockLife))) {
+				return false
+			}
+		}
+	}
+	return true
+}

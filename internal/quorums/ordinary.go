@@ -1,0 +1,291 @@
+package quorums
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tidwall/redcon"
+
+	"ringmain/internal/config"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/quorums/lock"
+	"ringmain/internal/quorums/voting"
+	"ringmain/proxy"
+)
+
+// A key that is a lock now may have been an ordinary key until this process started or reloaded, or may still be one for
+// another proxy. Its holder is then only known to the pool. So Ringmain looks the key up there before each command on the lock,
+// until a search of the pools has shown that no such holder is left.
+
+// Pools finds ordinary keys. Times are replies to PTTL: milliseconds, -1 for a key without a TTL, and -2 for no key.
+type Pools interface {
+	// PTTL looks a key up wherever clients would find it if it were an ordinary key. It must be called on the event loop, and calls
+	// done once there, perhaps before it returns. err is set if one of these places has not answered. PTTL does not keep key.
+	PTTL(loop ioloop.Loop, key []byte, done func(ms int64, err error))
+	// FindKeys calls found, from several goroutines, for the wanted keys on all servers. match is a glob that all of them match, or "".
+	// complete is false if a server has not answered or has too many keys. alone is false if other proxies may use the servers with
+	// another configuration.
+	FindKeys(ctx context.Context, match string, wanted func(key []byte) bool, found func(key string, ms int64)) (complete, alone bool)
+}
+
+const (
+	noKey, noTTL = -2, -1 // replies to PTTL
+	// maxHolders and maxHolderKey limit the keys that are remembered, and their length in bytes.
+	maxHolders, maxHolderKey = 10_000, 1024
+	// lookupPatience is how long a command waits for a lookup that it can do without.
+	lookupPatience = 250 * time.Millisecond
+	// maxHeld limits the TTL of an ordinary key, so that times cannot overflow.
+	maxHeld = 100 * 365 * 24 * time.Hour
+)
+
+// ordinaryHolders knows whether clients may hold ordinary keys that are locks under some rules. Any goroutine may use it.
+type ordinaryHolders struct {
+	rules *rules
+	// assumedUntil is when locks end that were taken before the process started, if their TTL is not known. After a reload,
+	// moves waits for such locks.
+	assumedUntil time.Time
+	over         atomic.Bool // lookUntil has passed
+
+	mu        sync.Mutex
+	lookUntil time.Time            // the end of the lookups
+	searched  bool                 // a search has found all holders, and no other proxy can add any
+	held      map[string]time.Time // the expiry of keys that were found
+}
+
+// newOrdinaryHolders is called when the rules r come into force. former is for the rules before a reload, or nil.
+func newOrdinaryHolders(r *rules, former *ordinaryHolders, now time.Time) *ordinaryHolders {
+	o := &ordinaryHolders{rules: r, assumedUntil: now, lookUntil: now.Add(longestLockLife + r.poolTimeout), held: map[string]time.Time{}}
+	for _, one := range r.list {
+		o.assumedUntil = later(o.assumedUntil, now.Add(one.lockLife+r.poolTimeout))
+	}
+	o.over.Store(!slices.ContainsFunc(r.list, func(one rule) bool { return one.lock }))
+	if former != nil {
+		former.mu.Lock()
+		defer former.mu.Unlock()
+		maps.Copy(o.held, former.held)
+		o.assumedUntil = former.assumedUntil
+	}
+	return o
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// record takes note of a reply to PTTL, and returns until when the key counts as held.
+func (o *ordinaryHolders) record(key string, ms int64, now time.Time) (until time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	switch {
+	case ms == noKey && o.held[key].After(now) && o.assumedUntil.After(now):
+		// The key may be on a server that the present list of the pool does not select.
+		if until = o.held[key]; until.After(o.assumedUntil) {
+			until = o.assumedUntil
+		}
+	case ms == noTTL:
+		until = o.assumedUntil
+	case ms >= 0:
+		until = now.Add(time.Duration(min(ms, maxHeld.Milliseconds())+1) * time.Millisecond)
+	}
+	delete(o.held, key)
+	if until.After(now) && len(o.held) < maxHolders && len(key) <= maxHolderKey {
+		o.held[key] = until
+	}
+	o.lookUntil = later(o.lookUntil, until)
+	return until
+}
+
+// looks reports whether commands on locks still need a lookup.
+func (o *ordinaryHolders) looks() bool {
+	if o.over.Load() {
+		return false
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if time.Now().After(o.lookUntil) {
+		o.over.Store(true)
+		clear(o.held)
+	}
+	return !o.over.Load()
+}
+
+// assumed returns until when a key counts as held if its server does not answer.
+func (o *ordinaryHolders) assumed(key string) time.Time {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.searched {
+		return o.held[key]
+	}
+	return later(o.held[key], o.assumedUntil)
+}
+
+// search searches the pools once. It returns true if the result is final.
+func (o *ordinaryHolders) search(ctx context.Context, pools Pools) (final bool) {
+	var patterns []string
+	for _, one := range o.rules.list {
+		if one.lock {
+			patterns = append(patterns, one.pattern)
+		}
+	}
+	match := ""
+	if len(patterns) == 1 {
+		match = patterns[0]
+	}
+	var last time.Time // when the last holder ends; under o.mu
+	isLock := func(key []byte) bool {
+		return o.rules.ruleFor(key).lock && !strings.HasPrefix(string(key), config.Reserved)
+	}
+	complete, alone := pools.FindKeys(ctx, match, isLock, func(key string, ms int64) {
+		until := o.record(key, ms, time.Now())
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		last = later(last, until)
+	})
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.searched = complete && alone; o.searched {
+		o.lookUntil = last
+	}
+	return o.searched
+}
+
+// UsePools makes locks respect the holders of ordinary keys. Call it before Start, and run SearchPools once the pools have started.
+func (all *Quorums) UsePools(pools Pools) { all.pools = pools }
+
+// AwaitSearch waits until the first search has ended, but at most for a second. Call it before clients can connect.
+func (all *Quorums) AwaitSearch() {
+	select {
+	case <-all.searched:
+	case <-time.After(time.Second):
+	}
+}
+
+// SearchPools searches the pools for holders of ordinary keys, at once and after each reload that changes the rules. If a result is
+// not final, it repeats the search with growing pauses. It returns nil when ctx ends.
+func (all *Quorums) SearchPools(ctx context.Context) error {
+	searched := sync.OnceFunc(func() { close(all.searched) })
+	for o, pause := all.current.Load().ordinary, time.Second; ; {
+		var again <-chan time.Time
+		if o.looks() && !o.search(ctx, all.pools) {
+			again = time.After(pause)
+		}
+		searched()
+		select {
+		case <-ctx.Done():
+			return nil
+		case o = <-all.rulesChanged:
+			pause = time.Second
+		case <-again:
+			pause = min(4*pause, longestLockLife)
+		}
+	}
+}
+
+// lockExecutor executes commands on locks unless a client holds one of their keys as an ordinary key. It implements proxy.Executor.
+type lockExecutor struct {
+	all      *Quorums
+	ordinary *ordinaryHolders
+	next     proxy.Executor
+}
+
+// Execute implements proxy.Executor.
+func (x *lockExecutor) Execute(loop ioloop.Loop, call proxy.QuorumCall, done func(reply []byte)) (cancel func()) {
+	if x.all.pools == nil || !x.ordinary.looks() || len(call.Keys) > maxLookups {
+		return x.next.Execute(loop, call, done)
+	}
+	c := &checkedCall{lockExecutor: x, loop: loop, call: call.Copy(nil), done: done, pending: len(call.Keys)}
+	// Holders of the lock on the quorum must be able to extend and release it while a server of a pool is down.
+	c.needsAll = slices.ContainsFunc(call.Keys, func(i int) bool { return x.ordinary.assumed(string(call.Args[i])).After(time.Now()) }) &&
+		lock.MayGrant(voting.Command{Name: call.Name, Args: call.Args, Text: call.Text})
+	if !c.needsAll {
+		c.timer = loop.After(lookupPatience, c.proceed)
+	}
+	for _, i := range call.Keys {
+		key := string(call.Args[i])
+		x.all.pools.PTTL(loop, call.Args[i], func(ms int64, err error) { c.found(key, ms, err) })
+	}
+	return c.cancel
+}
+
+// maxLookups is the maximum number of keys in a command on locks. The lock engine refuses commands with more.
+const maxLookups = 1024
+
+// checkedCall is a command on locks that waits for its lookups. Only the client's event loop uses it.
+type checkedCall struct {
+	*lockExecutor
+	loop       ioloop.Loop
+	call       proxy.QuorumCall
+	done       func(reply []byte)
+	pending    int          // lookups without a result
+	needsAll   bool         // the command is refused if a lookup fails
+	timer      ioloop.Timer // nil if needsAll is set
+	decided    bool         // it was refused or passed on
+	cancelled  bool         // before it was decided
+	cancelNext func()       // from the next executor
+}
+
+// found takes the result of a lookup.
+func (c *checkedCall) found(key string, ms int64, err error) {
+	now, until, why := time.Now(), time.Time{}, ""
+	switch {
+	case err == nil || ms != noKey:
+		until, why = c.ordinary.record(key, ms, now), "which was found in a pool"
+	case c.needsAll:
+		until, why = c.ordinary.assumed(key), "and its pool cannot be asked: "+err.Error()
+	}
+	if c.pending--; until.After(now) {
+		c.refuse(fmt.Sprintf("NOQUORUM a client may hold this lock as an ordinary key, %s. Try again in %d s", why, (until.Sub(now)+time.Second-1)/time.Second))
+	} else if c.pending == 0 {
+		c.proceed()
+	}
+}
+
+// decide reports whether the command was still waiting.
+func (c *checkedCall) decide() bool {
+	if c.decided {
+		return false
+	}
+	if c.decided = true; c.timer != nil {
+		c.timer.Stop()
+	}
+	return true
+}
+
+func (c *checkedCall) proceed() {
+	if !c.decide() {
+		return
+	}
+	answered := false
+	c.cancelNext = c.next.Execute(c.loop, c.call, func(reply []byte) {
+		answered = true
+		c.done(reply)
+	})
+	if c.cancelled && !answered {
+		c.cancel()
+	}
+}
+
+func (c *checkedCall) refuse(text string) {
+	if c.decide() {
+		c.done(redcon.AppendError(nil, text))
+	}
+}
+
+// cancel leaves it to the engine what a cancelled command does: a release, for example, must not get lost.
+func (c *checkedCall) cancel() {
+	switch {
+	case c.cancelNext != nil:
+		c.cancelNext()
+	case !c.decided:
+		c.cancelled = true
+	}
+}

@@ -1,0 +1,80 @@
+package quorums
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/store"
+	"ringmain/internal/quorums/counter"
+)
+
+// textStore keeps the common decisions of a fleet of proxies on a quorum, as texts. The quorum's counter engine
+// stores them. textStore implements store.Store.
+type textStore struct {
+	all     *Quorums
+	quorum  string
+	timeout time.Duration
+}
+
+// OpenStore returns a store that keeps its texts on the quorum with the given name. This quorum must be persistent.
+// OpenStore must be called before Start, and the store can only be used between Start and Stop. timeout limits each
+// operation.
+func (all *Quorums) OpenStore(quorum string, timeout time.Duration) store.Store {
+	all.textDeadlines[quorum] = timeout * 4 / 5 // ends before the caller's timeout, so that the caller gets the engine's error with the reason
+	return &textStore{all, quorum, timeout}
+}
+
+// Register implements store.Store.
+func (s *textStore) Register(name string) store.Register { return &textRegister{s, name} }
+
+// Close implements store.Store. It does nothing, because the connections belong to the quorum.
+func (s *textStore) Close() error { return nil }
+
+// textRegister implements store.Register.
+type textRegister struct {
+	store *textStore
+	name  string
+}
+
+// textAnswer is the result of Load or Swap.
+type textAnswer struct {
+	text     string
+	revision uint64
+	err      error
+}
+
+// Load implements store.Register.
+func (r *textRegister) Load(ctx context.Context) (text string, revision uint64, err error) {
+	a := r.run(ctx, func(e *counter.Engine, done func(textAnswer)) {
+		e.Load(r.name, func(text string, revision uint64, err error) { done(textAnswer{text, revision, err}) })
+	})
+	return a.text, a.revision, a.err
+}
+
+// Swap implements store.Register.
+func (r *textRegister) Swap(ctx context.Context, revision uint64, text string) (next uint64, swapped bool, err error) {
+	a := r.run(ctx, func(e *counter.Engine, done func(textAnswer)) {
+		e.Swap(r.name, revision, text, func(next uint64, err error) { done(textAnswer{revision: next, err: err}) })
+	})
+	return a.revision, a.revision > 0, a.err
+}
+
+// run calls begin on the quorum's event loop, to start an operation. When the operation ends, it passes its result
+// to done. run waits for this result, and returns it.
+func (r *textRegister) run(ctx context.Context, begin func(e *counter.Engine, done func(textAnswer))) textAnswer {
+	ctx, cancel := context.WithTimeoutCause(ctx, r.store.timeout, errors.New("no answer within "+r.store.timeout.String()))
+	defer cancel()
+	answer := make(chan textAnswer, 1)
+	q := r.store.all.current.Load().findRunner(r.store.quorum) // looked up each time, because a reload can replace the runner
+	if ioloop.PostWithRetry(ctx, q.loop, func() { begin(q.counters, func(a textAnswer) { answer <- a }) }) {
+		select {
+		case a := <-answer:
+			return a
+		case <-ctx.Done():
+		}
+	}
+	return textAnswer{err: fmt.Errorf("quorum %q: %w", q.name, context.Cause(ctx))}
+}

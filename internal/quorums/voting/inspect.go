@@ -1,0 +1,127 @@
+package voting
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Inspection is what a command-line tool has found out about a server. Its methods check the server by the same
+// rules as a running Ringmain.
+type Inspection struct {
+	facts facts
+	keys  map[int]int // number of keys by database
+}
+
+// Ask executes a command on a server. The reply is a string, an int64, nil, or an []any of these. An error reply is
+// returned as an error.
+type Ask func(args ...any) (any, error)
+
+// Inspect examines a server for a quorum with the given persistence.
+func Inspect(p Persistence, ask Ask) (*Inspection, error) {
+	i := &Inspection{keys: map[int]int{}}
+	i.facts.config = map[string]string{}
+	info, err := ask("INFO")
+	if err == nil {
+		text, _ := info.(string)
+		if err = i.facts.readText([]byte(text)); err == nil {
+			i.readKeys(text)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("INFO: %w", err)
+	}
+	if p == FsyncAlways {
+		for _, w := range wanted {
+			pair, err := askTexts(ask, 2, "CONFIG", "GET", w.name)
+			if err != nil {
+				return nil, err
+			}
+			if pair[1] != nil {
+				i.facts.config[w.name] = *pair[1]
+			}
+		}
+	}
+	own, err := askTexts(ask, 2, "MGET", IdentityKey, SettingsKey)
+	if err != nil {
+		return nil, err
+	}
+	i.facts.identity, i.facts.settings = own[0], own[1]
+	left, err := ask("PTTL", QuarantineKey)
+	ms, ok := left.(int64)
+	if err == nil && !ok {
+		err = errShape
+	}
+	if err != nil {
+		return nil, fmt.Errorf("PTTL: %w", err)
+	}
+	i.facts.quarantine = time.Duration(ms) * time.Millisecond
+	return i, nil
+}
+
+// askTexts executes a command, and decodes the reply. The reply must be an array of n strings. Null elements are
+// nil in the result.
+func askTexts(ask Ask, n int, args ...any) ([]*string, error) {
+	reply, err := ask(args...)
+	if err != nil {
+		return nil, fmt.Errorf("%v: %w", args[0], err)
+	}
+	array, _ := reply.([]any)
+	if len(array) != n {
+		return nil, fmt.Errorf("%v: %w", args[0], errShape)
+	}
+	list := make([]*string, n)
+	for i, element := range array {
+		if text, ok := element.(string); ok {
+			list[i] = &text
+		}
+	}
+	return list, nil
+}
+
+// readKeys parses the number of keys of each database from lines of INFO such as db0:keys=1,expires=0,avg_ttl=0.
+func (i *Inspection) readKeys(info string) {
+	for line := range bytes.Lines([]byte(info)) {
+		name, value, _ := strings.Cut(string(line), ":")
+		digits, isDatabase := strings.CutPrefix(name, "db")
+		db, err := strconv.Atoi(digits)
+		count, _, _ := strings.Cut(strings.TrimPrefix(value, "keys="), ",")
+		if keys, wrong := strconv.Atoi(count); isDatabase && err == nil && wrong == nil {
+			i.keys[db] = keys
+		}
+	}
+}
+
+// Problem returns why the server's configuration is unsuitable for a quorum, or "".
+func (i *Inspection) Problem(p Persistence) string { return i.facts.configProblem(p) }
+
+// RunID returns the run id of the server's process.
+func (i *Inspection) RunID() string { return i.facts.runID }
+
+// Initialised reports whether the server has an identity, even if it is the identity of another quorum.
+func (i *Inspection) Initialised() bool { return i.facts.identity != nil }
+
+// Mismatch returns why an initialised server does not match the configuration of the quorum, or "" if it does. server
+// is its index in the configuration. nodes and hash are the same as Nodes and Hash in Settings.
+func (i *Inspection) Mismatch(server int, nodes, hash string, p Persistence) string {
+	_, problem, _ := i.facts.identityProblem(server, nodes, hash, p != FsyncAlways)
+	return problem
+}
+
+// Quarantine returns the remaining time of the quarantine that the server stores under QuarantineKey, or 0.
+func (i *Inspection) Quarantine() time.Duration { return max(0, i.facts.quarantine) }
+
+// Keys returns the number of keys in database 0 (first) and in all other databases together (others). Quorums use
+// only database 0.
+func (i *Inspection) Keys() (first, others int) {
+	for db, keys := range i.keys {
+		if db == 0 {
+			first += keys
+		} else {
+			others += keys
+		}
+	}
+	return first, others
+}

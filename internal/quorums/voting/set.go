@@ -1,0 +1,273 @@
+package voting
+
+import (
+	"log/slog"
+	"strconv"
+	"strings"
+	"time"
+
+	"ringmain/resp"
+)
+
+// Persistence is what the servers of a quorum persist.
+type Persistence uint8
+
+const (
+	// None means that a server may lose all its data when it restarts. This is sufficient for locks without fencing
+	// numbers. The quorum initialises itself.
+	None Persistence = iota
+	// FsyncAlways means that the servers persist every write before they acknowledge it. Ringmain checks that they are
+	// configured for this. An operator must initialise the quorum with `ringmain quorum init`.
+	FsyncAlways
+	// Embedded means that the servers are part of this process, so nothing is lost while this process runs. The quorum
+	// initialises itself, and its servers are never in quarantine.
+	Embedded
+)
+
+// Settings are the settings of a Set. All fields are required unless their comment says otherwise.
+type Settings struct {
+	// Name is the name of the quorum in the configuration.
+	Name string
+	// Servers are the configured addresses. In messages, they are also the names of the servers. Their number is odd.
+	Servers     []string
+	Persistence Persistence
+	// Nodes is the hash of the ordered list of servers. Hash is the hash of all settings that the proxies of this quorum
+	// must share. Both hashes are stored on the servers, and contain no spaces.
+	Nodes, Hash string
+	// MaxTTL is the longest TTL that a lock on this quorum can have, or 0 if the quorum has no locks.
+	MaxTTL time.Duration
+	// Drift is the maximum difference in speed between clocks: 0.01 is 1 %.
+	Drift float64
+	// Timeout is node_timeout. The Link enforces it.
+	Timeout time.Duration
+	Clock   Clock
+	Link    Link
+	// Random returns a new random number of 64 bits in hexadecimal.
+	Random func() string
+	Log    *slog.Logger
+	// Refill copies the data of the other servers to a server under repair, and then calls done once. It uses scripts of
+	// the kind Refill. mark is the random value that identifies the repair on the server. If the field Refill is nil, this
+	// proxy repairs no servers.
+	Refill func(server int, mark string, done func(error)) RefillTask
+}
+
+const (
+	// beat is the time between two calls of Set.beat. Each call checks all servers.
+	beat = 250 * time.Millisecond
+	// Each server is examined again after examineEvery beats, because the configuration of a running server can change.
+	examineEvery = 8
+	// margin is extra time at the end of each quarantine, to be sure that all lost locks have expired.
+	margin = time.Second
+	// maxCalls limits the calls in progress on one server.
+	maxCalls = 10_000
+)
+
+// Set has the servers of a quorum. It implements Servers.
+type Set struct {
+	Settings
+	servers []*server
+	// set is the random name that the quorum got when it was initialised (Identity.Set). It is "" until this proxy has
+	// seen the same name on a majority of the servers. If the quorum initialises itself, set is always Nodes.
+	set    string
+	timer  Timer
+	free   []*call // finished calls for reuse
+	out    []byte  // buffer for requests
+	ended  bool
+	repair *repair // the repair in progress, or nil
+	// Repaired is the number of repairs that this proxy has completed.
+	Repaired uint64
+}
+
+// New returns a Set. It sends nothing before Start.
+func New(settings Settings) *Set {
+	q := &Set{Settings: settings}
+	if q.initialisesItself() {
+		q.set = q.Nodes
+	}
+	for i, name := range settings.Servers {
+		s := &server{q: q, index: i, name: name, known: map[*Script]bool{}, problem: notExamined, stateSince: settings.Clock.Now().Monotonic}
+		s.clockWatch.drift, s.clockWatch.maxAnchorAge = settings.Drift, max(settings.MaxTTL, 10*time.Second)
+		q.servers = append(q.servers, s)
+	}
+	return q
+}
+
+// Start begins to examine the servers. It must be called once, on the event loop.
+func (q *Set) Start() { q.beat() }
+
+// Close ends the examinations. Calls in progress still get their answers from the Link, and new calls are refused.
+func (q *Set) Close() {
+	q.ended = true
+	if q.repair != nil {
+		q.repair.end()
+	}
+	if q.timer != nil {
+		q.timer.Stop()
+	}
+}
+
+func (q *Set) beat() {
+	if q.ended {
+		return
+	}
+	q.timer = q.Clock.After(beat, q.beat)
+	for _, s := range q.servers {
+		s.beat()
+	}
+	q.startRepair()
+}
+
+// Connected tells the Set that there is a new connection to a server.
+func (q *Set) Connected(server int) {
+	if s := q.servers[server]; !q.ended {
+		s.beatsSinceVote = max(s.beatsSinceVote, 1) // makes beat start a probe, because earlier votes do not show the server's current state
+		s.beat()
+	}
+}
+
+// Changed tells the Set that the server was restarted or replaced: a connection has reached a process whose run id
+// differs from the one that the Set has passed to Link.Expect.
+func (q *Set) Changed(server int) {
+	if !q.ended {
+		q.servers[server].processChanged()
+	}
+}
+
+// Len implements Servers.
+func (q *Set) Len() int { return len(q.servers) }
+
+func (q *Set) majority() int { return len(q.servers)/2 + 1 }
+
+// Persistent implements Servers.
+func (q *Set) Persistent() bool { return q.Persistence != None }
+
+// initialisesItself reports whether Ringmain gives the servers their identities by itself, without `ringmain quorum init`.
+func (q *Set) initialisesItself() bool { return q.Persistence != FsyncAlways }
+
+// quarantineTime returns how long the quarantine of a server lasts.
+func (q *Set) quarantineTime() time.Duration {
+	if q.Persistence == Embedded {
+		return 0
+	}
+	return Quarantine(q.MaxTTL, q.Drift)
+}
+
+// Usable reports whether a majority of the servers may execute scripts. Servers in quarantine count, too, although they
+// do not vote on locks yet.
+func (q *Set) Usable() bool {
+	usable := 0
+	for _, s := range q.servers {
+		if s.whyBarred(Register) == "" {
+			usable++
+		}
+	}
+	return usable >= q.majority()
+}
+
+// Barred implements Servers.
+func (q *Set) Barred(server int, kind Kind) string { return q.servers[server].whyBarred(kind) }
+
+// Missing implements Servers.
+func (q *Set) Missing(kind Kind) string {
+	canVote, withoutIdentity := 0, 0
+	var reasons []string
+	names := map[string][]string{} // the names of the servers, by the reason why they cannot vote
+	for _, s := range q.servers {
+		why := s.whyBarred(kind)
+		if why == "" {
+			why = s.lastError // the server may vote, but did not answer
+		}
+		if why == "" {
+			canVote++
+		} else {
+			if names[why] == nil {
+				reasons = append(reasons, why)
+			}
+			names[why] = append(names[why], s.name)
+		}
+		if s.problem == noIdentity {
+			withoutIdentity++
+		}
+	}
+	text := strconv.Itoa(canVote) + "/" + strconv.Itoa(q.Len()) + " servers of quorum " + strconv.Quote(q.Name) + " can vote"
+	for i, why := range reasons {
+		who := strings.Join(names[why], ", ")
+		if len(names[why]) > 1 {
+			who += ": each"
+		}
+		reasons[i] = who + " " + why
+	}
+	if len(reasons) > 0 {
+		text += ": " + strings.Join(reasons, "; ")
+	}
+	if withoutIdentity >= q.majority() {
+		text += "; run: ringmain quorum init " + q.Name
+	}
+	return text
+}
+
+// Refusal returns the error reply for a command on this quorum if there is no majority. If the reason is that proxies or
+// servers have different configurations, the reply begins with LOCKSET. Otherwise, it begins with NOQUORUM.
+func (q *Set) Refusal(kind Kind) string {
+	// otherConfig counts the servers that do not match the configuration of this proxy, and otherSet counts the servers of
+	// other quorums.
+	otherConfig, otherSet := 0, 0
+	for _, s := range q.servers {
+		switch {
+		case s.otherConfig:
+			otherConfig++
+		case q.set != "" && s.identity.Set != "" && s.identity.Set != q.set:
+			otherSet++
+		}
+	}
+	spare := q.Len() - q.majority() // how many servers can fail while the others are still a majority
+	switch {
+	case otherConfig > spare:
+		return "LOCKSET " + q.Missing(kind) + "; give all proxies the same configuration (to change that of the servers: ringmain quorum change)"
+	case otherConfig+otherSet > spare:
+		return "LOCKSET " + q.Missing(kind)
+	}
+	return "NOQUORUM " + q.Missing(kind)
+}
+
+// Refusal returns the error reply for a command that finds no majority.
+func Refusal(s Servers, kind Kind) string {
+	if q, ok := s.(interface{ Refusal(Kind) string }); ok {
+		return q.Refusal(kind)
+	}
+	return "NOQUORUM " + s.Missing(kind)
+}
+
+// findSetName finds the random name of the quorum. If a majority of the servers has the same name in their identities,
+// it stores this name in q.set.
+func (q *Set) findSetName() {
+	for _, s := range q.servers {
+		same := 0
+		for _, other := range q.servers {
+			if s.identity.Set != "" && s.identity.Set == other.identity.Set {
+				same++
+			}
+		}
+		if q.set == "" && same >= q.majority() {
+			q.set = s.identity.Set
+		}
+	}
+}
+
+// send sends an ordinary command, and calls done with the reply. Unlike a script, the command does not check the
+// server's identity first. If there is no reply, failed is the reason. The bytes of the reply are only valid until done
+// returns.
+func (q *Set) send(server int, done func(reply []byte, failed string), args ...string) {
+	q.Link.Send(server, resp.AppendCommand(nil, args...), &ownRequest{done: done})
+}
+
+// ownRequest receives the reply for Set.send.
+type ownRequest struct {
+	done func(reply []byte, failed string)
+}
+
+// Replied implements Receiver.
+func (a *ownRequest) Replied(reply []byte) { a.done(reply, "") }
+
+// Failed implements Receiver.
+func (a *ownRequest) Failed(_ bool, reason string) { a.done(nil, reason) }

@@ -1,0 +1,77 @@
+package voting
+
+import "time"
+
+// Status is the state of a Set, for operators and metrics.
+type Status struct {
+	Name    string
+	Servers []ServerStatus
+	// Repaired is the number of servers that this proxy has repaired.
+	Repaired uint64
+}
+
+// ServerStatus is the state of one server.
+type ServerStatus struct {
+	// Name is the configured address.
+	Name string
+	// State is one of the constants below. Reason explains the state. It is "" if State is StateVotes.
+	State, Reason string
+	// InState is how long the server has been in this State.
+	InState time.Duration
+	// In StateRepair, Copied is the number of registers that this proxy has already copied to the server.
+	Copied int
+	// Calls has the number of finished calls for each Outcome.
+	Calls [Unknown + 1]uint64
+	// InFlight is the number of calls in progress.
+	InFlight int
+	// Jumps is the number of times that the server's clock has jumped.
+	Jumps uint64
+}
+
+// States of a server.
+const (
+	// StateVotes means that the server votes on locks and takes part in counters.
+	StateVotes = "votes"
+	// StateQuarantine means that the server takes part in counters, but does not vote on locks.
+	StateQuarantine = "quarantine"
+	// StateRepair means that this proxy is repairing the server.
+	StateRepair = "repair"
+	// StateBarred means that the server must not take part in the quorum, for example because it has the wrong
+	// settings or has lost its data.
+	StateBarred = "barred"
+	// StateDown means that the server is unreachable.
+	StateDown = "down"
+)
+
+// Status returns the current state of the Set.
+func (q *Set) Status() Status {
+	status := Status{Name: q.Name, Repaired: q.Repaired}
+	for _, s := range q.servers {
+		s.logState() // so that the log agrees with the result
+		state, reason := s.state()
+		one := ServerStatus{Name: s.name, State: state, Reason: reason, InState: s.now() - s.stateSince,
+			Calls: s.counts, InFlight: s.calls, Jumps: s.jumps}
+		if state == StateRepair {
+			one.Copied = q.repair.registers()
+		}
+		status.Servers = append(status.Servers, one)
+	}
+	return status
+}
+
+// state returns the server's state and the reason for it. The reason for a quarantine does not include the
+// remaining time, because logState would otherwise log each change of this time.
+func (s *server) state() (state, reason string) {
+	if why := s.q.Link.Down(s.index); why != "" {
+		return StateDown, why
+	}
+	if why := s.currentProblem(); why == underRepair {
+		return StateRepair, why
+	} else if why != "" {
+		return StateBarred, why
+	}
+	if left, why := s.quarantineLeft(s.now()); left > 0 {
+		return StateQuarantine, why
+	}
+	return StateVotes, ""
+}

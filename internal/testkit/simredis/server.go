@@ -1,0 +1,143 @@
+// Package simredis is a model of a Redis server for tests. Its handlers for package ioloop read commands and write replies
+// as Redis 7.0 does. A Host runs the model on an event loop of the simulated network.
+//
+// It has strings, lists, numbered databases, transactions, blocking commands, publish and subscribe, client tracking, and
+// the redirects of a Redis Cluster (JoinCluster). It executes scripts that consist of one call. For other scripts, the test
+// must define the effect with DefineScript. A test compares the model's replies with those of a real server. The server has
+// a clock of its own, which decides when keys expire. Tests can change this clock.
+//
+// If the server crashes, a test can restart it with the data of an earlier Snapshot. After a connection was closed, some of
+// its requests may still be in the buffers of the network or of a paused host. The server executes these requests when the
+// loop reads them, unless a CLIENT KILL for this connection arrives first.
+package simredis
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"ringmain/internal/ioloop"
+)
+
+const (
+	databases = 16
+	version   = "7.0.15"
+)
+
+// Options are a server's settings.
+type Options struct {
+	// Password is the password that clients must send with AUTH or HELLO. If it is empty, clients need none.
+	Password string
+	// Seed is the seed for all random choices: the run ids, and the keys that RANDOMKEY and Evict select.
+	Seed uint64
+}
+
+// Server is a model of one server. Use it only on its loop, or while the loop does not run.
+type Server struct {
+	// OnExecute, if set, is called before each command is executed. This includes each command in a transaction or a
+	// script. args is only valid during the call. If OnExecute makes the server crash, the command is not executed.
+	OnExecute func(clientID int64, args [][]byte)
+	// AfterExecute, if set, is called after a command was executed and before its reply is sent. It is called once
+	// for a whole transaction or script.
+	AfterExecute func(clientID int64, args [][]byte)
+
+	loop     ioloop.Loop
+	options  Options
+	rng      *rand.Rand
+	clock    time.Duration // how far the server's own clock is ahead of the loop's clock
+	loadedAt time.Time     // until this time, the server replies with the error LOADING
+	dbs      [databases]database
+	clients  []*client // sorted by id
+	nextID   int64
+	runID    string
+	started  time.Time
+	executed map[string]int
+	ready    []place // new lists for which serveBlocked has not been called yet
+	waiting  []*client
+	scripts  map[string]string // bodies by their SHA1
+	effects  map[string]Effect // defined by DefineScript, by script body
+	changes  []change          // changed keys that were not reported to clients in BCAST mode yet
+	cluster  *hashSlots        // nil if the server is not a node of a cluster
+}
+
+// New returns an empty server on a loop.
+func New(loop ioloop.Loop, options Options) *Server {
+	s := &Server{loop: loop, options: options, rng: rand.New(rand.NewPCG(options.Seed, 6379)), executed: map[string]int{}}
+	s.Restart(Snapshot{})
+	return s
+}
+
+// Accept returns the handler of a new connection.
+func (s *Server) Accept() ioloop.Handler { return &client{s: s, proto: 2} }
+
+// RunID returns the run id, 40 hexadecimal digits. It changes with each restart.
+func (s *Server) RunID() string { return s.runID }
+
+// Executed returns how often a command was executed since New was called. Restarts do not reset this number. The name of the
+// command must be in lower case.
+func (s *Server) Executed(command string) int { return s.executed[command] }
+
+// Snapshot is a copy of a server's data. The zero value is empty.
+type Snapshot struct{ dbs [databases]database }
+
+// Snapshot copies the data.
+func (s *Server) Snapshot() Snapshot { return Snapshot{copyAll(s.dbs)} }
+
+// Restart restarts the server with the data of a snapshot. The server gets a new run id, and the ids of its clients begin at 1
+// again. Commands of earlier clients are no longer executed, and get no reply.
+func (s *Server) Restart(from Snapshot) {
+	s.forgetClients()
+	s.dbs = copyAll(from.dbs)
+	s.nextID = 0
+	s.scripts = map[string]string{}
+	s.started, s.loadedAt = s.loop.Now(), time.Time{}
+	s.runID = fmt.Sprintf("%016x%016x%08x", s.rng.Uint64(), s.rng.Uint64(), s.rng.Uint32())
+}
+
+// Load makes the server refuse all commands that need its data, for the time d. The error is LOADING. Redis does the same
+// after a restart, while it reads its data from the disk.
+func (s *Server) Load(d time.Duration) { s.loadedAt = s.loop.Now().Add(d) }
+
+// StepClock moves the server's own clock forward by d, or back if d is negative. This clock decides when keys expire.
+func (s *Server) StepClock(d time.Duration) { s.clock += d }
+
+// now returns the time of the server's own clock.
+func (s *Server) now() time.Time { return s.loop.Now().Add(s.clock) }
+
+// forgetClients removes all clients from the server. No more of their commands are executed.
+func (s *Server) forgetClients() {
+	for _, c := range s.clients {
+		c.gone = true
+		c.stopWaiting()
+	}
+	s.clients, s.ready, s.changes = nil, nil, nil
+}
+
+// Get returns the string at a key. If there is none, it returns false.
+func (s *Server) Get(db int, key string) (string, bool) {
+	v := s.lookup(place{db, key})
+	if v == nil || v.isList {
+		return "", false
+	}
+	return string(v.text), true
+}
+
+// Set sets a key directly, without a command.
+func (s *Server) Set(db int, key, text string) {
+	s.database(db)[key] = &value{text: []byte(text)}
+	s.changed(nil, place{db, key})
+}
+
+// Len returns the number of keys in a database that have not expired.
+func (s *Server) Len(db int) int { return s.dbs[db].len(s.now()) }
+
+// Blocked returns the number of clients that wait in a blocking command.
+func (s *Server) Blocked() int { return len(s.waiting) }
+
+// database returns the database with the number i. If it does not exist yet, database creates it.
+func (s *Server) database(i int) database {
+	if s.dbs[i] == nil {
+		s.dbs[i] = database{}
+	}
+	return s.dbs[i]
+}
