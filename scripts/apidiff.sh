@@ -1,0 +1,28 @@
+#!/usr/bin/env bash
+# apidiff.sh: fails if a package that is offered as a library has changed incompatibly since the last release.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+release=cd8b19c4
+libraries=(resp router health)
+go=${GO:-go}
+
+if ! git cat-file -e "$release^{commit}" 2>/dev/null; then
+  echo "apidiff: this clone lacks the release $release: run git fetch --unshallow" >&2
+  exit 1
+fi
+tmp=$(mktemp -d)
+trap 'rm -rf "$tmp"' EXIT
+GOBIN=$tmp "$go" install golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
+mkdir "$tmp/release"
+git archive "$release" go.mod go.sum "${libraries[@]}" | tar -x -C "$tmp/release"
+
+status=0
+for library in "${libraries[@]}"; do
+  (cd "$tmp/release" && "$tmp/apidiff" -w "$tmp/$library.api" "ringmain/$library")
+  changes=$("$tmp/apidiff" -incompatible "$tmp/$library.api" "ringmain/$library")
+  if [ -n "$changes" ]; then
+    printf 'apidiff: programs that use %s of %s would break:\n%s\n' "$library" "$release" "$changes" >&2
+    status=1
+  fi
+done
+exit $status
