@@ -1,8 +1,6 @@
 package proxy
 
 import (
-	"time"
-
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/backend"
@@ -207,44 +205,6 @@ func (s *Session) forward(cmd *command.Command, r *resp.Request, size int) (done
 	return s.sendWhole(s.placeForRead(cmd, place, 1), cmd, r, size)
 }
 
-// readNear executes a GET with the near cache. If the cache has the value, readNear answers from the cache. If another
-// client's GET for the same key is pending, both clients get the reply to that GET. Otherwise, readNear reads the value
-// from the server and stores it in the cache. If waits is set, the GET must be tried again later. If both results are
-// false, the GET must be executed like any other command.
-func (s *Session) readNear(p router.Place, cmd *command.Command, r *resp.Request, size int) (handled, waits bool) {
-	c, key, protocol := s.core, r.Args[1], s.client.Protocol
-	if s.client.Database != 0 || s.tx != nil || s.tracking != nil || !c.near.Caches(p.Server, key) {
-		return false, false
-	}
-	behind := s.awaits(key) // an earlier command of the client on this key is perhaps pending, and must be executed before this GET
-	if !behind {
-		if reply := c.near.Get(p.Server, key, protocol); reply != nil {
-			seq := s.openSlot(size)
-			s.replies.at(seq).cached = true
-			s.Reply(seq, reply, true)
-			return true, false
-		}
-	}
-	// If behind is set, the pending GET may have been sent before the client's earlier command. Then its reply can only be
-	// used if the client's latest command is a GET that waits for the same reply.
-	conn := s.sharedConn(p)
-	if read := c.near.Pending(conn, key); read != nil && (!behind || read.Last(s, s.replies.tail-1)) {
-		read.Add(s, s.openSlot(size))
-		return true, false
-	}
-	if behind || conn.Refusal() != nil || c.heavy.Any() && c.heavy.Find(c.loop.Elapsed(), cmd.ID(), key) != 0 {
-		return false, false
-	}
-	read := c.near.Read(p.Server, key, protocol)
-	if read != nil && !s.admits(p, size) {
-		return false, true
-	}
-	if read != nil {
-		read.Send(conn, s, s.openSlot(size))
-	}
-	return read != nil, false
-}
-
 // sendWhole sends an unchanged request to one place.
 func (s *Session) sendWhole(p router.Place, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	if p.HashSlot != 0 {
@@ -295,63 +255,6 @@ const errReserved = "ERR keys that begin with " + reserved + " are reserved for 
 
 func isReserved(key []byte) bool {
 	return len(key) >= len(reserved) && key[0] == reserved[0] && string(key[:len(reserved)]) == reserved
-}
-
-// runBlocking sends a blocking command, such as BLPOP, on a dedicated connection. As in Redis, the client's next commands
-// are only executed when this command has its reply.
-func (s *Session) runBlocking(p router.Place, cmd *command.Command, r *resp.Request, size int) (done bool) {
-	switch {
-	case !s.caughtUp():
-		return false
-	case s.eof:
-		s.disconnectBlocked()
-		return true
-	}
-	if p.HashSlot != 0 {
-		if handled, done := s.readStreamEnds(p, cmd, r, size); handled {
-			return done
-		}
-	}
-	p, ask := s.askedNode(p)
-	d, tracks, done := s.reserveConn(p)
-	if d == nil {
-		return done
-	}
-	request := s.rawRequest(r)
-	s.rememberWrite(cmd, p)
-	if p.Rerouted {
-		s.recordWrites(cmd, r.Args)
-	}
-	s.sendCaching(d.Conn())
-	s.suspend()
-	s.inBlockingCommand = true
-	receiver := &dedicatedRequest{s: s, conn: d, keep: tracks}
-	if p.HashSlot != 0 {
-		receiver.blocking = s.blockingRequest(p, cmd, r.Args, request)
-	}
-	if ask {
-		d.Conn().Send(ignoreReply{}, 0, requestAsking, false, false)
-	}
-	d.SendBlocking(receiver, s.openSlot(size), request, cmd.MayWrite(), blockTime(cmd, r.Args))
-	return true
-}
-
-// disconnectBlocked disconnects a client without waiting for its blocking command. It is usually called because the
-// client has closed its sending side. Like Redis, Ringmain then assumes that the client no longer wants a reply. So a
-// BLPOP, for example, must not remove an element for this client.
-func (s *Session) disconnectBlocked() {
-	s.gone = true
-	s.conn.CloseAfterFlush()
-	s.releaseServerState()
-}
-
-// blockTime returns how long a blocking command can wait. If the command's own timeout is 0, the command can wait forever,
-// and the result is backend.NoTimeout.
-func blockTime(cmd *command.Command, args [][]byte) (wait time.Duration) {
-	if wait = cmd.BlockTime(args); wait == 0 {
-		wait = backend.NoTimeout
-	}
-	return wait
 }
 
 // answerLocally executes a command that needs no server.

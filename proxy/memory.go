@@ -15,7 +15,7 @@ type Memory struct {
 	limit  atomic.Int64 // in bytes
 	loops  []publishedMemory
 	joined atomic.Int32 // how many elements of the field loops are in use
-	// priority is the id of the client with priority, which may use more memory than others (see long_pipelines.go); 0
+	// priority is the id of the client with priority, which may use more memory than others (see readahead.go); 0
 	// if no client has priority.
 	priority atomic.Int64
 }

@@ -1,16 +1,12 @@
 package proxy
 
 import (
-	"bytes"
-	"math/bits"
 	"time"
 
 	"ringmain/internal/backend"
-	"ringmain/internal/command"
 	"ringmain/internal/metric"
 	"ringmain/internal/metric/hotkeys"
 	"ringmain/proxy/chunks"
-	"ringmain/proxy/near"
 	"ringmain/proxy/scripts"
 )
 
@@ -83,54 +79,6 @@ func (s *Session) openSlot(size int) uint64 {
 		s.beginWrite(seq)
 	}
 	return seq
-}
-
-// awaits reports whether the client has a pending command that can use this key.
-func (s *Session) awaits(key []byte) bool {
-	q := &s.replies
-	for seq := q.head; seq != q.tail; seq++ {
-		if n := q.noteOf(seq); !q.at(seq).done && (n.size == noteSize || bytes.Contains(n.text[:n.size], key)) {
-			return true
-		}
-	}
-	return false
-}
-
-// nearWrite is a pending command that can change keys in the near cache.
-type nearWrite struct {
-	near.Write
-	seq  uint64 // the slot of its reply
-	next *nearWrite
-}
-
-// beginWrite is called when the slot for the current command is opened, before the command is sent. If the command can
-// change keys in the near cache, Ringmain does not cache these keys until the command's reply is complete.
-func (s *Session) beginWrite(seq uint64) {
-	cmd, cache := s.last, s.core.Near
-	if cmd == nil {
-		return
-	}
-	var w near.Write
-	if cmd.ID() == execID && s.tx != nil {
-		s.tx.eachServerCommand(func(cmd *command.Command, args [][]byte) { w.Add(cache, cmd, args) })
-	} else if args := s.core.request.Args; len(args) < 3 || !s.callsWithoutKeys(cmd, args) { // a script that declares no keys cannot use any
-		w.Add(cache, cmd, args)
-	}
-	if !w.Empty() {
-		s.writes = &nearWrite{w, seq, s.writes}
-	}
-}
-
-// endWrite is called when the reply of a slot is complete, or will not arrive any more. Ringmain may then cache the
-// keys of this command again (see beginWrite).
-func (s *Session) endWrite(seq uint64) {
-	for at := &s.writes; *at != nil; at = &(*at).next {
-		if w := *at; w.seq == seq {
-			*at = w.next
-			w.Done()
-			return
-		}
-	}
 }
 
 // Reply implements backend.Receiver.
@@ -335,64 +283,4 @@ func (s *Session) releaseReplies() {
 	clear(q.ring)
 	q.head = q.tail
 	s.core.rings.put(q)
-}
-
-// rings are the two arrays of a reply queue, which have the same length.
-type rings struct {
-	slots []slot
-	notes *[]note // a pointer needs less space than a slice, and even idle sessions have a replyQueue
-}
-
-// ringPool keeps unused arrays for reply queues. A session only has such arrays while it waits for replies.
-type ringPool struct {
-	free [16][]rings // free[i] has arrays of length 1<<i
-}
-
-const (
-	minRing = 16
-	// keptSlots limits the free arrays of each length: together, they have at most this many slots.
-	keptSlots = 16 << 10
-)
-
-// get returns empty arrays of length n, which is a power of two.
-func (p *ringPool) get(n int) rings {
-	class := bits.TrailingZeros(uint(n))
-	if class >= len(p.free) || len(p.free[class]) == 0 {
-		notes := make([]note, n)
-		return rings{make([]slot, n), &notes}
-	}
-	list := p.free[class]
-	ring := list[len(list)-1]
-	p.free[class] = list[:len(list)-1]
-	return ring
-}
-
-// grow doubles the length of a full queue.
-func (p *ringPool) grow(q *replyQueue) {
-	old := *q
-	r := p.get(max(minRing, 2*len(old.ring)))
-	q.ring, q.notes = r.slots, r.notes
-	for seq := old.head; seq != old.tail; seq++ {
-		*q.at(seq) = *old.at(seq)
-		*old.at(seq) = slot{}
-		*q.noteOf(seq) = *old.noteOf(seq)
-	}
-	p.keep(rings{old.ring, old.notes})
-}
-
-// put takes the arrays from an empty queue, and stores them for reuse.
-func (p *ringPool) put(q *replyQueue) {
-	p.keep(rings{q.ring, q.notes})
-	q.ring, q.notes = nil, nil
-}
-
-// keep stores arrays for reuse, unless there are already enough of this length.
-func (p *ringPool) keep(r rings) {
-	if len(r.slots) == 0 {
-		return
-	}
-	class := bits.TrailingZeros(uint(len(r.slots)))
-	if class < len(p.free) && (len(p.free[class])+1)*len(r.slots) <= keptSlots {
-		p.free[class] = append(p.free[class], r)
-	}
 }

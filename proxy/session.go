@@ -45,7 +45,7 @@ type Session struct {
 	conns          *conns
 	tx             *transaction
 	tracking       *tracking
-	backlog        *backlog // requests that were read ahead, see long_pipelines.go
+	backlog        *backlog // requests that were read ahead, see readahead.go
 	cluster        *inCluster
 	manyKeys       *manyKeys      // a request with very many keys that is still arriving
 	libraries      *libraries     // for the FCALL that is being executed
@@ -96,7 +96,7 @@ type inputState struct {
 	waitsForTurn      bool // the session is in core.waiting, because its client floods Ringmain, see noteStreak
 	slowReader        bool // the session is in core.slowReaders
 	stuck             bool // paused because of unread replies, and the client has read nothing for a while
-	hasPriority       bool // at the moment, only this client can use all of limits.client_output, see long_pipelines.go
+	hasPriority       bool // at the moment, only this client can use all of limits.client_output, see readahead.go
 	// prioritySince is when the client first got priority after it last sent something, by loop.Elapsed().
 	prioritySince time.Duration
 }

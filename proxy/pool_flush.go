@@ -1,0 +1,89 @@
+package proxy
+
+import (
+	"bytes"
+	"strconv"
+
+	"ringmain/internal/command"
+	"ringmain/resp"
+)
+
+// Marker is a key in each refuge. It shows which pool and view the data in the refuge belongs to, so that Ringmain
+// knows this after a restart. Clients can neither see nor delete the key.
+const Marker = reserved + "marker"
+
+// Notice is another key in each refuge, if several proxies reroute together. It tells the proxies how to use the
+// servers (see "notice" in the glossary).
+const Notice = reserved + "plan"
+
+// FlushHome is the script that executes FLUSHALL or FLUSHDB on a server of a pool that reroutes. ARGV[1] is the number
+// of the refuge, and the rest of ARGV is the command. For clients, keys in the refuge belong to database 0, so FLUSHDB
+// empties the refuge and database 0. KEYS are Marker and Notice. The script reads their values first, and stores them
+// again at the end.
+const FlushHome = `redis.call('SELECT', ARGV[1])
+local kept = {}
+for i, key in ipairs(KEYS) do kept[i] = redis.call('GET', key) end
+redis.call(unpack(ARGV, 2))
+if ARGV[2] == 'FLUSHDB' then
+  redis.call('SELECT', 0)
+  redis.call(unpack(ARGV, 2))
+  redis.call('SELECT', ARGV[1])
+end
+for i, key in ipairs(KEYS) do if kept[i] then redis.call('SET', key, kept[i]) end end
+return redis.status_reply('OK')`
+
+var (
+	flushallID = command.ByName([]byte("flushall")).ID()
+	flushdbID  = command.ByName([]byte("flushdb")).ID()
+)
+
+func isFlush(cmd *command.Command) bool { return cmd.ID() == flushallID || cmd.ID() == flushdbID }
+
+// flush executes FLUSHALL and FLUSHDB. If a server is out and no other servers have taken over its keys, flush returns
+// an error and empties no server. If flush emptied only the other servers, the keys of this server would reappear
+// later. If other servers have taken over the keys, flush empties those servers. The server that is out is emptied
+// before it returns to service.
+func (s *Session) flush(cmd *command.Command, r *resp.Request, size int) (done bool) {
+	places := s.core.Servers.Snapshot().PlacesToFlush(s.scope)
+	args := r.Args
+	switch {
+	case places.Refuge == 0 && cmd.ID() == flushallID && places.Database != 0:
+		// The pool only uses this one database of its servers, so the other databases must not be emptied.
+		args = append([][]byte{[]byte("FLUSHDB")}, args[1:]...)
+		fallthrough
+	case places.Refuge == 0 || cmd.ID() == flushdbID && s.client.Database != 0:
+		return s.flushAt(cmd, size, resp.AppendCommand(nil, args...))
+	case !validFlush(args):
+		s.fail("ERR syntax error")
+		return true
+	}
+	words := []string{"EVAL", FlushHome, "2", Marker, Notice, strconv.Itoa(int(places.Refuge)), "FLUSHALL"}
+	if cmd.ID() == flushdbID {
+		words[len(words)-1] = "FLUSHDB"
+	}
+	for _, arg := range args[1:] {
+		words = append(words, string(bytes.ToUpper(arg)))
+	}
+	return s.flushAt(cmd, size, resp.AppendCommand(nil, words...))
+}
+
+// validFlush reports whether the options of FLUSHALL, FLUSHDB or SCRIPT FLUSH are valid. If they are not, servers
+// return an error and flush nothing.
+func validFlush(args [][]byte) bool {
+	return len(args) == 1 || len(args) == 2 && (bytes.EqualFold(args[1], []byte("async")) || bytes.EqualFold(args[1], []byte("sync")))
+}
+
+// flushAt sends a request to all servers that must be emptied. The request is a FLUSHALL, a FLUSHDB, or an EVAL of
+// FlushHome.
+func (s *Session) flushAt(cmd *command.Command, size int, request []byte) (done bool) {
+	places := s.core.Servers.Snapshot().PlacesToFlush(s.scope)
+	switch {
+	case !s.admitsAll(places.Count, places.Place, size):
+		return false
+	case s.failIfDown(places.Count, places.Place):
+		return true
+	}
+	s.core.Servers.Snapshot().EachOut(s.scope, s.core.Servers.RecordFlush)
+	s.sendParts(s.newPoolMerge(cmd, places, places.Count, places.Place, size), func(dst []byte, _ int) []byte { return append(dst, request...) })
+	return true
+}

@@ -1,0 +1,98 @@
+package proxy
+
+import (
+	"cmp"
+	"strconv"
+
+	"ringmain/internal/command"
+	"ringmain/proxy/local"
+	"ringmain/proxy/pubsub"
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+// info executes INFO. The reply combines what Ringmain itself knows with the answers of all event loops and, if
+// necessary, of all servers. If some servers do not answer, the reply names them.
+func (s *Session) info(cmd *command.Command, r *resp.Request, size int) (done bool) {
+	if len(r.Args) > maxSections {
+		s.fail("ERR too many sections in one request, at most " + strconv.Itoa(maxSections))
+		return true
+	}
+	sections := make([]string, 0, len(r.Args)-1)
+	for _, arg := range r.Args[1:] {
+		sections = append(sections, string(arg))
+	}
+	if s.tenant != nil {
+		sections = local.TenantSections(sections)
+	}
+	if _, needsLoops := local.InfoNeeds(sections); !needsLoops {
+		s.infoFrom(s.openLocalSlot(), cmd, sections, nil)
+		return true
+	}
+	return queryLoops(s, (*Core).infoCounts, func(seq uint64, counts []*local.Counts, _ bool) {
+		sum := &local.Counts{}
+		for _, c := range counts {
+			sum.Add(c)
+		}
+		s.infoFrom(seq, cmd, sections, sum)
+	})
+}
+
+// infoFrom does the second part of INFO: it asks the servers if necessary, and sends the reply. counts is the sum of
+// the answers of all loops, or nil if INFO does not need these answers.
+func (s *Session) infoFrom(seq uint64, cmd *command.Command, sections []string, counts *local.Counts) {
+	view := &local.View{Counts: counts, Servers: s.core.serverStates()}
+	if needsServers, _ := local.InfoNeeds(sections); !needsServers || s.tenant != nil {
+		s.Reply(seq, s.core.Local.AppendInfo(nil, s.client.Protocol, sections, view), true)
+		return
+	}
+	places := s.core.Servers.Snapshot().AllPlaces(s.scope)
+	listening := &s.core.Peers.subscriptionCounts
+	view.Channels, view.Patterns = listening.Names(places.First, pubsub.Channel), listening.Names(places.First, pubsub.Pattern)
+	view.ShardChannels = listening.Names(places.First, pubsub.Shard)
+	m := s.mergeInto(seq, cmd, places.Count)
+	m.pool = poolMerge{scope: s.scope, first: places.First, snapshot: s.core.Servers.Snapshot(), sections: sections, view: view}
+	for part := range places.Count {
+		m.addPart(s.core.Servers.Snapshot().Servers[places.Place(part).Server].Name, 0)
+	}
+	for part := range places.Count {
+		s.connTo(places.Place(part)).Send(m, uint64(part), infoRequest, false, false)
+	}
+}
+
+// serverStates returns the state of each server and replica for INFO. It leaves out unused server slots, and the servers of
+// pools that were removed or replaced.
+func (c *Core) serverStates() []local.ServerState {
+	var states []local.ServerState
+	for i, n := range c.Servers.Servers() {
+		server, replica := c.Backends[i], c.Servers.IsReplica(int32(i))
+		if n.Closed() || replica && n.Address() == "" || !replica && !c.Servers.Snapshot().Has(int32(i)) {
+			continue
+		}
+		states = append(states, local.ServerState{Index: i, Pool: server.Pool, Name: n.Name(), Address: cmp.Or(n.Address(), server.Address), Replica: replica, Down: n.Down(),
+			Version: server.Facts.Version(), InFlight: n.InFlight()})
+	}
+	return states
+}
+
+// maxSections is the maximum number of arguments of INFO. There are about twenty different sections.
+const maxSections = 100
+
+var infoRequest = resp.AppendCommand(nil, "INFO")
+
+// emitInfo sends the reply to INFO. It is called when all servers have answered or failed.
+func (m *merge) emitInfo() {
+	s := m.s
+	places := m.pool.snapshot.AllPlaces(m.pool.scope)
+	view := m.pool.view
+	view.Totals = local.NewTotals(int(places.Database), int(places.Refuge))
+	if places.Refuge != 0 && s.core.Backends[places.First].Permit != nil { // several proxies reroute
+		view.Totals.RefugeKeys = 2 // Marker and Notice
+	}
+	refugeInUse := map[int32]bool{}
+	m.pool.snapshot.EachRefugeOf(m.pool.scope, func(p router.Place) { refugeInUse[p.Server] = true })
+	for i := range m.parts {
+		view.Totals.Add(m.parts[i].Node, m.parts[i].Reply, refugeInUse[places.Place(i).Server])
+	}
+	m.emit(s.core.Local.AppendInfo(nil, s.client.Protocol, m.pool.sections, view))
+}

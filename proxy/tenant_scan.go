@@ -1,0 +1,193 @@
+package proxy
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"time"
+
+	"github.com/tidwall/redcon"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/proxy/chunks"
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+// tenantScan executes DBSIZE or RANDOMKEY for an account with a key_prefix. It reads the names of all keys of this
+// account with SCAN, because the servers' own DBSIZE and RANDOMKEY would include the keys of other accounts. tenantScan
+// implements backend.Receiver. Requests to places.Place(i) have the sequence number i.
+type tenantScan struct {
+	s        *Session
+	seq      uint64
+	cmd      *command.Command
+	snapshot *router.Snapshot
+	places   router.PoolPlaces // the places that are scanned, from snapshot
+	deadline time.Duration     // the value of loop.Elapsed() at which the scan times out
+	pending  int               // the number of places that may have more keys
+	pages    []chunks.Buffer   // for each place, the reply that is arriving
+	count    int64
+	chosen   []byte // one of the counted keys, chosen at random, for RANDOMKEY
+	failure  []byte // the first error, as a reply
+}
+
+// tenantScanPage is the COUNT of each SCAN: roughly how many keys the server looks at.
+const tenantScanPage = "1000"
+
+const errTenantScan = "-ERR the servers have too many keys to find those of this user in time (timeouts.slow)\r\n"
+
+const errTenantScanMoved = "-TRYAGAIN the servers in use have changed\r\n"
+
+// tenantScan begins a tenantScan. The session executes nothing else until the scan ends, so each client has only one
+// scan at a time.
+func (s *Session) tenantScan(cmd *command.Command, size int) (done bool) {
+	places := s.keyPlaces()
+	switch {
+	case places.Count == 0:
+		s.failNoServers(places)
+		return true
+	case !s.admitsAll(places.Count, places.Place, size):
+		return false
+	case s.failIfDown(places.Count, places.Place):
+		return true
+	}
+	t := &tenantScan{s: s, cmd: cmd, snapshot: s.core.Servers.Snapshot(), places: places, pending: places.Count, pages: make([]chunks.Buffer, places.Count)}
+	t.seq = s.openSlot(size)
+	t.deadline = s.core.loop.Elapsed() + s.core.Backends[places.First].Slow
+	s.suspend()
+	for part := range places.Count {
+		t.requestPage(part, []byte("0"))
+	}
+	return true
+}
+
+var scanCommand = command.ByName([]byte("scan"))
+
+// requestPage asks the server of a place for the next page of keys. part is the index of this place.
+func (t *tenantScan) requestPage(part int, cursor []byte) {
+	s := t.s
+	args, _, _ := s.tenant.Request(&s.core.tenants, scanCommand, [][]byte{[]byte("SCAN"), cursor, []byte("COUNT"), []byte(tenantScanPage)})
+	request := resp.AppendCommand(s.scratch(), args...)
+	s.core.keepScratch(request)
+	s.connTo(t.places.Place(part)).Send(t, uint64(part), request, false, true)
+}
+
+// Reply implements backend.Receiver.
+func (t *tenantScan) Reply(part uint64, b []byte, last bool) {
+	s := t.s
+	if !s.gone {
+		s.core.chunks.Append(&t.pages[part], b)
+		s.heldReplies += len(b)
+		s.core.watch(s)
+	}
+	if last {
+		t.pageDone(int(part))
+	}
+	s.core.memoryGrew(len(b))
+}
+
+// Failed implements backend.Receiver.
+func (t *tenantScan) Failed(part uint64, f *backend.Failure) {
+	t.fail(f.AppendReply(nil))
+	t.release(int(part))
+	t.serverDone()
+}
+
+// fail makes the scan end with an error. If there are several errors, the client gets the first one. reply is the
+// complete error reply.
+func (t *tenantScan) fail(reply []byte) {
+	if t.failure == nil {
+		t.failure = reply
+	}
+}
+
+// release frees the page of keys from a place.
+func (t *tenantScan) release(part int) {
+	t.s.heldReplies -= t.pages[part].Len()
+	t.s.core.chunks.Release(&t.pages[part])
+}
+
+// pageDone is called when a page of keys is complete. It counts these keys, and requests the next page from the same
+// place.
+func (t *tenantScan) pageDone(part int) {
+	s := t.s
+	page := bytes.Join(t.pages[part].Chunks(nil), nil)
+	t.release(part)
+	if s.gone {
+		t.serverDone()
+		return
+	}
+	cursor, ok := t.readPage(part, page)
+	switch {
+	case !ok && resp.IsError(page):
+		t.fail(page)
+	case !ok:
+		t.fail([]byte("-ERR a server's reply to SCAN is of the wrong type\r\n"))
+	case string(cursor) == "0":
+	case s.core.Servers.Snapshot().Epoch != t.snapshot.Epoch:
+		t.fail([]byte(errTenantScanMoved))
+	case s.core.loop.Elapsed() > t.deadline:
+		t.fail([]byte(errTenantScan))
+	case t.failure == nil:
+		t.requestPage(part, cursor)
+		return
+	}
+	t.serverDone()
+}
+
+// readPage counts the account's keys in a page, and returns the cursor for the next page. ok is false if the page is
+// not a valid reply to SCAN.
+func (t *tenantScan) readPage(part int, page []byte) (cursor []byte, ok bool) {
+	n, rest, ok := resp.Array(page)
+	if !ok || n != 2 {
+		return nil, false
+	}
+	element, rest, err := resp.Element(rest)
+	if cursor, ok = resp.Bulk(element); err != nil || !ok {
+		return nil, false
+	}
+	if n, rest, ok = resp.Array(rest); !ok {
+		return nil, false
+	}
+	for range n {
+		if element, rest, err = resp.Element(rest); err != nil {
+			return nil, false
+		}
+		key, _ := resp.Bulk(element)
+		t.countKey(part, key)
+	}
+	return cursor, true
+}
+
+// countKey counts a key if it belongs to the account, and if the account's commands on this key go to the place where
+// it was found. For RANDOMKEY, countKey also selects a random key among those that were counted so far, and stores it
+// in t.chosen.
+func (t *tenantScan) countKey(part int, key []byte) {
+	own, belongs := t.s.tenant.Key(key)
+	if !belongs || t.s.placeIn(t.snapshot, key) != t.places.Place(part) {
+		return
+	}
+	if t.count++; t.cmd.Policy == command.PoolRandom && rand.Int64N(t.count) == 0 {
+		t.chosen = append(t.chosen[:0], own...)
+	}
+}
+
+// serverDone is called when a place has no more keys, or the scan of this place has failed. After the last place,
+// serverDone sends the reply.
+func (t *tenantScan) serverDone() {
+	s := t.s
+	if t.pending--; t.pending > 0 || s.gone {
+		return
+	}
+	reply := t.failure
+	switch {
+	case reply != nil:
+	case t.cmd.Policy == command.PoolSum:
+		reply = redcon.AppendInt(nil, t.count)
+	case t.count == 0:
+		reply = resp.AppendNull(nil, s.client.Protocol)
+	default:
+		reply = redcon.AppendBulk(nil, t.chosen)
+	}
+	s.Reply(t.seq, reply, true)
+}

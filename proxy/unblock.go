@@ -1,0 +1,152 @@
+package proxy
+
+import (
+	"bytes"
+
+	"github.com/tidwall/redcon"
+
+	"ringmain/internal/backend"
+	"ringmain/proxy/users"
+	"ringmain/resp"
+)
+
+// unblockClient executes CLIENT UNBLOCK. Every loop looks for the blocked client among its own clients. If the client's
+// command waits on a server, Ringmain sends CLIENT UNBLOCK to this server. If the client waits for a lock, Ringmain
+// cancels the request for the lock.
+func (s *Session) unblockClient(args [][]byte) (done bool) {
+	id, reason, text := parseUnblock(args)
+	if text != "" {
+		s.fail(text)
+		return true
+	}
+	user, peers := s.user, s.core.Peers.all()
+	u := &unblockQuery{s: s, seq: s.openSlot(0), pending: len(peers)}
+	s.replies.at(u.seq).local = true
+	for _, peer := range peers {
+		if peer == s.core {
+			peer.unblockLocal(id, user, reason, u.add)
+			continue
+		}
+		asked := peer.loop.Post(func() {
+			peer.unblockLocal(id, user, reason, func(n int64) { peer.runOn(s.core, func() { u.add(n) }) })
+		})
+		if !asked {
+			u.add(0)
+		}
+	}
+	return true
+}
+
+// parseUnblock returns the arguments of CLIENT UNBLOCK: the id of a client, and the reason TIMEOUT or ERROR. If the
+// arguments are invalid, text is the error. Otherwise, text is "".
+func parseUnblock(args [][]byte) (id int64, reason, text string) {
+	reason = "TIMEOUT"
+	switch {
+	case len(args) > 4:
+		return 0, "", "ERR unknown subcommand or wrong number of arguments for '" + string(args[1][:min(len(args[1]), 128)]) + "'. Try CLIENT HELP."
+	case len(args) == 4 && bytes.EqualFold(args[3], []byte("error")):
+		reason = "ERROR"
+	case len(args) == 4 && !bytes.EqualFold(args[3], []byte("timeout")):
+		return 0, "", "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"
+	}
+	id, ok := resp.ParseInteger(args[2])
+	if !ok {
+		return 0, "", resp.TextNotInteger
+	}
+	return id, reason, ""
+}
+
+// unblockQuery collects the answers of all loops to a CLIENT UNBLOCK. It belongs to the loop of the client that has
+// sent the CLIENT UNBLOCK, and only this loop uses it.
+type unblockQuery struct {
+	s       *Session
+	seq     uint64
+	pending int   // loops that have not answered
+	found   int64 // the reply: 1 if a client was unblocked, otherwise 0
+}
+
+// add is called with the answer of each loop. n is the number of clients that the loop has unblocked, or cannotUnblock.
+// After the last answer, add sends the reply.
+func (u *unblockQuery) add(n int64) {
+	u.found = max(u.found, n)
+	if u.pending--; u.pending == 0 {
+		u.s.Reply(u.seq, redcon.AppendInt(nil, u.found), true)
+	}
+}
+
+// unblockLocal looks for the client with this id on this loop. If the client is in a blocking command, and is visible
+// to the account in viewer, unblockLocal ends this command. It passes the number of unblocked clients, or
+// cannotUnblock, to the function report.
+func (c *Core) unblockLocal(id int64, viewer *users.User, reason string, report func(int64)) {
+	for _, other := range c.sessions {
+		if other.client.ID == id && other.inBlockingCommand && other.visibleTo(viewer) {
+			other.endBlocking(reason, report)
+			return
+		}
+	}
+	report(0)
+}
+
+// endBlocking ends the session's blocking command. The command can be waiting on servers, or for a lock. reason is
+// TIMEOUT or ERROR, as in CLIENT UNBLOCK. endBlocking passes the result to the function report: 1 if it has ended the
+// command, 0 if no command was waiting, or cannotUnblock.
+func (s *Session) endBlocking(reason string, report func(int64)) {
+	if s.quorumRequests != nil {
+		n := int64(0)
+		if s.unblockQuorumRequest(reason) {
+			n = 1
+		}
+		report(n)
+		return
+	}
+	var blocked []*backend.Dedicated
+	for _, d := range s.conns.dedicated {
+		if d.Blocked() {
+			blocked = append(blocked, d)
+		}
+	}
+	if len(blocked) == 0 {
+		report(0)
+		return
+	}
+	u := &unblockReplies{pending: len(blocked), report: report}
+	for _, d := range blocked {
+		d.Unblock(reason, u)
+	}
+}
+
+// unblockReplies collects the replies of servers to CLIENT UNBLOCK. A command such as WAIT can wait on several servers.
+type unblockReplies struct {
+	pending int   // servers that have not answered
+	found   int64 // 1 if a server has ended the client's command, otherwise 0
+	report  func(int64)
+	refused bool // a server returned an error
+}
+
+// Reply implements backend.Receiver.
+func (u *unblockReplies) Reply(_ uint64, b []byte, last bool) {
+	if n, ok := resp.Integer(b); ok {
+		u.found = max(u.found, n)
+	}
+	u.refused = u.refused || resp.IsError(b)
+	if last {
+		u.done()
+	}
+}
+
+// Failed implements backend.Receiver.
+func (u *unblockReplies) Failed(uint64, *backend.Failure) { u.done() }
+
+// done is called when a server has answered or failed. After the last server, done calls the function report.
+func (u *unblockReplies) done() {
+	if u.pending--; u.pending > 0 {
+		return
+	}
+	if u.refused {
+		u.found = cannotUnblock
+	}
+	u.report(u.found)
+}
+
+// cannotUnblock is the result of endBlocking if a server refuses CLIENT UNBLOCK, or does not know this command.
+const cannotUnblock = -1
