@@ -38,7 +38,7 @@ var mistakes = []struct{ name, old, new, caughtBy string }{
 
 // mistakenFiles are in package proxy.
 var mistakenFiles = []string{
-	"cluster.go", "cluster_noted.go", "cluster_redirects.go", "cluster_split.go", "cluster_tracking.go", "cluster_transaction.go", "place.go",
+	"cluster.go", "cluster_command.go", "cluster_redirects.go", "cluster_split.go", "cluster_tracking.go", "cluster_transaction.go", "place.go",
 }
 
 // buildMistaken builds the tests of this package with all mistakes. The environment variable RINGMAIN_MISTAKE selects
