@@ -240,3 +240,21 @@ func (r setupRequest) Reply(_ uint64, b []byte, last bool) {
 
 // Failed implements backend.Receiver.
 func (r setupRequest) Failed(uint64, *backend.Failure) { r.s.conns.dropConn(r.conn) }
+
+// reserveConns returns a dedicated connection to each place. There must be at least one place. If a connection is not
+// available, list is nil. In this case, done is true if the command has been answered with an error, and false if it
+// has to wait.
+func (s *Session) reserveConns(places []router.Place) (list []*backend.Dedicated, done bool) {
+	for _, p := range places {
+		d, done := s.dedicated(p)
+		if d == nil {
+			for _, other := range list {
+				s.returnConn(other, true)
+			}
+			return nil, done
+		}
+		list = append(list, d)
+	}
+	s.conns.waitingSince = 0
+	return list, true
+}

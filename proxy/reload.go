@@ -6,6 +6,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/servers"
+	"ringmain/proxy/wait"
 	"ringmain/router"
 )
 
@@ -37,47 +38,9 @@ func (c *Core) ReplacePool(a *servers.Addition, former []int32, reason string) {
 	c.makeRoom(a)
 	c.Servers.ReplacePool(c.loop, a, former, reason)
 	c.subscriptions.leave(former)
-	c.moveWrites(a, former)
-}
-
-// moveWrites is called when a pool has been replaced. If a client has written to a server of the former pool, WAIT must now ask the
-// server of the new pool with the same address. If there is none, WAIT must ask all servers of the new pool, because any of them can
-// have the client's keys now.
-func (c *Core) moveWrites(a *servers.Addition, former []int32) {
-	snapshot := c.Servers.Snapshot()
-	var all, others uint64 // the bits of the new pool's servers, and of all other pools' servers
-	byAddress := map[string]uint64{}
-	for i := range snapshot.Servers {
-		switch number := int32(i); {
-		case !snapshot.Has(number):
-		case i < a.First:
-			others |= serverBit(number)
-		default:
-			all |= serverBit(number)
-			byAddress[c.Servers.Server(number).Address()] |= serverBit(number)
-		}
-	}
-	delete(byAddress, "") // the addresses of these servers are not known yet
-	successors := map[uint64]uint64{}
-	for _, number := range former {
-		server := c.Servers.Server(number)
-		if server.Name() == "" || c.Servers.IsReplica(number) { // clients have written nothing there
-			continue
-		}
-		next := byAddress[server.Address()]
-		if next == 0 {
-			next = all
-		}
-		successors[serverBit(number)] |= next
-	}
+	move := wait.NewMove(&c.Servers, a, former)
 	for _, s := range c.sessions {
-		var left, joined uint64
-		for before, now := range successors {
-			if s.writtenServers&before != 0 {
-				left, joined = left|before, joined|now
-			}
-		}
-		s.writtenServers = s.writtenServers&^(left&^others) | joined
+		move.Apply(&s.written)
 	}
 }
 

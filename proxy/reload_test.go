@@ -71,11 +71,11 @@ func TestWAITAsksTheSameServerAfterItsPoolWasReplaced(t *testing.T) {
 	same := f.core.Servers.Server(0).Address()
 	f.replaceMain("x", same)
 	places := f.s.writtenPlaces()
-	if len(places) != 1 || f.core.Servers.Server(places[0].Server).Address() != same || f.s.wroteToOthers(places[0]) {
-		t.Errorf("WAIT would ask %v, and the client has written to other servers: %v", places, f.s.wroteToOthers(places[0]))
+	if len(places) != 1 || f.core.Servers.Server(places[0].Server).Address() != same || f.s.written.ToOthers(places[0]) {
+		t.Errorf("WAIT would ask %v, and the client has written to other servers: %v", places, f.s.written.ToOthers(places[0]))
 	}
 	f.sends("SET pa 1\r\n") // in another pool
-	if !f.s.wroteToOthers(places[0]) {
+	if !f.s.written.ToOthers(places[0]) {
 		t.Error("a write in another pool is not counted")
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/metric"
 	"ringmain/proxy/local"
 	"ringmain/proxy/pubsub"
+	"ringmain/proxy/wait"
 	"ringmain/resp"
 )
 
@@ -38,7 +39,7 @@ type Session struct {
 
 	identity
 	traffic
-	written
+	written wait.Writes
 
 	// State that few clients have; nil for the others.
 	subscriber     *pubsub.Client

@@ -85,3 +85,21 @@ func (s *Session) loseWatched() {
 		s.returnConn(d, false)
 	}
 }
+
+// placeWithoutKeys returns the place that executes a transaction without keys:
+//   - If the transaction publishes messages, it is the place for the first message.
+//   - Otherwise, if the client has written to exactly one server, it is this server, because the transaction may contain
+//     WAIT.
+//   - In all other cases, any place will do.
+func (s *Session) placeWithoutKeys(tx *transaction) router.Place {
+	for i := range tx.queued {
+		if p := tx.queued[i].publish; p != nil {
+			place, _ := s.publishPlace(p)
+			return place
+		}
+	}
+	if places := s.writtenPlaces(); len(places) == 1 && s.connTo(places[0]).Refusal() == nil {
+		return places[0]
+	}
+	return s.anyPlace()
+}

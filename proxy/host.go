@@ -1,0 +1,35 @@
+package proxy
+
+import (
+	"ringmain/internal/backend"
+	"ringmain/internal/ioloop"
+	"ringmain/proxy/servers"
+)
+
+// A feature with a package of its own declares an interface Session, with what it needs from a session. The feature can
+// touch nothing else. The file with the feature's name in this package connects the two.
+
+// host is a Session with the methods of these interfaces. Those that only one feature needs are in the file of that
+// feature. All of them may only be called on the session's loop.
+type host Session
+
+func (s *Session) host() *host    { return (*host)(s) }
+func (h *host) session() *Session { return (*Session)(h) }
+
+// Gone reports whether the client gets no more replies.
+func (h *host) Gone() bool { return h.gone }
+
+// Loop returns the session's event loop.
+func (h *host) Loop() ioloop.Loop { return h.core.loop }
+
+// Servers returns the loop's connections to the servers.
+func (h *host) Servers() *servers.Set { return &h.core.Servers }
+
+// Options returns the current options of a server.
+func (h *host) Options(server int32) *backend.Options { return h.core.Backends[server] }
+
+// ReturnConn is Session.returnConn.
+func (h *host) ReturnConn(d *backend.Dedicated, clean bool) { h.session().returnConn(d, clean) }
+
+// DropConn is conns.dropConn.
+func (h *host) DropConn(d *backend.Dedicated) { h.conns.dropConn(d) }

@@ -1,0 +1,124 @@
+package wait
+
+import (
+	"slices"
+
+	"ringmain/internal/backend"
+	"ringmain/proxy/servers"
+	"ringmain/router"
+)
+
+// Writes is what WAIT needs to know about a client's writes. The zero value is a client that has written nothing.
+type Writes struct {
+	writtenServers uint64 // the servers that the client has ever written to, see serverBit
+	// processes has the run ids of the server processes that have got the client's latest writes: those since a WAIT last
+	// reported the earlier ones as replicated or lost. recordedServers has the servers of these writes.
+	processes       []string
+	recordedServers uint64
+}
+
+// Any reports whether the client has ever written.
+func (w *Writes) Any() bool { return w.writtenServers != 0 }
+
+// Recorded reports whether Record need not be called for another write to the server.
+func (w *Writes) Recorded(server int32) bool {
+	return w.writtenServers&w.recordedServers&serverBit(server) != 0
+}
+
+// Record notes that a write is sent to a server. conn is the client's shared connection to it.
+func (w *Writes) Record(server int32, conn *backend.Conn, facts *backend.Facts) {
+	w.writtenServers |= serverBit(server)
+	if conn.Refusal() != nil {
+		return
+	}
+	if w.recordedServers == 0 {
+		w.processes = w.processes[:0]
+	}
+	w.recordedServers |= serverBit(server)
+	process := conn.RunID()
+	if process == "" {
+		process = facts.Process()
+	}
+	if process != "" && !slices.Contains(w.processes, process) {
+		w.processes = append(w.processes, process)
+	}
+}
+
+// beyond reports whether some of the client's latest writes went to a process with none of these run ids. That server
+// has been restarted, replaced or taken out, so the replicas of today's servers may never get the writes.
+func (w *Writes) beyond(runIDs ...string) bool {
+	return slices.ContainsFunc(w.processes, func(id string) bool { return !slices.Contains(runIDs, id) })
+}
+
+// serverBit returns the bit of a server in writtenServers. If there are more than 64 servers, some of them share a bit.
+// When the client sends WAIT, Ringmain then sometimes asks more servers than necessary. The client gets the lowest of
+// their answers, so this number can be too low, but never too high.
+func serverBit(server int32) uint64 { return 1 << (uint(server) % 64) }
+
+// Places returns a place on each server to which the client may have written, except servers that are out.
+func (w *Writes) Places(snapshot *router.Snapshot, scope router.Scope) (places []router.Place) {
+	if w.writtenServers == 0 {
+		return nil
+	}
+	snapshot.EachHome(scope, func(p router.Place) {
+		if w.writtenServers&serverBit(p.Server) != 0 {
+			places = append(places, p)
+		}
+	})
+	return places
+}
+
+// ToOthers reports whether the client has written to any server except p.Server.
+func (w *Writes) ToOthers(p router.Place) bool {
+	return w.writtenServers&^serverBit(p.Server) != 0
+}
+
+// Move says which servers WAIT must ask instead of those of a replaced pool. Its fields are sets of serverBits.
+type Move struct {
+	successors map[uint64]uint64 // by the bit of a former server
+	others     uint64            // the servers of all other pools
+}
+
+// NewMove is called when a pool has been replaced. If a client has written to a server of the former pool, WAIT must now ask the
+// server of the new pool with the same address. If there is none, WAIT must ask all servers of the new pool, because any of them can
+// have the client's keys now.
+func NewMove(set *servers.Set, a *servers.Addition, former []int32) Move {
+	snapshot := set.Snapshot()
+	var all, others uint64 // the bits of the new pool's servers, and of all other pools' servers
+	byAddress := map[string]uint64{}
+	for i := range snapshot.Servers {
+		switch number := int32(i); {
+		case !snapshot.Has(number):
+		case i < a.First:
+			others |= serverBit(number)
+		default:
+			all |= serverBit(number)
+			byAddress[set.Server(number).Address()] |= serverBit(number)
+		}
+	}
+	delete(byAddress, "") // the addresses of these servers are not known yet
+	successors := map[uint64]uint64{}
+	for _, number := range former {
+		server := set.Server(number)
+		if server.Name() == "" || set.IsReplica(number) { // clients have written nothing there
+			continue
+		}
+		next := byAddress[server.Address()]
+		if next == 0 {
+			next = all
+		}
+		successors[serverBit(number)] |= next
+	}
+	return Move{successors, others}
+}
+
+// Apply changes the servers that a client has written to.
+func (m Move) Apply(w *Writes) {
+	var left, joined uint64
+	for before, now := range m.successors {
+		if w.writtenServers&before != 0 {
+			left, joined = left|before, joined|now
+		}
+	}
+	w.writtenServers = w.writtenServers&^(left&^m.others) | joined
+}
