@@ -20,6 +20,7 @@ import (
 	"ringmain/proxy/heavy"
 	"ringmain/proxy/hedge"
 	"ringmain/proxy/local"
+	"ringmain/proxy/monitor"
 	"ringmain/proxy/near"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
@@ -122,10 +123,10 @@ type Core struct {
 	settingsQueries
 	subscriptions
 	pauseState
-	monitorState
 	hedging
 	nearCaching
 	guarding
+	monitors      *monitor.Loop
 	scripts       scripts.Known
 	heavy         heavy.Commands
 	slowCommands  int // see maxSlow

@@ -3,6 +3,8 @@ package proxy
 import (
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/metric"
+	"ringmain/proxy/local"
 	"ringmain/proxy/servers"
 )
 
@@ -33,3 +35,12 @@ func (h *host) ReturnConn(d *backend.Dedicated, clean bool) { h.session().return
 
 // DropConn is conns.dropConn.
 func (h *host) DropConn(d *backend.Dedicated) { h.conns.dropConn(d) }
+
+// Client returns what package local knows about the client.
+func (h *host) Client() *local.Client { return &h.client }
+
+// Push is Session.push.
+func (h *host) Push(b []byte) { h.session().push(b) }
+
+// Cut is Session.cut.
+func (h *host) Cut(kind metric.Cut, reason string) { h.session().cut(kind, reason) }

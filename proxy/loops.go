@@ -6,7 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ringmain/internal/ioloop"
 	"ringmain/proxy/mixed"
+	"ringmain/proxy/monitor"
 	"ringmain/proxy/pubsub"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
@@ -27,9 +29,8 @@ type Peers struct {
 	// PAUSE, and each client that has sent MONITOR. While intercepting is 0, commands need no such check.
 	intercepting atomic.Int32
 	pause        atomic.Pointer[pause] // changed with mu held
-	// monitored has the cores with clients that have sent MONITOR. It is changed with mu held.
-	monitored atomic.Pointer[[]*Core]
-	recorded  servers.Recorded // the size of all loops' lists of keys that were written while their owner was out
+	monitors     monitor.Shared
+	recorded     servers.Recorded // the size of all loops' lists of keys that were written while their owner was out
 
 	// floods is the number of clients that flood Ringmain, see floods.go. While there are such clients,
 	// othersActiveAt is the time of the latest command from any other client, in Unix nanoseconds.
@@ -39,6 +40,7 @@ type Peers struct {
 
 // join adds the core of a loop.
 func (p *Peers) join(c *Core) {
+	c.monitors = monitor.NewLoop(&p.monitors, c.loop, c.runOn, &p.intercepting)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.cores = append(p.cores, c)
@@ -128,7 +130,7 @@ func queryLoops[T any](s *Session, question func(*Core) T, done func(seq uint64,
 		}
 		asked := peer.loop.Post(func() {
 			answer := question(peer)
-			peer.runOn(c, func() { query.add(answer) })
+			peer.runOn(c.loop, func() { query.add(answer) })
 		})
 		if !asked { // the loop is stopping, or its queue is full
 			query.lost = true
@@ -171,10 +173,10 @@ func (q *loopQuery[T]) loopDone() {
 // If the queue of another loop is full, a loop waits for runOnRetry before it tries again.
 const runOnRetry = 10 * time.Millisecond
 
-// runOn calls f on the loop of another core. If the queue of that loop is full, runOn tries again until it succeeds or
+// runOn calls f on another loop. If the queue of that loop is full, runOn tries again until it succeeds or
 // c is closed.
-func (c *Core) runOn(other *Core, f func()) {
-	if !other.loop.Post(f) && !c.closed {
+func (c *Core) runOn(other ioloop.Loop, f func()) {
+	if !other.Post(f) && !c.closed {
 		c.loop.After(runOnRetry, func() { c.runOn(other, f) })
 	}
 }
@@ -185,7 +187,7 @@ func (c *Core) runOnAll(f func(*Core)) {
 		if peer == c {
 			f(c)
 		} else {
-			c.runOn(peer, func() { f(peer) })
+			c.runOn(peer.loop, func() { f(peer) })
 		}
 	}
 }

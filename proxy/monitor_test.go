@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"ringmain/proxy/monitor"
 )
 
 // lines returns what the client has received, without the times.
@@ -64,7 +66,7 @@ func TestMonitorRefusesKeyCommandsUntilReset(t *testing.T) {
 	sc.expectsLines("+PONG\r\n")
 	sc.sends("MONITOR\r\n")
 	sc.s.Closed(nil)
-	if sc.core.Peers.intercepting.Load() != 0 || len(*sc.core.Peers.monitored.Load()) != 0 {
+	if sc.core.Peers.intercepting.Load() != 0 || sc.core.Peers.monitors.Any() {
 		t.Error("commands are still intercepted without any client in MONITOR")
 	}
 }
@@ -97,12 +99,12 @@ func TestMonitorOfBusyLoopIsDisconnected(t *testing.T) {
 	sc, loop, other := newTwoLoops(t)
 	sc.sends("MONITOR\r\n")
 	echo := "ECHO " + strings.Repeat("x", 60<<10) + "\r\n"
-	for range 3 * maxMonitorQueue / len(echo) {
+	for range 3 * monitor.MaxQueue / len(echo) {
 		other.sends(echo)
 		other.client.takeOutput()
 		loop.endIteration()
 	}
-	if n := len(other.core.monitorQueues[sc.core].lines); n > maxMonitorQueue {
+	if n := other.core.monitors.Queued(); n > monitor.MaxQueue {
 		t.Errorf("%d bytes are held", n)
 	}
 	for range 3 {

@@ -28,7 +28,7 @@ func (s *Session) unblockClient(args [][]byte) (done bool) {
 			continue
 		}
 		asked := peer.loop.Post(func() {
-			peer.unblockLocal(id, user, reason, func(n int64) { peer.runOn(s.core, func() { u.add(n) }) })
+			peer.unblockLocal(id, user, reason, func(n int64) { peer.runOn(s.core.loop, func() { u.add(n) }) })
 		})
 		if !asked {
 			u.add(0)
