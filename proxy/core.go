@@ -22,6 +22,7 @@ import (
 	"ringmain/proxy/local"
 	"ringmain/proxy/monitor"
 	"ringmain/proxy/near"
+	"ringmain/proxy/pause"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/tenant"
@@ -122,11 +123,11 @@ type Core struct {
 	loopQueries
 	settingsQueries
 	subscriptions
-	pauseState
 	hedging
 	nearCaching
 	guarding
 	monitors      *monitor.Loop
+	paused        *pause.Loop
 	scripts       scripts.Known
 	heavy         heavy.Commands
 	slowCommands  int // see maxSlow
@@ -206,7 +207,8 @@ func NewCore(loop ioloop.Loop, cfg *Config) *Core {
 func (c *Core) Close() {
 	c.closed = true
 	c.Peers.leave(c)
-	for _, timer := range []ioloop.Timer{c.memoryTimer, c.idleTimer, c.pauseEnd, c.slowReaderTimer, c.nextTimer} {
+	c.paused.Stop()
+	for _, timer := range []ioloop.Timer{c.memoryTimer, c.idleTimer, c.slowReaderTimer, c.nextTimer} {
 		if timer != nil {
 			timer.Stop()
 		}

@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/mixed"
 	"ringmain/proxy/monitor"
+	"ringmain/proxy/pause"
 	"ringmain/proxy/pubsub"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
@@ -28,7 +29,7 @@ type Peers struct {
 	// intercepting counts the reasons why Session.intercept must check each command before it is executed: a CLIENT
 	// PAUSE, and each client that has sent MONITOR. While intercepting is 0, commands need no such check.
 	intercepting atomic.Int32
-	pause        atomic.Pointer[pause] // changed with mu held
+	pause        pause.Shared
 	monitors     monitor.Shared
 	recorded     servers.Recorded // the size of all loops' lists of keys that were written while their owner was out
 
@@ -40,6 +41,7 @@ type Peers struct {
 
 // join adds the core of a loop.
 func (p *Peers) join(c *Core) {
+	c.paused = pause.NewLoop(&p.pause, c.loop, &p.intercepting)
 	c.monitors = monitor.NewLoop(&p.monitors, c.loop, c.runOn, &p.intercepting)
 	p.mu.Lock()
 	defer p.mu.Unlock()

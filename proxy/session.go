@@ -303,7 +303,9 @@ func (s *Session) Closed(error) {
 	s.gone = true
 	s.core.removeSession(s)
 	s.releaseServerState()
-	s.core.forgetPaused(s)
+	if s.inClientPause {
+		s.core.paused.Forget(s.host())
+	}
 	s.endMonitor()
 	s.releaseReplies()
 	s.releaseBacklog()
