@@ -34,7 +34,7 @@ func (s *Session) runBlocking(p router.Place, cmd *command.Command, r *resp.Requ
 	if p.Rerouted {
 		s.recordWrites(cmd, r.Args)
 	}
-	s.sendCaching(d.Conn())
+	s.tracking.SendCaching(d.Conn())
 	s.suspend()
 	s.inBlockingCommand = true
 	receiver := &dedicatedRequest{s: s, conn: d, keep: tracks}

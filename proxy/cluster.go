@@ -138,7 +138,7 @@ func (s *Session) sendToNode(p router.Place, receiver backend.Receiver, cmd *com
 	s.rememberWrite(cmd, p)
 	raw, conn := s.rawRequest(r), s.connTo(p)
 	if s.tracking != nil {
-		s.sendCaching(conn)
+		s.tracking.SendCaching(conn)
 	}
 	seq, keys := s.openSlot(size), keysOf(cmd, r.Args)
 	s.sentKeys(p, keys)

@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
+	"ringmain/proxy/tracking"
 	"ringmain/proxy/users"
 	"ringmain/resp"
 	"ringmain/router"
@@ -161,9 +162,9 @@ func TestClientsDropCachedValuesAgainAfterPendingReplies(t *testing.T) {
 	nodes := f.tracksKeys()
 	f.sends("GET k\r\n")
 	f.core.Servers.SetHashSlot(1, router.HashSlotOf([]byte("k")))
-	f.gets(string(invalidateAll))
+	f.gets(string(tracking.InvalidateAll))
 	nodes[0].Data([]byte("_\r\n"))
-	f.gets("_\r\n" + string(invalidateAll))
+	f.gets("_\r\n" + string(tracking.InvalidateAll))
 }
 
 // It is possible that the node does not track a key that was read after ASKING.
@@ -172,9 +173,9 @@ func TestClientsDropCachedValuesAfterASK(t *testing.T) {
 	nodes := f.tracksKeys()
 	f.sends("GET k\r\n")
 	nodes[0].Data([]byte(strings.Replace(moved("k"), "MOVED", "ASK", 1)))
-	f.gets(string(invalidateAll))
+	f.gets(string(tracking.InvalidateAll))
 	nodes[1].Data([]byte("+OK\r\n_\r\n")) // to ASKING and GET
-	f.gets("_\r\n" + string(invalidateAll))
+	f.gets("_\r\n" + string(tracking.InvalidateAll))
 }
 
 const tryAgain = "-TRYAGAIN Multiple keys request during rehashing of slot\r\n"

@@ -49,8 +49,8 @@ func (r *dedicatedRequest) resendWatch(seq uint64, redirect *backend.Redirect) b
 // connToWatch returns a dedicated connection to p, on which the session can send a WATCH. If no connection is available
 // now, d is nil. tracks is set if the session also uses this connection for CLIENT TRACKING.
 func (s *Session) connToWatch(p router.Place) (d *backend.Dedicated, tracks bool) {
-	if s.tracking != nil && s.trackedConn(p) != nil {
-		return s.tracking.dedicated[trackingIndex(p)], true
+	if d = s.tracking.Conn(p); d != nil {
+		return d, true
 	}
 	return s.newDedicated(p), false
 }

@@ -122,8 +122,8 @@ func (s *Session) resetState() {
 // watched keys, subscriptions and requests for locks. It is called when the client disconnects.
 func (s *Session) releaseServerState() {
 	delete(s.core.settingsBySession, s)
-	if s.tracking != nil && s.tracking.retry != nil {
-		s.tracking.retry.Stop()
+	if s.tracking != nil {
+		s.tracking.StopRetrying()
 	}
 	if s.conns != nil {
 		if s.conns.waitingSince != 0 {
@@ -158,7 +158,7 @@ func (c *conns) Lost(d *backend.Dedicated) {
 	if tx := c.s.tx; tx != nil && tx.dedicated == d {
 		tx.dedicated, tx.watchLost = nil, true
 	}
-	c.s.trackingLost(d)
+	c.s.tracking.Lost(d)
 }
 
 // dedicatedRequest receives the reply to a command on a dedicated connection, and passes it on to

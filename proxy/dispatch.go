@@ -235,7 +235,7 @@ func (s *Session) sendWhole(p router.Place, cmd *command.Command, r *resp.Reques
 func (s *Session) transmit(receiver backend.Receiver, conn *backend.Conn, cmd *command.Command, r *resp.Request, size int) {
 	raw := s.rawRequest(r)
 	if s.tracking != nil {
-		s.sendCaching(conn)
+		s.tracking.SendCaching(conn)
 	}
 	conn.Send(receiver, s.openSlot(size), raw, cmd.MayWrite(), cmd.Slow)
 }

@@ -6,6 +6,7 @@ import (
 	"ringmain/internal/metric"
 	"ringmain/proxy/local"
 	"ringmain/proxy/servers"
+	"ringmain/router"
 )
 
 // A feature with a package of its own declares an interface Session, with what it needs from a session. The feature can
@@ -44,3 +45,9 @@ func (h *host) Push(b []byte) { h.session().push(b) }
 
 // Cut is Session.cut.
 func (h *host) Cut(kind metric.Cut, reason string) { h.session().cut(kind, reason) }
+
+// Scope selects the pools that the client can use.
+func (h *host) Scope() router.Scope { return h.scope }
+
+// SharedConn is Session.sharedConn.
+func (h *host) SharedConn(p router.Place) *backend.Conn { return h.session().sharedConn(p) }

@@ -47,7 +47,7 @@ func (s *Session) admits(p router.Place, size int) bool {
 	if s.switches != s.core.Servers.Switches() && !s.maySwitch(p) {
 		return false
 	}
-	return s.tracking == nil || s.trackingReady(p)
+	return s.tracking == nil || !s.tracking.Draining(p) || s.caughtUp()
 }
 
 // maySwitch is called if a spare connection has recently become the shared connection to some server. It reports
@@ -93,8 +93,8 @@ func (s *Session) recordUndeclared(key []byte) {
 // for all clients of the loop with the same protocol and database.
 func (s *Session) connTo(p router.Place) *backend.Conn {
 	if s.tracking != nil {
-		if c := s.trackedConn(p); c != nil {
-			return c
+		if d := s.tracking.Conn(p); d != nil {
+			return d.Conn()
 		}
 	}
 	return s.sharedConn(p)
@@ -109,7 +109,7 @@ func (s *Session) sharedConn(p router.Place) *backend.Conn {
 // protocolChanged is called after HELLO. It makes the client's dedicated connections use the new protocol, too.
 func (s *Session) protocolChanged() {
 	s.updateWatchConn(resp.AppendCommand(nil, "HELLO", strconv.Itoa(s.client.Protocol)))
-	s.restartTracking()
+	s.tracking.Restart()
 }
 
 // databaseChanged is called after SELECT. It makes the client's dedicated connections use the new database, too.
@@ -118,12 +118,12 @@ func (s *Session) databaseChanged() {
 		s.loseWatched() // SELECT would make this connection leave the refuge, where the watched keys are
 	}
 	s.updateWatchConn(resp.AppendCommand(nil, "SELECT", strconv.Itoa(s.client.Database)))
-	s.restartTracking()
+	s.tracking.Restart()
 }
 
 // If the client has watched keys, updateWatchConn sends a request, such as SELECT, on the connection on which the
 // server watches them. After the transaction, this connection is closed, because other sessions cannot use it any more.
-// If the client also uses the connection for CLIENT TRACKING, updateWatchConn sends nothing, because restartTracking
+// If the client also uses the connection for CLIENT TRACKING, updateWatchConn sends nothing, because tracking.State.Restart
 // replaces the connection.
 func (s *Session) updateWatchConn(request []byte) {
 	if tx := s.tx; tx != nil && tx.dedicated != nil && !tx.tracks {

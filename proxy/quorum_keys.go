@@ -5,6 +5,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
+	"ringmain/proxy/tracking"
 )
 
 // QuorumKeys is a pattern of keys that are locks or counters. These keys are stored by a quorum, not by a pool.
@@ -121,7 +122,7 @@ func (s *Session) regroupKeys() {
 		s.manyKeys.needsWhole = true // nothing has been sent yet
 	}
 	if s.tracking != nil && s.client.Protocol == 3 {
-		s.push(invalidateAll)
+		s.push(tracking.InvalidateAll)
 	}
 	if !s.inMulti() || s.tx.quorumKeys != nil || s.tx.lockWatch != nil {
 		return

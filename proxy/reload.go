@@ -3,7 +3,6 @@ package proxy
 import (
 	"slices"
 
-	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/wait"
@@ -27,7 +26,7 @@ func (c *Core) makeRoom(a *servers.Addition) {
 	c.hedging.grow(len(a.Backends))
 	for _, s := range c.sessions {
 		if s.tracking != nil {
-			s.tracking.dedicated = append(s.tracking.dedicated, make([]*backend.Dedicated, 2*len(a.Backends))...)
+			s.tracking.Grow(len(a.Backends))
 		}
 	}
 }
@@ -105,7 +104,7 @@ func (c *serverChanges) Moved() {
 			s.drain()
 		}
 		if s.tracking != nil && s.client.Tracking.Broadcast {
-			s.trackAllPlaces()
+			s.tracking.TrackAll()
 		}
 	}
 	(*Core)(c).moveSubscriptions()

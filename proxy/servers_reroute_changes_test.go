@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/tracking"
 	"ringmain/proxy/users"
 	"ringmain/resp"
 	"ringmain/router"
@@ -273,7 +274,7 @@ func TestMovedKeysAreInvalidatedAndTrackedAgain(t *testing.T) {
 	r.startsTracking("")
 	r.forwards(r.home(0), "GET "+key, "$1\r\n1\r\n")
 	r.takesOut(0)
-	r.gets(string(invalidateAll))
+	r.gets(string(tracking.InvalidateAll))
 	read := func(p router.Place) *serverConn {
 		t.Helper()
 		r.sends("GET " + key + "\r\n")
@@ -291,7 +292,7 @@ func TestMovedKeysAreInvalidatedAndTrackedAgain(t *testing.T) {
 	if settled := r.holdsForReturn(0); !*settled {
 		t.Error("the places are not settled")
 	}
-	r.gets(string(invalidateAll))
+	r.gets(string(tracking.InvalidateAll))
 	r.serves(r.view())
 	read(r.home(0))
 }
@@ -300,10 +301,10 @@ func TestBroadcastTrackingIncludesRefuges(t *testing.T) {
 	r := newRerouteScene(t, 2)
 	r.startsTracking(" BCAST")
 	r.takesOut(0)
-	r.gets(string(invalidateAll))
+	r.gets(string(tracking.InvalidateAll))
 	r.expects(r.refuge(1), "CLIENT TRACKING ON BCAST").replies("+OK\r\n")
 	r.holdsForReturn(0)
-	r.gets(string(invalidateAll))
+	r.gets(string(tracking.InvalidateAll))
 	r.serves(r.view())
 	r.expects(r.home(0), "CLIENT TRACKING ON BCAST").replies("+OK\r\n")
 	r.expectsNothing()
@@ -333,7 +334,7 @@ func TestTrackingConnectionEndsAfterPendingReplies(t *testing.T) {
 		t.Fatal("the command was sent on a connection that is being drained")
 	}
 	w.replies("+OK\r\n")
-	r.gets("+OK\r\n" + string(invalidateAll))
+	r.gets("+OK\r\n" + string(tracking.InvalidateAll))
 	if r.settle(); !settled {
 		t.Error("the places are not settled")
 	}

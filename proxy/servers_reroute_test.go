@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
+	"ringmain/proxy/tracking"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -477,7 +478,7 @@ func TestTrackingClientWaitsForHeldServer(t *testing.T) {
 	r.startsTracking("")
 	r.forwards(r.home(0), "GET "+key, "$1\r\n1\r\n")
 	r.holdsForDrain(0)
-	r.gets(string(invalidateAll))
+	r.gets(string(tracking.InvalidateAll))
 	left := r.sends("GET " + key + "\r\n")
 	r.expectsNothing()
 	r.serves(r.view(0))

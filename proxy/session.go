@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/metric"
 	"ringmain/proxy/local"
 	"ringmain/proxy/pubsub"
+	"ringmain/proxy/tracking"
 	"ringmain/proxy/wait"
 	"ringmain/resp"
 )
@@ -45,7 +46,7 @@ type Session struct {
 	subscriber     *pubsub.Client
 	conns          *conns
 	tx             *transaction
-	tracking       *tracking
+	tracking       *tracking.State
 	backlog        *backlog // requests that were read ahead, see readahead.go
 	cluster        *inCluster
 	manyKeys       *manyKeys      // a request with very many keys that is still arriving

@@ -82,7 +82,7 @@ func (s *Session) sendSplit(cmd *command.Command, name []byte, args [][]byte, st
 func (s *Session) sendGroup(m *merge, group int, p router.Place, request []byte) {
 	s.rememberWrite(m.cmd, p)
 	conn, to, keys := s.connTo(p), backend.Receiver(m), len(s.core.split.KeysOf(group))
-	s.sendCaching(conn)
+	s.tracking.SendCaching(conn)
 	if s.core.hedgers != nil {
 		to = s.hedged(m, uint64(group), p, m.cmd, keys, request)
 	}

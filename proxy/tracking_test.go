@@ -3,6 +3,7 @@ package proxy
 import (
 	"testing"
 
+	"ringmain/proxy/tracking"
 	"ringmain/resp"
 )
 
@@ -40,9 +41,9 @@ func TestTrackingConnectionIsReplacedAfterNewFence(t *testing.T) {
 	f.acceptDedicated()
 	other.s.HalfClosed() // the closed connection must be fenced
 	f.client.takeOutput()
-	tracking := f.loop.dialled[2]
-	tracking.Data([]byte("_\r\n")) // the reply to BLPOP
-	if f.gets(string(invalidateAll) + "_\r\n"); !conn.aborted {
+	handler := f.loop.dialled[2]
+	handler.Data([]byte("_\r\n")) // the reply to BLPOP
+	if f.gets(string(tracking.InvalidateAll) + "_\r\n"); !conn.aborted {
 		t.Error("the connection was not replaced")
 	}
 }

@@ -196,8 +196,8 @@ func (s *Session) connectForWatch(place router.Place) (done bool) {
 // available, d is nil. In this case, done is true if the command has been answered with an error, and false if it has
 // to wait.
 func (s *Session) reserveConn(place router.Place) (d *backend.Dedicated, tracks, done bool) {
-	if s.tracking != nil && s.trackedConn(place) != nil {
-		return s.tracking.dedicated[trackingIndex(place)], true, true
+	if d = s.tracking.Conn(place); d != nil {
+		return d, true, true
 	}
 	if d, done = s.dedicated(place); d != nil {
 		s.conns.waitingSince = 0

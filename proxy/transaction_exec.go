@@ -99,7 +99,7 @@ func (s *Session) connForExec() (conn *backend.Conn) {
 			return nil
 		}
 		if s.tracking != nil {
-			s.trackedConn(tx.at()) // from now on, the server also tracks keys on the dedicated connection
+			s.tracking.Conn(tx.at()) // from now on, the server also tracks keys on the dedicated connection
 		}
 		conn = tx.dedicated.Conn()
 	} else {
@@ -157,7 +157,7 @@ func (s *Session) sendTransaction(conn *backend.Conn, size int) {
 	}
 	s.core.queuedBytes -= tx.size
 	s.tx = nil
-	s.sendCaching(conn)
+	s.tracking.SendCaching(conn)
 	x.loadScripts(conn)
 	x.sendAgain(conn)
 	if x.node == nil {

@@ -1,0 +1,126 @@
+package tracking
+
+import (
+	"github.com/tidwall/redcon"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/metric"
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+// Begin asks all servers to track keys for the client, with its current options. If a server is down, Ringmain asks this
+// server when it is back. wasTracking is set if Begin has been called before.
+//
+// done is called when all servers have answered, perhaps before Begin returns, unless the client is disconnected. Its
+// argument is nil, or the error reply after which the caller must call Stop. errNoConn is the text of the error if no
+// dedicated connection is available.
+func (t *State) Begin(wasTracking bool, errNoConn string, done func(refusal []byte)) {
+	first := &start{state: t, done: done, errNoConn: errNoConn, wasTracking: wasTracking, pending: 1}
+	for _, present := range t.dedicated {
+		if present != nil {
+			first.pending++
+			present.Conn().Send(first, 0, t.client.Tracking.AppendRequest(nil, true), false, false)
+		}
+	}
+	t.eachPlace(func(p router.Place) {
+		if t.dedicated[index(p)] != nil {
+			return
+		}
+		first.pending++
+		if !t.trackAt(p, first) {
+			first.pending--
+		}
+	})
+	first.answered()
+}
+
+// receiver receives the reply of a server to CLIENT TRACKING.
+type receiver interface {
+	backend.Receiver
+	// noConnection is called if no dedicated connection to the server is available. In this case, there will be no
+	// reply.
+	noConnection()
+}
+
+// disconnect disconnects a client because its cached values are no longer tracked.
+func (t *State) disconnect(reason string) {
+	t.s.Cut(metric.CutTracking, "it caches values (CLIENT TRACKING), but "+reason)
+}
+
+const (
+	errCannotTrack  = "all dedicated connections to the server are in use"
+	refusedTracking = "a server refuses to track its keys"
+)
+
+// start receives the replies of all servers when the client has sent CLIENT TRACKING. It implements
+// receiver.
+type start struct {
+	state       *State
+	done        func(refusal []byte)
+	errNoConn   string
+	wasTracking bool   // CLIENT TRACKING was already on, so the client may have cached values
+	pending     int    // the number of missing replies, plus one until Begin has asked all servers
+	refusal     []byte // the first error, or nil
+}
+
+// Reply implements backend.Receiver.
+func (t *start) Reply(_ uint64, b []byte, last bool) {
+	if resp.IsError(b) && t.refusal == nil {
+		t.refusal = append(t.refusal, b...)
+	}
+	if last {
+		t.answered()
+	}
+}
+
+// Failed implements backend.Receiver.
+func (t *start) Failed(uint64, *backend.Failure) { t.answered() }
+
+// noConnection implements receiver.
+func (t *start) noConnection() {
+	if t.wasTracking {
+		t.state.disconnect(errCannotTrack)
+	} else if t.refusal == nil {
+		t.refusal = redcon.AppendError(nil, t.errNoConn)
+	}
+}
+
+// answered is called when a server has answered or failed. After the last one, the client gets its
+// reply.
+func (t *start) answered() {
+	if t.pending--; t.pending > 0 || t.state.s.Gone() {
+		return
+	}
+	switch {
+	case t.refusal == nil:
+		t.done(nil)
+	case t.wasTracking:
+		t.state.disconnect(refusedTracking)
+	default:
+		t.done(t.refusal)
+	}
+}
+
+// Ringmain may have to ask a server again to track keys for a client, for example because the former connection was
+// lost. retry receives the reply to this request. It implements receiver.
+type retry struct{ state *State }
+
+// Reply implements backend.Receiver.
+func (t *retry) Reply(_ uint64, b []byte, _ bool) {
+	if resp.IsError(b) {
+		t.state.disconnect(refusedTracking)
+	}
+}
+
+// noConnection implements receiver.
+func (t *retry) noConnection() { t.state.disconnect(errCannotTrack) }
+
+// Failed implements backend.Receiver.
+func (t *retry) Failed(uint64, *backend.Failure) {}
+
+// ignoreReply is a backend.Receiver that does nothing.
+type ignoreReply struct{}
+
+func (ignoreReply) Reply(uint64, []byte, bool)      {}
+func (ignoreReply) Failed(uint64, *backend.Failure) {}
