@@ -23,6 +23,7 @@ import (
 	"ringmain/proxy/monitor"
 	"ringmain/proxy/near"
 	"ringmain/proxy/pause"
+	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/tenant"
@@ -156,7 +157,7 @@ type unused struct {
 	scriptCalls    freeList[scriptCall]
 	nodeCommands   freeList[nodeCommand]
 	replicaReads   freeList[replicaRead]
-	quorumRequests quorumRequestPool
+	quorumRequests quorumkeys.Pool
 	choices        freeList[hotkeys.Choice] // for slot.key
 }
 

@@ -139,7 +139,7 @@ func (s *Session) releaseServerState() {
 	}
 	s.endTransaction()
 	s.dropSubscriptions()
-	s.cancelQuorumRequests()
+	s.quorumRequests.Cancel()
 }
 
 // Pushed implements backend.Holder.

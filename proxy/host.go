@@ -51,3 +51,6 @@ func (h *host) Scope() router.Scope { return h.scope }
 
 // SharedConn is Session.sharedConn.
 func (h *host) SharedConn(p router.Place) *backend.Conn { return h.session().sharedConn(p) }
+
+// Reply is Session.Reply.
+func (h *host) Reply(seq uint64, b []byte, last bool) { h.session().Reply(seq, b, last) }

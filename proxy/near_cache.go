@@ -147,3 +147,5 @@ func (s *Session) renewWrites(cache *near.Cache) {
 		}
 	}
 }
+
+var getID = command.ByName([]byte("get")).ID()

@@ -40,7 +40,7 @@ func TestCountersAndPlainKeysArePipelined(t *testing.T) {
 	sc.gets("")
 	calls[0].done([]byte(":1\r\n"))
 	sc.gets(":1\r\n$1\r\n2\r\n:7\r\n+PONG\r\n")
-	if sc.s.quorumRequests != nil {
+	if sc.s.quorumRequests.Any() {
 		t.Error("completed requests are still in the list")
 	}
 }
@@ -52,7 +52,7 @@ func TestExecutorCanReplyImmediately(t *testing.T) {
 		t.Fatalf("the session has not processed %q", left)
 	}
 	sc.gets("+OK\r\n:1\r\n+OK\r\n+PONG\r\n")
-	if sc.s.quorumRequests != nil || sc.s.suspended {
+	if sc.s.quorumRequests.Any() || sc.s.suspended {
 		t.Error("the session is suspended without a pending reply")
 	}
 }

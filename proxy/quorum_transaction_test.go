@@ -112,7 +112,7 @@ func TestTransactionOnWatchedLockNeedsGet(t *testing.T) {
 // expectsNoTransaction checks that the session has released its transaction.
 func (sc *quorumScene) expectsNoTransaction(what string) {
 	sc.Helper()
-	if sc.s.tx != nil || sc.core.queuedBytes != 0 || sc.s.quorumRequests != nil {
+	if sc.s.tx != nil || sc.core.queuedBytes != 0 || sc.s.quorumRequests.Any() {
 		sc.Errorf("%s: the session still has a transaction or memory in use", what)
 	}
 }

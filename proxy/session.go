@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/metric"
 	"ringmain/proxy/local"
 	"ringmain/proxy/pubsub"
+	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/tracking"
 	"ringmain/proxy/wait"
 	"ringmain/resp"
@@ -49,10 +50,10 @@ type Session struct {
 	tracking       *tracking.State
 	backlog        *backlog // requests that were read ahead, see readahead.go
 	cluster        *inCluster
-	manyKeys       *manyKeys      // a request with very many keys that is still arriving
-	libraries      *libraries     // for the FCALL that is being executed
-	quorumRequests *quorumRequest // pending commands on quorum keys, a linked list
-	writes         *nearWrite     // pending commands that can change keys in the near cache, a linked list
+	manyKeys       *manyKeys  // a request with very many keys that is still arriving
+	libraries      *libraries // for the FCALL that is being executed
+	quorumRequests quorumkeys.Pending
+	writes         *nearWrite // pending commands that can change keys in the near cache, a linked list
 
 	index int32 // the session's index in core.sessions
 

@@ -7,6 +7,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/local"
+	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
 	"ringmain/router"
@@ -34,14 +35,14 @@ type transaction struct {
 	// also uses this connection for CLIENT TRACKING, and keeps it after the transaction.
 	dedicated   *backend.Dedicated
 	tracks      bool
-	lockWatch   *lockWatch   // set if the client watches a lock; it cannot watch other keys at the same time
-	quorumKeys  *QuorumKeys  // if the transaction is a single command on quorum keys: the pattern that these keys match
-	connChanged bool         // the client has changed the protocol or database of the dedicated connection with HELLO or SELECT
-	watchLost   bool         // the connection with the watched keys was lost, so they may have changed
-	asked       *askedWatch  // set if an ASK redirect sent the WATCH to another node of a Redis Cluster
-	placed      bool         // the fields place and epoch are set
-	place       router.Place // the place of all keys in the transaction
-	epoch       uint64       // the epoch of the snapshot from which the place was read
+	lockWatch   *quorumkeys.LockWatch // set if the client watches a lock; it cannot watch other keys at the same time
+	quorumKeys  *QuorumKeys           // if the transaction is a single command on quorum keys: the pattern that these keys match
+	connChanged bool                  // the client has changed the protocol or database of the dedicated connection with HELLO or SELECT
+	watchLost   bool                  // the connection with the watched keys was lost, so they may have changed
+	asked       *askedWatch           // set if an ASK redirect sent the WATCH to another node of a Redis Cluster
+	placed      bool                  // the fields place and epoch are set
+	place       router.Place          // the place of all keys in the transaction
+	epoch       uint64                // the epoch of the snapshot from which the place was read
 	queued      []queuedCommand
 	size        int               // roughly how much memory the queued commands take, in bytes
 	raw         []byte            // the queued requests for the server, one after the other

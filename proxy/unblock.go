@@ -91,9 +91,9 @@ func (c *Core) unblockLocal(id int64, viewer *users.User, reason string, report 
 // TIMEOUT or ERROR, as in CLIENT UNBLOCK. endBlocking passes the result to the function report: 1 if it has ended the
 // command, 0 if no command was waiting, or cannotUnblock.
 func (s *Session) endBlocking(reason string, report func(int64)) {
-	if s.quorumRequests != nil {
+	if s.quorumRequests.Any() {
 		n := int64(0)
-		if s.unblockQuorumRequest(reason) {
+		if s.quorumRequests.Unblock(reason) {
 			n = 1
 		}
 		report(n)

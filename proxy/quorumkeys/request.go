@@ -1,0 +1,184 @@
+package quorumkeys
+
+import (
+	"bytes"
+
+	"github.com/tidwall/redcon"
+
+	"ringmain/internal/ioloop"
+	"ringmain/resp"
+)
+
+// Session is what a Request needs from a client's session. Requests, Pending and Pool belong to the session's loop.
+type Session interface {
+	// Gone reports whether the client gets no more replies.
+	Gone() bool
+	Loop() ioloop.Loop
+	// Reply passes on the reply for a reply slot.
+	Reply(seq uint64, b []byte, last bool)
+}
+
+// Request is a command on quorum keys that an executor executes for a session.
+type Request struct {
+	s          Session
+	pending    *Pending // the list of s
+	pool       *Pool
+	seq        uint64 // the number of the reply slot
+	cancel     func() // nil if the command cannot be cancelled, or was already cancelled
+	prev, next *Request
+	// Edit turns the executor's reply into the reply for the client. If Edit is nil, the client gets the executor's
+	// reply.
+	Edit func(reply []byte) []byte
+	// LockWatch is set if the command is a GET of a watched lock. It then stores the value from the reply.
+	LockWatch *LockWatch
+	finished  bool // no longer in the session's list, see finish
+	// cancelled is set after CLIENT UNBLOCK. If the lock was granted nevertheless, the executor releases it again. So
+	// the client must not get a reply that says that it holds the lock.
+	cancelled bool
+	// unblockedWithError is set after CLIENT UNBLOCK with the option ERROR. The reply is then the error UNBLOCKED.
+	unblockedWithError bool
+	// answered is set when the executor has called done. submitted is set when Execute has returned. When both are set,
+	// the Request can be used for another command.
+	answered, submitted bool
+	receive             func(reply []byte) // q.done, kept here because each use of q.done as a value allocates memory
+}
+
+// Pending has a session's pending commands on quorum keys. The zero value has none.
+type Pending struct{ latest *Request } // a linked list
+
+// Any reports whether a command is pending.
+func (p *Pending) Any() bool { return p.latest != nil }
+
+// Submit passes a call to the executor, and adds q to pending. s gets the reply with the number seq, perhaps before Submit
+// returns. The caller must not use q any more.
+func (q *Request) Submit(s Session, pending *Pending, executor Executor, call Call, seq uint64) {
+	q.s, q.pending, q.seq = s, pending, seq
+	if q.next = pending.latest; q.next != nil {
+		q.next.prev = q
+	}
+	pending.latest = q
+	cancel := executor.Execute(s.Loop(), call, q.receive)
+	if q.submitted = true; q.answered {
+		q.pool.put(q)
+	} else if !q.finished {
+		q.cancel = cancel
+	}
+}
+
+// done is called by the executor with its reply.
+func (q *Request) done(reply []byte) {
+	q.finish()
+	q.answered = true
+	s := q.s
+	if !s.Gone() {
+		q.reply(reply)
+	}
+	if q.submitted { // otherwise, Execute has not returned yet, and Submit still uses q
+		q.pool.put(q)
+	}
+}
+
+// reply sends the reply to the client.
+func (q *Request) reply(reply []byte) {
+	s := q.s
+	if q.LockWatch != nil {
+		q.LockWatch.setValue(reply)
+	}
+	switch {
+	case q.unblockedWithError:
+		reply = replyUnblocked
+	case q.cancelled && !isNotGranted(reply):
+		reply = replyNotGranted
+	case q.Edit != nil:
+		reply = q.Edit(reply)
+	}
+	s.Reply(q.seq, reply, true)
+}
+
+// finish removes the request from the session's list of pending requests, unless this has already happened.
+func (q *Request) finish() {
+	if q.finished {
+		return
+	}
+	q.finished, q.cancel = true, nil
+	if q.next != nil {
+		q.next.prev = q.prev
+	}
+	if q.prev != nil {
+		q.prev.next = q.next
+	} else {
+		q.pending.latest = q.next
+	}
+}
+
+// Cancel cancels all pending commands on quorum keys, because the client has disconnected.
+func (p *Pending) Cancel() {
+	for q := p.latest; q != nil; q = p.latest {
+		cancel := q.cancel
+		q.finish()
+		if cancel != nil {
+			cancel()
+		}
+	}
+}
+
+// Unblock is called for a CLIENT UNBLOCK while the session has a pending command on quorum keys. Usually,
+// the client waits for a lock, and Unblock cancels its request. It returns false if the request cannot be
+// cancelled, or was already cancelled. reason is TIMEOUT or ERROR.
+func (p *Pending) Unblock(reason string) bool {
+	q := p.latest
+	cancel := q.cancel
+	if cancel == nil {
+		return false
+	}
+	q.cancel, q.cancelled, q.unblockedWithError = nil, true, reason == "ERROR"
+	cancel()
+	return true
+}
+
+var (
+	replyUnblocked = redcon.AppendError(nil, "UNBLOCKED client unblocked via CLIENT UNBLOCK")
+	// replyNotGranted is the reply of RINGMAIN.LOCK if the lock was not granted. All its numbers are 0, because there
+	// is no fencing number, and the remaining TTL of the current holder is not known.
+	replyNotGranted = []byte("*3\r\n:0\r\n:0\r\n:0\r\n")
+)
+
+// isNotGranted reports whether the reply to RINGMAIN.LOCK says that the lock was not granted. The error NOQUORUM also
+// counts as such a reply.
+func isNotGranted(reply []byte) bool {
+	_, rest, ok := resp.Array(reply)
+	if !ok {
+		return bytes.HasPrefix(reply, noQuorum)
+	}
+	first, _, err := resp.Element(rest)
+	n, ok := resp.Integer(first)
+	return err == nil && ok && n == 0
+}
+
+var noQuorum = []byte("-NOQUORUM ")
+
+// Pool keeps Requests for reuse.
+type Pool struct{ free []*Request }
+
+const maxFree = 4096
+
+// Get returns an unused Request, or a new one. Only its fields pool and receive are set.
+func (p *Pool) Get() *Request {
+	n := len(p.free)
+	if n == 0 {
+		q := &Request{pool: p}
+		q.receive = q.done
+		return q
+	}
+	q := p.free[n-1]
+	p.free = p.free[:n-1]
+	return q
+}
+
+// put keeps a Request that is no longer used, unless there are already enough.
+func (p *Pool) put(q *Request) {
+	if len(p.free) < maxFree {
+		*q = Request{pool: p, receive: q.receive}
+		p.free = append(p.free, q)
+	}
+}
