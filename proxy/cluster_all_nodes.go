@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
+	"ringmain/proxy/redirect"
 	"ringmain/router"
 )
 
@@ -73,7 +74,7 @@ func (c *nodeCheck) answered(q *slotsQuery, places router.PoolPlaces) {
 		if opt.Outdated != nil {
 			opt.Outdated()
 		}
-		loop.After(maxRedirectPause/2, c.ask)
+		loop.After(redirect.MaxPause/2, c.ask)
 	}
 }
 

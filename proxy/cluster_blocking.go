@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/redirect"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -96,11 +97,11 @@ func (r *dedicatedRequest) redirected(seq uint64, f *backend.Failure) {
 // nodes redirect the command again and again until timeouts.request has passed, the command fails.
 func (r *blockingRequest) redirected(seq uint64, f *backend.Failure) {
 	s, now := r.s, r.s.core.loop.Elapsed()
-	accepted := now-r.sentAt > maxRedirectPause // the last node had accepted the command for a while
+	accepted := now-r.sentAt > redirect.MaxPause // the last node had accepted the command for a while
 	if r.redirectedSince == 0 || accepted {
 		r.redirectedSince = now
 	}
-	s.core.learnRedirect(r.server, f.Redirect)
+	redirect.Learn(&s.core.Servers, r.server, f.Redirect)
 	wouldSkip := accepted && r.ends != nil && r.ends.unknown
 	if wouldSkip || now-r.redirectedSince >= s.core.Backends[r.server].Request {
 		r.release()
@@ -109,7 +110,7 @@ func (r *blockingRequest) redirected(seq uint64, f *backend.Failure) {
 	}
 	r.keepMeaning()
 	s.dropLastSlot() // executeAgain opens a new one
-	pause := minRedirectPause
+	pause := redirect.MinPause
 	if r.ask = -1; f.Redirect.Kind == backend.Ask {
 		if r.ask = s.core.Servers.Snapshot().NodeAt(r.server, f.Redirect.Address); r.ask >= 0 {
 			pause = 0
@@ -142,7 +143,7 @@ func (s *Session) executeAgain(r *blockingRequest) {
 	switch {
 	case !done: // no dedicated connection is free yet
 		s.suspended, r.ask = true, -1 // by the next attempt, the ASK is perhaps out of date
-		s.core.loop.After(minRedirectPause, func() { s.executeAgain(r) })
+		s.core.loop.After(redirect.MinPause, func() { s.executeAgain(r) })
 	case !s.suspended: // the command has failed
 		r.release()
 		s.resume()

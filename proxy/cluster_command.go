@@ -4,13 +4,15 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/hedge"
+	"ringmain/proxy/redirect"
 	"ringmain/router"
 )
 
 // nodeCommand is a request to a Redis Cluster with a single command. It implements backend.Receiver: if a node returns
 // a redirect, the nodeCommand follows it. It passes the final reply or failure on to its receiver.
 type nodeCommand struct {
-	nodeRequest
+	redirect.Request
+	s        *Session
 	receiver backend.Receiver
 	seq      uint64
 	cmd      *command.Command
@@ -25,10 +27,10 @@ type nodeCommand struct {
 func (s *Session) following(receiver backend.Receiver, p router.Place, cmd *command.Command, request []byte) *nodeCommand {
 	n := s.core.nodeCommands.get()
 	if n.text == nil { // n is new
-		n.request, n.text = n, n.short[:0]
+		n.Resender, n.text = n, n.short[:0]
 	}
-	n.begin(s, p)
-	n.receiver, n.cmd, n.text = receiver, cmd, append(n.text[:0], request...)
+	n.Begin(s.host(), &s.clusterState().order, p)
+	n.s, n.receiver, n.cmd, n.text = s, receiver, cmd, append(n.text[:0], request...)
 	s.countCopy(len(n.text))
 	return n
 }
@@ -45,14 +47,14 @@ func (n *nodeCommand) Reply(seq uint64, b []byte, last bool) {
 // Failed implements backend.Receiver.
 func (n *nodeCommand) Failed(seq uint64, f *backend.Failure) {
 	if n.seq = seq; f.Redirect != nil && !hedge.Answered(n.receiver) {
-		n.redirect(f)
+		n.Redirect(f)
 		return
 	}
-	n.giveUp(f)
+	n.GiveUp(f)
 }
 
-// loadScripts implements resender.
-func (n *nodeCommand) loadScripts(conn *backend.Conn) {
+// LoadScripts implements redirect.Resender.
+func (n *nodeCommand) LoadScripts(conn *backend.Conn) {
 	c := n.s.core
 	if n.cmd.ID() == evalshaID || n.cmd.ID() == evalshaROID {
 		if script := c.scripts.FindText(argumentsOf(nil, n.text)[1]); script != nil && !script.LoadedOn(conn) {
@@ -61,8 +63,8 @@ func (n *nodeCommand) loadScripts(conn *backend.Conn) {
 	}
 }
 
-// sendAgain implements resender.
-func (n *nodeCommand) sendAgain(conn *backend.Conn) {
+// SendAgain implements redirect.Resender.
+func (n *nodeCommand) SendAgain(conn *backend.Conn) {
 	if runsScript(n.cmd.ID()) {
 		n.sendScript(conn)
 		return
@@ -70,13 +72,14 @@ func (n *nodeCommand) sendAgain(conn *backend.Conn) {
 	conn.Send(n, n.seq, n.text, n.cmd.MayWrite(), n.cmd.Slow)
 }
 
-func (n *nodeCommand) firstKey() []byte { return n.cmd.FirstKey(argumentsOf(nil, n.text)) }
+// FirstKey implements redirect.Command.
+func (n *nodeCommand) FirstKey() []byte { return n.cmd.FirstKey(argumentsOf(nil, n.text)) }
 
-// uses implements resender.
-func (n *nodeCommand) uses(key []byte) bool { return hasKey(n.cmd, argumentsOf(nil, n.text), key) }
+// Uses implements redirect.Resender.
+func (n *nodeCommand) Uses(key []byte) bool { return hasKey(n.cmd, argumentsOf(nil, n.text), key) }
 
-// giveUp implements resender.
-func (n *nodeCommand) giveUp(f *backend.Failure) {
+// GiveUp implements redirect.Resender.
+func (n *nodeCommand) GiveUp(f *backend.Failure) {
 	receiver, seq := n.receiver, n.seq
 	n.release()
 	receiver.Failed(seq, f)
@@ -92,13 +95,14 @@ const (
 // release is called when the command has its reply or has failed. It keeps the nodeCommand for reuse, unless the
 // command was redirected or its request is large.
 func (n *nodeCommand) release() {
-	redirected := n.failure != nil
-	n.done()
+	reusable := n.Reusable()
+	n.Done()
 	n.s.countCopy(-len(n.text))
 	c := n.s.core
-	if redirected || n.inBatch || cap(n.text) > keptRequest {
+	if !reusable || cap(n.text) > keptRequest {
 		return
 	}
-	n.s, n.receiver, n.anyOrder = nil, nil, false // the next command overwrites the other fields, or they are still zero
+	n.Reset()
+	n.s, n.receiver = nil, nil // the next command overwrites the other fields, or they are still zero
 	c.nodeCommands.put(n, keptNodeCommands)
 }

@@ -16,7 +16,7 @@ type notedRequests Session
 // for followNoted. The request is about to be sent to p. size is its length in bytes, and seq is the number of its
 // reply slot.
 func (s *Session) noted(seq uint64, p router.Place, cmd *command.Command, size int) bool {
-	if size > noteSize || p.HashSlot == 0 || cmd.ID() == command.Unlisted() || s.cluster.unanswered != nil ||
+	if size > noteSize || p.HashSlot == 0 || cmd.ID() == command.Unlisted() || s.cluster.order.Redirecting() ||
 		s.core.Servers.IsReplica(p.Server) {
 		return false
 	}
@@ -37,7 +37,7 @@ func (s *Session) followNoted() {
 		note := q.noteOf(seq)
 		request := note.text[:note.size]
 		n := s.following(s, router.Place{Server: sl.node, HashSlot: sl.hashSlot}, command.Lookup(argumentsOf(nil, request)), request)
-		n.began, sl.hashSlot = sl.startedAt, 0
+		n.Began, sl.hashSlot = sl.startedAt, 0
 		if o.fromNotes == nil {
 			o.fromNotes = map[uint64]*nodeCommand{}
 		}

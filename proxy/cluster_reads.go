@@ -79,7 +79,7 @@ func (r *replicaRead) askPrimary(seq uint64) {
 	first, _ := keys.Next() // there is a key: commands without keys are not sent to replicas
 	p := s.core.Servers.Snapshot().Pick(r.scope, args[first])
 	n := s.following(r.receiver, p, cmd, r.text)
-	n.anyOrder = true
+	n.AnyOrder = true
 	r.release()
 	s.sharedConn(p).Send(n, seq, n.text, false, cmd.Slow)
 }

@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
+	"ringmain/proxy/redirect"
 	"ringmain/proxy/tracking"
 	"ringmain/proxy/users"
 	"ringmain/resp"
@@ -129,7 +130,7 @@ func TestRedirectedBlockingCommandIsSentUnchanged(t *testing.T) {
 	f.sends("CLIENT REPLY SKIP\r\nBLPOP k 0\r\n")
 	first := f.acceptDedicated().takeOutput()
 	f.newestSends(moved("shop:k"))
-	f.loop.now = f.loop.now.Add(minRedirectPause)
+	f.loop.now = f.loop.now.Add(redirect.MinPause)
 	f.loop.runTimers()
 	if second := f.acceptDedicated().takeOutput(); second != first || !strings.Contains(first, "\r\nshop:k\r\n") {
 		t.Errorf("the nodes get %q, then %q", first, second)
@@ -212,7 +213,7 @@ func TestRedirectedBlockingCommandWaitsForTheRestOfItsTime(t *testing.T) {
 		f.acceptDedicated()
 		f.loop.now = f.loop.now.Add(7 * time.Second)
 		f.newestSends(moved("k"))
-		f.loop.now = f.loop.now.Add(minRedirectPause)
+		f.loop.now = f.loop.now.Add(redirect.MinPause)
 		f.loop.lastTimer()
 		if got := f.acceptDedicated().takeOutput(); got != string(resp.AppendCommand(nil, strings.Fields(want)...)) {
 			t.Errorf("%s is sent again as %q", command, got)

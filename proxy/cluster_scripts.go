@@ -65,10 +65,11 @@ func (s *Session) beginScript(receiver backend.Receiver, seq uint64, p router.Pl
 	}
 }
 
-// sendScript makes an attempt on conn, which leads to n.target. It reports whether it has sent a probe.
+// sendScript makes an attempt on conn, which leads to n.Target(). It reports whether it has sent a probe.
 func (n *nodeCommand) sendScript(conn *backend.Conn) (probed bool) {
-	s, mayWrite, asking := n.s, n.cmd.MayWrite(), n.asking
-	a := &scriptAttempt{n: n, conn: conn, open: 1, node: s.core.traitsOf(n.target)}
+	s, mayWrite := n.s, n.cmd.MayWrite()
+	target, asking := n.Target()
+	a := &scriptAttempt{n: n, conn: conn, open: 1, node: s.core.traitsOf(target)}
 	watches := s.tx != nil && s.tx.dedicated != nil && s.tx.dedicated.Conn() == conn // EXEC would end the client's WATCH
 	bare := watches || s.core.loop.Elapsed() < a.node.bareUntil
 	// All steps are slow, because a node holds back their replies while the script runs.

@@ -42,14 +42,15 @@ func (b *batch) start(count int) {
 func (b *batch) advance() {
 	s := b.s
 	for b.next < len(b.replies) && b.pending <= batchWindow && b.failure == nil && !s.gone {
-		n := &nodeCommand{receiver: b, seq: uint64(b.next), cmd: b.cmd, text: b.request(b.next)}
+		n := &nodeCommand{s: s, receiver: b, seq: uint64(b.next), cmd: b.cmd, text: b.request(b.next)}
 		b.next++
 		b.pending++
 		owner := s.core.Servers.Snapshot().HashSlotOwner(b.at.Server, int(b.at.HashSlot)-1)
-		n.nodeRequest = nodeRequest{inBatch: true, s: s, server: owner, hashSlot: b.at.HashSlot, began: s.core.loop.Elapsed(), request: n}
+		n.Resender = n
+		n.BeginInBatch(s.host(), router.Place{Server: owner, HashSlot: b.at.HashSlot})
 		s.countCopy(len(n.text))
 		s.rememberWrite(b.cmd, router.Place{Server: owner})
-		n.sendAgain(s.connTo(router.Place{Server: owner}))
+		n.SendAgain(s.connTo(router.Place{Server: owner}))
 	}
 	if b.pending--; b.pending == 0 { // only now, because a request can fail during the loop
 		b.done()
@@ -78,24 +79,24 @@ func (b *batch) Failed(i uint64, f *backend.Failure) {
 // While a hash slot moves, no node executes a command whose keys are on two nodes, or exist only in part. A big hash slot
 // moves for seconds, so a command such as MGET is then executed key by key.
 
-// needsSplit reports whether a node has refused the command for this reason, and the command can be split.
-func (n *nodeCommand) needsSplit() bool {
+// NeedsSplit reports whether a node has refused the command for this reason, and the command can be split.
+func (n *nodeCommand) NeedsSplit() bool {
 	switch n.cmd.Policy {
 	case command.MultiGet, command.MultiSet, command.SumInts:
-		return n.failure.Redirect.Scattered && n.hashSlot != 0 && !n.overtaken
+		return n.Scattered()
 	}
 	return false
 }
 
-// sendKeyByKey takes the place of follow if needsSplit is true. The command stays first among the redirected ones of its
+// SendKeyByKey takes the place of SendAgain if NeedsSplit is true. The command stays first among the redirected ones of its
 // hash slot until all keys are done, which keeps the client's commands in order.
-func (n *nodeCommand) sendKeyByKey() {
+func (n *nodeCommand) SendKeyByKey() {
 	args := argumentsOf(nil, n.text)
 	name, groups := args[0], slices.Collect(slices.Chunk(args[1:], argumentsPerKey(n.cmd, len(args))))
 	if n.cmd.Policy == command.MultiSet {
 		groups = lastValues(groups)
 	}
-	b := &batch{s: n.s, at: router.Place{Server: n.server, HashSlot: n.hashSlot}, cmd: n.cmd}
+	b := &batch{s: n.s, at: n.Place(), cmd: n.cmd}
 	b.request = func(i int) []byte { return resp.AppendCommand(nil, append([][]byte{name}, groups[i]...)...) }
 	b.done = func() { n.mergeKeys(b) }
 	n.s.dropCached() // CLIENT CACHING is not repeated
@@ -126,9 +127,9 @@ func (n *nodeCommand) mergeKeys(b *batch) {
 	}
 	switch {
 	case f != nil && !f.Uncertain && executed && n.cmd.MayWrite():
-		n.giveUp(&backend.Failure{Uncertain: true, Text: "UNCERTAIN the command was executed for only some keys, while their hash slot was moving: " + f.Text})
+		n.GiveUp(&backend.Failure{Uncertain: true, Text: "UNCERTAIN the command was executed for only some keys, while their hash slot was moving: " + f.Text})
 	case f != nil:
-		n.giveUp(f)
+		n.GiveUp(f)
 	case n.cmd.Policy == command.MultiSet:
 		n.Reply(n.seq, replyOK, true)
 	case n.cmd.Policy == command.SumInts:

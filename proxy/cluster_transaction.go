@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/redirect"
 	"ringmain/router"
 )
 
@@ -18,14 +19,14 @@ type askedWatch struct {
 
 // resendWatch is called when the first WATCH of a transaction was redirected. It sends the WATCH to the node that the
 // redirect names, or returns false if this is not possible.
-func (r *dedicatedRequest) resendWatch(seq uint64, redirect *backend.Redirect) bool {
+func (r *dedicatedRequest) resendWatch(seq uint64, to *backend.Redirect) bool {
 	s, tx := r.s, r.s.tx
-	if r.watch == nil || redirect.Kind == backend.Later || tx == nil || tx.dedicated != r.conn {
+	if r.watch == nil || to.Kind == backend.Later || tx == nil || tx.dedicated != r.conn {
 		return false
 	}
-	s.core.learnRedirect(tx.place.Server, redirect)
+	redirect.Learn(&s.core.Servers, tx.place.Server, to)
 	snapshot, at := s.core.Servers.Snapshot(), tx.place
-	if at.Server = snapshot.NodeAt(tx.place.Server, redirect.Address); at.Server < 0 || s.sharedConn(at).Refusal() != nil {
+	if at.Server = snapshot.NodeAt(tx.place.Server, to.Address); at.Server < 0 || s.sharedConn(at).Refusal() != nil {
 		return false
 	}
 	d, tracks := s.connToWatch(at)
@@ -36,7 +37,7 @@ func (r *dedicatedRequest) resendWatch(seq uint64, redirect *backend.Redirect) b
 		s.returnConn(r.conn, true)
 	}
 	tx.dedicated, tx.tracks = d, tracks
-	if redirect.Kind == backend.Ask {
+	if to.Kind == backend.Ask {
 		tx.asked = &askedWatch{at.Server, argumentsOf(nil, r.watch)[1:]}
 		d.Conn().Send(ignoreReply{}, 0, requestAsking, false, false)
 	} else {

@@ -138,7 +138,7 @@ func (l *lateReads) SendAgain(r *hedge.Request, second backend.Receiver) bool {
 		second = s.receiverAt(p, second, r.Command, r.Text)
 	default: // a primary of a Redis Cluster
 		n := s.following(second, p, r.Command, r.Text)
-		n.anyOrder = true // reads that replicas may answer can be executed after later commands
+		n.AnyOrder = true // reads that replicas may answer can be executed after later commands
 		second = n
 	}
 	conn.Send(second, r.Seq, r.Text, false, false)

@@ -54,3 +54,6 @@ func (h *host) SharedConn(p router.Place) *backend.Conn { return h.session().sha
 
 // Reply is Session.Reply.
 func (h *host) Reply(seq uint64, b []byte, last bool) { h.session().Reply(seq, b, last) }
+
+// ConnTo is Session.connTo.
+func (h *host) ConnTo(p router.Place) *backend.Conn { return h.session().connTo(p) }

@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
 	"ringmain/proxy/pubsub"
+	"ringmain/proxy/redirect"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -200,7 +201,7 @@ func (s *subscriber) Failed(_ uint64, f *backend.Failure) {
 		return
 	}
 	s.server.Redirected()
-	s.core.learnRedirect(s.index, f.Redirect)
+	redirect.Learn(&s.core.Servers, s.index, f.Redirect)
 	s.retryLater()
 }
 

@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/local"
+	"ringmain/proxy/redirect"
 	"ringmain/resp"
 )
 
@@ -29,7 +30,7 @@ type execution struct {
 	head     []byte
 	// node sends the transaction again after a redirect. It is nil if this is not possible. redirect is the first
 	// redirect that the server returned before EXEC.
-	node     *nodeRequest
+	node     *redirect.Request
 	redirect *backend.Failure
 }
 
@@ -139,8 +140,8 @@ func (s *Session) sendTransaction(conn *backend.Conn, size int) {
 	if tx.place.HashSlot != 0 {
 		s.sentKeys(tx.place, 2) // 2 means several keys
 		if tx.dedicated == nil {
-			x.node = &nodeRequest{request: x}
-			x.node.begin(s, tx.place)
+			x.node = &redirect.Request{Resender: x}
+			x.node.Begin(s.host(), &s.clusterState().order, tx.place)
 			s.countCopy(len(tx.raw))
 		}
 	}
@@ -158,8 +159,8 @@ func (s *Session) sendTransaction(conn *backend.Conn, size int) {
 	s.core.queuedBytes -= tx.size
 	s.tx = nil
 	s.tracking.SendCaching(conn)
-	x.loadScripts(conn)
-	x.sendAgain(conn)
+	x.LoadScripts(conn)
+	x.SendAgain(conn)
 	if x.node == nil {
 		tx.raw = nil
 	}
@@ -182,8 +183,8 @@ func (x *execution) setEdits() {
 	}
 }
 
-// loadScripts implements resender.
-func (x *execution) loadScripts(conn *backend.Conn) {
+// LoadScripts implements redirect.Resender.
+func (x *execution) LoadScripts(conn *backend.Conn) {
 	for _, script := range x.tx.scripts {
 		if !script.LoadedOn(conn) {
 			x.s.core.loadScript(script, conn)
@@ -191,8 +192,8 @@ func (x *execution) loadScripts(conn *backend.Conn) {
 	}
 }
 
-// sendAgain implements resender. It also sends the transaction for the first time.
-func (x *execution) sendAgain(conn *backend.Conn) {
+// SendAgain implements redirect.Resender. It also sends the transaction for the first time.
+func (x *execution) SendAgain(conn *backend.Conn) {
 	tx := x.tx
 	if tx.asked != nil { // one ASKING is enough for the whole transaction
 		conn.Send(ignoreReply{}, 0, requestAsking, false, false)
@@ -277,7 +278,7 @@ func (x *execution) Failed(i uint64, f *backend.Failure) {
 	case i == x.execNumber && f.Redirect != nil:
 		x.redirected(f)
 	case i == x.execNumber:
-		x.giveUp(f)
+		x.GiveUp(f)
 	case f.Redirect != nil && x.redirect == nil:
 		x.redirect = f
 	}
@@ -288,21 +289,21 @@ func (x *execution) Failed(i uint64, f *backend.Failure) {
 func (x *execution) redirected(f *backend.Failure) {
 	x.redirect, x.queueError, x.noMulti = nil, nil, false
 	if x.node != nil {
-		x.node.redirect(f)
+		x.node.Redirect(f)
 		return
 	}
 	x.release(false)
 	x.s.Reply(x.slot, resp.AppendNullArray(nil, x.s.client.Protocol), true)
 }
 
-// uses implements resender.
-func (x *execution) uses(key []byte) (used bool) {
+// Uses implements redirect.Resender.
+func (x *execution) Uses(key []byte) (used bool) {
 	x.tx.eachServerCommand(func(cmd *command.Command, args [][]byte) { used = used || hasKey(cmd, args, key) })
 	return used
 }
 
-// giveUp implements resender.
-func (x *execution) giveUp(f *backend.Failure) {
+// GiveUp implements redirect.Resender.
+func (x *execution) GiveUp(f *backend.Failure) {
 	x.release(false)
 	x.s.Failed(x.slot, f)
 }
@@ -312,7 +313,7 @@ func (x *execution) giveUp(f *backend.Failure) {
 // has replied to EXEC, so that other sessions can use this connection.
 func (x *execution) release(clean bool) {
 	if x.node != nil {
-		x.node.done()
+		x.node.Done()
 		x.s.countCopy(-len(x.tx.raw))
 	}
 	if d := x.tx.dedicated; d != nil && !x.tx.tracks {

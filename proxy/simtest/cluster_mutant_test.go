@@ -15,7 +15,7 @@ import (
 // then fail.
 var mistakes = []struct{ name, old, new, caughtBy string }{
 	{"redirected commands of a hash slot are sent again all at once",
-		"\ts.sendRedirected(n.queue)\n", "\tif mistake == NAME {\n\t\tn.sentAgain = true\n\t\tn.follow()\n\t\treturn\n\t}\n\ts.sendRedirected(n.queue)\n", "OfAClusterGet"},
+		"\tn.order.sendRedirected(n.queue)\n", "\tif mistake == NAME {\n\t\tn.sentAgain = true\n\t\tn.follow()\n\t\treturn\n\t}\n\tn.order.sendRedirected(n.queue)\n", "OfAClusterGet"},
 	{"new commands do not wait while redirected ones are pending",
 		"return o.pendingEpoch == epoch &&", "return (o.pendingEpoch == epoch || mistake == NAME) &&", "OfAClusterGet"},
 	{"later commands do not wait for a request with several keys",
@@ -23,9 +23,9 @@ var mistakes = []struct{ name, old, new, caughtBy string }{
 	{"a redirected command is sent again although it was executed",
 		"\tconn.Send(n, n.seq,", "\tif mistake == NAME {\n\t\tconn.Send(ignoreReply{}, 0, n.text, true, false)\n\t}\n\tconn.Send(n, n.seq,", "OfAClusterGet"},
 	{"a redirected command is sent again although a later one was executed",
-		"n.request.uses(c.firstKey())", "n.request.uses(c.firstKey()) && mistake != NAME", "WhenHashSlotsReturn"},
+		"n.Resender.Uses(c.FirstKey())", "n.Resender.Uses(c.FirstKey()) && mistake != NAME", "WhenHashSlotsReturn"},
 	{"short requests do not count as pending when a longer one is redirected",
-		"\t\t\ts.followNoted()\n", "\t\t\tif mistake != NAME {\n\t\t\t\ts.followNoted()\n\t\t\t}\n", "WhenHashSlotsReturn"},
+		"\t\t\ts.FollowNoted()\n", "\t\t\tif mistake != NAME {\n\t\t\t\ts.FollowNoted()\n\t\t\t}\n", "WhenHashSlotsReturn"},
 	{"an MSET that is executed key by key keeps the first value of a repeated key",
 		"groups = lastValues(groups)\n", "if mistake != NAME {\n\t\t\tgroups = lastValues(groups)\n\t\t}\n\t\tslices.Reverse(groups)\n", "OfAClusterGet"},
 	{"a transaction is executed where its key may not have arrived yet",
@@ -36,9 +36,10 @@ var mistakes = []struct{ name, old, new, caughtBy string }{
 		"case s.core.Servers.Server(p.Server).Switching():", "case mistake != NAME && s.core.Servers.Server(p.Server).Switching():", "ManyClientsGetTheirReplies"},
 }
 
-// mistakenFiles are in package proxy.
+// mistakenFiles are in package proxy, or below it.
 var mistakenFiles = []string{
-	"cluster.go", "cluster_command.go", "cluster_redirects.go", "cluster_split.go", "cluster_tracking.go", "cluster_transaction.go", "place.go",
+	"cluster_command.go", "cluster_split.go", "cluster_tracking.go", "cluster_transaction.go", "place.go",
+	"redirect/follow.go", "redirect/order.go",
 }
 
 // buildMistaken builds the tests of this package with all mistakes. The environment variable RINGMAIN_MISTAKE selects
@@ -51,16 +52,19 @@ func buildMistaken(t *testing.T) (program string) {
 	}
 	dir := t.TempDir()
 	write := func(name, text string) string {
-		path := filepath.Join(dir, name)
+		path := filepath.Join(dir, strings.ReplaceAll(name, "/", "_"))
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return path
 	}
-	replace := map[string]string{filepath.Join(source, "mistake.go"): write("mistake.go",
-		"package proxy\n\nimport \"os\"\n\nvar mistake = os.Getenv(\"RINGMAIN_MISTAKE\")\n")}
+	replace := map[string]string{}
 	for name, text := range makeMistakes(t, source) {
 		replace[filepath.Join(source, name)] = write(name, text)
+		folder := filepath.Dir(filepath.Join(source, name))
+		pkg := filepath.Base(folder)
+		replace[filepath.Join(folder, "mistake.go")] = write(pkg+"_mistake.go",
+			"package "+pkg+"\n\nimport \"os\"\n\nvar mistake = os.Getenv(\"RINGMAIN_MISTAKE\")\n")
 	}
 	overlay, err := json.Marshal(map[string]map[string]string{"Replace": replace})
 	if err != nil {
