@@ -28,6 +28,7 @@ import (
 	"ringmain/proxy/servers"
 	"ringmain/proxy/tenant"
 	"ringmain/proxy/traces"
+	"ringmain/proxy/unlisted"
 	"ringmain/proxy/users"
 	"ringmain/resp"
 	"ringmain/router"
@@ -133,7 +134,7 @@ type Core struct {
 	heavy         heavy.Commands
 	slowCommands  int // see maxSlow
 	replicaChoice replicaChoice
-	learned       map[learnedKey]*learned
+	learned       unlisted.Answers
 	nodeTraits    map[int32]*nodeTraits // by server
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/unlisted"
 	"ringmain/proxy/users"
 )
 
@@ -54,7 +55,7 @@ func TestUnlistedCommandsAreForwarded(t *testing.T) {
 func TestServersAreAskedAgainAboutUnlistedCommandAfterAWhile(t *testing.T) {
 	sc := newScene(t)
 	sc.sendsUnlisted("X.GET a\r\n", commandInfo("x.get", "get"))
-	sc.loop.now = sc.loop.now.Add(knownFor)
+	sc.loop.now = sc.loop.now.Add(unlisted.KnownFor)
 	sc.sendsUnlisted("X.GET a\r\n", notDescribed)
 	sc.sends("X.GET a\r\n")
 	sc.gets("-ERR unknown command 'X.GET', with args beginning with: 'a' \r\n")
@@ -66,7 +67,7 @@ func TestAnswerAboutUnknownCommandIsCached(t *testing.T) {
 	sc.sendsUnlisted("NOSUCH\r\n", notDescribed)
 	sc.sends("NOSUCH\r\nnosuch\r\n")
 	sc.gets(want + strings.Replace(want, "NOSUCH", "nosuch", 1))
-	sc.loop.now = sc.loop.now.Add(unknownFor)
+	sc.loop.now = sc.loop.now.Add(unlisted.UnknownFor)
 	sc.sendsUnlisted("NOSUCH\r\n", "-ERR unknown command 'COMMAND'\r\n")
 	sc.sends("NOSUCH\r\n")
 	sc.gets(want)
@@ -82,7 +83,7 @@ func TestUnlistedCommandFailsIfServerCannotDescribeIt(t *testing.T) {
 	sc.sendsUnlisted("X.GET a\r\n", "-BUSY Redis is busy running a script.\r\n")
 	sc.sends("X.GET a\r\n")
 	sc.gets("-BUSY Redis is busy running a script.\r\n")
-	sc.loop.now = sc.loop.now.Add(failedFor)
+	sc.loop.now = sc.loop.now.Add(unlisted.FailedFor)
 	if left := sc.sends("X.GET a\r\n"); left == "" {
 		t.Fatal("an unknown command was executed")
 	}
@@ -123,7 +124,7 @@ func TestUnsupportedUnlistedCommandAbortsTransaction(t *testing.T) {
 func TestNumberOfLearnedCommandsIsLimited(t *testing.T) {
 	sc := newScene(t)
 	sc.loop.now = time.Unix(2000, 0)
-	for i := range 2 * maxLearned {
+	for i := range 2 * unlisted.MaxAnswers {
 		request := "x" + strings.Repeat("y", i%60) + strings.Repeat("z", i/60%50) + "\r\n"
 		if len(request) > 60 { // servers are not asked about very long names
 			continue
@@ -132,7 +133,7 @@ func TestNumberOfLearnedCommandsIsLimited(t *testing.T) {
 			sc.server(notDescribed)
 		}
 	}
-	if n := len(sc.core.learned); n == 0 || n > maxLearned {
+	if n := sc.core.learned.Len(); n == 0 || n > unlisted.MaxAnswers {
 		t.Errorf("%d commands are kept", n)
 	}
 }
