@@ -129,7 +129,7 @@ func (l *lateReads) SendAgain(r *hedge.Request, second backend.Receiver) bool {
 		return false
 	}
 	home := s.core.Servers.Snapshot().Pick(r.Scope, args[first])
-	p, conn := s.secondReader(home, r)
+	p, conn := s.reader().Second(home, r, s.core.hedgers[r.Server].After())
 	switch {
 	case conn == nil:
 		return false
@@ -143,23 +143,4 @@ func (l *lateReads) SendAgain(r *hedge.Request, second backend.Receiver) bool {
 	}
 	conn.Send(second, r.Seq, r.Text, false, false)
 	return true
-}
-
-// secondReader returns the second server for a late read, and the connection to this server. home is the place of the
-// keys. If no other server can answer the read now, conn is nil. secondReader prefers servers whose oldest pending
-// request is not late, and then the server with the fewest pending replies.
-func (s *Session) secondReader(home router.Place, r *hedge.Request) (p router.Place, conn *backend.Conn) {
-	p = home
-	after, chosenLate := s.core.hedgers[r.Server].After(), false
-	for _, server := range s.core.Servers.Readers(home.Server) {
-		c := s.sharedConn(router.Place{Server: server, Database: home.Database})
-		if server == r.Server || !c.Ready() || !s.core.Servers.Server(server).Admits(len(r.Text)) {
-			continue
-		}
-		late := c.Stalled(after)
-		if conn == nil || chosenLate && !late || chosenLate == late && c.InFlight() < conn.InFlight() {
-			p.Server, conn, chosenLate = server, c, late
-		}
-	}
-	return p, conn
 }

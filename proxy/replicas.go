@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"ringmain/internal/command"
+	"ringmain/proxy/replica"
 	"ringmain/router"
 )
 
@@ -21,24 +22,19 @@ func (s *Session) placeForRead(cmd *command.Command, p router.Place, keys int) r
 	return s.chooseReplica(cmd, p, keys)
 }
 
-// chooseReplica is the part of placeForRead that chooses the server. Config.Readers must not be nil. Of the servers
-// that may answer the read and are connected, it chooses the one with the fewest pending replies. If several servers
-// have equally few, they take turns. If no such server is connected, chooseReplica returns p.
+// chooseReplica is the part of placeForRead that chooses the server. Config.Readers must not be nil.
 func (s *Session) chooseReplica(cmd *command.Command, p router.Place, keys int) router.Place {
 	list := s.core.Servers.Readers(p.Server)
 	if len(list) == 0 || !s.mayUseReplica(cmd, p, keys) {
 		return p
 	}
-	chosen, fewest := p, -1
 	s.core.replicaChoice.next++
-	for i := range list {
-		at := router.Place{Server: list[(s.core.replicaChoice.next+i)%len(list)], Database: p.Database, HashSlot: p.HashSlot}
-		conn := s.sharedConn(at)
-		if n := conn.InFlight(); conn.Ready() && (fewest < 0 || n < fewest) {
-			chosen, fewest = at, n
-		}
-	}
-	return chosen
+	return s.reader().Choose(list, s.core.replicaChoice.next, p)
+}
+
+// reader returns what package replica needs to know about the client.
+func (s *Session) reader() replica.Reader {
+	return replica.Reader{Servers: &s.core.Servers, Protocol: s.client.Protocol, Database: s.client.Database}
 }
 
 // mayUseReplica reports whether a replica may execute a command. p is the place of the command's keys, and keys is
