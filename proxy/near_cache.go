@@ -59,13 +59,6 @@ func (s *Session) awaits(key []byte) bool {
 	return false
 }
 
-// nearWrite is a pending command that can change keys in the near cache.
-type nearWrite struct {
-	near.Write
-	seq  uint64 // the slot of its reply
-	next *nearWrite
-}
-
 // beginWrite is called when the slot for the current command is opened, before the command is sent. If the command can
 // change keys in the near cache, Ringmain does not cache these keys until the command's reply is complete.
 func (s *Session) beginWrite(seq uint64) {
@@ -80,19 +73,7 @@ func (s *Session) beginWrite(seq uint64) {
 		w.Add(cache, cmd, args)
 	}
 	if !w.Empty() {
-		s.writes = &nearWrite{w, seq, s.writes}
-	}
-}
-
-// endWrite is called when the reply of a slot is complete, or will not arrive any more. Ringmain may then cache the
-// keys of this command again (see beginWrite).
-func (s *Session) endWrite(seq uint64) {
-	for at := &s.writes; *at != nil; at = &(*at).next {
-		if w := *at; w.seq == seq {
-			*at = w.next
-			w.Done()
-			return
-		}
+		s.writes.Add(seq, w)
 	}
 }
 
@@ -134,16 +115,13 @@ func (c *Core) TrackNear() {
 
 // renewWrites reports the pending commands of the session to another near cache, and no longer to the earlier one.
 func (s *Session) renewWrites(cache *near.Cache) {
-	for w := s.writes; w != nil; w = w.next {
-		w.Done()
-	}
-	s.writes = nil
+	s.writes.EndAll()
 	if cache == nil {
 		return
 	}
 	for seq := s.replies.head; seq != s.replies.tail; seq++ {
 		if !s.replies.at(seq).done {
-			s.writes = &nearWrite{cache.BegunBefore(), seq, s.writes}
+			s.writes.Add(seq, cache.BegunBefore())
 		}
 	}
 }

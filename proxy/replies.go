@@ -175,8 +175,8 @@ func (s *Session) partlySent(seq uint64) bool {
 // complete is called when a reply is complete. It sends this reply and the stored replies after it, unless earlier
 // replies are missing. If the session has waited for this reply, it continues.
 func (s *Session) complete(seq uint64, sl *slot) {
-	if s.writes != nil {
-		s.endWrite(seq)
+	if s.writes.Any() {
+		s.writes.End(seq)
 	}
 	if sl.edit != nil {
 		s.applyEdit(sl)
@@ -260,7 +260,7 @@ func (s *Session) flushReplies() {
 func (s *Session) dropLastSlot() {
 	q := &s.replies
 	sl := q.at(q.head)
-	s.endWrite(q.head)
+	s.writes.End(q.head)
 	s.pendingRequests -= sl.requestSize
 	*sl = slot{}
 	q.head = q.tail
@@ -277,7 +277,7 @@ func (s *Session) release(sl *slot) {
 func (s *Session) releaseReplies() {
 	q := &s.replies
 	for seq := q.head; seq != q.tail; seq++ {
-		s.endWrite(seq)
+		s.writes.End(seq)
 		s.release(q.at(seq))
 	}
 	clear(q.ring)

@@ -8,6 +8,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
 	"ringmain/proxy/local"
+	"ringmain/proxy/near"
 	"ringmain/proxy/pubsub"
 	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/tracking"
@@ -53,7 +54,7 @@ type Session struct {
 	manyKeys       *manyKeys  // a request with very many keys that is still arriving
 	libraries      *libraries // for the FCALL that is being executed
 	quorumRequests quorumkeys.Pending
-	writes         *nearWrite // pending commands that can change keys in the near cache, a linked list
+	writes         near.PendingWrites
 
 	index int32 // the session's index in core.sessions
 
