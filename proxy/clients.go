@@ -113,7 +113,7 @@ func (s *Session) AppendDescription(dst []byte) []byte {
 	field(" sub=", s.subscriber.Count(pubsub.Channel))
 	field(" psub=", s.subscriber.Count(pubsub.Pattern))
 	field(" ssub=", s.subscriber.Count(pubsub.Shard))
-	field(" multi=", s.tx.commands())
+	field(" multi=", s.tx.Commands())
 	field(" qbuf=", s.conn.Kept()+s.backlog.bytes())
 	field(" obl=", s.conn.Buffered())
 	field(" oll=", s.replies.len())

@@ -60,7 +60,7 @@ func (r *blockingRequest) setText(text []byte) {
 // keepMeaning changes a redirected request so that it continues the earlier attempts: it only waits for the rest of its
 // time, and misses no entries of streams.
 func (r *blockingRequest) keepMeaning() {
-	args := argumentsOf(nil, r.text)
+	args := command.ArgumentsOf(nil, r.text)
 	if r.until != 0 {
 		r.cmd.SetBlockTime(args, r.until-r.s.core.loop.Elapsed())
 	}

@@ -57,7 +57,7 @@ func (n *nodeCommand) Failed(seq uint64, f *backend.Failure) {
 func (n *nodeCommand) LoadScripts(conn *backend.Conn) {
 	c := n.s.core
 	if n.cmd.ID() == evalshaID || n.cmd.ID() == evalshaROID {
-		if script := c.scripts.FindText(argumentsOf(nil, n.text)[1]); script != nil && !script.LoadedOn(conn) {
+		if script := c.scripts.FindText(command.ArgumentsOf(nil, n.text)[1]); script != nil && !script.LoadedOn(conn) {
 			c.loadScript(script, conn)
 		}
 	}
@@ -73,10 +73,12 @@ func (n *nodeCommand) SendAgain(conn *backend.Conn) {
 }
 
 // FirstKey implements redirect.Command.
-func (n *nodeCommand) FirstKey() []byte { return n.cmd.FirstKey(argumentsOf(nil, n.text)) }
+func (n *nodeCommand) FirstKey() []byte { return n.cmd.FirstKey(command.ArgumentsOf(nil, n.text)) }
 
 // Uses implements redirect.Resender.
-func (n *nodeCommand) Uses(key []byte) bool { return hasKey(n.cmd, argumentsOf(nil, n.text), key) }
+func (n *nodeCommand) Uses(key []byte) bool {
+	return n.cmd.HasKey(command.ArgumentsOf(nil, n.text), key)
+}
 
 // GiveUp implements redirect.Resender.
 func (n *nodeCommand) GiveUp(f *backend.Failure) {

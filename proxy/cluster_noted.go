@@ -36,7 +36,7 @@ func (s *Session) followNoted() {
 		}
 		note := q.noteOf(seq)
 		request := note.text[:note.size]
-		n := s.following(s, router.Place{Server: sl.node, HashSlot: sl.hashSlot}, command.Lookup(argumentsOf(nil, request)), request)
+		n := s.following(s, router.Place{Server: sl.node, HashSlot: sl.hashSlot}, command.Lookup(command.ArgumentsOf(nil, request)), request)
 		n.Began, sl.hashSlot = sl.startedAt, 0
 		if o.fromNotes == nil {
 			o.fromNotes = map[uint64]*nodeCommand{}

@@ -74,7 +74,7 @@ func (r *replicaRead) Failed(seq uint64, f *backend.Failure) {
 // returns their values. This is no error: the replica could also have got these writes before the read.
 func (r *replicaRead) askPrimary(seq uint64) {
 	hedge.Keep(r.receiver)
-	s, cmd, args := r.s, r.cmd, argumentsOf(nil, r.text)
+	s, cmd, args := r.s, r.cmd, command.ArgumentsOf(nil, r.text)
 	keys := cmd.KeyPositions(args)
 	first, _ := keys.Next() // there is a key: commands without keys are not sent to replicas
 	p := s.core.Servers.Snapshot().Pick(r.scope, args[first])

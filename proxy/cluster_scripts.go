@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/multi"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -70,7 +71,7 @@ func (n *nodeCommand) sendScript(conn *backend.Conn) (probed bool) {
 	s, mayWrite := n.s, n.cmd.MayWrite()
 	target, asking := n.Target()
 	a := &scriptAttempt{n: n, conn: conn, open: 1, node: s.core.traitsOf(target)}
-	watches := s.tx != nil && s.tx.dedicated != nil && s.tx.dedicated.Conn() == conn // EXEC would end the client's WATCH
+	watches := s.tx != nil && s.tx.Dedicated != nil && s.tx.Dedicated.Conn() == conn // EXEC would end the client's WATCH
 	bare := watches || s.core.loop.Elapsed() < a.node.bareUntil
 	// All steps are slow, because a node holds back their replies while the script runs.
 	ask := func() {
@@ -87,19 +88,19 @@ func (n *nodeCommand) sendScript(conn *backend.Conn) (probed bool) {
 		return probed
 	}
 	a.header, a.open = "*1\r\n", 2
-	conn.Send(a, stepMulti, requestMulti, false, true)
+	conn.Send(a, stepMulti, multi.RequestMulti, false, true)
 	if probed && asking { // a refused MULTI would use up the earlier ASKING
 		a.header = "*2\r\n+OK\r\n"
 		ask()
 	}
 	conn.Send(a, stepScript, n.text, mayWrite, true)
-	conn.Send(a, stepExec, requestExec, mayWrite, true)
+	conn.Send(a, stepExec, multi.RequestExec, mayWrite, true)
 	return probed
 }
 
 // probe returns a request that a node permits and redirects like n, but that does nothing.
 func (n *nodeCommand) probe() []byte {
-	args := argumentsOf(nil, n.text)
+	args := command.ArgumentsOf(nil, n.text)
 	last, keys := 2, n.cmd.KeyPositions(args)
 	for i, ok := keys.Next(); ok; i, ok = keys.Next() {
 		last = i
@@ -129,10 +130,10 @@ func (a *scriptAttempt) Reply(step uint64, b []byte, last bool) {
 	case step == stepExec && len(b) > len(a.header) && string(b[:len(a.header)]) == a.header:
 		a.node.takesMulti = true
 		a.pass(b[len(a.header):], last)
-	case step == stepScript && (len(b) > maxReason || !a.inMulti && b[0] != '-'): // no redirect
+	case step == stepScript && (len(b) > multi.MaxReason || !a.inMulti && b[0] != '-'): // no redirect
 		a.pass(b, last)
 	case !last:
-		a.held = bytes.Clone(b[:min(len(b), maxReason)])
+		a.held = bytes.Clone(b[:min(len(b), multi.MaxReason)])
 	default:
 		a.examine(step, b)
 	}
@@ -184,7 +185,7 @@ func refusesForGood(text []byte) bool {
 // If it is too late for that, the client gets the node's error.
 func (a *scriptAttempt) retryBare(text []byte) {
 	if len(text) == 0 {
-		a.fail(&backend.Failure{Uncertain: true, Text: errExecMismatch})
+		a.fail(&backend.Failure{Uncertain: true, Text: multi.ErrMismatch})
 		return
 	}
 	a.refused(text)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/metric"
+	"ringmain/proxy/multi"
 	"ringmain/router"
 )
 
@@ -18,7 +19,7 @@ func TestOnlyErrorsOfTheNodeRedirectAScript(t *testing.T) {
 		denied  = "-NOPERM no\r\n"
 		busy    = "-BUSY running a script\r\n"
 	)
-	long := "-CLUSTERDOWN " + strings.Repeat("x", 2*maxReason) + "\r\n"
+	long := "-CLUSTERDOWN " + strings.Repeat("x", 2*multi.MaxReason) + "\r\n"
 	for _, test := range []struct{ name, replies, want string }{ // want is "" for a redirect
 		{"result", passed + queued + "*1\r\n*1\r\n:1\r\n", "*1\r\n:1\r\n"},
 		{"own error", moved("k") + queued + "*1\r\n" + moved("k"), moved("k")},
@@ -65,7 +66,7 @@ func TestScriptIsUncertainIfItsNodeIsLost(t *testing.T) {
 	}{
 		{"", 0},
 		{"$-1\r\n+OK\r\n+QUEUED\r\n", 0},
-		{"$-1\r\n-NOPERM no MULTI\r\n", len(requestExec)},
+		{"$-1\r\n-NOPERM no MULTI\r\n", len(multi.RequestExec)},
 	} {
 		core, loop := newUnconnectedCore(t, router.Pool{Cluster: true, Slots: 2}, 2, nil)
 		conn := &fakeConn{}
@@ -90,7 +91,7 @@ func TestTransactionIsNotSentAgainIfMULTIWasRefused(t *testing.T) {
 	f.sends("MULTI\r\nINCR k\r\nEVAL script 1 k\r\nEXEC\r\n")
 	f.client.takeOutput()
 	f.answers(0, "-NOPERM no\r\n:1\r\n"+moved("k")+"-ERR EXEC without MULTI\r\n")
-	f.gets("-" + errNoMulti + "NOPERM no\r\n")
+	f.gets("-" + multi.ErrNoMulti + "NOPERM no\r\n")
 }
 
 func TestErrorsOfScriptsDoNotCountAsOutages(t *testing.T) {

@@ -91,7 +91,7 @@ func (n *nodeCommand) NeedsSplit() bool {
 // SendKeyByKey takes the place of SendAgain if NeedsSplit is true. The command stays first among the redirected ones of its
 // hash slot until all keys are done, which keeps the client's commands in order.
 func (n *nodeCommand) SendKeyByKey() {
-	args := argumentsOf(nil, n.text)
+	args := command.ArgumentsOf(nil, n.text)
 	name, groups := args[0], slices.Collect(slices.Chunk(args[1:], argumentsPerKey(n.cmd, len(args))))
 	if n.cmd.Policy == command.MultiSet {
 		groups = lastValues(groups)

@@ -58,7 +58,7 @@ func (s *Session) readStreamEnds(p router.Place, cmd *command.Command, request *
 		return true, false
 	}
 	r := s.blockingRequest(p, cmd, request.Args, s.rawRequest(request))
-	args, seq := argumentsOf(nil, r.text), s.openSlot(size)
+	args, seq := command.ArgumentsOf(nil, r.text), s.openSlot(size)
 	s.ensureConns() // endBlocking needs them
 	s.suspend()
 	s.inBlockingCommand = true
@@ -117,7 +117,7 @@ func (e *streamEnds) fixEmpty(args [][]byte) {
 // slot has moved, although the stream may already get entries on the other node, and the client's next $ would skip
 // them. So the client gets the reply to the same XREAD without BLOCK, in slot seq.
 func (r *blockingRequest) readOnceMore(seq uint64) {
-	s, args := r.s, argumentsOf(nil, r.text)
+	s, args := r.s, command.ArgumentsOf(nil, r.text)
 	r.ends.fixEmpty(args)
 	for r.cmd.Blocks(args) { // the option may be repeated
 		at := r.cmd.BlockPosition(args)

@@ -155,8 +155,8 @@ func (c *conns) Pushed(_ *backend.Dedicated, b []byte) {
 // Lost implements backend.Holder.
 func (c *conns) Lost(d *backend.Dedicated) {
 	c.remove(d)
-	if tx := c.s.tx; tx != nil && tx.dedicated == d {
-		tx.dedicated, tx.watchLost = nil, true
+	if tx := c.s.tx; tx != nil && tx.Dedicated == d {
+		tx.Dedicated, tx.WatchLost = nil, true
 	}
 	c.s.tracking.Lost(d)
 }

@@ -122,7 +122,7 @@ func (l *lateReads) CountCopy(n int) { (*Session)(l).countCopy(n) }
 // SendAgain implements hedge.Client. It only sends the read to servers that may answer it (see Config.Readers).
 func (l *lateReads) SendAgain(r *hedge.Request, second backend.Receiver) bool {
 	s := (*Session)(l)
-	args := argumentsOf(nil, r.Text)
+	args := command.ArgumentsOf(nil, r.Text)
 	keys := r.Command.KeyPositions(args)
 	first, ok := keys.Next()
 	if !ok || s.gone {

@@ -57,3 +57,9 @@ func (h *host) Reply(seq uint64, b []byte, last bool) { h.session().Reply(seq, b
 
 // ConnTo is Session.connTo.
 func (h *host) ConnTo(p router.Place) *backend.Conn { return h.session().connTo(p) }
+
+// Failed is Session.Failed.
+func (h *host) Failed(seq uint64, f *backend.Failure) { h.session().Failed(seq, f) }
+
+// CountCopy is Session.countCopy.
+func (h *host) CountCopy(n int) { h.session().countCopy(n) }

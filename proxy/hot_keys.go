@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/metric/hotkeys"
+	"ringmain/proxy/multi"
 	"ringmain/resp"
 )
 
@@ -118,20 +119,20 @@ func (s *Session) chooseLongKey() *hotkeys.Choice {
 
 // chooseQueuedKey chooses a command of a transaction at random, and then one of the command's keys. It returns nil if
 // Ringmain answers the chosen command itself, or if the command publishes a message.
-func (s *Session) chooseQueuedKey(tx *transaction) *hotkeys.Choice {
-	if len(tx.queued) == 0 {
+func (s *Session) chooseQueuedKey(tx *multi.Transaction) *hotkeys.Choice {
+	if len(tx.Queued) == 0 {
 		return nil
 	}
-	q := &tx.queued[rand.IntN(len(tx.queued))]
-	if q.local() || q.publish != nil {
+	q := &tx.Queued[rand.IntN(len(tx.Queued))]
+	if q.Local() || q.Publish != nil {
 		return nil
 	}
 	a := &s.core.sampleArgs
-	a.args = argumentsOf(a.args[:0], tx.raw[q.start:q.end])
+	a.args = command.ArgumentsOf(a.args[:0], tx.Request(q))
 	choice := s.core.choices.get()
 	choice.Keys = 0
-	chooseKey(choice, q.cmd, a.args)
-	choice.Keys *= len(tx.queued)
+	chooseKey(choice, q.Cmd, a.args)
+	choice.Keys *= len(tx.Queued)
 	return choice
 }
 

@@ -173,7 +173,7 @@ func (s *Session) memoryHeld() int { return s.pendingOutput() + s.heldRequests()
 // heldRequests returns how many bytes of requests Ringmain stores for the client. These requests were not executed yet,
 // or Ringmain must be able to send them again.
 func (s *Session) heldRequests() int {
-	return s.conn.Kept() + s.backlog.bytes() + s.manyKeys.bytes() + s.tx.bytes() + s.cluster.bytes()
+	return s.conn.Kept() + s.backlog.bytes() + s.manyKeys.bytes() + s.tx.Bytes() + s.cluster.bytes()
 }
 
 // checkMemoryHolders checks all sessions in memoryHolders, and removes those for which the loop stores neither replies nor

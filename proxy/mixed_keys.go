@@ -72,12 +72,12 @@ func (s *Session) isProbe(keys *requestKeys, cmd *command.Command, args [][]byte
 
 // joinsOtherTag reports whether the keys of a request have another hash tag than those of the transaction.
 func (s *Session) joinsOtherTag(keys *requestKeys) bool {
-	return keys.found && s.tx.firstKey != nil && !s.sameTag(s.tx.firstKey, keys.first)
+	return keys.found && s.tx.FirstKey != nil && !s.sameTag(s.tx.FirstKey, keys.first)
 }
 
 // refusesInTransaction reports whether strict_keys forbids the transaction to watch or use these keys, too.
 func (s *Session) refusesInTransaction(keys *requestKeys) bool {
-	return len(s.core.StrictKeys) > 0 && s.joinsOtherTag(keys) && s.isStrict(s.tx.firstKey)
+	return len(s.core.StrictKeys) > 0 && s.joinsOtherTag(keys) && s.isStrict(s.tx.FirstKey)
 }
 
 // addToTransaction is called once for WATCH and for each command with keys after MULTI, even if it fails. It counts mixed
@@ -90,17 +90,17 @@ func (s *Session) addToTransaction(keys *requestKeys, cmd *command.Command, args
 			s.countKeys(keys, cmd, args)
 		}
 		return
-	case tx.mixed:
+	case tx.Mixed:
 	case keys.mixed:
-		tx.mixed = true
+		tx.Mixed = true
 		s.countMixed(s.poolName(keys.first), metric.MixedTransaction, []byte(cmd.Name), keys.describe)
-	case s.joinsOtherTag(keys) && !s.isStrict(tx.firstKey):
-		tx.mixed = true
-		both := requestKeys{first: tx.firstKey, other: keys.first}
-		s.countMixed(s.poolName(tx.firstKey), metric.MixedTransaction, []byte(cmd.Name), both.describe)
+	case s.joinsOtherTag(keys) && !s.isStrict(tx.FirstKey):
+		tx.Mixed = true
+		both := requestKeys{first: tx.FirstKey, other: keys.first}
+		s.countMixed(s.poolName(tx.FirstKey), metric.MixedTransaction, []byte(cmd.Name), both.describe)
 	}
-	if tx.firstKey == nil && keys.found && keys.text == "" {
-		tx.firstKey = append([]byte{}, keys.first...)
+	if tx.FirstKey == nil && keys.found && keys.text == "" {
+		tx.FirstKey = append([]byte{}, keys.first...)
 	}
 }
 

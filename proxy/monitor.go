@@ -3,6 +3,7 @@ package proxy
 import (
 	"ringmain/internal/command"
 	"ringmain/proxy/local"
+	"ringmain/proxy/multi"
 	"ringmain/resp"
 )
 
@@ -36,20 +37,21 @@ func (s *Session) showMonitors(cmd *command.Command, args [][]byte) {
 
 // showQueuedCommands sends lines about the commands of a transaction to all monitors. The transaction is about to be
 // executed.
-func (s *Session) showQueuedCommands(tx *transaction) {
+func (s *Session) showQueuedCommands(tx *multi.Transaction) {
 	if s.core.Peers.intercepting.Load() == 0 {
 		return
 	}
-	for _, q := range tx.queued {
-		if q.local() {
-			s.showMonitors(q.cmd, q.args)
+	for i := range tx.Queued {
+		q := &tx.Queued[i]
+		if q.Local() {
+			s.showMonitors(q.Cmd, q.Args)
 			continue
 		}
 		var p resp.Parser
 		var r resp.Request
-		if n, err := p.Next(tx.raw[q.start:q.end], &s.core.Limits.Request, &r); err == nil && n > 0 {
-			copy(r.Args, q.called)
-			s.showMonitors(q.cmd, r.Args)
+		if n, err := p.Next(tx.Request(q), &s.core.Limits.Request, &r); err == nil && n > 0 {
+			copy(r.Args, q.Called)
+			s.showMonitors(q.Cmd, r.Args)
 		}
 	}
 }

@@ -68,7 +68,7 @@ func (s *Session) beginWrite(seq uint64) {
 	}
 	var w near.Write
 	if cmd.ID() == execID && s.tx != nil {
-		s.tx.eachServerCommand(func(cmd *command.Command, args [][]byte) { w.Add(cache, cmd, args) })
+		s.tx.EachServerCommand(func(cmd *command.Command, args [][]byte) { w.Add(cache, cmd, args) })
 	} else if args := s.core.request.Args; len(args) < 3 || !s.callsWithoutKeys(cmd, args) { // a script that declares no keys cannot use any
 		w.Add(cache, cmd, args)
 	}

@@ -114,8 +114,8 @@ func (s *Session) protocolChanged() {
 
 // databaseChanged is called after SELECT. It makes the client's dedicated connections use the new database, too.
 func (s *Session) databaseChanged() {
-	if tx := s.tx; tx != nil && tx.dedicated != nil && tx.place.Rerouted {
-		s.loseWatched() // SELECT would make this connection leave the refuge, where the watched keys are
+	if tx := s.tx; tx != nil && tx.Dedicated != nil && tx.Place.Rerouted {
+		tx.LoseWatched(s.host()) // SELECT would make this connection leave the refuge, where the watched keys are
 	}
 	s.updateWatchConn(resp.AppendCommand(nil, "SELECT", strconv.Itoa(s.client.Database)))
 	s.tracking.Restart()
@@ -126,9 +126,9 @@ func (s *Session) databaseChanged() {
 // If the client also uses the connection for CLIENT TRACKING, updateWatchConn sends nothing, because tracking.State.Restart
 // replaces the connection.
 func (s *Session) updateWatchConn(request []byte) {
-	if tx := s.tx; tx != nil && tx.dedicated != nil && !tx.tracks {
-		tx.connChanged = true
-		tx.dedicated.Conn().Send(setupRequest{s, tx.dedicated, false}, 0, request, false, false)
+	if tx := s.tx; tx != nil && tx.Dedicated != nil && !tx.Tracks {
+		tx.ConnChanged = true
+		tx.Dedicated.Conn().Send(setupRequest{s, tx.Dedicated, false}, 0, request, false, false)
 	}
 }
 
@@ -312,28 +312,6 @@ func (s *Session) databaseError(cmd *command.Command, number []byte, place route
 		return resp.TextDatabase
 	}
 	return ""
-}
-
-// argumentsOf appends the arguments of a request to args, beginning with the command's name. The request must be valid.
-func argumentsOf(args [][]byte, request []byte) [][]byte {
-	n, rest, _ := resp.ArrayHeader(request)
-	for range n {
-		element, after, _ := resp.Element(rest)
-		arg, _ := resp.Bulk(element)
-		args, rest = append(args, arg), after
-	}
-	return args
-}
-
-// hasKey reports whether key is one of the request's keys.
-func hasKey(cmd *command.Command, args [][]byte, key []byte) bool {
-	keys := cmd.KeyPositions(args)
-	for i, ok := keys.Next(); ok; i, ok = keys.Next() {
-		if bytes.Equal(args[i], key) {
-			return true
-		}
-	}
-	return false
 }
 
 // keysOf returns the number of keys of a request. It stops counting at 2, because callers only need to know whether there

@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/multi"
 	"ringmain/proxy/pubsub"
 	"ringmain/resp"
 	"ringmain/router"
@@ -37,8 +38,8 @@ func (s *Session) queuePublish(cmd *command.Command, r *resp.Request) {
 		s.fail(errReservedChannel)
 	default:
 		s.queueForServer(cmd, r)
-		if last := len(s.tx.queued) - 1; !s.tx.aborted {
-			s.tx.queued[last].publish = s.newPublishRequest(cmd, bytes.Clone(channel))
+		if last := len(s.tx.Queued) - 1; !s.tx.Aborted {
+			s.tx.Queued[last].Publish = &queuedPublish{s, cmd, s.newPublishRequest(cmd, bytes.Clone(channel))}
 		}
 	}
 }
@@ -147,68 +148,33 @@ func (s *Session) deliversFrom(p router.Place) bool {
 	return p.Server >= places.First && p.Server < places.First+int32(places.Span)
 }
 
-// Sometimes, the server of a transaction cannot publish the transaction's messages: the subscriptions are in a
-// different pool, or the shard channel belongs to another node of a Redis Cluster. Ringmain then sends the PUBLISH or
-// SPUBLISH to the right server, after EXEC has succeeded. deferredPublish is such a command, and implements
-// backend.Receiver for its reply.
-type deferredPublish struct {
-	x       *execution
-	request []byte
-	reply   []byte
-	edit    editFunc
+// queuedPublish is a PUBLISH or SPUBLISH in a transaction. It implements multi.Message.
+type queuedPublish struct {
+	s       *Session
+	cmd     *command.Command
+	request *publishRequest
 }
 
-// deferPublishes creates a deferredPublish for each message that the transaction's server cannot publish.
-func (x *execution) deferPublishes() {
-	delivers := x.s.deliversFrom(x.tx.place)
-	for i := range x.tx.queued {
-		q := &x.tx.queued[i]
-		if q.publish == nil {
-			continue
-		}
-		if q.publish.updatePool(x.s); q.publish.sharded || !delivers {
-			q.deferred = &deferredPublish{x: x, request: bytes.Clone(x.tx.raw[q.start:q.end])}
-			x.deferred++
-		}
+// Prepare implements multi.Message.
+func (m *queuedPublish) Prepare(p router.Place) (edit multi.Edit, deferred bool) {
+	if m.request.updatePool(m.s); m.request.sharded || !m.s.deliversFrom(p) {
+		return nil, true
 	}
+	return m.s.bound(receiversEdit(m.request.publishing(p))), false
 }
 
-// sendDeferred sends the deferred messages. It also sends them if the client has disconnected, because the transaction
-// was executed.
-func (x *execution) sendDeferred() {
-	for i := range x.tx.queued {
-		if q := &x.tx.queued[i]; q.deferred != nil {
-			place, edit := x.s.publishPlace(q.publish)
-			q.deferred.edit = edit
-			to := backend.Receiver(q.deferred)
-			if place.HashSlot != 0 {
-				to = x.s.following(to, place, q.cmd, q.deferred.request)
-			}
-			x.s.sharedConn(place).Send(to, 0, q.deferred.request, true, false)
-		}
+// Place implements multi.Message.
+func (m *queuedPublish) Place() (router.Place, multi.Edit) {
+	place, edit := m.s.publishPlace(m.request)
+	return place, m.s.bound(edit)
+}
+
+// Send implements multi.Message.
+func (m *queuedPublish) Send(p router.Place, request []byte, to backend.Receiver) {
+	if p.HashSlot != 0 {
+		to = m.s.following(to, p, m.cmd, request)
 	}
-}
-
-// Reply implements backend.Receiver.
-func (p *deferredPublish) Reply(_ uint64, b []byte, last bool) {
-	p.reply = append(p.reply, b...)
-	if last {
-		p.reply = p.edit(p.x.s, p.reply)
-		p.x.deferredDone()
-	}
-}
-
-// Failed implements backend.Receiver. The error becomes part of the reply to EXEC.
-func (p *deferredPublish) Failed(_ uint64, f *backend.Failure) {
-	p.reply = f.AppendReply(nil)
-	p.x.deferredDone()
-}
-
-// deferredDone completes the reply to EXEC when all deferred messages have their replies.
-func (x *execution) deferredDone() {
-	if x.deferred--; x.deferred == 0 {
-		x.s.Reply(x.slot, nil, true)
-	}
+	m.s.sharedConn(p).Send(to, 0, request, true, false)
 }
 
 var replyZero = []byte(":0\r\n")

@@ -45,10 +45,10 @@ func (s *Session) regroupKeys() {
 	if s.tracking != nil && s.client.Protocol == 3 {
 		s.push(tracking.InvalidateAll)
 	}
-	if !s.inMulti() || s.tx.quorumKeys != nil || s.tx.lockWatch != nil {
+	if !s.inMulti() || s.tx.QuorumKeys != nil || s.tx.LockWatch != nil {
 		return
 	}
-	s.tx.eachServerCommand(func(cmd *command.Command, args [][]byte) {
+	s.tx.EachServerCommand(func(cmd *command.Command, args [][]byte) {
 		if quorumKeys, _, _, _ := s.core.matchKeys(cmd, args); quorumKeys != nil {
 			s.abortTransaction()
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/multi"
 	"ringmain/proxy/quorumkeys"
 	"ringmain/resp"
 )
@@ -21,7 +22,7 @@ func (s *Session) lockWatch() *quorumkeys.LockWatch {
 	if s.tx == nil {
 		return nil
 	}
-	return s.tx.lockWatch
+	return s.tx.LockWatch
 }
 
 // watchLock executes a WATCH whose keys match quorumKeys. args is the whole request.
@@ -31,10 +32,10 @@ func (s *Session) watchLock(quorumKeys *QuorumKeys, args [][]byte) {
 	switch {
 	case quorumKeys.Kind != KindLock:
 		text = s.unsupportedError(quorumKeys, s.last, key, "", "such keys cannot be watched"+quorumKeys.AllowedCommands())
-	case s.tx != nil && s.tx.lockWatch == nil:
+	case s.tx != nil && s.tx.LockWatch == nil:
 		text = errWatchMixed
 	case s.tx == nil:
-	case !bytes.Equal(s.tx.lockWatch.Key, key):
+	case !bytes.Equal(s.tx.LockWatch.Key, key):
 		text = s.unsupportedError(quorumKeys, s.last, key, "", lockTransaction)
 	}
 	for _, other := range args[2:] {
@@ -47,7 +48,7 @@ func (s *Session) watchLock(quorumKeys *QuorumKeys, args [][]byte) {
 		s.unsupported(text)
 		return
 	case s.tx == nil:
-		s.tx = &transaction{lockWatch: quorumkeys.NewLockWatch(quorumKeys, key)}
+		s.tx = &multi.Transaction{LockWatch: quorumkeys.NewLockWatch(quorumKeys, key)}
 	}
 	s.answer(replyOK)
 }
@@ -64,7 +65,7 @@ func (s *Session) watchFor(cmd *command.Command, args [][]byte) *quorumkeys.Lock
 // an earlier one has quorum keys, or if the transaction watches a lock. Otherwise, it does nothing and returns false.
 func (s *Session) queueQuorumCommand(cmd *command.Command, r *resp.Request) bool {
 	quorumKeys, _, text := s.quorumKeysFor(cmd, r.Args)
-	if quorumKeys == nil && s.tx.lockWatch == nil && s.tx.quorumKeys == nil {
+	if quorumKeys == nil && s.tx.LockWatch == nil && s.tx.QuorumKeys == nil {
 		return false
 	}
 	if text == "" {
@@ -75,8 +76,8 @@ func (s *Session) queueQuorumCommand(cmd *command.Command, r *resp.Request) bool
 		s.unsupported(text)
 		return true
 	}
-	if s.tx.lockWatch == nil {
-		s.tx.quorumKeys = quorumKeys
+	if s.tx.LockWatch == nil {
+		s.tx.QuorumKeys = quorumKeys
 	}
 	s.queueForServer(cmd, r)
 	return true
@@ -86,15 +87,15 @@ func (s *Session) queueQuorumCommand(cmd *command.Command, r *resp.Request) bool
 // quorumKeys is the pattern that the keys of this command match. If it is nil, the command has no quorum keys, but the
 // transaction already has some or watches a lock.
 func (s *Session) quorumTransactionError(quorumKeys *QuorumKeys, cmd *command.Command, args [][]byte) (text string) {
-	watched := s.tx.lockWatch
+	watched := s.tx.LockWatch
 	switch {
 	case quorumKeys == nil && watched == nil:
-		text = "ERR command '" + cmd.Name + "' is not supported in a transaction on " + s.tx.quorumKeys.Name + ": " + aloneInMulti
+		text = "ERR command '" + cmd.Name + "' is not supported in a transaction on " + s.tx.QuorumKeys.Name + ": " + aloneInMulti
 	case quorumKeys == nil:
 		text = "ERR command '" + cmd.Name + "' is not supported while a lock is watched: " + lockTransaction
 	case watched == nil:
 		text = s.singleCommandError(quorumKeys, cmd, args)
-	case quorumKeys.Kind != KindLock || !watched.Allows(cmd, args) || len(s.tx.queued) > 0:
+	case quorumKeys.Kind != KindLock || !watched.Allows(cmd, args) || len(s.tx.Queued) > 0:
 		text = s.unsupportedError(quorumKeys, cmd, cmd.FirstKey(args), "", lockTransaction)
 	case !watched.ValueKnown:
 		text = s.unsupportedError(quorumKeys, cmd, watched.Key, "", "there was no GET of it since WATCH, and "+lockTransaction)
@@ -109,7 +110,7 @@ func (s *Session) quorumTransactionError(quorumKeys *QuorumKeys, cmd *command.Co
 // its reply into an array.
 func (s *Session) singleCommandError(quorumKeys *QuorumKeys, cmd *command.Command, args [][]byte) (text string) {
 	switch key := cmd.FirstKey(args); {
-	case len(s.tx.queued) > 0 || s.tx.quorumKeys != nil || s.tx.dedicated != nil:
+	case len(s.tx.Queued) > 0 || s.tx.QuorumKeys != nil || s.tx.Dedicated != nil:
 		return s.unsupportedError(quorumKeys, cmd, key, "", aloneInMulti)
 	case cmd.Blocks(args):
 		return s.unsupportedError(quorumKeys, cmd, key, "", "it cannot wait within MULTI")
@@ -124,30 +125,30 @@ func (s *Session) execLock(size int) (done bool) {
 	}
 	tx := s.tx
 	call := QuorumCall{Keys: []int{1}, Protocol: s.client.Protocol} // the lock is always Args[1]
-	tx.eachServerCommand(func(cmd *command.Command, args [][]byte) { call.Name, call.Args = tx.lockWatch.Call(cmd, args) })
+	tx.EachServerCommand(func(cmd *command.Command, args [][]byte) { call.Name, call.Args = tx.LockWatch.Call(cmd, args) })
 	s.showQueuedCommands(tx)
-	size += len(tx.raw)
+	size += len(tx.Raw)
 	s.endTransaction()
 	protocol := s.client.Protocol
 	q := s.core.quorumRequests.Get()
-	q.Edit = func(reply []byte) []byte { return tx.lockWatch.ExecReply(reply, protocol) }
-	s.submitQuorum(q, tx.lockWatch.Pattern, call, size, false)
+	q.Edit = func(reply []byte) []byte { return tx.LockWatch.ExecReply(reply, protocol) }
+	s.submitQuorum(q, tx.LockWatch.Pattern, call, size, false)
 	return true
 }
 
 // execSingle executes EXEC for a transaction with a single command on quorum keys.
 func (s *Session) execSingle(size int) (done bool) {
 	tx := s.tx
-	if tx.quorumKeys.Kind == KindLock && !s.caughtUp() {
+	if tx.QuorumKeys.Kind == KindLock && !s.caughtUp() {
 		return false
 	}
 	s.showQueuedCommands(tx)
 	s.endTransaction()
-	tx.eachServerCommand(func(cmd *command.Command, args [][]byte) {
+	tx.EachServerCommand(func(cmd *command.Command, args [][]byte) {
 		_, keys, _ := s.quorumKeysFor(cmd, args)
 		q := s.core.quorumRequests.Get()
 		q.Edit = func(reply []byte) []byte { return append([]byte("*1\r\n"), reply...) }
-		s.submitQuorum(q, tx.quorumKeys, s.quorumCall(cmd, args, keys), size+len(tx.raw), false)
+		s.submitQuorum(q, tx.QuorumKeys, s.quorumCall(cmd, args, keys), size+len(tx.Raw), false)
 	})
 	return true
 }

@@ -3,6 +3,8 @@ package proxy
 import (
 	"strings"
 	"testing"
+
+	"ringmain/proxy/multi"
 )
 
 // watchesLock sends WATCH and GET for a lock, and answers the GET with reply.
@@ -84,7 +86,7 @@ func TestTransactionAcceptsOneChangeOfWatchedLock(t *testing.T) {
 		if !strings.HasPrefix(got, "-ERR ") {
 			t.Errorf("%q gets %q", input, got)
 		}
-		sc.gets("-" + errExecAbort + "\r\n")
+		sc.gets("-" + multi.ErrAbort + "\r\n")
 		sc.locks.expects(t)
 		sc.sends("SET a 1\r\n")
 		sc.server("+OK\r\n")
@@ -105,7 +107,7 @@ func TestTransactionOnWatchedLockNeedsGet(t *testing.T) {
 		sc.gets("+OK\r\n")
 		sc.refuses("DEL lock:x\r\n", "no GET of it since WATCH")
 		sc.sends("EXEC\r\n")
-		sc.gets("-" + errExecAbort + "\r\n")
+		sc.gets("-" + multi.ErrAbort + "\r\n")
 	}
 }
 
@@ -170,7 +172,7 @@ func TestTransactionWithSeveralQuorumCommandsIsRefused(t *testing.T) {
 			t.Errorf("%q gets %q", input, got)
 		}
 		sc.sends("WATCH lock:x\r\nEXEC\r\n")
-		sc.gets("-ERR WATCH inside MULTI is not allowed\r\n-" + errExecAbort + "\r\n")
+		sc.gets("-ERR WATCH inside MULTI is not allowed\r\n-" + multi.ErrAbort + "\r\n")
 		sc.locks.expects(t)
 		sc.counters.expects(t)
 		sc.expectsNoTransaction(input)

@@ -57,8 +57,8 @@ func TestUnchangedAccountsKeepTheirClientsState(t *testing.T) {
 	l.gets("+OK\r\n+OK\r\n+QUEUED\r\n")
 	user := l.s.user
 	l.reconfigure(local.ListenerSettings{Scope: router.ByRoutes, Users: l.accounts(command.AccessWrite)})
-	if l.s.user != user || l.s.tx.aborted || l.client.closed {
-		t.Errorf("the same account: %v; transaction aborted: %v; closed: %v", l.s.user == user, l.s.tx.aborted, l.client.closed)
+	if l.s.user != user || l.s.tx.Aborted || l.client.closed {
+		t.Errorf("the same account: %v; transaction aborted: %v; closed: %v", l.s.user == user, l.s.tx.Aborted, l.client.closed)
 	}
 }
 

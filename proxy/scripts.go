@@ -93,13 +93,13 @@ func (s *Session) queueScript(keys *requestKeys, cmd *command.Command, r *resp.R
 	if !s.queueForServer(cmd, sent) {
 		return
 	}
-	tx.writesUndeclared = tx.writesUndeclared || plan.writesUndeclared
+	tx.WritesUndeclared = tx.WritesUndeclared || plan.writesUndeclared
 	if sent != r {
-		tx.queued[len(tx.queued)-1].called = copyArgs(r.Args[:2])
+		tx.Queued[len(tx.Queued)-1].Called = copyArgs(r.Args[:2])
 	}
 	for _, script := range [...]*scripts.Script{plan.original, plan.called} {
 		if script != nil {
-			tx.scripts = append(tx.scripts, script)
+			tx.Scripts = append(tx.Scripts, script)
 		}
 	}
 }

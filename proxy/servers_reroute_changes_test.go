@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/multi"
 	"ringmain/proxy/tracking"
 	"ringmain/proxy/users"
 	"ringmain/resp"
@@ -55,7 +56,7 @@ func TestTransactionIsRefusedIfItsKeysMoveApart(t *testing.T) {
 	r.sends("MULTI\r\nSET " + a + " 1\r\nSET " + b + " 1\r\n")
 	r.takesOut(0)
 	r.sends("GET " + a + "\r\nEXEC\r\n")
-	r.gets("+OK\r\n+QUEUED\r\n+QUEUED\r\n-" + resp.TextCrossSlot + "\r\n-" + errExecAbort + "\r\n")
+	r.gets("+OK\r\n+QUEUED\r\n+QUEUED\r\n-" + resp.TextCrossSlot + "\r\n-" + multi.ErrAbort + "\r\n")
 	r.expectsNothing()
 	r.takesRecorded(0)
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ringmain/internal/ioloop"
+	"ringmain/proxy/multi"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/tracking"
@@ -338,7 +339,7 @@ func TestRefugeAndHomeOnSameServerAreDifferentPlaces(t *testing.T) {
 		r.gets("-" + resp.TextCrossSlot + "\r\n")
 	}
 	r.sends("MULTI\r\nSET " + out + " 1\r\nSET " + up + " 1\r\nEXEC\r\n")
-	r.gets("+OK\r\n+QUEUED\r\n-" + resp.TextCrossSlot + "\r\n-" + errExecAbort + "\r\n")
+	r.gets("+OK\r\n+QUEUED\r\n-" + resp.TextCrossSlot + "\r\n-" + multi.ErrAbort + "\r\n")
 	r.expectsNothing()
 }
 

@@ -8,6 +8,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
 	"ringmain/proxy/local"
+	"ringmain/proxy/multi"
 	"ringmain/proxy/near"
 	"ringmain/proxy/pubsub"
 	"ringmain/proxy/quorumkeys"
@@ -47,7 +48,7 @@ type Session struct {
 	// State that few clients have; nil for the others.
 	subscriber     *pubsub.Client
 	conns          *conns
-	tx             *transaction
+	tx             *multi.Transaction
 	tracking       *tracking.State
 	backlog        *backlog // requests that were read ahead, see readahead.go
 	cluster        *inCluster

@@ -73,18 +73,18 @@ func (s *Session) stopTracking() {
 // connection for CLIENT TRACKING from now on, so that the server tracks the keys that EXEC reads.
 func (h *host) ConnForTracking(p router.Place) *backend.Dedicated {
 	tx := h.tx
-	if tx == nil || tx.dedicated == nil || tx.at() != p {
+	if tx == nil || tx.Dedicated == nil || tx.At() != p {
 		return h.session().newDedicated(p)
 	}
-	tx.tracks = true
-	return tx.dedicated
+	tx.Tracks = true
+	return tx.Dedicated
 }
 
 // CloseTracked implements tracking.Session. If the transaction watches keys on the connection, EXEC will reply as if these
 // keys had changed.
 func (h *host) CloseTracked(d *backend.Dedicated) {
-	if h.tx != nil && h.tx.dedicated == d {
-		h.tx.dedicated, h.tx.watchLost = nil, true
+	if h.tx != nil && h.tx.Dedicated == d {
+		h.tx.Dedicated, h.tx.WatchLost = nil, true
 	}
 	h.session().returnConn(d, false)
 }

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"ringmain/internal/command"
+	"ringmain/proxy/multi"
 	"ringmain/resp"
 )
 
@@ -41,13 +42,13 @@ func (s *Session) queueWithKeys(cmd *command.Command, r *resp.Request) {
 	switch {
 	case keys.text != "" || !keys.found:
 	case s.refusesInTransaction(&keys): // a Redis Cluster only says so on EXEC
-		s.tx.refused = true
+		s.tx.Refused = true
 		s.answer(replyQueued)
 		return
-	case !s.updatePlace():
+	case !s.tx.UpdatePlace(s.host()):
 		keys.text = resp.TextCrossSlot
 	default:
-		keys.text = s.tx.crossSlot(keys.place)
+		keys.text = s.tx.CrossSlot(keys.place)
 	}
 	s.addToTransaction(&keys, cmd, r.Args)
 	switch {
@@ -56,7 +57,7 @@ func (s *Session) queueWithKeys(cmd *command.Command, r *resp.Request) {
 		s.fail(keys.text)
 		return
 	case keys.found:
-		s.tx.setPlace(keys.place, s.core.Servers.Snapshot())
+		s.tx.SetPlace(keys.place, s.core.Servers.Snapshot())
 	}
 	if (callsScript(cmd) || callsFunction(cmd)) && !keys.invalid {
 		s.queueScript(&keys, cmd, r)
@@ -80,19 +81,10 @@ var forbiddenInMulti = func() map[int]bool {
 // queueForServer adds a command to the transaction. The server will execute this command on EXEC. The result is false
 // if EXEC will fail, so that the command was not stored.
 func (s *Session) queueForServer(cmd *command.Command, r *resp.Request) (stored bool) {
-	tx := s.tx
 	if !s.acceptQueued(r) {
 		return false
 	}
-	start := len(tx.raw)
-	if r.Raw != nil {
-		tx.raw = append(tx.raw, r.Raw...)
-	} else {
-		tx.raw = resp.AppendCommand(tx.raw, r.Args...)
-	}
-	tx.queued = append(tx.queued, queuedCommand{cmd: cmd, start: start, end: len(tx.raw), edit: s.currentEdit})
-	tx.slow = tx.slow || cmd.Slow
-	tx.writes = tx.writes || cmd.MayWrite()
+	s.tx.Add(cmd, r, s.bound(s.currentEdit))
 	return true
 }
 
@@ -100,9 +92,9 @@ func (s *Session) queueForServer(cmd *command.Command, r *resp.Request) (stored 
 func (s *Session) queueLocal(cmd *command.Command, r *resp.Request) {
 	if s.acceptQueued(r) {
 		if s.core.serverSettings != nil {
-			s.tx.settings = s.core.serverSettings
+			s.tx.Settings = s.core.serverSettings
 		}
-		s.tx.queued = append(s.tx.queued, queuedCommand{cmd: cmd, args: copyArgs(r.Args)})
+		s.tx.Queued = append(s.tx.Queued, multi.Queued{Cmd: cmd, Args: copyArgs(r.Args)})
 	}
 }
 
@@ -122,21 +114,21 @@ const errLargeTransaction = "ERR the transaction is larger than a request may be
 // so that the command need not be stored.
 func (s *Session) acceptQueued(r *resp.Request) bool {
 	tx, size := s.tx, 0
-	if tx.aborted {
+	if tx.Aborted {
 		s.answer(replyQueued)
 		return false
 	}
 	for _, arg := range r.Args {
 		size += len(arg) + queuedOverhead
 	}
-	if tx.size+size > s.core.Limits.Request.Request || len(tx.queued) >= s.core.Limits.Request.Arguments {
-		tx.aborted = true
+	if tx.Size+size > s.core.Limits.Request.Request || len(tx.Queued) >= s.core.Limits.Request.Arguments {
+		tx.Aborted = true
 		s.fail(errLargeTransaction)
 		return false
 	}
-	tx.size += size
+	tx.Size += size
 	s.core.queuedBytes += size
-	if tx.size >= longRequest {
+	if tx.Size >= longRequest {
 		s.core.watch(s)
 	}
 	s.core.memoryGrew(size)

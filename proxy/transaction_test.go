@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/multi"
 	"ringmain/proxy/users"
 	"ringmain/resp"
 	"ringmain/router"
@@ -80,7 +81,7 @@ func TestQueuedCommandsAreLimitedAndCountAsMemory(t *testing.T) {
 	f.sends(string(resp.AppendCommand(nil, "SET", "a", value)))
 	f.gets("-" + errLargeTransaction + "\r\n")
 	f.sends("EXEC\r\n")
-	f.gets("-" + errExecAbort + "\r\n")
+	f.gets("-" + multi.ErrAbort + "\r\n")
 	if f.core.queuedBytes != 0 {
 		t.Errorf("%d bytes are still counted", f.core.queuedBytes)
 	}

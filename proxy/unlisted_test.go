@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/multi"
 	"ringmain/proxy/unlisted"
 	"ringmain/proxy/users"
 )
@@ -116,7 +117,7 @@ func TestUnsupportedUnlistedCommandAbortsTransaction(t *testing.T) {
 	sc.gets("+OK\r\n")
 	sc.sendsUnlisted("X.SAVE\r\n", commandInfo("x.save", "save"))
 	sc.sends("X.SAVE\r\nEXEC\r\n")
-	if got := sc.client.takeOutput(); !strings.Contains(got, "-ERR command 'x.save' is not supported: the servers call it") || !strings.HasSuffix(got, "-"+errExecAbort+"\r\n") {
+	if got := sc.client.takeOutput(); !strings.Contains(got, "-ERR command 'x.save' is not supported: the servers call it") || !strings.HasSuffix(got, "-"+multi.ErrAbort+"\r\n") {
 		t.Errorf("the client gets %q", got)
 	}
 }

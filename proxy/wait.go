@@ -1,10 +1,9 @@
 package proxy
 
 import (
-	"slices"
-
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/multi"
 	"ringmain/proxy/wait"
 	"ringmain/resp"
 	"ringmain/router"
@@ -64,20 +63,15 @@ func (s *Session) writtenPlaces() []router.Place {
 	return s.written.Places(s.core.Servers.Snapshot(), s.scope)
 }
 
-// waits reports whether the transaction contains WAIT or WAITAOF.
-func (tx *transaction) waits() bool {
-	return slices.ContainsFunc(tx.queued, func(q queuedCommand) bool { return q.cmd.Policy == command.WaitReplicas })
-}
-
 // limitWaits must be called before a transaction is sent on conn, when no other reply is pending.
-func (s *Session) limitWaits(tx *transaction, conn *backend.Conn) {
-	if !s.written.Any() || !tx.waits() {
+func (s *Session) limitWaits(tx *multi.Transaction, conn *backend.Conn) {
+	if !s.written.Any() || !tx.Waits() {
 		return
 	}
-	w := wait.NewQueued(s.host(), &s.written, tx.place, conn)
-	for i := range tx.queued {
-		if q := &tx.queued[i]; q.cmd.Policy == command.WaitReplicas {
-			q.edit = func(_ *Session, reply []byte) []byte { return w.Edit(reply) }
+	w := wait.NewQueued(s.host(), &s.written, tx.Place, conn)
+	for i := range tx.Queued {
+		if q := &tx.Queued[i]; q.Cmd.Policy == command.WaitReplicas {
+			q.Edit = w.Edit
 		}
 	}
 	s.suspend() // later writes must not count

@@ -38,8 +38,8 @@ var mistakes = []struct{ name, old, new, caughtBy string }{
 
 // mistakenFiles are in package proxy, or below it.
 var mistakenFiles = []string{
-	"cluster_command.go", "cluster_split.go", "cluster_tracking.go", "cluster_transaction.go", "place.go",
-	"redirect/follow.go", "redirect/order.go",
+	"cluster_command.go", "cluster_split.go", "cluster_tracking.go", "place.go",
+	"multi/place.go", "redirect/follow.go", "redirect/order.go",
 }
 
 // buildMistaken builds the tests of this package with all mistakes. The environment variable RINGMAIN_MISTAKE selects

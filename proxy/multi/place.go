@@ -1,0 +1,135 @@
+package multi
+
+import (
+	"bytes"
+	"slices"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/proxy/servers"
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+// Keys is what a transaction needs from its session to follow keys that move.
+type Keys interface {
+	Servers() *servers.Set
+	// PlaceOf returns the place of a command's keys. found is false if it has none. ok is false if no place can execute it.
+	PlaceOf(cmd *command.Command, args [][]byte) (p router.Place, found, ok bool)
+	// Unwatch sends UNWATCH on a connection that the session keeps.
+	Unwatch(d *backend.Dedicated)
+	// ReturnConn gives a dedicated connection back. If clean is set, other sessions may use it.
+	ReturnConn(d *backend.Dedicated, clean bool)
+}
+
+// SetPlace sets the place of the transaction. The place p must come from the given snapshot.
+func (tx *Transaction) SetPlace(p router.Place, snapshot *router.Snapshot) {
+	tx.Place, tx.Placed, tx.epoch = p, true, snapshot.Epoch
+}
+
+// All commands of a transaction must be for the same place. If the transaction is already at another place than p,
+// CrossSlot returns the error for a command whose keys are at p. Otherwise, it returns "". If the connection with the
+// watched keys was lost, EXEC will execute nothing, so there is no error either.
+func (tx *Transaction) CrossSlot(p router.Place) string {
+	if !tx.Placed || tx.WatchLost || tx.Place == p {
+		return ""
+	}
+	return resp.TextCrossSlot
+}
+
+// If keys may have moved since the transaction got its place, UpdatePlace determines the place again. It returns false
+// if the keys are no longer at one place, or if this place cannot execute one of the commands. If watched keys may have
+// moved, EXEC will reply as if they had changed, because their old server does not notice later writes.
+func (tx *Transaction) UpdatePlace(s Keys) bool {
+	snapshot := s.Servers().Snapshot()
+	switch {
+	case !tx.Placed || tx.epoch == snapshot.Epoch || tx.WatchLost:
+		return true
+	case tx.Dedicated != nil:
+		tx.updateWatched(s, snapshot)
+		return true
+	}
+	return tx.placeQueued(s, snapshot)
+}
+
+// updateWatched updates the place of a transaction with watched keys. If these keys may have moved, the session stops
+// watching them, and EXEC will reply as if they had changed.
+func (tx *Transaction) updateWatched(s Keys, snapshot *router.Snapshot) {
+	switch {
+	case tx.Asked != nil && !tx.Dedicated.Draining() && !snapshot.HasLeft(tx.At()): // the hash slot now belongs to the node that watches the keys
+		tx.SetPlace(tx.At(), snapshot)
+	case tx.Place.Rerouted || tx.Dedicated.Draining() || snapshot.HasLeft(tx.Place):
+		tx.LoseWatched(s)
+	default: // the watched keys have not moved: otherwise, their connection would already be closed or about to be closed
+		tx.epoch = snapshot.Epoch
+	}
+}
+
+// placeQueued determines the place of the transaction from the keys of the queued commands. It returns false if there
+// is no place that can execute all of them.
+func (tx *Transaction) placeQueued(s Keys, snapshot *router.Snapshot) bool {
+	tx.Placed = false
+	together := true
+	tx.EachServerCommand(func(cmd *command.Command, args [][]byte) {
+		switch p, found, ok := s.PlaceOf(cmd, args); {
+		case ok && !found:
+		case !ok || tx.CrossSlot(p) != "":
+			together = false
+		default:
+			tx.SetPlace(p, snapshot)
+		}
+	})
+	return together
+}
+
+// LoseWatched is called when Ringmain can no longer find out whether the watched keys change. The session stops using
+// the connection on which a server has watched these keys, and EXEC will reply as if they had changed.
+func (tx *Transaction) LoseWatched(s Keys) {
+	d := tx.Dedicated
+	tx.Dedicated, tx.WatchLost = nil, true
+	if tx.Tracks {
+		s.Unwatch(d)
+	} else {
+		s.ReturnConn(d, false)
+	}
+}
+
+// AskedWatch describes the watched keys of a transaction whose WATCH was redirected to another node with an ASK. This
+// other node already has the keys, but does not own their hash slot yet.
+type AskedWatch struct {
+	Server int32    // the index of this node
+	Keys   [][]byte // the watched keys
+}
+
+// At returns the place that executes the transaction. This is tx.Place, unless an ASK redirect sent the WATCH to
+// another node.
+func (tx *Transaction) At() router.Place {
+	p := tx.Place
+	if tx.Asked != nil {
+		p.Server = tx.Asked.Server
+	}
+	return p
+}
+
+// MayMissKey reports whether the node that would execute the transaction possibly still lacks a key. This can only
+// happen after an ASK redirect, while keys are moving to this node. If the transaction has several keys, the node
+// itself checks that it has all of them. If it has a single key, the node does not check this, and would execute the
+// transaction as if the key did not exist. But if the single key is watched, it has certainly arrived, because its old
+// node has redirected the WATCH.
+func (tx *Transaction) MayMissKey() bool {
+	if tx.Asked == nil || tx.Place.Server == tx.Asked.Server { // no ASK, or the node now owns the hash slot and has all keys
+		return false
+	}
+	var first []byte
+	several := false
+	tx.EachServerCommand(func(cmd *command.Command, args [][]byte) {
+		keys := cmd.KeyPositions(args)
+		for i, ok := keys.Next(); ok; i, ok = keys.Next() {
+			if first == nil {
+				first = slices.Clone(args[i])
+			}
+			several = several || !bytes.Equal(first, args[i])
+		}
+	})
+	return first != nil && !several && !slices.ContainsFunc(tx.Asked.Keys, func(key []byte) bool { return bytes.Equal(key, first) })
+}

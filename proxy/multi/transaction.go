@@ -1,0 +1,123 @@
+// Package multi has the transactions of clients: the queued commands, their place, the watched keys, and the replies to EXEC.
+//
+// Everything in this package belongs to the event loop of its session.
+package multi
+
+import (
+	"slices"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/proxy/local"
+	"ringmain/proxy/quorumkeys"
+	"ringmain/proxy/scripts"
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+// Edit returns the reply for the client. reply is the complete reply of the server, and is only valid during the call. The
+// result can be a part of reply.
+type Edit func(reply []byte) []byte
+
+// Transaction has the state of a client's transaction. It exists from the client's MULTI or first WATCH until EXEC. On
+// EXEC, Ringmain sends all queued commands in one piece, so that no commands of other clients come between them on a
+// shared connection. The session only needs a dedicated connection if it watches keys, or if the transaction is large.
+type Transaction struct {
+	InMulti bool // the client has sent MULTI, so its commands are queued
+	Aborted bool // a command was refused, so EXEC will fail
+	// FirstKey is a copy of the first key that was watched or queued; nil if there is none. Mixed is set if a later key had
+	// another hash tag, and Refused if strict_keys forbids this, so that EXEC will fail with CROSSSLOT.
+	FirstKey       []byte
+	Mixed, Refused bool
+	// Dedicated is the connection on which a server watches keys for the client, or nil. During EXEC, it can also be the
+	// dedicated connection for a large transaction without watched keys. If Tracks is set, the session
+	// also uses this connection for CLIENT TRACKING, and keeps it after the transaction.
+	Dedicated   *backend.Dedicated
+	Tracks      bool
+	LockWatch   *quorumkeys.LockWatch // set if the client watches a lock; it cannot watch other keys at the same time
+	QuorumKeys  *quorumkeys.Pattern   // if the transaction is a single command on quorum keys: the pattern that these keys match
+	ConnChanged bool                  // the client has changed the protocol or database of the dedicated connection with HELLO or SELECT
+	WatchLost   bool                  // the connection with the watched keys was lost, so they may have changed
+	Asked       *AskedWatch           // set if an ASK redirect sent the WATCH to another node of a Redis Cluster
+	Placed      bool                  // the fields Place and epoch are set
+	Place       router.Place          // the place of all keys in the transaction
+	epoch       uint64                // the epoch of the snapshot from which the place was read
+	Queued      []Queued
+	Size        int               // roughly how much memory the queued commands take, in bytes
+	Raw         []byte            // the queued requests for the server, one after the other
+	Slow        bool              // a command can take as long as timeouts.slow
+	Writes      bool              // a command can write
+	Scripts     []*scripts.Script // the scripts that the server must have
+	// WritesUndeclared is set if a script may write keys that it does not declare.
+	WritesUndeclared bool
+	// Settings has the servers' settings, if a queued command such as CONFIG GET needs them.
+	Settings *local.Settings
+}
+
+// Queued is a command between MULTI and EXEC.
+type Queued struct {
+	Cmd   *command.Command
+	Args  [][]byte // a copy, if Ringmain answers the command itself; otherwise nil
+	start int      // if the server executes the command, start and end are the position of its request in Transaction.Raw
+	end   int
+	Edit  Edit
+	// Called has a copy of the client's first two arguments, if the request in Transaction.Raw has a guarded script instead.
+	Called [][]byte
+	// Publish is set for PUBLISH and SPUBLISH.
+	Publish  Message
+	deferred *deferredPublish // set if Ringmain publishes the message itself, after EXEC
+}
+
+// Local reports whether Ringmain answers the command itself.
+func (q *Queued) Local() bool { return q.Args != nil }
+
+// Bytes returns roughly how much memory the transaction takes, in bytes. tx may be nil.
+func (tx *Transaction) Bytes() int {
+	if tx == nil {
+		return 0
+	}
+	return tx.Size
+}
+
+// Commands returns the number of queued commands, or -1 if the client has not sent MULTI. tx may be nil.
+func (tx *Transaction) Commands() int {
+	if tx == nil || !tx.InMulti {
+		return -1
+	}
+	return len(tx.Queued)
+}
+
+// EachServerCommand calls do(cmd, args) for each queued command that the server executes, except PUBLISH and SPUBLISH,
+// which have no keys. args is only valid during the call.
+func (tx *Transaction) EachServerCommand(do func(cmd *command.Command, args [][]byte)) {
+	var args [][]byte
+	for i := range tx.Queued {
+		q := &tx.Queued[i]
+		if q.Local() || q.Publish != nil {
+			continue
+		}
+		args = command.ArgumentsOf(args[:0], tx.Request(q))
+		do(q.Cmd, args)
+	}
+}
+
+// Waits reports whether the transaction contains WAIT or WAITAOF.
+func (tx *Transaction) Waits() bool {
+	return slices.ContainsFunc(tx.Queued, func(q Queued) bool { return q.Cmd.Policy == command.WaitReplicas })
+}
+
+// Add adds a command that the server will execute. It copies the request. edit may be nil.
+func (tx *Transaction) Add(cmd *command.Command, r *resp.Request, edit Edit) {
+	start := len(tx.Raw)
+	if r.Raw != nil {
+		tx.Raw = append(tx.Raw, r.Raw...)
+	} else {
+		tx.Raw = resp.AppendCommand(tx.Raw, r.Args...)
+	}
+	tx.Queued = append(tx.Queued, Queued{Cmd: cmd, start: start, end: len(tx.Raw), Edit: edit})
+	tx.Slow = tx.Slow || cmd.Slow
+	tx.Writes = tx.Writes || cmd.MayWrite()
+}
+
+// Request returns the request of a queued command that the server executes.
+func (tx *Transaction) Request(q *Queued) []byte { return tx.Raw[q.start:q.end] }
