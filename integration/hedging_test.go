@@ -3,7 +3,6 @@ package integration
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"ringmain/internal/config"
 )
@@ -11,39 +10,29 @@ import (
 // hedging sends late reads to another replica, too. The timeout of requests is longer than the test may take.
 func hedging(c *config.Config) {
 	p := mainPool(c)
-	p.Hedge = config.Hedge{On: true, After: config.AfterP99, BudgetPercent: 5}
+	p.Hedge = config.Hedge{On: true, After: config.AfterP99, BudgetPercent: 100}
 	p.Timeouts.Request = 20 * config.Second
 	p.Health.Fall = 100 // the replica must stay in use
 }
 
-// expectFastReads reads a key while one of its servers is suspended, until a read was sent to a second server. Every read must
-// return the value.
+// expectFastReads reads a key until a read was late because its server is suspended, and another server has answered it.
+// Every read must return the value.
 //
-// Usually, the read was late because its server is suspended, and the second server has answered it. But on a busy machine,
-// it is possible that a read on the other server is late first. Then the suspended server is the second one, and gets no
-// further reads, because it has a pending one.
+// On a busy machine, a read on the other server can be late first. Then the suspended server gets it as the second server,
+// and gets no further single reads, because it has a pending one. So the reads come in a pipeline, which is long enough that
+// the other server has even more pending reads before it ends.
 func expectFastReads(t *testing.T, proxy *ringmain, w *wire, key string) {
 	t.Helper()
-	late := func(metric string) (n float64) {
-		for name, value := range proxy.series(t) {
-			if strings.HasPrefix(name, metric+"{") {
-				n += value
-			}
+	const won = "ringmain_server_hedged_reads_won_total"
+	before := proxy.total(t, won)
+	eventually(t, "a late read gets its reply from another server", func() bool {
+		reads := int(proxy.pending(t)) + 2
+		w.send(strings.Repeat(array("GET", key), reads))
+		for _, reply := range w.replies(reads) {
+			expect(t, "GET", reply, "$1\r\nv\r\n")
 		}
-		return n
-	}
-	before := late("ringmain_server_hedged_reads_total")
-	slowest := time.Duration(0)
-	eventually(t, "a late read is sent to another server", func() bool {
-		for range 20 {
-			began := time.Now()
-			expect(t, "GET", w.do("GET", key), "$1\r\nv\r\n")
-			slowest = max(slowest, time.Since(began))
-		}
-		return late("ringmain_server_hedged_reads_total") > before
+		return proxy.total(t, won) > before
 	})
-	t.Logf("the slowest read took %v; %v reads were sent twice, and the second server answered %v of them first", slowest,
-		late("ringmain_server_hedged_reads_total"), late("ringmain_server_hedged_reads_won_total"))
 }
 
 func TestLateReadsAreAnsweredByAnotherReplica(t *testing.T) {
@@ -65,10 +54,16 @@ func TestLateReadsAreAnsweredByAnotherReplica(t *testing.T) {
 }
 
 // pending returns the number of requests without a reply.
-func (r *ringmain) pending(t *testing.T) (n float64) {
+func (r *ringmain) pending(t *testing.T) float64 {
+	t.Helper()
+	return r.total(t, "ringmain_server_requests_in_flight")
+}
+
+// total returns the sum of all series of a metric with labels.
+func (r *ringmain) total(t *testing.T, metric string) (n float64) {
 	t.Helper()
 	for name, value := range r.series(t) {
-		if strings.HasPrefix(name, "ringmain_server_requests_in_flight{") {
+		if strings.HasPrefix(name, metric+"{") {
 			n += value
 		}
 	}
