@@ -2,10 +2,13 @@ package integration
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"ringmain/internal/admin"
+	"ringmain/internal/backend"
 	"ringmain/internal/config"
 )
 
@@ -29,12 +32,58 @@ func inFleetOn(q *testQuorum) option {
 	}
 }
 
+// waitsForBusyServers keeps a server that is only slow from counting as down. A server that was killed refuses connections,
+// so Ringmain notices this as soon as before.
+func waitsForBusyServers(c *config.Config) {
+	p := mainPool(c)
+	p.Health.Timeout, p.Timeouts.Request, p.Timeouts.Connect = 10*config.Second, 10*config.Second, 10*config.Second
+}
+
+// usesAllServers waits until no change is under way: all proxies use all servers, and serve all keys.
+func (f *fleet) usesAllServers(t *testing.T) {
+	t.Helper()
+	for _, r := range f.proxies {
+		eventually(t, "all servers are up", func() bool {
+			return !slices.ContainsFunc(r.poolState(t).Servers, func(s admin.ServerState) bool { return s.State != "up" })
+		})
+	}
+	f.serves(t, "all keys are served by their own servers")
+}
+
+// keepsServing writes keys through all proxies for longer than any permit lasts. No command may fail.
+//
+// There is one exception: if the machine stands still, permits expire, and proxies must refuse commands until they have new
+// ones. The commands of the test take the same way as the requests for permits, so they show whether this has happened.
+func (f *fleet) keepsServing(t *testing.T, what string) {
+	t.Helper()
+	const permit, standstill = time.Second, 250 * time.Millisecond
+	var clients []*wire
+	for _, r := range f.proxies {
+		clients = append(clients, dial(t, r.Addr()))
+	}
+	began := time.Now()
+	var stoodStill time.Time
+	for n, previous := 0, began; previous.Sub(began) < 3*permit; n++ {
+		i := n % len(clients)
+		reply := clients[i].do("SET", fmt.Sprint("key", n/len(clients)%fleetKeys), "value")
+		now := time.Now()
+		if now.Sub(previous) > standstill {
+			stoodStill = now
+		}
+		previous = now
+		expired := strings.Contains(reply, backend.ReasonNoPermit) && now.Sub(stoodStill) < 2*permit
+		if reply != "+OK\r\n" && (!expired || torture()) {
+			t.Fatalf("%s: proxy %d answers %q after %v", what, i, reply, now.Sub(began))
+		}
+	}
+}
+
 func TestFleetAgreesOnAQuorum(t *testing.T) {
 	t.Parallel()
 	list, q := startRedis(t, 3), startFleetQuorum(t)
 	f := &fleet{servers: list}
 	join := func(store option) {
-		f.proxies = append(f.proxies, start(t, servers(list...), rerouting(soon), store, withAdminToken))
+		f.proxies = append(f.proxies, start(t, servers(list...), rerouting(soon), waitsForBusyServers, store, withAdminToken))
 	}
 	join(inFleetOn(q))
 	eventually(t, "the log says what to do", func() bool {
@@ -44,21 +93,16 @@ func TestFleetAgreesOnAQuorum(t *testing.T) {
 	join(inFleetOn(q))
 	join(inFleet(nil))
 	f.serves(t, "all keys are served after the quorum was initialised")
-	keepsServing := func(what string) {
-		t.Helper()
-		for end := time.Now().Add(3 * time.Second); time.Now().Before(end); { // longer than any permit
-			f.serves(t, "all keys are served although "+what) // a busy machine may delay a permit
-		}
-	}
+	f.usesAllServers(t)
 	q.servers[0].Kill()
-	keepsServing("a server of the quorum is down")
+	f.keepsServing(t, "a server of the quorum is down")
 	list[0].Kill()
 	f.serves(t, "the keys of a server are rerouted with two of three servers of the quorum")
 	succeed(t, list[0].Restart())
-	eventually(t, "the server is back", func() bool { return f.proxies[2].poolState(t).Servers[0].State == "up" })
+	f.usesAllServers(t)
 
 	succeed(t, q.servers[1].Stop())
-	keepsServing("a majority of the quorum is down")
+	f.keepsServing(t, "a majority of the quorum is down")
 	list[1].Kill()
 	eventually(t, "keys are refused, because nobody can decide", func() bool { return refusals(t, f.proxies[2].Addr()) > 0 })
 	succeed(t, q.servers[1].Continue())
