@@ -103,8 +103,9 @@ type Core struct {
 	drained       func()
 	drainReported bool // drained was called
 
-	forbidden []forbidden   // see WhenUnblocked
-	commands  atomic.Uint64 // the number of executed commands; only the loop changes it, and any goroutine may read it
+	retired   []retiredNumbers // see ReleaseNumbers
+	forbidden []forbidden      // see WhenUnblocked
+	commands  atomic.Uint64    // the number of executed commands; only the loop changes it, and any goroutine may read it
 	stats     Stats
 	families  []*metric.Commands // by commandIndex: the counters for the command's family (see Families)
 	counts    local.Counts       // the counters that INFO shows

@@ -18,15 +18,17 @@ func (c *Core) AddPool(a *servers.Addition) {
 // makeRoom extends all slices that have an element for each server.
 func (c *Core) makeRoom(a *servers.Addition) {
 	cfg := *c.Config
-	cfg.Backends = append(slices.Clone(cfg.Backends), a.Backends...)
+	reused := min(len(a.Backends), len(cfg.Backends)-a.First)
+	cfg.Backends = slices.Concat(cfg.Backends[:a.First], a.Backends, cfg.Backends[a.First+reused:])
 	if cfg.Readers == nil {
 		cfg.Readers = a.Readers // sessions only check whether this is nil
 	}
 	c.Config = &cfg
-	c.hedging.grow(len(a.Backends))
+	c.hedging.grow(len(a.Backends) - reused)
 	for _, s := range c.sessions {
+		s.written.RecordAgain()
 		if s.tracking != nil {
-			s.tracking.Grow(len(a.Backends))
+			s.tracking.Grow(len(a.Backends) - reused)
 		}
 	}
 }
@@ -41,6 +43,7 @@ func (c *Core) ReplacePool(a *servers.Addition, former []int32, reason string) {
 	for _, s := range c.sessions {
 		move.Apply(&s.written)
 	}
+	c.retireNumbers(former)
 }
 
 // moveSubscriptions is called when clients may have to subscribe on the servers of another pool, or of another version of the
@@ -68,6 +71,7 @@ func (c *Core) moveSubscriptions() {
 func (c *Core) RemovePool(pool router.Scope, numbers []int32, reason string) {
 	c.subscriptions.leave(numbers)
 	c.Servers.RemovePool(pool, numbers, reason)
+	c.retireNumbers(numbers)
 }
 
 // serverChanges implements servers.Observer. It updates subscriptions and tracked keys when servers change.

@@ -11,7 +11,12 @@ import (
 // replaceMain replaces the pool main of newRoutedScene by a version with other servers.
 func (f *poolScene) replaceMain(names ...string) {
 	f.Helper()
-	first := len(f.core.Backends)
+	f.replaceMainAt(len(f.core.Backends), []int32{0}, names...)
+}
+
+// replaceMainAt is like replaceMain. first is the number of the first new server, and former has the numbers of the present ones.
+func (f *poolScene) replaceMainAt(first int, former []int32, names ...string) {
+	f.Helper()
 	a := &servers.Addition{First: first, Primaries: len(names)}
 	pool := router.Pool{Name: "main", HashTag: "{}"}
 	for i, name := range names {
@@ -25,7 +30,7 @@ func (f *poolScene) replaceMain(names ...string) {
 	if a.Pool, err = f.core.Servers.Snapshot().Prepare(pool, first); err != nil {
 		f.Fatal(err)
 	}
-	f.core.ReplacePool(a, []int32{0}, "is no longer in use")
+	f.core.ReplacePool(a, former, "is no longer in use")
 }
 
 func TestReplacedPoolForgetsItsSubscriptions(t *testing.T) {

@@ -3,8 +3,8 @@ package router
 import "slices"
 
 // A reload can add pools to a snapshot, replace them and remove them. The number of a server is its index in
-// Snapshot.Servers. The servers of an added pool get new numbers, so an old number never refers to a server of another
-// pool. The Scope of a pool stays the same when the pool is replaced.
+// Snapshot.Servers. The servers of an added pool get new numbers, or those of pools that were replaced or removed
+// earlier. The Scope of a pool stays the same when the pool is replaced.
 
 // Addition is a pool that is prepared for look-ups, and will be added to a snapshot. It is immutable, and several
 // snapshots can share it.
@@ -18,7 +18,8 @@ type Addition struct {
 func (a *Addition) Scope() Scope { return a.scope }
 
 // Prepare prepares a pool for WithPool. If the snapshot has a pool with this name, the new one replaces it. first is
-// the number for the pool's first server, and must be larger than the numbers of all servers in the snapshot.
+// the number for the pool's first server, and the other servers and server slots get the next numbers. No pool of the
+// snapshot may have any of these numbers, not even the one that is replaced.
 func (s *Snapshot) Prepare(p Pool, first int) (*Addition, error) {
 	alone, err := New(1, []Pool{p}, nil)
 	if err != nil {
@@ -38,10 +39,17 @@ func (s *Snapshot) Prepare(p Pool, first int) (*Addition, error) {
 
 // WithPool returns a copy of the snapshot that also has the prepared pool. If the pool is new, no route leads to it
 // yet. If there are unused numbers between the snapshot's last server and the pool's first server, they are treated
-// like empty server slots.
+// like empty server slots. If the pool gets numbers of a removed pool, the scope of that pool must no longer be used.
 func (s *Snapshot) WithPool(a *Addition) *Snapshot {
 	next := s.next()
-	next.Servers = slices.Concat(s.Servers, make([]Server, int(a.pool.first)-len(s.Servers)), a.servers)
+	next.Servers = make([]Server, max(len(s.Servers), int(a.pool.first)+len(a.servers)))
+	copy(next.Servers, s.Servers)
+	copy(next.Servers[a.pool.first:], a.servers)
+	for i, p := range s.pools {
+		if p.name == "" && p.first < a.pool.first+a.pool.count && a.pool.first < p.first+p.count {
+			next.pools[i] = pool{}
+		}
+	}
 	if int(a.scope) < len(next.pools) {
 		next.pools[a.scope].clearServers(next.Servers)
 		next.pools[a.scope] = a.pool
@@ -53,7 +61,8 @@ func (s *Snapshot) WithPool(a *Addition) *Snapshot {
 }
 
 // WithoutPool returns a copy of the snapshot in which one pool has no servers and no name. scope selects this pool. The
-// caller must first remove all routes to it. Look-ups with this scope still return places on the pool's former servers.
+// caller must first remove all routes to it. Look-ups with this scope still return places on the pool's former servers,
+// until another pool gets their numbers.
 func (s *Snapshot) WithoutPool(scope Scope) *Snapshot {
 	next := s.next()
 	next.Servers = slices.Clone(s.Servers)

@@ -97,3 +97,24 @@ func TestReplacedPoolKeepsItsScope(t *testing.T) {
 		t.Errorf("x:1 is at %v", p)
 	}
 }
+
+func TestPoolGetsTheNumbersOfARemovedPool(t *testing.T) {
+	s := changed(t)
+	scope, _ := s.ScopeOf("x")
+	s, err := s.WithRoutes([]Route{{Pool: "main"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s = s.WithoutPool(scope)
+	a, err := s.Prepare(Pool{Name: "y", Database: 7, Servers: servers("y", 2)}, 5)
+	if err != nil {
+		t.Fatal(err)
+	}
+	next := s.WithPool(a)
+	if len(next.Servers) != len(s.Servers) || next.Servers[6].Name != "y1" || s.Has(6) {
+		t.Errorf("the servers were %v, and are %v", s.Servers, next.Servers)
+	}
+	if next.DatabaseOf(6) != 7 || next.MayHaveKeys(scope, 6) {
+		t.Error("the number still belongs to the removed pool")
+	}
+}

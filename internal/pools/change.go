@@ -17,9 +17,9 @@ import (
 	"ringmain/router"
 )
 
-// A reload can add and remove whole pools. The number of a server is its index in servers.all. If a pool is added, its
-// servers are appended to this list. If a pool is removed, the elements of its servers become empty, and stay in the
-// list. So the servers of all other pools keep their numbers.
+// A reload can add and remove whole pools. The number of a server is its index in servers.all. If a pool is removed, the
+// elements of its servers become empty, and stay in the list. So the servers of all other pools keep their numbers. If a pool
+// is added, its servers get such empty elements or are appended to the list, see freeNumbers.
 
 // Change is a new configuration that Check has accepted. Call Prepare and then Use to apply it.
 type Change struct {
@@ -216,7 +216,8 @@ func (all *Pools) startPool(ctx context.Context, name string, f found, certifica
 	if err != nil {
 		return err
 	}
-	all.health.grow(added.Backends, time.Now())
+	all.free.take(added.First, len(added.Backends))
+	all.health.grow(added.First, added.Backends, time.Now())
 	all.inUse.Store(s)
 	checks := all.health.add(name, cfg, time.Now())
 	var r *reroutingPool
@@ -234,7 +235,6 @@ func (all *Pools) startPool(ctx context.Context, name string, f found, certifica
 // prepare adds a pool of the configuration in force to s. The result has what event loops need to add the pool, too.
 func (all *Pools) prepare(s *servers, name string, f found) (*proxyservers.Addition, error) {
 	cfg := all.cfg().Pools[name]
-	added := &proxyservers.Addition{First: len(s.all), Unserved: cfg.Reroutes()}
 	list, _ := Placement(&config.Config{Pools: map[string]*config.Pool{name: cfg}})
 	all.addSpareSlots(&list[0], cfg)
 	if f.dns != nil && len(f.dns.servers()) > 0 {
@@ -243,6 +243,9 @@ func (all *Pools) prepare(s *servers, name string, f found) (*proxyservers.Addit
 	if cfg.Embedded > 0 {
 		all.locateEmbedded(&list[0])
 	}
+	added := &proxyservers.Addition{Primaries: max(list[0].Slots, len(list[0].Servers)), Unserved: cfg.Reroutes()}
+	added.First = all.free.find(added.Primaries+maxReplicas(cfg), len(s.all))
+	defer s.cut(added.First)()
 	var err error
 	if added.Pool, err = s.snapshot.Prepare(list[0], added.First); err != nil {
 		return nil, err
@@ -254,12 +257,11 @@ func (all *Pools) prepare(s *servers, name string, f found) (*proxyservers.Addit
 	if cfg.ServersCanChange() {
 		s.static[name] = newStaticList(added.Pool.Scope(), cfg)
 	}
-	added.Readers = s.addMembers(added.First, name, cfg)
+	added.Readers = s.addMembers(added.First, added.Primaries, name, cfg)
 	if s.readers == nil {
 		s.readers = added.Readers
 	}
-	added.Primaries = len(s.snapshot.Servers) - added.First
-	added.Preconnect = all.addOptions(s, len(s.snapshot.Servers))
+	added.Preconnect = all.addOptions(s, added.First+added.Primaries)
 	if f.sentinels != nil {
 		s.useSentinels(name, cfg, f.sentinels)
 	}
@@ -286,9 +288,10 @@ func (s *servers) useFound(name string, f found, scope router.Scope) (list *rout
 }
 
 // addMembers appends the servers of a new pool to s.all, and then the replicas of these servers. first is the number of
-// the pool's first server. The result says which servers can execute reads, see proxyservers.Addition.Readers.
-func (s *servers) addMembers(first int, name string, cfg *config.Pool) (readers [][]int32) {
-	own := s.snapshot.Servers[first:]
+// the pool's first server, and primaries is the number of its servers and server slots. The result says which servers can
+// execute reads, see proxyservers.Addition.Readers.
+func (s *servers) addMembers(first, primaries int, name string, cfg *config.Pool) (readers [][]int32) {
+	own := s.snapshot.Servers[first:][:primaries]
 	s.all = append(s.all, own...)
 	byServer := make([][]int32, len(own))
 	for i, server := range own {

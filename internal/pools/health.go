@@ -67,7 +67,7 @@ type poolCheck struct {
 func (all *Pools) buildHealth(s *servers) {
 	all.health = &checker{pools: all, checks: map[string]*poolCheck{}, availability: availability{pools: all}}
 	now := time.Now()
-	all.health.grow(s.options, now)
+	all.health.grow(0, s.options, now)
 	for name, pool := range all.cfg().Pools {
 		w := all.health.add(name, pool, now)
 		all.work = append(all.work, func(ctx context.Context) error { return all.health.run(ctx, w) })
@@ -77,15 +77,16 @@ func (all *Pools) buildHealth(s *servers) {
 // servers returns the servers of all pools.
 func (h *checker) servers() *servers { return h.pools.servers() }
 
-// grow adds states, names and addresses for servers that are appended to servers.all. added has the options of these
-// servers.
-func (h *checker) grow(added []*backend.Options, now time.Time) {
-	h.availability.grow(len(added))
+// grow adds states, names and addresses for servers that are new in servers.all. added has the options of these
+// servers, and first is the index of the first one.
+func (h *checker) grow(first int, added []*backend.Options, now time.Time) {
+	h.availability.grow(first, len(added))
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, opt := range added {
-		h.statuses = append(h.statuses, status{Verdict: health.Verdict{Since: now}})
-		h.names, h.addresses, h.poolNames = append(h.names, opt.Name), append(h.addresses, opt.Address), append(h.poolNames, opt.Pool)
+	for k, opt := range added {
+		i := first + k
+		h.statuses = overwrite(h.statuses, i, status{Verdict: health.Verdict{Since: now}})
+		h.names, h.addresses, h.poolNames = overwrite(h.names, i, opt.Name), overwrite(h.addresses, i, opt.Address), overwrite(h.poolNames, i, opt.Pool)
 	}
 }
 

@@ -22,7 +22,7 @@ func TestPoolsCanBeListedWhileAReloadChangesThem(t *testing.T) {
 		s := all.servers().clone()
 		opt := &backend.Options{Pool: pool, Name: name}
 		s.all, s.options = append(s.all, router.Server{Pool: pool, Name: name}), append(s.options, opt)
-		all.health.grow([]*backend.Options{opt}, time.Now())
+		all.health.grow(len(s.all)-1, []*backend.Options{opt}, time.Now())
 		all.inUse.Store(s)
 	}
 	add("main", "h:1")

@@ -64,6 +64,8 @@ type Pools struct {
 	near       atomic.Pointer[nearCaches]
 	background func(func(context.Context) error)
 	renewed    []*backend.Options // see renewOptions
+	free       freeNumbers
+	connNames  int // how many names nameConns has made
 	health     *checker
 	badges     *badges
 	moved      chan struct{}                // see keysMoved

@@ -124,11 +124,11 @@ func (v *availability) probed(ctx context.Context, i int, o health.Outcome) {
 	}
 }
 
-// grow makes room for more servers.
-func (v *availability) grow(added int) {
+// grow makes room for more servers, from the index first on.
+func (v *availability) grow(first, added int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.servers = append(v.servers, make([]serverAvailability, added)...)
+	v.servers = overwrite(v.servers, first, make([]serverAvailability, added)...)
 }
 
 // setStrict sets whether server i gets commands only while it is up.

@@ -185,8 +185,9 @@ func (r *rerouter) leave(ctx context.Context, next *config.Pool, moved map[poolN
 // proxy is connected. A later version of the pool uses other names, so that connections of the earlier version are closed.
 // nameConns gives the connections such a name. first is the number of the pool's first server.
 func (all *Pools) nameConns(s *servers, first int) {
+	all.connNames++
 	for _, opt := range s.options[first:] {
-		opt.ClientName = topology.NamePrefix + all.incarnation + "." + strconv.Itoa(first)
+		opt.ClientName = topology.NamePrefix + all.incarnation + "." + strconv.Itoa(all.connNames)
 	}
 }
 

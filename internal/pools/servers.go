@@ -22,7 +22,7 @@ import (
 // servers has the servers of all pools, and says which server each key belongs to.
 type servers struct {
 	snapshot *router.Snapshot
-	// all has the servers of the snapshot, and then the replicas that answer reads. If a reload adds a pool, it appends the
+	// all has the servers of the snapshot, and then the replicas that answer reads. If a reload adds a pool, it puts in the
 	// servers of this pool, and then their replicas. If a reload removes a pool, the elements of its servers become empty.
 	all     []router.Server
 	options []*backend.Options // by index in the field all

@@ -63,6 +63,10 @@ func (all *Pools) renewOptions() []*backend.Options {
 	all.renewed = append(all.renewed, all.servers().options[len(all.renewed):]...)
 	list := slices.Clone(all.renewed)
 	for i, old := range list {
+		if old == noServer { // another server may have got the number
+			old = all.servers().options[i]
+			list[i] = old
+		}
 		if all.cfg().Pools[old.Pool] == nil {
 			continue // the pool was removed
 		}
@@ -76,7 +80,7 @@ func (all *Pools) renewOptions() []*backend.Options {
 	return list
 }
 
-// noServer is in the lists of options for all servers that were removed. The numbers of these servers are not used again.
+// noServer is in the lists of options for all servers that were removed.
 var noServer = &backend.Options{Facts: &backend.Facts{}, Fence: &backend.Fence{}}
 
 // dropOptions frees the options of removed servers, except for those that event loops still use.

@@ -266,6 +266,7 @@ func (all *Pools) useNodes(ctx context.Context, pool string, nodes []config.Node
 // Use makes all event loops use another configuration. It must not be called concurrently. After this call, the caller must
 // call Reconfigure. When the clients of all removed listeners are disconnected, the caller must also call RemoveUnused.
 func (all *Pools) Use(ctx context.Context, c *Change) {
+	all.collectNumbers(ctx)
 	before, next := all.cfg(), c.next
 	defer all.showBadge(ctx, c)()
 	if follow.PlacementOf(before) != follow.PlacementOf(next) {

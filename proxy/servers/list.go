@@ -39,7 +39,7 @@ func (s *Set) drain(list []int32, drained func()) {
 // PendingKills returns the pending kills for present and former servers. A pending kill is a connection that Ringmain
 // has closed, although the server may still execute commands from this connection.
 func (s *Set) PendingKills() (list []backend.PendingKill) {
-	for _, server := range s.servers {
+	for _, server := range s.neighbours {
 		list = append(list, server.PendingKills()...)
 	}
 	return list

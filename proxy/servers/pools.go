@@ -1,6 +1,8 @@
 package servers
 
 import (
+	"slices"
+
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
 	"ringmain/router"
@@ -11,7 +13,8 @@ type Addition struct {
 	Pool *router.Addition
 	// List is the pool's list of servers, or nil if Pool has it already.
 	List *router.Listing
-	// First is the number of the pool's first server.
+	// First is the number of the pool's first server. The pool's numbers are new, or all loops have released them (see
+	// proxy.Core.ReleaseNumbers).
 	First int
 	// Backends has the settings of the pool's servers and server slots, followed by the settings of its replicas.
 	// Primaries is the number of servers and server slots in Backends.
@@ -31,13 +34,14 @@ func (s *Set) AddPool(loop ioloop.Loop, a *Addition) {
 	if a.List != nil {
 		s.snapshot = s.snapshot.WithListing(a.Pool.Scope(), a.List)
 	}
-	s.connect(loop, a.Backends, a.Primaries)
+	s.connect(loop, a.First, a.Backends, a.Primaries)
 	if a.Unserved {
 		s.holdUnserved(a.First, a.Primaries)
 	}
 	if s.readers != nil || a.Readers != nil {
 		all := make([][]int32, len(s.snapshot.Servers))
 		copy(all, s.readers)
+		clear(all[a.First:min(a.First+len(a.Backends), len(all))])
 		copy(all[a.First:], a.Readers)
 		s.readers = all
 	}
@@ -75,9 +79,8 @@ func (s *Set) RemovePool(pool router.Scope, numbers []int32, reason string) {
 	s.retire(numbers, reason)
 }
 
-// retire closes the connections of servers that have left for good. The numbers of these servers are not used again, so
-// each change of a pool would take more memory. Most of the numbers are for server slots that were never used. retire
-// replaces these servers by a single one.
+// retire closes the connections of servers that have left for good. They stay in the set until other servers get their
+// numbers. Most of the numbers are for server slots that were never used. retire replaces these servers by a single one.
 func (s *Set) retire(numbers []int32, reason string) {
 	for _, i := range numbers {
 		server := s.servers[i]
@@ -91,4 +94,5 @@ func (s *Set) retire(numbers []int32, reason string) {
 		}
 		s.servers[i] = s.unused
 	}
+	s.neighbours = slices.Concat(s.servers, s.withKills)
 }

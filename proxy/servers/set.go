@@ -31,6 +31,9 @@ type Set struct {
 	moving map[router.Scope]*backend.Server
 	unused *backend.Server  // see retire; nil until needed
 	latest backend.Exchange // see Latest
+	// withKills has the former servers that have pending kills, but no number any more. neighbours has these and all
+	// servers with a number, see backend.Server.ShareKills.
+	withKills, neighbours []*backend.Server
 	// switches counts how often a server's shared connection was replaced, see Switches.
 	switches uint32
 }
@@ -75,7 +78,7 @@ type Options struct {
 // Open initialises the set and connects to the servers. It must be called on the loop.
 func (s *Set) Open(loop ioloop.Loop, opt *Options) {
 	*s = Set{snapshot: opt.Snapshot, readers: slices.Clone(opt.Readers), missed: map[int32]*missed{}, moving: map[router.Scope]*backend.Server{}, recorded: opt.Recorded, observer: opt.Observer}
-	s.connect(loop, opt.Backends, len(opt.Snapshot.Servers))
+	s.connect(loop, 0, opt.Backends, len(opt.Snapshot.Servers))
 	for _, server := range opt.Unserved {
 		s.TakeOut(int(server), notInUseYet)
 	}
@@ -83,18 +86,24 @@ func (s *Set) Open(loop ioloop.Loop, opt *Options) {
 }
 
 // connect adds servers to the set. The first elements of backends are servers in the snapshot, and primaries is their
-// number. All other elements are replicas.
-func (s *Set) connect(loop ioloop.Loop, backends []*backend.Options, primaries int) {
+// number. All other elements are replicas. The servers get the numbers from first on.
+func (s *Set) connect(loop ioloop.Loop, first int, backends []*backend.Options, primaries int) {
+	added := max(0, first+len(backends)-len(s.servers))
+	s.servers, s.replicas = append(s.servers, make([]*backend.Server, added)...), append(s.replicas, make([]bool, added)...)
 	for i, b := range backends {
 		server, isReplica := backend.NewServer(loop, b), i >= primaries
 		server.Report(&s.latest)
 		server.CountSwitches(&s.switches)
-		server.ShareKills(&s.servers)
+		server.ShareKills(&s.neighbours)
 		if isReplica {
 			server.SetDown(unprovenReplica)
 		}
-		s.servers, s.replicas = append(s.servers, server), append(s.replicas, isReplica)
+		if former := s.servers[first+i]; former != nil && len(former.PendingKills()) > 0 {
+			s.withKills = append(s.withKills, former)
+		}
+		s.servers[first+i], s.replicas[first+i] = server, isReplica
 	}
+	s.neighbours = slices.Concat(s.servers, s.withKills)
 }
 
 // preconnect opens a shared connection to each of these places.
@@ -106,7 +115,7 @@ func (s *Set) preconnect(places []router.Place) {
 
 // Close closes all connections. Pending requests fail.
 func (s *Set) Close() {
-	for _, n := range s.servers {
+	for _, n := range s.neighbours {
 		n.Close()
 	}
 }

@@ -7,6 +7,7 @@ package unlisted
 import (
 	"bytes"
 	"maps"
+	"slices"
 	"time"
 
 	"ringmain/internal/backend"
@@ -61,6 +62,11 @@ type Answers struct{ byKey map[Key]*Answer }
 
 // Len returns the number of answers.
 func (a *Answers) Len() int { return len(a.byKey) }
+
+// Forget deletes the answers from the pools whose first server has one of these numbers.
+func (a *Answers) Forget(numbers []int32) {
+	maps.DeleteFunc(a.byKey, func(key Key, _ *Answer) bool { return slices.Contains(numbers, key.Pool) })
+}
 
 // Find returns the answer about a command, or nil if a server must be asked. now is the loop's Elapsed.
 func (a *Answers) Find(key Key, now time.Duration) *Answer {

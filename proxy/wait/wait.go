@@ -73,7 +73,7 @@ func (c *Command) Conclude(reply []byte) []byte {
 	}
 	lost := c.writes.beyond(asked...)
 	if lost || replicas > 0 {
-		c.writes.recordedServers = 0
+		c.writes.recordedServers, c.writes.unreported = 0, false
 	}
 	if lost {
 		return replication.AtMost(reply, 0)

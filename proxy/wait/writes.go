@@ -15,7 +15,11 @@ type Writes struct {
 	// reported the earlier ones as replicated or lost. recordedServers has the servers of these writes.
 	processes       []string
 	recordedServers uint64
+	unreported      bool // there was a write since that WAIT
 }
+
+// RecordAgain makes Record necessary for the next write to each server. Call it when numbers can stand for other servers.
+func (w *Writes) RecordAgain() { w.recordedServers = 0 }
 
 // Any reports whether the client has ever written.
 func (w *Writes) Any() bool { return w.writtenServers != 0 }
@@ -31,8 +35,8 @@ func (w *Writes) Record(server int32, conn *backend.Conn, facts *backend.Facts) 
 	if conn.Refusal() != nil {
 		return
 	}
-	if w.recordedServers == 0 {
-		w.processes = w.processes[:0]
+	if !w.unreported {
+		w.processes, w.unreported = w.processes[:0], true
 	}
 	w.recordedServers |= serverBit(server)
 	process := conn.RunID()
@@ -89,7 +93,7 @@ func NewMove(set *servers.Set, a *servers.Addition, former []int32) Move {
 	for i := range snapshot.Servers {
 		switch number := int32(i); {
 		case !snapshot.Has(number):
-		case i < a.First:
+		case i < a.First || i >= a.First+a.Primaries:
 			others |= serverBit(number)
 		default:
 			all |= serverBit(number)
