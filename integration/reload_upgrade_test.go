@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -180,11 +181,15 @@ func TestClientsWorkDuringReloadsAndUpgrades(t *testing.T) {
 		now = now.changed(t, rng, redis, step+1)
 		apply()
 		load.password.Store(&now.passwords[0])
-		// The upgrades are spread evenly over the reloads.
-		if due := float64(step+1) / float64(reloads); upgraded < upgrades && due*float64(upgrades) >= float64(upgraded+1) {
+		// The upgrades are spread evenly over the first half of the reloads, so that the last process does the other half.
+		if due := 2 * float64(step+1) / float64(reloads); upgraded < upgrades && due*float64(upgrades) >= float64(upgraded+1) {
 			upgraded++
 			u.upgrade(t)
 		}
+	}
+	for _, hash := range []string{"murmur", "crc32a", "murmur", "crc32a"} { // the later versions get the server numbers of the earlier ones
+		now.settings = "    hash: " + hash + "\n"
+		apply()
 	}
 	load.stop()
 	pipelines, connections := load.counts()
@@ -197,6 +202,53 @@ func TestClientsWorkDuringReloadsAndUpgrades(t *testing.T) {
 		return u.metric(t, "process_open_fds") <= files+servers && u.metric(t, "go_goroutines") <= goroutines+servers
 	})
 	expectMemoryBack(t, u.pid, memory)
+	u.expectReloadsLeakNothing(t, now.String(), redis[0].Addr())
+}
+
+// expectReloadsLeakNothing makes the process replace, add and remove pools again and again. Afterwards, it must use no more
+// files, goroutines and heap than after the first few of these reloads. text is its configuration, and must end with the pool
+// main. The other pools use databases of the server at this address.
+func (u *upgradable) expectReloadsLeakNothing(t *testing.T, text, address string) {
+	t.Helper()
+	const pools, spare, spareHeap = 12, 8, 4 << 20
+	reloadTimes := func(n int) {
+		for step := range n {
+			more, routes := "", "routes: [{pool: main}"
+			for i := range pools {
+				name := fmt.Sprint("replaced", i)
+				if i%2 == 1 {
+					name = fmt.Sprint("added", i, "-", step%2)
+				}
+				more += fmt.Sprintf("  %s: {database: %d, hash: %s, nodes: ['%s']}\n", name, 1+i, []string{"md5", "murmur"}[step%2], address)
+				routes += fmt.Sprintf(", {prefix: '%s:', pool: %s}", name, name)
+			}
+			u.write(t, text+more+routes+"]\n")
+			succeed(t, u.operate(t, "reload"))
+		}
+	}
+	reloadTimes(4)
+	files, goroutines, heap := u.metric(t, "process_open_fds"), u.metric(t, "go_goroutines"), u.liveHeap(t)
+	reloadTimes(16)
+	eventually(t, fmt.Sprintf("%.0f files and %.0f goroutines are used, as before the reloads", files, goroutines), func() bool {
+		return u.metric(t, "process_open_fds") <= files+spare && u.metric(t, "go_goroutines") <= goroutines+spare
+	})
+	after := u.liveHeap(t)
+	t.Logf("live heap: %.0f KiB before the reloads, %.0f KiB after them", heap/1024, after/1024)
+	if after > heap+spareHeap {
+		t.Error("reloads leak memory")
+	}
+}
+
+// liveHeap returns the lowest size of the heap that one of the next garbage collections leaves, in bytes. The requests for
+// metrics make the garbage that causes these collections.
+func (u *upgradable) liveHeap(t *testing.T) float64 {
+	t.Helper()
+	const collections = "go_gc_duration_seconds_count"
+	lowest := math.Inf(1)
+	for end := u.metric(t, collections) + 4; u.metric(t, collections) < end; {
+		lowest = min(lowest, u.metric(t, "go_memstats_next_gc_bytes")/2) // the next collection begins when the heap has doubled
+	}
+	return lowest
 }
 
 // An upgrade must not return keys to a pool that reroutes and still has their old values.
