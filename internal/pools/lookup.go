@@ -20,7 +20,7 @@ import (
 	"ringmain/router"
 )
 
-// Package quorums looks for ordinary keys that clients took as locks before these keys moved to a quorum.
+// This file lets package quorums find ordinary keys that clients took as locks before these keys moved to a quorum.
 
 // PTTL implements quorums.Pools.
 func (all *Pools) PTTL(loop ioloop.Loop, key []byte, done func(ms int64, err error)) {
