@@ -16,7 +16,7 @@ func metricsOfRingmain(t *testing.T) map[string][]string {
 	t.Helper()
 	all := map[string][]string{"ringmain_build_info": {"version", "goversion"}, "up": {}}
 	label := regexp.MustCompile(`(\w+)="`)
-	for line := range strings.Lines(read(t, root, "admin", "testdata", "metrics.txt")) {
+	for line := range strings.Lines(read(t, root, "internal", "admin", "testdata", "metrics.txt")) {
 		if name := regexp.MustCompile(`^\w+`).FindString(line); name != "" {
 			for _, found := range label.FindAllStringSubmatch(line, -1) {
 				all[name] = append(all[name], found[1])

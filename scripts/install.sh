@@ -55,7 +55,7 @@ put 755 "$to/bin/ringmain" <"$program"
 for file in README.md CHANGELOG.md LICENSE config.yaml docs/*.md docs/examples/* bench/results/{comparison.md,comparison.svg,quorum.md} \
   $(find deploy/{compose,fleet,grafana,kubernetes,prometheus} -type f); do
   case $file in
-    *.md) sed -E 's/\[([^]]*)\]\(([^():]*DESIGN|ARCHITECTURE|CONTRIBUTING)\.md(#[^)]*)?\)/\1/g' "$file" ;;
+    *.md) sed -E 's/\[([^]]*)\]\(([^():]*DESIGN|ARCHITECTURE|GLOSSARY|CONTRIBUTING)\.md(#[^)]*)?\)/\1/g' "$file" ;;
     *) cat "$file" ;;
   esac | put 644 "$doc/$file"
 done
