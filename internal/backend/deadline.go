@@ -86,8 +86,11 @@ func (d *deadlines) setTimer(at time.Duration) {
 // added is called for each new request. deadline is a time on the connection's clock.
 func (d *deadlines) added(deadline time.Duration) {
 	at := d.loopTime(deadline)
-	if d.timer == nil || at < d.at { // otherwise, the timer fires early enough for this request
-		d.setTimer(min(at, d.c.silentAt()))
+	if d.timer != nil && d.at <= min(at, d.clockRead+d.c.server.opt.Request/silentPart) {
+		return // the timer fires early enough for this request, and to notice silence
+	}
+	if at = min(at, d.c.silentAt()); d.timer == nil || at < d.at {
+		d.setTimer(at)
 	}
 }
 

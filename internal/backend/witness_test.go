@@ -46,6 +46,19 @@ func TestServerThatHangsDelaysAWriteByAQuarterOfItsTimeout(t *testing.T) {
 	l.expect(1, lateWrite+orLater)
 }
 
+// The timer of an idle connection is set for its next PING, which is due shortly before the write's deadline.
+func TestWitnessConnectsEarlyOnAConnectionThatWasIdle(t *testing.T) {
+	l := newTestLoop(t)
+	c := l.server.Conn(2, 0)
+	l.ready(7, "r1")
+	l.advance(idlePing - 900*time.Millisecond)
+	l.write(c, 1)
+	l.advance(250 * time.Millisecond)
+	if len(l.witnessDials) != 1 {
+		t.Errorf("%d witnesses have dialled", len(l.witnessDials))
+	}
+}
+
 func TestErrorSaysThatAWriteMayStillBeExecutedIfTheKillIsNotConfirmed(t *testing.T) {
 	for name, answer := range map[string]func(*testLoop){
 		"no connection":    (*testLoop).refuseWitness,
