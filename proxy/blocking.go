@@ -36,7 +36,7 @@ func (s *Session) runBlocking(p router.Place, cmd *command.Command, r *resp.Requ
 	}
 	s.tracking.SendCaching(d.Conn())
 	s.suspend()
-	s.inBlockingCommand = true
+	s.waits.add(inBlockingCommand)
 	receiver := &dedicatedRequest{s: s, conn: d, keep: tracks}
 	if p.HashSlot != 0 {
 		receiver.blocking = s.blockingRequest(p, cmd, r.Args, request)

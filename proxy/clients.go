@@ -143,7 +143,7 @@ func (s *Session) flags() string {
 		letter string
 		set    bool
 	}{
-		{"O", s.monitoring}, {"P", s.client.Subscribed}, {"x", s.inMulti()}, {"b", s.inClientPause || s.inBlockingCommand}, {"t", s.tracking != nil},
+		{"O", s.monitoring}, {"P", s.client.Subscribed}, {"x", s.inMulti()}, {"b", s.waits.has(inClientPause | inBlockingCommand)}, {"t", s.tracking != nil},
 		{"B", s.tracking != nil && s.client.Tracking.Broadcast}, {"c", s.closing}, {"U", strings.HasPrefix(s.conn.LocalAddr(), "unix:")},
 	} {
 		if f.set {

@@ -132,7 +132,8 @@ func (s *Session) executeAgain(r *blockingRequest) {
 		r.release()
 		return // not expected: the request was valid before
 	}
-	s.suspended, s.cluster.blocking = false, r
+	s.waits.remove(forReply)
+	s.cluster.blocking = r
 	if r.caching {
 		s.client.Tracking.Caching = true
 	}
@@ -142,9 +143,10 @@ func (s *Session) executeAgain(r *blockingRequest) {
 	}
 	switch {
 	case !done: // no dedicated connection is free yet
-		s.suspended, r.ask = true, -1 // by the next attempt, the ASK is perhaps out of date
+		s.suspend()
+		r.ask = -1 // by the next attempt, the ASK is perhaps out of date
 		s.core.loop.After(redirect.MinPause, func() { s.executeAgain(r) })
-	case !s.suspended: // the command has failed
+	case !s.waits.has(forReply): // the command has failed
 		r.release()
 		s.resume()
 	}

@@ -61,7 +61,7 @@ func (s *Session) readStreamEnds(p router.Place, cmd *command.Command, request *
 	args, seq := command.ArgumentsOf(nil, r.text), s.openSlot(size)
 	s.ensureConns() // endBlocking needs them
 	s.suspend()
-	s.inBlockingCommand = true
+	s.waits.add(inBlockingCommand)
 	b := &batch{s: s, at: p, cmd: xrevrange}
 	b.request = func(i int) []byte {
 		return resp.AppendCommand(nil, "XREVRANGE", string(args[ids[i]-streams]), "+", "-", "COUNT", "1")

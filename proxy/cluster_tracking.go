@@ -26,7 +26,7 @@ func (s *Session) dropCached() {
 		return
 	}
 	s.push(tracking.InvalidateAll)
-	if !s.replies.empty() && !s.inBlockingCommand && !s.gone { // do not wait for a blocking command: it can take forever, and clients do not cache its reply
+	if !s.replies.empty() && !s.waits.has(inBlockingCommand) && !s.gone { // do not wait for a blocking command: it can take forever, and clients do not cache its reply
 		muted := s.noReply
 		s.noReply = false // CLIENT REPLY concerns replies, but not pushes
 		s.replyInOrder(tracking.InvalidateAll)

@@ -43,10 +43,10 @@ func TestClosedSessionNoLongerWaitsForDedicatedConnection(t *testing.T) {
 	f.sends("BLPOP k 0\r\n")
 	f.s.Closed(nil)
 	f.client.resumed = false
-	f.s.waitsForWritable = true // a call of Writable would reset it
+	f.s.waits.add(forWritable) // a call of Writable would reset it
 	f.acceptDedicated()
 	f.newestSends("*-1\r\n") // a dedicated connection becomes free
-	if !f.s.waitsForWritable {
+	if !f.s.waits.has(forWritable) {
 		t.Error("the session still waits for a connection")
 	}
 }

@@ -261,7 +261,7 @@ func isReserved(key []byte) bool {
 func (s *Session) answerLocally(cmd *command.Command, args [][]byte) (done bool) {
 	if (local.ChangesProtocol(cmd) || s.changesTenant(cmd)) && !s.replies.empty() {
 		// The command must wait until the pending replies are sent, because these need the current protocol and key_prefix.
-		s.waitsForReplies = true
+		s.waits.add(forAllReplies)
 		return false
 	}
 	if cmd.ID() == resetID {

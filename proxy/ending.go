@@ -34,11 +34,11 @@ const drainRetry = 100 * time.Millisecond
 // unblockForDrain ends the client's blocking command as if it had timed out. It repeats this until the command has
 // ended, because the command may not have reached the server yet.
 func (s *Session) unblockForDrain() {
-	if s.gone || !s.inBlockingCommand {
+	if s.gone || !s.waits.has(inBlockingCommand) {
 		return
 	}
 	s.endBlocking("TIMEOUT", func(found int64) {
-		if found == cannotUnblock && s.inBlockingCommand && !s.gone { // the server cannot end the command, so do not wait for its reply
+		if found == cannotUnblock && s.waits.has(inBlockingCommand) && !s.gone { // the server cannot end the command, so do not wait for its reply
 			s.disconnectBlocked()
 		}
 	})
@@ -66,7 +66,7 @@ func (c *Core) closeIdle() {
 	c.idleTimer = nil
 	now, limit := c.loop.Elapsed(), c.records.ClientIdle()
 	for _, s := range c.sessions {
-		if limit > 0 && !s.gone && !s.closing && !s.inputPaused && !s.client.Subscribed && !s.monitoring && s.replies.empty() && s.conn.Buffered() == 0 && now-s.lastInput >= limit {
+		if limit > 0 && !s.gone && !s.closing && !s.waits.has(inputPaused) && !s.client.Subscribed && !s.monitoring && s.replies.empty() && s.conn.Buffered() == 0 && now-s.lastInput >= limit {
 			c.Log.Debug("idle client closed (timeouts.client_idle)", "client", s.conn.RemoteAddr(), "id", s.client.ID)
 			c.stats.Cut[metric.CutIdle]++
 			s.end()

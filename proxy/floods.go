@@ -41,7 +41,7 @@ func (s *Session) noteStreak(caughtUp bool, commands int) {
 			peers.othersActiveAt.Store(s.core.loop.Now().UnixNano())
 		}
 	}
-	if s.streak == 0 && !s.inputPaused {
+	if s.streak == 0 && !s.waits.has(inputPaused) {
 		return
 	}
 	before := s.streak

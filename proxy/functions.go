@@ -73,7 +73,9 @@ const librariesFor = time.Second
 func (s *Session) librariesReady(cmd *command.Command, args [][]byte) bool {
 	c := s.core
 	if l := s.libraries; l != nil && bytes.Equal(l.name, args[1]) && (!l.ended || c.loop.Elapsed() < l.expires) {
-		s.waitsForWritable = s.waitsForWritable || !l.ended
+		if !l.ended {
+			s.waits.add(forWritable)
+		}
 		return l.ended
 	}
 	s.libraries = nil
@@ -96,7 +98,7 @@ func (s *Session) librariesReady(cmd *command.Command, args [][]byte) bool {
 	s.libraries = l
 	s.connTo(keys.place).Send(l, 0, requestLibraries, false, cmd.Slow)
 	if !l.ended {
-		s.waitsForWritable = true
+		s.waits.add(forWritable)
 		l.then = func() {
 			l.expires = c.loop.Elapsed() + librariesFor
 			s.Writable()

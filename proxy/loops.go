@@ -118,7 +118,7 @@ const errLoopQuery = "-ERR an event loop is too busy to answer; try again\r\n"
 func queryLoops[T any](s *Session, question func(*Core) T, done func(seq uint64, answers []T, lost bool)) (sent bool) {
 	c := s.core
 	if c.querying {
-		s.waitsForWritable = true
+		s.waits.add(forWritable)
 		c.queryWaiters = append(c.queryWaiters, s)
 		return false
 	}

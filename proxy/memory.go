@@ -257,7 +257,7 @@ type traffic struct {
 // expected size of its pending replies, must together stay below half of limits.client_output. If memory is short, this
 // limit is lower.
 func (s *Session) windowOpen() bool {
-	if s.waitsForReplies && !s.replies.empty() || s.streak >= floodStreak && !s.mayFlood() {
+	if s.waits.has(forAllReplies) && !s.replies.empty() || s.streak >= floodStreak && !s.mayFlood() {
 		return false
 	}
 	room := s.core.Limits.ClientOutput / 2

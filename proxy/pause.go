@@ -29,7 +29,7 @@ func (s *Session) paused(cmd *command.Command) bool {
 	if s.monitoring || !s.core.paused.Holds(s.host(), s.replicated(cmd)) {
 		return false
 	}
-	s.waitsForWritable, s.inClientPause = true, true
+	s.waits.add(forWritable | inClientPause)
 	return true
 }
 
@@ -41,6 +41,6 @@ func (s *Session) replicated(cmd *command.Command) bool {
 
 // Unpause implements pause.Session.
 func (h *host) Unpause() {
-	h.inClientPause = false
+	h.waits.remove(inClientPause)
 	h.session().Writable()
 }

@@ -59,7 +59,7 @@ func (s *Session) maySwitch(p router.Place) bool {
 	case s.replies.empty():
 		s.switches = s.core.Servers.Switches()
 	case s.core.Servers.Server(p.Server).Switching():
-		s.waitsForReplies = true
+		s.waits.add(forAllReplies)
 		return false
 	}
 	return true

@@ -52,7 +52,7 @@ func TestExecutorCanReplyImmediately(t *testing.T) {
 		t.Fatalf("the session has not processed %q", left)
 	}
 	sc.gets("+OK\r\n:1\r\n+OK\r\n+PONG\r\n")
-	if sc.s.quorumRequests.Any() || sc.s.suspended {
+	if sc.s.quorumRequests.Any() || sc.s.waits.has(forReply) {
 		t.Error("the session is suspended without a pending reply")
 	}
 }
@@ -301,7 +301,7 @@ func TestWaitForLockSuspendsClient(t *testing.T) {
 	}
 	sc.sends(left)
 	sc.gets("+PONG\r\n")
-	if sc.s.inBlockingCommand {
+	if sc.s.waits.has(inBlockingCommand) {
 		t.Error("the client still counts as blocked")
 	}
 }

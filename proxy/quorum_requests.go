@@ -143,7 +143,7 @@ func (s *Session) submitQuorum(q *quorumkeys.Request, quorumKeys *QuorumKeys, ca
 	s.replies.at(seq).ownError = true
 	if blocks || quorumKeys.Kind == KindLock {
 		s.suspend()
-		s.inBlockingCommand = blocks
+		s.waits.set(inBlockingCommand, blocks)
 	}
 	q.Submit(s.host(), &s.quorumRequests, quorumKeys.Executor, call, seq)
 }

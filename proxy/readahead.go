@@ -63,7 +63,7 @@ type slowReader struct {
 
 // blockedByOutput reports whether the session waits for its client to read replies, and for nothing else.
 func (s *Session) blockedByOutput() bool {
-	return s.inputPaused && !s.waitsForWritable && !s.gone && !s.closing && s.replies.empty() && s.conn.Buffered() > ioloop.LowWater
+	return s.waits.has(inputPaused) && !s.waits.has(forWritable) && !s.gone && !s.closing && s.replies.empty() && s.conn.Buffered() > ioloop.LowWater
 }
 
 // watchSlowReader adds the session to the slow readers if the session waits for its client to read replies. The loop
@@ -110,14 +110,14 @@ func (r *slowReader) check(now time.Duration) (again bool) {
 	if delivered := s.delivered(); delivered != r.delivered {
 		r.delivered, r.deliveredAt = delivered, now
 	}
-	s.stuck = !s.gone && s.inputPaused && now-r.deliveredAt >= stuckAfter
+	s.stuck = !s.gone && s.waits.has(inputPaused) && now-r.deliveredAt >= stuckAfter
 	if s.hasPriority && r.priorityEnds(now) {
 		s.endPriority()
 	}
 	if s.stuck {
 		s.readFromStuck()
 	}
-	if s.gone || !s.inputPaused && !s.hasPriority {
+	if s.gone || !s.waits.has(inputPaused) && !s.hasPriority {
 		s.slowReader, s.stuck = false, false
 		return false
 	}
@@ -128,7 +128,7 @@ func (r *slowReader) check(now time.Duration) (again bool) {
 // neither read nor sent anything for priorityIdle.
 func (r *slowReader) priorityEnds(now time.Duration) bool {
 	s := r.s
-	return s.gone || !s.inputPaused && s.memoryHeld() <= s.core.room || now-max(r.deliveredAt, s.lastInput, s.prioritySince) >= priorityIdle
+	return s.gone || !s.waits.has(inputPaused) && s.memoryHeld() <= s.core.room || now-max(r.deliveredAt, s.lastInput, s.prioritySince) >= priorityIdle
 }
 
 // readFromStuck continues to read from a stuck client, as far as the limits allow.
@@ -183,7 +183,7 @@ func (s *Session) readAhead(b []byte) {
 	q.Append(&s.core.chunks, b)
 	s.core.watch(s)
 	s.core.memoryGrew(len(b))
-	if !s.inputPaused && !s.suspended && !q.listed {
+	if !s.waits.has(inputPaused|forReply) && !q.listed {
 		s.serveBacklog()
 		return
 	}
@@ -222,7 +222,7 @@ func (s *Session) serveBacklog() {
 			break
 		}
 	}
-	if !s.inputPaused && s.backlog.bytes() <= s.freeBacklog() {
+	if !s.waits.has(inputPaused) && s.backlog.bytes() <= s.freeBacklog() {
 		s.conn.Resume()
 	}
 	if s.eof {
@@ -241,7 +241,7 @@ func (s *Session) serveFront() (commands int, more bool) {
 		return commands, false
 	}
 	q.Used(p, used)
-	if s.inputPaused || s.suspended || s.resuming {
+	if s.waits.has(inputPaused | forReply | forTurn) {
 		return commands, false
 	}
 	if q.More(p) {
@@ -256,7 +256,7 @@ func (s *Session) serveFront() (commands int, more bool) {
 
 // nextTurn makes the session continue with its input in the next iteration of the loop.
 func (s *Session) nextTurn() {
-	s.resuming = true
+	s.waits.add(forTurn)
 	q := s.backlog
 	if q == nil {
 		s.conn.Resume()
@@ -288,7 +288,7 @@ func (c *Core) runNext() {
 			continue
 		}
 		s.backlog.listed = false
-		if !s.inputPaused && !s.suspended {
+		if !s.waits.has(inputPaused | forReply) {
 			s.serveBacklog()
 		}
 	}

@@ -10,7 +10,7 @@ func TestStuckClientIsReadUntilBacklogIsFull(t *testing.T) {
 	s := sc.s
 	s.backlog = &backlog{}
 	s.backlog.Append(&sc.core.chunks, make([]byte, s.freeBacklog()-1))
-	s.inputPaused, s.stuck = true, true
+	s.waits, s.stuck = inputPaused, true
 	sc.client.buffered, sc.client.paused = 1<<20, true
 	s.readFromStuck()
 	if sc.client.paused {

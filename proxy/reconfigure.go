@@ -103,8 +103,8 @@ func (s *Session) loseAccess() {
 		s.endMonitor()
 	}
 	s.abortTransaction()
-	mustEnd, end := s.inBlockingCommand && (s.last == nil || accessLevel(s.last.Access) > s.access), s.replies.tail
-	if s.inBlockingCommand && !mustEnd {
+	mustEnd, end := s.waits.has(inBlockingCommand) && (s.last == nil || accessLevel(s.last.Access) > s.access), s.replies.tail
+	if s.waits.has(inBlockingCommand) && !mustEnd {
 		end-- // the client may continue to wait for this command
 	}
 	s.core.forbidden = append(s.core.forbidden, forbidden{s, end})

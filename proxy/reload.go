@@ -57,7 +57,7 @@ func (c *Core) moveSubscriptions() {
 		places := s.channelPlaces()
 		switch {
 		case s.subscriber.In(c.groups[places.First]):
-		case s.suspended && s.last != nil && s.last.Policy == command.Subscribe:
+		case s.waits.has(forReply) && s.last != nil && s.last.Policy == command.Subscribe:
 			s.drain()
 		case s.subscriber.Subscribed():
 			s.subscriber = s.subscriber.MoveTo(c.subscriptionGroup(places))

@@ -188,10 +188,10 @@ func (s *Session) complete(seq uint64, sl *slot) {
 	if seq == s.replies.head {
 		s.flushReplies()
 	}
-	if s.suspended && s.replies.empty() {
+	if s.waits.has(forReply) && s.replies.empty() {
 		s.resume()
 	}
-	if s.inputPaused {
+	if s.waits.has(inputPaused) {
 		s.resumeInput()
 	}
 	if s.closing || s.eof {

@@ -25,7 +25,7 @@ func (s *Session) selectDatabase(args [][]byte) (done bool) {
 		return true
 	}
 	if !s.replies.empty() { // later commands use another connection, and could be executed before the pending commands
-		s.waitsForReplies = true
+		s.waits.add(forAllReplies)
 		return false
 	}
 	if n != 0 && !s.databasesQueried {
@@ -90,7 +90,7 @@ func (s *Session) queryDatabases() bool {
 	}
 	ask.pending = len(ask.servers)
 	ask.replies = make([][]byte, ask.pending)
-	s.waitsForWritable = true
+	s.waits.add(forWritable)
 	for i, server := range ask.servers {
 		s.connTo(router.Place{Server: server}).Send(ask, uint64(i), databasesRequest, false, false)
 	}

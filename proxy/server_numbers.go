@@ -26,7 +26,7 @@ func (c *Core) retireNumbers(numbers []int32) {
 			continue
 		}
 		end := s.replies.tail
-		if s.inBlockingCommand { // it can wait forever in another pool, and in this pool its connection is closed
+		if s.waits.has(inBlockingCommand) { // it can wait forever in another pool, and in this pool its connection is closed
 			end--
 		}
 		r.pendingUntil[s.client.ID] = end

@@ -61,8 +61,9 @@ type Session struct {
 
 	login
 	mode
-	inputState
+	memoryState
 	ending
+	waits waitReasons
 }
 
 // mode has the state that decides how the session executes commands.
@@ -86,22 +87,13 @@ type mode struct {
 	switches uint32
 }
 
-// inputState says whether the session processes input of the client at the moment and, if not, what it waits for.
-type inputState struct {
-	resuming bool // in its next iteration, the loop continues with input that the session has not used yet
-	// suspended is set while the session waits for the pending reply. During this time, the session executes nothing.
-	// It still reads from the client, to notice when the client disconnects.
-	suspended         bool
-	inBlockingCommand bool // suspended by a command that can wait for long, such as BLPOP
-	inputPaused       bool // the session does not read from the client, see pauseInput
-	waitsForWritable  bool // paused until Writable is called, for example because a server's queue is full
-	waitsForReplies   bool // paused until no reply is pending
-	inClientPause     bool // paused by CLIENT PAUSE until Writable is called
-	memoryWatched     bool // the session is in core.memoryHolders
-	waitsForTurn      bool // the session is in core.waiting, because its client floods Ringmain, see noteStreak
-	slowReader        bool // the session is in core.slowReaders
-	stuck             bool // paused because of unread replies, and the client has read nothing for a while
-	hasPriority       bool // at the moment, only this client can use all of limits.client_output, see readahead.go
+// memoryState says which of the loop's checks of memory and turns concern the session.
+type memoryState struct {
+	memoryWatched bool // the session is in core.memoryHolders
+	waitsForTurn  bool // the session is in core.waiting, because its client floods Ringmain, see noteStreak
+	slowReader    bool // the session is in core.slowReaders
+	stuck         bool // paused because of unread replies, and the client has read nothing for a while
+	hasPriority   bool // at the moment, only this client can use all of limits.client_output, see readahead.go
 	// prioritySince is when the client first got priority after it last sent something, by loop.Elapsed().
 	prioritySince time.Duration
 }
@@ -150,7 +142,9 @@ func (s *Session) Data(b []byte) int {
 	if s.access == noAccess {
 		s.limitLogin(used)
 	}
-	s.resuming = s.resuming && used < len(b)
+	if used == len(b) {
+		s.waits.remove(forTurn)
+	}
 	if s.eof {
 		s.closeIfDone()
 	}
@@ -160,7 +154,7 @@ func (s *Session) Data(b []byte) int {
 // serve executes the complete requests in b, until the client's turn ends or the session has to wait. It returns how
 // many bytes of b it has processed, and how many commands it has executed.
 func (s *Session) serve(b []byte) (used, commands int) {
-	s.resuming = false
+	s.waits.remove(forTurn)
 	if s.manyKeys != nil {
 		return s.readManyKeys(b)
 	}
@@ -173,7 +167,7 @@ func (s *Session) serve(b []byte) (used, commands int) {
 				s.nextTurn()
 			}
 			return used, commands
-		case s.suspended:
+		case s.waits.has(forReply):
 			s.limitReadAhead(len(b) - used)
 			return used, commands
 		case !s.windowOpen():
@@ -235,21 +229,21 @@ func (s *Session) countIncomplete(size int) {
 
 // pauseInput stops reading from the client, until resumeInput is called.
 func (s *Session) pauseInput() {
-	s.inputPaused = true
+	s.waits.add(inputPaused)
 	s.conn.Pause()
 	s.watchSlowReader()
 }
 
 // resumeInput continues to read from the client after pauseInput, unless the session still has to wait.
 func (s *Session) resumeInput() {
-	if !s.inputPaused || s.waitsForWritable || s.gone {
+	if !s.waits.has(inputPaused) || s.waits.has(forWritable) || s.gone {
 		return
 	}
 	if !s.windowOpen() {
 		s.watchSlowReader()
 		return
 	}
-	s.inputPaused, s.waitsForReplies = false, false
+	s.waits.remove(inputPaused | forAllReplies)
 	if s.backlog != nil {
 		s.nextTurn()
 		return
@@ -259,13 +253,13 @@ func (s *Session) resumeInput() {
 
 // waitFor makes the session continue when the server's queue has room.
 func (s *Session) waitFor(server *backend.Server) {
-	s.waitsForWritable = true
+	s.waits.add(forWritable)
 	server.Wait(s)
 }
 
 // Writable implements backend.Waiter.
 func (s *Session) Writable() {
-	s.waitsForWritable = false
+	s.waits.remove(forWritable)
 	s.resumeInput()
 }
 
@@ -281,7 +275,7 @@ func (s *Session) Drained() {
 // HalfClosed implements ioloop.Handler.
 func (s *Session) HalfClosed() {
 	s.eof = true
-	if s.inBlockingCommand && !s.gone {
+	if s.waits.has(inBlockingCommand) && !s.gone {
 		s.disconnectBlocked()
 		return
 	}
@@ -296,7 +290,7 @@ func (s *Session) end() {
 
 // closeIfDone closes the connection if no reply is pending and the session will execute no more commands.
 func (s *Session) closeIfDone() {
-	allExecuted := !s.inputPaused && !s.resuming && (s.backlog == nil || s.backlog.starved)
+	allExecuted := !s.waits.has(inputPaused|forTurn) && (s.backlog == nil || s.backlog.starved)
 	if !s.gone && (s.closing || s.eof && allExecuted) && s.replies.empty() {
 		s.conn.CloseAfterFlush()
 	}
@@ -307,7 +301,7 @@ func (s *Session) Closed(error) {
 	s.gone = true
 	s.core.removeSession(s)
 	s.releaseServerState()
-	if s.inClientPause {
+	if s.waits.has(inClientPause) {
 		s.core.paused.Forget(s.host())
 	}
 	s.endMonitor()

@@ -99,7 +99,7 @@ func (s *Session) querySettings() *settingsQuery {
 		s.core.settingsBySession = map[*Session]*settingsQuery{}
 	}
 	s.core.settingsBySession[s] = q
-	s.waitsForWritable = q.pending > 0
+	s.waits.set(forWritable, q.pending > 0)
 	for i, p := range q.places {
 		s.connTo(p).Send(q, uint64(i), settingsRequest, false, false)
 	}

@@ -152,7 +152,7 @@ func (c *Core) infoCounts() *local.Counts {
 	counts := c.counts.Clone()
 	counts.Received, counts.Sent = c.stats.Received-c.reset.Received, c.stats.Sent-c.reset.Sent
 	for _, s := range c.sessions {
-		if s.inBlockingCommand || s.inClientPause {
+		if s.waits.has(inBlockingCommand | inClientPause) {
 			counts.Blocked++
 		}
 		if s.tracking != nil {

@@ -1,16 +1,45 @@
 package proxy
 
+// waitReasons is a set of reasons why a session does not process its client's input at the moment.
+type waitReasons uint8
+
+const (
+	// forTurn: in its next iteration, the loop continues with input that the session has not used yet.
+	forTurn waitReasons = 1 << iota
+	// forReply: the session is suspended until the pending reply arrives. During this time, it executes nothing. It still
+	// reads from the client, to notice when the client disconnects.
+	forReply
+	inBlockingCommand // suspended by a command that can wait for long, such as BLPOP
+	inputPaused       // the session does not read from the client, see pauseInput
+	forWritable       // paused until Writable is called, for example because a server's queue is full
+	forAllReplies     // paused until no reply is pending
+	inClientPause     // paused by CLIENT PAUSE until Writable is called
+)
+
+// has reports whether any of these reasons is in the set.
+func (w waitReasons) has(reasons waitReasons) bool { return w&reasons != 0 }
+
+func (w *waitReasons) add(reasons waitReasons)    { *w |= reasons }
+func (w *waitReasons) remove(reasons waitReasons) { *w &^= reasons }
+
+// set adds the reasons if they apply, and otherwise removes them.
+func (w *waitReasons) set(reasons waitReasons, apply bool) {
+	if w.remove(reasons); apply {
+		w.add(reasons)
+	}
+}
+
 // While Ringmain cannot execute a client's next commands yet, it reads up to maxReadAhead bytes of them. If the client
 // sends more, Ringmain stops reading. Then it does not notice at once if the client disconnects.
 const maxReadAhead = 1 << 20
 
 // suspend keeps the session from executing commands until the pending reply has arrived.
-func (s *Session) suspend() { s.suspended = true }
+func (s *Session) suspend() { s.waits.add(forReply) }
 
 // resume lets the session execute commands again after suspend. It begins with the input that has arrived in the
 // meantime.
 func (s *Session) resume() {
-	s.suspended, s.inBlockingCommand = false, false
+	s.waits.remove(forReply | inBlockingCommand)
 	if s.gone {
 		return
 	}
@@ -18,7 +47,7 @@ func (s *Session) resume() {
 		s.nextTurn()
 		return
 	}
-	s.resuming = s.conn.Kept() > 0
+	s.waits.set(forTurn, s.conn.Kept() > 0)
 	s.conn.Resume()
 }
 
@@ -36,6 +65,6 @@ func (s *Session) caughtUp() bool {
 	if s.replies.empty() {
 		return true
 	}
-	s.waitsForReplies = true
+	s.waits.add(forAllReplies)
 	return false
 }

@@ -79,7 +79,7 @@ func (u *unblockQuery) add(n int64) {
 // cannotUnblock, to the function report.
 func (c *Core) unblockLocal(id int64, viewer *users.User, reason string, report func(int64)) {
 	for _, other := range c.sessions {
-		if other.client.ID == id && other.inBlockingCommand && other.visibleTo(viewer) {
+		if other.client.ID == id && other.waits.has(inBlockingCommand) && other.visibleTo(viewer) {
 			other.endBlocking(reason, report)
 			return
 		}

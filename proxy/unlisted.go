@@ -31,7 +31,7 @@ func (s *Session) unlisted(args [][]byte) (cmd *command.Command, handled, waits 
 	case l == nil: // the server's queue is full
 		return nil, false, true
 	case l.Pending:
-		s.waitsForWritable = true
+		s.waits.add(forWritable)
 		l.Wait(s)
 		return nil, false, true
 	case l.Failure != nil:

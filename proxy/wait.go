@@ -38,7 +38,7 @@ func (s *Session) waitForReplicas(cmd *command.Command, r *resp.Request, size in
 	s.currentEdit = func(_ *Session, reply []byte) []byte { return w.Conclude(reply) }
 	m := s.newPoolMerge(cmd, used, len(places), func(part int) router.Place { return places[part] }, size)
 	s.suspend()
-	s.inBlockingCommand = true
+	s.waits.add(inBlockingCommand)
 	w.Send(m, places, dedicated)
 	return true
 }
