@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/tidwall/redcon"
+
+	"ringmain/router"
 )
 
 // offsetsReply returns the reply to INFO replication of a primary with one replica.
@@ -55,4 +57,22 @@ func TestWaitCountsNoReplicaForWritesOnAServerThatIsOut(t *testing.T) {
 	r.expects(r.home(1), "SPUBLISH __ringmain:mark ").replies(":0\r\n")
 	r.expects(r.home(1), "WAIT 1 0").replies(":1\r\n")
 	r.gets(":0\r\n")
+}
+
+// When the write is sent, nobody knows yet which process will get it.
+func TestWaitCoversAWriteThatWaitedForTheFirstHandshake(t *testing.T) {
+	for answering, want := range map[string]string{"x": ":1\r\n", "y": ":0\r\n"} { // y is the server after a restart
+		core, loop := newUnconnectedCore(t, router.Pool{}, 1, nil)
+		f := &poolScene{(&scene{T: t, core: core, loop: loop}).newClient(1)}
+		f.sends("SET k v\r\n")
+		f.acceptDedicated() // here, it is the shared connection
+		f.server("+OK\r\n")
+		f.gets("+OK\r\n")
+		f.sends("WAIT 1 0\r\n")
+		loop.dialled[1].Opened(&fakeConn{}, nil)
+		f.newestSends(strings.Replace(handshakeReplies, "run_id:x", "run_id:"+answering, 1))
+		f.newestSends(":0\r\n") // the mark
+		f.newestSends(":1\r\n")
+		f.gets(want)
+	}
 }

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 )
@@ -13,6 +14,7 @@ import (
 // goroutine may call its methods.
 type processes struct {
 	mu     sync.Mutex
+	first  string // the run id of the first process that was reached
 	latest string // the run id of the latest process that was reached
 	// several is set if some connections may still lead to an earlier process.
 	several bool
@@ -23,7 +25,7 @@ func (p *processes) reached(runID string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.several = p.several || p.latest != "" && p.latest != runID
-	p.latest = runID
+	p.first, p.latest = cmp.Or(p.first, runID), runID
 }
 
 // Process returns the run id of the process that the latest connection has reached, or "" if there was no connection yet.
@@ -31,6 +33,13 @@ func (f *Facts) Process() string {
 	f.processes.mu.Lock()
 	defer f.processes.mu.Unlock()
 	return f.processes.latest
+}
+
+// FirstProcess is like Process, for the first connection.
+func (f *Facts) FirstProcess() string {
+	f.processes.mu.Lock()
+	defer f.processes.mu.Unlock()
+	return f.processes.first
 }
 
 // ProcessChanged is called with the run id that a health check has found. It returns true if some connections may still

@@ -11,11 +11,18 @@ import (
 // Writes is what WAIT needs to know about a client's writes. The zero value is a client that has written nothing.
 type Writes struct {
 	writtenServers uint64 // the servers that the client has ever written to, see serverBit
-	// processes has the run ids of the server processes that have got the client's latest writes: those since a WAIT last
+	// processes has the server processes that have got the client's latest writes: those since a WAIT last
 	// reported the earlier ones as replicated or lost. recordedServers has the servers of these writes.
-	processes       []string
+	processes       []process
 	recordedServers uint64
 	unreported      bool // there was a write since that WAIT
+}
+
+// process is a server process that has got writes. If they were sent before any connection had reached the server, its
+// run id is not known yet: it is the first one that facts learns.
+type process struct {
+	runID string
+	facts *backend.Facts // nil if runID is set
 }
 
 // RecordAgain makes Record necessary for the next write to each server. Call it when numbers can stand for other servers.
@@ -39,19 +46,27 @@ func (w *Writes) Record(server int32, conn *backend.Conn, facts *backend.Facts) 
 		w.processes, w.unreported = w.processes[:0], true
 	}
 	w.recordedServers |= serverBit(server)
-	process := conn.RunID()
-	if process == "" {
-		process = facts.Process()
+	p := process{runID: conn.RunID()}
+	if p.runID == "" {
+		p.runID = facts.Process()
 	}
-	if process != "" && !slices.Contains(w.processes, process) {
-		w.processes = append(w.processes, process)
+	if p.runID == "" {
+		p.facts = facts
+	}
+	if !slices.Contains(w.processes, p) {
+		w.processes = append(w.processes, p)
 	}
 }
 
 // beyond reports whether some of the client's latest writes went to a process with none of these run ids. That server
 // has been restarted, replaced or taken out, so the replicas of today's servers may never get the writes.
 func (w *Writes) beyond(runIDs ...string) bool {
-	return slices.ContainsFunc(w.processes, func(id string) bool { return !slices.Contains(runIDs, id) })
+	return slices.ContainsFunc(w.processes, func(p process) bool {
+		if p.facts != nil {
+			p.runID = p.facts.FirstProcess()
+		}
+		return p.runID != "" && !slices.Contains(runIDs, p.runID)
+	})
 }
 
 // serverBit returns the bit of a server in writtenServers. If there are more than 64 servers, some of them share a bit.
