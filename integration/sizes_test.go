@@ -79,33 +79,38 @@ func TestValuesBeyondALimitHarmNoOtherClient(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for name, offend := range map[string]func(t *testing.T){
-		"a request over limits.request": func(t *testing.T) {
+	// The order matters. Once Ringmain expects the large reply, it leaves the unread part on the server, and need not cut
+	// the client off.
+	for _, c := range []struct {
+		name   string
+		offend func(t *testing.T)
+	}{
+		{"a request over limits.request", func(t *testing.T) {
 			w := dial(t, r.Addr())
 			go func() { _ = w.write([]byte(array("SET", "k", repeat(request, "x")))) }() // refused before all of it is sent
 			expect(t, "SET", w.rest(), fmt.Sprintf("-ERR Protocol error: request exceeds %d bytes\r\n", request))
-		},
-		"a value over the server's own limit": func(t *testing.T) {
+		}},
+		{"a value over the server's own limit", func(t *testing.T) {
 			if got := dial(t, r.Addr()).do("SET", "k", repeat(2*mebibyte, "x")); !strings.HasPrefix(got, "-") {
 				t.Errorf("SET gives %q", clip(got))
 			}
-		},
-		"a reply over limits.client_output that is not read": func(t *testing.T) {
+		}},
+		{"a reply over limits.client_output that is not read", func(t *testing.T) {
 			w := dial(t, r.Addr())
 			_ = w.SetReadBuffer(4 << 10)
 			w.command("LRANGE", "large", "0", "-1")
 			eventually(t, "the client is cut off", func() bool { return r.log.contains("client cut off") })
-		},
-		"a reply over limits.client_output that is read": func(t *testing.T) {
+		}},
+		{"a reply over limits.client_output that is read", func(t *testing.T) {
 			if got := dial(t, r.Addr()).do("LRANGE", "large", "0", "-1"); len(got) < large {
 				t.Errorf("LRANGE gives %q", clip(got))
 			}
-		},
+		}},
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(c.name, func(t *testing.T) {
 			others := startOtherClients(r.Addr(), 4)
 			for range 3 {
-				offend(t)
+				c.offend(t)
 			}
 			others.end(t)
 		})
