@@ -5,6 +5,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -42,7 +43,7 @@ func (s *Session) runBlocking(p router.Place, cmd *command.Command, r *resp.Requ
 		receiver.blocking = s.blockingRequest(p, cmd, r.Args, request)
 	}
 	if ask {
-		d.Conn().Send(ignoreReply{}, 0, requestAsking, false, false)
+		d.Conn().Send(session.Ignore{}, 0, session.RequestAsking, false, false)
 	}
 	d.SendBlocking(receiver, s.openSlot(size), request, cmd.MayWrite(), blockTime(cmd, r.Args))
 	return true

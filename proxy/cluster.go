@@ -124,8 +124,6 @@ func (s *Session) sendToNode(p router.Place, receiver backend.Receiver, cmd *com
 	return true
 }
 
-var requestAsking = resp.AppendCommand(nil, "ASKING")
-
 // FollowNoted implements redirect.Session.
 func (h *host) FollowNoted() { h.session().followNoted() }
 

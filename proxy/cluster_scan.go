@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/chunks"
 	"ringmain/proxy/fanout"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -148,7 +149,7 @@ func (s *Session) beginRound(cmd *command.Command, args [][]byte, mark int, seco
 		return false
 	}
 	seq := s.openSlot(size)
-	args = copyArgs(args)
+	args = session.CopyArgs(args)
 	s.askForSlots(places, func(q *slotsQuery) {
 		hash := int(q.sum % secondRound)
 		switch {

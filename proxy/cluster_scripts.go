@@ -7,6 +7,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/multi"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -76,7 +77,7 @@ func (n *nodeCommand) sendScript(conn *backend.Conn) (probed bool) {
 	// All steps are slow, because a node holds back their replies while the script runs.
 	ask := func() {
 		if asking {
-			conn.Send(ignoreReply{}, 0, requestAsking, false, true)
+			conn.Send(session.Ignore{}, 0, session.RequestAsking, false, true)
 		}
 	}
 	if probed = bare || !a.node.takesMulti; probed {
@@ -88,13 +89,13 @@ func (n *nodeCommand) sendScript(conn *backend.Conn) (probed bool) {
 		return probed
 	}
 	a.header, a.open = "*1\r\n", 2
-	conn.Send(a, stepMulti, multi.RequestMulti, false, true)
+	conn.Send(a, stepMulti, session.RequestMulti, false, true)
 	if probed && asking { // a refused MULTI would use up the earlier ASKING
 		a.header = "*2\r\n+OK\r\n"
 		ask()
 	}
 	conn.Send(a, stepScript, n.text, mayWrite, true)
-	conn.Send(a, stepExec, multi.RequestExec, mayWrite, true)
+	conn.Send(a, stepExec, session.RequestExec, mayWrite, true)
 	return probed
 }
 
@@ -130,10 +131,10 @@ func (a *scriptAttempt) Reply(step uint64, b []byte, last bool) {
 	case step == stepExec && len(b) > len(a.header) && string(b[:len(a.header)]) == a.header:
 		a.node.takesMulti = true
 		a.pass(b[len(a.header):], last)
-	case step == stepScript && (len(b) > multi.MaxReason || !a.inMulti && b[0] != '-'): // no redirect
+	case step == stepScript && (len(b) > session.MaxReason || !a.inMulti && b[0] != '-'): // no redirect
 		a.pass(b, last)
 	case !last:
-		a.held = bytes.Clone(b[:min(len(b), multi.MaxReason)])
+		a.held = bytes.Clone(b[:min(len(b), session.MaxReason)])
 	default:
 		a.examine(step, b)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/metric"
 	"ringmain/proxy/multi"
+	"ringmain/proxy/session"
 	"ringmain/router"
 )
 
@@ -19,7 +20,7 @@ func TestOnlyErrorsOfTheNodeRedirectAScript(t *testing.T) {
 		denied  = "-NOPERM no\r\n"
 		busy    = "-BUSY running a script\r\n"
 	)
-	long := "-CLUSTERDOWN " + strings.Repeat("x", 2*multi.MaxReason) + "\r\n"
+	long := "-CLUSTERDOWN " + strings.Repeat("x", 2*session.MaxReason) + "\r\n"
 	for _, test := range []struct{ name, replies, want string }{ // want is "" for a redirect
 		{"result", passed + queued + "*1\r\n*1\r\n:1\r\n", "*1\r\n:1\r\n"},
 		{"own error", moved("k") + queued + "*1\r\n" + moved("k"), moved("k")},
@@ -66,7 +67,7 @@ func TestScriptIsUncertainIfItsNodeIsLost(t *testing.T) {
 	}{
 		{"", 0},
 		{"$-1\r\n+OK\r\n+QUEUED\r\n", 0},
-		{"$-1\r\n-NOPERM no MULTI\r\n", len(multi.RequestExec)},
+		{"$-1\r\n-NOPERM no MULTI\r\n", len(session.RequestExec)},
 	} {
 		core, loop := newUnconnectedCore(t, router.Pool{Cluster: true, Slots: 2}, 2, nil)
 		conn := &fakeConn{}

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"ringmain/internal/backend"
-	"ringmain/proxy/multi"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 )
 
@@ -74,7 +74,7 @@ func (s *Session) trySelect(database int) (handled bool) {
 // Reply implements backend.Receiver.
 func (t *selectTrial) Reply(i uint64, b []byte, last bool) {
 	n := &t.nodes[i]
-	if len(n.reply) <= multi.MaxReason {
+	if len(n.reply) <= session.MaxReason {
 		n.reply = append(n.reply, b...)
 	}
 	if !last {

@@ -5,6 +5,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/redirect"
+	"ringmain/proxy/session"
 	"ringmain/router"
 )
 
@@ -30,7 +31,7 @@ func (r *dedicatedRequest) resendWatch(seq uint64, to *backend.Redirect) bool {
 	tx.Dedicated, tx.Tracks = d, tracks
 	if to.Kind == backend.Ask {
 		tx.Asked = &multi.AskedWatch{Server: at.Server, Keys: command.ArgumentsOf(nil, r.watch)[1:]}
-		d.Conn().Send(ignoreReply{}, 0, requestAsking, false, false)
+		d.Conn().Send(session.Ignore{}, 0, session.RequestAsking, false, false)
 	} else {
 		tx.SetPlace(at, snapshot)
 	}

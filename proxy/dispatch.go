@@ -11,9 +11,6 @@ import (
 	"ringmain/router"
 )
 
-// reserved is the prefix of Ringmain's own keys on the servers. Clients cannot use such keys.
-const reserved = "__ringmain:"
-
 // execute executes a request. size is how many bytes of input the request takes. done is false if the request has to
 // wait. In this case, nothing was sent or changed, and execute is called again with the same request when the session
 // resumes. In this package, all methods that execute a command and return done follow this rule.
@@ -249,12 +246,6 @@ func (s *Session) rawRequest(r *resp.Request) []byte {
 	raw := resp.AppendCommand(s.scratch(), r.Args...)
 	s.core.keepScratch(raw)
 	return raw
-}
-
-const errReserved = "ERR keys that begin with " + reserved + " are reserved for the proxy"
-
-func isReserved(key []byte) bool {
-	return len(key) >= len(reserved) && key[0] == reserved[0] && string(key[:len(reserved)]) == reserved
 }
 
 // answerLocally executes a command that needs no server.

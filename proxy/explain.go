@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/locate"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -113,9 +114,9 @@ func (x *explanation) refusal() string {
 	if x.cmd.Policy != command.SameServer {
 		return ""
 	}
-	var keys requestKeys
+	var keys locate.Keys
 	x.s.checkKeys(&keys, x.cmd, x.args)
-	return keys.text
+	return keys.Text
 }
 
 // summary returns the first line, which says where the command is executed. keys is the number of its keys.

@@ -7,6 +7,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
+	"ringmain/proxy/locate"
 	"ringmain/proxy/mixed"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
@@ -79,24 +80,24 @@ func (s *Session) librariesReady(cmd *command.Command, args [][]byte) bool {
 		return l.ended
 	}
 	s.libraries = nil
-	var keys requestKeys
+	var keys locate.Keys
 	s.checkKeys(&keys, cmd, args)
-	if keys.invalid || keys.mixed || keys.text != "" {
+	if keys.Invalid || keys.Mixed || keys.Text != "" {
 		return true
 	}
-	if !keys.found {
-		keys.place = s.anyPlace()
+	if !keys.Found {
+		keys.Place = s.anyPlace()
 	}
 	if pool, rule := s.ruleFor(&keys); !rule.Refuse {
-		c.surveyFunction(keys.place.Server, pool, args[1], rule.Keyless)
+		c.surveyFunction(keys.Place.Server, pool, args[1], rule.Keyless)
 		return true
 	}
-	if !s.admits(keys.place, len(requestLibraries)) {
+	if !s.admits(keys.Place, len(requestLibraries)) {
 		return false
 	}
 	l := &libraries{name: bytes.Clone(args[1]), then: func() {}}
 	s.libraries = l
-	s.connTo(keys.place).Send(l, 0, requestLibraries, false, cmd.Slow)
+	s.connTo(keys.Place).Send(l, 0, requestLibraries, false, cmd.Slow)
 	if !l.ended {
 		s.waits.add(forWritable)
 		l.then = func() {
@@ -108,7 +109,7 @@ func (s *Session) librariesReady(cmd *command.Command, args [][]byte) bool {
 }
 
 // planFunction is planScript for an FCALL. If a server would refuse the FCALL, the plan has the same error.
-func (s *Session) planFunction(plan *scriptPlan, keys *requestKeys, cmd *command.Command) {
+func (s *Session) planFunction(plan *scriptPlan, keys *locate.Keys, cmd *command.Command) {
 	l := s.libraries
 	if l == nil {
 		return
@@ -117,7 +118,7 @@ func (s *Session) planFunction(plan *scriptPlan, keys *requestKeys, cmd *command
 	switch {
 	case l.failure != nil:
 		plan.failure = l.failure
-	case readOnly && !f.ReadOnly(), s.core.scripts.Library(f).Proven(!keys.found): // the server refuses the former
+	case readOnly && !f.ReadOnly(), s.core.scripts.Library(f).Proven(!keys.Found): // the server refuses the former
 	default:
 		_, rule := s.ruleFor(keys)
 		guarded, name := s.core.scripts.GuardedFunction(f, rule), bytes.Clone(f.Name)

@@ -2,15 +2,17 @@ package proxy
 
 import (
 	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
 	"ringmain/proxy/local"
 	"ringmain/proxy/servers"
+	"ringmain/proxy/session"
 	"ringmain/router"
 )
 
-// A feature with a package of its own declares an interface Session, with what it needs from a session. The feature can
-// touch nothing else. The file with the feature's name in this package connects the two.
+// A feature with a package of its own declares an interface Session, with what it needs from a session: mostly parts
+// from package session. The feature can touch nothing else. The file with the feature's name in this package connects the two.
 
 // host is a Session with the methods of these interfaces. Those that only one feature needs are in the file of that
 // feature. All of them may only be called on the session's loop.
@@ -19,17 +21,48 @@ type host Session
 func (s *Session) host() *host    { return (*host)(s) }
 func (h *host) session() *Session { return (*Session)(h) }
 
-// Gone reports whether the client gets no more replies.
-func (h *host) Gone() bool { return h.gone }
+var _ interface {
+	session.View
+	session.Replies
+	session.Waits
+	session.Sender
+} = (*host)(nil)
 
-// Loop returns the session's event loop.
-func (h *host) Loop() ioloop.Loop { return h.core.loop }
-
-// Servers returns the loop's connections to the servers.
-func (h *host) Servers() *servers.Set { return &h.core.Servers }
-
-// Options returns the current options of a server.
+func (h *host) Gone() bool                            { return h.gone }
+func (h *host) Loop() ioloop.Loop                     { return h.core.loop }
+func (h *host) Servers() *servers.Set                 { return &h.core.Servers }
 func (h *host) Options(server int32) *backend.Options { return h.core.Backends[server] }
+func (h *host) Client() *local.Client                 { return &h.client }
+func (h *host) Scope() router.Scope                   { return h.scope }
+
+func (h *host) Answer(reply []byte)                   { h.session().answer(reply) }
+func (h *host) Fail(text string)                      { h.session().fail(text) }
+func (h *host) Unsupported(text string)               { h.session().unsupported(text) }
+func (h *host) OpenSlot(size int) uint64              { return h.session().openSlot(size) }
+func (h *host) SetEdit(seq uint64, edit session.Edit) { h.replies.at(seq).edit = unbound(edit) }
+func (h *host) Reply(seq uint64, b []byte, last bool) { h.session().Reply(seq, b, last) }
+func (h *host) Failed(seq uint64, f *backend.Failure) { h.session().Failed(seq, f) }
+
+func (h *host) CaughtUp() bool { return h.session().caughtUp() }
+func (h *host) Suspend()       { h.session().suspend() }
+func (h *host) Block()         { h.waits.add(forReply | inBlockingCommand) }
+func (h *host) Resume()        { h.session().resume() }
+
+func (h *host) MayBlock() (ok, done bool) {
+	switch s := h.session(); {
+	case !s.caughtUp():
+		return false, false
+	case s.eof:
+		s.disconnectBlocked()
+		return false, true
+	}
+	return true, false
+}
+
+func (h *host) Admits(p router.Place, size int) bool               { return h.session().admits(p, size) }
+func (h *host) ConnTo(p router.Place) *backend.Conn                { return h.session().connTo(p) }
+func (h *host) SharedConn(p router.Place) *backend.Conn            { return h.session().sharedConn(p) }
+func (h *host) RememberWrite(cmd *command.Command, p router.Place) { h.session().rememberWrite(cmd, p) }
 
 // ReturnConn is Session.returnConn.
 func (h *host) ReturnConn(d *backend.Dedicated, clean bool) { h.session().returnConn(d, clean) }
@@ -37,29 +70,27 @@ func (h *host) ReturnConn(d *backend.Dedicated, clean bool) { h.session().return
 // DropConn is conns.dropConn.
 func (h *host) DropConn(d *backend.Dedicated) { h.conns.dropConn(d) }
 
-// Client returns what package local knows about the client.
-func (h *host) Client() *local.Client { return &h.client }
-
 // Push is Session.push.
 func (h *host) Push(b []byte) { h.session().push(b) }
 
 // Cut is Session.cut.
 func (h *host) Cut(kind metric.Cut, reason string) { h.session().cut(kind, reason) }
 
-// Scope selects the pools that the client can use.
-func (h *host) Scope() router.Scope { return h.scope }
-
-// SharedConn is Session.sharedConn.
-func (h *host) SharedConn(p router.Place) *backend.Conn { return h.session().sharedConn(p) }
-
-// Reply is Session.Reply.
-func (h *host) Reply(seq uint64, b []byte, last bool) { h.session().Reply(seq, b, last) }
-
-// ConnTo is Session.connTo.
-func (h *host) ConnTo(p router.Place) *backend.Conn { return h.session().connTo(p) }
-
-// Failed is Session.Failed.
-func (h *host) Failed(seq uint64, f *backend.Failure) { h.session().Failed(seq, f) }
-
 // CountCopy is Session.countCopy.
 func (h *host) CountCopy(n int) { h.session().countCopy(n) }
+
+// bound returns an editFunc in a form that needs no session. edit may be nil.
+func (s *Session) bound(edit editFunc) session.Edit {
+	if edit == nil {
+		return nil
+	}
+	return func(reply []byte) []byte { return edit(s, reply) }
+}
+
+// unbound is the reverse of Session.bound.
+func unbound(edit session.Edit) editFunc {
+	if edit == nil {
+		return nil
+	}
+	return func(_ *Session, reply []byte) []byte { return edit(reply) }
+}

@@ -2,10 +2,10 @@ package proxy
 
 import (
 	"bytes"
-	"fmt"
 
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
+	"ringmain/proxy/locate"
 	"ringmain/proxy/mixed"
 	"ringmain/proxy/scripts"
 )
@@ -15,12 +15,6 @@ import (
 
 // errMixedKeys is the error of a Redis Cluster, without the hint in resp.TextCrossSlot: the keys may share a server.
 const errMixedKeys = "CROSSSLOT Keys in request don't hash to the same slot"
-
-// sameTag reports whether two keys have the same hash tag.
-func (s *Session) sameTag(a, b []byte) bool {
-	snapshot := s.core.Servers.Snapshot()
-	return bytes.Equal(snapshot.HashedPart(s.scope, a), snapshot.HashedPart(s.scope, b))
-}
 
 // poolName returns the name of a key's pool.
 func (s *Session) poolName(key []byte) string {
@@ -36,81 +30,76 @@ func (s *Session) reachesStrictPool() bool {
 	return s.core.StrictKeys[places.Pool] || places.OtherPools && len(s.core.StrictKeys) > 0
 }
 
-// checkKeys is like findKeys, but also sets the errors for strict_keys and for the options of a command. Afterwards,
-// keys.mixed says whether the request must be counted.
-func (s *Session) checkKeys(keys *requestKeys, cmd *command.Command, args [][]byte) {
-	if s.findKeys(keys, cmd, args); !keys.found || keys.text == errReserved {
+// checkKeys is like locate.Finder.Find, but also sets the errors for strict_keys and for the options of a command. Afterwards,
+// keys.Mixed says whether the request must be counted.
+func (s *Session) checkKeys(keys *locate.Keys, cmd *command.Command, args [][]byte) {
+	if s.finder().Find(keys, cmd, args); !keys.Found || keys.Text == errReserved {
 		return
 	}
 	refusal := errMixedKeys
-	if !keys.mixed && (cmd.ID() == sortID || cmd.ID() == sortROID) {
+	if !keys.Mixed && locate.IsSort(cmd) {
 		var option string
-		option, keys.other = findPattern(args, func(pattern []byte) bool { return !s.patternHasTag(pattern, keys.first) })
-		keys.mixed, refusal = option != "", "ERR "+option+scripts.SortDenied
+		option, keys.Other = locate.FindPattern(args, func(pattern []byte) bool { return !s.patternHasTag(pattern, keys.First) })
+		keys.Mixed, refusal = option != "", "ERR "+option+scripts.SortDenied
 	}
 	switch {
-	case keys.mixed && (s.isStrict(keys.first) || s.isProbe(keys, cmd, args)):
-		keys.mixed, keys.text = false, refusal
-	case keys.text == "":
-		keys.text = s.placeError(cmd, args, keys.place)
+	case keys.Mixed && (s.isStrict(keys.First) || s.isProbe(keys, cmd, args)):
+		keys.Mixed, keys.Text = false, refusal
+	case keys.Text == "":
+		keys.Text = s.finder().OptionError(cmd, args, keys.Place)
 	}
 }
 
 // patternHasTag reports whether all keys that SORT forms from a pattern have the hash tag of key.
 func (s *Session) patternHasTag(pattern, key []byte) bool {
 	prefix, _, formsKeys := bytes.Cut(pattern, []byte("*"))
-	return !formsKeys || len(s.core.Servers.Snapshot().HashedPart(s.scope, prefix)) < len(prefix) && s.sameTag(prefix, key)
+	return !formsKeys || len(s.core.Servers.Snapshot().HashedPart(s.scope, prefix)) < len(prefix) && s.finder().SameTag(prefix, key)
 }
 
 // isProbe reports whether a request with mixed keys is a script on test1 and test2 in a pool of several servers. Redisson
 // asks in this way whether keys are spread. Unless it gets CROSSSLOT, it renews all its locks with a single script.
-func (s *Session) isProbe(keys *requestKeys, cmd *command.Command, args [][]byte) bool {
-	a, b := string(keys.first), string(keys.other)
+func (s *Session) isProbe(keys *locate.Keys, cmd *command.Command, args [][]byte) bool {
+	a, b := string(keys.First), string(keys.Other)
 	return callsScript(cmd) && string(args[2]) == "2" && (a == "test1" && b == "test2" || a == "test2" && b == "test1") &&
-		s.core.Servers.Snapshot().PoolOf(s.scope, keys.first).Servers > 1
+		s.core.Servers.Snapshot().PoolOf(s.scope, keys.First).Servers > 1
 }
 
 // joinsOtherTag reports whether the keys of a request have another hash tag than those of the transaction.
-func (s *Session) joinsOtherTag(keys *requestKeys) bool {
-	return keys.found && s.tx.FirstKey != nil && !s.sameTag(s.tx.FirstKey, keys.first)
+func (s *Session) joinsOtherTag(keys *locate.Keys) bool {
+	return keys.Found && s.tx.FirstKey != nil && !s.finder().SameTag(s.tx.FirstKey, keys.First)
 }
 
 // refusesInTransaction reports whether strict_keys forbids the transaction to watch or use these keys, too.
-func (s *Session) refusesInTransaction(keys *requestKeys) bool {
+func (s *Session) refusesInTransaction(keys *locate.Keys) bool {
 	return len(s.core.StrictKeys) > 0 && s.joinsOtherTag(keys) && s.isStrict(s.tx.FirstKey)
 }
 
 // addToTransaction is called once for WATCH and for each command with keys after MULTI, even if it fails. It counts mixed
 // keys, at most once for a transaction.
-func (s *Session) addToTransaction(keys *requestKeys, cmd *command.Command, args [][]byte) {
+func (s *Session) addToTransaction(keys *locate.Keys, cmd *command.Command, args [][]byte) {
 	tx := s.tx
 	switch {
 	case tx == nil: // a WATCH has failed
-		if keys.mixed {
+		if keys.Mixed {
 			s.countKeys(keys, cmd, args)
 		}
 		return
 	case tx.Mixed:
-	case keys.mixed:
+	case keys.Mixed:
 		tx.Mixed = true
-		s.countMixed(s.poolName(keys.first), metric.MixedTransaction, []byte(cmd.Name), keys.describe)
+		s.countMixed(s.poolName(keys.First), metric.MixedTransaction, []byte(cmd.Name), keys.Describe)
 	case s.joinsOtherTag(keys) && !s.isStrict(tx.FirstKey):
 		tx.Mixed = true
-		both := requestKeys{first: tx.FirstKey, other: keys.first}
-		s.countMixed(s.poolName(tx.FirstKey), metric.MixedTransaction, []byte(cmd.Name), both.describe)
+		both := locate.Keys{First: tx.FirstKey, Other: keys.First}
+		s.countMixed(s.poolName(tx.FirstKey), metric.MixedTransaction, []byte(cmd.Name), both.Describe)
 	}
-	if tx.FirstKey == nil && keys.found && keys.text == "" {
-		tx.FirstKey = append([]byte{}, keys.first...)
+	if tx.FirstKey == nil && keys.Found && keys.Text == "" {
+		tx.FirstKey = append([]byte{}, keys.First...)
 	}
-}
-
-// describe names two mixed keys, for the operator.
-func (keys *requestKeys) describe() string {
-	return fmt.Sprintf("uses %.64q with %.64q", keys.first, keys.other)
 }
 
 // countKeys counts a request that names mixed keys.
-func (s *Session) countKeys(keys *requestKeys, cmd *command.Command, args [][]byte) {
+func (s *Session) countKeys(keys *locate.Keys, cmd *command.Command, args [][]byte) {
 	kind, name := metric.MixedScript, args[1]
 	switch cmd.ID() {
 	case evalID, evalROID:
@@ -123,7 +112,7 @@ func (s *Session) countKeys(keys *requestKeys, cmd *command.Command, args [][]by
 	default:
 		kind, name = metric.MixedCommand, []byte(cmd.Name)
 	}
-	s.countMixed(s.poolName(keys.first), kind, name, keys.describe)
+	s.countMixed(s.poolName(keys.First), kind, name, keys.Describe)
 }
 
 // loggedName returns a client's name for a script or function in lower case, and shortens it if it is long.

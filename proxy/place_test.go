@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/proxy/locate"
 	"ringmain/proxy/servers"
 	"ringmain/resp"
 	"ringmain/router"
@@ -37,11 +38,11 @@ func TestSortPatternsNeedHashTagOfList(t *testing.T) {
 	f := newPoolScene(t, 3)
 	list := f.keyOf(0, "list")
 	for words, want := range map[string]string{
-		"SORT " + list + " BY w_*":                       errSortBy,
-		"SORT " + list + " GET w_*":                      errSortGet,
-		"SORT " + list + " GET w_*->f":                   errSortGet,
-		"SORT " + list + " BY *{" + list + "}":           errSortBy,
-		"SORT_RO " + list + " LIMIT 0 1 BY __ringmain:*": errSortBy,
+		"SORT " + list + " BY w_*":                       locate.ErrSortBy,
+		"SORT " + list + " GET w_*":                      locate.ErrSortGet,
+		"SORT " + list + " GET w_*->f":                   locate.ErrSortGet,
+		"SORT " + list + " BY *{" + list + "}":           locate.ErrSortBy,
+		"SORT_RO " + list + " LIMIT 0 1 BY __ringmain:*": locate.ErrSortBy,
 	} {
 		f.sends(words + "\r\n")
 		f.gets("-" + want + "\r\n")
@@ -69,7 +70,7 @@ func TestSortPatternsCannotMatchReservedKeys(t *testing.T) {
 			f.gets("*0\r\n*0\r\n")
 			continue
 		}
-		f.gets("-" + errSortGet + "\r\n-" + errSortBy + "\r\n")
+		f.gets("-" + locate.ErrSortGet + "\r\n-" + locate.ErrSortBy + "\r\n")
 	}
 }
 
@@ -83,7 +84,7 @@ func TestSortRefusesPatternsThatRoutesMaySplit(t *testing.T) {
 	}
 	f.core.Servers.Open(f.loop, &servers.Options{Snapshot: snapshot, Backends: append(f.core.Backends, f.core.Backends...)})
 	f.sends("SORT {l} BY {l}w:*\r\n")
-	f.gets("-" + errSortBy + "\r\n")
+	f.gets("-" + locate.ErrSortBy + "\r\n")
 }
 
 func TestCopyToOtherDatabaseIsForwarded(t *testing.T) {
@@ -105,8 +106,8 @@ func TestOptionsFollowedByNULAreRecognised(t *testing.T) {
 		{[]string{"SORT", a, "STORE\x00", b}, "-" + resp.TextCrossSlot},
 		{[]string{"SORT", a, "store\x00x", "__ringmain:x"}, "-" + errReserved},
 		{[]string{"GEORADIUS", a, "1", "1", "1", "km", "STORE\x00", "__ringmain:x"}, "-" + errReserved},
-		{[]string{"SORT", a, "BY\x00", "w*"}, "-" + errSortBy},
-		{[]string{"SORT", a, "BY", "nosort", "GET\x00", "w*"}, "-" + errSortGet},
+		{[]string{"SORT", a, "BY\x00", "w*"}, "-" + locate.ErrSortBy},
+		{[]string{"SORT", a, "BY", "nosort", "GET\x00", "w*"}, "-" + locate.ErrSortGet},
 		{[]string{"XREAD", "STREAMS\x00", a, b, "0", "0"}, "-" + resp.TextCrossSlot},
 	} {
 		f.sends(string(resp.AppendCommand(nil, test.args...)))

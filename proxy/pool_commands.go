@@ -119,5 +119,5 @@ func (m *merge) ownsKey(part int, key []byte) bool {
 	if m.pool.snapshot.IsCluster(m.pool.first) { // all keys on a node belong there, except keys that are just moving
 		return !isReserved(key)
 	}
-	return m.s.placeIn(m.pool.snapshot, key) == m.pool.place(part) && !isReserved(key)
+	return m.s.finderIn(m.pool.snapshot).Place(key) == m.pool.place(part) && !isReserved(key)
 }

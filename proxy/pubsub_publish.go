@@ -8,8 +8,8 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/proxy/multi"
 	"ringmain/proxy/pubsub"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -156,7 +156,7 @@ type queuedPublish struct {
 }
 
 // Prepare implements multi.Message.
-func (m *queuedPublish) Prepare(p router.Place) (edit multi.Edit, deferred bool) {
+func (m *queuedPublish) Prepare(p router.Place) (edit session.Edit, deferred bool) {
 	if m.request.updatePool(m.s); m.request.sharded || !m.s.deliversFrom(p) {
 		return nil, true
 	}
@@ -164,7 +164,7 @@ func (m *queuedPublish) Prepare(p router.Place) (edit multi.Edit, deferred bool)
 }
 
 // Place implements multi.Message.
-func (m *queuedPublish) Place() (router.Place, multi.Edit) {
+func (m *queuedPublish) Place() (router.Place, session.Edit) {
 	place, edit := m.s.publishPlace(m.request)
 	return place, m.s.bound(edit)
 }

@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
+	"ringmain/proxy/locate"
 	"ringmain/proxy/mixed"
 	"ringmain/proxy/scripts"
 	"ringmain/router"
@@ -50,13 +51,13 @@ type guarding struct {
 }
 
 // ruleFor returns the pool in which a script or function with these keys runs, and the rule for its guard.
-func (s *Session) ruleFor(keys *requestKeys) (pool string, rule scripts.Rule) {
+func (s *Session) ruleFor(keys *locate.Keys) (pool string, rule scripts.Rule) {
 	c, snapshot := s.core, s.core.Servers.Snapshot()
-	if !keys.found {
+	if !keys.Found {
 		places := snapshot.AllPlaces(s.scope)
 		return places.Pool, scripts.Rule{Keyless: true, Refuse: places.Count > 1 || c.StrictKeys[places.Pool]}
 	}
-	p := snapshot.PoolOf(s.scope, keys.first)
+	p := snapshot.PoolOf(s.scope, keys.First)
 	rule = scripts.Rule{HashTag: p.HashTag, Refuse: c.StrictKeys[p.Name]}
 	if s.scope != router.ByRoutes {
 		return p.Name, rule
@@ -66,7 +67,7 @@ func (s *Session) ruleFor(keys *requestKeys) (pool string, rule scripts.Rule) {
 	}
 	var known bool
 	if rule.Routes, known = c.routes[p.Name]; !known {
-		rule.Routes = scripts.Routes(snapshot.Borders(s.scope, keys.first))
+		rule.Routes = scripts.Routes(snapshot.Borders(s.scope, keys.First))
 		c.routes[p.Name] = rule.Routes
 	}
 	return p.Name, rule
@@ -82,7 +83,7 @@ func (s *Session) scriptFor(body []byte) *scripts.Script {
 
 // planScript fills plan, which must be zero, for a valid call. If the script gets a guard, planScript also sets the
 // editFunc for its reply. When the call has been sent, queued or answered, the caller must call countUnchecked.
-func (s *Session) planScript(plan *scriptPlan, keys *requestKeys, cmd *command.Command, args [][]byte) {
+func (s *Session) planScript(plan *scriptPlan, keys *locate.Keys, cmd *command.Command, args [][]byte) {
 	var script *scripts.Script
 	byDigest := cmd.ID() == evalshaID || cmd.ID() == evalshaROID
 	switch {
@@ -95,7 +96,7 @@ func (s *Session) planScript(plan *scriptPlan, keys *requestKeys, cmd *command.C
 	default:
 		script = s.core.scripts.Keep(args[1])
 	}
-	if keys.mixed || script != nil && script.Proven(!keys.found) { // a call with mixed keys is counted anyway
+	if keys.Mixed || script != nil && script.Proven(!keys.Found) { // a call with mixed keys is counted anyway
 		return
 	}
 	pool, rule := s.ruleFor(keys)

@@ -8,7 +8,9 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -35,7 +37,7 @@ func callsScript(cmd *command.Command) bool {
 func callsFunction(cmd *command.Command) bool { return cmd.ID() == fcallID || cmd.ID() == fcallROID }
 
 // callScript executes a valid call of a script or function at a place.
-func (s *Session) callScript(place router.Place, keys *requestKeys, cmd *command.Command, r *resp.Request, size int) (done bool) {
+func (s *Session) callScript(place router.Place, keys *locate.Keys, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	var plan scriptPlan
 	switch s.planScript(&plan, keys, cmd, r.Args); {
 	case plan.failure != nil:
@@ -43,7 +45,7 @@ func (s *Session) callScript(place router.Place, keys *requestKeys, cmd *command
 	case !s.sendScript(place, &plan, cmd, r, size):
 		return false
 	case plan.writesUndeclared && place.Rerouted:
-		s.recordUndeclared(keys.first)
+		s.recordUndeclared(keys.First)
 	}
 	s.countUnchecked(&plan)
 	return true
@@ -77,7 +79,7 @@ func (s *Session) sendScript(place router.Place, plan *scriptPlan, cmd *command.
 }
 
 // queueScript adds a valid call of a script or function to the transaction.
-func (s *Session) queueScript(keys *requestKeys, cmd *command.Command, r *resp.Request) {
+func (s *Session) queueScript(keys *locate.Keys, cmd *command.Command, r *resp.Request) {
 	var plan scriptPlan
 	s.planScript(&plan, keys, cmd, r.Args)
 	defer s.countUnchecked(&plan)
@@ -95,7 +97,7 @@ func (s *Session) queueScript(keys *requestKeys, cmd *command.Command, r *resp.R
 	}
 	tx.WritesUndeclared = tx.WritesUndeclared || plan.writesUndeclared
 	if sent != r {
-		tx.Queued[len(tx.Queued)-1].Called = copyArgs(r.Args[:2])
+		tx.Queued[len(tx.Queued)-1].Called = session.CopyArgs(r.Args[:2])
 	}
 	for _, script := range [...]*scripts.Script{plan.original, plan.called} {
 		if script != nil {

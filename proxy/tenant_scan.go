@@ -164,7 +164,7 @@ func (t *tenantScan) readPage(part int, page []byte) (cursor []byte, ok bool) {
 // in t.chosen.
 func (t *tenantScan) countKey(part int, key []byte) {
 	own, belongs := t.s.tenant.Key(key)
-	if !belongs || t.s.placeIn(t.snapshot, key) != t.places.Place(part) {
+	if !belongs || t.s.finderIn(t.snapshot).Place(key) != t.places.Place(part) {
 		return
 	}
 	if t.count++; t.cmd.Policy == command.PoolRandom && rand.Int64N(t.count) == 0 {

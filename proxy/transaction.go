@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/locate"
 	"ringmain/proxy/multi"
 	"ringmain/resp"
 	"ringmain/router"
@@ -72,17 +73,17 @@ func (s *Session) watchKeys(cmd *command.Command, r *resp.Request, size int) (do
 		s.fail("ERR WATCH inside MULTI is not allowed")
 		return true
 	}
-	var keys requestKeys
+	var keys locate.Keys
 	s.checkKeys(&keys, cmd, r.Args)
-	if keys.text == "" && s.tx != nil {
+	if keys.Text == "" && s.tx != nil {
 		s.tx.UpdatePlace(s.host())
-		if keys.text = s.tx.CrossSlot(keys.place); s.refusesInTransaction(&keys) {
-			keys.text = errMixedKeys
+		if keys.Text = s.tx.CrossSlot(keys.Place); s.refusesInTransaction(&keys) {
+			keys.Text = errMixedKeys
 		}
 	}
-	if keys.text != "" {
-		s.fail(keys.text)
-	} else if !s.watchAt(keys.place, cmd, r, size) {
+	if keys.Text != "" {
+		s.fail(keys.Text)
+	} else if !s.watchAt(keys.Place, cmd, r, size) {
 		return false
 	}
 	s.addToTransaction(&keys, cmd, r.Args)
@@ -166,15 +167,6 @@ func (s *Session) endTransaction() {
 		tx.Dedicated.Conn().Send(setupRequest{s, tx.Dedicated, !tx.Tracks}, 0, requestUnwatch, false, false)
 	}
 }
-
-// ignoreReply is a backend.Receiver that does nothing.
-type ignoreReply struct{}
-
-// Reply implements backend.Receiver.
-func (ignoreReply) Reply(uint64, []byte, bool) {}
-
-// Failed implements backend.Receiver.
-func (ignoreReply) Failed(uint64, *backend.Failure) {}
 
 // refuse answers with an error, because the client must not use this command now. If the command is EXEC, the
 // transaction ends, as in Redis.

@@ -155,26 +155,7 @@ func (h *host) AppendLocal(dst []byte, tx *multi.Transaction, q *multi.Queued) [
 	return append(dst, call.Out...)
 }
 
-// SetEdit implements multi.Session.
-func (h *host) SetEdit(seq uint64, edit multi.Edit) { h.replies.at(seq).edit = unbound(edit) }
-
 // LoadScript implements multi.Session.
 func (h *host) LoadScript(script *scripts.Script, conn *backend.Conn) {
 	h.core.loadScript(script, conn)
-}
-
-// bound returns an editFunc in a form that needs no session. edit may be nil.
-func (s *Session) bound(edit editFunc) multi.Edit {
-	if edit == nil {
-		return nil
-	}
-	return func(reply []byte) []byte { return edit(s, reply) }
-}
-
-// unbound is the reverse of Session.bound.
-func unbound(edit multi.Edit) editFunc {
-	if edit == nil {
-		return nil
-	}
-	return func(_ *Session, reply []byte) []byte { return edit(reply) }
 }

@@ -3,6 +3,7 @@ package proxy
 import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/locate"
 	"ringmain/proxy/multi"
 	"ringmain/router"
 )
@@ -32,9 +33,9 @@ func (s *Session) placeWithoutKeys(tx *multi.Transaction) router.Place {
 // PlaceOf implements multi.Keys.
 func (h *host) PlaceOf(cmd *command.Command, args [][]byte) (p router.Place, found, ok bool) {
 	s := h.session()
-	var keys requestKeys
-	s.findKeys(&keys, cmd, args)
-	return keys.place, keys.found, keys.text == "" && (!keys.found || s.placeError(cmd, args, keys.place) == "")
+	var keys locate.Keys
+	s.finder().Find(&keys, cmd, args)
+	return keys.Place, keys.Found, keys.Text == "" && (!keys.Found || s.finder().OptionError(cmd, args, keys.Place) == "")
 }
 
 // Unwatch implements multi.Keys.

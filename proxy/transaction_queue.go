@@ -2,7 +2,9 @@ package proxy
 
 import (
 	"ringmain/internal/command"
+	"ringmain/proxy/locate"
 	"ringmain/proxy/multi"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 )
 
@@ -37,29 +39,29 @@ func (s *Session) queueCommand(cmd *command.Command, r *resp.Request) {
 // queueWithKeys adds a command to the transaction, if the command's keys are at the place of the transaction. If the
 // command has no keys, as in some calls of EVAL, the place does not matter.
 func (s *Session) queueWithKeys(cmd *command.Command, r *resp.Request) {
-	var keys requestKeys
+	var keys locate.Keys
 	s.checkKeys(&keys, cmd, r.Args)
 	switch {
-	case keys.text != "" || !keys.found:
+	case keys.Text != "" || !keys.Found:
 	case s.refusesInTransaction(&keys): // a Redis Cluster only says so on EXEC
 		s.tx.Refused = true
 		s.answer(replyQueued)
 		return
 	case !s.tx.UpdatePlace(s.host()):
-		keys.text = resp.TextCrossSlot
+		keys.Text = resp.TextCrossSlot
 	default:
-		keys.text = s.tx.CrossSlot(keys.place)
+		keys.Text = s.tx.CrossSlot(keys.Place)
 	}
 	s.addToTransaction(&keys, cmd, r.Args)
 	switch {
-	case keys.text != "":
+	case keys.Text != "":
 		s.abortTransaction()
-		s.fail(keys.text)
+		s.fail(keys.Text)
 		return
-	case keys.found:
-		s.tx.SetPlace(keys.place, s.core.Servers.Snapshot())
+	case keys.Found:
+		s.tx.SetPlace(keys.Place, s.core.Servers.Snapshot())
 	}
-	if (callsScript(cmd) || callsFunction(cmd)) && !keys.invalid {
+	if (callsScript(cmd) || callsFunction(cmd)) && !keys.Invalid {
 		s.queueScript(&keys, cmd, r)
 	} else {
 		s.queueForServer(cmd, r)
@@ -94,18 +96,8 @@ func (s *Session) queueLocal(cmd *command.Command, r *resp.Request) {
 		if s.core.serverSettings != nil {
 			s.tx.Settings = s.core.serverSettings
 		}
-		s.tx.Queued = append(s.tx.Queued, multi.Queued{Cmd: cmd, Args: copyArgs(r.Args)})
+		s.tx.Queued = append(s.tx.Queued, multi.Queued{Cmd: cmd, Args: session.CopyArgs(r.Args)})
 	}
-}
-
-// copyArgs returns a copy of args. This is necessary because the arguments are slices of the client's input, and only
-// valid until the next input arrives.
-func copyArgs(args [][]byte) [][]byte {
-	kept := make([][]byte, len(args))
-	for i, arg := range args {
-		kept[i] = append([]byte{}, arg...)
-	}
-	return kept
 }
 
 const errLargeTransaction = "ERR the transaction is larger than a request may be (limits.request, limits.arguments)"

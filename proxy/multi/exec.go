@@ -11,6 +11,7 @@ import (
 	"ringmain/proxy/local"
 	"ringmain/proxy/redirect"
 	"ringmain/proxy/scripts"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 )
 
@@ -22,7 +23,7 @@ type Session interface {
 	Gone() bool
 	Client() *local.Client
 	// SetEdit replaces the Edit of a reply slot.
-	SetEdit(seq uint64, edit Edit)
+	SetEdit(seq uint64, edit session.Edit)
 	// AppendLocal executes a queued command that needs no server, and appends its reply to dst.
 	AppendLocal(dst []byte, tx *Transaction, q *Queued) []byte
 	// LoadScript sends SCRIPT LOAD on conn.
@@ -61,20 +62,8 @@ const (
 	ErrMismatch = "UNCERTAIN the server's reply to EXEC does not match the transaction's commands"
 )
 
-const (
-	// If the reply to EXEC contains a server's error, Ringmain cuts this error after MaxReason bytes.
-	MaxReason = 512
-	// maxHead is the maximum length of Execution.head, in bytes. This is enough for the first line of an array.
-	maxHead = 32
-)
-
-// The requests that enclose a transaction. They must not be changed.
-var (
-	RequestMulti = resp.AppendCommand(nil, "MULTI")
-	RequestExec  = resp.AppendCommand(nil, "EXEC")
-)
-
-var requestAsking = resp.AppendCommand(nil, "ASKING")
+// maxHead is the maximum length of Execution.head, in bytes. This is enough for the first line of an array.
+const maxHead = 32
 
 // NewExecution prepares to send tx to tx.Place. The caller must then call Send.
 func NewExecution(s Session, tx *Transaction) *Execution {
@@ -118,15 +107,15 @@ func (x *Execution) LoadScripts(conn *backend.Conn) {
 func (x *Execution) SendAgain(conn *backend.Conn) {
 	tx := x.tx
 	if tx.Asked != nil { // one ASKING is enough for the whole transaction
-		conn.Send(ignoreReply{}, 0, requestAsking, false, false)
+		conn.Send(session.Ignore{}, 0, session.RequestAsking, false, false)
 	}
-	conn.Send(x, 0, RequestMulti, false, false)
+	conn.Send(x, 0, session.RequestMulti, false, false)
 	for i, q := range tx.Queued {
 		if !q.Local() && q.deferred == nil {
 			conn.SendQueued(x, uint64(i)+1, tx.Request(&q), tx.Slow)
 		}
 	}
-	conn.Send(x, x.execNumber, RequestExec, tx.Writes, tx.Slow)
+	conn.Send(x, x.execNumber, session.RequestExec, tx.Writes, tx.Slow)
 }
 
 // Reply implements backend.Receiver.
@@ -135,7 +124,7 @@ func (x *Execution) Reply(i uint64, b []byte, last bool) {
 	case i == x.execNumber:
 		x.handleReply(b, last)
 	case resp.IsError(b) && x.queueError == nil:
-		x.queueError = bytes.Clone(b[:min(len(b), MaxReason)])
+		x.queueError = bytes.Clone(b[:min(len(b), session.MaxReason)])
 		x.noMulti = i == 0
 	}
 }
@@ -233,7 +222,7 @@ func (x *Execution) explainAbort(reply []byte) []byte {
 }
 
 // Edit returns the Edit for the reply to EXEC, or nil if the client gets the server's reply.
-func (x *Execution) Edit() Edit {
+func (x *Execution) Edit() session.Edit {
 	for i := range x.tx.Queued {
 		if q := &x.tx.Queued[i]; q.Local() || q.deferred != nil || q.Edit != nil {
 			return x.mergeReplies
@@ -272,9 +261,3 @@ func (x *Execution) mergeReplies(reply []byte) []byte {
 	}
 	return out
 }
-
-// ignoreReply is a backend.Receiver that does nothing.
-type ignoreReply struct{}
-
-func (ignoreReply) Reply(uint64, []byte, bool)      {}
-func (ignoreReply) Failed(uint64, *backend.Failure) {}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"ringmain/internal/backend"
+	"ringmain/proxy/session"
 	"ringmain/router"
 )
 
@@ -11,9 +12,9 @@ import (
 type Message interface {
 	// Prepare is called just before the transaction is sent to p, because the Edit for the reply depends on the current
 	// subscriptions. If deferred is set, the server at p cannot publish the message, and there is no Edit.
-	Prepare(p router.Place) (edit Edit, deferred bool)
+	Prepare(p router.Place) (edit session.Edit, deferred bool)
 	// Place selects the place for the message, and returns the Edit for the reply from there.
-	Place() (router.Place, Edit)
+	Place() (router.Place, session.Edit)
 	// Send sends the request to p, outside the transaction.
 	Send(p router.Place, request []byte, to backend.Receiver)
 }
@@ -26,7 +27,7 @@ type deferredPublish struct {
 	x       *Execution
 	request []byte
 	reply   []byte
-	edit    Edit
+	edit    session.Edit
 }
 
 // prepareMessages creates a deferredPublish for each message that the transaction's server cannot publish, and sets the

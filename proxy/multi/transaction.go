@@ -11,13 +11,10 @@ import (
 	"ringmain/proxy/local"
 	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/scripts"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
-
-// Edit returns the reply for the client. reply is the complete reply of the server, and is only valid during the call. The
-// result can be a part of reply.
-type Edit func(reply []byte) []byte
 
 // Transaction has the state of a client's transaction. It exists from the client's MULTI or first WATCH until EXEC. On
 // EXEC, Ringmain sends all queued commands in one piece, so that no commands of other clients come between them on a
@@ -60,7 +57,7 @@ type Queued struct {
 	Args  [][]byte // a copy, if Ringmain answers the command itself; otherwise nil
 	start int      // if the server executes the command, start and end are the position of its request in Transaction.Raw
 	end   int
-	Edit  Edit
+	Edit  session.Edit
 	// Called has a copy of the client's first two arguments, if the request in Transaction.Raw has a guarded script instead.
 	Called [][]byte
 	// Publish is set for PUBLISH and SPUBLISH.
@@ -107,7 +104,7 @@ func (tx *Transaction) Waits() bool {
 }
 
 // Add adds a command that the server will execute. It copies the request. edit may be nil.
-func (tx *Transaction) Add(cmd *command.Command, r *resp.Request, edit Edit) {
+func (tx *Transaction) Add(cmd *command.Command, r *resp.Request, edit session.Edit) {
 	start := len(tx.Raw)
 	if r.Raw != nil {
 		tx.Raw = append(tx.Raw, r.Raw...)

@@ -6,7 +6,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/proxy/servers"
-	"ringmain/resp"
+	"ringmain/proxy/session"
 	"ringmain/router"
 )
 
@@ -158,18 +158,10 @@ func (n *Request) follow() {
 	n.target, n.asking = server, ask
 	n.Resender.LoadScripts(conn)
 	if ask { // send ASKING after the scripts, because it only applies to the next command
-		conn.Send(ignoreReply{}, 0, requestAsking, false, false)
+		conn.Send(session.Ignore{}, 0, session.RequestAsking, false, false)
 	}
 	if n.failure.Redirect.Kind != backend.Moved { // CLIENT CACHING is not repeated; after Moved, see hashSlotMoved in package proxy
 		s.DropCached()
 	}
 	n.Resender.SendAgain(conn)
 }
-
-var requestAsking = resp.AppendCommand(nil, "ASKING")
-
-// ignoreReply is a backend.Receiver that does nothing.
-type ignoreReply struct{}
-
-func (ignoreReply) Reply(uint64, []byte, bool)      {}
-func (ignoreReply) Failed(uint64, *backend.Failure) {}

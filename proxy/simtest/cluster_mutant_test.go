@@ -21,7 +21,7 @@ var mistakes = []struct{ name, old, new, caughtBy string }{
 	{"later commands do not wait for a request with several keys",
 		"case count < 2:", "case count < 2 || mistake == NAME:", "OfAClusterGet"},
 	{"a redirected command is sent again although it was executed",
-		"\tconn.Send(n, n.seq,", "\tif mistake == NAME {\n\t\tconn.Send(ignoreReply{}, 0, n.text, true, false)\n\t}\n\tconn.Send(n, n.seq,", "OfAClusterGet"},
+		"\tconn.Send(n, n.seq,", "\tif mistake == NAME {\n\t\tconn.Send(session.Ignore{}, 0, n.text, true, false)\n\t}\n\tconn.Send(n, n.seq,", "OfAClusterGet"},
 	{"a redirected command is sent again although a later one was executed",
 		"n.Resender.Uses(c.FirstKey())", "n.Resender.Uses(c.FirstKey()) && mistake != NAME", "WhenHashSlotsReturn"},
 	{"short requests do not count as pending when a longer one is redirected",

@@ -1,0 +1,73 @@
+// Package locate finds the place of a request's keys, and checks that this place can execute the request. It has no state.
+package locate
+
+import (
+	"bytes"
+	"fmt"
+
+	"ringmain/internal/command"
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+// Finder locates keys for one client.
+type Finder struct {
+	Snapshot *router.Snapshot
+	Scope    router.Scope
+	Database int // the one that the client has selected
+}
+
+// Place returns the place where a key is served for this client. This can be a refuge, but only if the client uses
+// database 0. In other databases, each key is served at its home.
+func (f Finder) Place(key []byte) router.Place {
+	p := f.Snapshot.Pick(f.Scope, key)
+	if p.Rerouted && f.Database != 0 {
+		return f.Snapshot.Home(f.Scope, key)
+	}
+	return p
+}
+
+// Keys describes the keys of a request that cannot be split. The slices are arguments of the request.
+type Keys struct {
+	// Found is false if the request has no keys, or is invalid. Any server returns the right error for an invalid request.
+	Found, Invalid bool
+	// If Mixed is set, Other is a key, or a pattern of SORT, that does not have the hash tag of First.
+	Mixed        bool
+	First, Other []byte
+	Place        router.Place // of First
+	Text         string       // the error for the client, or ""
+}
+
+// Describe names two mixed keys, for the operator.
+func (keys *Keys) Describe() string {
+	return fmt.Sprintf("uses %.64q with %.64q", keys.First, keys.Other)
+}
+
+// Find fills keys, which must be zero. It sets an error if the keys are at different places, or if one is reserved.
+func (f Finder) Find(keys *Keys, cmd *command.Command, args [][]byte) {
+	positions := cmd.KeyPositions(args)
+	for i, ok := positions.Next(); ok; i, ok = positions.Next() {
+		key := args[i]
+		switch p := f.Place(key); {
+		case IsReserved(key):
+			keys.Text = ErrReserved
+		case !keys.Found:
+			keys.Place, keys.First, keys.Found = p, key, true
+		case !keys.Mixed && (p != keys.Place || !f.SameTag(keys.First, key)):
+			keys.Mixed, keys.Other = true, key
+			fallthrough
+		default:
+			if p != keys.Place && keys.Text == "" {
+				keys.Text = resp.TextCrossSlot
+			}
+		}
+	}
+	if positions.Invalid() {
+		*keys = Keys{Invalid: true}
+	}
+}
+
+// SameTag reports whether two keys have the same hash tag.
+func (f Finder) SameTag(a, b []byte) bool {
+	return bytes.Equal(f.Snapshot.HashedPart(f.Scope, a), f.Snapshot.HashedPart(f.Scope, b))
+}

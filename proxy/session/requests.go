@@ -1,0 +1,36 @@
+package session
+
+import (
+	"ringmain/internal/backend"
+	"ringmain/resp"
+)
+
+// Requests and replies that several features send. They must not be changed.
+var (
+	RequestMulti  = resp.AppendCommand(nil, "MULTI")
+	RequestExec   = resp.AppendCommand(nil, "EXEC")
+	RequestAsking = resp.AppendCommand(nil, "ASKING")
+	ReplyOK       = []byte("+OK\r\n")
+)
+
+// If a reply of Ringmain contains a server's error, Ringmain cuts this error after MaxReason bytes.
+const MaxReason = 512
+
+// CopyArgs returns a copy of args. This is necessary because the arguments are slices of the client's input, and only
+// valid until the next input arrives.
+func CopyArgs(args [][]byte) [][]byte {
+	kept := make([][]byte, len(args))
+	for i, arg := range args {
+		kept[i] = append([]byte{}, arg...)
+	}
+	return kept
+}
+
+// Ignore is a backend.Receiver that does nothing.
+type Ignore struct{}
+
+// Reply implements backend.Receiver.
+func (Ignore) Reply(uint64, []byte, bool) {}
+
+// Failed implements backend.Receiver.
+func (Ignore) Failed(uint64, *backend.Failure) {}
