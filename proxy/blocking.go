@@ -26,7 +26,7 @@ func (s *Session) runBlocking(p router.Place, cmd *command.Command, r *resp.Requ
 		}
 	}
 	p, ask := s.askedNode(p)
-	d, tracks, done := s.reserveConn(p)
+	d, tracks, done := s.dedicated().Reserve(p)
 	if d == nil {
 		return done
 	}

@@ -85,10 +85,10 @@ func (r *dedicatedRequest) redirected(seq uint64, f *backend.Failure) {
 	s := r.s
 	switch {
 	case r.blocking != nil:
-		s.returnConn(r.conn, true)
+		s.conns.Return(r.conn, true)
 		r.blocking.redirected(seq, f)
 	case !r.resendWatch(seq, f.Redirect): // the WATCH cannot be sent again: the client gets OK for it, but EXEC will reply as if the keys had changed
-		s.conns.dropConn(r.conn)
+		s.conns.Drop(r.conn)
 		s.Reply(seq, replyOK, true)
 	}
 }

@@ -59,7 +59,6 @@ func (s *Session) readStreamEnds(p router.Place, cmd *command.Command, request *
 	}
 	r := s.blockingRequest(p, cmd, request.Args, s.rawRequest(request))
 	args, seq := command.ArgumentsOf(nil, r.text), s.openSlot(size)
-	s.ensureConns() // endBlocking needs them
 	s.suspend()
 	s.waits.add(inBlockingCommand)
 	b := &batch{s: s, at: p, cmd: xrevrange}

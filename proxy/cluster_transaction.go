@@ -6,7 +6,6 @@ import (
 	"ringmain/proxy/multi"
 	"ringmain/proxy/redirect"
 	"ringmain/proxy/session"
-	"ringmain/router"
 )
 
 // resendWatch is called when the first WATCH of a transaction was redirected. It sends the WATCH to the node that the
@@ -21,12 +20,12 @@ func (r *dedicatedRequest) resendWatch(seq uint64, to *backend.Redirect) bool {
 	if at.Server = snapshot.NodeAt(tx.Place.Server, to.Address); at.Server < 0 || s.sharedConn(at).Refusal() != nil {
 		return false
 	}
-	d, tracks := s.connToWatch(at)
+	d, tracks := s.dedicated().TryReserve(at)
 	if d == nil {
 		return false
 	}
 	if !tx.Tracks {
-		s.returnConn(r.conn, true)
+		s.conns.Return(r.conn, true)
 	}
 	tx.Dedicated, tx.Tracks = d, tracks
 	if to.Kind == backend.Ask {
@@ -37,13 +36,4 @@ func (r *dedicatedRequest) resendWatch(seq uint64, to *backend.Redirect) bool {
 	}
 	d.Conn().Send(&dedicatedRequest{s: s, conn: d, keep: true}, seq, r.watch, false, false)
 	return true
-}
-
-// connToWatch returns a dedicated connection to p, on which the session can send a WATCH. If no connection is available
-// now, d is nil. tracks is set if the session also uses this connection for CLIENT TRACKING.
-func (s *Session) connToWatch(p router.Place) (d *backend.Dedicated, tracks bool) {
-	if d = s.tracking.Conn(p); d != nil {
-		return d, true
-	}
-	return s.newDedicated(p), false
 }

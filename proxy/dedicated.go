@@ -1,113 +1,32 @@
 package proxy
 
 import (
-	"slices"
-	"time"
-
 	"ringmain/internal/backend"
+	"ringmain/proxy/dedicated"
 	"ringmain/proxy/heavy"
 	"ringmain/resp"
 	"ringmain/router"
 )
 
-// conns has the dedicated connections of a session. It implements backend.Holder.
-type conns struct {
-	s         *Session
-	dedicated []*backend.Dedicated
-	// paused is a connection on which a large reply arrives. Ringmain has sent a part of this reply to the client, and
-	// reads no more from the server until the client has read most of this part. paused is nil if there is no such
-	// connection.
-	paused *backend.Dedicated
-	// waitingSince is when the current command began to wait for a free dedicated connection; 0 if it is not waiting.
-	// It is set to 0 again when the command has all connections that it needs, or fails.
-	waitingSince time.Duration
-}
-
-// dedicated returns a new dedicated connection to a place. If none is available, d is nil. In this case, done is true
-// if the command has been answered with an error, and false if it has to wait.
-func (s *Session) dedicated(p router.Place) (d *backend.Dedicated, done bool) {
-	conns, server := s.ensureConns(), s.core.Servers.Server(p.Server)
-	if server.Held() { // the server's keys are moving
-		s.waitFor(server)
-		return nil, false
-	}
-	// If the server is known to be down, there is no need to connect.
-	if f := s.sharedConn(p).Refusal(); f != nil {
-		conns.waitingSince = 0
-		s.answer(f.AppendReply(nil))
-		return nil, true
-	}
-	if d = s.newDedicated(p); d != nil {
-		return d, false
-	}
-	now, timeout := s.core.loop.Elapsed(), s.core.Backends[p.Server].Request
-	if conns.waitingSince == 0 {
-		conns.waitingSince = now
-		s.core.loop.After(timeout, s.dedicatedTimeout)
-	}
-	if now-conns.waitingSince < timeout {
-		s.waitFor(server)
-		return nil, false
-	}
-	conns.waitingSince = 0
-	server.CancelWait(s)
-	s.fail(errNoDedicated)
-	return nil, true
-}
-
-// ensureConns returns s.conns. If it is nil, ensureConns first creates it, without any connections.
-func (s *Session) ensureConns() *conns {
+// dedicated returns s.conns, and creates it when it is first needed.
+func (s *Session) dedicated() *dedicated.Conns {
 	if s.conns == nil {
-		s.conns = &conns{s: s}
+		s.conns = dedicated.New(s.host())
 	}
 	return s.conns
 }
 
-// newDedicated returns a new dedicated connection to a place, or nil if none is available.
-func (s *Session) newDedicated(p router.Place) *backend.Dedicated {
-	conns := s.ensureConns()
-	d := s.core.Servers.Server(p.Server).Dedicated(s.client.Protocol, s.database(p), conns)
-	if d != nil {
-		conns.dedicated = append(conns.dedicated, d)
-	}
-	return d
-}
+// Database implements dedicated.Session.
+func (h *host) Database(p router.Place) int { return h.session().database(p) }
 
-const errNoDedicated = "ERR too many clients wait, watch keys or track them: all dedicated connections to the server are in use"
+// WaitFor implements dedicated.Session.
+func (h *host) WaitFor(server *backend.Server) { h.session().waitFor(server) }
 
-// dedicatedTimeout is called when a command has waited for a dedicated connection for the whole timeout. The session
-// tries the command once more. If there is still no connection, the command fails.
-func (s *Session) dedicatedTimeout() {
-	if !s.gone && s.conns.waitingSince != 0 {
-		s.Writable()
-	}
-}
+// CancelWait implements dedicated.Session.
+func (h *host) CancelWait(server *backend.Server) { server.CancelWait(h.session()) }
 
-// returnConn is called when the session no longer needs a dedicated connection. If clean is set, other sessions may use
-// the connection; otherwise it is closed.
-func (s *Session) returnConn(d *backend.Dedicated, clean bool) {
-	s.conns.remove(d)
-	if clean {
-		d.Return()
-	} else {
-		d.Close()
-	}
-}
-
-// dropConn closes a dedicated connection that can no longer be used, for example because a SELECT on it has failed. For
-// the session, this has the same effects as a lost connection.
-func (c *conns) dropConn(d *backend.Dedicated) {
-	c.Lost(d)
-	d.Close()
-}
-
-func (c *conns) remove(d *backend.Dedicated) {
-	if c.paused == d {
-		d.Resume()
-		c.paused = nil
-	}
-	c.dedicated = slices.DeleteFunc(c.dedicated, func(other *backend.Dedicated) bool { return other == d })
-}
+// Writable implements dedicated.Session.
+func (h *host) Writable() { h.session().Writable() }
 
 // resetState ends the transaction, tracking, MONITOR and subscriptions. It is called for RESET, and
 // when the client gets another key_prefix.
@@ -125,40 +44,28 @@ func (s *Session) releaseServerState() {
 	if s.tracking != nil {
 		s.tracking.StopRetrying()
 	}
-	if s.conns != nil {
-		if s.conns.waitingSince != 0 {
-			for _, n := range s.core.Servers.Servers() {
-				n.CancelWait(s)
-			}
-		}
-		dedicated := s.conns.dedicated
-		s.conns.dedicated = nil
-		for _, d := range dedicated {
-			d.Close()
-		}
-	}
+	s.conns.Close()
 	s.endTransaction()
 	s.dropSubscriptions()
 	s.quorumRequests.Cancel()
 }
 
 // Pushed implements backend.Holder.
-func (c *conns) Pushed(_ *backend.Dedicated, b []byte) {
-	if c.s.tenant != nil {
-		b = c.s.tenant.Invalidation(b)
+func (h *host) Pushed(_ *backend.Dedicated, b []byte) {
+	if h.tenant != nil {
+		b = h.tenant.Invalidation(b)
 	}
 	if b = withoutReserved(b); len(b) > 0 {
-		c.s.push(b)
+		h.session().push(b)
 	}
 }
 
 // Lost implements backend.Holder.
-func (c *conns) Lost(d *backend.Dedicated) {
-	c.remove(d)
-	if tx := c.s.tx; tx != nil && tx.Dedicated == d {
+func (h *host) Lost(d *backend.Dedicated) {
+	if tx := h.tx; tx != nil && tx.Dedicated == d {
 		tx.Dedicated, tx.WatchLost = nil, true
 	}
-	c.s.tracking.Lost(d)
+	h.tracking.Lost(d)
 }
 
 // dedicatedRequest receives the reply to a command on a dedicated connection, and passes it on to
@@ -189,9 +96,9 @@ func (r *dedicatedRequest) Reply(seq uint64, b []byte, last bool) {
 	switch {
 	case !last:
 	case !r.keep:
-		r.s.returnConn(r.conn, true)
+		r.s.conns.Return(r.conn, true)
 	case r.conn.Stale():
-		r.s.conns.dropConn(r.conn)
+		r.s.conns.Drop(r.conn)
 	}
 	if again {
 		r.blocking.readOnceMore(seq)
@@ -199,8 +106,7 @@ func (r *dedicatedRequest) Reply(seq uint64, b []byte, last bool) {
 	}
 	r.s.Reply(seq, b, last)
 	if r.mark != 0 && !last && !r.s.gone && r.s.conn.Buffered() > maxHeavyOutput {
-		r.conn.Pause() // until Session.Drained
-		r.s.conns.paused = r.conn
+		r.s.conns.Pause(r.conn) // until Session.Drained
 	}
 }
 
@@ -215,46 +121,6 @@ func (r *dedicatedRequest) Failed(seq uint64, f *backend.Failure) {
 		r.blocking.release()
 	}
 	r.endHeavy(seq, nil)
-	r.s.conns.dropConn(r.conn)
+	r.s.conns.Drop(r.conn)
 	r.s.Failed(seq, f)
-}
-
-// setupRequest receives the reply to Ringmain's own request on a dedicated connection, such as
-// SELECT. If the request fails, the connection is closed.
-type setupRequest struct {
-	s    *Session
-	conn *backend.Dedicated
-	// release is set if the session no longer needs the connection after the reply.
-	release bool
-}
-
-// Reply implements backend.Receiver.
-func (r setupRequest) Reply(_ uint64, b []byte, last bool) {
-	switch {
-	case resp.IsError(b):
-		r.s.conns.dropConn(r.conn)
-	case last && r.release:
-		r.s.returnConn(r.conn, true)
-	}
-}
-
-// Failed implements backend.Receiver.
-func (r setupRequest) Failed(uint64, *backend.Failure) { r.s.conns.dropConn(r.conn) }
-
-// reserveConns returns a dedicated connection to each place. There must be at least one place. If a connection is not
-// available, list is nil. In this case, done is true if the command has been answered with an error, and false if it
-// has to wait.
-func (s *Session) reserveConns(places []router.Place) (list []*backend.Dedicated, done bool) {
-	for _, p := range places {
-		d, done := s.dedicated(p)
-		if d == nil {
-			for _, other := range list {
-				s.returnConn(other, true)
-			}
-			return nil, done
-		}
-		list = append(list, d)
-	}
-	s.conns.waitingSince = 0
-	return list, true
 }

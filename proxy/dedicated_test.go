@@ -3,6 +3,8 @@ package proxy
 import (
 	"testing"
 	"time"
+
+	"ringmain/proxy/dedicated"
 )
 
 // expectsDedicated checks how many dedicated connections to a server are in use, and how many are
@@ -31,7 +33,7 @@ func TestWaitForDedicatedConnectionsTimesOut(t *testing.T) {
 		f.s.Writable()
 	}
 	f.sends(wait)
-	f.gets("-" + errNoDedicated + "\r\n")
+	f.gets("-" + dedicated.ErrNoneFree + "\r\n")
 	f.expectsDedicated(0, 0, 0)
 }
 

@@ -68,7 +68,7 @@ func (s *Session) reserveHeavy(p router.Place, cmd *command.Command, r *resp.Req
 	if !s.caughtUp() {
 		return nil, true
 	}
-	d := s.newDedicated(p)
+	d := s.dedicated().TryOpen(p)
 	if d == nil {
 		return nil, false
 	}

@@ -8,6 +8,7 @@ import (
 	"ringmain/proxy/local"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/session"
+	"ringmain/proxy/tracking"
 	"ringmain/router"
 )
 
@@ -64,11 +65,11 @@ func (h *host) ConnTo(p router.Place) *backend.Conn                { return h.se
 func (h *host) SharedConn(p router.Place) *backend.Conn            { return h.session().sharedConn(p) }
 func (h *host) RememberWrite(cmd *command.Command, p router.Place) { h.session().rememberWrite(cmd, p) }
 
-// ReturnConn is Session.returnConn.
-func (h *host) ReturnConn(d *backend.Dedicated, clean bool) { h.session().returnConn(d, clean) }
+// ReturnConn is dedicated.Conns.Return.
+func (h *host) ReturnConn(d *backend.Dedicated, clean bool) { h.conns.Return(d, clean) }
 
-// DropConn is conns.dropConn.
-func (h *host) DropConn(d *backend.Dedicated) { h.conns.dropConn(d) }
+// DropConn is dedicated.Conns.Drop.
+func (h *host) DropConn(d *backend.Dedicated) { h.conns.Drop(d) }
 
 // Push is Session.push.
 func (h *host) Push(b []byte) { h.session().push(b) }
@@ -94,3 +95,6 @@ func unbound(edit session.Edit) editFunc {
 	}
 	return func(_ *Session, reply []byte) []byte { return edit(reply) }
 }
+
+// Tracking returns the state of CLIENT TRACKING, or nil.
+func (h *host) Tracking() *tracking.State { return h.tracking }

@@ -282,7 +282,7 @@ func (s *Session) sendManyKeysTo(p router.Place, size int) (done bool) {
 		if !s.caughtUp() {
 			return false
 		}
-		if dedicated := s.newDedicated(p); dedicated != nil {
+		if dedicated := s.dedicated().TryOpen(p); dedicated != nil {
 			s.suspend()
 			conn, receiver = dedicated.Conn(), &dedicatedRequest{s: s, conn: dedicated, mark: mark}
 		}

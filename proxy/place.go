@@ -11,7 +11,9 @@ import (
 )
 
 // place returns the place where a key is served for this client.
-func (s *Session) place(key []byte) router.Place { return s.finder().Place(key) }
+func (s *Session) place(key []byte) router.Place {
+	return locate.Finder{Snapshot: s.core.Servers.Snapshot(), Scope: s.scope, Database: s.client.Database}.Place(key) // without finder, so that place is inlined
+}
 
 // finder locates the client's keys in the current snapshot.
 func (s *Session) finder() locate.Finder { return s.finderIn(s.core.Servers.Snapshot()) }
@@ -133,7 +135,7 @@ func (s *Session) databaseChanged() {
 func (s *Session) updateWatchConn(request []byte) {
 	if tx := s.tx; tx != nil && tx.Dedicated != nil && !tx.Tracks {
 		tx.ConnChanged = true
-		tx.Dedicated.Conn().Send(setupRequest{s, tx.Dedicated, false}, 0, request, false, false)
+		s.conns.Setup(tx.Dedicated, request, false)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
+	"ringmain/proxy/dedicated"
 	"ringmain/proxy/local"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/near"
@@ -47,7 +48,7 @@ type Session struct {
 
 	// State that few clients have; nil for the others.
 	subscriber     *pubsub.Client
-	conns          *conns
+	conns          *dedicated.Conns
 	tx             *multi.Transaction
 	tracking       *tracking.State
 	backlog        *backlog // requests that were read ahead, see readahead.go
@@ -265,10 +266,7 @@ func (s *Session) Writable() {
 
 // Drained implements ioloop.Handler.
 func (s *Session) Drained() {
-	if s.conns != nil && s.conns.paused != nil {
-		s.conns.paused.Resume()
-		s.conns.paused = nil
-	}
+	s.conns.Resume()
 	s.resumeInput()
 }
 

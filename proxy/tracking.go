@@ -3,6 +3,7 @@ package proxy
 import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/dedicated"
 	"ringmain/proxy/local"
 	"ringmain/proxy/tracking"
 	"ringmain/router"
@@ -40,7 +41,7 @@ func (s *Session) beginTracking(wanted *local.Tracking) {
 	}
 	seq := s.openSlot(0)
 	s.suspend()
-	s.tracking.Begin(wasTracking, errNoDedicated, func(refusal []byte) {
+	s.tracking.Begin(wasTracking, dedicated.ErrNoneFree, func(refusal []byte) {
 		if refusal == nil {
 			s.Reply(seq, replyOK, true)
 			return
@@ -74,7 +75,7 @@ func (s *Session) stopTracking() {
 func (h *host) ConnForTracking(p router.Place) *backend.Dedicated {
 	tx := h.tx
 	if tx == nil || tx.Dedicated == nil || tx.At() != p {
-		return h.session().newDedicated(p)
+		return h.session().dedicated().TryOpen(p)
 	}
 	tx.Tracks = true
 	return tx.Dedicated
@@ -86,5 +87,5 @@ func (h *host) CloseTracked(d *backend.Dedicated) {
 	if h.tx != nil && h.tx.Dedicated == d {
 		h.tx.Dedicated, h.tx.WatchLost = nil, true
 	}
-	h.session().returnConn(d, false)
+	h.conns.Return(d, false)
 }

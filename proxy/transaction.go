@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/multi"
@@ -126,7 +125,7 @@ func (s *Session) watchAt(place router.Place, cmd *command.Command, r *resp.Requ
 // to wait.
 func (s *Session) connectForWatch(place router.Place) (done bool) {
 	tx := s.tx
-	d, tracks, done := s.reserveConn(place)
+	d, tracks, done := s.dedicated().Reserve(place)
 	switch {
 	case d != nil:
 		tx.Dedicated, tx.Tracks = d, tracks
@@ -134,20 +133,6 @@ func (s *Session) connectForWatch(place router.Place) (done bool) {
 		tx.WatchLost = true // the keys are not watched, so EXEC must not execute anything
 	}
 	return done
-}
-
-// reserveConn returns a dedicated connection to a place, for WATCH or a blocking command. If the session already has a
-// connection to this place for CLIENT TRACKING, reserveConn returns that one, and tracks is true. If no connection is
-// available, d is nil. In this case, done is true if the command has been answered with an error, and false if it has
-// to wait.
-func (s *Session) reserveConn(place router.Place) (d *backend.Dedicated, tracks, done bool) {
-	if d = s.tracking.Conn(place); d != nil {
-		return d, true, true
-	}
-	if d, done = s.dedicated(place); d != nil {
-		s.conns.waitingSince = 0
-	}
-	return d, false, done
 }
 
 // endTransaction removes the transaction from the session. After that, the client watches no keys. The session also
@@ -162,9 +147,9 @@ func (s *Session) endTransaction() {
 	switch {
 	case tx.Dedicated == nil || s.gone:
 	case tx.ConnChanged && !tx.Tracks:
-		s.returnConn(tx.Dedicated, false)
+		s.conns.Return(tx.Dedicated, false)
 	default:
-		tx.Dedicated.Conn().Send(setupRequest{s, tx.Dedicated, !tx.Tracks}, 0, requestUnwatch, false, false)
+		s.conns.Setup(tx.Dedicated, requestUnwatch, !tx.Tracks)
 	}
 }
 

@@ -84,7 +84,7 @@ func (s *Session) connForExec() (conn *backend.Conn) {
 		if !s.caughtUp() {
 			return nil
 		}
-		if tx.Dedicated = s.newDedicated(tx.Place); tx.Dedicated != nil {
+		if tx.Dedicated = s.dedicated().TryOpen(tx.Place); tx.Dedicated != nil {
 			conn = tx.Dedicated.Conn()
 		}
 	}

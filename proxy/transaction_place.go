@@ -40,5 +40,5 @@ func (h *host) PlaceOf(cmd *command.Command, args [][]byte) (p router.Place, fou
 
 // Unwatch implements multi.Keys.
 func (h *host) Unwatch(d *backend.Dedicated) {
-	d.Conn().Send(setupRequest{h.session(), d, false}, 0, requestUnwatch, false, false)
+	h.conns.Setup(d, requestUnwatch, false)
 }

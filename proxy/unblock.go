@@ -99,12 +99,7 @@ func (s *Session) endBlocking(reason string, report func(int64)) {
 		report(n)
 		return
 	}
-	var blocked []*backend.Dedicated
-	for _, d := range s.conns.dedicated {
-		if d.Blocked() {
-			blocked = append(blocked, d)
-		}
-	}
+	blocked := s.conns.Blocked()
 	if len(blocked) == 0 {
 		report(0)
 		return

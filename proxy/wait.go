@@ -30,7 +30,7 @@ func (s *Session) waitForReplicas(cmd *command.Command, r *resp.Request, size in
 		s.failNoServers(used)
 		return true
 	}
-	dedicated, done := s.reserveConns(places)
+	dedicated, done := s.dedicated().OpenAll(places)
 	if dedicated == nil {
 		return done
 	}
