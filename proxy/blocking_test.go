@@ -3,6 +3,8 @@ package proxy
 import (
 	"strings"
 	"testing"
+
+	"ringmain/proxy/memory"
 )
 
 func TestCommandsWaitForBlockingCommandBeforeThem(t *testing.T) {
@@ -53,7 +55,7 @@ func TestReadAheadDuringBlockingCommandIsLimited(t *testing.T) {
 	f := newPoolScene(t, 1)
 	f.sends("BLPOP l 0\r\n")
 	f.acceptDedicated()
-	if f.sends(strings.Repeat("x", maxReadAhead+1)); !f.client.paused {
+	if f.sends(strings.Repeat("x", memory.MaxReadAhead+1)); !f.client.paused {
 		t.Error("the session still reads")
 	}
 	f.newestSends("*-1\r\n")

@@ -118,7 +118,7 @@ func (s *Session) AppendDescription(dst []byte) []byte {
 	field(" obl=", s.conn.Buffered())
 	field(" oll=", s.replies.len())
 	field(" omem=", s.pendingOutput())
-	field(" tot-mem=", s.memoryHeld())
+	field(" tot-mem=", s.usage().Held())
 	text(" events=r cmd=", s.lastCommand())
 	text(" user=", s.client.UserName())
 	field(" redir=", redirection(s.client.Tracking))

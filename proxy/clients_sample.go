@@ -18,13 +18,16 @@ type ClientInfo struct {
 // SampleClients is called on the loop. Its running time depends on n, and not on the number of clients.
 func (c *Core) SampleClients(n int) []ClientInfo {
 	var list []ClientInfo
-	for i := 0; i < len(c.memoryHolders) && len(list) < n; i++ {
-		if s := c.memoryHolders[i].s; !s.gone {
+	for holder := range c.memory.Holders {
+		if len(list) >= n {
+			break
+		}
+		if s := holder.(*host).session(); !s.gone {
 			list = append(list, s.describe())
 		}
 	}
 	for i := 0; i < min(len(c.sessions), n) && len(list) < n; i++ {
-		if s := c.sessions[i]; !s.gone && !s.memoryWatched {
+		if s := c.sessions[i]; !s.gone && !s.memory.Watched() {
 			list = append(list, s.describe())
 		}
 	}
@@ -37,7 +40,7 @@ func (s *Session) describe() ClientInfo {
 	info := ClientInfo{
 		ID: s.client.ID, Address: s.conn.RemoteAddr(), Name: s.client.Name, User: s.client.UserName(),
 		Library: strings.TrimSpace(s.client.LibName + " " + s.client.LibVer),
-		Age:     now - s.openedAt, Idle: now - s.lastInput, Memory: s.memoryHeld(),
+		Age:     now - s.openedAt, Idle: now - s.lastInput, Memory: s.usage().Held(),
 	}
 	if s.last != nil {
 		info.Command = s.last.Name

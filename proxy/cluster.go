@@ -5,6 +5,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/memory"
 	"ringmain/proxy/redirect"
 	"ringmain/resp"
 	"ringmain/router"
@@ -65,10 +66,10 @@ func (s *Session) countCopy(n int) {
 	if n <= 0 || s.gone {
 		return
 	}
-	if o.copied >= longRequest {
+	if o.copied >= memory.LongRequest {
 		s.core.watch(s)
 	}
-	s.core.memoryGrew(n)
+	s.core.memory.Grew(n)
 }
 
 // clusterState returns s.cluster, and creates it when it is first needed.

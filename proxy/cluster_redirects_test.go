@@ -60,7 +60,7 @@ func TestCopiesOfPendingRequestsCountAsMemory(t *testing.T) {
 	f := newClusterScene(t)
 	counted := func(what string, want int) {
 		t.Helper()
-		if total, client := f.core.copiedBytes, f.s.memoryHeld(); total != want || client != want {
+		if total, client := f.core.copiedBytes, f.s.usage().Held(); total != want || client != want {
 			t.Errorf("%s: %d bytes are counted, %d for the client, want %d", what, total, client, want)
 		}
 	}

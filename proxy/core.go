@@ -17,9 +17,11 @@ import (
 	"ringmain/internal/metric/hotkeys"
 	"ringmain/proxy/chunks"
 	"ringmain/proxy/fanout"
+	"ringmain/proxy/flood"
 	"ringmain/proxy/heavy"
 	"ringmain/proxy/hedge"
 	"ringmain/proxy/local"
+	"ringmain/proxy/memory"
 	"ringmain/proxy/monitor"
 	"ringmain/proxy/near"
 	"ringmain/proxy/pause"
@@ -77,7 +79,7 @@ type Config struct {
 	// Users has the accounts for clients without a listener (see Session.Through), which only exist in tests. If Users
 	// is nil, these clients need no login.
 	Users  *users.Set
-	Memory *Memory
+	Memory *memory.Shared
 	Peers  *Peers
 	// Near is the near cache; nil if no pool has one.
 	Near *near.Cache
@@ -117,10 +119,12 @@ type Core struct {
 	unused
 	chunks chunks.Pool
 
+	memory      memory.Loop
+	queuedBytes int // the approximate size of all commands that are queued in transactions
+	copiedBytes int // the size of all copies of pending requests, see Session.countCopy
+
 	// The following fields have the state of individual features.
-	memoryUse
 	schedule
-	floodTurns
 	keyTraffic
 	logins
 	loopQueries
@@ -129,6 +133,7 @@ type Core struct {
 	hedging
 	nearCaching
 	guarding
+	floods        flood.Turns
 	monitors      *monitor.Loop
 	paused        *pause.Loop
 	scripts       scripts.Known
@@ -183,8 +188,8 @@ func NewCore(loop ioloop.Loop, cfg *Config) *Core {
 	c := &Core{Config: cfg, loop: loop, records: cfg.Local.Records}
 	c.loginLimits = loginLimits(cfg.Limits.Request)
 	c.samples.Use(cfg.Traces)
-	c.published = cfg.Memory.join()
-	c.room = c.Memory.roomPerClient(0)
+	c.memory = cfg.Memory.Join(loop, &c.chunks, (*memoryOwner)(c))
+	c.floods = flood.NewTurns(&cfg.Peers.floods, loop)
 	c.scripts.Shared = &cfg.Peers.scripts
 	c.Servers.Open(loop, &servers.Options{
 		Snapshot: cfg.Snapshot, Backends: cfg.Backends, Readers: cfg.Readers, Unserved: cfg.Unserved, Preconnect: cfg.Preconnect,
@@ -211,7 +216,8 @@ func (c *Core) Close() {
 	c.closed = true
 	c.Peers.leave(c)
 	c.paused.Stop()
-	for _, timer := range []ioloop.Timer{c.memoryTimer, c.idleTimer, c.slowReaderTimer, c.nextTimer} {
+	c.memory.Stop()
+	for _, timer := range []ioloop.Timer{c.idleTimer, c.nextTimer} {
 		if timer != nil {
 			timer.Stop()
 		}

@@ -4,15 +4,17 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ringmain/proxy/flood"
 )
 
-// floodScene has a client that floods Ringmain: it has sent floodStreak commands without waiting for all replies.
+// floodScene has a client that floods Ringmain: it has sent flood.Streak commands without waiting for all replies.
 type floodScene struct{ *scene }
 
 func newFloodScene(t *testing.T) floodScene {
 	f := floodScene{newScene(t)}
 	f.s.replyEstimate = 5
-	for f.s.streak < floodStreak {
+	for !f.s.flood.Floods() {
 		f.sendAll()
 		f.reply(1)
 	}
@@ -49,19 +51,19 @@ func TestFloodingClientsTakeTurnsWhileOthersAreActive(t *testing.T) {
 	other := f.newClient(2)
 	other.sends("PING\r\n")
 	f.reply(maxPendingReplies)
-	if n := f.sendAll(); n != floodBatch {
-		t.Errorf("beside another client, it can send %d commands in its turn, want %d", n, floodBatch)
+	if n := f.sendAll(); n != flood.Batch {
+		t.Errorf("beside another client, it can send %d commands in its turn, want %d", n, flood.Batch)
 	}
-	f.reply(floodBatch)
+	f.reply(flood.Batch)
 	if n := f.sendAll(); n != 0 {
 		t.Errorf("it can send %d more commands in the same turn, want 0", n)
 	}
-	f.pass(floodTurn)
-	if n := f.sendAll(); n != floodBatch {
-		t.Errorf("it can send %d commands in its next turn, want %d", n, floodBatch)
+	f.pass(flood.Turn)
+	if n := f.sendAll(); n != flood.Batch {
+		t.Errorf("it can send %d commands in its next turn, want %d", n, flood.Batch)
 	}
 
-	f.pass(2 * activeFor)
+	f.pass(2 * flood.ActiveFor)
 	if n := f.sendAll(); n != maxPendingReplies {
 		t.Errorf("when the other client has been idle for a while, it can have %d replies pending, want %d", n, maxPendingReplies)
 	}
@@ -70,22 +72,22 @@ func TestFloodingClientsTakeTurnsWhileOthersAreActive(t *testing.T) {
 func TestClientsThatSendLittleAtATimeDoNotFlood(t *testing.T) {
 	f := floodScene{newScene(t)}
 	f.sends("GET a\r\n")
-	for range 2 * floodStreak { // one reply is always pending
+	for range 2 * flood.Streak { // one reply is always pending
 		f.sends("GET a\r\n")
 		f.reply(1)
 	}
-	if f.core.Peers.floods.Load() != 0 {
+	if f.core.Peers.floods.Clients() != 0 {
 		t.Error("a client that never has more than two replies pending counts as flooding")
 	}
 }
 
 func TestDisconnectedClientsNoLongerFlood(t *testing.T) {
 	f := newFloodScene(t)
-	if n := f.core.Peers.floods.Load(); n != 1 {
+	if n := f.core.Peers.floods.Clients(); n != 1 {
 		t.Errorf("%d clients flood, want 1", n)
 	}
 	f.s.Closed(nil)
-	if n := f.core.Peers.floods.Load(); n != 0 {
+	if n := f.core.Peers.floods.Clients(); n != 0 {
 		t.Errorf("%d clients flood after the only one has left, want 0", n)
 	}
 }

@@ -98,3 +98,9 @@ func unbound(edit session.Edit) editFunc {
 
 // Tracking returns the state of CLIENT TRACKING, or nil.
 func (h *host) Tracking() *tracking.State { return h.tracking }
+
+// NextSlot returns the number that the next reply slot will get.
+func (h *host) NextSlot() uint64 { return h.replies.tail }
+
+// ResumeInput is Session.resumeInput.
+func (h *host) ResumeInput() { h.session().resumeInput() }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
+	"ringmain/proxy/flood"
 	"ringmain/proxy/mixed"
 	"ringmain/proxy/monitor"
 	"ringmain/proxy/pause"
@@ -32,11 +33,7 @@ type Peers struct {
 	pause        pause.Shared
 	monitors     monitor.Shared
 	recorded     servers.Recorded // the size of all loops' lists of keys that were written while their owner was out
-
-	// floods is the number of clients that flood Ringmain, see floods.go. While there are such clients,
-	// othersActiveAt is the time of the latest command from any other client, in Unix nanoseconds.
-	floods         atomic.Int32
-	othersActiveAt atomic.Int64
+	floods       flood.Shared
 }
 
 // join adds the core of a loop.

@@ -188,7 +188,7 @@ func (s *Session) readManyKeys(b []byte) (used, commands int) {
 	}
 	s.addManyKeys(s.core.request.Args)
 	s.core.watch(s)
-	s.core.memoryGrew(used)
+	s.core.memory.Grew(used)
 	switch {
 	case k.elements.Left() > 0 && used > 0:
 		s.nextTurn()

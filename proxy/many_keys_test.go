@@ -227,8 +227,8 @@ func TestIncompleteLongRequestIsFreedOnDisconnect(t *testing.T) {
 	l := newManyKeysScene(t)
 	request := manyKeysRequest("MSET")
 	l.receives(request[:len(request)/2], 4096, nil)
-	if l.s.manyKeys == nil || l.s.memoryHeld() < len(request)/2-ioloop.LowWater {
-		t.Errorf("%d bytes count as held", l.s.memoryHeld())
+	if l.s.manyKeys == nil || l.s.usage().Held() < len(request)/2-ioloop.LowWater {
+		t.Errorf("%d bytes count as held", l.s.usage().Held())
 	}
 	l.s.HalfClosed()
 	if !l.client.closed {

@@ -147,8 +147,8 @@ func TestShortMemoryDisconnectsLargestClientFirst(t *testing.T) {
 	s2.Data([]byte("ECHO " + strings.Repeat("x", 1000) + "\r\n"))
 	sc.core.Memory.SetLimit(1000)
 	sc.loop.memory = 1001
-	sc.core.publishMemory()
-	sc.core.publishMemory() // before the buffers of the big client are free
+	sc.core.memory.Publish()
+	sc.core.memory.Publish() // before the buffers of the big client are free
 	if sc.client.aborted || !big.aborted {
 		t.Errorf("disconnected: the small client %v, the big one %v", sc.client.aborted, big.aborted)
 	}

@@ -281,10 +281,10 @@ func (s *Session) Receive(m *pubsub.Message) {
 	if s.tenant != nil {
 		b = s.messageForClient(m)
 	}
-	if !s.core.hasRoom(len(b)) {
+	if !s.core.memory.HasRoom(len(b)) {
 		s.cut(metric.CutMemory, "a message arrived for it while memory was short (limits.memory)")
 		return
 	}
 	s.push(b)
-	s.core.memoryGrew(len(b))
+	s.core.memory.Grew(len(b))
 }

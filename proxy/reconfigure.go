@@ -22,7 +22,7 @@ func (c *Core) Reconfigure(cfg *Config) {
 	c.Config = cfg
 	c.loginLimits = loginLimits(cfg.Limits.Request)
 	c.samples.Use(cfg.Traces)
-	c.publishMemory()
+	c.memory.Publish()
 	c.hedgePools()
 	c.watchIdle()
 	for _, s := range c.sessions {

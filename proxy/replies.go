@@ -109,7 +109,7 @@ func (s *Session) Reply(seq uint64, b []byte, last bool) {
 	} else if sl.received >= hugeReply && sl.received-len(b) < hugeReply && !sl.local {
 		s.learnHeavy(seq, sl) // now, and not at the end of the reply, because other clients can send the same command in the meantime
 	}
-	s.core.memoryGrew(len(b))
+	s.core.memory.Grew(len(b))
 }
 
 // noteFailure records that the reply in a slot is an error. b is the beginning of this reply.

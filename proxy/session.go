@@ -8,7 +8,9 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
 	"ringmain/proxy/dedicated"
+	"ringmain/proxy/flood"
 	"ringmain/proxy/local"
+	"ringmain/proxy/memory"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/near"
 	"ringmain/proxy/pubsub"
@@ -44,6 +46,7 @@ type Session struct {
 
 	identity
 	traffic
+	memory  memory.Client
 	written wait.Writes
 
 	// State that few clients have; nil for the others.
@@ -59,10 +62,10 @@ type Session struct {
 	writes         near.PendingWrites
 
 	index int32 // the session's index in core.sessions
+	flood flood.Client
 
 	login
 	mode
-	memoryState
 	ending
 	waits waitReasons
 }
@@ -88,23 +91,12 @@ type mode struct {
 	switches uint32
 }
 
-// memoryState says which of the loop's checks of memory and turns concern the session.
-type memoryState struct {
-	memoryWatched bool // the session is in core.memoryHolders
-	waitsForTurn  bool // the session is in core.waiting, because its client floods Ringmain, see noteStreak
-	slowReader    bool // the session is in core.slowReaders
-	stuck         bool // paused because of unread replies, and the client has read nothing for a while
-	hasPriority   bool // at the moment, only this client can use all of limits.client_output, see readahead.go
-	// prioritySince is when the client first got priority after it last sent something, by loop.Elapsed().
-	prioritySince time.Duration
-}
-
 // ending says whether the session is about to end, or has ended.
 type ending struct {
 	eof      bool // the client has closed its sending side
 	closing  bool // the session executes no more commands, and ends when it has sent all replies
 	gone     bool // the client gets no more replies: its connection is closed, or will be closed without the pending replies
-	aborting bool // the connection was aborted, but is not closed yet; core.aborting counts these sessions
+	aborting bool // the connection was aborted, but is not closed yet
 }
 
 // Opened implements ioloop.Handler.
@@ -137,7 +129,9 @@ func (s *Session) Data(b []byte) int {
 	}
 	caughtUp := s.replies.empty() && s.conn.Kept() == 0
 	used, commands := s.serve(b)
-	s.noteStreak(caughtUp, commands)
+	if !s.gone {
+		s.core.floods.Note(&s.flood, caughtUp, s.waits.has(inputPaused), commands)
+	}
 	s.core.commands.Add(uint64(commands))
 	s.core.stats.Received += uint64(used)
 	if s.access == noAccess {
@@ -214,18 +208,14 @@ func (s *Session) malformed(err error) {
 	s.end()
 }
 
-// If Ringmain has to store a request of at least longRequest bytes, the request counts towards the client's memory.
-// Smaller requests are not counted.
-const longRequest = 64 << 10
-
 // countIncomplete counts the memory that an incomplete request takes. size is the number of its bytes that have
 // arrived.
 func (s *Session) countIncomplete(size int) {
-	if size < longRequest {
+	if size < memory.LongRequest {
 		return
 	}
 	s.core.watch(s)
-	s.core.memoryGrew(size / 2) // about half of this memory is new, because the loop doubles its input buffer each time it is full
+	s.core.memory.Grew(size / 2) // about half of this memory is new, because the loop doubles its input buffer each time it is full
 }
 
 // pauseInput stops reading from the client, until resumeInput is called.
@@ -306,11 +296,10 @@ func (s *Session) Closed(error) {
 	s.releaseReplies()
 	s.releaseBacklog()
 	s.releaseManyKeys()
-	s.endStreak()
+	s.core.floods.EndStreak(&s.flood)
 	if s.aborting {
 		s.aborting = false
-		s.core.aborting--
-		s.core.publishMemory()
+		s.core.memory.Aborted()
 	}
 }
 
@@ -331,7 +320,7 @@ func (s *Session) cut(kind metric.Cut, reason string) {
 // set s.gone first.
 func (s *Session) abandon() {
 	s.aborting = true
-	s.core.aborting++
+	s.core.memory.Aborting()
 	s.conn.Abort()
 }
 

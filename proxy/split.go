@@ -183,7 +183,7 @@ func (m *merge) Reply(part uint64, b []byte, last bool) {
 	if last {
 		m.partDone()
 	}
-	s.core.memoryGrew(len(b))
+	s.core.memory.Grew(len(b))
 }
 
 // Failed implements backend.Receiver.

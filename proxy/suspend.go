@@ -1,5 +1,7 @@
 package proxy
 
+import "ringmain/proxy/memory"
+
 // waitReasons is a set of reasons why a session does not process its client's input at the moment.
 type waitReasons uint8
 
@@ -29,10 +31,6 @@ func (w *waitReasons) set(reasons waitReasons, apply bool) {
 	}
 }
 
-// While Ringmain cannot execute a client's next commands yet, it reads up to maxReadAhead bytes of them. If the client
-// sends more, Ringmain stops reading. Then it does not notice at once if the client disconnects.
-const maxReadAhead = 1 << 20
-
 // suspend keeps the session from executing commands until the pending reply has arrived.
 func (s *Session) suspend() { s.waits.add(forReply) }
 
@@ -54,7 +52,7 @@ func (s *Session) resume() {
 // limitReadAhead is called while the session is suspended. unprocessed is the number of bytes that have arrived from
 // the client, but were not processed. If there are too many, Ringmain stops reading from the client.
 func (s *Session) limitReadAhead(unprocessed int) {
-	if unprocessed > maxReadAhead {
+	if unprocessed > memory.MaxReadAhead {
 		s.conn.Pause()
 	}
 }

@@ -83,7 +83,7 @@ func (t *tenantScan) Reply(part uint64, b []byte, last bool) {
 	if last {
 		t.pageDone(int(part))
 	}
-	s.core.memoryGrew(len(b))
+	s.core.memory.Grew(len(b))
 }
 
 // Failed implements backend.Receiver.

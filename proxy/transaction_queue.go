@@ -3,6 +3,7 @@ package proxy
 import (
 	"ringmain/internal/command"
 	"ringmain/proxy/locate"
+	"ringmain/proxy/memory"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/session"
 	"ringmain/resp"
@@ -120,10 +121,10 @@ func (s *Session) acceptQueued(r *resp.Request) bool {
 	}
 	tx.Size += size
 	s.core.queuedBytes += size
-	if tx.Size >= longRequest {
+	if tx.Size >= memory.LongRequest {
 		s.core.watch(s)
 	}
-	s.core.memoryGrew(size)
+	s.core.memory.Grew(size)
 	s.answer(replyQueued)
 	return true
 }

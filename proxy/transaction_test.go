@@ -75,8 +75,8 @@ func TestQueuedCommandsAreLimitedAndCountAsMemory(t *testing.T) {
 		f.sends(string(resp.AppendCommand(nil, "SET", "a", value)))
 	}
 	f.gets(strings.Repeat("+QUEUED\r\n", 3))
-	if held := f.core.queuedBytes; held < 900<<10 || f.s.memoryHeld() < held {
-		t.Errorf("%d bytes are counted, %d for the client", held, f.s.memoryHeld())
+	if held := f.core.queuedBytes; held < 900<<10 || f.s.usage().Held() < held {
+		t.Errorf("%d bytes are counted, %d for the client", held, f.s.usage().Held())
 	}
 	f.sends(string(resp.AppendCommand(nil, "SET", "a", value)))
 	f.gets("-" + errLargeTransaction + "\r\n")

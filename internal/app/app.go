@@ -23,6 +23,7 @@ import (
 	"ringmain/internal/quorums"
 	"ringmain/proxy"
 	"ringmain/proxy/local"
+	"ringmain/proxy/memory"
 	"ringmain/proxy/users"
 )
 
@@ -209,11 +210,11 @@ func (a *App) fail(err error) {
 }
 
 // answers returns the data that package local needs for its replies to INFO and similar commands.
-func (a *App) answers(memory *proxy.Memory, peers *proxy.Peers) *local.Answers {
+func (a *App) answers(used *memory.Shared, peers *proxy.Peers) *local.Answers {
 	return &local.Answers{
 		Version: Version, RedisVersion: a.pools.RedisVersion, Incarnation: a.incarnation, Started: a.started,
 		Port: a.port(), Parameters: a.parameters(a.cfg()), Records: a.records(), Clients: a.clients, Connections: a.nextID.last.Load,
-		Commands: peers.Commands, Memory: memory.Held, Rejected: a.refused.Load, Verdicts: a.pools.Verdicts, PoolFields: a.pools.Fields, Now: time.Now,
+		Commands: peers.Commands, Memory: used.Held, Rejected: a.refused.Load, Verdicts: a.pools.Verdicts, PoolFields: a.pools.Fields, Now: time.Now,
 	}
 }
 

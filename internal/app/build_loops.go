@@ -10,12 +10,13 @@ import (
 	"ringmain/internal/pools"
 	"ringmain/internal/quorums"
 	"ringmain/proxy"
+	"ringmain/proxy/memory"
 	"ringmain/resp"
 )
 
 // buildLoops creates and starts the event loops.
 func (a *App) buildLoops() error {
-	memory := proxy.NewMemory(int(a.cfg().Limits.Memory), a.cfg().Loops)
+	used := memory.NewShared(int(a.cfg().Limits.Memory), a.cfg().Loops)
 	peers := &a.peers
 	exporter, err := a.newExporter(a.cfg())
 	if err != nil {
@@ -25,7 +26,7 @@ func (a *App) buildLoops() error {
 	cfg := &proxy.Config{
 		Limits:     clientLimits(a.cfg()),
 		QuorumKeys: a.quorums.QuorumKeys(), Locks: a.quorums.Locks(),
-		Local: a.answers(memory, peers), Memory: memory, Peers: peers, Traces: exporter.Queue(), Log: a.log,
+		Local: a.answers(used, peers), Memory: used, Peers: peers, Traces: exporter.Queue(), Log: a.log,
 	}
 	a.pools.Configure(cfg)
 	a.proxy = cfg

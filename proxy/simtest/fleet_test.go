@@ -14,6 +14,7 @@ import (
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/history"
 	"ringmain/proxy"
+	"ringmain/proxy/memory"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -226,7 +227,7 @@ func (p *incarnation) config(clientName string) *proxy.Config {
 			ClientOutput: 1 << 20,
 			ClientStall:  30 * time.Second,
 		},
-		Memory: proxy.NewMemory(1<<30, f.kind.loops),
+		Memory: memory.NewShared(1<<30, f.kind.loops),
 		Peers:  &proxy.Peers{},
 		Local:  f.answers(),
 		Log:    f.log,

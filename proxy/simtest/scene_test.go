@@ -15,6 +15,7 @@ import (
 	"ringmain/internal/testkit/simredis"
 	"ringmain/proxy"
 	"ringmain/proxy/local"
+	"ringmain/proxy/memory"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -54,7 +55,7 @@ type scene struct {
 	cores   []*proxy.Core
 	clients *sim.Loop
 	chaos   *sim.Loop // runs the faults
-	memory  *proxy.Memory
+	memory  *memory.Shared
 	ids     int64
 	// observe, if set, is called for each command that a server executes.
 	observe func(on *server, clientID int64, args [][]byte)
@@ -124,7 +125,7 @@ func (s *scene) config(seed uint64, trace io.Writer, o options) *proxy.Config {
 			ClientOutput: max(o.clientOutput, 1<<20),
 			ClientStall:  30 * time.Second,
 		},
-		Memory: proxy.NewMemory(cmp.Or(o.memory, 1<<30), o.loops),
+		Memory: memory.NewShared(cmp.Or(o.memory, 1<<30), o.loops),
 		Peers:  &proxy.Peers{},
 		Local:  s.answers(),
 		Log:    slog.New(slog.DiscardHandler),
