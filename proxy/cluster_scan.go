@@ -10,6 +10,7 @@ import (
 	"ringmain/proxy/chunks"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/session"
+	"ringmain/proxy/wholepool"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -103,22 +104,22 @@ func (q *slotsQuery) answered() {
 }
 
 // scanNodes executes SCAN in a Redis Cluster. A client's cursor is (own * scanMarks + mark) * all.Span + node. Here,
-// node is the number of the node to ask next (see scanNumber), and own is the cursor that this node itself has
+// node is the number of the node to ask next (see wholepool.ScanNumber), and own is the cursor that this node itself has
 // returned.
 func (s *Session) scanNodes(cmd *command.Command, r *resp.Request, size int) (done bool) {
-	all, places := s.core.Servers.Snapshot().AllPlaces(s.scope), s.keyPlaces()
+	all, places := s.core.Servers.Snapshot().AllPlaces(s.scope), wholepool.KeyPlaces(s.host())
 	number, own, ok := fanout.ParseCursor(r.Args[1], scanMarks*all.Span)
 	switch {
 	case !ok:
 		s.fail("ERR invalid cursor")
 		return true
 	case places.Count == 0:
-		s.failNoServers(places)
+		wholepool.FailNoServers(s.host(), places)
 		return true
 	}
 	mark, node := number/all.Span, number%all.Span
-	at := scanAt(all, places, node)
-	found := scanNumber(all, places.Place(at)) // if node has left the cluster, this is the number of the next node
+	at := wholepool.ScanAt(all, places, node)
+	found := wholepool.ScanNumber(all, places.Place(at)) // if node has left the cluster, this is the number of the next node
 	inSecond := mark >= secondRound
 	// The first round is over if the client sends the cursor that begins the second one, or if all nodes that still had
 	// to be asked have left the cluster.
@@ -144,8 +145,8 @@ func (s *Session) beginRound(cmd *command.Command, args [][]byte, mark int, seco
 	if ok, done := s.knowsAllNodes(); !ok {
 		return done
 	}
-	places := s.keyPlaces()
-	if !s.admitsAll(places.Count, places.Place, size) {
+	places := wholepool.KeyPlaces(s.host())
+	if !session.AdmitsAll(s.host(), places.Count, places.Place, size) {
 		return false
 	}
 	seq := s.openSlot(size)
@@ -166,23 +167,22 @@ func (s *Session) beginRound(cmd *command.Command, args [][]byte, mark int, seco
 	return true
 }
 
-// scanNode asks a node for its next keys. index is the index of the node in keyPlaces. mark and own are the parts of
+// scanNode asks a node for its next keys. index is the index of the node in KeyPlaces. mark and own are the parts of
 // the client's cursor, see scanNodes.
 func (s *Session) scanNode(seq uint64, cmd *command.Command, args [][]byte, index, mark int, own uint64) {
 	snapshot := s.core.Servers.Snapshot()
-	all, places := snapshot.AllPlaces(s.scope), s.keyPlaces()
+	all, places := snapshot.AllPlaces(s.scope), wholepool.KeyPlaces(s.host())
 	place := places.Place(min(index, places.Count-1))
-	cursors := fanout.Cursors{Places: scanMarks * all.Span, Place: mark*all.Span + scanNumber(all, place)}
+	cursors := fanout.Cursors{Places: scanMarks * all.Span, Place: mark*all.Span + wholepool.ScanNumber(all, place)}
 	switch {
 	case index+1 < places.Count:
-		cursors.Next = mark*all.Span + scanNumber(all, places.Place(index+1))
+		cursors.Next = mark*all.Span + wholepool.ScanNumber(all, places.Place(index+1))
 	case mark < secondRound:
 		cursors.Next = (mark + secondRound) * all.Span
 	}
-	m := s.mergeInto(seq, cmd, 1)
-	m.pool = poolMerge{scope: s.scope, first: places.First, place: func(int) router.Place { return place }, snapshot: snapshot, cursors: cursors}
-	m.addPart(snapshot.Servers[place.Server].Name, 0)
-	s.sendParts(m, func(dst []byte, _ int) []byte { return fanout.AppendScanRequest(dst, args, own) })
+	m := wholepool.NewParts(s.host(), seq, cmd, places, 1, func(int) router.Place { return place })
+	m.How.Cursors = cursors
+	m.Send(func(dst []byte, _ int) []byte { return fanout.AppendScanRequest(dst, args, own) })
 }
 
 // replyScanned ends a SCAN: cursor 0 and no keys.

@@ -16,12 +16,12 @@ import (
 	"ringmain/internal/metric"
 	"ringmain/internal/metric/hotkeys"
 	"ringmain/proxy/chunks"
-	"ringmain/proxy/fanout"
 	"ringmain/proxy/flood"
 	"ringmain/proxy/heavy"
 	"ringmain/proxy/hedge"
 	"ringmain/proxy/local"
 	"ringmain/proxy/memory"
+	"ringmain/proxy/merge"
 	"ringmain/proxy/monitor"
 	"ringmain/proxy/near"
 	"ringmain/proxy/pause"
@@ -133,6 +133,7 @@ type Core struct {
 	hedging
 	nearCaching
 	guarding
+	merges        merge.Loop
 	floods        flood.Turns
 	monitors      *monitor.Loop
 	paused        *pause.Loop
@@ -146,21 +147,19 @@ type Core struct {
 
 // current has buffers for the command that is being executed. The next command overwrites them.
 type current struct {
-	request       resp.Request
-	scratch       []byte // see Session.scratch
-	guardBuffer   []byte // see Session.sendScript
-	noteBuffer    []byte // see Core.requestText
-	split         router.Split
-	fanoutCommand fanout.Command
-	call          local.Call
-	tenants       tenant.Buffer
-	positions     []int // the positions of the request's keys
+	request     resp.Request
+	scratch     []byte // see Session.scratch
+	guardBuffer []byte // see Session.sendScript
+	noteBuffer  []byte // see Core.requestText
+	split       router.Split
+	call        local.Call
+	tenants     tenant.Buffer
+	positions   []int // the positions of the request's keys
 }
 
 // unused has objects that are kept for reuse.
 type unused struct {
 	rings          ringPool
-	merges         mergePool
 	scriptCalls    freeList[scriptCall]
 	nodeCommands   freeList[nodeCommand]
 	replicaReads   freeList[replicaRead]
@@ -172,6 +171,7 @@ type unused struct {
 func (c *Core) FreeUnused() {
 	c.current, c.unused = current{}, unused{}
 	c.chunks.FreeUnused()
+	c.merges.FreeUnused()
 	for _, h := range c.hedgers {
 		if h != nil {
 			h.FreeUnused()
@@ -189,6 +189,7 @@ func NewCore(loop ioloop.Loop, cfg *Config) *Core {
 	c.loginLimits = loginLimits(cfg.Limits.Request)
 	c.samples.Use(cfg.Traces)
 	c.memory = cfg.Memory.Join(loop, &c.chunks, (*memoryOwner)(c))
+	c.merges = merge.NewLoop(&c.chunks, &c.memory, c.addTask)
 	c.floods = flood.NewTurns(&cfg.Peers.floods, loop)
 	c.scripts.Shared = &cfg.Peers.scripts
 	c.Servers.Open(loop, &servers.Options{

@@ -7,6 +7,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
 	"ringmain/proxy/local"
+	"ringmain/proxy/wholepool"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -137,7 +138,10 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 	case command.AllLoops:
 		return s.runAllLoops(cmd, r.Args)
 	case command.PoolScan:
-		return s.scan(cmd, r, size)
+		if snapshot := s.core.Servers.Snapshot(); snapshot.IsCluster(snapshot.AllPlaces(s.scope).First) {
+			return s.scanNodes(cmd, r, size)
+		}
+		return wholepool.Scan(s.host(), cmd, r, size)
 	case command.PoolInfo:
 		return s.info(cmd, r, size)
 	case command.ScriptLoad, command.ScriptExists, command.ScriptFlush, command.ScriptKill:
@@ -149,7 +153,10 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 	case command.PoolPubSub:
 		return s.pubsubCommand(cmd, r, size)
 	case command.PoolSum, command.PoolArrays, command.PoolOK, command.PoolSame, command.PoolRandom:
-		return s.wholePool(cmd, r, size)
+		if ok, done := s.knowsAllNodes(); !ok {
+			return done
+		}
+		return wholepool.Execute(s.host(), cmd, r, size)
 	case command.QuorumKeys:
 		s.unsupported(errNotQuorumKeys(cmd, s.quotedKey(cmd.FirstKey(r.Args))))
 		return true

@@ -12,6 +12,8 @@ import (
 	"ringmain/internal/metric/hotkeys"
 	"ringmain/proxy/chunks"
 	"ringmain/proxy/fanout"
+	"ringmain/proxy/merge"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -180,7 +182,7 @@ func (k *manyKeys) noteGroup(group int32) {
 // then finds only these two bytes, and executes the request.
 func (s *Session) readManyKeys(b []byte) (used, commands int) {
 	k := s.manyKeys
-	used, err := k.elements.Next(b, sliceUnits, &s.core.request)
+	used, err := k.elements.Next(b, merge.SliceUnits, &s.core.request)
 	if err != nil {
 		s.releaseManyKeys()
 		s.malformed(err)
@@ -250,21 +252,21 @@ func (s *Session) sendManyKeys() (done bool) {
 	}
 	place := func(g int) router.Place { return places[g] }
 	size := k.elements.Passed() + len(crlf)
-	if !s.admitsAll(len(places), place, size) {
+	if !session.AdmitsAll(s.host(), len(places), place, size) {
 		return false
 	}
 	if len(places) == 1 {
 		return s.sendManyKeysTo(places[0], size)
 	}
-	if s.failIfDown(len(places), place) {
+	if session.FailIfDown(s.host(), len(places), place) {
 		return true
 	}
-	m := s.newMerge(k.cmd, len(places), size)
+	m := merge.New(s.host(), s.openSlot(size), k.cmd, len(places))
 	if k.cmd.Policy == command.MultiGet {
-		m.orderRest = k.order
+		m.How.OrderRest = k.order
 	}
 	for g, p := range places {
-		m.addPart(c.Servers.Server(p.Server).Name(), k.parts[g].keys)
+		m.AddPart(c.Servers.Server(p.Server).Name(), k.parts[g].keys)
 	}
 	for g, p := range places {
 		s.rememberWrite(k.cmd, p)

@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
+	"ringmain/proxy/merge"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -123,11 +124,11 @@ func TestLongRequestIsDistributedWhileItArrives(t *testing.T) {
 				if l.s.manyKeys != nil {
 					slices++
 				}
-				if n := len(l.core.request.Args); n > sliceUnits {
+				if n := len(l.core.request.Args); n > merge.SliceUnits {
 					t.Errorf("%s: %d arguments were processed in one slice", name, n)
 				}
 			})
-			if slices < keyCount/sliceUnits {
+			if slices < keyCount/merge.SliceUnits {
 				t.Errorf("%s: the request is distributed in %d slices", name, slices)
 			}
 			if l.takesSent() != want {

@@ -16,11 +16,8 @@ func (s *Session) place(key []byte) router.Place {
 }
 
 // finder locates the client's keys in the current snapshot.
-func (s *Session) finder() locate.Finder { return s.finderIn(s.core.Servers.Snapshot()) }
-
-// finderIn locates the client's keys as of the time when the given snapshot was in use.
-func (s *Session) finderIn(snapshot *router.Snapshot) locate.Finder {
-	return locate.Finder{Snapshot: snapshot, Scope: s.scope, Database: s.client.Database}
+func (s *Session) finder() locate.Finder {
+	return locate.Finder{Snapshot: s.core.Servers.Snapshot(), Scope: s.scope, Database: s.client.Database}
 }
 
 // See package locate.

@@ -7,8 +7,8 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/local"
 	"ringmain/proxy/pubsub"
+	"ringmain/proxy/wholepool"
 	"ringmain/resp"
-	"ringmain/router"
 )
 
 // info executes INFO. The reply combines what Ringmain itself knows with the answers of all event loops and, if
@@ -42,22 +42,16 @@ func (s *Session) info(cmd *command.Command, r *resp.Request, size int) (done bo
 // the answers of all loops, or nil if INFO does not need these answers.
 func (s *Session) infoFrom(seq uint64, cmd *command.Command, sections []string, counts *local.Counts) {
 	view := &local.View{Counts: counts, Servers: s.core.serverStates()}
+	reply := func() []byte { return s.core.Local.AppendInfo(nil, s.client.Protocol, sections, view) }
 	if needsServers, _ := local.InfoNeeds(sections); !needsServers || s.tenant != nil {
-		s.Reply(seq, s.core.Local.AppendInfo(nil, s.client.Protocol, sections, view), true)
+		s.Reply(seq, reply(), true)
 		return
 	}
 	places := s.core.Servers.Snapshot().AllPlaces(s.scope)
 	listening := &s.core.Peers.subscriptionCounts
 	view.Channels, view.Patterns = listening.Names(places.First, pubsub.Channel), listening.Names(places.First, pubsub.Pattern)
 	view.ShardChannels = listening.Names(places.First, pubsub.Shard)
-	m := s.mergeInto(seq, cmd, places.Count)
-	m.pool = poolMerge{scope: s.scope, first: places.First, snapshot: s.core.Servers.Snapshot(), sections: sections, view: view}
-	for part := range places.Count {
-		m.addPart(s.core.Servers.Snapshot().Servers[places.Place(part).Server].Name, 0)
-	}
-	for part := range places.Count {
-		s.connTo(places.Place(part)).Send(m, uint64(part), infoRequest, false, false)
-	}
+	wholepool.Info(s.host(), seq, cmd, view, reply)
 }
 
 // serverStates returns the state of each server and replica for INFO. It leaves out unused server slots, and the servers of
@@ -77,22 +71,3 @@ func (c *Core) serverStates() []local.ServerState {
 
 // maxSections is the maximum number of arguments of INFO. There are about twenty different sections.
 const maxSections = 100
-
-var infoRequest = resp.AppendCommand(nil, "INFO")
-
-// emitInfo sends the reply to INFO. It is called when all servers have answered or failed.
-func (m *merge) emitInfo() {
-	s := m.s
-	places := m.pool.snapshot.AllPlaces(m.pool.scope)
-	view := m.pool.view
-	view.Totals = local.NewTotals(int(places.Database), int(places.Refuge))
-	if places.Refuge != 0 && s.core.Backends[places.First].Permit != nil { // several proxies reroute
-		view.Totals.RefugeKeys = 2 // Marker and Notice
-	}
-	refugeInUse := map[int32]bool{}
-	m.pool.snapshot.EachRefugeOf(m.pool.scope, func(p router.Place) { refugeInUse[p.Server] = true })
-	for i := range m.parts {
-		view.Totals.Add(m.parts[i].Node, m.parts[i].Reply, refugeInUse[places.Place(i).Server])
-	}
-	m.emit(s.core.Local.AppendInfo(nil, s.client.Protocol, m.pool.sections, view))
-}

@@ -10,6 +10,8 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/pubsub"
+	"ringmain/proxy/session"
+	"ringmain/proxy/wholepool"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -18,7 +20,6 @@ var (
 	shardChannelsID = command.ByName([]byte("pubsub|shardchannels")).ID()
 	numsubID        = command.ByName([]byte("pubsub|numsub")).ID()
 	shardNumsubID   = command.ByName([]byte("pubsub|shardnumsub")).ID()
-	numpatID        = command.ByName([]byte("pubsub|numpat")).ID()
 )
 
 // pubsubCommand executes the subcommands of PUBSUB that list or count subscriptions.
@@ -27,18 +28,19 @@ func (s *Session) pubsubCommand(cmd *command.Command, r *resp.Request, size int)
 	place := func(i int) router.Place { return places[i] }
 	switch {
 	case len(places) == 0:
-		s.failNoServers(pool)
+		wholepool.FailNoServers(s.host(), pool)
 		return true
-	case !s.admitsAll(len(places), place, size):
+	case !session.AdmitsAll(s.host(), len(places), place, size):
 		return false
-	case s.failIfDown(len(places), place):
+	case session.FailIfDown(s.host(), len(places), place):
 		return true
 	case cmd.ID() == numsubID || cmd.ID() == shardNumsubID:
 		s.countSubscribers(cmd, r.Args[2:], size)
 		return true
 	}
-	m := s.newPoolMerge(cmd, pool, len(places), place, size)
-	s.sendParts(m, func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, r.Args...) })
+	m := wholepool.NewParts(s.host(), s.openSlot(size), cmd, pool, len(places), place)
+	m.Complete = func(how *fanout.Command) { s.core.describeSubscriptions(how, pool.First) }
+	m.Send(func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, r.Args...) })
 	return true
 }
 
@@ -61,18 +63,11 @@ func (s *Session) needsAllNodes(cmd *command.Command, pool int32) bool {
 	return (cmd.ID() == shardNumsubID || cmd.ID() == shardChannelsID) && s.core.Servers.Snapshot().IsCluster(pool)
 }
 
-// pubsubKind returns how the replies to PUBSUB NUMPAT, CHANNELS or SHARDCHANNELS are merged.
-func pubsubKind(cmd *command.Command) fanout.Kind {
-	if cmd.ID() == numpatID {
-		return fanout.Patterns
-	}
-	return fanout.Union
-}
-
-// describeSubscriptions tells the merge of a PUBSUB command which subscriptions are Ringmain's own.
-func (m *merge) describeSubscriptions(w *fanout.Command) {
+// describeSubscriptions tells the merge of a PUBSUB command which subscriptions are Ringmain's own. first is the index of
+// the pool's first server.
+func (c *Core) describeSubscriptions(w *fanout.Command, first int32) {
 	if w.Kind == fanout.Patterns {
-		w.ClientPatterns, w.OwnPatterns = m.s.core.Peers.subscriptionCounts.Patterns(m.pool.first)
+		w.ClientPatterns, w.OwnPatterns = c.Peers.subscriptionCounts.Patterns(first)
 		return
 	}
 	w.OwnsKey = func(_ int, channel []byte) bool { return !isReserved(channel) }

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/merge"
 	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
@@ -72,7 +73,7 @@ func (c *Core) matchKeys(cmd *command.Command, args [][]byte) (pattern *QuorumKe
 			other = args[i]
 		}
 	}
-	if cap(positions) <= keptOrder {
+	if cap(positions) <= merge.KeptOrder {
 		c.positions = positions
 	}
 	if keys.Invalid() {

@@ -8,9 +8,12 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/fanout"
 	"ringmain/proxy/locate"
+	"ringmain/proxy/merge"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
+	"ringmain/proxy/wholepool"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -227,48 +230,49 @@ func (s *Session) scriptEverywhere(cmd *command.Command, r *resp.Request, size i
 	}
 	switch {
 	case places.Count == 0:
-		s.failNoServers(places)
+		wholepool.FailNoServers(s.host(), places)
 		return true
-	case !s.admitsAll(places.Count, places.Place, size):
+	case !session.AdmitsAll(s.host(), places.Count, places.Place, size):
 		return false
-	case !kept && s.failIfDown(places.Count, places.Place):
+	case !kept && session.FailIfDown(s.host(), places.Count, places.Place):
 		return true
 	}
-	m := s.newPoolMerge(cmd, places, places.Count, places.Place, size)
-	s.updateKeptScripts(m, r.Args, kept)
+	m := wholepool.NewParts(s.host(), s.openSlot(size), cmd, places, places.Count, places.Place)
+	s.updateKeptScripts(m.Merge, r.Args, kept)
 	args := r.Args
 	if cmd.Policy == command.ScriptExists && s.reachesStrictPool() {
 		// EVALSHA will fail if Ringmain lacks the script, so the client must not hear that it exists.
 		args = slices.Clone(args)
-		for i, stored := range m.pool.stored {
+		for i, stored := range m.How.Stored {
 			if !stored {
 				args[2+i] = []byte(unknownDigest)
 			}
 		}
 	}
-	s.sendParts(m, func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, args...) })
+	m.Send(func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, args...) })
 	return true
 }
 
 // updateKeptScripts applies SCRIPT LOAD and FLUSH to the scripts that Ringmain itself stores. For LOAD and EXISTS, it
 // also tells the merge which of the request's scripts Ringmain has, because Ringmain can load these on servers that
 // lack them. kept is set if Ringmain stores the script of a LOAD.
-func (s *Session) updateKeptScripts(m *merge, args [][]byte, kept bool) {
-	switch m.cmd.Policy {
+func (s *Session) updateKeptScripts(m *merge.Merge, args [][]byte, kept bool) {
+	switch m.Cmd.Policy {
 	case command.ScriptLoad:
 		if script := s.core.scripts.Keep(args[2]); script != nil {
 			s.core.scripts.Shared.ClientLoads(script)
 		}
-		m.pool.stored = append(m.pool.stored, kept)
+		m.How.Stored = append(m.How.Stored, kept)
 	case command.ScriptExists:
 		for _, digest := range args[2:] {
-			m.pool.stored = append(m.pool.stored, s.core.scripts.FindText(digest) != nil)
+			m.How.Stored = append(m.How.Stored, s.core.scripts.FindText(digest) != nil)
 		}
-		for i := range m.parts {
-			m.parts[i].Keys = len(m.pool.stored) // for SCRIPT EXISTS, this is the number of scripts
+		for i := range m.Parts {
+			m.Parts[i].Keys = len(m.How.Stored) // for SCRIPT EXISTS, this is the number of scripts
 		}
 	case command.ScriptFlush:
-		if validFlush(args[1:]) {
+		m.Complete = func(*fanout.Command) { s.core.scripts.Shared.Flushed() }
+		if wholepool.ValidFlush(args[1:]) {
 			s.core.scripts.Shared.Flush()
 		}
 	}
@@ -283,14 +287,14 @@ func (s *Session) killScripts(cmd *command.Command, r *resp.Request, size int) (
 	}
 	places := s.core.Servers.Snapshot().UsedPlaces(s.scope, true)
 	if places.Count == 0 {
-		s.failNoServers(places)
+		wholepool.FailNoServers(s.host(), places)
 		return true
 	}
-	m := s.newPoolMerge(cmd, places, places.Count, places.Place, size)
+	m := wholepool.NewParts(s.host(), s.openSlot(size), cmd, places, places.Count, places.Place)
 	request := resp.AppendCommand(s.scratch(), r.Args...)
 	s.core.keepScratch(request)
 	for part := range places.Count {
-		s.core.Servers.Server(places.Place(part).Server).Control().Send(m, uint64(part), request, cmd.MayWrite(), cmd.Slow)
+		s.core.Servers.Server(places.Place(part).Server).Control().Send(m.Merge, uint64(part), request, cmd.MayWrite(), cmd.Slow)
 	}
 	return true
 }

@@ -10,6 +10,7 @@ import (
 	"ringmain/proxy/multi"
 	"ringmain/proxy/tracking"
 	"ringmain/proxy/users"
+	"ringmain/proxy/wholepool"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -286,9 +287,9 @@ func TestMovedKeysAreInvalidatedAndTrackedAgain(t *testing.T) {
 	}
 	w := read(r.placeOf(key))
 	// The client is not told of changes to the marker.
-	w.replies(">2\r\n$10\r\ninvalidate\r\n*2\r\n$17\r\n" + Marker + "\r\n$1\r\nk\r\n")
+	w.replies(">2\r\n$10\r\ninvalidate\r\n*2\r\n$17\r\n" + wholepool.Marker + "\r\n$1\r\nk\r\n")
 	r.gets(">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n")
-	w.replies(">2\r\n$10\r\ninvalidate\r\n*1\r\n$17\r\n" + Marker + "\r\n")
+	w.replies(">2\r\n$10\r\ninvalidate\r\n*1\r\n$17\r\n" + wholepool.Marker + "\r\n")
 	r.gets("")
 	if settled := r.holdsForReturn(0); !*settled {
 		t.Error("the places are not settled")
@@ -359,7 +360,7 @@ func TestTenantCountFailsIfViewChanges(t *testing.T) {
 	r.serves(r.view(0))
 	w.replies(page)
 	r.expectsNothing()
-	r.gets("+OK\r\n" + errTenantScanMoved)
+	r.gets("+OK\r\n" + wholepool.ErrTenantScanMoved)
 }
 
 func TestBlockingCommandEndsWhenItsRefugeIsAbandoned(t *testing.T) {

@@ -1,26 +1,18 @@
 package proxy
 
-import "ringmain/internal/ioloop"
+import (
+	"ringmain/internal/ioloop"
+	"ringmain/proxy/merge"
+)
 
 // Processing a request with very many keys takes long. So the loop does this work in slices, and serves other clients
 // in between.
 
-const (
-	// sliceUnits is roughly the number of keys that are processed in one slice. This takes a few tenths of a
-	// millisecond.
-	sliceUnits = 2048
-	// maxSlices is how many slices runTasks does in one iteration of the loop.
-	maxSlices = 3
-)
-
-// task is work that is done in slices.
-type task interface {
-	// slice does the next part of the work, and reports whether this was the last part.
-	slice() (done bool)
-}
+// maxSlices is how many slices runTasks does in one iteration of the loop.
+const maxSlices = 3
 
 // addTask adds a task. The loop begins with it in the next iteration.
-func (c *Core) addTask(t task) {
+func (c *Core) addTask(t merge.Task) {
 	c.tasks = append(c.tasks, t)
 	c.scheduleNext()
 }
@@ -30,7 +22,7 @@ func (c *Core) runTasks() {
 	for range min(len(c.tasks), maxSlices) {
 		t := c.tasks[0]
 		c.tasks[0] = nil
-		if c.tasks = c.tasks[1:]; !t.slice() {
+		if c.tasks = c.tasks[1:]; !t.Slice() {
 			c.tasks = append(c.tasks, t)
 		}
 	}
@@ -44,7 +36,7 @@ type schedule struct {
 	// backlogs has the sessions that will continue with their backlog in the next iteration. There are two lists, which
 	// runNext swaps each time: while it goes through one of them, sessions are added to the other.
 	backlogs, otherBacklogs []*Session
-	tasks                   []task
+	tasks                   []merge.Task
 	nextTimer               ioloop.Timer
 }
 

@@ -3,6 +3,8 @@ package proxy
 import (
 	"testing"
 	"time"
+
+	"ringmain/proxy/wholepool"
 )
 
 func TestTenantDBSIZECountsAllPages(t *testing.T) {
@@ -41,7 +43,7 @@ func TestTenantDBSIZEFailsOnTimeoutOrServerError(t *testing.T) {
 	sc.sends("DBSIZE\r\n")
 	sc.loop.now = sc.loop.now.Add(sc.core.Backends[0].Slow + time.Millisecond)
 	sc.server("*2\r\n$2\r\n17\r\n*0\r\n")
-	sc.gets(errTenantScan)
+	sc.gets(wholepool.ErrTenantScan)
 	for reply, want := range map[string]string{
 		"-NOPERM no\r\n":                "-NOPERM no\r\n",
 		"+OK\r\n":                       "-ERR a server's reply to SCAN is of the wrong type\r\n",

@@ -97,3 +97,6 @@ func (s *Session) changeUser(u *users.User) {
 func (s *Session) changesTenant(cmd *command.Command) bool {
 	return s.tenant != nil && local.ChangesUser(cmd)
 }
+
+// Tenant returns the key_prefix of the client's account, or nil.
+func (h *host) Tenant() *tenant.Tenant { return h.tenant }

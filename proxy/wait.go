@@ -5,6 +5,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/wait"
+	"ringmain/proxy/wholepool"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -27,7 +28,7 @@ func (s *Session) waitForReplicas(cmd *command.Command, r *resp.Request, size in
 		}
 	}
 	if len(places) == 0 {
-		s.failNoServers(used)
+		wholepool.FailNoServers(s.host(), used)
 		return true
 	}
 	dedicated, done := s.dedicated().OpenAll(places)
@@ -36,15 +37,12 @@ func (s *Session) waitForReplicas(cmd *command.Command, r *resp.Request, size in
 	}
 	w := wait.New(s.host(), &s.written, cmd, r.Args, blockTime(cmd, r.Args))
 	s.currentEdit = func(_ *Session, reply []byte) []byte { return w.Conclude(reply) }
-	m := s.newPoolMerge(cmd, used, len(places), func(part int) router.Place { return places[part] }, size)
+	m := wholepool.NewParts(s.host(), s.openSlot(size), cmd, used, len(places), func(part int) router.Place { return places[part] })
 	s.suspend()
 	s.waits.add(inBlockingCommand)
-	w.Send(m, places, dedicated)
+	w.Send(m.Merge, places, dedicated)
 	return true
 }
-
-// Node implements wait.Merge.
-func (m *merge) Node(part uint64) string { return m.parts[part].Node }
 
 // rememberWrite is called when a command is sent to p. Published messages do not count as writes.
 func (s *Session) rememberWrite(cmd *command.Command, p router.Place) {

@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"ringmain/internal/pools/topology"
-	"ringmain/proxy"
+	"ringmain/proxy/wholepool"
 	"ringmain/router"
 )
 
 func TestProxyAndControllerUseTheSameMarker(t *testing.T) {
-	if proxy.Marker != topology.MarkerKey {
-		t.Errorf("flushes keep %q, the controller writes %q", proxy.Marker, topology.MarkerKey)
+	if wholepool.Marker != topology.MarkerKey {
+		t.Errorf("flushes keep %q, the controller writes %q", wholepool.Marker, topology.MarkerKey)
 	}
 }
 

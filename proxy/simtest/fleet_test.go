@@ -15,6 +15,7 @@ import (
 	"ringmain/internal/testkit/history"
 	"ringmain/proxy"
 	"ringmain/proxy/memory"
+	"ringmain/proxy/wholepool"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -153,7 +154,7 @@ func newFleet(seed uint64, trace io.Writer, m fleetMutant) *fleet {
 	for i := range f.kind.servers {
 		host := f.startServer(fmt.Sprintf("10.0.1.%d:6379", i+1), seed<<8+uint64(i))
 		host.DefineScript(topology.FlushRefuge, flushRefuge)
-		host.DefineScript(proxy.FlushHome, flushHome)
+		host.DefineScript(wholepool.FlushHome, flushHome)
 	}
 	f.observe = f.audit.executed
 	for i := range f.kind.loops {
@@ -285,7 +286,7 @@ func flushRefuge(call func(...string) []byte, keys, argv [][]byte) []byte {
 	return []byte(":1\r\n")
 }
 
-// flushHome is the script proxy.FlushHome for the model servers: it executes FLUSHALL or FLUSHDB, but
+// flushHome is the script wholepool.FlushHome for the model servers: it executes FLUSHALL or FLUSHDB, but
 // keeps the given keys of the refuge.
 func flushHome(call func(...string) []byte, keys, argv [][]byte) []byte {
 	flush := []string{string(argv[1])}

@@ -1,20 +1,22 @@
-package proxy
+package wholepool
 
 import (
 	"bytes"
 	"strconv"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/locate"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 )
 
 // Marker is a key in each refuge. It shows which pool and view the data in the refuge belongs to, so that Ringmain
 // knows this after a restart. Clients can neither see nor delete the key.
-const Marker = reserved + "marker"
+const Marker = locate.Reserved + "marker"
 
 // Notice is another key in each refuge, if several proxies reroute together. It tells the proxies how to use the
 // servers (see "notice" in the glossary).
-const Notice = reserved + "plan"
+const Notice = locate.Reserved + "plan"
 
 // FlushHome is the script that executes FLUSHALL or FLUSHDB on a server of a pool that reroutes. ARGV[1] is the number
 // of the refuge, and the rest of ARGV is the command. For clients, keys in the refuge belong to database 0, so FLUSHDB
@@ -43,18 +45,18 @@ func isFlush(cmd *command.Command) bool { return cmd.ID() == flushallID || cmd.I
 // an error and empties no server. If flush emptied only the other servers, the keys of this server would reappear
 // later. If other servers have taken over the keys, flush empties those servers. The server that is out is emptied
 // before it returns to service.
-func (s *Session) flush(cmd *command.Command, r *resp.Request, size int) (done bool) {
-	places := s.core.Servers.Snapshot().PlacesToFlush(s.scope)
+func flush(s Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
+	places := s.Servers().Snapshot().PlacesToFlush(s.Scope())
 	args := r.Args
 	switch {
 	case places.Refuge == 0 && cmd.ID() == flushallID && places.Database != 0:
 		// The pool only uses this one database of its servers, so the other databases must not be emptied.
 		args = append([][]byte{[]byte("FLUSHDB")}, args[1:]...)
 		fallthrough
-	case places.Refuge == 0 || cmd.ID() == flushdbID && s.client.Database != 0:
-		return s.flushAt(cmd, size, resp.AppendCommand(nil, args...))
-	case !validFlush(args):
-		s.fail("ERR syntax error")
+	case places.Refuge == 0 || cmd.ID() == flushdbID && s.Client().Database != 0:
+		return flushAt(s, cmd, size, resp.AppendCommand(nil, args...))
+	case !ValidFlush(args):
+		s.Fail("ERR syntax error")
 		return true
 	}
 	words := []string{"EVAL", FlushHome, "2", Marker, Notice, strconv.Itoa(int(places.Refuge)), "FLUSHALL"}
@@ -64,26 +66,26 @@ func (s *Session) flush(cmd *command.Command, r *resp.Request, size int) (done b
 	for _, arg := range args[1:] {
 		words = append(words, string(bytes.ToUpper(arg)))
 	}
-	return s.flushAt(cmd, size, resp.AppendCommand(nil, words...))
+	return flushAt(s, cmd, size, resp.AppendCommand(nil, words...))
 }
 
-// validFlush reports whether the options of FLUSHALL, FLUSHDB or SCRIPT FLUSH are valid. If they are not, servers
+// ValidFlush reports whether the options of FLUSHALL, FLUSHDB or SCRIPT FLUSH are valid. If they are not, servers
 // return an error and flush nothing.
-func validFlush(args [][]byte) bool {
+func ValidFlush(args [][]byte) bool {
 	return len(args) == 1 || len(args) == 2 && (bytes.EqualFold(args[1], []byte("async")) || bytes.EqualFold(args[1], []byte("sync")))
 }
 
 // flushAt sends a request to all servers that must be emptied. The request is a FLUSHALL, a FLUSHDB, or an EVAL of
 // FlushHome.
-func (s *Session) flushAt(cmd *command.Command, size int, request []byte) (done bool) {
-	places := s.core.Servers.Snapshot().PlacesToFlush(s.scope)
+func flushAt(s Session, cmd *command.Command, size int, request []byte) (done bool) {
+	places := s.Servers().Snapshot().PlacesToFlush(s.Scope())
 	switch {
-	case !s.admitsAll(places.Count, places.Place, size):
+	case !session.AdmitsAll(s, places.Count, places.Place, size):
 		return false
-	case s.failIfDown(places.Count, places.Place):
+	case session.FailIfDown(s, places.Count, places.Place):
 		return true
 	}
-	s.core.Servers.Snapshot().EachOut(s.scope, s.core.Servers.RecordFlush)
-	s.sendParts(s.newPoolMerge(cmd, places, places.Count, places.Place, size), func(dst []byte, _ int) []byte { return append(dst, request...) })
+	s.Servers().Snapshot().EachOut(s.Scope(), s.Servers().RecordFlush)
+	NewParts(s, s.OpenSlot(size), cmd, places, places.Count, places.Place).Send(func(dst []byte, _ int) []byte { return append(dst, request...) })
 	return true
 }

@@ -1,4 +1,4 @@
-package proxy
+package wholepool
 
 import (
 	"bytes"
@@ -9,7 +9,9 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/proxy/chunks"
+	"ringmain/proxy/merge"
+	"ringmain/proxy/session"
+	"ringmain/proxy/tenant"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -18,14 +20,15 @@ import (
 // account with SCAN, because the servers' own DBSIZE and RANDOMKEY would include the keys of other accounts. tenantScan
 // implements backend.Receiver. Requests to places.Place(i) have the sequence number i.
 type tenantScan struct {
-	s        *Session
+	s        Session
 	seq      uint64
 	cmd      *command.Command
 	snapshot *router.Snapshot
 	places   router.PoolPlaces // the places that are scanned, from snapshot
 	deadline time.Duration     // the value of loop.Elapsed() at which the scan times out
 	pending  int               // the number of places that may have more keys
-	pages    []chunks.Buffer   // for each place, the reply that is arriving
+	buffer   tenant.Buffer
+	pages    merge.Held // for each place, the reply that is arriving
 	count    int64
 	chosen   []byte // one of the counted keys, chosen at random, for RANDOMKEY
 	failure  []byte // the first error, as a reply
@@ -34,27 +37,29 @@ type tenantScan struct {
 // tenantScanPage is the COUNT of each SCAN: roughly how many keys the server looks at.
 const tenantScanPage = "1000"
 
-const errTenantScan = "-ERR the servers have too many keys to find those of this user in time (timeouts.slow)\r\n"
+// ErrTenantScan is the reply if a tenantScan times out.
+const ErrTenantScan = "-ERR the servers have too many keys to find those of this user in time (timeouts.slow)\r\n"
 
-const errTenantScanMoved = "-TRYAGAIN the servers in use have changed\r\n"
+// ErrTenantScanMoved is the reply if keys move during a tenantScan.
+const ErrTenantScanMoved = "-TRYAGAIN the servers in use have changed\r\n"
 
-// tenantScan begins a tenantScan. The session executes nothing else until the scan ends, so each client has only one
+// beginTenantScan begins a tenantScan. The session executes nothing else until the scan ends, so each client has only one
 // scan at a time.
-func (s *Session) tenantScan(cmd *command.Command, size int) (done bool) {
-	places := s.keyPlaces()
+func beginTenantScan(s Session, cmd *command.Command, size int) (done bool) {
+	places := KeyPlaces(s)
 	switch {
 	case places.Count == 0:
-		s.failNoServers(places)
+		FailNoServers(s, places)
 		return true
-	case !s.admitsAll(places.Count, places.Place, size):
+	case !session.AdmitsAll(s, places.Count, places.Place, size):
 		return false
-	case s.failIfDown(places.Count, places.Place):
+	case session.FailIfDown(s, places.Count, places.Place):
 		return true
 	}
-	t := &tenantScan{s: s, cmd: cmd, snapshot: s.core.Servers.Snapshot(), places: places, pending: places.Count, pages: make([]chunks.Buffer, places.Count)}
-	t.seq = s.openSlot(size)
-	t.deadline = s.core.loop.Elapsed() + s.core.Backends[places.First].Slow
-	s.suspend()
+	t := &tenantScan{s: s, cmd: cmd, snapshot: s.Servers().Snapshot(), places: places, pending: places.Count, pages: merge.NewHeld(s, places.Count)}
+	t.seq = s.OpenSlot(size)
+	t.deadline = s.Loop().Elapsed() + s.Options(places.First).Slow
+	s.Suspend()
 	for part := range places.Count {
 		t.requestPage(part, []byte("0"))
 	}
@@ -66,30 +71,27 @@ var scanCommand = command.ByName([]byte("scan"))
 // requestPage asks the server of a place for the next page of keys. part is the index of this place.
 func (t *tenantScan) requestPage(part int, cursor []byte) {
 	s := t.s
-	args, _, _ := s.tenant.Request(&s.core.tenants, scanCommand, [][]byte{[]byte("SCAN"), cursor, []byte("COUNT"), []byte(tenantScanPage)})
-	request := resp.AppendCommand(s.scratch(), args...)
-	s.core.keepScratch(request)
-	s.connTo(t.places.Place(part)).Send(t, uint64(part), request, false, true)
+	args, _, _ := s.Tenant().Request(&t.buffer, scanCommand, [][]byte{[]byte("SCAN"), cursor, []byte("COUNT"), []byte(tenantScanPage)})
+	request := resp.AppendCommand(nil, args...)
+	s.ConnTo(t.places.Place(part)).Send(t, uint64(part), request, false, true)
 }
 
 // Reply implements backend.Receiver.
 func (t *tenantScan) Reply(part uint64, b []byte, last bool) {
 	s := t.s
-	if !s.gone {
-		s.core.chunks.Append(&t.pages[part], b)
-		s.heldReplies += len(b)
-		s.core.watch(s)
+	if !s.Gone() {
+		t.pages.Add(int(part), b)
 	}
 	if last {
 		t.pageDone(int(part))
 	}
-	s.core.memory.Grew(len(b))
+	t.pages.Received(len(b))
 }
 
 // Failed implements backend.Receiver.
 func (t *tenantScan) Failed(part uint64, f *backend.Failure) {
 	t.fail(f.AppendReply(nil))
-	t.release(int(part))
+	t.pages.Release(int(part))
 	t.serverDone()
 }
 
@@ -101,19 +103,13 @@ func (t *tenantScan) fail(reply []byte) {
 	}
 }
 
-// release frees the page of keys from a place.
-func (t *tenantScan) release(part int) {
-	t.s.heldReplies -= t.pages[part].Len()
-	t.s.core.chunks.Release(&t.pages[part])
-}
-
 // pageDone is called when a page of keys is complete. It counts these keys, and requests the next page from the same
 // place.
 func (t *tenantScan) pageDone(part int) {
 	s := t.s
-	page := bytes.Join(t.pages[part].Chunks(nil), nil)
-	t.release(part)
-	if s.gone {
+	page := bytes.Join(t.pages.Chunks(part, nil), nil)
+	t.pages.Release(part)
+	if s.Gone() {
 		t.serverDone()
 		return
 	}
@@ -124,10 +120,10 @@ func (t *tenantScan) pageDone(part int) {
 	case !ok:
 		t.fail([]byte("-ERR a server's reply to SCAN is of the wrong type\r\n"))
 	case string(cursor) == "0":
-	case s.core.Servers.Snapshot().Epoch != t.snapshot.Epoch:
-		t.fail([]byte(errTenantScanMoved))
-	case s.core.loop.Elapsed() > t.deadline:
-		t.fail([]byte(errTenantScan))
+	case s.Servers().Snapshot().Epoch != t.snapshot.Epoch:
+		t.fail([]byte(ErrTenantScanMoved))
+	case s.Loop().Elapsed() > t.deadline:
+		t.fail([]byte(ErrTenantScan))
 	case t.failure == nil:
 		t.requestPage(part, cursor)
 		return
@@ -163,8 +159,10 @@ func (t *tenantScan) readPage(part int, page []byte) (cursor []byte, ok bool) {
 // it was found. For RANDOMKEY, countKey also selects a random key among those that were counted so far, and stores it
 // in t.chosen.
 func (t *tenantScan) countKey(part int, key []byte) {
-	own, belongs := t.s.tenant.Key(key)
-	if !belongs || t.s.finderIn(t.snapshot).Place(key) != t.places.Place(part) {
+	own, belongs := t.s.Tenant().Key(key)
+	f := session.Finder(t.s)
+	f.Snapshot = t.snapshot
+	if !belongs || f.Place(key) != t.places.Place(part) {
 		return
 	}
 	if t.count++; t.cmd.Policy == command.PoolRandom && rand.Int64N(t.count) == 0 {
@@ -176,7 +174,7 @@ func (t *tenantScan) countKey(part int, key []byte) {
 // serverDone sends the reply.
 func (t *tenantScan) serverDone() {
 	s := t.s
-	if t.pending--; t.pending > 0 || s.gone {
+	if t.pending--; t.pending > 0 || s.Gone() {
 		return
 	}
 	reply := t.failure
@@ -185,7 +183,7 @@ func (t *tenantScan) serverDone() {
 	case t.cmd.Policy == command.PoolSum:
 		reply = redcon.AppendInt(nil, t.count)
 	case t.count == 0:
-		reply = resp.AppendNull(nil, s.client.Protocol)
+		reply = resp.AppendNull(nil, s.Client().Protocol)
 	default:
 		reply = redcon.AppendBulk(nil, t.chosen)
 	}
