@@ -1,52 +1,23 @@
 package proxy
 
 import (
-	"time"
-
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/proxy/memory"
 	"ringmain/proxy/redirect"
+	"ringmain/proxy/scripts"
 	"ringmain/resp"
 	"ringmain/router"
 )
 
 // inCluster is a session's state for commands to a Redis Cluster.
 type inCluster struct {
-	order redirect.Order
-	// fromNotes has the requests that the method followNoted has added to order, by the numbers of
+	redirect.State
+	// fromNotes has the requests that the method followNoted has added to the Order, by the numbers of
 	// their reply slots. When the node that first got a request has answered, the request is removed from fromNotes.
 	// fromNotes is nil if it has no requests.
-	fromNotes map[uint64]*nodeCommand
-	// blocking is the blocking command that is being executed again after a redirect, or nil.
-	blocking *blockingRequest
+	fromNotes map[uint64]*redirect.Command
 	// check is the check of the nodes for which a command for all of them waits, or nil.
 	check *nodeCheck
-	// copied is the size in bytes of the copies of pending requests.
-	copied int
-}
-
-// nodeTraits is what a loop has found out about a node of a Redis Cluster. A wrong entry, such as that of an earlier node
-// with the same number, is corrected or has no serious effect.
-type nodeTraits struct {
-	// takesMulti is set if the node has executed the latest script that it got inside a transaction. If it has refused the
-	// transaction, it gets scripts without one until bareUntil, by the loop's Elapsed.
-	takesMulti bool
-	bareUntil  time.Duration
-	database   int // the highest one that the node has accepted in SELECT
-}
-
-// traitsOf returns the loop's entry for a node.
-func (c *Core) traitsOf(server int32) *nodeTraits {
-	t := c.nodeTraits[server]
-	if t == nil {
-		if c.nodeTraits == nil {
-			c.nodeTraits = map[int32]*nodeTraits{}
-		}
-		t = &nodeTraits{}
-		c.nodeTraits[server] = t
-	}
-	return t
 }
 
 // bytes returns how much memory the copies of pending requests take. o may be nil.
@@ -54,22 +25,7 @@ func (o *inCluster) bytes() int {
 	if o == nil {
 		return 0
 	}
-	return o.copied
-}
-
-// countCopy adds n to the size of the session's copies of pending requests. Ringmain makes such a copy if it may have
-// to send the request again. When a copy is no longer needed, countCopy is called with the negative size.
-func (s *Session) countCopy(n int) {
-	o := s.clusterState()
-	o.copied += n
-	s.core.copiedBytes += n
-	if n <= 0 || s.gone {
-		return
-	}
-	if o.copied >= memory.LongRequest {
-		s.core.watch(s)
-	}
-	s.core.memory.Grew(n)
+	return o.Bytes()
 }
 
 // clusterState returns s.cluster, and creates it when it is first needed.
@@ -80,20 +36,25 @@ func (s *Session) clusterState() *inCluster {
 	return s.cluster
 }
 
+// redirects returns what follows the redirects of the session's requests.
+func (s *Session) redirects() redirect.Client {
+	return s.core.redirects.Client(s.host(), &s.clusterState().State)
+}
+
 // inOrder reports whether a command can be sent to p now. It returns false if the command could be executed before earlier
 // commands of the client. The command must then wait, and the session resumes when no reply is pending.
 func (s *Session) inOrder(p router.Place) bool {
 	o, epoch := s.clusterState(), s.core.Servers.Snapshot().Epoch
 	if s.replies.empty() {
-		o.order.Begin(epoch)
+		o.Begin(epoch)
 		return true
 	}
-	return o.order.Allows(epoch, p) || s.caughtUp()
+	return o.Allows(epoch, p) || s.caughtUp()
 }
 
 // sentKeys is redirect.Order.SentKeys.
 func (s *Session) sentKeys(p router.Place, count int) {
-	s.clusterState().order.SentKeys(&s.core.Servers, p, count)
+	s.clusterState().SentKeys(&s.core.Servers, p, count)
 }
 
 // sendToNode sends an unchanged request to a node of a Redis Cluster, and follows redirects. Then it passes the reply or
@@ -109,8 +70,10 @@ func (s *Session) sendToNode(p router.Place, receiver backend.Receiver, cmd *com
 	}
 	seq, keys := s.openSlot(size), keysOf(cmd, r.Args)
 	s.sentKeys(p, keys)
-	if runsScript(cmd.ID()) {
-		s.beginScript(receiver, seq, p, conn, cmd, raw)
+	if scripts.Runs(cmd.ID()) {
+		if probed := s.redirects().SendScript(receiver, seq, p, conn, s.tx.WatchesOn(conn), cmd, raw); probed && s.tracking != nil && s.client.Tracking.Caching {
+			s.dropCached() // CLIENT CACHING has applied to the probe
+		}
 		return true
 	}
 	if s.core.hedgers != nil {
@@ -119,7 +82,7 @@ func (s *Session) sendToNode(p router.Place, receiver backend.Receiver, cmd *com
 	if receiver == backend.Receiver(s) && s.noted(seq, p, cmd, len(raw)) {
 		receiver = (*notedRequests)(s)
 	} else {
-		receiver = s.receiverAt(p, receiver, cmd, raw)
+		receiver = s.redirects().ReceiverAt(s.scope, p, receiver, cmd, raw)
 	}
 	conn.Send(receiver, seq, raw, cmd.MayWrite(), cmd.Slow)
 	return true
@@ -133,3 +96,22 @@ func (h *host) RecordServer(p router.Place) { h.session().recordServer(p) }
 
 // DropCached implements redirect.Session.
 func (h *host) DropCached() { h.session().dropCached() }
+
+// Watches implements redirect.Session.
+func (h *host) Watches(conn *backend.Conn) bool { return h.tx.WatchesOn(conn) }
+
+// DropLastSlot implements redirect.BlockingSession.
+func (h *host) DropLastSlot() { h.session().dropLastSlot() }
+
+// ExecuteAgain implements redirect.BlockingSession. It must not call Session.execute: this function would add the
+// account's key_prefix to the keys a second time, and would forget that the client has sent CLIENT REPLY SKIP.
+func (h *host) ExecuteAgain(request []byte) (done, suspended bool, err error) {
+	var p resp.Parser
+	n, err := p.Next(request, &h.core.Limits.Request, &h.core.request)
+	if err != nil {
+		return false, false, err
+	}
+	h.waits.remove(forReply)
+	done = h.session().runCommand(h.last, &h.core.request, n)
+	return done, h.waits.has(forReply), nil
+}

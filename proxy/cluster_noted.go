@@ -3,12 +3,13 @@ package proxy
 import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/redirect"
 	"ringmain/router"
 )
 
 // notedRequests is a Session that receives the replies to short requests to a Redis Cluster. A session stores a note
 // for each reply slot: the beginning of the request. If the request is short, the note contains the whole request, so
-// no other copy is needed. When a node redirects a request of the session, followNoted creates a nodeCommand for each
+// no other copy is needed. When a node redirects a request of the session, followNoted creates a redirect.Command for each
 // pending short request.
 type notedRequests Session
 
@@ -16,7 +17,7 @@ type notedRequests Session
 // for followNoted. The request is about to be sent to p. size is its length in bytes, and seq is the number of its
 // reply slot.
 func (s *Session) noted(seq uint64, p router.Place, cmd *command.Command, size int) bool {
-	if size > noteSize || p.HashSlot == 0 || cmd.ID() == command.Unlisted() || s.cluster.order.Redirecting() ||
+	if size > noteSize || p.HashSlot == 0 || cmd.ID() == command.Unlisted() || s.cluster.Redirecting() ||
 		s.core.Servers.IsReplica(p.Server) {
 		return false
 	}
@@ -25,7 +26,7 @@ func (s *Session) noted(seq uint64, p router.Place, cmd *command.Command, size i
 	return true
 }
 
-// followNoted creates a nodeCommand for each pending request that has none yet. Of these requests, the session has only
+// followNoted creates a redirect.Command for each pending request that has none yet. Of these requests, the session has only
 // kept the text (noteOf).
 func (s *Session) followNoted() {
 	o, q := s.cluster, &s.replies
@@ -36,10 +37,10 @@ func (s *Session) followNoted() {
 		}
 		note := q.noteOf(seq)
 		request := note.text[:note.size]
-		n := s.following(s, router.Place{Server: sl.node, HashSlot: sl.hashSlot}, command.Lookup(command.ArgumentsOf(nil, request)), request)
+		n := s.redirects().Follow(s, router.Place{Server: sl.node, HashSlot: sl.hashSlot}, command.Lookup(command.ArgumentsOf(nil, request)), request)
 		n.Began, sl.hashSlot = sl.startedAt, 0
 		if o.fromNotes == nil {
-			o.fromNotes = map[uint64]*nodeCommand{}
+			o.fromNotes = map[uint64]*redirect.Command{}
 		}
 		o.fromNotes[seq] = n
 	}

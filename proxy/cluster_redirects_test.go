@@ -47,7 +47,7 @@ func moved(key string) string {
 
 func TestRedirectedCommandsFailTogetherWhenTheirNodeIsLost(t *testing.T) {
 	f := newClusterScene(t)
-	f.sends("GET k\r\nSET k " + strings.Repeat("x", 2*keptRequest) + "\r\nGET k\r\nGET k\r\n")
+	f.sends("GET k\r\nSET k " + strings.Repeat("x", 2*redirect.KeptRequest) + "\r\nGET k\r\nGET k\r\n")
 	f.answers(0, strings.Repeat(moved("k"), 4))
 	f.core.Servers.SetDown(1, "is down")
 	f.loop.dialled[1].Closed(nil)
@@ -60,7 +60,7 @@ func TestCopiesOfPendingRequestsCountAsMemory(t *testing.T) {
 	f := newClusterScene(t)
 	counted := func(what string, want int) {
 		t.Helper()
-		if total, client := f.core.copiedBytes, f.s.usage().Held(); total != want || client != want {
+		if total, client := f.core.redirects.Bytes(), f.s.usage().Held(); total != want || client != want {
 			t.Errorf("%s: %d bytes are counted, %d for the client, want %d", what, total, client, want)
 		}
 	}
@@ -114,8 +114,8 @@ func TestRedirectedCommandWaitsForTheRepliesToShortOnesOnItsKey(t *testing.T) {
 	f.gets("-CLUSTERDOWN node \"a\" (a) of pool \"main\" has not executed the command, because its keys are moving to another node: try again\r\n:1\r\n")
 	f.answers(0, "$1\r\nz\r\n")
 	f.gets("$1\r\nz\r\n")
-	if f.s.cluster.fromNotes != nil || f.core.copiedBytes != 0 {
-		t.Errorf("%d requests and %d bytes are still kept", len(f.s.cluster.fromNotes), f.core.copiedBytes)
+	if f.s.cluster.fromNotes != nil || f.core.redirects.Bytes() != 0 {
+		t.Errorf("%d requests and %d bytes are still kept", len(f.s.cluster.fromNotes), f.core.redirects.Bytes())
 	}
 }
 
@@ -194,8 +194,8 @@ func TestSplitCommandThatFailsForSomeKeysOfAMovingHashSlotIsUncertain(t *testing
 		f.answers(0, tryAgain)
 		f.answers(0, test.replies)
 		f.losesServer()
-		if got := f.client.takeOutput(); !strings.HasPrefix(got, test.want) || strings.Count(got, "\n") != 1 || f.core.copiedBytes != 0 {
-			t.Errorf("%s after %q: the client gets %q, and %d bytes are kept", test.command, test.replies, got, f.core.copiedBytes)
+		if got := f.client.takeOutput(); !strings.HasPrefix(got, test.want) || strings.Count(got, "\n") != 1 || f.core.redirects.Bytes() != 0 {
+			t.Errorf("%s after %q: the client gets %q, and %d bytes are kept", test.command, test.replies, got, f.core.redirects.Bytes())
 		}
 	}
 }
@@ -228,7 +228,7 @@ func TestXREADFailsRatherThanSkipEntriesIfTheEndOfItsStreamIsUnknown(t *testing.
 	f.acceptDedicated()
 	f.loop.now = f.loop.now.Add(time.Minute)
 	f.newestSends(moved("k"))
-	if got := f.client.takeOutput(); !strings.HasPrefix(got, "-CLUSTERDOWN ") || f.core.copiedBytes != 0 {
-		t.Errorf("the client gets %q, and %d bytes are kept", got, f.core.copiedBytes)
+	if got := f.client.takeOutput(); !strings.HasPrefix(got, "-CLUSTERDOWN ") || f.core.redirects.Bytes() != 0 {
+		t.Errorf("the client gets %q, and %d bytes are kept", got, f.core.redirects.Bytes())
 	}
 }

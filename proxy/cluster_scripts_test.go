@@ -44,8 +44,8 @@ func TestOnlyErrorsOfTheNodeRedirectAScript(t *testing.T) {
 				want = ":2\r\n"
 			}
 			f.expectsInFlight(test.name, 0, 0)
-			if got := f.client.takeOutput(); got != want || f.core.copiedBytes != 0 {
-				t.Fatalf("%s, split at %d: the client gets %q, and %d bytes are kept", test.name, split, got, f.core.copiedBytes)
+			if got := f.client.takeOutput(); got != want || f.core.redirects.Bytes() != 0 {
+				t.Fatalf("%s, split at %d: the client gets %q, and %d bytes are kept", test.name, split, got, f.core.redirects.Bytes())
 			}
 		}
 	}

@@ -39,7 +39,7 @@ func (s *Session) nodesToTry(database int) (nodes []triedNode) {
 		if !snapshot.MayHaveKeys(s.scope, i) {
 			continue
 		}
-		if !snapshot.IsCluster(i) && !c.Backends[i].Facts.Cluster() || c.traitsOf(i).database >= database {
+		if !snapshot.IsCluster(i) && !c.Backends[i].Facts.Cluster() || c.nodeDatabases[i] >= database {
 			return nil
 		}
 		samePool := func(n triedNode) bool { return c.Backends[n.server].Pool == c.Backends[i].Pool }
@@ -82,14 +82,14 @@ func (t *selectTrial) Reply(i uint64, b []byte, last bool) {
 	}
 	if text, refused := resp.ErrorText(n.reply); refused {
 		n.conn.Return()
-		if refusesForGood(text) {
+		if session.RefusesForGood(text) {
 			t.refusal = n.reply
 		}
 	} else {
 		n.conn.Close() // it is in another database now
 	}
 	if bytes.Equal(n.reply, replyOK) {
-		t.accepted, t.s.core.traitsOf(n.server).database = true, t.database
+		t.accepted, t.s.core.nodeDatabases[n.server] = true, t.database
 	}
 	t.answered()
 }

@@ -26,6 +26,7 @@ import (
 	"ringmain/proxy/near"
 	"ringmain/proxy/pause"
 	"ringmain/proxy/quorumkeys"
+	"ringmain/proxy/redirect"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/tenant"
@@ -121,7 +122,6 @@ type Core struct {
 
 	memory      memory.Loop
 	queuedBytes int // the approximate size of all commands that are queued in transactions
-	copiedBytes int // the size of all copies of pending requests, see Session.countCopy
 
 	// The following fields have the state of individual features.
 	schedule
@@ -142,7 +142,8 @@ type Core struct {
 	slowCommands  int // see maxSlow
 	replicaChoice replicaChoice
 	learned       unlisted.Answers
-	nodeTraits    map[int32]*nodeTraits // by server
+	redirects     redirect.Loop
+	nodeDatabases map[int32]int // by server: the highest one that the node has accepted in SELECT
 }
 
 // current has buffers for the command that is being executed. The next command overwrites them.
@@ -161,8 +162,6 @@ type current struct {
 type unused struct {
 	rings          ringPool
 	scriptCalls    freeList[scriptCall]
-	nodeCommands   freeList[nodeCommand]
-	replicaReads   freeList[replicaRead]
 	quorumRequests quorumkeys.Pool
 	choices        freeList[hotkeys.Choice] // for slot.key
 }
@@ -172,6 +171,7 @@ func (c *Core) FreeUnused() {
 	c.current, c.unused = current{}, unused{}
 	c.chunks.FreeUnused()
 	c.merges.FreeUnused()
+	c.redirects.FreeUnused()
 	for _, h := range c.hedgers {
 		if h != nil {
 			h.FreeUnused()
@@ -191,6 +191,7 @@ func NewCore(loop ioloop.Loop, cfg *Config) *Core {
 	c.memory = cfg.Memory.Join(loop, &c.chunks, (*memoryOwner)(c))
 	c.merges = merge.NewLoop(&c.chunks, &c.memory, c.addTask)
 	c.floods = flood.NewTurns(&cfg.Peers.floods, loop)
+	c.redirects, c.nodeDatabases = redirect.NewLoop(loop, &c.Servers, &c.memory), map[int32]int{}
 	c.scripts.Shared = &cfg.Peers.scripts
 	c.Servers.Open(loop, &servers.Options{
 		Snapshot: cfg.Snapshot, Backends: cfg.Backends, Readers: cfg.Readers, Unserved: cfg.Unserved, Preconnect: cfg.Preconnect,
@@ -215,6 +216,7 @@ func NewCore(loop ioloop.Loop, cfg *Config) *Core {
 // clients' connections are closed.
 func (c *Core) Close() {
 	c.closed = true
+	c.redirects.Close()
 	c.Peers.leave(c)
 	c.paused.Stop()
 	c.memory.Stop()

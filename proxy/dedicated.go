@@ -4,7 +4,6 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/proxy/dedicated"
 	"ringmain/proxy/heavy"
-	"ringmain/resp"
 	"ringmain/router"
 )
 
@@ -74,10 +73,8 @@ type dedicatedRequest struct {
 	s    *Session
 	conn *backend.Dedicated
 	// keep is set if the session still needs the connection after the reply, for example because it watches keys there.
-	keep bool
-	// In a Redis Cluster, Ringmain sends these requests again after a redirect. For all other requests, both fields are nil.
-	blocking *blockingRequest // a blocking command
-	watch    []byte           // the text of the first WATCH of a transaction
+	keep  bool
+	watch []byte // the text of the first WATCH of a transaction in a Redis Cluster, or nil
 	// reserveHeavy sets mark and slow. mark identifies the command in Core.heavy; it is 0 if the command is not there.
 	// slow is set if Core.slowCommands includes the request.
 	mark heavy.Mark
@@ -86,10 +83,6 @@ type dedicatedRequest struct {
 
 // Reply implements backend.Receiver.
 func (r *dedicatedRequest) Reply(seq uint64, b []byte, last bool) {
-	again := last && r.blocking != nil && r.blocking.ends != nil && resp.IsNull(b) && !r.s.gone && r.s.replies.at(seq).received == 0
-	if last && r.blocking != nil && !again {
-		r.blocking.release()
-	}
 	if last {
 		r.endHeavy(seq, b)
 	}
@@ -99,10 +92,6 @@ func (r *dedicatedRequest) Reply(seq uint64, b []byte, last bool) {
 		r.s.conns.Return(r.conn, true)
 	case r.conn.Stale():
 		r.s.conns.Drop(r.conn)
-	}
-	if again {
-		r.blocking.readOnceMore(seq)
-		return
 	}
 	r.s.Reply(seq, b, last)
 	if r.mark != 0 && !last && !r.s.gone && r.s.conn.Buffered() > maxHeavyOutput {
@@ -114,11 +103,11 @@ func (r *dedicatedRequest) Reply(seq uint64, b []byte, last bool) {
 // still executing the command.
 func (r *dedicatedRequest) Failed(seq uint64, f *backend.Failure) {
 	if f.Redirect != nil && !r.s.gone {
-		r.redirected(seq, f)
+		if !r.resendWatch(seq, f.Redirect) { // the WATCH cannot be sent again: the client gets OK for it, but EXEC will reply as if the keys had changed
+			r.s.conns.Drop(r.conn)
+			r.s.Reply(seq, replyOK, true)
+		}
 		return
-	}
-	if r.blocking != nil {
-		r.blocking.release()
 	}
 	r.endHeavy(seq, nil)
 	r.s.conns.Drop(r.conn)

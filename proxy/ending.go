@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"ringmain/internal/metric"
+	"ringmain/proxy/blocking"
 )
 
 // Drain ends each session as soon as the session has sent its pending replies. Ringmain executes no more commands, and
@@ -38,7 +39,7 @@ func (s *Session) unblockForDrain() {
 		return
 	}
 	s.endBlocking("TIMEOUT", func(found int64) {
-		if found == cannotUnblock && s.waits.has(inBlockingCommand) && !s.gone { // the server cannot end the command, so do not wait for its reply
+		if found == blocking.CannotUnblock && s.waits.has(inBlockingCommand) && !s.gone { // the server cannot end the command, so do not wait for its reply
 			s.disconnectBlocked()
 		}
 	})

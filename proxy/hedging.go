@@ -117,7 +117,7 @@ func (x *explanation) explainHedging(p router.Place, keys int) {
 type lateReads Session
 
 // CountCopy implements hedge.Client.
-func (l *lateReads) CountCopy(n int) { (*Session)(l).countCopy(n) }
+func (l *lateReads) CountCopy(n int) { (*Session)(l).redirects().CountCopy(n) }
 
 // SendAgain implements hedge.Client. It only sends the read to servers that may answer it (see Config.Readers).
 func (l *lateReads) SendAgain(r *hedge.Request, second backend.Receiver) bool {
@@ -135,9 +135,9 @@ func (l *lateReads) SendAgain(r *hedge.Request, second backend.Receiver) bool {
 		return false
 	case p.HashSlot == 0:
 	case s.core.Servers.IsReplica(p.Server):
-		second = s.receiverAt(p, second, r.Command, r.Text)
+		second = s.redirects().ReceiverAt(s.scope, p, second, r.Command, r.Text)
 	default: // a primary of a Redis Cluster
-		n := s.following(second, p, r.Command, r.Text)
+		n := s.redirects().Follow(second, p, r.Command, r.Text)
 		n.AnyOrder = true // reads that replicas may answer can be executed after later commands
 		second = n
 	}

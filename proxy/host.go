@@ -5,10 +5,14 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
+	"ringmain/proxy/dedicated"
 	"ringmain/proxy/local"
+	"ringmain/proxy/redirect"
+	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/session"
 	"ringmain/proxy/tracking"
+	"ringmain/resp"
 	"ringmain/router"
 )
 
@@ -63,6 +67,8 @@ func (h *host) MayBlock() (ok, done bool) {
 func (h *host) Admits(p router.Place, size int) bool               { return h.session().admits(p, size) }
 func (h *host) ConnTo(p router.Place) *backend.Conn                { return h.session().connTo(p) }
 func (h *host) SharedConn(p router.Place) *backend.Conn            { return h.session().sharedConn(p) }
+func (h *host) RawRequest(r *resp.Request) []byte                  { return h.session().rawRequest(r) }
+func (h *host) RecordWrites(cmd *command.Command, args [][]byte)   { h.session().recordWrites(cmd, args) }
 func (h *host) RememberWrite(cmd *command.Command, p router.Place) { h.session().rememberWrite(cmd, p) }
 
 // ReturnConn is dedicated.Conns.Return.
@@ -77,8 +83,8 @@ func (h *host) Push(b []byte) { h.session().push(b) }
 // Cut is Session.cut.
 func (h *host) Cut(kind metric.Cut, reason string) { h.session().cut(kind, reason) }
 
-// CountCopy is Session.countCopy.
-func (h *host) CountCopy(n int) { h.session().countCopy(n) }
+// CountCopy is redirect.Client.CountCopy.
+func (h *host) CountCopy(n int) { h.session().redirects().CountCopy(n) }
 
 // bound returns an editFunc in a form that needs no session. edit may be nil.
 func (s *Session) bound(edit editFunc) session.Edit {
@@ -104,3 +110,15 @@ func (h *host) NextSlot() uint64 { return h.replies.tail }
 
 // ResumeInput is Session.resumeInput.
 func (h *host) ResumeInput() { h.session().resumeInput() }
+
+// Conns returns the session's dedicated connections.
+func (h *host) Conns() *dedicated.Conns { return h.session().dedicated() }
+
+// Redirects is Session.redirects.
+func (h *host) Redirects() redirect.Client { return h.session().redirects() }
+
+// Scripts returns the scripts that the loop has.
+func (h *host) Scripts() *scripts.Known { return &h.core.scripts }
+
+// WatchMemory is Core.watch.
+func (h *host) WatchMemory() { h.core.watch(h.session()) }

@@ -5,6 +5,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/blocking"
 	"ringmain/proxy/locate"
 	"ringmain/resp"
 	"ringmain/router"
@@ -165,7 +166,7 @@ func (s *Session) sendTogether(keys *locate.Keys, cmd *command.Command, r *resp.
 	case !keys.Found && s.core.Servers.Snapshot().IsCluster(place.Server): // follow redirects, because the node may find keys that Ringmain has not found
 		return s.sendToNode(place, s, cmd, r, size)
 	case cmd.Blocks(r.Args):
-		return s.runBlocking(place, cmd, r, size)
+		return blocking.Execute(s.host(), place, cmd, r, size)
 	}
 	return s.sendWhole(place, cmd, r, size)
 }

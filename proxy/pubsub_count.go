@@ -96,7 +96,7 @@ func (s *Session) countSubscribers(cmd *command.Command, names [][]byte, size in
 	for _, name := range names {
 		c.names = append(c.names, bytes.Clone(name))
 	}
-	s.countCopy(2 * size)
+	s.redirects().CountCopy(2 * size)
 	if c.next(); c.pending > 0 {
 		s.suspend() // so that a client has only one census at a time
 	}
@@ -179,6 +179,6 @@ func (c *subscriberCount) answered() {
 }
 
 func (c *subscriberCount) finish(reply []byte) {
-	c.s.countCopy(-2 * c.size)
+	c.s.redirects().CountCopy(-2 * c.size)
 	c.s.Reply(c.seq, reply, true)
 }

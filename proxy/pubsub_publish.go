@@ -172,7 +172,7 @@ func (m *queuedPublish) Place() (router.Place, session.Edit) {
 // Send implements multi.Message.
 func (m *queuedPublish) Send(p router.Place, request []byte, to backend.Receiver) {
 	if p.HashSlot != 0 {
-		to = m.s.following(to, p, m.cmd, request)
+		to = m.s.redirects().Follow(to, p, m.cmd, request)
 	}
 	m.s.sharedConn(p).Send(to, 0, request, true, false)
 }

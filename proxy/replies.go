@@ -114,7 +114,7 @@ func (s *Session) Reply(seq uint64, b []byte, last bool) {
 
 // noteFailure records that the reply in a slot is an error. b is the beginning of this reply.
 func (s *Session) noteFailure(sl *slot, b []byte) {
-	if sl.result = resultOf(b); !sl.ownError && runsScript(int(sl.command)) {
+	if sl.result = resultOf(b); !sl.ownError && scripts.Runs(int(sl.command)) {
 		sl.result = metric.ResultError // whatever the text says
 	}
 	if s.core.Traces != nil {

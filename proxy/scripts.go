@@ -18,15 +18,6 @@ import (
 	"ringmain/router"
 )
 
-var (
-	evalID      = command.ByName([]byte("eval")).ID()
-	evalROID    = command.ByName([]byte("eval_ro")).ID()
-	evalshaID   = command.ByName([]byte("evalsha")).ID()
-	evalshaROID = command.ByName([]byte("evalsha_ro")).ID()
-	fcallID     = command.ByName([]byte("fcall")).ID()
-	fcallROID   = command.ByName([]byte("fcall_ro")).ID()
-)
-
 // callsScript reports whether a command is EVAL, EVALSHA, or the read-only form of one of them.
 func callsScript(cmd *command.Command) bool {
 	switch cmd.ID() {
@@ -308,3 +299,12 @@ func (s *Session) callsWithoutKeys(cmd *command.Command, args [][]byte) bool {
 	n, ok := resp.ParseInteger(args[2])
 	return ok && n == 0 && s.core.Servers.Snapshot().AllPlaces(s.scope).Count > 1
 }
+
+var (
+	evalID      = command.ByName([]byte("eval")).ID()
+	evalROID    = command.ByName([]byte("eval_ro")).ID()
+	evalshaID   = command.ByName([]byte("evalsha")).ID()
+	evalshaROID = command.ByName([]byte("evalsha_ro")).ID()
+	fcallID     = command.ByName([]byte("fcall")).ID()
+	fcallROID   = command.ByName([]byte("fcall_ro")).ID()
+)

@@ -46,7 +46,8 @@ func (c *Core) ReleaseNumbers() (released []int32) {
 	})
 	c.learned.Forget(released)
 	for _, number := range released {
-		delete(c.nodeTraits, number)
+		c.redirects.Forget(number)
+		delete(c.nodeDatabases, number)
 		if int(number) < len(c.hedgeCounts) {
 			c.hedgeCounts[number] = metric.Hedges{}
 		}
@@ -60,7 +61,7 @@ func (r *retiredNumbers) usedBy(s *Session) bool {
 	if s.tx != nil && s.tx.Placed && has(s.tx.Place.Server) {
 		return true
 	}
-	if s.cluster != nil && s.cluster.blocking != nil && (has(s.cluster.blocking.server) || has(s.cluster.blocking.ask)) {
+	if s.cluster != nil && s.cluster.Uses(has) {
 		return true
 	}
 	for seq, end := s.replies.head, min(s.replies.tail, r.pendingUntil[s.client.ID]); seq < end; seq++ {

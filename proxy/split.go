@@ -85,7 +85,7 @@ func (s *Session) sendGroup(m *merge.Merge, group int, p router.Place, request [
 		to = s.hedged(m, uint64(group), p, m.Cmd, keys, request)
 	}
 	if p.HashSlot != 0 {
-		to = s.receiverAt(p, to, m.Cmd, request)
+		to = s.redirects().ReceiverAt(s.scope, p, to, m.Cmd, request)
 		s.sentKeys(p, keys)
 	}
 	conn.Send(to, uint64(group), request, m.Cmd.MayWrite(), m.Cmd.Slow)

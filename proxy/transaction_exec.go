@@ -107,7 +107,7 @@ func (s *Session) sendTransaction(conn *backend.Conn, size int) {
 	if tx.Place.HashSlot != 0 {
 		s.sentKeys(tx.Place, 2) // 2 means several keys
 		if tx.Dedicated == nil {
-			x.FollowRedirects(s.host(), &s.clusterState().order)
+			x.FollowRedirects(s.redirects())
 		}
 	}
 	for i := range tx.Queued {

@@ -1,20 +1,17 @@
 package proxy
 
 import (
-	"bytes"
-
 	"github.com/tidwall/redcon"
 
-	"ringmain/internal/backend"
+	"ringmain/proxy/blocking"
 	"ringmain/proxy/users"
-	"ringmain/resp"
 )
 
 // unblockClient executes CLIENT UNBLOCK. Every loop looks for the blocked client among its own clients. If the client's
 // command waits on a server, Ringmain sends CLIENT UNBLOCK to this server. If the client waits for a lock, Ringmain
 // cancels the request for the lock.
 func (s *Session) unblockClient(args [][]byte) (done bool) {
-	id, reason, text := parseUnblock(args)
+	id, reason, text := blocking.ParseUnblock(args)
 	if text != "" {
 		s.fail(text)
 		return true
@@ -37,25 +34,6 @@ func (s *Session) unblockClient(args [][]byte) (done bool) {
 	return true
 }
 
-// parseUnblock returns the arguments of CLIENT UNBLOCK: the id of a client, and the reason TIMEOUT or ERROR. If the
-// arguments are invalid, text is the error. Otherwise, text is "".
-func parseUnblock(args [][]byte) (id int64, reason, text string) {
-	reason = "TIMEOUT"
-	switch {
-	case len(args) > 4:
-		return 0, "", "ERR unknown subcommand or wrong number of arguments for '" + string(args[1][:min(len(args[1]), 128)]) + "'. Try CLIENT HELP."
-	case len(args) == 4 && bytes.EqualFold(args[3], []byte("error")):
-		reason = "ERROR"
-	case len(args) == 4 && !bytes.EqualFold(args[3], []byte("timeout")):
-		return 0, "", "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"
-	}
-	id, ok := resp.ParseInteger(args[2])
-	if !ok {
-		return 0, "", resp.TextNotInteger
-	}
-	return id, reason, ""
-}
-
 // unblockQuery collects the answers of all loops to a CLIENT UNBLOCK. It belongs to the loop of the client that has
 // sent the CLIENT UNBLOCK, and only this loop uses it.
 type unblockQuery struct {
@@ -65,7 +43,7 @@ type unblockQuery struct {
 	found   int64 // the reply: 1 if a client was unblocked, otherwise 0
 }
 
-// add is called with the answer of each loop. n is the number of clients that the loop has unblocked, or cannotUnblock.
+// add is called with the answer of each loop. n is the number of clients that the loop has unblocked, or blocking.CannotUnblock.
 // After the last answer, add sends the reply.
 func (u *unblockQuery) add(n int64) {
 	u.found = max(u.found, n)
@@ -76,7 +54,7 @@ func (u *unblockQuery) add(n int64) {
 
 // unblockLocal looks for the client with this id on this loop. If the client is in a blocking command, and is visible
 // to the account in viewer, unblockLocal ends this command. It passes the number of unblocked clients, or
-// cannotUnblock, to the function report.
+// blocking.CannotUnblock, to the function report.
 func (c *Core) unblockLocal(id int64, viewer *users.User, reason string, report func(int64)) {
 	for _, other := range c.sessions {
 		if other.client.ID == id && other.waits.has(inBlockingCommand) && other.visibleTo(viewer) {
@@ -89,7 +67,7 @@ func (c *Core) unblockLocal(id int64, viewer *users.User, reason string, report 
 
 // endBlocking ends the session's blocking command. The command can be waiting on servers, or for a lock. reason is
 // TIMEOUT or ERROR, as in CLIENT UNBLOCK. endBlocking passes the result to the function report: 1 if it has ended the
-// command, 0 if no command was waiting, or cannotUnblock.
+// command, 0 if no command was waiting, or blocking.CannotUnblock.
 func (s *Session) endBlocking(reason string, report func(int64)) {
 	if s.quorumRequests.Any() {
 		n := int64(0)
@@ -99,49 +77,5 @@ func (s *Session) endBlocking(reason string, report func(int64)) {
 		report(n)
 		return
 	}
-	blocked := s.conns.Blocked()
-	if len(blocked) == 0 {
-		report(0)
-		return
-	}
-	u := &unblockReplies{pending: len(blocked), report: report}
-	for _, d := range blocked {
-		d.Unblock(reason, u)
-	}
+	blocking.Unblock(s.conns.Blocked(), reason, report)
 }
-
-// unblockReplies collects the replies of servers to CLIENT UNBLOCK. A command such as WAIT can wait on several servers.
-type unblockReplies struct {
-	pending int   // servers that have not answered
-	found   int64 // 1 if a server has ended the client's command, otherwise 0
-	report  func(int64)
-	refused bool // a server returned an error
-}
-
-// Reply implements backend.Receiver.
-func (u *unblockReplies) Reply(_ uint64, b []byte, last bool) {
-	if n, ok := resp.Integer(b); ok {
-		u.found = max(u.found, n)
-	}
-	u.refused = u.refused || resp.IsError(b)
-	if last {
-		u.done()
-	}
-}
-
-// Failed implements backend.Receiver.
-func (u *unblockReplies) Failed(uint64, *backend.Failure) { u.done() }
-
-// done is called when a server has answered or failed. After the last server, done calls the function report.
-func (u *unblockReplies) done() {
-	if u.pending--; u.pending > 0 {
-		return
-	}
-	if u.refused {
-		u.found = cannotUnblock
-	}
-	u.report(u.found)
-}
-
-// cannotUnblock is the result of endBlocking if a server refuses CLIENT UNBLOCK, or does not know this command.
-const cannotUnblock = -1

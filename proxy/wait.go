@@ -3,6 +3,7 @@ package proxy
 import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/blocking"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/wait"
 	"ringmain/proxy/wholepool"
@@ -35,7 +36,7 @@ func (s *Session) waitForReplicas(cmd *command.Command, r *resp.Request, size in
 	if dedicated == nil {
 		return done
 	}
-	w := wait.New(s.host(), &s.written, cmd, r.Args, blockTime(cmd, r.Args))
+	w := wait.New(s.host(), &s.written, cmd, r.Args, blocking.Time(cmd, r.Args))
 	s.currentEdit = func(_ *Session, reply []byte) []byte { return w.Conclude(reply) }
 	m := wholepool.NewParts(s.host(), s.openSlot(size), cmd, used, len(places), func(part int) router.Place { return places[part] })
 	s.suspend()

@@ -57,9 +57,8 @@ type Execution struct {
 
 // The texts of errors in reply to EXEC.
 const (
-	ErrAbort    = "EXECABORT Transaction discarded because of previous errors."
-	ErrNoMulti  = "UNCERTAIN the server refused MULTI, so the commands may have been executed one by one: "
-	ErrMismatch = "UNCERTAIN the server's reply to EXEC does not match the transaction's commands"
+	ErrAbort   = "EXECABORT Transaction discarded because of previous errors."
+	ErrNoMulti = "UNCERTAIN the server refused MULTI, so the commands may have been executed one by one: "
 )
 
 // maxHead is the maximum length of Execution.head, in bytes. This is enough for the first line of an array.
@@ -73,9 +72,9 @@ func NewExecution(s Session, tx *Transaction) *Execution {
 }
 
 // FollowRedirects makes x send the transaction again if a node of a Redis Cluster redirects it. It is called before Send.
-func (x *Execution) FollowRedirects(s redirect.Session, order *redirect.Order) {
+func (x *Execution) FollowRedirects(c redirect.Client) {
 	x.node = &redirect.Request{Resender: x}
-	x.node.Begin(s, order, x.tx.Place)
+	x.node.Begin(c, x.tx.Place)
 	x.s.CountCopy(len(x.tx.Raw))
 }
 
@@ -251,7 +250,7 @@ func (x *Execution) mergeReplies(reply []byte) []byte {
 		}
 		element, after, err := resp.Element(rest)
 		if err != nil {
-			return redcon.AppendError(nil, ErrMismatch)
+			return redcon.AppendError(nil, session.ErrMismatch)
 		}
 		rest = after
 		if q.Edit != nil {

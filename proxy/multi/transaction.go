@@ -118,3 +118,8 @@ func (tx *Transaction) Add(cmd *command.Command, r *resp.Request, edit session.E
 
 // Request returns the request of a queued command that the server executes.
 func (tx *Transaction) Request(q *Queued) []byte { return tx.Raw[q.start:q.end] }
+
+// WatchesOn reports whether a server watches keys for the transaction on conn. tx may be nil.
+func (tx *Transaction) WatchesOn(conn *backend.Conn) bool {
+	return tx != nil && tx.Dedicated != nil && tx.Dedicated.Conn() == conn
+}

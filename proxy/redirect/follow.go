@@ -20,14 +20,14 @@ const (
 
 // pause makes the loop call n.follow after a pause. It does not block.
 func (n *Request) pause() {
-	waited := n.s.Loop().Elapsed() - n.Began
-	n.s.Loop().After(min(max(waited/4, MinPause), MaxPause), n.follow)
+	waited := n.c.s.Loop().Elapsed() - n.Began
+	n.c.s.Loop().After(min(max(waited/4, MinPause), MaxPause), n.follow)
 }
 
 // Redirect is called when a node has redirected the request instead of executing it. Ringmain will send the request again,
 // but sometimes it must first wait for the replies to other requests for the same hash slot, see sendRedirected.
 func (n *Request) Redirect(f *backend.Failure) {
-	s := n.s
+	s := n.c.s
 	if s.Gone() {
 		n.Resender.GiveUp(f)
 		return
@@ -41,9 +41,9 @@ func (n *Request) Redirect(f *backend.Failure) {
 	}
 	if first {
 		n.answered()
-		if len(n.order.redirected) == 0 {
+		if len(n.c.state.redirected) == 0 {
 			s.FollowNoted()
-			n.order.countUnanswered()
+			n.c.state.countUnanswered()
 		}
 	}
 	if f.Redirect.Kind != backend.Later {
@@ -51,11 +51,11 @@ func (n *Request) Redirect(f *backend.Failure) {
 		n.hashSlot = uint16(f.Redirect.HashSlot) + 1
 	}
 	if first {
-		n.order.enqueue(n)
+		n.c.state.enqueue(n)
 	}
-	n.order.pendingEpoch = 0
+	n.c.state.pendingEpoch = 0
 	Learn(s.Servers(), n.server, f.Redirect)
-	n.order.sendRedirected(n.queue)
+	n.c.state.sendRedirected(n.queue)
 }
 
 // Learn is called when a server has returned the redirect r. If r says that a hash slot has a new owner,
@@ -80,18 +80,18 @@ func (n *Request) Done() {
 		return
 	}
 	n.answered()
-	if len(n.order.redirected) > 0 {
+	if len(n.c.state.redirected) > 0 {
 		if !n.AnyOrder {
 			n.overtake()
 		}
-		n.order.sendRedirected(n.hashSlot)
+		n.c.state.sendRedirected(n.hashSlot)
 	}
 }
 
 // endRedirect removes the request from Order.redirected, so that the next redirected request for the same hash slot
 // can be sent again.
 func (n *Request) endRedirect() {
-	o := n.order
+	o := n.c.state
 	n.failure = nil
 	queue := n.queue
 	o.redirected[queue] = slices.DeleteFunc(o.redirected[queue], func(other *Request) bool { return other == n })
@@ -101,7 +101,7 @@ func (n *Request) endRedirect() {
 		}
 		return
 	}
-	n.order.sendRedirected(queue)
+	n.c.state.sendRedirected(queue)
 }
 
 // overtake is called when a node has executed the request n. An earlier request of the client may still be waiting to be
@@ -109,8 +109,8 @@ func (n *Request) endRedirect() {
 // requests have a key in common, overtake marks the earlier one as overtaken, so that it is not executed after n. Only
 // requests with a single key can be overtaken: if a request has several keys, later commands wait for its reply.
 func (n *Request) overtake() {
-	for _, earlier := range n.order.redirected[n.hashSlot] {
-		if c, ok := earlier.Resender.(Command); ok && !earlier.sentAgain && !earlier.AnyOrder {
+	for _, earlier := range n.c.state.redirected[n.hashSlot] {
+		if c, ok := earlier.Resender.(*Command); ok && !earlier.sentAgain && !earlier.AnyOrder {
 			earlier.overtaken = earlier.overtaken || n.Resender.Uses(c.FirstKey())
 		}
 	}
@@ -130,9 +130,9 @@ func (n *Request) followSoon() {
 // the redirect is no longer new, the keys may have moved again, so the result is the owner of the hash slot. Ringmain
 // must not follow an old ASK redirect: the node could execute the request although the key has not arrived there yet.
 func (n *Request) nextNode() (server int32, ask bool) {
-	r, snapshot := n.failure.Redirect, n.s.Servers().Snapshot()
+	r, snapshot := n.failure.Redirect, n.c.s.Servers().Snapshot()
 	switch {
-	case r.Kind != backend.Later && n.s.Loop().Elapsed()-n.redirectedAt < MinPause:
+	case r.Kind != backend.Later && n.c.s.Loop().Elapsed()-n.redirectedAt < MinPause:
 		return snapshot.NodeAt(n.server, r.Address), r.Kind == backend.Ask
 	case n.hashSlot > 0:
 		return snapshot.HashSlotOwner(n.server, int(n.hashSlot)-1), false
@@ -143,7 +143,7 @@ func (n *Request) nextNode() (server int32, ask bool) {
 // follow sends a redirected request again. If the next node is not known yet, follow tries again after a pause. If the
 // request must not be sent again, or is too old, follow makes it fail.
 func (n *Request) follow() {
-	s := n.s
+	s := n.c.s
 	server, ask := n.nextNode()
 	switch {
 	case s.Gone() || n.overtaken || s.Loop().Elapsed()-n.Began >= s.Options(n.server).Request:

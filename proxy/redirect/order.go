@@ -90,8 +90,8 @@ func (o *Order) sendRedirected(queue uint16) {
 	}
 	n := list[0]
 	n.sentAgain = true
-	if c, ok := n.Resender.(Command); ok && c.NeedsSplit() {
-		c.SendKeyByKey()
+	if c, ok := n.Resender.(*Command); ok && c.needsSplit() {
+		c.sendKeyByKey()
 		return
 	}
 	n.followSoon()

@@ -1,6 +1,8 @@
 package session
 
 import (
+	"bytes"
+
 	"ringmain/internal/backend"
 	"ringmain/resp"
 )
@@ -34,3 +36,11 @@ func (Ignore) Reply(uint64, []byte, bool) {}
 
 // Failed implements backend.Receiver.
 func (Ignore) Failed(uint64, *backend.Failure) {}
+
+// RefusesForGood reports whether the text of a server's error says that trying again will not help.
+func RefusesForGood(text []byte) bool {
+	return bytes.HasPrefix(text, []byte("NOPERM ")) || bytes.HasPrefix(text, []byte("ERR "))
+}
+
+// ErrMismatch is the error for a transaction whose reply cannot be understood.
+const ErrMismatch = "UNCERTAIN the server's reply to EXEC does not match the transaction's commands"

@@ -12,6 +12,7 @@ import (
 	"ringmain/proxy/local"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/servers"
+	"ringmain/resp"
 	"ringmain/router"
 )
 
@@ -71,6 +72,10 @@ type Sender interface {
 	ConnTo(p router.Place) *backend.Conn
 	// SharedConn returns the shared connection to a place, even if the client has its own for CLIENT TRACKING.
 	SharedConn(p router.Place) *backend.Conn
+	// RawRequest returns the bytes of a request. They are valid until the session executes or answers something.
+	RawRequest(r *resp.Request) []byte
+	// RecordWrites must be called before a command is sent to a refuge.
+	RecordWrites(cmd *command.Command, args [][]byte)
 	// RememberWrite must be called when a command is sent to p, for a later WAIT.
 	RememberWrite(cmd *command.Command, p router.Place)
 }

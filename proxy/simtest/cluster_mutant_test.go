@@ -15,7 +15,7 @@ import (
 // then fail.
 var mistakes = []struct{ name, old, new, caughtBy string }{
 	{"redirected commands of a hash slot are sent again all at once",
-		"\tn.order.sendRedirected(n.queue)\n", "\tif mistake == NAME {\n\t\tn.sentAgain = true\n\t\tn.follow()\n\t\treturn\n\t}\n\tn.order.sendRedirected(n.queue)\n", "OfAClusterGet"},
+		"\tn.c.state.sendRedirected(n.queue)\n", "\tif mistake == NAME {\n\t\tn.sentAgain = true\n\t\tn.follow()\n\t\treturn\n\t}\n\tn.c.state.sendRedirected(n.queue)\n", "OfAClusterGet"},
 	{"new commands do not wait while redirected ones are pending",
 		"return o.pendingEpoch == epoch &&", "return (o.pendingEpoch == epoch || mistake == NAME) &&", "OfAClusterGet"},
 	{"later commands do not wait for a request with several keys",
@@ -38,8 +38,8 @@ var mistakes = []struct{ name, old, new, caughtBy string }{
 
 // mistakenFiles are in package proxy, or below it.
 var mistakenFiles = []string{
-	"cluster_command.go", "cluster_split.go", "cluster_tracking.go", "place.go",
-	"multi/place.go", "redirect/follow.go", "redirect/order.go",
+	"cluster_tracking.go", "place.go",
+	"multi/place.go", "redirect/command.go", "redirect/follow.go", "redirect/order.go", "redirect/split.go",
 }
 
 // buildMistaken builds the tests of this package with all mistakes. The environment variable RINGMAIN_MISTAKE selects

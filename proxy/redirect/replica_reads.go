@@ -1,4 +1,4 @@
-package proxy
+package redirect
 
 import (
 	"bytes"
@@ -15,7 +15,7 @@ import (
 //   - The replica does not have the key. While a hash slot moves, only the primaries know which of its keys have
 //     already moved.
 type replicaRead struct {
-	s        *Session
+	c        Client
 	receiver backend.Receiver
 	scope    router.Scope // the session's scope when the read was sent
 	cmd      *command.Command
@@ -24,16 +24,16 @@ type replicaRead struct {
 	begun    bool   // the receiver has already got a piece of the reply
 }
 
-// receiverAt returns the Receiver for a request that is about to be sent to p, a primary or a replica. If p cannot
+// ReceiverAt returns the Receiver for a request that is about to be sent to p, a primary or a replica. If p cannot
 // execute the request, this Receiver sends it to another node. It passes the final reply or failure on to the given
-// receiver, and has its own copy of the request.
-func (s *Session) receiverAt(p router.Place, receiver backend.Receiver, cmd *command.Command, request []byte) backend.Receiver {
-	if !s.core.Servers.IsReplica(p.Server) {
-		return s.following(receiver, p, cmd, request)
+// receiver, and has its own copy of the request. scope is that of the session.
+func (c Client) ReceiverAt(scope router.Scope, p router.Place, receiver backend.Receiver, cmd *command.Command, request []byte) backend.Receiver {
+	if !c.loop.servers.IsReplica(p.Server) {
+		return c.Follow(receiver, p, cmd, request)
 	}
-	r := s.core.replicaReads.get()
-	*r = replicaRead{s: s, receiver: receiver, scope: s.scope, cmd: cmd, text: append(r.text[:0], request...)}
-	s.countCopy(len(r.text))
+	r := c.loop.reads.get()
+	*r = replicaRead{c: c, receiver: receiver, scope: scope, cmd: cmd, text: append(r.text[:0], request...)}
+	c.CountCopy(len(r.text))
 	return r
 }
 
@@ -45,7 +45,7 @@ func (r *replicaRead) Reply(seq uint64, b []byte, last bool) {
 			b = r.held
 		}
 		switch missing := len(b) <= maxMissingReply && mayBeMissing(b); {
-		case missing && last && !r.s.gone && !hedge.Answered(r.receiver):
+		case missing && last && !r.c.s.Gone() && !hedge.Answered(r.receiver):
 			r.askPrimary(seq)
 			return
 		case missing && !last:
@@ -62,7 +62,7 @@ func (r *replicaRead) Reply(seq uint64, b []byte, last bool) {
 
 // Failed implements backend.Receiver.
 func (r *replicaRead) Failed(seq uint64, f *backend.Failure) {
-	if receiver := r.receiver; r.begun || r.s.gone || r.s.core.closed || hedge.Answered(receiver) {
+	if receiver := r.receiver; r.begun || r.c.s.Gone() || r.c.loop.closed || hedge.Answered(receiver) {
 		r.release()
 		receiver.Failed(seq, f)
 		return
@@ -74,23 +74,23 @@ func (r *replicaRead) Failed(seq uint64, f *backend.Failure) {
 // returns their values. This is no error: the replica could also have got these writes before the read.
 func (r *replicaRead) askPrimary(seq uint64) {
 	hedge.Keep(r.receiver)
-	s, cmd, args := r.s, r.cmd, command.ArgumentsOf(nil, r.text)
+	c, cmd, args := r.c, r.cmd, command.ArgumentsOf(nil, r.text)
 	keys := cmd.KeyPositions(args)
 	first, _ := keys.Next() // there is a key: commands without keys are not sent to replicas
-	p := s.core.Servers.Snapshot().Pick(r.scope, args[first])
-	n := s.following(r.receiver, p, cmd, r.text)
+	p := c.s.Servers().Snapshot().Pick(r.scope, args[first])
+	n := c.Follow(r.receiver, p, cmd, r.text)
 	n.AnyOrder = true
 	r.release()
-	s.sharedConn(p).Send(n, seq, n.text, false, cmd.Slow)
+	c.s.SharedConn(p).Send(n, seq, n.text, false, cmd.Slow)
 }
 
 // release is called when the read has its reply or has failed, or when it was sent to the primary. The replicaRead must
 // not be used after that.
 func (r *replicaRead) release() {
-	r.s.countCopy(-len(r.text))
-	if c := r.s.core; cap(r.text) <= keptRequest {
+	r.c.CountCopy(-len(r.text))
+	if loop := r.c.loop; cap(r.text) <= KeptRequest {
 		*r = replicaRead{text: r.text}
-		c.replicaReads.put(r, keptNodeCommands)
+		loop.reads.put(r)
 	}
 }
 
@@ -102,7 +102,7 @@ const maxMissingReply = 64 << 10
 // negative numbers and empty values. reply may be incomplete.
 func mayBeMissing(reply []byte) bool {
 	for len(reply) > 0 {
-		line, rest, whole := bytes.Cut(reply, crlf)
+		line, rest, whole := bytes.Cut(reply, []byte("\r\n"))
 		if !whole { // the rest of the line has yet to arrive
 			return true
 		}

@@ -1,4 +1,4 @@
-package proxy
+package redirect
 
 import (
 	"bytes"
@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -16,7 +17,7 @@ import (
 // of the batch must keep the client's other commands on the hash slot waiting. batch implements backend.Receiver, with
 // the indexes of the requests as sequence numbers.
 type batch struct {
-	s       *Session
+	c       Client
 	at      router.Place
 	cmd     *command.Command
 	request func(i int) []byte // returns request i; the batch keeps the bytes
@@ -40,30 +41,29 @@ func (b *batch) start(count int) {
 
 // advance is called when a request has ended. It sends further ones, or calls done.
 func (b *batch) advance() {
-	s := b.s
-	for b.next < len(b.replies) && b.pending <= batchWindow && b.failure == nil && !s.gone {
-		n := &nodeCommand{s: s, receiver: b, seq: uint64(b.next), cmd: b.cmd, text: b.request(b.next)}
+	c, s := b.c, b.c.s
+	for b.next < len(b.replies) && b.pending <= batchWindow && b.failure == nil && !s.Gone() {
+		n := &Command{receiver: b, seq: uint64(b.next), cmd: b.cmd, text: b.request(b.next)}
 		b.next++
 		b.pending++
-		owner := s.core.Servers.Snapshot().HashSlotOwner(b.at.Server, int(b.at.HashSlot)-1)
-		n.Resender = n
-		n.BeginInBatch(s.host(), router.Place{Server: owner, HashSlot: b.at.HashSlot})
-		s.countCopy(len(n.text))
-		s.rememberWrite(b.cmd, router.Place{Server: owner})
-		n.SendAgain(s.connTo(router.Place{Server: owner}))
+		owner := s.Servers().Snapshot().HashSlotOwner(b.at.Server, int(b.at.HashSlot)-1)
+		n.Request = Request{Resender: n, inBatch: true, c: c, server: owner, hashSlot: b.at.HashSlot, Began: s.Loop().Elapsed()}
+		c.CountCopy(len(n.text))
+		s.RememberWrite(b.cmd, router.Place{Server: owner})
+		n.SendAgain(s.ConnTo(router.Place{Server: owner}))
 	}
 	if b.pending--; b.pending == 0 { // only now, because a request can fail during the loop
 		b.done()
-		s.countCopy(-b.held)
+		c.CountCopy(-b.held)
 	}
 }
 
 // Reply implements backend.Receiver.
 func (b *batch) Reply(i uint64, piece []byte, last bool) {
-	if !b.s.gone {
+	if !b.c.s.Gone() {
 		b.replies[i] = append(b.replies[i], piece...)
 		b.held += len(piece)
-		b.s.countCopy(len(piece))
+		b.c.CountCopy(len(piece))
 	}
 	if last {
 		b.advance()
@@ -79,27 +79,31 @@ func (b *batch) Failed(i uint64, f *backend.Failure) {
 // While a hash slot moves, no node executes a command whose keys are on two nodes, or exist only in part. A big hash slot
 // moves for seconds, so a command such as MGET is then executed key by key.
 
-// NeedsSplit reports whether a node has refused the command for this reason, and the command can be split.
-func (n *nodeCommand) NeedsSplit() bool {
+// needsSplit reports whether a node has refused the command for this reason, and the command can be split.
+func (n *Command) needsSplit() bool {
 	switch n.cmd.Policy {
 	case command.MultiGet, command.MultiSet, command.SumInts:
-		return n.Scattered()
+		return n.scattered()
 	}
 	return false
 }
 
-// SendKeyByKey takes the place of SendAgain if NeedsSplit is true. The command stays first among the redirected ones of its
+// sendKeyByKey takes the place of SendAgain if needsSplit is true. The command stays first among the redirected ones of its
 // hash slot until all keys are done, which keeps the client's commands in order.
-func (n *nodeCommand) SendKeyByKey() {
+func (n *Command) sendKeyByKey() {
 	args := command.ArgumentsOf(nil, n.text)
-	name, groups := args[0], slices.Collect(slices.Chunk(args[1:], argumentsPerKey(n.cmd, len(args))))
+	perKey := 1
+	if n.cmd.Policy == command.MultiSet {
+		perKey = 2
+	}
+	name, groups := args[0], slices.Collect(slices.Chunk(args[1:], perKey))
 	if n.cmd.Policy == command.MultiSet {
 		groups = lastValues(groups)
 	}
-	b := &batch{s: n.s, at: n.Place(), cmd: n.cmd}
+	b := &batch{c: n.c, at: router.Place{Server: n.server, HashSlot: n.hashSlot}, cmd: n.cmd}
 	b.request = func(i int) []byte { return resp.AppendCommand(nil, append([][]byte{name}, groups[i]...)...) }
 	b.done = func() { n.mergeKeys(b) }
-	n.s.dropCached() // CLIENT CACHING is not repeated
+	n.c.s.DropCached() // CLIENT CACHING is not repeated
 	b.start(len(groups))
 }
 
@@ -115,7 +119,7 @@ func lastValues(pairs [][][]byte) [][][]byte {
 }
 
 // mergeKeys ends the command with the merged replies of b, or with an error if a key has failed.
-func (n *nodeCommand) mergeKeys(b *batch) {
+func (n *Command) mergeKeys(b *batch) {
 	f, executed, sum := b.failure, false, int64(0)
 	for _, reply := range b.replies {
 		if text, failed := resp.ErrorText(reply); failed && f == nil {
@@ -131,7 +135,7 @@ func (n *nodeCommand) mergeKeys(b *batch) {
 	case f != nil:
 		n.GiveUp(f)
 	case n.cmd.Policy == command.MultiSet:
-		n.Reply(n.seq, replyOK, true)
+		n.Reply(n.seq, session.ReplyOK, true)
 	case n.cmd.Policy == command.SumInts:
 		n.Reply(n.seq, redcon.AppendInt(nil, sum), true)
 	default:

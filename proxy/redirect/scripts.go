@@ -1,4 +1,4 @@
-package proxy
+package redirect
 
 import (
 	"bytes"
@@ -6,7 +6,6 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/proxy/multi"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
@@ -19,15 +18,10 @@ import (
 // bare, directly behind a probe: the same command with the same keys, but without a script. An error only counts as a
 // redirect if the probe got the same one.
 
-// runsScript reports whether the command with this ID is EVAL, EVALSHA, FCALL, or the read-only form of one of them.
-func runsScript(id int) bool {
-	return id == evalID || id == evalshaID || id == fcallID || id == evalROID || id == evalshaROID || id == fcallROID
-}
-
-// scriptAttempt is one attempt to run the script of a nodeCommand. It implements backend.Receiver, with the steps as
-// sequence numbers, and passes one outcome on to the nodeCommand.
+// scriptAttempt is one attempt to run the script of a Command. It implements backend.Receiver, with the steps as
+// sequence numbers, and passes one outcome on to the Command.
 type scriptAttempt struct {
-	n       *nodeCommand // nil once it has the outcome
+	n       *Command // nil once it has the outcome
 	conn    *backend.Conn
 	node    *nodeTraits
 	header  string // what precedes the script's reply in the reply to EXEC
@@ -54,26 +48,24 @@ const (
 	bareWhenDenied = time.Minute
 )
 
-// beginScript sends a request that calls a script or function to the node at p, on conn, and follows redirects. The
-// receiver gets the outcome with the number seq.
-func (s *Session) beginScript(receiver backend.Receiver, seq uint64, p router.Place, conn *backend.Conn, cmd *command.Command, request []byte) {
-	n := s.following(receiver, p, cmd, request)
+// SendScript sends a request that calls a script or function to the node at p, on conn, and follows redirects. The
+// receiver gets the outcome with the number seq. watches is the result of Session.Watches. SendScript reports whether it has
+// sent a probe.
+func (c Client) SendScript(receiver backend.Receiver, seq uint64, p router.Place, conn *backend.Conn, watches bool, cmd *command.Command, request []byte) (probed bool) {
+	n := c.Follow(receiver, p, cmd, request)
 	n.seq = seq
-	if node := s.core.traitsOf(p.Server); !node.takesMulti && s.core.loop.Elapsed() >= node.bareUntil {
-		s.sentKeys(p, 2) // if the node refuses the transaction, no later command must have overtaken it
+	if node := c.loop.traitsOf(p.Server); !node.takesMulti && c.loop.clock.Elapsed() >= node.bareUntil {
+		c.state.SentKeys(c.loop.servers, p, 2) // if the node refuses the transaction, no later command must have overtaken it
 	}
-	if probed := n.sendScript(conn); probed && s.tracking != nil && s.client.Tracking.Caching {
-		s.dropCached() // CLIENT CACHING has applied to the probe
-	}
+	return n.sendScript(conn, watches)
 }
 
-// sendScript makes an attempt on conn, which leads to n.Target(). It reports whether it has sent a probe.
-func (n *nodeCommand) sendScript(conn *backend.Conn) (probed bool) {
-	s, mayWrite := n.s, n.cmd.MayWrite()
-	target, asking := n.Target()
-	a := &scriptAttempt{n: n, conn: conn, open: 1, node: s.core.traitsOf(target)}
-	watches := s.tx != nil && s.tx.Dedicated != nil && s.tx.Dedicated.Conn() == conn // EXEC would end the client's WATCH
-	bare := watches || s.core.loop.Elapsed() < a.node.bareUntil
+// sendScript makes an attempt on conn, which leads to n.target. It reports whether it has sent a probe.
+func (n *Command) sendScript(conn *backend.Conn, watches bool) (probed bool) {
+	c, mayWrite := n.c, n.cmd.MayWrite()
+	target, asking := n.target, n.asking
+	a := &scriptAttempt{n: n, conn: conn, open: 1, node: c.loop.traitsOf(target)}
+	bare := watches || c.loop.clock.Elapsed() < a.node.bareUntil // EXEC would end the client's WATCH
 	// All steps are slow, because a node holds back their replies while the script runs.
 	ask := func() {
 		if asking {
@@ -100,7 +92,7 @@ func (n *nodeCommand) sendScript(conn *backend.Conn) (probed bool) {
 }
 
 // probe returns a request that a node permits and redirects like n, but that does nothing.
-func (n *nodeCommand) probe() []byte {
+func (n *Command) probe() []byte {
 	args := command.ArgumentsOf(nil, n.text)
 	last, keys := 2, n.cmd.KeyPositions(args)
 	for i, ok := keys.Next(); ok; i, ok = keys.Next() {
@@ -149,7 +141,7 @@ func (a *scriptAttempt) examine(step uint64, reply []byte) {
 	case step == stepMulti:
 		if a.inMulti = !isError; isError { // the script runs bare
 			a.refused(text)
-			a.n.s.dropCached() // CLIENT CACHING has applied to MULTI
+			a.n.c.s.DropCached() // CLIENT CACHING has applied to MULTI
 		}
 	case step == stepExec: // redirects do not arrive here, see Failed
 		a.retryBare(bytes.TrimPrefix(text, []byte("EXECABORT Transaction discarded because of: ")))
@@ -171,22 +163,17 @@ func (a *scriptAttempt) examine(step uint64, reply []byte) {
 // refused records that the node has refused the transaction with an error.
 func (a *scriptAttempt) refused(text []byte) {
 	pause := bareWhenFull
-	if refusesForGood(text) {
+	if session.RefusesForGood(text) {
 		pause = bareWhenDenied
 	}
-	a.node.takesMulti, a.node.bareUntil = false, a.n.s.core.loop.Elapsed()+pause
-}
-
-// refusesForGood reports whether the text of a server's error says that trying again will not help.
-func refusesForGood(text []byte) bool {
-	return bytes.HasPrefix(text, []byte("NOPERM ")) || bytes.HasPrefix(text, []byte("ERR "))
+	a.node.takesMulti, a.node.bareUntil = false, a.n.c.loop.clock.Elapsed()+pause
 }
 
 // retryBare is called when the node has discarded the transaction. The script is sent again like a redirected command.
 // If it is too late for that, the client gets the node's error.
 func (a *scriptAttempt) retryBare(text []byte) {
 	if len(text) == 0 {
-		a.fail(&backend.Failure{Uncertain: true, Text: multi.ErrMismatch})
+		a.fail(&backend.Failure{Uncertain: true, Text: session.ErrMismatch})
 		return
 	}
 	a.refused(text)

@@ -1,9 +1,10 @@
-package proxy
+package redirect
 
 import (
 	"slices"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -43,31 +44,30 @@ func relativeIDs(cmd *command.Command, args [][]byte) (ids []int, streams int) {
 	return ids, streams
 }
 
-// readStreamEnds is called before a blocking command is sent to p, a place in a Redis Cluster. If it is a new XREAD with
-// relative IDs, readStreamEnds takes it over: it reads the ends of the streams, and then executes the command again.
-// No reply may be pending. done means the same as for Session.execute.
-func (s *Session) readStreamEnds(p router.Place, cmd *command.Command, request *resp.Request, size int) (handled, done bool) {
-	if cmd.ID() != xreadID || s.clusterState().blocking != nil {
+// ReadStreamEnds is called before a blocking command is sent to p, a place in a Redis Cluster. If it is a new XREAD with
+// relative IDs, ReadStreamEnds takes it over: it reads the ends of the streams, and then executes the command again.
+// No reply may be pending.
+func (c Client) ReadStreamEnds(s BlockingSession, p router.Place, cmd *command.Command, request *resp.Request, size int) (handled, done bool) {
+	if cmd.ID() != xreadID || c.state.blocking != nil {
 		return false, false
 	}
 	ids, streams := relativeIDs(cmd, request.Args)
 	if len(ids) == 0 {
 		return false, false
 	}
-	if !s.admits(p, size) {
+	if !s.Admits(p, size) {
 		return true, false
 	}
-	r := s.blockingRequest(p, cmd, request.Args, s.rawRequest(request))
-	args, seq := command.ArgumentsOf(nil, r.text), s.openSlot(size)
-	s.suspend()
-	s.waits.add(inBlockingCommand)
-	b := &batch{s: s, at: p, cmd: xrevrange}
+	r := c.Block(s, p, cmd, request.Args, s.RawRequest(request))
+	args, seq := command.ArgumentsOf(nil, r.text), s.OpenSlot(size)
+	s.Block()
+	b := &batch{c: c, at: p, cmd: xrevrange}
 	b.request = func(i int) []byte {
 		return resp.AppendCommand(nil, "XREVRANGE", string(args[ids[i]-streams]), "+", "-", "COUNT", "1")
 	}
 	b.done = func() {
-		if s.gone || b.failure != nil {
-			r.release()
+		if s.Gone() || b.failure != nil {
+			r.Release()
 			s.Failed(seq, b.failure)
 			return
 		}
@@ -76,8 +76,8 @@ func (s *Session) readStreamEnds(p router.Place, cmd *command.Command, request *
 			r.ends.use(args, ids[i], reply)
 		}
 		r.setText(resp.AppendCommand(nil, args...))
-		s.dropLastSlot()
-		s.executeAgain(r)
+		s.DropLastSlot()
+		r.executeAgain()
 	}
 	b.start(len(ids))
 	return true, true
@@ -112,18 +112,21 @@ func (e *streamEnds) fixEmpty(args [][]byte) {
 	}
 }
 
-// readOnceMore is called when an XREAD with relative IDs has timed out. A node lets its clients wait until the whole hash
+// HasRelativeIDs reports whether the command is an XREAD with relative IDs.
+func (r *Blocking) HasRelativeIDs() bool { return r.ends != nil }
+
+// ReadOnceMore is called when an XREAD with relative IDs has timed out. A node lets its clients wait until the whole hash
 // slot has moved, although the stream may already get entries on the other node, and the client's next $ would skip
 // them. So the client gets the reply to the same XREAD without BLOCK, in slot seq.
-func (r *blockingRequest) readOnceMore(seq uint64) {
+func (r *Blocking) ReadOnceMore(seq uint64) {
 	s, args := r.s, command.ArgumentsOf(nil, r.text)
 	r.ends.fixEmpty(args)
 	for r.cmd.Blocks(args) { // the option may be repeated
 		at := r.cmd.BlockPosition(args)
 		args = slices.Delete(args, at-1, at+1)
 	}
-	p := s.place(r.cmd.FirstKey(args))
-	n := s.following(s, p, r.cmd, resp.AppendCommand(nil, args...))
-	r.release()
-	s.connTo(p).Send(n, seq, n.text, false, r.cmd.Slow)
+	p := session.Finder(s).Place(r.cmd.FirstKey(args))
+	n := r.c.Follow(s, p, r.cmd, resp.AppendCommand(nil, args...))
+	r.Release()
+	s.ConnTo(p).Send(n, seq, n.text, false, r.cmd.Slow)
 }

@@ -1,0 +1,76 @@
+package blocking
+
+import (
+	"bytes"
+
+	"ringmain/internal/backend"
+	"ringmain/resp"
+)
+
+// ParseUnblock returns the arguments of CLIENT UNBLOCK: the id of a client, and the reason TIMEOUT or ERROR. If the
+// arguments are invalid, text is the error. Otherwise, text is "".
+func ParseUnblock(args [][]byte) (id int64, reason, text string) {
+	reason = "TIMEOUT"
+	switch {
+	case len(args) > 4:
+		return 0, "", "ERR unknown subcommand or wrong number of arguments for '" + string(args[1][:min(len(args[1]), 128)]) + "'. Try CLIENT HELP."
+	case len(args) == 4 && bytes.EqualFold(args[3], []byte("error")):
+		reason = "ERROR"
+	case len(args) == 4 && !bytes.EqualFold(args[3], []byte("timeout")):
+		return 0, "", "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"
+	}
+	id, ok := resp.ParseInteger(args[2])
+	if !ok {
+		return 0, "", resp.TextNotInteger
+	}
+	return id, reason, ""
+}
+
+// Unblock ends the commands that are pending on these connections. reason is TIMEOUT or ERROR. It passes the result to the
+// function report: 1 if it has ended a command, 0 if none was waiting, or CannotUnblock.
+func Unblock(blocked []*backend.Dedicated, reason string, report func(int64)) {
+	if len(blocked) == 0 {
+		report(0)
+		return
+	}
+	u := &unblockReplies{pending: len(blocked), report: report}
+	for _, d := range blocked {
+		d.Unblock(reason, u)
+	}
+}
+
+// unblockReplies collects the replies of servers to CLIENT UNBLOCK. A command such as WAIT can wait on several servers.
+type unblockReplies struct {
+	pending int   // servers that have not answered
+	found   int64 // 1 if a server has ended the client's command, otherwise 0
+	report  func(int64)
+	refused bool // a server returned an error
+}
+
+// Reply implements backend.Receiver.
+func (u *unblockReplies) Reply(_ uint64, b []byte, last bool) {
+	if n, ok := resp.Integer(b); ok {
+		u.found = max(u.found, n)
+	}
+	u.refused = u.refused || resp.IsError(b)
+	if last {
+		u.done()
+	}
+}
+
+// Failed implements backend.Receiver.
+func (u *unblockReplies) Failed(uint64, *backend.Failure) { u.done() }
+
+// done is called when a server has answered or failed. After the last server, done calls the function report.
+func (u *unblockReplies) done() {
+	if u.pending--; u.pending > 0 {
+		return
+	}
+	if u.refused {
+		u.found = CannotUnblock
+	}
+	u.report(u.found)
+}
+
+// CannotUnblock is the result of Unblock if a server refuses CLIENT UNBLOCK, or does not know this command.
+const CannotUnblock = -1
