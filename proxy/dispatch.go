@@ -201,8 +201,8 @@ func (s *Session) forward(cmd *command.Command, r *resp.Request, size int) (done
 		return true
 	}
 	place := s.place(key)
-	if s.core.near != nil && cmd.ID() == getID {
-		if handled, waits := s.readNear(place, cmd, r, size); handled || waits {
+	if s.core.near != nil && cmd.ID() == getID && s.readsNear(place, key) {
+		if handled, waits := s.core.near.Execute(s.host(), place, key, s.client.Protocol, size); handled || waits {
 			return !waits
 		}
 	}

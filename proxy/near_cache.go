@@ -1,62 +1,31 @@
 package proxy
 
 import (
-	"bytes"
-
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
 	"ringmain/proxy/near"
-	"ringmain/resp"
 	"ringmain/router"
 )
 
-// readNear executes a GET with the near cache. If the cache has the value, readNear answers from the cache. If another
-// client's GET for the same key is pending, both clients get the reply to that GET. Otherwise, readNear reads the value
-// from the server and stores it in the cache. If waits is set, the GET must be tried again later. If both results are
-// false, the GET must be executed like any other command.
-func (s *Session) readNear(p router.Place, cmd *command.Command, r *resp.Request, size int) (handled, waits bool) {
-	c, key, protocol := s.core, r.Args[1], s.client.Protocol
-	if s.client.Database != 0 || s.tx != nil || s.tracking != nil || !c.near.Caches(p.Server, key) {
-		return false, false
-	}
-	behind := s.awaits(key) // an earlier command of the client on this key is perhaps pending, and must be executed before this GET
-	if !behind {
-		if reply := c.near.Get(p.Server, key, protocol); reply != nil {
-			seq := s.openSlot(size)
-			s.replies.at(seq).cached = true
-			s.Reply(seq, reply, true)
-			return true, false
-		}
-	}
-	// If behind is set, the pending GET may have been sent before the client's earlier command. Then its reply can only be
-	// used if the client's latest command is a GET that waits for the same reply.
-	conn := s.sharedConn(p)
-	if read := c.near.Pending(conn, key); read != nil && (!behind || read.Last(s, s.replies.tail-1)) {
-		read.Add(s, s.openSlot(size))
-		return true, false
-	}
-	if behind || conn.Refusal() != nil || c.heavy.Any() && c.heavy.Find(c.loop.Elapsed(), cmd.ID(), key) != 0 {
-		return false, false
-	}
-	read := c.near.Read(p.Server, key, protocol)
-	if read != nil && !s.admits(p, size) {
-		return false, true
-	}
-	if read != nil {
-		read.Send(conn, s, s.openSlot(size))
-	}
-	return read != nil, false
+// readsNear reports whether the client's GET of a key at p may use the near cache. Core.near must not be nil.
+func (s *Session) readsNear(p router.Place, key []byte) bool {
+	return s.client.Database == 0 && s.tx == nil && s.tracking == nil && s.core.near.Caches(p.Server, key)
 }
 
-// awaits reports whether the client has a pending command that can use this key.
-func (s *Session) awaits(key []byte) bool {
-	q := &s.replies
-	for seq := q.head; seq != q.tail; seq++ {
-		if n := q.noteOf(seq); !q.at(seq).done && (n.size == noteSize || bytes.Contains(n.text[:n.size], key)) {
-			return true
-		}
-	}
-	return false
+// Awaits implements near.Session.
+func (h *host) Awaits(key []byte) bool { return h.replies.awaits(key) }
+
+// AnswerCached implements near.Session.
+func (h *host) AnswerCached(reply []byte, size int) {
+	seq := h.OpenSlot(size)
+	h.replies.at(seq).cached = true
+	h.Reply(seq, reply, true)
+}
+
+// HeavyGet implements near.Session.
+func (h *host) HeavyGet(key []byte) bool {
+	c := h.core
+	return c.heavy.Any() && c.heavy.Find(c.loop.Elapsed(), getID, key) != 0
 }
 
 // beginWrite is called when the slot for the current command is opened, before the command is sent. If the command can
@@ -101,7 +70,7 @@ func (c *Core) UseNear(cache *near.Cache) {
 		c.near = cache.Join(c.loop)
 	}
 	for _, s := range c.sessions {
-		s.renewWrites(cache)
+		s.writes.Renew(cache, s.replies.unfinished)
 	}
 }
 
@@ -110,19 +79,6 @@ func (c *Core) UseNear(cache *near.Cache) {
 func (c *Core) TrackNear() {
 	if c.near != nil {
 		c.near.Open(c.Servers.Servers(), c.Log)
-	}
-}
-
-// renewWrites reports the pending commands of the session to another near cache, and no longer to the earlier one.
-func (s *Session) renewWrites(cache *near.Cache) {
-	s.writes.EndAll()
-	if cache == nil {
-		return
-	}
-	for seq := s.replies.head; seq != s.replies.tail; seq++ {
-		if !s.replies.at(seq).done {
-			s.writes.Add(seq, cache.BegunBefore())
-		}
 	}
 }
 

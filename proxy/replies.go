@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"bytes"
 	"time"
 
 	"ringmain/internal/backend"
@@ -283,4 +284,23 @@ func (s *Session) releaseReplies() {
 	clear(q.ring)
 	q.head = q.tail
 	s.core.rings.put(q)
+}
+
+// awaits reports whether the client has a pending command that can use this key.
+func (q *replyQueue) awaits(key []byte) bool {
+	for seq := q.head; seq != q.tail; seq++ {
+		if n := q.noteOf(seq); !q.at(seq).done && (n.size == noteSize || bytes.Contains(n.text[:n.size], key)) {
+			return true
+		}
+	}
+	return false
+}
+
+// unfinished yields the numbers of the slots whose replies are not complete.
+func (q *replyQueue) unfinished(yield func(seq uint64) bool) {
+	for seq := q.head; seq != q.tail; seq++ {
+		if !q.at(seq).done && !yield(seq) {
+			return
+		}
+	}
 }

@@ -1,5 +1,7 @@
 package near
 
+import "iter"
+
 // PendingWrites has a client's pending commands that can change keys in the cache. Only the client's loop may use it. The
 // zero value has none.
 type PendingWrites struct{ latest *pendingWrite } // a linked list
@@ -28,10 +30,17 @@ func (p *PendingWrites) End(seq uint64) {
 	}
 }
 
-// EndAll is End for all commands.
-func (p *PendingWrites) EndAll() {
+// Renew reports the client's pending commands to another cache, and no longer to the earlier one. pending has their
+// slots. cache may be nil.
+func (p *PendingWrites) Renew(cache *Cache, pending iter.Seq[uint64]) {
 	for w := p.latest; w != nil; w = w.next {
 		w.Done()
 	}
 	p.latest = nil
+	if cache == nil {
+		return
+	}
+	for seq := range pending {
+		p.Add(seq, cache.BegunBefore())
+	}
 }
