@@ -76,7 +76,7 @@ func (s *Session) sendToNode(p router.Place, receiver backend.Receiver, cmd *com
 		}
 		return true
 	}
-	if s.core.hedgers != nil {
+	if s.core.hedgers.Any() {
 		receiver = s.hedged(receiver, seq, p, cmd, keys, raw)
 	}
 	if receiver == backend.Receiver(s) && s.noted(seq, p, cmd, len(raw)) {

@@ -27,6 +27,7 @@ import (
 	"ringmain/proxy/pause"
 	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/redirect"
+	"ringmain/proxy/replica"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/tenant"
@@ -130,7 +131,6 @@ type Core struct {
 	loopQueries
 	settingsQueries
 	subscriptions
-	hedging
 	nearCaching
 	guarding
 	merges        merge.Loop
@@ -140,7 +140,8 @@ type Core struct {
 	scripts       scripts.Known
 	heavy         heavy.Commands
 	slowCommands  int // see maxSlow
-	replicaChoice replicaChoice
+	hedgers       hedge.Pools
+	replicaTurns  replica.Turns
 	learned       unlisted.Answers
 	redirects     redirect.Loop
 	nodeDatabases map[int32]int // by server: the highest one that the node has accepted in SELECT
@@ -172,11 +173,7 @@ func (c *Core) FreeUnused() {
 	c.chunks.FreeUnused()
 	c.merges.FreeUnused()
 	c.redirects.FreeUnused()
-	for _, h := range c.hedgers {
-		if h != nil {
-			h.FreeUnused()
-		}
-	}
+	c.hedgers.FreeUnused()
 	for _, s := range c.Servers.Servers() {
 		s.FreeUnused()
 	}
@@ -206,7 +203,7 @@ func NewCore(loop ioloop.Loop, cfg *Config) *Core {
 	for _, family := range families {
 		c.families = append(c.families, &c.stats.Commands[family])
 	}
-	c.hedgePools()
+	c.hedgers.Use(c.loop, c.Hedges, c.Backends)
 	c.Peers.join(c)
 	c.watchIdle()
 	return c
@@ -225,11 +222,7 @@ func (c *Core) Close() {
 			timer.Stop()
 		}
 	}
-	for _, h := range c.hedgers {
-		if h != nil {
-			h.Stop()
-		}
-	}
+	c.hedgers.Stop()
 	c.Servers.Close()
 }
 

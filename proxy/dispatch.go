@@ -226,7 +226,7 @@ func (s *Session) sendWhole(p router.Place, cmd *command.Command, r *resp.Reques
 			return sent
 		}
 	}
-	if s.core.hedgers != nil && s.tracking == nil {
+	if s.core.hedgers.Any() && s.tracking == nil {
 		s.sendHedged(p, cmd, r, size)
 		return true
 	}

@@ -23,7 +23,7 @@ func (c *Core) Reconfigure(cfg *Config) {
 	c.loginLimits = loginLimits(cfg.Limits.Request)
 	c.samples.Use(cfg.Traces)
 	c.memory.Publish()
-	c.hedgePools()
+	c.hedgers.Use(c.loop, c.Hedges, c.Backends)
 	c.watchIdle()
 	for _, s := range c.sessions {
 		if regrouped {

@@ -24,7 +24,7 @@ func (c *Core) makeRoom(a *servers.Addition) {
 		cfg.Readers = a.Readers // sessions only check whether this is nil
 	}
 	c.Config = &cfg
-	c.hedging.grow(len(a.Backends) - reused)
+	c.hedgers.Grow(len(a.Backends) - reused)
 	for _, s := range c.sessions {
 		s.written.RecordAgain()
 		if s.tracking != nil {

@@ -1,10 +1,6 @@
 package proxy
 
-import (
-	"slices"
-
-	"ringmain/internal/metric"
-)
+import "slices"
 
 // When a reload replaces or removes a pool, later pools may get the numbers of its servers. But pending commands and
 // transactions remember such numbers, and must never reach a server of another pool through them. So each loop releases the
@@ -48,9 +44,7 @@ func (c *Core) ReleaseNumbers() (released []int32) {
 	for _, number := range released {
 		c.redirects.Forget(number)
 		delete(c.nodeDatabases, number)
-		if int(number) < len(c.hedgeCounts) {
-			c.hedgeCounts[number] = metric.Hedges{}
-		}
+		c.hedgers.Forget(number)
 	}
 	return released
 }

@@ -34,7 +34,7 @@ func (s *Session) split(cmd *command.Command, r *resp.Request, size int) (done b
 	}
 	place := c.split.Place
 	if c.Readers != nil {
-		place = s.placesForRead(cmd)
+		place = s.reader().Parts(cmd, &c.split)
 	}
 	if place(0).HashSlot != 0 && !s.allInOrder(c.split.Groups(), place) || !session.AdmitsAll(s.host(), c.split.Groups(), place, size) {
 		return false
@@ -81,7 +81,7 @@ func (s *Session) sendGroup(m *merge.Merge, group int, p router.Place, request [
 	s.rememberWrite(m.Cmd, p)
 	conn, to, keys := s.connTo(p), backend.Receiver(m), len(s.core.split.KeysOf(group))
 	s.tracking.SendCaching(conn)
-	if s.core.hedgers != nil {
+	if s.core.hedgers.Any() {
 		to = s.hedged(m, uint64(group), p, m.Cmd, keys, request)
 	}
 	if p.HashSlot != 0 {

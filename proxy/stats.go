@@ -63,7 +63,7 @@ func (c *Core) Stats() Stats {
 	stats.Commands = slices.Clone(c.stats.Commands)
 	for i, n := range c.Servers.Servers() {
 		stats.Servers = append(stats.Servers, serverStats(n))
-		stats.Servers[i].Hedges = c.hedgesOf(i)
+		stats.Servers[i].Hedges = c.hedgers.Counts(i)
 	}
 	return stats
 }

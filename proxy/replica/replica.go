@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/proxy/hedge"
 	"ringmain/proxy/servers"
 	"ringmain/router"
@@ -14,8 +15,49 @@ import (
 // may use it.
 type Reader struct {
 	Servers  *servers.Set
+	Turns    *Turns
 	Protocol int
-	Database int // the one that the client has selected
+	Database int  // the one that the client has selected
+	Watches  bool // the client has a transaction, or tracks keys
+}
+
+// Turns is a loop's state for choosing which replica executes a read.
+type Turns struct {
+	next  int            // where the next search begins; it grows with each choice, so that equally good replicas take turns
+	parts []router.Place // the place that was chosen for each part of a split command, see Reader.Parts
+}
+
+func (t *Turns) part(i int) router.Place { return t.parts[i] }
+
+// MayUse reports whether a replica may execute a command. p is the place of the command's keys, and keys is
+// their number. If a client watches or tracks keys, it always reads from the primary, because only the primary watches
+// or tracks them. In a Redis Cluster, the primary also gets all requests with several keys: some of the keys can be
+// moving to another node, and replicas do not know about that.
+func (rd Reader) MayUse(cmd *command.Command, p router.Place, keys int) bool {
+	return cmd.OnReplica() && !rd.Watches && (keys < 2 || p.HashSlot == 0)
+}
+
+// Place returns the place to which a command is sent: a replica if one may execute it, and otherwise p. p is the place of the
+// command's keys, and keys is their number.
+func (rd Reader) Place(cmd *command.Command, p router.Place, keys int) router.Place {
+	list := rd.Servers.Readers(p.Server)
+	if len(list) == 0 || !rd.MayUse(cmd, p, keys) {
+		return p
+	}
+	rd.Turns.next++
+	return rd.choose(list, rd.Turns.next, p)
+}
+
+// Parts is called when a command is split because its keys are on several servers. It chooses the place to
+// which each part is sent (see Place). The resulting function returns the place of a part, and is valid until
+// the next command is split.
+func (rd Reader) Parts(cmd *command.Command, split *router.Split) func(part int) router.Place {
+	t := rd.Turns
+	t.parts = t.parts[:0]
+	for g := range split.Groups() {
+		t.parts = append(t.parts, rd.Place(cmd, split.Place(g), len(split.KeysOf(g))))
+	}
+	return t.part
 }
 
 // conn returns the client's shared connection to a place that is no refuge.
@@ -23,10 +65,10 @@ func (rd Reader) conn(p router.Place) *backend.Conn {
 	return rd.Servers.Server(p.Server).Conn(rd.Protocol, int(p.Database)+rd.Database)
 }
 
-// Choose returns the place for a read of keys at p. list has the servers that may answer the read. Of those that are
+// choose returns the place for a read of keys at p. list has the servers that may answer the read. Of those that are
 // connected, it chooses the one with the fewest pending replies. If several servers have equally few, they take turns, as
-// next grows. If no such server is connected, Choose returns p.
-func (rd Reader) Choose(list []int32, next int, p router.Place) router.Place {
+// next grows. If no such server is connected, choose returns p.
+func (rd Reader) choose(list []int32, next int, p router.Place) router.Place {
 	chosen, fewest := p, -1
 	for i := range list {
 		at := router.Place{Server: list[(next+i)%len(list)], Database: p.Database, HashSlot: p.HashSlot}
