@@ -129,3 +129,20 @@ func (r *dedicatedRequest) endHeavy(seq uint64, last []byte) {
 		c.heavy.Forget(r.mark)
 	}
 }
+
+// ConnForLong implements manykeys.Session.
+func (h *host) ConnForLong(p router.Place, cmd *command.Command, args [][]byte, size int) (*backend.Conn, backend.Receiver) {
+	s, c := h.session(), h.core
+	conn, receiver := s.connTo(p), backend.Receiver(s)
+	mark := c.heavy.Find(c.loop.Elapsed(), cmd.ID(), heavyKey(cmd, args))
+	if (mark != 0 || size >= hugeRequest) && conn.Refusal() == nil {
+		if !s.caughtUp() {
+			return nil, nil
+		}
+		if dedicated := s.dedicated().TryOpen(p); dedicated != nil {
+			s.suspend()
+			conn, receiver = dedicated.Conn(), &dedicatedRequest{s: s, conn: dedicated, mark: mark}
+		}
+	}
+	return conn, receiver
+}

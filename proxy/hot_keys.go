@@ -106,7 +106,7 @@ func (s *Session) chooseLongKey() *hotkeys.Choice {
 	cmd, args := s.last, s.core.request.Args
 	switch {
 	case s.manyKeys != nil:
-		choice := s.manyKeys.choice
+		choice := s.manyKeys.Choice()
 		return &choice
 	case cmd == nil, cmd.Policy == command.Forward && len(cmd.FirstKey(args)) <= notedKey:
 		return nil

@@ -211,3 +211,6 @@ func (c *Core) logWrongProtocol(s *Session) {
 			"client", s.conn.RemoteAddr(), "seen", c.wrongProtocols.count)
 	}
 }
+
+// Permits reports whether the client's account may use a command.
+func (h *host) Permits(cmd *command.Command) bool { return accessLevel(cmd.Access) <= h.access }

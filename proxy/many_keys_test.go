@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
+	"ringmain/proxy/manykeys"
 	"ringmain/proxy/merge"
 	"ringmain/resp"
 	"ringmain/router"
@@ -69,7 +70,7 @@ func (l *manyKeysScene) takesSent() (all [3]string) {
 	return all
 }
 
-const keyCount = 3 * minManyKeys
+const keyCount = 3 * manykeys.MinMissing
 
 // manyKeysRequest returns a command with many keys.
 func manyKeysRequest(name string) string {

@@ -14,7 +14,7 @@ func (s *Session) usage() memory.Usage {
 	unread, backlog := s.conn.Buffered(), s.backlog.bytes()
 	return memory.Usage{
 		Unread: unread, Replies: unread + s.heldReplies, Backlog: backlog,
-		Requests:  s.conn.Kept() + backlog + s.manyKeys.bytes() + s.tx.Bytes() + s.cluster.bytes(),
+		Requests:  s.conn.Kept() + backlog + s.manyKeys.Bytes() + s.tx.Bytes() + s.cluster.bytes(),
 		Delivered: s.output - uint64(unread), LastInput: s.lastInput, Pushes: s.pushed != 0,
 		Paused: s.waits.has(inputPaused), MayReadAhead: s.blockedByOutput() && s.access != noAccess,
 	}

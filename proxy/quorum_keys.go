@@ -40,7 +40,7 @@ func (c *Core) quorumKeysOf(key []byte) *QuorumKeys {
 // request is still arriving, all of its keys are compared with the new patterns once it is complete.
 func (s *Session) regroupKeys() {
 	if s.manyKeys != nil {
-		s.manyKeys.needsWhole = true // nothing has been sent yet
+		s.manyKeys.RequireWhole() // nothing has been sent yet
 	}
 	if s.tracking != nil && s.client.Protocol == 3 {
 		s.push(tracking.InvalidateAll)

@@ -10,6 +10,7 @@ import (
 	"ringmain/proxy/dedicated"
 	"ringmain/proxy/flood"
 	"ringmain/proxy/local"
+	"ringmain/proxy/manykeys"
 	"ringmain/proxy/memory"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/near"
@@ -56,8 +57,8 @@ type Session struct {
 	tracking       *tracking.State
 	backlog        *backlog // requests that were read ahead, see readahead.go
 	cluster        *inCluster
-	manyKeys       *manyKeys  // a request with very many keys that is still arriving
-	libraries      *libraries // for the FCALL that is being executed
+	manyKeys       *manykeys.Request // a request with very many keys that is still arriving
+	libraries      *libraries        // for the FCALL that is being executed
 	quorumRequests quorumkeys.Pending
 	writes         near.PendingWrites
 
@@ -189,7 +190,7 @@ func (s *Session) serve(b []byte) (used, commands int) {
 // incomplete is called when b is only the beginning of a request. If the request has very many keys, the session begins
 // to process those that have arrived. incomplete returns how many bytes of b were processed.
 func (s *Session) incomplete(b []byte) (used int) {
-	if s.parser.Awaits() > minManyKeys {
+	if s.parser.Awaits() > manykeys.MinMissing {
 		if used = s.beginManyKeys(b); used > 0 {
 			s.nextTurn()
 			return used
