@@ -22,6 +22,7 @@ import (
 	"ringmain/proxy/local"
 	"ringmain/proxy/memory"
 	"ringmain/proxy/merge"
+	"ringmain/proxy/mixed"
 	"ringmain/proxy/monitor"
 	"ringmain/proxy/near"
 	"ringmain/proxy/pause"
@@ -134,6 +135,7 @@ type Core struct {
 	nearCaching
 	guarding
 	merges        merge.Loop
+	mixedCounter  mixed.Counter
 	floods        flood.Turns
 	monitors      *monitor.Loop
 	paused        *pause.Loop

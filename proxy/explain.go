@@ -115,7 +115,7 @@ func (x *explanation) refusal() string {
 		return ""
 	}
 	var keys locate.Keys
-	x.s.checkKeys(&keys, x.cmd, x.args)
+	x.s.checker().Check(&keys, x.cmd, x.args)
 	return keys.Text
 }
 

@@ -81,7 +81,7 @@ func (s *Session) librariesReady(cmd *command.Command, args [][]byte) bool {
 	}
 	s.libraries = nil
 	var keys locate.Keys
-	s.checkKeys(&keys, cmd, args)
+	s.checker().Check(&keys, cmd, args)
 	if keys.Invalid || keys.Mixed || keys.Text != "" {
 		return true
 	}
@@ -139,7 +139,7 @@ const (
 // surveyFunction examines the library of a function that runs without a guard, and warns if it may use undeclared keys.
 // No client waits for this.
 func (c *Core) surveyFunction(server int32, pool string, name []byte, keyless bool) {
-	source := mixed.Source{Pool: pool, Kind: metric.MixedFunction, Name: string(loggedName(name))}
+	source := mixed.Source{Pool: pool, Kind: metric.MixedFunction, Name: string(mixed.LoggedName(name))}
 	if l := c.surveys[source]; l != nil && (!l.ended || c.loop.Elapsed() < l.expires) || l == nil && len(c.surveys) >= mixed.MaxSources {
 		return
 	}

@@ -38,6 +38,7 @@ type Peers struct {
 
 // join adds the core of a loop.
 func (p *Peers) join(c *Core) {
+	c.mixedCounter = mixed.Counter{List: &p.mixedKeys, Uses: &c.stats.MixedKeys, Scripts: &c.scripts, Log: c.Log}
 	c.paused = pause.NewLoop(&p.pause, c.loop, &p.intercepting)
 	c.monitors = monitor.NewLoop(&p.monitors, c.loop, c.runOn, &p.intercepting)
 	p.mu.Lock()

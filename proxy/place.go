@@ -140,9 +140,9 @@ func (s *Session) updateWatchConn(request []byte) {
 // sameServer executes a command whose keys must all be at one place.
 func (s *Session) sameServer(cmd *command.Command, r *resp.Request, size int) (done bool) {
 	var keys locate.Keys
-	s.checkKeys(&keys, cmd, r.Args)
+	s.checker().Check(&keys, cmd, r.Args)
 	if done = s.sendTogether(&keys, cmd, r, size); done && keys.Mixed {
-		s.countKeys(&keys, cmd, r.Args)
+		s.checker().CountKeys(&keys, cmd, r.Args)
 	}
 	return done
 }

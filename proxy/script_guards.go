@@ -73,14 +73,6 @@ func (s *Session) ruleFor(keys *locate.Keys) (pool string, rule scripts.Rule) {
 	return p.Name, rule
 }
 
-// scriptFor returns the script with this text, and stores it unless it is too large.
-func (s *Session) scriptFor(body []byte) *scripts.Script {
-	if script := s.core.scripts.Keep(body); script != nil {
-		return script
-	}
-	return scripts.Unstored(body)
-}
-
 // planScript fills plan, which must be zero, for a valid call. If the script gets a guard, planScript also sets the
 // editFunc for its reply. When the call has been sent, queued or answered, the caller must call countUnchecked.
 func (s *Session) planScript(plan *scriptPlan, keys *locate.Keys, cmd *command.Command, args [][]byte) {
@@ -139,7 +131,7 @@ func (s *Session) planGuard(plan *scriptPlan, script *scripts.Script, rule scrip
 	s.guarded, s.currentEdit = true, func(s *Session, reply []byte) []byte {
 		own, use := scripts.CutReport(reply, s.client.Protocol)
 		if use != nil {
-			s.countMixed(pool, metric.MixedScript, script.Digest[:], func() string {
+			s.checker().Count(pool, metric.MixedScript, script.Digest[:], func() string {
 				return fmt.Sprintf("calls %q; the script begins with %.64q", use, script.Body)
 			})
 		}

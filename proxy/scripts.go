@@ -231,7 +231,7 @@ func (s *Session) scriptEverywhere(cmd *command.Command, r *resp.Request, size i
 	m := wholepool.NewParts(s.host(), s.openSlot(size), cmd, places, places.Count, places.Place)
 	s.updateKeptScripts(m.Merge, r.Args, kept)
 	args := r.Args
-	if cmd.Policy == command.ScriptExists && s.reachesStrictPool() {
+	if cmd.Policy == command.ScriptExists && s.checker().ReachesStrictPool() {
 		// EVALSHA will fail if Ringmain lacks the script, so the client must not hear that it exists.
 		args = slices.Clone(args)
 		for i, stored := range m.How.Stored {

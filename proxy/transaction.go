@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/proxy/locate"
+	"ringmain/proxy/mixed"
 	"ringmain/proxy/multi"
 	"ringmain/resp"
 	"ringmain/router"
@@ -73,11 +74,11 @@ func (s *Session) watchKeys(cmd *command.Command, r *resp.Request, size int) (do
 		return true
 	}
 	var keys locate.Keys
-	s.checkKeys(&keys, cmd, r.Args)
+	s.checker().Check(&keys, cmd, r.Args)
 	if keys.Text == "" && s.tx != nil {
 		s.tx.UpdatePlace(s.host())
-		if keys.Text = s.tx.CrossSlot(keys.Place); s.refusesInTransaction(&keys) {
-			keys.Text = errMixedKeys
+		if keys.Text = s.tx.CrossSlot(keys.Place); s.checker().RefusesInTransaction(s.tx.Tags(), &keys) {
+			keys.Text = mixed.ErrKeys
 		}
 	}
 	if keys.Text != "" {
@@ -85,7 +86,7 @@ func (s *Session) watchKeys(cmd *command.Command, r *resp.Request, size int) (do
 	} else if !s.watchAt(keys.Place, cmd, r, size) {
 		return false
 	}
-	s.addToTransaction(&keys, cmd, r.Args)
+	s.checker().AddToTransaction(s.tx.Tags(), &keys, cmd, r.Args)
 	return true
 }
 

@@ -6,6 +6,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/local"
+	"ringmain/proxy/mixed"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
@@ -24,7 +25,7 @@ func (s *Session) exec(size int) (done bool) {
 		return true
 	case tx.Refused:
 		s.endTransaction()
-		s.fail(errMixedKeys)
+		s.fail(mixed.ErrKeys)
 		return true
 	case !s.tx.UpdatePlace(s.host()):
 		s.endTransaction()
@@ -100,7 +101,7 @@ func (s *Session) sendTransaction(conn *backend.Conn, size int) {
 	if tx.Place.Rerouted {
 		tx.EachServerCommand(func(cmd *command.Command, args [][]byte) { s.recordWrites(cmd, args) })
 		if tx.WritesUndeclared {
-			s.recordUndeclared(tx.FirstKey)
+			s.recordUndeclared(tx.Tags().FirstKey)
 		}
 	}
 	x := multi.NewExecution(s.host(), tx)

@@ -41,10 +41,10 @@ func (s *Session) queueCommand(cmd *command.Command, r *resp.Request) {
 // command has no keys, as in some calls of EVAL, the place does not matter.
 func (s *Session) queueWithKeys(cmd *command.Command, r *resp.Request) {
 	var keys locate.Keys
-	s.checkKeys(&keys, cmd, r.Args)
+	s.checker().Check(&keys, cmd, r.Args)
 	switch {
 	case keys.Text != "" || !keys.Found:
-	case s.refusesInTransaction(&keys): // a Redis Cluster only says so on EXEC
+	case s.checker().RefusesInTransaction(s.tx.Tags(), &keys): // a Redis Cluster only says so on EXEC
 		s.tx.Refused = true
 		s.answer(replyQueued)
 		return
@@ -53,7 +53,7 @@ func (s *Session) queueWithKeys(cmd *command.Command, r *resp.Request) {
 	default:
 		keys.Text = s.tx.CrossSlot(keys.Place)
 	}
-	s.addToTransaction(&keys, cmd, r.Args)
+	s.checker().AddToTransaction(s.tx.Tags(), &keys, cmd, r.Args)
 	switch {
 	case keys.Text != "":
 		s.abortTransaction()

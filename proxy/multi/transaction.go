@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/local"
+	"ringmain/proxy/mixed"
 	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
@@ -22,10 +23,8 @@ import (
 type Transaction struct {
 	InMulti bool // the client has sent MULTI, so its commands are queued
 	Aborted bool // a command was refused, so EXEC will fail
-	// FirstKey is a copy of the first key that was watched or queued; nil if there is none. Mixed is set if a later key had
-	// another hash tag, and Refused if strict_keys forbids this, so that EXEC will fail with CROSSSLOT.
-	FirstKey       []byte
-	Mixed, Refused bool
+	Refused bool // strict_keys forbids the hash tags of its keys, so EXEC will fail with CROSSSLOT
+	tags    mixed.Tags
 	// Dedicated is the connection on which a server watches keys for the client, or nil. During EXEC, it can also be the
 	// dedicated connection for a large transaction without watched keys. If Tracks is set, the session
 	// also uses this connection for CLIENT TRACKING, and keeps it after the transaction.
@@ -122,4 +121,12 @@ func (tx *Transaction) Request(q *Queued) []byte { return tx.Raw[q.start:q.end] 
 // WatchesOn reports whether a server watches keys for the transaction on conn. tx may be nil.
 func (tx *Transaction) WatchesOn(conn *backend.Conn) bool {
 	return tx != nil && tx.Dedicated != nil && tx.Dedicated.Conn() == conn
+}
+
+// Tags returns what is known about the hash tags of the transaction's keys, or nil if tx is nil.
+func (tx *Transaction) Tags() *mixed.Tags {
+	if tx == nil {
+		return nil
+	}
+	return &tx.tags
 }

@@ -321,3 +321,11 @@ func (k *Known) Missed(c *backend.Conn, now time.Duration) {
 		e.Value.(*Script).NotLoaded(c)
 	}
 }
+
+// For returns the script with this text, and stores it unless it is too large.
+func (k *Known) For(body []byte) *Script {
+	if script := k.Keep(body); script != nil {
+		return script
+	}
+	return Unstored(body)
+}
