@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/local"
 	"ringmain/proxy/pubsub"
+	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/users"
 	"ringmain/resp"
 )
@@ -38,7 +39,7 @@ func (s *Session) runAllLoops(cmd *command.Command, args [][]byte) (done bool) {
 		s.monitor()
 		return true
 	case locksID:
-		s.listLocks(args)
+		quorumkeys.List(s.host(), s.core.Locks, args)
 		return true
 	case hotKeysID:
 		return s.listHotKeys(args)
@@ -143,7 +144,7 @@ func (s *Session) flags() string {
 		letter string
 		set    bool
 	}{
-		{"O", s.monitoring}, {"P", s.client.Subscribed}, {"x", s.inMulti()}, {"b", s.waits.has(inClientPause | inBlockingCommand)}, {"t", s.tracking != nil},
+		{"O", s.monitoring}, {"P", s.client.Subscribed}, {"x", s.tx.Queueing()}, {"b", s.waits.has(inClientPause | inBlockingCommand)}, {"t", s.tracking != nil},
 		{"B", s.tracking != nil && s.client.Tracking.Broadcast}, {"c", s.closing}, {"U", strings.HasPrefix(s.conn.LocalAddr(), "unix:")},
 	} {
 		if f.set {

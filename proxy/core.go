@@ -158,7 +158,6 @@ type current struct {
 	split       router.Split
 	call        local.Call
 	tenants     tenant.Buffer
-	positions   []int // the positions of the request's keys
 }
 
 // unused has objects that are kept for reuse.

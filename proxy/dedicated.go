@@ -4,6 +4,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/proxy/dedicated"
 	"ringmain/proxy/heavy"
+	"ringmain/proxy/multi"
 	"ringmain/router"
 )
 
@@ -30,7 +31,7 @@ func (h *host) Writable() { h.session().Writable() }
 // resetState ends the transaction, tracking, MONITOR and subscriptions. It is called for RESET, and
 // when the client gets another key_prefix.
 func (s *Session) resetState() {
-	s.endTransaction()
+	multi.End(s.host())
 	s.stopTracking()
 	s.endMonitor()
 	s.resetSubscriptions()
@@ -44,7 +45,7 @@ func (s *Session) releaseServerState() {
 		s.tracking.StopRetrying()
 	}
 	s.conns.Close()
-	s.endTransaction()
+	multi.End(s.host())
 	s.dropSubscriptions()
 	s.quorumRequests.Cancel()
 }
@@ -61,20 +62,15 @@ func (h *host) Pushed(_ *backend.Dedicated, b []byte) {
 
 // Lost implements backend.Holder.
 func (h *host) Lost(d *backend.Dedicated) {
-	if tx := h.tx; tx != nil && tx.Dedicated == d {
-		tx.Dedicated, tx.WatchLost = nil, true
-	}
+	h.tx.Lost(d)
 	h.tracking.Lost(d)
 }
 
-// dedicatedRequest receives the reply to a command on a dedicated connection, and passes it on to
+// dedicatedRequest receives the reply to a heavy or large command on a dedicated connection, and passes it on to
 // the session.
 type dedicatedRequest struct {
 	s    *Session
 	conn *backend.Dedicated
-	// keep is set if the session still needs the connection after the reply, for example because it watches keys there.
-	keep  bool
-	watch []byte // the text of the first WATCH of a transaction in a Redis Cluster, or nil
 	// reserveHeavy sets mark and slow. mark identifies the command in Core.heavy; it is 0 if the command is not there.
 	// slow is set if Core.slowCommands includes the request.
 	mark heavy.Mark
@@ -85,13 +81,7 @@ type dedicatedRequest struct {
 func (r *dedicatedRequest) Reply(seq uint64, b []byte, last bool) {
 	if last {
 		r.endHeavy(seq, b)
-	}
-	switch {
-	case !last:
-	case !r.keep:
 		r.s.conns.Return(r.conn, true)
-	case r.conn.Stale():
-		r.s.conns.Drop(r.conn)
 	}
 	r.s.Reply(seq, b, last)
 	if r.mark != 0 && !last && !r.s.gone && r.s.conn.Buffered() > maxHeavyOutput {
@@ -99,16 +89,9 @@ func (r *dedicatedRequest) Reply(seq uint64, b []byte, last bool) {
 	}
 }
 
-// Failed implements backend.Receiver. Except after a redirect, it closes the connection, because the server is possibly
+// Failed implements backend.Receiver. It closes the connection, because the server is possibly
 // still executing the command.
 func (r *dedicatedRequest) Failed(seq uint64, f *backend.Failure) {
-	if f.Redirect != nil && !r.s.gone {
-		if !r.resendWatch(seq, f.Redirect) { // the WATCH cannot be sent again: the client gets OK for it, but EXEC will reply as if the keys had changed
-			r.s.conns.Drop(r.conn)
-			r.s.Reply(seq, replyOK, true)
-		}
-		return
-	}
 	r.endHeavy(seq, nil)
 	r.s.conns.Drop(r.conn)
 	r.s.Failed(seq, f)

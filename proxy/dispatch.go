@@ -7,6 +7,9 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
 	"ringmain/proxy/local"
+	"ringmain/proxy/multi"
+	"ringmain/proxy/session"
+	"ringmain/proxy/wait"
 	"ringmain/proxy/wholepool"
 	"ringmain/resp"
 	"ringmain/router"
@@ -48,15 +51,15 @@ func (s *Session) dispatch(r *resp.Request, size int) (done bool) {
 	}
 	switch {
 	case cmd == nil:
-		s.abortTransaction()
+		s.tx.Abort()
 		s.unknown(r.Args)
 		return true
 	case !cmd.ArityOK(len(r.Args)):
-		s.abortTransaction()
-		s.refuse(cmd, resp.TextWrongArity(cmd.Name))
+		s.tx.Abort()
+		multi.Refuse(s.host(), cmd, resp.TextWrongArity(cmd.Name))
 		return true
 	case accessLevel(cmd.Access) > s.access && s.denied(cmd):
-		s.abortTransaction()
+		s.tx.Abort()
 		return true
 	// fastPath was set by an earlier command, and is still valid: only commands that do not take this path can change
 	// it.
@@ -92,8 +95,8 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 	if !s.settingsReady(cmd, r.Args) || callsFunction(cmd) && !s.librariesReady(cmd, r.Args) {
 		return false
 	}
-	if s.inMulti() && s.isQueued(cmd) {
-		s.queueCommand(cmd, r)
+	if s.tx.Queues(cmd) {
+		multi.Queue(s.host(), cmd, r)
 		s.libraries = nil
 		return true
 	}
@@ -109,8 +112,8 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 // runCommand executes a command. The caller has checked that the client may use it. The Policy in the command table
 // says how it is executed.
 func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (done bool) {
-	if s.core.QuorumKeys != nil {
-		if handled, waits := s.quorumCommand(cmd, r, size); handled {
+	if s.core.QuorumKeys != nil && cmd.Policy != command.Transaction {
+		if handled, waits := s.quorum().Execute(cmd, r, size, s.tx.WatchedLock()); handled {
 			return !waits
 		}
 	}
@@ -126,13 +129,13 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 	case command.Local:
 		return s.answerLocally(cmd, r.Args)
 	case command.Transaction:
-		return s.transactionCommand(cmd, r, size)
+		return multi.Execute(s.host(), cmd, r, size)
 	case command.Tracking:
 		return s.track(r.Args)
 	case command.Unblock:
 		return s.unblockClient(r.Args)
 	case command.WaitReplicas:
-		return s.waitForReplicas(cmd, r, size)
+		return wait.Execute(s.host(), cmd, r, size)
 	case command.Select:
 		return s.selectDatabase(r.Args)
 	case command.AllLoops:
@@ -158,17 +161,12 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 		}
 		return wholepool.Execute(s.host(), cmd, r, size)
 	case command.QuorumKeys:
-		s.unsupported(errNotQuorumKeys(cmd, s.quotedKey(cmd.FirstKey(r.Args))))
+		s.unsupported(s.quorum().OrdinaryKeyError(cmd, r.Args))
 		return true
 	default:
-		s.notSupported(cmd, cmd.Reason)
+		s.unsupported(session.NotSupported(cmd, cmd.Reason))
 		return true
 	}
-}
-
-// notSupported answers a command that Redis supports, but Ringmain does not.
-func (s *Session) notSupported(cmd *command.Command, reason string) {
-	s.unsupported("ERR command '" + cmd.Name + "' is not supported: " + reason)
 }
 
 // unsupported answers a command with an error, although Redis would execute the command. The statistics count these

@@ -75,7 +75,7 @@ func (x *explanation) explain() {
 		return
 	}
 	if s.core.QuorumKeys != nil {
-		switch quorumKeys, _, text := s.quorumKeysFor(cmd, x.args); {
+		switch quorumKeys, _, text := s.quorum().PatternFor(cmd, x.args); {
 		case text != "":
 			x.add("refused: %s", text)
 			return
@@ -86,7 +86,7 @@ func (x *explanation) explain() {
 		}
 	}
 	if cmd.Policy == command.QuorumKeys {
-		x.add("refused: %s", errNotQuorumKeys(cmd, s.quotedKey(cmd.FirstKey(x.args))))
+		x.add("refused: %s", s.quorum().OrdinaryKeyError(cmd, x.args))
 		return
 	}
 	if !sentByKey(cmd) {

@@ -5,6 +5,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/dedicated"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
 	"ringmain/router"
@@ -13,10 +14,8 @@ import (
 const (
 	// A reply of at least hugeReply bytes is large. On a shared connection, the replies to other clients would wait
 	// behind it.
-	hugeReply = backend.LargeReply
-	// A request of at least hugeRequest bytes gets a dedicated connection, because a server that refuses such a large
-	// request also closes the connection.
-	hugeRequest = 1 << 20
+	hugeReply   = backend.LargeReply
+	hugeRequest = dedicated.HugeRequest
 	// maxHeavyOutput is how many bytes of a large reply Ringmain stores until the client reads them. The rest stays on
 	// the server in the meantime.
 	maxHeavyOutput = 1 << 20

@@ -71,12 +71,6 @@ func (h *host) RawRequest(r *resp.Request) []byte                  { return h.se
 func (h *host) RecordWrites(cmd *command.Command, args [][]byte)   { h.session().recordWrites(cmd, args) }
 func (h *host) RememberWrite(cmd *command.Command, p router.Place) { h.session().rememberWrite(cmd, p) }
 
-// ReturnConn is dedicated.Conns.Return.
-func (h *host) ReturnConn(d *backend.Dedicated, clean bool) { h.conns.Return(d, clean) }
-
-// DropConn is dedicated.Conns.Drop.
-func (h *host) DropConn(d *backend.Dedicated) { h.conns.Drop(d) }
-
 // Push is Session.push.
 func (h *host) Push(b []byte) { h.session().push(b) }
 
@@ -122,3 +116,6 @@ func (h *host) Scripts() *scripts.Known { return &h.core.scripts }
 
 // WatchMemory is Core.watch.
 func (h *host) WatchMemory() { h.core.watch(h.session()) }
+
+// OpenLocalSlot is Session.openLocalSlot.
+func (h *host) OpenLocalSlot() uint64 { return h.session().openLocalSlot() }

@@ -10,7 +10,7 @@ const errKeyspace = "ERR Replica can't interact with the keyspace"
 // must not be executed now. If waits is also set, the session must try the command again later.
 func (s *Session) intercept(cmd *command.Command) (handled, waits bool) {
 	if s.monitoring && (cmd.Replicated() || cmd.Flags&command.ReadOnly != 0) {
-		s.abortTransaction()
+		s.tx.Abort()
 		s.fail(errKeyspace)
 		return true, false
 	}

@@ -7,6 +7,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
 	"ringmain/proxy/local"
+	"ringmain/proxy/multi"
 	"ringmain/proxy/tenant"
 	"ringmain/proxy/users"
 	"ringmain/resp"
@@ -98,11 +99,11 @@ func (s *Session) listener() local.ListenerSettings {
 func (s *Session) denied(cmd *command.Command) bool {
 	switch {
 	case s.access != noAccess:
-		s.refuse(cmd, "NOPERM this user has no permissions to run the '"+cmd.Name+"' command")
+		multi.Refuse(s.host(), cmd, "NOPERM this user has no permissions to run the '"+cmd.Name+"' command")
 	case cmd.Flags&command.NoAuth != 0:
 		return false
 	default:
-		s.refuse(cmd, resp.TextNoAuth)
+		multi.Refuse(s.host(), cmd, resp.TextNoAuth)
 	}
 	return true
 }

@@ -153,7 +153,7 @@ func TestWAITAsksServersOfLongWrites(t *testing.T) {
 	for name, want := range map[string]int{"mget": 0, "EXISTS": 0, "TOUCH": 0, "MSET": 3, "DEL": 3, "UNLINK": 3} {
 		l := newManyKeysScene(t)
 		l.receives(manyKeysRequest(name), 16<<10, nil)
-		if got := len(l.s.writtenPlaces()); got != want {
+		if got := len(l.s.written.Places(l.s.core.Servers.Snapshot(), l.s.scope)); got != want {
 			t.Errorf("%s: WAIT would ask %d servers, want %d", name, got, want)
 		}
 	}

@@ -35,9 +35,10 @@ func (s *Session) showMonitors(cmd *command.Command, args [][]byte) {
 	c.monitors.Show(c.Local.Now(), s.client.Database, s.conn.RemoteAddr(), local.Redacted(cmd, args))
 }
 
-// showQueuedCommands sends lines about the commands of a transaction to all monitors. The transaction is about to be
+// ShowQueued implements multi.ExecSession. It sends lines about the commands of a transaction to all monitors. The transaction is about to be
 // executed.
-func (s *Session) showQueuedCommands(tx *multi.Transaction) {
+func (h *host) ShowQueued(tx *multi.Transaction) {
+	s := h.session()
 	if s.core.Peers.intercepting.Load() == 0 {
 		return
 	}

@@ -36,7 +36,7 @@ func (s *Session) paused(cmd *command.Command) bool {
 // replicated reports whether a server would send the effects of the command to its replicas. After CLIENT PAUSE WRITE,
 // only such commands wait.
 func (s *Session) replicated(cmd *command.Command) bool {
-	return cmd.Replicated() || cmd.ID() == execID && s.inMulti() && s.tx.Writes
+	return cmd.Replicated() || cmd.ID() == execID && s.tx.Queueing() && s.tx.Writes
 }
 
 // Unpause implements pause.Session.

@@ -1,8 +1,6 @@
 package proxy
 
 import (
-	"strconv"
-
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/blocking"
@@ -113,28 +111,14 @@ func (s *Session) sharedConn(p router.Place) *backend.Conn {
 
 // protocolChanged is called after HELLO. It makes the client's dedicated connections use the new protocol, too.
 func (s *Session) protocolChanged() {
-	s.updateWatchConn(resp.AppendCommand(nil, "HELLO", strconv.Itoa(s.client.Protocol)))
+	s.tx.ProtocolChanged(s.host())
 	s.tracking.Restart()
 }
 
 // databaseChanged is called after SELECT. It makes the client's dedicated connections use the new database, too.
 func (s *Session) databaseChanged() {
-	if tx := s.tx; tx != nil && tx.Dedicated != nil && tx.Place.Rerouted {
-		tx.LoseWatched(s.host()) // SELECT would make this connection leave the refuge, where the watched keys are
-	}
-	s.updateWatchConn(resp.AppendCommand(nil, "SELECT", strconv.Itoa(s.client.Database)))
+	s.tx.DatabaseChanged(s.host())
 	s.tracking.Restart()
-}
-
-// If the client has watched keys, updateWatchConn sends a request, such as SELECT, on the connection on which the
-// server watches them. After the transaction, this connection is closed, because other sessions cannot use it any more.
-// If the client also uses the connection for CLIENT TRACKING, updateWatchConn sends nothing, because tracking.State.Restart
-// replaces the connection.
-func (s *Session) updateWatchConn(request []byte) {
-	if tx := s.tx; tx != nil && tx.Dedicated != nil && !tx.Tracks {
-		tx.ConnChanged = true
-		s.conns.Setup(tx.Dedicated, request, false)
-	}
 }
 
 // sameServer executes a command whose keys must all be at one place.

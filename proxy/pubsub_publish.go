@@ -1,13 +1,13 @@
 package proxy
 
 import (
-	"bytes"
-
 	"github.com/cespare/xxhash/v2"
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/locate"
+	"ringmain/proxy/multi"
 	"ringmain/proxy/pubsub"
 	"ringmain/proxy/session"
 	"ringmain/resp"
@@ -22,26 +22,12 @@ var spublishID = command.ByName([]byte("spublish")).ID()
 func (s *Session) publish(cmd *command.Command, r *resp.Request, size int) (done bool) {
 	channel := r.Args[1]
 	if isReserved(channel) {
-		s.fail(errReservedChannel)
+		s.fail(locate.ErrReservedChannel)
 		return true
 	}
 	place, edit := s.publishPlace(s.newPublishRequest(cmd, channel))
 	s.currentEdit = edit
 	return s.sendWhole(place, cmd, r, size)
-}
-
-// queuePublish queues a PUBLISH or SPUBLISH in a transaction.
-func (s *Session) queuePublish(cmd *command.Command, r *resp.Request) {
-	switch channel := r.Args[1]; {
-	case isReserved(channel):
-		s.abortTransaction()
-		s.fail(errReservedChannel)
-	default:
-		s.queueForServer(cmd, r)
-		if last := len(s.tx.Queued) - 1; !s.tx.Aborted {
-			s.tx.Queued[last].Publish = &queuedPublish{s, cmd, s.newPublishRequest(cmd, bytes.Clone(channel))}
-		}
-	}
 }
 
 // publishPlace selects the place for a message, and returns a function that corrects the number of receivers in the
@@ -187,4 +173,9 @@ func editUncounted(s *Session, reply []byte) []byte {
 		return replyZero
 	}
 	return reply
+}
+
+// Message implements multi.QueueSession.
+func (h *host) Message(cmd *command.Command, channel []byte) multi.Message {
+	return &queuedPublish{h.session(), cmd, h.session().newPublishRequest(cmd, channel)}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/proxy/locate"
 	"ringmain/resp"
 )
 
@@ -152,7 +153,7 @@ func TestMessagesAboutReservedKeysAreHidden(t *testing.T) {
 	sc.handlers[0].Data([]byte(last))
 	sc.gets(last)
 	sc.sends("SUBSCRIBE __ringmain:x\r\n")
-	sc.gets("-" + errReservedChannel + "\r\n")
+	sc.gets("-" + locate.ErrReservedChannel + "\r\n")
 	sc.publisher.sends("PUBLISH __ringmain:x y\r\nSPUBLISH __ringmain:x y\r\n")
-	sc.publisher.gets(strings.Repeat("-"+errReservedChannel+"\r\n", 2))
+	sc.publisher.gets(strings.Repeat("-"+locate.ErrReservedChannel+"\r\n", 2))
 }

@@ -8,6 +8,8 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
+	"ringmain/proxy/locate"
+	"ringmain/proxy/multi"
 	"ringmain/proxy/pubsub"
 	"ringmain/resp"
 	"ringmain/router"
@@ -47,7 +49,7 @@ func (s *Session) refusedInSubscribeMode(cmd *command.Command) bool {
 	if cmd.Policy == command.Subscribe || allowedInSubscribeMode[cmd.ID()] {
 		return false
 	}
-	s.refuse(cmd, "ERR Can't execute '"+cmd.Name+"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+	multi.Refuse(s.host(), cmd, "ERR Can't execute '"+cmd.Name+"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
 	return true
 }
 
@@ -62,8 +64,6 @@ type subscription struct {
 	done    bool
 	noReply bool // if the command fails, the client does not get the error (CLIENT REPLY)
 }
-
-const errReservedChannel = "ERR channels that begin with " + reserved + " are reserved for the proxy"
 
 // subscribe executes the six commands that change subscriptions.
 func (s *Session) subscribe(cmd *command.Command, r *resp.Request) (done bool) {
@@ -112,7 +112,7 @@ func (s *Session) checkNames(c subscriptionCommand, names [][]byte) string {
 	for _, name := range names {
 		switch {
 		case isReserved(name):
-			return errReservedChannel
+			return locate.ErrReservedChannel
 		case c.kind.TooLong(name):
 			return "ERR the name of the channel or pattern is too long"
 		}

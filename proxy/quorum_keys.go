@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"ringmain/internal/command"
 	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/tracking"
 )
@@ -21,19 +20,6 @@ const (
 	KindCounter = quorumkeys.KindCounter
 )
 
-// quorumKeysOf returns the pattern of quorum keys that a key matches, or nil for an ordinary key.
-func (c *Core) quorumKeysOf(key []byte) *QuorumKeys {
-	for i := range c.QuorumKeys {
-		if quorumKeys := &c.QuorumKeys[i]; quorumKeys.Matches(key) {
-			if quorumKeys.Executor == nil || isReserved(key) {
-				return nil
-			}
-			return quorumKeys
-		}
-	}
-	return nil
-}
-
 // regroupKeys is called when a new configuration has changed which keys belong to quorums. If the client's transaction
 // has queued commands for a pool, and their keys now belong to a quorum, the transaction fails. If the client caches
 // values, Ringmain tells it to drop all of them, because Ringmain cannot tell clients when quorum keys change. If a long
@@ -45,12 +31,20 @@ func (s *Session) regroupKeys() {
 	if s.tracking != nil && s.client.Protocol == 3 {
 		s.push(tracking.InvalidateAll)
 	}
-	if !s.inMulti() || s.tx.QuorumKeys != nil || s.tx.LockWatch != nil {
-		return
-	}
-	s.tx.EachServerCommand(func(cmd *command.Command, args [][]byte) {
-		if quorumKeys, _, _, _ := s.core.matchKeys(cmd, args); quorumKeys != nil {
-			s.abortTransaction()
-		}
-	})
+	s.tx.Regroup(s.quorum())
+}
+
+// quorumKeysOf returns the pattern of quorum keys that a key matches, or nil for an ordinary key.
+func (c *Core) quorumKeysOf(key []byte) *QuorumKeys { return quorumkeys.PatternOf(c.QuorumKeys, key) }
+
+// quorum returns what executes the current command if it has quorum keys.
+func (s *Session) quorum() quorumkeys.Client {
+	return quorumkeys.NewClient(s.host(), s.core.QuorumKeys, &s.core.quorumRequests, &s.quorumRequests)
+}
+
+// OpenQuorumSlot implements quorumkeys.Session.
+func (h *host) OpenQuorumSlot(size int) uint64 {
+	seq := h.session().openSlot(size)
+	h.replies.at(seq).ownError = true
+	return seq
 }

@@ -102,7 +102,7 @@ func (s *Session) loseAccess() {
 	if s.access < accessLevel(command.AccessAdmin) {
 		s.endMonitor()
 	}
-	s.abortTransaction()
+	s.tx.Abort()
 	mustEnd, end := s.waits.has(inBlockingCommand) && (s.last == nil || accessLevel(s.last.Access) > s.access), s.replies.tail
 	if s.waits.has(inBlockingCommand) && !mustEnd {
 		end-- // the client may continue to wait for this command

@@ -60,10 +60,10 @@ func TestWAITAsksAllServersOfReplacedPool(t *testing.T) {
 	f.sends("SET a 1\r\n")
 	f.answers(0, "+OK\r\n")
 	f.replaceMain("x", "y")
-	if n := len(f.s.writtenPlaces()); n != 2 {
+	if n := len(f.s.written.Places(f.s.core.Servers.Snapshot(), f.s.scope)); n != 2 {
 		t.Errorf("WAIT would ask %d servers, want 2", n)
 	}
-	if n := len(reader.s.writtenPlaces()); n != 0 {
+	if n := len(reader.s.written.Places(reader.s.core.Servers.Snapshot(), reader.s.scope)); n != 0 {
 		t.Errorf("a client that has written nothing has written to %d servers", n)
 	}
 }
@@ -75,7 +75,7 @@ func TestWAITAsksTheSameServerAfterItsPoolWasReplaced(t *testing.T) {
 	f.answers(0, "+OK\r\n")
 	same := f.core.Servers.Server(0).Address()
 	f.replaceMain("x", same)
-	places := f.s.writtenPlaces()
+	places := f.s.written.Places(f.s.core.Servers.Snapshot(), f.s.scope)
 	if len(places) != 1 || f.core.Servers.Server(places[0].Server).Address() != same || f.s.written.ToOthers(places[0]) {
 		t.Errorf("WAIT would ask %v, and the client has written to other servers: %v", places, f.s.written.ToOthers(places[0]))
 	}

@@ -11,6 +11,7 @@ import (
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/merge"
+	"ringmain/proxy/multi"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/proxy/wholepool"
@@ -72,13 +73,14 @@ func (s *Session) sendScript(place router.Place, plan *scriptPlan, cmd *command.
 	return s.sendWhole(place, cmd, r, size)
 }
 
-// queueScript adds a valid call of a script or function to the transaction.
-func (s *Session) queueScript(keys *locate.Keys, cmd *command.Command, r *resp.Request) {
+// QueueScript implements multi.QueueSession.
+func (h *host) QueueScript(keys locate.Keys, cmd *command.Command, r *resp.Request) {
+	s := h.session()
 	var plan scriptPlan
-	s.planScript(&plan, keys, cmd, r.Args)
+	s.planScript(&plan, &keys, cmd, r.Args)
 	defer s.countUnchecked(&plan)
 	if plan.failure != nil {
-		s.abortTransaction()
+		s.tx.Abort()
 		s.answer(plan.failure)
 		return
 	}
@@ -86,7 +88,7 @@ func (s *Session) queueScript(keys *locate.Keys, cmd *command.Command, r *resp.R
 	if plan.name != "" {
 		sent = &resp.Request{Args: append([][]byte{[]byte(plan.name), []byte(plan.argument)}, r.Args[2:]...)}
 	}
-	if !s.queueForServer(cmd, sent) {
+	if !multi.QueueForServer(h, cmd, sent) {
 		return
 	}
 	tx.WritesUndeclared = tx.WritesUndeclared || plan.writesUndeclared
@@ -308,3 +310,8 @@ var (
 	fcallID     = command.ByName([]byte("fcall")).ID()
 	fcallROID   = command.ByName([]byte("fcall_ro")).ID()
 )
+
+// LoadScript implements multi.ExecSession.
+func (h *host) LoadScript(script *scripts.Script, conn *backend.Conn) {
+	h.core.loadScript(script, conn)
+}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/proxy/multi"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
@@ -205,7 +206,7 @@ func TestTransactionIsRefusedIfNewListSeparatesItsKeys(t *testing.T) {
 	r.holds()
 	r.setsServers("abc-")
 	r.sends("EXEC\r\n")
-	r.gets("-" + errKeysMoved + "\r\n")
+	r.gets("-" + multi.ErrKeysMoved + "\r\n")
 	r.expectsNothing()
 }
 

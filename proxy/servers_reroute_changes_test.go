@@ -51,7 +51,7 @@ func TestTransactionIsRefusedIfItsKeysMoveApart(t *testing.T) {
 	r.sends("MULTI\r\nSET " + a + " 1\r\nSET " + b + " 1\r\n")
 	r.takesOut(0)
 	r.sends("EXEC\r\n")
-	r.gets("+OK\r\n+QUEUED\r\n+QUEUED\r\n-" + errKeysMoved + "\r\n")
+	r.gets("+OK\r\n+QUEUED\r\n+QUEUED\r\n-" + multi.ErrKeysMoved + "\r\n")
 
 	r.serves(r.view())
 	r.sends("MULTI\r\nSET " + a + " 1\r\nSET " + b + " 1\r\n")
@@ -68,7 +68,7 @@ func TestTransactionWithMoveIsRefusedInRefuge(t *testing.T) {
 	r.sends("MULTI\r\nMOVE " + key + " 1\r\n")
 	r.takesOut(0)
 	r.sends("EXEC\r\n")
-	r.gets("+OK\r\n+QUEUED\r\n-" + errKeysMoved + "\r\n")
+	r.gets("+OK\r\n+QUEUED\r\n-" + multi.ErrKeysMoved + "\r\n")
 	r.expectsNothing()
 }
 

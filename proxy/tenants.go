@@ -18,7 +18,7 @@ func (s *Session) asTenant(cmd *command.Command, r *resp.Request) (grown int, ok
 	before := length(r.Args)
 	args, reply, text := s.withPrefix(cmd, r.Args)
 	if text != "" {
-		s.abortTransaction()
+		s.tx.Abort()
 		s.fail(text)
 		return 0, false
 	}
@@ -49,9 +49,9 @@ func (s *Session) scriptAsTenant(cmd *command.Command, args [][]byte) (out [][]b
 	if text != "" {
 		return out, text
 	}
-	// Without quorum keys, a server would have to run the script, which is forbidden. With quorum keys, quorumCommand or
-	// queueQuorumCommand checks later whether the command is supported on them.
-	if quorumKeys, _, _ := s.quorumKeysFor(cmd, out); quorumKeys == nil {
+	// Without quorum keys, a server would have to run the script, which is forbidden. With quorum keys, package quorumkeys
+	// checks later whether the command is supported on them.
+	if quorumKeys, _, _ := s.quorum().PatternFor(cmd, out); quorumKeys == nil {
 		text = tenant.Denied(cmd)
 	}
 	return out, text

@@ -56,7 +56,7 @@ var clientContainer = command.Container([]byte("client"))
 // endCaching is called after each command. It ends the effect of CLIENT CACHING, unless the command was queued in a
 // transaction or is itself a CLIENT command. Redis does the same.
 func (s *Session) endCaching() {
-	if !s.inMulti() && (s.last == nil || !s.last.Within(clientContainer)) {
+	if !s.tx.Queueing() && (s.last == nil || !s.last.Within(clientContainer)) {
 		s.client.Tracking.Caching = false
 	}
 }
@@ -70,22 +70,16 @@ func (s *Session) stopTracking() {
 	s.tracking, s.client.Tracking = nil, nil
 }
 
-// ConnForTracking implements tracking.Session. If the transaction watches keys at the place, the session also uses that
-// connection for CLIENT TRACKING from now on, so that the server tracks the keys that EXEC reads.
+// ConnForTracking implements tracking.Session.
 func (h *host) ConnForTracking(p router.Place) *backend.Dedicated {
-	tx := h.tx
-	if tx == nil || tx.Dedicated == nil || tx.At() != p {
-		return h.session().dedicated().TryOpen(p)
+	if d := h.tx.ShareConn(p); d != nil {
+		return d
 	}
-	tx.Tracks = true
-	return tx.Dedicated
+	return h.Conns().TryOpen(p)
 }
 
-// CloseTracked implements tracking.Session. If the transaction watches keys on the connection, EXEC will reply as if these
-// keys had changed.
+// CloseTracked implements tracking.Session.
 func (h *host) CloseTracked(d *backend.Dedicated) {
-	if h.tx != nil && h.tx.Dedicated == d {
-		h.tx.Dedicated, h.tx.WatchLost = nil, true
-	}
+	h.tx.Lost(d)
 	h.conns.Return(d, false)
 }

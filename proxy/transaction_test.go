@@ -79,7 +79,7 @@ func TestQueuedCommandsAreLimitedAndCountAsMemory(t *testing.T) {
 		t.Errorf("%d bytes are counted, %d for the client", held, f.s.usage().Held())
 	}
 	f.sends(string(resp.AppendCommand(nil, "SET", "a", value)))
-	f.gets("-" + errLargeTransaction + "\r\n")
+	f.gets("-" + multi.ErrTooLarge + "\r\n")
 	f.sends("EXEC\r\n")
 	f.gets("-" + multi.ErrAbort + "\r\n")
 	if f.core.queuedBytes != 0 {

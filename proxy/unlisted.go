@@ -35,12 +35,12 @@ func (s *Session) unlisted(args [][]byte) (cmd *command.Command, handled, waits 
 		l.Wait(s)
 		return nil, false, true
 	case l.Failure != nil:
-		s.abortTransaction()
+		s.tx.Abort()
 		s.answer(l.Failure)
 		return nil, true, false
 	case l.Command != nil && l.Command.IsContainer() && len(args) > 1:
 		if cmd = l.Command.Subcommand(args[1]); cmd == nil {
-			s.abortTransaction()
+			s.tx.Abort()
 			s.answer(resp.AppendUnknownSubcommand(s.scratch(), l.Command.Name, args[1]))
 		}
 		return cmd, cmd == nil, false

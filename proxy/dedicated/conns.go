@@ -220,3 +220,7 @@ func (c *Conns) Close() {
 		d.Close()
 	}
 }
+
+// A request of at least HugeRequest bytes gets a dedicated connection, because a server that refuses such a large
+// request also closes the connection.
+const HugeRequest = 1 << 20

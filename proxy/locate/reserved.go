@@ -16,3 +16,6 @@ func mayMatchReserved(prefix []byte) bool {
 	n := min(len(prefix), len(Reserved))
 	return string(prefix[:n]) == Reserved[:n]
 }
+
+// ErrReservedChannel is the error for a command on such a channel.
+const ErrReservedChannel = "ERR channels that begin with " + Reserved + " are reserved for the proxy"

@@ -1,262 +1,202 @@
 package multi
 
 import (
-	"bytes"
-	"slices"
-
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/proxy/local"
+	"ringmain/proxy/dedicated"
+	"ringmain/proxy/mixed"
 	"ringmain/proxy/redirect"
 	"ringmain/proxy/scripts"
-	"ringmain/proxy/session"
+	"ringmain/proxy/wait"
 	"ringmain/resp"
+	"ringmain/router"
 )
 
-// Session is what an Execution needs from a client's session.
-type Session interface {
-	// Receiver gets the reply to EXEC.
-	backend.Receiver
-	// Gone reports whether the client gets no more replies.
-	Gone() bool
-	Client() *local.Client
-	// SetEdit replaces the Edit of a reply slot.
-	SetEdit(seq uint64, edit session.Edit)
-	// AppendLocal executes a queued command that needs no server, and appends its reply to dst.
-	AppendLocal(dst []byte, tx *Transaction, q *Queued) []byte
+// ExecSession is what EXEC needs from a client's session.
+type ExecSession interface {
+	Session
+	// AnyPlace returns a place for a request without keys.
+	AnyPlace() router.Place
+	// InOrder reports whether a request can be sent to p, in a Redis Cluster, now. If not, EXEC must wait.
+	InOrder(p router.Place) bool
+	Redirects() redirect.Client
+	// DropCached tells the client to drop all cached values, if it uses CLIENT TRACKING.
+	DropCached()
+	// Writes returns what WAIT knows about the client's writes.
+	Writes() *wait.Writes
 	// LoadScript sends SCRIPT LOAD on conn.
 	LoadScript(script *scripts.Script, conn *backend.Conn)
-	// ReturnConn gives a dedicated connection back. If clean is set, other sessions may use it.
-	ReturnConn(d *backend.Dedicated, clean bool)
-	// CountCopy adds n to the bytes that the session keeps for requests that may be sent again.
-	CountCopy(n int)
+	// AppendLocal executes a queued command that needs no server, and appends its reply to dst.
+	AppendLocal(dst []byte, tx *Transaction, q *Queued) []byte
+	// ShowQueued shows the commands to all monitors.
+	ShowQueued(tx *Transaction)
+	// SampleKey chooses one of the keys for the statistics of slot seq.
+	SampleKey(seq uint64, tx *Transaction)
 }
 
-// Execution receives the replies of the server to MULTI, to the commands of a transaction and to EXEC. It implements
-// backend.Receiver. MULTI has the sequence number 0, the first command has the number 1, and EXEC has the last number.
-type Execution struct {
-	s          Session
-	slot       uint64 // the number of the reply slot for EXEC
-	tx         *Transaction
-	execNumber uint64 // the sequence number of EXEC
-	started    bool   // a piece of the reply to EXEC has arrived
-	queueError []byte // the first error that the server returned before EXEC
-	// noMulti is true if the server refused MULTI. In this case, it may have executed the commands one by one.
-	noMulti bool
-	// deferred is the number of messages that Ringmain must still publish after EXEC (see deferredPublish). head is the
-	// beginning of the reply to EXEC. It shows whether the server has executed the transaction.
-	deferred int
-	head     []byte
-	// node sends the transaction again after a redirect. It is nil if this is not possible. redirect is the first
-	// redirect that the server returned before EXEC.
-	node     *redirect.Request
-	redirect *backend.Failure
-}
-
-// The texts of errors in reply to EXEC.
-const (
-	ErrAbort   = "EXECABORT Transaction discarded because of previous errors."
-	ErrNoMulti = "UNCERTAIN the server refused MULTI, so the commands may have been executed one by one: "
-)
-
-// maxHead is the maximum length of Execution.head, in bytes. This is enough for the first line of an array.
-const maxHead = 32
-
-// NewExecution prepares to send tx to tx.Place. The caller must then call Send.
-func NewExecution(s Session, tx *Transaction) *Execution {
-	x := &Execution{s: s, tx: tx, execNumber: uint64(len(tx.Queued)) + 1}
-	x.prepareMessages()
-	return x
-}
-
-// FollowRedirects makes x send the transaction again if a node of a Redis Cluster redirects it. It is called before Send.
-func (x *Execution) FollowRedirects(c redirect.Client) {
-	x.node = &redirect.Request{Resender: x}
-	x.node.Begin(c, x.tx.Place)
-	x.s.CountCopy(len(x.tx.Raw))
-}
-
-// Suspends reports whether the client's later commands must wait for the reply to EXEC.
-func (x *Execution) Suspends() bool {
-	return x.tx.Dedicated != nil || x.deferred > 0 || slices.ContainsFunc(x.tx.Queued, func(q Queued) bool { return q.Local() })
-}
-
-// Send sends the whole transaction in one piece. slot is the number of the reply slot for EXEC.
-func (x *Execution) Send(conn *backend.Conn, slot uint64) {
-	x.slot = slot
-	x.LoadScripts(conn)
-	x.SendAgain(conn)
-	if x.node == nil {
-		x.tx.Raw = nil
-	}
-}
-
-// LoadScripts implements redirect.Resender.
-func (x *Execution) LoadScripts(conn *backend.Conn) {
-	for _, script := range x.tx.Scripts {
-		if !script.LoadedOn(conn) {
-			x.s.LoadScript(script, conn)
-		}
-	}
-}
-
-// SendAgain implements redirect.Resender. It also sends the transaction for the first time.
-func (x *Execution) SendAgain(conn *backend.Conn) {
-	tx := x.tx
-	if tx.Asked != nil { // one ASKING is enough for the whole transaction
-		conn.Send(session.Ignore{}, 0, session.RequestAsking, false, false)
-	}
-	conn.Send(x, 0, session.RequestMulti, false, false)
-	for i, q := range tx.Queued {
-		if !q.Local() && q.deferred == nil {
-			conn.SendQueued(x, uint64(i)+1, tx.Request(&q), tx.Slow)
-		}
-	}
-	conn.Send(x, x.execNumber, session.RequestExec, tx.Writes, tx.Slow)
-}
-
-// Reply implements backend.Receiver.
-func (x *Execution) Reply(i uint64, b []byte, last bool) {
+// exec executes EXEC. size is the length of its request in bytes.
+func exec(s ExecSession, size int) (done bool) {
+	tx := s.Transaction()
 	switch {
-	case i == x.execNumber:
-		x.handleReply(b, last)
-	case resp.IsError(b) && x.queueError == nil:
-		x.queueError = bytes.Clone(b[:min(len(b), session.MaxReason)])
-		x.noMulti = i == 0
+	case !tx.Queueing():
+		s.Fail("ERR EXEC without MULTI")
+		return true
+	case tx.Aborted:
+		End(s)
+		s.Fail(ErrAbort)
+		return true
+	case tx.Refused:
+		End(s)
+		s.Fail(mixed.ErrKeys)
+		return true
+	case !tx.UpdatePlace(s):
+		End(s)
+		s.Fail(ErrKeysMoved)
+		return true
+	case tx.WatchLost || tx.MayMissKey(): // the client gets the same reply as if a watched key had changed
+		End(s)
+		s.Answer(resp.AppendNullArray(nil, s.Client().Protocol))
+		return true
+	case tx.LockWatch != nil && len(tx.Queued) > 0:
+		return execLock(s, size)
+	case tx.QuorumKeys != nil:
+		return execSingle(s, size)
+	case tx.Dedicated == nil && len(tx.Raw) == 0:
+		s.Answer(execLocally(s))
+		End(s)
+		return true
 	}
+	conn := connForExec(s)
+	if conn == nil {
+		return false
+	}
+	if f := conn.Refusal(); f != nil {
+		End(s)
+		s.Answer(f.AppendReply(nil))
+		return true
+	}
+	sendTransaction(s, conn, size)
+	return true
 }
 
-// handleReply is called for each piece of the reply to EXEC, and passes this piece on to the session.
-func (x *Execution) handleReply(b []byte, last bool) {
-	s := x.s
-	if x.redirect != nil && !x.noMulti && resp.IsError(b) { // without MULTI, other commands may have been executed
-		x.redirected(x.redirect)
-		return
+// connForExec returns the connection on which the transaction is sent, or nil if the session has to wait.
+func connForExec(s ExecSession) (conn *backend.Conn) {
+	tx := s.Transaction()
+	if tx.Waits() && !s.CaughtUp() { // WAIT must cover the earlier writes
+		return nil
 	}
-	if !x.started && x.queueError != nil && !s.Gone() {
-		s.SetEdit(x.slot, x.explainAbort)
+	if tx.Dedicated != nil {
+		if !s.CaughtUp() { // earlier commands use other connections
+			return nil
+		}
+		if s.Tracking() != nil {
+			s.Tracking().Conn(tx.At()) // from now on, the server also tracks keys on the dedicated connection
+		}
+		conn = tx.Dedicated.Conn()
+	} else {
+		if !tx.Placed {
+			tx.Place = placeWithoutKeys(s, tx)
+		}
+		conn = s.ConnTo(tx.Place)
 	}
-	x.started = true
-	if last {
-		x.release(true)
+	if tx.Place.HashSlot != 0 && !s.InOrder(tx.Place) || !s.Admits(tx.At(), len(tx.Raw)) {
+		return nil
 	}
-	if x.deferred == 0 {
-		s.Reply(x.slot, b, last)
-		return
-	}
-	x.head = append(x.head, b[:min(len(b), maxHead-len(x.head))]...)
-	s.Reply(x.slot, b, false)
-	if !last {
-		return
-	}
-	if _, _, ok := resp.ArrayHeader(x.head); ok {
-		x.sendDeferred()
-	} else { // nothing was executed
-		s.Reply(x.slot, nil, true)
-	}
-}
-
-// Failed implements backend.Receiver.
-func (x *Execution) Failed(i uint64, f *backend.Failure) {
-	switch {
-	case i == x.execNumber && f.Redirect != nil:
-		x.redirected(f)
-	case i == x.execNumber:
-		x.GiveUp(f)
-	case f.Redirect != nil && x.redirect == nil:
-		x.redirect = f
-	}
-}
-
-// redirected is called when a node of a Redis Cluster has redirected the transaction. The node has executed nothing, so
-// Ringmain sends the transaction again. But if the client watches keys, EXEC replies as if these keys had changed.
-func (x *Execution) redirected(f *backend.Failure) {
-	x.redirect, x.queueError, x.noMulti = nil, nil, false
-	if x.node != nil {
-		x.node.Redirect(f)
-		return
-	}
-	x.release(false)
-	x.s.Reply(x.slot, resp.AppendNullArray(nil, x.s.Client().Protocol), true)
-}
-
-// Uses implements redirect.Resender.
-func (x *Execution) Uses(key []byte) (used bool) {
-	x.tx.EachServerCommand(func(cmd *command.Command, args [][]byte) { used = used || cmd.HasKey(args, key) })
-	return used
-}
-
-// GiveUp implements redirect.Resender.
-func (x *Execution) GiveUp(f *backend.Failure) {
-	x.release(false)
-	x.s.Failed(x.slot, f)
-}
-
-// release is called when EXEC has its reply or has failed. If the session has a dedicated connection for the
-// transaction, it stops using this connection, because the client watches no keys any more. clean is set if the server
-// has replied to EXEC, so that other sessions can use this connection.
-func (x *Execution) release(clean bool) {
-	if x.node != nil {
-		x.node.Done()
-		x.s.CountCopy(-len(x.tx.Raw))
-	}
-	if d := x.tx.Dedicated; d != nil && !x.tx.Tracks {
-		x.s.ReturnConn(d, clean && !x.noMulti && !x.tx.ConnChanged)
-	}
-}
-
-// explainAbort is the Edit for the reply to EXEC if the server refused a queued command. It adds the server's error
-// for this command: when the client sent the command, Ringmain only replied QUEUED.
-func (x *Execution) explainAbort(reply []byte) []byte {
-	reason, _ := resp.ErrorText(x.queueError)
-	switch {
-	case x.noMulti:
-		return redcon.AppendError(nil, ErrNoMulti+string(reason))
-	case bytes.HasPrefix(reply, []byte("-EXECABORT ")):
-		return redcon.AppendError(nil, ErrAbort+" "+string(reason))
-	}
-	return reply
-}
-
-// Edit returns the Edit for the reply to EXEC, or nil if the client gets the server's reply.
-func (x *Execution) Edit() session.Edit {
-	for i := range x.tx.Queued {
-		if q := &x.tx.Queued[i]; q.Local() || q.deferred != nil || q.Edit != nil {
-			return x.mergeReplies
+	// As outside transactions, a large request gets a dedicated connection if one is free.
+	if len(tx.Raw) >= dedicated.HugeRequest && tx.Dedicated == nil && s.Tracking() == nil && tx.Place.HashSlot == 0 && conn.Refusal() == nil {
+		if !s.CaughtUp() {
+			return nil
+		}
+		if tx.Dedicated = s.Conns().TryOpen(tx.Place); tx.Dedicated != nil {
+			conn = tx.Dedicated.Conn()
 		}
 	}
-	return nil
+	return conn
 }
 
-// mergeReplies is an Edit for the reply to EXEC. It inserts the replies to the commands that Ringmain answers
-// itself.
-func (x *Execution) mergeReplies(reply []byte) []byte {
-	_, rest, ok := resp.ArrayHeader(reply)
-	if !ok { // an error, or nil because a watched key has changed
-		return reply
+// sendTransaction sends the whole transaction in one piece.
+func sendTransaction(s ExecSession, conn *backend.Conn, size int) {
+	tx := s.Transaction()
+	tx.Place = tx.At()
+	limitWaits(s, tx, conn)
+	s.ShowQueued(tx)
+	if tx.Place.Rerouted {
+		tx.EachServerCommand(s.RecordWrites)
+		if tx.WritesUndeclared {
+			s.Servers().RecordUndeclared(s.Servers().Snapshot().Home(s.Scope(), tx.Tags().FirstKey).Server)
+		}
 	}
-	out := redcon.AppendArray(nil, len(x.tx.Queued))
-	for i := range x.tx.Queued {
-		q := &x.tx.Queued[i]
-		if q.Local() {
-			out = x.s.AppendLocal(out, x.tx, q)
-			continue
+	x := NewExecution(s, tx)
+	if tx.Place.HashSlot != 0 {
+		s.Redirects().SentKeys(tx.Place, 2) // 2 means several keys
+		if tx.Dedicated == nil {
+			x.FollowRedirects(s.Redirects())
 		}
-		if q.deferred != nil {
-			out = append(out, q.deferred.reply...)
-			continue
+	}
+	for i := range tx.Queued {
+		if q := &tx.Queued[i]; !q.Local() {
+			s.RememberWrite(q.Cmd, tx.Place)
 		}
-		element, after, err := resp.Element(rest)
-		if err != nil {
-			return redcon.AppendError(nil, session.ErrMismatch)
-		}
-		rest = after
-		if q.Edit != nil {
-			element = q.Edit(element)
-		}
-		out = append(out, element...)
+	}
+	seq := s.OpenSlot(size + len(tx.Raw))
+	s.SetEdit(seq, x.Edit())
+	s.SampleKey(seq, tx)
+	if x.Suspends() {
+		s.Suspend() // later commands must not be executed before those that Ringmain answers itself
+	}
+	if tx.Asked != nil {
+		s.DropCached()
+	}
+	s.SetTransaction(nil)
+	s.Tracking().SendCaching(conn)
+	x.Send(conn, seq)
+}
+
+// execLocally returns the reply to a transaction that needs no server.
+func execLocally(s ExecSession) []byte {
+	tx := s.Transaction()
+	s.ShowQueued(tx)
+	out := redcon.AppendArray(nil, len(tx.Queued))
+	for i := range tx.Queued {
+		out = s.AppendLocal(out, tx, &tx.Queued[i])
 	}
 	return out
+}
+
+// If keys have moved since MULTI, and no place can execute the whole transaction any more, the reply to EXEC is
+// ErrKeysMoved.
+const ErrKeysMoved = "EXECABORT Transaction discarded because its keys have moved to different servers, or to one that cannot execute it"
+
+// placeWithoutKeys returns the place that executes a transaction without keys:
+//   - If the transaction publishes messages, it is the place for the first message.
+//   - Otherwise, if the client has written to exactly one server, it is this server, because the transaction may contain
+//     WAIT.
+//   - In all other cases, any place will do.
+func placeWithoutKeys(s ExecSession, tx *Transaction) router.Place {
+	for i := range tx.Queued {
+		if p := tx.Queued[i].Publish; p != nil {
+			place, _ := p.Place()
+			return place
+		}
+	}
+	if places := s.Writes().Places(s.Servers().Snapshot(), s.Scope()); len(places) == 1 && s.ConnTo(places[0]).Refusal() == nil {
+		return places[0]
+	}
+	return s.AnyPlace()
+}
+
+// limitWaits must be called before a transaction is sent on conn, when no other reply is pending.
+func limitWaits(s ExecSession, tx *Transaction, conn *backend.Conn) {
+	if !s.Writes().Any() || !tx.Waits() {
+		return
+	}
+	w := wait.NewQueued(s, s.Writes(), tx.Place, conn)
+	for i := range tx.Queued {
+		if q := &tx.Queued[i]; q.Cmd.Policy == command.WaitReplicas {
+			q.Edit = w.Edit
+		}
+	}
+	s.Suspend() // later writes must not count
 }

@@ -4,23 +4,12 @@ import (
 	"bytes"
 	"slices"
 
-	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/proxy/servers"
+	"ringmain/proxy/locate"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
-
-// Keys is what a transaction needs from its session to follow keys that move.
-type Keys interface {
-	Servers() *servers.Set
-	// PlaceOf returns the place of a command's keys. found is false if it has none. ok is false if no place can execute it.
-	PlaceOf(cmd *command.Command, args [][]byte) (p router.Place, found, ok bool)
-	// Unwatch sends UNWATCH on a connection that the session keeps.
-	Unwatch(d *backend.Dedicated)
-	// ReturnConn gives a dedicated connection back. If clean is set, other sessions may use it.
-	ReturnConn(d *backend.Dedicated, clean bool)
-}
 
 // SetPlace sets the place of the transaction. The place p must come from the given snapshot.
 func (tx *Transaction) SetPlace(p router.Place, snapshot *router.Snapshot) {
@@ -40,7 +29,7 @@ func (tx *Transaction) CrossSlot(p router.Place) string {
 // If keys may have moved since the transaction got its place, UpdatePlace determines the place again. It returns false
 // if the keys are no longer at one place, or if this place cannot execute one of the commands. If watched keys may have
 // moved, EXEC will reply as if they had changed, because their old server does not notice later writes.
-func (tx *Transaction) UpdatePlace(s Keys) bool {
+func (tx *Transaction) UpdatePlace(s Session) bool {
 	snapshot := s.Servers().Snapshot()
 	switch {
 	case !tx.Placed || tx.epoch == snapshot.Epoch || tx.WatchLost:
@@ -54,7 +43,7 @@ func (tx *Transaction) UpdatePlace(s Keys) bool {
 
 // updateWatched updates the place of a transaction with watched keys. If these keys may have moved, the session stops
 // watching them, and EXEC will reply as if they had changed.
-func (tx *Transaction) updateWatched(s Keys, snapshot *router.Snapshot) {
+func (tx *Transaction) updateWatched(s Session, snapshot *router.Snapshot) {
 	switch {
 	case tx.Asked != nil && !tx.Dedicated.Draining() && !snapshot.HasLeft(tx.At()): // the hash slot now belongs to the node that watches the keys
 		tx.SetPlace(tx.At(), snapshot)
@@ -67,16 +56,17 @@ func (tx *Transaction) updateWatched(s Keys, snapshot *router.Snapshot) {
 
 // placeQueued determines the place of the transaction from the keys of the queued commands. It returns false if there
 // is no place that can execute all of them.
-func (tx *Transaction) placeQueued(s Keys, snapshot *router.Snapshot) bool {
+func (tx *Transaction) placeQueued(s Session, snapshot *router.Snapshot) bool {
 	tx.Placed = false
-	together := true
+	finder, together := session.Finder(s), true
 	tx.EachServerCommand(func(cmd *command.Command, args [][]byte) {
-		switch p, found, ok := s.PlaceOf(cmd, args); {
-		case ok && !found:
-		case !ok || tx.CrossSlot(p) != "":
+		var keys locate.Keys
+		switch finder.Find(&keys, cmd, args); {
+		case keys.Text == "" && !keys.Found:
+		case keys.Text != "" || finder.OptionError(cmd, args, keys.Place) != "" || tx.CrossSlot(keys.Place) != "":
 			together = false
 		default:
-			tx.SetPlace(p, snapshot)
+			tx.SetPlace(keys.Place, snapshot)
 		}
 	})
 	return together
@@ -84,13 +74,13 @@ func (tx *Transaction) placeQueued(s Keys, snapshot *router.Snapshot) bool {
 
 // LoseWatched is called when Ringmain can no longer find out whether the watched keys change. The session stops using
 // the connection on which a server has watched these keys, and EXEC will reply as if they had changed.
-func (tx *Transaction) LoseWatched(s Keys) {
+func (tx *Transaction) LoseWatched(s Session) {
 	d := tx.Dedicated
 	tx.Dedicated, tx.WatchLost = nil, true
 	if tx.Tracks {
-		s.Unwatch(d)
+		s.Conns().Setup(d, requestUnwatch, false)
 	} else {
-		s.ReturnConn(d, false)
+		s.Conns().Return(d, false)
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package multi has the transactions of clients: the queued commands, their place, the watched keys, and the replies to EXEC.
+// Package multi executes the transactions of clients: MULTI, WATCH, the queued commands, their place, and EXEC.
 //
 // Everything in this package belongs to the event loop of its session.
 package multi
@@ -67,6 +67,16 @@ type Queued struct {
 // Local reports whether Ringmain answers the command itself.
 func (q *Queued) Local() bool { return q.Args != nil }
 
+// Queueing reports whether the client has sent MULTI, so that its commands are queued. tx may be nil.
+func (tx *Transaction) Queueing() bool { return tx != nil && tx.InMulti }
+
+// Abort is called when a command was refused. If the client has sent MULTI, its EXEC will then fail. tx may be nil.
+func (tx *Transaction) Abort() {
+	if tx.Queueing() {
+		tx.Aborted = true
+	}
+}
+
 // Bytes returns roughly how much memory the transaction takes, in bytes. tx may be nil.
 func (tx *Transaction) Bytes() int {
 	if tx == nil {
@@ -117,11 +127,6 @@ func (tx *Transaction) Add(cmd *command.Command, r *resp.Request, edit session.E
 
 // Request returns the request of a queued command that the server executes.
 func (tx *Transaction) Request(q *Queued) []byte { return tx.Raw[q.start:q.end] }
-
-// WatchesOn reports whether a server watches keys for the transaction on conn. tx may be nil.
-func (tx *Transaction) WatchesOn(conn *backend.Conn) bool {
-	return tx != nil && tx.Dedicated != nil && tx.Dedicated.Conn() == conn
-}
 
 // Tags returns what is known about the hash tags of the transaction's keys, or nil if tx is nil.
 func (tx *Transaction) Tags() *mixed.Tags {

@@ -28,6 +28,7 @@ func NewLockWatch(pattern *Pattern, key []byte) *LockWatch {
 }
 
 var (
+	getID     = command.ByName([]byte("get")).ID()
 	delID     = command.ByName([]byte("del")).ID()
 	unlinkID  = command.ByName([]byte("unlink")).ID()
 	expireID  = command.ByName([]byte("expire")).ID()

@@ -1,5 +1,5 @@
-// Package quorumkeys has what a session needs for locks and counters: the patterns of these keys, the pending commands on
-// them, and WATCH on a lock.
+// Package quorumkeys executes a session's commands on locks and counters. It has the patterns of these keys, the pending
+// commands on them, and WATCH on a lock.
 package quorumkeys
 
 import (
@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/local"
+	"ringmain/proxy/locate"
 )
 
 // Pattern is a pattern of keys that are locks or counters. These keys are stored by a quorum, not by a pool.
@@ -130,4 +131,17 @@ func MayCache(t *local.Tracking, key []byte) bool {
 		}
 	}
 	return false
+}
+
+// PatternOf returns the pattern of quorum keys that a key matches, or nil for an ordinary key.
+func PatternOf(patterns []Pattern, key []byte) *Pattern {
+	for i := range patterns {
+		if quorumKeys := &patterns[i]; quorumKeys.Matches(key) {
+			if quorumKeys.Executor == nil || locate.IsReserved(key) {
+				return nil
+			}
+			return quorumKeys
+		}
+	}
+	return nil
 }

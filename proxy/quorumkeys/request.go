@@ -5,32 +5,22 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/internal/ioloop"
 	"ringmain/resp"
 )
 
-// Session is what a Request needs from a client's session. Requests, Pending and Pool belong to the session's loop.
-type Session interface {
-	// Gone reports whether the client gets no more replies.
-	Gone() bool
-	Loop() ioloop.Loop
-	// Reply passes on the reply for a reply slot.
-	Reply(seq uint64, b []byte, last bool)
-}
-
-// Request is a command on quorum keys that an executor executes for a session.
-type Request struct {
+// request is a command on quorum keys that an executor executes for a session.
+type request struct {
 	s          Session
 	pending    *Pending // the list of s
 	pool       *Pool
 	seq        uint64 // the number of the reply slot
 	cancel     func() // nil if the command cannot be cancelled, or was already cancelled
-	prev, next *Request
-	// Edit turns the executor's reply into the reply for the client. If Edit is nil, the client gets the executor's
+	prev, next *request
+	// edit turns the executor's reply into the reply for the client. If edit is nil, the client gets the executor's
 	// reply.
-	Edit func(reply []byte) []byte
-	// LockWatch is set if the command is a GET of a watched lock. It then stores the value from the reply.
-	LockWatch *LockWatch
+	edit func(reply []byte) []byte
+	// lockWatch is set if the command is a GET of a watched lock. It then stores the value from the reply.
+	lockWatch *LockWatch
 	finished  bool // no longer in the session's list, see finish
 	// cancelled is set after CLIENT UNBLOCK. If the lock was granted nevertheless, the executor releases it again. So
 	// the client must not get a reply that says that it holds the lock.
@@ -38,20 +28,20 @@ type Request struct {
 	// unblockedWithError is set after CLIENT UNBLOCK with the option ERROR. The reply is then the error UNBLOCKED.
 	unblockedWithError bool
 	// answered is set when the executor has called done. submitted is set when Execute has returned. When both are set,
-	// the Request can be used for another command.
+	// the request can be used for another command.
 	answered, submitted bool
 	receive             func(reply []byte) // q.done, kept here because each use of q.done as a value allocates memory
 }
 
 // Pending has a session's pending commands on quorum keys. The zero value has none.
-type Pending struct{ latest *Request } // a linked list
+type Pending struct{ latest *request } // a linked list
 
 // Any reports whether a command is pending.
 func (p *Pending) Any() bool { return p.latest != nil }
 
-// Submit passes a call to the executor, and adds q to pending. s gets the reply with the number seq, perhaps before Submit
+// submit passes a call to the executor, and adds q to pending. s gets the reply with the number seq, perhaps before submit
 // returns. The caller must not use q any more.
-func (q *Request) Submit(s Session, pending *Pending, executor Executor, call Call, seq uint64) {
+func (q *request) submit(s Session, pending *Pending, executor Executor, call Call, seq uint64) {
 	q.s, q.pending, q.seq = s, pending, seq
 	if q.next = pending.latest; q.next != nil {
 		q.next.prev = q
@@ -66,37 +56,37 @@ func (q *Request) Submit(s Session, pending *Pending, executor Executor, call Ca
 }
 
 // done is called by the executor with its reply.
-func (q *Request) done(reply []byte) {
+func (q *request) done(reply []byte) {
 	q.finish()
 	q.answered = true
 	s := q.s
 	if !s.Gone() {
 		q.reply(reply)
 	}
-	if q.submitted { // otherwise, Execute has not returned yet, and Submit still uses q
+	if q.submitted { // otherwise, Execute has not returned yet, and submit still uses q
 		q.pool.put(q)
 	}
 }
 
 // reply sends the reply to the client.
-func (q *Request) reply(reply []byte) {
+func (q *request) reply(reply []byte) {
 	s := q.s
-	if q.LockWatch != nil {
-		q.LockWatch.setValue(reply)
+	if q.lockWatch != nil {
+		q.lockWatch.setValue(reply)
 	}
 	switch {
 	case q.unblockedWithError:
 		reply = replyUnblocked
 	case q.cancelled && !isNotGranted(reply):
 		reply = replyNotGranted
-	case q.Edit != nil:
-		reply = q.Edit(reply)
+	case q.edit != nil:
+		reply = q.edit(reply)
 	}
 	s.Reply(q.seq, reply, true)
 }
 
 // finish removes the request from the session's list of pending requests, unless this has already happened.
-func (q *Request) finish() {
+func (q *request) finish() {
 	if q.finished {
 		return
 	}
@@ -157,16 +147,19 @@ func isNotGranted(reply []byte) bool {
 
 var noQuorum = []byte("-NOQUORUM ")
 
-// Pool keeps Requests for reuse.
-type Pool struct{ free []*Request }
+// Pool keeps requests for reuse.
+type Pool struct {
+	free      []*request
+	positions []int // see Client.Match
+}
 
 const maxFree = 4096
 
-// Get returns an unused Request, or a new one. Only its fields pool and receive are set.
-func (p *Pool) Get() *Request {
+// get returns an unused request, or a new one. Only its fields pool and receive are set.
+func (p *Pool) get() *request {
 	n := len(p.free)
 	if n == 0 {
-		q := &Request{pool: p}
+		q := &request{pool: p}
 		q.receive = q.done
 		return q
 	}
@@ -175,10 +168,10 @@ func (p *Pool) Get() *Request {
 	return q
 }
 
-// put keeps a Request that is no longer used, unless there are already enough.
-func (p *Pool) put(q *Request) {
+// put keeps a request that is no longer used, unless there are already enough.
+func (p *Pool) put(q *request) {
 	if len(p.free) < maxFree {
-		*q = Request{pool: p, receive: q.receive}
+		*q = request{pool: p, receive: q.receive}
 		p.free = append(p.free, q)
 	}
 }

@@ -67,3 +67,6 @@ func (c Client) CountCopy(n int) {
 	}
 	c.loop.memory.Grew(n)
 }
+
+// SentKeys is Order.SentKeys.
+func (c Client) SentKeys(p router.Place, count int) { c.state.SentKeys(c.loop.servers, p, count) }

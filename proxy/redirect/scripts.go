@@ -55,7 +55,7 @@ func (c Client) SendScript(receiver backend.Receiver, seq uint64, p router.Place
 	n := c.Follow(receiver, p, cmd, request)
 	n.seq = seq
 	if node := c.loop.traitsOf(p.Server); !node.takesMulti && c.loop.clock.Elapsed() >= node.bareUntil {
-		c.state.SentKeys(c.loop.servers, p, 2) // if the node refuses the transaction, no later command must have overtaken it
+		c.SentKeys(p, 2) // if the node refuses the transaction, no later command must have overtaken it
 	}
 	return n.sendScript(conn, watches)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/resp"
 )
 
@@ -44,3 +45,8 @@ func RefusesForGood(text []byte) bool {
 
 // ErrMismatch is the error for a transaction whose reply cannot be understood.
 const ErrMismatch = "UNCERTAIN the server's reply to EXEC does not match the transaction's commands"
+
+// NotSupported returns the error for a command that Redis supports, but Ringmain does not.
+func NotSupported(cmd *command.Command, reason string) string {
+	return "ERR command '" + cmd.Name + "' is not supported: " + reason
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/backend"
+	"ringmain/proxy/merge"
 	"ringmain/proxy/replication"
 	"ringmain/resp"
 	"ringmain/router"
@@ -20,7 +21,7 @@ import (
 type part struct {
 	s       Session
 	writes  *Writes
-	m       Merge
+	m       *merge.Merge
 	number  uint64 // of the part in m
 	server  int32
 	conn    *backend.Dedicated
@@ -219,13 +220,13 @@ func (w *part) Failed(i uint64, f *backend.Failure) {
 		w.Reply(i, f.AppendReply(nil), true)
 	default:
 		w.then = nil
-		w.s.DropConn(w.conn)
+		w.s.Conns().Drop(w.conn)
 		w.m.Failed(w.number, f)
 	}
 }
 
 func (w *part) finish(reply []byte) {
 	w.then, w.runID = nil, w.conn.Conn().RunID()
-	w.s.ReturnConn(w.conn, true)
+	w.s.Conns().Return(w.conn, true)
 	w.m.Reply(w.number, reply, true)
 }

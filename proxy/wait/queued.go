@@ -3,6 +3,7 @@ package wait
 import (
 	"ringmain/internal/backend"
 	"ringmain/proxy/replication"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -10,7 +11,7 @@ import (
 // Queued limits the replies to WAIT and WAITAOF in a transaction. There they do not block, so no replica would have a
 // mark in time. Instead, Ringmain reads the server's offsets just before MULTI. Queued is the backend.Receiver for them.
 type Queued struct {
-	s      Session
+	s      session.View
 	writes *Writes
 	place  router.Place
 	conn   *backend.Conn
@@ -18,7 +19,7 @@ type Queued struct {
 }
 
 // NewQueued must be called before the transaction is sent to place on conn, when no other reply is pending.
-func NewQueued(s Session, writes *Writes, place router.Place, conn *backend.Conn) *Queued {
+func NewQueued(s session.View, writes *Writes, place router.Place, conn *backend.Conn) *Queued {
 	w := &Queued{s: s, writes: writes, place: place, conn: conn}
 	if !replication.AnyCommandMarks(s.Options(place.Server).Facts.Version()) {
 		conn.Send(w, 0, replication.RequestOffsets, false, false)

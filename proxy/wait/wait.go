@@ -11,49 +11,63 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/internal/ioloop"
+	"ringmain/proxy/blocking"
+	"ringmain/proxy/dedicated"
+	"ringmain/proxy/merge"
 	"ringmain/proxy/replication"
-	"ringmain/proxy/servers"
+	"ringmain/proxy/wholepool"
 	"ringmain/resp"
 	"ringmain/router"
 )
 
 // Session is what WAIT needs from a client's session.
 type Session interface {
-	// Gone reports whether the client gets no more replies.
-	Gone() bool
-	Loop() ioloop.Loop
-	Servers() *servers.Set
-	Options(server int32) *backend.Options
-	// ReturnConn gives a dedicated connection back. If clean is set, other sessions may use it.
-	ReturnConn(d *backend.Dedicated, clean bool)
-	// DropConn closes a dedicated connection that can no longer be used.
-	DropConn(d *backend.Dedicated)
+	wholepool.Session
+	Conns() *dedicated.Conns
+	Writes() *Writes
 }
 
-// Merge gets the result of each server, with the index of its place as sequence number.
-type Merge interface {
-	backend.Receiver
-	// Node returns the name of the server with this index, for errors.
-	Node(part uint64) string
+// Execute executes WAIT and WAITAOF. It asks each server to which the client has written, or all servers if the
+// client has written nothing.
+func Execute(s Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
+	if ok, done := s.MayBlock(); !ok {
+		return done
+	}
+	used := s.Servers().Snapshot().UsedPlaces(s.Scope(), true)
+	places := s.Writes().Places(s.Servers().Snapshot(), s.Scope())
+	if len(places) == 0 {
+		for i := range used.Count {
+			places = append(places, used.Place(i))
+		}
+	}
+	if len(places) == 0 {
+		wholepool.FailNoServers(s, used)
+		return true
+	}
+	conns, done := s.Conns().OpenAll(places)
+	if conns == nil {
+		return done
+	}
+	w := &call{s: s, writes: s.Writes(), request: newRequest(cmd, r.Args, blocking.Time(cmd, r.Args))}
+	seq := s.OpenSlot(size)
+	s.SetEdit(seq, w.conclude)
+	m := wholepool.NewParts(s, seq, cmd, used, len(places), func(part int) router.Place { return places[part] })
+	s.Block()
+	w.send(m.Merge, places, conns)
+	return true
 }
 
-// Command is a WAIT or WAITAOF outside a transaction.
-type Command struct {
+// call is a WAIT or WAITAOF outside a transaction.
+type call struct {
 	s       Session
 	writes  *Writes
 	request *request
 	parts   []part
 }
 
-// New returns a command that has not been sent yet. It copies args. timeout is how long the command may block.
-func New(s Session, writes *Writes, cmd *command.Command, args [][]byte, timeout time.Duration) *Command {
-	return &Command{s: s, writes: writes, request: newRequest(cmd, args, timeout)}
-}
-
-// Send executes the command at each place, on the connection with the same index. It gives each connection back to the
+// send executes the command at each place, on the connection with the same index. It gives each connection back to the
 // session before m gets the result.
-func (c *Command) Send(m Merge, places []router.Place, conns []*backend.Dedicated) {
+func (c *call) send(m *merge.Merge, places []router.Place, conns []*backend.Dedicated) {
 	c.parts = make([]part, len(places))
 	for i, d := range conns {
 		c.parts[i] = part{s: c.s, writes: c.writes, m: m, number: uint64(i), server: places[i].Server, conn: d, request: c.request, began: c.s.Loop().Elapsed()}
@@ -61,8 +75,8 @@ func (c *Command) Send(m Merge, places []router.Place, conns []*backend.Dedicate
 	}
 }
 
-// Conclude edits the merged reply to WAIT or WAITAOF. If writes may be lost, it is 0 until the client writes again.
-func (c *Command) Conclude(reply []byte) []byte {
+// conclude edits the merged reply to WAIT or WAITAOF. If writes may be lost, it is 0 until the client writes again.
+func (c *call) conclude(reply []byte) []byte {
 	replicas, ok := replication.Replicas(reply)
 	if !ok {
 		return reply

@@ -1,0 +1,241 @@
+package multi
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/tidwall/redcon"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/proxy/redirect"
+	"ringmain/proxy/session"
+	"ringmain/resp"
+)
+
+// Execution receives the replies of the server to MULTI, to the commands of a transaction and to EXEC. It implements
+// backend.Receiver. MULTI has the sequence number 0, the first command has the number 1, and EXEC has the last number.
+type Execution struct {
+	s          ExecSession
+	slot       uint64 // the number of the reply slot for EXEC
+	tx         *Transaction
+	execNumber uint64 // the sequence number of EXEC
+	started    bool   // a piece of the reply to EXEC has arrived
+	queueError []byte // the first error that the server returned before EXEC
+	// noMulti is true if the server refused MULTI. In this case, it may have executed the commands one by one.
+	noMulti bool
+	// deferred is the number of messages that Ringmain must still publish after EXEC (see deferredPublish). head is the
+	// beginning of the reply to EXEC. It shows whether the server has executed the transaction.
+	deferred int
+	head     []byte
+	// node sends the transaction again after a redirect. It is nil if this is not possible. redirect is the first
+	// redirect that the server returned before EXEC.
+	node     *redirect.Request
+	redirect *backend.Failure
+}
+
+// The texts of errors in reply to EXEC.
+const (
+	ErrAbort   = "EXECABORT Transaction discarded because of previous errors."
+	ErrNoMulti = "UNCERTAIN the server refused MULTI, so the commands may have been executed one by one: "
+)
+
+// maxHead is the maximum length of Execution.head, in bytes. This is enough for the first line of an array.
+const maxHead = 32
+
+// NewExecution prepares to send tx to tx.Place. The caller must then call Send.
+func NewExecution(s ExecSession, tx *Transaction) *Execution {
+	x := &Execution{s: s, tx: tx, execNumber: uint64(len(tx.Queued)) + 1}
+	x.prepareMessages()
+	return x
+}
+
+// FollowRedirects makes x send the transaction again if a node of a Redis Cluster redirects it. It is called before Send.
+func (x *Execution) FollowRedirects(c redirect.Client) {
+	x.node = &redirect.Request{Resender: x}
+	x.node.Begin(c, x.tx.Place)
+	x.s.Redirects().CountCopy(len(x.tx.Raw))
+}
+
+// Suspends reports whether the client's later commands must wait for the reply to EXEC.
+func (x *Execution) Suspends() bool {
+	return x.tx.Dedicated != nil || x.deferred > 0 || slices.ContainsFunc(x.tx.Queued, func(q Queued) bool { return q.Local() })
+}
+
+// Send sends the whole transaction in one piece. slot is the number of the reply slot for EXEC.
+func (x *Execution) Send(conn *backend.Conn, slot uint64) {
+	x.slot = slot
+	x.LoadScripts(conn)
+	x.SendAgain(conn)
+	if x.node == nil {
+		x.tx.Raw = nil
+	}
+}
+
+// LoadScripts implements redirect.Resender.
+func (x *Execution) LoadScripts(conn *backend.Conn) {
+	for _, script := range x.tx.Scripts {
+		if !script.LoadedOn(conn) {
+			x.s.LoadScript(script, conn)
+		}
+	}
+}
+
+// SendAgain implements redirect.Resender. It also sends the transaction for the first time.
+func (x *Execution) SendAgain(conn *backend.Conn) {
+	tx := x.tx
+	if tx.Asked != nil { // one ASKING is enough for the whole transaction
+		conn.Send(session.Ignore{}, 0, session.RequestAsking, false, false)
+	}
+	conn.Send(x, 0, session.RequestMulti, false, false)
+	for i, q := range tx.Queued {
+		if !q.Local() && q.deferred == nil {
+			conn.SendQueued(x, uint64(i)+1, tx.Request(&q), tx.Slow)
+		}
+	}
+	conn.Send(x, x.execNumber, session.RequestExec, tx.Writes, tx.Slow)
+}
+
+// Reply implements backend.Receiver.
+func (x *Execution) Reply(i uint64, b []byte, last bool) {
+	switch {
+	case i == x.execNumber:
+		x.handleReply(b, last)
+	case resp.IsError(b) && x.queueError == nil:
+		x.queueError = bytes.Clone(b[:min(len(b), session.MaxReason)])
+		x.noMulti = i == 0
+	}
+}
+
+// handleReply is called for each piece of the reply to EXEC, and passes this piece on to the session.
+func (x *Execution) handleReply(b []byte, last bool) {
+	s := x.s
+	if x.redirect != nil && !x.noMulti && resp.IsError(b) { // without MULTI, other commands may have been executed
+		x.redirected(x.redirect)
+		return
+	}
+	if !x.started && x.queueError != nil && !s.Gone() {
+		s.SetEdit(x.slot, x.explainAbort)
+	}
+	x.started = true
+	if last {
+		x.release(true)
+	}
+	if x.deferred == 0 {
+		s.Reply(x.slot, b, last)
+		return
+	}
+	x.head = append(x.head, b[:min(len(b), maxHead-len(x.head))]...)
+	s.Reply(x.slot, b, false)
+	if !last {
+		return
+	}
+	if _, _, ok := resp.ArrayHeader(x.head); ok {
+		x.sendDeferred()
+	} else { // nothing was executed
+		s.Reply(x.slot, nil, true)
+	}
+}
+
+// Failed implements backend.Receiver.
+func (x *Execution) Failed(i uint64, f *backend.Failure) {
+	switch {
+	case i == x.execNumber && f.Redirect != nil:
+		x.redirected(f)
+	case i == x.execNumber:
+		x.GiveUp(f)
+	case f.Redirect != nil && x.redirect == nil:
+		x.redirect = f
+	}
+}
+
+// redirected is called when a node of a Redis Cluster has redirected the transaction. The node has executed nothing, so
+// Ringmain sends the transaction again. But if the client watches keys, EXEC replies as if these keys had changed.
+func (x *Execution) redirected(f *backend.Failure) {
+	x.redirect, x.queueError, x.noMulti = nil, nil, false
+	if x.node != nil {
+		x.node.Redirect(f)
+		return
+	}
+	x.release(false)
+	x.s.Reply(x.slot, resp.AppendNullArray(nil, x.s.Client().Protocol), true)
+}
+
+// Uses implements redirect.Resender.
+func (x *Execution) Uses(key []byte) (used bool) {
+	x.tx.EachServerCommand(func(cmd *command.Command, args [][]byte) { used = used || cmd.HasKey(args, key) })
+	return used
+}
+
+// GiveUp implements redirect.Resender.
+func (x *Execution) GiveUp(f *backend.Failure) {
+	x.release(false)
+	x.s.Failed(x.slot, f)
+}
+
+// release is called when EXEC has its reply or has failed. If the session has a dedicated connection for the
+// transaction, it stops using this connection, because the client watches no keys any more. clean is set if the server
+// has replied to EXEC, so that other sessions can use this connection.
+func (x *Execution) release(clean bool) {
+	if x.node != nil {
+		x.node.Done()
+		x.s.Redirects().CountCopy(-len(x.tx.Raw))
+	}
+	if d := x.tx.Dedicated; d != nil && !x.tx.Tracks {
+		x.s.Conns().Return(d, clean && !x.noMulti && !x.tx.ConnChanged)
+	}
+}
+
+// explainAbort is the Edit for the reply to EXEC if the server refused a queued command. It adds the server's error
+// for this command: when the client sent the command, Ringmain only replied QUEUED.
+func (x *Execution) explainAbort(reply []byte) []byte {
+	reason, _ := resp.ErrorText(x.queueError)
+	switch {
+	case x.noMulti:
+		return redcon.AppendError(nil, ErrNoMulti+string(reason))
+	case bytes.HasPrefix(reply, []byte("-EXECABORT ")):
+		return redcon.AppendError(nil, ErrAbort+" "+string(reason))
+	}
+	return reply
+}
+
+// Edit returns the Edit for the reply to EXEC, or nil if the client gets the server's reply.
+func (x *Execution) Edit() session.Edit {
+	for i := range x.tx.Queued {
+		if q := &x.tx.Queued[i]; q.Local() || q.deferred != nil || q.Edit != nil {
+			return x.mergeReplies
+		}
+	}
+	return nil
+}
+
+// mergeReplies is an Edit for the reply to EXEC. It inserts the replies to the commands that Ringmain answers
+// itself.
+func (x *Execution) mergeReplies(reply []byte) []byte {
+	_, rest, ok := resp.ArrayHeader(reply)
+	if !ok { // an error, or nil because a watched key has changed
+		return reply
+	}
+	out := redcon.AppendArray(nil, len(x.tx.Queued))
+	for i := range x.tx.Queued {
+		q := &x.tx.Queued[i]
+		if q.Local() {
+			out = x.s.AppendLocal(out, x.tx, q)
+			continue
+		}
+		if q.deferred != nil {
+			out = append(out, q.deferred.reply...)
+			continue
+		}
+		element, after, err := resp.Element(rest)
+		if err != nil {
+			return redcon.AppendError(nil, session.ErrMismatch)
+		}
+		rest = after
+		if q.Edit != nil {
+			element = q.Edit(element)
+		}
+		out = append(out, element...)
+	}
+	return out
+}

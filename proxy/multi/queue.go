@@ -1,0 +1,173 @@
+package multi
+
+import (
+	"bytes"
+
+	"ringmain/internal/command"
+	"ringmain/proxy/local"
+	"ringmain/proxy/locate"
+	"ringmain/proxy/scripts"
+	"ringmain/proxy/session"
+	"ringmain/resp"
+)
+
+// QueueSession is what Queue needs from a client's session.
+type QueueSession interface {
+	Session
+	Limits() *resp.Limits
+	// CountQueued is called when Transaction.Size has grown by n bytes.
+	CountQueued(n int)
+	// CurrentEdit returns the Edit for the reply to the current command, or nil.
+	CurrentEdit() session.Edit
+	// ServerSettings returns the servers' settings if the current command needs them, or else nil.
+	ServerSettings() *local.Settings
+	// QueueScript queues a valid call of a script or function, with QueueForServer.
+	QueueScript(keys locate.Keys, cmd *command.Command, r *resp.Request)
+	// Message returns the Message for a PUBLISH or SPUBLISH. It keeps channel.
+	Message(cmd *command.Command, channel []byte) Message
+}
+
+var replyQueued = []byte("+QUEUED\r\n")
+
+// Queues reports whether a command must be passed to Queue. Even after MULTI, some commands, such as EXEC, are executed
+// at once. tx may be nil.
+func (tx *Transaction) Queues(cmd *command.Command) bool {
+	return tx.Queueing() && cmd.Policy != command.Transaction && cmd.ID() != quitID && cmd.ID() != resetID
+}
+
+// Queue adds a command to the transaction, or refuses it. Redis makes the same checks at this point.
+func Queue(s QueueSession, cmd *command.Command, r *resp.Request) {
+	if s.Quorum().Configured() && queueQuorumCommand(s, cmd, r) {
+		return
+	}
+	switch cmd.Policy {
+	case command.Forward, command.SumInts, command.MultiGet, command.MultiSet, command.SameServer:
+		queueWithKeys(s, cmd, r)
+	case command.AnyServer, command.WaitReplicas: // in a transaction, WAIT does not wait
+		QueueForServer(s, cmd, r)
+	case command.Publish:
+		queuePublish(s, cmd, r)
+	case command.Local:
+		if allowedInMulti(cmd) {
+			queueLocal(s, cmd, r)
+			return
+		}
+		s.Transaction().Abort()
+		s.Unsupported(session.NotSupported(cmd, "not within MULTI"))
+	case command.Refused:
+		s.Transaction().Abort()
+		s.Unsupported(session.NotSupported(cmd, cmd.Reason))
+	default:
+		s.Transaction().Abort()
+		s.Unsupported(session.NotSupported(cmd, "not within MULTI, because it also concerns other servers"))
+	}
+}
+
+// queueWithKeys adds a command to the transaction, if the command's keys are at the place of the transaction. If the
+// command has no keys, as in some calls of EVAL, the place does not matter.
+func queueWithKeys(s QueueSession, cmd *command.Command, r *resp.Request) {
+	tx := s.Transaction()
+	var keys locate.Keys
+	s.Checker().Check(&keys, cmd, r.Args)
+	switch {
+	case keys.Text != "" || !keys.Found:
+	case s.Checker().RefusesInTransaction(tx.Tags(), &keys): // a Redis Cluster only says so on EXEC
+		tx.Refused = true
+		s.Answer(replyQueued)
+		return
+	case !tx.UpdatePlace(s):
+		keys.Text = resp.TextCrossSlot
+	default:
+		keys.Text = tx.CrossSlot(keys.Place)
+	}
+	s.Checker().AddToTransaction(tx.Tags(), &keys, cmd, r.Args)
+	switch {
+	case keys.Text != "":
+		tx.Abort()
+		s.Fail(keys.Text)
+		return
+	case keys.Found:
+		tx.SetPlace(keys.Place, s.Servers().Snapshot())
+	}
+	if scripts.Runs(cmd.ID()) && !keys.Invalid {
+		s.QueueScript(keys, cmd, r)
+	} else {
+		QueueForServer(s, cmd, r)
+	}
+}
+
+// allowedInMulti reports whether a transaction may contain a command that Ringmain answers itself. A transaction must
+// not contain commands that change the protocol or the account, or turn replies off.
+func allowedInMulti(cmd *command.Command) bool { return !forbiddenInMulti[cmd.ID()] }
+
+var forbiddenInMulti = func() map[int]bool {
+	ids := map[int]bool{}
+	for _, name := range []string{"hello", "auth", "client|reply"} {
+		ids[command.ByName([]byte(name)).ID()] = true
+	}
+	return ids
+}()
+
+// QueueForServer adds a command to the transaction. The server will execute this command on EXEC. The result is false
+// if EXEC will fail, so that the command was not stored.
+func QueueForServer(s QueueSession, cmd *command.Command, r *resp.Request) (stored bool) {
+	if !acceptQueued(s, r) {
+		return false
+	}
+	s.Transaction().Add(cmd, r, s.CurrentEdit())
+	return true
+}
+
+// queueLocal adds a command to the transaction. Ringmain will answer this command itself on EXEC.
+func queueLocal(s QueueSession, cmd *command.Command, r *resp.Request) {
+	tx := s.Transaction()
+	if acceptQueued(s, r) {
+		if settings := s.ServerSettings(); settings != nil {
+			tx.Settings = settings
+		}
+		tx.Queued = append(tx.Queued, Queued{Cmd: cmd, Args: session.CopyArgs(r.Args)})
+	}
+}
+
+// ErrTooLarge is the error for a command that does not fit into the transaction.
+const ErrTooLarge = "ERR the transaction is larger than a request may be (limits.request, limits.arguments)"
+
+// acceptQueued answers a command that is being queued, usually with QUEUED. It returns false if EXEC will fail anyway,
+// so that the command need not be stored.
+func acceptQueued(s QueueSession, r *resp.Request) bool {
+	tx, size := s.Transaction(), 0
+	if tx.Aborted {
+		s.Answer(replyQueued)
+		return false
+	}
+	for _, arg := range r.Args {
+		size += len(arg) + queuedOverhead
+	}
+	if tx.Size+size > s.Limits().Request || len(tx.Queued) >= s.Limits().Arguments {
+		tx.Aborted = true
+		s.Fail(ErrTooLarge)
+		return false
+	}
+	tx.Size += size
+	s.CountQueued(size)
+	s.Answer(replyQueued)
+	return true
+}
+
+// queuedOverhead is roughly how many bytes of memory an argument takes besides its text.
+const queuedOverhead = 16
+
+// queuePublish queues a PUBLISH or SPUBLISH in a transaction.
+func queuePublish(s QueueSession, cmd *command.Command, r *resp.Request) {
+	tx := s.Transaction()
+	switch channel := r.Args[1]; {
+	case locate.IsReserved(channel):
+		tx.Abort()
+		s.Fail(locate.ErrReservedChannel)
+	default:
+		QueueForServer(s, cmd, r)
+		if last := len(tx.Queued) - 1; !tx.Aborted {
+			tx.Queued[last].Publish = s.Message(cmd, bytes.Clone(channel))
+		}
+	}
+}

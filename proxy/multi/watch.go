@@ -1,0 +1,195 @@
+package multi
+
+import (
+	"slices"
+	"strconv"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/proxy/locate"
+	"ringmain/proxy/mixed"
+	"ringmain/proxy/redirect"
+	"ringmain/proxy/session"
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+var requestUnwatch = resp.AppendCommand(nil, "UNWATCH")
+
+// watchKeys executes WATCH on a dedicated connection.
+func watchKeys(s Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
+	if s.Transaction().Queueing() {
+		s.Fail("ERR WATCH inside MULTI is not allowed")
+		return true
+	}
+	if s.Quorum().Configured() && watchQuorumKeys(s, cmd, r.Args) {
+		return true
+	}
+	var keys locate.Keys
+	s.Checker().Check(&keys, cmd, r.Args)
+	if keys.Text == "" && s.Transaction() != nil {
+		s.Transaction().UpdatePlace(s)
+		if keys.Text = s.Transaction().CrossSlot(keys.Place); s.Checker().RefusesInTransaction(s.Transaction().Tags(), &keys) {
+			keys.Text = mixed.ErrKeys
+		}
+	}
+	if keys.Text != "" {
+		s.Fail(keys.Text)
+	} else if !watchAt(s, keys.Place, cmd, r, size) {
+		return false
+	}
+	s.Checker().AddToTransaction(s.Transaction().Tags(), &keys, cmd, r.Args)
+	return true
+}
+
+// watchAt sends a WATCH whose keys are at the given place.
+func watchAt(s Session, place router.Place, cmd *command.Command, r *resp.Request, size int) (done bool) {
+	if !s.CaughtUp() { // the client's earlier commands may be pending on other connections
+		return false
+	}
+	if s.Transaction() == nil {
+		s.SetTransaction(&Transaction{})
+	}
+	tx := s.Transaction()
+	// If an ASK redirect sent the first WATCH to another node, it is possible that this node does not have the keys of
+	// the current WATCH yet. In this case, the node would not notice when these keys change.
+	if tx.Asked != nil && tx.Dedicated != nil {
+		tx.LoseWatched(s)
+		tx.Asked = nil
+	}
+	to := &watchRequest{s: s}
+	if tx.Dedicated == nil {
+		if place.HashSlot != 0 {
+			to.text = slices.Clone(s.RawRequest(r))
+		}
+		if done := connectForWatch(s, place); tx.Dedicated == nil {
+			return done
+		}
+	}
+	tx.SetPlace(place, s.Servers().Snapshot())
+	s.Suspend()
+	to.conn = tx.Dedicated
+	raw := s.RawRequest(r)
+	s.Tracking().SendCaching(to.conn.Conn())
+	to.conn.Conn().Send(to, s.OpenSlot(size), raw, cmd.MayWrite(), cmd.Slow)
+	return true
+}
+
+// connectForWatch sets tx.Dedicated, the connection on which a server watches keys. If no connection is available,
+// tx.Dedicated stays nil. In this case, done is true if WATCH has been answered with an error, and false if WATCH has
+// to wait.
+func connectForWatch(s Session, place router.Place) (done bool) {
+	tx := s.Transaction()
+	d, tracks, done := s.Conns().Reserve(place)
+	switch {
+	case d != nil:
+		tx.Dedicated, tx.Tracks = d, tracks
+	case done:
+		tx.WatchLost = true // the keys are not watched, so EXEC must not execute anything
+	}
+	return done
+}
+
+// watchRequest receives the reply to WATCH, and passes it on to the session.
+type watchRequest struct {
+	s    Session
+	conn *backend.Dedicated
+	text []byte // the first WATCH of a transaction in a Redis Cluster, which is sent again after a redirect; otherwise nil
+}
+
+// Reply implements backend.Receiver.
+func (r *watchRequest) Reply(seq uint64, b []byte, last bool) {
+	if last && r.conn.Stale() {
+		r.s.Conns().Drop(r.conn)
+	}
+	r.s.Reply(seq, b, last)
+}
+
+// Failed implements backend.Receiver.
+func (r *watchRequest) Failed(seq uint64, f *backend.Failure) {
+	switch s := r.s; {
+	case f.Redirect == nil || s.Gone():
+		s.Conns().Drop(r.conn)
+		s.Failed(seq, f)
+	case !r.resend(seq, f.Redirect): // the WATCH cannot be sent again: the client gets OK for it, but EXEC will reply as if the keys had changed
+		s.Conns().Drop(r.conn)
+		s.Reply(seq, session.ReplyOK, true)
+	}
+}
+
+// resend is called when the first WATCH of a transaction was redirected. It sends the WATCH to the node that the
+// redirect names, or returns false if this is not possible.
+func (r *watchRequest) resend(seq uint64, to *backend.Redirect) bool {
+	s, tx := r.s, r.s.Transaction()
+	if r.text == nil || to.Kind == backend.Later || tx == nil || tx.Dedicated != r.conn {
+		return false
+	}
+	redirect.Learn(s.Servers(), tx.Place.Server, to)
+	snapshot, at := s.Servers().Snapshot(), tx.Place
+	if at.Server = snapshot.NodeAt(tx.Place.Server, to.Address); at.Server < 0 || s.SharedConn(at).Refusal() != nil {
+		return false
+	}
+	d, tracks := s.Conns().TryReserve(at)
+	if d == nil {
+		return false
+	}
+	if !tx.Tracks {
+		s.Conns().Return(r.conn, true)
+	}
+	tx.Dedicated, tx.Tracks = d, tracks
+	if to.Kind == backend.Ask {
+		tx.Asked = &AskedWatch{Server: at.Server, Keys: command.ArgumentsOf(nil, r.text)[1:]}
+		d.Conn().Send(session.Ignore{}, 0, session.RequestAsking, false, false)
+	} else {
+		tx.SetPlace(at, snapshot)
+	}
+	d.Conn().Send(&watchRequest{s: s, conn: d}, seq, r.text, false, false)
+	return true
+}
+
+// WatchesOn reports whether a server watches keys for the transaction on conn. tx may be nil.
+func (tx *Transaction) WatchesOn(conn *backend.Conn) bool {
+	return tx != nil && tx.Dedicated != nil && tx.Dedicated.Conn() == conn
+}
+
+// ShareConn returns the connection on which keys are watched at p, or nil. From now on, the session also uses it for
+// CLIENT TRACKING, so that the server tracks the keys that EXEC reads. tx may be nil.
+func (tx *Transaction) ShareConn(p router.Place) *backend.Dedicated {
+	if tx == nil || tx.Dedicated == nil || tx.At() != p {
+		return nil
+	}
+	tx.Tracks = true
+	return tx.Dedicated
+}
+
+// Lost is called when the session no longer has a connection. If keys were watched on it, EXEC will reply as if they had
+// changed. tx may be nil.
+func (tx *Transaction) Lost(d *backend.Dedicated) {
+	if tx != nil && tx.Dedicated == d {
+		tx.Dedicated, tx.WatchLost = nil, true
+	}
+}
+
+// ProtocolChanged is called after HELLO. tx may be nil.
+func (tx *Transaction) ProtocolChanged(s Session) {
+	tx.updateWatchConn(s, resp.AppendCommand(nil, "HELLO", strconv.Itoa(s.Client().Protocol)))
+}
+
+// DatabaseChanged is called after SELECT. tx may be nil.
+func (tx *Transaction) DatabaseChanged(s Session) {
+	if tx != nil && tx.Dedicated != nil && tx.Place.Rerouted {
+		tx.LoseWatched(s) // SELECT would make this connection leave the refuge, where the watched keys are
+	}
+	tx.updateWatchConn(s, resp.AppendCommand(nil, "SELECT", strconv.Itoa(s.Client().Database)))
+}
+
+// If the client has watched keys, updateWatchConn sends a request, such as SELECT, on the connection on which the
+// server watches them. After the transaction, this connection is closed, because other sessions cannot use it any more.
+// If the client also uses the connection for CLIENT TRACKING, updateWatchConn sends nothing, because tracking.State.Restart
+// replaces the connection.
+func (tx *Transaction) updateWatchConn(s Session, request []byte) {
+	if tx != nil && tx.Dedicated != nil && !tx.Tracks {
+		tx.ConnChanged = true
+		s.Conns().Setup(tx.Dedicated, request, false)
+	}
+}

@@ -1,0 +1,113 @@
+package quorumkeys
+
+import (
+	"bytes"
+
+	"ringmain/internal/command"
+	"ringmain/proxy/scripts"
+	"ringmain/proxy/session"
+	"ringmain/proxy/tenant"
+	"ringmain/resp"
+)
+
+// Session is what commands on quorum keys need from a client's session. Client, Pending and Pool belong to its loop.
+type Session interface {
+	session.View
+	session.Replies
+	session.Waits
+	// OpenQuorumSlot is OpenSlot for a reply whose errors are never those of a script.
+	OpenQuorumSlot(size int) (seq uint64)
+	// OpenLocalSlot is OpenSlot for a reply that comes from Ringmain itself.
+	OpenLocalSlot() (seq uint64)
+	// Tenant returns the key_prefix of the client's account, or nil.
+	Tenant() *tenant.Tenant
+	// Scripts returns the scripts that the loop has.
+	Scripts() *scripts.Known
+}
+
+// Client executes the commands of one session on quorum keys. It only refers to the state, so it is passed by value.
+type Client struct {
+	s        Session
+	patterns []Pattern
+	pool     *Pool
+	pending  *Pending
+}
+
+// NewClient returns a Client for the current command. patterns is nil if there are no quorum keys.
+func NewClient(s Session, patterns []Pattern, pool *Pool, pending *Pending) Client {
+	return Client{s, patterns, pool, pending}
+}
+
+// Configured reports whether there are patterns of quorum keys.
+func (c Client) Configured() bool { return c.patterns != nil }
+
+// Execute executes a command other than WATCH if it has quorum keys. If it has none, handled is false, and the command must
+// be executed like any other. If waits is set, the command must be tried again later. watched is the lock that the client
+// watches, or nil.
+func (c Client) Execute(cmd *command.Command, r *resp.Request, size int, watched *LockWatch) (handled, waits bool) {
+	quorumKeys, keys, text := c.PatternFor(cmd, r.Args)
+	switch {
+	case quorumKeys == nil:
+		return false, false
+	case text != "":
+		c.s.Unsupported(text)
+		return true, false
+	}
+	return true, !c.execute(quorumKeys, cmd, r, keys, size, watched)
+}
+
+// Exec executes the call that stands for a whole transaction. edit turns its reply into the reply to EXEC.
+func (c Client) Exec(quorumKeys *Pattern, call Call, size int, edit session.Edit) {
+	q := c.pool.get()
+	q.edit = edit
+	c.submit(q, quorumKeys, call, size, false)
+}
+
+// execute executes a command whose keys all match the pattern quorumKeys. keys has the positions of these keys.
+func (c Client) execute(quorumKeys *Pattern, cmd *command.Command, r *resp.Request, keys []int, size int, watched *LockWatch) (done bool) {
+	blocks := cmd.Blocks(r.Args)
+	if blocks {
+		if ok, done := c.s.MayBlock(); !ok {
+			return done
+		}
+	} else if quorumKeys.Kind == KindLock && !c.s.CaughtUp() {
+		return false
+	}
+	q := c.pool.get()
+	if watched != nil && cmd.ID() == getID && bytes.Equal(r.Args[1], watched.Key) {
+		q.lockWatch = watched
+	}
+	c.submit(q, quorumKeys, c.Call(cmd, r.Args, keys), size, blocks)
+	return true
+}
+
+// Call returns a command in the form that an Executor expects. keys has the positions of the keys in args.
+func (c Client) Call(cmd *command.Command, args [][]byte, keys []int) Call {
+	call := Call{Name: cmd.Name, Args: args, Keys: keys, Protocol: c.s.Client().Protocol}
+	if c.s.Tenant() != nil { // leave call.Text empty, because accounts with a key_prefix do not share scripts with others
+		return call
+	}
+	switch {
+	case scripts.ByText(cmd):
+		c.s.Scripts().Keep(args[1]) // for a later EVALSHA
+	case scripts.ByDigest(cmd):
+		if d, ok := scripts.ParseDigest(args[1]); ok {
+			if known := c.s.Scripts().Find(d); known != nil {
+				call.Text = []byte(known.Body)
+			}
+		}
+	}
+	return call
+}
+
+// submit passes a call to the executor. If the command is on a lock or can block, the session waits for its
+// reply.
+func (c Client) submit(q *request, quorumKeys *Pattern, call Call, size int, blocks bool) {
+	seq := c.s.OpenQuorumSlot(size)
+	if blocks {
+		c.s.Block()
+	} else if quorumKeys.Kind == KindLock {
+		c.s.Suspend()
+	}
+	q.submit(c.s, c.pending, quorumKeys.Executor, call, seq)
+}
