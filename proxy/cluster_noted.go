@@ -3,6 +3,7 @@ package proxy
 import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/note"
 	"ringmain/proxy/redirect"
 	"ringmain/router"
 )
@@ -17,7 +18,7 @@ type notedRequests Session
 // for followNoted. The request is about to be sent to p. size is its length in bytes, and seq is the number of its
 // reply slot.
 func (s *Session) noted(seq uint64, p router.Place, cmd *command.Command, size int) bool {
-	if size > noteSize || p.HashSlot == 0 || cmd.ID() == command.Unlisted() || s.cluster.Redirecting() ||
+	if size > note.Size || p.HashSlot == 0 || cmd.ID() == command.Unlisted() || s.cluster.Redirecting() ||
 		s.core.Servers.IsReplica(p.Server) {
 		return false
 	}
@@ -35,8 +36,7 @@ func (s *Session) followNoted() {
 		if sl.hashSlot == 0 || sl.done {
 			continue
 		}
-		note := q.noteOf(seq)
-		request := note.text[:note.size]
+		request := q.noteOf(seq).Text()
 		n := s.redirects().Follow(s, router.Place{Server: sl.node, HashSlot: sl.hashSlot}, command.Lookup(command.ArgumentsOf(nil, request)), request)
 		n.Began, sl.hashSlot = sl.startedAt, 0
 		if o.fromNotes == nil {

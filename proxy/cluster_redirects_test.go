@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
+	"ringmain/proxy/note"
 	"ringmain/proxy/redirect"
 	"ringmain/proxy/tracking"
 	"ringmain/proxy/users"
@@ -108,7 +109,7 @@ func TestRedirectedCommandsOnAKeyAreSentOneAtATime(t *testing.T) {
 // A short request is only in its note until another one is redirected.
 func TestRedirectedCommandWaitsForTheRepliesToShortOnesOnItsKey(t *testing.T) {
 	f := newClusterScene(t)
-	f.sends("APPEND k " + strings.Repeat("x", noteSize) + "\r\nAPPEND k y\r\nGET other\r\n")
+	f.sends("APPEND k " + strings.Repeat("x", note.Size) + "\r\nAPPEND k y\r\nGET other\r\n")
 	f.answers(0, moved("k"))
 	f.answers(0, ":1\r\n") // the hash slot has returned to the node
 	f.gets("-CLUSTERDOWN node \"a\" (a) of pool \"main\" has not executed the command, because its keys are moving to another node: try again\r\n:1\r\n")

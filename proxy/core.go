@@ -14,11 +14,11 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
-	"ringmain/internal/metric/hotkeys"
 	"ringmain/proxy/chunks"
 	"ringmain/proxy/flood"
 	"ringmain/proxy/heavy"
 	"ringmain/proxy/hedge"
+	"ringmain/proxy/hot"
 	"ringmain/proxy/local"
 	"ringmain/proxy/memory"
 	"ringmain/proxy/merge"
@@ -31,6 +31,7 @@ import (
 	"ringmain/proxy/replica"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
+	"ringmain/proxy/slowlog"
 	"ringmain/proxy/tenant"
 	"ringmain/proxy/traces"
 	"ringmain/proxy/unlisted"
@@ -115,8 +116,8 @@ type Core struct {
 	families  []*metric.Commands // by commandIndex: the counters for the command's family (see Families)
 	counts    local.Counts       // the counters that INFO shows
 	reset     metric.Clients     // the values of stats at the last CONFIG RESETSTAT
-	slowNotes slowNotes
-	tracing
+	slowLog   slowlog.Loop
+	hotKeys   hot.Loop
 
 	current
 	unused
@@ -127,7 +128,6 @@ type Core struct {
 
 	// The following fields have the state of individual features.
 	schedule
-	keyTraffic
 	logins
 	loopQueries
 	settingsQueries
@@ -165,13 +165,13 @@ type unused struct {
 	rings          ringPool
 	scriptCalls    freeList[scriptCall]
 	quorumRequests quorumkeys.Pool
-	choices        freeList[hotkeys.Choice] // for slot.key
 }
 
 // FreeUnused frees the memory that is kept for reuse. It is called on the loop.
 func (c *Core) FreeUnused() {
 	c.current, c.unused = current{}, unused{}
 	c.chunks.FreeUnused()
+	c.hotKeys.FreeUnused()
 	c.merges.FreeUnused()
 	c.redirects.FreeUnused()
 	c.hedgers.FreeUnused()
@@ -185,7 +185,7 @@ func (c *Core) FreeUnused() {
 func NewCore(loop ioloop.Loop, cfg *Config) *Core {
 	c := &Core{Config: cfg, loop: loop, records: cfg.Local.Records}
 	c.loginLimits = loginLimits(cfg.Limits.Request)
-	c.samples.Use(cfg.Traces)
+	c.slowLog.Use(cfg.Local, cfg.Traces)
 	c.memory = cfg.Memory.Join(loop, &c.chunks, (*memoryOwner)(c))
 	c.merges = merge.NewLoop(&c.chunks, &c.memory, c.addTask)
 	c.floods = flood.NewTurns(&cfg.Peers.floods, loop)

@@ -89,7 +89,7 @@ func (x *explanation) explain() {
 		x.add("refused: %s", s.quorum().OrdinaryKeyError(cmd, x.args))
 		return
 	}
-	if !sentByKey(cmd) {
+	if !locate.SentByKey(cmd) {
 		x.add("executed by %s", strings.ReplaceAll(cmd.ExecutedBy(), "`", ""))
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/dedicated"
+	"ringmain/proxy/note"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
 	"ringmain/router"
@@ -38,13 +39,13 @@ func heavyKey(cmd *command.Command, args [][]byte) []byte {
 // learnHeavy remembers the command of a reply slot if it was heavy: its reply was large, or it kept the server busy for
 // at least slowCommand.
 func (s *Session) learnHeavy(seq uint64, sl *slot) {
-	var a noteArgs
-	s.replies.noteOf(seq).read(&a)
-	cmd := command.Lookup(a.args)
+	var a note.Args
+	s.replies.noteOf(seq).Read(&a)
+	cmd := command.Lookup(a.Args)
 	if cmd == nil || sl.received < hugeReply && !(cmd.Slow && s.delays(sl).Served >= slowCommand) {
 		return
 	}
-	if key := heavyKey(cmd, a.args); len(key) > 0 {
+	if key := heavyKey(cmd, a.Args); len(key) > 0 {
 		s.core.heavy.Learn(s.core.loop.Elapsed(), cmd.ID(), key)
 	}
 }

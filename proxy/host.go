@@ -119,3 +119,6 @@ func (h *host) WatchMemory() { h.core.watch(h.session()) }
 
 // OpenLocalSlot is Session.openLocalSlot.
 func (h *host) OpenLocalSlot() uint64 { return h.session().openLocalSlot() }
+
+// RemoteAddr returns the client's address.
+func (h *host) RemoteAddr() string { return h.conn.RemoteAddr() }

@@ -21,7 +21,7 @@ func (c *Core) Reconfigure(cfg *Config) {
 	regrouped := cfg.QuorumKeysEpoch != c.QuorumKeysEpoch
 	c.Config = cfg
 	c.loginLimits = loginLimits(cfg.Limits.Request)
-	c.samples.Use(cfg.Traces)
+	c.slowLog.Use(cfg.Local, cfg.Traces)
 	c.memory.Publish()
 	c.hedgers.Use(c.loop, c.Hedges, c.Backends)
 	c.watchIdle()

@@ -8,6 +8,7 @@ import (
 	"ringmain/internal/metric"
 	"ringmain/internal/metric/hotkeys"
 	"ringmain/proxy/chunks"
+	"ringmain/proxy/note"
 	"ringmain/proxy/scripts"
 )
 
@@ -43,9 +44,9 @@ type editFunc func(s *Session, reply []byte) []byte
 // replyQueue has the slots of a session's commands, in the order of the commands. Each new slot gets the next higher
 // number. When a reply is sent completely, its slot is removed.
 type replyQueue struct {
-	ring       []slot  // its length is a power of two; nil while no reply is pending
-	notes      *[]note // the beginning of the request of each slot in ring
-	head, tail uint64  // the number of the first slot, and the number that the next new slot will get
+	ring       []slot       // its length is a power of two; nil while no reply is pending
+	notes      *[]note.Note // the beginning of the request of each slot in ring
+	head, tail uint64       // the number of the first slot, and the number that the next new slot will get
 }
 
 func (q *replyQueue) empty() bool         { return q.head == q.tail }
@@ -53,7 +54,7 @@ func (q *replyQueue) len() int            { return int(q.tail - q.head) }
 func (q *replyQueue) at(seq uint64) *slot { return &q.ring[seq&uint64(len(q.ring)-1)] }
 
 // noteOf returns the beginning of the request for slot seq. The pointer is valid until another slot is opened.
-func (q *replyQueue) noteOf(seq uint64) *note { return &(*q.notes)[seq&uint64(len(q.ring)-1)] }
+func (q *replyQueue) noteOf(seq uint64) *note.Note { return &(*q.notes)[seq&uint64(len(q.ring)-1)] }
 
 // openSlot adds a slot for the reply to a request of size bytes, and returns its number.
 func (s *Session) openSlot(size int) uint64 {
@@ -72,8 +73,8 @@ func (s *Session) openSlot(size int) uint64 {
 	}
 	s.pendingRequests += size
 	text := c.requestText()
-	q.noteOf(seq).keep(text)
-	if len(text) >= noteSize && size > 0 { // the note may not have the whole request
+	q.noteOf(seq).Keep(text)
+	if len(text) >= note.Size && size > 0 { // the note may not have the whole request
 		sl.key = s.chooseLongKey()
 	}
 	if c.near != nil {
@@ -119,8 +120,7 @@ func (s *Session) noteFailure(sl *slot, b []byte) {
 		sl.result = metric.ResultError // whatever the text says
 	}
 	if s.core.Traces != nil {
-		s.core.latestError = append(s.core.latestError[:0], errorWord(b)...)
-		s.core.latestErrorSize = len(b)
+		s.core.slowLog.NoteError(errorWord(b), len(b))
 	}
 	if !sl.counted {
 		s.core.countError(b)
@@ -209,10 +209,10 @@ func (s *Session) count(seq uint64, sl *slot) {
 	c := s.core
 	took := c.loop.Elapsed() - sl.startedAt
 	switch {
-	case c.records.ShouldLog(took) && (c.records.ShouldLog(0) || c.slowNotes.admit(c.loop.Elapsed(), took)): // ShouldLog(0): the slow log has every command
-		s.record(s.replies.noteOf(seq), s.outcomeOf(sl, took), true, c.samples.Due())
-	case c.samples.Due():
-		s.record(s.replies.noteOf(seq), s.outcomeOf(sl, took), false, true)
+	case c.records.ShouldLog(took) && (c.records.ShouldLog(0) || c.slowLog.Admit(c.loop.Elapsed(), took)): // ShouldLog(0): the slow log has every command
+		s.record(seq, took, true, c.slowLog.Samples.Due())
+	case c.slowLog.Samples.Due():
+		s.record(seq, took, false, true)
 	}
 	stats := c.families[sl.command]
 	stats.Results[sl.result]++
@@ -225,10 +225,10 @@ func (s *Session) count(seq uint64, sl *slot) {
 			stats.Duration.Observe(took)
 		}
 		if size := sl.requestSize + sl.received; c.hotKeys.Due(size) {
-			s.countKey(seq, sl, size)
+			c.hotKeys.Count(c.loop.Elapsed(), s.replies.noteOf(seq), sl.key, size)
 		}
 		if sl.key != nil {
-			c.choices.put(sl.key, keptChoices)
+			c.hotKeys.Release(sl.key)
 			sl.key = nil
 		}
 	}
@@ -289,7 +289,7 @@ func (s *Session) releaseReplies() {
 // awaits reports whether the client has a pending command that can use this key.
 func (q *replyQueue) awaits(key []byte) bool {
 	for seq := q.head; seq != q.tail; seq++ {
-		if n := q.noteOf(seq); !q.at(seq).done && (n.size == noteSize || bytes.Contains(n.text[:n.size], key)) {
+		if text := q.noteOf(seq).Text(); !q.at(seq).done && (len(text) == note.Size || bytes.Contains(text, key)) {
 			return true
 		}
 	}

@@ -1,11 +1,15 @@
 package proxy
 
-import "math/bits"
+import (
+	"math/bits"
+
+	"ringmain/proxy/note"
+)
 
 // rings are the two arrays of a reply queue, which have the same length.
 type rings struct {
 	slots []slot
-	notes *[]note // a pointer needs less space than a slice, and even idle sessions have a replyQueue
+	notes *[]note.Note // a pointer needs less space than a slice, and even idle sessions have a replyQueue
 }
 
 // ringPool keeps unused arrays for reply queues. A session only has such arrays while it waits for replies.
@@ -23,7 +27,7 @@ const (
 func (p *ringPool) get(n int) rings {
 	class := bits.TrailingZeros(uint(n))
 	if class >= len(p.free) || len(p.free[class]) == 0 {
-		notes := make([]note, n)
+		notes := make([]note.Note, n)
 		return rings{make([]slot, n), &notes}
 	}
 	list := p.free[class]

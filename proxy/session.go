@@ -14,8 +14,10 @@ import (
 	"ringmain/proxy/memory"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/near"
+	"ringmain/proxy/note"
 	"ringmain/proxy/pubsub"
 	"ringmain/proxy/quorumkeys"
+	"ringmain/proxy/slowlog"
 	"ringmain/proxy/tracking"
 	"ringmain/proxy/wait"
 	"ringmain/resp"
@@ -347,13 +349,13 @@ func (s *Session) answerWith(result metric.Result, reply []byte) {
 		s.core.countError(reply)
 	}
 	if s.last != nil && s.core.records.ShouldLog(0) { // the slow log is set to contain every command
-		var n note
-		n.keep(s.core.requestText())
-		o := outcome{failed: result != metric.ResultOK}
-		if o.failed {
-			o.err = errorWord(reply)
+		var n note.Note
+		n.Keep(s.core.requestText())
+		o := slowlog.Outcome{Failed: result != metric.ResultOK}
+		if o.Failed {
+			o.Err = errorWord(reply)
 		}
-		s.record(&n, o, true, false)
+		s.core.slowLog.Record(s.host(), &n, o, true, false)
 	}
 	switch {
 	case s.noReply:

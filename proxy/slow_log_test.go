@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/proxy/note"
 	"ringmain/proxy/traces"
 )
 
@@ -39,7 +40,7 @@ func TestSlowLogShortensArguments(t *testing.T) {
 	many := strings.TrimSpace(strings.Repeat("k ", 40))
 	for request, want := range map[string]string{
 		"GET a\r\n": "GET a",
-		"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$300\r\n" + long + "\r\n": "SET a " + long[:noteSize-len("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$300\r\n")] + "... (199 more bytes)",
+		"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$300\r\n" + long + "\r\n": "SET a " + long[:note.Size-len("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$300\r\n")] + "... (199 more bytes)",
 		"DEL " + many + "\r\n": "DEL " + strings.Repeat("k ", 16) + "... (24 more arguments)",
 		"BLPOP a 0\r\n":        "",
 		"NOSUCH a\r\n":         "",
@@ -115,24 +116,6 @@ func TestSlowLogSaysWhichServerWasSlow(t *testing.T) {
 	}
 }
 
-func TestOnlySomeCommandsAreLoggedIfAllAreSlow(t *testing.T) {
-	n, admitted := slowNotes{}, 0
-	for i := range 100 * maxSlowNotes {
-		if n.admit(time.Second, time.Second+time.Duration(i)) {
-			admitted++
-		}
-	}
-	if admitted != maxSlowNotes {
-		t.Errorf("%d commands are logged, want %d", admitted, maxSlowNotes)
-	}
-	if !n.admit(time.Second, 2*time.Second) {
-		t.Error("a much slower command is not logged")
-	}
-	if !n.admit(time.Second+slowPeriod, time.Second) {
-		t.Error("no command of the next period is logged")
-	}
-}
-
 // traced returns the traces of what the scene's client has done so far.
 func (sc *scene) traced(q *traces.Queue) (all []string) {
 	sc.Helper()
@@ -169,7 +152,7 @@ func TestSlowCommandsAndSamplesAreTraced(t *testing.T) {
 			server.Data([]byte("*-1\r\n"))
 		}
 	}
-	slow := `lpush "` + long[:noteSize-len("*3\r\n$5\r\nLPUSH\r\n$200\r\n")] + `... (94 more bytes)" a WRONGTYPE true 10ms`
+	slow := `lpush "` + long[:note.Size-len("*3\r\n$5\r\nLPUSH\r\n$200\r\n")] + `... (94 more bytes)" a WRONGTYPE true 10ms`
 	for _, test := range []struct {
 		slow   bool
 		sample float64

@@ -43,7 +43,7 @@ func (h *host) AnyPlace() router.Place          { return h.session().anyPlace() 
 func (h *host) InOrder(p router.Place) bool     { return h.session().inOrder(p) }
 
 func (h *host) SampleKey(seq uint64, tx *multi.Transaction) {
-	h.replies.at(seq).key = h.session().chooseQueuedKey(tx)
+	h.replies.at(seq).key = h.core.hotKeys.ChooseQueued(tx)
 }
 
 func (h *host) AppendLocal(dst []byte, tx *multi.Transaction, q *multi.Queued) []byte {

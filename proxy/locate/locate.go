@@ -71,3 +71,13 @@ func (f Finder) Find(keys *Keys, cmd *command.Command, args [][]byte) {
 func (f Finder) SameTag(a, b []byte) bool {
 	return bytes.Equal(f.Snapshot.HashedPart(f.Scope, a), f.Snapshot.HashedPart(f.Scope, b))
 }
+
+// SentByKey reports whether a command is sent to the servers of its keys. All other commands have no keys, or have channels
+// instead, except for WATCH and the commands that Ringmain does not support.
+func SentByKey(cmd *command.Command) bool {
+	switch cmd.Policy {
+	case command.Forward, command.SameServer, command.SumInts, command.MultiGet, command.MultiSet, command.QuorumKeys:
+		return true
+	}
+	return false
+}

@@ -1,11 +1,11 @@
-package proxy
+package slowlog
 
 import "time"
 
-// slowNotes decides which slow commands an event loop adds to the slow log. Adding a command to the slow log is more
+// Limit decides which slow commands an event loop adds to the slow log. Adding a command to the slow log is more
 // work for the loop than executing it. If the servers are overloaded, all commands can be slow, and adding all of them
 // to the slow log would make them even slower.
-type slowNotes struct {
+type Limit struct {
 	began   time.Duration // the value of loop.Elapsed() when the current period began
 	noted   int           // the number of commands that were added in this period
 	slowest time.Duration // how long the slowest of these commands took
@@ -18,10 +18,10 @@ const (
 	maxSlowNotes = 128
 )
 
-// admit reports whether the loop adds a slow command to the slow log. took is how long the command took.
-func (n *slowNotes) admit(now, took time.Duration) bool {
+// Admit reports whether the loop adds a slow command to the slow log. took is how long the command took.
+func (n *Limit) Admit(now, took time.Duration) bool {
 	if now-n.began >= slowPeriod {
-		*n = slowNotes{began: now}
+		*n = Limit{began: now}
 	}
 	if n.noted >= maxSlowNotes && took < n.slowest+n.slowest/4 {
 		return false
