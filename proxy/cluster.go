@@ -3,6 +3,7 @@ package proxy
 import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/cluster"
 	"ringmain/proxy/redirect"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
@@ -16,8 +17,7 @@ type inCluster struct {
 	// their reply slots. When the node that first got a request has answered, the request is removed from fromNotes.
 	// fromNotes is nil if it has no requests.
 	fromNotes map[uint64]*redirect.Command
-	// check is the check of the nodes for which a command for all of them waits, or nil.
-	check *nodeCheck
+	check     cluster.Check
 }
 
 // bytes returns how much memory the copies of pending requests take. o may be nil.
@@ -115,3 +115,12 @@ func (h *host) ExecuteAgain(request []byte) (done, suspended bool, err error) {
 	done = h.session().runCommand(h.last, &h.core.request, n)
 	return done, h.waits.has(forReply), nil
 }
+
+// NodeCheck implements cluster.Session.
+func (h *host) NodeCheck() *cluster.Check { return &h.session().clusterState().check }
+
+// NodeDatabases implements cluster.Session.
+func (h *host) NodeDatabases() cluster.Databases { return h.core.nodeDatabases }
+
+// DatabaseChanged implements cluster.Session.
+func (h *host) DatabaseChanged() { h.session().databaseChanged() }

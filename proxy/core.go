@@ -15,6 +15,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
 	"ringmain/proxy/chunks"
+	"ringmain/proxy/cluster"
 	"ringmain/proxy/flood"
 	"ringmain/proxy/heavy"
 	"ringmain/proxy/hedge"
@@ -146,7 +147,7 @@ type Core struct {
 	replicaTurns  replica.Turns
 	learned       unlisted.Answers
 	redirects     redirect.Loop
-	nodeDatabases map[int32]int // by server: the highest one that the node has accepted in SELECT
+	nodeDatabases cluster.Databases
 }
 
 // current has buffers for the command that is being executed. The next command overwrites them.
@@ -189,7 +190,7 @@ func NewCore(loop ioloop.Loop, cfg *Config) *Core {
 	c.memory = cfg.Memory.Join(loop, &c.chunks, (*memoryOwner)(c))
 	c.merges = merge.NewLoop(&c.chunks, &c.memory, c.addTask)
 	c.floods = flood.NewTurns(&cfg.Peers.floods, loop)
-	c.redirects, c.nodeDatabases = redirect.NewLoop(loop, &c.Servers, &c.memory), map[int32]int{}
+	c.redirects, c.nodeDatabases = redirect.NewLoop(loop, &c.Servers, &c.memory), cluster.Databases{}
 	c.scripts.Shared = &cfg.Peers.scripts
 	c.Servers.Open(loop, &servers.Options{
 		Snapshot: cfg.Snapshot, Backends: cfg.Backends, Readers: cfg.Readers, Unserved: cfg.Unserved, Preconnect: cfg.Preconnect,

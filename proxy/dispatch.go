@@ -6,6 +6,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
+	"ringmain/proxy/cluster"
 	"ringmain/proxy/local"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/session"
@@ -142,7 +143,7 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 		return s.runAllLoops(cmd, r.Args)
 	case command.PoolScan:
 		if snapshot := s.core.Servers.Snapshot(); snapshot.IsCluster(snapshot.AllPlaces(s.scope).First) {
-			return s.scanNodes(cmd, r, size)
+			return cluster.Scan(s.host(), cmd, r, size)
 		}
 		return wholepool.Scan(s.host(), cmd, r, size)
 	case command.PoolInfo:
@@ -156,7 +157,7 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 	case command.PoolPubSub:
 		return s.pubsubCommand(cmd, r, size)
 	case command.PoolSum, command.PoolArrays, command.PoolOK, command.PoolSame, command.PoolRandom:
-		if ok, done := s.knowsAllNodes(); !ok {
+		if ok, done := cluster.KnowsAllNodes(s.host()); !ok {
 			return done
 		}
 		return wholepool.Execute(s.host(), cmd, r, size)

@@ -5,6 +5,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
+	"ringmain/proxy/chunks"
 	"ringmain/proxy/dedicated"
 	"ringmain/proxy/local"
 	"ringmain/proxy/redirect"
@@ -122,3 +123,6 @@ func (h *host) OpenLocalSlot() uint64 { return h.session().openLocalSlot() }
 
 // RemoteAddr returns the client's address.
 func (h *host) RemoteAddr() string { return h.conn.RemoteAddr() }
+
+// Chunks returns the loop's memory for replies.
+func (h *host) Chunks() *chunks.Pool { return &h.core.chunks }

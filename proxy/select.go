@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"ringmain/internal/backend"
+	"ringmain/proxy/cluster"
 	"ringmain/proxy/local"
 	"ringmain/resp"
 	"ringmain/router"
@@ -39,7 +40,7 @@ func (s *Session) selectDatabase(args [][]byte) (done bool) {
 		s.fail(resp.TextDatabase)
 		return true
 	}
-	if n != 0 && s.trySelect(n) {
+	if n != 0 && cluster.TrySelect(s.host(), n) {
 		return true
 	}
 	s.client.Database = n

@@ -1,4 +1,4 @@
-package proxy
+package cluster
 
 import (
 	"bytes"
@@ -13,10 +13,13 @@ import (
 // The setting databases does not apply to a Redis Cluster: it has one database, or as many as cluster-databases says, and
 // CONFIG may be forbidden. So Ringmain tries SELECT on a node.
 
+// Databases has the highest database that each node has accepted in SELECT, by server. All sessions of a loop share it.
+type Databases map[int32]int
+
 // selectTrial tries a client's SELECT on one node of each cluster. It implements backend.Receiver, with the indexes in
 // nodes as sequence numbers, and backend.Holder.
 type selectTrial struct {
-	s        *Session
+	s        Session
 	seq      uint64 // the slot of the reply to SELECT
 	database int
 	nodes    []triedNode
@@ -33,36 +36,36 @@ type triedNode struct {
 
 // nodesToTry returns a usable node of each cluster that the client can reach. The result is empty if the database is
 // known to exist in one of them, or if the client can also reach other servers, where the database is of use.
-func (s *Session) nodesToTry(database int) (nodes []triedNode) {
-	c, snapshot := s.core, s.core.Servers.Snapshot()
+func nodesToTry(s Session, database int) (nodes []triedNode) {
+	snapshot := s.Servers().Snapshot()
 	for i := range int32(len(snapshot.Servers)) {
-		if !snapshot.MayHaveKeys(s.scope, i) {
+		if !snapshot.MayHaveKeys(s.Scope(), i) {
 			continue
 		}
-		if !snapshot.IsCluster(i) && !c.Backends[i].Facts.Cluster() || c.nodeDatabases[i] >= database {
+		if !snapshot.IsCluster(i) && !s.Options(i).Facts.Cluster() || s.NodeDatabases()[i] >= database {
 			return nil
 		}
-		samePool := func(n triedNode) bool { return c.Backends[n.server].Pool == c.Backends[i].Pool }
-		if !slices.ContainsFunc(nodes, samePool) && c.Servers.Server(i).Conn(2, 0).Refusal() == nil {
+		samePool := func(n triedNode) bool { return s.Options(n.server).Pool == s.Options(i).Pool }
+		if !slices.ContainsFunc(nodes, samePool) && s.Servers().Server(i).Conn(2, 0).Refusal() == nil {
 			nodes = append(nodes, triedNode{server: i})
 		}
 	}
 	return nodes
 }
 
-// trySelect executes SELECT if nodes have to be asked first, and reports whether this is so. No reply may be pending.
+// TrySelect executes SELECT if nodes have to be asked first, and reports whether this is so. No reply may be pending.
 // SELECT fails if a node refuses it and none accepts it. In clusters that lack the database, each command fails instead.
-func (s *Session) trySelect(database int) (handled bool) {
-	nodes := s.nodesToTry(database)
+func TrySelect(s Session, database int) (handled bool) {
+	nodes := nodesToTry(s, database)
 	if len(nodes) == 0 {
 		return false
 	}
-	t := &selectTrial{s: s, seq: s.openSlot(0), database: database, nodes: nodes, pending: len(nodes)}
-	s.suspend()
+	t := &selectTrial{s: s, seq: s.OpenSlot(0), database: database, nodes: nodes, pending: len(nodes)}
+	s.Suspend()
 	request := resp.AppendCommand(nil, "SELECT", strconv.Itoa(database))
 	for i := range nodes {
 		n := &nodes[i]
-		if n.conn = s.core.Servers.Server(n.server).Dedicated(2, 0, t); n.conn == nil {
+		if n.conn = s.Servers().Server(n.server).Dedicated(2, 0, t); n.conn == nil {
 			t.answered()
 			continue
 		}
@@ -88,8 +91,8 @@ func (t *selectTrial) Reply(i uint64, b []byte, last bool) {
 	} else {
 		n.conn.Close() // it is in another database now
 	}
-	if bytes.Equal(n.reply, replyOK) {
-		t.accepted, t.s.core.nodeDatabases[n.server] = true, t.database
+	if bytes.Equal(n.reply, session.ReplyOK) {
+		t.accepted, t.s.NodeDatabases()[n.server] = true, t.database
 	}
 	t.answered()
 }
@@ -109,14 +112,14 @@ func (*selectTrial) Lost(*backend.Dedicated) {}
 // answered is called once for each node. After the last one, it answers the client.
 func (t *selectTrial) answered() {
 	s := t.s
-	if t.pending--; t.pending > 0 || s.gone {
+	if t.pending--; t.pending > 0 || s.Gone() {
 		return
 	}
 	if !t.accepted && t.refusal != nil {
 		s.Reply(t.seq, t.refusal, true)
 		return
 	}
-	s.client.Database = t.database
-	s.databaseChanged()
-	s.Reply(t.seq, replyOK, true)
+	s.Client().Database = t.database
+	s.DatabaseChanged()
+	s.Reply(t.seq, session.ReplyOK, true)
 }
