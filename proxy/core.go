@@ -14,6 +14,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
+	"ringmain/proxy/channels"
 	"ringmain/proxy/chunks"
 	"ringmain/proxy/cluster"
 	"ringmain/proxy/flood"
@@ -132,7 +133,6 @@ type Core struct {
 	logins
 	loopQueries
 	settingsQueries
-	subscriptions
 	nearCaching
 	guarding
 	merges        merge.Loop
@@ -146,6 +146,7 @@ type Core struct {
 	hedgers       hedge.Pools
 	replicaTurns  replica.Turns
 	learned       unlisted.Answers
+	channels      channels.Loop
 	redirects     redirect.Loop
 	nodeDatabases cluster.Databases
 }
@@ -191,6 +192,7 @@ func NewCore(loop ioloop.Loop, cfg *Config) *Core {
 	c.merges = merge.NewLoop(&c.chunks, &c.memory, c.addTask)
 	c.floods = flood.NewTurns(&cfg.Peers.floods, loop)
 	c.redirects, c.nodeDatabases = redirect.NewLoop(loop, &c.Servers, &c.memory), cluster.Databases{}
+	c.channels = channels.NewLoop((*channelsOwner)(c), loop, &c.Servers)
 	c.scripts.Shared = &cfg.Peers.scripts
 	c.Servers.Open(loop, &servers.Options{
 		Snapshot: cfg.Snapshot, Backends: cfg.Backends, Readers: cfg.Readers, Unserved: cfg.Unserved, Preconnect: cfg.Preconnect,

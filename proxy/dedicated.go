@@ -2,9 +2,11 @@ package proxy
 
 import (
 	"ringmain/internal/backend"
+	"ringmain/proxy/channels"
 	"ringmain/proxy/dedicated"
 	"ringmain/proxy/heavy"
 	"ringmain/proxy/multi"
+	"ringmain/proxy/tracking"
 	"ringmain/router"
 )
 
@@ -34,7 +36,7 @@ func (s *Session) resetState() {
 	multi.End(s.host())
 	s.stopTracking()
 	s.endMonitor()
-	s.resetSubscriptions()
+	channels.Reset(s.host())
 }
 
 // releaseServerState releases everything that the session uses on servers: dedicated connections,
@@ -46,7 +48,7 @@ func (s *Session) releaseServerState() {
 	}
 	s.conns.Close()
 	multi.End(s.host())
-	s.dropSubscriptions()
+	channels.Drop(s.host())
 	s.quorumRequests.Cancel()
 }
 
@@ -55,7 +57,7 @@ func (h *host) Pushed(_ *backend.Dedicated, b []byte) {
 	if h.tenant != nil {
 		b = h.tenant.Invalidation(b)
 	}
-	if b = withoutReserved(b); len(b) > 0 {
+	if b = tracking.WithoutReserved(b); len(b) > 0 {
 		h.session().push(b)
 	}
 }

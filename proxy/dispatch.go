@@ -6,6 +6,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
+	"ringmain/proxy/channels"
 	"ringmain/proxy/cluster"
 	"ringmain/proxy/local"
 	"ringmain/proxy/multi"
@@ -77,8 +78,11 @@ func (s *Session) dispatch(r *resp.Request, size int) (done bool) {
 // in a transaction, dispatchSpecial executes all its commands (see mode.fastPath).
 func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size int) (done bool) {
 	s.currentEdit, s.guarded = nil, false
-	if s.inSubscribeMode() && s.refusedInSubscribeMode(cmd) {
-		return true
+	if s.client.Subscribed {
+		if text := channels.Refusal(&s.client, cmd); text != "" {
+			multi.Refuse(s.host(), cmd, text)
+			return true
+		}
 	}
 	intercepted := s.core.Peers.intercepting.Load() != 0
 	if intercepted {
@@ -151,11 +155,11 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 	case command.ScriptLoad, command.ScriptExists, command.ScriptFlush, command.ScriptKill:
 		return s.scriptEverywhere(cmd, r, size)
 	case command.Subscribe:
-		return s.subscribe(cmd, r)
+		return channels.Subscribe(s.host(), cmd, r)
 	case command.Publish:
 		return s.publish(cmd, r, size)
 	case command.PoolPubSub:
-		return s.pubsubCommand(cmd, r, size)
+		return channels.Count(s.host(), cmd, r, size)
 	case command.PoolSum, command.PoolArrays, command.PoolOK, command.PoolSame, command.PoolRandom:
 		if ok, done := cluster.KnowsAllNodes(s.host()); !ok {
 			return done

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ringmain/internal/ioloop"
+	"ringmain/proxy/channels"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -183,7 +184,7 @@ func TestDisconnectEndsSubscriptions(t *testing.T) {
 	sc.handlers[0].Data([]byte(message("*", "c", "1")))
 	sc.confirms(1, "unsubscribe", "c")
 	sc.gets("")
-	if sc.core.Peers.subscriptionCounts.Bytes() != 0 || sc.core.subscriptionBytes() != 0 {
+	if sc.core.Peers.subscriptionCounts.Bytes() != 0 || sc.core.channels.Bytes() != 0 {
 		t.Error("the subscription still exists")
 	}
 }
@@ -206,7 +207,7 @@ func TestDisconnectEndsUnconfirmedSubscription(t *testing.T) {
 
 func TestSubscriptionsAreLimitedByMemory(t *testing.T) {
 	sc := newSubscribeScene(t)
-	sc.core.Memory.SetLimit(subscriptionShare * subscriptionShare * 300) // a client may have one subscription, of 257 bytes
+	sc.core.Memory.SetLimit(channels.MemoryShare * channels.MemoryShare * 300) // a client may have one subscription, of 257 bytes
 	sc.subscribes()
 	sc.sends("SUBSCRIBE d\r\n")
 	sc.gets("-ERR too many subscriptions for the proxy's memory (limits.memory)\r\n")

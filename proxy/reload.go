@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/channels"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/wait"
 	"ringmain/router"
@@ -38,7 +39,7 @@ func (c *Core) makeRoom(a *servers.Addition) {
 func (c *Core) ReplacePool(a *servers.Addition, former []int32, reason string) {
 	c.makeRoom(a)
 	c.Servers.ReplacePool(c.loop, a, former, reason)
-	c.subscriptions.leave(former)
+	c.channels.Leave(former)
 	move := wait.NewMove(&c.Servers, a, former)
 	for _, s := range c.sessions {
 		move.Apply(&s.written)
@@ -51,25 +52,19 @@ func (c *Core) ReplacePool(a *servers.Addition, former []int32, reason string) {
 // reply.
 func (c *Core) moveSubscriptions() {
 	for _, s := range slices.Clone(c.sessions) {
-		if s.subscriber == nil {
-			continue
-		}
-		places := s.channelPlaces()
 		switch {
-		case s.subscriber.In(c.groups[places.First]):
+		case !channels.MustMove(s.host()):
 		case s.waits.has(forReply) && s.last != nil && s.last.Policy == command.Subscribe:
 			s.drain()
-		case s.subscriber.Subscribed():
-			s.subscriber = s.subscriber.MoveTo(c.subscriptionGroup(places))
 		default:
-			s.subscriber = nil
+			channels.Move(s.host())
 		}
 	}
 }
 
 // RemovePool removes a pool that neither routes nor listeners use. See servers.Set.RemovePool.
 func (c *Core) RemovePool(pool router.Scope, numbers []int32, reason string) {
-	c.subscriptions.leave(numbers)
+	c.channels.Leave(numbers)
 	c.Servers.RemovePool(pool, numbers, reason)
 	c.retireNumbers(numbers)
 }
@@ -78,20 +73,10 @@ func (c *Core) RemovePool(pool router.Scope, numbers []int32, reason string) {
 type serverChanges Core
 
 // Replaced implements servers.Observer.
-func (c *serverChanges) Replaced(server int32, name string) {
-	for _, sub := range c.subscribers {
-		if sub.index == server {
-			sub.server.Rename(name)
-		}
-	}
-}
+func (c *serverChanges) Replaced(server int32, name string) { c.channels.Rename(server, name) }
 
 // Listed implements servers.Observer.
-func (c *serverChanges) Listed(pool router.PoolPlaces) {
-	if g := c.groups[pool.First]; g != nil {
-		(*Core)(c).addSubscribers(g, pool)
-	}
-}
+func (c *serverChanges) Listed(pool router.PoolPlaces) { c.channels.Listed(pool) }
 
 // Moved implements servers.Observer. It makes the values in the near cache invalid. Clients that use CLIENT TRACKING in
 // BCAST mode get connections to the new places. Clients that have selected a database are disconnected if this is no longer
@@ -116,8 +101,6 @@ func (c *serverChanges) Moved() {
 
 // HashSlotMoved implements servers.Observer.
 func (c *serverChanges) HashSlotMoved(first int32, hashSlot int) {
-	if g := c.groups[first]; g != nil {
-		g.Moved(hashSlot)
-	}
+	c.channels.HashSlotMoved(first, hashSlot)
 	(*Core)(c).hashSlotMoved()
 }

@@ -1,4 +1,4 @@
-package proxy
+package channels
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/fanout"
+	"ringmain/proxy/locate"
 	"ringmain/proxy/pubsub"
 	"ringmain/proxy/session"
 	"ringmain/proxy/wholepool"
@@ -22,24 +23,24 @@ var (
 	shardNumsubID   = command.ByName([]byte("pubsub|shardnumsub")).ID()
 )
 
-// pubsubCommand executes the subcommands of PUBSUB that list or count subscriptions.
-func (s *Session) pubsubCommand(cmd *command.Command, r *resp.Request, size int) (done bool) {
-	pool, places := s.subscriptionPlaces(cmd)
+// Count executes the subcommands of PUBSUB that list or count subscriptions.
+func Count(s Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
+	pool, places := subscriptionPlaces(s, cmd)
 	place := func(i int) router.Place { return places[i] }
 	switch {
 	case len(places) == 0:
-		wholepool.FailNoServers(s.host(), pool)
+		wholepool.FailNoServers(s, pool)
 		return true
-	case !session.AdmitsAll(s.host(), len(places), place, size):
+	case !session.AdmitsAll(s, len(places), place, size):
 		return false
-	case session.FailIfDown(s.host(), len(places), place):
+	case session.FailIfDown(s, len(places), place):
 		return true
 	case cmd.ID() == numsubID || cmd.ID() == shardNumsubID:
-		s.countSubscribers(cmd, r.Args[2:], size)
+		countSubscribers(s, cmd, r.Args[2:], size)
 		return true
 	}
-	m := wholepool.NewParts(s.host(), s.openSlot(size), cmd, pool, len(places), place)
-	m.Complete = func(how *fanout.Command) { s.core.describeSubscriptions(how, pool.First) }
+	m := wholepool.NewParts(s, s.OpenSlot(size), cmd, pool, len(places), place)
+	m.Complete = func(how *fanout.Command) { s.Channels().describeSubscriptions(how, pool.First) }
 	m.Send(func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, r.Args...) })
 	return true
 }
@@ -47,36 +48,36 @@ func (s *Session) pubsubCommand(cmd *command.Command, r *resp.Request, size int)
 // subscriptionPlaces returns the places that are asked for a PUBSUB command. Each server knows the subscriptions of all
 // proxies, so those that are down are left out, unless all are down. In a Redis Cluster, only one node knows a shard
 // channel, so none is left out.
-func (s *Session) subscriptionPlaces(cmd *command.Command) (pool router.PoolPlaces, places []router.Place) {
-	pool = s.core.Servers.Snapshot().UsedPlaces(s.listenerScope, true)
+func subscriptionPlaces(s Session, cmd *command.Command) (pool router.PoolPlaces, places []router.Place) {
+	pool = s.Servers().Snapshot().UsedPlaces(s.ListenerScope(), true)
 	for i := range pool.Count {
 		places = append(places, pool.Place(i))
 	}
-	up := slices.DeleteFunc(slices.Clone(places), func(p router.Place) bool { return s.connTo(p).Refusal() != nil })
-	if len(up) == 0 || s.needsAllNodes(cmd, pool.First) {
+	up := slices.DeleteFunc(slices.Clone(places), func(p router.Place) bool { return s.ConnTo(p).Refusal() != nil })
+	if len(up) == 0 || needsAllNodes(s, cmd, pool.First) {
 		return pool, places
 	}
 	return pool, up
 }
 
-func (s *Session) needsAllNodes(cmd *command.Command, pool int32) bool {
-	return (cmd.ID() == shardNumsubID || cmd.ID() == shardChannelsID) && s.core.Servers.Snapshot().IsCluster(pool)
+func needsAllNodes(s Session, cmd *command.Command, pool int32) bool {
+	return (cmd.ID() == shardNumsubID || cmd.ID() == shardChannelsID) && s.Servers().Snapshot().IsCluster(pool)
 }
 
 // describeSubscriptions tells the merge of a PUBSUB command which subscriptions are Ringmain's own. first is the index of
 // the pool's first server.
-func (c *Core) describeSubscriptions(w *fanout.Command, first int32) {
+func (l *Loop) describeSubscriptions(w *fanout.Command, first int32) {
 	if w.Kind == fanout.Patterns {
-		w.ClientPatterns, w.OwnPatterns = c.Peers.subscriptionCounts.Patterns(first)
+		w.ClientPatterns, w.OwnPatterns = l.owner.Counts().Patterns(first)
 		return
 	}
-	w.OwnsKey = func(_ int, channel []byte) bool { return !isReserved(channel) }
+	w.OwnsKey = func(_ int, channel []byte) bool { return !locate.IsReserved(channel) }
 }
 
 // subscriberCount is a pending PUBSUB NUMSUB or SHARDNUMSUB. It takes one pubsub.Census after another until all channels
 // are counted. It implements backend.Receiver; the sequence number is the index in replies.
 type subscriberCount struct {
-	s     *Session
+	s     Session
 	cmd   *command.Command
 	seq   uint64
 	names [][]byte // those that are not in out yet
@@ -91,14 +92,14 @@ type subscriberCount struct {
 }
 
 // countSubscribers executes PUBSUB NUMSUB and SHARDNUMSUB. It copies names.
-func (s *Session) countSubscribers(cmd *command.Command, names [][]byte, size int) {
-	c := &subscriberCount{s: s, cmd: cmd, seq: s.openSlot(size), size: size, out: redcon.AppendArray(nil, 2*len(names))}
+func countSubscribers(s Session, cmd *command.Command, names [][]byte, size int) {
+	c := &subscriberCount{s: s, cmd: cmd, seq: s.OpenSlot(size), size: size, out: redcon.AppendArray(nil, 2*len(names))}
 	for _, name := range names {
 		c.names = append(c.names, bytes.Clone(name))
 	}
-	s.redirects().CountCopy(2 * size)
+	s.Redirects().CountCopy(2 * size)
 	if c.next(); c.pending > 0 {
-		s.suspend() // so that a client has only one census at a time
+		s.Suspend() // so that a client has only one census at a time
 	}
 }
 
@@ -108,7 +109,7 @@ func (c *subscriberCount) batch() [][]byte { return c.names[:min(len(c.names), p
 // next sends the next census, or the reply.
 func (c *subscriberCount) next() {
 	s := c.s
-	if len(c.names) == 0 || s.gone {
+	if len(c.names) == 0 || s.Gone() {
 		c.finish(c.out)
 		return
 	}
@@ -116,13 +117,13 @@ func (c *subscriberCount) next() {
 	if c.cmd.ID() == shardNumsubID {
 		kind = pubsub.Shard
 	}
-	pool, places := s.subscriptionPlaces(c.cmd)
+	pool, places := subscriptionPlaces(s, c.cmd)
 	c.pool, c.census, c.failure = pool.First, pubsub.NewCensus(kind, c.batch()), nil
 	requests := c.census.Requests()
 	c.replies, c.pending = make([][]byte, len(places)), 1+len(places)*len(requests)
 	for i, p := range places {
 		for _, request := range requests {
-			s.connTo(p).Send(c, uint64(i), request, false, false)
+			s.ConnTo(p).Send(c, uint64(i), request, false, false)
 		}
 	}
 	c.answered()
@@ -163,7 +164,7 @@ func (c *subscriberCount) answered() {
 			counted++
 		}
 	}
-	if counted == 0 || counted < len(c.replies) && c.s.needsAllNodes(c.cmd, c.pool) {
+	if counted == 0 || counted < len(c.replies) && needsAllNodes(c.s, c.cmd, c.pool) {
 		if c.failure == nil {
 			c.failure = redcon.AppendError(nil, errNoCount)
 		}
@@ -172,13 +173,13 @@ func (c *subscriberCount) answered() {
 	}
 	for i, name := range c.batch() {
 		c.out = redcon.AppendBulk(c.out, name)
-		c.out = redcon.AppendInt(c.out, c.census.Subscribers(i, &c.s.core.Peers.subscriptionCounts, c.pool))
+		c.out = redcon.AppendInt(c.out, c.census.Subscribers(i, c.s.Channels().owner.Counts(), c.pool))
 	}
 	c.names = c.names[len(c.batch()):]
 	c.next()
 }
 
 func (c *subscriberCount) finish(reply []byte) {
-	c.s.redirects().CountCopy(-2 * c.size)
+	c.s.Redirects().CountCopy(-2 * c.size)
 	c.s.Reply(c.seq, reply, true)
 }

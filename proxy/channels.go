@@ -1,0 +1,72 @@
+package proxy
+
+import (
+	"log/slog"
+
+	"ringmain/internal/command"
+	"ringmain/internal/metric"
+	"ringmain/proxy/channels"
+	"ringmain/proxy/locate"
+	"ringmain/proxy/multi"
+	"ringmain/proxy/pubsub"
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+// publish executes PUBLISH and SPUBLISH.
+func (s *Session) publish(cmd *command.Command, r *resp.Request, size int) (done bool) {
+	channel := r.Args[1]
+	if isReserved(channel) {
+		s.fail(locate.ErrReservedChannel)
+		return true
+	}
+	place, edit := channels.PlaceFor(s.host(), cmd, channel)
+	s.currentEdit = unbound(edit)
+	return s.sendWhole(place, cmd, r, size)
+}
+
+// Message implements multi.QueueSession.
+func (h *host) Message(cmd *command.Command, channel []byte) multi.Message {
+	return channels.NewQueued(h, cmd, channel)
+}
+
+// Receive implements pubsub.Receiver.
+func (h *host) Receive(m *pubsub.Message) {
+	s := h.session()
+	if s.gone || s.closing {
+		return
+	}
+	b := m.Encoded(s.client.Protocol)
+	if s.tenant != nil {
+		b = channels.AppendMessage(s.scratch(), s.tenant, s.client.Protocol, m)
+		s.core.keepScratch(b)
+	}
+	if !s.core.memory.HasRoom(len(b)) {
+		s.cut(metric.CutMemory, "a message arrived for it while memory was short (limits.memory)")
+		return
+	}
+	s.push(b)
+	s.core.memory.Grew(len(b))
+}
+
+// The other methods of channels.Session.
+
+func (h *host) Channels() *channels.Loop            { return &h.core.channels }
+func (h *host) ListenerScope() router.Scope         { return h.listenerScope }
+func (h *host) Subscriber() *pubsub.Client          { return h.subscriber }
+func (h *host) SetSubscriber(c *pubsub.Client)      { h.subscriber = c }
+func (h *host) SetNoReply(seq uint64, noReply bool) { h.replies.at(seq).noReply = noReply }
+func (h *host) SetAnnouncing(announcing bool)       { h.announcing = announcing }
+
+func (h *host) OpenConfirmationSlot() (seq uint64, noReply bool) {
+	noReply, h.noReply = h.noReply, false
+	return h.OpenLocalSlot(), noReply
+}
+
+// channelsOwner implements channels.Owner.
+type channelsOwner Core
+
+func (c *channelsOwner) Logger() *slog.Logger   { return c.Log }
+func (c *channelsOwner) Counts() *pubsub.Counts { return &c.Peers.subscriptionCounts }
+func (c *channelsOwner) RequestLimit() int      { return c.Limits.Request.Request }
+func (c *channelsOwner) MemoryLimit() int       { return c.Memory.Limit() }
