@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/command"
 	"ringmain/internal/metric"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/session"
@@ -100,7 +101,7 @@ func TestErrorsOfScriptsDoNotCountAsOutages(t *testing.T) {
 	sc.sends("EVAL script 1 k\r\nEVAL script 1 k\r\nEVAL script 1 k\r\n")
 	sc.server("-CLUSTERDOWN own\r\n-UNCERTAIN own\r\n")
 	sc.losesServer()
-	got := sc.core.families[evalID].Results
+	got := sc.core.families[command.ByName([]byte("eval")).ID()].Results
 	if got[metric.ResultError] != 2 || got[metric.ResultClusterDown] != 0 || got[metric.ResultUncertain] != 1 {
 		t.Errorf("the results are %v", got)
 	}

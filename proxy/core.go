@@ -18,6 +18,7 @@ import (
 	"ringmain/proxy/chunks"
 	"ringmain/proxy/cluster"
 	"ringmain/proxy/flood"
+	"ringmain/proxy/guards"
 	"ringmain/proxy/heavy"
 	"ringmain/proxy/hedge"
 	"ringmain/proxy/hot"
@@ -134,7 +135,6 @@ type Core struct {
 	loopQueries
 	settingsQueries
 	nearCaching
-	guarding
 	merges        merge.Loop
 	mixedCounter  mixed.Counter
 	floods        flood.Turns
@@ -147,6 +147,8 @@ type Core struct {
 	replicaTurns  replica.Turns
 	learned       unlisted.Answers
 	channels      channels.Loop
+	guards        guards.Planner
+	surveys       map[mixed.Source]*libraries // when the library of a function is examined again, see surveyFunction
 	redirects     redirect.Loop
 	nodeDatabases cluster.Databases
 }
@@ -193,6 +195,7 @@ func NewCore(loop ioloop.Loop, cfg *Config) *Core {
 	c.floods = flood.NewTurns(&cfg.Peers.floods, loop)
 	c.redirects, c.nodeDatabases = redirect.NewLoop(loop, &c.Servers, &c.memory), cluster.Databases{}
 	c.channels = channels.NewLoop((*channelsOwner)(c), loop, &c.Servers)
+	c.guards = guards.NewPlanner(&c.scripts)
 	c.scripts.Shared = &cfg.Peers.scripts
 	c.Servers.Open(loop, &servers.Options{
 		Snapshot: cfg.Snapshot, Backends: cfg.Backends, Readers: cfg.Readers, Unserved: cfg.Unserved, Preconnect: cfg.Preconnect,

@@ -10,6 +10,7 @@ import (
 	"ringmain/proxy/cluster"
 	"ringmain/proxy/local"
 	"ringmain/proxy/multi"
+	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/proxy/wait"
 	"ringmain/proxy/wholepool"
@@ -97,7 +98,7 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 		}
 		size += grown
 	}
-	if !s.settingsReady(cmd, r.Args) || callsFunction(cmd) && !s.librariesReady(cmd, r.Args) {
+	if !s.settingsReady(cmd, r.Args) || scripts.IsFunction(cmd) && !s.librariesReady(cmd, r.Args) {
 		return false
 	}
 	if s.tx.Queues(cmd) {
@@ -153,7 +154,7 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 	case command.PoolInfo:
 		return s.info(cmd, r, size)
 	case command.ScriptLoad, command.ScriptExists, command.ScriptFlush, command.ScriptKill:
-		return s.scriptEverywhere(cmd, r, size)
+		return wholepool.Script(s.host(), cmd, r, size)
 	case command.Subscribe:
 		return channels.Subscribe(s.host(), cmd, r)
 	case command.Publish:

@@ -7,6 +7,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
+	"ringmain/proxy/guards"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/mixed"
 	"ringmain/proxy/scripts"
@@ -88,7 +89,7 @@ func (s *Session) librariesReady(cmd *command.Command, args [][]byte) bool {
 	if !keys.Found {
 		keys.Place = s.anyPlace()
 	}
-	if pool, rule := s.ruleFor(&keys); !rule.Refuse {
+	if pool, rule := s.core.guards.RuleFor(s.host(), &keys); !rule.Refuse {
 		c.surveyFunction(keys.Place.Server, pool, args[1], rule.Keyless)
 		return true
 	}
@@ -109,24 +110,24 @@ func (s *Session) librariesReady(cmd *command.Command, args [][]byte) bool {
 }
 
 // planFunction is planScript for an FCALL. If a server would refuse the FCALL, the plan has the same error.
-func (s *Session) planFunction(plan *scriptPlan, keys *locate.Keys, cmd *command.Command) {
+func (s *Session) planFunction(plan *guards.Plan, keys *locate.Keys, cmd *command.Command) {
 	l := s.libraries
 	if l == nil {
 		return
 	}
-	f, readOnly := &l.function, cmd.ID() == fcallROID
+	f, readOnly := &l.function, scripts.ReadOnlyFunction(cmd)
 	switch {
 	case l.failure != nil:
-		plan.failure = l.failure
+		plan.Failure = l.failure
 	case readOnly && !f.ReadOnly(), s.core.scripts.Library(f).Proven(!keys.Found): // the server refuses the former
 	default:
-		_, rule := s.ruleFor(keys)
+		_, rule := s.core.guards.RuleFor(s.host(), keys)
 		guarded, name := s.core.scripts.GuardedFunction(f, rule), bytes.Clone(f.Name)
-		plan.writesUndeclared = !rule.Keyless && !f.ReadOnly() && s.core.scripts.Library(f).MayWrite()
-		if plan.name, plan.argument = "EVAL", guarded.Body; readOnly {
-			plan.name = "EVAL_RO"
+		plan.WritesUndeclared = !rule.Keyless && !f.ReadOnly() && s.core.scripts.Library(f).MayWrite()
+		if plan.Name, plan.Argument = "EVAL", guarded.Body; readOnly {
+			plan.Name = "EVAL_RO"
 		}
-		s.guarded, s.currentEdit = true, func(_ *Session, reply []byte) []byte { return scripts.RenameFunction(reply, guarded, name) }
+		plan.Edit = func(reply []byte) []byte { return scripts.RenameFunction(reply, guarded, name) }
 	}
 }
 
@@ -154,7 +155,7 @@ func (c *Core) surveyFunction(server int32, pool string, name []byte, keyless bo
 		case l.failure != nil && !bytes.HasPrefix(l.failure, []byte("-NOPERM ")):
 			l.expires = c.loop.Elapsed() + surveyRetry
 		case l.failure == nil && c.scripts.Library(&l.function).Proven(keyless):
-		case c.Peers.unchecked.Add(source, whyFunction):
+		case c.Peers.unchecked.Add(source, guards.WhyFunction):
 			c.Log.Warn("a function may use keys that it does not declare: set strict_keys to check them", "pool", pool, "function", source.Name)
 		}
 		l.function, l.failure = scripts.Function{}, nil

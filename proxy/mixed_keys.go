@@ -1,6 +1,9 @@
 package proxy
 
-import "ringmain/proxy/mixed"
+import (
+	"ringmain/proxy/guards"
+	"ringmain/proxy/mixed"
+)
 
 // checker returns what checks the client's keys for the current command.
 func (s *Session) checker() mixed.Checker {
@@ -11,7 +14,7 @@ func (s *Session) checker() mixed.Checker {
 // functions for which this is not known. Any goroutine may call MixedKeys.
 func (p *Peers) MixedKeys() (found, unchecked []mixed.Finding) {
 	for _, f := range p.unchecked.Findings() {
-		if f.Detail == whyUnseen && p.scripts.Has(f.Name) {
+		if f.Detail == guards.WhyUnseen && p.scripts.Has(f.Name) {
 			p.unchecked.Remove(f.Kind, f.Name)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/blocking"
 	"ringmain/proxy/locate"
+	"ringmain/proxy/scripts"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -145,7 +146,7 @@ func (s *Session) sendTogether(keys *locate.Keys, cmd *command.Command, r *resp.
 		place = s.chooseReplica(cmd, place, keysOf(cmd, r.Args))
 	}
 	switch {
-	case (callsScript(cmd) || callsFunction(cmd)) && !keys.Invalid:
+	case scripts.Runs(cmd.ID()) && !keys.Invalid:
 		return s.callScript(place, keys, cmd, r, size)
 	case !keys.Found && s.core.Servers.Snapshot().IsCluster(place.Server): // follow redirects, because the node may find keys that Ringmain has not found
 		return s.sendToNode(place, s, cmd, r, size)

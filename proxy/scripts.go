@@ -2,55 +2,61 @@ package proxy
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/proxy/fanout"
+	"ringmain/proxy/guards"
 	"ringmain/proxy/locate"
-	"ringmain/proxy/merge"
-	"ringmain/proxy/multi"
 	"ringmain/proxy/scripts"
-	"ringmain/proxy/session"
-	"ringmain/proxy/wholepool"
 	"ringmain/resp"
 	"ringmain/router"
 )
 
 // callsScript reports whether a command is EVAL, EVALSHA, or the read-only form of one of them.
-func callsScript(cmd *command.Command) bool {
-	switch cmd.ID() {
-	case evalID, evalROID, evalshaID, evalshaROID:
-		return true
-	}
-	return false
-}
-
-// callsFunction reports whether a command is FCALL or its read-only form.
-func callsFunction(cmd *command.Command) bool { return cmd.ID() == fcallID || cmd.ID() == fcallROID }
+func callsScript(cmd *command.Command) bool { return scripts.ByText(cmd) || scripts.ByDigest(cmd) }
 
 // callScript executes a valid call of a script or function at a place.
 func (s *Session) callScript(place router.Place, keys *locate.Keys, cmd *command.Command, r *resp.Request, size int) (done bool) {
-	var plan scriptPlan
+	var plan guards.Plan
 	switch s.planScript(&plan, keys, cmd, r.Args); {
-	case plan.failure != nil:
-		s.answer(plan.failure)
+	case plan.Failure != nil:
+		s.answer(plan.Failure)
 	case !s.sendScript(place, &plan, cmd, r, size):
 		return false
-	case plan.writesUndeclared && place.Rerouted:
+	case plan.WritesUndeclared && place.Rerouted:
 		s.recordUndeclared(keys.First)
 	}
-	s.countUnchecked(&plan)
+	plan.CountUnchecked(&s.core.Peers.unchecked)
 	return true
 }
 
+// planScript fills plan, which must be zero, for a valid call. If the call gets a guard, planScript also sets the editFunc
+// for its reply.
+func (s *Session) planScript(plan *guards.Plan, keys *locate.Keys, cmd *command.Command, args [][]byte) {
+	if scripts.IsFunction(cmd) {
+		s.planFunction(plan, keys, cmd)
+	} else {
+		s.core.guards.Script(s.host(), plan, keys, cmd, args)
+	}
+	if plan.Edit != nil {
+		s.guarded, s.currentEdit = true, unbound(plan.Edit)
+	}
+}
+
+// PlanScript implements multi.QueueSession.
+func (h *host) PlanScript(keys locate.Keys, cmd *command.Command, args [][]byte) (plan guards.Plan) {
+	h.session().planScript(&plan, &keys, cmd, args)
+	plan.CountUnchecked(&h.core.Peers.unchecked)
+	return plan
+}
+
 // sendScript sends a call as its plan says.
-func (s *Session) sendScript(place router.Place, plan *scriptPlan, cmd *command.Command, r *resp.Request, size int) (done bool) {
+func (s *Session) sendScript(place router.Place, plan *guards.Plan, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	c := s.core
-	if plan.name != "" { // only the server sees the new arguments
-		raw := redcon.AppendBulkString(redcon.AppendBulkString(redcon.AppendArray(c.guardBuffer[:0], len(r.Args)), plan.name), plan.argument)
+	if plan.Name != "" { // only the server sees the new arguments
+		raw := redcon.AppendBulkString(redcon.AppendBulkString(redcon.AppendArray(c.guardBuffer[:0], len(r.Args)), plan.Name), plan.Argument)
 		for _, arg := range r.Args[2:] {
 			raw = redcon.AppendBulk(raw, arg)
 		}
@@ -59,7 +65,7 @@ func (s *Session) sendScript(place router.Place, plan *scriptPlan, cmd *command.
 		}
 		r, size = &resp.Request{Args: r.Args, Raw: raw}, max(size, len(raw))
 	}
-	if original := plan.original; original != nil {
+	if original := plan.Original; original != nil {
 		if conn := s.connTo(place); !original.LoadedOn(conn) && conn.Refusal() == nil {
 			if !s.admits(place, size+len(original.Body)) {
 				return false
@@ -67,39 +73,10 @@ func (s *Session) sendScript(place router.Place, plan *scriptPlan, cmd *command.
 			c.loadScript(original, conn)
 		}
 	}
-	if plan.called != nil {
-		return s.evalSHA(place, plan.called, cmd, r, size)
+	if plan.Called != nil {
+		return s.evalSHA(place, plan.Called, cmd, r, size)
 	}
 	return s.sendWhole(place, cmd, r, size)
-}
-
-// QueueScript implements multi.QueueSession.
-func (h *host) QueueScript(keys locate.Keys, cmd *command.Command, r *resp.Request) {
-	s := h.session()
-	var plan scriptPlan
-	s.planScript(&plan, &keys, cmd, r.Args)
-	defer s.countUnchecked(&plan)
-	if plan.failure != nil {
-		s.tx.Abort()
-		s.answer(plan.failure)
-		return
-	}
-	tx, sent := s.tx, r
-	if plan.name != "" {
-		sent = &resp.Request{Args: append([][]byte{[]byte(plan.name), []byte(plan.argument)}, r.Args[2:]...)}
-	}
-	if !multi.QueueForServer(h, cmd, sent) {
-		return
-	}
-	tx.WritesUndeclared = tx.WritesUndeclared || plan.writesUndeclared
-	if sent != r {
-		tx.Queued[len(tx.Queued)-1].Called = session.CopyArgs(r.Args[:2])
-	}
-	for _, script := range [...]*scripts.Script{plan.original, plan.called} {
-		if script != nil {
-			tx.Scripts = append(tx.Scripts, script)
-		}
-	}
 }
 
 // evalSHA sends an EVALSHA for a known script. If Ringmain does not know whether the server has it, evalSHA first
@@ -139,36 +116,8 @@ func (s *Session) evalSHA(place router.Place, known *scripts.Script, cmd *comman
 
 // loadScript sends SCRIPT LOAD on a connection.
 func (c *Core) loadScript(script *scripts.Script, conn *backend.Conn) {
-	request := resp.AppendCommand(c.scratch[:0], "SCRIPT", "LOAD", script.Body)
-	c.keepScratch(request)
-	script.Loading(conn)
-	conn.Send(&scriptLoad{c, script, conn}, 0, request, false, true)
+	c.keepScratch(c.scripts.Load(c.scratch[:0], script, conn))
 }
-
-// scriptLoad receives the reply to a SCRIPT LOAD from loadScript. Replies to a client's own SCRIPT LOAD go to a merge
-// instead.
-type scriptLoad struct {
-	core   *Core
-	script *scripts.Script
-	conn   *backend.Conn
-}
-
-// Reply implements backend.Receiver. After an error such as BUSY, the script does not count as loaded, so Ringmain
-// loads it again before its next call. The error ERR means that the script itself is invalid.
-func (l *scriptLoad) Reply(_ uint64, b []byte, _ bool) {
-	if bytes.HasPrefix(b, []byte("-NOPERM ")) || bytes.HasPrefix(b, []byte("-ERR unknown ")) {
-		return // the server refuses SCRIPT LOAD itself, so it only gets scripts from EVAL
-	}
-	if resp.IsError(b) {
-		l.script.NotLoaded(l.conn)
-	}
-	if bytes.HasPrefix(b, []byte("-ERR ")) {
-		l.core.scripts.Refused(l.script.Digest)
-	}
-}
-
-// Failed implements backend.Receiver.
-func (l *scriptLoad) Failed(uint64, *backend.Failure) { l.script.NotLoaded(l.conn) }
 
 // scriptCall receives the reply to an EVALSHA, and passes it on to the session. It also checks whether the server had
 // the script, because somebody may have sent SCRIPT FLUSH to the server directly.
@@ -178,12 +127,10 @@ type scriptCall struct {
 	begun bool // a piece of the reply has arrived
 }
 
-var noScript = []byte("-NOSCRIPT ")
-
 // Reply implements backend.Receiver.
 func (c *scriptCall) Reply(seq uint64, b []byte, last bool) {
 	s := c.s
-	if !c.begun && bytes.HasPrefix(b, noScript) {
+	if !c.begun && bytes.HasPrefix(b, scripts.NoScript) {
 		s.core.scripts.Missed(c.conn, s.core.loop.Elapsed())
 	}
 	c.begun = true
@@ -209,107 +156,15 @@ func (c *scriptCall) release() {
 	core.scriptCalls.put(c, maxFreeScriptCalls)
 }
 
-// scriptEverywhere sends SCRIPT LOAD, EXISTS, FLUSH or KILL, or FUNCTION KILL, to every server of the session's pool.
-func (s *Session) scriptEverywhere(cmd *command.Command, r *resp.Request, size int) (done bool) {
-	if cmd.Policy == command.ScriptKill {
-		return s.killScripts(cmd, r, size)
-	}
-	places := s.core.Servers.Snapshot().UsedPlaces(s.scope, true)
-	// If Ringmain stores the script, servers that are down need not get it now: Ringmain sends them the script before
-	// its first call.
-	kept := cmd.Policy == command.ScriptLoad && len(r.Args[2]) <= scripts.MaxBody
-	if cmd.Policy == command.ScriptLoad && !kept {
-		places = s.core.Servers.Snapshot().AllPlaces(s.scope)
-	}
-	switch {
-	case places.Count == 0:
-		wholepool.FailNoServers(s.host(), places)
-		return true
-	case !session.AdmitsAll(s.host(), places.Count, places.Place, size):
-		return false
-	case !kept && session.FailIfDown(s.host(), places.Count, places.Place):
-		return true
-	}
-	m := wholepool.NewParts(s.host(), s.openSlot(size), cmd, places, places.Count, places.Place)
-	s.updateKeptScripts(m.Merge, r.Args, kept)
-	args := r.Args
-	if cmd.Policy == command.ScriptExists && s.checker().ReachesStrictPool() {
-		// EVALSHA will fail if Ringmain lacks the script, so the client must not hear that it exists.
-		args = slices.Clone(args)
-		for i, stored := range m.How.Stored {
-			if !stored {
-				args[2+i] = []byte(unknownDigest)
-			}
-		}
-	}
-	m.Send(func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, args...) })
-	return true
-}
-
-// updateKeptScripts applies SCRIPT LOAD and FLUSH to the scripts that Ringmain itself stores. For LOAD and EXISTS, it
-// also tells the merge which of the request's scripts Ringmain has, because Ringmain can load these on servers that
-// lack them. kept is set if Ringmain stores the script of a LOAD.
-func (s *Session) updateKeptScripts(m *merge.Merge, args [][]byte, kept bool) {
-	switch m.Cmd.Policy {
-	case command.ScriptLoad:
-		if script := s.core.scripts.Keep(args[2]); script != nil {
-			s.core.scripts.Shared.ClientLoads(script)
-		}
-		m.How.Stored = append(m.How.Stored, kept)
-	case command.ScriptExists:
-		for _, digest := range args[2:] {
-			m.How.Stored = append(m.How.Stored, s.core.scripts.FindText(digest) != nil)
-		}
-		for i := range m.Parts {
-			m.Parts[i].Keys = len(m.How.Stored) // for SCRIPT EXISTS, this is the number of scripts
-		}
-	case command.ScriptFlush:
-		m.Complete = func(*fanout.Command) { s.core.scripts.Shared.Flushed() }
-		if wholepool.ValidFlush(args[1:]) {
-			s.core.scripts.Shared.Flush()
-		}
-	}
-}
-
-// killScripts sends SCRIPT KILL or FUNCTION KILL to all servers. It uses the connections that backend.Server.Control
-// returns, because no scripts run there. On other connections, the command might have to wait until the script has
-// ended. As in Redis, the command is only executed when the client's own earlier commands have their replies.
-func (s *Session) killScripts(cmd *command.Command, r *resp.Request, size int) (done bool) {
-	if !s.caughtUp() {
-		return false
-	}
-	places := s.core.Servers.Snapshot().UsedPlaces(s.scope, true)
-	if places.Count == 0 {
-		wholepool.FailNoServers(s.host(), places)
-		return true
-	}
-	m := wholepool.NewParts(s.host(), s.openSlot(size), cmd, places, places.Count, places.Place)
-	request := resp.AppendCommand(s.scratch(), r.Args...)
-	s.core.keepScratch(request)
-	for part := range places.Count {
-		s.core.Servers.Server(places.Place(part).Server).Control().Send(m.Merge, uint64(part), request, cmd.MayWrite(), cmd.Slow)
-	}
-	return true
-}
-
 // callsWithoutKeys reports whether a request calls a script or function without declaring keys, and the pool has
 // several servers.
 func (s *Session) callsWithoutKeys(cmd *command.Command, args [][]byte) bool {
-	if !callsScript(cmd) && !callsFunction(cmd) {
+	if !scripts.Runs(cmd.ID()) {
 		return false
 	}
 	n, ok := resp.ParseInteger(args[2])
 	return ok && n == 0 && s.core.Servers.Snapshot().AllPlaces(s.scope).Count > 1
 }
-
-var (
-	evalID      = command.ByName([]byte("eval")).ID()
-	evalROID    = command.ByName([]byte("eval_ro")).ID()
-	evalshaID   = command.ByName([]byte("evalsha")).ID()
-	evalshaROID = command.ByName([]byte("evalsha_ro")).ID()
-	fcallID     = command.ByName([]byte("fcall")).ID()
-	fcallROID   = command.ByName([]byte("fcall_ro")).ID()
-)
 
 // LoadScript implements multi.ExecSession.
 func (h *host) LoadScript(script *scripts.Script, conn *backend.Conn) {

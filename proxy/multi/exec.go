@@ -51,11 +51,11 @@ func exec(s ExecSession, size int) (done bool) {
 		End(s)
 		s.Fail(mixed.ErrKeys)
 		return true
-	case !tx.UpdatePlace(s):
+	case !tx.updatePlace(s):
 		End(s)
 		s.Fail(ErrKeysMoved)
 		return true
-	case tx.WatchLost || tx.MayMissKey(): // the client gets the same reply as if a watched key had changed
+	case tx.WatchLost || tx.mayMissKey(): // the client gets the same reply as if a watched key had changed
 		End(s)
 		s.Answer(resp.AppendNullArray(nil, s.Client().Protocol))
 		return true
@@ -128,11 +128,11 @@ func sendTransaction(s ExecSession, conn *backend.Conn, size int) {
 			s.Servers().RecordUndeclared(s.Servers().Snapshot().Home(s.Scope(), tx.Tags().FirstKey).Server)
 		}
 	}
-	x := NewExecution(s, tx)
+	x := newExecution(s, tx)
 	if tx.Place.HashSlot != 0 {
 		s.Redirects().SentKeys(tx.Place, 2) // 2 means several keys
 		if tx.Dedicated == nil {
-			x.FollowRedirects(s.Redirects())
+			x.followRedirects(s.Redirects())
 		}
 	}
 	for i := range tx.Queued {
@@ -143,7 +143,7 @@ func sendTransaction(s ExecSession, conn *backend.Conn, size int) {
 	seq := s.OpenSlot(size + len(tx.Raw))
 	s.SetEdit(seq, x.Edit())
 	s.SampleKey(seq, tx)
-	if x.Suspends() {
+	if x.suspends() {
 		s.Suspend() // later commands must not be executed before those that Ringmain answers itself
 	}
 	if tx.Asked != nil {

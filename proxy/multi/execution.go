@@ -13,9 +13,9 @@ import (
 	"ringmain/resp"
 )
 
-// Execution receives the replies of the server to MULTI, to the commands of a transaction and to EXEC. It implements
+// execution receives the replies of the server to MULTI, to the commands of a transaction and to EXEC. It implements
 // backend.Receiver. MULTI has the sequence number 0, the first command has the number 1, and EXEC has the last number.
-type Execution struct {
+type execution struct {
 	s          ExecSession
 	slot       uint64 // the number of the reply slot for EXEC
 	tx         *Transaction
@@ -40,30 +40,30 @@ const (
 	ErrNoMulti = "UNCERTAIN the server refused MULTI, so the commands may have been executed one by one: "
 )
 
-// maxHead is the maximum length of Execution.head, in bytes. This is enough for the first line of an array.
+// maxHead is the maximum length of execution.head, in bytes. This is enough for the first line of an array.
 const maxHead = 32
 
-// NewExecution prepares to send tx to tx.Place. The caller must then call Send.
-func NewExecution(s ExecSession, tx *Transaction) *Execution {
-	x := &Execution{s: s, tx: tx, execNumber: uint64(len(tx.Queued)) + 1}
+// newExecution prepares to send tx to tx.Place. The caller must then call Send.
+func newExecution(s ExecSession, tx *Transaction) *execution {
+	x := &execution{s: s, tx: tx, execNumber: uint64(len(tx.Queued)) + 1}
 	x.prepareMessages()
 	return x
 }
 
-// FollowRedirects makes x send the transaction again if a node of a Redis Cluster redirects it. It is called before Send.
-func (x *Execution) FollowRedirects(c redirect.Client) {
+// followRedirects makes x send the transaction again if a node of a Redis Cluster redirects it. It is called before Send.
+func (x *execution) followRedirects(c redirect.Client) {
 	x.node = &redirect.Request{Resender: x}
 	x.node.Begin(c, x.tx.Place)
 	x.s.Redirects().CountCopy(len(x.tx.Raw))
 }
 
-// Suspends reports whether the client's later commands must wait for the reply to EXEC.
-func (x *Execution) Suspends() bool {
+// suspends reports whether the client's later commands must wait for the reply to EXEC.
+func (x *execution) suspends() bool {
 	return x.tx.Dedicated != nil || x.deferred > 0 || slices.ContainsFunc(x.tx.Queued, func(q Queued) bool { return q.Local() })
 }
 
 // Send sends the whole transaction in one piece. slot is the number of the reply slot for EXEC.
-func (x *Execution) Send(conn *backend.Conn, slot uint64) {
+func (x *execution) Send(conn *backend.Conn, slot uint64) {
 	x.slot = slot
 	x.LoadScripts(conn)
 	x.SendAgain(conn)
@@ -73,7 +73,7 @@ func (x *Execution) Send(conn *backend.Conn, slot uint64) {
 }
 
 // LoadScripts implements redirect.Resender.
-func (x *Execution) LoadScripts(conn *backend.Conn) {
+func (x *execution) LoadScripts(conn *backend.Conn) {
 	for _, script := range x.tx.Scripts {
 		if !script.LoadedOn(conn) {
 			x.s.LoadScript(script, conn)
@@ -82,7 +82,7 @@ func (x *Execution) LoadScripts(conn *backend.Conn) {
 }
 
 // SendAgain implements redirect.Resender. It also sends the transaction for the first time.
-func (x *Execution) SendAgain(conn *backend.Conn) {
+func (x *execution) SendAgain(conn *backend.Conn) {
 	tx := x.tx
 	if tx.Asked != nil { // one ASKING is enough for the whole transaction
 		conn.Send(session.Ignore{}, 0, session.RequestAsking, false, false)
@@ -97,7 +97,7 @@ func (x *Execution) SendAgain(conn *backend.Conn) {
 }
 
 // Reply implements backend.Receiver.
-func (x *Execution) Reply(i uint64, b []byte, last bool) {
+func (x *execution) Reply(i uint64, b []byte, last bool) {
 	switch {
 	case i == x.execNumber:
 		x.handleReply(b, last)
@@ -108,7 +108,7 @@ func (x *Execution) Reply(i uint64, b []byte, last bool) {
 }
 
 // handleReply is called for each piece of the reply to EXEC, and passes this piece on to the session.
-func (x *Execution) handleReply(b []byte, last bool) {
+func (x *execution) handleReply(b []byte, last bool) {
 	s := x.s
 	if x.redirect != nil && !x.noMulti && resp.IsError(b) { // without MULTI, other commands may have been executed
 		x.redirected(x.redirect)
@@ -138,7 +138,7 @@ func (x *Execution) handleReply(b []byte, last bool) {
 }
 
 // Failed implements backend.Receiver.
-func (x *Execution) Failed(i uint64, f *backend.Failure) {
+func (x *execution) Failed(i uint64, f *backend.Failure) {
 	switch {
 	case i == x.execNumber && f.Redirect != nil:
 		x.redirected(f)
@@ -151,7 +151,7 @@ func (x *Execution) Failed(i uint64, f *backend.Failure) {
 
 // redirected is called when a node of a Redis Cluster has redirected the transaction. The node has executed nothing, so
 // Ringmain sends the transaction again. But if the client watches keys, EXEC replies as if these keys had changed.
-func (x *Execution) redirected(f *backend.Failure) {
+func (x *execution) redirected(f *backend.Failure) {
 	x.redirect, x.queueError, x.noMulti = nil, nil, false
 	if x.node != nil {
 		x.node.Redirect(f)
@@ -162,13 +162,13 @@ func (x *Execution) redirected(f *backend.Failure) {
 }
 
 // Uses implements redirect.Resender.
-func (x *Execution) Uses(key []byte) (used bool) {
+func (x *execution) Uses(key []byte) (used bool) {
 	x.tx.EachServerCommand(func(cmd *command.Command, args [][]byte) { used = used || cmd.HasKey(args, key) })
 	return used
 }
 
 // GiveUp implements redirect.Resender.
-func (x *Execution) GiveUp(f *backend.Failure) {
+func (x *execution) GiveUp(f *backend.Failure) {
 	x.release(false)
 	x.s.Failed(x.slot, f)
 }
@@ -176,7 +176,7 @@ func (x *Execution) GiveUp(f *backend.Failure) {
 // release is called when EXEC has its reply or has failed. If the session has a dedicated connection for the
 // transaction, it stops using this connection, because the client watches no keys any more. clean is set if the server
 // has replied to EXEC, so that other sessions can use this connection.
-func (x *Execution) release(clean bool) {
+func (x *execution) release(clean bool) {
 	if x.node != nil {
 		x.node.Done()
 		x.s.Redirects().CountCopy(-len(x.tx.Raw))
@@ -188,7 +188,7 @@ func (x *Execution) release(clean bool) {
 
 // explainAbort is the Edit for the reply to EXEC if the server refused a queued command. It adds the server's error
 // for this command: when the client sent the command, Ringmain only replied QUEUED.
-func (x *Execution) explainAbort(reply []byte) []byte {
+func (x *execution) explainAbort(reply []byte) []byte {
 	reason, _ := resp.ErrorText(x.queueError)
 	switch {
 	case x.noMulti:
@@ -200,7 +200,7 @@ func (x *Execution) explainAbort(reply []byte) []byte {
 }
 
 // Edit returns the Edit for the reply to EXEC, or nil if the client gets the server's reply.
-func (x *Execution) Edit() session.Edit {
+func (x *execution) Edit() session.Edit {
 	for i := range x.tx.Queued {
 		if q := &x.tx.Queued[i]; q.Local() || q.deferred != nil || q.Edit != nil {
 			return x.mergeReplies
@@ -211,7 +211,7 @@ func (x *Execution) Edit() session.Edit {
 
 // mergeReplies is an Edit for the reply to EXEC. It inserts the replies to the commands that Ringmain answers
 // itself.
-func (x *Execution) mergeReplies(reply []byte) []byte {
+func (x *execution) mergeReplies(reply []byte) []byte {
 	_, rest, ok := resp.ArrayHeader(reply)
 	if !ok { // an error, or nil because a watched key has changed
 		return reply

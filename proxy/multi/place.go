@@ -11,25 +11,25 @@ import (
 	"ringmain/router"
 )
 
-// SetPlace sets the place of the transaction. The place p must come from the given snapshot.
-func (tx *Transaction) SetPlace(p router.Place, snapshot *router.Snapshot) {
+// setPlace sets the place of the transaction. The place p must come from the given snapshot.
+func (tx *Transaction) setPlace(p router.Place, snapshot *router.Snapshot) {
 	tx.Place, tx.Placed, tx.epoch = p, true, snapshot.Epoch
 }
 
 // All commands of a transaction must be for the same place. If the transaction is already at another place than p,
-// CrossSlot returns the error for a command whose keys are at p. Otherwise, it returns "". If the connection with the
+// crossSlot returns the error for a command whose keys are at p. Otherwise, it returns "". If the connection with the
 // watched keys was lost, EXEC will execute nothing, so there is no error either.
-func (tx *Transaction) CrossSlot(p router.Place) string {
+func (tx *Transaction) crossSlot(p router.Place) string {
 	if !tx.Placed || tx.WatchLost || tx.Place == p {
 		return ""
 	}
 	return resp.TextCrossSlot
 }
 
-// If keys may have moved since the transaction got its place, UpdatePlace determines the place again. It returns false
+// If keys may have moved since the transaction got its place, updatePlace determines the place again. It returns false
 // if the keys are no longer at one place, or if this place cannot execute one of the commands. If watched keys may have
 // moved, EXEC will reply as if they had changed, because their old server does not notice later writes.
-func (tx *Transaction) UpdatePlace(s Session) bool {
+func (tx *Transaction) updatePlace(s Session) bool {
 	snapshot := s.Servers().Snapshot()
 	switch {
 	case !tx.Placed || tx.epoch == snapshot.Epoch || tx.WatchLost:
@@ -46,9 +46,9 @@ func (tx *Transaction) UpdatePlace(s Session) bool {
 func (tx *Transaction) updateWatched(s Session, snapshot *router.Snapshot) {
 	switch {
 	case tx.Asked != nil && !tx.Dedicated.Draining() && !snapshot.HasLeft(tx.At()): // the hash slot now belongs to the node that watches the keys
-		tx.SetPlace(tx.At(), snapshot)
+		tx.setPlace(tx.At(), snapshot)
 	case tx.Place.Rerouted || tx.Dedicated.Draining() || snapshot.HasLeft(tx.Place):
-		tx.LoseWatched(s)
+		tx.loseWatched(s)
 	default: // the watched keys have not moved: otherwise, their connection would already be closed or about to be closed
 		tx.epoch = snapshot.Epoch
 	}
@@ -63,18 +63,18 @@ func (tx *Transaction) placeQueued(s Session, snapshot *router.Snapshot) bool {
 		var keys locate.Keys
 		switch finder.Find(&keys, cmd, args); {
 		case keys.Text == "" && !keys.Found:
-		case keys.Text != "" || finder.OptionError(cmd, args, keys.Place) != "" || tx.CrossSlot(keys.Place) != "":
+		case keys.Text != "" || finder.OptionError(cmd, args, keys.Place) != "" || tx.crossSlot(keys.Place) != "":
 			together = false
 		default:
-			tx.SetPlace(keys.Place, snapshot)
+			tx.setPlace(keys.Place, snapshot)
 		}
 	})
 	return together
 }
 
-// LoseWatched is called when Ringmain can no longer find out whether the watched keys change. The session stops using
+// loseWatched is called when Ringmain can no longer find out whether the watched keys change. The session stops using
 // the connection on which a server has watched these keys, and EXEC will reply as if they had changed.
-func (tx *Transaction) LoseWatched(s Session) {
+func (tx *Transaction) loseWatched(s Session) {
 	d := tx.Dedicated
 	tx.Dedicated, tx.WatchLost = nil, true
 	if tx.Tracks {
@@ -84,9 +84,9 @@ func (tx *Transaction) LoseWatched(s Session) {
 	}
 }
 
-// AskedWatch describes the watched keys of a transaction whose WATCH was redirected to another node with an ASK. This
+// askedWatch describes the watched keys of a transaction whose WATCH was redirected to another node with an ASK. This
 // other node already has the keys, but does not own their hash slot yet.
-type AskedWatch struct {
+type askedWatch struct {
 	Server int32    // the index of this node
 	Keys   [][]byte // the watched keys
 }
@@ -101,12 +101,12 @@ func (tx *Transaction) At() router.Place {
 	return p
 }
 
-// MayMissKey reports whether the node that would execute the transaction possibly still lacks a key. This can only
+// mayMissKey reports whether the node that would execute the transaction possibly still lacks a key. This can only
 // happen after an ASK redirect, while keys are moving to this node. If the transaction has several keys, the node
 // itself checks that it has all of them. If it has a single key, the node does not check this, and would execute the
 // transaction as if the key did not exist. But if the single key is watched, it has certainly arrived, because its old
 // node has redirected the WATCH.
-func (tx *Transaction) MayMissKey() bool {
+func (tx *Transaction) mayMissKey() bool {
 	if tx.Asked == nil || tx.Place.Server == tx.Asked.Server { // no ASK, or the node now owns the hash slot and has all keys
 		return false
 	}

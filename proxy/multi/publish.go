@@ -24,7 +24,7 @@ type Message interface {
 // SPUBLISH to the right server, after EXEC has succeeded. deferredPublish is such a command, and implements
 // backend.Receiver for its reply.
 type deferredPublish struct {
-	x       *Execution
+	x       *execution
 	request []byte
 	reply   []byte
 	edit    session.Edit
@@ -32,7 +32,7 @@ type deferredPublish struct {
 
 // prepareMessages creates a deferredPublish for each message that the transaction's server cannot publish, and sets the
 // Edits for the replies to the others.
-func (x *Execution) prepareMessages() {
+func (x *execution) prepareMessages() {
 	for i := range x.tx.Queued {
 		q := &x.tx.Queued[i]
 		if q.Publish == nil {
@@ -49,7 +49,7 @@ func (x *Execution) prepareMessages() {
 
 // sendDeferred sends the deferred messages. It also sends them if the client has disconnected, because the transaction
 // was executed.
-func (x *Execution) sendDeferred() {
+func (x *execution) sendDeferred() {
 	for i := range x.tx.Queued {
 		if q := &x.tx.Queued[i]; q.deferred != nil {
 			place, edit := q.Publish.Place()
@@ -75,7 +75,7 @@ func (p *deferredPublish) Failed(_ uint64, f *backend.Failure) {
 }
 
 // deferredDone completes the reply to EXEC when all deferred messages have their replies.
-func (x *Execution) deferredDone() {
+func (x *execution) deferredDone() {
 	if x.deferred--; x.deferred == 0 {
 		x.s.Reply(x.slot, nil, true)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/guards"
 	"ringmain/proxy/local"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"
@@ -21,8 +22,8 @@ type QueueSession interface {
 	CurrentEdit() session.Edit
 	// ServerSettings returns the servers' settings if the current command needs them, or else nil.
 	ServerSettings() *local.Settings
-	// QueueScript queues a valid call of a script or function, with QueueForServer.
-	QueueScript(keys locate.Keys, cmd *command.Command, r *resp.Request)
+	// PlanScript says how a valid call of a script or function is sent. It can change CurrentEdit.
+	PlanScript(keys locate.Keys, cmd *command.Command, args [][]byte) guards.Plan
 	// Message returns the Message for a PUBLISH or SPUBLISH. It keeps channel.
 	Message(cmd *command.Command, channel []byte) Message
 }
@@ -44,7 +45,7 @@ func Queue(s QueueSession, cmd *command.Command, r *resp.Request) {
 	case command.Forward, command.SumInts, command.MultiGet, command.MultiSet, command.SameServer:
 		queueWithKeys(s, cmd, r)
 	case command.AnyServer, command.WaitReplicas: // in a transaction, WAIT does not wait
-		QueueForServer(s, cmd, r)
+		queueForServer(s, cmd, r)
 	case command.Publish:
 		queuePublish(s, cmd, r)
 	case command.Local:
@@ -75,10 +76,10 @@ func queueWithKeys(s QueueSession, cmd *command.Command, r *resp.Request) {
 		tx.Refused = true
 		s.Answer(replyQueued)
 		return
-	case !tx.UpdatePlace(s):
+	case !tx.updatePlace(s):
 		keys.Text = resp.TextCrossSlot
 	default:
-		keys.Text = tx.CrossSlot(keys.Place)
+		keys.Text = tx.crossSlot(keys.Place)
 	}
 	s.Checker().AddToTransaction(tx.Tags(), &keys, cmd, r.Args)
 	switch {
@@ -87,12 +88,37 @@ func queueWithKeys(s QueueSession, cmd *command.Command, r *resp.Request) {
 		s.Fail(keys.Text)
 		return
 	case keys.Found:
-		tx.SetPlace(keys.Place, s.Servers().Snapshot())
+		tx.setPlace(keys.Place, s.Servers().Snapshot())
 	}
 	if scripts.Runs(cmd.ID()) && !keys.Invalid {
-		s.QueueScript(keys, cmd, r)
+		queueScript(s, s.PlanScript(keys, cmd, r.Args), cmd, r)
 	} else {
-		QueueForServer(s, cmd, r)
+		queueForServer(s, cmd, r)
+	}
+}
+
+// queueScript adds a valid call of a script or function to the transaction.
+func queueScript(s QueueSession, plan guards.Plan, cmd *command.Command, r *resp.Request) {
+	tx, sent := s.Transaction(), r
+	if plan.Failure != nil {
+		tx.Abort()
+		s.Answer(plan.Failure)
+		return
+	}
+	if plan.Name != "" {
+		sent = &resp.Request{Args: append([][]byte{[]byte(plan.Name), []byte(plan.Argument)}, r.Args[2:]...)}
+	}
+	if !queueForServer(s, cmd, sent) {
+		return
+	}
+	tx.WritesUndeclared = tx.WritesUndeclared || plan.WritesUndeclared
+	if sent != r {
+		tx.Queued[len(tx.Queued)-1].Called = session.CopyArgs(r.Args[:2])
+	}
+	for _, script := range [...]*scripts.Script{plan.Original, plan.Called} {
+		if script != nil {
+			tx.Scripts = append(tx.Scripts, script)
+		}
 	}
 }
 
@@ -108,9 +134,9 @@ var forbiddenInMulti = func() map[int]bool {
 	return ids
 }()
 
-// QueueForServer adds a command to the transaction. The server will execute this command on EXEC. The result is false
+// queueForServer adds a command to the transaction. The server will execute this command on EXEC. The result is false
 // if EXEC will fail, so that the command was not stored.
-func QueueForServer(s QueueSession, cmd *command.Command, r *resp.Request) (stored bool) {
+func queueForServer(s QueueSession, cmd *command.Command, r *resp.Request) (stored bool) {
 	if !acceptQueued(s, r) {
 		return false
 	}
@@ -165,7 +191,7 @@ func queuePublish(s QueueSession, cmd *command.Command, r *resp.Request) {
 		tx.Abort()
 		s.Fail(locate.ErrReservedChannel)
 	default:
-		QueueForServer(s, cmd, r)
+		queueForServer(s, cmd, r)
 		if last := len(tx.Queued) - 1; !tx.Aborted {
 			tx.Queued[last].Publish = s.Message(cmd, bytes.Clone(channel))
 		}

@@ -88,7 +88,7 @@ func queueQuorumCommand(s QueueSession, cmd *command.Command, r *resp.Request) b
 	if tx.LockWatch == nil {
 		tx.QuorumKeys = quorumKeys
 	}
-	QueueForServer(s, cmd, r)
+	queueForServer(s, cmd, r)
 	return true
 }
 

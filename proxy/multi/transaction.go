@@ -34,7 +34,7 @@ type Transaction struct {
 	QuorumKeys  *quorumkeys.Pattern   // if the transaction is a single command on quorum keys: the pattern that these keys match
 	ConnChanged bool                  // the client has changed the protocol or database of the dedicated connection with HELLO or SELECT
 	WatchLost   bool                  // the connection with the watched keys was lost, so they may have changed
-	Asked       *AskedWatch           // set if an ASK redirect sent the WATCH to another node of a Redis Cluster
+	Asked       *askedWatch           // set if an ASK redirect sent the WATCH to another node of a Redis Cluster
 	Placed      bool                  // the fields Place and epoch are set
 	Place       router.Place          // the place of all keys in the transaction
 	epoch       uint64                // the epoch of the snapshot from which the place was read

@@ -28,8 +28,8 @@ func watchKeys(s Session, cmd *command.Command, r *resp.Request, size int) (done
 	var keys locate.Keys
 	s.Checker().Check(&keys, cmd, r.Args)
 	if keys.Text == "" && s.Transaction() != nil {
-		s.Transaction().UpdatePlace(s)
-		if keys.Text = s.Transaction().CrossSlot(keys.Place); s.Checker().RefusesInTransaction(s.Transaction().Tags(), &keys) {
+		s.Transaction().updatePlace(s)
+		if keys.Text = s.Transaction().crossSlot(keys.Place); s.Checker().RefusesInTransaction(s.Transaction().Tags(), &keys) {
 			keys.Text = mixed.ErrKeys
 		}
 	}
@@ -54,7 +54,7 @@ func watchAt(s Session, place router.Place, cmd *command.Command, r *resp.Reques
 	// If an ASK redirect sent the first WATCH to another node, it is possible that this node does not have the keys of
 	// the current WATCH yet. In this case, the node would not notice when these keys change.
 	if tx.Asked != nil && tx.Dedicated != nil {
-		tx.LoseWatched(s)
+		tx.loseWatched(s)
 		tx.Asked = nil
 	}
 	to := &watchRequest{s: s}
@@ -66,7 +66,7 @@ func watchAt(s Session, place router.Place, cmd *command.Command, r *resp.Reques
 			return done
 		}
 	}
-	tx.SetPlace(place, s.Servers().Snapshot())
+	tx.setPlace(place, s.Servers().Snapshot())
 	s.Suspend()
 	to.conn = tx.Dedicated
 	raw := s.RawRequest(r)
@@ -138,10 +138,10 @@ func (r *watchRequest) resend(seq uint64, to *backend.Redirect) bool {
 	}
 	tx.Dedicated, tx.Tracks = d, tracks
 	if to.Kind == backend.Ask {
-		tx.Asked = &AskedWatch{Server: at.Server, Keys: command.ArgumentsOf(nil, r.text)[1:]}
+		tx.Asked = &askedWatch{Server: at.Server, Keys: command.ArgumentsOf(nil, r.text)[1:]}
 		d.Conn().Send(session.Ignore{}, 0, session.RequestAsking, false, false)
 	} else {
-		tx.SetPlace(at, snapshot)
+		tx.setPlace(at, snapshot)
 	}
 	d.Conn().Send(&watchRequest{s: s, conn: d}, seq, r.text, false, false)
 	return true
@@ -178,7 +178,7 @@ func (tx *Transaction) ProtocolChanged(s Session) {
 // DatabaseChanged is called after SELECT. tx may be nil.
 func (tx *Transaction) DatabaseChanged(s Session) {
 	if tx != nil && tx.Dedicated != nil && tx.Place.Rerouted {
-		tx.LoseWatched(s) // SELECT would make this connection leave the refuge, where the watched keys are
+		tx.loseWatched(s) // SELECT would make this connection leave the refuge, where the watched keys are
 	}
 	tx.updateWatchConn(s, resp.AppendCommand(nil, "SELECT", strconv.Itoa(s.Client().Database)))
 }

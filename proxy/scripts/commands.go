@@ -21,3 +21,15 @@ func ByText(cmd *command.Command) bool { return cmd.ID() == evalID || cmd.ID() =
 
 // ByDigest reports whether a command is EVALSHA or its read-only form.
 func ByDigest(cmd *command.Command) bool { return cmd.ID() == evalshaID || cmd.ID() == evalshaROID }
+
+// UnknownDigest is a digest that no script has. An EVALSHA with this digest makes the server return its own NOSCRIPT error.
+const UnknownDigest = "0000000000000000000000000000000000000000"
+
+// NoScript is the beginning of that error.
+var NoScript = []byte("-NOSCRIPT ")
+
+// IsFunction reports whether a command is FCALL or its read-only form.
+func IsFunction(cmd *command.Command) bool { return cmd.ID() == fcallID || cmd.ID() == fcallROID }
+
+// ReadOnlyFunction reports whether a command is FCALL_RO.
+func ReadOnlyFunction(cmd *command.Command) bool { return cmd.ID() == fcallROID }

@@ -1,0 +1,41 @@
+package scripts
+
+import (
+	"bytes"
+
+	"ringmain/internal/backend"
+	"ringmain/resp"
+)
+
+// Load sends SCRIPT LOAD on a connection. It builds the request in buffer, and returns it.
+func (k *Known) Load(buffer []byte, script *Script, conn *backend.Conn) (request []byte) {
+	request = resp.AppendCommand(buffer, "SCRIPT", "LOAD", script.Body)
+	script.Loading(conn)
+	conn.Send(&scriptLoad{k, script, conn}, 0, request, false, true)
+	return request
+}
+
+// scriptLoad receives the reply to a SCRIPT LOAD from Load. Replies to a client's own SCRIPT LOAD go to a merge
+// instead.
+type scriptLoad struct {
+	known  *Known
+	script *Script
+	conn   *backend.Conn
+}
+
+// Reply implements backend.Receiver. After an error such as BUSY, the script does not count as loaded, so Ringmain
+// loads it again before its next call. The error ERR means that the script itself is invalid.
+func (l *scriptLoad) Reply(_ uint64, b []byte, _ bool) {
+	if bytes.HasPrefix(b, []byte("-NOPERM ")) || bytes.HasPrefix(b, []byte("-ERR unknown ")) {
+		return // the server refuses SCRIPT LOAD itself, so it only gets scripts from EVAL
+	}
+	if resp.IsError(b) {
+		l.script.NotLoaded(l.conn)
+	}
+	if bytes.HasPrefix(b, []byte("-ERR ")) {
+		l.known.Refused(l.script.Digest)
+	}
+}
+
+// Failed implements backend.Receiver.
+func (l *scriptLoad) Failed(uint64, *backend.Failure) { l.script.NotLoaded(l.conn) }
