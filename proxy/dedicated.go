@@ -34,7 +34,7 @@ func (h *host) Writable() { h.session().Writable() }
 // when the client gets another key_prefix.
 func (s *Session) resetState() {
 	multi.End(s.host())
-	s.stopTracking()
+	tracking.End(s.host())
 	s.endMonitor()
 	channels.Reset(s.host())
 }

@@ -8,10 +8,12 @@ import (
 	"ringmain/internal/metric"
 	"ringmain/proxy/channels"
 	"ringmain/proxy/cluster"
+	"ringmain/proxy/dedicated"
 	"ringmain/proxy/local"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
+	"ringmain/proxy/tracking"
 	"ringmain/proxy/wait"
 	"ringmain/proxy/wholepool"
 	"ringmain/resp"
@@ -137,7 +139,7 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 	case command.Transaction:
 		return multi.Execute(s.host(), cmd, r, size)
 	case command.Tracking:
-		return s.track(r.Args)
+		return tracking.Execute(s.host(), r.Args, dedicated.ErrNoneFree)
 	case command.Unblock:
 		return s.unblockClient(r.Args)
 	case command.WaitReplicas:

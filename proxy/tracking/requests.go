@@ -9,13 +9,13 @@ import (
 	"ringmain/router"
 )
 
-// Begin asks all servers to track keys for the client, with its current options. If a server is down, Ringmain asks this
-// server when it is back. wasTracking is set if Begin has been called before.
+// begin asks all servers to track keys for the client, with its current options. If a server is down, Ringmain asks this
+// server when it is back. wasTracking is set if begin has been called before.
 //
-// done is called when all servers have answered, perhaps before Begin returns, unless the client is disconnected. Its
-// argument is nil, or the error reply after which the caller must call Stop. errNoConn is the text of the error if no
+// done is called when all servers have answered, perhaps before begin returns, unless the client is disconnected. Its
+// argument is nil, or the error reply after which the caller must call stop. errNoConn is the text of the error if no
 // dedicated connection is available.
-func (t *State) Begin(wasTracking bool, errNoConn string, done func(refusal []byte)) {
+func (t *State) begin(wasTracking bool, errNoConn string, done func(refusal []byte)) {
 	first := &start{state: t, done: done, errNoConn: errNoConn, wasTracking: wasTracking, pending: 1}
 	for _, present := range t.dedicated {
 		if present != nil {
@@ -60,7 +60,7 @@ type start struct {
 	done        func(refusal []byte)
 	errNoConn   string
 	wasTracking bool   // CLIENT TRACKING was already on, so the client may have cached values
-	pending     int    // the number of missing replies, plus one until Begin has asked all servers
+	pending     int    // the number of missing replies, plus one until begin has asked all servers
 	refusal     []byte // the first error, or nil
 }
 

@@ -1,4 +1,4 @@
-// Package tracking has the connections of a client that uses CLIENT TRACKING.
+// Package tracking executes CLIENT TRACKING, and has the connections of a client that uses it.
 package tracking
 
 import (
@@ -8,18 +8,14 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
 	"ringmain/proxy/local"
-	"ringmain/proxy/servers"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
 
 // Session is what CLIENT TRACKING needs from a client's session.
 type Session interface {
-	// Gone reports whether the client gets no more replies.
-	Gone() bool
-	Loop() ioloop.Loop
-	Servers() *servers.Set
-	Scope() router.Scope
+	session.View
 	SharedConn(p router.Place) *backend.Conn
 	// ConnForTracking returns a dedicated connection to p, or nil if none is available. CloseTracked closes it.
 	ConnForTracking(p router.Place) *backend.Dedicated
@@ -44,8 +40,8 @@ type State struct {
 	retry     ioloop.Timer         // see retryLater
 }
 
-// New returns a State without connections. client.Tracking must be set until Stop is called.
-func New(s Session, client *local.Client) *State {
+// newState returns a State without connections. client.Tracking must be set until stop is called.
+func newState(s Session, client *local.Client) *State {
 	return &State{s: s, client: client, dedicated: make([]*backend.Dedicated, 2*len(s.Servers().Servers()))}
 }
 
@@ -196,8 +192,8 @@ func (t *State) Draining(p router.Place) bool {
 	return d != nil && d.Draining()
 }
 
-// Stop ends CLIENT TRACKING.
-func (t *State) Stop() {
+// stop ends CLIENT TRACKING.
+func (t *State) stop() {
 	t.drop()
 	t.StopRetrying()
 }
