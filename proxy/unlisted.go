@@ -4,8 +4,6 @@ import (
 	"bytes"
 
 	"ringmain/internal/command"
-	"ringmain/proxy/unlisted"
-	"ringmain/resp"
 )
 
 // unlisted finds a command that is not in the command table. cmd is nil if the servers do not have this command either.
@@ -17,50 +15,12 @@ func (s *Session) unlisted(args [][]byte) (cmd *command.Command, handled, waits 
 	if s.tenant != nil || s.access == noAccess || fromBrowser(args[0]) {
 		return nil, false, false
 	}
-	name := command.NameToLearn(args)
-	if name == "" {
-		return nil, false, false
-	}
-	c := s.core
-	key := unlisted.Key{Pool: c.Servers.Snapshot().AllPlaces(s.scope).First, Name: name}
-	l := c.learned.Find(key, c.loop.Elapsed())
-	if l == nil {
-		l = s.learn(key)
-	}
-	switch {
-	case l == nil: // the server's queue is full
-		return nil, false, true
-	case l.Pending:
-		s.waits.add(forWritable)
-		l.Wait(s)
-		return nil, false, true
-	case l.Failure != nil:
+	cmd, refusal, waits := s.core.learned.Command(s.host(), args)
+	if refusal != nil {
 		s.tx.Abort()
-		s.answer(l.Failure)
-		return nil, true, false
-	case l.Command != nil && l.Command.IsContainer() && len(args) > 1:
-		if cmd = l.Command.Subcommand(args[1]); cmd == nil {
-			s.tx.Abort()
-			s.answer(resp.AppendUnknownSubcommand(s.scratch(), l.Command.Name, args[1]))
-		}
-		return cmd, cmd == nil, false
+		s.answer(refusal)
 	}
-	return l.Command, false, false
-}
-
-// learn asks a server for the COMMAND INFO of a command. If the server's queue is full, it returns nil, and the session
-// resumes when there is room.
-func (s *Session) learn(key unlisted.Key) *unlisted.Answer {
-	c, place := s.core, s.anyPlace()
-	request := resp.AppendCommand(nil, "COMMAND", "INFO", key.Name)
-	server := c.Servers.Server(place.Server)
-	if !server.Admits(len(request)) {
-		s.waitFor(server)
-		return nil
-	}
-	l := c.learned.Add(key, c.loop)
-	server.Conn(2, s.database(place)).Send(l, 0, request, false, false)
-	return l
+	return cmd, refusal != nil, waits
 }
 
 // fromBrowser reports whether a command name shows that the client sends HTTP. A malicious web page can make a browser
@@ -68,3 +28,6 @@ func (s *Session) learn(key unlisted.Key) *unlisted.Answer {
 func fromBrowser(name []byte) bool {
 	return bytes.EqualFold(name, []byte("post")) || bytes.EqualFold(name, []byte("host:"))
 }
+
+// AwaitWritable implements unlisted.Session.
+func (h *host) AwaitWritable() { h.waits.add(forWritable) }

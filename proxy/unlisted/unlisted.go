@@ -51,12 +51,6 @@ type Answer struct {
 	expires time.Duration    // the value of loop.Elapsed() at which the answer expires
 }
 
-// Session is a session that waits for an Answer.
-type Session interface {
-	// Writable makes the session try its command again.
-	Writable()
-}
-
 // Answers has the answers that a loop keeps. Only that loop may use it. The zero value has none.
 type Answers struct{ byKey map[Key]*Answer }
 
@@ -68,16 +62,16 @@ func (a *Answers) Forget(numbers []int32) {
 	maps.DeleteFunc(a.byKey, func(key Key, _ *Answer) bool { return slices.Contains(numbers, key.Pool) })
 }
 
-// Find returns the answer about a command, or nil if a server must be asked. now is the loop's Elapsed.
-func (a *Answers) Find(key Key, now time.Duration) *Answer {
+// find returns the answer about a command, or nil if a server must be asked. now is the loop's Elapsed.
+func (a *Answers) find(key Key, now time.Duration) *Answer {
 	if l := a.byKey[key]; l != nil && (l.Pending || now < l.expires) {
 		return l
 	}
 	return nil
 }
 
-// Add adds a pending answer. The caller must send COMMAND INFO, with the result as its Receiver.
-func (a *Answers) Add(key Key, loop ioloop.Loop) *Answer {
+// add adds a pending answer. The caller must send COMMAND INFO, with the result as its Receiver.
+func (a *Answers) add(key Key, loop ioloop.Loop) *Answer {
 	if len(a.byKey) >= MaxAnswers {
 		maps.DeleteFunc(a.byKey, func(_ Key, l *Answer) bool { return !l.Pending })
 	}
@@ -89,8 +83,8 @@ func (a *Answers) Add(key Key, loop ioloop.Loop) *Answer {
 	return l
 }
 
-// Wait calls s.Writable when the answer is no longer pending.
-func (l *Answer) Wait(s Session) { l.waiters = append(l.waiters, s) }
+// wait calls s.Writable when the answer is no longer pending.
+func (l *Answer) wait(s Session) { l.waiters = append(l.waiters, s) }
 
 // Reply implements backend.Receiver.
 func (l *Answer) Reply(_ uint64, b []byte, last bool) {
