@@ -34,6 +34,7 @@ import (
 	"ringmain/proxy/replica"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
+	"ringmain/proxy/settings"
 	"ringmain/proxy/slowlog"
 	"ringmain/proxy/tenant"
 	"ringmain/proxy/traces"
@@ -133,10 +134,10 @@ type Core struct {
 	schedule
 	logins
 	loopQueries
-	settingsQueries
 	nearCaching
 	merges        merge.Loop
 	mixedCounter  mixed.Counter
+	settings      settings.Queries
 	floods        flood.Turns
 	monitors      *monitor.Loop
 	paused        *pause.Loop

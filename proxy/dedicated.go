@@ -42,7 +42,7 @@ func (s *Session) resetState() {
 // releaseServerState releases everything that the session uses on servers: dedicated connections,
 // watched keys, subscriptions and requests for locks. It is called when the client disconnects.
 func (s *Session) releaseServerState() {
-	delete(s.core.settingsBySession, s)
+	s.core.settings.Forget(s.host())
 	if s.tracking != nil {
 		s.tracking.StopRetrying()
 	}

@@ -100,7 +100,7 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 		}
 		size += grown
 	}
-	if !s.settingsReady(cmd, r.Args) || scripts.IsFunction(cmd) && !s.librariesReady(cmd, r.Args) {
+	if !s.core.settings.Ready(s.host(), cmd, r.Args) || scripts.IsFunction(cmd) && !s.librariesReady(cmd, r.Args) {
 		return false
 	}
 	if s.tx.Queues(cmd) {
@@ -273,7 +273,7 @@ func (s *Session) answerLocally(cmd *command.Command, args [][]byte) (done bool)
 	}
 	protocol := s.client.Protocol
 	call := &s.core.call
-	*call = local.Call{Command: cmd, Args: args, Client: &s.client, Out: s.scratch(), Session: s, Settings: s.core.serverSettings}
+	*call = local.Call{Command: cmd, Args: args, Client: &s.client, Out: s.scratch(), Session: s.host(), Settings: s.core.settings.Current}
 	s.core.Local.Answer(call)
 	s.core.keepScratch(call.Out)
 	s.applyCall(call)

@@ -75,3 +75,20 @@ func (c *Core) closeIdle() {
 	}
 	c.watchIdle()
 }
+
+// Kill implements clients.Peer.
+func (h *host) Kill() {
+	s := h.session()
+	s.gone = true
+	s.core.stats.Cut[metric.CutKilled]++
+	s.core.Log.Debug("client ended (CLIENT KILL)", "client", s.conn.RemoteAddr(), "id", s.client.ID)
+	s.releaseServerState()
+	if s.conn.Buffered() == 0 {
+		s.conn.CloseAfterFlush() // like Redis, without the TCP reset of an abort
+		return
+	}
+	s.abandon()
+}
+
+// End is Session.end.
+func (h *host) End() { h.session().end() }

@@ -1,8 +1,6 @@
 package proxy
 
 import (
-	"time"
-
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/hedge"
@@ -32,20 +30,6 @@ func (s *Session) hedged(receiver backend.Receiver, seq uint64, p router.Place, 
 func (s *Session) sendHedged(p router.Place, cmd *command.Command, r *resp.Request, size int) {
 	raw, seq := s.rawRequest(r), s.openSlot(size)
 	s.sharedConn(p).Send(s.hedged(s, seq, p, cmd, 1, raw), seq, raw, cmd.MayWrite(), cmd.Slow)
-}
-
-// explainHedging adds a line to the explanation if Ringmain would also send the command to a second server when the
-// reply is late. p is the place of the command's keys, and keys is their number.
-func (x *explanation) explainHedging(p router.Place, keys int) {
-	c := x.s.core
-	if !c.hedgers.Any() || c.hedgers.Of(p.Server) == nil || len(c.Servers.Readers(p.Server)) < 2 || x.cmd.Slow || !x.s.reader().MayUse(x.cmd, p, keys) {
-		return
-	}
-	now := ""
-	if after := c.hedgers.Of(p.Server).After(); after > 0 {
-		now = ", now after " + after.Round(10*time.Microsecond).String()
-	}
-	x.add("if the reply is late%s: another server with a copy gets the command, too, and the first reply counts", now)
 }
 
 // lateReads is a Session with the methods that package hedge calls. It implements hedge.Client.

@@ -222,12 +222,12 @@ func TestLongNamesOfChannelsAndPatternsAreRefused(t *testing.T) {
 func TestClientListShowsSubscriptions(t *testing.T) {
 	sc := newSubscribeScene(t)
 	sc.subscribes()
-	if got := string(sc.s.AppendDescription(nil)); !strings.Contains(got, " flags=P db=0 sub=1 psub=0 ssub=0 ") {
+	if got := string(sc.s.host().AppendDescription(nil)); !strings.Contains(got, " flags=P db=0 sub=1 psub=0 ssub=0 ") {
 		t.Errorf("%s", got)
 	}
 	sc.sends("RESET\r\n")
 	sc.gets("+RESET\r\n")
-	if got := string(sc.s.AppendDescription(nil)); !strings.Contains(got, " flags=N db=0 sub=0 psub=0 ssub=0 ") {
+	if got := string(sc.s.host().AppendDescription(nil)); !strings.Contains(got, " flags=N db=0 sub=0 psub=0 ssub=0 ") {
 		t.Errorf("after RESET: %s", got)
 	}
 }

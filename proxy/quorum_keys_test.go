@@ -290,8 +290,8 @@ func TestDisconnectCancelsPendingQuorumCommands(t *testing.T) {
 func TestWaitForLockSuspendsClient(t *testing.T) {
 	sc := newQuorumScene(t, 1)
 	left := sc.sends("RINGMAIN.LOCK lock:x t PX 100 WAIT 1000\r\nPING\r\n")
-	if left != "PING\r\n" || !strings.Contains(sc.s.flags(), "b") {
-		t.Fatalf("%q is left, the flags are %s", left, sc.s.flags())
+	if left != "PING\r\n" || !strings.Contains(string(sc.s.host().AppendDescription(nil)), " flags=b ") {
+		t.Fatalf("%q is left, the client is %s", left, sc.s.host().AppendDescription(nil))
 	}
 	call := sc.locks.expects(t, "ringmain.lock: RINGMAIN.LOCK lock:x t PX 100 WAIT 1000, keys at [1], RESP2")[0]
 	call.done([]byte("*3\r\n:1\r\n:9\r\n:99\r\n"))

@@ -1,44 +1,15 @@
 package proxy
 
 import (
-	"bytes"
-
-	"ringmain/internal/backend"
 	"ringmain/proxy/cluster"
-	"ringmain/proxy/local"
-	"ringmain/resp"
-	"ringmain/router"
+	"ringmain/proxy/settings"
 )
 
-// If a server does not tell its number of databases, Ringmain assumes unknownDatabases, which is the default of Redis.
-const unknownDatabases = 16
-
-// selectDatabase executes SELECT. For clients, databases have the same numbers as on the servers. But if the
-// configuration of a pool sets a database other than 0, clients only see this database, as number 0.
+// selectDatabase executes SELECT.
 func (s *Session) selectDatabase(args [][]byte) (done bool) {
-	n, text := local.DatabaseNumber(args[1])
-	if text != "" {
-		s.fail(text)
-		return true
-	}
-	if n == s.client.Database {
-		s.answer(replyOK)
-		return true
-	}
-	if !s.replies.empty() { // later commands use another connection, and could be executed before the pending commands
-		s.waits.add(forAllReplies)
-		return false
-	}
-	if n != 0 && !s.databasesQueried {
-		s.databasesQueried = true
-		if s.queryDatabases() {
-			return false
-		}
-	}
-	s.databasesQueried = false
-	if n != 0 && n >= s.databases() {
-		s.fail(resp.TextDatabase)
-		return true
+	n, ok, done := settings.Select(s.host(), &s.databasesQueried, args)
+	if !ok {
+		return done
 	}
 	if n != 0 && cluster.TrySelect(s.host(), n) {
 		return true
@@ -51,91 +22,5 @@ func (s *Session) selectDatabase(args [][]byte) (done bool) {
 
 var replyOK = []byte("+OK\r\n")
 
-// databases returns how many databases the client can select. The servers that the client can reach can have different
-// numbers of databases. The result is the smallest of these numbers.
-func (s *Session) databases() int {
-	least := 0
-	for i := range s.core.Servers.Snapshot().Servers {
-		if !s.core.Servers.Snapshot().MayHaveKeys(s.scope, int32(i)) {
-			continue
-		}
-		have := s.core.Backends[i].Facts.Databases()
-		if have == 0 {
-			have = unknownDatabases
-		}
-		if refuge := int(s.core.Servers.Snapshot().RefugeOf(int32(i))); refuge != 0 {
-			have = min(have, refuge) // clients cannot select the refuge
-		}
-		if least == 0 || have < least {
-			least = have
-		}
-	}
-	if s.core.Servers.Snapshot().UsesOtherDatabase(s.scope) {
-		return 1
-	}
-	return least
-}
-
-// queryDatabases asks servers for their number of databases if Ringmain does not know it yet. It returns true if the
-// session has to wait for the answers. The session then resumes when all of them have arrived. It returns false if
-// there is nothing to ask, or if all requests have failed immediately.
-func (s *Session) queryDatabases() bool {
-	ask := &databasesQuery{s: s}
-	for i := range s.core.Servers.Snapshot().Servers {
-		if s.core.Servers.Snapshot().MayHaveKeys(s.scope, int32(i)) && s.core.Backends[i].Facts.Databases() == 0 {
-			ask.servers = append(ask.servers, int32(i))
-		}
-	}
-	if len(ask.servers) == 0 || s.core.Servers.Snapshot().UsesOtherDatabase(s.scope) {
-		return false
-	}
-	ask.pending = len(ask.servers)
-	ask.replies = make([][]byte, ask.pending)
-	s.waits.add(forWritable)
-	for i, server := range ask.servers {
-		s.connTo(router.Place{Server: server}).Send(ask, uint64(i), databasesRequest, false, false)
-	}
-	return ask.pending > 0
-}
-
-var databasesRequest = resp.AppendCommand(nil, "CONFIG", "GET", "databases")
-
-// databasesQuery receives the replies of servers to databasesRequest.
-type databasesQuery struct {
-	s       *Session
-	servers []int32
-	replies [][]byte
-	pending int
-}
-
-// maxDatabasesReply is the maximum size of a reply to databasesRequest, in bytes. A valid reply has only two short
-// strings.
-const maxDatabasesReply = 256
-
-// Reply implements backend.Receiver.
-func (q *databasesQuery) Reply(i uint64, b []byte, last bool) {
-	if len(q.replies[i])+len(b) <= maxDatabasesReply {
-		q.replies[i] = append(q.replies[i], b...)
-	}
-	if !last {
-		return
-	}
-	if _, rest, ok := resp.Array(q.replies[i]); ok {
-		_, value, _ := resp.Element(rest)
-		text, _ := resp.Bulk(value)
-		if n, ok := resp.ParseInteger(bytes.TrimSpace(text)); ok && n > 0 {
-			q.s.core.Backends[q.servers[i]].Facts.SetDatabases(int(min(n, 1<<31-1)))
-		}
-	}
-	q.answered()
-}
-
-// Failed implements backend.Receiver.
-func (q *databasesQuery) Failed(uint64, *backend.Failure) { q.answered() }
-
-// answered is called when a server has answered or failed. After the last one, the session resumes.
-func (q *databasesQuery) answered() {
-	if q.pending--; q.pending == 0 && !q.s.gone {
-		q.s.Writable()
-	}
-}
+// Databases implements local.Describer.
+func (h *host) Databases() int { return settings.Databases(h) }

@@ -66,3 +66,6 @@ func (s *Session) caughtUp() bool {
 	s.waits.add(forAllReplies)
 	return false
 }
+
+// AwaitWritable makes the current command wait until Writable is called.
+func (h *host) AwaitWritable() { h.waits.add(forWritable) }

@@ -78,10 +78,6 @@ var edits = func() (list [tenant.Kinds]editFunc) {
 	return list
 }()
 
-// visibleTo reports whether the account u may see this client in CLIENT LIST, and disconnect it with CLIENT KILL. An
-// account with a key_prefix only sees the clients that have logged in as this account.
-func (s *Session) visibleTo(u *users.User) bool { return u == nil || u.Tenant == nil || u == s.user }
-
 // changeUser is called after a login. If the new account has another key_prefix, the client loses its transaction,
 // subscriptions and tracked keys.
 func (s *Session) changeUser(u *users.User) {

@@ -38,7 +38,7 @@ func (h *host) Checker() mixed.Checker          { return h.session().checker() }
 func (h *host) Quorum() quorumkeys.Client       { return h.session().quorum() }
 func (h *host) Limits() *resp.Limits            { return &h.core.Limits.Request }
 func (h *host) CurrentEdit() session.Edit       { return h.session().bound(h.currentEdit) }
-func (h *host) ServerSettings() *local.Settings { return h.core.serverSettings }
+func (h *host) ServerSettings() *local.Settings { return h.core.settings.Current }
 func (h *host) AnyPlace() router.Place          { return h.session().anyPlace() }
 func (h *host) InOrder(p router.Place) bool     { return h.session().inOrder(p) }
 
@@ -51,7 +51,7 @@ func (h *host) AppendLocal(dst []byte, tx *multi.Transaction, q *multi.Queued) [
 	if q.Cmd.Policy != command.Local { // UNWATCH
 		return append(dst, replyOK...)
 	}
-	call := &local.Call{Command: q.Cmd, Args: q.Args, Client: &s.client, Session: s, Settings: tx.Settings}
+	call := &local.Call{Command: q.Cmd, Args: q.Args, Client: &s.client, Session: s.host(), Settings: tx.Settings}
 	s.core.Local.Answer(call)
 	s.endsTurn = s.endsTurn || call.Slow
 	if call.SettingsChanged {

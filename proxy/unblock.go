@@ -4,6 +4,7 @@ import (
 	"github.com/tidwall/redcon"
 
 	"ringmain/proxy/blocking"
+	"ringmain/proxy/clients"
 	"ringmain/proxy/users"
 )
 
@@ -57,7 +58,7 @@ func (u *unblockQuery) add(n int64) {
 // blocking.CannotUnblock, to the function report.
 func (c *Core) unblockLocal(id int64, viewer *users.User, reason string, report func(int64)) {
 	for _, other := range c.sessions {
-		if other.client.ID == id && other.waits.has(inBlockingCommand) && other.visibleTo(viewer) {
+		if other.client.ID == id && other.waits.has(inBlockingCommand) && clients.VisibleTo(other.host(), viewer) {
 			other.endBlocking(reason, report)
 			return
 		}

@@ -28,6 +28,3 @@ func (s *Session) unlisted(args [][]byte) (cmd *command.Command, handled, waits 
 func fromBrowser(name []byte) bool {
 	return bytes.EqualFold(name, []byte("post")) || bytes.EqualFold(name, []byte("host:"))
 }
-
-// AwaitWritable implements unlisted.Session.
-func (h *host) AwaitWritable() { h.waits.add(forWritable) }

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"ringmain/internal/admin"
-	"ringmain/proxy"
+	"ringmain/proxy/clients"
 )
 
 // activity implements admin.Activity.
@@ -42,7 +42,7 @@ func (a activity) SlowCommands() []admin.SlowCommand {
 
 // Clients implements admin.Activity.
 func (a activity) Clients(ctx context.Context) admin.ClientList {
-	parts := make(chan []proxy.ClientInfo, len(a.app.loops))
+	parts := make(chan []clients.Info, len(a.app.loops))
 	asked := 0
 	for _, w := range a.app.loops {
 		if w.loop.Post(func() { parts <- w.core.SampleClients(shownClients) }) {

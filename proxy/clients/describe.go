@@ -1,0 +1,133 @@
+// Package clients describes clients, and executes CLIENT LIST and CLIENT KILL.
+package clients
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+	"time"
+
+	"ringmain/proxy/local"
+	"ringmain/proxy/memory"
+	"ringmain/proxy/pubsub"
+	"ringmain/proxy/users"
+)
+
+// Session is what this package needs from a client's session. It may only be used on the session's loop.
+type Session interface {
+	Client() *local.Client
+	// User returns the client's account, or nil.
+	User() *users.User
+	RemoteAddr() string
+	LocalAddr() string
+	Status() Status
+}
+
+// Status says what a client is doing.
+type Status struct {
+	Age, Idle  time.Duration
+	Command    string // the latest one; "" if it is unknown, or if there was none
+	Subscriber *pubsub.Client
+	Queued     int // commands after MULTI; -1 outside a transaction
+	Input      int // bytes that were not processed yet
+	Pending    int // replies
+	Memory     memory.Usage
+
+	Monitoring, InMulti, Blocked, Tracking, Closing bool
+}
+
+// AppendLine appends the client's line in CLIENT LIST, without its end.
+func AppendLine(dst []byte, s Session) []byte {
+	c, status := s.Client(), s.Status()
+	field := func(name string, value int) {
+		dst = append(dst, name...)
+		dst = strconv.AppendInt(dst, int64(value), 10)
+	}
+	text := func(name, value string) { dst = append(append(dst, name...), value...) }
+	field("id=", int(c.ID))
+	text(" addr=", s.RemoteAddr())
+	text(" laddr=", s.LocalAddr())
+	text(" fd=-1 name=", c.Name)
+	field(" age=", int(status.Age/time.Second))
+	field(" idle=", int(status.Idle/time.Second))
+	text(" flags=", flags(s, &status))
+	field(" db=", c.Database)
+	field(" sub=", status.Subscriber.Count(pubsub.Channel))
+	field(" psub=", status.Subscriber.Count(pubsub.Pattern))
+	field(" ssub=", status.Subscriber.Count(pubsub.Shard))
+	field(" multi=", status.Queued)
+	field(" qbuf=", status.Input)
+	field(" obl=", status.Memory.Unread)
+	field(" oll=", status.Pending)
+	field(" omem=", status.Memory.Replies)
+	field(" tot-mem=", status.Memory.Held())
+	text(" events=r cmd=", cmp.Or(status.Command, "NULL")) // as in Redis
+	text(" user=", c.UserName())
+	field(" redir=", redirection(c.Tracking))
+	field(" resp=", c.Protocol)
+	text(" lib-name=", c.LibName)
+	text(" lib-ver=", c.LibVer)
+	return dst
+}
+
+// flags returns the client's flags in CLIENT LIST.
+func flags(s Session, status *Status) string {
+	c, flags := s.Client(), ""
+	for _, f := range []struct {
+		letter string
+		set    bool
+	}{
+		{"O", status.Monitoring}, {"P", c.Subscribed}, {"x", status.InMulti}, {"b", status.Blocked}, {"t", status.Tracking},
+		{"B", status.Tracking && c.Tracking.Broadcast}, {"c", status.Closing}, {"U", strings.HasPrefix(s.LocalAddr(), "unix:")},
+	} {
+		if f.set {
+			flags += f.letter
+		}
+	}
+	return cmp.Or(flags, "N")
+}
+
+// redirection returns the value of the field redir in CLIENT LIST: -1 if the client does not use CLIENT TRACKING.
+// Otherwise, it is 0, because Ringmain does not redirect invalidations to other clients.
+func redirection(t *local.Tracking) int {
+	if t == nil {
+		return -1
+	}
+	return 0
+}
+
+// kind returns the client's type for CLIENT LIST and CLIENT KILL.
+func kind(c *local.Client) string {
+	if c.Subscribed {
+		return local.PubSubClient
+	}
+	return local.NormalClient
+}
+
+// Info describes a client for operators.
+type Info struct {
+	ID                  int64
+	Address, Name, User string
+	Library, Command    string
+	Age, Idle           time.Duration
+	Memory              int // bytes that Ringmain holds for the client
+}
+
+// Describe returns the client's description for operators.
+func Describe(s Session) Info {
+	c, status := s.Client(), s.Status()
+	return Info{
+		ID: c.ID, Address: s.RemoteAddr(), Name: c.Name, User: c.UserName(),
+		Library: strings.TrimSpace(c.LibName + " " + c.LibVer), Command: status.Command,
+		Age: status.Age, Idle: status.Idle, Memory: status.Memory.Held(),
+	}
+}
+
+// VisibleTo reports whether the account u may see a client in CLIENT LIST, and disconnect it with CLIENT KILL. An
+// account with a key_prefix only sees the clients that have logged in as this account.
+func VisibleTo(s Session, u *users.User) bool { return u == nil || u.Tenant == nil || u == s.User() }
+
+// matches reports whether the client matches the filter f, and is visible to the account u.
+func matches(s Session, f *local.ClientFilter, u *users.User) bool {
+	return VisibleTo(s, u) && f.Matches(s.Client(), kind(s.Client()), s.RemoteAddr(), s.LocalAddr())
+}
