@@ -23,6 +23,7 @@ import (
 	"ringmain/proxy/hedge"
 	"ringmain/proxy/hot"
 	"ringmain/proxy/local"
+	"ringmain/proxy/login"
 	"ringmain/proxy/memory"
 	"ringmain/proxy/merge"
 	"ringmain/proxy/mixed"
@@ -132,12 +133,13 @@ type Core struct {
 
 	// The following fields have the state of individual features.
 	schedule
-	logins
 	loopQueries
 	nearCaching
 	merges        merge.Loop
 	mixedCounter  mixed.Counter
 	settings      settings.Queries
+	logins        login.Loop
+	loginLimits   resp.Limits // the limits of requests before the login
 	floods        flood.Turns
 	monitors      *monitor.Loop
 	paused        *pause.Loop
@@ -189,10 +191,11 @@ func (c *Core) FreeUnused() {
 // the loop.
 func NewCore(loop ioloop.Loop, cfg *Config) *Core {
 	c := &Core{Config: cfg, loop: loop, records: cfg.Local.Records}
-	c.loginLimits = loginLimits(cfg.Limits.Request)
+	c.loginLimits = login.Limits(cfg.Limits.Request)
 	c.slowLog.Use(cfg.Local, cfg.Traces)
 	c.memory = cfg.Memory.Join(loop, &c.chunks, (*memoryOwner)(c))
 	c.merges = merge.NewLoop(&c.chunks, &c.memory, c.addTask)
+	c.logins = login.NewLoop(loop, &c.stats.Clients, cfg.Log)
 	c.floods = flood.NewTurns(&cfg.Peers.floods, loop)
 	c.redirects, c.nodeDatabases = redirect.NewLoop(loop, &c.Servers, &c.memory), cluster.Databases{}
 	c.channels = channels.NewLoop((*channelsOwner)(c), loop, &c.Servers)
@@ -224,6 +227,7 @@ func (c *Core) Close() {
 	c.redirects.Close()
 	c.Peers.leave(c)
 	c.paused.Stop()
+	c.logins.Stop()
 	c.memory.Stop()
 	for _, timer := range []ioloop.Timer{c.idleTimer, c.nextTimer} {
 		if timer != nil {

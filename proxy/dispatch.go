@@ -42,7 +42,7 @@ func (s *Session) execute(r *resp.Request, size int) (done bool) {
 // command, or answers with an error.
 func (s *Session) dispatch(r *resp.Request, size int) (done bool) {
 	if isHTTP(r) {
-		s.wrongProtocol()
+		s.core.logins.WrongProtocol(s.host())
 		return true
 	}
 	cmd := command.Lookup(r.Args)
@@ -189,7 +189,7 @@ func (s *Session) fail(text string) { s.answer(redcon.AppendError(s.scratch(), t
 // unknown answers a command that is neither in the command table nor known to the servers.
 func (s *Session) unknown(args [][]byte) {
 	if fromBrowser(args[0]) {
-		s.wrongProtocol()
+		s.core.logins.WrongProtocol(s.host())
 		return
 	}
 	if container := command.Container(args[0]); container != nil && len(args) > 1 {
@@ -297,7 +297,7 @@ func (s *Session) applyCall(call *local.Call) {
 		s.changeUser(s.client.User)
 	}
 	if call.WrongPassword {
-		s.authFailed()
+		s.core.logins.WrongPassword(s.host())
 	}
 	if call.ForceReply {
 		s.noReply = false

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/proxy/login"
 	"ringmain/resp"
 )
 
@@ -39,10 +40,10 @@ func TestLoginTimeoutRestartsAfterReset(t *testing.T) {
 	other := sc.newClient(3)
 	pass := func(d time.Duration) {
 		sc.loop.now = sc.loop.now.Add(d)
-		sc.core.closeLateLogins()
+		sc.core.logins.CloseLate()
 	}
 	other.sends("AUTH a p\r\n")
-	pass(loginTimeout - 1)
+	pass(login.Timeout - 1)
 	if sc.client.closed {
 		t.Fatal("closed too early")
 	}
@@ -51,19 +52,19 @@ func TestLoginTimeoutRestartsAfterReset(t *testing.T) {
 	if !sc.client.closed || other.client.closed {
 		t.Fatalf("closed: the client without a login %v, the one that has sent RESET %v", sc.client.closed, other.client.closed)
 	}
-	if len(sc.core.unauthenticated) != 1 {
-		t.Fatalf("%d clients are unauthenticated, want 1", len(sc.core.unauthenticated))
+	if sc.core.logins.Awaited() != 1 {
+		t.Fatalf("%d clients are unauthenticated, want 1", sc.core.logins.Awaited())
 	}
 	for range 100 { // repeated logins must not add entries
 		other.sends("AUTH a p\r\nRESET\r\n")
 	}
-	if len(sc.core.unauthenticated) != 1 {
-		t.Errorf("%d clients are unauthenticated, want 1", len(sc.core.unauthenticated))
+	if sc.core.logins.Awaited() != 1 {
+		t.Errorf("%d clients are unauthenticated, want 1", sc.core.logins.Awaited())
 	}
-	pass(loginTimeout)
-	pass(loginTimeout)
-	if !other.client.closed || len(sc.core.unauthenticated) != 0 {
-		t.Errorf("closed after RESET: %v; %d clients are unauthenticated", other.client.closed, len(sc.core.unauthenticated))
+	pass(login.Timeout)
+	pass(login.Timeout)
+	if !other.client.closed || sc.core.logins.Awaited() != 0 {
+		t.Errorf("closed after RESET: %v; %d clients are unauthenticated", other.client.closed, sc.core.logins.Awaited())
 	}
 }
 
@@ -72,7 +73,7 @@ func TestUnauthenticatedClientWithUnreadRepliesIsDisconnected(t *testing.T) {
 	for range 100 {
 		sc.sends(strings.Repeat("GET a\r\n", 100))
 	}
-	if !sc.client.aborted || sc.client.wrote > 2*loginOutput {
+	if !sc.client.aborted || sc.client.wrote > 2*login.MaxOutput {
 		t.Errorf("disconnected: %v, after %d bytes", sc.client.aborted, sc.client.wrote)
 	}
 }

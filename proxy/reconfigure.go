@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
+	"ringmain/proxy/login"
 )
 
 // Reconfigure replaces the Config, and applies the current settings of the listeners and their accounts to all clients.
@@ -20,7 +21,7 @@ func (c *Core) Reconfigure(cfg *Config) {
 	}
 	regrouped := cfg.QuorumKeysEpoch != c.QuorumKeysEpoch
 	c.Config = cfg
-	c.loginLimits = loginLimits(cfg.Limits.Request)
+	c.loginLimits = login.Limits(cfg.Limits.Request)
 	c.slowLog.Use(cfg.Local, cfg.Traces)
 	c.memory.Publish()
 	c.hedgers.Use(c.loop, c.Hedges, c.Backends)

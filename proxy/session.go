@@ -10,6 +10,7 @@ import (
 	"ringmain/proxy/dedicated"
 	"ringmain/proxy/flood"
 	"ringmain/proxy/local"
+	"ringmain/proxy/login"
 	"ringmain/proxy/manykeys"
 	"ringmain/proxy/memory"
 	"ringmain/proxy/multi"
@@ -49,6 +50,7 @@ type Session struct {
 
 	identity
 	traffic
+	login   login.Client
 	memory  memory.Client
 	written wait.Writes
 
@@ -67,8 +69,8 @@ type Session struct {
 	index int32 // the session's index in core.sessions
 	flood flood.Client
 
-	login
 	mode
+	access accessLevel
 	ending
 	waits waitReasons
 }
@@ -122,7 +124,7 @@ func (s *Session) Opened(conn ioloop.Conn, err error) {
 func (s *Session) Data(b []byte) int {
 	s.lastInput = s.core.loop.Elapsed()
 	if s.last == nil && isTLS(b) {
-		s.wrongProtocol()
+		s.core.logins.WrongProtocol(s.host())
 		return len(b)
 	}
 	if s.backlog != nil {
@@ -137,8 +139,8 @@ func (s *Session) Data(b []byte) int {
 	}
 	s.core.commands.Add(uint64(commands))
 	s.core.stats.Received += uint64(used)
-	if s.access == noAccess {
-		s.limitLogin(used)
+	if s.access == noAccess && s.login.Exceeds(used, s.pendingOutput()) {
+		s.cut(metric.CutUnauthenticated, "it sent or requested too much before it authenticated")
 	}
 	if used == len(b) {
 		s.waits.remove(forTurn)
