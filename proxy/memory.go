@@ -23,7 +23,7 @@ func (s *Session) usage() memory.Usage {
 // watch makes the loop check the session regularly, until Ringmain stores nothing more for it.
 func (c *Core) watch(s *Session) {
 	if !s.memory.Watched() {
-		c.memory.Watch(s.host())
+		c.memory.Watch(s.host(), &s.memory, s.output-uint64(s.conn.Buffered()))
 	}
 }
 

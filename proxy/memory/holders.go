@@ -19,10 +19,10 @@ const (
 )
 
 // Watch makes the loop check a session regularly, until Ringmain stores nothing more for it. The session must not be
-// Watched yet.
-func (l *Loop) Watch(s Session) {
-	s.Memory().watched = true
-	l.holders = append(l.holders, progress{s, s.Usage().Delivered, l.loop.Elapsed()})
+// Watched yet. c and delivered are its Client and its Usage.Delivered, so that a plain GET calls no method of s.
+func (l *Loop) Watch(s Session, c *Client, delivered uint64) {
+	c.watched = true
+	l.holders = append(l.holders, progress{s, delivered, l.loop.Elapsed()})
 	if l.holderTimer == nil {
 		l.holderTimer = l.loop.After(holderCheckInterval, l.checkHolders)
 	}
