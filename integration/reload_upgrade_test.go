@@ -14,10 +14,13 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"ringmain/internal/testkit/redistest"
 )
 
 // persistentClient sends pipelines without a pause. When an upgrade ends its connection, it connects again.
@@ -163,7 +166,7 @@ func TestClientsWorkDuringReloadsAndUpgrades(t *testing.T) {
 		succeed(t, u.operate(t, "reload"))
 	}
 	apply()
-	files, goroutines := u.metric(t, "process_open_fds"), u.metric(t, "go_goroutines")
+	files, goroutines := u.uses(t)
 	memory := statusKiB(t, u.pid, "VmRSS")
 	load := startPersistentLoad(t, u.Addr(), now.passwords[0], clients)
 	rng := rand.New(rand.NewPCG(2, uint64(time.Now().UnixNano())))
@@ -197,20 +200,35 @@ func TestClientsWorkDuringReloadsAndUpgrades(t *testing.T) {
 	if upgraded < upgrades || pipelines < clients {
 		t.Errorf("only %d upgrades and %d pipelines", upgraded, pipelines)
 	}
-	eventually(t, fmt.Sprintf("%.0f files and %.0f goroutines are used", files, goroutines), func() bool {
-		servers := float64(8 * len(redis)) // there may be more than at the start
-		return u.metric(t, "process_open_fds") <= files+servers && u.metric(t, "go_goroutines") <= goroutines+servers
-	})
+	spare := 8 * len(redis) // there may be more servers than at the start
+	u.expectUsesAtMost(t, files+spare, goroutines+spare)
 	expectMemoryBack(t, u.pid, memory)
-	u.expectReloadsLeakNothing(t, now.String(), redis[0].Addr())
+	w := dial(t, u.Addr())
+	expect(t, "AUTH", w.do("AUTH", "worker", now.passwords[0]), "+OK\r\n")
+	u.expectReloadsLeakNothing(t, w, now.String(), redis[0])
+}
+
+// uses returns the number of open files and goroutines. The metric process_open_fds is cached, so it can be from before a reload.
+func (u *upgradable) uses(t *testing.T) (files, goroutines int) {
+	t.Helper()
+	return descriptors(t, u.pid), int(u.metric(t, "go_goroutines"))
+}
+
+// expectUsesAtMost waits until the process uses no more files and goroutines than these.
+func (u *upgradable) expectUsesAtMost(t *testing.T, files, goroutines int) {
+	t.Helper()
+	var f, g int
+	if !happens(testTimeout, func() bool { f, g = u.uses(t); return f <= files && g <= goroutines }) {
+		t.Fatalf("the process uses %d files and %d goroutines, want at most %d and %d", f, g, files, goroutines)
+	}
 }
 
 // expectReloadsLeakNothing makes the process replace, add and remove pools again and again. Afterwards, it must use no more
 // files, goroutines and heap than after the first few of these reloads. text is its configuration, and must end with the pool
-// main. The other pools use databases of the server at this address.
-func (u *upgradable) expectReloadsLeakNothing(t *testing.T, text, address string) {
+// main. The other pools use databases of the server. w is a client of the process.
+func (u *upgradable) expectReloadsLeakNothing(t *testing.T, w *wire, text string, server *redistest.Server) {
 	t.Helper()
-	const pools, spare, spareHeap = 12, 8, 4 << 20
+	const pools, spare, spareHeap = 12, 8, 1 << 20
 	reloadTimes := func(n int) {
 		for step := range n {
 			more, routes := "", "routes: [{pool: main}"
@@ -219,33 +237,38 @@ func (u *upgradable) expectReloadsLeakNothing(t *testing.T, text, address string
 				if i%2 == 1 {
 					name = fmt.Sprint("added", i, "-", step%2)
 				}
-				more += fmt.Sprintf("  %s: {database: %d, hash: %s, nodes: ['%s']}\n", name, 1+i, []string{"md5", "murmur"}[step%2], address)
+				more += fmt.Sprintf("  %s: {database: %d, hash: %s, nodes: ['%s']}\n", name, 1+i, []string{"md5", "murmur"}[step%2], server.Addr())
 				routes += fmt.Sprintf(", {prefix: '%s:', pool: %s}", name, name)
 			}
 			u.write(t, text+more+routes+"]\n")
 			succeed(t, u.operate(t, "reload"))
 		}
+		eventually(t, "both loops have connected to each pool", func() bool { // a reload does not wait for this
+			list := fmt.Sprint(mustDo(t, server, "CLIENT", "LIST"))
+			return strings.Count(list, " db=")-strings.Count(list, " db=0 ") >= 2*pools
+		})
 	}
 	reloadTimes(4)
-	files, goroutines, heap := u.metric(t, "process_open_fds"), u.metric(t, "go_goroutines"), u.liveHeap(t)
+	heap := u.liveHeap(t, w)
+	files, goroutines := u.uses(t)
 	reloadTimes(16)
-	eventually(t, fmt.Sprintf("%.0f files and %.0f goroutines are used, as before the reloads", files, goroutines), func() bool {
-		return u.metric(t, "process_open_fds") <= files+spare && u.metric(t, "go_goroutines") <= goroutines+spare
-	})
-	after := u.liveHeap(t)
+	u.expectUsesAtMost(t, files+spare, goroutines+spare)
+	after := u.liveHeap(t, w)
 	t.Logf("live heap: %.0f KiB before the reloads, %.0f KiB after them", heap/1024, after/1024)
 	if after > heap+spareHeap {
 		t.Error("reloads leak memory")
 	}
 }
 
-// liveHeap returns the lowest size of the heap that one of the next garbage collections leaves, in bytes. The requests for
-// metrics make the garbage that causes these collections.
-func (u *upgradable) liveHeap(t *testing.T) float64 {
+// liveHeap returns the lowest size of the heap that one of the next garbage collections leaves, in bytes. The client w makes
+// the garbage that causes them. A request for metrics needs more than 2 MiB, which would count if a collection ran meanwhile.
+func (u *upgradable) liveHeap(t *testing.T, w *wire) float64 {
 	t.Helper()
-	const collections = "go_gc_duration_seconds_count"
 	lowest := math.Inf(1)
-	for end := u.metric(t, collections) + 4; u.metric(t, collections) < end; {
+	for range 8 {
+		for range 50 { // about two collections
+			w.do("INFO")
+		}
 		lowest = min(lowest, u.metric(t, "go_memstats_next_gc_bytes")/2) // the next collection begins when the heap has doubled
 	}
 	return lowest
