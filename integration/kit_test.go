@@ -18,6 +18,9 @@ import (
 // testTimeout is the limit for things that should take no time: only a failing test waits so long.
 const testTimeout = 30 * time.Second
 
+// patience is the timeout for servers that are not made to hang. A busy machine does not reach it.
+const patience = config.Duration(testTimeout / 3)
+
 // eventually waits until a condition holds.
 func eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
@@ -152,7 +155,6 @@ func tryParse(text string) (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	const patience = config.Duration(testTimeout / 3)
 	usual := config.DefaultPool().Timeouts
 	for _, p := range cfg.Pools {
 		if p.Timeouts.Connect == usual.Connect {
@@ -160,6 +162,11 @@ func tryParse(text string) (*config.Config, error) {
 		}
 		if p.Timeouts.Request == usual.Request {
 			p.Timeouts.Request = patience
+		}
+	}
+	for _, q := range cfg.Quorums {
+		if q.Embedded > 0 && q.NodeTimeout == config.DefaultQuorum().NodeTimeout {
+			q.NodeTimeout = 400 * config.Millisecond // the maximum
 		}
 	}
 	return cfg, nil

@@ -164,25 +164,32 @@ func TestReloadBringsBackNoOldValuesOfQuorumKeys(t *testing.T) {
 func TestRepliesKeepTheirOrderWhileQuorumsComeAndGo(t *testing.T) {
 	t.Parallel()
 	plain := fmt.Sprintf("listeners: ['127.0.0.1:0']\nadmin: {address: ''}\nloops: 2\npools: {main: {timeouts: {request: 2s}, nodes: ['%s']}}\n", startRedis(t, 1)[0].Addr())
-	with := plain + "quorums: {toy: {embedded: 3}}\ncounters: [{keys: 'c:*', quorum: toy}]\nlocks: [{keys: 'lock:*', quorum: toy, max_ttl: 100ms}]\n"
+	with := plain + "quorums: {toy: {embedded: 3}}\ncounters: [{keys: 'c:*', quorum: toy}]\nlocks: [{keys: 'lock:*', quorum: toy, max_ttl: 100ms, node_timeout_factor: 0.25}]\n"
 	r := startReloadable(t, plain)
 	var work sync.WaitGroup
 	var end atomic.Bool
+	var busy sync.RWMutex // each client holds it for reading during a pipeline
 	for client := range 8 {
 		w := dial(t, r.addr)
+		pipeline := func(mark string) error {
+			busy.RLock()
+			defer busy.RUnlock()
+			request := array("INCR", "c:1") + array("ECHO", mark) + array("SET", "lock:1", mark, "NX", "PX", "50") + array("ECHO", mark) + array("INCR", "c:2")
+			if err := w.write([]byte(request)); err != nil {
+				return err
+			}
+			for _, want := range []string{":", mark, "", mark, ":"} {
+				if got, err := w.receive(); err != nil || !strings.Contains(got, want) {
+					return fmt.Errorf("got %q, %v, want %q", got, err, want)
+				}
+			}
+			return nil
+		}
 		work.Go(func() {
 			for n := 0; !end.Load(); n++ {
-				mark := fmt.Sprint(client, "-", n)
-				request := array("INCR", "c:1") + array("ECHO", mark) + array("SET", "lock:1", mark, "NX", "PX", "50") + array("ECHO", mark) + array("INCR", "c:2")
-				if err := w.write([]byte(request)); err != nil {
+				if err := pipeline(fmt.Sprint(client, "-", n)); err != nil {
 					t.Error(err)
 					return
-				}
-				for _, want := range []string{":", mark, "", mark, ":"} {
-					if got, err := w.receive(); err != nil || !strings.Contains(got, want) {
-						t.Errorf("got %q, %v, want %q", got, err, want)
-						return
-					}
 				}
 			}
 		})
@@ -191,6 +198,8 @@ func TestRepliesKeepTheirOrderWhileQuorumsComeAndGo(t *testing.T) {
 	for range 5 {
 		r.reload(with)
 		eventually(t, "a lock is granted", func() bool {
+			busy.Lock() // for so short a lock, the servers get 25 ms, which the pipelines could use up
+			defer busy.Unlock()
 			return strings.HasPrefix(waiting.do("RINGMAIN.LOCK", "lock:held", "t", "PX", "100"), "*3\r\n:1")
 		})
 		r.reload(plain)

@@ -294,9 +294,9 @@ func TestUpgradeDoesNotReturnKeysToOldValues(t *testing.T) {
 }
 
 func TestUpgradeWaitsForLocksThatAReloadHasMoved(t *testing.T) {
-	u := startUpgradable(t, fmt.Sprintf("pools: {main: {nodes: ['%s']}}\nquorums: {toy: {embedded: 3}}\nlocks: [{keys: 'lock:*', quorum: toy}]\n", startRedis(t, 1)[0].Addr()))
+	u := startUpgradable(t, fmt.Sprintf("pools: {main: {nodes: ['%s']}}\nquorums: {toy: {embedded: 3, node_timeout: 400ms}}\nlocks: [{keys: 'lock:*', quorum: toy}]\n", startRedis(t, 1)[0].Addr()))
 	c := dial(t, u.Addr())
-	expect(t, "SET", c.do("SET", "lock:1", "token", "NX", "PX", "20000"), "+OK\r\n")
+	eventually(t, "the servers vote", func() bool { return c.do("SET", "lock:1", "token", "NX", "PX", "20000") == "+OK\r\n" })
 	u.change(t, "'lock:*'", "'other:*'")
 	succeed(t, u.operate(t, "reload"))
 	u.failToUpgrade(t, "a reload has moved locks")
