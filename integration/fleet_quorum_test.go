@@ -32,13 +32,6 @@ func inFleetOn(q *testQuorum) option {
 	}
 }
 
-// waitsForBusyServers keeps a server that is only slow from counting as down. A server that was killed refuses connections,
-// so Ringmain notices this as soon as before.
-func waitsForBusyServers(c *config.Config) {
-	p := mainPool(c)
-	p.Health.Timeout, p.Timeouts.Request, p.Timeouts.Connect = 10*config.Second, 10*config.Second, 10*config.Second
-}
-
 // usesAllServers waits until no change is under way: all proxies use all servers, and serve all keys.
 func (f *fleet) usesAllServers(t *testing.T) {
 	t.Helper()
@@ -83,7 +76,7 @@ func TestFleetAgreesOnAQuorum(t *testing.T) {
 	list, q := startRedis(t, 3), startFleetQuorum(t)
 	f := &fleet{servers: list}
 	join := func(store option) {
-		f.proxies = append(f.proxies, start(t, servers(list...), rerouting(soon), waitsForBusyServers, store, withAdminToken))
+		f.proxies = append(f.proxies, start(t, servers(list...), rerouting(soon), store, withAdminToken))
 	}
 	join(inFleetOn(q))
 	eventually(t, "the log says what to do", func() bool {

@@ -66,7 +66,7 @@ func TestForeignDataIsNeitherReadNorDeleted(t *testing.T) {
 }
 
 func TestForeignKeysThatComeIntoARefugeEndRerouting(t *testing.T) {
-	st := newSceneTest(t, 3, rerouting(soon), withAdminToken)
+	st := newSceneTest(t, 3, rerouting(soon), noticingHangs, withAdminToken)
 	onRedis(t, st.servers[1], "15", "SET key foreign")
 	eventually(t, "rerouting has ended", func() bool { return strings.Contains(st.proxy.poolState(t).Trouble, "has keys of another application") })
 	st.servers[0].Kill()

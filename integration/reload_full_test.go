@@ -11,7 +11,7 @@ func TestServerThatCountsAsDownHasNoOldValues(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
 	text := func(weights ...int) string {
-		return reroutingText(list, weights, "health: {interval: 100ms, timeout: 100ms, hold: 10s, hold_max: 10s, max_down_percent: 50}")
+		return shortTimeouts(reroutingText(list, weights, "health: {interval: 100ms, timeout: 100ms, hold: 10s, hold_max: 10s, max_down_percent: 50}"))
 	}
 	r := startReloadable(t, withoutRerouting.Replace(text(1, 1, 1)))
 	eventually(t, "all keys are served", func() bool { return setAll(t, r.addr, "old") == 0 })
@@ -49,7 +49,7 @@ func TestFullServerKeepsItsData(t *testing.T) {
 	r := startReloadable(t, rerouting)
 	eventually(t, "all keys are served", func() bool { return setAll(t, r.addr, "new") == 0 })
 	executeOn(t, list[2], []string{"CONFIG", "SET", "maxmemory", "1"})
-	r.reload(strings.Replace(rerouting, "request: 300ms", "request: 400ms", 1))
+	r.reload(strings.Replace(rerouting, "request: 10s", "request: 11s", 1))
 	if kept := countValues(t, r.addr, "new"); kept != fleetKeys {
 		t.Errorf("%d of %d keys are left after the reload", kept, fleetKeys)
 	}

@@ -65,7 +65,7 @@ func reroutingPool(list []*redistest.Server) string {
 	for i, s := range list {
 		nodes = append(nodes, fmt.Sprintf("{name: %s, address: '%s'}", nodeName(i), s.Addr()))
 	}
-	return "on_node_down: reroute, health: {interval: 100ms, timeout: 100ms, hold: 100ms, hold_max: 400ms}, timeouts: {request: 300ms, connect: 300ms}, nodes: [" +
+	return "on_node_down: reroute, health: {interval: 100ms, timeout: 10s, hold: 100ms, hold_max: 400ms}, timeouts: {request: 10s, connect: 10s}, nodes: [" +
 		strings.Join(nodes, ", ") + "]"
 }
 
@@ -74,7 +74,7 @@ func TestKeysLeaveAPoolThatReroutesWithoutOldValues(t *testing.T) {
 	list := startRedis(t, 3)
 	injector := &faultInjector{faulty: newFaultyServers(list, 2, 8*soon, 7), faults: append(crashes, pauses...)}
 	ended := make(chan error, 1)
-	checkKeysLeave(t, reroutingPool(list), func(step int) {
+	checkKeysLeave(t, shortTimeouts(reroutingPool(list)), func(step int) {
 		if step > 0 {
 			succeed(t, <-ended)
 		}
@@ -102,7 +102,7 @@ func TestClientsNoticeChangesOfKeysThatHaveLeftTheirPool(t *testing.T) {
 	sentinel.SetPrimary("one", list[0].Addr(), 1, false)
 	for name, main := range map[string]string{
 		"sentinel": "discovery: sentinel, near_cache: {keys: ['near:*']}, sentinel: {addresses: ['" + sentinel.Address + "']}, nodes: [{name: a, master: one}]",
-		"reroute":  strings.ReplaceAll(reroutingPool(list[1:3]), "request: 300ms", "request: 10s"),
+		"reroute":  reroutingPool(list[1:3]),
 	} {
 		t.Run(name, func(t *testing.T) {
 			mustDo(t, list[3], "FLUSHALL")

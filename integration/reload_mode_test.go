@@ -25,7 +25,7 @@ func TestPoolBeginsAndCeasesToRerouteWithoutOldValues(t *testing.T) {
 	}
 	list, rng := startRedis(t, 3), rand.New(rand.NewPCG(8, 9))
 	text := func(settings string) string {
-		return reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)+settings)
+		return shortTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)+settings))
 	}
 	plain := withoutRerouting.Replace(text(""))
 	r := startReloadable(t, plain)
@@ -72,7 +72,7 @@ func TestPoolBeginsAndCeasesToRerouteWithoutOldValues(t *testing.T) {
 func TestPoolKeepsItsDataWhenItBeginsToReroute(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
-	rerouting := reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50))
+	rerouting := shortTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)))
 	plain := withoutRerouting.Replace(rerouting)
 	r := startReloadable(t, plain)
 	eventually(t, "the pool is served", func() bool { return refusals(t, r.addr) == 0 })
@@ -110,7 +110,7 @@ func TestPoolKeepsItsDataWhenItBeginsToReroute(t *testing.T) {
 func TestPoolBeginsToRerouteWhileAServerIsDown(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
-	rerouting := reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50))
+	rerouting := shortTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)))
 	r := startReloadable(t, withoutRerouting.Replace(rerouting))
 	eventually(t, "the pool is served", func() bool { return refusals(t, r.addr) == 0 })
 	succeed(t, list[1].Stop())
@@ -165,7 +165,7 @@ func startWithoutRerouting(t *testing.T) (r *reloadable, list []*redistest.Serve
 func TestPoolDoesNotCeaseToRerouteWhileAServerIsNotAdopted(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
-	rerouting := reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50))
+	rerouting := shortTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)))
 	setAll(t, list[1].Addr(), "old")
 	succeed(t, list[1].Stop())
 	r := startReloadable(t, rerouting)

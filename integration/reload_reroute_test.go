@@ -23,10 +23,13 @@ func reroutingText(list []*redistest.Server, weights []int, settings string) str
 		}
 	}
 	return fmt.Sprintf("listeners: ['127.0.0.1:0']\nadmin: {address: ''}\nloops: 2\ntopology: {sole_proxy: true}\npools:\n"+
-		"  main: {on_node_down: reroute, %s, timeouts: {request: 300ms, connect: 300ms}, nodes: [%s]}\n", settings, strings.Join(nodes, ", "))
+		"  main: {on_node_down: reroute, %s, timeouts: {request: 10s, connect: 10s}, nodes: [%s]}\n", settings, strings.Join(nodes, ", "))
 }
 
-const fastChecks = "health: {interval: 100ms, timeout: 100ms, hold: 100ms, hold_max: 400ms, max_down_percent: %d}"
+const fastChecks = "health: {interval: 100ms, timeout: 10s, hold: 100ms, hold_max: 400ms, max_down_percent: %d}"
+
+// shortTimeouts is noticingHangs for the text of a configuration.
+var shortTimeouts = strings.NewReplacer("timeout: 10s", "timeout: 100ms", "{request: 10s, connect: 10s}", "{request: 300ms, connect: 300ms}").Replace
 
 // Servers join, leave and get other weights, and the pool gets other settings, while two of the servers fail.
 func TestPoolThatReroutesGetsOtherServersAndSettingsWithoutOldValues(t *testing.T) {
@@ -36,7 +39,7 @@ func TestPoolThatReroutesGetsOtherServersAndSettingsWithoutOldValues(t *testing.
 		lasts = 2 * time.Minute
 	}
 	list, rng, weights := startRedis(t, 5), rand.New(rand.NewPCG(3, 4)), []int{1, 1, 1, 0, 0}
-	r := startReloadable(t, reroutingText(list, weights, fmt.Sprintf(fastChecks, 50)))
+	r := startReloadable(t, shortTimeouts(reroutingText(list, weights, fmt.Sprintf(fastChecks, 50))))
 	load := ledger.New(ledger.Options{Addr: r.addr, Actors: 6, Pairs: 40, Seed: 5})
 	t.Cleanup(load.Close)
 	succeed(t, load.Fill(testTimeout))
@@ -60,7 +63,7 @@ func TestPoolThatReroutesGetsOtherServersAndSettingsWithoutOldValues(t *testing.
 		if !emptyNew(list, weights, next) {
 			continue // a server that would join is down now
 		}
-		r.text = reroutingText(list, next, settings)
+		r.text = shortTimeouts(reroutingText(list, next, settings))
 		if _, err := r.app.Reload(t.Context(), false); err != nil {
 			if !refusedBecauseOfFaults(err) {
 				t.Fatalf("%v\n%s", err, r.text)
@@ -117,7 +120,9 @@ func keptKeys(t *testing.T, address string) (kept int) {
 func TestPoolThatReroutesKeepsItsDataAfterAMistake(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
-	text := func(more string) string { return reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)+more) }
+	text := func(more string) string { // with the mistake, handshakes hang
+		return shortTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)+more))
+	}
 	r := startReloadable(t, text(""))
 	eventually(t, "the pool is served", func() bool { return refusals(t, r.addr) == 0 })
 	r.reload(text(", tls: true"))
@@ -138,7 +143,7 @@ func TestPoolWithTLSReroutes(t *testing.T) {
 	}
 	text := "listeners: ['127.0.0.1:0']\nadmin: {address: ''}\ntopology: {sole_proxy: true}\n" +
 		strings.Replace(certs.pool(list...), "  main:\n", "  main:\n    on_node_down: reroute\n    "+fmt.Sprintf(fastChecks, 50)+"\n", 1)
-	r := startReloadable(t, text)
+	r := startReloadable(t, shortTimeouts(text))
 	eventually(t, "the pool is served", func() bool { return refusals(t, r.addr) == 0 })
 	succeed(t, list[1].(*redistest.TLSServer).Stop())
 	eventually(t, "the keys of the server are rerouted", func() bool { return stateOf(r.addr, nodeName(1)) == "rerouted" && refusals(t, r.addr) == 0 })
@@ -149,7 +154,7 @@ func TestPoolThatReroutesGetsAnotherAccount(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
 	text := func(user string) string {
-		return reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)+fmt.Sprintf(", auth: {username: %s, password: secret}", user))
+		return shortTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)+fmt.Sprintf(", auth: {username: %s, password: secret}", user)))
 	}
 	for _, s := range list {
 		executeOn(t, s, []string{"ACL", "SETUSER", "one", "on", ">secret", "~*", "&*", "+@all"}, []string{"ACL", "SETUSER", "two", "on", ">secret", "~*", "&*", "+@all"})

@@ -54,7 +54,7 @@ func expectKeys(t *testing.T, w *wire, when string, want []string) {
 // Keys in refuges are visible like any others, markers are not.
 func TestCommandsOnAllKeysSeeKeysInRefuges(t *testing.T) {
 	list := startRedis(t, 3)
-	r := start(t, servers(list...), rerouting(5*soon), requestTimeout(20*soon))
+	r := start(t, servers(list...), rerouting(5*soon), noticingHangs, requestTimeout(20*soon))
 	eventually(t, "a server serves", answers(t, r.Addr(), "+OK\r\n", "SET", "x", "v"))
 	w := dial(t, r.Addr())
 	const n = 90

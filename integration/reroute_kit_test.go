@@ -14,16 +14,23 @@ import (
 	"ringmain/internal/testkit/redistest"
 )
 
-// rerouting configures a pool that reroutes, with timeouts derived from the interval of the health checks.
+// rerouting configures a pool that reroutes, with this interval of the health checks. It notices at once that a server
+// was killed. The timeouts are long, so that a busy machine takes no server out.
 func rerouting(interval time.Duration) option {
 	return func(c *config.Config) {
 		c.Topology.SoleProxy = true
 		p := mainPool(c)
 		p.OnNodeDown = "reroute"
 		h, d := &p.Health, config.Duration(interval)
-		h.Interval, h.Timeout, h.Hold, h.HoldMax = d, d, d, 4*d
-		p.Timeouts.Request, p.Timeouts.Connect = 3*d, 3*d
+		h.Interval, h.Timeout, h.Hold, h.HoldMax = d, patience, d, 4*d
 	}
+}
+
+// noticingHangs follows rerouting in tests that make a server hang. It derives the timeouts from the interval of the health checks.
+func noticingHangs(c *config.Config) {
+	p := mainPool(c)
+	d := p.Health.Interval
+	p.Health.Timeout, p.Timeouts.Request, p.Timeouts.Connect = d, 3*d, 3*d
 }
 
 // onReturn sets how old keys are removed from servers that return.
@@ -74,14 +81,14 @@ func newRerouteTest(t *testing.T, seed uint64, n, faulty int) *rerouteTest {
 // serve starts Ringmain in the test's process, and writes every key.
 func (tr *rerouteTest) serve(t *testing.T, options ...option) {
 	t.Helper()
-	tr.proxy = start(t, tr.addresses, append([]option{rerouting(soon)}, options...)...)
+	tr.proxy = start(t, tr.addresses, append([]option{rerouting(soon), noticingHangs}, options...)...)
 	tr.begin(t, tr.proxy.Addr())
 }
 
 // serveAsProcess is like serve, with a separate process.
 func (tr *rerouteTest) serveAsProcess(t *testing.T, options ...option) {
 	t.Helper()
-	tr.process = startProcess(t, tr.addresses, append([]option{rerouting(soon)}, options...)...)
+	tr.process = startProcess(t, tr.addresses, append([]option{rerouting(soon), noticingHangs}, options...)...)
 	tr.begin(t, tr.process.Addr())
 }
 

@@ -70,10 +70,9 @@ var successors = map[string]struct {
 // slowChecks keep a server in use while a test replaces it.
 const slowChecks = "health: {interval: 1s, timeout: 1s, fall: 30}"
 
-// patientText is like reroutingText, with three servers, an admin address, and timeouts that a busy machine does not reach.
-func patientText(list []*redistest.Server, settings string) string {
-	return strings.NewReplacer(", timeouts: {request: 300ms, connect: 300ms}", "", "admin: {address: ''}", "admin: {address: '127.0.0.1:0'}").
-		Replace(reroutingText(list, []int{1, 1, 1}, settings))
+// operatedText is like reroutingText, with three servers and an admin address.
+func operatedText(list []*redistest.Server, settings string) string {
+	return strings.Replace(reroutingText(list, []int{1, 1, 1}, settings), "admin: {address: ''}", "admin: {address: '127.0.0.1:0'}", 1)
 }
 
 // awaitAdoption waits until a node asks for ringmain adopt.
@@ -103,7 +102,7 @@ func TestServerAtANewAddressKeepsItsData(t *testing.T) {
 	type mover func(address string, current bool) *ringmain
 	ways := map[string]func(t *testing.T, list []*redistest.Server) (*ringmain, mover){
 		"reload": func(t *testing.T, list []*redistest.Server) (*ringmain, mover) {
-			r := startReloadable(t, patientText(list, slowChecks))
+			r := startReloadable(t, operatedText(list, slowChecks))
 			return r.ringmain, func(address string, current bool) *ringmain {
 				next := strings.Replace(r.text, list[1].Addr(), address, 1)
 				if current {
@@ -116,14 +115,14 @@ func TestServerAtANewAddressKeepsItsData(t *testing.T) {
 			}
 		},
 		"restart": func(t *testing.T, list []*redistest.Server) (*ringmain, mover) {
-			r := startFrom(t, patientText(list, slowChecks))
+			r := startFrom(t, operatedText(list, slowChecks))
 			return r, func(address string, _ bool) *ringmain {
 				r.stop()
-				return startFrom(t, strings.Replace(patientText(list, slowChecks), list[1].Addr(), address, 1))
+				return startFrom(t, strings.Replace(operatedText(list, slowChecks), list[1].Addr(), address, 1))
 			}
 		},
 		"fleet": func(t *testing.T, list []*redistest.Server) (*ringmain, mover) {
-			cfg := parse(t, patientText(list, slowChecks))
+			cfg := parse(t, operatedText(list, slowChecks))
 			inFleet(redistest.StartEtcd(t))(cfg)
 			withAdminToken(cfg)
 			r := serve(t, cfg)
@@ -165,7 +164,7 @@ func TestServerAtANewAddressKeepsItsData(t *testing.T) {
 func TestPromotedReplicaLosesOnlyTheKeysThatWereWrittenElsewhere(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
-	r := startReloadable(t, patientText(list, "health: {interval: 200ms, timeout: 200ms, fall: 10}"))
+	r := startReloadable(t, operatedText(list, "health: {interval: 200ms, timeout: 200ms, fall: 10}"))
 	eventually(t, "all keys are served", func() bool { return setAll(t, r.addr, "old") == 0 })
 	replica := replicaOf(t, list[1])
 	failOver(t, list[1], replica)
@@ -182,11 +181,11 @@ func TestPromotedReplicaLosesOnlyTheKeysThatWereWrittenElsewhere(t *testing.T) {
 func TestServersWithSwappedAddressesWaitForAnOperator(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
-	r := startFrom(t, patientText(list, slowChecks))
+	r := startFrom(t, operatedText(list, slowChecks))
 	eventually(t, "all keys are served", func() bool { return setAll(t, r.addr, "old") == 0 })
 	r.stop()
 	list[0], list[1] = list[1], list[0]
-	r = startFrom(t, patientText(list, slowChecks))
+	r = startFrom(t, operatedText(list, slowChecks))
 	awaitAdoption(t, r, "a")
 	awaitAdoption(t, r, "b")
 	if n := len(holders(t, list)); n != fleetKeys {
@@ -198,7 +197,7 @@ func TestServersWithSwappedAddressesWaitForAnOperator(t *testing.T) {
 func TestForcedReloadKeepsTheDataOfAServerThatIsOut(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
-	r := startReloadable(t, patientText(list, "health: {interval: 200ms, timeout: 200ms, hold: 200ms, fall: 10}"))
+	r := startReloadable(t, operatedText(list, "health: {interval: 200ms, timeout: 200ms, hold: 200ms, fall: 10}"))
 	eventually(t, "all keys are served", func() bool { return setAll(t, r.addr, "old") == 0 })
 	before := sizeOf(t, list[1])
 	succeed(t, list[1].Stop())

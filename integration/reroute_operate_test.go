@@ -61,7 +61,7 @@ func TestDrainingAndUndrainingAServerFailsNoCommand(t *testing.T) {
 		rounds = 30
 	}
 	tr := newRerouteTest(t, 40, 3, 2)
-	tr.serve(t, loops(2), withAdminToken, healthChecks(2*time.Second), requestTimeout(testTimeout)) // a busy machine must not cause errors
+	tr.serve(t, loops(2), withAdminToken, healthChecks(2*time.Second), probeTimeout(testTimeout), connectTimeout(testTimeout), requestTimeout(testTimeout)) // a busy machine must not cause errors
 	o := newOperator(t, tr.proxy)
 	tr.load.Begin()
 	for i := range rounds {

@@ -138,6 +138,7 @@ func TestTheKeysOfAServerThatFailsAreServedByTheOthersSoon(t *testing.T) {
 			proxy := startProcess(t, servers(list...), loops(2), reroutes, func(cfg *config.Config) {
 				if !torture() {
 					rerouting(3 * soon)(cfg) // a busy machine must not cause errors
+					noticingHangs(cfg)
 					requestTimeout(20 * soon)(cfg)
 				}
 				pool = *mainPool(cfg)
@@ -246,7 +247,7 @@ type outageTest struct {
 // newOutageTest starts three servers. The one that stores the key {x} is chosen for the outage.
 func newOutageTest(t *testing.T, options ...option) *outageTest {
 	list := startRedis(t, 3, "enable-debug-command", "local")
-	r := start(t, servers(list...), append([]option{rerouting(soon), loops(2), requestTimeout(20 * soon)}, options...)...)
+	r := start(t, servers(list...), append([]option{rerouting(soon), noticingHangs, loops(2), requestTimeout(20 * soon)}, options...)...)
 	eventually(t, "a server serves", answers(t, r.Addr(), "+OK\r\n", "SET", "{x}", "v"))
 	a := &outageTest{t: t, proxy: r, tag: "{x}"}
 	keys := keysOf(t, r.Addr(), 300, list)
