@@ -141,20 +141,19 @@ func (l *Load) repeatCalls(timeout time.Duration, callFor func(*actor, *entry) c
 	}
 }
 
-// callEachKey executes a call on each key of every actor. It returns an error if a command was perhaps not executed.
+// callEachKey executes a call on each key of every actor. It returns an error as soon as a command was perhaps not
+// executed, because a whole round can take long on a busy machine.
 func (l *Load) callEachKey(callFor func(*actor, *entry) call) error {
-	failed := 0
 	for _, a := range l.allActors() {
 		for i := range a.pairs {
 			n, err := a.callPair(i, callFor)
 			if err != nil {
 				return err
 			}
-			failed += n
+			if n > 0 {
+				return fmt.Errorf("a command on %s or %s was not executed", a.pairs[i][0].key, a.pairs[i][1].key)
+			}
 		}
-	}
-	if failed > 0 {
-		return fmt.Errorf("%d commands were not executed", failed)
 	}
 	return nil
 }
