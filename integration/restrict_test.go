@@ -102,14 +102,11 @@ func TestServerWithTooManyClientsServesThoseItHas(t *testing.T) {
 
 func TestServerThatLoadsItsDataSaysSoToClients(t *testing.T) {
 	r := newRestricted(t)
-	mustDo(t, r.server, "DEBUG", "POPULATE", 8000, "filler", 100)
+	mustDo(t, r.server, "DEBUG", "POPULATE", 30_000, "filler", 100)
 	mustDo(t, r.server, "CONFIG", "SET", "loading-process-events-interval-bytes", 1024)
-	mustDo(t, r.server, "CONFIG", "SET", "key-load-delay", 100) // µs
-	reloaded := make(chan error, 1)
-	go func() {
-		_, err := r.server.Do("DEBUG", "RELOAD")
-		reloaded <- err
-	}()
+	mustDo(t, r.server, "CONFIG", "SET", "key-load-delay", 1000) // µs, so the server loads until the test lets it finish
+	reloading := dial(t, r.server.Addr())
+	reloading.command("DEBUG", "RELOAD")
 	w := dial(t, r.proxy.addr)
 	eventually(t, "it is down", func() bool {
 		state, reason := r.state(t, "a")
@@ -117,14 +114,13 @@ func TestServerThatLoadsItsDataSaysSoToClients(t *testing.T) {
 	})
 	expect(t, "GET", strings.Replace(w.do("GET", r.here), "Valkey", "Redis", 1), "-LOADING Redis is loading the dataset in memory\r\n")
 	expect(t, "GET elsewhere", w.do("GET", r.there), "$1\r\nv\r\n")
-	if err := <-reloaded; err != nil {
-		t.Fatal(err)
-	}
+	mustDo(t, r.server, "CONFIG", "SET", "key-load-delay", 0)
+	expect(t, "DEBUG RELOAD", reloading.next(), "+OK\r\n")
 	expect(t, "GET afterwards", w.do("GET", r.here), "$1\r\nv\r\n")
 }
 
 func TestServerThatRunsAScriptForTooLongSaysSoToClients(t *testing.T) {
-	r := newRestricted(t, requestTimeout(300*time.Millisecond))
+	r := newRestricted(t)
 	mustDo(t, r.server, "CONFIG", "SET", "busy-reply-threshold", 50)
 	go func() { _, _ = r.server.Do("EVAL", "while true do end", 0) }()
 	w := dial(t, r.proxy.addr)
