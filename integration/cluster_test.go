@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/ledger"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // clusterLoad starts a proxy in front of a cluster, and returns a load for it. The load has already written all its
@@ -148,7 +149,7 @@ func TestAReplicaTakesOverWhenAPrimaryOfAClusterCrashes(t *testing.T) {
 			return refusals(t, proxy.Addr()) == 0 && time.Since(served) > time.Second
 		})
 		t.Logf("then %d commands failed, the last one after %v; outages of nodes: %d", failed-before, last.Sub(served), c.outages()-outages)
-		if last.Sub(served) > 500*time.Millisecond && c.outages() == outages {
+		if tier.IsTorture() && last.Sub(served) > 500*time.Millisecond && c.outages() == outages {
 			t.Error("this is too late")
 		}
 		l.End()

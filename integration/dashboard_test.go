@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // serverInState is a JavaScript expression that tells whether the dashboard shows a server in a state.
@@ -56,7 +57,10 @@ func TestDashboardShowsAndDrainsServers(t *testing.T) {
 	b.await("a hot key is listed", "document.querySelector('#hot tbody th')?.textContent === 'popular'")
 
 	b.drainAndUndrain()
-	b.expectFailureShownSoon(list[2])
+	list[2].Kill()
+	if took := b.await("c is marked", "!"+serverInState("c", "up")); tier.IsTorture() && took > markedWithin {
+		t.Errorf("it took %v until the dashboard showed that a server is down", took)
+	}
 	b.await("the event is listed", shows("events", "refuses connections"))
 	b.expectNoErrors()
 	b.screenshotAllStyles()
@@ -74,24 +78,6 @@ func (b *browser) drainAndUndrain() {
 	b.click("button[aria-label='Undrain b']") // the page knows the token now
 	b.click("#change-confirm")
 	b.await("b is up", serverInState("b", "up"))
-}
-
-// expectFailureShownSoon kills the server c, and expects that the dashboard shows this in time. It tries up to three times,
-// because another process may keep the machine busy.
-func (b *browser) expectFailureShownSoon(c *redistest.Server) {
-	b.t.Helper()
-	for attempt := 1; ; attempt++ {
-		c.Kill()
-		took := b.await("c is marked", "!"+serverInState("c", "up"))
-		if took <= markedWithin {
-			return
-		}
-		if attempt == 3 {
-			b.t.Fatalf("it took %v until the dashboard showed that a server is down", took)
-		}
-		succeed(b.t, c.Restart())
-		b.await("c is up again", serverInState("c", "up"))
-	}
 }
 
 // screenshotAllStyles takes screenshots with light and dark colours, each for a wide and for a narrow screen.

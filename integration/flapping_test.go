@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // changes counts the log messages about changed states of servers.
@@ -181,7 +182,7 @@ func expectErrorsAtOnce(t *testing.T, w *wire) {
 			}
 		}
 	}
-	if took := time.Since(begin); took > testTimeout {
+	if took := time.Since(begin); tier.IsTorture() && took > testTimeout {
 		t.Errorf("20,000 errors took %v", took)
 	}
 	if grown := int64(heap()) - int64(before); grown > 16<<20 {

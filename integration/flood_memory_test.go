@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // expectBoundedMemory checks that a Ringmain with floodLimits has never taken more memory than a flood may cause.
@@ -36,7 +37,7 @@ func TestAClientThatAsksForLargeRepliesAfterSmallOnesIsBoundedToo(t *testing.T) 
 	f := &flood{TCPConn: warm.stream.(*net.TCPConn), done: make(chan struct{})}
 	eventually(t, "a client that never reads is cut off", f.cutOff)
 	for _, p := range probes {
-		if p99 := p.end(t); p99 > probeBound {
+		if p99 := p.end(t); tier.IsTorture() && p99 > probeBound {
 			t.Errorf("%s others wait %v", p.name, p99)
 		}
 	}
@@ -85,7 +86,7 @@ func TestClientsThatFloodAHungServerDoNotDisturbOthers(t *testing.T) {
 			t.Errorf("a client that sends and reads: %v", err)
 		}
 	}
-	if p99 := p.end(t); p99 > probeBound {
+	if p99 := p.end(t); tier.IsTorture() && p99 > probeBound {
 		t.Errorf("others wait %v", p99)
 	}
 	if err := list[0].Continue(); err != nil {

@@ -39,16 +39,16 @@ func (s *heldWriteTest) client(protocol string) *wire {
 		s.t.Fatalf("HELLO %s: %q", protocol, hello)
 	}
 	expect(s.t, "ECHO", w.do("ECHO", "x"), "$1\r\nx\r\n")
-	s.retry(w, "GET", "warm")
+	retry(s.t, w, "GET", "warm")
 	return w
 }
 
 // retry sends a command until it is acknowledged, because a busy machine may cause timeouts. The command may be
 // executed twice.
-func (s *heldWriteTest) retry(w *wire, args ...string) string {
-	s.t.Helper()
+func retry(t *testing.T, w *wire, args ...string) string {
+	t.Helper()
 	var reply string
-	eventually(s.t, "the command is executed", func() bool {
+	eventually(t, "the command is executed", func() bool {
 		reply = w.do(args...)
 		return !strings.HasPrefix(reply, "-CLUSTERDOWN") && !strings.HasPrefix(reply, "-UNCERTAIN")
 	})
@@ -65,7 +65,7 @@ func (s *heldWriteTest) heldWrite(protocol1, protocol2 string, alone bool) strin
 	a := s.client(protocol1)
 	l := s.holdWrite(a, func() { s.relay.HoldNew(redistest.ToServer, alone) }, func() { s.relay.HoldNew(redistest.ToServer, false) })
 	eventually(t, "Ringmain closes the connection", func() bool { return l.Ended(redistest.ToServer) })
-	expect(t, "SET k v2", s.retry(b, "SET", "k", "v2"), "+OK\r\n")
+	expect(t, "SET k v2", retry(s.t, b, "SET", "k", "v2"), "+OK\r\n")
 	deliver(t, l)
 	s.relay.HoldNew(redistest.ToServer, false)
 	for _, l := range live(s.relay) {
@@ -75,7 +75,7 @@ func (s *heldWriteTest) heldWrite(protocol1, protocol2 string, alone bool) strin
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again := s.retry(b, "GET", "k"); !strings.Contains(again, v.(string)) {
+	if again := retry(s.t, b, "GET", "k"); !strings.Contains(again, v.(string)) {
 		t.Errorf("the server has %q, a client reads %q", v, again)
 	}
 	return v.(string)
@@ -113,7 +113,7 @@ func (s *heldWriteTest) connectionOf(w *wire) *redistest.Link {
 		if !strings.HasPrefix(reply, "-") {
 			return found
 		}
-		s.retry(w, "GET", "k") // a timeout has closed the connection
+		retry(s.t, w, "GET", "k") // a timeout has closed the connection
 	}
 }
 
@@ -183,9 +183,9 @@ func TestWriteThatWasHeldBackIsNotExecutedAfterOneOfAnotherProxy(t *testing.T) {
 			l = s.holdWrite(s.client("2"), func() {}, func() {})
 			return !strings.Contains(s.uncertain, mayStillBeExecuted)
 		})
-		expect(t, "SET k v2", s.retry(second, "SET", "k", "v2"), "+OK\r\n")
+		expect(t, "SET k v2", retry(s.t, second, "SET", "k", "v2"), "+OK\r\n")
 		deliver(t, l)
-		expect(t, "GET k", s.retry(second, "GET", "k"), "$2\r\nv2\r\n")
+		expect(t, "GET k", retry(s.t, second, "GET", "k"), "$2\r\nv2\r\n")
 	}
 }
 

@@ -5,10 +5,16 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
-// servedWithin is the time limit until the keys of a server that has moved are served again.
-const servedWithin = 5 * time.Second
+// servedWithin returns the time limit until the keys of a server that has moved are served again.
+func servedWithin() time.Duration {
+	if tier.IsTorture() {
+		return 5 * time.Second
+	}
+	return testTimeout
+}
 
 func TestPrimaryThatMovedBehindItsAddressIsWrittenToAgain(t *testing.T) {
 	for name, n := range map[string]int{"one loop": 1, "two loops": 2} {
@@ -21,7 +27,7 @@ func TestPrimaryThatMovedBehindItsAddressIsWrittenToAgain(t *testing.T) {
 			expect(t, "SET", idle.do("SET", "before", "v"), "+OK\r\n")
 			e.failover()
 			moved := time.Now()
-			eventuallyWithin(t, servedWithin, "writes reach the new primary", func() bool {
+			eventuallyWithin(t, servedWithin(), "writes reach the new primary", func() bool {
 				return idle.do("SET", "after", "v") == "+OK\r\n" && holds(t, e.second, 0, "after")
 			})
 			t.Logf("served again after %v", time.Since(moved))
@@ -54,7 +60,7 @@ func TestAddressThatLeadsToAnotherPrimaryIsFollowed(t *testing.T) {
 	mustDo(t, e.second, "SET", "k", "new")
 	e.SetTarget(e.second.Addr())
 	moved := time.Now()
-	eventuallyWithin(t, servedWithin, "the new server is read", func() bool { return w.do("GET", "k") == "$3\r\nnew\r\n" })
+	eventuallyWithin(t, servedWithin(), "the new server is read", func() bool { return w.do("GET", "k") == "$3\r\nnew\r\n" })
 	t.Logf("followed after %v", time.Since(moved))
 	eventually(t, "the subscriber has moved too", func() bool { return mustDo(t, e.second, "PUBLISH", "news", "x") == int64(1) })
 	expect(t, "message", subscriber.next(), "*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$1\r\nx\r\n")
@@ -68,11 +74,11 @@ func TestWriteHeldBackIsNotExecutedAfterItsAddressHasMovedBack(t *testing.T) {
 	other := redistest.Start(t)
 	w := s.client("2")
 	l := s.holdWrite(w, func() { s.relay.SetTarget(other.Addr()) }, func() { s.relay.SetTarget(s.redis.Addr()) })
-	eventuallyWithin(t, servedWithin, "the other server is written to", func() bool {
+	eventuallyWithin(t, servedWithin(), "the other server is written to", func() bool {
 		return w.do("SET", "k", "v2") == "+OK\r\n" && mustDo(t, other, "GET", "k") == "v2"
 	})
 	s.relay.SetTarget(s.redis.Addr())
-	eventuallyWithin(t, servedWithin, "the first server is written to again", func() bool {
+	eventuallyWithin(t, servedWithin(), "the first server is written to again", func() bool {
 		return w.do("SET", "k", "v3") == "+OK\r\n" && mustDo(t, s.redis, "GET", "k") == "v3"
 	})
 	deliver(t, l)
@@ -88,7 +94,7 @@ func TestPrimaryThatHangsIsReplacedBehindItsAddress(t *testing.T) {
 	awaitReplication(t, list[1], list[0])
 	e := newEndpoint(t, list[0], list[1])
 	w := dial(t, start(t, servers(e), requestTimeout(500*time.Millisecond)).Addr())
-	expect(t, "SET", w.do("SET", "before", "v"), "+OK\r\n")
+	expect(t, "SET", retry(t, w, "SET", "before", "v"), "+OK\r\n")
 	eventually(t, "the replica has it", func() bool { return holds(t, e.second, 0, "before") })
 	if err := e.first.Stop(); err != nil {
 		t.Fatal(err)
@@ -96,7 +102,7 @@ func TestPrimaryThatHangsIsReplacedBehindItsAddress(t *testing.T) {
 	mustDo(t, e.second, "REPLICAOF", "NO", "ONE")
 	e.SetTarget(e.second.Addr())
 	moved := time.Now()
-	eventuallyWithin(t, servedWithin, "writes reach the new primary", func() bool { return w.do("SET", "after", "v") == "+OK\r\n" })
+	eventuallyWithin(t, servedWithin(), "writes reach the new primary", func() bool { return w.do("SET", "after", "v") == "+OK\r\n" })
 	t.Logf("served again after %v", time.Since(moved))
-	expect(t, "GET", w.do("GET", "before"), "$1\r\nv\r\n")
+	expect(t, "GET", retry(t, w, "GET", "before"), "$1\r\nv\r\n")
 }

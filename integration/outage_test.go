@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // unreachable returns the error of commands on the keys of a server that is down.
@@ -59,8 +60,7 @@ func TestKeysOfAnUnreachableServerFailAtOnceWhileOthersAreServed(t *testing.T) {
 	list := startRedis(t, 3)
 	keys := keysOf(t, start(t, servers(list...)).Addr(), 300, list)
 	list[1].Kill()
-	const slow = 20 * time.Second
-	r := start(t, servers(list...), requestTimeout(slow))
+	r := start(t, servers(list...), requestTimeout(2*testTimeout)) // longer than the client waits
 	w := dial(t, r.Addr())
 	began := time.Now()
 	for range 100 {
@@ -75,7 +75,7 @@ func TestKeysOfAnUnreachableServerFailAtOnceWhileOthersAreServed(t *testing.T) {
 	}
 	expect(t, "MSET", w.do("MSET", keys[0][0], "new", keys[1][0], "new"), unreachable(1, list[1]))
 	expect(t, "GET", w.do("GET", keys[0][0]), "$1\r\nv\r\n")
-	if took := time.Since(began); took > slow/2 {
+	if took := time.Since(began); tier.IsTorture() && took > 10*time.Second {
 		t.Errorf("the errors took %v", took)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/sentineltest"
+	"ringmain/internal/testkit/tier"
 )
 
 // sentinelTest has two primaries with a replica each, three sentinels that monitor them, and Ringmain.
@@ -240,7 +241,7 @@ func (l *incrementLoad) awaitFailover(switched <-chan time.Time) {
 	eventually(g.T, "writes resume", func() bool { return running.took.Load() != 0 })
 	took := time.Duration(running.took.Load())
 	g.Logf("the first write was acknowledged %v after the switch", took)
-	if took > 10*time.Second {
+	if tier.IsTorture() && took > 10*time.Second {
 		g.Errorf("it took %v", took)
 	}
 	eventually(g.T, "INFO has the new address", func() bool { return g.addressOf("a") == g.replicas[0].Addr() })

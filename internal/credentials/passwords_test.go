@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ringmain/internal/config"
@@ -86,7 +87,9 @@ func TestAnInvisibleCharacterInANewPasswordIsLogged(t *testing.T) {
 	}
 }
 
-func TestRejectedPasswordIsReadAgainAtOnce(t *testing.T) {
+func TestRejectedPasswordIsReadAgainAtOnce(t *testing.T) { synctest.Test(t, rejectPassword) }
+
+func rejectPassword(t *testing.T) {
 	r := newRotated(t)
 	r.write("beta")
 	if next, ok := r.NextInFile([]string{"alpha"}); !ok || next != "beta" {

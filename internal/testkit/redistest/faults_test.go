@@ -144,6 +144,7 @@ var timeReplies = []struct{ script, form string }{
 // expectTimeAhead executes a command that returns the server's time in this form, and checks how far it is ahead of now.
 func expectTimeAhead(t *testing.T, c *redistest.Conn, want time.Duration, form string, command ...any) {
 	t.Helper()
+	sent := time.Now()
 	reply, err := c.Do(command...)
 	if err != nil {
 		t.Fatal(err)
@@ -152,8 +153,9 @@ func expectTimeAhead(t *testing.T, c *redistest.Conn, want time.Duration, form s
 	if _, err := fmt.Sscanf(fmt.Sprint(reply), form, &seconds, &micros); err != nil {
 		t.Fatalf("%q returns %v, want the form %s: %v", command, reply, form, err)
 	}
-	if got := time.Until(time.Unix(seconds, micros*1000)).Round(time.Second); got != want {
-		t.Errorf("the time in the reply to %q is %v ahead, want %v", command, got, want)
+	at := time.Unix(seconds, micros*1000)
+	if least, most := time.Until(at).Round(time.Second), at.Sub(sent).Round(time.Second); want < least || want > most {
+		t.Errorf("the time in the reply to %q is %v to %v ahead, want %v", command, least, most, want)
 	}
 }
 
