@@ -11,12 +11,12 @@ import (
 // goRedis is the library go-redis, with a client for one server or for a cluster.
 type goRedis struct{ redis.UniversalClient }
 
-func newGoRedis(addr string) (library, error) {
-	return goRedis{redis.NewClient(&redis.Options{Addr: addr})}, nil
+func newGoRedis(addr string, timeout time.Duration) (library, error) {
+	return goRedis{redis.NewClient(&redis.Options{Addr: addr, ReadTimeout: timeout})}, nil
 }
 
-func newGoRedisCluster(addr string) (library, error) {
-	return goRedis{redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{addr}})}, nil
+func newGoRedisCluster(addr string, timeout time.Duration) (library, error) {
+	return goRedis{redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{addr}, ReadTimeout: timeout})}, nil
 }
 
 func (goRedis) protocol() string { return "3" }

@@ -14,6 +14,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 )
 
 // library is a client library. Its methods return replies that can be passed to describe.
@@ -48,7 +49,8 @@ type cacher interface {
 	get(key string) (value string, hit bool, err error)
 }
 
-var libraries = map[string]func(addr string) (library, error){
+// libraries create clients. A timeout of 0 means the default of the library.
+var libraries = map[string]func(addr string, timeout time.Duration) (library, error){
 	"go-redis":         newGoRedis,
 	"go-redis-cluster": newGoRedisCluster,
 	"rueidis":          newRueidis,

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"time"
 
 	"github.com/gomodule/redigo/redis"
 )
@@ -9,7 +10,7 @@ import (
 // redigo is the library redigo with a connection pool, as the documentation of the library recommends.
 type redigo struct{ *redis.Pool }
 
-func newRedigo(addr string) (library, error) {
+func newRedigo(addr string, _ time.Duration) (library, error) { // it has no timeout
 	return redigo{&redis.Pool{MaxIdle: 3, Dial: func() (redis.Conn, error) { return redis.Dial("tcp", addr) }}}, nil
 }
 

@@ -12,8 +12,8 @@ import (
 // cluster, and can cache values in the client.
 type rueidisClient struct{ rueidis.Client }
 
-func newRueidis(addr string) (library, error) {
-	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}})
+func newRueidis(addr string, timeout time.Duration) (library, error) {
+	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, ConnWriteTimeout: timeout})
 	return rueidisClient{c}, err
 }
 

@@ -8,19 +8,21 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // stepRunner runs the steps of a client library.
 type stepRunner struct {
-	input    *bufio.Reader           // answers from the test that started this program
-	sharded  bool                    // whether the keys are on several servers
-	connect  func() (library, error) // creates a client
-	c, other library                 // two clients
+	input    *bufio.Reader                                // answers from the test that started this program
+	sharded  bool                                         // whether the keys are on several servers
+	connect  func(timeout time.Duration) (library, error) // creates a client
+	c, other library                                      // two clients
 }
 
 func newStepRunner(name, addr string, sharded bool) *stepRunner {
-	return &stepRunner{input: bufio.NewReader(os.Stdin), sharded: sharded, connect: func() (library, error) {
-		return libraries[name](addr)
+	return &stepRunner{input: bufio.NewReader(os.Stdin), sharded: sharded, connect: func(timeout time.Duration) (library, error) {
+		return libraries[name](addr, timeout)
 	}}
 }
 
@@ -46,7 +48,7 @@ var steps = map[string]func(*stepRunner){
 
 // connecting creates two clients, and checks which version of RESP they use.
 func (p *stepRunner) connecting() {
-	p.c, p.other = must(p.connect()), must(p.connect())
+	p.c, p.other = must(p.connect(0)), must(p.connect(0))
 	same[any]("PONG")(p.c.do("PING"))
 	if info := describe(must(p.c.do("CLIENT", "INFO"))); !strings.Contains(info, " resp="+p.c.protocol()+" ") &&
 		!strings.Contains(info, " resp="+p.c.protocol()+"\n") {
@@ -93,7 +95,11 @@ func (p *stepRunner) mebibytes() {
 	for i := range asked {
 		get = append(get, []string{"GET", fmt.Sprint("mebibyte", i%different)})
 	}
-	got := must(p.c.pipeline(get))
+	c := p.c
+	if !tier.IsTorture() { // the default timeouts cover the whole pipeline, and so assert a rate
+		c = must(p.connect(2 * time.Minute))
+	}
+	got := must(c.pipeline(get))
 	same[any](strconv.Itoa(asked))(len(got), nil)
 	for i, v := range got {
 		if text := describe(v); text != set[i%different][2] {
