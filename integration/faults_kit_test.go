@@ -105,13 +105,21 @@ type faultInjector struct {
 	between func(v *faultyServer)
 	// counts has the number of injected faults by name.
 	counts map[string]int
+	// enough reports whether the test has seen all it needs, for which a busy machine takes longer. It may be nil.
+	enough func() bool
+}
+
+// goesOn reports whether a run that should end at this time continues.
+func (a *faultInjector) goesOn(end time.Time) bool {
+	late := time.Since(end)
+	return late < 0 || a.enough != nil && !a.enough() && late < testTimeout
 }
 
 // run injects faults for a while, and returns with all servers running.
 func (a *faultInjector) run(lasts time.Duration) error {
 	a.counts = map[string]int{}
 	end := time.Now().Add(lasts)
-	for i := 0; time.Now().Before(end); i++ {
+	for i := 0; a.goesOn(end); i++ {
 		v := a.faulty[i%len(a.faulty)]
 		if v.rng.IntN(3) > 0 || !v.saved {
 			if err := v.save(); err != nil {

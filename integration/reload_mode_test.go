@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,12 +36,14 @@ func TestPoolBeginsAndCeasesToRerouteWithoutOldValues(t *testing.T) {
 	load.Begin()
 	// Without rerouting, Ringmain also uses a server that returns with an old dump.
 	injector := &faultInjector{faulty: newFaultyServers(list, 2, 8*soon, 7), faults: append(slices.Clip(pauses), crashes[0])}
+	var enough atomic.Bool
+	injector.enough = enough.Load
 	var faults sync.WaitGroup
 	var failed error
 	faults.Go(func() { failed = injector.run(lasts) })
 	t.Cleanup(faults.Wait)
 	changes := map[string]int{}
-	for end := time.Now().Add(lasts); time.Now().Before(end); {
+	for end := time.Now().Add(lasts); injector.goesOn(end); {
 		before := r.text
 		r.text = []string{plain, text(""), text(", refuge_database: 14")}[rng.IntN(3)]
 		if r.text == before {
@@ -55,6 +58,7 @@ func TestPoolBeginsAndCeasesToRerouteWithoutOldValues(t *testing.T) {
 			continue
 		}
 		changes[fmt.Sprint("reroutes: ", r.text != plain)]++
+		enough.Store(changes["reroutes: true"] >= 2 && changes["reroutes: false"] >= 1)
 		hits := load.Hits.Load()
 		happens(time.Second, func() bool { return load.Hits.Load() > hits+200 })
 	}
@@ -63,7 +67,7 @@ func TestPoolBeginsAndCeasesToRerouteWithoutOldValues(t *testing.T) {
 	load.End()
 	checkLedger(t, load)
 	t.Logf("%v, %d reads with a value", changes, load.Hits.Load())
-	if strings.Contains(r.log.String(), "rerouting has ended") || changes["reroutes: true"] < 2 || changes["reroutes: false"] < 1 {
+	if strings.Contains(r.log.String(), "rerouting has ended") || !enough.Load() {
 		t.Errorf("%v; the log:\n%s", changes, r.log.String())
 	}
 }

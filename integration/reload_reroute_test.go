@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -45,12 +46,14 @@ func TestPoolThatReroutesGetsOtherServersAndSettingsWithoutOldValues(t *testing.
 	succeed(t, load.Fill(testTimeout))
 	load.Begin()
 	injector := &faultInjector{faulty: newFaultyServers(list, 2, 8*soon, 7), faults: append(slices.Clip(pauses), crashes...)}
+	var enough atomic.Bool
+	injector.enough = enough.Load
 	var faults sync.WaitGroup
 	var failed error
 	faults.Go(func() { failed = injector.run(lasts) })
 	t.Cleanup(faults.Wait)
 	reloads := 0
-	for end := time.Now().Add(lasts); time.Now().Before(end); {
+	for end := time.Now().Add(lasts); injector.goesOn(end); {
 		next := []int{1, 1, 1, 1, 1}
 		for i := range next {
 			next[i] = 1 + rng.IntN(3)
@@ -72,6 +75,7 @@ func TestPoolThatReroutesGetsOtherServersAndSettingsWithoutOldValues(t *testing.
 		}
 		weights = next
 		reloads++
+		enough.Store(reloads >= 3)
 		before := load.Hits.Load()
 		happens(time.Second, func() bool { return load.Hits.Load() > before+200 })
 	}
@@ -80,7 +84,7 @@ func TestPoolThatReroutesGetsOtherServersAndSettingsWithoutOldValues(t *testing.
 	load.End()
 	checkLedger(t, load)
 	t.Logf("%d reloads, %d reads with a value", reloads, load.Hits.Load())
-	if strings.Contains(r.log.String(), "rerouting has ended") || reloads < 3 {
+	if strings.Contains(r.log.String(), "rerouting has ended") || !enough.Load() {
 		t.Errorf("%d reloads; the log:\n%s", reloads, r.log.String())
 	}
 }

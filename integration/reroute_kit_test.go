@@ -101,6 +101,9 @@ func (tr *rerouteTest) begin(t *testing.T, addr string) {
 	tr.expectHome(t)
 }
 
+// leastReads is the number of reads that a test with faults must check.
+const leastReads = 1000
+
 // injectFaults injects faults under load for a while.
 func (tr *rerouteTest) injectFaults(t *testing.T, lasts time.Duration, faults []fault) {
 	t.Helper()
@@ -109,6 +112,7 @@ func (tr *rerouteTest) injectFaults(t *testing.T, lasts time.Duration, faults []
 		previous := tr.outages + coldClasses - 1 // the part that the outage before the last one wrote
 		succeed(t, tr.load.ReadCold(previous, coldClasses, time.Second))
 	}}
+	injector.enough = func() bool { return tr.load.Reads.Load() >= leastReads }
 	for _, v := range tr.faulty {
 		v.during = func(v *faultyServer) {
 			tr.outages++

@@ -43,7 +43,7 @@ func TestNothingStaleIsReadWhereServersAreReroutedAndReturn(t *testing.T) {
 // checkCoverage expects that most reads found a value, and that cold keys were written during outages.
 func (tr *rerouteTest) checkCoverage(t *testing.T) {
 	t.Helper()
-	if l := tr.load; l.Hits.Load()*2 < l.Reads.Load() || l.Reads.Load() < 1000 {
+	if l := tr.load; l.Hits.Load()*2 < l.Reads.Load() || l.Reads.Load() < leastReads {
 		t.Error("too few reads found anything")
 	}
 	if tr.outages > 2 && tr.cold == 0 { // one or two outages may be too short for rerouting
