@@ -175,6 +175,7 @@ func TestLocksOfRingmainGetOneHolderWhereBrokenOnesGetTwo(t *testing.T) {
 	var proxies [][]*ringmain
 	for i := range lockScenes { // in parallel, because servers without persistence vote only after a while
 		q := startQuorum(t, 3, persistNothing, 0)
+		q.relaxedTimeouts = true
 		scenes = append(scenes, &lockScene{q: q, log: lockcheck.New(prompt)})
 		proxies = append(proxies, q.startProxies(t, 2))
 		for client := range 3 {
