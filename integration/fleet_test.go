@@ -42,23 +42,17 @@ func TestFleetServesWhileItsStoreIsDown(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
 	etcd := redistest.StartEtcd(t)
-	proxies := []string{start(t, servers(list...), rerouting(soon), inFleet(etcd)).Addr(), start(t, servers(list...), rerouting(soon), inFleet(nil)).Addr()}
+	f := &fleet{proxies: []*ringmain{start(t, servers(list...), rerouting(soon), inFleet(etcd)), start(t, servers(list...), rerouting(soon), inFleet(nil))}}
 	everywhere := func(what string, ok func(refused int) bool) {
 		t.Helper()
-		for _, proxy := range proxies {
-			eventually(t, what, func() bool { return ok(refusals(t, proxy)) })
+		for _, proxy := range f.proxies {
+			eventually(t, what, func() bool { return ok(refusals(t, proxy.Addr())) })
 		}
 	}
 	none := func(refused int) bool { return refused == 0 }
 	everywhere("the fleet serves all keys", none)
 	succeed(t, etcd.Stop())
-	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); { // longer than any permit
-		for _, proxy := range proxies {
-			if n := refusals(t, proxy); n > 0 {
-				t.Fatalf("%d of %d keys are refused without the store", n, fleetKeys)
-			}
-		}
-	}
+	f.keepsServing(t, "without the store")
 	list[0].Kill()
 	everywhere("only the keys of the server that is down are refused", func(refused int) bool { return refused > 0 && refused < fleetKeys*2/3 })
 	succeed(t, etcd.Continue())

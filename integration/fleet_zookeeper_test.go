@@ -2,7 +2,6 @@ package integration
 
 import (
 	"testing"
-	"time"
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
@@ -33,13 +32,7 @@ func TestFleetReroutesWithZooKeeper(t *testing.T) {
 	f.serves(t, "all keys are served")
 
 	succeed(t, zooKeeper.Stop())
-	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); { // longer than any permit
-		for _, r := range f.proxies {
-			if n := refusals(t, r.Addr()); n > 0 {
-				t.Fatalf("%d of %d keys are refused without ZooKeeper", n, fleetKeys)
-			}
-		}
-	}
+	f.keepsServing(t, "without ZooKeeper")
 	list[0].Kill()
 	eventually(t, "the keys of the server that is down are refused", func() bool { return refusals(t, first.Addr()) > 0 })
 	succeed(t, zooKeeper.Continue())
