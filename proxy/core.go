@@ -151,7 +151,6 @@ type Core struct {
 	learned       unlisted.Answers
 	channels      channels.Loop
 	guards        guards.Planner
-	surveys       map[mixed.Source]*libraries // when the library of a function is examined again, see surveyFunction
 	redirects     redirect.Loop
 	nodeDatabases cluster.Databases
 }

@@ -9,6 +9,7 @@ import (
 	"ringmain/proxy/channels"
 	"ringmain/proxy/cluster"
 	"ringmain/proxy/dedicated"
+	"ringmain/proxy/guards"
 	"ringmain/proxy/local"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/scripts"
@@ -100,16 +101,17 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 		}
 		size += grown
 	}
-	if !s.core.settings.Ready(s.host(), cmd, r.Args) || scripts.IsFunction(cmd) && !s.librariesReady(cmd, r.Args) {
+	if !s.core.settings.Ready(s.host(), cmd, r.Args) ||
+		scripts.IsFunction(cmd) && !s.core.guards.LibrariesReady(s.host(), &s.function, &s.core.Peers.unchecked, cmd, r.Args) {
 		return false
 	}
 	if s.tx.Queues(cmd) {
 		multi.Queue(s.host(), cmd, r)
-		s.libraries = nil
+		s.function = guards.Call{}
 		return true
 	}
 	if done = s.runCommand(cmd, r, size); done {
-		s.libraries = nil
+		s.function = guards.Call{}
 	}
 	if intercepted && done {
 		s.showMonitors(cmd, r.Args)

@@ -36,7 +36,7 @@ func (s *Session) callScript(place router.Place, keys *locate.Keys, cmd *command
 // for its reply.
 func (s *Session) planScript(plan *guards.Plan, keys *locate.Keys, cmd *command.Command, args [][]byte) {
 	if scripts.IsFunction(cmd) {
-		s.planFunction(plan, keys, cmd)
+		s.core.guards.Function(s.host(), s.function, plan, keys, cmd)
 	} else {
 		s.core.guards.Script(s.host(), plan, keys, cmd, args)
 	}

@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/metric"
 	"ringmain/proxy/dedicated"
 	"ringmain/proxy/flood"
+	"ringmain/proxy/guards"
 	"ringmain/proxy/local"
 	"ringmain/proxy/login"
 	"ringmain/proxy/manykeys"
@@ -62,7 +63,7 @@ type Session struct {
 	backlog        *backlog // requests that were read ahead, see readahead.go
 	cluster        *inCluster
 	manyKeys       *manykeys.Request // a request with very many keys that is still arriving
-	libraries      *libraries        // for the FCALL that is being executed
+	function       guards.Call       // for the FCALL that is being executed
 	quorumRequests quorumkeys.Pending
 	writes         near.PendingWrites
 

@@ -49,7 +49,7 @@ const (
 	WhyUnseen   = "Ringmain has not seen its text: after SCRIPT FLUSH, clients send it again"
 	whyUnparsed = "it is larger than 128 KiB, or not valid Lua"
 	whyReflects = "it uses _G or compiles code"
-	WhyFunction = "its library may use undeclared keys, and only strict_keys checks functions"
+	whyFunction = "its library may use undeclared keys, and only strict_keys checks functions"
 )
 
 // Planner has the state that a loop needs for guards.
@@ -58,13 +58,14 @@ type Planner struct {
 	// routes has scripts.Rule.Routes for each pool, as of the snapshot routesOf.
 	routes   map[string]string
 	routesOf *router.Snapshot
+	surveys  map[mixed.Source]*libraries // when the library of a function is examined again, see survey
 }
 
 // NewPlanner returns the Planner of a loop with these scripts.
 func NewPlanner(known *scripts.Known) Planner { return Planner{known: known} }
 
-// RuleFor returns the pool in which a script or function with these keys runs, and the rule for its guard.
-func (g *Planner) RuleFor(s Session, keys *locate.Keys) (pool string, rule scripts.Rule) {
+// ruleFor returns the pool in which a script or function with these keys runs, and the rule for its guard.
+func (g *Planner) ruleFor(s Session, keys *locate.Keys) (pool string, rule scripts.Rule) {
 	c := s.Checker()
 	snapshot := c.Snapshot
 	if !keys.Found {
@@ -101,7 +102,7 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 	if keys.Mixed || script != nil && script.Proven(!keys.Found) { // a call with mixed keys is counted anyway
 		return
 	}
-	pool, rule := g.RuleFor(s, keys)
+	pool, rule := g.ruleFor(s, keys)
 	plan.pool = pool
 	switch {
 	case script != nil:

@@ -1,4 +1,4 @@
-package proxy
+package guards
 
 import (
 	"bytes"
@@ -6,12 +6,14 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
-	"ringmain/proxy/guards"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/mixed"
 	"ringmain/proxy/scripts"
+	"ringmain/proxy/servers"
 	"ringmain/resp"
+	"ringmain/router"
 )
 
 // Ringmain cannot add a guard to a function on a server. Where a guard would refuse keys, Ringmain asks the server for its
@@ -70,48 +72,67 @@ func (l *libraries) end() {
 // librariesFor is how long the libraries are valid for an FCALL that has to wait for other reasons.
 const librariesFor = time.Second
 
-// librariesReady is called before an FCALL is executed or queued. If the call needs the server's libraries, it sets
-// Session.libraries. It returns false if the session has to wait.
-func (s *Session) librariesReady(cmd *command.Command, args [][]byte) bool {
-	c := s.core
-	if l := s.libraries; l != nil && bytes.Equal(l.name, args[1]) && (!l.ended || c.loop.Elapsed() < l.expires) {
+// Call has the server's libraries for the FCALL that a session is executing. The zero value has none.
+type Call struct{ libraries *libraries }
+
+// CallSession is what Planner.LibrariesReady needs from a client's session.
+type CallSession interface {
+	Session
+	Loop() ioloop.Loop
+	Servers() *servers.Set
+	// Admits and ConnTo are those of session.Sender.
+	Admits(p router.Place, size int) bool
+	ConnTo(p router.Place) *backend.Conn
+	// AnyPlace returns a usable place of the client's default pool.
+	AnyPlace() router.Place
+	// AwaitWritable makes the current command wait until Writable is called.
+	AwaitWritable()
+	Writable()
+}
+
+// LibrariesReady is called before an FCALL is executed or queued. If the call needs the server's libraries, it stores them
+// in call. It returns false if the session has to wait. Functions that may use undeclared keys without a guard are
+// added to unchecked.
+func (g *Planner) LibrariesReady(s CallSession, call *Call, unchecked *mixed.List, cmd *command.Command, args [][]byte) bool {
+	loop := s.Loop()
+	if l := call.libraries; l != nil && bytes.Equal(l.name, args[1]) && (!l.ended || loop.Elapsed() < l.expires) {
 		if !l.ended {
-			s.waits.add(forWritable)
+			s.AwaitWritable()
 		}
 		return l.ended
 	}
-	s.libraries = nil
+	call.libraries = nil
 	var keys locate.Keys
-	s.checker().Check(&keys, cmd, args)
+	s.Checker().Check(&keys, cmd, args)
 	if keys.Invalid || keys.Mixed || keys.Text != "" {
 		return true
 	}
 	if !keys.Found {
-		keys.Place = s.anyPlace()
+		keys.Place = s.AnyPlace()
 	}
-	if pool, rule := s.core.guards.RuleFor(s.host(), &keys); !rule.Refuse {
-		c.surveyFunction(keys.Place.Server, pool, args[1], rule.Keyless)
+	if pool, rule := g.ruleFor(s, &keys); !rule.Refuse {
+		g.survey(s, unchecked, keys.Place.Server, pool, args[1], rule.Keyless)
 		return true
 	}
-	if !s.admits(keys.Place, len(requestLibraries)) {
+	if !s.Admits(keys.Place, len(requestLibraries)) {
 		return false
 	}
 	l := &libraries{name: bytes.Clone(args[1]), then: func() {}}
-	s.libraries = l
-	s.connTo(keys.Place).Send(l, 0, requestLibraries, false, cmd.Slow)
+	call.libraries = l
+	s.ConnTo(keys.Place).Send(l, 0, requestLibraries, false, cmd.Slow)
 	if !l.ended {
-		s.waits.add(forWritable)
+		s.AwaitWritable()
 		l.then = func() {
-			l.expires = c.loop.Elapsed() + librariesFor
+			l.expires = loop.Elapsed() + librariesFor
 			s.Writable()
 		}
 	}
 	return l.ended
 }
 
-// planFunction is planScript for an FCALL. If a server would refuse the FCALL, the plan has the same error.
-func (s *Session) planFunction(plan *guards.Plan, keys *locate.Keys, cmd *command.Command) {
-	l := s.libraries
+// Function is Script for an FCALL. If a server would refuse the FCALL, the plan has the same error.
+func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, cmd *command.Command) {
+	l := call.libraries
 	if l == nil {
 		return
 	}
@@ -119,11 +140,11 @@ func (s *Session) planFunction(plan *guards.Plan, keys *locate.Keys, cmd *comman
 	switch {
 	case l.failure != nil:
 		plan.Failure = l.failure
-	case readOnly && !f.ReadOnly(), s.core.scripts.Library(f).Proven(!keys.Found): // the server refuses the former
+	case readOnly && !f.ReadOnly(), g.known.Library(f).Proven(!keys.Found): // the server refuses the former
 	default:
-		_, rule := s.core.guards.RuleFor(s.host(), keys)
-		guarded, name := s.core.scripts.GuardedFunction(f, rule), bytes.Clone(f.Name)
-		plan.WritesUndeclared = !rule.Keyless && !f.ReadOnly() && s.core.scripts.Library(f).MayWrite()
+		_, rule := g.ruleFor(s, keys)
+		guarded, name := g.known.GuardedFunction(f, rule), bytes.Clone(f.Name)
+		plan.WritesUndeclared = !rule.Keyless && !f.ReadOnly() && g.known.Library(f).MayWrite()
 		if plan.Name, plan.Argument = "EVAL", guarded.Body; readOnly {
 			plan.Name = "EVAL_RO"
 		}
@@ -137,28 +158,30 @@ const (
 	surveyRetry = time.Second
 )
 
-// surveyFunction examines the library of a function that runs without a guard, and warns if it may use undeclared keys.
+// survey examines the library of a function that runs without a guard, and warns if it may use undeclared keys.
 // No client waits for this.
-func (c *Core) surveyFunction(server int32, pool string, name []byte, keyless bool) {
+func (g *Planner) survey(s CallSession, unchecked *mixed.List, server int32, pool string, name []byte, keyless bool) {
+	loop := s.Loop()
 	source := mixed.Source{Pool: pool, Kind: metric.MixedFunction, Name: string(mixed.LoggedName(name))}
-	if l := c.surveys[source]; l != nil && (!l.ended || c.loop.Elapsed() < l.expires) || l == nil && len(c.surveys) >= mixed.MaxSources {
+	if l := g.surveys[source]; l != nil && (!l.ended || loop.Elapsed() < l.expires) || l == nil && len(g.surveys) >= mixed.MaxSources {
 		return
 	}
-	if c.surveys == nil {
-		c.surveys = map[mixed.Source]*libraries{}
+	if g.surveys == nil {
+		g.surveys = map[mixed.Source]*libraries{}
 	}
 	l := &libraries{name: bytes.Clone(name[:min(len(name), 1<<10)])}
-	c.surveys[source] = l
+	g.surveys[source] = l
+	log := s.Checker().Counter.Log
 	l.then = func() {
-		l.expires = c.loop.Elapsed() + surveyAgain
+		l.expires = loop.Elapsed() + surveyAgain
 		switch {
 		case l.failure != nil && !bytes.HasPrefix(l.failure, []byte("-NOPERM ")):
-			l.expires = c.loop.Elapsed() + surveyRetry
-		case l.failure == nil && c.scripts.Library(&l.function).Proven(keyless):
-		case c.Peers.unchecked.Add(source, guards.WhyFunction):
-			c.Log.Warn("a function may use keys that it does not declare: set strict_keys to check them", "pool", pool, "function", source.Name)
+			l.expires = loop.Elapsed() + surveyRetry
+		case l.failure == nil && g.known.Library(&l.function).Proven(keyless):
+		case unchecked.Add(source, whyFunction):
+			log.Warn("a function may use keys that it does not declare: set strict_keys to check them", "pool", pool, "function", source.Name)
 		}
 		l.function, l.failure = scripts.Function{}, nil
 	}
-	c.Servers.Server(server).Control().Send(l, 0, requestLibraries, false, true)
+	s.Servers().Server(server).Control().Send(l, 0, requestLibraries, false, true)
 }
