@@ -21,7 +21,7 @@ var mistakes = []struct{ name, old, new, caughtBy string }{
 	{"later commands do not wait for a request with several keys",
 		"case count < 2:", "case count < 2 || mistake == NAME:", "OfAClusterGet"},
 	{"a redirected command is sent again although it was executed",
-		"\tconn.Send(n, n.seq,", "\tif mistake == NAME {\n\t\tconn.Send(session.Ignore{}, 0, n.text, true, false)\n\t}\n\tconn.Send(n, n.seq,", "OfAClusterGet"},
+		"\tconn.Send(n, n.seq,", "\tif mistake == NAME {\n\t\tconn.Send(ignoreReply{}, 0, n.text, true, false)\n\t}\n\tconn.Send(n, n.seq,", "OfAClusterGet"},
 	{"a redirected command is sent again although a later one was executed",
 		"n.Resender.Uses(c.FirstKey())", "n.Resender.Uses(c.FirstKey()) && mistake != NAME", "WhenHashSlotsReturn"},
 	{"short requests do not count as pending when a longer one is redirected",
@@ -64,7 +64,8 @@ func buildMistaken(t *testing.T) (program string) {
 		folder := filepath.Dir(filepath.Join(source, name))
 		pkg := filepath.Base(folder)
 		replace[filepath.Join(folder, "mistake.go")] = write(pkg+"_mistake.go",
-			"package "+pkg+"\n\nimport \"os\"\n\nvar mistake = os.Getenv(\"RINGMAIN_MISTAKE\")\n")
+			"package "+pkg+"\n\nimport (\n\t\"os\"\n\n\t\"ringmain/proxy/session\"\n)\n\n"+
+				"var mistake = os.Getenv(\"RINGMAIN_MISTAKE\")\n\ntype ignoreReply = session.Ignore\n")
 	}
 	overlay, err := json.Marshal(map[string]map[string]string{"Replace": replace})
 	if err != nil {
