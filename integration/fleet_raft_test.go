@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
@@ -143,11 +142,7 @@ func TestFleetKeepsItsStoreItself(t *testing.T) {
 		client := dial(t, f.follower.Addr())
 		expect(t, "SET", client.do("SET", "kept", role), "+OK\r\n")
 		f.members[i].Kill()
-		for end := time.Now().Add(3 * time.Second); time.Now().Before(end); { // longer than any permit
-			if n := refusals(t, f.follower.Addr()); n > 0 {
-				t.Fatalf("%d of %d keys are refused after a member was killed that had logged %q", n, fleetKeys, role)
-			}
-		}
+		(&fleet{proxies: []*ringmain{f.follower}}).keepsServing(t, "without the member that had logged: "+role)
 		expect(t, "GET", client.do("GET", "kept"), fmt.Sprintf("$%d\r\n%s\r\n", len(role), role))
 		f.reroutes(t, 1, "without the member that had logged: "+role)
 		f.restart(t, i)
