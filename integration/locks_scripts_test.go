@@ -37,7 +37,7 @@ quorums: {safe: {embedded: 3, node_timeout: 400ms}}
 locks: [{keys: 'lock:*', quorum: safe, node_timeout_factor: 0.25}]
 `)
 	w := dial(t, proxy.Addr())
-	eventually(t, "the servers vote", func() bool { return w.do("SET", "lock:start", "t", "NX", "PX", "100") == "+OK\r\n" })
+	eventually(t, "the servers vote", func() bool { return w.do("SET", "lock:start", "t", "NX", "PX", "10000") == "+OK\r\n" })
 	// say sends a command, and expects a reply that begins with want.
 	say := func(t *testing.T, want string, args ...string) {
 		t.Helper()
