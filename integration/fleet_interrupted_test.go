@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"ringmain/internal/testkit/redistest"
 )
@@ -104,7 +105,10 @@ func TestRemovalOfAServerSurvivesItsCoordinator(t *testing.T) {
 			list, etcd := startRedis(t, 4), redistest.StartEtcd(t)
 			coordinator := startProcess(t, servers(list...), rerouting(patient), inFleet(etcd))
 			eventually(t, "a proxy decides", func() bool { return refusals(t, coordinator.Addr()) == 0 })
-			f := &fleet{proxies: []*ringmain{start(t, servers(list...), rerouting(patient), inFleet(etcd), withAdminToken), start(t, servers(list...), rerouting(patient), inFleet(nil))}}
+			f := &fleet{}
+			for _, store := range []*redistest.Server{etcd, nil} { // commands on moving keys fail after the timeout
+				f.proxies = append(f.proxies, start(t, servers(list...), rerouting(patient), requestTimeout(3*time.Second), inFleet(store), withAdminToken))
+			}
 			f.serves(t, "all keys are served")
 			server, err := redistest.Dial(list[0].Addr(), 10*testTimeout)
 			succeed(t, err)
