@@ -349,6 +349,9 @@ func TestHungServerDoesNotBlockSubscribersForLong(t *testing.T) {
 	r := start(t, servers(list...), requestTimeout(200*time.Millisecond))
 	w := dial(t, r.Addr())
 	w.do("SUBSCRIBE", "c")
+	for _, s := range list { // SUBSCRIBE only waits for 200 ms
+		listeningAt(t, s, "c", 1)
+	}
 	if err := list[0].Stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -601,7 +604,7 @@ func TestMessageAfterSubscribeArrivesEvenIfAServerHasNotConfirmed(t *testing.T) 
 	var names []string
 	for i := range 12 { // on both servers
 		names = append(names, fmt.Sprint("c", i))
-		expect(t, "nobody is subscribed", publisher.do("PUBLISH", names[i], "x"), ":0\r\n")
+		expect(t, "nobody is subscribed", retry(t, publisher, "PUBLISH", names[i], "x"), ":0\r\n")
 	}
 	relay.HoldNew(redistest.ToServer, true) // the connection for subscriptions does not exist yet
 	w := dial(t, r.Addr())
