@@ -222,6 +222,29 @@ func TestRedirectedBlockingCommandWaitsForTheRestOfItsTime(t *testing.T) {
 	}
 }
 
+func TestRedirectedBlockingCommandIsNotSubjectToLoweredLimits(t *testing.T) {
+	f := newClusterScene(t)
+	f.sends("BLPOP k 0\r\n")
+	first := f.acceptDedicated().takeOutput()
+	cfg := *f.core.Config
+	cfg.Limits.Request = resp.Limits{Request: 16, Arguments: 2, Bulk: 4, Inline: 16}
+	f.core.Reconfigure(&cfg)
+	f.newestSends(moved("k"))
+	dialled := len(f.loop.dialled)
+	f.loop.now = f.loop.now.Add(redirect.MinPause)
+	f.loop.runTimers()
+	if len(f.loop.dialled) == dialled {
+		t.Fatal("the command is not sent again")
+	}
+	if second := f.acceptDedicated().takeOutput(); second != first {
+		t.Errorf("the nodes get %q, then %q", first, second)
+	}
+	const reply = "*2\r\n$1\r\nk\r\n$1\r\nx\r\n"
+	f.newestSends(reply)
+	f.sends("PING\r\n")
+	f.gets(reply + "+PONG\r\n")
+}
+
 func TestXREADFailsRatherThanSkipEntriesIfTheEndOfItsStreamIsUnknown(t *testing.T) {
 	f := newClusterScene(t)
 	f.sends("XREAD BLOCK 0 STREAMS k $\r\n")

@@ -18,9 +18,9 @@ type BlockingSession interface {
 	session.Waits
 	// DropLastSlot removes the only reply slot, because its command will be executed again.
 	DropLastSlot()
-	// ExecuteAgain executes the session's latest command again, with this request. suspended is set if the session then
-	// waits for a reply. err is set if the request is invalid.
-	ExecuteAgain(request []byte) (done, suspended bool, err error)
+	// ExecuteAgain executes the session's latest command again, with this request, which must be valid. suspended is set
+	// if the session then waits for a reply.
+	ExecuteAgain(request []byte) (done, suspended bool)
 }
 
 // Blocking is a blocking command on keys in a Redis Cluster. The session executes nothing else until this
@@ -129,13 +129,11 @@ func (r *Blocking) executeAgain() {
 	if r.caching {
 		s.Client().Tracking.Caching = true
 	}
-	done, suspended, err := s.ExecuteAgain(r.text)
+	done, suspended := s.ExecuteAgain(r.text)
 	if r.c.state.blocking = nil; r.caching {
 		s.Client().Tracking.Caching = false
 	}
 	switch {
-	case err != nil: // not expected: the request was valid before
-		r.Release()
 	case !done: // no dedicated connection is free yet
 		s.Suspend()
 		r.ask = -1 // by the next attempt, the ASK is perhaps out of date
