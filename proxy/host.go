@@ -78,9 +78,6 @@ func (h *host) Push(b []byte) { h.session().push(b) }
 // Cut is Session.cut.
 func (h *host) Cut(kind metric.Cut, reason string) { h.session().cut(kind, reason) }
 
-// CountCopy is redirect.Client.CountCopy.
-func (h *host) CountCopy(n int) { h.session().redirects().CountCopy(n) }
-
 // bound returns an editFunc in a form that needs no session. edit may be nil.
 func (s *Session) bound(edit editFunc) session.Edit {
 	if edit == nil {

@@ -55,7 +55,7 @@ func flush(s Session, cmd *command.Command, r *resp.Request, size int) (done boo
 		fallthrough
 	case places.Refuge == 0 || cmd.ID() == flushdbID && s.Client().Database != 0:
 		return flushAt(s, cmd, size, resp.AppendCommand(nil, args...))
-	case !ValidFlush(args):
+	case !validFlush(args):
 		s.Fail("ERR syntax error")
 		return true
 	}
@@ -69,9 +69,9 @@ func flush(s Session, cmd *command.Command, r *resp.Request, size int) (done boo
 	return flushAt(s, cmd, size, resp.AppendCommand(nil, words...))
 }
 
-// ValidFlush reports whether the options of FLUSHALL, FLUSHDB or SCRIPT FLUSH are valid. If they are not, servers
+// validFlush reports whether the options of FLUSHALL, FLUSHDB or SCRIPT FLUSH are valid. If they are not, servers
 // return an error and flush nothing.
-func ValidFlush(args [][]byte) bool {
+func validFlush(args [][]byte) bool {
 	return len(args) == 1 || len(args) == 2 && (bytes.EqualFold(args[1], []byte("async")) || bytes.EqualFold(args[1], []byte("sync")))
 }
 

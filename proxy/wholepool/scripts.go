@@ -76,7 +76,7 @@ func updateKeptScripts(s ScriptSession, m *merge.Merge, args [][]byte, kept bool
 		}
 	case command.ScriptFlush:
 		m.Complete = func(*fanout.Command) { s.Scripts().Shared.Flushed() }
-		if ValidFlush(args[1:]) {
+		if validFlush(args[1:]) {
 			s.Scripts().Shared.Flush()
 		}
 	}
