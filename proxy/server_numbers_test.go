@@ -4,6 +4,8 @@ import (
 	"io"
 	"slices"
 	"testing"
+
+	"ringmain/proxy/redirect"
 )
 
 // releases checks which numbers the loop releases now.
@@ -38,6 +40,21 @@ func TestClientThatBlocksInAnotherPoolKeepsNoNumbers(t *testing.T) {
 	f, _ := newRoutedScene(t)
 	f.sends("BLPOP p1 0\r\n")
 	f.replaceMain("x")
+	f.releases(0)
+}
+
+func TestRedirectedBlockingCommandKeepsTheNumberOfItsNode(t *testing.T) {
+	f := newClusterScene(t)
+	f.sends("BLPOP k 0\r\n")
+	f.acceptDedicated()
+	f.newestSends(moved("k"))
+	f.core.retireNumbers([]int32{0})
+	f.releases()
+	f.loop.now = f.loop.now.Add(redirect.MinPause)
+	f.loop.runTimers()
+	f.acceptDedicated()
+	f.releases() // the next redirect would use the number again
+	f.newestSends("*-1\r\n")
 	f.releases(0)
 }
 

@@ -62,7 +62,10 @@ func (c Client) Block(s BlockingSession, p router.Place, cmd *command.Command, a
 }
 
 // Release is called when the command has its reply or has failed, so that no copy of the request is needed any more.
-func (r *Blocking) Release() { r.setText(nil) }
+func (r *Blocking) Release() {
+	r.setText(nil)
+	r.c.state.ongoing = nil
+}
 
 // setText replaces the request, and keeps the bytes.
 func (r *Blocking) setText(text []byte) {
@@ -96,6 +99,7 @@ func (r *Blocking) Redirected(seq uint64, f *backend.Failure) {
 		s.Failed(seq, f)
 		return
 	}
+	r.c.state.ongoing = r
 	r.keepMeaning()
 	s.DropLastSlot() // executeAgain opens a new one
 	pause := MinPause

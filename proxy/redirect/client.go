@@ -32,6 +32,8 @@ type State struct {
 	Order
 	// blocking is the blocking command that is being executed again after a redirect, or nil.
 	blocking *Blocking
+	// ongoing is the blocking command from its first redirect until its end, or nil.
+	ongoing *Blocking
 	// copied is the size in bytes of the copies of pending requests.
 	copied int
 }
@@ -41,7 +43,7 @@ func (st *State) Bytes() int { return st.copied }
 
 // Uses reports whether has is true for a server whose number the state keeps.
 func (st *State) Uses(has func(server int32) bool) bool {
-	return st.blocking != nil && (has(st.blocking.server) || has(st.blocking.ask))
+	return st.ongoing != nil && (has(st.ongoing.server) || has(st.ongoing.ask))
 }
 
 // Client sends the requests of one session. It only refers to the state, so it is passed by value.
