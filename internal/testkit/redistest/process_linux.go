@@ -1,6 +1,8 @@
 package redistest
 
 import (
+	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -34,41 +36,45 @@ var errNotListening = errors.New("the port does not listen yet")
 // listening returns nil if the process with the given pid listens on the IPv4 port. If another process listens there, it
 // returns an error.
 func listening(pid, port int) error {
-	inodes, err := listenerInodes(port)
-	if err != nil {
-		return err
-	}
 	fds := fmt.Sprintf("/proc/%d/fd", pid)
 	entries, err := os.ReadDir(fds)
 	if err != nil {
 		return err
 	}
+	sockets := map[string]bool{}
 	for _, e := range entries {
-		target, err := os.Readlink(fds + "/" + e.Name())
-		if err == nil && inodes[target] {
+		if target, err := os.Readlink(fds + "/" + e.Name()); err == nil && strings.HasPrefix(target, "socket:") {
+			sockets[target] = true
+		}
+	}
+	if len(sockets) == 0 {
+		return errNotListening
+	}
+	return findListener(sockets, port)
+}
+
+// findListener returns nil if one of the sockets listens on port. Their names are written as in /proc/PID/fd.
+//
+// The kernel's table begins with the listeners. The rest is not read: tests leave thousands of closed connections in it, and
+// listing these takes longer than starting a server.
+func findListener(sockets map[string]bool, port int) error {
+	table, err := os.Open("/proc/net/tcp")
+	if err != nil {
+		return err
+	}
+	defer table.Close()
+	const listen = "0A"
+	lines := bufio.NewScanner(table)
+	lines.Scan() // the heading
+	for lines.Scan() {
+		f := strings.Fields(lines.Text())
+		if len(f) < 10 || f[3] != listen {
+			break
+		}
+		_, hex, _ := strings.Cut(f[1], ":")
+		if n, err := strconv.ParseUint(hex, 16, 16); err == nil && int(n) == port && sockets["socket:["+f[9]+"]"] {
 			return nil
 		}
 	}
-	return errNotListening
-}
-
-// listenerInodes returns the names of the sockets that listen on port. The names are written as in /proc/PID/fd.
-func listenerInodes(port int) (map[string]bool, error) {
-	table, err := os.ReadFile("/proc/net/tcp")
-	if err != nil {
-		return nil, err
-	}
-	const listen = "0A"
-	inodes := map[string]bool{}
-	for line := range strings.Lines(string(table)) {
-		f := strings.Fields(line)
-		if len(f) < 10 || f[3] != listen {
-			continue
-		}
-		_, hex, _ := strings.Cut(f[1], ":")
-		if n, err := strconv.ParseUint(hex, 16, 16); err == nil && int(n) == port {
-			inodes["socket:["+f[9]+"]"] = true
-		}
-	}
-	return inodes, nil
+	return cmp.Or(lines.Err(), errNotListening)
 }
