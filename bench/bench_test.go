@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 func TestMedianIgnoresMissingValues(t *testing.T) {
@@ -127,6 +128,7 @@ func fakePredixy(t *testing.T) string {
 
 // This test runs the whole program, without Ringmain.
 func TestQuickComparisonReportsAllTargets(t *testing.T) {
+	tier.All(t, "runs the benchmarks")
 	out := t.TempDir()
 	err := run(t.Context(), strings.Fields("-quick -rounds 1 -slice 100ms -idle 50 -targets twemproxy,predixy,direct -predixy "+fakePredixy(t)+" -out "+out))
 	if err != nil {
@@ -145,6 +147,7 @@ func TestQuickComparisonReportsAllTargets(t *testing.T) {
 }
 
 func TestPredixyThatDoesNotStartIsReportedWithItsOutput(t *testing.T) {
+	tier.All(t, "runs the benchmarks")
 	file := filepath.Join(t.TempDir(), "predixy")
 	if err := os.WriteFile(file, []byte("#!/bin/sh\necho no licence\n"), 0o700); err != nil {
 		t.Fatal(err)
@@ -229,6 +232,7 @@ func TestMissedGoalsAreBold(t *testing.T) {
 
 // This test runs the whole program, with Ringmain.
 func TestTLSComparisonReportsAllTargets(t *testing.T) {
+	tier.All(t, "runs the benchmarks")
 	out := t.TempDir()
 	if err := run(t.Context(), strings.Fields("-tls -rounds 1 -slice 100ms -out "+out)); err != nil {
 		t.Fatal(err)
@@ -315,6 +319,7 @@ func TestAClosedLoopStopsAtTheFirstError(t *testing.T) {
 
 // This test runs the whole program, with Ringmain.
 func TestQuorumComparisonReportsAllSides(t *testing.T) {
+	tier.All(t, "runs the benchmarks")
 	out := t.TempDir()
 	if err := run(t.Context(), strings.Fields("-quorum -quick -rounds 1 -slice 100ms -out "+out+" -data "+t.TempDir())); err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"ringmain/internal/admin"
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // withAdmin makes Ringmain listen for HTTP on a free port.
@@ -114,6 +115,7 @@ func TestMetricsShowThatAServerIsDown(t *testing.T) {
 }
 
 func TestTheNumberOfSeriesDoesNotDependOnClients(t *testing.T) {
+	tier.Long(t)
 	r := start(t, servers(startRedis(t, 2)...), withAdmin)
 	w := dial(t, r.Addr())
 	w.do("SET", "k", "v")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // blockingScenes are run on Ringmain and on a reference Redis. sceneTest explains the syntax.
@@ -161,6 +162,7 @@ func TestClientUnblockWorksAcrossLoops(t *testing.T) {
 // Five hundred clients wait for elements of a few lists while others push them. Some of the waiting clients
 // disconnect.
 func TestEachPushedElementGoesToOneOfManyBlockedClients(t *testing.T) {
+	tier.Long(t)
 	st := newSceneTest(t, 3, loops(2), withAdmin)
 	const clients, lists = 500, 10
 	delivered := make(chan delivery, 10*clients)

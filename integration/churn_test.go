@@ -17,6 +17,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // churnClient is a client that disconnects in one of many states.
@@ -175,6 +176,7 @@ func noHealthChecks(c *config.Config) {
 }
 
 func TestClientsThatDisconnectInAnyStateLeaveNothingBehind(t *testing.T) {
+	tier.Long(t)
 	total := 50_000
 	if torture() {
 		total = 100_000

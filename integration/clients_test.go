@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // The steps of a client library's test. Each step has its own keys.
@@ -66,13 +67,17 @@ var clients = map[string]client{
 // interpreted runs a program with Debian's own interpreter, because only that one finds the libraries in Debian's
 // packages.
 func interpreted(interpreter, file string, words ...string) func(*testing.T) []string {
-	return func(*testing.T) []string { return append([]string{interpreter, clientFile(file)}, words...) }
+	return func(t *testing.T) []string {
+		tier.All(t, "needs "+interpreter)
+		return append([]string{interpreter, clientFile(file)}, words...)
+	}
 }
 
 // node runs a program with Node. If the system's version is too old, `make deps` has fetched a newer one, which is then
 // used.
 func node(words ...string) func(*testing.T) []string {
-	return func(*testing.T) []string {
+	return func(t *testing.T) []string {
+		tier.All(t, "needs Node")
 		binary := redistest.Fetched("node-20/node")
 		if _, err := os.Stat(binary); err != nil {
 			binary = "node"
@@ -83,6 +88,7 @@ func node(words ...string) func(*testing.T) []string {
 
 func golang(library string) func(*testing.T) []string {
 	return func(t *testing.T) []string {
+		tier.All(t, "needs "+library)
 		path, err := golangProgram()
 		if err != nil {
 			t.Fatal(err)
@@ -99,6 +105,7 @@ var golangProgram = sync.OnceValues(func() (string, error) {
 })
 
 func hiredis(t *testing.T) []string {
+	tier.All(t, "needs gcc and hiredis")
 	path := filepath.Join(t.TempDir(), "steps")
 	if err := compile("gcc", "-std=c11", "-O1", "-Wall", "-Wextra", "-Werror", "-o", path, clientFile("c/steps.c"), "-lhiredis"); err != nil {
 		t.Fatal(err)
@@ -116,6 +123,7 @@ func compile(name string, args ...string) error {
 // This shows that the programs are right. The slowest step, stepMebibytes, proves little on a plain Redis, so it only runs
 // under torture.
 func TestClientProgramsPassOnRedis(t *testing.T) {
+	tier.All(t, "needs other languages")
 	for name, c := range clients {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -136,6 +144,7 @@ func TestClientProgramsPassOnRedis(t *testing.T) {
 
 // Not parallel: each client keeps a small machine busy.
 func TestEveryClientWorksUnchangedWithItsDefaults(t *testing.T) {
+	tier.All(t, "needs other languages")
 	for name, c := range clients {
 		t.Run(name, func(t *testing.T) {
 			redis := startRedis(t, 3)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // newClusterTestbed returns a testbed in which Ringmain uses a Redis Cluster of three primaries.
@@ -16,6 +17,7 @@ func newClusterTestbed(t *testing.T) *testbed {
 }
 
 func TestEveryCommandRepliesAsRedisDoesInACluster(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	a := newClusterTestbed(t)
 	a.compareAll(t)
@@ -23,6 +25,7 @@ func TestEveryCommandRepliesAsRedisDoesInACluster(t *testing.T) {
 }
 
 func TestSubscribersOfAClusterGetWhatRedisSends(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	a := newClusterTestbed(t)
 	playPubsubScenes(t, a)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // joinByHand makes a cluster of nodes whose address can differ from Addr. The first two own the hash slots: the key b is on
@@ -84,6 +85,7 @@ func comesTo(t *testing.T, proxy *ringmain, want string, args ...string) {
 }
 
 func TestClusterMapSurvivesNodesWithoutAnAddress(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := joinByHand(t, startNode(t), startNode(t), startNode(t), startNode(t))
 	slot, third := tell(t, c.nodes[0], "CLUSTER", "KEYSLOT", "c"), c.id(t, 2)
@@ -129,6 +131,7 @@ func TestClusterMapLeavesOutAFailedPrimaryOnlyIfItHasNoKeys(t *testing.T) {
 }
 
 func TestClusterMapIsRenewedBeforeACommandForAllNodesMissesANewOne(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := joinByHand(t, startNode(t), startNode(t))
 	var clients []*wire
@@ -155,6 +158,8 @@ func TestClusterMapIsRenewedBeforeACommandForAllNodesMissesANewOne(t *testing.T)
 }
 
 func TestClusterMapFindsNodesThatRedirectsDoNotName(t *testing.T) {
+	tier.Long(t)
+	tier.Linux(t)
 	t.Parallel()
 	for _, endpoint := range []string{"hostname", "unknown-endpoint"} {
 		t.Run(endpoint, func(t *testing.T) {
@@ -185,6 +190,7 @@ func TestClusterMapFindsNodesThatRedirectsDoNotName(t *testing.T) {
 }
 
 func TestClusterMapIsReadOnKeptConnectionsAfterARedirect(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := joinByHand(t, startNode(t), startNode(t))
 	client := dial(t, start(t, servers(c.nodes[0]), inCluster).Addr())

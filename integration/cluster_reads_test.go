@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // readsFrom sets which servers of a cluster answer reads.
@@ -55,6 +56,7 @@ func (c *readCluster) answersReads(t *testing.T, node int) {
 }
 
 func TestReplicasOfAClusterAnswerReads(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, from := range []string{"replica", "any"} {
 		t.Run(from, func(t *testing.T) {
@@ -82,6 +84,7 @@ func TestReplicasOfAClusterAnswerReads(t *testing.T) {
 
 // While clients read, replicas fail or change their role. The primary must get all reads that replicas cannot execute.
 func TestReadsOfAClusterDoNotFailWithItsReplicas(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	failover := func(t *testing.T, c *readCluster) {
 		c.takeOver(t, c.replica)
@@ -127,6 +130,7 @@ func TestReadsOfAClusterDoNotFailWithItsReplicas(t *testing.T) {
 
 // While a hash slot is moving, replicas do not know which of its keys are already on the other node.
 func TestReadsOfAClusterFindKeysWhoseHashSlotIsMoving(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := newReadCluster(t, "replica")
 	from, to := c.nodes[c.primary], c.nodes[(c.primary+1)%3]
@@ -156,6 +160,7 @@ func isPrimary(s *redistest.Server) bool {
 }
 
 func TestReadsOfAClusterContinueAfterAPrimaryHasCrashed(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := newReadCluster(t, "replica")
 	c.failOverSoon(t)
@@ -169,6 +174,7 @@ func TestReadsOfAClusterContinueAfterAPrimaryHasCrashed(t *testing.T) {
 }
 
 func TestOperatorsSeeHashSlotsReplicasAndRedirectsOfACluster(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := newReadCluster(t, "any", withAdmin)
 	from, to := c.nodes[c.primary].Addr(), c.nodes[(c.primary+1)%3].Addr()

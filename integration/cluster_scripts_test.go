@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // onEach executes a command on each server.
@@ -64,6 +65,7 @@ func compareOwnErrors(t *testing.T, proxy *ringmain, other string, inMulti bool)
 }
 
 func TestScriptsRunOnceAndReturnTheirOwnErrors(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	t.Run("plain", func(t *testing.T) {
 		list := startRedis(t, 2)

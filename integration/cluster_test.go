@@ -40,6 +40,7 @@ func usualTimeouts(c *config.Config) { mainPool(c).Timeouts = config.DefaultPool
 // Moving a hash slot takes several milliseconds, so this test only moves a few. Under torture, it moves as many as operators
 // do, and uses the default timeouts.
 func TestClientsNoticeNothingWhileAClusterChanges(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := startNodes(t, 3, 1)
 	options, slots := []option{loops(2)}, 100
@@ -122,6 +123,7 @@ func (c *redisCluster) replicaOf(t *testing.T, primary int) int {
 func failures(l *ledger.Load) int64 { return l.Refused.Load() + l.Uncertain.Load() }
 
 func TestAReplicaTakesOverWhenAPrimaryOfAClusterCrashes(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := startNodes(t, 3, 1)
 	c.failOverSoon(t)
@@ -278,6 +280,7 @@ func (c *redisCluster) visitedFirst() int {
 // When SCAN has visited the first node, all keys that it has not returned yet move to this node. SCAN must still return
 // them.
 func TestSCANReturnsKeysThatMoveToVisitedNodes(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := startNodes(t, 3, 0)
 	client := dial(t, start(t, servers(c.nodes[0]), inCluster).Addr())
@@ -360,6 +363,7 @@ func (c *redisCluster) awaitShardSubscriptions(t *testing.T, channels []string) 
 
 // Messages are published while hash slots move, and after a replica of each primary has taken over.
 func TestShardSubscriptionsFollowTheirHashSlots(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := startNodes(t, 3, 1)
 	proxy := start(t, servers(c.nodes[0]), inCluster, loops(2))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // An emptied server has lost the counters that it agreed on with others. It must not vote until it has them again.
@@ -58,6 +59,7 @@ func createCounters(t *testing.T, addr string, n int) {
 
 // Under torture, the repair has a time limit.
 func TestAServerThatWasEmptiedIsRepairedWhileCountersAreUsed(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	keys := 3_000
 	if torture() {

@@ -13,6 +13,7 @@ import (
 
 	"ringmain/internal/testkit/difftest"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // fill sends n requests to Ringmain in pipelines and expects the same reply to each.
@@ -71,6 +72,7 @@ func cli(t *testing.T, addr string, args ...string) string {
 func keyNumber(i int) string { return fmt.Sprintf("key:%06d", i) }
 
 func TestRedisCliScansEveryKeyOnceAndNoneThatIsMisplaced(t *testing.T) {
+	tier.Long(t)
 	const total = 100_000
 	list := startRedis(t, 3)
 	r := startProcess(t, servers(list...), loops(2))
@@ -210,6 +212,7 @@ func scanWith(t *testing.T, d *connPair, options string) map[string]int {
 }
 
 func TestScanWithAnyOptionsFindsEachKeyOnce(t *testing.T) {
+	tier.Long(t)
 	const total = 400
 	a := newTestbed(t)
 	misplaced := misplace(t, a.proxy.Addr(), a.nodes, 30)
@@ -238,6 +241,7 @@ func TestScanWithAnyOptionsFindsEachKeyOnce(t *testing.T) {
 }
 
 func TestRedisCliFindsTheBiggestKeysAndMeasures(t *testing.T) {
+	tier.Long(t)
 	const total = 2000
 	r := startProcess(t, servers(startRedis(t, 3)...), loops(2))
 	fill(t, r.Addr(), total, func(i int) []string { return []string{"SET", keyNumber(i), "v"} }, "+OK\r\n")

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/difftest"
+	"ringmain/internal/testkit/tier"
 )
 
 // Without torture, one in 8 altered requests is sent to Ringmain, and one in 25 if the test compares two real servers.
@@ -32,6 +33,7 @@ type tableRunner struct {
 }
 
 func TestEveryCommandRepliesAsRedisDoes(t *testing.T) {
+	tier.Long(t)
 	a := newTestbed(t)
 	a.compareAll(t)
 	a.expectTolerated(t)
@@ -41,6 +43,7 @@ func TestEveryCommandRepliesAsRedisDoes(t *testing.T) {
 }
 
 func TestTwoRedisServersReplyAlike(t *testing.T) {
+	tier.Long(t)
 	newControl(t).compareAll(t)
 }
 

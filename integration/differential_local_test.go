@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/testkit/difftest"
+	"ringmain/internal/testkit/tier"
 )
 
 // localCases are requests without keys, about the connection or the server. Each line uses a new connection, and may
@@ -252,6 +253,7 @@ func TestCommandsWithoutKeysReplyAsRedisDoes(t *testing.T) {
 }
 
 func TestTwoRedisServersReplyAlikeToCommandsWithoutKeys(t *testing.T) {
+	tier.Long(t)
 	newControl(t).compareWithoutKeys(t)
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // clientPairs has some clients of Ringmain and, for each of them, a client of the reference server that sends the
@@ -272,6 +274,7 @@ func TestSubscribersGetWhatRedisSends(t *testing.T) {
 
 // Other users subscribe to channels with the same names on the servers, or with names that match the patterns.
 func TestSubscribersOfATenantGetWhatRedisSends(t *testing.T) {
+	tier.Long(t)
 	a := newTenantTestbed(t, loops(2))
 	for _, login := range [][]string{{"AUTH", "other", "theirs"}, {"AUTH", "all"}} {
 		w := dial(t, a.proxy.Addr())
@@ -308,6 +311,7 @@ func playPubsubScenes(t *testing.T, a *testbed) {
 }
 
 func TestRandomSubscriptionsGetWhatRedisSends(t *testing.T) {
+	tier.Long(t)
 	newTestbed(t, loops(2)).compareSubscriptions(t, 6)
 }
 

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/ledger"
+	"ringmain/internal/testkit/tier"
 )
 
 // Servers are empty when they join, and the first to join is the first to leave. So no server has
 // an old value when it gets a key back, and a stale value is always the proxy's fault.
 func TestServersComeAndGoInDNSUnderLoadWithoutAWrongReply(t *testing.T) {
+	tier.Long(t)
 	r := newDNSTest(t, 4)
 	list := []int{0, 1}
 	r.start(list...)
@@ -74,6 +76,7 @@ func (r *dnsTest) expectFoundByAnotherProxy(l *ledger.Load) {
 }
 
 func TestPoolStartsBeforeItsNameResolvesAndKeepsItsServersIfLookupsFail(t *testing.T) {
+	tier.Long(t)
 	r := newDNSTest(t, 2)
 	r.proxy = startFrom(t, r.configuration(""))
 	w := dial(t, r.proxy.addr)

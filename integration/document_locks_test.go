@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // blocksOf returns those code blocks of a page that are marked with the given language. If language is "", it returns the
@@ -117,6 +118,7 @@ func TestLogLinesOfQuorumsInDocumentsExist(t *testing.T) {
 
 // The three commands of the page are run as written, except for the port and the path of the program.
 func TestCommandsInTheLocksPageWork(t *testing.T) {
+	tier.All(t, "needs Python")
 	t.Parallel()
 	blocks := blocksOf(t, "../docs/locks.md", "")
 	commands, want := strings.Split(strings.TrimSpace(blocks[0]), "\n"), blocks[1]

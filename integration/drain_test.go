@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // drainRounds is how often the process is stopped under load.
@@ -79,6 +80,7 @@ func (c *loadedClient) receive(replies *atomic.Int64) error {
 // The process gets SIGTERM while 50 clients pipeline. Each client must get complete replies to a prefix of its
 // requests, and then the end of the stream. The servers must hold exactly the acknowledged increments.
 func TestClientsGetPendingRepliesWhenTheProcessIsStoppedUnderLoad(t *testing.T) {
+	tier.Long(t)
 	list := startRedis(t, 3)
 	total := int64(0)
 	for round := range drainRounds() {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // torture reports whether tests run with their large budgets.
@@ -144,6 +145,7 @@ func live(r *redistest.Relay) (out []*redistest.Link) {
 }
 
 func TestIncrementsAreExecutedAtMostOnceUnderFaults(t *testing.T) {
+	tier.Long(t)
 	lasts := 6 * time.Second
 	if torture() {
 		lasts = time.Minute

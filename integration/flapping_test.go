@@ -29,6 +29,7 @@ var downPolicies = map[string]option{"fail": func(*config.Config) {}, "reroute":
 // After each failure, a server stays marked as down for at least twice as long as before. Keys of other servers are always
 // served.
 func TestAServerThatFlapsChangesItsStateSeldom(t *testing.T) {
+	tier.Long(t)
 	for name, policy := range downPolicies {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/ledger"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // fleetStore is a store in which the proxies of a test agree.
@@ -61,6 +62,7 @@ func suspended(outage func(), list ...*redistest.Server) error {
 // restarted empty or with an old dump, in turn. Meanwhile, one proxy is suspended or killed again and again, the links
 // between another one and the faulty servers are cut in one or both directions, and the store is interrupted.
 func TestNothingStaleIsReadThroughAFleet(t *testing.T) {
+	tier.Long(t)
 	for i, store := range fleetStores {
 		t.Run(store.name, func(t *testing.T) {
 			t.Parallel()

@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/admin"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
+	"ringmain/internal/testkit/tier"
 )
 
 // startFleetQuorum starts a quorum without locks and counters, which is not initialised yet.
@@ -72,6 +73,7 @@ func (f *fleet) keepsServing(t *testing.T, what string) {
 }
 
 func TestFleetAgreesOnAQuorum(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	list, q := startRedis(t, 3), startFleetQuorum(t)
 	f := &fleet{servers: list}
@@ -117,6 +119,7 @@ func callsOf(t *testing.T, s *quorumServer, command string) (n int) {
 }
 
 func TestFleetLeavesItsQuorumIdle(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	f, q := &fleet{servers: startRedis(t, 3)}, startFleetQuorum(t)
 	q.initialise(t)

@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // raftMembers are the settings of proxies that keep the store of their fleet themselves.
@@ -151,6 +152,7 @@ func TestFleetKeepsItsStoreItself(t *testing.T) {
 }
 
 func TestRollingRestartOfAllMembersIsNotNoticed(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	f := startRaftFleet(t)
 	client, err := redistest.Dial(f.follower.Addr(), 10*testTimeout)

@@ -14,6 +14,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 const (
@@ -52,6 +53,7 @@ func expectMemoryBack(t testing.TB, pid, before int) {
 // statusKiB returns a size from /proc/PID/status, in KiB.
 func statusKiB(t testing.TB, pid int, name string) int {
 	t.Helper()
+	tier.Linux(t)
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		t.Fatal(err)

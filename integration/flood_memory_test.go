@@ -20,6 +20,7 @@ func expectBoundedMemory(t *testing.T, r *redistest.Server) {
 }
 
 func TestAClientThatAsksForLargeRepliesAfterSmallOnesIsBoundedToo(t *testing.T) {
+	tier.Long(t)
 	list := startRedis(t, 2)
 	r := startProcess(t, servers(list...), floodLimits)
 	large, same, other := keyOn(t, r, list[0], "large"), keyOn(t, r, list[0], "same"), keyOn(t, r, list[1], "other")
@@ -66,6 +67,7 @@ func sendAndRead(w *wire, request string, n int) error {
 
 // Only a limited amount of data waits for a server that hangs. Its memory is free again some seconds later.
 func TestClientsThatFloodAHungServerDoNotDisturbOthers(t *testing.T) {
+	tier.Long(t)
 	const clients, perClient, value = 200, 16, 64 << 10
 	list := startRedis(t, 2)
 	r := startProcess(t, servers(list...), floodLimits, requestTimeout(2*time.Second))

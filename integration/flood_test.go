@@ -72,6 +72,7 @@ func (c *floodCase) run(t *testing.T, addr, key string, others map[string]string
 }
 
 func TestClientThatNeverReadsDoesNotDisturbOthers(t *testing.T) {
+	tier.Long(t)
 	for _, c := range floodCases {
 		t.Run(c.name, func(t *testing.T) { testFlood(t, &c) })
 	}
@@ -118,6 +119,7 @@ func testFlood(t *testing.T, c *floodCase) {
 }
 
 func TestAClientThatReadsGetsAThousandMebibytesWhole(t *testing.T) {
+	tier.Long(t)
 	list := startRedis(t, 2)
 	r := startProcess(t, servers(list...))
 	value := make([]byte, mebibyte)

@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // A pool that reroutes deletes stale keys from its servers. These tests have servers that also hold data of others.
@@ -24,6 +25,7 @@ func onRedis(t *testing.T, s *redistest.Server, database string, lines ...string
 }
 
 func TestForeignDataIsNeitherReadNorDeleted(t *testing.T) {
+	tier.Long(t)
 	for what, c := range map[string]struct{ database, key, value, reason string }{
 		"in database 0":            {"0", "key", "foreign", "holds data that is not known to be this pool's"},
 		"in another database":      {"7", "key", "foreign", "holds data that is not known to be this pool's"},

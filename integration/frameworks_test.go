@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // framework is a library that keeps jobs or a cache in Redis. A program in the folder clients tests it. The program's
@@ -102,6 +103,7 @@ func (f framework) target(t *testing.T) clientTarget {
 
 // The frameworks run in parallel: most of the time they wait for their own timers.
 func TestFrameworksRunTheirJobs(t *testing.T) {
+	tier.All(t, "needs other languages")
 	for name, f := range frameworks {
 		if steps := f.stepsNow(); len(steps) > 0 {
 			t.Run(name, func(t *testing.T) {
@@ -128,6 +130,7 @@ func TestFrameworkProgramsPassOnRedis(t *testing.T) {
 
 // socket.io asks PUBSUB NUMSUB how many instances there are, and waits for that many answers.
 func TestSocketIOOnTwoProxiesWorksAsOnOneRedis(t *testing.T) {
+	tier.All(t, "needs other languages")
 	t.Parallel()
 	program := func(t *testing.T, second string) []string {
 		_, port := hostPort(second)

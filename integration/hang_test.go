@@ -74,6 +74,7 @@ func checkReplies(t *testing.T, list []expected, replies []string, hangs bool) {
 // Pipelines of three lengths run at the same time, each through its own Ringmain: first normally, then while a server
 // hangs, which delays them by one deadline, and again when each Ringmain knows that the server hangs.
 func TestAServerThatHangsDelaysAPipelineByOneDeadlineHoweverLongItIs(t *testing.T) {
+	tier.Long(t)
 	const (
 		deadline = 2 * time.Second
 		hung     = 3

@@ -11,6 +11,7 @@ import (
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/config"
+	"ringmain/internal/testkit/tier"
 )
 
 // healthChecks sets the interval of the health checks. Their timeout stays the default, so that healthy servers have
@@ -68,6 +69,7 @@ func (st *sceneTest) keyOn(t *testing.T, i int) string {
 }
 
 func TestHungServerIsMarkedDownAndUpAgain(t *testing.T) {
+	tier.Long(t)
 	st := newSceneTest(t, 3, loops(2), healthChecks(50*time.Millisecond))
 	key := st.keyOn(t, 1)
 	if state, _ := st.state(t, "b"); state != "up" {

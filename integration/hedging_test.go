@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
+	"ringmain/internal/testkit/tier"
 )
 
 // hedging sends late reads to another replica, too. The timeout of requests is longer than the test may take.
@@ -71,6 +72,7 @@ func (r *ringmain) total(t *testing.T, metric string) (n float64) {
 }
 
 func TestLateReadsInAClusterAreAnsweredByThePrimary(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := newReadCluster(t, "any", hedging, loops(1), withAdmin)
 	for range 200 {

@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 	"ringmain/router"
 )
 
@@ -187,6 +188,7 @@ func placeholders(t *testing.T) (replace []string, numbers map[string]int) {
 // startTwemproxy runs twemproxy with a configuration, and returns the path of the file.
 func startTwemproxy(t *testing.T, text string, replace []string) string {
 	t.Helper()
+	tier.All(t, "needs twemproxy")
 	// This pool is only needed for the program's other arguments: below, -c gets our file instead.
 	p, err := redistest.TwemproxyOf(redistest.TwemproxyPool{Name: "unused", Servers: []string{"127.0.0.1:1"}})
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 const leftoverKeys = 100
@@ -118,6 +119,7 @@ routes: [{pool: main}, {prefix: 'alias:', pool: alias}, {prefix: 'copy:', pool: 
 }
 
 func TestLeftoversStayWhileAnotherProxyReadsThem(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	list := startRedis(t, 3)
 	first, second := startReloadable(t, sharedBy(list, 2)), startReloadable(t, sharedBy(list, 2))
@@ -142,6 +144,7 @@ func TestLeftoversStayWhileAnotherProxyReadsThem(t *testing.T) {
 }
 
 func TestCleanDeletesNothingIfItCannotSeeTheOtherProxies(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		command []string

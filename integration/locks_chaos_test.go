@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/lockcheck"
+	"ringmain/internal/testkit/tier"
 )
 
 // Clients use two proxies. One server at a time is faulty, and all links lose messages.
 func TestALockNeverHasTwoHoldersWhileAMinorityOfServersFails(t *testing.T) {
+	tier.Long(t)
 	for _, persistence := range []string{persistNothing, persistAll} {
 		t.Run(persistence, func(t *testing.T) {
 			t.Parallel()
@@ -170,6 +172,7 @@ func TestLocksThatBreakARuleGetTwoHolders(t *testing.T) {
 }
 
 func TestLocksOfRingmainGetOneHolderWhereBrokenOnesGetTwo(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	var scenes []*lockScene
 	var proxies [][]*ringmain

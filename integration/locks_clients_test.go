@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // lockSteps are the steps of the test of a lock library. Each step has its own keys, which begin with "lock:".
@@ -44,6 +45,7 @@ var lockClients = map[string]lockClient{
 
 // The programs also run on Redis itself, which shows that they are right.
 func TestEveryLockClientWorksUnchangedOnAQuorum(t *testing.T) {
+	tier.All(t, "needs other languages")
 	t.Parallel()
 	quorums := []*testQuorum{startQuorum(t, 3, persistAll, 0), startQuorum(t, 3, persistNothing, 0)}
 	var proxies []*ringmain

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // outcome is what a client has received on a connection in the end.
@@ -233,6 +234,7 @@ func readDifferently(m malformed, got, want outcome) bool {
 }
 
 func TestMalformedRequestsAreAcceptedOrRefusedAsByRedis(t *testing.T) {
+	tier.Long(t)
 	const (
 		batch   = 100
 		workers = 2

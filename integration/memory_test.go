@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
+	"ringmain/internal/testkit/tier"
 )
 
 // pendingReplies returns the bytes of pending replies of each client with a name, from CLIENT LIST. settled is false
@@ -40,6 +41,7 @@ func totalOf(pending map[string]int) (total int) {
 // requests more. No client must be disconnected before memory is short. Then the greedy one must be the
 // first.
 func TestClientWithTheMostPendingRepliesIsDisconnectedFirstWhenMemoryIsShort(t *testing.T) {
+	tier.Long(t)
 	const limit = 64 << 20
 	r := start(t, servers(startRedis(t, 1)...), loops(2), func(c *config.Config) {
 		c.Limits.Memory, c.Limits.ClientOutput = limit, limit/2 // a client that does not read may use half of client_output

@@ -5,9 +5,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 func TestCommandsOfAModuleReachTheServerOfTheirKeys(t *testing.T) {
+	tier.All(t, "needs gcc")
 	t.Parallel()
 	module := filepath.Join(t.TempDir(), "shelf.so")
 	if err := compile("gcc", "-std=c11", "-O1", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", "-nostdlib", "-o", module, "testdata/module.c"); err != nil {

@@ -69,6 +69,7 @@ func TestAddressThatLeadsToAnotherPrimaryIsFollowed(t *testing.T) {
 // The network delays a write to a server. Meanwhile, the address leads to another server, and then to the first one
 // again. When the write arrives there, it must not be executed.
 func TestWriteHeldBackIsNotExecutedAfterItsAddressHasMovedBack(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := newHeldWriteTest(t, nil)
 	other := redistest.Start(t)

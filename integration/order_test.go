@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // exchange sends requests in one pipeline and returns their raw replies. segment is the
@@ -92,6 +93,7 @@ func reference(t *testing.T, redis *redistest.Server, list []request) []string {
 }
 
 func TestPipelineOfMixedCommandsIsAnsweredInOrderAndAsByRedis(t *testing.T) {
+	tier.Long(t)
 	redis, list := redistest.Start(t), startRedis(t, 3)
 	for n := 1; n <= 2; n++ {
 		r := start(t, servers(list...), loops(n))
@@ -121,6 +123,7 @@ func TestPipelineOfMixedCommandsIsAnsweredInOrderAndAsByRedis(t *testing.T) {
 }
 
 func TestPipelinesOfSeveralConnectionsDoNotMix(t *testing.T) {
+	tier.Long(t)
 	const clients = 8
 	redis, list := redistest.Start(t), startRedis(t, 3)
 	for n := 1; n <= 2; n++ {

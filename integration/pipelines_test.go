@@ -14,6 +14,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // pipelineRSS limits the memory of Ringmain while clients send pipelines before they read.
@@ -123,6 +124,7 @@ func runPipelines(t *testing.T, addr string, n int, p bulkPipeline, patience tim
 // Each client sends 12 MB and receives 60 MB. If the proxy stopped reading once half of client_output and the
 // kernel's buffers are full, it would hang.
 func TestPipelinesSentBeforeAnyReplyIsReadGetAllReplies(t *testing.T) {
+	tier.Long(t)
 	r := start(t, servers(startRedis(t, 2)...), loops(2), func(c *config.Config) {
 		c.Limits.Memory, c.Limits.ClientOutput = 128*mebibyte, 32*mebibyte
 		c.Timeouts.ClientStall = config.Duration(5 * time.Second)
@@ -134,6 +136,7 @@ func TestPipelinesSentBeforeAnyReplyIsReadGetAllReplies(t *testing.T) {
 }
 
 func TestTenPipelinesOfAMillionCommandsStayWithinTheMemoryLimit(t *testing.T) {
+	tier.Long(t)
 	commands := 30_000
 	if torture() {
 		commands = 1_000_000

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -34,6 +35,7 @@ func hostPort(addr string) (host, port string) {
 }
 
 func TestRedisBenchmarkRunsItsDefaultTestsWithoutAnError(t *testing.T) {
+	tier.Long(t)
 	r := startProcess(t, servers(startRedis(t, 3)...), loops(2))
 	host, port := hostPort(r.Addr())
 	for _, more := range [][]string{
@@ -59,6 +61,7 @@ func TestRedisBenchmarkRunsItsDefaultTestsWithoutAnError(t *testing.T) {
 }
 
 func TestRedisCliPipesAMillionSets(t *testing.T) {
+	tier.Long(t)
 	const total = 1_000_000
 	list := startRedis(t, 3)
 	r := startProcess(t, servers(list...), loops(2))
@@ -95,6 +98,7 @@ func TestRedisCliPipesAMillionSets(t *testing.T) {
 }
 
 func TestNetcatGetsTheReplyToAPing(t *testing.T) {
+	tier.All(t, "needs nc")
 	r := start(t, servers(startRedis(t, 3)...))
 	host, port := hostPort(r.Addr())
 	// Without -N nc waits until the other side closes the connection, which neither Redis nor Ringmain does.
@@ -118,6 +122,7 @@ func TestNetcatGetsTheReplyToAPing(t *testing.T) {
 }
 
 func TestNetcatThatHalfClosesEndsByItself(t *testing.T) {
+	tier.All(t, "needs nc")
 	r := start(t, servers(startRedis(t, 3)...))
 	host, port := hostPort(r.Addr())
 	for request, want := range map[string]string{"PING\r\n": "+PONG\r\n", "GET k\r\n": "$-1\r\n"} {

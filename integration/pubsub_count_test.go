@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // subscribeAt returns a new client that has subscribed to a name.
@@ -24,6 +25,7 @@ func numSub(channel string, n int) string {
 }
 
 func TestSubscriberCountsOfSeveralProxiesMatchOneRedis(t *testing.T) {
+	tier.Long(t)
 	t.Run("plain", func(t *testing.T) { compareSubscriberCounts(t, startRedis(t, 3), loops(1)) })
 	t.Run("cluster", func(t *testing.T) { compareSubscriberCounts(t, startNodes(t, 3, 0).nodes, inCluster) })
 }

@@ -14,6 +14,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -128,6 +129,7 @@ func publish(t *testing.T, addr, name string, channels []string, each int, recei
 // once. Meanwhile, another subscriber does not read its messages. Ringmain must disconnect it, and no longer count it
 // in the replies to PUBLISH.
 func TestEverySubscriberGetsEachMessageOnceWhereverItIsPublished(t *testing.T) {
+	tier.Long(t)
 	const (
 		subscribers = 200
 		publishing  = 6  // clients
@@ -449,6 +451,7 @@ func TestGoRedisSubscribes(t *testing.T) {
 }
 
 func TestALargeMessageComesWhole(t *testing.T) {
+	tier.Long(t)
 	list := startRedis(t, 1)
 	r := start(t, servers(list...))
 	w, other := dial(t, r.Addr()), dial(t, r.Addr())
@@ -463,6 +466,7 @@ func TestALargeMessageComesWhole(t *testing.T) {
 // A client subscribes while another one publishes. The reply to PUBLISH may count the new subscriber only if that one
 // gets the message.
 func TestPublishCountsOnlySubscribersThatGetTheMessage(t *testing.T) {
+	tier.Long(t)
 	for _, n := range []int{1, 2} {
 		t.Run(fmt.Sprint(n, " loops"), func(t *testing.T) {
 			list := startRedis(t, 3)
@@ -555,6 +559,7 @@ func TestTransactionsPublishWhereKeysLiveInSeveralPools(t *testing.T) {
 // As soon as a client has the confirmation of its subscriptions, messages are published through Ringmain and on each
 // server. Clients subscribe to channels, patterns and shard channels in turn.
 func TestMessageSentRightAfterSubscribeArrives(t *testing.T) {
+	tier.Long(t)
 	list := startRedis(t, 3)
 	for round := range 5 { // the first subscription of a proxy opens connections to the servers
 		r := start(t, servers(list...), loops(2))

@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // withQuorumKeys is a configuration with locks and counters on embedded servers.
@@ -46,6 +47,7 @@ var quorumScenes = []string{
 }
 
 func TestLocksCountersAndPlainKeysAreAnsweredAsByOneRedis(t *testing.T) {
+	tier.Long(t)
 	redis := redistest.Start(t)
 	cfg := parse(t, withQuorumKeys)
 	cfg.Quorums["safe"].NodeTimeout = config.Duration(testTimeout / 3) // the machine may be busy

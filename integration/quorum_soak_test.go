@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // soakTime is how long locks and counters are used. RINGMAIN_SOAK=1h sets an hour.
@@ -36,6 +37,7 @@ const allFences = 16
 
 // A register is a key in which a server stores a counter. The test is not parallel, because it counts goroutines.
 func TestLocksAndCountersLeaveNothingBehindButTheCountersRegisters(t *testing.T) {
+	tier.Long(t)
 	q := startQuorum(t, 3, persistAll, 0)
 	proxies := q.proxies(t, 2)
 	names := map[string]bool{}

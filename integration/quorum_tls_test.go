@@ -11,6 +11,7 @@ import (
 
 	program "ringmain/internal/cli"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // quorumPassword is the password of the servers of a secureQuorum.
@@ -130,6 +131,7 @@ func (q *secureQuorum) awaitRefusal(t *testing.T, w *wire, command []string, why
 }
 
 func TestUnusableServersOfAQuorumAreReportedWithTheReasonButNoPassword(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	q, strangers := startSecureQuorum(t), newTestCerts(t)
 	const wrong = "wrong-donkey-91bc"

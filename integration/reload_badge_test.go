@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"regexp"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // A process that starts with the configuration of another proxy shows the same badge. So further proxies can follow it, too.
 func TestNewProcessTakesOverTheBadgeOfAnotherProxy(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	list := startRedis(t, 2)
 	nodes := func(n int) string { return fmt.Sprintf("pools: {main: {nodes: %s}}\n", listNodes(list[:n])) }

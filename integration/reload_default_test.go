@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // Another pool becomes the one for keys that match no prefix. Clients stay connected, get no old values, and keep their
 // subscriptions.
 func TestDefaultPoolChangesWhileClientsWork(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	redis := startRedis(t, 3)
 	text := func(pools ...int) string {

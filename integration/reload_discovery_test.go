@@ -8,11 +8,13 @@ import (
 
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/sentineltest"
+	"ringmain/internal/testkit/tier"
 )
 
 // Pools that find their servers with Sentinel or DNS, a Redis Cluster and a pool that reroutes come and go while clients work.
 // Clients get no old values. The new pools follow their servers to other addresses, and nothing is left of removed pools.
 func TestPoolsOfAllKindsAreAddedAndRemoved(t *testing.T) {
+	tier.Long(t)
 	main, primaries, sentinel, dns := startRedis(t, 1)[0], startRedis(t, 2), sentineltest.NewFake(t), newDNSTest(t, 2)
 	sentinel.SetPrimary("one", primaries[0].Addr(), 1, false)
 	dns.setRecords(0)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // A server answers again, but still counts as down. Its old copies must not come back when the pool begins to reroute.
@@ -57,6 +59,7 @@ func TestFullServerKeepsItsData(t *testing.T) {
 
 // While a reload waits until old copies are deleted, a server becomes full.
 func TestReloadEndsWhileAServerIsFull(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	list := startRedis(t, 3)
 	text := func(weights ...int) string { return reroutingText(list, weights, fmt.Sprintf(fastChecks, 50)) }

@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/testkit/ledger"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/sentineltest"
+	"ringmain/internal/testkit/tier"
 )
 
 // leaving returns a configuration with the pool main and the ordinary pools p0, p1 and so on, with a server each. main
@@ -70,6 +71,7 @@ func reroutingPool(list []*redistest.Server) string {
 }
 
 func TestKeysLeaveAPoolThatReroutesWithoutOldValues(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	list := startRedis(t, 3)
 	injector := &faultInjector{faulty: newFaultyServers(list, 2, 8*soon, 7), faults: append(crashes, pauses...)}
@@ -84,6 +86,7 @@ func TestKeysLeaveAPoolThatReroutesWithoutOldValues(t *testing.T) {
 }
 
 func TestKeysLeaveAPoolWithSentinelWithoutOldValues(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	sentinel := sentineltest.NewFake(t)
 	sentinel.SetPrimary("one", startRedis(t, 1)[0].Addr(), 1, false)

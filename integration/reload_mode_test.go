@@ -12,6 +12,7 @@ import (
 
 	"ringmain/internal/testkit/ledger"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // withoutRerouting changes the result of reroutingText: the pool does not reroute.
@@ -19,6 +20,7 @@ var withoutRerouting = strings.NewReplacer("on_node_down: reroute, ", "", ", max
 
 // A pool begins to reroute, uses another refuge, and ceases to reroute, again and again, while two of the servers fail.
 func TestPoolBeginsAndCeasesToRerouteWithoutOldValues(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	lasts := 6 * time.Second
 	if torture() {
@@ -220,6 +222,7 @@ func TestPoolBeginsToRerouteOnlyIfItsServersHaveNoOtherKeys(t *testing.T) {
 
 // A pool gets another server and other settings at once. Before that, keys have moved, and their old copies are still there.
 func TestKeysMoveAgainOnlyWhenTheirOldCopiesAreDeleted(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	list := startRedis(t, 4)
 	text := func(fourth int, more string) string {

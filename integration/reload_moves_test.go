@@ -11,12 +11,14 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/lockcheck"
+	"ringmain/internal/testkit/tier"
 )
 
 // withoutQuorum removes quorums, locks and counters from a configuration.
 func withoutQuorum(text string) string { return text[:strings.Index(text, "quorums:")] }
 
 func TestReloadAddsAndRemovesTheFirstQuorum(t *testing.T) {
+	tier.Long(t)
 	servers := startRedis(t, 3, durable...)
 	with := strings.Replace(quorumConfig(servers, "")+quorumCounters, "{embedded: 1}", "{embedded: 1, timeouts: {request: 2s}}", 1)
 	r := startReloadable(t, withoutQuorum(with))
@@ -57,6 +59,7 @@ func TestReloadAddsAndRemovesTheFirstQuorum(t *testing.T) {
 
 // Locks move between a pool and two quorums. At each move, clients still hold locks at the earlier place.
 func TestLocksThatMoveAreNotGrantedTwice(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	servers := startRedis(t, 3)
 	// on returns a configuration with the locks on one of the servers.
@@ -122,6 +125,7 @@ func TestUndoneChangeOfLocksGrantsNoLockTwice(t *testing.T) {
 
 // The servers of a quorum store the settings that all its proxies share, so a reload must wait until these have changed there.
 func TestReloadAddsPatternsToAQuorumOnceItsServersHaveThem(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	servers := startRedis(t, 3, durable...)
 	before := quorumConfig(servers, "") + quorumCounters
@@ -162,6 +166,7 @@ func TestReloadBringsBackNoOldValuesOfQuorumKeys(t *testing.T) {
 
 // Clients send pipelines with counters, ordinary keys and locks, while quorums come and go. Each command must get its own reply.
 func TestRepliesKeepTheirOrderWhileQuorumsComeAndGo(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	plain := fmt.Sprintf("listeners: ['127.0.0.1:0']\nadmin: {address: ''}\nloops: 2\npools: {main: {timeouts: {request: 2s}, nodes: ['%s']}}\n", startRedis(t, 1)[0].Addr())
 	with := plain + "quorums: {toy: {embedded: 3}}\ncounters: [{keys: 'c:*', quorum: toy}]\nlocks: [{keys: 'lock:*', quorum: toy, max_ttl: 100ms, node_timeout_factor: 0.25}]\n"

@@ -5,11 +5,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // Several clients read and write the same keys while the near cache comes, changes and goes. Values only grow, so a client must
 // never read a value that is smaller than the last one that was acknowledged before.
 func TestReloadChangesTheNearCache(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	redis := startRedis(t, 2)
 	text := func(main, other, route string) string {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // pooled returns a configuration with the pool main on the first server. Each of the other pools is on the server with its
@@ -95,6 +96,7 @@ func (l *prefixedLoad) stop() {
 // Pools come and go while clients send pipelines. Clients get all replies in order and no old values, and nothing is left of
 // removed pools.
 func TestPoolsAreAddedAndRemovedWhileClientsWork(t *testing.T) {
+	tier.Long(t)
 	redis := startRedis(t, 4)
 	r := startReloadable(t, pooled(redis, ""))
 	load := startPrefixedLoad(t, 10, func(int) *wire { return dial(t, r.addr) })
@@ -124,6 +126,7 @@ func TestPoolsAreAddedAndRemovedWhileClientsWork(t *testing.T) {
 // Clients work while pools get other settings under the same name. They stay connected, get no old values, and keep their
 // subscriptions.
 func TestPoolsGetOtherSettingsWhileClientsWork(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	redis := startRedis(t, 4)
 	text := func(main, other string) string {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // sharedBy returns the configuration of proxies that share the first n servers of a list.
@@ -33,6 +34,7 @@ var withBadge = regexp.MustCompile(` name=ringmain-(\w+):\w+:\d+`)
 // The second proxy finds keys on the new server that clients of the first proxy have written. It sees from the names of the
 // connections that the first proxy already uses the new list, so these keys are not old copies.
 func TestSecondProxyFollowsTheFirstToANewListOfServers(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, replica := range map[string]bool{"without replicas": false, "with a replica": true} {
 		t.Run(name, func(t *testing.T) {
@@ -137,6 +139,7 @@ func TestCleanShowsExamplesOfKeysThatMayBeInUse(t *testing.T) {
 // earlier places can be old for its clients. After ringmain clean, the reload is accepted, although the clients of the other proxy
 // continue to write.
 func TestProxyReturnsToTheListOfTheOthers(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	list := startRedis(t, 3)
 	first, second := startReloadable(t, sharedBy(list, 2)), startReloadable(t, sharedBy(list, 2))
@@ -173,6 +176,7 @@ func TestProxyReturnsToTheListOfTheOthers(t *testing.T) {
 // A proxy was started with a new list of servers, so nobody has searched for old copies. The other proxy must not delete the values
 // that its clients have written.
 func TestCleanKeepsTheKeysOfAnotherProxy(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	list := startRedis(t, 3)
 	second := startReloadable(t, sharedBy(list, 2))

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // countingClients increment one counter until stop is called, which checks that each increment was counted exactly once.
@@ -60,6 +62,7 @@ func expectReplies(t *testing.T, w *wire, commands ...[2]string) {
 }
 
 func TestReloadChangesSettingsOfLocksAndCounters(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	servers := startRedis(t, 3, durable...)
 	before := strings.Replace(quorumConfig(servers, "")+quorumCounters, "max_ttl: 1s", "max_ttl: 1m", 1)

@@ -12,6 +12,7 @@ import (
 
 	"ringmain/internal/testkit/ledger"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // reroutingText returns a configuration with a pool that reroutes. settings are further settings of the pool, and weights has the
@@ -230,6 +231,7 @@ func TestReloadOfAProxyThatReroutesTogetherWithOthers(t *testing.T) {
 
 // A pool that is a Redis Cluster gets other settings. Clients get no errors, and all values are still there.
 func TestClusterGetsOtherSettingsWhileClientsWork(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	cluster := startNodes(t, 3, 1)
 	text := func(node int, settings string) string {
@@ -257,6 +259,7 @@ func TestClusterGetsOtherSettingsWhileClientsWork(t *testing.T) {
 
 // A replica of a Redis Cluster takes over. Before Ringmain notices this, an operator looks for old copies of keys.
 func TestCleanDeletesNoKeysOfAClusterThatHasChanged(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	cluster := startNodes(t, 3, 1)
 	text := fmt.Sprintf("listeners: ['127.0.0.1:0']\nadmin: {address: ''}\nloops: 2\npools: {main: {discovery: cluster, nodes: ['%s']}}\n", cluster.nodes[0].Addr())

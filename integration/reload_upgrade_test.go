@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // persistentClient sends pipelines without a pause. When an upgrade ends its connection, it connects again.
@@ -152,6 +153,7 @@ func (u *upgradable) metric(t *testing.T, name string) float64 {
 // Clients notice nothing of reloads and upgrades, except that upgrades end connections and that moved keys are missing.
 // Afterwards, the process uses no more files and goroutines than at its start, and little more memory.
 func TestClientsWorkDuringReloadsAndUpgrades(t *testing.T) {
+	tier.Long(t)
 	clients, reloads, upgrades, duration := 20, 10, 2, time.Duration(0)
 	if torture() {
 		clients, reloads, upgrades, duration = 200, 100, 10, 10*time.Minute

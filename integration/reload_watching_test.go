@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // watching is a Ringmain process that reloads its configuration file after each change. Its clients work all the time, on
@@ -85,6 +86,7 @@ func change(t *testing.T, list []*watching, pools string) (results []string) {
 // All files change at the same time. The clients of the first proxy that has applied the change write keys to the new
 // server before the others have searched it.
 func TestProxiesThatShareServersApplyTheSameFile(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	redis := startRedis(t, 4)
 	pool := func(from, to int) string {

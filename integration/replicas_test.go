@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // replicate starts replicas for each server, and waits until they are connected.
@@ -145,6 +146,7 @@ func (st *replicaTest) countReads(t *testing.T) (own, byReplicas, parts int) {
 // After a number of reads and writes, the servers' statistics must show that replicas got a share of the reads (all of
 // them with reads: replica), and no writes.
 func TestReadsReachReplicasAndWritesNeverDo(t *testing.T) {
+	tier.Long(t)
 	for _, from := range []string{"replica", "any"} {
 		t.Run(from, func(t *testing.T) {
 			st := newReplicaTest(t, 2, 2, from, withAdmin)
@@ -270,6 +272,7 @@ var replicaFaults = map[string]struct {
 // A replica fails while clients read. Reads may return errors until the failure is detected; then the primary
 // answers.
 func TestFailedReplicaIsNotUsedUntilItRecovers(t *testing.T) {
+	tier.Long(t)
 	for name, test := range replicaFaults {
 		t.Run(name, func(t *testing.T) {
 			st := newReplicaTest(t, 1, 1, "replica", loops(2))
@@ -381,6 +384,7 @@ func (l *load) failed() int {
 
 // The data does not change while replicas are read.
 func TestReadsFromReplicasReplyAsRedisDoes(t *testing.T) {
+	tier.Long(t)
 	list := startRedis(t, 3)
 	replicas := replicate(t, list, 1)
 	a := &testbed{nodes: list, reference: redistest.Start(t), known: map[string]bool{}, results: newResults()}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // replicaOf starts a server, and waits until it has the data of a primary.
@@ -97,6 +98,7 @@ func sizeOf(t *testing.T, s *redistest.Server) int64 {
 }
 
 func TestServerAtANewAddressKeepsItsData(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	// Each way starts a pool. Its function move gives node b a new address, and returns the proxy that serves from then on.
 	type mover func(address string, current bool) *ringmain
@@ -162,6 +164,7 @@ func TestServerAtANewAddressKeepsItsData(t *testing.T) {
 
 // An operator is slow to reload after FAILOVER, so clients change some of the server's keys elsewhere.
 func TestPromotedReplicaLosesOnlyTheKeysThatWereWrittenElsewhere(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	list := startRedis(t, 3)
 	r := startReloadable(t, operatedText(list, "health: {interval: 200ms, timeout: 200ms, fall: 10}"))
@@ -195,6 +198,7 @@ func TestServersWithSwappedAddressesWaitForAnOperator(t *testing.T) {
 
 // A server is out during a forced reload that also moves keys, so nothing shows which of its values are current.
 func TestForcedReloadKeepsTheDataOfAServerThatIsOut(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	list := startRedis(t, 3)
 	r := startReloadable(t, operatedText(list, "health: {interval: 200ms, timeout: 200ms, hold: 200ms, fall: 10}"))

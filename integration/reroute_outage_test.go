@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // reroutes configures a pool that reroutes, with default settings and timeouts.
@@ -322,6 +323,7 @@ func (a *outageTest) resume() time.Duration {
 
 // A server that was out for a short time only loses the keys that were written during this time.
 func TestReturningServerKeepsKeysNotWrittenDuringOutage(t *testing.T) {
+	tier.Long(t)
 	written, others := 5_000, 0 // others: more keys on the server, which must not make its return slow
 	if torture() {
 		written, others = 100_000, 1_000_000
@@ -364,6 +366,7 @@ func TestReturningServerKeepsKeysNotWrittenDuringOutage(t *testing.T) {
 
 // The record of the writes that a server has missed is limited. Beyond the limit, the server is emptied when it returns.
 func TestReturningServerIsEmptiedAfterTooManyWritesDuringOutage(t *testing.T) {
+	tier.Long(t)
 	// More than 16 MiB of keys.
 	written, text := 900, strings.Repeat("long", 5_000)
 	if torture() {

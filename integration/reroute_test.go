@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/ledger"
+	"ringmain/internal/testkit/tier"
 )
 
 // soon is the interval that the timeouts in these tests are based on.
@@ -17,6 +18,7 @@ const soon = 100 * time.Millisecond
 
 // Two of five servers are killed, paused, and restarted empty or with an old dump, in turn.
 func TestNothingStaleIsReadWhereServersAreReroutedAndReturn(t *testing.T) {
+	tier.Long(t)
 	for i, d := range []string{"ring", "ketama", "jump", "maglev"} {
 		for n := 1; n <= 2; n++ {
 			lasts := 2500 * time.Millisecond
@@ -85,6 +87,7 @@ func TestKeysWrittenInAnOutageAreNotStaleInTheNext(t *testing.T) {
 
 // The links to two of five servers are slow, cut, or swallow data, in turn.
 func TestNothingStaleIsReadWhereTheNetworkMisbehaves(t *testing.T) {
+	tier.Long(t)
 	lasts := 3 * time.Second
 	if torture() {
 		lasts = time.Minute
@@ -105,6 +108,7 @@ func TestNothingStaleIsReadWhereTheNetworkMisbehaves(t *testing.T) {
 
 // The proxy is killed while servers fail and return, and restarted. The other servers keep their data.
 func TestNothingStaleIsReadWhereTheProxyIsKilledWhileServersAreOut(t *testing.T) {
+	tier.Long(t)
 	lasts := 4 * time.Second
 	if torture() {
 		lasts = time.Minute

@@ -4,9 +4,11 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 func TestLogSaysWithWhichDataAServerIsBack(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	const dump = "server has restarted with data from a dump"
 	for name, c := range map[string]struct {

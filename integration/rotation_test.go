@@ -133,6 +133,7 @@ func (l *steadyLoad) quiet(t *testing.T, after time.Time) time.Duration {
 const maxRotationOutage = time.Second
 
 func TestClientsWorkWhileThePasswordOfServersChanges(t *testing.T) {
+	tier.Long(t)
 	list := startRedis(t, 2, "requirepass", "first")
 	file, write := passwordFile(t)
 	write("first")

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // randomScene runs random commands of several clients on Ringmain and on a reference Redis: transactions, watched
@@ -155,6 +157,7 @@ func (im *randomScene) compareUnblocked() {
 }
 
 func TestRandomCommandsOfSeveralClientsReplyAsRedisDoes(t *testing.T) {
+	tier.Long(t)
 	plays, length := 12, 120
 	if torture() {
 		plays, length = 400, 400

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // digestOf loads a script through Ringmain and returns its digest.
@@ -26,6 +27,7 @@ func digestOf(t *testing.T, addr, body string) string {
 // A server restarts and no longer has a script. Then a pipeline calls it, between other commands on the same key.
 // Ringmain must load the script again and still execute all commands in order.
 func TestServerThatLostItsScriptsGetsThemInTheMiddleOfAPipeline(t *testing.T) {
+	tier.Long(t)
 	list := startRedis(t, 2)
 	r := start(t, servers(list...), loops(2))
 	sha := digestOf(t, r.Addr(), "return redis.call('append', KEYS[1], ARGV[1])")
@@ -56,6 +58,7 @@ func TestServerThatLostItsScriptsGetsThemInTheMiddleOfAPipeline(t *testing.T) {
 }
 
 func TestKnownScriptIsAlwaysFoundWhileServersRestart(t *testing.T) {
+	tier.Long(t)
 	list := startRedis(t, 2)
 	r := start(t, servers(list...), loops(2))
 	sha := digestOf(t, r.Addr(), "return redis.call('incr', KEYS[1])")

@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/sentineltest"
+	"ringmain/internal/testkit/tier"
 )
 
 func TestAPrimaryThatIsKilledIsReplacedUnderLoadAndNotWrittenToWhenItIsBack(t *testing.T) {
@@ -41,6 +42,7 @@ func (g *sentinelTest) expectNoConnection(s *redistest.Server) {
 }
 
 func TestAPrimaryThatHungIsNotWrittenToWhenItGoesOn(t *testing.T) {
+	tier.Long(t)
 	t.Parallel() // sentinels are slow
 	g := newSentinelTest(t)
 	switched := g.watchSwitch()
@@ -91,6 +93,7 @@ func incrCalls(t *testing.T, s *redistest.Server) string {
 }
 
 func TestAPlannedFailoverIsFollowedUnderLoad(t *testing.T) {
+	tier.Long(t)
 	t.Parallel() // sentinels are slow
 	times := 1
 	if torture() {

@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // otherClients write and read keys, and check each reply.
@@ -67,6 +68,7 @@ func (b *otherClients) end(t *testing.T) {
 }
 
 func TestValuesBeyondALimitHarmNoOtherClient(t *testing.T) {
+	tier.Long(t)
 	const request, output = 4 * mebibyte, 8 * mebibyte
 	list := startRedis(t, 1, "proto-max-bulk-len", "1mb")
 	r := start(t, servers(list...), loops(1), requestTimeout(testTimeout), func(c *config.Config) {

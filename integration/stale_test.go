@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/testkit/ledger"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // checkLedger reports the wrong replies in a load's ledger.
@@ -61,6 +62,7 @@ func TestTwemproxyThatEjectsServersServesStaleValues(t *testing.T) {
 // If a pool does not reroute, nothing is lost or stale as long as the servers keep their data, whatever the network
 // does.
 func TestPoolThatDoesNotRerouteLosesNothingIfServersPauseOrTheNetworkFails(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	lasts := 3 * time.Second
 	if torture() {

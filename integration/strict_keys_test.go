@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // keysConfig returns a configuration with one pool of these servers, or of embedded ones. more has further settings of the pool.
@@ -149,6 +150,7 @@ func TestStrictKeysWithRoutesAccountsAndEmbeddedServers(t *testing.T) {
 
 // Each script uses a key with another hash tag, so it runs with a guard that reports this.
 func TestReportedScriptsReplyAsInRedis(t *testing.T) {
+	tier.Long(t)
 	const use = "redis.call('exists', ARGV[1]) "
 	bodies := []string{
 		use, use + "return nil", use + "return false", use + "return true", use + "return 3.7, 2", use + "return {1, {2, 'x'}, nil, 3}",

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // upgradable is a Ringmain whose process is replaced by upgrades.
@@ -225,6 +226,7 @@ func listNodes(list []*redistest.Server) string {
 }
 
 func TestUpgradesLoseNoConnectionAndNoReply(t *testing.T) {
+	tier.Long(t)
 	for name, settings := range map[string]func(t *testing.T) string{
 		"both processes serve":        func(*testing.T) string { return "}}" },
 		"the old process ends before": func(*testing.T) string { return ", on_node_down: reroute}}\ntopology: {sole_proxy: true}" },
@@ -371,6 +373,7 @@ func TestServiceManagerFollowsTheNewProcess(t *testing.T) {
 // A client that stays connected gets replies to the first part of its commands, and then the end of the stream. Exactly
 // these commands are executed.
 func TestPipelinesEndInAnOrderlyWayWhenANewProcessTakesOver(t *testing.T) {
+	tier.Long(t)
 	list := startRedis(t, 3)
 	u := startUpgradable(t, fmt.Sprintf("pools: {main: {nodes: %s}}\n", listNodes(list)))
 	clients := make([]*loadedClient, 10)
@@ -465,6 +468,7 @@ func (l *sharedLock) try(t *testing.T, addr string, token int) bool {
 
 // A member of the store releases its folder and its address before the new process opens them.
 func TestMembersOfTheStoreAreUpgradedOneAfterTheOther(t *testing.T) {
+	tier.Long(t)
 	f := startRaftFleet(t)
 	client := dial(t, f.follower.Addr())
 	for i, m := range f.members {

@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // The user whose requests are compared, and the prefix of its keys on the servers. The prefix has every
@@ -137,6 +138,7 @@ func (a *testbed) expectOthersUnchanged(t *testing.T) {
 }
 
 func TestATenantSeesWhatOneRedisWouldShow(t *testing.T) {
+	tier.Long(t)
 	a := newTenantTestbed(t)
 	a.compareAll(t)
 	a.expectOthersUnchanged(t)

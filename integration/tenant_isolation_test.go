@@ -23,6 +23,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/difftest"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 	"ringmain/proxy/tenant"
 )
 
@@ -247,6 +248,7 @@ func (s *isolationTest) requestsOf(c *command.Command, n int) [][]string {
 // Ringmain has keys of other users. The replies must not contain these keys and must not depend on them. The server
 // must not even get a request for them.
 func TestTenantCannotReachKeysOfOthers(t *testing.T) {
+	tier.Long(t)
 	s := newIsolationTest(t)
 	others, planted := s.nodes[0], []string{s.tag}
 	plant(t, others, planted)

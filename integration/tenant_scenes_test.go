@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/difftest"
+	"ringmain/internal/testkit/tier"
 	"ringmain/proxy/tenant"
 )
 
@@ -50,6 +51,7 @@ func refusedIn(t *testing.T, scene string) string {
 }
 
 func TestRandomCommandsOfATenantReplyAsRedisDoes(t *testing.T) {
+	tier.Long(t)
 	plays := 6
 	if torture() {
 		plays = 200
@@ -78,5 +80,6 @@ func (a *testbed) publishOthers(t *testing.T, args []string) {
 }
 
 func TestRandomSubscriptionsOfATenantGetWhatRedisSends(t *testing.T) {
+	tier.Long(t)
 	newTenantTestbed(t, loops(2)).compareSubscriptions(t, 3)
 }

@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // The fences of package backend and of rerouting rely on this: once a server has executed CLIENT KILL, it executes
 // nothing more that the connection had sent. Servers that read and parse requests in threads could already have
 // parsed some of them.
 func TestKilledConnectionExecutesNothingMoreOnServersWithIOThreads(t *testing.T) {
+	tier.All(t, "needs newer servers")
 	for name, choice := range map[string]string{"redis-7": "", "redis-8": "redis-8", "valkey-8": "valkey-8", "valkey-9": "valkey-9"} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(redistest.Variable, choice)

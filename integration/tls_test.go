@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/certtest"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 func TestClientsAndServersSpeakTLSAndAskForCertificates(t *testing.T) {
@@ -38,6 +39,7 @@ func TestClientsAndServersSpeakTLSAndAskForCertificates(t *testing.T) {
 }
 
 func TestRedisCliAndRedisBenchmarkWorkOverTLS(t *testing.T) {
+	tier.Long(t)
 	s := newTestCerts(t)
 	r := startFrom(t, s.listener(true)+plainPool(servers(startRedis(t, 2)...)...))
 	host, port := hostPort(r.addr)
@@ -57,6 +59,7 @@ func TestRedisCliAndRedisBenchmarkWorkOverTLS(t *testing.T) {
 }
 
 func TestManyLargeValuesPassThroughTLSOnBothSidesUnchanged(t *testing.T) {
+	tier.Long(t)
 	const values = 100
 	s := newTestCerts(t)
 	a, b := redistest.StartTLS(t, s.files()), redistest.StartTLS(t, s.files())
@@ -177,6 +180,7 @@ func TestPlainTextOnATLSPortIsAnsweredInPlainTextAndLoggedSeldom(t *testing.T) {
 }
 
 func TestSlowHandshakesTimeOutAndDoNotBlockOthers(t *testing.T) {
+	tier.Long(t)
 	t.Parallel() // it mostly waits
 	s := newTestCerts(t)
 	r := startFrom(t, s.listener(false)+plainPool(servers(startRedis(t, 1)...)...))

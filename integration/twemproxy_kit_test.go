@@ -16,6 +16,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 	"ringmain/router"
 )
 
@@ -216,6 +217,7 @@ func getsOf(keys [][]byte) []byte {
 // a different server from twemproxy.
 func comparePlacement(t *testing.T, cases []placementCase, batches []keyBatch) {
 	t.Helper()
+	tier.All(t, "needs twemproxy")
 	var pools []redistest.TwemproxyPool
 	for i, c := range cases {
 		pools = append(pools, c.pool("p"+strconv.Itoa(i)))

@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // restrictedAccount creates an account with these ACL rules on each server, and returns the option to use it.
@@ -76,6 +77,7 @@ func TestWaitCountsRightWhateverTheAccountMayDo(t *testing.T) {
 }
 
 func TestWaitCountsRightOnEachNodeOfACluster(t *testing.T) {
+	tier.Long(t)
 	c := startNodes(t, 3, 0)
 	replica := startNode(t)
 	mustDo(t, c.nodes[0], "CONFIG", "SET", "repl-diskless-sync-delay", "0")

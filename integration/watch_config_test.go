@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/app"
 	"ringmain/internal/config"
+	"ringmain/internal/testkit/tier"
 )
 
 // limitedTo returns a configuration with this limit for clients. The limit shows a test which configuration is in use.
@@ -18,6 +19,7 @@ func limitedTo(clients int) string {
 
 // With --watch, Ringmain notices a change however the file is replaced, and never uses a part of it.
 func TestWatchedConfigurationIsReloadedHoweverItIsReplaced(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "config.yaml")

@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // durable are the options of a server that keeps every acknowledged write.
@@ -129,6 +130,7 @@ func identify(t *testing.T, text string, s *redistest.Server, at int) {
 }
 
 func TestCheckFindsAServerWithTwoAddresses(t *testing.T) {
+	tier.Linux(t)
 	s, other := redistest.Start(t, "bind", "127.0.0.1 127.0.0.2"), redistest.Start(t)
 	lines, _ := checkOutput(t, quorumOf("none", other.Addr(), s.Addr(), strings.Replace(s.Addr(), "127.0.0.1", "127.0.0.2", 1)))
 	if want := "warning: quorums.safe.nodes[2]: is the same server as quorums.safe.nodes[1]"; len(lines) != 1 || lines[0] != want {

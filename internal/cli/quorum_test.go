@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // callChange runs `quorum change` from one configuration to another.
@@ -36,6 +37,7 @@ func settingsOf(t *testing.T, text string) (nodes, settings string) {
 // the first address of each server, and elsewhere the configuration with the second.
 func startQuorum(t *testing.T) (servers []*redistest.Server, text, elsewhere string) {
 	t.Helper()
+	tier.Linux(t)
 	var addresses []string
 	for range 3 {
 		s := redistest.Start(t, append([]string{"bind", "127.0.0.1 127.0.0.2"}, durable...)...)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // newerServers are the servers that the tests run besides Redis 7.0. Rows of the table with the given product must have
@@ -34,6 +35,7 @@ var arities70 = map[string]int{"zrank": 3, "zrevrank": 3}
 func describedLoosely(c *Command) bool { return c.Group == "vector-set" }
 
 func TestRowsAgreeWithNewerServers(t *testing.T) {
+	tier.All(t, "needs newer servers")
 	tested := map[string]bool{}
 	for _, newer := range newerServers {
 		t.Setenv(redistest.Variable, newer.name)

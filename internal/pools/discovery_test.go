@@ -17,6 +17,7 @@ import (
 	"ringmain/internal/testkit/dnstest"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/sentineltest"
+	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
 	"ringmain/proxy/local"
 	"ringmain/proxy/memory"
@@ -147,6 +148,7 @@ func block(t *testing.T, loop Loop) (release func()) {
 // The name of a server gets another address while one of two event loops is blocked. The other loop must not connect to
 // the new server before the blocked one has left the old server: otherwise, a key would have different values on both.
 func TestNoLoopUsesANewListOfServersWhileAnotherUsesTheOldOne(t *testing.T) {
+	tier.Linux(t)
 	first, dns := redistest.Start(t), dnstest.Start(t)
 	_, port, _ := net.SplitHostPort(first.Addr())
 	second := redistest.Start(t)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -158,7 +159,7 @@ func (r *blockingRun) check(killed int) error {
 }
 
 func TestEachPushedElementGoesToOneBlockedClient(t *testing.T) {
-	explore(t, budget(300, 5000), func(seed uint64, trace io.Writer) error { return runBlockingPops(seed, trace, mutant{}) })
+	explore(t, tier.Seeds(300, 5000), func(seed uint64, trace io.Writer) error { return runBlockingPops(seed, trace, mutant{}) })
 }
 
 // replacePushes is a mutant that sends servers a different command in place of each push.

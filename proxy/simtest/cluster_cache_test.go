@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -134,5 +135,5 @@ func cacheInCluster(seed uint64, trace io.Writer) error {
 }
 
 func TestClientsOfAClusterNeverKeepOldValuesWhileHashSlotsMove(t *testing.T) {
-	explore(t, budget(300, 20_000), cacheInCluster)
+	explore(t, tier.Seeds(300, 20_000), cacheInCluster)
 }

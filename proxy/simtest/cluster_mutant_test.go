@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // mistakes are changes to the files in mistakenFiles. Each replaces the text old with new, where NAME stands for the
@@ -108,11 +110,12 @@ func makeMistakes(t *testing.T, source string) map[string]string {
 var replayed = regexp.MustCompile(`(?s)seed \d+ of .*?RINGMAIN_SEED`)
 
 func TestMistakesInTheOrderOfCommandsAreCaught(t *testing.T) {
+	tier.Long(t)
 	program := buildMistaken(t)
 	for _, m := range mistakes {
 		t.Run(m.name, func(t *testing.T) {
 			run := osexec.Command(program, "-test.run", m.caughtBy)
-			run.Env = append(os.Environ(), "RINGMAIN_MISTAKE="+m.name, "RINGMAIN_SEED=", "RINGMAIN_TORTURE=")
+			run.Env = append(os.Environ(), "RINGMAIN_MISTAKE="+m.name, "RINGMAIN_SEED=", "RINGMAIN_TORTURE=", "RINGMAIN_ALL=1")
 			out, err := run.CombinedOutput()
 			found := replayed.Find(out)
 			if err == nil || found == nil || strings.Contains(string(found), "panic") {

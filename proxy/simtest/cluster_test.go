@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -117,5 +118,5 @@ func runInCluster(seed uint64, trace io.Writer, t tap, clients, n int) error {
 }
 
 func TestClientsOfAClusterGetTheRepliesOfOneRedisWhileHashSlotsMove(t *testing.T) {
-	explore(t, budget(300, 20_000), func(seed uint64, trace io.Writer) error { return runInCluster(seed, trace, nil, 3, 100) })
+	explore(t, tier.Seeds(300, 20_000), func(seed uint64, trace io.Writer) error { return runInCluster(seed, trace, nil, 3, 100) })
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -251,9 +252,9 @@ func (s *scene) breakConnections() {
 }
 
 func TestCommandsStayInOrderWhenHashSlotsReturnOrTheClusterIsDown(t *testing.T) {
-	explore(t, budget(300, 20_000), func(seed uint64, trace io.Writer) error { return runInTroubledCluster(seed, trace, nil, false) })
+	explore(t, tier.Seeds(300, 20_000), func(seed uint64, trace io.Writer) error { return runInTroubledCluster(seed, trace, nil, false) })
 }
 
 func TestCommandsStayInOrderWhenConnectionsToNodesOfAClusterBreak(t *testing.T) {
-	explore(t, budget(200, 20_000), func(seed uint64, trace io.Writer) error { return runInTroubledCluster(seed, trace, nil, true) })
+	explore(t, tier.Seeds(200, 20_000), func(seed uint64, trace io.Writer) error { return runInTroubledCluster(seed, trace, nil, true) })
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -117,5 +118,5 @@ func incrementWatched(seed uint64, trace io.Writer) error {
 }
 
 func TestWatchedKeysOfAClusterAreNeverOverwrittenWhileHashSlotsMove(t *testing.T) {
-	explore(t, budget(500, 20_000), incrementWatched)
+	explore(t, tier.Seeds(500, 20_000), incrementWatched)
 }

@@ -17,7 +17,6 @@
 //
 //	RINGMAIN_SEED=17 go test -run TestName ./proxy/simtest
 //
-// runs only that seed and writes a trace to standard error. RINGMAIN_TORTURE=1 runs many more seeds. The race detector
-// makes a simulation eight times slower, so only a fifth of the seeds run with it. For a full check, run the package
-// with and without -race.
+// runs only that seed and writes a trace to standard error. RINGMAIN_TORTURE=1 runs many more seeds. Without it and without
+// RINGMAIN_ALL=1, or with the race detector, only a part of the seeds run: see tier.Seeds.
 package simtest

@@ -15,6 +15,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/history"
+	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -441,13 +442,14 @@ func (m *protocolMutant) run(seed uint64, trace io.Writer) error {
 // run of this seed, other seeds are tried after it. Mutants that only few seeds catch are only
 // tested with RINGMAIN_TORTURE=1.
 func TestMutantsOfTheReroutingProtocolAreCaught(t *testing.T) {
+	tier.Long(t)
 	within := 500
-	if torture() {
+	if tier.IsTorture() {
 		within = 10_000
 	}
 	for i := range protocolMutants {
 		m := &protocolMutants[i]
-		if m.rare && !torture() {
+		if m.rare && !tier.IsTorture() {
 			continue
 		}
 		t.Run(m.name, func(t *testing.T) {

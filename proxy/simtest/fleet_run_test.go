@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/testkit/tier"
 )
 
 const clientCount = 8
@@ -138,7 +139,7 @@ func (s *sum) add(f *fleet) {
 
 func TestReroutingNeverReturnsAnOlderValue(t *testing.T) {
 	var s sum
-	n := budget(200, 20_000)
+	n := tier.Seeds(200, 20_000)
 	explore(t, n, func(seed uint64, trace io.Writer) error {
 		m := fleetMutant{}
 		if seed%2 == 0 { // under conditions in which mutants are caught

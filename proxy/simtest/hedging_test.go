@@ -13,6 +13,7 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
+	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
 	"ringmain/proxy/hedge"
 	"ringmain/resp"
@@ -168,7 +169,7 @@ func readWithSlowServers(seed uint64, trace io.Writer, t tap) (late metric.Hedge
 
 func TestLateReadsGetTheFirstReplyAndAllRepliesStayInOrder(t *testing.T) {
 	var sent, won atomic.Uint64
-	explore(t, budget(100, 10_000), func(seed uint64, trace io.Writer) error {
+	explore(t, tier.Seeds(100, 10_000), func(seed uint64, trace io.Writer) error {
 		late, err := readWithSlowServers(seed, trace, nil)
 		sent.Add(late.Sent)
 		won.Add(late.Won)

@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
 	"ringmain/proxy/memory"
 	"ringmain/router"
@@ -162,7 +163,7 @@ func TestNoWriteIsExecutedAfterItsClientHasGotAnError(t *testing.T) {
 	for name, upgrade := range twoProcesses {
 		t.Run(name, func(t *testing.T) {
 			var confirmed, unconfirmed atomic.Int64
-			explore(t, budget(500, 20_000), func(seed uint64, trace io.Writer) error {
+			explore(t, tier.Seeds(500, 20_000), func(seed uint64, trace io.Writer) error {
 				audit, err := writeThroughTwoProcesses(seed, trace, upgrade, lateWriteMutant{})
 				confirmed.Add(int64(audit.confirmed))
 				unconfirmed.Add(int64(audit.unconfirmed))

@@ -5,12 +5,14 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // One client pipelines requests with thousands of keys, while another one sends short commands.
 func TestRequestsWithThousandsOfKeysKeepOrderAndDoNotBlockOthers(t *testing.T) {
 	const keys = 9000
-	for seed := range uint64(budget(4, 100)) {
+	for seed := range uint64(tier.Seeds(4, 100)) {
 		s := newScriptWith(t, seed, options{servers: 2, loops: 1, clientOutput: 16 << 20, arguments: 1 << 20})
 		a, b := s.connect("2"), s.connect("2")
 		var names, pairs []string

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
+	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
 	"ringmain/proxy/near"
 	"ringmain/resp"
@@ -447,7 +448,7 @@ func readNear(seed uint64, trace io.Writer, m nearMutant) (nearStats, error) {
 func TestReadsFromTheNearCacheAreNeverOlderThanPromised(t *testing.T) {
 	var mu sync.Mutex
 	var total nearStats
-	explore(t, budget(300, 20_000), func(seed uint64, trace io.Writer) error {
+	explore(t, tier.Seeds(300, 20_000), func(seed uint64, trace io.Writer) error {
 		stats, err := readNear(seed, trace, nearMutant{})
 		mu.Lock()
 		defer mu.Unlock()
@@ -463,7 +464,7 @@ func TestReadsFromTheNearCacheAreNeverOlderThanPromised(t *testing.T) {
 func TestReadsAreNeverOlderThanPromisedWhileTheNearCacheIsReplaced(t *testing.T) {
 	var mu sync.Mutex
 	var total nearStats
-	explore(t, budget(100, 2_000), func(seed uint64, trace io.Writer) error {
+	explore(t, tier.Seeds(100, 2_000), func(seed uint64, trace io.Writer) error {
 		stats, err := readNear(seed, trace, nearMutant{reloads: true})
 		mu.Lock()
 		defer mu.Unlock()

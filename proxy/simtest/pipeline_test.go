@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
+	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -75,14 +76,14 @@ func writeFirst(seed uint64, trace io.Writer, clients, n, memory int) error {
 }
 
 func TestClientMaySendItsWholePipelineBeforeItReads(t *testing.T) {
-	explore(t, budget(8, 200), func(seed uint64, trace io.Writer) error {
+	explore(t, tier.Seeds(8, 200), func(seed uint64, trace io.Writer) error {
 		return writeFirst(seed, trace, 1, 3000, 1<<30)
 	})
 }
 
 // The clients send and receive twice as much as the proxy may hold.
 func TestClientsThatSendBeforeTheyReadStayWithinTheMemoryLimit(t *testing.T) {
-	explore(t, budget(4, 100), func(seed uint64, trace io.Writer) error {
+	explore(t, tier.Seeds(4, 100), func(seed uint64, trace io.Writer) error {
 		return writeFirst(seed, trace, 6, 3000, 16<<20)
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
+	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -241,7 +242,7 @@ func TestSubscriberRunsWithTheSameSeedAreIdentical(t *testing.T) {
 }
 
 func TestMessagesComeAtMostOnceUnderFaultsAndExactlyOnceAfterThem(t *testing.T) {
-	n := budget(300, 5000)
+	n := tier.Seeds(300, 5000)
 	var heard atomic.Int64
 	explore(t, n, func(seed uint64, trace io.Writer) error {
 		got, err := listenUnderFaults(seed, trace)

@@ -13,6 +13,7 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/testkit/simredis"
+	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
 	"ringmain/resp"
 )
@@ -282,7 +283,7 @@ func runMixedPipelines(seed uint64, trace io.Writer, lock string, clients, n int
 }
 
 func TestPipelinesOfLocksCountersAndPlainKeysAreAnsweredAsByOneRedis(t *testing.T) {
-	explore(t, budget(60, 3000), func(seed uint64, trace io.Writer) error {
+	explore(t, tier.Seeds(60, 3000), func(seed uint64, trace io.Writer) error {
 		return runMixedPipelines(seed, trace, proxy.KindLock, 4, 200)
 	})
 }

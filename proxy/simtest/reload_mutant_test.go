@@ -3,6 +3,8 @@ package simtest
 import (
 	"io"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // reloadMutants are mistakes in the steps of a reload, which the checks must find.
@@ -17,6 +19,7 @@ var reloadMutants = map[string]reloadMutant{
 }
 
 func TestMistakesInAReloadAreCaught(t *testing.T) {
+	tier.Long(t)
 	const seeds = 300
 	for name, m := range reloadMutants {
 		t.Run(name, func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"ringmain/internal/ioloop/sim"
 	"ringmain/internal/pools/discovery"
 	"ringmain/internal/testkit/history"
+	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
 	"ringmain/proxy/local"
 	"ringmain/proxy/users"
@@ -303,7 +304,7 @@ func reloadUnderFaults(seed uint64, trace io.Writer, m reloadMutant) (*reloader,
 func TestClientsKeepTheirPromisesWhileTheConfigurationChanges(t *testing.T) {
 	var mu sync.Mutex
 	var total reloadStats
-	explore(t, budget(60, 20_000), func(seed uint64, trace io.Writer) error {
+	explore(t, tier.Seeds(60, 20_000), func(seed uint64, trace io.Writer) error {
 		r, err := reloadUnderFaults(seed, trace, reloadMutant{})
 		mu.Lock()
 		defer mu.Unlock()

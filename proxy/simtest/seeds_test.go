@@ -13,19 +13,6 @@ import (
 	"time"
 )
 
-// torture reports whether tests run with many more seeds.
-func torture() bool { return os.Getenv("RINGMAIN_TORTURE") != "" }
-
-// budget returns the number of seeds for a test. The argument usual is for ordinary runs, and many is for runs with
-// RINGMAIN_TORTURE. Under the race detector, budget returns only a part of the number.
-func budget(usual, many int) int {
-	n := usual
-	if torture() {
-		n = many
-	}
-	return max(1, n/raceShare)
-}
-
 // oneSeed returns the seed to replay, if any, and where its trace goes.
 func oneSeed(t testing.TB) (seed uint64, trace io.Writer, replay bool) {
 	text := os.Getenv("RINGMAIN_SEED")

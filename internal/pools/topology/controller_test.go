@@ -6,15 +6,14 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 const walkSteps = 6000
 
 func TestRandomHistoriesHaveNoStaleReads(t *testing.T) {
-	seeds := 400
-	if os.Getenv("RINGMAIN_TORTURE") != "" {
-		seeds = 100_000
-	}
+	seeds := tier.Seeds(400, 100_000)
 	if one, err := strconv.Atoi(os.Getenv("RINGMAIN_TRACE_SEED")); err == nil {
 		w := newWalk(uint64(one), os.Getenv("RINGMAIN_TRACE_MUTANT"))
 		w.trace = func(format string, args ...any) { t.Logf("%5d "+format, append([]any{w.now}, args...)...) }

@@ -10,16 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/testkit/tier"
 	"ringmain/router"
 )
 
 const fleetSteps = 80_000
 
 func TestFleetsHaveNoStaleReads(t *testing.T) {
-	seeds := 200
-	if os.Getenv("RINGMAIN_TORTURE") != "" {
-		seeds = 20_000
-	}
+	seeds := tier.Seeds(200, 20_000)
 	if one, err := strconv.Atoi(os.Getenv("RINGMAIN_TRACE_SEED")); err == nil {
 		w := newFleetWalk(uint64(one), os.Getenv("RINGMAIN_TRACE_MUTANT"))
 		w.trace = func(format string, args ...any) { t.Logf("%5d "+format, append([]any{w.now}, args...)...) }

@@ -2,10 +2,11 @@ package topology
 
 import (
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // In these walks, servers also get new addresses between two Controllers: the same process, a replica that has taken over with
@@ -94,10 +95,7 @@ func (w *walk) adoptEmpty() {
 }
 
 func TestRandomHistoriesWithNewAddressesHaveNoStaleReads(t *testing.T) {
-	seeds := 600
-	if os.Getenv("RINGMAIN_TORTURE") != "" {
-		seeds = 100_000
-	}
+	seeds := tier.Seeds(600, 100_000)
 	reads, hits := 0, 0
 	for seed := range seeds {
 		w := newMovedWalk(uint64(seed), "")
@@ -114,10 +112,7 @@ func TestRandomHistoriesWithNewAddressesHaveNoStaleReads(t *testing.T) {
 }
 
 func TestFleetsWithNewAddressesHaveNoStaleReads(t *testing.T) {
-	seeds := 40
-	if os.Getenv("RINGMAIN_TORTURE") != "" {
-		seeds = 10_000
-	}
+	seeds := tier.Seeds(40, 10_000)
 	changes := 0
 	for seed := range seeds {
 		w := newMovedFleetWalk(uint64(seed), "")

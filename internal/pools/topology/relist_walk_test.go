@@ -3,10 +3,10 @@ package topology
 import (
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"testing"
 
+	"ringmain/internal/testkit/tier"
 	"ringmain/router"
 )
 
@@ -169,10 +169,7 @@ func (w *walk) otherList() []Listed {
 }
 
 func TestRandomHistoriesWithOtherListsHaveNoStaleReads(t *testing.T) {
-	seeds := 600
-	if os.Getenv("RINGMAIN_TORTURE") != "" {
-		seeds = 100_000
-	}
+	seeds := tier.Seeds(600, 100_000)
 	reads, hits := 0, 0
 	for seed := range seeds {
 		w := newRelistWalk(uint64(seed), "")

@@ -10,13 +10,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 func TestNoIncrementIsLostOrCountedTwice(t *testing.T) {
-	seeds := 3000
-	if os.Getenv("RINGMAIN_TORTURE") != "" {
-		seeds = 100_000
-	}
+	seeds := tier.Seeds(3000, 100_000)
 	if one, err := strconv.Atoi(os.Getenv("RINGMAIN_TRACE_SEED")); err == nil {
 		s := newSim(uint64(one), os.Getenv("RINGMAIN_TRACE_MUTANT"))
 		s.trace = func(format string, args ...any) { t.Logf("%12v "+format, append([]any{s.now}, args...)...) }

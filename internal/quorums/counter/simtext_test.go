@@ -2,10 +2,11 @@ package counter
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"sync/atomic"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // textSeeds is the first seed of the simulations in which clients load and swap a text, instead of using counters.
@@ -87,10 +88,7 @@ func (s *sim) checkTexts() {
 }
 
 func TestNoTextIsLostOrReplacedTwice(t *testing.T) {
-	seeds := 1500
-	if os.Getenv("RINGMAIN_TORTURE") != "" {
-		seeds = 50_000
-	}
+	seeds := tier.Seeds(1500, 50_000)
 	var swaps, lost, uncertain, repairs atomic.Int64
 	runSeeds("", textSeeds, seeds, func(seed uint64, s *sim) bool {
 		if s.violation != "" {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // collector is a client that takes, extends and releases several locks at once, as some libraries do.
@@ -125,7 +127,8 @@ func newSeveral(seed uint64, mutant string) *chaos {
 
 func TestTwoClientsNeverHoldOneOfSeveralLocks(t *testing.T) {
 	grants, extended := 0, 0
-	for seed := uint64(1); seed <= 10; seed++ {
+	seeds := tier.Seeds(10, 100)
+	for seed := uint64(1); seed <= uint64(seeds); seed++ {
 		c := newSeveral(seed, "")
 		c.run(chaosLength)
 		c.checkLeftovers()
@@ -135,12 +138,13 @@ func TestTwoClientsNeverHoldOneOfSeveralLocks(t *testing.T) {
 		grants, extended = grants+c.grants, extended+c.extended
 	}
 	t.Logf("%d grants, %d extended", grants, extended)
-	if grants < 1000 || extended < 100 {
+	if grants < 100*seeds || extended < 10*seeds {
 		t.Error("too few locks were taken for a meaningful test")
 	}
 }
 
 func TestCheckerFindsMutantsWithSeveralLocks(t *testing.T) {
+	tier.Long(t)
 	for _, mutant := range []string{"no quarantine", "rollback of votes that were not created", "late deletes that do not look at the op"} {
 		found := false
 		for seed := uint64(1); seed <= 100 && !found; seed++ {

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"ringmain/internal/testkit/tier"
 )
 
 const chaosLength = 5 * time.Minute
@@ -19,10 +21,7 @@ const chaosLength = 5 * time.Minute
 // Each seed simulates a quorum with faults. RINGMAIN_TRACE_SEED=N prints the events of one seed.
 // RINGMAIN_TORTURE=1 simulates a thousand hours.
 func TestTwoClientsNeverHoldOneLock(t *testing.T) {
-	first, seeds := uint64(1), 40/raceShare
-	if os.Getenv("RINGMAIN_TORTURE") != "" {
-		seeds = int(1000*time.Hour/chaosLength) / raceShare
-	}
+	first, seeds := uint64(1), tier.Seeds(40, int(1000*time.Hour/chaosLength))
 	if one, err := strconv.ParseUint(os.Getenv("RINGMAIN_TRACE_SEED"), 10, 64); err == nil {
 		first, seeds = one, 1
 	}
@@ -69,6 +68,7 @@ func forSeeds(first uint64, count int, f func(seed uint64)) {
 
 // These seeds have found bugs in longer runs.
 func TestSeedsOfFixedBugs(t *testing.T) {
+	tier.Long(t)
 	for _, seed := range []uint64{3300, 3372, 5968, 7529, 8754, 9348} {
 		c := newChaos(seed, "")
 		c.run(chaosLength)
@@ -117,6 +117,7 @@ var mutants = map[string]uint64{
 // The test begins with the seed in the table of mutants. After a change of the code, this seed may no longer show the
 // fault, so the test also tries the next ones. RINGMAIN_HUNT=1 prints the first seed that shows it, for the table.
 func TestCheckerFindsEveryMutant(t *testing.T) {
+	tier.Long(t)
 	hunt := os.Getenv("RINGMAIN_HUNT") != ""
 	for _, name := range slices.Sorted(maps.Keys(mutants)) {
 		first, most := mutants[name], uint64(200)

@@ -16,6 +16,7 @@ import (
 	"ringmain/internal/quorums/voting"
 	"ringmain/internal/testkit/difftest"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -308,6 +309,7 @@ func (w *comparison) compareCase(k knownText, protocol int, c lockCase, variant 
 }
 
 func TestKnownScriptsGetRepliesOfSingleRedis(t *testing.T) {
+	tier.Long(t)
 	w := startComparison(t)
 	for _, k := range knownTexts(t) {
 		if k.Class == scripts.Unsupported {

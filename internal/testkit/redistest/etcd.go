@@ -5,11 +5,14 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // StartEtcd starts an etcd server, which runs until the end of the test.
 func StartEtcd(t testing.TB) *Server {
 	t.Helper()
+	tier.All(t, "needs etcd")
 	peer := "http://127.0.0.1:0"
 	s, err := Launch(Program{
 		Name: "etcd", Path: "etcd", Missing: "etcd not found: run `make deps`",

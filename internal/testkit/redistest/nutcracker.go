@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // Nutcracker runs twemproxy until the end of the test. servers are addresses such as host:port, or "host:port:weight name" as
@@ -16,6 +18,7 @@ import (
 // `"{}"`.
 func Nutcracker(t testing.TB, servers []string, distribution, hash string, moreSettings ...string) *Server {
 	t.Helper()
+	tier.All(t, "needs twemproxy")
 	p, err := Twemproxy(servers, distribution, hash, moreSettings...)
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // eventually waits for a condition.
@@ -103,6 +104,7 @@ func TestRestartKeepsPortAndData(t *testing.T) {
 }
 
 func TestStoppedServerAnswersAfterContinue(t *testing.T) {
+	tier.Linux(t)
 	s := redistest.Start(t)
 	if err := s.Stop(); err != nil {
 		t.Fatal(err)
@@ -217,6 +219,7 @@ func TestMissingServerNamesTheCommand(t *testing.T) {
 }
 
 func TestVariableChoosesTheServer(t *testing.T) {
+	tier.All(t, "needs newer servers")
 	for choice, want := range map[string]string{
 		"": "redis_version:", "redis-8": "redis_version:8.", "valkey-8": "valkey_version:8.", "valkey-9": "valkey_version:",
 	} {
@@ -266,6 +269,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestServersDieWithTheProcessThatStartedThem(t *testing.T) {
+	tier.Linux(t)
 	child := exec.Command(os.Args[0])
 	child.Env = append(os.Environ(), childEnv+"=1")
 	out, err := child.StdoutPipe()

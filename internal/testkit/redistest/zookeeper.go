@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"ringmain/internal/testkit/tier"
 )
 
 const (
@@ -26,6 +28,7 @@ const (
 // configuration.
 func StartZooKeeper(t testing.TB, options ...string) *Server {
 	t.Helper()
+	tier.All(t, "needs ZooKeeper")
 	s, err := Launch(zooKeeper(1, options))
 	if err != nil {
 		t.Fatal(err)
@@ -37,6 +40,7 @@ func StartZooKeeper(t testing.TB, options ...string) *Server {
 // StartZooKeepers starts n ZooKeeper servers that work together and have the same data.
 func StartZooKeepers(t testing.TB, n int) []*Server {
 	t.Helper()
+	tier.All(t, "needs ZooKeeper")
 	options := []string{"initLimit=20", "syncLimit=20"}
 	for i := range n {
 		var ports [2]int

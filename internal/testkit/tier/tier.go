@@ -1,14 +1,15 @@
 // Package tier says which target of make runs a test. There are three tiers, and each includes the ones before it:
 //
 //   - `make test`, like a plain `go test`, runs the tests that need only Go and redis-server.
-//   - `make test-all` sets RINGMAIN_ALL, and adds the tests that need other programs or root.
+//   - `make test-all` sets RINGMAIN_ALL, and adds the tests that need other programs, root or much time.
 //   - `make torture` sets RINGMAIN_TORTURE, and adds long runs and whatever asserts a time.
 //
-// A test belongs to the first tier unless it, or a function that it uses, calls All or Torture.
+// A test belongs to the first tier unless it, or a function that it uses, calls one of the functions below.
 package tier
 
 import (
 	"os"
+	"runtime"
 	"testing"
 )
 
@@ -27,10 +28,38 @@ func All(t testing.TB, reason string) {
 	}
 }
 
+// Long is like All, for a test that takes too long for the five minutes of `make test`.
+func Long(t testing.TB) {
+	t.Helper()
+	All(t, "takes long")
+}
+
 // Torture is like All, for `make torture`.
 func Torture(t testing.TB, reason string) {
 	t.Helper()
 	if !IsTorture() {
 		t.Skipf("%s: run `make torture`, or set RINGMAIN_TORTURE=1", reason)
 	}
+}
+
+// Linux is for tests that read /proc, or use loopback addresses other than 127.0.0.1. On other systems, it is like All.
+func Linux(t testing.TB) {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		All(t, "needs Linux")
+	}
+}
+
+// Seeds returns the number of seeds for a simulation: usual in `make test-all`, and many in `make torture`. `make test` runs
+// only a part of them. So does the race detector, because it makes a simulation many times slower.
+func Seeds(usual, many int) int {
+	switch {
+	case IsTorture() && withRace:
+		return max(1, many/10)
+	case IsTorture():
+		return many
+	case withRace || !IsAll():
+		return max(1, usual/5)
+	}
+	return usual
 }

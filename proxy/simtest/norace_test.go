@@ -1,6 +1,0 @@
-//go:build !race
-
-package simtest
-
-// raceShare is 1: without the race detector a test runs all its seeds.
-const raceShare = 1
