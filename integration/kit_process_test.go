@@ -15,16 +15,13 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // binaryDir holds the built program during the test run.
 var binaryDir string
 
 func TestMain(m *testing.M) {
-	if err := choosePart(); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
 	dir, err := os.MkdirTemp("", "ringmain-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -40,7 +37,11 @@ func TestMain(m *testing.M) {
 }
 
 // binary builds the program once, without the race detector, so that its memory and speed are realistic.
+// scripts/integration.sh runs each test in a process of its own, so it builds the program for all of them.
 var binary = sync.OnceValues(func() (string, error) {
+	if path := os.Getenv("RINGMAIN_PROGRAM"); path != "" {
+		return path, nil
+	}
 	path := filepath.Join(binaryDir, "ringmain")
 	out, err := exec.Command("go", "build", "-o", path, "ringmain").CombinedOutput()
 	if err != nil {
@@ -155,6 +156,7 @@ func yamlList(list []string) string {
 // descriptors counts the open files of a process.
 func descriptors(t testing.TB, pid int) int {
 	t.Helper()
+	tier.Linux(t)
 	entries, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
 	if err != nil {
 		t.Fatal(err)

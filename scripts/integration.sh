@@ -1,38 +1,55 @@
 #!/usr/bin/env bash
-# integration.sh [PATTERN [BUILD FLAGS]]: runs the tests of package integration, or those whose names match PATTERN, in
-# two processes at a time. They mostly wait, so this halves the time. Other settings are as for go test: TESTTIMEOUT,
-# RINGMAIN_REDIS, RINGMAIN_TORTURE.
+# integration.sh [PATTERN [BUILD FLAGS]]: runs the tests of package integration, or those whose names match PATTERN. Each
+# test has a process of its own, so that it sees only its own goroutines, files and memory. Tests mostly wait, so JOBS of
+# them run at a time. Other settings are as for go test: TESTTIMEOUT, RINGMAIN_REDIS, RINGMAIN_ALL, RINGMAIN_TORTURE.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 pattern=${1:-.}
 shift || true
-dir=$(mktemp -d)
-pids=()
-trap 'kill "${pids[@]}" 2>/dev/null || true; wait; rm -rf "$dir"' EXIT
-"${GO:-go}" test -vet=off -c -o "$dir/integration.test" "$@" ./integration
-cd integration
-for part in 1 2; do
-  RINGMAIN_PART=$part/2 "$dir/integration.test" -test.run "$pattern" -test.timeout "${TESTTIMEOUT:-40m}" >"$dir/$part" 2>&1 &
-  pids+=($!)
-done
-failed=0
-for part in 1 2; do
-  if wait "${pids[part - 1]}"; then
-    echo "ok  	ringmain/integration, part $part of 2${RINGMAIN_REDIS:+, on $RINGMAIN_REDIS}"
+go=${GO:-go}
+logs=$(mktemp -d)
+trap 'rm -rf "$logs"' EXIT
+
+cgo=${CGO_ENABLED:-}
+if [[ " $* " == *" -race "* ]]; then cgo=1; fi
+CGO_ENABLED=$cgo "$go" test -vet=off -c -o "$logs/tests" "$@" ./integration
+"$go" build -o "$logs/ringmain" .
+export logs RINGMAIN_PROGRAM=$logs/ringmain GORACE="atexit_sleep_ms=0 ${GORACE:-}"
+
+# one TEST: runs a test. The name of its log says whether it has failed.
+# shellcheck disable=SC2317 # xargs calls it
+one() {
+  if "$logs/tests" -test.run "^$1\$" -test.v -test.timeout "${TESTTIMEOUT:-10m}" >"$logs/$1" 2>&1; then
+    mv "$logs/$1" "$logs/$1.ok"
   else
-    failed=1
-    cat "$dir/$part"
+    mv "$logs/$1" "$logs/$1.failed"
   fi
-done
-pids=()
-if [ $failed -ne 0 ]; then # once more without the servers' logs, which can be long
-  echo "integration: these tests failed:"
-  awk '/^ *--- FAIL/ { print; shown = race = 0; next }
-    /^ +[a-z0-9_]+\.go:[0-9]+: / { show = !/: log of / && shown++ < 5 }
-    /^ / && show { print substr($0, 1, 400) }
-    /^[^ ]/ { show = 0 }
-    /^panic: / { print }
-    /^WARNING: DATA RACE/ { race = 25 }
-    race-- > 0 { print }' "$dir"/[12]
+}
+export -f one
+
+cd integration
+names=$("$logs/tests" -test.list "$pattern")
+if [ -z "$names" ]; then
+  echo "integration: no test matches $pattern" >&2
+  exit 1
 fi
-exit $failed
+SECONDS=0
+# shellcheck disable=SC2016 # the inner shell expands $1
+xargs -n 1 -P "${JOBS:-4}" bash -c 'one "$1"' one <<<"$names"
+
+what="ringmain/integration${*:+ $*}${RINGMAIN_REDIS:+, on $RINGMAIN_REDIS}"
+if ! compgen -G "$logs/*.failed" >/dev/null; then
+  awk -v what="$what" -v seconds=$SECONDS '/^--- PASS/ { passed++ } /^ *--- SKIP/ { left++ }
+    END { printf "ok  \t%s\t%ds: %d tests passed, %d tests and subtests are left to a later tier\n", what, seconds, passed, left }' "$logs"/*.ok
+  exit 0
+fi
+cat "$logs"/*.failed
+echo "FAIL	$what: these tests failed:" # once more without the servers' logs, which can be long
+awk 'FNR == 1 { shown = race = 0 }
+  /^ *--- FAIL/ || /^panic: / { print; next }
+  /^ +[a-z0-9_]+\.go:[0-9]+: / { show = !/: log of / && shown++ < 12 }
+  /^ / && show && !/^ *--- / { print substr($0, 1, 400) }
+  /^[^ ]/ { show = 0 }
+  /^WARNING: DATA RACE/ { race = 25 }
+  race-- > 0 { print }' "$logs"/*.failed
+exit 1
