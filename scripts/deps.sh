@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# deps.sh [image]: installs what building and testing need besides Go, on Debian and its relatives. With "image" it
-# installs only what the container image needs. It does nothing if everything is installed. Services that it installs
-# are stopped and disabled.
+# deps.sh [redis|lint|image]: installs what building and testing need besides Go, on Debian and its relatives. With an
+# argument it installs only what `make test`, `make lint` or the container image needs; Redis also with Homebrew. It does
+# nothing if everything is installed. Services that it installs are stopped and disabled.
 set -euo pipefail
+part=${1:-all}
+wants() { [ "$part" = all ] || [ "$part" = "$1" ]; }
 
 packages=()
 need() { # need COMMAND PACKAGE
@@ -11,16 +13,25 @@ need() { # need COMMAND PACKAGE
 need_file() { # need_file PATTERN PACKAGE
   compgen -G "$1" >/dev/null || packages+=("$2")
 }
-need buildah buildah
-[ -s "${CERTIFICATES:-/etc/ssl/certs/ca-certificates.crt}" ] || packages+=(ca-certificates)
-if [ "${1:-}" != image ]; then
+if wants image; then
+  need buildah buildah
+  [ -s "${CERTIFICATES:-/etc/ssl/certs/ca-certificates.crt}" ] || packages+=(ca-certificates)
+fi
+if wants redis; then
   need make make
-  need gcc gcc
-  need git git
-  need nc netcat-openbsd
   need redis-server redis-server
   need redis-cli redis-tools
   need redis-benchmark redis-tools
+fi
+if wants lint; then
+  need git git
+  need shellcheck shellcheck
+  need node nodejs
+  need npm npm
+fi
+if wants all; then
+  need gcc gcc
+  need nc netcat-openbsd
   need nutcracker nutcracker
   need stunnel4 stunnel4
   need etcd etcd-server
@@ -51,8 +62,6 @@ if [ "${1:-}" != image ]; then
   need_file /usr/share/php/Illuminate/Redis php-illuminate-redis
   need_file /usr/share/php/Symfony/Component/Cache php-symfony-cache
   need_file /usr/include/hiredis/hiredis.h libhiredis-dev
-  need node nodejs
-  need npm npm
   need chromium chromium
 fi
 
@@ -65,21 +74,29 @@ npm_ci() {
 }
 
 finish() {
-  if [ "${1:-}" != image ]; then
+  if wants all; then
     "$(dirname "$0")/servers.sh"
     npm_ci "$(dirname "$0")/../integration/clients/node"
   fi
+  if wants lint; then npm_ci "$(dirname "$0")/../.ci/eslint"; fi
   exit 0
 }
 
 if [ ${#packages[@]} -eq 0 ]; then
-  finish "$@"
+  finish
 fi
-mapfile -t packages < <(printf '%s\n' "${packages[@]}" | sort -u)
+if [ "$part" = redis ] && command -v brew >/dev/null 2>&1; then
+  brew install redis
+  finish
+fi
+read -ra packages <<<"$(printf '%s\n' "${packages[@]}" | sort -u | tr '\n' ' ')" # the bash of macOS has no mapfile
 
 cannot() {
   echo "deps: missing: ${packages[*]}" >&2
-  echo "deps: $1; please install them yourself" >&2
+  echo "deps: $1; please install them yourself. On Debian, as root: apt-get install ${packages[*]}" >&2
+  if [ "$part" = redis ]; then
+    echo "deps: on macOS: brew install redis. Without root: build Redis 7.0 or later with make BUILD_TLS=yes, and add its folder src to PATH" >&2
+  fi
   exit 1
 }
 command -v apt-get >/dev/null 2>&1 || cannot "this system has no apt-get"
@@ -130,4 +147,4 @@ for package in "${packages[@]}"; do
   fi
 done
 
-finish "$@"
+finish
