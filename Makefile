@@ -3,7 +3,6 @@
 GO ?= go
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 FUZZTIME ?= 10m
-TESTTIMEOUT ?= 40m
 
 # The newer servers that scripts/servers.sh fetches, and parts of the names of the tests whose results may depend on
 # the server.
@@ -13,10 +12,20 @@ ON_NEWER = ClusterMap|WithWhichDataAServerIsBack|ANewAddress|AreNoLeftovers|Acco
 	EveryAcknowledgedChange|ALockNeverHasTwoHolders|NothingStaleIsReadWhereServers|ScriptsThatUseKeys|ScriptsWithoutKeys|StrictKeys|ReportedScripts|LostItsScripts|$\
 	OwnErrors|ScriptsFollowTheirKeys|WhileTheirHashSlotMoves|SELECTInACluster
 
-INTEGRATION = GO="$(GO)" TESTTIMEOUT=$(TESTTIMEOUT) scripts/integration.sh
+# Tests and linters compile with the same settings, so that they share what is compiled. The settings save time: no profile,
+# no data for debuggers, fewer garbage collections in the compiler, and no optimisation of go-redis, which alone takes a minute.
+test test-all lint: export CGO_ENABLED = 0
+test test-all lint: export GOFLAGS := $(GOFLAGS) -trimpath -buildvcs=false -pgo=off '-toolexec=env GOGC=400' $\
+	-gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-dwarf=false -N -l'
+test-all: export RINGMAIN_ALL = 1
+
+GOTEST = $(GO) test -vet=off -count=1 -timeout 30m
+UNITS = $(GO) list ./... | grep -v -e /integration -e '/deploy$$'
+INTEGRATION = GO="$(GO)" scripts/integration.sh
 
 .DEFAULT_GOAL := all
-.PHONY: all help build install uninstall packages image deps test lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-ab profile
+.PHONY: all help build install uninstall packages image deps test test-all lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-ab profile
+.PHONY: test.units test.integration test-all.simulations test-all.servers
 
 all: build # `make` without a target
 	@echo "built ./ringmain. The targets of make:"
@@ -43,29 +52,51 @@ image: ## builds the container image as the archive ringmain.tar: make image IMA
 	@scripts/deps.sh image
 	@GO="$(GO)" IMAGE="$(IMAGE)" scripts/image.sh ringmain.tar
 
-deps: ## installs what the tests need: redis, twemproxy, gcc, buildah, …
+deps: ## installs what all tests and linters need: redis, twemproxy, gcc, buildah, …
 	@scripts/deps.sh
 
-test: deps ## runs all tests with the race detector; `make lint` runs vet
-	CGO_ENABLED=1 $(GO) test -race -pgo=off -vet=off -timeout $(TESTTIMEOUT) $$($(GO) list ./... | grep -v '/integration$$')
-	CGO_ENABLED=1 $(INTEGRATION) . -race
-	$(INTEGRATION) 'TLS|Pipeline|Drain' -tags foreign # with the event loop for other platforms
-	$(GO) test -vet=off -timeout $(TESTTIMEOUT) ./proxy/simtest # with all seeds: the race detector makes simulations eight times slower
+test: ## runs the tests that need only Go and redis-server, in five minutes
+	@scripts/deps.sh redis
+	$(GO) build ./internal/app ./internal/testkit/redistest # once, for both of the next parts
+	@$(MAKE) --no-print-directory -k -j2 test.units test.integration
+	@echo "Passed. \`make test-all\` also runs the tests that take long, or need other programs."
+
+test.units:
+	$(GOTEST) -p 3 $$($(UNITS))
+
+test.integration:
+	JOBS=6 $(INTEGRATION)
+
+test-all: deps ## runs all tests, also with the race detector and on newer servers; needs Debian and root
+	@$(MAKE) --no-print-directory -k -j2 test-all.simulations test-all.servers
+
+# These use the processors while the other tests wait. A simulation is one goroutine, so it needs no race detector.
+test-all.simulations:
+	nice $(GOTEST) ./proxy/simtest ./internal/pools/topology
+
+test-all.servers:
+	CGO_ENABLED=1 $(GOTEST) -race $$($(UNITS) -e '/simtest$$' -e '/lock$$' -e '/bench$$')
+	$(GOTEST) ./internal/quorums/lock ./internal/quorums/counter ./bench ./deploy
+	$(INTEGRATION) . -race -tags browser
+	$(INTEGRATION) 'TLS|Pipeline|Drain' -tags foreign,browser # with the event loop for other platforms
 	for server in $(NEWER); do RINGMAIN_REDIS=$$server $(INTEGRATION) '$(ON_NEWER)' || exit 1; done
 
-lint: ## runs gofmt, go vet (for macOS and Windows too), staticcheck, apidiff
+lint: ## runs gofmt, go vet (for macOS and Windows too), staticcheck, apidiff, shellcheck and ESLint
+	@scripts/deps.sh lint
 	@scripts/gofmt.sh
-	$(GO) vet ./...
-	GOOS=darwin $(GO) vet ./...
-	GOOS=windows $(GO) vet ./...
-	$(GO) run $(STATICCHECK) ./...
+	scripts/lint-scripts.sh
+	$(GO) vet -tags browser ./...
+	GOOS=darwin $(GO) vet -gcflags='all=-dwarf=false -N -l' ./...
+	GOOS=windows $(GO) vet -gcflags='all=-dwarf=false -N -l' ./...
+	$(GO) run $(STATICCHECK) -tags browser ./...
 	@GO="$(GO)" scripts/apidiff.sh
 
 torture: deps ## runs the tests with large budgets, the integration tests on newer servers, then fuzzing: FUZZTIME=10m for each target
-	RINGMAIN_TORTURE=1 CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 3h ./...
-	RINGMAIN_TORTURE=1 $(GO) test -vet=off -count=1 -timeout 3h ./proxy/simtest ./internal/quorums/lock
+	RINGMAIN_TORTURE=1 CGO_ENABLED=1 $(GO) test -race -tags browser -vet=off -count=1 -timeout 3h ./...
+	RINGMAIN_TORTURE=1 $(GO) test -vet=off -count=1 -timeout 3h ./proxy/simtest ./internal/pools/topology ./internal/quorums/lock $\
+	  ./internal/quorums/counter
 	for server in $(NEWER); do \
-	  RINGMAIN_REDIS=$$server $(INTEGRATION) || exit 1; done
+	  RINGMAIN_ALL=1 RINGMAIN_REDIS=$$server $(INTEGRATION) . -tags browser || exit 1; done
 	@$(MAKE) fuzz
 
 fuzz: ## fuzzes every target for FUZZTIME
