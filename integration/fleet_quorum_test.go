@@ -47,27 +47,22 @@ func (f *fleet) usesAllServers(t *testing.T) {
 // keepsServing writes keys through all proxies for longer than any permit lasts. No command may fail.
 //
 // There is one exception: if the machine stands still, permits expire, and proxies must refuse commands until they have new
-// ones. The commands of the test take the same way as the requests for permits, so they show whether this has happened.
+// ones. A slow reply is no evidence of this, because the proxy itself may be the cause.
 func (f *fleet) keepsServing(t *testing.T, what string) {
 	t.Helper()
-	const permit, standstill = time.Second, 250 * time.Millisecond
+	const permit = time.Second
 	var clients []*wire
 	for _, r := range f.proxies {
 		clients = append(clients, dial(t, r.Addr()))
 	}
-	began := time.Now()
-	var stoodStill time.Time
-	for n, previous := 0, began; previous.Sub(began) < 3*permit; n++ {
+	stoodStill, stop := watchForStandstills()
+	defer stop()
+	for n, began := 0, time.Now(); time.Since(began) < 3*permit; n++ {
 		i := n % len(clients)
 		reply := clients[i].do("SET", fmt.Sprint("key", n/len(clients)%fleetKeys), "value")
-		now := time.Now()
-		if now.Sub(previous) > standstill {
-			stoodStill = now
-		}
-		previous = now
-		expired := strings.Contains(reply, backend.ReasonNoPermit) && now.Sub(stoodStill) < 2*permit
+		expired := strings.Contains(reply, backend.ReasonNoPermit) && stoodStill(2*permit)
 		if reply != "+OK\r\n" && (!expired || torture()) {
-			t.Fatalf("%s: proxy %d answers %q after %v", what, i, reply, now.Sub(began))
+			t.Fatalf("%s: proxy %d answers %q after %v", what, i, reply, time.Since(began))
 		}
 	}
 }
