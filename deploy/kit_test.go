@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // testTimeout limits how long a test waits for something that normally happens soon. Only a failing test waits so
@@ -28,6 +29,10 @@ const root = ".."
 var scratch string
 
 func TestMain(m *testing.M) {
+	if !tier.IsAll() {
+		fmt.Println("these tests need root and tools for packages: run `make test-all`, or set RINGMAIN_ALL=1")
+		return
+	}
 	dir, err := os.MkdirTemp("", "ringmain-deploy-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

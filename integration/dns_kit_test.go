@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/testkit/dnstest"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // dnsTest is a Ringmain that finds its servers by a DNS name. The servers have different addresses and the same port.
@@ -28,6 +29,7 @@ const dnsName = "cache.test"
 
 // newDNSTest starts n servers. The name has no addresses yet.
 func newDNSTest(t *testing.T, n int) *dnsTest {
+	tier.Linux(t)
 	r := &dnsTest{T: t, dns: dnstest.Start(t), servers: startRedis(t, n)}
 	first := redistest.StartRelay(t, r.servers[0].Addr())
 	_, r.port, _ = net.SplitHostPort(first.Addr())

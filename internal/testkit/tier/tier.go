@@ -34,14 +34,6 @@ func Long(t testing.TB) {
 	All(t, "takes long")
 }
 
-// Torture is like All, for `make torture`.
-func Torture(t testing.TB, reason string) {
-	t.Helper()
-	if !IsTorture() {
-		t.Skipf("%s: run `make torture`, or set RINGMAIN_TORTURE=1", reason)
-	}
-}
-
 // Linux is for tests that read /proc, or use loopback addresses other than 127.0.0.1. On other systems, it is like All.
 func Linux(t testing.TB) {
 	t.Helper()
