@@ -93,7 +93,7 @@ lint: ## runs gofmt, go vet (for macOS and Windows too), staticcheck, apidiff, s
 
 torture: deps ## runs the tests with large budgets, the integration tests on newer servers, then fuzzing: FUZZTIME=10m for each target
 	RINGMAIN_TORTURE=1 CGO_ENABLED=1 $(GO) test -race -tags browser -vet=off -count=1 -timeout 3h ./...
-	RINGMAIN_TORTURE=1 $(GO) test -vet=off -count=1 -timeout 3h ./proxy/simtest ./internal/pools/topology ./internal/quorums/lock $\
+	RINGMAIN_TORTURE=1 $(GO) test -vet=off -count=1 -timeout 3h ./proxy/simtest ./internal/pools/topology ./internal/quorums/lock \
 	  ./internal/quorums/counter
 	for server in $(NEWER); do \
 	  RINGMAIN_ALL=1 RINGMAIN_REDIS=$$server $(INTEGRATION) . -tags browser || exit 1; done
