@@ -161,6 +161,7 @@ func TestPredixyThatDoesNotStartIsReportedWithItsOutput(t *testing.T) {
 }
 
 func TestOtherWorkUsesEveryCPUUntilItIsStopped(t *testing.T) {
+	tier.All(t, "needs sha256sum")
 	work, err := startOtherWork()
 	if err != nil {
 		t.Fatal(err)
