@@ -59,6 +59,9 @@ type rerouteTest struct {
 	// calm pauses all faults except those of the servers, such as cut links, while it calls do. It is nil if only servers
 	// fail.
 	calm func(do func())
+	// awaited is a text that must be in the proxy's log before the faults end. On a busy machine, a fault can be over before
+	// the proxy has reacted to it.
+	awaited string
 
 	owners map[string]int // the server of each key
 
@@ -112,7 +115,9 @@ func (tr *rerouteTest) injectFaults(t *testing.T, lasts time.Duration, faults []
 		previous := tr.outages + coldClasses - 1 // the part that the outage before the last one wrote
 		succeed(t, tr.load.ReadCold(previous, coldClasses, time.Second))
 	}}
-	injector.enough = func() bool { return tr.load.Reads.Load() >= leastReads }
+	injector.enough = func() bool {
+		return tr.load.Reads.Load() >= leastReads && (tr.awaited == "" || tr.proxy.log.contains(tr.awaited))
+	}
 	for _, v := range tr.faulty {
 		v.during = func(v *faultyServer) {
 			tr.outages++

@@ -31,6 +31,7 @@ func TestNothingStaleIsReadWhereServersAreReroutedAndReturn(t *testing.T) {
 				t.Parallel()
 				tr := newRerouteTest(t, uint64(2*i+n), 5, 2)
 				tr.serve(t, loops(n), distribution(d))
+				tr.awaited = "its keys are rerouted"
 				tr.injectFaults(t, lasts, append(slices.Clip(pauses), crashes...))
 				tr.check(t)
 				if falls, returns := strings.Count(tr.proxy.log.String(), "its keys are rerouted"), strings.Count(tr.proxy.log.String(), "server is used again"); falls == 0 || returns < falls {
