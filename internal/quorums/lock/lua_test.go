@@ -135,9 +135,6 @@ func TestModelMatchesScriptsOnRealServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := conn.SetDeadline(time.Now().Add(2 * time.Minute)); err != nil { // enough for the whole test on a busy machine
-		t.Fatal(err)
-	}
 	simulated, began := &world{}, time.Now()
 	model := newModel(newMachine(simulated, 1, time.Duration(began.UnixNano())), 0)
 	w := &scriptWalk{t: t, conn: conn, model: model, random: rand.New(rand.NewPCG(7, 7))}

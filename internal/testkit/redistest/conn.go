@@ -8,6 +8,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -23,6 +24,8 @@ type Conn struct {
 	net.Conn
 	r *bufio.Reader
 	w *bufio.Writer
+	// renews is set if each Flush moves the deadline to doTimeout from now.
+	renews atomic.Bool
 }
 
 // Dial connects to addr: host:port or unix:/path. When the timeout has passed, reading and writing fail. If the timeout is 0,
@@ -64,7 +67,20 @@ func (c *Conn) Send(args ...any) error {
 }
 
 // Flush sends the queued commands.
-func (c *Conn) Flush() error { return c.w.Flush() }
+func (c *Conn) Flush() error {
+	if c.renews.Load() {
+		if err := c.Conn.SetDeadline(time.Now().Add(doTimeout)); err != nil {
+			return err
+		}
+	}
+	return c.w.Flush()
+}
+
+// SetDeadline sets one deadline for everything that follows.
+func (c *Conn) SetDeadline(t time.Time) error {
+	c.renews.Store(false)
+	return c.Conn.SetDeadline(t)
+}
 
 // Do sends one command, and returns its reply in the same form as Receive.
 func (c *Conn) Do(args ...any) (any, error) {

@@ -18,7 +18,7 @@ import (
 const (
 	startTries   = 10               // number of ports that Launch tries
 	startTimeout = 15 * time.Second // maximum time until a program is ready
-	doTimeout    = 5 * time.Second  // maximum time for everything on a connection from Server.Dial
+	doTimeout    = 5 * time.Second  // maximum time for a command on a connection from Server.Dial
 	logTail      = 64 << 10         // maximum number of bytes that Log returns
 )
 
@@ -275,11 +275,15 @@ func (s *Server) Do(args ...any) (any, error) {
 	return c.Do(args...)
 }
 
-// Dial returns a new connection. If the server has a password, the connection is logged in. It can be used for 5 s.
+// Dial returns a new connection. If the server has a password, the connection is logged in. Each command on it may take 5 s.
 func (s *Server) Dial() (*Conn, error) {
 	c, err := Dial(s.Addr(), doTimeout)
-	if err != nil || s.program.Password == "" {
-		return c, err
+	if err != nil {
+		return nil, err
+	}
+	c.renews.Store(true)
+	if s.program.Password == "" {
+		return c, nil
 	}
 	if _, err := c.Do("AUTH", s.program.Password); err != nil {
 		return nil, errors.Join(err, c.Close())
