@@ -29,6 +29,7 @@ type Relay struct {
 	links    []*Link
 	hold     [2]bool
 	filters  [2][]func(*Link) Filter
+	downs    int // calls of Down so far
 	closed   bool
 	running  sync.WaitGroup
 }
@@ -83,7 +84,7 @@ func (r *Relay) Up() error {
 	}
 	r.listener = l
 	r.running.Add(1)
-	go r.accept(l)
+	go r.accept(l, r.downs)
 	return nil
 }
 
@@ -91,6 +92,9 @@ func (r *Relay) Up() error {
 // data that it has not delivered yet.
 func (r *Relay) Down() {
 	r.Refuse()
+	r.mu.Lock()
+	r.downs++
+	r.mu.Unlock()
 	for _, l := range r.Links() {
 		l.Reset()
 	}
@@ -159,8 +163,8 @@ func (r *Relay) Close() {
 	r.running.Wait()
 }
 
-// accept accepts connections until the listener l is closed.
-func (r *Relay) accept(l net.Listener) {
+// accept accepts connections until the listener l is closed. downs is the value of Relay.downs when l was opened.
+func (r *Relay) accept(l net.Listener, downs int) {
 	defer r.running.Done()
 	for {
 		c, err := l.Accept()
@@ -168,12 +172,12 @@ func (r *Relay) accept(l net.Listener) {
 			return
 		}
 		r.running.Add(1)
-		go r.connect(c.(*net.TCPConn))
+		go r.connect(c.(*net.TCPConn), downs)
 	}
 }
 
-// connect connects to the target. If this fails, it resets the client's connection.
-func (r *Relay) connect(client *net.TCPConn) {
+// connect connects to the target. If this fails, or Down is called meanwhile, it resets the client's connection.
+func (r *Relay) connect(client *net.TCPConn, downs int) {
 	defer r.running.Done()
 	r.mu.Lock()
 	target := r.target
@@ -192,7 +196,7 @@ func (r *Relay) connect(client *net.TCPConn) {
 		}
 	}
 	r.links = append(r.links, l)
-	refuse := r.closed
+	refuse := r.closed || r.downs != downs
 	r.changed.Broadcast()
 	r.mu.Unlock()
 	if refuse {

@@ -190,3 +190,22 @@ func TestDownRefusesConnectionsUntilUp(t *testing.T) {
 	send(t, c, "PING\r\n")
 	expect(t, c, "+PONG\r\n")
 }
+
+func TestDownAlsoResetsAConnectionThatHasJustArrived(t *testing.T) {
+	target, err := net.Listen("tcp4", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer target.Close()
+	r := redistest.StartRelay(t, target.Addr().String())
+	for range 100 {
+		c := dial(t, r.Addr())
+		r.Down()
+		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+			t.Fatalf("reading returns %v, want a reset", err)
+		}
+		if err := r.Up(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
