@@ -32,7 +32,7 @@ func logEverySlow(c *config.Config) { c.Slowlog.Threshold = 0 }
 // withLocks configures locks on embedded servers, for keys that begin with lock:.
 func withLocks(c *config.Config) {
 	quorum := config.DefaultQuorum()
-	quorum.Embedded = 3
+	quorum.Embedded, quorum.NodeTimeout = 3, 400*config.Millisecond // as in tryParse
 	c.Quorums = map[string]*config.Quorum{"safe": quorum}
 	locks := config.DefaultLock()
 	locks.Keys, locks.Quorum = "lock:*", "safe"
