@@ -31,6 +31,12 @@ func startNodes(t *testing.T, primaries, replicas int) *redisCluster {
 	}
 	c.manage(t, append(args, "--cluster-replicas", fmt.Sprint(replicas))...)
 	c.settled(t)
+	for _, n := range c.nodes { // until then, a primary would ignore the request of its replica for a failover
+		eventually(t, "each node knows the replicas", func() bool {
+			known, err := n.Do("CLUSTER", "NODES")
+			return err == nil && strings.Count(fmt.Sprint(known), "slave ") == primaries*replicas
+		})
+	}
 	return c
 }
 
