@@ -4,6 +4,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/local"
 	"ringmain/proxy/multi"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 )
 
@@ -12,7 +13,7 @@ func (s *Session) monitor() {
 	if s.monitoring {
 		return
 	}
-	s.answer(replyOK)
+	s.answer(session.ReplyOK)
 	s.monitoring = true
 	s.core.monitors.Add(s.host())
 }

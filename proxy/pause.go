@@ -3,6 +3,7 @@ package proxy
 import (
 	"ringmain/internal/command"
 	"ringmain/proxy/local"
+	"ringmain/proxy/session"
 )
 
 // pauseClients executes CLIENT PAUSE. It never makes an existing pause shorter or weaker.
@@ -13,13 +14,13 @@ func (s *Session) pauseClients(args [][]byte) {
 		return
 	}
 	s.core.paused.Begin(duration, all)
-	s.answer(replyOK)
+	s.answer(session.ReplyOK)
 }
 
 // unpauseClients executes CLIENT UNPAUSE.
 func (s *Session) unpauseClients() {
 	s.core.paused.End()
-	s.answer(replyOK)
+	s.answer(session.ReplyOK)
 	s.core.runOnAll(func(c *Core) { c.paused.Release() })
 }
 

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"ringmain/proxy/cluster"
+	"ringmain/proxy/session"
 	"ringmain/proxy/settings"
 )
 
@@ -16,11 +17,9 @@ func (s *Session) selectDatabase(args [][]byte) (done bool) {
 	}
 	s.client.Database = n
 	s.databaseChanged()
-	s.answer(replyOK)
+	s.answer(session.ReplyOK)
 	return true
 }
-
-var replyOK = []byte("+OK\r\n")
 
 // Databases implements local.Describer.
 func (h *host) Databases() int { return settings.Databases(h) }

@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
 	"ringmain/proxy/local"
+	"ringmain/proxy/session"
 )
 
 // Stats has what a loop has counted since its start, and its current state.
@@ -169,7 +170,7 @@ func (s *Session) resetStat() (done bool) {
 		c.reset.Received, c.reset.Sent = c.stats.Received, c.stats.Sent
 		return struct{}{}
 	}, func(seq uint64, _ []struct{}, lost bool) {
-		reply := replyOK
+		reply := session.ReplyOK
 		if lost {
 			reply = []byte(errLoopQuery)
 		}

@@ -49,7 +49,7 @@ func (h *host) SampleKey(seq uint64, tx *multi.Transaction) {
 func (h *host) AppendLocal(dst []byte, tx *multi.Transaction, q *multi.Queued) []byte {
 	s := h.session()
 	if q.Cmd.Policy != command.Local { // UNWATCH
-		return append(dst, replyOK...)
+		return append(dst, session.ReplyOK...)
 	}
 	call := &local.Call{Command: q.Cmd, Args: q.Args, Client: &s.client, Session: s.host(), Settings: tx.Settings}
 	s.core.Local.Answer(call)
