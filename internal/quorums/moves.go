@@ -171,6 +171,15 @@ func (r *rules) relevantUntil() time.Time {
 	return r.ended.Load().Add(longestLockLife + r.poolTimeout)
 }
 
+// lastUse returns the last time, up to now, at which the rules may have been in use. A reload can end them after the caller has
+// read the clock.
+func (r *rules) lastUse(now time.Time) time.Time {
+	if at := r.ended.Load(); at != nil && at.Before(now) {
+		return *at
+	}
+	return now
+}
+
 // end must be called when all event loops and quorums have stopped using the earlier rules. stopped is the time when
 // the last of them did so.
 func (m *moves) end(stopped time.Time) {
@@ -203,10 +212,7 @@ func (all *Quorums) LocksMoving() time.Duration {
 // longestWait returns an upper bound for the results of remainingWait, for all keys.
 func (m *moves) longestWait(now time.Time) (wait time.Duration) {
 	for n, r := range m.past {
-		end := now
-		if at := r.ended.Load(); at != nil {
-			end = *at
-		}
+		end := r.lastUse(now)
 		for _, later := range append(slices.Clip(m.past[n+1:]), m.current) {
 			wait = max(wait, r.longestWaitAfter(later)-now.Sub(end))
 		}
@@ -265,10 +271,7 @@ type use struct {
 func (m *moves) remainingWait(key []byte, now time.Time) (wait time.Duration) {
 	var uses []use
 	for _, r := range append(slices.Clip(m.past), m.current) {
-		one, end := r.ruleFor(key), now
-		if at := r.ended.Load(); at != nil {
-			end = *at
-		}
+		one, end := r.ruleFor(key), r.lastUse(now)
 		wait = 0 // how much longer commands on the key must be refused, counted from end
 		refused := false
 		for i := range uses {

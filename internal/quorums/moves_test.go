@@ -79,6 +79,18 @@ func TestKeysWaitUntilLocksAtTheirEarlierPlaceHaveEnded(t *testing.T) {
 	}
 }
 
+func TestReloadThatEndsWhileACommandIsCheckedRefusesNoOtherKey(t *testing.T) {
+	now := time.Now()
+	m := &moves{current: ruled("lock a"), past: []*rules{ruled("")}}
+	m.end(now.Add(time.Microsecond))
+	if wait := m.remainingWait([]byte("other"), now); wait > 0 {
+		t.Errorf("an ordinary key waits %v", wait)
+	}
+	if wait := m.remainingWait([]byte("key"), now); wait != 11*time.Second {
+		t.Errorf("the lock waits %v, want 11 s", wait)
+	}
+}
+
 func TestUpgradeWaitsOnlyForLocksThatMove(t *testing.T) {
 	now := time.Now()
 	earlier := ruled("lock a")
