@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/pools/discovery"
 	"ringmain/internal/pools/embedded"
 	"ringmain/internal/pools/follow"
+	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 	"ringmain/proxy"
 	proxyservers "ringmain/proxy/servers"
@@ -106,7 +107,7 @@ func (s *servers) clone() *servers {
 // it yet.
 func (all *Pools) addPool(ctx context.Context, c *Change, name string) error {
 	all.useEmbedded(c, name)
-	return all.startPool(ctx, name, all.findServers(ctx, name, c.certificates[name]), c.certificates[name], handover{forced: c.forced}, (*proxy.Core).AddPool)
+	return all.startPool(ctx, name, all.findServers(ctx, name, c.certificates[name]), c.certificates[name], rerouting.Handover{Forced: c.forced}, (*proxy.Core).AddPool)
 }
 
 // useEmbedded makes a pool use the embedded servers that Prepare has started for it, if there are any.
@@ -151,17 +152,19 @@ func (all *Pools) findReplacement(ctx context.Context, name string, certificates
 func (all *Pools) replacePool(ctx context.Context, c *Change, name string, before *config.Pool, f found) error {
 	final := all.endRerouting(ctx, name, c.moved) // a change of the view would release the servers
 	if next := all.cfg().Pools[name]; next.Reroutes() && !config.SameRefuge(before, next) {
-		final = topology.WithoutMarkers(final, listOf(before), func(s topology.Listed) bool { return slices.Contains(c.unsearched[name], s.Name) })
+		final = topology.WithoutMarkers(final, rerouting.ListOf(before), func(s topology.Listed) bool { return slices.Contains(c.unsearched[name], s.Name) })
 	}
 	numbers := all.takeServers(name)
 	all.drainLoops(ctx, func(core *proxy.Core, drained func()) {
 		core.Servers.HoldServers(numbers)
 		core.Servers.DrainServers(numbers, drained)
 	})
-	final.Collect(func(server int) topology.Missed { return all.takeMissed(ctx, int(numbers[server])) })
+	final.Collect(func(server int) topology.Missed {
+		return rerouting.TakeMissed(ctx, &hostPool{all: all}, int(numbers[server]))
+	})
 	defer all.endEmbedded(name, all.embedded[name])
 	all.useEmbedded(c, name)
-	err := all.startPool(ctx, name, f, c.certificates[name], handover{final, c.forced}, func(core *proxy.Core, a *proxyservers.Addition) {
+	err := all.startPool(ctx, name, f, c.certificates[name], rerouting.Handover{Previous: final, Forced: c.forced}, func(core *proxy.Core, a *proxyservers.Addition) {
 		core.ReplacePool(a, numbers, "is no longer in use: the settings of its pool have changed")
 	})
 	all.log.Info("pool replaced, because its settings have changed", "pool", name)
@@ -206,7 +209,7 @@ func (all *Pools) reuseLogins(name string) {
 
 // startPool prepares a pool of the configuration in force, calls use on every event loop, and starts the health checks. f is the
 // result of findServers.
-func (all *Pools) startPool(ctx context.Context, name string, f found, certificates *credentials.Certificates, from handover, use func(*proxy.Core, *proxyservers.Addition)) error {
+func (all *Pools) startPool(ctx context.Context, name string, f found, certificates *credentials.Certificates, from rerouting.Handover, use func(*proxy.Core, *proxyservers.Addition)) error {
 	cfg := all.cfg().Pools[name]
 	s := all.servers().clone()
 	if certificates != nil {

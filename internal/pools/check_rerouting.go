@@ -11,6 +11,8 @@ import (
 	"ringmain/health"
 	"ringmain/internal/admin"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/fleet"
+	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 )
 
@@ -70,12 +72,12 @@ func (all *Pools) awaitCleaning(ctx context.Context, c *Change, pool string) err
 	if before == nil || !before.Reroutes() || !next.Reroutes() || config.SamePlacement(before, next) && config.SameRefuge(before, next) {
 		return nil
 	}
-	alone, ok := all.servers().rerouting[pool].rerouting.(*rerouter)
+	alone, ok := all.servers().rerouting[pool].Rerouter.(*rerouting.Sole)
 	if !ok {
 		return nil
 	}
-	if !alone.isServed() {
-		if alone.isFirst {
+	if !alone.IsServed() {
+		if alone.IsFirst() {
 			return fmt.Errorf("pool %s is not in use yet, so its keys cannot move. Correct the cause first, or undo the change of on_node_down", pool)
 		}
 		return nil
@@ -85,7 +87,7 @@ func (all *Pools) awaitCleaning(ctx context.Context, c *Change, pool string) err
 	tick := time.NewTicker(cleaningInterval)
 	defer tick.Stop()
 	for {
-		found, err := alone.controller.HasLeftovers(ctx, alone.wakeUp)
+		found, err := alone.Controller().HasLeftovers(ctx, alone.WakeUp)
 		if err == nil && !found {
 			return nil
 		}
@@ -109,8 +111,8 @@ func (all *Pools) checkSharedList(c *Change, pool string) error {
 	if before == nil || r == nil || config.SameNodes(before, next) {
 		return nil
 	}
-	used := r.rerouting.(*fleet).list()
-	if differ := differences(listOf(next), used); differ != "" {
+	used := r.Rerouter.(*fleet.Fleet).List()
+	if differ := fleet.Differences(rerouting.ListOf(next), used); differ != "" {
 		return fmt.Errorf("pools.%s.nodes: several proxies share this list, and use other servers (%s): first change the list with ringmain servers %s", pool, differ, pool)
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
+	"ringmain/internal/pools/fleet"
 )
 
 // CheckServer connects to a server of a pool. If Ringmain cannot use the server, problem says why, for example "refuses
@@ -83,4 +84,13 @@ func tlsHint(usesTLS bool, reason string) string {
 		return "; perhaps it expects TLS on this port"
 	}
 	return ""
+}
+
+// OutdatedNodes is fleet.OutdatedNodes for a pool of a configuration.
+func OutdatedNodes(ctx context.Context, cfg *config.Config, pool string) string {
+	targetAt, err := targets(cfg, pool)
+	if err != nil {
+		return ""
+	}
+	return fleet.OutdatedNodes(ctx, cfg.Pools[pool], targetAt)
 }

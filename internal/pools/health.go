@@ -239,7 +239,7 @@ func (h *checker) changed(ctx context.Context, i int, v health.Verdict) {
 		reason = v.Reason
 	}
 	if rerouter := h.servers().rerouting[server.Pool]; rerouter != nil {
-		rerouter.healthChanged(ctx, i, reason) // the rerouter then publishes the state of the server
+		rerouter.HealthChanged(ctx, i-h.servers().indicesIn(server.Pool)[0], reason) // the rerouter then publishes the state of the server
 		return
 	}
 	h.mu.Lock()

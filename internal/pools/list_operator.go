@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/admin"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/topology"
 	"ringmain/router"
 )
@@ -36,8 +37,8 @@ func (o *operator) Servers(pool string) (*admin.ServerList, error) {
 		return nil, admin.Refused("pool %q finds its servers in DNS: /api/pools lists them", pool)
 	}
 	if r := o.pools.servers().rerouting[pool]; r != nil {
-		if f, ok := r.rerouting.(*fleet); ok {
-			return f.sharedList()
+		if f, ok := r.Rerouter.(*fleet.Fleet); ok {
+			return o.pools.sharedList(pool, f)
 		}
 	}
 	snapshot := o.pools.placement()
@@ -54,19 +55,19 @@ func (o *operator) Servers(pool string) (*admin.ServerList, error) {
 }
 
 // sharedList describes the list of servers that all proxies of a fleet share.
-func (f *fleet) sharedList() (*admin.ServerList, error) {
-	list := f.list()
-	snapshot, err := f.snapshotWith(list)
+func (all *Pools) sharedList(pool string, f *fleet.Fleet) (*admin.ServerList, error) {
+	list := f.List()
+	snapshot, err := f.SnapshotWith(list)
 	if err != nil {
 		return nil, err
 	}
 	cleaning := map[int]bool{}
-	if p := f.applied.Load(); p != nil {
+	if p := f.Plan(); p != nil {
 		for slot, s := range p.Servers {
 			cleaning[slot] = s.Leftovers
 		}
 	}
-	return &admin.ServerList{Pool: f.pool, Shared: true, Differs: f.differs(), Servers: f.pools.describe(f.pool, list, snapshot, cleaning)}, nil
+	return &admin.ServerList{Pool: pool, Shared: true, Differs: f.Differs(), Servers: all.describe(pool, list, snapshot, cleaning)}, nil
 }
 
 // describe returns the servers of a pool with their states and their shares of the keys. list has the servers by server
@@ -102,11 +103,11 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change admin.
 	if err := checkListChange(&next); err != nil {
 		return nil, admin.Refused("%v", err)
 	}
-	f, ok := c.rerouting.(*fleet)
+	f, ok := c.Rerouter.(*fleet.Fleet)
 	if !ok {
 		return nil, c.ChangeList(ctx, next)
 	}
-	moves, err := f.moves(&next)
+	moves, err := movesIn(pool, f, &next)
 	if err != nil {
 		return nil, admin.Refused("pool %q: %v", pool, err)
 	}
@@ -127,19 +128,19 @@ func checkListChange(c *topology.ListChange) error {
 	return config.CheckServer(c.Name, c.Address)
 }
 
-// moves returns which keys would move if the change c was applied to the list. Each element has the share of the keys that
+// movesIn returns which keys would move if the change c was applied to the list. Each element has the share of the keys that
 // would move from one server to another.
-func (f *fleet) moves(c *topology.ListChange) ([]admin.Move, error) {
-	current := f.list()
+func movesIn(pool string, f *fleet.Fleet, c *topology.ListChange) ([]admin.Move, error) {
+	current := f.List()
 	next, _, _, err := c.Apply(current)
 	if err != nil {
 		return nil, err
 	}
-	before, err := f.ownersIn(current)
+	before, err := ownersIn(pool, f, current)
 	if err != nil {
 		return nil, err
 	}
-	after, err := f.ownersIn(next)
+	after, err := ownersIn(pool, f, next)
 	if err != nil {
 		return nil, err
 	}
@@ -158,13 +159,14 @@ func (f *fleet) moves(c *topology.ListChange) ([]admin.Move, error) {
 }
 
 // ownersIn returns the name and the address of each sample key's owner. It assumes that the pool has the given servers.
-func (f *fleet) ownersIn(list []topology.Listed) ([]string, error) {
-	snapshot, err := f.snapshotWith(list)
+func ownersIn(pool string, f *fleet.Fleet, list []topology.Listed) ([]string, error) {
+	snapshot, err := f.SnapshotWith(list)
 	if err != nil {
 		return nil, err
 	}
-	return owners(snapshot, f.scope, func(server int32) string {
-		s := list[int(server)-f.first]
+	scope, _ := snapshot.ScopeOf(pool)
+	return owners(snapshot, scope, func(server int32) string {
+		s := list[server-snapshot.AllPlaces(scope).First]
 		return s.Name + " at " + s.Address
 	}), nil
 }

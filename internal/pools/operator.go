@@ -7,19 +7,8 @@ import (
 
 	"ringmain/internal/admin"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/rerouting"
 )
-
-// controls executes the requests of operators for a pool that reroutes. The methods identify a
-// server by its index in the pool. The errors are the same as from admin.Operator.
-type controls interface {
-	Drain(ctx context.Context, server int) error
-	Undrain(ctx context.Context, server int) error
-	Adopt(ctx context.Context, empty bool) error
-	ChangeList(ctx context.Context, change topology.ListChange) error
-	// slot returns the index of a server in the pool, or -1.
-	slot(node string) int
-}
 
 // operator implements admin.Operator.
 type operator struct{ pools *Pools }
@@ -38,7 +27,7 @@ func (o *operator) Pools() []admin.PoolState {
 func (o *operator) poolState(name string, cfg *config.Pool, servers []listedServer) admin.PoolState {
 	pool := admin.PoolState{Name: name, OnNodeDown: cfg.OnNodeDown}
 	if r := o.pools.servers().rerouting[name]; r != nil {
-		pool.Trouble, pool.Differs, pool.View = r.trouble(), r.differs(), r.view()
+		pool.Trouble, pool.Differs, pool.View = r.Trouble(), r.Differs(), r.View()
 	}
 	var hashSlots map[string]int
 	if c := o.pools.servers().clusters[name]; c != nil {
@@ -59,12 +48,12 @@ func (o *operator) poolState(name string, cfg *config.Pool, servers []listedServ
 
 // Drain implements admin.Operator.
 func (o *operator) Drain(ctx context.Context, pool, node string) error {
-	return o.onServer(pool, node, func(c controls, server int) error { return c.Drain(ctx, server) })
+	return o.onServer(pool, node, func(c rerouting.Rerouter, server int) error { return c.Drain(ctx, server) })
 }
 
 // Undrain implements admin.Operator.
 func (o *operator) Undrain(ctx context.Context, pool, node string) error {
-	return o.onServer(pool, node, func(c controls, server int) error { return c.Undrain(ctx, server) })
+	return o.onServer(pool, node, func(c rerouting.Rerouter, server int) error { return c.Undrain(ctx, server) })
 }
 
 // Adopt implements admin.Operator.
@@ -77,12 +66,12 @@ func (o *operator) Adopt(ctx context.Context, pool string, empty bool) error {
 }
 
 // onServer calls f with the controls of a pool and the index of one of its servers.
-func (o *operator) onServer(pool, node string, f func(controls, int) error) error {
+func (o *operator) onServer(pool, node string, f func(rerouting.Rerouter, int) error) error {
 	c, err := o.controls(pool)
 	if err != nil {
 		return err
 	}
-	if i := c.slot(node); i >= 0 {
+	if i := c.Slot(node); i >= 0 {
 		return f(c, i)
 	}
 	return admin.NotFound("pool %q has no node %q", pool, node)

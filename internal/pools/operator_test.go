@@ -10,13 +10,14 @@ import (
 
 	"ringmain/internal/admin"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 )
 
 // fakeControls records its calls, and returns an error.
 type fakeControls struct {
-	rerouting // nil: the test calls none of its methods, except those that fakeControls has itself
-	calls     []string
+	rerouting.Rerouter // nil: the test calls none of its methods, except those that fakeControls has itself
+	calls              []string
 }
 
 var errFake = errors.New("fake")
@@ -41,7 +42,7 @@ func changed(o *operator, pool string, c admin.ServerChange) error {
 	return err
 }
 
-func (f *fakeControls) slot(node string) int { return strings.Index("ab", node) }
+func (f *fakeControls) Slot(node string) int { return strings.Index("ab", node) }
 
 func TestOperatorRequestsReachThePool(t *testing.T) {
 	cfg, err := config.Parse("test", []byte(`

@@ -159,12 +159,12 @@ func (all *Pools) Fields(pool string) string {
 		return c.infoFields()
 	}
 	r := all.servers().rerouting[pool]
-	if r == nil || r.view() == nil {
+	if r == nil || r.View() == nil {
 		return ""
 	}
-	v := r.view()
+	v := r.View()
 	differ := 0
-	if r.differs() != "" {
+	if r.Differs() != "" {
 		differ = 1
 	}
 	return fmt.Sprintf(",epoch=%d,coordinator=%s,permit_ms=%.0f,nodes_differ=%d", v.Epoch, v.Coordinator, v.PermitSeconds*1000, differ)

@@ -81,7 +81,7 @@ func (h *checker) learn(ctx context.Context, i int, p *prober) {
 	}
 	h.pools.postToAllLoops(ctx, func(c *proxy.Core) { c.Servers.ProcessChanged(i, p.address, found.RunID, found.Moved) })
 	if v := h.servers().rerouting[h.servers().all[i].Pool]; v != nil {
-		v.reached(ctx, i, p.address, found.RunID)
+		v.Reached(ctx, i-h.servers().indicesIn(h.servers().all[i].Pool)[0], p.address, found.RunID)
 	}
 }
 

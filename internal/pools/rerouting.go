@@ -9,42 +9,23 @@ import (
 	"strconv"
 	"time"
 
-	"ringmain/internal/admin"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/fleet"
+	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 	"ringmain/proxy"
 )
 
-// rerouting decides which servers of a pool are in use. The type rerouter implements this interface for a proxy that
-// decides alone. The type fleet implements it for several proxies that decide together.
-type rerouting interface {
-	controls
-	// healthChanged is called when the health checks consider a server down, or up again. down is the reason why the
-	// server is down, or "" if it is up.
-	healthChanged(ctx context.Context, server int, down string)
-	// reached is called when a new process answers at the address of a server.
-	reached(ctx context.Context, server int, address, runID string)
-	// trouble returns the reason why the pool does not reroute now, and what to do. It returns "" if the pool reroutes.
-	trouble() string
-	// differs says how the servers in the configuration differ from those in use. It returns "" if they are the same.
-	differs() string
-	// view returns what several proxies have agreed on, or nil if this proxy decides alone.
-	view() *admin.View
-	// inUse returns a channel that is closed when the pool is in use for the first time.
-	inUse() <-chan struct{}
-	run(ctx context.Context) error
-}
-
 // reroutingPool is the rerouting of a pool until a reload replaces or removes the pool.
 type reroutingPool struct {
-	rerouting
+	rerouting.Rerouter
 	stopped context.Context    // ends when the reload begins
 	stop    context.CancelFunc // ends this context
 	ended   chan struct{}      // closed when the method run has returned
 }
 
-func newReroutingPool(r rerouting) *reroutingPool {
-	p := &reroutingPool{rerouting: r, ended: make(chan struct{})}
+func newReroutingPool(r rerouting.Rerouter) *reroutingPool {
+	p := &reroutingPool{Rerouter: r, ended: make(chan struct{})}
 	p.stopped, p.stop = context.WithCancel(context.Background())
 	return p
 }
@@ -55,7 +36,7 @@ func (r *reroutingPool) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(r.stopped, cancel)()
-	return r.rerouting.run(ctx)
+	return r.Run(ctx)
 }
 
 // end ends rerouting, and waits until the method run has returned. If this proxy has decided alone, end returns the last state of
@@ -63,8 +44,8 @@ func (r *reroutingPool) run(ctx context.Context) error {
 func (r *reroutingPool) end() *topology.Final {
 	r.stop()
 	<-r.ended
-	if alone, ok := r.rerouting.(*rerouter); ok {
-		return alone.controller.Final()
+	if alone, ok := r.Rerouter.(*rerouting.Sole); ok {
+		return alone.Controller().Final()
 	}
 	return nil
 }
@@ -73,19 +54,25 @@ func (r *reroutingPool) end() *topology.Final {
 func (all *Pools) buildRerouters() {
 	for name, pool := range all.cfg().Pools {
 		if pool.Reroutes() {
-			all.work = append(all.work, all.buildRerouting(name, handover{}).run)
+			all.work = append(all.work, all.buildRerouting(name, rerouting.Handover{}).run)
 		}
 	}
 }
 
 // buildRerouting prepares the rerouting of a pool in the configuration in force.
-func (all *Pools) buildRerouting(name string, from handover) *reroutingPool {
+func (all *Pools) buildRerouting(name string, from rerouting.Handover) *reroutingPool {
 	s, cfg := all.servers().clone(), all.cfg().Pools[name]
-	var r rerouting
+	indices := s.indicesIn(name)
+	for _, i := range indices {
+		all.health.markUnused(i)
+	}
+	set := rerouting.Settings{Name: name, Pool: &hostPool{all, name, cfg, indices[0], rerouting.ListOf(cfg)}, Snapshot: s.snapshot, Options: s.options[indices[0]:][:len(indices)],
+		Loop: all.loops[0].Loop, Incarnation: all.incarnation, Log: all.log}
+	var r rerouting.Rerouter
 	if all.cfg().Topology.Shared() {
-		r = all.buildFleet(s, name, cfg)
+		r = fleet.New(set, all.store)
 	} else {
-		r = all.buildRerouter(s, name, cfg, from)
+		r = rerouting.NewSole(set, from)
 	}
 	made := newReroutingPool(r)
 	s.rerouting[name] = made
@@ -99,25 +86,25 @@ func (all *Pools) buildRerouting(name string, from handover) *reroutingPool {
 func (all *Pools) freeze(ctx context.Context, c *Change) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	var frozen []*rerouter
+	var frozen []*rerouting.Sole
 	for name := range c.replaced {
 		next, r := c.next.Pools[name], all.servers().rerouting[name]
 		if r == nil || config.SameRefuge(all.cfg().Pools[name], next) {
 			continue
 		}
-		alone, ok := r.rerouting.(*rerouter)
+		alone, ok := r.Rerouter.(*rerouting.Sole)
 		if !ok { // should not happen, see Config.NeedsRestart
 			continue
 		}
-		err := alone.controller.Freeze(ctx, func(s topology.Listed) bool {
+		err := alone.Controller().Freeze(ctx, func(s topology.Listed) bool {
 			return !next.HasServer(config.Node{Name: s.Name, Address: s.Address})
-		}, alone.wakeUp)
+		}, alone.WakeUp)
 		frozen = append(frozen, alone) // even after an error, because the controller can still receive the request later
 		if err == nil {
 			continue
 		}
 		for _, r := range frozen {
-			_ = r.controller.Unfreeze(ctx, r.wakeUp) // an error does not matter: the controller receives the request later, or has ended
+			_ = r.Controller().Unfreeze(ctx, r.WakeUp) // an error does not matter: the controller receives the request later, or has ended
 		}
 		return cannotFreeze(name, err)
 	}
@@ -158,27 +145,10 @@ func (all *Pools) endRerouting(ctx context.Context, name string, moved map[poolN
 	if r == nil {
 		return nil
 	}
-	if alone, ok := r.rerouting.(*rerouter); ok {
-		alone.leave(ctx, all.cfg().Pools[name], moved)
+	if alone, ok := r.Rerouter.(*rerouting.Sole); ok {
+		alone.Leave(ctx, all.cfg().Pools[name], func(node string) bool { return moved[poolNode{name, node}] })
 	}
 	return r.end()
-}
-
-// leaveTimeout limits how long a reload waits until the servers that leave a pool have deleted their markers.
-const leaveTimeout = 3 * time.Second
-
-// leave deletes the markers on all servers that are not in the next version of the pool. If this version does not use the same
-// refuges, leave deletes all markers. If the pool is removed, next is nil. Servers that only move keep their markers.
-func (r *rerouter) leave(ctx context.Context, next *config.Pool, moved map[poolNode]bool) {
-	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
-	defer cancel()
-	err := r.controller.Leave(ctx, func(s topology.Listed) bool {
-		return next == nil || !next.Reroutes() || next.RefugeDatabase != r.refuge ||
-			!next.HasServer(config.Node{Name: s.Name, Address: s.Address}) && !moved[poolNode{r.pool, s.Name}]
-	}, r.wakeUp)
-	if err != nil {
-		r.pools.log.Warn("a server that leaves the pool may still have a marker: empty it before it joins again", "pool", r.pool, "cause", err)
-	}
 }
 
 // If this proxy decides alone where the keys of a pool are, the names of its connections to the pool's servers show whether another
@@ -208,7 +178,7 @@ func (all *Pools) Await() {
 	timeout := time.After(startTimeout)
 	for _, r := range all.servers().rerouting {
 		select {
-		case <-r.inUse():
+		case <-r.InUse():
 		case <-timeout:
 			return
 		}
@@ -222,7 +192,7 @@ func (all *Pools) startRerouting(ctx context.Context, name string, r *reroutingP
 	timeout := time.NewTimer(startTimeout)
 	defer timeout.Stop()
 	select {
-	case <-r.inUse():
+	case <-r.InUse():
 		return
 	case <-ctx.Done():
 	case <-timeout.C:

@@ -5,6 +5,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
+	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/store"
 	raftstore "ringmain/internal/pools/store/raft"
 	"ringmain/internal/pools/store/zookeeper"
@@ -22,7 +23,7 @@ func (all *Pools) openStore(s *Settings) (store.Store, error) {
 	case cfg.InZooKeeper():
 		return all.openZooKeeper(&cfg.ZooKeeper)
 	case cfg.OnQuorum():
-		return s.OnQuorum(cfg.Quorum, fleetPermit/2), nil
+		return s.OnQuorum(cfg.Quorum, fleet.StoreTimeout), nil
 	}
 	return nil, nil
 }
@@ -35,7 +36,7 @@ func (all *Pools) openEtcd(cfg *config.Etcd) (store.Store, error) {
 	}
 	login := all.passwords.Of("topology.etcd.auth", cfg.Auth.Password)
 	return store.OpenEtcd(store.EtcdSettings{Endpoints: cfg.Endpoints, Username: cfg.Auth.Username,
-		Password: login.Password, NextPassword: login.NextInFile, TLS: secure, Prefix: cfg.Prefix, Timeout: fleetPermit / 2}), nil
+		Password: login.Password, NextPassword: login.NextInFile, TLS: secure, Prefix: cfg.Prefix, Timeout: fleet.StoreTimeout}), nil
 }
 
 // openZooKeeper prepares the connection to ZooKeeper. It succeeds even if ZooKeeper cannot be reached yet.
@@ -46,7 +47,7 @@ func (all *Pools) openZooKeeper(cfg *config.ZooKeeper) (store.Store, error) {
 	}
 	login := all.passwords.Of("topology.zookeeper.auth", cfg.Auth.Password)
 	return zookeeper.Open(zookeeper.Settings{Servers: cfg.Servers, Username: cfg.Auth.Username,
-		Password: login.Password, NextPassword: login.NextInFile, TLS: secure, Prefix: cfg.Prefix, Timeout: fleetPermit / 2}), nil
+		Password: login.Password, NextPassword: login.NextInFile, TLS: secure, Prefix: cfg.Prefix, Timeout: fleet.StoreTimeout}), nil
 }
 
 // storeTLS returns a function that returns the TLS settings for an address of a store. If TLS is off, storeTLS returns
@@ -64,7 +65,7 @@ func (all *Pools) storeTLS(place string, cfg *config.PoolTLS) (func(address stri
 
 // openRaft makes this proxy a member of the Raft cluster. The other members need not be reachable yet.
 func (all *Pools) openRaft(cfg *config.Raft) (store.Store, error) {
-	set := raftstore.Settings{Address: cfg.Address, Listen: cfg.ListenAddress(), Members: cfg.Members, Data: cfg.Data, Timeout: fleetPermit / 2, Log: all.log}
+	set := raftstore.Settings{Address: cfg.Address, Listen: cfg.ListenAddress(), Members: cfg.Members, Data: cfg.Data, Timeout: fleet.StoreTimeout, Log: all.log}
 	if cfg.Secure.On {
 		const place = "topology.raft.tls"
 		server, err := credentials.ReadCertificates(place, cfg.Secure.Files(), all.log, credentials.ForClients)

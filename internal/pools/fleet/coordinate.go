@@ -1,4 +1,4 @@
-package pools
+package fleet
 
 import (
 	"context"
@@ -10,11 +10,12 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/backend"
+	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/store"
 	"ringmain/internal/pools/topology"
 )
 
-// coordination has the fields of the type fleet that are needed if this proxy uses the store (topology.store). The
+// coordination has the fields of the type Fleet that are needed if this proxy uses the store (topology.store). The
 // coordinator is one of the proxies that use the store, and decides which servers are in use.
 type coordination struct {
 	// These four fields are nil if this proxy does not use the store. It then only follows the plan.
@@ -31,9 +32,9 @@ type coordination struct {
 	agreed     map[int]string       // servers that most proxies consider down, and why
 	controller *topology.Controller // nil unless this proxy is the coordinator
 
-	leading atomic.Pointer[control] // the coordinator's connections, nil unless this proxy is the coordinator
-	rival   sync.Once               // so that reportRival logs only once
-	ended   atomic.Pointer[string]  // why this coordinator no longer reroutes; nil if it still does
+	leading atomic.Pointer[rerouting.Control] // the coordinator's connections, nil unless this proxy is the coordinator
+	rival   sync.Once                         // so that reportRival logs only once
+	ended   atomic.Pointer[string]            // why this coordinator no longer reroutes; nil if it still does
 }
 
 const (
@@ -47,7 +48,7 @@ const (
 )
 
 // coordinate makes this proxy the coordinator whenever there is no other coordinator. It returns when ctx ends.
-func (f *fleet) coordinate(ctx context.Context) {
+func (f *Fleet) coordinate(ctx context.Context) {
 	tick := time.NewTicker(fleetPermit / 2)
 	defer tick.Stop()
 	seen := &heartbeat{}
@@ -73,14 +74,14 @@ type heartbeat struct {
 
 // coordinatorIsMissing reads the coordinator's heartbeat, and reports whether this proxy should try to become the
 // coordinator. If the store does not answer, the result is false.
-func (f *fleet) coordinatorIsMissing(ctx context.Context, seen *heartbeat) bool {
+func (f *Fleet) coordinatorIsMissing(ctx context.Context, seen *heartbeat) bool {
 	text, _, err := f.beats.Load(ctx)
 	if fails := err != nil && ctx.Err() == nil; fails != seen.storeFails {
 		seen.storeFails = fails
 		if fails {
-			f.pools.log.Warn("the topology.store does not answer, so no server is taken out of service or put back into service", "pool", f.pool, "cause", err)
+			f.log.Warn("the topology.store does not answer, so no server is taken out of service or put back into service", "pool", f.pool, "cause", err)
 		} else {
-			f.pools.log.Info("the topology.store answers again", "pool", f.pool)
+			f.log.Info("the topology.store answers again", "pool", f.pool)
 		}
 	}
 	if err != nil {
@@ -98,7 +99,7 @@ func (f *fleet) coordinatorIsMissing(ctx context.Context, seen *heartbeat) bool 
 
 // resignIfCutOff calls resign if this coordinator has been cut off from a server for longer than resignAfter. It returns
 // then, or when ctx ends.
-func (f *fleet) resignIfCutOff(ctx context.Context, resign func()) {
+func (f *Fleet) resignIfCutOff(ctx context.Context, resign func()) {
 	tick := time.NewTicker(fleetPermit / 2)
 	defer tick.Stop()
 	since := backend.Clock()
@@ -111,7 +112,7 @@ func (f *fleet) resignIfCutOff(ctx context.Context, resign func()) {
 		if now := backend.Clock(); !f.isCutOff() {
 			since = now
 		} else if now-since > resignAfter {
-			f.pools.log.Warn("another proxy should decide which servers are in use: this one does not reach a server that others reach", "pool", f.pool)
+			f.log.Warn("another proxy should decide which servers are in use: this one does not reach a server that others reach", "pool", f.pool)
 			resign()
 			return
 		}
@@ -120,45 +121,45 @@ func (f *fleet) resignIfCutOff(ctx context.Context, resign func()) {
 
 // lead tries to make this proxy the coordinator. If this succeeds, lead returns when another proxy takes over, when this
 // proxy resigns, or when ctx ends.
-func (f *fleet) lead(ctx context.Context) {
+func (f *Fleet) lead(ctx context.Context) {
 	latest := f.latest.Load()
 	if latest == nil || backend.Clock()-latest.askedAt > heartbeatTimeout {
 		return // only a proxy that knows the latest plan can become the coordinator
 	}
 	ctx, stop := context.WithCancel(ctx)
-	w := &coordinatorWorld{fleet: f, ctx: ctx, control: control{loop: f.pools.loops[0].Loop}}
+	w := &coordinatorWorld{Fleet: f, ctx: ctx, control: rerouting.Control{Loop: f.loop}}
 	var work sync.WaitGroup
 	work.Go(func() { f.beat(ctx) })
 	defer func() {
 		stop()
 		work.Wait()
 	}()
-	set := topology.CoordinatorSettings{Name: f.pools.name(), Host: hostToward(ctx, latest.List()), Refuge: f.cfg.RefugeDatabase, Placement: placementOf(f.cfg), Last: latest.Plan,
+	set := topology.CoordinatorSettings{Name: f.name(), Host: hostToward(ctx, latest.List()), Refuge: f.cfg.RefugeDatabase, Placement: rerouting.PlacementOf(f.cfg), Last: latest.Plan,
 		Permit: fleetPermit, Margin: fleetMargin, Retry: fleetMargin, Rival: f.reportRival()}
-	c := topology.TakeRole(set, w, f.pools.incarnation)
+	c := topology.TakeRole(set, w, f.incarnation)
 	if c == nil {
 		return
 	}
-	if !w.control.open(ctx, w.options(c)) {
+	if !w.control.Open(ctx, w.controlOptions(c)) {
 		return
 	}
-	defer w.control.close()
+	defer w.control.Close()
 	f.leading.Store(&w.control)
 	defer f.leading.Store(nil)
 	defer f.ended.Store(nil)
 	controller := topology.New(f.settings(ctx, c), c)
 	f.setController(controller)
-	f.pools.log.Info("this proxy decides which servers are in use", "pool", f.pool, "term", c.Term())
+	f.log.Info("this proxy decides which servers are in use", "pool", f.pool, "term", c.Term())
 	work.Go(func() { f.takeOrders(ctx, controller) })
 	work.Go(func() { f.resignIfCutOff(ctx, stop) })
 	controller.Run()
 	f.setController(nil)
-	f.pools.log.Info("this proxy no longer decides which servers are in use", "pool", f.pool, "term", c.Term())
+	f.log.Info("this proxy no longer decides which servers are in use", "pool", f.pool, "term", c.Term())
 }
 
-// options returns the options for the coordinator's connections to the servers, by server slot.
-func (w *coordinatorWorld) options(c *topology.Coordinator) []*backend.Options {
-	options, list := controlOptions(w.pools.servers().options[w.first:][:topology.MaxSlots]), c.List()
+// controlOptions returns the options for the coordinator's connections to the servers, by server slot.
+func (w *coordinatorWorld) controlOptions(c *topology.Coordinator) []*backend.Options {
+	options, list := rerouting.ControlOptions(w.options), c.List()
 	for slot, opt := range options {
 		opt.Name, opt.Address, opt.NoAddress = "", "", "is not in the list"
 		if slot < len(list) {
@@ -171,18 +172,18 @@ func (w *coordinatorWorld) options(c *topology.Coordinator) []*backend.Options {
 }
 
 // settings returns the settings of the controller.
-func (f *fleet) settings(ctx context.Context, c *topology.Coordinator) topology.Settings {
+func (f *Fleet) settings(ctx context.Context, c *topology.Coordinator) topology.Settings {
 	return topology.Settings{
-		Pool: f.pool, Servers: c.List(), Placement: placementOf(f.cfg), Owner: f.owner, Refuge: f.cfg.RefugeDatabase,
+		Pool: f.pool, Servers: c.List(), Placement: rerouting.PlacementOf(f.cfg), Owner: f.owner, Refuge: f.cfg.RefugeDatabase,
 		MaxOut:      func(n int) int { return min(n*f.cfg.Health.MaxDownPercent/100, (n-1)/2) },
 		Incarnation: topology.ControlName(c.Term()), Interval: time.Duration(f.cfg.Health.Interval), Shared: true, Resume: c.Resume(), FirstEpoch: c.Term() << 20,
-		Log: f.pools.log, StatusChanged: func(int, topology.Status) {}, Lost: c.Lost, Ended: func(reason string) { f.ended.Store(&reason) },
-		Ask: f.pools.asker(ctx, f.pool, f.cfg, f.pools.servers().certificates[f.pool]),
+		Log: f.log, StatusChanged: func(int, topology.Status) {}, Lost: c.Lost, Ended: func(reason string) { f.ended.Store(&reason) },
+		Ask: func(address string) topology.Process { return f.host.Ask(ctx, address) },
 	}
 }
 
 // setController sets the controller, and tells it which servers are down.
-func (f *fleet) setController(c *topology.Controller) {
+func (f *Fleet) setController(c *topology.Controller) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.controller = c
@@ -190,19 +191,19 @@ func (f *fleet) setController(c *topology.Controller) {
 }
 
 // decides reports whether this proxy is the coordinator now.
-func (f *fleet) decides() bool {
+func (f *Fleet) decides() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.controller != nil
 }
 
 // name returns the name under which operators see this proxy.
-func (all *Pools) name() string {
+func (f *Fleet) name() string {
 	host, err := os.Hostname()
 	if err != nil {
 		host = "unknown"
 	}
-	return host + "/" + all.incarnation[:min(8, len(all.incarnation))]
+	return host + "/" + f.incarnation[:min(8, len(f.incarnation))]
 }
 
 // hostToward returns the address that this machine has in the network of the servers, or "" if it has none.
@@ -225,12 +226,12 @@ func hostToward(ctx context.Context, servers []topology.Listed) string {
 }
 
 // beat renews the coordinator's heartbeat in the store until ctx ends.
-func (f *fleet) beat(ctx context.Context) {
+func (f *Fleet) beat(ctx context.Context) {
 	tick := time.NewTicker(fleetPermit / 3)
 	defer tick.Stop()
 	for ctx.Err() == nil {
 		if _, revision, err := f.beats.Load(ctx); err == nil {
-			_, _, _ = f.beats.Swap(ctx, revision, f.pools.incarnation+" "+time.Now().Format(time.RFC3339Nano))
+			_, _, _ = f.beats.Swap(ctx, revision, f.incarnation+" "+time.Now().Format(time.RFC3339Nano))
 		}
 		select {
 		case <-ctx.Done():
@@ -240,21 +241,21 @@ func (f *fleet) beat(ctx context.Context) {
 }
 
 // If the controller is waiting in the method World.Wait, wakeUp ends this wait.
-func (f *fleet) wakeUp() {
+func (f *Fleet) wakeUp() {
 	select {
 	case f.wake <- struct{}{}:
 	default:
 	}
 }
 
-// healthChanged implements the interface rerouting.
-func (f *fleet) healthChanged(_ context.Context, server int, down string) {
+// HealthChanged implements rerouting.Rerouter.
+func (f *Fleet) HealthChanged(_ context.Context, server int, down string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if down == "" {
-		delete(f.down, server-f.first)
+		delete(f.down, server)
 	} else {
-		f.down[server-f.first] = down
+		f.down[server] = down
 	}
 	select {
 	case f.checked <- struct{}{}:
@@ -264,7 +265,7 @@ func (f *fleet) healthChanged(_ context.Context, server int, down string) {
 
 // The plan has the run id of each server's process. processChanged is called when a new connection to a server has
 // reached a process with another run id.
-func (f *fleet) processChanged(server int) {
+func (f *Fleet) processChanged(server int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.controller != nil {
@@ -275,9 +276,9 @@ func (f *fleet) processChanged(server int) {
 
 // coordinatorWorld implements topology.FleetWorld.
 type coordinatorWorld struct {
-	*fleet
+	*Fleet
 	ctx     context.Context // ends when this proxy is no longer the coordinator
-	control control
+	control rerouting.Control
 	permit  backend.Permit
 }
 
@@ -298,18 +299,18 @@ func (w *coordinatorWorld) Wait(until time.Time) bool {
 
 // Call implements topology.FleetWorld.
 func (w *coordinatorWorld) Call(server, database int, args ...string) ([]byte, error) {
-	return w.control.call(w.ctx, server, database, args...)
+	return w.control.Call(w.ctx, server, database, args...)
 }
 
 // Connect implements topology.FleetWorld.
 func (w *coordinatorWorld) Connect(server int, to topology.Listed) {
-	w.control.onServer(w.ctx, server, func(s *backend.Server) {
+	w.control.OnServer(w.ctx, server, func(s *backend.Server) {
 		if to.Name == "" {
 			s.Disconnect("has left the list")
 			return
 		}
 		s.ReplaceWith(to.Name, to.Address)
-		for _, other := range w.control.servers { // the server may have had another slot before, which still has its pending kills
+		for _, other := range w.control.Servers() { // the server may have had another slot before, which still has its pending kills
 			if other != s {
 				s.CopyPendingKills(other)
 			}
@@ -336,10 +337,10 @@ func (w *coordinatorWorld) Swap(revision uint64, value string) (uint64, bool, er
 
 // reportRival returns a function to call when another fleet uses the same servers. The function logs this as an error,
 // but only at its first call.
-func (f *fleet) reportRival() func(server string) {
+func (f *Fleet) reportRival() func(server string) {
 	return func(server string) {
 		f.rival.Do(func() {
-			f.pools.log.Error("other proxies reroute the same servers with another topology.store or prefix: clients can read old values until all use the same",
+			f.log.Error("other proxies reroute the same servers with another topology.store or prefix: clients can read old values until all use the same",
 				"pool", f.pool, "node", server)
 		})
 	}

@@ -1,4 +1,4 @@
-package pools
+package fleet
 
 import (
 	"context"
@@ -111,8 +111,8 @@ func (m *members) agreed(now time.Duration) map[int]string {
 }
 
 // exchangeReports shares the findings of the health checks with the other proxies, until ctx ends.
-func (f *fleet) exchangeReports(ctx context.Context) {
-	m := newMembers(f.pools.incarnation)
+func (f *Fleet) exchangeReports(ctx context.Context) {
+	m := newMembers(f.incarnation)
 	tick := time.NewTicker(askInterval)
 	defer tick.Stop()
 	for ctx.Err() == nil {
@@ -129,7 +129,7 @@ func (f *fleet) exchangeReports(ctx context.Context) {
 
 // exchange reads the reports of all proxies. If a report of this proxy is due, it writes one. If another proxy has written
 // a report at the same time, again is true, and this proxy must try again.
-func (f *fleet) exchange(ctx context.Context, m *members) (again bool) {
+func (f *Fleet) exchange(ctx context.Context, m *members) (again bool) {
 	text, revision, err := f.reports.Load(ctx)
 	if err != nil {
 		return false
@@ -147,15 +147,15 @@ func (f *fleet) exchange(ctx context.Context, m *members) (again bool) {
 }
 
 // ownFindings returns the servers that this proxy's health checks consider down, and why.
-func (f *fleet) ownFindings() map[int]string {
+func (f *Fleet) ownFindings() map[int]string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return maps.Clone(f.down)
 }
 
 // busy returns the servers that are executing a long command of this proxy.
-func (f *fleet) busy() (list []int) {
-	for i, opt := range f.pools.servers().options[f.first:][:topology.MaxSlots] {
+func (f *Fleet) busy() (list []int) {
+	for i, opt := range f.options {
 		if opt.Facts.Slow() {
 			list = append(list, i)
 		}
@@ -164,7 +164,7 @@ func (f *fleet) busy() (list []int) {
 }
 
 // isCutOff reports whether this proxy does not reach a server that most other proxies reach.
-func (f *fleet) isCutOff() bool {
+func (f *Fleet) isCutOff() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for i := range f.down {
@@ -176,7 +176,7 @@ func (f *fleet) isCutOff() bool {
 }
 
 // setAgreed records which servers most proxies consider down, and tells the controller.
-func (f *fleet) setAgreed(down map[int]string) {
+func (f *Fleet) setAgreed(down map[int]string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if maps.Equal(f.agreed, down) {
@@ -187,7 +187,7 @@ func (f *fleet) setAgreed(down map[int]string) {
 }
 
 // tellController tells the controller, if this proxy has one, which servers are down. mu must be locked.
-func (f *fleet) tellController() {
+func (f *Fleet) tellController() {
 	if f.controller == nil {
 		return
 	}

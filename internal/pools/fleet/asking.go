@@ -1,4 +1,4 @@
-package pools
+package fleet
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 	"ringmain/resp"
 )
@@ -23,7 +24,7 @@ type planConns struct {
 // newPlanConns prepares the connections. opt has the options with which event loops connect to one of the pool's
 // servers. The new connections use most of these options.
 func newPlanConns(loop ioloop.Loop, opt *backend.Options) *planConns {
-	own := *controlOptions([]*backend.Options{opt})[0]
+	own := *rerouting.ControlOptions([]*backend.Options{opt})[0]
 	own.ClientName = topology.NamePrefix + topology.FollowerName
 	own.Log = slog.New(slog.DiscardHandler) // the health checks already log which servers do not work
 	return &planConns{loop: loop, template: &own, servers: map[string]*backend.Server{}}

@@ -1,10 +1,11 @@
-package pools
+package rerouting
 
 import (
 	"context"
 	"testing"
 
 	"ringmain/internal/pools/topology"
+	proxyservers "ringmain/proxy/servers"
 	"ringmain/proxy/wholepool"
 	"ringmain/router"
 )
@@ -18,7 +19,7 @@ func TestProxyAndControllerUseTheSameMarker(t *testing.T) {
 func TestNoViewIsServedAfterTheContextHasEnded(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	v := &rerouter{pools: &Pools{}, ctx: ctx, served: make(chan struct{})}
+	v := &Sole{host: noLoops{}, ctx: ctx, served: make(chan struct{})}
 	v.TakeOut(0, "does not answer")
 	v.Serve(router.View{}, nil)
 	select {
@@ -27,3 +28,8 @@ func TestNoViewIsServedAfterTheContextHasEnded(t *testing.T) {
 	default:
 	}
 }
+
+// noLoops is a pool without event loops.
+type noLoops struct{ Pool }
+
+func (noLoops) OnLoops(context.Context, func(*proxyservers.Set)) {}

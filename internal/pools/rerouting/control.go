@@ -1,4 +1,4 @@
-package pools
+package rerouting
 
 import (
 	"context"
@@ -10,19 +10,19 @@ import (
 	"ringmain/resp"
 )
 
-// control has the connections on which Ringmain sends its own commands to the servers of a pool that reroutes. These
+// Control has the connections on which Ringmain sends its own commands to the servers of a pool that reroutes. These
 // connections run on an event loop. The methods identify a server by its index in the pool.
-type control struct {
-	loop    ioloop.Loop
+type Control struct {
+	Loop    ioloop.Loop
 	servers []*backend.Server // used on the loop only; empty before open and after close
 }
 
-// open connects to the servers. It returns false if ctx ends first.
-func (c *control) open(ctx context.Context, options []*backend.Options) bool {
+// Open connects to the servers. It returns false if ctx ends first.
+func (c *Control) Open(ctx context.Context, options []*backend.Options) bool {
 	opened := make(chan struct{})
-	if !ioloop.PostWithRetry(ctx, c.loop, func() {
+	if !ioloop.PostWithRetry(ctx, c.Loop, func() {
 		for _, opt := range options {
-			c.servers = append(c.servers, backend.NewServer(c.loop, opt))
+			c.servers = append(c.servers, backend.NewServer(c.Loop, opt))
 		}
 		close(opened)
 	}) {
@@ -32,12 +32,12 @@ func (c *control) open(ctx context.Context, options []*backend.Options) bool {
 	return true
 }
 
-// close closes the connections. It gives up after a second if the loop accepts no more work.
-func (c *control) close() {
+// Close closes the connections. It gives up after a second if the loop accepts no more work.
+func (c *Control) Close() {
 	ctx, stop := context.WithTimeout(context.Background(), time.Second)
 	defer stop()
 	closed := make(chan struct{})
-	if ioloop.PostWithRetry(ctx, c.loop, func() {
+	if ioloop.PostWithRetry(ctx, c.Loop, func() {
 		for _, n := range c.servers {
 			n.Close()
 		}
@@ -48,24 +48,27 @@ func (c *control) close() {
 	}
 }
 
-// onServer calls f on the loop with the connections to a server, if these are open. It does not wait for f.
-func (c *control) onServer(ctx context.Context, server int, f func(*backend.Server)) {
-	ioloop.PostWithRetry(ctx, c.loop, func() {
+// OnServer calls f on the loop with the connections to a server, if these are open. It does not wait for f.
+func (c *Control) OnServer(ctx context.Context, server int, f func(*backend.Server)) {
+	ioloop.PostWithRetry(ctx, c.Loop, func() {
 		if c.servers != nil {
 			f(c.servers[server])
 		}
 	})
 }
 
+// Servers returns the connections to all servers. It must be called on the loop.
+func (c *Control) Servers() []*backend.Server { return c.servers }
+
 // maxReply limits the size of a reply, in bytes. CLIENT LIST has about 300 bytes for each connection.
 const maxReply = 32 << 20
 
 var errReplySize = errors.New("the reply is too long")
 
-// call sends a command to a database of a server, and returns the reply.
-func (c *control) call(ctx context.Context, server, database int, args ...string) ([]byte, error) {
+// Call sends a command to a database of a server, and returns the reply.
+func (c *Control) Call(ctx context.Context, server, database int, args ...string) ([]byte, error) {
 	a := &receiver{done: make(chan struct{})}
-	c.onServer(ctx, server, func(s *backend.Server) {
+	c.OnServer(ctx, server, func(s *backend.Server) {
 		const protocol, mayWrite, slow = 2, true, false
 		s.Conn(protocol, database).Send(a, 0, resp.AppendCommand(nil, args...), mayWrite, slow)
 	})
@@ -102,9 +105,9 @@ func (a *receiver) Failed(_ uint64, f *backend.Failure) {
 	close(a.done)
 }
 
-// controlOptions returns the options for the connections of a control. These connections do not report errors to the
+// ControlOptions returns the options for the connections of a control. These connections do not report errors to the
 // health checks, and do not need a permit.
-func controlOptions(options []*backend.Options) []*backend.Options {
+func ControlOptions(options []*backend.Options) []*backend.Options {
 	var list []*backend.Options
 	for _, opt := range options {
 		own := *opt

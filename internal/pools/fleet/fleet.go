@@ -1,22 +1,23 @@
-package pools
+// Package fleet reroutes a pool together with other proxies.
+package fleet
 
 import (
 	"context"
-	"fmt"
-	"hash/fnv"
+	"log/slog"
 	"maps"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"ringmain/health"
 	"ringmain/internal/admin"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/store"
 	"ringmain/internal/pools/topology"
-	"ringmain/proxy"
+	proxyservers "ringmain/proxy/servers"
 	"ringmain/router"
 )
 
@@ -31,20 +32,25 @@ const (
 	askInterval = fleetPermit / 4
 )
 
-// fleet is the part of a fleet that runs in this proxy. It reroutes a pool together with the other proxies. It reads the
+// Fleet is the part of a fleet that runs in this proxy. It reroutes a pool together with the other proxies. It reads the
 // plan from the pool's servers, and follows it. If this proxy uses the store, it can also become the coordinator, and then
 // changes the plan. internal/pools/topology/DESIGN.md explains how the proxies work together.
-type fleet struct {
-	pools  *Pools
-	pool   string
-	cfg    *config.Pool
-	scope  router.Scope
-	first  int                               // index of the pool's first server
-	served chan struct{}                     // closed when the pool is in use for the first time
-	listed atomic.Pointer[[]topology.Listed] // the servers that event loops use
-	latest atomic.Pointer[latestPlan]        // see learnLatest; nil until the latest plan is known
-	heard  map[string]time.Duration          // when this proxy sent the latest request that a server has answered, by the server's address
-	differ atomic.Pointer[string]            // the result of fleet.differs; nil until a plan is in use
+type Fleet struct {
+	host        rerouting.Pool
+	log         *slog.Logger
+	incarnation string
+	loop        ioloop.Loop // for the connections of the fleet itself
+	snapshot    *router.Snapshot
+	options     []*backend.Options // by server slot
+	pool        string
+	cfg         *config.Pool
+	scope       router.Scope
+	first       int                               // index of the pool's first server
+	served      chan struct{}                     // closed when the pool is in use for the first time
+	listed      atomic.Pointer[[]topology.Listed] // the servers that event loops use
+	latest      atomic.Pointer[latestPlan]        // see learnLatest; nil until the latest plan is known
+	heard       map[string]time.Duration          // when this proxy sent the latest request that a server has answered, by the server's address
+	differ      atomic.Pointer[string]            // the result of Differs; nil until a plan is in use
 	// compared is the result of the method file when compareWithFile was last called.
 	compared *config.Pool
 
@@ -69,41 +75,39 @@ const (
 	unfinishedList = "cannot be used yet: the change of the list of servers has not finished"
 )
 
-// buildFleet prepares the fleet of a pool. The fleet does nothing until its method run is called.
-func (all *Pools) buildFleet(s *servers, name string, pool *config.Pool) *fleet {
-	scope, _ := s.snapshot.ScopeOf(name)
-	first := int(s.snapshot.AllPlaces(scope).First)
-	f := &fleet{
-		pools: all, pool: name, cfg: pool, scope: scope, first: first, served: make(chan struct{}), heard: map[string]time.Duration{},
-		follower: topology.NewFollower(placementOf(pool), fleetPermit), planConns: newPlanConns(all.loops[0].Loop, s.options[first]),
+// StoreTimeout limits each operation of the store.
+const StoreTimeout = fleetPermit / 2
+
+// New prepares the fleet of a pool. The fleet does nothing until its method Run is called. If this proxy only follows
+// others, shared is nil.
+func New(set rerouting.Settings, shared store.Store) *Fleet {
+	name, pool := set.Name, set.Pool.Config()
+	scope, _ := set.Snapshot.ScopeOf(name)
+	first := int(set.Snapshot.AllPlaces(scope).First)
+	f := &Fleet{
+		host: set.Pool, log: set.Log, incarnation: set.Incarnation, loop: set.Loop, snapshot: set.Snapshot, options: set.Options[:topology.MaxSlots],
+		pool: name, cfg: pool, scope: scope, first: first, served: make(chan struct{}), heard: map[string]time.Duration{},
+		follower: topology.NewFollower(rerouting.PlacementOf(pool), fleetPermit), planConns: newPlanConns(set.Loop, set.Options[0]),
 		coordination: coordination{wake: make(chan struct{}, 1), checked: make(chan struct{}, 1), down: map[int]string{}},
 	}
-	list := listOf(pool)
+	list := rerouting.ListOf(pool)
 	f.listed.Store(&list)
-	for i := range topology.MaxSlots {
-		opt := s.options[f.first+i]
-		all.health.markUnused(f.first + i)
+	for i, opt := range f.options {
 		opt.Permit = &f.permit
 		opt.Changed = func() { f.processChanged(i) }
 	}
-	if all.store != nil {
-		f.plans, f.beats = all.store.Register("plan/"+name), all.store.Register("coordinator/"+name)
-		f.reports, f.orders = all.store.Register("reports/"+name), all.store.Register("orders/"+name)
+	if shared != nil {
+		f.plans, f.beats = shared.Register("plan/"+name), shared.Register("coordinator/"+name)
+		f.reports, f.orders = shared.Register("reports/"+name), shared.Register("orders/"+name)
 	}
 	return f
 }
 
-// The list of servers and some settings of the pool decide where keys are. placementOf returns a hash of these settings.
-func placementOf(p *config.Pool) string {
-	h := fnv.New64a()
-	_, _ = fmt.Fprintf(h, "%q %q %q %d", p.Distribution, p.Hash, p.HashTag, p.RefugeDatabase)
-	return strconv.FormatUint(h.Sum64(), 16)
-}
+// InUse implements rerouting.Rerouter.
+func (f *Fleet) InUse() <-chan struct{} { return f.served }
 
-func (f *fleet) inUse() <-chan struct{} { return f.served }
-
-// run follows the plan until ctx ends.
-func (f *fleet) run(ctx context.Context) error {
+// Run follows the plan until ctx ends.
+func (f *Fleet) Run(ctx context.Context) error {
 	defer f.planConns.close()
 	var work sync.WaitGroup
 	if f.plans != nil {
@@ -125,15 +129,10 @@ func (f *fleet) run(ctx context.Context) error {
 }
 
 // file returns the settings of the pool in the configuration in force. A reload can change the list of servers there.
-func (f *fleet) file() *config.Pool {
-	if p := f.pools.cfg().Pools[f.pool]; p != nil {
-		return p
-	}
-	return f.cfg // a reload is just removing the pool
-}
+func (f *Fleet) file() *config.Pool { return f.host.Config() }
 
 // addresses returns the addresses of the servers in the configuration, and of those in the latest plan.
-func (f *fleet) addresses() map[string]bool {
+func (f *Fleet) addresses() map[string]bool {
 	addresses := map[string]bool{}
 	for _, n := range f.file().Nodes {
 		addresses[n.Address] = true
@@ -149,7 +148,7 @@ func (f *fleet) addresses() map[string]bool {
 }
 
 // ask asks the servers for the plan.
-func (f *fleet) ask(ctx context.Context) {
+func (f *Fleet) ask(ctx context.Context) {
 	addresses, asked := f.addresses(), backend.Clock()
 	f.planConns.ask(ctx, f.cfg.RefugeDatabase, addresses, func(n notice) {
 		f.follower.Observe(n.address, asked, n.runID, n.text)
@@ -170,13 +169,13 @@ type latestPlan struct {
 // learnLatest finds out the latest plan of the pool. If this proxy becomes the coordinator, but the store is empty or has an
 // older plan, the proxy uses the latest plan instead. More than half of the servers must have answered, because then at least
 // one of them knows this plan. If there is no plan yet, learnLatest makes one from the servers in the configuration.
-func (f *fleet) learnLatest() {
+func (f *Fleet) learnLatest() {
 	p := f.follower.Plan()
 	if p == nil {
 		p = f.follower.Foreign()
 	}
 	if p == nil || !slices.ContainsFunc(p.List(), func(s topology.Listed) bool { return s.Weight > 0 }) {
-		p = topology.FirstPlan(listOf(f.file()))
+		p = topology.FirstPlan(rerouting.ListOf(f.file()))
 	}
 	var asked []time.Duration // 0 for servers that have not answered
 	for _, s := range p.List() {
@@ -191,7 +190,7 @@ func (f *fleet) learnLatest() {
 }
 
 // apply makes the event loops use the latest plan, and extends their permit.
-func (f *fleet) apply(ctx context.Context) {
+func (f *Fleet) apply(ctx context.Context) {
 	p := f.follower.Plan()
 	if other := f.follower.Foreign(); other != nil && !f.permit.Valid() {
 		f.report("this proxy does not serve the pool: " + other.By + ", the coordinator, has other hash settings (distribution, hash, hash_tag or refuge_database) or runs another version of Ringmain")
@@ -212,7 +211,7 @@ func (f *fleet) apply(ctx context.Context) {
 		f.since = backend.Clock()
 	}
 	if f.file() != f.compared {
-		f.compareWithFile(f.list())
+		f.compareWithFile(f.List())
 	}
 	f.extendPermit(p.Epoch)
 	f.refuseUnusable(ctx, p)
@@ -226,7 +225,7 @@ func (f *fleet) apply(ctx context.Context) {
 }
 
 // extendPermit sets the permit to use the plan, and logs when it becomes valid or expires.
-func (f *fleet) extendPermit(epoch uint64) {
+func (f *Fleet) extendPermit(epoch uint64) {
 	f.permit.Set(f.follower.Until())
 	usable := f.permit.Valid()
 	if usable == f.usable {
@@ -238,37 +237,37 @@ func (f *fleet) extendPermit(epoch uint64) {
 		return
 	}
 	f.problem.Store(nil)
-	f.pools.log.Info("pool is served", "pool", f.pool, "epoch", epoch)
+	f.log.Info("pool is served", "pool", f.pool, "epoch", epoch)
 }
 
 // report logs why the pool is not served, unless it has just logged the same problem.
-func (f *fleet) report(problem string) {
+func (f *Fleet) report(problem string) {
 	if old := f.problem.Swap(&problem); old == nil || *old != problem {
-		f.pools.log.Warn("pool is not served: "+problem, "pool", f.pool)
+		f.log.Warn("pool is not served: "+problem, "pool", f.pool)
 	}
 }
 
 // Sometimes, a server is in use according to the plan, but this proxy cannot use it. refuseUnusable makes commands for such
 // servers fail at once.
-func (f *fleet) refuseUnusable(ctx context.Context, p *topology.Plan) {
+func (f *Fleet) refuseUnusable(ctx context.Context, p *topology.Plan) {
 	general := ""
 	if !f.usable {
 		general = backend.ReasonNoPermit
 	}
 	for _, i := range f.refusals.update(p, general, f.ownFindings(), backend.Clock()-f.since > maxHold) {
 		reason := f.refusals.reasons[i]
-		f.pools.onAllLoops(ctx, func(c *proxy.Core) {
+		f.host.OnLoops(ctx, func(s *proxyservers.Set) {
 			if reason == "" {
-				c.Servers.SetDown(f.first+i, "")
+				s.SetDown(f.first+i, "")
 			} else {
-				c.Servers.Refuse(f.first+i, reason)
+				s.Refuse(f.first+i, reason)
 			}
 		})
 	}
 }
 
 // use makes the event loops use a plan.
-func (f *fleet) use(ctx context.Context, p *topology.Plan) error {
+func (f *Fleet) use(ctx context.Context, p *topology.Plan) error {
 	if err := f.useList(ctx, p); err != nil {
 		return err
 	}
@@ -282,21 +281,21 @@ func (f *fleet) use(ctx context.Context, p *topology.Plan) error {
 }
 
 // publish updates the state of a server for operators, and logs a message if this state has changed.
-func (f *fleet) publish(i int, s topology.Planned, epoch uint64) {
-	was := f.pools.health.states()[f.first+i]
+func (f *Fleet) publish(i int, s topology.Planned, epoch uint64) {
+	was := f.host.Status(i)
 	now := topology.Status{InUse: s.Down == "", Rerouted: s.Rerouted, Reason: s.Down, Since: time.Now()}
 	if now.InUse {
 		now.Reason = "is in use"
 	}
-	sameState := (was.State == health.Up) == now.InUse && was.rerouted == now.Rerouted
+	sameState := was.InUse == now.InUse && was.Rerouted == now.Rerouted
 	if sameState && (now.InUse || was.Reason == now.Reason) {
 		return
 	}
-	f.pools.health.setStatus(f.first+i, now)
+	f.host.SetStatus(i, now)
 	if sameState || f.decides() { // the coordinator's controller logs changes itself
 		return
 	}
-	log := f.pools.log.With("pool", f.pool, "node", s.Name, "epoch", epoch)
+	log := f.log.With("pool", f.pool, "node", s.Name, "epoch", epoch)
 	switch {
 	case now.InUse:
 		log.Info("server is in use")
@@ -307,16 +306,16 @@ func (f *fleet) publish(i int, s topology.Planned, epoch uint64) {
 	}
 }
 
-// trouble implements the interface rerouting.
-func (f *fleet) trouble() string {
+// Trouble implements rerouting.Rerouter.
+func (f *Fleet) Trouble() string {
 	if problem := f.problem.Load(); problem != nil {
 		return *problem
 	}
-	return endedBecause(f.ended.Load())
+	return rerouting.EndedBecause(f.ended.Load())
 }
 
-// view implements the interface rerouting.
-func (f *fleet) view() *admin.View {
+// View implements rerouting.Rerouter.
+func (f *Fleet) View() *admin.View {
 	v := &admin.View{Coordinator: f.coordinatorName(), Decides: f.decides(), PermitSeconds: f.permit.Left().Round(time.Millisecond).Seconds()}
 	if p := f.applied.Load(); p != nil {
 		v.Epoch = p.Epoch
@@ -325,7 +324,7 @@ func (f *fleet) view() *admin.View {
 }
 
 // coordinatorName returns the name of the proxy that has made the plan in use.
-func (f *fleet) coordinatorName() string {
+func (f *Fleet) coordinatorName() string {
 	if p := f.applied.Load(); p != nil {
 		return p.By
 	}
@@ -334,17 +333,17 @@ func (f *fleet) coordinatorName() string {
 
 // coordinatorHost returns the address of the coordinator's machine. If this address is not known, it returns the
 // coordinator's name.
-func (f *fleet) coordinatorHost() string {
+func (f *Fleet) coordinatorHost() string {
 	if p := f.applied.Load(); p != nil && p.Host != "" {
 		return p.Host
 	}
 	return f.coordinatorName()
 }
 
-// reached implements the interface rerouting.
-func (f *fleet) reached(ctx context.Context, server int, address, runID string) {
+// Reached implements rerouting.Rerouter.
+func (f *Fleet) Reached(ctx context.Context, server int, address, runID string) {
 	f.planConns.reached(ctx, address, runID)
 	if c := f.leading.Load(); c != nil {
-		c.onServer(ctx, server-f.first, func(s *backend.Server) { s.ProcessChanged(address, runID, false) })
+		c.OnServer(ctx, server, func(s *backend.Server) { s.ProcessChanged(address, runID, false) })
 	}
 }

@@ -1,4 +1,4 @@
-package pools
+package fleet
 
 import (
 	"context"
@@ -53,27 +53,27 @@ const (
 	keepAnswer = time.Minute
 )
 
-// Drain implements the interface controls.
-func (f *fleet) Drain(ctx context.Context, server int) error {
+// Drain implements rerouting.Rerouter.
+func (f *Fleet) Drain(ctx context.Context, server int) error {
 	return f.request(ctx, order{Action: drain, Server: server, Node: f.nodeAt(server)})
 }
 
-// Undrain implements the interface controls.
-func (f *fleet) Undrain(ctx context.Context, server int) error {
+// Undrain implements rerouting.Rerouter.
+func (f *Fleet) Undrain(ctx context.Context, server int) error {
 	return f.request(ctx, order{Action: undrain, Server: server, Node: f.nodeAt(server)})
 }
 
-// Adopt implements the interface controls.
-func (f *fleet) Adopt(ctx context.Context, empty bool) error {
+// Adopt implements rerouting.Rerouter.
+func (f *Fleet) Adopt(ctx context.Context, empty bool) error {
 	if empty {
 		return f.request(ctx, order{Action: adoptEmpty})
 	}
 	return f.request(ctx, order{Action: adopt})
 }
 
-// ChangeList implements the interface controls. It waits until this proxy uses the new list, too. Otherwise, this proxy would still check
+// ChangeList implements rerouting.Rerouter. It waits until this proxy uses the new list, too. Otherwise, this proxy would still check
 // the operator's next request against the old list.
-func (f *fleet) ChangeList(ctx context.Context, change topology.ListChange) error {
+func (f *Fleet) ChangeList(ctx context.Context, change topology.ListChange) error {
 	err := f.request(ctx, order{Action: changeList, Change: &change})
 	if err == nil {
 		f.catchUp(ctx)
@@ -83,7 +83,7 @@ func (f *fleet) ChangeList(ctx context.Context, change topology.ListChange) erro
 
 // catchUp waits until this proxy uses the plan that is in the store now. It waits no longer than maxHold, because a proxy
 // that is cut off from the servers does not get the plan.
-func (f *fleet) catchUp(ctx context.Context) {
+func (f *Fleet) catchUp(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, maxHold)
 	defer cancel()
 	text, _, err := f.plans.Load(ctx)
@@ -104,15 +104,15 @@ func (f *fleet) catchUp(ctx context.Context) {
 }
 
 // nodeAt returns the name of the server in a slot, or "" if there is none.
-func (f *fleet) nodeAt(slot int) string {
-	if list := f.list(); slot >= 0 && slot < len(list) {
+func (f *Fleet) nodeAt(slot int) string {
+	if list := f.List(); slot >= 0 && slot < len(list) {
 		return list[slot].Name
 	}
 	return ""
 }
 
 // request makes the coordinator execute an order, and returns the result. The coordinator may be this proxy.
-func (f *fleet) request(ctx context.Context, o order) error {
+func (f *Fleet) request(ctx context.Context, o order) error {
 	f.mu.Lock()
 	c := f.controller
 	f.mu.Unlock()
@@ -144,7 +144,7 @@ func (f *fleet) request(ctx context.Context, o order) error {
 // execute lets the controller execute an order, and sets the answer. If ctx ends or the
 // controller stops, there is no answer, and the error says why. again is set if another coordinator has perhaps executed the
 // order already.
-func (f *fleet) execute(ctx context.Context, c *topology.Controller, o *order, again bool) (err error) {
+func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order, again bool) (err error) {
 	switch {
 	case o.Action == changeList && o.Change != nil:
 		err = c.ChangeList(ctx, *o.Change, f.wakeUp)
@@ -175,7 +175,7 @@ func (f *fleet) execute(ctx context.Context, c *topology.Controller, o *order, a
 }
 
 // nameNode adds the name of the node to a Refusal of the controller.
-func (f *fleet) nameNode(server int, err error) error {
+func (f *Fleet) nameNode(server int, err error) error {
 	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
 		refusal.Reason = fmt.Sprintf("node %q %s", f.nodeAt(server), refusal.Reason)
 		return refusal
@@ -184,7 +184,7 @@ func (f *fleet) nameNode(server int, err error) error {
 }
 
 // store writes a new order into the store.
-func (f *fleet) store(ctx context.Context, o *order) error {
+func (f *Fleet) store(ctx context.Context, o *order) error {
 	full := false
 	err := f.changeOrders(ctx, func(list []order) []order {
 		full = len(list) >= maxOrders
@@ -203,7 +203,7 @@ func (f *fleet) store(ctx context.Context, o *order) error {
 }
 
 // send passes an order to the coordinator, and waits for the answer. If ctx ends first, it withdraws the order.
-func (f *fleet) send(ctx context.Context, o *order) error {
+func (f *Fleet) send(ctx context.Context, o *order) error {
 	if err := f.store(ctx, o); err != nil {
 		f.withdraw(ctx, o.ID)
 		return err
@@ -234,7 +234,7 @@ func (f *fleet) send(ctx context.Context, o *order) error {
 }
 
 // withdraw deletes an order from the store, even if ctx has ended. It returns true if the order has certainly not been begun.
-func (f *fleet) withdraw(ctx context.Context, id string) (notBegun bool) {
+func (f *Fleet) withdraw(ctx context.Context, id string) (notBegun bool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), orderLease)
 	defer cancel()
 	err := f.changeOrders(ctx, func(list []order) []order {
@@ -245,7 +245,7 @@ func (f *fleet) withdraw(ctx context.Context, id string) (notBegun bool) {
 }
 
 // changeOrder calls edit for an order in the store, perhaps several times. found is false if the order is no longer there.
-func (f *fleet) changeOrder(ctx context.Context, id string, edit func(*order)) (found bool, err error) {
+func (f *Fleet) changeOrder(ctx context.Context, id string, edit func(*order)) (found bool, err error) {
 	err = f.changeOrders(ctx, func(list []order) []order {
 		i := slices.IndexFunc(list, func(o order) bool { return o.ID == id })
 		if found = i >= 0; found {
@@ -258,7 +258,7 @@ func (f *fleet) changeOrder(ctx context.Context, id string, edit func(*order)) (
 
 // changeOrders replaces the list of orders in the store with the result of edit. It calls edit again if another proxy
 // changes the orders at the same time.
-func (f *fleet) changeOrders(ctx context.Context, edit func([]order) []order) error {
+func (f *Fleet) changeOrders(ctx context.Context, edit func([]order) []order) error {
 	for {
 		text, revision, err := f.orders.Load(ctx)
 		if err != nil {
@@ -284,7 +284,7 @@ func decodeOrders(text string) []order {
 }
 
 // takeOrders executes the orders in the store, one after the other, until ctx ends.
-func (f *fleet) takeOrders(ctx context.Context, c *topology.Controller) {
+func (f *Fleet) takeOrders(ctx context.Context, c *topology.Controller) {
 	var watch orderWatch
 	tick := time.NewTicker(askInterval)
 	defer tick.Stop()
@@ -312,7 +312,7 @@ func (f *fleet) takeOrders(ctx context.Context, c *topology.Controller) {
 
 // endOldOrders refuses the orders that their senders have abandoned, and deletes answers that nobody has fetched. list has the
 // orders that were in the store just now. If none of them is old, endOldOrders does not access the store.
-func (f *fleet) endOldOrders(ctx context.Context, list []order, watch *orderWatch) {
+func (f *Fleet) endOldOrders(ctx context.Context, list []order, watch *orderWatch) {
 	abandoned := func(o order) bool { return !o.Done && watch.unchangedFor(&o) > abandonedAfter }
 	forgotten := func(o order) bool { return o.Done && watch.unchangedFor(&o) > keepAnswer }
 	if !slices.ContainsFunc(list, abandoned) && !slices.ContainsFunc(list, forgotten) {
@@ -330,7 +330,7 @@ func (f *fleet) endOldOrders(ctx context.Context, list []order, watch *orderWatc
 
 // takeOrder marks an order as started, executes it, and stores the answer. It does nothing if the order is withdrawn, or cannot be
 // begun within the time left.
-func (f *fleet) takeOrder(ctx context.Context, c *topology.Controller, o order, left time.Duration) {
+func (f *Fleet) takeOrder(ctx context.Context, c *topology.Controller, o order, left time.Duration) {
 	lease, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
 	if c.Idle(lease, f.wakeUp) != nil {
@@ -346,7 +346,7 @@ func (f *fleet) takeOrder(ctx context.Context, c *topology.Controller, o order, 
 }
 
 // answer stores the answer to an order. If the store fails, answer tries again until ctx ends.
-func (f *fleet) answer(ctx context.Context, o *order) {
+func (f *Fleet) answer(ctx context.Context, o *order) {
 	for o.Done && ctx.Err() == nil {
 		if _, err := f.changeOrder(ctx, o.ID, func(stored *order) { stored.Done, stored.Refused, stored.Error = true, o.Refused, o.Error }); err == nil {
 			return

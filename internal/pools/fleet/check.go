@@ -1,4 +1,4 @@
-package pools
+package fleet
 
 import (
 	"context"
@@ -7,19 +7,15 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 )
 
 // All proxies that reroute a pool together share a list of its servers. OutdatedNodes compares this list with the nodes in
 // a configuration, and describes the differences. It returns "" if there are none. It also returns "" if no majority of the
 // servers answers before ctx ends, because the list is then not known. It writes nothing to the servers.
-func OutdatedNodes(ctx context.Context, cfg *config.Config, pool string) string {
-	p := cfg.Pools[pool]
-	targetAt, err := targets(cfg, pool)
-	if err != nil {
-		return ""
-	}
-	follower := topology.NewFollower(placementOf(p), 1) // the length of the permit does not matter: Until only shows whether a majority has answered
+func OutdatedNodes(ctx context.Context, p *config.Pool, targetAt func(address string) health.Target) string {
+	follower := topology.NewFollower(rerouting.PlacementOf(p), 1) // the length of the permit does not matter: Until only shows whether a majority has answered
 	asked := map[string]bool{}
 	// ask asks the given servers for the plan, but no server twice. It returns false if all of them were already asked.
 	ask := func(servers []topology.Listed) bool {
@@ -38,13 +34,13 @@ func OutdatedNodes(ctx context.Context, cfg *config.Config, pool string) string 
 		return waiting > 0
 	}
 	// The plan may list servers that are not in the configuration.
-	for more := ask(listOf(p)); more && follower.Plan() != nil; {
+	for more := ask(rerouting.ListOf(p)); more && follower.Plan() != nil; {
 		more = ask(follower.Plan().List())
 	}
 	if follower.Until() == 0 {
 		return ""
 	}
-	return differences(listOf(p), follower.Plan().List())
+	return Differences(rerouting.ListOf(p), follower.Plan().List())
 }
 
 // readNotice asks the server at an address for the plan of its pool. refuge is the number of the database that contains the

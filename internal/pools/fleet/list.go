@@ -1,0 +1,152 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/topology"
+	proxyservers "ringmain/proxy/servers"
+	"ringmain/router"
+)
+
+// List returns the servers that event loops use. The index of a server in this list is its server slot. Any goroutine may
+// call it.
+func (f *Fleet) List() []topology.Listed { return *f.listed.Load() }
+
+// Slot returns the server slot of a node, or -1 if the list does not have this node.
+func (f *Fleet) Slot(node string) int { return topology.Find(f.List(), node) }
+
+// place returns a Listing that places the pool's keys on the given servers.
+func (f *Fleet) place(list []topology.Listed) (*router.Listing, error) {
+	return f.snapshot.List(f.scope, topology.Slots(list))
+}
+
+// SnapshotWith returns a snapshot in which the pool has these servers.
+func (f *Fleet) SnapshotWith(list []topology.Listed) (*router.Snapshot, error) {
+	l, err := f.place(list)
+	if err != nil {
+		return nil, err
+	}
+	return f.snapshot.WithListing(f.scope, l), nil
+}
+
+// owner returns a function that maps a key to its owner. It assumes that the pool has the given servers. The result of the
+// function is the owner's server slot.
+func (f *Fleet) owner(list []topology.Listed) (func(key []byte) int, error) {
+	snapshot, err := f.SnapshotWith(list)
+	if err != nil {
+		return nil, err
+	}
+	return func(key []byte) int { return int(snapshot.Home(f.scope, key).Server) - f.first }, nil
+}
+
+// planFor converts a plan to the form that event loops use. The field Joined is not set.
+func (f *Fleet) planFor(p *topology.Plan) (*proxyservers.Plan, error) {
+	view, uses, held := p.Apply(f.cfg.RefugeDatabase)
+	made := &proxyservers.Plan{View: view, First: f.first, Held: held, ConnName: topology.NamePrefix + topology.DataName(f.incarnation, p.Moved)}
+	for _, u := range uses {
+		made.Uses = append(made.Uses, proxyservers.Use{Down: u.Down, RunID: u.RunID, Address: u.Address})
+	}
+	var err error
+	if list := p.List(); !slices.Equal(list, f.List()) {
+		if made.List, err = f.place(list); err != nil {
+			return nil, err
+		}
+	}
+	if next, view := p.Next(f.cfg.RefugeDatabase); next != nil {
+		made.NextView = view
+		made.Next, err = f.place(next)
+	}
+	return made, err
+}
+
+// Differences describes how two lists of servers differ. file is the list in the configuration of this proxy, and used is
+// the list that all proxies use. If the lists have the same servers, Differences returns "". The order of the servers does
+// not matter.
+func Differences(file, used []topology.Listed) string {
+	var all []string
+	used = slices.DeleteFunc(slices.Clone(used), func(s topology.Listed) bool { return s.Weight == 0 })
+	for _, s := range used {
+		switch i := topology.Find(file, s.Name); {
+		case i < 0:
+			all = append(all, fmt.Sprintf("%s is missing", s.Name))
+		case file[i].Address != s.Address:
+			all = append(all, fmt.Sprintf("%s is at %s, not %s", s.Name, s.Address, file[i].Address))
+		case file[i].Weight != s.Weight:
+			all = append(all, fmt.Sprintf("%s has weight %d, not %d", s.Name, s.Weight, file[i].Weight))
+		}
+	}
+	for _, s := range file {
+		if topology.Find(used, s.Name) < 0 {
+			all = append(all, fmt.Sprintf("%s is no longer used", s.Name))
+		}
+	}
+	const shown = 5
+	if len(all) > shown {
+		all = append(all[:shown], fmt.Sprintf("and %d more", len(all)-shown))
+	}
+	return strings.Join(all, ", ")
+}
+
+// compareWithFile compares the servers in the configuration with the list in use. It logs when the two lists begin to
+// differ, and when they are the same again.
+func (f *Fleet) compareWithFile(list []topology.Listed) {
+	f.compared = f.file()
+	before, now := f.Differs(), Differences(rerouting.ListOf(f.compared), list)
+	f.differ.Store(&now)
+	if now == before {
+		return
+	}
+	if now == "" {
+		f.log.Info("the nodes in the configuration are the servers that all proxies use", "pool", f.pool)
+	} else {
+		f.log.Warn("the nodes in the configuration are not the servers that all proxies use: update them", "pool", f.pool, "differences", now)
+	}
+}
+
+// Differs implements rerouting.Rerouter.
+func (f *Fleet) Differs() string {
+	if d := f.differ.Load(); d != nil {
+		return *d
+	}
+	return ""
+}
+
+// forgetHealth deletes the findings of the health checks about servers that have left the list. slots are their server
+// slots.
+func (f *Fleet) forgetHealth(slots []int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, k := range slots {
+		delete(f.down, k)
+		delete(f.agreed, k)
+	}
+}
+
+// useList makes the event loops use a plan. If the plan has a new list of servers, useList also updates the health
+// checks.
+func (f *Fleet) useList(ctx context.Context, p *topology.Plan) error {
+	plan, err := f.planFor(p)
+	if err != nil {
+		return err
+	}
+	list := p.List()
+	f.forgetHealth(f.host.Relist(ctx, list, func(joined []int) {
+		plan.Joined = joined
+		f.host.OnLoops(ctx, func(s *proxyservers.Set) {
+			s.Follow(f.scope, plan)
+			for i := range plan.Uses {
+				s.ForgetMissed(f.first + i) // a fleet needs no records of changed keys, because it always empties a server that returns
+			}
+		})
+	}))
+	f.listed.Store(&list)
+	f.compareWithFile(list)
+	return nil
+}
+
+// Plan returns the plan that event loops use, or nil. Any goroutine may call it.
+func (f *Fleet) Plan() *topology.Plan { return f.applied.Load() }

@@ -1,0 +1,99 @@
+// Package rerouting carries out what package topology decides for a pool that reroutes. It has the rerouter of a sole proxy, and
+// what this rerouter has in common with that of a fleet.
+package rerouting
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"log/slog"
+	"strconv"
+
+	"ringmain/internal/admin"
+	"ringmain/internal/backend"
+	"ringmain/internal/config"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/topology"
+	proxyservers "ringmain/proxy/servers"
+	"ringmain/router"
+)
+
+// Rerouter decides which servers of a pool are in use: Sole, or fleet.Fleet. The methods identify a server by its server slot. Any
+// goroutine may call them.
+type Rerouter interface {
+	// These four methods execute the requests of operators. The errors are the same as from admin.Operator.
+	Drain(ctx context.Context, server int) error
+	Undrain(ctx context.Context, server int) error
+	Adopt(ctx context.Context, empty bool) error
+	ChangeList(ctx context.Context, change topology.ListChange) error
+	// Slot returns the server slot of a node, or -1.
+	Slot(node string) int
+	// HealthChanged is called when the health checks consider a server down, or up again. down is the reason why the
+	// server is down, or "" if it is up.
+	HealthChanged(ctx context.Context, server int, down string)
+	// Reached is called when a new process answers at the address of a server.
+	Reached(ctx context.Context, server int, address, runID string)
+	// Trouble returns the reason why the pool does not reroute now, and what to do. It returns "" if the pool reroutes.
+	Trouble() string
+	// Differs says how the servers in the configuration differ from those in use. It returns "" if they are the same.
+	Differs() string
+	// View returns what several proxies have agreed on, or nil if this proxy decides alone.
+	View() *admin.View
+	// InUse returns a channel that is closed when the pool is in use for the first time.
+	InUse() <-chan struct{}
+	// Run reroutes the pool until ctx ends.
+	Run(ctx context.Context) error
+}
+
+// Settings are the parameters of a Rerouter.
+type Settings struct {
+	Name string
+	Pool Pool
+	// Snapshot has the pool, with its hash settings and the numbers of its servers.
+	Snapshot *router.Snapshot
+	// Options has the options of each server slot. No event loop uses them yet, so the Rerouter can add to them.
+	Options []*backend.Options
+	// Loop runs the Rerouter's own connections.
+	Loop        ioloop.Loop
+	Incarnation string
+	Log         *slog.Logger
+}
+
+// Loops are the event loops of the process. If ctx ends, the methods return early.
+type Loops interface {
+	Count() int
+	// OnLoops calls f on every event loop, and waits for these calls.
+	OnLoops(ctx context.Context, f func(*proxyservers.Set))
+	// Await calls f on every event loop, and waits until each call has led to a call of done.
+	Await(ctx context.Context, f func(s *proxyservers.Set, done func()))
+}
+
+// Pool is what a Rerouter needs from its pool. The methods identify a server by its server slot.
+type Pool interface {
+	Loops
+	// Config returns the settings of the pool in the configuration in force.
+	Config() *config.Pool
+	// Relist gives the pool these servers, by server slot. commit must make the event loops use them, and gets the numbers of the
+	// new servers. The result has the server slots of the servers that have left.
+	Relist(ctx context.Context, list []topology.Listed, commit func(joined []int)) (left []int)
+	// Status and SetStatus return and set the state that operators see.
+	Status(server int) topology.Status
+	SetStatus(server int, s topology.Status)
+	// Ask asks the server at an address for its process. It waits for about health.timeout.
+	Ask(ctx context.Context, address string) topology.Process
+}
+
+// ListOf returns the servers in the configuration of a pool.
+func ListOf(p *config.Pool) (list []topology.Listed) {
+	for _, n := range p.Nodes {
+		list = append(list, topology.Listed{Name: n.Name, Address: n.Address, Weight: n.Weight})
+	}
+	return list
+}
+
+// The list of servers and some settings of the pool decide where keys are. PlacementOf returns a hash of these settings.
+func PlacementOf(p *config.Pool) string {
+	h := fnv.New64a()
+	_, _ = fmt.Fprintf(h, "%q %q %q %d", p.Distribution, p.Hash, p.HashTag, p.RefugeDatabase)
+	return strconv.FormatUint(h.Sum64(), 16)
+}

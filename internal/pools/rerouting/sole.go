@@ -1,0 +1,284 @@
+package rerouting
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"ringmain/internal/admin"
+	"ringmain/internal/backend"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/topology"
+	proxyservers "ringmain/proxy/servers"
+	"ringmain/router"
+)
+
+// Sole reroutes a pool that no other proxy uses. It executes the decisions of the topology.Controller of a pool. It implements
+// topology.World.
+type Sole struct {
+	host       Pool
+	log        *slog.Logger
+	options    []*backend.Options
+	controller *topology.Controller
+	scope      router.Scope
+	first      int // index of the pool's first server
+	pool       string
+	refuge     int      // the number of the refuge database
+	isFirst    bool     // the pool did not reroute before the reload that made this rerouter
+	nodes      []string // names of the servers
+	addresses  []string // addresses of the servers
+	control    Control
+	ctx        context.Context // the context of the method Run
+	wake       chan struct{}
+	served     chan struct{}          // closed when the first view is in use
+	ended      atomic.Pointer[string] // the reason why rerouting has ended; nil if it has not
+}
+
+// Handover is what a reload tells the rerouter that it starts. It is empty when the process starts.
+type Handover struct {
+	Previous *topology.Final // the last state of the pool's earlier rerouter, or nil
+	Forced   bool            // see topology.Settings.Forced
+}
+
+// NewSole prepares the rerouter of a pool. The rerouter does nothing until its method Run is called.
+func NewSole(s Settings, from Handover) *Sole {
+	name, pool, previous := s.Name, s.Pool.Config(), from.Previous
+	scope, _ := s.Snapshot.ScopeOf(name)
+	r := &Sole{host: s.Pool, log: s.Log, options: s.Options, pool: name, refuge: pool.RefugeDatabase, isFirst: previous != nil && !previous.HasRerouted(), scope: scope, first: int(s.Snapshot.AllPlaces(scope).First), control: Control{Loop: s.Loop},
+		wake: make(chan struct{}, 1), served: make(chan struct{})}
+	set := topology.Settings{
+		Pool: name, Refuge: pool.RefugeDatabase, Flush: pool.OnNodeReturn == "flush", MaxOut: func(n int) int { return n * pool.Health.MaxDownPercent / 100 },
+		Placement: PlacementOf(pool), Previous: previous, Interval: time.Duration(pool.Health.Interval), Log: s.Log, StatusChanged: r.statusChanged,
+		Ended: func(reason string) { r.ended.Store(&reason) }, Forced: from.Forced,
+		Ask: func(address string) topology.Process {
+			return s.Pool.Ask(r.ctx, address)
+		},
+		Owner: func([]topology.Listed) (func(key []byte) int, error) { // the list is always the one in s
+			return func(key []byte) int { return int(s.Snapshot.Home(scope, key).Server) - r.first }, nil
+		},
+	}
+	set.Incarnation = strings.TrimPrefix(s.Options[0].ClientName, topology.NamePrefix)
+	for i, n := range pool.Nodes {
+		set.Servers = append(set.Servers, topology.Listed{Name: n.Name, Address: s.Options[i].Address, Weight: n.Weight})
+		opt := s.Options[i]
+		r.addresses = append(r.addresses, opt.Address)
+		r.nodes = append(r.nodes, n.Name)
+		opt.Changed = func() {
+			r.controller.ProcessChanged(i)
+			r.WakeUp()
+		}
+	}
+	r.controller = topology.New(set, r)
+	return r
+}
+
+// InUse implements Rerouter.
+func (r *Sole) InUse() <-chan struct{} { return r.served }
+
+// IsServed reports whether the first view is in use.
+func (r *Sole) IsServed() bool {
+	select {
+	case <-r.served:
+		return true
+	default:
+		return false
+	}
+}
+
+// Run runs the controller until ctx ends.
+func (r *Sole) Run(ctx context.Context) error {
+	r.ctx = ctx
+	if r.control.Open(ctx, ControlOptions(r.options[:len(r.addresses)])) {
+		r.controller.Run()
+		r.control.Close()
+	}
+	return nil
+}
+
+// If the controller is waiting in the method World.Wait, WakeUp ends this wait.
+func (r *Sole) WakeUp() {
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
+
+// HealthChanged tells the controller why a server is down. If the server is up, down is "". If the
+// controller is waiting for a reply from a server that is down, SetDown ends this wait, so that the
+// controller can react.
+func (r *Sole) HealthChanged(ctx context.Context, server int, down string) {
+	r.control.OnServer(ctx, server, func(s *backend.Server) { s.SetDown(down) })
+	r.controller.HealthChanged(server, down)
+	r.WakeUp()
+}
+
+// Reached implements Rerouter. It makes the controller's connection lead to the new process, too.
+func (r *Sole) Reached(ctx context.Context, server int, address, runID string) {
+	r.control.OnServer(ctx, server, func(s *backend.Server) { s.ProcessChanged(address, runID, false) })
+}
+
+// statusChanged publishes the state of a server.
+func (r *Sole) statusChanged(server int, s topology.Status) {
+	r.host.SetStatus(server, s)
+}
+
+// View implements Rerouter.
+func (r *Sole) View() *admin.View { return nil }
+
+// Differs implements Rerouter.
+func (r *Sole) Differs() string { return "" }
+
+// Slot implements Rerouter.
+func (r *Sole) Slot(node string) int { return slices.Index(r.nodes, node) }
+
+// ChangeList implements Rerouter.
+func (r *Sole) ChangeList(context.Context, topology.ListChange) error {
+	return admin.Refused("pool %q: topology.store is local, so the list of servers is pools.%s.nodes in the configuration: change it there, then run ringmain reload", r.pool, r.pool)
+}
+
+// Trouble implements Rerouter.
+func (r *Sole) Trouble() string { return EndedBecause(r.ended.Load()) }
+
+// EndedBecause says why rerouting has ended, and what to do. It returns "" if reason is nil.
+func EndedBecause(reason *string) string {
+	if reason == nil {
+		return ""
+	}
+	return "rerouting has ended: " + *reason + "; correct this, then restart Ringmain"
+}
+
+// Drain implements Rerouter.
+func (r *Sole) Drain(ctx context.Context, server int) error {
+	return r.nameNode(server, r.controller.Drain(ctx, server, r.WakeUp))
+}
+
+// Undrain implements Rerouter.
+func (r *Sole) Undrain(ctx context.Context, server int) error {
+	return r.nameNode(server, r.controller.Undrain(ctx, server, r.WakeUp))
+}
+
+// Adopt implements Rerouter.
+func (r *Sole) Adopt(ctx context.Context, empty bool) error {
+	err := r.controller.Adopt(ctx, empty, r.WakeUp)
+	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
+		return admin.Refused("pool %q: %s", r.pool, refusal.Reason)
+	}
+	return r.explainWithdrawal(err)
+}
+
+// explainWithdrawal turns topology.ErrWithdrawn into a refusal. Other errors stay as they are.
+func (r *Sole) explainWithdrawal(err error) error {
+	if errors.Is(err, topology.ErrWithdrawn) {
+		return admin.Refused("pool %q: %v", r.pool, err)
+	}
+	return err
+}
+
+// nameNode adds the names of the node and the pool to a Refusal of the controller.
+func (r *Sole) nameNode(server int, err error) error {
+	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
+		return admin.Refused("node %q of pool %q %s", r.nodes[server], r.pool, refusal.Reason)
+	}
+	return r.explainWithdrawal(err)
+}
+
+// Now implements topology.World.
+func (r *Sole) Now() time.Time { return time.Now() }
+
+// Wait implements topology.World.
+func (r *Sole) Wait(until time.Time) bool {
+	timer := time.NewTimer(time.Until(until))
+	defer timer.Stop()
+	select {
+	case <-r.wake:
+	case <-timer.C:
+	case <-r.ctx.Done():
+	}
+	return r.ctx.Err() == nil
+}
+
+// Call implements topology.World.
+func (r *Sole) Call(server, database int, args ...string) ([]byte, error) {
+	return r.control.Call(r.ctx, server, database, args...)
+}
+
+// TakeOut implements topology.World.
+func (r *Sole) TakeOut(server int, reason string) {
+	r.host.OnLoops(r.ctx, func(s *proxyservers.Set) { s.TakeOut(r.first+server, reason) })
+}
+
+// Hold implements topology.World.
+func (r *Sole) Hold(server int, prepared router.View, vacated []topology.Vacated) {
+	var places []router.Place
+	for _, l := range vacated {
+		places = append(places, router.Place{Server: int32(r.first + l.Server), Database: prepared.Refuge, Rerouted: l.Refuge})
+	}
+	r.host.Await(r.ctx, func(s *proxyservers.Set, settled func()) { s.Hold(r.scope, r.first+server, prepared, places, settled) })
+}
+
+// Serve implements topology.World. If ctx has ended, Serve does nothing: TakeOut and Hold have possibly returned
+// before all event loops stopped using the old places.
+func (r *Sole) Serve(next router.View, uses []topology.Use) {
+	if r.ctx.Err() != nil {
+		return
+	}
+	servers := make([]proxyservers.Use, len(uses))
+	for i, u := range uses {
+		servers[i] = proxyservers.Use{Down: u.Down, RunID: u.RunID, Address: r.addresses[i]}
+	}
+	r.host.OnLoops(r.ctx, func(s *proxyservers.Set) { s.Serve(r.scope, next, r.first, servers) })
+	if !r.IsServed() {
+		close(r.served)
+	}
+}
+
+// TakeMissed implements topology.World.
+func (r *Sole) TakeMissed(server int) topology.Missed {
+	return TakeMissed(r.ctx, r.host, r.first+server)
+}
+
+// ForgetMissed implements topology.World.
+func (r *Sole) ForgetMissed(server int) {
+	r.host.OnLoops(r.ctx, func(s *proxyservers.Set) { s.ForgetMissed(r.first + server) })
+}
+
+// TakeMissed takes what all event loops have recorded for the server with this number.
+func TakeMissed(ctx context.Context, loops Loops, server int) topology.Missed {
+	parts := make(chan proxyservers.Missed, loops.Count())
+	loops.OnLoops(ctx, func(s *proxyservers.Set) { parts <- s.TakeMissed(server) })
+	whole := topology.Missed{Incomplete: len(parts) < loops.Count()} // if ctx has ended, some loops take their keys later
+	for range len(parts) {
+		p := <-parts
+		whole.Keys = append(whole.Keys, p.Keys...)
+		whole.Incomplete, whole.Flushed = whole.Incomplete || p.Incomplete, whole.Flushed || p.Flushed
+		whole.Undeclared = whole.Undeclared || p.Undeclared
+	}
+	return whole
+}
+
+// leaveTimeout limits how long a reload waits until the servers that leave a pool have deleted their markers.
+const leaveTimeout = 3 * time.Second
+
+// Leave deletes the markers on all servers that are not in the next version of the pool. If this version does not use the same
+// refuges, Leave deletes all markers. If the pool is removed, next is nil. Servers that only move keep their markers.
+func (r *Sole) Leave(ctx context.Context, next *config.Pool, moved func(node string) bool) {
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	err := r.controller.Leave(ctx, func(s topology.Listed) bool {
+		return next == nil || !next.Reroutes() || next.RefugeDatabase != r.refuge ||
+			!next.HasServer(config.Node{Name: s.Name, Address: s.Address}) && !moved(s.Name)
+	}, r.WakeUp)
+	if err != nil {
+		r.log.Warn("a server that leaves the pool may still have a marker: empty it before it joins again", "pool", r.pool, "cause", err)
+	}
+}
+
+// Controller returns the controller of the pool. After a request to it, call WakeUp.
+func (r *Sole) Controller() *topology.Controller { return r.controller }
+
+// IsFirst reports whether the pool did not reroute before the reload that made r.
+func (r *Sole) IsFirst() bool { return r.isFirst }
