@@ -6,6 +6,9 @@ import "slices"
 // Snapshot.Servers. The servers of an added pool get new numbers, or those of pools that were replaced or removed
 // earlier. The Scope of a pool stays the same when the pool is replaced.
 
+// Empty returns a snapshot without pools, to which WithPool can add some. It must not be used for look-ups.
+func Empty() *Snapshot { return &Snapshot{defaultPool: -1} }
+
 // Addition is a pool that is prepared for look-ups, and will be added to a snapshot. It is immutable, and several
 // snapshots can share it.
 type Addition struct {
@@ -28,6 +31,8 @@ func (s *Snapshot) Prepare(p Pool, first int) (*Addition, error) {
 	a := &Addition{scope: Scope(len(s.pools)), pool: alone.pools[0], servers: alone.Servers}
 	if scope, known := s.ScopeOf(p.Name); known {
 		a.scope = scope
+	} else if i := slices.IndexFunc(s.pools, func(p pool) bool { return p.count == 0 }); i >= 0 { // see WithPool
+		a.scope = Scope(i)
 	}
 	a.pool.first = int32(first)
 	a.pool.homes = slices.Clone(a.pool.homes)
@@ -39,7 +44,8 @@ func (s *Snapshot) Prepare(p Pool, first int) (*Addition, error) {
 
 // WithPool returns a copy of the snapshot that also has the prepared pool. If the pool is new, no route leads to it
 // yet. If there are unused numbers between the snapshot's last server and the pool's first server, they are treated
-// like empty server slots. If the pool gets numbers of a removed pool, the scope of that pool must no longer be used.
+// like empty server slots. If the pool gets numbers of a removed pool, the scope of that pool must no longer be used,
+// and a later pool can get it.
 func (s *Snapshot) WithPool(a *Addition) *Snapshot {
 	next := s.next()
 	next.Servers = make([]Server, max(len(s.Servers), int(a.pool.first)+len(a.servers)))
