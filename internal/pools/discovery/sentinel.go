@@ -21,7 +21,8 @@ type sentinel struct {
 	login   *login
 	soon    chan struct{}
 	// logged is the kind of the problem that Ringmain has logged last, or "" if the sentinel works.
-	logged string
+	logged          string
+	refusesReplicas bool // Ringmain has logged this
 }
 
 // newSentinel returns a sentinel. It does not connect yet.

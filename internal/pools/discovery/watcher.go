@@ -3,6 +3,7 @@ package discovery
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,6 +24,8 @@ type Settings struct {
 	ClientName   string
 	// Masters are the names of the primaries in the configuration of the sentinels.
 	Masters []string
+	// Replicas is set if the Watcher also asks for the replicas of each primary.
+	Replicas bool
 	// Timeout is the maximum time to connect to a sentinel. It is also the maximum time to wait for a
 	// reply.
 	Timeout time.Duration
@@ -42,6 +45,8 @@ type Watcher struct {
 	// Moved is called when the address of a primary has changed. master is the index of the primary in
 	// Settings.Masters. The goroutine of Run calls Moved.
 	Moved func(ctx context.Context, master int, to Answer)
+	// ReplicasChanged is called in the same way if only the result of Replicas has changed. It is only needed with Settings.Replicas.
+	ReplicasChanged func(ctx context.Context)
 
 	settings  Settings
 	sentinels []*sentinel
@@ -50,6 +55,9 @@ type Watcher struct {
 	mu     sync.Mutex
 	known  []Answer   // current address of each primary, in the order of Settings.Masters
 	latest [][]Answer // latest[i][k] is the latest answer of sentinel k about primary i
+	// replicas has the current replicas of each primary, and listed[k] those in the latest round of sentinel k.
+	replicas [][]string
+	listed   [][][]string
 	// responding says for each sentinel whether it responds.
 	responding []bool
 }
@@ -59,6 +67,7 @@ type Watcher struct {
 type round struct {
 	sentinel int
 	answers  []Answer
+	replicas [][]string // by primary, like answers
 	err      error
 }
 
@@ -68,6 +77,7 @@ func New(s Settings) *Watcher {
 	w := &Watcher{
 		settings: s, news: make(chan round), known: make([]Answer, len(s.Masters)),
 		latest: make([][]Answer, len(s.Masters)), responding: make([]bool, len(s.Sentinels)),
+		replicas: make([][]string, len(s.Masters)), listed: make([][][]string, len(s.Sentinels)),
 	}
 	for i := range w.latest {
 		w.latest[i] = make([]Answer, len(s.Sentinels))
@@ -151,8 +161,11 @@ func (w *Watcher) Run(ctx context.Context) error {
 		case r := <-w.news:
 			w.note(r)
 			for master := range w.settings.Masters {
+				before := w.Replicas(master)
 				if to, moved := w.decide(master); moved {
 					w.Moved(ctx, master, to)
+				} else if !slices.Equal(before, w.Replicas(master)) {
+					w.ReplicasChanged(ctx)
 				}
 			}
 		}
@@ -179,7 +192,7 @@ func (w *Watcher) keepAsking(ctx context.Context, i int, s *sentinel) {
 
 // ask asks one sentinel for all primaries.
 func (w *Watcher) ask(ctx context.Context, i int, s *sentinel) round {
-	r := round{sentinel: i, answers: make([]Answer, len(w.settings.Masters))}
+	r := round{sentinel: i, answers: make([]Answer, len(w.settings.Masters)), replicas: make([][]string, len(w.settings.Masters))}
 	for master, name := range w.settings.Masters {
 		r.answers[master], r.err = s.ask(ctx, name)
 		for rejected := []string(nil); isRejection(r.err) && s.login.next(&rejected); {
@@ -188,6 +201,9 @@ func (w *Watcher) ask(ctx context.Context, i int, s *sentinel) round {
 		if r.err != nil {
 			clear(r.answers)
 			break
+		}
+		if primary := r.answers[master].Address; w.settings.Replicas && primary != "" {
+			r.replicas[master] = s.askReplicas(ctx, w.settings.Log, name, primary)
 		}
 	}
 	if ctx.Err() == nil {
@@ -200,7 +216,7 @@ func (w *Watcher) ask(ctx context.Context, i int, s *sentinel) round {
 func (w *Watcher) note(r round) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.responding[r.sentinel] = r.err == nil
+	w.responding[r.sentinel], w.listed[r.sentinel] = r.err == nil, r.replicas
 	for master, a := range r.answers {
 		w.latest[master][r.sentinel] = a
 	}
@@ -213,6 +229,15 @@ func (w *Watcher) decide(master int) (to Answer, moved bool) {
 	defer w.mu.Unlock()
 	was := w.known[master]
 	w.known[master] = next(was, w.latest[master])
+	if w.known[master].Address != was.Address {
+		w.replicas[master] = nil
+	}
+	for k, a := range w.latest[master] { // if no sentinel can tell, the replicas stay
+		if a.Address != "" && a == w.known[master] && w.listed[k][master] != nil {
+			w.replicas[master] = w.listed[k][master]
+			break
+		}
+	}
 	return w.known[master], w.known[master].Address != was.Address
 }
 

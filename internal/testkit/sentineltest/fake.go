@@ -20,6 +20,7 @@ type Fake struct {
 	mu       sync.Mutex
 	password string
 	masters  map[string]state
+	replicas map[string][][]string // by primary: the fields of each replica
 	asked    int
 }
 
@@ -35,7 +36,7 @@ func NewFake(t testing.TB) *Fake {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &Fake{Address: listener.Addr().String(), masters: map[string]state{}}
+	f := &Fake{Address: listener.Addr().String(), masters: map[string]state{}, replicas: map[string][][]string{}}
 	var ended sync.WaitGroup
 	ended.Go(func() { _ = redcon.Serve(listener, f.serve, nil, nil) })
 	t.Cleanup(func() {
@@ -55,6 +56,15 @@ func (f *Fake) SetPrimary(master, address string, epoch int, announced bool) {
 	if announced {
 		f.pubsub.Publish("+switch-master", master+" 127.0.0.1 1 "+host+" "+port)
 	}
+}
+
+// AddReplica lists a replica for the primary with the name master. follows is the address from which the replica gets its data.
+func (f *Fake) AddReplica(master, address, follows, flags string) {
+	host, port, _ := net.SplitHostPort(address)
+	primaryHost, primaryPort, _ := net.SplitHostPort(follows)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.replicas[master] = append(f.replicas[master], []string{"ip", host, "port", port, "flags", flags, "master-host", primaryHost, "master-port", primaryPort})
 }
 
 // Forget removes a primary.
@@ -123,6 +133,8 @@ func (f *Fake) answer(conn redcon.Conn, question, name string) {
 		for _, text := range []string{"name", name, "config-epoch", strconv.Itoa(s.epoch)} {
 			conn.WriteBulkString(text)
 		}
+	case question == "replicas":
+		conn.WriteAny(f.replicas[name])
 	case !known:
 		conn.WriteNull()
 	default:
