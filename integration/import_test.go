@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools"
+	"ringmain/internal/pools/layout"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 	"ringmain/router"
@@ -224,7 +224,7 @@ func TestAnImportedConfigurationPlacesKeysAsTheRunningTwemproxyDoes(t *testing.T
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		pools, routes := pools.Placement(imported.Config)
+		pools, routes := layout.Placement(imported.Config)
 		snapshot, err := router.New(1, pools, routes)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)

@@ -90,7 +90,7 @@ func TestReadsContinueOnThePrimaryWhenTheirReplicaIsLost(t *testing.T) {
 		"its connection is lost": func(f *poolScene) { f.loop.dialled[2].Closed(errors.New("reset")) },
 		"it is down":             func(f *poolScene) { f.core.Servers.SetDown(2, "is down"); f.loop.dialled[2].Closed(nil) },
 		"it leaves": func(f *poolScene) {
-			f.core.Servers.UseReplicas(0, [][]int32{nil, nil}, nil, []int{2}, "has left")
+			apply(f.core, servers.Change{Lists: []*servers.List{{Readers: [][]int32{nil, nil}, FormerReplicas: []int{2}}}})
 			f.loop.dialled[2].Closed(nil)
 		},
 	} {
@@ -133,7 +133,7 @@ func TestReadFromALostReplicaDoesNotOvertakeARedirectedWrite(t *testing.T) {
 
 func TestReplicaThatJoinsAClusterAnswersReadsOnceItIsUp(t *testing.T) {
 	f := newClusterReadScene(t)
-	f.core.Servers.UseReplicas(0, [][]int32{nil, {2}}, []servers.Replica{{Number: 2, Name: "h:2/h:4", Address: "h:4"}}, []int{2}, "has left")
+	apply(f.core, servers.Change{Lists: []*servers.List{{Readers: [][]int32{nil, {2}}, NewReplicas: []servers.Member{{Number: 2, Name: "h:2/h:4", Address: "h:4"}}, FormerReplicas: []int{2}}}})
 	f.loop.dialled[2].Closed(nil)
 	f.loop.runTimers()
 	if last := f.loop.dialledTo[len(f.loop.dialledTo)-1]; last != "h:4" {

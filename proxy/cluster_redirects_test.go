@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/note"
 	"ringmain/proxy/redirect"
+	"ringmain/proxy/servers"
 	"ringmain/proxy/tracking"
 	"ringmain/proxy/users"
 	"ringmain/resp"
@@ -38,7 +39,7 @@ func useNodes(t testing.TB, core *Core, owner int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	core.Servers.UseNodes(0, list, nil, "")
+	apply(core, servers.Change{Lists: []*servers.List{{Listing: list}}})
 }
 
 // moved is the redirect of a key to the second node.

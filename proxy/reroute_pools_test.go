@@ -20,12 +20,10 @@ func newRoutedScene(t *testing.T) (f *poolScene, routes []router.Route) {
 		}
 		opt := *core.Backends[0]
 		opt.Pool, opt.Name, opt.Address, opt.Facts, opt.Fence = name, name, name, &backend.Facts{}, &backend.Fence{}
-		core.AddPool(&servers.Addition{Pool: pool, First: 1 + i, Backends: []*backend.Options{&opt}, Primaries: 1, Preconnect: []router.Place{{Server: int32(1 + i)}}})
+		apply(core, servers.Change{Added: []*servers.Addition{{Pool: pool, First: 1 + i, Backends: []*backend.Options{&opt}, Primaries: 1, Preconnect: []router.Place{{Server: int32(1 + i)}}}}})
 	}
 	routes = []router.Route{{Pool: "main"}, {Prefix: "p", Pool: "p"}}
-	if err := core.Servers.Reroute(routes, nil); err != nil {
-		t.Fatal(err)
-	}
+	apply(core, servers.Change{Reroutes: true, Routes: routes})
 	for _, server := range loop.dialled {
 		server.Opened(&fakeConn{}, nil)
 		server.Data([]byte(handshakeReplies))
@@ -39,10 +37,13 @@ func TestPoolWhoseKeysStayWorksWhileRoutesChange(t *testing.T) {
 	f, before := newRoutedScene(t)
 	f.sends("GET p1\r\n") // the server is slow to reply
 	routes := append(before, router.Route{Prefix: "q", Pool: "q"})
-	changed := f.core.Servers.Snapshot().ChangedPools(routes)
+	var numbers []int32 // each pool has one server
+	for _, pool := range f.core.Servers.Snapshot().ChangedPools(routes) {
+		numbers = append(numbers, int32(pool))
+	}
+	change := &Change{Change: servers.Change{Held: numbers, Drained: numbers, Reroutes: true, Routes: routes, Rerouted: numbers}}
 	drained := false
-	f.core.Servers.HoldPools(changed)
-	f.core.Servers.DrainPools(changed, func() { drained = true })
+	f.core.Prepare(change, func() { drained = true })
 	if !drained {
 		t.Error("the change waits for a pool whose keys stay")
 	}
@@ -54,10 +55,7 @@ func TestPoolWhoseKeysStayWorksWhileRoutesChange(t *testing.T) {
 	if held == "" {
 		t.Error("a command on a key that moves does not wait")
 	}
-	if err := f.core.Servers.Reroute(routes, changed); err != nil {
-		t.Fatal(err)
-	}
-	f.core.Servers.ReleaseAll()
+	f.core.Commit(change)
 	f.answers(1, "$1\r\n1\r\n$1\r\n2\r\n")
 	f.gets("$1\r\n1\r\n$1\r\n2\r\n")
 	if left := other.sends(held); left != "" {
@@ -69,12 +67,7 @@ func TestPoolWhoseKeysStayWorksWhileRoutesChange(t *testing.T) {
 
 func TestQueuedPublishUsesTheNewDefaultPool(t *testing.T) {
 	f, before := newRoutedScene(t)
-	reroute := func(routes []router.Route) {
-		t.Helper()
-		if err := f.core.Servers.Reroute(routes, nil); err != nil {
-			t.Fatal(err)
-		}
-	}
+	reroute := func(routes []router.Route) { apply(f.core, servers.Change{Reroutes: true, Routes: routes}) }
 	reroute([]router.Route{{Pool: "q"}})
 	subscriber := f.newClient(2)
 	subscriber.sends("SUBSCRIBE c\r\n")
@@ -92,9 +85,9 @@ func TestReadsOnReplicasWaitWhileRoutesChange(t *testing.T) {
 	get := "GET " + f.keyOf(0, "k") + "\r\n"
 	f.sends(strings.Repeat(get, 3))
 	f.expectsInFlight("reads before the change", 1, 0, 1, 1)
-	changed, drained := []router.Scope{0}, false
-	f.core.Servers.HoldPools(changed)
-	f.core.Servers.DrainPools(changed, func() { drained = true })
+	numbers, drained := []int32{0, 1, 2, 3}, false
+	change := &Change{Change: servers.Change{Held: numbers, Drained: numbers}}
+	f.core.Prepare(change, func() { drained = true })
 	f.answers(0, "$1\r\n1\r\n+PONG\r\n")
 	f.answers(2, "$1\r\n1\r\n+PONG\r\n")
 	if drained {
@@ -111,7 +104,7 @@ func TestReadsOnReplicasWaitWhileRoutesChange(t *testing.T) {
 		}
 	}
 	f.expectsInFlight("reads during the change", 0, 0, 0, 0)
-	f.core.Servers.ReleaseAll()
+	f.core.Commit(change)
 	for _, c := range clients {
 		if left := c.sends(get); left != "" {
 			t.Errorf("%q still waits", left)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ringmain/proxy/multi"
+	"ringmain/proxy/servers"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
@@ -23,6 +24,7 @@ const testSlots = 4
 type serverListScene struct {
 	*rerouteScene
 	slots [testSlots]byte // the letter in each slot; 0 if it is empty
+	held  []int32         // see holds
 }
 
 // newServerListScene begins with the servers a and b.
@@ -37,7 +39,14 @@ func newServerListScene(t *testing.T) *serverListScene {
 
 // holds makes the core hold back commands for the pool. This is the first step of a change of its
 // servers.
-func (r *serverListScene) holds() { r.core.Servers.HoldPool(0) }
+func (r *serverListScene) holds() {
+	for slot, letter := range r.slots {
+		if letter != 0 {
+			r.held = append(r.held, int32(slot))
+		}
+	}
+	r.core.Prepare(&Change{Change: servers.Change{Held: r.held}}, func() {})
+}
 
 // setsServers is the second step: the pool gets a new list of servers. letters has the server of
 // each slot, or - if the slot is empty.
@@ -61,7 +70,8 @@ func (r *serverListScene) setsServers(letters string) {
 	if err != nil {
 		r.Fatal(err)
 	}
-	r.core.Servers.Relist(0, l, joined, "is gone")
+	r.core.Commit(&Change{Change: servers.Change{Held: r.held, Lists: []*servers.List{{Listing: l, Joined: joined, Left: "is gone"}}}})
+	r.held = nil
 	r.settle()
 }
 

@@ -43,9 +43,7 @@ func (a *App) startTasks() {
 	a.background(a.awaitReloads)
 	a.background(a.freeMemoryWhenQuiet(a.proxy.Peers))
 	a.runExporter(a.tracer.exporter)
-	for _, work := range a.pools.Start(a.poolLoops()) {
-		a.background(work)
-	}
+	a.pools.Start(ctx, a.poolLoops())
 	a.background(a.quorums.SearchPools)
 }
 

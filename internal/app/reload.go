@@ -129,7 +129,7 @@ func (a *App) checkCopies() (badge string, err error) {
 	if err != nil {
 		return "", err
 	}
-	return a.pools.BadgeAfter(change), nil
+	return change.Badge(), nil
 }
 
 // startReloading allows reloads from now on.

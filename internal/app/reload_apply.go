@@ -73,12 +73,12 @@ func (a *App) apply(next *config.Config, force bool) ([]config.Change, error) {
 	// From here on, nothing can fail.
 	a.useSettings(next)
 	p.quorums.Use()
-	a.pools.Use(a.taskCtx, p.pools)
+	a.pools.Use(p.pools)
 	a.users = a.useAccounts(next)
 	p.listeners.announce(a, next)
 	a.reconfigureLoops(next, p.exporter.Queue())
 	p.quorums.Finish()
-	a.pools.RemoveUnused(a.taskCtx)
+	a.pools.RemoveUnused()
 	a.admission.limit.Store(int64(a.clientLimit(next))) // the limit also depends on the number of servers
 	if p.exporter != a.tracer.exporter {
 		a.runExporter(p.exporter)
@@ -121,7 +121,7 @@ func (a *App) reconfigureLoops(next *config.Config, queue *traces.Queue) {
 	cfg, answers := *a.proxy, *a.proxy.Local // copies, because the event loops still use the originals
 	answers.Parameters = a.parameters(next)
 	cfg.Limits, cfg.Local, cfg.Traces = clientLimits(next), &answers, queue
-	a.pools.Reconfigure(&cfg)
+	a.pools.Configure(&cfg)
 	cfg.QuorumKeys, cfg.QuorumKeysEpoch, cfg.Locks = a.quorums.QuorumKeys(), a.quorums.Epoch(), a.quorums.Locks()
 	a.proxy = &cfg
 	a.onAllLoops(func(w *worker) { w.core.Reconfigure(&cfg) })

@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools"
 	"ringmain/internal/pools/follow"
+	"ringmain/internal/pools/layout"
 )
 
 // mustBeAlone reports whether only one process with this configuration can serve at a time. This is the case if the
@@ -52,7 +52,7 @@ func (o *offer) allows(cfg *config.Config) error {
 // same hash for the same settings. Otherwise, an upgrade takes longer, or offer.allows refuses it.
 func sharedSettings(cfg *config.Config) string {
 	h := sha256.New()
-	list, routes := pools.Placement(cfg)
+	list, routes := layout.Placement(cfg)
 	text, _ := json.Marshal(list) // cannot fail, because the list has only texts and numbers
 	fmt.Fprintf(h, "%s\nroutes %q\n", text, routes)
 	for _, name := range slices.Sorted(maps.Keys(cfg.Pools)) {

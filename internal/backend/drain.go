@@ -10,21 +10,20 @@ import (
 // Hold makes the method Admits refuse every request until Release is called.
 func (s *Server) Hold() { s.held, s.queuedBound = true, s.opt.Queue+1 }
 
-// Pause does the same as Hold, but its effect ends when Resume is called. Reloads call Pause, and rerouting calls Hold.
+// Pause does the same as Hold, but each call needs a call of Resume. Changes of the servers call Pause, and rerouting calls Hold.
 // If both happen at the same time, requests have to wait until Resume and Release were both called.
-func (s *Server) Pause() { s.paused, s.queuedBound = true, s.opt.Queue+1 }
+func (s *Server) Pause() { s.pauses, s.queuedBound = s.pauses+1, s.opt.Queue+1 }
 
-// Resume ends the effect of Pause.
+// Resume ends the effect of one call of Pause.
 func (s *Server) Resume() {
-	if s.paused {
-		s.paused = false
+	if s.pauses--; s.pauses == 0 {
 		s.wake()
 	}
 }
 
 // Held reports whether requests must wait because of Hold, Pause or Rename. Before each request, a sender must call Admits
 // or Held.
-func (s *Server) Held() bool { return s.held || s.paused || s.renaming > 0 }
+func (s *Server) Held() bool { return s.held || s.pauses > 0 || s.renaming > 0 }
 
 // Release ends the effect of Hold.
 func (s *Server) Release() {

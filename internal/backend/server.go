@@ -181,7 +181,7 @@ type Server struct {
 	// Options.Address was "", it is also set until Move is called.
 	markedDown *Failure
 	held       bool // see Hold
-	paused     bool // see Pause
+	pauses     int8 // see Pause
 	// If clientName is not "", it replaces Options.ClientName. renaming counts the calls of Rename that still wait for
 	// pending requests.
 	clientName string

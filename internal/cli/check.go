@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools"
+	"ringmain/internal/pools/layout"
 	"ringmain/router"
 )
 
@@ -161,7 +161,7 @@ func load(file string) (*config.Config, *router.Snapshot, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	pools, routes := pools.Placement(cfg)
+	pools, routes := layout.Placement(cfg)
 	snapshot, err := router.New(1, pools, routes)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", file, err)

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools"
+	"ringmain/internal/pools/copies"
 	"ringmain/internal/quorums"
 )
 
@@ -15,9 +15,9 @@ import (
 func checkLeftovers(ctx context.Context, cfg *config.Config) (warnings []string) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	found := pools.SampleLeftovers(ctx, cfg, quorums.KeysIn(cfg))
+	found := copies.SampleLeftovers(ctx, cfg, quorums.KeysIn(cfg))
 	for _, pool := range slices.Sorted(maps.Keys(found)) {
-		warnings = append(warnings, fmt.Sprintf("pools.%s: with this file, %s are leftovers. %s", pool, found[pool], pools.LeftoversAdvice(pool)))
+		warnings = append(warnings, fmt.Sprintf("pools.%s: with this file, %s are leftovers. %s", pool, found[pool], copies.LeftoversAdvice(pool)))
 	}
 	return warnings
 }

@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools"
+	"ringmain/internal/pools/direct"
 )
 
 // maxConcurrentChecks is the maximum number of servers that are checked at the same time.
@@ -61,9 +62,9 @@ func poolServers(cfg *config.Config) (servers []poolServer) {
 // check connects to the server. If Ringmain cannot use the server, or the server refuses writes although it should accept
 // them, check returns a warning. Otherwise, it returns "".
 func (s *poolServer) check(ctx context.Context, cfg *config.Config) string {
-	problem, isReplica, err := pools.CheckServer(ctx, cfg, s.pool, s.address, s.replica)
+	problem, isReplica, err := direct.CheckServer(ctx, cfg, s.pool, s.address, s.replica)
 	if err == nil && problem == "" && !s.replica && cfg.Pools[s.pool].Reroutes() {
-		problem, err = pools.CheckRefuge(ctx, cfg, s.pool, s.address)
+		problem, err = direct.CheckRefuge(ctx, cfg, s.pool, s.address)
 	}
 	switch {
 	case err != nil:

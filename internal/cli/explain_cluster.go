@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools"
+	"ringmain/internal/pools/direct"
 )
 
 // A Redis Cluster has a map that says which node has which hash slot. clusterMaps has a function for each Redis Cluster
@@ -19,7 +19,7 @@ func (c clusterMaps) find(ctx context.Context, cfg *config.Config, e *explanatio
 	if c[e.Pool] == nil {
 		ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 		defer cancel()
-		m, err := pools.AskCluster(ctx, cfg, e.Pool)
+		m, err := direct.AskCluster(ctx, cfg, e.Pool)
 		if err != nil {
 			return err
 		}

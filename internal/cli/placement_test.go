@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools"
+	"ringmain/internal/pools/layout"
 	"ringmain/router"
 )
 
@@ -43,7 +43,7 @@ func TestConfigurationAndRouterAcceptTheSameWeights(t *testing.T) {
 			pool.Nodes = append(pool.Nodes, config.Node{Name: fmt.Sprint(i), Address: fmt.Sprintf("h%d:1", i), Weight: w})
 		}
 		cfg.Pools = map[string]*config.Pool{"main": pool}
-		pools, _ := pools.Placement(cfg)
+		pools, _ := layout.Placement(cfg)
 		err := router.Check(pools[0])
 		if invalid := cfg.Validate(); (invalid == nil) != test.valid || (err == nil) != test.valid {
 			t.Errorf("%s, %d weights, %d and more: the configuration says %v, the router %v",
@@ -91,7 +91,7 @@ func TestRouterAcceptsEveryValidConfiguration(t *testing.T) {
 			continue
 		}
 		accepted++
-		pools, routes := pools.Placement(cfg)
+		pools, routes := layout.Placement(cfg)
 		var err error
 		for _, p := range pools {
 			err = errors.Join(err, router.Check(p))

@@ -48,6 +48,27 @@ func (p *Passwords) Of(path string, s config.Secret) *Login {
 	return l
 }
 
+// Draft returns a login with the password s for a section of a new configuration. It also knows the earlier passwords of this
+// section, because servers may not have the new one yet. Nothing else changes until Use is called.
+func (p *Passwords) Draft(path string, s config.Secret) *Login {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l := &Login{all: p, watchedSecret: watchedSecret{place: path, secret: s}}
+	l.known.Store(&[]string{s.Reveal()})
+	if former := p.logins[path]; former != nil {
+		l.known.Store(former.known.Load())
+		l.usePassword()
+	}
+	return l
+}
+
+// Use makes a draft the login of its section.
+func (l *Login) Use() {
+	l.all.mu.Lock()
+	defer l.all.mu.Unlock()
+	l.all.logins[l.place] = l
+}
+
 // Change replaces the password of the login for a section of the configuration. If there is no such login, Change does
 // nothing.
 func (p *Passwords) Change(path string, s config.Secret) {
@@ -96,16 +117,6 @@ func (l *Login) OnChange(f func()) {
 	l.all.mu.Lock()
 	defer l.all.mu.Unlock()
 	l.changed = append(l.changed, f)
-}
-
-// ClearOnChange removes all functions that were registered with OnChange for a section of the configuration. The login keeps
-// its passwords. If there is no such login, ClearOnChange does nothing.
-func (p *Passwords) ClearOnChange(path string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if l := p.logins[path]; l != nil {
-		l.changed = nil
-	}
 }
 
 // Forget deletes the login for a section of the configuration, so that its file is not read any more.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"ringmain/health"
-	"ringmain/internal/admin"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/copies"
+	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
@@ -20,59 +20,40 @@ import (
 // itself. So a reload need not search for copies after a change of the list of servers. But some changes are refused, because they
 // would make keys unavailable, or because Ringmain could not recognise old copies.
 
-// checkRerouting returns an error if the change c should not be made in a pool that reroutes. gains reports whether the pool would get
-// keys of other pools.
-func (all *Pools) checkRerouting(ctx context.Context, c *Change, pool string, gains bool) error {
+// checkRerouting returns an error if the change should not be made in a pool that reroutes.
+func (c *Change) checkRerouting(ctx context.Context, pool string) error {
 	switch {
-	case !c.next.Pools[pool].Reroutes():
+	case !c.Next.Pools[pool].Reroutes():
 		return nil
-	case all.cfg().Topology.Shared():
-		if err := all.checkSharedList(c, pool); err != nil {
+	case c.from.Config.Topology.Shared():
+		if err := c.checkSharedList(pool); err != nil {
 			return err
 		}
 	default:
-		if err := all.checkNewServers(ctx, c, pool); err != nil {
+		if err := c.checkNewServers(ctx, pool); err != nil {
 			return err
 		}
-		if err := all.awaitCleaning(ctx, c, pool); err != nil {
+		if err := c.awaitCleaning(ctx, pool); err != nil {
 			return err
 		}
-		if err := all.checkLeavingServers(ctx, c, pool); err != nil {
+		if err := c.checkLeavingServers(ctx, pool); err != nil {
 			return err
 		}
 	}
-	if gains && !c.isNew(all.cfg(), pool) {
-		return all.checkRefuges(ctx, pool)
+	if slices.Contains(c.Gaining, pool) && c.made[pool] == nil {
+		return c.checkRefuges(ctx, pool)
 	}
 	return nil
 }
 
-// prepareForced takes the place of the checks in a forced reload. It refuses nothing, but makes sure that the rerouters delete no data
-// that the checks would have protected. Servers with such data wait for ringmain adopt instead.
-func (all *Pools) prepareForced(ctx context.Context, c *Change) {
-	c.forced = true
-	for pool, next := range c.next.Pools {
-		if !all.beginsToReroute(c.next, pool) {
-			_ = all.awaitCleaning(ctx, c, pool)
-			continue
-		}
-		found, err := all.findCopies(ctx, c, pool, false)
-		for _, n := range next.Nodes {
-			if err != nil || slices.ContainsFunc(found, func(f admin.Copies) bool { return f.Node == n.Name && f.Keys+f.Unsure > 0 }) {
-				c.unsearched[pool] = append(c.unsearched[pool], n.Name)
-			}
-		}
-	}
-}
-
-// awaitCleaning waits until the rerouter of a pool has deleted all leftovers, but at most for cleaningLimit. If the change c moved keys
+// awaitCleaning waits until the rerouter of a pool has deleted all leftovers, but at most for cleaningLimit. If the change moved keys
 // again before that, the servers could have old values of their keys.
-func (all *Pools) awaitCleaning(ctx context.Context, c *Change, pool string) error {
-	before, next := all.cfg().Pools[pool], c.next.Pools[pool]
+func (c *Change) awaitCleaning(ctx context.Context, pool string) error {
+	before, next := c.from.Config.Pools[pool], c.Next.Pools[pool]
 	if before == nil || !before.Reroutes() || !next.Reroutes() || config.SamePlacement(before, next) && config.SameRefuge(before, next) {
 		return nil
 	}
-	alone, ok := all.servers().rerouting[pool].Rerouter.(*rerouting.Sole)
+	alone, ok := c.from.pools[pool].rerouter.(*rerouting.Sole)
 	if !ok {
 		return nil
 	}
@@ -105,13 +86,12 @@ const (
 )
 
 // checkSharedList returns an error if the servers in the file are not those that all proxies of a fleet use.
-func (all *Pools) checkSharedList(c *Change, pool string) error {
-	before, next := all.cfg().Pools[pool], c.next.Pools[pool]
-	r := all.servers().rerouting[pool]
-	if before == nil || r == nil || config.SameNodes(before, next) {
+func (c *Change) checkSharedList(pool string) error {
+	before, next := c.from.Config.Pools[pool], c.Next.Pools[pool]
+	if before == nil || !before.Reroutes() || config.SameNodes(before, next) {
 		return nil
 	}
-	used := r.Rerouter.(*fleet.Fleet).List()
+	used := c.from.pools[pool].rerouter.(*fleet.Fleet).List()
 	if differ := fleet.Differences(rerouting.ListOf(next), used); differ != "" {
 		return fmt.Errorf("pools.%s.nodes: several proxies share this list, and use other servers (%s): first change the list with ringmain servers %s", pool, differ, pool)
 	}
@@ -120,18 +100,20 @@ func (all *Pools) checkSharedList(c *Change, pool string) error {
 
 // checkNewServers returns an error if a server that joins a pool has data, unless it only has a new address. Ringmain does not
 // know whether this data is current, and whether it may delete it.
-func (all *Pools) checkNewServers(ctx context.Context, c *Change, pool string) error {
-	cfg := c.next.Pools[pool]
+func (c *Change) checkNewServers(ctx context.Context, pool string) error {
+	cfg := c.Next.Pools[pool]
 	for _, n := range cfg.Nodes {
-		if before := all.cfg().Pools[pool]; before != nil && before.HasServer(n) || c.moved[poolNode{pool, n.Name}] {
+		if before := c.from.Config.Pools[pool]; before != nil && before.HasServer(n) || c.Moved[copies.Node{Pool: pool, Name: n.Name}] {
 			continue
 		}
-		if all.asker(ctx, pool, cfg, c.certificates[pool])(n.Address).Replica {
+		if c.Access[pool].Process(ctx, n.Address).Replica {
 			return fmt.Errorf("pool %s: node %s at %s is a replica: promote it first, with FAILOVER on its primary", pool, n.Name, n.Address)
 		}
-		client := health.NewClient(all.directTarget(pool, cfg, c.certificates[pool], n.Address))
-		databases, err := databasesOf(ctx, client)
-		_ = client.Close()
+		var databases []int
+		err := c.Access[pool].Do(ctx, n.Address, func(client *redis.Client) (err error) {
+			databases, err = direct.Databases(ctx, client)
+			return err
+		})
 		if err != nil {
 			return fmt.Errorf("pool %s: node %s cannot be used yet: %w. Correct this, or use ringmain reload --force", pool, n.Name, err)
 		}
@@ -143,21 +125,33 @@ func (all *Pools) checkNewServers(ctx context.Context, c *Change, pool string) e
 	return nil
 }
 
-// checkNewRefuges is called for a pool that exists before and after the change c. If it begins to reroute or gets another refuge, the
+// checkNewRefuges calls checkNewRefuge for each pool that the change replaces.
+func (c *Change) checkNewRefuges(ctx context.Context, force bool) error {
+	for _, p := range c.replaced() {
+		if err := c.checkNewRefuge(ctx, p, force); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkNewRefuge is called for a pool that the change replaces. If it begins to reroute or gets another refuge, the
 // result is an error if the refuge has keys of clients or other programs, because Ringmain would delete these keys. If force is not set,
 // the result is also an error if a server refuses reads or writes in the refuge.
-func (all *Pools) checkNewRefuges(ctx context.Context, c *Change, pool string, force bool) error {
-	before, next := all.cfg().Pools[pool], c.next.Pools[pool]
-	if !next.Reroutes() || config.SameRefuge(before, next) || all.cfg().Topology.Shared() {
+func (c *Change) checkNewRefuge(ctx context.Context, p *pool, force bool) error {
+	pool, before, next := p.name, p.Config(), c.Next.Pools[p.name]
+	if !next.Reroutes() || config.SameRefuge(before, next) || c.from.Config.Topology.Shared() {
 		return nil
 	}
 	for _, n := range next.Nodes {
-		if !before.HasServer(n) || all.stateOf(pool, n.Name) != "up" {
+		if !before.HasServer(n) || p.stateOf(n.Name) != "up" {
 			continue
 		}
-		client := health.NewClient(all.directTarget(pool, next, c.certificates[pool], n.Address))
-		foreign, err := tryRefuge(ctx, client, next.RefugeDatabase, pool)
-		_ = client.Close()
+		var foreign int64
+		err := c.Access[pool].Do(ctx, n.Address, func(client *redis.Client) (err error) {
+			foreign, err = direct.TryRefuge(ctx, client, next.RefugeDatabase, pool)
+			return err
+		})
 		if err != nil && !force {
 			return fmt.Errorf("pool %s: node %s cannot be used yet: Ringmain cannot use database %d, the refuge_database: %w. Correct this, or use ringmain reload --force. The server then stays out of use", pool, n.Name, next.RefugeDatabase, err)
 		}
@@ -168,39 +162,11 @@ func (all *Pools) checkNewRefuges(ctx context.Context, c *Change, pool string, f
 	return nil
 }
 
-// tryRefuge returns the number of keys in a refuge, except for Ringmain's own keys. If the refuge is empty, it also executes the commands
-// that a rerouter needs when it takes over a server. It returns an error if the server refuses one of them.
-func tryRefuge(ctx context.Context, client *redis.Client, refuge int, pool string) (int64, error) {
-	conn := client.Conn() // all commands need the same connection, because of SELECT
-	defer func() { _ = conn.Close() }()
-	if err := conn.Select(ctx, refuge).Err(); err != nil {
-		return 0, err
-	}
-	foreign, marked, err := foreignKeys(ctx, conn, pool)
-	if err != nil || foreign > 0 || marked {
-		return foreign, err
-	}
-	if err := conn.Do(ctx, "CLIENT", "LIST").Err(); err != nil {
-		return 0, err
-	}
-	return 0, conn.Eval(ctx, topology.FlushRefuge, []string{topology.MarkerKey}, "").Err()
-}
-
-// stateOf returns the state of a server, see status.label.
-func (all *Pools) stateOf(pool, node string) string {
-	for _, s := range all.health.list() {
-		if s.pool == pool && s.name == node {
-			return s.label()
-		}
-	}
-	return ""
-}
-
 // checkLeavingServers returns an error if servers cannot leave the pool now. If such a server is in use, Ringmain must delete its
 // marker, so the server must answer. Otherwise, a later Ringmain process could trust its old data. The same is possible if too many
 // servers are out, because they can all have markers of the same view.
-func (all *Pools) checkLeavingServers(ctx context.Context, c *Change, pool string) error {
-	before, next := all.cfg().Pools[pool], c.next.Pools[pool]
+func (c *Change) checkLeavingServers(ctx context.Context, pool string) error {
+	before, next := c.from.Config.Pools[pool], c.Next.Pools[pool]
 	if before == nil {
 		return nil
 	}
@@ -208,12 +174,9 @@ func (all *Pools) checkLeavingServers(ctx context.Context, c *Change, pool strin
 	if !before.Reroutes() || !slices.ContainsFunc(before.Nodes, leaves) {
 		return nil
 	}
-	states, out := map[string]string{}, 0 // states has the names of the servers as keys
-	for _, s := range all.health.list() {
-		if s.pool != pool || s.name == "" {
-			continue
-		}
-		if states[s.name] = s.label(); states[s.name] != "up" {
+	p, out := c.from.pools[pool], 0
+	for _, n := range before.Nodes {
+		if p.stateOf(n.Name) != "up" {
 			out++
 		}
 	}
@@ -221,12 +184,10 @@ func (all *Pools) checkLeavingServers(ctx context.Context, c *Change, pool strin
 		return fmt.Errorf("pool %s: no server can leave the pool now, because %d of %d are out of use. Wait until there are at most %d, or use ringmain reload --force", pool, out, len(before.Nodes), before.MaxDown())
 	}
 	for _, n := range before.Nodes {
-		if !leaves(n) || states[n.Name] != "up" {
+		if !leaves(n) || p.stateOf(n.Name) != "up" {
 			continue
 		}
-		client := health.NewClient(all.directTarget(pool, before, all.servers().certificates[pool], n.Address))
-		err := client.Ping(ctx).Err()
-		_ = client.Close()
+		err := p.access.Load().Do(ctx, n.Address, func(client *redis.Client) error { return client.Ping(ctx).Err() })
 		if err != nil {
 			return fmt.Errorf("pool %s: node %s would leave the pool, but does not answer now: %w. Try again once Ringmain has marked it as down", pool, n.Name, err)
 		}
@@ -236,8 +197,8 @@ func (all *Pools) checkLeavingServers(ctx context.Context, c *Change, pool strin
 
 // checkRefuges returns an error if the refuges of a pool may have old copies of keys. This is only possible while a server is out:
 // after its return, refuges are flushed before they are used again.
-func (all *Pools) checkRefuges(ctx context.Context, pool string) error {
-	used, err := all.usedSnapshot(ctx)
+func (c *Change) checkRefuges(ctx context.Context, pool string) error {
+	used, err := guarded{c.all}.Snapshot(ctx)
 	if err != nil {
 		return err
 	}
@@ -248,4 +209,21 @@ func (all *Pools) checkRefuges(ctx context.Context, pool string) error {
 		return nil
 	}
 	return fmt.Errorf("pool %s would get keys of another pool. This is not possible while node %s is out of use: wait until it is back, or remove it from the file. If pool %[1]s has no old values of these keys, you can also use ringmain reload --force", pool, out)
+}
+
+// findMoved sets c.Moved: it finds the nodes that only get a new address, in pools that this proxy reroutes alone.
+func (c *Change) findMoved(ctx context.Context) {
+	c.Moved = map[copies.Node]bool{}
+	for _, p := range c.replaced() {
+		before, next, a := p.Config(), c.Next.Pools[p.name], c.Access[p.name]
+		if !before.Reroutes() || !config.SameRefuge(before, next) || c.from.Config.Topology.Shared() {
+			continue
+		}
+		for _, old := range p.members() {
+			if k := slices.IndexFunc(next.Nodes, func(n config.Node) bool { return n.Name == old.Name && !before.HasServer(n) }); k >= 0 {
+				c.Moved[copies.Node{Pool: p.name, Name: old.Name}] = a.Process(ctx, next.Nodes[k].Address).Continues(old.facts.Process(),
+					func() topology.Process { return a.Process(ctx, old.Address) })
+			}
+		}
+	}
 }

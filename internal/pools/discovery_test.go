@@ -36,7 +36,7 @@ func parsed(t *testing.T, text string) *config.Config {
 // run runs a configuration's pools on event loops without clients until the test ends.
 func run(t *testing.T, text string) []Loop {
 	t.Helper()
-	return runPools(t, text).loops
+	return runPools(t, text).loops.list
 }
 
 // runPools is like run, but returns the pools.
@@ -63,9 +63,7 @@ func runPools(t *testing.T, text string) *Pools {
 	}
 	all.Configure(shared)
 	loops, stopLoops := startLoops(t, cfg.Loops, shared)
-	for _, f := range all.Start(loops) {
-		background(f)
-	}
+	all.Start(workCtx, loops)
 	t.Cleanup(func() {
 		stopWork()
 		work.Wait()
@@ -178,7 +176,7 @@ func TestNoLoopUsesANewPrimaryWhileAnotherUsesTheOldOne(t *testing.T) {
 	awaitConnections(t, former, 3) // each loop has one, and the health checks have one
 	release := block(t, loops[1])
 	sentinel.SetPrimary("one", next.Addr(), 2, true)
-	awaitConnections(t, former, 2) // the first loop has left
+	awaitConnections(t, former, 1) // the health checks and the first loop have left
 	expectNoConnections(t, loops[0], next)
 	release()
 	awaitConnections(t, next, 3)

@@ -29,65 +29,32 @@ func owners(snapshot *router.Snapshot, scope router.Scope, nameOf func(server in
 
 // Servers implements admin.Operator.
 func (o *operator) Servers(pool string) (*admin.ServerList, error) {
-	cfg, known := o.pools.cfg().Pools[pool]
-	if !known {
+	p := o.pools.pool(pool)
+	if p == nil {
 		return nil, admin.NotFound("there is no pool %q", pool)
 	}
-	if cfg.ByDNS() {
+	if p.Config().ByDNS() {
 		return nil, admin.Refused("pool %q finds its servers in DNS: /api/pools lists them", pool)
 	}
-	if r := o.pools.servers().rerouting[pool]; r != nil {
-		if f, ok := r.Rerouter.(*fleet.Fleet); ok {
-			return o.pools.sharedList(pool, f)
+	list, l := &admin.ServerList{Pool: pool}, p.Layout()
+	var planned []topology.Planned // by server slot
+	if f, ok := p.rerouter.(*fleet.Fleet); ok {
+		list.Shared, list.Differs = true, f.Differs()
+		if plan := f.Plan(); plan != nil {
+			planned = plan.Servers
 		}
 	}
-	snapshot := o.pools.placement()
-	scope, known := snapshot.ScopeOf(pool)
-	if !known { // a reload is just adding this pool
-		return nil, admin.Refused("pool %q is not ready yet: try again later", pool)
+	keys := map[string]int{} // the number of sample keys of each server
+	for _, name := range owners(l.Snapshot(), l.Scope, func(server int32) string { return l.Slots[int(server)-l.First].Name }) {
+		keys[name]++
 	}
-	places := snapshot.AllPlaces(scope)
-	var list []topology.Listed
-	for _, s := range snapshot.Servers[places.First:][:places.Span] { // includes empty server slots; the method describe leaves them out
-		list = append(list, topology.Listed{Name: s.Name, Address: s.Address, Weight: s.Weight})
-	}
-	return &admin.ServerList{Pool: pool, Servers: o.pools.describe(pool, list, snapshot, nil)}, nil
-}
-
-// sharedList describes the list of servers that all proxies of a fleet share.
-func (all *Pools) sharedList(pool string, f *fleet.Fleet) (*admin.ServerList, error) {
-	list := f.List()
-	snapshot, err := f.SnapshotWith(list)
-	if err != nil {
-		return nil, err
-	}
-	cleaning := map[int]bool{}
-	if p := f.Plan(); p != nil {
-		for slot, s := range p.Servers {
-			cleaning[slot] = s.Leftovers
-		}
-	}
-	return &admin.ServerList{Pool: pool, Shared: true, Differs: f.Differs(), Servers: all.describe(pool, list, snapshot, cleaning)}, nil
-}
-
-// describe returns the servers of a pool with their states and their shares of the keys. list has the servers by server
-// slot. snapshot says which server each key belongs to. cleaning has the server slots of the servers on which Ringmain is
-// deleting old copies of keys.
-func (all *Pools) describe(pool string, list []topology.Listed, snapshot *router.Snapshot, cleaning map[int]bool) (servers []admin.ListedServer) {
-	scope, _ := snapshot.ScopeOf(pool)
-	first := int(snapshot.AllPlaces(scope).First)
-	keys := map[string]int{} // the number of sample keys of each server slot
-	for _, slot := range owners(snapshot, scope, func(server int32) string { return strconv.Itoa(int(server) - first) }) {
-		keys[slot]++
-	}
-	states := all.health.states()
-	for i, s := range list {
+	for slot, s := range l.Slots[:l.Primaries] {
 		if s.Name != "" {
-			servers = append(servers, admin.ListedServer{Name: s.Name, Address: s.Address, Weight: s.Weight, State: states[first+i].label(),
-				Share: float64(keys[strconv.Itoa(i)]) / sampleKeys, Cleaning: cleaning[i]})
+			list.Servers = append(list.Servers, admin.ListedServer{Name: s.Name, Address: s.Address, Weight: s.Weight, State: p.checks.status(slot).label(),
+				Share: float64(keys[s.Name]) / sampleKeys, Cleaning: slot < len(planned) && planned[slot].Leftovers})
 		}
 	}
-	return servers
+	return list, nil
 }
 
 // ChangeServers implements admin.Operator.
@@ -103,7 +70,7 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change admin.
 	if err := checkListChange(&next); err != nil {
 		return nil, admin.Refused("%v", err)
 	}
-	f, ok := c.Rerouter.(*fleet.Fleet)
+	f, ok := c.(*fleet.Fleet)
 	if !ok {
 		return nil, c.ChangeList(ctx, next)
 	}

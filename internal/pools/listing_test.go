@@ -1,40 +1,32 @@
 package pools
 
 import (
+	"runtime"
 	"sync"
 	"testing"
-	"time"
 
-	"ringmain/internal/backend"
+	"ringmain/internal/config"
 	"ringmain/router"
 )
 
 // The admin API and INFO read the pools at any time, also while a reload adds or removes a pool.
 func TestPoolsCanBeListedWhileAReloadChangesThem(t *testing.T) {
 	t.Parallel()
-	one := parsed(t, "pools: {main: {nodes: ['h:1']}}\n")
-	two := parsed(t, "pools: {main: {nodes: ['h:1']}, other: {nodes: ['h:2']}}\nroutes: [{pool: main}, {prefix: o, pool: other}]\n")
-	all := &Pools{}
-	all.health = &checker{pools: all, checks: map[string]*poolCheck{}, availability: availability{pools: all}}
-	all.current.Store(one)
-	all.inUse.Store(&servers{})
-	add := func(pool, name string) {
-		s := all.servers().clone()
-		opt := &backend.Options{Pool: pool, Name: name}
-		s.all, s.options = append(s.all, router.Server{Pool: pool, Name: name}), append(s.options, opt)
-		all.health.grow(len(s.all)-1, []*backend.Options{opt}, time.Now())
-		all.inUse.Store(s)
-	}
-	add("main", "h:1")
+	const one = "pools: {main: {embedded: 1}}\n"
+	const two = "pools: {main: {embedded: 1}, other: {embedded: 1}}\nroutes: [{pool: main}, {prefix: o, pool: other}]\n"
+	all := runPools(t, one)
+	configs := []*config.Config{parsed(t, two), parsed(t, one)}
 	var reloading sync.WaitGroup
 	ended := make(chan struct{})
 	reloading.Go(func() {
 		defer close(ended)
-		for range 300 {
-			all.current.Store(two)
-			add("other", "h:2")
-			all.current.Store(one)
-			all.takeServers("other")
+		for i := range 200 {
+			c, err := all.Check(t.Context(), configs[i%2], true)
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			use(t, all, c)
 		}
 	})
 	defer reloading.Wait()
@@ -50,8 +42,12 @@ func TestPoolsCanBeListedWhileAReloadChangesThem(t *testing.T) {
 		all.Verdicts()
 		select {
 		case <-ended:
+			if scope, _ := all.current.Load().Snapshot.Prepare(router.Pool{Name: "third", Servers: []router.Server{{Name: "a", Weight: 1}}}, 9); scope.Scope() > 3 || len(all.Servers()) > 3 {
+				t.Errorf("removed pools still take %d scopes and %d numbers", scope.Scope(), len(all.Servers()))
+			}
 			return
 		default:
+			runtime.Gosched()
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"ringmain/internal/admin"
-	"ringmain/internal/config"
 	"ringmain/internal/pools/rerouting"
 )
 
@@ -15,30 +14,30 @@ type operator struct{ pools *Pools }
 
 // Pools implements admin.Operator.
 func (o *operator) Pools() []admin.PoolState {
-	cfg, servers := o.pools.cfg(), o.pools.health.list() // a reload can change both at any time, so read them only once
+	s := o.pools.current.Load()
 	var list []admin.PoolState
-	for _, name := range slices.Sorted(maps.Keys(cfg.Pools)) {
-		list = append(list, o.poolState(name, cfg.Pools[name], servers))
+	for _, name := range slices.Sorted(maps.Keys(s.Config.Pools)) {
+		list = append(list, s.pools[name].state())
 	}
 	return list
 }
 
-// poolState describes a pool. servers has the servers of all pools.
-func (o *operator) poolState(name string, cfg *config.Pool, servers []listedServer) admin.PoolState {
-	pool := admin.PoolState{Name: name, OnNodeDown: cfg.OnNodeDown}
-	if r := o.pools.servers().rerouting[name]; r != nil {
+// state describes the pool for operators.
+func (p *pool) state() admin.PoolState {
+	pool := admin.PoolState{Name: p.name, OnNodeDown: p.Config().OnNodeDown}
+	if r := p.rerouter; r != nil {
 		pool.Trouble, pool.Differs, pool.View = r.Trouble(), r.Differs(), r.View()
 	}
-	var hashSlots map[string]int
-	if c := o.pools.servers().clusters[name]; c != nil {
-		pool.Cluster, hashSlots = c.state(), hashSlotsOf(c.Map())
+	if c, ok := p.source.(*cluster); ok {
+		pool.Cluster = c.state()
 	}
-	for _, s := range servers {
-		if s.pool != name || s.name == "" { // a server of another pool, or an empty server slot
+	hashSlots := p.hashSlots()
+	for _, s := range p.members() {
+		if s.Name == "" {
 			continue
 		}
-		state := admin.ServerState{Node: s.name, State: s.label(), Since: s.Since.UTC(), Reason: s.Reason, Falls: s.Falls}
-		if n, isPrimary := hashSlots[s.name]; isPrimary {
+		state := admin.ServerState{Node: s.Name, State: s.label(), Since: s.Since.UTC(), Reason: s.Reason, Falls: s.Falls}
+		if n, isPrimary := hashSlots[s.Name]; isPrimary {
 			state.HashSlots = &n
 		}
 		pool.Servers = append(pool.Servers, state)
@@ -78,15 +77,15 @@ func (o *operator) onServer(pool, node string, f func(rerouting.Rerouter, int) e
 }
 
 // controls returns the controls of a pool, or an error if the pool does not reroute.
-func (o *operator) controls(pool string) (*reroutingPool, error) {
-	p, known := o.pools.cfg().Pools[pool]
-	if !known {
+func (o *operator) controls(pool string) (rerouting.Rerouter, error) {
+	p := o.pools.pool(pool)
+	if p == nil {
 		return nil, admin.NotFound("there is no pool %q", pool)
 	}
-	if !p.Reroutes() {
+	if !p.Config().Reroutes() {
 		return nil, admin.Refused("pool %q does not reroute (on_node_down: fail): its data is neither moved nor deleted", pool)
 	}
-	c := o.pools.servers().rerouting[pool]
+	c := p.rerouter
 	if c == nil {
 		return nil, admin.Refused("pool %q is not ready yet", pool)
 	}

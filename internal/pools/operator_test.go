@@ -10,6 +10,8 @@ import (
 
 	"ringmain/internal/admin"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 )
@@ -58,8 +60,13 @@ routes: [{pool: cache}, {prefix: d, pool: data}, {prefix: l, pool: later}]
 	}
 	f := &fakeControls{}
 	all := &Pools{}
-	all.inUse.Store(&servers{rerouting: map[string]*reroutingPool{"cache": newReroutingPool(f)}})
-	all.current.Store(cfg)
+	s := &state{Table: &pipeline.Table{Config: cfg}, pools: map[string]*pool{}}
+	for name, p := range cfg.Pools {
+		s.pools[name] = &pool{}
+		s.pools[name].access.Store(&direct.Access{Config: p})
+	}
+	s.pools["cache"].rerouter = f
+	all.current.Store(s)
 	o := &operator{pools: all}
 	for i, c := range []struct {
 		err  error

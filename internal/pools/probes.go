@@ -6,32 +6,83 @@ import (
 	"time"
 
 	"ringmain/health"
+	"ringmain/internal/pools/layout"
 	"ringmain/proxy"
+	"ringmain/router"
 )
 
 // prober checks the server at one address.
 type prober struct {
 	*health.Prober
-	address string // as configured
+	server layout.Server
 	// mu is locked during a probe, because a check of the server can begin while an earlier check is still running.
 	mu    sync.Mutex
 	runID string // from the latest successful probe
 	made  time.Time
 }
 
-// prober returns a prober with the current settings of the server's pool.
-func (h *checker) prober(i int, address string) *prober {
-	return &prober{Prober: health.NewProber(h.target(i, address)), address: address, made: time.Now()}
+// newProber returns a prober with the current settings of the pool, or nil if the server has no address.
+func (h *checks) newProber(slot int, server layout.Server) *prober {
+	if server.Address == "" {
+		return nil
+	}
+	a, l := h.pool.access.Load(), h.pool.Layout()
+	t, cfg := a.Target(server.Address), a.Config
+	t.Replica, t.AnyRole, t.Writable = l.IsReplica(slot), cfg.ByCluster(), cfg.Reroutes()
+	t.ReadOnly = !cfg.Reroutes() && (!cfg.BySentinel() || t.Replica)
+	if l.Source != layout.Fleet { // health checks write nothing, so a coordinator need not close their connections
+		t.ClientName = h.pool.Options[slot].ClientName
+	}
+	if cfg.Embedded == 0 && !cfg.Reroutes() {
+		t.NameSuffix = h.pool.all.guard.Badge
+	}
+	return &prober{Prober: health.NewProber(t), server: server, made: time.Now()}
 }
 
-// probe checks the server with the index k in its pool, and passes the results to the event loops.
-func (h *checker) probe(ctx context.Context, w *poolCheck, k int) health.Outcome {
-	for {
-		p := w.probers[k].Load()
-		if p == nil { // the server has left in the meantime
-			return health.Outcome{Kind: health.Failed, Reason: "has left the pool"}
+// setProber replaces the prober of a server. If next is nil, the server is no longer checked.
+func (h *checks) setProber(slot int, next *prober) {
+	if old := h.probers[slot].Swap(next); old != nil {
+		_ = old.Close() // an error does not matter, because no request is pending
+	}
+}
+
+// connect makes the first probers.
+func (h *checks) connect() {
+	for slot, server := range h.pool.Layout().Slots {
+		h.setProber(slot, h.newProber(slot, server))
+	}
+}
+
+// disconnect closes all probers.
+func (h *checks) disconnect() {
+	for slot := range h.probers {
+		h.setProber(slot, nil)
+	}
+}
+
+// configure makes the health checks use the settings in force.
+func (h *checks) configure(ctx context.Context) {
+	h.monitor.Configure(ctx, healthSettings(h.pool.Config()))
+	for slot := range h.probers {
+		// If the server has got another address in the meantime, it already has a new prober with the new settings.
+		if old := h.probers[slot].Load(); old != nil {
+			if made := h.newProber(slot, old.server); h.probers[slot].CompareAndSwap(old, made) {
+				_ = old.Close()
+			} else {
+				_ = made.Close()
+			}
 		}
-		if outcome, current := h.probeWith(ctx, w, k, p); current {
+	}
+}
+
+// probe checks a server, and passes the results to the event loops.
+func (h *checks) probe(ctx context.Context, slot int) health.Outcome {
+	for {
+		p := h.probers[slot].Load()
+		if p == nil {
+			return health.Outcome{Kind: health.Failed, Reason: h.pool.source.unknown(slot)}
+		}
+		if outcome, current := h.probeWith(ctx, slot, p); current {
 			return outcome
 		}
 	}
@@ -39,30 +90,28 @@ func (h *checker) probe(ctx context.Context, w *poolCheck, k int) health.Outcome
 
 // probeWith checks a server with the prober p. current is false if another prober has replaced p, because the server has
 // moved or the settings have changed.
-func (h *checker) probeWith(ctx context.Context, w *poolCheck, k int, p *prober) (outcome health.Outcome, current bool) {
+func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome health.Outcome, current bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	outcome = p.Probe(ctx)
-	if ctx.Err() != nil {
-		return outcome, true
-	}
-	if w.probers[k].Load() != p {
+	switch {
+	case ctx.Err() != nil:
+	case h.probers[slot].Load() != p:
 		return outcome, false
+	case outcome.Kind == health.OK:
+		h.learn(ctx, slot, p)
+		h.pool.all.guard.LearnBadges(ctx, router.Server{Pool: h.pool.name, Name: p.server.Name, Address: p.server.Address}, p.Prober)
+		h.noticeRestart(ctx, p)
+	default:
+		h.failed(ctx, slot, outcome.Reason)
 	}
-	i := w.indices[k]
-	if outcome.Kind == health.OK {
-		h.learn(ctx, i, p)
-		h.learnBadges(ctx, i, p)
-		h.noticeRestart(ctx, i, p)
-	}
-	h.availability.probed(ctx, i, outcome)
 	return outcome, true
 }
 
 // learn uses the facts that a probe has found out about a server. If a new process now answers at the address of the
 // server, learn tells the event loops.
-func (h *checker) learn(ctx context.Context, i int, p *prober) {
-	found, facts := p.Found(), h.servers().options[i].Facts
+func (h *checks) learn(ctx context.Context, slot int, p *prober) {
+	found, facts := p.Found(), h.pool.Options[slot].Facts
 	facts.SetIdleTimeout(found.IdleTimeout)
 	facts.SetReadOnly(found.Replica)
 	if !found.New || found.RunID == "" {
@@ -75,82 +124,28 @@ func (h *checker) learn(ctx context.Context, i int, p *prober) {
 	if !found.Moved && found.Replica { // several replicas can share an address, so it is normal that connections lead to different processes
 		return
 	}
+	number, address := h.pool.Layout().First+slot, p.server.Address
 	if found.Moved {
-		h.pools.log.Info("another server answers at this address", "pool", h.servers().all[i].Pool, "node", h.servers().options[i].Name,
-			"address", p.address, "run_id", found.RunID)
+		h.pool.log.Info("another server answers at this address", "node", p.server.Name, "address", address, "run_id", found.RunID)
 	}
-	h.pools.postToAllLoops(ctx, func(c *proxy.Core) { c.Servers.ProcessChanged(i, p.address, found.RunID, found.Moved) })
-	if v := h.servers().rerouting[h.servers().all[i].Pool]; v != nil {
-		v.Reached(ctx, i-h.servers().indicesIn(h.servers().all[i].Pool)[0], p.address, found.RunID)
-	}
-}
-
-// availability tells the event loops which servers are down. In a pool with on_node_down: fail, a
-// server that responds with errors still gets commands: the server's errors tell clients more than those of Ringmain,
-// and some commands possibly work.
-type availability struct {
-	pools   *Pools
-	mu      sync.Mutex
-	servers []serverAvailability // by index in servers.all
-}
-
-// serverAvailability says whether clients can use a server.
-type serverAvailability struct {
-	// strict is set if the server gets commands only while it is up.
-	strict   bool
-	down     string // the reason, "" if the server is up
-	responds bool   // the server is down, but responds with errors of its own
-}
-
-// setDown records the reason why a server is down, "" if it is up.
-func (v *availability) setDown(ctx context.Context, i int, down string) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.servers[i].down = down
-	v.servers[i].responds = health.Responds(down)
-	v.publish(ctx, i)
-}
-
-// probed is called with the result of each probe. If the server counts as down, probed records whether it responds with
-// errors of its own.
-func (v *availability) probed(ctx context.Context, i int, o health.Outcome) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	s := &v.servers[i]
-	// A successful probe changes nothing here: setDown is called when the server counts as up.
-	if responds := health.Responds(o.Reason); s.down != "" && !s.strict && o.Kind != health.OK && responds != s.responds {
-		s.responds = responds
-		v.publish(ctx, i)
+	h.pool.all.loops.post(ctx, func(c *proxy.Core) { c.Servers.ProcessChanged(number, address, found.RunID, found.Moved) })
+	if r := h.pool.rerouter; r != nil {
+		r.Reached(ctx, slot, address, found.RunID)
 	}
 }
 
-// grow makes room for more servers, from the index first on.
-func (v *availability) grow(first, added int) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.servers = overwrite(v.servers, first, make([]serverAvailability, added)...)
-}
-
-// setStrict sets whether server i gets commands only while it is up.
-func (v *availability) setStrict(i int, strict bool) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.servers[i].strict = strict
-}
-
-// publish tells the event loops whether commands for server i must fail, and why. mu must be locked.
-func (v *availability) publish(ctx context.Context, i int) {
-	s := &v.servers[i]
-	reason := s.down
-	if s.responds && !s.strict {
-		reason = ""
+// showBadge makes the connection for the health checks of the server at an address show the present badge.
+func (h *checks) showBadge(ctx context.Context, address string) {
+	for slot := range h.probers {
+		p := h.probers[slot].Load()
+		if p == nil || p.server.Address != address {
+			continue
+		}
+		p.mu.Lock()
+		connected := p.Rename(ctx)
+		p.mu.Unlock()
+		if !connected {
+			h.probeWith(ctx, slot, p) // opens the connection
+		}
 	}
-	v.pools.postToAllLoops(ctx, func(c *proxy.Core) { c.Servers.SetDown(i, reason) })
-}
-
-// reset is called when another server replaces server i. The new server counts as up.
-func (v *availability) reset(i int) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.servers[i] = serverAvailability{strict: v.servers[i].strict}
 }

@@ -17,7 +17,17 @@ func reload(t *testing.T, all *Pools, text string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all.Use(t.Context(), c)
+	use(t, all, c)
+}
+
+// use prepares and applies a change. Any goroutine may call it.
+func use(t *testing.T, all *Pools, c *Change) {
+	if err := all.Prepare(t.Context(), c); err != nil {
+		t.Error(err)
+		return
+	}
+	all.Use(c)
+	all.RemoveUnused()
 }
 
 func TestOnlyCurrentServersOfAReplacedPoolAreListed(t *testing.T) {
@@ -52,12 +62,12 @@ func TestPoolWorksWhileAReloadLooksUpItsNewServers(t *testing.T) {
 	}
 	asked, release := dns.Hold("new.test")
 	var reloading sync.WaitGroup
-	reloading.Go(func() { all.Use(t.Context(), c) })
+	reloading.Go(func() { use(t, all, c) })
 	defer reloading.Wait()
 	defer release()
 	<-asked
 	held := make(chan bool)
-	all.loops[0].Post(func() { held <- all.loops[0].Core.Servers.Server(0).Held() })
+	all.loops.list[0].Post(func() { held <- all.loops.list[0].Core.Servers.Server(0).Held() })
 	if <-held {
 		t.Error("commands have to wait for the look-up")
 	}

@@ -4,32 +4,34 @@ import (
 	"context"
 	"strings"
 	"time"
+
+	"ringmain/internal/pools/direct"
 )
 
-// noticeRestart is called after each successful probe of server i. It logs with which data the server is back after a restart.
+// noticeRestart is called after each successful probe. It logs with which data the server is back after a restart.
 // p.mu must be locked.
-func (h *checker) noticeRestart(ctx context.Context, i int, p *prober) {
+func (h *checks) noticeRestart(ctx context.Context, p *prober) {
 	found := p.Found()
 	if found.RunID == p.runID || found.RunID == "" {
 		return
 	}
-	first, pool := p.runID == "", h.servers().options[i].Pool
+	first := p.runID == ""
 	p.runID = found.RunID
 	// A replica takes its data from its primary, and a pool that reroutes empties the server.
-	if cfg := h.pools.cfg().Pools[pool]; cfg == nil || cfg.Reroutes() || found.Replica || found.Moved {
+	if h.pool.Config().Reroutes() || found.Replica || found.Moved {
 		return
 	}
 	if first && found.Uptime() > time.Since(p.made)+time.Second { // it was running before its checks began
 		return
 	}
-	log := h.pools.log.With("pool", pool, "node", h.serverNames()[i], "address", p.address)
+	log := h.pool.log.With("node", p.server.Name, "address", p.server.Address)
 	info, err := p.Info(ctx)
-	loaded := infoField(info, "rdb_last_load_keys_loaded") // since Redis 7
+	loaded := direct.InfoField(info, "rdb_last_load_keys_loaded") // since Redis 7
 	switch {
 	case first && (loaded == "" || loaded == "0"): // nothing shows that this is not its first start
 	case err != nil:
 		log.Warn("server has restarted, and does not say with which data: if it has loaded a dump, clients can read old values", "cause", err)
-	case infoField(info, "aof_enabled") == "1":
+	case direct.InfoField(info, "aof_enabled") == "1":
 		log.Info("server has restarted with the data of its append-only file")
 	case loaded == "0" || loaded == "" && !strings.Contains(info, ":keys="):
 		log.Info("server has restarted without data")

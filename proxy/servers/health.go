@@ -10,11 +10,3 @@ func (s *Set) SetDown(server int, reason string) { s.servers[server].SetDown(rea
 func (s *Set) ProcessChanged(server int, address, runID string, moved bool) {
 	s.servers[server].ProcessChanged(address, runID, moved)
 }
-
-// Disconnect closes the connections to a server whose address has changed. reason says why, as in SetDown.
-// Once all loops have called Disconnect, each of them calls Move.
-func (s *Set) Disconnect(server int, reason string) { s.servers[server].Disconnect(reason) }
-
-// Move connects to a server at its new address. If runID is not "", only the process with this run id is
-// used.
-func (s *Set) Move(server int, address, runID string) { s.servers[server].Move(address, runID) }

@@ -7,33 +7,43 @@ import (
 	"ringmain/router"
 )
 
-// Some pools have server slots (see router.Listing). Their list of servers changes in two steps. So no loop uses the new
-// list while another loop still sends commands to the places of the old list.
-
-// HoldPool is the first step: commands for the pool wait until Relist is called.
-func (s *Set) HoldPool(pool router.Scope) {
-	for _, server := range s.listed(pool) {
-		s.servers[server].Hold()
-	}
+// List has the new servers of a pool that stays.
+type List struct {
+	Pool router.Scope
+	// Listing says which server slots have a server (see router.Listing), or is nil if this does not change. Joined has the numbers
+	// of the servers that are new in it. If a server is no longer listed, its connections are closed once nothing is pending on
+	// them. Later commands for this server fail with the reason Left, such as "has left".
+	Listing *router.Listing
+	Joined  []int
+	Left    string
+	// Moved has the servers that keep their keys, but get another address. Their pending commands fail.
+	Moved []Member
+	// Readers has a list for each server slot of the pool (see Set.Readers), or is nil if no replica answers reads. NewReplicas
+	// have joined the pool. FormerReplicas has the numbers of those that have left it, whose pending commands fail.
+	Readers        [][]int32
+	NewReplicas    []Member
+	FormerReplicas []int
 }
 
-// DrainPool waits for the pending commands of the pool's servers, and then calls drained (see backend.Server.Drain).
-// Only then may the list change: if a Redis server has another name in the new list, later commands use another
-// connection to it, and must not overtake the pending ones.
-func (s *Set) DrainPool(pool router.Scope, drained func()) { s.drain(s.listed(pool), drained) }
+// Member is a server or a replica, with its number.
+type Member struct {
+	Number        int
+	Name, Address string
+}
 
-// drain waits for the pending commands of the servers with the numbers in list, and then calls drained.
-func (s *Set) drain(list []int32, drained func()) {
-	pending := len(list) + 1 // one more for the call at the end, in case the list is empty
-	done := func() {
-		if pending--; pending == 0 {
-			drained()
-		}
+// relist uses the new servers of a pool.
+func (s *Set) relist(l *List) {
+	before, first := s.snapshot, s.snapshot.AllPlaces(l.Pool).First
+	if l.Listing != nil {
+		s.snapshot = before.WithListing(l.Pool, l.Listing)
+		s.replace(l.Pool, before, l.Joined, l.Left)
 	}
-	for _, server := range list {
-		s.servers[server].Drain(backend.AllDatabases, done)
+	for _, m := range l.Moved {
+		s.servers[m.Number].Move(m.Address, "")
 	}
-	done()
+	if l.Readers != nil {
+		s.useReplicas(first, l)
+	}
 }
 
 // PendingKills returns the pending kills for present and former servers. A pending kill is a connection that Ringmain
@@ -43,79 +53,6 @@ func (s *Set) PendingKills() (list []backend.PendingKill) {
 		list = append(list, server.PendingKills()...)
 	}
 	return list
-}
-
-// Relist is the second step: the new list determines the places of the pool's keys, and waiting commands continue.
-// joined has the numbers of the servers that are new in the list. If a server is no longer listed, its connections
-// are closed once nothing is pending on them. Later commands for this server fail with the given reason, such as
-// "has left".
-func (s *Set) Relist(pool router.Scope, list *router.Listing, joined []int, reason string) {
-	before := s.snapshot
-	s.snapshot = before.WithListing(pool, list)
-	s.replace(pool, before, joined, reason)
-	for _, server := range numbersOf(before, pool) {
-		s.servers[server].Release()
-	}
-	s.observer.Moved()
-}
-
-// The routes, which select the pool of each key, change in three steps: HoldPools, Reroute and ReleaseAll. These steps only
-// concern the pools that lose or gain keys, see router.Snapshot.ChangedPools. All other pools continue to work.
-
-// HoldPools is the first step of a change of the routes: commands for these pools wait until ReleaseAll. This includes reads on
-// replicas.
-func (s *Set) HoldPools(changed []router.Scope) {
-	for _, server := range s.slotsOf(changed) {
-		s.servers[server].Pause()
-	}
-}
-
-// DrainPools is DrainPool for several pools.
-func (s *Set) DrainPools(changed []router.Scope, drained func()) {
-	s.drain(s.slotsOf(changed), drained)
-}
-
-// Reroute is the second step: from now on, the new routes select the pool of each key. Commands for the changed pools still
-// wait. Reroute also closes all dedicated connections to these pools, because their sessions can, for example, be watching keys
-// that have moved. If the new routes are invalid, Reroute returns an error, and the old routes stay in use.
-func (s *Set) Reroute(routes []router.Route, changed []router.Scope) error {
-	next, err := s.snapshot.WithRoutes(routes)
-	if err == nil {
-		s.snapshot = next
-	}
-	for _, server := range s.slotsOf(changed) {
-		s.servers[server].DrainDedicated()
-	}
-	s.observer.Moved()
-	return err
-}
-
-// slotsOf returns the numbers of all servers, empty server slots and replicas of these pools. A server can get an empty server
-// slot at any time.
-func (s *Set) slotsOf(pools []router.Scope) (numbers []int32) {
-	for _, pool := range pools {
-		places := s.snapshot.AllPlaces(pool)
-		for i := range places.Span {
-			server := places.First + int32(i)
-			numbers = append(numbers, server)
-			if s.readers == nil {
-				continue
-			}
-			for _, reader := range s.readers[server] {
-				if s.IsReplica(reader) { // the list can also have the server itself
-					numbers = append(numbers, reader)
-				}
-			}
-		}
-	}
-	return numbers
-}
-
-// ReleaseAll is the last step of a change of the routes: all waiting commands continue.
-func (s *Set) ReleaseAll() {
-	for _, server := range s.servers {
-		server.Resume()
-	}
 }
 
 // replace connects to the servers that have joined a pool. before is the previous snapshot. If a server of this snapshot is
@@ -130,7 +67,7 @@ func (s *Set) replace(pool router.Scope, before *router.Snapshot, joined []int, 
 		switch {
 		case !s.snapshot.Has(server):
 			n.Drain(backend.AllDatabases, func() { s.drop(server, reason) })
-		case !slices.Contains(joined, int(server)):
+		case !slices.Contains(joined, int(server)) && !s.snapshot.IsCluster(server): // a cluster itself redirects such sessions
 			n.DrainDedicated()
 		}
 	}
@@ -155,26 +92,6 @@ func (s *Set) releaseMoving(pool router.Scope) {
 	if n := s.moving[pool]; n != nil {
 		delete(s.moving, pool)
 		n.Release()
-	}
-}
-
-// UseNodes replaces the list of the primaries of a Redis Cluster. It has the same parameters as Relist.
-func (s *Set) UseNodes(pool router.Scope, list *router.Listing, joined []int, reason string) {
-	oldServers, oldSnapshot := s.listed(pool), s.snapshot
-	s.snapshot = s.snapshot.WithListing(pool, list)
-	for _, server := range joined {
-		s.join(pool, server)
-	}
-	for _, server := range oldServers {
-		if !s.snapshot.Has(server) {
-			s.servers[server].Drain(backend.AllDatabases, func() { s.drop(server, reason) })
-		}
-	}
-	places := s.snapshot.AllPlaces(pool)
-	s.observer.Listed(places)
-	s.observer.Moved()
-	if !s.snapshot.SameOwners(oldSnapshot, pool) {
-		s.observer.HashSlotMoved(places.First, AllHashSlots)
 	}
 }
 

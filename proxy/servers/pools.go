@@ -26,10 +26,18 @@ type Addition struct {
 	Preconnect []router.Place
 	// Unserved is set if the pool reroutes. Commands for its servers then wait for the first call of Serve or Follow.
 	Unserved bool
+	// If the pool replaces an earlier version of itself, Former has the numbers of that version's servers, server slots and replicas.
+	Former []int32
 }
 
-// AddPool adds a pool. No route leads to this pool yet.
-func (s *Set) AddPool(loop ioloop.Loop, a *Addition) {
+// Removal is a pool that leaves the set. Neither routes nor listeners may use it any more.
+type Removal struct {
+	Pool    router.Scope
+	Numbers []int32 // of its servers, server slots and replicas
+}
+
+// add adds a pool, or a new version of it.
+func (s *Set) add(loop ioloop.Loop, a *Addition) {
 	s.snapshot = s.snapshot.WithPool(a.Pool)
 	if a.List != nil {
 		s.snapshot = s.snapshot.WithListing(a.Pool.Scope(), a.List)
@@ -46,37 +54,6 @@ func (s *Set) AddPool(loop ioloop.Loop, a *Addition) {
 		s.readers = all
 	}
 	s.preconnect(a.Preconnect)
-}
-
-// A pool is replaced by another version of it in two steps: HoldServers and DrainServers on all loops, then ReplacePool.
-
-// HoldServers makes new commands for the servers with these numbers wait. ReplacePool ends this.
-func (s *Set) HoldServers(numbers []int32) {
-	for _, server := range numbers {
-		s.servers[server].Hold()
-	}
-}
-
-// ReplacePool is like AddPool, but the pool takes over all keys of an earlier pool with the same name. former has the numbers
-// of the earlier pool's servers, server slots and replicas. Their connections are closed, and later commands for them fail with
-// the given reason, such as "has left".
-func (s *Set) ReplacePool(loop ioloop.Loop, a *Addition, former []int32, reason string) {
-	s.AddPool(loop, a)
-	s.retire(former, reason)
-	s.observer.Moved()
-}
-
-// A pool is removed in two steps, DrainServers and RemovePool, so that every loop learns of all pending kills.
-
-// DrainServers waits for the pending commands of the servers with these numbers, and then calls drained.
-func (s *Set) DrainServers(numbers []int32, drained func()) { s.drain(numbers, drained) }
-
-// RemovePool removes a pool and closes its connections. There must be no routes to this pool any more. numbers are the
-// numbers of its servers, server slots and replicas. Later commands for these servers fail with the given reason, such as
-// "has left".
-func (s *Set) RemovePool(pool router.Scope, numbers []int32, reason string) {
-	s.snapshot = s.snapshot.WithoutPool(pool)
-	s.retire(numbers, reason)
 }
 
 // retire closes the connections of servers that have left for good. They stay in the set until other servers get their

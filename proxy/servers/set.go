@@ -1,9 +1,8 @@
 // Package servers has what one event loop knows about the Redis servers: which place serves each key, the connections
 // to each server, and which servers are out.
 //
-// Set has methods for all changes at run time. health.go has the methods for results of health checks, reroute.go those
-// for rerouting, and list.go those for servers that join or leave a pool. Some changes have two steps. For these
-// changes, every loop must complete the first step before any loop begins the second one.
+// Pools, routes and lists of servers change through Prepare and Commit (change.go). health.go has the methods for results of
+// health checks, and reroute.go those for rerouting.
 package servers
 
 import (
@@ -96,7 +95,7 @@ func (s *Set) connect(loop ioloop.Loop, first int, backends []*backend.Options, 
 		server.CountSwitches(&s.switches)
 		server.ShareKills(&s.neighbours)
 		if isReplica {
-			server.SetDown(unprovenReplica)
+			server.SetDown(UnprovenReplica)
 		}
 		if former := s.servers[first+i]; former != nil && len(former.PendingKills()) > 0 {
 			s.withKills = append(s.withKills, former)

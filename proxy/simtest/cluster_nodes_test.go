@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/proxy"
+	"ringmain/proxy/servers"
 	"ringmain/router"
 )
 
@@ -124,7 +125,7 @@ func (n *nodes) sendMapSoon() {
 		for i, core := range n.s.cores {
 			n.s.loops[i].After(n.s.between(0, 10*time.Millisecond), func() {
 				n.s.w.Logf(proxyHost, "loop %d gets a map with the primaries %v", i, n.listed)
-				core.Servers.UseNodes(n.scope, list, came, "is no longer a primary")
+				core.Commit(&proxy.Change{Change: servers.Change{Lists: []*servers.List{{Pool: n.scope, Listing: list, Joined: came, Left: "is no longer a primary"}}}})
 				if waiting--; waiting == 0 {
 					n.asked = false
 				}

@@ -34,7 +34,7 @@ const (
 )
 
 // searchCopies looks for old copies of keys on all servers that get more keys in the configuration next. It has the same rules
-// as pools.Pools.Check.
+// as copies.Change.Check.
 func (r *reloader) searchCopies(next *config.Config, remove removal, done func(found copies, err error)) {
 	var found copies
 	var fault error

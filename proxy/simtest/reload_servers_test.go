@@ -21,7 +21,7 @@ const (
 // reloadDistributions are the distributions whose tables are small, so that they are quick to build.
 var reloadDistributions = []string{"modula", "jump"}
 
-// identities returns a text for each node that identifies the server, as in package pools.
+// identities returns a text for each node that identifies the server.
 func identities(nodes []config.Node) (list []string) {
 	for _, n := range nodes {
 		list = append(list, n.Name+"\n"+n.Address)
@@ -175,7 +175,7 @@ func (r *reloader) changeNodes(p *config.Pool) {
 }
 
 // change makes all event loops use other pools and routes, unless a server cannot be reached, or still has old copies. See
-// pools.Pools.Check.
+// copies.Change.Check.
 func (r *reloader) change(next *config.Config, done func()) {
 	if next == r.settings {
 		done()

@@ -13,11 +13,12 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/ioloop/sim"
-	"ringmain/internal/pools/discovery"
+	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
 	"ringmain/proxy/local"
+	"ringmain/proxy/near"
 	"ringmain/proxy/users"
 	"ringmain/router"
 )
@@ -32,22 +33,25 @@ const (
 	lateWrites = time.Second
 )
 
-// reloader changes the configuration of a proxy while clients work, with the steps of app.App.Reload and package pools.
+// reloader changes the configuration of a proxy while clients work, with package pipeline and the other steps of app.App.Reload.
 type reloader struct {
 	*scene
 	reloadMutant
-	cfg      *proxy.Config
-	settings *config.Config              // only the pools and the routes
-	slots    map[string]*discovery.Slots // the server slots of each pool
-	snapshot *router.Snapshot            // the places in force
-	listener *local.Listener
-	bound    *local.Listener // is bound to the pool boundPool
-	near     *reloadNear
-	users    *users.Set
-	accounts []*account
-	cleaner  *sim.Loop // searches for old copies of keys
-	stopped  bool      // there are no more reloads
-	busy     bool      // a reload is under way
+	cfg       *proxy.Config
+	settings  *config.Config // only what the pipeline needs
+	world     pipelineWorld
+	pipeline  *pipeline.Pipeline
+	table     *pipeline.Table
+	template  *backend.Options // for all servers
+	snapshot  *router.Snapshot // the places in force
+	listener  *local.Listener
+	bound     *local.Listener // is bound to the pool boundPool
+	firstNear *near.Cache     // see forgetsNear
+	users     *users.Set
+	accounts  []*account
+	cleaner   *sim.Loop // searches for old copies of keys
+	stopped   bool      // there are no more reloads
+	busy      bool      // a reload is under way
 
 	history  *history.History
 	audit    writeAudit
@@ -62,6 +66,7 @@ type reloadStats struct {
 	reloads, denied, disconnected int
 	changes, refused              int // of pools and routes
 	lists, replaced, rerouted     int
+	reused                        int // new versions of pools that have got the numbers of earlier ones
 	moved, copies, unsure         int // keys
 	reads, hits, writes           int
 	uncertain                     int
@@ -78,6 +83,7 @@ func (s *reloadStats) add(r *reloader) {
 	s.refused += o.refused
 	s.lists += o.lists
 	s.replaced += o.replaced
+	s.reused += o.reused
 	s.rerouted += o.rerouted
 	s.moved += o.moved
 	s.copies += o.copies
@@ -130,7 +136,8 @@ func (r *reloader) fail(format string, args ...any) {
 
 // newReloader starts a proxy whose configuration can change.
 func newReloader(seed uint64, trace io.Writer, m reloadMutant, t tap) *reloader {
-	r := &reloader{reloadMutant: m, slots: map[string]*discovery.Slots{}, history: history.New()}
+	r := &reloader{reloadMutant: m, table: pipeline.Empty(), history: history.New()}
+	r.world.r, r.pipeline = r, pipeline.New(&r.world)
 	r.audit = newWriteAudit(r.fail)
 	r.accounts = []*account{newAccount("ann", mayWrite), newAccount("bob", mayWrite), newAccount("cat", mayRead)}
 	r.users = r.makeUsers()
@@ -139,6 +146,10 @@ func newReloader(seed uint64, trace io.Writer, m reloadMutant, t tap) *reloader 
 		servers: reloadServers, loops: 2 + int(seed%2), dedicated: 16, configure: r.configure, tap: t,
 		front: func(_ ioloop.Loop, h ioloop.Handler) ioloop.Handler { return h.(*proxy.Session).Through(r.listener) },
 	})
+	started := false
+	r.use(r.settings, func() { started = true })
+	r.w.RunUntil(func() bool { return started }, time.Second)
+	r.firstNear = r.table.Near
 	scope, _ := r.snapshot.ScopeOf(boundPool)
 	r.bound = local.NewListener(local.ListenerSettings{Scope: scope, Users: r.users})
 	for i, loop := range r.loops {
@@ -152,31 +163,25 @@ func newReloader(seed uint64, trace io.Writer, m reloadMutant, t tap) *reloader 
 	return r
 }
 
-// configure changes the proxy's configuration, see options.configure. Each pool begins with three servers, and has room for
-// more.
+// configure makes the proxy begin without servers, see options.configure. In the first settings, each pool has three servers, and
+// room for more. In three of four runs, the pools have a near cache for the keys of clients.
 func (r *reloader) configure(s *scene, cfg *proxy.Config, pool router.Pool) {
-	r.scene, r.cfg = s, cfg
-	r.settings = &config.Config{Pools: map[string]*config.Pool{}, Routes: []config.Route{{Pool: reloadPools[0]}}, Listeners: []config.Listener{{}, {Pool: boundPool}}}
-	var pools []router.Pool
-	var all []*backend.Options
-	cfg.Preconnect = nil
+	r.scene, r.cfg, r.template = s, cfg, cfg.Backends[0]
+	r.settings = &config.Config{Loops: 1, Limits: config.Limits{NodeQueue: config.Size(r.template.Queue)},
+		Pools: map[string]*config.Pool{}, Routes: []config.Route{{Pool: reloadPools[0]}}, Listeners: []config.Listener{{}, {Pool: boundPool}}}
+	cached := s.w.Rand().IntN(4) > 0
 	for i, name := range reloadPools {
-		p := &config.Pool{HashTag: "{}", Hash: router.Hashes()[0], Distribution: reloadDistributions[s.w.Rand().IntN(2)]}
+		p := &config.Pool{HashTag: "{}", Hash: router.Hashes()[0], Distribution: reloadDistributions[s.w.Rand().IntN(2)], Preconnect: true}
+		p.Timeouts.Connect, p.Timeouts.Request, p.Timeouts.Slow = config.Duration(r.template.Connect), config.Duration(r.template.Request), config.Duration(r.template.Slow)
+		if cached {
+			p.NearCache = config.NearCache{Keys: []string{"k*", boundPrefix + "k*"}, MaxTTL: config.Duration(time.Second)}
+		}
 		for _, server := range pool.Servers[i:][:3] {
 			p.Nodes = append(p.Nodes, config.Node{Name: server.Name, Address: server.Address, Weight: 1})
 		}
 		r.settings.Pools[name] = p
-		slotted := r.slotted(name)
-		options, preconnect := r.connections(slotted, len(all))
-		pools, all, cfg.Preconnect = append(pools, slotted), append(all, options...), append(cfg.Preconnect, preconnect...)
 	}
-	snapshot, err := router.New(1, pools, routerRoutes(r.settings))
-	if err != nil {
-		panic(err)
-	}
-	cfg.Backends, cfg.Snapshot, r.snapshot = all, snapshot, snapshot
-	r.near = newReloadNear(r)
-	cfg.Near = r.near.cache
+	cfg.Snapshot, cfg.Backends, cfg.Preconnect = router.Empty(), nil, nil
 }
 
 // boundAddress returns the address at which a loop listens for clients of the pool boundPool.
@@ -197,7 +202,7 @@ func (r *reloader) keepReloading() {
 // reload applies another configuration, and then calls done.
 func (r *reloader) reload(done func()) {
 	r.stats.reloads++
-	r.change(r.otherPlacement(), func() { r.useSettings(done) })
+	r.change(r.otherSettings(r.otherPlacement()), func() { r.useSettings(done) })
 }
 
 // onAllLoops calls f on each event loop, at different times, and then calls done.
@@ -213,7 +218,23 @@ func (r *reloader) onAllLoops(f func(*proxy.Core), done func()) {
 	}
 }
 
-// useSettings changes limits, timeouts, queues and accounts on all event loops.
+// otherSettings returns a configuration with random changes to timeouts, queues and the near cache.
+func (r *reloader) otherSettings(next *config.Config) *config.Config {
+	rng := r.w.Rand()
+	if rng.IntN(2) == 0 {
+		request := config.Duration(r.between(requestTimeout/2, 3*requestTimeout/2))
+		for _, name := range reloadPools {
+			next = withPool(next, name, func(p *config.Pool) { p.Timeouts.Request = request })
+		}
+		next.Limits.NodeQueue = 1 << (8 + rng.IntN(12))
+	}
+	if rng.IntN(8) == 0 {
+		next = withPool(next, reloadPools[0], func(p *config.Pool) { p.NearCache.Memory++ })
+	}
+	return next
+}
+
+// useSettings changes limits and accounts on all event loops, and gives them the timeouts and queues in force.
 func (r *reloader) useSettings(done func()) {
 	rng := r.w.Rand()
 	next := *r.cfg
@@ -221,14 +242,8 @@ func (r *reloader) useSettings(done func()) {
 		next.Limits.ClientOutput = 64 << 10 << rng.IntN(5)
 		next.Limits.Request.Arguments = 100 + rng.IntN(1000)
 	}
-	if rng.IntN(2) == 0 {
-		next.Backends = slices.Clone(next.Backends)
-		request, queue := r.between(requestTimeout/2, 3*requestTimeout/2), 1<<(8+rng.IntN(12))
-		for i, old := range next.Backends {
-			opt := *old
-			opt.Request, opt.Queue = request, queue
-			next.Backends[i] = &opt
-		}
+	if r.table.Configure(&next); r.forgetsNear {
+		next.Near = r.firstNear
 	}
 	r.cfg = &next
 	gained := r.changeAccounts()
@@ -267,6 +282,7 @@ func (r *reloader) changeAccounts() (gained bool) {
 // reloadUnderFaults runs clients while the configuration changes and servers fail.
 func reloadUnderFaults(seed uint64, trace io.Writer, m reloadMutant) (*reloader, error) {
 	r := newReloader(seed, trace, m, nil)
+	defer func() { r.world.stop() }()
 	var all []*reloadClient
 	for i := range reloadClients + boundClients {
 		c := &reloadClient{r: r, number: i, account: r.accounts[i%len(r.accounts)], address: proxyAddress(i / 2 % len(r.loops))}
@@ -312,7 +328,7 @@ func TestClientsKeepTheirPromisesWhileTheConfigurationChanges(t *testing.T) {
 		return err
 	})
 	t.Logf("%+v", total)
-	if _, _, replay := oneSeed(t); !replay && (total.hits < total.reads/2 || total.moved < total.reloads || total.refused > total.changes/2 || total.replaced == 0 || total.rerouted == 0 || total.copies == 0 || total.uncertain == 0) {
+	if _, _, replay := oneSeed(t); !replay && (total.hits < total.reads/2 || total.moved < total.reloads || total.refused > total.changes/2 || total.reused == 0 || total.nearHits == 0 || total.rerouted == 0 || total.copies == 0 || total.uncertain == 0) {
 		t.Error("the runs have too few changes and faults, or too many, to prove anything")
 	}
 }

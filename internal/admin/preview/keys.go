@@ -10,7 +10,7 @@ import (
 
 	"ringmain/internal/admin"
 	"ringmain/internal/config"
-	"ringmain/internal/pools"
+	"ringmain/internal/pools/layout"
 	"ringmain/router"
 )
 
@@ -67,7 +67,7 @@ type placedServer struct {
 
 // routerPool converts a pool of the configuration to a router.Pool.
 func routerPool(name string, p *config.Pool) router.Pool {
-	list, _ := pools.Placement(&config.Config{Pools: map[string]*config.Pool{name: p}})
+	list, _ := layout.Placement(&config.Config{Pools: map[string]*config.Pool{name: p}})
 	return list[0]
 }
 

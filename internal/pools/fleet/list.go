@@ -43,7 +43,7 @@ func (f *Fleet) owner(list []topology.Listed) (func(key []byte) int, error) {
 	return func(key []byte) int { return int(snapshot.Home(f.scope, key).Server) - f.first }, nil
 }
 
-// planFor converts a plan to the form that event loops use. The field Joined is not set.
+// planFor converts a plan to the form that event loops use. The fields List and Joined are not set.
 func (f *Fleet) planFor(p *topology.Plan) (*proxyservers.Plan, error) {
 	view, uses, held := p.Apply(f.cfg.RefugeDatabase)
 	made := &proxyservers.Plan{View: view, First: f.first, Held: held, ConnName: topology.NamePrefix + topology.DataName(f.incarnation, p.Moved)}
@@ -51,11 +51,6 @@ func (f *Fleet) planFor(p *topology.Plan) (*proxyservers.Plan, error) {
 		made.Uses = append(made.Uses, proxyservers.Use{Down: u.Down, RunID: u.RunID, Address: u.Address})
 	}
 	var err error
-	if list := p.List(); !slices.Equal(list, f.List()) {
-		if made.List, err = f.place(list); err != nil {
-			return nil, err
-		}
-	}
 	if next, view := p.Next(f.cfg.RefugeDatabase); next != nil {
 		made.NextView = view
 		made.Next, err = f.place(next)
@@ -134,15 +129,19 @@ func (f *Fleet) useList(ctx context.Context, p *topology.Plan) error {
 		return err
 	}
 	list := p.List()
-	f.forgetHealth(f.host.Relist(ctx, list, func(joined []int) {
-		plan.Joined = joined
+	left, err := f.host.Relist(list, func(l *router.Listing, joined []int) {
+		plan.List, plan.Joined = l, joined
 		f.host.OnLoops(ctx, func(s *proxyservers.Set) {
 			s.Follow(f.scope, plan)
 			for i := range plan.Uses {
 				s.ForgetMissed(f.first + i) // a fleet needs no records of changed keys, because it always empties a server that returns
 			}
 		})
-	}))
+	})
+	if err != nil {
+		return err
+	}
+	f.forgetHealth(left)
 	f.listed.Store(&list)
 	f.compareWithFile(list)
 	return nil

@@ -73,9 +73,10 @@ type Pool interface {
 	Loops
 	// Config returns the settings of the pool in the configuration in force.
 	Config() *config.Pool
-	// Relist gives the pool these servers, by server slot. commit must make the event loops use them, and gets the numbers of the
-	// new servers. The result has the server slots of the servers that have left.
-	Relist(ctx context.Context, list []topology.Listed, commit func(joined []int)) (left []int)
+	// Relist gives the pool these servers, by server slot. commit must make the event loops use them. It gets their Listing, or
+	// nil if that stays the same, and the numbers of the new servers. left has the server slots of the servers that have left. If
+	// the list is invalid, nothing changes.
+	Relist(list []topology.Listed, commit func(l *router.Listing, joined []int)) (left []int, err error)
 	// Status and SetStatus return and set the state that operators see.
 	Status(server int) topology.Status
 	SetStatus(server int, s topology.Status)

@@ -1,0 +1,86 @@
+package copies
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/internal/config"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/follow"
+)
+
+// maxSearched is the size of the largest database that FindKeys searches, in keys.
+const maxSearched = 1_000_000
+
+// FindKeys is the method of quorums.Pools with this name.
+func (g *Guard) FindKeys(ctx context.Context, match string, wanted func(key []byte) bool, found func(key string, ms int64)) (complete, alone bool) {
+	now := g.Proxy.Present()
+	var incomplete, shared atomic.Bool
+	placement := follow.PlacementOf(now.Config)
+	direct.Each(now.Servers, func(i int) {
+		server := now.Servers[i]
+		p, access := now.Config.Pools[server.Pool], now.Access[server.Pool]
+		if server.Name == "" || server.Replica {
+			return
+		}
+		if p == nil || server.Address == "" || access.Do(ctx, server.Address, func(client *redis.Client) error {
+			if p.Embedded == 0 { // before the search, which then finds the last writes of proxies that are gone
+				if others, err := g.otherProxiesOn(ctx, client, access, now.Config); err != nil || others.unknown || others.differFrom(placement) {
+					shared.Store(true)
+				}
+			}
+			return findKeys(ctx, client, p, match, wanted, found)
+		}) != nil {
+			incomplete.Store(true)
+		}
+	})
+	return !incomplete.Load(), !shared.Load()
+}
+
+// findKeys does the work of FindKeys on one server of the pool p.
+func findKeys(ctx context.Context, client *redis.Client, p *config.Pool, match string, wanted func([]byte) bool, found func(string, int64)) error {
+	databases := []int{p.Database}
+	if p.Reroutes() {
+		databases = append(databases, p.RefugeDatabase)
+	}
+	info := client.Info(ctx, "keyspace").Val() // without it, the number of pages is the limit
+	for _, database := range databases {
+		count, _, _ := strings.Cut(strings.TrimPrefix(direct.InfoField(info, "db"+strconv.Itoa(database)), "keys="), ",")
+		size, _ := strconv.Atoi(count)
+		for cursor, pages := uint64(0), 0; pages == 0 || cursor != 0; pages++ {
+			if max(size, pages*direct.Page) > maxSearched {
+				return errors.New("too many keys")
+			}
+			keys, next, err := direct.ScanPage(ctx, client, database, cursor, match)
+			if err != nil {
+				return err
+			}
+			cursor, keys = next, slices.DeleteFunc(keys, func(key string) bool { return !wanted([]byte(key)) })
+			if len(keys) == 0 {
+				continue
+			}
+			var replies []*redis.Cmd
+			if err := direct.InDatabase(ctx, client, database, func(pipe redis.Pipeliner) {
+				for _, key := range keys {
+					replies = append(replies, pipe.Do(ctx, "PTTL", key))
+				}
+			}); err != nil {
+				return err
+			}
+			for i, reply := range replies {
+				ms, err := reply.Int64()
+				if err != nil {
+					return err
+				}
+				found(keys[i], ms)
+			}
+		}
+	}
+	return nil
+}

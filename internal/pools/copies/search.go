@@ -1,0 +1,266 @@
+package copies
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/internal/admin"
+	"ringmain/internal/backend"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/layout"
+	"ringmain/router"
+)
+
+// Find looks for old copies of keys on all servers that a pool has after the change. If remove is set, it deletes them.
+func (c *Change) Find(ctx context.Context, pool string, remove bool) ([]admin.Copies, error) {
+	now, next := c.now.Config, c.Next
+	after, err := c.placementAfter(ctx, pool)
+	if err != nil {
+		return nil, err
+	}
+	before, err := c.g.Proxy.Snapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := &copySearch{g: c.g, now: c.g.Proxy.Present(), placementBefore: before, placementAfter: after, scopesBefore: Scopes(before, now), scopesAfter: Scopes(after, next),
+		kept: keptScopes(before, after, now, next), beginsToReroute: c.BeginsToReroute(pool), pool: pool, cfg: next.Pools[pool], change: c, remove: remove,
+		onQuorumBefore: c.g.QuorumKeys(now), onQuorumAfter: c.g.QuorumKeys(next)}
+	s.findProcesses(ctx)
+	s.findClusterNodes(ctx)
+	nodes := slices.DeleteFunc(slices.Clone(after.Servers), func(server router.Server) bool {
+		if server.Pool != pool || server.Name == "" {
+			return true
+		}
+		if s.beginsToReroute && slices.ContainsFunc(s.now.Servers, func(o Server) bool { return o.Pool == pool && o.Name == server.Name && o.Down }) {
+			c.Unsearched[pool] = append(c.Unsearched[pool], server.Name) // so Ringmain deletes all its data
+			return true
+		}
+		return false
+	})
+	return s.searchAll(ctx, nodes)
+}
+
+// placementAfter returns where the new configuration places keys. The result has the addresses of the servers of the given pool. In
+// other pools that use discovery or embedded servers, the servers have no addresses.
+func (c *Change) placementAfter(ctx context.Context, pool string) (*router.Snapshot, error) {
+	pools, routes := layout.Placement(c.Next)
+	if found := c.Locate(ctx, pool); len(found) > 0 {
+		pools[slices.IndexFunc(pools, func(p router.Pool) bool { return p.Name == pool })].Servers = found
+	}
+	return router.New(1, pools, routes)
+}
+
+// searchAll searches servers of the pool, all at the same time. It deletes nothing unless all of them pass the guard.
+func (s *copySearch) searchAll(ctx context.Context, nodes []router.Server) ([]admin.Copies, error) {
+	s.kills = s.g.Proxy.PendingKills(ctx)
+	found := make([]admin.Copies, len(nodes))
+	each := func(verb string, f func(i int, client *redis.Client) error) error {
+		errs := make([]error, len(nodes))
+		var work sync.WaitGroup
+		for i, n := range nodes {
+			if n.Address == "" {
+				errs[i] = errors.New("its address is not known yet")
+				continue
+			}
+			work.Go(func() {
+				errs[i] = s.change.Access[s.pool].Do(ctx, n.Address, func(client *redis.Client) error { return f(i, client) })
+			})
+		}
+		work.Wait()
+		for i, err := range errs {
+			if err != nil {
+				return fmt.Errorf("cannot %s the keys on %s: %w", verb, nodes[i].Name, err)
+			}
+		}
+		return nil
+	}
+	verb := "read"
+	if s.remove {
+		verb = "delete"
+		if err := each(verb, func(_ int, client *redis.Client) error { return s.checkGuard(ctx, client) }); err != nil {
+			return nil, err
+		}
+	}
+	if err := each(verb, func(i int, client *redis.Client) error {
+		found[i].Node = nodes[i].Name
+		joins := s.leftovers == nil && s.change.joinsRerouting(nodes[i])
+		return s.search(ctx, client, place{address: nodes[i].Address, joins: joins}, &found[i])
+	}); err != nil {
+		return nil, err
+	}
+	return found, nil
+}
+
+// copySearch looks for old copies. Several goroutines may use it.
+type copySearch struct {
+	g   *Guard
+	now *Present
+	// If leftovers is set, the search is for all leftovers under the configuration in force, and not only for those that a change
+	// would make visible. The fields about the scopes, the quorums and the placement after the change are then not used.
+	leftovers *homes
+	// placementBefore says where keys are now, and placementAfter says where they are with the new configuration.
+	// scopesBefore and scopesAfter are the scopes of the listeners before and after the change, see Scopes.
+	placementBefore, placementAfter *router.Snapshot
+	scopesBefore, scopesAfter       []router.Scope
+	kept                            []keptScope
+	// onQuorumBefore and onQuorumAfter report whether a key is stored on a quorum. If so, clients do not see the copies in
+	// pools.
+	onQuorumBefore, onQuorumAfter func(key []byte) bool
+	pool                          string
+	beginsToReroute               bool // see Change.BeginsToReroute
+	cfg                           *config.Pool
+	change                        *Change
+	remove                        bool // delete the copies
+	// addresses and processes are the addresses and run ids of the servers that are in use now. silent has the servers that do
+	// not answer. Their run ids are the last known ones, or "".
+	addresses, processes []string
+	silent               []bool
+	// clusterNodes has the addresses of all nodes of each Redis Cluster in use, by the name of the pool. It has no element for a
+	// cluster that does not answer.
+	clusterNodes map[string]map[string]bool
+	// kills are closed connections. Writes from these connections may still arrive at the servers.
+	kills []backend.PendingKill
+}
+
+// endLateWrites makes a server close its connections in s.kills. Without this, the server could still execute a late write
+// after the search, and would have an old value again. client is connected to the server, and process is the run id of the
+// server. If the server refuses CLIENT KILL, endLateWrites returns no error, because Ringmain cannot prevent late writes
+// on such a server anyway.
+func (s *copySearch) endLateWrites(ctx context.Context, client *redis.Client, process string) error {
+	for _, c := range s.kills {
+		if c.RunID != process {
+			continue
+		}
+		var refused redis.Error
+		if err := client.Do(ctx, "CLIENT", "KILL", "ID", c.ID).Err(); err != nil && !errors.As(err, &refused) {
+			return err
+		}
+	}
+	return nil
+}
+
+const (
+	copyExamples = 3  // keys to show for each server
+	copyExample  = 64 // bytes to show of a key
+)
+
+// findProcesses asks all servers in use for their run ids. The run ids show whether two addresses lead to the same server.
+func (s *copySearch) findProcesses(ctx context.Context) {
+	s.addresses = s.now.addresses(s.placementBefore)
+	s.processes, s.silent = make([]string, len(s.addresses)), make([]bool, len(s.addresses))
+	direct.Each(s.addresses, func(i int) {
+		if s.addresses[i] == "" || !s.placementBefore.Has(int32(i)) { // an empty server slot, or a replica
+			return
+		}
+		if s.now.Access[s.now.Servers[i].Pool].Do(ctx, s.addresses[i], func(client *redis.Client) (err error) {
+			s.processes[i], err = processOf(ctx, client)
+			return err
+		}) != nil {
+			s.processes[i], s.silent[i] = s.now.Servers[i].Process, true
+		}
+	})
+}
+
+// processOf returns the run id of the server to which the given client is connected.
+func processOf(ctx context.Context, client *redis.Client) (string, error) {
+	info, err := client.Info(ctx, "server").Result()
+	_, rest, _ := strings.Cut(info, "run_id:")
+	id, _, _ := strings.Cut(rest, "\r\n")
+	return id, err
+}
+
+// search looks for old copies on a server, and adds them to the result found. at needs neither an identity nor a database.
+func (s *copySearch) search(ctx context.Context, client *redis.Client, at place, found *admin.Copies) (err error) {
+	if at.identity, err = identityOf(ctx, client); err != nil {
+		return err
+	}
+	if s.leftovers != nil && at.replica {
+		return nil // its keys are those of its primary
+	}
+	if err := s.endLateWrites(ctx, client, at.process); err != nil {
+		return err
+	}
+	databases := []int{s.cfg.Database}
+	if s.cfg.Database == 0 { // clients can also select other databases
+		if databases, err = direct.Databases(ctx, client); err != nil {
+			return err
+		}
+	}
+	for _, database := range databases {
+		at.database = database
+		if s.cfg.Reroutes() && database == s.cfg.RefugeDatabase && !at.joins || s.isRefuge(at) { // see checkRefuges
+			continue
+		}
+		if err := client.Do(ctx, "SELECT", database).Err(); err != nil {
+			return err
+		}
+		if err := s.searchDatabase(ctx, client, at, found); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// place is a database of a server.
+type place struct {
+	identity
+	address  string
+	database int
+	joins    bool // see joinsRerouting
+}
+
+// searchDatabase looks for old copies in a database, and adds them to the result found. If s.remove is set, it deletes
+// them.
+func (s *copySearch) searchDatabase(ctx context.Context, client *redis.Client, at place, found *admin.Copies) error {
+	for cursor := uint64(0); ; {
+		keys, next, err := client.Scan(ctx, cursor, "", direct.Page).Result()
+		if err != nil {
+			return err
+		}
+		old, unsure := s.oldCopies(keys, at)
+		found.Examples = addExamples(found.Examples, old)
+		found.UnsureExamples = addExamples(found.UnsureExamples, unsure)
+		found.Keys += len(old)
+		found.Unsure += len(unsure)
+		if s.remove && len(old) > 0 {
+			if err := s.checkGuard(ctx, client); err != nil {
+				return err
+			}
+			if err := s.unlink(ctx, client, old); err != nil {
+				return err
+			}
+		}
+		if cursor = next; cursor == 0 {
+			return nil
+		}
+	}
+}
+
+// unlink deletes keys on the server to which the client is connected.
+func (s *copySearch) unlink(ctx context.Context, client *redis.Client, keys []string) error {
+	if !s.cfg.ByCluster() {
+		return client.Unlink(ctx, keys...).Err()
+	}
+	_, err := client.Pipelined(ctx, func(p redis.Pipeliner) error { // a command must not have keys of several hash slots
+		for _, key := range keys {
+			p.Unlink(ctx, key)
+		}
+		return nil
+	})
+	return err
+}
+
+// addExamples appends the beginnings of some of the keys to a list, until the list has copyExamples elements.
+func addExamples(list, keys []string) []string {
+	for _, key := range keys[:min(len(keys), copyExamples-len(list))] {
+		list = append(list, strings.ToValidUTF8(key[:min(len(key), copyExample)], "?"))
+	}
+	return list
+}

@@ -1,0 +1,61 @@
+package direct
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"ringmain/health"
+	"ringmain/internal/backend"
+	"ringmain/internal/config"
+)
+
+// CheckServer connects to a server of a pool. If Ringmain cannot use the server, problem says why, for example "refuses
+// connections". Otherwise, problem is "". Set replica if the configuration lists the server as a replica. isReplica
+// says whether the server really is one. For a Redis Cluster, it is always false, because the configuration can list
+// primaries and replicas alike. err is only set if the certificates of the pool cannot be read. The check takes at most
+// twice the pool's health.timeout.
+func CheckServer(ctx context.Context, cfg *config.Config, pool, address string, replica bool) (problem string, isReplica bool, err error) {
+	p := cfg.Pools[pool]
+	a, err := Of(cfg, pool)
+	if err != nil {
+		return "", false, err
+	}
+	t := a.Target(address)
+	t.Replica, t.ReadOnly, t.Writable = replica, !p.Reroutes(), p.Reroutes()
+	prober := health.NewProber(t)
+	defer func() { _ = prober.Close() }() // an error does not matter, because no request is pending
+	outcome := prober.Probe(ctx)
+	found := prober.Found()
+	switch {
+	case found.Cluster && !p.ByCluster():
+		return backend.ClusterAdvice, false, nil
+	case p.ByCluster() && !found.Cluster && outcome.Reason == "":
+		return "is not a node of a Redis Cluster", false, nil
+	case outcome.Reason == "" && p.Database != 0:
+		if err := selectDatabase(ctx, t, p.Database); err != nil {
+			return fmt.Sprintf("does not let Ringmain select database %d: %v", p.Database, err), false, nil
+		}
+	}
+	return outcome.Reason + tlsHint(p.Secure.On, outcome.Reason), found.Replica && !p.ByCluster(), nil
+}
+
+// selectDatabase returns an error if a connection to a server cannot use a database.
+func selectDatabase(ctx context.Context, t health.Target, database int) error {
+	client := health.NewClient(t)
+	defer func() { _ = client.Close() }() // an error does not matter, because no request is pending
+	return client.Do(ctx, "SELECT", database).Err()
+}
+
+// tlsHint gets the reason why Ringmain cannot use a server. If the reason suggests that only one side uses TLS, either
+// Ringmain or the server, tlsHint returns a hint to append to the reason. Otherwise, it returns "". Set usesTLS if
+// Ringmain uses TLS.
+func tlsHint(usesTLS bool, reason string) string {
+	switch {
+	case usesTLS && strings.HasPrefix(reason, "does not answer"):
+		return "; perhaps it does not use TLS on this port"
+	case !usesTLS && strings.HasPrefix(reason, "cannot be reached"):
+		return "; perhaps it expects TLS on this port"
+	}
+	return ""
+}

@@ -1,0 +1,140 @@
+// Package direct talks to the servers of a pool on connections of its own, beside those of the event loops.
+package direct
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/health"
+	"ringmain/internal/config"
+	"ringmain/internal/credentials"
+	"ringmain/internal/pools/topology"
+)
+
+// Access says how to connect to the servers of a pool. It is immutable.
+type Access struct {
+	Config       *config.Pool
+	Certificates *credentials.Certificates // nil if the pool does not use TLS
+	// Login has the passwords. If it is nil, only the password in Config is used.
+	Login      *credentials.Login
+	ClientName string
+}
+
+// Read returns an Access with the fields Config and Certificates. It fails if the certificates cannot be read.
+func Read(pool string, cfg *config.Pool, log *slog.Logger) (a *Access, err error) {
+	a = &Access{Config: cfg}
+	if cfg.Secure.On {
+		a.Certificates, err = credentials.ReadCertificates("pools."+pool+".tls", cfg.Secure.Files(), log, credentials.ForServers)
+	}
+	return a, err
+}
+
+// Of is Read for a command that does not log.
+func Of(cfg *config.Config, pool string) (*Access, error) {
+	return Read(pool, cfg.Pools[pool], slog.New(slog.DiscardHandler))
+}
+
+// Target returns the settings for a connection to the server at an address.
+func (a *Access) Target(address string) health.Target {
+	cfg := a.Config
+	t := health.Target{Username: cfg.Auth.Username, Password: cfg.Auth.Password.Reveal, ClientName: a.ClientName, Timeout: time.Duration(cfg.Health.Timeout)}
+	if a.Login != nil {
+		t.Password, t.NextPassword = a.Login.Password, a.Login.NextInFile
+	}
+	t.Network, t.Address = health.SplitAddress(cmp.Or(cfg.Through[address], address))
+	if a.Certificates != nil {
+		t.TLS = func() *tls.Config { return a.Certificates.For(address, &cfg.Secure) }
+	}
+	return t
+}
+
+// Do calls f with a client for the server at an address, and returns its result. When ctx ends, pending commands fail at once.
+func (a *Access) Do(ctx context.Context, address string, f func(*redis.Client) error) error {
+	client := health.NewClient(a.Target(address))
+	end := func() { _ = client.Close() }
+	defer end()
+	defer context.AfterFunc(ctx, end)()
+	return f(client)
+}
+
+// Process asks the server at an address for its process. It waits for about health.timeout. The result is empty if the server
+// does not tell.
+func (a *Access) Process(ctx context.Context, address string) (p topology.Process) {
+	_ = a.Do(ctx, address, func(client *redis.Client) error {
+		info, err := client.Info(ctx).Result() // older servers accept only one section
+		if err == nil {
+			p = topology.ReadProcess(info)
+		}
+		return err
+	})
+	return p
+}
+
+const (
+	// Page is the number of keys for each SCAN.
+	Page = 1000
+	// maxAsked is how many servers Each asks at the same time.
+	maxAsked = 32
+)
+
+// Each calls f with the index of each server, for several servers at the same time.
+func Each[S any](servers []S, f func(i int)) {
+	var work sync.WaitGroup
+	asking := make(chan struct{}, maxAsked)
+	for i := range servers {
+		asking <- struct{}{}
+		work.Go(func() {
+			defer func() { <-asking }()
+			f(i)
+		})
+	}
+	work.Wait()
+}
+
+// Databases returns the numbers of a server's databases, but leaves out empty databases.
+func Databases(ctx context.Context, client *redis.Client) (list []int, err error) {
+	info, err := client.Info(ctx, "keyspace").Result()
+	for line := range strings.Lines(info) {
+		name, _, _ := strings.Cut(line, ":")
+		if n, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err == nil {
+			list = append(list, n)
+		}
+	}
+	return list, err
+}
+
+// InfoField returns a value in the reply to INFO, or "".
+func InfoField(info, name string) string {
+	_, rest, _ := strings.Cut(info, "\n"+name+":")
+	value, _, _ := strings.Cut(rest, "\n")
+	return strings.TrimSpace(value)
+}
+
+// ScanPage executes one SCAN in a database. match can be "".
+func ScanPage(ctx context.Context, client *redis.Client, database int, cursor uint64, match string) (keys []string, next uint64, err error) {
+	var page *redis.ScanCmd
+	if err := InDatabase(ctx, client, database, func(p redis.Pipeliner) { page = p.Scan(ctx, cursor, match, Page) }); err != nil {
+		return nil, 0, err
+	}
+	return page.Result()
+}
+
+// InDatabase executes a pipeline in a database, and returns the first error. A client must use database 0 before all others.
+func InDatabase(ctx context.Context, client *redis.Client, database int, add func(redis.Pipeliner)) error {
+	_, err := client.Pipelined(ctx, func(p redis.Pipeliner) error {
+		if database != 0 {
+			p.Do(ctx, "SELECT", database)
+		}
+		add(p)
+		return nil
+	})
+	return err
+}

@@ -1,0 +1,81 @@
+package direct
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/health"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/topology"
+)
+
+// CheckRefuge checks the refuge_database on a server of a pool that reroutes. If Ringmain could not use this database, the
+// result says why, for example "has 3 keys in database 15, …". Otherwise, it is "". CheckRefuge only reads. err is only set if
+// the certificates of the pool cannot be read.
+func CheckRefuge(ctx context.Context, cfg *config.Config, pool, address string) (problem string, err error) {
+	a, err := Of(cfg, pool)
+	if err != nil {
+		return "", err
+	}
+	client := health.NewClient(a.Target(address))
+	defer func() { _ = client.Close() }() // an error does not matter, because no request is pending
+	conn := client.Conn()                 // all commands need the same connection, because of SELECT
+	defer func() { _ = conn.Close() }()
+	refuge := cfg.Pools[pool].RefugeDatabase
+	if err := conn.Select(ctx, refuge).Err(); err != nil {
+		return fmt.Sprintf("does not let Ringmain select database %d, the refuge_database: %v", refuge, err), nil
+	}
+	foreign, marked, err := foreignKeys(ctx, conn, pool)
+	switch {
+	case err != nil:
+		return fmt.Sprintf("does not let Ringmain read database %d, the refuge_database: %v", refuge, err), nil
+	case foreign > 0:
+		return fmt.Sprintf("has %s in database %d, the refuge_database, but no marker of this pool there: choose a database that no other program uses",
+			config.Count(int(foreign), "key"), refuge), nil
+	case marked:
+		return "", nil
+	}
+	if databases, err := Databases(ctx, client); err == nil && len(databases) > 0 {
+		return "has data, but no marker of this pool: once Ringmain runs, decide with `ringmain adopt " + pool + "` whether to keep this data", nil
+	}
+	return "", nil
+}
+
+// foreignKeys returns the number of keys in a refuge, except for Ringmain's own keys. If the refuge has a marker of the pool,
+// all keys are Ringmain's, and marked is true. The connection must have selected the refuge.
+func foreignKeys(ctx context.Context, conn *redis.Conn, pool string) (n int64, marked bool, err error) {
+	marker, err := conn.Get(ctx, topology.MarkerKey).Result()
+	if err != nil && !errors.Is(err, redis.Nil) {
+		return 0, false, err
+	}
+	if topology.IsMarker(marker, pool) {
+		return 0, true, nil
+	}
+	all, err := conn.DBSize(ctx).Result()
+	if err != nil || marker != "" { // another pool or another program has written this marker
+		return all, false, err
+	}
+	own, err := conn.Exists(ctx, topology.NoticeKey).Result()
+	return all - own, false, err
+}
+
+// TryRefuge returns the number of keys in a refuge, except for Ringmain's own keys. If the refuge is empty, it also executes the commands
+// that a rerouter needs when it takes over a server. It returns an error if the server refuses one of them.
+func TryRefuge(ctx context.Context, client *redis.Client, refuge int, pool string) (int64, error) {
+	conn := client.Conn() // all commands need the same connection, because of SELECT
+	defer func() { _ = conn.Close() }()
+	if err := conn.Select(ctx, refuge).Err(); err != nil {
+		return 0, err
+	}
+	foreign, marked, err := foreignKeys(ctx, conn, pool)
+	if err != nil || foreign > 0 || marked {
+		return foreign, err
+	}
+	if err := conn.Do(ctx, "CLIENT", "LIST").Err(); err != nil {
+		return 0, err
+	}
+	return 0, conn.Eval(ctx, topology.FlushRefuge, []string{topology.MarkerKey}, "").Err()
+}

@@ -1,0 +1,69 @@
+package pools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"ringmain/internal/config"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/topology"
+)
+
+// freeze is the last part of Prepare. If a pool will no longer reroute, or will use another refuge, no more of its keys are rerouted
+// from now on. So after the change, each server has the current values of its keys. If a server is out of use, this is not possible.
+// freeze then returns an error, and changes nothing.
+func (c *Change) freeze(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	var frozen []*rerouting.Sole
+	for _, p := range c.replaced() {
+		next := c.Next.Pools[p.name]
+		alone, ok := p.rerouter.(*rerouting.Sole) // in a fleet, these settings need a restart
+		if !ok || config.SameRefuge(p.Config(), next) {
+			continue
+		}
+		err := alone.Controller().Freeze(ctx, func(s topology.Listed) bool {
+			return !next.HasServer(config.Node{Name: s.Name, Address: s.Address})
+		}, alone.WakeUp)
+		frozen = append(frozen, alone) // even after an error, because the controller can still receive the request later
+		if err == nil {
+			continue
+		}
+		for _, r := range frozen {
+			_ = r.Controller().Unfreeze(ctx, r.WakeUp) // an error does not matter: the controller receives the request later, or has ended
+		}
+		return cannotFreeze(p.name, err)
+	}
+	return nil
+}
+
+// RefusedNow returns the reasons why a reload with the configuration next would be refused because of the present state of the servers.
+// Other reasons are possible, because RefusedNow does not ask the servers.
+func (all *Pools) RefusedNow(next *config.Config) (reasons []string) {
+	s := all.current.Load()
+	for _, name := range slices.Sorted(maps.Keys(s.Config.ReplacedPools(next))) {
+		before, after := s.Config.Pools[name], next.Pools[name]
+		if !before.Reroutes() || config.SameRefuge(before, after) || s.Config.Topology.Shared() {
+			continue
+		}
+		for _, n := range after.Nodes {
+			if state := s.pools[name].stateOf(n.Name); before.HasServer(n) && state != "up" {
+				reasons = append(reasons, cannotFreeze(name, topology.Refusal{Reason: "node " + n.Name + " is " + state}).Error())
+				break
+			}
+		}
+	}
+	return reasons
+}
+
+// cannotFreeze returns the error for a pool that cannot stop rerouting because of err.
+func cannotFreeze(pool string, err error) error {
+	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
+		return fmt.Errorf("pool %s: the settings on_node_down and refuge_database can only change while all servers are in use, because otherwise, clients could read old values. But %s. "+
+			"Correct this first, or remove the server from nodes with another reload", pool, refusal.Reason)
+	}
+	return fmt.Errorf("pool %s: the settings on_node_down and refuge_database cannot change now, because the pool does not respond: %w. Try again", pool, err)
+}

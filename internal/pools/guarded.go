@@ -1,0 +1,80 @@
+package pools
+
+import (
+	"context"
+	"slices"
+
+	"ringmain/internal/admin"
+	"ringmain/internal/backend"
+	"ringmain/internal/config"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/copies"
+	"ringmain/internal/pools/direct"
+	"ringmain/proxy"
+	"ringmain/router"
+)
+
+// Clean is copies.Change.Clean for the configuration next.
+func (all *Pools) Clean(ctx context.Context, next *config.Config, pool string, remove bool) ([]admin.Copies, error) {
+	c, err := all.newChange(next)
+	if err != nil {
+		return nil, admin.Refused("%v", err)
+	}
+	c.findMoved(ctx)
+	return c.Clean(ctx, pool, remove)
+}
+
+// CleanLeftovers is copies.Guard.CleanLeftovers.
+func (all *Pools) CleanLeftovers(ctx context.Context, pool string, remove bool) ([]admin.Copies, error) {
+	return all.guard.CleanLeftovers(ctx, pool, remove)
+}
+
+// guarded implements copies.Proxy.
+type guarded struct{ all *Pools }
+
+func (g guarded) Present() *copies.Present {
+	s := g.all.current.Load()
+	now := &copies.Present{Config: s.Config, Access: map[string]*direct.Access{}}
+	for name, p := range s.pools {
+		now.Access[name] = p.access.Load()
+	}
+	for _, m := range s.members() {
+		server := copies.Server{Replica: m.replica, Down: m.label() == "down"}
+		if m.pool != nil {
+			server.Server = router.Server{Pool: m.pool.name, Name: m.Name, Address: m.Address, Weight: m.Weight}
+			server.Process = m.facts.Process()
+		}
+		now.Servers = append(now.Servers, server)
+	}
+	return now
+}
+
+func (g guarded) Snapshot(ctx context.Context) (*router.Snapshot, error) {
+	used, loop := make(chan *router.Snapshot, 1), g.all.loops.list[0]
+	ioloop.PostWithRetry(ctx, loop, func() { used <- loop.Core.Servers.Snapshot() })
+	select {
+	case s := <-used:
+		return s, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (g guarded) PendingKills(ctx context.Context) (list []backend.PendingKill) {
+	parts := make(chan []backend.PendingKill, g.all.loops.Loops())
+	g.all.loops.each(ctx, func(core *proxy.Core) { parts <- core.Servers.PendingKills() })
+	for range len(parts) {
+		for _, c := range <-parts {
+			if !slices.Contains(list, c) {
+				list = append(list, c)
+			}
+		}
+	}
+	return list
+}
+
+func (g guarded) ShowBadge(ctx context.Context, pool, address string) {
+	if p := g.all.pool(pool); p != nil {
+		p.checks.showBadge(ctx, address)
+	}
+}

@@ -1,0 +1,96 @@
+package pipeline
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/config"
+	"ringmain/proxy"
+	"ringmain/proxy/hedge"
+	"ringmain/proxy/near"
+	"ringmain/router"
+)
+
+// Table has the pools of one configuration. It is immutable, but each of its pools can get other servers.
+type Table struct {
+	Config *config.Config
+	Pools  map[string]*Pool
+	// Snapshot has the routes, and the scope of each pool. For the present servers, see Pool.Layout.
+	Snapshot *router.Snapshot
+	// Backends has the options of all servers with the settings of Config, by number.
+	Backends []*backend.Options
+	Near     *near.Cache // nil if no pool has a near cache
+}
+
+// Empty returns the table with which a process begins.
+func Empty() *Table {
+	return &Table{Config: &config.Config{}, Pools: map[string]*Pool{}, Snapshot: router.Empty()}
+}
+
+func (t *Table) clone() *Table {
+	c := *t
+	c.Pools, c.Backends = maps.Clone(t.Pools), slices.Clone(t.Backends)
+	return &c
+}
+
+// noServer is in Table.Backends for numbers that no pool has.
+var noServer = &backend.Options{Facts: &backend.Facts{}, Fence: &backend.Fence{}}
+
+// drop takes a pool out of a new table, and returns its numbers.
+func (t *Table) drop(name string) []int32 {
+	numbers := t.Pools[name].Layout().Numbers()
+	for _, number := range numbers {
+		t.Backends[number] = noServer
+	}
+	delete(t.Pools, name)
+	return numbers
+}
+
+// Configure sets the fields of cfg that are about pools. The result is for Core.Reconfigure on loops that already use the table.
+func (t *Table) Configure(cfg *proxy.Config) {
+	cfg.Backends, cfg.Readers, cfg.Near = t.Backends, nil, t.Near
+	cfg.Hedges, cfg.StrictKeys = Hedges(t.Config), strictKeys(t.Config)
+	for _, p := range t.Pools {
+		if readers := p.Layout().Readers; readers != nil {
+			cfg.Readers = readers // sessions only check whether this is nil
+		}
+	}
+}
+
+// applySettings sets the options that a reload can change, and reports whether they were different.
+func applySettings(opt *backend.Options, cfg *config.Config) (changed bool) {
+	p, old := cfg.Pools[opt.Pool], *opt
+	opt.Connect, opt.Request, opt.Slow = time.Duration(p.Timeouts.Connect), time.Duration(p.Timeouts.Request), time.Duration(p.Timeouts.Slow)
+	opt.Username = p.Auth.Username
+	opt.Queue = int(cfg.Limits.NodeQueue) / cfg.Loops // each event loop gets an equal part
+	return opt.Connect != old.Connect || opt.Request != old.Request || opt.Slow != old.Slow || opt.Username != old.Username || opt.Queue != old.Queue
+}
+
+// Hedges returns the value of proxy.Config.Hedges for a configuration.
+func Hedges(cfg *config.Config) map[string]hedge.Settings {
+	byPool := map[string]hedge.Settings{}
+	for name, p := range cfg.Pools {
+		if !p.Hedge.On {
+			continue
+		}
+		settings := hedge.Settings{Percent: p.Hedge.BudgetPercent}
+		if p.Hedge.After != config.AfterP99 {
+			settings.After = time.Duration(p.Hedge.After)
+		}
+		byPool[name] = settings
+	}
+	return byPool
+}
+
+// strictKeys returns the value of proxy.Config.StrictKeys for a configuration.
+func strictKeys(cfg *config.Config) map[string]bool {
+	strict := map[string]bool{}
+	for name, p := range cfg.Pools {
+		if p.StrictKeys {
+			strict[name] = true
+		}
+	}
+	return strict
+}

@@ -1,0 +1,229 @@
+package pools
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/config"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/embedded"
+	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/pipeline"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/topology"
+)
+
+// pool is one version of a pool, with all that runs beside it. It implements pipeline.Keeper. A reload calls newPool, findServers,
+// place, open and start, in this order. The methods identify a server by its server slot.
+type pool struct {
+	*pipeline.Pool // from place on
+	all            *Pools
+	name           string
+	log            *slog.Logger
+	access         atomic.Pointer[direct.Access] // has the settings in force
+	connName       string                        // of the connections of event loops
+	dedicated      int                           // see backend.Options.Dedicated
+
+	source   source
+	embedded *embedded.Servers // nil if the pool has none
+	checks   *checks
+	watching *task // the health checks and the source
+
+	rerouter  rerouting.Rerouter // nil if the pool does not reroute
+	rerouting *task
+}
+
+// loginPath and sentinelLoginPath return the paths of the configuration sections with a pool's logins.
+func loginPath(pool string) string         { return "pools." + pool + ".auth" }
+func sentinelLoginPath(pool string) string { return "pools." + pool + ".sentinel.auth" }
+
+// maxDedicated is the maximum number of dedicated connections to a server, for all event loops together.
+const maxDedicated = 4096
+
+// maxSpares is the maximum number of spare connections for each shared connection to a server.
+const maxSpares = 3
+
+// newPool returns a pool of a new configuration. It reads its certificates, and opens nothing.
+func (all *Pools) newPool(name string, next *config.Config) (*pool, error) {
+	cfg := next.Pools[name]
+	a, err := direct.Read(name, cfg, all.log)
+	if err != nil {
+		return nil, err
+	}
+	p := &pool{all: all, name: name, log: all.log.With("pool", name), connName: topology.NamePrefix + all.incarnation, dedicated: maxDedicated / next.Loops}
+	a.Login, a.ClientName = all.passwords.Draft(loginPath(name), cfg.Auth.Password), p.connName
+	if cfg.Reroutes() {
+		a.ClientName = topology.NamePrefix + topology.FollowerName // so that a rerouter does not mistake these connections for those of another proxy
+	}
+	p.access.Store(a)
+	return p, nil
+}
+
+// Config returns the settings in force.
+func (p *pool) Config() *config.Pool { return p.access.Load().Config }
+
+// openEmbedded starts the embedded servers of the pool, or takes over those of its former version, which can be nil.
+func (p *pool) openEmbedded(former *pool) (err error) {
+	switch n := p.Config().Embedded; {
+	case n == 0:
+	case former != nil && former.Config().Embedded == n:
+		p.embedded = former.embedded
+	default:
+		if p.embedded, err = embedded.Start(n, p.all.log); err != nil {
+			return fmt.Errorf("pool %q: %w", p.name, err)
+		}
+	}
+	return nil
+}
+
+// closeEmbedded stops the embedded servers of the pool, unless another version of it uses them. other can be nil.
+func (p *pool) closeEmbedded(other *pool) {
+	if p.embedded != nil && (other == nil || other.embedded != p.embedded) {
+		_ = p.embedded.Close() // always nil
+	}
+}
+
+// Wanted implements pipeline.Keeper.
+func (p *pool) Wanted() layout.Wanted { return p.source.wanted() }
+
+// NewOptions implements pipeline.Keeper.
+func (p *pool) NewOptions(l *layout.Layout, slot int) *backend.Options {
+	a := p.access.Load()
+	opt := &backend.Options{
+		Password: a.Login.Password, NextPassword: a.Login.Next, ClientName: p.connName,
+		Dedicated: p.dedicated, Spares: maxSpares, LargeReply: backend.LargeReply,
+		Facts: &backend.Facts{}, Fence: &backend.Fence{}, Rand: rand.Float64, Log: p.all.log,
+		Suspect: func(refused bool) {
+			p.checks.monitor.Suspect(slot, refused)
+			p.source.soon()
+		},
+	}
+	opt.Facts.SetIdleTimeout(backend.MinIdleTimeout)
+	if a.Certificates != nil {
+		opt.Dial = a.Certificates.Dialer(&a.Config.Secure)
+	} else if through := a.Config.Through; through != nil {
+		opt.Dial = func(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler) {
+			loop.Dial(cmp.Or(through[address], address), timeout, h)
+		}
+	}
+	p.source.complete(opt, l.IsReplica(slot))
+	return opt
+}
+
+// place is called when the pipeline has planned the pool.
+func (p *pool) place(planned *pipeline.Pool) {
+	p.Pool = planned
+	p.checks = newChecks(p)
+}
+
+// open is called right before the event loops get the pool. former is its earlier version, or nil. No loop uses that any more.
+func (p *pool) open(from rerouting.Handover, former *pool) {
+	p.watching = p.all.newTask()
+	if !p.Config().Reroutes() {
+		return
+	}
+	if former != nil {
+		from.Previous.Collect(func(slot int) topology.Missed {
+			return rerouting.TakeMissed(p.all.loops.ctx, host{former}, former.Layout().First+slot)
+		})
+	}
+	p.openRerouter(from)
+}
+
+// start is called when the event loops have got the pool. It starts all that runs beside it.
+func (p *pool) start() {
+	login := p.access.Load().Login
+	login.Use()
+	login.OnChange(func() { // ask again soon, because servers may accept the new password
+		for slot := range p.Options {
+			p.checks.monitor.Suspect(slot, false)
+		}
+		p.source.soon()
+	})
+	p.checks.connect()
+	p.all.run(p.watching, p.watch)
+	if r := p.rerouter; r != nil {
+		p.all.run(p.rerouting, r.Run)
+		p.all.starting = append(p.all.starting, p)
+	}
+}
+
+// watch checks the servers and follows the source until ctx ends.
+func (p *pool) watch(ctx context.Context) error {
+	var following sync.WaitGroup
+	var failure error
+	following.Go(func() {
+		if failure = p.source.run(ctx, p.relist); failure != nil {
+			p.watching.cancel()
+		}
+	})
+	err := p.checks.run(ctx)
+	p.watching.cancel()
+	following.Wait()
+	p.checks.disconnect()
+	return errors.Join(err, failure)
+}
+
+// relist gives the pool the servers that its source wants now.
+func (p *pool) relist() {
+	if err := p.all.pipeline.Relist(p.Pool, p.source.wanted()); err != nil {
+		p.log.Error("the pool keeps its servers, because it cannot use those that it has found", "cause", err)
+	}
+}
+
+// Leave implements pipeline.Keeper.
+func (p *pool) Leave(s *layout.Step) {
+	for _, slot := range s.Left {
+		p.checks.end(p.watching.ctx, slot)
+	}
+}
+
+// Join implements pipeline.Keeper.
+func (p *pool) Join(s *layout.Step) {
+	for _, slot := range s.Joined {
+		p.checks.begin(p.watching.ctx, slot)
+	}
+	names := func(l *layout.Layout, slots []int) (list []string) {
+		for _, slot := range slots {
+			if l.Source != layout.Sentinel && l.Slots[slot].Address != "" || l.IsReplica(slot) { // Sentinel logs its primaries itself
+				list = append(list, l.Slots[slot].Name)
+			}
+		}
+		return list
+	}
+	if came, gone := names(s.After, s.Joined), names(s.Before, s.Left); len(came)+len(gone) > 0 {
+		p.all.guard.KeysMoved()
+		p.log.Info("servers have changed", "came", strings.Join(came, " "), "gone", strings.Join(gone, " "))
+	}
+}
+
+// configure gives a pool that stays the settings of a new configuration.
+func (p *pool) configure(cfg *config.Pool) {
+	a := *p.access.Load()
+	old := a.Config
+	a.Config = cfg
+	p.access.Store(&a)
+	if old.Health != cfg.Health || old.Timeouts != cfg.Timeouts || old.Auth.Username != cfg.Auth.Username {
+		p.checks.configure(p.watching.ctx)
+	}
+}
+
+// stop ends all that start has started. c is the change that replaces the pool, or nil if the pool is removed. The result is what the
+// next version of the pool must know in order to reroute, or nil.
+func (p *pool) stop(c *Change) *topology.Final {
+	p.watching.stop()
+	final := p.endRerouting(c)
+	p.all.passwords.Forget(loginPath(p.name))
+	p.all.passwords.Forget(sentinelLoginPath(p.name))
+	return final
+}

@@ -1,0 +1,237 @@
+package pools
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"ringmain/internal/config"
+	"ringmain/internal/pools/copies"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/follow"
+	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/pipeline"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/topology"
+	"ringmain/router"
+)
+
+// Change is a new configuration. Check makes it, Prepare does all that can still fail, and Use applies it.
+type Change struct {
+	copies.Change
+	all    *Pools
+	from   *state
+	made   map[string]*pool // the pools that the change adds or replaces
+	forced bool             // the operator has used --force
+
+	plan *pipeline.Change // from Prepare on
+	next *state           // from Prepare on
+}
+
+// newChange compares a new configuration with the one in force, and reads the certificates that it needs.
+func (all *Pools) newChange(next *config.Config) (*Change, error) {
+	c := &Change{all: all, from: all.current.Load(), made: map[string]*pool{}}
+	c.Next, c.Access, c.Locate = next, map[string]*direct.Access{}, c.locate
+	fresh := c.from.NewPools(next)
+	for name, cfg := range next.Pools {
+		if !slices.Contains(fresh, name) {
+			a := *c.from.pools[name].access.Load()
+			a.Config, a.Login = cfg, all.passwords.Draft(loginPath(name), cfg.Auth.Password)
+			c.Access[name] = &a
+			continue
+		}
+		p, err := all.newPool(name, next)
+		if err != nil {
+			return nil, err
+		}
+		c.made[name], c.Access[name] = p, p.access.Load()
+	}
+	all.guard.Review(&c.Change)
+	return c, nil
+}
+
+// replaced returns the pools in force that the change replaces by new versions, in the order of their names.
+func (c *Change) replaced() (list []*pool) {
+	for _, name := range slices.Sorted(maps.Keys(c.made)) {
+		if p := c.from.pools[name]; p != nil {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// locate implements copies.Change.Locate.
+func (c *Change) locate(ctx context.Context, name string) []router.Server {
+	cfg, p := c.Next.Pools[name], c.made[name]
+	switch {
+	case cfg.Embedded == 0 && cfg.Discovery == "static":
+		return nil
+	case p == nil || cfg.Embedded > 0: // new embedded servers are never searched
+		return guarded{c.all}.Present().Primaries(name)
+	}
+	s := p.findServers(ctx)
+	defer s.close()
+	return s.wanted().Placed()
+}
+
+// Check returns an error if the pools cannot use a new configuration. Unless force is set, it also searches the servers for old
+// copies of keys that clients would see again, see copies.Change.Check.
+func (all *Pools) Check(ctx context.Context, next *config.Config, force bool) (*Change, error) {
+	c, err := all.newChange(next)
+	if err != nil {
+		return nil, err
+	}
+	c.forced = force
+	return c, c.check(ctx)
+}
+
+// CheckUpgrade is like Check, but a new process will use the configuration. Its embedded servers have no data at first.
+func (all *Pools) CheckUpgrade(ctx context.Context, next *config.Config) (*Change, error) {
+	c, err := all.newChange(next)
+	if err != nil {
+		return nil, err
+	}
+	c.Gaining = slices.DeleteFunc(c.Gaining, func(name string) bool { return next.Pools[name].Embedded > 0 })
+	return c, c.check(ctx)
+}
+
+// check does the work of Check.
+func (c *Change) check(ctx context.Context) error {
+	for name, p := range c.from.pools {
+		if l, next := p.Layout(), c.Next.Pools[name]; l.Source == layout.File && next != nil && c.made[name] == nil {
+			if err := l.Fits(len(next.Nodes)); err != nil { // before the search, which can take long
+				return err
+			}
+		}
+	}
+	if err := c.checkNewRefuges(ctx, c.forced); err != nil {
+		return err
+	}
+	c.findMoved(ctx)
+	if c.forced { // nothing is refused, but servers with data that the checks would have protected wait for ringmain adopt
+		for name := range c.Next.Pools {
+			_ = c.awaitCleaning(ctx, name)
+		}
+		c.Force(ctx)
+		return nil
+	}
+	if err := c.from.Config.CheckEndOfRerouting(c.Next, c.Gaining); err != nil {
+		return err
+	}
+	for name := range c.Next.Pools {
+		if err := c.checkRerouting(ctx, name); err != nil {
+			return err
+		}
+	}
+	return c.Change.Check(ctx)
+}
+
+// Prepare finds the servers of new pools, and plans the change. If it returns nil, the caller must call Use soon. After an error,
+// nothing has changed.
+func (all *Pools) Prepare(ctx context.Context, c *Change) (err error) {
+	defer func() {
+		if err != nil {
+			c.discard()
+		}
+	}()
+	keepers := map[string]pipeline.Keeper{}
+	for name, p := range c.made {
+		keepers[name] = p
+		if err := p.openEmbedded(c.from.pools[name]); err != nil {
+			return err
+		}
+	}
+	var finding sync.WaitGroup
+	for _, p := range c.made {
+		finding.Go(func() { p.source = p.findServers(ctx) })
+	}
+	finding.Wait()
+	if c.plan, err = all.pipeline.Plan(c.from.Table, c.Next, keepers); err != nil {
+		return err
+	}
+	c.next = &state{Table: c.plan.Next, pools: map[string]*pool{}, invalidated: c.from.invalidated}
+	maps.Copy(c.next.pools, c.from.pools)
+	for name, p := range c.made {
+		p.place(c.next.Pools[name])
+		c.next.pools[name] = p
+	}
+	if c.plan.Loops.RenewsNear {
+		c.next.invalidated = c.from.nearStats().Invalidated
+	}
+	if err := c.checkNewRefuges(ctx, true); err != nil { // once more, because the search for old copies can have taken long
+		return err
+	}
+	return c.freeze(ctx)
+}
+
+// discard releases what Prepare has opened.
+func (c *Change) discard() {
+	for name, p := range c.made {
+		p.closeEmbedded(c.from.pools[name])
+		if p.source != nil {
+			p.source.close()
+		}
+	}
+}
+
+// Use makes all event loops use another configuration. After this call, the caller must pass the result of Configure to them. When
+// the clients of all removed listeners are disconnected, the caller must also call RemoveUnused.
+func (all *Pools) Use(c *Change) {
+	defer c.ShowBadge(all.loops.ctx)()
+	all.apply(c)
+	all.Await()
+	if follow.PlacementOf(c.from.Config) != follow.PlacementOf(c.Next) {
+		all.guard.KeysMoved()
+	}
+}
+
+// apply stops the pools that a change replaces, lets the pipeline change the event loops, and starts the new pools.
+func (all *Pools) apply(c *Change) {
+	finals := map[string]*topology.Final{}
+	for _, p := range c.replaced() {
+		finals[p.name] = p.stop(c)
+	}
+	committed := all.pipeline.Apply(c.plan, func() {
+		for name, p := range c.made {
+			p.open(rerouting.Handover{Previous: finals[name], Forced: c.forced}, c.from.pools[name])
+		}
+		all.current.Store(c.next)
+	})
+	if !committed {
+		c.discard() // the process stops
+		return
+	}
+	for name, cfg := range c.Next.Pools {
+		if p := c.next.pools[name]; c.made[name] == nil {
+			p.configure(cfg)
+		} else {
+			p.start()
+		}
+	}
+	for _, p := range c.replaced() {
+		p.closeEmbedded(c.made[p.name])
+		all.log.Info("pool replaced, because its settings have changed", "pool", p.name)
+	}
+}
+
+// RemoveUnused removes all pools that the configuration in force no longer contains. The clients of these pools must
+// already be disconnected, but some of their commands may still be pending. So RemoveUnused first waits for all replies
+// from the servers of these pools.
+func (all *Pools) RemoveUnused() {
+	from := all.current.Load()
+	plan := from.PlanRemoval()
+	if plan == nil {
+		return
+	}
+	next := &state{Table: plan.Next, pools: maps.Clone(from.pools), invalidated: from.invalidated}
+	for name, p := range from.pools {
+		if plan.Next.Pools[name] == nil {
+			p.stop(nil)
+			delete(next.pools, name)
+			defer all.log.Info("pool removed", "pool", name)
+			defer p.closeEmbedded(nil)
+		}
+	}
+	all.pipeline.Apply(plan, func() { all.current.Store(next) })
+}
