@@ -302,11 +302,13 @@ func (v *validator) hedge(path string, p *Pool) {
 	switch {
 	case p.Reroutes():
 		v.problem(path, "must be left out with on_node_down: reroute, because replicas answer no reads there")
-	case p.BySentinel() || p.ByDNS():
+	case p.ByDNS():
 		v.problem(path, "must be left out with discovery: %s, because replicas answer no reads there", p.Discovery)
+	case p.Reads == "primary" && (p.BySentinel() || p.ByCluster()):
+		v.problem(path, "needs replicas that answer reads: set reads to replica or any")
 	case p.Reads == "primary":
 		v.problem(path, "needs replicas that answer reads: list replicas of the nodes, and set reads to replica or any")
-	case !p.ByCluster() && !slices.ContainsFunc(p.Nodes, func(n Node) bool { return len(n.Replicas) > 1 || len(n.Replicas) == 1 && p.Reads == "any" }):
+	case !p.ByCluster() && !p.BySentinel() && !slices.ContainsFunc(p.Nodes, func(n Node) bool { return len(n.Replicas) > 1 || len(n.Replicas) == 1 && p.Reads == "any" }):
 		v.problem(path, "needs two servers that answer the same reads, but each node has only one: list more replicas of the nodes, or set reads to any")
 	}
 	if h.After != AfterP99 && (h.After < HedgeAfter(Millisecond) || h.After >= HedgeAfter(p.Timeouts.Request)) {

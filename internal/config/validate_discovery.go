@@ -122,7 +122,7 @@ func (v *validator) discoveryNode(path string, n Node, discovery string) {
 // sentinelNode checks a node of a pool with discovery: sentinel.
 func (v *validator) sentinelNode(path string, n Node) {
 	if len(n.Replicas) > 0 {
-		v.problem(path+".replicas", "must be left out with discovery: sentinel: they change with each failover")
+		v.problem(path+".replicas", "must be left out with discovery: sentinel: with reads: replica, Ringmain asks the sentinels for them")
 	}
 	switch {
 	case n.Address != "":

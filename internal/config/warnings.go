@@ -65,7 +65,7 @@ func (v *validator) poolWarnings(path string, p *Pool, d *decoder) {
 	switch n := p.replicas(); {
 	case n > 0 && p.Reads == "primary":
 		v.problem(path+".nodes", "replicas are not used unless reads is replica or any")
-	case n == 0 && p.Reads != "primary" && !p.ByCluster():
+	case n == 0 && p.Reads != "primary" && !p.ByCluster() && !p.BySentinel():
 		v.problem(path+".reads", "%s has no effect: no node has replicas", p.Reads)
 	}
 	v.passwordWarning(path+".auth.password", p.Auth.Password, d)

@@ -2,6 +2,5 @@ pools:
   main:
     discovery: sentinel
     sentinel: {addresses: ['h:1']}
-    reads: any
     hedge: true
     nodes: [{name: a, master: m}]
