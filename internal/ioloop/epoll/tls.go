@@ -67,6 +67,8 @@ func (s *session) countSent(n int, out *driver.Output) {
 // wire is the net.Conn that crypto/tls uses. crypto/tls reads encrypted input from it, and writes encrypted output to it.
 type wire struct {
 	socket *os.File // during the handshake, reads and writes go to this socket and block
+	// interrupt is also this socket, but it never changes, because crypto/tls can call Close even after the handshake has returned.
+	interrupt *os.File
 	// After the handshake, reads and writes use the following fields:
 	in      []byte // input that the loop has read
 	eof     bool
@@ -117,9 +119,7 @@ func (w *wire) Write(b []byte) (int, error) {
 // Close is called by crypto/tls if the context ends during the handshake. After the handshake, it
 // does nothing, because the loop closes connections itself.
 func (w *wire) Close() error {
-	if w.socket != nil {
-		return w.socket.Close()
-	}
+	_ = w.interrupt.Close() // an error only says that the handshake has closed the file
 	return nil
 }
 
@@ -143,7 +143,7 @@ func duplicate(fd int) (*os.File, error) {
 // handshake performs a TLS handshake and closes the file. It blocks, but only until ctx ends. role
 // is tls.Client or tls.Server.
 func handshake(ctx context.Context, file *os.File, cfg *tls.Config, role func(net.Conn, *tls.Config) *tls.Conn) (*session, error) {
-	s := &session{wire: wire{socket: file}}
+	s := &session{wire: wire{socket: file, interrupt: file}}
 	defer func() { _ = file.Close(); s.wire.socket = nil }()
 	s.Conn = role(&s.wire, cfg)
 	if err := s.HandshakeContext(ctx); err != nil {
