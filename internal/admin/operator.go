@@ -3,7 +3,10 @@ package admin
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -135,6 +138,11 @@ func (p *problem) Error() string { return p.text }
 // NotFound returns an error for a pool or a server that does not exist.
 func NotFound(format string, args ...any) error {
 	return &problem{http.StatusNotFound, fmt.Sprintf(format, args...)}
+}
+
+// NoPool returns the NotFound for a pool that is not among the known ones.
+func NoPool[P any](pool string, known map[string]P) error {
+	return NotFound("there is no pool %q: use %s", pool, strings.Join(slices.Sorted(maps.Keys(known)), " or "))
 }
 
 // Refused returns an error for a request that cannot be executed now.

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -69,4 +70,25 @@ func (c *ServerChange) read(query string) (preview bool, err error) {
 		}
 	}
 	return preview, nil
+}
+
+// EditInstead returns the refusal of c for a pool whose list is in the configuration. It spells out the edit.
+func (c ServerChange) EditInstead(pool string) error {
+	nodes := "pools." + pool + ".nodes"
+	edit := "change " + nodes
+	switch c.Action {
+	case "add":
+		weight := ""
+		if c.Weight > 1 {
+			weight = fmt.Sprint(", weight: ", c.Weight)
+		}
+		edit = fmt.Sprintf("add {name: %q, address: %q%s} to %s", c.Name, c.Address, weight, nodes)
+	case "remove":
+		edit = fmt.Sprintf("remove node %q from %s", c.Name, nodes)
+	case "weight":
+		edit = fmt.Sprintf("set weight: %d for node %q in %s", c.Weight, c.Name, nodes)
+	case "move":
+		edit = fmt.Sprintf("set address: %q for the node with name: %q in %s", c.Address, c.Name, nodes)
+	}
+	return Refused("the servers of pool %q are in the configuration: %s, then run ringmain reload", pool, edit)
 }

@@ -59,7 +59,7 @@ func (c *Change) awaitCleaning(ctx context.Context, pool string) error {
 	}
 	if !alone.IsServed() {
 		if alone.IsFirst() {
-			return fmt.Errorf("pool %s is not in use yet, so its keys cannot move. Correct the cause first, or undo the change of on_node_down", pool)
+			return fmt.Errorf("pool %s is not in use yet, so its keys cannot move. Reload again when ringmain servers %[1]s shows its servers as up", pool)
 		}
 		return nil
 	}
@@ -115,11 +115,10 @@ func (c *Change) checkNewServers(ctx context.Context, pool string) error {
 			return err
 		})
 		if err != nil {
-			return fmt.Errorf("pool %s: node %s cannot be used yet: %w. Correct this, or use ringmain reload --force", pool, n.Name, err)
+			return fmt.Errorf("pool %s: node %s cannot be used yet: %w. Correct this, then reload again", pool, n.Name, err)
 		}
 		if len(databases) > 0 {
-			return fmt.Errorf("pool %s: node %s at %s already has data, and its values may be old. ringmain clean %[1]s shows some of its keys, and ringmain clean %[1]s --yes deletes all of them. "+
-				"Only if all values are current, use ringmain reload --force instead, and then ringmain adopt %[1]s", pool, n.Name, n.Address)
+			return fmt.Errorf("pool %s: node %s at %s already has data, and its values may be old. "+copies.UnlessCurrent+"delete them all with ringmain clean %[1]s --yes, then reload again", pool, n.Name, n.Address)
 		}
 	}
 	return nil
@@ -153,7 +152,7 @@ func (c *Change) checkNewRefuge(ctx context.Context, p *pool, force bool) error 
 			return err
 		})
 		if err != nil && !force {
-			return fmt.Errorf("pool %s: node %s cannot be used yet: Ringmain cannot use database %d, the refuge_database: %w. Correct this, or use ringmain reload --force. The server then stays out of use", pool, n.Name, next.RefugeDatabase, err)
+			return fmt.Errorf("pool %s: node %s cannot be used yet: Ringmain cannot use database %d, the refuge_database: %w. Correct this, then reload again", pool, n.Name, next.RefugeDatabase, err)
 		}
 		if foreign > 0 {
 			return fmt.Errorf("pools.%s.refuge_database: node %s has %s in database %d: choose a database that no client and no other program uses", pool, n.Name, config.Count(int(foreign), "key"), next.RefugeDatabase)
@@ -181,7 +180,7 @@ func (c *Change) checkLeavingServers(ctx context.Context, pool string) error {
 		}
 	}
 	if out > before.MaxDown() {
-		return fmt.Errorf("pool %s: no server can leave the pool now, because %d of %d are out of use. Wait until there are at most %d, or use ringmain reload --force", pool, out, len(before.Nodes), before.MaxDown())
+		return fmt.Errorf("pool %s: no server can leave the pool now, because %d of %d are out of use. Reload again when there are at most %d", pool, out, len(before.Nodes), before.MaxDown())
 	}
 	for _, n := range before.Nodes {
 		if !leaves(n) || p.stateOf(n.Name) != "up" {
@@ -208,7 +207,7 @@ func (c *Change) checkRefuges(ctx context.Context, pool string) error {
 	if out == "" {
 		return nil
 	}
-	return fmt.Errorf("pool %s would get keys of another pool. This is not possible while node %s is out of use: wait until it is back, or remove it from the file. If pool %[1]s has no old values of these keys, you can also use ringmain reload --force", pool, out)
+	return fmt.Errorf("pool %s would get keys of another pool. This is not possible while node %s is out of use: reload again when it is back", pool, out)
 }
 
 // findMoved sets c.Moved: it finds the nodes that only get a new address, in pools that this proxy reroutes alone.

@@ -63,7 +63,7 @@ func (all *Pools) RefusedNow(next *config.Config) (reasons []string) {
 func cannotFreeze(pool string, err error) error {
 	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
 		return fmt.Errorf("pool %s: the settings on_node_down and refuge_database can only change while all servers are in use, because otherwise, clients could read old values. But %s. "+
-			"Correct this first, or remove the server from nodes with another reload", pool, refusal.Reason)
+			"Reload again when all servers are in use", pool, refusal.Reason)
 	}
 	return fmt.Errorf("pool %s: the settings on_node_down and refuge_database cannot change now, because the pool does not respond: %w. Try again", pool, err)
 }

@@ -31,10 +31,10 @@ func owners(snapshot *router.Snapshot, scope router.Scope, nameOf func(server in
 func (o *operator) Servers(pool string) (*admin.ServerList, error) {
 	p := o.pools.pool(pool)
 	if p == nil {
-		return nil, admin.NotFound("there is no pool %q", pool)
+		return nil, admin.NoPool(pool, o.pools.cfg().Pools)
 	}
 	if p.Config().ByDNS() {
-		return nil, admin.Refused("pool %q finds its servers in DNS: /api/pools lists them", pool)
+		return nil, admin.Refused("pool %q finds its servers in DNS: ringmain top lists them", pool)
 	}
 	list, l := &admin.ServerList{Pool: pool}, p.Layout()
 	var planned []topology.Planned // by server slot
@@ -59,16 +59,16 @@ func (o *operator) Servers(pool string) (*admin.ServerList, error) {
 
 // ChangeServers implements admin.Operator.
 func (o *operator) ChangeServers(ctx context.Context, pool string, change admin.ServerChange, preview bool) ([]admin.Move, error) {
+	next := topology.ListChange{Action: change.Action, Name: change.Name, Address: change.Address, Weight: change.Weight}
+	if err := checkListChange(&next); err != nil {
+		return nil, admin.Refused("%v", err)
+	}
 	if cfg := o.pools.cfg().Pools[pool]; cfg != nil && !cfg.Reroutes() {
-		return nil, admin.Refused("the servers of pool %q are in the configuration, because it does not reroute (on_node_down: fail): change pools.%s.nodes there, then run ringmain reload", pool, pool)
+		return nil, fixedServers(pool, cfg, change)
 	}
 	c, err := o.controls(pool)
 	if err != nil {
 		return nil, err
-	}
-	next := topology.ListChange{Action: change.Action, Name: change.Name, Address: change.Address, Weight: change.Weight}
-	if err := checkListChange(&next); err != nil {
-		return nil, admin.Refused("%v", err)
 	}
 	f, ok := c.(*fleet.Fleet)
 	if !ok {
@@ -82,6 +82,19 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change admin.
 		return moves, nil
 	}
 	return moves, c.ChangeList(ctx, next)
+}
+
+// fixedServers returns the refusal of a change in a pool that does not reroute.
+func fixedServers(pool string, cfg *config.Pool, change admin.ServerChange) error {
+	switch {
+	case cfg.Embedded > 0:
+		return admin.Refused("pool %q has embedded servers: to use your own, replace pools.%[1]s.embedded by nodes in the configuration, then run ringmain reload", pool)
+	case cfg.ByDNS(), cfg.ByCluster():
+		return admin.Refused("pool %q has discovery: %s, so change its servers there: Ringmain follows by itself", pool, cfg.Discovery)
+	case cfg.BySentinel():
+		return admin.Refused("the servers of pool %q are the primaries that Sentinel reports: change pools.%[1]s.nodes in the configuration, then run ringmain reload", pool)
+	}
+	return change.EditInstead(pool)
 }
 
 // checkListChange returns an error if a change has an invalid name, address or weight.

@@ -73,21 +73,21 @@ func (o *operator) onServer(pool, node string, f func(rerouting.Rerouter, int) e
 	if i := c.Slot(node); i >= 0 {
 		return f(c, i)
 	}
-	return admin.NotFound("pool %q has no node %q", pool, node)
+	return admin.NotFound("pool %q has no node %q: ringmain servers %[1]s lists its nodes", pool, node)
 }
 
 // controls returns the controls of a pool, or an error if the pool does not reroute.
 func (o *operator) controls(pool string) (rerouting.Rerouter, error) {
 	p := o.pools.pool(pool)
 	if p == nil {
-		return nil, admin.NotFound("there is no pool %q", pool)
+		return nil, admin.NoPool(pool, o.pools.cfg().Pools)
 	}
 	if !p.Config().Reroutes() {
-		return nil, admin.Refused("pool %q does not reroute (on_node_down: fail): its data is neither moved nor deleted", pool)
+		return nil, admin.Refused("pool %q does not reroute (on_node_down: fail), so it uses all its servers as they are: to stop using one, remove it from the configuration, then run ringmain reload", pool)
 	}
 	c := p.rerouter
 	if c == nil {
-		return nil, admin.Refused("pool %q is not ready yet", pool)
+		return nil, admin.Refused("pool %q is not ready yet: try again in a few seconds", pool)
 	}
 	return c, nil
 }

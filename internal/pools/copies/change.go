@@ -133,7 +133,7 @@ func (c *Change) Badge() string {
 func (c *Change) checkCopies(ctx context.Context, pool string) error {
 	found, err := c.Find(ctx, pool, false)
 	if err != nil {
-		return fmt.Errorf("pool %s: %w, so it is not known whether clients would see old values again: correct the cause, or use ringmain reload --force if there are no old values", pool, err)
+		return fmt.Errorf("pool %s: %w, so it is not known whether clients would see old values again: correct this, then reload again", pool, err)
 	}
 	var list []string
 	old, unsure := 0, 0
@@ -146,25 +146,22 @@ func (c *Change) checkCopies(ctx context.Context, pool string) error {
 	if old+unsure == 0 {
 		return nil
 	}
-	otherwise := "delete these copies with ringmain clean " + pool + " --yes"
+	where, remove := strings.Join(list, ", "), "delete them with ringmain clean "+pool+" --yes, then reload again"
 	if unsure > 0 {
-		otherwise = fmt.Sprintf("delete the old copies yourself. ringmain clean does not delete %d of them, because their present server does not answer, "+
+		remove = fmt.Sprintf("delete the old copies yourself, then reload again. ringmain clean does not delete %d of them, because their present server does not answer, "+
 			"their pool reroutes, or only clients of another listener or in another database use them now", unsure)
 	}
+	cause := fmt.Sprintf("pool %s: clients would see copies of keys whose values may be old: %s", pool, where)
 	switch before := c.now.Config.Pools[pool]; {
 	case c.BeginsToReroute(pool):
-		return fmt.Errorf("pool %s would begin to reroute, but its servers have keys that its clients do not find there: %s. They are old copies, or belong to another program. "+
-			"ringmain clean %s shows some of them. If nobody needs them, %s", pool, strings.Join(list, ", "), pool, otherwise)
+		return &refusal{fmt.Sprintf("pool %s would begin to reroute, but its servers have keys that its clients do not find there: %s. They are old copies, or belong to another program", pool, where),
+			"If nobody needs them, " + remove}
 	case before != nil && before.Embedded > 0 && c.Next.Pools[pool].Embedded == 0:
-		return fmt.Errorf("pool %s: its new servers already have keys: %s. To keep them, use ringmain reload --force. To delete them, use ringmain clean %s --yes", pool, strings.Join(list, ", "), pool)
+		return &refusal{fmt.Sprintf("pool %s: its new servers already have keys: %s", pool, where), "To let clients see them, run ringmain reload --force"}
+	case c.undoes:
+		return &refusal{cause + ". This proxy has used this configuration before, and its clients may have changed keys since then", "So " + remove + ". This also deletes the values that other proxies use"}
 	}
-	if c.undoes {
-		return fmt.Errorf("pool %s: clients would see copies of keys whose values may be old: %s. This proxy has used this configuration before, and its clients may have changed keys since then. "+
-			"So with ringmain reload --force, they could read old values, even if other proxies use these values now. Instead, %s. This also deletes the values that other proxies use", pool, strings.Join(list, ", "), otherwise)
-	}
-	return fmt.Errorf("pool %s: clients would see copies of keys whose values may be old: %s. Use ringmain reload --force, not ringmain clean, "+
-		"if another proxy already uses the new configuration, if the server already has the current data (for example, because it was a replica until now), "+
-		"or if the present configuration was a mistake and no client has changed data with it. Otherwise, %s", pool, strings.Join(list, ", "), otherwise)
+	return &refusal{cause, UnlessCurrent + remove}
 }
 
 // The servers of a pool may have copies of keys that clients do not see now, but would see with the next configuration.
@@ -177,10 +174,10 @@ func (c *Change) Clean(ctx context.Context, pool string, remove bool) ([]admin.C
 	case !known && c.now.Config.Pools[pool] != nil:
 		return nil, admin.Refused("pool %q is no longer in the configuration file, so clients will not see its keys after the reload. %s", pool, c.adviceWithout())
 	case !known:
-		return nil, admin.NotFound("there is no pool %q", pool)
+		return nil, admin.NoPool(pool, next.Pools)
 	}
 	if c.StartsEmpty(pool) {
-		return nil, admin.Refused("there is nothing to clean in pool %q, because its embedded servers are new", pool)
+		return nil, admin.Refused("there is nothing to clean in pool %q, because its embedded servers are new: run ringmain reload", pool)
 	}
 	if err := c.now.Config.CheckEndOfRerouting(next, c.Gaining); err != nil {
 		return nil, admin.Refused("%v", err)
@@ -197,7 +194,7 @@ func (c *Change) Clean(ctx context.Context, pool string, remove bool) ([]admin.C
 	}
 	found, err := c.Find(ctx, pool, remove)
 	if err != nil {
-		return nil, admin.Refused("%v", err)
+		return nil, searchFailed(err)
 	}
 	if remove && f.undoes() {
 		c.g.badges.cleaned(pool, placement)

@@ -68,19 +68,24 @@ func (f *following) nextBadge() follow.Badge {
 	return f.own.Change(placement, time.Now(), f.servers)
 }
 
-// explain adds to the error err why this proxy cannot follow others. err says that there are old copies.
+// explain adapts a refusal of checkCopies to what is known about other proxies.
 func (f *following) explain(err error) error {
-	const dangerous = "So do not run ringmain clean: it would delete keys that clients of the other proxy have written"
-	nobody := errors.Is(f.refusal, follow.ErrNobody)
-	switch {
-	case f.refusal == nil || !f.othersExist(), f.undoes():
+	r, aboutCopies := errors.AsType[*refusal](err)
+	if !aboutCopies || f.refusal == nil || !f.othersExist() || f.undoes() {
 		return err
-	case !nobody:
-		return fmt.Errorf("%w. Ringmain has not followed another proxy to this configuration, because %w. %s", err, f.refusal, dangerous)
+	}
+	const force = "Its clients may have written these keys, so do not run ringmain clean, but ringmain reload --force"
+	notFollowed := fmt.Sprintf("%s. Ringmain has not followed another proxy to this configuration, because %v", r.cause, f.refusal)
+	switch {
+	case slices.ContainsFunc(f.servers, func(s follow.Server) bool { return s.Err != nil }):
+		return &refusal{notFollowed, "Use ringmain reload --force, not ringmain clean, if another proxy already uses the new configuration"}
+	case !errors.Is(f.refusal, follow.ErrNobody):
+		return &refusal{notFollowed, force}
 	case f.othersUse(follow.PlacementOf(f.next)):
-		return fmt.Errorf("%w. Another proxy already uses this configuration, but proxies cannot follow each other in this pool. %s", err, dangerous)
+		return &refusal{r.cause + ". Another proxy already uses this configuration, but proxies cannot follow each other in this pool", force}
 	case f.thirdExists():
-		return fmt.Errorf("%w. Another proxy uses these servers with a different configuration: compare nodes, routes and the other settings that decide where keys are stored. %s", err, dangerous)
+		return &refusal{r.cause + ". Another proxy uses these servers with a different configuration, and its clients may have written these keys",
+			"So do not run ringmain clean, but give both proxies the same nodes, routes and other settings that decide where keys are stored"}
 	}
 	return err
 }

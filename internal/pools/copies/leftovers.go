@@ -23,7 +23,7 @@ func (g *Guard) CleanLeftovers(ctx context.Context, pool string, remove bool) ([
 	now := g.Proxy.Present()
 	cfg := now.Config
 	if cfg.Pools[pool] == nil {
-		return nil, admin.NotFound("there is no pool %q", pool)
+		return nil, admin.NoPool(pool, cfg.Pools)
 	}
 	h, err := g.homesInUse(ctx)
 	if err != nil {
@@ -35,7 +35,7 @@ func (g *Guard) CleanLeftovers(ctx context.Context, pool string, remove bool) ([
 	}
 	found, err := s.searchAll(ctx, now.Primaries(pool))
 	if err != nil {
-		return nil, admin.Refused("%v", err)
+		return nil, searchFailed(err)
 	}
 	return found, nil
 }

@@ -122,7 +122,7 @@ func (f *Fleet) request(ctx context.Context, o order) error {
 			return admin.Refused("pool %q: %v", f.pool, err)
 		}
 		if !o.Done && ctx.Err() == nil {
-			return errors.New("another proxy is the coordinator now: check in /api/pools whether the request was executed")
+			return errors.New("another proxy is the coordinator now: check with ringmain top whether the request was executed")
 		}
 	case f.orders == nil:
 		return admin.Refused("this proxy only follows the others (topology.store: follow): run the command on a machine whose proxy uses the store, such as %s", f.coordinatorHost())
@@ -157,7 +157,7 @@ func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order, a
 	case o.Action == adopt, o.Action == adoptEmpty:
 		err = c.Adopt(ctx, o.Action == adoptEmpty, f.wakeUp)
 	default:
-		err = topology.Refusal{Reason: "the coordinator does not know the request: it runs another version"}
+		err = topology.Refusal{Reason: "the coordinator does not know the request: it runs another version. Upgrade all members first"}
 	}
 	if ctx.Err() != nil || errors.Is(err, topology.ErrStopping) {
 		return err
@@ -194,10 +194,10 @@ func (f *Fleet) store(ctx context.Context, o *order) error {
 		return append(list, *o)
 	})
 	if err != nil {
-		return fmt.Errorf("the store did not answer, so the request may be executed or not: check in /api/pools: %w", err)
+		return fmt.Errorf("the store did not answer, so the request may be executed or not: check with ringmain top: %w", err)
 	}
 	if full {
-		return admin.Refused("pool %q: too many requests are waiting", f.pool)
+		return admin.Refused("pool %q: too many requests are waiting: try again in a minute", f.pool)
 	}
 	return nil
 }
@@ -228,7 +228,7 @@ func (f *Fleet) send(ctx context.Context, o *order) error {
 			f.withdraw(ctx, o.ID) // if this fails, the coordinator deletes the order later
 			return nil
 		case err == nil && !found:
-			return errors.New("the answer was lost: check in /api/pools whether the request was executed")
+			return errors.New("the answer was lost: check with ringmain top whether the request was executed")
 		}
 	}
 }

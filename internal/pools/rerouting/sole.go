@@ -136,8 +136,8 @@ func (r *Sole) Differs() string { return "" }
 func (r *Sole) Slot(node string) int { return slices.Index(r.nodes, node) }
 
 // ChangeList implements Rerouter.
-func (r *Sole) ChangeList(context.Context, topology.ListChange) error {
-	return admin.Refused("pool %q: topology.store is local, so the list of servers is pools.%s.nodes in the configuration: change it there, then run ringmain reload", r.pool, r.pool)
+func (r *Sole) ChangeList(_ context.Context, c topology.ListChange) error {
+	return admin.ServerChange{Action: c.Action, Name: c.Name, Address: c.Address, Weight: c.Weight}.EditInstead(r.pool)
 }
 
 // Trouble implements Rerouter.

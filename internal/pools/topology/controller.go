@@ -128,7 +128,7 @@ func (c *Controller) Idle(ctx context.Context, wake func()) error {
 }
 
 // ErrWithdrawn is the error for a request whose context has ended before the request was begun. It is never executed.
-var ErrWithdrawn = errors.New("the request could not be begun in time, and is withdrawn: /api/pools shows the state of the servers")
+var ErrWithdrawn = errors.New("the request could not be begun in time, and is withdrawn: try again when ringmain top shows that the servers are up")
 
 // request passes f to Run, waits until Run has called it, and returns its result. If ctx ends, request returns ErrWithdrawn,
 // or the error of ctx if Run has already begun to call f.
@@ -186,7 +186,7 @@ func (c *Controller) adopt(empty bool) error {
 		}
 	}
 	if adopted == 0 {
-		return refusal("no server holds data that is not known to be this pool's")
+		return refusal("no server holds data that is not known to be this pool's, so there is nothing to adopt")
 	}
 	return failed
 }

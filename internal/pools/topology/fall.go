@@ -143,13 +143,15 @@ func (c *Controller) drain(i int) error {
 	case s.drained:
 		return Refusal{"is drained already", true}
 	case s.state != up:
-		return refusal("is out already: it " + s.reason)
+		return refusal("is out already: it " + s.reason + ". To keep it out, drain it when it is back")
 	case c.ended != "":
-		return refusal("cannot be drained: " + c.ended)
+		return refusal("cannot be drained: " + c.ended + "; correct this, then restart Ringmain")
 	case c.frozen:
-		return refusal("cannot be drained: " + frozenReason)
+		return refusal("cannot be drained: " + frozenReason + ": try again in a few seconds")
+	case c.maxOut() == 0:
+		return refusal("cannot be drained: " + c.tooMany() + ". Raise this setting, then run ringmain reload")
 	case c.countOut() >= c.maxOut():
-		return refusal("cannot be drained: " + c.tooMany())
+		return refusal("cannot be drained: " + c.tooMany() + ". Try again when another server is back in use")
 	}
 	c.epoch++
 	if err := c.markOthers(i, c.epoch); err != nil {
@@ -169,7 +171,7 @@ func (c *Controller) drain(i int) error {
 func (c *Controller) undrain(i int) error {
 	s := &c.servers[i]
 	if !s.drained {
-		return Refusal{"is not drained", true}
+		return Refusal{"is not drained, so there is nothing to undo", true}
 	}
 	s.drained, s.reason = false, "is no longer drained, but not in use yet"
 	if down := c.latest[i].down; down != "" {
@@ -180,7 +182,7 @@ func (c *Controller) undrain(i int) error {
 	}
 	c.publishStatus(i)
 	if c.latest[i].down != "" {
-		return refusal("is no longer drained, but stays out: it " + s.reason)
+		return refusal("is no longer drained, but stays out: it " + s.reason + ". Ringmain uses it as soon as it works")
 	}
 	if !c.bringBack(i) {
 		return fmt.Errorf("node %q is no longer drained, but not in use yet: Ringmain keeps trying", s.Name)

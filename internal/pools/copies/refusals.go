@@ -1,0 +1,25 @@
+package copies
+
+import (
+	"errors"
+	"net"
+
+	"ringmain/internal/admin"
+)
+
+// UnlessCurrent precedes the advice to delete data whose age only the operator can know.
+const UnlessCurrent = "Unless you know that the values are current (see ringmain reload --help), "
+
+// refusal is an error whose next step a caller with more knowledge can replace.
+type refusal struct{ cause, step string }
+
+// Error implements error.
+func (r *refusal) Error() string { return r.cause + ". " + r.step }
+
+// searchFailed returns the refusal of ringmain clean for an error of a search.
+func searchFailed(err error) error {
+	if _, silent := errors.AsType[net.Error](err); silent {
+		return admin.Refused("%v: try again when this server answers", err)
+	}
+	return admin.Refused("%v", err)
+}
