@@ -33,8 +33,8 @@ admin:
   # A second address, such as 0.0.0.0:9381, with only /livez, /readyz and /metrics: for the
   # probes of Kubernetes, and for Prometheus on other machines. If empty, it is off.
   probe_address:
-  # A file with a token, for example from `openssl rand -hex 32`. Without a token, Ringmain
-  # refuses the commands `ringmain drain`, `undrain`, `adopt`, `servers`, `reload` and `clean`.
+  # A file with a token, for example from `openssl rand -hex 32`. Every change then needs it.
+  # Without one, only root and Ringmain's own user can make changes, with `ringmain reload` etc.
   token_file:
   # Instead of the file, the name of an environment variable that contains the token.
   token_env:

@@ -223,7 +223,7 @@ func TestServersSetUpAsDocumentedServeLocksAndCounters(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%q: %v\n%s", args, err, out)
 		}
-		return string(out)
+		return withoutWaiting(string(out))
 	}
 	proxy := startWithFile(t, path, file, text)
 	if said := run("check"); strings.Contains(said, "warning: quorums.safe.nodes") || !strings.Contains(said, "note: quorums.safe: is not initialised yet: run `ringmain quorum init safe`\n") {

@@ -85,11 +85,7 @@ func TestFailoverExampleInDocumentsIsValid(t *testing.T) {
 	if !found {
 		t.Fatal("there is no example")
 	}
-	token := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(token, []byte("secret\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	c, err := config.Parse("docs/failover.md", []byte(strings.Replace(example, "/etc/ringmain/token", token, 1)))
+	c, err := config.Parse("docs/failover.md", []byte(example))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,10 +99,8 @@ func TestExamplesOfFleetsInDocumentsAreValid(t *testing.T) {
 	if len(blocks) < 4 {
 		t.Fatalf("there are %d examples, want one for members with each kind of store, and one for sidecars", len(blocks))
 	}
-	token := filepath.Join(t.TempDir(), "token")
-	succeed(t, os.WriteFile(token, []byte("secret\n"), 0o600))
 	for _, block := range blocks {
-		c, err := config.Parse("docs/fleet.md", []byte(strings.Replace(block, "/etc/ringmain/token", token, 1)))
+		c, err := config.Parse("docs/fleet.md", []byte(block))
 		if err != nil {
 			t.Errorf("%s%v", block, err)
 			continue

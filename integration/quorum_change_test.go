@@ -24,7 +24,7 @@ func quorumChange(t *testing.T, from, to string) (code int, said string) {
 		if c.Name == "quorum" {
 			var out bytes.Buffer
 			code = c.Run(t.Context(), []string{"change", "safe", "--from", old, "--config", now}, &out, &out)
-			return code, out.String()
+			return code, withoutWaiting(out.String())
 		}
 	}
 	t.Fatal("there is no command quorum")

@@ -44,7 +44,7 @@ func quorumInit(t *testing.T, text string, args ...string) (code int, said strin
 		if c.Name == "quorum" {
 			var out bytes.Buffer
 			code = c.Run(context.Background(), append([]string{"init", "safe", "--config", file}, args...), &out, &out)
-			return code, out.String()
+			return code, withoutWaiting(out.String())
 		}
 	}
 	t.Fatal("there is no command quorum")

@@ -65,7 +65,7 @@ func checkConfig(t *testing.T, text string) (code int, said string) {
 		if c.Name == "check" {
 			var out bytes.Buffer
 			code = c.Run(context.Background(), []string{"--config", file}, &out, &out)
-			return code, out.String()
+			return code, withoutWaiting(out.String())
 		}
 	}
 	t.Fatal("there is no command check")

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -43,7 +44,12 @@ func (o *operator) run(args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(o.t.Context(), testTimeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, path, append(args, "--config", o.file)...).CombinedOutput()
-	return string(out), err
+	return withoutWaiting(string(out)), err
+}
+
+// withoutWaiting removes the lines that any command prints if the machine is busy.
+func withoutWaiting(output string) string {
+	return regexp.MustCompile(`(?m)^ringmain \w+: waiting for .*\n`).ReplaceAllString(output, "")
 }
 
 // must runs a command that must succeed.

@@ -51,7 +51,7 @@ type Options struct {
 	Configuration Configuration
 	// Activity reports what clients do. It may be nil.
 	Activity Activity
-	// Token is required for every change through the API. If it is empty, changes are refused.
+	// Token is required for every change through the API. If it is empty, changes are only accepted on the socket of package owner.
 	Token string
 	Log   *slog.Logger
 }
@@ -98,7 +98,7 @@ func New(opt Options) *Admin {
 	return a
 }
 
-// SetToken replaces the token. If it is empty, all changes are refused.
+// SetToken replaces Options.Token.
 func (a *Admin) SetToken(token string) {
 	if token == "" {
 		a.token.Store(nil)
@@ -107,11 +107,6 @@ func (a *Admin) SetToken(token string) {
 	digest := sha256.Sum256([]byte(token))
 	a.token.Store(&digest)
 }
-
-// Serve responds to requests on the listener l until ctx ends, and then closes l. The address of l must be reachable
-// from this machine only, because Serve also offers the API for operators. Serve returns nil when all its goroutines
-// have ended, or an error if it cannot continue.
-func (a *Admin) Serve(ctx context.Context, l net.Listener) error { return a.serve(ctx, l, a.all) }
 
 // ServeProbes is like Serve, but the address of l can be reachable from other machines. ServeProbes
 // only responds to requests for probes and metrics.

@@ -34,8 +34,8 @@ func (a *Admin) withAPI(h http.Handler) http.Handler {
 	})
 }
 
-// api handles the requests of operators. Every change requires the token. So web pages cannot make changes: a page
-// could make the browser of its visitor send a request, but the browser does not know the token.
+// api handles the requests of operators. Every change requires the token or the socket of package owner, so a web page
+// cannot make a browser send one.
 func (a *Admin) api(w http.ResponseWriter, r *http.Request) {
 	path, err := segments(r.URL.EscapedPath())
 	if err != nil {
@@ -82,6 +82,8 @@ func (a *Admin) processAPI(w http.ResponseWriter, r *http.Request, what string) 
 		if allow(w, r, http.MethodGet, http.MethodHead) && a.mayWatch(w, r) {
 			reply(w, http.StatusOK, a.hotKeys())
 		}
+	case "socket":
+		a.socket(w, r)
 	case "config":
 		a.config(w, r)
 	case "reload":
@@ -150,7 +152,7 @@ func allow(w http.ResponseWriter, r *http.Request, methods ...string) bool {
 	return false
 }
 
-// change calls f if the request is valid and has the correct token. names lists the parameters that the URL can have.
+// change calls f if the request is valid and authorized. names lists the parameters that the URL can have.
 // The URL can set one of them to true or false, and f gets this value. Without a parameter, f gets false.
 func (a *Admin) change(w http.ResponseWriter, r *http.Request, f func(ctx context.Context, value bool) error, names ...string) {
 	if !a.mayChange(w, r) {
@@ -192,7 +194,9 @@ func (a *Admin) execute(w http.ResponseWriter, r *http.Request, f func(ctx conte
 	_ = http.NewResponseController(w).SetWriteDeadline(until.Add(writeTimeout))
 	ctx, cancel := context.WithDeadline(r.Context(), until)
 	defer cancel()
+	ctx, done := a.reportProgress(ctx, w, r)
 	result, err := f(ctx)
+	done()
 	asked := a.opt.Log.With("request", r.URL.Path, "query", r.URL.RawQuery, "from", r.RemoteAddr)
 	var p *problem
 	switch {
@@ -204,7 +208,7 @@ func (a *Admin) execute(w http.ResponseWriter, r *http.Request, f func(ctx conte
 		refuse(w, p.status, p)
 	case ctx.Err() != nil:
 		asked.Warn("request of an operator is not finished yet", "cause", err)
-		refuse(w, http.StatusGatewayTimeout, errors.New("not finished yet; Ringmain continues"))
+		refuse(w, http.StatusGatewayTimeout, errors.New("not finished yet, but Ringmain continues: watch the servers with ringmain top"))
 	default:
 		asked.Warn("request of an operator failed", "cause", err)
 		refuse(w, http.StatusInternalServerError, err)
@@ -228,12 +232,19 @@ func onlyParameter(query string, allowed []string) (set bool, err error) {
 	return set, nil
 }
 
-// authorized reports whether the request r has the correct token. If not, authorized sends an error.
+// authorized reports whether the request r has the correct token or, if none is configured, comes from an admitted caller on the
+// socket. If not, authorized sends an error.
 func (a *Admin) authorized(w http.ResponseWriter, r *http.Request) bool {
 	wanted := a.token.Load()
 	if wanted == nil {
-		refuse(w, http.StatusForbidden, errors.New("a token is required, but none is configured: set admin.token_file or admin.token_env"))
-		return false
+		c, onSocket := r.Context().Value(callerKey{}).(caller)
+		if !onSocket {
+			c.refusal = errors.New("over HTTP, a token is required, but none is configured: set admin.token_file or admin.token_env, then run ringmain reload")
+		}
+		if c.refusal != nil {
+			refuse(w, http.StatusForbidden, c.refusal)
+		}
+		return c.refusal == nil
 	}
 	given := r.Header.Values("Authorization")
 	if len(given) == 1 {

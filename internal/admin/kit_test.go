@@ -152,13 +152,13 @@ func (p *pipes) dial() (net.Conn, error) {
 	}
 }
 
-// startServing runs a.Serve on pipes until stop is called.
+// startServing serves on pipes until stop is called. It opens no socket, which would stop the clock of a synctest bubble.
 func startServing(t *testing.T, a *Admin) (p *pipes, stop func()) {
 	t.Helper()
 	p = newPipes()
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
-	go func() { ended <- a.Serve(ctx, p) }()
+	go func() { ended <- a.serve(ctx, p, a.all) }()
 	return p, func() {
 		cancel()
 		if err := <-ended; err != nil {

@@ -7,10 +7,9 @@ import (
 )
 
 // CleanLeftovers implements admin.Configuration. Reloads and upgrades wait until it has returned. Any goroutine may call it.
-func (a *App) CleanLeftovers(_ context.Context, pool string, remove bool) ([]admin.Copies, error) {
+func (a *App) CleanLeftovers(ctx context.Context, pool string, remove bool) ([]admin.Copies, error) {
 	r := &a.reloading
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	defer r.lock(ctx, "the search through all keys of pool "+pool)()
 	if err := r.ready(); err != nil {
 		return nil, err
 	}

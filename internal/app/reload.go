@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin"
+	"ringmain/internal/admin/progress"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
 )
@@ -57,10 +58,9 @@ func (a *App) ReloadFrom(s Source) { a.reloading.Source = s }
 // Reload reads the configuration again, and applies it completely or not at all. It returns what has changed. When Reload
 // returns without an error, all event loops use the new configuration. If clients would see old copies of keys with the
 // new configuration, Reload refuses this configuration, unless force is set. Any goroutine may call Reload.
-func (a *App) Reload(_ context.Context, force bool) ([]admin.ConfigChange, error) {
+func (a *App) Reload(ctx context.Context, force bool) ([]admin.ConfigChange, error) {
 	r := &a.reloading
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	defer r.lock(ctx, "the check of the new configuration, which reads the names of all keys if keys move")()
 	if err := r.ready(); err != nil {
 		a.log.Warn("configuration not reloaded", "cause", err)
 		return nil, err
@@ -68,7 +68,7 @@ func (a *App) Reload(_ context.Context, force bool) ([]admin.ConfigChange, error
 	var changes []config.Change
 	next, err := r.Load()
 	if err == nil {
-		changes, err = a.apply(next, force)
+		changes, err = a.apply(ctx, next, force)
 	}
 	a.recordReload(changes, err)
 	if err != nil {
@@ -81,22 +81,29 @@ func (a *App) Reload(_ context.Context, force bool) ([]admin.ConfigChange, error
 	return list, nil
 }
 
+// lock locks mu for the request with this context, and tells its operator what it waits for: first the lock, and then work.
+func (r *reloading) lock(ctx context.Context, work string) (unlock func()) {
+	progress.Set(ctx, "the end of another reload, clean or upgrade")
+	r.mu.Lock()
+	progress.Set(ctx, work)
+	return r.mu.Unlock
+}
+
 // ready returns an error if no reload is possible now. mu must be locked.
 func (r *reloading) ready() error {
 	switch {
 	case !r.serving:
-		return admin.Refused("Ringmain is still starting")
+		return admin.Refused("Ringmain is still starting: try again when ringmain probe ready succeeds")
 	case r.stopped:
-		return admin.Refused("Ringmain is stopping, or a new process takes over")
+		return admin.Refused("Ringmain is stopping, or a new process takes over: try again in a few seconds")
 	}
 	return nil
 }
 
 // Clean implements admin.Configuration. Any goroutine may call it.
-func (a *App) Clean(_ context.Context, pool string, remove bool) ([]admin.Copies, error) {
+func (a *App) Clean(ctx context.Context, pool string, remove bool) ([]admin.Copies, error) {
 	r := &a.reloading
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	defer r.lock(ctx, "the search through all keys of pool "+pool)()
 	if err := r.ready(); err != nil {
 		return nil, err
 	}

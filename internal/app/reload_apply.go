@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/admin/progress"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools"
@@ -60,8 +61,9 @@ func (a *App) prepare(next *config.Config, changes []config.Change, force bool) 
 	return p, a.pools.Prepare(a.reloading.checking, p.pools)
 }
 
-// apply makes Ringmain use another configuration. If it returns an error, nothing has changed.
-func (a *App) apply(next *config.Config, force bool) ([]config.Change, error) {
+// apply makes Ringmain use another configuration. If it returns an error, nothing has changed. ctx is only for
+// progress.Set.
+func (a *App) apply(ctx context.Context, next *config.Config, force bool) ([]config.Change, error) {
 	changes := a.cfg().Changes(next)
 	if err := a.canChangeTo(next); err != nil {
 		return nil, err
@@ -71,6 +73,7 @@ func (a *App) apply(next *config.Config, force bool) ([]config.Change, error) {
 		return nil, err
 	}
 	// From here on, nothing can fail.
+	progress.Set(ctx, "the end of the commands that clients have sent under the earlier configuration")
 	a.useSettings(next)
 	p.quorums.Use()
 	a.pools.Use(p.pools)

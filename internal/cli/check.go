@@ -48,18 +48,21 @@ func check(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	printSummary(stdout, *file, cfg)
 	exit := ExitOK
 	if *servers {
-		warnings := checkPoolServers(ctx, cfg)
+		var warnings []string
+		flags.waitFor(ctx, "the servers of the pools", func(ctx context.Context) { warnings = checkPoolServers(ctx, cfg) })
 		printWarnings(stdout, warnings)
 		if len(warnings) > 0 {
 			exit = ExitError
 		} else {
 			fmt.Fprintln(stdout, "servers: all of them can be used")
 		}
-		printWarnings(stdout, checkLeftovers(ctx, cfg))
+		flags.waitFor(ctx, "a sample of each server's keys", func(ctx context.Context) { warnings = checkLeftovers(ctx, cfg) })
+		printWarnings(stdout, warnings)
 	}
 	notes := cfg.Notes
 	if !*offline {
-		warnings, more := checkRunning(ctx, cfg)
+		var warnings, more []string
+		flags.waitFor(ctx, "the servers of quorums and of shared pools", func(ctx context.Context) { warnings, more = checkRunning(ctx, cfg) })
 		printWarnings(stdout, warnings)
 		notes = append(notes, more...)
 	}

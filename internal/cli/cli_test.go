@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -38,8 +39,11 @@ func callHere(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	}
 	var out, errs bytes.Buffer
 	code = commands[i].Run(t.Context(), args[1:], &out, &errs)
-	return code, out.String(), errs.String()
+	return code, out.String(), waitingLine.ReplaceAllString(errs.String(), "")
 }
+
+// waitingLine matches what any command prints if the machine is busy.
+var waitingLine = regexp.MustCompile(`(?m)^ringmain \w+: waiting for .*\n`)
 
 const twoPools = `
 listeners:

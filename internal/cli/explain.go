@@ -56,7 +56,7 @@ func explain(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err != nil {
 		return flags.Fail(err)
 	}
-	x := explainer{cfg, snapshot, scope, clusterMaps{}}
+	x := explainer{cfg, snapshot, scope, clusterMaps{}, flags}
 	for i, key := range keys {
 		if ctx.Err() != nil {
 			return flags.Fail(ctx.Err())
@@ -93,6 +93,7 @@ type explainer struct {
 	snapshot *router.Snapshot
 	scope    router.Scope
 	clusters clusterMaps
+	flags    *Flags
 }
 
 func (x *explainer) explain(ctx context.Context, key []byte) (keyOutput, error) {
@@ -108,7 +109,7 @@ func (x *explainer) explain(ctx context.Context, key []byte) (keyOutput, error) 
 		return nil, fmt.Errorf("key \"%s\" is in pool %s, which has discovery: dns: its server depends on the current addresses of the DNS names", e.Key, e.Pool)
 	}
 	if e.HashSlot != nil {
-		if err := x.clusters.find(ctx, x.cfg, e); err != nil {
+		if err := x.clusters.find(ctx, x.flags, x.cfg, e); err != nil {
 			return nil, fmt.Errorf("key \"%s\" is in pool %s, in hash slot %d, %w", e.Key, e.Pool, *e.HashSlot, err)
 		}
 	}

@@ -15,15 +15,19 @@ type clusterMaps map[string]func(hashSlot int) (primary string, replicas []strin
 
 // find adds the key's server to the explanation e. The key's pool must be a Redis Cluster. find asks each cluster only once
 // for its map.
-func (c clusterMaps) find(ctx context.Context, cfg *config.Config, e *explanation) error {
+func (c clusterMaps) find(ctx context.Context, flags *Flags, cfg *config.Config, e *explanation) (err error) {
 	if c[e.Pool] == nil {
 		ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 		defer cancel()
-		m, err := direct.AskCluster(ctx, cfg, e.Pool)
+		flags.waitFor(ctx, "the Redis Cluster of pool "+e.Pool, func(ctx context.Context) {
+			m, failed := direct.AskCluster(ctx, cfg, e.Pool)
+			if err = failed; err == nil {
+				c[e.Pool] = m.OwnerOf
+			}
+		})
 		if err != nil {
 			return err
 		}
-		c[e.Pool] = m.OwnerOf
 	}
 	primary, replicas := c[e.Pool](*e.HashSlot)
 	if primary == "" {

@@ -2,18 +2,11 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
-	"unicode"
-
-	"ringmain/internal/config"
 )
 
 var (
@@ -44,23 +37,9 @@ all other keys. With --empty, Ringmain deletes all data on these servers.` + ope
 
 const operatorDetails = `
 
-The command connects to the running Ringmain at admin.address in the configuration, with the
-token from admin.token_file or admin.token_env.`
-
-const (
-	// maxResponse is the maximum size of a response, in bytes. It is large, because some responses have an entry for each
-	// server.
-	maxResponse = 4 << 20
-	// maxRefusal is the maximum length of an error message from the running Ringmain, in bytes. The rest is cut off. An error
-	// message about the configuration file has a line for each error in the file, so its maximum is maxFileRefusal.
-	maxRefusal     = 1000
-	maxFileRefusal = 8000
-	// pathOfFileErrors is the only path whose errors are about the configuration file.
-	pathOfFileErrors = "/api/reload"
-	// operatorTimeout is the maximum time to wait for a response. The running Ringmain always responds earlier, even if it
-	// has not completed the request yet.
-	operatorTimeout = 3 * time.Minute
-)
+The command finds the running Ringmain at admin.address in the configuration, or at the default
+address if there is no config.yaml here. Run it as root or as Ringmain's user. If Ringmain has a
+token (admin.token_file or admin.token_env), the command needs that instead.`
 
 // drain runs `ringmain drain`.
 func drain(ctx context.Context, args []string, stdout, stderr io.Writer) int {
@@ -109,7 +88,7 @@ func operatorCommand(flags *Flags, args []string, placeholder string, send func(
 	case len(rest) > 1:
 		return flags.UsageError("unexpected argument %q", rest[1])
 	}
-	o, err := newOperator(*file)
+	o, err := newOperator(flags, *file)
 	if err != nil {
 		return flags.Fail(err)
 	}
@@ -119,67 +98,6 @@ func operatorCommand(flags *Flags, args []string, placeholder string, send func(
 	}
 	fmt.Fprintln(flags.stdout, done)
 	return ExitOK
-}
-
-// newOperator returns an operator. The address and the token come from a configuration file. Errors in other sections
-// than admin do not matter.
-func newOperator(file string) (*operator, error) {
-	admin, err := config.LoadAdmin(file)
-	if err == nil {
-		err = admin.ReadToken()
-	}
-	if err != nil {
-		return nil, err
-	}
-	if admin.Address != "" && admin.Token.Reveal() == "" {
-		return nil, fmt.Errorf("%s has no token: set admin.token_file or admin.token_env, then send SIGHUP to Ringmain", file)
-	}
-	return operatorAt(file, &admin)
-}
-
-// newReader returns an operator without a token, which can only send requests that change nothing. The address comes from a
-// configuration file, see loadAdmin.
-func newReader(file string) (*operator, error) {
-	admin, found, err := loadAdmin(file)
-	if err != nil {
-		return nil, err
-	}
-	o, err := operatorAt(file, admin)
-	if err == nil {
-		o.guessed = !found
-	}
-	return o, err
-}
-
-// loadAdmin reads the section admin of a configuration file. If there is no config.yaml in the working directory, the result has
-// the defaults, and found is false: Ringmain may have been started elsewhere, or without a file.
-func loadAdmin(file string) (admin *config.Admin, found bool, err error) {
-	read, err := config.LoadAdmin(file)
-	if file != config.DefaultFile || !errors.Is(err, fs.ErrNotExist) {
-		return &read, true, err
-	}
-	defaults, err := config.LoadDefault() // returns an error if there is a file with a similar name
-	if err != nil {
-		return nil, false, err
-	}
-	return &defaults.Admin, false, nil
-}
-
-func operatorAt(file string, admin *config.Admin) (*operator, error) {
-	if admin.Address == "" {
-		return nil, fmt.Errorf("%s has no admin.address, which is needed to connect to the running Ringmain", file)
-	}
-	at, err := reachable(file, admin.Address, "give admin.address a port")
-	if err != nil {
-		return nil, err
-	}
-	return &operator{address: at, token: admin.Token.Reveal()}, nil
-}
-
-// operator sends requests to a running Ringmain.
-type operator struct {
-	address, token string
-	guessed        bool // there is no configuration file, so address is the default
 }
 
 // find returns the pool and the name of a node that the user has written as NODE or POOL/NODE.
@@ -206,80 +124,9 @@ func (o *operator) find(ctx context.Context, name string) (pool, node string, er
 	}
 	switch len(pools) {
 	case 0:
-		return "", "", fmt.Errorf("there is no node %q", name)
+		return "", "", fmt.Errorf("there is no node %q: ringmain top lists the nodes", name)
 	case 1:
 		return pools[0], name, nil
 	}
 	return "", "", fmt.Errorf("several pools have a node %q: write %s", name, strings.Join(pools, "/"+name+" or ")+"/"+name)
-}
-
-// ask sends a request, and decodes the response into v, unless v is nil.
-func (o *operator) ask(ctx context.Context, method, path string, v any) error {
-	limited, cancel := context.WithTimeout(ctx, operatorTimeout)
-	defer cancel()
-	request, err := http.NewRequestWithContext(limited, method, "http://localhost"+path, nil)
-	if err != nil {
-		return err
-	}
-	if method != http.MethodGet { // requests with GET require no token
-		request.Header.Set("Authorization", "Bearer "+o.token)
-	}
-	response, err := clientFor(o.address).Do(request)
-	switch {
-	case ctx.Err() != nil:
-		return errors.New("interrupted, but the running Ringmain continues what it has begun")
-	case limited.Err() != nil:
-		return fmt.Errorf("%s: no response within %v", o.address, operatorTimeout)
-	case err != nil && o.guessed:
-		return fmt.Errorf("there is no %s here, and no Ringmain at the default admin.address, %s: give the configuration file of the running Ringmain with --config", config.DefaultFile, o.address)
-	case err != nil:
-		return fmt.Errorf("cannot connect to a running Ringmain at admin.address: %w. "+
-			"If the file has another admin.address now, send SIGHUP to Ringmain, so that it reloads the file", errors.Unwrap(err)) // Unwrap removes the URL, because the address in it is not the real one
-	}
-	defer func() { _ = response.Body.Close() }()
-	body := io.LimitReader(response.Body, maxResponse)
-	if response.StatusCode != http.StatusOK {
-		return o.refusal(response.StatusCode, body, strings.HasPrefix(path, pathOfFileErrors))
-	}
-	if v == nil {
-		return nil
-	}
-	if err := json.NewDecoder(body).Decode(v); err != nil {
-		return fmt.Errorf("%s: the program at this address is not Ringmain", o.address)
-	}
-	return nil
-}
-
-// refusal returns the error in a response. This error has a single line, unless it is about the configuration file.
-func (o *operator) refusal(status int, body io.Reader, aboutFile bool) error {
-	var answer struct{ Error string }
-	err := json.NewDecoder(body).Decode(&answer)
-	switch {
-	case err != nil || answer.Error == "":
-		return fmt.Errorf("%s: %d %s: the program at this address is not Ringmain, or an older version", o.address, status, http.StatusText(status))
-	case status == http.StatusUnauthorized:
-		return errors.New("wrong token: the running Ringmain uses another one. If the file has changed, send SIGHUP to Ringmain")
-	case status == http.StatusForbidden:
-		return errors.New("the running Ringmain has no token: send it SIGHUP, so that it reads the file again")
-	}
-	lines, most := []string{answer.Error}, maxRefusal
-	if aboutFile {
-		lines, most = strings.Split(answer.Error, "\n"), maxFileRefusal
-	}
-	for i := range lines {
-		lines[i] = printable(lines[i])
-	}
-	shown := strings.Join(lines, "\n")
-	return errors.New(strings.ToValidUTF8(shown[:min(len(shown), most)], ""))
-}
-
-// printable replaces all characters that are not printable, because such characters could change the state of the
-// terminal.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return '?'
-		}
-		return r
-	}, text)
 }

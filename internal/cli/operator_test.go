@@ -158,14 +158,39 @@ func TestOperatorCommandsPrintTheReasonOfARefusal(t *testing.T) {
 	}
 }
 
+// startEarlierVersion is like startAPI, but for a Ringmain that has no socket and accepts any change with its token.
+func startEarlierVersion(t *testing.T, expected, configured string) {
+	t.Helper()
+	port := startHTTPServer(t, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method != http.MethodPost:
+			http.Error(w, `{"error": "not found"}`, http.StatusNotFound)
+		case expected == "":
+			http.Error(w, `{"error": "none is configured"}`, http.StatusForbidden)
+		case r.Header.Get("Authorization") != "Bearer "+expected:
+			http.Error(w, `{"error": "a token is required"}`, http.StatusUnauthorized)
+		}
+	})
+	configure(t, "127.0.0.1:"+port, configured)
+}
+
+func TestOperatorCommandsReachAnEarlierVersionWithTheToken(t *testing.T) {
+	startEarlierVersion(t, token, token)
+	if code, _, stderr := callHere(t, "adopt", "main"); code != ExitOK {
+		t.Errorf("exit code %d, %s", code, stderr)
+	}
+}
+
 func TestOperatorCommandsExplainTokenErrors(t *testing.T) {
 	f := &fakeOperator{}
 	startAPI(t, f, token, "another")
 	expectFailure(t, "wrong token: the running Ringmain uses another one", "drain", "a")
-	startAPI(t, f, "", token)
-	expectFailure(t, "the running Ringmain has no token", "drain", "a")
+	startEarlierVersion(t, "", token)
+	expectFailure(t, "the running Ringmain has no token: send it SIGHUP", "adopt", "main")
+	startEarlierVersion(t, "", "")
+	expectFailure(t, "requires one: set admin.token_file in its configuration, then send it SIGHUP", "adopt", "main")
 	startAPI(t, f, token, "")
-	expectFailure(t, "config.yaml has no token: set admin.token_file or admin.token_env", "adopt", "main")
+	expectFailure(t, "config.yaml has no token, but the running Ringmain requires one", "adopt", "main")
 	configure(t, "127.0.0.1:1", token)
 	if err := os.Remove("token"); err != nil {
 		t.Fatal(err)
@@ -208,7 +233,12 @@ func TestReadingTheNodesDoesNotSendTheToken(t *testing.T) {
 
 func TestOperatorCommandsRecogniseOtherPrograms(t *testing.T) {
 	for _, status := range []int{http.StatusUnauthorized, http.StatusFound, http.StatusNotFound} {
-		port := startHTTPServer(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "go away", status) })
+		port := startHTTPServer(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Authorization") != "" {
+				t.Error("the token was sent")
+			}
+			http.Error(w, "go away", status)
+		})
 		configure(t, "127.0.0.1:"+port, token)
 		expectFailure(t, fmt.Sprintf("%d %s: the program at this address is not Ringmain", status, http.StatusText(status)), "adopt", "main")
 	}
@@ -223,7 +253,7 @@ func TestInterruptedOperatorCommandSaysThatRingmainContinues(t *testing.T) {
 	configure(t, "127.0.0.1:"+port, token)
 	var stdout, stderr bytes.Buffer
 	code := adopt(ctx, []string{"main"}, &stdout, &stderr)
-	if want := "ringmain adopt: interrupted, but the running Ringmain continues what it has begun\n"; code != ExitError || stderr.String() != want {
+	if want := "ringmain adopt: interrupted, but the running Ringmain continues what it has begun\n"; code != ExitError || waitingLine.ReplaceAllString(stderr.String(), "") != want {
 		t.Errorf("exit code %d, %q", code, stderr.String())
 	}
 }

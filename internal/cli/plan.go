@@ -39,7 +39,7 @@ func plan(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	var p *preview.Preview
 	var err error
 	if len(rest) == 0 || sameFile(rest[0], *running) {
-		if p, err = askPreview(ctx, *running); err != nil {
+		if p, err = askPreview(ctx, flags, *running); err != nil {
 			return flags.Fail(err)
 		}
 	} else if p, code = flags.compareFiles(*running, rest[0]); p == nil {
@@ -76,8 +76,8 @@ func (f *Flags) compareFiles(running, changed string) (*preview.Preview, int) {
 
 // askPreview asks the running Ringmain what a reload would change. file is the configuration file of the running
 // Ringmain.
-func askPreview(ctx context.Context, file string) (*preview.Preview, error) {
-	o, err := newReader(file)
+func askPreview(ctx context.Context, flags *Flags, file string) (*preview.Preview, error) {
+	o, err := newReader(flags, file)
 	if err != nil {
 		return nil, err
 	}

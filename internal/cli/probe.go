@@ -113,14 +113,16 @@ func askProbe(ctx context.Context, address, path string) error {
 
 // clientFor returns an HTTP client that always connects to the given address, and ignores the address in the URL.
 func clientFor(address string) *http.Client {
-	var dialer net.Dialer
+	return clientOver(func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "tcp", address) })
+}
+
+// clientOver returns an HTTP client that gets a connection from dial for each request.
+func clientOver(dial func(context.Context) (net.Conn, error)) *http.Client {
 	return &http.Client{
 		// Unlike the default transport, this transport never uses an HTTP proxy.
 		Transport: &http.Transport{
 			DisableKeepAlives: true, MaxResponseHeaderBytes: 16 << 10,
-			DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
-				return dialer.DialContext(ctx, network, address)
-			},
+			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}

@@ -54,9 +54,9 @@ func runQuorum(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	}
 	var err error
 	if rest[0] == "change" {
-		err = changeQuorum(ctx, stdout, rest[1], *from, *file)
+		err = changeQuorum(ctx, flags, rest[1], *from, *file)
 	} else {
-		err = initQuorum(ctx, stdout, rest[1], *file, *atOnce)
+		err = initQuorum(ctx, flags, rest[1], *file, *atOnce)
 	}
 	if err != nil {
 		return flags.Fail(err)
@@ -65,7 +65,7 @@ func runQuorum(ctx context.Context, args []string, stdout, stderr io.Writer) int
 }
 
 // changeQuorum changes the settings of a quorum on its servers, from those in oldFile to those in newFile.
-func changeQuorum(ctx context.Context, stdout io.Writer, name, oldFile, newFile string) error {
+func changeQuorum(ctx context.Context, flags *Flags, name, oldFile, newFile string) error {
 	old, err := config.Load(oldFile)
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ func changeQuorum(ctx context.Context, stdout io.Writer, name, oldFile, newFile 
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	return changeServers(ctx, stdout, name, old, cfg)
+	return changeServers(ctx, flags, name, old, cfg)
 }
 
 // changeable returns an error if the configurations differ in a setting that `quorum change` cannot change.
@@ -114,7 +114,7 @@ type quorumChange struct {
 // changeServers applies the new configuration to the servers one by one, and prints the result for each server. If the
 // user must do something else afterwards, changeServers returns an error. It is not an error if a minority of the
 // servers is empty and Ringmain will initialise them itself.
-func changeServers(ctx context.Context, stdout io.Writer, name string, old, cfg *config.Config) error {
+func changeServers(ctx context.Context, flags *Flags, name string, old, cfg *config.Config) error {
 	settings := func(c *config.Config) voting.SharedSettings {
 		return voting.SharedSettings{Nodes: c.Quorums[name].SetHash(), Hash: c.SettingsHash(name)}
 	}
@@ -126,15 +126,17 @@ func changeServers(ctx context.Context, stdout io.Writer, name string, old, cfg 
 	c.quarantine = voting.Quarantine(time.Duration(maxTTL), drift)
 	nodes := cfg.Quorums[name].Nodes
 	for i, address := range nodes {
-		fmt.Fprintf(stdout, "%s: %s\n", address, c.changeServer(ctx, i))
+		var result string
+		flags.waitFor(ctx, "the server at "+address, func(ctx context.Context) { result = c.changeServer(ctx, i) })
+		fmt.Fprintf(flags.stdout, "%s: %s\n", address, result)
 	}
 	if err := changeError(name, len(nodes), c.agree, c.empty); err != nil {
 		return err
 	}
 	if c.quarantine > 0 && c.changed {
-		fmt.Fprintf(stdout, "locks are granted again in %v; start or reload all proxies with the new configuration\n", c.quarantine.Round(time.Millisecond))
+		fmt.Fprintf(flags.stdout, "locks are granted again in %v; start or reload all proxies with the new configuration\n", c.quarantine.Round(time.Millisecond))
 	} else {
-		fmt.Fprintln(stdout, "start or reload all proxies with the new configuration")
+		fmt.Fprintln(flags.stdout, "start or reload all proxies with the new configuration")
 	}
 	return nil
 }

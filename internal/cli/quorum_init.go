@@ -5,7 +5,6 @@ import (
 	crand "crypto/rand"
 	"encoding/hex"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -21,7 +20,7 @@ import (
 const initTimeout = 30 * time.Second
 
 // initQuorum initialises the servers of a quorum.
-func initQuorum(ctx context.Context, stdout io.Writer, name, file string, atOnce bool) error {
+func initQuorum(ctx context.Context, flags *Flags, name, file string, atOnce bool) error {
 	cfg, err := config.Load(file)
 	if err != nil {
 		return err
@@ -41,21 +40,23 @@ func initQuorum(ctx context.Context, stdout io.Writer, name, file string, atOnce
 	if ttl, drift := cfg.MaxTTL(name); !atOnce {
 		setup.Quarantine = voting.Quarantine(time.Duration(ttl), drift)
 	}
-	servers, closeAll, err := newServers(ctx, cfg, name)
-	defer closeAll()
-	if err != nil {
-		return err
-	}
-	already, err := setup.Run(servers)
+	already := false
+	flags.waitFor(ctx, "the servers at "+strings.Join(q.Nodes, ", "), func(ctx context.Context) {
+		servers, closeAll, failed := newServers(ctx, cfg, name)
+		defer closeAll()
+		if err = failed; err == nil {
+			already, err = setup.Run(servers)
+		}
+	})
 	switch {
 	case err != nil:
 		return err
 	case already:
-		fmt.Fprintf(stdout, "quorum %q is initialised already: nothing was changed\n", name)
+		fmt.Fprintf(flags.stdout, "quorum %q is initialised already: nothing was changed\n", name)
 	case setup.Quarantine > 0:
-		fmt.Fprintf(stdout, "quorum %q is initialised: %s; locks can be acquired in %v\n", name, strings.Join(q.Nodes, ", "), setup.Quarantine.Round(time.Second))
+		fmt.Fprintf(flags.stdout, "quorum %q is initialised: %s; locks can be acquired in %v\n", name, strings.Join(q.Nodes, ", "), setup.Quarantine.Round(time.Second))
 	default:
-		fmt.Fprintf(stdout, "quorum %q is initialised: %s\n", name, strings.Join(q.Nodes, ", "))
+		fmt.Fprintf(flags.stdout, "quorum %q is initialised: %s\n", name, strings.Join(q.Nodes, ", "))
 	}
 	return nil
 }

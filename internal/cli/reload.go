@@ -24,8 +24,8 @@ changed, and warnings about settings that may be mistakes. If the file is not va
 needs a restart, the earlier configuration stays in force, and the command exits with 1.
 
 If servers of a pool change, keys move. The new server of a key may still have an old copy of this
-key. Ringmain then refuses the reload until you delete the old copies with ringmain clean. But use
---force, not ringmain clean, in these cases:
+key. Ringmain then refuses the reload until you delete the old copies with ringmain clean. But in
+these cases the values are current, so use --force, not ringmain clean:
 
 - Another proxy already uses the new configuration. Usually, Ringmain notices this, and applies it.
 - The server already has the current data, for example because it was a replica until now.
@@ -65,7 +65,7 @@ func reload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case len(rest) > 0:
 		return flags.Unexpected(rest[0])
 	}
-	o, err := newOperator(*file)
+	o, err := newOperator(flags, *file)
 	if err != nil {
 		return flags.Fail(err)
 	}
@@ -144,7 +144,7 @@ func clean(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case len(rest) > 1:
 		return flags.Unexpected(rest[1])
 	}
-	o, err := newOperator(*file)
+	o, err := newOperator(flags, *file)
 	if err != nil {
 		return flags.Fail(err)
 	}

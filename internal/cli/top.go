@@ -19,7 +19,8 @@ with the most commands, and refreshes them every second. Press q to quit. If the
 terminal, it prints one line per server and interval instead.
 
 The command connects to the running Ringmain at admin.address in the configuration. If there is no
-config.yaml in the working directory, it uses the default address.`,
+config.yaml in the working directory, it uses the default address. If clients need a login, only
+root and Ringmain's user see the keys, and only if Ringmain has no token.`,
 }
 
 // minTopInterval is the shortest interval of `ringmain top`. A shorter interval would be useless, because
@@ -40,7 +41,7 @@ func top(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case *interval < minTopInterval:
 		return flags.UsageError("--interval must be at least %v", minTopInterval)
 	}
-	o, err := newReader(*file)
+	o, err := newReader(flags, *file)
 	if err != nil {
 		return flags.Fail(err)
 	}
@@ -49,6 +50,7 @@ func top(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return flags.Fail(err)
 	}
 	if out, ok := stdout.(*os.File); ok && term.IsTerminal(int(out.Fd())) {
+		o.flags = nil // a message would garble the screen
 		err = showTop(ctx, o, before, *interval)
 	} else {
 		err = printTop(ctx, o, before, *interval, stdout)
@@ -65,10 +67,23 @@ func (o *operator) load(ctx context.Context) (*topFigures, error) {
 	if err := o.ask(ctx, http.MethodGet, "/api/stats", f); err != nil {
 		return nil, err
 	}
-	if err := o.ask(ctx, http.MethodGet, "/api/keys", &f.Keys); err != nil {
+	if err := o.loadKeys(ctx, &f.Keys); err != nil {
 		return nil, err
 	}
 	return f, o.ask(ctx, http.MethodGet, "/api/pools", &f.topPools)
+}
+
+// loadKeys reads the hot keys, if this user may see them. It never sends the token: top keeps asking, and would hand it to any
+// program that takes the address while Ringmain restarts.
+func (o *operator) loadKeys(ctx context.Context, keys *topKeys) error {
+	const path = "/api/keys"
+	if err := o.ask(ctx, http.MethodGet, path, keys); !denies(statusOf(err)) {
+		return err
+	}
+	if via, err := o.privileged(ctx, ""); err == nil && via.socket != nil {
+		_ = o.send(ctx, via, http.MethodGet, path, keys) // the other figures are useful without them
+	}
+	return nil
 }
 
 // printTop prints the load after each interval. It returns when ctx ends, or when Ringmain does not

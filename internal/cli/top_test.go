@@ -22,6 +22,7 @@ type busyRingmain struct {
 	*httptest.Server
 	readings atomic.Int64
 	gone     atomic.Bool
+	private  atomic.Bool // the keys need a token
 }
 
 func newBusyRingmain(t *testing.T) *busyRingmain {
@@ -41,6 +42,10 @@ func (b *busyRingmain) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			{"node": "\u001b[2Jb", "state": "down", "reason": "connection refused"}]}]}`)
 		return
 	}
+	if b.private.Load() && r.URL.Path != "/api/stats" {
+		http.Error(w, `{"error": "no"}`, map[string]int{"/api/keys": 401, "/api/socket": 404}[r.URL.Path])
+		return
+	}
 	if r.URL.Path == "/api/keys" {
 		fmt.Fprint(w, `{"seconds": 2, "by_commands": [{"key": "user:\u001b[2J", "commands": 3000, "bytes": 8192}, {"key": "x", "commands": 4}]}`)
 		return
@@ -58,6 +63,14 @@ func (b *busyRingmain) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (b *busyRingmain) operator() *operator {
 	return &operator{address: b.Listener.Addr().String()}
+}
+
+func TestTopWorksWithoutTheKeysIfTheyNeedAToken(t *testing.T) {
+	b := newBusyRingmain(t)
+	b.private.Store(true)
+	if f, err := b.operator().load(t.Context()); err != nil || f.Version != "1.2.3" || len(f.Keys.ByCommands) > 0 {
+		t.Errorf("%+v, %v", f, err)
+	}
 }
 
 func TestTopShowsTheLoadBetweenTwoReadings(t *testing.T) {

@@ -45,7 +45,7 @@ func TestReaderOfTheOutputMayEndEarly(t *testing.T) {
 	}
 	startAPI(t, &fakeOperator{}, token, token)
 	var stderr bytes.Buffer
-	if code := runServers(t.Context(), []string{"main"}, writer, &stderr); code != ExitError || stderr.Len() > 0 {
+	if code := runServers(t.Context(), []string{"main"}, writer, &stderr); code != ExitError || waitingLine.ReplaceAllString(stderr.String(), "") != "" {
 		t.Errorf("exit code %d, %s", code, stderr.String())
 	}
 }

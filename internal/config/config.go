@@ -110,8 +110,9 @@ type Admin struct {
 	// interfaces. Port 0 selects a free port. If empty, there is no second address.
 	ProbeAddress string `yaml:"probe_address"`
 	// TokenFile is a file with a token: visible ASCII characters without spaces. Line breaks at the end are ignored.
-	// All changes through the API require this token, even from this machine. The commands ringmain drain, undrain,
-	// adopt, servers, reload and clean read it from this file. Without a token, these commands do not work.
+	// All changes then require this token, even from root. The commands ringmain drain, undrain, adopt, servers, reload
+	// and clean read it from this file. Without a token, they work for root and Ringmain's own user, and changes over HTTP
+	// are refused.
 	TokenFile string `yaml:"token_file"`
 	// TokenEnv is the name of an environment variable with the token, instead of TokenFile.
 	TokenEnv string `yaml:"token_env"`

@@ -1,0 +1,66 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"ringmain/internal/admin/progress"
+)
+
+const (
+	// maxObstacles is how many obstacles a report names, and maxReport is its length in bytes.
+	maxObstacles = 3
+	maxReport    = 1000
+)
+
+// reportProgress tells the client what its request waits for, if it has asked for that (progress.Header). The work must use the
+// returned context, and must call done before it writes to w.
+func (a *Admin) reportProgress(ctx context.Context, w http.ResponseWriter, r *http.Request) (_ context.Context, done func()) {
+	if r.Header.Get(progress.Header) == "" {
+		return ctx, func() {}
+	}
+	pool, first := "", "the change to be applied"
+	if path, _ := segments(r.URL.EscapedPath()); len(path) > 2 { // pools/POOL/…
+		pool, first = path[1], "the servers of pool "+path[1]
+	}
+	return progress.Watch(ctx, first, func(what string) {
+		if list := obstacles(a.opt.Operator.Pools(), pool); list != "" {
+			what += " (" + list + ")"
+		}
+		// A search for old copies can take longer than changeTimeout.
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(changeTimeout))
+		w.Header().Set(progress.Header, url.QueryEscape(what[:min(len(what), maxReport)]))
+		w.WriteHeader(http.StatusProcessing)
+		w.Header().Del(progress.Header)
+	})
+}
+
+// obstacles describes what can delay a change of one pool, or of any pool if only is "". It returns "" if all is well.
+func obstacles(pools []PoolState, only string) string {
+	var list []string
+	for _, p := range pools {
+		prefix := ""
+		if only == "" {
+			prefix = p.Name + "/"
+		} else if p.Name != only {
+			continue
+		}
+		if p.View != nil && p.View.PermitSeconds <= 0 {
+			list = append(list, fmt.Sprintf("pool %s has no contact with the coordinator of its fleet", p.Name))
+		}
+		for _, s := range p.Servers {
+			if s.State != "up" {
+				list = append(list, fmt.Sprintf("node %s%s %s", prefix, s.Node, cmp.Or(s.Reason, "is "+s.State)))
+			}
+		}
+	}
+	if more := len(list) - maxObstacles; more > 0 {
+		list = append(list[:maxObstacles], fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(list, "; ")
+}

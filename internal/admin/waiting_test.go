@@ -1,0 +1,26 @@
+package admin
+
+import "testing"
+
+func TestObstaclesNameAFewServersThatAreNotUp(t *testing.T) {
+	down := func(node string) ServerState {
+		return ServerState{Node: node, State: "down", Reason: "does not answer"}
+	}
+	pools := []PoolState{
+		{Name: "well", View: &View{PermitSeconds: 1}, Servers: []ServerState{{Node: "a", State: "up", Reason: "is back"}}},
+		{Name: "one", Servers: []ServerState{{Node: "a", State: "rerouted"}}},
+		{Name: "many", Servers: []ServerState{down("a"), down("b"), down("c"), down("d")}},
+		{Name: "alone", View: &View{}},
+	}
+	for pool, want := range map[string]string{
+		"well":  "",
+		"one":   "node a is rerouted",
+		"many":  "node a does not answer; node b does not answer; node c does not answer; and 1 more",
+		"alone": "pool alone has no contact with the coordinator of its fleet",
+		"":      "node one/a is rerouted; node many/a does not answer; node many/b does not answer; and 3 more",
+	} {
+		if got := obstacles(pools, pool); got != want {
+			t.Errorf("pool %q: %q, want %q", pool, got, want)
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+
+	"ringmain/internal/admin"
+	"ringmain/internal/admin/owner"
+	"ringmain/internal/config"
+)
+
+// operator sends requests to a running Ringmain.
+type operator struct {
+	address, token string
+	file           string // the configuration; "" if there is none, so that address is the default
+	flags          *Flags // for saying what a request waits for; may be nil
+}
+
+// newOperator returns an operator with the address and the token in a configuration file (see loadAdmin). Errors in other
+// sections than admin do not matter.
+func newOperator(flags *Flags, file string) (*operator, error) { return operatorOf(flags, file, true) }
+
+// newReader is newOperator for commands that change nothing. It does not read the token.
+func newReader(flags *Flags, file string) (*operator, error) { return operatorOf(flags, file, false) }
+
+func operatorOf(flags *Flags, file string, withToken bool) (*operator, error) {
+	section, found, err := loadAdmin(file)
+	if err == nil && withToken {
+		err = section.ReadToken()
+	}
+	if err != nil {
+		return nil, err
+	}
+	if section.Address == "" {
+		return nil, fmt.Errorf("%s has no admin.address, which this command needs: set it, then send SIGHUP to Ringmain", file)
+	}
+	at, err := reachable(file, section.Address, "give admin.address a port, then send SIGHUP to Ringmain")
+	if err != nil {
+		return nil, err
+	}
+	o := &operator{address: at, token: section.Token.Reveal(), flags: flags}
+	if found {
+		o.file = file
+	}
+	return o, nil
+}
+
+// loadAdmin reads the section admin of a configuration file. If there is no config.yaml in the working directory, the result has
+// the defaults, and found is false: Ringmain may have been started elsewhere, or without a file.
+func loadAdmin(file string) (admin *config.Admin, found bool, err error) {
+	read, err := config.LoadAdmin(file)
+	if file != config.DefaultFile || !errors.Is(err, fs.ErrNotExist) {
+		return &read, true, err
+	}
+	defaults, err := config.LoadDefault() // returns an error if there is a file with a similar name
+	if err != nil {
+		return nil, false, err
+	}
+	return &defaults.Admin, false, nil
+}
+
+// route is the way of one request: over TCP, with or without the token, or over a connection to the socket of package owner.
+type route struct {
+	token  string
+	socket net.Conn
+}
+
+// close releases the route, whether or not a request has used it.
+func (r route) close() {
+	if r.socket != nil {
+		_ = r.socket.Close()
+	}
+}
+
+// privileged returns the route for a request that not everybody may send: the socket if the running Ringmain offers it, and
+// otherwise TCP with the given token. The token is never sent over the socket.
+func (o *operator) privileged(ctx context.Context, token string) (route, error) {
+	for tried := ""; ; {
+		var socket admin.Socket
+		err := o.send(ctx, route{}, http.MethodGet, admin.SocketPath, &socket)
+		if statusOf(err) == http.StatusNotFound {
+			return route{token: token}, nil
+		}
+		if err != nil {
+			return route{}, err
+		}
+		conn, err := owner.Dial(ctx, socket.ID)
+		switch {
+		case err == nil:
+			return route{socket: conn}, nil
+		case errors.Is(err, fs.ErrPermission):
+			return route{}, errors.New("only root and its own user may operate this Ringmain: run the command with sudo")
+		case tried != "" || socket.ID == "":
+			return route{}, fmt.Errorf("the Ringmain at %s runs on another machine or in another container: run the command there", o.address)
+		}
+		tried = socket.ID // in an upgrade, the process that has answered may just have closed its socket
+	}
+}
+
+// unreachable returns the error for a failure to connect to admin.address.
+func (o *operator) unreachable(cause error) error {
+	if o.file == "" {
+		return fmt.Errorf("there is no %s here, and no Ringmain at the default admin.address, %s: give the configuration file of the running Ringmain with --config", config.DefaultFile, o.address)
+	}
+	return fmt.Errorf("cannot connect to a running Ringmain at admin.address: %w. "+
+		"If the file has another admin.address now, send SIGHUP to Ringmain, so that it reloads the file", cause)
+}
+
+// aboutToken returns the advice for a request over TCP that Ringmain has refused with the status 401 or 403.
+func (o *operator) aboutToken(status int) string {
+	switch {
+	case status == http.StatusUnauthorized && o.token != "":
+		return "wrong token: the running Ringmain uses another one. If the file has changed, send SIGHUP to Ringmain"
+	case status == http.StatusUnauthorized && o.file == "":
+		return "the running Ringmain requires its token: give its configuration file with --config"
+	case status == http.StatusUnauthorized:
+		return o.file + " has no token, but the running Ringmain requires one. If you have removed it from the file, send SIGHUP to Ringmain"
+	case o.token != "":
+		return "the running Ringmain has no token: send it SIGHUP, so that it reads the file again"
+	}
+	return "the running Ringmain has no token, and its version or system requires one: set admin.token_file in its configuration, then send it SIGHUP"
+}
