@@ -32,6 +32,9 @@ type fleetWalk struct {
 
 	backupRevision uint64
 	roles          int // how often the role was taken
+
+	goals *rand.Rand // if not nil, operators ask for whole lists instead of single changes
+	goal  *Goal
 }
 
 const (
@@ -479,6 +482,10 @@ func (p *fleetProxy) asks(r *rand.Rand) int {
 // operate asks the controller for a random change of the list.
 func (p *fleetProxy) operate() {
 	p.controller.post(func(control *Controller) error {
+		if p.w.goals != nil {
+			p.pursue(control)
+			return nil
+		}
 		if p.w.mutant == "changes do not wait for leftovers" {
 			for i := range control.servers {
 				control.servers[i].leftovers = false

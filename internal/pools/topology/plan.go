@@ -194,6 +194,15 @@ func EpochOf(text string) uint64 {
 	return p.Epoch
 }
 
+// ListIn returns the list of servers of the plan in a text from the store, or nil if the text is not a plan.
+func ListIn(text string) []Listed {
+	p, err := decodePlan(text)
+	if err != nil {
+		return nil
+	}
+	return p.List()
+}
+
 // consistent checks the rules that Apply relies on.
 func (p *Plan) consistent() bool {
 	if len(p.Servers) > MaxSlots {

@@ -164,7 +164,7 @@ func (c *Controller) join(lists Lists, i int, new Listed, replaced int) error {
 	}
 	reason := c.servers[i].trouble
 	c.removeServer(i)
-	return fmt.Errorf("the server at %s cannot be used: %s", new.Address, reason)
+	return fmt.Errorf("the server at %s cannot be used: %s. Check it with ringmain check --servers", new.Address, reason)
 }
 
 // joinWithData prepares a server that has the data of the server in the slot replaced. If it has every write, it is in use from
@@ -191,14 +191,14 @@ func (c *Controller) joinWithData(i int, g *findings, replaced int) bool {
 func (c *Controller) mayJoin(i int, new Listed, replaced int) (*findings, error) {
 	g, err := c.examine(i)
 	if err != nil {
-		return nil, refusal(fmt.Sprintf("the server at %s cannot be used: %v", new.Address, err))
+		return nil, refusal(fmt.Sprintf("the server at %s cannot be used: %v. Check that it runs and accepts Ringmain's login", new.Address, err))
 	}
 	for k := range c.servers {
 		if s := &c.servers[k]; s.Name != "" && s.runID == g.runID {
 			if k == replaced {
 				return g, nil
 			}
-			return nil, refusal(fmt.Sprintf("the server at %s is server %q", new.Address, s.Name))
+			return nil, refusal(fmt.Sprintf("the server at %s is server %q: correct the address", new.Address, s.Name))
 		}
 	}
 	switch {
