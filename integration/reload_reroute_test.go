@@ -197,8 +197,8 @@ func TestServerWithDataDoesNotJoinAPoolThatReroutes(t *testing.T) {
 	}
 }
 
-// Several proxies share the servers of a pool. A reload changes the pool's settings without an error for clients. It accepts the
-// list of servers only if the proxies already use it.
+// Several proxies share the servers of a pool. A reload changes the pool's settings without an error for clients. A new list of
+// servers in one file changes nothing.
 func TestReloadOfAProxyThatReroutesTogetherWithOthers(t *testing.T) {
 	t.Parallel()
 	list, etcd := startRedis(t, 4), redistest.StartEtcd(t)
@@ -217,12 +217,17 @@ func TestReloadOfAProxyThatReroutesTogetherWithOthers(t *testing.T) {
 		eventually(t, "pipelines continue", func() bool { return load.rounds.Load() > before+10 || t.Failed() })
 	}
 	load.stop()
-	r.refuses(text(four, ", on_node_return: flush"))
+	r.reload(text(four, ", on_node_return: flush"))
+	eventually(t, "the list waits for the other member", func() bool { return r.log.contains("when these members have the same nodes") })
+	r.reload(text(three, ", on_node_return: flush"))
+	eventually(t, "the edit is undone", func() bool {
+		return r.log.contains("the nodes in the configuration are the servers that all proxies use")
+	})
 	newOperator(t, other).must("servers", "main", "--yes", "add", nodeName(3), list[3].Addr())
 	eventually(t, "the proxy knows that its list differs", func() bool { return r.log.contains("are not the servers that all proxies use", "d is missing") })
 	r.reload(text(four, ", on_node_return: flush"))
 	eventually(t, "the lists are the same", func() bool {
-		return r.log.contains("the nodes in the configuration are the servers that all proxies use")
+		return strings.Count(r.log.String(), "the nodes in the configuration are the servers that all proxies use") == 2
 	})
 	if kept := keptKeys(t, r.addr); kept < fleetKeys/2 {
 		t.Errorf("only %d of %d keys are left", kept, fleetKeys)

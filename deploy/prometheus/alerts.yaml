@@ -103,4 +103,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The configuration of {{ $labels.instance }} does not have the current servers of pool {{ $labels.pool }}
-          action: Run `ringmain servers {{ $labels.pool }}` there, and enter these servers in the configuration.
+          action: Run `ringmain servers {{ $labels.pool }}` there, which says what the list waits for, or that the file is outdated.

@@ -40,6 +40,8 @@ type ServerList struct {
 	Servers []ListedServer `json:"servers"`
 	// Differs says how the configuration of this proxy differs from the list. If there is no difference, Differs is empty.
 	Differs string `json:"differs,omitempty"`
+	// Outlook has the same meaning as in PoolState.
+	Outlook string `json:"outlook,omitempty"`
 }
 
 // ListedServer is a server in a ServerList.
@@ -80,6 +82,8 @@ type PoolState struct {
 	// Differs says how the nodes in this proxy's configuration differ from the servers that all proxies of the fleet use.
 	// If there is no difference, Differs is empty.
 	Differs string `json:"differs,omitempty"`
+	// Outlook says how the list of a fleet is going to change, and what the change waits for. It is empty if there is nothing to tell.
+	Outlook string `json:"outlook,omitempty"`
 	// View is nil if the pool has no fleet. In this case, this proxy decides alone how the servers are used.
 	View *View `json:"view,omitempty"`
 	// Cluster is nil if the pool is not a Redis Cluster, or if no node of the cluster has answered yet.

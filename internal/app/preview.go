@@ -14,7 +14,7 @@ func (a *App) Preview() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := preview.Compare(a.cfg(), next)
+	p, err := preview.CompareRunning(a.cfg(), next, a.pools.FleetLists(next))
 	if err != nil {
 		return nil, err
 	}

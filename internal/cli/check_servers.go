@@ -95,7 +95,7 @@ func checkNodes(ctx context.Context, cfg *config.Config) (warnings []string) {
 	all.Wait()
 	for i, differences := range found {
 		if differences != "" {
-			warnings = append(warnings, fmt.Sprintf("pools.%s.nodes: are not the servers that all proxies use, so update them: %s", names[i], differences))
+			warnings = append(warnings, fmt.Sprintf("pools.%s.nodes: are not the servers that all proxies use, so update them unless you have just edited them: %s", names[i], differences))
 		}
 	}
 	return warnings

@@ -73,12 +73,20 @@ func reload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		Done     bool                 `json:"done"`
 		Changes  []admin.ConfigChange `json:"changes"`
 		Warnings []string             `json:"warnings"`
+		Outlook  []string             `json:"outlook,omitempty"`
 	}
 	if err := o.ask(ctx, http.MethodPost, "/api/reload?force="+strconv.FormatBool(*force), &result); err != nil {
 		return flags.Fail(err)
 	}
+	var known struct{ Pools []admin.PoolState }
+	_ = o.ask(ctx, http.MethodGet, "/api/pools", &known) // the reload has succeeded, even without these details
 	if len(result.Changes) > 0 {
-		result.Warnings = append(result.Warnings, o.waitingServers(ctx)...)
+		result.Warnings = append(result.Warnings, waitingServers(known.Pools)...)
+	}
+	for _, p := range known.Pools {
+		if p.Outlook != "" {
+			result.Outlook = append(result.Outlook, fmt.Sprintf("pool %s: %s", p.Name, p.Outlook))
+		}
 	}
 	if *asJSON {
 		err = json.NewEncoder(stdout).Encode(result)
@@ -87,6 +95,9 @@ func reload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 			result.Warnings[i] = printable(result.Warnings[i])
 		}
 		printWarnings(stdout, result.Warnings)
+		for _, line := range result.Outlook {
+			fmt.Fprintln(stdout, printable(line))
+		}
 	}
 	if err != nil {
 		return flags.Fail(err)
@@ -94,13 +105,9 @@ func reload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return ExitOK
 }
 
-// waitingServers describes the servers that wait for ringmain adopt. It returns nothing if the running Ringmain does not answer.
-func (o *operator) waitingServers(ctx context.Context) (lines []string) {
-	var known struct{ Pools []admin.PoolState }
-	if o.ask(ctx, http.MethodGet, "/api/pools", &known) != nil {
-		return nil
-	}
-	for _, p := range known.Pools {
+// waitingServers describes the servers that wait for ringmain adopt.
+func waitingServers(pools []admin.PoolState) (lines []string) {
+	for _, p := range pools {
 		for _, s := range p.Servers {
 			if strings.Contains(s.Reason, "ringmain adopt") {
 				lines = append(lines, fmt.Sprintf("pool %s: node %s is not used: it %s", p.Name, s.Node, s.Reason))

@@ -29,10 +29,10 @@ at first, because their new server does not have them. But with move, the same s
 address keeps its keys, and so does a replica that has just taken over with FAILOVER. Any other copy
 of the data waits for ringmain adopt. A server that was in the pool before is emptied.
 
-You can only change the list if several proxies reroute the pool together (topology.store). All
-these proxies then use the new list at once, even if their configuration files have other nodes.
-Still, update the files soon, because each proxy looks for the list on the servers in its own file.
-For other pools, change pools.*.nodes in the configuration instead.` + operatorDetails,
+The usual way to change the list is to edit pools.*.nodes, then reload or restart. The actions are a
+shortcut for proxies that reroute the pool together (topology.store): all of them use the new list
+at once, whatever their files say. Outdated files undo nothing, but update them soon, because the
+next edit of nodes replaces the whole list.` + operatorDetails,
 }
 
 // runServers runs `ringmain servers`.
@@ -136,6 +136,9 @@ func (o *operator) listServers(ctx context.Context, path string, asJSON bool, w 
 	}
 	if list.Differs != "" {
 		fmt.Fprintf(w, "\nThe configuration of this proxy has other nodes: %s\n", printable(list.Differs))
+	}
+	if list.Outlook != "" {
+		fmt.Fprintf(w, "\nPool %s: %s.\n", printable(list.Pool), printable(list.Outlook))
 	}
 	return nil
 }

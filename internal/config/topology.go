@@ -21,8 +21,8 @@ type Topology struct {
 	// this name. `raft`: on the proxies' own disks. `follow`: this proxy takes no part in the decisions, and reads them
 	// from the servers of the pool. Only one proxy at a time makes the decisions. If it fails, another proxy takes over,
 	// but never one with `follow`. Except with `local`, the proxies also share one list of the pool's servers. At first,
-	// this list has the `nodes` of the proxy that makes the first decision. Later, only `ringmain servers` changes it,
-	// and proxies use their own `nodes` only to find the list.
+	// this list has the `nodes` of the proxy that makes the first decision. It changes when the `nodes` of all live
+	// members have changed to another list, or with `ringmain servers`.
 	Store string `yaml:"store"`
 	// SoleProxy confirms that only this proxy connects to the servers of these pools: no other proxy, and no client
 	// directly. With `store: local`, pools can only reroute if you set this to true.

@@ -11,7 +11,6 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 )
@@ -25,10 +24,7 @@ func (c *Change) checkRerouting(ctx context.Context, pool string) error {
 	switch {
 	case !c.Next.Pools[pool].Reroutes():
 		return nil
-	case c.from.Config.Topology.Shared():
-		if err := c.checkSharedList(pool); err != nil {
-			return err
-		}
+	case c.from.Config.Topology.Shared(): // the coordinator checks each step, once all members have the new list
 	default:
 		if err := c.checkNewServers(ctx, pool); err != nil {
 			return err
@@ -84,19 +80,6 @@ const (
 	cleaningInterval = 20 * time.Millisecond // how often awaitCleaning asks whether old copies of keys are left
 	cleaningLimit    = 30 * time.Second
 )
-
-// checkSharedList returns an error if the servers in the file are not those that all proxies of a fleet use.
-func (c *Change) checkSharedList(pool string) error {
-	before, next := c.from.Config.Pools[pool], c.Next.Pools[pool]
-	if before == nil || !before.Reroutes() || config.SameNodes(before, next) {
-		return nil
-	}
-	used := c.from.pools[pool].rerouter.(*fleet.Fleet).List()
-	if differ := fleet.Differences(rerouting.ListOf(next), used); differ != "" {
-		return fmt.Errorf("pools.%s.nodes: several proxies share this list, and use other servers (%s): first change the list with ringmain servers %s", pool, differ, pool)
-	}
-	return nil
-}
 
 // checkNewServers returns an error if a server that joins a pool has data, unless it only has a new address. Ringmain does not
 // know whether this data is current, and whether it may delete it.

@@ -39,7 +39,7 @@ func (o *operator) Servers(pool string) (*admin.ServerList, error) {
 	list, l := &admin.ServerList{Pool: pool}, p.Layout()
 	var planned []topology.Planned // by server slot
 	if f, ok := p.rerouter.(*fleet.Fleet); ok {
-		list.Shared, list.Differs = true, f.Differs()
+		list.Shared, list.Differs, list.Outlook = true, f.Differs(), f.Outlook(p.Config())
 		if plan := f.Plan(); plan != nil {
 			planned = plan.Servers
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ringmain/internal/admin"
+	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/rerouting"
 )
 
@@ -27,6 +28,9 @@ func (p *pool) state() admin.PoolState {
 	pool := admin.PoolState{Name: p.name, OnNodeDown: p.Config().OnNodeDown}
 	if r := p.rerouter; r != nil {
 		pool.Trouble, pool.Differs, pool.View = r.Trouble(), r.Differs(), r.View()
+		if f, ok := r.(*fleet.Fleet); ok {
+			pool.Outlook = f.Outlook(p.Config())
+		}
 	}
 	if c, ok := p.source.(*cluster); ok {
 		pool.Cluster = c.state()

@@ -46,6 +46,7 @@ type Settings struct {
 type Pools struct {
 	passwords   *credentials.Passwords
 	incarnation string
+	member      string // the name of this proxy in a fleet
 	background  func(func(context.Context) error)
 	log         *slog.Logger
 
@@ -71,6 +72,7 @@ type state struct {
 // method Start completes. Close must be called even after an error.
 func New(set Settings) (*Pools, error) {
 	all := &Pools{passwords: set.Passwords, incarnation: set.Incarnation, background: set.Background, log: set.Log}
+	all.member = fleet.MemberName(set.Config, set.Incarnation)
 	all.current.Store(&state{Table: pipeline.Empty()})
 	all.pipeline = pipeline.New(&all.loops)
 	all.guard = copies.New(copies.Settings{Proxy: guarded{all}, Incarnation: set.Incarnation, QuorumKeys: set.QuorumKeys, Log: set.Log}, set.Config, set.Badge)

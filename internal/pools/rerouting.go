@@ -29,7 +29,7 @@ func (p *pool) openRerouter(from rerouting.Handover) {
 	}
 	set := rerouting.Settings{Name: p.name, Pool: host{p}, Snapshot: l.Snapshot(), Options: p.Options, Loop: all.loops.list[0].Loop, Incarnation: all.incarnation, Log: all.log}
 	if l.Source == layout.Fleet {
-		p.rerouter = fleet.New(set, all.store)
+		p.rerouter = fleet.New(set, all.store, all.member)
 	} else {
 		p.rerouter = rerouting.NewSole(set, from)
 	}

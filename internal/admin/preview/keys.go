@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/admin"
 	"ringmain/internal/config"
+	"ringmain/internal/pools"
 	"ringmain/internal/pools/layout"
 	"ringmain/router"
 )
@@ -128,21 +129,15 @@ func (p *placement) matching(next *placement) []int {
 }
 
 // keysThatMove compares where two configurations place the keys.
-func keysThatMove(current, next *config.Config) (*movingKeys, error) {
+func keysThatMove(current, next *config.Config, fleets map[string]pools.FleetList) (*movingKeys, error) {
 	made := &movingKeys{}
 	for _, name := range slices.Sorted(maps.Keys(current.Pools)) {
 		before, after := current.Pools[name], next.Pools[name]
 		if after == nil {
 			continue
 		}
-		sharedList := current.Topology.Shared() && next.Topology.Shared() && before.Reroutes() && after.Reroutes()
-		if sharedList { // the servers of the pool do not depend on the configuration
-			if !reflect.DeepEqual(before.Nodes, after.Nodes) {
-				made.note("Pool %s: its servers stay the same. All proxies share a list of them, which `ringmain servers %s` changes.", name, name)
-			}
-			unchanged := *after
-			unchanged.Nodes = before.Nodes
-			after = &unchanged
+		if current.Topology.Shared() && next.Topology.Shared() && before.Reroutes() && after.Reroutes() {
+			before, after = made.inFleet(name, before, after, fleets[name])
 		}
 		if err := made.compare(name, before, after); err != nil {
 			return nil, err

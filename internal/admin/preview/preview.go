@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/admin"
 	"ringmain/internal/config"
+	"ringmain/internal/pools"
 )
 
 // Preview is the difference between the configuration in use and a new one.
@@ -45,6 +46,11 @@ type KeyUse struct {
 // Compare returns the difference between the configuration in use (current) and a new configuration (next). Both must be
 // valid. Compare takes up to 0.1 s for each pool whose servers differ.
 func Compare(current, next *config.Config) (*Preview, error) {
+	return CompareRunning(current, next, nil)
+}
+
+// CompareRunning is Compare for a running proxy, which knows the lists that its fleet uses.
+func CompareRunning(current, next *config.Config, fleets map[string]pools.FleetList) (*Preview, error) {
 	changes := current.Changes(next)
 	p := &Preview{Changes: []admin.ConfigChange{}, Refused: []string{}, Warnings: newWarnings(current, next), Effects: []string{}, Pools: []Pool{}}
 	refused := newSentences()
@@ -59,7 +65,7 @@ func Compare(current, next *config.Config) (*Preview, error) {
 	if err := current.CheckEndOfRerouting(next, current.GainingPools(next)); err != nil {
 		p.Refused = append(p.Refused, err.Error())
 	}
-	keys, err := keysThatMove(current, next)
+	keys, err := keysThatMove(current, next, fleets)
 	if err != nil {
 		return nil, err
 	}

@@ -22,14 +22,7 @@ func of(t *testing.T, running, next string) *Preview {
 // of the reload.
 func complete(t *testing.T, running, next string) (p *Preview, brief []string) {
 	t.Helper()
-	var both []*config.Config
-	for _, text := range []string{running, next} {
-		c, err := config.Parse("config.yaml", []byte(text))
-		if err != nil {
-			t.Fatalf("%v\n%s", err, text)
-		}
-		both = append(both, c)
-	}
+	both := []*config.Config{parse(t, running), parse(t, next)}
 	p, err := Compare(both[0], both[1])
 	if err != nil {
 		t.Fatal(err)
@@ -41,6 +34,15 @@ func complete(t *testing.T, running, next string) (p *Preview, brief []string) {
 		t.Fatalf("%q do not end with %q", p.Effects, brief)
 	}
 	return p, brief
+}
+
+func parse(t *testing.T, text string) *config.Config {
+	t.Helper()
+	c, err := config.Parse("config.yaml", []byte(text))
+	if err != nil {
+		t.Fatalf("%v\n%s", err, text)
+	}
+	return c
 }
 
 // abc returns a configuration whose pool main has the servers a, b and c, and more settings.
@@ -177,15 +179,12 @@ func TestExplainsWhichKeysGetAnotherPool(t *testing.T) {
 }
 
 func TestExplainsMovesThatAreNotAboutServers(t *testing.T) {
-	const fleet = "topology: {store: etcd, etcd: {endpoints: ['h:9']}}\n"
 	for _, test := range []struct{ before, after, want string }{
 		{abc("", ""), abc("", "database: 2"), "Pool main: all keys move, because it uses database 2 instead of 0."},
 		{"pools: {main: {embedded: 3}}", abc("", ""), "Pool main: the data of its embedded servers is lost."},
 		{"pools: {main: {embedded: 3}}", "pools: {main: {embedded: 3, hash: md5}}", "Pool main: 66.7% of the keys move."},
 		{abc("", ""), abc("", "hash_tag: ''"), "Pool main: of the keys with text between { and }, 66."},
 		{abc("", ""), "pools: {main: {discovery: cluster, nodes: ['h:1']}}", "Pool main: keys may move to other servers. Which ones depends on the addresses that Ringmain finds."},
-		{fleet + abc("", "on_node_down: reroute"), fleet + abc(", {name: d, address: 'h:4'}", "on_node_down: reroute"),
-			"Pool main: its servers stay the same. All proxies share a list of them, which `ringmain servers main` changes."},
 		{"topology: {sole_proxy: true}\n" + abc("", ""), "topology: {sole_proxy: true}\n" + abc("", "on_node_down: reroute"),
 			"Pool main begins to reroute: from then on, no other program may use its servers. If a server is down during the reload, Ringmain deletes its data when it is back."},
 	} {

@@ -151,6 +151,7 @@ func (f *Fleet) lead(ctx context.Context) {
 	f.setController(controller)
 	f.log.Info("this proxy decides which servers are in use", "pool", f.pool, "term", c.Term())
 	work.Go(func() { f.takeOrders(ctx, controller) })
+	work.Go(func() { f.followFiles(ctx, controller) })
 	work.Go(func() { f.resignIfCutOff(ctx, stop) })
 	controller.Run()
 	f.setController(nil)

@@ -64,6 +64,7 @@ type Fleet struct {
 	problem   atomic.Pointer[string] // why this proxy does not serve the pool, nil if it does
 
 	coordination
+	files files
 }
 
 const (
@@ -79,8 +80,8 @@ const (
 const StoreTimeout = fleetPermit / 2
 
 // New prepares the fleet of a pool. The fleet does nothing until its method Run is called. If this proxy only follows
-// others, shared is nil.
-func New(set rerouting.Settings, shared store.Store) *Fleet {
+// others, shared is nil. member is the result of MemberName.
+func New(set rerouting.Settings, shared store.Store, member string) *Fleet {
 	name, pool := set.Name, set.Pool.Config()
 	scope, _ := set.Snapshot.ScopeOf(name)
 	first := int(set.Snapshot.AllPlaces(scope).First)
@@ -99,6 +100,7 @@ func New(set rerouting.Settings, shared store.Store) *Fleet {
 	if shared != nil {
 		f.plans, f.beats = shared.Register("plan/"+name), shared.Register("coordinator/"+name)
 		f.reports, f.orders = shared.Register("reports/"+name), shared.Register("orders/"+name)
+		f.files.register, f.files.member = shared.Register("files/"+name), member
 	}
 	return f
 }
@@ -113,6 +115,7 @@ func (f *Fleet) Run(ctx context.Context) error {
 	if f.plans != nil {
 		work.Go(func() { f.coordinate(ctx) })
 		work.Go(func() { f.exchangeReports(ctx) })
+		work.Go(func() { f.shareFile(ctx) })
 	}
 	tick := time.NewTicker(askInterval)
 	defer tick.Stop()
@@ -137,11 +140,13 @@ func (f *Fleet) addresses() map[string]bool {
 	for _, n := range f.file().Nodes {
 		addresses[n.Address] = true
 	}
+	list := f.files.storedList()
 	if p := f.follower.Plan(); p != nil {
-		for _, s := range p.List() {
-			if s.Name != "" {
-				addresses[s.Address] = true
-			}
+		list = p.List()
+	}
+	for _, s := range list {
+		if s.Name != "" {
+			addresses[s.Address] = true
 		}
 	}
 	return addresses

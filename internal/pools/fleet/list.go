@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
@@ -79,11 +78,7 @@ func Differences(file, used []topology.Listed) string {
 			all = append(all, fmt.Sprintf("%s is no longer used", s.Name))
 		}
 	}
-	const shown = 5
-	if len(all) > shown {
-		all = append(all[:shown], fmt.Sprintf("and %d more", len(all)-shown))
-	}
-	return strings.Join(all, ", ")
+	return some(all)
 }
 
 // compareWithFile compares the servers in the configuration with the list in use. It logs when the two lists begin to
@@ -98,7 +93,7 @@ func (f *Fleet) compareWithFile(list []topology.Listed) {
 	if now == "" {
 		f.log.Info("the nodes in the configuration are the servers that all proxies use", "pool", f.pool)
 	} else {
-		f.log.Warn("the nodes in the configuration are not the servers that all proxies use: update them", "pool", f.pool, "differences", now)
+		f.log.Warn("the nodes in the configuration are not the servers that all proxies use", "pool", f.pool, "differences", now)
 	}
 }
 

@@ -86,15 +86,17 @@ func (m *members) write(down map[int]string, busy []int, now time.Duration) (tex
 	return string(b), err == nil
 }
 
+// live returns the incarnations of the active proxies, sorted.
+func (m *members) live(now time.Duration) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.known)), func(name string) bool { return name != m.own && now-m.known[name].changed > silentAfter })
+}
+
 // agreed returns the servers that more than half of the active proxies consider down, and why. While a server executes a
 // long command, it does not count as down.
 func (m *members) agreed(now time.Duration) map[int]string {
 	active, votes, reasons, busy := 0, map[int]int{}, map[int]string{}, map[int]bool{}
-	for _, name := range slices.Sorted(maps.Keys(m.known)) {
+	for _, name := range m.live(now) {
 		known := m.known[name]
-		if name != m.own && now-known.changed > silentAfter {
-			continue
-		}
 		active++
 		for server, reason := range known.Down {
 			votes[server]++
@@ -143,6 +145,7 @@ func (f *Fleet) exchange(ctx context.Context, m *members) (again bool) {
 		}
 	}
 	f.setAgreed(m.agreed(now))
+	f.files.live.Store(&liveMembers{m.live(now), now})
 	return again
 }
 

@@ -109,7 +109,7 @@ function poolView(pool) {
     const up = list.filter((s) => s.state === 'up').length;
     const rule = p.on_node_down === 'reroute' ? 'other servers take over while one is down' : 'keys of a server that is down return errors';
     setText(about, [`${up} of ${format.things(list.length, 'server')} up`, rule, ...fleet(p.view), ...cluster(p.cluster)].join(' · '));
-    const notices = [p.trouble, p.differs].filter(Boolean);
+    const notices = [p.trouble, p.differs, p.outlook].filter(Boolean);
     setText(trouble, notices.map((n) => visible(n, 1000)).join(' · '));
     setHidden(trouble, notices.length === 0);
     servers.classList.toggle('fixed', p.on_node_down !== 'reroute');

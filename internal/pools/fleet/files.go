@@ -1,0 +1,221 @@
+package fleet
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/store"
+	"ringmain/internal/pools/topology"
+)
+
+const (
+	// filesInterval is how often a member reads topology.Files, and the coordinator reviews it.
+	filesInterval = 2 * askInterval
+	// The pauses before a step is tried again. A refused step costs nothing, but a failed one may have made commands wait.
+	retryRefused, retryFailed = 3 * time.Second, 15 * time.Second
+)
+
+// files is a member's access to topology.Files. It has a register of its own, because members of cd8b19c4 drop unknown fields
+// from the others.
+type files struct {
+	register store.Register // nil if this proxy only follows
+	member   string         // see MemberName
+
+	mu      sync.Mutex                        // serialises changeFiles
+	known   atomic.Pointer[string]            // the latest text of the register; it replaces one that the store has lost
+	live    atomic.Pointer[liveMembers]       // set by exchange
+	planned atomic.Pointer[[]topology.Listed] // see findList
+}
+
+// liveMembers has the incarnations of the members that were live at a time of backend.Clock.
+type liveMembers struct {
+	incarnations []string
+	at           time.Duration
+}
+
+// MemberName returns the name by which a fleet recognises this proxy after a restart: its host and its first listener.
+func MemberName(cfg *config.Config, incarnation string) string {
+	host, err := os.Hostname()
+	if err != nil || len(cfg.Listeners) == 0 || strings.HasSuffix(cfg.Listeners[0].Address, ":0") { // others could have the same name
+		return host + "/" + incarnation[:min(8, len(incarnation))]
+	}
+	return host + "/" + cfg.Listeners[0].Address
+}
+
+// liveNow returns the incarnations of the live members, or nil if the store has not answered lately.
+func (s *files) liveNow() []string {
+	if l := s.live.Load(); l != nil && backend.Clock()-l.at < 2*reportInterval {
+		return l.incarnations
+	}
+	return nil
+}
+
+// decodeFiles parses a text from the store. An invalid text counts as empty.
+func decodeFiles(text string) *topology.Files {
+	record := &topology.Files{}
+	if json.Unmarshal([]byte(text), record) != nil {
+		return &topology.Files{}
+	}
+	if g := record.Goal; g != nil && !slices.Contains(record.Standing, topology.Fingerprint(g.To)) {
+		record.Goal = nil
+	}
+	return record
+}
+
+// changeFiles enters this member's file into the record in the store, applies edit, and returns the result. It writes only if
+// something has changed, and starts over if another member was faster.
+func (f *Fleet) changeFiles(ctx context.Context, edit func(record *topology.Files, file []topology.Listed)) (*topology.Files, error) {
+	f.files.mu.Lock()
+	defer f.files.mu.Unlock()
+	for {
+		text, revision, err := f.files.register.Load(ctx)
+		if err != nil {
+			return nil, err
+		}
+		record := decodeFiles(text)
+		if known := f.files.known.Load(); known != nil && *known != text && decodeFiles(*known).Version > record.Version {
+			record = decodeFiles(*known)
+		}
+		if record.Version == 0 {
+			if record.Expected, err = f.countOthers(ctx); err != nil {
+				return nil, err
+			}
+		}
+		file := rerouting.ListOf(f.file())
+		record.Enter(f.incarnation, f.files.member, file)
+		edit(record, file)
+		if encodeFiles(record) != text {
+			record.Version++
+			text = encodeFiles(record)
+			if _, swapped, err := f.files.register.Swap(ctx, revision, text); err != nil {
+				return nil, err
+			} else if !swapped {
+				continue
+			}
+		}
+		f.files.known.Store(&text)
+		return record, nil
+	}
+}
+
+func encodeFiles(record *topology.Files) string {
+	b, _ := json.Marshal(record) // cannot fail: it has only strings and numbers
+	return string(b)
+}
+
+// countOthers returns how many other processes have a report in the store, live or not.
+func (f *Fleet) countOthers(ctx context.Context) (int, error) {
+	text, _, err := f.reports.Load(ctx)
+	var reports map[string]struct{}
+	_ = json.Unmarshal([]byte(text), &reports) // an invalid text has no reports
+	delete(reports, f.incarnation)
+	return len(reports), err
+}
+
+// shareFile tells the other members the nodes in this member's file, and logs what becomes of them, until ctx ends.
+func (f *Fleet) shareFile(ctx context.Context) {
+	tick := time.NewTicker(filesInterval)
+	defer tick.Stop()
+	for logged := ""; ctx.Err() == nil; {
+		f.findList(ctx)
+		if record, err := f.changeFiles(ctx, func(*topology.Files, []topology.Listed) {}); err == nil {
+			outlook, level := f.Outlook(f.file()), slog.LevelInfo
+			if record.Goal != nil && record.Goal.Trouble != "" {
+				level = slog.LevelWarn
+			}
+			if outlook != logged && outlook != "" {
+				f.log.Log(ctx, level, outlook, "pool", f.pool)
+			}
+			logged = outlook
+		}
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		}
+	}
+}
+
+// findList looks up the list in the store until this member has a plan. After an edit that replaces all servers, none of those
+// in its file has a notice yet.
+func (f *Fleet) findList(ctx context.Context) {
+	if f.Plan() != nil {
+		f.files.planned.Store(nil)
+	} else if text, _, err := f.plans.Load(ctx); err == nil {
+		list := topology.ListIn(text)
+		f.files.planned.Store(&list)
+	}
+}
+
+// storedList returns what findList has found, or nil.
+func (s *files) storedList() []topology.Listed {
+	if list := s.planned.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+// followFiles changes the list of servers when the members' files agree on a new one, until ctx ends.
+func (f *Fleet) followFiles(ctx context.Context, c *topology.Controller) {
+	var watch topology.FileWatch
+	var failed *topology.Goal // not tried again before retry
+	var retry time.Duration
+	tick := time.NewTicker(filesInterval)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		live, used := f.files.liveNow(), f.files.storedList()
+		if f.Plan() != nil {
+			used = f.List()
+		}
+		record, err := f.changeFiles(ctx, func(record *topology.Files, file []topology.Listed) {
+			if live != nil && len(used) > 0 {
+				watch.Review(record, file, used, live, backend.Clock())
+			}
+		})
+		switch {
+		case err != nil || live == nil:
+			watch = topology.FileWatch{}
+		case record.Goal != nil && (!sameGoal(record.Goal, failed) || backend.Clock() >= retry):
+			failed, retry = record.Goal, f.approach(ctx, c, record.Goal)+backend.Clock()
+		}
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		}
+	}
+}
+
+func sameGoal(a, b *topology.Goal) bool { return a != nil && b != nil && slices.Equal(a.To, b.To) }
+
+// approach takes a step towards a goal, stores what remains, and returns the pause before the next step.
+func (f *Fleet) approach(ctx context.Context, c *topology.Controller, goal *topology.Goal) (pause time.Duration) {
+	rest, err := c.Approach(ctx, *goal, f.wakeUp)
+	switch {
+	case errors.Is(err, topology.ErrOverruled):
+		f.log.Warn("the list of servers no longer changes to the nodes in the members' files", "pool", f.pool, "cause", err)
+	case err != nil && rest == nil: // this proxy is no longer the coordinator
+		return 0
+	case errors.As(err, new(topology.Refusal)):
+		pause = retryRefused
+	case err != nil:
+		pause = retryFailed
+	case rest == nil:
+		f.log.Info("the list of servers has changed to the nodes in the members' files", "pool", f.pool)
+	}
+	_, _ = f.changeFiles(ctx, func(record *topology.Files, _ []topology.Listed) { // after an error, Approach finds the step done
+		if sameGoal(record.Goal, goal) {
+			record.Goal = rest
+		}
+	})
+	return pause
+}

@@ -1,0 +1,97 @@
+package fleet
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"ringmain/internal/config"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/topology"
+)
+
+// textRegister is a store.Register for one goroutine.
+type textRegister struct {
+	text     string
+	revision uint64
+}
+
+func (r *textRegister) Load(context.Context) (string, uint64, error) { return r.text, r.revision, nil }
+
+func (r *textRegister) Swap(_ context.Context, revision uint64, text string) (uint64, bool, error) {
+	if revision != r.revision {
+		return 0, false, nil
+	}
+	r.text, r.revision = text, revision+1
+	return r.revision, true, nil
+}
+
+// poolFile is a rerouting.Pool that has only its configuration.
+type poolFile struct {
+	rerouting.Pool
+	cfg *config.Pool
+}
+
+func (p poolFile) Config() *config.Pool { return p.cfg }
+
+// poolNamed returns a pool with a server for each letter.
+func poolNamed(letters string) *config.Pool {
+	p := &config.Pool{}
+	for _, letter := range letters {
+		p.Nodes = append(p.Nodes, config.Node{Name: string(letter), Address: string(letter) + ":1", Weight: 1})
+	}
+	return p
+}
+
+func TestMemberRestoresTheFilesThatTheStoreHasLost(t *testing.T) {
+	register, reports := &textRegister{}, &textRegister{text: `{"own": {"count": 1}, "x": {"count": 7}, "y": {"count": 9}}`}
+	f := &Fleet{incarnation: "own", host: poolFile{cfg: poolNamed("abc")}}
+	f.files.register, f.reports = register, reports
+	share := func() *topology.Files {
+		t.Helper()
+		if _, err := f.changeFiles(t.Context(), func(*topology.Files, []topology.Listed) {}); err != nil {
+			t.Fatal(err)
+		}
+		return decodeFiles(register.text)
+	}
+	if record := share(); record.Expected != 2 || share().Version != record.Version {
+		t.Fatalf("after two calls with the same file: %s", register.text)
+	}
+	backup := register.text
+	f.host = poolFile{cfg: poolNamed("abd")}
+	share()
+	for _, lost := range []string{"", backup, "{"} {
+		register.text = lost
+		if record := share(); len(record.Members) != 1 || !record.Members[0].Edited || len(record.Standing) != 1 {
+			t.Errorf("after the store had %q: %s", lost, register.text)
+		}
+	}
+}
+
+func TestOutlookNamesTheStepsAndWhatTheyWaitFor(t *testing.T) {
+	list := func(letters string) []topology.Listed { return rerouting.ListOf(poolNamed(letters)) }
+	for _, test := range []struct {
+		own, other, live string // the files of two members that began with abc, and the live members
+		goal             *topology.Goal
+		want             string
+	}{
+		{"abc", "abd", "A B", nil, ""},
+		{"abd", "abc", "A B", nil, "the list will change (add d d:1, remove c) when these members have the same nodes, too: host-b. Edit their files"},
+		{"abd", "abd", "A B released", nil, "An earlier release does not: upgrade 1 member"},
+		{"abd", "abd", "A B", nil, "the list will change (add d d:1, remove c) in a moment"},
+		{"abd", "abd", "A B", &topology.Goal{To: list("abd")}, "the list is changing (add d d:1, remove c)"},
+		{"abd", "abd", "A B", &topology.Goal{To: list("abd"), Trouble: "d is down"}, "the change of the list has stopped: d is down. Ringmain keeps trying"},
+		{"abe", "abd", "A B", &topology.Goal{To: list("abd"), Trouble: "d is down"}, "keeps trying. Then the list will change (add e e:1, remove c) when"},
+	} {
+		record := &topology.Files{}
+		record.Enter("A", "host-a", list("abc"))
+		record.Enter("B", "host-b", list("abc"))
+		record.Complete, record.Goal = true, test.goal
+		record.Enter("A", "host-a", list(test.own))
+		record.Enter("B", "host-b", list(test.other))
+		got := outlook("main", record, list(test.own), list("abc"), strings.Fields(test.live))
+		if !strings.Contains(got, test.want) || test.want == "" && got != "" {
+			t.Errorf("got  %q\nwant %q", got, test.want)
+		}
+	}
+}

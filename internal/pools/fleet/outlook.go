@@ -1,0 +1,93 @@
+package fleet
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"ringmain/internal/config"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/topology"
+)
+
+// Outlook tells operators how the list of servers is going to change if cfg is this proxy's configuration, and what the change
+// waits for. It is "" if there is nothing to tell. It does not wait for the store. Any goroutine may call it.
+func (f *Fleet) Outlook(cfg *config.Pool) string {
+	file, used := rerouting.ListOf(cfg), f.List()
+	known, live := f.files.known.Load(), f.files.liveNow()
+	switch {
+	case f.Plan() == nil:
+		return ""
+	case known != nil && live != nil:
+		record := decodeFiles(*known)
+		record.Enter(f.incarnation, f.files.member, file)
+		return outlook(f.pool, record, file, used, live)
+	case topology.Fingerprint(file) == topology.Fingerprint(used):
+		return ""
+	case f.files.register == nil:
+		return "this proxy only follows, so its nodes change nothing: the list changes when the files of all members have changed"
+	}
+	return "the list cannot change while the topology.store does not answer"
+}
+
+// outlook is Outlook for a member. The parameters are those of topology.Files.Judge.
+func outlook(pool string, record *topology.Files, file, used []topology.Listed, live []string) string {
+	if g := record.Goal; g != nil {
+		text := ""
+		if steps := topology.Steps(used, g.To); g.Trouble != "" {
+			text = fmt.Sprintf("the change of the list has stopped: %s. Ringmain keeps trying", g.Trouble)
+		} else if len(steps) > 0 {
+			text = fmt.Sprintf("the list is changing (%s)", some(steps))
+		}
+		if topology.Fingerprint(file) == topology.Fingerprint(g.To) {
+			return text
+		}
+		if text != "" {
+			return text + ". Then " + fileOutlook(pool, record, file, used, live)
+		}
+	}
+	if topology.Fingerprint(file) == topology.Fingerprint(used) {
+		return ""
+	}
+	return fileOutlook(pool, record, file, used, live)
+}
+
+// fileOutlook says what becomes of the nodes in a member's file.
+func fileOutlook(pool string, record *topology.Files, file, used []topology.Listed, live []string) string {
+	steps, change := topology.Steps(used, file), "the list stays as it is"
+	if len(steps) > 0 {
+		change = fmt.Sprintf("the list will change (%s)", some(steps))
+	}
+	verdict, awaited := record.Judge(file, used, live)
+	named := slices.Sorted(slices.Values(slices.DeleteFunc(slices.Clone(awaited), func(name string) bool { return name == "" })))
+	switch unnamed := len(awaited) - len(named); {
+	case verdict == topology.NoEdit:
+		return fmt.Sprintf("the nodes in this file are outdated, and change nothing: replace them with those that ringmain servers %s shows", pool)
+	case verdict == topology.OldFile && len(steps) > 0:
+		return fmt.Sprintf("the nodes in this file are an earlier list, which a single new member does not bring back: to go back, run ringmain servers %s %v", pool, steps[0])
+	case verdict == topology.OldFile:
+		return "the nodes in this file change nothing, because a single new member cannot stop a change"
+	case verdict == topology.AwaitsFiles && len(named) > 0:
+		return fmt.Sprintf("%s when these members have the same nodes, too: %s. Edit their files, then reload or restart them", change, some(named))
+	case verdict == topology.AwaitsFiles:
+		return fmt.Sprintf("%s when all members tell their nodes. An earlier release does not: upgrade %s", change, config.Count(unnamed, "member"))
+	case verdict == topology.AwaitsMissing && len(named) > 0:
+		return fmt.Sprintf("%s within %v, unless one of these members returns with other nodes: %s", change, topology.GoneAfter, some(named))
+	case verdict == topology.AwaitsMissing:
+		return fmt.Sprintf("%s within %v, unless a member appears with other nodes", change, topology.GoneAfter)
+	}
+	return change + " in a moment, because all live members have these nodes"
+}
+
+// some joins the first elements of a list, and counts the others.
+func some[E any](list []E) string {
+	const shown = 5
+	var texts []string
+	for _, e := range list[:min(shown, len(list))] {
+		texts = append(texts, fmt.Sprint(e))
+	}
+	if len(list) > shown {
+		texts = append(texts, fmt.Sprintf("and %d more", len(list)-shown))
+	}
+	return strings.Join(texts, ", ")
+}
