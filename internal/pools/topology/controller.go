@@ -318,6 +318,9 @@ func (c *Controller) settle(i int) {
 	case s.mustLeave():
 		c.removeServer(i)
 		return
+	case s.state == up && s.dirty && c.set.Shared:
+		c.cleanRefuges()
+		return
 	case s.state == up && s.dirty:
 		c.cleanRefuge(i)
 		return

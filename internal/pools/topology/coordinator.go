@@ -166,7 +166,11 @@ func (c *Coordinator) Call(server, database int, args ...string) ([]byte, error)
 	}
 	reply, err := c.world.Call(server, database, args...)
 	if args[0] == "FLUSHALL" || args[0] == "EVAL" && args[1] == FlushRefuge {
-		c.noticed[server] = 0 // the command deletes the notice
+		// The command deletes the notice. Proxies need a majority of the notices, so they cannot wait for the next plan.
+		c.noticed[server] = 0
+		if err == nil && server < len(c.plan.Servers) && c.plan.Servers[server].Name != "" {
+			c.writeNotice(server, c.plan.Servers[server].Name)
+		}
 	}
 	return reply, err
 }
@@ -266,7 +270,7 @@ func (c *Coordinator) writeNotices() (confirmed int) {
 
 // writeNotice writes the notice to a server. If that fails, writeNotices tries again.
 func (c *Coordinator) writeNotice(server int, name string) {
-	reply, err := c.Call(server, c.set.Refuge, "EVAL", PutNotice, "1", NoticeKey, c.plan.Fleet, strconv.FormatUint(c.plan.Epoch, 10), c.plan.encode())
+	reply, err := c.Call(server, c.set.Refuge, "EVAL", PutNotice, "1", NoticeKey, c.plan.Fleet, strconv.FormatUint(c.plan.Epoch, 10), c.value)
 	result, ok := resp.Integer(reply)
 	if err != nil || !ok || result == 0 {
 		return

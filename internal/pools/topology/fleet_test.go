@@ -73,19 +73,19 @@ func (c *fleetCounts) add(more fleetCounts) {
 
 // fleetMutants are faults in the protocol of fleets, each with a seed that leads to a stale read.
 var fleetMutants = map[string]uint64{
-	"changes do not wait for leftovers":     16,
-	"keys used while they move":             14,
-	"leftovers not deleted":                 46,
-	"new stores begin with epoch 0":         186,
-	"no connections closed":                 10537,
-	"no permit":                             5,
-	"one server is enough":                  449,
-	"permits count from the reply":          73,
-	"permits not checked last":              16,
-	"prepared changes ignored":              5,
-	"refuges not flushed":                   185,
-	"refuges used before and after changes": 298,
-	"returning servers not emptied":         23,
+	"changes do not wait for leftovers":     2,
+	"keys used while they move":             2,
+	"leftovers not deleted":                 10,
+	"new stores begin with epoch 0":         948,
+	"no connections closed":                 11,
+	"no permit":                             8,
+	"one server is enough":                  0,
+	"permits count from the reply":          16,
+	"permits not checked last":              76,
+	"prepared changes ignored":              9,
+	"refuges not flushed":                   85,
+	"refuges used before and after changes": 52,
+	"returning servers not emptied":         17,
 }
 
 func TestEveryMutantOfFleetsLeadsToAStaleRead(t *testing.T) {

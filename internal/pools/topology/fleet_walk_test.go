@@ -400,6 +400,12 @@ func (p *fleetProxy) fail(d *dice) bool {
 		p.cut = !p.cut
 	case d.is(10):
 		p.deaf = !p.deaf
+	case d.is(4): // all replies are late, and no newer ones follow them
+		for server := range w.all {
+			p.poll(server)
+		}
+		p.asleep, p.deaf = true, true
+		w.trace("%s asks for the plan, and sleeps", p.name)
 	case d.is(8):
 		p.toggleBlind(w.rng.IntN(w.all))
 	case d.is(w.kind.kills):
@@ -759,7 +765,7 @@ func (p *fleetProxy) poll(server int) {
 		p.follower.Observe(p.w.servers[server].name, time.Duration(asked), runID, notice)
 		if plan := p.follower.plan; p.w.mutant == "one server is enough" && plan != nil {
 			for _, s := range plan.Servers {
-				p.follower.answers[s.Address] = answer{plan, max(p.follower.answers[s.Address].asked, time.Duration(asked)), ""}
+				p.follower.answers[s.Address] = answer{plan, max(p.follower.answers[s.Address].asked, time.Duration(asked))}
 			}
 		}
 	}})
@@ -964,8 +970,6 @@ func (w *fleetWalk) execute(s *walkServer, c *walkConn, args []string) string {
 		}
 	case args[0] == "FLUSHALL" && w.mutant == "returning servers not emptied":
 		return "+OK\r\n"
-	case args[0] == "CLIENT" && args[1] == "KILL" && w.mutant == "no connections closed":
-		return ":0\r\n"
 	}
 	return s.execute(w.walk, c, args)
 }

@@ -3,6 +3,7 @@ package topology
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -24,14 +25,15 @@ type Follower struct {
 	plan      *Plan
 	foreign   *Plan             // the result of the method Foreign
 	answers   map[string]answer // the last answer of each server, by its address
+	// decoded is the plan in text, or nil if text is invalid. Most servers return the same text, so it is decoded only once.
+	text    string
+	decoded *Plan
 }
 
 // answer is a server's answer to a request for its notice.
 type answer struct {
 	plan  *Plan
 	asked time.Duration // the time when the server was asked
-	// notice is the run id of the server, followed by the text of the notice.
-	notice string
 }
 
 // maxAnswers limits the number of answers that are kept. Without it, there would be no limit, because the addresses come
@@ -52,10 +54,7 @@ func majority(n int) int { return n/2 + 1 }
 // asked is the time of the request, on a clock that also runs while the machine sleeps. Observe reports whether there
 // is a new plan.
 func (f *Follower) Observe(address string, asked time.Duration, runID, notice string) (changed bool) {
-	p := f.answers[address].plan
-	if f.answers[address].notice != runID+notice {
-		p = readNotice(notice, runID)
-	}
+	p := f.read(notice, runID)
 	if p == nil {
 		return false // keep the server's previous answer, because this one has no valid notice
 	}
@@ -66,7 +65,7 @@ func (f *Follower) Observe(address string, asked time.Duration, runID, notice st
 	if len(f.answers) >= maxAnswers {
 		clear(f.answers)
 	}
-	f.answers[address] = answer{p, asked, runID + notice}
+	f.answers[address] = answer{p, asked}
 	if !f.replaces(p) {
 		return false
 	}
@@ -79,6 +78,22 @@ func (f *Follower) Observe(address string, asked time.Duration, runID, notice st
 	}
 	f.plan, f.foreign = p, nil
 	return true
+}
+
+// read returns the plan in the value of NoticeKey. It returns nil if the value is invalid, or if it was not written to the
+// server process with this run id.
+func (f *Follower) read(notice, runID string) *Plan {
+	run, rest, _ := strings.Cut(notice, " ")
+	_, rest, _ = strings.Cut(rest, " ")
+	_, text, ok := strings.Cut(rest, " ")
+	if !ok || run != runID {
+		return nil
+	}
+	if text != f.text {
+		f.text = text
+		f.decoded, _ = decodePlan(text) // nil after an error
+	}
+	return f.decoded
 }
 
 // replaces reports whether p replaces the current plan.

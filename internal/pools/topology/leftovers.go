@@ -41,7 +41,10 @@ func (c *Controller) deleteLeftovers(i int) {
 			s.leftovers = true
 			return
 		}
-		c.serve()
+		// A fleet gets one plan, after the last server. Until then, the plan lists more leftovers than there are, which is safe.
+		if !c.set.Shared || !slices.ContainsFunc(c.servers, func(s server) bool { return s.state == up && s.leftovers }) {
+			c.serve()
+		}
 		if deleted > 0 {
 			c.log(i).Info("old copies of keys that have other servers now are deleted", "keys", deleted)
 		}

@@ -138,7 +138,7 @@ func TestTrustInAnyPromotedReplicaLeadsToAStaleRead(t *testing.T) {
 		})
 	})
 	t.Run("in a fleet", func(t *testing.T) {
-		expectStaleReads(t, map[string]uint64{mutant: 8}, func(seed uint64, mutant string) string {
+		expectStaleReads(t, map[string]uint64{mutant: 23}, func(seed uint64, mutant string) string {
 			w := newMovedFleetWalk(seed, mutant)
 			w.run(fleetSteps)
 			return w.lie

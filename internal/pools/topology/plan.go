@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 
 	"ringmain/router"
 )
@@ -245,19 +244,3 @@ if old then
 end
 redis.call('SET', KEYS[1], id .. ' ' .. ARGV[1] .. ' ' .. ARGV[2] .. ' ' .. ARGV[3])
 return done`
-
-// readNotice returns the plan in the value of NoticeKey. It returns nil if the value is invalid, or if it was not written to
-// the server process with this run id.
-func readNotice(value, runID string) *Plan {
-	run, rest, _ := strings.Cut(value, " ")
-	_, rest, _ = strings.Cut(rest, " ")
-	_, text, ok := strings.Cut(rest, " ")
-	if !ok || run != runID {
-		return nil
-	}
-	p, err := decodePlan(text)
-	if err != nil {
-		return nil
-	}
-	return p
-}

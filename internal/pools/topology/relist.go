@@ -240,11 +240,7 @@ func (c *Controller) giveKeys(lists Lists, next []Listed, joins, leaves int) err
 		return err
 	}
 	c.serve()
-	for i := range c.servers {
-		if s := &c.servers[i]; s.state == up && s.dirty {
-			c.cleanRefuge(i)
-		}
-	}
+	c.cleanRefuges()
 	return nil
 }
 

@@ -29,11 +29,7 @@ func (c *Controller) bringBack(i int) bool {
 		log.Info("server is used again, without the keys that were written elsewhere")
 	}
 	c.publishStatus(i)
-	for k := range c.servers {
-		if c.servers[k].dirty && c.servers[k].state == up {
-			c.cleanRefuge(k)
-		}
-	}
+	c.cleanRefuges()
 	return true
 }
 
@@ -291,23 +287,4 @@ func (c *Controller) cancelUncertainReturn(i int, before server, dirty []bool) {
 	}
 	c.cancelReturn(i, before, dirty)
 	c.publishStatus(i)
-}
-
-// cleanRefuge flushes the refuge of a server, so that it can be used again.
-func (c *Controller) cleanRefuge(i int) {
-	s := &c.servers[i]
-	var err error
-	if c.set.Shared { // close the connections of other proxies first, because a proxy that was suspended can still send commands to the refuge
-		err = c.killConns(i, c.set.Refuge)
-	}
-	if err == nil {
-		err = c.flushRefuge(i, c.markerOf(i, c.epoch))
-	}
-	if err != nil {
-		c.log(i).Debug("the refuge of a server is not flushed yet", "cause", err)
-		return
-	}
-	c.log(i).Info("the refuge of a server is flushed", "reason", "its rerouted keys may have other servers now")
-	s.dirty, s.refugeUsed = false, false
-	c.serve()
 }

@@ -671,7 +671,7 @@ func (s *walkServer) clientKill(w *walk, id string) {
 		if strconv.Itoa(x.id) != id {
 			continue
 		}
-		if w.mutant == "first connection not fenced" {
+		if w.mutant == "first connection not fenced" || w.mutant == "no connections closed" {
 			w.over(x)
 		} else {
 			w.drop(x)
