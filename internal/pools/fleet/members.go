@@ -36,12 +36,16 @@ type report struct {
 type members struct {
 	own   string             // this proxy's incarnation
 	known map[string]*member // by incarnation, including this proxy
+	// lastRead is when read was last called; 0 before the first call.
+	lastRead time.Duration
 }
 
 // member is one of the proxies in members, with its latest report.
 type member struct {
 	report
 	changed time.Duration // when this proxy first saw the report, on its own clock
+	// undated is set if the report can be much older than that, because this proxy had not read the store for a while.
+	undated bool
 }
 
 func newMembers(own string) *members {
@@ -54,19 +58,17 @@ func (m *members) read(text string, now time.Duration) {
 	if json.Unmarshal([]byte(text), &reports) != nil {
 		reports = nil
 	}
+	undated := m.lastRead == 0 || now-m.lastRead > silentAfter
+	m.lastRead = now
 	for name, r := range reports {
-		known := m.known[name]
-		switch {
-		case name == m.own:
-		case known == nil:
-			m.known[name] = &member{r, now}
-		case known.Count != r.Count:
-			*known = member{r, now}
+		if known := m.known[name]; name != m.own && (known == nil || known.Count != r.Count) {
+			m.known[name] = &member{r, now, undated}
 		}
 	}
-	maps.DeleteFunc(m.known, func(name string, known *member) bool {
+	// A dead member stays known while the store has its report. Otherwise, the next call would take the report for a new one.
+	maps.DeleteFunc(m.known, func(name string, _ *member) bool {
 		_, stored := reports[name]
-		return name != m.own && (!stored || now-known.changed > forgetAfter)
+		return name != m.own && !stored
 	})
 }
 
@@ -77,10 +79,12 @@ func (m *members) write(down map[int]string, busy []int, now time.Duration) (tex
 	if own.Count > 0 && now-own.changed < reportInterval && maps.Equal(own.Down, down) {
 		return "", false
 	}
-	*own = member{report{own.Count + 1, down, busy}, now}
+	*own = member{report: report{own.Count + 1, down, busy}, changed: now}
 	reports := map[string]report{}
 	for name, known := range m.known {
-		reports[name] = known.report
+		if now-known.changed <= forgetAfter {
+			reports[name] = known.report
+		}
 	}
 	b, err := json.Marshal(reports)
 	return string(b), err == nil
@@ -97,6 +101,12 @@ func (m *members) agreed(now time.Duration) map[int]string {
 	active, votes, reasons, busy := 0, map[int]int{}, map[int]string{}, map[int]bool{}
 	for _, name := range m.live(now) {
 		known := m.known[name]
+		if known.undated { // it abstains for as long as a living member can need for its next report
+			if now-known.changed <= silentAfter/2 {
+				active++
+			}
+			continue
+		}
 		active++
 		for server, reason := range known.Down {
 			votes[server]++

@@ -33,7 +33,8 @@ func TestServerIsDownIfMostLivingProxiesSaySo(t *testing.T) {
 			t.Errorf("%s: %v, want %v", what, got, want)
 		}
 	}
-	text := talk(t, "", now, all, []map[int]string{dead, nil, nil})
+	text := talk(t, "", now-time.Millisecond, all, make([]map[int]string, 3))
+	text = talk(t, text, now, all, []map[int]string{dead, nil, nil})
 	expect("one of three", a, nil)
 	now += time.Millisecond
 	text = talk(t, text, now, all, []map[int]string{dead, dead, nil})
@@ -84,6 +85,7 @@ func TestReportsAreWrittenOnlyWithNews(t *testing.T) {
 func TestServerWithALongCommandIsNotDown(t *testing.T) {
 	a, b, c := newMembers("a"), newMembers("b"), newMembers("c")
 	dead := map[int]string{1: "does not answer"}
+	c.read("", time.Hour)
 	text, _ := a.write(nil, []int{1}, time.Hour)
 	for _, m := range []*members{b, c} {
 		m.read(text, time.Hour)
@@ -97,5 +99,37 @@ func TestServerWithALongCommandIsNotDown(t *testing.T) {
 	c.read(text, time.Hour+reportInterval)
 	if got := c.agreed(time.Hour + reportInterval); !maps.Equal(got, dead) {
 		t.Errorf("a server that is down for all is %v", got)
+	}
+}
+
+// Two members die while they consider a server down. Their reports stay in the store for a minute.
+func TestDeadMembersNeverVoteAgain(t *testing.T) {
+	a, dead := newMembers("a"), map[int]string{1: "is dead"}
+	died := time.Hour
+	text := talk(t, "", died, []*members{a, newMembers("b"), newMembers("c")}, []map[int]string{nil, dead, dead})
+	for now := died; now < died+2*forgetAfter; now += askInterval {
+		text = talk(t, text, now, []*members{a}, []map[int]string{nil})
+		if got := a.agreed(now); now > died+silentAfter && len(got) > 0 {
+			t.Fatalf("%v after their death, the members have voted %v", now-died, got)
+		}
+	}
+	if len(a.known) != 1 {
+		t.Errorf("the dead members are still known: %s", text)
+	}
+}
+
+func TestNewMemberCountsNoVotesOfUnknownAge(t *testing.T) {
+	dead, now := map[int]string{1: "is dead"}, time.Hour
+	text := talk(t, "", now, []*members{newMembers("b"), newMembers("c")}, []map[int]string{dead, dead})
+	a, own := newMembers("a"), map[int]string{2: "is dead"}
+	now += forgetAfter / 2
+	text = talk(t, text, now, []*members{a}, []map[int]string{own})
+	if got := a.agreed(now); len(got) > 0 {
+		t.Errorf("before the new member knows who is alive, it has agreed on %v", got)
+	}
+	now += 2 * reportInterval
+	talk(t, text, now, []*members{a}, []map[int]string{own})
+	if got := a.agreed(now); !maps.Equal(got, own) {
+		t.Errorf("the only living member has agreed on %v, want %v", got, own)
 	}
 }
