@@ -86,8 +86,8 @@ func printSummary(w io.Writer, file string, cfg *config.Config) {
 	printQuorums(w, cfg)
 	for _, name := range slices.Sorted(maps.Keys(cfg.Pools)) {
 		if p := cfg.Pools[name]; p.Reroutes() {
-			fmt.Fprintf(w, "reroutes: pools.%s: at most %d of %s may be out; Ringmain deletes keys of these servers, and everything in their database %d\n",
-				name, p.MaxDown(), config.Count(len(p.Nodes), "server"), p.RefugeDatabase)
+			fmt.Fprintf(w, "reroutes: pools.%s: %s of %s may be out; Ringmain deletes keys of these servers, and everything in their database %d\n",
+				name, mayBeOut(cfg, p), config.Count(len(p.Nodes), "server"), p.RefugeDatabase)
 		}
 	}
 	for _, c := range cfg.Certificates {
@@ -96,6 +96,18 @@ func printSummary(w io.Writer, file string, cfg *config.Config) {
 	for _, warning := range cfg.Warnings {
 		fmt.Fprintf(w, "warning: %s\n", warning.Error())
 	}
+}
+
+// mayBeOut says how many servers of a pool that reroutes may be out at the same time.
+func mayBeOut(cfg *config.Config, p *config.Pool) string {
+	n := p.MaxDown()
+	if cfg.Topology.Shared() {
+		n = p.MaxDownInFleet(len(p.Nodes))
+	}
+	if n == 0 {
+		return "none"
+	}
+	return fmt.Sprint("at most ", n)
 }
 
 // checkRunning checks the servers of all quorums. If running proxies share the list of a pool's servers, checkRunning

@@ -103,6 +103,23 @@ func TestCheckShowsWhatAPoolThatReroutesDeletes(t *testing.T) {
 	}
 }
 
+func TestCheckCountsOnlyAMinorityOfAFleetsServersAsDispensable(t *testing.T) {
+	const two = "{name: a, address: 'h:1'}, {name: b, address: 'h:2'}"
+	for nodes, want := range map[string]string{
+		two: "none of 2 servers may be out",
+		two + ", {name: c, address: 'h:3'}, {name: d, address: 'h:4'}": "at most 1 of 4 servers may be out",
+	} {
+		var out strings.Builder
+		cfg, err := config.Parse("f", []byte("topology: {store: follow}\npools: {main: {on_node_down: reroute, nodes: ["+nodes+"]}}\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if printSummary(&out, "f", cfg); !strings.Contains(out.String(), want) {
+			t.Errorf("%q is not in\n%s", want, &out)
+		}
+	}
+}
+
 func TestCheckListsAllErrorsWithTheirLines(t *testing.T) {
 	var text strings.Builder
 	for i := range 100 {

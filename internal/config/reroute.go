@@ -21,6 +21,9 @@ func (p *Pool) Reroutes() bool { return p.OnNodeDown == reroute }
 // MaxDown returns the maximum number of servers that can be out of use at the same time, in a pool that reroutes.
 func (p *Pool) MaxDown() int { return len(p.Nodes) * p.Health.MaxDownPercent / 100 }
 
+// MaxDownInFleet is MaxDown for a fleet whose plan has n servers with keys. Each proxy needs a majority of them.
+func (p *Pool) MaxDownInFleet(n int) int { return min(n*p.Health.MaxDownPercent/100, (n-1)/2) }
+
 // rerouting checks the settings for rerouting in all pools. It also reports each server that is both in a pool that
 // reroutes and in another pool.
 func (v *validator) rerouting(c *Config) {
