@@ -56,6 +56,8 @@ type Conn struct {
 	control bool
 	// counted is set while the connection counts in Facts.connected.
 	counted bool
+	// usesPermit is set while the connection is in permitUse.users.
+	usesPermit bool
 	// dedicated is set if the connection is reserved for one session.
 	dedicated *Dedicated
 	// pubSub is set if the connection is for subscriptions.
@@ -114,7 +116,9 @@ func (c *Conn) send(e *entry, request []byte) {
 	s.queuedBound += len(request)
 	switch c.state {
 	case ready:
-		s.checkPermitLater()
+		if s.opt.Permit != nil && !e.internal {
+			c.usePermit()
+		}
 		c.conn.Write(request)
 		c.written += uint64(len(request))
 		s.stats.Sent += uint64(len(request))
@@ -159,10 +163,7 @@ func (c *Conn) Refusal() *Failure {
 	if s.opt.Fence.overdue.any() {
 		return s.failure(reasonSilent)
 	}
-	// If the connection is not ready, a new request has to wait until the connection is ready. Without a valid permit, the
-	// request would even wait for a new permit. By then, its key may be on another server. So the request fails at once.
-	wouldWait := c.state != ready
-	if wouldWait && s.opt.Permit != nil && !s.opt.Permit.Valid() {
+	if !s.permitted() { // the request cannot wait here for a new permit, because its key may be on another server by then
 		return s.failure(ReasonNoPermit)
 	}
 	return nil

@@ -37,6 +37,7 @@ type Dedicated struct {
 	// late. By then, another session could have a blocking request on this connection, and the command would end this
 	// request by mistake. So no other session gets this connection.
 	unblocked bool
+	tracks    bool // see Tracks
 }
 
 // NoTimeout is the argument maxWait of SendBlocking for requests without a timeout.
@@ -82,6 +83,9 @@ func (s *Server) DedicatedCount() (inUse, open int) {
 
 // Conn returns the connection itself, to send requests that do not block.
 func (d *Dedicated) Conn() *Conn { return d.conn }
+
+// Tracks marks the connection as one with CLIENT TRACKING, see Server.DrainTracking.
+func (d *Dedicated) Tracks() { d.tracks = true }
 
 // SendBlocking sends a blocking request, such as BLPOP. maxWait is the longest time for which the server blocks before
 // it replies. If there is no reply, the request fails after maxWait plus the ordinary timeout. Send nothing else on the

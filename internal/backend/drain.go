@@ -21,9 +21,9 @@ func (s *Server) Resume() {
 	}
 }
 
-// Held reports whether requests must wait because of Hold, Pause or Rename. Before each request, a sender must call Admits
-// or Held.
-func (s *Server) Held() bool { return s.held || s.pauses > 0 || s.renaming > 0 }
+// Held reports whether requests must wait because of Hold, Pause or Rename, or for a permit. Before each request, a sender
+// must call Admits or Held.
+func (s *Server) Held() bool { return s.held || s.pauses > 0 || s.renaming > 0 || s.awaitsPermit() }
 
 // Release ends the effect of Hold.
 func (s *Server) Release() {
@@ -68,7 +68,7 @@ func (s *Server) Drain(database int, done func()) {
 			c.send(&entry{to: drainReceiver{d, c}, internal: true}, ping)
 		}
 	}
-	d.drainDedicated(database)
+	d.drainDedicated(func(x *Dedicated) bool { return inDatabase(x.conn, database) })
 }
 
 // If a connection to the given database is not ready, requests on it are still waiting to be sent. DropUnsent ends
@@ -98,14 +98,20 @@ func (c *Conn) awaitsHandshake() bool {
 // former server does not notice any more when this key changes.
 func (s *Server) DrainDedicated() {
 	d := &drain{s: s, remaining: 1, done: func() {}}
-	d.drainDedicated(AllDatabases)
+	d.drainDedicated(func(x *Dedicated) bool { return inDatabase(x.conn, AllDatabases) })
 }
 
-// drainDedicated closes each dedicated connection to a database as soon as nothing is pending on it.
-func (d *drain) drainDedicated(database int) {
+// DrainTracking is DrainDedicated for the connections with CLIENT TRACKING, whose clients then drop their cached keys.
+func (s *Server) DrainTracking() {
+	d := &drain{s: s, remaining: 1, done: func() {}}
+	d.drainDedicated(func(x *Dedicated) bool { return x.tracks && inDatabase(x.conn, AllDatabases) })
+}
+
+// drainDedicated closes each chosen dedicated connection as soon as nothing is pending on it.
+func (d *drain) drainDedicated(chosen func(*Dedicated) bool) {
 	s := d.s
 	for _, dedicated := range s.dedicated {
-		if inDatabase(dedicated.conn, database) {
+		if chosen(dedicated) {
 			d.remaining++
 			dedicated.drains = append(dedicated.drains, d)
 			d.dedicated = append(d.dedicated, dedicated)

@@ -23,6 +23,8 @@ type Failure struct {
 	// If Ringmain could not connect, Cause is the original error. It is nil if there was no such error, or if Text already
 	// contains this error. Clients must not see Cause, because it can contain details of certificates and networks.
 	Cause error
+	// Rebuffed is set if an attempt to connect has failed in a way that a slow command on the server cannot cause.
+	Rebuffed bool
 	// Redirect is set if a node of a Redis Cluster has redirected or delayed the command instead of executing it.
 	Redirect *Redirect
 }

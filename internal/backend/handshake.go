@@ -231,7 +231,9 @@ func (c *Conn) becomeReady() {
 	}
 	c.wasReady = true
 	if len(c.backlog) > 0 {
-		c.server.checkPermitLater()
+		if s.opt.Permit != nil {
+			c.usePermit()
+		}
 		c.conn.Write(c.backlog)
 		c.written = uint64(len(c.backlog))
 		s.stats.Sent += c.written

@@ -173,8 +173,7 @@ type Server struct {
 	// queuedBound is an upper bound for the result of Queued. It is the last result of Queued, plus all bytes that were
 	// passed to the connections since then.
 	queuedBound int
-	// permitCheck is set if Ringmain will check the permit at the end of this iteration.
-	permitCheck bool
+	permit      permitUse
 	// killRefusalLogged is set when the server has refused CLIENT KILL, so that Ringmain logs this only once.
 	killRefusalLogged bool
 	// If markedDown is not nil, new requests get this error. It is set while the server is marked as down. If
@@ -213,6 +212,9 @@ func NewServer(loop ioloop.Loop, opt *Options) *Server {
 	s := &Server{loop: loop, opt: opt, name: opt.Name, address: opt.Address, latest: &Exchange{}}
 	if s.address == "" {
 		s.markedDown = s.failure(opt.NoAddress)
+	}
+	if opt.Permit != nil {
+		s.queuedBound = opt.Queue + 1 // so that Admits reads the permit
 	}
 	opt.Fence.join(s)
 	return s
@@ -373,7 +375,12 @@ func (s *Server) admitsAfterRecount(size int) bool {
 }
 
 // Wait calls w.Writable once, as soon as there may be room in the queue again.
-func (s *Server) Wait(w Waiter) { s.waiters = append(s.waiters, w) }
+func (s *Server) Wait(w Waiter) {
+	s.waiters = append(s.waiters, w)
+	if s.awaitsPermit() {
+		s.awaitPermit()
+	}
+}
 
 // CancelWait ends a Wait: w.Writable will not be called.
 func (s *Server) CancelWait(w Waiter) {

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"strings"
 	"sync/atomic"
+
+	"ringmain/internal/ioloop"
 )
 
 // role says whether the server belongs to a Redis Cluster, and whether it is a replica. Any goroutine may use a role.
@@ -92,8 +94,10 @@ func (s *Server) connectFailure(address, reason string, cause error) *Failure {
 	f := s.failureAt(address, reason)
 	var r *handshakeError
 	if !errors.As(cause, &r) {
+		f.Rebuffed = !errors.Is(cause, errHandshake) && !errors.Is(cause, ioloop.ErrDialTimeout)
 		return f
 	}
+	f.Rebuffed = !strings.HasPrefix(r.text, "BUSY ")
 	lacksDatabase := strings.HasPrefix(r.command, "SELECT ") && (strings.HasPrefix(r.text, "ERR ") || strings.HasPrefix(r.text, "NOPERM "))
 	if lacksDatabase && (s.opt.Cluster || s.opt.Facts.Cluster()) { // CLUSTERDOWN would make the client try again
 		f.Text = "ERR " + s.label(address) + " refuses " + r.command + " (" + r.text + "): use database 0 for the keys of this pool"

@@ -94,6 +94,7 @@ func (t *State) trackAt(p router.Place, to receiver) bool {
 		return false
 	}
 	t.dedicated[index(p)] = d
+	d.Tracks()
 	d.Conn().Send(to, 0, t.client.Tracking.AppendRequest(nil, false), false, false)
 	return true
 }
