@@ -12,6 +12,7 @@ import (
 )
 
 const (
+	isSilent        = "does not answer"
 	isLoading       = "is loading its data"
 	isOrphan        = "is a replica that has lost its primary"
 	isBusy          = "is busy with a script"
@@ -43,6 +44,9 @@ func Responds(reason string) bool {
 	return slices.Contains([]string{isLoading, isOrphan, isBusy, isFullReason}, reason)
 }
 
+// Silent reports whether a server that is down for the given reason may only be executing a slow command.
+func Silent(reason string) bool { return reason == isSilent }
+
 // isFull reports whether the server refuses the connection because it already has too many clients
 // (maxclients).
 func isFull(err error) bool {
@@ -68,7 +72,7 @@ func judgeError(err error) Outcome {
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ENOENT):
 		return Outcome{Failed, "refuses connections"}
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, redis.ErrPoolTimeout), isTimeout(err):
-		return Outcome{Failed, "does not answer"}
+		return Outcome{Failed, isSilent}
 	}
 	return Outcome{Failed, "cannot be reached (" + clip(err.Error()) + ")"}
 }

@@ -18,16 +18,20 @@ type planConns struct {
 	loop ioloop.Loop
 	// template has the options for each connection, except for the address.
 	template *backend.Options
-	servers  map[string]*backend.Server // by address; used on the loop only
+	vigil    *topology.Vigil
+	// The other fields are used on the loop only, and have the address as their key.
+	servers map[string]*backend.Server
+	named   map[string]bool // the name of the connection may have claims
 }
 
 // newPlanConns prepares the connections. opt has the options with which event loops connect to one of the pool's
 // servers. The new connections use most of these options.
-func newPlanConns(loop ioloop.Loop, opt *backend.Options) *planConns {
+func newPlanConns(loop ioloop.Loop, opt *backend.Options, vigil *topology.Vigil) *planConns {
 	own := *rerouting.ControlOptions([]*backend.Options{opt})[0]
 	own.ClientName = topology.NamePrefix + topology.FollowerName
-	own.Log = slog.New(slog.DiscardHandler) // the health checks already log which servers do not work
-	return &planConns{loop: loop, template: &own, servers: map[string]*backend.Server{}}
+	own.Log = slog.New(slog.DiscardHandler)                               // the health checks already log which servers do not work
+	own.Backoff = backend.Backoff{Min: askInterval / 4, Max: askInterval} // commands wait for the permit after a slow command
+	return &planConns{loop: loop, template: &own, vigil: vigil, servers: map[string]*backend.Server{}, named: map[string]bool{}}
 }
 
 // server returns the connections to the server at an address. It must be called on the loop.
@@ -61,6 +65,7 @@ func (a *planConns) closeExcept(addresses map[string]bool) {
 		if !addresses[address] {
 			s.Close()
 			delete(a.servers, address)
+			delete(a.named, address)
 		}
 	}
 }
@@ -72,40 +77,52 @@ type notice struct {
 	answered             bool
 }
 
-// planRequest receives the notice of a server. It implements backend.Receiver.
-type planRequest struct {
-	address string
-	conn    *backend.Conn
-	reply   []byte
-	answers chan<- notice // has room for the answers of all servers
+// request collects the reply to a command. It implements backend.Receiver.
+type request struct {
+	reply []byte
+	done  func(reply []byte, f *backend.Failure)
 }
 
+// send sends a command. done is called on the loop, with the reply or else with the failure.
+func send(conn *backend.Conn, done func(reply []byte, f *backend.Failure), args ...string) {
+	conn.Send(&request{done: done}, 0, resp.AppendCommand(nil, args...), false, false)
+}
+
+// maxReply limits the size of a reply, in bytes. The notice of a pool with 255 servers has about 100 KiB, and CLIENT LIST about
+// 400 bytes for each connection.
+const maxReply = 32 << 20
+
 // Reply implements backend.Receiver.
-func (q *planRequest) Reply(_ uint64, b []byte, last bool) {
-	if len(q.reply)+len(b) <= maxNotice {
+func (q *request) Reply(_ uint64, b []byte, last bool) {
+	if len(q.reply)+len(b) <= maxReply {
 		q.reply = append(q.reply, b...)
 	}
 	if last {
-		text, ok := resp.Bulk(q.reply)
-		q.answers <- notice{q.address, q.conn.RunID(), string(text), ok || resp.IsNull(q.reply)}
+		q.done(q.reply, nil)
 	}
 }
 
-// maxNotice limits the size of a notice, in bytes. The notice of a pool with 255 servers has about 100 KiB.
-const maxNotice = 4 << 20
-
 // Failed implements backend.Receiver.
-func (q *planRequest) Failed(uint64, *backend.Failure) { q.answers <- notice{address: q.address} }
+func (q *request) Failed(_ uint64, f *backend.Failure) { q.done(nil, f) }
 
 // ask asks the servers at these addresses for the plan, and calls f with each answer. It waits for at most askInterval.
-// It also closes the connections to all other servers.
-func (a *planConns) ask(ctx context.Context, database int, addresses map[string]bool, f func(notice)) {
-	answers := make(chan notice, len(addresses))
+// It also closes the connections to all other servers. Answers count for the vigil if they take no longer than prompt.
+func (a *planConns) ask(ctx context.Context, database int, addresses map[string]bool, prompt time.Duration, f func(notice)) {
+	answers, name := make(chan notice, len(addresses)), a.vigil.ConnName()
 	ioloop.PostWithRetry(ctx, a.loop, func() {
 		a.closeExcept(addresses)
+		asked := backend.Clock()
 		for address := range addresses {
 			conn := a.server(address).Conn(2, database)
-			conn.Send(&planRequest{address: address, conn: conn, answers: answers}, 0, resp.AppendCommand(nil, "GET", topology.NoticeKey), false, false)
+			a.showClaims(address, conn, name)
+			send(conn, func(reply []byte, failure *backend.Failure) {
+				a.tellVigil(address, reply, failure, asked+prompt)
+				n := notice{address: address}
+				if text, ok := resp.Bulk(reply); failure == nil {
+					n = notice{address, conn.RunID(), string(text), ok || resp.IsNull(reply)}
+				}
+				answers <- n
+			}, "GET", topology.NoticeKey)
 		}
 	})
 	timeout := time.After(askInterval)

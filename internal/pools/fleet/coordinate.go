@@ -30,6 +30,8 @@ type coordination struct {
 	mu         sync.Mutex
 	down       map[int]string       // servers that this proxy's health checks consider down, and why
 	agreed     map[int]string       // servers that most proxies consider down, and why
+	told       map[int]string       // those of them that no slow command excuses
+	wasBusy    bool                 // the latest result of topology.Vigil.Busy
 	controller *topology.Controller // nil unless this proxy is the coordinator
 
 	leading atomic.Pointer[rerouting.Control] // the coordinator's connections, nil unless this proxy is the coordinator
@@ -176,9 +178,10 @@ func (w *coordinatorWorld) controlOptions(c *topology.Coordinator) []*backend.Op
 func (f *Fleet) settings(ctx context.Context, c *topology.Coordinator) topology.Settings {
 	return topology.Settings{
 		Pool: f.pool, Servers: c.List(), Placement: rerouting.PlacementOf(f.cfg), Owner: f.owner, Refuge: f.cfg.RefugeDatabase,
-		MaxOut:      func(n int) int { return min(n*f.cfg.Health.MaxDownPercent/100, (n-1)/2) },
+		MaxOut:      f.cfg.MaxDownInFleet,
 		Incarnation: topology.ControlName(c.Term()), Interval: time.Duration(f.cfg.Health.Interval), Shared: true, Resume: c.Resume(), FirstEpoch: c.Term() << 20,
-		Log: f.log, StatusChanged: func(int, topology.Status) {}, Lost: c.Lost, Ended: func(reason string) { f.ended.Store(&reason) },
+		Busy: func() bool { return f.vigil.Busy(backend.Clock()) },
+		Log:  f.log, StatusChanged: func(int, topology.Status) {}, Lost: c.Lost, Ended: func(reason string) { f.ended.Store(&reason) },
 		Ask: func(address string) topology.Process { return f.host.Ask(ctx, address) },
 	}
 }

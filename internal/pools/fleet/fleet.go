@@ -55,11 +55,13 @@ type Fleet struct {
 	compared *config.Pool
 
 	follower  *topology.Follower
+	vigil     *topology.Vigil
 	permit    backend.Permit                // the permit to use the plan; event loops check it
 	planConns *planConns                    // asks the servers for the plan
 	applied   atomic.Pointer[topology.Plan] // the plan that event loops use
-	since     time.Duration                 // when event loops began to use the applied plan
-	usable    bool                          // the permit was valid when extendPermit last checked it
+	since     time.Duration                 // when event loops began to use the applied plan, or last waited for a permit
+	usable    bool                          // the permit was valid when reviewPermit last checked it
+	waiting   bool                          // it was not, but commands wait for the next one
 	refusals  refusals
 	problem   atomic.Pointer[string] // why this proxy does not serve the pool, nil if it does
 
@@ -85,10 +87,11 @@ func New(set rerouting.Settings, shared store.Store, member string) *Fleet {
 	name, pool := set.Name, set.Pool.Config()
 	scope, _ := set.Snapshot.ScopeOf(name)
 	first := int(set.Snapshot.AllPlaces(scope).First)
+	vigil := topology.NewVigil(fleetPermit)
 	f := &Fleet{
 		host: set.Pool, log: set.Log, incarnation: set.Incarnation, loop: set.Loop, snapshot: set.Snapshot, options: set.Options[:topology.MaxSlots],
 		pool: name, cfg: pool, scope: scope, first: first, served: make(chan struct{}), heard: map[string]time.Duration{},
-		follower: topology.NewFollower(rerouting.PlacementOf(pool), fleetPermit), planConns: newPlanConns(set.Loop, set.Options[0]),
+		follower: topology.NewFollower(rerouting.PlacementOf(pool), fleetPermit), vigil: vigil, planConns: newPlanConns(set.Loop, set.Options[0], vigil),
 		coordination: coordination{wake: make(chan struct{}, 1), checked: make(chan struct{}, 1), down: map[int]string{}},
 	}
 	list := rerouting.ListOf(pool)
@@ -155,7 +158,7 @@ func (f *Fleet) addresses() map[string]bool {
 // ask asks the servers for the plan.
 func (f *Fleet) ask(ctx context.Context) {
 	addresses, asked := f.addresses(), backend.Clock()
-	f.planConns.ask(ctx, f.cfg.RefugeDatabase, addresses, func(n notice) {
+	f.planConns.ask(ctx, f.cfg.RefugeDatabase, addresses, time.Duration(f.file().Health.Timeout), func(n notice) {
 		f.follower.Observe(n.address, asked, n.runID, n.text)
 		if n.answered {
 			f.heard[n.address] = asked
@@ -218,7 +221,9 @@ func (f *Fleet) apply(ctx context.Context) {
 	if f.file() != f.compared {
 		f.compareWithFile(f.List())
 	}
-	f.extendPermit(p.Epoch)
+	f.permit.Set(f.follower.Until())
+	f.keepVigil(ctx, p)
+	f.reviewPermit(ctx, p)
 	f.refuseUnusable(ctx, p)
 	if f.usable && p.Change == nil {
 		select {
@@ -229,20 +234,31 @@ func (f *Fleet) apply(ctx context.Context) {
 	}
 }
 
-// extendPermit sets the permit to use the plan, and logs when it becomes valid or expires.
-func (f *Fleet) extendPermit(epoch uint64) {
-	f.permit.Set(f.follower.Until())
-	usable := f.permit.Valid()
-	if usable == f.usable {
-		return
+// reviewPermit decides whether commands wait or fail while the permit is not valid, and logs each change.
+func (f *Fleet) reviewPermit(ctx context.Context, p *topology.Plan) {
+	patience, now := f.vigil.Patience(), backend.Clock()
+	f.permit.Await(patience)
+	wasUsable, wasWaiting := f.usable, f.waiting
+	f.usable = f.permit.Valid()
+	f.waiting = !f.usable && now < patience
+	if f.waiting {
+		f.since = now // no change of the plan can end while most servers are busy
 	}
-	f.usable = usable
-	if !usable {
+	switch {
+	case f.usable == wasUsable && f.waiting == wasWaiting:
+	case f.usable:
+		f.problem.Store(nil)
+		f.log.Info("pool is served", "pool", f.pool, "epoch", p.Epoch)
+	case f.waiting:
+		f.log.Info("commands wait, because most of the pool's servers are busy or do not answer", "pool", f.pool)
+		f.host.OnLoops(ctx, func(s *proxyservers.Set) { // keys may move unnoticed, so clients must not use their cached values
+			for i := range p.Servers {
+				s.Server(int32(f.first + i)).DrainTracking()
+			}
+		})
+	default:
 		f.report("this proxy does not reach a majority of the pool's servers, so commands on its keys fail")
-		return
 	}
-	f.problem.Store(nil)
-	f.log.Info("pool is served", "pool", f.pool, "epoch", epoch)
 }
 
 // report logs why the pool is not served, unless it has just logged the same problem.
@@ -256,7 +272,7 @@ func (f *Fleet) report(problem string) {
 // servers fail at once.
 func (f *Fleet) refuseUnusable(ctx context.Context, p *topology.Plan) {
 	general := ""
-	if !f.usable {
+	if !f.usable && !f.waiting {
 		general = backend.ReasonNoPermit
 	}
 	for _, i := range f.refusals.update(p, general, f.ownFindings(), backend.Clock()-f.since > maxHold) {

@@ -27,7 +27,7 @@ type report struct {
 	// Down says why servers are down, by the index of the server.
 	Down map[int]string `json:"down,omitempty"`
 	// Busy lists the servers on which a long command of this proxy is running. Until this command ends, these servers are
-	// perhaps unable to answer other proxies.
+	// perhaps unable to answer other proxies. Coordinators of earlier releases know no claims (topology.Vigil), only this.
 	Busy []int `json:"busy,omitempty"`
 }
 
@@ -163,7 +163,7 @@ func (f *Fleet) exchange(ctx context.Context, m *members) (again bool) {
 func (f *Fleet) ownFindings() map[int]string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return maps.Clone(f.down)
+	return f.unrefuted()
 }
 
 // busy returns the servers that are executing a long command of this proxy.
@@ -180,7 +180,7 @@ func (f *Fleet) busy() (list []int) {
 func (f *Fleet) isCutOff() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for i := range f.down {
+	for i := range f.unexcused(f.unrefuted()) {
 		if f.agreed[i] == "" {
 			return true
 		}
@@ -201,11 +201,12 @@ func (f *Fleet) setAgreed(down map[int]string) {
 
 // tellController tells the controller, if this proxy has one, which servers are down. mu must be locked.
 func (f *Fleet) tellController() {
+	f.told = f.unexcused(f.agreed)
 	if f.controller == nil {
 		return
 	}
 	for i := range topology.MaxSlots {
-		f.controller.HealthChanged(i, f.agreed[i])
+		f.controller.HealthChanged(i, f.told[i])
 	}
 	f.wakeUp()
 }

@@ -206,7 +206,7 @@ func (c *Controller) foreignConns(server, database int) (conns []listedConn, err
 	}
 	own := NamePrefix + c.set.Incarnation
 	for _, conn := range connsIn(list) {
-		if strings.HasPrefix(conn.name, NamePrefix) && conn.name != own && conn.name != NamePrefix+FollowerName && (database == allDatabases || conn.database == strconv.Itoa(database)) {
+		if strings.HasPrefix(conn.name, NamePrefix) && conn.name != own && !conn.follows() && (database == allDatabases || conn.database == strconv.Itoa(database)) {
 			conns = append(conns, conn)
 		}
 	}
@@ -219,6 +219,12 @@ const allDatabases = -1
 type listedConn struct {
 	id, name, database string
 	subscribes         bool
+	idle               int // seconds since its last command
+}
+
+// follows reports whether the connection is only used to read notices.
+func (c *listedConn) follows() bool {
+	return c.name == NamePrefix+FollowerName || strings.HasPrefix(c.name, claimPrefix)
 }
 
 // If several proxies share a pool, each connection for clients' commands has the name NamePrefix + DataName(…). moved is the
@@ -231,7 +237,7 @@ func DataName(incarnation string, moved uint64) string {
 // carriesCommands reports whether clients' writes can be sent on this connection.
 func (c *listedConn) carriesCommands() bool {
 	rest, ours := strings.CutPrefix(c.name, NamePrefix)
-	return ours && rest != FollowerName && !strings.HasPrefix(rest, "control-") && !c.subscribes
+	return ours && !c.follows() && !strings.HasPrefix(rest, "control-") && !c.subscribes
 }
 
 // moved returns the value that Plan.Moved had when the connection was opened. This value is part of the connection's
@@ -257,6 +263,8 @@ func connsIn(list string) (conns []listedConn) {
 				conn.name = value
 			case "db":
 				conn.database = value
+			case "idle":
+				conn.idle, _ = strconv.Atoi(value) // 0 if it is no number
 			case "sub", "psub", "ssub":
 				conn.subscribes = conn.subscribes || value != "0"
 			}

@@ -244,7 +244,7 @@ func (c *Controller) step() {
 		c.tick = c.world.Now().Add(c.set.Interval)
 		c.takeOutFailed()
 	}
-	for r := c.nextRequest(false); r != nil; r = c.nextRequest(false) {
+	for r := c.nextRequest(c.mustWait()); r != nil; r = c.nextRequest(c.mustWait()) {
 		err := r.do(c)
 		if c.set.Lost != nil && c.set.Lost() {
 			err = ErrStopping // another coordinator may have taken over before the request took effect
@@ -328,7 +328,7 @@ func (c *Controller) settle(i int) {
 		c.deleteLeftovers(i)
 		return
 	}
-	if c.mayReturn(i) {
+	if c.mayReturn(i) && !c.findsBusy() {
 		if c.bringBack(i) {
 			return
 		}

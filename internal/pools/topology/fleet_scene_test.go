@@ -107,3 +107,19 @@ func TestNoticesStayWhileRefugesAreFlushed(t *testing.T) {
 		t.Errorf("%d servers lacked a notice at the same time, want only the one that is being flushed", s.bare)
 	}
 }
+
+func TestPlannedChangesWaitForSlowCommandsButFailoversDoNot(t *testing.T) {
+	s, busy := newFleetScene(t, 5), true
+	s.set.Busy = func() bool { return busy }
+	s.failsAndReturns(1)
+	s.post(func(c *Controller) error { return c.drain(2) })
+	s.settles()
+	if list := s.coordinator.plan.Servers; !list[1].Rerouted || list[2].Drained {
+		t.Errorf("while a server is busy, the plan has %+v", list)
+	}
+	busy = false
+	s.settles()
+	if list := s.coordinator.plan.Servers; list[1].Down != "" || !list[2].Drained {
+		t.Errorf("afterwards, the plan has %+v", list)
+	}
+}

@@ -53,6 +53,9 @@ type Settings struct {
 	Owner func(list []Listed) (func(key []byte) int, error)
 	// Lost reports whether another Controller may have replaced this one. It is nil unless Shared is set.
 	Lost func() bool
+	// Busy reports whether a server may be executing a slow command. Returns and the requests of operators then wait, because
+	// they would fail, and could cost the command its reply. Busy may be nil. When its result changes, World.Wait must return.
+	Busy func() bool
 	// StatusChanged is called on Run's goroutine whenever the status of a server changes.
 	StatusChanged func(server int, s Status)
 	// Ended is called on Run's goroutine when rerouting ends. It may be nil.

@@ -1,0 +1,112 @@
+package fleet
+
+import (
+	"context"
+	"maps"
+	"strconv"
+	"strings"
+	"time"
+
+	"ringmain/health"
+	"ringmain/internal/backend"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/topology"
+	"ringmain/resp"
+)
+
+// This file connects topology.Vigil, which knows of slow commands, with the servers, the votes and the controller.
+
+// tellVigil passes on the outcome of a request for the plan. A reply that arrives after the time due is no sign of health.
+func (a *planConns) tellVigil(address string, reply []byte, failure *backend.Failure, due time.Duration) {
+	now := backend.Clock()
+	if failure != nil {
+		if failure.Rebuffed {
+			a.vigil.Heard(address, true, now)
+		}
+	} else if text, isError := resp.ErrorText(reply); now <= due && !strings.HasPrefix(string(text), "BUSY ") {
+		a.vigil.Heard(address, isError, now)
+	}
+}
+
+// showClaims gives a connection the name from topology.Vigil.ConnName. It must be called on the loop.
+func (a *planConns) showClaims(address string, conn *backend.Conn, name string) {
+	claims := name != a.template.ClientName
+	if !claims && !a.named[address] {
+		return
+	}
+	a.named[address] = true
+	send(conn, func(reply []byte, failure *backend.Failure) { // replies arrive in order, so the latest name has the last word
+		if failure == nil && !resp.IsError(reply) && a.servers[address] != nil {
+			a.named[address] = claims
+		}
+	}, "CLIENT", "SETNAME", name)
+}
+
+// crowd is the number of connections to a server up to which all proxies may send it CLIENT LIST. The total cost grows with
+// the square of this number.
+const crowd = 500
+
+// readClaims asks a server for the claims, and passes them to the vigil when they arrive. decides is set for the coordinator.
+func (a *planConns) readClaims(ctx context.Context, database int, address string, decides bool) {
+	ioloop.PostWithRetry(ctx, a.loop, func() {
+		conn := a.server(address).Conn(2, database)
+		list := func() {
+			send(conn, func(reply []byte, failure *backend.Failure) {
+				if text, _ := resp.Bulk(reply); failure == nil && !strings.HasPrefix(string(reply[:min(len(reply), 6)]), "-BUSY ") {
+					a.vigil.ReadClaims(string(text), backend.Clock())
+				}
+			}, "CLIENT", "LIST")
+		}
+		if decides {
+			list()
+			return
+		}
+		send(conn, func(reply []byte, failure *backend.Failure) {
+			switch {
+			case failure != nil:
+			case connectedClients(string(reply)) > crowd:
+				a.vigil.AssumeClaims(backend.Clock())
+			default:
+				list()
+			}
+		}, "INFO", "clients")
+	})
+}
+
+// connectedClients returns the number of connections in the reply to INFO clients, or 0 if it has none.
+func connectedClients(info string) int {
+	_, rest, _ := strings.Cut(info, "connected_clients:")
+	count, _, _ := strings.Cut(rest, "\r")
+	n, _ := strconv.Atoi(count)
+	return n
+}
+
+// keepVigil updates the vigil after a round of requests. p is the plan in use.
+func (f *Fleet) keepVigil(ctx context.Context, p *topology.Plan) {
+	now, decides := backend.Clock(), f.decides()
+	f.vigil.Update(p, f.follower.Until(), now, time.Duration(f.file().Timeouts.Slow), func(slot int) bool { return f.options[slot].Facts.Slow() })
+	if address := f.vigil.Witness(decides, f.permit.Valid(), now); address != "" {
+		f.planConns.readClaims(ctx, f.cfg.RefugeDatabase, address, decides)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if busy := f.vigil.Busy(now); busy != f.wasBusy || !maps.Equal(f.told, f.unexcused(f.agreed)) {
+		f.wasBusy = busy
+		f.tellController()
+	}
+}
+
+// unrefuted returns the findings of this proxy's health checks, without those that the vigil refutes. mu must be locked.
+func (f *Fleet) unrefuted() map[int]string { return withoutSilent(f.down, f.vigil.Refutes) }
+
+// unexcused returns the servers in down that the vigil does not excuse.
+func (f *Fleet) unexcused(down map[int]string) map[int]string {
+	return withoutSilent(down, f.vigil.Excuses)
+}
+
+// withoutSilent returns a copy of down, without the servers that are only silent and for which drop returns true.
+func withoutSilent(down map[int]string, drop func(slot int, now time.Duration) bool) map[int]string {
+	rest, now := maps.Clone(down), backend.Clock()
+	maps.DeleteFunc(rest, func(slot int, reason string) bool { return health.Silent(reason) && drop(slot, now) })
+	return rest
+}
