@@ -38,6 +38,8 @@ type pool struct {
 	embedded *embedded.Servers // nil if the pool has none
 	checks   *checks
 	watching *task // the health checks and the source
+	// turn has an element while the source changes the servers, or while a reload that replaces the pool keeps it from doing so.
+	turn chan struct{}
 
 	rerouter  rerouting.Rerouter // nil if the pool does not reroute
 	rerouting *task
@@ -123,7 +125,7 @@ func (p *pool) NewOptions(l *layout.Layout, slot int) *backend.Options {
 // place is called when the pipeline has planned the pool.
 func (p *pool) place(planned *pipeline.Pool) {
 	p.Pool = planned
-	p.checks = newChecks(p)
+	p.checks, p.turn = newChecks(p), make(chan struct{}, 1)
 }
 
 // open is called right before the event loops get the pool. former is its earlier version, or nil. No loop uses that any more.
@@ -176,6 +178,12 @@ func (p *pool) watch(ctx context.Context) error {
 
 // relist gives the pool the servers that its source wants now.
 func (p *pool) relist() {
+	select {
+	case p.turn <- struct{}{}:
+		defer func() { <-p.turn }()
+	case <-p.watching.ctx.Done():
+		return
+	}
 	if err := p.all.pipeline.Relist(p.Pool, p.source.wanted()); err != nil {
 		p.log.Error("the pool keeps its servers, because it cannot use those that it has found", "cause", err)
 	}

@@ -130,6 +130,9 @@ func (c *Change) check(ctx context.Context) error {
 // Prepare finds the servers of new pools, and plans the change. If it returns nil, the caller must call Use soon. After an error,
 // nothing has changed.
 func (all *Pools) Prepare(ctx context.Context, c *Change) (err error) {
+	for _, p := range c.replaced() {
+		p.turn <- struct{}{} // otherwise, the new version could begin with servers that this one has already left
+	}
 	defer func() {
 		if err != nil {
 			c.discard()
@@ -165,8 +168,11 @@ func (all *Pools) Prepare(ctx context.Context, c *Change) (err error) {
 	return c.freeze(ctx)
 }
 
-// discard releases what Prepare has opened.
+// discard undoes Prepare.
 func (c *Change) discard() {
+	for _, p := range c.replaced() {
+		<-p.turn
+	}
 	for name, p := range c.made {
 		p.closeEmbedded(c.from.pools[name])
 		if p.source != nil {

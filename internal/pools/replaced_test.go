@@ -5,9 +5,11 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"time"
 
 	"ringmain/internal/testkit/dnstest"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/sentineltest"
 )
 
 // reload makes the pools use another configuration. It does not search for old copies of keys.
@@ -18,6 +20,19 @@ func reload(t *testing.T, all *Pools, text string) {
 		t.Fatal(err)
 	}
 	use(t, all, c)
+}
+
+// prepare returns the change to another configuration, ready for Use.
+func prepare(t *testing.T, all *Pools, text string) *Change {
+	t.Helper()
+	c, err := all.Check(t.Context(), parsed(t, text), true)
+	if err == nil {
+		err = all.Prepare(t.Context(), c)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
 }
 
 // use prepares and applies a change. Any goroutine may call it.
@@ -70,5 +85,30 @@ func TestPoolWorksWhileAReloadLooksUpItsNewServers(t *testing.T) {
 	all.loops.list[0].Post(func() { held <- all.loops.list[0].Core.Servers.Server(0).Held() })
 	if <-held {
 		t.Error("commands have to wait for the look-up")
+	}
+}
+
+// The new version of a pool begins with the primary that Prepare has found. If the old version followed a later failover, clients
+// would afterwards return to the former primary, and read old values there.
+func TestReplacedPoolNeverReturnsToAFormerPrimary(t *testing.T) {
+	for _, end := range []string{"used", "discarded"} {
+		t.Run(end, func(t *testing.T) {
+			former, next, sentinel := redistest.Start(t), redistest.Start(t), sentineltest.NewFake(t)
+			sentinel.SetPrimary("one", former.Addr(), 1, false)
+			text := fmt.Sprintf("loops: 1\npools: {main: {database: %%d, discovery: sentinel, sentinel: {addresses: ['%s']}, nodes: [{master: one}]}}\n", sentinel.Address)
+			all := runPools(t, fmt.Sprintf(text, 0))
+			c := prepare(t, all, fmt.Sprintf(text, 1))
+			sentinel.SetPrimary("one", next.Addr(), 2, true)
+			for old := all.pool("main"); old.Wanted().Servers[0].Address != next.Addr(); time.Sleep(time.Millisecond) {
+				old.source.soon()
+			}
+			expectNoConnections(t, all.loops.list[0], next)
+			if end == "used" {
+				all.Use(c)
+			} else {
+				c.discard()
+			}
+			awaitConnections(t, next, 2) // the loop and the health checks
+		})
 	}
 }

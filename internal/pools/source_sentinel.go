@@ -65,9 +65,11 @@ func (s *sentinels) run(ctx context.Context, changed func()) error {
 	s.login.Use()
 	s.login.OnChange(s.soon)
 	s.watcher.ReplicasChanged = func(context.Context) { changed() }
-	s.watcher.Moved = func(_ context.Context, slot int, to discovery.Answer) {
+	s.watcher.Moved = func(ctx context.Context, slot int, to discovery.Answer) {
 		from := s.pool.Layout().Slots[slot]
-		changed()
+		if changed(); ctx.Err() != nil {
+			return
+		}
 		if log := s.pool.log.With("node", from.Name); from.Address == "" {
 			log.Info("primary found", "address", to.Address, "epoch", to.Epoch)
 		} else {
