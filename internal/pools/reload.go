@@ -198,6 +198,11 @@ func (all *Pools) apply(c *Change) {
 	for _, p := range c.replaced() {
 		finals[p.name] = p.stop(c)
 	}
+	for name, p := range c.from.pools {
+		if c.Next.Pools[name] == nil {
+			p.watching.stop() // a new pool that reroutes the same servers would mistake the health checks for another proxy
+		}
+	}
 	committed := all.pipeline.Apply(c.plan, func() {
 		for name, p := range c.made {
 			p.open(rerouting.Handover{Previous: finals[name], Forced: c.forced}, c.from.pools[name])

@@ -112,3 +112,18 @@ func TestReplacedPoolNeverReturnsToAFormerPrimary(t *testing.T) {
 		})
 	}
 }
+
+// A pool that reroutes would mistake these health checks for another proxy, if it took over the servers.
+func TestHealthChecksOfARemovedPoolEndBeforeNewPoolsStart(t *testing.T) {
+	server := redistest.Start(t)
+	all := runPools(t, fmt.Sprintf("pools: {old: {preconnect: false, nodes: ['%s']}}\n", server.Addr()))
+	awaitConnections(t, server, 1)
+	all.Use(prepare(t, all, "pools: {new: {embedded: 1}}\n"))
+	select {
+	case <-all.pool("old").watching.ended:
+	default:
+		t.Fatal("the health checks still run")
+	}
+	awaitConnections(t, server, 0)
+	all.RemoveUnused()
+}
