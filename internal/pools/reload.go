@@ -159,9 +159,6 @@ func (all *Pools) Prepare(ctx context.Context, c *Change) (err error) {
 		p.place(c.next.Pools[name])
 		c.next.pools[name] = p
 	}
-	if c.plan.Loops.RenewsNear {
-		c.next.invalidated = c.from.nearStats().Invalidated
-	}
 	if err := c.checkNewRefuges(ctx, true); err != nil { // once more, because the search for old copies can have taken long
 		return err
 	}
@@ -206,6 +203,9 @@ func (all *Pools) apply(c *Change) {
 	committed := all.pipeline.Apply(c.plan, func() {
 		for name, p := range c.made {
 			p.open(rerouting.Handover{Previous: finals[name], Forced: c.forced}, c.from.pools[name])
+		}
+		if c.from.Near != nil && c.next.Near != c.from.Near { // no loop uses that cache any more, so its counter is final
+			c.next.invalidated = c.from.nearStats().Invalidated
 		}
 		all.current.Store(c.next)
 	})

@@ -127,3 +127,19 @@ func TestHealthChecksOfARemovedPoolEndBeforeNewPoolsStart(t *testing.T) {
 	awaitConnections(t, server, 0)
 	all.RemoveUnused()
 }
+
+func TestInvalidationsDuringAReloadStayCounted(t *testing.T) {
+	server := redistest.Start(t)
+	text := fmt.Sprintf("pools: {main: {near_cache: {keys: ['%%s:*']}, nodes: ['%s']}}\n", server.Addr())
+	all := runPools(t, fmt.Sprintf(text, "a"))
+	c := prepare(t, all, fmt.Sprintf(text, "b"))
+	for ; all.NearStats().Invalidated == 0; time.Sleep(time.Millisecond) {
+		if err := server.Client().Set(t.Context(), "a:1", "v", 0).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	all.Use(c)
+	if all.NearStats().Invalidated == 0 {
+		t.Error("the counter has gone back to 0")
+	}
+}
