@@ -16,13 +16,12 @@ import (
 // sampleKeys is how many sample keys Ringmain places on the servers to estimate the share of each server.
 const sampleKeys = 100_000
 
-// owners returns the name of the owner of each sample key. nameOf returns the name of the server with the given index in
-// the snapshot.
-func owners(snapshot *router.Snapshot, scope router.Scope, nameOf func(server int32) string) []string {
-	list, key := make([]string, sampleKeys), []byte(nil)
+// owners returns the owner of each sample key. describe converts its index in the snapshot.
+func owners[T any](snapshot *router.Snapshot, scope router.Scope, describe func(server int32) T) []T {
+	list, key := make([]T, sampleKeys), []byte(nil)
 	for i := range list {
 		key = strconv.AppendInt(append(key[:0], "key:"...), int64(i), 10)
-		list[i] = nameOf(snapshot.Home(scope, key).Server)
+		list[i] = describe(snapshot.Home(scope, key).Server)
 	}
 	return list
 }
@@ -44,14 +43,14 @@ func (o *operator) Servers(pool string) (*admin.ServerList, error) {
 			planned = plan.Servers
 		}
 	}
-	keys := map[string]int{} // the number of sample keys of each server
-	for _, name := range owners(l.Snapshot(), l.Scope, func(server int32) string { return l.Slots[int(server)-l.First].Name }) {
-		keys[name]++
+	keys := map[int]int{} // the number of sample keys, by server slot: while a server moves, two slots have its name
+	for _, slot := range owners(l.Snapshot(), l.Scope, func(server int32) int { return int(server) - l.First }) {
+		keys[slot]++
 	}
 	for slot, s := range l.Slots[:l.Primaries] {
 		if s.Name != "" {
 			list.Servers = append(list.Servers, admin.ListedServer{Name: s.Name, Address: s.Address, Weight: s.Weight, State: p.checks.status(slot).label(),
-				Share: float64(keys[s.Name]) / sampleKeys, Cleaning: slot < len(planned) && planned[slot].Leftovers})
+				Share: float64(keys[slot]) / sampleKeys, Cleaning: slot < len(planned) && planned[slot].Leftovers})
 		}
 	}
 	return list, nil

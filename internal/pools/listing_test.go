@@ -1,11 +1,14 @@
 package pools
 
 import (
+	"fmt"
 	"runtime"
 	"sync"
 	"testing"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/topology"
+	"ringmain/internal/testkit/redistest"
 	"ringmain/router"
 )
 
@@ -49,5 +52,23 @@ func TestPoolsCanBeListedWhileAReloadChangesThem(t *testing.T) {
 		default:
 			runtime.Gosched()
 		}
+	}
+}
+
+// While a server of a fleet moves to another address, the list has its name twice.
+func TestServerWithoutKeysHasNoShareEvenIfAnotherHasItsName(t *testing.T) {
+	t.Parallel()
+	a, b, next := redistest.Start(t).Addr(), redistest.Start(t).Addr(), redistest.Start(t).Addr()
+	all := runPools(t, fmt.Sprintf("topology: {store: follow}\npools: {main: {on_node_down: reroute, nodes: [{name: a, address: '%s'}, {name: b, address: '%s'}]}}\n", a, b))
+	moving := []topology.Listed{{Name: "a", Address: a, Weight: 1}, {Name: "b", Address: b, Weight: 1}, {Name: "a", Address: next}}
+	if _, err := (host{all.pool("main")}).Relist(moving, func(*router.Listing, []int) {}); err != nil {
+		t.Fatal(err)
+	}
+	list, err := all.Operator().Servers("main")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s := list.Servers; len(s) != 3 || s[0].Share == 0 || s[2].Share != 0 {
+		t.Errorf("the servers are %+v, want no keys on the third one", s)
 	}
 }
