@@ -338,3 +338,13 @@ func TestLogSaysWhyAServerIsEmptied(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusSaysWhyThePoolCannotStart(t *testing.T) {
+	s := newScene(t)
+	for i := range s.away {
+		s.away[i] = true
+	}
+	if s.start() || s.status[0].InUse || s.status[0].Reason != "does not answer" {
+		t.Errorf("the status is %+v", s.status[0])
+	}
+}

@@ -17,6 +17,9 @@ func (c *Controller) start() bool {
 	}
 	seen, reached := c.examineAll()
 	if !reached {
+		for i := range c.servers {
+			c.publishStatus(i) // so that operators see why their requests wait
+		}
 		return false
 	}
 	last := lastView(seen, c.markersNeeded)
