@@ -44,7 +44,7 @@ type peer struct {
 	uid int
 	// unmapped is set if uid may stand for any user that this process's user namespace does not know.
 	unmapped bool
-	// outside is set if the process is not in this process's container.
+	// outside is set if this process cannot see the other one, which is then in another container.
 	outside bool
 }
 
@@ -63,7 +63,7 @@ func Check(c net.Conn) (uid int, err error) {
 	return p.uid, p.mayOperate(os.Geteuid())
 }
 
-// mayOperate admits those who could also send signals to a process of the user own.
+// mayOperate returns an error unless p may operate a process of the user own.
 func (p peer) mayOperate(own int) error {
 	switch {
 	case p.outside:

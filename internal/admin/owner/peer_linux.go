@@ -17,7 +17,7 @@ func peerOf(fd int) (peer, error) {
 	if err != nil {
 		return peer{}, err
 	}
-	// The containers of a pod share their network, but a process in another PID namespace has the id 0.
+	// The containers of a pod share their network, but a process outside this PID namespace and its descendants has the id 0.
 	return peer{uid: int(c.Uid), unmapped: int(c.Uid) == overflowUID() && !mapsAllUsers(), outside: c.Pid == 0}, nil
 }
 
