@@ -10,7 +10,18 @@ import (
 // If several proxies reroute the keys of a pool, a proxy only sends commands to the servers of the pool while it has a
 // valid Permit. Commands that were sent before it expired still get their replies. Any goroutine may use a Permit. The zero
 // value has expired.
-type Permit struct{ until, awaited atomic.Int64 }
+type Permit struct {
+	// Clock replaces the function Clock, unless it is nil. It must be set before the permit is used.
+	Clock          func() time.Duration
+	until, awaited atomic.Int64
+}
+
+func (p *Permit) now() time.Duration {
+	if p.Clock != nil {
+		return p.Clock()
+	}
+	return Clock()
+}
 
 // Set makes the permit valid until the given time, measured by Clock.
 func (p *Permit) Set(until time.Duration) { p.until.Store(int64(until)) }
@@ -20,10 +31,10 @@ func (p *Permit) Set(until time.Duration) { p.until.Store(int64(until)) }
 func (p *Permit) Await(until time.Duration) { p.awaited.Store(int64(until)) }
 
 // Valid reports whether the proxy is allowed to send commands now.
-func (p *Permit) Valid() bool { return int64(Clock()) < p.until.Load() }
+func (p *Permit) Valid() bool { return int64(p.now()) < p.until.Load() }
 
 // Left returns how much longer the permit is valid, or 0 if it has expired.
-func (p *Permit) Left() time.Duration { return max(0, time.Duration(p.until.Load())-Clock()) }
+func (p *Permit) Left() time.Duration { return max(0, time.Duration(p.until.Load())-p.now()) }
 
 // ReasonNoPermit is the reason that errors give when a permit has expired.
 const ReasonNoPermit = "cannot be used: this proxy does not reach a majority of the pool's servers"
@@ -61,7 +72,7 @@ func (s *Server) readPermit() bool {
 	}
 	until := time.Duration(s.opt.Permit.until.Load())
 	if p.good = until >= p.until && s.loop.Elapsed() < p.sure; !p.good {
-		now := Clock()
+		now := s.opt.Permit.now()
 		p.good, p.awaited, p.sure = now+permitReserve < until, int64(now) < s.opt.Permit.awaited.Load(), 0
 	}
 	p.read, p.until = true, until
@@ -111,7 +122,7 @@ func (s *Server) checkPermit() {
 	if len(p.users) == 0 {
 		return
 	}
-	left := p.until - Clock()
+	left := p.until - s.opt.Permit.now()
 	p.sure = s.loop.Elapsed() + left - permitReserve
 	for _, c := range p.users {
 		if c.usesPermit = false; left <= 0 && c.state == ready {

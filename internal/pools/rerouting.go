@@ -2,6 +2,7 @@ package pools
 
 import (
 	"context"
+	"net"
 	"slices"
 	"strconv"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 	"ringmain/proxy"
@@ -27,7 +29,7 @@ func (p *pool) openRerouter(from rerouting.Handover) {
 			opt.ClientName += "." + strconv.Itoa(all.versions)
 		}
 	}
-	set := rerouting.Settings{Name: p.name, Pool: host{p}, Snapshot: l.Snapshot(), Options: p.Options, Loop: all.loops.list[0].Loop, Incarnation: all.incarnation, Log: all.log}
+	set := rerouting.Settings{Name: p.name, Pool: host{p}, World: pace.Real{}, Snapshot: l.Snapshot(), Options: p.Options, Loop: all.loops.list[0].Loop, Incarnation: all.incarnation, Log: all.log}
 	if l.Source == layout.Fleet {
 		p.rerouter = fleet.New(set, all.store, all.member)
 	} else {
@@ -87,20 +89,7 @@ func (h host) Await(ctx context.Context, f func(*servers.Set, func())) {
 }
 
 func (h host) Relist(list []topology.Listed, commit func(*router.Listing, []int)) (left []int, err error) {
-	var w layout.Wanted
-	for _, s := range list {
-		w.Servers = append(w.Servers, layout.Server(s))
-	}
-	step, err := h.Layout().Next(w, time.Now())
-	if err != nil {
-		return nil, err
-	}
-	var joined []int
-	for _, slot := range step.Joined {
-		joined = append(joined, step.After.First+slot)
-	}
-	h.Take(step, func() { commit(step.Listing(), joined) })
-	return step.Left, nil
+	return h.Follow(list, time.Now(), commit)
 }
 
 func (h host) Status(slot int) topology.Status {
@@ -112,4 +101,22 @@ func (h host) SetStatus(slot int, s topology.Status) { h.checks.setStatus(slot, 
 
 func (h host) Ask(ctx context.Context, address string) topology.Process {
 	return h.access.Load().Process(ctx, address)
+}
+
+func (host) AddressToward(ctx context.Context, list []topology.Listed) string {
+	ctx, cancel := context.WithTimeout(ctx, 250*time.Millisecond)
+	defer cancel()
+	for _, s := range list {
+		if network, _ := health.SplitAddress(s.Address); s.Name == "" || network != "tcp" {
+			continue
+		}
+		conn, err := new(net.Dialer).DialContext(ctx, "udp", s.Address) // opens a UDP socket, but sends nothing
+		if err != nil {
+			continue
+		}
+		own, _, _ := net.SplitHostPort(conn.LocalAddr().String())
+		_ = conn.Close()
+		return own
+	}
+	return ""
 }

@@ -3,10 +3,13 @@ package fleet
 import (
 	"context"
 	"log/slog"
+	"maps"
+	"slices"
 	"time"
 
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 	"ringmain/resp"
@@ -15,7 +18,8 @@ import (
 // planConns has the connections on which this proxy asks the servers of a pool for the plan. The connections run on an
 // event loop.
 type planConns struct {
-	loop ioloop.Loop
+	world pace.World
+	loop  ioloop.Loop
 	// template has the options for each connection, except for the address.
 	template *backend.Options
 	vigil    *topology.Vigil
@@ -26,12 +30,12 @@ type planConns struct {
 
 // newPlanConns prepares the connections. opt has the options with which event loops connect to one of the pool's
 // servers. The new connections use most of these options.
-func newPlanConns(loop ioloop.Loop, opt *backend.Options, vigil *topology.Vigil) *planConns {
+func newPlanConns(world pace.World, loop ioloop.Loop, opt *backend.Options, vigil *topology.Vigil) *planConns {
 	own := *rerouting.ControlOptions([]*backend.Options{opt})[0]
 	own.ClientName = topology.NamePrefix + topology.FollowerName
 	own.Log = slog.New(slog.DiscardHandler)                               // the health checks already log which servers do not work
 	own.Backoff = backend.Backoff{Min: askInterval / 4, Max: askInterval} // commands wait for the permit after a slow command
-	return &planConns{loop: loop, template: &own, vigil: vigil, servers: map[string]*backend.Server{}, named: map[string]bool{}}
+	return &planConns{world: world, loop: loop, template: &own, vigil: vigil, servers: map[string]*backend.Server{}, named: map[string]bool{}}
 }
 
 // server returns the connections to the server at an address. It must be called on the loop.
@@ -48,22 +52,16 @@ func (a *planConns) server(address string) *backend.Server {
 
 // close closes the connections. It gives up after a second if the loop accepts no more work.
 func (a *planConns) close() {
-	ctx, stop := context.WithTimeout(context.Background(), time.Second)
+	ctx, stop := a.world.WithTimeout(context.Background(), time.Second)
 	defer stop()
-	closed := make(chan struct{})
-	if ioloop.PostWithRetry(ctx, a.loop, func() {
-		a.closeExcept(nil)
-		close(closed)
-	}) {
-		<-closed
-	}
+	pace.OnLoop(ctx, a.world, a.loop, func() { a.closeExcept(nil) })
 }
 
 // closeExcept closes the connections to all servers except those at these addresses. It must be called on the loop.
 func (a *planConns) closeExcept(addresses map[string]bool) {
-	for address, s := range a.servers {
+	for _, address := range slices.Sorted(maps.Keys(a.servers)) {
 		if !addresses[address] {
-			s.Close()
+			a.servers[address].Close()
 			delete(a.servers, address)
 			delete(a.named, address)
 		}
@@ -108,11 +106,11 @@ func (q *request) Failed(_ uint64, f *backend.Failure) { q.done(nil, f) }
 // ask asks the servers at these addresses for the plan, and calls f with each answer. It waits for at most askInterval.
 // It also closes the connections to all other servers. Answers count for the vigil if they take no longer than prompt.
 func (a *planConns) ask(ctx context.Context, database int, addresses map[string]bool, prompt time.Duration, f func(notice)) {
-	answers, name := make(chan notice, len(addresses)), a.vigil.ConnName()
+	answers, arrived, name := make(chan notice, len(addresses)), make(chan struct{}, len(addresses)), a.vigil.ConnName()
 	ioloop.PostWithRetry(ctx, a.loop, func() {
 		a.closeExcept(addresses)
-		asked := backend.Clock()
-		for address := range addresses {
+		asked := a.world.Clock()
+		for _, address := range slices.Sorted(maps.Keys(addresses)) {
 			conn := a.server(address).Conn(2, database)
 			a.showClaims(address, conn, name)
 			send(conn, func(reply []byte, failure *backend.Failure) {
@@ -122,19 +120,16 @@ func (a *planConns) ask(ctx context.Context, database int, addresses map[string]
 					n = notice{address, conn.RunID(), string(text), ok || resp.IsNull(reply)}
 				}
 				answers <- n
+				arrived <- struct{}{}
 			}, "GET", topology.NoticeKey)
 		}
 	})
-	timeout := time.After(askInterval)
+	end := a.world.Clock() + askInterval
 	for range addresses {
-		select {
-		case n := <-answers:
-			f(n)
-		case <-timeout:
-			return
-		case <-ctx.Done():
+		if !a.world.Wait(ctx, end, arrived) {
 			return
 		}
+		f(<-answers)
 	}
 }
 

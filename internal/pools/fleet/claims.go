@@ -18,7 +18,7 @@ import (
 
 // tellVigil passes on the outcome of a request for the plan. A reply that arrives after the time due is no sign of health.
 func (a *planConns) tellVigil(address string, reply []byte, failure *backend.Failure, due time.Duration) {
-	now := backend.Clock()
+	now := a.world.Clock()
 	if failure != nil {
 		if failure.Rebuffed {
 			a.vigil.Heard(address, true, now)
@@ -53,7 +53,7 @@ func (a *planConns) readClaims(ctx context.Context, database int, address string
 		list := func() {
 			send(conn, func(reply []byte, failure *backend.Failure) {
 				if text, _ := resp.Bulk(reply); failure == nil && !strings.HasPrefix(string(reply[:min(len(reply), 6)]), "-BUSY ") {
-					a.vigil.ReadClaims(string(text), backend.Clock())
+					a.vigil.ReadClaims(string(text), a.world.Clock())
 				}
 			}, "CLIENT", "LIST")
 		}
@@ -65,7 +65,7 @@ func (a *planConns) readClaims(ctx context.Context, database int, address string
 			switch {
 			case failure != nil:
 			case connectedClients(string(reply)) > crowd:
-				a.vigil.AssumeClaims(backend.Clock())
+				a.vigil.AssumeClaims(a.world.Clock())
 			default:
 				list()
 			}
@@ -83,7 +83,7 @@ func connectedClients(info string) int {
 
 // keepVigil updates the vigil after a round of requests. p is the plan in use.
 func (f *Fleet) keepVigil(ctx context.Context, p *topology.Plan) {
-	now, decides := backend.Clock(), f.decides()
+	now, decides := f.world.Clock(), f.decides()
 	f.vigil.Update(p, f.follower.Until(), now, time.Duration(f.file().Timeouts.Slow), func(slot int) bool { return f.options[slot].Facts.Slow() })
 	if address := f.vigil.Witness(decides, f.permit.Valid(), now); address != "" {
 		f.planConns.readClaims(ctx, f.cfg.RefugeDatabase, address, decides)
@@ -97,16 +97,16 @@ func (f *Fleet) keepVigil(ctx context.Context, p *topology.Plan) {
 }
 
 // unrefuted returns the findings of this proxy's health checks, without those that the vigil refutes. mu must be locked.
-func (f *Fleet) unrefuted() map[int]string { return withoutSilent(f.down, f.vigil.Refutes) }
+func (f *Fleet) unrefuted() map[int]string { return f.withoutSilent(f.down, f.vigil.Refutes) }
 
 // unexcused returns the servers in down that the vigil does not excuse.
 func (f *Fleet) unexcused(down map[int]string) map[int]string {
-	return withoutSilent(down, f.vigil.Excuses)
+	return f.withoutSilent(down, f.vigil.Excuses)
 }
 
 // withoutSilent returns a copy of down, without the servers that are only silent and for which drop returns true.
-func withoutSilent(down map[int]string, drop func(slot int, now time.Duration) bool) map[int]string {
-	rest, now := maps.Clone(down), backend.Clock()
+func (f *Fleet) withoutSilent(down map[int]string, drop func(slot int, now time.Duration) bool) map[int]string {
+	rest, now := maps.Clone(down), f.world.Clock()
 	maps.DeleteFunc(rest, func(slot int, reason string) bool { return health.Silent(reason) && drop(slot, now) })
 	return rest
 }

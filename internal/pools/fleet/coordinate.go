@@ -2,14 +2,13 @@ package fleet
 
 import (
 	"context"
-	"net"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"ringmain/health"
 	"ringmain/internal/backend"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/store"
 	"ringmain/internal/pools/topology"
@@ -51,18 +50,14 @@ const (
 
 // coordinate makes this proxy the coordinator whenever there is no other coordinator. It returns when ctx ends.
 func (f *Fleet) coordinate(ctx context.Context) {
-	tick := time.NewTicker(fleetPermit / 2)
-	defer tick.Stop()
+	tick := pace.Every(f.world, fleetPermit/2)
 	seen := &heartbeat{}
 	for ctx.Err() == nil {
 		if f.coordinatorIsMissing(ctx, seen) {
 			f.lead(ctx)
 			seen.text, seen.since = "", 0
 		}
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
-		}
+		tick.Wait(ctx, nil)
 	}
 }
 
@@ -89,7 +84,7 @@ func (f *Fleet) coordinatorIsMissing(ctx context.Context, seen *heartbeat) bool 
 	if err != nil {
 		return false
 	}
-	now := backend.Clock()
+	now := f.world.Clock()
 	if text != seen.text || seen.since == 0 {
 		seen.text, seen.since = text, now
 	}
@@ -102,16 +97,10 @@ func (f *Fleet) coordinatorIsMissing(ctx context.Context, seen *heartbeat) bool 
 // resignIfCutOff calls resign if this coordinator has been cut off from a server for longer than resignAfter. It returns
 // then, or when ctx ends.
 func (f *Fleet) resignIfCutOff(ctx context.Context, resign func()) {
-	tick := time.NewTicker(fleetPermit / 2)
-	defer tick.Stop()
-	since := backend.Clock()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		if now := backend.Clock(); !f.isCutOff() {
+	tick := pace.Every(f.world, fleetPermit/2)
+	since := f.world.Clock()
+	for tick.Wait(ctx, nil) {
+		if now := f.world.Clock(); !f.isCutOff() {
 			since = now
 		} else if now-since > resignAfter {
 			f.log.Warn("another proxy should decide which servers are in use: this one does not reach a server that others reach", "pool", f.pool)
@@ -125,18 +114,18 @@ func (f *Fleet) resignIfCutOff(ctx context.Context, resign func()) {
 // proxy resigns, or when ctx ends.
 func (f *Fleet) lead(ctx context.Context) {
 	latest := f.latest.Load()
-	if latest == nil || backend.Clock()-latest.askedAt > heartbeatTimeout {
+	if latest == nil || f.world.Clock()-latest.askedAt > heartbeatTimeout {
 		return // only a proxy that knows the latest plan can become the coordinator
 	}
 	ctx, stop := context.WithCancel(ctx)
-	w := &coordinatorWorld{Fleet: f, ctx: ctx, control: rerouting.Control{Loop: f.loop}}
-	var work sync.WaitGroup
+	w := &coordinatorWorld{Fleet: f, ctx: ctx, control: rerouting.Control{World: f.world, Loop: f.loop}, permit: backend.Permit{Clock: f.world.Clock}}
+	work := pace.Group{World: f.world}
 	work.Go(func() { f.beat(ctx) })
 	defer func() {
 		stop()
 		work.Wait()
 	}()
-	set := topology.CoordinatorSettings{Name: f.name(), Host: hostToward(ctx, latest.List()), Refuge: f.cfg.RefugeDatabase, Placement: rerouting.PlacementOf(f.cfg), Last: latest.Plan,
+	set := topology.CoordinatorSettings{Name: f.name(), Host: f.host.AddressToward(ctx, latest.List()), Refuge: f.cfg.RefugeDatabase, Placement: rerouting.PlacementOf(f.cfg), Last: latest.Plan,
 		Permit: fleetPermit, Margin: fleetMargin, Retry: fleetMargin, Rival: f.reportRival()}
 	c := topology.TakeRole(set, w, f.incarnation)
 	if c == nil {
@@ -180,9 +169,10 @@ func (f *Fleet) settings(ctx context.Context, c *topology.Coordinator) topology.
 		Pool: f.pool, Servers: c.List(), Placement: rerouting.PlacementOf(f.cfg), Owner: f.owner, Refuge: f.cfg.RefugeDatabase,
 		MaxOut:      f.cfg.MaxDownInFleet,
 		Incarnation: topology.ControlName(c.Term()), Interval: time.Duration(f.cfg.Health.Interval), Shared: true, Resume: c.Resume(), FirstEpoch: c.Term() << 20,
-		Busy: func() bool { return f.vigil.Busy(backend.Clock()) },
+		Busy: func() bool { return f.vigil.Busy(f.world.Clock()) },
 		Log:  f.log, StatusChanged: func(int, topology.Status) {}, Lost: c.Lost, Ended: func(reason string) { f.ended.Store(&reason) },
-		Ask: func(address string) topology.Process { return f.host.Ask(ctx, address) },
+		Await: rerouting.Await(f.world),
+		Ask:   func(address string) topology.Process { return f.host.Ask(ctx, address) },
 	}
 }
 
@@ -210,37 +200,14 @@ func (f *Fleet) name() string {
 	return host + "/" + f.incarnation[:min(8, len(f.incarnation))]
 }
 
-// hostToward returns the address that this machine has in the network of the servers, or "" if it has none.
-func hostToward(ctx context.Context, servers []topology.Listed) string {
-	ctx, cancel := context.WithTimeout(ctx, fleetPermit/4)
-	defer cancel()
-	for _, s := range servers {
-		if network, _ := health.SplitAddress(s.Address); s.Name == "" || network != "tcp" {
-			continue
-		}
-		conn, err := new(net.Dialer).DialContext(ctx, "udp", s.Address) // opens a UDP socket, but sends nothing
-		if err != nil {
-			continue
-		}
-		host, _, _ := net.SplitHostPort(conn.LocalAddr().String())
-		_ = conn.Close()
-		return host
-	}
-	return ""
-}
-
 // beat renews the coordinator's heartbeat in the store until ctx ends.
 func (f *Fleet) beat(ctx context.Context) {
-	tick := time.NewTicker(fleetPermit / 3)
-	defer tick.Stop()
+	tick := pace.Every(f.world, fleetPermit/3)
 	for ctx.Err() == nil {
 		if _, revision, err := f.beats.Load(ctx); err == nil {
-			_, _, _ = f.beats.Swap(ctx, revision, f.incarnation+" "+time.Now().Format(time.RFC3339Nano))
+			_, _, _ = f.beats.Swap(ctx, revision, f.incarnation+" "+f.world.Now().Format(time.RFC3339Nano))
 		}
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
-		}
+		tick.Wait(ctx, nil)
 	}
 }
 
@@ -287,17 +254,11 @@ type coordinatorWorld struct {
 }
 
 // Now implements topology.FleetWorld. The clock also runs while the machine sleeps.
-func (w *coordinatorWorld) Now() time.Time { return time.Unix(0, int64(backend.Clock())) }
+func (w *coordinatorWorld) Now() time.Time { return time.Unix(0, int64(w.world.Clock())) }
 
 // Wait implements topology.FleetWorld.
 func (w *coordinatorWorld) Wait(until time.Time) bool {
-	timer := time.NewTimer(until.Sub(w.Now()))
-	defer timer.Stop()
-	select {
-	case <-w.wake:
-	case <-timer.C:
-	case <-w.ctx.Done():
-	}
+	w.world.Wait(w.ctx, time.Duration(until.UnixNano()), w.wake)
 	return w.ctx.Err() == nil
 }
 

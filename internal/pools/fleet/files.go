@@ -8,12 +8,11 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/backend"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/store"
 	"ringmain/internal/pools/topology"
@@ -32,7 +31,7 @@ type files struct {
 	register store.Register // nil if this proxy only follows
 	member   string         // see MemberName
 
-	mu      sync.Mutex                        // serialises changeFiles
+	free    chan struct{}                     // has an element unless changeFiles is running
 	known   atomic.Pointer[string]            // the latest text of the register; it replaces one that the store has lost
 	live    atomic.Pointer[liveMembers]       // set by exchange
 	planned atomic.Pointer[[]topology.Listed] // see findList
@@ -53,9 +52,9 @@ func MemberName(cfg *config.Config, incarnation string) string {
 	return host + "/" + cfg.Listeners[0].Address
 }
 
-// liveNow returns the incarnations of the live members, or nil if the store has not answered lately.
-func (s *files) liveNow() []string {
-	if l := s.live.Load(); l != nil && backend.Clock()-l.at < 2*reportInterval {
+// liveAt returns the incarnations of the live members, or nil if the store has not answered lately.
+func (s *files) liveAt(now time.Duration) []string {
+	if l := s.live.Load(); l != nil && now-l.at < 2*reportInterval {
 		return l.incarnations
 	}
 	return nil
@@ -76,8 +75,10 @@ func decodeFiles(text string) *topology.Files {
 // changeFiles enters this member's file into the record in the store, applies edit, and returns the result. It writes only if
 // something has changed, and starts over if another member was faster.
 func (f *Fleet) changeFiles(ctx context.Context, edit func(record *topology.Files, file []topology.Listed)) (*topology.Files, error) {
-	f.files.mu.Lock()
-	defer f.files.mu.Unlock()
+	if !f.world.Wait(ctx, pace.Never, f.files.free) {
+		return nil, ctx.Err()
+	}
+	defer func() { f.files.free <- struct{}{} }()
 	for {
 		text, revision, err := f.files.register.Load(ctx)
 		if err != nil {
@@ -125,8 +126,7 @@ func (f *Fleet) countOthers(ctx context.Context) (int, error) {
 
 // shareFile tells the other members the nodes in this member's file, and logs what becomes of them, until ctx ends.
 func (f *Fleet) shareFile(ctx context.Context) {
-	tick := time.NewTicker(filesInterval)
-	defer tick.Stop()
+	tick := pace.Every(f.world, filesInterval)
 	for logged := ""; ctx.Err() == nil; {
 		f.findList(ctx)
 		if record, err := f.changeFiles(ctx, func(*topology.Files, []topology.Listed) {}); err == nil {
@@ -139,10 +139,7 @@ func (f *Fleet) shareFile(ctx context.Context) {
 			}
 			logged = outlook
 		}
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
-		}
+		tick.Wait(ctx, nil)
 	}
 }
 
@@ -170,28 +167,24 @@ func (f *Fleet) followFiles(ctx context.Context, c *topology.Controller) {
 	var watch topology.FileWatch
 	var failed *topology.Goal // not tried again before retry
 	var retry time.Duration
-	tick := time.NewTicker(filesInterval)
-	defer tick.Stop()
+	tick := pace.Every(f.world, filesInterval)
 	for ctx.Err() == nil {
-		live, used := f.files.liveNow(), f.files.storedList()
+		live, used := f.files.liveAt(f.world.Clock()), f.files.storedList()
 		if f.Plan() != nil {
 			used = f.List()
 		}
 		record, err := f.changeFiles(ctx, func(record *topology.Files, file []topology.Listed) {
 			if live != nil && len(used) > 0 {
-				watch.Review(record, file, used, live, backend.Clock())
+				watch.Review(record, file, used, live, f.world.Clock())
 			}
 		})
 		switch {
 		case err != nil || live == nil:
 			watch = topology.FileWatch{}
-		case record.Goal != nil && (!sameGoal(record.Goal, failed) || backend.Clock() >= retry):
-			failed, retry = record.Goal, f.approach(ctx, c, record.Goal)+backend.Clock()
+		case record.Goal != nil && (!sameGoal(record.Goal, failed) || f.world.Clock() >= retry):
+			failed, retry = record.Goal, f.approach(ctx, c, record.Goal)+f.world.Clock()
 		}
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
-		}
+		tick.Wait(ctx, nil)
 	}
 }
 

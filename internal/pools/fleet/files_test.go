@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 )
@@ -45,7 +46,9 @@ func poolNamed(letters string) *config.Pool {
 
 func TestMemberRestoresTheFilesThatTheStoreHasLost(t *testing.T) {
 	register, reports := &textRegister{}, &textRegister{text: `{"own": {"count": 1}, "x": {"count": 7}, "y": {"count": 9}}`}
-	f := &Fleet{incarnation: "own", host: poolFile{cfg: poolNamed("abc")}}
+	f := &Fleet{incarnation: "own", world: pace.Real{}, host: poolFile{cfg: poolNamed("abc")}}
+	f.files.free = make(chan struct{}, 1)
+	f.files.free <- struct{}{}
 	f.files.register, f.reports = register, reports
 	share := func() *topology.Files {
 		t.Helper()

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/store"
 	"ringmain/internal/pools/topology"
@@ -37,6 +37,7 @@ const (
 // changes the plan. internal/pools/topology/DESIGN.md explains how the proxies work together.
 type Fleet struct {
 	host        rerouting.Pool
+	world       pace.World
 	log         *slog.Logger
 	incarnation string
 	loop        ioloop.Loop // for the connections of the fleet itself
@@ -89,13 +90,15 @@ func New(set rerouting.Settings, shared store.Store, member string) *Fleet {
 	first := int(set.Snapshot.AllPlaces(scope).First)
 	vigil := topology.NewVigil(fleetPermit)
 	f := &Fleet{
-		host: set.Pool, log: set.Log, incarnation: set.Incarnation, loop: set.Loop, snapshot: set.Snapshot, options: set.Options[:topology.MaxSlots],
+		host: set.Pool, world: set.World, log: set.Log, incarnation: set.Incarnation, loop: set.Loop, snapshot: set.Snapshot, options: set.Options[:topology.MaxSlots],
 		pool: name, cfg: pool, scope: scope, first: first, served: make(chan struct{}), heard: map[string]time.Duration{},
-		follower: topology.NewFollower(rerouting.PlacementOf(pool), fleetPermit), vigil: vigil, planConns: newPlanConns(set.Loop, set.Options[0], vigil),
+		follower: topology.NewFollower(rerouting.PlacementOf(pool), fleetPermit), vigil: vigil, planConns: newPlanConns(set.World, set.Loop, set.Options[0], vigil),
 		coordination: coordination{wake: make(chan struct{}, 1), checked: make(chan struct{}, 1), down: map[int]string{}},
 	}
 	list := rerouting.ListOf(pool)
 	f.listed.Store(&list)
+	f.permit.Clock, f.files.free = set.World.Clock, make(chan struct{}, 1)
+	f.files.free <- struct{}{}
 	for i, opt := range f.options {
 		opt.Permit = &f.permit
 		opt.Changed = func() { f.processChanged(i) }
@@ -114,21 +117,17 @@ func (f *Fleet) InUse() <-chan struct{} { return f.served }
 // Run follows the plan until ctx ends.
 func (f *Fleet) Run(ctx context.Context) error {
 	defer f.planConns.close()
-	var work sync.WaitGroup
+	work := pace.Group{World: f.world}
 	if f.plans != nil {
 		work.Go(func() { f.coordinate(ctx) })
 		work.Go(func() { f.exchangeReports(ctx) })
 		work.Go(func() { f.shareFile(ctx) })
 	}
-	tick := time.NewTicker(askInterval)
-	defer tick.Stop()
+	tick := pace.Every(f.world, askInterval)
 	for ctx.Err() == nil {
 		f.ask(ctx)
 		f.apply(ctx)
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
-		}
+		tick.Wait(ctx, nil)
 	}
 	work.Wait()
 	return nil
@@ -157,7 +156,7 @@ func (f *Fleet) addresses() map[string]bool {
 
 // ask asks the servers for the plan.
 func (f *Fleet) ask(ctx context.Context) {
-	addresses, asked := f.addresses(), backend.Clock()
+	addresses, asked := f.addresses(), f.world.Clock()
 	f.planConns.ask(ctx, f.cfg.RefugeDatabase, addresses, time.Duration(f.file().Health.Timeout), func(n notice) {
 		f.follower.Observe(n.address, asked, n.runID, n.text)
 		if n.answered {
@@ -216,7 +215,7 @@ func (f *Fleet) apply(ctx context.Context) {
 			return
 		}
 		f.applied.Store(p)
-		f.since = backend.Clock()
+		f.since = f.world.Clock()
 	}
 	if f.file() != f.compared {
 		f.compareWithFile(f.List())
@@ -236,7 +235,7 @@ func (f *Fleet) apply(ctx context.Context) {
 
 // reviewPermit decides whether commands wait or fail while the permit is not valid, and logs each change.
 func (f *Fleet) reviewPermit(ctx context.Context, p *topology.Plan) {
-	patience, now := f.vigil.Patience(), backend.Clock()
+	patience, now := f.vigil.Patience(), f.world.Clock()
 	f.permit.Await(patience)
 	wasUsable, wasWaiting := f.usable, f.waiting
 	f.usable = f.permit.Valid()
@@ -275,7 +274,7 @@ func (f *Fleet) refuseUnusable(ctx context.Context, p *topology.Plan) {
 	if !f.usable && !f.waiting {
 		general = backend.ReasonNoPermit
 	}
-	for _, i := range f.refusals.update(p, general, f.ownFindings(), backend.Clock()-f.since > maxHold) {
+	for _, i := range f.refusals.update(p, general, f.ownFindings(), f.world.Clock()-f.since > maxHold) {
 		reason := f.refusals.reasons[i]
 		f.host.OnLoops(ctx, func(s *proxyservers.Set) {
 			if reason == "" {
@@ -304,7 +303,7 @@ func (f *Fleet) use(ctx context.Context, p *topology.Plan) error {
 // publish updates the state of a server for operators, and logs a message if this state has changed.
 func (f *Fleet) publish(i int, s topology.Planned, epoch uint64) {
 	was := f.host.Status(i)
-	now := topology.Status{InUse: s.Down == "", Rerouted: s.Rerouted, Reason: s.Down, Since: time.Now()}
+	now := topology.Status{InUse: s.Down == "", Rerouted: s.Rerouted, Reason: s.Down, Since: f.world.Now()}
 	if now.InUse {
 		now.Reason = "is in use"
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/backend"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/topology"
 )
 
@@ -125,17 +125,12 @@ func (m *members) agreed(now time.Duration) map[int]string {
 // exchangeReports shares the findings of the health checks with the other proxies, until ctx ends.
 func (f *Fleet) exchangeReports(ctx context.Context) {
 	m := newMembers(f.incarnation)
-	tick := time.NewTicker(askInterval)
-	defer tick.Stop()
+	tick := pace.Every(f.world, askInterval)
 	for ctx.Err() == nil {
 		if f.exchange(ctx, m) {
 			continue
 		}
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
-		case <-f.checked:
-		}
+		tick.Wait(ctx, f.checked)
 	}
 }
 
@@ -146,7 +141,7 @@ func (f *Fleet) exchange(ctx context.Context, m *members) (again bool) {
 	if err != nil {
 		return false
 	}
-	now := backend.Clock()
+	now := f.world.Clock()
 	m.read(text, now)
 	if text, ok := m.write(f.ownFindings(), f.busy(), now); ok {
 		if _, swapped, err := f.reports.Swap(ctx, revision, text); err != nil || !swapped {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin"
-	"ringmain/internal/backend"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/topology"
 )
 
@@ -84,22 +84,18 @@ func (f *Fleet) ChangeList(ctx context.Context, change topology.ListChange) erro
 // catchUp waits until this proxy uses the plan that is in the store now. It waits no longer than maxHold, because a proxy
 // that is cut off from the servers does not get the plan.
 func (f *Fleet) catchUp(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, maxHold)
+	ctx, cancel := f.world.WithTimeout(ctx, maxHold)
 	defer cancel()
 	text, _, err := f.plans.Load(ctx)
 	if err != nil {
 		return
 	}
-	tick := time.NewTicker(askInterval / 4)
-	defer tick.Stop()
+	tick := pace.Every(f.world, askInterval/4)
 	for latest := topology.EpochOf(text); ctx.Err() == nil; {
 		if p := f.applied.Load(); p != nil && p.Epoch >= latest {
 			return
 		}
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
-		}
+		tick.Wait(ctx, nil)
 	}
 }
 
@@ -208,16 +204,13 @@ func (f *Fleet) send(ctx context.Context, o *order) error {
 		f.withdraw(ctx, o.ID)
 		return err
 	}
-	tick := time.NewTicker(askInterval)
-	defer tick.Stop()
+	tick := pace.Every(f.world, askInterval)
 	for beat := o.Beat + 1; ; beat++ {
-		select {
-		case <-ctx.Done():
+		if !tick.Wait(ctx, nil) {
 			if f.withdraw(ctx, o.ID) {
 				return admin.Refused("pool %q: %v", f.pool, topology.ErrWithdrawn)
 			}
 			return ctx.Err()
-		case <-tick.C:
 		}
 		found, err := f.changeOrder(ctx, o.ID, func(stored *order) {
 			stored.Beat = beat
@@ -235,7 +228,7 @@ func (f *Fleet) send(ctx context.Context, o *order) error {
 
 // withdraw deletes an order from the store, even if ctx has ended. It returns true if the order has certainly not been begun.
 func (f *Fleet) withdraw(ctx context.Context, id string) (notBegun bool) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), orderLease)
+	ctx, cancel := f.world.WithTimeout(context.WithoutCancel(ctx), orderLease)
 	defer cancel()
 	err := f.changeOrders(ctx, func(list []order) []order {
 		notBegun = slices.ContainsFunc(list, func(o order) bool { return o.ID == id && !o.Started })
@@ -286,15 +279,9 @@ func decodeOrders(text string) []order {
 // takeOrders executes the orders in the store, one after the other, until ctx ends.
 func (f *Fleet) takeOrders(ctx context.Context, c *topology.Controller) {
 	var watch orderWatch
-	tick := time.NewTicker(askInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		asked := backend.Clock()
+	tick := pace.Every(f.world, askInterval)
+	for tick.Wait(ctx, nil) {
+		asked := f.world.Clock()
 		text, _, err := f.orders.Load(ctx)
 		if err != nil {
 			continue
@@ -302,7 +289,7 @@ func (f *Fleet) takeOrders(ctx context.Context, c *topology.Controller) {
 		list := decodeOrders(text)
 		watch.observe(list, asked)
 		for _, o := range list {
-			if left := watch.left(&o, backend.Clock()); left > 0 {
+			if left := watch.left(&o, f.world.Clock()); left > 0 {
 				f.takeOrder(ctx, c, o, left)
 			}
 		}
@@ -331,7 +318,7 @@ func (f *Fleet) endOldOrders(ctx context.Context, list []order, watch *orderWatc
 // takeOrder marks an order as started, executes it, and stores the answer. It does nothing if the order is withdrawn, or cannot be
 // begun within the time left.
 func (f *Fleet) takeOrder(ctx context.Context, c *topology.Controller, o order, left time.Duration) {
-	lease, cancel := context.WithTimeout(ctx, left)
+	lease, cancel := f.world.WithTimeout(ctx, left)
 	defer cancel()
 	if c.Idle(lease, f.wakeUp) != nil {
 		return
@@ -351,9 +338,6 @@ func (f *Fleet) answer(ctx context.Context, o *order) {
 		if _, err := f.changeOrder(ctx, o.ID, func(stored *order) { stored.Done, stored.Refused, stored.Error = true, o.Refused, o.Error }); err == nil {
 			return
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(askInterval):
-		}
+		f.world.Wait(ctx, f.world.Clock()+askInterval, nil)
 	}
 }

@@ -14,7 +14,7 @@ import (
 // waits for. It is "" if there is nothing to tell. It does not wait for the store. Any goroutine may call it.
 func (f *Fleet) Outlook(cfg *config.Pool) string {
 	file, used := rerouting.ListOf(cfg), f.List()
-	known, live := f.files.known.Load(), f.files.liveNow()
+	known, live := f.files.known.Load(), f.files.liveAt(f.world.Clock())
 	switch {
 	case f.Plan() == nil:
 		return ""

@@ -9,9 +9,11 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/topology"
 	"ringmain/proxy"
 	"ringmain/proxy/near"
 	"ringmain/proxy/servers"
+	"ringmain/router"
 )
 
 // World has the clock and the event loops.
@@ -49,11 +51,24 @@ type Pool struct {
 // Layout returns the servers that the pool has now. Any goroutine may call it.
 func (p *Pool) Layout() *layout.Layout { return p.layout.Load() }
 
-// Take takes a step from the present layout. agree must make all event loops use the new servers.
-func (p *Pool) Take(s *layout.Step, agree func()) {
+// Follow gives the pool of a fleet the list in a plan. The other parameters and the results are those of rerouting.Pool.Relist.
+func (p *Pool) Follow(list []topology.Listed, now time.Time, commit func(l *router.Listing, joined []int)) (left []int, err error) {
+	var w layout.Wanted
+	for _, s := range list {
+		w.Servers = append(w.Servers, layout.Server(s))
+	}
+	s, err := p.Layout().Next(w, now)
+	if err != nil {
+		return nil, err
+	}
+	var joined []int
+	for _, slot := range s.Joined {
+		joined = append(joined, s.After.First+slot)
+	}
 	p.leave(s)
-	agree()
+	commit(s.Listing(), joined)
 	p.join(s)
+	return s.Left, nil
 }
 
 func (p *Pool) leave(s *layout.Step) {
@@ -85,7 +100,9 @@ func (p *Pipeline) Relist(pool *Pool, w layout.Wanted) error {
 	}
 	c := &proxy.Change{}
 	addStep(c, s)
-	pool.Take(s, func() { p.agree(c, func() {}) })
+	pool.leave(s)
+	p.agree(c, func() {})
+	pool.join(s)
 	return nil
 }
 

@@ -7,45 +7,37 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/pace"
 	"ringmain/resp"
 )
 
 // Control has the connections on which Ringmain sends its own commands to the servers of a pool that reroutes. These
 // connections run on an event loop. The methods identify a server by its index in the pool.
 type Control struct {
+	World   pace.World
 	Loop    ioloop.Loop
 	servers []*backend.Server // used on the loop only; empty before open and after close
 }
 
 // Open connects to the servers. It returns false if ctx ends first.
 func (c *Control) Open(ctx context.Context, options []*backend.Options) bool {
-	opened := make(chan struct{})
-	if !ioloop.PostWithRetry(ctx, c.Loop, func() {
+	return pace.OnLoop(ctx, c.World, c.Loop, func() {
 		for _, opt := range options {
 			c.servers = append(c.servers, backend.NewServer(c.Loop, opt))
 		}
-		close(opened)
-	}) {
-		return false
-	}
-	<-opened
-	return true
+	})
 }
 
 // Close closes the connections. It gives up after a second if the loop accepts no more work.
 func (c *Control) Close() {
-	ctx, stop := context.WithTimeout(context.Background(), time.Second)
+	ctx, stop := c.World.WithTimeout(context.Background(), time.Second)
 	defer stop()
-	closed := make(chan struct{})
-	if ioloop.PostWithRetry(ctx, c.Loop, func() {
+	pace.OnLoop(ctx, c.World, c.Loop, func() {
 		for _, n := range c.servers {
 			n.Close()
 		}
 		c.servers = nil
-		close(closed)
-	}) {
-		<-closed
-	}
+	})
 }
 
 // OnServer calls f on the loop with the connections to a server, if these are open. It does not wait for f.
@@ -72,12 +64,10 @@ func (c *Control) Call(ctx context.Context, server, database int, args ...string
 		const protocol, mayWrite, slow = 2, true, false
 		s.Conn(protocol, database).Send(a, 0, resp.AppendCommand(nil, args...), mayWrite, slow)
 	})
-	select {
-	case <-a.done:
-		return a.reply, a.err
-	case <-ctx.Done():
+	if !c.World.Wait(ctx, pace.Never, a.done) {
 		return nil, ctx.Err()
 	}
+	return a.reply, a.err
 }
 
 // receiver receives the reply to a command.

@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/topology"
 	proxyservers "ringmain/proxy/servers"
 	"ringmain/router"
@@ -47,8 +48,9 @@ type Rerouter interface {
 
 // Settings are the parameters of a Rerouter.
 type Settings struct {
-	Name string
-	Pool Pool
+	Name  string
+	Pool  Pool
+	World pace.World
 	// Snapshot has the pool, with its hash settings and the numbers of its servers.
 	Snapshot *router.Snapshot
 	// Options has the options of each server slot. No event loop uses them yet, so the Rerouter can add to them.
@@ -82,6 +84,8 @@ type Pool interface {
 	SetStatus(server int, s topology.Status)
 	// Ask asks the server at an address for its process. It waits for about health.timeout.
 	Ask(ctx context.Context, address string) topology.Process
+	// AddressToward returns the address that this machine has in the network of the servers, or "" if it has none.
+	AddressToward(ctx context.Context, servers []topology.Listed) string
 }
 
 // ListOf returns the servers in the configuration of a pool.
@@ -97,4 +101,9 @@ func PlacementOf(p *config.Pool) string {
 	h := fnv.New64a()
 	_, _ = fmt.Fprintf(h, "%q %q %q %d", p.Distribution, p.Hash, p.HashTag, p.RefugeDatabase)
 	return strconv.FormatUint(h.Sum64(), 16)
+}
+
+// Await returns the value of topology.Settings.Await for a world.
+func Await(w pace.World) func(context.Context, <-chan struct{}) bool {
+	return func(ctx context.Context, done <-chan struct{}) bool { return w.Wait(ctx, pace.Never, done) }
 }

@@ -48,12 +48,12 @@ type Handover struct {
 func NewSole(s Settings, from Handover) *Sole {
 	name, pool, previous := s.Name, s.Pool.Config(), from.Previous
 	scope, _ := s.Snapshot.ScopeOf(name)
-	r := &Sole{host: s.Pool, log: s.Log, options: s.Options, pool: name, refuge: pool.RefugeDatabase, isFirst: previous != nil && !previous.HasRerouted(), scope: scope, first: int(s.Snapshot.AllPlaces(scope).First), control: Control{Loop: s.Loop},
+	r := &Sole{host: s.Pool, log: s.Log, options: s.Options, pool: name, refuge: pool.RefugeDatabase, isFirst: previous != nil && !previous.HasRerouted(), scope: scope, first: int(s.Snapshot.AllPlaces(scope).First), control: Control{World: s.World, Loop: s.Loop},
 		wake: make(chan struct{}, 1), served: make(chan struct{})}
 	set := topology.Settings{
 		Pool: name, Refuge: pool.RefugeDatabase, Flush: pool.OnNodeReturn == "flush", MaxOut: func(n int) int { return n * pool.Health.MaxDownPercent / 100 },
 		Placement: PlacementOf(pool), Previous: previous, Interval: time.Duration(pool.Health.Interval), Log: s.Log, StatusChanged: r.statusChanged,
-		Ended: func(reason string) { r.ended.Store(&reason) }, Forced: from.Forced,
+		Ended: func(reason string) { r.ended.Store(&reason) }, Forced: from.Forced, Await: Await(s.World),
 		Ask: func(address string) topology.Process {
 			return s.Pool.Ask(r.ctx, address)
 		},
@@ -187,17 +187,12 @@ func (r *Sole) nameNode(server int, err error) error {
 }
 
 // Now implements topology.World.
-func (r *Sole) Now() time.Time { return time.Now() }
+func (r *Sole) Now() time.Time { return r.control.World.Now() }
 
 // Wait implements topology.World.
 func (r *Sole) Wait(until time.Time) bool {
-	timer := time.NewTimer(time.Until(until))
-	defer timer.Stop()
-	select {
-	case <-r.wake:
-	case <-timer.C:
-	case <-r.ctx.Done():
-	}
+	w := r.control.World
+	w.Wait(r.ctx, w.Clock()+until.Sub(w.Now()), r.wake)
 	return r.ctx.Err() == nil
 }
 
@@ -266,7 +261,7 @@ const leaveTimeout = 3 * time.Second
 // Leave deletes the markers on all servers that are not in the next version of the pool. If this version does not use the same
 // refuges, Leave deletes all markers. If the pool is removed, next is nil. Servers that only move keep their markers.
 func (r *Sole) Leave(ctx context.Context, next *config.Pool, moved func(node string) bool) {
-	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	ctx, cancel := r.control.World.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	err := r.controller.Leave(ctx, func(s topology.Listed) bool {
 		return next == nil || !next.Reroutes() || next.RefugeDatabase != r.refuge ||

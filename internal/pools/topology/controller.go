@@ -50,9 +50,19 @@ type report struct {
 // request is a request from an operator.
 type request struct {
 	do   func(*Controller) error
-	done chan error
+	done chan struct{} // closed when err is set
+	err  error
 	// early is set if Run also executes the request before the first view is in use.
 	early bool
+}
+
+func newRequest(do func(*Controller) error, early bool) *request {
+	return &request{do: do, done: make(chan struct{}), early: early}
+}
+
+func (r *request) finish(err error) {
+	r.err = err
+	close(r.done)
 }
 
 // New returns a Controller. It does nothing until Run is called.
@@ -133,12 +143,12 @@ var ErrWithdrawn = errors.New("the request could not be begun in time, and is wi
 // request passes f to Run, waits until Run has called it, and returns its result. If ctx ends, request returns ErrWithdrawn,
 // or the error of ctx if Run has already begun to call f.
 func (c *Controller) request(ctx context.Context, wake func(), f func(*Controller) error) error {
-	return c.await(ctx, wake, &request{f, make(chan error, 1), false})
+	return c.await(ctx, wake, newRequest(f, false))
 }
 
 // earlyRequest is like request, but Run also calls f before the first view is in use, and after ctx has ended.
 func (c *Controller) earlyRequest(ctx context.Context, wake func(), f func(*Controller) error) error {
-	return c.await(ctx, wake, &request{f, make(chan error, 1), true})
+	return c.await(ctx, wake, newRequest(f, true))
 }
 
 func (c *Controller) await(ctx context.Context, wake func(), r *request) error {
@@ -150,10 +160,12 @@ func (c *Controller) await(ctx context.Context, wake func(), r *request) error {
 	c.requests = append(c.requests, r)
 	c.mu.Unlock()
 	wake()
-	select {
-	case err := <-r.done:
-		return err
-	case <-ctx.Done():
+	wait := c.set.Await
+	if wait == nil {
+		wait = awaitChannel
+	}
+	if wait(ctx, r.done) {
+		return r.err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -196,7 +208,7 @@ func (c *Controller) Run() {
 	defer c.stop()
 	for c.left || !c.start() {
 		for r := c.nextRequest(true); r != nil; r = c.nextRequest(true) {
-			r.done <- r.do(c)
+			r.finish(r.do(c))
 		}
 		if !c.world.Wait(c.world.Now().Add(startRetry)) {
 			return
@@ -217,7 +229,7 @@ func (c *Controller) stop() {
 	c.stopped = true
 	c.mu.Unlock()
 	for r := c.nextRequest(false); r != nil; r = c.nextRequest(false) {
-		r.done <- ErrStopping
+		r.finish(ErrStopping)
 	}
 }
 
@@ -249,7 +261,7 @@ func (c *Controller) step() {
 		if c.set.Lost != nil && c.set.Lost() {
 			err = ErrStopping // another coordinator may have taken over before the request took effect
 		}
-		r.done <- err
+		r.finish(err)
 		if c.left {
 			return
 		}
@@ -371,4 +383,14 @@ func (c *Controller) publishStatus(i int) {
 		return
 	}
 	c.set.StatusChanged(i, Status{InUse: s.state == up, Rerouted: s.state == rerouted, Since: s.since, Reason: s.reason})
+}
+
+// awaitChannel is the default of Settings.Await.
+func awaitChannel(ctx context.Context, done <-chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }

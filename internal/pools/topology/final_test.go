@@ -15,7 +15,7 @@ func (s *scene) requested(send func(ctx context.Context, wake func()) error) err
 	if r == nil {
 		s.t.Fatal("the request is not early")
 	}
-	r.done <- r.do(s.Controller)
+	r.finish(r.do(s.Controller))
 	return <-result
 }
 

@@ -6,6 +6,7 @@
 package topology
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
@@ -56,6 +57,8 @@ type Settings struct {
 	// Busy reports whether a server may be executing a slow command. Returns and the requests of operators then wait, because
 	// they would fail, and could cost the command its reply. Busy may be nil. When its result changes, World.Wait must return.
 	Busy func() bool
+	// Await lets a request wait until done is closed, and returns false if ctx ends first. It may be nil.
+	Await func(ctx context.Context, done <-chan struct{}) bool
 	// StatusChanged is called on Run's goroutine whenever the status of a server changes.
 	StatusChanged func(server int, s Status)
 	// Ended is called on Run's goroutine when rerouting ends. It may be nil.

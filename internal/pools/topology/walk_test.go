@@ -457,7 +457,7 @@ func (p *walkProxy) operate(i int) {
 func (c *Controller) post(do func(*Controller) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.requests = append(c.requests, &request{do, make(chan error, 1), false})
+	c.requests = append(c.requests, newRequest(do, false))
 }
 
 func (p *walkProxy) Now() time.Time { return time.Unix(0, int64(p.w.now)) }
