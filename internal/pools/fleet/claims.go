@@ -90,8 +90,7 @@ func (f *Fleet) keepVigil(ctx context.Context, p *topology.Plan) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if busy := f.vigil.Busy(now); busy != f.wasBusy || !maps.Equal(f.told, f.unexcused(f.agreed)) {
-		f.wasBusy = busy
+	if !maps.Equal(f.told, f.unexcused(f.agreed)) {
 		f.tellController()
 	}
 }

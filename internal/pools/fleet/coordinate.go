@@ -30,7 +30,6 @@ type coordination struct {
 	down       map[int]string       // servers that this proxy's health checks consider down, and why
 	agreed     map[int]string       // servers that most proxies consider down, and why
 	told       map[int]string       // those of them that no slow command excuses
-	wasBusy    bool                 // the latest result of topology.Vigil.Busy
 	controller *topology.Controller // nil unless this proxy is the coordinator
 
 	leading atomic.Pointer[rerouting.Control] // the coordinator's connections, nil unless this proxy is the coordinator

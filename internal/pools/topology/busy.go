@@ -9,16 +9,19 @@ func (c *Controller) mustWait() bool {
 	return c.set.Busy != nil && (none || c.findsBusy())
 }
 
-// findsBusy reports whether a server is busy, see Settings.Busy. It first waits for an answer from each server in use, so that a
-// slow command that has just begun is either over or known.
+// findsBusy reports whether a server in use does not answer because it is busy, see Settings.Busy. It asks each server, so a slow
+// command that has just begun is either over or known by then, and a proxy that is itself slow delays nothing.
 func (c *Controller) findsBusy() bool {
 	if c.set.Busy == nil {
 		return false
 	}
 	for i := range c.servers {
-		if c.servers[i].state == up && !c.set.Busy() {
-			_, _ = c.runID(i) // an error is a matter for the health checks
+		if c.servers[i].state != up {
+			continue
+		}
+		if _, err := c.call(i, c.set.Refuge, "GET", MarkerKey); err != nil && c.set.Busy() {
+			return true
 		}
 	}
-	return c.set.Busy()
+	return false
 }

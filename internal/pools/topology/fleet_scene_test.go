@@ -109,15 +109,22 @@ func TestNoticesStayWhileRefugesAreFlushed(t *testing.T) {
 }
 
 func TestPlannedChangesWaitForSlowCommandsButFailoversDoNot(t *testing.T) {
-	s, busy := newFleetScene(t, 5), true
-	s.set.Busy = func() bool { return busy }
-	s.failsAndReturns(1)
-	s.post(func(c *Controller) error { return c.drain(2) })
+	s := newFleetScene(t, 7)
+	s.set.Busy = func() bool { return true } // it only counts if a server does not answer
+	s.HealthChanged(1, "refuses connections")
 	s.settles()
-	if list := s.coordinator.plan.Servers; !list[1].Rerouted || list[2].Drained {
-		t.Errorf("while a server is busy, the plan has %+v", list)
+	busy, before := s.model.servers[3], s.coordinator.plan.Epoch
+	busy.alive = false
+	s.HealthChanged(1, "")
+	s.post(func(c *Controller) error { return c.drain(2) })
+	if s.settles(); s.coordinator.plan.Epoch != before {
+		t.Errorf("while a server is busy, the plan has changed to %+v", s.coordinator.plan)
 	}
-	busy = false
+	s.HealthChanged(4, "refuses connections")
+	if s.settles(); s.coordinator.plan.Servers[4].Down == "" {
+		t.Error("a failed server stays in use")
+	}
+	busy.alive = true
 	s.settles()
 	if list := s.coordinator.plan.Servers; list[1].Down != "" || !list[2].Drained {
 		t.Errorf("afterwards, the plan has %+v", list)

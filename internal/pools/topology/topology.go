@@ -55,7 +55,7 @@ type Settings struct {
 	// Lost reports whether another Controller may have replaced this one. It is nil unless Shared is set.
 	Lost func() bool
 	// Busy reports whether a server may be executing a slow command. Returns and the requests of operators then wait, because
-	// they would fail, and could cost the command its reply. Busy may be nil. When its result changes, World.Wait must return.
+	// they would fail, and could cost the command its reply. Busy may be nil.
 	Busy func() bool
 	// Await lets a request wait until done is closed, and returns false if ctx ends first. It may be nil.
 	Await func(ctx context.Context, done <-chan struct{}) bool
