@@ -36,6 +36,9 @@ func (c *conn) answer(name string, args []string) bool {
 		n, _ := redcon.ReadNextRESP(replies)
 		c.peer.WriteRaw(string(replies[:n]))
 		return true
+	case "PTTL":
+		c.pttl(args)
+		return true
 	case "CONFIG":
 		if len(args) > 1 && strings.EqualFold(args[0], "GET") {
 			c.configGet(args[1:])
@@ -52,6 +55,20 @@ func (c *conn) answer(name string, args []string) bool {
 		}
 	}
 	return false
+}
+
+// pttl answers PTTL without the time since the last tick, which miniredis would still count. So a key never expires before
+// its PTTL has passed, on which the near cache relies.
+func (c *conn) pttl(args []string) {
+	s := c.server
+	s.expiryMu.Lock()
+	reply := s.capture(c.peer, append([]string{"PTTL"}, args...)...)
+	late := time.Since(s.expiredUntil)
+	s.expiryMu.Unlock()
+	if _, left := redcon.ReadNextRESP(reply); left.Type == redcon.Integer && left.Int() > 0 && !s.precise {
+		reply = redcon.AppendInt(nil, max(0, left.Int()-late.Milliseconds()-1))
+	}
+	c.peer.WriteRaw(string(reply))
 }
 
 // databases is the number of databases that clients can select.

@@ -304,3 +304,23 @@ func TestXlenOfOtherTypeRepliesOnce(t *testing.T) {
 		t.Errorf("INFO: %q", info)
 	}
 }
+
+// The keys are set at different times between two ticks of the server's clock.
+func TestKeysOutliveTheirPTTL(t *testing.T) {
+	c := client(t, startServers(t, 1).Addrs()[0])
+	for range 4 {
+		c.Set(ctx, "k", "x", tick+tick/5)
+		var promised time.Time
+		eventually(t, "the key expires", func() bool {
+			asked := time.Now()
+			left := c.PTTL(ctx, "k").Val()
+			if left > 0 {
+				promised = asked.Add(left)
+			}
+			return left < 0
+		})
+		if early := time.Until(promised); early > 0 {
+			t.Fatalf("the key has expired %v before the end of its PTTL", early)
+		}
+	}
+}
