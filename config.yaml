@@ -246,7 +246,8 @@ pools:
       keys:
       # The size of the cache (1MiB to 64GiB).
       memory: 64MiB
-      # After this time, Ringmain reads a value from the server again (1s to 24h).
+      # After this time, Ringmain reads a value from the server again (1s to 24h). In a
+      # Redis Cluster and with embedded servers, it does so after 1s.
       max_ttl: 1m
     # The timeouts of connections to the servers.
     timeouts:

@@ -88,14 +88,14 @@ func asFirst(c *config.Config) {
 	mainPool(c).Auth = config.Auth{Username: firstAccount, Password: config.NewSecret("secret")}
 }
 
-func newFleet(t *testing.T) *fleet {
+func newFleet(t *testing.T, more ...option) *fleet {
 	t.Helper()
 	f := &fleet{servers: startRedis(t, 3), etcd: redistest.StartEtcd(t)}
 	for _, s := range f.servers {
 		onRedis(t, s, "0", "ACL SETUSER "+firstAccount+" on >secret ~* &* +@all")
 	}
 	for i, store := range []*redistest.Server{f.etcd, f.etcd, nil} {
-		options := []option{rerouting(soon), inFleet(store), withAdminToken}
+		options := append([]option{rerouting(soon), inFleet(store), withAdminToken}, more...)
 		if i == 0 {
 			options = append(options, asFirst)
 		}

@@ -1,15 +1,31 @@
 package proxy
 
 import (
+	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
 	"ringmain/proxy/near"
+	"ringmain/resp"
 	"ringmain/router"
 )
 
 // readsNear reports whether the client's GET of a key at p may use the near cache. Core.near must not be nil.
+//
+// The cache only stands in for a server that could get the GET now. Otherwise, other proxies may be writing the key at
+// another place, of which this server reports nothing.
 func (s *Session) readsNear(p router.Place, key []byte) bool {
-	return s.client.Database == 0 && s.tx == nil && s.tracking == nil && s.core.near.Caches(p.Server, key)
+	return s.client.Database == 0 && s.tx == nil && s.tracking == nil && s.core.near.Caches(p.Server, key) &&
+		s.core.Servers.Server(p.Server).Serves()
+}
+
+// OpenGet implements near.Session.
+func (h *host) OpenGet(p router.Place, key []byte, size int) (backend.Receiver, uint64) {
+	s := h.session()
+	seq := s.openSlot(size)
+	if p.HashSlot == 0 {
+		return s, seq
+	}
+	return s.redirects().Follow(s, p, getCommand, resp.AppendCommand(s.scratch(), []byte("GET"), key)), seq
 }
 
 // Awaits implements near.Session.
@@ -82,4 +98,7 @@ func (c *Core) TrackNear() {
 	}
 }
 
-var getID = command.ByName([]byte("get")).ID()
+var (
+	getCommand = command.ByName([]byte("get"))
+	getID      = getCommand.ID()
+)

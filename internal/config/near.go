@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// NearCache says which keys Ringmain caches in its own memory. Servers tell Ringmain when such a key changes, so they must
-// support CLIENT TRACKING. See docs/near-cache.md for what clients can rely on.
+// NearCache says which keys Ringmain caches in its own memory. Servers report changes of these keys with CLIENT
+// TRACKING. See docs/near-cache.md for what clients can rely on.
 type NearCache struct {
 	// Keys are patterns that select the keys to cache: at most 100, written as for the command KEYS. Choose keys that are
 	// read often and seldom change. If empty, nothing is cached.
@@ -16,7 +16,8 @@ type NearCache struct {
 	// Memory limits the size of the cache: 1MiB to 64GiB. If the cache is full, Ringmain drops the keys that clients
 	// read least often.
 	Memory Size `yaml:"memory"`
-	// MaxTTL is how long a value can stay in the cache before Ringmain reads it again: 1s to 24h.
+	// MaxTTL is how long a value can stay in the cache before Ringmain reads it again: 1s to 24h. In a Redis Cluster and
+	// with embedded servers, it is always 1s.
 	MaxTTL Duration `yaml:"max_ttl"`
 }
 
@@ -43,14 +44,8 @@ func (v *validator) nearCache(path string, p *Pool, c *Config) {
 	case len(n.Keys) > maxPatterns:
 		v.problem(path+".keys", "must be at most %d patterns, are %d", maxPatterns, len(n.Keys))
 		return
-	case p.Embedded != 0:
-		v.problem(path, "embedded servers do not support CLIENT TRACKING: use nodes")
-	case p.Reroutes():
-		v.problem(path, "is not possible with on_node_down: reroute: such a pool promises that clients never read old values, but a cached value can be old for a moment if another proxy has changed the key")
-	case p.ByCluster():
-		v.problem(path, "is not possible with discovery: cluster: a node does not report changes of keys that have moved to another node")
 	case p.Reads != "primary":
-		v.problem(path, "requires reads: primary: replicas may return values from before a change that the cache already knows of")
+		v.problem(path, "requires reads: primary: replicas may return values from before a change that the cache already knows of; route the cached keys to a pool with reads: primary")
 	}
 	for i, keys := range n.Keys {
 		v.nearPattern(fmt.Sprintf("%s.keys[%d]", path, i), keys, c)
@@ -68,7 +63,7 @@ func (v *validator) nearPattern(path, keys string, c *Config) {
 	}
 	for _, p := range c.Patterns() {
 		if mayOverlap(keys, p.Keys) {
-			v.problem(path, "%q may match keys of %s: a %s must not be cached, because clients need its current value", clip(keys), p.Name(), p.Kind)
+			v.problem(path, "%q may match keys of %s: a %s must not be cached, because clients need its current value; choose patterns with different prefixes", clip(keys), p.Name(), p.Kind)
 			return
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"ringmain/internal/command"
+	"ringmain/router"
 )
 
 const (
@@ -37,6 +38,8 @@ type Pool struct {
 	// MaxTTL is how long a value may be cached.
 	MaxTTL time.Duration
 	Store  Store
+	// Untracked is set if the servers cannot report changes. Their values are then cached for at most MaxDelay.
+	Untracked bool
 }
 
 // Cache is the near cache of a process. Any event loop may use it.
@@ -64,6 +67,16 @@ type server struct {
 	// After validUntil (a time by Cache.clock), the cached values of this server must not be used. The server reports
 	// changed keys on a connection. validUntil grows whenever this connection has proved that it works.
 	validUntil atomic.Int64
+}
+
+// lifetime returns how long a value from the place p may be cached, in nanoseconds. Only reports make a value last longer
+// than MaxDelay. Those of a Redis Cluster are not enough: a node reports nothing when it loses a hash slot, and the next
+// owner may be unknown or unreachable.
+func (s *server) lifetime(p router.Place) int64 {
+	if s.pool.Untracked || p.HashSlot != 0 {
+		return int64(min(s.pool.MaxTTL, MaxDelay))
+	}
+	return int64(s.pool.MaxTTL)
 }
 
 // New returns a cache for these pools. servers is the number of all servers. now is the result of the method Now of any

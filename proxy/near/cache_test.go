@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
+	"ringmain/router"
 )
 
 // read is a read whose reply is under way.
@@ -226,7 +227,7 @@ func TestValueIsTooOldAfterAPauseOfTheProcess(t *testing.T) {
 	c.servers[0].validUntil.Store(int64(MaxDelay))
 	l := c.Join(loop)
 	key := []byte("k")
-	r := l.Read(0, key, 2)
+	r := l.Read(router.Place{}, key, 2)
 	r.caches = true
 	r.Reply(0, []byte(":-1\r\n"), true)
 	r.Reply(1, []byte("$1\r\nv\r\n"), true)

@@ -7,10 +7,13 @@ import (
 
 // Session is what a GET needs from a client's session. The methods without a comment are those of package session.
 type Session interface {
-	backend.Receiver
-	OpenSlot(size int) (seq uint64)
 	Admits(p router.Place, size int) bool
 	SharedConn(p router.Place) *backend.Conn
+	// InOrder reports whether a command can be sent to a node of a Redis Cluster without overtaking a redirected one.
+	// Otherwise, the session waits.
+	InOrder(p router.Place) bool
+	// OpenGet opens the reply slot for a GET of size bytes that goes to p. The Receiver follows redirects.
+	OpenGet(p router.Place, key []byte, size int) (to backend.Receiver, seq uint64)
 	// NextSlot returns the number that the next reply slot will get.
 	NextSlot() uint64
 	// Awaits reports whether the client has a pending command that can use this key.
@@ -33,22 +36,29 @@ func (l *Loop) Execute(s Session, p router.Place, key []byte, protocol, size int
 			return true, false
 		}
 	}
+	if p.HashSlot != 0 && !s.InOrder(p) {
+		return false, true
+	}
 	// If behind is set, the pending GET may have been sent before the client's earlier command. Then its reply can only be
 	// used if the client's latest command is a GET that waits for the same reply.
 	conn := s.SharedConn(p)
-	if read := l.Pending(conn, key); read != nil && (!behind || read.Last(s, s.NextSlot()-1)) {
-		read.Add(s, s.OpenSlot(size))
+	if read := l.Pending(conn, key); read != nil && (!behind || read.hasLatest(s)) {
+		l.stats.Shared++
+		read.add(s, p, key, size)
 		return true, false
 	}
 	if behind || conn.Refusal() != nil || s.HeavyGet(key) {
 		return false, false
 	}
-	read := l.Read(p.Server, key, protocol)
-	if read != nil && !s.Admits(p, size) {
+	read := l.Read(p, key, protocol)
+	if read == nil {
+		return false, false
+	}
+	if !s.Admits(p, size) {
 		return false, true
 	}
-	if read != nil {
-		read.Send(conn, s, s.OpenSlot(size))
-	}
-	return read != nil, false
+	l.stats.Misses++
+	read.add(s, p, key, size)
+	read.send(conn)
+	return true, false
 }

@@ -7,6 +7,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
 	"ringmain/resp"
+	"ringmain/router"
 )
 
 // Loop is the part of the cache that belongs to one event loop. Only this event loop may use it.
@@ -60,15 +61,17 @@ type Read struct {
 	conn     *backend.Conn // the shared connection on which the GET was sent
 	caches   bool          // the reply will be cached if the key has not changed, see the method current
 	sent     int64         // when the requests were sent, by Cache.clock
+	maxAge   int64         // how long after that the reply may be used, in nanoseconds
 	ttl      []byte
 	waiting  []client
 }
 
 // client is a client that waits for the reply.
 type client struct {
-	to    backend.Receiver
-	seq   uint64
-	since int64 // when the client began to wait, by Cache.clock
+	session Session
+	to      backend.Receiver // see Session.OpenGet
+	seq     uint64
+	since   int64 // when the client began to wait, by Cache.clock
 }
 
 // Pending returns the pending read of this key, if a client that sends its GET now can get the same reply. Otherwise,
@@ -87,35 +90,33 @@ func (l *Loop) Pending(conn *backend.Conn, key []byte) *Read {
 // read if the read was sent less than maxShared nanoseconds ago. If a reply takes longer, the connection may be stuck.
 const maxShared = 50e6
 
-// Last reports whether the client that began to wait last has this receiver and this seq.
-func (r *Read) Last(receiver backend.Receiver, seq uint64) bool {
+// hasLatest reports whether the session's latest command is the GET that began to wait last.
+func (r *Read) hasLatest(s Session) bool {
 	last := &r.waiting[len(r.waiting)-1]
-	return last.to == receiver && last.seq == seq
+	return last.session == s && last.seq == s.NextSlot()-1
 }
 
-// Add makes a client wait for the reply.
-func (r *Read) Add(receiver backend.Receiver, seq uint64) {
-	r.waiting = append(r.waiting, client{receiver, seq, r.l.now()})
-	r.l.stats.Shared++
+// add makes a session's GET of size bytes wait for the reply.
+func (r *Read) add(s Session, p router.Place, key []byte, size int) {
+	to, seq := s.OpenGet(p, key, size)
+	r.waiting = append(r.waiting, client{s, to, seq, r.l.now()})
 }
 
-// Read prepares to read a key from its server. It returns nil if the reply cannot be cached now.
-func (l *Loop) Read(server int32, key []byte, protocol int) *Read {
-	hash := hashOf(key)
+// Read prepares to read a key from its place. It returns nil if the reply cannot be cached now.
+func (l *Loop) Read(p router.Place, key []byte, protocol int) *Read {
+	hash, s := hashOf(key), l.servers[p.Server]
 	keys, unchanged := l.guardOf(hash).read()
-	tracked, isTracked := l.servers[server].read()
-	if !unchanged || !isTracked || l.now() > l.servers[server].validUntil.Load() {
+	tracked, isTracked := s.read()
+	if !unchanged || !isTracked || l.now() > s.validUntil.Load() {
 		return nil
 	}
-	return &Read{l: l, hash: hash, protocol: protocol, entry: Entry{key: string(key), server: server, keys: keys, tracked: tracked}}
+	return &Read{l: l, hash: hash, protocol: protocol, maxAge: s.lifetime(p), entry: Entry{key: string(key), server: p.Server, keys: keys, tracked: tracked}}
 }
 
-// Send sends the GET. The reply will be cached if the key has not changed by the time it arrives.
-func (r *Read) Send(conn *backend.Conn, receiver backend.Receiver, seq uint64) {
-	r.l.stats.Misses++
+// send sends the GET for which a client waits. The reply will be cached if the key has not changed by the time it arrives.
+func (r *Read) send(conn *backend.Conn) {
 	r.l.reads[r.hash] = r
-	r.sent, r.conn, r.caches = r.l.now(), conn, true
-	r.waiting = append(r.waiting, client{receiver, seq, r.sent})
+	r.sent, r.conn, r.caches = r.waiting[0].since, conn, true
 	conn.Send(r, 0, resp.AppendCommand(nil, "PTTL", r.entry.key), false, false)
 	conn.Send(r, 1, resp.AppendCommand(nil, "GET", r.entry.key), false, false)
 }
@@ -171,7 +172,7 @@ const (
 // not needed.
 const maxTTLReply = 32
 
-// Failed implements backend.Receiver.
+// Failed implements backend.Receiver. After a redirect, each client repeats its GET without the cache.
 func (r *Read) Failed(number uint64, f *backend.Failure) {
 	if number == 0 {
 		return // there is no TTL, so the value will not be cached
@@ -202,7 +203,7 @@ func (r *Read) keep(b []byte, last bool) {
 		return
 	}
 	ttl, ok := r.lifetime()
-	lifetime := int64(r.l.servers[e.server].pool.MaxTTL)
+	lifetime := r.maxAge
 	switch {
 	case !ok || resp.IsError(e.reply):
 		return

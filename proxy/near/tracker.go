@@ -3,6 +3,7 @@ package near
 import (
 	"bytes"
 	"log/slog"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -25,12 +26,16 @@ func (l *Loop) Open(servers []*backend.Server, log *slog.Logger) {
 		return
 	}
 	for number, s := range l.servers {
-		if s == nil {
-			continue
+		switch {
+		case s == nil:
+		case s.pool.Untracked:
+			s.validUntil.Store(math.MaxInt64)
+			s.unblock()
+		default:
+			t := &tracker{l: l, server: s, backend: servers[number], log: log}
+			t.conn = servers[number].Track(t)
+			l.trackers = append(l.trackers, t)
 		}
-		t := &tracker{l: l, server: s, backend: servers[number], log: log}
-		t.conn = servers[number].Track(t)
-		l.trackers = append(l.trackers, t)
 	}
 }
 

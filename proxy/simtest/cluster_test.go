@@ -83,7 +83,7 @@ func clusterCommand(rng *rand.Rand, client int, tag, digest string) []string {
 
 // runInCluster runs clients that pipeline about n commands each, while hash slots move.
 func runInCluster(seed uint64, trace io.Writer, t tap, clients, n int) error {
-	s := newScene(seed, trace, options{servers: 3, loops: 1 + int(seed%2), cluster: true, tap: t})
+	s := newScene(seed, trace, options{servers: 3, loops: 1 + int(seed%2), cluster: true, near: nearOn(seed), tap: t})
 	rng := s.w.Rand()
 	for _, host := range s.servers { // some links are slow, but not enough for a timeout
 		s.w.Slow(proxyHost, host.Loop.Host(), 1+float64(rng.IntN(4)))
@@ -118,5 +118,5 @@ func runInCluster(seed uint64, trace io.Writer, t tap, clients, n int) error {
 }
 
 func TestClientsOfAClusterGetTheRepliesOfOneRedisWhileHashSlotsMove(t *testing.T) {
-	explore(t, tier.Seeds(300, 20_000), func(seed uint64, trace io.Writer) error { return runInCluster(seed, trace, nil, 3, 100) })
+	explore(t, tier.Seeds(300, 40_000), func(seed uint64, trace io.Writer) error { return runInCluster(seed, trace, nil, 3, 100) })
 }

@@ -183,7 +183,7 @@ func (a *appender) compareValue(key, value string) error {
 // runInTroubledCluster runs clients while hash slots move. A hash slot may move back very soon, and nodes sometimes
 // think that the cluster is down. If lossy is set, connections to nodes break, too.
 func runInTroubledCluster(seed uint64, trace io.Writer, t tap, lossy bool) error {
-	s := newScene(seed, trace, options{servers: 3, loops: 1 + int(seed%2), cluster: true, tap: t})
+	s := newScene(seed, trace, options{servers: 3, loops: 1 + int(seed%2), cluster: true, near: nearOn(seed), tap: t})
 	s.nodes.anyOrder = true
 	s.nodes.rest = s.between(5*time.Millisecond, 10*time.Millisecond)
 	if lossy { // a late write is still refused while its hash slot is elsewhere
@@ -252,9 +252,9 @@ func (s *scene) breakConnections() {
 }
 
 func TestCommandsStayInOrderWhenHashSlotsReturnOrTheClusterIsDown(t *testing.T) {
-	explore(t, tier.Seeds(300, 20_000), func(seed uint64, trace io.Writer) error { return runInTroubledCluster(seed, trace, nil, false) })
+	explore(t, tier.Seeds(300, 40_000), func(seed uint64, trace io.Writer) error { return runInTroubledCluster(seed, trace, nil, false) })
 }
 
 func TestCommandsStayInOrderWhenConnectionsToNodesOfAClusterBreak(t *testing.T) {
-	explore(t, tier.Seeds(200, 20_000), func(seed uint64, trace io.Writer) error { return runInTroubledCluster(seed, trace, nil, true) })
+	explore(t, tier.Seeds(200, 40_000), func(seed uint64, trace io.Writer) error { return runInTroubledCluster(seed, trace, nil, true) })
 }

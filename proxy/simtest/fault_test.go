@@ -16,6 +16,7 @@ func (s *scene) injectFaults(d time.Duration, faults int) {
 const (
 	losesReply     = 4 // a connection breaks while a reply is on its way
 	delaysCommands = 5 // the network from the proxy to a server is interrupted
+	delaysReplies  = 6 // the network from a server to the proxy is interrupted
 )
 
 // fault causes a fault of one of nine kinds. lasts is the duration of the fault.
@@ -38,7 +39,7 @@ func (s *scene) fault(kind int, host *server, lasts time.Duration) {
 	case delaysCommands:
 		s.w.Partition(proxyHost, host.Loop.Host(), true)
 		after(func() { s.w.Partition(proxyHost, host.Loop.Host(), false) })
-	case 6:
+	case delaysReplies:
 		s.w.Partition(host.Loop.Host(), proxyHost, true)
 		after(func() { s.w.Partition(host.Loop.Host(), proxyHost, false) })
 	case 7:

@@ -126,6 +126,7 @@ func (c *trackedSession) Opened(conn ioConn, err error) {
 
 func (c *trackedSession) Closed(err error) {
 	c.Session.Closed(err)
+	c.f.clientGone()
 	c.f.audit.disconnected(c.from)
 }
 

@@ -120,7 +120,7 @@ func (p *fleetClient) send(requests []*request) {
 			}
 			p.watched = nil
 		case o.kind != "QUEUED":
-			o.call = p.f.history.Send(p.since, p.session, o.args...)
+			o.call = p.f.history.Send(p.f.began(o.args), p.session, o.args...)
 		}
 		out = resp.AppendCommand(out, o.args...)
 	}

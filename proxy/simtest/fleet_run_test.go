@@ -139,15 +139,16 @@ func (s *sum) add(f *fleet) {
 
 func TestReroutingNeverReturnsAnOlderValue(t *testing.T) {
 	var s sum
-	n := tier.Seeds(200, 20_000)
-	explore(t, n, func(seed uint64, trace io.Writer) error {
+	n := tier.Seeds(200, 40_000)
+	exploreNear(t, n, 100, func(seed uint64, trace io.Writer) (int, error) {
 		m := fleetMutant{}
 		if seed%2 == 0 { // under conditions in which mutants are caught
 			m.conditions = protocolMutants[seed/2%uint64(len(protocolMutants))].in
 		}
+		m.near = nearOn(seed)
 		f, err := reroute(seed, trace, m)
 		s.add(f)
-		return err
+		return f.nearHits(), err
 	})
 	t.Logf("%+v", s.stats)
 	if _, _, replay := oneSeed(t); !replay && (s.hits < s.reads/2 || s.takenOut < n || s.rerouted < n || s.returns < n || s.starts < n) {

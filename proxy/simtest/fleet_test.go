@@ -41,6 +41,7 @@ type fleet struct {
 	history      *history.History
 	writeTracker *writeTracker
 	audit        audit
+	sole         soleNear
 	keys         []string // all that clients use
 	coldKeys     []string // written once, during an outage
 	// before has the placements that loops may still use: the last one that was served everywhere, and
@@ -96,6 +97,8 @@ type fleetMutant struct {
 	overflow bool
 	// flushed makes clients treat the error reply to a flush as OK.
 	flushed bool
+	// started changes each new process.
+	started func(*incarnation)
 }
 
 // conditions are circumstances that a correct fleet must cope with.
@@ -106,6 +109,7 @@ type conditions struct {
 	slowController bool
 	// manyWatches makes clients use WATCH often.
 	manyWatches bool
+	near        bool // the proxy has a near cache
 	// frequentFaults are kinds of faults that occur more often.
 	frequentFaults []int
 }
@@ -176,6 +180,7 @@ func (f *fleet) start() {
 	f.writeTracker = newWriteTracker(f)
 	name := fmt.Sprintf("%032d", p.number)
 	cfg := p.config(topology.NamePrefix + name)
+	f.useNear(cfg)
 	p.healthChecker = newHealthChecker(p)
 	p.driver = newDriver(p, name, cfg)
 	for i := range f.kind.loops {
@@ -186,6 +191,9 @@ func (f *fleet) start() {
 			f.ids++
 			return &trackedSession{Session: core.NewSession(f.ids, 0), f: f}
 		})
+	}
+	if f.mutant.started != nil {
+		f.mutant.started(p)
 	}
 	p.driver.begin()
 	p.healthChecker.begin()
@@ -205,7 +213,7 @@ func (f *fleet) kill() {
 	if p == nil {
 		return
 	}
-	f.proxy = nil
+	f.sole.hits, f.proxy = f.nearHits(), nil
 	if f.gone = f.w.Now(); p.driver.changing {
 		f.gone = p.driver.change
 	}

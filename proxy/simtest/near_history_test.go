@@ -44,8 +44,8 @@ type keyState struct {
 
 // executed records the keys that a server's latest command has changed.
 func (n *nearScene) executed(on *server) {
-	for _, key := range nearKeys {
-		if n.owner(key) != on {
+	for _, key := range n.keys {
+		if n.nodes == nil && n.owner(key) != on {
 			continue
 		}
 		h := n.history.keys[key]

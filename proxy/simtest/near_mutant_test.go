@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 	"unsafe"
 
 	"ringmain/internal/ioloop"
@@ -18,6 +19,7 @@ import (
 // replaced again and again.
 type nearMutant struct {
 	reloads bool
+	cluster bool // the servers are a Redis Cluster
 	tap     tap
 	prepare func(*nearScene)
 }
@@ -56,10 +58,12 @@ var nearMutants = []struct {
 	}}},
 }
 
-// ignoreWrites makes sessions report their writes to a second cache, which nobody reads.
-func ignoreWrites(n *nearScene) {
-	other := near.New(n.clients.Now(), len(n.servers))
-	for _, core := range n.cores {
+func ignoreWrites(n *nearScene) { reportElsewhere(n.clients.Now(), n.cores) }
+
+// reportElsewhere makes sessions report their writes to a second cache, which nobody reads.
+func reportElsewhere(now time.Time, cores []*proxy.Core) {
+	other := near.New(now, len(cores[0].Backends))
+	for _, core := range cores {
 		cfg := *core.Config
 		cfg.Near = other
 		core.Config = &cfg

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -25,6 +26,7 @@ const nearPattern = "near:*"
 // nearScene is a proxy with a near cache. Its clients, and others that bypass it, read and write the same keys.
 type nearScene struct {
 	*scene
+	keys    []string
 	cache   *near.Cache
 	store   *nearStore
 	history nearHistory
@@ -56,6 +58,7 @@ func (s *nearStats) add(o nearStats) {
 // nearStore is a Store that behaves the same in each run with the same seed.
 type nearStore struct {
 	s       *scene
+	room    int      // for so many entries; 0 stands for maxNearEntries
 	hashes  []uint64 // in the order in which they were added
 	entries map[uint64]*near.Entry
 	// got and set, if not nil, change an entry. Mutants use them.
@@ -80,8 +83,8 @@ func (t *nearStore) Set(hash uint64, e *near.Entry) {
 		e = t.set(hash, e)
 	}
 	if t.entries[hash] == nil {
-		if len(t.hashes) == maxNearEntries {
-			i := t.s.w.Rand().IntN(maxNearEntries)
+		if len(t.hashes) == cmp.Or(t.room, maxNearEntries) {
+			i := t.s.w.Rand().IntN(len(t.hashes))
 			delete(t.entries, t.hashes[i])
 			t.hashes = append(t.hashes[:i], t.hashes[i+1:]...)
 		}
@@ -94,14 +97,19 @@ func (t *nearStore) Set(hash uint64, e *near.Entry) {
 func (t *nearStore) Bytes() int { return 0 }
 
 // newNearScene starts the proxy and its servers.
-func newNearScene(seed uint64, trace io.Writer, t tap) *nearScene {
-	n := &nearScene{pause: 8 * time.Millisecond}
+func newNearScene(seed uint64, trace io.Writer, t tap, cluster bool) *nearScene {
+	n, servers := &nearScene{pause: 8 * time.Millisecond, keys: nearKeys}, 2
+	if cluster {
+		n.keys, servers = nearClusterKeys, 3
+	}
 	taps := tap(n.watchTracking)
 	if t != nil {
 		taps = both(t, n.watchTracking)
 	}
-	n.scene = newScene(seed, trace, options{servers: 2, loops: 1 + int(seed%3), dedicated: 8, tap: taps, configure: func(s *scene, cfg *proxy.Config, pool router.Pool) {
-		cfg.Snapshot = snapshotOf(pool)
+	n.scene = newScene(seed, trace, options{servers: servers, cluster: cluster, loops: 1 + int(seed%3), dedicated: 8, tap: taps, configure: func(s *scene, cfg *proxy.Config, pool router.Pool) {
+		if !cluster {
+			cfg.Snapshot = snapshotOf(pool)
+		}
 		n.store = &nearStore{s: s, entries: map[uint64]*near.Entry{}}
 		n.cache = n.newCache(len(cfg.Backends))
 		cfg.Near = n.cache
@@ -110,7 +118,7 @@ func newNearScene(seed uint64, trace io.Writer, t tap) *nearScene {
 		}
 	}})
 	n.history.keys = map[string]*keyHistory{}
-	for _, key := range nearKeys {
+	for _, key := range n.keys {
 		n.history.keys[key] = &keyHistory{states: []keyState{{by: &nearCommand{}}}}
 	}
 	for _, host := range n.servers {
@@ -127,7 +135,7 @@ func newNearScene(seed uint64, trace io.Writer, t tap) *nearScene {
 func (n *nearScene) newCache(servers int) *near.Cache {
 	clear(n.store.entries)
 	n.store.hashes = nil
-	return near.New(n.store.s.clients.Now(), servers, near.Pool{Servers: []int32{0, 1}, Keys: []string{nearPattern}, MaxTTL: 2 * time.Second, Store: n.store})
+	return near.New(n.store.s.clients.Now(), servers, near.Pool{Servers: []int32{0, 1, 2}[:servers], Keys: []string{nearPattern}, MaxTTL: 2 * time.Second, Store: n.store})
 }
 
 // reload replaces the near cache with the steps of package pools, and later does so again. Each loop takes its step at another
@@ -212,7 +220,7 @@ func (t *trackingTap) take(b []byte) int {
 		}
 		if push := t.input[:size]; push[0] == '>' {
 			t.tracks = true
-			for _, key := range nearKeys {
+			for _, key := range t.n.keys {
 				if bytes.Contains(push, []byte(key)) {
 					t.n.told(key)
 				}
@@ -231,10 +239,10 @@ func (t *trackingTap) Closed(err error) {
 	}
 }
 
-// lost records that a tracking connection was lost.
+// lost records that a tracking connection was lost. In a cluster, the cached keys may be from other nodes.
 func (n *nearScene) lost(address string) {
-	for _, key := range nearKeys {
-		if n.owner(key).Address() == address {
+	for _, key := range n.keys {
+		if n.nodes == nil && n.owner(key).Address() == address {
 			n.told(key)
 		}
 	}
@@ -249,7 +257,8 @@ func (n *nearScene) told(key string) {
 type nearClient struct {
 	n       *nearScene
 	number  int
-	server  *server // nil: the proxy
+	direct  bool    // the client bypasses the proxy
+	server  *server // the server of such a client; nil in a cluster, where it uses another proxy
 	conn    ioloop.Conn
 	pending []*nearCommand
 	left    int // commands still to send
@@ -273,6 +282,9 @@ type nearCommand struct {
 func (c *nearClient) address() string {
 	if c.server != nil {
 		return c.server.Address()
+	}
+	if c.direct {
+		return otherProxyAddress
 	}
 	return proxyAddress(c.number % len(c.n.loops))
 }
@@ -311,7 +323,7 @@ func (c *nearClient) send() {
 	var out []byte
 	for range 1 + c.n.w.Rand().IntN(3) {
 		m := c.command()
-		m.direct, m.sent, m.earlier = c.server != nil, c.n.w.Now(), c.pending[:len(c.pending):len(c.pending)]
+		m.direct, m.sent, m.earlier = c.direct, c.n.w.Now(), c.pending[:len(c.pending):len(c.pending)]
 		c.pending = append(c.pending, m)
 		out = resp.AppendCommand(out, m.args...)
 		c.left--
@@ -322,13 +334,13 @@ func (c *nearClient) send() {
 // command returns a random command. Each write has a different value.
 func (c *nearClient) command() *nearCommand {
 	n, rng := c.n, c.n.w.Rand()
-	key := nearKeys[rng.IntN(len(nearKeys))]
+	key := n.keys[rng.IntN(len(n.keys))]
 	for c.server != nil && n.owner(key) != c.server {
-		key = nearKeys[rng.IntN(len(nearKeys))]
+		key = n.keys[rng.IntN(len(n.keys))]
 	}
 	readsPerWrite := 4
 	switch {
-	case c.server != nil:
+	case c.direct:
 		readsPerWrite = 1
 	case n.quiet: // values stay in the cache for long
 		readsPerWrite = 100
@@ -352,7 +364,7 @@ func (c *nearClient) command() *nearCommand {
 	case 2:
 		m.args = []string{"EVAL", "return redis.call('set', KEYS[1], ARGV[1])", "1", key, value}
 	case 3:
-		if other := nearKeys[rng.IntN(len(nearKeys))]; other != key && c.server == nil {
+		if other := n.keys[rng.IntN(len(n.keys))]; other != key && !c.direct {
 			m.args, m.keys = []string{"MSET", key, value, other, value}, []string{key, other}
 			break
 		}
@@ -400,15 +412,18 @@ func (c *nearClient) Closed(error) {
 
 // readNear runs clients with a near cache, while servers and connections fail.
 func readNear(seed uint64, trace io.Writer, m nearMutant) (nearStats, error) {
-	n := newNearScene(seed, trace, m.tap)
+	n := newNearScene(seed, trace, m.tap, m.cluster)
 	n.history.writes = map[string]*nearCommand{}
 	if m.prepare != nil {
 		m.prepare(n)
 	}
+	if m.cluster {
+		n.startOtherProxy()
+	}
 	var all []*nearClient
 	for i := range 7 {
-		c := &nearClient{n: n, number: i, left: 60}
-		if i >= 5 { // another proxy
+		c := &nearClient{n: n, number: i, left: 60, direct: i >= 5}
+		if c.direct && !m.cluster {
 			c.server = n.servers[i-5]
 		}
 		all = append(all, c)
@@ -420,6 +435,9 @@ func readNear(seed uint64, trace io.Writer, m nearMutant) (nearStats, error) {
 		n.chaos.After(n.between(0, time.Second), func() { n.frozen = n.w.Now() + n.between(0, 3*time.Second) })
 	}
 	n.injectFaults(span, n.w.Rand().IntN(4))
+	if m.cluster {
+		n.moveSlots()
+	}
 	if m.reloads {
 		n.chaos.After(n.between(0, 30*time.Millisecond), n.reload)
 	}

@@ -34,10 +34,11 @@ type options struct {
 	arguments      int  // limit for the arguments of one request; 1024 if it is 0
 	dedicated      int  // limit for the dedicated connections of one loop to one server
 	cluster        bool // the servers are the nodes of a Redis Cluster
+	near           bool // all keys are in the near cache
 	spares         int  // limit for the spare connections of a shared one; random if it is 0, and none if it is negative
 	// The following functions may be nil.
 
-	// configure changes the configuration and the pool, and sets Snapshot.
+	// configure changes the configuration and the pool, and sets Snapshot unless the servers are a cluster.
 	configure func(*scene, *proxy.Config, router.Pool)
 	// tap sits between the cores and their connections to servers.
 	tap tap
@@ -146,13 +147,16 @@ func (s *scene) config(seed uint64, trace io.Writer, o options) *proxy.Config {
 			Facts: &backend.Facts{}, Fence: &backend.Fence{}, Spares: spares, LargeReply: 50 << (seed % 6),
 		})
 	}
-	switch {
-	case o.cluster:
+	if o.cluster {
 		s.formCluster(cfg, pool)
-	case o.configure != nil:
+	}
+	if o.configure != nil {
 		o.configure(s, cfg, pool)
-	default:
+	} else if !o.cluster {
 		cfg.Snapshot = snapshotOf(pool)
+	}
+	if o.near {
+		cfg.Near = s.cacheAll(cfg)
 	}
 	return cfg
 }

@@ -25,8 +25,9 @@ func (t *Table) needsOtherNear(next *Table) bool {
 func (t *Table) newNear(w World) *near.Cache {
 	var list []near.Pool
 	for _, name := range t.cached() {
-		n := &t.Config.Pools[name].NearCache
-		list = append(list, near.Pool{Servers: t.Pools[name].Layout().Numbers(), Keys: n.Keys, MaxTTL: time.Duration(n.MaxTTL), Store: w.NearStore(int(n.Memory))})
+		p := t.Config.Pools[name]
+		n := &p.NearCache
+		list = append(list, near.Pool{Servers: t.Pools[name].Layout().Numbers(), Keys: n.Keys, MaxTTL: time.Duration(n.MaxTTL), Store: w.NearStore(int(n.Memory)), Untracked: p.Embedded > 0})
 	}
 	if list == nil {
 		return nil

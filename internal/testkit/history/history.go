@@ -46,6 +46,7 @@ type History struct {
 	calls       []*Call // in the order in which they were sent
 	gaps        []gap
 	looseClocks bool
+	lossLag     time.Duration // see LateLosses
 }
 
 // New returns an empty history.
@@ -54,6 +55,9 @@ func New() *History { return &History{} }
 // LooseClocks makes the checker accept that keys with a TTL disappear at any time. Call it if the test changes the clocks of
 // servers.
 func (h *History) LooseClocks() { h.looseClocks = true }
+
+// LateLosses makes the checker accept that clients notice a loss up to d after the times that are passed to Forget from now on.
+func (h *History) LateLosses(d time.Duration) { h.lossLag = d }
 
 // Forget records that the given keys may have been lost. from and to are the beginning and the end of the time in which this
 // may have happened. If no keys are given, all keys may have been lost.
@@ -64,7 +68,7 @@ func (h *History) Forget(from, to time.Duration, keys ...string) {
 		keys = []string{everyKey}
 	}
 	for _, k := range keys {
-		h.gaps = append(h.gaps, gap{start: from, notAfter: to, key: k})
+		h.gaps = append(h.gaps, gap{start: from, notAfter: to + h.lossLag, key: k})
 	}
 }
 
