@@ -52,6 +52,14 @@ func (v *validator) nearCache(path string, p *Pool, c *Config) {
 	}
 }
 
+// nearWarnings warns about a max_ttl that has no effect in this kind of pool.
+func (v *validator) nearWarnings(path string, p *Pool) {
+	ttl := p.NearCache.MaxTTL
+	if len(p.NearCache.Keys) > 0 && (p.ByCluster() || p.Embedded > 0) && ttl > Second && ttl != defaultNearCache().MaxTTL {
+		v.problem(path+".max_ttl", "has no effect above 1s: these servers do not report every change, so values are read again each second; leave it out")
+	}
+}
+
 // nearPattern checks one pattern of keys to cache. These keys must not be locks or counters.
 func (v *validator) nearPattern(path, keys string, c *Config) {
 	if keys == "" || len(keys) > maxPrefix {

@@ -51,7 +51,7 @@ func (v *validator) placement(path string, p *Pool) {
 	for i, n := range p.Nodes {
 		at := fmt.Sprintf("%s.nodes[%d].weight", path, i)
 		if most == 1 && n.Weight != 1 {
-			v.problem(at, "must be 1 with distribution jump, which does not support weights, is %d", n.Weight)
+			v.problem(at, "must be 1 with distribution jump, is %d: jump gives all servers the same share; use distribution ring", n.Weight)
 			continue
 		}
 		inRange(v, at, n.Weight, 1, most)

@@ -301,9 +301,11 @@ func (v *validator) hedge(path string, p *Pool) {
 	}
 	switch {
 	case p.Reroutes():
-		v.problem(path, "must be left out with on_node_down: reroute, because replicas answer no reads there")
+		v.problem(path, "must be left out with on_node_down: reroute: replicas answer no reads there; use on_node_down: fail, with replicas")
+	case p.Embedded != 0:
+		v.problem(path, "must be left out: %s", embeddedHasNoReplicas)
 	case p.ByDNS():
-		v.problem(path, "must be left out with discovery: %s, because replicas answer no reads there", p.Discovery)
+		v.problem(path, "must be left out with discovery: dns: %s", dnsHasNoReplicas)
 	case p.Reads == "primary" && (p.BySentinel() || p.ByCluster()):
 		v.problem(path, "needs replicas that answer reads: set reads to replica or any")
 	case p.Reads == "primary":

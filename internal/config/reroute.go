@@ -77,27 +77,27 @@ func (v *validator) checkReroutingPool(path string, p *Pool, t *Topology) {
 	v.oneOf(path+".on_node_return", &p.OnNodeReturn, whenBack[:]...)
 	inRange(v, path+".refuge_database", p.RefugeDatabase, 1, maxDatabase)
 	if p.Embedded != 0 {
-		v.problem(path+".embedded", "must be left out with on_node_down: reroute: use nodes")
+		v.problem(path+".embedded", "must be left out with on_node_down: reroute: embedded servers only fail together with Ringmain; use nodes")
 	}
 	if p.Discovery != "static" {
-		why := "Redis Sentinel already replaces failed servers"
+		why := "Redis Sentinel already replaces failed servers; leave on_node_down out"
 		if p.ByDNS() {
-			why = "with DNS, keys also move when servers change, so Ringmain cannot know which values are old"
+			why = "with DNS, keys also move when servers change, so Ringmain cannot know which values are old; list the servers in nodes, and leave discovery out"
 		}
 		if p.ByCluster() {
-			why = "a Redis Cluster replaces failed servers by their replicas"
+			why = "a Redis Cluster replaces failed servers by their replicas; leave on_node_down out"
 		}
 		v.problem(path+".discovery", "must be static with on_node_down: reroute: %s", why)
 	}
 	if p.Database != 0 {
-		v.problem(path+".database", "must be 0 with on_node_down: reroute, is %d", p.Database)
+		v.problem(path+".database", "must be 0 with on_node_down: reroute, is %d: only the keys of database 0 are rerouted; leave it out, as the pool has its servers to itself", p.Database)
 	}
 	if p.Reads != "primary" {
-		v.problem(path+".reads", "must be primary with on_node_down: reroute: replicas may still have deleted keys")
+		v.problem(path+".reads", "must be primary with on_node_down: reroute: replicas may still have deleted keys; add them to the pool as empty servers, or use on_node_down: fail")
 	}
 	for i := range p.Nodes {
 		if len(p.Nodes[i].Replicas) > 0 {
-			v.problem(fmt.Sprintf("%s.nodes[%d].replicas", path, i), "must be left out with on_node_down: reroute")
+			v.problem(fmt.Sprintf("%s.nodes[%d].replicas", path, i), "must be left out with on_node_down: reroute: replicas answer no reads there; add them to the pool as empty servers, or use on_node_down: fail")
 		}
 	}
 }
@@ -128,7 +128,7 @@ func (v *validator) ownServers(pools map[string]*Pool) {
 				first[a.server()] = s
 			case !s.reroutes && !other.reroutes: // two pools that do not reroute can have the same server
 			case s.pool != other.pool:
-				v.problem(path, "is also a server of pool %q (%s): a pool that reroutes must be the only user of its servers", other.pool, other.path)
+				v.problem(path, "is also a server of pool %q (%s): a pool that reroutes must be the only user of its servers; give each pool its own", other.pool, other.path)
 			case s.address != other.address: // equal addresses are already reported
 				v.problem(path, "is the same server as %s", other.path)
 			}

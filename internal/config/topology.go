@@ -71,9 +71,9 @@ func (v *validator) topologyQuorum(c *Config) {
 	switch q := v.quorumName(path, t.Quorum, c.Quorums); {
 	case q == nil:
 	case q.Embedded != 0:
-		v.problem(path, "must have nodes, unlike quorum %q: other proxies do not reach embedded servers", t.Quorum)
+		v.problem(path, "must have nodes, unlike quorum %q: other proxies do not reach embedded servers; use nodes, or topology.store: raft", t.Quorum)
 	case !q.Persistent():
-		v.problem(path, "must have persistence: fsync_always, unlike quorum %q: the proxies could forget which servers have current data", t.Quorum)
+		v.problem(path, "must have persistence: fsync_always, unlike quorum %q: the proxies could forget which servers have current data; use another quorum, or topology.store: raft", t.Quorum)
 	}
 }
 
@@ -120,6 +120,6 @@ func (v *validator) topology(t *Topology) {
 	v.serverTLS(path+".tls", &e.Secure, false, slices.IndexFunc(e.Endpoints, isUnix))
 	v.zooKeeper(t)
 	if t.Shared() && t.SoleProxy {
-		v.problem("topology.sole_proxy", "must be false with topology.store: %s, which is for several proxies", t.Store)
+		v.problem("topology.sole_proxy", "must be false with topology.store: %s: a store is for several proxies; leave sole_proxy out", t.Store)
 	}
 }

@@ -139,7 +139,7 @@ func (v *validator) listenerTLS(path string, t *ListenerTLS, a address) {
 	switch {
 	case !t.On:
 	case a.path != "":
-		v.problem(path, "Unix sockets do not support TLS, and need no encryption")
+		v.problem(path, "Unix sockets do not support TLS, and need no encryption; leave tls out")
 	case t.CertFile == "" || t.KeyFile == "":
 		v.problem(path, "must have cert_file and key_file")
 	}

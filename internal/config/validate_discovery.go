@@ -33,8 +33,8 @@ func (v *validator) discovery(path string, p *Pool) {
 	s := &p.Sentinel
 	v.auth(path+".sentinel.auth", &s.Auth)
 	switch {
-	case p.BySentinel() && p.Embedded != 0:
-		v.problem(path+".discovery", "must be static for embedded servers")
+	case p.Embedded != 0 && (p.BySentinel() || p.ByDNS() || p.ByCluster()):
+		v.problem(path+".discovery", "must be static for embedded servers: Ringmain starts them itself; use nodes")
 	case p.BySentinel() && (len(s.Addresses) == 0 || len(s.Addresses) > maxSentinels):
 		v.problem(path+".sentinel.addresses", "must be 1 to %d with discovery: sentinel, are %d", maxSentinels, len(s.Addresses))
 	case p.BySentinel():
@@ -70,9 +70,6 @@ func (v *validator) dns(path string, p *Pool) {
 		}
 		return
 	}
-	if p.Embedded != 0 {
-		v.problem(path+".discovery", "must be static for embedded servers")
-	}
 	if len(p.Nodes) > maxDNSNames {
 		v.problem(path+".nodes", "must be at most %d with discovery: dns, are %d: each name may have many addresses", maxDNSNames, len(p.Nodes))
 	}
@@ -94,39 +91,50 @@ func (v *validator) cluster(path string, p *Pool) {
 	}
 	usual := DefaultPool()
 	switch {
-	case p.Embedded != 0:
-		v.problem(path+".discovery", "must be static for embedded servers")
 	case p.Database != 0:
-		v.problem(path+".database", "must be 0 with discovery: cluster, is %d", p.Database)
+		v.problem(path+".database", "must be 0 with discovery: cluster, is %d: most clusters have no other database; separate the keys by a prefix, such as the key_prefix of a user", p.Database)
 	case p.Distribution != usual.Distribution, p.Hash != usual.Hash, p.HashTag != usual.HashTag:
-		v.problem(path, "must not have distribution, hash or hash_tag with discovery: cluster: the cluster decides where keys are")
+		v.problem(path, "must not have distribution, hash or hash_tag with discovery: cluster: the cluster decides where keys are; keep keys together with hash tags in braces")
 	}
 }
+
+// ownList has the alternative to names and weights of nodes, by the kind of discovery.
+var ownList = map[string]string{byDNS: "list the servers in nodes, and leave discovery out", byCluster: "leave it out, and assign the hash slots in the cluster"}
+
+// These texts say why a pool cannot read from replicas, and what to do.
+const (
+	dnsHasNoReplicas      = "DNS does not tell replicas from primaries; list the servers and their replicas in nodes, and leave discovery out"
+	embeddedHasNoReplicas = "embedded servers have no replicas; use nodes"
+)
 
 // discoveryNode checks a node of a pool with discovery: dns or cluster. Ringmain uses the address of this node only to find the
 // servers of the pool.
 func (v *validator) discoveryNode(path string, n Node, discovery string) {
 	a, err := splitAddress(n.Address)
 	switch {
-	case err != nil || a.path != "" || a.host == "" || a.port == 0:
+	case err == nil && a.path != "":
+		v.problem(path+".address", "must be host:port with discovery: %s: the servers that it finds have IP addresses; use the TCP port", discovery)
+	case err != nil || a.host == "" || a.port == 0:
 		v.problem(path+".address", "must be host:port with discovery: %s, with a port from 1 to 65535, is %q", discovery, clip(n.Address))
 	case n.Name != "":
-		v.problem(path+".name", "must be left out with discovery: %s: each server is named by its address", discovery)
+		v.problem(path+".name", "must be left out with discovery: %s: each server is named by its address; %s", discovery, ownList[discovery])
 	case n.Weight != 1:
-		v.problem(path+".weight", "must be 1 with discovery: %s, is %d", discovery, n.Weight)
+		v.problem(path+".weight", "must be 1 with discovery: %s, is %d: the entry only serves to find the servers; %s", discovery, n.Weight, ownList[discovery])
+	case len(n.Replicas) > 0 && discovery == byCluster:
+		v.problem(path+".replicas", "must be left out with discovery: cluster: the cluster knows its replicas; just set reads to replica or any")
 	case len(n.Replicas) > 0:
-		v.problem(path+".replicas", "must be left out with discovery: %s", discovery)
+		v.problem(path+".replicas", "must be left out with discovery: dns: %s", dnsHasNoReplicas)
 	}
 }
 
 // sentinelNode checks a node of a pool with discovery: sentinel.
 func (v *validator) sentinelNode(path string, n Node) {
 	if len(n.Replicas) > 0 {
-		v.problem(path+".replicas", "must be left out with discovery: sentinel: with reads: replica, Ringmain asks the sentinels for them")
+		v.problem(path+".replicas", "must be left out with discovery: sentinel: Ringmain asks the sentinels for them; just set reads to replica or any")
 	}
 	switch {
 	case n.Address != "":
-		v.problem(path+".address", "must be left out with discovery: sentinel: set master to the name that the sentinels have for the server")
+		v.problem(path+".address", "must be left out with discovery: sentinel: the sentinels supply the address; set master to the name that the sentinels have for the server")
 	case n.Master == "" || len(n.Master) > maxMaster || strings.ContainsFunc(n.Master, notVisible):
 		v.problem(path+".master", "must be 1 to %d visible ASCII characters with discovery: sentinel, is %q", maxMaster, clip(n.Master))
 	}

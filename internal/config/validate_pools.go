@@ -48,6 +48,8 @@ func (v *validator) pools(pools map[string]*Pool) {
 	v.placementSize(pools)
 }
 
+const embeddedHasNoPassword = "embedded servers have no password; use nodes, or leave auth out"
+
 // pool checks the settings of one pool.
 func (v *validator) pool(path string, p *Pool) {
 	switch {
@@ -75,7 +77,7 @@ func (v *validator) pool(path string, p *Pool) {
 	v.health(path+".health", &p.Health)
 	v.auth(path+".auth", &p.Auth)
 	if p.Embedded != 0 && p.Auth.source().given() == 1 {
-		v.problem(path+".auth", "embedded servers have no password")
+		v.problem(path+".auth", embeddedHasNoPassword)
 	}
 	v.serverTLS(path+".tls", &p.Secure, p.Embedded != 0, slices.IndexFunc(p.Nodes, func(n Node) bool {
 		return isUnix(n.Address) || slices.ContainsFunc(n.Replicas, isUnix)
@@ -175,9 +177,9 @@ func (v *validator) serverTLS(path string, t *PoolTLS, embedded bool, onUnix int
 	case !t.On:
 		return
 	case embedded:
-		v.problem(path, "embedded servers do not support TLS")
+		v.problem(path, "embedded servers do not support TLS; use nodes, or leave tls out")
 	case onUnix >= 0:
-		v.problem(path, "nodes[%d] has a Unix socket, where Redis does not support TLS", onUnix)
+		v.problem(path, "nodes[%d] has a Unix socket: Redis supports TLS only over TCP; use the TCP port, or leave tls out", onUnix)
 	case (t.CertFile == "") != (t.KeyFile == ""):
 		v.problem(path, "give both cert_file and key_file, or neither")
 	}

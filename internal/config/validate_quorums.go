@@ -71,10 +71,10 @@ func (v *validator) quorum(path string, q *Quorum) {
 	v.auth(path+".auth", &q.Auth)
 	if q.Embedded != 0 {
 		if q.Persistence == "none" {
-			v.problem(path+".persistence", "must be left out for embedded servers, which exist as long as the quorum")
+			v.problem(path+".persistence", "must be left out for embedded servers: they exist as long as the quorum; use nodes to try out restarts")
 		}
 		if q.Auth.source().given() == 1 {
-			v.problem(path+".auth", "embedded servers have no password")
+			v.problem(path+".auth", embeddedHasNoPassword)
 		}
 	}
 	v.serverTLS(path+".tls", &q.Secure, q.Embedded != 0, slices.IndexFunc(q.Nodes, isUnix))
@@ -202,7 +202,7 @@ func (v *validator) counter(path string, n *Counter, quorums map[string]*Quorum)
 		return
 	}
 	if q := v.quorumName(path+".quorum", n.Quorum, quorums); q != nil && !q.Persistent() {
-		v.problem(path+".quorum", "must have persistence: fsync_always, unlike quorum %q: counters must not lose acknowledged changes", n.Quorum)
+		v.problem(path+".quorum", "must have persistence: fsync_always, unlike quorum %q: counters must not lose acknowledged changes; use another quorum, or mode: owner", n.Quorum)
 	}
 	inRange(v, path+".deadline", n.Deadline, 50*Millisecond, Minute)
 	inRange(v, path+".max_batch", n.MaxBatch, 1, 65_536)
@@ -263,7 +263,7 @@ func (v *validator) quorumWarnings(c *Config, d *decoder) {
 	}
 	for i, l := range c.Locks {
 		if q := c.Quorums[l.Quorum]; q != nil && l.Fencing == "auto" && !q.Persistent() {
-			v.problem(fmt.Sprintf("locks[%d].fencing", i), "auto means off, because quorum %q has persistence: none", l.Quorum)
+			v.problem(fmt.Sprintf("locks[%d].fencing", i), "auto means off, because quorum %q has persistence: none: fencing numbers must survive a restart; use a quorum with fsync_always, or turn fencing off", l.Quorum)
 		}
 	}
 }

@@ -63,11 +63,16 @@ func (v *validator) poolWarnings(path string, p *Pool, d *decoder) {
 		v.problem(path+".hash", "with ketama, %s puts nearly all keys on one server, as in twemproxy", p.Hash)
 	}
 	switch n := p.replicas(); {
+	case p.Reads != "primary" && p.ByDNS():
+		v.problem(path+".reads", "%s has no effect with discovery: dns: %s", p.Reads, dnsHasNoReplicas)
+	case p.Reads != "primary" && p.Embedded > 0:
+		v.problem(path+".reads", "%s has no effect: %s", p.Reads, embeddedHasNoReplicas)
 	case n > 0 && p.Reads == "primary":
 		v.problem(path+".nodes", "replicas are not used unless reads is replica or any")
 	case n == 0 && p.Reads != "primary" && !p.ByCluster() && !p.BySentinel():
 		v.problem(path+".reads", "%s has no effect: no node has replicas", p.Reads)
 	}
+	v.nearWarnings(path+".near_cache", p)
 	v.passwordWarning(path+".auth.password", p.Auth.Password, d)
 	v.passwordWarning(path+".sentinel.auth.password", p.Sentinel.Auth.Password, d)
 }
