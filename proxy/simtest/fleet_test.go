@@ -181,7 +181,8 @@ func (f *fleet) start() {
 	name := fmt.Sprintf("%032d", p.number)
 	cfg := p.config(topology.NamePrefix + name)
 	f.useNear(cfg)
-	p.healthChecker = newHealthChecker(p)
+	p.healthChecker = newHealthChecker(&f.scene, f.control(), f.kind.servers, healthSettings, func(i int) string { return f.servers[i].Address() },
+		func(server int, down string) { p.driver.healthChanged(server, down) })
 	p.driver = newDriver(p, name, cfg)
 	for i := range f.kind.loops {
 		loop := f.loops[i]

@@ -8,6 +8,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/ioloop/sim"
 	"ringmain/resp"
 )
 
@@ -17,26 +18,48 @@ const probeTimeout = 60 * time.Millisecond
 // healthChecker runs the proxy's health checks: the real detector, with probes that send PING on a new connection
 // each.
 type healthChecker struct {
-	p        *incarnation
+	s        *scene
+	loop     *sim.Loop
 	detector *health.Detector
 	timer    ioloop.Timer
+	probes   map[int]*probe // the latest one for each server
+	address  func(server int) string
+	changed  func(server int, down string)
 }
 
-func newHealthChecker(p *incarnation) *healthChecker {
-	w := &healthChecker{p: p}
-	w.detector = health.NewDetector(p.f.kind.servers, healthSettings, p.f.control().Now(), p.f.w.Rand().Float64)
+// newHealthChecker returns the checks of n server slots. address returns "" for an empty one. changed gets the reason why a server is
+// down, or "" if it is up again.
+func newHealthChecker(s *scene, loop *sim.Loop, n int, settings health.Settings, address func(int) string, changed func(int, string)) *healthChecker {
+	w := &healthChecker{s: s, loop: loop, probes: map[int]*probe{}, address: address, changed: changed}
+	w.detector = health.NewDetector(n, settings, loop.Now(), s.w.Rand().Float64)
+	for i := range n {
+		if address(i) == "" {
+			w.detector.Retire(i)
+		}
+	}
 	return w
 }
 
 func (w *healthChecker) begin() { w.probeDue() }
 
+// retire ends the checks of a server, and replace begins those of another one in its slot.
+func (w *healthChecker) retire(server int) {
+	delete(w.probes, server)
+	w.detector.Retire(server)
+}
+
+func (w *healthChecker) replace(server int) {
+	w.detector.Replaced(w.loop.Now(), server, "is new")
+	w.schedule()
+}
+
 // probeDue starts the probes that are due.
 func (w *healthChecker) probeDue() {
-	loop := w.p.f.control()
-	for _, i := range w.detector.Due(loop.Now()) {
+	for _, i := range w.detector.Due(w.loop.Now()) {
 		pr := &probe{w: w, server: i}
-		loop.Dial(w.p.f.servers[i].Address(), probeTimeout, pr)
-		pr.timer = loop.After(probeTimeout, func() { pr.end(health.Outcome{Kind: health.Failed, Reason: "does not answer"}) })
+		w.probes[i] = pr
+		w.loop.Dial(w.address(i), probeTimeout, pr)
+		pr.timer = w.loop.After(probeTimeout, func() { pr.end(health.Outcome{Kind: health.Failed, Reason: "does not answer"}) })
 	}
 	w.schedule()
 }
@@ -47,16 +70,14 @@ func (w *healthChecker) schedule() {
 		w.timer.Stop()
 	}
 	if at, ok := w.detector.Next(); ok {
-		loop := w.p.f.control()
-		w.timer = loop.After(max(0, at.Sub(loop.Now())), w.probeDue)
+		w.timer = w.loop.After(max(0, at.Sub(w.loop.Now())), w.probeDue)
 	}
 }
 
 // suspect handles a report from the data path that a server may be down. It may be called on any loop.
 func (w *healthChecker) suspect(server int, refused bool) {
-	loop := w.p.f.control()
-	loop.Post(func() {
-		w.detector.Suspect(loop.Now(), server, refused)
+	w.loop.Post(func() {
+		w.detector.Suspect(w.loop.Now(), server, refused)
 		w.schedule()
 	})
 }
@@ -64,14 +85,14 @@ func (w *healthChecker) suspect(server int, refused bool) {
 // probed passes the outcome of a probe to the detector, and tells the controller if the server is
 // up or down now.
 func (w *healthChecker) probed(server int, o health.Outcome) {
-	change, changed := w.detector.Probed(w.p.f.control().Now(), server, o, false)
+	change, changed := w.detector.Probed(w.loop.Now(), server, o, false)
 	if changed {
-		w.p.f.w.Logf("health", "server %d is %v: %s", server, change.State, change.Reason)
+		w.s.w.Logf("health", "server %d is %v: %s", server, change.State, change.Reason)
 		down := ""
 		if change.State == health.Down {
 			down = change.Reason
 		}
-		w.p.driver.healthChanged(server, down)
+		w.changed(server, down)
 	}
 	w.schedule()
 }
@@ -127,5 +148,7 @@ func (p *probe) end(o health.Outcome) {
 	if p.conn != nil {
 		p.conn.Abort()
 	}
-	p.w.probed(p.server, o)
+	if p.w.probes[p.server] == p {
+		p.w.probed(p.server, o)
+	}
 }

@@ -1,0 +1,84 @@
+package simtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	realfleet "ringmain/internal/pools/fleet"
+	"ringmain/internal/pools/store"
+	"ringmain/resp"
+)
+
+// modelStore is the store of a fleet.
+type modelStore struct {
+	texts     map[string]string
+	revisions map[string]uint64
+	down      int // the number of outages in progress
+	// stored, if set, is called with each new plan and the process that has written it, before its notices are written.
+	stored func(by *process, plan string)
+}
+
+// storeClient is the store as one process sees it. It implements store.Store.
+type storeClient struct{ p *process }
+
+func (c storeClient) Register(name string) store.Register { return modelRegister{c.p, name} }
+func (storeClient) Close() error                          { return nil }
+
+// modelRegister implements store.Register.
+type modelRegister struct {
+	p    *process
+	name string
+}
+
+var errStoreDown = errors.New("the store does not answer")
+
+// reach takes the time that a request or a reply needs. So an outage can also lose the reply to a request that was executed.
+func (m modelRegister) reach(ctx context.Context) error {
+	if m.p.pace.sleep(m.p.r.between(0, time.Millisecond)); m.p.r.store.down > 0 {
+		m.p.pace.Wait(ctx, m.p.pace.Clock()+realfleet.StoreTimeout, nil)
+		return errStoreDown
+	}
+	return ctx.Err()
+}
+
+func (m modelRegister) Load(ctx context.Context) (string, uint64, error) {
+	s := &m.p.r.store
+	if err := m.reach(ctx); err != nil {
+		return "", 0, err
+	}
+	return s.texts[m.name], s.revisions[m.name], nil
+}
+
+func (m modelRegister) Swap(ctx context.Context, revision uint64, text string) (uint64, bool, error) {
+	s := &m.p.r.store
+	if err := m.reach(ctx); err != nil || s.revisions[m.name] != revision {
+		return 0, false, err
+	}
+	s.texts[m.name], s.revisions[m.name] = text, revision+1
+	if s.stored != nil && m.name == "plan/main" {
+		s.stored(m.p, text)
+	}
+	if err := m.reach(ctx); err != nil {
+		return 0, false, err
+	}
+	return revision + 1, true, nil
+}
+
+// putNotice is the script topology.PutNotice for a model server that only one fleet uses.
+func putNotice(on *server) func(call func(...string) []byte, keys, argv [][]byte) []byte {
+	return func(call func(...string) []byte, keys, argv [][]byte) []byte {
+		old, _ := resp.Bulk(call("get", string(keys[0])))
+		if words := strings.SplitN(string(old), " ", 4); words[0] == on.RunID() {
+			has, _ := strconv.Atoi(words[2])
+			if next, _ := strconv.Atoi(string(argv[1])); has > next {
+				return []byte(":0\r\n")
+			}
+		}
+		call("set", string(keys[0]), fmt.Sprintf("%s %s %s %s", on.RunID(), argv[0], argv[1], argv[2]))
+		return []byte(":1\r\n")
+	}
+}
