@@ -58,7 +58,8 @@ type Limits struct {
 // Config is shared by the cores of all loops. It is never changed, but Core.Reconfigure can replace it.
 type Config struct {
 	Limits Limits
-	// Snapshot says where keys are served when the core starts. Core.Servers.Snapshot returns the current one.
+	// Snapshot says where keys are served when the core starts. Core.Servers.Snapshot returns the current one. The program
+	// starts with router.Empty, and adds its pools with Commit.
 	Snapshot *router.Snapshot
 	// Backends has the options of the servers in Snapshot, in the same order, followed by the options of the replicas.
 	Backends []*backend.Options
@@ -72,9 +73,6 @@ type Config struct {
 	Hedges map[string]hedge.Settings
 	// StrictKeys has the names of the pools with `strict_keys`.
 	StrictKeys map[string]bool
-	// Unserved lists servers by their indexes in Snapshot. These servers must not be used until a view of their pool
-	// contains them.
-	Unserved []int32
 	// Preconnect has the places to which the core connects at the start. It connects to other places when a client
 	// needs them.
 	Preconnect []router.Place
@@ -201,7 +199,7 @@ func NewCore(loop ioloop.Loop, cfg *Config) *Core {
 	c.guards = guards.NewPlanner(&c.scripts)
 	c.scripts.Shared = &cfg.Peers.scripts
 	c.Servers.Open(loop, &servers.Options{
-		Snapshot: cfg.Snapshot, Backends: cfg.Backends, Readers: cfg.Readers, Unserved: cfg.Unserved, Preconnect: cfg.Preconnect,
+		Snapshot: cfg.Snapshot, Backends: cfg.Backends, Readers: cfg.Readers, Preconnect: cfg.Preconnect,
 		Recorded: &cfg.Peers.recorded, Observer: (*serverChanges)(c),
 	})
 	if cfg.Near != nil {

@@ -66,8 +66,6 @@ type Options struct {
 	Backends []*backend.Options
 	// Readers has a list for each server of Snapshot, see Set.Readers. It may be nil.
 	Readers [][]int32
-	// Unserved are the numbers of the servers that are out until a view uses them, see Serve.
-	Unserved []int32
 	// Ringmain connects to the places in Preconnect at once, and not only when a client needs them.
 	Preconnect []router.Place
 	Recorded   *Recorded
@@ -78,9 +76,6 @@ type Options struct {
 func (s *Set) Open(loop ioloop.Loop, opt *Options) {
 	*s = Set{snapshot: opt.Snapshot, readers: slices.Clone(opt.Readers), missed: map[int32]*missed{}, moving: map[router.Scope]*backend.Server{}, recorded: opt.Recorded, observer: opt.Observer}
 	s.connect(loop, 0, opt.Backends, len(opt.Snapshot.Servers))
-	for _, server := range opt.Unserved {
-		s.TakeOut(int(server), notInUseYet)
-	}
 	s.preconnect(opt.Preconnect)
 }
 

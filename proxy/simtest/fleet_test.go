@@ -187,6 +187,9 @@ func (f *fleet) start() {
 	for i := range f.kind.loops {
 		loop := f.loops[i]
 		core := proxy.NewCore(tapped{loop, f.tap(f.mutant.tap)}, cfg)
+		for server := range f.servers {
+			core.Servers.TakeOut(server, "is not in use yet")
+		}
 		p.cores = append(p.cores, core)
 		f.w.Listen(proxyAddress(i), loop, func() ioloop.Handler {
 			f.ids++
@@ -244,7 +247,6 @@ func (p *incarnation) config(clientName string) *proxy.Config {
 	}
 	for i, host := range f.servers {
 		name := string(rune('a' + i))
-		cfg.Unserved = append(cfg.Unserved, int32(i))
 		pool.Servers = append(pool.Servers, router.Server{Name: name, Address: host.Address(), Weight: 1})
 		cfg.Backends = append(cfg.Backends, &backend.Options{
 			Pool: "main", Name: name, Address: host.Address(),
