@@ -17,6 +17,9 @@ type Server struct {
 	Weight  int    // 0 for a replica, and for a server without keys
 }
 
+// identity returns what distinguishes a server from others.
+func (s Server) identity() Server { return Server{Name: s.Name, Address: s.Address} }
+
 // Replica is a replica that can answer reads.
 type Replica struct {
 	Name, Address string
@@ -58,7 +61,7 @@ type Layout struct {
 
 	cfg                 *config.Pool     // only for the settings that a version of a pool keeps
 	base                *router.Snapshot // has the pool
-	primaries, replicas Slots
+	primaries, replicas slots
 }
 
 // Size returns how many numbers a pool of a configuration needs if it begins with the servers w.
@@ -72,7 +75,7 @@ func Size(cfg *config.Config, pool string, w Wanted) int {
 func New(to *router.Snapshot, cfg *config.Config, pool string, first int, w Wanted, now time.Time) (*Layout, *router.Addition, error) {
 	p, source := cfg.Pools[pool], SourceOf(cfg, pool)
 	primaries, replicas := source.slots(p, w)
-	l := &Layout{Pool: pool, Source: source, First: first, Primaries: primaries, cfg: p, primaries: *NewSlots(primaries), replicas: *NewSlots(replicas)}
+	l := &Layout{Pool: pool, Source: source, First: first, Primaries: primaries, cfg: p, primaries: make(slots, primaries), replicas: make(slots, replicas)}
 	placed := poolOf(pool, p)
 	if source != Sentinel && len(w.Servers) > 0 { // the addresses from Sentinel can change without a new snapshot
 		placed.Servers = w.Placed()
@@ -143,7 +146,7 @@ func (l *Layout) Next(w Wanted, now time.Time) (*Step, error) {
 		return nil, err
 	}
 	next := *l
-	next.primaries, next.replicas = l.primaries.clone(), l.replicas.clone()
+	next.primaries, next.replicas = slices.Clone(l.primaries), slices.Clone(l.replicas)
 	slotOf := next.fill(w, now)
 	s := &Step{Before: l, After: &next}
 	if l.Source.lists() && (l.Source != Fleet || !slices.Equal(l.Slots, next.Slots)) { // most plans of a fleet have the same list
@@ -154,7 +157,7 @@ func (l *Layout) Next(w Wanted, now time.Time) (*Step, error) {
 	}
 	for slot, is := range next.Slots {
 		was := l.Slots[slot]
-		if was.Name == is.Name && was.Address == is.Address {
+		if was.identity() == is.identity() {
 			continue
 		}
 		if was.Name != "" {
@@ -169,7 +172,7 @@ func (l *Layout) Next(w Wanted, now time.Time) (*Step, error) {
 
 // fill sets Slots and Readers of a new layout. It returns the server slot of each wanted server. Replicas without a slot are not used.
 func (l *Layout) fill(w Wanted, now time.Time) (slotOf []int) {
-	l.Slots = make([]Server, l.Primaries+len(l.replicas.slots))
+	l.Slots = make([]Server, l.Primaries+len(l.replicas))
 	if l.Source.keepsSlots {
 		for i := range w.Servers {
 			slotOf = append(slotOf, i)
@@ -180,11 +183,11 @@ func (l *Layout) fill(w Wanted, now time.Time) (slotOf []int) {
 	for i, s := range w.Servers {
 		l.Slots[slotOf[i]] = s
 	}
-	if len(l.replicas.slots) == 0 {
+	if len(l.replicas) == 0 {
 		return slotOf
 	}
 	var replicas []Server
-	for _, r := range w.Replicas[:min(len(w.Replicas), len(l.replicas.slots))] {
+	for _, r := range w.Replicas[:min(len(w.Replicas), len(l.replicas))] {
 		replicas = append(replicas, Server{Name: r.Name, Address: r.Address})
 	}
 	l.Readers = make([][]int32, l.Primaries)
@@ -201,17 +204,17 @@ func (l *Layout) fill(w Wanted, now time.Time) (slotOf []int) {
 
 // list places the keys on the wanted servers. slotOf is the result of fill.
 func (l *Layout) list(w Wanted, slotOf []int) (*router.Listing, error) {
-	var slots []router.Slot // in the order of the source, because the distribution `jump` can depend on it
+	var placed []router.Slot // in the order of the source, because the distribution `jump` can depend on it
 	for i, s := range w.Servers {
 		if s.Name != "" {
-			slots = append(slots, router.Slot{Index: slotOf[i], Name: s.Name, Address: s.Address, Weight: s.Weight})
+			placed = append(placed, router.Slot{Index: slotOf[i], Name: s.Name, Address: s.Address, Weight: s.Weight})
 		}
 	}
 	if l.Source != Cluster {
-		return l.base.List(l.Scope, slots)
+		return l.base.List(l.Scope, placed)
 	}
-	slices.SortFunc(slots, func(a, b router.Slot) int { return a.Index - b.Index })
-	return l.base.ListCluster(l.Scope, slots, func(hashSlot int) int {
+	slices.SortFunc(placed, func(a, b router.Slot) int { return a.Index - b.Index })
+	return l.base.ListCluster(l.Scope, placed, func(hashSlot int) int {
 		if owner := w.Owner(hashSlot); owner >= 0 {
 			return slotOf[owner]
 		}
