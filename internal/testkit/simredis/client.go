@@ -178,7 +178,7 @@ func (c *client) lookup(key []byte) *value {
 // false.
 func (c *client) lookupString(key []byte) (v *value, ok bool) {
 	v = c.lookup(key)
-	if v != nil && v.isList {
+	if v != nil && v.kind() != "string" {
 		c.fail(errWrongType)
 		return nil, false
 	}

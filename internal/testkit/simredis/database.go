@@ -11,13 +11,17 @@ type value struct {
 	text    []byte
 	list    [][]byte
 	isList  bool
-	expires time.Time // the zero time if the key does not expire
+	fields  [][2][]byte // the names and values of a hash; nil for other types
+	expires time.Time   // the zero time if the key does not expire
 }
 
 // kind returns the type of the value, as the command TYPE does.
 func (v *value) kind() string {
 	if v.isList {
 		return "list"
+	}
+	if v.fields != nil {
+		return "hash"
 	}
 	return "string"
 }
@@ -96,6 +100,7 @@ func copyAll(from [databases]database) (to [databases]database) {
 			copied := *v
 			copied.text = bytes.Clone(v.text)
 			copied.list = slices.Clone(v.list) // elements are never changed in place
+			copied.fields = slices.Clone(v.fields)
 			to[i][key] = &copied
 		}
 	}

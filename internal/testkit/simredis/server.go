@@ -116,7 +116,7 @@ func (s *Server) forgetClients() {
 // Get returns the string at a key. If there is none, it returns false.
 func (s *Server) Get(db int, key string) (string, bool) {
 	v := s.lookup(place{db, key})
-	if v == nil || v.isList {
+	if v == nil || v.kind() != "string" {
 		return "", false
 	}
 	return string(v.text), true

@@ -48,7 +48,7 @@ func runSet(c *client, args [][]byte) {
 		return
 	}
 	old := c.lookup(args[1])
-	if o.get && old != nil && old.isList {
+	if o.get && old != nil && old.kind() != "string" {
 		c.fail(errWrongType)
 		return
 	}
@@ -144,7 +144,7 @@ func runSetNX(c *client, args [][]byte) {
 func runMGet(c *client, args [][]byte) {
 	c.array(len(args) - 1)
 	for _, key := range args[1:] {
-		if v := c.lookup(key); v != nil && !v.isList {
+		if v := c.lookup(key); v != nil && v.kind() == "string" {
 			c.stringOrNull(v)
 		} else {
 			c.null()

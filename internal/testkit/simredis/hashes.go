@@ -1,0 +1,71 @@
+package simredis
+
+import (
+	"bytes"
+	"slices"
+)
+
+// lookupHash is like lookupString, for a hash.
+func (c *client) lookupHash(key []byte) (v *value, ok bool) {
+	v = c.lookup(key)
+	if v != nil && v.fields == nil {
+		c.fail(errWrongType)
+		return nil, false
+	}
+	return v, true
+}
+
+// field returns the index of a field in v.fields, or -1. v can be nil.
+func (v *value) field(name []byte) int {
+	if v == nil {
+		return -1
+	}
+	return slices.IndexFunc(v.fields, func(f [2][]byte) bool { return bytes.Equal(f[0], name) })
+}
+
+// runHSet takes only one field.
+func runHSet(c *client, args [][]byte) {
+	v, ok := c.lookupHash(args[1])
+	if !ok {
+		return
+	}
+	if v == nil {
+		v = &value{}
+		c.put(args[1], v)
+	}
+	pair, added := [2][]byte{bytes.Clone(args[2]), bytes.Clone(args[3])}, int64(0)
+	if i := v.field(args[2]); i >= 0 {
+		v.fields[i] = pair
+	} else {
+		v.fields, added = append(v.fields, pair), 1
+	}
+	c.changed(args[1])
+	c.integer(added)
+}
+
+func runHGet(c *client, args [][]byte) {
+	v, ok := c.lookupHash(args[1])
+	if i := v.field(args[2]); i >= 0 {
+		c.text(string(v.fields[i][1]))
+	} else if ok {
+		c.null()
+	}
+}
+
+// runHScan returns all fields at once, as Redis does for a small hash. It ignores the cursor and the options.
+func runHScan(c *client, args [][]byte) {
+	v, ok := c.lookupHash(args[1])
+	if !ok {
+		return
+	}
+	if v == nil {
+		v = &value{}
+	}
+	c.array(2)
+	c.text("0")
+	c.array(2 * len(v.fields))
+	for _, f := range v.fields {
+		c.text(string(f[0]))
+		c.text(string(f[1]))
+	}
+}
