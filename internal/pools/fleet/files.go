@@ -28,8 +28,9 @@ const (
 // files is a member's access to topology.Files. It has a register of its own, because members of cd8b19c4 drop unknown fields
 // from the others.
 type files struct {
-	register store.Register // nil if this proxy only follows
-	member   string         // see MemberName
+	register store.Register    // nil if this proxy only follows
+	member   string            // see MemberName
+	began    []topology.Listed // the nodes in its file at the start
 
 	free    chan struct{}                     // has an element unless changeFiles is running
 	known   atomic.Pointer[string]            // the latest text of the register; it replaces one that the store has lost
@@ -94,6 +95,9 @@ func (f *Fleet) changeFiles(ctx context.Context, edit func(record *topology.File
 			}
 		}
 		file := rerouting.ListOf(f.file())
+		if f.files.known.Load() == nil && !record.Has(f.incarnation) { // a reload before the store has answered is an edit, too
+			record.Enter(f.incarnation, f.files.member, f.files.began)
+		}
 		record.Enter(f.incarnation, f.files.member, file)
 		edit(record, file)
 		if encodeFiles(record) != text {

@@ -44,12 +44,18 @@ func poolNamed(letters string) *config.Pool {
 	return p
 }
 
-func TestMemberRestoresTheFilesThatTheStoreHasLost(t *testing.T) {
-	register, reports := &textRegister{}, &textRegister{text: `{"own": {"count": 1}, "x": {"count": 7}, "y": {"count": 9}}`}
-	f := &Fleet{incarnation: "own", world: pace.Real{}, host: poolFile{cfg: poolNamed("abc")}}
+// memberWith returns a member that has just started with the pool of poolNamed.
+func memberWith(letters string, files, reports *textRegister) *Fleet {
+	f := &Fleet{incarnation: "own", world: pace.Real{}, host: poolFile{cfg: poolNamed(letters)}}
 	f.files.free = make(chan struct{}, 1)
 	f.files.free <- struct{}{}
-	f.files.register, f.reports = register, reports
+	f.files.register, f.files.began, f.reports = files, rerouting.ListOf(f.file()), reports
+	return f
+}
+
+func TestMemberRestoresTheFilesThatTheStoreHasLost(t *testing.T) {
+	register, reports := &textRegister{}, &textRegister{text: `{"own": {"count": 1}, "x": {"count": 7}, "y": {"count": 9}}`}
+	f := memberWith("abc", register, reports)
 	share := func() *topology.Files {
 		t.Helper()
 		if _, err := f.changeFiles(t.Context(), func(*topology.Files, []topology.Listed) {}); err != nil {
@@ -68,6 +74,15 @@ func TestMemberRestoresTheFilesThatTheStoreHasLost(t *testing.T) {
 		if record := share(); len(record.Members) != 1 || !record.Members[0].Edited || len(record.Standing) != 1 {
 			t.Errorf("after the store had %q: %s", lost, register.text)
 		}
+	}
+}
+
+func TestReloadBeforeTheStoreAnswersIsAnEdit(t *testing.T) {
+	f := memberWith("abc", &textRegister{}, &textRegister{})
+	f.host = poolFile{cfg: poolNamed("abd")}
+	record, err := f.changeFiles(t.Context(), func(*topology.Files, []topology.Listed) {})
+	if err != nil || !record.Members[0].Edited {
+		t.Errorf("%+v, %v", record, err)
 	}
 }
 

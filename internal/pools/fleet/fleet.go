@@ -106,7 +106,7 @@ func New(set rerouting.Settings, shared store.Store, member string) *Fleet {
 	if shared != nil {
 		f.plans, f.beats = shared.Register("plan/"+name), shared.Register("coordinator/"+name)
 		f.reports, f.orders = shared.Register("reports/"+name), shared.Register("orders/"+name)
-		f.files.register, f.files.member = shared.Register("files/"+name), member
+		f.files.register, f.files.member, f.files.began = shared.Register("files/"+name), member, rerouting.ListOf(pool)
 	}
 	return f
 }

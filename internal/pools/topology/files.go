@@ -87,6 +87,9 @@ func (f *Files) Enter(incarnation, name string, file []Listed) {
 	f.Members = append(f.Members[max(0, len(f.Members)+1-maxMembers):], m)
 }
 
+// Has reports whether a process has entered its file.
+func (f *Files) Has(incarnation string) bool { return f.index(incarnation) >= 0 }
+
 func (f *Files) index(incarnation string) int {
 	return slices.IndexFunc(f.Members, func(m MemberFile) bool { return m.Incarnation == incarnation })
 }
@@ -193,7 +196,7 @@ func (w *FileWatch) Review(f *Files, file, used []Listed, live []string, now tim
 	}
 	slices.Reverse(kept)
 	f.Members, f.Earlier = kept, remember(f.Earlier, Fingerprint(used))
-	if !f.Complete && !slices.ContainsFunc(live, func(incarnation string) bool { return f.index(incarnation) < 0 }) {
+	if !f.Complete && !slices.ContainsFunc(live, func(incarnation string) bool { return !f.Has(incarnation) }) {
 		f.Complete = len(live) >= f.Expected || lasts("too few", GoneAfter)
 	}
 	if v, _ := f.Judge(file, used, live); v == Agreed && lasts("agreed "+Fingerprint(file), agreeFor) {
