@@ -138,6 +138,7 @@ func (f *Files) Judge(file, used []Listed, live []string) (v Verdict, awaited []
 			awaited = append(awaited, "")
 		case f.Members[i].List != list:
 			awaited = append(awaited, f.Members[i].Name)
+		case f.latest(f.Members[i].Name) != i: // a new process is taking over, and speaks for the member
 		case f.Members[i].Joined || f.Members[i].Edited:
 			changed, edited = changed+1, edited || f.Members[i].Edited
 		}

@@ -206,6 +206,16 @@ func TestVerdictNamesTheMembersToWaitFor(t *testing.T) {
 	}
 }
 
+// While a new process takes over, the old one is still live.
+func TestTwoProcessesOfOneMemberBringBackNoEarlierList(t *testing.T) {
+	d := newDeployment("abc")
+	d.play(afterEdit + "stop A, stop B, stop C, start D abc, wait 99")
+	d.files.Enter("successor", "D", listNamed("abc"))
+	if v, _ := d.files.Judge(listNamed("abc"), listNamed(d.used), append(d.incarnations(), "successor")); v != OldFile {
+		t.Errorf("the verdict is %d", v)
+	}
+}
+
 // Edits, rollbacks and ringmain servers alternate, with reloads, restarts and new pods. In between, all members restart with the
 // files that they have, and a pod with a former file is alone for a while.
 func TestRandomDeploymentsEndWithTheListThatTheOperatorWants(t *testing.T) {
