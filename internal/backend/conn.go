@@ -278,6 +278,13 @@ func (c *Conn) replyPiece(b []byte, last bool) {
 	}
 	e := c.queue.at(c.queue.head)
 	beginsError := !e.started && b[0] == '-'
+	if beginsError && e.required {
+		if e.to != nil {
+			e.to.Reply(e.seq, b, last)
+		}
+		c.abort(reasonRequired, nil)
+		return
+	}
 	mayBeRedirect := c.server.opt.Cluster && beginsError && !e.script || len(c.errorStart) > 0
 	if mayBeRedirect { // only the whole error shows whether it is a redirect
 		if b = c.joinError(b, last); b == nil {

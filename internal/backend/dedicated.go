@@ -209,7 +209,7 @@ func (d *Dedicated) addPendingKill(k pendingKill) {
 	c := d.conn
 	switch {
 	case c.state != ready: // the connection's handshake will send the CLIENT KILL
-	case d.holder == nil || c.queue.len() > 0 && c.queue.at(c.queue.head).blocking:
+	case d.holder == nil || d.Blocked():
 		d.stale = true
 	case c.handshake.runID == k.runID && c.handshake.id != k.id: // k is a different connection to the same process
 		c.send(&entry{to: &killReceiver{s: c.server, c: c, k: k}, internal: true}, killRequest(k))

@@ -15,6 +15,7 @@ type entry struct {
 	started     bool // a piece of the reply has already arrived
 	blocking    bool // the server can delay the reply by up to Dedicated.wait
 	internal    bool // sent by Ringmain itself, not for a client
+	required    bool // see Conn.Require
 	countedSlow bool // counted in Facts.slow
 	overdue     bool // this is an overdue write, see overdue.go
 }
