@@ -30,12 +30,12 @@ var mayImport = map[string][]string{
 	"quorums": {"admin", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
 		"proxy", "voting", "resp", "store"},
 
-	"proxy":    {"backend", "command", "ioloop", "metric", "resp", "router"},
+	"proxy":    {"backend", "command", "ioloop", "metric", "record", "resp", "router"},
 	"backend":  {"ioloop", "metric", "resp"},
 	"admin":    {"dashboard", "health", "metric", "voting", "router", "topology"},
 	"lock":     {"voting", "resp"},
 	"counter":  {"voting", "resp"},
-	"topology": {"resp", "router"},
+	"topology": {"record", "resp", "router"},
 
 	"credentials": {"config", "ioloop"},
 	"discovery":   {"health"},
@@ -48,6 +48,7 @@ var mayImport = map[string][]string{
 	"ioloop":    {"metric"},
 	"metric":    nil,
 	"voting":    {"resp"},
+	"record":    nil,
 	"resp":      nil,
 	"router":    nil,
 	"store":     nil,

@@ -227,7 +227,7 @@ func (s *Session) sendWhole(p router.Place, cmd *command.Command, r *resp.Reques
 	}
 	s.rememberWrite(cmd, p)
 	if p.Rerouted {
-		s.recordWrites(cmd, r.Args)
+		return s.sendRerouted(p, cmd, r, size)
 	}
 	if s.core.heavy.Any() || size >= hugeRequest && len(cmd.FirstKey(r.Args)) > 0 {
 		if sent, wait := s.sendHeavy(p, cmd, r, size); sent || wait {

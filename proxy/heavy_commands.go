@@ -86,6 +86,9 @@ func (s *Session) reserveHeavy(p router.Place, cmd *command.Command, r *resp.Req
 func (s *Session) sendHeavy(p router.Place, cmd *command.Command, r *resp.Request, size int) (sent, wait bool) {
 	receiver, wait := s.reserveHeavy(p, cmd, r, size)
 	if receiver != nil {
+		if p.Rerouted {
+			s.recordWrites(receiver.conn.Conn(), cmd, r.Args)
+		}
 		s.transmit(receiver, receiver.conn.Conn(), cmd, r, size)
 	}
 	return receiver != nil, wait
@@ -106,7 +109,7 @@ func (s *Session) evalHeavy(p router.Place, known *scripts.Script, cmd *command.
 	}
 	s.rememberWrite(cmd, p)
 	if p.Rerouted {
-		s.recordWrites(cmd, r.Args)
+		s.recordWrites(receiver.conn.Conn(), cmd, r.Args)
 	}
 	s.core.loadScript(known, receiver.conn.Conn())
 	s.transmit(receiver, receiver.conn.Conn(), cmd, r, size)

@@ -69,7 +69,6 @@ func (h *host) Admits(p router.Place, size int) bool               { return h.se
 func (h *host) ConnTo(p router.Place) *backend.Conn                { return h.session().connTo(p) }
 func (h *host) SharedConn(p router.Place) *backend.Conn            { return h.session().sharedConn(p) }
 func (h *host) RawRequest(r *resp.Request) []byte                  { return h.session().rawRequest(r) }
-func (h *host) RecordWrites(cmd *command.Command, args [][]byte)   { h.session().recordWrites(cmd, args) }
 func (h *host) RememberWrite(cmd *command.Command, p router.Place) { h.session().rememberWrite(cmd, p) }
 
 // Push is Session.push.
@@ -123,3 +122,8 @@ func (h *host) RemoteAddr() string { return h.conn.RemoteAddr() }
 
 // Chunks returns the loop's memory for replies.
 func (h *host) Chunks() *chunks.Pool { return &h.core.chunks }
+
+// RecordWrites implements session.Sender.
+func (h *host) RecordWrites(conn *backend.Conn, cmd *command.Command, args [][]byte) {
+	h.session().recordWrites(conn, cmd, args)
+}

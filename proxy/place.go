@@ -69,10 +69,10 @@ func (s *Session) maySwitch(p router.Place) bool {
 	return true
 }
 
-// recordWrites is called before a command is sent to a refuge. If the command can write, recordWrites records its keys.
-// The owner of these keys is out, and still has their old values. Ringmain must remove the old values before the owner
-// returns to service.
-func (s *Session) recordWrites(cmd *command.Command, args [][]byte) {
+// recordWrites is called right before a command is sent to a refuge on conn. If the command can write, recordWrites records
+// its keys. The owner of these keys is out, and still has their old values. Ringmain must remove the old values before the
+// owner returns to service.
+func (s *Session) recordWrites(conn *backend.Conn, cmd *command.Command, args [][]byte) {
 	if !cmd.MayWrite() {
 		return
 	}
@@ -80,6 +80,7 @@ func (s *Session) recordWrites(cmd *command.Command, args [][]byte) {
 	for i, ok := keys.Next(); ok; i, ok = keys.Next() {
 		s.recordWrite(args[i])
 	}
+	s.core.Servers.SendRecords(conn, cmd.Slow)
 }
 
 // recordWrite records a key that is about to be written in a refuge, see recordWrites.
@@ -87,10 +88,17 @@ func (s *Session) recordWrite(key []byte) {
 	s.core.Servers.RecordWrite(s.core.Servers.Snapshot().Home(s.scope, key).Server, key)
 }
 
-// recordUndeclared is recordWrite for a script that may write any key with the hash tag of key. Ringmain never learns their
-// names, so the owner is emptied when it returns.
-func (s *Session) recordUndeclared(key []byte) {
-	s.core.Servers.RecordUndeclared(s.core.Servers.Snapshot().Home(s.scope, key).Server)
+// sendRerouted is the rest of sendWhole for a refuge.
+func (s *Session) sendRerouted(p router.Place, cmd *command.Command, r *resp.Request, size int) (done bool) {
+	if s.core.heavy.Any() || size >= hugeRequest {
+		if sent, wait := s.sendHeavy(p, cmd, r, size); sent || wait {
+			return sent
+		}
+	}
+	conn := s.connTo(p)
+	s.recordWrites(conn, cmd, r.Args)
+	s.transmit(s, conn, cmd, r, size)
+	return true
 }
 
 // connTo returns the connection on which the session sends commands to a place. Usually, this is the shared connection

@@ -20,13 +20,15 @@ func callsScript(cmd *command.Command) bool { return scripts.ByText(cmd) || scri
 // callScript executes a valid call of a script or function at a place.
 func (s *Session) callScript(place router.Place, keys *locate.Keys, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	var plan guards.Plan
-	switch s.planScript(&plan, keys, cmd, r.Args); {
+	s.planScript(&plan, keys, cmd, r.Args)
+	if plan.Unproven && place.Rerouted {
+		s.core.Servers.RecordUndeclared(s.core.Servers.Snapshot().Home(s.scope, keys.First).Server, plan.WritesUndeclared)
+	}
+	switch {
 	case plan.Failure != nil:
 		s.answer(plan.Failure)
 	case !s.sendScript(place, &plan, cmd, r, size):
 		return false
-	case plan.WritesUndeclared && place.Rerouted:
-		s.recordUndeclared(keys.First)
 	}
 	plan.CountUnchecked(&s.core.Peers.unchecked)
 	return true
@@ -100,7 +102,7 @@ func (s *Session) evalSHA(place router.Place, known *scripts.Script, cmd *comman
 	}
 	s.rememberWrite(cmd, place)
 	if place.Rerouted {
-		s.recordWrites(cmd, r.Args)
+		s.recordWrites(conn, cmd, r.Args)
 	}
 	if load {
 		s.core.loadScript(known, conn)

@@ -68,6 +68,7 @@ func (s *Session) sendSplit(cmd *command.Command, name []byte, args [][]byte, st
 			for _, k := range c.split.KeysOf(g) {
 				s.recordWrite(args[int(k)*step])
 			}
+			c.Servers.SendRecords(s.connTo(place(g)), cmd.Slow)
 		}
 		s.sendGroup(m, g, place(g), part)
 	}

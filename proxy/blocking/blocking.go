@@ -48,7 +48,7 @@ func Execute(s Session, p router.Place, cmd *command.Command, r *resp.Request, s
 	request := s.RawRequest(r)
 	s.RememberWrite(cmd, p)
 	if p.Rerouted {
-		s.RecordWrites(cmd, r.Args)
+		s.RecordWrites(d.Conn(), cmd, r.Args)
 	}
 	s.Tracking().SendCaching(d.Conn())
 	s.Block()

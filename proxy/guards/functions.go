@@ -134,6 +134,7 @@ func (g *Planner) LibrariesReady(s CallSession, call *Call, unchecked *mixed.Lis
 func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, cmd *command.Command) {
 	l := call.libraries
 	if l == nil {
+		plan.Unproven = keys.Found && cmd.MayWrite()
 		return
 	}
 	f, readOnly := &l.function, scripts.ReadOnlyFunction(cmd)
@@ -145,6 +146,7 @@ func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, 
 		_, rule := g.ruleFor(s, keys)
 		guarded, name := g.known.GuardedFunction(f, rule), bytes.Clone(f.Name)
 		plan.WritesUndeclared = !rule.Keyless && !f.ReadOnly() && g.known.Library(f).MayWrite()
+		plan.Unproven = plan.WritesUndeclared
 		if plan.Name, plan.Argument = "EVAL", guarded.Body; readOnly {
 			plan.Name = "EVAL_RO"
 		}

@@ -33,6 +33,8 @@ type Plan struct {
 	// Original is the client's script if a guarded form is called. The server gets it, too, for SCRIPT EXISTS and for the
 	// clients of other proxies.
 	Original *scripts.Script
+	// Unproven is set if a call with keys may write others, too.
+	Unproven bool
 	// WritesUndeclared is set if strict_keys lets the call write undeclared keys, all with the hash tag of its first key.
 	WritesUndeclared bool
 	// Failure is the reply if nothing is sent.
@@ -99,7 +101,11 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 	} else {
 		script = g.known.Keep(args[1])
 	}
-	if keys.Mixed || script != nil && script.Proven(!keys.Found) { // a call with mixed keys is counted anyway
+	if script != nil && script.Proven(!keys.Found) {
+		return
+	}
+	plan.Unproven = keys.Found && cmd.MayWrite() && (script == nil || script.MayWrite())
+	if keys.Mixed { // counted anyway
 		return
 	}
 	pool, rule := g.ruleFor(s, keys)

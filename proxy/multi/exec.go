@@ -123,10 +123,7 @@ func sendTransaction(s ExecSession, conn *backend.Conn, size int) {
 	limitWaits(s, tx, conn)
 	s.ShowQueued(tx)
 	if tx.Place.Rerouted {
-		tx.EachServerCommand(s.RecordWrites)
-		if tx.WritesUndeclared {
-			s.Servers().RecordUndeclared(s.Servers().Snapshot().Home(s.Scope(), tx.Tags().FirstKey).Server)
-		}
+		recordWrites(s, tx, conn)
 	}
 	x := newExecution(s, tx)
 	if tx.Place.HashSlot != 0 {
@@ -152,6 +149,25 @@ func sendTransaction(s ExecSession, conn *backend.Conn, size int) {
 	s.SetTransaction(nil)
 	s.Tracking().SendCaching(conn)
 	x.Send(conn, seq)
+}
+
+// recordWrites records the keys that a transaction may write in a refuge.
+func recordWrites(s ExecSession, tx *Transaction, conn *backend.Conn) {
+	set := s.Servers()
+	owner := func(key []byte) int32 { return set.Snapshot().Home(s.Scope(), key).Server }
+	tx.EachServerCommand(func(cmd *command.Command, args [][]byte) {
+		if !cmd.MayWrite() {
+			return
+		}
+		keys := cmd.KeyPositions(args)
+		for i, ok := keys.Next(); ok; i, ok = keys.Next() {
+			if tx.Unproven {
+				set.RecordUndeclared(owner(args[i]), tx.WritesUndeclared)
+			}
+			set.RecordWrite(owner(args[i]), args[i])
+		}
+	})
+	set.SendRecords(conn, tx.Slow)
 }
 
 // execLocally returns the reply to a transaction that needs no server.

@@ -111,7 +111,7 @@ func queueScript(s QueueSession, plan guards.Plan, cmd *command.Command, r *resp
 	if !queueForServer(s, cmd, sent) {
 		return
 	}
-	tx.WritesUndeclared = tx.WritesUndeclared || plan.WritesUndeclared
+	tx.Unproven, tx.WritesUndeclared = tx.Unproven || plan.Unproven, tx.WritesUndeclared || plan.WritesUndeclared
 	if sent != r {
 		tx.Queued[len(tx.Queued)-1].Called = session.CopyArgs(r.Args[:2])
 	}

@@ -44,8 +44,8 @@ type Transaction struct {
 	Slow        bool              // a command can take as long as timeouts.slow
 	Writes      bool              // a command can write
 	Scripts     []*scripts.Script // the scripts that the server must have
-	// WritesUndeclared is set if a script may write keys that it does not declare.
-	WritesUndeclared bool
+	// Unproven and WritesUndeclared are set if they are in the guards.Plan of a script.
+	Unproven, WritesUndeclared bool
 	// Settings has the servers' settings, if a queued command such as CONFIG GET needs them.
 	Settings *local.Settings
 }

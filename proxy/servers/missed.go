@@ -27,8 +27,12 @@ const (
 )
 
 // RecordWrite must be called before a key is written on a server that is not its owner. owner is the number of
-// the key's owner. If the owner is out, RecordWrite records the key.
+// the key's owner. If the owner is out, RecordWrite records the key. SendRecords must follow.
 func (s *Set) RecordWrite(owner int32, key []byte) {
+	if r := s.records[owner]; r != nil {
+		s.recordShared(r, key)
+		return
+	}
 	m := s.missed[owner]
 	if m == nil || m.incomplete {
 		return
@@ -53,9 +57,13 @@ func (s *Set) RecordFlush(server int32) {
 	}
 }
 
-// RecordUndeclared is like RecordWrite, for a script that may write any of the owner's keys.
-func (s *Set) RecordUndeclared(owner int32) {
-	if m := s.missed[owner]; m != nil {
+// RecordUndeclared must be called before RecordWrite for a script that may write any of the owner's keys. strict says whether
+// the pool has strict_keys, without which a sole proxy ignores such scripts.
+func (s *Set) RecordUndeclared(owner int32, strict bool) {
+	if r := s.records[owner]; r != nil {
+		r.undeclared = true
+	}
+	if m := s.missed[owner]; m != nil && strict {
 		m.undeclared = true
 	}
 }

@@ -62,6 +62,7 @@ func (s *Set) retire(numbers []int32, reason string) {
 	for _, i := range numbers {
 		server := s.servers[i]
 		s.ForgetMissed(int(i))
+		delete(s.records, i)
 		server.Retire(reason)
 		if server.Name() != "" || len(server.PendingKills()) > 0 {
 			continue

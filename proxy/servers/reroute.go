@@ -14,6 +14,8 @@ type Use struct {
 	Down string
 	// Address and RunID identify the process to connect to.
 	Address, RunID string
+	// Recorded is set if a fleet keeps a record for the server in the refuges.
+	Recorded bool
 }
 
 // TakeOut stops using a server. Commands for it fail with the given reason. From now on, writes to its keys
@@ -96,6 +98,7 @@ func (s *Set) Follow(pool router.Scope, p *Plan) {
 	if p.Next != nil {
 		s.holdMoving(pool)
 	}
+	s.followRecords(p)
 	s.applyUses(p)
 	if p.Next == nil {
 		s.releaseMoving(pool)

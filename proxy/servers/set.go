@@ -24,6 +24,8 @@ type Set struct {
 	readers  [][]int32         // see Readers
 	missed   map[int32]*missed // for each server that is out; the key is its number
 	recorded *Recorded
+	records  map[int32]*sharedRecord // takes the place of missed in a fleet
+	unsent   []*sharedRecord         // see SendRecords
 	observer Observer
 	// While some keys of a pool are about to move, commands on them wait at an empty server slot, see holdMoving. moving
 	// has this server slot for each such pool.
@@ -74,7 +76,8 @@ type Options struct {
 
 // Open initialises the set and connects to the servers. It must be called on the loop.
 func (s *Set) Open(loop ioloop.Loop, opt *Options) {
-	*s = Set{snapshot: opt.Snapshot, readers: slices.Clone(opt.Readers), missed: map[int32]*missed{}, moving: map[router.Scope]*backend.Server{}, recorded: opt.Recorded, observer: opt.Observer}
+	*s = Set{snapshot: opt.Snapshot, readers: slices.Clone(opt.Readers), missed: map[int32]*missed{}, records: map[int32]*sharedRecord{},
+		moving: map[router.Scope]*backend.Server{}, recorded: opt.Recorded, observer: opt.Observer}
 	s.connect(loop, 0, opt.Backends, len(opt.Snapshot.Servers))
 	s.preconnect(opt.Preconnect)
 }

@@ -74,8 +74,8 @@ type Sender interface {
 	SharedConn(p router.Place) *backend.Conn
 	// RawRequest returns the bytes of a request. They are valid until the session executes or answers something.
 	RawRequest(r *resp.Request) []byte
-	// RecordWrites must be called before a command is sent to a refuge.
-	RecordWrites(cmd *command.Command, args [][]byte)
+	// RecordWrites must be called right before a command is sent to a refuge on conn.
+	RecordWrites(conn *backend.Conn, cmd *command.Command, args [][]byte)
 	// RememberWrite must be called when a command is sent to p, for a later WAIT.
 	RememberWrite(cmd *command.Command, p router.Place)
 }

@@ -56,7 +56,7 @@ func KeyPlaces(s session.View) router.PoolPlaces {
 	return s.Servers().Snapshot().UsedPlaces(s.Scope(), s.Client().Database != 0)
 }
 
-// dbsize executes DBSIZE. Ringmain's own keys, Marker and Notice, are also in the refuges, and must not be counted. So
+// dbsize executes DBSIZE. Ringmain's own keys (ownKeys) are also in the refuges, and must not be counted. So
 // each refuge gets a second request, which asks how many of these keys exist. The merge subtracts this number.
 func dbsize(s Session, cmd *command.Command, places router.PoolPlaces, size int) (done bool) {
 	refuges := 0
@@ -71,7 +71,7 @@ func dbsize(s Session, cmd *command.Command, places router.PoolPlaces, size int)
 	}
 	return sendToPlaces(s, cmd, places, places.Count+refuges, place, size, func(dst []byte, part int) []byte {
 		if part >= places.Count {
-			return resp.AppendCommand(dst, "EXISTS", Marker, Notice)
+			return resp.AppendCommand(dst, append([]string{"EXISTS"}, ownKeys(s)...)...)
 		}
 		return resp.AppendCommand(dst, "DBSIZE")
 	})

@@ -2,12 +2,15 @@ package wholepool
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 
 	"ringmain/internal/command"
+	"ringmain/internal/pools/record"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/session"
 	"ringmain/resp"
+	"ringmain/router"
 )
 
 // Marker is a key in each refuge. It shows which pool and view the data in the refuge belongs to, so that Ringmain
@@ -20,11 +23,13 @@ const Notice = locate.Reserved + "plan"
 
 // FlushHome is the script that executes FLUSHALL or FLUSHDB on a server of a pool that reroutes. ARGV[1] is the number
 // of the refuge, and the rest of ARGV is the command. For clients, keys in the refuge belong to database 0, so FLUSHDB
-// empties the refuge and database 0. KEYS are Marker and Notice. The script reads their values first, and stores them
-// again at the end.
+// empties the refuge and database 0. The first two KEYS are Marker and Notice, which the script keeps. The others
+// are a fleet's records, in which it leaves the reason why they are gone.
 const FlushHome = `redis.call('SELECT', ARGV[1])
 local kept = {}
-for i, key in ipairs(KEYS) do kept[i] = redis.call('GET', key) end
+for i, key in ipairs(KEYS) do
+  if i <= 2 then kept[i] = redis.call('GET', key) else kept[i] = redis.call('EXISTS', key) == 1 and '` + record.Flushed + `' end
+end
 redis.call(unpack(ARGV, 2))
 if ARGV[2] == 'FLUSHDB' then
   redis.call('SELECT', 0)
@@ -59,7 +64,8 @@ func flush(s Session, cmd *command.Command, r *resp.Request, size int) (done boo
 		s.Fail("ERR syntax error")
 		return true
 	}
-	words := []string{"EVAL", FlushHome, "2", Marker, Notice, strconv.Itoa(int(places.Refuge)), "FLUSHALL"}
+	own := ownKeys(s)
+	words := slices.Concat([]string{"EVAL", FlushHome, strconv.Itoa(len(own))}, own, []string{strconv.Itoa(int(places.Refuge)), "FLUSHALL"})
 	if cmd.ID() == flushdbID {
 		words[len(words)-1] = "FLUSHDB"
 	}
@@ -75,17 +81,45 @@ func validFlush(args [][]byte) bool {
 	return len(args) == 1 || len(args) == 2 && (bytes.EqualFold(args[1], []byte("async")) || bytes.EqualFold(args[1], []byte("sync")))
 }
 
+// ownKeys returns the keys that Ringmain itself can have in a refuge.
+func ownKeys(s Session) []string {
+	return append([]string{Marker, Notice}, s.Servers().RecordKeys(s.Scope())...)
+}
+
 // flushAt sends a request to all servers that must be emptied. The request is a FLUSHALL, a FLUSHDB, or an EVAL of
 // FlushHome.
+//
+// If a fleet keeps records, one more part marks them as incomplete. It goes to a refuge, because the coordinator closes the
+// connections to refuges before it reads a record: a flush that comes later than that must not succeed.
 func flushAt(s Session, cmd *command.Command, size int, request []byte) (done bool) {
-	places := s.Servers().Snapshot().PlacesToFlush(s.Scope())
+	snapshot := s.Servers().Snapshot()
+	places, records := snapshot.PlacesToFlush(s.Scope()), s.Servers().RecordKeys(s.Scope())
+	parts, place := places.Count, places.Place
+	var refuge router.Place
+	if used := snapshot.UsedPlaces(s.Scope(), false); len(records) > 0 && used.Count > 0 && used.Place(used.Count-1).Rerouted {
+		refuge, parts = used.Place(used.Count-1), parts+1
+		place = func(part int) router.Place {
+			if part == places.Count {
+				return refuge
+			}
+			return places.Place(part)
+		}
+	}
 	switch {
-	case !session.AdmitsAll(s, places.Count, places.Place, size):
+	case !session.AdmitsAll(s, parts, place, size):
 		return false
-	case session.FailIfDown(s, places.Count, places.Place):
+	case session.FailIfDown(s, parts, place):
+		return true
+	case len(records) > 0 && !refuge.Rerouted:
+		s.Fail("CLUSTERDOWN pool " + strconv.Quote(places.Pool) + " cannot be flushed while its refuges are being cleared: try again")
 		return true
 	}
-	s.Servers().Snapshot().EachOut(s.Scope(), s.Servers().RecordFlush)
-	NewParts(s, s.OpenSlot(size), cmd, places, places.Count, places.Place).Send(func(dst []byte, _ int) []byte { return append(dst, request...) })
+	snapshot.EachOut(s.Scope(), s.Servers().RecordFlush)
+	NewParts(s, s.OpenSlot(size), cmd, places, parts, place).Send(func(dst []byte, part int) []byte {
+		if part == places.Count {
+			return resp.AppendCommand(dst, slices.Concat([]string{"EVAL", record.Void, strconv.Itoa(len(records))}, records, []string{record.Flushed})...)
+		}
+		return append(dst, request...)
+	})
 	return true
 }

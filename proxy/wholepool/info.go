@@ -19,7 +19,7 @@ func Info(s Session, seq uint64, cmd *command.Command, view *local.View, reply f
 	m.Instead = func(parts []fanout.Part) []byte {
 		view.Totals = local.NewTotals(int(places.Database), int(places.Refuge))
 		if places.Refuge != 0 && s.Options(places.First).Permit != nil { // several proxies reroute
-			view.Totals.RefugeKeys = 2 // Marker and Notice
+			view.Totals.RefugeKeys = int64(2 + len(s.Servers().RecordKeys(scope))) // Marker, Notice and the records
 		}
 		refugeInUse := map[int32]bool{}
 		snapshot.EachRefugeOf(scope, func(p router.Place) { refugeInUse[p.Server] = true })

@@ -32,7 +32,7 @@ type planConns struct {
 // servers. The new connections use most of these options.
 func newPlanConns(world pace.World, loop ioloop.Loop, opt *backend.Options, vigil *topology.Vigil) *planConns {
 	own := *rerouting.ControlOptions([]*backend.Options{opt})[0]
-	own.ClientName = topology.NamePrefix + topology.FollowerName
+	own.ClientName = topology.NamePrefix + topology.NoticesName
 	own.Log = slog.New(slog.DiscardHandler)                               // the health checks already log which servers do not work
 	own.Backoff = backend.Backoff{Min: askInterval / 4, Max: askInterval} // commands wait for the permit after a slow command
 	return &planConns{world: world, loop: loop, template: &own, vigil: vigil, servers: map[string]*backend.Server{}, named: map[string]bool{}}

@@ -168,8 +168,9 @@ func (f *Fleet) settings(ctx context.Context, c *topology.Coordinator) topology.
 		Pool: f.pool, Servers: c.List(), Placement: rerouting.PlacementOf(f.cfg), Owner: f.owner, Refuge: f.cfg.RefugeDatabase,
 		MaxOut:      f.cfg.MaxDownInFleet,
 		Incarnation: topology.ControlName(c.Term()), Interval: time.Duration(f.cfg.Health.Interval), Shared: true, Resume: c.Resume(), FirstEpoch: c.Term() << 20,
-		Busy: func() bool { return f.vigil.Busy(f.world.Clock()) },
-		Log:  f.log, StatusChanged: func(int, topology.Status) {}, Lost: c.Lost, Ended: func(reason string) { f.ended.Store(&reason) },
+		Flush: f.cfg.OnNodeReturn == "flush",
+		Busy:  func() bool { return f.vigil.Busy(f.world.Clock()) },
+		Log:   f.log, StatusChanged: func(int, topology.Status) {}, Lost: c.Lost, Ended: func(reason string) { f.ended.Store(&reason) },
 		Await: rerouting.Await(f.world),
 		Ask:   func(address string) topology.Process { return f.host.Ask(ctx, address) },
 	}

@@ -47,7 +47,7 @@ func (f *Fleet) planFor(p *topology.Plan) (*proxyservers.Plan, error) {
 	view, uses, held := p.Apply(f.cfg.RefugeDatabase)
 	made := &proxyservers.Plan{View: view, First: f.first, Held: held, ConnName: topology.NamePrefix + topology.DataName(f.incarnation, p.Moved)}
 	for _, u := range uses {
-		made.Uses = append(made.Uses, proxyservers.Use{Down: u.Down, RunID: u.RunID, Address: u.Address})
+		made.Uses = append(made.Uses, proxyservers.Use{Down: u.Down, RunID: u.RunID, Address: u.Address, Recorded: u.Recorded})
 	}
 	var err error
 	if next, view := p.Next(f.cfg.RefugeDatabase); next != nil {
@@ -129,7 +129,7 @@ func (f *Fleet) useList(ctx context.Context, p *topology.Plan) error {
 		f.host.OnLoops(ctx, func(s *proxyservers.Set) {
 			s.Follow(f.scope, plan)
 			for i := range plan.Uses {
-				s.ForgetMissed(f.first + i) // a fleet needs no records of changed keys, because it always empties a server that returns
+				s.ForgetMissed(f.first + i) // a fleet keeps its records in the refuges
 			}
 		})
 	})

@@ -148,9 +148,19 @@ func (c *Controller) flushAll(server int, reason string) error {
 // FlushRefuge is the script that flushes a refuge, except for the marker. KEYS[1] is MarkerKey. If ARGV[1] is not empty,
 // it is the new marker. The script flushes the refuge and writes the marker in one step, so the marker is never missing.
 // If the marker were missing, a starting process would believe that the server belongs to another application.
+//
+// Further arguments are the number of the refuge, and the keys of records to keep. They wait in database 0 during the flush,
+// or are lost if the account may not use MOVE.
 const FlushRefuge = `local marker = ARGV[1]
 if marker == '' then marker = redis.call('GET', KEYS[1]) end
-redis.call('FLUSHDB', 'ASYNC')
+for i = 3, #ARGV do redis.pcall('MOVE', ARGV[i], 0) end
+local flushed = redis.pcall('FLUSHDB', 'ASYNC')
+if #ARGV > 2 then
+  redis.call('SELECT', 0)
+  for i = 3, #ARGV do redis.pcall('MOVE', ARGV[i], ARGV[2]) end
+  redis.call('SELECT', ARGV[2])
+end
+if flushed.err then return flushed end
 if marker then redis.call('SET', KEYS[1], marker) end
 return 1`
 
@@ -161,7 +171,11 @@ func (c *Controller) flushRefuge(server int, marker string) error {
 	if marker != "" {
 		s.marker = unknownMarker
 	}
-	if _, err := c.callInteger(server, c.set.Refuge, "EVAL", FlushRefuge, "1", MarkerKey, marker); err != nil {
+	args := []string{"EVAL", FlushRefuge, "1", MarkerKey, marker}
+	if records := c.partsOn(server); len(records) > 0 {
+		args = append(append(args, strconv.Itoa(c.set.Refuge)), records...)
+	}
+	if _, err := c.callInteger(server, c.set.Refuge, args...); err != nil {
 		return err
 	}
 	if marker != "" {
@@ -224,7 +238,7 @@ type listedConn struct {
 
 // follows reports whether the connection is only used to read notices.
 func (c *listedConn) follows() bool {
-	return c.name == NamePrefix+FollowerName || strings.HasPrefix(c.name, claimPrefix)
+	return c.name == NamePrefix+FollowerName || c.name == NamePrefix+NoticesName || strings.HasPrefix(c.name, claimPrefix)
 }
 
 // If several proxies share a pool, each connection for clients' commands has the name NamePrefix + DataName(…). moved is the

@@ -33,6 +33,7 @@ type Controller struct {
 	left    bool      // Leave was called, so the Controller does nothing any more
 	ending  bool      // the field ended was set a moment ago, so step must call unserveAll next
 	tick    time.Time // when all servers are inspected next
+	asked   int       // the server that watchRecords has asked last
 	// markersNeeded returns how many servers must have the marker of a view so that a starting process trusts the view. It is
 	// Controller.enough, except in some tests.
 	markersNeeded func(*marker) int

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -100,12 +101,16 @@ func (c *Coordinator) List() []Listed { return c.plan.List() }
 // Resume returns how the servers were used when this proxy became the coordinator, for Settings.Resume. It returns nil if
 // no plan was ever in use.
 func (c *Coordinator) Resume() []Planned {
-	for _, s := range c.plan.Servers {
-		if s.RunID != "" {
-			return c.plan.Servers
-		}
+	if !slices.ContainsFunc(c.plan.Servers, func(s Planned) bool { return s.RunID != "" }) {
+		return nil
 	}
-	return nil
+	servers := slices.Clone(c.plan.Servers)
+	// A server that was returning may have the marker of the latest view, and still has data. So the others need newer
+	// markers before its keys are rerouted again.
+	if held := c.plan.Held(); held >= 0 && servers[held].Recorded {
+		servers[held].Rerouted = false
+	}
+	return servers
 }
 
 // Lost reports whether this proxy is no longer the coordinator. Only the goroutine that uses the Coordinator may call it.
@@ -323,9 +328,8 @@ func (c *Coordinator) Serve(view router.View, uses []Use) {
 	}
 }
 
-// TakeMissed implements World. This proxy does not know which keys other proxies have written while the server was out. So
-// the result is always incomplete, and the returning server is emptied. There is one exception: if the server was never in
-// use and its keys were never rerouted, it has missed nothing.
+// TakeMissed implements World, for servers without a record in the refuges. Such a server has only missed nothing if it was
+// never in use, and its keys are not rerouted.
 func (c *Coordinator) TakeMissed(server int) Missed {
 	if server >= len(c.plan.Servers) {
 		return Missed{}

@@ -52,6 +52,7 @@ func (c *Controller) view() router.View {
 
 // serve makes every event loop use the current view.
 func (c *Controller) serve() {
+	c.prepareRecords()
 	c.world.Serve(c.view(), c.serverUses())
 }
 
@@ -63,7 +64,7 @@ func (c *Controller) serverUses() []Use {
 	for i := range c.servers {
 		s := &c.servers[i]
 		s.refugeUsed = s.refugeUsed || anyRerouted && s.state == up && !s.dirty
-		uses[i] = Use{Listed: s.Listed, RunID: s.runID, Leftovers: s.leftovers}
+		uses[i] = Use{Listed: s.Listed, RunID: s.runID, Leftovers: s.leftovers, Recorded: s.state == rerouted && s.isRecorded()}
 		if s.state != up && s.Name != "" {
 			uses[i].Down, uses[i].Drained = s.reason, s.drained
 		}
@@ -110,8 +111,8 @@ func (c *Controller) beginRecord(s *server) {
 	s.complete, s.record, s.recordLost = true, nil, ""
 	s.cleaning = nil
 	if c.set.Shared {
-		s.killed = false    // before the server returns, the connections of other proxies must be closed again
-		s.leftovers = false // if several proxies share the servers, a server is always emptied before it returns
+		s.killed = false // before the server returns, the connections of other proxies must be closed again
+		c.beginSharedRecord(s)
 	}
 }
 

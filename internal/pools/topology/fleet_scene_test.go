@@ -20,7 +20,7 @@ type fleetScene struct {
 
 func newFleetScene(t *testing.T, servers int) *fleetScene {
 	s := &fleetScene{fakeWorld: fakeWorld{now: time.Unix(1, 0)}, model: &fleetWalk{walk: newWalk(0, "")}}
-	s.model.servers = nil
+	s.model.servers, s.model.records = nil, &recordWalk{fleetWalk: s.model}
 	var list []Listed
 	for i := range servers {
 		name := "n" + strconv.Itoa(i)

@@ -35,6 +35,9 @@ type fleetWalk struct {
 
 	goals *rand.Rand // if not nil, operators ask for whole lists instead of single changes
 	goal  *Goal
+
+	// records is nil if the pool has on_node_return: flush, see record_walk_test.go.
+	records *recordWalk
 }
 
 const (
@@ -54,6 +57,7 @@ type fleetProxy struct {
 	blind    [fleetServers]bool // it does not reach these servers
 	answered [fleetServers]int  // when each server last said which plan it knows
 	follower *Follower
+	earlier  bool // it is of a release without records
 
 	// What its event loop does: the plan that it uses, and until when it may.
 	applied  uint64
@@ -212,7 +216,7 @@ func (p *fleetProxy) coordinate() {
 	}
 	term := p.coordinator.Term()
 	settings := Settings{Pool: "main", Servers: p.coordinator.List(), Refuge: walkRefuge, MaxOut: func(n int) int { return (n - 1) / 2 }, Owner: p.w.owner, Incarnation: ControlName(term), Interval: 300, Log: p.w.log(),
-		Shared: true, Resume: p.coordinator.Resume(), FirstEpoch: term << 20,
+		Shared: true, Flush: p.w.records == nil || p.earlier, Resume: p.coordinator.Resume(), FirstEpoch: term << 20,
 		StatusChanged: func(_ int, s Status) {
 			if s.InUse && s.Reason == "is back" {
 				p.w.returns++
@@ -221,6 +225,7 @@ func (p *fleetProxy) coordinate() {
 	if p.w.moves != nil {
 		settings.Ask = p.w.ask
 	}
+	p.w.records.mutate(&settings, p.coordinator)
 	p.controller = New(settings, p.coordinator)
 	if p.w.mutant == "servers join and leave unannounced" {
 		p.controller.world = unannounced{p.coordinator}
@@ -604,7 +609,7 @@ func (p *fleetProxy) Load() (string, uint64, error) {
 	if p.w.storeOff || p.cut {
 		return "", 0, fmt.Errorf("the store is unreachable")
 	}
-	value, revision := p.w.value, p.w.revision
+	value, revision := p.understands(p.w.value), p.w.revision
 	if p.w.rng.IntN(3) == 0 {
 		p.pause()
 	}
@@ -746,7 +751,11 @@ func (p *fleetProxy) poll(server int) {
 	}
 	c := p.polls[server]
 	if c == nil {
-		p.polls[server] = p.dial(server, false, p.name)
+		if p.earlier {
+			p.polls[server] = p.dial(server, true, FollowerName)
+		} else {
+			p.polls[server] = p.dial(server, false, p.name)
+		}
 		return
 	}
 	if c.runID == "" || len(c.queue) > 0 {
@@ -758,7 +767,7 @@ func (p *fleetProxy) poll(server int) {
 			asked = p.w.now
 		}
 		p.answered[server] = asked
-		runID, notice := c.runID, v.(string)
+		runID, notice := c.runID, p.understands(v.(string))
 		if p.w.mutant == "notices count in any process" {
 			runID, _, _ = strings.Cut(notice, " ")
 		}
@@ -874,7 +883,7 @@ func (p *fleetProxy) client(key string, write bool) {
 	w := p.w
 	o := &walkOp{key: key, write: write, start: w.now, conn: c}
 	w.open = append(w.open, o)
-	p.send(&fleetMessage{conn: c, waits: c.runID == "", allowed: permitted, dropped: func() { o.done, o.over = true, w.now }, message: w.message(o, place)})
+	p.send(&fleetMessage{conn: c, waits: c.runID == "", allowed: permitted, dropped: func() { o.done, o.over = true, w.now }, message: p.recorded(o, place, w.message(o, place))})
 }
 
 // connTo returns a connection for clients' commands, or nil if there is none now. ready is false if its handshake has not
@@ -920,9 +929,12 @@ func (p *fleetProxy) Call(server, database int, args ...string) ([]byte, error) 
 		c.control = true
 		p.control[slot] = c
 	}
+	for p.w.records.isCalm() && c.runID == "" && !c.closed {
+		p.pause()
+	}
 	var reply []byte
 	done, failed := false, false
-	lost := p.w.rng.IntN(150) == 0
+	lost := p.w.rng.IntN(150) == 0 && !p.w.records.isCalm()
 	p.send(&fleetMessage{conn: c, dropped: func() { failed = true }, allowed: func() bool {
 		return c.runID != "" && p.w.now < p.actUntil
 	}, message: walkMessage{what: strings.Join(args, " "), do: func(s *walkServer) any { return p.w.execute(s, c, args) }, then: func(v any) {
@@ -932,7 +944,7 @@ func (p *fleetProxy) Call(server, database int, args ...string) ([]byte, error) 
 		}
 		reply, done = []byte(v.(string)), true
 	}}})
-	for range 80 {
+	for turns := 0; turns < 80 || p.w.records.isCalm(); turns++ {
 		if done || failed || c.closed {
 			break
 		}
@@ -947,6 +959,9 @@ func (p *fleetProxy) Call(server, database int, args ...string) ([]byte, error) 
 
 // execute is the model of a server that executes a command of a coordinator.
 func (w *fleetWalk) execute(s *walkServer, c *walkConn, args []string) string {
+	if reply := w.records.execute(s, args); reply != "" {
+		return reply
+	}
 	switch {
 	case args[0] == "EVAL" && args[1] == PutNotice:
 		var run, fleet string

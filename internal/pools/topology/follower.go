@@ -7,8 +7,12 @@ import (
 	"time"
 )
 
-// FollowerName is the part after NamePrefix in the names of connections on which proxies only read notices.
-const FollowerName = "follower"
+// The connections on which the proxies of a fleet only read are named NamePrefix + NoticesName if they read notices, and
+// otherwise NamePrefix + FollowerName. Releases without records use FollowerName for both, by which they are recognised.
+const (
+	FollowerName = "follower"
+	NoticesName  = "notices"
+)
 
 // ControlName is the part after NamePrefix in the names of a coordinator's connections.
 func ControlName(term uint64) string { return "control-" + strconv.FormatUint(term, 10) }

@@ -109,14 +109,33 @@ type Planned struct {
 	// values. A dirty refuge is not used.
 	Rerouted bool `json:"rerouted,omitempty"`
 	Dirty    bool `json:"dirty,omitempty"`
+	// Recorded is set if proxies must add the keys that they write in refuges to the server's record. The text of such a plan
+	// lacks Rerouted, so releases without records do not serve these keys at all.
+	Recorded bool `json:"recorded,omitempty"`
 	// Drained is set if the server stays out until an operator undrains it.
 	Drained bool `json:"drained,omitempty"`
 	// Leftovers is set if the server may still have keys that a change of the list has given to other servers.
 	Leftovers bool `json:"leftovers,omitempty"`
 }
 
+// plannedText is Planned without its methods for JSON.
+type plannedText Planned
+
+// MarshalJSON implements json.Marshaler.
+func (s Planned) MarshalJSON() ([]byte, error) {
+	s.Rerouted, s.Recorded = s.Rerouted && !s.Recorded, s.Rerouted && s.Recorded
+	return json.Marshal(plannedText(s))
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (s *Planned) UnmarshalJSON(text []byte) error {
+	err := json.Unmarshal(text, (*plannedText)(s))
+	s.Rerouted = s.Rerouted || s.Recorded
+	return err
+}
+
 func (s *Planned) use() Use {
-	return Use{Listed: s.Listed, Down: s.Down, RunID: s.RunID, Drained: s.Drained, Leftovers: s.Leftovers}
+	return Use{Listed: s.Listed, Down: s.Down, RunID: s.RunID, Drained: s.Drained, Leftovers: s.Leftovers, Recorded: s.Recorded}
 }
 
 // planned returns a list for Plan.Servers. For each server, it combines the information from the parameters uses and v.
@@ -124,7 +143,7 @@ func planned(uses []Use, v router.View) []Planned {
 	servers := make([]Planned, len(uses))
 	for i, u := range uses {
 		if u.Name != "" {
-			servers[i] = Planned{Listed: u.Listed, Down: u.Down, RunID: u.RunID, Rerouted: v.Rerouted.Has(i), Dirty: v.Dirty.Has(i), Drained: u.Drained, Leftovers: u.Leftovers}
+			servers[i] = Planned{Listed: u.Listed, Down: u.Down, RunID: u.RunID, Rerouted: v.Rerouted.Has(i), Dirty: v.Dirty.Has(i), Drained: u.Drained, Leftovers: u.Leftovers, Recorded: u.Recorded}
 		}
 	}
 	return servers

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 
+	"ringmain/internal/pools/record"
 	"ringmain/router"
 )
 
@@ -69,7 +70,7 @@ func (c *Controller) tryReturn(i int) (emptied string, err error) {
 	}
 	c.known[c.member(i)] = true
 	c.world.ForgetMissed(i)
-	s.record, s.recordLost, s.adopted, s.unknownData = nil, "", notAdopted, false
+	s.record, s.shared, s.recordLost, s.adopted, s.unknownData = nil, nil, "", notAdopted, false
 	c.serve()
 	return emptied, nil
 }
@@ -107,10 +108,9 @@ func (c *Controller) takeOverLate(i int) (emptied string, err error) {
 
 // Values of server.recordLost.
 const (
-	flushedByClient = "a client has flushed the pool in the meantime"
-	tooManyKeys     = "too many keys were written in the meantime"
-	undeclaredKeys  = "a script may have written undeclared keys in the meantime"
-	notRecorded     = "the proxies of a fleet do not record which keys were written in the meantime"
+	flushedByClient = record.Flushed
+	tooManyKeys     = record.TooLarge
+	undeclaredKeys  = record.Undeclared
 )
 
 const (
@@ -124,9 +124,12 @@ const (
 
 // collect takes the keys that event loops have recorded for a server, and adds them to the server's
 // record. If keys are missing in the record, collect drops the record, because the server will be
-// emptied.
+// emptied. A record in the refuges is only read once, by deleteLateKeys.
 func (c *Controller) collect(i int) {
 	s := &c.servers[i]
+	if s.shared != nil {
+		return
+	}
 	if s.note(c.world.TakeMissed(i)); c.set.Shared && s.recordLost == tooManyKeys {
 		s.recordLost = notRecorded
 	}
@@ -198,15 +201,22 @@ func (c *Controller) reasonToEmpty(i int, runID, markerText string) string {
 	case s.adopted == adoptEmpty:
 		return adoptedEmpty
 	case c.set.Flush:
-		return "on_node_return is flush"
+		return flushOnReturn
 	case runID != s.runID:
 		return "it has been restarted or replaced"
-	case markerText != s.marker:
+	case markerText != s.marker && !c.mayHaveMarker(s, markerText):
 		return "its marker has changed"
 	case !s.complete:
-		return "the keys that were written in the meantime are not known"
+		return cmp.Or(s.recordLost, "the keys that were written in the meantime are not known")
 	}
 	return s.recordLost
+}
+
+// mayHaveMarker reports whether a server of a fleet has one of the markers that are possible while the coordinator does not know
+// which: it has not inspected the server yet, or the server has failed while it got a new marker.
+func (c *Controller) mayHaveMarker(s *server, markerText string) bool {
+	m, ok := readMarker(markerText, c.set.Pool)
+	return c.set.Shared && s.marker == unknownMarker && s.emptying == "" && ok && m.RunID == s.runID
 }
 
 // prepareReturn changes the state of a server to up, and returns the new view. Event loops do not use
@@ -242,6 +252,11 @@ func (c *Controller) deleteLateKeys(i int, emptied *string) error {
 	s := &c.servers[i]
 	known := s.recordLost
 	c.collect(i)
+	if s.isRecorded() && *emptied == "" {
+		if err := c.readRecord(i); err != nil {
+			return err
+		}
+	}
 	if s.recordLost != known {
 		if *emptied == "" && !c.known[c.member(i)] {
 			return errors.New(s.recordLost) // takeOver decides at the next attempt

@@ -160,6 +160,9 @@ func (c *Controller) resume() {
 		case p.Down != "":
 			s.state, s.reason = unserved, p.Down
 		}
+		if s.state != up {
+			c.resumeRecord(s, &p)
+		}
 		s.refugeUsed = s.state == up // the previous Controller may have used the refuge
 		if p.Name == "" {
 			s.state = unserved

@@ -115,12 +115,12 @@ type Vacated struct {
 }
 
 // Use says how event loops use a server. If Down is not empty, they do not use the server, and Down
-// is the reason. Otherwise, they use it only while its process has the run id RunID. Drained and
-// Leftovers have the same meaning as in Planned.
+// is the reason. Otherwise, they use it only while its process has the run id RunID. Drained,
+// Leftovers and Recorded have the same meaning as in Planned.
 type Use struct {
 	Listed
-	Down, RunID        string
-	Drained, Leftovers bool
+	Down, RunID                  string
+	Drained, Leftovers, Recorded bool
 }
 
 // Missed says which changes a server has missed while it was out. Keys has the names of the server's keys that clients
@@ -161,6 +161,8 @@ type server struct {
 	// recordLost is the reason why keys are missing in the record, or "" if no keys are missing. This reason stays set
 	// until the server is back.
 	recordLost string
+	// shared is set while a server of a fleet is out that has been in use.
+	shared *sharedRecord
 	// inherited is the run id that the node's server had under the previous Controller, or "". wasOut is set if this server
 	// was out when that Controller ended.
 	inherited string

@@ -128,7 +128,7 @@ func (v *Vigil) ConnName() string {
 		}
 	}
 	if slots == nil {
-		return NamePrefix + FollowerName
+		return NamePrefix + NoticesName
 	}
 	return claimPrefix + strings.Join(slots, ",")
 }

@@ -60,13 +60,16 @@ var walkKeys = []string{"a", "b", "c", "d"}
 type walkData struct {
 	home, refuge   map[string]int
 	marker, notice string
+	parts          map[string]walkPart // of records, by key
 }
 
 func (d walkData) clone() walkData {
-	return walkData{maps.Clone(d.home), maps.Clone(d.refuge), d.marker, d.notice}
+	return walkData{maps.Clone(d.home), maps.Clone(d.refuge), d.marker, d.notice, maps.Clone(d.parts)}
 }
 
-func noData() walkData { return walkData{home: map[string]int{}, refuge: map[string]int{}} }
+func noData() walkData {
+	return walkData{home: map[string]int{}, refuge: map[string]int{}, parts: map[string]walkPart{}}
+}
 
 type walkServer struct {
 	name, address string
@@ -89,6 +92,7 @@ type walkConn struct {
 	closed  bool // the proxy has closed it
 	dead    bool // the server has ended it
 	control bool
+	stalled bool // the network delays its messages
 }
 
 // walkMessage is a command on its way to a server.
@@ -237,7 +241,7 @@ func (w *walk) deliver() {
 	var ready []*walkConn
 	for _, s := range w.servers {
 		for _, c := range s.conns {
-			if len(c.queue) > 0 && s.alive && !s.paused {
+			if len(c.queue) > 0 && s.alive && !s.paused && !c.stalled {
 				ready = append(ready, c)
 			}
 		}

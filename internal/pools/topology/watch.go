@@ -13,6 +13,7 @@ func (c *Controller) watch() {
 			c.inspect(i)
 		}
 	}
+	c.watchRecords()
 }
 
 // isOwnMarker reports whether this process has written the given marker. If several proxies share the servers, the
@@ -47,6 +48,7 @@ func (c *Controller) inspect(i int) {
 			return
 		}
 	}
+	c.inspectParts(i)
 	if err := c.inspectMarker(i); err == nil && !s.refugeUsed && c.ended == "" {
 		c.inspectRefuge(i)
 	}

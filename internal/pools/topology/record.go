@@ -1,0 +1,278 @@
+package topology
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ringmain/internal/pools/record"
+)
+
+// A fleet keeps the record of a server in the refuges, see package record. This file has the coordinator's part. Whatever casts
+// doubt on a record sets server.recordLost, which makes the return empty the server.
+
+// sharedRecord is what the coordinator knows about the record of a server that is out.
+type sharedRecord struct {
+	list []Listed // when the server went out
+	// parts has the run id of each server whose refuge has got a part of the record, by slot.
+	parts map[int]string
+}
+
+// More values of server.recordLost, for fleets.
+const (
+	flushOnReturn    = "on_node_return is flush"
+	otherCoordinator = "another proxy has become the coordinator in the meantime"
+	otherList        = "the list of servers has changed in the meantime"
+	hadLeftovers     = "it still had leftovers of an earlier list"
+	earlierRelease   = "a proxy of an earlier release, which does not record the keys that it writes, was connected in the meantime"
+	notRecorded      = "its keys were rerouted without a record of those that were written"
+)
+
+// beginSharedRecord is the part of beginRecord for a fleet. The refuges only get their parts when the keys are rerouted.
+func (c *Controller) beginSharedRecord(s *server) {
+	s.shared = &sharedRecord{list: c.list(), parts: map[int]string{}}
+	switch {
+	case c.set.Flush:
+		s.recordLost = flushOnReturn
+	case s.leftovers:
+		s.recordLost = hadLeftovers
+	}
+	s.leftovers = false // if it has any, it is emptied
+}
+
+// resumeRecord gives up the record that the previous coordinator may have kept for a server that is out.
+func (c *Controller) resumeRecord(s *server, p *Planned) {
+	if p.RunID == "" {
+		return
+	}
+	s.shared, s.recordLost = &sharedRecord{parts: map[int]string{}}, otherCoordinator
+	for k, other := range c.set.Resume {
+		if p.Recorded && other.Name != "" {
+			s.shared.parts[k] = other.RunID // so that dropParts deletes them
+		}
+	}
+}
+
+// isRecorded reports whether the refuges have the names of all keys that clients have written since the server went out.
+func (s *server) isRecorded() bool { return s.shared != nil && s.complete && s.recordLost == "" }
+
+// prepareRecords must be called before a view is served. It gives each server in use a part of each record, and deletes the
+// parts of incomplete records.
+func (c *Controller) prepareRecords() {
+	for i := range c.servers {
+		s := &c.servers[i]
+		if s.isRecorded() && !slices.Equal(s.shared.list, c.list()) {
+			s.recordLost = otherList
+		}
+		if s.isRecorded() && s.state == rerouted {
+			s.recordLost = c.beginParts(i)
+		}
+		if s.shared != nil && !s.isRecorded() {
+			c.dropParts(i)
+		}
+	}
+}
+
+// beginParts begins the record of server i in the refuges that lack it. After a failure, it returns a value for recordLost.
+func (c *Controller) beginParts(i int) (lost string) {
+	parts := c.servers[i].shared.parts
+	for k := range c.servers {
+		holder := &c.servers[k]
+		runID, begun := parts[k]
+		if begun && runID != holder.runID {
+			return c.restartedPart(k)
+		}
+		if begun || holder.state != up {
+			continue
+		}
+		if len(parts) == 0 && c.servesEarlierRelease(k) {
+			return earlierRelease
+		}
+		parts[k], holder.refugeUsed = holder.runID, true
+		if _, err := c.callInteger(k, c.set.Refuge, "EVAL", record.Begin, "1", record.Key(i), strconv.Itoa(maxRecord)); err != nil {
+			return c.unusablePart(k, err)
+		}
+	}
+	return ""
+}
+
+// dropParts deletes the parts of an incomplete record, which DBSIZE would otherwise count. Those that it misses go with the
+// next flush of their refuge.
+func (c *Controller) dropParts(i int) {
+	parts := c.servers[i].shared.parts
+	for _, k := range slices.Sorted(maps.Keys(parts)) {
+		if c.servers[k].state == up && c.latest[k].down == "" {
+			_, _ = c.call(k, c.set.Refuge, "UNLINK", record.Key(i))
+		}
+	}
+	clear(parts)
+}
+
+// partsOn returns the keys of the records that a flush of a server's refuge must keep.
+func (c *Controller) partsOn(k int) (keys []string) {
+	for i := range c.servers {
+		if s := &c.servers[i]; s.isRecorded() && s.shared.parts[k] != "" {
+			keys = append(keys, record.Key(i))
+		}
+	}
+	return keys
+}
+
+// inspectParts checks the parts of records on a server, which also keeps them from being evicted as unused.
+func (c *Controller) inspectParts(k int) {
+	for i := range c.servers {
+		if s := &c.servers[i]; s.isRecorded() && s.shared.parts[k] != "" {
+			_, s.recordLost, _ = c.examinePart(i, k) // the next inspection tries again
+		}
+	}
+}
+
+// watchRecords ends the records if a proxy of an earlier release has connected, because it cannot use recorded keys. It also
+// lets the proxies stop adding to incomplete records. Each call asks another server, because every proxy connects to all.
+func (c *Controller) watchRecords() {
+	inUse := func(s server) bool { return s.shared != nil && len(s.shared.parts) > 0 }
+	if !slices.ContainsFunc(c.servers, inUse) {
+		return
+	}
+	for range c.servers {
+		if c.asked = (c.asked + 1) % len(c.servers); c.servers[c.asked].state == up {
+			break
+		}
+	}
+	earlier, lost := c.servesEarlierRelease(c.asked), false
+	for i := range c.servers {
+		s := &c.servers[i]
+		if earlier && inUse(*s) && s.isRecorded() {
+			s.recordLost = earlierRelease
+		}
+		lost = lost || inUse(*s) && !s.isRecorded()
+	}
+	if lost {
+		c.serve()
+	}
+}
+
+// servesEarlierRelease reports whether a proxy without records reads the notice of a server. A wrong answer costs data or
+// availability, but never leads to an old value, see Planned.Recorded.
+func (c *Controller) servesEarlierRelease(k int) bool {
+	list, _ := c.callString(k, homeDatabase, "CLIENT", "LIST") // asked again at the next inspection
+	return slices.ContainsFunc(connsIn(list), func(conn listedConn) bool {
+		return conn.name == NamePrefix+FollowerName && conn.database == strconv.Itoa(c.set.Refuge)
+	})
+}
+
+// examinePart reads the state of the part of server i's record on server k. lost is a value for recordLost.
+func (c *Controller) examinePart(i, k int) (hasNames bool, lost string, err error) {
+	room, err := c.callString(k, c.set.Refuge, "HGET", record.Key(i), record.Room)
+	if room != "" {
+		return room != strconv.Itoa(maxRecord), "", nil
+	}
+	if isWrongType(err) {
+		const maxReason = 400
+		lost, err = c.callString(k, c.set.Refuge, "GET", record.Key(i))
+		lost = lost[:min(len(lost), maxReason)]
+	}
+	switch {
+	case err != nil && (isRefusal(err) || isWrongType(err)):
+		return false, c.unusablePart(k, err), nil
+	case err != nil || lost != "":
+		return false, lost, err
+	}
+	return false, fmt.Sprintf("node %q has evicted or lost the record of the keys that were written in the meantime", c.servers[k].Name), nil
+}
+
+func isWrongType(err error) bool {
+	var refused replyError
+	return errors.As(err, &refused) && strings.HasPrefix(string(refused), "WRONGTYPE ")
+}
+
+// unusablePart returns the value for recordLost after a command on the part on server k has failed.
+func (c *Controller) unusablePart(k int, err error) string {
+	return fmt.Sprintf("the record of the keys that were written in the meantime is not available on node %q: %v", c.servers[k].Name, err)
+}
+
+// restartedPart returns the value for recordLost if server k is no longer the process that has got a part.
+func (c *Controller) restartedPart(k int) string {
+	return fmt.Sprintf("node %q, which recorded the keys that were written in the meantime, has been restarted", c.servers[k].Name)
+}
+
+// readRecord adds the names in the refuges to server.record, or sets recordLost. No proxy may have a permit to reroute the keys
+// any more. An error means that a server in use has not answered, so that a later attempt may succeed.
+func (c *Controller) readRecord(i int) error {
+	s := &c.servers[i]
+	names := &nameSet{names: map[string]struct{}{}}
+	for _, k := range slices.Sorted(maps.Keys(s.shared.parts)) {
+		lost, err := c.readPart(i, k, names)
+		if err != nil && c.servers[k].state == up && !isRefusal(err) {
+			return fmt.Errorf("node %q: %w", c.servers[k].Name, err)
+		}
+		if err != nil {
+			lost = c.unusablePart(k, err)
+		}
+		if lost != "" {
+			s.recordLost = lost
+			return nil
+		}
+	}
+	s.record = names.names
+	return nil
+}
+
+// nameSet has the names of a record, and their size as maxRecord counts it.
+type nameSet struct {
+	names map[string]struct{}
+	size  int
+}
+
+// readPart reads the part of server i's record on server k. lost is a value for recordLost.
+func (c *Controller) readPart(i, k int, into *nameSet) (lost string, err error) {
+	if down := c.latest[k].down; down != "" && c.servers[k].state != up {
+		return "", errors.New("it " + down)
+	}
+	// A write that is still on its way must not be acknowledged after the part was read.
+	if err := c.killConns(k, c.set.Refuge); err != nil {
+		return "", err
+	}
+	hasNames, lost, err := c.examinePart(i, k)
+	if hasNames {
+		if lost, err = c.scanPart(i, k, into); lost == "" && err == nil {
+			_, lost, err = c.examinePart(i, k) // an eviction ends a scan like its last page
+		}
+	}
+	if err != nil {
+		return "", err
+	}
+	runID, err := c.runID(k)
+	if err == nil && runID != c.servers[i].shared.parts[k] { // it may have loaded an older part
+		lost = c.restartedPart(k)
+	}
+	return lost, err
+}
+
+// scanPart reads the names of a part. lost is a value for recordLost.
+func (c *Controller) scanPart(i, k int, into *nameSet) (lost string, err error) {
+	for cursor := "0"; ; {
+		reply, err := c.call(k, c.set.Refuge, "HSCAN", record.Key(i), cursor, "COUNT", strconv.Itoa(deleteBatch))
+		if err != nil {
+			return "", err
+		}
+		next, fields, ok := parseScan(reply)
+		if !ok {
+			return "", fmt.Errorf("HSCAN: %w", errReply)
+		}
+		for pair := range slices.Chunk(fields, 2) {
+			if _, known := into.names[pair[0]]; !known && pair[0] != record.Room {
+				into.names[pair[0]], into.size = struct{}{}, into.size+len(pair[0])+keyCost
+			}
+		}
+		if into.size > maxRecord {
+			return tooManyKeys, nil
+		}
+		if cursor = next; cursor == "0" {
+			return "", nil
+		}
+	}
+}

@@ -1,0 +1,130 @@
+package proxy
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ringmain/internal/command"
+	"ringmain/internal/pools/record"
+	"ringmain/proxy/scripts"
+	"ringmain/proxy/servers"
+	"ringmain/proxy/wholepool"
+	"ringmain/router"
+)
+
+// recordScene is a rerouteScene in a fleet. Server 0 is out with a record, and owns the keys a and b.
+type recordScene struct {
+	*rerouteScene
+	a, b   string
+	refuge router.Place
+}
+
+func newRecordScene(t *testing.T) *recordScene {
+	r := &recordScene{rerouteScene: newRerouteScene(t, 3)}
+	r.a, r.b = r.twoKeys(0)
+	r.follows(true)
+	r.refuge = r.placeOf(r.a)
+	return r
+}
+
+func (r *recordScene) follows(recorded bool) {
+	uses := []servers.Use{{Down: "does not answer", Recorded: recorded}, {Address: "b"}, {Address: "c"}}
+	r.core.Servers.Follow(0, &servers.Plan{View: r.view(0), Uses: uses, Held: -1})
+	r.settle()
+}
+
+func adds(names ...string) string {
+	return "EVAL " + record.Add + " 1 " + record.Key(0) + " " + strings.Join(names, " ")
+}
+
+func voids(reason string) string { return "EVAL " + record.Void + " 1 " + record.Key(0) + " " + reason }
+
+// pending returns the requests on the only connection to the refuge that has any.
+func (r *recordScene) pending() []string {
+	r.settle()
+	return r.conns[slices.IndexFunc(r.conns, func(w *serverConn) bool { return w.place == r.refuge && len(w.requests) > 0 })].requests
+}
+
+func TestFleetRecordsEveryKindOfWriteFirstOnTheSameConnection(t *testing.T) {
+	const script = "return(redis.call('del',KEYS[1]))"
+	digest := scripts.DigestOf([]byte(script))
+	for _, test := range []struct{ input, first string }{
+		{"GET @a", "GET @a"},
+		{"FCALL_RO f 1 @a", "FCALL_RO f 1 @a"},
+		{"SET @a 1", adds("@a")},
+		{"DEL @a @b", adds("@a", "@b")},
+		{"MSET @a 1 @up 2", adds("@a")},
+		{"BLMOVE @a @b LEFT LEFT 0", adds("@a", "@b")},
+		{"MULTI\r\nGET @a\r\nDEL @b\r\nEXEC", adds("@b")},
+		{`EVAL "` + script + `" 1 @a`, adds("@a")},
+		{"EVALSHA " + string(digest[:]) + " 1 @b", adds("@b")},
+		{`EVAL "return(redis.call('del',KEYS[1]..'x'))" 1 @a`, voids(record.Undeclared)},
+		{"MULTI\r\n" + `EVAL "return(redis.call('del',ARGV[1]))" 1 @a x` + "\r\nEXEC", voids(record.Undeclared)},
+		{"EVALSHA " + strings.Repeat("0", 40) + " 1 @a", voids(record.Undeclared)},
+		{"FCALL f 1 @a", voids(record.Undeclared)},
+	} {
+		r := newRecordScene(t)
+		r.core.scripts.Keep([]byte(script))
+		keys := strings.NewReplacer("@a", r.a, "@b", r.b, "@up", r.keyOf(1, "k"))
+		r.sends(keys.Replace(test.input) + "\r\n")
+		sent := slices.DeleteFunc(r.pending(), func(request string) bool {
+			return strings.HasPrefix(request, "SCRIPT LOAD") || strings.HasPrefix(request, "FUNCTION LIST")
+		})
+		if want := keys.Replace(test.first); sent[0] != want || len(sent) == 1 && test.first != test.input {
+			t.Errorf("%q: sent %q, want %q first", test.input, sent, want)
+		}
+	}
+}
+
+func TestFleetRecordsAHeavyWriteOnItsOwnConnection(t *testing.T) {
+	r := newRecordScene(t)
+	r.core.heavy.Learn(r.loop.Elapsed(), command.ByName([]byte("getdel")).ID(), []byte(r.a))
+	r.sends("GETDEL " + r.a + "\r\n")
+	r.expects(r.refuge, adds(r.a), "GETDEL "+r.a)
+	if inUse, _ := r.core.Servers.Server(r.refuge.Server).DedicatedCount(); inUse != 1 {
+		t.Errorf("%d dedicated connections", inUse)
+	}
+}
+
+func TestWriteIsNotAcknowledgedIfItsRecordIsRefused(t *testing.T) {
+	r := newRecordScene(t)
+	r.sends("DEL " + r.a + "\r\n")
+	r.expects(r.refuge, adds(r.a), "DEL "+r.a).replies("-NOPERM no scripts\r\n:0\r\n")
+	r.settle()
+	r.loop.now = r.loop.now.Add(time.Second) // for the witness, and the next attempt to connect
+	r.settle()
+	if got := r.client.takeOutput(); !strings.HasPrefix(got, "-UNCERTAIN ") {
+		t.Errorf("the client got %q", got)
+	}
+	r.sends("DEL " + r.a + "\r\n")
+	r.expects(r.refuge, "SET "+record.Key(0)+" "+record.Refused+"NOPERM no scripts XX", "DEL "+r.a).replies("+OK\r\n:0\r\n")
+	r.gets(":0\r\n")
+	r.follows(false)
+	r.forwards(r.refuge, "DEL "+r.a, ":0\r\n")
+	r.follows(true)
+	r.sends("DEL " + r.a + "\r\n")
+	r.expects(r.refuge, adds(r.a), "DEL "+r.a)
+}
+
+func TestFlushOfAFleetOnlySucceedsIfARefugeHasVoidedTheRecord(t *testing.T) {
+	last := router.Place{Server: 2, Database: testRefuge, Rerouted: true}
+	flush := strings.Join([]string{"EVAL", wholepool.FlushHome, "3", wholepool.Marker, wholepool.Notice, record.Key(0), "15", "FLUSHALL"}, " ")
+	for _, reply := range []string{"+OK\r\n", "-BUSY\r\n"} {
+		r := newRecordScene(t)
+		r.sends("FLUSHALL\r\n")
+		r.expects(r.home(1), flush).replies("+OK\r\n")
+		r.expects(r.home(2), flush).replies("+OK\r\n")
+		r.expects(last, voids(record.Flushed)).replies(reply)
+		if got := r.client.takeOutput(); got == "" || got[0] != reply[0] {
+			t.Errorf("after %q, the client got %q", reply, got)
+		}
+	}
+	r := newRecordScene(t)
+	r.dirty = router.NewServerSet(1, 2)
+	r.follows(true)
+	r.sends("FLUSHALL\r\n")
+	r.gets("-CLUSTERDOWN pool \"main\" cannot be flushed while its refuges are being cleared: try again\r\n")
+	r.expectsNothing()
+}
