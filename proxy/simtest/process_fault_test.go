@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop/sim"
+	"ringmain/internal/pools/record"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 )
@@ -145,11 +146,11 @@ func (r *poolRun) missPlans(p *process, server int, lasts time.Duration) {
 	}
 }
 
-// otherFault disturbs a process, the store or a connection.
+// otherFault disturbs a process, the store, a record or a connection.
 func (r *poolRun) otherFault() {
 	rng := r.w.Rand()
 	p, lasts := r.processes[rng.IntN(len(r.processes))], r.between(time.Millisecond, 3*time.Second)
-	switch rng.IntN(5) {
+	switch rng.IntN(6) {
 	case 0:
 		r.restart(p, lasts)
 	case 1:
@@ -159,6 +160,8 @@ func (r *poolRun) otherFault() {
 		r.chaos.After(lasts, func() { r.store.down-- })
 	case 3:
 		r.cut(p, rng.IntN(3), lasts)
+	case 4: // it is evicted
+		r.chaos.After(lasts, func() { r.servers[rng.IntN(3)].Remove(refuge, record.Key(rng.IntN(3))) })
 	default:
 		r.w.ResetOne(p.host, r.servers[rng.IntN(3)].Loop.Host())
 	}

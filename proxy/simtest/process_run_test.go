@@ -44,6 +44,7 @@ type poolStats struct{ rerouted, lists, nearHits, reads, hits, gentle int }
 // poolMutant has mistakes that the checks must find.
 type poolMutant struct {
 	ignoresPermits bool // event loops send commands without a permit
+	skipsRecord    bool // proxies add no names to the record
 }
 
 // newPoolRun starts the servers and the processes. The pool begins with all servers but the last one.
@@ -55,7 +56,7 @@ func newPoolRun(seed uint64, trace io.Writer, shared bool, m poolMutant) *poolRu
 	r.history.Forget(0, math.MaxInt64) // only gentle runs check that keys stay
 	r.cfg = r.config(seed, trace, options{servers: 4, configure: func(*scene, *proxy.Config, router.Pool) {}})
 	for _, host := range r.servers {
-		host.DefineScript(topology.FlushRefuge, flushRefuge)
+		r.defineRecordScripts(host)
 		host.DefineScript(topology.PutNotice, putNotice(host))
 	}
 	file, processes := r.file(r.servers[:3]), 1
@@ -229,7 +230,7 @@ func runPool(seed uint64, trace io.Writer, shared bool, m poolMutant) (r *poolRu
 	for _, p := range r.processes {
 		if lost, err := r.eachColdKey(p, "$4\r\ncold\r\n", "GET", ""); err != nil {
 			return r, err
-		} else if gentle && !shared && lost != nil {
+		} else if gentle && lost != nil {
 			return r, fmt.Errorf("a server has only hung, but %q are lost", lost)
 		}
 	}
@@ -274,7 +275,7 @@ func TestProxiesOfAFleetNeverReturnOlderValuesThanPromised(t *testing.T) {
 
 func TestMistakesOfAFleetAreCaught(t *testing.T) {
 	tier.Long(t)
-	for name, m := range map[string]poolMutant{"loops ignore the permit": {ignoresPermits: true}} {
+	for name, m := range map[string]poolMutant{"loops ignore the permit": {ignoresPermits: true}, "writes are not recorded": {skipsRecord: true}} {
 		seed, err := firstFailure(300, func(seed uint64, trace io.Writer) error {
 			_, err := runPool(seed, trace, true, m)
 			return err
