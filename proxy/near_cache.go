@@ -11,11 +11,10 @@ import (
 
 // readsNear reports whether the client's GET of a key at p may use the near cache. Core.near must not be nil.
 //
-// The cache only stands in for a server that could get the GET now. Otherwise, other proxies may be writing the key at
-// another place, of which this server reports nothing.
+// Without a permit, other proxies may be writing the key at another place, of which its former server reports nothing.
 func (s *Session) readsNear(p router.Place, key []byte) bool {
 	return s.client.Database == 0 && s.tx == nil && s.tracking == nil && s.core.near.Caches(p.Server, key) &&
-		s.core.Servers.Server(p.Server).Serves()
+		s.core.Servers.Server(p.Server).HasPermit()
 }
 
 // OpenGet implements near.Session.

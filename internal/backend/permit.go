@@ -62,6 +62,9 @@ type permitUse struct {
 	poll  ioloop.Timer // see awaitPermit
 }
 
+// HasPermit reports whether the permit, if one is needed, is valid at this very moment. It is for replies that need no request.
+func (s *Server) HasPermit() bool { return s.opt.Permit == nil || s.opt.Permit.Valid() }
+
 // permitted reports whether the permit, if one is needed, allows new requests in this iteration.
 func (s *Server) permitted() bool { return s.opt.Permit == nil || s.permit.good || s.readPermit() }
 

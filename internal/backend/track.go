@@ -29,12 +29,6 @@ func (s *Server) Untrack() {
 	}
 }
 
-// Serves reports whether the server's keys are known to be there: it is neither held nor marked as down, and the permit, if
-// one is needed, is valid at this moment.
-func (s *Server) Serves() bool {
-	return !s.Held() && s.markedDown == nil && (s.opt.Permit == nil || s.opt.Permit.Valid())
-}
-
 // trackingEvents implements the interface PubSubHandler. It passes the events of the connection to a TrackingHandler.
 type trackingEvents struct{ TrackingHandler }
 

@@ -37,20 +37,15 @@ var mistakes = []struct{ name, old, new, caughtBy string }{
 	{"commands do not wait for those on the former shared connection",
 		"case s.core.Servers.Server(p.Server).Switching():", "case mistake != NAME && s.core.Servers.Server(p.Server).Switching():", "ManyClientsGetTheirReplies"},
 	{"a GET that fills the near cache follows no redirect", "if p.HashSlot == 0 {", "if p.HashSlot == 0 || mistake == NAME {", "OfAClusterGet"},
-	{"the near cache answers without a permit", serves, "(mistake == NAME && !" + nearServer + ".Held() && !" + nearServer + ".Down() || " + serves + ")", "ProxiesOfAFleet"},
-	{"the near cache answers for a server that is held", serves, "(mistake == NAME && " + nearServer + ".Held() || " + serves + ")", "ProxiesOfAFleet"},
-	{"the near cache answers for a server that is refused", serves, "(mistake == NAME && " + nearServer + ".Down() || " + serves + ")", "ProxiesOfAFleet"},
+	{"the near cache answers without a permit",
+		"s.core.Servers.Server(p.Server).HasPermit()", "(s.core.Servers.Server(p.Server).HasPermit() || mistake == NAME)", "ThatMissesAPlan"},
+	{"the near cache keeps its values when a change is announced",
+		"\t\tc.near.Invalidate()\n", "\t\tif mistake != NAME {\n\t\t\tc.near.Invalidate()\n\t\t}\n", "ThatMissesAPlan"},
 }
-
-// nearServer and serves are expressions in Session.readsNear.
-const (
-	nearServer = "s.core.Servers.Server(p.Server)"
-	serves     = nearServer + ".Serves()"
-)
 
 // mistakenFiles are in package proxy, or below it.
 var mistakenFiles = []string{
-	"cluster_tracking.go", "near_cache.go", "place.go",
+	"change.go", "cluster_tracking.go", "near_cache.go", "place.go",
 	"multi/place.go", "redirect/command.go", "redirect/follow.go", "redirect/order.go", "redirect/split.go",
 }
 

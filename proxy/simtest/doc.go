@@ -10,8 +10,7 @@
 //
 // The cluster tests simulate a Redis Cluster whose hash slots move while clients send pipelines.
 //
-// Half of the seeds of the fleet and cluster tests run with a near cache (nearOn). So do those of the test in which two
-// proxies follow a coordinator (near_fleet_test.go).
+// Half of the seeds of the tests with rerouting or a cluster run with a near cache (nearOn).
 //
 // The reload tests change the configuration of a proxy while clients work: its pools, routes, limits and accounts. Some clients
 // use a listener that is bound to a pool. Others publish and receive messages. Hot keys are in the near cache.
