@@ -28,7 +28,7 @@ func TestFleetWith100ServersReroutesAndRecoversQuickly(t *testing.T) {
 	if !tier.IsTorture() {
 		t.Skip("asserts times, and needs an idle machine: set RINGMAIN_TORTURE=1")
 	}
-	list, store := startRedis(t, 100, "--hz", "1"), newRaftMembers(t, 3)
+	list, store := startRedis(t, 100, "hz", "1"), newRaftMembers(t, 3)
 	defaults := func(c *config.Config) {
 		p := mainPool(c)
 		p.OnNodeDown, p.Health, p.Timeouts = "reroute", config.DefaultPool().Health, config.DefaultPool().Timeouts
