@@ -22,7 +22,7 @@ type recordWalk struct {
 	own     *rand.Rand
 	calm    bool     // nothing fails unless the test says so
 	refuses bool     // servers refuse every record.Add
-	kept    int      // returns at which a server has kept its data
+	kept    int      // returns at which a server has only lost the recorded keys
 	lines   []string // the log
 	// plan is decoded from text, see stored.
 	text string
@@ -62,7 +62,7 @@ func (w *recordWalk) stored() *Plan {
 
 func (w *recordWalk) logged(line string) {
 	w.lines = append(w.lines, line)
-	if strings.Contains(line, "server is used again, without") {
+	if strings.Contains(line, "old values are deleted") {
 		w.kept++
 	}
 	if strings.Contains(line, "keys of another application") {
@@ -96,14 +96,30 @@ func (w *recordWalk) disturb(mixed bool) {
 		if p := w.proxies[at]; !p.asleep {
 			p.flush()
 		}
+	case d.is(60): // an outage with writes and a return need many steps without a fault
+		w.calmDown()
 	case d.is(60):
+		if c := w.proxies[at].controller; c != nil && len(c.requests) == 0 {
+			c.post(w.toggleDrain)
+		}
+	case d.is(20):
 		w.stall(s)
-	case d.is(30):
+	case d.is(100):
 		w.release()
 	case d.is(8) && mixed:
 		w.kill(w.proxies[at])
 		w.proxies[at].earlier = r.IntN(3) == 0
 	}
+}
+
+// toggleDrain ends a drain that has lasted long enough for some writes, or drains a server.
+func (w *recordWalk) toggleDrain(c *Controller) error {
+	if i := slices.IndexFunc(c.servers, func(s server) bool { return s.drained }); i < 0 {
+		return c.drain(w.own.IntN(len(c.servers)))
+	} else if c.world.Now().Sub(c.servers[i].since) > fleetPermit/2 {
+		return c.undrain(i)
+	}
+	return nil
 }
 
 // stall delays the clients' commands that are on their way to a server. Later ones on their connections wait behind them.
@@ -294,8 +310,22 @@ func TestFleetsWithRecordsHaveNoStaleReads(t *testing.T) {
 		}
 		kept += w.kept
 	}
-	t.Logf("%d servers have kept their data in %d walks", kept, seeds)
-	if kept < seeds/2 {
+	t.Logf("%d servers have only lost the recorded keys in %d walks", kept, seeds)
+	if kept <= seeds/10 {
 		t.Error("too few for a meaningful test")
 	}
+}
+
+// The other mutants need a rare order of events, so they have scenes instead, see outageScenes.
+func TestWalksNoticeWritesThatAreNotRecorded(t *testing.T) {
+	tier.Long(t)
+	const most = 200
+	for seed := range uint64(most) {
+		w := newRecordWalk(seed, "writes not recorded")
+		if w.run(fleetSteps); w.lie != "" {
+			t.Logf("seed %d: %s", seed, w.lie)
+			return
+		}
+	}
+	t.Errorf("no stale read in %d walks", most)
 }
