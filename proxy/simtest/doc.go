@@ -10,6 +10,9 @@
 //
 // The cluster tests simulate a Redis Cluster whose hash slots move while clients send pipelines.
 //
+// The process tests run whole proxies, alone and as a fleet, on the real pipeline of pools and the real rerouters. Servers,
+// processes and the store fail, while operators drain servers and change their list.
+//
 // Half of the seeds of the tests with rerouting or a cluster run with a near cache (nearOn).
 //
 // The reload tests change the configuration of a proxy while clients work: its pools, routes, limits and accounts. Some clients

@@ -54,6 +54,7 @@ func newDriver(p *incarnation, name string, cfg *proxy.Config) *driver {
 	set := topology.Settings{
 		Pool: "main", Refuge: refuge, Flush: p.f.kind.flush, MaxOut: func(int) int { return p.f.kind.maxOut }, Incarnation: name,
 		Interval: watchInterval, Log: p.f.log,
+		Await:         func(context.Context, <-chan struct{}) bool { return true }, // requests stay with the controller, but nobody waits for them
 		StatusChanged: func(server int, status topology.Status) { p.status[server] = status },
 		Owner: func([]topology.Listed) (func(key []byte) int, error) { // the list never changes
 			return func(key []byte) int { return int(cfg.Snapshot.Home(0, key).Server) }, nil
@@ -141,9 +142,7 @@ func (s *driver) adopt() {
 
 // ask makes a request to the controller, as an operator does.
 func (s *driver) ask(request func(ctx context.Context, wake func())) {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel() // the controller gets the request, but its result is not awaited
-	request(ctx, func() {
+	request(context.Background(), func() {
 		s.woken = true
 		s.resumeSoon()
 	})

@@ -266,11 +266,11 @@ func explorePool(t *testing.T, n int, shared bool) {
 }
 
 func TestSoleProxyNeverReturnsAnOlderValue(t *testing.T) {
-	explorePool(t, tier.Seeds(200, 20_000), false)
+	explorePool(t, tier.Seeds(200, 40_000), false)
 }
 
 func TestProxiesOfAFleetNeverReturnOlderValuesThanPromised(t *testing.T) {
-	explorePool(t, tier.Seeds(150, 20_000), true)
+	explorePool(t, tier.Seeds(150, 40_000), true)
 }
 
 func TestMistakesOfAFleetAreCaught(t *testing.T) {
