@@ -230,36 +230,107 @@ func (u *upgradable) expectUsesAtMost(t *testing.T, files, goroutines int) {
 // main. The other pools use databases of the server. w is a client of the process.
 func (u *upgradable) expectReloadsLeakNothing(t *testing.T, w *wire, text string, server *redistest.Server) {
 	t.Helper()
-	const pools, spare, spareHeap = 12, 8, 1 << 20
-	reloadTimes := func(n int) {
-		for step := range n {
-			more, routes := "", "routes: [{pool: main}"
-			for i := range pools {
-				name := fmt.Sprint("replaced", i)
-				if i%2 == 1 {
-					name = fmt.Sprint("added", i, "-", step%2)
-				}
-				more += fmt.Sprintf("  %s: {database: %d, hash: %s, nodes: ['%s']}\n", name, 1+i, []string{"md5", "murmur"}[step%2], server.Addr())
-				routes += fmt.Sprintf(", {prefix: '%s:', pool: %s}", name, name)
+	const pools = 12
+	u.expectNoGrowth(t, w, 4, 16, 1<<20, func(step int) string {
+		more, routes := "", "routes: [{pool: main}"
+		for i := range pools {
+			name := fmt.Sprint("replaced", i)
+			if i%2 == 1 {
+				name = fmt.Sprint("added", i, "-", step%2)
 			}
-			u.write(t, text+more+routes+"]\n")
-			succeed(t, u.operate(t, "reload"))
+			more += fmt.Sprintf("  %s: {database: %d, hash: %s, nodes: ['%s']}\n", name, 1+i, []string{"md5", "murmur"}[step%2], server.Addr())
+			routes += fmt.Sprintf(", {prefix: '%s:', pool: %s}", name, name)
 		}
-		eventually(t, "both loops have connected to each pool", func() bool { // a reload does not wait for this
-			list := fmt.Sprint(mustDo(t, server, "CLIENT", "LIST"))
-			return strings.Count(list, " db=")-strings.Count(list, " db=0 ") >= 2*pools
-		})
+		return text + more + routes + "]\n"
+	}, func() bool { // both loops have connected to each pool
+		list := fmt.Sprint(mustDo(t, server, "CLIENT", "LIST"))
+		return strings.Count(list, " db=")-strings.Count(list, " db=0 ") >= 2*pools
+	})
+}
+
+// expectNoGrowth reloads the configurations text(0), text(1) and so on: first a few, and then more. After those, the process must use
+// no more files and goroutines than after the first few, and at most spareHeap more bytes. Before it measures, it waits for settled,
+// because a reload does not wait for new connections. w is a client of the process.
+func (u *upgradable) expectNoGrowth(t *testing.T, w *wire, few, more int, spareHeap float64, text func(step int) string, settled func() bool) {
+	t.Helper()
+	const spare = 8
+	step := 0
+	reloadTimes := func(n int) {
+		for range n {
+			u.write(t, text(step))
+			succeed(t, u.operate(t, "reload"))
+			step++
+		}
+		eventually(t, "the process has connected to its servers", settled)
 	}
-	reloadTimes(4)
+	reloadTimes(few)
 	heap := u.liveHeap(t, w)
 	files, goroutines := u.uses(t)
-	reloadTimes(16)
+	reloadTimes(more)
 	u.expectUsesAtMost(t, files+spare, goroutines+spare)
 	after := u.liveHeap(t, w)
-	t.Logf("live heap: %.0f KiB before the reloads, %.0f KiB after them", heap/1024, after/1024)
+	t.Logf("live heap: %.0f KiB after %d reloads, %.0f KiB after %d", heap/1024, few, after/1024, step)
 	if after > heap+spareHeap {
 		t.Error("reloads leak memory")
 	}
+}
+
+func TestReloadsOfEveryKindLeakNothing(t *testing.T) {
+	if !torture() {
+		t.Skip("takes minutes: run `make torture`, or set RINGMAIN_TORTURE=1")
+	}
+	redis := startRedis(t, 6)
+	u := startUpgradable(t, "pools: {main: {embedded: 1}}\n")
+	w := dial(t, u.Addr())
+	use := func() (ok bool) { // only reads, so that no reload finds old copies
+		ok = true
+		for _, prefix := range []string{"hot:", "cache:", "added:"} {
+			ok = w.do("MGET", prefix+"1", prefix+"2", prefix+"3") == "*3\r\n$-1\r\n$-1\r\n$-1\r\n" && w.do("GET", prefix+"1") == "$-1\r\n" && ok
+		}
+		return ok
+	}
+	u.expectNoGrowth(t, w, 50, 5000, 2<<20, func(step int) string {
+		if step > 0 {
+			eventually(t, "AUTH and reads work", func() bool { return w.do("AUTH", "secret") == "+OK\r\n" && use() })
+		}
+		return u.everyKindOfChange(step, redis)
+	}, use)
+}
+
+// everyKindOfChange returns a configuration for six servers that differs in one respect from that of the step before. Every 20 steps,
+// it has the same shape again, but other names, so that nothing may be kept by name.
+func (u *upgradable) everyKindOfChange(step int, redis []*redistest.Server) string {
+	const (
+		nodes = iota
+		hash
+		routes
+		pools
+		rerouting
+		weights
+		nearCache
+		listeners
+		accounts
+		quorums
+		kinds
+	)
+	version := func(kind int) int { return (step + kinds - kind) / kinds }
+	// sometimes returns text in every other version of a kind, with the version in place of #.
+	sometimes := func(kind int, text string) string {
+		return strings.ReplaceAll(strings.Repeat(text, version(kind)%2), "#", strconv.Itoa(version(kind)))
+	}
+	node := func(i int, more string) string { return fmt.Sprintf("{address: '%s'%s}", redis[i].Addr(), more) }
+	patterns := min(version(quorums), 200) // Ringmain refuses to move locks much more often within an hour
+	return fmt.Sprintf("listeners: ['%s'%s]\n", u.Addr(), sometimes(listeners, ", 'unix:"+u.Dir()+"/#.sock'")) +
+		fmt.Sprintf("admin: {address: '%s', token_file: token}\nloops: 2\ntopology: {sole_proxy: true}\n", u.admin) +
+		"users: [{name: default, password: secret, access: admin}" + sometimes(accounts, ", {name: u#, password: p#, access: read, key_prefix: 'u#:'}") + "]\n" +
+		"pools:\n" +
+		"  main: {nodes: [" + node(0, "") + sometimes(nodes, ", "+node(1, ", name: n#")) + "]" + sometimes(hash, ", hash: md5") + sometimes(nearCache, ", near_cache: {keys: ['hot:*']}") + "}\n" +
+		"  cache: {nodes: [" + node(2, "") + ", " + node(3, "") + ", " + node(4, sometimes(weights, ", weight: 2")) + "]" + sometimes(rerouting, ", on_node_down: reroute") + "}\n" +
+		sometimes(pools, "  added#: {nodes: ["+node(5, "")+"]}\n") +
+		"routes: [{pool: main}, {prefix: 'cache:', pool: cache}" + sometimes(routes, ", {prefix: 'r#:', pool: cache}") + sometimes(pools, ", {prefix: 'added:', pool: added#}") + "]\n" +
+		fmt.Sprintf("quorums: {q%d: {embedded: 3, node_timeout: 400ms}}\n", patterns/2) +
+		fmt.Sprintf("locks: [{keys: 'lock%d:*', quorum: q%d%s}]\n", patterns, patterns/2, sometimes(quorums, ", default_ttl: 9s")) +
+		fmt.Sprintf("counters: [{keys: 'counter%d:*', quorum: q%d%s}]\n", patterns, patterns/2, sometimes(quorums, ", max_batch: 9"))
 }
 
 // liveHeap returns the lowest size of the heap that one of the next garbage collections leaves, in bytes. The client w makes
