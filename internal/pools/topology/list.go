@@ -73,7 +73,7 @@ func (c *ListChange) Apply(list []Listed) (next []Listed, joining, leaving int, 
 	next, joining, leaving = slices.Clone(list), -1, -1
 	if c.Action == AddServer || c.Action == MoveServer {
 		if joining = freeSlot(list); joining < 0 {
-			return nil, -1, -1, refusal(fmt.Sprintf("the list has %d servers, which is the maximum", MaxSlots))
+			return nil, -1, -1, refusal(fmt.Sprintf("the list has %d servers, which is the maximum: remove one first", MaxSlots))
 		}
 		if joining == len(next) {
 			next = append(next, Listed{})
@@ -90,7 +90,7 @@ func (c *ListChange) Apply(list []Listed) (next []Listed, joining, leaving int, 
 	case RemoveServer:
 		next[slot], leaving = Listed{}, slot
 	default:
-		return nil, -1, -1, refusal(fmt.Sprintf("the change %q is unknown: another version of Ringmain may know it", c.Action))
+		return nil, -1, -1, refusal(fmt.Sprintf("the change %q is unknown to this version: upgrade all members first", c.Action))
 	}
 	return next, joining, leaving, nil
 }
@@ -100,14 +100,14 @@ func (c *ListChange) Apply(list []Listed) (next []Listed, joining, leaving int, 
 func (c *ListChange) conflict(list []Listed, slot int) error {
 	switch {
 	case c.Action == AddServer && slot >= 0:
-		return Refusal{fmt.Sprintf("server %q is in the list already, at %s", c.Name, list[slot].Address), list[slot].Address == c.Address}
+		return Refusal{fmt.Sprintf("server %q is in the list already, at %s: choose another name", c.Name, list[slot].Address), list[slot].Address == c.Address}
 	case c.Action != AddServer && slot < 0:
-		return Refusal{fmt.Sprintf("no server is called %q", c.Name), c.Action == RemoveServer}
+		return Refusal{fmt.Sprintf("no server is called %q: ringmain servers lists the names", c.Name), c.Action == RemoveServer}
 	case c.Action != AddServer && c.Action != MoveServer:
 		return nil
 	}
 	if i := slices.IndexFunc(list, func(s Listed) bool { return s.Address == c.Address && s.Name != "" }); i >= 0 {
-		return Refusal{fmt.Sprintf("%s is the address of server %q already", c.Address, list[i].Name), i == slot}
+		return Refusal{fmt.Sprintf("%s is the address of server %q already: choose another address", c.Address, list[i].Name), i == slot}
 	}
 	return nil
 }

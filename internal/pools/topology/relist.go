@@ -88,7 +88,7 @@ func (c *Controller) mayChangeList() (Lists, error) {
 		return nil, refusal("the list of servers is in the configuration of this proxy")
 	}
 	if c.ended != "" {
-		return nil, refusal("the list cannot be changed, because rerouting has ended: " + c.ended)
+		return nil, refusal("the list cannot be changed, because rerouting has ended: " + c.ended + "; correct this, then restart Ringmain")
 	}
 	for i := range c.servers {
 		if s := &c.servers[i]; s.mustLeave() {
@@ -118,7 +118,11 @@ func (c *Controller) mayRemove(i int) error {
 		n++
 	}
 	if elsewhere > c.set.MaxOut(n) || c.servers[i].state == up && used < majority(n) {
-		return refusal(fmt.Sprintf("too few of the other servers are in use (%d of %d): remove those that are out first, or wait until they are back", used, n))
+		step := "try again when more of them are back"
+		if c.servers[i].state == up {
+			step = "remove those that are out first"
+		}
+		return refusal(fmt.Sprintf("too few of the other servers are in use (%d of %d): %s", used, n, step))
 	}
 	return nil
 }
@@ -207,7 +211,7 @@ func (c *Controller) mayJoin(i int, new Listed, replaced int) (*findings, error)
 	case !g.data, c.known[memberOf(new)], g.wasAt(new.Address), g.marked && replaced >= 0:
 		return g, nil
 	}
-	return nil, refusal(fmt.Sprintf("the server at %s holds data that is not known to be this pool's. Delete it first (FLUSHALL), or choose another server", new.Address))
+	return nil, refusal(fmt.Sprintf("the server at %s holds data that is not known to be this pool's. If nobody needs it, delete it first (FLUSHALL)", new.Address))
 }
 
 // giveKeys brings a new list into force, which decides on which server each key is. It copies no data. Servers that are not
