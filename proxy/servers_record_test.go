@@ -128,3 +128,33 @@ func TestFlushOfAFleetOnlySucceedsIfARefugeHasVoidedTheRecord(t *testing.T) {
 	r.gets("-CLUSTERDOWN pool \"main\" cannot be flushed while its refuges are being cleared: try again\r\n")
 	r.expectsNothing()
 }
+
+// The coordinator cannot close a connection that has not selected the refuge yet. A write that it carried later would be
+// acknowledged after the record was read, and the returning server would keep the old value.
+func TestWriteThatAwaitsAConnectionFailsWhenItsRecordMayBeRead(t *testing.T) {
+	for _, test := range []struct {
+		name     string
+		held     int
+		recorded bool
+		fails    bool
+	}{
+		{"the return is announced", 0, true, true},
+		{"the record has ended", -1, false, true},
+		{"another plan", -1, true, false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			r := newRecordScene(t)
+			r.sends("SET " + r.a + " new\r\n")
+			uses := []servers.Use{{Down: "does not answer", Recorded: test.recorded}, {Address: "b"}, {Address: "c"}}
+			r.core.Servers.Follow(0, &servers.Plan{View: r.view(0), Uses: uses, Held: test.held})
+			if !test.fails {
+				r.expects(r.refuge, adds(r.a), "SET "+r.a+" new")
+				return
+			}
+			r.expectsNothing()
+			if got := r.client.takeOutput(); !strings.HasPrefix(got, "-CLUSTERDOWN ") {
+				t.Errorf("the client got %q", got)
+			}
+		})
+	}
+}

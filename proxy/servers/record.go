@@ -24,16 +24,20 @@ type sharedRecord struct {
 	refusal string
 }
 
-// followRecords keeps a sharedRecord for each server that the plan reroutes with a record.
-func (s *Set) followRecords(p *Plan) {
+// followRecords keeps a sharedRecord for each server that the plan reroutes with a record. It reports whether the
+// coordinator may now read a record, or has done so.
+func (s *Set) followRecords(p *Plan) (ends bool) {
 	for slot, use := range p.Uses {
-		switch server := int32(p.First + slot); {
+		server := int32(p.First + slot)
+		ends = ends || s.records[server] != nil && (slot == p.Held || !use.Recorded)
+		switch {
 		case !use.Recorded:
 			delete(s.records, server)
 		case s.records[server] == nil:
 			s.records[server] = &sharedRecord{key: record.Key(slot)}
 		}
 	}
+	return ends
 }
 
 // recordShared keeps a name for SendRecords.

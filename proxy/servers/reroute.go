@@ -98,7 +98,10 @@ func (s *Set) Follow(pool router.Scope, p *Plan) {
 	if p.Next != nil {
 		s.holdMoving(pool)
 	}
-	s.followRecords(p)
+	recordEnds := s.followRecords(p)
+	if recordEnds { // the coordinator cannot close a connection that is not established yet
+		before.EachRefugeOf(pool, func(p router.Place) { s.servers[p.Server].DropUnsent(int(p.Database)) })
+	}
 	s.applyUses(p)
 	if p.Next == nil {
 		s.releaseMoving(pool)
