@@ -14,7 +14,7 @@ import (
 const manyKeys = 2000
 
 // servesMany reports whether a proxy serves manyKeys keys.
-func servesMany(t *testing.T, r *ringmain) bool {
+func servesMany(t *testing.T, r addresser) bool {
 	w := dial(t, r.Addr())
 	defer w.Close()
 	args := []string{"EXISTS"}
@@ -32,15 +32,16 @@ func TestFleetWith100ServersReroutesAndRecoversQuickly(t *testing.T) {
 	defaults := func(c *config.Config) {
 		p := mainPool(c)
 		p.OnNodeDown, p.Health, p.Timeouts = "reroute", config.DefaultPool().Health, config.DefaultPool().Timeouts
-		for i := range p.Nodes {
-			p.Nodes[i].Name = fmt.Sprint("n", i)
+		p.Nodes = nil // nodeName has too few names
+		for i, s := range list {
+			p.Nodes = append(p.Nodes, config.Node{Name: fmt.Sprint("n", i), Address: s.Addr(), Weight: 1})
 		}
 	}
-	var proxies []*ringmain
-	for _, role := range []option{store.inFleet, store.inFleet, store.inFleet, inFleet(nil)} {
-		proxies = append(proxies, start(t, servers(list...), defaults, role, withAdminToken))
+	var member addresser
+	for range store.addresses {
+		member = startProcess(t, servers(list[:3]...), defaults, store.inFleet)
 	}
-	follower := proxies[3]
+	follower := start(t, servers(list[:3]...), defaults, inFleet(nil), withAdminToken)
 	takes := func(what string, limit time.Duration, condition func() bool) {
 		t.Helper()
 		began := time.Now()
@@ -53,7 +54,7 @@ func TestFleetWith100ServersReroutesAndRecoversQuickly(t *testing.T) {
 			t.Errorf("this is more than %v", limit)
 		}
 	}
-	served := func() bool { return servesMany(t, follower) && servesMany(t, proxies[0]) }
+	served := func() bool { return servesMany(t, follower) && servesMany(t, member) }
 	allUp := func() bool {
 		for _, s := range follower.poolState(t).Servers {
 			if s.State != "up" {
