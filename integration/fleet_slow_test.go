@@ -64,7 +64,9 @@ func TestSlowCommandsOfAFollowerCostNoKeyAndNoReply(t *testing.T) {
 				t.Errorf("a busy server was taken out:\n%s", member.log)
 			}
 
-			succeed(t, suspended(func() { f.serves(t, "a server that hangs without a slow command is rerouted") }, list[0]))
+			succeed(t, suspended(func() {
+				eventually(t, "a server that hangs without a slow command is rerouted", func() bool { return member.log.contains("its keys are rerouted") })
+			}, list[0]))
 		})
 	}
 }
