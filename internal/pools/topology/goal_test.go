@@ -86,6 +86,17 @@ func TestGoalIsGivenUpOnlyIfItWouldUndoAnOperatorsChange(t *testing.T) {
 	}
 }
 
+func TestGoalWaitsWhileOneOfItsServersWaitsForAdopt(t *testing.T) {
+	c := New(Settings{Servers: parseList("a@1 b@5 c@3")}, nil)
+	c.servers[1].unknownData, c.servers[1].reason = true, "has a copy. Run: ringmain adopt main"
+	for to, waits := range map[string]bool{"a@1 b@5 c@3": true, "a@1 b@5 c@3 d@4": true, "a@1 b@2 c@3": false} {
+		rest, _ := c.approach(Goal{From: c.list(), To: parseList(to)})
+		if rest == nil || strings.Contains(rest.Trouble, "ringmain adopt main") != waits {
+			t.Errorf("to %s: %+v", to, rest)
+		}
+	}
+}
+
 // pursue lets the controller take a step towards the goal of the walk, or sets a new goal. Sometimes, the result is not recorded.
 func (p *fleetProxy) pursue(c *Controller) {
 	w := p.w
