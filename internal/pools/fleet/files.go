@@ -133,7 +133,7 @@ func (f *Fleet) shareFile(ctx context.Context) {
 	tick := pace.Every(f.world, filesInterval)
 	for logged := ""; ctx.Err() == nil; {
 		f.findList(ctx)
-		if record, err := f.changeFiles(ctx, func(*topology.Files, []topology.Listed) {}); err == nil {
+		if record, err := f.changeFiles(ctx, func(*topology.Files, []topology.Listed) {}); err == nil && f.files.live.Load() != nil {
 			outlook, level := f.Outlook(f.file()), slog.LevelInfo
 			if record.Goal != nil && record.Goal.Trouble != "" {
 				level = slog.LevelWarn
