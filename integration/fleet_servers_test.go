@@ -117,7 +117,7 @@ func TestListOfServersIsWhatTheProxiesHaveAgreedOn(t *testing.T) {
 		expect(t, "GET", dial(t, f.proxies[(i+1)%4].Addr()).do("GET", key), "$3\r\nnew\r\n")
 	}
 	state := late.poolState(t)
-	if want := "a has weight 3, not 1, c is missing, x is no longer used"; state.Differs != want {
+	if want := "a has weight 3, not 1, c is missing, x is not in the list"; state.Differs != want {
 		t.Errorf("the difference is %q, want %q", state.Differs, want)
 	}
 	file := filepath.Join(t.TempDir(), "config.yaml")

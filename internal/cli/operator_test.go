@@ -53,7 +53,7 @@ func (f *fakeOperator) Servers(string) (*admin.ServerList, error) {
 	return &admin.ServerList{Pool: "main", Shared: true, Servers: []admin.ListedServer{
 		{Name: "a", Address: "10.0.0.1:6379", Weight: 1, State: "up", Share: 0.25},
 		{Name: "long-name", Address: "10.0.0.2:6379", Weight: 3, State: "rerouted", Share: 0.75, Cleaning: true},
-	}, Differs: "c is no longer used"}, f.err
+	}, Differs: "c is not in the list"}, f.err
 }
 
 func (f *fakeOperator) ChangeServers(_ context.Context, pool string, c admin.ServerChange, preview bool) ([]admin.Move, error) {

@@ -16,7 +16,7 @@ long-name  10.0.0.2:6379  3       rerouted  75.0%
 
 Ringmain is deleting old copies of keys that have moved. The list cannot change until that is done.
 
-The configuration of this proxy has other nodes: c is no longer used
+The configuration of this proxy has other nodes: c is not in the list
 `
 	if code != ExitOK || stdout != want || stderr != "" {
 		t.Errorf("exit code %d, %s, %s", code, stdout, stderr)

@@ -75,7 +75,7 @@ func Differences(file, used []topology.Listed) string {
 	}
 	for _, s := range file {
 		if topology.Find(used, s.Name) < 0 {
-			all = append(all, fmt.Sprintf("%s is no longer used", s.Name))
+			all = append(all, fmt.Sprintf("%s is not in the list", s.Name))
 		}
 	}
 	return some(all)
