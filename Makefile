@@ -75,7 +75,7 @@ test-all.simulations:
 	nice $(GOTEST) ./proxy/simtest ./internal/pools/topology
 
 test-all.servers:
-	CGO_ENABLED=1 $(GOTEST) -race $$($(UNITS) -e '/simtest$$' -e '/lock$$' -e '/bench$$')
+	CGO_ENABLED=1 $(GOTEST) -race $$($(UNITS) -e '/simtest$$' -e '/topology$$' -e '/lock$$' -e '/bench$$')
 	$(GOTEST) ./internal/quorums/lock ./internal/quorums/counter ./bench ./deploy
 	$(INTEGRATION) . -race -tags browser
 	$(INTEGRATION) 'TLS|Pipeline|Drain' -tags foreign,browser # with the event loop for other platforms
