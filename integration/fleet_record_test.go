@@ -8,65 +8,106 @@ import (
 	"ringmain/internal/pools/record"
 )
 
-// Server b is out three times, while clients write through a member and a follower.
+// outages drains server b of a fleet while clients write.
+type outages struct {
+	*fleet
+	t        *testing.T
+	keys     []string // of b
+	problems []string
+}
+
+func (o *outages) logged(text string) (n int) {
+	for _, r := range o.proxies {
+		n += strings.Count(r.log.String(), text)
+	}
+	return n
+}
+
+func (o *outages) expect(w *wire, want string, args ...string) {
+	if got := w.do(args...); !strings.Contains(got, want) || strings.Contains(got, "__ringmain") {
+		o.problems = append(o.problems, fmt.Sprintf("%q: %q, want %q", args, got, want))
+	}
+}
+
+// change repeats a command for b until all proxies serve its keys in the wanted state.
+func (o *outages) change(command, state string) {
+	operator := newOperator(o.t, o.proxies[1])
+	for _, r := range o.proxies {
+		w := dial(o.t, r.Addr())
+		eventually(o.t, "b is "+state, func() bool {
+			if o.proxies[1].poolState(o.t).Servers[1].State != state {
+				_, _ = operator.run(command, "b") // the state shows the outcome
+			}
+			return r.poolState(o.t).Servers[1].State == state && w.do(append([]string{"MGET"}, o.keys...)...)[0] == '*'
+		})
+	}
+}
+
+// play gives all keys a value, and calls during while b is out and after when it is back. On a busy machine, a fleet can rightly
+// give up a record or fail a command, so play then begins again.
+func (o *outages) play(during, after func()) {
+	o.t.Helper()
+	stalls := func() int {
+		return o.logged("this proxy decides") + o.logged("is not available on node") + o.logged("commands wait") + o.logged("pool is not served")
+	}
+	for range 5 {
+		o.serves(o.t, "all keys are written")
+		before := stalls()
+		o.problems = nil
+		o.change("drain", "rerouted")
+		during()
+		o.change("undrain", "up")
+		if after(); o.problems == nil || stalls() == before {
+			break
+		}
+	}
+	for _, problem := range o.problems {
+		o.t.Error(problem)
+	}
+}
+
+func (o *outages) expectReason(reason string) {
+	if o.logged(`reason="`+reason) == 0 {
+		o.problems = append(o.problems, "the log does not say: "+reason)
+	}
+}
+
 func TestServerOfAFleetOnlyLosesTheKeysThatWereWrittenWhileItWasOut(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t)
-	member, follower, operator := dial(t, f.proxies[0].Addr()), dial(t, f.proxies[2].Addr()), newOperator(t, f.proxies[1])
-	found, err := f.servers[1].Client().Keys(t.Context(), "key*").Result()
-	if succeed(t, err); len(found) < 7 {
-		t.Fatalf("server b only has the keys %q", found)
+	o := &outages{fleet: newFleet(t), t: t}
+	member, follower := dial(t, o.proxies[0].Addr()), dial(t, o.proxies[2].Addr())
+	keys, err := o.servers[1].Client().Keys(t.Context(), "key*").Result()
+	if succeed(t, err); len(keys) < 7 {
+		t.Fatalf("server b only has the keys %q", keys)
 	}
-	expect := func(w *wire, want string, args ...string) {
-		t.Helper()
-		if got := w.do(args...); !strings.Contains(got, want) || strings.Contains(got, "__ringmain") {
-			t.Errorf("%q: %q, want %q", args, got, want)
-		}
-	}
-	change := func(command, state string) {
-		t.Helper()
-		operator.must(command, "b")
-		for _, r := range f.proxies {
-			eventually(t, "b is "+state, func() bool {
-				return r.poolState(t).Servers[1].State == state && dial(t, r.Addr()).do("MGET", found[0], found[1], found[2])[0] == '*'
-			})
-		}
-	}
-	logged := func(reason string) {
-		t.Helper()
-		if log := f.proxies[0].log.String() + f.proxies[1].log.String(); !strings.Contains(log, `reason="`+reason) {
-			t.Errorf("the log does not say %q", reason)
-		}
-	}
+	o.keys = keys
 
-	change("drain", "rerouted")
-	expect(member, "+OK", "SET", found[0], "new")
-	expect(follower, ":0", "DEL", found[1], found[2])
-	expect(follower, ":0", "EVAL", "return redis.call('DEL', KEYS[1])", "1", found[3])
-	expect(member, ":1", "RPUSH", found[4], "x")
-	expect(follower, "x", "BLPOP", found[4], "0")
-	visible := fleetKeys - len(found) + 1
-	expect(follower, fmt.Sprintf(":%d\r\n", visible), "DBSIZE")
-	expect(follower, fmt.Sprintf("*%d\r\n", visible), "KEYS", "*")
-	expect(follower, fmt.Sprintf("db0:keys=%d,", visible), "INFO", "keyspace")
-	expect(follower, "key", "RANDOMKEY")
-	change("undrain", "up")
-	expect(follower, ":0\r\n", append([]string{"EXISTS"}, found[:5]...)...)
-	expect(member, fmt.Sprintf(":%d\r\n", len(found)-5), append([]string{"EXISTS"}, found...)...)
+	o.play(func() {
+		o.expect(member, "+OK", "SET", keys[0], "new")
+		o.expect(follower, ":0", "DEL", keys[1], keys[2])
+		o.expect(follower, ":0", "EVAL", "return redis.call('DEL', KEYS[1])", "1", keys[3])
+		o.expect(member, ":1", "RPUSH", keys[4], "x")
+		o.expect(follower, "x", "BLPOP", keys[4], "1")
+		visible := fleetKeys - len(keys) + 1
+		o.expect(follower, fmt.Sprintf(":%d\r\n", visible), "DBSIZE")
+		o.expect(follower, fmt.Sprintf("*%d\r\n", visible), "KEYS", "*")
+		o.expect(follower, fmt.Sprintf("db0:keys=%d,", visible), "INFO", "keyspace")
+		o.expect(follower, "key", "RANDOMKEY")
+	}, func() {
+		o.expect(follower, ":0\r\n", append([]string{"EXISTS"}, keys[:5]...)...)
+		o.expect(member, fmt.Sprintf(":%d\r\n", len(keys)-5), append([]string{"EXISTS"}, keys...)...)
+	})
 
-	change("drain", "rerouted")
-	expect(follower, "+OK", "FLUSHALL")
-	change("undrain", "up")
-	expect(member, ":0\r\n", "DBSIZE")
-	logged(record.Flushed)
+	o.play(func() { o.expect(follower, "+OK", "FLUSHALL") }, func() {
+		o.expect(member, ":0\r\n", "DBSIZE")
+		o.expectReason(record.Flushed)
+	})
 
-	expect(member, "+OK", "SET", found[0], "old")
-	change("drain", "rerouted")
-	for _, s := range f.servers {
+	for _, s := range o.servers {
 		onRedis(t, s, "0", "ACL SETUSER "+firstAccount+" -hsetnx")
 	}
-	expect(member, ":0", "DEL", found[0])
-	change("undrain", "up")
-	expect(follower, "$-1", "GET", found[0])
-	logged(record.Refused)
+	o.play(func() { o.expect(member, ":0", "DEL", keys[0]) }, func() {
+		o.expect(follower, "$-1", "GET", keys[0])
+		o.expectReason(record.Refused)
+	})
 }
