@@ -107,7 +107,7 @@ func (o *operator) unreachable(cause error) error {
 		return fmt.Errorf("there is no %s here, and no Ringmain at the default admin.address, %s: give the configuration file of the running Ringmain with --config", config.DefaultFile, o.address)
 	}
 	return fmt.Errorf("cannot connect to a running Ringmain at admin.address: %w. "+
-		"If the file has another admin.address now, send SIGHUP to Ringmain, so that it reloads the file", cause)
+		"Start Ringmain, or send it SIGHUP if it still has an earlier admin.address", cause)
 }
 
 // aboutToken returns the advice for a request over TCP that Ringmain has refused with the status 401 or 403.

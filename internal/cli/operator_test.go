@@ -209,7 +209,7 @@ func TestOperatorCommandsExplainWhyTheyCannotConnect(t *testing.T) {
 	_ = l.Close()
 	for address, want := range map[string]string{
 		l.Addr().String(): "cannot connect to a running Ringmain at admin.address: dial tcp " + l.Addr().String() + // nothing listens there
-			": connect: connection refused. If the file has another admin.address now, ",
+			": connect: connection refused. Start Ringmain, or send it SIGHUP ",
 		"":              "has no admin.address",
 		"localhost:0":   "leaves the port to the system (localhost:0): give admin.address a port",
 		"10.0.0.1:9380": "config.yaml:1: admin.address: ", // not allowed, because it is no loopback address
