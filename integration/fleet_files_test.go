@@ -45,7 +45,7 @@ func TestFleetTakesItsListFromTheFilesOfItsMembers(t *testing.T) {
 	third.edit(edited)
 	third.must("reload")
 
-	const refusal = "holds data that is not known to be this pool's. Delete it first (FLUSHALL)"
+	const refusal = "holds data that is not known to be this pool's. If nobody needs it, delete it first (FLUSHALL)"
 	second.expects(refusal)
 	load.End()
 	second.await("the log and ringmain servers have the refusal", func() bool {
