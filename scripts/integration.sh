@@ -16,10 +16,13 @@ CGO_ENABLED=$cgo "$go" test -vet=off -c -o "$logs/tests" "$@" ./integration
 "$go" build -o "$logs/ringmain" .
 export logs RINGMAIN_PROGRAM=$logs/ringmain GORACE="atexit_sleep_ms=0 ${GORACE:-}"
 
-# one TEST: runs a test. The name of its log says whether it has failed.
+# These tests run fleets under load. Several at once would starve each other until their permits expire, so they take turns.
+fleets='^Test(NothingStaleIsRead(ThroughAFleet|WhileTheListOfServersChanges)|ReleasedFleet|FleetTakesItsList|NewMembersReplace)'
+
+# one TEST [FLAGS]: runs a test. The name of its log says whether it has failed.
 # shellcheck disable=SC2317 # xargs calls it
 one() {
-  if "$logs/tests" -test.run "^$1\$" -test.v -test.timeout "${TESTTIMEOUT:-10m}" >"$logs/$1" 2>&1; then
+  if "$logs/tests" -test.run "^$1\$" -test.v -test.timeout "${TESTTIMEOUT:-10m}" "${@:2}" >"$logs/$1" 2>&1; then
     mv "$logs/$1" "$logs/$1.ok"
   else
     mv "$logs/$1" "$logs/$1.failed"
@@ -35,7 +38,11 @@ if [ -z "$names" ]; then
 fi
 SECONDS=0
 # shellcheck disable=SC2016 # the inner shell expands $1
-xargs -n 1 -P "${JOBS:-4}" bash -c 'one "$1"' one <<<"$names"
+{ grep -Ev "$fleets" <<<"$names" || true; } | xargs -r -n 1 -P "${JOBS:-4}" bash -c 'one "$1"' one &
+for name in $names; do
+  if [[ $name =~ $fleets ]]; then one "$name" -test.parallel 1; fi
+done
+wait $!
 
 what="ringmain/integration${*:+ $*}${RINGMAIN_REDIS:+, on $RINGMAIN_REDIS}"
 if ! compgen -G "$logs/*.failed" >/dev/null; then
