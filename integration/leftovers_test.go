@@ -3,8 +3,10 @@
 package integration
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
@@ -175,5 +177,46 @@ func TestCleanDeletesNothingIfItCannotSeeTheOtherProxies(t *testing.T) {
 				t.Errorf("%d keys are left", n)
 			}
 		})
+	}
+}
+
+// The deletion of a failed ringmain clean is delayed in the network until its keys are back on the server, with new values.
+func TestLateDeletionOfCleanSparesNewValues(t *testing.T) {
+	t.Parallel()
+	for _, force := range []bool{false, true} {
+		list := startRedis(t, 2)
+		relay, held := redistest.StartRelay(t, list[1].Addr()), make(chan *redistest.Link, 1)
+		var first sync.Once
+		relay.Filter(redistest.ToServer, func(l *redistest.Link) redistest.Filter {
+			return func(request []byte) []byte {
+				if bytes.Contains(request, []byte("\r\nunlink\r\n")) {
+					first.Do(func() { l.Hold(redistest.ToServer); held <- l })
+				}
+				return request
+			}
+		})
+		one, both := nodes(servers(list[0])), nodes([]addresser{list[0], relay})
+		u := startUpgradable(t, plainPool(list[0], relay))
+		w := dial(t, u.Addr())
+		writeKeys(t, w, "k")
+		u.change(t, both, one)
+		succeed(t, u.operate(t, "reload"))
+		u.change(t, one, both)
+		if u.operate(t, "clean", "main", "--yes") == nil {
+			t.Fatal("clean has got a reply")
+		}
+		if force {
+			succeed(t, u.operate(t, "reload", "--force"))
+		} else {
+			succeed(t, u.operate(t, "clean", "main", "--yes"))
+			succeed(t, u.operate(t, "reload"))
+		}
+		writeKeys(t, w, "k")
+		late := <-held
+		late.Release(redistest.ToServer)
+		<-late.Done()
+		if n := readableKeys(w, "k"); n != leftoverKeys {
+			t.Errorf("with force=%v, %d of %d keys are left", force, n, leftoverKeys)
+		}
 	}
 }

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
-	"strings"
 	"time"
 
+	"ringmain/health"
+	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/testkit/history"
@@ -75,6 +77,8 @@ type copySearch struct {
 	timer   ioloop.Timer
 	found   copies
 	ended   bool
+	self    backend.PendingKill
+	deletes bool // it has sent UNLINK
 }
 
 func (s *copySearch) start() {
@@ -91,6 +95,9 @@ func (s *copySearch) end(err error) {
 	if s.conn != nil {
 		s.conn.Abort()
 	}
+	if err != nil && s.deletes && !s.r.keepsDeleters {
+		s.r.abandoned = append(s.r.abandoned, s.self)
+	}
 	s.done(s.found, err)
 }
 
@@ -103,6 +110,7 @@ func (s *copySearch) Opened(conn ioloop.Conn, err error) {
 		conn.Abort()
 		return
 	}
+	s.send(func(id any) { s.self.ID = id.(int64) }, "CLIENT", "ID")
 	s.send(s.killLost, "INFO", "server")
 }
 
@@ -136,11 +144,14 @@ func ignore(any) {}
 // killLost makes the server close the connections that the proxy has lost, so that no late write is executed after the
 // search.
 func (s *copySearch) killLost(info any) {
+	s.self.RunID = health.RunIDIn(info.(string))
+	kills := slices.Clone(s.r.abandoned)
 	for _, core := range s.r.cores {
-		for _, c := range core.Servers.PendingKills() {
-			if !s.r.keepsConns && strings.Contains(info.(string), "run_id:"+c.RunID+"\r\n") {
-				s.send(ignore, "CLIENT", "KILL", "ID", strconv.FormatInt(c.ID, 10))
-			}
+		kills = append(kills, core.Servers.PendingKills()...)
+	}
+	for _, c := range kills {
+		if !s.r.keepsConns && c.RunID == s.self.RunID {
+			s.send(ignore, "CLIENT", "KILL", "ID", strconv.FormatInt(c.ID, 10))
 		}
 	}
 	s.next()
@@ -174,6 +185,7 @@ func (s *copySearch) search(reply any) {
 		}
 	}
 	if len(unlink) > 1 {
+		s.deletes = true
 		s.send(ignore, unlink...)
 	}
 	if cursor := page[0].(string); cursor != "0" {

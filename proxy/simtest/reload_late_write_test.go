@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"testing"
@@ -134,6 +135,30 @@ func TestLateWriteIsNotExecutedAfterItsServerWasRenamed(t *testing.T) {
 			if got := s.do(other, "GET", "k"); !strings.HasPrefix(got, c.want) {
 				t.Fatalf("seed %d, %+v: k is %q, want %q", seed, c.mutant, got, c.want)
 			}
+		}
+	}
+}
+
+// The deletion of an old copy is delayed in the network until the key is back on its server.
+func TestLateDeletionOfAnOldCopySparesTheNewValue(t *testing.T) {
+	for mutant, want := range map[reloadMutant]string{{}: "$2\r\nv1", {keepsDeleters: true}: "$-1"} {
+		s := newReloadScript(t, 1, mutant)
+		all, searches, cleaner := s.r.settings, &holdConns{}, s.r.cleaner
+		s.wait(func(done func()) { s.r.change(s.without(s.home), done) })
+		s.r.cleaner = tapped{cleaner, both(rewrite(func(request []byte) []byte {
+			for _, c := range searches.all {
+				c.holdOut = c.holdOut || c.RemoteAddr() == s.home && bytes.Contains(request, []byte("UNLINK"))
+			}
+			return request
+		}), searches.tap)}
+		s.wait(func(done func()) { s.r.change(all, done) }) // is refused
+		s.r.cleaner = cleaner
+		s.wait(func(done func()) { s.r.change(all, done) })
+		s.do(s.client, "SET", "k", "v1")
+		s.held = searches.all
+		s.releaseWrite()
+		if got := s.do(s.client, "GET", "k"); !strings.HasPrefix(got, want) {
+			t.Errorf("%+v: k is %q, want %q", mutant, got, want)
 		}
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/ioloop/sim"
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/tier"
@@ -49,9 +48,10 @@ type reloader struct {
 	firstNear *near.Cache     // see forgetsNear
 	users     *users.Set
 	accounts  []*account
-	cleaner   *sim.Loop // searches for old copies of keys
-	stopped   bool      // there are no more reloads
-	busy      bool      // a reload is under way
+	cleaner   ioloop.Loop           // searches for old copies of keys
+	abandoned []backend.PendingKill // searches whose deletions have got no reply
+	stopped   bool                  // there are no more reloads
+	busy      bool                  // a reload is under way
 
 	history  *history.History
 	audit    writeAudit
@@ -120,6 +120,8 @@ type reloadMutant struct {
 	// keepsConns does not kill the connections that were lost before the search for old copies, so their writes may still
 	// arrive.
 	keepsConns bool
+	// keepsDeleters does not kill the connections of failed searches, so their deletions may still arrive.
+	keepsDeleters bool
 	// forgetsNear makes sessions report their writes to the first near cache, although it is no longer in use.
 	forgetsNear bool
 	// skipsDrain uses other servers while commands are pending.

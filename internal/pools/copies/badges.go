@@ -198,8 +198,7 @@ func (c *Change) ShowBadge(ctx context.Context) (complete func()) {
 	direct.Each(servers, func(i int) {
 		ctx, cancel, client := c.badgeClient(ctx, servers[i], true)
 		defer cancel()
-		var reply redis.Error
-		if err := client.Ping(ctx).Err(); err != nil && !errors.As(err, &reply) { // others then cannot follow this proxy, and search for old copies
+		if err := client.Ping(ctx).Err(); err != nil && !isReply(err) { // others then cannot follow this proxy, and search for old copies
 			_ = client.Close()
 			return
 		}
@@ -216,10 +215,10 @@ func (c *Change) ShowBadge(ctx context.Context) (complete func()) {
 }
 
 // endLateWrites is called before this proxy follows another one. It makes servers of the change close connections that this
-// proxy has closed, see copySearch.endLateWrites. Both lists have the same servers.
+// proxy has closed, see Guard.endLateWrites. Both lists have the same servers.
 func (c *Change) endLateWrites(ctx context.Context, servers []badgeServer, read []follow.Server) error {
-	search := &copySearch{kills: c.g.Proxy.PendingKills(ctx)}
-	if len(search.kills) == 0 {
+	kills := c.g.pendingKills(ctx)
+	if len(kills) == 0 {
 		return nil
 	}
 	errs := make([]error, len(servers))
@@ -232,7 +231,7 @@ func (c *Change) endLateWrites(ctx context.Context, servers []badgeServer, read 
 		defer func() { _ = client.Close() }()
 		process, err := processOf(ctx, client)
 		if err == nil {
-			err = search.endLateWrites(ctx, client, process)
+			err = c.g.endLateWrites(ctx, client, process, kills)
 		}
 		if err != nil {
 			errs[i] = fmt.Errorf("late writes may still arrive on %s: %w", servers[i].name, err)

@@ -81,6 +81,7 @@ func (c *Change) StartsEmpty(pool string) bool {
 
 // Force takes the place of Check if the operator vouches for the keys.
 func (c *Change) Force(ctx context.Context) {
+	c.g.endLateDeletions(ctx)
 	f := c.tryToFollow(ctx)
 	if c.badge = f.nextBadge(); f.undoes() {
 		c.badge.From = nil // other proxies must not follow, because this one possibly reads old values

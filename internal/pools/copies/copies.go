@@ -75,8 +75,9 @@ type Settings struct {
 // Guard keeps clients from seeing old copies. Any goroutine may call its methods.
 type Guard struct {
 	Settings
-	badges *badges
-	moved  chan struct{} // see KeysMoved
+	badges    *badges
+	abandoned abandoned
+	moved     chan struct{} // see KeysMoved
 }
 
 // New returns the guard of a process that starts with cfg. inherited is the badge of the process that it replaces, or "".

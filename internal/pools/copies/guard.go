@@ -19,7 +19,7 @@ const (
 
 // checkGuard is called before keys are deleted on a server. It returns an error if clients may use these keys after all, or
 // if it cannot rule that out.
-func (s *copySearch) checkGuard(ctx context.Context, client *redis.Client) error {
+func (s *copySearch) checkGuard(ctx context.Context, client redis.Cmdable) error {
 	if s.cfg.Embedded > 0 || s.leftovers == nil && s.change.guarded == "" {
 		return nil
 	}
@@ -40,7 +40,7 @@ func (s *copySearch) checkGuard(ctx context.Context, client *redis.Client) error
 }
 
 // awaitBadges returns the other proxies on a server. If wait is set, it gives them time to show their badges.
-func (s *copySearch) awaitBadges(ctx context.Context, client *redis.Client, wait bool) (otherProxies, error) {
+func (s *copySearch) awaitBadges(ctx context.Context, client redis.Cmdable, wait bool) (otherProxies, error) {
 	for end := time.Now().Add(badgePatience); ; {
 		others, err := s.g.otherProxiesOn(ctx, client, s.change.Access[s.pool], s.now.Config)
 		if err != nil || !others.unknown || !wait || time.Now().After(end) {

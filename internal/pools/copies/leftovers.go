@@ -92,7 +92,7 @@ func (h *homes) ask(ctx context.Context, wanted func(pool string) bool, f func(i
 }
 
 // identityOf asks a server for its identity.
-func identityOf(ctx context.Context, client *redis.Client) (identity, error) {
+func identityOf(ctx context.Context, client redis.Cmdable) (identity, error) {
 	info, err := client.Info(ctx).Result()
 	return identity{health.RunIDIn(info), direct.InfoField(info, "master_replid"), direct.InfoField(info, "role") == "slave"}, err
 }

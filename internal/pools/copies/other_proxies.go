@@ -2,7 +2,6 @@ package copies
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -22,12 +21,11 @@ type otherProxies struct {
 }
 
 // otherProxiesOn asks a server for the other proxies. client must come from a, and cfg is the configuration in force.
-func (g *Guard) otherProxiesOn(ctx context.Context, client *redis.Client, a *direct.Access, cfg *config.Config) (otherProxies, error) {
+func (g *Guard) otherProxiesOn(ctx context.Context, client redis.Cmdable, a *direct.Access, cfg *config.Config) (otherProxies, error) {
 	list, err := client.ClientList(ctx).Result()
 	const refused = "the server refuses %[1]s, so it is not known whether clients of another proxy use its keys: allow %[1]s for Ringmain's account"
-	var reply redis.Error
 	switch {
-	case errors.As(err, &reply):
+	case isReply(err):
 		return otherProxies{}, fmt.Errorf(refused+" (%[2]w)", "CLIENT LIST", err)
 	case err != nil:
 		return otherProxies{}, err

@@ -59,9 +59,9 @@ func (c *Change) placementAfter(ctx context.Context, pool string) (*router.Snaps
 
 // searchAll searches servers of the pool, all at the same time. It deletes nothing unless all of them pass the guard.
 func (s *copySearch) searchAll(ctx context.Context, nodes []router.Server) ([]admin.Copies, error) {
-	s.kills = s.g.Proxy.PendingKills(ctx)
+	s.kills = s.g.pendingKills(ctx)
 	found := make([]admin.Copies, len(nodes))
-	each := func(verb string, f func(i int, client *redis.Client) error) error {
+	each := func(verb string, f func(i int, client *redis.Conn) error) error {
 		errs := make([]error, len(nodes))
 		var work sync.WaitGroup
 		for i, n := range nodes {
@@ -70,7 +70,11 @@ func (s *copySearch) searchAll(ctx context.Context, nodes []router.Server) ([]ad
 				continue
 			}
 			work.Go(func() {
-				errs[i] = s.change.Access[s.pool].Do(ctx, n.Address, func(client *redis.Client) error { return f(i, client) })
+				errs[i] = s.change.Access[s.pool].Do(ctx, n.Address, func(client *redis.Client) error {
+					conn := client.Conn() // a client would silently reconnect, and then use another database
+					defer func() { _ = conn.Close() }()
+					return f(i, conn)
+				})
 			})
 		}
 		work.Wait()
@@ -84,11 +88,11 @@ func (s *copySearch) searchAll(ctx context.Context, nodes []router.Server) ([]ad
 	verb := "read"
 	if s.remove {
 		verb = "delete"
-		if err := each(verb, func(_ int, client *redis.Client) error { return s.checkGuard(ctx, client) }); err != nil {
+		if err := each(verb, func(_ int, client *redis.Conn) error { return s.checkGuard(ctx, client) }); err != nil {
 			return nil, err
 		}
 	}
-	if err := each(verb, func(i int, client *redis.Client) error {
+	if err := each(verb, func(i int, client *redis.Conn) error {
 		found[i].Node = nodes[i].Name
 		joins := s.leftovers == nil && s.change.joinsRerouting(nodes[i])
 		return s.search(ctx, client, place{address: nodes[i].Address, joins: joins}, &found[i])
@@ -129,23 +133,6 @@ type copySearch struct {
 	kills []backend.PendingKill
 }
 
-// endLateWrites makes a server close its connections in s.kills. Without this, the server could still execute a late write
-// after the search, and would have an old value again. client is connected to the server, and process is the run id of the
-// server. If the server refuses CLIENT KILL, endLateWrites returns no error, because Ringmain cannot prevent late writes
-// on such a server anyway.
-func (s *copySearch) endLateWrites(ctx context.Context, client *redis.Client, process string) error {
-	for _, c := range s.kills {
-		if c.RunID != process {
-			continue
-		}
-		var refused redis.Error
-		if err := client.Do(ctx, "CLIENT", "KILL", "ID", c.ID).Err(); err != nil && !errors.As(err, &refused) {
-			return err
-		}
-	}
-	return nil
-}
-
 const (
 	copyExamples = 3  // keys to show for each server
 	copyExample  = 64 // bytes to show of a key
@@ -169,7 +156,7 @@ func (s *copySearch) findProcesses(ctx context.Context) {
 }
 
 // processOf returns the run id of the server to which the given client is connected.
-func processOf(ctx context.Context, client *redis.Client) (string, error) {
+func processOf(ctx context.Context, client redis.Cmdable) (string, error) {
 	info, err := client.Info(ctx, "server").Result()
 	_, rest, _ := strings.Cut(info, "run_id:")
 	id, _, _ := strings.Cut(rest, "\r\n")
@@ -177,15 +164,20 @@ func processOf(ctx context.Context, client *redis.Client) (string, error) {
 }
 
 // search looks for old copies on a server, and adds them to the result found. at needs neither an identity nor a database.
-func (s *copySearch) search(ctx context.Context, client *redis.Client, at place, found *admin.Copies) (err error) {
+func (s *copySearch) search(ctx context.Context, client *redis.Conn, at place, found *admin.Copies) (err error) {
 	if at.identity, err = identityOf(ctx, client); err != nil {
 		return err
 	}
 	if s.leftovers != nil && at.replica {
 		return nil // its keys are those of its primary
 	}
-	if err := s.endLateWrites(ctx, client, at.process); err != nil {
+	if err := s.g.endLateWrites(ctx, client, at.process, s.kills); err != nil {
 		return err
+	}
+	if s.remove {
+		if at.conn, err = client.ClientID(ctx).Result(); err != nil && !isReply(err) {
+			return err
+		}
 	}
 	databases := []int{s.cfg.Database}
 	if s.cfg.Database == 0 { // clients can also select other databases
@@ -198,7 +190,7 @@ func (s *copySearch) search(ctx context.Context, client *redis.Client, at place,
 		if s.cfg.Reroutes() && database == s.cfg.RefugeDatabase && !at.joins || s.isRefuge(at) { // see checkRefuges
 			continue
 		}
-		if err := client.Do(ctx, "SELECT", database).Err(); err != nil {
+		if err := client.Select(ctx, database).Err(); err != nil {
 			return err
 		}
 		if err := s.searchDatabase(ctx, client, at, found); err != nil {
@@ -213,12 +205,13 @@ type place struct {
 	identity
 	address  string
 	database int
-	joins    bool // see joinsRerouting
+	joins    bool  // see joinsRerouting
+	conn     int64 // the CLIENT ID of the connection that deletes, or 0
 }
 
 // searchDatabase looks for old copies in a database, and adds them to the result found. If s.remove is set, it deletes
 // them.
-func (s *copySearch) searchDatabase(ctx context.Context, client *redis.Client, at place, found *admin.Copies) error {
+func (s *copySearch) searchDatabase(ctx context.Context, client *redis.Conn, at place, found *admin.Copies) error {
 	for cursor := uint64(0); ; {
 		keys, next, err := client.Scan(ctx, cursor, "", direct.Page).Result()
 		if err != nil {
@@ -234,6 +227,9 @@ func (s *copySearch) searchDatabase(ctx context.Context, client *redis.Client, a
 				return err
 			}
 			if err := s.unlink(ctx, client, old); err != nil {
+				if at.conn != 0 {
+					s.g.abandoned.add(deleter{backend.PendingKill{ID: at.conn, RunID: at.process}, s.change.Access[s.pool], at.address})
+				}
 				return err
 			}
 		}
@@ -244,7 +240,7 @@ func (s *copySearch) searchDatabase(ctx context.Context, client *redis.Client, a
 }
 
 // unlink deletes keys on the server to which the client is connected.
-func (s *copySearch) unlink(ctx context.Context, client *redis.Client, keys []string) error {
+func (s *copySearch) unlink(ctx context.Context, client *redis.Conn, keys []string) error {
 	if !s.cfg.ByCluster() {
 		return client.Unlink(ctx, keys...).Err()
 	}

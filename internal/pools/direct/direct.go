@@ -100,7 +100,7 @@ func Each[S any](servers []S, f func(i int)) {
 }
 
 // Databases returns the numbers of a server's databases, but leaves out empty databases.
-func Databases(ctx context.Context, client *redis.Client) (list []int, err error) {
+func Databases(ctx context.Context, client redis.Cmdable) (list []int, err error) {
 	info, err := client.Info(ctx, "keyspace").Result()
 	for line := range strings.Lines(info) {
 		name, _, _ := strings.Cut(line, ":")
