@@ -256,3 +256,18 @@ func TestFleetsThatShareServersAreReported(t *testing.T) {
 		return strings.Contains(first.log.String()+second.log.String(), message)
 	})
 }
+
+// The members have no clients, and their next regular probes are minutes away.
+func TestIdleMembersVoteOnACrashAtOnce(t *testing.T) {
+	t.Parallel()
+	list, store := startRedis(t, 3), newRaftMembers(t, 3)
+	rare := func(c *config.Config) { mainPool(c).Health.Interval = 10 * config.Minute }
+	for range store.addresses {
+		start(t, servers(list...), rerouting(soon), rare, store.inFleet)
+	}
+	follower := start(t, servers(list...), rerouting(soon), inFleet(nil))
+	served := func() bool { return refusals(t, follower.Addr()) == 0 }
+	eventually(t, "the fleet serves all keys", served)
+	list[0].Kill()
+	eventually(t, "the other servers have taken over the keys", served)
+}

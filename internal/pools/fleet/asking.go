@@ -73,6 +73,7 @@ func (a *planConns) closeExcept(addresses map[string]bool) {
 type notice struct {
 	address, runID, text string
 	answered             bool
+	rebuffed             bool // see backend.Failure.Rebuffed
 }
 
 // request collects the reply to a command. It implements backend.Receiver.
@@ -115,9 +116,9 @@ func (a *planConns) ask(ctx context.Context, database int, addresses map[string]
 			a.showClaims(address, conn, name)
 			send(conn, func(reply []byte, failure *backend.Failure) {
 				a.tellVigil(address, reply, failure, asked+prompt)
-				n := notice{address: address}
+				n := notice{address: address, rebuffed: failure != nil && failure.Rebuffed}
 				if text, ok := resp.Bulk(reply); failure == nil {
-					n = notice{address, conn.RunID(), string(text), ok || resp.IsNull(reply)}
+					n = notice{address, conn.RunID(), string(text), ok || resp.IsNull(reply), false}
 				}
 				answers <- n
 				arrived <- struct{}{}

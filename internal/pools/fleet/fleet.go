@@ -162,9 +162,22 @@ func (f *Fleet) ask(ctx context.Context) {
 		if n.answered {
 			f.heard[n.address] = asked
 		}
+		if n.rebuffed {
+			f.suspect(n.address)
+		}
 	})
 	maps.DeleteFunc(f.heard, func(address string, _ time.Duration) bool { return !addresses[address] })
 	f.learnLatest()
+}
+
+// suspect makes the health checks look at a server in use that refuses connections. A member without clients would otherwise need
+// health.fall probes for its vote, and delay the failover.
+func (f *Fleet) suspect(address string) {
+	if p := f.applied.Load(); p != nil {
+		if slot := slices.IndexFunc(p.Servers, func(s topology.Planned) bool { return s.Address == address && s.Down == "" }); slot >= 0 {
+			f.options[slot].Suspect(true)
+		}
+	}
 }
 
 // latestPlan is a plan of the pool. At the time askedAt, no newer plan was in use.
