@@ -82,15 +82,26 @@ const (
 	lastPort  = 32000
 )
 
-// freePort returns a port that no program uses at the moment.
+// reserved keeps the UDP sockets of freePort open until the process ends.
+var reserved sync.Map
+
+// freePort returns a TCP port that no program uses at the moment. It takes the UDP port with the same number, so that no other
+// test gets the port, in any process, before its server starts or while it is down.
 func freePort() (int, error) {
 	var err error
 	for range 100 {
 		port := firstPort + rand.IntN(lastPort-firstPort)
+		address := fmt.Sprintf("127.0.0.1:%d", port)
+		var claim net.PacketConn
+		if claim, err = net.ListenPacket("udp4", address); err != nil {
+			continue
+		}
 		var l net.Listener
-		if l, err = net.Listen("tcp4", fmt.Sprintf("127.0.0.1:%d", port)); err == nil {
+		if l, err = net.Listen("tcp4", address); err == nil {
+			reserved.Store(port, claim)
 			return port, l.Close()
 		}
+		_ = claim.Close()
 	}
 	return 0, errors.Join(errors.New("no free loopback port found"), err)
 }
