@@ -26,13 +26,18 @@ type Slot struct {
 type Listing struct {
 	slots        []Slot // sorted by index
 	distribution distribution
+	hashing      *hashing  // nil if the pool keeps its own
+	vacated      ServerSet // see Rule
 }
+
+var errAllVacated = errors.New("all its servers are drained: undrain one first")
 
 // The type listed wraps the distribution for the servers of a Listing. It converts between the indexes
 // that the distribution uses and the indexes of slots.
 type listed struct {
 	distribution
-	slots []int32 // the slot of each server in the distribution
+	slots   []int32   // the slot of each server in the distribution
+	vacated ServerSet // Rule.Vacated, converted to the indexes that the distribution uses
 }
 
 // sameIndexes reports whether the distribution uses the same indexes as the slots.
@@ -42,7 +47,7 @@ func (l *listed) sameIndexes() bool {
 			return false
 		}
 	}
-	return true
+	return l.vacated == nil
 }
 
 // owner implements distribution. Its result is the index of a slot. down also contains indexes of slots.
@@ -53,6 +58,9 @@ func (l *listed) owner(hash uint64, down ServerSet) int {
 // choose returns the first choice for hash that is not in excluded, or -1 if there is none. The result is
 // the index of a slot, but excluded contains the indexes that the distribution uses.
 func (l *listed) choose(hash uint64, excluded ServerSet) int {
+	if excluded == nil {
+		excluded = l.vacated
+	}
 	i := l.distribution.owner(hash, excluded)
 	if i < 0 {
 		return i
@@ -60,14 +68,14 @@ func (l *listed) choose(hash uint64, excluded ServerSet) int {
 	return int(l.slots[i])
 }
 
-// indexesOf converts a set of slots to the indexes that the distribution uses.
+// indexesOf converts a set of slots to the indexes that the distribution uses, and adds the vacated ones.
 func (l *listed) indexesOf(slots ServerSet) ServerSet {
 	if slots == nil {
 		return nil
 	}
 	var indexes []int
 	for i, slot := range l.slots {
-		if slots.Has(int(slot)) {
+		if slots.Has(int(slot)) || l.vacated.Has(i) {
 			indexes = append(indexes, i)
 		}
 	}
@@ -139,8 +147,11 @@ func (p *pool) fill(servers []Server, l *Listing) {
 // setListing changes the pool, so that l decides where its keys are.
 func (p *pool) setListing(l *Listing) {
 	p.homes, p.view = nil, nil
+	if l.hashing != nil {
+		p.useHashing(l.hashing)
+	}
 	for _, slot := range l.slots {
-		if slot.Weight > 0 {
+		if slot.Weight > 0 && !l.vacated.Has(slot.Index) {
 			p.homes = append(p.homes, Place{Server: p.first + int32(slot.Index), Database: p.database})
 		}
 	}

@@ -27,6 +27,8 @@ type view struct {
 	// While a change is being prepared, next is the pool as it will be after the change (see WithMoves). Otherwise, next
 	// is nil.
 	next *pool
+	// rehashes is set if next computes other hashes. All keys then count as moving.
+	rehashes bool
 }
 
 // WithView returns a copy of the snapshot in which the pool that scope selects has the view v. scope must not be
@@ -56,7 +58,7 @@ func (s *Snapshot) WithMoves(scope Scope, l *Listing, v View) *Snapshot {
 	if p.view != nil {
 		*current = *p.view
 	}
-	current.next, p.view = &later, current
+	current.next, current.rehashes, p.view = &later, !p.hashesLike(&later), current
 	return next
 }
 
@@ -102,7 +104,7 @@ func (p *pool) prepare(v View) *view {
 // these keys now, place returns their home, where commands fail. If the keys are about to move, it returns movingPlace.
 func (p *pool) place(hash uint64) Place {
 	at := p.placeNow(hash)
-	if next := p.view.next; next != nil && next.placeNow(hash) != at {
+	if next := p.view.next; next != nil && (p.view.rehashes || next.placeNow(hash) != at) {
 		return p.movingPlace()
 	}
 	return at
