@@ -13,12 +13,15 @@ const renameTimeout = 200 * time.Millisecond
 //
 // When all pending requests on a connection are answered, a new connection with the new name replaces it. New requests
 // wait until this is done, but no longer than renameTimeout. If a connection still has pending requests after this
-// time, it keeps the old name. Connections for subscriptions always keep their name.
+// time, it keeps the old name, and those that still wait for a connection fail. So no earlier request is ever sent under the new
+// name. Connections for subscriptions always keep their name.
 func (s *Server) Rename(name string) {
-	if s.clientName == name || s.closed {
+	if s.nextName == name || s.closed {
 		return
 	}
-	s.clientName = name
+	if s.nextName = name; s.clientName == "" { // no request was sent yet
+		s.clientName = name
+	}
 	s.renaming++
 	s.queuedBound = s.opt.Queue + 1 // so Admits refuses requests, see admitsAfterRecount
 	over := false
@@ -28,6 +31,8 @@ func (s *Server) Rename(name string) {
 		}
 		over = true
 		if s.renaming--; s.renaming == 0 {
+			s.DropUnsent(AllDatabases)
+			s.clientName = s.nextName
 			s.replaceIdle()
 			s.wake()
 		}

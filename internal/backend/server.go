@@ -184,6 +184,7 @@ type Server struct {
 	// If clientName is not "", it replaces Options.ClientName. renaming counts the calls of Rename that still wait for
 	// pending requests.
 	clientName string
+	nextName   string // from the latest call of Rename
 	renaming   int
 	latest     *Exchange // see Report
 	// switches is the counter from CountSwitches, or nil if the Server uses no spare connections. nextSpare is the
