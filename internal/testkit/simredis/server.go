@@ -40,6 +40,8 @@ type Server struct {
 	// AfterExecute, if set, is called after a command was executed and before its reply is sent. It is called once
 	// for a whole transaction or script.
 	AfterExecute func(clientID int64, args [][]byte)
+	// Full, if set, is called for each RESTORE. If it returns true, the server has no memory for the key.
+	Full func() bool
 
 	loop     ioloop.Loop
 	options  Options
