@@ -20,22 +20,24 @@ const module = "ringmain"
 var mayImport = map[string][]string{
 	"main": {"app", "cli", "config"},
 	"app":  {"admin", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing"},
-	"cli":  {"admin", "app", "command", "config", "health", "pools", "preview", "voting", "quorums", "resp", "router", "topology"},
+	"cli":  {"admin", "app", "command", "config", "health", "move", "pools", "preview", "voting", "quorums", "resp", "router", "topology"},
 
-	"preview": {"admin", "config", "pools", "router"},
+	"preview": {"admin", "config", "move", "pools", "router"},
 	"tracing": {"config", "credentials", "proxy"},
 
-	"pools": {"admin", "backend", "config", "credentials", "discovery", "embedded", "health", "ioloop", "metric", "proxy", "resp", "router",
+	"pools": {"admin", "backend", "config", "credentials", "discovery", "embedded", "health", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
 		"store", "topology"},
 	"quorums": {"admin", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
 		"proxy", "voting", "resp", "store"},
 
 	"proxy":    {"backend", "command", "ioloop", "metric", "record", "resp", "router"},
 	"backend":  {"ioloop", "metric", "resp"},
-	"admin":    {"dashboard", "health", "metric", "voting", "router", "topology"},
+	"admin":    {"dashboard", "health", "metric", "move", "voting", "router", "topology"},
 	"lock":     {"voting", "resp"},
 	"counter":  {"voting", "resp"},
-	"topology": {"record", "resp", "router"},
+	"topology": {"move", "record", "resp", "router"},
+	"move":     {"ioloop", "pace", "resp"},
+	"pace":     {"backend", "ioloop"},
 
 	"credentials": {"config", "ioloop"},
 	"discovery":   {"health"},

@@ -135,6 +135,7 @@ tracing:
 pools:
   main:
     # Servers inside Ringmain, to try it out (1 to 16). They lose their data when Ringmain stops.
+    # Change the number, run `ringmain reload`, and the keys move to the new servers.
     embedded: 3
 
     # Your own Redis servers. To use them, remove the line with `embedded`, and `# ` (with
@@ -204,17 +205,30 @@ pools:
     # together, as in a Redis Cluster. MGET, MSET, DEL and the like still take any keys. With
     # false, Ringmain only reports such uses: run `ringmain plan` to see them.
     strict_keys: false
+    # With true, keys move with their servers when you change `nodes` or the hash settings, or
+    # drain a server; docs/moves.md has examples. All keys on the servers must belong to this
+    # pool, because Ringmain deletes keys where they do not belong. Also set `sole_proxy: true`
+    # or a store in `topology` below. on_node_down: reroute implies it.
+    managed: false
+    # How the keys of a managed pool move.
+    moves:
+      # keep: keys are copied to their new servers. forget (only with reroute): they are missing there.
+      keys: keep
+      # Keys to copy per second (up to 10000000). Each KiB of a larger value counts as a key. 0: no limit.
+      rate: 10000
+      # How long commands may wait while the last changes are copied (1ms to 3s).
+      max_pause: 75ms
     # What happens to the keys of a server that is down. With fail, commands on these keys
-    # return an error until the server is back. Ringmain never deletes anything, and several
-    # proxies can use the same servers.
+    # return an error until the server is back. Unless the pool is managed, Ringmain never deletes
+    # anything, and several proxies can use the same servers.
     on_node_down: fail
     # With reroute, for caches, the other servers take over these keys until the server is
     # back; docs/failover.md explains how. Ringmain DELETES data: some or all keys on the server
     # that is back, and everything in refuge_database on every server. So only this pool may use
     # the servers, and only through this proxy: confirm this with `sole_proxy: true` in
-    # `topology` below. (docs/fleet.md explains how several proxies can use reroute.) If the
-    # servers already have data at the first start, Ringmain does not use them until you run
-    # `ringmain adopt main`. To use reroute, remove the line `on_node_down: fail`, and `# `
+    # `topology` below. (docs/fleet.md explains how several proxies can use reroute.) If a
+    # server has keys that belong elsewhere at the first start, Ringmain does not use it until you
+    # run `ringmain adopt main`. To use reroute, remove the line `on_node_down: fail`, and `# `
     # (with the space) from the lines below.
     # on_node_down: reroute
     # # What Ringmain deletes from a server that is back. invalidate: the keys that clients wrote
@@ -397,7 +411,7 @@ pools:
 #     # server does not vote until you change this setting to auto.
 #     repair: auto
 
-# How proxies agree on which servers are out of use, for pools with on_node_down: reroute.
+# How proxies agree on which servers are in use, for managed pools and those that reroute.
 topology:
   # Where several proxies store their common decisions. local: nowhere, because this proxy decides
   # alone. quorum: on one of the quorums above. etcd, zookeeper: in this program. raft: on the
@@ -406,7 +420,7 @@ topology:
   # another one takes over. docs/fleet.md has examples.
   store: local
   # true confirms that only this proxy connects to the servers of these pools: no other proxy, and
-  # no client directly. Rerouting with store: local requires true.
+  # no client directly. With store: local, managed pools and rerouting require true.
   sole_proxy: false
   # For store: quorum, the name of the quorum.
   quorum:

@@ -110,6 +110,11 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 		s.function = guards.Call{}
 		return true
 	}
+	if s.core.Servers.AnyMoving() {
+		if held, done := s.waitsForSeal(cmd); held {
+			return done
+		}
+	}
 	if done = s.runCommand(cmd, r, size); done {
 		s.function = guards.Call{}
 	}

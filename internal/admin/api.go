@@ -15,7 +15,7 @@ import (
 
 const (
 	apiPrefix = "/api/"
-	// changeTimeout is the maximum time for which a request waits until its change is complete. It is long because some
+	// changeTimeout is the maximum time for which a request waits until its change is complete, unless keys are moving. It is long because some
 	// changes have to wait for pending commands.
 	changeTimeout = 2 * time.Minute
 )
@@ -65,7 +65,7 @@ func (a *Admin) processAPI(w http.ResponseWriter, r *http.Request, what string) 
 		}
 	case "topology":
 		if allow(w, r, http.MethodGet, http.MethodHead) {
-			pools := slices.DeleteFunc(a.opt.Operator.Pools(), func(p PoolState) bool { return p.OnNodeDown != "reroute" })
+			pools := slices.DeleteFunc(a.opt.Operator.Pools(), func(p PoolState) bool { return p.OnNodeDown != "reroute" && !p.Managed })
 			reply(w, http.StatusOK, map[string]any{"pools": pools})
 		}
 	case "stats":
@@ -106,6 +106,8 @@ func (a *Admin) poolAPI(w http.ResponseWriter, r *http.Request, pool, what strin
 		a.clean(w, r, pool, Configuration.CleanLeftovers)
 	case "servers":
 		a.servers(w, r, pool)
+	case "move":
+		a.steerMove(w, r, pool)
 	case "adopt":
 		a.change(w, r, func(ctx context.Context, empty bool) error { return a.opt.Operator.Adopt(ctx, pool, empty) }, "empty")
 	default:
@@ -189,14 +191,12 @@ func (a *Admin) mayChange(w http.ResponseWriter, r *http.Request) bool {
 
 // execute calls f to make a change, and sends the result or the error that f returns.
 func (a *Admin) execute(w http.ResponseWriter, r *http.Request, f func(ctx context.Context) (result any, err error)) {
-	until := time.Now().Add(changeTimeout)
-	// The HTTP server's own write deadline is too short for a change.
-	_ = http.NewResponseController(w).SetWriteDeadline(until.Add(writeTimeout))
-	ctx, cancel := context.WithDeadline(r.Context(), until)
-	defer cancel()
-	ctx, done := a.reportProgress(ctx, w, r)
+	ctx, done := a.reportProgress(w, r)
 	result, err := f(ctx)
+	late := ctx.Err() != nil
 	done()
+	// The HTTP server's own write deadline is too short for a change.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	asked := a.opt.Log.With("request", r.URL.Path, "query", r.URL.RawQuery, "from", r.RemoteAddr)
 	var p *problem
 	switch {
@@ -206,7 +206,7 @@ func (a *Admin) execute(w http.ResponseWriter, r *http.Request, f func(ctx conte
 	case errors.As(err, &p):
 		asked.Warn("request of an operator refused", "cause", err)
 		refuse(w, p.status, p)
-	case ctx.Err() != nil:
+	case late:
 		asked.Warn("request of an operator is not finished yet", "cause", err)
 		refuse(w, http.StatusGatewayTimeout, errors.New("not finished yet, but Ringmain continues: watch the servers with ringmain top"))
 	default:

@@ -3,6 +3,7 @@ package admin
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"log/slog"
@@ -13,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"ringmain/internal/pools/move"
 )
 
 const rightToken = "correct horse"
@@ -23,6 +26,7 @@ type fakeOperator struct {
 	err      error
 	wait     time.Duration
 	view     *View         // of main
+	move     *move.Status  // of main
 	cluster  *ClusterState // of rest
 }
 
@@ -32,7 +36,7 @@ func (operator *fakeOperator) Pools() []PoolState {
 		rest.Servers = []ServerState{{Node: "h:1", State: "up", HashSlots: &operator.cluster.HashSlots}, {Node: "h:1/h:2", State: "up"}}
 	}
 	return []PoolState{
-		{Name: "main", OnNodeDown: "reroute", Trouble: "run: ringmain adopt main", View: operator.view, Servers: []ServerState{
+		{Name: "main", OnNodeDown: "reroute", Trouble: "run: ringmain adopt main", View: operator.view, Move: operator.move, Servers: []ServerState{
 			{Node: "a", State: "up", Since: time.Unix(5, 0).UTC()},
 			{Node: "b", State: "down", Since: time.Unix(6, 0).UTC(), Reason: "loads its data", Falls: 2},
 		}},
@@ -56,6 +60,11 @@ func (operator *fakeOperator) Drain(ctx context.Context, pool, node string) erro
 
 func (operator *fakeOperator) Undrain(ctx context.Context, pool, node string) error {
 	return operator.record(ctx, "undrain", pool, node)
+}
+
+func (operator *fakeOperator) SteerMove(ctx context.Context, pool string, order move.Order) error {
+	text, _ := json.Marshal(order)
+	return operator.record(ctx, "move", pool, string(text))
 }
 
 func (operator *fakeOperator) Adopt(ctx context.Context, pool string, empty bool) error {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"net/http"
 	"runtime"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"ringmain/internal/metric"
+	"ringmain/internal/pools/move"
 	"ringmain/internal/quorums/voting"
 )
 
@@ -76,6 +78,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	if c.opt.Operator != nil {
 		for _, p := range c.opt.Operator.Pools() {
 			e.view(&p, strings.ToValidUTF8(p.Name, "?"))
+			e.move(&p, strings.ToValidUTF8(p.Name, "?"))
 			e.cluster(&p, strings.ToValidUTF8(p.Name, "?"))
 		}
 	}
@@ -182,6 +185,18 @@ func (e emitter) view(p *PoolState, pool string) {
 	e.gauge(descs.decides, oneIf(v.Decides), pool)
 	e.gauge(descs.permit, v.PermitSeconds, pool)
 	e.gauge(descs.differs, oneIf(p.Differs != ""), pool)
+}
+
+func (e emitter) move(p *PoolState, pool string) {
+	if !p.Managed && p.Move == nil {
+		return
+	}
+	m := cmp.Or(p.Move, &move.Status{Phase: move.Done})
+	e.gauge(descs.moveActive, oneIf(m.Active()), pool)
+	e.gauge(descs.moveFailed, oneIf(m.Phase == move.Failed), pool)
+	e.gauge(descs.moveProgress, m.Progress(), pool)
+	e.gauge(descs.moveKeys, float64(m.Copied), pool, "copied")
+	e.gauge(descs.moveKeys, float64(m.Forgotten), pool, "forgotten")
 }
 
 func (e emitter) cluster(p *PoolState, pool string) {

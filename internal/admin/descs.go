@@ -22,7 +22,8 @@ type descriptions struct {
 	reloads, reloadFailed, configSince *prometheus.Desc
 	traces                             *prometheus.Desc
 
-	epoch, decides, permit, differs *prometheus.Desc
+	epoch, decides, permit, differs                *prometheus.Desc
+	moveActive, moveFailed, moveProgress, moveKeys *prometheus.Desc
 
 	hashSlots, mapAge, redirects *prometheus.Desc
 
@@ -88,6 +89,11 @@ func describe() *descriptions {
 	d.decides = d.add("topology_coordinator", "1 if this proxy is the coordinator, which decides for all proxies which servers are used, otherwise 0.", "pool")
 	d.permit = d.add("topology_permit_seconds", "For how much longer this proxy may serve the pool without news from its servers. At 0, it refuses all commands.", "pool")
 	d.differs = d.add("topology_nodes_differ", "1 if the nodes in the configuration of this proxy are not the servers that all proxies use, otherwise 0.", "pool")
+
+	d.moveActive = d.add("move_active", "1 while keys of the pool move to other servers, otherwise 0.", "pool")
+	d.moveFailed = d.add("move_failed", "1 if the latest move of the pool was given up, otherwise 0.", "pool")
+	d.moveProgress = d.add("move_progress_ratio", "How much of the present or latest move is done, from 0 to 1.", "pool")
+	d.moveKeys = d.add("move_keys", "Keys in the present or latest move, by result: copied or forgotten.", "pool", "result")
 
 	d.hashSlots = d.add("cluster_hash_slots", "Hash slots of a primary in a Redis Cluster.", "pool", "node")
 	d.mapAge = d.add("cluster_map_age_seconds", "Time since a node of the Redis Cluster has last confirmed which nodes have the hash slots.", "pool")

@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"ringmain/internal/metric"
+	"ringmain/internal/pools/move"
 	"ringmain/internal/quorums/voting"
 )
 
@@ -61,7 +62,7 @@ func setNumbers(v reflect.Value, next *int) {
 // main, which several proxies reroute, and rest, which is a Redis Cluster.
 func withProcess(a *Admin) *Admin {
 	opt := a.opt
-	opt.Operator = &fakeOperator{view: &View{Epoch: 904, PermitSeconds: 0.9},
+	opt.Operator = &fakeOperator{move: &move.Status{Phase: move.Switching, Copied: 917, Forgotten: 918}, view: &View{Epoch: 904, PermitSeconds: 0.9},
 		cluster: &ClusterState{HashSlots: 908, MapAgeSeconds: 9.09, Redirects: map[string]uint64{"moved": 910, "ask": 911}}}
 	opt.Process = func() ProcessStats {
 		return ProcessStats{Accepted: 900, Refused: [metric.Refusals]uint64{901, 902}, BufferLimit: 903, FailedUpgrades: 908, NearBytes: 915, NearInvalidated: 916,

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ringmain/internal/pools/move"
 )
 
 // Operator executes the requests of operators. Any goroutine may call its methods.
@@ -30,6 +32,8 @@ type Operator interface {
 	// ChangeServers changes the list of a pool's servers, waits until the new list is in use, and returns which keys have
 	// moved. If preview is set, ChangeServers only returns which keys would move, and changes nothing.
 	ChangeServers(ctx context.Context, pool string, change ServerChange, preview bool) ([]Move, error)
+	// SteerMove passes an order to the move of a pool's keys, and returns when it has taken effect.
+	SteerMove(ctx context.Context, pool string, order move.Order) error
 }
 
 // ServerList is the list of a pool's servers.
@@ -40,8 +44,9 @@ type ServerList struct {
 	Servers []ListedServer `json:"servers"`
 	// Differs says how the configuration of this proxy differs from the list. If there is no difference, Differs is empty.
 	Differs string `json:"differs,omitempty"`
-	// Outlook has the same meaning as in PoolState.
-	Outlook string `json:"outlook,omitempty"`
+	// Outlook and Move have the same meaning as in PoolState.
+	Outlook string       `json:"outlook,omitempty"`
+	Move    *move.Status `json:"move,omitempty"`
 }
 
 // ListedServer is a server in a ServerList.
@@ -64,8 +69,7 @@ type ServerChange struct {
 	Weight                int
 }
 
-// Move says that a part of a pool's keys moves from one server to another. The values of these keys are not copied, so
-// clients find the keys missing. Share is the size of this part, from 0 to 1.
+// Move says that a part of a pool's keys moves from one server to another. Share is the size of this part, from 0 to 1.
 type Move struct {
 	From  string  `json:"from"`
 	To    string  `json:"to"`
@@ -76,13 +80,16 @@ type Move struct {
 type PoolState struct {
 	Name       string `json:"name"`
 	OnNodeDown string `json:"on_node_down"`
+	// Managed is set if keys move with their servers. Move is the present or latest move, or nil.
+	Managed bool         `json:"managed,omitempty"`
+	Move    *move.Status `json:"move,omitempty"`
 	// Trouble says why the pool does not reroute as configured, and what operators can do. It is empty if there is no
 	// problem.
 	Trouble string `json:"trouble,omitempty"`
 	// Differs says how the nodes in this proxy's configuration differ from the servers that all proxies of the fleet use.
 	// If there is no difference, Differs is empty.
 	Differs string `json:"differs,omitempty"`
-	// Outlook says how the list of a fleet is going to change, and what the change waits for. It is empty if there is nothing to tell.
+	// Outlook says how the list of servers is going to change, and what the change waits for. It is empty if there is nothing to tell.
 	Outlook string `json:"outlook,omitempty"`
 	// View is nil if the pool has no fleet. In this case, this proxy decides alone how the servers are used.
 	View *View `json:"view,omitempty"`

@@ -19,25 +19,35 @@ const (
 )
 
 // reportProgress tells the client what its request waits for, if it has asked for that (progress.Header). The work must use the
-// returned context, and must call done before it writes to w.
-func (a *Admin) reportProgress(ctx context.Context, w http.ResponseWriter, r *http.Request) (_ context.Context, done func()) {
-	if r.Header.Get(progress.Header) == "" {
-		return ctx, func() {}
-	}
+// returned context, and must call done before it writes to w. The context ends when no keys have moved for changeTimeout.
+func (a *Admin) reportProgress(w http.ResponseWriter, r *http.Request) (_ context.Context, done func()) {
 	pool, first := "", "the change to be applied"
 	if path, _ := segments(r.URL.EscapedPath()); len(path) > 2 { // pools/POOL/…
 		pool, first = path[1], "the servers of pool "+path[1]
 	}
-	return progress.Watch(ctx, first, func(what string) {
-		if list := obstacles(a.opt.Operator.Pools(), pool); list != "" {
+	ctx, cancel := context.WithCancel(r.Context())
+	timeout := time.AfterFunc(changeTimeout, cancel)
+	ctx, stop := progress.Watch(ctx, first, func(what string) {
+		pools := a.opt.Operator.Pools()
+		if moving := activeMove(pools, pool); moving != nil {
+			what = progress.Bar(moving.Name, moving.Move)
+			timeout.Reset(changeTimeout)
+		} else if list := obstacles(pools, pool); list != "" {
 			what += " (" + list + ")"
 		}
 		// A search for old copies can take longer than changeTimeout.
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(changeTimeout))
+		if _ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(changeTimeout)); r.Header.Get(progress.Header) == "" {
+			return
+		}
 		w.Header().Set(progress.Header, url.QueryEscape(what[:min(len(what), maxReport)]))
 		w.WriteHeader(http.StatusProcessing)
 		w.Header().Del(progress.Header)
 	})
+	return ctx, func() {
+		stop()
+		timeout.Stop()
+		cancel()
+	}
 }
 
 // obstacles describes what can delay a change of one pool, or of any pool if only is "". It returns "" if all is well.

@@ -58,6 +58,7 @@ type App struct {
 	tracer     tracer
 
 	pools   *pools.Pools
+	unmoved bool // the configuration in force is not the file, see pools.Unmoved
 	quorums *quorums.Quorums
 	// tasks are goroutines other than the event loops. They run until taskCtx ends.
 	tasks   sync.WaitGroup
@@ -129,6 +130,9 @@ func (a *App) Run(ctx, draining context.Context) error {
 		a.notify(daemon.SdNotifyReady)
 		a.startReloading()
 		close(a.ready)
+		if a.unmoved && a.reloading.Load != nil {
+			a.background(func(ctx context.Context) error { a.reloadUnasked(ctx); return nil })
+		}
 		debug.FreeOSMemory() // the start has left much unused memory
 		select {
 		case <-ctx.Done():

@@ -14,7 +14,14 @@ func (a *App) Preview() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := preview.CompareRunning(a.cfg(), next, a.pools.FleetLists(next))
+	forecasts := a.pools.Forecasts(a.reloading.checking, next)
+	for name, f := range forecasts {
+		if len(f.Clients) > 0 && !(activity{a}).Public() { // a preview needs no token
+			f.Clients = []string{"see CLIENT LIST on the servers"}
+			forecasts[name] = f
+		}
+	}
+	p, err := preview.CompareRunning(a.cfg(), next, a.pools.FleetLists(next), forecasts)
 	if err != nil {
 		return nil, err
 	}

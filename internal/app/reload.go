@@ -57,8 +57,26 @@ func (a *App) ReloadFrom(s Source) { a.reloading.Source = s }
 
 // Reload reads the configuration again, and applies it completely or not at all. It returns what has changed. When Reload
 // returns without an error, all event loops use the new configuration. If clients would see old copies of keys with the
-// new configuration, Reload refuses this configuration, unless force is set. Any goroutine may call Reload.
+// new configuration, Reload refuses this configuration, unless force is set. It also waits until the keys of managed pools have
+// moved. If they cannot, the result is an error, but the configuration is in force. Any goroutine may call Reload.
 func (a *App) Reload(ctx context.Context, force bool) ([]admin.ConfigChange, error) {
+	changes, err := a.reload(ctx, force)
+	if err != nil {
+		return nil, err
+	}
+	progress.Set(ctx, "the keys to move")
+	return changes, a.pools.Settle(ctx, force)
+}
+
+// reloadUnasked is Reload without an operator who waits. The log has the errors.
+func (a *App) reloadUnasked(ctx context.Context) {
+	if _, err := a.reload(ctx, false); err == nil {
+		a.pools.TakeUp(ctx)
+	}
+}
+
+// reload is Reload without the wait for keys.
+func (a *App) reload(ctx context.Context, force bool) ([]admin.ConfigChange, error) {
 	r := &a.reloading
 	defer r.lock(ctx, "the check of the new configuration, which reads the names of all keys if keys move")()
 	if err := r.ready(); err != nil {

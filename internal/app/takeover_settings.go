@@ -16,7 +16,7 @@ import (
 
 // mustBeAlone reports whether only one process with this configuration can serve at a time. This is the case if the
 // configuration has one of these:
-//   - a pool that reroutes with topology.sole_proxy: no other process may decide where the keys of this pool are;
+//   - a managed pool with topology.sole_proxy: no other process may decide where the keys of this pool are;
 //   - topology.raft: only one process at a time can use its folder and its address;
 //   - embedded servers: their data is in the memory of the process.
 func mustBeAlone(cfg *config.Config) bool {
@@ -24,7 +24,7 @@ func mustBeAlone(cfg *config.Config) bool {
 		return true
 	}
 	for _, p := range cfg.Pools {
-		if p.Embedded > 0 || p.Reroutes() && !cfg.Topology.Shared() {
+		if p.Embedded > 0 || p.IsManaged() && !cfg.Topology.Shared() {
 			return true
 		}
 	}

@@ -71,5 +71,5 @@ func (f *watchedFile) changed() bool {
 // reloadBecause reloads the configuration, and logs why.
 func (a *App) reloadBecause(ctx context.Context, why string) {
 	a.log.Info("reloading the configuration", "why", why)
-	_, _ = a.Reload(ctx, false) // Reload logs the error
+	a.reloadUnasked(ctx)
 }

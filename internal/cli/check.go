@@ -88,6 +88,8 @@ func printSummary(w io.Writer, file string, cfg *config.Config) {
 		if p := cfg.Pools[name]; p.Reroutes() {
 			fmt.Fprintf(w, "reroutes: pools.%s: %s of %s may be out; Ringmain deletes keys of these servers, and everything in their database %d\n",
 				name, mayBeOut(cfg, p), config.Count(len(p.Nodes), "server"), p.RefugeDatabase)
+		} else if p.IsManaged() {
+			fmt.Fprintf(w, "managed: pools.%s: keys move with their servers; Ringmain deletes keys on these servers only where they do not belong\n", name)
 		}
 	}
 	for _, c := range cfg.Certificates {

@@ -88,7 +88,7 @@ func checkNodes(ctx context.Context, cfg *config.Config) (warnings []string) {
 	found := make([]string, len(names))
 	var all sync.WaitGroup
 	for i, name := range names {
-		if cfg.Pools[name].Reroutes() {
+		if cfg.Pools[name].IsManaged() {
 			all.Go(func() { found[i] = pools.OutdatedNodes(ctx, cfg, name) })
 		}
 	}

@@ -43,7 +43,7 @@ func Commands() []Command {
 	return []Command{
 		checkCommand.withRun(check), planCommand.withRun(plan), explainCommand.withRun(explain), importCommand.withRun(importFile), probeCommand.withRun(probe),
 		drainCommand.withRun(drain), undrainCommand.withRun(undrain), adoptCommand.withRun(adopt), serversCommand.withRun(runServers),
-		reloadCommand.withRun(reload), cleanCommand.withRun(clean), topCommand.withRun(top),
+		moveCommand.withRun(runMove), reloadCommand.withRun(reload), cleanCommand.withRun(clean), topCommand.withRun(top),
 		quorumCommand.withRun(runQuorum),
 	}
 }

@@ -12,23 +12,22 @@ import (
 var (
 	drainCommand = Command{
 		Name: "drain", Arguments: "NODE [--config FILE]",
-		Summary: "Take a server out of use for maintenance, in a pool that reroutes",
-		Details: `NODE is the name of a node, or POOL/NODE if several pools have a node of this name. Running
-commands finish first. Then the other servers take over the node's keys. They do not have the
-values of these keys, so the keys are missing at first. No command fails. When drain has ended,
-you can stop the server.` + operatorDetails,
+		Summary: "Take a server out of use for maintenance, in a managed pool",
+		Details: `NODE is the name of a node, or POOL/NODE if several pools have a node of this name. The node's
+keys move to the other servers, and no command fails. When drain has ended, you can stop the
+server. With moves.keys: forget, the keys are rerouted instead, and are missing at first.` + operatorDetails,
 	}
 	undrainCommand = Command{
 		Name: "undrain", Arguments: "NODE [--config FILE]",
 		Summary: "Put a drained server back into use",
-		Details: `NODE is written as for drain. First, Ringmain deletes outdated data from the server: the keys
-that clients have written on other servers in the meantime. If Ringmain does not know all these
-keys, it deletes everything.` + operatorDetails,
+		Details: `NODE is written as for drain. The node's keys move back to it. If they were rerouted instead,
+Ringmain deletes those on the server that clients have written in the meantime, or all keys if it
+does not know which.` + operatorDetails,
 	}
 	adoptCommand = Command{
 		Name: "adopt", Arguments: "POOL [--empty] [--config FILE]",
-		Summary: "Let a pool that reroutes use servers that already have data",
-		Details: `A pool that reroutes neither uses nor deletes data of unknown origin or age until you run this
+		Summary: "Let a managed pool use servers that already have data",
+		Details: `A managed pool neither uses nor deletes data of unknown origin or age until you run this
 command. Without --empty, the pool uses the data. So make sure that the data is up to date, and
 that each key is on the server where the pool looks for it (ringmain explain): Ringmain deletes
 all other keys. With --empty, Ringmain deletes all data on these servers.` + operatorDetails,
@@ -60,7 +59,14 @@ func nodeCommand(ctx context.Context, flags *Flags, args []string, newState stri
 			return "", err
 		}
 		path := "/api/pools/" + url.PathEscape(pool) + "/nodes/" + url.PathEscape(node) + "/" + flags.command.Name
-		return fmt.Sprintf("%s/%s is %s", pool, node, newState), o.ask(ctx, http.MethodPost, path, nil)
+		before := o.pools(ctx)
+		if err := o.ask(ctx, http.MethodPost, path, nil); err != nil {
+			return "", err
+		}
+		for _, line := range movesSince(before, o.pools(ctx)) {
+			fmt.Fprintln(flags.stdout, printable(line))
+		}
+		return fmt.Sprintf("%s/%s is %s", pool, node, newState), nil
 	})
 }
 

@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin"
+	"ringmain/internal/pools/move"
 )
 
 const token = "0123456789abcdef"
@@ -41,6 +43,12 @@ func (f *fakeOperator) Drain(_ context.Context, pool, node string) error {
 
 func (f *fakeOperator) Undrain(_ context.Context, pool, node string) error {
 	f.requests = append(f.requests, "undrain "+pool+" "+node)
+	return f.err
+}
+
+func (f *fakeOperator) SteerMove(_ context.Context, pool string, order move.Order) error {
+	text, _ := json.Marshal(order)
+	f.requests = append(f.requests, fmt.Sprintf("move %s %s", pool, text))
 	return f.err
 }
 

@@ -23,15 +23,20 @@ Clients stay connected, except those whose account or listener is gone. It print
 changed, and warnings about settings that may be mistakes. If the file is not valid, or a change
 needs a restart, the earlier configuration stays in force, and the command exits with 1.
 
-If servers of a pool change, keys move. The new server of a key may still have an old copy of this
-key. Ringmain then refuses the reload until you delete the old copies with ringmain clean. But in
-these cases the values are current, so use --force, not ringmain clean:
+In a managed pool, keys move with their servers. The command shows the progress, and returns when
+they have moved. Ctrl-C leaves the move running, and ringmain move steers it. If the move is given
+up, the pool keeps its earlier servers, and the command exits with 1. With --force, a pool with
+on_node_down: fail gives up the keys of a leaving server that is down.
+
+In other pools, the keys that move are missing afterwards. The new server of a key may still have
+an old copy of this key. Ringmain then refuses the reload until you delete the old copies with
+ringmain clean. But in these cases the values are current, so use --force instead:
 
 - Another proxy already uses the new configuration. Usually, Ringmain notices this, and applies it.
 - The server already has the current data, for example because it was a replica until now.
 - The present configuration was a mistake, and no client has changed data with it.
 
---force empties no server. In a pool that reroutes, a server whose values may be old then waits for
+--force empties no server. In a managed pool, a server whose values may be old then waits for
 ringmain adopt. The reload is also refused if a new quorum cannot be used yet. With --force, it is
 applied anyway.` + operatorDetails,
 }
@@ -75,15 +80,16 @@ func reload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		Warnings []string             `json:"warnings"`
 		Outlook  []string             `json:"outlook,omitempty"`
 	}
+	before := o.pools(ctx)
 	if err := o.ask(ctx, http.MethodPost, "/api/reload?force="+strconv.FormatBool(*force), &result); err != nil {
 		return flags.Fail(err)
 	}
-	var known struct{ Pools []admin.PoolState }
-	_ = o.ask(ctx, http.MethodGet, "/api/pools", &known) // the reload has succeeded, even without these details
+	pools := o.pools(ctx)
+	result.Outlook = movesSince(before, pools)
 	if len(result.Changes) > 0 {
-		result.Warnings = append(result.Warnings, waitingServers(known.Pools)...)
+		result.Warnings = append(result.Warnings, waitingServers(pools)...)
 	}
-	for _, p := range known.Pools {
+	for _, p := range pools {
 		if p.Outlook != "" {
 			result.Outlook = append(result.Outlook, fmt.Sprintf("pool %s: %s", p.Name, p.Outlook))
 		}

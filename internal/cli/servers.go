@@ -24,13 +24,13 @@ var serversCommand = Command{
   weight NAME N        change a server's share of the keys
   move NAME ADDRESS    use another server, at another address, for the same keys
 
-Each action only prints which keys would move, unless you write --yes. Keys that move are missing
-at first, because their new server does not have them. But with move, the same server at a new
-address keeps its keys, and so does a replica that has just taken over with FAILOVER. Any other copy
-of the data waits for ringmain adopt. A server that was in the pool before is emptied.
+Each action only prints which keys would move, unless you write --yes. The command then returns
+when the keys have moved. If the server that leaves is down, its keys are lost. With move, nothing
+is copied to the same server at a new address, or to a replica that has just taken over with
+FAILOVER. Any other copy of the data waits for ringmain adopt.
 
 The usual way to change the list is to edit pools.*.nodes, then reload or restart. The actions are a
-shortcut for proxies that reroute the pool together (topology.store): all of them use the new list
+shortcut for proxies that manage the pool together (topology.store): all of them use the new list
 at once, whatever their files say. Outdated files undo nothing, but update them soon, because the
 next edit of nodes replaces the whole list.` + operatorDetails,
 }
@@ -69,7 +69,7 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	if change == "" {
 		err = o.listServers(ctx, path, *asJSON, stdout)
 	} else {
-		err = o.changeServers(ctx, path+change, rest[1] == "move", *yes, *asJSON, stdout)
+		err = o.changeServers(ctx, path+change, *yes, *asJSON, stdout)
 	}
 	if err != nil {
 		return flags.Fail(err)
@@ -131,7 +131,9 @@ func (o *operator) listServers(ctx context.Context, path string, asJSON bool, w 
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(list.Servers, func(s admin.ListedServer) bool { return s.Cleaning }) {
+	if list.Move.Active() {
+		fmt.Fprintf(w, "\n%s\n", printable(describeMove(list.Pool, list.Move)))
+	} else if slices.ContainsFunc(list.Servers, func(s admin.ListedServer) bool { return s.Cleaning }) {
 		fmt.Fprintln(w, "\nRingmain is deleting old copies of keys that have moved. The list cannot change until that is done.")
 	}
 	if list.Differs != "" {
@@ -144,8 +146,8 @@ func (o *operator) listServers(ctx context.Context, path string, asJSON bool, w 
 }
 
 // changeServers changes the list of a pool's servers, and prints which keys have moved. If apply is false, it only prints
-// which keys would move, and changes nothing. replaces is set for the action move.
-func (o *operator) changeServers(ctx context.Context, path string, replaces, apply, asJSON bool, w io.Writer) error {
+// which keys would move, and changes nothing.
+func (o *operator) changeServers(ctx context.Context, path string, apply, asJSON bool, w io.Writer) error {
 	var result struct {
 		Done  bool         `json:"done"`
 		Moves []admin.Move `json:"moves"`
@@ -153,6 +155,7 @@ func (o *operator) changeServers(ctx context.Context, path string, replaces, app
 	if !apply {
 		path += "&preview=true"
 	}
+	before := o.pools(ctx)
 	if err := o.ask(ctx, http.MethodPost, path, &result); err != nil {
 		return err
 	}
@@ -169,14 +172,13 @@ func (o *operator) changeServers(ctx context.Context, path string, replaces, app
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	done, planned := ", and were forgotten", ", and be forgotten"
-	if replaces {
-		done, planned = " to the new address", " to the new address, and be missing unless the server there has them"
+	if !apply {
+		fmt.Fprintf(w, "\n%s of the keys would move. Nothing has changed: add --yes to change the list.\n", percent(all))
+		return nil
 	}
-	if apply {
-		fmt.Fprintf(w, "\nThe list has changed: %s of the keys have moved%s.\n", percent(all), done)
-	} else {
-		fmt.Fprintf(w, "\n%s of the keys would move%s. Nothing has changed: add --yes to change the list.\n", percent(all), planned)
+	fmt.Fprintf(w, "\nThe list has changed: %s of the keys have other servers now.\n", percent(all))
+	for _, line := range movesSince(before, o.pools(ctx)) {
+		fmt.Fprintln(w, printable(line))
 	}
 	return nil
 }

@@ -38,6 +38,7 @@ type feature struct {
 var features = []feature{
 	{"~embedded~", draft{"pool.embedded": 3, "pool.nodes": nil}, "nodes.name nodes.weight nodes.address nodes.replicas pools.other"},
 	{"~on_node_down: reroute~", draft{"pool.on_node_down": "reroute", "topology.store": "follow"}, "topology."},
+	{"~managed~", draft{"pool.managed": true, "topology.store": "follow"}, "topology. pool.on_node_down"},
 	{"~discovery: sentinel~", draft{"pool.discovery": "sentinel", "pool.sentinel.addresses": []string{"s:1"}, "nodes.address": nil, "nodes.master": "m#"}, "pool.discovery pools.other"},
 	{"~discovery: dns~", draft{"pool.discovery": "dns"}, "pool.discovery"},
 	{"~discovery: cluster~", draft{"pool.discovery": "cluster"}, "pool.discovery"},

@@ -111,9 +111,9 @@ type Share struct {
 	Server int
 }
 
-// mayShare reports whether several nodes of the pool may have the same address. This is not allowed if the pool reroutes
-// keys, or if Ringmain finds the servers itself.
-func (p *Pool) mayShare() bool { return p.Discovery == "static" && !p.Reroutes() }
+// mayShare reports whether several nodes of the pool may have the same address. This is not allowed if the pool is
+// managed, or if Ringmain finds the servers itself.
+func (p *Pool) mayShare() bool { return p.Discovery == "static" && !p.IsManaged() }
 
 // mergeNodes combines all nodes with the same address into one, so that Ringmain connects to this server, checks it and
 // counts it only once. p.Shares then has the names and weights from the file, so every key stays on its server.

@@ -43,6 +43,11 @@ type Pool struct {
 	// Cluster does, even if the keys share a server. This includes keys that a script does not declare. Otherwise,
 	// Ringmain only [reports such uses](keys.md).
 	StrictKeys bool `yaml:"strict_keys"`
+	// Managed confirms that all keys on the servers belong to this pool. Keys then [move with their servers](moves.md), and
+	// Ringmain deletes them on their former ones. It needs `topology.sole_proxy` or a `topology.store`. `on_node_down: reroute`
+	// implies it.
+	Managed bool  `yaml:"managed"`
+	Moves   Moves `yaml:"moves"`
 	// OnNodeDown is what happens to the keys of a server that is down. `fail`: commands on these keys return an error
 	// until the server is back. `reroute`, for caches: the other servers take over the keys until the server is back.
 	// For this, Ringmain deletes data on all servers of the pool, so these servers must not be used for anything
@@ -216,6 +221,7 @@ func DefaultPool() *Pool {
 		HashTag:        "{}",
 		Discovery:      "static",
 		DNS:            DNS{Interval: 5 * Second},
+		Moves:          defaultMoves(),
 		OnNodeDown:     whenDown[0],
 		OnNodeReturn:   whenBack[0],
 		RefugeDatabase: 15,
@@ -320,13 +326,13 @@ func (v *validator) hedge(path string, p *Pool) {
 }
 
 // UsesListedServers reports whether the servers in the configuration are always those with the pool's keys. This is not the case
-// with embedded servers, with discovery, and if the pool reroutes.
+// with embedded servers, with discovery, and if the pool is managed.
 func (p *Pool) UsesListedServers() bool {
-	return p.Embedded == 0 && !p.BySentinel() && !p.ByDNS() && !p.ByCluster() && !p.Reroutes()
+	return p.Embedded == 0 && !p.BySentinel() && !p.ByDNS() && !p.ByCluster() && !p.IsManaged()
 }
 
-// ServersCanChange reports whether a reload can change the nodes of the pool while its connections stay open. For pools that
-// reroute, see changesInPlace.
+// ServersCanChange reports whether a reload can change the nodes of the pool while its connections stay open. For managed
+// pools, see changesInPlace.
 func (p *Pool) ServersCanChange() bool {
 	return p.UsesListedServers() && p.Shares == nil && p.replicas() == 0
 }

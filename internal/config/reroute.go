@@ -19,10 +19,18 @@ var (
 func (p *Pool) Reroutes() bool { return p.OnNodeDown == reroute }
 
 // MaxDown returns the maximum number of servers that can be out of use at the same time, in a pool that reroutes.
-func (p *Pool) MaxDown() int { return len(p.Nodes) * p.Health.MaxDownPercent / 100 }
+func (p *Pool) MaxDown() int { return p.MaxDownOf(len(p.Nodes)) }
+
+// MaxDownOf is MaxDown for a list of n servers. It is 0 unless the pool reroutes.
+func (p *Pool) MaxDownOf(n int) int {
+	if !p.Reroutes() {
+		return 0
+	}
+	return n * p.Health.MaxDownPercent / 100
+}
 
 // MaxDownInFleet is MaxDown for a fleet whose plan has n servers with keys. Each proxy needs a majority of them.
-func (p *Pool) MaxDownInFleet(n int) int { return min(n*p.Health.MaxDownPercent/100, (n-1)/2) }
+func (p *Pool) MaxDownInFleet(n int) int { return min(p.MaxDownOf(n), (n-1)/2) }
 
 // rerouting checks the settings for rerouting in all pools. It also reports each server that is both in a pool that
 // reroutes and in another pool.
@@ -35,23 +43,31 @@ func (v *validator) rerouting(c *Config) {
 			v.checkReroutingPool(path, p, &c.Topology)
 		case !slices.Contains(whenDown[:], p.OnNodeDown): // already reported
 		default:
-			v.checkFailingPool(path, p)
+			if v.checkFailingPool(path, p); p.Managed {
+				v.checkManagedPool(path, p, &c.Topology)
+			}
 		}
 	}
 	v.ownServers(c.Pools)
 }
 
-// SameRefuge reports whether two versions of a pool reroute and use the same refuge. Only then are the markers of the earlier version
+// SameRefuge reports whether two versions of a pool are managed and use the same refuge. Only then are the markers of the earlier version
 // valid for the later one.
 func SameRefuge(a, b *Pool) bool {
-	return a.Reroutes() && b.Reroutes() && a.RefugeDatabase == b.RefugeDatabase
+	return a.IsManaged() && b.IsManaged() && a.Refuge() == b.Refuge()
 }
 
-// CheckEndOfRerouting returns an error if a pool would cease to reroute and get other keys at the same time. While the pool reroutes, it is
+// CheckEndOfRerouting returns an error if a pool would cease to be managed and get other keys at the same time. While the pool is managed, it is
 // not known which copies of keys are old. gaining has the names of the pools that get other keys, see GainingPools.
 func (c *Config) CheckEndOfRerouting(next *Config, gaining []string) error {
 	for _, name := range gaining {
-		if before := c.Pools[name]; before != nil && before.Reroutes() && !next.Pools[name].Reroutes() {
+		switch before, after := c.Pools[name], next.Pools[name]; {
+		case before == nil || !before.IsManaged() || after.IsManaged() || c.HandsOver(next, name):
+		case after.ByCluster() && !c.Topology.Shared():
+			return fmt.Errorf("pools.%s.managed: must be true until the keys have moved to the Redis Cluster", name)
+		case !before.Reroutes():
+			return fmt.Errorf("pools.%s.managed: the pool must not get other keys in the same reload. First reload the other changes of nodes, routes and so on, and then this one", name)
+		default:
 			return fmt.Errorf("pools.%s.on_node_down: the pool must not get other keys in the same reload. First reload the other changes of nodes, routes and so on, and then this one", name)
 		}
 	}
@@ -102,13 +118,13 @@ func (v *validator) checkReroutingPool(path string, p *Pool, t *Topology) {
 	}
 }
 
-// ownServers checks that each pool that reroutes has its servers for itself. No other pool may use these servers, and
+// ownServers checks that each managed pool has its servers for itself. No other pool may use these servers, and
 // the pool must not list the same server twice, not even with two different addresses. Otherwise, Ringmain could delete
 // keys that are still needed.
 func (v *validator) ownServers(pools map[string]*Pool) {
 	type server struct {
 		path, pool, address string
-		reroutes            bool
+		managed             bool
 	}
 	first := map[string]server{}
 	for _, name := range slices.Sorted(maps.Keys(pools)) {
@@ -121,19 +137,27 @@ func (v *validator) ownServers(pools map[string]*Pool) {
 			if err != nil {
 				return
 			}
-			s := server{path, name, a.String(), p.Reroutes()}
+			s := server{path, name, a.String(), p.IsManaged()}
 			other, taken := first[a.server()]
 			switch {
 			case !taken:
 				first[a.server()] = s
-			case !s.reroutes && !other.reroutes: // two pools that do not reroute can have the same server
+			case !s.managed && !other.managed: // two other pools can have the same server
 			case s.pool != other.pool:
-				v.problem(path, "is also a server of pool %q (%s): a pool that reroutes must be the only user of its servers; give each pool its own", other.pool, other.path)
+				v.problem(path, "is also a server of pool %q (%s): %s must be the only user of its servers; give each pool its own", other.pool, other.path, kindOf(p, pools[other.pool]))
 			case s.address != other.address: // equal addresses are already reported
 				v.problem(path, "is the same server as %s", other.path)
 			}
 		})
 	}
+}
+
+// kindOf names the kind of the managed one among two pools.
+func kindOf(a, b *Pool) string {
+	if a.Reroutes() || b.Reroutes() {
+		return "a pool that reroutes"
+	}
+	return "a managed pool"
 }
 
 // server returns a text that identifies the server at an address. If two addresses probably lead to the same server,
@@ -150,9 +174,9 @@ func (v *validator) rerouteWarnings(path string, p *Pool, t *Topology) {
 	switch n := len(p.Nodes); {
 	case !p.Reroutes() && p.Health.MaxDownPercent != DefaultPool().Health.MaxDownPercent:
 		v.problem(path+".health.max_down_percent", "has no effect without on_node_down: reroute")
+	case n == 2 && t.Shared() && p.IsManaged():
+		v.problem(path+".nodes", "are 2: %s", BothMustAnswer)
 	case !p.Reroutes():
-	case n == 2 && t.Shared():
-		v.problem(path+".nodes", "are 2: if one of them fails, all keys of the pool fail, because several proxies need the majority of at least 3 servers")
 	case n == 1:
 		v.problem(path+".on_node_down", "reroute has no effect in a pool with one server")
 	case n > 1 && p.MaxDown() == 0:

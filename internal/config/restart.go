@@ -19,7 +19,7 @@ var restarts = []struct {
 }
 
 // refuges matches the paths of settings that all proxies must change at the same time if they reroute together.
-var refuges = regexp.MustCompile(`^pools\.[^.]+\.(on_node_down|refuge_database)$`)
+var refuges = regexp.MustCompile(`^pools\.[^.]+\.(managed|on_node_down|refuge_database)$`)
 
 // serverPasswords matches the paths of the passwords with which Ringmain logs in to servers. Config.ServerPasswords
 // returns these passwords.
@@ -34,6 +34,7 @@ var (
 	// changeableNodes matches the paths of the lists of servers. For some pools, a reload can change them while the connections
 	// stay open, see changesInPlace.
 	changeableNodes = regexp.MustCompile(`^pools\.([^.]+)\.nodes\b`)
+	hashSettings    = regexp.MustCompile(`^pools\.[^.]+\.(distribution|hash|hash_tag)$`)
 	// wholePool matches the path of a whole pool. There is a Change with this path if the pool is only in one of the two
 	// configurations.
 	wholePool = regexp.MustCompile(`^pools\.([^.]+)$`)
@@ -51,7 +52,7 @@ func (c *Config) NeedsRestart(next *Config, change Change) string {
 	if change.Path == "topology.sole_proxy" { // only confirms something
 		return ""
 	}
-	if refuges.MatchString(change.Path) && c.Topology.Shared() {
+	if refuges.MatchString(change.Path) && c.Topology.Shared() && !(strings.HasSuffix(change.Path, ".managed") && c.keepsMarkers(next, poolOf(change))) {
 		return "stop all proxies that share this pool, change the setting in all their files, and start them again"
 	}
 	if (strings.HasPrefix(change.Path, "routes") || wholePool.MatchString(change.Path)) && c.PoolFor("") != "" && next.PoolFor("") == "" {
@@ -65,6 +66,12 @@ func (c *Config) NeedsRestart(next *Config, change Change) string {
 	return "" // Ringmain can replace whole pools, see ReplacedPools
 }
 
+// keepsMarkers reports whether a pool that is in both configurations has the same markers in both, or none in either.
+func (c *Config) keepsMarkers(next *Config, pool string) bool {
+	before, after := c.Pools[pool], next.Pools[pool]
+	return SameRefuge(before, after) || !before.IsManaged() && !after.IsManaged()
+}
+
 // poolOf returns the name of the pool to which a changed setting belongs.
 func poolOf(change Change) string {
 	name, _, _ := strings.Cut(strings.TrimPrefix(change.Path, "pools."), ".")
@@ -76,11 +83,15 @@ func poolOf(change Change) string {
 func (c *Config) changesInPlace(next *Config, change Change) bool {
 	before, after := c.Pools[poolOf(change)], next.Pools[poolOf(change)]
 	switch {
-	case serverPasswords.MatchString(change.Path), strings.HasSuffix(change.Path, ".strict_keys"):
+	case serverPasswords.MatchString(change.Path), strings.HasSuffix(change.Path, ".strict_keys"), strings.Contains(change.Path, ".moves.") && !changeableNodes.MatchString(change.Path):
 		return true
+	case change.Path == "pools."+poolOf(change)+".managed":
+		return c.keepsMarkers(next, poolOf(change))
+	case hashSettings.MatchString(change.Path):
+		return c.Topology.Shared() && SameRefuge(before, after) // the plan has them
 	case changeableNodes.MatchString(change.Path):
-		return before.ServersCanChange() && after.ServersCanChange() || c.Topology.Shared() && before.Reroutes() && after.Reroutes()
-	case before.Reroutes(): // the rerouter and its connections keep their settings
+		return before.ServersCanChange() && after.ServersCanChange() || c.Topology.Shared() && before.IsManaged() && after.IsManaged()
+	case before.IsManaged(): // the rerouter and its connections keep their settings
 		return nearCaches.MatchString(change.Path)
 	}
 	return changeablePools.MatchString(change.Path)
@@ -99,11 +110,14 @@ func (c *Config) ReplacedPools(next *Config) map[string]bool {
 }
 
 // CheckUpgrade returns an error if a new process must not take over with the configuration next, because a pool begins or ceases to
-// reroute: only a reload hands over the state of its servers.
+// be managed: only a reload hands over the state of its servers.
 func (c *Config) CheckUpgrade(next *Config) error {
-	for name, p := range next.Pools {
-		if old := c.Pools[name]; old != nil && (old.Reroutes() || p.Reroutes()) && !SameRefuge(old, p) && !c.Topology.Shared() {
-			return fmt.Errorf("pools.%s: on_node_down and refuge_database cannot change during an upgrade: run ringmain reload first", name)
+	for name := range next.Pools {
+		if c.HandsOver(next, name) && next.Pools[name].ByCluster() {
+			return fmt.Errorf("pools.%s: the keys cannot move to a Redis Cluster during an upgrade: run ringmain reload first", name)
+		}
+		if old := c.Pools[name]; old != nil && !c.keepsMarkers(next, name) && !c.Topology.Shared() {
+			return fmt.Errorf("pools.%s: managed, on_node_down and refuge_database cannot change during an upgrade: run ringmain reload first", name)
 		}
 	}
 	return nil
@@ -129,13 +143,13 @@ func (c *Config) PoolFor(prefix string) string {
 
 // GainingPools returns the names of the pools that get additional keys if Ringmain replaces c by next. Such a key was in
 // another pool before, or on another server of the same pool, or no client could use it. The servers of these pools may
-// have old copies of the additional keys. If keys only move between the servers of a pool that reroutes, this pool is not in the
+// have old copies of the additional keys. If keys only move between the servers of a managed pool, this pool is not in the
 // result, because it deletes old copies itself. The names are in alphabetical order.
 func (c *Config) GainingPools(next *Config) []string {
 	gains := map[string]bool{}
 	for name, p := range next.Pools {
 		old := c.Pools[name]
-		gains[name] = old == nil || !SamePlacement(old, p) && !(old.Reroutes() && p.Reroutes())
+		gains[name] = old == nil || !SamePlacement(old, p) && !(old.IsManaged() && p.IsManaged())
 	}
 	for _, r := range slices.Concat(c.Routes, next.Routes, []Route{{}}) { // the empty Route stands for keys that match no prefix
 		if to := next.PoolFor(r.Prefix); to != "" && to != c.PoolFor(r.Prefix) {

@@ -14,7 +14,7 @@ const (
 	followStore    = "follow"
 )
 
-// Topology is how proxies agree on which servers are out of use, for pools with on_node_down: reroute.
+// Topology is how proxies agree on which servers are in use, for managed pools and those with on_node_down: reroute.
 type Topology struct {
 	// Store is where several proxies store their common decisions about which servers are out of use. `local`: nowhere,
 	// because this proxy decides alone. `quorum`: on a quorum of Ringmain. `etcd` and `zookeeper`: in the program with
@@ -25,7 +25,7 @@ type Topology struct {
 	// members have changed to another list, or with `ringmain servers`.
 	Store string `yaml:"store"`
 	// SoleProxy confirms that only this proxy connects to the servers of these pools: no other proxy, and no client
-	// directly. With `store: local`, pools can only reroute if you set this to true.
+	// directly. With `store: local`, pools can only be managed or reroute if you set this to true.
 	SoleProxy bool `yaml:"sole_proxy"`
 	// Quorum is the name of the quorum, for `store: quorum`. This quorum must have `nodes` and persistence:
 	// fsync_always. It can also store locks and counters.

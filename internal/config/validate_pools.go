@@ -67,6 +67,7 @@ func (v *validator) pool(path string, p *Pool) {
 		v.problem(path+".hash_tag", "must be empty or exactly two visible ASCII characters, is %q", clip(p.HashTag))
 	}
 	v.oneOf(path+".on_node_down", &p.OnNodeDown, whenDown[:]...)
+	v.checkMoves(path+".moves", p)
 	v.oneOf(path+".reads", &p.Reads, ReadsFrom()...)
 	v.replicas(path+".nodes", p.Nodes)
 	v.hedge(path+".hedge", p)

@@ -1,8 +1,11 @@
 package pools
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -11,20 +14,23 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 )
 
-// In a pool that reroutes, the markers on the servers show which data is current, and the rerouter deletes old copies of keys
+// In a managed pool, the markers on the servers show which data is current, and the rerouter deletes old copies of keys
 // itself. So a reload need not search for copies after a change of the list of servers. But some changes are refused, because they
 // would make keys unavailable, or because Ringmain could not recognise old copies.
 
-// checkRerouting returns an error if the change should not be made in a pool that reroutes.
+// checkRerouting returns an error if the change should not be made in a managed pool.
 func (c *Change) checkRerouting(ctx context.Context, pool string) error {
 	switch {
-	case !c.Next.Pools[pool].Reroutes():
+	case !c.Next.Pools[pool].IsManaged():
 		return nil
 	case c.from.Config.Topology.Shared(): // the coordinator checks each step, once all members have the new list
+	case c.made[pool] == nil:
 	default:
 		if err := c.checkNewServers(ctx, pool); err != nil {
 			return err
@@ -35,9 +41,57 @@ func (c *Change) checkRerouting(ctx context.Context, pool string) error {
 		if err := c.checkLeavingServers(ctx, pool); err != nil {
 			return err
 		}
+		if err := c.checkLossless(ctx, pool); err != nil {
+			return err
+		}
 	}
 	if slices.Contains(c.Gaining, pool) && c.made[pool] == nil {
 		return c.checkRefuges(ctx, pool)
+	}
+	return nil
+}
+
+// findKeeping sets c.keeps. It has the same rules as the Controller that starts next, see topology.Controller.mayFollow.
+func (c *Change) findKeeping(ctx context.Context) error {
+	for _, p := range c.replaced() {
+		next := c.Next.Pools[p.name]
+		switch {
+		case c.Next.Topology.Shared():
+		case c.from.Config.HandsOver(c.Next, p.name) && next.ByCluster():
+			c.keeps[p.name] = !c.forced
+			if err := c.clearCopies(ctx, p.name); err != nil {
+				return fmt.Errorf("pool %s: %w", p.name, err)
+			}
+		case c.isMovable(p.name) && !next.Moves.Forgets():
+			c.keeps[p.name] = !c.forced || !next.Reroutes() || !errors.As(c.checkNewServers(ctx, p.name), new(hasData))
+		}
+	}
+	return nil
+}
+
+// checkLossless returns an error if a durable pool would have to give up its move.
+func (c *Change) checkLossless(ctx context.Context, pool string) error {
+	p, next := c.from.pools[pool], c.Next.Pools[pool]
+	if !c.keeps[pool] || next.Reroutes() || config.SamePlacement(p.served(), next) || config.SamePlacement(p.Config(), next) {
+		return nil
+	}
+	for _, n := range p.served().Nodes {
+		switch state := p.stateOf(n.Name); {
+		case state != "down" || c.Moved[copies.Node{Pool: pool, Name: n.Name}]:
+		case slices.ContainsFunc(next.Nodes, func(other config.Node) bool { return other.Address == n.Address }):
+			return fmt.Errorf("pool %s: no key moves while node %s is down: bring it back, then reload again", pool, n.Name)
+		default:
+			return fmt.Errorf("pool %s: the keys of node %s would be lost, because it is down. Bring it back, or give them up with ringmain reload --force", pool, n.Name)
+		}
+	}
+	if slices.Contains(slices.Collect(maps.Values(c.Moved)), true) {
+		return nil // the present address of such a node is no longer of use
+	}
+	switch f := c.forecast(ctx, p); {
+	case f.Err != nil && !errors.Is(f.Err, move.ErrDenied):
+		return fmt.Errorf("pool %s: its keys cannot move: %w. Reload again when the server answers, or is marked as down", pool, f.Err)
+	case f.Err != nil, f.Full != nil:
+		return fmt.Errorf("pool %s: its keys cannot move: %w, then reload again", pool, cmp.Or(f.Err, f.Full))
 	}
 	return nil
 }
@@ -46,7 +100,7 @@ func (c *Change) checkRerouting(ctx context.Context, pool string) error {
 // again before that, the servers could have old values of their keys.
 func (c *Change) awaitCleaning(ctx context.Context, pool string) error {
 	before, next := c.from.Config.Pools[pool], c.Next.Pools[pool]
-	if before == nil || !before.Reroutes() || !next.Reroutes() || config.SamePlacement(before, next) && config.SameRefuge(before, next) {
+	if before == nil || !before.Reroutes() || !next.Reroutes() || (c.keeps[pool] || config.SamePlacement(before, next)) && config.SameRefuge(before, next) {
 		return nil
 	}
 	alone, ok := c.from.pools[pool].rerouter.(*rerouting.Sole)
@@ -84,9 +138,9 @@ const (
 // checkNewServers returns an error if a server that joins a pool has data, unless it only has a new address. Ringmain does not
 // know whether this data is current, and whether it may delete it.
 func (c *Change) checkNewServers(ctx context.Context, pool string) error {
-	cfg := c.Next.Pools[pool]
+	cfg, p := c.Next.Pools[pool], c.from.pools[pool]
 	for _, n := range cfg.Nodes {
-		if before := c.from.Config.Pools[pool]; before != nil && before.HasServer(n) || c.Moved[copies.Node{Pool: pool, Name: n.Name}] {
+		if p != nil && (p.Config().HasServer(n) || c.isMovable(pool) && !cfg.Moves.Forgets() && p.hasAddress(n.Address)) || c.Moved[copies.Node{Pool: pool, Name: n.Name}] {
 			continue
 		}
 		if c.Access[pool].Process(ctx, n.Address).Replica {
@@ -94,17 +148,27 @@ func (c *Change) checkNewServers(ctx context.Context, pool string) error {
 		}
 		var databases []int
 		err := c.Access[pool].Do(ctx, n.Address, func(client *redis.Client) (err error) {
-			databases, err = direct.Databases(ctx, client)
+			if databases, err = direct.Databases(ctx, client); len(databases) > 0 && direct.HasOnlyCopies(ctx, client, cfg.Refuge(), pool) {
+				databases = nil
+			}
 			return err
 		})
 		if err != nil {
 			return fmt.Errorf("pool %s: node %s cannot be used yet: %w. Correct this, then reload again", pool, n.Name, err)
 		}
 		if len(databases) > 0 {
-			return fmt.Errorf("pool %s: node %s at %s already has data, and its values may be old. "+copies.UnlessCurrent+"delete them all with ringmain clean %[1]s --yes, then reload again", pool, n.Name, n.Address)
+			return hasData{fmt.Errorf("pool %s: node %s at %s already has data, and its values may be old. "+copies.UnlessCurrent+"delete them all with ringmain clean %[1]s --yes, then reload again", pool, n.Name, n.Address)}
 		}
 	}
 	return nil
+}
+
+// hasData is the error for a new server that has data.
+type hasData struct{ error }
+
+// hasAddress reports whether a server of the pool is at this address.
+func (p *pool) hasAddress(address string) bool {
+	return slices.ContainsFunc(p.Layout().Slots, func(s layout.Server) bool { return s.Address == address })
 }
 
 // checkNewRefuges calls checkNewRefuge for each pool that the change replaces.
@@ -148,10 +212,10 @@ func (c *Change) checkNewRefuge(ctx context.Context, p *pool, force bool) error 
 // marker, so the server must answer. Otherwise, a later Ringmain process could trust its old data. The same is possible if too many
 // servers are out, because they can all have markers of the same view.
 func (c *Change) checkLeavingServers(ctx context.Context, pool string) error {
-	before, next := c.from.Config.Pools[pool], c.Next.Pools[pool]
-	if before == nil {
+	if c.from.pools[pool] == nil {
 		return nil
 	}
+	before, next := c.from.pools[pool].served(), c.Next.Pools[pool]
 	leaves := func(n config.Node) bool { return !next.HasServer(n) }
 	if !before.Reroutes() || !slices.ContainsFunc(before.Nodes, leaves) {
 		return nil
@@ -193,12 +257,12 @@ func (c *Change) checkRefuges(ctx context.Context, pool string) error {
 	return fmt.Errorf("pool %s would get keys of another pool. This is not possible while node %s is out of use: reload again when it is back", pool, out)
 }
 
-// findMoved sets c.Moved: it finds the nodes that only get a new address, in pools that this proxy reroutes alone.
+// findMoved sets c.Moved: it finds the nodes that only get a new address, in pools that this proxy manages alone.
 func (c *Change) findMoved(ctx context.Context) {
 	c.Moved = map[copies.Node]bool{}
 	for _, p := range c.replaced() {
-		before, next, a := p.Config(), c.Next.Pools[p.name], c.Access[p.name]
-		if !before.Reroutes() || !config.SameRefuge(before, next) || c.from.Config.Topology.Shared() {
+		before, next, a := p.served(), c.Next.Pools[p.name], c.Access[p.name]
+		if !config.SameRefuge(before, next) || c.from.Config.Topology.Shared() {
 			continue
 		}
 		for _, old := range p.members() {

@@ -74,7 +74,7 @@ func newChecks(p *pool) *checks {
 
 // first returns the state of a new server whose health checks begin with v.
 func (h *checks) first(v health.Verdict) status {
-	if h.pool.Config().Reroutes() {
+	if h.pool.Config().IsManaged() {
 		v.State, v.Reason = health.Down, "is not in use yet"
 	}
 	return status{Verdict: v}

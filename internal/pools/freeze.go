@@ -12,13 +12,12 @@ import (
 	"ringmain/internal/pools/topology"
 )
 
-// freeze is the last part of Prepare. If a pool will no longer reroute, or will use another refuge, no more of its keys are rerouted
+// freeze is a part of Prepare. If a pool will no longer be managed, or will use another refuge, no more of its keys are rerouted
 // from now on. So after the change, each server has the current values of its keys. If a server is out of use, this is not possible.
-// freeze then returns an error, and changes nothing.
+// freeze then returns an error.
 func (c *Change) freeze(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	var frozen []*rerouting.Sole
 	for _, p := range c.replaced() {
 		next := c.Next.Pools[p.name]
 		alone, ok := p.rerouter.(*rerouting.Sole) // in a fleet, these settings need a restart
@@ -26,18 +25,26 @@ func (c *Change) freeze(ctx context.Context) error {
 			continue
 		}
 		err := alone.Controller().Freeze(ctx, func(s topology.Listed) bool {
-			return !next.HasServer(config.Node{Name: s.Name, Address: s.Address})
+			return !next.HasServer(config.Node{Name: s.Name, Address: s.Address}) && !c.keeps[p.name]
 		}, alone.WakeUp)
-		frozen = append(frozen, alone) // even after an error, because the controller can still receive the request later
-		if err == nil {
-			continue
+		if err == nil && !next.IsManaged() && !c.keeps[p.name] && !c.forced && !alone.Layout().Reaches(rerouting.LayoutOf(p.Config())) {
+			err = topology.Refusal{Reason: "the keys have not moved to the nodes in the file"}
 		}
-		for _, r := range frozen {
-			_ = r.Controller().Unfreeze(ctx, r.WakeUp) // an error does not matter: the controller receives the request later, or has ended
+		c.frozen = append(c.frozen, alone) // even after an error, because the controller can still receive the request later
+		if err != nil {
+			return cannotFreeze(p.name, err)
 		}
-		return cannotFreeze(p.name, err)
 	}
 	return nil
+}
+
+// unfreeze undoes freeze.
+func (c *Change) unfreeze() {
+	for _, r := range c.frozen {
+		ctx, cancel := context.WithTimeout(c.all.loops.ctx, startTimeout)
+		_ = r.Controller().Unfreeze(ctx, r.WakeUp) // an error does not matter: the controller receives the request later, or has ended
+		cancel()
+	}
 }
 
 // RefusedNow returns the reasons why a reload with the configuration next would be refused because of the present state of the servers.
@@ -46,7 +53,7 @@ func (all *Pools) RefusedNow(next *config.Config) (reasons []string) {
 	s := all.current.Load()
 	for _, name := range slices.Sorted(maps.Keys(s.Config.ReplacedPools(next))) {
 		before, after := s.Config.Pools[name], next.Pools[name]
-		if !before.Reroutes() || config.SameRefuge(before, after) || s.Config.Topology.Shared() {
+		if !before.IsManaged() || config.SameRefuge(before, after) || s.Config.Topology.Shared() {
 			continue
 		}
 		for _, n := range after.Nodes {
@@ -62,8 +69,8 @@ func (all *Pools) RefusedNow(next *config.Config) (reasons []string) {
 // cannotFreeze returns the error for a pool that cannot stop rerouting because of err.
 func cannotFreeze(pool string, err error) error {
 	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
-		return fmt.Errorf("pool %s: the settings on_node_down and refuge_database can only change while all servers are in use, because otherwise, clients could read old values. But %s. "+
+		return fmt.Errorf("pool %s: the settings managed, on_node_down and refuge_database can only change while all servers are in use, because otherwise, clients could read old values. But %s. "+
 			"Reload again when all servers are in use", pool, refusal.Reason)
 	}
-	return fmt.Errorf("pool %s: the settings on_node_down and refuge_database cannot change now, because the pool does not respond: %w. Try again", pool, err)
+	return fmt.Errorf("pool %s: the settings managed, on_node_down and refuge_database cannot change now, because the pool does not respond: %w. Try again", pool, err)
 }

@@ -10,18 +10,17 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/topology"
-	"ringmain/router"
 )
 
 // sampleKeys is how many sample keys Ringmain places on the servers to estimate the share of each server.
 const sampleKeys = 100_000
 
-// owners returns the owner of each sample key. describe converts its index in the snapshot.
-func owners[T any](snapshot *router.Snapshot, scope router.Scope, describe func(server int32) T) []T {
+// owners returns the result of describe for each sample key.
+func owners[T any](describe func(key []byte) T) []T {
 	list, key := make([]T, sampleKeys), []byte(nil)
 	for i := range list {
 		key = strconv.AppendInt(append(key[:0], "key:"...), int64(i), 10)
-		list[i] = describe(snapshot.Home(scope, key).Server)
+		list[i] = describe(key)
 	}
 	return list
 }
@@ -38,13 +37,17 @@ func (o *operator) Servers(pool string) (*admin.ServerList, error) {
 	list, l := &admin.ServerList{Pool: pool}, p.Layout()
 	var planned []topology.Planned // by server slot
 	if f, ok := p.rerouter.(*fleet.Fleet); ok {
-		list.Shared, list.Differs, list.Outlook = true, f.Differs(), f.Outlook(p.Config())
+		list.Shared, list.Differs = true, f.Differs()
 		if plan := f.Plan(); plan != nil {
 			planned = plan.Servers
 		}
 	}
+	if list.Move = p.move(); p.rerouter != nil {
+		list.Outlook = p.rerouter.Outlook(p.Config())
+	}
 	keys := map[int]int{} // the number of sample keys, by server slot: while a server moves, two slots have its name
-	for _, slot := range owners(l.Snapshot(), l.Scope, func(server int32) int { return int(server) - l.First }) {
+	placed := l.Snapshot()
+	for _, slot := range owners(func(key []byte) int { return int(placed.Home(l.Scope, key).Server) - l.First }) {
 		keys[slot]++
 	}
 	for slot, s := range l.Slots[:l.Primaries] {
@@ -62,7 +65,7 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change admin.
 	if err := checkListChange(&next); err != nil {
 		return nil, admin.Refused("%v", err)
 	}
-	if cfg := o.pools.cfg().Pools[pool]; cfg != nil && !cfg.Reroutes() {
+	if cfg := o.pools.cfg().Pools[pool]; cfg != nil && !cfg.IsManaged() {
 		return nil, fixedServers(pool, cfg, change)
 	}
 	c, err := o.controls(pool)
@@ -73,7 +76,7 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change admin.
 	if !ok {
 		return nil, c.ChangeList(ctx, next)
 	}
-	moves, err := movesIn(pool, f, &next)
+	moves, err := movesIn(f.Layout(), &next)
 	if err != nil {
 		return nil, admin.Refused("pool %q: %v", pool, err)
 	}
@@ -83,7 +86,7 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change admin.
 	return moves, c.ChangeList(ctx, next)
 }
 
-// fixedServers returns the refusal of a change in a pool that does not reroute.
+// fixedServers returns the refusal of a change in a pool that is not managed.
 func fixedServers(pool string, cfg *config.Pool, change admin.ServerChange) error {
 	switch {
 	case cfg.Embedded > 0:
@@ -109,17 +112,16 @@ func checkListChange(c *topology.ListChange) error {
 
 // movesIn returns which keys would move if the change c was applied to the list. Each element has the share of the keys that
 // would move from one server to another.
-func movesIn(pool string, f *fleet.Fleet, c *topology.ListChange) ([]admin.Move, error) {
-	current := f.List()
-	next, _, _, err := c.Apply(current)
+func movesIn(current topology.Layout, c *topology.ListChange) (_ []admin.Move, err error) {
+	next := current
+	if next.Servers, _, _, err = c.Apply(current.Servers); err != nil {
+		return nil, err
+	}
+	before, err := ownersIn(current)
 	if err != nil {
 		return nil, err
 	}
-	before, err := ownersIn(pool, f, current)
-	if err != nil {
-		return nil, err
-	}
-	after, err := ownersIn(pool, f, next)
+	after, err := ownersIn(next)
 	if err != nil {
 		return nil, err
 	}
@@ -137,15 +139,14 @@ func movesIn(pool string, f *fleet.Fleet, c *topology.ListChange) ([]admin.Move,
 	return moves, nil
 }
 
-// ownersIn returns the name and the address of each sample key's owner. It assumes that the pool has the given servers.
-func ownersIn(pool string, f *fleet.Fleet, list []topology.Listed) ([]string, error) {
-	snapshot, err := f.SnapshotWith(list)
+// ownersIn returns the name and the address of each sample key's owner in a layout.
+func ownersIn(l topology.Layout) ([]string, error) {
+	owner, err := l.Owner()
 	if err != nil {
 		return nil, err
 	}
-	scope, _ := snapshot.ScopeOf(pool)
-	return owners(snapshot, scope, func(server int32) string {
-		s := list[server-snapshot.AllPlaces(scope).First]
+	return owners(func(key []byte) string {
+		s := l.Servers[owner(key)]
 		return s.Name + " at " + s.Address
 	}), nil
 }

@@ -9,8 +9,8 @@ import (
 
 // FleetList is the list of servers that a fleet uses, and what a new configuration would do to it.
 type FleetList struct {
-	Used    []config.Node
-	Outlook string // see fleet.Fleet.Outlook
+	Used    *config.Pool // with the servers and hash settings in use
+	Outlook string       // see fleet.Fleet.Outlook
 }
 
 // FleetLists returns a FleetList for each pool of next that this proxy already serves as part of a fleet, by pool name. Any goroutine
@@ -19,7 +19,7 @@ func (all *Pools) FleetLists(next *config.Config) map[string]FleetList {
 	lists := map[string]FleetList{}
 	for name, p := range all.current.Load().pools {
 		if f, ok := p.rerouter.(*fleet.Fleet); ok && next.Pools[name] != nil && f.Plan() != nil {
-			lists[name] = FleetList{nodesOf(f.List()), f.Outlook(next.Pools[name])}
+			lists[name] = FleetList{p.served(), f.Outlook(next.Pools[name])}
 		}
 	}
 	return lists

@@ -61,7 +61,7 @@ func TestServerWithoutKeysHasNoShareEvenIfAnotherHasItsName(t *testing.T) {
 	a, b, next := redistest.Start(t).Addr(), redistest.Start(t).Addr(), redistest.Start(t).Addr()
 	all := runPools(t, fmt.Sprintf("topology: {store: follow}\npools: {main: {on_node_down: reroute, nodes: [{name: a, address: '%s'}, {name: b, address: '%s'}]}}\n", a, b))
 	moving := []topology.Listed{{Name: "a", Address: a, Weight: 1}, {Name: "b", Address: b, Weight: 1}, {Name: "a", Address: next}}
-	if _, err := (host{all.pool("main")}).Relist(moving, func(*router.Listing, []int) {}); err != nil {
+	if _, err := (host{all.pool("main")}).Relist(topology.Layout{Servers: moving}, func(*router.Listing, []int) {}); err != nil {
 		t.Fatal(err)
 	}
 	list, err := all.Operator().Servers("main")

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"ringmain/internal/admin"
-	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/rerouting"
 )
 
@@ -25,12 +24,9 @@ func (o *operator) Pools() []admin.PoolState {
 
 // state describes the pool for operators.
 func (p *pool) state() admin.PoolState {
-	pool := admin.PoolState{Name: p.name, OnNodeDown: p.Config().OnNodeDown}
+	pool := admin.PoolState{Name: p.name, OnNodeDown: p.Config().OnNodeDown, Managed: p.Config().IsManaged(), Move: p.move()}
 	if r := p.rerouter; r != nil {
-		pool.Trouble, pool.Differs, pool.View = r.Trouble(), r.Differs(), r.View()
-		if f, ok := r.(*fleet.Fleet); ok {
-			pool.Outlook = f.Outlook(p.Config())
-		}
+		pool.Trouble, pool.Differs, pool.View, pool.Outlook = r.Trouble(), r.Differs(), r.View(), r.Outlook(p.Config())
 	}
 	if c, ok := p.source.(*cluster); ok {
 		pool.Cluster = c.state()
@@ -80,14 +76,14 @@ func (o *operator) onServer(pool, node string, f func(rerouting.Rerouter, int) e
 	return admin.NotFound("pool %q has no node %q: ringmain servers %[1]s lists its nodes", pool, node)
 }
 
-// controls returns the controls of a pool, or an error if the pool does not reroute.
+// controls returns the controls of a pool, or an error if the pool is not managed.
 func (o *operator) controls(pool string) (rerouting.Rerouter, error) {
 	p := o.pools.pool(pool)
 	if p == nil {
 		return nil, admin.NoPool(pool, o.pools.cfg().Pools)
 	}
-	if !p.Config().Reroutes() {
-		return nil, admin.Refused("pool %q does not reroute (on_node_down: fail), so it uses all its servers as they are: to stop using one, remove it from the configuration, then run ringmain reload", pool)
+	if !p.Config().IsManaged() {
+		return nil, admin.Refused("pool %q does not reroute and is not managed, so it uses all its servers as they are: to stop using one, remove it from the configuration, then run ringmain reload", pool)
 	}
 	c := p.rerouter
 	if c == nil {

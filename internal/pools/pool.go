@@ -18,6 +18,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/embedded"
 	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
@@ -41,8 +42,11 @@ type pool struct {
 	// turn has an element while the source changes the servers, or while a reload that replaces the pool keeps it from doing so.
 	turn chan struct{}
 
-	rerouter  rerouting.Rerouter // nil if the pool does not reroute
+	rerouter  rerouting.Rerouter // nil if the pool is not managed
 	rerouting *task
+	// handovers is the Board of the latest handover from or to this version, or nil. arrival is set if it has got its keys by one.
+	handovers atomic.Pointer[move.Board]
+	arrival   *arrival
 }
 
 // loginPath and sentinelLoginPath return the paths of the configuration sections with a pool's logins.
@@ -64,7 +68,7 @@ func (all *Pools) newPool(name string, next *config.Config) (*pool, error) {
 	}
 	p := &pool{all: all, name: name, log: all.log.With("pool", name), connName: topology.NamePrefix + all.incarnation, dedicated: maxDedicated / next.Loops}
 	a.Login, a.ClientName = all.passwords.Draft(loginPath(name), cfg.Auth.Password), p.connName
-	if cfg.Reroutes() {
+	if cfg.IsManaged() {
 		a.ClientName = topology.NamePrefix + topology.FollowerName // so that a rerouter does not mistake these connections for those of another proxy
 	}
 	p.access.Store(a)
@@ -111,15 +115,22 @@ func (p *pool) NewOptions(l *layout.Layout, slot int) *backend.Options {
 		},
 	}
 	opt.Facts.SetIdleTimeout(backend.MinIdleTimeout)
-	if a.Certificates != nil {
-		opt.Dial = a.Certificates.Dialer(&a.Config.Secure)
-	} else if through := a.Config.Through; through != nil {
-		opt.Dial = func(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler) {
+	opt.Dial = dialer(a)
+	p.source.complete(opt, l.IsReplica(slot))
+	return opt
+}
+
+// dialer returns the value for backend.Options.Dial.
+func dialer(a *direct.Access) func(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler) {
+	switch through := a.Config.Through; {
+	case a.Certificates != nil:
+		return a.Certificates.Dialer(&a.Config.Secure)
+	case through != nil:
+		return func(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler) {
 			loop.Dial(cmp.Or(through[address], address), timeout, h)
 		}
 	}
-	p.source.complete(opt, l.IsReplica(slot))
-	return opt
+	return nil
 }
 
 // place is called when the pipeline has planned the pool.
@@ -131,7 +142,7 @@ func (p *pool) place(planned *pipeline.Pool) {
 // open is called right before the event loops get the pool. former is its earlier version, or nil. No loop uses that any more.
 func (p *pool) open(from rerouting.Handover, former *pool) {
 	p.watching = p.all.newTask()
-	if !p.Config().Reroutes() {
+	if !p.Config().IsManaged() {
 		return
 	}
 	if former != nil {
@@ -164,6 +175,9 @@ func (p *pool) start() {
 func (p *pool) watch(ctx context.Context) error {
 	var following sync.WaitGroup
 	var failure error
+	if p.arrival != nil {
+		following.Go(func() { p.finishArrival(ctx) })
+	}
 	following.Go(func() {
 		if failure = p.source.run(ctx, p.relist); failure != nil {
 			p.watching.cancel()
@@ -209,7 +223,7 @@ func (p *pool) Join(s *layout.Step) {
 		}
 		return list
 	}
-	if came, gone := names(s.After, s.Joined), names(s.Before, s.Left); len(came)+len(gone) > 0 {
+	if came, gone := names(s.After, s.Joined), names(s.Before, s.Left); len(came)+len(gone) > 0 && s.After.Source != layout.Sole { // its controller logs them
 		p.all.guard.KeysMoved()
 		p.log.Info("servers have changed", "came", strings.Join(came, " "), "gone", strings.Join(gone, " "))
 	}

@@ -83,6 +83,9 @@ func New(set Settings) (*Pools, error) {
 	if err := all.Prepare(context.Background(), c); err != nil {
 		return all, err
 	}
+	for _, p := range c.made {
+		p.findArrival(context.Background())
+	}
 	all.first = c
 	all.current.Store(c.next)
 	all.store, err = all.openStore(&set)

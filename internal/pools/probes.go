@@ -29,11 +29,11 @@ func (h *checks) newProber(slot int, server layout.Server) *prober {
 	a, l := h.pool.access.Load(), h.pool.Layout()
 	t, cfg := a.Target(server.Address), a.Config
 	t.Replica, t.AnyRole, t.Writable = l.IsReplica(slot), cfg.ByCluster(), cfg.Reroutes()
-	t.ReadOnly = !cfg.Reroutes() && (!cfg.BySentinel() || t.Replica)
+	t.ReadOnly = !cfg.IsManaged() && (!cfg.BySentinel() || t.Replica)
 	if l.Source != layout.Fleet { // health checks write nothing, so a coordinator need not close their connections
 		t.ClientName = h.pool.Options[slot].ClientName
 	}
-	if cfg.Embedded == 0 && !cfg.Reroutes() {
+	if cfg.Embedded == 0 && !cfg.IsManaged() {
 		t.NameSuffix = h.pool.all.guard.Badge
 	}
 	return &prober{Prober: health.NewProber(t), server: server, made: time.Now()}

@@ -24,14 +24,17 @@ type Change struct {
 	from   *state
 	made   map[string]*pool // the pools that the change adds or replaces
 	forced bool             // the operator has used --force
+	keeps  map[string]bool  // the pools of a sole proxy whose keys move with the change
 
-	plan *pipeline.Change // from Prepare on
-	next *state           // from Prepare on
+	plan      *pipeline.Change // from Prepare on
+	next      *state           // from Prepare on
+	frozen    []*rerouting.Sole
+	handovers []*handover
 }
 
 // newChange compares a new configuration with the one in force, and reads the certificates that it needs.
 func (all *Pools) newChange(next *config.Config) (*Change, error) {
-	c := &Change{all: all, from: all.current.Load(), made: map[string]*pool{}}
+	c := &Change{all: all, from: all.current.Load(), made: map[string]*pool{}, keeps: map[string]bool{}}
 	c.Next, c.Access, c.Locate = next, map[string]*direct.Access{}, c.locate
 	fresh := c.from.NewPools(next)
 	for name, cfg := range next.Pools {
@@ -109,6 +112,9 @@ func (c *Change) check(ctx context.Context) error {
 		return err
 	}
 	c.findMoved(ctx)
+	if err := c.findKeeping(ctx); err != nil {
+		return err
+	}
 	if c.forced { // nothing is refused, but servers with data that the checks would have protected wait for ringmain adopt
 		for name := range c.Next.Pools {
 			_ = c.awaitCleaning(ctx, name)
@@ -127,7 +133,7 @@ func (c *Change) check(ctx context.Context) error {
 	return c.Change.Check(ctx)
 }
 
-// Prepare finds the servers of new pools, and plans the change. If it returns nil, the caller must call Use soon. After an error,
+// Prepare finds the servers of new pools, plans the change, and hands keys over. If it returns nil, the caller must call Use soon. After an error,
 // nothing has changed.
 func (all *Pools) Prepare(ctx context.Context, c *Change) (err error) {
 	for _, p := range c.replaced() {
@@ -162,11 +168,15 @@ func (all *Pools) Prepare(ctx context.Context, c *Change) (err error) {
 	if err := c.checkNewRefuges(ctx, true); err != nil { // once more, because the search for old copies can have taken long
 		return err
 	}
-	return c.freeze(ctx)
+	if err := c.freeze(ctx); err != nil {
+		return err
+	}
+	return c.handOver(ctx)
 }
 
 // discard undoes Prepare.
 func (c *Change) discard() {
+	c.unfreeze()
 	for _, p := range c.replaced() {
 		<-p.turn
 	}
@@ -201,6 +211,7 @@ func (all *Pools) apply(c *Change) {
 		}
 	}
 	committed := all.pipeline.Apply(c.plan, func() {
+		c.resume() // the pipeline holds the commands now
 		for name, p := range c.made {
 			p.open(rerouting.Handover{Previous: finals[name], Forced: c.forced}, c.from.pools[name])
 		}

@@ -45,14 +45,19 @@ func (p *pool) endRerouting(c *Change) (final *topology.Final) {
 		next = c.Next.Pools[p.name]
 	}
 	if alone, ok := p.rerouter.(*rerouting.Sole); ok {
-		alone.Leave(p.all.loops.ctx, next, func(node string) bool { return c.Moved[copies.Node{Pool: p.name, Name: node}] })
+		alone.Leave(p.all.loops.ctx, next, func(node string) bool { return c.keeps[p.name] || c.Moved[copies.Node{Pool: p.name, Name: node}] })
 		p.rerouting.stop()
 		final = alone.Controller().Final()
 	} else if p.rerouting != nil {
 		p.rerouting.stop()
 	}
-	if before := p.Config(); next != nil && next.Reroutes() && !config.SameRefuge(before, next) {
-		final = topology.WithoutMarkers(final, rerouting.ListOf(before), func(s topology.Listed) bool { return slices.Contains(c.Unsearched[p.name], s.Name) })
+	if before := p.Config(); next != nil && next.IsManaged() && !config.SameRefuge(before, next) {
+		l := rerouting.LayoutOf(before)
+		placed := &l
+		if !c.isMovable(p.name) {
+			placed = nil
+		}
+		final = topology.WithoutMarkers(final, l.Servers, placed, func(s topology.Listed) bool { return slices.Contains(c.Unsearched[p.name], s.Name) })
 	}
 	return final
 }
@@ -88,8 +93,8 @@ func (h host) Await(ctx context.Context, f func(*servers.Set, func())) {
 	h.all.loops.await(ctx, func(c *proxy.Core, done func()) { f(&c.Servers, done) })
 }
 
-func (h host) Relist(list []topology.Listed, commit func(*router.Listing, []int)) (left []int, err error) {
-	return h.Follow(list, time.Now(), commit)
+func (h host) Relist(l topology.Layout, commit func(*router.Listing, []int)) (left []int, err error) {
+	return h.Follow(l, time.Now(), commit)
 }
 
 func (h host) Status(slot int) topology.Status {

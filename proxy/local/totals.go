@@ -15,6 +15,8 @@ type Totals struct {
 	// RefugeKeys is how many keys Ringmain itself has stored in each refuge. Clients do not see these keys, so Totals does
 	// not count them.
 	RefugeKeys int64
+	// HomeKeys is the number of Ringmain's own keys in database 0 of each server.
+	HomeKeys int64
 
 	ownDatabase int      // the only database that clients see, or 0, see NewTotals
 	refuge      int      // the number of the refuge, or 0, see NewTotals
@@ -82,11 +84,16 @@ func (t *Totals) addKeyspace(digits, value string, usesRefuge bool) {
 		return
 	case t.ownDatabase != 0:
 		n = 0
+	case n == 0:
+		hidden = t.HomeKeys
 	case t.refuge == 0 || n < t.refuge: // clients see this database by its own number
 	case n > t.refuge || !usesRefuge:
 		return
 	default: // clients see the keys in the refuge as a part of database 0
 		n, hidden = 0, t.RefugeKeys
+	}
+	if t.HomeKeys > 0 && n == 0 && strings.HasPrefix(value, "keys="+strconv.FormatInt(hidden, 10)+",") {
+		return // an empty database has no line
 	}
 	k := t.keyspaces[n]
 	if k == nil {

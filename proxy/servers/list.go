@@ -67,6 +67,7 @@ func (s *Set) replace(pool router.Scope, before *router.Snapshot, joined []int, 
 		switch {
 		case !s.snapshot.Has(server):
 			n.Drain(backend.AllDatabases, func() { s.drop(server, reason) })
+			n.Release() // the commands that have waited look for their places again
 		case !slices.Contains(joined, int(server)) && !s.snapshot.IsCluster(server): // a cluster itself redirects such sessions
 			n.DrainDedicated()
 		}

@@ -63,6 +63,7 @@ func (s *Set) retire(numbers []int32, reason string) {
 		server := s.servers[i]
 		s.ForgetMissed(int(i))
 		delete(s.records, i)
+		delete(s.keeping, i)
 		server.Retire(reason)
 		if server.Name() != "" || len(server.PendingKills()) > 0 {
 			continue

@@ -57,7 +57,7 @@ func (s *Set) Serve(pool router.Scope, view router.View, first int, uses []Use) 
 	s.Follow(pool, &Plan{View: view, First: first, Uses: uses, Held: -1})
 }
 
-// Plan is how a loop uses the servers of a pool that several proxies reroute.
+// Plan is how a loop uses the servers of a managed pool.
 type Plan struct {
 	View router.View
 	// Uses says how to use each server of the pool, in the order of the servers' numbers. First is the lowest of these
@@ -75,6 +75,7 @@ type Plan struct {
 	// Next is nil. If the next plan moves a key to another place, commands on this key wait until that plan is used.
 	Next     *router.Listing
 	NextView router.View
+	Keeping  Keeping
 }
 
 // Follow begins to use a plan.
@@ -85,6 +86,7 @@ func (s *Set) Follow(pool router.Scope, p *Plan) {
 		held.DrainDedicated() // sessions can send on dedicated connections without checking whether the server is held
 	}
 	before := s.snapshot
+	s.keeping[int32(p.First)] = p.Keeping
 	if p.List != nil {
 		s.snapshot = s.snapshot.WithListing(pool, p.List)
 	}

@@ -29,9 +29,10 @@ type Set struct {
 	observer Observer
 	// While some keys of a pool are about to move, commands on them wait at an empty server slot, see holdMoving. moving
 	// has this server slot for each such pool.
-	moving map[router.Scope]*backend.Server
-	unused *backend.Server  // see retire; nil until needed
-	latest backend.Exchange // see Latest
+	moving  map[router.Scope]*backend.Server
+	keeping map[int32]Keeping // by the number of the pool's first server
+	unused  *backend.Server   // see retire; nil until needed
+	latest  backend.Exchange  // see Latest
 	// withKills has the former servers that have pending kills, but no number any more. neighbours has these and all
 	// servers with a number, see backend.Server.ShareKills.
 	withKills, neighbours []*backend.Server
@@ -77,7 +78,7 @@ type Options struct {
 // Open initialises the set and connects to the servers. It must be called on the loop.
 func (s *Set) Open(loop ioloop.Loop, opt *Options) {
 	*s = Set{snapshot: opt.Snapshot, readers: slices.Clone(opt.Readers), missed: map[int32]*missed{}, records: map[int32]*sharedRecord{},
-		moving: map[router.Scope]*backend.Server{}, recorded: opt.Recorded, observer: opt.Observer}
+		moving: map[router.Scope]*backend.Server{}, keeping: map[int32]Keeping{}, recorded: opt.Recorded, observer: opt.Observer}
 	s.connect(loop, 0, opt.Backends, len(opt.Snapshot.Servers))
 	s.preconnect(opt.Preconnect)
 }

@@ -56,7 +56,7 @@ func newDriver(p *incarnation, name string, cfg *proxy.Config) *driver {
 		Interval: watchInterval, Log: p.f.log,
 		Await:         func(context.Context, <-chan struct{}) bool { return true }, // requests stay with the controller, but nobody waits for them
 		StatusChanged: func(server int, status topology.Status) { p.status[server] = status },
-		Owner: func([]topology.Listed) (func(key []byte) int, error) { // the list never changes
+		Owner: func(topology.Layout) (func(key []byte) int, error) { // the list never changes
 			return func(key []byte) int { return int(cfg.Snapshot.Home(0, key).Server) }, nil
 		},
 	}

@@ -117,8 +117,8 @@ func (r *poolRun) editFiles(host *server) {
 		r.chaos.After(r.between(0, time.Second), func() {
 			if p.file = file; r.w.Rand().IntN(3) == 0 {
 				r.restart(p, 10*time.Millisecond)
-			} else if p.serves {
-				p.pace.Go(func() { p.apply(nil, func() {}) })
+			} else {
+				p.reload()
 			}
 		})
 	}

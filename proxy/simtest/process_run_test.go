@@ -34,6 +34,9 @@ type poolRun struct {
 	history   *history.History
 	closing   bool // clients end, and operators do nothing new
 
+	settings func() string // the lines of the pool in a file, besides its nodes
+	tap      tap           // for the connections of the rerouters, or nil
+
 	starts, values, sessions int
 	stats                    poolStats
 }
@@ -47,8 +50,20 @@ type poolMutant struct {
 	skipsRecord    bool // proxies add no names to the record
 }
 
-// newPoolRun starts the servers and the processes. The pool begins with all servers but the last one.
+// newPoolRun starts the servers and the processes. The pool begins with all servers but the last one. In a quarter of the runs, it
+// forgets the keys that move.
 func newPoolRun(seed uint64, trace io.Writer, shared bool, m poolMutant) *poolRun {
+	r := newPoolServers(seed, trace, shared, m)
+	r.settings = func() string {
+		return "    on_node_down: reroute\n    distribution: ketama\n    timeouts: {connect: 100ms, request: 200ms, slow: 1s}\n" +
+			"    moves: {keys: " + []string{"forget", "keep", "keep", "keep"}[seed/2%4] + "}\n"
+	}
+	r.startProcesses(r.servers[:3])
+	return r
+}
+
+// newPoolServers starts the servers of a run.
+func newPoolServers(seed uint64, trace io.Writer, shared bool, m poolMutant) *poolRun {
 	w := sim.New(seed)
 	w.Trace(trace)
 	r := &poolRun{scene: scene{w: w, clients: w.NewLoop(clientHost), chaos: w.NewLoop("chaos")}, poolMutant: m, shared: shared, cached: nearOn(seed),
@@ -59,8 +74,13 @@ func newPoolRun(seed uint64, trace io.Writer, shared bool, m poolMutant) *poolRu
 		r.defineRecordScripts(host)
 		host.DefineScript(topology.PutNotice, putNotice(host))
 	}
-	file, processes := r.file(r.servers[:3]), 1
-	if shared {
+	return r
+}
+
+// startProcesses starts the processes with a file that has these servers.
+func (r *poolRun) startProcesses(list []*server) {
+	w, file, processes := r.w, r.file(list), 1
+	if r.shared {
 		processes = 3
 	}
 	for i := range processes {
@@ -72,7 +92,6 @@ func newPoolRun(seed uint64, trace io.Writer, shared bool, m poolMutant) *poolRu
 		r.processes = append(r.processes, p)
 		p.start()
 	}
-	return r
 }
 
 // file returns a configuration with these servers.
@@ -81,8 +100,7 @@ func (r *poolRun) file(list []*server) *config.Config {
 	if r.shared {
 		text = "loops: 2\ntopology: {store: follow}\n"
 	}
-	text += "pools:\n  main:\n    on_node_down: reroute\n    distribution: ketama\n    health: {interval: 300ms, timeout: 100ms}\n" +
-		"    timeouts: {connect: 100ms, request: 200ms, slow: 1s}\n"
+	text += "pools:\n  main:\n    health: {interval: 300ms, timeout: 100ms}\n" + r.settings()
 	if r.cached {
 		text += "    near_cache: {keys: ['*'], max_ttl: 1m}\n"
 	}
@@ -169,14 +187,18 @@ func (r *poolRun) startClient(p *process, loop int, writes bool) *client {
 // eachColdKey sends a command for each of some keys that no other client uses, until it gets a reply that is no error. It returns
 // the keys whose reply is not the wanted one. The command has "" in place of the key.
 func (r *poolRun) eachColdKey(p *process, want string, command ...string) (others []string, err error) {
-	const keys = 12
+	return r.eachKey(p, 12, func(i int) string { return fmt.Sprint(serverTags()[i%len(r.servers)], "cold", i) }, want, command...)
+}
+
+// eachKey is eachColdKey for this number of keys with these names.
+func (r *poolRun) eachKey(p *process, keys int, name func(int) string, want string, command ...string) (others []string, err error) {
 	i := 0
 	c := &client{s: &r.scene, address: p.address(0), think: func() time.Duration { return time.Millisecond }}
 	c.next = func() []string {
 		if i == keys {
 			return nil
 		}
-		return slices.Concat(command[:1], []string{fmt.Sprint(serverTags()[i%len(r.servers)], "cold", i)}, command[2:])
+		return slices.Concat(command[:1], []string{name(i)}, command[2:])
 	}
 	c.done = func(args []string, reply []byte) {
 		if err = fmt.Errorf("%s answers %q with %q", p.host, args, reply); len(reply) == 0 || reply[0] == '-' {
@@ -242,7 +264,7 @@ func runPool(seed uint64, trace io.Writer, shared bool, m poolMutant) (r *poolRu
 // describe returns the states of the servers, as each process sees them.
 func (r *poolRun) describe() (text string) {
 	for _, p := range r.processes {
-		text += fmt.Sprintf("\n%s: %q %+v", p.host, p.rerouter.Trouble(), p.statuses)
+		text += fmt.Sprintf("\n%s: %q %q %+v %+v %+v", p.host, p.rerouter.Trouble(), p.rerouter.Outlook(p.Config()), p.rerouter.Move(), p.rerouter.Layout(), p.statuses)
 	}
 	return text
 }

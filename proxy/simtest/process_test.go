@@ -44,6 +44,10 @@ type process struct {
 	health      *healthChecker
 	statuses    map[int]topology.Status
 	serves      bool // it accepts clients
+	reloading   bool
+	log         *slog.Logger
+	versions    int    // of the pool
+	stop        func() // ends the rerouter, and waits for it
 }
 
 // start starts the process, with its present file.
@@ -58,15 +62,62 @@ func (p *process) start() {
 	for _, loop := range p.loops {
 		p.cores = append(p.cores, proxy.NewCore(loop, &cfg))
 	}
+	p.log, p.versions, p.reloading = cfg.Log, 0, true
 	p.pace.Go(func() {
-		p.apply(map[string]pipeline.Keeper{"main": p}, func() { p.openRerouter(cfg.Log) })
-		p.health.begin()
-		p.pace.Go(func() { _ = p.rerouter.Run(context.Background()) })
-		if !p.pace.Wait(context.Background(), p.pace.Clock()+3*time.Second, p.rerouter.InUse()) {
-			p.OnLoops(context.Background(), func(s *servers.Set) { s.RefuseUnserved(0) })
-		}
+		p.replacePool(nil)
 		p.listen()
+		p.catchUp()
 	})
+}
+
+// replacePool gives the process a new version of its pool, like pools.Pools.Use. previous is the last state of the earlier rerouter.
+func (p *process) replacePool(previous *topology.Final) {
+	var first int
+	if previous != nil {
+		first = p.pool().Layout().First
+	}
+	p.versions++
+	p.apply(map[string]pipeline.Keeper{"main": p}, func() {
+		previous.Collect(func(slot int) topology.Missed { return rerouting.TakeMissed(context.Background(), p, first+slot) })
+		p.statuses = map[int]topology.Status{}
+		p.openRerouter(previous)
+	})
+	p.health.begin()
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := p.pace.Go(func() { _ = p.rerouter.Run(ctx) })
+	p.stop = func() {
+		cancel()
+		p.pace.Wait(context.Background(), pace.Never, ended)
+	}
+	if !p.pace.Wait(context.Background(), p.pace.Clock()+3*time.Second, p.rerouter.InUse()) {
+		p.OnLoops(context.Background(), func(s *servers.Set) { s.RefuseUnserved(p.pool().Layout().Scope) })
+	}
+}
+
+// reload makes the process use its file, now or when it has started.
+func (p *process) reload() {
+	if p.serves && !p.reloading {
+		p.reloading = true
+		p.pace.Go(p.catchUp)
+	}
+}
+
+// catchUp reloads until the process uses its file.
+func (p *process) catchUp() {
+	for p.table.Config != p.file {
+		sole, alone := p.rerouter.(*rerouting.Sole)
+		if !alone {
+			p.apply(nil, func() {})
+			continue
+		}
+		for slot := range p.pool().Layout().Slots {
+			p.health.retire(slot)
+		}
+		sole.Leave(context.Background(), p.file.Pools["main"], func(string) bool { return true })
+		p.stop()
+		p.replacePool(sole.Controller().Final())
+	}
+	p.reloading = false
 }
 
 // apply makes the process use its file.
@@ -83,12 +134,15 @@ func (p *process) apply(keepers map[string]pipeline.Keeper, between func()) {
 
 func (p *process) pool() *pipeline.Pool { return p.table.Pools["main"] }
 
-func (p *process) openRerouter(log *slog.Logger) {
+func (p *process) openRerouter(previous *topology.Final) {
 	l := p.pool().Layout()
-	set := rerouting.Settings{Name: "main", Pool: p, World: p.pace, Snapshot: l.Snapshot(), Options: p.pool().Options, Loop: p.loops[0], Incarnation: p.incarnation, Log: log}
+	set := rerouting.Settings{Name: "main", Pool: p, World: p.pace, Snapshot: l.Snapshot(), Options: p.pool().Options, Loop: p.loops[0], Incarnation: p.incarnation, Log: p.log}
+	if p.r.tap != nil {
+		set.Loop = tapped{set.Loop, p.r.tap}
+	}
 	switch {
 	case l.Source != layout.Fleet:
-		p.rerouter = rerouting.NewSole(set, rerouting.Handover{})
+		p.rerouter = rerouting.NewSole(set, rerouting.Handover{Previous: previous})
 	case p.member:
 		p.rerouter = realfleet.New(set, storeClient{p}, p.host)
 	default:
@@ -180,6 +234,9 @@ func (p *process) Wanted() layout.Wanted { return layout.FromFile(p.file.Pools["
 func (p *process) NewOptions(_ *layout.Layout, slot int) *backend.Options {
 	opt := *p.r.cfg.Backends[0]
 	opt.ClientName, opt.Facts, opt.Fence = topology.NamePrefix+p.incarnation, &backend.Facts{}, &backend.Fence{}
+	if p.versions > 1 {
+		opt.ClientName += fmt.Sprint(".", p.versions)
+	}
 	opt.Suspect = func(refused bool) { p.health.suspect(slot, refused) }
 	return &opt
 }
@@ -214,8 +271,8 @@ func (p *process) Await(ctx context.Context, f func(*servers.Set, func())) {
 	p.await(ctx, func(c *proxy.Core, done func()) { f(&c.Servers, done) })
 }
 
-func (p *process) Relist(list []topology.Listed, commit func(*router.Listing, []int)) ([]int, error) {
-	return p.pool().Follow(list, p.pace.Now(), commit)
+func (p *process) Relist(l topology.Layout, commit func(*router.Listing, []int)) ([]int, error) {
+	return p.pool().Follow(l, p.pace.Now(), commit)
 }
 
 func (p *process) Status(slot int) topology.Status { return p.statuses[slot] }

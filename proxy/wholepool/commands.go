@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/merge"
+	"ringmain/proxy/servers"
 	"ringmain/proxy/session"
 	"ringmain/proxy/tenant"
 	"ringmain/resp"
@@ -30,9 +31,10 @@ type Session interface {
 // Execute executes a command that concerns all keys or all servers of the session's default pool, such as DBSIZE.
 // In a Redis Cluster, the session must know all nodes.
 func Execute(s Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
+	keeping := keepingOf(s)
 	switch {
-	case s.Tenant() != nil && (cmd.Policy == command.PoolSum || cmd.Policy == command.PoolRandom):
-		return beginTenantScan(s, cmd, size)
+	case s.Tenant() != nil && (cmd.Policy == command.PoolSum || cmd.Policy == command.PoolRandom), cmd.Policy == command.PoolSum && keeping.Strays:
+		return beginCount(s, cmd, size)
 	case isFlush(cmd):
 		return flush(s, cmd, r, size)
 	case cmd.Policy == command.PoolOK || cmd.Policy == command.PoolSame: // these commands also concern servers that are out
@@ -42,12 +44,24 @@ func Execute(s Session, cmd *command.Command, r *resp.Request, size int) (done b
 	places := KeyPlaces(s)
 	switch cmd.Policy {
 	case command.PoolRandom:
-		place := func(part int) router.Place { return places.Place(part / 2) } // each place gets two requests, see AppendRandomRequest
-		return sendToPlaces(s, cmd, places, 2*places.Count, place, size, fanout.AppendRandomRequest)
+		each := 2 // see AppendRandomRequest
+		if keeping.Strays || keeping.OwnKeys > 0 {
+			each *= randomDraws
+		}
+		place := func(part int) router.Place { return places.Place(part / each) }
+		return sendToPlaces(s, cmd, places, each*places.Count, place, size, fanout.AppendRandomRequest)
 	case command.PoolSum:
 		return dbsize(s, cmd, places, size)
 	}
 	return sendToPlaces(s, cmd, places, places.Count, places.Place, size, func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, r.Args...) })
+}
+
+// randomDraws is how many random keys RANDOMKEY asks a server for if it has keys that clients must not see.
+const randomDraws = 32
+
+// keepingOf returns the state of the session's default pool.
+func keepingOf(s session.View) servers.Keeping {
+	return s.Servers().Keeping(s.Servers().Snapshot().AllPlaces(s.Scope()).First)
 }
 
 // KeyPlaces returns the places in the session's default pool that can have keys of the client. They include refuges
@@ -62,6 +76,9 @@ func dbsize(s Session, cmd *command.Command, places router.PoolPlaces, size int)
 	refuges := 0
 	for refuges < places.Count && places.Place(places.Count-refuges-1).Rerouted {
 		refuges++
+	}
+	if keepingOf(s).OwnKeys > 0 && s.Client().Database == 0 { // a pool without refuges has these keys in all homes
+		refuges = places.Count
 	}
 	place := func(part int) router.Place {
 		if part >= places.Count { // the refuges are at the end of the list places

@@ -21,8 +21,8 @@ const Marker = locate.Reserved + "marker"
 // servers (see "notice" in the glossary).
 const Notice = locate.Reserved + "plan"
 
-// FlushHome is the script that executes FLUSHALL or FLUSHDB on a server of a pool that reroutes. ARGV[1] is the number
-// of the refuge, and the rest of ARGV is the command. For clients, keys in the refuge belong to database 0, so FLUSHDB
+// FlushHome is the script that executes FLUSHALL or FLUSHDB on a server of a managed pool. ARGV[1] is the number
+// of the refuge or 0, and the rest of ARGV is the command. For clients, keys in the refuge belong to database 0, so FLUSHDB
 // empties the refuge and database 0. The first two KEYS are Marker and Notice, which the script keeps. The others
 // are a fleet's records, in which it leaves the reason why they are gone.
 const FlushHome = `redis.call('SELECT', ARGV[1])
@@ -58,7 +58,7 @@ func flush(s Session, cmd *command.Command, r *resp.Request, size int) (done boo
 		// The pool only uses this one database of its servers, so the other databases must not be emptied.
 		args = append([][]byte{[]byte("FLUSHDB")}, args[1:]...)
 		fallthrough
-	case places.Refuge == 0 || cmd.ID() == flushdbID && s.Client().Database != 0:
+	case places.Refuge == 0 && keepingOf(s).OwnKeys == 0 || cmd.ID() == flushdbID && s.Client().Database != 0:
 		return flushAt(s, cmd, size, resp.AppendCommand(nil, args...))
 	case !validFlush(args):
 		s.Fail("ERR syntax error")

@@ -21,6 +21,7 @@ func Info(s Session, seq uint64, cmd *command.Command, view *local.View, reply f
 		if places.Refuge != 0 && s.Options(places.First).Permit != nil { // several proxies reroute
 			view.Totals.RefugeKeys = int64(2 + len(s.Servers().RecordKeys(scope))) // Marker, Notice and the records
 		}
+		view.Totals.HomeKeys = int64(keepingOf(s).OwnKeys)
 		refugeInUse := map[int32]bool{}
 		snapshot.EachRefugeOf(scope, func(p router.Place) { refugeInUse[p.Server] = true })
 		for i := range parts {

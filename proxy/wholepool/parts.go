@@ -44,7 +44,16 @@ func ownsKey(f locate.Finder, first int32, place func(int) router.Place) func(pa
 	if f.Snapshot.IsCluster(first) { // all keys on a node belong there, except keys that are just moving
 		return func(_ int, key []byte) bool { return !locate.IsReserved(key) }
 	}
-	return func(part int, key []byte) bool { return f.Place(key) == place(part) && !locate.IsReserved(key) }
+	return func(part int, key []byte) bool { return isAt(f, key, place(part)) }
+}
+
+// isAt reports whether a client's key is stored at a place. A key that is about to move still is at its home.
+func isAt(f locate.Finder, key []byte, place router.Place) bool {
+	at := f.Place(key)
+	if !f.Snapshot.Has(at.Server) {
+		at = f.Snapshot.Home(f.Scope, key)
+	}
+	return at == place && !locate.IsReserved(key)
 }
 
 // Send sends the parts to their places. request(dst, part) appends the request for a part to dst. p must not be used

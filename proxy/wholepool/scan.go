@@ -7,16 +7,27 @@ import (
 	"ringmain/router"
 )
 
+// stamps is how many layouts a cursor can tell apart. With more, a cursor could exceed 53 bits.
+const stamps = 1 << 14
+
 // Scan executes SCAN outside a Redis Cluster. The client's cursor has the number of the place that returns the next keys. If this place is no
 // longer in use, the SCAN continues at the beginning of the next place. So the client sometimes gets a key twice,
-// which is normal for SCAN.
+// which is normal for SCAN. In a managed pool, the cursor also has a stamp of the layout. If keys have moved since, the iteration begins
+// again, so that it misses none.
 func Scan(s Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	all, places := s.Servers().Snapshot().AllPlaces(s.Scope()), KeyPlaces(s)
 	cursors := fanout.Cursors{Places: all.Span}
 	if all.Refuge != 0 {
 		cursors.Places *= 2 // each server has two numbers: one for its home, and one in the upper half for its refuge
 	}
+	numbers, stamp := cursors.Places, 0
+	if layout := s.Servers().Keeping(all.First).Stamp; layout != 0 {
+		cursors.Places, stamp = numbers*stamps, int(layout%stamps)*numbers
+	}
 	wanted, serverCursor, ok := fanout.ParseCursor(r.Args[1], cursors.Places)
+	if wanted -= stamp; wanted < 0 || wanted >= numbers {
+		wanted, serverCursor = 0, 0
+	}
 	switch {
 	case !ok:
 		s.Fail("ERR invalid cursor")
@@ -29,8 +40,8 @@ func Scan(s Session, cmd *command.Command, r *resp.Request, size int) (done bool
 	if cursors.Place = ScanNumber(all, places.Place(at)); cursors.Place != wanted {
 		serverCursor = 0 // the client's cursor is for another place, so this place starts from the beginning
 	}
-	if at+1 < places.Count {
-		cursors.Next = ScanNumber(all, places.Place(at+1))
+	if cursors.Place += stamp; at+1 < places.Count {
+		cursors.Next = stamp + ScanNumber(all, places.Place(at+1))
 	}
 	place := func(int) router.Place { return places.Place(at) }
 	if !s.Admits(place(0), size) {

@@ -204,7 +204,9 @@ func (s *sentences) pool(current, next *config.Config, c config.Change) {
 		s.add("Pool %s begins to reroute: from then on, no other program may use its servers. If a server is down during the reload, Ringmain deletes its data when it is back.", name)
 	case after.Reroutes() && (before == nil || !before.Reroutes() && next.Topology.Shared()):
 		s.add("Pool %s begins to reroute: Ringmain deletes data on its servers. Until you run `ringmain adopt`, it does not use servers that already have data.", name)
-	case after.Reroutes() && !next.Topology.Shared() && (isNode && c.Before == "" || isAddress):
+	case key == "managed" && after.IsManaged() && !before.IsManaged():
+		s.add("Pool %s is managed from then on: no other program may use its servers, and Ringmain deletes keys on them that belong elsewhere.", name)
+	case after.IsManaged() && !next.Topology.Shared() && (isNode && c.Before == "" || isAddress):
 		s.add("Pool %s gets other servers. They must be empty, only have a new address, or have taken over with FAILOVER: otherwise, `ringmain reload` refuses the change.", name)
 	case key == "strict_keys" && after.StrictKeys:
 		s.add("Pool %s refuses commands, transactions and scripts that use keys with different hash tags together.", name)

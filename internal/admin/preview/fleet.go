@@ -17,7 +17,10 @@ func (k *movingKeys) inFleet(name string, before, after *config.Pool, list pools
 		k.note("Pool %s: the new nodes take effect when the files of all live members have changed to them.", name)
 	}
 	if list.Used != nil {
-		from.Nodes = list.Used
+		from = *list.Used
+	}
+	if before.Distribution == after.Distribution && before.Hash == after.Hash && before.HashTag == after.HashTag {
+		to.Distribution, to.Hash, to.HashTag = from.Distribution, from.Hash, from.HashTag
 	}
 	if to.Nodes = from.Nodes; edited {
 		to.Nodes = pools.InFleetOrder(&from, after)

@@ -13,7 +13,7 @@ func TestKeysOfAFleetMoveFromTheListInUse(t *testing.T) {
 	three := parse(t, fleet+abc("", "on_node_down: reroute"))
 	four := parse(t, fleet+abc(", {name: d, address: 'h:4'}", "on_node_down: reroute"))
 	running := func(used *config.Config, outlook string) map[string]pools.FleetList {
-		return map[string]pools.FleetList{"main": {Used: used.Pools["main"].Nodes, Outlook: outlook}}
+		return map[string]pools.FleetList{"main": {Used: used.Pools["main"], Outlook: outlook}}
 	}
 	for name, test := range map[string]struct {
 		next   *config.Config
@@ -26,7 +26,7 @@ func TestKeysOfAFleetMoveFromTheListInUse(t *testing.T) {
 		"an outdated file is updated": {four, running(four, ""), false, ""},
 		"an outdated file stays":      {three, running(four, "it is outdated"), false, "Pool main: it is outdated."},
 	} {
-		p, err := CompareRunning(three, test.next, test.fleets)
+		p, err := CompareRunning(three, test.next, test.fleets, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -136,10 +136,12 @@ func keysThatMove(current, next *config.Config, fleets map[string]pools.FleetLis
 		if after == nil {
 			continue
 		}
-		if current.Topology.Shared() && next.Topology.Shared() && before.Reroutes() && after.Reroutes() {
+		if current.Topology.Shared() && next.Topology.Shared() && before.IsManaged() && after.IsManaged() {
 			before, after = made.inFleet(name, before, after, fleets[name])
 		}
-		if err := made.compare(name, before, after); err != nil {
+		if current.HandsOver(next, name) {
+			made.note("Pool %s: Ringmain copies all keys to the new servers, and then switches to them.", name)
+		} else if err := made.compare(name, before, after); err != nil {
 			return nil, err
 		}
 	}
@@ -188,11 +190,20 @@ func (k *movingKeys) compare(name string, before, after *config.Pool) error {
 	if p := poolOf(name, from, to); p.Moved > 0 {
 		k.pools = append(k.pools, p)
 		k.noteNewAddresses(name, from, to)
-		if before.Reroutes() && after.Reroutes() { // Ringmain deletes old copies itself
+		movable := before.IsManaged() || before.UsesListedServers() && before.Shares == nil && before.Database == 0
+		switch {
+		case movable && after.IsManaged() && !after.Moves.Forgets():
+			k.note("Pool %s: %s of the keys move. Ringmain copies them first, so clients still find them.", name, Percent(p.Moved))
+			return nil
+		case before.Reroutes() && after.Reroutes(): // Ringmain deletes old copies itself
 			k.note("Pool %s: %s of the keys move. Clients do not find them at first.", name, Percent(p.Moved))
 			return nil
 		}
 		k.noteMove("Pool %s: %s of the keys move.", name, Percent(p.Moved))
+		if movable && after.UsesListedServers() {
+			k.note("Pool %s: to keep these keys, add managed: true to the pool in the same reload. All keys on its servers must belong to it, "+
+				"and it needs topology.sole_proxy or a topology.store.", name)
+		}
 	}
 	if before.HashTag != after.HashTag {
 		k.compareTags(name, from, to)

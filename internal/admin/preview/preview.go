@@ -26,6 +26,8 @@ type Preview struct {
 	Effects []string `json:"effects"`
 	// Pools are the pools with keys that would move.
 	Pools []Pool `json:"pools"`
+	// Copies has the pools whose keys would move with their servers. Only a running Ringmain fills this list.
+	Copies []Copy `json:"copies,omitempty"`
 	// MixedKeys has the requests since the start that strict_keys would have refused, and Unchecked the scripts and functions
 	// for which this is not known. Only a running Ringmain fills these lists.
 	MixedKeys []KeyUse `json:"mixed_keys,omitempty"`
@@ -46,11 +48,11 @@ type KeyUse struct {
 // Compare returns the difference between the configuration in use (current) and a new configuration (next). Both must be
 // valid. Compare takes up to 0.1 s for each pool whose servers differ.
 func Compare(current, next *config.Config) (*Preview, error) {
-	return CompareRunning(current, next, nil)
+	return CompareRunning(current, next, nil, nil)
 }
 
-// CompareRunning is Compare for a running proxy, which knows the lists that its fleet uses.
-func CompareRunning(current, next *config.Config, fleets map[string]pools.FleetList) (*Preview, error) {
+// CompareRunning is Compare for a running proxy, which knows the lists that its fleet uses, and has asked its servers.
+func CompareRunning(current, next *config.Config, fleets map[string]pools.FleetList, forecasts map[string]pools.Forecast) (*Preview, error) {
 	changes := current.Changes(next)
 	p := &Preview{Changes: []admin.ConfigChange{}, Refused: []string{}, Warnings: newWarnings(current, next), Effects: []string{}, Pools: []Pool{}}
 	refused := newSentences()
@@ -74,6 +76,7 @@ func CompareRunning(current, next *config.Config, fleets map[string]pools.FleetL
 		p.Effects = append(p.Effects, atRestart)
 	}
 	p.Effects = append(append(p.Effects, effectsOf(current, next, changes)...), keys.notes...)
+	p.addForecasts(current, next, forecasts)
 	switch {
 	case keys.some && len(p.Refused) > 0:
 		p.Effects = append(p.Effects, afterRestart)

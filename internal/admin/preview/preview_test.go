@@ -55,7 +55,7 @@ func TestShowsWhichKeysMoveToANewServer(t *testing.T) {
 	if len(p.Pools) != 1 || len(p.Pools[0].Moves) != 3 || len(p.Pools[0].Servers) != 4 {
 		t.Fatalf("%+v", p)
 	}
-	if want := []string{p.Effects[0], afterReload}; len(p.Refused) > 0 || !slices.Equal(p.Effects, want) {
+	if want := []string{p.Effects[0], p.Effects[1], afterReload}; len(p.Refused) > 0 || !slices.Equal(p.Effects, want) || !strings.Contains(want[1], "add managed: true") {
 		t.Errorf("refused because of %q; effects are %q", p.Refused, p.Effects)
 	}
 	pool, sum := p.Pools[0], 0.0

@@ -80,7 +80,7 @@ func badgeServers(cfg, present *config.Config) (list []badgeServer) {
 	rerouted := map[string]bool{} // by address
 	for _, p := range present.Pools {
 		for _, n := range p.Nodes {
-			rerouted[n.Address] = rerouted[n.Address] || p.Reroutes()
+			rerouted[n.Address] = rerouted[n.Address] || p.IsManaged()
 		}
 	}
 	for name, p := range cfg.Pools {

@@ -58,18 +58,26 @@ func (g *Guard) Review(c *Change) {
 	}
 }
 
-// BeginsToReroute reports whether a pool does not reroute now, but does after the change. Ringmain then deletes all keys on its
+// BeginsToReroute reports whether a pool is not managed now, but is after the change. Ringmain then deletes all keys on its
 // servers that clients do not find there. Before that, it searches for such keys, because they can belong to another program.
 func (c *Change) BeginsToReroute(pool string) bool {
 	before := c.now.Config.Pools[pool]
-	return before != nil && !before.Reroutes() && c.Next.Pools[pool].Reroutes()
+	return before != nil && !before.IsManaged() && c.Next.Pools[pool].IsManaged()
+}
+
+// managing says what a managed pool does.
+func managing(p *config.Pool) string {
+	if p.Reroutes() {
+		return "reroute"
+	}
+	return "be managed"
 }
 
 // joinsRerouting reports whether a server would join a pool that reroutes. Such a server must have no data, because Ringmain does not
 // know whether it is current.
 func (c *Change) joinsRerouting(server router.Server) bool {
 	before := c.now.Config.Pools[server.Pool]
-	return c.Next.Pools[server.Pool].Reroutes() && !c.Next.Topology.Shared() && !c.Moved[Node{server.Pool, server.Name}] &&
+	return c.Next.Pools[server.Pool].IsManaged() && !c.Next.Topology.Shared() && !c.Moved[Node{server.Pool, server.Name}] &&
 		(before == nil || !before.HasServer(config.Node{Name: server.Name, Address: server.Address}))
 }
 
@@ -155,7 +163,7 @@ func (c *Change) checkCopies(ctx context.Context, pool string) error {
 	cause := fmt.Sprintf("pool %s: clients would see copies of keys whose values may be old: %s", pool, where)
 	switch before := c.now.Config.Pools[pool]; {
 	case c.BeginsToReroute(pool):
-		return &refusal{fmt.Sprintf("pool %s would begin to reroute, but its servers have keys that its clients do not find there: %s. They are old copies, or belong to another program", pool, where),
+		return &refusal{fmt.Sprintf("pool %s would begin to %s, but its servers have keys that its clients do not find there: %s. They are old copies, or belong to another program", pool, managing(c.Next.Pools[pool]), where),
 			"If nobody needs them, " + remove}
 	case before != nil && before.Embedded > 0 && c.Next.Pools[pool].Embedded == 0:
 		return &refusal{fmt.Sprintf("pool %s: its new servers already have keys: %s", pool, where), "To let clients see them, run ringmain reload --force"}

@@ -24,7 +24,7 @@ func (s *copySearch) checkGuard(ctx context.Context, client redis.Cmdable) error
 		return nil
 	}
 	// Proxies that reroute never show a badge, but their common plan says which servers they use.
-	needsBadges := s.leftovers != nil || !s.cfg.Reroutes()
+	needsBadges := s.leftovers != nil || !s.cfg.IsManaged()
 	others, err := s.awaitBadges(ctx, client, needsBadges)
 	switch {
 	case err != nil:

@@ -132,7 +132,7 @@ func (h *homes) isSeen(key []byte, pool string, at place) (seen, known bool) {
 			continue
 		}
 		servers := []int{int(home.Server)}
-		if cfg.Reroutes() || cfg.ByCluster() { // the key can move to any server of its pool
+		if cfg.IsManaged() || cfg.ByCluster() { // the key can move to any server of its pool
 			if homePool == pool {
 				return true, true
 			}

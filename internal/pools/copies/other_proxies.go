@@ -35,7 +35,7 @@ func (g *Guard) otherProxiesOn(ctx context.Context, client redis.Cmdable, a *dir
 	others := otherProxies{badges: follow.BadgesIn(list, g.Incarnation)}
 	for _, proxy := range follow.ProxiesIn(list) {
 		_, known := others.badges[proxy]
-		own := proxy == g.Incarnation || proxy == topology.FollowerName && a.Config.Reroutes() && !cfg.Topology.Shared()
+		own := proxy == g.Incarnation || proxy == topology.FollowerName && a.Config.IsManaged() && !cfg.Topology.Shared()
 		others.unknown = others.unknown || !known && !own
 	}
 	return others, nil

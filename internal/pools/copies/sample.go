@@ -58,7 +58,7 @@ func SampleLeftovers(ctx context.Context, cfg *config.Config, onQuorum func(key 
 // isSampled reports whether Ringmain looks for leftovers in a pool without being asked. Other pools have none, or delete them.
 func isSampled(cfg *config.Config, pool string) bool {
 	p := cfg.Pools[pool]
-	return p.Embedded == 0 && !p.Reroutes() && !p.ByCluster() && (len(p.Nodes) > 1 || p.ByDNS() || len(cfg.Pools) > 1)
+	return p.Embedded == 0 && !p.IsManaged() && !p.ByCluster() && (len(p.Nodes) > 1 || p.ByDNS() || len(cfg.Pools) > 1)
 }
 
 // sample describes the leftovers in one page of each server's keys, by pool. It only reads the database of the pool, because

@@ -34,7 +34,13 @@ func (c *Change) Find(ctx context.Context, pool string, remove bool) ([]admin.Co
 		onQuorumBefore: c.g.QuorumKeys(now), onQuorumAfter: c.g.QuorumKeys(next)}
 	s.findProcesses(ctx)
 	s.findClusterNodes(ctx)
-	nodes := slices.DeleteFunc(slices.Clone(after.Servers), func(server router.Server) bool {
+	nodes := slices.Clone(after.Servers)
+	if s.beginsToReroute && now.Pools[pool].UsesListedServers() { // keys move from the servers that leave, which are swept, too
+		nodes = append(nodes, slices.DeleteFunc(s.now.Primaries(pool), func(old router.Server) bool {
+			return slices.ContainsFunc(nodes, func(n router.Server) bool { return n.Address == old.Address })
+		})...)
+	}
+	nodes = slices.DeleteFunc(nodes, func(server router.Server) bool {
 		if server.Pool != pool || server.Name == "" {
 			return true
 		}

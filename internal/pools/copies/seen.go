@@ -88,7 +88,7 @@ func (s *copySearch) isHomeBefore(scope router.Scope, key string, at place) (her
 	home := s.placementBefore.Home(scope, []byte(key))
 	process := s.processes[home.Server]
 	switch {
-	case !at.joins && s.cfg.Reroutes() && s.reroutes(home) && s.placementBefore.Servers[home.Server].Pool == s.pool:
+	case !at.joins && s.cfg.IsManaged() && s.now.Config.Pools[s.pool] != nil && s.now.Config.Pools[s.pool].IsManaged() && s.placementBefore.Servers[home.Server].Pool == s.pool:
 		return true, true // the rerouter of this pool deletes old copies itself
 	case s.placementBefore.IsCluster(home.Server):
 		return s.isInClusterBefore(home, at)

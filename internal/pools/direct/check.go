@@ -22,7 +22,7 @@ func CheckServer(ctx context.Context, cfg *config.Config, pool, address string, 
 		return "", false, err
 	}
 	t := a.Target(address)
-	t.Replica, t.ReadOnly, t.Writable = replica, !p.Reroutes(), p.Reroutes()
+	t.Replica, t.ReadOnly, t.Writable = replica, !p.IsManaged(), p.Reroutes()
 	prober := health.NewProber(t)
 	defer func() { _ = prober.Close() }() // an error does not matter, because no request is pending
 	outcome := prober.Probe(ctx)

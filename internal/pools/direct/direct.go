@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"fmt"
 	"log/slog"
 	"strconv"
 	"strings"
@@ -63,6 +64,27 @@ func (a *Access) Do(ctx context.Context, address string, f func(*redis.Client) e
 	defer end()
 	defer context.AfterFunc(ctx, end)()
 	return f(client)
+}
+
+// Words executes a command on the server at an address, and returns the strings in its reply, separated by spaces.
+func (a *Access) Words(ctx context.Context, address string, command ...string) (text string, err error) {
+	var args []any
+	for _, word := range command {
+		args = append(args, word)
+	}
+	err = a.Do(ctx, address, func(client *redis.Client) error {
+		reply, err := client.Do(ctx, args...).Result()
+		if list, isArray := reply.([]any); isArray {
+			text = fmt.Sprintln(list...)
+		} else {
+			text = fmt.Sprint(reply)
+		}
+		return err
+	})
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", command[0], err)
+	}
+	return text, nil
 }
 
 // Process asks the server at an address for its process. It waits for about health.timeout. The result is empty if the server

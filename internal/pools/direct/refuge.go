@@ -39,7 +39,7 @@ func CheckRefuge(ctx context.Context, cfg *config.Config, pool, address string) 
 		return "", nil
 	}
 	if databases, err := Databases(ctx, client); err == nil && len(databases) > 0 {
-		return "has data, but no marker of this pool: once Ringmain runs, decide with `ringmain adopt " + pool + "` whether to keep this data", nil
+		return "has data, but no marker of this pool: unless all its keys belong there, decide with `ringmain adopt " + pool + "` whether to keep this data, once Ringmain runs", nil
 	}
 	return "", nil
 }
@@ -78,4 +78,11 @@ func TryRefuge(ctx context.Context, client *redis.Client, refuge int, pool strin
 		return 0, err
 	}
 	return 0, conn.Eval(ctx, topology.FlushRefuge, []string{topology.MarkerKey}, "").Err()
+}
+
+// HasOnlyCopies reports whether the marker of a server shows that a move has left all its keys behind.
+func HasOnlyCopies(ctx context.Context, client *redis.Client, refuge int, pool string) bool {
+	var marker *redis.StringCmd
+	err := InDatabase(ctx, client, refuge, func(p redis.Pipeliner) { marker = p.Get(ctx, topology.MarkerKey) })
+	return err == nil && topology.HasOnlyCopies(marker.Val(), pool)
 }

@@ -15,7 +15,7 @@ import (
 // a configuration, and describes the differences. It returns "" if there are none. It also returns "" if no majority of the
 // servers answers before ctx ends, because the list is then not known. It writes nothing to the servers.
 func OutdatedNodes(ctx context.Context, p *config.Pool, targetAt func(address string) health.Target) string {
-	follower := topology.NewFollower(rerouting.PlacementOf(p), 1) // the length of the permit does not matter: Until only shows whether a majority has answered
+	follower := topology.NewFollower(rerouting.LayoutOf(p).Hashing, p.Refuge(), 1) // the length of the permit does not matter: Until only shows whether a majority has answered
 	asked := map[string]bool{}
 	// ask asks the given servers for the plan, but no server twice. It returns false if all of them were already asked.
 	ask := func(servers []topology.Listed) bool {
@@ -24,7 +24,7 @@ func OutdatedNodes(ctx context.Context, p *config.Pool, targetAt func(address st
 			if s.Name != "" && !asked[s.Address] {
 				asked[s.Address] = true
 				waiting++
-				go func() { answers <- readNotice(ctx, targetAt(s.Address), p.RefugeDatabase, s.Address) }()
+				go func() { answers <- readNotice(ctx, targetAt(s.Address), p.Refuge(), s.Address) }()
 			}
 		}
 		for range waiting {

@@ -86,7 +86,7 @@ func (f *Fleet) keepVigil(ctx context.Context, p *topology.Plan) {
 	now, decides := f.world.Clock(), f.decides()
 	f.vigil.Update(p, f.follower.Until(), now, time.Duration(f.file().Timeouts.Slow), func(slot int) bool { return f.options[slot].Facts.Slow() })
 	if address := f.vigil.Witness(decides, f.permit.Valid(), now); address != "" {
-		f.planConns.readClaims(ctx, f.cfg.RefugeDatabase, address, decides)
+		f.planConns.readClaims(ctx, f.refuge, address, decides)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

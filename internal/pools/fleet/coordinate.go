@@ -124,7 +124,7 @@ func (f *Fleet) lead(ctx context.Context) {
 		stop()
 		work.Wait()
 	}()
-	set := topology.CoordinatorSettings{Name: f.name(), Host: f.host.AddressToward(ctx, latest.List()), Refuge: f.cfg.RefugeDatabase, Placement: rerouting.PlacementOf(f.cfg), Last: latest.Plan,
+	set := topology.CoordinatorSettings{Name: f.name(), Host: f.host.AddressToward(ctx, latest.List()), Refuge: f.refuge, Hashing: f.hashing, Last: latest.Plan,
 		Permit: fleetPermit, Margin: fleetMargin, Retry: fleetMargin, Rival: f.reportRival()}
 	c := topology.TakeRole(set, w, f.incarnation)
 	if c == nil {
@@ -165,7 +165,8 @@ func (w *coordinatorWorld) controlOptions(c *topology.Coordinator) []*backend.Op
 // settings returns the settings of the controller.
 func (f *Fleet) settings(ctx context.Context, c *topology.Coordinator) topology.Settings {
 	return topology.Settings{
-		Pool: f.pool, Servers: c.List(), Placement: rerouting.PlacementOf(f.cfg), Owner: f.owner, Refuge: f.cfg.RefugeDatabase,
+		Pool: f.pool, Servers: c.List(), Hashing: c.Resumed().Layout.Hashing, Resumed: c.Resumed(), Owner: topology.Layout.Owner, Refuge: f.refuge,
+		Moves:       f.moves(func() context.Context { return ctx }, f.board),
 		MaxOut:      f.cfg.MaxDownInFleet,
 		Incarnation: topology.ControlName(c.Term()), Interval: time.Duration(f.cfg.Health.Interval), Shared: true, Resume: c.Resume(), FirstEpoch: c.Term() << 20,
 		Flush: f.cfg.OnNodeReturn == "flush",
@@ -269,18 +270,7 @@ func (w *coordinatorWorld) Call(server, database int, args ...string) ([]byte, e
 
 // Connect implements topology.FleetWorld.
 func (w *coordinatorWorld) Connect(server int, to topology.Listed) {
-	w.control.OnServer(w.ctx, server, func(s *backend.Server) {
-		if to.Name == "" {
-			s.Disconnect("has left the list")
-			return
-		}
-		s.ReplaceWith(to.Name, to.Address)
-		for _, other := range w.control.Servers() { // the server may have had another slot before, which still has its pending kills
-			if other != s {
-				s.CopyPendingKills(other)
-			}
-		}
-	})
+	w.control.Connect(w.ctx, server, to)
 }
 
 // MayActUntil implements topology.FleetWorld.

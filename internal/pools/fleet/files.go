@@ -28,14 +28,14 @@ const (
 // files is a member's access to topology.Files. It has a register of its own, because members of cd8b19c4 drop unknown fields
 // from the others.
 type files struct {
-	register store.Register    // nil if this proxy only follows
-	member   string            // see MemberName
-	began    []topology.Listed // the nodes in its file at the start
+	register store.Register  // nil if this proxy only follows
+	member   string          // see MemberName
+	began    topology.Layout // that of its file at the start
 
-	free    chan struct{}                     // has an element unless changeFiles is running
-	known   atomic.Pointer[string]            // the latest text of the register; it replaces one that the store has lost
-	live    atomic.Pointer[liveMembers]       // set by exchange
-	planned atomic.Pointer[[]topology.Listed] // see findList
+	free    chan struct{}                   // has an element unless changeFiles is running
+	known   atomic.Pointer[string]          // the latest text of the register; it replaces one that the store has lost
+	live    atomic.Pointer[liveMembers]     // set by exchange
+	planned atomic.Pointer[topology.Layout] // see findList
 }
 
 // liveMembers has the incarnations of the members that were live at a time of backend.Clock.
@@ -67,7 +67,7 @@ func decodeFiles(text string) *topology.Files {
 	if json.Unmarshal([]byte(text), record) != nil {
 		return &topology.Files{}
 	}
-	if g := record.Goal; g != nil && !slices.Contains(record.Standing, topology.Fingerprint(g.To)) {
+	if g := record.Goal; g != nil && !slices.Contains(record.Standing, topology.Fingerprint(g.Layout())) {
 		record.Goal = nil
 	}
 	return record
@@ -75,7 +75,7 @@ func decodeFiles(text string) *topology.Files {
 
 // changeFiles enters this member's file into the record in the store, applies edit, and returns the result. It writes only if
 // something has changed, and starts over if another member was faster.
-func (f *Fleet) changeFiles(ctx context.Context, edit func(record *topology.Files, file []topology.Listed)) (*topology.Files, error) {
+func (f *Fleet) changeFiles(ctx context.Context, edit func(record *topology.Files, file topology.Layout)) (*topology.Files, error) {
 	if !f.world.Wait(ctx, pace.Never, f.files.free) {
 		return nil, ctx.Err()
 	}
@@ -94,7 +94,7 @@ func (f *Fleet) changeFiles(ctx context.Context, edit func(record *topology.File
 				return nil, err
 			}
 		}
-		file := rerouting.ListOf(f.file())
+		file := rerouting.LayoutOf(f.file())
 		if f.files.known.Load() == nil && !record.Has(f.incarnation) { // a reload before the store has answered is an edit, too
 			record.Enter(f.incarnation, f.files.member, f.files.began)
 		}
@@ -133,7 +133,7 @@ func (f *Fleet) shareFile(ctx context.Context) {
 	tick := pace.Every(f.world, filesInterval)
 	for logged := ""; ctx.Err() == nil; {
 		f.findList(ctx)
-		if record, err := f.changeFiles(ctx, func(*topology.Files, []topology.Listed) {}); err == nil && f.files.live.Load() != nil {
+		if record, err := f.changeFiles(ctx, f.shareMove); err == nil && f.files.live.Load() != nil {
 			outlook, level := f.Outlook(f.file()), slog.LevelInfo
 			if record.Goal != nil && record.Goal.Trouble != "" {
 				level = slog.LevelWarn
@@ -153,17 +153,17 @@ func (f *Fleet) findList(ctx context.Context) {
 	if f.Plan() != nil {
 		f.files.planned.Store(nil)
 	} else if text, _, err := f.plans.Load(ctx); err == nil {
-		list := topology.ListIn(text)
-		f.files.planned.Store(&list)
+		l := topology.LayoutIn(text, f.hashing)
+		f.files.planned.Store(&l)
 	}
 }
 
-// storedList returns what findList has found, or nil.
-func (s *files) storedList() []topology.Listed {
-	if list := s.planned.Load(); list != nil {
-		return *list
+// storedLayout returns what findList has found, or a layout without servers.
+func (s *files) storedLayout() topology.Layout {
+	if l := s.planned.Load(); l != nil {
+		return *l
 	}
-	return nil
+	return topology.Layout{}
 }
 
 // followFiles changes the list of servers when the members' files agree on a new one, until ctx ends.
@@ -173,26 +173,26 @@ func (f *Fleet) followFiles(ctx context.Context, c *topology.Controller) {
 	var retry time.Duration
 	tick := pace.Every(f.world, filesInterval)
 	for ctx.Err() == nil {
-		live, used := f.files.liveAt(f.world.Clock()), f.files.storedList()
+		live, used := f.files.liveAt(f.world.Clock()), f.files.storedLayout()
 		if f.Plan() != nil {
-			used = f.List()
+			used = f.Layout()
 		}
-		record, err := f.changeFiles(ctx, func(record *topology.Files, file []topology.Listed) {
-			if live != nil && len(used) > 0 {
+		record, err := f.changeFiles(ctx, func(record *topology.Files, file topology.Layout) {
+			if live != nil && len(used.Servers) > 0 {
 				watch.Review(record, file, used, live, f.world.Clock())
 			}
 		})
 		switch {
 		case err != nil || live == nil:
 			watch = topology.FileWatch{}
-		case record.Goal != nil && (!sameGoal(record.Goal, failed) || f.world.Clock() >= retry):
+		case record.Goal != nil && !record.Goal.Paused && (!sameGoal(record.Goal, failed) || record.Goal.Trouble == "" || f.world.Clock() >= retry):
 			failed, retry = record.Goal, f.approach(ctx, c, record.Goal)+f.world.Clock()
 		}
 		tick.Wait(ctx, nil)
 	}
 }
 
-func sameGoal(a, b *topology.Goal) bool { return a != nil && b != nil && slices.Equal(a.To, b.To) }
+func sameGoal(a, b *topology.Goal) bool { return a != nil && b != nil && a.Layout().Equal(b.Layout()) }
 
 // approach takes a step towards a goal, stores what remains, and returns the pause before the next step.
 func (f *Fleet) approach(ctx context.Context, c *topology.Controller, goal *topology.Goal) (pause time.Duration) {
@@ -209,10 +209,11 @@ func (f *Fleet) approach(ctx context.Context, c *topology.Controller, goal *topo
 	case rest == nil:
 		f.log.Info("the list of servers has changed to the nodes in the members' files", "pool", f.pool)
 	}
-	_, _ = f.changeFiles(ctx, func(record *topology.Files, _ []topology.Listed) { // after an error, Approach finds the step done
+	_, _ = f.changeFiles(ctx, func(record *topology.Files, _ topology.Layout) { // after an error, Approach finds the step done
 		if sameGoal(record.Goal, goal) {
 			record.Goal = rest
 		}
+		record.Move = f.board.Status()
 	})
 	return pause
 }

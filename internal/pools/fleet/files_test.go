@@ -49,7 +49,7 @@ func memberWith(letters string, files, reports *textRegister) *Fleet {
 	f := &Fleet{incarnation: "own", world: pace.Real{}, host: poolFile{cfg: poolNamed(letters)}}
 	f.files.free = make(chan struct{}, 1)
 	f.files.free <- struct{}{}
-	f.files.register, f.files.began, f.reports = files, rerouting.ListOf(f.file()), reports
+	f.files.register, f.files.began, f.reports = files, rerouting.LayoutOf(f.file()), reports
 	return f
 }
 
@@ -58,7 +58,7 @@ func TestMemberRestoresTheFilesThatTheStoreHasLost(t *testing.T) {
 	f := memberWith("abc", register, reports)
 	share := func() *topology.Files {
 		t.Helper()
-		if _, err := f.changeFiles(t.Context(), func(*topology.Files, []topology.Listed) {}); err != nil {
+		if _, err := f.changeFiles(t.Context(), func(*topology.Files, topology.Layout) {}); err != nil {
 			t.Fatal(err)
 		}
 		return decodeFiles(register.text)
@@ -80,14 +80,14 @@ func TestMemberRestoresTheFilesThatTheStoreHasLost(t *testing.T) {
 func TestReloadBeforeTheStoreAnswersIsAnEdit(t *testing.T) {
 	f := memberWith("abc", &textRegister{}, &textRegister{})
 	f.host = poolFile{cfg: poolNamed("abd")}
-	record, err := f.changeFiles(t.Context(), func(*topology.Files, []topology.Listed) {})
+	record, err := f.changeFiles(t.Context(), func(*topology.Files, topology.Layout) {})
 	if err != nil || !record.Members[0].Edited {
 		t.Errorf("%+v, %v", record, err)
 	}
 }
 
 func TestOutlookNamesTheStepsAndWhatTheyWaitFor(t *testing.T) {
-	list := func(letters string) []topology.Listed { return rerouting.ListOf(poolNamed(letters)) }
+	list := func(letters string) topology.Layout { return rerouting.LayoutOf(poolNamed(letters)) }
 	for _, test := range []struct {
 		own, other, live string // the files of two members that began with abc, and the live members
 		goal             *topology.Goal
@@ -97,9 +97,9 @@ func TestOutlookNamesTheStepsAndWhatTheyWaitFor(t *testing.T) {
 		{"abd", "abc", "A B", nil, "the list will change (add d d:1, remove c) when these members have the same nodes, too: host-b. Edit their files"},
 		{"abd", "abd", "A B released", nil, "An earlier release does not: upgrade 1 member"},
 		{"abd", "abd", "A B", nil, "the list will change (add d d:1, remove c) in a moment"},
-		{"abd", "abd", "A B", &topology.Goal{To: list("abd")}, "the list is changing (add d d:1, remove c)"},
-		{"abd", "abd", "A B", &topology.Goal{To: list("abd"), Trouble: "d is down"}, "the change of the list has stopped: d is down. Ringmain keeps trying"},
-		{"abe", "abd", "A B", &topology.Goal{To: list("abd"), Trouble: "d is down"}, "keeps trying. Then the list will change (add e e:1, remove c) when"},
+		{"abd", "abd", "A B", &topology.Goal{To: list("abd").Servers, Hashing: list("abd").Hashing}, "the list is changing (add d d:1, remove c)"},
+		{"abd", "abd", "A B", &topology.Goal{To: list("abd").Servers, Hashing: list("abd").Hashing, Trouble: "d is down"}, "the change of the list has stopped: d is down. Ringmain keeps trying"},
+		{"abe", "abd", "A B", &topology.Goal{To: list("abd").Servers, Hashing: list("abd").Hashing, Trouble: "d is down"}, "keeps trying. Then the list will change (add e e:1, remove c) when"},
 	} {
 		record := &topology.Files{}
 		record.Enter("A", "host-a", list("abc"))

@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/store"
@@ -45,13 +46,17 @@ type Fleet struct {
 	options     []*backend.Options // by server slot
 	pool        string
 	cfg         *config.Pool
+	hashing     topology.Hashing // in cfg
+	refuge      int              // as in topology.Settings
+	board       *move.Board
+	moves       func(ctx func() context.Context, board *move.Board) *topology.Moves
 	scope       router.Scope
-	first       int                               // index of the pool's first server
-	served      chan struct{}                     // closed when the pool is in use for the first time
-	listed      atomic.Pointer[[]topology.Listed] // the servers that event loops use
-	latest      atomic.Pointer[latestPlan]        // see learnLatest; nil until the latest plan is known
-	heard       map[string]time.Duration          // when this proxy sent the latest request that a server has answered, by the server's address
-	differ      atomic.Pointer[string]            // the result of Differs; nil until a plan is in use
+	first       int                             // index of the pool's first server
+	served      chan struct{}                   // closed when the pool is in use for the first time
+	listed      atomic.Pointer[topology.Layout] // the one that event loops use
+	latest      atomic.Pointer[latestPlan]      // see learnLatest; nil until the latest plan is known
+	heard       map[string]time.Duration        // when this proxy sent the latest request that a server has answered, by the server's address
+	differ      atomic.Pointer[string]          // the result of Differs; nil until a plan is in use
 	// compared is the result of the method file when compareWithFile was last called.
 	compared *config.Pool
 
@@ -88,15 +93,16 @@ func New(set rerouting.Settings, shared store.Store, member string) *Fleet {
 	name, pool := set.Name, set.Pool.Config()
 	scope, _ := set.Snapshot.ScopeOf(name)
 	first := int(set.Snapshot.AllPlaces(scope).First)
+	file := rerouting.LayoutOf(pool)
 	vigil := topology.NewVigil(fleetPermit)
 	f := &Fleet{
 		host: set.Pool, world: set.World, log: set.Log, incarnation: set.Incarnation, loop: set.Loop, snapshot: set.Snapshot, options: set.Options[:topology.MaxSlots],
 		pool: name, cfg: pool, scope: scope, first: first, served: make(chan struct{}), heard: map[string]time.Duration{},
-		follower: topology.NewFollower(rerouting.PlacementOf(pool), fleetPermit), vigil: vigil, planConns: newPlanConns(set.World, set.Loop, set.Options[0], vigil),
+		follower: topology.NewFollower(file.Hashing, pool.Refuge(), fleetPermit), vigil: vigil, planConns: newPlanConns(set.World, set.Loop, set.Options[0], vigil),
+		hashing: file.Hashing, refuge: pool.Refuge(), board: rerouting.NewBoard(set.Pool), moves: set.Moves,
 		coordination: coordination{wake: make(chan struct{}, 1), checked: make(chan struct{}, 1), down: map[int]string{}},
 	}
-	list := rerouting.ListOf(pool)
-	f.listed.Store(&list)
+	f.listed.Store(&file)
 	f.permit.Clock, f.files.free = set.World.Clock, make(chan struct{}, 1)
 	f.files.free <- struct{}{}
 	for i, opt := range f.options {
@@ -106,7 +112,7 @@ func New(set rerouting.Settings, shared store.Store, member string) *Fleet {
 	if shared != nil {
 		f.plans, f.beats = shared.Register("plan/"+name), shared.Register("coordinator/"+name)
 		f.reports, f.orders = shared.Register("reports/"+name), shared.Register("orders/"+name)
-		f.files.register, f.files.member, f.files.began = shared.Register("files/"+name), member, rerouting.ListOf(pool)
+		f.files.register, f.files.member, f.files.began = shared.Register("files/"+name), member, file
 	}
 	return f
 }
@@ -142,7 +148,7 @@ func (f *Fleet) addresses() map[string]bool {
 	for _, n := range f.file().Nodes {
 		addresses[n.Address] = true
 	}
-	list := f.files.storedList()
+	list := f.files.storedLayout().Servers
 	if p := f.follower.Plan(); p != nil {
 		list = p.List()
 	}
@@ -157,7 +163,7 @@ func (f *Fleet) addresses() map[string]bool {
 // ask asks the servers for the plan.
 func (f *Fleet) ask(ctx context.Context) {
 	addresses, asked := f.addresses(), f.world.Clock()
-	f.planConns.ask(ctx, f.cfg.RefugeDatabase, addresses, time.Duration(f.file().Health.Timeout), func(n notice) {
+	f.planConns.ask(ctx, f.refuge, addresses, time.Duration(f.file().Health.Timeout), func(n notice) {
 		f.follower.Observe(n.address, asked, n.runID, n.text)
 		if n.answered {
 			f.heard[n.address] = asked
@@ -213,7 +219,7 @@ func (f *Fleet) learnLatest() {
 func (f *Fleet) apply(ctx context.Context) {
 	p := f.follower.Plan()
 	if other := f.follower.Foreign(); other != nil && !f.permit.Valid() {
-		f.report("this proxy does not serve the pool: " + other.By + ", the coordinator, has other hash settings (distribution, hash, hash_tag or refuge_database) or runs another version of Ringmain")
+		f.report("this proxy does not serve the pool: " + other.By + ", the coordinator, has other hash settings (distribution, hash or hash_tag) and runs an earlier version of Ringmain, or has another on_node_down or refuge_database")
 	}
 	if p == nil {
 		return
@@ -307,18 +313,21 @@ func (f *Fleet) use(ctx context.Context, p *topology.Plan) error {
 	f.refusals.begin(p)
 	for i, s := range p.Servers {
 		if s.Name != "" {
-			f.publish(i, s, p.Epoch)
+			f.publish(i, s, p)
 		}
 	}
 	return nil
 }
 
 // publish updates the state of a server for operators, and logs a message if this state has changed.
-func (f *Fleet) publish(i int, s topology.Planned, epoch uint64) {
+func (f *Fleet) publish(i int, s topology.Planned, p *topology.Plan) {
 	was := f.host.Status(i)
 	now := topology.Status{InUse: s.Down == "", Rerouted: s.Rerouted, Reason: s.Down, Since: f.world.Now()}
 	if now.InUse {
 		now.Reason = "is in use"
+	}
+	if slices.Contains(p.Vacated, i) {
+		now = now.Vacated(s.Drained)
 	}
 	sameState := was.InUse == now.InUse && was.Rerouted == now.Rerouted
 	if sameState && (now.InUse || was.Reason == now.Reason) {
@@ -328,7 +337,7 @@ func (f *Fleet) publish(i int, s topology.Planned, epoch uint64) {
 	if sameState || f.decides() { // the coordinator's controller logs changes itself
 		return
 	}
-	log := f.log.With("pool", f.pool, "node", s.Name, "epoch", epoch)
+	log := f.log.With("pool", f.pool, "node", s.Name, "epoch", p.Epoch)
 	switch {
 	case now.InUse:
 		log.Info("server is in use")

@@ -11,48 +11,29 @@ import (
 	"ringmain/router"
 )
 
-// List returns the servers that event loops use. The index of a server in this list is its server slot. Any goroutine may
-// call it.
-func (f *Fleet) List() []topology.Listed { return *f.listed.Load() }
+// Layout implements rerouting.Rerouter.
+func (f *Fleet) Layout() topology.Layout { return *f.listed.Load() }
+
+// List returns the servers of Layout.
+func (f *Fleet) List() []topology.Listed { return f.Layout().Servers }
 
 // Slot returns the server slot of a node, or -1 if the list does not have this node.
 func (f *Fleet) Slot(node string) int { return topology.Find(f.List(), node) }
 
-// place returns a Listing that places the pool's keys on the given servers.
-func (f *Fleet) place(list []topology.Listed) (*router.Listing, error) {
-	return f.snapshot.List(f.scope, topology.Slots(list))
-}
-
-// SnapshotWith returns a snapshot in which the pool has these servers.
-func (f *Fleet) SnapshotWith(list []topology.Listed) (*router.Snapshot, error) {
-	l, err := f.place(list)
-	if err != nil {
-		return nil, err
-	}
-	return f.snapshot.WithListing(f.scope, l), nil
-}
-
-// owner returns a function that maps a key to its owner. It assumes that the pool has the given servers. The result of the
-// function is the owner's server slot.
-func (f *Fleet) owner(list []topology.Listed) (func(key []byte) int, error) {
-	snapshot, err := f.SnapshotWith(list)
-	if err != nil {
-		return nil, err
-	}
-	return func(key []byte) int { return int(snapshot.Home(f.scope, key).Server) - f.first }, nil
-}
-
 // planFor converts a plan to the form that event loops use. The fields List and Joined are not set.
-func (f *Fleet) planFor(p *topology.Plan) (*proxyservers.Plan, error) {
-	view, uses, held := p.Apply(f.cfg.RefugeDatabase)
-	made := &proxyservers.Plan{View: view, First: f.first, Held: held, ConnName: topology.NamePrefix + topology.DataName(f.incarnation, p.Moved)}
-	for _, u := range uses {
-		made.Uses = append(made.Uses, proxyservers.Use{Down: u.Down, RunID: u.RunID, Address: u.Address, Recorded: u.Recorded})
+func (f *Fleet) planFor(p *topology.Plan) (made *proxyservers.Plan, err error) {
+	const ownKeys = 2 // the marker and the notice
+	view, uses, held := p.Apply(f.refuge)
+	made = rerouting.LoopPlan(f.first, uses, f.refuge, ownKeys)
+	made.View, made.Held, made.ConnName = view, held, topology.NamePrefix+topology.DataName(f.incarnation, p.Moved)
+	if p.Moved > 0 { // until then, cursors also work on proxies of earlier releases
+		made.Keeping.Stamp = p.Layout(f.hashing).Stamp()
 	}
-	var err error
-	if next, view := p.Next(f.cfg.RefugeDatabase); next != nil {
-		made.NextView = view
-		made.Next, err = f.place(next)
+	if p.Moves() {
+		var next topology.Layout
+		next, made.NextView = p.Next(f.hashing, f.refuge)
+		made.Keeping.Seals = p.Copies
+		made.Next, err = next.Listing(f.snapshot, f.scope)
 	}
 	return made, err
 }
@@ -123,9 +104,9 @@ func (f *Fleet) useList(ctx context.Context, p *topology.Plan) error {
 	if err != nil {
 		return err
 	}
-	list := p.List()
-	left, err := f.host.Relist(list, func(l *router.Listing, joined []int) {
-		plan.List, plan.Joined = l, joined
+	l := p.Layout(f.hashing)
+	left, err := f.host.Relist(l, func(listing *router.Listing, joined []int) {
+		plan.List, plan.Joined = listing, joined
 		f.host.OnLoops(ctx, func(s *proxyservers.Set) {
 			s.Follow(f.scope, plan)
 			for i := range plan.Uses {
@@ -137,8 +118,8 @@ func (f *Fleet) useList(ctx context.Context, p *topology.Plan) error {
 		return err
 	}
 	f.forgetHealth(left)
-	f.listed.Store(&list)
-	f.compareWithFile(list)
+	f.listed.Store(&l)
+	f.compareWithFile(l.Servers)
 	return nil
 }
 

@@ -121,7 +121,7 @@ func (f *Fleet) request(ctx context.Context, o order) error {
 			return errors.New("another proxy is the coordinator now: check with ringmain top whether the request was executed")
 		}
 	case f.orders == nil:
-		return admin.Refused("this proxy only follows the others (topology.store: follow): run the command on a machine whose proxy uses the store, such as %s", f.coordinatorHost())
+		return f.onlyFollows()
 	default:
 		o.ID, o.Beat = rand.Text(), 1
 		if err := f.send(ctx, &o); err != nil {

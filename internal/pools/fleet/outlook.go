@@ -13,7 +13,7 @@ import (
 // Outlook tells operators how the list of servers is going to change if cfg is this proxy's configuration, and what the change
 // waits for. It is "" if there is nothing to tell. It does not wait for the store. Any goroutine may call it.
 func (f *Fleet) Outlook(cfg *config.Pool) string {
-	file, used := rerouting.ListOf(cfg), f.List()
+	file, used := rerouting.LayoutOf(cfg), f.Layout()
 	known, live := f.files.known.Load(), f.files.liveAt(f.world.Clock())
 	switch {
 	case f.Plan() == nil:
@@ -31,15 +31,15 @@ func (f *Fleet) Outlook(cfg *config.Pool) string {
 }
 
 // outlook is Outlook for a member. The parameters are those of topology.Files.Judge.
-func outlook(pool string, record *topology.Files, file, used []topology.Listed, live []string) string {
+func outlook(pool string, record *topology.Files, file, used topology.Layout, live []string) string {
 	if g := record.Goal; g != nil {
 		text := ""
-		if steps := topology.Steps(used, g.To); g.Trouble != "" {
-			text = fmt.Sprintf("the change of the list has stopped: %s. Ringmain keeps trying", g.Trouble)
-		} else if len(steps) > 0 {
-			text = fmt.Sprintf("the list is changing (%s)", some(steps))
+		if g.Trouble != "" {
+			text = "the change of the list has stopped: " + rerouting.Stopped(g.Trouble, g.Paused)
+		} else if topology.Fingerprint(used) != topology.Fingerprint(g.Layout()) {
+			text = fmt.Sprintf("the list is changing (%s)", topology.Differences(used, g.Layout()))
 		}
-		if topology.Fingerprint(file) == topology.Fingerprint(g.To) {
+		if topology.Fingerprint(file) == topology.Fingerprint(g.Layout()) {
 			return text
 		}
 		if text != "" {
@@ -53,14 +53,16 @@ func outlook(pool string, record *topology.Files, file, used []topology.Listed, 
 }
 
 // fileOutlook says what becomes of the nodes in a member's file.
-func fileOutlook(pool string, record *topology.Files, file, used []topology.Listed, live []string) string {
-	steps, change := topology.Steps(used, file), "the list stays as it is"
-	if len(steps) > 0 {
-		change = fmt.Sprintf("the list will change (%s)", some(steps))
+func fileOutlook(pool string, record *topology.Files, file, used topology.Layout, live []string) string {
+	steps, change := topology.Steps(used.Servers, file.Servers), "the list stays as it is"
+	if topology.Fingerprint(file) != topology.Fingerprint(used) {
+		change = fmt.Sprintf("the list will change (%s)", topology.Differences(used, file))
 	}
 	verdict, awaited := record.Judge(file, used, live)
 	named := slices.Sorted(slices.Values(slices.DeleteFunc(slices.Clone(awaited), func(name string) bool { return name == "" })))
 	switch unnamed := len(awaited) - len(named); {
+	case verdict == topology.NoEdit && file.Hashing != used.Hashing:
+		return fmt.Sprintf("the hash settings in this file are outdated, and change nothing: the fleet has %v", used.Hashing)
 	case verdict == topology.NoEdit:
 		return fmt.Sprintf("the nodes in this file are outdated, and change nothing: replace them with those that ringmain servers %s shows", pool)
 	case verdict == topology.OldFile && len(steps) > 0:

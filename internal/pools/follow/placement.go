@@ -43,8 +43,8 @@ func PlacementOf(c *config.Config) string {
 func writePool(b *strings.Builder, name string, p *config.Pool) {
 	fmt.Fprintf(b, "pool %q %d %q %q %q %d\n", name, p.Embedded, p.Distribution, p.Hash, p.HashTag, p.Database)
 	fmt.Fprintf(b, "discovery %q %q %q\n", p.Discovery, p.DNS.Server, p.Sentinel.Addresses)
-	if p.Reroutes() {
-		fmt.Fprintf(b, "refuge %d\n", p.RefugeDatabase)
+	if p.IsManaged() {
+		fmt.Fprintf(b, "refuge %d\n", p.Refuge())
 	}
 	for _, n := range p.Nodes {
 		fmt.Fprintf(b, "node %q %q %q %d\n", n.Name, n.Address, n.Master, n.Weight)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/topology"
 	"ringmain/router"
 )
 
@@ -35,6 +36,8 @@ type Wanted struct {
 	Spare int
 	// For a Redis Cluster, Owner returns the owner of a hash slot, as an index in Servers, or -1.
 	Owner func(hashSlot int) int
+	// For a managed pool, Decided has the same servers, and all else that places the keys.
+	Decided *topology.Layout
 }
 
 // Placed converts the servers for package router.
@@ -60,6 +63,7 @@ type Layout struct {
 	Readers [][]int32
 
 	cfg                 *config.Pool     // only for the settings that a version of a pool keeps
+	decided             *topology.Layout // see Wanted
 	base                *router.Snapshot // has the pool
 	primaries, replicas slots
 }
@@ -81,7 +85,7 @@ func New(to *router.Snapshot, cfg *config.Config, pool string, first int, w Want
 		placed.Servers = w.Placed()
 	}
 	if source.lists() {
-		placed.Slots, placed.KeepOrder = primaries, source == File
+		placed.Slots, placed.KeepOrder = primaries, source == File || source.managed
 	}
 	added, err := to.Prepare(placed, first)
 	if err != nil {
@@ -149,7 +153,8 @@ func (l *Layout) Next(w Wanted, now time.Time) (*Step, error) {
 	next.primaries, next.replicas = slices.Clone(l.primaries), slices.Clone(l.replicas)
 	slotOf := next.fill(w, now)
 	s := &Step{Before: l, After: &next}
-	if l.Source.lists() && (l.Source != Fleet || !slices.Equal(l.Slots, next.Slots)) { // most plans of a fleet have the same list
+	next.decided = w.Decided
+	if l.Source.lists() && (l.decided == nil || !l.decided.Equal(*w.Decided)) { // most plans have the same layout
 		var err error
 		if next.Listing, err = next.list(w, slotOf); err != nil {
 			return nil, fmt.Errorf("pool %s: %w", l.Pool, err)
@@ -204,6 +209,9 @@ func (l *Layout) fill(w Wanted, now time.Time) (slotOf []int) {
 
 // list places the keys on the wanted servers. slotOf is the result of fill.
 func (l *Layout) list(w Wanted, slotOf []int) (*router.Listing, error) {
+	if w.Decided != nil {
+		return w.Decided.Listing(l.base, l.Scope)
+	}
 	var placed []router.Slot // in the order of the source, because the distribution `jump` can depend on it
 	for i, s := range w.Servers {
 		if s.Name != "" {

@@ -14,6 +14,7 @@ type Source struct {
 	// Joined explains the state of a new server before its first health check. Left is the reason in errors about a former server.
 	Joined, Left string
 	keepsSlots   bool // the index of a wanted server is its server slot
+	managed      bool // a topology.Controller decides
 }
 
 // The kinds of sources.
@@ -29,7 +30,9 @@ var (
 	// Cluster needs no agreement, because each node checks that it owns the hash slot of a command.
 	Cluster = &Source{Joined: "is a primary of the cluster", Left: "is no longer a primary of the cluster"}
 	// Fleet is the plan of a fleet. Its proxies agree through permits, and so do their loops.
-	Fleet = &Source{Joined: "is new in the list", keepsSlots: true}
+	Fleet = &Source{Joined: "is new in the list", keepsSlots: true, managed: true}
+	// Sole is the controller of a sole proxy, which holds the commands itself.
+	Sole = &Source{Joined: "is new in the list", keepsSlots: true, managed: true}
 )
 
 // SourceOf returns the kind of source that a pool of a configuration has.
@@ -41,8 +44,10 @@ func SourceOf(cfg *config.Config, pool string) *Source {
 		return Sentinel
 	case p.ByCluster():
 		return Cluster
-	case p.Reroutes() && cfg.Topology.Shared():
+	case p.IsManaged() && cfg.Topology.Shared():
 		return Fleet
+	case p.IsManaged():
+		return Sole
 	case p.ServersCanChange():
 		return File
 	}
@@ -74,6 +79,8 @@ func (s *Source) slots(p *config.Pool, first Wanted) (primaries, replicas int) {
 		primaries, replicas = discovery.MaxAddresses, maxClusterReplicas
 	case Fleet:
 		primaries = topology.MaxSlots + 1 // one more slot, without a server, for keys that are about to move
+	case Sole:
+		primaries += topology.MaxSlots + 1 // for the recorded servers, which can all be others
 	}
 	if p.Reads == "primary" {
 		replicas = 0

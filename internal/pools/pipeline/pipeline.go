@@ -51,10 +51,10 @@ type Pool struct {
 // Layout returns the servers that the pool has now. Any goroutine may call it.
 func (p *Pool) Layout() *layout.Layout { return p.layout.Load() }
 
-// Follow gives the pool of a fleet the list in a plan. The other parameters and the results are those of rerouting.Pool.Relist.
-func (p *Pool) Follow(list []topology.Listed, now time.Time, commit func(l *router.Listing, joined []int)) (left []int, err error) {
-	var w layout.Wanted
-	for _, s := range list {
+// Follow gives a managed pool a layout. The other parameters and the results are those of rerouting.Pool.Relist.
+func (p *Pool) Follow(l topology.Layout, now time.Time, commit func(l *router.Listing, joined []int)) (left []int, err error) {
+	w := layout.Wanted{Decided: &l}
+	for _, s := range l.Servers {
 		w.Servers = append(w.Servers, layout.Server(s))
 	}
 	s, err := p.Layout().Next(w, now)

@@ -73,7 +73,7 @@ func (c *Change) add(name string, keeper Keeper, free *freeNumbers, now time.Tim
 	if err != nil {
 		return err
 	}
-	a := &servers.Addition{Pool: placed, List: l.Listing, First: first, Primaries: l.Primaries, Readers: l.Readers, Unserved: cfg.Reroutes()}
+	a := &servers.Addition{Pool: placed, List: l.Listing, First: first, Primaries: l.Primaries, Readers: l.Readers, Unserved: cfg.IsManaged()}
 	for slot, server := range l.Slots {
 		opt := keeper.NewOptions(l, slot)
 		opt.Pool, opt.Name, opt.Address = name, server.Name, server.Address

@@ -8,10 +8,11 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/topology"
 	"ringmain/resp"
 )
 
-// Control has the connections on which Ringmain sends its own commands to the servers of a pool that reroutes. These
+// Control has the connections on which Ringmain sends its own commands to the servers of a managed pool. These
 // connections run on an event loop. The methods identify a server by its index in the pool.
 type Control struct {
 	World   pace.World
@@ -49,8 +50,21 @@ func (c *Control) OnServer(ctx context.Context, server int, f func(*backend.Serv
 	})
 }
 
-// Servers returns the connections to all servers. It must be called on the loop.
-func (c *Control) Servers() []*backend.Server { return c.servers }
+// Connect implements topology.Lists.
+func (c *Control) Connect(ctx context.Context, server int, to topology.Listed) {
+	c.OnServer(ctx, server, func(s *backend.Server) {
+		if to.Name == "" {
+			s.Disconnect("has left the list")
+			return
+		}
+		s.ReplaceWith(to.Name, to.Address)
+		for _, other := range c.servers { // the server may have had another slot before, which still has its pending kills
+			if other != s {
+				s.CopyPendingKills(other)
+			}
+		}
+	})
+}
 
 // maxReply limits the size of a reply, in bytes. CLIENT LIST has about 300 bytes for each connection.
 const maxReply = 32 << 20

@@ -1,18 +1,16 @@
-// Package rerouting carries out what package topology decides for a pool that reroutes. It has the rerouter of a sole proxy, and
+// Package rerouting carries out what package topology decides for a managed pool. It has the rerouter of a sole proxy, and
 // what this rerouter has in common with that of a fleet.
 package rerouting
 
 import (
 	"context"
-	"fmt"
-	"hash/fnv"
 	"log/slog"
-	"strconv"
 
 	"ringmain/internal/admin"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/topology"
 	proxyservers "ringmain/proxy/servers"
@@ -38,6 +36,18 @@ type Rerouter interface {
 	Trouble() string
 	// Differs says how the servers in the configuration differ from those in use. It returns "" if they are the same.
 	Differs() string
+	// Layout returns the layout that the event loops use.
+	Layout() topology.Layout
+	// Outlook says what the change to the layout in a configuration of this proxy waits for, or "".
+	Outlook(cfg *config.Pool) string
+	// Settle waits until the keys have moved to the layout in the configuration, and returns an error if they cannot. It takes a move
+	// up again that has stopped. force gives up the keys of leaving servers that are out.
+	Settle(ctx context.Context, force bool) error
+	// TakeUp only takes such a move up again.
+	TakeUp(ctx context.Context)
+	// Move returns the status of the present or latest move, or nil. Steer passes an order on to it.
+	Move() *move.Status
+	Steer(ctx context.Context, o move.Order) error
 	// View returns what several proxies have agreed on, or nil if this proxy decides alone.
 	View() *admin.View
 	// InUse returns a channel that is closed when the pool is in use for the first time.
@@ -75,10 +85,10 @@ type Pool interface {
 	Loops
 	// Config returns the settings of the pool in the configuration in force.
 	Config() *config.Pool
-	// Relist gives the pool these servers, by server slot. commit must make the event loops use them. It gets their Listing, or
+	// Relist gives the pool this layout. commit must make the event loops use them. It gets their Listing, or
 	// nil if that stays the same, and the numbers of the new servers. left has the server slots of the servers that have left. If
 	// the list is invalid, nothing changes.
-	Relist(list []topology.Listed, commit func(l *router.Listing, joined []int)) (left []int, err error)
+	Relist(l topology.Layout, commit func(l *router.Listing, joined []int)) (left []int, err error)
 	// Status and SetStatus return and set the state that operators see.
 	Status(server int) topology.Status
 	SetStatus(server int, s topology.Status)
@@ -94,13 +104,6 @@ func ListOf(p *config.Pool) (list []topology.Listed) {
 		list = append(list, topology.Listed{Name: n.Name, Address: n.Address, Weight: n.Weight})
 	}
 	return list
-}
-
-// The list of servers and some settings of the pool decide where keys are. PlacementOf returns a hash of these settings.
-func PlacementOf(p *config.Pool) string {
-	h := fnv.New64a()
-	_, _ = fmt.Fprintf(h, "%q %q %q %d", p.Distribution, p.Hash, p.HashTag, p.RefugeDatabase)
-	return strconv.FormatUint(h.Sum64(), 16)
 }
 
 // Await returns the value of topology.Settings.Await for a world.

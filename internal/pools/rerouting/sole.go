@@ -3,8 +3,10 @@ package rerouting
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -12,13 +14,16 @@ import (
 	"ringmain/internal/admin"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/topology"
 	proxyservers "ringmain/proxy/servers"
+	"ringmain/resp"
 	"ringmain/router"
 )
 
-// Sole reroutes a pool that no other proxy uses. It executes the decisions of the topology.Controller of a pool. It implements
-// topology.World.
+// Sole manages a pool that no other proxy uses. It executes the decisions of the pool's topology.Controller, for which it implements
+// topology.World and topology.Lists.
 type Sole struct {
 	host       Pool
 	log        *slog.Logger
@@ -27,15 +32,19 @@ type Sole struct {
 	scope      router.Scope
 	first      int // index of the pool's first server
 	pool       string
-	refuge     int      // the number of the refuge database
-	isFirst    bool     // the pool did not reroute before the reload that made this rerouter
-	nodes      []string // names of the servers
-	addresses  []string // addresses of the servers
+	refuge     int             // as in topology.Settings
+	isFirst    bool            // the pool was not managed before the reload that made this rerouter
+	file       topology.Layout // in the configuration
 	control    Control
 	ctx        context.Context // the context of the method Run
 	wake       chan struct{}
 	served     chan struct{}          // closed when the first view is in use
 	ended      atomic.Pointer[string] // the reason why rerouting has ended; nil if it has not
+
+	declared topology.Layout                 // only used by the controller
+	used     atomic.Pointer[topology.Layout] // by the event loops
+	board    *move.Board
+	goal     pursuit
 }
 
 // Handover is what a reload tells the rerouter that it starts. It is empty when the process starts.
@@ -48,31 +57,26 @@ type Handover struct {
 func NewSole(s Settings, from Handover) *Sole {
 	name, pool, previous := s.Name, s.Pool.Config(), from.Previous
 	scope, _ := s.Snapshot.ScopeOf(name)
-	r := &Sole{host: s.Pool, log: s.Log, options: s.Options, pool: name, refuge: pool.RefugeDatabase, isFirst: previous != nil && !previous.HasRerouted(), scope: scope, first: int(s.Snapshot.AllPlaces(scope).First), control: Control{World: s.World, Loop: s.Loop},
-		wake: make(chan struct{}, 1), served: make(chan struct{})}
-	set := topology.Settings{
-		Pool: name, Refuge: pool.RefugeDatabase, Flush: pool.OnNodeReturn == "flush", MaxOut: func(n int) int { return n * pool.Health.MaxDownPercent / 100 },
-		Placement: PlacementOf(pool), Previous: previous, Interval: time.Duration(pool.Health.Interval), Log: s.Log, StatusChanged: r.statusChanged,
-		Ended: func(reason string) { r.ended.Store(&reason) }, Forced: from.Forced, Await: Await(s.World),
-		Ask: func(address string) topology.Process {
-			return s.Pool.Ask(r.ctx, address)
-		},
-		Owner: func([]topology.Listed) (func(key []byte) int, error) { // the list is always the one in s
-			return func(key []byte) int { return int(s.Snapshot.Home(scope, key).Server) - r.first }, nil
-		},
-	}
-	set.Incarnation = strings.TrimPrefix(s.Options[0].ClientName, topology.NamePrefix)
-	for i, n := range pool.Nodes {
-		set.Servers = append(set.Servers, topology.Listed{Name: n.Name, Address: s.Options[i].Address, Weight: n.Weight})
-		opt := s.Options[i]
-		r.addresses = append(r.addresses, opt.Address)
-		r.nodes = append(r.nodes, n.Name)
+	r := &Sole{host: s.Pool, log: s.Log, options: s.Options[:len(s.Options)-1], pool: name, refuge: pool.Refuge(), isFirst: previous != nil && !previous.HasRerouted(),
+		scope: scope, first: int(s.Snapshot.AllPlaces(scope).First), control: Control{World: s.World, Loop: s.Loop}, file: LayoutOf(pool), board: NewBoard(s.Pool),
+		wake: make(chan struct{}, 1), served: make(chan struct{}), goal: pursuit{again: make(chan struct{}, 1)}}
+	r.used.Store(&r.file)
+	r.goal.due(from.Forced)
+	for i, opt := range r.options {
 		opt.Changed = func() {
 			r.controller.ProcessChanged(i)
 			r.WakeUp()
 		}
 	}
-	r.controller = topology.New(set, r)
+	r.controller = topology.New(topology.Settings{
+		Pool: name, Servers: r.file.Servers, Hashing: r.file.Hashing, Slots: len(r.options), Owner: topology.Layout.Owner,
+		Refuge: r.refuge, Flush: pool.OnNodeReturn == "flush", MaxOut: pool.MaxDownOf, Interval: time.Duration(pool.Health.Interval),
+		Incarnation: strings.TrimPrefix(s.Options[0].ClientName, topology.NamePrefix), Previous: previous, Forced: from.Forced,
+		Moves: s.Moves(func() context.Context { return r.ctx }, r.board), Await: Await(s.World), Log: s.Log,
+		StatusChanged: s.Pool.SetStatus,
+		Ended:         func(reason string) { r.ended.Store(&reason) },
+		Ask:           func(address string) topology.Process { return s.Pool.Ask(r.ctx, address) },
+	}, r)
 	return r
 }
 
@@ -92,10 +96,14 @@ func (r *Sole) IsServed() bool {
 // Run runs the controller until ctx ends.
 func (r *Sole) Run(ctx context.Context) error {
 	r.ctx = ctx
-	if r.control.Open(ctx, ControlOptions(r.options[:len(r.addresses)])) {
+	work := pace.Group{World: r.control.World}
+	if r.control.Open(ctx, ControlOptions(r.options)) {
+		work.Go(func() { r.pursue(ctx) })
 		r.controller.Run()
+		work.Wait()
 		r.control.Close()
 	}
+	r.goal.stop()
 	return nil
 }
 
@@ -121,19 +129,26 @@ func (r *Sole) Reached(ctx context.Context, server int, address, runID string) {
 	r.control.OnServer(ctx, server, func(s *backend.Server) { s.ProcessChanged(address, runID, false) })
 }
 
-// statusChanged publishes the state of a server.
-func (r *Sole) statusChanged(server int, s topology.Status) {
-	r.host.SetStatus(server, s)
-}
-
 // View implements Rerouter.
 func (r *Sole) View() *admin.View { return nil }
 
 // Differs implements Rerouter.
 func (r *Sole) Differs() string { return "" }
 
+// Layout implements Rerouter.
+func (r *Sole) Layout() topology.Layout { return *r.used.Load() }
+
+// Move implements Rerouter.
+func (r *Sole) Move() *move.Status { return r.board.Status() }
+
+// Steer implements Rerouter.
+func (r *Sole) Steer(_ context.Context, o move.Order) error {
+	r.board.Steer(o)
+	return nil
+}
+
 // Slot implements Rerouter.
-func (r *Sole) Slot(node string) int { return slices.Index(r.nodes, node) }
+func (r *Sole) Slot(node string) int { return topology.Find(r.Layout().Servers, node) }
 
 // ChangeList implements Rerouter.
 func (r *Sole) ChangeList(_ context.Context, c topology.ListChange) error {
@@ -181,7 +196,7 @@ func (r *Sole) explainWithdrawal(err error) error {
 // nameNode adds the names of the node and the pool to a Refusal of the controller.
 func (r *Sole) nameNode(server int, err error) error {
 	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
-		return admin.Refused("node %q of pool %q %s", r.nodes[server], r.pool, refusal.Reason)
+		return admin.Refused("node %q of pool %q %s", r.Layout().Servers[server].Name, r.pool, refusal.Reason)
 	}
 	return r.explainWithdrawal(err)
 }
@@ -221,14 +236,52 @@ func (r *Sole) Serve(next router.View, uses []topology.Use) {
 	if r.ctx.Err() != nil {
 		return
 	}
-	servers := make([]proxyservers.Use, len(uses))
-	for i, u := range uses {
-		servers[i] = proxyservers.Use{Down: u.Down, RunID: u.RunID, Address: r.addresses[i]}
+	plan, l := LoopPlan(r.first, uses, r.refuge, 1), r.declared
+	plan.View, plan.Keeping.Stamp = next, l.Stamp()
+	if _, err := r.host.Relist(l, func(listing *router.Listing, joined []int) {
+		plan.List, plan.Joined = listing, joined
+		r.host.OnLoops(r.ctx, func(s *proxyservers.Set) { s.Follow(r.scope, plan) })
+	}); err != nil {
+		panic("the controller has not checked a layout: " + err.Error())
 	}
-	r.host.OnLoops(r.ctx, func(s *proxyservers.Set) { s.Serve(r.scope, next, r.first, servers) })
+	r.used.Store(&l)
 	if !r.IsServed() {
 		close(r.served)
 	}
+}
+
+// Connect implements topology.Lists.
+func (r *Sole) Connect(server int, to topology.Listed) { r.control.Connect(r.ctx, server, to) }
+
+// Declare implements topology.Lists.
+func (r *Sole) Declare(d topology.Declaration) { r.declared = d.Layout }
+
+// Announce implements topology.Lists. If any key moves, all commands for the pool wait.
+func (r *Sole) Announce([]topology.Use, router.View) {
+	if l := r.Layout(); !l.Reaches(r.declared) || !slices.Equal(l.Vacated, r.declared.Vacated) {
+		r.host.Await(r.ctx, func(s *proxyservers.Set, settled func()) { s.HoldAll(r.scope, settled) })
+	}
+}
+
+// CloseOlder implements topology.Lists. The event loops have drained all connections but those that they have lost.
+func (r *Sole) CloseOlder(server int) error {
+	lost := make(chan []backend.PendingKill, r.host.Count())
+	r.host.OnLoops(r.ctx, func(s *proxyservers.Set) {
+		n := s.Server(int32(r.first + server))
+		lost <- slices.DeleteFunc(n.PendingKills(), func(k backend.PendingKill) bool { return k.RunID != n.RunID() })
+	})
+	for range len(lost) {
+		for _, k := range <-lost {
+			reply, err := r.Call(server, 0, "CLIENT", "KILL", "ID", strconv.FormatInt(k.ID, 10))
+			if text, refused := resp.ErrorText(reply); refused {
+				err = fmt.Errorf("CLIENT KILL: %s", text)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return r.ctx.Err()
 }
 
 // TakeMissed implements topology.World.
@@ -259,13 +312,13 @@ func TakeMissed(ctx context.Context, loops Loops, server int) topology.Missed {
 const leaveTimeout = 3 * time.Second
 
 // Leave deletes the markers on all servers that are not in the next version of the pool. If this version does not use the same
-// refuges, Leave deletes all markers. If the pool is removed, next is nil. Servers that only move keep their markers.
-func (r *Sole) Leave(ctx context.Context, next *config.Pool, moved func(node string) bool) {
+// refuges, Leave deletes all markers. If the pool is removed, next is nil. Servers for which stays returns true keep theirs.
+func (r *Sole) Leave(ctx context.Context, next *config.Pool, stays func(node string) bool) {
 	ctx, cancel := r.control.World.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	err := r.controller.Leave(ctx, func(s topology.Listed) bool {
-		return next == nil || !next.Reroutes() || next.RefugeDatabase != r.refuge ||
-			!next.HasServer(config.Node{Name: s.Name, Address: s.Address}) && !moved(s.Name)
+		return next == nil || !next.IsManaged() || next.Refuge() != r.refuge ||
+			!next.HasServer(config.Node{Name: s.Name, Address: s.Address}) && !stays(s.Name)
 	}, r.WakeUp)
 	if err != nil {
 		r.log.Warn("a server that leaves the pool may still have a marker: empty it before it joins again", "pool", r.pool, "cause", err)
@@ -275,5 +328,5 @@ func (r *Sole) Leave(ctx context.Context, next *config.Pool, moved func(node str
 // Controller returns the controller of the pool. After a request to it, call WakeUp.
 func (r *Sole) Controller() *topology.Controller { return r.controller }
 
-// IsFirst reports whether the pool did not reroute before the reload that made r.
+// IsFirst reports whether the pool was not managed before the reload that made r.
 func (r *Sole) IsFirst() bool { return r.isFirst }

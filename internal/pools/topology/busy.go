@@ -1,12 +1,12 @@
 package topology
 
-// mustWait reports whether requests must stay in the queue because a server is busy. This includes requests that arrive right
+// mustWait reports whether requests must stay in the queue because a change is in progress, or a server is busy. This includes requests that arrive right
 // after the call.
 func (c *Controller) mustWait() bool {
 	c.mu.Lock()
 	none := len(c.requests) == 0
 	c.mu.Unlock()
-	return c.set.Busy != nil && (none || c.findsBusy())
+	return c.changing || c.set.Busy != nil && (none || c.findsBusy())
 }
 
 // findsBusy reports whether a server in use does not answer because it is busy, see Settings.Busy. It asks each server, so a slow

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"ringmain/resp"
 )
@@ -58,6 +59,22 @@ func (c *Controller) callInteger(server, database int, args ...string) (int64, e
 	return n, nil
 }
 
+// callWords sends a command to database 0, and returns the strings in its reply, separated by spaces.
+func (c *Controller) callWords(server int, args ...string) (string, error) {
+	reply, err := c.call(server, homeDatabase, args...)
+	if _, elements, isArray := resp.Array(reply); isArray {
+		reply = elements
+	}
+	var words []string
+	for len(reply) > 0 && err == nil {
+		var element []byte
+		element, reply, err = resp.Element(reply)
+		text, _ := resp.Bulk(element)
+		words = append(words, string(text))
+	}
+	return strings.Join(words, " "), err
+}
+
 // runID asks a server for its run id.
 func (c *Controller) runID(server int) (string, error) {
 	info, err := c.callString(server, homeDatabase, "INFO", "server")
@@ -105,11 +122,14 @@ func (c *Controller) markerOf(server int, epoch uint64) string {
 		}
 	}
 	m.MaxOut, m.Placement, m.Leftovers = max(c.maxOut(), c.limits.highest), c.placement(), c.servers[server].leftovers
+	if c.records() {
+		c.addRecord(&m, server)
+	}
 	return m.encode()
 }
 
-// placement returns the result of placementOf for the present list.
-func (c *Controller) placement() string { return placementOf(c.set.Placement, c.list()) }
+// placement returns the result of Layout.placement for the present layout.
+func (c *Controller) placement() string { return c.layout().placement(c.set.Refuge) }
 
 // member returns the text that identifies a server in markers: its name and address. The address is part of this text
 // because a server with the same name at another address may belong to another application.
@@ -315,6 +335,9 @@ func (c *Controller) killOthers(server int) error {
 	return nil
 }
 
+// reconnectTime is how long a running proxy can need to connect to a server again.
+const reconnectTime = 2500 * time.Millisecond
+
 // killConns closes the connections that foreignConns returns.
 func (c *Controller) killConns(server, database int) error {
 	conns, err := c.foreignConns(server, database)
@@ -322,6 +345,9 @@ func (c *Controller) killConns(server, database int) error {
 		return err
 	}
 	for _, conn := range conns {
+		if !c.set.Shared && c.isOtherProcess(conn) {
+			c.othersReturn = c.world.Now().Add(reconnectTime)
+		}
 		if _, err := c.callInteger(server, homeDatabase, "CLIENT", "KILL", "ID", conn.id); err != nil {
 			return err
 		}
@@ -352,7 +378,7 @@ func (c *Controller) examine(server int) (*findings, error) {
 	if g.marked {
 		own++
 	}
-	if c.set.Shared {
+	if c.set.Shared || c.isDurable() {
 		notice, err := c.callString(server, c.set.Refuge, "GET", NoticeKey)
 		if err != nil {
 			return nil, err
@@ -378,7 +404,7 @@ func (c *Controller) findKeys(server, own int) (data, refuge bool, err error) {
 		database, keys, ok := keysIn(line)
 		if ok && database == c.set.Refuge {
 			keys -= own
-			refuge = keys > 0
+			refuge = keys > 0 && !c.isDurable()
 		}
 		data = data || keys > 0
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"ringmain/internal/pools/move"
 )
 
 // Controller decides which servers of a pool are in use. Any goroutine may call its methods, except
@@ -16,10 +18,11 @@ type Controller struct {
 	set   Settings
 	world World
 
-	mu       sync.Mutex
-	reports  []report // the index is the server slot
-	requests []*request
-	stopped  bool // Run has ended
+	mu        sync.Mutex
+	reports   []report // the index is the server slot
+	requests  []*request
+	stopped   bool // Run has ended
+	undecided bool // see setUndecided
 
 	// Only Run's goroutine uses the other fields.
 	servers []server
@@ -34,12 +37,39 @@ type Controller struct {
 	ending  bool      // the field ended was set a moment ago, so step must call unserveAll next
 	tick    time.Time // when all servers are inspected next
 	asked   int       // the server that watchRecords has asked last
+	// hashing and order are as in Layout. followed is the epoch of the record that the start has followed, or 0. operatorDecides is set
+	// once an operator has accepted a record that may be outdated.
+	hashing         Hashing
+	order           []int
+	followed        uint64
+	operatorDecides bool
+	unmarked        bool // the start has found no sign that the servers were ever rerouted
+	moving
 	// markersNeeded returns how many servers must have the marker of a view so that a starting process trusts the view. It is
 	// Controller.enough, except in some tests.
 	markersNeeded func(*marker) int
 	// When a server is put back into use, acknowledge writes the markers of the new view. It is markBack, except in some
 	// tests.
 	acknowledge func(*Controller, int) (acknowledgement, error)
+}
+
+// moving is the state of a Controller's changes of the layout.
+type moving struct {
+	changing bool // a change is in progress, so requests wait, and servers without keys stay
+	phase    phase
+	// intent is as in Declaration. inherited is that of the previous coordinator, until it is taken up.
+	intent, inherited *ListChange
+	// othersReturn is when the other proxies whose connections a sole proxy has closed have connected again.
+	othersReturn time.Time
+	denied       error             // what the servers have refused in the middle of an attempt
+	forgot       bool              // the latest move could not copy its keys
+	began        bool              // a move has begun for the present request
+	logged       string            // the latest outcome in the log
+	unsecured    map[int]*Securing // by slot, see secureLater
+	securing     string            // what the sweep waits for
+	// swept is closed when no leftovers remain, and is nil from then on. outcome is then published.
+	swept   chan struct{}
+	outcome move.Phase
 }
 
 // report is what health checks and connections have found out about a server.
@@ -71,6 +101,10 @@ func New(set Settings, world World) *Controller {
 	c := &Controller{set: set, world: world, reports: make([]report, len(set.Servers)), latest: make([]report, len(set.Servers)), known: map[string]bool{}, limits: noLimits}
 	for _, s := range set.Servers {
 		c.servers = append(c.servers, server{Listed: s, state: unserved, reason: "is not in use yet"})
+	}
+	c.hashing, c.unsecured = set.Hashing, map[int]*Securing{}
+	for _, i := range set.Resumed.Layout.Vacated {
+		c.servers[i].vacated = true
 	}
 	c.markersNeeded, c.acknowledge = c.enough, (*Controller).markBack
 	if set.Previous != nil {
@@ -118,18 +152,24 @@ var ErrStopping = errors.New("this pool is just changing, or Ringmain is stoppin
 // take over its keys. It returns when no event loop uses the server any more. A call of wake must
 // make World.Wait return.
 func (c *Controller) Drain(ctx context.Context, server int, wake func()) error {
-	return c.request(ctx, wake, func(c *Controller) error { return c.drain(server) })
+	return c.moveRequest(ctx, wake, func(c *Controller) error { return c.drain(server) })
 }
 
 // Undrain puts a drained server back into use. It returns nil when the server is in use, or an error if the server cannot be
 // used yet. wake has the same meaning as in Drain.
 func (c *Controller) Undrain(ctx context.Context, server int, wake func()) error {
-	return c.request(ctx, wake, func(c *Controller) error { return c.undrain(server) })
+	return c.moveRequest(ctx, wake, func(c *Controller) error { return c.undrain(server) })
 }
 
 // Adopt lets the pool use all servers that wait for a decision about their data. If empty is true, this data is deleted
 // first. wake has the same meaning as in Drain.
 func (c *Controller) Adopt(ctx context.Context, empty bool, wake func()) error {
+	if c.isUndecided() && c.isDurable() && !empty {
+		return c.earlyRequest(ctx, wake, func(c *Controller) error {
+			c.operatorDecides = true
+			return nil
+		})
+	}
 	return c.request(ctx, wake, func(c *Controller) error { return c.adopt(empty) })
 }
 
@@ -161,11 +201,7 @@ func (c *Controller) await(ctx context.Context, wake func(), r *request) error {
 	c.requests = append(c.requests, r)
 	c.mu.Unlock()
 	wake()
-	wait := c.set.Await
-	if wait == nil {
-		wait = awaitChannel
-	}
-	if wait(ctx, r.done) {
+	if c.awaitClosed(ctx, r.done) {
 		return r.err
 	}
 	c.mu.Lock()
@@ -229,6 +265,12 @@ func (c *Controller) stop() {
 	c.mu.Lock()
 	c.stopped = true
 	c.mu.Unlock()
+	if m := c.set.Moves; m != nil {
+		m.Board.Update(func(s *move.Status) { s.Phase, s.Note = move.Failed, ErrStopping.Error() })
+	}
+	if c.swept != nil {
+		close(c.swept)
+	}
 	for r := c.nextRequest(false); r != nil; r = c.nextRequest(false) {
 		r.finish(ErrStopping)
 	}
@@ -276,6 +318,10 @@ func (c *Controller) step() {
 		c.takeOutFailed()
 	}
 	c.renewLimits()
+	if !c.changing {
+		c.takeUp()
+		c.reportSweep()
+	}
 }
 
 // nextRequest removes the oldest request from the queue, and returns it. If onlyEarly is set, it ignores all requests that are not early.
@@ -328,7 +374,7 @@ func (c *Controller) settle(i int) {
 	}
 	s.retry = c.world.Now().Add(c.set.Interval) // the time of the next attempt, if this one fails
 	switch {
-	case s.mustLeave():
+	case s.mustLeave() && !c.changing:
 		c.removeServer(i)
 		return
 	case s.state == up && s.dirty && c.set.Shared:
@@ -357,20 +403,20 @@ func (c *Controller) settle(i int) {
 // pending reports whether settle has something to do for a server.
 func (c *Controller) pending(i int) bool {
 	s := &c.servers[i]
-	return s.mustLeave() || s.state == up && (s.dirty || s.leftovers) || c.mayReturn(i) || c.mayReroute(i)
+	return s.mustLeave() && !c.changing || s.state == up && (s.dirty || s.leftovers && !s.receives) || c.mayReturn(i) || c.mayReroute(i)
 }
 
 // mayReturn reports whether a server that is out can be put back into use now.
 func (c *Controller) mayReturn(i int) bool {
 	s := &c.servers[i]
-	return s.Weight > 0 && s.state != up && c.latest[i].down == "" && !s.drained && (!s.unknownData || s.adopted != notAdopted)
+	return s.Weight > 0 && s.state != up && c.latest[i].down == "" && (!s.drained || s.vacated) && (!s.unknownData || s.adopted != notAdopted)
 }
 
 // mayReroute reports whether the keys of server i can be rerouted now. It returns false if a server already serves
 // them.
 func (c *Controller) mayReroute(i int) bool {
 	s := &c.servers[i]
-	return s.Weight > 0 && s.state == unserved && !s.unknownData && c.ended == "" && !c.frozen && c.countOut() <= c.maxOut()
+	return s.Weight > 0 && !s.vacated && s.state == unserved && !s.unknownData && c.ended == "" && !c.frozen && c.countOut() <= c.maxOut()
 }
 
 func (c *Controller) log(i int) *slog.Logger {
@@ -383,11 +429,18 @@ func (c *Controller) publishStatus(i int) {
 	if s.Name == "" {
 		return
 	}
-	c.set.StatusChanged(i, Status{InUse: s.state == up, Rerouted: s.state == rerouted, Since: s.since, Reason: s.reason})
+	status := Status{InUse: s.state == up, Rerouted: s.state == rerouted, Since: s.since, Reason: s.reason}
+	if s.vacated {
+		status = status.Vacated(s.drained)
+	}
+	c.set.StatusChanged(i, status)
 }
 
-// awaitChannel is the default of Settings.Await.
-func awaitChannel(ctx context.Context, done <-chan struct{}) bool {
+// awaitClosed is Settings.Await, or its default.
+func (c *Controller) awaitClosed(ctx context.Context, done <-chan struct{}) bool {
+	if c.set.Await != nil {
+		return c.set.Await(ctx, done)
+	}
 	select {
 	case <-done:
 		return true

@@ -22,6 +22,7 @@ type Coordinator struct {
 	set   CoordinatorSettings
 	world FleetWorld
 
+	declared Declaration
 	plan     *Plan
 	value    string // the plan as it is in the store
 	revision uint64 // the revision of value in the store
@@ -48,8 +49,8 @@ type CoordinatorSettings struct {
 	Last *Plan
 	// Refuge is the number of the refuge database.
 	Refuge int
-	// Placement has the same meaning as in Plan.
-	Placement string
+	// Hashing has the hash settings of this proxy.
+	Hashing Hashing
 	// When a proxy has asked the servers for the plan, it may use this plan for the time Permit. When a coordinator has
 	// asked the store, it may act for the same time. When a coordinator has to wait until the permits of all other
 	// proxies have expired, it waits for Permit + Margin, because clocks differ in speed.
@@ -111,6 +112,11 @@ func (c *Coordinator) Resume() []Planned {
 		servers[held].Rerouted = false
 	}
 	return servers
+}
+
+// Resumed returns the rest of what the plan said when this proxy became the coordinator, for Settings.
+func (c *Coordinator) Resumed() Declaration {
+	return Declaration{Layout: c.plan.Layout(c.set.Hashing), Intent: c.plan.Intent}
 }
 
 // Lost reports whether this proxy is no longer the coordinator. Only the goroutine that uses the Coordinator may call it.
@@ -187,7 +193,7 @@ func (c *Coordinator) fence(server int) error {
 		return nil
 	}
 	err := c.kill(server, func(conn listedConn) bool {
-		term, isControl := strings.CutPrefix(conn.name, NamePrefix+"control-")
+		term, isControl := strings.CutPrefix(strings.TrimSuffix(conn.name, CopierSuffix), NamePrefix+"control-")
 		n, err := strconv.ParseUint(term, 10, 64)
 		return isControl && err == nil && n < c.plan.Term
 	})
@@ -291,7 +297,8 @@ func (c *Coordinator) writeNotice(server int, name string) {
 func (c *Coordinator) prepare(change Change) {
 	p := *c.plan
 	p.Change = &change
-	if change.Server == listChange && !sameOwners(p.List(), listOf(change.Next)) {
+	if now := p.Layout(c.set.Hashing); change.Server == listChange &&
+		(!sameOwners(p.List(), listOf(change.Next)) || now.Hashing != *change.Hashing || !slices.Equal(now.Vacated, change.Vacated)) {
 		p.Moved = p.Epoch + 1
 	}
 	if !c.storePlan(p) {
@@ -323,6 +330,7 @@ func (c *Coordinator) Serve(view router.View, uses []Use) {
 	}
 	p := *c.plan
 	p.Servers, p.Change = planned(uses, view), nil
+	p.declare(c.declared, c.set.Refuge)
 	if c.storePlan(p) {
 		c.writeNotices()
 	}
@@ -344,9 +352,13 @@ func (c *Coordinator) Connect(server int, to Listed) {
 	c.world.Connect(server, to)
 }
 
+// Declare implements Lists.
+func (c *Coordinator) Declare(d Declaration) { c.declared = d }
+
 // Announce implements Lists.
 func (c *Coordinator) Announce(servers []Use, view router.View) {
-	c.prepare(Change{Server: listChange, Next: planned(servers, view)})
+	next := c.declared.Layout
+	c.prepare(Change{Server: listChange, Next: planned(servers, view), Hashing: &next.Hashing, Vacated: next.Vacated})
 }
 
 // CloseOlder implements Lists.

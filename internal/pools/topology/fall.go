@@ -7,10 +7,10 @@ import (
 	"ringmain/router"
 )
 
-// countOut returns the number of servers that are out. Servers without keys do not count.
+// countOut returns the number of servers that are out or vacated. Servers without a weight do not count.
 func (c *Controller) countOut() (n int) {
 	for i := range c.servers {
-		if s := &c.servers[i]; s.Weight > 0 && s.state != up {
+		if s := &c.servers[i]; s.Weight > 0 && (s.state != up || s.vacated) {
 			n++
 		}
 	}
@@ -53,6 +53,7 @@ func (c *Controller) view() router.View {
 // serve makes every event loop use the current view.
 func (c *Controller) serve() {
 	c.prepareRecords()
+	c.declare()
 	c.world.Serve(c.view(), c.serverUses())
 }
 
@@ -65,8 +66,8 @@ func (c *Controller) serverUses() []Use {
 		s := &c.servers[i]
 		s.refugeUsed = s.refugeUsed || anyRerouted && s.state == up && !s.dirty
 		uses[i] = Use{Listed: s.Listed, RunID: s.runID, Leftovers: s.leftovers, Recorded: s.state == rerouted && s.isRecorded()}
-		if s.state != up && s.Name != "" {
-			uses[i].Down, uses[i].Drained = s.reason, s.drained
+		if uses[i].Drained = s.drained; s.state != up && s.Name != "" {
+			uses[i].Down = s.reason
 		}
 	}
 	return uses
@@ -81,6 +82,10 @@ func (c *Controller) takeOut(i int, reason string) {
 	next := rerouted
 	why := ""
 	switch {
+	case c.isDurable():
+		next, why = unserved, "on_node_down is fail"
+	case s.vacated || s.Weight == 0:
+		next, why = unserved, "it has none"
 	case c.ended != "":
 		next, why = unserved, c.ended
 	case c.frozen:
@@ -112,6 +117,8 @@ func (c *Controller) beginRecord(s *server) {
 	s.cleaning = nil
 	if c.set.Shared {
 		s.killed = false // before the server returns, the connections of other proxies must be closed again
+	}
+	if c.set.Shared && !c.isDurable() {
 		c.beginSharedRecord(s)
 	}
 }
@@ -137,60 +144,6 @@ func (c *Controller) reroute(i int) error {
 
 const frozenReason = "a reload is changing this pool"
 
-// drain takes a server out of use. Commands that are pending on this server can finish.
-func (c *Controller) drain(i int) error {
-	s := &c.servers[i]
-	switch {
-	case s.drained:
-		return Refusal{"is drained already", true}
-	case s.state != up:
-		return refusal("is out already: it " + s.reason + ". To keep it out, drain it when it is back")
-	case c.ended != "":
-		return refusal("cannot be drained: " + c.ended + "; correct this, then restart Ringmain")
-	case c.frozen:
-		return refusal("cannot be drained: " + frozenReason + ": try again in a few seconds")
-	case c.maxOut() == 0:
-		return refusal("cannot be drained: " + c.tooMany() + ". Raise this setting, then run ringmain reload")
-	case c.countOut() >= c.maxOut():
-		return refusal("cannot be drained: " + c.tooMany() + ". Try again when another server is back in use")
-	}
-	c.epoch++
-	if err := c.markOthers(i, c.epoch); err != nil {
-		return err
-	}
-	c.world.Hold(i, c.view(), []Vacated{{Server: i}})
-	s.state, s.reason, s.since = rerouted, "is drained", c.world.Now()
-	s.drained = true
-	c.beginRecord(s)
-	c.serve()
-	c.log(i).Info("server is drained, its keys are rerouted", "epoch", c.epoch)
-	c.publishStatus(i)
-	return nil
-}
-
-// undrain puts a drained server back into use.
-func (c *Controller) undrain(i int) error {
-	s := &c.servers[i]
-	if !s.drained {
-		return Refusal{"is not drained, so there is nothing to undo", true}
-	}
-	s.drained, s.reason = false, "is no longer drained, but not in use yet"
-	if down := c.latest[i].down; down != "" {
-		s.reason = down
-	}
-	if c.set.Shared {
-		c.serve() // the next coordinator must know that the server is no longer drained
-	}
-	c.publishStatus(i)
-	if c.latest[i].down != "" {
-		return refusal("is no longer drained, but stays out: it " + s.reason + ". Ringmain uses it as soon as it works")
-	}
-	if !c.bringBack(i) {
-		return fmt.Errorf("node %q is no longer drained, but not in use yet: Ringmain keeps trying", s.Name)
-	}
-	return nil
-}
-
 // endRerouting ends rerouting until the program is restarted. From then on, commands on the keys of a server that is
 // out fail until the server is back and its old values are deleted. This is safer than the setting `on_node_down:
 // fail`, with which Ringmain does not delete the old values of a returning server.
@@ -199,8 +152,11 @@ func (c *Controller) endRerouting(reason string) {
 		return
 	}
 	c.ended = reason
-	c.set.Log.Error("rerouting has ended: commands on the keys of failed servers return errors; restart Ringmain to reroute again",
-		"pool", c.set.Pool, "reason", reason)
+	message := "rerouting has ended: commands on the keys of failed servers return errors; restart Ringmain to reroute again"
+	if c.isDurable() {
+		message = "no key can move until Ringmain is restarted"
+	}
+	c.set.Log.Error(message, "pool", c.set.Pool, "reason", reason)
 	if c.set.Ended != nil {
 		c.set.Ended(reason)
 	}

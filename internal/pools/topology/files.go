@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"ringmain/internal/pools/move"
 )
 
 // Files is what a fleet knows about the nodes in its members' files, and decides when these become the list of servers. It is
@@ -26,6 +28,9 @@ type Files struct {
 	Expected int  `json:"expected,omitempty"`
 	// Goal is the agreed list until it is in use.
 	Goal *Goal `json:"goal,omitempty"`
+	// Move is the status of the coordinator's latest move, and Order what operators want of it.
+	Move  *move.Status `json:"move,omitempty"`
+	Order *move.Order  `json:"order,omitempty"`
 }
 
 // MemberFile is the list in the file of one process.
@@ -50,11 +55,12 @@ const (
 	maxMembers, maxGone, maxLists = 2000, 64, 64
 )
 
-// Fingerprint returns a short name for the servers in a list, whatever their order.
-func Fingerprint(list []Listed) string {
-	list = withKeys(list)
+// Fingerprint returns a short name for the hash settings and the servers of a layout, whatever their order.
+func Fingerprint(l Layout) string {
+	list := withKeys(l.Servers)
 	slices.SortFunc(list, func(a, b Listed) int { return strings.Compare(a.Name, b.Name) })
 	h := fnv.New64a()
+	_, _ = fmt.Fprint(h, l.Hashing)
 	for _, s := range list {
 		_, _ = fmt.Fprintf(h, "%q %q %d ", s.Name, s.Address, s.Weight)
 	}
@@ -62,7 +68,7 @@ func Fingerprint(list []Listed) string {
 }
 
 // Enter records the list in the file of a member.
-func (f *Files) Enter(incarnation, name string, file []Listed) {
+func (f *Files) Enter(incarnation, name string, file Layout) {
 	list := Fingerprint(file)
 	m, before := MemberFile{List: list, Joined: true}, f.index(incarnation)
 	own := before >= 0
@@ -125,7 +131,7 @@ const (
 
 // Judge decides about the list in the file of a live member. live has the incarnations of all live members, and used is the list
 // in use. awaited has the names of the members to wait for, and "" for each one whose name is unknown.
-func (f *Files) Judge(file, used []Listed, live []string) (v Verdict, awaited []string) {
+func (f *Files) Judge(file, used Layout, live []string) (v Verdict, awaited []string) {
 	list := Fingerprint(file)
 	inUse := list == Fingerprint(used) && f.Goal == nil
 	if slices.Contains(f.Standing, list) && (!inUse || len(f.Standing) == 1) {
@@ -173,7 +179,7 @@ type FileWatch struct {
 
 // Review updates f with what the coordinator sees at the time now. Once the members agree on file, the list in the coordinator's
 // own file, Review makes it the Goal. The other parameters are those of Judge.
-func (w *FileWatch) Review(f *Files, file, used []Listed, live []string, now time.Duration) {
+func (w *FileWatch) Review(f *Files, file, used Layout, live []string, now time.Duration) {
 	before := w.since
 	w.since = map[string]time.Duration{}
 	lasts := func(condition string, d time.Duration) bool {
@@ -206,7 +212,7 @@ func (w *FileWatch) Review(f *Files, file, used []Listed, live []string, now tim
 }
 
 // agree makes a list the standing one, and all other lists of files earlier ones.
-func (f *Files) agree(file, used []Listed) {
+func (f *Files) agree(file, used Layout) {
 	for _, list := range f.Standing {
 		f.Earlier = remember(f.Earlier, list)
 	}
@@ -216,6 +222,6 @@ func (f *Files) agree(file, used []Listed) {
 	}
 	f.Standing, f.Goal = []string{Fingerprint(file)}, nil
 	if Fingerprint(file) != Fingerprint(used) {
-		f.Goal = &Goal{From: withKeys(used), To: file}
+		f.Goal = &Goal{From: withKeys(used.Servers), To: file.Servers, Hashing: file.Hashing}
 	}
 }

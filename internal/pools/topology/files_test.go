@@ -90,7 +90,7 @@ func (d *deployment) tick() {
 	var coordinator *deployed
 	for _, name := range slices.Sorted(maps.Keys(d.live)) {
 		if m := d.live[name]; !m.released {
-			d.files.Enter(m.incarnation, name, listNamed(m.file))
+			d.files.Enter(m.incarnation, name, layoutNamed(m.file))
 			coordinator = m
 		}
 	}
@@ -101,7 +101,7 @@ func (d *deployment) tick() {
 	if d.mutate != nil {
 		d.mutate(&d.files)
 	}
-	d.watch.Review(&d.files, listNamed(coordinator.file), listNamed(d.used), d.incarnations(), d.now)
+	d.watch.Review(&d.files, layoutNamed(coordinator.file), layoutNamed(d.used), d.incarnations(), d.now)
 	if d.files.Goal != nil {
 		d.used, d.files.Goal = coordinator.file, nil
 		d.history = append(d.history, d.used)
@@ -200,7 +200,7 @@ func TestVerdictNamesTheMembersToWaitFor(t *testing.T) {
 	} {
 		d := newDeployment("abc")
 		d.play(test.commands)
-		if v, awaited := d.files.Judge(listNamed(test.file), listNamed(d.used), d.incarnations()); v != test.verdict || !slices.Equal(awaited, test.awaited) {
+		if v, awaited := d.files.Judge(layoutNamed(test.file), layoutNamed(d.used), d.incarnations()); v != test.verdict || !slices.Equal(awaited, test.awaited) {
 			t.Errorf("%s: verdict %d, waits for %q", test.commands, v, awaited)
 		}
 	}
@@ -210,8 +210,8 @@ func TestVerdictNamesTheMembersToWaitFor(t *testing.T) {
 func TestTwoProcessesOfOneMemberBringBackNoEarlierList(t *testing.T) {
 	d := newDeployment("abc")
 	d.play(afterEdit + "stop A, stop B, stop C, start D abc, wait 99")
-	d.files.Enter("successor", "D", listNamed("abc"))
-	if v, _ := d.files.Judge(listNamed("abc"), listNamed(d.used), append(d.incarnations(), "successor")); v != OldFile {
+	d.files.Enter("successor", "D", layoutNamed("abc"))
+	if v, _ := d.files.Judge(layoutNamed("abc"), layoutNamed(d.used), append(d.incarnations(), "successor")); v != OldFile {
 		t.Errorf("the verdict is %d", v)
 	}
 }
@@ -292,3 +292,5 @@ func TestFilesStaySmallWhilePodsComeAndGo(t *testing.T) {
 		t.Errorf("%d bytes after %d changes", len(text), len(d.history))
 	}
 }
+
+func layoutNamed(names string) Layout { return Layout{Servers: listNamed(names)} }

@@ -23,9 +23,11 @@ type Final struct {
 	known map[string]bool
 	// leftovers has the servers that may still have old copies of keys, see server.leftovers.
 	leftovers map[string]bool
-	// handed has the servers whose data the next Controller may be able to keep, by name. placement is the result of placementOf.
+	// handed has the servers whose data the next Controller may be able to keep, by name. placement is the result of Layout.placement.
 	handed    map[string]*handed
 	placement string
+	// layout is where the keys are, without empty slots. It is nil if that is not known.
+	layout *Layout
 	// unmarked is set if the servers in known have no markers, see WithoutMarkers.
 	unmarked bool
 }
@@ -70,11 +72,12 @@ func (c *Controller) inherit(s *server) {
 // markers yet. previous is the last state of the previous Controller. If there was none, previous is nil, and the data on the given
 // servers is current, except on those for which mayBeOld returns true. Otherwise, the data is current on servers that were in use, have
 // not been restarted since then, and have no leftovers.
-func WithoutMarkers(previous *Final, servers []Listed, mayBeOld func(Listed) bool) *Final {
+// placed is the layout of these servers, or nil if none describes where their keys are.
+func WithoutMarkers(previous *Final, servers []Listed, placed *Layout, mayBeOld func(Listed) bool) *Final {
 	if previous != nil {
-		return &Final{epoch: previous.epoch, limits: noLimits, runIDs: previous.runIDs, known: previous.known, leftovers: previous.leftovers, unmarked: true}
+		return &Final{epoch: previous.epoch, limits: noLimits, runIDs: previous.runIDs, known: previous.known, leftovers: previous.leftovers, layout: previous.layout, unmarked: true}
 	}
-	f := &Final{limits: noLimits, known: map[string]bool{}, leftovers: map[string]bool{}, unmarked: true}
+	f := &Final{limits: noLimits, known: map[string]bool{}, leftovers: map[string]bool{}, layout: placed, unmarked: true}
 	for _, s := range servers {
 		f.known[memberOf(s)], f.leftovers[memberOf(s)] = true, mayBeOld(s)
 	}
@@ -93,8 +96,13 @@ func (c *Controller) Final() *Final {
 	}
 	f := &Final{epoch: c.epoch, incarnation: c.set.Incarnation, limits: c.limits, runIDs: map[string]string{}, drained: map[string]bool{}, known: map[string]bool{}, leftovers: map[string]bool{},
 		handed: map[string]*handed{}, placement: c.placement()}
+	l, _ := c.layout().compact()
+	f.layout = &l
 	for i := range c.servers {
 		s := &c.servers[i]
+		if s.Weight == 0 { // another server can have its name
+			continue
+		}
 		if s.state == up {
 			f.runIDs[c.member(i)] = s.runID
 			f.handed[s.Name] = &handed{server: server{runID: s.runID}}
@@ -139,6 +147,8 @@ func (c *Controller) Freeze(ctx context.Context, leaves func(Listed) bool, wake 
 	return c.earlyRequest(ctx, wake, func(c *Controller) error {
 		previous := c.set.Previous
 		switch {
+		case c.changing || c.started && slices.ContainsFunc(c.servers, func(s server) bool { return s.Name != "" && s.Weight == 0 }):
+			return refusal("keys are moving")
 		case c.started && len(c.known) == 0 && (previous == nil || !previous.HasRerouted() || len(previous.known) == 0): // all servers wait for ringmain adopt, so no keys were ever rerouted
 		case c.started:
 			if err := c.checkAllInUse(leaves); err != nil {
@@ -158,6 +168,9 @@ func (c *Controller) checkAllInUse(leaves func(Listed) bool) error {
 		s := &c.servers[i]
 		if s.Name == "" || leaves(s.Listed) {
 			continue
+		}
+		if s.vacated {
+			return refusal("node " + s.Name + " is drained")
 		}
 		if s.state != up {
 			return refusal("node " + s.Name + " is out of use: it " + s.reason)
@@ -181,7 +194,7 @@ func (c *Controller) Unfreeze(ctx context.Context, wake func()) error {
 // again before that, keys could return to their old copies. wake has the same meaning as in Drain.
 func (c *Controller) HasLeftovers(ctx context.Context, wake func()) (found bool, err error) {
 	err = c.request(ctx, wake, func(c *Controller) error {
-		found = slices.ContainsFunc(c.servers, func(s server) bool { return s.state == up && s.leftovers })
+		found = c.hasLeftovers()
 		return nil
 	})
 	return found, err

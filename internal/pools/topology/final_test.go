@@ -33,7 +33,7 @@ func (s *scene) successor(previous *Final) *scene {
 // the change is undone at that moment, the keys of the server that is down must not be rerouted any more.
 func TestPoolIsFrozenBeforeItsFirstView(t *testing.T) {
 	s := newScene(t)
-	s = s.successor(WithoutMarkers(nil, s.set.Servers, nobody))
+	s = s.successor(WithoutMarkers(nil, s.set.Servers, nil, nobody))
 	for _, server := range s.servers {
 		server.data.home["key"] = 1
 	}
@@ -98,7 +98,7 @@ func TestServersWithPossiblyOldDataAreEmptied(t *testing.T) {
 		server.data.marker = ""
 	}
 	s.servers[0].runID = "another"
-	next := s.successor(WithoutMarkers(final, s.set.Servers, nobody))
+	next := s.successor(WithoutMarkers(final, s.set.Servers, nil, nobody))
 	next.begin()
 	for i, kept := range []bool{false, false, true} {
 		if found := len(s.servers[i].data.home) > 0; found != kept || !next.status[i].InUse {

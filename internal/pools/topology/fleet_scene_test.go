@@ -31,7 +31,7 @@ func newFleetScene(t *testing.T, servers int) *fleetScene {
 	s.Controller = New(Settings{
 		Pool: "main", Servers: list, Refuge: walkRefuge, MaxOut: func(n int) int { return (n - 1) / 2 }, Incarnation: ControlName(1),
 		Interval: time.Second, Log: slog.New(slog.DiscardHandler), Shared: true, StatusChanged: func(int, Status) {},
-		Owner: func([]Listed) (func([]byte) int, error) { return func([]byte) int { return 0 }, nil },
+		Owner: func(Layout) (func([]byte) int, error) { return func([]byte) int { return 0 }, nil },
 	}, s.coordinator)
 	if !s.start() {
 		t.Fatal("the pool is not served")
@@ -79,7 +79,7 @@ func TestNumberOfPlansDoesNotGrowWithTheNumberOfServers(t *testing.T) {
 			func() {},
 			func() { s.failsAndReturns(1) },
 			func() {
-				if err := s.changeList(ListChange{Action: WeighServer, Name: "n0", Weight: 2}); err != nil {
+				if err := s.changeList(ListChange{Action: WeighServer, Name: "n0", Weight: 2}, false); err != nil {
 					t.Fatal(err)
 				}
 				s.settles()

@@ -111,8 +111,8 @@ func three() []Planned {
 }
 
 func TestFollowerUsesAPlanWhileAMajorityKnowsNoNewerOne(t *testing.T) {
-	f := NewFollower("", time.Second)
-	plan := Plan{Fleet: "f", Epoch: 4, Servers: three()}
+	f := NewFollower(Hashing{}, walkRefuge, time.Second)
+	plan := Plan{Fleet: "f", Epoch: 4, Placement: Hashing{}.placement(walkRefuge), Servers: three()}
 	check := func(step string, epoch uint64, until time.Duration) {
 		t.Helper()
 		got := uint64(0)
@@ -137,7 +137,7 @@ func TestFollowerUsesAPlanWhileAMajorityKnowsNoNewerOne(t *testing.T) {
 	plan.Epoch = 5
 	f.Observe(fleetName(1), 6*time.Second, "b", notice("b", plan))
 	check("a newer plan", 5, 5*time.Second)
-	other := Plan{Fleet: "g", Epoch: 9, Servers: three()}
+	other := Plan{Fleet: "g", Epoch: 9, Placement: plan.Placement, Servers: three()}
 	f.Observe(fleetName(2), 7*time.Second, "c", notice("c", other))
 	check("a server of another fleet", 5, 3*time.Second)
 	f.Observe(fleetName(0), 7*time.Second, "a", notice("a", other))

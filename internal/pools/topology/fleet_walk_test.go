@@ -147,8 +147,8 @@ func (w *fleetWalk) serverAt(address string) int {
 }
 
 // owner is the function for Settings.Owner.
-func (w *fleetWalk) owner(list []Listed) (func(key []byte) int, error) {
-	l, err := w.base.List(0, Slots(list))
+func (w *fleetWalk) owner(layout Layout) (func(key []byte) int, error) {
+	l, err := w.base.List(0, Slots(layout.Servers))
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +162,7 @@ func (w *fleetWalk) startProxy() *fleetProxy {
 	if w.mutant == "no permit" {
 		permit = 1 << 40
 	}
-	p := &fleetProxy{w: w, name: fmt.Sprint("p", w.epochs), follower: NewFollower("", permit), snapshot: w.base,
+	p := &fleetProxy{w: w, name: fmt.Sprint("p", w.epochs), follower: NewFollower(Hashing{}, walkRefuge, permit), snapshot: w.base,
 		data: map[walkSlot]*walkConn{}, control: map[[2]int]*walkConn{}, addresses: map[int]string{}, held: -1}
 	p.resumed, p.halt = iter.Pull(func(yield func(struct{}) bool) {
 		p.yield = yield
@@ -512,9 +512,9 @@ func (p *fleetProxy) operate() {
 			_ = control.adopt(true) // refused if no server waits
 			p.w.copyFor(change, control)
 		}
-		err := control.changeList(change)
+		err := control.changeList(change, false)
 		for tries := 0; p.w.moves != nil && err != nil && tries < 8; tries++ { // the old server will not come back
-			err = control.changeList(change)
+			err = control.changeList(change, false)
 		}
 		p.w.trace("%s: %+v: %v", p.name, change, err)
 		if err == nil {
@@ -806,8 +806,9 @@ func (p *fleetProxy) use(plan *Plan) {
 		panic(err)
 	}
 	p.snapshot = p.w.base.WithListing(0, l).WithView(0, view)
-	if next, view := plan.Next(walkRefuge); next != nil && p.w.mutant != "keys used while they move" {
-		if l, err = p.w.base.List(0, Slots(next)); err != nil {
+	if plan.Moves() && p.w.mutant != "keys used while they move" {
+		next, view := plan.Next(Hashing{}, walkRefuge)
+		if l, err = p.w.base.List(0, Slots(next.Servers)); err != nil {
 			panic(err)
 		}
 		p.snapshot = p.snapshot.WithMoves(0, l, view)

@@ -24,11 +24,12 @@ func ControlName(term uint64) string { return "control-" + strconv.FormatUint(te
 // the plan for the time permit. Before keys move, the coordinator waits for a longer time. A proxy that cannot reach a
 // majority stops serving the pool. Only the servers in the plan count for the majority.
 type Follower struct {
-	placement string
-	permit    time.Duration
-	plan      *Plan
-	foreign   *Plan             // the result of the method Foreign
-	answers   map[string]answer // the last answer of each server, by its address
+	own     Hashing
+	refuge  int
+	permit  time.Duration
+	plan    *Plan
+	foreign *Plan             // the result of the method Foreign
+	answers map[string]answer // the last answer of each server, by its address
 	// decoded is the plan in text, or nil if text is invalid. Most servers return the same text, so it is decoded only once.
 	text    string
 	decoded *Plan
@@ -44,10 +45,10 @@ type answer struct {
 // from plans that other proxies have made.
 const maxAnswers = 4 * MaxSlots
 
-// NewFollower makes the Follower of a pool. placement has the same meaning as in Plan. permit is how long the proxy may use
+// NewFollower makes the Follower of a pool. own and refuge are the settings of this proxy. permit is how long the proxy may use
 // a plan after it has asked the servers for it.
-func NewFollower(placement string, permit time.Duration) *Follower {
-	return &Follower{placement: placement, permit: permit, answers: map[string]answer{}}
+func NewFollower(own Hashing, refuge int, permit time.Duration) *Follower {
+	return &Follower{own: own, refuge: refuge, permit: permit, answers: map[string]answer{}}
 }
 
 // majority returns the smallest number of servers that is more than half of n.
@@ -62,7 +63,7 @@ func (f *Follower) Observe(address string, asked time.Duration, runID, notice st
 	if p == nil {
 		return false // keep the server's previous answer, because this one has no valid notice
 	}
-	if p.Placement != f.placement || voters(p.Servers) == 0 {
+	if !p.suits(f.own, f.refuge) || voters(p.Servers) == 0 {
 		f.foreign = p
 		return false
 	}

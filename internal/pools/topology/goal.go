@@ -1,10 +1,14 @@
 package topology
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+
+	"ringmain/internal/pools/move"
 )
 
 // Goal is a list of servers that the coordinator works towards, one ListChange at a time. It is kept in the store, so that the
@@ -13,6 +17,10 @@ type Goal struct {
 	// From is the list in use after the latest step, and To the list to reach.
 	From []Listed `json:"from"`
 	To   []Listed `json:"to"`
+	// Hashing has the hash settings to reach.
+	Hashing Hashing `json:"hashing"`
+	// Paused is set if the next step is not tried again before an operator asks for it.
+	Paused bool `json:"paused,omitempty"`
 	// Trouble says why the next step is not possible and what to do, or is "".
 	Trouble string `json:"trouble,omitempty"`
 }
@@ -32,6 +40,9 @@ func (c *Controller) Approach(ctx context.Context, g Goal, wake func()) (*Goal, 
 	if err := c.request(ctx, wake, func(c *Controller) error { r.rest, r.err = c.approach(g); return nil }); err != nil {
 		return nil, err
 	}
+	if errors.Is(r.err, ErrStopping) {
+		return nil, r.err
+	}
 	return r.rest, r.err
 }
 
@@ -41,23 +52,35 @@ func (c *Controller) approach(g Goal) (rest *Goal, err error) {
 		return nil, ErrOverruled
 	}
 	step, more := nextStep(c.list(), g.To, func(slot int) bool { return c.servers[slot].state != up })
+	if next := (Layout{Hashing: g.Hashing, Servers: c.list()}); g.Hashing != c.hashing && (!more || c.checkValid(next) == nil) {
+		step, more = ListChange{Action: rehash, Name: g.Hashing.String(), hashing: g.Hashing}, true // first, if the weights allow it
+	}
 	switch undecided := slices.IndexFunc(c.servers, func(s server) bool { return s.unknownData && entry(g.To, s.Name).Address == s.Address }); {
 	case undecided >= 0: // each further step could leave more keys without a server
 		err = refusal(fmt.Sprintf("node %q is not in use: it %s", c.servers[undecided].Name, c.servers[undecided].reason))
+	case c.hasLeftovers() && (more || c.set.Moves != nil && !c.set.Moves.Forgets() && !c.forgot):
 	case !more:
 		return nil, nil
-	case slices.ContainsFunc(c.servers, func(s server) bool { return s.state == up && s.leftovers && s.Weight > 0 }):
 	default:
-		if err = c.changeList(step); err != nil {
+		if err = c.changeList(step, true); err != nil {
 			err = fmt.Errorf("%v: %w", step, err)
 		}
 	}
-	rest = &Goal{From: withKeys(c.list()), To: g.To}
+	rest = &Goal{From: withKeys(c.list()), To: g.To, Hashing: g.Hashing}
 	if err != nil {
-		rest.Trouble = err.Error()
+		rest.Trouble, rest.Paused = err.Error(), NeedsOperator(err)
 	}
 	return rest, err
 }
+
+// NeedsOperator reports whether a change must not be tried again unasked after this error, because it was cancelled, or would copy
+// keys in vain.
+func NeedsOperator(err error) bool {
+	return errors.Is(err, ErrCancelled) || errors.Is(err, move.ErrImpossible)
+}
+
+// Layout returns the layout to reach.
+func (g *Goal) Layout() Layout { return Layout{Hashing: g.Hashing, Servers: g.To} }
 
 // leadsThrough reports whether a list lies between From and To. It need not be From: a coordinator can die right after a step,
 // and an operator can take one.
@@ -98,7 +121,7 @@ func nextStep(list, to []Listed, isOut func(slot int) bool) (ListChange, bool) {
 		case free && is.Name != "":
 			return ListChange{Action: MoveServer, Name: s.Name, Address: s.Address}, true // first, because its old server may be gone
 		case free:
-			candidates = append(candidates, ListChange{AddServer, s.Name, s.Address, s.Weight})
+			candidates = append(candidates, ListChange{Action: AddServer, Name: s.Name, Address: s.Address, Weight: s.Weight})
 		case is.Address == s.Address && is.Weight != s.Weight:
 			candidates = append(candidates, ListChange{Action: WeighServer, Name: s.Name, Weight: s.Weight})
 		}
@@ -151,4 +174,23 @@ func (c ListChange) String() string {
 		words = append(words, "--weight", fmt.Sprint(c.Weight))
 	}
 	return strings.Join(words, " ")
+}
+
+// String names the settings for operators.
+func (h Hashing) String() string { return fmt.Sprintf("%s, %s, %q", h.Distribution, h.Hash, h.HashTag) }
+
+// Differences names the changes that lead from one layout to another, or the first of them.
+func Differences(from, to Layout) string {
+	const shown = 5
+	var texts []string
+	if from.Hashing != to.Hashing {
+		texts = append(texts, rehash+" "+to.Hashing.String())
+	}
+	for _, step := range Steps(from.Servers, to.Servers) {
+		texts = append(texts, step.String())
+	}
+	if more := len(texts) - shown; more > 0 {
+		texts = append(texts[:shown], fmt.Sprintf("and %d more", more))
+	}
+	return cmp.Or(strings.Join(texts, ", "), "another order of the nodes")
 }

@@ -65,7 +65,7 @@ func TestStepsReachAnyListAndSurviveALostRecord(t *testing.T) {
 			}
 			list = next
 		}
-		if Fingerprint(list) != Fingerprint(to) {
+		if Fingerprint(Layout{Servers: list}) != Fingerprint(Layout{Servers: to}) {
 			t.Fatalf("the steps to %v end with %v", to, list)
 		}
 	}
@@ -80,14 +80,14 @@ func TestGoalIsGivenUpOnlyIfItWouldUndoAnOperatorsChange(t *testing.T) {
 		"a@1 b@2 c@3 d@4 e@6": true,
 		"a@1 b@2 c@3 d@4 f@6": true,
 	} {
-		if _, err := New(Settings{Servers: parseList(list)}, nil).approach(g); errors.Is(err, ErrOverruled) != overruled {
+		if _, err := New(Settings{Servers: parseList(list), Owner: Layout.Owner}, nil).approach(g); errors.Is(err, ErrOverruled) != overruled {
 			t.Errorf("%s: %v", list, err)
 		}
 	}
 }
 
 func TestGoalWaitsWhileOneOfItsServersWaitsForAdopt(t *testing.T) {
-	c := New(Settings{Servers: parseList("a@1 b@5 c@3")}, nil)
+	c := New(Settings{Servers: parseList("a@1 b@5 c@3"), Owner: Layout.Owner}, nil)
 	c.servers[1].unknownData, c.servers[1].reason = true, "has a copy. Run: ringmain adopt main"
 	for to, waits := range map[string]bool{"a@1 b@5 c@3": true, "a@1 b@5 c@3 d@4": true, "a@1 b@2 c@3": false} {
 		rest, _ := c.approach(Goal{From: c.list(), To: parseList(to)})
@@ -102,20 +102,20 @@ func (p *fleetProxy) pursue(c *Controller) {
 	w := p.w
 	if w.goal == nil {
 		w.goal = &Goal{From: withKeys(c.list()), To: randomList(w.goals)}
-		if _, err := w.owner(w.goal.To); err != nil { // not all distributions support weights
+		if _, err := w.owner(w.goal.Layout()); err != nil { // not all distributions support weights
 			for i := range w.goal.To {
 				w.goal.To[i].Weight = 1
 			}
 		}
 	}
 	_ = c.adopt(true) // refused if no server waits
-	g, before := w.goal, Fingerprint(c.list())
+	g, before := w.goal, Fingerprint(Layout{Servers: c.list()})
 	rest, err := c.approach(*g)
 	w.trace("%s: %+v: %v", p.name, rest, err)
-	if Fingerprint(c.list()) != before {
+	if Fingerprint(Layout{Servers: c.list()}) != before {
 		w.relists++
 	}
-	if rest == nil && err == nil && before != Fingerprint(g.To) {
+	if rest == nil && err == nil && before != Fingerprint(Layout{Servers: g.To}) {
 		w.lie = fmt.Sprintf("the goal %v counts as reached with %v", g.To, c.list())
 	}
 	if w.goal == g && (rest == nil || !p.coordinator.Lost() && w.goals.IntN(5) > 0) {

@@ -1,21 +1,25 @@
 package topology
 
 import (
+	"fmt"
 	"slices"
-	"strings"
+	"strconv"
 	"time"
 
+	"ringmain/internal/pools/move"
 	"ringmain/resp"
 )
 
 const (
 	// scanCount is the approximate number of keys that a server examines for each SCAN.
-	scanCount = "250"
+	scanCount = 250
 	// When a change of the list gives keys to other servers, old copies of these keys stay on their previous server.
-	// These copies are called leftovers. The Controller deletes leftovers for cleaningTime, and then pauses for at least
-	// cleaningPause, so that it can do other work.
+	// These copies are called leftovers. The Controller deletes leftovers for cleaningTime, and then does other work.
+	// It pauses for as long as the rate of moves demands, or else for cleaningPause.
 	cleaningTime  = 30 * time.Millisecond
 	cleaningPause = 30 * time.Millisecond
+	// securePause is the pause between two looks at replicas and disks.
+	securePause = 100 * time.Millisecond
 )
 
 // cleaning says how far the deletion of a server's leftovers has progressed.
@@ -29,27 +33,34 @@ type cleaning struct {
 // deleteLeftovers deletes the next part of a server's leftovers. When all leftovers are deleted, the list can change again.
 func (c *Controller) deleteLeftovers(i int) {
 	s := &c.servers[i]
+	if !c.secure() {
+		s.retry = c.world.Now().Add(securePause)
+		return
+	}
 	done, err := c.cleanStep(i)
 	switch {
 	case err != nil:
 		s.cleaning = nil
 		c.log(i).Debug("keys that have other servers now are not deleted yet", "cause", err)
+		if m := c.set.Moves; m != nil && isRefusal(err) {
+			m.Board.Update(func(st *move.Status) { st.Note = fmt.Sprintf("node %q cannot be swept: %v", s.Name, err) })
+		}
 	case done:
 		deleted := s.cleaning.deleted
-		s.leftovers, s.cleaning = false, nil
+		s.leftovers, s.cleaning, s.retry = false, nil, c.world.Now()
 		if err := c.writeMarker(i, c.epoch); err != nil {
-			s.leftovers = true
+			s.leftovers, s.retry = true, c.world.Now().Add(c.set.Interval)
 			return
 		}
 		// A fleet gets one plan, after the last server. Until then, the plan lists more leftovers than there are, which is safe.
-		if !c.set.Shared || !slices.ContainsFunc(c.servers, func(s server) bool { return s.state == up && s.leftovers }) {
+		if !c.set.Shared || !c.hasLeftovers() {
 			c.serve()
 		}
 		if deleted > 0 {
 			c.log(i).Info("old copies of keys that have other servers now are deleted", "keys", deleted)
 		}
 	default:
-		s.retry = c.world.Now().Add(cleaningPause)
+		s.retry = c.world.Now().Add(c.spend(0))
 	}
 }
 
@@ -62,10 +73,11 @@ func (c *Controller) cleanStep(i int) (done bool, err error) {
 		}
 	}
 	for until := c.world.Now().Add(cleaningTime); len(s.cleaning.databases) > 0; {
-		if err := c.cleanSome(i, s.cleaning); err != nil {
+		work, err := c.cleanSome(i, s.cleaning)
+		if err != nil {
 			return false, err
 		}
-		if !c.world.Now().Before(until) {
+		if c.set.Moves != nil && c.spend(work) > 0 || !c.world.Now().Before(until) {
 			return false, nil
 		}
 	}
@@ -84,46 +96,106 @@ func (c *Controller) beginCleaning(i int) (*cleaning, error) {
 			return nil, err
 		}
 	}
-	owner, err := c.set.Owner(c.list())
-	if err != nil {
-		return nil, err
-	}
-	info, err := c.callString(i, homeDatabase, "INFO", "keyspace")
-	if err != nil {
-		return nil, err
-	}
-	begun := &cleaning{owner: owner, cursor: "0"}
-	for line := range strings.Lines(info) {
-		if database, _, ok := keysIn(line); ok && database != c.set.Refuge {
-			begun.databases = append(begun.databases, database)
+	if c.set.Moves != nil {
+		if err := c.closeCopiers(i); err != nil {
+			return nil, err
 		}
 	}
-	return begun, nil
+	owner, err := c.set.Owner(c.layout())
+	if err != nil {
+		return nil, err
+	}
+	databases, err := c.databases(i)
+	return &cleaning{owner: owner, databases: databases, cursor: "0"}, err
 }
 
-// cleanSome examines about scanCount keys, and deletes those that belong to other servers.
-func (c *Controller) cleanSome(i int, progress *cleaning) error {
-	database := progress.databases[0]
-	reply, err := c.call(i, database, "SCAN", progress.cursor, "COUNT", scanCount)
+// databases returns the databases of a server that have keys, except for the refuge.
+func (c *Controller) databases(i int) ([]int, error) {
+	info, err := c.callString(i, homeDatabase, "INFO", "keyspace")
+	numbers, _ := move.Info(info).Databases(c.set.Refuge)
+	return numbers, err
+}
+
+// scan executes a SCAN for about count keys.
+func (c *Controller) scan(i, database int, cursor string, count int) (next string, keys []string, err error) {
+	reply, err := c.call(i, database, "SCAN", cursor, "COUNT", strconv.Itoa(count))
 	if err != nil {
-		return err
+		return "", nil, err
 	}
-	cursor, keys, ok := parseScan(reply)
+	next, keys, ok := parseScan(reply)
 	if !ok {
-		return errReply
+		return "", nil, errReply
 	}
-	keys = slices.DeleteFunc(keys, func(key string) bool { return progress.owner([]byte(key)) == i })
+	return next, keys, nil
+}
+
+// cleanSome examines some keys, and deletes those that belong to other servers. work is for spend.
+func (c *Controller) cleanSome(i int, progress *cleaning) (work float64, err error) {
+	database, count := progress.databases[0], scanCount
+	if c.set.Moves != nil {
+		count = c.set.Moves.Board.Batch()
+	}
+	cursor, keys, err := c.scan(i, database, progress.cursor, count)
+	if err != nil {
+		return 0, err
+	}
+	examined := len(keys)
+	keys = slices.DeleteFunc(keys, func(key string) bool { return move.Belongs(key, i, progress.owner) })
 	if len(keys) > 0 {
 		if _, err := c.callInteger(i, database, append([]string{"UNLINK"}, keys...)...); err != nil {
-			return err
+			return 0, err
 		}
 		progress.deleted += len(keys)
 	}
-	progress.cursor = cursor
-	if cursor == "0" { // the database has been searched completely
+	if progress.cursor = cursor; cursor == "0" { // the database has been searched completely
 		progress.databases = progress.databases[1:]
 	}
-	return nil
+	if c.set.Moves != nil && !c.changing {
+		c.set.Moves.Board.Update(func(s *move.Status) { s.Examined += int64(examined) })
+	}
+	return float64(examined)*move.ExamineCost + float64(len(keys))*move.DeleteCost, nil
+}
+
+// spend counts the work of the sweep, and returns the pause that the rate demands.
+func (c *Controller) spend(work float64) time.Duration {
+	if c.set.Moves == nil {
+		return cleaningPause
+	}
+	credit := poll
+	if c.set.Shared {
+		credit = 15 * poll // a coordinator cannot wait for short times
+	}
+	return c.set.Moves.Board.Spend(work, c.set.Moves.Clock(), credit)
+}
+
+// reportSweep keeps the Board active for as long as servers have leftovers, or have yet to leave.
+func (c *Controller) reportSweep() {
+	m := c.set.Moves
+	if m == nil {
+		return
+	}
+	switch sweeps := c.hasLeftovers() || slices.ContainsFunc(c.servers, func(s server) bool { return s.mustLeave() }); {
+	case sweeps && c.swept == nil:
+		c.swept = make(chan struct{})
+		if !m.Board.Status().Active() {
+			m.Board.Begin(move.OnlySweep, c.world.Now())
+			m.Board.Update(func(s *move.Status) { s.Phase = move.Sweeping })
+			c.outcome = move.Done
+		}
+	case !sweeps:
+		clear(c.unsecured)
+		if s := m.Board.Status(); s.Active() {
+			m.Board.Update(func(s *move.Status) { s.Phase = c.outcome })
+			if text := s.Change + s.Note; c.outcome != move.Failed || text != c.logged {
+				c.logged = text
+				c.set.Log.Info("the move has ended", "pool", c.set.Pool, "change", s.Change, "outcome", c.outcome, "copied", s.Copied, "forgotten", s.Forgotten, "note", s.Note)
+			}
+		}
+		if c.swept != nil {
+			close(c.swept)
+			c.swept = nil
+		}
+	}
 }
 
 // parseScan parses the reply to SCAN. ok is false if the reply is invalid.

@@ -1,10 +1,9 @@
 package topology
 
 import (
+	"cmp"
 	"fmt"
-	"hash/fnv"
 	"slices"
-	"strconv"
 
 	"ringmain/router"
 )
@@ -29,6 +28,8 @@ const (
 	RemoveServer = "remove"
 	WeighServer  = "weight"
 	MoveServer   = "move"
+	// rehash only changes the hash settings. It is a step towards a Goal.
+	rehash = "hash"
 )
 
 // ListChange is a change of the list of servers that an operator requests.
@@ -36,8 +37,9 @@ type ListChange struct {
 	Action string `json:"action"`
 	Name   string `json:"name"`
 	// Address is only used with AddServer and MoveServer, and Weight only with AddServer and WeighServer.
-	Address string `json:"address,omitempty"`
-	Weight  int    `json:"weight,omitempty"`
+	Address string  `json:"address,omitempty"`
+	Weight  int     `json:"weight,omitempty"`
+	hashing Hashing // for rehash
 }
 
 // Slots returns the list in the form that package router needs.
@@ -66,13 +68,16 @@ func listOf(servers []Planned) []Listed {
 // Apply returns the list after a change. joining is the slot of the server that joins, or -1 if no server joins.
 // leaving is the slot of the server that leaves, or -1 if no server leaves. The error is a Refusal.
 func (c *ListChange) Apply(list []Listed) (next []Listed, joining, leaving int, err error) {
+	if c.Action == rehash {
+		return list, -1, -1, nil
+	}
 	slot := Find(list, c.Name)
 	if err := c.conflict(list, slot); err != nil {
 		return nil, -1, -1, err
 	}
 	next, joining, leaving = slices.Clone(list), -1, -1
 	if c.Action == AddServer || c.Action == MoveServer {
-		if joining = freeSlot(list); joining < 0 {
+		if joining = freeSlot(list, 0); joining < 0 {
 			return nil, -1, -1, refusal(fmt.Sprintf("the list has %d servers, which is the maximum: remove one first", MaxSlots))
 		}
 		if joining == len(next) {
@@ -112,26 +117,13 @@ func (c *ListChange) conflict(list []Listed, slot int) error {
 	return nil
 }
 
-// freeSlot returns the slot for a new server, or -1. It prefers slots that were never used. If a slot was used before,
+// freeSlot returns the slot for a new server, or -1. slots is as in Settings. It prefers slots that were never used. If a slot was used before,
 // proxies can for a moment mistake the new server for the previous server of this slot.
-func freeSlot(list []Listed) int {
-	if len(list) < MaxSlots {
+func freeSlot(list []Listed, slots int) int {
+	if len(list) < cmp.Or(slots, MaxSlots) {
 		return len(list)
 	}
 	return slices.IndexFunc(list, func(s Listed) bool { return s.Name == "" })
-}
-
-// placementOf returns a hash of everything that decides which server a key belongs to: the pool's hash settings, and the
-// names and weights of its servers.
-func placementOf(settings string, list []Listed) string {
-	h := fnv.New64a()
-	_, _ = fmt.Fprintf(h, "%q", settings)
-	for _, s := range list {
-		if s.Weight > 0 {
-			_, _ = fmt.Fprintf(h, " %q %d", s.Name, s.Weight)
-		}
-	}
-	return strconv.FormatUint(h.Sum64(), 16)
 }
 
 // sameOwners reports whether both lists place every key in the same server slot.

@@ -11,7 +11,7 @@ import (
 const MarkerKey = "__ringmain:marker"
 
 // maxMarker is the maximum length of a marker, in bytes. Longer values of MarkerKey are not markers.
-const maxMarker = 1 << 20
+const maxMarker = 2 << 20
 
 // marker is the value of MarkerKey.
 type marker struct {
@@ -25,12 +25,18 @@ type marker struct {
 	Servers []string `json:"servers"`
 	// MaxOut is how many servers could be out at the same time when the marker was written.
 	MaxOut int `json:"max_out,omitempty"`
-	// Placement is the result of placementOf at the time when the marker was written. As long as placementOf returns this
+	// Placement is the result of Layout.placement at the time when the marker was written. As long as that returns this
 	// result, each key belongs to the same server as at that time. Leftovers has the same meaning as in Planned.
 	//
 	// Markers from earlier versions of Ringmain can lack MaxOut, Placement and Leftovers.
 	Placement string `json:"placement,omitempty"`
 	Leftovers bool   `json:"leftovers,omitempty"`
+	// Layout is the recorded layout, or nil, see Controller.records. Self is the index of the marker's own server in it. During a
+	// move, Parties has the indexes of the servers that are in use.
+	Layout  *Layout `json:"layout,omitempty"`
+	Self    int     `json:"self,omitempty"`
+	Phase   phase   `json:"phase,omitempty"`
+	Parties []int   `json:"parties,omitempty"`
 }
 
 // While Ringmain does not know which marker a server has, server.marker is unknownMarker.
@@ -50,10 +56,18 @@ func readMarker(text, pool string) (m marker, ok bool) {
 	if text == "" || len(text) > maxMarker || json.Unmarshal([]byte(text), &m) != nil || m.encode() != text {
 		return marker{}, false
 	}
-	if m.Pool != pool || m.Epoch == 0 {
+	if m.Pool != pool || m.Epoch == 0 || !m.hasValidRecord() {
 		return marker{}, false
 	}
 	return m, true
+}
+
+func (m *marker) hasValidRecord() bool {
+	if m.Layout == nil {
+		return m.Phase == settled
+	}
+	indexes := Layout{Servers: m.Layout.Servers, Order: append([]int{m.Self}, m.Parties...)}
+	return m.Layout.IsValid() && indexes.IsValid() && m.Layout.Order == nil && slices.Contains([]phase{settled, copying, switching}, m.Phase)
 }
 
 // viewID identifies a view. Markers contain both parts.
@@ -101,7 +115,7 @@ func latestEpoch(seen []*findings) (epoch uint64) {
 func lastView(seen []*findings, needed func(*marker) int) (last *marker) {
 	holders := map[viewID]int{}
 	for _, g := range seen {
-		if g == nil || !g.hasValidMarker() {
+		if g == nil || !g.hasValidMarker() || g.marker.Layout != nil && g.marker.self().Weight == 0 { // MaxOut does not limit those
 			continue
 		}
 		name := viewID{g.marker.Epoch, g.marker.Incarnation}

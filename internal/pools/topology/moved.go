@@ -91,20 +91,16 @@ func (c *Controller) traceOrigin(i int, g *findings) {
 // holdsOwnKeys reports whether at least half of a sample of a server's keys belong to it. Markers do not name their own
 // server, so this is how a starting process notices addresses that were mixed up.
 func (c *Controller) holdsOwnKeys(i int) bool {
-	owner, err := c.set.Owner(c.list())
+	owner, err := c.set.Owner(c.layout())
 	if err != nil {
 		return false
 	}
-	reply, err := c.call(i, homeDatabase, "SCAN", "0", "COUNT", scanCount)
-	if err != nil {
-		return false
-	}
-	_, keys, ok := parseScan(reply)
+	_, keys, err := c.scan(i, homeDatabase, "0", scanCount)
 	own := 0
 	for _, key := range keys {
 		if owner([]byte(key)) == i {
 			own++
 		}
 	}
-	return ok && 2*own >= len(keys)
+	return err == nil && 2*own >= len(keys)
 }

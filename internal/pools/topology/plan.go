@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -20,9 +21,16 @@ type Plan struct {
 	// not known.
 	By   string `json:"by"`
 	Host string `json:"host,omitempty"`
-	// Placement is a hash of the pool's settings that decide where keys are, such as distribution and hash. Proxies with
-	// other settings do not use the plan.
+	// Placement is a hash of Hashing and Refuge. Earlier releases only use a plan with the hash of their own settings, and write
+	// neither of these fields. So a plan that they must not use has a suffix here.
 	Placement string `json:"placement"`
+	// Hashing has the hash settings that all proxies use. Refuge is the database of the notices.
+	Hashing *Hashing `json:"hashing,omitempty"`
+	Refuge  int      `json:"refuge,omitempty"`
+	// Vacated is as in Layout. Copies and Intent are as in Declaration.
+	Vacated []int       `json:"vacated,omitempty"`
+	Copies  bool        `json:"copies,omitempty"`
+	Intent  *ListChange `json:"intent,omitempty"`
 	// Servers says how each server is used. The index of a server is its server slot, see Listed.
 	Servers []Planned `json:"servers"`
 	// Moved is the epoch of the plan that announced the latest move of keys to other servers.
@@ -53,6 +61,9 @@ type Change struct {
 	// Next says how the servers will be used after the change. It is empty if a server fails. If a server returns, Next already
 	// places the server's keys on this server, so commands on these keys wait, too.
 	Next []Planned `json:"next,omitempty"`
+	// For a change of the list, Hashing and Vacated are those of the next plan.
+	Hashing *Hashing `json:"hashing,omitempty"`
+	Vacated []int    `json:"vacated,omitempty"`
 }
 
 // listChange is the Server of a Change that concerns all servers.
@@ -76,13 +87,31 @@ func (p *Plan) Apply(refuge int) (view router.View, uses []Use, held int) {
 	return viewOf(servers, refuge), uses, held
 }
 
-// If a change of the list is being prepared, Next returns the list of servers and the view after this change. Otherwise,
-// the result list is nil.
-func (p *Plan) Next(refuge int) (list []Listed, view router.View) {
-	if !p.Moves() {
-		return nil, view
+// Layout returns the layout of the plan. own has the hash settings of this proxy, which are those of a plan without any.
+func (p *Plan) Layout(own Hashing) Layout {
+	return Layout{Hashing: *cmp.Or(p.Hashing, &own), Servers: p.List(), Vacated: p.Vacated}
+}
+
+// Next returns the layout and the view after the change of the list that is being prepared. Call it only if Moves is true.
+func (p *Plan) Next(own Hashing, refuge int) (Layout, router.View) {
+	c := p.Change
+	return Layout{Hashing: *cmp.Or(c.Hashing, p.Hashing, &own), Servers: listOf(c.Next), Vacated: c.Vacated}, viewOf(c.Next, refuge)
+}
+
+// suits reports whether a proxy with these settings can use the plan.
+func (p *Plan) suits(own Hashing, refuge int) bool {
+	if p.Hashing == nil {
+		return p.Placement == own.placement(refuge)
 	}
-	return listOf(p.Change.Next), viewOf(p.Change.Next, refuge)
+	return p.Refuge == refuge
+}
+
+// declare sets the fields that a Declaration has.
+func (p *Plan) declare(d Declaration, refuge int) {
+	p.Hashing, p.Refuge, p.Vacated, p.Copies, p.Intent = &d.Layout.Hashing, refuge, d.Layout.Vacated, d.Copies, d.Intent
+	if p.Placement = d.Layout.Hashing.placement(refuge); p.Copies || len(p.Vacated) > 0 {
+		p.Placement += " moves"
+	}
 }
 
 // Moves reports whether a change of the list is being prepared.
@@ -212,18 +241,18 @@ func EpochOf(text string) uint64 {
 	return p.Epoch
 }
 
-// ListIn returns the list of servers of the plan in a text from the store, or nil if the text is not a plan.
-func ListIn(text string) []Listed {
+// LayoutIn returns Plan.Layout for a text from the store. It has no servers if the text is not a plan.
+func LayoutIn(text string, own Hashing) Layout {
 	p, err := decodePlan(text)
 	if err != nil {
-		return nil
+		return Layout{}
 	}
-	return p.List()
+	return p.Layout(own)
 }
 
 // consistent checks the rules that Apply relies on.
 func (p *Plan) consistent() bool {
-	if len(p.Servers) > MaxSlots {
+	if len(p.Servers) > MaxSlots || !p.Layout(Hashing{}).IsValid() {
 		return false
 	}
 	c := p.Change
@@ -233,7 +262,7 @@ func (p *Plan) consistent() bool {
 	if c.Server < listChange || c.Server >= len(p.Servers) { // neither listChange nor a slot
 		return false
 	}
-	if len(c.Next) > MaxSlots {
+	if len(c.Next) > MaxSlots || !(Layout{Servers: listOf(c.Next), Vacated: c.Vacated}).IsValid() {
 		return false
 	}
 	// If a server is drained or returns, Next has all slots.

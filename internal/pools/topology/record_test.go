@@ -85,7 +85,7 @@ func (o *outage) request(do func(*Controller) error) {
 }
 
 func (o *outage) relist(change ListChange) {
-	o.request(func(c *Controller) error { return c.changeList(change) })
+	o.request(func(c *Controller) error { return c.changeList(change, false) })
 	o.awaitPlan("leftovers are deleted", func(p *Plan) bool {
 		return !slices.ContainsFunc(p.Servers, func(s Planned) bool { return s.Leftovers || s.Dirty })
 	})

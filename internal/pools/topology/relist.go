@@ -1,20 +1,23 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
+	"ringmain/internal/pools/move"
 	"ringmain/router"
 )
 
-// Lists has the methods that a Controller needs to change the list of servers. Only a Controller that decides for several
-// proxies can change the list. The World of such a Controller is a Coordinator, which also implements Lists.
+// Lists has the methods that a Controller needs to change the list of servers. Its World implements them.
 type Lists interface {
 	// Connect puts a new server into a server slot, so that later calls for this slot go to the new server. If to.Name is
 	// "", the slot is empty from now on.
 	Connect(server int, to Listed)
+	// Declare sets what the following calls of Announce and World.Serve pass on, besides their arguments.
+	Declare(Declaration)
 	// Announce tells all proxies which servers and which view will be used next, so that they stop using the places that
 	// keys will leave. It returns when no proxy uses these places any more. World.Serve then completes the change, or
 	// cancels it.
@@ -24,54 +27,137 @@ type Lists interface {
 	CloseOlder(server int) error
 }
 
-// ChangeList changes the list of servers. It returns when the new list is in use. A call of wake must make World.Wait
+// ChangeList changes the list of servers. It returns when the new list is in use, and the keys have moved. A call of wake must make World.Wait
 // return.
 func (c *Controller) ChangeList(ctx context.Context, change ListChange, wake func()) error {
-	return c.request(ctx, wake, func(c *Controller) error { return c.changeList(change) })
+	return c.moveRequest(ctx, wake, func(c *Controller) error { return c.changeList(change, false) })
 }
 
-// changeList has up to three steps: a new server joins without keys, keys move to other servers, and a server without
-// keys leaves. So at most one server joins or leaves in each step. This ensures that each majority before the step and
-// each majority after it have at least one server in common.
-func (c *Controller) changeList(change ListChange) error {
-	if _, _, _, err := change.Apply(c.list()); isDone(err) {
-		return err
+// changeList takes one step in a fleet. If byFiles is not set, an operator has asked for it, and so gives up the keys of a leaving server
+// that is out.
+func (c *Controller) changeList(step ListChange, byFiles bool) error {
+	var intent *ListChange
+	var abandoned map[string]bool
+	if !byFiles {
+		intent, abandoned = &step, c.serversOut()
 	}
+	err := c.carryOut(step.String(), intent, func() (*change, error) {
+		list := c.list()
+		for i, s := range list {
+			if s.Weight == 0 { // it is about to leave
+				list[i].Address = ""
+			}
+		}
+		next := c.layout()
+		servers, joins, leaves, err := step.Apply(list)
+		if err != nil {
+			return nil, err
+		}
+		if next.Servers = servers; step.Action == rehash {
+			next.Hashing = step.hashing
+		}
+		next.Vacated = slices.DeleteFunc(next.Vacated, func(i int) bool { return i == leaves })
+		ch := &change{next: next, replaced: -1}
+		if joins >= 0 {
+			ch.joins, ch.replaced = []int{joins}, leaves
+		}
+		if step.Action == RemoveServer {
+			err = c.mayRemove(leaves)
+		}
+		return ch, cmp.Or(c.checkValid(next), err, c.checkInUse(next, abandoned))
+	})
+	if err == nil {
+		c.set.Log.Info("the list of servers has changed", "pool", c.set.Pool, "change", step.Action, "node", step.Name, "servers", c.count())
+	}
+	return err
+}
+
+// Reach gives the pool of a sole proxy the layout in its configuration, in one move. If abandons is set, the keys of leaving servers that
+// are out are given up. wake has the same meaning as in Drain.
+func (c *Controller) Reach(ctx context.Context, file Layout, abandons bool, wake func()) error {
+	return c.moveRequest(ctx, wake, func(c *Controller) error {
+		if c.layout().Reaches(file) {
+			return nil
+		}
+		var abandoned map[string]bool
+		if abandons {
+			abandoned = c.serversOut()
+		}
+		return c.carryOut(Differences(c.layout(), file), nil, func() (*change, error) {
+			next, err := file.InSlotsOf(c.list(), c.set.Slots)
+			if err != nil {
+				return nil, err
+			}
+			ch := &change{replaced: -1}
+			for i, s := range next.Servers {
+				switch {
+				case s.Name == "":
+				case i >= len(c.servers) || c.servers[i].Name == "":
+					ch.joins = append(ch.joins, i)
+				case c.servers[i].vacated:
+					next.Vacated = append(next.Vacated, i)
+				}
+			}
+			ch.next = next
+			return ch, cmp.Or(c.checkValid(next), c.checkInUse(next, abandoned))
+		})
+	})
+}
+
+func (c *Controller) checkValid(next Layout) error {
+	if _, err := c.set.Owner(next); err != nil {
+		return refusal("the list would be invalid: " + err.Error())
+	}
+	return nil
+}
+
+// attempt has up to three parts: new servers join without keys, keys move to other servers, and servers without keys leave. At most one
+// server joins or leaves in each plan, so each majority before it and each majority after it have a server in common. Unless keeps is
+// set, the keys that move are forgotten.
+func (c *Controller) attempt(ch *change, keeps bool) error {
 	lists, err := c.mayChangeList()
 	if err != nil {
 		return err
 	}
-	next, joins, leaves, err := change.Apply(c.list()) // again, because mayChangeList has completed earlier removals
-	if err != nil {
+	defer c.removeFormer()
+	for _, i := range ch.joins {
+		if err := c.join(lists, i, ch.next.Servers[i], ch.replaced); err != nil {
+			return err
+		}
+	}
+	heir := c.heirIn(ch)
+	if err = errForgets; keeps && heir < 0 {
+		err = c.keepKeys(lists, ch)
+	}
+	if errors.Is(err, errForgets) && !ch.drains {
+		err = c.giveKeys(lists, ch, nil)
+	}
+	switch {
+	case errors.As(err, new(Refusal)), errors.Is(err, ErrStopping):
 		return err
-	}
-	if _, err := c.set.Owner(next); err != nil {
-		return refusal("the list would be invalid: " + err.Error())
-	}
-	if change.Action == RemoveServer {
-		if err := c.mayRemove(leaves); err != nil {
-			return err
-		}
-	}
-	if joins >= 0 {
-		if err := c.join(lists, joins, next[joins], leaves); err != nil {
-			return err
-		}
-	}
-	if err := c.giveKeys(lists, next, joins, leaves); err != nil {
-		if joins >= 0 {
-			c.removeServer(joins)
-		}
-		return fmt.Errorf("the list was not changed: %w", err)
-	}
-	if leaves >= 0 {
-		c.removeServer(leaves)
-	}
-	c.set.Log.Info("the list of servers has changed", "pool", c.set.Pool, "change", change.Action, "node", change.Name, "servers", c.count())
-	if joins >= 0 && c.servers[joins].unknownData {
-		return fmt.Errorf("the list has changed, but node %q is not in use yet: it %s", change.Name, c.servers[joins].reason)
+	case err != nil:
+		return fmt.Errorf("no key has moved: %w", err)
+	case heir >= 0 && c.servers[heir].unknownData:
+		return unfinished{fmt.Errorf("the list has changed, but node %q is not in use yet: it %s", c.servers[heir].Name, c.servers[heir].reason)}
 	}
 	return nil
+}
+
+// heirIn returns the slot of a server that has joined with the data of the one that it replaces, or -1.
+func (c *Controller) heirIn(ch *change) int {
+	if ch.replaced >= 0 && !c.known[c.member(ch.joins[0])] {
+		return ch.joins[0]
+	}
+	return -1
+}
+
+// removeFormer removes all servers that must leave.
+func (c *Controller) removeFormer() {
+	for i := range c.servers {
+		if c.servers[i].mustLeave() && !c.left {
+			c.removeServer(i)
+		}
+	}
 }
 
 // isDone reports whether err is a Refusal that says that there is nothing to do.
@@ -88,16 +174,25 @@ func (c *Controller) mayChangeList() (Lists, error) {
 		return nil, refusal("the list of servers is in the configuration of this proxy")
 	}
 	if c.ended != "" {
-		return nil, refusal("the list cannot be changed, because rerouting has ended: " + c.ended + "; correct this, then restart Ringmain")
+		return nil, refusal("the list cannot be changed, because " + c.whyEnded() + "; correct this, then restart Ringmain")
 	}
+	if c.frozen {
+		return nil, refusal("the list cannot be changed, because " + frozenReason)
+	}
+	c.removeFormer()
 	for i := range c.servers {
-		if s := &c.servers[i]; s.mustLeave() {
-			c.removeServer(i)
-		} else if s.state == up && s.leftovers {
+		if s := &c.servers[i]; s.state == up && s.leftovers {
 			return nil, refusal(fmt.Sprintf("server %q still has copies of keys that an earlier change gave to other servers. Ringmain is deleting them: try again later", s.Name))
 		}
 	}
 	return lists, nil
+}
+
+func (c *Controller) whyEnded() string {
+	if c.isDurable() {
+		return c.ended
+	}
+	return "rerouting has ended: " + c.ended
 }
 
 // mayRemove returns an error if server i cannot be removed, because too many of the other servers are out. There are
@@ -135,18 +230,27 @@ func (c *Controller) list() (list []Listed) {
 	return list
 }
 
-// mustLeave reports whether the server must leave the list, because it has no keys. This happens if a change of the list
-// was not completed.
-func (s *server) mustLeave() bool { return s.Name != "" && s.Weight == 0 }
+// mustLeave reports whether the server must leave the list, because it has no weight, and no leftovers that can be swept.
+func (s *server) mustLeave() bool {
+	return s.Name != "" && s.Weight == 0 && (s.state != up || !s.leftovers)
+}
+
+// makeSlot makes sure that a server slot exists.
+func (c *Controller) makeSlot(i int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i >= len(c.servers) {
+		c.servers, c.latest, c.reports = append(c.servers, server{state: unserved}), append(c.latest, report{}), append(c.reports, report{})
+	}
+	if c.servers[i].Name == "" && !c.set.Shared {
+		c.reports[i] = report{}
+	}
+}
 
 // join puts a new server into the list, without keys. replaced is the slot of the server that it replaces, or -1. The new server
 // is emptied, unless it replaces a server and has a copy of the pool's data: see joinWithData.
 func (c *Controller) join(lists Lists, i int, new Listed, replaced int) error {
-	if i == len(c.servers) {
-		c.mu.Lock()
-		c.servers, c.latest, c.reports = append(c.servers, server{}), append(c.latest, report{}), append(c.reports, report{})
-		c.mu.Unlock()
-	}
+	c.makeSlot(i)
 	new.Weight = 0
 	c.latest[i] = report{}
 	c.servers[i] = server{state: unserved}
@@ -157,7 +261,7 @@ func (c *Controller) join(lists Lists, i int, new Listed, replaced int) error {
 		return err
 	}
 	c.servers[i] = server{Listed: new, state: unserved, reason: unused, since: c.world.Now()}
-	lists.Announce(c.serverUses(), c.view())
+	c.announce(lists)
 	if replaced >= 0 && c.joinWithData(i, g, replaced) {
 		c.serve()
 		return nil
@@ -166,7 +270,7 @@ func (c *Controller) join(lists Lists, i int, new Listed, replaced int) error {
 	if c.bringBack(i) {
 		return nil
 	}
-	reason := c.servers[i].trouble
+	reason := cmp.Or(c.servers[i].trouble, "it does not answer")
 	c.removeServer(i)
 	return fmt.Errorf("the server at %s cannot be used: %s. Check it with ringmain check --servers", new.Address, reason)
 }
@@ -178,8 +282,8 @@ func (c *Controller) joinWithData(i int, g *findings, replaced int) bool {
 	switch {
 	case old.state == up && c.continues(s.Address, g.runID, old.Address, old.runID):
 		s.state, s.reason, s.runID, s.marker = up, "is in use", g.runID, unknownMarker
-		s.dirty = true // it has the refuge of the replaced server
-	case g.runID != old.runID && (!g.data || !g.marked || g.wasAt(s.Address)):
+		s.dirty = !c.isDurable() // it has the refuge of the replaced server
+	case g.runID != old.runID && (!g.data || !g.marked || c.mayEmpty(g, s.Listed, false)):
 		return false
 	case old.state == up:
 		_ = c.doubtValues(i, unprovenCopy) // changeList reports it
@@ -208,44 +312,89 @@ func (c *Controller) mayJoin(i int, new Listed, replaced int) (*findings, error)
 	switch {
 	case c.set.Ask != nil && c.set.Ask(new.Address).Replica:
 		return nil, refusal(fmt.Sprintf("the server at %s is a replica: promote it first, with FAILOVER on its primary", new.Address))
-	case !g.data, c.known[memberOf(new)], g.wasAt(new.Address), g.marked && replaced >= 0:
+	case !g.data, c.mayEmpty(g, new, c.known[memberOf(new)]), g.marked && replaced >= 0:
 		return g, nil
 	}
 	return nil, refusal(fmt.Sprintf("the server at %s holds data that is not known to be this pool's. If nobody needs it, delete it first (FLUSHALL)", new.Address))
 }
 
-// giveKeys brings a new list into force, which decides on which server each key is. It copies no data. Servers that are not
-// in the new list keep their slots, but have no keys any more. After an error, the previous list is in force again.
-// joins and leaves are the slots of the servers that join and leave, or -1.
-func (c *Controller) giveKeys(lists Lists, next []Listed, joins, leaves int) error {
-	before := slices.Clone(c.servers)
+// mayEmpty reports whether the data on a joining server may be deleted. known is set if the server has been in use before.
+func (c *Controller) mayEmpty(g *findings, new Listed, known bool) bool {
+	if c.records() {
+		return g.marker.hasOnlyCopies()
+	}
+	return known || g.wasAt(new.Address)
+}
+
+// giveKeys brings the next layout into force. Servers that are not in it keep their slots, but have no keys any more. If copier is nil,
+// the keys that move are forgotten. After an error, the previous layout is in force again.
+func (c *Controller) giveKeys(lists Lists, ch *change, copier *move.Copier) error {
+	before, was, heir := slices.Clone(c.servers), c.layout(), c.heirIn(ch)
+	var giving []int
 	c.epoch++
 	for i := range c.servers {
-		s := &c.servers[i]
-		s.leftovers = s.leftovers || s.Weight > 0 && s.state == up
+		s, next := &c.servers[i], ch.next.Servers[i]
+		if was.hasKeys(i) && s.state == up {
+			giving, s.leftovers = append(giving, i), s.leftovers || copier != nil && copier.Gives(i) || copier == nil && next.Weight > 0
+		}
 		s.cleaning = nil // with the new list, different keys are leftovers
 		// With the new list, some rerouted keys belong in the refuge of another server. So the refuges that were used
 		// until now may keep old copies of these keys.
 		s.dirty = s.dirty || s.refugeUsed
-		s.Weight = next[i].Weight
-		if s.Weight > 0 {
-			s.Name = next[i].Name
+		vacated := slices.Contains(ch.next.Vacated, i)
+		s.Weight, s.drained, s.vacated = next.Weight, next.Weight > 0 && (s.drained || vacated && !s.vacated), vacated
+		if known := c.known[c.member(i)]; s.Weight > 0 && s.Name != next.Name {
+			s.Name = next.Name
+			c.known[c.member(i)] = known
 		}
 	}
-	lists.Announce(c.serverUses(), c.view())
+	c.hashing, c.order = ch.next.Hashing, ch.next.Order
+	c.announce(lists)
 	var err error
-	if joins >= 0 && !c.known[c.member(joins)] {
-		err = c.handOver(lists, joins, leaves)
-	} else {
+	if copier != nil {
+		err = c.seal(lists, copier, giving)
+	}
+	marks, phase := err == nil, c.phase
+	switch c.phase = switching; {
+	case !marks:
+	case heir >= 0:
+		err = c.handOver(lists, heir, ch.replaced)
+	default:
 		err = c.markOthers(-1, c.epoch)
 	}
-	if err != nil {
-		c.cancelGiveKeys(before)
+	if c.phase = phase; err != nil {
+		c.cancelGiveKeys(before, was, marks)
 		return err
 	}
-	c.serve()
-	c.cleanRefuges()
+	c.completeSwitch(copier)
 	return nil
+}
+
+// completeSwitch serves the layout whose markers all servers have confirmed.
+func (c *Controller) completeSwitch(copier *move.Copier) {
+	c.secureLater(func(s *server) bool { return s.receives })
+	for i := range c.servers {
+		s := &c.servers[i]
+		if s.receives && !copier.Gives(i) {
+			s.leftovers = false // all its keys belong there now
+		}
+		if s.state != up && s.recordLost == "" && !c.isDurable() {
+			s.record, s.recordLost = nil, otherList
+		}
+		s.receives, s.retry = false, c.world.Now()
+	}
+	c.phase, c.intent = settled, nil
+	c.serve()
+	if c.records() {
+		_ = c.markOthers(-1, c.epoch) // inspect tries again
+	}
+	for i := range c.servers {
+		c.publishStatus(i)
+	}
+	if copier != nil {
+		c.set.Log.Info("keys have moved, and their new servers are in use", "pool", c.set.Pool, "epoch", c.epoch)
+	}
+	c.cleanRefuges()
 }
 
 // handOver writes the markers for a move to a server that joinWithData has prepared. No proxy uses the replaced server any more.
@@ -270,23 +419,37 @@ func (c *Controller) handOver(lists Lists, i, replaced int) error {
 	return nil
 }
 
-// cancelGiveKeys brings the previous list into force again. before has the servers with their previous names and weights.
-func (c *Controller) cancelGiveKeys(before []server) {
+// cancelGiveKeys brings the layout was into force again. before has the servers of that time. marked is set if some of them may have the
+// marker of the next layout.
+func (c *Controller) cancelGiveKeys(before []server, was Layout, marked bool) {
 	for i := range c.servers {
 		s, old := &c.servers[i], &before[i]
-		s.Listed, s.leftovers, s.dirty = old.Listed, old.leftovers, old.dirty
+		s.Listed, s.leftovers, s.dirty, s.drained, s.vacated = old.Listed, old.leftovers, old.dirty, old.drained, old.vacated
 	}
-	c.epoch++
+	c.hashing, c.order = was.Hashing, was.Order
+	if c.epoch++; marked && c.records() {
+		c.revoke()
+	}
 	c.serve()
 }
 
 // removeServer removes a server without keys from the list.
 func (c *Controller) removeServer(i int) {
 	gone := c.servers[i]
+	if !c.set.Shared { // a fleet recognises a former server by its marker, and its notice leads followers to the others
+		delete(c.known, c.member(i))
+		if gone.state == up && c.leave(i) != nil {
+			c.log(i).Warn("a server that leaves the pool may still have a marker: empty it before it joins again")
+		}
+	}
+	delete(c.unsecured, i)
 	c.servers[i] = server{state: unserved}
 	lists := c.world.(Lists)
-	lists.Announce(c.serverUses(), c.view())
+	c.announce(lists)
 	c.serve()
 	lists.Connect(i, Listed{})
+	if c.records() {
+		_ = c.markOthers(-1, c.epoch) // inspect tries again
+	}
 	c.set.Log.Info("server has left the list", "pool", c.set.Pool, "node", gone.Name, "address", gone.Address)
 }

@@ -29,8 +29,8 @@ func (w *walk) placed(list []Listed) *router.Snapshot {
 }
 
 // owner is the function for Settings.Owner.
-func (w *walk) owner(list []Listed) (func(key []byte) int, error) {
-	placed := w.placed(list)
+func (w *walk) owner(l Layout) (func(key []byte) int, error) {
+	placed := w.placed(l.Servers)
 	return func(key []byte) int { return int(placed.Home(0, key).Server) }, nil
 }
 
@@ -59,7 +59,7 @@ func (w *walk) end() (final *Final) {
 	if final != nil && w.stopsRerouting() {
 		p.stop()
 		w.servePlainly()
-		return WithoutMarkers(final, w.list, nobody)
+		return WithoutMarkers(final, w.list, nil, nobody)
 	}
 	if final != nil && w.leave(next) {
 		w.list, w.maxOut = next, 1+w.lists.IntN(2)

@@ -26,6 +26,8 @@ func (c *Controller) bringBack(i int) bool {
 	log := c.log(i).With("epoch", c.epoch)
 	if emptied != "" {
 		log.Info("server is used again, and was emptied", "because", emptied)
+	} else if c.isDurable() {
+		log.Info("server is used again")
 	} else {
 		log.Info("server is used again, without the keys that were written elsewhere")
 	}
@@ -47,7 +49,7 @@ func (c *Controller) tryReturn(i int) (emptied string, err error) {
 		return "", err
 	}
 	c.collect(i)
-	if s.runID == "" {
+	if s.runID == "" || c.isDurable() {
 		emptied, err = c.takeOverLate(i)
 	} else {
 		emptied, err = c.cleanUp(i, runID)
@@ -55,10 +57,12 @@ func (c *Controller) tryReturn(i int) (emptied string, err error) {
 	if err != nil {
 		return "", err
 	}
-	c.world.Hold(i, c.prepareReturn(i, runID), c.refugesOfOthers(i))
-	if err := c.deleteLateKeys(i, &emptied); err != nil {
-		c.cancelReturn(i, before, dirty)
-		return "", err
+	if prepared := c.prepareReturn(i, runID); !c.isDurable() { // otherwise, no key changes its place
+		c.world.Hold(i, prepared, c.refugesOfOthers(i))
+		if err := c.deleteLateKeys(i, &emptied); err != nil {
+			c.cancelReturn(i, before, dirty)
+			return "", err
+		}
 	}
 	switch got, err := c.acknowledge(c, i); got {
 	case refused:
@@ -103,6 +107,9 @@ func (c *Controller) takeOverLate(i int) (emptied string, err error) {
 		return "", err
 	}
 	c.traceOrigin(i, g)
+	if c.isDurable() {
+		return c.takeOverDurable(i, g)
+	}
 	return c.takeOver(i, g, c.doubtLate(i, g))
 }
 
@@ -127,7 +134,7 @@ const (
 // emptied. A record in the refuges is only read once, by deleteLateKeys.
 func (c *Controller) collect(i int) {
 	s := &c.servers[i]
-	if s.shared != nil {
+	if s.shared != nil || c.isDurable() {
 		return
 	}
 	if s.note(c.world.TakeMissed(i)); c.set.Shared && s.recordLost == tooManyKeys {
@@ -284,6 +291,7 @@ func (c *Controller) dirty() (list []bool) {
 func (c *Controller) cancelReturn(i int, before server, dirty []bool) {
 	s := &c.servers[i]
 	before.record, before.recordLost, before.inherited, before.marker, before.killed = s.record, s.recordLost, s.inherited, s.marker, s.killed
+	before.leftovers = before.leftovers || s.leftovers
 	*s = before
 	for k := range c.servers {
 		c.servers[k].dirty = dirty[k]

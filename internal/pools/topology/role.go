@@ -20,7 +20,7 @@ func TakeRole(set CoordinatorSettings, world FleetWorld, fleetName string) *Coor
 		}
 	}
 	next := *stored
-	if stored.Placement != set.Placement || voters(stored.Servers) == 0 || stored.Epoch < set.Last.Epoch {
+	if !stored.suits(set.Hashing, set.Refuge) || voters(stored.Servers) == 0 || stored.Epoch < set.Last.Epoch {
 		next = set.newFleet(stored, fleetName)
 	}
 	next.By, next.Host = set.Name, set.Host
@@ -32,6 +32,7 @@ func TakeRole(set CoordinatorSettings, world FleetWorld, fleetName string) *Coor
 		return nil
 	}
 	c.plan, c.value, c.revision = &next, value, revision
+	c.declared = c.Resumed()
 	c.confirm(asked)
 	// Wait, because the previous coordinator may act until its permit expires.
 	if !c.waitUntil(world.Now().Add(set.Permit + set.Margin)) {
@@ -44,13 +45,18 @@ func TakeRole(set CoordinatorSettings, world FleetWorld, fleetName string) *Coor
 // server is in use yet.
 func (set *CoordinatorSettings) newFleet(stored *Plan, fleet string) Plan {
 	last := set.Last
-	list := stored.List()
+	latest := stored
 	if stored.Epoch <= last.Epoch || voters(stored.Servers) == 0 { // the stored plan is not newer, or lists no servers
-		list = last.List()
+		latest = last
+	}
+	l := Layout{Hashing: set.Hashing, Servers: latest.List()}
+	if latest.suits(set.Hashing, set.Refuge) {
+		l = latest.Layout(set.Hashing)
 	}
 	// Terms and epochs continue to grow, because they show which connections are older.
-	next := Plan{Fleet: fleet, Placement: set.Placement, Term: max(stored.Term, last.Term), Epoch: max(stored.Epoch, last.Epoch), Servers: make([]Planned, len(list))}
-	for i, s := range list {
+	next := Plan{Fleet: fleet, Term: max(stored.Term, last.Term), Epoch: max(stored.Epoch, last.Epoch), Servers: make([]Planned, len(l.Servers))}
+	next.declare(Declaration{Layout: l}, set.Refuge)
+	for i, s := range l.Servers {
 		if s.Name != "" {
 			next.Servers[i] = Planned{Listed: s, Down: unused}
 		}

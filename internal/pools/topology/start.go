@@ -15,7 +15,7 @@ func (c *Controller) start() bool {
 		c.resume()
 		return true
 	}
-	seen, reached := c.examineAll()
+	seen, reached := c.examineRecorded()
 	if !reached {
 		for i := range c.servers {
 			c.publishStatus(i) // so that operators see why their requests wait
@@ -23,6 +23,7 @@ func (c *Controller) start() bool {
 		return false
 	}
 	last := lastView(seen, c.markersNeeded)
+	c.unmarked = c.set.Moves != nil && c.set.Previous == nil && c.neverRerouted(seen)
 	c.limits, c.known = c.knownLimits(seen), c.knownAtStart(seen, last)
 	c.epoch = max(c.epoch, latestEpoch(seen)) + 1
 	now := c.world.Now()
@@ -33,9 +34,13 @@ func (c *Controller) start() bool {
 		}
 		s.state, s.since, s.complete, s.unknownData = unserved, now, false, false
 		c.inherit(s)
-		if previous := c.set.Previous; previous != nil && previous.drained[c.member(i)] {
-			s.drained, s.reason = true, "is drained"
-		} else if g != nil {
+		s.drained = c.set.Previous != nil && c.set.Previous.drained[c.member(i)] && (s.vacated || !c.isDurable())
+		switch {
+		case s.drained && !s.vacated:
+			s.reason = "is drained"
+		case g == nil:
+		case s.Weight == 0 && !g.marked: // it may belong to somebody else by now, so it just leaves
+		default:
 			c.useAtStart(i, g, c.doubtAtStart(i, g, last))
 		}
 	}
@@ -54,8 +59,19 @@ func (c *Controller) start() bool {
 	}
 	c.serve()
 	c.started = true
+	c.secureInherited()
 	for i := range c.servers {
 		c.publishStatus(i)
+	}
+	return true
+}
+
+// neverRerouted reports whether all servers have answered, and none has a marker or a key in its refuge.
+func (c *Controller) neverRerouted(seen []*findings) bool {
+	for i, g := range seen {
+		if c.servers[i].Name != "" && (g == nil || g.marked || g.refuge) {
+			return false
+		}
 	}
 	return true
 }
@@ -107,12 +123,18 @@ func (c *Controller) examineAll() (seen []*findings, reached bool) {
 // useAtStart takes over a server and changes its state to up. doubt has the same meaning as in takeOver.
 func (c *Controller) useAtStart(i int, g *findings, doubt string) {
 	s := &c.servers[i]
-	if _, err := c.takeOver(i, g, doubt); err != nil {
+	var err error
+	if c.isDurable() {
+		_, err = c.takeOverDurable(i, g)
+	} else {
+		_, err = c.takeOver(i, g, doubt)
+	}
+	if err != nil {
 		s.adopted = notAdopted // when the server can be used later, its data is no longer current
 		c.notReached(i, err)
 		return
 	}
-	if doubt == "" && formerAddress(&g.marker, s.Listed) != "" {
+	if (doubt == "" || c.isDurable()) && formerAddress(&g.marker, s.Listed) != "" {
 		s.vouched = g.runID
 		c.log(i).Info("server has a new address, and keeps its data")
 	}
@@ -141,7 +163,8 @@ func (c *Controller) markFirstView() bool {
 		}
 		marked++
 		// Until now, other proxies that follow an earlier plan may have written to the refuge.
-		s.dirty, s.refugeUsed = c.set.Shared, c.set.Shared
+		s.dirty = c.set.Shared && !c.isDurable()
+		s.refugeUsed = s.dirty
 	}
 	return marked > 0 || refused == ""
 }
@@ -160,19 +183,31 @@ func (c *Controller) resume() {
 		case p.Down != "":
 			s.state, s.reason = unserved, p.Down
 		}
-		if s.state != up {
+		if s.state != up && !c.isDurable() {
 			c.resumeRecord(s, &p)
 		}
-		s.refugeUsed = s.state == up // the previous Controller may have used the refuge
+		s.refugeUsed = s.state == up && !c.isDurable() // the previous Controller may have used the refuge
 		if p.Name == "" {
 			s.state = unserved
 		} else if p.RunID != "" {
 			c.known[c.member(i)] = true
 		}
 	}
+	c.inherited, c.intent, c.followed = c.set.Resumed.Intent, c.set.Resumed.Intent, c.epoch
+	if c.records() { // the previous coordinator may have ended between the markers of a switch and its plan
+		c.revoke()
+	}
 	c.serve()
+	c.secureInherited()
 	for i := range c.servers {
 		c.publishStatus(i)
+	}
+}
+
+// secureInherited is secureLater for leftovers of an earlier Controller, which may be from a switch.
+func (c *Controller) secureInherited() {
+	if previous := c.set.Previous; c.hasLeftovers() && c.followed > 0 && (previous == nil || !previous.unmarked) {
+		c.secureLater(func(s *server) bool { return s.state == up })
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package topology decides how the servers of a pool that reroutes are used. When a server fails,
+// Package topology decides how the servers of a managed pool are used, and changes its layout. When a server of a cache fails,
 // the other servers take over its keys, in refuge databases that hold nothing else. When the failed
 // server is back, its outdated keys are deleted. A Controller does this in steps. Their order
 // ensures that no read returns a value that is older than the last acknowledged one. DESIGN.md
@@ -18,7 +18,7 @@ type Settings struct {
 	Pool string
 	// Servers has the servers of the pool. The index of a server is its server slot.
 	Servers []Listed
-	// Refuge is the number of the refuge database.
+	// Refuge is the number of the refuge database, or 0 for a durable pool.
 	Refuge int
 	// Flush is set if each server that returns must be emptied completely.
 	Flush bool
@@ -38,6 +38,8 @@ type Settings struct {
 	// Controller examines the servers to find out which data it can use.
 	Resume     []Planned
 	FirstEpoch uint64
+	// Resumed is the rest of the plan that a coordinator has found.
+	Resumed Declaration
 	// Previous says how an earlier Controller of this process used the servers. If it is nil, there was none, or Shared is
 	// set. A Controller that starts then finds out from the markers which servers were in use last.
 	Previous *Final
@@ -47,11 +49,14 @@ type Settings struct {
 	// Ask asks the server at any address about itself, and returns the zero Process if there is no answer in bounded time.
 	// If Ask is nil, promoted replicas are not recognised.
 	Ask func(address string) Process
-	// Placement has the same meaning as in Plan.
-	Placement string
-	// For a list of servers, Owner returns a function that finds the owner of a key. The result of this function is the
-	// owner's server slot. If the list is invalid, Owner returns an error that says why.
-	Owner func(list []Listed) (func(key []byte) int, error)
+	// Hashing has the hash settings that belong to Servers.
+	Hashing Hashing
+	// Owner is Layout.Owner, except in some tests.
+	Owner func(Layout) (func(key []byte) int, error)
+	// Slots is the number of server slots, or 0 for MaxSlots.
+	Slots int
+	// Moves is nil if keys never move with their servers. Otherwise, World must implement Lists.
+	Moves *Moves
 	// Lost reports whether another Controller may have replaced this one. It is nil unless Shared is set.
 	Lost func() bool
 	// Busy reports whether a server may be executing a slow command. Returns and the requests of operators then wait, because
@@ -76,6 +81,18 @@ type Status struct {
 	Since           time.Time
 	// Reason explains the status with a clause such as "is unreachable".
 	Reason string
+}
+
+// Vacated returns the status that operators see if other servers have all keys of the server.
+func (s Status) Vacated(drained bool) Status {
+	switch {
+	case drained:
+		s.Reason = "is drained"
+	case s.InUse:
+		s.Reason = "is no longer drained, and is getting its keys back"
+	}
+	s.InUse, s.Rerouted = false, true
+	return s
 }
 
 // A Controller uses its World to control the servers and the event loops. A single goroutine calls its methods. Each
@@ -186,6 +203,11 @@ type server struct {
 	adopted adoption
 	// drained is set if the server stays out until an operator undrains it.
 	drained bool
+	// vacated is as in Layout. Unless the server is drained, it gets its keys back, at the time refill or later.
+	vacated bool
+	refill  time.Time
+	// receives is set while the server gets copies, which the sweep must not delete.
+	receives bool
 	// trouble is the last error that kept the server out of service.
 	trouble string
 	// retry is the earliest time at which settle tries again to improve the state of the server.

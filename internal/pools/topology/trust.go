@@ -21,8 +21,12 @@ func (c *Controller) doubtAtStart(i int, g *findings, last *marker) string {
 			return "has no marker yet"
 		}
 		return doubt
+	case c.isDurable():
+		return "" // takeOverDurable has its own rules
 	case previous != nil:
 		return c.doubtAfterReload(i, g)
+	case c.isUndecided():
+		return "may have missed the end of a move, and a server that would know does not answer"
 	case !g.hasValidMarker():
 		return c.doubtOfMarker(i, g)
 	case last == nil:
@@ -117,6 +121,11 @@ func (c *Controller) takeOver(i int, g *findings, doubt string) (emptied string,
 		emptied = "it " + doubt
 	case g.marked:
 		return "", c.doubtValues(i, doubt)
+	case c.unmarked && !c.started:
+		if err := c.checkOwnKeys(i, g); err != nil {
+			return "", err
+		}
+		s.vouched = g.runID
 	default:
 		return "", c.refuseForeign(i, g)
 	}

@@ -60,7 +60,7 @@ type lullProxy struct {
 }
 
 func newLull(seed uint64, mutant string) *lull {
-	l := &lull{rng: rand.New(rand.NewPCG(seed, 3)), mutant: mutant, plan: Plan{Fleet: "f", Epoch: 1}}
+	l := &lull{rng: rand.New(rand.NewPCG(seed, 3)), mutant: mutant, plan: Plan{Fleet: "f", Epoch: 1, Placement: Hashing{}.placement(walkRefuge)}}
 	for i := range 3 + 2*l.rng.IntN(2) {
 		l.plan.Servers = append(l.plan.Servers, Planned{Listed: Listed{fleetName(i), fleetName(i), 1}})
 		l.servers = append(l.servers, &lullServer{crashes: never})
@@ -68,7 +68,7 @@ func newLull(seed uint64, mutant string) *lull {
 	l.notice = notice("r", l.plan)
 	for range 4 {
 		l.proxies = append(l.proxies, &lullProxy{
-			follower: NewFollower("", lullPermit), vigil: NewVigil(lullPermit), phase: l.upTo(lullRound), freezes: never,
+			follower: NewFollower(Hashing{}, walkRefuge, lullPermit), vigil: NewVigil(lullPermit), phase: l.upTo(lullRound), freezes: never,
 			hold: time.Second + l.upTo(time.Minute), redial: l.upTo(2 * lullRound), pending: map[int]span{}, voted: map[int]span{},
 		})
 	}

@@ -633,7 +633,7 @@ func (p *walkProxy) seen(server int, args []string, reply []byte) []byte {
 			m.Incarnation = "any"
 		}
 	case "no placement in the marker":
-		m.Placement = placementOf("", p.w.list)
+		m.Placement = Layout{Servers: p.w.list}.placement(walkRefuge)
 	case "no leftovers in the marker":
 		m.Leftovers = false
 	default:

@@ -3,7 +3,6 @@ package topology
 import (
 	"slices"
 	"strconv"
-	"strings"
 )
 
 // watch inspects all servers that are up.
@@ -20,7 +19,11 @@ func (c *Controller) watch() {
 // markers of all these proxies count.
 func (c *Controller) isOwnMarker(markerText string) bool {
 	m, ok := readMarker(markerText, c.set.Pool)
-	return ok && (processOf(m.Incarnation) == processOf(c.set.Incarnation) || c.set.Shared)
+	return ok && c.isOwn(&m)
+}
+
+func (c *Controller) isOwn(m *marker) bool {
+	return processOf(m.Incarnation) == processOf(c.set.Incarnation) || c.set.Shared
 }
 
 // inspect checks that a server is still the same process, has its marker, and is not used by other
@@ -36,14 +39,16 @@ func (c *Controller) inspect(i int) {
 		c.latest[i].changed = true
 		return
 	}
+	if c.isDurable() {
+		c.inspectDurable(i)
+		return
+	}
 	if !c.set.Shared {
 		conns, err := c.foreignConns(i, allDatabases)
 		if err != nil {
 			return
 		}
-		// During a reload, another pool of this process can still be connected to a server that has just joined this pool.
-		own := NamePrefix + processOf(c.set.Incarnation)
-		if slices.ContainsFunc(conns, func(conn listedConn) bool { return !strings.HasPrefix(conn.name, own) }) {
+		if slices.ContainsFunc(conns, c.isOtherProcess) {
 			c.endRerouting("another proxy is connected to node " + strconv.Quote(s.Name) + ", although topology.sole_proxy is true")
 			return
 		}

@@ -16,10 +16,10 @@ import (
 	"ringmain/router"
 )
 
-// tenantScan executes DBSIZE or RANDOMKEY for an account with a key_prefix. It reads the names of all keys of this
-// account with SCAN, because the servers' own DBSIZE and RANDOMKEY would include the keys of other accounts. tenantScan
+// keyCount executes DBSIZE or RANDOMKEY by reading the names of all keys with SCAN. This is necessary if the servers' own commands would
+// include keys that the client must not see: those of other accounts, or copies of keys that move. keyCount
 // implements backend.Receiver. Requests to places.Place(i) have the sequence number i.
-type tenantScan struct {
+type keyCount struct {
 	s        Session
 	seq      uint64
 	cmd      *command.Command
@@ -34,18 +34,21 @@ type tenantScan struct {
 	failure  []byte // the first error, as a reply
 }
 
-// tenantScanPage is the COUNT of each SCAN: roughly how many keys the server looks at.
-const tenantScanPage = "1000"
+// countPage is the COUNT of each SCAN: roughly how many keys the server looks at.
+const countPage = "1000"
 
-// ErrTenantScan is the reply if a tenantScan times out.
+// ErrTenantScan is the reply if a keyCount times out.
 const ErrTenantScan = "-ERR the servers have too many keys to find those of this user in time (timeouts.slow)\r\n"
 
-// ErrTenantScanMoved is the reply if keys move during a tenantScan.
+// errCount takes its place for an account without a key_prefix.
+const errCount = "-ERR keys are moving, and the servers have too many to count them in time (timeouts.slow): try again after the move\r\n"
+
+// ErrTenantScanMoved is the reply if keys move during the keyCount of an account with a key_prefix. Other counts begin again.
 const ErrTenantScanMoved = "-TRYAGAIN the servers in use have changed\r\n"
 
-// beginTenantScan begins a tenantScan. The session executes nothing else until the scan ends, so each client has only one
+// beginCount begins a keyCount. The session executes nothing else until the scan ends, so each client has only one
 // scan at a time.
-func beginTenantScan(s Session, cmd *command.Command, size int) (done bool) {
+func beginCount(s Session, cmd *command.Command, size int) (done bool) {
 	places := KeyPlaces(s)
 	switch {
 	case places.Count == 0:
@@ -56,28 +59,35 @@ func beginTenantScan(s Session, cmd *command.Command, size int) (done bool) {
 	case session.FailIfDown(s, places.Count, places.Place):
 		return true
 	}
-	t := &tenantScan{s: s, cmd: cmd, snapshot: s.Servers().Snapshot(), places: places, pending: places.Count, pages: merge.NewHeld(s, places.Count)}
-	t.seq = s.OpenSlot(size)
-	t.deadline = s.Loop().Elapsed() + s.Options(places.First).Slow
+	t := &keyCount{s: s, cmd: cmd, seq: s.OpenSlot(size), deadline: s.Loop().Elapsed() + s.Options(places.First).Slow}
 	s.Suspend()
+	t.scan(places)
+	return true
+}
+
+// scan asks each place for its first page.
+func (t *keyCount) scan(places router.PoolPlaces) {
+	t.snapshot, t.places, t.pending, t.pages, t.count = t.s.Servers().Snapshot(), places, places.Count, merge.NewHeld(t.s, places.Count), 0
 	for part := range places.Count {
 		t.requestPage(part, []byte("0"))
 	}
-	return true
 }
 
 var scanCommand = command.ByName([]byte("scan"))
 
 // requestPage asks the server of a place for the next page of keys. part is the index of this place.
-func (t *tenantScan) requestPage(part int, cursor []byte) {
+func (t *keyCount) requestPage(part int, cursor []byte) {
 	s := t.s
-	args, _, _ := s.Tenant().Request(&t.buffer, scanCommand, [][]byte{[]byte("SCAN"), cursor, []byte("COUNT"), []byte(tenantScanPage)})
+	args := [][]byte{[]byte("SCAN"), cursor, []byte("COUNT"), []byte(countPage)}
+	if s.Tenant() != nil {
+		args, _, _ = s.Tenant().Request(&t.buffer, scanCommand, args)
+	}
 	request := resp.AppendCommand(nil, args...)
 	s.ConnTo(t.places.Place(part)).Send(t, uint64(part), request, false, true)
 }
 
 // Reply implements backend.Receiver.
-func (t *tenantScan) Reply(part uint64, b []byte, last bool) {
+func (t *keyCount) Reply(part uint64, b []byte, last bool) {
 	s := t.s
 	if !s.Gone() {
 		t.pages.Add(int(part), b)
@@ -89,7 +99,7 @@ func (t *tenantScan) Reply(part uint64, b []byte, last bool) {
 }
 
 // Failed implements backend.Receiver.
-func (t *tenantScan) Failed(part uint64, f *backend.Failure) {
+func (t *keyCount) Failed(part uint64, f *backend.Failure) {
 	t.fail(f.AppendReply(nil))
 	t.pages.Release(int(part))
 	t.serverDone()
@@ -97,7 +107,7 @@ func (t *tenantScan) Failed(part uint64, f *backend.Failure) {
 
 // fail makes the scan end with an error. If there are several errors, the client gets the first one. reply is the
 // complete error reply.
-func (t *tenantScan) fail(reply []byte) {
+func (t *keyCount) fail(reply []byte) {
 	if t.failure == nil {
 		t.failure = reply
 	}
@@ -105,7 +115,7 @@ func (t *tenantScan) fail(reply []byte) {
 
 // pageDone is called when a page of keys is complete. It counts these keys, and requests the next page from the same
 // place.
-func (t *tenantScan) pageDone(part int) {
+func (t *keyCount) pageDone(part int) {
 	s := t.s
 	page := bytes.Join(t.pages.Chunks(part, nil), nil)
 	t.pages.Release(part)
@@ -120,8 +130,11 @@ func (t *tenantScan) pageDone(part int) {
 	case !ok:
 		t.fail([]byte("-ERR a server's reply to SCAN is of the wrong type\r\n"))
 	case string(cursor) == "0":
-	case s.Servers().Snapshot().Epoch != t.snapshot.Epoch:
+	case t.outdated() && s.Tenant() != nil:
 		t.fail([]byte(ErrTenantScanMoved))
+	case t.outdated(): // serverDone begins again
+	case s.Loop().Elapsed() > t.deadline && s.Tenant() == nil:
+		t.fail([]byte(errCount))
 	case s.Loop().Elapsed() > t.deadline:
 		t.fail([]byte(ErrTenantScan))
 	case t.failure == nil:
@@ -131,9 +144,11 @@ func (t *tenantScan) pageDone(part int) {
 	t.serverDone()
 }
 
+func (t *keyCount) outdated() bool { return t.s.Servers().Snapshot().Epoch != t.snapshot.Epoch }
+
 // readPage counts the account's keys in a page, and returns the cursor for the next page. ok is false if the page is
 // not a valid reply to SCAN.
-func (t *tenantScan) readPage(part int, page []byte) (cursor []byte, ok bool) {
+func (t *keyCount) readPage(part int, page []byte) (cursor []byte, ok bool) {
 	n, rest, ok := resp.Array(page)
 	if !ok || n != 2 {
 		return nil, false
@@ -158,11 +173,14 @@ func (t *tenantScan) readPage(part int, page []byte) (cursor []byte, ok bool) {
 // countKey counts a key if it belongs to the account, and if the account's commands on this key go to the place where
 // it was found. For RANDOMKEY, countKey also selects a random key among those that were counted so far, and stores it
 // in t.chosen.
-func (t *tenantScan) countKey(part int, key []byte) {
-	own, belongs := t.s.Tenant().Key(key)
+func (t *keyCount) countKey(part int, key []byte) {
+	own, belongs := key, true
+	if t.s.Tenant() != nil {
+		own, belongs = t.s.Tenant().Key(key)
+	}
 	f := session.Finder(t.s)
 	f.Snapshot = t.snapshot
-	if !belongs || f.Place(key) != t.places.Place(part) {
+	if !belongs || !isAt(f, key, t.places.Place(part)) {
 		return
 	}
 	if t.count++; t.cmd.Policy == command.PoolRandom && rand.Int64N(t.count) == 0 {
@@ -172,10 +190,17 @@ func (t *tenantScan) countKey(part int, key []byte) {
 
 // serverDone is called when a place has no more keys, or the scan of this place has failed. After the last place,
 // serverDone sends the reply.
-func (t *tenantScan) serverDone() {
+func (t *keyCount) serverDone() {
 	s := t.s
 	if t.pending--; t.pending > 0 || s.Gone() {
 		return
+	}
+	if places := KeyPlaces(s); t.outdated() && s.Tenant() == nil && s.Loop().Elapsed() <= t.deadline && places.Count > 0 {
+		t.failure = nil
+		t.scan(places)
+		return
+	} else if t.outdated() && s.Tenant() == nil {
+		t.fail([]byte(errCount))
 	}
 	reply := t.failure
 	switch {

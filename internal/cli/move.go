@@ -1,0 +1,144 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"ringmain/internal/admin"
+	"ringmain/internal/admin/progress"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/move"
+)
+
+var moveCommand = Command{
+	Name: "move", Arguments: "POOL [--wait | --cancel | --rate N] [--json] [--config FILE]",
+	Summary: "Show or steer the move of a pool's keys",
+	Details: `Prints how far the present move has got, or how the latest one has ended. Moves begin with
+ringmain reload, servers, drain and undrain.
+
+--cancel leaves all keys where they were. After a reload, the pool then keeps its earlier servers
+until you reload again: with the same file to take the move up, or with the earlier one. --rate
+replaces moves.rate until this move ends. --wait exits with 1 unless the move succeeds.` + operatorDetails,
+}
+
+// runMove runs `ringmain move`.
+func runMove(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	flags := NewFlags(moveCommand, stdout, stderr)
+	file := flags.Config()
+	wait := flags.Bool("wait", false, "show the progress until the move ends")
+	cancel := flags.Bool("cancel", false, "give the move up")
+	rate := flags.Int("rate", 0, "copy `N` keys per second, or as fast as possible with 0")
+	asJSON := flags.Bool("json", false, "print JSON")
+	rest, code, done := flags.Parse(args)
+	query := ""
+	switch {
+	case done:
+		return code
+	case len(rest) == 0:
+		return flags.UsageError("missing argument POOL")
+	case len(rest) > 1:
+		return flags.Unexpected(rest[1])
+	case *cancel && (*wait || flags.Given("rate")):
+		return flags.UsageError("--cancel takes neither --wait nor --rate")
+	case *rate < 0 || *rate > config.MaxRate:
+		return flags.UsageError("--rate must be 0 to %d, is %d", config.MaxRate, *rate)
+	case *cancel:
+		query = "?cancel=true"
+	case flags.Given("rate"):
+		query = "?rate=" + strconv.Itoa(*rate)
+	}
+	connect, path := newReader, "/api/pools/"+url.PathEscape(rest[0])+"/move"
+	if query != "" {
+		connect = newOperator
+	}
+	o, err := connect(flags, *file)
+	if err == nil && query != "" {
+		err = o.ask(ctx, http.MethodPost, path+query, nil)
+	}
+	var status *move.Status
+	if err == nil {
+		status, err = o.watchMove(ctx, rest[0], path, *wait)
+	}
+	switch {
+	case err != nil:
+		return flags.Fail(err)
+	case *asJSON:
+		_ = json.NewEncoder(stdout).Encode(map[string]any{"move": status})
+	case status == nil:
+		fmt.Fprintf(stdout, "pool %s: no keys have moved since Ringmain was started\n", printable(rest[0]))
+	default:
+		fmt.Fprintln(stdout, printable(describeMove(rest[0], status)))
+	}
+	if *wait && status != nil && status.Phase != move.Done {
+		return ExitError
+	}
+	return ExitOK
+}
+
+// watchMove returns the status of a pool's move. If wait is set, it first waits for its end.
+func (o *operator) watchMove(ctx context.Context, pool, path string, wait bool) (status *move.Status, err error) {
+	o.flags.waitFor(ctx, "a response of the Ringmain at "+o.address, func(ctx context.Context) {
+		for err == nil {
+			var answer struct{ Move *move.Status }
+			err = o.exchange(ctx, route{}, http.MethodGet, path, &answer)
+			if status = answer.Move; !wait || !status.Active() {
+				return
+			}
+			progress.Set(ctx, progress.Bar(pool, status))
+			select {
+			case <-ctx.Done():
+			case <-time.After(progress.Interval / 4):
+			}
+		}
+	})
+	return status, err
+}
+
+// describeMove says how far a move has got, or how it has ended.
+func describeMove(pool string, s *move.Status) string {
+	text := fmt.Sprintf("pool %s: %s: ", pool, s.Change)
+	switch s.Phase {
+	case move.Done:
+		text += fmt.Sprintf("done, copied %s (%s)", config.Count(int(s.Copied), "key"), move.Size(s.Bytes))
+		if s.Forgotten > 0 {
+			text += fmt.Sprintf(", forgot %d", s.Forgotten)
+		}
+	case move.Cancelled, move.Failed:
+		text += string(s.Phase)
+	default:
+		return progress.Bar(pool, s)
+	}
+	if s.Note != "" {
+		text += ": " + s.Note
+	}
+	return text
+}
+
+// movesSince describes the moves that have begun since the pools had the states before.
+func movesSince(before, now []admin.PoolState) (lines []string) {
+	began := map[string]time.Time{}
+	for _, p := range before {
+		if p.Move != nil && !p.Move.Active() {
+			began[p.Name] = p.Move.Since
+		}
+	}
+	for _, p := range now {
+		if p.Move != nil && !p.Move.Since.Equal(began[p.Name]) && p.Move.Change != move.OnlySweep {
+			lines = append(lines, describeMove(p.Name, p.Move))
+		}
+	}
+	return lines
+}
+
+// pools returns the states of the pools, or nil if the running Ringmain does not tell them.
+func (o *operator) pools(ctx context.Context) []admin.PoolState {
+	var known struct{ Pools []admin.PoolState }
+	_ = o.exchange(ctx, route{}, http.MethodGet, "/api/pools", &known) // the request that matters reports the error
+	return known.Pools
+}

@@ -1,0 +1,107 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Moves is how keys move with their servers in a managed pool.
+type Moves struct {
+	// Keys is what happens to the keys that a change gives to other servers. `keep`: Ringmain copies them first. `forget`, only
+	// with on_node_down: reroute: the change takes effect at once, and they are missing.
+	Keys string `yaml:"keys"`
+	// Rate is how many keys Ringmain copies per second: 1 to 10,000,000, or 0 for no limit. Each KiB of a larger value counts as
+	// a key, and so do ten keys that Ringmain only looks at, or four that it deletes. To catch up with clients that change the
+	// keys, Ringmain exceeds the limit.
+	Rate int `yaml:"rate"`
+	// MaxPause is how long commands may wait while Ringmain copies the last changes: 1ms to 3s. If this is not enough, the
+	// commands continue, and Ringmain tries again.
+	MaxPause Duration `yaml:"max_pause"`
+}
+
+const forget = "forget"
+
+func defaultMoves() Moves { return Moves{Keys: "keep", Rate: 10_000, MaxPause: 75 * Millisecond} }
+
+// MaxRate is the highest value of moves.rate.
+const MaxRate = 10_000_000
+
+// Forgets reports whether the keys that move are not copied.
+func (m *Moves) Forgets() bool { return m.Keys == forget }
+
+// IsManaged reports whether Ringmain keeps markers on the pool's servers, and sweeps them. A Redis Cluster and embedded servers need
+// neither, even with `managed`.
+func (p *Pool) IsManaged() bool {
+	return p.Reroutes() || p.Managed && p.Embedded == 0 && p.Discovery == "static"
+}
+
+// Refuge returns the refuge_database of a pool that reroutes, and otherwise 0. The markers of a managed pool are in this database.
+func (p *Pool) Refuge() int {
+	if p.Reroutes() {
+		return p.RefugeDatabase
+	}
+	return 0
+}
+
+// Static returns a copy of a managed pool without discovery. refuge is the result of its method Refuge.
+func (p *Pool) Static(refuge int) *Pool {
+	static := *p
+	if static.Discovery, static.Reads, static.Hedge.On = "static", ReadsFrom()[0], false; refuge != 0 {
+		static.OnNodeDown, static.RefugeDatabase = reroute, refuge
+	}
+	return &static
+}
+
+// HandsOver reports whether a reload to next copies all keys of a pool to servers of another kind: to a Redis Cluster, or to other
+// embedded servers.
+func (c *Config) HandsOver(next *Config, pool string) bool {
+	before, after := c.Pools[pool], next.Pools[pool]
+	switch {
+	case before == nil || after == nil:
+		return false
+	case before.Embedded > 0:
+		return after.Embedded > 0 && after.Embedded != before.Embedded && after.Database == before.Database
+	}
+	return before.IsManaged() && !c.Topology.Shared() && after.ByCluster() && after.Managed
+}
+
+// checkMoves checks the section moves of a pool.
+func (v *validator) checkMoves(path string, p *Pool) {
+	m := &p.Moves
+	v.oneOf(path+".keys", &m.Keys, "keep", forget)
+	inRange(v, path+".rate", m.Rate, 0, MaxRate)
+	inRange(v, path+".max_pause", m.MaxPause, Millisecond, 3*Second)
+	switch {
+	case m.Forgets() && !p.Reroutes():
+		v.problem(path+".keys", "must be keep with on_node_down: fail: such a pool never gives up a key; for a cache, set on_node_down: reroute")
+	case *m != defaultMoves() && !p.Managed && !p.Reroutes():
+		v.problem(path, "is only allowed with managed: true: keys do not move with the servers of other pools; add that setting")
+	}
+}
+
+// checkManagedPool checks the settings of a pool with managed: true and on_node_down: fail.
+func (v *validator) checkManagedPool(path string, p *Pool, t *Topology) {
+	const instead = "leave managed out"
+	switch {
+	case p.Embedded != 0 || p.ByCluster():
+		return
+	case p.BySentinel():
+		v.problem(path+".discovery", "must be static or cluster with managed: true: a failover can take back the record of the servers; %s", instead)
+	case p.ByDNS():
+		v.problem(path+".discovery", "must be static or cluster with managed: true: servers vanish from DNS before their keys can move; list the servers in nodes, and leave discovery out")
+	case !t.SoleProxy && !t.Shared():
+		v.problem(path+".managed", "requires topology.sole_proxy: true, which confirms that no other proxy and no client connects to the pool's servers; otherwise, they would miss keys that move. Several proxies need a topology.store that they share")
+	}
+	if p.Database != 0 {
+		v.problem(path+".database", "must be 0 with managed: true, is %d: all databases of the servers belong to the pool; leave it out", p.Database)
+	}
+	if p.Reads != "primary" {
+		v.problem(path+".reads", "must be primary with managed: true: replicas may lack keys that have just moved; %s", instead)
+	}
+	if i := slices.IndexFunc(p.Nodes, func(n Node) bool { return len(n.Replicas) > 0 }); i >= 0 {
+		v.problem(fmt.Sprintf("%s.nodes[%d].replicas", path, i), "must be left out with managed: true: replicas answer no reads there; the servers can have replicas all the same")
+	}
+}
+
+// BothMustAnswer is the advice for a managed pool of a fleet with two servers.
+const BothMustAnswer = "if one of them fails, all keys of the pool fail, because several proxies need the majority of at least 3 servers. Both must answer, so use three"

@@ -1,0 +1,270 @@
+package pools
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/health"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/topology"
+)
+
+// While the keys of a sole proxy move to a Redis Cluster, its configuration already names the cluster alone. So a key in the cluster says
+// where a restarted proxy finds them.
+
+// arrivalKey is the name of that key.
+const arrivalKey = config.Reserved + "arrival"
+
+// arrival is the value of arrivalKey.
+type arrival struct {
+	Pool string `json:"pool"`
+	// Stage is one of the next constants.
+	Stage string `json:"stage"`
+	// Layout and Refuge are those of the former servers, and RunIDs has their processes by address.
+	Layout topology.Layout   `json:"layout"`
+	Refuge int               `json:"refuge"`
+	RunIDs map[string]string `json:"run_ids"`
+
+	former *direct.Access // to those servers
+	swept  chan struct{}  // closed when finishArrival has ended
+}
+
+const (
+	stageEmpty    = "empty"    // the former servers have the keys
+	stageCopying  = "copying"  // so they do, and all keys in the cluster are copies
+	stageSwitched = "switched" // the cluster has the keys, and the former servers have leftovers
+)
+
+// onArrivalKey executes a command whose second word is arrivalKey on the node of a cluster that has this key.
+func onArrivalKey(ctx context.Context, a *direct.Access, args ...any) (reply any, err error) {
+	const redirects = 3
+	var addresses []string
+	for _, n := range a.Config.Nodes {
+		addresses = append(addresses, n.Address)
+	}
+	for i := 0; i < len(addresses) && i < len(a.Config.Nodes)+redirects; i++ {
+		err = a.Do(ctx, addresses[i], func(client *redis.Client) (err error) {
+			reply, err = client.Do(ctx, args...).Result()
+			return err
+		})
+		if err == nil || errors.Is(err, redis.Nil) {
+			return reply, nil
+		}
+		if owner, moved := redis.IsMovedError(err); moved {
+			addresses = slices.Insert(addresses, i+1, owner)
+		}
+	}
+	return nil, err
+}
+
+// readArrival returns the arrival of a pool, or nil if its cluster has none.
+func readArrival(ctx context.Context, a *direct.Access, pool string) (*arrival, error) {
+	reply, err := onArrivalKey(ctx, a, "GET", arrivalKey)
+	text, _ := reply.(string)
+	found := &arrival{}
+	if json.Unmarshal([]byte(text), found) != nil || found.Pool != pool || !found.Layout.IsValid() || len(found.Layout.WithKeys()) == 0 {
+		return nil, err
+	}
+	return found, nil
+}
+
+// enter stores the arrival with another stage.
+func (r *arrival) enter(ctx context.Context, a *direct.Access, stage string) error {
+	r.Stage = stage
+	text, _ := json.Marshal(r) // cannot fail: it has only strings and numbers
+	if _, err := onArrivalKey(ctx, a, "SET", arrivalKey, text); err != nil {
+		return fmt.Errorf("the Redis Cluster does not store the state of the move: %w", err)
+	}
+	return nil
+}
+
+// Unmoved returns the configuration with which a process must start. It is cfg, unless the keys of a pool have not reached its Redis
+// Cluster yet. The pool then has its former servers, and a reload moves the keys.
+func Unmoved(ctx context.Context, cfg *config.Config, log *slog.Logger) (*config.Config, error) {
+	start := cfg
+	for name, p := range cfg.Pools {
+		if !p.ByCluster() || !p.Managed || !cfg.Topology.SoleProxy {
+			continue
+		}
+		a, err := direct.Read(name, p, log)
+		if err != nil {
+			return nil, err
+		}
+		r, err := readArrival(ctx, a, name)
+		if err != nil {
+			return nil, fmt.Errorf("pool %s: the Redis Cluster cannot tell whether the keys have moved there (%w): start it, or remove managed: true if they have", name, err)
+		}
+		if r == nil || r.Stage == stageSwitched {
+			continue
+		}
+		former := rerouting.WithLayout(p, r.Layout).Static(r.Refuge)
+		changed := *start
+		changed.Pools = maps.Clone(start.Pools)
+		changed.Pools[name], start = former, &changed
+		log.Info("the keys have not moved to the Redis Cluster yet, so the pool begins with its former servers", "pool", name)
+	}
+	return start, nil
+}
+
+// clearCopies deletes the copies that an interrupted move has left in the cluster to which a pool hands over its keys.
+func (c *Change) clearCopies(ctx context.Context, pool string) error {
+	a := c.Access[pool]
+	r, err := readArrival(ctx, a, pool)
+	if err != nil || r == nil || r.Stage != stageCopying {
+		return nil // the search for old copies reports a cluster that does not answer
+	}
+	var addresses []string
+	for _, s := range c.locate(ctx, pool) {
+		addresses = append(addresses, s.Address)
+	}
+	return r.clear(ctx, a, addresses)
+}
+
+// clear deletes all copies on the primaries at these addresses.
+func (r *arrival) clear(ctx context.Context, a *direct.Access, primaries []string) error {
+	errs := make([]error, len(primaries))
+	direct.Each(primaries, func(i int) {
+		errs[i] = a.Do(ctx, primaries[i], func(client *redis.Client) error { return clearNode(ctx, client) })
+	})
+	if err := errors.Join(errs...); err != nil || len(primaries) == 0 {
+		return fmt.Errorf("the copies of an earlier attempt cannot be deleted in the Redis Cluster: %w", errors.Join(err, errNoCluster(primaries)))
+	}
+	return r.enter(ctx, a, stageEmpty)
+}
+
+func errNoCluster(primaries []string) error {
+	if len(primaries) > 0 {
+		return nil
+	}
+	return errors.New("no node answers")
+}
+
+// clearNode closes the connections of copiers to a node, and deletes all keys but Ringmain's own.
+func clearNode(ctx context.Context, client *redis.Client) error {
+	list, err := client.ClientList(ctx).Result()
+	for line := range strings.Lines(list) {
+		if id, _, _ := strings.Cut(strings.TrimPrefix(line, "id="), " "); err == nil && strings.Contains(line, topology.CopierSuffix+" ") {
+			err = client.ClientKillByFilter(ctx, "ID", id).Err()
+		}
+	}
+	for cursor := uint64(0); err == nil; {
+		var keys []string
+		if keys, cursor, err = direct.ScanPage(ctx, client, 0, cursor, ""); err == nil {
+			err = direct.InDatabase(ctx, client, 0, func(p redis.Pipeliner) {
+				for _, key := range slices.DeleteFunc(keys, func(key string) bool { return strings.HasPrefix(key, config.Reserved) }) {
+					p.Unlink(ctx, key)
+				}
+			})
+		}
+		if cursor == 0 {
+			break
+		}
+	}
+	return err
+}
+
+// toCluster is the part of handover.run for a Redis Cluster.
+func (h *handover) toCluster(ctx context.Context) error {
+	a, served := h.to.access.Load(), h.from.rerouter.Layout()
+	r := &arrival{Pool: h.from.name, Layout: topology.Layout{Hashing: served.Hashing, Servers: served.WithKeys()}, Refuge: h.job.Refuge, RunIDs: map[string]string{}}
+	var primaries []string
+	for _, s := range h.job.Servers {
+		if s.Gives {
+			r.RunIDs[s.Way.Address] = s.RunID
+		} else if s.Takes {
+			primaries = append(primaries, s.Way.Address)
+		}
+	}
+	err := r.enter(ctx, a, stageCopying)
+	if err == nil {
+		err = h.copy(ctx, h.fence)
+	}
+	if err == nil {
+		// A restart believes the cluster, so no command may continue while it is unknown whether the cluster has stored this.
+		for tick := pace.Every(pace.Real{}, handoverPause); r.enter(ctx, a, stageSwitched) != nil; {
+			if !tick.Wait(ctx, nil) {
+				h.held = nil // the process stops
+				return ctx.Err()
+			}
+		}
+		r.former, r.swept, h.to.arrival = h.from.access.Load(), make(chan struct{}), r
+		return nil
+	}
+	h.resume()
+	if failed := r.clear(ctx, a, primaries); failed != nil && ctx.Err() == nil {
+		h.from.log.Warn("the next attempt deletes the copies in the Redis Cluster", "cause", failed)
+	}
+	return err
+}
+
+// findArrival lets a starting pool finish a move to its cluster that has switched.
+func (p *pool) findArrival(ctx context.Context) {
+	if a := p.access.Load(); a.Config.ByCluster() && a.Config.Managed {
+		if r, _ := readArrival(ctx, a, p.name); r != nil && r.Stage == stageSwitched { // otherwise, the next start finds it
+			r.former, r.swept, p.arrival = a, make(chan struct{}), r
+		}
+	}
+}
+
+// finishArrival empties the former servers as soon as the cluster's replicas and disks have the keys, and then deletes arrivalKey. It
+// gives up when ctx ends, and the next process continues.
+func (p *pool) finishArrival(ctx context.Context) {
+	r, a := p.arrival, p.access.Load()
+	defer close(r.swept)
+	report := func(phase move.Phase, note string) {
+		if b := p.handovers.Load(); b != nil {
+			b.Update(func(s *move.Status) { s.Phase, s.Note = phase, note })
+		}
+	}
+	tick := pace.Every(pace.Real{}, handoverPause)
+	for _, s := range p.source.wanted().Servers {
+		for securing := new(topology.Securing); r.Refuge == 0; {
+			waits, err := securing.Step(time.Now(), func(args ...string) (string, error) { return a.Words(ctx, s.Address, args...) })
+			if err != nil {
+				waits = "an answer: " + err.Error()
+			}
+			if waits == "" {
+				break
+			}
+			if report(move.Securing, fmt.Sprintf("the keys stay on their former servers, too, while node %s waits for %s", s.Name, waits)); !tick.Wait(ctx, nil) {
+				return
+			}
+		}
+	}
+	note := ""
+	for address, runID := range r.RunIDs {
+		if err := r.former.Do(ctx, address, func(client *redis.Client) error { return emptyFormer(ctx, client, runID) }); err != nil {
+			note = fmt.Sprintf("the former server at %s still has old values (%v): empty it with FLUSHALL before it is used again", address, err)
+			p.log.Warn(note)
+		}
+	}
+	if _, err := onArrivalKey(ctx, a, "UNLINK", arrivalKey); err == nil {
+		p.log.Info("the keys have moved to the Redis Cluster: managed: true is no longer needed")
+	}
+	report(move.Done, note)
+}
+
+// emptyFormer empties a server if it still is the process with this run id.
+func emptyFormer(ctx context.Context, client *redis.Client, runID string) error {
+	info, err := client.Info(ctx, "server").Result()
+	if err != nil {
+		return err
+	}
+	if health.RunIDIn(info) != runID {
+		return errors.New("it has been restarted")
+	}
+	return client.FlushAllAsync(ctx).Err()
+}

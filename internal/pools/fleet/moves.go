@@ -1,0 +1,116 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ringmain/internal/admin"
+	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/topology"
+)
+
+// The coordinator moves the keys. The other members see and steer its move through topology.Files.
+
+// shareMove exchanges the status of the coordinator's move for the orders of operators.
+func (f *Fleet) shareMove(record *topology.Files, _ topology.Layout) {
+	if !f.decides() {
+		return
+	}
+	if record.Order != nil {
+		f.board.Steer(*record.Order)
+	}
+	record.Move, record.Order = f.board.Status(), nil
+}
+
+// Move implements rerouting.Rerouter.
+func (f *Fleet) Move() *move.Status {
+	if f.decides() {
+		return f.board.Status()
+	}
+	if known := f.files.known.Load(); known != nil {
+		return decodeFiles(*known).Move
+	}
+	switch p := f.Plan(); { // a follower only has the plan
+	case p == nil:
+	case p.Copies:
+		return &move.Status{Phase: move.Copying, Note: "ask a member for details, such as " + f.coordinatorHost()}
+	case slices.ContainsFunc(p.Servers, func(s topology.Planned) bool { return s.Leftovers && s.Down == "" }):
+		return &move.Status{Phase: move.Sweeping, Note: "ask a member for details, such as " + f.coordinatorHost()}
+	}
+	return nil
+}
+
+// Steer implements rerouting.Rerouter.
+func (f *Fleet) Steer(ctx context.Context, o move.Order) error {
+	switch {
+	case f.decides():
+		f.board.Steer(o)
+		return nil
+	case f.files.register == nil:
+		return f.onlyFollows()
+	}
+	if _, err := f.changeFiles(ctx, func(record *topology.Files, _ topology.Layout) { record.Order = &o }); err != nil {
+		return fmt.Errorf("the topology.store does not answer: try again: %w", err)
+	}
+	return nil
+}
+
+func (f *Fleet) onlyFollows() error {
+	return admin.Refused("this proxy only follows the others (topology.store: follow): run the command on a machine whose proxy uses the store, such as %s", f.coordinatorHost())
+}
+
+// idleLimit is how long Settle waits while no move is in progress, for example because there is no coordinator.
+const idleLimit = 20 * time.Second
+
+// isFor reports whether a goal, which can be nil, is the layout in a file.
+func isFor(g *topology.Goal, file topology.Layout) bool {
+	return g != nil && topology.Fingerprint(g.Layout()) == topology.Fingerprint(file)
+}
+
+// TakeUp implements rerouting.Rerouter.
+func (f *Fleet) TakeUp(ctx context.Context) { f.takeUp(ctx) }
+
+// takeUp reports whether this proxy has reached the store.
+func (f *Fleet) takeUp(ctx context.Context) bool {
+	if f.files.register == nil || f.Plan() == nil || f.files.liveAt(f.world.Clock()) == nil {
+		return false
+	}
+	_, err := f.changeFiles(ctx, func(record *topology.Files, file topology.Layout) {
+		if isFor(record.Goal, file) {
+			record.Goal.Paused, record.Goal.Trouble = false, ""
+		}
+	})
+	return err == nil
+}
+
+// Settle implements rerouting.Rerouter. It only waits if all members have the same file. Otherwise, Outlook says what will happen.
+func (f *Fleet) Settle(ctx context.Context, _ bool) error {
+	if !f.takeUp(ctx) {
+		return nil
+	}
+	tick := pace.Every(f.world, askInterval)
+	for busy, waited := f.world.Clock(), false; f.world.Clock()-busy < idleLimit; waited = true {
+		record, file, live := decodeFiles(*f.files.known.Load()), rerouting.LayoutOf(f.file()), f.files.liveAt(f.world.Clock())
+		switch verdict, _ := record.Judge(file, f.Layout(), live); {
+		case live == nil:
+		case isFor(record.Goal, file) && record.Goal.Trouble != "":
+			return errors.New(record.Goal.Trouble)
+		case !isFor(record.Goal, file) && verdict != topology.Agreed:
+			if waited {
+				f.catchUp(ctx)
+			}
+			return nil
+		case record.Move.Active():
+			busy = f.world.Clock()
+		}
+		if !tick.Wait(ctx, nil) {
+			return ctx.Err()
+		}
+	}
+	return errors.New("no coordinator has moved keys for " + idleLimit.String() + ": check the members and the topology.store. The change goes on by itself")
+}

@@ -1,0 +1,220 @@
+package pools
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/follow"
+	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/topology"
+	"ringmain/proxy"
+	"ringmain/proxy/servers"
+)
+
+// No layout can describe a Redis Cluster, or embedded servers that have yet to be started. So in these cases, one version of a pool *hands
+// over* all its keys to the next one, as the last part of Prepare. Commands then wait until the pipeline has replaced the pool.
+
+// handover is the move from one version of a pool to the next one.
+type handover struct {
+	from, to *pool
+	board    *move.Board
+	job      move.Job
+	// held has the numbers of the servers whose commands wait, or is nil.
+	held []int32
+}
+
+const (
+	// maxHandoverSeals limits how often a handover makes commands wait, and handoverPause is the time in between.
+	maxHandoverSeals = 20
+	handoverPause    = 250 * time.Millisecond
+	// embeddedSeal is how long the seal of embedded servers may take. Commands have waited for the whole copy anyway.
+	embeddedSeal = time.Minute
+)
+
+// handOver copies the keys of all pools that hand them over. After an error, commands no longer wait.
+func (c *Change) handOver(ctx context.Context) error {
+	var embedded, others []*handover
+	for _, p := range c.replaced() {
+		if !c.from.Config.HandsOver(c.Next, p.name) || c.forced && p.embedded == nil {
+			continue
+		}
+		to := c.made[p.name]
+		h := &handover{from: p, to: to, board: &move.Board{}}
+		if p.embedded != nil {
+			embedded = append(embedded, h)
+			continue
+		}
+		h.board.Configured, others = func() int { return to.Config().Moves.Rate }, append(others, h)
+	}
+	if len(others) > 1 {
+		return errors.New("only one pool at a time can move to a Redis Cluster: change the others in later reloads")
+	}
+	for _, h := range append(others, embedded...) { // embedded servers last, because their commands wait from the beginning
+		c.handovers = append(c.handovers, h)
+		if err := h.run(ctx); err != nil {
+			c.resume()
+			return fmt.Errorf("pool %s keeps its servers and its keys: %w", h.from.name, err)
+		}
+	}
+	return nil
+}
+
+// resume ends the waits that the handovers have begun.
+func (c *Change) resume() {
+	for _, h := range c.handovers {
+		h.resume()
+	}
+}
+
+// run copies the keys. If it succeeds, commands wait until resume is called.
+func (h *handover) run(ctx context.Context) (err error) {
+	what := "to a Redis Cluster"
+	if n := h.to.Config().Embedded; n > 0 {
+		what = fmt.Sprintf("to %d embedded servers", n)
+	}
+	h.board.Begin(what, time.Now())
+	h.from.handovers.Store(h.board)
+	h.to.handovers.Store(h.board)
+	if h.job, err = handoverJob(h.from, h.to.Layout(), h.to.access.Load(), h.from.connName+topology.CopierSuffix); err == nil && h.job.Cluster {
+		err = h.toCluster(ctx)
+	} else if err == nil {
+		h.hold()
+		err = h.copy(ctx, nil)
+	}
+	h.board.Update(func(s *move.Status) {
+		switch {
+		case errors.Is(err, topology.ErrCancelled):
+			s.Phase = move.Cancelled
+		case err != nil:
+			s.Phase, s.Note = move.Failed, err.Error()
+		case h.job.Cluster:
+			s.Phase = move.Securing
+		default:
+			s.Phase = move.Done
+		}
+		h.from.log.Info("the copy of the keys has ended", "change", what, "outcome", s.Phase, "copied", s.Copied, "forgotten", s.Forgotten, "note", s.Note)
+	})
+	return err
+}
+
+// handoverJob returns the job that copies the keys of a pool to the servers in another layout, which a leads to. name is for the connections.
+func handoverJob(from *pool, to *layout.Layout, a *direct.Access, name string) (move.Job, error) {
+	l, cfg := from.Layout(), from.Config()
+	job := move.Job{Refuge: cfg.Refuge(), Lossless: cfg.IsManaged() && !cfg.Reroutes(), Cluster: a.Config.ByCluster(), Embedded: cfg.Embedded > 0}
+	for slot, s := range l.Slots[:l.Primaries] {
+		server := move.Server{Name: s.Name, Gives: s.Weight > 0}
+		if server.Gives {
+			server.RunID, server.Way = from.Options[slot].Facts.Process(), wayTo(from.access.Load(), s.Address, name)
+		}
+		job.Servers = append(job.Servers, server)
+	}
+	for _, s := range to.Slots[:to.Primaries] {
+		server := move.Server{Name: s.Name, Takes: s.Address != "", Joins: true}
+		if server.Takes {
+			server.Way = wayTo(a, s.Address, name)
+		}
+		job.Servers = append(job.Servers, server)
+	}
+	if !slices.ContainsFunc(job.Servers, func(s move.Server) bool { return s.Takes }) {
+		return job, errors.New("no node of the Redis Cluster answers: check it with ringmain check --servers")
+	}
+	before, after := l.Snapshot(), to.Snapshot()
+	job.From = func(key []byte) int { return int(before.Home(l.Scope, key).Server) - l.First }
+	job.To = func(key []byte) int { return int(after.Home(to.Scope, key).Server) - to.First + l.Primaries }
+	return job, nil
+}
+
+// copy runs the job until it is sealed. If fence is not nil, copy itself makes commands wait, and then calls it.
+func (h *handover) copy(ctx context.Context, fence func(context.Context) error) error {
+	copier, err := move.Open(ctx, h.from.all.copierHost(h.board), h.job)
+	defer copier.Close()
+	if err != nil {
+		return err
+	}
+	e, err := copier.Survey()
+	if err = cmp.Or(err, e.Full); err != nil {
+		return err
+	}
+	h.board.Update(func(s *move.Status) { s.Phase, s.Total = move.Copying, e.Stored })
+	copier.Start()
+	tick, limit := pace.Every(pace.Real{}, cleaningInterval/4), time.Duration(h.to.Config().Moves.MaxPause)
+	for seals, due := 0, time.Now(); tick.Wait(ctx, nil); {
+		switch s := copier.State(); {
+		case h.board.Cancelled():
+			return topology.ErrCancelled
+		case s.Err != nil:
+			return s.Err
+		case !s.Ready || time.Now().Before(due):
+			continue
+		case fence == nil:
+			return copier.Seal(embeddedSeal)
+		}
+		h.board.Update(func(s *move.Status) { s.Phase = move.Switching })
+		h.hold()
+		if err = fence(ctx); err == nil {
+			err = copier.Seal(limit)
+		}
+		if !errors.Is(err, move.ErrSlow) {
+			return err
+		}
+		if h.resume(); seals == maxHandoverSeals {
+			return copier.TooSlow(limit)
+		}
+		seals, due = seals+1, time.Now().Add(handoverPause)
+	}
+	return ctx.Err()
+}
+
+// hold makes the commands for the pool wait, and waits until none is pending.
+func (h *handover) hold() {
+	h.held = h.from.Layout().Numbers()
+	c := &servers.Change{Held: h.held, Drained: h.held}
+	h.from.all.loops.Await(func(core *proxy.Core, ready func()) { core.Servers.Prepare(c, ready) })
+}
+
+// resume undoes hold.
+func (h *handover) resume() {
+	held := h.held
+	h.held = nil
+	h.from.all.loops.each(h.from.all.loops.ctx, func(core *proxy.Core) {
+		for _, number := range held {
+			core.Servers.Server(number).Resume()
+		}
+	})
+}
+
+// fence makes the givers close the connections that the event loops have lost. It fails if another proxy uses them.
+func (h *handover) fence(ctx context.Context) error {
+	all, errs := h.from.all, make([]error, len(h.job.Servers))
+	lost := guarded{all}.PendingKills(ctx)
+	direct.Each(h.job.Servers, func(i int) {
+		s := h.job.Servers[i]
+		if !s.Gives {
+			return
+		}
+		errs[i] = h.from.access.Load().Do(ctx, s.Way.Address, func(client *redis.Client) error {
+			for _, k := range slices.DeleteFunc(slices.Clone(lost), func(k backend.PendingKill) bool { return k.RunID != s.RunID }) {
+				if err := client.ClientKillByFilter(ctx, "ID", strconv.FormatInt(k.ID, 10)).Err(); err != nil {
+					return err
+				}
+			}
+			list, err := client.ClientList(ctx).Result()
+			if slices.ContainsFunc(follow.ProxiesIn(list), func(proxy string) bool { return proxy != all.incarnation && proxy != topology.FollowerName }) {
+				return fmt.Errorf("another proxy is connected to node %q, although topology.sole_proxy is true: stop that proxy", s.Name)
+			}
+			return err
+		})
+	})
+	return errors.Join(errs...)
+}

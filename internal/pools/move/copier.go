@@ -1,0 +1,407 @@
+package move
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"ringmain/internal/pools/pace"
+)
+
+// Copier carries out one attempt of a Job. Its owner calls Open, Start, State until it is ready, Seal and Close, on one goroutine.
+type Copier struct {
+	job     Job
+	host    Host
+	ctx     context.Context
+	cancel  context.CancelFunc
+	parties []*party // by index in Job.Servers; nil for those that take no part
+	all     []*party
+	givers  []*party
+	takers  []*party
+	work    pace.Group
+	wake    chan struct{}
+
+	// Only the goroutine of Start uses the next fields.
+	dirtyBytes int
+	weight     float64 // the share of the work that counts for the rate
+
+	mu     sync.Mutex
+	ready  bool
+	err    error
+	seal   chan struct{} // set while Seal waits; closed when the copies are complete
+	burden string        // see State.Burden
+}
+
+// party is a server with its connection.
+type party struct {
+	*link
+	index int
+
+	// For a giver, dirty has the moving keys that have changed since they were read, and queue has their order. databases has all
+	// that have had keys. silent has the keys that can change without a report.
+	dirty     map[string]struct{}
+	queue     []string
+	databases []int
+	silent    map[place]silentKey
+	// noFieldTTLs is set if the fields of its hashes cannot expire.
+	noFieldTTLs bool
+
+	// For a taker, the server's clock showed at least clock, in Unix milliseconds, at the time clockAt of this process. evicted is
+	// its number of evictions when the copy began.
+	clock   int64
+	clockAt time.Duration
+	evicted int64
+	// foreign has the givers whose DUMP it does not accept.
+	foreign map[*party]bool
+	loaded  map[string]bool // the libraries that it has got
+}
+
+// place is a key in a database.
+type place struct {
+	database int
+	key      string
+}
+
+const (
+	// While the scan runs, up to deferredKeys changed keys wait, because clients may well change them again.
+	deferredKeys = 20_000
+	// maxDirty limits the memory for the names of changed and of silent keys, in bytes. Each name also costs nameCost.
+	maxDirty = 16 << 20
+	nameCost = 80
+	// idlePause is the pause between two looks for changes, and the longest sleep before the next look.
+	idlePause, longestSleep = 2 * time.Millisecond, 50 * time.Millisecond
+	// A Copier is ready when it has copied all changes within shortRound, or has tried this maxRounds times.
+	shortRound = 10 * time.Millisecond
+	maxRounds  = 12
+)
+
+// Open connects to the servers of a job. It writes nothing. The Copier ends with ctx at the latest. Call Close even after an error.
+func Open(ctx context.Context, host Host, job Job) (*Copier, error) {
+	c := &Copier{job: job, host: host, parties: make([]*party, len(job.Servers)), work: pace.Group{World: host.World}, wake: make(chan struct{}, 1), weight: 1}
+	c.ctx, c.cancel = context.WithCancel(ctx)
+	for i, s := range job.Servers {
+		if !s.Gives && !s.Takes {
+			continue
+		}
+		p := &party{link: dial(c.ctx, host, s), index: i, dirty: map[string]struct{}{}, silent: map[place]silentKey{}, foreign: map[*party]bool{},
+			loaded: map[string]bool{}}
+		c.parties[i], c.all = p, append(c.all, p)
+		if s.Gives {
+			c.givers = append(c.givers, p)
+		}
+		if s.Takes {
+			c.takers = append(c.takers, p)
+		}
+	}
+	for _, p := range c.all {
+		if p.logIn(); p.err != nil {
+			return c, p.err
+		}
+	}
+	return c, nil
+}
+
+// Gives reports whether keys can leave the server with this index.
+func (c *Copier) Gives(server int) bool { return c.job.Servers[server].Gives }
+
+// Start begins to copy, on another goroutine.
+func (c *Copier) Start() {
+	c.work.Go(func() {
+		err := c.run()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.err = err
+	})
+}
+
+// State is the state of a Copier.
+type State struct {
+	// Ready is set once it is worth calling Seal.
+	Ready bool
+	// Err is set if the attempt has failed.
+	Err error
+	// Burden says why a Seal takes long.
+	Burden string
+}
+
+// State returns the present state.
+func (c *Copier) State() State {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return State{c.ready, c.err, cmp.Or(c.burden, "clients write faster than the last changes can be copied")}
+}
+
+// Seal completes the copies. No write of a moving key may reach a giver any more. If Seal returns nil, each moving key on its taker
+// is equal to its last value, or absent unless the job is Lossless, and the Copier writes nothing more.
+// After ErrSlow, the Copier goes on, and Seal can be called again.
+func (c *Copier) Seal(limit time.Duration) error {
+	sealed := make(chan struct{})
+	c.mu.Lock()
+	c.seal = sealed
+	c.mu.Unlock()
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+	w := c.host.World
+	for end := w.Clock() + limit; !w.Wait(c.ctx, min(end, w.Clock()+longestSleep), sealed); {
+		err := cmp.Or(c.State().Err, c.ctx.Err())
+		if err == nil && w.Clock() < end {
+			continue
+		}
+		if !c.withdraw(sealed) {
+			break // it is complete after all
+		}
+		return cmp.Or(err, ErrSlow)
+	}
+	return nil
+}
+
+// TooSlow returns the error for a move that is given up because no Seal has succeeded within limit.
+func (c *Copier) TooSlow(limit time.Duration) error {
+	return Impossible("commands would have to wait for more than %v, because %s: raise moves.max_pause, or try again when clients write less", limit, c.State().Burden)
+}
+
+// withdraw ends the wait of a call of Seal. It returns false if that has already ended.
+func (c *Copier) withdraw(sealed chan struct{}) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.seal != sealed {
+		return false
+	}
+	c.seal = nil
+	return true
+}
+
+// Close ends the Copier, and waits for its goroutine. The takers must close its connections before anything else touches the copies.
+func (c *Copier) Close() {
+	c.cancel()
+	c.work.Wait()
+	for _, p := range c.all {
+		p.close()
+	}
+}
+
+// failure returns the first error of a connection.
+func (c *Copier) failure() error {
+	for _, p := range c.all {
+		if p.err != nil {
+			return p.err
+		}
+	}
+	return c.ctx.Err()
+}
+
+// run copies until the attempt fails or ends.
+func (c *Copier) run() error {
+	for _, t := range c.takers {
+		t.evicted = t.info("stats").Number("evicted_keys")
+	}
+	for _, g := range c.givers {
+		c.listen(g)
+	}
+	c.copyFunctions()
+	c.scan()
+	w := c.host.World
+	for round := 0; c.failure() == nil; round++ {
+		c.mu.Lock()
+		sealed := c.seal
+		c.mu.Unlock()
+		if sealed != nil {
+			if c.complete(); c.failure() == nil && c.withdraw(sealed) {
+				close(sealed)
+				return nil // clients may use the takers from now on
+			}
+			continue
+		}
+		began := w.Clock()
+		c.weight /= 2 // the move must catch up with the clients, whatever the rate
+		c.copyDirty(0)
+		if w.Clock()-began < shortRound || round >= maxRounds {
+			c.mu.Lock()
+			c.ready, c.weight = true, 0
+			c.mu.Unlock()
+		}
+		w.Wait(c.ctx, w.Clock()+idlePause, c.wake)
+	}
+	return c.failure()
+}
+
+// listen makes a giver report all changes.
+func (c *Copier) listen(g *party) {
+	if c.job.Embedded {
+		return
+	}
+	g.reported = func(keys reply) {
+		if keys == nil {
+			g.stop(fmt.Errorf("node %q was flushed", g.Name))
+		}
+		for _, key := range keys.texts() {
+			c.soil(g, key)
+		}
+	}
+	g.do("CLIENT", "TRACKING", "ON", "BCAST")
+}
+
+// soil adds a key of a giver to the changed ones, if it moves.
+func (c *Copier) soil(g *party, key string) {
+	if _, known := g.dirty[key]; known || c.destination(g, key) < 0 {
+		return
+	}
+	g.dirty[key], g.queue = struct{}{}, append(g.queue, key)
+	if c.dirtyBytes += len(key) + nameCost; c.dirtyBytes > maxDirty {
+		g.stop(Impossible("clients change keys on node %q faster than Ringmain can copy them: try again when they write less", g.Name))
+	}
+}
+
+// destination returns the index of the server to which a key of a giver moves, or -1 if it stays.
+func (c *Copier) destination(g *party, key string) int {
+	if Belongs(key, g.index, c.job.To) || c.job.From([]byte(key)) != g.index {
+		return -1
+	}
+	return c.job.To([]byte(key))
+}
+
+// scan copies all moving keys once. The givers take turns.
+func (c *Copier) scan() {
+	type position struct {
+		*party
+		left   []int // databases
+		cursor string
+	}
+	var open []*position
+	for _, g := range c.givers {
+		if c.findDatabases(g); len(g.databases) > 0 {
+			open = append(open, &position{g, slices.Clone(g.databases), "0"})
+		}
+	}
+	checked := c.host.World.Clock()
+	for i := 0; len(open) > 0 && c.failure() == nil; i++ {
+		at := open[i%len(open)]
+		at.mustUse(at.left[0])
+		cursor, keys := at.do("SCAN", at.cursor, "COUNT", strconv.Itoa(c.host.Board.Batch())).page()
+		if cursor == "" {
+			at.stop(fmt.Errorf("node %q does not answer SCAN like Redis", at.Name))
+		}
+		examined := len(keys)
+		c.host.Board.Update(func(s *Status) { s.Examined += int64(examined) })
+		c.copyKeys(at.party, at.left[0], slices.DeleteFunc(keys, func(key string) bool { return c.destination(at.party, key) < 0 }))
+		c.spend(float64(examined) * ExamineCost)
+		if at.cursor = cursor; cursor == "0" {
+			at.left = at.left[1:]
+		}
+		open = slices.DeleteFunc(open, func(p *position) bool { return len(p.left) == 0 })
+		c.weight = 0
+		c.copyDirty(deferredKeys / len(c.givers))
+		c.weight = 1
+		if now := c.host.World.Clock(); now-checked > time.Second {
+			checked = now
+			c.checkEvictions()
+		}
+	}
+}
+
+// findDatabases adds the databases that have keys now to those of a giver.
+func (c *Copier) findDatabases(g *party) {
+	numbers, _ := g.info("keyspace").Databases(c.job.Refuge)
+	for _, database := range numbers {
+		if !slices.Contains(g.databases, database) {
+			g.databases = append(g.databases, database)
+		}
+	}
+}
+
+// copyDirty copies the keys that have changed so far, except for the latest keep ones of each giver.
+func (c *Copier) copyDirty(keep int) {
+	c.readReports()
+	for _, g := range c.givers {
+		n := len(g.queue) - keep
+		if n <= 0 {
+			continue
+		}
+		c.findDatabases(g) // reports do not name the database
+		for n > 0 && c.failure() == nil {
+			keys := g.queue[:min(n, c.host.Board.Batch())]
+			g.queue, n = g.queue[len(keys):], n-len(keys)
+			for _, key := range keys { // first, so that a change during the read counts
+				delete(g.dirty, key)
+				c.dirtyBytes -= len(key) + nameCost
+			}
+			for _, database := range g.databases {
+				c.copyKeys(g, database, keys)
+			}
+		}
+	}
+}
+
+func (c *Copier) readReports() {
+	for _, p := range c.all {
+		p.read()
+	}
+}
+
+// spend counts work, in keys, and sleeps for as long as the rate demands.
+func (c *Copier) spend(keys float64) {
+	w := c.host.World
+	for keys *= c.weight; c.failure() == nil; keys = 0 {
+		c.readReports()
+		pause := c.host.Board.Spend(keys, w.Clock(), shortRound)
+		if pause < time.Millisecond || c.weight == 0 {
+			return
+		}
+		w.Wait(c.ctx, w.Clock()+min(pause, longestSleep), nil)
+	}
+}
+
+// complete does the work of Seal.
+func (c *Copier) complete() {
+	c.weight = 0
+	c.barrier()
+	c.copySilent()
+	for c.failure() == nil && slices.ContainsFunc(c.givers, func(g *party) bool { return len(g.queue) > 0 }) {
+		c.copyDirty(0)
+		c.barrier() // a key can expire or be evicted while it is read
+	}
+	c.copyFunctions()
+	c.checkEvictions() // it also proves that the takers are still the same processes
+}
+
+// barrier waits for the reports of all changes so far. A server sends them at the end of an iteration, so the reply to the first
+// PING can overtake them.
+func (c *Copier) barrier() {
+	for range 2 {
+		for _, g := range c.givers {
+			g.send("PING")
+			g.flush()
+		}
+		for _, g := range c.givers {
+			g.expect("PING")
+		}
+	}
+}
+
+// blame records what delays a seal.
+func (c *Copier) blame(burden string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ready {
+		c.burden = burden
+	}
+}
+
+// checkEvictions fails a lossless job if a taker has evicted keys.
+func (c *Copier) checkEvictions() {
+	for _, t := range c.takers {
+		t.send("INFO", "stats")
+		t.flush()
+	}
+	for _, t := range c.takers {
+		if n := Info(t.expect("INFO").text()).Number("evicted_keys") - t.evicted; n > 0 && c.job.Lossless {
+			t.stop(Impossible("node %q is full, and has evicted %d keys: raise its maxmemory", t.Name, n))
+		}
+	}
+}

@@ -1,0 +1,270 @@
+package move
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ringmain/resp"
+)
+
+// item is a key while it is copied.
+type item struct {
+	key  string
+	to   *party
+	kind string // the reply to TYPE
+	size int64  // the reply to MEMORY USAGE
+	// expires is the end of its TTL on the taker's clock, in Unix milliseconds, or 0.
+	expires int64
+	reading // for a copy by type
+}
+
+// silentKey is a key that can change without a report: the consumer groups of a stream do, and a module's keys may.
+type silentKey struct{ isBigStream bool }
+
+// pieceBytes is roughly the most that one command reads or writes. Larger keys go in pieces, so that they block no server.
+const pieceBytes = 128 << 10
+
+// copyKeys makes the takers' copies of moving keys equal to these keys in a database of a giver.
+func (c *Copier) copyKeys(g *party, database int, keys []string) {
+	items := c.inspect(g, database, keys)
+	var group []*item
+	size, budget := int64(0), int64(c.host.Board.Batch())*bytesPerKey
+	flush := func() {
+		c.copySmall(g, group)
+		group, size = nil, 0
+	}
+	for _, it := range c.clear(items, database) {
+		if it.size > pieceBytes && kinds[it.kind] != nil {
+			c.blame(fmt.Sprintf("the key %.64q on node %q is large, and clients keep changing it", it.key, g.Name))
+			c.copyByType(g, []*item{it})
+			continue
+		}
+		if group, size = append(group, it), size+it.size; size >= budget {
+			flush()
+		}
+	}
+	flush()
+}
+
+// inspect finds the takers, types and sizes of keys.
+func (c *Copier) inspect(g *party, database int, keys []string) (items []*item) {
+	if len(keys) == 0 {
+		return nil
+	}
+	g.mustUse(database)
+	for _, key := range keys {
+		switch to := c.job.To([]byte(key)); {
+		case to >= 0 && c.job.Servers[to].Takes:
+			items = append(items, &item{key: key, to: c.parties[to]})
+			if g.send("TYPE", key); !c.job.Embedded {
+				g.send("MEMORY", "USAGE", key)
+			}
+		case to >= 0 && c.job.Servers[to].Out && !c.job.Lossless:
+			c.host.Board.Update(func(s *Status) { s.Forgotten++ })
+		default:
+			g.stop(ErrUnexpected)
+		}
+	}
+	for _, it := range items {
+		if it.kind = g.expect("TYPE").text(); !c.job.Embedded {
+			it.size = g.expect("MEMORY USAGE").number()
+		}
+		c.noteSilent(g, place{database, it.key}, it)
+	}
+	return items
+}
+
+// noteSilent keeps track of the keys that a seal must copy again.
+func (c *Copier) noteSilent(g *party, at place, it *item) {
+	_, was := g.silent[at]
+	is := !c.job.Embedded && it.kind != "none" && (it.kind == "stream" || kinds[it.kind] == nil)
+	if was {
+		delete(g.silent, at)
+		c.dirtyBytes -= len(at.key) + nameCost
+	}
+	if !is {
+		return
+	}
+	g.silent[at] = silentKey{it.kind == "stream" && it.size > pieceBytes}
+	if c.dirtyBytes += len(at.key) + nameCost; c.dirtyBytes > maxDirty && len(g.silent) > len(g.dirty) {
+		g.stop(Impossible("more streams and keys of modules leave node %q than Ringmain can copy while commands wait: move fewer keys at a time", g.Name))
+	}
+}
+
+// copySilent copies what may have changed without a report.
+func (c *Copier) copySilent() {
+	for _, g := range c.givers {
+		if len(g.silent) == 0 {
+			continue
+		}
+		c.blame(fmt.Sprintf("%d streams and keys of modules leave node %q, and do not report all changes", len(g.silent), g.Name))
+		for _, at := range slices.SortedFunc(maps.Keys(g.silent), func(a, b place) int { return cmp.Or(a.database-b.database, cmp.Compare(a.key, b.key)) }) {
+			if _, dirty := g.dirty[at.key]; dirty || !g.silent[at].isBigStream || !c.renewGroups(g, at) {
+				c.soil(g, at.key)
+			}
+		}
+	}
+}
+
+// clear deletes the earlier copies of keys, so that none stays if a taker refuses the new one. It returns the keys that exist, and
+// leaves their takers in the database.
+func (c *Copier) clear(items []*item, database int) (existing []*item) {
+	byTaker, sent := map[*party][]*item{}, map[*party]int{}
+	for _, it := range items {
+		byTaker[it.to] = append(byTaker[it.to], it)
+	}
+	for _, t := range c.takers {
+		if len(byTaker[t]) == 0 {
+			continue
+		}
+		refusal, unlink := t.use(database), []string{"UNLINK"}
+		for _, it := range byTaker[t] {
+			switch unlink = append(unlink, it.key); {
+			case it.kind == "none":
+			case refusal != "":
+				c.forget(it, fmt.Sprintf("it has no database %d (%s)", database, refusal))
+			default:
+				existing = append(existing, it)
+			}
+		}
+		if refusal != "" {
+			continue
+		}
+		each := len(unlink)
+		if c.job.Cluster { // a command must not have keys of several hash slots
+			each = 1
+		}
+		for keys := range slices.Chunk(unlink[1:], each) {
+			t.send(append(unlink[:1:1], keys...)...)
+			sent[t]++
+		}
+		t.flush()
+	}
+	for _, t := range c.takers {
+		for range sent[t] {
+			t.expect("UNLINK")
+		}
+	}
+	return existing
+}
+
+// copySmall copies keys that each fit into a command.
+func (c *Copier) copySmall(g *party, items []*item) {
+	var dumped, typed []*item
+	for _, it := range items {
+		if kinds[it.kind] != nil && (c.job.Embedded || it.to.foreign[g]) {
+			typed = append(typed, it)
+		} else if c.job.Embedded {
+			c.forget(it, "it cannot copy the type "+it.kind)
+		} else {
+			dumped = append(dumped, it)
+		}
+	}
+	c.copyByType(g, append(typed, c.copyDumps(g, dumped)...))
+}
+
+// copyDumps copies keys with DUMP and RESTORE. It returns those whose takers do not accept the giver's format.
+func (c *Copier) copyDumps(g *party, items []*item) (foreign []*item) {
+	now := c.readClocks(items)
+	for _, it := range items {
+		g.send("PTTL", it.key)
+		g.send("DUMP", it.key)
+	}
+	var sent []*item
+	for _, it := range items {
+		exists := it.setTTL(g.expect("PTTL").number(), now)
+		if dump := g.expect("DUMP"); exists && !resp.IsNull(dump) && g.err == nil {
+			it.to.send("RESTORE", it.key, strconv.FormatInt(it.expires, 10), dump.text(), "ABSTTL")
+			it.size, sent = int64(len(dump)), append(sent, it)
+		}
+	}
+	for _, t := range c.takers {
+		t.flush()
+	}
+	keys, bytes, refused := 0, int64(0), map[*item]string{}
+	for _, it := range sent {
+		switch refusal := it.to.result("RESTORE"); {
+		case refusal == "":
+			keys, bytes = keys+1, bytes+it.size
+		case kinds[it.kind] != nil && (strings.Contains(refusal, "payload") || strings.Contains(refusal, "format")):
+			it.to.foreign[g], foreign = true, append(foreign, it)
+		default:
+			refused[it] = refusal
+		}
+	}
+	for _, it := range sent {
+		if refused[it] != "" {
+			c.forget(it, refused[it])
+		}
+	}
+	c.count(keys, bytes)
+	return foreign
+}
+
+// result takes the reply to a write, and returns the server's error if it is about the key.
+func (p *party) result(command string) (refusal string) { return p.judge(command, p.next()) }
+
+func (p *party) judge(command string, r reply) (refusal string) {
+	if refusal = r.refusal(); isPassing(refusal) || strings.HasPrefix(refusal, "NOPERM") {
+		p.check(command, r)
+		return ""
+	}
+	return refusal
+}
+
+// count counts what was copied.
+func (c *Copier) count(keys int, bytes int64) {
+	c.host.Board.Update(func(s *Status) { s.Copied, s.Bytes = s.Copied+int64(keys), s.Bytes+bytes })
+	c.spend(max(float64(keys), float64(bytes)/bytesPerKey))
+}
+
+// forget is called if a key is absent on its taker, for this reason.
+func (c *Copier) forget(it *item, reason string) {
+	text := fmt.Sprintf("node %q does not take the key %.64q: %.160s", it.to.Name, it.key, reason)
+	switch {
+	case !c.job.Lossless:
+		c.host.Board.Update(func(s *Status) { s.Forgotten, s.Note = s.Forgotten+1, text })
+	case strings.HasPrefix(reason, "OOM"):
+		it.to.stop(Impossible("node %q is full: raise its maxmemory", it.to.Name))
+	default:
+		it.to.stop(Impossible("%s. Delete the key, or use a server that takes it", text))
+	}
+}
+
+// readClocks makes sure that the clocks of the keys' takers are known, and returns the time of this process.
+func (c *Copier) readClocks(items []*item) time.Duration {
+	w := c.host.World
+	now := w.Clock()
+	for _, it := range items {
+		if t := it.to; t.clockAt == 0 || now-t.clockAt > time.Second {
+			if parts := t.do("TIME").texts(); len(parts) == 2 {
+				seconds, _ := strconv.ParseInt(parts[0], 10, 64)
+				micros, _ := strconv.ParseInt(parts[1], 10, 64)
+				t.clock = seconds*1000 + micros/1000
+			} else {
+				t.stop(fmt.Errorf("node %q does not answer TIME like Redis", t.Name))
+			}
+			t.clockAt = w.Clock()
+		}
+	}
+	return w.Clock()
+}
+
+// deadline returns when a TTL ends on a taker's clock. asked is a time of this process before the TTL was read, so the copy never
+// lives longer than the key.
+func (p *party) deadline(ttl int64, asked time.Duration) int64 {
+	return p.clock + (asked - p.clockAt).Milliseconds() + ttl
+}
+
+// setTTL takes the reply to PTTL, and reports whether the key exists.
+func (it *item) setTTL(ttl int64, asked time.Duration) bool {
+	if it.expires = 0; ttl >= 0 {
+		it.expires = it.to.deadline(ttl, asked)
+	}
+	return ttl != -2
+}

@@ -1,0 +1,272 @@
+package move
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"sync"
+	"time"
+
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/pace"
+	"ringmain/resp"
+)
+
+// link is the only connection of a Copier to a server. It never connects again, so nothing is sent after a command whose outcome is
+// unknown, and no report is missed unnoticed. After its first error, all replies are nil. One goroutine may use it at a time.
+type link struct {
+	Server
+	host Host
+	ctx  context.Context
+	err  error
+	// reported gets the keys that have changed, or nil after a flush.
+	reported func(keys reply)
+
+	socket   socket
+	out      []byte
+	in       []byte // the beginning of the next reply
+	framer   resp.Framer
+	replies  []reply
+	database int
+}
+
+// socket passes the input of a connection from the event loop to a goroutine. It implements ioloop.Handler.
+type socket struct {
+	arrived chan struct{}
+	conn    ioloop.Conn // used on the loop only, like closing
+	closing bool
+
+	mu     sync.Mutex
+	opened bool
+	inbox  []byte
+	err    error
+}
+
+const (
+	// maxInbox limits the input that waits for the goroutine, in bytes.
+	maxInbox = 16 << 20
+	// maxReply limits a reply. Only a single huge element of a key makes it longer than a piece.
+	maxReply = 600 << 20
+)
+
+func (s *socket) change(f func()) {
+	s.mu.Lock()
+	f()
+	s.mu.Unlock()
+	select {
+	case s.arrived <- struct{}{}:
+	default:
+	}
+}
+
+func (s *socket) Opened(conn ioloop.Conn, err error) {
+	if s.conn = conn; conn != nil && s.closing {
+		conn.Abort()
+	}
+	s.change(func() { s.opened, s.err = true, err })
+}
+
+func (s *socket) Data(b []byte) int {
+	full := false
+	s.change(func() {
+		s.inbox = append(s.inbox, b...)
+		full = len(s.inbox) > maxInbox
+	})
+	if full {
+		s.conn.Pause() // until the goroutine has taken the input
+	}
+	return len(b)
+}
+
+func (s *socket) Drained()    {}
+func (s *socket) HalfClosed() { s.conn.Abort() }
+func (s *socket) Closed(error) {
+	s.change(func() { s.err = errors.New("has closed the connection") })
+}
+
+// dial begins to connect.
+func dial(ctx context.Context, host Host, to Server) *link {
+	l := &link{Server: to, host: host, ctx: ctx, socket: socket{arrived: make(chan struct{}, 1)}}
+	l.post(func() {
+		if way := l.Way; way.Dial != nil {
+			way.Dial(host.Loop, way.Address, way.Connect, &l.socket)
+		} else {
+			host.Loop.Dial(way.Address, way.Connect, &l.socket)
+		}
+	})
+	return l
+}
+
+// logIn completes the connection.
+func (l *link) logIn() {
+	for opened := false; !opened && l.err == nil; {
+		l.await(l.host.World.Clock() + 2*l.Way.Connect)
+		l.socket.mu.Lock()
+		opened = l.socket.opened
+		l.socket.mu.Unlock()
+	}
+	switch way := l.Way; {
+	case way.Username != "":
+		l.do("AUTH", way.Username, way.Password)
+	case way.Password != "":
+		l.do("AUTH", way.Password)
+	}
+	l.do("HELLO", "3")
+	l.do("CLIENT", "SETNAME", l.Way.Name)
+	if runID := l.info("server").Text("run_id"); l.RunID != "" && runID != l.RunID {
+		l.stop(fmt.Errorf("node %q has been restarted", l.Name))
+	}
+}
+
+func (l *link) post(f func()) {
+	if !ioloop.PostWithRetry(l.ctx, l.host.Loop, f) {
+		l.stop(io.ErrClosedPipe)
+	}
+}
+
+// close closes the connection. The server may still execute what it has got.
+func (l *link) close() {
+	ctx, cancel := l.host.World.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	pace.OnLoop(ctx, l.host.World, l.host.Loop, func() {
+		if l.socket.closing = true; l.socket.conn != nil {
+			l.socket.conn.Abort()
+		}
+	})
+}
+
+func (l *link) stop(err error) {
+	if l.err == nil {
+		l.err = err
+	}
+}
+
+// send queues a command. The caller must take its reply with next or expect.
+func (l *link) send(args ...string) { l.out = resp.AppendCommand(l.out, args...) }
+
+// flush sends the queued commands.
+func (l *link) flush() {
+	if out := l.out; len(out) > 0 && l.err == nil {
+		l.post(func() { l.socket.conn.WritePieces([][]byte{out}) })
+	}
+	l.out = nil
+}
+
+// next returns the next reply, which can be an error.
+func (l *link) next() (r reply) {
+	l.flush()
+	for until := l.host.World.Clock() + l.Way.Reply; len(l.replies) == 0 && l.err == nil; {
+		l.await(until)
+	}
+	if l.err != nil {
+		return nil
+	}
+	r, l.replies = l.replies[0], l.replies[1:]
+	return r
+}
+
+// expect returns the next reply, for a command that must not fail.
+func (l *link) expect(command string) reply { return l.check(command, l.next()) }
+
+// check stops the link if r is an error.
+func (l *link) check(command string, r reply) reply {
+	switch refusal := r.refusal(); {
+	case isDenial(refusal):
+		l.stop(fail(ErrDenied, "node %q refuses %s (%.120s): permit it for Ringmain's account", l.Name, command, refusal))
+	case refusal != "":
+		l.stop(fmt.Errorf("node %q answers %s with: %.200s", l.Name, command, refusal))
+	}
+	return r
+}
+
+// do executes a command that must not fail. No other reply may be pending.
+func (l *link) do(args ...string) reply {
+	l.send(args...)
+	if args[0] == "CLIENT" || args[0] == "FUNCTION" {
+		return l.expect(args[0] + " " + args[1])
+	}
+	return l.expect(args[0])
+}
+
+func (l *link) info(section string) Info { return Info(l.do("INFO", section).text()) }
+
+// use selects a database. It returns the server's error if there is no such database. No other reply may be pending.
+func (l *link) use(database int) (refusal string) {
+	if database == l.database {
+		return ""
+	}
+	l.send("SELECT", strconv.Itoa(database))
+	r := l.next()
+	if refusal = r.refusal(); refusal == "" {
+		l.database = database
+	} else if isPassing(refusal) {
+		l.check("SELECT", r)
+	}
+	return refusal
+}
+
+// mustUse selects a database that the server has.
+func (l *link) mustUse(database int) {
+	if refusal := l.use(database); refusal != "" {
+		l.check("SELECT", reply("-"+refusal+"\r\n"))
+	}
+}
+
+// await waits for input, and reads it.
+func (l *link) await(until time.Duration) {
+	switch {
+	case l.host.World.Wait(l.ctx, until, l.socket.arrived):
+		l.read()
+	case l.ctx.Err() != nil:
+		l.stop(l.ctx.Err())
+	default:
+		l.stop(fmt.Errorf("node %q does not answer", l.Name))
+	}
+}
+
+// read takes the input that has arrived, and passes the reports on.
+func (l *link) read() {
+	s := &l.socket
+	s.mu.Lock()
+	b, lost := s.inbox, s.err
+	s.inbox = nil
+	s.mu.Unlock()
+	if len(b) > maxInbox {
+		l.post(func() { s.conn.Resume() })
+	}
+	for len(b) > 0 && l.err == nil {
+		n, done, err := l.framer.Scan(b)
+		if err != nil {
+			l.stop(fmt.Errorf("node %q does not reply like Redis: %w", l.Name, err))
+			return
+		}
+		whole := b[:n]
+		if b = b[n:]; len(l.in) > 0 || !done {
+			l.in = append(l.in, whole...)
+			whole = l.in
+		}
+		switch {
+		case len(whole) > maxReply:
+			l.stop(Impossible("node %q has a key with an element of more than %d MiB: delete it", l.Name, maxReply>>20))
+		case done:
+			l.in = nil
+			l.take(whole)
+		}
+	}
+	if lost != nil {
+		l.stop(fmt.Errorf("node %q: %w", l.Name, lost))
+	}
+}
+
+func (l *link) take(r reply) {
+	if l.framer.Kind() != '>' {
+		l.replies = append(l.replies, r)
+	} else if push := r.list(); len(push) == 2 && push[0].text() == "invalidate" && l.reported != nil {
+		if resp.IsNull(push[1]) {
+			push[1] = nil
+		}
+		l.reported(push[1])
+	}
+}

@@ -1,0 +1,95 @@
+// Package move copies keys to their next servers while clients still use the present ones. The servers themselves report what
+// changes meanwhile, so commands take their usual way until the switch. DESIGN.md has the protocol.
+package move
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/pace"
+)
+
+// Job says which keys move where. It must not change once it is in use.
+type Job struct {
+	// Servers has the zero Server for each server that takes no part.
+	Servers []Server
+	// From and To return the index in Servers of a key's present and next server.
+	From, To func(key []byte) int
+	// Refuge is a database whose keys stay, or 0.
+	Refuge int
+	// Lossless is set if the move must fail rather than forget a key.
+	Lossless bool
+	// Cluster is set if the keys go to the primaries of a Redis Cluster.
+	Cluster bool
+	// Embedded is set for servers that have no DUMP and report no changes. Clients must not use them during the copy.
+	Embedded bool
+}
+
+// Server is a server in a Job.
+type Server struct {
+	Name string
+	// RunID identifies the process that must answer, unless it is "".
+	RunID string
+	Way   Way
+	// Gives and Takes say whether keys can leave and arrive. Keys for a server that is Out are forgotten.
+	Gives, Takes, Out bool
+	// Joins is set if the server has not been in use, so it lacks the pool's functions.
+	Joins bool
+}
+
+// Way says how to connect to a server.
+type Way struct {
+	Address string
+	// Dial is nil, or takes the place of ioloop.Loop.Dial.
+	Dial               func(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler)
+	Username, Password string
+	// Name is the name of the connection, by which a successor finds and closes it.
+	Name string
+	// Connect limits the time to connect, and Reply the time for each reply.
+	Connect, Reply time.Duration
+}
+
+// Host is where a Copier runs.
+type Host struct {
+	World pace.World
+	Loop  ioloop.Loop // for the connections
+	Board *Board
+}
+
+// Errors of this package wrap one of these, unless another attempt can succeed without a change.
+var (
+	// ErrDenied means that Ringmain's account lacks a command.
+	ErrDenied = errors.New("the account lacks a command")
+	// ErrImpossible means that an operator must correct something first.
+	ErrImpossible = errors.New("the keys cannot move")
+	// ErrUnexpected means that a key moves to a server whose Takes is not set.
+	ErrUnexpected = errors.New("a key moves to a server that is not prepared")
+	// ErrSlow is the error of Copier.Seal if its time is up.
+	ErrSlow = errors.New("the last changes were not copied in time")
+)
+
+// failure is an error of a kind, such as ErrDenied, whose text does not repeat the kind.
+type failure struct {
+	kind error
+	text string
+}
+
+func (f *failure) Error() string { return f.text }
+func (f *failure) Unwrap() error { return f.kind }
+
+func fail(kind error, format string, args ...any) error {
+	return &failure{kind, fmt.Sprintf(format, args...)}
+}
+
+// Impossible returns an error that wraps ErrImpossible.
+func Impossible(format string, args ...any) error { return fail(ErrImpossible, format, args...) }
+
+// reserved begins the names of Ringmain's own keys, which never move.
+const reserved = "__ringmain:"
+
+// Belongs reports whether a key is one of Ringmain's own, or is on the server with this index according to owner.
+func Belongs(key string, server int, owner func(key []byte) int) bool {
+	return len(key) >= len(reserved) && key[:len(reserved)] == reserved || owner([]byte(key)) == server
+}

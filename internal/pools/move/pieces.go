@@ -1,0 +1,260 @@
+package move
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// kind says how to copy a type with its own commands. This works between all versions of servers, and in pieces.
+type kind struct {
+	// length is the command that counts the elements.
+	length string
+	// read returns the command for the next piece.
+	read func(it *item) []string
+	// write returns the commands that store a piece, and advances the item.
+	write func(it *item, piece reply) [][]string
+}
+
+// reading is the progress of a copy by type.
+type reading struct {
+	count  int64  // elements in a piece
+	offset int64  // of the next piece, in a string or a list
+	cursor string // otherwise
+	done   bool   // the last piece was read
+	gone   bool   // the key has changed, and a report of that follows
+
+	writes   [][]string // of the present piece
+	written  int64      // elements
+	expiring bool       // some are fields with a TTL
+	refusal  string     // why the taker lacks a part
+}
+
+// maxPiece limits the elements in a piece.
+const maxPiece = 1000
+
+var kinds = map[string]*kind{
+	"string": {"STRLEN", readRange("GETRANGE"), writeString},
+	"list":   {"LLEN", readRange("LRANGE"), writeList},
+	"set":    {"SCARD", readPage("SSCAN"), writePage("SADD")},
+	"hash":   {"HLEN", readPage("HSCAN"), writePage("HSET")},
+	"zset":   {"ZCARD", readPage("ZSCAN"), writePage("ZADD")},
+	"stream": {"XLEN", readEntries, writeEntries},
+}
+
+func digits(n int64) string { return strconv.FormatInt(n, 10) }
+
+func readRange(command string) func(*item) []string {
+	return func(it *item) []string {
+		return []string{command, it.key, digits(it.offset), digits(it.offset + it.count - 1)}
+	}
+}
+
+func writeString(it *item, piece reply) [][]string {
+	text, command := piece.text(), "APPEND"
+	if it.offset == 0 {
+		command = "SET"
+	}
+	it.offset, it.done = it.offset+it.count, int64(len(text)) < it.count
+	return [][]string{{command, it.key, text}}
+}
+
+func writeList(it *item, piece reply) [][]string {
+	elements := piece.texts()
+	it.offset, it.done = it.offset+it.count, int64(len(elements)) < it.count
+	return withElements("RPUSH", it.key, elements)
+}
+
+func readPage(command string) func(*item) []string {
+	return func(it *item) []string {
+		if it.cursor == "" {
+			it.cursor = "0"
+		}
+		return []string{command, it.key, it.cursor, "COUNT", digits(it.count)}
+	}
+}
+
+func writePage(command string) func(*item, reply) [][]string {
+	return func(it *item, piece reply) [][]string {
+		var elements []string
+		if it.cursor, elements = piece.page(); it.cursor == "" {
+			it.refusal = "its present server does not reply like Redis"
+		}
+		if it.done = it.cursor == "0"; command == "ZADD" {
+			slices.Reverse(elements) // each score before its member
+		}
+		return withElements(command, it.key, elements)
+	}
+}
+
+// added returns how many elements a command has added to a key. r is its reply.
+func added(command []string, r reply) int64 {
+	switch command[0] {
+	case "SET", "APPEND":
+		return int64(len(command[2]))
+	case "RPUSH":
+		return int64(len(command) - 2)
+	case "SADD", "HSET", "ZADD": // a scan can return an element twice
+		return r.number()
+	case "XADD":
+		return 1
+	}
+	return 0
+}
+
+func withElements(command, key string, elements []string) [][]string {
+	if len(elements) == 0 {
+		return nil
+	}
+	return [][]string{append([]string{command, key}, elements...)}
+}
+
+// copyByType copies keys piece by piece. Their takers must not have them, and all servers must be in their database.
+func (c *Copier) copyByType(g *party, items []*item) {
+	if len(items) == 0 {
+		return
+	}
+	c.measure(g, items)
+	for open := slices.Clone(items); c.failure() == nil; {
+		if open = slices.DeleteFunc(open, func(it *item) bool { return it.done || it.gone || it.refusal != "" }); len(open) == 0 {
+			break
+		}
+		for _, it := range open {
+			g.send(kinds[it.kind].read(it)...)
+		}
+		bytes := int64(0)
+		for _, it := range open {
+			if piece := g.aboutKey(it, kinds[it.kind].read(it)[0]); piece != nil {
+				it.writes, bytes = kinds[it.kind].write(it, piece), bytes+int64(len(piece))
+			}
+		}
+		c.addFieldTTLs(g, open)
+		c.store(open)
+		c.count(0, bytes)
+	}
+	for _, it := range items {
+		if it.kind == "stream" && !it.gone && it.refusal == "" {
+			c.completeStream(g, it)
+		}
+	}
+	c.finish(g, items)
+}
+
+// measure reads the TTLs of keys, and chooses the length of their pieces.
+func (c *Copier) measure(g *party, items []*item) {
+	now := c.readClocks(items)
+	for _, it := range items {
+		g.send("PTTL", it.key)
+		g.send(kinds[it.kind].length, it.key)
+	}
+	for _, it := range items {
+		it.gone = !it.setTTL(g.expect("PTTL").number(), now)
+		length := g.aboutKey(it, kinds[it.kind].length).number()
+		if it.count = min(max(1, length*pieceBytes/max(1, it.size)), maxPiece); it.size <= pieceBytes {
+			it.count = maxPiece
+		}
+		if it.kind == "string" {
+			it.count = pieceBytes
+		}
+	}
+}
+
+// aboutKey takes the reply to a read of a key. It returns nil if the key has got another type or has lost a consumer group.
+func (p *party) aboutKey(it *item, command string) reply {
+	r := p.next()
+	if refusal := r.refusal(); strings.HasPrefix(refusal, "WRONGTYPE") || strings.HasPrefix(refusal, "NOGROUP") || refusal == "ERR no such key" {
+		it.gone = true
+		return nil
+	}
+	if p.check(command, r); p.err != nil {
+		return nil
+	}
+	return r
+}
+
+// addFieldTTLs adds the commands for the TTLs of the fields in the present pieces of hashes.
+func (c *Copier) addFieldTTLs(g *party, items []*item) {
+	items = slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.kind != "hash" || len(it.writes) == 0 || g.noFieldTTLs })
+	now := c.readClocks(items)
+	for _, it := range items {
+		pairs := it.writes[0][2:]
+		ask := []string{"HPTTL", it.key, "FIELDS", strconv.Itoa(len(pairs) / 2)}
+		for pair := range slices.Chunk(pairs, 2) {
+			ask = append(ask, pair[0])
+		}
+		g.send(ask...)
+	}
+	for _, it := range items {
+		r, pairs := g.next(), it.writes[0][2:]
+		switch refusal := r.refusal(); {
+		case strings.HasPrefix(refusal, "ERR unknown"):
+			g.noFieldTTLs = true
+		case strings.HasPrefix(refusal, "WRONGTYPE"):
+			it.gone = true
+		default:
+			g.check("HPTTL", r)
+		}
+		for i, ttl := range r.list() {
+			if ms := ttl.number(); ms != -1 && 2*i < len(pairs) { // -2: it has just expired
+				it.expiring = true
+				it.writes = append(it.writes, []string{"HPEXPIREAT", it.key, digits(it.to.deadline(ms, now)), "FIELDS", "1", pairs[2*i]})
+			}
+		}
+	}
+}
+
+// store executes the writes of the present pieces.
+func (c *Copier) store(items []*item) {
+	for _, it := range items {
+		for _, command := range it.writes {
+			it.to.send(command...)
+		}
+	}
+	for _, t := range c.takers {
+		t.flush()
+	}
+	for _, it := range items {
+		for _, command := range it.writes {
+			r := it.to.next()
+			if refusal := it.to.judge(command[0], r); refusal != "" && it.refusal == "" {
+				it.refusal = refusal
+			} else {
+				it.written += added(command, r)
+			}
+		}
+		it.writes = nil
+	}
+}
+
+// finish sets the TTLs of complete copies, and deletes all others. A taker can have evicted the beginning of a key.
+func (c *Copier) finish(g *party, items []*item) {
+	for _, it := range items {
+		if it.to.send(kinds[it.kind].length, it.key); it.expires != 0 {
+			it.to.send("PEXPIREAT", it.key, digits(it.expires))
+		}
+	}
+	short := map[*item]bool{}
+	for _, it := range items {
+		if short[it] = it.to.expect(kinds[it.kind].length).number() != it.written; it.expires != 0 {
+			it.to.expect("PEXPIREAT")
+		}
+	}
+	copied := 0
+	for _, it := range items {
+		if t := it.to; short[it] && it.refusal == "" && (!it.expiring || t.info("stats").Number("evicted_keys") != t.evicted) {
+			it.refusal = "OOM: it has evicted a part of it"
+		}
+		if !it.gone && it.refusal == "" {
+			copied++
+			continue
+		}
+		if it.to.do("UNLINK", it.key); it.gone {
+			continue
+		}
+		c.barrier() // the pieces need not fit together if the key has changed
+		if _, changed := g.dirty[it.key]; !changed {
+			c.forget(it, it.refusal)
+		}
+	}
+	c.count(copied, 0)
+}

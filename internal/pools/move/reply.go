@@ -1,0 +1,119 @@
+package move
+
+import (
+	"bytes"
+	"strconv"
+	"strings"
+
+	"ringmain/resp"
+)
+
+// reply is a complete reply in RESP3. Its methods return zero values if it has another type than they expect.
+type reply []byte
+
+// text returns a string, or the digits of a number.
+func (r reply) text() string {
+	if b, ok := resp.Bulk(r); ok {
+		return string(b)
+	}
+	if len(r) > 0 && (r[0] == ':' || r[0] == ',') {
+		return string(bytes.TrimSuffix(r[1:], []byte("\r\n")))
+	}
+	return ""
+}
+
+func (r reply) number() int64 {
+	n, _ := resp.Integer(r)
+	return n
+}
+
+// refusal returns the text of an error, or "".
+func (r reply) refusal() string {
+	text, _ := resp.ErrorText(r)
+	return string(text)
+}
+
+// list returns the elements of an array, or the keys and values of a map.
+func (r reply) list() (all []reply) {
+	n, rest, _ := resp.Array(r)
+	for range n {
+		var element []byte
+		var err error
+		if element, rest, err = resp.Element(rest); err != nil {
+			return nil
+		}
+		all = append(all, element)
+	}
+	return all
+}
+
+func (r reply) texts() (all []string) {
+	for _, element := range r.list() {
+		all = append(all, element.text())
+	}
+	return all
+}
+
+// field returns a value of a map.
+func (r reply) field(name string) reply {
+	all := r.list()
+	for i := 0; i+1 < len(all); i += 2 {
+		if all[i].text() == name {
+			return all[i+1]
+		}
+	}
+	return nil
+}
+
+// page parses the reply to SCAN and its relatives. cursor is "" if the reply is invalid.
+func (r reply) page() (cursor string, elements []string) {
+	if both := r.list(); len(both) == 2 {
+		return both[0].text(), both[1].texts()
+	}
+	return "", nil
+}
+
+// Info is the reply to INFO.
+type Info string
+
+// Text returns the value of a field, or "".
+func (i Info) Text(name string) string {
+	_, rest, _ := strings.Cut(string(i), "\n"+name+":")
+	value, _, _ := strings.Cut(rest, "\n")
+	return strings.TrimSpace(value)
+}
+
+// Number returns the value of a field, or 0.
+func (i Info) Number(name string) int64 {
+	n, _ := strconv.ParseInt(i.Text(name), 10, 64)
+	return n
+}
+
+// Databases returns the numbers of the databases with keys, in ascending order, and the number of keys in each. It leaves out the
+// refuge, unless that is 0.
+func (i Info) Databases(refuge int) (numbers []int, keys []int64) {
+	for line := range strings.Lines(string(i)) {
+		name, fields, found := strings.Cut(line, ":keys=")
+		count, _, _ := strings.Cut(fields, ",")
+		database, err := strconv.Atoi(strings.TrimPrefix(name, "db"))
+		if n, _ := strconv.ParseInt(strings.TrimSpace(count), 10, 64); found && err == nil && (database != refuge || refuge == 0) {
+			numbers, keys = append(numbers, database), append(keys, n)
+		}
+	}
+	return numbers, keys
+}
+
+// isDenial reports whether a server's error says that it does not know a command, or does not permit it.
+func isDenial(refusal string) bool {
+	return strings.HasPrefix(refusal, "NOPERM") || strings.HasPrefix(strings.ToLower(refusal), "err unknown")
+}
+
+// isPassing reports whether a server's error is about its present state, and not about the command.
+func isPassing(refusal string) bool {
+	code, _, _ := strings.Cut(refusal, " ")
+	switch code {
+	case "BUSY", "LOADING", "READONLY", "MISCONF", "NOREPLICAS", "MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN":
+		return true
+	}
+	return false
+}

@@ -1,0 +1,43 @@
+package move
+
+import (
+	"slices"
+	"testing"
+
+	"ringmain/resp"
+)
+
+func TestDatabasesLeaveOutTheRefuge(t *testing.T) {
+	const info = Info("# Keyspace\r\ndb0:keys=7,expires=0\r\ndb3:keys=2,expires=1\r\ndb15:keys=1\r\nother:keys=4\r\n")
+	for refuge, want := range map[int][]int{0: {0, 3, 15}, 15: {0, 3}} {
+		if numbers, keys := info.Databases(refuge); !slices.Equal(numbers, want) || keys[1] != 2 {
+			t.Errorf("with the refuge %d: %v and %v", refuge, numbers, keys)
+		}
+	}
+}
+
+// A server can send anything. No copy may then panic, or write to another key.
+func FuzzPieces(f *testing.F) {
+	for _, seed := range []string{"$2\r\nab\r\n", "*2\r\n$1\r\n0\r\n*2\r\n$1\r\na\r\n,1.5\r\n", "*1\r\n*2\r\n$3\r\n1-1\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n",
+		"%1\r\n+name\r\n:7\r\n", "-ERR no\r\n", "_\r\n", "*3\r\n:1\r\n", "=16\r\ntxt:\ndb0:keys=1\n\r\n"} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		whole, _, err := resp.Element(b)
+		if err != nil {
+			return
+		}
+		r := reply(whole)
+		r.field("name").number()
+		if numbers, keys := Info(r.text()).Databases(15); len(numbers) != len(keys) {
+			t.Errorf("%d databases have %d counts", len(numbers), len(keys))
+		}
+		for name, k := range kinds {
+			for _, command := range k.write(&item{key: "k", reading: reading{count: 2}}, r) {
+				if added(command, r); command[1] != "k" {
+					t.Errorf("the copy of a %s sends %q", name, command)
+				}
+			}
+		}
+	})
+}

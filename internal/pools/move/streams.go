@@ -1,0 +1,91 @@
+package move
+
+// readEntries is kind.read for a stream.
+func readEntries(it *item) []string {
+	from := "-"
+	if it.cursor != "" {
+		from = "(" + it.cursor
+	}
+	return []string{"XRANGE", it.key, from, "+", "COUNT", digits(it.count)}
+}
+
+// writeEntries is kind.write for a stream.
+func writeEntries(it *item, piece reply) (commands [][]string) {
+	entries := piece.list()
+	for _, entry := range entries {
+		if parts := entry.list(); len(parts) == 2 {
+			it.cursor = parts[0].text()
+			commands = append(commands, append([]string{"XADD", it.key, it.cursor}, parts[1].texts()...))
+		}
+	}
+	it.done = int64(len(entries)) < it.count
+	return commands
+}
+
+// ask executes a read of a key, see aboutKey.
+func (p *party) ask(it *item, args ...string) reply {
+	p.send(args...)
+	return p.aboutKey(it, args[0])
+}
+
+// completeStream copies all that a stream has besides its entries.
+func (c *Copier) completeStream(g *party, it *item) {
+	if it.written == 0 {
+		const group = reserved + "creates" // the only way to make an empty stream without using up an id
+		it.writes = [][]string{{"XGROUP", "CREATE", it.key, group, "0", "MKSTREAM"}, {"XGROUP", "DESTROY", it.key, group}}
+	}
+	about := g.ask(it, "XINFO", "STREAM", it.key)
+	if added := about.field("entries-added"); added != nil {
+		it.writes = append(it.writes, []string{"XSETID", it.key, about.field("last-generated-id").text(), "ENTRIESADDED", added.text(),
+			"MAXDELETEDID", about.field("max-deleted-entry-id").text()})
+	}
+	for _, group := range g.ask(it, "XINFO", "GROUPS", it.key).list() {
+		c.copyGroup(g, it, group)
+	}
+	if c.store([]*item{it}); it.gone {
+		c.soil(g, it.key) // the loss of a group is not reported
+	}
+}
+
+// copyGroup copies a consumer group, with its consumers and their pending entries.
+func (c *Copier) copyGroup(g *party, it *item, group reply) {
+	name := group.field("name").text()
+	create := []string{"XGROUP", "CREATE", it.key, name, group.field("last-delivered-id").text()}
+	if read := group.field("entries-read").text(); read != "" {
+		create = append(create, "ENTRIESREAD", read)
+	}
+	it.writes = append(it.writes, create)
+	for _, consumer := range g.ask(it, "XINFO", "CONSUMERS", it.key, name).list() {
+		it.writes = append(it.writes, []string{"XGROUP", "CREATECONSUMER", it.key, name, consumer.field("name").text()})
+	}
+	for from := "-"; c.failure() == nil; {
+		pending := g.ask(it, "XPENDING", it.key, name, from, "+", digits(maxPiece)).list()
+		for _, entry := range pending {
+			if e := entry.texts(); len(e) == 4 { // id, consumer, idle time, deliveries
+				it.writes, from = append(it.writes, []string{"XCLAIM", it.key, name, e[1], "0", e[0], "IDLE", e[2], "RETRYCOUNT", e[3], "FORCE", "JUSTID"}), "("+e[0]
+			}
+		}
+		if c.store([]*item{it}); len(pending) < maxPiece {
+			return
+		}
+	}
+}
+
+// renewGroups replaces the consumer groups in the copy of a stream whose entries have not changed. If it returns false, the whole
+// stream must be copied again.
+func (c *Copier) renewGroups(g *party, at place) bool {
+	t := c.parties[c.job.To([]byte(at.key))]
+	if g.mustUse(at.database); t.use(at.database) != "" {
+		return false
+	}
+	it := &item{key: at.key, to: t, kind: "stream"}
+	for _, group := range t.ask(it, "XINFO", "GROUPS", it.key).list() {
+		it.writes = append(it.writes, []string{"XGROUP", "DESTROY", it.key, group.field("name").text()})
+	}
+	if it.gone {
+		return false
+	}
+	it.written = t.ask(it, "XLEN", it.key).number()
+	c.completeStream(g, it)
+	return !it.gone && it.refusal == ""
+}

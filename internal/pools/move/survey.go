@@ -1,0 +1,154 @@
+package move
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Estimate says what a move would take.
+type Estimate struct {
+	// Stored is the number of keys on the givers. Keys of them move, and take Bytes of memory.
+	Stored, Keys, Bytes int64
+	// Full is the error for the first taker without room for its new keys, or nil.
+	Full error
+	// Clients has the addresses of some connections to the givers that are not Ringmain's.
+	Clients []string
+}
+
+// Duration returns roughly how long the move takes at a rate in keys per second, or 0 for no limit.
+func (e *Estimate) Duration(rate int) time.Duration {
+	const unlimited = 150_000
+	if rate == 0 || rate > unlimited {
+		rate = unlimited
+	}
+	work := max(float64(e.Keys), float64(e.Bytes)/bytesPerKey) + DeleteCost*float64(e.Keys) + 2*ExamineCost*float64(e.Stored)
+	return time.Duration(work / float64(rate) * float64(time.Second))
+}
+
+const (
+	// sampleKeys is how many keys of a database Survey looks at.
+	sampleKeys = 2000
+	// keyOverhead is the memory of a key that used_memory_dataset leaves out, in bytes.
+	keyOverhead = 48
+	maxClients  = 20
+)
+
+// Survey tries the commands that the move needs, and estimates its size. It changes nothing. Call it before Start.
+func (c *Copier) Survey() (e Estimate, err error) {
+	gained := map[int]float64{} // bytes, by the index of the server
+	for _, p := range c.all {
+		c.tryCommands(p)
+	}
+	for _, g := range c.givers {
+		c.sample(g, &e, gained)
+		if !c.job.Embedded {
+			e.Clients = g.addClients(e.Clients)
+		}
+	}
+	for _, t := range c.takers {
+		memory := t.info("memory")
+		if room := memory.Number("maxmemory") - memory.Number("used_memory"); memory.Number("maxmemory") > 0 && gained[t.index] > float64(max(0, room)) && e.Full == nil {
+			e.Full = Impossible("node %q has room for %s, but would get about %s: raise its maxmemory", t.Name, Size(max(0, room)), Size(int64(gained[t.index])))
+		}
+	}
+	return e, c.failure()
+}
+
+// tryCommands stops a connection if its account lacks a command that nearly every move needs.
+func (c *Copier) tryCommands(p *party) {
+	const key = reserved + "absent"
+	var commands [][]string
+	if p.Gives {
+		commands = [][]string{{"TYPE", key}, {"PTTL", key}, {"DUMP", key}, {"MEMORY", "USAGE", key}, {"CLIENT", "TRACKING", "OFF"}}
+	}
+	if p.Takes {
+		commands = append(commands, []string{"TIME"}, []string{"UNLINK", key}, []string{"RESTORE", key, "0", "invalid"})
+	}
+	if c.job.Embedded {
+		return
+	}
+	commands = append(commands, []string{"SCAN", "0", "COUNT", "1"})
+	for _, command := range commands {
+		p.send(command...)
+	}
+	for _, command := range commands {
+		name := command[0]
+		if name == "MEMORY" || name == "CLIENT" {
+			name += " " + command[1]
+		}
+		if r := p.next(); isDenial(r.refusal()) {
+			p.check(name, r)
+		}
+	}
+}
+
+// sample adds the keys of a giver to an estimate, and the bytes that each taker gets to gained.
+func (c *Copier) sample(g *party, e *Estimate, gained map[int]float64) {
+	databases, counts := g.info("keyspace").Databases(c.job.Refuge)
+	stored := int64(0)
+	for _, n := range counts {
+		stored += n
+	}
+	e.Stored += stored
+	size := float64(g.info("memory").Number("used_memory_dataset"))/float64(max(1, stored)) + keyOverhead
+	for i, database := range databases {
+		g.mustUse(database)
+		var keys []string
+		cursor := "0"
+		for pages := 0; len(keys) < sampleKeys && pages < sampleKeys; pages++ {
+			var page []string
+			cursor, page = g.do("SCAN", cursor, "COUNT", strconv.Itoa(c.host.Board.Batch())).page()
+			if keys = append(keys, page...); cursor == "0" || cursor == "" {
+				break
+			}
+		}
+		each := float64(counts[i]) / float64(max(1, len(keys)))
+		keys = slices.DeleteFunc(keys, func(key string) bool { return c.destination(g, key) < 0 })
+		exact := cursor == "0" && !c.job.Embedded // with few keys, the average is mostly the server's own memory
+		for _, key := range keys {
+			if exact {
+				g.send("MEMORY", "USAGE", key)
+			}
+		}
+		for _, key := range keys {
+			bytes := each * size
+			if exact {
+				bytes = float64(g.expect("MEMORY USAGE").number())
+			}
+			gained[c.destination(g, key)] += bytes
+			e.Bytes += int64(bytes)
+		}
+		e.Keys += int64(each*float64(len(keys)) + 0.5)
+	}
+}
+
+// addClients appends the connections to a server that belong neither to a Ringmain nor to a replica.
+func (p *party) addClients(list []string) []string {
+	p.send("CLIENT", "LIST")
+	for line := range strings.Lines(p.next().text()) { // nothing depends on the result, so an error does not matter
+		fields := strings.Fields(line)
+		value := func(name string) string {
+			if i := slices.IndexFunc(fields, func(f string) bool { return strings.HasPrefix(f, name+"=") }); i >= 0 {
+				return fields[i][len(name)+1:]
+			}
+			return ""
+		}
+		if name := value("name"); !strings.HasPrefix(name, "ringmain-") && !strings.ContainsAny(value("flags"), "SM") && len(list) < maxClients {
+			list = append(list, strings.TrimSpace(name+" "+value("addr"))+" on "+p.Name)
+		}
+	}
+	return list
+}
+
+// Size returns a number of bytes as text, such as 1.5 MiB.
+func Size(bytes int64) string {
+	value, unit := float64(bytes)/(1<<10), "KiB"
+	for _, larger := range []string{"MiB", "GiB"} {
+		if value >= 1<<10 {
+			value, unit = value/(1<<10), larger
+		}
+	}
+	return strconv.FormatFloat(value, 'f', 1, 64) + " " + unit
+}

@@ -1,0 +1,229 @@
+package pools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"ringmain/internal/admin"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/topology"
+)
+
+// A managed pool serves its recorded layout, and its rerouter moves the keys to that of the configuration. So a reload only checks
+// that this can succeed, and then waits.
+
+// served returns the settings of the pool, with the servers and the hash settings that are in use.
+func (p *pool) served() *config.Pool {
+	if p.rerouter == nil {
+		return p.Config()
+	}
+	return rerouting.WithLayout(p.Config(), p.rerouter.Layout())
+}
+
+// Settle waits until the keys of all pools have moved to the servers in the configuration, and takes up moves that have stopped. force
+// is as in rerouting.Rerouter.Settle. It can run during a later reload, which then takes the moves over.
+func (all *Pools) Settle(ctx context.Context, force bool) error {
+	var errs []error
+	for _, name := range slices.Sorted(maps.Keys(all.current.Load().pools)) {
+		var err error
+		for p := all.pool(name); p != nil; p = all.pool(name) {
+			if err = p.settle(ctx, force); !errors.Is(err, topology.ErrStopping) || !all.awaitSuccessor(ctx, p) {
+				break
+			}
+		}
+		if err != nil && ctx.Err() == nil {
+			err = fmt.Errorf("pool %s keeps its earlier servers, although the new configuration is in force: %w", name, err)
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+// TakeUp takes up the moves that have stopped, like Settle, but does not wait for them.
+func (all *Pools) TakeUp(ctx context.Context) {
+	for _, p := range all.current.Load().pools {
+		if p.rerouter != nil {
+			p.rerouter.TakeUp(ctx)
+		}
+	}
+}
+
+func (p *pool) settle(ctx context.Context, force bool) error {
+	if p.rerouter != nil {
+		return p.rerouter.Settle(ctx, force)
+	}
+	if p.arrival != nil && !(pace.Real{}).Wait(ctx, pace.Never, p.arrival.swept) {
+		return ctx.Err()
+	}
+	return nil
+}
+
+// awaitSuccessor reports whether a reload has replaced a pool that has stopped, and waits until the new version is in use.
+func (all *Pools) awaitSuccessor(ctx context.Context, p *pool) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(p.Config().Timeouts.Slow)+startTimeout)
+	defer cancel()
+	for tick := pace.Every(pace.Real{}, cleaningInterval); all.loops.ctx.Err() == nil && tick.Wait(ctx, nil); {
+		if next := all.pool(p.name); next != p {
+			return next == nil || next.rerouter == nil || (pace.Real{}).Wait(ctx, pace.Never, next.rerouter.InUse())
+		}
+	}
+	return false
+}
+
+// move returns the status of the pool's present or latest move, or nil.
+func (p *pool) move() *move.Status {
+	var own *move.Status
+	if p.rerouter != nil {
+		own = p.rerouter.Move()
+	}
+	if b := p.handovers.Load(); b != nil && !own.Active() {
+		if s := b.Status(); own == nil || s.Since.After(own.Since) {
+			return s
+		}
+	}
+	return own
+}
+
+// SteerMove implements admin.Operator.
+func (o *operator) SteerMove(ctx context.Context, pool string, order move.Order) error {
+	p := o.pools.pool(pool)
+	if p == nil {
+		return admin.NoPool(pool, o.pools.cfg().Pools)
+	}
+	s := p.move()
+	switch {
+	case !s.Active():
+		return admin.Refused("no keys of pool %q are moving", pool)
+	case order.Cancel && s.Switched():
+		return admin.Refused("it is too late to cancel: pool %q only has leftovers to delete. To go back, change the nodes again", pool)
+	}
+	// The order is repeated, because the coordinator of a fleet can change.
+	for tick := pace.Every(pace.Real{}, 250*time.Millisecond); s.Active(); s = p.move() {
+		if b := p.handovers.Load(); b != nil {
+			b.Steer(order)
+		}
+		if p.rerouter != nil && !(order.Cancel && s.Switched()) {
+			if err := p.rerouter.Steer(ctx, order); err != nil {
+				return err
+			}
+		}
+		if !order.Cancel && p.move().Rate == *order.Rate {
+			return nil
+		}
+		if !tick.Wait(ctx, nil) {
+			return ctx.Err()
+		}
+	}
+	if order.Cancel && s != nil && s.Phase == move.Done {
+		return admin.Refused("it was too late to cancel: the keys of pool %q have moved. To go back, change the nodes again", pool)
+	}
+	return nil
+}
+
+// wayTo returns how a copier connects to a server of a pool.
+func wayTo(a *direct.Access, address, name string) move.Way {
+	t := a.Config.Timeouts
+	return move.Way{Address: address, Name: name, Dial: dialer(a), Username: a.Config.Auth.Username, Password: a.Target(address).Password(),
+		Connect: time.Duration(t.Connect), Reply: time.Duration(t.Slow)}
+}
+
+// Forecast says what it would take to move the keys of a pool to a new configuration.
+type Forecast struct {
+	move.Estimate
+	Takes time.Duration
+	// Err is set if the servers could not tell, or if Ringmain's account lacks a command.
+	Err error
+}
+
+// surveyTimeout limits the time for a Forecast.
+const surveyTimeout = 10 * time.Second
+
+// Forecasts returns a Forecast for each pool that would be managed or hand its keys over with the configuration next, by name. It
+// changes nothing. Any goroutine may call it.
+func (all *Pools) Forecasts(ctx context.Context, next *config.Config) map[string]Forecast {
+	found := map[string]Forecast{}
+	c, err := all.newChange(next)
+	if err != nil {
+		return found
+	}
+	for name, p := range c.from.pools {
+		if c.isMovable(name) || c.from.Config.HandsOver(next, name) && p.embedded == nil {
+			found[name] = c.forecast(ctx, p)
+		}
+	}
+	return found
+}
+
+// isMovable reports whether a pool is managed after the change, and its keys are where a layout can describe them.
+func (c *Change) isMovable(pool string) bool {
+	before, next := c.from.Config.Pools[pool], c.Next.Pools[pool]
+	return before != nil && next != nil && next.IsManaged() && (before.IsManaged() || before.UsesListedServers() && before.Shares == nil && before.Database == 0)
+}
+
+// forecast asks the servers about the move of a pool.
+func (c *Change) forecast(ctx context.Context, p *pool) (f Forecast) {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	next := c.Next.Pools[p.name]
+	job, err := c.surveyJob(ctx, p)
+	if err != nil {
+		return Forecast{Err: err}
+	}
+	copier, err := move.Open(ctx, c.all.copierHost(&move.Board{}), job)
+	defer copier.Close()
+	if f.Err = err; err == nil {
+		f.Estimate, f.Err = copier.Survey()
+		f.Takes = f.Duration(next.Moves.Rate)
+	}
+	return f
+}
+
+// surveyJob returns a job with the servers that a move of a pool would have. All servers in use count as givers, so that their clients
+// are found.
+func (c *Change) surveyJob(ctx context.Context, p *pool) (move.Job, error) {
+	a := c.Access[p.name]
+	if a.Config.ByCluster() {
+		source := c.made[p.name].findServers(ctx)
+		defer source.close()
+		placed, _, err := layout.New(c.from.Snapshot, c.Next, p.name, len(c.from.Backends), source.wanted(), time.Now())
+		if err != nil {
+			return move.Job{}, err
+		}
+		return handoverJob(p, placed, a, a.ClientName)
+	}
+	from, wanted := rerouting.LayoutOf(p.Config()), a.Config
+	if p.rerouter != nil {
+		from = p.rerouter.Layout()
+	}
+	to := rerouting.LayoutOf(wanted)
+	if c.Next.Topology.Shared() {
+		to.Servers = rerouting.ListOf(&config.Pool{Nodes: InFleetOrder(p.served(), wanted)})
+	}
+	to, err := to.InSlotsOf(from.Servers, len(from.Servers)+len(to.Servers))
+	if err != nil {
+		return move.Job{}, err
+	}
+	job, err := topology.JobBetween(from, to, topology.Layout.Owner, false)
+	job.Refuge = p.Config().Refuge()
+	for i := range job.Servers {
+		s := &job.Servers[i]
+		s.Way = wayTo(a, s.Way.Address, topology.NamePrefix+topology.FollowerName)
+		if s.Gives = s.Name != "" && !s.Joins; s.Gives && p.stateOf(from.Servers[i].Name) != "up" {
+			s.Gives, s.Takes = false, false
+		}
+	}
+	return job, err
+}
+
+func (all *Pools) copierHost(board *move.Board) move.Host {
+	return move.Host{World: pace.Real{}, Loop: all.loops.list[0].Loop, Board: board}
+}

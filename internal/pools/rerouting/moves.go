@@ -1,0 +1,69 @@
+package rerouting
+
+import (
+	"context"
+	"time"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/topology"
+	proxyservers "ringmain/proxy/servers"
+)
+
+// LayoutOf returns the layout in the configuration of a pool.
+func LayoutOf(p *config.Pool) topology.Layout {
+	return topology.Layout{Hashing: topology.Hashing{Distribution: p.Distribution, Hash: p.Hash, HashTag: p.HashTag}, Servers: ListOf(p)}
+}
+
+// WithLayout returns a copy of a pool's configuration with the servers and hash settings of a layout.
+func WithLayout(p *config.Pool, l topology.Layout) *config.Pool {
+	with := *p
+	with.Distribution, with.Hash, with.HashTag, with.Nodes = l.Distribution, l.Hash, l.HashTag, nil
+	for _, s := range l.WithKeys() {
+		with.Nodes = append(with.Nodes, config.Node{Name: s.Name, Address: s.Address, Weight: s.Weight})
+	}
+	return &with
+}
+
+// NewBoard returns the Board for the moves of a pool.
+func NewBoard(pool Pool) *move.Board {
+	return &move.Board{Configured: func() int { return pool.Config().Moves.Rate }}
+}
+
+// Moves returns the topology.Moves of a pool. Its copiers end with the result of ctx.
+func (s *Settings) Moves(ctx func() context.Context, board *move.Board) *topology.Moves {
+	return &topology.Moves{
+		Board: board, Clock: s.World.Clock,
+		Forgets:  func() bool { return s.Pool.Config().Moves.Forgets() },
+		MaxPause: func() time.Duration { return time.Duration(s.Pool.Config().Moves.MaxPause) },
+		Open: func(job move.Job) (*move.Copier, error) {
+			for i := range job.Servers {
+				CompleteWay(&job.Servers[i].Way, s.Options[0])
+			}
+			return move.Open(ctx(), move.Host{World: s.World, Loop: s.Loop, Board: board}, job)
+		},
+	}
+}
+
+// CompleteWay makes a Way with an address and a name connect like the event loops with these options.
+func CompleteWay(w *move.Way, opt *backend.Options) {
+	w.Dial, w.Username, w.Connect, w.Reply = opt.Dial, opt.Username, opt.Connect, opt.Slow
+	if opt.Password != nil {
+		w.Password = opt.Password()
+	}
+}
+
+// LoopPlan returns the plan with which event loops use servers in this way. first is the number of the first one, and ownKeys is how
+// many keys Ringmain has in each refuge.
+func LoopPlan(first int, uses []topology.Use, refuge, ownKeys int) *proxyservers.Plan {
+	p := &proxyservers.Plan{First: first, Held: -1}
+	if refuge == 0 {
+		p.Keeping.OwnKeys = ownKeys
+	}
+	for _, u := range uses {
+		p.Uses = append(p.Uses, proxyservers.Use{Down: u.Down, RunID: u.RunID, Address: u.Address, Recorded: u.Recorded})
+		p.Keeping.Strays = p.Keeping.Strays || u.Leftovers && u.Down == ""
+	}
+	return p
+}

@@ -1,0 +1,173 @@
+package topology
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ringmain/internal/pools/move"
+)
+
+// A drain *vacates* a server: its keys move to the homes on their next choices, like in any change of the layout. If a cache cannot
+// keep the keys, or has chosen not to, it reroutes them instead, as after a failure.
+
+// drainAction is the Action of a ListChange that only stands in Declaration.Intent.
+const drainAction = "drain"
+
+// refillRetry is the pause before the Controller tries again to give a server its keys back.
+const refillRetry = 15 * time.Second
+
+// drain takes a server out of use. Commands that are pending on this server can finish.
+func (c *Controller) drain(i int) error {
+	if err := c.mayDrain(i); err != nil {
+		return err
+	}
+	if name := c.servers[i].Name; c.servers[i].vacated {
+		c.servers[i].drained = true
+		c.serve()
+		c.publishStatus(i)
+		return nil
+	} else if m := c.set.Moves; m != nil && !m.Forgets() {
+		err := c.carryOut("drain "+name, &ListChange{Action: drainAction, Name: name}, func() (*change, error) {
+			next := c.layout()
+			next.Vacated = slices.Sorted(slices.Values(append(next.Vacated, i)))
+			return &change{next: next, replaced: -1, drains: true}, cmp.Or(c.mayDrain(i), c.checkInUse(next, nil))
+		})
+		if err == nil {
+			c.servers[i].since = c.world.Now()
+			c.publishStatus(i)
+		}
+		if !errors.Is(err, errForgets) {
+			return aboutServer("is not drained", err)
+		}
+		if err := c.mayDrain(i); err != nil {
+			return err
+		}
+	}
+	s := &c.servers[i]
+	c.epoch++
+	if err := c.markOthers(i, c.epoch); err != nil {
+		return err
+	}
+	c.world.Hold(i, c.view(), []Vacated{{Server: i}})
+	s.state, s.reason, s.since = rerouted, "is drained", c.world.Now()
+	s.drained = true
+	c.beginRecord(s)
+	c.serve()
+	c.log(i).Info("server is drained, its keys are rerouted", "epoch", c.epoch)
+	c.publishStatus(i)
+	return nil
+}
+
+// aboutServer turns the error of a move into a clause about a server, if it is a Refusal.
+func aboutServer(clause string, err error) error {
+	if r := (Refusal{}); errors.As(err, &r) {
+		return refusal(clause + ": " + r.Reason)
+	}
+	return err
+}
+
+// mayDrain returns a Refusal if a server cannot be drained now.
+func (c *Controller) mayDrain(i int) error {
+	s := &c.servers[i]
+	switch n := c.count(); {
+	case s.drained:
+		return Refusal{"is drained already", true}
+	case s.vacated:
+	case s.state != up:
+		return refusal("is out already: it " + s.reason + ". To keep it out, drain it when it is back")
+	case c.ended != "":
+		return refusal("cannot be drained: " + c.ended + "; correct this, then restart Ringmain")
+	case c.frozen:
+		return refusal("cannot be drained: " + frozenReason + ": try again in a few seconds")
+	case c.isDurable() && c.countInUse() < 2:
+		return refusal("cannot be drained, because no other server is in use: add one first")
+	case c.isDurable() && c.set.Shared && c.countInUse() <= majority(n):
+		return refusal(fmt.Sprintf("cannot be drained, because the proxies need a majority of the %d servers: add one first", n))
+	case c.isDurable():
+	case c.maxOut() == 0:
+		return refusal("cannot be drained: " + c.tooMany() + ". Raise this setting, then run ringmain reload")
+	case c.countOut() >= c.maxOut():
+		return refusal("cannot be drained: " + c.tooMany() + ". Try again when another server is back in use")
+	}
+	return nil
+}
+
+// undrain puts a drained server back into use.
+func (c *Controller) undrain(i int) error {
+	s := &c.servers[i]
+	if !s.drained && !s.vacated {
+		return Refusal{"is not drained, so there is nothing to undo", true}
+	}
+	if s.drained = false; s.state != up {
+		s.reason = "is no longer drained, but not in use yet"
+	}
+	if down := c.latest[i].down; down != "" {
+		s.reason = down
+	}
+	if c.set.Shared {
+		c.serve() // the next coordinator must know that the server is no longer drained
+	}
+	c.publishStatus(i)
+	if c.latest[i].down != "" {
+		return refusal("is no longer drained, but stays out: it " + s.reason + ". Ringmain uses it as soon as it works")
+	}
+	if s.state != up && !c.bringBack(i) {
+		return fmt.Errorf("node %q is no longer drained, but not in use yet: Ringmain keeps trying", s.Name)
+	}
+	if !s.vacated {
+		return nil
+	}
+	return aboutServer("has not got its keys back", c.refill(i))
+}
+
+// refill gives a vacated server its keys back. If only an operator can make that succeed, the server stays drained.
+func (c *Controller) refill(i int) error {
+	err := c.carryOut("undrain "+c.servers[i].Name, nil, func() (*change, error) {
+		if s := &c.servers[i]; s.state != up {
+			return nil, fmt.Errorf("node %q %s", s.Name, s.reason)
+		}
+		next := c.layout()
+		next.Vacated = slices.DeleteFunc(next.Vacated, func(k int) bool { return k == i })
+		return &change{next: next, replaced: -1}, c.checkInUse(next, nil)
+	})
+	s := &c.servers[i]
+	if err == nil && s.state == up {
+		s.reason, s.since = "is back", c.world.Now()
+		c.publishStatus(i)
+	}
+	if s.refill = c.world.Now().Add(refillRetry); errors.Is(err, ErrCancelled) || errors.Is(err, move.ErrImpossible) || errors.Is(err, move.ErrDenied) {
+		s.drained = true
+		c.serve()
+		c.publishStatus(i)
+	}
+	return err
+}
+
+// takeUp continues what operators have asked of an earlier Controller, or what has had to wait for a server.
+func (c *Controller) takeUp() {
+	if intent := c.inherited; intent != nil {
+		c.inherited, c.intent = nil, nil
+		var err error
+		if slot := Find(c.list(), intent.Name); intent.Action != drainAction {
+			err = c.changeList(*intent, false)
+		} else if slot >= 0 {
+			err = c.drain(slot)
+		}
+		if err != nil && !isDone(err) && !errors.Is(err, ErrStopping) {
+			c.set.Log.Error("the change that the previous coordinator had begun has failed", "pool", c.set.Pool, "change", intent.String(), "cause", err)
+		}
+		if err != nil && !errors.Is(err, ErrStopping) {
+			c.serve() // without the intent
+		}
+	}
+	for i := range c.servers {
+		if s := &c.servers[i]; s.vacated && !s.drained && s.state == up && !c.frozen && !c.left && !c.world.Now().Before(s.refill) && !c.findsBusy() {
+			if err := c.refill(i); err != nil && !errors.Is(err, ErrStopping) {
+				c.log(i).Warn("server has not got its keys back", "cause", err)
+			}
+		}
+	}
+}

@@ -1,0 +1,29 @@
+package proxy
+
+import (
+	"ringmain/internal/command"
+	"ringmain/proxy/multi"
+	"ringmain/proxy/scripts"
+)
+
+// errUnsealed is the error for a command that has waited for too long.
+const errUnsealed = "CLUSTERDOWN keys are moving to other servers, and the switch has not finished: try again"
+
+// waitsForSeal holds a command back while a fleet completes the copies of moving keys, if it can change keys that it does not name.
+// done is as for execute, and only counts if held is set.
+func (s *Session) waitsForSeal(cmd *command.Command) (held, done bool) {
+	changesAny := scripts.Runs(cmd.ID()) || cmd.ID() == execID && s.tx != nil || cmd.Policy == command.PoolOK || cmd.Policy == command.PoolSame
+	if !changesAny {
+		return false, false
+	}
+	server := s.core.Servers.Sealing(s.scope)
+	switch {
+	case server == nil:
+		return false, false
+	case server.Held():
+		s.waitFor(server)
+		return true, false
+	}
+	multi.Refuse(s.host(), cmd, errUnsealed)
+	return true, true
+}

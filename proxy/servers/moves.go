@@ -1,0 +1,43 @@
+package servers
+
+import (
+	"ringmain/internal/backend"
+	"ringmain/router"
+)
+
+// Keeping is what sessions must know about the keys on the servers of a managed pool.
+type Keeping struct {
+	// OwnKeys is how many keys of Ringmain itself are in database 0 of each server.
+	OwnKeys int
+	// Strays is set while servers may have keys that belong elsewhere: copies before a switch, or leftovers after it.
+	Strays bool
+	// Seals is set while the copies are being completed. Commands that can change keys without naming them must wait, see Sealing.
+	Seals bool
+	// Stamp is a hash of the layout for the cursors of SCAN, or 0.
+	Stamp uint64
+}
+
+// Keeping returns the state of the pool whose first server has this number. It is zero unless the pool is managed.
+func (s *Set) Keeping(first int32) Keeping { return s.keeping[first] }
+
+// AnyMoving reports whether keys of any pool are about to move.
+func (s *Set) AnyMoving() bool { return len(s.moving) > 0 }
+
+// Sealing returns the Server at which commands wait while any pool in a scope completes its copies, or nil.
+func (s *Set) Sealing(scope router.Scope) *backend.Server {
+	for pool, waiting := range s.moving {
+		if (scope == router.ByRoutes || scope == pool) && s.keeping[s.snapshot.AllPlaces(pool).First].Seals {
+			return waiting
+		}
+	}
+	return nil
+}
+
+// HoldAll makes all commands for a pool wait until the next call of Follow. It calls settled when none is pending any more.
+func (s *Set) HoldAll(pool router.Scope, settled func()) {
+	c := &Change{Drained: s.listed(pool)}
+	for _, server := range c.Drained {
+		s.servers[server].Hold()
+	}
+	s.Prepare(c, settled)
+}
