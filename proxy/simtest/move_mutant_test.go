@@ -1,0 +1,196 @@
+package simtest
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/topology"
+	"ringmain/internal/testkit/history"
+	"ringmain/internal/testkit/tier"
+	"ringmain/resp"
+)
+
+// moveMutant breaks a rule of the protocol, on the connections of the copier and the controller, or in the store.
+type moveMutant struct {
+	listensLate       bool // reports only begin after the first SCAN
+	cleansLate        bool // a key counts as clean after its read, although it has changed since
+	skipsUnlink       bool // an earlier copy stays if the next one is refused
+	sparesClients     bool // connections with late writes stay open
+	skipsBarrier      bool
+	sparesCopiers     bool // connections with late copies stay open
+	successorFinishes bool // a new coordinator completes an announced switch
+	skipsSweep        bool
+
+	step string // at which all faults happen, or ""
+}
+
+// moverConn is a connection of a rerouter. It delays the replies to a copier, which the network can do to any single connection.
+type moverConn struct {
+	ioloop.Handler
+	ioConn
+	r    *moveRun
+	loop ioloop.Loop
+
+	copies  bool          // it is a copier's
+	read    bool          // it has sent DUMP
+	reading bool          // its latest request was DUMP
+	due     time.Duration // of the latest reply
+	late    []byte        // requests that the network delays, even beyond the end of the connection
+	closed  bool
+}
+
+// tapMover is the tap for all connections of rerouters.
+func (r *moveRun) tapMover(loop ioloop.Loop, _ string, h ioloop.Handler) ioloop.Handler {
+	return &moverConn{Handler: h, r: r, loop: loop}
+}
+
+func (c *moverConn) Opened(conn ioloop.Conn, err error) {
+	if c.ioConn = conn; err != nil {
+		c.Handler.Opened(nil, err)
+		return
+	}
+	c.Handler.Opened(c, nil)
+}
+
+func (c *moverConn) WritePieces(pieces [][]byte) { c.Write(bytes.Join(pieces, nil)) }
+
+func (c *moverConn) Write(b []byte) {
+	m := &c.r.mutant
+	if !c.copies && !m.skipsSweep && !bytes.Contains(b, []byte(topology.CopierSuffix)) {
+		c.ioConn.Write(b)
+		return
+	}
+	for len(b) > 0 {
+		n, _ := element(b)
+		var args []string
+		for _, word := range history.Parse(b[:n]).([]any) {
+			args = append(args, word.(string))
+		}
+		b, c.copies, c.reading = b[n:], c.copies || strings.HasSuffix(args[len(args)-1], topology.CopierSuffix), args[0] == "DUMP"
+		switch c.read = c.read || c.reading; {
+		case args[0] == "PING" && c.copies && m.skipsBarrier:
+			c.loop.After(0, func() { c.Handler.Data([]byte("+PONG\r\n")) })
+			continue
+		case args[0] == "UNLINK" && (c.copies && m.skipsUnlink || !c.copies && m.skipsSweep):
+			args[0] = "EXISTS"
+		case args[0] == "RESTORE" && m.skipsUnlink:
+			args = append(args, "REPLACE")
+		}
+		c.send(resp.AppendCommand(nil, args...), args[0] == "RESTORE" && args[3] != "invalid")
+	}
+}
+
+// send sends a request. If it is a copy, an ambush can delay it.
+func (c *moverConn) send(request []byte, isCopy bool) {
+	if lasts := c.r.copyDelay; isCopy && lasts > 0 && c.late == nil {
+		c.r.copyDelay, c.late = 0, []byte{}
+		c.loop.After(lasts, func() {
+			if c.ioConn.Write(c.late); c.closed {
+				c.ioConn.CloseAfterFlush()
+			}
+			c.late = nil
+		})
+	}
+	if c.late != nil {
+		c.late = append(c.late, request...)
+	} else {
+		c.ioConn.Write(request)
+	}
+}
+
+func (c *moverConn) Abort() {
+	if c.closed = true; c.late == nil {
+		c.ioConn.Abort()
+	}
+}
+
+func (c *moverConn) Data(b []byte) (used int) {
+	m := &c.r.mutant
+	if !c.copies && !m.sparesClients && !m.sparesCopiers {
+		return c.Handler.Data(b)
+	}
+	for {
+		n, err := element(b[used:])
+		if n == 0 || err != nil {
+			return used
+		}
+		reply := bytes.Clone(b[used : used+n])
+		used += n
+		switch isReport := reply[0] == '>'; {
+		case !c.copies:
+			c.Handler.Data(m.hide(reply))
+		case isReport && (m.listensLate && !c.read || m.cleansLate && c.reading):
+		default:
+			c.deliver(reply, isReport)
+		}
+	}
+}
+
+// deliver passes a reply on to a copier, in its turn.
+func (c *moverConn) deliver(reply []byte, isReport bool) {
+	now := c.r.w.Now()
+	if c.due = max(c.due+1, now); isReport && c.r.w.Rand().IntN(4) == 0 {
+		c.due = max(c.due, now+c.r.between(0, 20*time.Millisecond))
+	}
+	c.loop.After(c.due-now, func() { c.Handler.Data(reply) })
+}
+
+// hide changes the names of the connections that must be spared in a reply to CLIENT LIST.
+func (m *moveMutant) hide(reply []byte) (changed []byte) {
+	for line := range bytes.Lines(reply) {
+		if m.sparesClients && bytes.Contains(line, []byte("@")) || m.sparesCopiers && bytes.Contains(line, []byte(topology.CopierSuffix+" ")) {
+			line = bytes.Replace(line, []byte("name=ringmain-"), []byte("name=xxxxxxxx-"), 1)
+		}
+		changed = append(changed, line...)
+	}
+	return changed
+}
+
+// finishAnnounced is called when the coordinator dies.
+func (m *moveMutant) finishAnnounced(r *moveRun) {
+	var p topology.Plan
+	if !m.successorFinishes || json.Unmarshal([]byte(r.store.texts["plan/main"]), &p) != nil || !p.Copies || !p.Moves() {
+		return
+	}
+	p.Servers, p.Hashing, p.Vacated, p.Change, p.Intent = p.Change.Next, p.Change.Hashing, p.Change.Vacated, nil, nil
+	text, _ := json.Marshal(p)
+	r.store.texts["plan/main"] = string(text)
+}
+
+// delayCopy delays the next copy, and lets an operator cancel the move meanwhile.
+func delayCopy(r *moveRun, host *server, lasts time.Duration) {
+	r.copyDelay = lasts
+	r.chaos.After(r.between(10*time.Millisecond, 100*time.Millisecond), func() { cancelMove(r, host, 0) })
+}
+
+func TestMistakesInAMoveAreCaught(t *testing.T) {
+	tier.Long(t)
+	for name, c := range map[string]moveCase{
+		"scan before listening":       {durable: true, mutant: moveMutant{listensLate: true}},
+		"clean after the read":        {durable: true, mutant: moveMutant{cleansLate: true}},
+		"no UNLINK":                   {faults: []moveFault{fillServer}, mutant: moveMutant{skipsUnlink: true, step: "RESTORE"}},
+		"no fence on the source":      {fleet: true, durable: true, faults: []moveFault{delayClients}, mutant: moveMutant{sparesClients: true, step: "DUMP"}},
+		"no barrier":                  {durable: true, mutant: moveMutant{skipsBarrier: true}},
+		"no fence on the destination": {durable: true, faults: []moveFault{delayCopy}, mutant: moveMutant{sparesCopiers: true, step: "DUMP"}},
+		"the successor finishes":      {fleet: true, durable: true, faults: []moveFault{killCopier}, mutant: moveMutant{successorFinishes: true, step: "ANNOUNCE"}},
+		"no sweep":                    {durable: true, mutant: moveMutant{skipsSweep: true}},
+	} {
+		// Only a read of an old value or of a lost key counts, not a key that is stored twice.
+		run := func(c moveCase) func(uint64, io.Writer) error {
+			return func(seed uint64, trace io.Writer) error {
+				r, _ := runMoves(seed, trace, c)
+				return r.history.Check()
+			}
+		}
+		seed, err := firstFailure(2000, run(c))
+		t.Logf("%s: seed %d: %.200v", name, seed, err)
+		if c.mutant = (moveMutant{step: c.mutant.step}); err == nil || run(c)(seed, nil) != nil {
+			t.Errorf("%s: the mistake is not found, or the seed also fails without it", name)
+		}
+	}
+}

@@ -1,0 +1,326 @@
+package simtest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/topology"
+	"ringmain/internal/testkit/history"
+	"ringmain/internal/testkit/simredis"
+	"ringmain/internal/testkit/tier"
+)
+
+// moveRun is a managed pool whose operator changes the layout again and again, while clients use its keys.
+type moveRun struct {
+	*poolRun
+	moveCase
+	hashing string    // the settings in the file
+	listed  []*server // in the file
+	// lossless is set as long as no key may be missing, and calm as long as no command may fail.
+	lossless, calm bool
+	denseUntil     time.Duration // until then, clients hardly pause
+	ambushes       []*ambush
+	faultsEnd      time.Duration
+	crashed        map[*server]bool
+	copyDelay      time.Duration // for the next RESTORE
+	failed         error         // the first command that should not have failed
+	moveStats
+}
+
+// moveCase says what a run is like.
+type moveCase struct {
+	fleet, durable bool
+	faults         []moveFault // to choose from
+	mutant         moveMutant
+}
+
+// moveStats counts the events of runs.
+type moveStats struct{ restored, switches, ambushed, reads, hits int }
+
+const hotKeys, coldKeys = 8, 16
+
+func newMoveRun(seed uint64, trace io.Writer, c moveCase) *moveRun {
+	r := &moveRun{moveCase: c, lossless: true, calm: true, hashing: "distribution: ketama", crashed: map[*server]bool{}}
+	r.poolRun = newPoolServers(seed, trace, c.fleet, poolMutant{})
+	r.cached, r.history, r.tap = false, history.New(), r.tapMover
+	rng, mode := r.w.Rand(), "on_node_down: reroute"
+	if r.listed = slices.Clone(r.servers[:3]); c.durable {
+		mode, r.listed = "managed: true", r.listed[:1+rng.IntN(3)]
+	}
+	// A long timeout lets a proxy accept the reply to a write that was delayed for longer than its permit.
+	r.settings = func() string {
+		return fmt.Sprintf("    %s\n    %s\n    moves: {rate: 300, max_pause: 100ms}\n    timeouts: {connect: 100ms, request: %s, slow: 3s}\n",
+			mode, r.hashing, []string{"200ms", "3s"}[seed/4%2])
+	}
+	r.observe = r.executes
+	r.startProcesses(r.listed)
+	return r
+}
+
+// executes is called before a server executes a command.
+func (r *moveRun) executes(host *server, _ int64, args [][]byte) {
+	step := strings.ToUpper(string(args[0]))
+	switch last := string(args[len(args)-1]); {
+	case step == "RESTORE" && last != "invalid":
+		r.restored++
+	case step == "CLIENT" && last == "BCAST":
+		step, r.denseUntil = "LISTEN", r.w.Now()+200*time.Millisecond
+	case step == "SET" && strings.Contains(last, `"phase":"copying"`):
+		step = "RECORD"
+	case step == "SET" && strings.Contains(last, `"phase":"switching"`):
+		step = "SWITCH"
+		r.switches++
+	case step == "EVAL" && strings.Contains(last, `"copies":true`) && strings.Contains(last, `"change"`):
+		step = "ANNOUNCE"
+	}
+	r.spring(step, host)
+}
+
+// key returns the name of a hot key.
+func (r *moveRun) key() string { return fmt.Sprint("k", r.w.Rand().IntN(hotKeys)) }
+
+// startClient starts a client that reads, writes and deletes the hot keys.
+func (r *moveRun) startClient(p *process, loop int) {
+	r.sessions++
+	session, rng := r.sessions, r.w.Rand()
+	c := &client{s: &r.scene, address: p.address(loop), think: func() time.Duration {
+		if r.w.Now() < r.denseUntil {
+			return r.between(0, 4*time.Millisecond)
+		}
+		return r.between(0, 100*time.Millisecond)
+	}}
+	var call *history.Call
+	c.next = func() []string {
+		if r.closing {
+			return nil
+		}
+		args := []string{"GET", r.key()}
+		switch kind := rng.IntN(12); {
+		case kind < 2:
+			args[0] = "DEL"
+		case kind < 5:
+			r.values++
+			args = []string{"SET", args[1], fmt.Sprint("v", r.values)}
+		}
+		call = r.history.Send(r.w.Now(), session, args...)
+		return args
+	}
+	c.done = func(args []string, reply []byte) {
+		if r.calm && (reply == nil || reply[0] == '-') {
+			r.failed = cmp.Or(r.failed, fmt.Errorf("without any fault, %s answers %q with %q", p.host, args, reply))
+		}
+		if reply == nil {
+			call.Lost(r.w.Now())
+		} else {
+			call.Reply(r.w.Now(), history.Parse(reply))
+		}
+	}
+	c.start()
+}
+
+// change lets the operator ask for another layout.
+func (r *moveRun) change() {
+	rng, host := r.w.Rand(), r.listed[r.w.Rand().IntN(len(r.listed))]
+	others := slices.DeleteFunc(slices.Clone(r.servers), func(s *server) bool { return slices.Contains(r.listed, s) })
+	least := map[bool]int{false: 1, true: 3}[r.shared && !r.durable]
+	step := topology.ListChange{Name: r.nameOf(host)}
+	switch kind := rng.IntN(8); {
+	case kind == 0:
+		r.hashing = map[bool]string{true: "distribution: modula", false: "distribution: ketama"}[strings.HasSuffix(r.hashing, "ketama")]
+	case kind == 1 && len(r.listed) > 1:
+		r.operate(func(ctx context.Context, to rerouting.Rerouter) error {
+			return to.Drain(ctx, max(0, to.Slot(step.Name)))
+		})
+		return
+	case kind == 2 && len(others) > 0: // as many servers as possible are replaced
+		r.listed = append(others, r.listed[min(len(others), len(r.listed)):]...)
+	case kind < 6 && len(r.listed) > least || len(others) == 0:
+		step.Action, r.listed = topology.RemoveServer, slices.DeleteFunc(r.listed, func(s *server) bool { return s == host })
+	default:
+		step = topology.ListChange{Action: topology.AddServer, Name: r.nameOf(others[0]), Address: others[0].Address(), Weight: 1}
+		r.listed = append(r.listed, others[0])
+	}
+	// The command removes a server even if it is out, and so may lose its keys.
+	if step.Action == topology.AddServer && r.shared {
+		r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.ChangeList(ctx, step) })
+		defer r.run(4 * time.Second) // files that change back before the members agree on them count as outdated
+	}
+	file := r.file(r.listed)
+	for _, p := range r.processes {
+		if p.file = file; len(r.faults) > 0 && !r.shared && rng.IntN(3) == 0 && r.listsRecord() {
+			r.calm = false
+			r.restart(p, 10*time.Millisecond)
+		} else {
+			p.reload()
+		}
+	}
+}
+
+// listsRecord reports whether a server in the file has a marker. Otherwise, a restarted sole proxy takes the pool for a new one.
+func (r *moveRun) listsRecord() bool {
+	return slices.ContainsFunc(r.listed, func(s *server) bool {
+		_, has := s.Get(r.processes[0].file.Pools["main"].Refuge(), topology.MarkerKey)
+		return has
+	})
+}
+
+// settled reports whether all processes use the layout in their files, and nothing is left to do. Meanwhile, it plays the operator.
+func (r *moveRun) settled(undrains bool) bool {
+	for _, p := range r.processes {
+		if !p.serves || p.reloading || p.rerouter.Move().Active() {
+			return false
+		}
+	}
+	last := r.processes[len(r.processes)-1]
+	if r.w.Rand().IntN(20) == 0 {
+		r.followAdvice(last)
+	}
+	l, file := last.rerouter.Layout(), rerouting.LayoutOf(last.file.Pools["main"])
+	if topology.Fingerprint(l) != topology.Fingerprint(file) || len(l.WithKeys()) != len(l.InOrder()) {
+		if r.w.Rand().IntN(40) == 0 {
+			last.pace.Go(func() { last.rerouter.TakeUp(context.Background()) })
+		}
+		return false
+	}
+	for _, slot := range l.Vacated {
+		if undrains && r.w.Rand().IntN(10) == 0 {
+			r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Undrain(ctx, slot) })
+		}
+	}
+	return !undrains || r.healthy()
+}
+
+// followAdvice does what the messages of a process ask of the operator. Only a cache may need to have a server emptied.
+func (r *moveRun) followAdvice(p *process) {
+	l, outlook := p.rerouter.Layout(), p.rerouter.Outlook(p.Config())
+	if strings.Contains(outlook, "undrain one first") && len(l.Vacated) > 0 {
+		r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Undrain(ctx, l.Vacated[0]) })
+	}
+	if r.durable {
+		return
+	}
+	for slot := range l.Servers {
+		if strings.Contains(p.statuses[slot].Reason, "adopt") {
+			r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Adopt(ctx, true) })
+		}
+	}
+	for _, host := range r.listed {
+		if strings.Contains(outlook, host.Address()+" holds data") && topology.Find(l.Servers, r.nameOf(host)) < 0 {
+			r.restartWith(host, simredis.Snapshot{}, time.Millisecond)
+		}
+	}
+}
+
+// eachCold is eachColdKey for keys without a hash tag.
+func (r *moveRun) eachCold(p *process, want string, command ...string) ([]string, error) {
+	return r.eachKey(p, coldKeys, func(i int) string { return fmt.Sprint("cold", i) }, want, command...)
+}
+
+// checkStoredOnce returns an error if a server has a key that belongs elsewhere.
+func (r *moveRun) checkStoredOnce() error {
+	l := r.processes[0].rerouter.Layout()
+	owner, err := l.Owner()
+	for i := 0; i < max(hotKeys, coldKeys) && err == nil; i++ {
+		for _, key := range []string{fmt.Sprint("k", i), fmt.Sprint("cold", i)} {
+			for _, host := range r.servers {
+				// A server that was out when it left the list keeps what it has.
+				if _, has := host.Get(0, key); has && l.Servers[owner([]byte(key))].Address != host.Address() && (r.calm || slices.Contains(r.listed, host)) {
+					err = fmt.Errorf("%s is also on %s", key, r.nameOf(host))
+				}
+			}
+		}
+	}
+	return err
+}
+
+// runMoves changes the layout a few times. Each change can run into a fault.
+func runMoves(seed uint64, trace io.Writer, c moveCase) (r *moveRun, err error) {
+	r = newMoveRun(seed, trace, c)
+	defer func() {
+		for _, p := range r.processes {
+			p.kill()
+		}
+	}()
+	if !r.await(r.healthy) {
+		return r, errors.New("the pool does not start")
+	}
+	if _, err := r.eachCold(r.processes[0], "+OK\r\n", "SET", "", "cold", "EX", "10000"); err != nil {
+		return r, err
+	}
+	for i := range max(3, len(r.processes)) {
+		r.startClient(r.processes[i%len(r.processes)], i)
+	}
+	r.run(200 * time.Millisecond)
+	changes := 2 + r.w.Rand().IntN(2)
+	if r.shared {
+		changes = 1 + r.w.Rand().IntN(2)
+	}
+	for i := range changes {
+		r.plantAmbushes()
+		r.change()
+		r.run(100 * time.Millisecond)
+		if last := i == changes-1; !r.await(func() bool { return r.settled(last || r.w.Rand().IntN(2) == 0) }) && !r.await(func() bool { return r.settled(true) }) {
+			return r, cmp.Or(r.history.Check(), fmt.Errorf("after two minutes, the keys have not moved: %s", r.describe()))
+		}
+	}
+	r.ambushes = nil
+	if !r.await(func() bool { return r.w.Now() > r.faultsEnd && r.settled(true) }) {
+		return r, fmt.Errorf("the pool does not recover: %s", r.describe())
+	}
+	r.run(600 * time.Millisecond)
+	r.closing = true
+	lost, err := r.eachCold(r.processes[0], "$4\r\ncold\r\n", "GET", "")
+	if r.lossless && lost != nil {
+		err = fmt.Errorf("%q are lost", lost)
+	}
+	stats := r.history.Stats()
+	r.reads, r.hits = stats.Reads, stats.Hits
+	if !r.await(func() bool { return r.settled(true) }) {
+		err = errors.New("the sweep does not end")
+	}
+	return r, cmp.Or(r.history.Check(), err, r.failed, r.checkStoredOnce())
+}
+
+// mayLose is called when keys may be missing from now on.
+func (r *moveRun) mayLose() {
+	if r.lossless {
+		r.lossless = false
+		r.history.Forget(r.w.Now()-3*time.Second, math.MaxInt64) // a read can be pending for that long
+	}
+}
+
+// caseOf returns the kind of pool for a seed. A fifth of the runs have no faults.
+func caseOf(seed uint64) moveCase {
+	c := moveCase{fleet: seed%4 >= 2, durable: seed%2 == 0}
+	if seed%5 > 0 {
+		c.faults = allMoveFaults
+	}
+	return c
+}
+
+func TestKeysMoveWithoutOldValuesAndDurablePoolsLoseNone(t *testing.T) {
+	var mu sync.Mutex
+	var total moveStats
+	n := tier.Seeds(200, 20_000)
+	explore(t, n, func(seed uint64, trace io.Writer) error {
+		r, err := runMoves(seed, trace, caseOf(seed))
+		mu.Lock()
+		defer mu.Unlock()
+		total = moveStats{total.restored + r.restored, total.switches + r.switches, total.ambushed + r.ambushed, total.reads + r.reads, total.hits + r.hits}
+		return err
+	})
+	t.Logf("%+v", total)
+	if _, _, replay := oneSeed(t); !replay && (total.restored < 10*n || total.switches < n || total.ambushed < n/2 || total.hits < total.reads/3) {
+		t.Error("the runs have too few moves and faults, or too many, to prove anything")
+	}
+}
