@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,22 +15,36 @@ import (
 	"ringmain/internal/testkit/redistest"
 )
 
-// deployed is a process of a fleet whose file and program a test can replace, as an operator would.
+// deployed is a process whose file and program a test can replace, as an operator would.
 type deployed struct {
 	*redistest.Server
 	*operator
 	t       *testing.T
 	program string    // a link to the program that the next start runs
 	http    *ringmain // has only the address of the API
-	head    string    // the file, up to the nodes
+	head    string    // the file, up to the settings of the pool
+	// settings has those of the pool, besides its nodes. The next call of edit writes them.
+	settings []string
 }
 
 // deploy starts a program with the given nodes, each written as "name address weight". topology is an option such as inFleet.
 func deploy(t *testing.T, program string, topology option, nodes []string) *deployed {
 	t.Helper()
+	return deployWith(t, program, topology, nodes, cachePool)
+}
+
+// The settings of the two kinds of managed pools. With unhurried, a busy machine causes no failure.
+const (
+	cachePool, durablePool = "on_node_down: reroute", "managed: true"
+	unhurried              = "timeouts: {request: 10s, connect: 10s}\n    health: {interval: 500ms, timeout: 10s}"
+)
+
+// deployWith is deploy with these settings of the pool. Unless they have timeouts, it adds unhurried.
+func deployWith(t *testing.T, program string, topology option, nodes []string, settings ...string) *deployed {
+	t.Helper()
 	dir, cfg := t.TempDir(), &config.Config{}
 	topology(cfg)
-	d := &deployed{t: t, program: filepath.Join(dir, "ringmain"), operator: &operator{t, filepath.Join(dir, "config.yaml")},
+	d := &deployed{t: t, settings: settings, program: filepath.Join(dir, "ringmain"), operator: &operator{t, filepath.Join(dir, "config.yaml")},
 		http: &ringmain{admin: []string{redistest.FreeAddress(t)}}}
 	succeed(t, os.Symlink(program, d.program))
 	succeed(t, os.WriteFile(filepath.Join(dir, "token"), []byte("a-token\n"), 0o600))
@@ -37,9 +52,8 @@ func deploy(t *testing.T, program string, topology option, nodes []string) *depl
 		Name: "ringmain", Path: d.program, Ready: answersPing, Within: testTimeout,
 		Args: func(port int, _ string) ([]string, error) {
 			if !strings.Contains(d.head, fmt.Sprintf(":%d']", port)) { // not a restart
-				d.head = fmt.Sprintf("listeners: ['127.0.0.1:%d']\nadmin: {address: '%s', token_file: '%s'}\nloops: 1\ntopology: {store: %s, %s}\n"+
-					"pools:\n  main:\n    on_node_down: reroute\n    timeouts: {request: 10s, connect: 10s}\n    health: {interval: 500ms, timeout: 10s}\n    nodes:\n",
-					port, d.http.admin[0], filepath.Join(dir, "token"), cfg.Topology.Store, yamlOfStore(&cfg.Topology))
+				d.head = fmt.Sprintf("listeners: ['127.0.0.1:%d']\nadmin: {address: '%s', token_file: '%s'}\nloops: 1\ntopology: {store: %s, sole_proxy: %v, %s}\npools:\n  main:\n",
+					port, d.http.admin[0], filepath.Join(dir, "token"), cmp.Or(cfg.Topology.Store, "local"), cfg.Topology.SoleProxy, yamlOfStore(&cfg.Topology))
 				d.edit(nodes)
 			}
 			return []string{"--config", d.file}, nil
@@ -51,7 +65,13 @@ func deploy(t *testing.T, program string, topology option, nodes []string) *depl
 // edit writes other nodes into the file.
 func (d *deployed) edit(nodes []string) {
 	d.t.Helper()
-	text := d.head
+	text := d.head + "    " + strings.Join(d.settings, "\n    ") + "\n"
+	if !strings.Contains(text, "timeouts:") {
+		text += "    " + unhurried + "\n"
+	}
+	if len(nodes) > 0 {
+		text += "    nodes:\n"
+	}
 	for _, n := range nodes {
 		part := strings.Fields(n)
 		text += fmt.Sprintf("    - {name: %s, address: '%s', weight: %s}\n", part[0], part[1], part[2])
@@ -87,9 +107,11 @@ func (d *deployed) uses(nodes []string) {
 	d.t.Helper()
 	d.await("the list is that of the file", func() bool {
 		state := d.http.poolState(d.t)
-		return state.View.Epoch > 0 && state.Differs == "" && state.Outlook == ""
+		if list, _ := d.serversOf("main"); !slices.Equal(slices.Sorted(slices.Values(list)), nodes) {
+			return false
+		}
+		return (state.View == nil || state.View.Epoch > 0) && state.Differs == "" && state.Outlook == "" && !state.Move.Active()
 	})
-	d.lists(nodes)
 }
 
 // lists checks the servers that ringmain servers shows.

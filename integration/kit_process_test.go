@@ -128,7 +128,7 @@ func yamlOf(c *config.Config) string {
 		h.Interval, h.Timeout, h.Fall, h.Rise, h.Hold, h.HoldMax)
 	fmt.Fprintf(&b, "    distribution: %s\n    on_node_down: %s\n", p.Distribution, p.OnNodeDown)
 	if p.Reroutes() {
-		fmt.Fprintf(&b, "    on_node_return: %s\n", p.OnNodeReturn)
+		fmt.Fprintf(&b, "    on_node_return: %s\n    moves: {keys: %s}\n", p.OnNodeReturn, p.Moves.Keys)
 	}
 	return b.String()
 }

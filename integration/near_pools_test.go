@@ -46,8 +46,18 @@ func (r *ringmain) setsNearKey(t *testing.T, value string) {
 
 func TestNearCacheFollowsAKeyToARefugeAndBack(t *testing.T) {
 	t.Parallel()
+	drainWithNearCache(t, "$-1\r\n", forgetting)
+}
+
+func TestNearCacheFollowsAKeyThatMoves(t *testing.T) {
+	t.Parallel()
+	drainWithNearCache(t, "$6\r\nrefuge\r\n")
+}
+
+// drainWithNearCache drains and undrains the server of a cached key. afterwards is the reply to the next read.
+func drainWithNearCache(t *testing.T, afterwards string, options ...option) {
 	list := startRedis(t, 3)
-	proxy := start(t, servers(list...), loops(2), rerouting(soon), withAdminToken, nearCache)
+	proxy := start(t, servers(list...), append(options, loops(2), rerouting(soon), withAdminToken, nearCache)...)
 	proxy.setsNearKey(t, "home")
 	proxy.cachesValue(t, "home")
 	owner, o := nodeName(holders(t, list)[nearKey]), newOperator(t, proxy)
@@ -55,7 +65,7 @@ func TestNearCacheFollowsAKeyToARefugeAndBack(t *testing.T) {
 	proxy.setsNearKey(t, "refuge")
 	proxy.cachesValue(t, "refuge")
 	o.must("undrain", owner)
-	expect(t, "the key after the return", dial(t, proxy.Addr()).do("GET", nearKey), "$-1\r\n")
+	expect(t, "the key after the return", dial(t, proxy.Addr()).do("GET", nearKey), afterwards)
 	proxy.setsNearKey(t, "back")
 	proxy.cachesValue(t, "back")
 	if proxy.log.contains("rerouting has ended") {

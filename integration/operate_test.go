@@ -21,7 +21,13 @@ func (r *ringmain) poolState(t *testing.T) admin.PoolState {
 }
 
 func TestAPIAndInfoShowThatADrainedServerIsRerouted(t *testing.T) {
-	st := newSceneTest(t, 3, rerouting(soon), withAdminToken)
+	t.Run("keep", func(t *testing.T) { expectDrainInAPIAndInfo(t, "$1\r\nv\r\n") })
+	t.Run("forget", func(t *testing.T) { expectDrainInAPIAndInfo(t, "$-1\r\n", forgetting) })
+}
+
+// expectDrainInAPIAndInfo drains a server. meanwhile is the reply to a read of its key.
+func expectDrainInAPIAndInfo(t *testing.T, meanwhile string, options ...option) {
+	st := newSceneTest(t, 3, append(options, rerouting(soon), withAdminToken)...)
 	o, w := newOperator(t, st.proxy), dial(t, st.proxy.addr)
 	key := st.keyOn(t, 1)
 	o.must("drain", "b")
@@ -31,7 +37,7 @@ func TestAPIAndInfoShowThatADrainedServerIsRerouted(t *testing.T) {
 	if state, reason := st.state(t, "b"); state != "rerouted" || reason != "is drained" {
 		t.Errorf("INFO shows %s, %s", state, reason)
 	}
-	expect(t, "a key of a drained server", w.do("GET", key), "$-1\r\n")
+	expect(t, "a key of a drained server", w.do("GET", key), meanwhile)
 	for args, want := range map[string]string{
 		"drain b": "is drained already", "drain main/a": "max_down_percent", "undrain c": "is not drained", "adopt main": "no server holds data",
 	} {

@@ -30,8 +30,8 @@ func TestReloadChangesEmbeddedServers(t *testing.T) {
 		r.reload(three)
 		expectReplies(t, w, [2]string{"GET o:a", "$-1"})
 		r.reload(text("embedded: 2}}", ""))
-		if kept := keptKeys(t, r.addr); kept != 0 {
-			t.Errorf("%d keys are on new embedded servers", kept)
+		if kept := keptKeys(t, r.addr); kept != fleetKeys {
+			t.Errorf("%d of %d keys are on the new embedded servers", kept, fleetKeys)
 		}
 		r.reload(text(fmt.Sprintf("nodes: ['%s', '%s']}}", redis[0].Addr(), redis[1].Addr()), ""))
 		expectReplies(t, w, [2]string{"SET a 1", "+OK"}, [2]string{"GET a", "$1\r\n1"})

@@ -256,7 +256,9 @@ func TestKeysMoveAgainOnlyWhenTheirOldCopiesAreDeleted(t *testing.T) {
 func TestCleanEmptiesAServerThatJoinsAPoolThatReroutes(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
-	text := func(third int) string { return reroutingText(list, []int{1, 1, third}, fmt.Sprintf(fastChecks, 50)) }
+	text := func(third int) string {
+		return reroutingText(list, []int{1, 1, third}, fmt.Sprintf(fastChecks, 50)+forgets)
+	}
 	r := startReloadable(t, text(1))
 	eventually(t, "all keys are served", func() bool { return setAll(t, r.addr, "old") == 0 })
 	r.reload(text(0))

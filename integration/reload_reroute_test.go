@@ -60,7 +60,7 @@ func TestPoolThatReroutesGetsOtherServersAndSettingsWithoutOldValues(t *testing.
 			next[i] = 1 + rng.IntN(3)
 		}
 		next[rng.IntN(len(next))], next[2+rng.IntN(3)] = 0, 0
-		settings := fmt.Sprintf(fastChecks, []int{40, 50}[rng.IntN(2)])
+		settings := fmt.Sprintf(fastChecks, []int{40, 50}[rng.IntN(2)]) + forgets
 		if rng.IntN(3) == 0 {
 			settings += ", on_node_return: flush"
 		}

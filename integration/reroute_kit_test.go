@@ -33,6 +33,12 @@ func noticingHangs(c *config.Config) {
 	p.Health.Timeout, p.Timeouts.Request, p.Timeouts.Connect = d, 3*d, 3*d
 }
 
+// forgetting makes a pool that reroutes forget the keys that move, and reroute those of a drained server.
+func forgetting(c *config.Config) { mainPool(c).Moves.Keys = "forget" }
+
+// forgets is forgetting for the text of a configuration.
+const forgets = ", moves: {keys: forget}"
+
 // onReturn sets how old keys are removed from servers that return.
 func onReturn(how string) option {
 	return func(c *config.Config) { mainPool(c).OnNodeReturn = how }

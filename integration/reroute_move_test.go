@@ -188,12 +188,24 @@ func TestServersWithSwappedAddressesWaitForAnOperator(t *testing.T) {
 	eventually(t, "all keys are served", func() bool { return setAll(t, r.addr, "old") == 0 })
 	r.stop()
 	list[0], list[1] = list[1], list[0]
-	r = startFrom(t, operatedText(list, slowChecks))
+	r = startFrom(t, operatedText(list, slowChecks+forgets))
 	awaitAdoption(t, r, "a")
 	awaitAdoption(t, r, "b")
 	if n := len(holders(t, list)); n != fleetKeys {
 		t.Errorf("%d of %d keys are left", n, fleetKeys)
 	}
+}
+
+func TestServersWithSwappedAddressesExchangeTheirKeys(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 3)
+	p := startSole(t, cachePool, nodesAt(s...))
+	storePlain(t, p.Addr())
+	p.write(nodesAt(s[1], s[0], s[2]))
+	succeed(t, p.Restart())
+	p.awaitServing()
+	p.uses(nodesAt(s[1], s[0], s[2]))
+	expectPlain(t, p.Addr(), s...)
 }
 
 // A server is out during a forced reload that also moves keys, so nothing shows which of its values are current.

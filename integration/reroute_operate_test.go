@@ -39,17 +39,24 @@ func newOperator(t testing.TB, r *ringmain) *operator {
 // run runs a command and returns its output.
 func (o *operator) run(args ...string) (string, error) {
 	o.t.Helper()
+	out, err := o.runWithin(testTimeout, args...)
+	return withoutWaiting(out), err
+}
+
+// runWithin is run with another time limit. It returns the whole output.
+func (o *operator) runWithin(limit time.Duration, args ...string) (string, error) {
+	o.t.Helper()
 	path, err := binary()
 	succeed(o.t, err)
-	ctx, cancel := context.WithTimeout(o.t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(o.t.Context(), limit)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, path, append(args, "--config", o.file)...).CombinedOutput()
-	return withoutWaiting(string(out)), err
+	return string(out), err
 }
 
 // withoutWaiting removes the lines that any command prints if the machine is busy.
 func withoutWaiting(output string) string {
-	return regexp.MustCompile(`(?m)^ringmain \w+: waiting for .*\n`).ReplaceAllString(output, "")
+	return regexp.MustCompile(`(?m)^(ringmain \w+: waiting for |\[[#.]+\] .*% pool \w+: \w+, ).*\n`).ReplaceAllString(output, "")
 }
 
 // must runs a command that must succeed.
@@ -67,7 +74,7 @@ func TestDrainingAndUndrainingAServerFailsNoCommand(t *testing.T) {
 		rounds = 30
 	}
 	tr := newRerouteTest(t, 40, 3, 2)
-	tr.serve(t, loops(2), withAdminToken, healthChecks(2*time.Second), probeTimeout(testTimeout), connectTimeout(testTimeout), requestTimeout(testTimeout)) // a busy machine must not cause errors
+	tr.serve(t, loops(2), forgetting, withAdminToken, healthChecks(2*time.Second), probeTimeout(testTimeout), connectTimeout(testTimeout), requestTimeout(testTimeout)) // a busy machine must not cause errors
 	o := newOperator(t, tr.proxy)
 	tr.load.Begin()
 	for i := range rounds {
@@ -129,6 +136,11 @@ func TestServersWithDataAreNotTouchedUntilTheyAreAdopted(t *testing.T) {
 			before := start(t, servers(list...))
 			keys := keysOf(t, before.Addr(), 300, list)
 			before.stop()
+			for i, s := range list { // without a key that belongs elsewhere, the pool would use them at once
+				stray := keys[(i+1)%len(list)][1]
+				execute(t, s, "SET", stray, "old")
+				keys[i] = append(keys[i], stray)
+			}
 			r := start(t, servers(list...), rerouting(soon), withAdminToken)
 			w := dial(t, r.Addr())
 			eventually(t, "the log says what to run", func() bool { return r.log.contains("ringmain adopt main --empty") })
