@@ -10,7 +10,8 @@ NEWER = redis-8 valkey-8 valkey-9
 ON_NEWER = ClusterMap|WithWhichDataAServerIsBack|ANewAddress|AreNoLeftovers|AccountCannotAccess|$\
 	EveryCommandReplies|HeldBack|CommandsOfAModule|WaitCounts|SubscriberCounts|LocksCountersAndPlainKeys|LocksAreGranted|ScriptsOfLockLibraries|$\
 	EveryAcknowledgedChange|ALockNeverHasTwoHolders|NothingStaleIsReadWhereServers|ScriptsThatUseKeys|ScriptsWithoutKeys|StrictKeys|ReportedScripts|LostItsScripts|$\
-	OwnErrors|ScriptsFollowTheirKeys|WhileTheirHashSlotMoves|SELECTInACluster
+	OwnErrors|ScriptsFollowTheirKeys|WhileTheirHashSlotMoves|SELECTInACluster|$\
+	KeepsAllKeysOfASoleProxy|IsReportedToAMove|BigKeysMove|KeysMoveToARedisCluster
 
 # Tests and linters compile with the same settings, so that they share what is compiled. The settings save time: no profile,
 # no data for debuggers, fewer garbage collections in the compiler, and no optimisation of go-redis, which alone takes a minute.
@@ -24,7 +25,7 @@ UNITS = $(GO) list ./... | grep -v -e /integration -e '/deploy$$'
 INTEGRATION = GO="$(GO)" scripts/integration.sh
 
 .DEFAULT_GOAL := all
-.PHONY: all help build install uninstall packages image deps test test-all lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-ab profile
+.PHONY: all help build install uninstall packages image deps test test-all lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-ab profile
 .PHONY: test.units test.integration test-all.simulations test-all.servers
 
 all: build # `make` without a target
@@ -119,6 +120,9 @@ bench-pipelines: deps ## measures the effect of very long pipelines on other cli
 
 bench-large: deps ## measures the effect of very large replies on other clients
 	$(GO) run ./bench -large $(BENCHFLAGS)
+
+bench-moves: deps ## measures how keys move to a new server, beside redis-cli --cluster rebalance; needs 4 GB of memory
+	$(GO) run ./bench -moves $(BENCHFLAGS)
 
 bench-ab: deps ## compares this tree with an older one: make bench-ab BASE=<revision>
 	@GO="$(GO)" scripts/bench-ab.sh "$(BASE)" $(BENCHFLAGS)

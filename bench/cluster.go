@@ -82,35 +82,60 @@ func clusterSide(f *fleet, load benchCase) side {
 func (f *fleet) startCluster(ctx context.Context) error {
 	args := []string{"--cluster", "create"}
 	for range servers {
-		// Find a free port for the connections between the nodes. By default, a node uses its own port plus 10,000, but another
-		// program may have this port.
-		bus, err := net.Listen("tcp", "127.0.0.1:0")
+		s, err := f.addClusterNode()
 		if err != nil {
 			return err
 		}
-		_, port, _ := net.SplitHostPort(bus.Addr().String())
-		_ = bus.Close()
-		p, err := redistest.Redis("maxclients", "12000", "cluster-enabled", "yes", "cluster-port", port)
-		if err != nil {
-			return err
-		}
-		s, err := redistest.Launch(p)
-		if err != nil {
-			return err
-		}
-		f.nodes = append(f.nodes, s)
 		args = append(args, s.Addr())
 	}
 	if out, err := exec.CommandContext(ctx, "redis-cli", append(args, "--cluster-yes")...).CombinedOutput(); err != nil {
 		return fmt.Errorf("redis-cli --cluster create: %w\n%s", err, out)
 	}
+	return f.awaitCluster(ctx)
+}
+
+// addClusterNode starts a node that belongs to no cluster yet.
+func (f *fleet) addClusterNode() (*redistest.Server, error) {
+	// Find a free port for the connections between the nodes. By default, a node uses its own port plus 10,000, but another
+	// program may have this port.
+	bus, err := freeAddresses(1)
+	if err != nil {
+		return nil, err
+	}
+	_, port, _ := net.SplitHostPort(bus[0])
+	p, err := redistest.Redis("maxclients", "12000", "cluster-enabled", "yes", "cluster-port", port)
+	if err != nil {
+		return nil, err
+	}
+	s, err := redistest.Launch(p)
+	if err == nil {
+		f.nodes = append(f.nodes, s)
+	}
+	return s, err
+}
+
+// freeAddresses returns n loopback addresses that no program uses at the moment.
+func freeAddresses(n int) (list []string, err error) {
+	for range n {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return nil, err
+		}
+		defer l.Close()
+		list = append(list, l.Addr().String())
+	}
+	return list, nil
+}
+
+// awaitCluster waits until all nodes know each other, and serve all hash slots.
+func (f *fleet) awaitCluster(ctx context.Context) error {
 	for _, s := range f.nodes {
 		for {
 			info, err := s.Do("CLUSTER", "INFO")
 			if err != nil {
 				return err
 			}
-			if strings.Contains(fmt.Sprint(info), "cluster_state:ok") {
+			if text := fmt.Sprint(info); strings.Contains(text, "cluster_state:ok") && strings.Contains(text, fmt.Sprint("cluster_known_nodes:", len(f.nodes))) {
 				break
 			}
 			if pauseFor(ctx, 100*time.Millisecond); ctx.Err() != nil {

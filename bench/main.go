@@ -14,6 +14,7 @@
 //	go run ./bench -cluster           # CPU time with a Redis Cluster and with plain servers, under three minutes
 //	go run ./bench -pipelines         # the effect of very long pipelines on other clients
 //	go run ./bench -large             # the effect of very large replies on other clients
+//	go run ./bench -moves             # keys move from three servers to four, under ten minutes
 //	go run ./bench -quorum            # locks and counters, under ten minutes
 //	go run ./bench -quorum -quick     # the same, under two minutes
 package main
@@ -44,6 +45,7 @@ type options struct {
 	followers bool
 	near      bool
 	cluster   bool
+	moves     bool
 	rounds    int           // number of rounds of the comparison
 	pairs     int           // number of pairs for -ab
 	loops     int           // number of Ringmain's event loops
@@ -110,6 +112,8 @@ func run(ctx context.Context, args []string) error {
 		mode = runNear
 	case o.cluster:
 		mode = runCluster
+	case o.moves:
+		mode = runMoves
 	}
 	err = mode(ctx, o)
 	if err != nil && ctx.Err() != nil {
@@ -132,6 +136,7 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.followers, "followers", false, "measure the load that a thousand proxies of a fleet put on each server")
 	f.BoolVar(&o.near, "near", false, "compare reads of a hot key from the near cache with those from one redis-server")
 	f.BoolVar(&o.cluster, "cluster", false, "compare Ringmain's CPU time for commands to a Redis Cluster with that for commands to plain servers")
+	f.BoolVar(&o.moves, "moves", false, "measure how keys move from three servers to four, and compare with redis-cli --cluster rebalance")
 	f.StringVar(&o.predixy, "predixy", os.Getenv("PREDIXY"), "binary of predixy, to compare with it, too")
 	f.BoolVar(&o.busy, "busy", true, "repeat the comparison with all CPUs busy with other work")
 	f.StringVar(&clients, "clients", "50", "numbers of clients in the comparison, such as 50,2000")
