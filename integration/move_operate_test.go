@@ -98,6 +98,26 @@ func TestACancelledMoveLeavesEverythingInPlace(t *testing.T) {
 	})
 }
 
+func TestNewServersKeepTheRecordOfACancelledMoveWhileTheyAreInTheFile(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 2)
+	p := startSole(t, durablePool, nodesAt(s[0]))
+	storePlain(t, p.Addr())
+	p.beginMove(nodesAt(s[1]))
+	p.prints("cancelled", "move", "main", "--cancel")
+	succeed(t, p.Restart())
+	p.awaitServing()
+	if n := countPlain(t, p.Addr()); n != plainKeys {
+		t.Fatalf("after a restart, clients find %d keys", n)
+	}
+	p.awaitMove("the move goes on", (*move.Status).Active)
+	p.prints("cancelled", "move", "main", "--cancel")
+	p.change(nodesAt(s[0]))
+	if n := execute(t, s[1], "DBSIZE"); n != int64(0) {
+		t.Errorf("the other server still has %d keys", n)
+	}
+}
+
 func TestAKilledProxyTakesItsMoveUpAgain(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, mode string) {

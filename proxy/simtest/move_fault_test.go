@@ -2,6 +2,8 @@ package simtest
 
 import (
 	"context"
+	"reflect"
+	"runtime"
 	"slices"
 	"time"
 
@@ -61,7 +63,7 @@ func (r *moveRun) spring(step string, host *server) {
 			r.mayLose()
 		}
 		r.chaos.After(r.between(0, 500*time.Microsecond), func() {
-			r.w.Logf("chaos", "a fault after %s, for %v", step, lasts)
+			r.w.Logf("chaos", "%s on %s after %s, for %v", runtime.FuncForPC(reflect.ValueOf(a.fault).Pointer()).Name(), r.nameOf(victim), step, lasts)
 			a.fault(r, victim, lasts)
 		})
 		return true

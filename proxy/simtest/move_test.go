@@ -33,6 +33,7 @@ type moveRun struct {
 	faultsEnd      time.Duration
 	crashed        map[*server]bool
 	copyDelay      time.Duration // for the next RESTORE
+	byCommand      bool          // the latest change began with ringmain servers
 	failed         error         // the first command that should not have failed
 	moveStats
 }
@@ -130,6 +131,11 @@ func (r *moveRun) startClient(p *process, loop int) {
 
 // change lets the operator ask for another layout.
 func (r *moveRun) change() {
+	if r.byCommand { // files that change again before the members have agreed on them count as outdated
+		r.await(func() bool { return r.w.Now() > r.faultsEnd })
+		r.run(4 * time.Second)
+		r.byCommand = false
+	}
 	rng, host := r.w.Rand(), r.listed[r.w.Rand().IntN(len(r.listed))]
 	others := slices.DeleteFunc(slices.Clone(r.servers), func(s *server) bool { return slices.Contains(r.listed, s) })
 	least := map[bool]int{false: 1, true: 3}[r.shared && !r.durable]
@@ -153,7 +159,7 @@ func (r *moveRun) change() {
 	// The command removes a server even if it is out, and so may lose its keys.
 	if step.Action == topology.AddServer && r.shared {
 		r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.ChangeList(ctx, step) })
-		defer r.run(4 * time.Second) // files that change back before the members agree on them count as outdated
+		r.byCommand = true
 	}
 	file := r.file(r.listed)
 	for _, p := range r.processes {
@@ -266,8 +272,9 @@ func runMoves(seed uint64, trace io.Writer, c moveCase) (r *moveRun, err error) 
 		changes = 1 + r.w.Rand().IntN(2)
 	}
 	for i := range changes {
-		r.plantAmbushes()
+		r.ambushes = nil
 		r.change()
+		r.plantAmbushes()
 		r.run(100 * time.Millisecond)
 		if last := i == changes-1; !r.await(func() bool { return r.settled(last || r.w.Rand().IntN(2) == 0) }) && !r.await(func() bool { return r.settled(true) }) {
 			return r, cmp.Or(r.history.Check(), fmt.Errorf("after two minutes, the keys have not moved: %s", r.describe()))

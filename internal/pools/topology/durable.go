@@ -29,6 +29,8 @@ func (c *Controller) takeOverDurable(i int, g *findings) (emptied string, err er
 	case g.marked && c.contradicts(&g.marker):
 		return "", c.awaitOperator(i, otherRecord)
 	case !g.data, g.runID == s.runID:
+	case !g.marked && c.set.Previous == nil && !hasAddress(c.set.Servers, s.Address): // only a record names it, which may be old
+		return "", c.refuseForeign(i, g)
 	case !g.marked:
 		if err := c.checkOwnKeys(i, g); err != nil {
 			return "", err

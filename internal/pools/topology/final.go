@@ -212,8 +212,27 @@ func (c *Controller) Leave(ctx context.Context, leaves func(Listed) bool, wake f
 				errs = append(errs, c.leave(i))
 			}
 		}
+		for _, s := range c.set.Servers {
+			if c.started && c.records() && s.Name != "" && leaves(s) && !hasAddress(c.list(), s.Address) {
+				c.dismiss(s)
+			}
+		}
 		return errors.Join(errs...)
 	})
+}
+
+// dismiss deletes the record that a failed move has left on a server, if this server answers and has nothing else.
+func (c *Controller) dismiss(s Listed) {
+	i := freeSlot(c.list(), c.set.Slots)
+	if i < 0 {
+		return
+	}
+	c.makeSlot(i)
+	c.world.(Lists).Connect(i, s)
+	if g, err := c.examine(i); err == nil && !g.data && g.marker.hasOnlyCopies() {
+		_ = c.leave(i)
+	}
+	c.world.(Lists).Connect(i, Listed{})
 }
 
 func (c *Controller) leave(i int) error {

@@ -140,7 +140,7 @@ func (c *Controller) readdress(l Layout, seen []*findings) *Layout {
 // forget them, or if a new server has data, about which an operator must decide.
 func (c *Controller) mayFollow(l Layout, seen []*findings) bool {
 	for i, g := range seen {
-		isNew := !slices.ContainsFunc(l.Servers, func(s Listed) bool { return s.Address == c.servers[i].Address })
+		isNew := !hasAddress(l.Servers, c.servers[i].Address)
 		if g != nil && isNew && g.data && !g.marker.hasOnlyCopies() {
 			return false
 		}

@@ -321,9 +321,16 @@ func (c *Controller) mayJoin(i int, new Listed, replaced int) (*findings, error)
 // mayEmpty reports whether the data on a joining server may be deleted. known is set if the server has been in use before.
 func (c *Controller) mayEmpty(g *findings, new Listed, known bool) bool {
 	if c.records() {
-		return g.marker.hasOnlyCopies()
+		// The marker of a switch that names a server of this pool is out of date, because its own server is not in the list.
+		return g.marker.hasOnlyCopies() || g.marker.Phase == switching && slices.ContainsFunc(g.marker.Layout.Servers, func(s Listed) bool {
+			return s.Address != new.Address && hasAddress(c.list(), s.Address)
+		})
 	}
 	return known || g.wasAt(new.Address)
+}
+
+func hasAddress(list []Listed, address string) bool {
+	return slices.ContainsFunc(list, func(s Listed) bool { return s.Address == address })
 }
 
 // giveKeys brings the next layout into force. Servers that are not in it keep their slots, but have no keys any more. If copier is nil,
@@ -438,7 +445,8 @@ func (c *Controller) removeServer(i int) {
 	gone := c.servers[i]
 	if !c.set.Shared { // a fleet recognises a former server by its marker, and its notice leads followers to the others
 		delete(c.known, c.member(i))
-		if gone.state == up && c.leave(i) != nil {
+		// If a move has failed, the servers in the file keep their record, which leads a restarted proxy to the keys.
+		if gone.state == up && !(c.records() && hasAddress(c.set.Servers, gone.Address)) && c.leave(i) != nil {
 			c.log(i).Warn("a server that leaves the pool may still have a marker: empty it before it joins again")
 		}
 	}
