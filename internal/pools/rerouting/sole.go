@@ -1,6 +1,7 @@
 package rerouting
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -320,6 +321,9 @@ func (r *Sole) Leave(ctx context.Context, next *config.Pool, stays func(node str
 		return next == nil || !next.IsManaged() || next.Refuge() != r.refuge ||
 			!next.HasServer(config.Node{Name: s.Name, Address: s.Address}) && !stays(s.Name)
 	}, r.WakeUp)
+	if err == nil {
+		err = r.controller.Dismiss(ctx, ListOf(cmp.Or(next, &config.Pool{})), r.WakeUp)
+	}
 	if err != nil {
 		r.log.Warn("a server that leaves the pool may still have a marker: empty it before it joins again", "pool", r.pool, "cause", err)
 	}

@@ -212,16 +212,24 @@ func (c *Controller) Leave(ctx context.Context, leaves func(Listed) bool, wake f
 				errs = append(errs, c.leave(i))
 			}
 		}
-		for _, s := range c.set.Servers {
-			if c.started && c.records() && s.Name != "" && leaves(s) && !hasAddress(c.list(), s.Address) {
-				c.dismiss(s)
-			}
-		}
 		return errors.Join(errs...)
 	})
 }
 
-// dismiss deletes the record that a failed move has left on a server, if this server answers and has nothing else.
+// Dismiss deletes the records that a failed move has left on the servers of the configuration, except for those in next. Call it after
+// Leave. wake has the same meaning as in Drain.
+func (c *Controller) Dismiss(ctx context.Context, next []Listed, wake func()) error {
+	return c.earlyRequest(ctx, wake, func(c *Controller) error {
+		for _, s := range c.set.Servers {
+			if c.started && c.records() && !hasAddress(next, s.Address) && !hasAddress(c.list(), s.Address) {
+				c.dismiss(s)
+			}
+		}
+		return nil
+	})
+}
+
+// dismiss deletes the record on a server if it answers, and has nothing else.
 func (c *Controller) dismiss(s Listed) {
 	i := freeSlot(c.list(), c.set.Slots)
 	if i < 0 {
