@@ -232,14 +232,16 @@ func TestFleetUsesDataThatIsAdopted(t *testing.T) {
 }
 
 // A proxy with another hash function would place keys elsewhere.
-func TestProxyThatPlacesKeysDifferentlyServesNone(t *testing.T) {
+func TestProxiesOfAFleetFollowTheHashOfThePlanButNeedItsRefuge(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
-	hashed := func(c *config.Config) { c.Pools["main"].Hash = "crc32" }
-	other := start(t, servers(f.servers...), rerouting(soon), inFleet(nil), withAdminToken, hashed)
-	eventually(t, "the reason is shown", func() bool { return strings.Contains(other.poolState(t).Trouble, "has other hash settings") })
+	hashed := start(t, servers(f.servers...), rerouting(soon), inFleet(nil), func(c *config.Config) { mainPool(c).Hash = "crc32" })
+	other := start(t, servers(f.servers...), rerouting(soon), inFleet(nil), func(c *config.Config) { mainPool(c).RefugeDatabase = 14 })
+	eventually(t, "the keys are where the others look for them", func() bool {
+		return setAll(t, hashed.Addr(), "new") == 0 && countValues(t, f.proxies[0].Addr(), "new") == fleetKeys
+	})
 	if n := refusals(t, other.Addr()); n != fleetKeys {
-		t.Errorf("%d of %d keys are refused", n, fleetKeys)
+		t.Errorf("with another refuge, %d of %d keys are refused", n, fleetKeys)
 	}
 	f.serves(t, "the others serve")
 }

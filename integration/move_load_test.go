@@ -35,7 +35,7 @@ var mirroredCommands = map[string][]string{
 	"set":    {"SADD K N N", "SREM K N", "SMISMEMBER K N N N", "SCARD K"},
 	"hash":   {"HSET K N V", "HDEL K N", "HMGET K N N N", "HINCRBY K count 1"},
 	"zset":   {"ZADD K N N", "ZREM K N", "ZRANGE K 0 -1 WITHSCORES", "ZINCRBY K 1 N"},
-	"stream": {"XADD K ID field V", "XGROUP CREATE K group 0", "XREADGROUP GROUP group N COUNT 1 STREAMS K >", "XACK K group OLD", "XPENDING K group", "XLEN K"},
+	"stream": {"XADD K ID field V", "XGROUP CREATE K group 0", "XGROUP CREATECONSUMER K group reader|XREADGROUP GROUP group reader COUNT 1 STREAMS K >", "XACK K group OLD", "XPENDING K group", "XLEN K"},
 }
 
 var (

@@ -92,6 +92,7 @@ func TestACancelledMoveLeavesEverythingInPlace(t *testing.T) {
 		expectPlain(t, p.Addr(), s[0])
 		expectNoKeys(t, s[1])
 		p.expects("To try again, run ringmain reload")
+		p.prints("would be copied", "plan")
 		p.change(nodesAt(s...))
 		expectPlain(t, p.Addr(), s...)
 		p.lists(nodesAt(s...))
@@ -221,8 +222,9 @@ func TestADeadServerCanBeRemoved(t *testing.T) {
 		eventually(t, "the server is down", func() bool { return p.http.poolState(t).Servers[2].State != "up" })
 		p.write(nodesAt(s[:2]...))
 		if mode == durablePool {
+			p.prints("would be lost", "plan")
 			p.refuses("ringmain reload --force", "reload")
-			p.must("reload", "--force")
+			p.prints(`the keys of node "c" are lost`, "reload", "--force")
 		} else {
 			p.must("reload")
 		}

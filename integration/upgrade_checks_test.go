@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
@@ -50,4 +52,15 @@ func TestUpgradeWithAFileThatOnlyTheNewProcessReadsMovesNoKeys(t *testing.T) {
 	u.change(t, list[1].Addr(), list[0].Addr())
 	u.upgrade(t)
 	expect(t, "GET", dial(t, u.Addr()).do("GET", "key"), bulk("new"))
+}
+
+func TestAnUpgradeIsRefusedIfTheNewProcessWouldNotFindTheKeys(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 2)
+	p := startSole(t, durablePool, nodesAt(s[0]))
+	storePlain(t, p.Addr())
+	p.write(nodesAt(s[1]))
+	succeed(t, syscall.Kill(p.Pid(), syscall.SIGUSR2))
+	eventually(t, "it is refused", func() bool { return strings.Contains(p.Log(), "would not find the keys") })
+	expectPlain(t, p.Addr(), s[0])
 }

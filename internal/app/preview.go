@@ -21,7 +21,7 @@ func (a *App) Preview() (any, error) {
 			forecasts[name] = f
 		}
 	}
-	p, err := preview.CompareRunning(a.cfg(), next, a.pools.FleetLists(next), forecasts)
+	p, err := preview.CompareRunning(a.pools.Served(), next, a.pools.FleetLists(next), forecasts)
 	if err != nil {
 		return nil, err
 	}

@@ -36,7 +36,7 @@ ringmain clean. But in these cases the values are current, so use --force instea
 - The server already has the current data, for example because it was a replica until now.
 - The present configuration was a mistake, and no client has changed data with it.
 
---force empties no server. In a managed pool, a server whose values may be old then waits for
+--force empties no server. In a managed pool, a node whose values may be old then waits for
 ringmain adopt. The reload is also refused if a new quorum cannot be used yet. With --force, it is
 applied anyway.` + operatorDetails,
 }
@@ -61,7 +61,7 @@ these servers count as leftovers, too, so look at the examples before you add --
 func reload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(reloadCommand, stdout, stderr)
 	file := flags.Config()
-	force := flags.Bool("force", false, "use servers even if they have old copies of keys, and quorums that do not work yet")
+	force := flags.Bool("force", false, "use servers even if they have old copies of keys, and quorums that do not work yet; give up the keys of a dead server")
 	asJSON := flags.Bool("json", false, "print JSON")
 	rest, code, done := flags.Parse(args)
 	switch {

@@ -1,6 +1,7 @@
 package pools
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -188,6 +189,9 @@ func (h *handover) toCluster(ctx context.Context) error {
 			primaries = append(primaries, s.Way.Address)
 		}
 	}
+	if err := checkEmpty(ctx, a, primaries, r.RunIDs); err != nil {
+		return err
+	}
 	err := r.enter(ctx, a, stageCopying)
 	if err == nil {
 		err = h.copy(ctx, h.fence)
@@ -210,6 +214,43 @@ func (h *handover) toCluster(ctx context.Context) error {
 	return err
 }
 
+// checkEmpty returns an error if a primary of a cluster has keys of clients, or is one of the givers, whose run ids are given. A move
+// deletes all keys there.
+func checkEmpty(ctx context.Context, a *direct.Access, primaries []string, givers map[string]string) error {
+	errs := make([]error, len(primaries))
+	direct.Each(primaries, func(i int) {
+		errs[i] = a.Do(ctx, primaries[i], func(client *redis.Client) error {
+			info, err := client.Info(ctx, "server").Result()
+			inUse := slices.Contains(slices.Collect(maps.Values(givers)), health.RunIDIn(info))
+			for cursor, more := uint64(0), true; err == nil && more && !inUse; more = cursor != 0 {
+				var keys []string
+				keys, cursor, err = direct.ScanPage(ctx, client, 0, cursor, "")
+				inUse = slices.ContainsFunc(keys, func(key string) bool { return !strings.HasPrefix(key, config.Reserved) })
+			}
+			if inUse {
+				return fmt.Errorf("the node at %s of the Redis Cluster is in use already: to serve the keys there without a move, run ringmain reload --force", primaries[i])
+			}
+			return err
+		})
+	})
+	return cmp.Or(errs...)
+}
+
+// dropArrival is called before a pool serves its cluster without a move. The record of an unfinished one would make the next process
+// return to the former servers.
+func (p *pool) dropArrival(ctx context.Context) error {
+	a := p.access.Load()
+	r, err := readArrival(ctx, a, p.name)
+	if r != nil && r.Stage != stageSwitched {
+		p.log.Warn("the pool uses its Redis Cluster although its keys have not moved there")
+		_, err = onArrivalKey(ctx, a, "UNLINK", arrivalKey)
+	}
+	if err != nil && a.Config.Managed {
+		return fmt.Errorf("pool %s: the Redis Cluster cannot tell whether keys were moving there (%w): start it, or remove managed: true", p.name, err)
+	}
+	return nil
+}
+
 // findArrival lets a starting pool finish a move to its cluster that has switched.
 func (p *pool) findArrival(ctx context.Context) {
 	if a := p.access.Load(); a.Config.ByCluster() && a.Config.Managed {
@@ -230,9 +271,15 @@ func (p *pool) finishArrival(ctx context.Context) {
 		}
 	}
 	tick := pace.Every(pace.Real{}, handoverPause)
+	note := ""
 	for _, s := range p.source.wanted().Servers {
 		for securing := new(topology.Securing); r.Refuge == 0; {
 			waits, err := securing.Step(time.Now(), func(args ...string) (string, error) { return a.Words(ctx, s.Address, args...) })
+			if errors.Is(err, topology.ErrRestarted) {
+				note, r.RunIDs = fmt.Sprintf("the former servers keep their keys, because node %s has restarted before it had saved its own: empty them yourself", s.Name), nil
+				p.log.Warn(note)
+				break
+			}
 			if err != nil {
 				waits = "an answer: " + err.Error()
 			}
@@ -244,7 +291,6 @@ func (p *pool) finishArrival(ctx context.Context) {
 			}
 		}
 	}
-	note := ""
 	for address, runID := range r.RunIDs {
 		if err := r.former.Do(ctx, address, func(client *redis.Client) error { return emptyFormer(ctx, client, runID) }); err != nil {
 			note = fmt.Sprintf("the former server at %s still has old values (%v): empty it with FLUSHALL before it is used again", address, err)

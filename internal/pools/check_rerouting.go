@@ -14,7 +14,6 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
@@ -75,6 +74,24 @@ func (c *Change) checkLossless(ctx context.Context, pool string) error {
 	if !c.keeps[pool] || next.Reroutes() || config.SamePlacement(p.served(), next) || config.SamePlacement(p.Config(), next) {
 		return nil
 	}
+	if err := c.checkAllUp(p); err != nil {
+		return err
+	}
+	if slices.Contains(slices.Collect(maps.Values(c.Moved)), true) {
+		return nil // the present address of such a node is no longer of use
+	}
+	switch f := c.forecast(ctx, p); {
+	case f.Err != nil && !errors.Is(f.Err, move.ErrDenied):
+		return fmt.Errorf("pool %s: its keys cannot move: %w. All its old and new servers must answer, with the same auth and tls: check this, then reload again", pool, f.Err)
+	case f.Err != nil, f.Full != nil:
+		return fmt.Errorf("pool %s: its keys cannot move: %w, then reload again", pool, cmp.Or(f.Err, f.Full))
+	}
+	return nil
+}
+
+// checkAllUp returns an error if a server of a durable pool is down, so that its keys cannot move.
+func (c *Change) checkAllUp(p *pool) error {
+	pool, next := p.name, c.Next.Pools[p.name]
 	for _, n := range p.served().Nodes {
 		switch state := p.stateOf(n.Name); {
 		case state != "down" || c.Moved[copies.Node{Pool: pool, Name: n.Name}]:
@@ -84,15 +101,6 @@ func (c *Change) checkLossless(ctx context.Context, pool string) error {
 			return fmt.Errorf("pool %s: the keys of node %s would be lost, because it is down. Bring it back, or give them up with ringmain reload --force", pool, n.Name)
 		}
 	}
-	if slices.Contains(slices.Collect(maps.Values(c.Moved)), true) {
-		return nil // the present address of such a node is no longer of use
-	}
-	switch f := c.forecast(ctx, p); {
-	case f.Err != nil && !errors.Is(f.Err, move.ErrDenied):
-		return fmt.Errorf("pool %s: its keys cannot move: %w. Reload again when the server answers, or is marked as down", pool, f.Err)
-	case f.Err != nil, f.Full != nil:
-		return fmt.Errorf("pool %s: its keys cannot move: %w, then reload again", pool, cmp.Or(f.Err, f.Full))
-	}
 	return nil
 }
 
@@ -100,7 +108,7 @@ func (c *Change) checkLossless(ctx context.Context, pool string) error {
 // again before that, the servers could have old values of their keys.
 func (c *Change) awaitCleaning(ctx context.Context, pool string) error {
 	before, next := c.from.Config.Pools[pool], c.Next.Pools[pool]
-	if before == nil || !before.Reroutes() || !next.Reroutes() || (c.keeps[pool] || config.SamePlacement(before, next)) && config.SameRefuge(before, next) {
+	if before == nil || !before.IsManaged() || !next.IsManaged() || (c.keeps[pool] || config.SamePlacement(before, next)) && config.SameRefuge(before, next) {
 		return nil
 	}
 	alone, ok := c.from.pools[pool].rerouter.(*rerouting.Sole)
@@ -134,42 +142,6 @@ const (
 	cleaningInterval = 20 * time.Millisecond // how often awaitCleaning asks whether old copies of keys are left
 	cleaningLimit    = 30 * time.Second
 )
-
-// checkNewServers returns an error if a server that joins a pool has data, unless it only has a new address. Ringmain does not
-// know whether this data is current, and whether it may delete it.
-func (c *Change) checkNewServers(ctx context.Context, pool string) error {
-	cfg, p := c.Next.Pools[pool], c.from.pools[pool]
-	for _, n := range cfg.Nodes {
-		if p != nil && (p.Config().HasServer(n) || c.isMovable(pool) && !cfg.Moves.Forgets() && p.hasAddress(n.Address)) || c.Moved[copies.Node{Pool: pool, Name: n.Name}] {
-			continue
-		}
-		if c.Access[pool].Process(ctx, n.Address).Replica {
-			return fmt.Errorf("pool %s: node %s at %s is a replica: promote it first, with FAILOVER on its primary", pool, n.Name, n.Address)
-		}
-		var databases []int
-		err := c.Access[pool].Do(ctx, n.Address, func(client *redis.Client) (err error) {
-			if databases, err = direct.Databases(ctx, client); len(databases) > 0 && direct.HasOnlyCopies(ctx, client, cfg.Refuge(), pool) {
-				databases = nil
-			}
-			return err
-		})
-		if err != nil {
-			return fmt.Errorf("pool %s: node %s cannot be used yet: %w. Correct this, then reload again", pool, n.Name, err)
-		}
-		if len(databases) > 0 {
-			return hasData{fmt.Errorf("pool %s: node %s at %s already has data, and its values may be old. "+copies.UnlessCurrent+"delete them all with ringmain clean %[1]s --yes, then reload again", pool, n.Name, n.Address)}
-		}
-	}
-	return nil
-}
-
-// hasData is the error for a new server that has data.
-type hasData struct{ error }
-
-// hasAddress reports whether a server of the pool is at this address.
-func (p *pool) hasAddress(address string) bool {
-	return slices.ContainsFunc(p.Layout().Slots, func(s layout.Server) bool { return s.Address == address })
-}
 
 // checkNewRefuges calls checkNewRefuge for each pool that the change replaces.
 func (c *Change) checkNewRefuges(ctx context.Context, force bool) error {

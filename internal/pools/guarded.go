@@ -2,6 +2,7 @@ package pools
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"ringmain/internal/admin"
@@ -21,6 +22,11 @@ func (all *Pools) Clean(ctx context.Context, next *config.Config, pool string, r
 		return nil, admin.Refused("%v", err)
 	}
 	c.findMoved(ctx)
+	if cfg := next.Pools[pool]; cfg != nil && cfg.IsManaged() && !next.Topology.Shared() {
+		if found := (hasData{}); errors.As(c.checkNewServers(ctx, pool), &found) && found.isPrecious {
+			return nil, admin.Refused("%v", found)
+		}
+	}
 	return c.Clean(ctx, pool, remove)
 }
 

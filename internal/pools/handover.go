@@ -57,6 +57,13 @@ func (c *Change) handOver(ctx context.Context) error {
 		}
 		h.board.Configured, others = func() int { return to.Config().Moves.Rate }, append(others, h)
 	}
+	for _, p := range c.made {
+		if p.Config().ByCluster() && c.Next.Topology.SoleProxy && !slices.ContainsFunc(others, func(h *handover) bool { return h.to == p }) {
+			if err := p.dropArrival(ctx); err != nil {
+				return err
+			}
+		}
+	}
 	if len(others) > 1 {
 		return errors.New("only one pool at a time can move to a Redis Cluster: change the others in later reloads")
 	}

@@ -29,6 +29,19 @@ func (p *pool) served() *config.Pool {
 	return rerouting.WithLayout(p.Config(), p.rerouter.Layout())
 }
 
+// Served returns the configuration in force. If a move of a sole proxy has not switched, its pool has the servers that are in use.
+func (all *Pools) Served() *config.Config {
+	s := all.current.Load()
+	served := *s.Config
+	served.Pools = maps.Clone(served.Pools)
+	for name, cfg := range served.Pools {
+		if sole, ok := s.pools[name].rerouter.(*rerouting.Sole); ok && !sole.Layout().Reaches(rerouting.LayoutOf(cfg)) {
+			served.Pools[name] = s.pools[name].served()
+		}
+	}
+	return &served
+}
+
 // Settle waits until the keys of all pools have moved to the servers in the configuration, and takes up moves that have stopped. force
 // is as in rerouting.Rerouter.Settle. It can run during a later reload, which then takes the moves over.
 func (all *Pools) Settle(ctx context.Context, force bool) error {
@@ -142,6 +155,8 @@ type Forecast struct {
 	Takes time.Duration
 	// Err is set if the servers could not tell, or if Ringmain's account lacks a command.
 	Err error
+	// Refusal is set if a reload would be refused because of a server that joins or is down.
+	Refusal error
 }
 
 // surveyTimeout limits the time for a Forecast.
@@ -155,10 +170,18 @@ func (all *Pools) Forecasts(ctx context.Context, next *config.Config) map[string
 	if err != nil {
 		return found
 	}
+	c.findMoved(ctx)
 	for name, p := range c.from.pools {
-		if c.isMovable(name) || c.from.Config.HandsOver(next, name) && p.embedded == nil {
-			found[name] = c.forecast(ctx, p)
+		if !c.isMovable(name) && (!c.from.Config.HandsOver(next, name) || p.embedded != nil) {
+			continue
 		}
+		f := c.forecast(ctx, p)
+		if cfg := next.Pools[name]; c.isMovable(name) && !next.Topology.Shared() && !config.SamePlacement(p.served(), cfg) {
+			if f.Refusal = c.checkNewServers(ctx, name); f.Refusal == nil && !cfg.Reroutes() {
+				f.Refusal = c.checkAllUp(p)
+			}
+		}
+		found[name] = f
 	}
 	return found
 }

@@ -101,7 +101,7 @@ func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome he
 	case outcome.Kind == health.OK:
 		h.learn(ctx, slot, p)
 		h.pool.all.guard.LearnBadges(ctx, router.Server{Pool: h.pool.name, Name: p.server.Name, Address: p.server.Address}, p.Prober)
-		h.noticeRestart(ctx, p)
+		h.noticeRestart(ctx, slot, p)
 	default:
 		h.failed(ctx, slot, outcome.Reason)
 	}

@@ -1,6 +1,7 @@
 package pools
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -95,6 +96,9 @@ func (all *Pools) CheckUpgrade(ctx context.Context, next *config.Config) (*Chang
 	if err != nil {
 		return nil, err
 	}
+	if err := c.checkRecordIsFound(); err != nil {
+		return nil, err
+	}
 	c.Gaining = slices.DeleteFunc(c.Gaining, func(name string) bool { return next.Pools[name].Embedded > 0 })
 	return c, c.check(ctx)
 }
@@ -108,7 +112,7 @@ func (c *Change) check(ctx context.Context) error {
 			}
 		}
 	}
-	if err := c.checkNewRefuges(ctx, c.forced); err != nil {
+	if err := cmp.Or(c.checkGivenAway(), c.checkNewRefuges(ctx, c.forced)); err != nil {
 		return err
 	}
 	c.findMoved(ctx)

@@ -2,6 +2,7 @@ package pools
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,7 +11,7 @@ import (
 
 // noticeRestart is called after each successful probe. It logs with which data the server is back after a restart.
 // p.mu must be locked.
-func (h *checks) noticeRestart(ctx context.Context, p *prober) {
+func (h *checks) noticeRestart(ctx context.Context, slot int, p *prober) {
 	found := p.Found()
 	if found.RunID == p.runID || found.RunID == "" {
 		return
@@ -28,6 +29,7 @@ func (h *checks) noticeRestart(ctx context.Context, p *prober) {
 	info, err := p.Info(ctx)
 	loaded := direct.InfoField(info, "rdb_last_load_keys_loaded") // since Redis 7
 	switch {
+	case h.pool.rerouter != nil && slices.Contains(h.pool.rerouter.Layout().Vacated, slot): // all keys there are swept
 	case first && (loaded == "" || loaded == "0"): // nothing shows that this is not its first start
 	case err != nil:
 		log.Warn("server has restarted, and does not say with which data: if it has loaded a dump, clients can read old values", "cause", err)

@@ -40,7 +40,7 @@ func (s *subscriber) Down(unreachable bool) {
 
 // Published implements backend.PubSubHandler.
 func (s *subscriber) Published(raw []byte, p *resp.Published) {
-	if !concernsReserved(p) && !s.repeats(p) {
+	if !concernsReserved(p) && !s.repeats(p) && !s.concernsCopy(p) {
 		s.group.Deliver(raw, p)
 	}
 }
@@ -69,6 +69,30 @@ func (s *subscriber) repeats(p *resp.Published) bool {
 		l.relays[s.group] = s
 	}
 	return l.relays[s.group] != s
+}
+
+// concernsCopy reports whether a message is a keyspace notification about a copy or a leftover of a key that moves.
+func (s *subscriber) concernsCopy(p *resp.Published) bool {
+	if !bytes.HasPrefix(p.Channel, []byte("__key")) {
+		return false
+	}
+	snapshot := s.l.servers.Snapshot()
+	pool, _ := snapshot.ScopeOf(snapshot.Servers[s.index].Pool)
+	kind, key, ok := bytes.Cut(p.Channel, []byte("__:"))
+	if !ok || p.Shard || pool < 0 || !s.l.servers.Keeping(snapshot.AllPlaces(pool).First).Managed {
+		return false
+	}
+	event := p.Payload
+	if bytes.HasPrefix(kind, []byte("__keyevent@")) {
+		key, event = event, key
+	} else if !bytes.HasPrefix(kind, []byte("__keyspace@")) {
+		return false
+	}
+	at := snapshot.Pick(pool, key).Server
+	if !snapshot.Has(at) { // a fleet is switching, and other proxies may already use either server
+		return string(event) == "del" || string(event) == "restore"
+	}
+	return at != s.index
 }
 
 // Send implements pubsub.Conn.

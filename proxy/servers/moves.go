@@ -7,6 +7,7 @@ import (
 
 // Keeping is what sessions must know about the keys on the servers of a managed pool.
 type Keeping struct {
+	Managed bool
 	// OwnKeys is how many keys of Ringmain itself are in database 0 of each server.
 	OwnKeys int
 	// Strays is set while servers may have keys that belong elsewhere: copies before a switch, or leftovers after it.

@@ -212,13 +212,13 @@ func (r *moveRun) followAdvice(p *process) {
 	if strings.Contains(outlook, "undrain one first") && len(l.Vacated) > 0 {
 		r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Undrain(ctx, l.Vacated[0]) })
 	}
+	for slot := range l.Servers {
+		if reason := p.statuses[slot].Reason; strings.Contains(reason, "adopt") && !r.durable || strings.Contains(reason, "had just moved") && !r.lossless {
+			r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Adopt(ctx, !r.durable) })
+		}
+	}
 	if r.durable {
 		return
-	}
-	for slot := range l.Servers {
-		if strings.Contains(p.statuses[slot].Reason, "adopt") {
-			r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Adopt(ctx, true) })
-		}
 	}
 	for _, host := range r.listed {
 		if strings.Contains(outlook, host.Address()+" holds data") && topology.Find(l.Servers, r.nameOf(host)) < 0 {

@@ -35,6 +35,9 @@ func (p *Preview) addForecasts(current, next *config.Config, forecasts map[strin
 		}
 		moves := current.HandsOver(next, name) || slices.ContainsFunc(p.Pools, func(moving Pool) bool { return moving.Pool == name })
 		switch problem := cmp.Or(f.Err, f.Full); {
+		case f.Refusal != nil:
+			p.Refused = append(p.Refused, f.Refusal.Error())
+			continue
 		case !moves || after.Moves.Forgets():
 			continue
 		case problem != nil && !after.Reroutes():

@@ -80,9 +80,11 @@ func TryRefuge(ctx context.Context, client *redis.Client, refuge int, pool strin
 	return 0, conn.Eval(ctx, topology.FlushRefuge, []string{topology.MarkerKey}, "").Err()
 }
 
-// HasOnlyCopies reports whether the marker of a server shows that a move has left all its keys behind.
-func HasOnlyCopies(ctx context.Context, client *redis.Client, refuge int, pool string) bool {
+// Marker returns the value of a server's marker, or "" if it has none or does not tell.
+func Marker(ctx context.Context, client *redis.Client, refuge int) string {
 	var marker *redis.StringCmd
-	err := InDatabase(ctx, client, refuge, func(p redis.Pipeliner) { marker = p.Get(ctx, topology.MarkerKey) })
-	return err == nil && topology.HasOnlyCopies(marker.Val(), pool)
+	if InDatabase(ctx, client, refuge, func(p redis.Pipeliner) { marker = p.Get(ctx, topology.MarkerKey) }) != nil {
+		return ""
+	}
+	return marker.Val()
 }

@@ -45,6 +45,19 @@ func (f *Fleet) Move() *move.Status {
 	return nil
 }
 
+// awaitOutcome is called when a request has ended. It waits a moment until this member knows how its move has ended.
+func (f *Fleet) awaitOutcome(ctx context.Context) {
+	tick := pace.Every(f.world, askInterval/2)
+	for end := f.world.Clock() + 3*filesInterval; f.world.Clock() < end; {
+		if s := f.Move(); !s.Active() || s.Change == move.OnlySweep || !tick.Wait(ctx, nil) {
+			return
+		}
+		if _, err := f.changeFiles(ctx, f.shareMove); err != nil {
+			return
+		}
+	}
+}
+
 // Steer implements rerouting.Rerouter.
 func (f *Fleet) Steer(ctx context.Context, o move.Order) error {
 	switch {

@@ -91,6 +91,7 @@ func (f *Fleet) catchUp(ctx context.Context) {
 		return
 	}
 	tick := pace.Every(f.world, askInterval/4)
+	f.awaitOutcome(ctx)
 	for latest := topology.EpochOf(text); ctx.Err() == nil; {
 		if p := f.applied.Load(); p != nil && p.Epoch >= latest {
 			return

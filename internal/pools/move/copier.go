@@ -320,10 +320,6 @@ func (c *Copier) copyDirty(keep int) {
 	c.readReports()
 	for _, g := range c.givers {
 		n := len(g.queue) - keep
-		if n <= 0 {
-			continue
-		}
-		c.findDatabases(g) // reports do not name the database
 		for n > 0 && c.failure() == nil {
 			keys := g.queue[:min(n, c.host.Board.Batch())]
 			g.queue, n = g.queue[len(keys):], n-len(keys)
@@ -331,6 +327,7 @@ func (c *Copier) copyDirty(keep int) {
 				delete(g.dirty, key)
 				c.dirtyBytes -= len(key) + nameCost
 			}
+			c.findDatabases(g) // reports name no database, and until now, those of these keys were dropped as known
 			for _, database := range g.databases {
 				c.copyKeys(g, database, keys)
 			}

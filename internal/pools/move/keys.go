@@ -102,7 +102,7 @@ func (c *Copier) copySilent() {
 		if len(g.silent) == 0 {
 			continue
 		}
-		c.blame(fmt.Sprintf("%d streams and keys of modules leave node %q, and do not report all changes", len(g.silent), g.Name))
+		c.blame(fmt.Sprintf("the streams and keys of modules that leave node %[2]q (%[1]d), with all pending entries of their groups, must be copied again meanwhile", len(g.silent), g.Name))
 		for _, at := range slices.SortedFunc(maps.Keys(g.silent), func(a, b place) int { return cmp.Or(a.database-b.database, cmp.Compare(a.key, b.key)) }) {
 			if _, dirty := g.dirty[at.key]; dirty || !g.silent[at].isBigStream || !c.renewGroups(g, at) {
 				c.soil(g, at.key)

@@ -57,7 +57,7 @@ func CompleteWay(w *move.Way, opt *backend.Options) {
 // LoopPlan returns the plan with which event loops use servers in this way. first is the number of the first one, and ownKeys is how
 // many keys Ringmain has in each refuge.
 func LoopPlan(first int, uses []topology.Use, refuge, ownKeys int) *proxyservers.Plan {
-	p := &proxyservers.Plan{First: first, Held: -1}
+	p := &proxyservers.Plan{First: first, Held: -1, Keeping: proxyservers.Keeping{Managed: true}}
 	if refuge == 0 {
 		p.Keeping.OwnKeys = ownKeys
 	}

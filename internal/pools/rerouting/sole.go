@@ -317,13 +317,11 @@ const leaveTimeout = 3 * time.Second
 func (r *Sole) Leave(ctx context.Context, next *config.Pool, stays func(node string) bool) {
 	ctx, cancel := r.control.World.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
+	_ = r.controller.Dismiss(ctx, ListOf(cmp.Or(next, &config.Pool{})), r.WakeUp) // Leave reports the same errors
 	err := r.controller.Leave(ctx, func(s topology.Listed) bool {
 		return next == nil || !next.IsManaged() || next.Refuge() != r.refuge ||
 			!next.HasServer(config.Node{Name: s.Name, Address: s.Address}) && !stays(s.Name)
 	}, r.WakeUp)
-	if err == nil {
-		err = r.controller.Dismiss(ctx, ListOf(cmp.Or(next, &config.Pool{})), r.WakeUp)
-	}
 	if err != nil {
 		r.log.Warn("a server that leaves the pool may still have a marker: empty it before it joins again", "pool", r.pool, "cause", err)
 	}

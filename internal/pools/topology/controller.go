@@ -60,13 +60,15 @@ type moving struct {
 	// intent is as in Declaration. inherited is that of the previous coordinator, until it is taken up.
 	intent, inherited *ListChange
 	// othersReturn is when the other proxies whose connections a sole proxy has closed have connected again.
-	othersReturn time.Time
-	denied       error             // what the servers have refused in the middle of an attempt
-	forgot       bool              // the latest move could not copy its keys
-	began        bool              // a move has begun for the present request
-	logged       string            // the latest outcome in the log
-	unsecured    map[int]*Securing // by slot, see secureLater
-	securing     string            // what the sweep waits for
+	othersReturn   time.Time
+	denied         error             // what the servers have refused in the middle of an attempt
+	forgot         bool              // the latest move could not copy its keys
+	began          bool              // a move has begun for the present request
+	logged         string            // the latest outcome in the log
+	unsecured      map[int]*Securing // by slot, see secureLater
+	findsLeftovers bool              // a marker that the start has read has some, from a switch
+	lost           string            // says whose keys the latest move has left behind
+	securing       string            // what the sweep waits for
 	// swept is closed when no leftovers remain, and is nil from then on. outcome is then published.
 	swept   chan struct{}
 	outcome move.Phase

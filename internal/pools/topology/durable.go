@@ -1,6 +1,8 @@
 package topology
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -26,6 +28,9 @@ func (c *Controller) takeOverDurable(i int, g *findings) (emptied string, err er
 		emptied = adoptedEmpty
 	case s.adopted == adoptData:
 		s.leftovers = true
+	case c.hasLostCopies(i, g):
+		return "", c.awaitOperator(i, fmt.Sprintf("has restarted without the keys that had just moved there. Their former servers still have them: "+
+			"copy them from there if you need them, then run: ringmain adopt %s", c.set.Pool))
 	case g.marked && c.contradicts(&g.marker):
 		return "", c.awaitOperator(i, otherRecord)
 	case !g.data, g.runID == s.runID:
@@ -42,8 +47,17 @@ func (c *Controller) takeOverDurable(i int, g *findings) (emptied string, err er
 	default: // a restart from an old dump can have brought leftovers back
 		s.leftovers = s.leftovers || s.Weight == 0 || g.marker.Leftovers || !g.hasValidMarker() || g.marker.Placement != c.placement()
 	}
-	s.unknownData = false
+	if s.unknownData = false; c.unsecured[i] != nil && c.unsecured[i].RunID != g.runID {
+		c.unsecured[i] = &Securing{RunID: g.runID}
+	}
 	return emptied, nil
+}
+
+// hasLostCopies reports whether a server has restarted with a state from before a switch whose leftovers are still there. Its marker is
+// written after the copies, so a server that has loaded this marker also has them.
+func (c *Controller) hasLostCopies(i int, g *findings) bool {
+	unswept := c.unsecured[i] != nil || !c.started && c.findsLeftovers && c.layout().hasKeys(i)
+	return unswept && g.runID != c.servers[i].runID && !g.hasValidMarker() && g.marker.Placement != c.placement() && !(c.set.Forced && !c.started)
 }
 
 const otherRecord = "has another record of the pool's servers than this proxy, so other servers may have its keys now. " +
@@ -143,11 +157,16 @@ func (c *Controller) serversOut() map[string]bool {
 
 // Securing follows how the replicas and the disk of a server get the keys that it has now. The zero value has not begun.
 type Securing struct {
+	// RunID identifies the process that has got the keys. If it is "", Step sets it.
+	RunID  string
 	began  time.Time
 	offset int64 // of its replication at that time
 	// mustSave is set until a snapshot has begun, and saving until it is complete.
 	mustSave, saving bool
 }
+
+// ErrRestarted is the error of Securing.Step if the server may have lost the keys.
+var ErrRestarted = errors.New("it has been restarted")
 
 // fsyncTime is how long a server with appendfsync everysec can take to write a command to its disk.
 const fsyncTime = 2 * time.Second
@@ -155,19 +174,18 @@ const fsyncTime = 2 * time.Second
 // Step asks the server with call, and returns what it still waits for, or "" if the keys are safe. call returns the text of a reply, and
 // the elements of an array separated by spaces.
 func (s *Securing) Step(now time.Time, call func(args ...string) (string, error)) (waits string, err error) {
-	replication, err := call("INFO", "replication")
+	text, err := call("INFO") // in one reply, so that all parts are from one process
 	if err != nil {
 		return "", err
 	}
-	text, err := call("INFO", "persistence")
-	if err != nil {
-		return "", err
+	info := move.Info(text)
+	if s.RunID = cmp.Or(s.RunID, info.Text("run_id")); s.RunID != info.Text("run_id") {
+		return "", ErrRestarted
 	}
-	disk := move.Info(text)
-	appends, saves := disk.Number("aof_enabled") == 1, disk.Number("rdb_bgsave_in_progress") == 1
+	appends, saves := info.Number("aof_enabled") == 1, info.Number("rdb_bgsave_in_progress") == 1
 	if s.began.IsZero() {
 		points, _ := call("CONFIG", "GET", "save") // hosted servers refuse it, and save when they like
-		*s = Securing{began: now, offset: move.Info(replication).Number("master_repl_offset"), mustSave: !appends && len(strings.Fields(points)) > 1}
+		*s = Securing{RunID: s.RunID, began: now, offset: info.Number("master_repl_offset"), mustSave: !appends && len(strings.Fields(points)) > 1}
 	}
 	switch {
 	case s.mustSave && !saves:
@@ -179,14 +197,14 @@ func (s *Securing) Step(now time.Time, call func(args ...string) (string, error)
 		}
 	case (s.mustSave || s.saving) && saves:
 		return "its snapshot", nil
-	case s.saving && disk.Text("rdb_last_bgsave_status") != "ok":
+	case s.saving && info.Text("rdb_last_bgsave_status") != "ok":
 		return "a snapshot that succeeds: see its log", nil
 	}
 	s.saving = false
-	if appends && (now.Sub(s.began) < fsyncTime || disk.Text("aof_last_write_status") != "ok" || disk.Number("aof_pending_bio_fsync") > 1) {
+	if appends && (now.Sub(s.began) < fsyncTime || info.Text("aof_last_write_status") != "ok" || info.Number("aof_pending_bio_fsync") > 1) {
 		return "its append-only file", nil
 	}
-	for line := range strings.Lines(replication) {
+	for line := range strings.Lines(text) {
 		_, rest, isReplica := strings.Cut(line, ",offset=")
 		digits, _, _ := strings.Cut(rest, ",")
 		if offset, _ := strconv.ParseInt(digits, 10, 64); isReplica && offset < s.offset {
@@ -201,7 +219,7 @@ func (s *Securing) Step(now time.Time, call func(args ...string) (string, error)
 func (c *Controller) secureLater(took func(*server) bool) {
 	for i := range c.servers {
 		if s := &c.servers[i]; c.isDurable() && c.set.Moves != nil && s.Weight > 0 && !s.vacated && took(s) {
-			c.unsecured[i] = &Securing{}
+			c.unsecured[i] = &Securing{RunID: s.runID}
 		}
 	}
 }
@@ -234,7 +252,7 @@ func (c *Controller) secure() bool {
 			case note != "" && s.Switched() && c.outcome == move.Done:
 				s.Phase, s.Note = move.Securing, note
 			case s.Phase == move.Securing:
-				s.Phase, s.Note = move.Sweeping, ""
+				s.Phase, s.Note = move.Sweeping, c.lost
 			case s.Phase == move.Preparing:
 				s.Note = note
 			}

@@ -216,7 +216,7 @@ func (c *Controller) Leave(ctx context.Context, leaves func(Listed) bool, wake f
 	})
 }
 
-// Dismiss deletes the records that a failed move has left on the servers of the configuration, except for those in next. Call it after
+// Dismiss deletes the records that a failed move has left on the servers of the configuration, except for those in next. Call it before
 // Leave. wake has the same meaning as in Drain.
 func (c *Controller) Dismiss(ctx context.Context, next []Listed, wake func()) error {
 	return c.earlyRequest(ctx, wake, func(c *Controller) error {

@@ -78,7 +78,7 @@ func (c *Controller) carryOut(what string, intent *ListChange, plan func() (*cha
 		return c.attempt(ch, false)
 	}
 	m.Board.Begin(what, c.world.Now())
-	c.intent, c.began = intent, true
+	c.intent, c.began, c.lost = intent, true, ""
 	for attempts, takesAll := 1, false; ; attempts++ {
 		answering := c.countUp()
 		if err = c.awaitSweep(); err == nil {
@@ -145,7 +145,7 @@ func (c *Controller) conclude(err error) {
 		if c.outcome == move.Failed {
 			s.Note = err.Error()
 		} else if s.Forgotten == 0 && !c.forgot {
-			s.Note = ""
+			s.Note = c.lost
 		}
 		s.Phase, s.Examined = move.Sweeping, 0
 	})

@@ -373,6 +373,11 @@ func (c *Controller) giveKeys(lists Lists, ch *change, copier *move.Copier) erro
 		c.cancelGiveKeys(before, was, marks)
 		return err
 	}
+	for i := range before {
+		if s := &before[i]; was.hasKeys(i) && s.state != up && c.servers[i].Weight == 0 && heir < 0 {
+			c.lost = fmt.Sprintf("the keys of node %q are lost, because it was out of use", s.Name)
+		}
+	}
 	c.completeSwitch(copier)
 	return nil
 }

@@ -22,6 +22,9 @@ func (c *Controller) start() bool {
 		}
 		return false
 	}
+	c.findsLeftovers = c.set.Previous == nil && slices.ContainsFunc(seen, func(g *findings) bool {
+		return g != nil && g.marker.Leftovers && g.marker.Layout != nil && g.marker.Phase != copying && g.marker.Placement == c.placement()
+	})
 	last := lastView(seen, c.markersNeeded)
 	c.unmarked = c.set.Moves != nil && c.set.Previous == nil && c.neverRerouted(seen)
 	c.limits, c.known = c.knownLimits(seen), c.knownAtStart(seen, last)
@@ -207,7 +210,7 @@ func (c *Controller) resume() {
 // secureInherited is secureLater for leftovers of an earlier Controller, which may be from a switch.
 func (c *Controller) secureInherited() {
 	if previous := c.set.Previous; c.hasLeftovers() && c.followed > 0 && (previous == nil || !previous.unmarked) {
-		c.secureLater(func(s *server) bool { return s.state == up })
+		c.secureLater(func(*server) bool { return true })
 	}
 }
 

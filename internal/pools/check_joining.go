@@ -1,0 +1,123 @@
+package pools
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/internal/config"
+	"ringmain/internal/pools/copies"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/topology"
+)
+
+// This file checks the servers that join or leave a managed pool.
+
+// hasData is the error for a new server that has data.
+type hasData struct {
+	error
+	// isPrecious is set if the data is in use or may be the only copy, so ringmain clean must not delete it.
+	isPrecious bool
+}
+
+// checkNewServers returns an error if a server that joins a pool has data, unless it only has a new address. Ringmain does not
+// know whether this data is current, and whether it may delete it.
+func (c *Change) checkNewServers(ctx context.Context, pool string) (first error) {
+	cfg, p := c.Next.Pools[pool], c.from.pools[pool]
+	for _, n := range cfg.Nodes {
+		if p != nil && (p.Config().HasServer(n) || c.isMovable(pool) && !cfg.Moves.Forgets() && p.hasAddress(n.Address)) || c.Moved[copies.Node{Pool: pool, Name: n.Name}] {
+			continue
+		}
+		err := c.checkNewServer(ctx, pool, n)
+		if found, ok := err.(hasData); ok && found.isPrecious {
+			return err
+		} else if first == nil {
+			first = err
+		}
+	}
+	return first
+}
+
+func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node) error {
+	cfg, p, node := c.Next.Pools[pool], c.from.pools[pool], fmt.Sprintf("pool %s: node %s at %s", pool, n.Name, n.Address)
+	var info, marker string
+	var databases []int
+	err := c.Access[pool].Do(ctx, n.Address, func(client *redis.Client) (err error) {
+		if info, err = client.Info(ctx).Result(); err == nil {
+			databases, err = direct.Databases(ctx, client)
+		}
+		marker = direct.Marker(ctx, client, cfg.Refuge())
+		return err
+	})
+	process := topology.ReadProcess(info)
+	twin := -1
+	if p != nil && process.RunID != "" && !p.hasAddress(n.Address) {
+		twin = slices.IndexFunc(p.members(), func(m member) bool { return m.facts.Process() == process.RunID })
+	}
+	switch {
+	case redis.IsAuthError(err):
+		return fmt.Errorf("%s refuses the login of the pool (%w): give all its servers the same password, then reload again", node, err)
+	case err != nil:
+		return fmt.Errorf("pool %s: node %s cannot be used yet: %w. Correct this, then reload again", pool, n.Name, err)
+	case process.Replica:
+		return fmt.Errorf("%s is a replica: promote it first, with FAILOVER on its primary", node)
+	case direct.InfoField(info, "ringmain_version") != "":
+		return hasData{fmt.Errorf("%s is a Ringmain, not a Redis server: correct the address", node), true}
+	case twin >= 0 && cfg.HasServer(config.Node{Name: p.members()[twin].Name, Address: p.members()[twin].Address}):
+		return hasData{fmt.Errorf("%s is the same server as node %s: correct the address", node, p.members()[twin].Name), true}
+	case len(databases) == 0, topology.HasOnlyCopies(marker, pool):
+		return nil
+	case cfg.Reroutes():
+		return hasData{fmt.Errorf("%s already has data, and its values may be old. "+copies.UnlessCurrent+"delete them all with ringmain clean %s --yes, then reload again", node, pool), false}
+	case p == nil || p.embedded != nil:
+		return hasData{fmt.Errorf("%s already has data: to let clients see it, run ringmain reload --force", node), true}
+	case topology.IsMarker(marker, pool):
+		return hasData{fmt.Errorf("%s has keys of this pool from an earlier time. If it is a copy of the same node, run ringmain reload --force. "+
+			"If Ringmain was started without it by mistake, restart Ringmain with the file that it had before", node), true}
+	}
+	return hasData{fmt.Errorf("%s already has data, which a move would mix with the pool's: use an empty server", node), true}
+}
+
+// hasAddress reports whether a server of the pool is at this address.
+func (p *pool) hasAddress(address string) bool {
+	return slices.ContainsFunc(p.Layout().Slots, func(s layout.Server) bool { return s.Address == address })
+}
+
+// checkGivenAway returns an error if another pool or a quorum would get a server that a move has yet to empty.
+func (c *Change) checkGivenAway() error {
+	for name, p := range c.from.pools {
+		next := c.Next.Pools[name]
+		if next == nil || next.Moves.Forgets() || !c.isMovable(name) && !c.from.Config.HandsOver(c.Next, name) {
+			continue
+		}
+		refuse := func(address, user string) error {
+			return fmt.Errorf("%s would get the server at %s, whose keys still have to leave for other servers of pool %s: remove it there first, in a reload of its own", user, address, name)
+		}
+		for _, other := range slices.Sorted(maps.Keys(c.Next.Pools)) {
+			if i := slices.IndexFunc(c.Next.Pools[other].Nodes, func(n config.Node) bool { return p.hasAddress(n.Address) && n.Address != "" }); i >= 0 && other != name {
+				return refuse(c.Next.Pools[other].Nodes[i].Address, "pool "+other)
+			}
+		}
+		for quorum, q := range c.Next.Quorums {
+			if i := slices.IndexFunc(q.Nodes, p.hasAddress); i >= 0 {
+				return refuse(q.Nodes[i], "quorum "+quorum)
+			}
+		}
+	}
+	return nil
+}
+
+// checkRecordIsFound returns an error if a new process would not find the keys of a durable pool.
+func (c *Change) checkRecordIsFound() error {
+	for name, p := range c.from.pools {
+		if next := c.Next.Pools[name]; c.isMovable(name) && !next.Reroutes() && !c.Next.Topology.Shared() &&
+			!slices.ContainsFunc(next.Nodes, func(n config.Node) bool { return p.hasAddress(n.Address) }) {
+			return fmt.Errorf("pools.%s.nodes: a new process would not find the keys, because all servers are others: run ringmain reload first", name)
+		}
+	}
+	return nil
+}
