@@ -44,7 +44,7 @@ var (
 )
 
 // A client uses the first hotMirrored keys of each type. The others only move.
-const hotMirrored, allMirrored = 12, 60
+const hotMirrored, allMirrored = 8, 21
 
 // mirroredClient is a client of a mirroredLoad.
 type mirroredClient struct {

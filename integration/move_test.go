@@ -89,7 +89,7 @@ func TestKeysMoveToARedisCluster(t *testing.T) {
 		p.prints("done, copied", "reload")
 	})
 	expectNoKeys(t, s...)
-	expect(t, "a function", fmt.Sprint(execute(t, p.Server, "FCALL", "read", 1, "string:50")), fmt.Sprint(execute(t, load.reference, "GET", "string:50")))
+	expect(t, "a function", fmt.Sprint(execute(t, p.Server, "FCALL", "read", 1, "string:20")), fmt.Sprint(execute(t, load.reference, "GET", "string:20")))
 }
 
 func TestKeysMoveWhenTheNumberOfEmbeddedServersChanges(t *testing.T) {
@@ -198,20 +198,20 @@ func TestKeysMoveFromRedis7ToRedis8ToValkey9AndBack(t *testing.T) {
 	replace := func(version string) {
 		t.Helper()
 		load.during("to version "+version, all, func() { p.change(nodesAt(versions[version]...)) })
-		expect(t, "a function", fmt.Sprint(execute(t, p.Server, "FCALL", "read", 1, "string:50")), fmt.Sprint(execute(t, load.reference, "GET", "string:50")))
+		expect(t, "a function", fmt.Sprint(execute(t, p.Server, "FCALL", "read", 1, "string:20")), fmt.Sprint(execute(t, load.reference, "GET", "string:20")))
 	}
 	replace("8")
 	const later = 4_000_000_000_000
-	field := execute(t, p.Server, "HKEYS", "hash:50").([]any)[0]
-	execute(t, p.Server, "HPEXPIREAT", "hash:50", later, "FIELDS", 1, field)
+	field := execute(t, p.Server, "HKEYS", "hash:20").([]any)[0]
+	execute(t, p.Server, "HPEXPIREAT", "hash:20", later, "FIELDS", 1, field)
 	replace("9")
-	if at := execute(t, p.Server, "HPEXPIRETIME", "hash:50", "FIELDS", 1, field).([]any)[0].(int64); at > later || at < later-testTimeout.Milliseconds() {
+	if at := execute(t, p.Server, "HPEXPIRETIME", "hash:20", "FIELDS", 1, field).([]any)[0].(int64); at > later || at < later-testTimeout.Milliseconds() {
 		t.Errorf("the field expires at %d, want %d", at, later)
 	}
 	p.write(nodesAt(versions["7"]...))
-	p.refuses(`does not take the key "hash:50"`, "reload") // Redis 7.0 would keep the field for ever
+	p.refuses(`does not take the key "hash:20"`, "reload") // Redis 7.0 would keep the field for ever
 	load.check(all)
-	execute(t, p.Server, "HPERSIST", "hash:50", "FIELDS", 1, field)
+	execute(t, p.Server, "HPERSIST", "hash:20", "FIELDS", 1, field)
 	load.during("back to version 7", all, func() { p.prints("done, copied", "reload") })
 	expectNoKeys(t, append(versions["8"], versions["9"]...)...)
 }
