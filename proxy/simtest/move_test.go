@@ -182,14 +182,15 @@ func (r *moveRun) listsRecord() bool {
 
 // settled reports whether all processes use the layout in their files, and nothing is left to do. Meanwhile, it plays the operator.
 func (r *moveRun) settled(undrains bool) bool {
-	for _, p := range r.processes {
-		if !p.serves || p.reloading || p.rerouter.Move().Active() {
-			return false
-		}
+	if slices.ContainsFunc(r.processes, func(p *process) bool { return !p.serves }) {
+		return false
 	}
 	last := r.processes[len(r.processes)-1]
-	if r.w.Rand().IntN(20) == 0 {
+	if r.w.Rand().IntN(20) == 0 { // also during a move, which can be waiting for it
 		r.followAdvice(last)
+	}
+	if slices.ContainsFunc(r.processes, func(p *process) bool { return p.reloading || p.rerouter.Move().Active() }) {
+		return false
 	}
 	l, file := last.rerouter.Layout(), rerouting.LayoutOf(last.file.Pools["main"])
 	if topology.Fingerprint(l) != topology.Fingerprint(file) || len(l.WithKeys()) != len(l.InOrder()) {
@@ -329,5 +330,14 @@ func TestKeysMoveWithoutOldValuesAndDurablePoolsLoseNone(t *testing.T) {
 	t.Logf("%+v", total)
 	if _, _, replay := oneSeed(t); !replay && (total.restored < 10*n || total.switches < n || total.ambushed < n/2 || total.hits < total.reads/3) {
 		t.Error("the runs have too few moves and faults, or too many, to prove anything")
+	}
+}
+
+// In these runs, a server restarts without the keys that it has just got. In the first, another move begins before the operator adopts it.
+func TestOperatorCanAdoptAServerForWhichTheSweepWaits(t *testing.T) {
+	for _, seed := range []uint64{304, 722, 3272} {
+		if _, err := runMoves(seed, nil, caseOf(seed)); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
 	}
 }

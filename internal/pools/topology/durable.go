@@ -224,6 +224,20 @@ func (c *Controller) secureLater(took func(*server) bool) {
 	}
 }
 
+// checkUnsecured returns an error if the sweep waits for a server that is out. It is a Refusal if that server waits for an operator.
+func (c *Controller) checkUnsecured() error {
+	for i := range c.servers {
+		if s := &c.servers[i]; c.unsecured[i] != nil && s.state != up {
+			text := fmt.Sprintf("no key moves while node %q %s", s.Name, s.reason)
+			if s.unknownData {
+				return refusal(text)
+			}
+			return errors.New(text)
+		}
+	}
+	return nil
+}
+
 // secure reports whether the sweep may go on, see secureLater.
 func (c *Controller) secure() bool {
 	note := ""

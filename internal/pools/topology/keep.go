@@ -173,8 +173,19 @@ func (c *Controller) tendUntil(done func() bool) error {
 	}
 }
 
-// awaitSweep waits until no server in use has leftovers.
-func (c *Controller) awaitSweep() error { return c.tendUntil(func() bool { return !c.hasLeftovers() }) }
+// awaitSweep waits until no server in use has leftovers. It gives up if the sweep waits for a server that is out, because only a
+// request, which waits meanwhile, may bring that server back.
+func (c *Controller) awaitSweep() error {
+	var out error
+	err := c.tendUntil(func() bool {
+		if !c.hasLeftovers() {
+			return true
+		}
+		out = c.checkUnsecured()
+		return out != nil
+	})
+	return cmp.Or(err, out)
+}
 
 func (c *Controller) hasLeftovers() bool {
 	return slices.ContainsFunc(c.servers, func(s server) bool { return s.state == up && s.leftovers })
