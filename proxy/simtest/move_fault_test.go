@@ -92,7 +92,11 @@ func killCopier(r *moveRun, host *server, lasts time.Duration) {
 	r.mutant.finishAnnounced(r)
 	r.restart(p, lasts/4)
 	if r.w.Rand().IntN(3) == 0 {
-		r.chaos.After(lasts/4+r.between(0, 300*time.Millisecond), func() { r.restart(p, time.Millisecond) })
+		r.chaos.After(lasts/4+r.between(0, 300*time.Millisecond), func() {
+			if r.shared || r.listsRecord() { // the file can have changed meanwhile
+				r.restart(p, time.Millisecond)
+			}
+		})
 	}
 }
 
