@@ -34,6 +34,7 @@ type moveRun struct {
 	crashed        map[*server]bool
 	copyDelay      time.Duration // for the next RESTORE
 	byCommand      bool          // the latest change began with ringmain servers
+	recordLost     bool          // a wiped server was the only one with the record in the file of a sole proxy
 	failed         error         // the first command that should not have failed
 	moveStats
 }
@@ -207,7 +208,7 @@ func (r *moveRun) settled(undrains bool) bool {
 	return !undrains || r.healthy()
 }
 
-// followAdvice does what the messages of a process ask of the operator. Only a cache may need to have a server emptied.
+// followAdvice does what the messages of a process ask of the operator. A durable pool with its record never needs to have a server emptied.
 func (r *moveRun) followAdvice(p *process) {
 	l, outlook := p.rerouter.Layout(), p.rerouter.Outlook(p.Config())
 	if strings.Contains(outlook, "undrain one first") && len(l.Vacated) > 0 {
@@ -218,7 +219,7 @@ func (r *moveRun) followAdvice(p *process) {
 			r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Adopt(ctx, !r.durable) })
 		}
 	}
-	if r.durable {
+	if r.durable && !r.recordLost {
 		return
 	}
 	for _, host := range r.listed {
