@@ -89,6 +89,9 @@ func (m *troubledMoves) repeat(lasts time.Duration) {
 	for round, end := 0, time.Now().Add(lasts); time.Now().Before(end) && !t.Failed(); round++ {
 		plan, nodes := plans[round%len(plans)], m.nodes(4-round%2)
 		step, party, trouble := troubledSteps[plan[0]], troubledParties[plan[1]], troubles[plan[2]]
+		if m.mode == cachePool && round%2 == 0 { // a server that was out when it left has kept its keys
+			execute(t, m.servers[3], "FLUSHALL")
+		}
 		began := time.Now()
 		m.write(nodes, troubledSettings...)
 		for _, d := range m.proxies {

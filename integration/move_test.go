@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
@@ -58,7 +59,11 @@ func TestEveryChangeKeepsAllKeysOfAFleet(t *testing.T) {
 		p := startManagedFleet(t, mode, nodesAt(s[:3]...))
 		load := newMirroredLoad(t, p.addresses(), 0, 3)
 		changeEverything(t, p, s, load)
+		before := time.Now()
 		load.during("ringmain servers", s, func() { p.proxies[1].prints("done, copied", "servers", "main", "add", "w", s[1].Addr(), "--yes") })
+		if since := p.proxies[1].http.poolState(t).Move.Since; since.Before(before) {
+			t.Errorf("the move is said to have begun at %v", since)
+		}
 	})
 }
 

@@ -20,8 +20,9 @@ type Moves struct {
 	Board *move.Board
 	// Open is move.Open. It completes the Way to each server, of which only the address and the name are set.
 	Open func(move.Job) (*move.Copier, error)
-	// Clock returns the time for Board.Spend.
+	// Clock returns the time for Board.Spend, and Now the time of day, which the World of a fleet does not know.
 	Clock func() time.Duration
+	Now   func() time.Time
 	// Forgets reports whether a cache has chosen not to copy keys.
 	Forgets func() bool
 	// MaxPause returns how long a Seal may take.
@@ -77,7 +78,7 @@ func (c *Controller) carryOut(what string, intent *ListChange, plan func() (*cha
 		}
 		return c.attempt(ch, false)
 	}
-	m.Board.Begin(what, c.world.Now())
+	m.Board.Begin(what, m.Now())
 	c.intent, c.began, c.lost = intent, true, ""
 	for attempts, takesAll := 1, false; ; attempts++ {
 		answering := c.countUp()

@@ -178,7 +178,7 @@ func (c *Controller) reportSweep() {
 	case sweeps && c.swept == nil:
 		c.swept = make(chan struct{})
 		if !m.Board.Status().Active() {
-			m.Board.Begin(move.OnlySweep, c.world.Now())
+			m.Board.Begin(move.OnlySweep, m.Now())
 			m.Board.Update(func(s *move.Status) { s.Phase = move.Sweeping })
 			c.outcome = move.Done
 		}
