@@ -20,9 +20,9 @@ var (
 	// ErrPeerGone is passed to Closed if the peer has closed the connection in both directions
 	// and the system reports no other error.
 	ErrPeerGone = errors.New("connection closed by the peer")
-	// ErrNoAddress is passed to Opened if a name does not resolve to exactly one address.
+	// ErrNoAddress is passed to Opened if a name does not resolve.
 	// 127.0.0.1 and ::1 together count as one.
-	ErrNoAddress = errors.New("name does not resolve to exactly one address")
+	ErrNoAddress = errors.New("name does not resolve")
 	// ErrTLS means that the TLS handshake has failed. The error that is passed to Opened wraps both ErrTLS and the reason.
 	ErrTLS = errors.New("TLS handshake failed")
 )

@@ -2,13 +2,12 @@ package driver
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
-	"strings"
-	"time"
 
+	"ringmain/internal/hostname"
 	"ringmain/internal/ioloop"
 )
 
@@ -24,52 +23,22 @@ func LookUp(ctx context.Context, host string) ([]netip.Addr, error) {
 	return goResolver.LookupNetIP(ctx, "ip", host)
 }
 
-// Resolve returns the address of a host name. It returns an error if the name does not have exactly
-// one address.
-func Resolve(ctx context.Context, r Resolver, host string, timeout time.Duration) (netip.Addr, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
+// Resolve returns the addresses of a host name, in the order of hostname.Order. It returns an error if there is none.
+func Resolve(ctx context.Context, r Resolver, host string) ([]netip.Addr, error) {
 	ips, err := r(ctx, host)
-	if err != nil {
-		return netip.Addr{}, fmt.Errorf("%w: %w", ioloop.ErrNoAddress, err)
-	}
-	return onlyOne(host, ips)
-}
-
-// localhost has the addresses of the local machine for IPv4 and IPv6.
-var localhost = []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.IPv6Loopback()}
-
-// onlyOne returns the only address of a name. Several addresses are an error: they could belong to different
-// servers, and commands on the same key would then reach different servers. There is one exception: for the two
-// addresses of localhost, onlyOne returns 127.0.0.1.
-func onlyOne(host string, ips []netip.Addr) (netip.Addr, error) {
-	distinct := make([]netip.Addr, 0, len(ips))
-	for _, ip := range ips {
-		distinct = append(distinct, ip.Unmap())
-	}
-	slices.SortFunc(distinct, netip.Addr.Compare) // IPv4 first
-	distinct = slices.Compact(distinct)
 	switch {
-	case len(distinct) == 0:
-		return netip.Addr{}, fmt.Errorf("%w: %q has no address", ioloop.ErrNoAddress, host)
-	case len(distinct) == 1 || slices.Equal(distinct, localhost):
-		return distinct[0], nil
+	case err != nil:
+		return nil, fmt.Errorf("%w: %w", ioloop.ErrNoAddress, err)
+	case len(ips) == 0:
+		return nil, fmt.Errorf("%w: %q has no address", ioloop.ErrNoAddress, host)
 	}
-	return netip.Addr{}, fmt.Errorf("%w: %q has %d addresses, but a node is one server (give it the address or "+
-		"the name of one of them): %s", ioloop.ErrNoAddress, host, len(distinct), list(distinct))
+	return hostname.Order(ips), nil
 }
 
-// maxListed is the maximum number of addresses in an error message.
-const maxListed = 16
-
-// list returns the first addresses as text, for an error message.
-func list(ips []netip.Addr) string {
-	var names []string
-	for _, ip := range ips[:min(len(ips), maxListed)] {
-		names = append(names, ip.String())
+// Connected returns the result of a net.Dialer, with ErrDialTimeout in place of a timeout.
+func Connected(c net.Conn, err error) (net.Conn, error) {
+	if netError := net.Error(nil); errors.As(err, &netError) && netError.Timeout() {
+		err = ioloop.ErrDialTimeout
 	}
-	if len(ips) > maxListed {
-		names = append(names, "…")
-	}
-	return strings.Join(names, ", ")
+	return c, err
 }

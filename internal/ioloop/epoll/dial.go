@@ -3,6 +3,7 @@
 package epoll
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
@@ -11,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ringmain/internal/hostname"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/ioloop/driver"
 )
@@ -71,7 +73,7 @@ func (l *Loop) dialTCP(address string, timeout time.Duration, h ioloop.Handler, 
 func (l *Loop) lookUp(host string, port uint16, timeout time.Duration, h ioloop.Handler, secure func() *tls.Config) {
 	deadline := l.iter.Now().Add(timeout)
 	l.work.Go(func() {
-		ip, err := driver.Resolve(l.ctx, l.lookup, host, timeout)
+		ip, err := l.choose(host, port, timeout)
 		l.mustPost(func() {
 			switch remaining := deadline.Sub(l.iter.Now()); {
 			case l.ctx.Err() != nil:
@@ -85,6 +87,25 @@ func (l *Loop) lookUp(host string, port uint16, timeout time.Duration, h ioloop.
 			}
 		})
 	})
+}
+
+// choose returns the address of a name. If there are several, it finds the first one that accepts a connection. It blocks.
+func (l *Loop) choose(host string, port uint16, timeout time.Duration) (netip.Addr, error) {
+	ctx, cancel := context.WithTimeout(l.ctx, timeout)
+	defer cancel()
+	ips, err := driver.Resolve(ctx, l.lookup, host)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	if len(ips) == 1 {
+		return ips[0], nil
+	}
+	trial, err := driver.Connected(hostname.Dial(ctx, &net.Dialer{}, ips, port))
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	defer trial.Close()
+	return trial.RemoteAddr().(*net.TCPAddr).AddrPort().Addr(), nil
 }
 
 // mustPost posts f, and waits if the queue is full.

@@ -109,27 +109,17 @@ func TestDialConnectsToNameWithOneAddress(t *testing.T) {
 	}
 }
 
-func TestDialErrorListsSeveralAddresses(t *testing.T) {
-	many := make([]string, 40)
-	for i := range many {
-		many[i] = netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}).String()
+func TestDialUsesTheFirstAddressOfANameThatAcceptsConnections(t *testing.T) {
+	if r := dialOnce(t, "redis-a:1", names()); !errors.Is(r.openErr, ioloop.ErrNoAddress) || !strings.Contains(r.openErr.Error(), `"redis-a" has no address`) {
+		t.Errorf("without an address: %v", r.openErr)
 	}
-	for _, test := range []struct {
-		answer []string
-		want   string
-	}{
-		{nil, `"redis-a" has no address`},
-		{[]string{"10.0.0.2", "10.0.0.1"}, `"redis-a" has 2 addresses, but a node is one server ` +
-			`(give it the address or the name of one of them): 10.0.0.1, 10.0.0.2`},
-		{[]string{"127.0.0.1", "127.0.0.2"}, "has 2 addresses"},
-		{[]string{"127.0.0.1", "::1", "10.0.0.1"}, "has 3 addresses"},
-		{[]string{"fd00::1", "10.0.0.1"}, "10.0.0.1, fd00::1"},
-		{many, "10.0.0.15, …"},
-	} {
-		r := dialOnce(t, "redis-a:1", names(test.answer...))
-		if !errors.Is(r.openErr, ioloop.ErrNoAddress) || !strings.Contains(r.openErr.Error(), test.want) {
-			t.Errorf("%v: %v, want %q", test.answer, r.openErr, test.want)
-		}
+	port := listenTCPAt(t, "127.0.0.3:0")
+	listenTCPAt(t, "127.0.0.4:"+port)
+	if r := dialOnce(t, "redis-a:"+port, names("127.0.0.4", "127.0.0.2", "127.0.0.3")); r.openErr != nil || r.remote != "127.0.0.3:"+port {
+		t.Errorf("connected to %q: %v", r.remote, r.openErr)
+	}
+	if r := dialOnce(t, "redis-a:"+port, names("127.0.0.5", "127.0.0.2")); !errors.Is(r.openErr, unix.ECONNREFUSED) {
+		t.Errorf("if all refuse: %v", r.openErr)
 	}
 }
 

@@ -3,12 +3,12 @@ package foreign
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"time"
 
+	"ringmain/internal/hostname"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/ioloop/driver"
 )
@@ -57,9 +57,9 @@ func (l *Loop) dial(address string, timeout time.Duration, h ioloop.Handler, sec
 		var c net.Conn
 		var err error
 		if isUnix {
-			c, err = connect(ctx, "unix", path)
+			c, err = driver.Connected(dialer.DialContext(ctx, "unix", path))
 		} else {
-			c, err = l.dialTCP(ctx, to, timeout)
+			c, err = l.dialTCP(ctx, to)
 		}
 		if err == nil && secure != nil {
 			c, err = handshake(ctx, tls.Client(c, secure()))
@@ -70,26 +70,17 @@ func (l *Loop) dial(address string, timeout time.Duration, h ioloop.Handler, sec
 
 // dialTCP resolves the host if it is a name, and connects. If ctx ends first, dialTCP returns an
 // error.
-func (l *Loop) dialTCP(ctx context.Context, to driver.HostPort, timeout time.Duration) (net.Conn, error) {
-	ip := to.IP
-	if !ip.IsValid() {
-		var err error
-		if ip, err = driver.Resolve(ctx, l.lookup, to.Host, timeout); err != nil {
+func (l *Loop) dialTCP(ctx context.Context, to driver.HostPort) (_ net.Conn, err error) {
+	ips := []netip.Addr{to.IP}
+	if !to.IP.IsValid() {
+		if ips, err = driver.Resolve(ctx, l.lookup, to.Host); err != nil {
 			return nil, err
 		}
 	}
-	return connect(ctx, "tcp", netip.AddrPortFrom(ip, to.Port).String())
+	return driver.Connected(hostname.Dial(ctx, dialer, ips, to.Port))
 }
 
-// connect connects to a socket. It returns ErrDialTimeout if ctx expires first.
-func connect(ctx context.Context, network, address string) (net.Conn, error) {
-	d := &net.Dialer{KeepAliveConfig: keepAlive(serverKeepAlive)}
-	c, err := d.DialContext(ctx, network, address)
-	if netError := net.Error(nil); errors.As(err, &netError) && netError.Timeout() {
-		err = ioloop.ErrDialTimeout
-	}
-	return c, err
-}
+var dialer = &net.Dialer{KeepAliveConfig: keepAlive(serverKeepAlive)}
 
 // handshake performs the TLS handshake. It closes c if there is an error.
 func handshake(ctx context.Context, c *tls.Conn) (net.Conn, error) {
