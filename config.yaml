@@ -165,7 +165,7 @@ pools:
     #             as [10.0.0.1:6379, 10.0.0.2:6379]. The cluster decides where keys are.
     discovery: static
     # sentinel:
-    #   # The addresses of all sentinels, host:port (1 to 16). TLS is not supported.
+    #   # The addresses of all sentinels, host:port (1 to 16).
     #   addresses: ["127.0.0.1:26379", "127.0.0.1:26380", "127.0.0.1:26381"]
     #   # The login at the sentinels, as in auth below.
     #   auth:
@@ -173,6 +173,13 @@ pools:
     #     password:
     #     password_file:
     #     password_env:
+    #   # The encryption of the connections to the sentinels, as in tls below.
+    #   tls:
+    #     ca_file:
+    #     cert_file:
+    #     key_file:
+    #     server_name:
+    #     verify:
     # nodes: [{name: a, master: mymaster-a, weight: 1}, {name: b, master: mymaster-b}]
 
     # For discovery: dns.
@@ -308,12 +315,14 @@ pools:
     # space) from the lines below, and delete those that you do not need. `tls: {}` is enough
     # if the system trusts the CA of the servers. The files are in PEM format, and are read
     # again when they change. server_name is the host name that must be in the certificates of
-    # the servers. By default, it is the host in the address of each server.
+    # the servers. By default, it is the host in the address of each server. verify: ca does not check
+    # this name, so ca_file can have a self-signed certificate. verify: none checks nothing.
     # tls:
     #   ca_file: /etc/ringmain/redis-ca.crt
     #   cert_file: /etc/ringmain/client.crt
     #   key_file: /etc/ringmain/client.key
     #   server_name: redis.internal
+    #   verify: full
 
 # The rules that decide which pool stores a key (at most 1000). If several prefixes match a key,
 # the longest one applies. One route must have no prefix: it applies to all keys that match no
@@ -353,6 +362,7 @@ pools:
 #     #   cert_file: /etc/ringmain/client.crt
 #     #   key_file: /etc/ringmain/client.key
 #     #   server_name: redis.internal
+#     #   verify: full
 #     timeouts:
 #       # How long it may take to connect to a server and to log in (10ms to 1m).
 #       connect: 500ms
@@ -447,6 +457,7 @@ topology:
     #   cert_file: /etc/ringmain/etcd-client.crt
     #   key_file: /etc/ringmain/etcd-client.key
     #   server_name: etcd.internal
+    #   verify: full
   # For store: raft.
   raft:
     # The address at which the other members reach this proxy, such as 10.0.0.1:7390. It must be
@@ -468,6 +479,7 @@ topology:
     #   cert_file: /etc/ringmain/member.crt
     #   key_file: /etc/ringmain/member.key
     #   server_name: members.internal
+    #   verify: full
   # For store: zookeeper.
   zookeeper:
     # The addresses of the ZooKeeper servers (1 to 16), such as [10.0.0.1:2181, 10.0.0.2:2181].
@@ -491,3 +503,4 @@ topology:
     #   cert_file: /etc/ringmain/zookeeper-client.crt
     #   key_file: /etc/ringmain/zookeeper-client.key
     #   server_name: zookeeper.internal
+    #   verify: full

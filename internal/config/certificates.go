@@ -56,6 +56,15 @@ func (t *PoolTLS) Files() CertificateFiles {
 	return CertificateFiles{t.CertFile, t.KeyFile, t.CAFile, "ca_file"}
 }
 
+// The weaker values of PoolTLS.Verify.
+const (
+	VerifyCA   = "ca"
+	VerifyNone = "none"
+)
+
+// ChecksName reports whether the name of a server must be in its certificate.
+func (t *PoolTLS) ChecksName() bool { return t.Verify != VerifyCA && t.Verify != VerifyNone }
+
 // Read reads the files. The error is a CertificateError.
 func (f CertificateFiles) Read() (p PEM, err error) {
 	for _, file := range []struct {
@@ -121,27 +130,28 @@ func (c *Config) readCertificates() Problems {
 			c.readCertificate(v, fmt.Sprintf("listeners[%d].tls", i), t.Files())
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(c.Pools)) {
-		if t := &c.Pools[name].Secure; t.On {
-			c.readCertificate(v, join("pools", name)+".tls", t.Files())
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(c.Quorums)) {
-		if t := &c.Quorums[name].Secure; t.On {
-			c.readCertificate(v, join("quorums", name)+".tls", t.Files())
-		}
-	}
-	if t := &c.Topology.Etcd.Secure; t.On {
-		c.readCertificate(v, "topology.etcd.tls", t.Files())
-	}
-	if t := &c.Topology.ZooKeeper.Secure; t.On {
-		c.readCertificate(v, "topology.zookeeper.tls", t.Files())
-	}
-	if t := &c.Topology.Raft.Secure; t.On {
-		c.readCertificate(v, "topology.raft.tls", t.Files())
-	}
+	c.eachServerTLS(func(path string, t *PoolTLS) { c.readCertificate(v, path, t.Files()) })
 	c.readCertificate(v, "tracing", c.Tracing.Files())
 	return v.problems
+}
+
+// eachServerTLS calls f for each section that turns TLS on for connections to other programs.
+func (c *Config) eachServerTLS(f func(path string, t *PoolTLS)) {
+	visit := func(path string, t *PoolTLS) {
+		if t.On {
+			f(path+".tls", t)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Pools)) {
+		visit(join("pools", name), &c.Pools[name].Secure)
+		visit(join("pools", name)+".sentinel", &c.Pools[name].Sentinel.Secure)
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Quorums)) {
+		visit(join("quorums", name), &c.Quorums[name].Secure)
+	}
+	visit("topology.etcd", &c.Topology.Etcd.Secure)
+	visit("topology.zookeeper", &c.Topology.ZooKeeper.Secure)
+	visit("topology.raft", &c.Topology.Raft.Secure)
 }
 
 // readCertificate reads the files in f, and reports errors to v. If Ringmain presents a certificate from these files,

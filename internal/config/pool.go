@@ -108,6 +108,10 @@ type PoolTLS struct {
 	// ServerName is the host name that must be in the certificates of the servers. If empty, it is the host in the
 	// address of each server.
 	ServerName string `yaml:"server_name"`
+	// Verify is what Ringmain checks in a server's certificate. Empty or `full`: its signature and its name. `ca`: only that it is
+	// in CAFile or signed by a certificate there, which pins a self-signed certificate. `none`: nothing, so that others on the
+	// network can pose as the server.
+	Verify string `yaml:"verify"`
 }
 
 func (t *PoolTLS) turnOn() { t.On = true }
@@ -119,7 +123,7 @@ type Node struct {
 	// Address is the name. With `discovery: sentinel`, it is the text in Master.
 	Name string `yaml:"name"`
 	// Address is the host:port of the server, such as 127.0.0.1:6379 or [::1]:6379. For a Unix socket, write unix: and
-	// its absolute path. A host name must have a single address (127.0.0.1 and ::1 count as one). Ringmain looks up
+	// its absolute path. If a host name has several addresses, they must lead to the same data. Ringmain looks up
 	// this name for every new connection.
 	Address string `yaml:"address"`
 	// Master is the name that the primary has in the configuration of the sentinels: at most 128 visible ASCII
@@ -136,11 +140,12 @@ type Node struct {
 
 // Sentinel is how to reach the sentinels, for discovery: sentinel.
 type Sentinel struct {
-	// Addresses are the addresses of all sentinels, as host:port: 1 to 16. Ringmain connects to them
-	// without TLS.
+	// Addresses are the addresses of all sentinels, as host:port: 1 to 16.
 	Addresses []string `yaml:"addresses"`
 	// Auth is the account with which Ringmain logs in to the sentinels.
 	Auth Auth `yaml:"auth"`
+	// Secure is the encryption of the connections to the sentinels. The `tls` of the pool does not apply to them.
+	Secure PoolTLS `yaml:"tls"`
 }
 
 // DNS is how Ringmain looks up host names, for discovery: dns.

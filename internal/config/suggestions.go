@@ -307,8 +307,8 @@ var otherKeys = map[reflect.Type]map[string]string{
 	},
 	reflect.TypeFor[PoolTLS](): {
 		"certificate": "cert_file", "crt": "cert_file", "privatekey": "key_file", "cacert": "ca_file", "sni": "server_name",
-		"enabled": "leave it out, tls: {} is enough to turn TLS on", "insecure": alwaysVerified, "insecureskipverify": alwaysVerified,
-		"skipverify": alwaysVerified, "verify": alwaysVerified,
+		"enabled": "leave it out, tls: {} is enough to turn TLS on", "insecure": unverified, "insecureskipverify": unverified,
+		"skipverify": unverified,
 	},
 	reflect.TypeFor[Route](): {
 		"key": "prefix", "pattern": "prefix", "match": "prefix", "target": "pool", "to": "pool", "destination": "pool",
@@ -339,7 +339,7 @@ const (
 	anAccount       = "users: [{name: default, password_file: FILE, access: admin}]"
 	anAuth          = "auth: {password_file: FILE}"
 	hostPortKey     = `address: "HOST:PORT"`
-	alwaysVerified  = "leave it out, certificates are always verified, with the CA in ca_file"
+	unverified      = "verify: none, or better ca_file with verify: ca"
 	toStandardError = "leave it out, the log goes to standard error"
 	inForeground    = "leave it out, Ringmain runs in the foreground, and a service manager such as systemd starts it"
 	listenerTLS     = "write tls: {cert_file: FILE, key_file: FILE} in a listener"

@@ -32,6 +32,7 @@ func (v *validator) discovery(path string, p *Pool) {
 	v.dns(path, p)
 	s := &p.Sentinel
 	v.auth(path+".sentinel.auth", &s.Auth)
+	v.serverTLS(path+".sentinel.tls", &s.Secure, false, -1)
 	switch {
 	case p.Embedded != 0 && (p.BySentinel() || p.ByDNS() || p.ByCluster()):
 		v.problem(path+".discovery", "must be static for embedded servers: Ringmain starts them itself; use nodes")
@@ -39,7 +40,7 @@ func (v *validator) discovery(path string, p *Pool) {
 		v.problem(path+".sentinel.addresses", "must be 1 to %d with discovery: sentinel, are %d", maxSentinels, len(s.Addresses))
 	case p.BySentinel():
 		v.sentinels(path+".sentinel.addresses", s.Addresses)
-	case len(s.Addresses) > 0 || s.Auth.source().given() > 0:
+	case len(s.Addresses) > 0 || s.Auth.source().given() > 0 || s.Secure.On:
 		v.problem(path+".sentinel", "is only allowed with discovery: sentinel")
 	}
 }
@@ -79,7 +80,7 @@ func (v *validator) dns(path string, p *Pool) {
 			v.problem(path+".dns.server", "must be the IP address and port of a DNS server, such as 127.0.0.1:8600, is %q", clip(server))
 		}
 	}
-	if p.Secure.On && p.Secure.ServerName == "" {
+	if p.Secure.On && p.Secure.ServerName == "" && p.Secure.ChecksName() {
 		v.problem(path+".tls.server_name", "is required with discovery: dns: the addresses alone do not prove that the servers are yours")
 	}
 }

@@ -184,6 +184,12 @@ func (v *validator) serverTLS(path string, t *PoolTLS, embedded bool, onUnix int
 	case (t.CertFile == "") != (t.KeyFile == ""):
 		v.problem(path, "give both cert_file and key_file, or neither")
 	}
+	if t.Verify != "" {
+		v.oneOf(path+".verify", &t.Verify, "full", VerifyCA, VerifyNone)
+	}
+	if t.Verify == VerifyCA && t.CAFile == "" {
+		v.problem(path+".ca_file", "is required with verify: ca: anybody can get a certificate from the CAs of the system")
+	}
 	if name := t.ServerName; name != "" {
 		if _, err := netip.ParseAddr(name); err != nil && !isHostName(strings.ToLower(name)) {
 			v.problem(path+".server_name", "must be a host name or an IP address, is %q", clip(name))

@@ -32,6 +32,11 @@ func (c *Config) warnings(d *decoder) []Problem {
 		w.rerouteWarnings(join("pools", name), c.Pools[name], &c.Topology)
 		w.sharedWarnings(join("pools", name), c.Pools[name])
 	}
+	c.eachServerTLS(func(path string, t *PoolTLS) {
+		if t.Verify == VerifyNone {
+			w.problem(path+".verify", "is none, so others on the network can pose as the server, and read passwords and data: put its certificate into ca_file, and set verify: ca")
+		}
+	})
 	w.raftWarnings(&c.Topology)
 	w.sharedDatabases(c)
 	w.quorumWarnings(c, d)
