@@ -1,13 +1,18 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"net"
+	"net/netip"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"ringmain/internal/hostname"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -29,6 +34,9 @@ type Target struct {
 	NameSuffix func() string
 	// TLS returns the TLS configuration for a new connection. If connections do not use TLS, it is nil.
 	TLS func() *tls.Config
+	// Resolved is called with the addresses of a host name before each connection, in the order in which they are tried. Any goroutine
+	// may call it. It can be nil.
+	Resolved func([]netip.Addr)
 	// Timeout is the maximum duration of a whole probe, including the time to connect.
 	Timeout time.Duration
 	// If Replica is set, the server must be a replica, and its link to its primary must work. Otherwise, the server
@@ -76,20 +84,46 @@ func NewClient(t Target) *redis.Client {
 
 // dial opens a connection. It uses TLS if the target has a TLS configuration.
 func (t *Target) dial(ctx context.Context) (net.Conn, error) {
-	dialer := &net.Dialer{Timeout: t.Timeout}
-	if t.TLS == nil {
-		conn, err := dialer.DialContext(ctx, t.Network, t.Address)
-		if err != nil {
-			return nil, err
-		}
-		return &refusedConn{Conn: conn}, nil
+	if t.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, t.Timeout)
+		defer cancel()
 	}
-	secure := tls.Dialer{NetDialer: dialer, Config: t.TLS()}
-	conn, err := secure.DialContext(ctx, t.Network, t.Address)
+	conn, err := t.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return &refusedConn{Conn: alertConn{conn}}, nil
+	if t.TLS == nil {
+		return &refusedConn{Conn: conn}, nil
+	}
+	cfg := cmp.Or(t.TLS(), &tls.Config{})
+	if cfg.ServerName == "" {
+		cfg = cfg.Clone()
+		cfg.ServerName, _, _ = net.SplitHostPort(t.Address)
+	}
+	secure := tls.Client(conn, cfg)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	return &refusedConn{Conn: alertConn{secure}}, nil
+}
+
+// connect opens a socket. Of the addresses of a name, it chooses the same one as the connections for clients' commands.
+func (t *Target) connect(ctx context.Context) (net.Conn, error) {
+	host, digits, _ := net.SplitHostPort(t.Address)
+	port, noPort := strconv.ParseUint(digits, 10, 16)
+	if _, notIP := netip.ParseAddr(host); t.Network != "tcp" || host == "" || notIP == nil || noPort != nil {
+		return new(net.Dialer).DialContext(ctx, t.Network, t.Address)
+	}
+	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	if err != nil {
+		return nil, err
+	}
+	if ips = hostname.Order(ips); t.Resolved != nil {
+		t.Resolved(ips)
+	}
+	return hostname.Dial(ctx, &net.Dialer{}, ips, uint16(port))
 }
 
 // logIn logs in with AUTH, like the connections for clients' commands. With HELLO, the check could succeed although

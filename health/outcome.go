@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 
+	"ringmain/resp"
+
 	"github.com/redis/go-redis/v9"
 )
 
@@ -95,6 +97,35 @@ func roleOf(reply *redis.Cmd) (role, link string) {
 		link, _ = parts[3].(string)
 	}
 	return role, link
+}
+
+// roleIn is roleOf for the reply to INFO replication.
+func roleIn(info string) (role, link string) {
+	for line := range strings.Lines(info) {
+		switch name, value, _ := strings.Cut(strings.TrimSpace(line), ":"); {
+		case name == "role":
+			role = strings.Replace(value, "replica", "slave", 1)
+		case name == "master_link_status" && value == "up":
+			link = "connected"
+		case name == "master_link_status":
+			link = "connect"
+		case name == "master_sync_in_progress" && value == "1":
+			link = "sync"
+		}
+	}
+	return role, link
+}
+
+// isUnsupported reports whether a server has replied that it lacks or forbids a command.
+func isUnsupported(err error) bool { return isReply(err) && resp.IsUnsupported(err.Error()) }
+
+// refusesPing reports whether the error of a PING is only about this command. Any other error may be about the server.
+func refusesPing(err error) bool {
+	if !isUnsupported(err) {
+		return false
+	}
+	text := strings.ToLower(err.Error())
+	return strings.HasPrefix(text, "noperm") || strings.Contains(text, "ping") || strings.Contains(text, "command") && !strings.Contains(text, "auth")
 }
 
 // judgeReplica decides whether Ringmain can use a server as a replica. role and link are the

@@ -67,6 +67,8 @@ type Prober struct {
 	// noConfig is set if the server has refused CONFIG GET. Later probes then do not send this
 	// command.
 	noConfig bool
+	// noRole is set while the server refuses ROLE. Probes then read INFO replication, too.
+	noRole bool
 }
 
 // NewProber returns a Prober. It opens no connection before the first call of Probe. The caller must
@@ -128,6 +130,18 @@ func (p *Prober) Probe(ctx context.Context) Outcome {
 	return outcome
 }
 
+// Refusal sends a harmless command on the connection of the latest probe. It returns the server's error if the server lacks or forbids
+// the command, and otherwise "". It must not be called during a probe.
+func (p *Prober) Refusal(ctx context.Context, args ...any) string {
+	if client := p.current(); client != nil {
+		// Commands outside a pipeline would get another connection.
+		if _, err := client.Pipelined(ctx, func(pipe redis.Pipeliner) error { return pipe.Do(ctx, args...).Err() }); isUnsupported(err) {
+			return clip(err.Error())
+		}
+	}
+	return ""
+}
+
 // maxAge returns maxAgeTLS for TLS connections, and otherwise the constant maxAge.
 func (p *Prober) maxAge() time.Duration {
 	if p.target.TLS != nil {
@@ -152,9 +166,12 @@ func (p *Prober) learn(f Found, previousFailed bool) {
 func (p *Prober) ask(ctx context.Context, client *redis.Client, isNew bool) (Outcome, Found) {
 	var ping *redis.StatusCmd
 	var roleReply, timeout *redis.Cmd
-	var info *redis.StringCmd
+	var info, replication *redis.StringCmd
 	_, err := client.Pipelined(ctx, func(pipe redis.Pipeliner) error {
 		ping, roleReply, info = pipe.Ping(ctx), pipe.Do(ctx, "ROLE"), pipe.Info(ctx, "server")
+		if p.noRole {
+			replication = pipe.Info(ctx, "replication")
+		}
 		if isNew && !p.noConfig {
 			timeout = pipe.Do(ctx, "CONFIG", "GET", "timeout")
 		}
@@ -170,19 +187,31 @@ func (p *Prober) ask(ctx context.Context, client *redis.Client, isNew bool) (Out
 	unsaved := !p.target.Writable && ping.Err() != nil && strings.HasPrefix(ping.Err().Error(), "MISCONF ")
 	switch {
 	case unsaved: // the server refuses writes, but Ringmain uses it only for reads
+	case refusesPing(ping.Err()) && isReply(info.Err()) && !isUnsupported(info.Err()): // INFO shows the state instead
+		return judgeError(info.Err()), found
+	case refusesPing(ping.Err()):
 	case ping.Err() != nil:
 		return judgeError(ping.Err()), found
 	case ping.Val() == "": // PING was not sent, because there is no connection
 		return judgeError(err), found
 	}
-	outcome := p.judgeRole(roleReply, &found)
+	role, link := roleOf(roleReply)
+	if p.noRole = isUnsupported(roleReply.Err()); p.noRole && replication == nil {
+		_, _ = client.Pipelined(ctx, func(pipe redis.Pipeliner) error {
+			replication = pipe.Info(ctx, "replication")
+			return nil
+		})
+	}
+	if p.noRole {
+		role, link = roleIn(replication.Val())
+	}
+	outcome := p.judgeRole(role, link, &found)
 	return outcome, found
 }
 
-// judgeRole decides whether Ringmain can use a server with this reply to ROLE. It also sets
+// judgeRole decides whether Ringmain can use a server with this result of roleOf. It also sets
 // found.Replica.
-func (p *Prober) judgeRole(reply *redis.Cmd, found *Found) Outcome {
-	role, link := roleOf(reply)
+func (p *Prober) judgeRole(role, link string, found *Found) Outcome {
 	found.Replica = role == "slave"
 	switch {
 	case role == "sentinel":

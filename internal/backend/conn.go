@@ -285,9 +285,13 @@ func (c *Conn) replyPiece(b []byte, last bool) {
 		c.abort(reasonRequired, nil)
 		return
 	}
-	mayBeRedirect := c.server.opt.Cluster && beginsError && !e.script || len(c.errorStart) > 0
-	if mayBeRedirect { // only the whole error shows whether it is a redirect
+	if beginsError && (c.server.opt.Cluster && !e.script || e.blocking) || len(c.errorStart) > 0 { // only the whole error shows whether it is a redirect or an interruption
 		if b = c.joinError(b, last); b == nil {
+			return
+		}
+		if to, seq, mayWrite := e.to, e.seq, e.mayWrite; e.blocking && c.dedicated.resumes(to, b) {
+			c.endRequest(e)
+			c.dedicated.resume(to, seq, mayWrite)
 			return
 		}
 	}

@@ -37,7 +37,9 @@ type Dedicated struct {
 	// late. By then, another session could have a blocking request on this connection, and the command would end this
 	// request by mistake. So no other session gets this connection.
 	unblocked bool
-	tracks    bool // see Tracks
+	// interrupted is like unblocked, for a CLIENT UNBLOCK of the method interrupt whose effect has not been seen.
+	interrupted bool
+	tracks      bool // see Tracks
 }
 
 // NoTimeout is the argument maxWait of SendBlocking for requests without a timeout.
@@ -125,7 +127,7 @@ func (d *Dedicated) Resume() {
 func (d *Dedicated) Return() {
 	c, s := d.conn, d.conn.server
 	idle := c.state == ready && c.failFast == nil && c.queue.len() == 0
-	if !idle || d.stale || d.unblocked || d.Draining() || s.closed {
+	if !idle || d.stale || d.unblocked || d.interrupted || d.Draining() || s.closed {
 		d.Close()
 		return
 	}

@@ -60,7 +60,7 @@ func (f *Fence) tellOthers(k pendingKill, from *Server, overdue int32) {
 
 // killable reports whether the fence works for the connection, as far as the server has shown.
 func (c *Conn) killable() bool {
-	return c.handshake.id != 0 && c.handshake.runID != "" && !c.server.killRefusalLogged
+	return c.handshake.id != 0 && c.handshake.runID != "" && !c.server.refusesKill
 }
 
 // fenceOff is called when a connection was closed while requests of clients were pending on it. It tells all loops
@@ -173,12 +173,8 @@ func (s *Server) killReplied(k pendingKill, reply []byte) error {
 	if !resp.IsError(reply) || !permanentlyRefused(reply) {
 		return fmt.Errorf("CLIENT KILL: %s", errorText(reply))
 	}
-	if !s.killRefusalLogged {
-		s.killRefusalLogged = true
-		s.opt.Log.Error("server refuses CLIENT KILL: a write that was answered UNCERTAIN may be "+
-			"executed after newer ones", "pool", s.opt.Pool,
-			"node", s.name, "address", s.address, "reply", errorText(reply))
-	}
+	s.refusesKill = true
+	s.opt.RefusesKill(s.name, s.address, errorText(reply))
 	s.removePendingKill(k)
 	s.settle(k, false)
 	return nil

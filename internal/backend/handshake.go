@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
-	"strings"
 	"time"
 
 	"ringmain/resp"
@@ -19,7 +18,6 @@ var (
 	errHandshake       = errors.New("handshake not answered in time")
 	errNotRedis        = errors.New("not the reply of a Redis server")
 	errReplica         = errors.New("is a replica, where a primary is expected")
-	errNoRunID         = errors.New("INFO server names no run_id")
 	errOtherProcess    = errors.New("was restarted or replaced")
 	noContext          = context.Background()
 )
@@ -49,7 +47,8 @@ type handshake struct {
 	next     int
 	reply    []byte // the reply to the current step, as far as it has arrived
 	id       int64  // the reply to CLIENT ID, or 0 if the server does not support this command
-	runID    string // "" if the server does not permit INFO
+	runID    string // "" if the server does not tell it
+	pushes   bool   // the connection for subscriptions uses RESP3, see askForPushes
 	deadline time.Duration
 	login    login
 }
@@ -66,7 +65,7 @@ type step struct {
 func (c *Conn) beginHandshake() {
 	h := &c.handshake
 	h.id, h.runID, h.reply, h.steps, h.next = 0, "", h.reply[:0], nil, 0
-	h.login = login{}
+	h.login, h.pushes = login{}, false
 	c.logIn(c.server.opt.password())
 }
 
@@ -93,7 +92,7 @@ func (c *Conn) firstSteps(password string) (steps []step) {
 	if c.protocol == 3 {
 		steps = append(steps, step{opt.helloArgs(password), required("HELLO 3", '%')})
 	} else {
-		steps = opt.authSteps(password)
+		steps = append(opt.authSteps(password), c.askForPushes(password)...)
 	}
 	if opt.Primary && !c.control {
 		steps = append(steps, step{[]string{"ROLE"}, c.readRole})
@@ -222,6 +221,7 @@ func (c *Conn) becomeReady() {
 			"address", s.address, runIDOf(c.handshake.runID))
 	}
 	c.state = ready
+	c.loggedIn()
 	c.failFast = nil
 	c.problem = ""
 	c.readySince = s.loop.Elapsed()
@@ -285,23 +285,24 @@ func (c *Conn) allowRefusal(command string, reply []byte) error {
 	if !permanentlyRefused(reply) {
 		return &handshakeError{command, errorText(reply)}
 	}
-	s := c.server
-	s.opt.Log.Warn("server refused a command of the handshake: delayed writes may be "+
-		"executed after newer ones", "pool", s.opt.Pool, "node", s.name,
-		"address", s.address, "command", command, "reply", errorText(reply))
+	if s := c.server; s.opt.Facts.Lack(command) {
+		s.opt.Log.Warn("server refused a command of the handshake: delayed writes may be "+
+			"executed after newer ones", "pool", s.opt.Pool, "node", s.name,
+			"address", s.address, "command", command, "reply", errorText(reply))
+	}
 	return nil
 }
 
 // permanentlyRefused reports whether an error says that the command does not exist or is not permitted.
-// Any other error may be temporary.
-func permanentlyRefused(reply []byte) bool {
-	text := strings.ToLower(errorText(reply))
-	return strings.HasPrefix(text, "noperm") || strings.HasPrefix(text, "err unknown")
-}
+func permanentlyRefused(reply []byte) bool { return resp.IsUnsupported(errorText(reply)) }
 
 // readRole checks the reply to ROLE. If a server does not tell its role, Ringmain does not use this server, because it
 // may be a former primary.
 func (c *Conn) readRole(reply []byte) error {
+	if resp.IsError(reply) && permanentlyRefused(reply) {
+		c.addStep(step{[]string{"INFO", "replication"}, readReplication})
+		return nil
+	}
 	if resp.IsError(reply) {
 		return fmt.Errorf("ROLE: %s", errorText(reply))
 	}
@@ -313,6 +314,25 @@ func (c *Conn) readRole(reply []byte) error {
 		return errReplica
 	}
 	return fmt.Errorf("ROLE: %w", errNotRedis)
+}
+
+// readReplication is readRole for the reply to INFO replication.
+func readReplication(reply []byte) error {
+	switch {
+	case bytes.Contains(reply, []byte("\nrole:master\r")):
+		return nil
+	case bytes.Contains(reply, []byte("\nrole:")):
+		return errReplica
+	}
+	return errors.New("neither ROLE nor INFO replication tells whether it is a primary")
+}
+
+// addStep sends one more command, after those that the handshake has sent so far.
+func (c *Conn) addStep(s step) {
+	request := resp.AppendCommand(nil, s.args...)
+	c.handshake.steps = append(c.handshake.steps, s)
+	c.server.queuedBound += len(request)
+	c.conn.Write(request)
 }
 
 func (c *Conn) readID(reply []byte) error {
@@ -342,8 +362,12 @@ func (c *Conn) readRunID(reply []byte) error {
 			c.readMode(string(value))
 		}
 	}
-	if c.handshake.runID == "" {
-		return errNoRunID
+	if s := c.server; c.handshake.runID == "" {
+		if s.opt.Facts.Lack(LackRunID) {
+			s.opt.Log.Warn("server has no run_id: its restarts go unnoticed, and delayed writes may be executed after newer ones",
+				"pool", s.opt.Pool, "node", s.name, "address", s.address)
+		}
+		return nil
 	}
 	c.server.opt.Facts.processes.reached(c.handshake.runID)
 	c.countConnected(true)

@@ -14,6 +14,7 @@ const passwordInterval = 50 * time.Millisecond
 // login is the state of the login in a handshake.
 type login struct {
 	tried    []string // passwords
+	current  string   // the password of a ready connection
 	ignored  int      // how many replies to the previous attempt have not arrived yet; Ringmain ignores these replies
 	rejected bool     // the server has rejected all passwords
 }

@@ -49,7 +49,7 @@ func (s *Server) Expect(runID string) {
 // CopyPendingKills copies the pending kills there.
 func (s *Server) ReplaceWith(name, address string) {
 	if s.name != name {
-		s.name, s.stats, s.killRefusalLogged = name, metric.Server{}, false
+		s.name, s.stats, s.refusesKill = name, metric.Server{}, false
 	}
 	s.Move(address, "")
 }

@@ -100,6 +100,9 @@ func (p *PubSubConn) piece(b []byte, last bool) {
 		b = append(p.message, b...)
 		p.message = nil
 	}
+	if p.conn.handshake.pushes && b[0] == '>' {
+		b[0] = '*' // all else is as in RESP2
+	}
 	if m, ok := resp.ReadPublished(b); ok {
 		p.handler.Published(b, &m)
 		return

@@ -120,6 +120,7 @@ type Facts struct {
 	// slow is the number of pending requests that can take long, on all loops.
 	slow      atomic.Int64
 	problems  problems
+	lacks     lacks
 	idle      idleTimeout
 	processes processes
 	role      role
@@ -174,8 +175,9 @@ type Server struct {
 	// passed to the connections since then.
 	queuedBound int
 	permit      permitUse
-	// killRefusalLogged is set when the server has refused CLIENT KILL, so that Ringmain logs this only once.
-	killRefusalLogged bool
+	renewal     renewal
+	// refusesKill is set when the server has refused CLIENT KILL.
+	refusesKill bool
 	// If markedDown is not nil, new requests get this error. It is set while the server is marked as down. If
 	// Options.Address was "", it is also set until Move is called.
 	markedDown *Failure
@@ -305,6 +307,9 @@ func (s *Server) eachConn(f func(*Conn)) {
 	}
 	if s.control != nil {
 		f(s.control)
+	}
+	if s.renewal.scout != nil {
+		f(s.renewal.scout)
 	}
 	for _, c := range s.listening() {
 		f(c)

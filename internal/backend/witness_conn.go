@@ -2,6 +2,7 @@ package backend
 
 import (
 	"bytes"
+	"errors"
 
 	"ringmain/internal/ioloop"
 	"ringmain/resp"
@@ -60,7 +61,7 @@ func (c *witnessConn) readRunID(reply []byte) error {
 		}
 	}
 	if c.runID == "" {
-		return errNoRunID
+		return errors.New("INFO server names no run_id")
 	}
 	var kills []pendingKill // kill can change the list of doubts
 	for _, d := range c.w.doubts {

@@ -3,6 +3,7 @@ package credentials
 import (
 	"cmp"
 	"crypto/tls"
+	"crypto/x509"
 	"net"
 	"time"
 
@@ -16,6 +17,16 @@ func (c *Certificates) For(address string, settings *config.PoolTLS) *tls.Config
 	cfg := c.Config().Clone()
 	host, _, _ := net.SplitHostPort(address) // the address is valid, because the configuration was checked
 	cfg.ServerName = cmp.Or(settings.ServerName, host)
+	if cfg.InsecureSkipVerify = !settings.ChecksName(); settings.Verify == config.VerifyCA {
+		cfg.VerifyConnection = func(state tls.ConnectionState) error {
+			options := x509.VerifyOptions{Roots: cfg.RootCAs, Intermediates: x509.NewCertPool()}
+			for _, issuer := range state.PeerCertificates[1:] { // crypto/tls has checked that there is a certificate
+				options.Intermediates.AddCert(issuer)
+			}
+			_, err := state.PeerCertificates[0].Verify(options)
+			return err
+		}
+	}
 	return cfg
 }
 

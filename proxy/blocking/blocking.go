@@ -4,6 +4,8 @@
 package blocking
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"ringmain/internal/backend"
@@ -56,6 +58,9 @@ func Execute(s Session, p router.Place, cmd *command.Command, r *resp.Request, s
 	if p.HashSlot != 0 {
 		receiver.inCluster = s.Redirects().Block(s, p, cmd, r.Args, request)
 	}
+	if d.Renews() && !tracks {
+		receiver.keepRequest(cmd, r.Args, request)
+	}
 	if ask {
 		d.Conn().Send(session.Ignore{}, 0, session.RequestAsking, false, false)
 	}
@@ -79,6 +84,36 @@ type pending struct {
 	// keep is set if the session still needs the connection after the reply, for CLIENT TRACKING.
 	keep      bool
 	inCluster *redirect.Blocking // nil outside a Redis Cluster
+
+	// The next fields are for Rest. until is when the command's own timeout ends, by the loop's Elapsed; 0 if there is none.
+	cmd     *command.Command
+	request []byte
+	until   time.Duration
+}
+
+// maxKept limits the copy of a request that Rest needs, in bytes.
+const maxKept = 16 << 10
+
+// keepRequest prepares Rest, if the request means the same when it is sent again.
+func (r *pending) keepRequest(cmd *command.Command, args [][]byte, request []byte) {
+	relative := func(arg []byte) bool { return string(arg) == "$" || string(arg) == "+" }
+	if len(request) > maxKept || cmd.BlockPosition(args) == 0 || strings.HasPrefix(cmd.Name, "wait") || cmd.Name == "xread" && slices.ContainsFunc(args, relative) {
+		return
+	}
+	r.cmd, r.request = cmd, slices.Clone(request)
+	if wait := cmd.BlockTime(args); wait > 0 {
+		r.until = r.s.Loop().Elapsed() + wait
+	}
+}
+
+// Rest implements backend.Resumer.
+func (r *pending) Rest() (request []byte, maxWait time.Duration) {
+	if r.request == nil || r.until == 0 {
+		return r.request, backend.NoTimeout
+	}
+	args := command.ArgumentsOf(nil, r.request)
+	r.cmd.SetBlockTime(args, r.until-r.s.Loop().Elapsed())
+	return resp.AppendCommand(nil, args...), Time(r.cmd, args)
 }
 
 // Reply implements backend.Receiver.
