@@ -15,14 +15,18 @@ import (
 )
 
 var checkCommand = Command{
-	Name: "check", Arguments: "[--config FILE] [--servers | --offline]",
+	Name: "check", Arguments: "[--config FILE] [--servers | --offline | --acl]",
 	Summary: "Check a configuration file",
 	Details: `Lists all errors in the file with their lines, and exits with 1 if there are any. For a valid
 configuration, it prints a summary, and warnings about settings that may be mistakes. It also
 checks the servers of quorums. If several proxies share the list of a pool's servers, it checks that
-the file has the same servers. These checks take at most 3 seconds. With --servers, it also checks
-the servers of pools, and exits with 1 if Ringmain cannot use one of them, or if a node refuses
-writes because it is a replica. It also warns of leftovers in a sample of their keys.`,
+the file has the same servers. These checks take at most 3 seconds.
+
+With --servers, it also finds the servers of all pools, connects to each like a proxy, and prints what
+works there. It tries etcd or ZooKeeper, too, and warns of leftovers in a sample of the keys. It exits
+with 1 if Ringmain cannot use a server or the store, or if a node refuses writes because it is a replica.
+
+With --acl, it only prints the ACL SETUSER command for the servers of each pool.`,
 }
 
 // check runs `ringmain check`.
@@ -31,6 +35,7 @@ func check(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	file := flags.Config()
 	offline := flags.Bool("offline", false, "do not connect to any server")
 	servers := flags.Bool("servers", false, "also check the servers of pools")
+	acl := flags.Bool("acl", false, "print the permissions that Ringmain needs on the servers")
 	rest, code, done := flags.Parse(args)
 	if done {
 		return code
@@ -41,21 +46,24 @@ func check(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if *servers && *offline {
 		return flags.UsageError("--servers and --offline cannot be used together")
 	}
+	if *servers && *acl {
+		return flags.UsageError("--servers and --acl cannot be used together")
+	}
 	cfg, _, err := load(*file)
 	if err != nil {
 		return flags.invalid(*file, err)
 	}
+	if *acl {
+		printACLs(stdout, cfg)
+		return ExitOK
+	}
 	printSummary(stdout, *file, cfg)
 	exit := ExitOK
 	if *servers {
-		var warnings []string
-		flags.waitFor(ctx, "the servers of the pools", func(ctx context.Context) { warnings = checkPoolServers(ctx, cfg) })
-		printWarnings(stdout, warnings)
-		if len(warnings) > 0 {
+		if !checkPoolServers(ctx, flags, cfg) {
 			exit = ExitError
-		} else {
-			fmt.Fprintln(stdout, "servers: all of them can be used")
 		}
+		var warnings []string
 		flags.waitFor(ctx, "a sample of each server's keys", func(ctx context.Context) { warnings = checkLeftovers(ctx, cfg) })
 		printWarnings(stdout, warnings)
 	}

@@ -1,80 +1,115 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
+	"text/tabwriter"
+	"time"
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools"
 	"ringmain/internal/pools/direct"
 )
 
-// maxConcurrentChecks is the maximum number of servers that are checked at the same time.
-const maxConcurrentChecks = 64
+// examineTimeout limits the time to find and try the servers of all pools.
+const examineTimeout = 15 * time.Second
 
-// checkPoolServers connects to all servers that poolServers returns, but changes nothing there. It returns a warning for each
-// server that Ringmain cannot use, and for each server that refuses writes although it should accept them.
-func checkPoolServers(ctx context.Context, cfg *config.Config) (warnings []string) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-	servers := poolServers(cfg)
-	results := make([]string, len(servers))
-	var all sync.WaitGroup
-	running := make(chan struct{}, maxConcurrentChecks)
-	for i := range servers {
-		all.Go(func() {
-			running <- struct{}{}
-			defer func() { <-running }()
-			results[i] = servers[i].check(ctx, cfg)
-		})
+// checkPoolServers tries the servers of all pools and the store, and prints the result. It reports whether Ringmain can use them all.
+func checkPoolServers(ctx context.Context, flags *Flags, cfg *config.Config) (usable bool) {
+	var found []pools.Examined
+	var hasStore bool
+	var storeErr error
+	flags.waitFor(ctx, "the servers of the pools", func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, examineTimeout)
+		defer cancel()
+		var store sync.WaitGroup
+		store.Go(func() { hasStore, storeErr = pools.ExamineStore(ctx, cfg) })
+		found = pools.Examine(ctx, cfg)
+		store.Wait()
+	})
+	w := flags.stdout
+	printExamined(w, found)
+	problems, weaker := judgeExamined(found)
+	switch {
+	case storeErr != nil:
+		problems = append(problems, fmt.Sprintf("topology.%s: the store cannot be used: %v", cfg.Topology.Store, storeErr))
+	case hasStore:
+		fmt.Fprintf(w, "store: %s works\n", cfg.Topology.Store)
+	case cfg.Topology.InRaft():
+		fmt.Fprintln(w, "store: raft is not tried, because only a running member can use it: its log says whether it works")
 	}
-	all.Wait()
-	return slices.DeleteFunc(results, func(warning string) bool { return warning == "" })
+	for _, text := range slices.Concat(problems, weaker) {
+		fmt.Fprintf(w, "warning: %s\n", printable(text))
+	}
+	if slices.ContainsFunc(found, func(e pools.Examined) bool { return len(e.Lacks) > 0 }) {
+		fmt.Fprintln(w, "note: if an ACL is the cause, ringmain check --acl prints the permissions")
+	}
+	switch {
+	case len(problems) > 0:
+	case len(weaker) > 0:
+		fmt.Fprintln(w, "servers: Ringmain can use them, with the limits above")
+	default:
+		fmt.Fprintln(w, "servers: all of them can be used")
+	}
+	return len(problems) == 0
 }
 
-// poolServer is a server of a pool. path is where it is in the configuration, for example pools.main.nodes[0].
-type poolServer struct {
-	path, pool, address string
-	replica             bool
-}
-
-// poolServers returns the servers and replicas of all pools. It skips pools that find their servers with Sentinel or DNS,
-// because only the running Ringmain knows the addresses of these servers.
-func poolServers(cfg *config.Config) (servers []poolServer) {
-	for _, name := range slices.Sorted(maps.Keys(cfg.Pools)) {
-		if p := cfg.Pools[name]; p.BySentinel() || p.ByDNS() {
-			continue
+// printExamined prints a table with a row for each server.
+func printExamined(w io.Writer, found []pools.Examined) {
+	if len(found) == 0 {
+		return
+	}
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, "POOL\tSERVER\tVERSION\tWORKS\tMISSING")
+	for _, e := range found {
+		var missing []string
+		for _, l := range e.Lacks {
+			missing = append(missing, l.Missing...)
 		}
-		for i, node := range cfg.Pools[name].Nodes {
-			path := fmt.Sprintf("pools.%s.nodes[%d]", name, i)
-			servers = append(servers, poolServer{path, name, node.Address, false})
-			for k, replica := range node.Replicas {
-				servers = append(servers, poolServer{fmt.Sprintf("%s.replicas[%d]", path, k), name, replica, true})
+		works := strings.Join(append([]string{map[bool]string{false: "commands", true: "reads"}[e.IsReplica]}, e.Works...), " ")
+		if slices.Sort(missing); e.Problem != "" || slices.ContainsFunc(e.Lacks, isFatal) {
+			works = "nothing"
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", printable(e.Pool), printable(cmp.Or(e.Address, "?")), printable(fmt.Sprintf("%.20s", cmp.Or(e.Version, "?"))), works,
+			cmp.Or(strings.Join(slices.Compact(missing), ", "), "-"))
+	}
+	_ = t.Flush() // like all other output
+}
+
+func isFatal(l direct.Lack) bool { return l.Without == "" }
+
+// judgeExamined returns what keeps Ringmain from using servers, and which promises are weaker. Servers of a pool with the same lack share
+// a sentence.
+func judgeExamined(found []pools.Examined) (problems, weaker []string) {
+	for _, e := range found {
+		if e.Problem != "" {
+			problems = append(problems, e.Path+": "+e.Problem)
+		}
+		for _, l := range e.Lacks {
+			missing := strings.Join(l.Missing, ", ")
+			if isFatal(l) {
+				problems = append(problems, fmt.Sprintf("%s: the server at %s lacks %s, which this kind of pool needs", e.Path, e.Address, missing))
+			} else if text := fmt.Sprintf("pools.%s: on servers without %s, %s", e.Pool, missing, l.Without); !slices.Contains(weaker, text) {
+				weaker = append(weaker, text)
 			}
 		}
 	}
-	return servers
+	return slices.Compact(problems), weaker
 }
 
-// check connects to the server. If Ringmain cannot use the server, or the server refuses writes although it should accept
-// them, check returns a warning. Otherwise, it returns "".
-func (s *poolServer) check(ctx context.Context, cfg *config.Config) string {
-	problem, isReplica, err := direct.CheckServer(ctx, cfg, s.pool, s.address, s.replica)
-	if err == nil && problem == "" && !s.replica && cfg.Pools[s.pool].Reroutes() {
-		problem, err = direct.CheckRefuge(ctx, cfg, s.pool, s.address)
+// printACLs prints the account that each pool needs on its servers.
+func printACLs(w io.Writer, cfg *config.Config) {
+	for _, name := range slices.Sorted(maps.Keys(cfg.Pools)) {
+		if p := cfg.Pools[name]; p.Embedded == 0 {
+			fmt.Fprintf(w, "# pool %s\n%s\n", printable(name), direct.ACL(p))
+		}
 	}
-	switch {
-	case err != nil:
-		return fmt.Sprintf("%s: %v", s.path, err)
-	case problem != "":
-		return fmt.Sprintf("%s: the server at %s %s", s.path, s.address, problem)
-	case isReplica && !s.replica:
-		return fmt.Sprintf("%s: the server at %s is a replica: it answers reads, but refuses writes (READONLY)", s.path, s.address)
-	}
-	return ""
 }
 
 // checkNodes finds pools whose nodes in the configuration are outdated. Running proxies can share the list of a pool's

@@ -145,7 +145,7 @@ func (o *operator) SteerMove(ctx context.Context, pool string, order move.Order)
 // wayTo returns how a copier connects to a server of a pool.
 func wayTo(a *direct.Access, address, name string) move.Way {
 	t := a.Config.Timeouts
-	return move.Way{Address: address, Name: name, Dial: dialer(a), Username: a.Config.Auth.Username, Password: a.Target(address).Password(),
+	return move.Way{Address: address, Name: name, Dial: dialer(a), Username: a.Config.Auth.Username, Password: a.Target(address).Password,
 		Connect: time.Duration(t.Connect), Reply: time.Duration(t.Slow)}
 }
 

@@ -2,10 +2,14 @@ package pools
 
 import (
 	"context"
+	"fmt"
+	"net/netip"
 	"sync"
 	"time"
 
 	"ringmain/health"
+	"ringmain/internal/backend"
+	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
 	"ringmain/proxy"
 	"ringmain/router"
@@ -19,6 +23,7 @@ type prober struct {
 	mu    sync.Mutex
 	runID string // from the latest successful probe
 	made  time.Time
+	tried bool // see tryKill
 }
 
 // newProber returns a prober with the current settings of the pool, or nil if the server has no address.
@@ -35,6 +40,12 @@ func (h *checks) newProber(slot int, server layout.Server) *prober {
 	}
 	if cfg.Embedded == 0 && !cfg.IsManaged() {
 		t.NameSuffix = h.pool.all.guard.Badge
+	}
+	t.Resolved = func(ips []netip.Addr) {
+		if len(ips) > 1 && h.pool.Options[slot].Facts.Lack(backend.LackOneAddress) {
+			h.pool.log.Warn("a host name has several addresses: they must all lead to the same data, which ringmain check --servers tries",
+				"node", server.Name, "address", server.Address, "addresses", fmt.Sprint(ips))
+		}
 	}
 	return &prober{Prober: health.NewProber(t), server: server, made: time.Now()}
 }
@@ -102,10 +113,23 @@ func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome he
 		h.learn(ctx, slot, p)
 		h.pool.all.guard.LearnBadges(ctx, router.Server{Pool: h.pool.name, Name: p.server.Name, Address: p.server.Address}, p.Prober)
 		h.noticeRestart(ctx, slot, p)
+		h.tryKill(ctx, slot, p)
 	default:
 		h.failed(ctx, slot, outcome.Reason)
 	}
 	return outcome, true
+}
+
+// tryKill finds out once whether a server permits the fence, so that the log says so before a write depends on it.
+func (h *checks) tryKill(ctx context.Context, slot int, p *prober) {
+	if p.tried || h.pool.embedded != nil || h.pool.Layout().IsReplica(slot) {
+		return
+	}
+	p.tried = true
+	if refusal := p.Refusal(ctx, "CLIENT", "KILL", "ID", direct.NoClient); refusal != "" {
+		opt := backend.Options{Pool: h.pool.name, Facts: h.pool.Options[slot].Facts, Log: h.pool.all.log}
+		opt.RefusesKill(p.server.Name, p.server.Address, refusal)
+	}
 }
 
 // learn uses the facts that a probe has found out about a server. If a new process now answers at the address of the

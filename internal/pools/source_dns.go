@@ -26,6 +26,7 @@ const lookUpTimeout = 5 * time.Second
 func (p *pool) lookUp(ctx context.Context) source {
 	cfg := p.Config()
 	settings := discovery.NameSettings{Resolver: resolver(cfg.DNS.Server), Interval: time.Duration(cfg.DNS.Interval), Timeout: lookUpTimeout, Log: p.log}
+	settings.Identify = func(ctx context.Context, address string) string { return p.access.Load().Process(ctx, address).RunID }
 	for _, n := range cfg.Nodes {
 		settings.Names = append(settings.Names, n.Address)
 	}

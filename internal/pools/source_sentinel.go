@@ -2,6 +2,7 @@ package pools
 
 import (
 	"context"
+	"crypto/tls"
 	"time"
 
 	"ringmain/internal/backend"
@@ -24,6 +25,9 @@ func (p *pool) askSentinels(ctx context.Context) source {
 	settings := discovery.Settings{
 		Sentinels: cfg.Sentinel.Addresses, Username: cfg.Sentinel.Auth.Username, Password: login.Password, NextPassword: login.NextInFile,
 		Replicas: cfg.Reads != "primary", ClientName: p.connName, Timeout: time.Duration(cfg.Health.Timeout), Log: p.log,
+	}
+	if certificates := p.access.Load().Sentinels; certificates != nil {
+		settings.TLS = func(address string) *tls.Config { return certificates.For(address, &cfg.Sentinel.Secure) }
 	}
 	for _, n := range cfg.Nodes {
 		settings.Masters = append(settings.Masters, n.Master)

@@ -72,7 +72,7 @@ func (h *homes) sample(ctx context.Context) (found map[string]string, complete b
 		}
 		at := place{address: h.addresses[i], identity: id, database: h.cfg.Pools[server.Pool].Database}
 		keys, _, err := direct.ScanPage(ctx, client, at.database, 0, "")
-		failed[i] = err != nil && !redis.HasErrorPrefix(err, "NOPERM") && !redis.HasErrorPrefix(err, "unknown command")
+		failed[i] = err != nil && !direct.IsUnsupported(err)
 		if leftovers, _ := h.leftoversAmong(keys, server.Pool, at); len(leftovers) > 0 {
 			texts[i] = fmt.Sprintf("%d of %d sampled keys on %s", len(leftovers), len(keys), server.Name)
 		}

@@ -7,37 +7,31 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/backend"
-	"ringmain/internal/config"
 )
 
 // CheckServer connects to a server of a pool. If Ringmain cannot use the server, problem says why, for example "refuses
 // connections". Otherwise, problem is "". Set replica if the configuration lists the server as a replica. isReplica
 // says whether the server really is one. For a Redis Cluster, it is always false, because the configuration can list
-// primaries and replicas alike. err is only set if the certificates of the pool cannot be read. The check takes at most
-// twice the pool's health.timeout.
-func CheckServer(ctx context.Context, cfg *config.Config, pool, address string, replica bool) (problem string, isReplica bool, err error) {
-	p := cfg.Pools[pool]
-	a, err := Of(cfg, pool)
-	if err != nil {
-		return "", false, err
-	}
+// primaries and replicas alike. The check takes at most twice the pool's health.timeout.
+func (a *Access) CheckServer(ctx context.Context, address string, replica bool) (problem string, isReplica bool) {
+	p := a.Config
 	t := a.Target(address)
-	t.Replica, t.ReadOnly, t.Writable = replica, !p.IsManaged(), p.Reroutes()
+	t.Replica, t.ReadOnly, t.Writable = replica, !p.IsManaged() && !p.BySentinel(), p.Reroutes()
 	prober := health.NewProber(t)
 	defer func() { _ = prober.Close() }() // an error does not matter, because no request is pending
 	outcome := prober.Probe(ctx)
 	found := prober.Found()
 	switch {
 	case found.Cluster && !p.ByCluster():
-		return backend.ClusterAdvice, false, nil
+		return backend.ClusterAdvice, false
 	case p.ByCluster() && !found.Cluster && outcome.Reason == "":
-		return "is not a node of a Redis Cluster", false, nil
+		return "is not a node of a Redis Cluster", false
 	case outcome.Reason == "" && p.Database != 0:
 		if err := selectDatabase(ctx, t, p.Database); err != nil {
-			return fmt.Sprintf("does not let Ringmain select database %d: %v", p.Database, err), false, nil
+			return fmt.Sprintf("does not let Ringmain select database %d: %v", p.Database, err), false
 		}
 	}
-	return outcome.Reason + tlsHint(p.Secure.On, outcome.Reason), found.Replica && !p.ByCluster(), nil
+	return outcome.Reason + tlsHint(p.Secure.On, outcome.Reason), found.Replica && !p.ByCluster()
 }
 
 // selectDatabase returns an error if a connection to a server cannot use a database.
@@ -54,6 +48,8 @@ func tlsHint(usesTLS bool, reason string) string {
 	switch {
 	case usesTLS && strings.HasPrefix(reason, "does not answer"):
 		return "; perhaps it does not use TLS on this port"
+	case usesTLS && strings.Contains(reason, "x509:"):
+		return "; to trust this certificate, put it into tls.ca_file, and set tls.verify: ca"
 	case !usesTLS && strings.HasPrefix(reason, "cannot be reached"):
 		return "; perhaps it expects TLS on this port"
 	}

@@ -14,6 +14,7 @@ import (
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/discovery"
+	"ringmain/resp"
 )
 
 // Cluster returns a Cluster that asks the nodes of a pool. targetAt says how to connect to a node.
@@ -103,6 +104,9 @@ func isRefusal(err error) bool {
 	var refusal redis.Error
 	return errors.As(err, &refusal)
 }
+
+// IsUnsupported reports whether a server has replied that it lacks or forbids a command.
+func IsUnsupported(err error) bool { return isRefusal(err) && resp.IsUnsupported(err.Error()) }
 
 // Ringmain asks each cluster for its nodes every clusterInterval. If something suggests a change, for example a redirect,
 // Ringmain asks earlier.

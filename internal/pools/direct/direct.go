@@ -24,16 +24,20 @@ import (
 type Access struct {
 	Config       *config.Pool
 	Certificates *credentials.Certificates // nil if the pool does not use TLS
+	Sentinels    *credentials.Certificates // nil if its sentinels do not
 	// Login has the passwords. If it is nil, only the password in Config is used.
 	Login      *credentials.Login
 	ClientName string
 }
 
-// Read returns an Access with the fields Config and Certificates. It fails if the certificates cannot be read.
+// Read returns an Access with the fields Config, Certificates and Sentinels. It fails if the certificates cannot be read.
 func Read(pool string, cfg *config.Pool, log *slog.Logger) (a *Access, err error) {
 	a = &Access{Config: cfg}
 	if cfg.Secure.On {
 		a.Certificates, err = credentials.ReadCertificates("pools."+pool+".tls", cfg.Secure.Files(), log, credentials.ForServers)
+	}
+	if t := &cfg.Sentinel.Secure; t.On && err == nil {
+		a.Sentinels, err = credentials.ReadCertificates("pools."+pool+".sentinel.tls", t.Files(), log, credentials.ForServers)
 	}
 	return a, err
 }

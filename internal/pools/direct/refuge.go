@@ -13,35 +13,30 @@ import (
 )
 
 // CheckRefuge checks the refuge_database on a server of a pool that reroutes. If Ringmain could not use this database, the
-// result says why, for example "has 3 keys in database 15, …". Otherwise, it is "". CheckRefuge only reads. err is only set if
-// the certificates of the pool cannot be read.
-func CheckRefuge(ctx context.Context, cfg *config.Config, pool, address string) (problem string, err error) {
-	a, err := Of(cfg, pool)
-	if err != nil {
-		return "", err
-	}
+// result says why, for example "has 3 keys in database 15, …". Otherwise, it is "". CheckRefuge only reads.
+func (a *Access) CheckRefuge(ctx context.Context, pool, address string) (problem string) {
 	client := health.NewClient(a.Target(address))
 	defer func() { _ = client.Close() }() // an error does not matter, because no request is pending
 	conn := client.Conn()                 // all commands need the same connection, because of SELECT
 	defer func() { _ = conn.Close() }()
-	refuge := cfg.Pools[pool].RefugeDatabase
+	refuge := a.Config.RefugeDatabase
 	if err := conn.Select(ctx, refuge).Err(); err != nil {
-		return fmt.Sprintf("does not let Ringmain select database %d, the refuge_database: %v", refuge, err), nil
+		return fmt.Sprintf("does not let Ringmain select database %d, the refuge_database: %v. With only one database, use managed: true instead of on_node_down: reroute", refuge, err)
 	}
 	foreign, marked, err := foreignKeys(ctx, conn, pool)
 	switch {
 	case err != nil:
-		return fmt.Sprintf("does not let Ringmain read database %d, the refuge_database: %v", refuge, err), nil
+		return fmt.Sprintf("does not let Ringmain read database %d, the refuge_database: %v", refuge, err)
 	case foreign > 0:
 		return fmt.Sprintf("has %s in database %d, the refuge_database, but no marker of this pool there: choose a database that no other program uses",
-			config.Count(int(foreign), "key"), refuge), nil
+			config.Count(int(foreign), "key"), refuge)
 	case marked:
-		return "", nil
+		return ""
 	}
 	if databases, err := Databases(ctx, client); err == nil && len(databases) > 0 {
-		return "has data, but no marker of this pool: unless all its keys belong there, decide with `ringmain adopt " + pool + "` whether to keep this data, once Ringmain runs", nil
+		return "has data, but no marker of this pool: unless all its keys belong there, decide with `ringmain adopt " + pool + "` whether to keep this data, once Ringmain runs"
 	}
-	return "", nil
+	return ""
 }
 
 // foreignKeys returns the number of keys in a refuge, except for Ringmain's own keys. If the refuge has a marker of the pool,

@@ -29,6 +29,9 @@ type NameSettings struct {
 	// Names has the host names to look up, each as host:port.
 	Names    []string
 	Resolver Resolver
+	// Identify returns the run id of the server at an address, or "". It is only called if there are addresses of both families. It
+	// can be nil.
+	Identify func(ctx context.Context, address string) string
 	// Interval is the time between two look-ups. After a call of Soon, Ringmain looks up the names earlier.
 	// Timeout is the maximum duration of a look-up.
 	Interval, Timeout time.Duration
@@ -48,7 +51,8 @@ type Names struct {
 	soon     chan struct{}
 	known    [][]netip.Addr // the addresses of each name
 	logged   []string       // the problem with each name at the last look-up, "" if there was none
-	tooMany  bool           // Ringmain has logged that the names have more than MaxAddresses addresses
+	twins    twins
+	tooMany  bool // Ringmain has logged that the names have more than MaxAddresses addresses
 
 	mu        sync.Mutex
 	addresses []string // the addresses of all names together, sorted
@@ -84,6 +88,13 @@ func (n *Names) Unknown() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return "has no known address: " + n.unknown
+}
+
+// Fails reports whether the latest look-up has had a problem with a name, or has not ended. Any goroutine may call it.
+func (n *Names) Fails() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.unknown != ""
 }
 
 // Soon makes Run look up the names soon. It does not block, and any goroutine may call it.
@@ -125,7 +136,8 @@ func (n *Names) ask(ctx context.Context) bool {
 		return false
 	}
 	addressPorts, problem := n.updateAll(results)
-	addresses, unused := limit(addressPorts)
+	slices.SortFunc(addressPorts, netip.AddrPort.Compare)
+	addresses, unused := limit(n.twins.without(ctx, slices.Compact(addressPorts), n.settings.Identify))
 	if unused > 0 && !n.tooMany {
 		n.settings.Log.Warn("names have too many addresses: some are not used", "used", MaxAddresses, "others", unused)
 	}

@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -28,8 +29,14 @@ type sentinel struct {
 // newSentinel returns a sentinel. It does not connect yet.
 func newSentinel(address string, s Settings) *sentinel {
 	login := &login{settings: s}
+	var dial func(ctx context.Context, network, address string) (net.Conn, error)
+	if s.TLS != nil {
+		dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: s.Timeout}, Config: s.TLS(address)}).DialContext(ctx, network, address)
+		}
+	}
 	return &sentinel{address: address, soon: make(chan struct{}, 1), login: login, client: redis.NewSentinelClient(&redis.Options{
-		Addr: address, CredentialsProvider: login.credentials, ClientName: s.ClientName, Protocol: 2, DisableIdentity: true,
+		Addr: address, Dialer: dial, CredentialsProvider: login.credentials, ClientName: s.ClientName, Protocol: 2, DisableIdentity: true,
 		DialTimeout: s.Timeout, ReadTimeout: s.Timeout, WriteTimeout: s.Timeout, PoolTimeout: s.Timeout,
 		MaxRetries: -1, PoolSize: 1, DialerRetries: 1,
 	})}

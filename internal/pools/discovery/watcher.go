@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"context"
+	"crypto/tls"
 	"log/slog"
 	"slices"
 	"sync"
@@ -22,6 +23,8 @@ type Settings struct {
 	// there is no other password, the second result is false. NextPassword may block. It can be nil.
 	NextPassword func(rejected []string) (string, bool)
 	ClientName   string
+	// TLS returns the settings for a new connection to a sentinel. It is nil without TLS.
+	TLS func(address string) *tls.Config
 	// Masters are the names of the primaries in the configuration of the sentinels.
 	Masters []string
 	// Replicas is set if the Watcher also asks for the replicas of each primary.

@@ -335,9 +335,11 @@ func (c *Copier) copyDirty(keep int) {
 	}
 }
 
+// readReports takes the reports that have arrived. No reply may be pending.
 func (c *Copier) readReports() {
 	for _, p := range c.all {
 		p.read()
+		p.renewLogin()
 	}
 }
 
@@ -376,7 +378,7 @@ func (c *Copier) barrier() {
 			g.flush()
 		}
 		for _, g := range c.givers {
-			g.expect("PING")
+			g.next() // an error serves as well, for an account without PING
 		}
 	}
 }

@@ -191,7 +191,7 @@ func (c *Copier) copyDumps(g *party, items []*item) (foreign []*item) {
 		switch refusal := it.to.result("RESTORE"); {
 		case refusal == "":
 			keys, bytes = keys+1, bytes+it.size
-		case kinds[it.kind] != nil && (strings.Contains(refusal, "payload") || strings.Contains(refusal, "format")):
+		case kinds[it.kind] != nil && isAboutPayload(refusal):
 			it.to.foreign[g], foreign = true, append(foreign, it)
 		default:
 			refused[it] = refusal

@@ -30,6 +30,7 @@ type link struct {
 	framer   resp.Framer
 	replies  []reply
 	database int
+	password string // of the latest AUTH
 }
 
 // socket passes the input of a connection from the event loop to a goroutine. It implements ioloop.Handler.
@@ -107,16 +108,27 @@ func (l *link) logIn() {
 		opened = l.socket.opened
 		l.socket.mu.Unlock()
 	}
-	switch way := l.Way; {
-	case way.Username != "":
-		l.do("AUTH", way.Username, way.Password)
-	case way.Password != "":
-		l.do("AUTH", way.Password)
+	if l.password = l.Way.password(); l.password != "" {
+		l.do(l.Way.auth(l.password)...)
 	}
-	l.do("HELLO", "3")
+	l.send("HELLO", "3")
+	if r := l.next(); resp.IsUnsupported(r.refusal()) {
+		l.deny("HELLO 3", r.refusal())
+	} else {
+		l.check("HELLO", r)
+	}
 	l.do("CLIENT", "SETNAME", l.Way.Name)
 	if runID := l.info("server").Text("run_id"); l.RunID != "" && runID != l.RunID {
 		l.stop(fmt.Errorf("node %q has been restarted", l.Name))
+	}
+}
+
+// renewLogin logs in again if the password has changed, because a token may expire. No reply may be pending.
+func (l *link) renewLogin() {
+	if password := l.Way.password(); password != l.password && password != "" {
+		l.password = password
+		l.send(l.Way.auth(password)...)
+		l.next() // the server may not have the new password yet
 	}
 }
 
@@ -174,11 +186,15 @@ func (l *link) expect(command string) reply { return l.check(command, l.next()) 
 func (l *link) check(command string, r reply) reply {
 	switch refusal := r.refusal(); {
 	case isDenial(refusal):
-		l.stop(fail(ErrDenied, "node %q refuses %s (%.120s): permit it for Ringmain's account", l.Name, command, refusal))
+		l.deny(command, refusal)
 	case refusal != "":
 		l.stop(fmt.Errorf("node %q answers %s with: %.200s", l.Name, command, refusal))
 	}
 	return r
+}
+
+func (l *link) deny(command, refusal string) {
+	l.stop(fail(ErrDenied, "node %q refuses %s (%.120s): permit it for Ringmain's account", l.Name, command, refusal))
 }
 
 // do executes a command that must not fail. No other reply may be pending.

@@ -43,12 +43,28 @@ type Server struct {
 type Way struct {
 	Address string
 	// Dial is nil, or takes the place of ioloop.Loop.Dial.
-	Dial               func(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler)
-	Username, Password string
+	Dial     func(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler)
+	Username string
+	// Password returns the present password, or "". It can be nil.
+	Password func() string
 	// Name is the name of the connection, by which a successor finds and closes it.
 	Name string
 	// Connect limits the time to connect, and Reply the time for each reply.
 	Connect, Reply time.Duration
+}
+
+func (w *Way) password() string {
+	if w.Password == nil {
+		return ""
+	}
+	return w.Password()
+}
+
+func (w *Way) auth(password string) []string {
+	if w.Username == "" {
+		return []string{"AUTH", password}
+	}
+	return []string{"AUTH", w.Username, password}
 }
 
 // Host is where a Copier runs.

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"ringmain/resp"
 )
 
 // kind says how to copy a type with its own commands. This works between all versions of servers, and in pieces.
@@ -187,7 +189,7 @@ func (c *Copier) addFieldTTLs(g *party, items []*item) {
 	for _, it := range items {
 		r, pairs := g.next(), it.writes[0][2:]
 		switch refusal := r.refusal(); {
-		case strings.HasPrefix(refusal, "ERR unknown"):
+		case strings.HasPrefix(refusal, "ERR") && resp.IsUnsupported(refusal):
 			g.noFieldTTLs = true
 		case strings.HasPrefix(refusal, "WRONGTYPE"):
 			it.gone = true

@@ -108,6 +108,11 @@ func isDenial(refusal string) bool {
 	return strings.HasPrefix(refusal, "NOPERM") || strings.HasPrefix(strings.ToLower(refusal), "err unknown")
 }
 
+// isAboutPayload reports whether an error of RESTORE says that the server cannot read the value.
+func isAboutPayload(refusal string) bool {
+	return !isDenial(refusal) && (strings.Contains(refusal, "payload") || strings.Contains(refusal, "format") || strings.Contains(refusal, "checksum"))
+}
+
 // isPassing reports whether a server's error is about its present state, and not about the command.
 func isPassing(refusal string) bool {
 	code, _, _ := strings.Cut(refusal, " ")

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"ringmain/resp"
 )
 
 // Estimate says what a move would take.
@@ -78,8 +80,9 @@ func (c *Copier) tryCommands(p *party) {
 		if name == "MEMORY" || name == "CLIENT" {
 			name += " " + command[1]
 		}
-		if r := p.next(); isDenial(r.refusal()) {
-			p.check(name, r)
+		// The payload of RESTORE is invalid on purpose.
+		if refusal := p.next().refusal(); resp.IsUnsupported(refusal) && !isAboutPayload(refusal) {
+			p.deny(name, refusal)
 		}
 	}
 }

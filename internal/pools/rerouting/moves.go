@@ -48,10 +48,7 @@ func (s *Settings) Moves(ctx func() context.Context, board *move.Board) *topolog
 
 // CompleteWay makes a Way with an address and a name connect like the event loops with these options.
 func CompleteWay(w *move.Way, opt *backend.Options) {
-	w.Dial, w.Username, w.Connect, w.Reply = opt.Dial, opt.Username, opt.Connect, opt.Slow
-	if opt.Password != nil {
-		w.Password = opt.Password()
-	}
+	w.Dial, w.Username, w.Password, w.Connect, w.Reply = opt.Dial, opt.Username, opt.Password, opt.Connect, opt.Slow
 }
 
 // LoopPlan returns the plan with which event loops use servers in this way. first is the number of the first one, and ownKeys is how

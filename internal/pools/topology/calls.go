@@ -86,7 +86,7 @@ func (c *Controller) runID(server int) (string, error) {
 			return id, nil
 		}
 	}
-	return "", fmt.Errorf("INFO: no run_id: %w", errReply)
+	return "", fmt.Errorf("INFO: %w", replyError("the server has no run_id, so its restarts would go unnoticed: use it in a pool that is not managed"))
 }
 
 // replaceMarker is a script that writes a marker even if the memory of the server is full. Redis then refuses SET, unless the script has
@@ -357,8 +357,8 @@ func (c *Controller) killConns(server, database int) error {
 
 // isRefusal reports whether err says that the server does not know a command, or does not permit it.
 func isRefusal(err error) bool {
-	text := strings.ToLower(err.Error())
-	return strings.Contains(text, ": noperm") || strings.Contains(text, ": err unknown")
+	var reply replyError
+	return errors.As(err, &reply) && resp.IsUnsupported(string(reply))
 }
 
 // examine collects what a starting process must know about a server.

@@ -1,0 +1,198 @@
+package pools
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/config"
+	"ringmain/internal/credentials"
+	"ringmain/internal/hostname"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/ioloop/foreign"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/topology"
+)
+
+// This file tries the servers and the store of a configuration for ringmain check, without a running proxy.
+
+// Examined is what a server of a pool can do.
+type Examined struct {
+	// Path is the setting that leads to the server. Address is "" if it was not found.
+	Path, Pool, Address string
+	IsReplica           bool // Ringmain only reads there
+	Version             string
+	// Problem is a sentence that says why the pool cannot use the server, or "". Otherwise, the other fields are set.
+	Problem string
+	Works   []string
+	Lacks   []direct.Lack
+}
+
+// offline returns a Pools that can only make pools and open its store.
+func offline() *Pools {
+	log := slog.New(slog.DiscardHandler)
+	return &Pools{log: log, passwords: credentials.NewPasswords(log), incarnation: topology.FollowerName} // so that no rerouter takes this for a proxy
+}
+
+// Examine finds the servers of all pools like a proxy, and tries them. It changes no data.
+func Examine(ctx context.Context, cfg *config.Config) []Examined {
+	loop, _ := foreign.New() // the error is always nil
+	running, stop := context.WithCancel(context.Background())
+	var runs sync.WaitGroup
+	runs.Go(func() { _ = loop.Run(running) })
+	defer runs.Wait()
+	defer stop()
+
+	all, names := offline(), slices.Sorted(maps.Keys(cfg.Pools))
+	found := make([][]Examined, len(names))
+	direct.Each(names, func(i int) {
+		p, err := all.newPool(names[i], cfg)
+		if err != nil {
+			found[i] = []Examined{{Path: "pools." + names[i], Pool: names[i], Problem: err.Error()}}
+			return
+		}
+		list := p.locateAll(ctx)
+		direct.Each(list, func(k int) {
+			if e := &list[k]; e.Problem == "" {
+				if problem := p.examine(ctx, cfg, loop, e); problem != "" {
+					e.Problem = "the server at " + e.Address + " " + problem
+				}
+			}
+		})
+		found[i] = list
+	})
+	return slices.Concat(found...)
+}
+
+// locateAll returns the servers of a pool, and an entry with a Problem for each that cannot be found.
+func (p *pool) locateAll(ctx context.Context) (list []Examined) {
+	cfg, path := p.Config(), "pools."+p.name+".nodes"
+	add := func(path, address string, isReplica bool, unknown string) {
+		if e := (Examined{Path: path, Pool: p.name, Address: address, IsReplica: isReplica}); address == "" {
+			e.Problem = "the server " + unknown
+			list = append(list, e)
+		} else if !slices.ContainsFunc(list, func(other Examined) bool { return other.Address == address }) {
+			list = append(list, e)
+		}
+	}
+	if !cfg.BySentinel() && !cfg.ByDNS() {
+		for i, n := range cfg.Nodes {
+			add(fmt.Sprintf("%s[%d]", path, i), n.Address, false, "")
+			for k, address := range n.Replicas {
+				add(fmt.Sprintf("%s[%d].replicas[%d]", path, i, k), address, true, "")
+			}
+		}
+		if !cfg.ByCluster() {
+			return list
+		}
+	}
+	source := p.findServers(ctx)
+	defer source.close()
+	wanted := source.wanted()
+	for i, s := range wanted.Servers {
+		if found, ok := source.(*sentinels); ok {
+			add(fmt.Sprintf("%s[%d]", path, i), s.Address, false, found.watcher.Unknown(i))
+		} else {
+			add(path, s.Address, false, s.Name+" has no known address")
+		}
+	}
+	for _, r := range wanted.Replicas {
+		if cfg.Reads != "primary" {
+			add(path, r.Address, true, "")
+		}
+	}
+	if found, ok := source.(*dns); ok && found.names.Fails() {
+		add(path, "", false, found.names.Unknown())
+	}
+	return list
+}
+
+// examine completes e, and returns a clause that says why the pool cannot use the server, or "".
+func (p *pool) examine(ctx context.Context, cfg *config.Config, loop ioloop.Loop, e *Examined) (problem string) {
+	a := p.access.Load()
+	problem, isReplica := a.CheckServer(ctx, e.Address, e.IsReplica)
+	switch {
+	case problem != "":
+		return problem
+	case isReplica && !e.IsReplica:
+		return "is a replica: it answers reads, but refuses writes (READONLY)"
+	}
+	var err error
+	if e.Version, err = shakeHands(ctx, loop, a, e); err != nil {
+		return err.Error()
+	}
+	if e.Works, e.Lacks, err = a.TryFeatures(ctx, cfg, e.Address); err != nil {
+		return "fails during the check: " + err.Error()
+	}
+	if !e.IsReplica && hasSeveralProcesses(ctx, a, e.Address) {
+		return "has a host name whose addresses lead to different servers: name one of them, or set discovery: dns"
+	}
+	if !e.IsReplica && a.Config.Reroutes() {
+		return a.CheckRefuge(ctx, p.name, e.Address)
+	}
+	return ""
+}
+
+// shakeHands connects like an event loop, and returns the server's version. The text of an error is a clause about the server.
+func shakeHands(ctx context.Context, loop ioloop.Loop, a *direct.Access, e *Examined) (version string, _ error) {
+	cfg := a.Config
+	opt := &backend.Options{
+		Pool: e.Pool, Name: e.Address, Address: e.Address, Dial: dialer(a), Username: cfg.Auth.Username, Password: cfg.Auth.Password.Reveal, ClientName: a.ClientName,
+		Cluster: cfg.ByCluster(), Replica: cfg.ByCluster() && e.IsReplica, Primary: cfg.BySentinel() && !e.IsReplica, FailAtOnce: true,
+		Connect: time.Duration(cfg.Timeouts.Connect), Request: time.Duration(max(cfg.Timeouts.Connect, cfg.Timeouts.Request)),
+		Facts: &backend.Facts{}, Fence: &backend.Fence{}, Rand: rand.Float64, Log: slog.New(slog.DiscardHandler),
+	}
+	c := rerouting.Control{World: pace.Real{}, Loop: loop}
+	c.Open(ctx, []*backend.Options{opt})
+	defer c.Close()
+	if _, err := c.Call(ctx, 0, cfg.Database, "PING"); ctx.Err() != nil {
+		return "", errors.New("does not answer")
+	} else if err != nil {
+		return "", err
+	}
+	return opt.Facts.Version(), nil
+}
+
+// hasSeveralProcesses reports whether the addresses of a host name lead to different servers.
+func hasSeveralProcesses(ctx context.Context, a *direct.Access, address string) bool {
+	host, port, err := net.SplitHostPort(address)
+	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil || host == "unix" {
+		return false
+	}
+	ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // the handshake has succeeded
+	var others []string
+	for _, ip := range hostname.Order(ips) {
+		others = append(others, net.JoinHostPort(ip.String(), port))
+	}
+	return len(others) > 1 && len(a.ProcessesAt(ctx, address, others, time.Duration(a.Config.Health.Timeout))) > 1
+}
+
+// ExamineStore reads from etcd or ZooKeeper, and sends a write that cannot take effect. tried is false for all other stores: a quorum has
+// checks of its own, and only a running member can use Raft.
+func ExamineStore(ctx context.Context, cfg *config.Config) (tried bool, _ error) {
+	if !cfg.Topology.InEtcd() && !cfg.Topology.InZooKeeper() {
+		return false, nil
+	}
+	s, err := offline().openStore(&Settings{Config: cfg})
+	if err != nil {
+		return true, err
+	}
+	register := s.Register("check")
+	_, revision, err := register.Load(ctx)
+	if err == nil {
+		_, _, err = register.Swap(ctx, revision+1, "")
+	}
+	return true, cmp.Or(err, s.Close())
+}
