@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -32,12 +32,26 @@ type EtcdSettings struct {
 	Timeout time.Duration
 }
 
-// The type etcd implements Store. It uses the JSON interface that every member of an etcd cluster offers on its
-// client address. The official client library would double the size of the program, and take 10 MB of memory even
-// in proxies that do not use etcd.
+// etcdAPI is one of the two interfaces on the client address of etcd. DESIGN.md says why Ringmain has both, and not the official
+// client. Each method sends one request, and never repeats it.
+type etcdAPI interface {
+	logIn(ctx context.Context, to etcdMember, username, password string) (token string, err error)
+	load(ctx context.Context, to etcdMember, key []byte) (text string, revision uint64, err error)
+	swap(ctx context.Context, to etcdMember, key []byte, revision uint64, text string) (next uint64, swapped bool, err error)
+	CloseIdleConnections()
+}
+
+// etcdMember is the receiver of a request.
+type etcdMember struct {
+	url   string // without a path
+	token string // "" without a login
+}
+
+// The type etcd implements Store.
 type etcd struct {
 	set    EtcdSettings
-	client *http.Client
+	apis   [2]etcdAPI
+	api    atomic.Uint32          // index of the API that has worked last
 	member atomic.Uint32          // index of the endpoint to use, modulo the number of endpoints
 	token  atomic.Pointer[string] // the token from the last login, or nil
 }
@@ -45,13 +59,19 @@ type etcd struct {
 // OpenEtcd returns a Store in etcd. The Store connects to etcd when it is first used. After a failure, it uses the
 // next member of the etcd cluster.
 func OpenEtcd(set EtcdSettings) Store {
-	transport := &http.Transport{MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute}
+	return &etcd{set: set, apis: [2]etcdAPI{newEtcdGRPC(&set), etcdJSON{set.client(&http.Transport{MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute})}}}
+}
+
+// client adds TLS and the timeout to a transport. protocols are those to offer in the TLS handshake.
+func (set *EtcdSettings) client(transport *http.Transport, protocols ...string) *http.Client {
 	if set.TLS != nil {
 		transport.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-			return (&tls.Dialer{Config: set.TLS(address)}).DialContext(ctx, network, address)
+			cfg := set.TLS(address).Clone()
+			cfg.NextProtos = protocols
+			return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: set.Timeout}, Config: cfg}).DialContext(ctx, network, address)
 		}
 	}
-	return &etcd{set: set, client: &http.Client{Transport: transport, Timeout: set.Timeout}}
+	return &http.Client{Transport: transport, Timeout: set.Timeout}
 }
 
 // Register implements Store.
@@ -59,101 +79,118 @@ func (e *etcd) Register(name string) Register { return &etcdRegister{e, []byte(e
 
 // Close implements Store.
 func (e *etcd) Close() error {
-	e.client.CloseIdleConnections()
+	for _, api := range e.apis {
+		api.CloseIdleConnections()
+	}
 	return nil
+}
+
+// etcdRefusal is the text with which etcd has refused a request.
+type etcdRefusal string
+
+func (r etcdRefusal) Error() string { return fmt.Sprintf("%.200q", string(r)) }
+
+// says reports whether err is a refusal with one of the reasons.
+func says(err error, reasons ...string) bool {
+	refusal, _ := errors.AsType[etcdRefusal](err)
+	for _, reason := range reasons {
+		if strings.Contains(string(refusal), reason) {
+			return true
+		}
+	}
+	return false
+}
+
+// wrongLogin is the reason that etcd gives for a wrong username or password.
+const wrongLogin = "authentication failed"
+
+// call makes a request to the current member. If anyAPI is set, the request must be repeatable, because call also tries the
+// other API, and keeps it if it works.
+func (e *etcd) call(ctx context.Context, anyAPI bool, request func(etcdAPI, etcdMember) error) error {
+	member, api := e.member.Load(), e.api.Load()
+	endpoint := e.set.Endpoints[int(member)%len(e.set.Endpoints)]
+	err := e.withLogin(ctx, e.apis[api], endpoint, request)
+	if err == nil {
+		return nil
+	}
+	e.apis[api].CloseIdleConnections() // HTTP/2 would keep a connection that hangs
+	failure, _ := errors.AsType[net.Error](err)
+	if anyAPI && !says(err, wrongLogin) && (failure == nil || !failure.Timeout()) {
+		other := e.withLogin(ctx, e.apis[1-api], endpoint, request)
+		if other == nil {
+			e.api.Store(1 - api)
+			return nil
+		}
+		if says(other, "etcdserver:") && !says(err, "etcdserver:") { // only the other API has reached etcd
+			err = other
+		}
+	}
+	e.member.CompareAndSwap(member, member+1) // this member may be down, or have no leader
+	switch {
+	case says(err, wrongLogin):
+		return errors.New("etcd rejects the user or the password")
+	case says(err, "user name is empty") && e.set.Username == "":
+		return errors.New("etcd requires a login: set topology.etcd.auth")
+	case says(err, "permission denied"):
+		return fmt.Errorf("etcd at %s denies access: grant the account of topology.etcd.auth, or of the client certificate, readwrite on the prefix %q", endpoint, e.set.Prefix)
+	}
+	return fmt.Errorf("etcd at %s: %w", endpoint, err)
+}
+
+// withLogin makes a request. If etcd refuses it for want of a valid token, withLogin logs in, and makes it again.
+func (e *etcd) withLogin(ctx context.Context, api etcdAPI, endpoint string, request func(etcdAPI, etcdMember) error) error {
+	to := etcdMember{url: "http://" + endpoint}
+	if e.set.TLS != nil {
+		to.url = "https://" + endpoint
+	}
+	if token := e.token.Load(); token != nil {
+		to.token = *token
+	}
+	err := request(api, to)
+	// Without a token, etcd takes the name in the client certificate for the user.
+	needed := says(err, "user name is empty", "invalid auth token", "revision of auth store is old", "401 Unauthorized") ||
+		to.token == "" && says(err, "permission denied", "user name not found")
+	if !needed || e.set.Username == "" {
+		return err
+	}
+	e.token.Store(nil)
+	var rejected []string
+	for password, more := e.set.Password(), true; more; password, more = e.set.NextPassword(rejected) {
+		to.token, err = api.logIn(ctx, etcdMember{url: to.url}, e.set.Username, password) // etcd refuses even a login with an expired token
+		if !says(err, wrongLogin) || e.set.NextPassword == nil {
+			break
+		}
+		rejected = append(rejected, password)
+	}
+	if err != nil {
+		return err
+	}
+	e.token.Store(&to.token)
+	return request(api, to)
 }
 
 // maxAnswer limits the size of an answer, in bytes.
 const maxAnswer = 8 << 20
 
-// errToken means that a member requires a login. Either Ringmain has not logged in yet, or the token from the last
-// login is no longer valid.
-var errToken = errors.New("etcd requires a login")
-
-// errPassword means that a member rejects the username or the password.
-var errPassword = errors.New("etcd rejects the user or the password")
-
-// call sends a request to the current member, and decodes the answer. If the member requires a login, call logs in, and
-// then sends the request again.
-func (e *etcd) call(ctx context.Context, method string, request, answer any) error {
-	err := e.post(ctx, method, request, answer)
-	if errors.Is(err, errToken) && e.set.Username != "" {
-		if err = e.logIn(ctx); err == nil {
-			err = e.post(ctx, method, request, answer)
-		}
-	}
-	return err
-}
-
-func (e *etcd) logIn(ctx context.Context) error {
-	var answer struct {
-		Token string `json:"token"`
-	}
-	e.token.Store(nil) // etcd refuses all requests with an expired token, even a login
-	var err error
-	var rejected []string
-	for password, more := e.set.Password(), true; more; password, more = e.set.NextPassword(rejected) {
-		err = e.post(ctx, "auth/authenticate", map[string]string{"name": e.set.Username, "password": password}, &answer)
-		if !errors.Is(err, errPassword) || e.set.NextPassword == nil {
-			break
-		}
-		rejected = append(rejected, password)
-	}
-	if err == nil {
-		e.token.Store(&answer.Token)
-	}
-	return err
-}
-
-// post sends a request to the current member once, with the token from the last login.
-func (e *etcd) post(ctx context.Context, method string, request, answer any) error {
-	body, err := json.Marshal(request)
+// post sends a request with the member's token. It returns the response, which is closed, and its body.
+func (m etcdMember) post(ctx context.Context, client *http.Client, path string, header http.Header, body []byte) (*http.Response, []byte, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, m.url+path, bytes.NewReader(body))
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	scheme := "http://"
-	if e.set.TLS != nil {
-		scheme = "https://"
+	if request.Header = header; m.token != "" {
+		header.Set("Authorization", m.token)
 	}
-	member := e.member.Load()
-	endpoint := e.set.Endpoints[int(member)%len(e.set.Endpoints)]
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, scheme+endpoint+"/v3/"+method, bytes.NewReader(body))
+	response, err := client.Do(request)
 	if err != nil {
-		return err
-	}
-	if token := e.token.Load(); token != nil {
-		r.Header.Set("Authorization", *token)
-	}
-	response, err := e.client.Do(r)
-	if err != nil {
-		e.member.CompareAndSwap(member, member+1)
-		return err
+		return nil, nil, err
 	}
 	defer func() { _ = response.Body.Close() }()
-	text, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
-	switch {
-	case err != nil:
-		return err
-	case response.StatusCode == http.StatusUnauthorized, response.StatusCode != http.StatusOK && asksForLogin(text):
-		return errToken
-	case response.StatusCode != http.StatusOK && bytes.Contains(text, []byte("authentication failed")):
-		return errPassword
-	case response.StatusCode != http.StatusOK:
-		e.member.CompareAndSwap(member, member+1) // the next request uses another member, because this one may have no leader
-		return fmt.Errorf("etcd at %s: %s: %.200s", endpoint, response.Status, text)
+	answer, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
+	if err == nil && response.StatusCode != http.StatusOK {
+		err = etcdRefusal(response.Status + ": " + string(bytes.TrimSpace(answer)))
 	}
-	return json.Unmarshal(text, answer)
-}
-
-// asksForLogin reports whether a member has refused a request because the token is missing or outdated. text is
-// the body of the member's answer.
-func asksForLogin(text []byte) bool {
-	for _, reason := range []string{"user name is empty", "invalid auth token", "revision of auth store is old"} {
-		if bytes.Contains(text, []byte(reason)) {
-			return true
-		}
-	}
-	return false
+	return response, answer, err
 }
 
 // etcdRegister keeps the text of a Register in a key of etcd. The revision of the text is the key's mod_revision:
@@ -164,50 +201,19 @@ type etcdRegister struct {
 }
 
 // Load implements Register.
-func (r *etcdRegister) Load(ctx context.Context) (string, uint64, error) {
-	var answer struct {
-		Kvs []struct {
-			Value    []byte `json:"value"`
-			Revision uint64 `json:"mod_revision,string"`
-		} `json:"kvs"`
-	}
-	err := r.call(ctx, "kv/range", map[string][]byte{"key": r.key}, &answer)
-	if err != nil || len(answer.Kvs) == 0 {
-		return "", 0, err
-	}
-	return string(answer.Kvs[0].Value), answer.Kvs[0].Revision, nil
+func (r *etcdRegister) Load(ctx context.Context) (text string, revision uint64, err error) {
+	err = r.call(ctx, true, func(api etcdAPI, to etcdMember) (err error) {
+		text, revision, err = api.load(ctx, to, r.key)
+		return err
+	})
+	return text, revision, err
 }
 
-// etcdSwap is a transaction. It replaces the value of a key if the key still has the given mod_revision.
-type etcdSwap struct {
-	Compare [1]struct {
-		Key      []byte `json:"key"`
-		Target   string `json:"target"`
-		Result   string `json:"result"`
-		Revision uint64 `json:"mod_revision,string"`
-	} `json:"compare"`
-	Success [1]struct {
-		Put struct {
-			Key   []byte `json:"key"`
-			Value []byte `json:"value"`
-		} `json:"request_put"`
-	} `json:"success"`
-}
-
-// Swap implements Register.
-func (r *etcdRegister) Swap(ctx context.Context, revision uint64, text string) (uint64, bool, error) {
-	var request etcdSwap
-	c, put := &request.Compare[0], &request.Success[0].Put
-	c.Key, c.Target, c.Result, c.Revision = r.key, "MOD", "EQUAL", revision
-	put.Key, put.Value = r.key, []byte(text)
-	var answer struct {
-		Header struct {
-			Revision uint64 `json:"revision,string"`
-		} `json:"header"`
-		Succeeded bool `json:"succeeded"`
-	}
-	if err := r.call(ctx, "kv/txn", request, &answer); err != nil {
-		return 0, false, err
-	}
-	return answer.Header.Revision, answer.Succeeded, nil
+// Swap implements Register. A second attempt would take the effect of the first one for that of another proxy.
+func (r *etcdRegister) Swap(ctx context.Context, revision uint64, text string) (next uint64, swapped bool, err error) {
+	err = r.call(ctx, false, func(api etcdAPI, to etcdMember) (err error) {
+		next, swapped, err = api.swap(ctx, to, r.key, revision, text)
+		return err
+	})
+	return next, swapped, err
 }

@@ -27,12 +27,12 @@ func TestEtcdIsAStore(t *testing.T) {
 	storetest.Conforms(t, s) // on the other endpoint
 }
 
-// startSecureEtcd starts etcd with TLS and the user root, whose password is "secret". It returns settings for it, without a
-// password.
+// startSecureEtcd starts etcd with the user root, whose password is "secret", behind a proxy that speaks HTTP/1 over TLS. It
+// returns settings for it, without a password.
 func startSecureEtcd(t *testing.T) EtcdSettings {
 	t.Helper()
 	address := redistest.StartEtcd(t).Addr()
-	open := &etcd{set: EtcdSettings{Endpoints: []string{address}}, client: http.DefaultClient}
+	open := etcdJSON{http.DefaultClient}
 	for _, step := range []struct {
 		method  string
 		request map[string]string
@@ -41,7 +41,7 @@ func startSecureEtcd(t *testing.T) EtcdSettings {
 		{"auth/user/grant", map[string]string{"user": "root", "role": "root"}},
 		{"auth/enable", nil},
 	} {
-		if err := open.post(t.Context(), step.method, step.request, &struct{}{}); err != nil {
+		if err := open.call(t.Context(), etcdMember{url: "http://" + address}, step.method, step.request, &struct{}{}); err != nil {
 			t.Fatalf("%s: %v", step.method, err)
 		}
 	}
