@@ -91,7 +91,7 @@ serve
 edit
 touch /active
 install /mnt/2/*.deb
-expect 'kill --signal=USR2 .*ringmain.service'
+expect 'kill --signal=USR2 --kill-who=main ringmain.service'
 ringmain version | grep -q '^ringmain 1.1.0 '
 edited
 serve
@@ -113,7 +113,7 @@ serve
 edit
 touch /active
 rpm -U --nodeps /mnt/2/*.rpm
-expect 'kill --signal=USR2 .*ringmain.service'
+expect 'kill --signal=USR2 --kill-who=main ringmain.service'
 ringmain version | grep -q '^ringmain 1.1.0 '
 edited
 [ -e $config.rpmnew ]
