@@ -144,6 +144,7 @@ pools:
     #   changes. If you give no name, the address is the name.
     # - address is host:port, "[::1]:7001" in quotes, or unix:/run/redis.sock. A host name
     #   must have a single address. Ringmain looks it up for every new connection.
+    #   A URL such as rediss://user:password@host:6380/0 also sets auth, tls and database.
     # - weight is the server's share of the keys, relative to the others (1 to 100, more
     #   with ketama and modula; the default is 1).
     # - replicas are the addresses of the server's replicas (at most 16), for `reads` below.

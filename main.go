@@ -56,8 +56,8 @@ func interrupts() (ctx, drainCtx context.Context, stop func()) {
 
 var (
 	serveCommand = cli.Command{
-		Name: "serve", Arguments: "[--config FILE] [--watch]", Summary: "Run the proxy (the default command)",
-		Details: "Without --config, it reads config.yaml in the working directory. If there is no such file,\nit serves three embedded servers to try Ringmain out.\n\nSIGHUP makes it read the configuration again, like the command reload. With --watch, it does so\nwhenever the file changes. SIGUSR2 starts the program again, and the new process\ntakes over without refusing clients.",
+		Name: "serve", Arguments: "[--config FILE [--watch] | --node URL…]", Summary: "Run the proxy (the default command)",
+		Details: "With --node or RINGMAIN_NODES, it needs no file. A URL is redis://user:password@host:6379/0, or\nrediss://… for TLS. If RINGMAIN_CLIENT_PASSWORD is set, clients must log in with it.\n\nOtherwise, without --config, it reads config.yaml in the working directory. If there is no such\nfile, it serves three embedded servers to try Ringmain out.\n\nSIGHUP makes it read the configuration again, like the command reload. With --watch, it does so\nwhenever the file changes. SIGUSR2 starts the program again, and the new process\ntakes over without refusing clients.",
 	}
 	versionCommand = cli.Command{Name: "version", Summary: "Print the versions of Ringmain and Go, and the platform"}
 )
@@ -91,7 +91,7 @@ func run(ctx, drainCtx context.Context, args []string, stdout, stderr io.Writer)
 		}
 		names = append(names, c.Name)
 	}
-	fmt.Fprintf(stderr, "ringmain: unknown command %q%s\ncommands: %s\n`ringmain --help` explains them.\n", name, cli.FileHint(name), strings.Join(names, ", "))
+	fmt.Fprintf(stderr, "ringmain: unknown command %q%s\ncommands: %s\n`ringmain --help` explains them.\n", config.HideLogins(name), cli.FileHint(name), strings.Join(names, ", "))
 	return cli.ExitUsage
 }
 
@@ -131,7 +131,7 @@ func version(_ context.Context, args []string, stdout, stderr io.Writer) int {
 func serveFunc(drainCtx context.Context) func(context.Context, []string, io.Writer, io.Writer) int {
 	return func(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		flags := cli.NewFlags(serveCommand, stdout, stderr)
-		path := flags.Config()
+		file := flags.Config()
 		watch := flags.Bool("watch", false, "reload the configuration when the file changes")
 		rest, code, done := flags.Parse(args)
 		if done {
@@ -143,23 +143,26 @@ func serveFunc(drainCtx context.Context) func(context.Context, []string, io.Writ
 		hangups := make(chan os.Signal, 1)
 		signal.Notify(hangups, syscall.SIGHUP)
 		defer signal.Stop(hangups)
-		file := config.File{Path: *path, Optional: !flags.Given("config")}
 		if err := file.CanReload(); err != nil && app.TakesOver() { // the old process has emptied the pipe
 			return flags.Fail(err)
 		}
-		cfg, contents, err := file.Load()
+		cfg, contents, err := file.Load(ctx)
 		if err != nil {
 			return flags.Fail(err)
 		}
 		lines := app.NewLogWriter(stderr)
 		log := app.NewLog(cfg.Log, lines)
-		source := app.Source{Load: file.Reload, CanLoad: file.CanReload, Log: log.Use, Hangups: hangups}
+		reload := func() (*config.Config, error) { return file.Reload(ctx) }
+		source := app.Source{Load: reload, CanLoad: file.CanReload, Log: log.Use, Hangups: hangups}
 		if *watch {
-			source.File, source.Contents = file.Path, contents
+			source.File, source.Contents = file.Path(), contents
 			if err := file.CanReload(); err != nil {
 				log.Warn("--watch has no effect", "cause", err)
+			} else if source.File == "" {
+				log.Warn("--watch has no effect", "cause", "there is no configuration file")
 			}
 		}
+		source.Mistaken = func(ctx context.Context) bool { return file.AwaitCluster(ctx, cfg) }
 		err = app.Serve(ctx, cfg, source, log.Logger, func(ctx context.Context, proxy *app.App) error {
 			return runUntil(ctx, drainCtx, proxy.Run, proxy.DrainTime)
 		})

@@ -30,6 +30,9 @@ type Source struct {
 	// of the first configuration. The App compares the file with it, to notice the first change.
 	File     string
 	Contents []byte
+	// Mistaken returns true as soon as the first configuration turns out to have taken a Redis Cluster for separate servers, and
+	// false if it has not, or ctx ends. It may be nil.
+	Mistaken func(ctx context.Context) bool
 }
 
 // reloading is the state of reloads.

@@ -3,6 +3,7 @@ package app
 import (
 	"bytes"
 	"context"
+	"sync"
 	"time"
 
 	"ringmain/internal/config"
@@ -25,6 +26,11 @@ func (a *App) awaitReloads(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
+	var correcting sync.WaitGroup
+	defer correcting.Wait()
+	if source.Mistaken != nil {
+		correcting.Go(func() { a.correct(ctx) })
+	}
 	var tick <-chan time.Time
 	file := &watchedFile{path: source.File, used: source.Contents}
 	if source.File != "" {
@@ -42,6 +48,25 @@ func (a *App) awaitReloads(ctx context.Context) error {
 			if file.changed() {
 				a.reloadBecause(ctx, "the file has changed")
 			}
+		}
+	}
+}
+
+// correct reloads the configuration if it is mistaken, until this succeeds or ctx ends. The reload is forced: the keys in the
+// cluster are current, although the mistaken configuration looks for them elsewhere.
+func (a *App) correct(ctx context.Context) {
+	if !a.reloading.Mistaken(ctx) {
+		return
+	}
+	a.log.Info("reloading the configuration", "why", "the nodes belong to a Redis Cluster")
+	for pause := time.Second; ; pause = min(2*pause, 10*time.Second) {
+		if _, err := a.reload(ctx, true); err == nil {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
 		}
 	}
 }

@@ -49,15 +49,15 @@ func check(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if *servers && *acl {
 		return flags.UsageError("--servers and --acl cannot be used together")
 	}
-	cfg, _, err := load(*file)
+	cfg, _, err := load(ctx, file, *offline)
 	if err != nil {
-		return flags.invalid(*file, err)
+		return flags.invalid(file.String(), err)
 	}
 	if *acl {
 		printACLs(stdout, cfg)
 		return ExitOK
 	}
-	printSummary(stdout, *file, cfg)
+	printSummary(stdout, file.String(), cfg)
 	exit := ExitOK
 	if *servers {
 		if !checkPoolServers(ctx, flags, cfg) {
@@ -179,10 +179,10 @@ func (f *Flags) invalid(file string, err error) int {
 	return ExitError
 }
 
-// load reads a configuration file. It returns the configuration, and the snapshot that a proxy with this configuration
+// load reads a configuration. It returns the configuration, and the snapshot that a proxy with this configuration
 // would use. In this snapshot, embedded servers have no addresses.
-func load(file string) (*config.Config, *router.Snapshot, error) {
-	cfg, err := config.Load(file)
+func load(ctx context.Context, file *Source, offline bool) (*config.Config, *router.Snapshot, error) {
+	cfg, err := file.read(ctx, offline)
 	if err != nil {
 		return nil, nil, err
 	}

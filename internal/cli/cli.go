@@ -41,7 +41,8 @@ type Command struct {
 // Commands returns the commands of this package, in the order of the usage text.
 func Commands() []Command {
 	return []Command{
-		checkCommand.withRun(check), planCommand.withRun(plan), explainCommand.withRun(explain), importCommand.withRun(importFile), probeCommand.withRun(probe),
+		checkCommand.withRun(check), planCommand.withRun(plan), explainCommand.withRun(explain), configCommand.withRun(printConfig),
+		importCommand.withRun(importFile), probeCommand.withRun(probe),
 		drainCommand.withRun(drain), undrainCommand.withRun(undrain), adoptCommand.withRun(adopt), serversCommand.withRun(runServers),
 		moveCommand.withRun(runMove), reloadCommand.withRun(reload), cleanCommand.withRun(clean), topCommand.withRun(top),
 		quorumCommand.withRun(runQuorum),
@@ -65,19 +66,15 @@ type Flags struct {
 	*flag.FlagSet
 	command        Command
 	stdout, stderr io.Writer
+	source         *Source // nil unless the command reads a configuration
 }
 
 // NewFlags returns an empty set of flags for a command. The caller adds the flags with the methods of flag.FlagSet. The
 // Flags write help to stdout, and errors to stderr.
 func NewFlags(c Command, stdout, stderr io.Writer) *Flags {
-	f := &Flags{flag.NewFlagSet(c.Name, flag.ContinueOnError), c, stdout, stderr}
+	f := &Flags{flag.NewFlagSet(c.Name, flag.ContinueOnError), c, stdout, stderr, nil}
 	f.SetOutput(io.Discard)
 	return f
-}
-
-// Config defines the flag --config, and returns its value.
-func (f *Flags) Config() *string {
-	return f.String("config", config.DefaultFile, "the configuration `FILE`")
 }
 
 // Given reports whether the user has set the flag with the given name on the command line.
@@ -103,6 +100,11 @@ func (f *Flags) Parse(args []string) (rest []string, code int, done bool) {
 		args = f.Args()
 		read := len(all) - len(args)
 		if len(args) == 0 || read > 0 && all[read-1] == "--" {
+			if f.source != nil {
+				if err := f.source.choose(f); err != nil {
+					return nil, f.UsageError("%v", err), true
+				}
+			}
 			return append(rest, args...), 0, false
 		}
 		rest, args = append(rest, args[0]), args[1:]
@@ -111,7 +113,7 @@ func (f *Flags) Parse(args []string) (rest []string, code int, done bool) {
 
 // UsageError prints an error about the command line and the correct usage. It returns the exit code.
 func (f *Flags) UsageError(format string, args ...any) int {
-	fmt.Fprintf(f.stderr, "ringmain %s: %s\nusage: %s\n", f.command.Name, fmt.Sprintf(format, args...), f.command.Usage())
+	fmt.Fprintf(f.stderr, "ringmain %s: %s\nusage: %s\n", f.command.Name, config.HideLogins(fmt.Sprintf(format, args...)), f.command.Usage())
 	return ExitUsage
 }
 
@@ -120,9 +122,12 @@ func (f *Flags) Unexpected(argument string) int {
 	return f.UsageError("unexpected argument %q%s", argument, FileHint(argument))
 }
 
-// FileHint returns a hint for users who have forgotten to write --config before the name of the configuration file. If
-// argument is not the name of a file, FileHint returns "".
+// FileHint returns a hint for users who have forgotten to write --config before the name of the configuration file, or
+// --node before a URL. For other arguments, FileHint returns "".
 func FileHint(argument string) string {
+	if strings.Contains(argument, "://") {
+		return ": write --node before the URL of each server"
+	}
 	info, err := os.Stat(argument)
 	if err != nil || info.IsDir() {
 		return ""
@@ -137,7 +142,7 @@ func (f *Flags) Fail(err error) int {
 	if errors.As(err, &output) && errors.Is(output.Err, syscall.EPIPE) {
 		return ExitError
 	}
-	fmt.Fprintf(f.stderr, "ringmain %s: %v\n", f.command.Name, err)
+	fmt.Fprintf(f.stderr, "ringmain %s: %s\n", f.command.Name, config.HideLogins(err.Error()))
 	return ExitError
 }
 

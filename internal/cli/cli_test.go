@@ -224,7 +224,7 @@ func TestExplainAgreesWithTheRouter(t *testing.T) {
 	if code != ExitOK || stderr != "" {
 		t.Fatalf("exit code %d, %s", code, stderr)
 	}
-	_, snapshot, err := load("config.yaml")
+	_, snapshot, err := load(t.Context(), &Source{file: config.File{Path: "config.yaml"}}, true)
 	if err != nil {
 		t.Fatal(err)
 	}

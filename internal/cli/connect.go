@@ -20,15 +20,16 @@ type operator struct {
 	flags          *Flags // for saying what a request waits for; may be nil
 }
 
-// newOperator returns an operator with the address and the token in a configuration file (see loadAdmin). Errors in other
+// newOperator returns an operator with the address and the token in a configuration (see loadAdmin). Errors in other
 // sections than admin do not matter.
-func newOperator(flags *Flags, file string) (*operator, error) { return operatorOf(flags, file, true) }
+func newOperator(flags *Flags, s *Source) (*operator, error) { return operatorOf(flags, s, true) }
 
 // newReader is newOperator for commands that change nothing. It does not read the token.
-func newReader(flags *Flags, file string) (*operator, error) { return operatorOf(flags, file, false) }
+func newReader(flags *Flags, s *Source) (*operator, error) { return operatorOf(flags, s, false) }
 
-func operatorOf(flags *Flags, file string, withToken bool) (*operator, error) {
-	section, found, err := loadAdmin(file)
+func operatorOf(flags *Flags, source *Source, withToken bool) (*operator, error) {
+	file := source.String()
+	section, found, err := source.admin()
 	if err == nil && withToken {
 		err = section.ReadToken()
 	}

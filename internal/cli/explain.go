@@ -48,7 +48,7 @@ func explain(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err != nil {
 		return flags.UsageError("%v", err)
 	}
-	cfg, snapshot, err := load(*file)
+	cfg, snapshot, err := load(ctx, file, false)
 	if err != nil {
 		return flags.Fail(err)
 	}

@@ -31,6 +31,9 @@ Without a command, it runs the proxy.
 	}
 	fmt.Fprintf(&b, `.SH EXIT STATUS
 %d if the command succeeded, %d if it failed, %d if the command line is invalid.
+.SH ENVIRONMENT
+RINGMAIN_NODES, RINGMAIN_LISTEN, RINGMAIN_ADMIN and RINGMAIN_ALLOW_OPEN stand for the flags that replace a file.
+With them, clients must log in if RINGMAIN_CLIENT_PASSWORD is set.
 .SH FILES
 .TP
 .I config.yaml

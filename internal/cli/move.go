@@ -57,7 +57,7 @@ func runMove(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if query != "" {
 		connect = newOperator
 	}
-	o, err := connect(flags, *file)
+	o, err := connect(flags, file)
 	if err == nil && query != "" {
 		err = o.ask(ctx, http.MethodPost, path+query, nil)
 	}

@@ -94,7 +94,7 @@ func operatorCommand(flags *Flags, args []string, placeholder string, send func(
 	case len(rest) > 1:
 		return flags.UsageError("unexpected argument %q", rest[1])
 	}
-	o, err := newOperator(flags, *file)
+	o, err := newOperator(flags, file)
 	if err != nil {
 		return flags.Fail(err)
 	}

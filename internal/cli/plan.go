@@ -27,7 +27,8 @@ nothing, so it also works on another machine.`,
 // plan runs `ringmain plan`.
 func plan(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(planCommand, stdout, stderr)
-	running := flags.String("config", config.DefaultFile, "the configuration `FILE` of the running Ringmain")
+	running := flags.Config()
+	flags.Lookup("config").Usage += " of the running Ringmain"
 	asJSON := flags.Bool("json", false, "print JSON")
 	rest, code, done := flags.Parse(args)
 	if done {
@@ -38,11 +39,11 @@ func plan(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	var p *preview.Preview
 	var err error
-	if len(rest) == 0 || sameFile(rest[0], *running) {
-		if p, err = askPreview(ctx, flags, *running); err != nil {
+	if len(rest) == 0 || sameFile(rest[0], running.Path()) {
+		if p, err = askPreview(ctx, flags, running); err != nil {
 			return flags.Fail(err)
 		}
-	} else if p, code = flags.compareFiles(*running, rest[0]); p == nil {
+	} else if p, code = flags.compareFiles(ctx, running, &Source{file: config.File{Path: rest[0]}}); p == nil {
 		return code
 	}
 	if *asJSON {
@@ -58,14 +59,14 @@ func plan(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 // compareFiles compares two configuration files. If there is an error, compareFiles prints it, and returns nil and the
 // exit code.
-func (f *Flags) compareFiles(running, changed string) (*preview.Preview, int) {
-	next, _, err := load(changed)
+func (f *Flags) compareFiles(ctx context.Context, running, changed *Source) (*preview.Preview, int) {
+	next, _, err := load(ctx, changed, false)
 	if err != nil {
-		return nil, f.invalid(changed, err)
+		return nil, f.invalid(changed.String(), err)
 	}
-	current, _, err := load(running)
+	current, _, err := load(ctx, running, false)
 	if err != nil {
-		return nil, f.invalid(running, err)
+		return nil, f.invalid(running.String(), err)
 	}
 	p, err := preview.Compare(current, next)
 	if err != nil {
@@ -76,7 +77,7 @@ func (f *Flags) compareFiles(running, changed string) (*preview.Preview, int) {
 
 // askPreview asks the running Ringmain what a reload would change. file is the configuration file of the running
 // Ringmain.
-func askPreview(ctx context.Context, flags *Flags, file string) (*preview.Preview, error) {
+func askPreview(ctx context.Context, flags *Flags, file *Source) (*preview.Preview, error) {
 	o, err := newReader(flags, file)
 	if err != nil {
 		return nil, err

@@ -44,7 +44,7 @@ func probe(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	at, err := *address, error(nil)
 	if at == "" {
-		if at, err = probeAddress(*file); err != nil {
+		if at, err = probeAddress(file); err != nil {
 			return flags.Fail(err)
 		}
 	}
@@ -55,9 +55,10 @@ func probe(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return ExitOK
 }
 
-// probeAddress reads the address for probes from a configuration file. It returns an address to which this machine can connect.
-func probeAddress(file string) (string, error) {
-	admin, _, err := loadAdmin(file)
+// probeAddress reads the address for probes from a configuration. It returns an address to which this machine can connect.
+func probeAddress(source *Source) (string, error) {
+	file := source.String()
+	admin, _, err := source.admin()
 	if err != nil {
 		return "", err
 	}

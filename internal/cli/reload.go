@@ -70,7 +70,7 @@ func reload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case len(rest) > 0:
 		return flags.Unexpected(rest[0])
 	}
-	o, err := newOperator(flags, *file)
+	o, err := newOperator(flags, file)
 	if err != nil {
 		return flags.Fail(err)
 	}
@@ -157,7 +157,7 @@ func clean(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case len(rest) > 1:
 		return flags.Unexpected(rest[1])
 	}
-	o, err := newOperator(flags, *file)
+	o, err := newOperator(flags, file)
 	if err != nil {
 		return flags.Fail(err)
 	}

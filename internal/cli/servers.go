@@ -62,7 +62,7 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	if change == "" { // this needs no token
 		connect = newReader
 	}
-	o, err := connect(flags, *file)
+	o, err := connect(flags, file)
 	if err != nil {
 		return flags.Fail(err)
 	}

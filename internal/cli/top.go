@@ -41,7 +41,7 @@ func top(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case *interval < minTopInterval:
 		return flags.UsageError("--interval must be at least %v", minTopInterval)
 	}
-	o, err := newReader(flags, *file)
+	o, err := newReader(flags, file)
 	if err != nil {
 		return flags.Fail(err)
 	}

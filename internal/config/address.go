@@ -95,7 +95,7 @@ func splitAddress(s string) (address, error) {
 	}
 	bad := fmt.Errorf("must be host:port, such as 127.0.0.1:6379 or [::1]:6379, or unix:/path, is %q%s", clip(s), addressHint(s))
 	if strings.Contains(s, "://") {
-		bad = fmt.Errorf("%w; write only the host:port of a URL: user and password belong in auth, the number of the database in database, and rediss means tls", bad)
+		bad = fmt.Errorf("%w; write only the host:port of the URL", bad)
 	}
 	host, digits, err := net.SplitHostPort(s)
 	if err != nil {

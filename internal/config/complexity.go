@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/token"
@@ -25,9 +26,24 @@ func tokenize(text string) (token.Tokens, *Problem) {
 	for n := maxTokens; ; n += maxTokens {
 		tokens := lexer.Tokenize(text[:min(n, len(text))])
 		if n >= len(text) || len(tokens) > maxTokens {
-			return tokens, tooComplex(tokens)
+			return joinURLs(tokens), tooComplex(tokens)
 		}
 	}
+}
+
+// joinURLs repairs the URLs in {nodes: [redis://h:1/0]}, which the lexer splits at a colon although no space follows it.
+func joinURLs(tokens token.Tokens) (joined token.Tokens) {
+	for i := 0; i < len(tokens); i++ {
+		t := tokens[i]
+		if t.Type == token.StringType && isURL(t.Value) && i+2 < len(tokens) && tokens[i+1].Type == token.MappingValueType {
+			if rest := tokens[i+2]; rest.Indicator == token.NotIndicator && rest.Value != "" && strings.HasPrefix(rest.Origin, rest.Value) {
+				t.Value, t.Origin = t.Value+":"+rest.Value, t.Origin+":"+rest.Origin
+				i += 2
+			}
+		}
+		joined.Add(t)
+	}
+	return joined
 }
 
 // tooComplex returns an error for a file that would take too long to parse, or that contains syntax that Ringmain does not allow.

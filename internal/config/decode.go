@@ -143,7 +143,7 @@ func (d *decoder) finalText(n ast.Node, text, path string, secret bool) (string,
 		d.unreadable(n, path, "%v", err)
 		return "", false
 	}
-	d.hintText(n, text, path, secret)
+	d.hintText(n, text, path, secret || isURL(text)) // a URL may have a password
 	return text, true
 }
 

@@ -120,7 +120,7 @@ func TestErrorsExplainSuspiciousValues(t *testing.T) {
 		"'h:1\u200b'":                "U+200B",
 		"'${RINGMAIN_TEST_ADDRESS}'": "has quotes that are part of the text",
 		"'{{ host }}:6379'":          "a template did not fill in",
-		"redis://:hunter2@h:1/0":     "write only the host:port of a URL",
+		"redis://:hunter2@h:1/x":     "must be the number of a database",
 		"h:1,password=hunter2":       "password=***",
 		"h:1 // the first":           "a comment must begin with #, after a space",
 		"h:1# the first":             "a comment must begin with #, after a space",

@@ -56,6 +56,12 @@ func Parse(name string, data []byte) (*Config, error) {
 // parse does the work of Parse. It looks up the cgroup limits in root, which is the root of the file system except in tests.
 func parse(name string, data []byte, root fs.FS) (*Config, error) {
 	c, d := decodeFile(data)
+	return d.finish(c, name, root)
+}
+
+// finish validates and resolves a configuration that d has decoded.
+func (d *decoder) finish(c *Config, name string, root fs.FS) (*Config, error) {
+	d.readURLs(c)
 	if d.gaveUp() { // no further error would be shown, so save the time for the checks
 		c = Default()
 	}
@@ -152,6 +158,6 @@ func withoutFile(err error) (*Config, error) {
 		return nil, err
 	}
 	c.Warnings = nil
-	c.Notes = append(c.Notes, fmt.Sprintf("there is no %s in %s: serving 3 embedded servers on %s to try Ringmain out; their data is lost when it stops. "+"To use your own servers, write a file with pools: {main: {nodes: [\"127.0.0.1:6379\"]}}, and give its name with --config", DefaultFile, workingDir, c.Listeners[0].Address))
+	c.Notes = append(c.Notes, fmt.Sprintf("there is no %s in %s: serving 3 embedded servers on %s to try Ringmain out; their data is lost when it stops. "+"To use your own servers, give their URLs with --node, or a configuration file with --config", DefaultFile, workingDir, c.Listeners[0].Address))
 	return c, nil
 }

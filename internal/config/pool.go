@@ -124,7 +124,8 @@ type Node struct {
 	Name string `yaml:"name"`
 	// Address is the host:port of the server, such as 127.0.0.1:6379 or [::1]:6379. For a Unix socket, write unix: and
 	// its absolute path. If a host name has several addresses, they must lead to the same data. Ringmain looks up
-	// this name for every new connection.
+	// this name for every new connection. A [URL](sidecar.md#urls) such as rediss://user:password@host:6380/0 also sets
+	// `auth`, `tls` and `database` of the pool.
 	Address string `yaml:"address"`
 	// Master is the name that the primary has in the configuration of the sentinels: at most 128 visible ASCII
 	// characters. With discovery: sentinel, give Master, and no Address.

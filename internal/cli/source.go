@@ -1,0 +1,209 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"ringmain/internal/config"
+)
+
+// Source is where a command gets its configuration: a file, or flags and environment variables. It is complete after
+// Flags.Parse, and any goroutine may then use it.
+type Source struct {
+	file      config.File
+	inline    config.Inline
+	hasInline bool     // inline is used instead of file
+	notes     []string // about what is not used
+	kind      atomic.Int32
+}
+
+// Config defines the flags that select the configuration.
+func (f *Flags) Config() *Source {
+	s := &Source{}
+	f.StringVar(&s.file.Path, "config", config.DefaultFile, "the configuration `FILE`")
+	f.Func("node", "instead of a file: the `URL` of a server, repeated for more (RINGMAIN_NODES, with commas)", func(url string) error {
+		s.inline.Nodes = append(s.inline.Nodes, url)
+		return nil
+	})
+	f.StringVar(&s.inline.Listen, "listen", "", "instead of a file: the `HOST:PORT` for clients (RINGMAIN_LISTEN)")
+	f.StringVar(&s.inline.Admin, "admin", "", "instead of a file: the `HOST:PORT` for operators (RINGMAIN_ADMIN)")
+	f.BoolVar(&s.inline.AllowOpen, "allow-open", false, "instead of a file: let other machines connect without a login (RINGMAIN_ALLOW_OPEN)")
+	f.source = s
+	return s
+}
+
+// variables are the environment variables that can replace a file.
+var variables = []string{"RINGMAIN_NODES", "RINGMAIN_LISTEN", "RINGMAIN_ADMIN", "RINGMAIN_ALLOW_OPEN", config.ClientPasswordVariable}
+
+// choose decides between the file, and the flags and variables. They are never mixed. The error is about the command line.
+func (s *Source) choose(f *Flags) error {
+	s.file.Optional = !f.Given("config")
+	flagged := slices.ContainsFunc([]string{"node", "listen", "admin", "allow-open"}, f.Given)
+	set := slices.DeleteFunc(slices.Clone(variables), func(name string) bool {
+		value, exists := os.LookupEnv(name)
+		return value == "" && (!exists || name != "RINGMAIN_NODES" || s.hasFile()) // an empty list must not start embedded servers
+	})
+	switch {
+	case flagged && !s.file.Optional:
+		return errors.New("--config cannot be used with --node, --listen, --admin or --allow-open: write these settings in the file")
+	case slices.Contains(s.inline.Nodes, ""):
+		return errors.New("--node is empty: give it the URL of a server")
+	case flagged:
+	case len(set) == 0:
+		return nil
+	case s.hasFile():
+		text := s.fileText()
+		set = slices.DeleteFunc(set, func(name string) bool { return strings.Contains(text, name) }) // the file reads these itself
+		if !s.file.Optional || !slices.Contains(set, "RINGMAIN_NODES") {
+			for _, name := range set {
+				s.notes = append(s.notes, fmt.Sprintf("%s is not used, because the configuration is in %s", name, s.file.Path))
+			}
+			return nil
+		}
+	case !s.file.Optional && !slices.Contains(set, "RINGMAIN_NODES"): // the image names a file, which RINGMAIN_NODES replaces
+		return nil
+	}
+	if s.hasInline = true; s.hasFile() {
+		s.notes = append(s.notes, s.file.Path+" is not used, because the configuration is in flags or RINGMAIN_NODES")
+	}
+	return s.readVariables(f)
+}
+
+// readVariables fills in the settings that no flag has given.
+func (s *Source) readVariables(f *Flags) (err error) {
+	in := &s.inline
+	variable := func(name string) string { return strings.TrimSpace(os.Getenv(name)) }
+	if list, exists := os.LookupEnv("RINGMAIN_NODES"); exists && !f.Given("node") {
+		for node := range strings.SplitSeq(list, ",") {
+			if node = strings.TrimSpace(node); node != "" {
+				in.Nodes = append(in.Nodes, node)
+			}
+		}
+		if len(in.Nodes) == 0 {
+			return errors.New("RINGMAIN_NODES has no server: set it to URLs, separated by commas")
+		}
+	}
+	in.Listen, in.Admin = cmp.Or(in.Listen, variable("RINGMAIN_LISTEN")), cmp.Or(in.Admin, variable("RINGMAIN_ADMIN"))
+	in.Login = os.Getenv(config.ClientPasswordVariable) != ""
+	if open := variable("RINGMAIN_ALLOW_OPEN"); open != "" && !f.Given("allow-open") {
+		if in.AllowOpen, err = strconv.ParseBool(open); err != nil {
+			return errors.New("RINGMAIN_ALLOW_OPEN must be true or false")
+		}
+	}
+	return nil
+}
+
+func (s *Source) hasFile() bool {
+	_, err := os.Stat(s.file.Path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// fileText returns the contents of the file, or "" if it cannot be read, or only once.
+func (s *Source) fileText() string {
+	if s.file.CanReload() != nil {
+		return ""
+	}
+	data, _ := config.ReadFile(s.file.Path) // loading the file reports the error
+	return string(data)
+}
+
+// String names the source in messages.
+func (s *Source) String() string {
+	if s.hasInline {
+		return "the configuration"
+	}
+	return s.file.Path
+}
+
+// Path returns the path of the file, or "" if flags and variables are used.
+func (s *Source) Path() string {
+	if s.hasInline {
+		return ""
+	}
+	return s.file.Path
+}
+
+// CanReload returns an error if the source cannot be read again.
+func (s *Source) CanReload() error {
+	if s.hasInline {
+		return nil
+	}
+	return s.file.CanReload()
+}
+
+// Load returns the configuration for serve, and the text of its file, if any. Without a file, it asks the nodes whether they are
+// a Redis Cluster, see recognise. The error is like that of config.Load.
+func (s *Source) Load(ctx context.Context) (cfg *config.Config, text []byte, err error) {
+	if !s.hasInline {
+		cfg, text, err = s.file.Load()
+	} else if err = s.recognise(ctx); err == nil {
+		cfg, err = s.loadInline()
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	cfg.Notes = append(cfg.Notes, s.notes...)
+	return cfg, text, nil
+}
+
+// Reload is Load for a source that has been read before.
+func (s *Source) Reload(ctx context.Context) (*config.Config, error) {
+	if err := s.CanReload(); err != nil {
+		return nil, err
+	}
+	cfg, _, err := s.Load(ctx)
+	return cfg, err
+}
+
+// loadInline returns the configuration in the flags and variables, with what is known about the nodes so far.
+func (s *Source) loadInline() (*config.Config, error) {
+	in := s.inline
+	if len(in.Nodes) == 0 {
+		if s.hasFile() { // embedded servers would take the place of the file's servers
+			return nil, fmt.Errorf("flags do not change %s: write the setting there, or give the servers with --node", s.file.Path)
+		}
+		if _, err := config.LoadDefault(); err != nil { // there is a file with a similar name
+			return nil, err
+		}
+	}
+	kind := s.kind.Load()
+	in.Cluster = kind == cluster
+	cfg, err := in.Load()
+	if err == nil && kind == unknown && len(in.Nodes) > 0 {
+		cfg.Notes = append(cfg.Notes, unknownKind)
+	}
+	return cfg, err
+}
+
+// read returns the configuration for other commands than serve, which need a file or flags. With offline, it connects to nothing.
+func (s *Source) read(ctx context.Context, offline bool) (cfg *config.Config, err error) {
+	switch {
+	case !s.hasInline:
+		cfg, err = config.Load(s.file.Path)
+	case offline:
+		cfg, err = s.loadInline()
+	default:
+		return s.Reload(ctx)
+	}
+	if err == nil {
+		cfg.Notes = append(cfg.Notes, s.notes...)
+	}
+	return cfg, err
+}
+
+// admin is like loadAdmin.
+func (s *Source) admin() (admin *config.Admin, found bool, err error) {
+	if !s.hasInline {
+		return loadAdmin(s.file.Path)
+	}
+	section, err := s.inline.LoadAdmin()
+	return &section, s.inline.Admin != "" || len(s.inline.Nodes) > 0, err
+}

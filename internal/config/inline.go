@@ -1,0 +1,141 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// InlinePool is the name of the only pool of an Inline.
+const InlinePool = "main"
+
+// ClientPasswordVariable is the environment variable with the password that clients of an Inline need.
+const ClientPasswordVariable = "RINGMAIN_CLIENT_PASSWORD"
+
+// serverPasswordVariable takes the place of the servers' password in the text of an Inline.
+const serverPasswordVariable = "REDIS_PASSWORD"
+
+// Inline is a configuration from flags and environment variables. Settings that are empty have their defaults.
+type Inline struct {
+	// Nodes are URLs or addresses. Without any, the pool has embedded servers.
+	Nodes         []string
+	Listen, Admin string
+	AllowOpen     bool
+	// Login makes clients log in with the password in ClientPasswordVariable.
+	Login bool
+	// Cluster is set if Nodes belong to a Redis Cluster.
+	Cluster bool
+}
+
+// Load validates and resolves the configuration like that of a file. The error is Problems, whose paths are the names of flags
+// and variables.
+func (in Inline) Load() (*Config, error) {
+	if err := in.check(); err != nil {
+		return nil, err
+	}
+	c, d := decodeFile([]byte(tryOut))
+	c.Listeners = []Listener{{Address: cmp.Or(in.Listen, c.Listeners[0].Address), AllowOpen: in.AllowOpen}}
+	c.Admin.Address = cmp.Or(in.Admin, c.Admin.Address)
+	if in.Login {
+		c.Users = []User{{Name: "default", PasswordEnv: ClientPasswordVariable, Access: "admin"}}
+	}
+	p := c.Pools[InlinePool]
+	for _, text := range in.Nodes {
+		p.Embedded, p.Nodes = 0, append(p.Nodes, Node{Address: text, Weight: 1})
+	}
+	if in.Cluster {
+		p.Discovery = byCluster
+	}
+	c, err := d.finish(c, "", os.DirFS("/"))
+	if problems, is := err.(Problems); is {
+		return nil, inlineProblems(problems)
+	}
+	// These warnings are about files: nodes without names, and a password that others can read.
+	c.Warnings = inlineProblems(slices.DeleteFunc(c.Warnings, func(w Problem) bool {
+		return w.Path == "pools.main.nodes" || w.Path == "pools.main.auth.password"
+	}))
+	return c, nil
+}
+
+// LoadAdmin is like the function LoadAdmin.
+func (in Inline) LoadAdmin() (Admin, error) {
+	v, c := &validator{}, &Config{Admin: Admin{Address: cmp.Or(in.Admin, Default().Admin.Address)}}
+	v.admin(c)
+	return c.Admin, inlineProblems(v.problems).orNil()
+}
+
+// check finds the mistakes for which the messages about a file would not do.
+func (in Inline) check() error {
+	v := &validator{}
+	for i, text := range in.Nodes {
+		if !isURL(text) && CheckServer("node", text) != nil { // not quoted: it may be the piece of a password after a comma
+			v.problem(fmt.Sprintf("pools.main.nodes[%d]", i), "must be host:port, or a URL such as redis://user:password@host:6379/0, with a comma in the password as %%2C")
+		}
+	}
+	if a, err := splitAddress(in.Listen); err == nil && !a.local() && (a.host == "" || a.ip.IsValid()) && !in.Login && !in.AllowOpen {
+		v.problem("listeners[0]", "other machines could connect to %q without a login: set %s, or accept this with --allow-open or RINGMAIN_ALLOW_OPEN=true", in.Listen, ClientPasswordVariable)
+	}
+	return inlineProblems(v.problems).orNil()
+}
+
+// inlineNode matches the path of a node, and captures its index.
+var inlineNode = regexp.MustCompile(`pools\.main\.nodes\[(\d+)\](\.address)?`)
+
+// inlineNames has the flags and variables by the paths of their settings.
+var inlineNames = strings.NewReplacer(
+	"listeners[0].address", "--listen or RINGMAIN_LISTEN", "listeners[0]", "--listen or RINGMAIN_LISTEN",
+	"admin.address", "--admin or RINGMAIN_ADMIN", "users[0].password_env", ClientPasswordVariable,
+	"pools.main.database", "the database of the nodes",
+	"; to use one server for both nodes, give each node a name", ": remove one of them",
+	"; only admin.probe_address may be open", "", `, or "" to turn it off`, "", ": set tls", ": use a file with tls")
+
+// inlineProblems rewrites problems for a user who has no file.
+func inlineProblems(all Problems) Problems {
+	rename := func(text string) string {
+		return inlineNames.Replace(inlineNode.ReplaceAllStringFunc(text, func(path string) string {
+			i, _ := strconv.Atoi(inlineNode.FindStringSubmatch(path)[1])
+			return fmt.Sprint("node ", i+1)
+		}))
+	}
+	for i, p := range all {
+		all[i] = Problem{Path: rename(p.Path), Message: rename(p.Message)}
+	}
+	return all
+}
+
+// InlineText returns the file that is equivalent to c, a result of Inline.Load. It names variables instead of passwords.
+func InlineText(c *Config) string {
+	var b strings.Builder
+	l, p := c.Listeners[0], c.Pools[InlinePool]
+	fmt.Fprintf(&b, "listeners:\n  - {address: %s, allow_open: %v}\n", quoteYAML(l.Address), l.AllowOpen)
+	fmt.Fprintf(&b, "admin: {address: %s}\n", quoteYAML(c.Admin.Address))
+	if len(c.Users) > 0 {
+		fmt.Fprintf(&b, "users:\n  - {name: default, password_env: %s, access: admin}\n", ClientPasswordVariable)
+	}
+	fmt.Fprintf(&b, "pools:\n  %s:\n", InlinePool)
+	if p.Embedded > 0 {
+		fmt.Fprintf(&b, "    embedded: %d\n", p.Embedded)
+		return b.String()
+	}
+	fmt.Fprintf(&b, "    discovery: %s\n    database: %d\n    tls: %v\n", p.Discovery, p.Database, p.Secure.On)
+	if p.Auth.Password.Reveal() != "" {
+		b.WriteString("    auth:\n")
+		if p.Auth.Username != "" {
+			fmt.Fprintf(&b, "      username: %s\n", quoteYAML(p.Auth.Username))
+		}
+		fmt.Fprintf(&b, "      password_env: %s  # set it to the password in the URLs, without percent-encoding\n", serverPasswordVariable)
+	}
+	b.WriteString("    nodes:\n")
+	for _, n := range p.Nodes {
+		if p.ByCluster() {
+			fmt.Fprintf(&b, "      - %s\n", quoteYAML(n.Address))
+		} else {
+			fmt.Fprintf(&b, "      - {name: %s, address: %s}\n", quoteYAML(n.Name), quoteYAML(n.Address))
+		}
+	}
+	return b.String()
+}

@@ -1,0 +1,209 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// schemes says for each scheme of a server's URL whether it stands for TLS.
+var schemes = map[string]bool{"redis": false, "rediss": true, "valkey": false, "valkeys": true}
+
+// serverURL is a parsed URL of a server.
+type serverURL struct {
+	address            string // host:port
+	username, password string
+	database           int // -1 if the URL names none
+	secure             bool
+}
+
+// isURL reports whether an address is meant as a URL. unix:///path is an ordinary address.
+func isURL(text string) bool { return strings.Contains(text, "://") && !isUnix(text) }
+
+// parseURL parses scheme://[[user:]password@]host[:port][/database]. Unlike net/url, it accepts the / and # that services leave
+// unescaped in passwords, and its errors quote nothing: any part of a malformed URL may be the password.
+func parseURL(text string) (serverURL, error) {
+	scheme, rest, _ := strings.Cut(strings.TrimSpace(text), "://")
+	secure, known := schemes[strings.ToLower(scheme)]
+	switch {
+	case !known:
+		return serverURL{}, errors.New("the URL must begin with redis://, or with rediss:// for TLS")
+	case strings.Contains(rest, "://"):
+		return serverURL{}, errors.New("has several URLs: give each as a node of its own")
+	case strings.Contains(rest, "?"):
+		return serverURL{}, errors.New("the URL has parameters, which Ringmain does not read: remove them, or write a ? in the password as %3F")
+	}
+	u := serverURL{secure: secure, database: -1}
+	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
+		if err := u.readLogin(rest[:at]); err != nil {
+			return serverURL{}, err
+		}
+		rest = rest[at+1:]
+	}
+	place, database, _ := strings.Cut(rest, "/")
+	if u.address = urlAddress(place); u.address == "" {
+		return serverURL{}, errors.New("the URL has no valid host and port: write it like redis://user:password@host:6379/0, with an IPv6 address in brackets, and a comma in the password as %2C")
+	}
+	if database != "" {
+		n, err := strconv.ParseUint(database, 10, 31)
+		if err != nil {
+			return serverURL{}, errors.New("the path of the URL must be the number of a database, such as /0")
+		}
+		u.database = int(n)
+	}
+	return u, nil
+}
+
+// readLogin reads the part of a URL before the @. As in redis-cli, a single word is the password.
+func (u *serverURL) readLogin(text string) error {
+	username, password, both := strings.Cut(text, ":")
+	if !both {
+		username, password = "", text
+	}
+	var errName, errPassword error
+	u.username, errName = url.PathUnescape(username)
+	u.password, errPassword = url.PathUnescape(password)
+	if u.username == "default" {
+		u.username = ""
+	}
+	switch {
+	case errName != nil || errPassword != nil:
+		return errors.New("the login in the URL is not percent-encoded: write a % as %25")
+	case u.username != "" && u.password == "":
+		return errors.New("the URL has a user, but no password: write user:password@ before the host")
+	}
+	return nil
+}
+
+// urlAddress returns the host:port for the host of a URL and its optional port, or "" if they are not valid.
+func urlAddress(place string) string {
+	place, err := url.PathUnescape(place) // the zone of an IPv6 address begins with %25
+	if err != nil || strings.ContainsFunc(place, notVisible) || strings.Contains(place, "@") {
+		return ""
+	}
+	if _, _, err := net.SplitHostPort(place); err != nil {
+		place += ":6379"
+	}
+	if a, err := splitAddress(place); err != nil || a.host == "" || a.port == 0 {
+		return ""
+	}
+	return place
+}
+
+// urlGroup is a pool or a quorum: servers that share a login, a TLS setting and a database.
+type urlGroup struct {
+	path, kind string
+	auth       *Auth
+	secure     *PoolTLS
+	database   *int // nil for a quorum
+	// first is the group's first URL, and firstPath its place.
+	first     *serverURL
+	firstPath string
+}
+
+// readURLs replaces the URLs of servers with their addresses, and moves the rest into the settings of their pool or quorum. So
+// no other code sees a URL, or can show its password.
+func (d *decoder) readURLs(c *Config) {
+	for _, name := range slices.Sorted(maps.Keys(c.Pools)) {
+		p := c.Pools[name]
+		g := &urlGroup{path: join("pools", name), kind: "pool", auth: &p.Auth, secure: &p.Secure, database: &p.Database}
+		for i := range p.Nodes {
+			n, path := &p.Nodes[i], fmt.Sprintf("%s.nodes[%d]", g.path, i)
+			d.readURL(g, path+".address", &n.Address)
+			for k := range n.Replicas {
+				d.readURL(g, fmt.Sprintf("%s.replicas[%d]", path, k), &n.Replicas[k])
+			}
+		}
+		d.useURL(g)
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Quorums)) {
+		q := c.Quorums[name]
+		g := &urlGroup{path: join("quorums", name), kind: "quorum", auth: &q.Auth, secure: &q.Secure}
+		for i := range q.Nodes {
+			d.readURL(g, fmt.Sprintf("%s.nodes[%d]", g.path, i), &q.Nodes[i])
+		}
+		d.useURL(g)
+	}
+}
+
+// readURL replaces a URL in *address with its host:port, or with "" if it is not valid.
+func (d *decoder) readURL(g *urlGroup, path string, address *string) {
+	if !isURL(*address) {
+		return
+	}
+	u, err := parseURL(*address)
+	*address = u.address
+	if err == nil {
+		if u.database < 0 && g.database != nil {
+			u.database = *g.database
+		}
+		err = d.conflict(g, &u)
+	}
+	switch {
+	case err != nil:
+		d.broken = append(d.broken, path)
+		d.problems.add(Problem{Path: path, Line: d.lineOf(path), Message: err.Error()})
+	case g.first == nil:
+		g.first, g.firstPath = &u, path
+	}
+}
+
+// conflict returns an error if a URL contradicts the settings of its group, or an earlier URL.
+func (d *decoder) conflict(g *urlGroup, u *serverURL) error {
+	first := cmp.Or(g.first, u)
+	_, setsTLS := d.lines[g.path+".tls"]
+	_, setsDatabase := d.lines[g.path+".database"]
+	switch {
+	case u.password != "" && (g.auth.Username != "" || g.auth.source().given() > 0):
+		return fmt.Errorf("the URL has a login, and so has %s.auth: remove one of them", g.path)
+	case setsTLS && u.secure != g.secure.On:
+		return fmt.Errorf("the URL contradicts %s.tls: write rediss:// with TLS, and redis:// without", g.path)
+	case g.database == nil && u.database > 0:
+		return errors.New("a quorum uses database 0: remove the number from the URL")
+	case g.database != nil && setsDatabase && u.database != *g.database:
+		return fmt.Errorf("the URL has another database than %s.database: remove one of them", g.path)
+	case u.username != first.username || u.password != first.password:
+		return fmt.Errorf("the URL has another login than the first one, but a %s has one login: create the same account on all its servers", g.kind)
+	case u.secure != first.secure:
+		return fmt.Errorf("the URL has another scheme than the first one: use TLS for all servers of the %s, or for none", g.kind)
+	case g.database != nil && u.database != first.database:
+		return errors.New("the URL has another database than the first one: use the same number on all servers of the pool")
+	}
+	return nil
+}
+
+// useURL gives a group the settings of its URLs.
+func (d *decoder) useURL(g *urlGroup) {
+	u := g.first
+	if u == nil {
+		return
+	}
+	g.secure.On = g.secure.On || u.secure
+	if g.database != nil {
+		*g.database = u.database
+	}
+	if u.password == "" {
+		return
+	}
+	g.auth.Username, g.auth.Password = u.username, NewSecret(u.password)
+	// For passwordWarning, the password is where the URL is.
+	password := g.path + ".auth.password"
+	d.lines[password] = d.lineOf(g.firstPath)
+	for _, path := range []string{g.firstPath, strings.TrimSuffix(g.firstPath, ".address")} {
+		if _, variable := d.replaced[path]; variable {
+			d.replaced[password] = replacement{}
+		}
+	}
+}
+
+// HideLogins replaces all between the first :// and the last @ of each line. It is for messages that repeat a command line.
+func HideLogins(message string) string { return logins.ReplaceAllString(message, "://"+hidden+"@") }
+
+var logins = regexp.MustCompile(`://.*@`)
