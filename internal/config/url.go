@@ -106,6 +106,7 @@ type urlGroup struct {
 	// first is the group's first URL, and firstPath its place.
 	first     *serverURL
 	firstPath string
+	malformed bool // the latest URL could not be parsed
 }
 
 // readURLs replaces the URLs of servers with their addresses, and moves the rest into the settings of their pool or quorum. So
@@ -136,10 +137,13 @@ func (d *decoder) readURLs(c *Config) {
 // readURL replaces a URL in *address with its host:port, or with "" if it is not valid.
 func (d *decoder) readURL(g *urlGroup, path string, address *string) {
 	if !isURL(*address) {
+		if g.malformed { // perhaps a piece of its password, after a comma
+			*address, d.broken = "", append(d.broken, path)
+		}
 		return
 	}
 	u, err := parseURL(*address)
-	*address = u.address
+	*address, g.malformed = u.address, err != nil
 	if err == nil {
 		if u.database < 0 && g.database != nil {
 			u.database = *g.database

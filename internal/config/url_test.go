@@ -29,6 +29,7 @@ func TestWrongURLsAreRefusedWithoutTheirPassword(t *testing.T) {
 	for pool, want := range map[string]string{
 		"nodes: ['http://:hunter2@h']":                              "must begin with redis://",
 		"nodes: ['redis://:hunter2@']":                              "no valid host",
+		"nodes: [redis://u:a,hunter2,b@h]":                          "%2C",
 		"nodes: ['redis://:hunter2@h:0']":                           "no valid host",
 		"nodes: ['redis://:hunter2@::1']":                           "in brackets",
 		"nodes: ['redis://:$HUNTER2@h/-1']":                         "number of a database",
