@@ -213,6 +213,9 @@ pools:
     # together, as in a Redis Cluster. MGET, MSET, DEL and the like still take any keys. With
     # false, Ringmain only reports such uses: run `ringmain plan` to see them.
     strict_keys: false
+    # With true, a transaction with keys on several servers runs as one transaction on each of
+    # them, and is atomic only for each server. With false, or after WATCH, it gets CROSSSLOT.
+    split_transactions: false
     # With true, keys move with their servers when you change `nodes` or the hash settings, or
     # drain a server; docs/moves.md has examples. All keys on the servers must belong to this
     # pool, because Ringmain deletes keys where they do not belong. Also set `sole_proxy: true`

@@ -248,7 +248,7 @@ func TestTransactionMustStayOnOneServer(t *testing.T) {
 	for _, key := range strings.Split("abcdefghijklmnopqrst", "") {
 		switch got := w.do("SET", key, "1"); got {
 		case "+QUEUED\r\n":
-		case crossSlot:
+		case strings.TrimSpace(crossSlot) + ". If the transaction need not be atomic, set split_transactions: true in the pools of its keys\r\n":
 			crossed++
 		default:
 			t.Fatalf("SET within MULTI: %q", got)

@@ -71,8 +71,8 @@ type Config struct {
 	// Hedges has the settings of the pools with `hedge`, by the name of the pool. If a read in such a pool is late,
 	// Ringmain also sends it to another server that can execute it (see Readers).
 	Hedges map[string]hedge.Settings
-	// StrictKeys has the names of the pools with `strict_keys`.
-	StrictKeys map[string]bool
+	// StrictKeys has the names of the pools with `strict_keys`, and SplitTransactions of those with `split_transactions`.
+	StrictKeys, SplitTransactions map[string]bool
 	// Preconnect has the places to which the core connects at the start. It connects to other places when a client
 	// needs them.
 	Preconnect []router.Place

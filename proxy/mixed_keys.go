@@ -7,7 +7,7 @@ import (
 
 // checker returns what checks the client's keys for the current command.
 func (s *Session) checker() mixed.Checker {
-	return mixed.Checker{Finder: s.finder(), Strict: s.core.StrictKeys, Counter: &s.core.mixedCounter, Client: s.host()}
+	return mixed.Checker{Finder: s.finder(), Strict: s.core.StrictKeys, Split: s.core.SplitTransactions, Counter: &s.core.mixedCounter, Client: s.host()}
 }
 
 // MixedKeys returns the requests since the start that strict_keys would have refused. unchecked has the scripts and

@@ -11,8 +11,8 @@ import (
 
 // Reconfigure replaces the Config, and applies the current settings of the listeners and their accounts to all clients.
 // When Reconfigure has returned on every loop, clients can no longer begin commands that the new settings forbid. Only
-// Limits, Local, Traces, Backends, Hedges, StrictKeys, QuorumKeys, QuorumKeysEpoch and Locks of cfg may differ from the earlier
-// Config. The comment on backend.Server.Use says which options in Backends can change.
+// Limits, Local, Traces, Backends, Hedges, StrictKeys, SplitTransactions, QuorumKeys, QuorumKeysEpoch and Locks of cfg may differ
+// from the earlier Config. The comment on backend.Server.Use says which options in Backends can change.
 func (c *Core) Reconfigure(cfg *Config) {
 	for i, opt := range cfg.Backends {
 		if opt != c.Backends[i] {

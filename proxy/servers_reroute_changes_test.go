@@ -11,7 +11,6 @@ import (
 	"ringmain/proxy/tracking"
 	"ringmain/proxy/users"
 	"ringmain/proxy/wholepool"
-	"ringmain/resp"
 	"ringmain/router"
 )
 
@@ -57,7 +56,7 @@ func TestTransactionIsRefusedIfItsKeysMoveApart(t *testing.T) {
 	r.sends("MULTI\r\nSET " + a + " 1\r\nSET " + b + " 1\r\n")
 	r.takesOut(0)
 	r.sends("GET " + a + "\r\nEXEC\r\n")
-	r.gets("+OK\r\n+QUEUED\r\n+QUEUED\r\n-" + resp.TextCrossSlot + "\r\n-" + multi.ErrAbort + "\r\n")
+	r.gets("+OK\r\n+QUEUED\r\n+QUEUED\r\n-" + multi.ErrCrossSlot + "\r\n-" + multi.ErrAbort + "\r\n")
 	r.expectsNothing()
 	r.takesRecorded(0)
 }

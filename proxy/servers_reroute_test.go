@@ -339,7 +339,7 @@ func TestRefugeAndHomeOnSameServerAreDifferentPlaces(t *testing.T) {
 		r.gets("-" + resp.TextCrossSlot + "\r\n")
 	}
 	r.sends("MULTI\r\nSET " + out + " 1\r\nSET " + up + " 1\r\nEXEC\r\n")
-	r.gets("+OK\r\n+QUEUED\r\n-" + resp.TextCrossSlot + "\r\n-" + multi.ErrAbort + "\r\n")
+	r.gets("+OK\r\n+QUEUED\r\n-" + multi.ErrCrossSlot + "\r\n-" + multi.ErrAbort + "\r\n")
 	r.expectsNothing()
 }
 

@@ -46,6 +46,7 @@ var features = []feature{
 	{"~distribution: jump~", draft{"pool.distribution": "jump"}, ""},
 	{"~hash~ or ~hash_tag~", draft{"pool.hash_tag": "[]"}, ""},
 	{"~strict_keys~", draft{"pool.strict_keys": true}, ""},
+	{"~split_transactions~", draft{"pool.split_transactions": true}, ""},
 	{"names of nodes", draft{"nodes.name": "n#"}, ""},
 	{"weights of nodes", draft{"nodes.weight": 2}, ""},
 	{"nodes on Unix sockets", draft{"nodes.address": "unix:/#"}, ""},

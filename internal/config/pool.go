@@ -43,6 +43,9 @@ type Pool struct {
 	// Cluster does, even if the keys share a server. This includes keys that a script does not declare. Otherwise,
 	// Ringmain only [reports such uses](keys.md).
 	StrictKeys bool `yaml:"strict_keys"`
+	// SplitTransactions runs a transaction with keys on several servers as one transaction on each of them, instead of
+	// refusing it. It is then [atomic only for each server](keys.md#split-transactions). After WATCH, it is still refused.
+	SplitTransactions bool `yaml:"split_transactions"`
 	// Managed confirms that all keys on the servers belong to this pool. Keys then [move with their servers](moves.md), and
 	// Ringmain deletes them on their former ones. It needs `topology.sole_proxy` or a `topology.store`. `on_node_down: reroute`
 	// implies it.

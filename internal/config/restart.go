@@ -85,6 +85,8 @@ func (c *Config) changesInPlace(next *Config, change Change) bool {
 	switch {
 	case serverPasswords.MatchString(change.Path), strings.HasSuffix(change.Path, ".strict_keys"), strings.Contains(change.Path, ".moves.") && !changeableNodes.MatchString(change.Path):
 		return true
+	case strings.HasSuffix(change.Path, ".split_transactions"):
+		return true
 	case change.Path == "pools."+poolOf(change)+".managed":
 		return c.keepsMarkers(next, poolOf(change))
 	case hashSettings.MatchString(change.Path):

@@ -55,7 +55,7 @@ func New(s Session, seq uint64, cmd *command.Command, parts int) *Merge {
 	m := l.get()
 	m.s, m.seq, m.Cmd, m.pending = s, seq, cmd, parts
 	m.held.s, m.held.loop = s, l
-	m.How.Kind, m.How.Writes = kindOf(cmd), cmd.MayWrite()
+	m.How.Kind, m.How.Writes = KindOf(cmd), cmd.MayWrite()
 	return m
 }
 
@@ -144,8 +144,8 @@ func (m *Merge) emit(b []byte) { m.s.Reply(m.seq, b, false) }
 
 var numpatID = command.ByName([]byte("pubsub|numpat")).ID()
 
-// kindOf returns how the replies to the parts of a command are merged.
-func kindOf(cmd *command.Command) fanout.Kind {
+// KindOf returns how the replies to the parts of a command are merged.
+func KindOf(cmd *command.Command) fanout.Kind {
 	switch cmd.Policy {
 	case command.SumInts, command.PoolSum:
 		return fanout.Sum

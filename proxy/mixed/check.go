@@ -15,6 +15,7 @@ import (
 type Checker struct {
 	locate.Finder
 	Strict  map[string]bool // the names of the pools with strict_keys
+	Split   map[string]bool // and of those with split_transactions
 	Counter *Counter
 	Client  interface{ RemoteAddr() string }
 }

@@ -12,6 +12,23 @@ type Tags struct {
 	Mixed    bool   // a later key had another hash tag
 }
 
+// Splits reports whether the pool of a key has split_transactions.
+func (c Checker) Splits(key []byte) bool { return c.Split[c.PoolName(key)] }
+
+// SplitsAll reports whether some pool has split_transactions, and no key of a request is in a pool without it.
+func (c Checker) SplitsAll(cmd *command.Command, args [][]byte) bool {
+	if len(c.Split) == 0 {
+		return false
+	}
+	keys := cmd.KeyPositions(args)
+	for i, ok := keys.Next(); ok; i, ok = keys.Next() {
+		if !c.Splits(args[i]) {
+			return false
+		}
+	}
+	return true
+}
+
 // joinsOtherTag reports whether the keys of a request have another hash tag than those of the transaction.
 func (c Checker) joinsOtherTag(tx *Tags, keys *locate.Keys) bool {
 	return keys.Found && tx.FirstKey != nil && !c.SameTag(tx.FirstKey, keys.First)

@@ -77,6 +77,8 @@ func begin(s Session) {
 		return
 	case s.Transaction() == nil:
 		s.SetTransaction(&Transaction{})
+	default:
+		s.Transaction().watches = true
 	}
 	s.Transaction().InMulti = true
 	s.Answer(session.ReplyOK)

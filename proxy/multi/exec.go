@@ -6,6 +6,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/dedicated"
+	"ringmain/proxy/merge"
 	"ringmain/proxy/mixed"
 	"ringmain/proxy/redirect"
 	"ringmain/proxy/scripts"
@@ -17,6 +18,7 @@ import (
 // ExecSession is what EXEC needs from a client's session.
 type ExecSession interface {
 	Session
+	merge.Session
 	// AnyPlace returns a place for a request without keys.
 	AnyPlace() router.Place
 	// InOrder reports whether a request can be sent to p, in a Redis Cluster, now. If not, EXEC must wait.
@@ -51,6 +53,8 @@ func exec(s ExecSession, size int) (done bool) {
 		End(s)
 		s.Fail(mixed.ErrKeys)
 		return true
+	case tx.maySpread(s.Servers().Snapshot()):
+		return execSpread(s, size)
 	case !tx.updatePlace(s):
 		End(s)
 		s.Fail(ErrKeysMoved)
@@ -68,6 +72,11 @@ func exec(s ExecSession, size int) (done bool) {
 		End(s)
 		return true
 	}
+	return execWhole(s, size)
+}
+
+// execWhole executes EXEC for a transaction that runs at one place.
+func execWhole(s ExecSession, size int) (done bool) {
 	conn := connForExec(s)
 	if conn == nil {
 		return false
@@ -104,16 +113,26 @@ func connForExec(s ExecSession) (conn *backend.Conn) {
 	if tx.Place.HashSlot != 0 && !s.InOrder(tx.Place) || !s.Admits(tx.At(), len(tx.Raw)) {
 		return nil
 	}
-	// As outside transactions, a large request gets a dedicated connection if one is free.
-	if len(tx.Raw) >= dedicated.HugeRequest && tx.Dedicated == nil && s.Tracking() == nil && tx.Place.HashSlot == 0 && conn.Refusal() == nil {
+	if tx.isHuge(s) && conn.Refusal() == nil {
 		if !s.CaughtUp() {
 			return nil
 		}
-		if tx.Dedicated = s.Conns().TryOpen(tx.Place); tx.Dedicated != nil {
-			conn = tx.Dedicated.Conn()
-		}
+		return tx.connForHuge(s)
 	}
 	return conn
+}
+
+// isHuge reports whether the transaction should get a dedicated connection because of its size, like other requests.
+func (tx *Transaction) isHuge(s Session) bool {
+	return len(tx.Raw) >= dedicated.HugeRequest && tx.Dedicated == nil && s.Tracking() == nil && tx.Place.HashSlot == 0
+}
+
+// connForHuge returns a dedicated connection if one is free, and otherwise the shared one. No earlier reply may be pending.
+func (tx *Transaction) connForHuge(s Session) *backend.Conn {
+	if tx.Dedicated = s.Conns().TryOpen(tx.Place); tx.Dedicated != nil {
+		return tx.Dedicated.Conn()
+	}
+	return s.ConnTo(tx.Place)
 }
 
 // sendTransaction sends the whole transaction in one piece.
@@ -122,33 +141,14 @@ func sendTransaction(s ExecSession, conn *backend.Conn, size int) {
 	tx.Place = tx.At()
 	limitWaits(s, tx, conn)
 	s.ShowQueued(tx)
-	if tx.Place.Rerouted {
-		recordWrites(s, tx, conn)
-	}
-	x := newExecution(s, tx)
-	if tx.Place.HashSlot != 0 {
-		s.Redirects().SentKeys(tx.Place, 2) // 2 means several keys
-		if tx.Dedicated == nil {
-			x.followRedirects(s.Redirects())
-		}
-	}
-	for i := range tx.Queued {
-		if q := &tx.Queued[i]; !q.Local() {
-			s.RememberWrite(q.Cmd, tx.Place)
-		}
-	}
-	seq := s.OpenSlot(size + len(tx.Raw))
-	s.SetEdit(seq, x.Edit())
-	s.SampleKey(seq, tx)
-	if x.suspends() {
-		s.Suspend() // later commands must not be executed before those that Ringmain answers itself
-	}
+	x := newExecution(s, tx, s)
+	x.prepareMessages(false)
+	x.announce(conn)
+	x.openSlot(size)
 	if tx.Asked != nil {
 		s.DropCached()
 	}
-	s.SetTransaction(nil)
-	s.Tracking().SendCaching(conn)
-	x.Send(conn, seq)
+	x.Send(conn)
 }
 
 // recordWrites records the keys that a transaction may write in a refuge.

@@ -17,9 +17,11 @@ import (
 // backend.Receiver. MULTI has the sequence number 0, the first command has the number 1, and EXEC has the last number.
 type execution struct {
 	s          ExecSession
-	slot       uint64 // the number of the reply slot for EXEC
+	to         backend.Receiver // gets the reply to EXEC: the session, unless tx is a part of a split transaction
+	slot       uint64           // the sequence number for to
 	tx         *Transaction
 	execNumber uint64 // the sequence number of EXEC
+	isPart     bool
 	started    bool   // a piece of the reply to EXEC has arrived
 	queueError []byte // the first error that the server returned before EXEC
 	// noMulti is true if the server refused MULTI. In this case, it may have executed the commands one by one.
@@ -43,18 +45,42 @@ const (
 // maxHead is the maximum length of execution.head, in bytes. This is enough for the first line of an array.
 const maxHead = 32
 
-// newExecution prepares to send tx to tx.Place. The caller must then call Send.
-func newExecution(s ExecSession, tx *Transaction) *execution {
-	x := &execution{s: s, tx: tx, execNumber: uint64(len(tx.Queued)) + 1}
-	x.prepareMessages()
-	return x
+// newExecution returns the execution of tx at tx.Place.
+func newExecution(s ExecSession, tx *Transaction, to backend.Receiver) *execution {
+	return &execution{s: s, to: to, tx: tx, execNumber: uint64(len(tx.Queued)) + 1}
 }
 
-// followRedirects makes x send the transaction again if a node of a Redis Cluster redirects it. It is called before Send.
-func (x *execution) followRedirects(c redirect.Client) {
-	x.node = &redirect.Request{Resender: x}
-	x.node.Begin(c, x.tx.Place)
-	x.s.Redirects().CountCopy(len(x.tx.Raw))
+// announce must be called before Send. It records the writes, and prepares for the redirects of a Redis Cluster.
+func (x *execution) announce(conn *backend.Conn) {
+	s, tx := x.s, x.tx
+	if tx.Place.Rerouted {
+		recordWrites(s, tx, conn)
+	}
+	if tx.Place.HashSlot != 0 {
+		s.Redirects().SentKeys(tx.Place, 2) // 2 means several keys
+		if tx.Dedicated == nil {
+			x.node = &redirect.Request{Resender: x}
+			x.node.Begin(s.Redirects(), tx.Place)
+			s.Redirects().CountCopy(len(tx.Raw))
+		}
+	}
+	for i := range tx.Queued {
+		if q := &tx.Queued[i]; !q.Local() {
+			s.RememberWrite(q.Cmd, tx.Place)
+		}
+	}
+}
+
+// openSlot opens the slot for the reply to an EXEC of size bytes, and takes the transaction from the session.
+func (x *execution) openSlot(size int) {
+	s := x.s
+	x.slot = s.OpenSlot(size + len(x.tx.Raw))
+	s.SetEdit(x.slot, x.Edit())
+	s.SampleKey(x.slot, x.tx)
+	if x.suspends() {
+		s.Suspend() // later commands must not be executed before those that Ringmain answers itself
+	}
+	s.SetTransaction(nil)
 }
 
 // suspends reports whether the client's later commands must wait for the reply to EXEC.
@@ -62,9 +88,9 @@ func (x *execution) suspends() bool {
 	return x.tx.Dedicated != nil || x.deferred > 0 || slices.ContainsFunc(x.tx.Queued, func(q Queued) bool { return q.Local() })
 }
 
-// Send sends the whole transaction in one piece. slot is the number of the reply slot for EXEC.
-func (x *execution) Send(conn *backend.Conn, slot uint64) {
-	x.slot = slot
+// Send sends the whole transaction in one piece.
+func (x *execution) Send(conn *backend.Conn) {
+	x.s.Tracking().SendCaching(conn)
 	x.LoadScripts(conn)
 	x.SendAgain(conn)
 	if x.node == nil {
@@ -107,33 +133,45 @@ func (x *execution) Reply(i uint64, b []byte, last bool) {
 	}
 }
 
-// handleReply is called for each piece of the reply to EXEC, and passes this piece on to the session.
+// handleReply is called for each piece of the reply to EXEC, and passes this piece on.
 func (x *execution) handleReply(b []byte, last bool) {
 	s := x.s
 	if x.redirect != nil && !x.noMulti && resp.IsError(b) { // without MULTI, other commands may have been executed
 		x.redirected(x.redirect)
 		return
 	}
-	if !x.started && x.queueError != nil && !s.Gone() {
+	if !x.started && x.queueError != nil && !x.isPart && !s.Gone() {
 		s.SetEdit(x.slot, x.explainAbort)
 	}
 	x.started = true
 	if last {
 		x.release(true)
 	}
+	if x.deferred > 0 || x.isPart {
+		x.head = append(x.head, b[:min(len(b), maxHead-len(x.head))]...)
+	}
 	if x.deferred == 0 {
-		s.Reply(x.slot, b, last)
+		x.to.Reply(x.slot, b, last)
 		return
 	}
-	x.head = append(x.head, b[:min(len(b), maxHead-len(x.head))]...)
 	s.Reply(x.slot, b, false)
-	if !last {
-		return
+	if last {
+		x.finish(x.executed())
 	}
-	if _, _, ok := resp.ArrayHeader(x.head); ok {
+}
+
+// executed reports whether head shows that the server has executed the transaction.
+func (x *execution) executed() bool {
+	_, _, ok := resp.ArrayHeader(x.head)
+	return ok
+}
+
+// finish completes the reply to EXEC. If the transaction was executed, it first publishes the deferred messages.
+func (x *execution) finish(executed bool) {
+	if executed && x.deferred > 0 {
 		x.sendDeferred()
-	} else { // nothing was executed
-		s.Reply(x.slot, nil, true)
+	} else {
+		x.s.Reply(x.slot, nil, true)
 	}
 }
 
@@ -158,7 +196,7 @@ func (x *execution) redirected(f *backend.Failure) {
 		return
 	}
 	x.release(false)
-	x.s.Reply(x.slot, resp.AppendNullArray(nil, x.s.Client().Protocol), true)
+	x.to.Reply(x.slot, resp.AppendNullArray(nil, x.s.Client().Protocol), true)
 }
 
 // Uses implements redirect.Resender.
@@ -169,8 +207,9 @@ func (x *execution) Uses(key []byte) (used bool) {
 
 // GiveUp implements redirect.Resender.
 func (x *execution) GiveUp(f *backend.Failure) {
+	x.head = nil // the reply may have begun
 	x.release(false)
-	x.s.Failed(x.slot, f)
+	x.to.Failed(x.slot, f)
 }
 
 // release is called when EXEC has its reply or has failed. If the session has a dedicated connection for the

@@ -23,7 +23,15 @@ func (tx *Transaction) crossSlot(p router.Place) string {
 	if !tx.Placed || tx.WatchLost || tx.Place == p {
 		return ""
 	}
-	return resp.TextCrossSlot
+	return tx.crossSlotText()
+}
+
+// crossSlotText returns the error for keys at several places. It names split_transactions if this setting would help.
+func (tx *Transaction) crossSlotText() string {
+	if tx.watches || !tx.InMulti {
+		return resp.TextCrossSlot
+	}
+	return ErrCrossSlot
 }
 
 // If keys may have moved since the transaction got its place, updatePlace determines the place again. It returns false

@@ -31,19 +31,21 @@ type deferredPublish struct {
 }
 
 // prepareMessages creates a deferredPublish for each message that the transaction's server cannot publish, and sets the
-// Edits for the replies to the others.
-func (x *execution) prepareMessages() {
+// Edits for the replies to the others. With deferAll, it defers all of them.
+func (x *execution) prepareMessages(deferAll bool) {
 	for i := range x.tx.Queued {
 		q := &x.tx.Queued[i]
 		if q.Publish == nil {
 			continue
 		}
-		if edit, deferred := q.Publish.Prepare(x.tx.Place); deferred {
-			q.deferred = &deferredPublish{x: x, request: bytes.Clone(x.tx.Request(q))}
-			x.deferred++
-		} else {
-			q.Edit = edit
+		if !deferAll {
+			if edit, deferred := q.Publish.Prepare(x.tx.Place); !deferred {
+				q.Edit = edit
+				continue
+			}
 		}
+		q.deferred = &deferredPublish{x: x, request: bytes.Clone(x.tx.Request(q))}
+		x.deferred++
 	}
 }
 

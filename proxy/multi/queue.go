@@ -7,6 +7,7 @@ import (
 	"ringmain/proxy/guards"
 	"ringmain/proxy/local"
 	"ringmain/proxy/locate"
+	"ringmain/proxy/mixed"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/resp"
@@ -64,24 +65,18 @@ func Queue(s QueueSession, cmd *command.Command, r *resp.Request) {
 	}
 }
 
-// queueWithKeys adds a command to the transaction, if the command's keys are at the place of the transaction. If the
-// command has no keys, as in some calls of EVAL, the place does not matter.
+// queueWithKeys adds a command to the transaction, if the command's keys are at the place of the transaction or the
+// transaction may be split. If the command has no keys, as in some calls of EVAL, the place does not matter.
 func queueWithKeys(s QueueSession, cmd *command.Command, r *resp.Request) {
-	tx := s.Transaction()
+	tx, c := s.Transaction(), s.Checker()
 	var keys locate.Keys
-	s.Checker().Check(&keys, cmd, r.Args)
-	switch {
-	case keys.Text != "" || !keys.Found:
-	case s.Checker().RefusesInTransaction(tx.Tags(), &keys): // a Redis Cluster only says so on EXEC
+	if !tx.watches && !tx.whole && c.SplitsAll(cmd, r.Args) {
+		tx.checkDivisible(c, &keys, cmd, r.Args)
+	} else if !tx.checkWhole(s, c, &keys, cmd, r.Args) {
 		tx.Refused = true
 		s.Answer(replyQueued)
 		return
-	case !tx.updatePlace(s):
-		keys.Text = resp.TextCrossSlot
-	default:
-		keys.Text = tx.crossSlot(keys.Place)
 	}
-	s.Checker().AddToTransaction(tx.Tags(), &keys, cmd, r.Args)
 	switch {
 	case keys.Text != "":
 		tx.Abort()
@@ -95,6 +90,26 @@ func queueWithKeys(s QueueSession, cmd *command.Command, r *resp.Request) {
 	} else {
 		queueForServer(s, cmd, r)
 	}
+}
+
+// checkWhole fills keys for a command of a transaction that must run at one place. It returns false if strict_keys
+// refuses the transaction, which a Redis Cluster only says on EXEC.
+func (tx *Transaction) checkWhole(s Session, c mixed.Checker, keys *locate.Keys, cmd *command.Command, args [][]byte) bool {
+	c.Check(keys, cmd, args)
+	tx.whole = tx.whole || keys.Found
+	switch {
+	case keys.Text == resp.TextCrossSlot && argumentsPerKey(cmd, args) > 0:
+		keys.Text = tx.crossSlotText()
+	case keys.Text != "" || !keys.Found:
+	case c.RefusesInTransaction(tx.Tags(), keys):
+		return false
+	case !tx.updatePlace(s):
+		keys.Text = tx.crossSlotText()
+	default:
+		keys.Text = tx.crossSlot(keys.Place)
+	}
+	c.AddToTransaction(tx.Tags(), keys, cmd, args)
+	return true
 }
 
 // queueScript adds a valid call of a script or function to the transaction.
@@ -111,14 +126,9 @@ func queueScript(s QueueSession, plan guards.Plan, cmd *command.Command, r *resp
 	if !queueForServer(s, cmd, sent) {
 		return
 	}
-	tx.Unproven, tx.WritesUndeclared = tx.Unproven || plan.Unproven, tx.WritesUndeclared || plan.WritesUndeclared
+	tx.addScript(&scriptNeeds{[...]*scripts.Script{plan.Original, plan.Called}, plan.Unproven, plan.WritesUndeclared})
 	if sent != r {
 		tx.Queued[len(tx.Queued)-1].Called = session.CopyArgs(r.Args[:2])
-	}
-	for _, script := range [...]*scripts.Script{plan.Original, plan.Called} {
-		if script != nil {
-			tx.Scripts = append(tx.Scripts, script)
-		}
 	}
 }
 

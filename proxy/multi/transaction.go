@@ -25,6 +25,9 @@ type Transaction struct {
 	Aborted bool // a command was refused, so EXEC will fail
 	Refused bool // strict_keys forbids the hash tags of its keys, so EXEC will fail with CROSSSLOT
 	tags    mixed.Tags
+	// A transaction may be split unless WATCH came before MULTI (watches), or a key is in a pool without split_transactions
+	// (whole). spread is set if its keys may be at several places. Place is then only that of the latest command.
+	watches, whole, spread bool
 	// Dedicated is the connection on which a server watches keys for the client, or nil. During EXEC, it can also be the
 	// dedicated connection for a large transaction without watched keys. If Tracks is set, the session
 	// also uses this connection for CLIENT TRACKING, and keeps it after the transaction.
@@ -59,9 +62,30 @@ type Queued struct {
 	Edit  session.Edit
 	// Called has a copy of the client's first two arguments, if the request in Transaction.Raw has a guarded script instead.
 	Called [][]byte
+	script *scriptNeeds // nil unless the command calls a script or function
 	// Publish is set for PUBLISH and SPUBLISH.
 	Publish  Message
 	deferred *deferredPublish // set if Ringmain publishes the message itself, after EXEC
+}
+
+// scriptNeeds is what a transaction keeps of a guards.Plan.
+type scriptNeeds struct {
+	scripts                    [2]*scripts.Script // can be nil
+	unproven, writesUndeclared bool
+}
+
+// addScript notes what the latest command needs. n may be nil.
+func (tx *Transaction) addScript(n *scriptNeeds) {
+	if n == nil {
+		return
+	}
+	tx.Queued[len(tx.Queued)-1].script = n
+	tx.Unproven, tx.WritesUndeclared = tx.Unproven || n.unproven, tx.WritesUndeclared || n.writesUndeclared
+	for _, script := range n.scripts {
+		if script != nil {
+			tx.Scripts = append(tx.Scripts, script)
+		}
+	}
 }
 
 // Local reports whether Ringmain answers the command itself.

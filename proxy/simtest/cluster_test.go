@@ -40,6 +40,9 @@ func newClusterClient(s *scene, number, n int) *pipeliner {
 		case 1, 2:
 			add([]string{"MULTI"})
 			for range 1 + rng.IntN(4) {
+				if s.cores[0].SplitTransactions != nil {
+					tag = hashTags[rng.IntN(len(hashTags))]
+				}
 				add(clusterCommand(rng, number, tag, digest))
 			}
 			add([]string{"EXEC"})
@@ -83,7 +86,11 @@ func clusterCommand(rng *rand.Rand, client int, tag, digest string) []string {
 
 // runInCluster runs clients that pipeline about n commands each, while hash slots move.
 func runInCluster(seed uint64, trace io.Writer, t tap, clients, n int) error {
-	s := newScene(seed, trace, options{servers: 3, loops: 1 + int(seed%2), cluster: true, near: nearOn(seed), tap: t})
+	return newScene(seed, trace, options{servers: 3, loops: 1 + int(seed%2), cluster: true, near: nearOn(seed), tap: t}).pipelineInCluster(clients, n)
+}
+
+// pipelineInCluster is runInCluster for a given scene.
+func (s *scene) pipelineInCluster(clients, n int) error {
 	rng := s.w.Rand()
 	for _, host := range s.servers { // some links are slow, but not enough for a timeout
 		s.w.Slow(proxyHost, host.Loop.Host(), 1+float64(rng.IntN(4)))

@@ -339,6 +339,9 @@ func (p *fleetClient) randomPipeline() (requests []*request) {
 	if f.mutant.manyWatches && rng.IntN(2) == 0 {
 		kind = 3 // WATCH
 	}
+	if f.mutant.split && rng.IntN(3) == 0 {
+		kind = 0 // a transaction
+	}
 	switch kind {
 	case 0, 1, 2:
 		return p.transaction()
@@ -393,7 +396,13 @@ func exec(commands [][]string) []*request {
 	return append(requests, &request{args: []string{"EXEC"}, exec: commands, kind: "*-"})
 }
 
-func (p *fleetClient) transaction() []*request { return exec(p.taggedCommands(p.f.w.Rand().IntN(3))) }
+func (p *fleetClient) transaction() []*request {
+	commands := p.taggedCommands(p.f.w.Rand().IntN(3))
+	if p.f.mutant.split {
+		commands = append(commands, p.taggedCommands(p.f.w.Rand().IntN(3))...)
+	}
+	return exec(commands)
+}
 
 // watch returns WATCH and GET of a key. The next pipeline is the transaction.
 func (p *fleetClient) watch() []*request {

@@ -109,6 +109,7 @@ type conditions struct {
 	slowController bool
 	// manyWatches makes clients use WATCH often.
 	manyWatches bool
+	split       bool // the pool has split_transactions, and many transactions have two hash tags
 	near        bool // the proxy has a near cache
 	// frequentFaults are kinds of faults that occur more often.
 	frequentFaults []int
@@ -244,6 +245,9 @@ func (p *incarnation) config(clientName string) *proxy.Config {
 		Peers:  &proxy.Peers{},
 		Local:  f.answers(),
 		Log:    f.log,
+	}
+	if f.mutant.split {
+		cfg.SplitTransactions = map[string]bool{pool.Name: true}
 	}
 	for i, host := range f.servers {
 		name := string(rune('a' + i))

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ringmain/proxy/multi"
 	"ringmain/resp"
 )
 
@@ -31,6 +32,7 @@ type planner struct {
 	names    map[string][]string // subscribed to, by kind: "", "p" and "s"
 	multi    bool
 	pinned   *server // the server of the transaction or of WATCH
+	watched  bool    // WATCH came before the latest MULTI
 	tracking bool
 	// remembers is true if all keys that the client reads are tracked. Otherwise, CLIENT CACHING decides which keys are
 	// tracked. Invalidations may then be missing, but those that arrive are still compared.
@@ -499,17 +501,25 @@ func (c *planner) refusal(keys []string, oneServer bool, args []string) string {
 	owner := c.s.owner(keys[0])
 	for _, key := range keys {
 		if c.s.owner(key) != owner {
-			return crossSlot
+			return c.crossSlot(!oneServer)
 		}
 	}
 	if !c.multi && name != "watch" {
 		return "" // only a transaction ties later commands to this server
 	}
 	if c.pinned != nil && c.pinned != owner {
-		return crossSlot
+		return c.crossSlot(true)
 	}
 	c.pinned = owner
 	return ""
+}
+
+// crossSlot returns the error for keys on several servers. divisible is set if a transaction could be split for them.
+func (c *planner) crossSlot(divisible bool) string {
+	if divisible && c.multi && !c.watched {
+		return "-" + multi.ErrCrossSlot + "\r\n"
+	}
+	return crossSlot
 }
 
 // collect records out, which the twin has sent, as the replies and pushes that the client must get. If refused is not empty,
@@ -582,8 +592,8 @@ func (c *planner) note(name string, args, keys []string) {
 		if c.multi {
 			c.multi, c.pinned = false, nil
 		}
-	case name == "multi":
-		c.multi = true
+	case name == "multi" && !c.multi:
+		c.multi, c.watched = true, c.pinned != nil
 	case c.multi: // the command was queued or refused
 	case name == "unwatch":
 		c.pinned = nil

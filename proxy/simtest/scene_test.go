@@ -35,6 +35,7 @@ type options struct {
 	dedicated      int  // limit for the dedicated connections of one loop to one server
 	cluster        bool // the servers are the nodes of a Redis Cluster
 	near           bool // all keys are in the near cache
+	split          bool // the pool has split_transactions
 	spares         int  // limit for the spare connections of a shared one; random if it is 0, and none if it is negative
 	// The following functions may be nil.
 
@@ -146,6 +147,9 @@ func (s *scene) config(seed uint64, trace io.Writer, o options) *proxy.Config {
 			ClientName: "ringmain-test", Queue: 1 << 20, Dedicated: o.dedicated, Rand: s.w.Rand().Float64, Log: cfg.Log,
 			Facts: &backend.Facts{}, Fence: &backend.Fence{}, Spares: spares, LargeReply: 50 << (seed % 6),
 		})
+	}
+	if o.split {
+		cfg.SplitTransactions = map[string]bool{pool.Name: true}
 	}
 	if o.cluster {
 		s.formCluster(cfg, pool)

@@ -1,5 +1,5 @@
 <?php
-// Tests Laravel's cache locks, and the scripts of its cache, on phpredis:
+// Tests Laravel's cache locks, and the scripts and transactions of its cache, on phpredis:
 // laravel.php HOST PORT sharded|whole STEP...
 
 declare(strict_types=1);
@@ -40,6 +40,16 @@ run([
         same($first->add('add', 7, 10), true);
         same($first->add('add', 8, 10), false);
         same($first->get('add'), '7');
+    },
+
+    // putMany is a transaction. This step needs split_transactions.
+    'many' => function () use ($first) {
+        $values = [];
+        for ($i = 0; $i < 100; $i++) {
+            $values["many$i"] = "value $i";
+        }
+        same($first->putMany($values, 60), true);
+        same($first->many(array_keys($values)), $values);
     },
 
     'contend' => function () use ($first, $second) {

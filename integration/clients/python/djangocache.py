@@ -20,14 +20,17 @@ class Steps:
 
     def refused(self):
         """set_many sets all keys in one transaction. It fails if the keys are on different servers."""
-        pairs = {f"many{i}": i for i in range(100)}
         try:
-            self.cache.set_many(pairs, 60)
+            self.many()
         except redis.ResponseError as e:
             same(("CROSSSLOT Keys in request don't hash to the same slot (see RINGMAIN EXPLAIN)" in str(e), self.crosses), (True, True))
         else:
             same(self.crosses, False)
-            same(self.cache.get_many(pairs), pairs)
+
+    def many(self):
+        pairs = {f"many{i}": i for i in range(100)}
+        self.cache.set_many(pairs, 60)
+        same(self.cache.get_many(pairs), pairs)
 
     def work(self):
         """Checks all other methods of the cache."""

@@ -64,6 +64,15 @@ def pipeline():
     same(p.execute(), [i // 10 + 1 for i in range(1000)])
 
 
+def default_pipeline():
+    """By default, a pipeline is a transaction. This step needs split_transactions."""
+    p = r.pipeline()
+    for i in range(1000):
+        p.incr(f"wrapped{i % 100}")
+    p.mget(f"wrapped{i}" for i in range(100))
+    same(p.execute(), [i // 100 + 1 for i in range(1000)] + [[b"10"] * 100])
+
+
 def mebibytes():
     want = [(chr(65 + i) + "123456789abcdef").encode() * 65536 for i in range(8)]
     p = r.pipeline(transaction=False)

@@ -210,6 +210,8 @@ func (s *sentences) pool(current, next *config.Config, c config.Change) {
 		s.add("Pool %s gets other servers. They must be empty, only have a new address, or have taken over with FAILOVER: otherwise, `ringmain reload` refuses the change.", name)
 	case key == "strict_keys" && after.StrictKeys:
 		s.add("Pool %s refuses commands, transactions and scripts that use keys with different hash tags together.", name)
+	case key == "split_transactions" && after.SplitTransactions:
+		s.add("Pool %s accepts transactions with keys on several servers. They are atomic only for each server.", name)
 	case key == "reads" && c.Before == "primary":
 		s.add("Clients may read older values in pool %s, because replicas lag behind.", name)
 	}

@@ -51,7 +51,8 @@ func (t *Table) drop(name string) []int32 {
 // Configure sets the fields of cfg that are about pools. The result is for Core.Reconfigure on loops that already use the table.
 func (t *Table) Configure(cfg *proxy.Config) {
 	cfg.Backends, cfg.Readers, cfg.Near = t.Backends, nil, t.Near
-	cfg.Hedges, cfg.StrictKeys = Hedges(t.Config), strictKeys(t.Config)
+	cfg.Hedges, cfg.StrictKeys = Hedges(t.Config), poolsWith(t.Config, func(p *config.Pool) bool { return p.StrictKeys })
+	cfg.SplitTransactions = poolsWith(t.Config, func(p *config.Pool) bool { return p.SplitTransactions })
 	for _, p := range t.Pools {
 		if readers := p.Layout().Readers; readers != nil {
 			cfg.Readers = readers // sessions only check whether this is nil
@@ -84,13 +85,13 @@ func Hedges(cfg *config.Config) map[string]hedge.Settings {
 	return byPool
 }
 
-// strictKeys returns the value of proxy.Config.StrictKeys for a configuration.
-func strictKeys(cfg *config.Config) map[string]bool {
-	strict := map[string]bool{}
+// poolsWith returns the names of the pools that have a setting.
+func poolsWith(cfg *config.Config, setting func(*config.Pool) bool) map[string]bool {
+	names := map[string]bool{}
 	for name, p := range cfg.Pools {
-		if p.StrictKeys {
-			strict[name] = true
+		if setting(p) {
+			names[name] = true
 		}
 	}
-	return strict
+	return names
 }
