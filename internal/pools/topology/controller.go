@@ -280,6 +280,9 @@ func (c *Controller) stop() {
 
 // next returns the time of the next step.
 func (c *Controller) next() time.Time {
+	if c.left { // step does nothing, so a time that is due would stay due
+		return c.world.Now().Add(c.set.Interval)
+	}
 	at := c.tick
 	for i := range c.servers {
 		if s := &c.servers[i]; c.pending(i) && s.retry.Before(at) {
