@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/history"
@@ -42,6 +43,7 @@ type moveRun struct {
 // moveCase says what a run is like.
 type moveCase struct {
 	fleet, durable bool
+	split          bool        // the pool has split_transactions, and clients send only transactions
 	faults         []moveFault // to choose from
 	mutant         moveMutant
 }
@@ -58,6 +60,9 @@ func newMoveRun(seed uint64, trace io.Writer, c moveCase) *moveRun {
 	rng, mode := r.w.Rand(), "on_node_down: reroute"
 	if r.listed = slices.Clone(r.servers[:3]); c.durable {
 		mode, r.listed = "managed: true", r.listed[:1+rng.IntN(3)]
+	}
+	if c.split {
+		r.cfg.SplitTransactions = map[string]bool{"main": true}
 	}
 	// A long timeout lets a proxy accept the reply to a write that was delayed for longer than its permit.
 	r.settings = func() string {
@@ -102,10 +107,7 @@ func (r *moveRun) startClient(p *process, loop int) {
 		return r.between(0, 100*time.Millisecond)
 	}}
 	var call *history.Call
-	c.next = func() []string {
-		if r.closing {
-			return nil
-		}
+	command := func() []string {
 		args := []string{"GET", r.key()}
 		switch kind := rng.IntN(12); {
 		case kind < 2:
@@ -114,16 +116,36 @@ func (r *moveRun) startClient(p *process, loop int) {
 			r.values++
 			args = []string{"SET", args[1], fmt.Sprint("v", r.values)}
 		}
-		call = r.history.Send(r.w.Now(), session, args...)
 		return args
+	}
+	var transaction [][]string // from MULTI to EXEC
+	var conn ioloop.Conn       // that got MULTI
+	sent := 0
+	c.next = func() []string {
+		switch {
+		case r.closing:
+			return nil
+		case !r.split:
+			args := command()
+			call = r.history.Send(r.w.Now(), session, args...)
+			return args
+		case sent == len(transaction) || conn != c.conn:
+			transaction, conn, sent, call = [][]string{{"MULTI"}, command(), command(), command(), {"EXEC"}}, c.conn, 0, nil
+		case sent == len(transaction)-1:
+			call = r.history.SendAll(r.w.Now(), session, transaction[1:sent])
+		}
+		sent++
+		return transaction[sent-1]
 	}
 	c.done = func(args []string, reply []byte) {
 		if r.calm && (reply == nil || reply[0] == '-') {
 			r.failed = cmp.Or(r.failed, fmt.Errorf("without any fault, %s answers %q with %q", p.host, args, reply))
 		}
-		if reply == nil {
+		switch {
+		case call == nil: // before EXEC
+		case reply == nil:
 			call.Lost(r.w.Now())
-		} else {
+		default:
 			call.Reply(r.w.Now(), history.Parse(reply))
 		}
 	}

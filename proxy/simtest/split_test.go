@@ -206,3 +206,12 @@ func TestSplitTransactionsLeaveNoOlderValueWhileKeysAreRerouted(t *testing.T) {
 		return err
 	})
 }
+
+func TestSplitTransactionsLoseNoWriteWhileKeysMove(t *testing.T) {
+	explore(t, tier.Seeds(25, 5_000), func(seed uint64, trace io.Writer) error {
+		c := caseOf(seed)
+		c.split = true
+		_, err := runMoves(seed, trace, c)
+		return err
+	})
+}
