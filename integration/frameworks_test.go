@@ -54,6 +54,10 @@ var frameworks = map[string]framework{
 
 	"django":         {program: django("defaults"), steps: djangoSteps},
 	"django, shards": {program: django("shards"), steps: djangoSteps},
+
+	"channels, pubsub": {program: djangoChannels("pubsub"), steps: []string{"groups"}},
+	"channels":         {program: djangoChannels("lists"), via: jobsListener, steps: []string{"groups"}},
+	"channels, spread": {program: djangoChannels("lists"), steps: []string{"refused"}},
 }
 
 var (
@@ -70,6 +74,10 @@ func celery(settings string) func(*testing.T) []string {
 
 func django(settings string) func(*testing.T) []string {
 	return interpreted("/usr/bin/python3", "python/djangocache.py", settings)
+}
+
+func djangoChannels(layer string) func(*testing.T) []string {
+	return interpreted("/usr/bin/python3", "python/djangochannels.py", layer)
 }
 
 func (f framework) stepsNow() []string {
