@@ -65,6 +65,10 @@ type Listener struct {
 	// write unix: and the absolute path of the socket. Ringmain creates the socket with mode 0660. Each address can
 	// be used only once.
 	Address string `yaml:"address"`
+	// Announce is the host:port that CLUSTER SLOTS, SHARDS and NODES return, for cluster clients behind a port mapping or a
+	// load balancer. Without a host, only the port is replaced. If empty, they return the address at which Ringmain has
+	// accepted the client.
+	Announce string `yaml:"announce"`
 	// Pool is the name of a pool. All clients of this listener then store their keys in this pool. If empty, the
 	// routes select the pool of each key.
 	Pool   string      `yaml:"pool"`

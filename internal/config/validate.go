@@ -104,6 +104,7 @@ func (v *validator) listeners(c *Config) {
 		if l.Pool != "" {
 			v.poolName(path+".pool", l.Pool, c.Pools)
 		}
+		v.announce(path+".announce", l.Announce)
 		a, err := splitAddress(l.Address)
 		before = append(before, a)
 		if err != nil {
@@ -131,6 +132,13 @@ func (v *validator) listener(path string, l Listener, a address, protected bool)
 		v.problem(path, "must be an IP address or localhost, with a port, or unix:/path, is %q", clip(l.Address))
 	case !l.AllowOpen && !protected:
 		v.problem(path, "other machines could connect to %q without a login: use a loopback address, add users, require client certificates (tls.client_ca_file), or set allow_open: true", clip(l.Address))
+	}
+}
+
+// announce checks the address that a listener announces, which may be empty.
+func (v *validator) announce(path, text string) {
+	if a, err := splitAddress(text); text != "" && (err != nil || a.port == 0 || a.ip.IsUnspecified()) {
+		v.problem(path, "must be the host:port that clients connect to, such as redis.example.com:6379, is %q", clip(text))
 	}
 }
 

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"strconv"
@@ -12,7 +13,7 @@ import (
 
 // Client libraries for a Redis Cluster ask the server for the nodes of the cluster. Ringmain answers that there is one
 // node, itself, which owns all hash slots. So these clients send all commands to Ringmain. The node's id is
-// Answers.Incarnation, and its address is the one that the client has connected to.
+// Answers.Incarnation, and Call.address returns its address.
 
 // slots is the number of hash slots in a Redis Cluster.
 const slots = 16384
@@ -37,11 +38,14 @@ func clusterHandler(f handler) handler {
 	}
 }
 
-// address returns the address that the client has connected to. For a Unix socket, the results are "" and 0.
+// address returns the address that the client's listener announces, or else the one that the client has connected to. That of
+// a Unix socket is "" and 0.
 func (c *Call) address() (host string, port int) {
-	host, digits, err := net.SplitHostPort(c.Session.LocalAddr())
-	if err != nil {
-		return "", 0
+	host, digits, _ := net.SplitHostPort(c.Session.LocalAddr())
+	if l := c.Client.Listener; l != nil {
+		if announcedHost, announcedPort, err := net.SplitHostPort(l.Settings().Announce); err == nil {
+			host, digits = cmp.Or(announcedHost, host), announcedPort
+		}
 	}
 	port, _ = strconv.Atoi(digits)
 	return host, port

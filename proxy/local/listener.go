@@ -22,6 +22,8 @@ type ListenerSettings struct {
 	// Guarded is set if any listener requires a login. If so, clients that need no login cannot execute
 	// administrative commands, because these affect the clients of all listeners.
 	Guarded bool
+	// Announce is the host:port for cluster clients, or "". The host may be empty.
+	Announce string
 	// Closed is set when the listener is no longer in the configuration. Its clients are disconnected.
 	Closed bool
 }
