@@ -10,7 +10,7 @@ NEWER = redis-8 valkey-8 valkey-9
 ON_NEWER = ClusterMap|WithWhichDataAServerIsBack|ANewAddress|AreNoLeftovers|AccountCannotAccess|$\
 	EveryCommandReplies|HeldBack|CommandsOfAModule|WaitCounts|SubscriberCounts|LocksCountersAndPlainKeys|LocksAreGranted|ScriptsOfLockLibraries|$\
 	EveryAcknowledgedChange|ALockNeverHasTwoHolders|NothingStaleIsReadWhereServers|ScriptsThatUseKeys|ScriptsWithoutKeys|StrictKeys|ReportedScripts|LostItsScripts|$\
-	OwnErrors|ScriptsFollowTheirKeys|WhileTheirHashSlotMoves|SELECTInACluster|$\
+	OwnErrors|ScriptsFollowTheirKeys|WhileTheirHashSlotMoves|SELECTInACluster|RedirectedTracking|ConfigSet|$\
 	KeepsAllKeysOfASoleProxy|IsReportedToAMove|BigKeysMove|KeysMoveToARedisCluster
 
 # Tests and linters compile with the same settings, so that they share what is compiled. The settings save time: no profile,

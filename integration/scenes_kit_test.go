@@ -19,8 +19,10 @@ import (
 //	a< 2         client a gets 2 replies; without a number, one
 //	blocked 2    wait until 2 clients are blocked
 //	hangs a      client a closes its connection
+//	gone #a      wait until the server has noticed that
 //
 // Words are split as by redis-cli. Clients connect when they are first named. Those with a capital letter use RESP3.
+// After "a CLIENT ID", #a stands for the id, also in replies.
 type sceneTest struct {
 	*testing.T
 	servers   []*redistest.Server
@@ -78,6 +80,7 @@ type sceneClients struct {
 	addr    string
 	servers []*redistest.Server
 	clients map[string]*wire
+	ids     map[string]string // by the client's name
 }
 
 func (tr *sceneClients) client(name string) *wire {
@@ -85,7 +88,7 @@ func (tr *sceneClients) client(name string) *wire {
 		return w
 	}
 	if tr.clients == nil {
-		tr.clients = map[string]*wire{}
+		tr.clients, tr.ids = map[string]*wire{}, map[string]string{}
 	}
 	w := dial(tr.T, tr.addr)
 	tr.clients[name] = w
@@ -107,11 +110,32 @@ func (tr *sceneClients) logIn(w *wire) {
 // runLine executes a line and returns the replies.
 func (tr *sceneClients) runLine(line string) string {
 	tr.Helper()
+	if who, ok := strings.CutSuffix(line, " CLIENT ID"); ok {
+		id := strings.Trim(tr.client(who).do("CLIENT", "ID"), ":\r\n")
+		tr.ids[who] = id
+		return ""
+	}
+	for name, id := range tr.ids {
+		line = strings.ReplaceAll(line, "#"+name, id)
+	}
+	replies := tr.runPlainLine(line)
+	for name, id := range tr.ids {
+		replies = strings.ReplaceAll(replies, ":"+id+"\r\n", ":#"+name+"\r\n")
+	}
+	return replies
+}
+
+func (tr *sceneClients) runPlainLine(line string) string {
+	tr.Helper()
 	who, what, _ := strings.Cut(line, " ")
 	what = strings.TrimSpace(what)
 	switch {
 	case who == "blocked":
 		tr.blocked(what)
+		return ""
+	case who == "gone":
+		observer := tr.client("observer")
+		eventually(tr.T, "client "+what+" is gone", func() bool { return observer.do("CLIENT", "LIST", "ID", what) == "$0\r\n\r\n" })
 		return ""
 	case who == "hangs":
 		_ = tr.client(what).Close()

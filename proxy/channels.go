@@ -4,7 +4,6 @@ import (
 	"log/slog"
 
 	"ringmain/internal/command"
-	"ringmain/internal/metric"
 	"ringmain/proxy/channels"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/multi"
@@ -41,12 +40,7 @@ func (h *host) Receive(m *pubsub.Message) {
 		b = channels.AppendMessage(s.scratch(), s.tenant, s.client.Protocol, m)
 		s.core.keepScratch(b)
 	}
-	if !s.core.memory.HasRoom(len(b)) {
-		s.cut(metric.CutMemory, "a message arrived for it while memory was short (limits.memory)")
-		return
-	}
-	s.push(b)
-	s.core.memory.Grew(len(b))
+	s.pushMessage(b)
 }
 
 // The other methods of channels.Session.

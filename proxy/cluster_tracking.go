@@ -22,11 +22,15 @@ func (c *Core) hashSlotMoved() {
 // dropCached tells the client to drop all cached values, if it uses CLIENT TRACKING. Pending replies may still contain
 // values that no server tracks. So dropCached sends the same push again after these replies.
 func (s *Session) dropCached() {
-	if s.tracking == nil || s.client.Protocol != 3 || s.gone || s.closing {
+	if s.tracking == nil || s.gone || s.closing {
 		return
 	}
-	s.push(tracking.InvalidateAll)
-	if !s.replies.empty() && !s.waits.has(inBlockingCommand) && !s.gone { // do not wait for a blocking command: it can take forever, and clients do not cache its reply
+	s.tracking.Invalidate()
+	switch {
+	case s.replies.empty() || s.waits.has(inBlockingCommand) || s.gone: // do not wait for a blocking command: it can take forever, and clients do not cache its reply
+	case s.tracking.Redirects():
+		s.tracking.InvalidateAfterReplies()
+	case s.client.Protocol == 3:
 		muted := s.noReply
 		s.noReply = false // CLIENT REPLY concerns replies, but not pushes
 		s.replyInOrder(tracking.InvalidateAll)

@@ -128,6 +128,8 @@ type Core struct {
 
 	memory      memory.Loop
 	queuedBytes int // the approximate size of all commands that are queued in transactions
+	// redirectedBytes is the size of the invalidations on their way to other clients.
+	redirectedBytes int
 
 	// The following fields have the state of individual features.
 	schedule

@@ -44,7 +44,10 @@ func (s *Session) resetState() {
 func (s *Session) releaseServerState() {
 	s.core.settings.Forget(s.host())
 	if s.tracking != nil {
-		s.tracking.StopRetrying()
+		if s.aborting && s.tracking.Redirects() { // the target keeps its connection, and so perhaps its cache
+			s.tracking.Invalidate()
+		}
+		s.tracking.Release()
 	}
 	s.conns.Close()
 	multi.End(s.host())
@@ -57,7 +60,7 @@ func (h *host) Pushed(_ *backend.Dedicated, b []byte) {
 	if h.tenant != nil {
 		b = h.tenant.Invalidation(b)
 	}
-	if b = tracking.WithoutReserved(b); len(b) > 0 {
+	if b = tracking.WithoutReserved(b); len(b) > 0 && !h.tracking.Intercepts(b) {
 		h.session().push(b)
 	}
 }

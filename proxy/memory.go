@@ -61,7 +61,7 @@ func (o *memoryOwner) Limits() memory.Limits { return o.Config.Limits.memory() }
 
 // OtherBytes implements memory.Owner.
 func (o *memoryOwner) OtherBytes() int {
-	return o.queuedBytes + o.redirects.Bytes() + o.channels.Bytes()
+	return o.queuedBytes + o.redirectedBytes + o.redirects.Bytes() + o.channels.Bytes()
 }
 
 // memory returns the limits that package memory checks.

@@ -35,6 +35,16 @@ func (s *Session) push(b []byte) {
 	s.limitPushes(len(b))
 }
 
+// pushMessage is push for what other clients have caused. If memory is short, it disconnects the client instead.
+func (s *Session) pushMessage(b []byte) {
+	if !s.core.memory.HasRoom(len(b)) {
+		s.cut(metric.CutMemory, "a message arrived for it while memory was short (limits.memory)")
+		return
+	}
+	s.push(b)
+	s.core.memory.Grew(len(b))
+}
+
 // limitPushes is called after a push of n bytes. It disconnects the client if too many bytes of pushes are unread.
 // Unread replies do not count.
 func (s *Session) limitPushes(n int) {

@@ -1,9 +1,6 @@
 package proxy
 
-import (
-	"ringmain/proxy/quorumkeys"
-	"ringmain/proxy/tracking"
-)
+import "ringmain/proxy/quorumkeys"
 
 // The types of Config.QuorumKeys and Config.Locks. See package quorumkeys.
 type (
@@ -28,8 +25,8 @@ func (s *Session) regroupKeys() {
 	if s.manyKeys != nil {
 		s.manyKeys.RequireWhole() // nothing has been sent yet
 	}
-	if s.tracking != nil && s.client.Protocol == 3 {
-		s.push(tracking.InvalidateAll)
+	if s.tracking != nil {
+		s.tracking.Invalidate()
 	}
 	s.tx.Regroup(s.quorum())
 }

@@ -195,6 +195,9 @@ func (s *Session) complete(seq uint64, sl *slot) {
 	if s.waits.has(inputPaused) {
 		s.resumeInput()
 	}
+	if s.tracking != nil {
+		s.tracking.Replied()
+	}
 	if s.closing || s.eof {
 		s.closeIfDone()
 	}

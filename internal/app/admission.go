@@ -1,6 +1,7 @@
 package app
 
 import (
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 
@@ -46,7 +47,11 @@ func (a *App) handshakeLimit() int {
 // ids assigns the IDs of clients.
 type ids struct{ last atomic.Int64 }
 
-func (i *ids) next() int64 { return i.last.Add(1) }
+// firstID is random, because CLIENT TRACKING … REDIRECT with an id from another proxy or an earlier process must fail, and not
+// reach a stranger. It leaves room for clients that store ids in 32 bits.
+var firstID = rand.Int64N(1 << 30)
+
+func (i *ids) next() int64 { return firstID + i.last.Add(1) }
 
 // admission distributes accepted clients over the event loops. All listeners share it.
 type admission struct {

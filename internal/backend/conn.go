@@ -188,11 +188,11 @@ func (c *Conn) queued() int {
 }
 
 // dial begins to connect. The handshake must be complete within opt.Connect. If the address of the server is not known,
-// the connection waits until Server.Move calls dial again.
+// the connection waits until Server.Move calls dial again. It also waits for its inbox.
 func (c *Conn) dial() {
 	s, opt := c.server, c.server.opt
 	c.redial = nil
-	if s.address == "" {
+	if s.address == "" || c.dedicated != nil && c.dedicated.AwaitsInbox() {
 		c.state = waiting
 		if c.pubSub != nil && c.attempt != nil && s.markedDown != nil { // call Down now: a server that is down can be without an address for a long time, and then there is no attempt to connect
 			c.pubSub.handler.Down(true)

@@ -157,6 +157,8 @@ func (d *deadlines) checkUnready(now time.Duration) {
 	case first == 0:
 	case first > now:
 		d.setTimer(first)
+	case c.dedicated != nil && c.dedicated.tracks: // without its CLIENT TRACKING, the connection must not become ready
+		c.dedicated.takeAway(reasonSilent)
 	default:
 		c.failFast = c.server.failure(reasonSilent)
 		c.backlog = nil

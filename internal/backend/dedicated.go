@@ -39,7 +39,8 @@ type Dedicated struct {
 	unblocked bool
 	// interrupted is like unblocked, for a CLIENT UNBLOCK of the method interrupt whose effect has not been seen.
 	interrupted bool
-	tracks      bool // see Tracks
+	tracks      bool   // see Tracks
+	inbox       *inbox // nil, except after DedicatedWithInbox
 }
 
 // NoTimeout is the argument maxWait of SendBlocking for requests without a timeout.
@@ -61,6 +62,19 @@ func (s *Server) Dedicated(protocol, database int, h Holder) *Dedicated {
 		d.holder = h
 		return d
 	}
+	d := s.addDedicated(protocol, database, h)
+	switch {
+	case d == nil:
+	case s.closed:
+		d.conn.stop(reasonStopping)
+	default:
+		d.conn.dial()
+	}
+	return d
+}
+
+// addDedicated returns a new connection that has not dialled yet, or nil if there are too many.
+func (s *Server) addDedicated(protocol, database int, h Holder) *Dedicated {
 	if len(s.dedicated) >= s.opt.Dedicated {
 		if len(s.free) == 0 {
 			return nil
@@ -70,11 +84,6 @@ func (s *Server) Dedicated(protocol, database int, h Holder) *Dedicated {
 	d := &Dedicated{conn: newConn(s, protocol, database), holder: h}
 	d.conn.dedicated = d
 	s.dedicated = append(s.dedicated, d)
-	if s.closed {
-		d.conn.stop(reasonStopping)
-	} else {
-		d.conn.dial()
-	}
 	return d
 }
 
@@ -167,6 +176,9 @@ func (s *Server) removeDedicated(d *Dedicated) {
 	same := func(other *Dedicated) bool { return other == d }
 	s.dedicated = slices.DeleteFunc(s.dedicated, same)
 	s.free = slices.DeleteFunc(s.free, same)
+	if d.inbox != nil {
+		d.inbox.own.Close()
+	}
 	drains := d.drains
 	d.drains = nil
 	for _, drain := range drains {

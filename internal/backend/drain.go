@@ -176,14 +176,16 @@ func (r unblockReceiver) Reply(_ uint64, _ []byte, last bool) {
 // Failed implements Receiver. It does nothing, because closeRest will close the connection after the timeout.
 func (unblockReceiver) Failed(uint64, *Failure) {}
 
-// closeDrained closes the connection, and tells the session that uses it. If the connection is already closed,
-// closeDrained does nothing.
-func (d *Dedicated) closeDrained() {
+// closeDrained is takeAway for a connection whose keys have moved.
+func (d *Dedicated) closeDrained() { d.takeAway(reasonKeysMoved) }
+
+// takeAway closes the connection, and tells the session that uses it. If the connection is already closed, it does nothing.
+func (d *Dedicated) takeAway(reason string) {
 	c, h := d.conn, d.holder
 	if c.state == stopped || c.state == closing { // in the second case, the loop will call Closed
 		return
 	}
-	d.close(reasonKeysMoved)
+	d.close(reason)
 	if h != nil {
 		h.Lost(d)
 	}

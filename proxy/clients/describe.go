@@ -63,7 +63,7 @@ func AppendLine(dst []byte, s Session) []byte {
 	field(" tot-mem=", status.Memory.Held())
 	text(" events=r cmd=", cmp.Or(status.Command, "NULL")) // as in Redis
 	text(" user=", c.UserName())
-	field(" redir=", redirection(c.Tracking))
+	field(" redir=", int(c.Tracking.Redirection()))
 	field(" resp=", c.Protocol)
 	text(" lib-name=", c.LibName)
 	text(" lib-ver=", c.LibVer)
@@ -78,22 +78,14 @@ func flags(s Session, status *Status) string {
 		set    bool
 	}{
 		{"O", status.Monitoring}, {"P", c.Subscribed}, {"x", status.InMulti}, {"b", status.Blocked}, {"t", status.Tracking},
-		{"B", status.Tracking && c.Tracking.Broadcast}, {"c", status.Closing}, {"U", strings.HasPrefix(s.LocalAddr(), "unix:")},
+		{"R", status.Tracking && c.Tracking.Broken}, {"B", status.Tracking && c.Tracking.Broadcast},
+		{"c", status.Closing}, {"U", strings.HasPrefix(s.LocalAddr(), "unix:")},
 	} {
 		if f.set {
 			flags += f.letter
 		}
 	}
 	return cmp.Or(flags, "N")
-}
-
-// redirection returns the value of the field redir in CLIENT LIST: -1 if the client does not use CLIENT TRACKING.
-// Otherwise, it is 0, because Ringmain does not redirect invalidations to other clients.
-func redirection(t *local.Tracking) int {
-	if t == nil {
-		return -1
-	}
-	return 0
 }
 
 // kind returns the client's type for CLIENT LIST and CLIENT KILL.

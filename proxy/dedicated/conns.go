@@ -90,6 +90,15 @@ func (c *Conns) TryOpen(p router.Place) *backend.Dedicated {
 	return d
 }
 
+// TryOpenWithInbox is TryOpen with backend.Server.DedicatedWithInbox.
+func (c *Conns) TryOpenWithInbox(p router.Place, request func(inboxID int64) []byte, to backend.Receiver) *backend.Dedicated {
+	d := c.s.Servers().Server(p.Server).DedicatedWithInbox(c.s.Database(p), c, request, to)
+	if d != nil {
+		c.list = append(c.list, d)
+	}
+	return d
+}
+
 // ErrNoneFree is the error for a command that gets no connection.
 const ErrNoneFree = "ERR too many clients wait, watch keys or track them: all dedicated connections to the server are in use"
 

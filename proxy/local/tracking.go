@@ -2,6 +2,7 @@ package local
 
 import (
 	"bytes"
+	"strconv"
 
 	"ringmain/resp"
 )
@@ -14,12 +15,15 @@ type Tracking struct {
 	// KeyPrefix is the key_prefix of the client's account. In requests to servers, Ringmain puts the key_prefix before
 	// each of the client's prefixes.
 	KeyPrefix []byte
+	// Redirect is the id of the client that gets the invalidations, or 0. Broken is set once this client has missed one.
+	Redirect int64
+	Broken   bool
 	// Caching is set by CLIENT CACHING. It applies only to the client's next command.
 	Caching bool
 }
 
 const (
-	errTrackingRedirect = "ERR REDIRECT is not supported: Ringmain sends invalidation messages only to the client itself, in RESP3"
+	errTrackingRedirect = "ERR A client can only redirect to a single other client"
 	errTrackingPrefix   = "ERR PREFIX option requires BCAST mode to be enabled"
 	errTrackingMode     = "ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode."
 	errTrackingOpt      = "ERR OPTIN and OPTOUT are not compatible with BCAST"
@@ -30,49 +34,68 @@ const (
 	errCachingNo        = "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."
 )
 
+// ErrNoTarget is the error for a REDIRECT to an unknown client.
+const ErrNoTarget = "ERR The client ID you want redirect to does not exist"
+
 // maxPrefixes limits the prefixes of a client, because every server stores them.
 const maxPrefixes = 1000
 
 // ParseTracking parses the arguments of CLIENT TRACKING, beginning with ON or OFF. current has the options that the client
 // uses now, or is nil if it does not use CLIENT TRACKING. wanted has the new options, or is nil if the command switches
-// tracking off. text is the error's text, or "" if there is none.
-func ParseTracking(args [][]byte, current *Tracking) (wanted *Tracking, text string) {
+// tracking off. text is the error's text, or "" if there is none. Unless redirect is 0, the caller must first look for the
+// client with this id: as in Redis, ErrNoTarget comes before text, and even applies to OFF.
+func ParseTracking(args [][]byte, current *Tracking) (wanted *Tracking, redirect int64, text string) {
 	wanted = &Tracking{}
-	var added [][]byte
-	for i := 1; i < len(args); i++ {
-		more := i+1 < len(args)
-		switch {
-		case bytes.EqualFold(args[i], []byte("redirect")) && more:
-			return nil, errTrackingRedirect
-		case bytes.EqualFold(args[i], []byte("bcast")):
-			wanted.Broadcast = true
-		case bytes.EqualFold(args[i], []byte("optin")):
-			wanted.OptIn = true
-		case bytes.EqualFold(args[i], []byte("optout")):
-			wanted.OptOut = true
-		case bytes.EqualFold(args[i], []byte("noloop")):
-			wanted.NoLoop = true
-		case bytes.EqualFold(args[i], []byte("prefix")) && more:
-			i++
-			added = append(added, bytes.Clone(args[i]))
-		default:
-			return nil, resp.TextSyntax
-		}
-	}
-	switch {
-	case bytes.EqualFold(args[0], []byte("off")):
-		return nil, ""
+	text = wanted.readOptions(args)
+	switch redirect = wanted.Redirect; {
+	case text != "", bytes.EqualFold(args[0], []byte("off")):
+		return nil, redirect, text
 	case !bytes.EqualFold(args[0], []byte("on")):
-		return nil, resp.TextSyntax
+		return nil, redirect, resp.TextSyntax
 	}
-	if text := wanted.conflict(current, added); text != "" {
-		return nil, text
+	if text := wanted.conflict(current, wanted.added); text != "" {
+		return nil, redirect, text
 	}
 	if current != nil {
 		wanted.Prefixes = append(wanted.Prefixes, current.Prefixes...)
 	}
-	wanted.Prefixes, wanted.added = append(wanted.Prefixes, added...), added
-	return wanted, ""
+	wanted.Prefixes = append(wanted.Prefixes, wanted.added...)
+	return wanted, redirect, ""
+}
+
+// readOptions sets the options that follow ON or OFF, up to the first error. It returns the text of this error, or "".
+func (t *Tracking) readOptions(args [][]byte) (text string) {
+	for i := 1; i < len(args); i++ {
+		more := i+1 < len(args)
+		switch {
+		case bytes.EqualFold(args[i], []byte("redirect")) && more:
+			if t.Redirect != 0 {
+				return errTrackingRedirect
+			}
+			i++
+			id, ok := resp.ParseInteger(args[i])
+			if !ok {
+				return resp.TextNotInteger
+			}
+			if t.Redirect = id; id == 0 {
+				return ErrNoTarget
+			}
+		case bytes.EqualFold(args[i], []byte("bcast")):
+			t.Broadcast = true
+		case bytes.EqualFold(args[i], []byte("optin")):
+			t.OptIn = true
+		case bytes.EqualFold(args[i], []byte("optout")):
+			t.OptOut = true
+		case bytes.EqualFold(args[i], []byte("noloop")):
+			t.NoLoop = true
+		case bytes.EqualFold(args[i], []byte("prefix")) && more:
+			i++
+			t.added = append(t.added, bytes.Clone(args[i]))
+		default:
+			return resp.TextSyntax
+		}
+	}
+	return ""
 }
 
 // conflict checks the new options t. It returns an error if two of these options contradict each other, or if one
@@ -124,8 +147,8 @@ func overlap(prefix []byte, others [][]byte) []byte {
 
 // AppendRequest appends the CLIENT TRACKING request for a server. repeated is set if the server already tracks keys for
 // the client because of an earlier CLIENT TRACKING. In this case, the request has only the prefixes that the client's
-// latest CLIENT TRACKING has added.
-func (t *Tracking) AppendRequest(dst []byte, repeated bool) []byte {
+// latest CLIENT TRACKING has added. Unless inbox is 0, the server redirects its invalidations to its client with this id.
+func (t *Tracking) AppendRequest(dst []byte, repeated bool, inbox int64) []byte {
 	prefixes := t.Prefixes
 	if repeated {
 		prefixes = t.added
@@ -137,6 +160,9 @@ func (t *Tracking) AppendRequest(dst []byte, repeated bool) []byte {
 		prefixes = [][]byte{nil} // only KeyPrefix, for all keys of this account
 	}
 	args := []string{"CLIENT", "TRACKING", "ON"}
+	if inbox != 0 {
+		args = append(args, "REDIRECT", strconv.FormatInt(inbox, 10))
+	}
 	for _, option := range []struct {
 		on   bool
 		name string
@@ -172,10 +198,13 @@ func clientCaching(_ *Answers, c *Call) {
 
 // clientTrackingInfo answers CLIENT TRACKINGINFO.
 func clientTrackingInfo(_ *Answers, c *Call) {
-	flags, redirect := []string{"off"}, int64(-1)
+	flags := []string{"off"}
 	var prefixes [][]byte
 	if t := c.Client.Tracking; t != nil {
-		flags, redirect, prefixes = t.flags(), 0, t.Prefixes
+		flags, prefixes = t.flags(), t.Prefixes
+		if t.Broadcast && len(prefixes) == 0 {
+			prefixes = [][]byte{nil} // Redis shows the empty prefix
+		}
 	}
 	c.mapping(3)
 	c.bulk("flags")
@@ -184,7 +213,7 @@ func clientTrackingInfo(_ *Answers, c *Call) {
 		c.bulk(flag)
 	}
 	c.bulk("redirect")
-	c.integer(redirect)
+	c.integer(c.Client.Tracking.Redirection())
 	c.bulk("prefixes")
 	c.array(len(prefixes))
 	for _, prefix := range prefixes {
@@ -199,7 +228,7 @@ func (t *Tracking) flags() []string {
 		set  bool
 		name string
 	}{{t.Broadcast, "bcast"}, {t.OptIn, "optin"}, {t.OptIn && t.Caching, "caching-yes"}, {t.OptOut, "optout"},
-		{t.OptOut && t.Caching, "caching-no"}, {t.NoLoop, "noloop"}} {
+		{t.OptOut && t.Caching, "caching-no"}, {t.NoLoop, "noloop"}, {t.Broken, "broken_redirect"}} {
 		if flag.set {
 			flags = append(flags, flag.name)
 		}
@@ -207,11 +236,13 @@ func (t *Tracking) flags() []string {
 	return flags
 }
 
-// clientGetRedir answers CLIENT GETREDIR. Ringmain does not support redirection.
-func clientGetRedir(_ *Answers, c *Call) {
-	if c.Client.Tracking == nil {
-		c.integer(-1)
-		return
+// Redirection returns Redirect, or -1 if t is nil.
+func (t *Tracking) Redirection() int64 {
+	if t == nil {
+		return -1
 	}
-	c.integer(0)
+	return t.Redirect
 }
+
+// clientGetRedir answers CLIENT GETREDIR.
+func clientGetRedir(_ *Answers, c *Call) { c.integer(c.Client.Tracking.Redirection()) }

@@ -1,6 +1,8 @@
 package tracking
 
 import (
+	"github.com/tidwall/redcon"
+
 	"ringmain/proxy/local"
 	"ringmain/proxy/session"
 	"ringmain/proxy/tenant"
@@ -16,30 +18,47 @@ type CommandSession interface {
 	// Tracking returns the client's State, or nil. SetTracking replaces it.
 	Tracking() *State
 	SetTracking(t *State)
+	// FindTarget opens a reply slot, and looks for the client with this id on all loops. It passes the slot and this client, or
+	// nil, to found, perhaps before it returns. The session executes nothing until the slot is filled.
+	FindTarget(id int64, found func(seq uint64, to Target)) (done bool)
 }
 
 // Execute executes CLIENT TRACKING. errNoConn is the text of the error if no dedicated connection is available.
 func Execute(s CommandSession, args [][]byte, errNoConn string) (done bool) {
-	wanted, text := local.ParseTracking(args[2:], s.Client().Tracking)
-	if text != "" {
+	wanted, redirect, text := local.ParseTracking(args[2:], s.Client().Tracking)
+	switch {
+	case text != "" && redirect == 0:
 		s.Fail(text)
-		return true
-	}
-	if !s.CaughtUp() { // the client's earlier commands may be pending on other connections
+	case !s.CaughtUp(): // the client's earlier commands may be pending on other connections
 		return false
-	}
-	if wanted == nil {
+	case redirect != 0:
+		return s.FindTarget(redirect, func(seq uint64, to Target) {
+			switch {
+			case to == nil:
+				s.Reply(seq, redcon.AppendError(nil, local.ErrNoTarget), true)
+			case text != "":
+				s.Reply(seq, redcon.AppendError(nil, text), true)
+			case wanted == nil:
+				End(s)
+				s.Reply(seq, session.ReplyOK, true)
+			default:
+				beginTracking(s, seq, wanted, to, errNoConn)
+			}
+		})
+	case wanted == nil:
 		End(s)
 		s.Answer(session.ReplyOK)
-		return true
+	default:
+		seq := s.OpenSlot(0)
+		s.Suspend()
+		beginTracking(s, seq, wanted, nil, errNoConn)
 	}
-	beginTracking(s, wanted, errNoConn)
 	return true
 }
 
-// beginTracking asks all servers to track keys for the client. If a server is down, Ringmain asks this server when it
-// is back.
-func beginTracking(s CommandSession, wanted *local.Tracking, errNoConn string) {
+// beginTracking asks all servers to track keys for the client, and then fills slot seq. If a server is down, Ringmain asks
+// this server when it is back. to is nil without REDIRECT.
+func beginTracking(s CommandSession, seq uint64, wanted *local.Tracking, to Target, errNoConn string) {
 	if s.Tenant() != nil {
 		wanted.KeyPrefix = s.Tenant().Prefix()
 	}
@@ -48,8 +67,7 @@ func beginTracking(s CommandSession, wanted *local.Tracking, errNoConn string) {
 	if !wasTracking {
 		s.SetTracking(newState(s, s.Client()))
 	}
-	seq := s.OpenSlot(0)
-	s.Suspend()
+	s.Tracking().redirect(to)
 	s.Tracking().begin(wasTracking, errNoConn, func(refusal []byte) {
 		if refusal == nil {
 			s.Reply(seq, session.ReplyOK, true)

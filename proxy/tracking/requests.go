@@ -17,16 +17,25 @@ import (
 // dedicated connection is available.
 func (t *State) begin(wasTracking bool, errNoConn string, done func(refusal []byte)) {
 	first := &start{state: t, done: done, errNoConn: errNoConn, wasTracking: wasTracking, pending: 1}
-	for _, present := range t.dedicated {
-		if present != nil {
+	if t.needsInbox() {
+		t.s.LoseWatch() // its connection cannot get an inbox afterwards
+	}
+	for i, present := range t.dedicated {
+		switch {
+		case present == nil:
+		case present.AwaitsInbox():
+			t.dedicated[i] = nil
+			t.s.CloseTracked(present)
+		default:
 			first.pending++
-			present.Conn().Send(first, 0, t.client.Tracking.AppendRequest(nil, true), false, false)
+			present.Conn().Send(first, 0, t.client.Tracking.AppendRequest(nil, true, present.InboxID()), false, false)
 		}
 	}
 	t.eachPlace(func(p router.Place) {
 		if t.dedicated[index(p)] != nil {
 			return
 		}
+		first.gap = wasTracking && t.outbox != nil
 		first.pending++
 		if !t.trackAt(p, first) {
 			first.pending--
@@ -60,6 +69,7 @@ type start struct {
 	done        func(refusal []byte)
 	errNoConn   string
 	wasTracking bool   // CLIENT TRACKING was already on, so the client may have cached values
+	gap         bool   // the target of a REDIRECT may have missed changes on a server that is asked only now
 	pending     int    // the number of missing replies, plus one until begin has asked all servers
 	refusal     []byte // the first error, or nil
 }
@@ -94,6 +104,9 @@ func (t *start) answered() {
 	}
 	switch {
 	case t.refusal == nil:
+		if t.gap {
+			t.state.Invalidate()
+		}
 		t.done(nil)
 	case t.wasTracking:
 		t.state.disconnect(refusedTracking)
@@ -108,8 +121,11 @@ type retry struct{ state *State }
 
 // Reply implements backend.Receiver.
 func (t *retry) Reply(_ uint64, b []byte, _ bool) {
-	if resp.IsError(b) {
-		t.state.disconnect(refusedTracking)
+	switch state := t.state; {
+	case resp.IsError(b):
+		state.disconnect(refusedTracking)
+	case state.outbox != nil && state.client.Tracking.Broadcast: // other connections may have read from the server meanwhile
+		state.Invalidate()
 	}
 }
 

@@ -2,6 +2,7 @@
 package tracking
 
 import (
+	"bytes"
 	"time"
 
 	"ringmain/internal/backend"
@@ -20,6 +21,15 @@ type Session interface {
 	// ConnForTracking returns a dedicated connection to p, or nil if none is available. CloseTracked closes it.
 	ConnForTracking(p router.Place) *backend.Dedicated
 	CloseTracked(d *backend.Dedicated)
+	// ConnWithInbox is ConnForTracking for RESP2, see backend.Server.DedicatedWithInbox.
+	ConnWithInbox(p router.Place, request func(inboxID int64) []byte, to backend.Receiver) *backend.Dedicated
+	// LoseWatch closes the connection with the client's watched keys, unless it also tracks keys.
+	LoseWatch()
+	// Unsent returns the slots of the replies that the client has yet to get, and whether some of them have already arrived.
+	Unsent() (head, tail uint64, held bool)
+	// HasRoom reports whether limits.memory allows n more bytes. CountRedirected is called when an outbox grows by n bytes.
+	HasRoom(n int) bool
+	CountRedirected(n int)
 	// Push sends bytes to the client between two replies.
 	Push(b []byte)
 	// Cut disconnects the client at once.
@@ -31,13 +41,14 @@ type Session interface {
 // the same connection. So the session has a dedicated connection to each place that can have keys of the client, and
 // sends all its commands on these connections.
 //
-// A State belongs to the loop of its session. Conn, SendCaching, Lost and Restart do nothing if the State is nil.
+// A State belongs to the loop of its session. Conn, SendCaching, Intercepts, Lost and Restart do nothing if the State is nil.
 type State struct {
 	s         Session
 	client    *local.Client // its field Tracking has the client's options
 	stopped   bool
 	dedicated []*backend.Dedicated // the connection to each place, see index; nil if there is none now
 	retry     ioloop.Timer         // see retryLater
+	outbox    *outbox              // nil without REDIRECT
 }
 
 // newState returns a State without connections. client.Tracking must be set until stop is called.
@@ -76,32 +87,65 @@ func (t *State) eachPlace(do func(router.Place)) {
 }
 
 // InvalidateAll tells a client to drop all cached values.
-var InvalidateAll = []byte(">2\r\n$10\r\ninvalidate\r\n_\r\n")
+var InvalidateAll = []byte(pushHeader + "_\r\n")
 
 // trackAt opens a dedicated connection to a place, and asks the server to track keys for the client on this connection.
 // to gets the server's reply. If no connection to this place is available or needed, trackAt returns false.
 func (t *State) trackAt(p router.Place, to receiver) bool {
-	if t.client.Protocol != 3 || !t.s.Servers().Snapshot().MayHaveKeys(t.s.Scope(), p.Server) || t.s.Gone() {
+	if t.client.Protocol != 3 && t.outbox == nil || !t.s.Servers().Snapshot().MayHaveKeys(t.s.Scope(), p.Server) || t.s.Gone() {
 		return false
 	}
 	if t.s.Servers().Server(p.Server).Held() || t.s.SharedConn(p).Refusal() != nil {
 		t.retryLater()
 		return false
 	}
-	d := t.s.ConnForTracking(p)
+	var d *backend.Dedicated
+	options := t.client.Tracking
+	if t.needsInbox() {
+		d = t.s.ConnWithInbox(p, func(inboxID int64) []byte { return options.AppendRequest(nil, false, inboxID) }, to)
+	} else {
+		d = t.s.ConnForTracking(p)
+	}
 	if d == nil {
 		to.noConnection()
 		return false
 	}
 	t.dedicated[index(p)] = d
 	d.Tracks()
-	d.Conn().Send(to, 0, t.client.Tracking.AppendRequest(nil, false), false, false)
+	if !t.needsInbox() {
+		d.Conn().Send(to, 0, options.AppendRequest(nil, false, 0), false, false)
+	}
 	return true
+}
+
+// needsInbox reports whether the client wants invalidations that its own protocol cannot carry.
+func (t *State) needsInbox() bool { return t.client.Protocol != 3 && t.outbox != nil }
+
+// Intercepts reports whether a server's push is not for the client itself. It passes a copy of an invalidation on to the target
+// of a REDIRECT.
+func (t *State) Intercepts(push []byte) bool {
+	if t == nil {
+		return false
+	}
+	if keys, ok := bytes.CutPrefix(push, []byte(pushHeader)); ok && t.outbox != nil {
+		t.outbox.received(keys)
+		return true
+	}
+	return t.client.Protocol != 3
+}
+
+// Invalidate tells the client, or the target of its REDIRECT, to drop all cached values.
+func (t *State) Invalidate() {
+	if t.outbox != nil {
+		t.outbox.add(nil, false)
+	} else if t.client.Protocol == 3 {
+		t.s.Push(InvalidateAll)
+	}
 }
 
 // Conn returns the session's own connection to a place, and opens it if necessary. It returns nil if the server
 // is down. The command is then sent on the shared connection, where it fails at once. Conn also returns nil if
-// the client uses RESP2, which has no pushes.
+// the client uses RESP2, which has no pushes, without REDIRECT.
 func (t *State) Conn(p router.Place) *backend.Dedicated {
 	if t == nil {
 		return nil
@@ -141,7 +185,7 @@ func (t *State) Lost(d *backend.Dedicated) {
 	for i, own := range t.dedicated {
 		if own == d {
 			t.dedicated[i] = nil
-			t.s.Push(InvalidateAll)
+			t.Invalidate()
 			t.retryLater()
 		}
 	}
@@ -178,9 +222,7 @@ func (t *State) Restart() {
 		return
 	}
 	t.drop()
-	if t.client.Protocol == 3 {
-		t.s.Push(InvalidateAll)
-	}
+	t.Invalidate()
 	if t.client.Tracking.Broadcast {
 		t.TrackAll()
 	}
@@ -196,11 +238,12 @@ func (t *State) Draining(p router.Place) bool {
 // stop ends CLIENT TRACKING.
 func (t *State) stop() {
 	t.drop()
-	t.StopRetrying()
+	t.Release()
 }
 
-// StopRetrying stops the timer that opens missing connections. It is enough if the session closes all its connections.
-func (t *State) StopRetrying() {
+// Release stops the timers, and sends what waits in the outbox. It is enough if the session closes all its connections.
+func (t *State) Release() {
+	t.redirect(nil)
 	if t.stopped = true; t.retry != nil {
 		t.retry.Stop()
 	}
