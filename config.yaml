@@ -219,6 +219,10 @@ pools:
     # With true, a transaction with keys on several servers runs as one transaction on each of
     # them, and is atomic only for each server. With false, or after WATCH, it gets CROSSSLOT.
     split_transactions: false
+
+    # With true, admin accounts can change settings about data on all servers with CONFIG SET,
+    # as Spring Session does when it starts. Never paths, passwords, addresses or replication.
+    allow_config_set: false
     # With true, keys move with their servers when you change `nodes` or the hash settings, or
     # drain a server; docs/moves.md has examples. All keys on the servers must belong to this
     # pool, because Ringmain deletes keys where they do not belong. Also set `sole_proxy: true`

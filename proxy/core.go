@@ -73,6 +73,8 @@ type Config struct {
 	Hedges map[string]hedge.Settings
 	// StrictKeys has the names of the pools with `strict_keys`, and SplitTransactions of those with `split_transactions`.
 	StrictKeys, SplitTransactions map[string]bool
+	// AllowConfigSet is the setting `allow_config_set`, by pool name. Reconfigure can change it.
+	AllowConfigSet map[string]bool
 	// Preconnect has the places to which the core connects at the start. It connects to other places when a client
 	// needs them.
 	Preconnect []router.Place

@@ -105,6 +105,9 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 		scripts.IsFunction(cmd) && !s.core.guards.LibrariesReady(s.host(), &s.function, &s.core.Peers.unchecked, cmd, r.Args) {
 		return false
 	}
+	if s.core.settings.Current != nil && s.changesServers(cmd, r.Args) {
+		return s.changeServers(cmd, r.Args)
+	}
 	if s.tx.Queues(cmd) {
 		multi.Queue(s.host(), cmd, r)
 		s.function = guards.Call{}

@@ -46,6 +46,9 @@ type Pool struct {
 	// SplitTransactions runs a transaction with keys on several servers as one transaction on each of them, instead of
 	// refusing it. It is then [atomic only for each server](keys.md#split-transactions). After WATCH, it is still refused.
 	SplitTransactions bool `yaml:"split_transactions"`
+	// AllowConfigSet lets admin accounts [change settings about data](clients.md#change-settings-of-the-servers) on all
+	// servers of the pool with CONFIG SET, such as `notify-keyspace-events` and `maxmemory-policy`.
+	AllowConfigSet bool `yaml:"allow_config_set"`
 	// Managed confirms that all keys on the servers belong to this pool. Keys then [move with their servers](moves.md), and
 	// Ringmain deletes them on their former ones. It needs `topology.sole_proxy` or a `topology.store`. `on_node_down: reroute`
 	// implies it.

@@ -85,7 +85,7 @@ func (c *Config) changesInPlace(next *Config, change Change) bool {
 	switch {
 	case serverPasswords.MatchString(change.Path), strings.HasSuffix(change.Path, ".strict_keys"), strings.Contains(change.Path, ".moves.") && !changeableNodes.MatchString(change.Path):
 		return true
-	case strings.HasSuffix(change.Path, ".split_transactions"):
+	case strings.HasSuffix(change.Path, ".split_transactions"), strings.HasSuffix(change.Path, ".allow_config_set"):
 		return true
 	case change.Path == "pools."+poolOf(change)+".managed":
 		return c.keepsMarkers(next, poolOf(change))

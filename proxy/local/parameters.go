@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tidwall/redcon"
+
 	"ringmain/internal/command"
 	"ringmain/resp"
 )
@@ -71,16 +73,7 @@ func configGet(a *Answers, c *Call) {
 // configSet answers CONFIG SET parameter value [parameter value …]. If one parameter cannot be changed, the command
 // changes nothing. Immutable parameters can be set to the value that they already have.
 func configSet(a *Answers, c *Call) {
-	pairs := c.Args[2:]
-	if len(pairs)%2 != 0 {
-		c.fail(resp.TextSyntax)
-		return
-	}
-	if failure := a.checkNames(c, pairs); failure != nil {
-		c.Out = append(c.Out, failure...)
-		return
-	}
-	values, failure := parseValues(pairs)
+	values, failure := a.checkPairs(c, nil)
 	if failure != nil {
 		c.Out = append(c.Out, failure...)
 		return
@@ -90,9 +83,41 @@ func configSet(a *Answers, c *Call) {
 	c.ok()
 }
 
+// PlanConfigSet checks a CONFIG SET for which SetsOnServers is true, and changes nothing. It returns the error reply, or else the
+// names and values for the servers, and a function that sets Ringmain's own parameters.
+func (a *Answers) PlanConfigSet(c *Call) (forServers []string, apply func(), failure []byte) {
+	values, failure := a.checkPairs(c, dataSettings)
+	if failure != nil {
+		return nil, nil, failure
+	}
+	for pair := range slices.Chunk(c.Args[2:], 2) {
+		switch {
+		case !dataSettings[strings.ToLower(string(pair[0]))]:
+		case len(pair[1]) > maxSetting:
+			return nil, nil, configSetError(pair[0], fmt.Sprintf("argument must be at most %d bytes", maxSetting))
+		default:
+			forServers = append(forServers, string(pair[0]), string(pair[1]))
+		}
+	}
+	return forServers, func() { a.Records.set(values) }, nil
+}
+
+// checkPairs returns the new values of Ringmain's own parameters, or the error reply of CONFIG SET. onServers has the further
+// parameters that can change.
+func (a *Answers) checkPairs(c *Call, onServers map[string]bool) (values map[changeableSetting]int64, failure []byte) {
+	pairs := c.Args[2:]
+	if len(pairs)%2 != 0 {
+		return nil, redcon.AppendError(nil, resp.TextSyntax)
+	}
+	if failure := a.checkNames(c, pairs, onServers); failure != nil {
+		return nil, failure
+	}
+	return parseValues(pairs)
+}
+
 // checkNames returns the error reply for the first parameter that CONFIG SET cannot change, or nil if there is none.
 // The slice pairs has the name of each parameter, followed by its new value.
-func (a *Answers) checkNames(c *Call, pairs [][]byte) []byte {
+func (a *Answers) checkNames(c *Call, pairs [][]byte, onServers map[string]bool) []byte {
 	all := a.parameters(c)
 	seen := map[string]bool{}
 	for i := 0; i < len(pairs); i += 2 {
@@ -104,7 +129,7 @@ func (a *Answers) checkNames(c *Call, pairs [][]byte) []byte {
 			return c.Settings.errorReply()
 		case !known:
 			return resp.AppendQuotedError(nil, "ERR Unknown option or number of arguments for CONFIG SET - '", pairs[i], "'")
-		case !canChange && !sameSetting(name, value, string(pairs[i+1])):
+		case !canChange && !onServers[name] && !SameSetting(name, value, string(pairs[i+1])):
 			return configSetError(pairs[i], "can't set immutable config")
 		case seen[name]:
 			return configSetError(pairs[i], "duplicate parameter")

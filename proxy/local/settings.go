@@ -10,32 +10,41 @@ import (
 	"ringmain/resp"
 )
 
+// dataSettings has the server parameters that CONFIG SET can change with allow_config_set. Those about persistence and
+// replication are left out, and so is maxmemory, which depends on each server's machine.
+var dataSettings = setOf(dataSettingNames)
+
+const dataSettingNames = `
+	active-defrag-cycle-max active-defrag-cycle-min active-defrag-ignore-bytes active-defrag-max-scan-fields
+	active-defrag-threshold-lower active-defrag-threshold-upper active-expire-effort activedefrag activerehashing
+	busy-reply-threshold
+	hash-max-listpack-entries hash-max-listpack-value hash-max-ziplist-entries hash-max-ziplist-value hll-sparse-max-bytes
+	lazyfree-lazy-eviction lazyfree-lazy-expire lazyfree-lazy-server-del lazyfree-lazy-user-del lazyfree-lazy-user-flush
+	lfu-decay-time lfu-log-factor list-compress-depth list-max-listpack-size list-max-ziplist-size lua-time-limit
+	maxmemory-eviction-tenacity maxmemory-policy maxmemory-samples notify-keyspace-events
+	set-max-intset-entries set-max-listpack-entries set-max-listpack-value
+	stream-node-max-bytes stream-node-max-entries tracking-table-max-keys
+	zset-max-listpack-entries zset-max-listpack-value zset-max-ziplist-entries zset-max-ziplist-value`
+
 // serverSettings has the names of the server parameters that CONFIG GET shows. All these parameters are about how data
 // is stored. Ringmain never shows other parameters: a newer server or a module can have parameters with passwords,
 // paths or addresses.
-var serverSettings = func() map[string]bool {
+var serverSettings = setOf(dataSettingNames + `
+	aof-load-truncated aof-rewrite-incremental-fsync aof-timestamp-enabled aof-use-rdb-preamble appendfsync appendonly
+	auto-aof-rewrite-min-size auto-aof-rewrite-percentage dynamic-hz hz io-threads io-threads-do-reads jemalloc-bg-thread
+	maxmemory maxmemory-clients min-replicas-max-lag min-replicas-to-write min-slaves-max-lag min-slaves-to-write
+	no-appendfsync-on-rewrite rdb-del-sync-files rdb-save-incremental-fsync rdbchecksum rdbcompression
+	repl-backlog-size repl-backlog-ttl repl-timeout replica-ignore-maxmemory replica-lazy-flush replica-read-only
+	replica-serve-stale-data sanitize-dump-payload save
+	slave-ignore-maxmemory slave-lazy-flush slave-read-only slave-serve-stale-data stop-writes-on-bgsave-error`)
+
+func setOf(words string) map[string]bool {
 	names := map[string]bool{}
-	for _, name := range strings.Fields(`
-		active-defrag-cycle-max active-defrag-cycle-min active-defrag-ignore-bytes active-defrag-max-scan-fields
-		active-defrag-threshold-lower active-defrag-threshold-upper active-expire-effort activedefrag activerehashing
-		aof-load-truncated aof-rewrite-incremental-fsync aof-timestamp-enabled aof-use-rdb-preamble appendfsync appendonly
-		auto-aof-rewrite-min-size auto-aof-rewrite-percentage busy-reply-threshold dynamic-hz
-		hash-max-listpack-entries hash-max-listpack-value hash-max-ziplist-entries hash-max-ziplist-value hll-sparse-max-bytes hz
-		io-threads io-threads-do-reads jemalloc-bg-thread
-		lazyfree-lazy-eviction lazyfree-lazy-expire lazyfree-lazy-server-del lazyfree-lazy-user-del lazyfree-lazy-user-flush
-		lfu-decay-time lfu-log-factor list-compress-depth list-max-listpack-size list-max-ziplist-size lua-time-limit
-		maxmemory maxmemory-clients maxmemory-eviction-tenacity maxmemory-policy maxmemory-samples
-		min-replicas-max-lag min-replicas-to-write min-slaves-max-lag min-slaves-to-write
-		no-appendfsync-on-rewrite notify-keyspace-events rdb-del-sync-files rdb-save-incremental-fsync rdbchecksum rdbcompression
-		repl-backlog-size repl-backlog-ttl repl-timeout replica-ignore-maxmemory replica-lazy-flush replica-read-only
-		replica-serve-stale-data sanitize-dump-payload save set-max-intset-entries set-max-listpack-entries set-max-listpack-value
-		slave-ignore-maxmemory slave-lazy-flush slave-read-only slave-serve-stale-data
-		stop-writes-on-bgsave-error stream-node-max-bytes stream-node-max-entries tracking-table-max-keys
-		zset-max-listpack-entries zset-max-listpack-value zset-max-ziplist-entries zset-max-ziplist-value`) {
+	for _, name := range strings.Fields(words) {
 		names[name] = true
 	}
 	return names
-}()
+}
 
 const (
 	// If the servers have different values for a parameter, CONFIG GET returns "mixed".
@@ -81,6 +90,16 @@ func AsksServers(cmd *command.Command, args [][]byte) (settings, databases bool)
 	return settings, databases
 }
 
+// SetsOnServers reports whether a request is a CONFIG SET that names a parameter which allow_config_set covers.
+func SetsOnServers(cmd *command.Command, args [][]byte) bool {
+	for i := 2; i < len(args) && cmd.ID() == configSetID; i += 2 {
+		if len(args[i]) <= maxPattern && dataSettings[strings.ToLower(string(args[i]))] {
+			return true
+		}
+	}
+	return false
+}
+
 // Settings combines the servers' replies to CONFIG GET *. Only one goroutine may use it. A nil
 // Settings is empty.
 type Settings struct {
@@ -95,7 +114,7 @@ const maxSetting = 1 << 10
 // Add adds a server's reply. The caller can reuse the slice afterwards. Add returns how many databases the server has, or
 // 0 if that is unknown.
 func (s *Settings) Add(reply []byte) (databases int) {
-	values, ok := readSettings(reply)
+	values, ok := ReadSettings(reply)
 	if !ok {
 		if !resp.IsError(reply) {
 			reply = []byte("-ERR a server's reply to CONFIG GET is of the wrong type\r\n")
@@ -126,9 +145,9 @@ func (s *Settings) Fail(reply []byte) {
 	}
 }
 
-// readSettings parses a reply to CONFIG GET. It keeps the parameters in serverSettings and the
+// ReadSettings parses a reply to CONFIG GET. It keeps the parameters in serverSettings and the
 // number of databases. ok is false if the reply is not a list of pairs.
-func readSettings(reply []byte) (values map[string]string, ok bool) {
+func ReadSettings(reply []byte) (values map[string]string, ok bool) {
 	n, rest, ok := resp.Array(reply)
 	if !ok {
 		return nil, false
@@ -198,8 +217,8 @@ func commonEvents(a, b string) string {
 	return strings.Replace(common, allEvents, "A", 1)
 }
 
-// sameSetting reports whether the two values a and b of a parameter have the same meaning.
-func sameSetting(name, a, b string) bool {
+// SameSetting reports whether the two values a and b of a parameter have the same meaning.
+func SameSetting(name, a, b string) bool {
 	return a == b || name == eventsSetting && events(a) == events(b)
 }
 

@@ -1,5 +1,5 @@
-// Package settings asks the servers for the settings that SELECT, CONFIG GET and CONFIG SET need. Everything in this package
-// belongs to the event loop of its session.
+// Package settings asks the servers for the settings that SELECT, CONFIG GET and CONFIG SET need, and changes them. Everything
+// in this package belongs to the event loop of its session.
 package settings
 
 import (
