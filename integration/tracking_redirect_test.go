@@ -132,6 +132,15 @@ var otherRedirectScenes = map[string]string{
 		A CLIENT TRACKING ON
 		b SET k~ 2
 		A<`,
+	"the commands of Redisson": `
+		T SUBSCRIBE __redis__:invalidate
+		T CLIENT ID
+		A CLIENT TRACKING ON REDIRECT #T
+		A HGET h~ f
+		T PING
+		B HSET h~ f v
+		T<
+		A CLIENT TRACKING OFF`,
 	"any subscription": `
 		t CLIENT ID
 		t SUBSCRIBE other
@@ -246,6 +255,50 @@ func TestRedirectedTrackingDropsAllKeysWhenABroadcastResumes(t *testing.T) {
 	expect(t, "when the server reports again", target.next(), dropAll)
 	direct.do("SET", "k", "1")
 	awaitInvalidation(t, target, "k")
+}
+
+// Reads race with writes, and with the loss of connections. Each value that was read before its write must be invalidated.
+func TestRedirectedTrackingInvalidatesEveryOldValue(t *testing.T) {
+	list := startRedis(t, 3)
+	r := start(t, servers(list...), loops(3))
+	writer, direct := dial(t, r.addr), dial(t, list[0].Addr())
+	for _, protocol := range []string{"2", "3"} {
+		source, target := redirected(t, r.addr, protocol)
+		const keys = 30
+		for round := range 100 {
+			key := func(i int) string { return fmt.Sprint(protocol, ":", round, ":", i) }
+			var reads, writes string
+			for i := range keys {
+				reads, writes = reads+array("EXISTS", key(i)), writes+array("SET", key(keys-1-i), "1")
+			}
+			var lost []string
+			for line := range strings.Lines(direct.do("CLIENT", "LIST")) {
+				if round%10 == 9 && strings.Contains(line, " flags=t") {
+					lost = append(lost, strings.TrimPrefix(strings.Fields(line)[0], "id="))
+				}
+			}
+			source.send(reads)
+			for _, id := range lost {
+				direct.do("CLIENT", "KILL", "ID", id)
+			}
+			writer.send(writes)
+			expect(t, "the writes", strings.Join(writer.replies(keys), ""), repeat(keys, "+OK\r\n"))
+			stale := map[string]bool{}
+			for i, reply := range source.replies(keys) {
+				if reply == ":0\r\n" {
+					stale[invalidation+array(key(i))] = true
+				}
+			}
+			for len(stale) > 0 {
+				if message := target.next(); message == dropAll {
+					clear(stale)
+				} else {
+					delete(stale, message)
+				}
+			}
+		}
+		source.do("CLIENT", "TRACKING", "OFF")
+	}
 }
 
 func TestRedirectedTrackingContinuesAfterSELECTAndHELLO(t *testing.T) {
