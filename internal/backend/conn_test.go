@@ -429,7 +429,7 @@ func TestTemporaryErrorsEndTheHandshake(t *testing.T) {
 		{"+OK\r\n-BUSY Redis is busy running a script\r\n", false},
 		{"+OK\r\n+OK\r\n", false},
 		{"+OK\r\n:7\r\n+PONG\r\n", false},
-		{"+OK\r\n:7\r\n$2\r\nno\r\n", false},
+		{"+OK\r\n:7\r\n$2\r\nno\r\n", true},                           // INFO without a run_id
 		{"*3\r\n$6\r\nCLIENT\r\n$7\r\nSETNAME\r\n$1\r\nx\r\n", false}, // the peer sends back what it has received
 	} {
 		l := newTestLoop(t)

@@ -284,11 +284,34 @@ func TestRequestsFailUntilAddressIsKnown(t *testing.T) {
 	}
 }
 
+func TestWithoutRoleOnlyInfoCanProveAPrimary(t *testing.T) {
+	for info, isUsed := range map[string]bool{
+		"$28\r\n# Replication\r\nrole:master\r\n\r\n": true,
+		"$27\r\n# Replication\r\nrole:slave\r\n\r\n":  false,
+		"$0\r\n\r\n":     false,
+		"-NOPERM no\r\n": false,
+	} {
+		l := newTestLoop(t)
+		opt := *l.server.opt
+		opt.Primary = true
+		l.server = NewServer(l, &opt)
+		l.write(l.server.Conn(2, 0), 1)
+		peer := l.acceptDial()
+		peer.send("-NOPERM no\r\n")
+		peer.replyHandshake(7, "r1")
+		if strings.Contains(peer.received, incr) {
+			t.Fatalf("sent too early: %q", peer.received)
+		}
+		if peer.send(info); strings.HasSuffix(peer.received, incr) != isUsed {
+			t.Errorf("%q: sent %q", info, peer.received)
+		}
+	}
+}
+
 func TestReplicaIsRefusedWherePrimaryIsRequired(t *testing.T) {
 	for role, refused := range map[string]string{
 		primaryRole:                        "",
 		replicaRole:                        "is a replica, where a primary is expected",
-		"-NOPERM no\r\n":                   "refused the handshake (ROLE: NOPERM no)",
 		"-LOADING soon\r\n":                "refused the handshake (ROLE: LOADING soon)",
 		"*1\r\n$8\r\nsentinel\r\n":         "refused the handshake (ROLE: not the reply of a Redis server)",
 		"*2\r\n$5\r\nother\r\n+master\r\n": "refused the handshake (ROLE: not the reply of a Redis server)",
