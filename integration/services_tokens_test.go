@@ -77,7 +77,15 @@ func TestClientsGetNoErrorsWhileTokensExpire(t *testing.T) {
 	watcher.do("WATCH", "watched")
 	waiter.command("BLPOP", "queue", "0")
 	patient.command("BLPOP", "queue", "3600")
-	eventually(t, "the clients wait", func() bool { return strings.Contains(execute(t, s.server, "INFO", "clients").(string), "blocked_clients:2\r") })
+	eventually(t, "the clients wait", func() bool {
+		return strings.Contains(execute(t, s.server, "INFO", "clients").(string), "blocked_clients:2\r")
+	})
+	leaver := dial(t, r.Addr()) // its connection must be killed, which the waiting ones cannot do
+	leaver.command("BLPOP", "other", "0")
+	eventually(t, "it waits, too", func() bool {
+		return strings.Contains(execute(t, s.server, "INFO", "clients").(string), "blocked_clients:3\r")
+	})
+	leaver.Close()
 	load.Begin()
 	for n := range changes {
 		issue(n + 1)

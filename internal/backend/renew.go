@@ -73,7 +73,7 @@ func (s *Server) renewLogins() {
 // mayLogIn reports whether AUTH may be sent on a ready connection, now or after its blocking request.
 func (c *Conn) mayLogIn() bool {
 	if d := c.dedicated; d != nil {
-		return !d.stale && !d.Draining()
+		return !d.Draining() // even if it is stale: the rest of a request is no newer than the request
 	}
 	return c.failFast == nil && c != c.server.renewal.scout && (c.pubSub == nil || c.protocol == 3 || c.handshake.pushes)
 }
@@ -85,10 +85,10 @@ func (c *Conn) logInAgain() {
 	c.send(&entry{to: discard{}, internal: true, slow: c.pubSub != nil}, resp.AppendCommand(nil, s.opt.authSteps(s.renewal.accepted)[0].args...))
 }
 
-// askForPushes returns the step that lets a connection for subscriptions log in again: a subscriber may only send AUTH in RESP3. Tokens
-// come with a user name, so other logins do without.
+// askForPushes returns the step that lets a connection for subscriptions log in again: a subscriber may only send AUTH in RESP3. Only a
+// password in a file can change, so other logins do without.
 func (c *Conn) askForPushes(password string) []step {
-	if c.pubSub == nil || c.protocol == 3 || password == "" || c.server.opt.Username == "" {
+	if c.pubSub == nil || c.protocol == 3 || password == "" || !c.server.opt.PasswordInFile {
 		return nil
 	}
 	return []step{{[]string{"HELLO", "3"}, func(reply []byte) error {

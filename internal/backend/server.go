@@ -71,6 +71,8 @@ type Options struct {
 	// NextPassword returns a password that the server has not rejected yet, or false if no such password is known. It must
 	// return at once, too. NextPassword can be nil.
 	NextPassword func(rejected []string) (string, bool)
+	// PasswordInFile is set if the password can be a token that expires.
+	PasswordInFile bool
 	// ClientName is the name of the connections on the server (CLIENT SETNAME).
 	ClientName string
 	// Backoff limits the pauses between attempts to connect. The zero value stands for the limits minBackoff and
