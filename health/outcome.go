@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -125,8 +126,10 @@ func refusesPing(err error) bool {
 		return false
 	}
 	text := strings.ToLower(err.Error())
-	return strings.HasPrefix(text, "noperm") || strings.Contains(text, "ping") || strings.Contains(text, "command") && !strings.Contains(text, "auth")
+	return strings.HasPrefix(text, "noperm") || strings.Contains(text, "ping") || refusing.MatchString(text) && !strings.Contains(text, "auth")
 }
+
+var refusing = regexp.MustCompile(`command|disabled|forbidden|not (allowed|permitted)|support`)
 
 // judgeReplica decides whether Ringmain can use a server as a replica. role and link are the
 // results of roleOf. If the role is unknown, the server cannot be used, because its data may be

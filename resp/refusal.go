@@ -1,23 +1,30 @@
 package resp
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 )
 
-// passingCodes begin errors about the present state of a server or a connection, and passingWords mark other such errors.
+// passingCodes begin errors about the present state of a server or a connection.
+var passingCodes = []string{"ask", "busy", "clusterdown", "loading", "masterdown", "misconf", "moved", "noauth", "noreplicas", "oom", "readonly", "tryagain", "wrongpass"}
+
 var (
-	passingCodes = []string{"ask", "busy", "clusterdown", "loading", "masterdown", "misconf", "moved", "noauth", "noreplicas", "oom", "readonly", "tryagain", "wrongpass"}
-	passingWords = []string{"again", "busy", "exceed", "internal", "later", "limit", "loading", "max number", "temporar", "throttl", "timed out", "timeout", "too many"}
+	// passingWords mark other errors that pass, and so do troubleWords unless the error also has refusingWords.
+	passingWords  = regexp.MustCompile(`\b(again|busy|exceed\w*|later|loading|max number|rate.limit\w*|retry|temporar\w*|throttl\w*|timed out|timeout|too many)\b`)
+	troubleWords  = regexp.MustCompile(`\b(backend|connect\w*|down|fail\w*|internal|limit|overload\w*|unavailable|unreachable|upstream)\b`)
+	refusingWords = regexp.MustCompile(`\b(command|denied|disabled|forbidden|not (allowed|implemented|permitted|support\w*)|reserved|restricted|unsupported)\b`)
 )
 
 // IsUnsupported reports whether the text of an error means that a server will not execute this valid command next time either, because
 // it lacks or forbids it. Each service has its own words for this, so only errors that are known to pass do not count.
 func IsUnsupported(text string) bool {
 	text = strings.ToLower(text)
-	code, _, _ := strings.Cut(text, " ")
-	if code == "noperm" || strings.HasPrefix(text, "err unknown") { // these repeat the command, which can have any word
+	switch code, _, _ := strings.Cut(text, " "); {
+	case code == "noperm" || strings.HasPrefix(text, "err unknown"): // these repeat the command, which can have any word
 		return true
+	case text == "" || slices.Contains(passingCodes, code) || passingWords.MatchString(text):
+		return false
 	}
-	return text != "" && !slices.Contains(passingCodes, code) && !slices.ContainsFunc(passingWords, func(word string) bool { return strings.Contains(text, word) })
+	return !troubleWords.MatchString(text) || refusingWords.MatchString(text)
 }
