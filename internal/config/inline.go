@@ -73,7 +73,7 @@ func (in Inline) check() error {
 	v := &validator{}
 	for i, text := range in.Nodes {
 		if !isURL(text) && CheckServer("node", text) != nil { // not quoted: it may be the piece of a password after a comma
-			v.problem(fmt.Sprintf("pools.main.nodes[%d]", i), "must be host:port, or a URL such as redis://user:password@host:6379/0, with a comma in the password as %%2C")
+			v.problem(fmt.Sprintf("pools.main.nodes[%d]", i), "must be one host:port, or one URL such as redis://user:password@host:6379/0, with a comma in the password as %%2C")
 		}
 	}
 	if a, err := splitAddress(in.Listen); err == nil && !a.local() && (a.host == "" || a.ip.IsValid()) && !in.Login && !in.AllowOpen {

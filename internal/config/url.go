@@ -24,8 +24,12 @@ type serverURL struct {
 	secure             bool
 }
 
-// isURL reports whether an address is meant as a URL. unix:///path is an ordinary address.
-func isURL(text string) bool { return strings.Contains(text, "://") && !isUnix(text) }
+// isURL reports whether an address is meant as a URL. unix:///path is an ordinary address, unless it has a login.
+func isURL(text string) bool {
+	rest, _ := strings.CutPrefix(text, unixPrefix+"//")
+	hasLogin := strings.Contains(rest, "password=") || !strings.HasPrefix(rest, "/") && strings.Contains(rest, "@")
+	return strings.Contains(text, "://") && (!isUnix(text) || hasLogin)
+}
 
 // parseURL parses scheme://[[user:]password@]host[:port][/database]. Unlike net/url, it accepts the / and # that services leave
 // unescaped in passwords, and its errors quote nothing: any part of a malformed URL may be the password.
@@ -33,6 +37,8 @@ func parseURL(text string) (serverURL, error) {
 	scheme, rest, _ := strings.Cut(strings.TrimSpace(text), "://")
 	secure, known := schemes[strings.ToLower(scheme)]
 	switch {
+	case isUnix(text):
+		return serverURL{}, errors.New("the address of a Unix socket cannot have a login: write it in auth of a configuration file")
 	case !known:
 		return serverURL{}, errors.New("the URL must begin with redis://, or with rediss:// for TLS")
 	case strings.Contains(rest, "://"):

@@ -28,6 +28,8 @@ func TestURLsOfServices(t *testing.T) {
 func TestWrongURLsAreRefusedWithoutTheirPassword(t *testing.T) {
 	for pool, want := range map[string]string{
 		"nodes: ['http://:hunter2@h']":                              "must begin with redis://",
+		"nodes: ['unix://:hunter2@/a.sock']":                        "cannot have a login",
+		"nodes: ['unix:///a.sock?password=hunter2']":                "cannot have a login",
 		"nodes: ['redis://:hunter2@']":                              "no valid host",
 		"nodes: [redis://u:a,hunter2,b@h]":                          "%2C",
 		"nodes: ['redis://:hunter2@h:0']":                           "no valid host",
