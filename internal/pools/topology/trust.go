@@ -168,7 +168,7 @@ func (c *Controller) refuseForeign(i int, g *findings) error {
 	if g.refuge {
 		return c.awaitOperator(i, fmt.Sprintf("holds foreign keys in database %d, the refuge_database. Delete them and run: ringmain adopt %s (to use the other data), or run: ringmain adopt %[2]s --empty (to delete all data)", c.set.Refuge, c.set.Pool))
 	}
-	return c.awaitOperator(i, fmt.Sprintf("holds data that is not known to be this pool's. Run: ringmain adopt %s (to use the data), or: ringmain adopt %[1]s --empty (to delete it)", c.set.Pool))
+	return c.awaitOperator(i, fmt.Sprintf("holds data that is not known to be this pool's. Run: ringmain adopt %s (to use the keys that this list places there, and delete the others), or: ringmain adopt %[1]s --empty (to delete it)", c.set.Pool))
 }
 
 // awaitOperator keeps a server out of use, with its data, until an operator adopts it. It returns the reason as an error.
