@@ -92,7 +92,8 @@ func TestTheAccountThatCheckPrintsIsEnough(t *testing.T) {
 	s := startRedis(t, 2)
 	const login = "auth: {username: app, password: PASSWORD}"
 	o := operatorWith(t, "topology: {sole_proxy: true}\n"+poolText("managed: true, %s, nodes: ['%s']", login, s[0].Addr()))
-	_, command, _ := strings.Cut(o.prints("ACL SETUSER app ", "check", "--acl"), "\n")
+	printed := o.prints("ACL SETUSER app ", "check", "--acl")
+	command := printed[strings.Index(printed, "ACL SETUSER"):]
 	for _, server := range s {
 		execute(t, server, words(strings.Fields(command))...)
 	}
@@ -105,7 +106,19 @@ func TestTheAccountThatCheckPrintsIsEnough(t *testing.T) {
 		t.Errorf("the server has refused: %v", denied)
 	}
 	execute(t, s[0], "ACL", "SETUSER", "app", "-dump", "-client|unblock")
-	o.prints("commands fence health scripts tracking managed transactions  CLIENT UNBLOCK, DUMP\n", "check", "--servers")
+	o.prints("commands fence keys pubsub health scripts tracking managed RESP3 transactions  CLIENT UNBLOCK, DUMP\n", "check", "--servers")
+}
+
+func TestCheckNamesWhatAnAccountOrAServerLacks(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t, "rename-command", "HELLO", "")
+	o := operatorWith(t, poolText("allow_config_set: true, auth: {username: app, password: secret}, nodes: ['%s']", s.Addr()))
+	for rule, missing := range map[string]string{
+		"+get": "HELLO", "resetkeys": "BLPOP, GET, HELLO, SET", "-@write": "BLPOP, HELLO, SET", "resetchannels": "HELLO, PUBLISH", "-exec": "EXEC, HELLO", "-config|set": "CONFIG SET, HELLO",
+	} {
+		execute(t, s, "ACL", "SETUSER", "app", "reset", "on", ">secret", "~*", "&*", "+@all", rule)
+		o.prints("  "+missing+"\n", "check", "--servers")
+	}
 }
 
 func TestCheckTriesTheNodesOfAClusterThatTheFileLacks(t *testing.T) {
@@ -113,6 +126,10 @@ func TestCheckTriesTheNodesOfAClusterThatTheFileLacks(t *testing.T) {
 	cluster := startNodes(t, 3, 0)
 	o := operatorWith(t, poolText("discovery: cluster, nodes: ['%s']", cluster.nodes[0].Addr()))
 	o.prints(cluster.nodes[2].Addr(), "check", "--servers")
+	for _, node := range cluster.nodes {
+		execute(t, node, "ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all", "-info")
+	}
+	operatorWith(t, poolText("discovery: cluster, nodes: ['redis://app:secret@%s']", cluster.nodes[0].Addr())).prints("Ringmain can use them", "check", "--servers")
 	cluster.nodes[2].Kill()
 	o.refuses("the server at "+cluster.nodes[2].Addr()+" refuses connections", "check", "--servers")
 }

@@ -54,7 +54,7 @@ func check(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return flags.invalid(file.String(), err)
 	}
 	if *acl {
-		printACLs(stdout, cfg)
+		printACLs(stdout, stderr, cfg)
 		return ExitOK
 	}
 	printSummary(stdout, file.String(), cfg)

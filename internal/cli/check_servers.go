@@ -103,11 +103,12 @@ func judgeExamined(found []pools.Examined) (problems, weaker []string) {
 	return slices.Compact(problems), weaker
 }
 
-// printACLs prints the account that each pool needs on its servers.
-func printACLs(w io.Writer, cfg *config.Config) {
+// printACLs prints the account that each pool needs on its servers. Only commands go to w.
+func printACLs(w, notes io.Writer, cfg *config.Config) {
 	for _, name := range slices.Sorted(maps.Keys(cfg.Pools)) {
 		if p := cfg.Pools[name]; p.Embedded == 0 {
-			fmt.Fprintf(w, "# pool %s\n%s\n", printable(name), direct.ACL(p))
+			fmt.Fprintf(notes, "For pool %s, replace PASSWORD, run this on each server, and let Ringmain log in with this account:\n", printable(name))
+			fmt.Fprintln(w, direct.ACL(p))
 		}
 	}
 }

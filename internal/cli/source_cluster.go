@@ -61,7 +61,7 @@ func (s *Source) recognise(ctx context.Context) error {
 func kindOf(ctx context.Context, client *redis.Client) int32 {
 	info, err := client.Info(ctx).Result()
 	if err == nil {
-		if direct.InfoField(info, "redis_mode") == "cluster" || direct.InfoField(info, "server_mode") == "cluster" {
+		if direct.InfoField(info, "redis_mode") == "cluster" || direct.InfoField(info, "server_mode") == "cluster" || direct.InfoField(info, "cluster_enabled") == "1" {
 			return cluster
 		}
 		return standalone

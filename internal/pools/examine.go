@@ -103,7 +103,11 @@ func (p *pool) locateAll(ctx context.Context) (list []Examined) {
 	wanted := source.wanted()
 	for i, s := range wanted.Servers {
 		if found, ok := source.(*sentinels); ok {
-			add(fmt.Sprintf("%s[%d]", path, i), s.Address, false, found.watcher.Unknown(i))
+			unknown := found.watcher.Unknown(i)
+			if err := found.watcher.Failure(); err != nil {
+				unknown += fmt.Sprintf(" (%v); check sentinel.addresses, sentinel.auth and sentinel.tls", err)
+			}
+			add(fmt.Sprintf("%s[%d]", path, i), s.Address, false, unknown)
 		} else {
 			add(path, s.Address, false, s.Name+" has no known address")
 		}

@@ -23,7 +23,7 @@ type prober struct {
 	mu    sync.Mutex
 	runID string // from the latest successful probe
 	made  time.Time
-	tried bool // see tryKill
+	tried bool // see tryNeeds
 }
 
 // newProber returns a prober with the current settings of the pool, or nil if the server has no address.
@@ -113,15 +113,15 @@ func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome he
 		h.learn(ctx, slot, p)
 		h.pool.all.guard.LearnBadges(ctx, router.Server{Pool: h.pool.name, Name: p.server.Name, Address: p.server.Address}, p.Prober)
 		h.noticeRestart(ctx, slot, p)
-		h.tryKill(ctx, slot, p)
+		h.tryNeeds(ctx, slot, p)
 	default:
 		h.failed(ctx, slot, outcome.Reason)
 	}
 	return outcome, true
 }
 
-// tryKill finds out once whether a server permits the fence, so that the log says so before a write depends on it.
-func (h *checks) tryKill(ctx context.Context, slot int, p *prober) {
+// tryNeeds finds out once whether a server permits the fence and PING, so that the log says so before anything depends on them.
+func (h *checks) tryNeeds(ctx context.Context, slot int, p *prober) {
 	if p.tried || h.pool.embedded != nil || h.pool.Layout().IsReplica(slot) {
 		return
 	}
@@ -129,6 +129,9 @@ func (h *checks) tryKill(ctx context.Context, slot int, p *prober) {
 	if refusal := p.Refusal(ctx, "CLIENT", "KILL", "ID", direct.NoClient); refusal != "" {
 		opt := backend.Options{Pool: h.pool.name, Facts: h.pool.Options[slot].Facts, Log: h.pool.all.log}
 		opt.RefusesKill(p.server.Name, p.server.Address, refusal)
+	}
+	if refusal := p.Refusal(ctx, "PING"); refusal != "" && h.pool.Options[slot].Facts.Lack("PING") {
+		h.pool.log.Warn("server refuses PING: it can count as up while it loads its data", "node", p.server.Name, "address", p.server.Address, "reply", refusal)
 	}
 }
 

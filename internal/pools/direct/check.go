@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/redis/go-redis/v9"
+
 	"ringmain/health"
 	"ringmain/internal/backend"
 )
@@ -22,9 +24,9 @@ func (a *Access) CheckServer(ctx context.Context, address string, replica bool) 
 	outcome := prober.Probe(ctx)
 	found := prober.Found()
 	switch {
-	case found.Cluster && !p.ByCluster():
+	case !p.ByCluster() && (found.Cluster || outcome.Reason == "" && a.isClusterNode(ctx, address)):
 		return backend.ClusterAdvice, false
-	case p.ByCluster() && !found.Cluster && outcome.Reason == "":
+	case p.ByCluster() && !found.Cluster && outcome.Reason == "" && !a.isClusterNode(ctx, address):
 		return "is not a node of a Redis Cluster", false
 	case outcome.Reason == "" && p.Database != 0:
 		if err := selectDatabase(ctx, t, p.Database); err != nil {
@@ -32,6 +34,16 @@ func (a *Access) CheckServer(ctx context.Context, address string, replica bool) 
 		}
 	}
 	return outcome.Reason + tlsHint(p.Secure.On, outcome.Reason), found.Replica && !p.ByCluster()
+}
+
+// isClusterNode is for servers whose INFO is refused, or does not have their mode.
+func (a *Access) isClusterNode(ctx context.Context, address string) (is bool) {
+	_ = a.Do(ctx, address, func(client *redis.Client) error { // CheckServer has found that the server answers
+		info, err := client.Info(ctx, "cluster").Result()
+		is = InfoField(info, "cluster_enabled") == "1" || isRefusal(err) && client.ClusterInfo(ctx).Err() == nil
+		return nil
+	})
+	return is
 }
 
 // selectDatabase returns an error if a connection to a server cannot use a database.
@@ -49,7 +61,7 @@ func tlsHint(usesTLS bool, reason string) string {
 	case usesTLS && strings.HasPrefix(reason, "does not answer"):
 		return "; perhaps it does not use TLS on this port"
 	case usesTLS && strings.Contains(reason, "x509:"):
-		return "; to trust this certificate, put it into tls.ca_file, and set tls.verify: ca"
+		return "; to trust this certificate, put it into tls.ca_file, and set tls.verify: ca (without a file, ringmain config prints one)"
 	case !usesTLS && strings.HasPrefix(reason, "cannot be reached"):
 		return "; perhaps it expects TLS on this port"
 	}

@@ -18,7 +18,8 @@ type Feature struct {
 	Name string
 	// Without says what happens if the server lacks a part of it. "" means that the pool cannot use the server.
 	Without string
-	// tries has a harmless use of each command, in which KEY stands for a key that does not exist, and ID for no client.
+	// tries has a harmless use of each command, in which KEY stands for a key that does not exist, and ID for no client. A last word after
+	// ! is part of the error with which a server that permits the command answers.
 	tries   []string
 	applies func(*config.Config, *config.Pool) bool // nil: to all pools
 }
@@ -31,6 +32,8 @@ const (
 
 var features = []Feature{
 	{Fence, withoutFence, []string{"CLIENT SETNAME ringmain-follower", "CLIENT ID", "CLIENT KILL ID ID", "INFO server"}, nil},
+	{"keys", "clients get errors for the commands and keys that the account lacks", []string{"GET KEY", "SET KEY 1 XX", "BLPOP KEY 0.01"}, nil},
+	{"pubsub", "clients get errors for the channels that the account lacks", []string{"PUBLISH KEY 1"}, nil},
 	{"health", "a server that loads its data counts as up", []string{"PING"}, nil},
 	{"blocking", "CLIENT UNBLOCK fails, and a blocking command fails if the token of its login expires", []string{"CLIENT UNBLOCK ID"}, nil},
 	{"scripts", "scripts fail", []string{"EVAL return 0"}, nil},
@@ -40,9 +43,12 @@ var features = []Feature{
 	{"rerouting", "", []string{"EVAL return 0"}, func(c *config.Config, p *config.Pool) bool {
 		return p.Reroutes() || p.IsManaged() && c.Topology.Shared()
 	}},
-	{"moves", "keys cannot move with their servers", []string{"HELLO 2", "CLIENT TRACKING OFF", "TYPE KEY", "MEMORY USAGE KEY", "PTTL KEY", "DUMP KEY", "RESTORE KEY 0 invalid", "TIME"},
+	{"moves", "keys cannot move with their servers", []string{"HELLO 2", "CLIENT TRACKING OFF", "TYPE KEY", "MEMORY USAGE KEY", "PTTL KEY", "DUMP KEY", "RESTORE KEY 0 invalid !payload", "TIME"},
 		func(_ *config.Config, p *config.Pool) bool { return p.IsManaged() && !p.Moves.Forgets() }},
-	{"transactions", "transactions fail", []string{"MULTI", "DISCARD"}, nil}, // last, because the server may refuse only DISCARD
+	{"settings", "CONFIG SET fails", []string{"CONFIG GET timeout", "CONFIG SET ringmain-absent 1 !ringmain-absent"},
+		func(_ *config.Config, p *config.Pool) bool { return p.AllowConfigSet }},
+	{"RESP3", "clients must use RESP2, and CLIENT TRACKING and the near cache do not work", []string{"HELLO 3"}, nil},
+	{"transactions", "transactions fail", []string{"MULTI", "EXEC"}, nil}, // last, because the server may refuse only EXEC
 }
 
 // NoClient is the id of a connection that no server has.
@@ -87,9 +93,10 @@ func (a *Access) TryFeatures(ctx context.Context, cfg *config.Config, address st
 // refused returns the names of the commands that a server lacks or forbids. tries is as in Feature.
 func refused(ctx context.Context, client *redis.Client, tries []string) (names []string, _ error) {
 	for _, try := range tries {
+		try, expected, _ := strings.Cut(try, " !")
 		words := strings.Fields(try)
 		args, name := []any{}, words[0]
-		if name == "CLIENT" || name == "MEMORY" {
+		if name == "CLIENT" || name == "MEMORY" || name == "CONFIG" {
 			name += " " + words[1]
 		}
 		for i, word := range words {
@@ -102,11 +109,14 @@ func refused(ctx context.Context, client *redis.Client, tries []string) (names [
 			args = append(args, word)
 		}
 		switch err := client.Do(ctx, args...).Err(); {
-		case err != nil && !isRefusal(err):
+		case err == nil, err == redis.Nil, name == "EXEC" && names != nil:
+		case !isRefusal(err):
 			return nil, err
-		case err == redis.Nil, !IsUnsupported(err), name == "DISCARD" && names != nil:
-		case name != "RESTORE" || !strings.Contains(err.Error(), "payload"):
+		case expected != "" && strings.Contains(err.Error(), expected) && !strings.Contains(err.Error(), "unknown command"):
+		case IsUnsupported(err):
 			names = append(names, name)
+		case strings.HasPrefix(err.Error(), "ERR "): // errors with codes of their own, such as MOVED and READONLY, come after the ACL
+			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	return names, nil

@@ -3,6 +3,7 @@ package discovery
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -63,6 +64,7 @@ type Watcher struct {
 	listed   [][][]string
 	// responding says for each sentinel whether it responds.
 	responding []bool
+	failure    error // see Failure
 }
 
 // round has the answers of one sentinel about all primaries. If the sentinel has not answered all
@@ -134,6 +136,13 @@ func (w *Watcher) Unknown(master int) string {
 		}
 	}
 	return "has no known primary: no sentinel answers"
+}
+
+// Failure returns the latest error of any sentinel, or nil. Any goroutine may call it.
+func (w *Watcher) Failure() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.failure
 }
 
 // Soon makes Run ask all sentinels again soon. It does not block, and any goroutine may call it.
@@ -220,6 +229,9 @@ func (w *Watcher) note(r round) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.responding[r.sentinel], w.listed[r.sentinel] = r.err == nil, r.replicas
+	if r.err != nil {
+		w.failure = fmt.Errorf("%s: %w", w.settings.Sentinels[r.sentinel], r.err)
+	}
 	for master, a := range r.answers {
 		w.latest[master][r.sentinel] = a
 	}
