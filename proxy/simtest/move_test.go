@@ -356,9 +356,9 @@ func TestKeysMoveWithoutOldValuesAndDurablePoolsLoseNone(t *testing.T) {
 	}
 }
 
-// In these runs, a server restarts without the keys that it has just got. In the first, another move begins before the operator adopts it.
+// In these runs, a server restarts without the keys that it has just got. Another move, or an order in a fleet, can be waiting for it, too.
 func TestOperatorCanAdoptAServerForWhichTheSweepWaits(t *testing.T) {
-	for _, seed := range []uint64{304, 722, 3272} {
+	for _, seed := range []uint64{304, 722, 3272, 10122} {
 		if _, err := runMoves(seed, nil, caseOf(seed)); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}

@@ -69,8 +69,8 @@ type moving struct {
 	findsLeftovers bool              // a marker that the start has read has some, from a switch
 	lost           string            // says whose keys the latest move has left behind
 	securing       string            // what the sweep waits for
-	// swept is closed when no leftovers remain, and is nil from then on. outcome is then published.
-	swept   chan struct{}
+	// swept is finished when no leftovers remain, and is nil from then on. outcome is then published.
+	swept   *request
 	outcome move.Phase
 }
 
@@ -271,7 +271,7 @@ func (c *Controller) stop() {
 		m.Board.Update(func(s *move.Status) { s.Phase, s.Note = move.Failed, ErrStopping.Error() })
 	}
 	if c.swept != nil {
-		close(c.swept)
+		c.swept.finish(nil)
 	}
 	for r := c.nextRequest(false); r != nil; r = c.nextRequest(false) {
 		r.finish(ErrStopping)

@@ -228,7 +228,7 @@ func (c *Controller) secureLater(took func(*server) bool) {
 func (c *Controller) checkUnsecured() error {
 	for i := range c.servers {
 		if s := &c.servers[i]; c.unsecured[i] != nil && s.state != up {
-			text := fmt.Sprintf("no key moves while node %q %s", s.Name, s.reason)
+			text := fmt.Sprintf("the pool waits for node %q, which %s", s.Name, s.reason)
 			if s.unknownData {
 				return refusal(text)
 			}

@@ -453,7 +453,7 @@ func (c *Controller) closeCopiers(i int) error {
 
 // moveRequest is request for a change that can move keys. It also waits for the sweep after such a move.
 func (c *Controller) moveRequest(ctx context.Context, wake func(), f func(*Controller) error) error {
-	var swept <-chan struct{}
+	var swept *request
 	r := newRequest(func(c *Controller) error {
 		c.began, c.forgot = false, false
 		err := f(c)
@@ -468,8 +468,11 @@ func (c *Controller) moveRequest(ctx context.Context, wake func(), f func(*Contr
 	default:
 		return err
 	}
-	if swept != nil && !c.awaitClosed(ctx, swept) && err == nil {
-		return ctx.Err()
+	switch {
+	case swept == nil:
+		return err
+	case c.awaitClosed(ctx, swept.done):
+		return cmp.Or(err, swept.err)
 	}
-	return err
+	return cmp.Or(err, ctx.Err())
 }

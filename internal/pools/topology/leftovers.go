@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -176,12 +177,15 @@ func (c *Controller) reportSweep() {
 	}
 	switch sweeps := c.hasLeftovers() || slices.ContainsFunc(c.servers, func(s server) bool { return s.mustLeave() }); {
 	case sweeps && c.swept == nil:
-		c.swept = make(chan struct{})
+		c.swept = newRequest(nil, false)
 		if !m.Board.Status().Active() {
 			m.Board.Begin(move.OnlySweep, m.Now())
 			m.Board.Update(func(s *move.Status) { s.Phase = move.Sweeping })
 			c.outcome = move.Done
 		}
+	case sweeps && errors.As(c.checkUnsecured(), new(Refusal)): // a fleet would not begin the operator's request while another one waits
+		c.swept.finish(c.checkUnsecured())
+		c.swept = newRequest(nil, false)
 	case !sweeps:
 		clear(c.unsecured)
 		if s := m.Board.Status(); s.Active() {
@@ -192,7 +196,7 @@ func (c *Controller) reportSweep() {
 			}
 		}
 		if c.swept != nil {
-			close(c.swept)
+			c.swept.finish(nil)
 			c.swept = nil
 		}
 	}
