@@ -1,6 +1,8 @@
 package integration
 
 import (
+	"encoding/base64"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -97,6 +99,10 @@ func TestNewMembersReplaceAllServersAlthoughTheStoreIsLost(t *testing.T) {
 	third.expects("have the same nodes, too")
 	first.Kill()
 	emptyEtcd(t, etcd)
+	// Until then, a member that lists only new servers cannot know of the pool.
+	eventually(t, "a member has written the plan again", func() bool {
+		return strings.Contains(inEtcd(t, etcd, "range"), base64.StdEncoding.EncodeToString([]byte("ringmain/plan/main")))
+	})
 	fourth := pod(edited)
 	fourth.expects("have the same nodes, too")
 	fourth.lists(old)
@@ -114,10 +120,18 @@ func TestNewMembersReplaceAllServersAlthoughTheStoreIsLost(t *testing.T) {
 // emptyEtcd deletes all keys in etcd.
 func emptyEtcd(t *testing.T, etcd *redistest.Server) {
 	t.Helper()
-	response, err := http.Post("http://"+etcd.Addr()+"/v3/kv/deleterange", "application/json", strings.NewReader(`{"key": "AA==", "range_end": "AA=="}`))
+	inEtcd(t, etcd, "deleterange")
+}
+
+// inEtcd sends a request for all keys to etcd, and returns the JSON of its answer.
+func inEtcd(t *testing.T, etcd *redistest.Server, request string) string {
+	t.Helper()
+	response, err := http.Post("http://"+etcd.Addr()+"/v3/kv/"+request, "application/json", strings.NewReader(`{"key": "AA==", "range_end": "AA=="}`))
 	succeed(t, err)
 	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		t.Fatalf("etcd has not deleted its keys: %s", response.Status)
+	body, err := io.ReadAll(response.Body)
+	if succeed(t, err); response.StatusCode != http.StatusOK {
+		t.Fatalf("etcd has refused %s: %s", request, response.Status)
 	}
+	return string(body)
 }

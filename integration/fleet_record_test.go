@@ -74,7 +74,7 @@ func (o *outages) expectReason(reason string) {
 
 func TestServerOfAFleetOnlyLosesTheKeysThatWereWrittenWhileItWasOut(t *testing.T) {
 	t.Parallel()
-	o := &outages{fleet: newFleet(t), t: t}
+	o := &outages{fleet: newFleet(t, forgetting), t: t}
 	member, follower := dial(t, o.proxies[0].Addr()), dial(t, o.proxies[2].Addr())
 	keys, err := o.servers[1].Client().Keys(t.Context(), "key*").Result()
 	if succeed(t, err); len(keys) < 7 {
