@@ -106,7 +106,7 @@ func (p *pool) Wanted() layout.Wanted { return p.source.wanted() }
 func (p *pool) NewOptions(l *layout.Layout, slot int) *backend.Options {
 	a := p.access.Load()
 	opt := &backend.Options{
-		Password: a.Login.Password, NextPassword: a.Login.Next, PasswordInFile: a.Config.Auth.PasswordFile != "", ClientName: p.connName,
+		Password: a.Login.Password, NextPassword: a.Login.Next, PasswordInFile: a.Config.Auth.Password.File() != "", ClientName: p.connName,
 		Dedicated: p.dedicated, Spares: maxSpares, LargeReply: backend.LargeReply,
 		Facts: &backend.Facts{}, Fence: &backend.Fence{}, Rand: rand.Float64, Log: p.all.log,
 		Suspect: func(refused bool) {
