@@ -145,10 +145,10 @@ func handoverJob(from *pool, to *layout.Layout, a *direct.Access, name string) (
 // copy runs the job until it is sealed. If fence is not nil, copy itself makes commands wait, and then calls it.
 func (h *handover) copy(ctx context.Context, fence func(context.Context) error) error {
 	copier, err := move.Open(ctx, h.from.all.copierHost(h.board), h.job)
-	defer copier.Close()
 	if err != nil {
 		return err
 	}
+	defer copier.Close()
 	e, err := copier.Survey()
 	if err = cmp.Or(err, e.Full); err != nil {
 		return err

@@ -202,8 +202,8 @@ func (c *Change) forecast(ctx context.Context, p *pool) (f Forecast) {
 		return Forecast{Err: err}
 	}
 	copier, err := move.Open(ctx, c.all.copierHost(&move.Board{}), job)
-	defer copier.Close()
 	if f.Err = err; err == nil {
+		defer copier.Close()
 		f.Estimate, f.Err = copier.Survey()
 		f.Takes = f.Duration(next.Moves.Rate)
 	}

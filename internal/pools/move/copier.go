@@ -79,7 +79,7 @@ const (
 	maxRounds  = 12
 )
 
-// Open connects to the servers of a job. It writes nothing. The Copier ends with ctx at the latest. Call Close even after an error.
+// Open connects to the servers of a job. It writes nothing. The Copier ends with ctx at the latest. After an error, there is nothing to close.
 func Open(ctx context.Context, host Host, job Job) (*Copier, error) {
 	c := &Copier{job: job, host: host, parties: make([]*party, len(job.Servers)), work: pace.Group{World: host.World}, wake: make(chan struct{}, 1), weight: 1}
 	c.ctx, c.cancel = context.WithCancel(ctx)
@@ -99,7 +99,9 @@ func Open(ctx context.Context, host Host, job Job) (*Copier, error) {
 	}
 	for _, p := range c.all {
 		if p.logIn(); p.err != nil {
-			return c, p.err
+			err := p.err
+			c.Close()
+			return nil, err
 		}
 	}
 	return c, nil

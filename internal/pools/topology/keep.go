@@ -64,7 +64,8 @@ var errForgets = refusal("the keys cannot be copied")
 // carryOut makes a change, and begins again if it is interrupted. what names it for operators. plan returns the change from the present
 // layout. intent is as in Declaration.
 func (c *Controller) carryOut(what string, intent *ListChange, plan func() (*change, error)) error {
-	ch, err := plan()
+	var ch *change
+	_, err := plan() // so that a change that is refused has no effect
 	if err != nil {
 		return err
 	}
@@ -215,10 +216,10 @@ func (c *Controller) keepKeys(lists Lists, ch *change) error {
 		return err
 	}
 	copier, err := c.set.Moves.Open(job)
-	defer copier.Close()
 	if err != nil {
 		return err
 	}
+	defer copier.Close()
 	// The next coordinator closes the copier's connections, but only those that had their names while this one had the role.
 	if _, err := c.runID(max(0, slices.IndexFunc(c.servers, func(s server) bool { return s.state == up }))); err != nil {
 		return err
@@ -325,10 +326,10 @@ func (c *Controller) survey(job move.Job) error {
 		return err
 	}
 	copier, err := c.set.Moves.Open(job)
-	defer copier.Close()
 	if err != nil {
 		return err
 	}
+	defer copier.Close()
 	e, err := copier.Survey()
 	if err == nil && job.Lossless {
 		err = e.Full
