@@ -111,8 +111,8 @@ func TestTheAccountThatCheckPrintsIsEnough(t *testing.T) {
 
 func TestCheckNamesWhatAnAccountOrAServerLacks(t *testing.T) {
 	t.Parallel()
-	s := redistest.Start(t, "rename-command", "HELLO", "")
-	o := operatorWith(t, poolText("allow_config_set: true, auth: {username: app, password: secret}, nodes: ['%s']", s.Addr()))
+	s := redistest.Start(t)
+	o := operatorWith(t, poolText("allow_config_set: true, auth: {username: app, password: secret}, health: {timeout: 10s}, nodes: ['%s']", imitate(t, s, "HELLO 3").Addr()))
 	for rule, missing := range map[string]string{
 		"+get": "HELLO", "resetkeys": "BLPOP, GET, HELLO, SET", "-@write": "BLPOP, HELLO, SET", "resetchannels": "HELLO, PUBLISH", "-exec": "EXEC, HELLO", "-config|set": "CONFIG SET, HELLO",
 	} {
