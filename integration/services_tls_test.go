@@ -40,7 +40,9 @@ func TestASelfSignedCertificateIsPinnedOrNotChecked(t *testing.T) {
 	t.Parallel()
 	own, other := selfSigned(t), selfSigned(t)
 	server := redistest.StartTLS(t, own, "tls-auth-clients", "no")
-	text := func(tls string) string { return poolText("nodes: ['%s'], health: {timeout: 10s}, timeouts: {connect: 10s}, tls: {%s}", server.Addr(), tls) }
+	text := func(tls string) string {
+		return poolText("nodes: ['%s'], health: {timeout: 10s}, timeouts: {connect: 10s}, tls: {%s}", server.Addr(), tls)
+	}
 	for tls, works := range map[string]bool{
 		"": false, "ca_file: " + own.CA: false, "verify: ca, ca_file: " + other.CA: false, "verify: ca, ca_file: " + own.CA: true, "verify: none": true,
 	} {

@@ -32,7 +32,7 @@ func TestFlagsVariablesAndFilesAreNeverMixed(t *testing.T) {
 		"open listener, not":        {"", "NODES=" + url + " LISTEN=:1 ALLOW_OPEN=true", "--allow-open=false", ExitError, "without a login"},
 		"listener with a login":     {"", "NODES=" + url + " LISTEN=:1 CLIENT_PASSWORD=hunter2", "", ExitOK, "not encrypted"},
 		"open admin address":        {"", "NODES=" + url + " ADMIN=:1 ALLOW_OPEN=true", "", ExitError, "--admin or RINGMAIN_ADMIN: other machines"},
-		"commas in a password":      {"", "NODES=redis://:hunter2,hunter2,hunter2@h", "", ExitError, "node 2: must be host:port"},
+		"commas in a password":      {"", "NODES=redis://:hunter2,hunter2,hunter2@h", "", ExitError, "node 2: must be one host:port"},
 		"two passwords":             {"", "NODES=" + url + ",redis://:hunter22@h", "", ExitError, "node 2: the URL has another login"},
 		"URL without its flag":      {"", "", url, ExitUsage, "write --node"},
 		"URL as the file":           {"", "", "--config " + url, ExitError, "no such file"},
