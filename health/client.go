@@ -51,6 +51,8 @@ type Target struct {
 	// If Writable is set, the server must accept writes. If it refuses them because it cannot save its data (MISCONF),
 	// it counts as down.
 	Writable bool
+	// UsageInterval is the least time between two probes that also read the server's Usage. If it is 0, none does.
+	UsageInterval time.Duration
 }
 
 // Quiet stops the client library from writing messages to standard error. These messages are not needed, because the

@@ -69,6 +69,9 @@ type Prober struct {
 	noConfig bool
 	// noRole is set while the server refuses ROLE. Probes then read INFO replication, too.
 	noRole bool
+
+	usage         Usage
+	usageAnswered time.Time // when the server last replied to askUsage, even with an error
 }
 
 // NewProber returns a Prober. It opens no connection before the first call of Probe. The caller must
@@ -167,6 +170,7 @@ func (p *Prober) ask(ctx context.Context, client *redis.Client, isNew bool) (Out
 	var ping *redis.StatusCmd
 	var roleReply, timeout *redis.Cmd
 	var info, replication *redis.StringCmd
+	var usage *usageReplies
 	_, err := client.Pipelined(ctx, func(pipe redis.Pipeliner) error {
 		ping, roleReply, info = pipe.Ping(ctx), pipe.Do(ctx, "ROLE"), pipe.Info(ctx, "server")
 		if p.noRole {
@@ -175,8 +179,10 @@ func (p *Prober) ask(ctx context.Context, client *redis.Client, isNew bool) (Out
 		if isNew && !p.noConfig {
 			timeout = pipe.Do(ctx, "CONFIG", "GET", "timeout")
 		}
+		usage = p.askUsage(ctx, pipe)
 		return nil
 	})
+	p.learnUsage(usage)
 	found := readInfo(info.Val())
 	found.New = isNew
 	found.IdleTimeout = p.found.IdleTimeout

@@ -16,6 +16,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ringmain/health"
 	"ringmain/internal/admin/dashboard"
 	"ringmain/internal/metric/hotkeys"
 )
@@ -43,6 +44,8 @@ type Options struct {
 	// label needs memory. So the names must never come from clients. Any goroutine may call Servers.
 	Families []string
 	Servers  func() []Server
+	// Usage returns the servers' own figures. Any goroutine may call it. It may be nil.
+	Usage func() map[Server]health.Usage
 	// Process returns the counters of the whole process. Any goroutine may call it. It may be nil.
 	Process func() ProcessStats
 	// Operator executes the requests of operators. If it is nil, there is no API.

@@ -85,11 +85,14 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	for i, family := range c.opt.Families {
 		e.commands(&total.Commands[i], family)
 	}
+	usages := c.opt.usages()
 	for i, s := range servers {
 		if s.Node != "" {
 			// Labels must be valid UTF-8. The name of a server can be the path of a Unix socket, and such a path can
 			// contain any bytes.
-			e.server(&total.Servers[i], Server{strings.ToValidUTF8(s.Pool, "?"), strings.ToValidUTF8(s.Node, "?")})
+			name := Server{strings.ToValidUTF8(s.Pool, "?"), strings.ToValidUTF8(s.Node, "?")}
+			e.server(&total.Servers[i], name)
+			e.usage(usages[s], name)
 		}
 	}
 }
@@ -168,12 +171,29 @@ func (e emitter) server(s *ServerStats, name Server) {
 	for i, n := range s.Errors {
 		e.counter(descs.serverErrors, n, name.Pool, name.Node, metric.ServerError(i).String())
 	}
+	for i, n := range s.Failed {
+		e.counter(descs.serverFailed, n, name.Pool, name.Node, metric.Failure(i).String())
+	}
 	e.histogram(descs.serverDuration, &s.Duration, fine, name.Pool, name.Node)
 	if h := &s.Hedges; h.On {
 		e.counter(descs.hedges, h.Sent, name.Pool, name.Node)
 		e.counter(descs.hedgesWon, h.Won, name.Pool, name.Node)
 		e.counter(descs.hedgesRefused, h.Refused, name.Pool, name.Node)
 	}
+}
+
+func (e emitter) usage(u usage, name Server) {
+	emit := func(d *prometheus.Desc, kind prometheus.ValueType, figure *int64) {
+		if figure != nil {
+			e.out <- prometheus.MustNewConstMetric(d, kind, float64(*figure), name.Pool, name.Node)
+		}
+	}
+	emit(descs.memory, prometheus.GaugeValue, u.Memory)
+	emit(descs.memoryLimit, prometheus.GaugeValue, u.MemoryLimit)
+	emit(descs.keys, prometheus.GaugeValue, u.Keys)
+	emit(descs.hits, prometheus.CounterValue, u.Hits)
+	emit(descs.misses, prometheus.CounterValue, u.Misses)
+	emit(descs.evictions, prometheus.CounterValue, u.Evictions)
 }
 
 func (e emitter) view(p *PoolState, pool string) {

@@ -72,7 +72,7 @@ func TestStatsAreTheSumOfAllLoops(t *testing.T) {
 	for _, l := range loops {
 		counted := metric.Commands{Results: [metric.Results]uint64{metric.ResultOK: 3, metric.ResultUncertain: 1}}
 		counted.Duration.Observe(time.Millisecond)
-		server := ServerStats{InFlight: 2, Server: metric.Server{Errors: [metric.ServerErrors]uint64{1, 2}}}
+		server := ServerStats{InFlight: 2, Server: metric.Server{Errors: [metric.ServerErrors]uint64{4, 5}, Failed: [metric.Failures]uint64{1, 2}}}
 		server.Duration.Observe(time.Second)
 		l.stats = LoopStats{Connected: 5, Buffers: 100, Commands: []metric.Commands{counted, counted}, Servers: []ServerStats{server}}
 	}
@@ -88,6 +88,9 @@ func TestStatsAreTheSumOfAllLoops(t *testing.T) {
 	}
 	if len(got.Servers) != 1 || got.Servers[0].Node != "a" || got.Servers[0].Errors != 6 || got.Servers[0].InFlight != 4 || got.Servers[0].Requests.Seconds != 2 {
 		t.Errorf("%+v", got.Servers)
+	}
+	if s := got.Servers[0]; s.ConnectionErrors != 18 || s.Causes["oom"] != 4 {
+		t.Errorf("%+v", s)
 	}
 	if again := get(a, "/api/stats").Body.String(); !strings.Contains(again, got.At.Format(time.RFC3339Nano)) {
 		t.Errorf("the loops are asked again at once: %s", again)

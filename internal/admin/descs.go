@@ -17,6 +17,8 @@ type descriptions struct {
 
 	up, inFlight, queued, dedicated, serverErrors, reconnects, serverReceived, serverSent, serverDuration *prometheus.Desc
 
+	serverFailed, memory, memoryLimit, keys, hits, misses, evictions *prometheus.Desc
+
 	hedges, hedgesWon, hedgesRefused *prometheus.Desc
 
 	reloads, reloadFailed, configSince *prometheus.Desc
@@ -75,6 +77,15 @@ func describe() *descriptions {
 	d.serverSent = d.add("server_sent_bytes_total", "Bytes of requests to the server, sent or queued.", "pool", "node")
 	d.serverDuration = d.add("server_request_duration_seconds",
 		"Time from sending a request to the end of the reply.", "pool", "node")
+
+	d.serverFailed = d.add("server_failed_commands_total", "Commands that failed on the server, by cause: unreachable (no reply), oom, "+
+		"refused (such as READONLY or MISCONF), command (such as WRONGTYPE).", "pool", "node", "cause")
+	d.memory = d.add("server_memory_bytes", "used_memory in the server's INFO.", "pool", "node")
+	d.memoryLimit = d.add("server_memory_limit_bytes", "maxmemory in the server's INFO; absent if there is no limit.", "pool", "node")
+	d.keys = d.add("server_keys", "Keys in all databases of the server.", "pool", "node")
+	d.hits = d.add("server_hits_total", "keyspace_hits in the server's INFO.", "pool", "node")
+	d.misses = d.add("server_misses_total", "keyspace_misses in the server's INFO.", "pool", "node")
+	d.evictions = d.add("server_evictions_total", "evicted_keys in the server's INFO.", "pool", "node")
 
 	d.hedges = d.add("server_hedged_reads_total", "Late reads of the server that were also sent to another one.", "pool", "node")
 	d.hedgesWon = d.add("server_hedged_reads_won_total", "Late reads of the server to which the other one replied first.", "pool", "node")

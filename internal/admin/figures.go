@@ -37,8 +37,13 @@ type serverFigures struct {
 	Pool     string    `json:"pool"`
 	Node     string    `json:"node"`
 	Requests durations `json:"requests"`
-	Errors   uint64    `json:"errors"`
-	InFlight int       `json:"in_flight"`
+	// Errors counts the commands that failed on the server, and Causes splits them by metric.Failure.
+	Errors uint64            `json:"errors"`
+	Causes map[string]uint64 `json:"errors_by_cause"`
+	// ConnectionErrors also grows while no client sends anything.
+	ConnectionErrors uint64 `json:"connection_errors"`
+	InFlight         int    `json:"in_flight"`
+	usage
 }
 
 // durations is a metric.Histogram of durations, for JSON.
@@ -95,14 +100,20 @@ func (a *Admin) readFigures() figures {
 	for i, n := range all.Results {
 		f.Commands.Results[metric.Result(i).String()] = n
 	}
+	usages := a.opt.usages()
 	for i, s := range servers {
 		if s.Node == "" {
 			continue
 		}
 		counted := &total.Servers[i]
-		one := serverFigures{Pool: s.Pool, Node: s.Node, Requests: durationsOf(&counted.Duration), InFlight: counted.InFlight}
-		for _, n := range counted.Errors {
+		one := serverFigures{Pool: s.Pool, Node: s.Node, Requests: durationsOf(&counted.Duration), InFlight: counted.InFlight,
+			Causes: map[string]uint64{}, usage: usages[s]}
+		for cause, n := range counted.Failed {
 			one.Errors += n
+			one.Causes[metric.Failure(cause).String()] = n
+		}
+		for _, n := range counted.Errors {
+			one.ConnectionErrors += n
 		}
 		f.Servers = append(f.Servers, one)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"ringmain/health"
 	"ringmain/internal/metric"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/quorums/voting"
@@ -64,6 +65,13 @@ func withProcess(a *Admin) *Admin {
 	opt := a.opt
 	opt.Operator = &fakeOperator{move: &move.Status{Phase: move.Switching, Copied: 917, Forgotten: 918}, view: &View{Epoch: 904, PermitSeconds: 0.9},
 		cluster: &ClusterState{HashSlots: 908, MapAgeSeconds: 9.09, Redirects: map[string]uint64{"moved": 910, "ask": 911}}}
+	opt.Usage = func() map[Server]health.Usage {
+		const no = health.Unknown
+		return map[Server]health.Usage{
+			{"main", "a"}: {Memory: 920, MemoryLimit: 921, Keys: 922, Hits: 923, Misses: 924, Evictions: 925},
+			{"main", "b"}: {Memory: no, MemoryLimit: no, Keys: 0, Hits: no, Misses: no, Evictions: no},
+		}
+	}
 	opt.Process = func() ProcessStats {
 		return ProcessStats{Accepted: 900, Refused: [metric.Refusals]uint64{901, 902}, BufferLimit: 903, FailedUpgrades: 908, NearBytes: 915, NearInvalidated: 916,
 			Reloads: ReloadStats{Applied: 905, Refused: 906, LastFailed: true, Since: time.Unix(907, 0)}, Traces: TraceStats{Sent: 912, Dropped: 913, Failed: 914}}

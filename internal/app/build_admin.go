@@ -17,7 +17,7 @@ import (
 // continue until all clients are disconnected. If an address is already in use, buildAdmin returns an error.
 func (a *App) buildAdmin() error {
 	a.admin = admin.New(admin.Options{
-		Version: Version, Loops: a.adminLoops(), Families: proxy.Families(), Servers: a.pools.Servers,
+		Version: Version, Loops: a.adminLoops(), Families: proxy.Families(), Servers: a.pools.Servers, Usage: a.pools.Usage,
 		Process: a.processStats, Operator: a.pools.Operator(), Configuration: a.configuration(), Activity: activity{a}, Token: a.cfg().Admin.Token.Reveal(), Log: a.log,
 	})
 	a.startTasks()

@@ -92,6 +92,7 @@ func newConn(s *Server, protocol, database int) *Conn {
 // is then Options.Slow.
 func (c *Conn) Send(to Receiver, seq uint64, request []byte, mayWrite, slow bool) {
 	if f := c.Refusal(); f != nil {
+		c.countRejected()
 		to.Failed(seq, f)
 		return
 	}
@@ -102,6 +103,7 @@ func (c *Conn) Send(to Receiver, seq uint64, request []byte, mayWrite, slow bool
 // even if the command calls a script.
 func (c *Conn) SendQueued(to Receiver, seq uint64, request []byte, slow bool) {
 	if f := c.Refusal(); f != nil {
+		c.countRejected()
 		to.Failed(seq, f)
 		return
 	}
@@ -128,6 +130,7 @@ func (c *Conn) send(e *entry, request []byte) {
 		if c.state == closing {
 			reason = c.closeInfo.reason
 		}
+		c.countUnanswered(e)
 		e.to.Failed(e.seq, s.failure(reason))
 		return
 	default:
@@ -278,12 +281,17 @@ func (c *Conn) replyPiece(b []byte, last bool) {
 	}
 	e := c.queue.at(c.queue.head)
 	beginsError := !e.started && b[0] == '-'
-	if beginsError && e.required {
-		if e.to != nil {
-			e.to.Reply(e.seq, b, last)
+	if beginsError {
+		if e.required {
+			if e.to != nil {
+				e.to.Reply(e.seq, b, last)
+			}
+			c.abort(reasonRequired, nil)
+			return
 		}
-		c.abort(reasonRequired, nil)
-		return
+		if len(c.errorStart) == 0 {
+			c.countError(e, b)
+		}
 	}
 	if beginsError && (c.server.opt.Cluster && !e.script || e.blocking) || len(c.errorStart) > 0 { // only the whole error shows whether it is a redirect or an interruption
 		if b = c.joinError(b, last); b == nil {

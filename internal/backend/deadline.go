@@ -214,6 +214,7 @@ func (d *deadlines) expire(position uint64, slow bool, now time.Duration) uint64
 			c.server.witnessAt(c.attempt.address).connect()
 			continue
 		}
+		c.countUnanswered(e)
 		to, seq, f := e.to, e.seq, errs.errorFor(e)
 		e.to = nil
 		to.Failed(seq, f)

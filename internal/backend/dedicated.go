@@ -104,6 +104,7 @@ func (d *Dedicated) Tracks() { d.tracks = true }
 func (d *Dedicated) SendBlocking(to Receiver, seq uint64, request []byte, mayWrite bool, maxWait time.Duration) {
 	c := d.conn
 	if f := c.Refusal(); f != nil {
+		c.countRejected()
 		to.Failed(seq, f)
 		return
 	}

@@ -98,8 +98,11 @@ func (c *Conn) failAll(l failures, acceptedBytes uint64) {
 		c.uncountSlow(c.queue.at(c.queue.head))
 		e := *c.queue.at(c.queue.head)
 		c.queue.pop()
+		if e.to == nil {
+			continue
+		}
+		c.countUnanswered(&e)
 		switch {
-		case e.to == nil:
 		case e.end > acceptedBytes:
 			e.to.Failed(e.seq, l.notExecuted)
 		case e.overdue:

@@ -75,6 +75,23 @@ var serverErrorNames = [ServerErrors]string{"connect", "lost", "deadline", "hand
 // String returns the value for the label of the metric.
 func (e ServerError) String() string { return serverErrorNames[e] }
 
+// Failure is the cause for which a command failed on a server.
+type Failure uint8
+
+// The causes of a Failure.
+const (
+	FailedUnreachable Failure = iota // no reply: the server is down or late, or the connection was lost
+	FailedOOM                        // the server is full
+	FailedRefused                    // the server's state or ACL forbids the command, as with READONLY
+	FailedCommand                    // any other error reply, such as WRONGTYPE
+	Failures          int     = iota // the number of causes
+)
+
+var failureNames = [Failures]string{"unreachable", "oom", "refused", "command"}
+
+// String returns the value for the label of the metric.
+func (f Failure) String() string { return failureNames[f] }
+
 // Mixed is the kind of request that has used keys with different hash tags together.
 type Mixed uint8
 
@@ -136,11 +153,14 @@ type Server struct {
 	// Duration is the time from sending a request until its complete reply has arrived.
 	Duration Histogram
 	Hedges   Hedges
+	// Failed counts commands, whereas Errors counts events of connections.
+	Failed [Failures]uint64
 }
 
 // Add adds the counters of o.
 func (s *Server) Add(o *Server) {
 	addEach(s.Errors[:], o.Errors[:])
+	addEach(s.Failed[:], o.Failed[:])
 	s.Reconnects += o.Reconnects
 	s.Received += o.Received
 	s.Sent += o.Sent

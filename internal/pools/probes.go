@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ringmain/health"
@@ -15,6 +16,9 @@ import (
 	"ringmain/router"
 )
 
+// usageInterval keeps the servers' own figures cheap for an idle proxy with many servers.
+const usageInterval = 5 * time.Second
+
 // prober checks the server at one address.
 type prober struct {
 	*health.Prober
@@ -24,6 +28,8 @@ type prober struct {
 	runID string // from the latest successful probe
 	made  time.Time
 	tried bool // see tryNeeds
+
+	usage atomic.Pointer[health.Usage] // nil if the server reports none; readers need not wait for mu
 }
 
 // newProber returns a prober with the current settings of the pool, or nil if the server has no address.
@@ -34,6 +40,7 @@ func (h *checks) newProber(slot int, server layout.Server) *prober {
 	a, l := h.pool.access.Load(), h.pool.Layout()
 	t, cfg := a.Target(server.Address), a.Config
 	t.Replica, t.AnyRole, t.Writable = l.IsReplica(slot), cfg.ByCluster(), cfg.Reroutes()
+	t.UsageInterval = usageInterval
 	t.ReadOnly = !cfg.IsManaged() && (!cfg.BySentinel() || t.Replica)
 	if l.Source != layout.Fleet { // health checks write nothing, so a coordinator need not close their connections
 		t.ClientName = h.pool.Options[slot].ClientName
@@ -77,7 +84,9 @@ func (h *checks) configure(ctx context.Context) {
 	for slot := range h.probers {
 		// If the server has got another address in the meantime, it already has a new prober with the new settings.
 		if old := h.probers[slot].Load(); old != nil {
-			if made := h.newProber(slot, old.server); h.probers[slot].CompareAndSwap(old, made) {
+			made := h.newProber(slot, old.server)
+			made.usage.Store(old.usage.Load())
+			if h.probers[slot].CompareAndSwap(old, made) {
 				_ = old.Close()
 			} else {
 				_ = made.Close()
@@ -105,6 +114,7 @@ func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome he
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	outcome = p.Probe(ctx)
+	p.publishUsage()
 	switch {
 	case ctx.Err() != nil:
 	case h.probers[slot].Load() != p:
@@ -118,6 +128,15 @@ func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome he
 		h.failed(ctx, slot, outcome.Reason)
 	}
 	return outcome, true
+}
+
+// publishUsage updates p.usage after a probe. p.mu must be locked.
+func (p *prober) publishUsage() {
+	if u, ok := p.Usage(); !ok {
+		p.usage.Store(nil)
+	} else if old := p.usage.Load(); old == nil || !old.At.Equal(u.At) {
+		p.usage.Store(new(u))
+	}
 }
 
 // tryNeeds finds out once whether a server permits the fence and PING, so that the log says so before anything depends on them.

@@ -108,6 +108,21 @@ func (all *Pools) Servers() []admin.Server {
 	return list
 }
 
+// Usage returns the own figures of those servers that report any.
+func (all *Pools) Usage() map[admin.Server]health.Usage {
+	usage := map[admin.Server]health.Usage{}
+	for _, p := range all.current.Load().pools {
+		for slot := range p.checks.probers {
+			if prober := p.checks.probers[slot].Load(); prober != nil {
+				if u := prober.usage.Load(); u != nil {
+					usage[admin.Server{Pool: p.name, Node: prober.server.Name}] = *u
+				}
+			}
+		}
+	}
+	return usage
+}
+
 // EstimatedServers estimates the number of servers, so that enough file descriptors can be reserved for the connections
 // to them. It counts servers that discovery has found twice, because more of them can appear.
 func (all *Pools) EstimatedServers() (n int) {

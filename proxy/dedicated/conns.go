@@ -57,7 +57,7 @@ func (c *Conns) open(p router.Place) (d *backend.Dedicated, done bool) {
 		return nil, false
 	}
 	// If the server is known to be down, there is no need to connect.
-	if f := s.SharedConn(p).Refusal(); f != nil {
+	if f := s.SharedConn(p).Reject(); f != nil {
 		c.waitingSince = 0
 		s.Answer(f.AppendReply(nil))
 		return nil, true

@@ -81,7 +81,7 @@ func execWhole(s ExecSession, size int) (done bool) {
 	if conn == nil {
 		return false
 	}
-	if f := conn.Refusal(); f != nil {
+	if f := conn.Reject(); f != nil {
 		End(s)
 		s.Answer(f.AppendReply(nil))
 		return true

@@ -17,7 +17,7 @@ func AdmitsAll(s Sender, n int, place func(int) router.Place, size int) bool {
 // and returns true, so that no part of the command is executed.
 func FailIfDown(s Requester, n int, place func(int) router.Place) bool {
 	for i := range n {
-		if f := s.ConnTo(place(i)).Refusal(); f != nil {
+		if f := s.ConnTo(place(i)).Reject(); f != nil {
 			s.Answer(f.AppendReply(nil))
 			return true
 		}

@@ -1,0 +1,64 @@
+package health
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/tidwall/redcon"
+)
+
+const (
+	memorySection   = "# Memory\r\nused_memory_rss:9\r\nused_memory:1\r\nmaxmemory:2\r\nmaxmemory_human:2B\r\n"
+	statsSection    = "# Stats\r\nevicted_keys:6\r\nkeyspace_hits:4\r\nkeyspace_misses:5\r\n"
+	keyspaceSection = "# Keyspace\r\ndb0:keys=1,expires=7\r\ndb15:keys=2,expires=0\r\n"
+)
+
+func TestUsageIsUnknownUnlessTheServerReportsIt(t *testing.T) {
+	empty := noUsage
+	empty.Keys = 0
+	for sections, want := range map[[3]string]Usage{
+		{memorySection, statsSection, keyspaceSection}: {Memory: 1, MemoryLimit: 2, Keys: 3, Hits: 4, Misses: 5, Evictions: 6},
+		{}: noUsage,
+		{"# Memory\r\nmaxmemory:0\r\n", "# Stats\r\n", "# Keyspace\r\n"}:                              empty,
+		{"\nused_memory:1.5G\r\nmaxmemory:-2", "\nkeyspace_hits:", "# Keyspace\r\ndb0:expires=1\r\n"}: noUsage,
+		{2: "# Keyspace\r\n" + strings.Repeat("db0:keys=9223372036854775807\r\n", 3)}:                 noUsage,
+	} {
+		if got := readUsage(sections[0], sections[1], sections[2]); got != want {
+			t.Errorf("%q: %+v, want %+v", sections, got, want)
+		}
+	}
+	if n := testing.AllocsPerRun(10, func() { readUsage(memorySection, statsSection, keyspaceSection) }); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
+func TestProbesAskForUsageOncePerInterval(t *testing.T) {
+	for name, c := range map[string]struct {
+		interval time.Duration
+		refuses  bool
+		asked    int32
+	}{"off": {}, "on": {time.Hour, false, 1}, "refused": {time.Hour, true, 1}, "always due": {time.Nanosecond, false, 3}} {
+		var server testServer
+		var asked atomic.Int32
+		address := fakeServer(t, func(conn redcon.Conn, args []string) {
+			if strings.Join(args, " ") != "info memory" {
+				server.answer(conn, args)
+			} else if asked.Add(1); c.refuses {
+				conn.WriteError("NOPERM no")
+			} else {
+				conn.WriteBulkString(memorySection)
+			}
+		})
+		p := NewProber(Target{Network: "tcp", Address: address, Timeout: testTimeout, UsageInterval: c.interval})
+		for range 3 {
+			p.dialled = time.Now() // keep the connection, however slow the machine is
+			expectOutcome(t, p, Outcome{})
+		}
+		if u, ok := p.Usage(); asked.Load() != c.asked || ok != (c.asked > 0 && !c.refuses) || ok && u.Memory != 1 {
+			t.Errorf("%s: asked %d times: %+v, %v", name, asked.Load(), u, ok)
+		}
+		_ = p.Close()
+	}
+}
