@@ -14,9 +14,13 @@ import (
 var topCommand = Command{
 	Name: "top", Arguments: "[--interval DURATION] [--config FILE]",
 	Summary: "Show the load of the running Ringmain and of its servers, live",
-	Details: `Shows for each server its state, commands per second, response times and errors, then the keys
-with the most commands, and refreshes them every second. Press q to quit. If the output is not a
-terminal, it prints one line per server and interval instead.
+	Details: `Shows each server's state, load, errors, hit rate, memory, keys and evictions, then the keys with
+the most commands, and refreshes them every second. Press q to quit. Servers report their own
+figures every 5 s; a dash stands for one that is not known.
+
+If the output is not a terminal, it prints a line per server and interval: time, server, state,
+commands/s, p50 and p99 in ms, errors/s, pending requests, hit rate in %, memory in bytes and in %
+of maxmemory, keys, evictions/s.
 
 The command connects to the running Ringmain at admin.address in the configuration. If there is no
 config.yaml in the working directory, it uses the default address. If clients need a login, only

@@ -19,13 +19,8 @@ type topFigures struct {
 	}
 	Buffers struct{ Bytes int }
 	Bounds  []float64 `json:"latency_bounds_seconds"`
-	Servers []struct {
-		Pool, Node string
-		Requests   topDurations
-		Errors     uint64
-		InFlight   int `json:"in_flight"`
-	}
-	Keys topKeys `json:"-"`
+	Servers []serverCounters
+	Keys    topKeys `json:"-"`
 	topPools
 }
 
@@ -57,19 +52,21 @@ type topLoad struct {
 
 // serverLoad is the load of a server. All rates are per second.
 type serverLoad struct {
-	name          string
-	state, reason string
-	commands      float64
-	durations     latency
-	errors        float64
-	inFlight      int
+	name      string
+	state     string
+	trouble   string // why it is not up, or refuses commands
+	usage     topUsage
+	commands  float64
+	durations latency
+	errors    float64
+	inFlight  int
 }
 
 // latency has the median and the 99th percentile of the durations of commands.
 type latency struct{ median, p99 time.Duration }
 
 // since returns the load between an earlier reading of the figures and this one. If Ringmain was restarted after the
-// earlier reading, since returns the load since the restart.
+// earlier reading, since returns the load since the restart. It keeps the rates of topUsage in f for the next call.
 func (f *topFigures) since(before *topFigures) *topLoad {
 	seconds := max(f.At.Sub(before.At).Seconds(), 0.001)
 	if f.Commands.Duration.Count < before.Commands.Duration.Count {
@@ -85,31 +82,44 @@ func (f *topFigures) since(before *topFigures) *topLoad {
 	}
 	for _, p := range f.Pools {
 		for _, state := range p.Servers {
-			s := serverLoad{name: p.Name + "/" + state.Node, state: state.State, reason: state.Reason}
 			now, earlier := f.server(p.Name, state.Node), before.server(p.Name, state.Node)
-			s.commands = rate(now.requests.Count, earlier.requests.Count, seconds)
-			s.durations = f.latencySince(now.requests, earlier.requests)
-			s.errors, s.inFlight = rate(now.errors, earlier.errors, seconds), now.inFlight
+			now.follow(earlier.topUsage)
+			s := serverLoad{name: p.Name + "/" + state.Node, state: state.State, usage: now.topUsage}
+			s.commands = rate(now.Requests.Count, earlier.Requests.Count, seconds)
+			s.durations = f.latencySince(now.Requests, earlier.Requests)
+			s.errors, s.inFlight = rate(now.Errors, earlier.Errors, seconds), now.InFlight
+			switch {
+			case s.state != "up":
+				s.trouble = state.Reason
+			case now.Causes.OOM > earlier.Causes.OOM:
+				s.trouble = "is full and refuses writes (OOM): raise its maxmemory, or add a server"
+			case now.Causes.Refused > earlier.Causes.Refused:
+				s.trouble = "refuses commands: INFO errorstats on the server shows why"
+			}
 			l.servers = append(l.servers, s)
 		}
 	}
 	return l
 }
 
-// serverCounters are the counters of a server. They are all 0 if topFigures has no counters for this server.
+// serverCounters are the counters of a server.
 type serverCounters struct {
-	requests topDurations
-	errors   uint64
-	inFlight int
+	Pool, Node string
+	Requests   topDurations
+	Errors     uint64
+	Causes     struct{ OOM, Refused uint64 } `json:"errors_by_cause"`
+	InFlight   int                           `json:"in_flight"`
+	topUsage
 }
 
-func (f *topFigures) server(pool, node string) serverCounters {
-	for _, s := range f.Servers {
-		if s.Pool == pool && s.Node == node {
-			return serverCounters{s.Requests, s.Errors, s.InFlight}
+// server returns the counters of a server. They are all 0 if f has none.
+func (f *topFigures) server(pool, node string) *serverCounters {
+	for i := range f.Servers {
+		if s := &f.Servers[i]; s.Pool == pool && s.Node == node {
+			return s
 		}
 	}
-	return serverCounters{}
+	return &serverCounters{}
 }
 
 func rate(now, before uint64, seconds float64) float64 {
@@ -151,19 +161,27 @@ func (f *topFigures) quantile(buckets []uint64, total uint64, part float64) time
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
 // summary describes the whole process in one line.
-func (l *topLoad) summary() string {
-	return fmt.Sprintf("ringmain %s: %s, %.0f commands/s, p50 %s ms, p99 %s ms, %.0f errors/s, buffers %.1f MiB",
-		printable(l.version), config.Count(l.clients, "client"), l.commands, inMillis(l.durations.median), inMillis(l.durations.p99), l.errors, float64(l.buffers)/(1<<20))
+func (l *topLoad) summary() string { return l.process() + ", " + l.traffic() + ", " + l.memory() }
+
+func (l *topLoad) process() string {
+	return fmt.Sprintf("ringmain %s: %s", printable(l.version), config.Count(l.clients, "client"))
 }
 
-// String returns a line of the table. topHeading has the names of the columns.
+func (l *topLoad) traffic() string {
+	return fmt.Sprintf("%.0f commands/s, p50 %s ms, p99 %s ms, %.0f errors/s", l.commands, inMillis(l.durations.median), inMillis(l.durations.p99), l.errors)
+}
+
+func (l *topLoad) memory() string { return fmt.Sprintf("buffers %.1f MiB", float64(l.buffers)/(1<<20)) }
+
+// String returns the line for other programs, with exact numbers. Scripts rely on the order of the columns.
 func (s serverLoad) String() string {
-	return fmt.Sprintf("%-24s %-10s %11.0f %9s %9s %9.0f %9d", clipped(printable(s.name), 24), clipped(printable(s.state), 10), s.commands,
-		inMillis(s.durations.median), inMillis(s.durations.p99), s.errors, s.inFlight)
+	u := s.usage
+	return fmt.Sprintf("%-24s %-10s %11.0f %9s %9s %9.0f %9d %3s %11s %3s %9s %6s", clipped(printable(s.name), 24), clipped(printable(s.state), 10), s.commands,
+		inMillis(s.durations.median), inMillis(s.durations.p99), s.errors, s.inFlight,
+		orDash(u.hitPercent, whole), orDash(u.Memory, whole), orDash(u.memoryPercent(), whole), orDash(u.Keys, whole), orDash(u.evictionRate, whole))
 }
 
-// topHeading has the names of the columns.
-var topHeading = fmt.Sprintf("%-24s %-10s %11s %9s %9s %9s %9s", "SERVER", "STATE", "COMMANDS/S", "P50 MS", "P99 MS", "ERRORS/S", "PENDING")
+func (s serverLoad) isWell() bool { return s.state == "up" && s.trouble == "" }
 
 func inMillis(d time.Duration) string { return fmt.Sprintf("%.2f", d.Seconds()*1000) }
 

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/gdamore/tcell/v2"
-
-	"ringmain/internal/config"
 )
 
 // showTop shows the load on the whole terminal until the user quits or ctx ends.
@@ -82,26 +80,27 @@ func drawTop(screen tcell.Screen, l *topLoad, err error) {
 		screen.PutStrStyled(0, y, clipped(text, max(width, 1)), style)
 		y++
 	}
-	line(l.summary(), plain.Bold(true))
+	line(l.process()+", "+l.memory()+" (q: quit)", plain.Bold(true))
+	line(l.traffic(), plain.Bold(true))
 	if err != nil {
-		line("These figures are old: "+printable(err.Error()), wrong)
-	} else {
-		line("q: quit", plain.Dim(true))
+		for _, text := range wrapped("These figures are old: "+printable(err.Error()), width) {
+			line(text, wrong)
+		}
 	}
-	line(topHeading, plain.Reverse(true))
-	for i, s := range l.servers {
-		if more := len(l.servers) - i; y == height-1 && more > 1 {
-			line("… and "+config.Count(more, "more server"), plain.Dim(true))
-			break
+	table := newTopTable(l.servers, width)
+	line(table.heading(), plain.Reverse(true))
+	shown, others := table.fit(l.servers, height-y)
+	for _, s := range shown {
+		style := wrong
+		if s.isWell() {
+			style = plain
 		}
-		switch {
-		case s.reason != "" && s.state != "up":
-			line(s.String()+"  "+printable(s.reason), wrong)
-		case s.state != "up":
-			line(s.String(), wrong)
-		default:
-			line(s.String(), plain)
+		for _, text := range table.lines(s) {
+			line(text, style)
 		}
+	}
+	if others != "" {
+		line(others, plain.Dim(true))
 	}
 	for i, text := range l.keys.lines(height - y) {
 		if i == 0 {

@@ -57,7 +57,8 @@ func (b *busyRingmain) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		"commands":               map[string]any{"results": map[string]int64{"ok": 990 * n, "error": 10 * n}, "duration": requests},
 		"buffers":                map[string]int{"bytes": 3 << 20},
 		"latency_bounds_seconds": []float64{0.001, 0.002},
-		"servers":                []any{map[string]any{"pool": "main", "node": "a", "requests": requests, "errors": 10 * n, "in_flight": 5}},
+		"servers": []any{map[string]any{"pool": "main", "node": "a", "requests": requests, "errors": 10 * n, "in_flight": 5,
+			"reported_at": time.Unix(n, 0), "memory_bytes": 3 << 30, "memory_limit_bytes": 4 << 30, "keys": 1234567, "hits": 9 * n, "misses": n, "evictions": 20 * n}},
 	})
 }
 
@@ -87,7 +88,7 @@ func TestTopShowsTheLoadBetweenTwoReadings(t *testing.T) {
 	if got, want := l.summary(), "ringmain 1.2.3: 7 clients, 1000 commands/s, p50 1.50 ms, p99 1.99 ms, 10 errors/s, buffers 3.0 MiB"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	for i, want := range []string{"main/a up 1000 1.50 1.99 10 5", "main/?[2Jb down 0 0.00 0.00 0 0"} {
+	for i, want := range []string{"main/a up 1000 1.50 1.99 10 5 90 3221225472 75 1234567 20", "main/?[2Jb down 0 0.00 0.00 0 0 - - - - -"} {
 		if got := strings.Join(strings.Fields(l.servers[i].String()), " "); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
@@ -123,7 +124,7 @@ func TestTopRefreshesTheScreenUntilTheUserQuits(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer screen.Fini()
-	screen.SetSize(120, 7)
+	screen.SetSize(80, 8)
 	var running sync.WaitGroup
 	running.Go(func() { runTop(t.Context(), screen, ringmain.operator(), before, time.Millisecond) })
 	shows := func(want string) {
@@ -136,6 +137,7 @@ func TestTopRefreshesTheScreenUntilTheUserQuits(t *testing.T) {
 	}
 	shows("1000 commands/s")
 	shows("connection refused")
+	shows("90%  3.0Gi   75%  1.2M      20")
 	shows("HOT KEYS OF THE LAST 2 S")
 	shows(fmt.Sprintf("%-35s %11d %9d", "user:?[2J", 1500, 4))
 	if all := text(screen); strings.Contains(all, "\nx ") {
@@ -145,6 +147,64 @@ func TestTopRefreshesTheScreenUntilTheUserQuits(t *testing.T) {
 	shows("These figures are old")
 	screen.InjectKey(tcell.KeyRune, 'q', tcell.ModNone)
 	running.Wait()
+}
+
+func TestTopKeepsRatesBetweenTheReportsOfAServer(t *testing.T) {
+	var before topUsage
+	for _, c := range []struct {
+		at                      int64
+		hits, misses, evictions float64
+		want                    string
+	}{
+		{5, 100, 100, 0, "- -"},
+		{10, 130, 110, 50, "75 10"},
+		{10, 130, 110, 50, "75 10"},
+		{15, 130, 110, 50, "- 0"}, // no reads
+		{20, 1, 200, 0, "- -"},    // restarted
+	} {
+		u := topUsage{ReportedAt: time.Unix(c.at, 0), Hits: &c.hits, Misses: &c.misses, Evictions: &c.evictions}
+		u.follow(before)
+		if got := orDash(u.hitPercent, whole) + " " + orDash(u.evictionRate, whole); got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+		before = u
+	}
+}
+
+func TestTopShowsTroubleFirstWithin80Columns(t *testing.T) {
+	reading := func(n int) *topFigures {
+		var states, counters []string
+		for i := range 40 {
+			node := fmt.Sprintf(`"node": "cache-%d.a-long-name.example.com:63%02[1]d"`, i)
+			states = append(states, `{`+node+`, "state": "up"}`)
+			counters = append(counters, fmt.Sprintf(`{"pool": "main", %s, "requests": {"count": %d}, "errors_by_cause": {"oom": %d},
+				"memory_bytes": 107374182400, "memory_limit_bytes": 107374182400, "keys": 99949999}`, node, n*999_999, n*(i/39)))
+		}
+		states[38] = `{"node": "b", "state": "rerouted", "reason": "` + strings.Repeat("a long reason ", 8) + `ends here"}`
+		f := &topFigures{At: time.Unix(int64(n), 0)}
+		if err := json.Unmarshal(fmt.Appendf(nil, `{"servers": [%s], "pools": [{"name": "main", "servers": [%s]}]}`,
+			strings.Join(counters, ","), strings.Join(states, ",")), f); err != nil {
+			t.Fatal(err)
+		}
+		return f
+	}
+	screen := tcell.NewSimulationScreen("UTF-8")
+	if err := screen.Init(); err != nil {
+		t.Fatal(err)
+	}
+	defer screen.Fini()
+	l := reading(2).since(reading(1))
+	for size := range 30 { // no size is too small
+		screen.SetSize(size, size)
+		drawTop(screen, l, nil)
+	}
+	screen.SetSize(80, 24)
+	drawTop(screen, l, nil)
+	for _, want := range []string{"KEYS EVICT/S\nmain/b ", "ends here", "com:6339 up        1.0M", "is full", "100Gi  100% 99.9M       -\n", "… and 23 more servers"} {
+		if !strings.Contains(text(screen), want) {
+			t.Errorf("the screen does not show %q:\n%s", want, text(screen))
+		}
+	}
 }
 
 func TestTopPrintsLinesWithoutATerminal(t *testing.T) {
