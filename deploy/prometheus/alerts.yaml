@@ -59,6 +59,49 @@ groups:
           summary: Clients of {{ $labels.instance }} got UNCERTAIN errors
           action: Find out from the log which server failed. Applications must check whether these writes were executed.
 
+      # All proxies report the same figures of a server, hence max. A server that evicts is meant to be full.
+      - alert: RingmainServerNearlyFull
+        expr: |
+          max by (job, pool, node) (ringmain_server_memory_bytes / ringmain_server_memory_limit_bytes) > 0.9
+            unless max by (job, pool, node) (increase(ringmain_server_evictions_total[1h])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Server {{ $labels.node }} of pool {{ $labels.pool }} uses {{ $value | humanizePercentage }} of its maxmemory, and evicts nothing
+          action: Raise its maxmemory or add a server, unless its maxmemory-policy lets it evict keys once it is full.
+
+      - alert: RingmainServerRefusesCommands
+        expr: sum by (job, pool, node, cause) (rate(ringmain_server_failed_commands_total{cause=~"oom|refused"}[2m])) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: Server {{ $labels.node }} of pool {{ $labels.pool }} refuses commands ({{ $labels.cause }})
+          action: For oom, raise its maxmemory or add a server. Otherwise, `INFO errorstats` on the server shows the errors.
+
+      # Below four fifths of the hit rate of the hour that ended 30 minutes ago, with more than 100 reads per second.
+      - alert: RingmainHitRateFell
+        expr: |
+          sum by (job, pool) (rate(ringmain_server_hits_total[5m]))
+              / sum by (job, pool) (rate(ringmain_server_hits_total[5m]) + rate(ringmain_server_misses_total[5m]))
+            < 0.8 * sum by (job, pool) (rate(ringmain_server_hits_total[1h] offset 30m))
+              / sum by (job, pool) (rate(ringmain_server_hits_total[1h] offset 30m) + rate(ringmain_server_misses_total[1h] offset 30m))
+          and sum by (job, pool) (max by (job, pool, node) (rate(ringmain_server_hits_total[5m]) + rate(ringmain_server_misses_total[5m]))) > 100
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The hit rate of pool {{ $labels.pool }} has fallen to {{ $value | humanizePercentage }}
+          action: Run `ringmain top`. If servers evict keys, give them more memory. Otherwise, look for a restarted server or a change in the application.
+
+      - alert: RingmainMoveStuck
+        expr: |
+          max by (job, pool) (ringmain_move_active) == 1
+            and max by (job, pool) (changes(ringmain_move_progress_ratio[15m])) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The move of keys in pool {{ $labels.pool }} makes no progress
+          action: Run `ringmain move {{ $labels.pool }}`, which says what the move waits for.
+
       - alert: RingmainMemoryNearLimit
         expr: ringmain_buffer_bytes / ringmain_buffer_limit_bytes > 0.8
         for: 5m
