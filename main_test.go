@@ -78,7 +78,8 @@ func TestOutputOfCommandsGoesToStandardOutput(t *testing.T) {
 		"help help": "usage: ringmain [COMMAND]", "help serve": "usage: ringmain serve", "serve -h": "usage: ringmain serve",
 		"--config x --help": "usage: ringmain serve", "version -h": "usage: ringmain version",
 		"generate man": ".TH RINGMAIN 1", "generate bash": "# Completions of ringmain", "generate zsh": "#compdef ringmain",
-		"check --help": "usage: ringmain check", "help explain": "usage: ringmain explain",
+		"generate schema": "{\n  \"$schema\"",
+		"check --help":    "usage: ringmain check", "help explain": "usage: ringmain explain",
 		"import -h": "usage: ringmain import nutcracker", "drain -h": "usage: ringmain drain NODE", "help adopt": "usage: ringmain adopt POOL [--empty]", "check": "config.yaml is valid",
 		"explain --config config.yaml key": "key ",
 	} {

@@ -7,15 +7,24 @@ import (
 	"io"
 	"regexp"
 	"strings"
+
+	"ringmain/internal/config"
 )
 
 var generateCommand = Command{
-	Name: "generate", Arguments: "man|bash|zsh|fish", Summary: "Print the man page, or the completions for a shell",
-	Details: "Packages and `make install` install them. To try the completions in bash:\n\n  source <(ringmain generate bash)",
+	Name: "generate", Arguments: "schema|man|bash|zsh|fish", Summary: "Print the configuration's JSON Schema, the man page or shell completions",
+	Details: `With the schema, editors complete and check config.yaml. Save it as ringmain.schema.json, and
+begin config.yaml with this line:
+
+  # yaml-language-server: $schema=ringmain.schema.json
+
+Packages install the man page and the completions. To try the completions in bash:
+
+  source <(ringmain generate bash)`,
 }
 
-// Generate returns the command that prints the man page and the shell completions. list returns all commands of the
-// program.
+// Generate returns the command that prints the schema, the man page and the shell completions. list returns all commands
+// of the program.
 func Generate(list func() []Command) Command {
 	return generateCommand.withRun(func(_ context.Context, args []string, stdout, stderr io.Writer) int {
 		flags := NewFlags(generateCommand, stdout, stderr)
@@ -24,16 +33,17 @@ func Generate(list func() []Command) Command {
 			return code
 		}
 		if len(rest) == 0 {
-			return flags.UsageError("missing argument man, bash, zsh or fish")
+			return flags.UsageError("missing argument schema, man, bash, zsh or fish")
 		}
 		if len(rest) > 1 {
 			return flags.UsageError("unexpected argument %q", rest[1])
 		}
 		format, ok := map[string]func([]described) string{
-			"man": manPage, "bash": bashCompletions, "zsh": zshCompletions, "fish": fishCompletions,
+			"schema": func([]described) string { return config.Schema },
+			"man":    manPage, "bash": bashCompletions, "zsh": zshCompletions, "fish": fishCompletions,
 		}[rest[0]]
 		if !ok {
-			return flags.UsageError("unknown format %q: use man, bash, zsh or fish", rest[0])
+			return flags.UsageError("unknown format %q: use schema, man, bash, zsh or fish", rest[0])
 		}
 		var commands []described
 		for _, c := range list() {

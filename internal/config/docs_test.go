@@ -28,6 +28,10 @@ If there is no such file, it runs three embedded servers inside its own process,
 ~ringmain check --config FILE~ lists up to 1,000 errors with their lines. It also warns of valid values that are probably
 mistakes, such as ~keys: "lock:"~ without a ~*~. When Ringmain starts, it logs the same warnings.
 
+For completion and checks in your editor, run ~ringmain generate schema > ringmain.schema.json~, and begin the file with
+~# yaml-language-server: $schema=ringmain.schema.json~. The schema knows keys, types and choices; ranges, required keys and
+combinations are left to ~ringmain check~.
+
 ## Format
 
 - The file is YAML in UTF-8 or UTF-16, of at most 1 MiB. Unknown and duplicate keys are errors.
