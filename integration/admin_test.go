@@ -119,6 +119,10 @@ func TestTheNumberOfSeriesDoesNotDependOnClients(t *testing.T) {
 	r := start(t, servers(startRedis(t, 2)...), withAdmin)
 	w := dial(t, r.Addr())
 	w.do("SET", "k", "v")
+	eventually(t, "the servers have reported their figures", func() bool {
+		stats := r.serverStats(t)
+		return stats["a"]["keys"] != nil && stats["b"]["keys"] != nil
+	})
 	before := len(r.series(t))
 	const different = 10_000
 	for i := 0; i < different; i += 100 {

@@ -40,7 +40,7 @@ func (c *Conn) countError(e *entry, reply []byte) {
 		cause = metric.FailedRefused
 	case "OOM":
 		cause = metric.FailedOOM
-	case "READONLY", "MISCONF", "LOADING", "BUSY", "MASTERDOWN", "NOREPLICAS", "NOPERM", "NOAUTH":
+	case "READONLY", "MISCONF", "LOADING", "BUSY", "MASTERDOWN", "NOREPLICAS", "NOAUTH":
 		cause = metric.FailedRefused
 	}
 	c.server.stats.Failed[cause]++

@@ -82,7 +82,7 @@ type Failure uint8
 const (
 	FailedUnreachable Failure = iota // no reply: the server is down or late, or the connection was lost
 	FailedOOM                        // the server is full
-	FailedRefused                    // the server's state or ACL forbids the command, as with READONLY
+	FailedRefused                    // the server's state forbids the command, as with READONLY
 	FailedCommand                    // any other error reply, such as WRONGTYPE
 	Failures          int     = iota // the number of causes
 )
