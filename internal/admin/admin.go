@@ -54,6 +54,8 @@ type Options struct {
 	Configuration Configuration
 	// Activity reports what clients do. It may be nil.
 	Activity Activity
+	// Locate returns the places of a key, see KeyPlace. It may be nil.
+	Locate func(ctx context.Context, key []byte) ([]KeyPlace, error)
 	// Token is required for every change through the API. If it is empty, changes are only accepted on the socket of package owner.
 	Token string
 	Log   *slog.Logger
@@ -73,6 +75,8 @@ type Admin struct {
 	all, probes http.Handler                      // the handlers for Serve and ServeProbes
 	token       atomic.Pointer[[sha256.Size]byte] // SHA-256 of the token, nil if there is none
 	last        lastFigures
+	lastStatus  lastStatus
+	history     history
 }
 
 // New returns an Admin. It starts nothing.

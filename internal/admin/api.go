@@ -76,6 +76,16 @@ func (a *Admin) processAPI(w http.ResponseWriter, r *http.Request, what string) 
 		if allow(w, r, http.MethodGet, http.MethodHead) {
 			reply(w, http.StatusOK, map[string]any{"quorums": a.quorums(time.Now())})
 		}
+	case "status":
+		if allow(w, r, http.MethodGet, http.MethodHead) {
+			reply(w, http.StatusOK, a.status())
+		}
+	case "history":
+		if allow(w, r, http.MethodGet, http.MethodHead) {
+			reply(w, http.StatusOK, a.history.report(time.Now()))
+		}
+	case "where":
+		a.where(w, r)
 	case "slowlog", "clients", "locks", "events":
 		a.activity(w, r, what)
 	case "keys":

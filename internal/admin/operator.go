@@ -93,6 +93,8 @@ type PoolState struct {
 	Outlook string `json:"outlook,omitempty"`
 	// View is nil if the pool has no fleet. In this case, this proxy decides alone how the servers are used.
 	View *View `json:"view,omitempty"`
+	// Fleet is nil unless this proxy is a member of the pool's fleet. Followers do not know the members.
+	Fleet *FleetState `json:"fleet,omitempty"`
 	// Cluster is nil if the pool is not a Redis Cluster, or if no node of the cluster has answered yet.
 	Cluster *ClusterState `json:"cluster,omitempty"`
 	Servers []ServerState `json:"servers"`
@@ -129,6 +131,9 @@ type ServerState struct {
 	Node  string    `json:"node"`
 	State string    `json:"state"`
 	Since time.Time `json:"since"`
+	// Address is empty while it is not known. A Replica only answers reads.
+	Address string `json:"address,omitempty"`
+	Replica bool   `json:"replica,omitempty"`
 	// Reason says why the server is in this state. It is empty if the server has always been up.
 	Reason string `json:"reason,omitempty"`
 	// Falls is how often the server has gone down since Ringmain was started.

@@ -19,6 +19,7 @@ func (a *App) buildAdmin() error {
 	a.admin = admin.New(admin.Options{
 		Version: Version, Loops: a.adminLoops(), Families: proxy.Families(), Servers: a.pools.Servers, Usage: a.pools.Usage,
 		Process: a.processStats, Operator: a.pools.Operator(), Configuration: a.configuration(), Activity: activity{a}, Token: a.cfg().Admin.Token.Reveal(), Log: a.log,
+		Locate: a.locate,
 	})
 	a.startTasks()
 	servers, err := a.planHTTP(a.cfg())
@@ -45,6 +46,7 @@ func (a *App) startTasks() {
 	a.runExporter(a.tracer.exporter)
 	a.pools.Start(ctx, a.poolLoops())
 	a.background(a.quorums.SearchPools)
+	a.background(a.admin.Record)
 }
 
 // watch checks whether the event loops respond. If the service manager has a watchdog (sd_watchdog_enabled(3)), watch

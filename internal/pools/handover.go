@@ -153,7 +153,7 @@ func (h *handover) copy(ctx context.Context, fence func(context.Context) error) 
 	if err = cmp.Or(err, e.Full); err != nil {
 		return err
 	}
-	h.board.Update(func(s *move.Status) { s.Phase, s.Total = move.Copying, e.Stored })
+	h.board.Update(func(s *move.Status) { s.Phase, s.Total, s.Shifts = move.Copying, e.Stored, e.Shifts })
 	copier.Start()
 	tick, limit := pace.Every(pace.Real{}, cleaningInterval/4), time.Duration(h.to.Config().Moves.MaxPause)
 	for seals, due := 0, time.Now(); tick.Wait(ctx, nil); {

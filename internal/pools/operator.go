@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ringmain/internal/admin"
+	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/rerouting"
 )
 
@@ -28,6 +29,11 @@ func (p *pool) state() admin.PoolState {
 	if r := p.rerouter; r != nil {
 		pool.Trouble, pool.Differs, pool.View, pool.Outlook = r.Trouble(), r.Differs(), r.View(), r.Outlook(p.Config())
 	}
+	if f, ok := p.rerouter.(*fleet.Fleet); ok {
+		if pool.Fleet = f.State(); pool.Fleet != nil && p.all.cfg().Topology.Store == "raft" {
+			pool.Fleet.Expected = len(p.all.cfg().Topology.Raft.Members)
+		}
+	}
 	if c, ok := p.source.(*cluster); ok {
 		pool.Cluster = c.state()
 	}
@@ -37,6 +43,7 @@ func (p *pool) state() admin.PoolState {
 			continue
 		}
 		state := admin.ServerState{Node: s.Name, State: s.label(), Since: s.Since.UTC(), Reason: s.Reason, Falls: s.Falls}
+		state.Address, state.Replica = s.Address, s.replica
 		if n, isPrimary := hashSlots[s.Name]; isPrimary {
 			state.HashSlots = &n
 		}

@@ -42,6 +42,8 @@ type Status struct {
 	Forgotten int64 `json:"forgotten"`
 	// Rate is the limit in keys per second, or 0 if there is none.
 	Rate int `json:"rate"`
+	// Shifts is as in Estimate while the move is active. Its elements must not be changed.
+	Shifts []Shift `json:"shifts,omitempty"`
 }
 
 // Active reports whether a move is in progress. s may be nil.
@@ -103,7 +105,7 @@ func (b *Board) Update(edit func(*Status)) {
 		return
 	}
 	if edit(b.status); !b.status.Active() {
-		b.order = Order{}
+		b.order, b.status.Shifts = Order{}, nil
 	}
 }
 

@@ -17,7 +17,20 @@ type Estimate struct {
 	Full error
 	// Clients has the addresses of some connections to the givers that are not Ringmain's.
 	Clients []string
+	// Shifts has an element for each giver of keys, then one for each taker.
+	Shifts []Shift
 }
+
+// Shift estimates how many keys a server gives and takes. Stored is the number of its keys before the move, if it gives any.
+type Shift struct {
+	Node   string `json:"node"`
+	Stored int64  `json:"stored,omitempty"`
+	Gives  int64  `json:"gives,omitempty"`
+	Takes  int64  `json:"takes,omitempty"`
+}
+
+// gain is what a taker gets.
+type gain struct{ keys, bytes float64 }
 
 // Duration returns roughly how long the move takes at a rate in keys per second, or 0 for no limit.
 func (e *Estimate) Duration(rate int) time.Duration {
@@ -39,20 +52,26 @@ const (
 
 // Survey tries the commands that the move needs, and estimates its size. It changes nothing. Call it before Start.
 func (c *Copier) Survey() (e Estimate, err error) {
-	gained := map[int]float64{} // bytes, by the index of the server
+	gained := make([]gain, len(c.job.Servers))
 	for _, p := range c.all {
 		c.tryCommands(p)
 	}
 	for _, g := range c.givers {
-		c.sample(g, &e, gained)
+		stored, keys := e.Stored, e.Keys
+		if c.sample(g, &e, gained); e.Keys > keys {
+			e.Shifts = append(e.Shifts, Shift{Node: g.Name, Stored: e.Stored - stored, Gives: e.Keys - keys})
+		}
 		if !c.job.Embedded {
 			e.Clients = g.addClients(e.Clients)
 		}
 	}
 	for _, t := range c.takers {
+		if keys := int64(gained[t.index].keys + 0.5); keys > 0 {
+			e.Shifts = append(e.Shifts, Shift{Node: t.Name, Takes: keys})
+		}
 		memory := t.info("memory")
-		if room := memory.Number("maxmemory") - memory.Number("used_memory"); memory.Number("maxmemory") > 0 && gained[t.index] > float64(max(0, room)) && e.Full == nil {
-			e.Full = Impossible("node %q has room for %s, but would get about %s: raise its maxmemory", t.Name, Size(max(0, room)), Size(int64(gained[t.index])))
+		if room := memory.Number("maxmemory") - memory.Number("used_memory"); memory.Number("maxmemory") > 0 && gained[t.index].bytes > float64(max(0, room)) && e.Full == nil {
+			e.Full = Impossible("node %q has room for %s, but would get about %s: raise its maxmemory", t.Name, Size(max(0, room)), Size(int64(gained[t.index].bytes)))
 		}
 	}
 	return e, c.failure()
@@ -87,8 +106,8 @@ func (c *Copier) tryCommands(p *party) {
 	}
 }
 
-// sample adds the keys of a giver to an estimate, and the bytes that each taker gets to gained.
-func (c *Copier) sample(g *party, e *Estimate, gained map[int]float64) {
+// sample adds the keys of a giver to an estimate, and what each taker gets to gained, by the index of the server.
+func (c *Copier) sample(g *party, e *Estimate, gained []gain) {
 	databases, counts := g.info("keyspace").Databases(c.job.Refuge)
 	stored := int64(0)
 	for _, n := range counts {
@@ -120,7 +139,8 @@ func (c *Copier) sample(g *party, e *Estimate, gained map[int]float64) {
 			if exact {
 				bytes = float64(g.expect("MEMORY USAGE").number())
 			}
-			gained[c.destination(g, key)] += bytes
+			to := &gained[c.destination(g, key)]
+			to.keys, to.bytes = to.keys+each, to.bytes+bytes
 			e.Bytes += int64(bytes)
 		}
 		e.Keys += int64(each*float64(len(keys)) + 0.5)

@@ -336,7 +336,7 @@ func (c *Controller) survey(job move.Job) error {
 	}
 	if err == nil {
 		c.set.Log.Info("keys begin to move", "pool", c.set.Pool, "keys", e.Keys, "size", move.Size(e.Bytes))
-		c.set.Moves.Board.Update(func(s *move.Status) { s.Total = e.Stored })
+		c.set.Moves.Board.Update(func(s *move.Status) { s.Total, s.Shifts = e.Stored, e.Shifts })
 	}
 	return err
 }

@@ -3,7 +3,7 @@
 
 import { hasToken, read } from './api.js';
 import { forgetToken, propose } from './change.js';
-import { element, setHidden, setText, table, visible } from './dom.js';
+import { element, folded, narrow, setHidden, setText, table, visible } from './dom.js';
 import * as format from './format.js';
 
 const byID = (id) => document.getElementById(id);
@@ -55,20 +55,12 @@ const byName = (k) => `${k.more_bytes} ${k.key}`;
 const hot = table('Keys with the most commands', [keyColumn, commandsColumn, sizeColumn], byName);
 const big = table('Keys with the most bytes', [keyColumn, bytesColumn, sizeColumn], byName);
 
-// How many items of a list the page shows, until the user asks for all.
-const firstShown = matchMedia('(max-width: 48rem)').matches ? 5 : 12;
-
-for (const [id, content] of [['events', events], ['hot', hot], ['big', big], ['slow', slow], ['clients', clients]]) {
-  content.more = element('button', 'more');
-  content.more.type = 'button';
-  content.more.addEventListener('click', () => {
-    content.all = !content.all;
-    showList(id, content, content.items);
-  });
-  setHidden(content, true);
-  setHidden(content.more, true);
-  byID(id).append(content, content.more);
+const lists = {}; // by the id of their place on the page
+for (const [id, content] of Object.entries({ events, hot, big, slow, clients })) {
+  lists[id] = folded(content, 5);
+  byID(id).append(lists[id]);
 }
+for (const section of byID('activity').children) section.open = !narrow;
 
 // refresh reads and shows the activity, unless this needs the token and the page does not know it.
 export async function refresh(needsToken) {
@@ -78,14 +70,14 @@ export async function refresh(needsToken) {
   if (!allowed) return;
   try {
     const [happened, keys, slowlog, connected] = await Promise.all(['events', 'keys', 'slowlog', 'clients'].map((what) => read(`/api/${what}`)));
-    showList('events', events, withKeys(happened.events));
+    showList('events', withKeys(happened.events));
     const covered = Math.max(keys.seconds, 1);
-    for (const [id, content, list] of [['hot', hot, keys.by_commands], ['big', big, keys.by_bytes]]) {
-      showList(id, content, list.map((k) => ({ ...k, seconds: covered })));
+    for (const [id, list] of [['hot', keys.by_commands], ['big', keys.by_bytes]]) {
+      showList(id, list.map((k) => ({ ...k, seconds: covered })));
     }
     setText(byID('keys-note'), keys.by_commands.length ? `Within the last ${format.age(covered * 1000)}` : 'There was no traffic in the last minutes.');
-    showList('slow', slow, withKeys(slowlog.commands));
-    showList('clients', clients, connected.clients.toSorted((a, b) => b.bytes - a.bytes || a.id - b.id));
+    showList('slow', withKeys(slowlog.commands));
+    showList('clients', connected.clients.toSorted((a, b) => b.bytes - a.bytes || a.id - b.id));
     const shown = connected.clients.length;
     setText(byID('clients-note'), shown < connected.connected ? `${shown} of ${format.count(connected.connected)}, those with the largest buffers first` : '');
   } catch (e) {
@@ -94,14 +86,10 @@ export async function refresh(needsToken) {
   }
 }
 
-function showList(id, content, items) {
-  setHidden(content, items.length === 0);
+function showList(id, items) {
   const none = byID(`${id}-none`);
   if (none) setHidden(none, items.length > 0);
-  content.items = items;
-  content.update(content.all ? items : items.slice(0, firstShown));
-  setHidden(content.more, items.length <= firstShown);
-  setText(content.more, content.all ? 'Show fewer' : `Show all ${items.length}`);
+  lists[id].update(items);
 }
 
 // withKeys gives each item of a list a key. The key stays the same when newer items are added

@@ -1,5 +1,10 @@
 // Functions that change the page. All texts are added as text, never as HTML.
 
+import * as format from './format.js';
+
+// narrow is set if the page was opened on a phone.
+export const narrow = matchMedia('(max-width: 48rem)').matches;
+
 const longest = 200; // the maximum length of a name or a message, in characters
 
 // Characters without a visible form, and those that change the direction of text.
@@ -94,20 +99,52 @@ function row(columns) {
   return made;
 }
 
-// sparkline returns a small chart with a function update(values). Screen readers skip the chart, because the latest
-// value is next to it as text.
-export function sparkline() {
-  const space = 'http://www.w3.org/2000/svg';
-  const made = document.createElementNS(space, 'svg');
-  const line = document.createElementNS(space, 'polyline');
-  made.setAttribute('viewBox', '0 0 60 16');
-  made.setAttribute('preserveAspectRatio', 'none');
-  made.setAttribute('aria-hidden', 'true');
-  made.setAttribute('class', 'sparkline');
-  made.append(line);
-  made.update = (values) => {
-    const most = Math.max(...values, 1);
-    line.setAttribute('points', values.map((v, i) => `${60 - values.length + i},${(15 - 14 * v / most).toFixed(1)}`).join(' '));
-  };
+// shape returns a new SVG element.
+export function shape(tag, attributes, ...children) {
+  const made = document.createElementNS('http://www.w3.org/2000/svg', tag);
+  for (const [name, value] of Object.entries(attributes)) made.setAttribute(name, value);
+  made.append(...children);
   return made;
 }
+
+// canvas returns an SVG whose coordinates are percentages of its box. Screen readers skip it.
+export const canvas = (className, ...children) => shape('svg', { class: className, viewBox: '0 0 100 100', preserveAspectRatio: 'none', 'aria-hidden': 'true' }, ...children);
+
+// folded wraps an element that has a function update(items). It shows the first items, and the rest on request.
+export function folded(content, first) {
+  const more = element('button', 'more');
+  const made = element('div', '', content, more);
+  let items = [];
+  let all = false;
+  made.update = (list) => {
+    items = list;
+    content.update(all ? items : items.slice(0, first));
+    setHidden(made, items.length === 0);
+    setHidden(more, items.length <= first);
+    setText(more, all ? 'Show fewer' : `Show all ${items.length}`);
+  };
+  more.type = 'button';
+  more.addEventListener('click', () => {
+    all = !all;
+    made.update(items);
+  });
+  made.update([]);
+  return made;
+}
+
+// stateColumn is a column for items with a word for their state, the time since, and a reason.
+export const stateColumn = {
+  title: 'State',
+  className: 'state',
+  fill(cell, item) {
+    if (!cell.word) {
+      [cell.word, cell.since, cell.reason] = ['word', 'since', 'reason'].map((name) => element('span', name));
+      cell.append(cell.word, ' ', cell.since, cell.reason);
+    }
+    cell.dataset.state = item.word;
+    setText(cell.word, item.word);
+    setText(cell.since, item.since ? format.age(Date.now() - new Date(item.since)) : '');
+    cell.since.title = item.since ? `since ${new Date(item.since).toLocaleString()}` : '';
+    setText(cell.reason, visible(item.reason));
+  },
+};

@@ -2,56 +2,54 @@
 
 import * as activity from './activity.js';
 import { hasToken, read } from './api.js';
+import * as charts from './charts.js';
 import './config.js';
 import { element, setHidden, setText, showEach, visible } from './dom.js';
 import * as format from './format.js';
 import * as pools from './pools.js';
 import * as quorums from './quorums.js';
-import { Rates } from './rates.js';
+import * as status from './status.js';
+import * as where from './where.js';
 
 const interval = 1000; // milliseconds
-const pause = 5000; // milliseconds between two calls of quorums.refresh and activity.refresh
+const pause = 5000; // milliseconds between two calls of charts.refresh and activity.refresh
 
 const byID = (id) => document.getElementById(id);
-const commands = new Rates();
 let lastReply = Date.now();
-let lastRest = 0; // when quorums.refresh and activity.refresh were last called
+let lastRest = 0; // when charts.refresh and activity.refresh were last called
 let hadToken = false;
 let version = '';
 
 // refresh reads and shows the current state once.
 async function refresh() {
-  const [state, stats] = await Promise.all([read('/api/pools'), read('/api/stats')]);
+  const [state, stats, verdict] = await Promise.all(['pools', 'stats', 'status'].map((what) => read(`/api/${what}`)));
   if (version && version !== stats.version) location.reload(); // this page may not fit the new version
   version = stats.version;
-  pools.addStats(stats);
-  pools.show(state.pools);
-  showSummary(stats);
+  status.show(verdict);
+  charts.showNow(verdict.now);
+  pools.show(state.pools, verdict, stats);
+  where.setProtected(stats.activity_needs_token);
+  showSummary(stats, verdict.now);
   lastReply = Date.now();
   refreshRest(state.pools, stats.activity_needs_token).catch(() => {}); // if this fails, the page is still useful
 }
 
 async function refreshRest(list, needsToken) {
-  await pools.readShares(list);
-  if (Date.now() - lastRest < pause && hasToken() === hadToken) return;
-  [lastRest, hadToken] = [Date.now(), hasToken()];
-  await Promise.all([quorums.refresh(needsToken), activity.refresh(needsToken)]);
+  const work = [pools.readShares(list)];
+  const due = Date.now() - lastRest >= pause || hasToken() !== hadToken;
+  if (due || !byID('quorums-section').hidden) work.push(quorums.refresh(needsToken));
+  if (due) {
+    [lastRest, hadToken] = [Date.now(), hasToken()];
+    work.push(charts.refresh(), activity.refresh(needsToken));
+  }
+  await Promise.all(work);
 }
 
-function showSummary(stats) {
-  const results = stats.commands.results;
-  commands.add({
-    at: Date.parse(stats.at), requests: stats.commands.duration.count, seconds: stats.commands.duration.seconds,
-    buckets: stats.commands.duration.buckets, errors: results.clusterdown + results.uncertain,
-  });
-  const now = commands.now(stats.latency_bounds_seconds);
+function showSummary(stats, now) {
   setText(byID('instance'), `${visible(stats.version)} · ${location.host}`);
   showEach(byID('summary'), [
+    ['Keys', format.count(now.keys)],
     ['Clients', format.count(stats.clients.connected)],
-    ['Commands/s', format.count(now.requests)],
-    ['Failed/s', format.count(now.errors)],
-    ['Average', format.latency(now.average)],
-    ['99 %', format.latency(now.slowest)],
     ['Buffers', `${format.bytes(stats.buffers.bytes)} of ${format.bytes(stats.buffers.limit_bytes)}`],
   ], ([name]) => name, figure);
 }
@@ -69,6 +67,7 @@ function showOutage(failed) {
   if (failed) {
     setText(byID('outage-text'), `Ringmain has not replied since ${format.moment(new Date(lastReply))}. The page shows the state before that, and keeps trying.`);
     setText(byID('outage-age'), `(${format.age(Date.now() - lastReply)})`);
+    status.hide();
   }
   setHidden(byID('outage'), !failed);
   byID('main').classList.toggle('old', failed);

@@ -2,72 +2,60 @@
 
 import { change, read, Refusal } from './api.js';
 import { propose } from './change.js';
-import { element, setHidden, setText, showEach, sparkline, table, visible } from './dom.js';
+import { element, folded, narrow, setHidden, setText, showEach, stateColumn, table, visible } from './dom.js';
 import * as format from './format.js';
-import { Rates } from './rates.js';
+import { membersView } from './members.js';
+import { sharesView } from './shares.js';
 
 const hashSlots = 16384;
 const shareAge = 60_000; // milliseconds until shares are read again
+const firstRows = narrow ? 5 : 10;
 
-const rates = new Map(); // by pool and server
-// shares has, for each pool, the names of its servers, their shares of the keys (list), and the time when these were read (at).
+// shares has, for each pool, the shares of its servers (list), and when (at) and for which state (layout) they were read.
 const shares = new Map();
-let bounds = [];
+let latest = null; // the arguments of show
+let figures = new Map(); // by keyOf
 
 const keyOf = (pool, node) => JSON.stringify([pool, node]);
-const isDrained = (server) => server.state === 'rerouted' && server.reason === 'is drained';
 
-// addStats stores the counters of the servers.
-export function addStats(stats) {
-  bounds = stats.latency_bounds_seconds;
-  const known = new Set();
-  for (const s of stats.servers) {
-    const key = keyOf(s.pool, s.node);
-    known.add(key);
-    if (!rates.has(key)) rates.set(key, new Rates());
-    const r = rates.get(key);
-    r.add({ at: Date.parse(stats.at), requests: s.requests.count, seconds: s.requests.seconds, buckets: s.requests.buckets, errors: s.errors });
-    r.inFlight = s.in_flight;
-  }
-  for (const key of rates.keys()) if (!known.has(key)) rates.delete(key);
-}
-
+// Narrower screens leave out the columns of the class wide, and phones also those of the class medium.
 const columns = [
   { title: 'Server', text: (s) => visible(s.node) },
-  { title: 'State', className: 'state', fill: fillState },
-  { title: 'Share', className: 'number', hint: 'Part of the keys that belong to the server', text: (s) => format.percent(s.share) },
-  { title: 'Requests/s', className: 'number', fill: fillRequests },
-  { title: 'Average', className: 'number', hint: 'Average time until the server has replied', text: (s) => format.latency(s.now.average) },
-  { title: '99 %', className: 'number', hint: '99 % of the replies were at least this fast, estimated', text: (s) => format.latency(s.now.slowest) },
-  { title: 'Pending', className: 'number', hint: 'Requests without a reply yet', text: (s) => format.count(s.inFlight) },
-  { title: 'Errors/s', className: 'number', hint: 'Connections that failed or were lost, and requests without a reply in time', text: (s) => format.count(s.now.errors) },
+  { title: 'Address', className: 'address', text: (s) => visible(s.address) },
+  stateColumn,
+  { title: 'Share', className: 'number wide', hint: 'Part of the keys that belong to the server', text: (s) => format.percent(s.share) },
+  { title: 'Keys', className: 'number medium', text: (s) => format.count(s.keys) },
+  { title: 'Memory', className: 'number memory', fill: fillMemory },
+  { title: 'Hit rate', className: 'number medium', text: (s) => format.percent(s.hit_rate) },
+  { title: 'Evicted/s', className: 'number wide', text: (s) => format.count(s.evictions_per_second) },
+  { title: 'Requests/s', className: 'number medium', text: (s) => format.count(s.commands_per_second) },
+  { title: 'Latency', className: 'number medium', hint: '99 % of the replies were at least this fast, estimated', fill: fillLatency },
+  { title: 'Pending', className: 'number wide', hint: 'Requests without a reply yet', text: (s) => format.count(s.in_flight) },
+  { title: 'Errors/s', className: 'number medium', fill: fillErrors },
   { title: 'Action', className: 'action', fill: fillAction },
 ];
 
-function fillState(cell, s) {
-  if (!cell.word) {
-    cell.word = element('span', 'word');
-    cell.since = element('span', 'since');
-    cell.reason = element('span', 'reason');
-    cell.append(cell.word, ' ', cell.since, cell.reason);
+function fillMemory(cell, s) {
+  if (!cell.level) {
+    [cell.level, cell.value] = [element('span'), element('span', 'value')];
+    cell.append(element('span', 'meter', cell.level), cell.value);
   }
-  const since = new Date(s.since);
-  const word = isDrained(s) ? 'drained' : s.state;
-  cell.dataset.state = word;
-  setText(cell.word, word);
-  setText(cell.since, format.age(Date.now() - since));
-  cell.since.title = `since ${since.toLocaleString()}`;
-  setText(cell.reason, isDrained(s) || s.state === 'up' ? '' : visible(s.reason));
+  const { memory_bytes: used, memory_limit_bytes: limit } = s;
+  setHidden(cell.firstChild, !limit);
+  cell.dataset.state = s.word;
+  cell.level.style.width = `${Math.min(100, 100 * used / limit)}%`;
+  cell.title = limit ? `${format.percent(used / limit)} of ${format.bytes(limit)}` : '';
+  setText(cell.value, format.bytes(used));
 }
 
-function fillRequests(cell, s) {
-  if (!cell.chart) {
-    cell.chart = sparkline();
-    cell.value = element('span');
-    cell.append(cell.chart, cell.value);
-  }
-  cell.chart.update(s.perSecond);
-  setText(cell.value, format.count(s.now.requests));
+function fillLatency(cell, s) {
+  setText(cell, format.latency(s.latency_p99_seconds));
+  cell.title = `average ${format.latency(s.latency_seconds)}`;
+}
+
+function fillErrors(cell, s) {
+  setText(cell, format.count(s.errors_per_second));
+  cell.classList.toggle('failing', s.errors_per_second > 0 && s.errors_per_second >= s.commands_per_second / 100);
 }
 
 function fillAction(cell, s) {
@@ -78,52 +66,40 @@ function fillAction(cell, s) {
     cell.append(cell.button);
   }
   cell.server = s;
-  const verb = isDrained(s) ? 'Undrain' : 'Drain';
+  const verb = s.word === 'drained' ? 'Undrain' : 'Drain';
   setText(cell.button, verb);
   cell.button.setAttribute('aria-label', `${verb} ${visible(s.node)}`);
-  setHidden(cell.button, !s.reroutes || (s.state !== 'up' && !isDrained(s)));
+  setHidden(cell.button, !s.reroutes || (s.state !== 'up' && s.word !== 'drained'));
 }
 
 function proposeFor(s) {
   const name = `${visible(s.pool)}/${visible(s.node)}`;
   const path = `/api/pools/${encodeURIComponent(s.pool)}/nodes/${encodeURIComponent(s.node)}`;
-  if (isDrained(s)) {
+  if (s.word === 'drained') {
     propose({ title: `Undrain ${name}?`, verb: 'Undrain', run: () => change(`${path}/undrain`), done: `${name} is back in use.`,
-      text: 'The server gets its keys back. Values that have changed in the meantime are missing there.' });
+      text: 'The server gets its keys back.' });
   } else {
     propose({ title: `Drain ${name}?`, verb: 'Drain', run: () => change(`${path}/drain`), done: `${name} is drained: the other servers have taken over its keys.`,
-      text: 'The other servers take over its keys, which are empty there at first. The server stays out of use until you undrain it, or until Ringmain restarts.' });
+      text: 'The other servers take over its keys, and the server stays out of use until you undrain it.' });
   }
 }
 
 function poolView(pool) {
-  const made = element('article', 'pool');
-  const title = element('h3');
-  const about = element('p', 'about');
-  const trouble = element('p', 'notice');
-  const servers = table(`Servers of pool ${visible(pool.name)}`, columns, (s) => s.node);
-  made.append(title, about, trouble, servers);
+  const [title, about, picture, members] = [element('h3'), element('p', 'about'), sharesView(), membersView()];
+  const servers = folded(table(`Servers of pool ${visible(pool.name)}`, columns, (s) => s.node), firstRows);
+  const made = element('article', 'card pool', element('div', 'title', title, about), picture, servers, members);
   made.update = (p) => {
-    const list = p.servers ?? [];
+    const list = (p.servers ?? []).map((s) => described(p, s));
     setText(title, visible(p.name));
     const up = list.filter((s) => s.state === 'up').length;
-    const rule = p.on_node_down === 'reroute' ? 'other servers take over while one is down' : 'keys of a server that is down return errors';
-    setText(about, [`${up} of ${format.things(list.length, 'server')} up`, rule, ...fleet(p.view), ...cluster(p.cluster)].join(' · '));
-    const notices = [p.trouble, p.differs, p.outlook].filter(Boolean);
-    setText(trouble, notices.map((n) => visible(n, 1000)).join(' · '));
-    setHidden(trouble, notices.length === 0);
+    const rule = p.on_node_down === 'reroute' ? 'reroutes if one fails' : 'does not reroute';
+    setText(about, [`${up} of ${format.things(list.length, 'server')} up`, rule, ...cluster(p.cluster)].join(' · '));
+    picture.update(list, p.move);
     servers.classList.toggle('fixed', p.on_node_down !== 'reroute');
-    servers.update(list.map((s) => withRates(p, s)));
+    servers.update(list.length > firstRows ? list.toSorted((a, b) => (a.word === 'up') - (b.word === 'up')) : list);
+    members.update(p);
   };
   return made;
-}
-
-// fleet describes what several proxies have agreed on about a pool.
-function fleet(view) {
-  if (!view) return [];
-  if (!view.epoch) return ['waiting for the decision of the proxies'];
-  const permit = view.permit_seconds > 0 ? [] : ['not served here: the servers have not renewed the permit of this proxy'];
-  return [view.decides ? 'this proxy decides' : `${visible(view.coordinator)} decides`, `view ${view.epoch}`, ...permit];
 }
 
 function cluster(state) {
@@ -131,31 +107,40 @@ function cluster(state) {
   return [`Redis Cluster with ${state.hash_slots} of ${hashSlots} hash slots`, format.things(state.replicas, 'replica')];
 }
 
-function withRates(pool, s) {
-  const r = rates.get(keyOf(pool.name, s.node));
+// described returns all that the page shows of a server.
+function described(pool, s) {
   const share = pool.cluster ? (s.hash_slots ?? 0) / hashSlots : shares.get(pool.name)?.list.get(s.node);
-  return {
-    ...s, pool: pool.name, reroutes: pool.on_node_down === 'reroute', share: share ?? NaN,
-    now: r?.now(bounds) ?? { requests: NaN, errors: NaN, average: NaN, slowest: NaN }, perSecond: r?.perSecond ?? [], inFlight: r?.inFlight ?? NaN,
+  const made = {
+    ...figures.get(keyOf(pool.name, s.node)), ...s, word: s.state, pool: pool.name, reroutes: pool.on_node_down === 'reroute', share: share ?? NaN,
   };
+  if (s.state === 'rerouted' && s.reason === 'is drained') return { ...made, word: 'drained', reason: '' };
+  if (s.state !== 'up') return made;
+  const memory = latest[1].findings.find((f) => f.kind.endsWith('full') && f.pool === pool.name && f.nodes.includes(s.node));
+  return memory ? { ...made, word: memory.kind.replace('_', ' '), since: null, reason: '' } : { ...made, reason: '' };
 }
 
-// show updates the section with the pools.
-export function show(pools) {
+// show updates the section with the pools. status and stats are the replies of /api/status and /api/stats.
+export function show(pools, status, stats) {
+  latest = [pools, status, stats];
+  const pending = new Map(stats.servers.map((s) => [keyOf(s.pool, s.node), s.in_flight]));
+  figures = new Map(status.servers.map((s) => [keyOf(s.pool, s.node), { ...s, in_flight: pending.get(keyOf(s.pool, s.node)) }]));
   showEach(document.getElementById('pools'), pools, (p) => p.name, poolView);
 }
 
 // readShares reads the shares of at most one pool, because Ringmain has to compute them.
 export async function readShares(pools) {
   for (const p of pools) {
-    const names = JSON.stringify((p.servers ?? []).map((s) => s.node));
+    const layout = JSON.stringify([(p.servers ?? []).map((s) => [s.node, s.state]), p.move?.phase]);
     const known = shares.get(p.name);
-    if (p.cluster || (known && known.names === names && Date.now() - known.at < shareAge)) continue;
-    const entry = { list: new Map(), at: Date.now(), names };
+    if (p.cluster || (known && known.layout === layout && Date.now() - known.at < shareAge)) continue;
+    const entry = { list: known?.list ?? new Map(), at: Date.now(), layout };
     shares.set(p.name, entry);
     try {
       const answer = await read(`/api/pools/${encodeURIComponent(p.name)}/servers`);
-      entry.list = new Map((answer.servers ?? []).map((s) => [s.name, s.share]));
+      entry.list = new Map();
+      // While a server is replaced, two entries have its name.
+      for (const s of answer.servers ?? []) entry.list.set(s.name, (entry.list.get(s.name) ?? 0) + s.share);
+      show(...latest);
     } catch (e) {
       if (!(e instanceof Refusal)) throw e;
       entry.at = Infinity; // shares are not known for servers from DNS

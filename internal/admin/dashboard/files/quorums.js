@@ -2,35 +2,21 @@
 
 import { hasToken, read } from './api.js';
 import { propose } from './change.js';
-import { element, setHidden, setText, showEach, table, visible } from './dom.js';
+import { element, setHidden, setText, showEach, stateColumn, table, visible } from './dom.js';
 import * as format from './format.js';
 
 const byID = (id) => document.getElementById(id);
 
-const columns = [
-  { title: 'Server', text: (s) => visible(s.node) },
-  { title: 'State', className: 'state', fill: fillState },
-];
-
-function fillState(cell, s) {
-  if (!cell.word) {
-    [cell.word, cell.since, cell.reason] = ['word', 'since', 'reason'].map((name) => element('span', name));
-    cell.append(cell.word, ' ', cell.since, cell.reason);
-  }
-  cell.dataset.state = s.state;
-  setText(cell.word, s.state);
-  setText(cell.since, format.age(Date.now() - new Date(s.since)));
-  setText(cell.reason, s.state === 'votes' ? '' : visible(s.reason));
-}
+const columns = [{ title: 'Server', className: 'address', text: (s) => visible(s.node) }, stateColumn];
 
 function quorumView(quorum) {
   const [title, about] = [element('h3'), element('p', 'about')];
   const servers = table(`Servers of quorum ${visible(quorum.name)}`, columns, (s) => s.node);
-  const made = element('article', 'pool', title, about, servers);
+  const made = element('article', 'card quorum', element('div', 'title', title, about), servers);
   made.update = (q) => {
     setText(title, visible(q.name));
     setText(about, `${q.voting} of ${q.servers.length} servers may vote, ${q.majority} must agree`);
-    servers.update(q.servers);
+    servers.update(q.servers.map((s) => ({ ...s, word: s.state })));
   };
   return made;
 }
@@ -43,6 +29,7 @@ const locks = table('Locks', [
   { title: 'Servers', className: 'number', hint: 'Servers that store the lock', text: (l) => String(l.servers) },
   { title: 'Waiting', className: 'number', hint: 'Clients of this Ringmain that wait for the lock', text: (l) => format.count(l.waiting) },
 ], (l) => JSON.stringify([l.quorum, l.key]));
+locks.className = 'card';
 byID('locks').append(locks);
 setHidden(locks, true);
 

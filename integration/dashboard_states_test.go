@@ -1,0 +1,110 @@
+//go:build browser
+
+package integration
+
+import (
+	"fmt"
+	"testing"
+)
+
+// expectTopLine waits until the top line has a level and a text. It then checks that a phone shows the whole line without scrolling,
+// and takes screenshots.
+func (b *browser) expectTopLine(level, text string) {
+	b.t.Helper()
+	b.await("the top line says "+text, fmt.Sprintf("document.getElementById('status').dataset.level === '%s' && %s", level, shows("status-text", text)))
+	b.resize(390, 844)
+	b.await("the top line fits a phone", "document.getElementById('status').getBoundingClientRect().bottom < 844 / 2 && document.documentElement.scrollWidth <= 390")
+	b.screenshot(level + "-narrow")
+	b.resize(1280, 900)
+	b.screenshot(level)
+	b.expectNoErrors()
+}
+
+// where asks for the place of a key, and waits for an answer with a text.
+func (b *browser) where(key, text string) {
+	b.t.Helper()
+	b.await("the field is empty", "(document.getElementById('where-key').value = '') === ''")
+	b.write("#where-key", key+"\r")
+	b.await("the answer is "+text, shows("where-answer", text))
+}
+
+func TestDashboardTellsOfFullAndDeadServers(t *testing.T) {
+	list := startRedis(t, 3)
+	r := start(t, servers(list...), withAdminToken)
+	w := dial(t, r.Addr())
+	const key = "<b>k</b>"
+	expect(t, "SET", w.do("SET", key, "v"), "+OK\r\n")
+	home := -1
+	for i, s := range list {
+		if v, _ := s.Do("GET", key); v == "v" {
+			home = i
+		}
+	}
+	b := openDashboard(t, r)
+	b.expectTopLine("ok", "all 3 servers are up")
+	b.await("rows have addresses", shows("pools", list[0].Addr()))
+	b.await("the picture has the servers", "document.querySelectorAll('#pools .part').length === 3")
+	b.where(key, fmt.Sprintf("%s belongs to main/%s at %s.", key, nodeName(home), list[home].Addr()))
+
+	for _, s := range list {
+		_, err := s.Do("CONFIG", "SET", "maxmemory", "100kb")
+		succeed(t, err)
+	}
+	b.expectTopLine("critical", "All 3 servers of pool main are full")
+	b.await("the row says so", serverInState("a", "full"))
+
+	list[home].Kill()
+	b.expectTopLine("critical", fmt.Sprintf("Server %s of pool main is down", nodeName(home)))
+	b.where(key, "which is down")
+	b.await("the charts mark the failure", shows("marks", nodeName(home)+" down")+" && document.querySelector('#chart-errors .flag') !== null")
+	b.await("a chart has a line", "document.querySelector('#chart-commands .line').getAttribute('d').includes('L')")
+}
+
+func TestDashboardShowsKeysOnTheirWay(t *testing.T) {
+	list := startRedis(t, 3)
+	p := startSole(t, cachePool, nodesAt(list[:2]...))
+	storePlain(t, p.Addr())
+	b := openDashboard(t, p.http)
+	p.beginMove(nodesAt(list...))
+	b.expectTopLine("notice", "Keys of pool main are moving")
+	b.await("the picture has a third of the keys on their way to c", `(() => {
+		const c = document.querySelector('#pools .flow + .bar .part:last-child');
+		return c?.querySelector('strong').textContent === 'c' && Math.abs(parseFloat(c.style.width) - 33) < 8;
+	})()`)
+	p.finishMove()
+	b.expectTopLine("ok", "all 3 servers are up")
+
+	p.prints("", "drain", "b")
+	b.expectTopLine("notice", "Server b of pool main is drained")
+	b.await("nothing is called rerouted", serverInState("b", "drained")+" && !"+shows("pools", "rerouted"))
+	p.prints("", "undrain", "b")
+	keys := keysOnServers(t, list[:1], 0)
+	list[0].Kill()
+	b.expectTopLine("warning", "Server a of pool main is out")
+	b.where(keys[0], "while a is out")
+}
+
+func TestDashboardTellsOfALostQuorum(t *testing.T) {
+	q := startQuorum(t, 3, persistAll, 1)
+	q.relaxedTimeouts = true
+	q.initialise(t)
+	r := startFrom(t, q.text()+"admin: {address: '127.0.0.1:0'}\n")
+	b := openDashboard(t, r)
+	b.expectTopLine("ok", "every quorum is complete")
+	b.where("lock:1", "belongs to quorum safe")
+	q.servers[0].Kill()
+	b.expectTopLine("warning", "Quorum safe works, but not with all its servers")
+	q.servers[1].Kill()
+	b.expectTopLine("critical", "Quorum safe is lost")
+}
+
+func TestDashboardShowsTheMembersOfAFleet(t *testing.T) {
+	p := startManagedFleet(t, cachePool, nodesAt(startRedis(t, 3)...))
+	b := openDashboard(t, p.http)
+	b.await("three members are live", "document.querySelectorAll('.members [data-state=live]').length === 3")
+	b.await("they have names and roles", shows("pools", p.proxies[2].Addr())+" && "+shows("pools", "coordinator")+" && "+shows("pools", "this proxy"))
+	p.proxies[2].Kill()
+	b.expectTopLine("warning", "Only 2 of 3 members")
+	p.proxies[1].Kill()
+	b.expectTopLine("warning", "has lost its store")
+}

@@ -1,0 +1,28 @@
+package admin
+
+// FleetState is what a member knows about the other members of its fleet.
+type FleetState struct {
+	// StoreAnswers is set if the topology.store has answered within the last seconds.
+	StoreAnswers bool `json:"store_answers"`
+	// Expected is the number of members that run the store themselves, or 0 if other programs run it.
+	Expected int `json:"expected,omitempty"`
+	// Members is sorted by name.
+	Members []Member `json:"members"`
+}
+
+// Member is a proxy that uses the store of a fleet.
+type Member struct {
+	Name  string `json:"name"`
+	State string `json:"state"`
+	// Self is set for this proxy, and Coordinator for the one that has made the plan in use.
+	Self        bool `json:"self,omitempty"`
+	Coordinator bool `json:"coordinator,omitempty"`
+}
+
+// The states of a Member. A silent one counts as gone after topology.GoneAfter.
+const (
+	MemberLive    = "live"
+	MemberSilent  = "silent"
+	MemberGone    = "gone"
+	MemberUnknown = "unknown" // the store does not answer
+)

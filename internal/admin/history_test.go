@@ -1,0 +1,137 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+	"unicode/utf8"
+	"unsafe"
+
+	"ringmain/internal/metric"
+	"ringmain/internal/pools/move"
+)
+
+func TestHistoryKeepsAnHourWithinItsBound(t *testing.T) {
+	var h history
+	for i := range 2 * maxPoints {
+		h.add(readingAt(10*i, func(r *reading) {
+			for k := range 100 {
+				r.pools[0].Servers = append(r.pools[0].Servers, ServerState{Node: fmt.Sprint(strings.Repeat("é", 200), k), State: []string{"up", "down"}[i%2], Since: r.at})
+			}
+		}))
+	}
+	size := cap(h.points)*int(unsafe.Sizeof(point{})) + cap(h.marks)*int(unsafe.Sizeof(mark{}))
+	for _, m := range h.marks {
+		if size += len(m.Text); !utf8.ValidString(m.Text) {
+			t.Fatalf("mark %q", m.Text)
+		}
+	}
+	if size > 32<<10 {
+		t.Errorf("the history takes %d bytes", size)
+	}
+	got := h.report(h.latest.at)
+	if len(got.Points) != 360 || got.Points[359].At != h.latest.at.UnixMilli() || len(got.Marks) != maxMarks {
+		t.Errorf("%d points, %d marks", len(got.Points), len(got.Marks))
+	}
+	if got := h.report(h.latest.at.Add(61 * time.Minute)); len(got.Points)+len(got.Marks) > 0 {
+		t.Errorf("an hour later: %+v", got)
+	}
+}
+
+func TestServersThatRestartLeaveOrJoinCauseNoSpikes(t *testing.T) {
+	counted := func(node string, hits, misses, evictions int64) func(*reading) {
+		return reporting(node, serverReading{usage: usage{Hits: &hits, Misses: &misses, Evictions: &evictions}})
+	}
+	before := readingAt(0, counted("a", 1000, 1000, 1000), counted("b", 5000, 10, 10))
+	for name, edit := range map[string]func(*reading){
+		"leaves":   func(*reading) {},
+		"restarts": counted("b", 0, 900, 900),
+		"joins":    counted("c", 1e9, 1e9, 1e9),
+		"is replaced": func(r *reading) {
+			counted("b", 1e9, 1e9, 1e9)(r)
+			r.pools[0].Servers[1].Address = "other:6379"
+		},
+	} {
+		if p := pointBetween(before, readingAt(10, counted("a", 1090, 1010, 1020), edit)); p.HitRate != 0.9 || p.Evictions != 2 {
+			t.Errorf("a server %s: %+v", name, p)
+		}
+	}
+}
+
+func TestPointCountsMemoryOnce(t *testing.T) {
+	p := pointBetween(readingAt(0), readingAt(10, reporting("a", filled(10, 0)), reporting("b", filled(20, 0)), reporting("c", filled(20, 0)), func(r *reading) {
+		r.pools[0].Servers[2].Replica = true
+		r.pools = append(r.pools, PoolState{Name: "other", Servers: r.pools[0].Servers[:1]})
+		r.servers[Server{"other", "a"}] = filled(10, 0)
+	}))
+	if p.Memory != 30 || p.MemoryLimit != 200 {
+		t.Errorf("%+v", p)
+	}
+}
+
+func TestEachServerHasItsOwnRates(t *testing.T) {
+	busy := func(n uint64) serverReading { return serverReading{traffic: traffic{commands: n, errors: n / 10}} }
+	before := readingAt(0, reporting("a", busy(100)), reporting("b", busy(5000)))
+	delete(before.servers, Server{"main", "c"})
+	got := serverPoints(before, readingAt(10, reporting("a", busy(300)), reporting("b", busy(10)), reporting("c", busy(1e9))))
+	if got[0].Node != "a" || got[0].Commands != 20 || got[0].Errors != 2 || got[1].Commands != 0 || got[2].Commands != 0 {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestPointHasRatesAndNullForTheUnknown(t *testing.T) {
+	text, err := json.Marshal(pointBetween(readingAt(0), readingAt(10, func(r *reading) {
+		r.commands, r.errors, r.duration = 200, 5, metric.Histogram{Sum: 0.002}
+		r.duration.Buckets[0], r.duration.Buckets[2] = 196, 4 // up to 16 µs, and 32 to 64 µs
+	})))
+	const want = `"commands_per_second":20,"errors_per_second":0.5,"latency_seconds":0.00001,"latency_p99_seconds":0.000048,"hit_rate":null,`
+	if err != nil || !strings.Contains(string(text), want) {
+		t.Errorf("%s, %v", text, err)
+	}
+}
+
+func TestHistoryMarksFailuresAndMoves(t *testing.T) {
+	copying := move.Status{Since: noon.Add(35 * time.Second), Phase: move.Copying}
+	done := move.Status{Since: copying.Since, Phase: move.Done}
+	var h history
+	for i, edits := range [][]func(*reading){
+		{inState(0, "down", "has no known address")},
+		{},
+		{inState(0, "down", ""), inState(1, "down", ""), inState(2, "rerouted", "is drained")},
+		{inState(2, "rerouted", "is drained"), withQuorum("down")},
+		{withQuorum("down"), withMove(copying)},
+		{withMove(copying), func(r *reading) { r.pools[0].Servers[0].Falls++ }},
+		{withMove(done), inState(0, "down", "is not in use yet")}, // during a reload
+		{withMove(done)},
+	} {
+		h.add(readingAt(10*i, edits...))
+	}
+	var got []string
+	for _, m := range h.marks {
+		got = append(got, fmt.Sprint((m.At-noon.UnixMilli())/1000, " ", m.Text))
+	}
+	want := []string{"19 main: a and b down", "19 main: c drained", "20 main: a and b up", "30 safe: quorum lost", "30 main: c up", "35 main: move began",
+		"40 main: a briefly down", "50 safe: quorum back", "60 main: move done"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestHistoryFillsWhileNobodyLooks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := New(Options{Operator: &fakeOperator{}, Servers: serversNamed()})
+		ctx, cancel := context.WithTimeout(t.Context(), 35*time.Second)
+		defer cancel()
+		if err := a.Record(ctx); err != nil {
+			t.Fatal(err)
+		}
+		if body := get(a, "/api/history").Body.String(); strings.Count(body, `"commands_per_second":0,`) != 3 {
+			t.Error(body)
+		}
+	})
+}

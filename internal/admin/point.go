@@ -1,0 +1,168 @@
+package admin
+
+import (
+	"cmp"
+	"math"
+	"strconv"
+	"time"
+
+	"ringmain/internal/metric"
+)
+
+// point has the rates between two readings, and the levels at the second one.
+type point struct {
+	At          int64 `json:"at"` // Unix time in milliseconds
+	Commands    gauge `json:"commands_per_second"`
+	Errors      gauge `json:"errors_per_second"`
+	Latency     gauge `json:"latency_seconds"`
+	Slowest     gauge `json:"latency_p99_seconds"`
+	HitRate     gauge `json:"hit_rate"`
+	Evictions   gauge `json:"evictions_per_second"`
+	Keys        gauge `json:"keys"`
+	Memory      gauge `json:"memory_bytes"`
+	MemoryLimit gauge `json:"memory_limit_bytes"`
+}
+
+// gauge is a value with seven digits. NaN means unknown, and is null in JSON.
+type gauge float32
+
+var unknown = gauge(math.NaN())
+
+// MarshalJSON implements json.Marshaler.
+func (g gauge) MarshalJSON() ([]byte, error) {
+	if math.IsNaN(float64(g)) {
+		return []byte("null"), nil
+	}
+	return strconv.AppendFloat(nil, float64(g), 'f', -1, 32), nil
+}
+
+func ratio(a, b float64) gauge {
+	if b <= 0 {
+		return unknown
+	}
+	return gauge(a / b)
+}
+
+// growth is how much a counter has grown, or 0 if it has been reset.
+func growth[T uint64 | float64](before, after T) float64 { return float64(after - min(before, after)) }
+
+// pointBetween compares two readings. A server that several pools share counts once, and a replica only adds its reads.
+func pointBetween(before, r *reading) point {
+	var sum usageSum
+	seen := map[string]bool{}
+	for _, pool := range r.pools {
+		for _, s := range pool.Servers {
+			name, id := Server{pool.Name, s.Node}, cmp.Or(s.Address, pool.Name+"/"+s.Node)
+			if now := r.servers[name]; !seen[id] && now.usage != (usage{}) {
+				seen[id] = true
+				sum.add(before.servers[name], now, !s.Replica)
+			}
+		}
+	}
+	return newPoint(before.traffic, r.traffic, r.at, r.at.Sub(before.at), sum)
+}
+
+// serverPoint is a point for one server.
+type serverPoint struct {
+	Pool string `json:"pool"`
+	Node string `json:"node"`
+	point
+}
+
+// serverPoints compares two readings for each server.
+func serverPoints(before, r *reading) []serverPoint {
+	list := []serverPoint{}
+	for _, pool := range r.pools {
+		for _, s := range pool.Servers {
+			old, now := before.servers[Server{pool.Name, s.Node}], r.servers[Server{pool.Name, s.Node}]
+			var sum usageSum
+			sum.add(old, now, true)
+			if old.word == "" { // it has just joined
+				old = now
+			}
+			list = append(list, serverPoint{pool.Name, s.Node, newPoint(old.traffic, now.traffic, r.at, r.at.Sub(before.at), sum)})
+		}
+	}
+	return list
+}
+
+func newPoint(old, now traffic, at time.Time, span time.Duration, u usageSum) point {
+	var buckets [metric.Bounded + 1]float64
+	timed := 0.0
+	for i := range buckets {
+		buckets[i] = growth(old.duration.Buckets[i], now.duration.Buckets[i])
+		timed += buckets[i]
+	}
+	u.limit.known = u.limit.known && !u.unlimited
+	return point{
+		At: at.UnixMilli(), Commands: ratio(growth(old.commands, now.commands), span.Seconds()), Errors: ratio(growth(old.errors, now.errors), span.Seconds()),
+		Latency: ratio(growth(old.duration.Sum, now.duration.Sum), timed), Slowest: durationAt(0.99*timed, buckets[:]),
+		HitRate: ratio(u.hits.sum, u.hits.sum+u.misses.sum), Evictions: u.evictions.gauge(), Keys: u.keys.gauge(), Memory: u.memory.gauge(), MemoryLimit: u.limit.gauge(),
+	}
+}
+
+// durationAt estimates the duration with this rank in a histogram, in seconds.
+func durationAt(rank float64, buckets []float64) gauge {
+	if rank == 0 {
+		return unknown
+	}
+	lower := 0.0
+	for i, n := range buckets[:metric.Bounded] {
+		if rank <= n {
+			return gauge(lower + (metric.Bound(i)-lower)*rank/n)
+		}
+		rank, lower = rank-n, metric.Bound(i)
+	}
+	return gauge(lower)
+}
+
+// usageSum adds up the servers' own figures.
+type usageSum struct {
+	hits, misses, evictions total // per second
+	keys, memory, limit     total
+	unlimited               bool // a server has no limit
+}
+
+// add adds a server, and its keys and memory if stored is set. Counters need two readings of the same process, so a server that
+// joins, leaves or restarts causes no spike.
+func (u *usageSum) add(old, now serverReading, stored bool) {
+	if old.address == now.address && !fell(old.Hits, now.Hits) && !fell(old.Misses, now.Misses) && !fell(old.Evictions, now.Evictions) {
+		seconds := now.ReportedAt.Sub(old.ReportedAt).Seconds()
+		u.hits.addRate(old.Hits, now.Hits, seconds)
+		u.misses.addRate(old.Misses, now.Misses, seconds)
+		u.evictions.addRate(old.Evictions, now.Evictions, seconds)
+	}
+	if stored {
+		u.keys.add(now.Keys)
+		u.memory.add(now.Memory)
+		u.limit.add(now.MemoryLimit)
+		u.unlimited = u.unlimited || now.MemoryLimit == nil
+	}
+}
+
+func fell(before, after *int64) bool { return before != nil && after != nil && *after < *before }
+
+// total is a sum of figures that can be absent.
+type total struct {
+	sum   float64
+	known bool
+}
+
+func (t *total) add(n *int64) {
+	if n != nil {
+		t.sum, t.known = t.sum+float64(*n), true
+	}
+}
+
+func (t *total) addRate(before, after *int64, seconds float64) {
+	if before != nil && after != nil && seconds > 0 {
+		t.sum, t.known = t.sum+float64(*after-*before)/seconds, true
+	}
+}
+
+func (t total) gauge() gauge {
+	if !t.known {
+		return unknown
+	}
+	return gauge(t.sum)
+}

@@ -1,0 +1,87 @@
+package admin
+
+import (
+	"time"
+
+	"ringmain/internal/metric"
+)
+
+// reading is the state of the process at one time. The status and the history compare two readings. It is immutable.
+type reading struct {
+	at time.Time
+	traffic
+	pools   []PoolState
+	servers map[Server]serverReading
+	quorums []quorumState
+	reloads ReloadStats
+
+	buffers, bufferLimit int // bytes
+	blocked, stopping    bool
+}
+
+// traffic counts the commands of the process, or those for a server.
+type traffic struct {
+	commands uint64
+	errors   uint64 // commands with any error reply
+	duration metric.Histogram
+}
+
+func trafficOf(d durations, commands, errors uint64) traffic {
+	t := traffic{commands, errors, metric.Histogram{Sum: d.Seconds}}
+	copy(t.duration.Buckets[:], d.Buckets)
+	return t
+}
+
+// serverReading has the figures of a server.
+type serverReading struct {
+	traffic
+	usage
+	address, word string
+	falls         int
+	oom           uint64 // commands that it refused because it was full
+}
+
+// read takes a reading. Its counters can be figuresAge old.
+func (a *Admin) read() *reading {
+	f := a.figures()
+	r := &reading{at: f.At, pools: a.opt.Operator.Pools(), servers: map[Server]serverReading{}, quorums: a.quorums(f.At),
+		buffers: f.Buffers.Bytes, bufferLimit: f.Buffers.Limit, blocked: !a.Alive(), stopping: a.phase.Load() == draining}
+	if a.opt.Process != nil {
+		r.reloads = a.opt.Process().Reloads
+	}
+	for _, n := range f.Commands.Results {
+		r.commands += n
+	}
+	r.traffic = trafficOf(f.Commands.Duration, r.commands, r.commands-f.Commands.Results[metric.ResultOK.String()])
+	for _, s := range f.Servers {
+		r.servers[Server{s.Pool, s.Node}] = serverReading{traffic: trafficOf(s.Requests, s.Requests.Count, s.Errors), usage: s.usage, oom: s.Causes[metric.FailedOOM.String()]}
+	}
+	r.addStates()
+	return r
+}
+
+// startGrace is how long a server of a pool that has just been started or reloaded does not count as down.
+const startGrace = 5 * time.Second
+
+// addStates completes r.servers from r.pools, and gives servers the state "starting" during startGrace.
+func (r *reading) addStates() {
+	for _, p := range r.pools {
+		for i := range p.Servers {
+			s := &p.Servers[i]
+			if s.Reason == "is not in use yet" && r.at.Sub(s.Since) < startGrace {
+				s.State = "starting"
+			}
+			one := r.servers[Server{p.Name, s.Node}]
+			one.address, one.word, one.falls = s.Address, s.word(), s.Falls
+			r.servers[Server{p.Name, s.Node}] = one
+		}
+	}
+}
+
+// word is State, except that it tells a drained server from a failed one.
+func (s ServerState) word() string {
+	if s.State == "rerouted" && s.Reason == "is drained" {
+		return "drained"
+	}
+	return s.State
+}

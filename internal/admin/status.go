@@ -1,0 +1,197 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"ringmain/internal/quorums/voting"
+)
+
+// status is the reply to /api/status.
+type status struct {
+	// Level is that of the first finding.
+	Level level `json:"level"`
+	// Findings has the most urgent one first. If all is well, it has one of levelOK.
+	Findings []finding `json:"findings"`
+	// Now and Servers cover the last 6 to 16 seconds.
+	Now     point         `json:"now"`
+	Servers []serverPoint `json:"servers"`
+}
+
+// finding says what is wrong, and what to do.
+type finding struct {
+	Level level `json:"level"`
+	// Kind is a fixed word for programs. It occurs at most once for each pool or quorum.
+	Kind   string   `json:"kind"`
+	Pool   string   `json:"pool,omitempty"`
+	Quorum string   `json:"quorum,omitempty"`
+	Nodes  []string `json:"nodes,omitempty"`
+	Text   string   `json:"text"`
+	// Action has commands and settings in backticks.
+	Action string `json:"action,omitempty"`
+}
+
+func (f finding) isLike(o finding) bool {
+	return f.Kind == o.Kind && f.Pool == o.Pool && f.Quorum == o.Quorum
+}
+
+// level says how urgent a finding is.
+type level uint8
+
+const (
+	levelOK       level = iota
+	levelNotice         // planned work
+	levelWarning        // clients are served, but somebody should look
+	levelCritical       // commands fail
+)
+
+// MarshalText implements encoding.TextMarshaler.
+func (l level) MarshalText() ([]byte, error) {
+	return []byte([]string{"ok", "notice", "warning", "critical"}[l]), nil
+}
+
+const (
+	// nearlyFull is the part of a limit on memory from which there is a warning.
+	nearlyFull = 0.9
+	// Errors are a finding if there are minErrors, and they are manyErrors of all commands. Some are routine, such as NOSCRIPT.
+	minErrors, manyErrors = 10, 0.05
+)
+
+// lastStatus keeps the latest status for figuresAge.
+type lastStatus struct {
+	mu sync.Mutex
+	at time.Time
+	status
+}
+
+// status returns the current status. Callers must not change it.
+func (a *Admin) status() status {
+	last := &a.lastStatus
+	last.mu.Lock()
+	defer last.mu.Unlock()
+	if time.Since(last.at) >= figuresAge {
+		r := a.read()
+		before := a.history.before(r)
+		findings := diagnose(before, r)
+		last.at, last.status = time.Now(), status{findings[0].Level, findings, pointBetween(before, r), serverPoints(before, r)}
+	}
+	return last.status
+}
+
+// diagnose returns status.Findings for the reading r. Errors count since the reading before.
+func diagnose(before, r *reading) (list []finding) {
+	if r.blocked {
+		list = append(list, finding{Level: levelCritical, Kind: "blocked", Text: "An event loop is blocked: its clients get no replies.", Action: "Restart Ringmain."})
+	}
+	for _, p := range r.pools {
+		list = append(list, diagnosePool(before, r, p)...)
+	}
+	for _, q := range r.quorums {
+		list = append(list, diagnoseQuorum(q)...)
+	}
+	if r.bufferLimit > 0 && float64(r.buffers) >= nearlyFull*float64(r.bufferLimit) {
+		list = append(list, finding{Level: levelWarning, Kind: "buffers", Text: "Ringmain's buffers are nearly full.",
+			Action: "Look for clients that do not read their replies, or raise `limits.memory`."})
+	}
+	errors, commands := growth(before.errors, r.errors), growth(before.commands, r.commands)
+	explained := slices.ContainsFunc(list, func(f finding) bool { return f.Level == levelCritical })
+	if errors >= minErrors && errors >= manyErrors*commands && !explained {
+		f := finding{Level: levelWarning, Kind: "errors", Text: fmt.Sprintf("%.0f %% of the commands have failed in the last seconds.", 100*errors/commands),
+			Action: "See which servers have errors, and what the clients log."}
+		if 2*errors >= commands {
+			f.Level = levelCritical
+		}
+		list = append(list, f)
+	}
+	if r.reloads.LastFailed {
+		list = append(list, finding{Level: levelWarning, Kind: "reload_refused", Text: "The latest reload was refused: the earlier configuration is still in force.",
+			Action: "`ringmain reload` tries again, and prints the cause."})
+	}
+	if r.stopping {
+		list = append(list, finding{Level: levelNotice, Kind: "stopping", Text: "Ringmain is stopping."})
+	}
+	if len(list) == 0 {
+		return []finding{allWell(r)}
+	}
+	slices.SortStableFunc(list, func(a, b finding) int { return cmp.Compare(b.Level, a.Level) })
+	return list
+}
+
+func allWell(r *reading) finding {
+	servers := 0
+	for _, p := range r.pools {
+		servers += len(p.Servers)
+	}
+	text := "All is well: the server is up"
+	if servers != 1 {
+		text = fmt.Sprintf("All is well: all %d servers are up", servers)
+	}
+	if len(r.quorums) > 0 {
+		text += ", and every quorum is complete"
+	}
+	return finding{Kind: "ok", Text: text + "."}
+}
+
+func diagnoseQuorum(q quorumState) []finding {
+	out := slices.DeleteFunc(slices.Clone(q.Servers), func(s quorumServer) bool { return s.State == voting.StateVotes })
+	if len(out) == 0 {
+		return nil
+	}
+	f := finding{Quorum: q.Name}
+	broken, waiting := -1, 0 // broken is the first server that needs an operator
+	for i, s := range out {
+		f.Nodes = append(f.Nodes, s.Node)
+		if s.State == voting.StateQuarantine {
+			waiting++
+		} else if broken < 0 && s.State != voting.StateRepair {
+			broken = i
+		}
+	}
+	shown := out[max(0, broken)]
+	f.Action = fmt.Sprintf("%d of %d servers may vote, and %d must agree. %s", q.Voting, len(q.Servers), q.Majority, sentence("server "+shown.Node+" "+shown.Reason))
+	switch {
+	case q.Voting >= q.Majority:
+		f.Level, f.Kind, f.Text = levelWarning, "quorum_degraded", "Quorum "+q.Name+" works, but not with all its servers."
+	case q.Voting+waiting >= q.Majority:
+		f.Level, f.Kind, f.Text = levelWarning, "quorum_quarantine", "Quorum "+q.Name+" grants no locks until a quarantine ends."
+	default:
+		f.Level, f.Kind, f.Text = levelCritical, "quorum_lost", "Quorum "+q.Name+" is lost: its locks and counters fail."
+	}
+	switch {
+	case broken < 0:
+		f.Action += " This ends by itself."
+	case f.Kind == "quorum_lost":
+		f.Action += fmt.Sprintf(" Bring back at least %d of the %d that are out.", q.Majority-q.Voting, len(out))
+	default:
+		f.Action += " Bring it back before another one fails."
+	}
+	return []finding{f}
+}
+
+// enumerate joins names, as in "a, b and c" or "a, b and 7 more".
+func enumerate(names []string) string {
+	const shown = 3
+	switch n := len(names); {
+	case n == 1:
+		return names[0]
+	case n > shown:
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown-1], ", "), n-shown+1)
+	default:
+		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
+	}
+}
+
+// sentence gives a clause a capital letter and a full stop. It must not begin with a name.
+func sentence(clause string) string {
+	if clause == "" {
+		return ""
+	}
+	first, size := utf8.DecodeRuneInString(clause)
+	return string(unicode.ToUpper(first)) + strings.TrimRight(clause[size:], ".: ") + "."
+}

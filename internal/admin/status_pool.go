@@ -1,0 +1,155 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ringmain/internal/pools/move"
+	"ringmain/router"
+)
+
+// poolFindings collects the findings about a pool.
+type poolFindings struct {
+	PoolState
+	list []finding
+}
+
+// diagnosePool is the part of diagnose for the pool p of the reading r.
+func diagnosePool(before, r *reading, p PoolState) []finding {
+	d := &poolFindings{PoolState: p}
+	d.checkStates()
+	d.checkMemory(before, r)
+	d.checkFleet()
+	d.checkMove(r)
+	if c := p.Cluster; c != nil && c.HashSlots < router.HashSlots {
+		d.add(levelCritical, "hash_slots", fmt.Sprintf("%d hash slots of pool %s have no primary.", router.HashSlots-c.HashSlots, p.Name), "Run `redis-cli --cluster check`.")
+	}
+	return d.list
+}
+
+func (d *poolFindings) add(l level, kind, text, action string) {
+	d.list = append(d.list, finding{Level: l, Kind: kind, Pool: d.Name, Text: text, Action: action})
+}
+
+// addFor adds a finding if there are servers for which is returns true. text follows their names and "is" or "are". In it,
+// {it|them} and {its|their} follow their number. action gets the first of the servers.
+func (d *poolFindings) addFor(l level, kind, text string, action func(ServerState) string, is func(ServerState) bool) {
+	servers := slices.DeleteFunc(slices.Clone(d.Servers), func(s ServerState) bool { return !is(s) })
+	if len(servers) == 0 {
+		return
+	}
+	subject, words := fmt.Sprintf("Server %s of pool %s is ", servers[0].Node, d.Name), singular
+	switch n := len(servers); {
+	case n > 1 && n == len(d.Servers):
+		subject, words = fmt.Sprintf("All %d servers of pool %s are ", n, d.Name), plural
+	case n > 1:
+		subject, words = fmt.Sprintf("Servers %s of pool %s are ", enumerate(nodesOf(servers)), d.Name), plural
+	}
+	d.add(l, kind, subject+words.Replace(text), action(servers[0]))
+	d.list[len(d.list)-1].Nodes = nodesOf(servers)
+}
+
+var (
+	singular = strings.NewReplacer("{it|them}", "it", "{its|their}", "its")
+	plural   = strings.NewReplacer("{it|them}", "them", "{its|their}", "their")
+)
+
+func nodesOf(servers []ServerState) (nodes []string) {
+	for _, s := range servers {
+		nodes = append(nodes, s.Node)
+	}
+	return nodes
+}
+
+func (d *poolFindings) checkStates() {
+	repair := func(s ServerState) string {
+		if strings.Contains(s.Reason, "ringmain ") { // it names a command
+			return sentence("server " + s.Node + " " + s.Reason)
+		}
+		return sentence(fmt.Sprintf("server %s (%s) %s", s.Node, cmp.Or(s.Address, "no address"), cmp.Or(s.Reason, "is down"))) +
+			" Bring it back: Ringmain then uses it again by itself."
+	}
+	d.addFor(levelCritical, "down", "down: commands on {its|their} keys fail.", repair, func(s ServerState) bool { return s.State == "down" && !s.Replica })
+	d.addFor(levelWarning, "rerouted", "out: the other servers stand in for {it|them}.", repair, func(s ServerState) bool {
+		return s.word() == "rerouted" && !strings.HasPrefix(s.Reason, "is no longer drained")
+	})
+	d.addFor(levelWarning, "replica_down", "down: {its|their} reads go to other servers.", repair, func(s ServerState) bool { return s.State == "down" && s.Replica })
+	d.addFor(levelNotice, "drained", "drained.",
+		func(s ServerState) string {
+			return fmt.Sprintf("After the maintenance, run `ringmain undrain %s/%s`.", d.Name, s.Node)
+		},
+		func(s ServerState) bool { return s.word() == "drained" })
+	d.addFor(levelNotice, "starting", "not in use yet.", func(ServerState) string { return "" }, func(s ServerState) bool { return s.State == "starting" })
+	if len(d.Servers) == 0 {
+		d.add(levelCritical, "no_servers", "Pool "+d.Name+" has no servers.", "Run `ringmain check --servers`.")
+	}
+}
+
+// checkMemory leaves out servers that evict keys, because a cache is meant to be full.
+func (d *poolFindings) checkMemory(before, r *reading) {
+	uses := func(s ServerState, part float64) bool {
+		u := r.servers[Server{d.Name, s.Node}]
+		return u.Memory != nil && u.MemoryLimit != nil && float64(*u.Memory) >= part*float64(*u.MemoryLimit) && (u.Evictions == nil || *u.Evictions == 0)
+	}
+	full := func(s ServerState) bool {
+		name := Server{d.Name, s.Node}
+		return !s.Replica && (r.servers[name].oom > before.servers[name].oom || uses(s, 1))
+	}
+	action := func(ServerState) string {
+		return "Raise `maxmemory` or add a server. In a cache, set `maxmemory-policy allkeys-lru`."
+	}
+	d.addFor(levelCritical, "full", "full: writes fail with OOM.", action, full)
+	d.addFor(levelWarning, "nearly_full", "nearly full, with no evictions so far.", action, func(s ServerState) bool { return !s.Replica && !full(s) && uses(s, nearlyFull) })
+}
+
+func (d *poolFindings) checkFleet() {
+	switch {
+	case d.View != nil && d.View.PermitSeconds <= 0:
+		d.add(levelCritical, "not_served", "This proxy does not serve pool "+d.Name+".",
+			sentence(cmp.Or(d.Trouble, "check that it reaches the servers, and that a member of its fleet reaches the `topology.store`")))
+	case d.Trouble != "":
+		d.add(levelWarning, "trouble", "Pool "+d.Name+" does not reroute.", sentence(d.Trouble))
+	}
+	f := d.Fleet
+	if f == nil {
+		return
+	}
+	live, silent := 0, []string{}
+	for _, m := range f.Members {
+		switch m.State {
+		case MemberLive:
+			live++
+		case MemberSilent:
+			silent = append(silent, m.Name)
+		}
+	}
+	switch {
+	case !f.StoreAnswers:
+		action := "Check the `topology.store`."
+		if f.Expected > 0 {
+			action = fmt.Sprintf("At least %d of its %d members must run and reach each other.", f.Expected/2+1, f.Expected)
+		}
+		d.add(levelWarning, "store_silent", "The fleet of pool "+d.Name+" has lost its store: it cannot react if a server fails.", action)
+	case live < f.Expected:
+		d.add(levelWarning, "members", fmt.Sprintf("Only %d of %d members in the fleet of pool %s are live.", live, f.Expected, d.Name), "Start the others: the store needs a majority.")
+	case len(silent) > 0:
+		d.add(levelNotice, "members", fmt.Sprintf("The fleet of pool %s has no news from %s.", d.Name, enumerate(silent)), "This is normal while a member restarts or leaves.")
+	}
+}
+
+func (d *poolFindings) checkMove(r *reading) {
+	switch s := d.Move; {
+	case s.Active():
+		text, action := "Keys of pool "+d.Name+" are moving.", cmp.Or(sentence(s.Note), "Nothing to do: `ringmain move "+d.Name+"` can slow or cancel it.")
+		if s.Change != "" { // a follower knows no details
+			text, action = fmt.Sprintf("Keys of pool %s are moving: %.0f %% done.", d.Name, 100*s.Progress()), "Change: "+s.Change+". "+action
+		}
+		d.add(levelNotice, "move", text, action)
+	case s != nil && s.Phase == move.Failed && (d.Outlook != "" || r.at.Sub(s.Since) < historySpan):
+		d.add(levelWarning, "move_failed", fmt.Sprintf("The latest move in pool %s (%s) has failed.", d.Name, s.Change), sentence(cmp.Or(s.Note, d.Outlook)))
+	case d.Outlook != "" || d.Differs != "":
+		d.add(levelNotice, "list", "Pool "+d.Name+" does not use the servers in this proxy's configuration.", strings.TrimSpace(sentence(d.Differs)+" "+sentence(d.Outlook)))
+	}
+}

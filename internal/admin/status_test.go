@@ -1,0 +1,114 @@
+package admin
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"ringmain/internal/pools/move"
+)
+
+var noon = time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC)
+
+// readingAt returns a reading of the healthy pool main with the servers a, b and c, after the edits.
+func readingAt(seconds int, edits ...func(*reading)) *reading {
+	r := &reading{at: noon.Add(time.Duration(seconds) * time.Second), pools: []PoolState{{Name: "main"}}, servers: map[Server]serverReading{}}
+	for _, name := range []string{"a", "b", "c"} {
+		r.pools[0].Servers = append(r.pools[0].Servers, ServerState{Node: name, Address: name + ":6379", State: "up"})
+	}
+	for _, edit := range edits {
+		edit(r)
+	}
+	r.addStates()
+	return r
+}
+
+func inState(server int, state, reason string) func(*reading) {
+	return func(r *reading) {
+		s := &r.pools[0].Servers[server]
+		s.State, s.Reason, s.Since = state, reason, r.at.Add(-time.Second)
+	}
+}
+
+func reporting(node string, s serverReading) func(*reading) {
+	return func(r *reading) {
+		s.ReportedAt = r.at
+		r.servers[Server{"main", node}] = s
+	}
+}
+
+func filled(percent, evictions int64) serverReading {
+	return serverReading{usage: usage{Memory: &percent, MemoryLimit: new(int64(100)), Evictions: &evictions}}
+}
+
+func withQuorum(states ...string) func(*reading) {
+	return func(r *reading) {
+		q := quorumState{Name: "safe", Majority: len(states)/2 + 1}
+		for i, state := range states {
+			q.Servers = append(q.Servers, quorumServer{Node: string(rune('x' + i)), State: state, Reason: "is out"})
+			if state == "votes" {
+				q.Voting++
+			}
+		}
+		r.quorums = append(r.quorums, q)
+	}
+}
+
+func withMove(s move.Status) func(*reading) { return func(r *reading) { r.pools[0].Move = &s } }
+
+func TestTopLineSaysWhatIsWrongAndWhatToDo(t *testing.T) {
+	type edits = []func(*reading)
+	failing := func(errors uint64) func(*reading) { return func(r *reading) { r.commands, r.errors = 1000, errors } }
+	inFleet := func(f FleetState) func(*reading) { return func(r *reading) { r.pools[0].Fleet = &f } }
+	for name, c := range map[string]struct {
+		edits       edits
+		level       level
+		kinds, says string
+	}{
+		"healthy":           {nil, levelOK, "ok", "all 3 servers are up."},
+		"full cache":        {edits{reporting("a", filled(101, 5))}, levelOK, "ok", "All is well"},
+		"routine errors":    {edits{failing(49)}, levelOK, "ok", "All is well"},
+		"many errors":       {edits{failing(100)}, levelWarning, "errors", "10 % of the commands"},
+		"mostly errors":     {edits{failing(900)}, levelCritical, "errors", "90 % of the commands"},
+		"dead":              {edits{inState(1, "down", "refuses connections"), failing(300)}, levelCritical, "down", "Server b of pool main is down: commands on its keys fail. Server b (b:6379) refuses connections. Bring it back"},
+		"two dead":          {edits{inState(0, "down", ""), inState(2, "down", "")}, levelCritical, "down", "Servers a and c of pool main are down: commands on their keys"},
+		"starting":          {edits{inState(0, "down", "is not in use yet")}, levelNotice, "starting", "not in use yet"},
+		"never started":     {edits{inState(0, "down", "is not in use yet"), func(r *reading) { r.at = r.at.Add(startGrace) }}, levelCritical, "down", "not in use yet"},
+		"dead replica":      {edits{inState(1, "down", ""), func(r *reading) { r.pools[0].Servers[1].Replica = true }}, levelWarning, "replica_down", "reads go to other servers"},
+		"rerouted":          {edits{inState(1, "rerouted", "does not answer")}, levelWarning, "rerouted", "stand in for it"},
+		"drained":           {edits{inState(1, "rerouted", "is drained")}, levelNotice, "drained", "ringmain undrain main/b"},
+		"OOM":               {edits{reporting("a", serverReading{oom: 1})}, levelCritical, "full", "Server a of pool main is full: writes fail with OOM. Raise `maxmemory`"},
+		"full and idle":     {edits{reporting("a", filled(100, 0)), reporting("b", filled(120, 0)), reporting("c", filled(100, 0))}, levelCritical, "full", "All 3 servers of pool main are full"},
+		"nearly full":       {edits{reporting("a", filled(90, 0)), reporting("b", filled(89, 0))}, levelWarning, "nearly_full", "Server a of"},
+		"move":              {edits{withMove(move.Status{Change: "add d", Phase: move.Copying, Examined: 1, Total: 2})}, levelNotice, "move", "moving: 35 % done. Change: add d."},
+		"failed move":       {edits{withMove(move.Status{Phase: move.Failed, Since: noon, Note: "no room"})}, levelWarning, "move_failed", "No room."},
+		"old failed move":   {edits{withMove(move.Status{Phase: move.Failed, Since: noon.Add(-2 * time.Hour)})}, levelOK, "ok", "All is well"},
+		"degraded quorum":   {edits{withQuorum("votes", "down", "votes")}, levelWarning, "quorum_degraded", "Server y is out. Bring it back"},
+		"quarantine":        {edits{withQuorum("votes", "quarantine", "quarantine")}, levelWarning, "quorum_quarantine", "ends by itself"},
+		"lost quorum":       {edits{withQuorum("down", "votes", "barred")}, levelCritical, "quorum_lost", "at least 1 of the 2"},
+		"lost store":        {edits{inFleet(FleetState{Expected: 3})}, levelWarning, "store_silent", "At least 2 of its 3"},
+		"missing member":    {edits{inFleet(FleetState{StoreAnswers: true, Expected: 3, Members: []Member{{State: MemberLive}, {State: MemberLive}, {State: MemberGone}}})}, levelWarning, "members", "2 of 3"},
+		"scaled down":       {edits{inFleet(FleetState{StoreAnswers: true, Members: []Member{{State: MemberLive}, {State: MemberGone}}})}, levelOK, "ok", "All is well"},
+		"no permit":         {edits{func(r *reading) { r.pools[0].View = &View{} }}, levelCritical, "not_served", "does not serve pool main"},
+		"worst comes first": {edits{inState(0, "rerouted", "is drained"), inState(1, "rerouted", ""), withQuorum("down")}, levelCritical, "quorum_lost rerouted drained", "is lost"},
+	} {
+		list := diagnose(readingAt(0), readingAt(10, c.edits...))
+		var kinds []string
+		for _, f := range list {
+			kinds = append(kinds, f.Kind)
+		}
+		if f := list[0]; f.Level != c.level || strings.Join(kinds, " ") != c.kinds || !strings.Contains(f.Text+" "+f.Action, c.says) {
+			t.Errorf("%s: %+v", name, list)
+		}
+	}
+}
+
+func TestEarlierErrorsAreNoFinding(t *testing.T) {
+	old := func(r *reading) {
+		r.commands, r.errors = 1000, 1000
+		reporting("a", serverReading{oom: 1000})(r)
+	}
+	if list := diagnose(readingAt(0, old), readingAt(10, old)); list[0].Level != levelOK {
+		t.Errorf("%+v", list)
+	}
+}

@@ -1,0 +1,47 @@
+package fleet
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"ringmain/internal/admin"
+	"ringmain/internal/pools/topology"
+)
+
+// State returns the members as the store last had them, or nil if this proxy only follows. Any goroutine may call it.
+func (f *Fleet) State() *admin.FleetState {
+	if f.files.register == nil {
+		return nil
+	}
+	var files []topology.MemberFile
+	if known := f.files.known.Load(); known != nil {
+		files = decodeFiles(*known).Members
+	}
+	live := f.files.liveAt(f.world.Clock())
+	return &admin.FleetState{StoreAnswers: live != nil, Members: roster(files, live, f.incarnation, f.coordinatorName())}
+}
+
+// roster describes the latest process of each member. live is as from files.liveAt, own is an incarnation, and coordinator is a
+// result of Fleet.name.
+func roster(files []topology.MemberFile, live []string, own, coordinator string) []admin.Member {
+	byName := map[string]admin.Member{}
+	for _, file := range files {
+		m := admin.Member{Name: file.Name, State: admin.MemberSilent, Self: file.Incarnation == own,
+			Coordinator: strings.HasSuffix(coordinator, "/"+file.Incarnation[:min(8, len(file.Incarnation))])}
+		switch _, isLive := slices.BinarySearch(live, file.Incarnation); {
+		case isLive:
+			m.State = admin.MemberLive
+		case byName[m.Name].State == admin.MemberLive:
+			continue
+		case file.Gone:
+			m.State = admin.MemberGone
+		case live == nil:
+			m.State = admin.MemberUnknown
+		}
+		byName[m.Name] = m
+	}
+	list := slices.AppendSeq([]admin.Member{}, maps.Values(byName))
+	slices.SortFunc(list, func(a, b admin.Member) int { return strings.Compare(a.Name, b.Name) })
+	return list
+}

@@ -1,0 +1,23 @@
+package fleet
+
+import (
+	"slices"
+	"testing"
+
+	"ringmain/internal/admin"
+	"ringmain/internal/pools/topology"
+)
+
+func TestRosterHasTheLatestProcessOfEachMember(t *testing.T) {
+	files := []topology.MemberFile{
+		{Name: "b", Incarnation: "b1", Gone: true}, {Name: "a", Incarnation: "a1"}, {Name: "b", Incarnation: "b2"},
+		{Name: "c", Incarnation: "c1"}, {Name: "d", Incarnation: "d1", Gone: true},
+	}
+	want := []admin.Member{{Name: "a", State: "live", Self: true}, {Name: "b", State: "live", Coordinator: true}, {Name: "c", State: "silent"}, {Name: "d", State: "gone"}}
+	if got := roster(files, []string{"a1", "b2"}, "a1", "host/b2"); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if got := roster(files, nil, "a1", "host/b2"); got[1].State != "unknown" {
+		t.Errorf("without the store: %v", got)
+	}
+}
