@@ -7,16 +7,13 @@ import (
 	"testing"
 )
 
-// expectTopLine waits until the top line has a level and a text. It then checks that a phone shows the whole line without scrolling,
-// and takes screenshots.
+// expectTopLine waits until the top line has a level and a text. It then checks that a phone shows the whole line without scrolling.
 func (b *browser) expectTopLine(level, text string) {
 	b.t.Helper()
 	b.await("the top line says "+text, fmt.Sprintf("document.getElementById('status').dataset.level === '%s' && %s", level, shows("status-text", text)))
 	b.resize(390, 844)
 	b.await("the top line fits a phone", "document.getElementById('status').getBoundingClientRect().bottom < 844 / 2 && document.documentElement.scrollWidth <= 390")
-	b.screenshot(level + "-narrow")
 	b.resize(1280, 900)
-	b.screenshot(level)
 	b.expectNoErrors()
 }
 

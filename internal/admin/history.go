@@ -45,6 +45,7 @@ func (h *history) add(r *reading) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.latest != nil {
+		r.carryOver(h.latest)
 		h.points = push(h.points, pointBetween(h.latest, r), maxPoints)
 		standing := slices.DeleteFunc(diagnose(h.latest, r), func(f finding) bool { return marked[f.Kind] == [2]string{} })
 		for _, m := range marksBetween(h.latest, r, h.standing, standing, h.previous == nil) {

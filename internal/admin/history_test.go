@@ -74,6 +74,16 @@ func TestPointCountsMemoryOnce(t *testing.T) {
 	}
 }
 
+func TestMemoryOfAServerInUseSurvivesAGapInItsFigures(t *testing.T) {
+	var h history
+	h.add(readingAt(0, reporting("a", filled(10, 0)), reporting("b", filled(20, 0))))
+	h.add(readingAt(10, inState(1, "down", "")))
+	h.add(readingAt(30, reporting("c", filled(40, 0))))
+	if h.points[0].Memory != 10 || h.points[1].Memory != 40 {
+		t.Errorf("%+v", h.points)
+	}
+}
+
 func TestEachServerHasItsOwnRates(t *testing.T) {
 	busy := func(n uint64) serverReading { return serverReading{traffic: traffic{commands: n, errors: n / 10}} }
 	before := readingAt(0, reporting("a", busy(100)), reporting("b", busy(5000)))

@@ -6,7 +6,8 @@ import (
 	"ringmain/internal/metric"
 )
 
-// reading is the state of the process at one time. The status and the history compare two readings. It is immutable.
+// reading is the state of the process at one time. The status and the history compare two readings. It does not change once
+// it is in the history.
 type reading struct {
 	at time.Time
 	traffic
@@ -74,6 +75,18 @@ func (r *reading) addStates() {
 			one := r.servers[Server{p.Name, s.Node}]
 			one.address, one.word, one.falls = s.Address, s.word(), s.Falls
 			r.servers[Server{p.Name, s.Node}] = one
+		}
+	}
+}
+
+// carryOver gives servers that are in use, but have no figures, those of the reading before. After a reload, new health checks need a
+// moment to get them, which would look like a drop in memory.
+func (r *reading) carryOver(before *reading) {
+	for name, s := range r.servers {
+		old := before.servers[name]
+		if (s.word == "up" || s.word == "starting") && s.usage == (usage{}) && s.address == old.address && r.at.Sub(old.ReportedAt) < 3*historyStep {
+			s.usage = old.usage
+			r.servers[name] = s
 		}
 	}
 }

@@ -78,6 +78,7 @@ func (a *Admin) status() status {
 	if time.Since(last.at) >= figuresAge {
 		r := a.read()
 		before := a.history.before(r)
+		r.carryOver(before)
 		findings := diagnose(before, r)
 		last.at, last.status = time.Now(), status{findings[0].Level, findings, pointBetween(before, r), serverPoints(before, r)}
 	}

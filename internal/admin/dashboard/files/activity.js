@@ -57,7 +57,7 @@ const big = table('Keys with the most bytes', [keyColumn, bytesColumn, sizeColum
 
 const lists = {}; // by the id of their place on the page
 for (const [id, content] of Object.entries({ events, hot, big, slow, clients })) {
-  lists[id] = folded(content, 5);
+  lists[id] = folded(content, narrow ? 5 : 12);
   byID(id).append(lists[id]);
 }
 for (const section of byID('activity').children) section.open = !narrow;

@@ -8,7 +8,7 @@ const byID = (id) => document.getElementById(id);
 const minute = 60_000;
 const hour = 60 * minute;
 const levels = ['ok', 'notice', 'warning', 'critical'];
-const crowded = 12; // marks within this percentage of the axis share a flag
+const crowded = 16; // marks within this percentage of the axis share a flag
 const listedMarks = narrow ? 2 : 6;
 
 // A chart draws value and, dashed, second. top returns the end of the axis for the largest value.
@@ -48,7 +48,7 @@ function flagsOf(marks) {
     const last = flags.at(-1);
     if (last && m.x - last.x < crowded) {
       const worst = levels.indexOf(m.level) > levels.indexOf(last.level) ? m : last;
-      Object.assign(last, { label: `${last.number}+`, level: worst.level, text: `${last.text}\n${text}` });
+      Object.assign(last, { label: `${last.number}–${m.number}`, level: worst.level, text: `${last.text}\n${text}` });
     } else {
       flags.push({ ...m, label: String(m.number), text });
     }
@@ -56,12 +56,11 @@ function flagsOf(marks) {
   return flags;
 }
 
-// runs returns the stretches of a line as lists of [x, y]. Unknown values and missing points interrupt it.
+// runs returns the stretches of a line as lists of [x, y]. More than one missing value interrupts it.
 function runs(points, value, x, top) {
   const list = [];
-  points.forEach((p, i) => {
-    if (value(p) === null) return;
-    if (i === 0 || value(points[i - 1]) === null || p.at - points[i - 1].at > 3000 * history.step_seconds) list.push([]);
+  points.filter((p) => value(p) !== null).forEach((p, i, known) => {
+    if (i === 0 || p.at - known[i - 1].at > 2500 * history.step_seconds) list.push([]);
     list.at(-1).push([x(p.at).toFixed(2), (100 - 100 * value(p) / top).toFixed(1)]);
   });
   return list;

@@ -69,7 +69,7 @@ function fillAction(cell, s) {
   const verb = s.word === 'drained' ? 'Undrain' : 'Drain';
   setText(cell.button, verb);
   cell.button.setAttribute('aria-label', `${verb} ${visible(s.node)}`);
-  setHidden(cell.button, !s.reroutes || (s.state !== 'up' && s.word !== 'drained'));
+  setHidden(cell.button, !s.managed || (s.state !== 'up' && s.word !== 'drained'));
 }
 
 function proposeFor(s) {
@@ -80,7 +80,7 @@ function proposeFor(s) {
       text: 'The server gets its keys back.' });
   } else {
     propose({ title: `Drain ${name}?`, verb: 'Drain', run: () => change(`${path}/drain`), done: `${name} is drained: the other servers have taken over its keys.`,
-      text: 'The other servers take over its keys, and the server stays out of use until you undrain it.' });
+      text: 'Its keys move to the other servers, or are missing at first with moves.keys: forget. The server stays out of use until you undrain it.' });
   }
 }
 
@@ -95,7 +95,7 @@ function poolView(pool) {
     const rule = p.on_node_down === 'reroute' ? 'reroutes if one fails' : 'does not reroute';
     setText(about, [`${up} of ${format.things(list.length, 'server')} up`, rule, ...cluster(p.cluster)].join(' · '));
     picture.update(list, p.move);
-    servers.classList.toggle('fixed', p.on_node_down !== 'reroute');
+    servers.classList.toggle('fixed', !p.managed);
     servers.update(list.length > firstRows ? list.toSorted((a, b) => (a.word === 'up') - (b.word === 'up')) : list);
     members.update(p);
   };
@@ -111,7 +111,7 @@ function cluster(state) {
 function described(pool, s) {
   const share = pool.cluster ? (s.hash_slots ?? 0) / hashSlots : shares.get(pool.name)?.list.get(s.node);
   const made = {
-    ...figures.get(keyOf(pool.name, s.node)), ...s, word: s.state, pool: pool.name, reroutes: pool.on_node_down === 'reroute', share: share ?? NaN,
+    ...figures.get(keyOf(pool.name, s.node)), ...s, word: s.state, pool: pool.name, managed: Boolean(pool.managed), share: share ?? NaN,
   };
   if (s.state === 'rerouted' && s.reason === 'is drained') return { ...made, word: 'drained', reason: '' };
   if (s.state !== 'up') return made;
