@@ -1,5 +1,5 @@
-// Package deploy has the files for running Ringmain in production: a container image, Kubernetes manifests, a compose
-// file and a systemd unit. Its tests check these files, and run the program as they describe.
+// Package deploy has the files for running Ringmain in production: a container image, Kubernetes manifests, a Helm
+// chart, a compose file and a systemd unit. Its tests check these files, and run the program as they describe.
 package deploy
 
 import (

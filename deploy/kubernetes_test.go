@@ -292,8 +292,8 @@ func probes(box *corev1.Container) map[string]*corev1.Probe {
 	return map[string]*corev1.Probe{"startup": box.StartupProbe, "liveness": box.LivenessProbe, "readiness": box.ReadinessProbe}
 }
 
-// parse reads the configuration as the program would in the container.
-func (w *workload) parse(t *testing.T) *config.Config {
+// outside sets the container's variables, and returns its configuration with paths that are valid outside the container.
+func (w *workload) outside(t *testing.T) string {
 	t.Helper()
 	for name, value := range w.env {
 		t.Setenv(name, value)
@@ -305,7 +305,13 @@ func (w *workload) parse(t *testing.T) *config.Config {
 		write(t, outside, data)
 		text = strings.ReplaceAll(text, name, outside)
 	}
-	cfg, err := config.Parse("config.yaml", []byte(text))
+	return text
+}
+
+// parse reads the configuration as the program would in the container.
+func (w *workload) parse(t *testing.T) *config.Config {
+	t.Helper()
+	cfg, err := config.Parse("config.yaml", []byte(w.outside(t)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -64,6 +64,8 @@ if wants all; then
   need_file /usr/share/php/Symfony/Component/Cache php-symfony-cache
   need_file /usr/include/hiredis/hiredis.h libhiredis-dev
   need chromium chromium
+  need podman podman
+  need runc runc
 fi
 
 # npm_ci FOLDER installs the packages in the lock file, unless that was done before.
@@ -77,6 +79,7 @@ npm_ci() {
 finish() {
   if wants all; then
     "$(dirname "$0")/servers.sh"
+    "$(dirname "$0")/kubernetes.sh"
     npm_ci "$(dirname "$0")/../integration/clients/node"
   fi
   if wants lint; then npm_ci "$(dirname "$0")/../.ci/eslint"; fi

@@ -53,7 +53,7 @@ put 755 "$to/bin/ringmain" <"$program"
 # The manual, and all files that its pages have links to. Some pages also have links to pages for developers, which are not
 # installed. Of these links, only the text stays.
 for file in README.md CHANGELOG.md LICENSE config.yaml docs/*.md docs/examples/* bench/results/{comparison.md,comparison.svg,moves.md,quorum.md} \
-  $(find deploy/{compose,fleet,grafana,kubernetes,prometheus} -type f); do
+  $(find -L deploy/{compose,fleet,grafana,helm,kubernetes,prometheus} -type f); do
   case $file in
     *.md) sed -E 's/\[([^]]*)\]\(([^():]*DESIGN|ARCHITECTURE|GLOSSARY|CONTRIBUTING)\.md(#[^)]*)?\)/\1/g' "$file" ;;
     *) cat "$file" ;;

@@ -45,7 +45,7 @@ func Commands() []Command {
 		importCommand.withRun(importFile), probeCommand.withRun(probe),
 		drainCommand.withRun(drain), undrainCommand.withRun(undrain), adoptCommand.withRun(adopt), serversCommand.withRun(runServers),
 		moveCommand.withRun(runMove), reloadCommand.withRun(reload), cleanCommand.withRun(clean), topCommand.withRun(top),
-		quorumCommand.withRun(runQuorum),
+		quorumCommand.withRun(runQuorum), scaleCommand.withRun(runScale),
 	}
 }
 

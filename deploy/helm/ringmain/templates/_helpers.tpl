@@ -1,0 +1,90 @@
+{{/* The name of the Service, and the prefix of all other names. It leaves room for the suffixes that Kubernetes adds. */}}
+{{- define "ringmain.name" -}}
+{{- $name := ternary .Release.Name (printf "%s-ringmain" .Release.Name) (contains "ringmain" .Release.Name) -}}
+{{- if or (gt (len $name) 46) (not (regexMatch "^[a-z][-a-z0-9]*$" $name)) -}}
+{{- fail (printf "%s cannot name Services and Pods: choose a release name of up to 37 characters, with a letter first and no dots" $name) -}}
+{{- end -}}
+{{- $name -}}
+{{- end -}}
+
+{{- define "ringmain.secret" -}}
+{{- .Values.auth.existingSecret | default (include "ringmain.name" .) -}}
+{{- end -}}
+
+{{/* The Secret with the password of the servers, or nothing. */}}
+{{- define "ringmain.serverSecret" -}}
+{{- ternary (include "ringmain.secret" .) .Values.existingServers.passwordSecret (empty .Values.existingServers.urls) -}}
+{{- end -}}
+
+{{/* The labels of a component: (list $ NAME). They have no version, so that an upgrade restarts only the Pods that change. */}}
+{{- define "ringmain.labels" -}}
+app.kubernetes.io/name: ringmain
+app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/component: {{ last . }}
+{{- end -}}
+
+{{/* (list $ SUFFIX COMPONENT) */}}
+{{- define "ringmain.metadata" -}}
+name: {{ include "ringmain.name" (first .) }}{{ index . 1 }}
+namespace: {{ (first .).Release.Namespace | quote }}
+labels:
+  {{- include "ringmain.labels" (list (first .) (last .)) | nindent 2 }}
+{{- end -}}
+
+{{/* What all Pods have in their spec: (list $ VALUES COMPONENT USER). */}}
+{{- define "ringmain.pod" -}}
+{{- $root := first . -}}
+automountServiceAccountToken: {{ eq (index . 2) "scaler" }}
+enableServiceLinks: false
+securityContext:
+  runAsNonRoot: true
+  fsGroup: {{ last . }}
+  seccompProfile: {type: RuntimeDefault}
+imagePullSecrets: {{ toJson $root.Values.imagePullSecrets }}
+nodeSelector: {{ toJson (index . 1).nodeSelector }}
+tolerations: {{ toJson (index . 1).tolerations }}
+{{- end -}}
+
+{{/* (list $ COMPONENT) */}}
+{{- define "ringmain.spread" -}}
+topologySpreadConstraints:
+  {{- range $key := list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
+  - maxSkew: 1
+    topologyKey: {{ $key }}
+    whenUnsatisfiable: ScheduleAnyway
+    labelSelector:
+      matchLabels:
+        {{- include "ringmain.labels" $ | nindent 8 }}
+  {{- end }}
+{{- end -}}
+
+{{/* (list $ SUFFIX COMPONENT) */}}
+{{- define "ringmain.budget" -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  {{- include "ringmain.metadata" . | nindent 2 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      {{- include "ringmain.labels" (list (first .) (last .)) | nindent 6 }}
+{{- end -}}
+
+{{/* For a container that runs as the given user. */}}
+{{- define "ringmain.restricted" -}}
+securityContext:
+  runAsUser: {{ . }}
+  runAsGroup: {{ . }}
+  runAsNonRoot: true
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities: {drop: [ALL]}
+  seccompProfile: {type: RuntimeDefault}
+{{- end -}}
+
+{{- define "ringmain.image" -}}
+image: {{ printf "%s:%s" .Values.image.repository .Values.image.tag | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{ include "ringmain.restricted" 65532 }}
+{{- end -}}

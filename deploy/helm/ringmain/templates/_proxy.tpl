@@ -1,0 +1,123 @@
+{{/* The configuration of a proxy: (list $ ROLE). ROLE is member, follower, sidecar or sidecar-socket. */}}
+{{- define "ringmain.config" -}}
+{{- $role := last . -}}
+{{- with first . -}}
+{{- $name := include "ringmain.name" . -}}
+{{- $existing := .Values.existingServers -}}
+{{- $sidecar := hasPrefix "sidecar" $role -}}
+{{- $nodes := list -}}
+{{- range $existing.urls -}}
+{{- $nodes = append $nodes (dict "address" .) -}}
+{{- else -}}
+{{- $namespace := .Release.Namespace -}}
+{{- range until (int .Values.servers.count) -}}
+{{- $pod := printf "%s-redis-%d" $name . -}}
+{{- $nodes = append $nodes (dict "name" $pod "address" (printf "%s.%s-redis.%s.svc:6379" $pod $name $namespace)) -}}
+{{- end -}}
+{{- end -}}
+{{- $pool := dict "managed" true "nodes" $nodes "on_node_down" (ternary "reroute" "fail" (empty $existing.urls)) -}}
+{{- if include "ringmain.serverSecret" . -}}
+{{- $_ := set $pool "auth" (dict "password_file" "/run/secrets/ringmain/redis-password") -}}
+{{- with $existing.username }}{{ $_ := set $pool.auth "username" . }}{{ end -}}
+{{- end -}}
+listeners:
+  - address: {{ get (dict "sidecar" "127.0.0.1:6380" "sidecar-socket" "unix:/run/ringmain/redis.sock") $role | default "0.0.0.0:6380" }}
+{{- if not $sidecar }}
+users:
+  - {name: default, password_file: /run/secrets/ringmain/password, access: write}
+{{- end }}
+admin:
+  address: 127.0.0.1:9380
+  probe_address: 0.0.0.0:9381
+drain:
+  # During the delay, the Service stops sending clients. A sidecar stops after its application.
+  delay: {{ ternary "0s" "5s" $sidecar }}
+  timeout: 20s
+topology:
+{{- if eq $role "member" }}
+  store: raft
+  raft:
+    address: "${POD_NAME}.{{ $name }}-members.{{ .Release.Namespace }}.svc:7390"
+    # The name of a new Pod may not resolve yet.
+    listen: 0.0.0.0:7390
+    members: {{ include "ringmain.members" (list . 7390) | splitList "," | toJson }}
+    data: /data/raft
+{{- else }}
+  store: follow
+{{- end }}
+{{ toYaml (merge (dict "pools" (dict "main" (mergeOverwrite $pool (deepCopy .Values.pool)))) .Values.config) }}
+{{- end -}}
+{{- end -}}
+
+{{/* The addresses of the members, with commas: (list $ PORT). */}}
+{{- define "ringmain.members" -}}
+{{- $name := include "ringmain.name" (first .) -}}
+{{- range $i := until 3 -}}
+{{ if $i }},{{ end }}{{ $name }}-{{ $i }}.{{ $name }}-members.{{ (first $).Release.Namespace }}.svc:{{ last $ }}
+{{- end -}}
+{{- end -}}
+
+{{/* The container of a proxy: (list $ ROLE). It ends with its volumeMounts. The probes depend on no other Pod. */}}
+{{- define "ringmain.container" -}}
+{{- $role := last . -}}
+{{- with first . -}}
+- name: ringmain
+  {{- if hasPrefix "sidecar" $role }}
+  restartPolicy: Always
+  {{- end }}
+  args: [serve, --watch, --config, /etc/ringmain/{{ $role }}.yaml]
+  {{- include "ringmain.image" . | nindent 2 }}
+  ports:
+    - {name: probes, containerPort: 9381}
+    {{- if not (hasPrefix "sidecar" $role) }}
+    - {name: redis, containerPort: 6380}
+    {{- end }}
+    {{- if eq $role "member" }}
+    - {name: raft, containerPort: 7390}
+  env:
+    - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+    {{- end }}
+  startupProbe: {httpGet: {path: /readyz, port: probes}, periodSeconds: 1, timeoutSeconds: 2, failureThreshold: 30}
+  livenessProbe: {httpGet: {path: /livez, port: probes}, timeoutSeconds: 2}
+  readinessProbe: {httpGet: {path: /readyz, port: probes}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 1}
+  resources: {{ toJson (ternary .Values.members .Values.followers (eq $role "member")).resources }}
+  volumeMounts:
+    - {name: ringmain-config, mountPath: /etc/ringmain, readOnly: true}
+    {{- if or (include "ringmain.serverSecret" .) (not (hasPrefix "sidecar" $role)) }}
+    - {name: ringmain-secrets, mountPath: /run/secrets/ringmain, readOnly: true}
+    {{- end }}
+{{- end -}}
+{{- end -}}
+
+{{/* The volumes of a proxy: (list $ ROLE). */}}
+{{- define "ringmain.volumes" -}}
+{{- $clients := not (hasPrefix "sidecar" (last .)) -}}
+{{- with first . -}}
+{{- $servers := include "ringmain.serverSecret" . -}}
+- {name: ringmain-config, configMap: {name: {{ include "ringmain.name" . }}}}
+{{- if or $clients $servers }}
+- name: ringmain-secrets
+  projected:
+    sources:
+      {{- if $clients }}
+      - secret: {name: {{ include "ringmain.secret" . | quote }}, items: [{key: password, path: password}]}
+      {{- end }}
+      {{- with $servers }}
+      - secret: {name: {{ quote . }}, items: [{key: redis-password, path: redis-password}]}
+      {{- end }}
+{{- end }}
+{{- end -}}
+{{- end -}}
+
+{{/* The metadata of a proxy's Pod: (list $ ROLE). Proxies reload their file, and only restart if loops changes. */}}
+{{- define "ringmain.podMetadata" -}}
+{{- $values := (first .).Values -}}
+labels:
+  {{- include "ringmain.labels" . | nindent 2 }}
+annotations:
+  ringmain/loops: {{ int $values.config.loops | quote }}
+  {{- if not $values.monitoring.podMonitor }}
+  prometheus.io/scrape: "true"
+  prometheus.io/port: "9381"
+  {{- end }}
+{{- end -}}

@@ -1,0 +1,61 @@
+{{- if not .Values.existingServers.urls -}}
+{{- $name := include "ringmain.name" . -}}
+{{- $metadata := include "ringmain.metadata" (list . "-scaler" "scaler") | nindent 2 -}}
+# Adds servers at once, and removes them when all members report that their keys have left. Unlike a hook, it also works after Helm
+# has been interrupted. Its Pod is ready when the pool has servers.count servers, so `helm upgrade --wait` waits for the move.
+apiVersion: apps/v1
+kind: Deployment
+metadata: {{- $metadata }}
+spec:
+  replicas: 1
+  # Two scalers with different counts would undo each other's work.
+  strategy: {type: Recreate}
+  # A move may take any time.
+  progressDeadlineSeconds: 2147483647
+  selector:
+    matchLabels:
+      {{- include "ringmain.labels" (list . "scaler") | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "ringmain.labels" (list . "scaler") | nindent 8 }}
+    spec:
+      {{- include "ringmain.pod" (list . .Values.members "scaler" 65532) | nindent 6 }}
+      serviceAccountName: {{ $name }}-scaler
+      containers:
+        - name: scaler
+          {{- include "ringmain.image" . | nindent 10 }}
+          args:
+            - scale
+            - main
+            - --statefulset={{ $name }}-redis
+            - --servers={{ int .Values.servers.count }}
+            - --members={{ include "ringmain.members" (list . 9381) }}
+            - --probe-address=0.0.0.0:9381
+          ports:
+            - {name: probes, containerPort: 9381}
+          readinessProbe: {httpGet: {path: /readyz, port: probes}, periodSeconds: 2, timeoutSeconds: 2}
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+            limits: {cpu: 500m, memory: 128Mi}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {{- $metadata }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {{- $metadata }}
+rules:
+  - apiGroups: [apps]
+    resources: [statefulsets/scale]
+    resourceNames: [{{ $name }}-redis]
+    verbs: [get, patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {{- $metadata }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-scaler}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}-scaler, namespace: {{ quote .Release.Namespace }}}
+{{- end }}

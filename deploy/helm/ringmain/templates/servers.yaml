@@ -1,0 +1,54 @@
+{{- if not .Values.existingServers.urls -}}
+{{- $values := .Values.servers -}}
+{{- $server := list . "server" -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "ringmain.metadata" (list . "-redis" "server") | nindent 2 }}
+spec:
+  # No replicas: only the scaler sets them. Otherwise, an upgrade or a rollback would stop servers that still have keys.
+  serviceName: {{ include "ringmain.name" . }}-redis
+  podManagementPolicy: Parallel
+  # A restarted server must be in DNS and in use again before the next one restarts.
+  minReadySeconds: 40
+  selector:
+    matchLabels:
+      {{- include "ringmain.labels" $server | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "ringmain.labels" $server | nindent 8 }}
+    spec:
+      {{- include "ringmain.pod" (list . $values "server" 999) | nindent 6 }}
+      {{- include "ringmain.spread" $server | nindent 6 }}
+      containers:
+        - name: redis
+          image: {{ quote $values.image }}
+          {{- include "ringmain.restricted" 999 | nindent 10 }}
+          command: [redis-server]
+          args: {{ concat (list "--requirepass" "$(PASSWORD)" "--save" "" "--maxmemory" $values.maxmemory "--maxmemory-policy" "allkeys-lru") $values.args | toJson }}
+          env:
+            - name: PASSWORD
+              valueFrom:
+                secretKeyRef: {name: {{ include "ringmain.secret" . | quote }}, key: redis-password}
+          ports:
+            - {name: redis, containerPort: 6379}
+          # No liveness probe: a restart would cost a busy server its keys.
+          readinessProbe: {tcpSocket: {port: redis}, periodSeconds: 2}
+          resources: {{ toJson $values.resources }}
+---
+{{ include "ringmain.budget" (list . "-redis" "server") }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "ringmain.metadata" (list . "-redis" "server") | nindent 2 }}
+spec:
+  clusterIP: None
+  # Ringmain has its own health checks.
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "ringmain.labels" $server | nindent 4 }}
+  ports:
+    - {name: redis, port: 6379, targetPort: redis}
+{{- end }}

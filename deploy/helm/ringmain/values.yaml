@@ -1,0 +1,77 @@
+# docs/kubernetes.md has examples.
+
+# `make image` builds this image. Load it into your nodes, or push it to your registry and name it here.
+image:
+  repository: localhost/ringmain
+  tag: latest
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+auth:
+  # A Secret with the keys `password` (for clients) and `redis-password` (of the servers). If empty, the chart generates both, and
+  # keeps them in upgrades. `helm template` cannot see earlier passwords, so tools that use it, such as Argo CD, need this value.
+  existingSecret: ""
+
+# The Redis servers of the chart. They keep nothing on disk: a server that restarts is empty.
+servers:
+  # Change it and run `helm upgrade`: the keys move.
+  count: 3
+  image: docker.io/library/redis:7.2-alpine
+  # Keep it well below the memory limit.
+  maxmemory: 256mb
+  # More arguments of redis-server, such as [--maxmemory-policy, allkeys-lfu].
+  args: []
+  resources:
+    requests: {cpu: 100m, memory: 384Mi}
+    limits: {cpu: "1", memory: 384Mi}
+  nodeSelector: {}
+  tolerations: []
+
+# Your own servers, instead of those above.
+existingServers:
+  # Such as rediss://a.example.com:6380, without a login.
+  urls: []
+  username: ""
+  # A Secret with their password in the key `redis-password`. If empty, they have none.
+  passwordSecret: ""
+
+# The three proxies that decide which servers are in use. They also serve the clients, unless there are followers.
+members:
+  # Of the volumes for Raft. If empty, the cluster's default.
+  storageClass: ""
+  resources:
+    requests: {cpu: 100m, memory: 64Mi}
+    limits: {cpu: "1", memory: 256Mi}
+  # These two also apply to the scaler.
+  nodeSelector: {}
+  tolerations: []
+
+# Proxies that serve the clients instead of the members. Set one of the first two values.
+followers:
+  replicas: 0
+  # One on each node, which serves the clients on that node.
+  perNode: false
+  # Also for the sidecar in the notes.
+  resources:
+    requests: {cpu: 100m, memory: 64Mi}
+    limits: {cpu: "1", memory: 256Mi}
+  nodeSelector: {}
+  tolerations: []
+
+# Settings of the pool, as in pools.main of config.yaml, such as {moves: {rate: 2000}}. on_node_down is reroute for the servers of
+# the chart, and fail for existing servers. An upgrade cannot change it.
+pool: {}
+# Other sections of config.yaml: limits, timeouts, log, slowlog, tracing and loops.
+config:
+  # Each is a quarter of limits.memory, which is half of the container's memory limit.
+  limits: {client_output: 32MiB, node_queue: 32MiB}
+  log: {format: json}
+
+monitoring:
+  # These two need the Prometheus Operator.
+  podMonitor: false
+  alerts: false
+  # The labels by which your Prometheus selects them, such as {release: prometheus}.
+  labels: {}
+  # A ConfigMap for Grafana's dashboard sidecar.
+  dashboard: false

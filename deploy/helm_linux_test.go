@@ -1,0 +1,215 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/internal/testkit/tier"
+)
+
+// await runs the Pods until a command of helm has succeeded, and returns its output.
+func (k *kubelet) await(t *testing.T, values string, args ...string) string {
+	t.Helper()
+	began := time.Now()
+	c := background(t, helmCommand(t, values, k.in(append(args, "--wait")...)...))
+	k.until(t, fmt.Sprint("helm ", args), func() error {
+		select {
+		case <-c.done:
+			return nil
+		default:
+			return errors.New(c.said())
+		}
+	})
+	if c.err != nil {
+		t.Fatalf("helm %s: %v\n%s", args, c.err, c.said())
+	}
+	t.Logf("helm %s took %v", args, time.Since(began).Round(time.Second))
+	return c.said()
+}
+
+func (k *kubelet) connect(t *testing.T, pod, port, password string) *redis.Client {
+	c := redis.NewClient(&redis.Options{Addr: k.addr(pod, port), Password: string(k.secret(t, release)[password]), MaxRetries: -1, ReadTimeout: testTimeout})
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+// keysOn returns the number of clients' keys on a server.
+func (k *kubelet) keysOn(t *testing.T, pod string) int {
+	t.Helper()
+	keys, err := k.connect(t, pod, "6379", "redis-password").Keys(t.Context(), "*").Result()
+	if err != nil {
+		t.Fatalf("%s: %v", pod, err)
+	}
+	return len(slices.DeleteFunc(keys, func(key string) bool { return strings.HasPrefix(key, "__ringmain:") }))
+}
+
+// counters is a load that notices each lost key and each lost write: it increments keys in turn, and knows their values.
+type counters struct {
+	client *redis.Client
+	prefix string
+	rounds atomic.Int64 // passes over all keys without a failed command
+	failed atomic.Int64
+}
+
+func (c *counters) run(ctx context.Context) error {
+	const keys, batch = 2000, 50
+	var least, most [keys]int64 // the possible values
+	for ctx.Err() == nil {
+		for first := 0; first < keys; first += batch {
+			pipeline := c.client.Pipeline()
+			for i := range batch {
+				pipeline.Incr(ctx, fmt.Sprint(c.prefix, first+i))
+			}
+			replies, _ := pipeline.Exec(context.WithoutCancel(ctx))
+			for i, reply := range replies {
+				key := first + i
+				most[key]++
+				switch got, err := reply.(*redis.IntCmd).Result(); {
+				case redis.HasErrorPrefix(err, "CLUSTERDOWN"), redis.HasErrorPrefix(err, "UNCERTAIN"): // the machine has stalled
+					c.failed.Add(1)
+				case got <= least[key] || got > most[key]:
+					return fmt.Errorf("%v: got %d (%v), want %d to %d", reply.Args(), got, err, least[key]+1, most[key])
+				default:
+					least[key], most[key] = got, got
+				}
+			}
+			time.Sleep(10 * time.Millisecond) // the rate of the load
+		}
+		if slices.Equal(least[:], most[:]) {
+			c.rounds.Add(1)
+		}
+	}
+	return nil
+}
+
+func TestChartGrowsAndShrinksUnderLoadWithoutLosingAKey(t *testing.T) {
+	if !tier.IsTorture() {
+		t.Skip("takes minutes, and a cache forgets keys if the machine stalls: run `make torture`, or set RINGMAIN_TORTURE=1")
+	}
+	const fourth = release + "-redis-3"
+	k := startKubelet(t, startAPIServer(t).newNamespace(t, "cache"))
+	k.stopping = func(pod string) {
+		if pod == fourth && k.keysOn(t, pod) > 0 || pod != fourth && !strings.Contains(pod, "scaler") {
+			t.Fatalf("%s is stopped, but is still needed", pod)
+		}
+	}
+	k.pasteSidecars(t, k.await(t, "", "install", release, chart))
+
+	ctx, cancel := context.WithCancel(t.Context())
+	var load []*counters
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	startLoad := func(pod string) {
+		c := &counters{client: k.connect(t, pod, "6380", "password"), prefix: pod + ":"}
+		load = append(load, c)
+		running.Go(func() {
+			if err := c.run(ctx); err != nil {
+				t.Errorf("through %s: %v", pod, err)
+			}
+		})
+	}
+	for i := range 3 {
+		startLoad(fmt.Sprint(release, "-", i))
+	}
+	// has checks which servers run, and waits until the load has checked all keys and both sidecars have served.
+	has := func(servers int) {
+		t.Helper()
+		progress := func() (all []int64) {
+			for _, c := range load {
+				all = append(all, c.rounds.Load()/2)
+			}
+			for _, sidecar := range []string{"tcp", "socket"} {
+				n, _ := load[0].client.Get(ctx, sidecar).Int64()
+				all = append(all, n)
+			}
+			return all
+		}
+		before := progress()
+		k.until(t, "the clients are served", func() error {
+			if t.Failed() {
+				t.FailNow()
+			}
+			for i, n := range progress() {
+				if n < before[i]+2 {
+					return fmt.Errorf("client %d is not", i)
+				}
+			}
+			return nil
+		})
+		var keys []int
+		for _, p := range k.pods {
+			if p.Labels["app.kubernetes.io/component"] == "server" {
+				keys = append(keys, k.keysOn(t, p.Name))
+			}
+		}
+		if t.Logf("keys on the servers: %v", keys); len(keys) != servers || slices.Min(keys) < 1000 {
+			t.Fatalf("want %d servers with keys", servers)
+		}
+	}
+	has(3)
+	k.await(t, `{servers: {count: 4}}`, "upgrade", release, chart) // revision 2
+	has(4)
+	k.await(t, `{servers: {count: 3}}`, "upgrade", release, chart)
+	has(3)
+	k.await(t, "", "rollback", release, "2")
+	has(4)
+
+	// Helm is killed during a move that would take half an hour. Then the move is given up.
+	slow := background(t, helmCommand(t, `{pool: {moves: {rate: 1}}}`, k.in("upgrade", release, chart, "--wait")...))
+	scalerSays := func(text string) {
+		t.Helper()
+		k.until(t, "the scaler says: "+text, func() error {
+			for _, p := range k.pods {
+				if strings.Contains(p.Name, "scaler") {
+					if err := get(k.addr(p.Name, "9381"), "/readyz", nil); err != nil && strings.Contains(err.Error(), text) {
+						return nil
+					}
+				}
+			}
+			return errors.New("it does not")
+		})
+	}
+	scalerSays("keys are moving")
+	if err := syscall.Kill(slow.pid, syscall.SIGKILL); err != nil {
+		t.Fatalf("helm has not waited for the move: %s", slow.said())
+	}
+	<-slow.done
+	outlastScaler := func() {
+		t.Helper()
+		for end := time.Now().Add(10 * time.Second); time.Now().Before(end); {
+			has(4)
+		}
+	}
+	outlastScaler()
+	for _, flag := range []string{"--cancel", "--rate=0"} { // the rate also limits the deletion of the copies
+		must(t, "podman", k.podman("exec", release+"-1.ringmain", "/ringmain", "move", "main", flag, "--config", "/etc/ringmain/member.yaml")...)
+	}
+	scalerSays("not in use yet")
+	outlastScaler()
+	k.await(t, "", "rollback", release, "2")
+	has(4)
+
+	k.await(t, `{servers: {count: 4}, followers: {replicas: 1}}`, "upgrade", release, chart)
+	for _, p := range k.pods {
+		if p.Labels["app.kubernetes.io/component"] == "follower" {
+			startLoad(p.Name)
+		}
+	}
+	has(4)
+	k.await(t, `{followers: {replicas: 1}}`, "upgrade", release, chart)
+	has(3)
+	for _, c := range load {
+		t.Logf("%s %d passes over all keys, %d failed commands", c.prefix, c.rounds.Load(), c.failed.Load())
+	}
+}

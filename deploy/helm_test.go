@@ -1,0 +1,344 @@
+package deploy
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"ringmain/internal/cli"
+)
+
+const (
+	chart = "helm/ringmain"
+	// release is the name of all releases, and so of their Service, Secret and ConfigMap.
+	release = "ringmain"
+)
+
+// variants are values that use all branches of the templates.
+var variants = map[string]string{
+	"plain":     `{}`,
+	"followers": `{followers: {replicas: 2}, servers: {count: 5, args: [--maxmemory-policy, allkeys-lfu]}, pool: {moves: {rate: 2000000}}}`,
+	"per-node": `{followers: {perNode: true, tolerations: [{operator: Exists}]}, auth: {existingSecret: own}, config: {loops: 2},
+  members: {storageClass: fast, nodeSelector: {disk: ssd}}, imagePullSecrets: [{name: registry}], pool: {on_node_down: fail}}`,
+	"existing": `{existingServers: {urls: ["rediss://a.example:6380", "rediss://b.example:6380", "rediss://c.example"], username: shop, passwordSecret: own},
+  followers: {replicas: 1}}`,
+	"no-login":   `{existingServers: {urls: ["redis://a", "redis://b", "redis://c"]}, pool: {on_node_down: reroute}}`,
+	"monitoring": `{monitoring: {podMonitor: true, alerts: true, dashboard: true, labels: {release: prometheus}}}`,
+}
+
+// helmCommand returns a command that knows no cluster, plug-in or cache of the user.
+func helmCommand(t *testing.T, values string, args ...string) *exec.Cmd {
+	t.Helper()
+	if values != "" {
+		args = append(args, "--values", "-")
+	}
+	cmd := exec.CommandContext(t.Context(), tool(t, "helm"), args...)
+	cmd.Env, cmd.Stdin = []string{"HOME=" + filepath.Join(scratch, "helm"), "KUBECONFIG=" + os.DevNull}, strings.NewReader(values)
+	return cmd
+}
+
+// helm runs a command, and returns its standard output. The error has everything that it has printed.
+func helm(t *testing.T, values string, args ...string) (string, error) {
+	t.Helper()
+	var stderr bytes.Buffer
+	cmd := helmCommand(t, values, args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("helm %q: %w\n%s%s", args, err, out, &stderr)
+	}
+	return string(out), err
+}
+
+// in adds the flags that select the namespace to the arguments of helm.
+func (n *namespace) in(args ...string) []string {
+	return append(args, "--kubeconfig", n.kubeconfig, "--namespace", n.name)
+}
+
+func (n *namespace) helm(t *testing.T, values string, args ...string) string {
+	t.Helper()
+	out, err := helm(t, values, n.in(args...)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+func (n *namespace) secret(t *testing.T, name string) map[string][]byte {
+	t.Helper()
+	var s corev1.Secret
+	n.do(t, http.MethodGet, n.core+"secrets/"+name, nil, &s)
+	return s.Data
+}
+
+func (n *namespace) configMap(t *testing.T, name string) map[string]string {
+	t.Helper()
+	var m corev1.ConfigMap
+	n.do(t, http.MethodGet, n.core+"configmaps/"+name, nil, &m)
+	return m.Data
+}
+
+// files returns the files that the kubelet puts into a volume, or nil if it is a volume for data.
+func (n *namespace) files(t *testing.T, pod *corev1.PodSpec, v corev1.Volume) map[string]string {
+	t.Helper()
+	if v.ConfigMap != nil {
+		return n.configMap(t, v.ConfigMap.Name)
+	}
+	if v.Projected == nil {
+		return nil
+	}
+	files := map[string]string{}
+	for _, source := range v.Projected.Sources {
+		if source.ServiceAccountToken != nil {
+			var token struct{ Status struct{ Token string } }
+			n.do(t, http.MethodPost, n.core+"serviceaccounts/"+pod.ServiceAccountName+"/token", object{}, &token)
+			return map[string]string{"token": token.Status.Token, "namespace": n.name, "ca.crt": read(t, n.caFile)}
+		}
+		for _, item := range source.Secret.Items {
+			if files[item.Path] = string(n.secret(t, source.Secret.Name)[item.Key]); files[item.Path] == "" {
+				t.Fatalf("Secret %s has no key %s", source.Secret.Name, item.Key)
+			}
+		}
+	}
+	return files
+}
+
+// templates returns the Pods of all workloads.
+func (n *namespace) templates(t *testing.T) (all []corev1.PodTemplateSpec) {
+	t.Helper()
+	for _, kind := range []string{"statefulsets", "deployments", "daemonsets"} {
+		var list appsv1.StatefulSetList // the other kinds have the same field for the template
+		n.do(t, http.MethodGet, n.apps+kind, nil, &list)
+		for _, item := range list.Items {
+			pod := item.Spec.Template
+			pod.Name = item.Name + "-0"
+			for _, claim := range item.Spec.VolumeClaimTemplates {
+				pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: claim.Name}) // an emptyDir
+			}
+			all = append(all, pod)
+		}
+	}
+	return all
+}
+
+// snippet matches what the notes tell users to paste.
+var snippet = regexp.MustCompile(`(?m)(^      .*\n)+`)
+
+// pasteSidecars creates a Deployment for each snippet in the notes. Its application increments a key with the Deployment's name.
+func (n *namespace) pasteSidecars(t *testing.T, notes string) {
+	t.Helper()
+	snippets := snippet.FindAllString(notes+"\n", -1)
+	if len(snippets) != 2 {
+		t.Fatalf("%d snippets in the notes:\n%s", len(snippets), notes)
+	}
+	for i, name := range []string{"tcp", "socket"} {
+		var d appsv1.Deployment
+		strict(t, "deployment.yaml", read(t, "kubernetes", "deployment.yaml"), &d)
+		labels := map[string]string{"application": name}
+		d.Name, d.Spec.Replicas, d.Spec.Selector.MatchLabels, d.Spec.Template.Labels = name, nil, labels, labels
+		pod := &d.Spec.Template.Spec
+		pod.InitContainers, pod.Volumes = nil, nil
+		strict(t, "the notes", snippets[i], pod)
+		application := &pod.Containers[0]
+		application.Command = []string{"redis-cli", "-h", "127.0.0.1", "-p", "6380", "-r", "-1", "-i", "0.1", "INCR", name}
+		if name == "socket" {
+			application.Command = slices.Replace(application.Command, 1, 5, "-s", "/run/ringmain/redis.sock")
+			application.VolumeMounts = []corev1.VolumeMount{{Name: "ringmain-socket", MountPath: "/run/ringmain"}}
+		}
+		n.do(t, http.MethodPost, n.apps+"deployments", d, nil)
+	}
+}
+
+// checkProxy runs `ringmain check` on the files that a proxy's container has, and applies the rules of the other manifests.
+func (n *namespace) checkProxy(t *testing.T, pod *corev1.PodTemplateSpec, box *corev1.Container) {
+	t.Helper()
+	w := workload{args: box.Args, env: map[string]string{}, files: map[string]string{},
+		stop: time.Duration(*pod.Spec.TerminationGracePeriodSeconds) * time.Second, memory: box.Resources.Limits.Memory().Value()}
+	for _, e := range box.Env {
+		w.env[e.Name] = pod.Name
+	}
+	for _, m := range box.VolumeMounts {
+		v := pod.Spec.Volumes[slices.IndexFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name })]
+		for name, text := range n.files(t, &pod.Spec, v) {
+			w.files[m.MountPath+"/"+name] = text
+		}
+	}
+	w.checkStopAndMemory(t)
+	if pod.Annotations["prometheus.io/port"] != "" {
+		checkProbes(t, pod, box, w.parse(t))
+	}
+	if box.Image != mustDefaultImage(t) {
+		t.Errorf("the image is %q, which `make image` does not build", box.Image)
+	}
+	file := filepath.Join(t.TempDir(), "config.yaml")
+	write(t, file, w.outside(t))
+	var said strings.Builder
+	check := cli.Commands()[slices.IndexFunc(cli.Commands(), func(c cli.Command) bool { return c.Name == "check" })]
+	if check.Run(t.Context(), []string{"--config", file}, &said, &said) != cli.ExitOK {
+		t.Errorf("%s: ringmain check says:\n%s", pod.Name, &said)
+	}
+}
+
+func TestChartPassesLint(t *testing.T) {
+	for name, values := range variants {
+		if _, err := helm(t, values, "lint", "--strict", chart); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestChartRefusesMistakes(t *testing.T) {
+	for values, want := range map[string]string{
+		`{server: {count: 4}}`:                             "server",
+		`{servers: {replicas: 4}}`:                         "replicas",
+		`{servers: {count: 2}}`:                            "count",
+		`{servers: {count: four}}`:                         "count",
+		`{servers: {maxmemory: 256Mi}}`:                    "maxmemory",
+		`{followers: {replicas: 2, perNode: true}}`:        "replicas",
+		`{pool: {nodes: ["a:1"]}}`:                         "nodes",
+		`{config: {topology: {store: follow}}}`:            "topology",
+		`{existingServers: {urls: ["redis://:secret@a"]}}`: "urls",
+		`{existingServers: {passwordSecret: own}}`:         "set existingServers.urls",
+
+		`{existingServers: {urls: ["redis://a"], username: shop}}`: "set existingServers.passwordSecret",
+	} {
+		if _, err := helm(t, values, "template", release, chart); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want an error with %q", values, err, want)
+		}
+	}
+}
+
+func TestChartOnAnAPIServer(t *testing.T) {
+	a := startAPIServer(t)
+	a.define(t, "PodMonitor", "podmonitors")
+	a.define(t, "PrometheusRule", "prometheusrules")
+	installed := map[string]*namespace{}
+	for _, name := range slices.Sorted(maps.Keys(variants)) {
+		n := a.newNamespace(t, name)
+		installed[name] = n
+		t.Run("all Pods and configurations are valid/"+name, func(t *testing.T) {
+			own := object{"metadata": object{"name": "own"}, "stringData": object{"password": "one", "redis-password": "two"}}
+			n.do(t, http.MethodPost, n.core+"secrets", own, nil)
+			n.pasteSidecars(t, n.helm(t, variants[name], "install", release, chart))
+			n.helm(t, variants[name], "upgrade", release, chart)
+			proxies := 0
+			for _, pod := range n.templates(t) {
+				n.do(t, http.MethodPost, n.core+"pods?dryRun=All", corev1.Pod{ObjectMeta: pod.ObjectMeta, Spec: pod.Spec}, nil)
+				if pod.Spec.ServiceAccountName != release+"-scaler" { // which needs its token
+					checkPrivileges(t, &pod.Spec)
+				}
+				if box := slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers)[0]; box.Name == "ringmain" {
+					n.checkProxy(t, &pod, &box)
+					proxies++
+				}
+			}
+			if want := 3 + strings.Count(variants[name], "followers:"); proxies != want {
+				t.Errorf("%d kinds of proxies, want %d", proxies, want)
+			}
+		})
+	}
+
+	t.Run("upgrades and rollbacks keep the passwords, the servers and all Pods", func(t *testing.T) {
+		n := installed["plain"]
+		const scale = "statefulsets/" + release + "-redis/scale"
+		n.do(t, http.MethodPut, n.apps+scale, object{"metadata": object{"name": release + "-redis"}, "spec": object{"replicas": 5}}, nil)
+		passwords, pods := n.secret(t, release), n.templates(t)[:2]
+		for _, args := range [][]string{{"upgrade", release, chart, "--set", "servers.count=4"}, {"rollback", release, "1"}} {
+			n.helm(t, "", args...)
+			var size struct{ Spec struct{ Replicas int } }
+			if n.do(t, http.MethodGet, n.apps+scale, nil, &size); size.Spec.Replicas != 5 {
+				t.Errorf("%s has changed the number of servers to %d", args[0], size.Spec.Replicas)
+			}
+			if !reflect.DeepEqual(n.secret(t, release), passwords) || !reflect.DeepEqual(n.templates(t)[:2], pods) {
+				t.Errorf("%s changes a password, or restarts members or servers", args[0])
+			}
+		}
+		if other := installed["followers"].secret(t, release); bytes.Equal(other["password"], passwords["password"]) {
+			t.Error("two releases have the same password")
+		}
+	})
+
+	t.Run("an upgrade cannot abandon the servers or their plan", func(t *testing.T) {
+		for _, values := range []string{variants["no-login"], `{pool: {on_node_down: fail}}`, `{pool: {refuge_database: 9}}`} {
+			if _, err := helm(t, values, installed["plain"].in("upgrade", release, chart)...); err == nil || !strings.Contains(err.Error(), "cannot change") {
+				t.Errorf("%s: %v", values, err)
+			}
+		}
+	})
+
+	t.Run("the Service leads to the followers, if there are any", func(t *testing.T) {
+		for name, want := range map[string]string{"plain": "ringmain-0 Cluster", "followers": "ringmain-followers-0 Cluster", "per-node": "ringmain-followers-0 Local"} {
+			n, service := installed[name], corev1.Service{}
+			n.do(t, http.MethodGet, n.core+"services/"+release, nil, &service)
+			var got []string
+			for _, pod := range n.templates(t) {
+				if maps.Equal(pod.Labels, service.Spec.Selector) {
+					got = append(got, pod.Name, string(*service.Spec.InternalTrafficPolicy))
+				}
+			}
+			if strings.Join(got, " ") != want {
+				t.Errorf("%s: the Service selects %q, want %s", name, got, want)
+			}
+		}
+	})
+
+	t.Run("the alerts and the dashboard are the shipped ones", func(t *testing.T) {
+		n := installed["monitoring"]
+		var rule struct {
+			Metadata metav1.ObjectMeta
+			Spec     json.RawMessage
+		}
+		n.do(t, http.MethodGet, "/apis/monitoring.coreos.com/v1/namespaces/"+n.name+"/prometheusrules/"+release, nil, &rule)
+		var got, want object
+		strict(t, "the rule", string(rule.Spec), &got)
+		strict(t, "alerts.yaml", read(t, "prometheus", "alerts.yaml"), &want)
+		if !reflect.DeepEqual(got, want) || rule.Metadata.Labels["release"] != "prometheus" {
+			t.Errorf("the rule has %v and %s", rule.Metadata.Labels, rule.Spec)
+		}
+		if n.configMap(t, release+"-dashboard")["ringmain.json"] != read(t, "grafana", "ringmain.json") {
+			t.Error("the dashboard differs")
+		}
+	})
+}
+
+func TestChartAcceptsTheValuesInTheManual(t *testing.T) {
+	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(read(t, root, "docs", "kubernetes.md"), -1)
+	for _, example := range examples {
+		if _, err := helm(t, example[1], "template", release, chart); err != nil {
+			t.Error(err)
+		}
+	}
+	if len(examples) == 0 {
+		t.Error("there are no examples")
+	}
+}
+
+func TestChartInThePackagesIsComplete(t *testing.T) {
+	values := `{auth: {existingSecret: own}, monitoring: {alerts: true, dashboard: true}}`
+	want, err := helm(t, values, "template", release, chart)
+	if err != nil {
+		t.Fatal(err)
+	}
+	deb := t.TempDir()
+	must(t, "dpkg-deb", "--extract", only(t, mustPackages(t), "*.deb"), deb)
+	for _, dir := range []string{unpackArchive(t), filepath.Join(deb, "usr/share/doc/ringmain")} {
+		if got, err := helm(t, values, "template", release, filepath.Join(dir, "deploy", chart)); got != want {
+			t.Errorf("the chart in %s differs (%v)", dir, err)
+		}
+	}
+}

@@ -1,0 +1,264 @@
+package deploy
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// kubelet runs the Pods of a namespace with podman. It stands in for the kubelet, the scheduler, DNS and the network: each Pod gets
+// a loopback address, which replaces the addresses that it listens on. It only works during calls of until.
+type kubelet struct {
+	*namespace
+	dir       string
+	ports     *renumber
+	network   string            // the first three bytes of all addresses
+	addresses map[string]string // by the name of the Pod
+	pods      map[types.UID]*runningPod
+	// stopping is called before a Pod is stopped because it has been deleted.
+	stopping func(pod string)
+}
+
+type runningPod struct {
+	corev1.Pod
+	ip, dir    string
+	containers []*contained // pid is that of podman, which passes signals on
+	ready      bool
+}
+
+// startKubelet starts the controllers of workloads, and prepares the images of the chart. Members and up to 8 servers have names.
+func startKubelet(t *testing.T, n *namespace) *kubelet {
+	t.Helper()
+	daemon(t, "kube-controller-manager", "--kubeconfig", n.kubeconfig, "--secure-port", "0", "--leader-elect=false",
+		"--controllers", "statefulset,deployment,replicaset")
+	dir, err := os.MkdirTemp("", "kubelet") // podman needs a short path
+	if err != nil {
+		t.Fatal(err)
+	}
+	k := &kubelet{namespace: n, dir: dir, ports: newPorts(t), network: fmt.Sprintf("127.%d.%d", 1+rand.IntN(250), rand.IntN(250)),
+		addresses: map[string]string{}, pods: map[types.UID]*runningPod{}}
+	t.Cleanup(func() {
+		out, err := exec.Command("podman", k.podman("rm", "--all", "--force", "--time", "0")...).CombinedOutput()
+		if err != nil {
+			t.Logf("podman rm: %v: %s", err, out)
+		}
+		for _, p := range k.pods {
+			p.stop(t)
+		}
+		_ = os.RemoveAll(dir)
+	})
+	var hosts strings.Builder
+	for i := range 8 {
+		for set, service := range map[string]string{release: release + "-members", release + "-redis": release + "-redis"} {
+			pod := fmt.Sprint(set, "-", i)
+			fmt.Fprintf(&hosts, "%s %s.%s.%s.svc\n", k.ip(pod), pod, service, n.name)
+		}
+	}
+	publish(t, dir+"/hosts", hosts.String())
+	publish(t, dir+"/nsswitch.conf", "hosts: files\n")
+
+	built := mustImage(t).names[0]
+	must(t, tool(t, "podman"), k.podman("load", "--input", filepath.Join(scratch, "ringmain.tar"))...)
+	must(t, "podman", k.podman("tag", built, mustDefaultImage(t))...)
+	// Instead of the image of Redis: this machine's programs, with their libraries.
+	archive := []string{"--create", "--dereference", "--hard-dereference", "--file", dir + "/redis.tar", tool(t, "redis-server"), tool(t, "redis-cli")}
+	for _, found := range regexp.MustCompile(`(/\S+) \(0x`).FindAllStringSubmatch(must(t, "ldd", archive[5:]...), -1) {
+		if !slices.Contains(archive, found[1]) {
+			archive = append(archive, found[1])
+		}
+	}
+	must(t, "tar", archive...)
+	must(t, "podman", k.podman("import", dir+"/redis.tar", regexp.MustCompile(`\S+/redis:\S+`).FindString(read(t, chart, "values.yaml")))...)
+	return k
+}
+
+// publish replaces a file in one step, with one that all users can read.
+func publish(t *testing.T, name, text string) {
+	t.Helper()
+	if err := errors.Join(os.WriteFile(name+".new", []byte(text), 0o644), os.Chmod(name+".new", 0o644), os.Rename(name+".new", name)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// podman adds the flags that keep podman out of the machine's own store.
+func (k *kubelet) podman(args ...string) []string {
+	return append([]string{"--root", k.dir + "/store", "--runroot", k.dir + "/run", "--tmpdir", k.dir + "/tmp", "--storage-driver", "vfs",
+		"--runtime", "runc", "--cgroup-manager", "cgroupfs", "--events-backend", "none"}, args...)
+}
+
+func (k *kubelet) ip(pod string) string {
+	if k.addresses[pod] == "" {
+		k.addresses[pod] = fmt.Sprint(k.network, ".", 1+len(k.addresses))
+	}
+	return k.addresses[pod]
+}
+
+// addr returns the address of a port in the chart.
+func (k *kubelet) addr(pod, port string) string { return k.ip(pod) + ":" + k.ports.in(port) }
+
+// until runs the Pods until a condition holds.
+func (k *kubelet) until(t *testing.T, what string, condition func() error) {
+	t.Helper()
+	until(t, what, func() error { k.sync(t); return condition() })
+}
+
+func (k *kubelet) sync(t *testing.T) {
+	t.Helper()
+	var list corev1.PodList
+	k.do(t, http.MethodGet, k.core+"pods", nil, &list)
+	for id, p := range k.pods {
+		if !slices.ContainsFunc(list.Items, func(listed corev1.Pod) bool { return listed.UID == id }) {
+			k.stopping(p.Name)
+			p.stop(t)
+			delete(k.pods, id)
+		}
+	}
+	for _, pod := range list.Items {
+		p := k.pods[pod.UID]
+		if p == nil {
+			p = &runningPod{Pod: pod, ip: k.ip(pod.Name), dir: filepath.Join(k.dir, string(pod.UID))}
+			k.pods[pod.UID] = p
+		}
+		k.mount(t, p)
+		if ready := k.runContainers(t, p); ready != p.ready {
+			status := map[bool]corev1.ConditionStatus{true: corev1.ConditionTrue, false: corev1.ConditionFalse}[ready]
+			pod.Status.Phase, pod.Status.Conditions = corev1.PodRunning, []corev1.PodCondition{{Type: corev1.PodReady, Status: status, LastTransitionTime: pod.CreationTimestamp}}
+			if k.try(http.MethodPut, k.core+"pods/"+pod.Name+"/status", pod, nil) == nil { // it may just have changed
+				p.ready = ready
+			}
+		}
+	}
+}
+
+// mount creates the volumes of a Pod, and updates the files of its ConfigMaps.
+func (k *kubelet) mount(t *testing.T, p *runningPod) {
+	t.Helper()
+	for _, v := range p.Spec.Volumes {
+		dir := filepath.Join(p.dir, v.Name)
+		if _, err := os.Stat(dir); err == nil && v.ConfigMap == nil {
+			continue
+		}
+		err := errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755))
+		if group := p.Spec.SecurityContext.FSGroup; group != nil {
+			err = errors.Join(err, os.Chown(dir, 0, int(*group)), os.Chmod(dir, 0o775|os.ModeSetgid))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		for name, text := range k.files(t, &p.Spec, v) {
+			if v.ConfigMap != nil {
+				text = k.ports.on(p.ip)(text)
+			}
+			if old, _ := os.ReadFile(filepath.Join(dir, name)); string(old) != text {
+				publish(t, filepath.Join(dir, name), text)
+			}
+		}
+	}
+}
+
+// runContainers starts each container once those before it are ready, and reports whether all are ready. None may end.
+func (k *kubelet) runContainers(t *testing.T, p *runningPod) bool {
+	t.Helper()
+	for i, box := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
+		if i == len(p.containers) {
+			p.containers = append(p.containers, k.start(t, p, &box))
+		}
+		select {
+		case <-p.containers[i].done:
+			t.Fatalf("%s of %s has ended: %v", box.Name, p.Name, p.containers[i].err)
+		default:
+		}
+		if box.ReadinessProbe != nil && k.probe(p, &box) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+func (k *kubelet) probe(p *runningPod, box *corev1.Container) error {
+	addr := func(name string) string {
+		i := slices.IndexFunc(box.Ports, func(port corev1.ContainerPort) bool { return port.Name == name })
+		return k.addr(p.Name, fmt.Sprint(box.Ports[i].ContainerPort))
+	}
+	if h := box.ReadinessProbe.HTTPGet; h != nil {
+		return get(addr(h.Port.StrVal), h.Path, nil)
+	}
+	conn, err := net.Dial("tcp", addr(box.ReadinessProbe.TCPSocket.Port.StrVal))
+	if err != nil {
+		return err
+	}
+	return conn.Close()
+}
+
+func (k *kubelet) start(t *testing.T, p *runningPod, box *corev1.Container) *contained {
+	t.Helper()
+	host, port, _ := net.SplitHostPort(k.address)
+	args := []string{"run", "--rm", "--name", p.Name + "." + box.Name, "--hostname", p.Name, "--pull", "never", "--no-healthcheck",
+		"--network", "host", "--no-hosts", "--dns", "none", "--volume", k.dir + "/hosts:/etc/hosts:ro", "--volume", k.dir + "/nsswitch.conf:/etc/nsswitch.conf:ro",
+		"--read-only", "--read-only-tmpfs=false", "--cap-drop", "ALL", "--security-opt", "no-new-privileges",
+		"--ulimit", "nofile=16384:16384", "--ulimit", "nproc=4096:4096", // podman's defaults can exceed the limits of the test
+		"--user", fmt.Sprint(*box.SecurityContext.RunAsUser, ":", *box.SecurityContext.RunAsGroup), "--memory", fmt.Sprint(box.Resources.Limits.Memory().Value()),
+		"--http-proxy=false", "--env", "KUBERNETES_SERVICE_HOST=" + host, "--env", "KUBERNETES_SERVICE_PORT=" + port}
+	if group := p.Spec.SecurityContext.FSGroup; group != nil {
+		args = append(args, "--group-add", fmt.Sprint(*group))
+	}
+	for _, m := range box.VolumeMounts {
+		args = append(args, "--volume", filepath.Join(p.dir, m.Name)+":"+m.MountPath+map[bool]string{true: ":ro"}[m.ReadOnly])
+	}
+	var variables []string
+	for _, e := range box.Env {
+		value := p.Name
+		if from := e.ValueFrom.SecretKeyRef; from != nil {
+			value = string(k.secret(t, from.Name)[from.Key])
+		}
+		args, variables = append(args, "--env", e.Name+"="+value), append(variables, "$("+e.Name+")", value)
+	}
+	args = append(args, box.Image)
+	for _, arg := range slices.Concat(box.Command, box.Args) { // an image with an entry point gets no Command
+		args = append(args, strings.NewReplacer(variables...).Replace(k.ports.on(p.ip)(arg)))
+	}
+	if slices.Contains(box.Command, "redis-server") {
+		args = append(args, "--bind", p.ip)
+	}
+	return background(t, exec.Command("podman", k.podman(args...)...))
+}
+
+// background starts a command. The caller waits for done.
+func background(t *testing.T, cmd *exec.Cmd) *contained {
+	t.Helper()
+	c := &contained{done: make(chan struct{})}
+	cmd.Stdout, cmd.Stderr = c, c
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	c.pid = cmd.Process.Pid
+	go func() { c.err = cmd.Wait(); close(c.done) }()
+	return c
+}
+
+func (p *runningPod) stop(t *testing.T) {
+	for _, c := range slices.Backward(p.containers) {
+		select {
+		case <-c.done:
+		default:
+			_ = syscall.Kill(c.pid, syscall.SIGTERM)
+			c.wait(t, clusterTimeout)
+		}
+		if said := c.said(); t.Failed() || strings.Contains(p.Name, "scaler") {
+			t.Logf("%s said:\n%s", p.Name, said[max(0, len(said)-6000):])
+		}
+	}
+}

@@ -1,0 +1,88 @@
+package scaler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+)
+
+const (
+	// maxMetrics is the size of the largest response of a member, in bytes.
+	maxMetrics = 8 << 20
+	// memberTimeout leaves a round time to add servers although a member hangs.
+	memberTimeout = roundTimeout - time.Second
+)
+
+// report is what a member says about a pool. It comes from the metrics, which other Pods can read without a token.
+type report struct {
+	member string
+	err    error
+	up     map[string]bool // by node; includes servers that are joining or leaving
+	// serves: the member has a current plan. differs: its file has other nodes than the plan.
+	serves, differs, moves bool
+}
+
+// memberClient uses no HTTP proxy, and looks a member's name up for each request, because Pods change their addresses.
+var memberClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: memberTimeout}
+
+// ask returns a report for each member.
+func ask(ctx context.Context, members []string, pool string) []report {
+	reports := make([]report, len(members))
+	var all sync.WaitGroup
+	for i, member := range members {
+		all.Go(func() {
+			r := &reports[i]
+			r.member, r.up = member, map[string]bool{}
+			r.err = r.read(ctx, pool)
+		})
+	}
+	all.Wait()
+	return reports
+}
+
+func (r *report) read(ctx context.Context, pool string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+r.member+"/metrics", nil)
+	if err != nil {
+		return err
+	}
+	response, err := memberClient.Do(request)
+	if err != nil {
+		return fmt.Errorf("does not answer (%w): check its Pod", errors.Unwrap(err))
+	}
+	defer func() { _ = response.Body.Close() }()
+	parser := expfmt.NewTextParser(model.UTF8Validation)
+	families, err := parser.TextToMetricFamilies(http.MaxBytesReader(nil, response.Body, maxMetrics))
+	if err != nil || response.StatusCode != http.StatusOK {
+		return fmt.Errorf("has no valid metrics (status %d): check its admin.probe_address", response.StatusCode)
+	}
+	// gauges returns the pool's values of a metric, by node.
+	gauges := func(name string) map[string]float64 {
+		values := map[string]float64{}
+		for _, m := range families[name].GetMetric() {
+			labels := map[string]string{}
+			for _, l := range m.GetLabel() {
+				labels[l.GetName()] = l.GetValue()
+			}
+			if labels["pool"] == pool {
+				values[labels["node"]] = m.GetGauge().GetValue()
+			}
+		}
+		return values
+	}
+	for node, up := range gauges("ringmain_server_up") {
+		r.up[node] = up > 0
+	}
+	mayHold := func(name string) bool { // a missing metric confirms nothing
+		value, known := gauges(name)[""]
+		return !known || value != 0
+	}
+	r.serves = gauges("ringmain_topology_permit_seconds")[""] > 0
+	r.differs, r.moves = mayHold("ringmain_topology_nodes_differ"), mayHold("ringmain_move_active")
+	return nil
+}
