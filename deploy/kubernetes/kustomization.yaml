@@ -1,7 +1,7 @@
 # kubectl apply -k deploy/kubernetes
 #
 # Write an overlay with the image in your registry, the addresses of your servers and
-# your application: see docs/deploy.md.
+# your application: see docs/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,7 +1,7 @@
 # kubectl apply -k deploy/fleet/kubernetes
 #
 # The application with a sidecar, from deploy/kubernetes, and three more proxies, the members.
-# They decide which Redis servers are in use, and the sidecars follow them. See docs/deploy.md.
+# They decide which Redis servers are in use, and the sidecars follow them. See docs/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
