@@ -17,7 +17,7 @@ var abNumbers = []struct {
 }{
 	{"throughput", rps, true},
 	{"CPU/op", cpu, false},
-	{"servers' CPU/op", func(s sample) float64 { return s.servers }, false},
+	{"servers' CPU/op", serversCPU, false},
 	{"p99", p99, false},
 }
 
@@ -84,7 +84,7 @@ func abPair(ctx context.Context, f *fleet, o options, cases []benchCase, pair in
 			return err
 		}
 		for _, build := range builds {
-			s, err := f.measureWithServers(ctx, build.target, load, n)
+			s, err := f.sideOf(build.target, load, n).measure(ctx, o.slice)
 			if err != nil {
 				return fmt.Errorf("%v on the %s build: %w", load, build.target.name, err)
 			}
@@ -92,21 +92,6 @@ func abPair(ctx context.Context, f *fleet, o options, cases []benchCase, pair in
 		}
 	}
 	return nil
-}
-
-// measureWithServers is like measureOnce, but also measures the CPU time of the servers.
-func (f *fleet) measureWithServers(ctx context.Context, t *target, load benchCase, n int) (sample, error) {
-	before, err := cpuTimeOf(f.nodes)
-	if err != nil {
-		return sample{}, err
-	}
-	s, err := measureOnce(ctx, t, load, n)
-	if err != nil {
-		return sample{}, err
-	}
-	after, err := cpuTimeOf(f.nodes)
-	s.servers = float64(after-before) / float64(time.Microsecond) / float64(n)
-	return s, err
 }
 
 func abReport(o options, cases []benchCase, before, after [][]sample) string {

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -91,46 +90,38 @@ func TestTheOutputOfRedisBenchmarkIsReadByItsColumnNames(t *testing.T) {
 	}
 }
 
-func TestCasesThatNeedTooMuchMemoryAreLeftOut(t *testing.T) {
-	cases, tooLarge := comparisonCases([]int{32, 64 << 10}, []int{50, 2000}, 2<<30)
-	if len(cases)+len(tooLarge) != 2*2*len(pipelines)*2 {
-		t.Errorf("%d cases and %d that are too large", len(cases), len(tooLarge))
-	}
-	for c, want := range map[benchCase]bool{
-		{opGet, 1, 50, 32}: true, {opSet, 100, 50, 32}: true, {opGet, 100, 50, 64 << 10}: true,
-		{opGet, 16, 2000, 32}: true, {opGet, 100, 2000, 32}: false, {opSet, 16, 2000, 64 << 10}: false,
-	} {
-		if got := slices.Contains(cases, c); got != want {
-			t.Errorf("%v is measured: %v, want %v", c, got, want)
-		}
-	}
-}
-
 func TestBadFlagsAreRefused(t *testing.T) {
 	for _, args := range []string{"-ab one", "stray", "-pairs 3", "-rounds -1", "-idle 100000", "-slice 1ns", "-nonsense",
-		"-clients 0", "-clients 50,many", "-values 1000000", "-predixy= -targets predixy"} {
+		"-predixy= -targets predixy"} {
 		if _, err := parse(strings.Fields(args)); err == nil {
 			t.Errorf("%s was accepted", args)
 		}
 	}
 }
 
-// fakePredixy writes a program that takes the port from a configuration of predixy, and runs a redis-server there.
+// fakePredixy writes a program that takes the address from a configuration of predixy, and runs a redis-server there.
 func fakePredixy(t *testing.T) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "predixy")
-	script := "#!/bin/sh\nport=$(sed -n 's/^Bind 127.0.0.1://p' \"$1\")\nexec redis-server --port \"$port\" --bind 127.0.0.1 --save ''\n"
+	script := `#!/bin/sh
+[ -f "$1" ] || exit
+at=$(sed -n 's/^Bind //p' "$1")
+case $at in
+  /*) exec redis-server --port 0 --unixsocket "$at" --save '' ;;
+  *) exec redis-server --port "${at#*:}" --bind 127.0.0.1 --save '' ;;
+esac
+`
 	if err := os.WriteFile(file, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	return file
 }
 
-// This test runs the whole program, without Ringmain.
+// This test runs the whole program, with one load.
 func TestQuickComparisonReportsAllTargets(t *testing.T) {
 	tier.All(t, "runs the benchmarks")
 	out := t.TempDir()
-	err := run(t.Context(), strings.Fields("-quick -rounds 1 -slice 100ms -idle 50 -targets twemproxy,predixy,direct -predixy "+fakePredixy(t)+" -out "+out))
+	err := run(t.Context(), strings.Fields("-quick -rounds 1 -slice 100ms -idle 50 -only MGET -predixy "+fakePredixy(t)+" -out "+out))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,8 +129,11 @@ func TestQuickComparisonReportsAllTargets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"| GET | 16 | twemproxy |", "| SET | 1 | redis-server |", "| SET | 100 | predixy |", "| twemproxy | 50 |",
-		"## 50 clients, values of 32 B\n", "## 50 clients, values of 32 B, all CPUs busy\n"} {
+	if strings.Contains(string(text), " - |") {
+		t.Errorf("something was not measured:\n%s", text)
+	}
+	for _, want := range []string{"| MGET of 50 keys | twemproxy -m ", "| MGET of 50 keys | redis-server, socket |", "| MGET of 50 keys | predixy |",
+		"| MGET of 50 keys | Ringmain, socket |", "| 3 | 50 | twemproxy |", "## Clients on TCP\n", "## Clients on a Unix socket\n"} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("the report lacks %q:\n%s", want, text)
 		}
@@ -188,16 +182,17 @@ func TestARunThatIsInterruptedEndsWithTheReason(t *testing.T) {
 	}
 }
 
-// measuredComparison has samples of Ringmain with the given CPU times, and samples of twemproxy with 1 µs.
+// measuredComparison has samples of Ringmain with the given CPU times, of twemproxy with 2 µs, and of predixy with 1 µs.
 func measuredComparison(times ...float64) *comparison {
-	c := &comparison{options: options{targets: []string{ringmain, twemproxy}}}
-	cases, _ := comparisonCases([]int{32}, []int{50}, math.MaxInt)
-	c.groups = c.grouped(cases)
-	for _, r := range c.groups[0].results {
+	c := &comparison{options: options{targets: []string{ringmain, twemproxy, predixy}}}
+	for _, load := range comparedLoads {
+		r := caseResult{comparedLoad: load, series: map[string]series{}}
 		for _, v := range times {
-			r.series[ringmain] = append(r.series[ringmain], sample{rps: 1000, p50: 1, p99: 1, cpu: v})
-			r.series[twemproxy] = append(r.series[twemproxy], sample{rps: 1000, p50: 1, p99: 1, cpu: 1})
+			for name, cpu := range map[string]float64{ringmain: v, twemproxy: 2, predixy: 1} {
+				r.series[name] = append(r.series[name], sample{rps: 1000, p50: 1, p99: 1, cpu: cpu})
+			}
 		}
+		c.results = append(c.results, r)
 	}
 	return c
 }
@@ -215,16 +210,15 @@ func TestChartIsWellFormedAndShowsValuesBeyondItsScale(t *testing.T) {
 	if !strings.Contains(chart, ">0.60<") {
 		t.Errorf("the chart lacks the median:\n%s", chart)
 	}
-	if n := strings.Count(chart, `class="ours dot"`); n != 3*len(pipelines)*2 {
+	if n := strings.Count(chart, `class="ours dot"`); n != 3*len(comparedLoads) {
 		t.Errorf("the chart has %d dots for Ringmain", n)
 	}
 }
 
 func TestMissedGoalsAreBold(t *testing.T) {
 	var b strings.Builder
-	measuredComparison(0.25, 0.29, 0.40).goalTable(&b)
-	for _, want := range []string{"only 3 runs", "| CPU time for one command, relative to twemproxy | 100 | quiet | 0.3 | 0.29 | 0.29 |",
-		"| farthest run: CPU time for one command | 100 | quiet | 1.3 | **1.38** | **1.38** |"} {
+	measuredComparison(0.7, 0.8, 1.2).summary(&b, false)
+	for _, want := range []string{"| GET, 1 client | 0.80 | 2.00 | 1.00 | 0.80 | 0.95 | 1.00 |", "| MGET of 50 keys | 0.80 | 2.00 | 1.00 | **0.80** | 0.50 | 1.00 |"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the table lacks %q:\n%s", want, b.String())
 		}

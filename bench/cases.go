@@ -25,7 +25,7 @@ var scripts = map[operation]string{
 }
 
 // mgetKeys is the number of keys in one MGET.
-const mgetKeys = 10
+const mgetKeys = 50
 
 // benchCase is a load that runs on each target.
 type benchCase struct {
@@ -40,6 +40,9 @@ func (c benchCase) String() string {
 }
 
 func sizeName(n int) string {
+	if n >= 1<<20 {
+		return fmt.Sprintf("%d MiB", n>>20)
+	}
 	if n >= 1024 {
 		return fmt.Sprintf("%d KiB", n/1024)
 	}
@@ -49,41 +52,27 @@ func sizeName(n int) string {
 // keySpace returns the number of keys for a load whose values have the given size in bytes. There are enough keys to use
 // all servers evenly, but not more than fit into memory.
 func keySpace(size int) int {
-	switch {
-	case size >= 64<<10:
-		return 2000
-	case size >= 1<<10:
-		return 50000
-	}
-	return 100000
+	return min(100000, (64<<20)/size)
 }
 
-// pipelines has the pipeline lengths that the comparison measures. The length of a pipeline is the number of commands that
-// a client sends at a time.
-var pipelines = []int{1, 16, 100}
-
-// comparisonCases returns a case for each combination of value size, number of clients, pipeline length and command. If a
-// case needs more than the given memory, in bytes, it is in the list tooLarge instead.
-func comparisonCases(values, clients []int, memory int) (cases, tooLarge []benchCase) {
-	for _, size := range values {
-		for _, n := range clients {
-			for _, pipeline := range pipelines {
-				for _, op := range []operation{opGet, opSet} {
-					if c := (benchCase{op, pipeline, n, size}); c.memory() <= memory {
-						cases = append(cases, c)
-					} else {
-						tooLarge = append(tooLarge, c)
-					}
-				}
-			}
-		}
-	}
-	return cases, tooLarge
+// comparedLoad is a load of the comparison with other proxies.
+type comparedLoad struct {
+	benchCase
+	title string
+	goal  float64 // the most CPU time that Ringmain should need, relative to the better peer
 }
 
-// memory estimates how many bytes the pending commands of a case need. Their values are in the buffers of three programs at
-// the same time, and twemproxy needs about 20 KiB even for a short command.
-func (c benchCase) memory() int { return c.clients * c.pipeline * (20<<10 + 3*c.size) }
+var comparedLoads = []comparedLoad{
+	{benchCase{opGet, 1, 1, 32}, "GET, 1 client", 0.95},
+	{benchCase{opGet, 1, 50, 32}, "GET, 50 clients", 0.85},
+	{benchCase{opGet, 1, 1000, 32}, "GET, 1,000 clients", 0.85},
+	{benchCase{opGet, 16, 50, 32}, "GET, pipelines of 16", 0.70},
+	{benchCase{opMget, 1, 50, 32}, "MGET of 50 keys", 0.50},
+	{benchCase{opGet, 16, 50, 4 << 10}, "GET of 4 KiB, pipelines of 16", 0.70},
+	{benchCase{opGet, 1, 50, 64 << 10}, "GET of 64 KiB", 0.70},
+	{benchCase{opSet, 1, 50, 64 << 10}, "SET of 64 KiB", 0.80},
+	{benchCase{opGet, 1, 10, 1 << 20}, "GET of 1 MiB, 10 clients", 0.60},
+}
 
 // duration returns the duration of a run of this case, as a multiple of the normal duration. With many clients, runs must
 // be longer, because the CPU time of a run includes the time to open all connections.
@@ -102,14 +91,17 @@ func abCases(quick bool) []benchCase {
 	if quick {
 		return quickCases()
 	}
-	return append(quickCases(),
-		benchCase{opScript, 1, 50, 64}, benchCase{opScript, 16, 50, 64},
-		benchCase{opScriptBuildsKey, 1, 50, 64}, benchCase{opScriptBuildsKey, 16, 50, 64},
-		benchCase{opMget, 1, 50, 64}, benchCase{opMget, 16, 50, 64},
-		benchCase{opGet, 16, 500, 1 << 10}, benchCase{opSet, 16, 500, 1 << 10})
+	cases := []benchCase{
+		{opSet, 1, 50, 32}, {opSet, 16, 50, 32},
+		{opScript, 1, 50, 32}, {opScript, 16, 50, 32}, {opScriptBuildsKey, 1, 50, 32}, {opScriptBuildsKey, 16, 50, 32},
+	}
+	for _, load := range comparedLoads {
+		cases = append(cases, load.benchCase)
+	}
+	return cases
 }
 
 // matching returns the cases whose names contain the given words.
-func matching(cases []benchCase, words string) []benchCase {
-	return slices.DeleteFunc(cases, func(c benchCase) bool { return !strings.Contains(c.String(), words) })
+func matching[C fmt.Stringer](cases []C, words string) []C {
+	return slices.DeleteFunc(cases, func(c C) bool { return !strings.Contains(c.String(), words) })
 }

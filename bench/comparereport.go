@@ -2,9 +2,7 @@ package main
 
 import (
 	"fmt"
-	"math"
 	"runtime"
-	"slices"
 	"strings"
 	"time"
 )
@@ -50,18 +48,10 @@ func (c *comparison) markdown(chartFile string) string {
 	fmt.Fprintf(&b, "# %s side by side\n\n", c.programs())
 	fmt.Fprintf(&b, "%s, %d CPUs, %s, %s.\n\n", machine(), runtime.NumCPU(), runtime.Version(), c.started.Format(time.DateOnly))
 	fmt.Fprintf(&b, "[![CPU time of each program for one command](%s)](%[1]s)\n\n", chartFile)
-	c.goalTable(&b)
+	c.summary(&b, false)
+	c.summary(&b, true)
 	c.method(&b)
-	for _, g := range c.groups {
-		c.groupTable(&b, g)
-	}
-	if len(c.tooLarge) > 0 {
-		b.WriteString("## Not measured\n\nThese cases need more than half of this machine's memory:\n\n")
-		for _, load := range c.tooLarge {
-			fmt.Fprintf(&b, "- %v\n", load)
-		}
-		b.WriteString("\n")
-	}
+	c.details(&b)
 	c.idleTable(&b)
 	if len(c.failures) > 0 {
 		b.WriteString("## Failed measurements\n\n")
@@ -72,160 +62,86 @@ func (c *comparison) markdown(chartFile string) string {
 	return strings.TrimSpace(b.String()) + "\n"
 }
 
+// goalRuns is the smallest number of runs that can show whether a goal is met.
+const goalRuns = 10
+
 func (c *comparison) method(b *strings.Builder) {
 	fmt.Fprintf(b, "## Method\n\n"+
 		"`make bench` starts all programs on one machine, which also runs the load generator, redis-benchmark. Before that, other\n"+
-		"programs used %.0f %% of the CPUs. Each proxy has one thread for its clients and three redis-servers without persistence.\n"+
-		"`redis-server` is a single one without a proxy.\n\n", 100*c.noise)
+		"programs used %.0f %% of the CPUs. Each proxy has one thread for its clients and three redis-servers without persistence,\n"+
+		"which it reaches over TCP. `redis-server` is a single one without a proxy. Unless a load says otherwise, 50 clients send\n"+
+		"one command at a time, and values have 32 bytes. For each load, short runs first find twemproxy's best buffer size (`-m`).\n\n", 100*c.noise)
 	if c.loops != 1 {
 		fmt.Fprintf(b, "Ringmain has %d threads (`-loops`).\n\n", c.loops)
 	}
-	fmt.Fprintf(b, "The programs take turns, in runs of about %v. All figures are medians of these runs; it took %v in total.\n\n"+
-		"- **P** is the number of commands that a client sends at a time.\n"+
-		"- **CPU** is the user and system time of the program for one command, without the servers behind a proxy.\n"+
-		"- **Farthest run** is the largest factor between a single run and the median.\n"+
-		"- **All CPUs busy** means that for each CPU, another process calculates checksums all the time.\n\n", c.slice, c.took.Round(time.Second))
+	if c.busy {
+		b.WriteString("For each CPU, another process calculates checksums all the time (`-busy`).\n\n")
+	}
+	fmt.Fprintf(b, "The programs take turns, in %d rounds with runs of about %v; it took %v in total. Figures are medians of the runs, and\n"+
+		"ratios are medians of the ratios within each round.\n", c.rounds, c.slice, c.took.Round(time.Second))
+	if c.rounds < goalRuns {
+		fmt.Fprintf(b, "The goals are for medians of at least %d runs.\n", goalRuns)
+	}
+	b.WriteString("\n- **CPU** is the user and system time for one command.\n" +
+		"- **Farthest run** is the largest factor between the CPU time of a single run and the median.\n\n")
 }
 
-// groupTable writes a table with the medians of a group.
-func (c *comparison) groupTable(b *strings.Builder, g *caseGroup) {
-	fmt.Fprintf(b, "## %s\n\nMedians of %d runs.\n\n", g.title(), g.rounds())
-	b.WriteString("| command | P | program | CPU µs | of twemproxy's | farthest run | commands/s | farthest run | p50 ms | p99 ms | memory MiB |\n" +
-		"|---|---|---|---|---|---|---|---|---|---|---|\n")
-	for _, r := range g.results {
+// summary writes a table of the proxies' CPU times, for clients on TCP or on a Unix socket. The goals are for TCP.
+func (c *comparison) summary(b *strings.Builder, socket bool) {
+	if socket {
+		b.WriteString("## Clients on a Unix socket\n\n")
+	} else {
+		b.WriteString("## Clients on TCP\n\nCPU µs for one command, without the servers behind a proxy. Ratios that miss their goal are bold.\n\n")
+	}
+	b.WriteString("| load |")
+	for _, t := range c.targets {
+		fmt.Fprintf(b, " %s |", displayName(t))
+	}
+	last := map[bool]string{false: "goal", true: "of Ringmain's on TCP"}[socket]
+	fmt.Fprintf(b, " of the better peer's | %s | p99, of twemproxy's |\n|%s\n", last, strings.Repeat("---|", len(c.targets)+4))
+	for _, r := range c.results {
+		fmt.Fprintf(b, "| %s |", r.title)
 		for _, t := range c.targets {
-			s := r.series[t]
-			if len(s) == 0 {
-				continue
+			fmt.Fprintf(b, " %s |", short(r.series[sideName(t, socket)].median(cpu)))
+		}
+		ratio := r.relativeToBest(socket, cpu)
+		text, beside := short(ratio), r.goal
+		if socket {
+			beside = medianRatio(r.series[sideName(ringmain, true)], r.series[ringmain], cpu)
+		} else if ratio > r.goal {
+			text = "**" + text + "**"
+		}
+		fmt.Fprintf(b, " %s | %s | %s |\n", text, short(beside), short(r.relative(twemproxy, socket, p99)))
+	}
+	b.WriteString("\n")
+}
+
+// details writes a table with the other medians of each load and program.
+func (c *comparison) details(b *strings.Builder) {
+	b.WriteString("## Servers, throughput and latency\n\n" +
+		"| load | program | CPU µs with servers | farthest run | commands/s | p50 ms | p99 ms |\n|---|---|---|---|---|---|---|\n")
+	for _, r := range c.results {
+		for _, socket := range []bool{false, true} {
+			for _, t := range c.targets {
+				s, name := r.series[sideName(t, socket)], displayName(t)
+				if t == twemproxy {
+					name += fmt.Sprintf(" -m %d", r.buffer)
+				}
+				fmt.Fprintf(b, "| %s | %s | %s | %s | %s | %.3f | %.3f |\n", r.title, sideName(name, socket),
+					short(s.median(bothCPU)), short(s.spread(cpu)), short(s.median(rps)), s.median(p50), s.median(p99))
 			}
-			fmt.Fprintf(b, "| %s | %d | %s |", r.op, r.pipeline, displayName(t))
-			for _, v := range []float64{s.median(cpu), r.relative(t, cpu), s.spread(cpu), s.median(rps), s.spread(rps), s.median(p50), s.median(p99), s.median(rss)} {
-				fmt.Fprintf(b, " %s |", short(v))
-			}
-			b.WriteString("\n")
 		}
 	}
 	b.WriteString("\n")
 }
 
-// title describes the clients and values of a group.
-func (g *caseGroup) title() string {
-	text := fmt.Sprintf("%d clients, values of %s", g.clients(), sizeName(g.size()))
-	if g.busy {
-		text += ", all CPUs busy"
-	}
-	return text
-}
-
-// speedGoal is a requirement for the speed of Ringmain with 50 clients and values of 32 bytes. It sets the highest
-// value that a certain figure is allowed to have.
-type speedGoal struct {
-	number   string // the name of the figure in the report
-	pipeline int
-	busy     bool
-	most     float64                  // the highest allowed value
-	value    func(caseResult) float64 // computes the figure from the results
-}
-
-// goalRuns is the smallest number of runs that can show whether a goal is met.
-const goalRuns = 10
-
-// speedGoals are the requirements for the comparison. If the CPUs are busy, ratios to twemproxy are allowed to be 10 %
-// higher.
-var speedGoals = func() []speedGoal {
-	relative := func(pick func(sample) float64) func(caseResult) float64 {
-		return func(r caseResult) float64 { return r.relative(ringmain, pick) }
-	}
-	spread := func(pick func(sample) float64) func(caseResult) float64 {
-		return func(r caseResult) float64 { return r.series[ringmain].spread(pick) }
-	}
-	const (
-		cpuRatio = "CPU time for one command, relative to twemproxy"
-		p99Ratio = "p99 latency, relative to twemproxy"
-	)
-	return []speedGoal{
-		{cpuRatio, 1, false, 0.75, relative(cpu)},
-		{cpuRatio, 16, false, 0.30, relative(cpu)},
-		{cpuRatio, 100, false, 0.30, relative(cpu)},
-		{cpuRatio, 1, true, 0.825, relative(cpu)},
-		{cpuRatio, 16, true, 0.33, relative(cpu)},
-		{cpuRatio, 100, true, 0.33, relative(cpu)},
-		{p99Ratio, 1, false, 1, relative(p99)},
-		{p99Ratio, 16, false, 1, relative(p99)},
-		{p99Ratio, 100, false, 1, relative(p99)},
-		{"farthest run: CPU time for one command", 100, false, 1.3, spread(cpu)},
-		{"farthest run: commands per second", 100, false, 1.3, spread(rps)},
-	}
-}()
-
-// goalTable writes a table that compares the results with the goals. It leaves out goals for which nothing was measured.
-func (c *comparison) goalTable(b *strings.Builder) {
-	var rows strings.Builder
-	fewest := math.MaxInt
-	for _, g := range speedGoals {
-		group := c.goalGroup(g)
-		if group == nil || group.result(opGet, g.pipeline) == nil && group.result(opSet, g.pipeline) == nil {
-			continue
-		}
-		fewest = min(fewest, group.rounds())
-		fmt.Fprintf(&rows, "| %s | %d | %s | %.3g |", g.number, g.pipeline, map[bool]string{false: "quiet", true: "busy"}[g.busy], g.most)
-		for _, op := range []operation{opGet, opSet} {
-			fmt.Fprintf(&rows, " %s |", g.cell(group, op))
-		}
-		rows.WriteString("\n")
-	}
-	if rows.Len() == 0 {
-		return
-	}
-	b.WriteString("## Goals\n\nThese are the numbers of Ringmain with 50 clients and values of 32 B. If one misses its goal, it is bold.\n")
-	if fewest < goalRuns {
-		fmt.Fprintf(b, "There were only %d runs, and the goals are for medians of at least %d.\n", fewest, goalRuns)
-	}
-	b.WriteString("\n| number | P | CPUs | at most | GET | SET |\n|---|---|---|---|---|---|\n" + rows.String() + "\n")
-}
-
-// goalGroup returns the group of cases that a goal is about, or nil if this group was not measured.
-func (c *comparison) goalGroup(goal speedGoal) *caseGroup {
-	if !slices.Contains(c.targets, ringmain) || !slices.Contains(c.targets, twemproxy) {
-		return nil
-	}
-	for _, g := range c.groups {
-		if g.busy == goal.busy && g.clients() == 50 && g.size() == 32 {
-			return g
-		}
-	}
-	return nil
-}
-
-// cell returns the measured number for a goal as Markdown. If the goal is missed, the number is bold.
-func (g speedGoal) cell(group *caseGroup, op operation) string {
-	r := group.result(op, g.pipeline)
-	if r == nil {
-		return "-"
-	}
-	v := g.value(*r)
-	if v > g.most {
-		return "**" + short(v) + "**"
-	}
-	return short(v)
-}
-
-// result returns the result for a command and a pipeline length, or nil if this was not measured.
-func (g *caseGroup) result(op operation, pipeline int) *caseResult {
-	for i, r := range g.results {
-		if r.op == op && r.pipeline == pipeline {
-			return &g.results[i]
-		}
-	}
-	return nil
-}
-
 func (c *comparison) idleTable(b *strings.Builder) {
 	if len(c.idle) > 0 {
-		fmt.Fprintf(b, "## Idle connections\n\nThis is how much the resident memory of a proxy grows for each client that is connected but idle. The machine allows\n%d open files.\n\n", fileLimit())
-		b.WriteString("| proxy | connections | bytes for each new one | after one GET |\n|---|---|---|---|\n")
+		fmt.Fprintf(b, "## Idle proxies\n\nEach proxy was watched once, for %v. Each client has sent one `GET` before. Resident memory includes the pages of\n"+
+			"the program's file, which all its processes share.\n\n", 10*c.slice)
+		b.WriteString("| servers | clients | proxy | % of a core | resident MiB |\n|---|---|---|---|---|\n")
 		for _, r := range c.idle {
-			fmt.Fprintf(b, "| %s | %d | %.0f | %.0f |\n", displayName(r.target), r.connections, r.fresh, r.used)
+			fmt.Fprintf(b, "| %d | %d | %s | %s | %s |\n", r.servers, r.clients, displayName(r.target), short(r.cpu), short(float64(r.resident)/(1<<20)))
 		}
 		b.WriteString("\n")
 	}

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -28,6 +29,15 @@ const servers = 3
 type target struct {
 	name   string
 	server *redistest.Server
+	socket string // the path of the Unix socket for clients; "" if they use the server's port
+}
+
+// addr returns host:port or unix:/path.
+func (t *target) addr() string {
+	if t.socket != "" {
+		return "unix:" + t.socket
+	}
+	return t.server.Addr()
 }
 
 func (t *target) isProxy() bool { return t.name != direct }
@@ -40,9 +50,12 @@ type fleet struct {
 }
 
 // newFleet starts the redis-servers, but no targets.
-func newFleet() (*fleet, error) {
+func newFleet() (*fleet, error) { return newFleetOf(servers) }
+
+// newFleetOf is newFleet with n servers.
+func newFleetOf(n int) (*fleet, error) {
 	f := &fleet{}
-	for range servers {
+	for range n {
 		s, err := launchRedis()
 		if err != nil {
 			f.close()
@@ -63,9 +76,7 @@ func launchRedis() (*redistest.Server, error) {
 
 // close stops all processes.
 func (f *fleet) close() {
-	for _, t := range f.targets {
-		t.server.Close()
-	}
+	f.removeAll()
 	for _, s := range f.nodes {
 		s.Close()
 	}
@@ -85,11 +96,7 @@ func (f *fleet) addresses() []string {
 // addTargets starts the targets that are listed in o.targets, in the same order.
 func (f *fleet) addTargets(ctx context.Context, o options) error {
 	for _, name := range o.targets {
-		p, err := f.program(ctx, name, o)
-		if err != nil {
-			return err
-		}
-		if _, err := f.add(name, p); err != nil {
+		if _, err := f.start(ctx, name, o, 0, false); err != nil {
 			return err
 		}
 	}
@@ -102,20 +109,63 @@ func (f *fleet) add(name string, p redistest.Program) (*target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &target{name, s}
+	t := &target{name: name, server: s}
 	f.targets = append(f.targets, t)
 	return t, nil
 }
 
-// versions returns the versions of the targets by name, except for Ringmain.
-func (f *fleet) versions() map[string]string {
-	found := map[string]string{}
-	for _, t := range f.targets {
-		if t.name != ringmain {
-			found[t.name] = versionOf(t.server.Pid())
-		}
+// start starts a target by its name. buffer is twemproxy's option -m, or 0 for its default. If socket is set, the target
+// listens on a Unix socket.
+func (f *fleet) start(ctx context.Context, name string, o options, buffer int, socket bool) (*target, error) {
+	p, err := f.program(ctx, name, o)
+	if err != nil {
+		return nil, err
 	}
-	return found
+	args, path := p.Args, ""
+	p.Args = func(port int, dir string) ([]string, error) {
+		all, err := args(port, dir)
+		if name == twemproxy && buffer > 0 {
+			all = append(all, "-m", strconv.Itoa(buffer))
+		}
+		if !socket || err != nil {
+			return all, err
+		}
+		path = filepath.Join(dir, "socket")
+		return listenOn(path, name, port, all)
+	}
+	if socket {
+		p.Ready = func(ctx context.Context, _ string) error { return getWorks(ctx, "unix:"+path) }
+	}
+	t, err := f.add(name, p)
+	if err == nil {
+		t.socket = path
+	}
+	return t, err
+}
+
+// listenOn makes a target listen on a Unix socket. args are the arguments with which it listens on port, and the result
+// replaces them.
+func listenOn(socket, name string, port int, args []string) ([]string, error) {
+	switch name {
+	case direct:
+		return append(args, "--unixsocket", socket), nil
+	case ringmain:
+		socket = "unix:" + socket
+	}
+	file := args[slices.IndexFunc(args, filepath.IsAbs)] // the configuration
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	changed := strings.Replace(string(text), fmt.Sprintf("127.0.0.1:%d\n", port), socket+"\n", 1)
+	return args, os.WriteFile(file, []byte(changed), 0o600)
+}
+
+// removeAll stops all targets.
+func (f *fleet) removeAll() {
+	for len(f.targets) > 0 {
+		f.remove(f.targets[0])
+	}
 }
 
 // remove stops a target.
@@ -130,7 +180,7 @@ func (f *fleet) program(ctx context.Context, name string, o options) (redistest.
 		binary, err := f.ringmainBinary(ctx, o)
 		return ringmainProgram(binary, f.addresses(), o.loops), err
 	case twemproxy:
-		return redistest.Twemproxy(f.addresses(), "ketama", "fnv1a_64")
+		return redistest.Twemproxy(f.addresses(), "ketama", "fnv1a_64", "backlog", "4096")
 	case predixy:
 		return predixyProgram(o.predixy, f.addresses()), nil
 	case direct:

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -10,51 +11,63 @@ import (
 	"ringmain/internal/testkit/redistest"
 )
 
-// idleResult says how much memory a target needs for idle connections.
+// idleResult says what a proxy costs while it gets no commands.
 type idleResult struct {
-	target      string
-	connections int
-	fresh       float64 // bytes for each connection that has never sent anything
-	used        float64 // bytes for each connection after one GET
+	target           string
+	servers, clients int
+	cpu              float64 // per cent of a core
+	resident         int64   // bytes
 }
 
-// Before the memory of a process is measured, the process gets time to release memory that it no longer needs. This time is
-// the value of the flag -slice, but at most maxSettle.
-const maxSettle = 2 * time.Second
+// manyServers is the number of servers with which an idle proxy is measured, too, unless the comparison is quick.
+const manyServers = 100
 
-// measureIdle measures how much memory each proxy needs for idle connections. Before that, it sends some commands through
-// each proxy, so that the proxy's initial allocations do not count.
-func (c *comparison) measureIdle(ctx context.Context, f *fleet) error {
-	n := c.options.idle
-	if limit := int(fileLimit()) - 200; n > limit { // this process and the proxy need up to 200 open files for other purposes
-		n = limit
-		fmt.Fprintf(os.Stderr, "only %d idle connections: this machine allows %d open files\n", n, fileLimit())
+// measureIdle measures each proxy without clients, with idle clients, and with many servers.
+func measureIdle(ctx context.Context, f *fleet, o options) (results []idleResult, err error) {
+	clients := o.idle
+	if limit := int(fileLimit()) - 200; clients > limit { // this process and the proxy need up to 200 open files for other purposes
+		clients = limit
+		fmt.Fprintf(os.Stderr, "only %d idle connections: this machine allows %d open files\n", clients, fileLimit())
 	}
-	for _, t := range f.targets {
-		if !t.isProxy() {
-			continue
+	measure := func(f *fleet, clients int) error {
+		for _, name := range o.targets {
+			if name == direct {
+				continue
+			}
+			r, err := measureIdleOn(ctx, f, name, o, clients)
+			if err != nil {
+				return fmt.Errorf("idle %s with %d servers and %d clients: %w", name, len(f.nodes), clients, err)
+			}
+			fmt.Fprintf(os.Stderr, "idle: %+v\n", r)
+			results = append(results, r)
 		}
-		if _, err := benchmark(ctx, t.server.Addr(), benchCase{opGet, 1, 50, 64}, 20000); err != nil {
-			return err
-		}
-		r, err := measureIdleOn(ctx, t, n, min(c.slice, maxSettle))
-		if err != nil {
-			return fmt.Errorf("idle connections to %s: %w", t.name, err)
-		}
-		fmt.Fprintf(os.Stderr, "%s: %d idle connections, %.0f B each, %.0f B once used\n",
-			t.name, n, r.fresh, r.used)
-		c.idle = append(c.idle, r)
+		return nil
 	}
-	return nil
+	for _, n := range []int{0, clients} {
+		if err := measure(f, n); err != nil {
+			return nil, err
+		}
+	}
+	if o.quick {
+		return results, nil
+	}
+	many, err := newFleetOf(manyServers)
+	if err != nil {
+		return nil, err
+	}
+	defer many.close()
+	err = measure(many, 0)
+	return results, err
 }
 
-// measureIdleOn measures how much memory a target needs for n idle connections.
-func measureIdleOn(ctx context.Context, t *target, n int, settle time.Duration) (idleResult, error) {
-	r := idleResult{target: t.name, connections: n}
-	before, err := settledMemory(ctx, t, settle)
+// measureIdleOn starts a proxy, connects n clients that send one command each, and then watches it for ten times o.slice.
+func measureIdleOn(ctx context.Context, f *fleet, name string, o options, n int) (idleResult, error) {
+	r := idleResult{target: name, servers: len(f.nodes), clients: n}
+	t, err := f.start(ctx, name, o, 0, false)
 	if err != nil {
 		return r, err
 	}
+	defer f.remove(t)
 	connections := make([]net.Conn, 0, n)
 	defer func() {
 		for _, c := range connections {
@@ -62,36 +75,29 @@ func measureIdleOn(ctx context.Context, t *target, n int, settle time.Duration) 
 		}
 	}()
 	for range n {
-		c, err := net.DialTimeout("tcp", t.server.Addr(), runLimit)
+		c, err := (&net.Dialer{Timeout: runLimit, KeepAlive: -1}).DialContext(ctx, "tcp", t.addr())
 		if err != nil {
 			return r, fmt.Errorf("connection %d: %w", len(connections)+1, err)
 		}
 		connections = append(connections, c)
-		if ctx.Err() != nil {
-			return r, context.Cause(ctx)
-		}
-	}
-	fresh, err := settledMemory(ctx, t, settle)
-	if err != nil {
-		return r, err
 	}
 	if err := useOnce(ctx, connections); err != nil {
 		return r, err
 	}
-	used, err := settledMemory(ctx, t, settle)
-	r.fresh = float64(fresh-before) / float64(n)
-	r.used = float64(used-before) / float64(n)
-	return r, err
-}
-
-// settledMemory returns the memory of a target after some time without load.
-func settledMemory(ctx context.Context, t *target, settle time.Duration) (int64, error) {
-	select {
-	case <-ctx.Done():
-		return 0, context.Cause(ctx)
-	case <-time.After(settle):
+	pauseFor(ctx, 2*o.slice)
+	began := time.Now()
+	before, err := cpuTime(t.server.Pid())
+	if err != nil {
+		return r, err
 	}
-	return residentBytes(t.server.Pid())
+	pauseFor(ctx, 10*o.slice)
+	after, err := cpuTime(t.server.Pid())
+	if err != nil {
+		return r, err
+	}
+	r.cpu = 100 * (after - before).Seconds() / time.Since(began).Seconds()
+	r.resident, err = residentBytes(t.server.Pid())
+	return r, errors.Join(err, context.Cause(ctx))
 }
 
 // useOnce sends a GET on each connection and reads the reply.

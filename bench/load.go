@@ -27,7 +27,6 @@ type sample struct {
 	rps      float64 // commands a second, not round trips
 	p50, p99 float64 // latencies, ms
 	cpu      float64 // CPU time of the proxy, µs for each operation
-	rss      float64 // memory of the proxy after the run, MiB
 
 	// The CPU time that other programs used for each operation, in µs. It is 0 if it was not measured.
 	servers float64 // all servers together
@@ -38,7 +37,7 @@ type sample struct {
 // has failed.
 func notMeasured() sample {
 	nan := math.NaN()
-	return sample{nan, nan, nan, nan, nan, nan, nan}
+	return sample{nan, nan, nan, nan, nan, nan}
 }
 
 // benchmark runs the load c with redis-benchmark, and sends n requests to addr. The last arguments are additional flags
@@ -88,6 +87,9 @@ func redisBenchmark(ctx context.Context, addr string, flags ...string) (sample, 
 		return sample{}, fmt.Errorf("address %q has no port", addr)
 	}
 	args := append([]string{"-h", host, "-p", port, "--csv"}, flags...)
+	if host == "unix" {
+		args = append([]string{"-s", port, "--csv"}, flags...)
+	}
 	cmd := exec.CommandContext(ctx, "redis-benchmark", args...)
 	cmd.SysProcAttr = loadAttributes()
 	cmd.WaitDelay = time.Second
@@ -133,7 +135,7 @@ func parseCSV(text string) (sample, error) {
 // preload stores all keys through each target, because the targets store the same key on different servers.
 func (f *fleet) preload(ctx context.Context, size int) error {
 	for _, t := range f.targets {
-		if err := preload(ctx, t.server.Addr(), size); err != nil {
+		if err := preload(ctx, t.addr(), size); err != nil {
 			return err
 		}
 	}

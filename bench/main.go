@@ -6,7 +6,7 @@
 //
 //	go run ./bench                    # Ringmain, twemproxy and redis-server, under half an hour
 //	go run ./bench -predixy PATH      # the same, with predixy
-//	go run ./bench -values 1024,65536 -clients 50,2000
+//	go run ./bench -only "64 KiB"     # only some of the loads
 //	go run ./bench -quick             # fewer and shorter runs, under two minutes
 //	go run ./bench -ab OLD NEW        # two binaries of Ringmain
 //	go run ./bench -startup           # time from start to the first reply
@@ -27,7 +27,6 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -57,9 +56,7 @@ type options struct {
 	data      string        // folder for the servers' data of -quorum; "" for the system's temporary folder
 	binary    string        // path of Ringmain; "" builds it from this tree
 	predixy   string        // path of predixy; "" if it is not compared
-	busy      bool          // repeat the comparison while other programs keep all CPUs busy
-	clients   []int         // numbers of clients in the comparison
-	values    []int         // sizes of the values in the comparison, in bytes
+	busy      bool          // other programs keep all CPUs busy during the comparison
 	targets   []string
 	args      []string // arguments after the flags
 }
@@ -124,7 +121,7 @@ func run(ctx context.Context, args []string) error {
 
 func parse(args []string) (options, error) {
 	var o options
-	var targets, clients, values string
+	var targets string
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.BoolVar(&o.quick, "quick", false, "fewer and shorter runs")
 	f.BoolVar(&o.ab, "ab", false, "compare two binaries of Ringmain: bench -ab OLD NEW")
@@ -138,14 +135,12 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.cluster, "cluster", false, "compare Ringmain's CPU time for commands to a Redis Cluster with that for commands to plain servers")
 	f.BoolVar(&o.moves, "moves", false, "measure how keys move from three servers to four, and compare with redis-cli --cluster rebalance")
 	f.StringVar(&o.predixy, "predixy", os.Getenv("PREDIXY"), "binary of predixy, to compare with it, too")
-	f.BoolVar(&o.busy, "busy", true, "repeat the comparison with all CPUs busy with other work")
-	f.StringVar(&clients, "clients", "50", "numbers of clients in the comparison, such as 50,2000")
-	f.StringVar(&values, "values", "32", "sizes of values in the comparison in bytes, such as 32,1024,65536")
+	f.BoolVar(&o.busy, "busy", false, "keep all CPUs busy with other work during the comparison")
 	f.IntVar(&o.rounds, "rounds", 0, "rounds of the comparison (default 11, or 9 with -quorum, 5 with -tls, 3 with -quick)")
 	f.IntVar(&o.pairs, "pairs", 11, "pairs of -ab, at least 9")
 	f.IntVar(&o.loops, "loops", 1, "event loops of Ringmain; twemproxy has one")
-	f.IntVar(&o.idle, "idle", -1, "idle connections of the memory measurement, 0 for none (default 10000, or 2000 with -quick)")
-	f.DurationVar(&o.slice, "slice", 0, "target duration of one measurement (default 1.3s, or 2s with -ab, 0.5s with -quick, 0.8s with -quorum -quick)")
+	f.IntVar(&o.idle, "idle", -1, "idle clients when idle proxies are measured, 0 to leave this out (default 9000, or 2000 with -quick)")
+	f.DurationVar(&o.slice, "slice", 0, "target duration of one measurement (default 1.3s, or 2s with -ab, 0.2s with -quick, 0.8s with -quorum -quick)")
 	f.DurationVar(&o.budget, "budget", 0, "time limit; the report then has the results so far (default 29m, or 10m with -quorum)")
 	f.StringVar(&o.only, "only", "", "run only cases with this in their name, such as \"GET P=16 \"")
 	f.StringVar(&o.out, "out", "bench/results", "folder for the results")
@@ -155,39 +150,11 @@ func parse(args []string) (options, error) {
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
-	var err error
-	if o.clients, err = numbers(clients, maxClients); err != nil {
-		return o, fmt.Errorf("-clients %s: %w", clients, err)
-	}
-	if o.values, err = numbers(values, maxValue); err != nil {
-		return o, fmt.Errorf("-values %s: %w", values, err)
-	}
 	o.args, o.targets = f.Args(), strings.Split(targets, ",")
 	if targets == "" {
 		o.targets = o.defaultTargets()
 	}
 	return o.complete()
-}
-
-// Limits of -clients and -values.
-const (
-	maxClients = 5000
-	maxValue   = 64 << 10
-)
-
-// numbers parses a list such as "50,2000". Each number must be between 1 and limit. The result is sorted and
-// has no duplicates.
-func numbers(text string, limit int) ([]int, error) {
-	var all []int
-	for word := range strings.SplitSeq(text, ",") {
-		n, err := strconv.Atoi(word)
-		if err != nil || n < 1 || n > limit {
-			return nil, fmt.Errorf("want numbers from 1 to %d, separated by commas", limit)
-		}
-		all = append(all, n)
-	}
-	slices.Sort(all)
-	return slices.Compact(all), nil
 }
 
 func (o options) defaultTargets() []string {
@@ -215,7 +182,7 @@ func (o options) complete() (options, error) {
 		}
 	}
 	if o.idle < 0 {
-		o.idle = 10000
+		o.idle = 9000
 		if o.quick {
 			o.idle = 2000
 		}
@@ -227,7 +194,7 @@ func (o options) complete() (options, error) {
 		case o.ab:
 			o.slice = 2 * time.Second
 		case o.quick:
-			o.slice = 500 * time.Millisecond
+			o.slice = 200 * time.Millisecond
 		default:
 			o.slice = 1300 * time.Millisecond
 		}

@@ -107,15 +107,6 @@ func machineTicks() (busy, all int64, err error) {
 	return busy, all, nil
 }
 
-// machineMemory returns the size of the machine's memory in bytes, or 0 if it is unknown.
-func machineMemory() int {
-	var info unix.Sysinfo_t
-	if err := unix.Sysinfo(&info); err != nil {
-		return 0
-	}
-	return int(info.Totalram) * int(info.Unit)
-}
-
 // fileLimit returns how many files a process can open.
 func fileLimit() uint64 {
 	var l syscall.Rlimit

@@ -22,8 +22,6 @@ func versionOf(int) string { return "" }
 
 func busyPart(context.Context, time.Duration) (float64, error) { return 0, errNotLinux }
 
-func machineMemory() int { return 0 }
-
 func fileLimit() uint64 { return 0 }
 
 func raiseFileLimit() error { return errNotLinux }
