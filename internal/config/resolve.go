@@ -24,11 +24,14 @@ const (
 	maxSecret = 16 * KiB
 )
 
+// processors is the number of CPUs that the process could use at its start. Running event loops raise GOMAXPROCS.
+var processors = runtime.GOMAXPROCS(0)
+
 // resolve computes the defaults that depend on the machine, gives each node a name, and combines nodes with the same address. If
 // limits.memory is too small for another limit, resolve lowers the other limit.
 func (c *Config) resolve(root fs.FS) {
 	if c.Loops == 0 {
-		c.Loops = min(runtime.GOMAXPROCS(0), defaultMaxLoops)
+		c.Loops = min(processors, defaultMaxLoops)
 	}
 	limit, limited := memoryLimit(root)
 	l := &c.Limits

@@ -195,7 +195,7 @@ func (c *conn) watch(events uint32) {
 	if events == c.interest || c.state >= closing {
 		return
 	}
-	if err := c.l.control(unix.EPOLL_CTL_MOD, c.fd, events); err != nil {
+	if err := control(c.l.epfd, unix.EPOLL_CTL_MOD, c.fd, events); err != nil {
 		c.closeWith(err)
 		return
 	}

@@ -4,6 +4,7 @@ package epoll
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -37,11 +38,13 @@ const (
 // Loop implements ioloop.Loop with epoll.
 type Loop struct {
 	epfd, wakefd int
-	noShortWait  bool    // the kernel does not support epoll_pwait2
-	received     int     // bytes that were read in this iteration
-	fullBatches  int     // the number of consecutive batches of maxEvents events
-	conns        []*conn // indexed by file descriptor
-	open         int     // the number of connections in conns
+	bell         bell
+	lastEvent    time.Duration // when a wait last ended with events, by Elapsed
+	shortWaits   int           // see busyWaits
+	received     int           // bytes that were read in this iteration
+	fullBatches  int           // the number of consecutive batches of maxEvents events
+	conns        []*conn       // indexed by file descriptor
+	open         int           // the number of connections in conns
 	events       [maxEvents]unix.EpollEvent
 	readBuf      [readSize]byte
 	plainBuf     []byte // for decrypted input; nil until there is a connection with TLS
@@ -88,7 +91,7 @@ func New(options ...Option) (*Loop, error) {
 		o(l)
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	if err := l.control(unix.EPOLL_CTL_ADD, wakefd, unix.EPOLLIN); err != nil {
+	if err := errors.Join(l.bell.open(epfd), control(l.epfd, unix.EPOLL_CTL_ADD, wakefd, unix.EPOLLIN)); err != nil {
 		l.release()
 		return nil, err
 	}
@@ -99,6 +102,7 @@ func New(options ...Option) (*Loop, error) {
 // called once. It returns an error if epoll fails.
 func (l *Loop) Run(ctx context.Context) error {
 	defer l.release()
+	defer reserveProcessor()()
 	stop := context.AfterFunc(ctx, func() { l.Post(func() {}) })
 	defer stop()
 	for ctx.Err() == nil {
@@ -119,11 +123,13 @@ func (l *Loop) iterate() error {
 		return err
 	}
 	l.iter.Begin()
+	l.countWait(n)
 	began := l.iter.Elapsed()
 	l.received = 0
 	l.serve(n)
-	for polls := 0; polls < maxPolls && l.received < maxReceived && l.iter.Sending() < maxSending && l.iter.Elapsed()-began < maxPolling; polls++ {
-		if n, err = l.poll(); err != nil {
+	lone := n <= 1 // then more events are unlikely
+	for polls := 0; !lone && polls < maxPolls && l.received < maxReceived && l.iter.Sending() < maxSending && l.iter.Elapsed()-began < maxPolling; polls++ {
+		if n, err = l.poll(0); err != nil {
 			return err
 		}
 		if n == 0 {
@@ -246,33 +252,16 @@ func (l *Loop) shutDown() {
 // release closes the loop's file descriptors.
 func (l *Loop) release() {
 	l.cancel()
+	_ = l.bell.file.Close()
 	_ = unix.Close(l.epfd)
 	l.posted.Stop() // so nothing wakes the loop any more
 	_ = unix.Close(l.wakefd)
 }
 
-// wait waits for events for at most ms milliseconds, or without limit if ms is -1.
-func (l *Loop) wait(ms int) (int, error) {
-	if ms == 0 {
-		return l.poll()
-	}
-	if n, err := l.waitShort(); n != 0 || err != nil {
-		return n, err
-	}
-	n, err := unix.EpollWait(l.epfd, l.events[:], ms)
-	if err == unix.EINTR {
-		return 0, nil
-	}
-	if err != nil {
-		return 0, fmt.Errorf("epoll_wait: %w", err)
-	}
-	return n, nil
-}
-
-// control calls epoll_ctl.
-func (l *Loop) control(op, fd int, events uint32) error {
+// control calls epoll_ctl for the epoll instance epfd.
+func control(epfd, op, fd int, events uint32) error {
 	e := unix.EpollEvent{Events: events, Fd: int32(fd)}
-	if err := unix.EpollCtl(l.epfd, op, fd, &e); err != nil {
+	if err := unix.EpollCtl(epfd, op, fd, &e); err != nil {
 		return fmt.Errorf("epoll_ctl: %w", err)
 	}
 	return nil
@@ -280,7 +269,7 @@ func (l *Loop) control(op, fd int, events uint32) error {
 
 // add registers c with epoll and with the loop.
 func (l *Loop) add(c *conn, events uint32) error {
-	if err := l.control(unix.EPOLL_CTL_ADD, c.fd, events); err != nil {
+	if err := control(l.epfd, unix.EPOLL_CTL_ADD, c.fd, events); err != nil {
 		return err
 	}
 	c.interest = events

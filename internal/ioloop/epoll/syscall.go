@@ -4,7 +4,6 @@ package epoll
 
 import (
 	"fmt"
-	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -13,10 +12,11 @@ import (
 // The system calls in this file never block, or only briefly. So they are made without telling the Go scheduler. If the
 // scheduler knew about them, it could give the loop's processor to another goroutine in the middle of a write.
 
-// poll returns the current events without waiting.
-func (l *Loop) poll() (int, error) {
+// poll returns the number of current events. If there are none, it waits for at most ms milliseconds. If the Go runtime needs
+// the processor, as the garbage collector does, its signal ends the wait.
+func (l *Loop) poll(ms int) (int, error) {
 	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epfd),
-		uintptr(unsafe.Pointer(&l.events[0])), maxEvents, 0, 0, 0)
+		uintptr(unsafe.Pointer(&l.events[0])), maxEvents, uintptr(ms), 0, 0)
 	if errno == unix.EINTR {
 		return 0, nil
 	}
@@ -24,33 +24,6 @@ func (l *Loop) poll() (int, error) {
 		return 0, fmt.Errorf("epoll_wait: %w", errno)
 	}
 	return int(n), nil
-}
-
-// At first, the loop waits for events for up to shortWait without telling the Go scheduler. If the scheduler knew about
-// the wait, it could give the loop's processor to another goroutine, and the loop would then have to wait for a free
-// one. Under load, most waits are shorter than shortWait. If shortWait were longer, it would delay the garbage
-// collector.
-const shortWait = 200 * time.Microsecond
-
-// waitShort waits for events for at most shortWait. Before Linux 5.11, it does not wait, because
-// the kernel does not support waits below a millisecond.
-func (l *Loop) waitShort() (int, error) {
-	if l.noShortWait {
-		return 0, nil
-	}
-	timeout := unix.NsecToTimespec(int64(shortWait))
-	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT2, uintptr(l.epfd),
-		uintptr(unsafe.Pointer(&l.events[0])), maxEvents, uintptr(unsafe.Pointer(&timeout)), 0, 0)
-	switch errno {
-	case 0:
-		return int(n), nil
-	case unix.EINTR:
-		return 0, nil
-	case unix.ENOSYS, unix.EPERM, unix.EINVAL:
-		l.noShortWait = true
-		return 0, nil
-	}
-	return 0, fmt.Errorf("epoll_pwait2: %w", errno)
 }
 
 // read calls recv, which is faster than the system call read.

@@ -304,7 +304,7 @@ func (c *conn) startHandshake() {
 		c.closeWith(err)
 		return
 	}
-	if err := c.l.control(unix.EPOLL_CTL_DEL, c.fd, 0); err != nil {
+	if err := control(c.l.epfd, unix.EPOLL_CTL_DEL, c.fd, 0); err != nil {
 		_ = file.Close()
 		c.closeWith(err)
 		return
@@ -329,7 +329,7 @@ func (c *conn) handshakeDone(s *session, err error) {
 	case err != nil:
 		err = fmt.Errorf("%w: %w", ioloop.ErrTLS, err)
 	default:
-		err = c.l.control(unix.EPOLL_CTL_ADD, c.fd, unix.EPOLLIN)
+		err = control(c.l.epfd, unix.EPOLL_CTL_ADD, c.fd, unix.EPOLLIN)
 	}
 	if err != nil {
 		c.closeWith(err)
