@@ -8,6 +8,7 @@ type Detector struct {
 	settings Settings
 	random   func() float64
 	servers  []server
+	origin   time.Time // see nextProbe
 }
 
 // server is what the Detector knows about a server.
@@ -48,7 +49,7 @@ const stableFactor = 10
 
 // NewDetector returns a Detector for n servers, which have the indexes 0 to n-1. random returns numbers in [0,1).
 func NewDetector(n int, settings Settings, now time.Time, random func() float64) *Detector {
-	d := &Detector{settings: settings, random: random, servers: make([]server, n)}
+	d := &Detector{settings: settings, random: random, servers: make([]server, n), origin: now}
 	for i := range d.servers {
 		s := &d.servers[i]
 		s.verdict.Since = now
@@ -148,7 +149,7 @@ func (d *Detector) Probed(now time.Time, server int, o Outcome, slow bool) (Chan
 	s.probing = false
 	// The interval begins at the start of a probe, not at its end. So a probe that ends with a timeout does not delay
 	// the next one.
-	s.next = s.started.Add(d.nextInterval())
+	s.next = d.nextProbe(s.started)
 	if soon := now.Add(suspectDelay); s.next.Before(soon) {
 		s.next = soon
 	}
@@ -232,9 +233,16 @@ func (d *Detector) markDown(now time.Time, s *server, reason string) {
 	s.verdict = Verdict{State: Down, Since: now, Reason: reason, Falls: s.verdict.Falls + 1}
 }
 
-// nextInterval returns the time between the starts of two probes. This is the setting Interval, changed by up to 10 %
-// at random.
-func (d *Detector) nextInterval() time.Duration {
+// batches is how many times in each interval a Detector with many servers begins probes.
+const batches = 5
+
+// nextProbe returns when to probe a server again: the setting Interval after the start of the last probe, give or take 10 %.
+// With few servers, the difference is random. With many, it moves the probe into a batch, because waking the process costs
+// more than a probe.
+func (d *Detector) nextProbe(started time.Time) time.Time {
+	if len(d.servers) > batches {
+		return d.origin.Add((started.Sub(d.origin) + d.settings.Interval).Round(d.settings.Interval / batches))
+	}
 	jitter := 0.9 + 0.2*d.random()
-	return time.Duration(jitter * float64(d.settings.Interval))
+	return started.Add(time.Duration(jitter * float64(d.settings.Interval)))
 }
