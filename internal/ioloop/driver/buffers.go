@@ -5,17 +5,18 @@ package driver
 const (
 	SmallChunk = 2304   // enough for the usual replies to a client in one iteration
 	LargeChunk = 18432  // for more replies
-	hugeChunk  = 147456 // for long requests
+	HugeChunk  = 147456 // for long requests
 )
 
 // Loops reuse buffers of three sizes. classes has these sizes, and how many free buffers of each size a loop keeps. The
 // free buffers of the three sizes can use up to 2.3, 4.5 and 4.5 MiB of memory.
-var classes = [...]struct{ size, keep int }{{SmallChunk, 1024}, {LargeChunk, 256}, {hugeChunk, 32}}
+var classes = [...]struct{ size, keep int }{{SmallChunk, 1024}, {LargeChunk, 256}, {HugeChunk, 32}}
 
 // Buffers is a loop's pool of buffers. The zero value is ready for use. Buffers must only be used on the loop.
 type Buffers struct {
 	free [len(classes)][][]byte
 	lent int // the size of the buffers in use, in bytes
+	inputArea
 }
 
 // Get returns an empty buffer with a capacity of at least n bytes.
@@ -55,7 +56,10 @@ func (p *Buffers) Put(b []byte) {
 }
 
 // FreeUnused frees the buffers that are kept for reuse.
-func (p *Buffers) FreeUnused() { p.free = [len(classes)][][]byte{} }
+func (p *Buffers) FreeUnused() {
+	p.Settle()
+	p.free, p.input = [len(classes)][][]byte{}, nil
+}
 
 // Lent returns the size of all buffers in use, in bytes.
 func (p *Buffers) Lent() int { return p.lent }
@@ -68,9 +72,21 @@ type Output struct {
 	size   int
 }
 
-// Append appends a copy of b.
+// Append appends a copy of b. If b is a long part of p.Input, the copy is put off until p.Settle.
 func (o *Output) Append(p *Buffers, b []byte) {
 	o.size += len(b)
+	if len(b) < minBorrowed || !p.lend(o, b) {
+		o.appendCopy(p, b)
+		return
+	}
+	if o.chunks == nil {
+		o.chunks = o.first[:0]
+	}
+	o.chunks = append(o.chunks, b[:len(b):len(b)]) // without room, so that nothing is appended to it
+}
+
+// appendCopy copies b into chunks of the pool. It does not change o.size.
+func (o *Output) appendCopy(p *Buffers, b []byte) {
 	for len(b) > 0 {
 		n := len(o.chunks)
 		if n == 0 {
@@ -112,7 +128,9 @@ func (o *Output) Drop(p *Buffers, n int) {
 		}
 		n -= have
 		o.off = 0
-		p.Put(o.chunks[i])
+		if _, borrowed := p.offset(o.chunks[i]); !borrowed {
+			p.Put(o.chunks[i])
+		}
 		o.chunks[i] = nil
 	}
 	if i == len(o.chunks) {

@@ -172,6 +172,11 @@ func (c *conn) CloseNow() {
 	}
 	_ = unix.Close(c.fd)
 	c.l.conns[c.fd] = nil
+	for i, e := range c.l.unserved {
+		if int(e.Fd) == c.fd {
+			c.l.unserved[i].Events = 0 // a new connection can get the same number
+		}
+	}
 	c.l.open--
 	if c.accepted {
 		c.l.clients.Add(-1)

@@ -18,8 +18,6 @@ import (
 
 const (
 	maxEvents = 512
-	// readSize is the maximum number of bytes for one read.
-	readSize = 64 << 10
 	// maxPolls is how many times an iteration polls for more events before it sends output. With more events, the loop can
 	// send more output in each write, and needs fewer writes. Writes take most of the loop's time.
 	maxPolls = 10
@@ -28,6 +26,8 @@ const (
 	// An iteration stops polling when it has read maxReceived bytes. While a very large reply arrives on a connection,
 	// there is always more input. Without this limit, the other connections would have to wait for their output.
 	maxReceived = 256 << 10
+	// When outputs have borrowed maxBorrowed bytes of input, the loop sends them at once, while they are still in the CPU's cache.
+	maxBorrowed = 256 << 10
 	// Timers wait until the loop has read all input. But if epoll returns the maximum number of events again and again, the
 	// timers run after maxFullBatches batches of events.
 	maxFullBatches = 32
@@ -46,8 +46,8 @@ type Loop struct {
 	conns        []*conn       // indexed by file descriptor
 	open         int           // the number of connections in conns
 	events       [maxEvents]unix.EpollEvent
-	readBuf      [readSize]byte
-	plainBuf     []byte // for decrypted input; nil until there is a connection with TLS
+	unserved     []unix.EpollEvent // see finish
+	plainBuf     []byte            // for decrypted input; nil until there is a connection with TLS
 	buffers      driver.Buffers
 
 	// iter has the work for the end of the current iteration and for the next one.
@@ -118,18 +118,18 @@ func (l *Loop) Run(ctx context.Context) error {
 // iterate waits for events and handles them. Before it sends the output, it polls for more events,
 // within the limits of maxPolls, maxReceived, maxSending and maxPolling.
 func (l *Loop) iterate() error {
-	n, err := l.wait(l.timeout())
+	first, err := l.wait(l.timeout())
 	if err != nil {
 		return err
 	}
 	l.iter.Begin()
-	l.countWait(n)
 	began := l.iter.Elapsed()
 	l.received = 0
-	l.serve(n)
-	lone := n <= 1 // then more events are unlikely
-	for polls := 0; !lone && polls < maxPolls && l.received < maxReceived && l.iter.Sending() < maxSending && l.iter.Elapsed()-began < maxPolling; polls++ {
-		if n, err = l.poll(0); err != nil {
+	l.serve(first)
+	// After a lone event, more events are unlikely.
+	for polls := 0; first > 1 && polls < maxPolls && l.received < maxReceived && l.iter.Sending() < maxSending && l.iter.Elapsed()-began < maxPolling; polls++ {
+		n, err := l.poll(0)
+		if err != nil {
 			return err
 		}
 		if n == 0 {
@@ -140,8 +140,17 @@ func (l *Loop) iterate() error {
 			break
 		}
 	}
-	l.iter.Finish()
+	l.finish(nil)
+	l.countWait(first)
 	return nil
+}
+
+// finish does the work of the end of an iteration. unserved has the events that the loop will handle after that.
+func (l *Loop) finish(unserved []unix.EpollEvent) {
+	l.unserved = unserved
+	l.iter.Finish()
+	l.buffers.Settle()
+	l.unserved = nil
 }
 
 // serve calls posted functions, handles n events, and runs timers. If there was nothing to do, it returns false, and the
@@ -158,8 +167,11 @@ func (l *Loop) serve(n int) (useful bool) {
 		e := &l.events[i]
 		if int(e.Fd) == l.wakefd {
 			l.resetWake()
-		} else if c := l.conns[e.Fd]; c != nil {
+		} else if c := l.conns[e.Fd]; c != nil && e.Events != 0 {
 			useful = c.ready(e.Events) || useful
+		}
+		if l.buffers.Borrowed() >= maxBorrowed {
+			l.finish(l.events[i+1 : n])
 		}
 	}
 	// Timers run after the input was read. Otherwise, a request could time out although its reply has already arrived. If

@@ -9,6 +9,9 @@ import (
 	"ringmain/internal/ioloop/driver"
 )
 
+// maxServerRead is the maximum number of bytes for one read from a server.
+const maxServerRead = 1 << 20
+
 // readable reads once and delivers the input. It returns false if there was nothing to do.
 func (c *conn) readable(events uint32) (useful bool) {
 	if c.state >= flushing {
@@ -36,11 +39,17 @@ func (c *conn) readable(events uint32) (useful bool) {
 		c.readMore()
 		return true
 	}
-	n, errno := read(c.fd, c.l.readBuf[:])
+	limit := maxServerRead
+	if c.accepted {
+		limit = driver.HugeChunk // what the handler leaves must fit into a buffer of the pool
+	}
+	b := c.l.buffers.Input()
+	n, errno := read(c.fd, b[:min(len(b), limit)])
 	if !c.readOK(n, errno) {
 		return true
 	}
-	b := c.l.readBuf[:n]
+	c.l.buffers.Filled(n)
+	b = b[:n:n]
 	if used := c.data(b); used < n && c.state == open {
 		c.in = append(c.l.buffers.Get(n-used), b[used:]...)
 	}
@@ -135,7 +144,7 @@ func (c *conn) readOK(n int, errno unix.Errno) bool {
 
 // discard reads and discards input after CloseAfterFlush.
 func (c *conn) discard() {
-	n, errno := read(c.fd, c.l.readBuf[:])
+	n, errno := read(c.fd, c.l.buffers.Input()[:driver.MinInput])
 	switch {
 	case errno == unix.EAGAIN, n > 0 && errno == 0:
 	case errno != 0 && c.state == lingering:

@@ -196,13 +196,13 @@ func (s *session) attach(c *conn) {
 func (c *conn) decrypt(b []byte) (plain []byte, err error) {
 	l, s := c.l, c.tls
 	if l.plainBuf == nil {
-		l.plainBuf = make([]byte, 2*readSize)
+		l.plainBuf = make([]byte, 2*driver.MinInput)
 	}
 	s.wire.in = b
 	n := 0
 	for {
 		if n == len(l.plainBuf) {
-			l.plainBuf = append(l.plainBuf, make([]byte, readSize)...)
+			l.plainBuf = append(l.plainBuf, make([]byte, driver.MinInput)...)
 		}
 		m, err := s.Read(l.plainBuf[n:])
 		n += m
@@ -225,7 +225,8 @@ func (c *conn) decrypt(b []byte) (plain []byte, err error) {
 
 // readTLS reads once, and delivers the decrypted input.
 func (c *conn) readTLS() {
-	n, errno := read(c.fd, c.l.readBuf[:])
+	b := c.l.buffers.Input()[:driver.MinInput]
+	n, errno := read(c.fd, b)
 	switch {
 	case errno == unix.EAGAIN:
 		return
@@ -235,7 +236,7 @@ func (c *conn) readTLS() {
 	case n == 0:
 		c.tls.wire.eof = true
 	}
-	plain, err := c.decrypt(c.l.readBuf[:n])
+	plain, err := c.decrypt(b[:n])
 	if len(plain) > 0 {
 		c.receive(plain)
 	}

@@ -40,14 +40,16 @@ func (l *Loop) wait(ms int) (n int, err error) {
 	return n, err
 }
 
-// countWait is called after each wait, with the number of its events.
+// countWait is called after each iteration, with the number of events that ended its wait.
 func (l *Loop) countWait(events int) {
 	now := l.iter.Elapsed()
 	switch {
 	case now-l.lastEvent >= busyWait:
 		l.shortWaits = 0
-	case events > 0:
-		l.shortWaits = min(l.shortWaits+1, busyWaits)
+	case events > 0 && l.shortWaits < busyWaits:
+		if l.shortWaits++; l.shortWaits == busyWaits {
+			runtime.Gosched() // this thread may be the one that ran the network poller, so wake another one
+		}
 	}
 	if events > 0 {
 		l.lastEvent = now

@@ -11,11 +11,11 @@ import (
 )
 
 // maxIovecs is the maximum number of chunks for one writev.
-const maxIovecs = 16
+const maxIovecs = 64
 
 // maxFlush is approximately how many bytes a connection sends in one iteration. The rest follows in the next iteration, so
 // that other connections do not have to wait.
-const maxFlush = 256 << 10
+const maxFlush = 1 << 20
 
 // flush sends output until the kernel's buffer is full, or maxFlush bytes are sent.
 func (c *conn) flush() {
