@@ -385,3 +385,24 @@ func TestServerThatRejectedTheLoginIsUpAfterTheFirstSuccess(t *testing.T) {
 	c.pass(2 * suspectDelay)
 	c.expect(Down, 3) // it was down for another reason, too
 }
+
+func TestManyServersAreProbedInBatchesAtTheUsualInterval(t *testing.T) {
+	const servers = 100
+	d := NewDetector(servers, usual, start, rand.New(rand.NewPCG(1, 1)).Float64)
+	last, wakeUps := make([]time.Time, servers), 0
+	for now := start; now.Before(start.Add(12 * time.Second)); now, _ = d.Next() {
+		if !now.Before(start.Add(2 * time.Second)) {
+			wakeUps++
+		}
+		for _, i := range d.Due(now) {
+			if gap := now.Sub(last[i]); !last[i].IsZero() && (gap < 900*time.Millisecond || gap > 1100*time.Millisecond) {
+				t.Fatalf("server %d is probed after %v", i, gap)
+			}
+			last[i] = now
+			d.Probed(now, i, healthy(now), false)
+		}
+	}
+	if wakeUps != 10*batches {
+		t.Errorf("probes begin at %d moments in 10 s", wakeUps)
+	}
+}

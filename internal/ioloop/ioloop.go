@@ -37,7 +37,7 @@ type Handler interface {
 	// Opened is called when the connection has been accepted, or when Dial has succeeded or
 	// failed. c is nil if there is an error.
 	Opened(c Conn, err error)
-	// Data is called with input. b is only valid during the call. The handler returns how many
+	// Data is called with input. b is only valid during the call, and must not be changed. The handler returns how many
 	// bytes it has consumed. The driver keeps the rest, and passes it again with the next input,
 	// or after Resume. Data is not called while the connection is paused.
 	Data(b []byte) (n int)

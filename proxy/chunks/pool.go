@@ -5,7 +5,7 @@ package chunks
 // sizes has the possible sizes of chunks in bytes, and how many unused chunks of each size a Pool keeps for reuse.
 // No size is a power of two. Otherwise, many chunks would compete for the same lines of the CPU cache. A reply of
 // more than 240 bytes takes up at most about five times its length.
-var sizes = [...]struct{ size, keep int }{{240, 4096}, {960, 1024}, {4608, 256}, {18432, 128}}
+var sizes = [...]struct{ size, keep int }{{240, 4096}, {960, 1024}, {4608, 1024}, {18432, 128}}
 
 const largest = len(sizes) - 1 // the index of the largest size
 

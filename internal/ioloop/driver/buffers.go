@@ -48,7 +48,7 @@ func (p *Buffers) take(n int) []byte {
 func (p *Buffers) Put(b []byte) {
 	p.lent -= cap(b)
 	for i, class := range classes {
-		if cap(b) == class.size && len(p.free[i]) < class.keep {
+		if cap(b) == class.size && len(p.free[i]) < class.keep && !p.isInput(b) {
 			p.free[i] = append(p.free[i], b[:0])
 			return
 		}
@@ -128,9 +128,7 @@ func (o *Output) Drop(p *Buffers, n int) {
 		}
 		n -= have
 		o.off = 0
-		if _, borrowed := p.offset(o.chunks[i]); !borrowed {
-			p.Put(o.chunks[i])
-		}
+		p.Put(o.chunks[i])
 		o.chunks[i] = nil
 	}
 	if i == len(o.chunks) {

@@ -1,6 +1,9 @@
 package driver
 
-import "unsafe"
+import (
+	"slices"
+	"unsafe"
+)
 
 const (
 	// MinInput is the least room for a read, in bytes. The input area begins with this size, and grows to at most maxInput.
@@ -14,26 +17,26 @@ const (
 // So a large value is usually sent from where it was read.
 type inputArea struct {
 	input     []byte
-	borrowed  int       // input[:borrowed] must not change in this iteration
+	fixed     int       // input[:fixed] must not change before Settle
+	borrowed  int       // see Borrowed
 	borrowers []*Output // can have duplicates
-	tooSmall  bool      // a larger area would have saved work in this iteration
+	tooSmall  bool      // a larger area would have saved work
 }
 
-// Input returns room for a read: at least MinInput bytes, which are valid until the next call of Input or Settle. Once they were
-// passed to Output.Append, they must not be changed. A loop that uses Input must call Settle at the end of each iteration.
-func (a *inputArea) Input() []byte {
+// Input returns room for a read of up to n bytes, and of at least MinInput. It is valid until the next call of Input or Settle. Bytes
+// that were passed to Output.Append must not be changed. A loop that uses Input must call Settle at the end of each iteration.
+func (a *inputArea) Input(n int) []byte {
 	if a.input == nil {
 		a.input = make([]byte, MinInput)
 	}
-	return a.input[a.borrowed:]
+	room := a.input[a.fixed:]
+	return room[:min(len(room), max(n, MinInput))]
 }
 
 // Filled reports that a read has returned n bytes.
-func (a *inputArea) Filled(n int) {
-	a.tooSmall = a.tooSmall || a.borrowed+n == len(a.input)
-}
+func (a *inputArea) Filled(n int) { a.tooSmall = a.tooSmall || a.fixed+n == len(a.input) }
 
-// Borrowed returns how many bytes of the input area are in use until Settle.
+// Borrowed returns how many bytes all outputs together have borrowed since Settle.
 func (a *inputArea) Borrowed() int { return a.borrowed }
 
 // offset returns the position of b in the input area. If b is not a part of the area, ok is false.
@@ -42,18 +45,26 @@ func (a *inputArea) offset(b []byte) (at int, ok bool) {
 	return int(distance), distance < uintptr(len(a.input))
 }
 
-// lend reports whether o may keep b until Settle.
-func (a *inputArea) lend(o *Output, b []byte) bool {
-	at, ok := a.offset(b)
+// isInput reports whether b is a part of the input area.
+func (a *inputArea) isInput(b []byte) bool {
+	_, ok := a.offset(b)
+	return ok
+}
+
+// lend reports whether o may keep b until Settle. Then b counts in Lent, because it may have to be copied.
+func (p *Buffers) lend(o *Output, b []byte) bool {
+	at, ok := p.offset(b)
 	if !ok {
 		return false
 	}
-	if at+len(b) > len(a.input)-MinInput {
-		a.tooSmall = true
+	if at+len(b) > len(p.input)-MinInput {
+		p.tooSmall = true
 		return false
 	}
-	a.borrowed = max(a.borrowed, at+len(b))
-	a.borrowers = append(a.borrowers, o)
+	p.fixed = max(p.fixed, at+len(b))
+	p.borrowed += len(b)
+	p.lent += len(b)
+	p.borrowers = append(p.borrowers, o)
 	return true
 }
 
@@ -63,7 +74,7 @@ func (p *Buffers) Settle() {
 		for _, o := range p.borrowers {
 			o.settle(p)
 		}
-		p.borrowers, p.borrowed = emptied(p.borrowers), 0
+		p.borrowers, p.borrowed, p.fixed = emptied(p.borrowers), 0, 0
 	}
 	if p.tooSmall && len(p.input) < maxInput {
 		p.input = make([]byte, min(2*len(p.input), maxInput))
@@ -73,27 +84,22 @@ func (p *Buffers) Settle() {
 
 // settle replaces the borrowed chunks by copies.
 func (o *Output) settle(p *Buffers) {
-	chunks, off := o.chunks, o.off
-	first := 0
-	for ; first < len(chunks); first++ {
-		if _, borrowed := p.offset(chunks[first]); borrowed {
-			break
-		}
-	}
-	if first == len(chunks) {
+	first := slices.IndexFunc(o.chunks, p.isInput)
+	if first < 0 {
 		return
 	}
-	rest := append([][]byte(nil), chunks[first:]...)
-	clear(chunks[first:])
-	o.chunks = chunks[:first]
+	rest, sent := slices.Clone(o.chunks[first:]), 0
+	o.chunks = slices.Delete(o.chunks, first, len(o.chunks))
 	if first == 0 {
-		rest[0], o.off = rest[0][off:], 0
+		sent, o.off = o.off, 0
 	}
 	for _, b := range rest {
-		if _, borrowed := p.offset(b); borrowed {
-			o.appendCopy(p, b)
+		if p.isInput(b) {
+			o.appendCopy(p, b[sent:])
+			p.Put(b)
 		} else {
 			o.chunks = append(o.chunks, b)
 		}
+		sent = 0
 	}
 }

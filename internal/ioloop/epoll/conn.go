@@ -51,6 +51,7 @@ type conn struct {
 	interest      uint32 // the events that epoll reports for this connection
 	state         state
 	accepted      bool
+	bulk          bool // the last input had large values, which were passed on once
 	paused        bool
 	eof           bool // the peer has closed the connection for writing, so no more input will arrive
 	halfClosed    bool // HalfClosed was called

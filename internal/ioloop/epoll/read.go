@@ -9,8 +9,20 @@ import (
 	"ringmain/internal/ioloop/driver"
 )
 
-// maxServerRead is the maximum number of bytes for one read from a server.
-const maxServerRead = 1 << 20
+// bulkRead is the size of a read from a server that sends large values, in bytes.
+const bulkRead = 1 << 20
+
+// readSize returns how many bytes to read at most. Other input than large values takes long to process, or multiplies in the
+// output, like a message for many subscribers.
+func (c *conn) readSize() int {
+	switch {
+	case c.accepted:
+		return driver.HugeChunk // what the handler leaves must fit into a buffer of the pool
+	case c.bulk:
+		return bulkRead
+	}
+	return driver.MinInput
+}
 
 // readable reads once and delivers the input. It returns false if there was nothing to do.
 func (c *conn) readable(events uint32) (useful bool) {
@@ -39,20 +51,19 @@ func (c *conn) readable(events uint32) (useful bool) {
 		c.readMore()
 		return true
 	}
-	limit := maxServerRead
-	if c.accepted {
-		limit = driver.HugeChunk // what the handler leaves must fit into a buffer of the pool
-	}
-	b := c.l.buffers.Input()
-	n, errno := read(c.fd, b[:min(len(b), limit)])
+	buffers := &c.l.buffers
+	b := buffers.Input(c.readSize())
+	n, errno := read(c.fd, b)
 	if !c.readOK(n, errno) {
 		return true
 	}
-	c.l.buffers.Filled(n)
-	b = b[:n:n]
-	if used := c.data(b); used < n && c.state == open {
-		c.in = append(c.l.buffers.Get(n-used), b[used:]...)
+	buffers.Filled(n)
+	before := buffers.Borrowed()
+	if used := c.data(b[:n:n]); used < n && c.state == open {
+		c.in = append(buffers.Get(n-used), b[used:n]...)
 	}
+	passedOn := buffers.Borrowed() - before
+	c.bulk = passedOn > 0 && passedOn <= n
 	c.afterData()
 	return true
 }
@@ -144,7 +155,7 @@ func (c *conn) readOK(n int, errno unix.Errno) bool {
 
 // discard reads and discards input after CloseAfterFlush.
 func (c *conn) discard() {
-	n, errno := read(c.fd, c.l.buffers.Input()[:driver.MinInput])
+	n, errno := read(c.fd, c.l.buffers.Input(driver.MinInput))
 	switch {
 	case errno == unix.EAGAIN, n > 0 && errno == 0:
 	case errno != 0 && c.state == lingering:

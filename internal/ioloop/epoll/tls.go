@@ -225,7 +225,7 @@ func (c *conn) decrypt(b []byte) (plain []byte, err error) {
 
 // readTLS reads once, and delivers the decrypted input.
 func (c *conn) readTLS() {
-	b := c.l.buffers.Input()[:driver.MinInput]
+	b := c.l.buffers.Input(driver.MinInput)
 	n, errno := read(c.fd, b)
 	switch {
 	case errno == unix.EAGAIN:

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"hash/crc32"
 	"strings"
 	"syscall"
 	"time"
@@ -252,7 +253,11 @@ func (w *World) readSize() int {
 // deliver passes the kept input to the handler.
 func (c *Conn) deliver() {
 	b := c.kept
+	sum := crc32.ChecksumIEEE(b)
 	n := c.h.Data(b)
+	if crc32.ChecksumIEEE(b) != sum {
+		panic("sim: Data has changed its input, which a real loop may still have to send")
+	}
 	if c.state != open {
 		overwrite(b)
 		return
