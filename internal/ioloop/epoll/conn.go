@@ -51,6 +51,7 @@ type conn struct {
 	interest      uint32 // the events that epoll reports for this connection
 	state         state
 	accepted      bool
+	bulk          bool // the last input had large values, which were passed on once
 	paused        bool
 	eof           bool // the peer has closed the connection for writing, so no more input will arrive
 	halfClosed    bool // HalfClosed was called
@@ -172,6 +173,11 @@ func (c *conn) CloseNow() {
 	}
 	_ = unix.Close(c.fd)
 	c.l.conns[c.fd] = nil
+	for i, e := range c.l.unserved {
+		if int(e.Fd) == c.fd {
+			c.l.unserved[i].Events = 0 // a new connection can get the same number
+		}
+	}
 	c.l.open--
 	if c.accepted {
 		c.l.clients.Add(-1)
@@ -195,7 +201,7 @@ func (c *conn) watch(events uint32) {
 	if events == c.interest || c.state >= closing {
 		return
 	}
-	if err := c.l.control(unix.EPOLL_CTL_MOD, c.fd, events); err != nil {
+	if err := control(c.l.epfd, unix.EPOLL_CTL_MOD, c.fd, events); err != nil {
 		c.closeWith(err)
 		return
 	}

@@ -4,6 +4,7 @@ package epoll
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -17,8 +18,6 @@ import (
 
 const (
 	maxEvents = 512
-	// readSize is the maximum number of bytes for one read.
-	readSize = 64 << 10
 	// maxPolls is how many times an iteration polls for more events before it sends output. With more events, the loop can
 	// send more output in each write, and needs fewer writes. Writes take most of the loop's time.
 	maxPolls = 10
@@ -27,6 +26,8 @@ const (
 	// An iteration stops polling when it has read maxReceived bytes. While a very large reply arrives on a connection,
 	// there is always more input. Without this limit, the other connections would have to wait for their output.
 	maxReceived = 256 << 10
+	// When outputs have borrowed maxBorrowed bytes of input, the loop sends them at once, while they are still in the CPU's cache.
+	maxBorrowed = 256 << 10
 	// Timers wait until the loop has read all input. But if epoll returns the maximum number of events again and again, the
 	// timers run after maxFullBatches batches of events.
 	maxFullBatches = 32
@@ -37,14 +38,16 @@ const (
 // Loop implements ioloop.Loop with epoll.
 type Loop struct {
 	epfd, wakefd int
-	noShortWait  bool    // the kernel does not support epoll_pwait2
-	received     int     // bytes that were read in this iteration
-	fullBatches  int     // the number of consecutive batches of maxEvents events
-	conns        []*conn // indexed by file descriptor
-	open         int     // the number of connections in conns
+	bell         bell
+	lastEvent    time.Duration // when a wait last ended with events, by Elapsed
+	shortWaits   int           // see busyWaits
+	received     int           // bytes that were read in this iteration
+	fullBatches  int           // the number of consecutive batches of maxEvents events
+	conns        []*conn       // indexed by file descriptor
+	open         int           // the number of connections in conns
 	events       [maxEvents]unix.EpollEvent
-	readBuf      [readSize]byte
-	plainBuf     []byte // for decrypted input; nil until there is a connection with TLS
+	unserved     []unix.EpollEvent // see finish
+	plainBuf     []byte            // for decrypted input; nil until there is a connection with TLS
 	buffers      driver.Buffers
 
 	// iter has the work for the end of the current iteration and for the next one.
@@ -88,7 +91,7 @@ func New(options ...Option) (*Loop, error) {
 		o(l)
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	if err := l.control(unix.EPOLL_CTL_ADD, wakefd, unix.EPOLLIN); err != nil {
+	if err := errors.Join(l.bell.open(epfd), control(l.epfd, unix.EPOLL_CTL_ADD, wakefd, unix.EPOLLIN)); err != nil {
 		l.release()
 		return nil, err
 	}
@@ -99,6 +102,7 @@ func New(options ...Option) (*Loop, error) {
 // called once. It returns an error if epoll fails.
 func (l *Loop) Run(ctx context.Context) error {
 	defer l.release()
+	defer reserveProcessor()()
 	stop := context.AfterFunc(ctx, func() { l.Post(func() {}) })
 	defer stop()
 	for ctx.Err() == nil {
@@ -114,16 +118,18 @@ func (l *Loop) Run(ctx context.Context) error {
 // iterate waits for events and handles them. Before it sends the output, it polls for more events,
 // within the limits of maxPolls, maxReceived, maxSending and maxPolling.
 func (l *Loop) iterate() error {
-	n, err := l.wait(l.timeout())
+	first, err := l.wait(l.timeout())
 	if err != nil {
 		return err
 	}
 	l.iter.Begin()
 	began := l.iter.Elapsed()
 	l.received = 0
-	l.serve(n)
-	for polls := 0; polls < maxPolls && l.received < maxReceived && l.iter.Sending() < maxSending && l.iter.Elapsed()-began < maxPolling; polls++ {
-		if n, err = l.poll(); err != nil {
+	l.serve(first)
+	// After a lone event, more events are unlikely.
+	for polls := 0; first > 1 && polls < maxPolls && l.received < maxReceived && l.iter.Sending() < maxSending && l.iter.Elapsed()-began < maxPolling; polls++ {
+		n, err := l.poll(0)
+		if err != nil {
 			return err
 		}
 		if n == 0 {
@@ -134,8 +140,17 @@ func (l *Loop) iterate() error {
 			break
 		}
 	}
-	l.iter.Finish()
+	l.finish(nil)
+	l.countWait(first)
 	return nil
+}
+
+// finish does the work of the end of an iteration. unserved has the events that the loop will handle after that.
+func (l *Loop) finish(unserved []unix.EpollEvent) {
+	l.unserved = unserved
+	l.iter.Finish()
+	l.buffers.Settle()
+	l.unserved = nil
 }
 
 // serve calls posted functions, handles n events, and runs timers. If there was nothing to do, it returns false, and the
@@ -152,8 +167,11 @@ func (l *Loop) serve(n int) (useful bool) {
 		e := &l.events[i]
 		if int(e.Fd) == l.wakefd {
 			l.resetWake()
-		} else if c := l.conns[e.Fd]; c != nil {
+		} else if c := l.conns[e.Fd]; c != nil && e.Events != 0 {
 			useful = c.ready(e.Events) || useful
+		}
+		if l.buffers.Borrowed() >= maxBorrowed {
+			l.finish(l.events[i+1 : n])
 		}
 	}
 	// Timers run after the input was read. Otherwise, a request could time out although its reply has already arrived. If
@@ -246,33 +264,16 @@ func (l *Loop) shutDown() {
 // release closes the loop's file descriptors.
 func (l *Loop) release() {
 	l.cancel()
+	_ = l.bell.file.Close()
 	_ = unix.Close(l.epfd)
 	l.posted.Stop() // so nothing wakes the loop any more
 	_ = unix.Close(l.wakefd)
 }
 
-// wait waits for events for at most ms milliseconds, or without limit if ms is -1.
-func (l *Loop) wait(ms int) (int, error) {
-	if ms == 0 {
-		return l.poll()
-	}
-	if n, err := l.waitShort(); n != 0 || err != nil {
-		return n, err
-	}
-	n, err := unix.EpollWait(l.epfd, l.events[:], ms)
-	if err == unix.EINTR {
-		return 0, nil
-	}
-	if err != nil {
-		return 0, fmt.Errorf("epoll_wait: %w", err)
-	}
-	return n, nil
-}
-
-// control calls epoll_ctl.
-func (l *Loop) control(op, fd int, events uint32) error {
+// control calls epoll_ctl for the epoll instance epfd.
+func control(epfd, op, fd int, events uint32) error {
 	e := unix.EpollEvent{Events: events, Fd: int32(fd)}
-	if err := unix.EpollCtl(l.epfd, op, fd, &e); err != nil {
+	if err := unix.EpollCtl(epfd, op, fd, &e); err != nil {
 		return fmt.Errorf("epoll_ctl: %w", err)
 	}
 	return nil
@@ -280,7 +281,7 @@ func (l *Loop) control(op, fd int, events uint32) error {
 
 // add registers c with epoll and with the loop.
 func (l *Loop) add(c *conn, events uint32) error {
-	if err := l.control(unix.EPOLL_CTL_ADD, c.fd, events); err != nil {
+	if err := control(l.epfd, unix.EPOLL_CTL_ADD, c.fd, events); err != nil {
 		return err
 	}
 	c.interest = events
