@@ -139,9 +139,10 @@ func (c *comparison) idleTable(b *strings.Builder) {
 	if len(c.idle) > 0 {
 		fmt.Fprintf(b, "## Idle proxies\n\nEach proxy was watched once, for %v. Each client has sent one `GET` before. Resident memory includes the pages of\n"+
 			"the program's file, which all its processes share.\n\n", 10*c.slice)
-		b.WriteString("| servers | clients | proxy | % of a core | resident MiB |\n|---|---|---|---|---|\n")
+		b.WriteString("| servers | clients | proxy | % of a core | resident MiB | without the file |\n|---|---|---|---|---|---|\n")
 		for _, r := range c.idle {
-			fmt.Fprintf(b, "| %d | %d | %s | %s | %s |\n", r.servers, r.clients, displayName(r.target), short(r.cpu), short(float64(r.resident)/(1<<20)))
+			fmt.Fprintf(b, "| %d | %d | %s | %s | %s | %s |\n", r.servers, r.clients, displayName(r.target), short(r.cpu),
+				short(float64(r.resident)/(1<<20)), short(float64(r.own)/(1<<20)))
 		}
 		b.WriteString("\n")
 	}

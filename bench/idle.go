@@ -16,7 +16,7 @@ type idleResult struct {
 	target           string
 	servers, clients int
 	cpu              float64 // per cent of a core
-	resident         int64   // bytes
+	resident, own    int64   // bytes of resident memory, with and without the pages of files
 }
 
 // manyServers is the number of servers with which an idle proxy is measured, too, unless the comparison is quick.
@@ -96,7 +96,10 @@ func measureIdleOn(ctx context.Context, f *fleet, name string, o options, n int)
 		return r, err
 	}
 	r.cpu = 100 * (after - before).Seconds() / time.Since(began).Seconds()
-	r.resident, err = residentBytes(t.server.Pid())
+	if r.resident, err = residentBytes(t.server.Pid()); err != nil {
+		return r, err
+	}
+	r.own, err = statusBytes(t.server.Pid(), "RssAnon:")
 	return r, errors.Join(err, context.Cause(ctx))
 }
 

@@ -18,6 +18,8 @@ func ownCPUTime() (time.Duration, error) { return 0, errNotLinux }
 
 func residentBytes(int) (int64, error) { return 0, errNotLinux }
 
+func statusBytes(int, string) (int64, error) { return 0, errNotLinux }
+
 func versionOf(int) string { return "" }
 
 func busyPart(context.Context, time.Duration) (float64, error) { return 0, errNotLinux }
