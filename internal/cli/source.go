@@ -33,7 +33,7 @@ func (f *Flags) Config() *Source {
 		s.inline.Nodes = append(s.inline.Nodes, url)
 		return nil
 	})
-	f.StringVar(&s.inline.Listen, "listen", "", "instead of a file: the `HOST:PORT` for clients (RINGMAIN_LISTEN)")
+	f.StringVar(&s.inline.Listen, "listen", "", "instead of a file: the `ADDRESS` for clients, unix:PATH or HOST:PORT (RINGMAIN_LISTEN)")
 	f.StringVar(&s.inline.Admin, "admin", "", "instead of a file: the `HOST:PORT` for operators (RINGMAIN_ADMIN)")
 	f.BoolVar(&s.inline.AllowOpen, "allow-open", false, "instead of a file: let other machines connect without a login (RINGMAIN_ALLOW_OPEN)")
 	f.source = s
