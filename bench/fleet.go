@@ -134,6 +134,7 @@ func (f *fleet) start(ctx context.Context, name string, o options, buffer int, s
 		return listenOn(path, name, port, all)
 	}
 	if socket {
+		p.NoPort = true
 		p.Ready = func(ctx context.Context, _ string) error { return getWorks(ctx, "unix:"+path) }
 	}
 	t, err := f.add(name, p)

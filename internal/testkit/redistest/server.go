@@ -39,6 +39,8 @@ type Program struct {
 	// Ready returns nil if the program at addr is ready. If there is no function Ready, the program is ready as soon as it
 	// listens on its port.
 	Ready func(ctx context.Context, addr string) error
+	// NoPort is set if the program does not listen on its port. Then only Ready says whether it is ready.
+	NoPort bool
 	// Within limits how long it may take until the program is ready. 0 means 15 s.
 	Within time.Duration
 	// Password is the password with which Client and Dial log in. If it is "", they do not log in.
@@ -141,7 +143,10 @@ func (s *Server) waitReady(p *process) error {
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		err := listening(p.pid(), s.port)
+		var err error
+		if !s.program.NoPort {
+			err = listening(p.pid(), s.port)
+		}
 		if err == nil && s.program.Ready != nil {
 			err = s.program.Ready(ctx, s.Addr())
 		}
