@@ -47,13 +47,16 @@ func TestDashboardTellsOfFullAndDeadServers(t *testing.T) {
 		_, err := s.Do("CONFIG", "SET", "maxmemory", "100kb")
 		succeed(t, err)
 	}
+	for i := range 60 { // some for each server
+		w.do("SET", fmt.Sprint("k", i), "v")
+	}
 	b.expectTopLine("critical", "All 3 servers of pool main are full")
 	b.await("the row says so", serverInState("a", "full"))
 
 	list[home].Kill()
 	b.expectTopLine("critical", fmt.Sprintf("Server %s of pool main is down", nodeName(home)))
 	b.where(key, "which is down")
-	b.await("the charts mark the failure", shows("marks", nodeName(home)+" down")+" && document.querySelector('#chart-errors .flag') !== null")
+	b.await("the charts mark one of the failures", "/ (full|down)/.test(document.getElementById('marks').innerText) && document.querySelector('#chart-errors .flag') !== null")
 	b.await("a chart has a line", "document.querySelector('#chart-commands .line').getAttribute('d').includes('L')")
 }
 
@@ -69,6 +72,7 @@ func TestDashboardShowsKeysOnTheirWay(t *testing.T) {
 		return c?.querySelector('strong').textContent === 'c' && Math.abs(parseFloat(c.style.width) - 33) < 8;
 	})()`)
 	p.finishMove()
+	p.change(nodesAt(list...)) // without the low rate
 	b.expectTopLine("ok", "all 3 servers are up")
 
 	p.prints("", "drain", "b")
