@@ -30,7 +30,8 @@ type Conn struct {
 	attempt  *attempt // the latest attempt to connect; nil if there was none
 	conn     ioloop.Conn
 	framer   resp.Framer
-	arrived  int // how many bytes of the current reply have arrived
+	arrived  int  // how many bytes of the current reply have arrived
+	bulk     bool // the last input ended with a large value, or in the middle of one
 
 	queue   queue
 	backlog []byte // requests to send when the handshake is done
@@ -266,11 +267,18 @@ func (c *Conn) Data(b []byte) int {
 		case c.pubSub != nil:
 			c.pubSub.piece(piece, last)
 		default:
+			c.bulk = n+c.framer.Left() >= bulkValue
 			c.replyPiece(piece, last)
 		}
 	}
 	return len(b)
 }
+
+// bulkValue is the size in bytes from which a value is worth larger reads.
+const bulkValue = 8 << 10
+
+// ExpectsBulk implements ioloop.BulkReader. It is never true for subscriptions, whose messages go to many clients.
+func (c *Conn) ExpectsBulk() bool { return c.bulk }
 
 // replyPiece passes on a piece of the reply to the oldest pending request.
 func (c *Conn) replyPiece(b []byte, last bool) {

@@ -101,7 +101,7 @@ func (p *PubSubConn) piece(b []byte, last bool) {
 		p.message = nil
 	}
 	if p.conn.handshake.pushes && b[0] == '>' {
-		b[0] = '*' // all else is as in RESP2
+		b = append([]byte{'*'}, b[1:]...) // all else is as in RESP2
 	}
 	if m, ok := resp.ReadPublished(b); ok {
 		p.handler.Published(b, &m)

@@ -182,3 +182,21 @@ func FuzzPubSub(f *testing.F) {
 		}
 	})
 }
+
+// A large read could hold many messages for many subscribers, whose copies would fill the memory before any is sent.
+func TestLargeRepliesGetLargeReadsButLargeMessagesDoNot(t *testing.T) {
+	_, _, p, peer := newPubSubLoop(t)
+	if peer.send(message(2 * bulkValue)[:100]); p.conn.ExpectsBulk() {
+		t.Error("a large message leads to a large read")
+	}
+	l := newTestLoop(t)
+	c, peer := l.shared(), l.ready(7, "r1")
+	l.read(c, 1)
+	l.read(c, 2)
+	if peer.send(fmt.Sprintf("$%d\r\n", bulkValue)); !c.ExpectsBulk() {
+		t.Error("a large reply leads to no large read")
+	}
+	if peer.send(strings.Repeat("x", bulkValue) + "\r\n+OK\r\n"); c.ExpectsBulk() {
+		t.Error("large reads go on after a small reply")
+	}
+}

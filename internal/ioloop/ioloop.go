@@ -54,6 +54,13 @@ type Handler interface {
 	Closed(err error)
 }
 
+// BulkReader is a Handler of a dialled connection that sometimes gets large values.
+type BulkReader interface {
+	// ExpectsBulk reports whether the next call of Data may get much more input than usual. The driver sends no output during
+	// this call, so the input must be quick to process, and must not multiply in the output.
+	ExpectsBulk() bool
+}
+
 // LowWater is the low-water mark of the output, in bytes. See Handler.Drained.
 const LowWater = 64 << 10
 

@@ -51,7 +51,6 @@ type conn struct {
 	interest      uint32 // the events that epoll reports for this connection
 	state         state
 	accepted      bool
-	bulk          bool // the last input had large values, which were passed on once
 	paused        bool
 	eof           bool // the peer has closed the connection for writing, so no more input will arrive
 	halfClosed    bool // HalfClosed was called
@@ -201,7 +200,7 @@ func (c *conn) watch(events uint32) {
 	if events == c.interest || c.state >= closing {
 		return
 	}
-	if err := control(c.l.epfd, unix.EPOLL_CTL_MOD, c.fd, events); err != nil {
+	if err := c.l.control(unix.EPOLL_CTL_MOD, c.fd, events); err != nil {
 		c.closeWith(err)
 		return
 	}

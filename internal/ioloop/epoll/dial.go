@@ -173,7 +173,7 @@ func (c *conn) connectUnix(sa *unix.SockaddrUnix) {
 		return
 	}
 	if err == nil {
-		err = control(c.l.epfd, unix.EPOLL_CTL_ADD, c.fd, unix.EPOLLIN)
+		err = c.l.control(unix.EPOLL_CTL_ADD, c.fd, unix.EPOLLIN)
 	}
 	if err != nil {
 		c.closeWith(err)

@@ -4,7 +4,6 @@ package epoll
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -38,7 +37,6 @@ const (
 // Loop implements ioloop.Loop with epoll.
 type Loop struct {
 	epfd, wakefd int
-	bell         bell
 	lastEvent    time.Duration // when a wait last ended with events, by Elapsed
 	shortWaits   int           // see busyWaits
 	received     int           // bytes that were read in this iteration
@@ -91,7 +89,7 @@ func New(options ...Option) (*Loop, error) {
 		o(l)
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	if err := errors.Join(l.bell.open(epfd), control(l.epfd, unix.EPOLL_CTL_ADD, wakefd, unix.EPOLLIN)); err != nil {
+	if err := l.control(unix.EPOLL_CTL_ADD, wakefd, unix.EPOLLIN); err != nil {
 		l.release()
 		return nil, err
 	}
@@ -264,16 +262,15 @@ func (l *Loop) shutDown() {
 // release closes the loop's file descriptors.
 func (l *Loop) release() {
 	l.cancel()
-	_ = l.bell.file.Close()
 	_ = unix.Close(l.epfd)
 	l.posted.Stop() // so nothing wakes the loop any more
 	_ = unix.Close(l.wakefd)
 }
 
-// control calls epoll_ctl for the epoll instance epfd.
-func control(epfd, op, fd int, events uint32) error {
+// control calls epoll_ctl.
+func (l *Loop) control(op, fd int, events uint32) error {
 	e := unix.EpollEvent{Events: events, Fd: int32(fd)}
-	if err := unix.EpollCtl(epfd, op, fd, &e); err != nil {
+	if err := unix.EpollCtl(l.epfd, op, fd, &e); err != nil {
 		return fmt.Errorf("epoll_ctl: %w", err)
 	}
 	return nil
@@ -281,7 +278,7 @@ func control(epfd, op, fd int, events uint32) error {
 
 // add registers c with epoll and with the loop.
 func (l *Loop) add(c *conn, events uint32) error {
-	if err := control(l.epfd, unix.EPOLL_CTL_ADD, c.fd, events); err != nil {
+	if err := l.control(unix.EPOLL_CTL_ADD, c.fd, events); err != nil {
 		return err
 	}
 	c.interest = events

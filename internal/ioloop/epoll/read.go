@@ -9,16 +9,15 @@ import (
 	"ringmain/internal/ioloop/driver"
 )
 
-// bulkRead is the size of a read from a server that sends large values, in bytes.
+// bulkRead is the size of a read for an ioloop.BulkReader, in bytes.
 const bulkRead = 1 << 20
 
-// readSize returns how many bytes to read at most. Other input than large values takes long to process, or multiplies in the
-// output, like a message for many subscribers.
+// readSize returns how many bytes to read at most.
 func (c *conn) readSize() int {
-	switch {
-	case c.accepted:
+	if c.accepted {
 		return driver.HugeChunk // what the handler leaves must fit into a buffer of the pool
-	case c.bulk:
+	}
+	if h, ok := c.h.(ioloop.BulkReader); ok && h.ExpectsBulk() {
 		return bulkRead
 	}
 	return driver.MinInput
@@ -58,12 +57,9 @@ func (c *conn) readable(events uint32) (useful bool) {
 		return true
 	}
 	buffers.Filled(n)
-	before := buffers.Borrowed()
 	if used := c.data(b[:n:n]); used < n && c.state == open {
 		c.in = append(buffers.Get(n-used), b[used:n]...)
 	}
-	passedOn := buffers.Borrowed() - before
-	c.bulk = passedOn > 0 && passedOn <= n
 	c.afterData()
 	return true
 }

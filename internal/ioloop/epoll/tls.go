@@ -305,7 +305,7 @@ func (c *conn) startHandshake() {
 		c.closeWith(err)
 		return
 	}
-	if err := control(c.l.epfd, unix.EPOLL_CTL_DEL, c.fd, 0); err != nil {
+	if err := c.l.control(unix.EPOLL_CTL_DEL, c.fd, 0); err != nil {
 		_ = file.Close()
 		c.closeWith(err)
 		return
@@ -330,7 +330,7 @@ func (c *conn) handshakeDone(s *session, err error) {
 	case err != nil:
 		err = fmt.Errorf("%w: %w", ioloop.ErrTLS, err)
 	default:
-		err = control(c.l.epfd, unix.EPOLL_CTL_ADD, c.fd, unix.EPOLLIN)
+		err = c.l.control(unix.EPOLL_CTL_ADD, c.fd, unix.EPOLLIN)
 	}
 	if err != nil {
 		c.closeWith(err)

@@ -18,7 +18,7 @@ func TestOtherGoroutinesHaveAProcessorBesideBusyLoops(t *testing.T) {
 	}
 }
 
-func TestBusyLoopParksWhenNothingHappens(t *testing.T) {
+func TestBusyLoopSleepsWhenNothingHappens(t *testing.T) {
 	h := newHarness()
 	l := h.newLoop(t)
 	if !h.Wait(l, func() bool { l.wake(); return l.shortWaits == busyWaits }) {
