@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 )
@@ -77,9 +78,13 @@ func (c *comparison) method(b *strings.Builder) {
 	if c.busy {
 		b.WriteString("For each CPU, another process calculates checksums all the time (`-busy`).\n\n")
 	}
+	rounds := c.rounds
+	for _, r := range c.results {
+		rounds = min(rounds, len(r.series[c.targets[0]])) // the time budget can end a load early
+	}
 	fmt.Fprintf(b, "The programs take turns, in %d rounds with runs of about %v; it took %v in total. Figures are medians of the runs, and\n"+
-		"ratios are medians of the ratios within each round.\n", c.rounds, c.slice, c.took.Round(time.Second))
-	if c.rounds < goalRuns {
+		"ratios are medians of the ratios within each round.\n", rounds, c.slice, c.took.Round(time.Second))
+	if rounds < goalRuns {
 		fmt.Fprintf(b, "The goals are for medians of at least %d runs.\n", goalRuns)
 	}
 	b.WriteString("\n- **CPU** is the user and system time for one command.\n" +
@@ -98,7 +103,8 @@ func (c *comparison) summary(b *strings.Builder, socket bool) {
 		fmt.Fprintf(b, " %s |", displayName(t))
 	}
 	last := map[bool]string{false: "goal", true: "of Ringmain's on TCP"}[socket]
-	fmt.Fprintf(b, " of the better peer's | %s | p99, of twemproxy's |\n|%s\n", last, strings.Repeat("---|", len(c.targets)+4))
+	peer := map[bool]string{false: twemproxy, true: "the better peer"}[slices.Contains(c.targets, predixy)]
+	fmt.Fprintf(b, " of %s's | %s | p99, of twemproxy's |\n|%s\n", peer, last, strings.Repeat("---|", len(c.targets)+4))
 	for _, r := range c.results {
 		fmt.Fprintf(b, "| %s |", r.title)
 		for _, t := range c.targets {

@@ -179,9 +179,15 @@ func (f *fleet) program(ctx context.Context, name string, o options) (redistest.
 	switch name {
 	case ringmain:
 		binary, err := f.ringmainBinary(ctx, o)
-		return ringmainProgram(binary, f.addresses(), o.loops), err
+		if err != nil {
+			return redistest.Program{}, err
+		}
+		admin, err := unusedAddress()
+		p := ringmainProgram(binary, f.addresses(), o.loops)
+		p.Args = withText(p.Args, "admin: {address: ''}", fmt.Sprintf("admin: {address: %q}", admin)) // as users run it
+		return p, err
 	case twemproxy:
-		return redistest.Twemproxy(f.addresses(), "ketama", "fnv1a_64", "backlog", "4096")
+		return redistest.Twemproxy(f.addresses(), "ketama", "murmur", "backlog", "4096") // fnv1a_64 puts similar keys on one server
 	case predixy:
 		return predixyProgram(o.predixy, f.addresses()), nil
 	case direct:
