@@ -54,16 +54,18 @@ func runAB(ctx context.Context, o options) error {
 
 // abPair measures every case once on both builds.
 func abPair(ctx context.Context, f *fleet, o options, cases []benchCase, pair int, before, after [][]sample) error {
-	old, err := f.add("old", ringmainProgram(o.args[0], f.addresses(), o.loops))
+	defer f.removeAll()
+	o.binary = o.args[0]
+	old, err := f.start(ctx, ringmain, o, 0, false)
 	if err != nil {
 		return err
 	}
-	defer f.remove(old)
-	changed, err := f.add("new", ringmainProgram(o.args[1], f.addresses(), o.loops))
+	o.binary = o.args[1]
+	changed, err := f.start(ctx, ringmain, o, 0, false)
 	if err != nil {
 		return err
 	}
-	defer f.remove(changed)
+	old.name, changed.name = "old", "new"
 	builds := []struct {
 		target  *target
 		samples [][]sample
