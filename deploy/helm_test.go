@@ -211,6 +211,8 @@ func TestChartRefusesMistakes(t *testing.T) {
 		`{servers: {maxmemory: 256Mi}}`:                    "maxmemory",
 		`{followers: {replicas: 2, perNode: true}}`:        "replicas",
 		`{pool: {nodes: ["a:1"]}}`:                         "nodes",
+		`{pool: {moves: {rat: 1}}}`:                        "rat",
+		`{config: {timeouts: {client_idle: soon}}}`:        "client_idle",
 		`{config: {topology: {store: follow}}}`:            "topology",
 		`{existingServers: {urls: ["redis://:secret@a"]}}`: "urls",
 		`{existingServers: {passwordSecret: own}}`:         "set existingServers.urls",
