@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -192,9 +193,18 @@ func TestChartGrowsAndShrinksUnderLoadWithoutLosingAKey(t *testing.T) {
 		}
 	}
 	outlastScaler()
-	for _, flag := range []string{"--cancel", "--rate=0"} { // the rate also limits the deletion of the copies
-		must(t, "podman", k.podman("exec", release+"-1.ringmain", "/ringmain", "move", "main", flag, "--config", "/etc/ringmain/member.yaml")...)
+	inMember := func(args ...string) []string {
+		return k.podman(slices.Concat([]string{"exec", release + "-1.ringmain", "/ringmain"}, args, []string{"--config", "/etc/ringmain/member.yaml"})...)
 	}
+	cancelling := background(t, exec.Command("podman", inMember("move", "main", "--cancel")...))
+	k.until(t, "the move is cancelled", func() error {
+		if said := must(t, "podman", inMember("servers", "main")...); !strings.Contains(said, "cancelled") {
+			return errors.New(said)
+		}
+		return nil
+	})
+	must(t, "podman", inMember("move", "main", "--rate", "0")...) // the rate also limits the deletion of the copies
+	cancelling.wait(t, clusterTimeout)
 	scalerSays("not in use yet")
 	outlastScaler()
 	k.await(t, "", "rollback", release, "2")

@@ -209,6 +209,7 @@ func (k *kubelet) start(t *testing.T, p *runningPod, box *corev1.Container) *con
 	args := []string{"run", "--rm", "--name", p.Name + "." + box.Name, "--hostname", p.Name, "--pull", "never", "--no-healthcheck",
 		"--network", "host", "--no-hosts", "--dns", "none", "--volume", k.dir + "/hosts:/etc/hosts:ro", "--volume", k.dir + "/nsswitch.conf:/etc/nsswitch.conf:ro",
 		"--read-only", "--read-only-tmpfs=false", "--cap-drop", "ALL", "--security-opt", "no-new-privileges",
+		"--cgroup-parent", "/", // otherwise, all containers together get the CPU time of one process
 		"--ulimit", "nofile=16384:16384", "--ulimit", "nproc=4096:4096", // podman's defaults can exceed the limits of the test
 		"--user", fmt.Sprint(*box.SecurityContext.RunAsUser, ":", *box.SecurityContext.RunAsGroup), "--memory", fmt.Sprint(box.Resources.Limits.Memory().Value()),
 		"--http-proxy=false", "--env", "KUBERNETES_SERVICE_HOST=" + host, "--env", "KUBERNETES_SERVICE_PORT=" + port}
@@ -257,7 +258,7 @@ func (p *runningPod) stop(t *testing.T) {
 			_ = syscall.Kill(c.pid, syscall.SIGTERM)
 			c.wait(t, clusterTimeout)
 		}
-		if said := c.said(); t.Failed() || strings.Contains(p.Name, "scaler") {
+		if said := c.said(); t.Failed() {
 			t.Logf("%s said:\n%s", p.Name, said[max(0, len(said)-6000):])
 		}
 	}
