@@ -4,8 +4,6 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"os/exec"
 	"slices"
 	"strings"
@@ -156,25 +154,4 @@ func ends(t *testing.T, c *contained, w workload) {
 // ask runs a probe as the kubelet does.
 func ask(p *corev1.Probe, ports *renumber) error {
 	return get(ports.addr("9381"), p.HTTPGet.Path, nil)
-}
-
-// get returns an error unless the status is 200 and check accepts the body. If check is nil, any body is accepted.
-func get(addr, path string, check func(string) error) error {
-	client := &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	response, err := client.Get("http://" + addr + path)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = response.Body.Close() }()
-	body, err := io.ReadAll(io.LimitReader(response.Body, 4<<20))
-	if err != nil {
-		return err
-	}
-	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s: %s", path, response.Status, body)
-	}
-	if check == nil {
-		return nil
-	}
-	return check(string(body))
 }

@@ -30,7 +30,7 @@ servers:
 
 # Your own servers, instead of those above.
 existingServers:
-  # Such as rediss://a.example.com:6380, without a login.
+  # Such as rediss://a.example.com:6380, without a login. The chart cannot mount a private CA.
   urls: []
   username: ""
   # A Secret with their password in the key `redis-password`. If empty, they have none.
