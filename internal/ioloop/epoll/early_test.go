@@ -64,7 +64,7 @@ func TestEventOfAClosedConnectionDoesNotReachItsSuccessor(t *testing.T) {
 		}
 	}
 	h.Do(l, func() {
-		for range 4 { // so that there is enough to borrow
+		for range 5 { // so that there is enough to borrow
 			l.buffers.Filled(len(l.buffers.Input(bulkRead)))
 			l.buffers.Settle()
 		}

@@ -227,10 +227,16 @@ func (a *Accepted) Refuse(message []byte) {
 	_ = unix.Close(a.fd)
 }
 
+// unixSendBuffer is the size in bytes that Ringmain requests for the send buffer of a Unix socket. Unlike that of TCP, it does not
+// grow by itself, and what does not fit must be copied. The kernel limits it to net.core.wmem_max, and then doubles it.
+const unixSendBuffer = 512 << 10
+
 // adopt adds an accepted connection to the loop, and calls the handler's Opened.
 func (l *Loop) adopt(a *Accepted, h ioloop.Handler) {
 	if a.tcp {
 		tune(a.fd, clientKeepAlive)
+	} else {
+		_ = unix.SetsockoptInt(a.fd, unix.SOL_SOCKET, unix.SO_SNDBUF, unixSendBuffer)
 	}
 	c := &conn{l: l, h: h, fd: a.fd, tls: a.tls, accepted: true}
 	if err := l.add(c, unix.EPOLLIN); err != nil {

@@ -22,11 +22,11 @@ const (
 	maxPolls = 10
 	// maxPolling limits how long an iteration polls, because output has to wait during this time.
 	maxPolling = time.Millisecond
-	// An iteration stops polling when it has read maxReceived bytes. While a very large reply arrives on a connection,
-	// there is always more input. Without this limit, the other connections would have to wait for their output.
+	// An iteration stops polling when it has read maxReceived bytes, besides borrowed ones. While a very large reply
+	// arrives, there is always more input. Without this limit, the other connections would have to wait for their output.
 	maxReceived = 256 << 10
 	// When outputs have borrowed maxBorrowed bytes of input, the loop sends them at once, while they are still in the CPU's cache.
-	maxBorrowed = 256 << 10
+	maxBorrowed = 1 << 20
 	// Timers wait until the loop has read all input. But if epoll returns the maximum number of events again and again, the
 	// timers run after maxFullBatches batches of events.
 	maxFullBatches = 32
@@ -125,7 +125,7 @@ func (l *Loop) iterate() error {
 	l.received = 0
 	l.serve(first)
 	// After a lone event, more events are unlikely.
-	for polls := 0; first > 1 && polls < maxPolls && l.received < maxReceived && l.iter.Sending() < maxSending && l.iter.Elapsed()-began < maxPolling; polls++ {
+	for polls := 0; first > 1 && polls < maxPolls && l.received-l.buffers.Borrowed() < maxReceived && l.iter.Sending() < maxSending && l.iter.Elapsed()-began < maxPolling; polls++ {
 		n, err := l.poll(0)
 		if err != nil {
 			return err
