@@ -145,8 +145,8 @@ pools:
     # the space) from `nodes` and the servers below.
     # - name decides which keys a server stores. So a server keeps its keys if its address
     #   changes. If you give no name, the address is the name.
-    # - address is host:port, "[::1]:7001" in quotes, or unix:/run/redis.sock. A host name
-    #   must have a single address. Ringmain looks it up for every new connection.
+    # - address is host:port, "[::1]:7001" in quotes, or unix:/run/redis.sock. Ringmain looks
+    #   a host name up for every new connection. All its addresses must lead to the same data.
     #   A URL such as rediss://user:password@host:6380/0 also sets auth, tls and database.
     # - weight is the server's share of the keys, relative to the others (1 to 100, more
     #   with ketama and modula; the default is 1).

@@ -249,7 +249,7 @@ func (a *Admin) authorized(w http.ResponseWriter, r *http.Request) bool {
 	if wanted == nil {
 		c, onSocket := r.Context().Value(callerKey{}).(caller)
 		if !onSocket {
-			c.refusal = errors.New("over HTTP, a token is required, but none is configured: set admin.token_file or admin.token_env, then run ringmain reload")
+			c.refusal = errors.New("over HTTP, a token is required, but none is configured: set admin.token_file or admin.token_env, then run ringmain reload. If Ringmain runs without a file, ringmain config prints one")
 		}
 		if c.refusal != nil {
 			refuse(w, http.StatusForbidden, c.refusal)

@@ -90,7 +90,7 @@ func (o *operator) controls(pool string) (rerouting.Rerouter, error) {
 		return nil, admin.NoPool(pool, o.pools.cfg().Pools)
 	}
 	if !p.Config().IsManaged() {
-		return nil, admin.Refused("pool %q does not reroute and is not managed, so it uses all its servers as they are: to stop using one, remove it from the configuration, then run ringmain reload", pool)
+		return nil, admin.Refused("pool %q does not reroute and is not managed, so it uses all its servers as they are: set managed: true, then run ringmain reload. Removing a server from the configuration instead forgets its keys", pool)
 	}
 	c := p.rerouter
 	if c == nil {
