@@ -218,9 +218,34 @@ func TestChartRefusesMistakes(t *testing.T) {
 		`{existingServers: {passwordSecret: own}}`:         "set existingServers.urls",
 
 		`{existingServers: {urls: ["redis://a"], username: shop}}`: "set existingServers.passwordSecret",
+
+		`{image: {repository: "registry.example/ringmain:1.0"}}`:      "/image/repository",
+		`{image: {repository: "registry.example:5000/ringmain:1.0"}}`: "/image/repository",
+		`{image: {repository: "ringmain:1.0"}}`:                       "/image/repository",
+		`{image: {repository: "ringmain@sha256:00"}}`:                 "/image/repository",
+		`{servers: {maxmemory: 384mb}}`:                               "raise servers.resources.limits.memory",
+		`{servers: {maxmemory: 1gb}}`:                                 "raise servers.resources.limits.memory",
+		`{servers: {resources: {limits: {memory: 268M}}}}`:            "raise servers.resources.limits.memory",
+		`{servers: {resources: {limits: {memory: 0.25Gi}}}}`:          "raise servers.resources.limits.memory",
+		`{servers: {resources: {limits: {memory: 268435456}}}}`:       "raise servers.resources.limits.memory",
+		`{servers: {args: [--maxmemory, 1gb]}}`:                       "set servers.maxmemory",
 	} {
 		if _, err := helm(t, values, "template", release, chart); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error with %q", values, err, want)
+		}
+	}
+}
+
+func TestChartAcceptsValuesThatResembleMistakes(t *testing.T) {
+	for _, values := range []string{
+		`{image: {repository: "registry.example:5000/team/ringmain"}, servers: {maxmemory: 383mb}}`,
+		`{image: {repository: ringmain}, servers: {maxmemory: 1gb, resources: {limits: {memory: 1.5Gi}}}}`,
+		`{servers: {resources: {limits: {memory: 268435457}}}}`,
+		`{servers: {maxmemory: 1gb, resources: {limits: null}}}`,
+		`{servers: {maxmemory: 1gb, resources: null}}`,
+	} {
+		if _, err := helm(t, values, "template", release, chart); err != nil {
+			t.Errorf("%s: %v", values, err)
 		}
 	}
 }

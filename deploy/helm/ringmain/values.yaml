@@ -2,6 +2,7 @@
 
 # `make image` builds this image. Load it into your nodes, or push it to your registry and name it here.
 image:
+  # Without the tag.
   repository: localhost/ringmain
   tag: latest
   pullPolicy: IfNotPresent
@@ -18,7 +19,7 @@ servers:
   # Change it and run `helm upgrade`: the keys move.
   count: 3
   image: docker.io/library/redis:7.2-alpine
-  # Keep it well below the memory limit.
+  # Keep it well below resources.limits.memory.
   maxmemory: 256mb
   # More arguments of redis-server, such as [--maxmemory-policy, allkeys-lfu].
   args: []

@@ -88,3 +88,10 @@ image: {{ printf "%s:%s" .Values.image.repository .Values.image.tag | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{ include "ringmain.restricted" 65532 }}
 {{- end -}}
+
+{{/* The bytes in a quantity of Kubernetes, such as 1.5Gi, or a size of Redis, such as 256mb. 0 if it is neither. */}}
+{{- define "ringmain.bytes" -}}
+{{- $unit := regexFind "[A-Za-z]*$" (toString .) -}}
+{{- $units := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 0x400 "Mi" 0x100000 "Gi" 0x40000000 "Ti" 0x10000000000 "mb" 0x100000 "gb" 0x40000000 -}}
+{{- mulf (trimSuffix $unit (toString .)) (get $units $unit) -}}
+{{- end -}}

@@ -1,6 +1,14 @@
 {{- if not .Values.existingServers.urls -}}
 {{- $values := .Values.servers -}}
 {{- $server := list . "server" -}}
+{{- $limit := $values.resources | default dict | dig "limits" "memory" 0 -}}
+{{- $limitBytes := include "ringmain.bytes" $limit | float64 -}}
+{{- if and $limitBytes (ge (include "ringmain.bytes" $values.maxmemory | float64) $limitBytes) -}}
+{{- fail (printf "servers.maxmemory (%s) is not below the memory limit (%v), so a full server would be killed: raise servers.resources.limits.memory to 1.5 times maxmemory" $values.maxmemory $limit) -}}
+{{- end -}}
+{{- if has "--maxmemory" $values.args -}}
+{{- fail "servers.args has --maxmemory, which is not checked against the memory limit: set servers.maxmemory instead" -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
