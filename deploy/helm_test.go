@@ -34,9 +34,9 @@ var variants = map[string]string{
 	"plain":     `{}`,
 	"followers": `{followers: {replicas: 2}, servers: {count: 5, args: [--maxmemory-policy, allkeys-lfu]}, pool: {moves: {rate: 2000000}}}`,
 	"per-node": `{followers: {perNode: true, tolerations: [{operator: Exists}]}, auth: {existingSecret: own}, config: {loops: 2},
-  members: {storageClass: fast, nodeSelector: {disk: ssd}}, imagePullSecrets: [{name: registry}], pool: {on_node_down: fail}}`,
+  members: {storageClass: fast, nodeSelector: {disk: ssd}}, imagePullSecrets: [{name: registry}]}`,
 	"existing": `{existingServers: {urls: ["rediss://a.example:6380", "rediss://b.example:6380", "rediss://c.example"], username: shop, passwordSecret: own},
-  followers: {replicas: 1}}`,
+  followers: {replicas: 1}, pool: {on_node_down: fail}}`,
 	"no-login":   `{existingServers: {urls: ["redis://a", "redis://b", "redis://c"]}, pool: {on_node_down: reroute}}`,
 	"monitoring": `{monitoring: {podMonitor: true, alerts: true, dashboard: true, labels: {release: prometheus}}}`,
 }
@@ -229,6 +229,7 @@ func TestChartRefusesMistakes(t *testing.T) {
 		`{servers: {resources: {limits: {memory: 0.25Gi}}}}`:          "raise servers.resources.limits.memory",
 		`{servers: {resources: {limits: {memory: 268435456}}}}`:       "raise servers.resources.limits.memory",
 		`{servers: {args: [--maxmemory, 1gb]}}`:                       "set servers.maxmemory",
+		`{pool: {on_node_down: fail}}`:                                "set existingServers.urls",
 	} {
 		if _, err := helm(t, values, "template", release, chart); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error with %q", values, err, want)
@@ -301,8 +302,13 @@ func TestChartOnAnAPIServer(t *testing.T) {
 	})
 
 	t.Run("an upgrade cannot abandon the servers or their plan", func(t *testing.T) {
-		for _, values := range []string{variants["no-login"], `{pool: {on_node_down: fail}}`, `{pool: {refuge_database: 9}}`} {
-			if _, err := helm(t, values, installed["plain"].in("upgrade", release, chart)...); err == nil || !strings.Contains(err.Error(), "cannot change") {
+		for values, name := range map[string]string{
+			variants["no-login"]:                                                      "plain",
+			`{pool: {refuge_database: 9}}`:                                            "plain",
+			`{existingServers: {urls: ["redis://a"]}}`:                                "no-login", // fail is the default
+			`{existingServers: {urls: ["redis://a"]}, pool: {on_node_down: reroute}}`: "existing",
+		} {
+			if _, err := helm(t, values, installed[name].in("upgrade", release, chart)...); err == nil || !strings.Contains(err.Error(), "cannot change") {
 				t.Errorf("%s: %v", values, err)
 			}
 		}

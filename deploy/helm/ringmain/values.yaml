@@ -60,8 +60,8 @@ followers:
   nodeSelector: {}
   tolerations: []
 
-# Settings of the pool, as in pools.main of config.yaml, such as {moves: {rate: 2000}}. on_node_down is reroute for the servers of
-# the chart, and fail for existing servers. An upgrade cannot change it.
+# Settings of the pool, as in pools.main of config.yaml, such as {moves: {rate: 2000}}. on_node_down is always reroute for the servers
+# of the chart, and fail by default for existing servers. An upgrade cannot change it.
 pool: {}
 # Other sections of config.yaml: limits, timeouts, log, slowlog, tracing and loops.
 config:
