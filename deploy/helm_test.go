@@ -194,6 +194,32 @@ func (n *namespace) checkProxy(t *testing.T, pod *corev1.PodTemplateSpec, box *c
 	}
 }
 
+// renderedSet returns the StatefulSet in a template of the chart.
+func renderedSet(t *testing.T, values, template string) (set appsv1.StatefulSet) {
+	t.Helper()
+	out, err := helm(t, values, "template", release, chart, "--show-only", "templates/"+template)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for text := range strings.SplitSeq(out, "\n---\n") {
+		if strings.Contains(text, "\nkind: StatefulSet\n") {
+			strict(t, template, text, &set)
+			return set
+		}
+	}
+	t.Fatalf("%s has no StatefulSet", template)
+	return set
+}
+
+func TestChartGivesServersTheirOwnPullSecrets(t *testing.T) {
+	const values = `{imagePullSecrets: [{name: proxies}], servers: {imagePullSecrets: [{name: servers}]}}`
+	for template, want := range map[string]string{"members.yaml": "proxies", "servers.yaml": "servers"} {
+		if got := renderedSet(t, values, template).Spec.Template.Spec.ImagePullSecrets; len(got) != 1 || got[0].Name != want {
+			t.Errorf("%s has %v, want %s", template, got, want)
+		}
+	}
+}
+
 func TestChartPassesLint(t *testing.T) {
 	for name, values := range variants {
 		if _, err := helm(t, values, "lint", "--strict", chart); err != nil {

@@ -6,6 +6,7 @@ image:
   repository: localhost/ringmain
   tag: latest
   pullPolicy: IfNotPresent
+# For this image, such as [{name: registry}].
 imagePullSecrets: []
 
 auth:
@@ -19,6 +20,7 @@ servers:
   # Change it and run `helm upgrade`: the keys move.
   count: 3
   image: docker.io/library/redis:7.2-alpine
+  imagePullSecrets: []
   # Keep it well below resources.limits.memory.
   maxmemory: 256mb
   # More arguments of redis-server, such as [--maxmemory-policy, allkeys-lfu].

@@ -40,7 +40,7 @@ securityContext:
   runAsNonRoot: true
   fsGroup: {{ last . }}
   seccompProfile: {type: RuntimeDefault}
-imagePullSecrets: {{ toJson $root.Values.imagePullSecrets }}
+imagePullSecrets: {{ toJson (ternary $root.Values.servers $root.Values (eq (index . 2) "server")).imagePullSecrets }}
 nodeSelector: {{ toJson (index . 1).nodeSelector }}
 tolerations: {{ toJson (index . 1).tolerations }}
 {{- end -}}
