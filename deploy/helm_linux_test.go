@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -91,6 +93,24 @@ func (c *counters) run(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+func TestChartServersIgnoreLineBreaksAfterThePassword(t *testing.T) {
+	box := renderedSet(t, "", "servers.yaml").Spec.Template.Spec.Containers[0]
+	const password = ` a "b" $c *\ `
+	for _, end := range []string{"", "\n", "\r\n\n"} {
+		socket := filepath.Join(scratch, fmt.Sprint("redis", len(end)))
+		cmd := exec.CommandContext(t.Context(), box.Command[0], slices.Concat(box.Command[1:], box.Args, []string{"--port", "0", "--unixsocket", socket})...)
+		cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), box.Env[0].Name+"="+password+end)
+		server := background(t, cmd)
+		t.Cleanup(func() { <-server.done })
+		server.eventually(t, "the server listens", testTimeout, func() error { _, err := os.Stat(socket); return err })
+		client := redis.NewClient(&redis.Options{Network: "unix", Addr: socket, Password: password, ReadTimeout: testTimeout})
+		if got, err := client.ConfigGet(t.Context(), "requirepass").Result(); got["requirepass"] != password {
+			t.Errorf("with %q at the end, the server has %q (%v)", end, got, err)
+		}
+		_ = client.Close()
+	}
 }
 
 func TestChartGrowsAndShrinksUnderLoadWithoutLosingAKey(t *testing.T) {

@@ -74,7 +74,7 @@ func startKubelet(t *testing.T, n *namespace) *kubelet {
 	must(t, tool(t, "podman"), k.podman("load", "--input", filepath.Join(scratch, "ringmain.tar"))...)
 	must(t, "podman", k.podman("tag", built, mustDefaultImage(t))...)
 	// Instead of the image of Redis: this machine's programs, with their libraries.
-	archive := []string{"--create", "--dereference", "--hard-dereference", "--file", dir + "/redis.tar", tool(t, "redis-server"), tool(t, "redis-cli")}
+	archive := []string{"--create", "--dereference", "--hard-dereference", "--file", dir + "/redis.tar", tool(t, "redis-server"), tool(t, "redis-cli"), tool(t, "sh")}
 	for _, found := range regexp.MustCompile(`(/\S+) \(0x`).FindAllStringSubmatch(must(t, "ldd", archive[5:]...), -1) {
 		if !slices.Contains(archive, found[1]) {
 			archive = append(archive, found[1])

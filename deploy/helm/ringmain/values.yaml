@@ -19,6 +19,7 @@ auth:
 servers:
   # Change it and run `helm upgrade`: the keys move.
   count: 3
+  # It needs sh and redis-server.
   image: docker.io/library/redis:7.2-alpine
   imagePullSecrets: []
   # Keep it well below resources.limits.memory.

@@ -33,8 +33,16 @@ spec:
         - name: redis
           image: {{ quote $values.image }}
           {{- include "ringmain.restricted" 999 | nindent 10 }}
-          command: [redis-server]
-          args: {{ concat (list "--requirepass" "$(PASSWORD)" "--save" "" "--maxmemory" $values.maxmemory "--maxmemory-policy" "allkeys-lru") $values.args | toJson }}
+          command:
+            - sh
+            - -c
+            # Like Ringmain, ignore line breaks at the end of the password.
+            - |
+              breaks=$(printf '\n\r')
+              PASSWORD=${PASSWORD%"${PASSWORD##*[!$breaks]}"}
+              exec "$0" --requirepass "${PASSWORD:?redis-password is empty}" "$@"
+            - redis-server
+          args: {{ concat (list "--save" "" "--maxmemory" $values.maxmemory "--maxmemory-policy" "allkeys-lru") $values.args | toJson }}
           env:
             - name: PASSWORD
               valueFrom:
