@@ -327,6 +327,37 @@ func TestChartOnAnAPIServer(t *testing.T) {
 		}
 	})
 
+	t.Run("existingSecret can name the generated Secret, or one of the user with that name", func(t *testing.T) {
+		n := installed["plain"]
+		passwords := n.secret(t, release)
+		for _, name := range []string{release, ""} {
+			if n.helm(t, "", "upgrade", release, chart, "--set", "auth.existingSecret="+name); !reflect.DeepEqual(n.secret(t, release), passwords) {
+				t.Errorf("existingSecret=%s changes the passwords", name)
+			}
+		}
+		n = a.newNamespace(t, "same-name")
+		n.do(t, http.MethodPost, n.core+"secrets", object{"metadata": object{"name": release}, "data": passwords}, nil)
+		n.helm(t, "", "install", release, chart, "--set", "auth.existingSecret="+release)
+		n.helm(t, "", "uninstall", release)
+		n.secret(t, release)
+	})
+
+	t.Run("an upgrade cannot switch to passwords that the servers do not have", func(t *testing.T) {
+		for _, c := range []struct{ variant, secret, want string }{
+			{"per-node", "", "set auth.existingSecret=own"},
+			{"plain", "own", "copy redis-password to it from Secret ringmain"},
+			{"plain", "missing", "copy redis-password to it from Secret ringmain"},
+		} {
+			_, err := helm(t, "", installed[c.variant].in("upgrade", release, chart, "--set", "auth.existingSecret="+c.secret)...)
+			if err == nil || !strings.Contains(err.Error(), c.want) {
+				t.Errorf("%v: got %v", c, err)
+			}
+		}
+		n := installed["per-node"]
+		n.do(t, http.MethodPost, n.core+"secrets", object{"metadata": object{"name": "copy"}, "data": n.secret(t, "own")}, nil)
+		n.helm(t, variants["per-node"], "upgrade", release, chart, "--set", "auth.existingSecret=copy")
+	})
+
 	t.Run("an upgrade cannot abandon the servers or their plan", func(t *testing.T) {
 		for values, name := range map[string]string{
 			variants["no-login"]:                                                      "plain",

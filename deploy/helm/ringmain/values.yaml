@@ -12,7 +12,7 @@ imagePullSecrets: []
 auth:
   # A Secret with the keys `password` (for clients) and `redis-password` (of the servers). If empty, the chart generates both, and
   # keeps them in upgrades. `helm template` cannot see earlier passwords, so tools that use it, such as Argo CD, need this value.
-  # The servers read their password only when they start.
+  # The servers read their password only when they start. An upgrade can only switch to a Secret with the same redis-password.
   existingSecret: ""
 
 # The Redis servers of the chart. They keep nothing on disk: a server that restarts is empty.

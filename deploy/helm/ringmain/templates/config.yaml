@@ -12,9 +12,26 @@
 {{- /* What an upgrade cannot change: Helm would delete servers with keys, or proxies would disagree about where the plan is. */ -}}
 {{- $pool := (include "ringmain.config" (list . "follower") | fromYaml).pools.main -}}
 {{- $fixed := printf "existingServers.urls %s, pool.on_node_down %s, pool.refuge_database %v" (ternary "empty" "set" (empty $existing.urls)) $pool.on_node_down ($pool.refuge_database | default 15) -}}
-{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "metadata" "annotations" "ringmain/fixed" $fixed -}}
+{{- $annotations := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "metadata" "annotations" dict -}}
+{{- $installed := dig "ringmain/fixed" $fixed $annotations -}}
 {{- if ne $fixed $installed -}}
 {{- fail (printf "an upgrade cannot change these values: %s. Keep them, or install a second release" $installed) -}}
+{{- end -}}
+{{- /* An upgrade must not lose the passwords in use. The generated Secret stays in the release if existingSecret names it. */ -}}
+{{- $wanted := .Values.auth.existingSecret -}}
+{{- $earlier := lookup "v1" "Secret" .Release.Namespace $name -}}
+{{- $generated := eq (dig "metadata" "annotations" "ringmain/generated" "" $earlier) "true" -}}
+{{- $before := dig "ringmain/existing-secret" $wanted $annotations -}}
+{{- $inUse := lookup "v1" "Secret" .Release.Namespace ($before | default $name) -}}
+{{- if and $inUse (ne $wanted $before) -}}
+{{- if $wanted -}}
+{{- $next := lookup "v1" "Secret" .Release.Namespace $wanted | dig "data" "redis-password" "" | b64dec | trimAll "\r\n" -}}
+{{- if and (not $existing.urls) (hasKey ($inUse.data | default dict) "redis-password") (ne $next (get $inUse.data "redis-password" | b64dec | trimAll "\r\n")) -}}
+{{- fail (printf "auth.existingSecret: Secret %s does not have the password of the running servers: copy redis-password to it from Secret %s" $wanted $inUse.metadata.name) -}}
+{{- end -}}
+{{- else if not (and $generated (eq $before $name)) -}}
+{{- fail (printf "auth.existingSecret is empty, so new passwords would replace those in use: set auth.existingSecret=%s" $before) -}}
+{{- end -}}
 {{- end -}}
 apiVersion: v1
 kind: ConfigMap
@@ -22,18 +39,20 @@ metadata:
   {{- include "ringmain.metadata" (list . "" "config") | nindent 2 }}
   annotations:
     ringmain/fixed: {{ quote $fixed }}
+    ringmain/existing-secret: {{ quote $wanted }}
 data:
   {{- range list "member" "follower" "sidecar" "sidecar-socket" }}
   {{ . }}.yaml: |
     {{- include "ringmain.config" (list $ .) | nindent 4 }}
   {{- end }}
-{{- if not .Values.auth.existingSecret }}
-{{- $earlier := lookup "v1" "Secret" .Release.Namespace $name }}
+{{- if or (not $wanted) (and $generated (eq $wanted $name)) }}
 ---
 apiVersion: v1
 kind: Secret
 metadata:
   {{- include "ringmain.metadata" (list . "" "config") | nindent 2 }}
+  annotations:
+    ringmain/generated: "true"
 type: Opaque
 data:
   {{- range ternary (list "password" "redis-password") (list "password") (empty $existing.urls) }}
