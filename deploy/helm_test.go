@@ -164,8 +164,8 @@ func (n *namespace) pasteSidecars(t *testing.T, notes string) {
 	}
 }
 
-// checkProxy runs `ringmain check` on the files that a proxy's container has, and applies the rules of the other manifests.
-func (n *namespace) checkProxy(t *testing.T, pod *corev1.PodTemplateSpec, box *corev1.Container) {
+// workload returns a proxy's container as the kubelet would run it.
+func (n *namespace) workload(t *testing.T, pod *corev1.PodTemplateSpec, box *corev1.Container) workload {
 	t.Helper()
 	w := workload{args: box.Args, env: map[string]string{}, files: map[string]string{},
 		stop: time.Duration(*pod.Spec.TerminationGracePeriodSeconds) * time.Second, memory: box.Resources.Limits.Memory().Value()}
@@ -178,6 +178,13 @@ func (n *namespace) checkProxy(t *testing.T, pod *corev1.PodTemplateSpec, box *c
 			w.files[m.MountPath+"/"+name] = text
 		}
 	}
+	return w
+}
+
+// checkProxy runs `ringmain check` on the files that a proxy's container has, and applies the rules of the other manifests.
+func (n *namespace) checkProxy(t *testing.T, pod *corev1.PodTemplateSpec, box *corev1.Container) {
+	t.Helper()
+	w := n.workload(t, pod, box)
 	w.checkStopAndMemory(t)
 	if pod.Annotations["prometheus.io/port"] != "" {
 		checkProbes(t, pod, box, w.parse(t))
@@ -367,6 +374,25 @@ func TestChartOnAnAPIServer(t *testing.T) {
 		} {
 			if _, err := helm(t, values, installed[name].in("upgrade", release, chart)...); err == nil || !strings.Contains(err.Error(), "cannot change") {
 				t.Errorf("%s: %v", values, err)
+			}
+		}
+	})
+
+	t.Run("updates outlast stale DNS without minReadySeconds, which Kubernetes 1.29 ignores", func(t *testing.T) {
+		const staleDNS = 30 * time.Second
+		n := installed["plain"]
+		pods := n.templates(t)
+		if delay := pods[1].Spec.Containers[0].ReadinessProbe.InitialDelaySeconds; time.Duration(delay)*time.Second <= staleDNS {
+			t.Errorf("%s is ready after %d s", pods[1].Name, delay)
+		}
+		member := n.workload(t, &pods[0], &pods[0].Spec.Containers[0])
+		if delay := member.parse(t).Drain.Delay; time.Duration(delay) <= staleDNS {
+			t.Errorf("%s leaves Raft after %v", pods[0].Name, delay)
+		}
+		for _, name := range []string{"-redis", "-members"} {
+			var service corev1.Service
+			if n.do(t, http.MethodGet, n.core+"services/"+release+name, nil, &service); !service.Spec.PublishNotReadyAddresses {
+				t.Errorf("%s hides Pods during their delay", service.Name)
 			}
 		}
 	})

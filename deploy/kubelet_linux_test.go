@@ -170,6 +170,7 @@ func (k *kubelet) mount(t *testing.T, p *runningPod) {
 }
 
 // runContainers starts each container once those before it are ready, and reports whether all are ready. None may end.
+// Probes have no initial delay, since addresses never change.
 func (k *kubelet) runContainers(t *testing.T, p *runningPod) bool {
 	t.Helper()
 	for i, box := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {

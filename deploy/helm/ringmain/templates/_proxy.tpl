@@ -31,7 +31,8 @@ admin:
   probe_address: 0.0.0.0:9381
 drain:
   # During the delay, the Service stops sending clients. A sidecar stops after its application.
-  delay: {{ ternary "0s" "5s" $sidecar }}
+  # A member stays in Raft until DNS has the new address of the one that restarted before it (30 s).
+  delay: {{ get (dict "member" "40s" "follower" "5s") $role | default "0s" }}
   timeout: 20s
 topology:
 {{- if eq $role "member" }}

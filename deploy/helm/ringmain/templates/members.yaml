@@ -9,8 +9,6 @@ spec:
   serviceName: {{ $name }}-members
   # All members must start once before they can decide anything.
   podManagementPolicy: Parallel
-  # DNS may return the old address of a restarted member for 30 s. The next one must not restart before that.
-  minReadySeconds: 40
   # A later release with the same name must not find this plan.
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete, whenScaled: Retain}
   selector:
@@ -23,7 +21,7 @@ spec:
       {{- include "ringmain.pod" (list . .Values.members "member" 65532) | nindent 6 }}
       {{- include "ringmain.spread" $member | nindent 6 }}
       # More than drain.delay and drain.timeout.
-      terminationGracePeriodSeconds: 40
+      terminationGracePeriodSeconds: 75
       containers:
         {{- include "ringmain.container" $member | nindent 8 }}
             - {name: data, mountPath: /data}

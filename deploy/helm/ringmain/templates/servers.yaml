@@ -17,8 +17,6 @@ spec:
   # No replicas: only the scaler sets them. Otherwise, an upgrade or a rollback would stop servers that still have keys.
   serviceName: {{ include "ringmain.name" . }}-redis
   podManagementPolicy: Parallel
-  # A restarted server must be in DNS and in use again before the next one restarts.
-  minReadySeconds: 40
   selector:
     matchLabels:
       {{- include "ringmain.labels" $server | nindent 6 }}
@@ -50,7 +48,9 @@ spec:
           ports:
             - {name: redis, containerPort: 6379}
           # No liveness probe: a restart would cost a busy server its keys.
-          readinessProbe: {tcpSocket: {port: redis}, periodSeconds: 2}
+          # The delay paces updates: a restarted server must be in DNS (30 s) and in use again before the next one restarts. Ringmain
+          # does not wait for it. With Parallel, older versions of Kubernetes ignore minReadySeconds (kubernetes#119234).
+          readinessProbe: {tcpSocket: {port: redis}, initialDelaySeconds: 40, periodSeconds: 2}
           resources: {{ toJson $values.resources }}
 ---
 {{ include "ringmain.budget" (list . "-redis" "server") }}
