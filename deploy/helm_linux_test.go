@@ -4,9 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +20,9 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	corev1 "k8s.io/api/core/v1"
 
+	"ringmain/internal/cli/scaler"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -110,6 +116,98 @@ func TestChartServersIgnoreLineBreaksAfterThePassword(t *testing.T) {
 			t.Errorf("with %q at the end, the server has %q (%v)", end, got, err)
 		}
 		_ = client.Close()
+	}
+}
+
+// startMembers runs the members of a release on three servers, without containers. It returns their files, by address.
+func (n *namespace) startMembers(t *testing.T, binary string, ports *renumber) map[string]string {
+	t.Helper()
+	servers, _ := startRedis(t, "requirepass", string(n.secret(t, release)["redis-password"]))
+	ips := []string{"127.0.0.2", "127.0.0.3", "127.0.0.4"}
+	var names []string
+	for i, ip := range ips {
+		names = append(names, fmt.Sprintf("%s-%d.%[1]s-members.%[3]s.svc", release, i, n.name), ip,
+			fmt.Sprintf("%s-redis-%d.%[1]s-redis.%[3]s.svc:6379", release, i, n.name), servers[i].Addr())
+	}
+	pod := n.templates(t)[0]
+	w := n.workload(t, &pod, &pod.Spec.Containers[0])
+	const member = "/etc/ringmain/member.yaml"
+	shipped, files := w.files[member], map[string]string{}
+	for i, ip := range ips {
+		dir := t.TempDir()
+		text := strings.NewReplacer("${POD_NAME}", fmt.Sprint(release, "-", i), "/data/", dir+"/").Replace(ports.on(ip)(shipped))
+		w.files[member], files[ip] = strings.NewReplacer(names...).Replace(text), filepath.Join(dir, "member.yaml")
+		write(t, files[ip], w.outside(t))
+		c := background(t, exec.CommandContext(t.Context(), binary, "serve", "--config", files[ip]))
+		t.Cleanup(func() {
+			if <-c.done; t.Failed() {
+				t.Logf("%s said:\n%s", ip, c.said())
+			}
+		})
+	}
+	return files
+}
+
+func TestChartCommandsAndScalerWorkWithAndWithoutAToken(t *testing.T) {
+	binary := filepath.Join(t.TempDir(), "ringmain")
+	must(t, "go", "build", "-o", binary, "ringmain")
+	a := startAPIServer(t)
+	manual, _, _ := strings.Cut(read(t, root, "docs", "kubernetes.md"), "## Without Helm")
+	for name, values := range map[string]string{"without": `{}`, "with": `{auth: {tokenSecret: own}}`} {
+		t.Run(name, func(t *testing.T) {
+			n, ports := a.newNamespace(t, name), newPorts(t)
+			n.do(t, http.MethodPost, n.core+"secrets", object{"metadata": object{"name": "own"}, "stringData": object{"token": "three\n"}}, nil)
+			notes := n.helm(t, values, "install", release, chart)
+			files := n.startMembers(t, binary, ports)
+
+			account, pod := t.TempDir(), n.templates(t)[2].Spec
+			token := corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{{ServiceAccountToken: &corev1.ServiceAccountTokenProjection{}}}}
+			for name, text := range n.files(t, &pod, corev1.Volume{VolumeSource: corev1.VolumeSource{Projected: &token}}) {
+				write(t, filepath.Join(account, name), text)
+			}
+			host, port, _ := net.SplitHostPort(a.address)
+			t.Setenv("KUBERNETES_SERVICE_HOST", host)
+			t.Setenv("KUBERNETES_SERVICE_PORT", port)
+			set, err := scaler.InCluster(release+"-redis", account)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s := &scaler.Scaler{Pool: "main", Servers: 3, Set: set, Log: slog.New(slog.DiscardHandler)}
+			for ip := range files {
+				s.Members = append(s.Members, ip+ports.in(":9381"))
+			}
+			var running sync.WaitGroup
+			t.Cleanup(running.Wait)
+			running.Go(func() { s.Run(t.Context()) })
+			until(t, "the scaler is ready", s.Ready)
+
+			const ip = "127.0.0.2"
+			admin := ip + ports.in(":9380")
+			commands := regexp.MustCompile("exec ringmain-0 -- /ringmain ([^#`\n]+)").FindAllStringSubmatch(notes+manual, -1)
+			if len(commands) < 4 {
+				t.Errorf("only these commands were found: %q", commands)
+			}
+			for _, found := range commands {
+				args := strings.Fields(strings.Replace(found[1], "/etc/ringmain/member.yaml", files[ip], 1))
+				if !slices.Contains(args, "--config") {
+					args = append(args, "--admin", admin) // in a Pod, it is the default
+				}
+				must(t, binary, args...)
+			}
+
+			request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+admin+"/api/events", nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			request.Header.Set("Authorization", "Bearer three")
+			response, err := (&http.Client{Timeout: testTimeout, Transport: &http.Transport{DisableKeepAlives: true}}).Do(request)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _ = response.Body.Close(); (response.StatusCode == http.StatusOK) != (name == "with") {
+				t.Errorf("the dashboard's events: %s", response.Status)
+			}
+		})
 	}
 }
 

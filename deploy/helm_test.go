@@ -33,7 +33,7 @@ const (
 var variants = map[string]string{
 	"plain":     `{}`,
 	"followers": `{followers: {replicas: 2}, servers: {count: 5, args: [--maxmemory-policy, allkeys-lfu]}, pool: {moves: {rate: 2000000}}}`,
-	"per-node": `{followers: {perNode: true, tolerations: [{operator: Exists}]}, auth: {existingSecret: own}, config: {loops: 2},
+	"per-node": `{followers: {perNode: true, tolerations: [{operator: Exists}]}, auth: {existingSecret: own, tokenSecret: own}, config: {loops: 2},
   members: {storageClass: fast, nodeSelector: {disk: ssd}}, imagePullSecrets: [{name: registry}]}`,
 	"existing": `{existingServers: {urls: ["rediss://a.example:6380", "rediss://b.example:6380", "rediss://c.example"], username: shop, passwordSecret: own},
   followers: {replicas: 1}, pool: {on_node_down: fail}}`,
@@ -186,6 +186,9 @@ func (n *namespace) checkProxy(t *testing.T, pod *corev1.PodTemplateSpec, box *c
 	t.Helper()
 	w := n.workload(t, pod, box)
 	w.checkStopAndMemory(t)
+	if got := w.parse(t).Admin.Token.Reveal(); (got != "") != (strings.Contains(variants[n.name], "tokenSecret") && box.RestartPolicy == nil) { // not a sidecar
+		t.Errorf("%s has the token %q", pod.Name, got)
+	}
 	if pod.Annotations["prometheus.io/port"] != "" {
 		checkProbes(t, pod, box, w.parse(t))
 	}
@@ -293,7 +296,7 @@ func TestChartOnAnAPIServer(t *testing.T) {
 		n := a.newNamespace(t, name)
 		installed[name] = n
 		t.Run("all Pods and configurations are valid/"+name, func(t *testing.T) {
-			own := object{"metadata": object{"name": "own"}, "stringData": object{"password": "one", "redis-password": "two"}}
+			own := object{"metadata": object{"name": "own"}, "stringData": object{"password": "one", "redis-password": "two", "token": "three"}}
 			n.do(t, http.MethodPost, n.core+"secrets", own, nil)
 			n.pasteSidecars(t, n.helm(t, variants[name], "install", release, chart))
 			n.helm(t, variants[name], "upgrade", release, chart)

@@ -14,6 +14,8 @@ auth:
   # keeps them in upgrades. `helm template` cannot see earlier passwords, so tools that use it, such as Argo CD, need this value.
   # The servers read their password only when they start. An upgrade can only switch to a Secret with the same redis-password.
   existingSecret: ""
+  # A Secret with the admin token of members and followers in the key `token`. The dashboard needs it to show keys and to drain.
+  tokenSecret: ""
 
 # The Redis servers of the chart. They keep nothing on disk: a server that restarts is empty.
 servers:

@@ -29,6 +29,9 @@ users:
 admin:
   address: 127.0.0.1:9380
   probe_address: 0.0.0.0:9381
+  {{- if and .Values.auth.tokenSecret (not $sidecar) }}
+  token_file: /run/secrets/ringmain/token
+  {{- end }}
 drain:
   # During the delay, the Service stops sending clients. A sidecar stops after its application.
   # A member stays in Raft until DNS has the new address of the one that restarted before it (30 s).
@@ -102,6 +105,9 @@ topology:
     sources:
       {{- if $clients }}
       - secret: {name: {{ include "ringmain.secret" . | quote }}, items: [{key: password, path: password}]}
+      {{- with .Values.auth.tokenSecret }}
+      - secret: {name: {{ quote . }}, items: [{key: token, path: token}]}
+      {{- end }}
       {{- end }}
       {{- with $servers }}
       - secret: {name: {{ quote . }}, items: [{key: redis-password, path: redis-password}]}
