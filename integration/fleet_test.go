@@ -42,7 +42,7 @@ func TestFleetServesWhileItsStoreIsDown(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
 	etcd := redistest.StartEtcd(t)
-	f := &fleet{proxies: []*ringmain{start(t, servers(list...), rerouting(soon), inFleet(etcd)), start(t, servers(list...), rerouting(soon), inFleet(nil))}}
+	f := &fleet{proxies: []*ringmain{start(t, servers(list...), rerouting(soon), inFleet(etcd), withAdminToken), start(t, servers(list...), rerouting(soon), inFleet(nil), withAdminToken)}}
 	everywhere := func(what string, ok func(refused int) bool) {
 		t.Helper()
 		for _, proxy := range f.proxies {
@@ -55,6 +55,9 @@ func TestFleetServesWhileItsStoreIsDown(t *testing.T) {
 	f.keepsServing(t, "without the store")
 	list[0].Kill()
 	everywhere("only the keys of the server that is down are refused", func(refused int) bool { return refused > 0 && refused < fleetKeys*2/3 })
+	for _, proxy := range f.proxies {
+		proxy.awaitTopLine(t, "critical", "Server a of pool main is down")
+	}
 	succeed(t, etcd.Continue())
 	everywhere("the other servers have taken over the keys", none)
 }
@@ -173,6 +176,7 @@ func TestOneProxyAloneTakesNoServerOut(t *testing.T) {
 	proxies := f.proxies
 	onRedis(t, f.servers[0], "0", "ACL SETUSER "+firstAccount+" off", "CLIENT KILL USER "+firstAccount)
 	eventually(t, "the proxy that cannot log in refuses the server's keys", func() bool { return refusals(t, proxies[0].Addr()) > 0 })
+	proxies[0].awaitTopLine(t, "critical", "Server a of pool main is down")
 	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); { // longer than it takes to reroute
 		for i, r := range proxies[1:] {
 			if n := refusals(t, r.Addr()); n > 0 {
@@ -185,6 +189,7 @@ func TestOneProxyAloneTakesNoServerOut(t *testing.T) {
 	}
 	onRedis(t, f.servers[0], "0", "ACL SETUSER "+firstAccount+" on")
 	eventually(t, "the proxy can log in again", func() bool { return refusals(t, proxies[0].Addr()) == 0 })
+	eventually(t, "the server is usable", func() bool { return proxies[0].poolState(t).Servers[0].Unusable == nil })
 }
 
 // Everything in etcd is lost, and etcd begins anew.

@@ -20,6 +20,19 @@ func (r *ringmain) poolState(t *testing.T) admin.PoolState {
 	return got.Pools[0]
 }
 
+// awaitTopLine waits until the first finding has a level, and begins with text.
+func (r *ringmain) awaitTopLine(t *testing.T, level, text string) {
+	t.Helper()
+	eventually(t, "the top line says: "+text, func() bool {
+		var got struct {
+			Findings []struct{ Level, Text string }
+		}
+		_, body := r.get(t, "/api/status")
+		succeed(t, json.Unmarshal([]byte(body), &got))
+		return got.Findings[0].Level == level && strings.HasPrefix(got.Findings[0].Text, text)
+	})
+}
+
 func TestAPIAndInfoShowThatADrainedServerIsRerouted(t *testing.T) {
 	t.Run("keep", func(t *testing.T) { expectDrainInAPIAndInfo(t, "$1\r\nv\r\n") })
 	t.Run("forget", func(t *testing.T) { expectDrainInAPIAndInfo(t, "$-1\r\n", forgetting) })

@@ -140,6 +140,22 @@ type ServerState struct {
 	Falls int `json:"falls"`
 	// If the server is a primary in a Redis Cluster, HashSlots is the number of its hash slots. Otherwise, it is nil.
 	HashSlots *int `json:"hash_slots,omitempty"`
+	// In a fleet, State comes from the plan. Unusable is set if the server is up there, but this proxy fails its commands.
+	Unusable *Unusable `json:"unusable,omitempty"`
+}
+
+// Unusable says why, and since when, this proxy cannot use a server.
+type Unusable struct {
+	Reason string    `json:"reason"`
+	Since  time.Time `json:"since"`
+}
+
+// here returns the state that this proxy's clients meet.
+func (s ServerState) here() ServerState {
+	if u := s.Unusable; u != nil {
+		s.State, s.Reason, s.Since = "down", u.Reason, u.Since
+	}
+	return s
 }
 
 // problem is an error with an HTTP status.

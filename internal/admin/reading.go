@@ -64,11 +64,12 @@ func (a *Admin) read() *reading {
 // startGrace is how long a server of a pool that has just been started or reloaded does not count as down.
 const startGrace = 5 * time.Second
 
-// addStates completes r.servers from r.pools, and gives servers the state "starting" during startGrace.
+// addStates completes r.servers from r.pools. Unusable servers become "down", and those in their startGrace "starting".
 func (r *reading) addStates() {
 	for _, p := range r.pools {
 		for i := range p.Servers {
 			s := &p.Servers[i]
+			*s = s.here()
 			if s.Reason == "is not in use yet" && r.at.Sub(s.Since) < startGrace {
 				s.State = "starting"
 			}

@@ -34,7 +34,7 @@ func (d *poolFindings) add(l level, kind, text, action string) {
 }
 
 // addFor adds a finding if there are servers for which is returns true. text follows their names and "is" or "are". In it,
-// {it|them} and {its|their} follow their number. action gets the first of the servers.
+// {it|them} and {its|their} follow their number. action gets the first of the servers that has a problem of its own, if any.
 func (d *poolFindings) addFor(l level, kind, text string, action func(ServerState) string, is func(ServerState) bool) {
 	servers := slices.DeleteFunc(slices.Clone(d.Servers), func(s ServerState) bool { return !is(s) })
 	if len(servers) == 0 {
@@ -47,7 +47,7 @@ func (d *poolFindings) addFor(l level, kind, text string, action func(ServerStat
 	case n > 1:
 		subject, words = fmt.Sprintf("Servers %s of pool %s are ", enumerate(nodesOf(servers)), d.Name), plural
 	}
-	d.add(l, kind, subject+words.Replace(text), action(servers[0]))
+	d.add(l, kind, subject+words.Replace(text), action(servers[max(0, slices.IndexFunc(servers, ServerState.isAtFault))]))
 	d.list[len(d.list)-1].Nodes = nodesOf(servers)
 }
 
@@ -55,6 +55,9 @@ var (
 	singular = strings.NewReplacer("{it|them}", "it", "{its|their}", "its")
 	plural   = strings.NewReplacer("{it|them}", "them", "{its|their}", "their")
 )
+
+// isAtFault is false if a server is refused because of its fleet, as for lack of a permit.
+func (s ServerState) isAtFault() bool { return !strings.HasPrefix(s.Reason, "cannot be used") }
 
 func nodesOf(servers []ServerState) (nodes []string) {
 	for _, s := range servers {
@@ -65,11 +68,14 @@ func nodesOf(servers []ServerState) (nodes []string) {
 
 func (d *poolFindings) checkStates() {
 	repair := func(s ServerState) string {
-		if strings.Contains(s.Reason, "ringmain ") { // it names a command
+		if strings.Contains(s.Reason, "ringmain ") || !s.isAtFault() { // it names a command, or there is nothing to bring back
 			return sentence("server " + s.Node + " " + s.Reason)
 		}
-		return sentence(fmt.Sprintf("server %s (%s) %s", s.Node, cmp.Or(s.Address, "no address"), cmp.Or(s.Reason, "is down"))) +
-			" Bring it back: Ringmain then uses it again by itself."
+		text := sentence(fmt.Sprintf("server %s (%s) %s", s.Node, cmp.Or(s.Address, "no address"), cmp.Or(s.Reason, "is down")))
+		if s.Unusable != nil {
+			return text + " The fleet still uses it: check the server, and this proxy's connection to it."
+		}
+		return text + " Bring it back: Ringmain then uses it again by itself."
 	}
 	d.addFor(levelCritical, "down", "down: commands on {its|their} keys fail.", repair, func(s ServerState) bool { return s.State == "down" && !s.Replica })
 	d.addFor(levelWarning, "rerouted", "out: the other servers stand in for {it|them}.", repair, func(s ServerState) bool {

@@ -30,6 +30,10 @@ func inState(server int, state, reason string) func(*reading) {
 	}
 }
 
+func unusable(server int, reason string) func(*reading) {
+	return func(r *reading) { r.pools[0].Servers[server].Unusable = &Unusable{reason, r.at} }
+}
+
 func reporting(node string, s serverReading) func(*reading) {
 	return func(r *reading) {
 		s.ReportedAt = r.at
@@ -90,6 +94,8 @@ func TestTopLineSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 		"missing member":    {edits{inFleet(FleetState{StoreAnswers: true, Expected: 3, Members: []Member{{State: MemberLive}, {State: MemberLive}, {State: MemberGone}}})}, levelWarning, "members", "2 of 3"},
 		"scaled down":       {edits{inFleet(FleetState{StoreAnswers: true, Members: []Member{{State: MemberLive}, {State: MemberGone}}})}, levelOK, "ok", "All is well"},
 		"no permit":         {edits{func(r *reading) { r.pools[0].View = &View{} }}, levelCritical, "not_served", "does not serve pool main"},
+		"unusable here":     {edits{unusable(1, "refuses connections")}, levelCritical, "down", "Server b of pool main is down: commands on its keys fail. Server b (b:6379) refuses connections. The fleet still"},
+		"all unusable":      {edits{unusable(0, "cannot be used: no majority"), unusable(1, "is dead"), unusable(2, "is dead")}, levelCritical, "down", "All 3 servers of pool main are down: commands on their keys fail. Server b"},
 		"worst comes first": {edits{inState(0, "rerouted", "is drained"), inState(1, "rerouted", ""), withQuorum("down")}, levelCritical, "quorum_lost rerouted drained", "is lost"},
 	} {
 		list := diagnose(readingAt(0), readingAt(10, c.edits...))

@@ -51,7 +51,7 @@ func (a *Admin) where(w http.ResponseWriter, r *http.Request) {
 		for i := range places {
 			p := &places[i]
 			if k := slices.IndexFunc(pool.Servers, func(s ServerState) bool { return s.Node == p.Node }); k >= 0 && pool.Name == p.Pool {
-				p.Address, p.State = pool.Servers[k].Address, pool.Servers[k].word()
+				p.Address, p.State = pool.Servers[k].Address, pool.Servers[k].here().word()
 			}
 		}
 	}

@@ -27,7 +27,10 @@ type topFigures struct {
 type topPools struct {
 	Pools []struct {
 		Name    string
-		Servers []struct{ Node, State, Reason string }
+		Servers []struct {
+			Node, State, Reason string
+			Unusable            *struct{ Reason string }
+		}
 	}
 }
 
@@ -82,6 +85,9 @@ func (f *topFigures) since(before *topFigures) *topLoad {
 	}
 	for _, p := range f.Pools {
 		for _, state := range p.Servers {
+			if state.Unusable != nil {
+				state.State, state.Reason = "down", state.Unusable.Reason
+			}
 			now, earlier := f.server(p.Name, state.Node), before.server(p.Name, state.Node)
 			now.follow(earlier.topUsage)
 			s := serverLoad{name: p.Name + "/" + state.Node, state: state.State, usage: now.topUsage}

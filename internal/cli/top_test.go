@@ -232,3 +232,24 @@ func TestTopPrintsLinesWithoutATerminal(t *testing.T) {
 type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
+
+// loadOf returns the load of a server a in the second of two seconds. The arguments are JSON members of its pool, of its
+// state, and of its counters after n seconds.
+func loadOf(t *testing.T, pool, state string, counters func(n int) string) serverLoad {
+	t.Helper()
+	var readings [2]topFigures
+	for i := range readings {
+		text := fmt.Appendf(nil, `{"at": "2030-01-01T00:00:0%d%s", "pools": [{%s "name": "main", "servers": [{%s "node": "a", "state": "up"}]}],
+			"servers": [{%s "pool": "main", "node": "a", "reported_at": "2030-01-01T00:00:0%[1]d%[2]s"}]}`, i+1, "Z", pool, state, counters(i+1))
+		if err := json.Unmarshal(text, &readings[i]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return readings[1].since(&readings[0]).servers[0]
+}
+
+func TestTopShowsAnUnusableServerAsDown(t *testing.T) {
+	if s := loadOf(t, "", `"unusable": {"reason": "is dead"},`, func(int) string { return "" }); s.state != "down" || s.trouble != "is dead" {
+		t.Errorf("%+v", s)
+	}
+}

@@ -29,7 +29,8 @@ func (p *pool) state() admin.PoolState {
 	if r := p.rerouter; r != nil {
 		pool.Trouble, pool.Differs, pool.View, pool.Outlook = r.Trouble(), r.Differs(), r.View(), r.Outlook(p.Config())
 	}
-	if f, ok := p.rerouter.(*fleet.Fleet); ok {
+	f, inFleet := p.rerouter.(*fleet.Fleet)
+	if inFleet {
 		if pool.Fleet = f.State(); pool.Fleet != nil && p.all.cfg().Topology.Store == "raft" {
 			pool.Fleet.Expected = len(p.all.cfg().Topology.Raft.Members)
 		}
@@ -38,12 +39,15 @@ func (p *pool) state() admin.PoolState {
 		pool.Cluster = c.state()
 	}
 	hashSlots := p.hashSlots()
-	for _, s := range p.members() {
+	for slot, s := range p.members() {
 		if s.Name == "" {
 			continue
 		}
 		state := admin.ServerState{Node: s.Name, State: s.label(), Since: s.Since.UTC(), Reason: s.Reason, Falls: s.Falls}
 		state.Address, state.Replica = s.Address, s.replica
+		if inFleet && state.State == "up" {
+			state.Unusable = f.Unusable(slot)
+		}
 		if n, isPrimary := hashSlots[s.Name]; isPrimary {
 			state.HashSlots = &n
 		}

@@ -69,7 +69,8 @@ type Fleet struct {
 	usable    bool                          // the permit was valid when reviewPermit last checked it
 	waiting   bool                          // it was not, but commands wait for the next one
 	refusals  refusals
-	problem   atomic.Pointer[string] // why this proxy does not serve the pool, nil if it does
+	refused   [topology.MaxSlots]atomic.Pointer[admin.Unusable] // see Unusable
+	problem   atomic.Pointer[string]                            // why this proxy does not serve the pool, nil if it does
 
 	coordination
 	files files
@@ -293,7 +294,9 @@ func (f *Fleet) refuseUnusable(ctx context.Context, p *topology.Plan) {
 	if !f.usable && !f.waiting {
 		general = backend.ReasonNoPermit
 	}
-	for _, i := range f.refusals.update(p, general, f.ownFindings(), f.world.Clock()-f.since > maxHold) {
+	own := f.ownFindings()
+	defer f.publishRefusals(own)
+	for _, i := range f.refusals.update(p, general, own, f.world.Clock()-f.since > maxHold) {
 		reason := f.refusals.reasons[i]
 		f.host.OnLoops(ctx, func(s *proxyservers.Set) {
 			if reason == "" {

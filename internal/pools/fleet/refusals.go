@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 
+	"ringmain/internal/admin"
 	"ringmain/internal/pools/topology"
 )
 
@@ -51,4 +52,24 @@ func (r *refusals) update(p *topology.Plan, general string, unreachable map[int]
 		changed = append(changed, moving)
 	}
 	return changed
+}
+
+// publishRefusals updates the results of Unusable. A server's reason in own, from the health checks, tells more than a general one.
+func (f *Fleet) publishRefusals(own map[int]string) {
+	for i := range f.refused {
+		switch was, reason := f.refused[i].Load(), cmp.Or(own[i], f.refusals.reasons[i]); {
+		case f.refusals.reasons[i] == "":
+			f.refused[i].Store(nil)
+		case was == nil || was.Reason != reason:
+			f.refused[i].Store(&admin.Unusable{Reason: reason, Since: f.world.Now().UTC()})
+		}
+	}
+}
+
+// Unusable says why this proxy refuses a server that the plan uses, or is nil. Any goroutine may call it, and must not change the result.
+func (f *Fleet) Unusable(slot int) *admin.Unusable {
+	if slot >= len(f.refused) {
+		return nil
+	}
+	return f.refused[slot].Load()
 }

@@ -108,7 +108,8 @@ function cluster(state) {
 }
 
 // described returns all that the page shows of a server.
-function described(pool, s) {
+function described(pool, planned) {
+  const s = planned.unusable ? { ...planned, ...planned.unusable, state: 'down' } : planned;
   const share = pool.cluster ? (s.hash_slots ?? 0) / hashSlots : shares.get(pool.name)?.list.get(s.node);
   const made = {
     ...figures.get(keyOf(pool.name, s.node)), ...s, word: s.state, pool: pool.name, managed: Boolean(pool.managed), share: share ?? NaN,
