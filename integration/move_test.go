@@ -215,6 +215,11 @@ func TestKeysMoveFromRedis7ToRedis8ToValkey9AndBack(t *testing.T) {
 	}
 	p.write(nodesAt(versions["7"]...))
 	p.refuses(`does not take the key "hash:20"`, "reload") // Redis 7.0 would keep the field for ever
+	for _, path := range []string{"status", "pools", "topology", "config", "pools/main/servers"} {
+		if _, body := p.http.get(t, "/api/"+path); strings.Contains(body, "hash:20") {
+			t.Errorf("/api/%s names a key without the token: %s", path, body)
+		}
+	}
 	load.check(all)
 	execute(t, p.Server, "HPERSIST", "hash:20", "FIELDS", 1, field)
 	load.during("back to version 7", all, func() { p.prints("done, copied", "reload") })

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/http"
 	"time"
+
+	"ringmain/internal/pools/move"
 )
 
 // Configuration is the configuration of the running process. Any goroutine may call its methods.
@@ -77,7 +79,11 @@ func (a *Admin) config(w http.ResponseWriter, r *http.Request) {
 	if a.opt.Configuration == nil {
 		refuse(w, http.StatusNotFound, errors.New("not found"))
 	} else if allow(w, r, http.MethodGet, http.MethodHead) {
-		reply(w, http.StatusOK, a.opt.Configuration.Config())
+		state := a.opt.Configuration.Config()
+		if last := state.Attempt; last != nil {
+			state.Attempt = &ReloadAttempt{last.At, move.WithoutKeys(last.Error)}
+		}
+		reply(w, http.StatusOK, state)
 	}
 }
 

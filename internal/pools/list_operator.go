@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/admin"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/fleet"
+	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/topology"
 )
 
@@ -42,8 +43,8 @@ func (o *operator) Servers(pool string) (*admin.ServerList, error) {
 			planned = plan.Servers
 		}
 	}
-	if list.Move = p.move(); p.rerouter != nil {
-		list.Outlook = p.rerouter.Outlook(p.Config())
+	if list.Move = p.move().Public(); p.rerouter != nil {
+		list.Outlook = move.WithoutKeys(p.rerouter.Outlook(p.Config()))
 	}
 	keys := map[int]int{} // the number of sample keys, by server slot: while a server moves, two slots have its name
 	placed := l.Snapshot()

@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/admin"
 	"ringmain/internal/pools/fleet"
+	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/rerouting"
 )
 
@@ -23,11 +24,11 @@ func (o *operator) Pools() []admin.PoolState {
 	return list
 }
 
-// state describes the pool for operators.
+// state describes the pool for operators. It names no keys, because reading it needs no token.
 func (p *pool) state() admin.PoolState {
-	pool := admin.PoolState{Name: p.name, OnNodeDown: p.Config().OnNodeDown, Managed: p.Config().IsManaged(), Move: p.move()}
+	pool := admin.PoolState{Name: p.name, OnNodeDown: p.Config().OnNodeDown, Managed: p.Config().IsManaged(), Move: p.move().Public()}
 	if r := p.rerouter; r != nil {
-		pool.Trouble, pool.Differs, pool.View, pool.Outlook = r.Trouble(), r.Differs(), r.View(), r.Outlook(p.Config())
+		pool.Trouble, pool.Differs, pool.View, pool.Outlook = r.Trouble(), r.Differs(), r.View(), move.WithoutKeys(r.Outlook(p.Config()))
 	}
 	f, inFleet := p.rerouter.(*fleet.Fleet)
 	if inFleet {

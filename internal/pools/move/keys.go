@@ -40,7 +40,7 @@ func (c *Copier) copyKeys(g *party, database int, keys []string) {
 	}
 	for _, it := range c.clear(items, database) {
 		if it.size > pieceBytes && kinds[it.kind] != nil {
-			c.blame(fmt.Sprintf("the key %.64q on node %q is large, and clients keep changing it", it.key, g.Name))
+			c.blame(fmt.Sprintf("%s on node %q is large, and clients keep changing it", named(it.key), g.Name))
 			c.copyByType(g, []*item{it})
 			continue
 		}
@@ -225,7 +225,7 @@ func (c *Copier) count(keys int, bytes int64) {
 
 // forget is called if a key is absent on its taker, for this reason.
 func (c *Copier) forget(it *item, reason string) {
-	text := fmt.Sprintf("node %q does not take the key %.64q: %.160s", it.to.Name, it.key, reason)
+	text := fmt.Sprintf("node %q does not take %s: %.160s", it.to.Name, named(it.key), reason)
 	switch {
 	case !c.job.Lossless:
 		c.host.Board.Update(func(s *Status) { s.Forgotten, s.Note = s.Forgotten+1, text })

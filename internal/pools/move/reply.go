@@ -30,7 +30,8 @@ func (r reply) number() int64 {
 // refusal returns the text of an error, or "".
 func (r reply) refusal() string {
 	text, _ := resp.ErrorText(r)
-	return string(text)
+	cause, _, _ := strings.Cut(string(text), ", with args beginning with") // an unknown command echoes keys and values
+	return cause
 }
 
 // list returns the elements of an array, or the keys and values of a map.
