@@ -12,13 +12,17 @@ import (
 // Unknown stands for a figure of Usage that the server does not report.
 const Unknown = -1
 
-// Usage has a server's own figures, from INFO. They cover all its databases and clients. Each one can be Unknown.
+// Usage has a server's own figures, from INFO. They cover all its databases and clients. Each number but NotCounted can be Unknown.
 type Usage struct {
 	// At is when the server reported them.
 	At time.Time
 	// Memory is used_memory, in bytes. MemoryLimit is maxmemory, and also Unknown if there is no limit.
 	Memory, MemoryLimit int64
-	Keys                int64
+	// NotCounted is the part of Memory that MemoryLimit does not cover, such as buffers for replicas, or 0.
+	NotCounted int64
+	// Policy is maxmemory_policy, or "".
+	Policy string
+	Keys   int64
 	// Hits, Misses and Evictions begin at 0 after a restart of the server, or CONFIG RESETSTAT.
 	Hits, Misses, Evictions int64
 }
@@ -59,6 +63,7 @@ var noUsage = Usage{Memory: Unknown, MemoryLimit: Unknown, Keys: Unknown, Hits: 
 func readUsage(memory, stats, keyspace string) Usage {
 	u := noUsage
 	u.Memory, u.Keys = figure(memory, "\nused_memory:"), countKeys(keyspace)
+	u.NotCounted, u.Policy = max(0, figure(memory, "\nmem_not_counted_for_evict:")), field(memory, "\nmaxmemory_policy:")
 	if limit := figure(memory, "\nmaxmemory:"); limit > 0 {
 		u.MemoryLimit = limit
 	}
@@ -82,16 +87,22 @@ func countKeys(keyspace string) (keys int64) {
 	return keys
 }
 
-// figure returns the whole number that follows label in text, or Unknown.
-func figure(text, label string) int64 {
-	_, rest, found := strings.Cut(text, label)
-	if !found {
-		return Unknown
-	}
+// field returns the value that follows label in text, or "".
+func field(text, label string) string {
+	_, rest, _ := strings.Cut(text, label)
 	if end := strings.IndexAny(rest, ",\r\n"); end >= 0 {
 		rest = rest[:end]
 	}
-	n, err := strconv.ParseUint(rest, 10, 63)
+	return rest
+}
+
+// figure returns the whole number that follows label in text, or Unknown.
+func figure(text, label string) int64 {
+	digits := field(text, label)
+	if digits == "" { // ParseUint would allocate an error
+		return Unknown
+	}
+	n, err := strconv.ParseUint(digits, 10, 63)
 	if err != nil {
 		return Unknown
 	}

@@ -29,6 +29,9 @@ func TestUsageIsUnknownUnlessTheServerReportsIt(t *testing.T) {
 			t.Errorf("%q: %+v, want %+v", sections, got, want)
 		}
 	}
+	if u := readUsage(memorySection+"maxmemory_policy:allkeys-lru\r\nmem_not_counted_for_evict:7\r\n", "", ""); u.Policy != "allkeys-lru" || u.NotCounted != 7 || u.Memory != 1 {
+		t.Errorf("%+v", u)
+	}
 	if n := testing.AllocsPerRun(10, func() { readUsage(memorySection, statsSection, keyspaceSection) }); n > 0 {
 		t.Errorf("%v allocations", n)
 	}

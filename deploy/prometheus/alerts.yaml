@@ -62,13 +62,13 @@ groups:
       # All proxies report the same figures of a server, hence max. A server that evicts is meant to be full.
       - alert: RingmainServerNearlyFull
         expr: |
-          max by (job, pool, node) (ringmain_server_memory_bytes / ringmain_server_memory_limit_bytes) > 0.9
+          max by (job, pool, node) (ringmain_server_fill_ratio) > 0.9
             unless max by (job, pool, node) (increase(ringmain_server_evictions_total[1h])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: Server {{ $labels.node }} of pool {{ $labels.pool }} uses {{ $value | humanizePercentage }} of its maxmemory, and evicts nothing
-          action: Raise its maxmemory or add a server, unless its maxmemory-policy lets it evict keys once it is full.
+          action: Raise its maxmemory or add a server. In a cache, set maxmemory-policy allkeys-lru.
 
       - alert: RingmainServerRefusesCommands
         expr: sum by (job, pool, node, cause) (rate(ringmain_server_failed_commands_total{cause=~"oom|refused"}[2m])) > 0

@@ -190,6 +190,9 @@ func (e emitter) usage(u usage, name Server) {
 	}
 	emit(descs.memory, prometheus.GaugeValue, u.Memory)
 	emit(descs.memoryLimit, prometheus.GaugeValue, u.MemoryLimit)
+	if part, ok := u.fill(); ok {
+		e.gauge(descs.fill, part, name.Pool, name.Node)
+	}
 	emit(descs.keys, prometheus.GaugeValue, u.Keys)
 	emit(descs.hits, prometheus.CounterValue, u.Hits)
 	emit(descs.misses, prometheus.CounterValue, u.Misses)

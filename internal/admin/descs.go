@@ -17,7 +17,7 @@ type descriptions struct {
 
 	up, inFlight, queued, dedicated, serverErrors, reconnects, serverReceived, serverSent, serverDuration *prometheus.Desc
 
-	serverFailed, memory, memoryLimit, keys, hits, misses, evictions *prometheus.Desc
+	serverFailed, memory, memoryLimit, fill, keys, hits, misses, evictions *prometheus.Desc
 
 	hedges, hedgesWon, hedgesRefused *prometheus.Desc
 
@@ -82,6 +82,7 @@ func describe() *descriptions {
 		"refused (such as READONLY or MISCONF), command (such as WRONGTYPE).", "pool", "node", "cause")
 	d.memory = d.add("server_memory_bytes", "used_memory in the server's INFO.", "pool", "node")
 	d.memoryLimit = d.add("server_memory_limit_bytes", "maxmemory in the server's INFO; absent if there is no limit.", "pool", "node")
+	d.fill = d.add("server_fill_ratio", "Used part of maxmemory, without mem_not_counted_for_evict; absent if there is no limit, or an allkeys policy.", "pool", "node")
 	d.keys = d.add("server_keys", "Keys in all databases of the server.", "pool", "node")
 	d.hits = d.add("server_hits_total", "keyspace_hits in the server's INFO.", "pool", "node")
 	d.misses = d.add("server_misses_total", "keyspace_misses in the server's INFO.", "pool", "node")

@@ -43,6 +43,8 @@ type serverFigures struct {
 	// ConnectionErrors also grows while no client sends anything.
 	ConnectionErrors uint64 `json:"connection_errors"`
 	InFlight         int    `json:"in_flight"`
+	// Full is set if the server has reached its limit, and does not evict.
+	Full bool `json:"full,omitempty"`
 	usage
 }
 
@@ -107,7 +109,7 @@ func (a *Admin) readFigures() figures {
 		}
 		counted := &total.Servers[i]
 		one := serverFigures{Pool: s.Pool, Node: s.Node, Requests: durationsOf(&counted.Duration), InFlight: counted.InFlight,
-			Causes: map[string]uint64{}, usage: usages[s]}
+			Causes: map[string]uint64{}, Full: usages[s].reaches(1), usage: usages[s]}
 		for cause, n := range counted.Failed {
 			one.Errors += n
 			one.Causes[metric.Failure(cause).String()] = n

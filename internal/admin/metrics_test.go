@@ -68,7 +68,7 @@ func withProcess(a *Admin) *Admin {
 	opt.Usage = func() map[Server]health.Usage {
 		const no = health.Unknown
 		return map[Server]health.Usage{
-			{"main", "a"}: {Memory: 920, MemoryLimit: 921, Keys: 922, Hits: 923, Misses: 924, Evictions: 925},
+			{"main", "a"}: {Memory: 920, MemoryLimit: 921, NotCounted: 613, Keys: 922, Hits: 923, Misses: 924, Evictions: 925},
 			{"main", "b"}: {Memory: no, MemoryLimit: no, Keys: 0, Hits: no, Misses: no, Evictions: no},
 		}
 	}

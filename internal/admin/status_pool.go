@@ -95,19 +95,19 @@ func (d *poolFindings) checkStates() {
 
 // checkMemory leaves out servers that evict keys, because a cache is meant to be full.
 func (d *poolFindings) checkMemory(before, r *reading) {
-	uses := func(s ServerState, part float64) bool {
-		u := r.servers[Server{d.Name, s.Node}]
-		return u.Memory != nil && u.MemoryLimit != nil && float64(*u.Memory) >= part*float64(*u.MemoryLimit) && (u.Evictions == nil || *u.Evictions == 0)
-	}
+	uses := func(s ServerState, part float64) bool { return r.servers[Server{d.Name, s.Node}].reaches(part) }
 	full := func(s ServerState) bool {
 		name := Server{d.Name, s.Node}
 		return !s.Replica && (r.servers[name].oom > before.servers[name].oom || uses(s, 1))
 	}
-	action := func(ServerState) string {
+	action := func(s ServerState) string {
+		if r.servers[Server{d.Name, s.Node}].evictsAnyKey() {
+			return "Raise `maxmemory` or add a server."
+		}
 		return "Raise `maxmemory` or add a server. In a cache, set `maxmemory-policy allkeys-lru`."
 	}
 	d.addFor(levelCritical, "full", "full: writes fail with OOM.", action, full)
-	d.addFor(levelWarning, "nearly_full", "nearly full, with no evictions so far.", action, func(s ServerState) bool { return !s.Replica && !full(s) && uses(s, nearlyFull) })
+	d.addFor(levelWarning, "nearly_full", "nearly full, with no evictions to make room.", action, func(s ServerState) bool { return !s.Replica && !full(s) && uses(s, nearlyFull) })
 }
 
 func (d *poolFindings) checkFleet() {

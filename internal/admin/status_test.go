@@ -45,6 +45,11 @@ func filled(percent, evictions int64) serverReading {
 	return serverReading{usage: usage{Memory: &percent, MemoryLimit: new(int64(100)), Evictions: &evictions}}
 }
 
+func withPolicy(policy string, notCounted int64, s serverReading) func(*reading) {
+	s.Policy, s.NotCounted = policy, notCounted
+	return reporting("a", s)
+}
+
 func withQuorum(states ...string) func(*reading) {
 	return func(r *reading) {
 		q := quorumState{Name: "safe", Majority: len(states)/2 + 1}
@@ -96,6 +101,10 @@ func TestTopLineSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 		"no permit":         {edits{func(r *reading) { r.pools[0].View = &View{} }}, levelCritical, "not_served", "does not serve pool main"},
 		"unusable here":     {edits{unusable(1, "refuses connections")}, levelCritical, "down", "Server b of pool main is down: commands on its keys fail. Server b (b:6379) refuses connections. The fleet still"},
 		"all unusable":      {edits{unusable(0, "cannot be used: no majority"), unusable(1, "is dead"), unusable(2, "is dead")}, levelCritical, "down", "All 3 servers of pool main are down: commands on their keys fail. Server b"},
+		"lagging replica":   {edits{withPolicy("noeviction", 150, filled(190, 0))}, levelOK, "ok", "All is well"},
+		"before evictions":  {edits{withPolicy("allkeys-lru", 0, filled(100, 0))}, levelOK, "ok", "All is well"},
+		"nothing expires":   {edits{withPolicy("volatile-lru", 0, filled(95, 0))}, levelWarning, "nearly_full", "allkeys-lru"},
+		"evicts no more":    {edits{withPolicy("noeviction", 10, filled(110, 5))}, levelCritical, "full", "OOM"},
 		"worst comes first": {edits{inState(0, "rerouted", "is drained"), inState(1, "rerouted", ""), withQuorum("down")}, levelCritical, "quorum_lost rerouted drained", "is lost"},
 	} {
 		list := diagnose(readingAt(0), readingAt(10, c.edits...))

@@ -29,6 +29,7 @@ type topPools struct {
 		Name    string
 		Servers []struct {
 			Node, State, Reason string
+			Replica             bool
 			Unusable            *struct{ Reason string }
 		}
 	}
@@ -97,7 +98,7 @@ func (f *topFigures) since(before *topFigures) *topLoad {
 			switch {
 			case s.state != "up":
 				s.trouble = state.Reason
-			case now.Causes.OOM > earlier.Causes.OOM:
+			case now.Causes.OOM > earlier.Causes.OOM, now.Full && !state.Replica:
 				s.trouble = "is full and refuses writes (OOM): raise its maxmemory, or add a server"
 			case now.Causes.Refused > earlier.Causes.Refused:
 				s.trouble = "refuses commands: INFO errorstats on the server shows why"
@@ -115,6 +116,7 @@ type serverCounters struct {
 	Errors     uint64
 	Causes     struct{ OOM, Refused uint64 } `json:"errors_by_cause"`
 	InFlight   int                           `json:"in_flight"`
+	Full       bool
 	topUsage
 }
 

@@ -253,3 +253,16 @@ func TestTopShowsAnUnusableServerAsDown(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 }
+
+func TestTopCallsAServerFullOnlyIfTheTopLineDoes(t *testing.T) {
+	for _, c := range []struct{ state, counters, want string }{
+		{"", `"full": true,`, "120 false"},
+		{`"replica": true,`, `"full": true,`, "120 true"},
+		{"", `"memory_not_counted_bytes": 90,`, "30 true"},
+	} {
+		s := loadOf(t, "", c.state, func(int) string { return c.counters + `"memory_bytes": 120, "memory_limit_bytes": 100,` })
+		if got := fmt.Sprint(*s.usage.memoryPercent(), s.isWell()); got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}

@@ -10,6 +10,7 @@ type topUsage struct {
 	ReportedAt              time.Time `json:"reported_at"`
 	Memory                  *float64  `json:"memory_bytes"`
 	Limit                   *float64  `json:"memory_limit_bytes"`
+	NotCounted              float64   `json:"memory_not_counted_bytes"`
 	Keys                    *float64
 	Hits, Misses, Evictions *float64
 
@@ -43,7 +44,7 @@ func (u topUsage) memoryPercent() *float64 {
 	if u.Memory == nil || u.Limit == nil {
 		return nil
 	}
-	return new(100 * *u.Memory / *u.Limit)
+	return new(100 * max(0, *u.Memory-u.NotCounted) / *u.Limit)
 }
 
 // orDash formats a figure that may be unknown.
