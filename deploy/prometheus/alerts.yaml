@@ -79,6 +79,7 @@ groups:
           action: For oom, raise its maxmemory or add a server. Otherwise, `INFO errorstats` on the server shows the errors.
 
       # Below four fifths of the hit rate of the hour that ended 30 minutes ago, with more than 100 reads per second.
+      # A fleet's own reads count as hits, so clients must also send more than 100 commands per second, then and now.
       - alert: RingmainHitRateFell
         expr: |
           sum by (job, pool) (rate(ringmain_server_hits_total[5m]))
@@ -86,6 +87,8 @@ groups:
             < 0.8 * sum by (job, pool) (rate(ringmain_server_hits_total[1h] offset 30m))
               / sum by (job, pool) (rate(ringmain_server_hits_total[1h] offset 30m) + rate(ringmain_server_misses_total[1h] offset 30m))
           and sum by (job, pool) (max by (job, pool, node) (rate(ringmain_server_hits_total[5m]) + rate(ringmain_server_misses_total[5m]))) > 100
+          and sum by (job, pool) (rate(ringmain_server_request_duration_seconds_count[5m])) > 100
+          and sum by (job, pool) (rate(ringmain_server_request_duration_seconds_count[1h] offset 30m)) > 100
         for: 10m
         labels: {severity: warning}
         annotations:

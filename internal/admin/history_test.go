@@ -145,3 +145,28 @@ func TestHistoryFillsWhileNobodyLooks(t *testing.T) {
 		}
 	})
 }
+
+func TestPollsOfAFleetMakeNoHitRate(t *testing.T) {
+	for name, c := range map[string]struct {
+		view         *View
+		commands     uint64 // in ten seconds
+		hits, misses int64
+		want         string
+	}{
+		"idle":            {&View{}, 0, 150, 0, "NaN true"},
+		"few misses":      {&View{}, 100, 150, 100, "NaN true"},
+		"only writes":     {&View{}, 9000, 150, 0, "NaN true"},
+		"many followers":  {&View{}, 0, 9000, 0, "NaN true"},
+		"busy":            {&View{}, 1000, 3000, 1000, "0.75 false"},
+		"without a fleet": {nil, 4, 3, 1, "0.75 false"},
+	} {
+		before := readingAt(0, reporting("a", serverReading{usage: usage{Hits: new(int64), Misses: new(int64)}}))
+		r := readingAt(10, func(r *reading) { r.pools[0].View = c.view },
+			reporting("a", serverReading{traffic: traffic{commands: c.commands}, usage: usage{Hits: &c.hits, Misses: &c.misses}}))
+		for _, p := range []point{pointBetween(before, r), serverPoints(before, r)[0].point} {
+			if got := fmt.Sprint(p.HitRate, p.Polled); got != c.want {
+				t.Errorf("%s: %s", name, got)
+			}
+		}
+	}
+}

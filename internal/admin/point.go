@@ -21,7 +21,13 @@ type point struct {
 	Keys        gauge `json:"keys"`
 	Memory      gauge `json:"memory_bytes"`
 	MemoryLimit gauge `json:"memory_limit_bytes"`
+	// Polled is set if HitRate leaves out a server, see PollsDominate.
+	Polled bool `json:"hits_are_polls,omitempty"`
 }
+
+// PollsDominate reports whether the hits of a server in a fleet say too little about clients. Each proxy causes about 8 hits per
+// second by reading the plan and the markers. commands are this proxy's and reads are the server's, both per second.
+func PollsDominate(commands, reads float64) bool { return min(commands, reads) < 50 }
 
 // gauge is a value with seven digits. NaN means unknown, and is null in JSON.
 type gauge float32
@@ -55,7 +61,7 @@ func pointBetween(before, r *reading) point {
 			name, id := Server{pool.Name, s.Node}, cmp.Or(s.Address, pool.Name+"/"+s.Node)
 			if now := r.servers[name]; !seen[id] && now.usage != (usage{}) {
 				seen[id] = true
-				sum.add(before.servers[name], now, !s.Replica)
+				sum.add(before.servers[name], now, r.at.Sub(before.at), !s.Replica)
 			}
 		}
 	}
@@ -76,7 +82,7 @@ func serverPoints(before, r *reading) []serverPoint {
 		for _, s := range pool.Servers {
 			old, now := before.servers[Server{pool.Name, s.Node}], r.servers[Server{pool.Name, s.Node}]
 			var sum usageSum
-			sum.add(old, now, true)
+			sum.add(old, now, r.at.Sub(before.at), true)
 			if old.word == "" { // it has just joined
 				old = now
 			}
@@ -98,6 +104,7 @@ func newPoint(old, now traffic, at time.Time, span time.Duration, u usageSum) po
 		At: at.UnixMilli(), Commands: ratio(growth(old.commands, now.commands), span.Seconds()), Errors: ratio(growth(old.errors, now.errors), span.Seconds()),
 		Latency: ratio(growth(old.duration.Sum, now.duration.Sum), timed), Slowest: durationAt(0.99*timed, buckets[:]),
 		HitRate: ratio(u.hits.sum, u.hits.sum+u.misses.sum), Evictions: u.evictions.gauge(), Keys: u.keys.gauge(), Memory: u.memory.gauge(), MemoryLimit: u.limit.gauge(),
+		Polled: u.polled,
 	}
 }
 
@@ -121,15 +128,23 @@ type usageSum struct {
 	hits, misses, evictions total // per second
 	keys, memory, limit     total
 	unlimited               bool // a server has no limit
+	polled                  bool // see point.Polled
 }
 
 // add adds a server, and its keys and memory if stored is set. Counters need two readings of the same process, so a server that
 // joins, leaves or restarts causes no spike.
-func (u *usageSum) add(old, now serverReading, stored bool) {
+func (u *usageSum) add(old, now serverReading, span time.Duration, stored bool) {
 	if old.address == now.address && !fell(old.Hits, now.Hits) && !fell(old.Misses, now.Misses) && !fell(old.Evictions, now.Evictions) {
 		seconds := now.ReportedAt.Sub(old.ReportedAt).Seconds()
-		u.hits.addRate(old.Hits, now.Hits, seconds)
-		u.misses.addRate(old.Misses, now.Misses, seconds)
+		var reads total
+		reads.addRate(old.Hits, now.Hits, seconds)
+		reads.addRate(old.Misses, now.Misses, seconds)
+		if now.inFleet && reads.known && PollsDominate(growth(old.commands, now.commands)/span.Seconds(), reads.sum) {
+			u.polled = true
+		} else {
+			u.hits.addRate(old.Hits, now.Hits, seconds)
+			u.misses.addRate(old.Misses, now.Misses, seconds)
+		}
 		u.evictions.addRate(old.Evictions, now.Evictions, seconds)
 	}
 	if stored {

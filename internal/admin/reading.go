@@ -38,6 +38,7 @@ type serverReading struct {
 	traffic
 	usage
 	address, word string
+	inFleet       bool
 	falls         int
 	oom           uint64 // commands that it refused because it was full
 }
@@ -74,7 +75,7 @@ func (r *reading) addStates() {
 				s.State = "starting"
 			}
 			one := r.servers[Server{p.Name, s.Node}]
-			one.address, one.word, one.falls = s.Address, s.word(), s.Falls
+			one.address, one.word, one.falls, one.inFleet = s.Address, s.word(), s.Falls, p.View != nil
 			r.servers[Server{p.Name, s.Node}] = one
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"ringmain/internal/admin"
 	"ringmain/internal/config"
 )
 
@@ -27,6 +28,7 @@ type topFigures struct {
 type topPools struct {
 	Pools []struct {
 		Name    string
+		View    *struct{} // nil without a fleet
 		Servers []struct {
 			Node, State, Reason string
 			Replica             bool
@@ -52,6 +54,7 @@ type topLoad struct {
 	durations latency
 	servers   []serverLoad
 	keys      topKeys
+	polled    bool // a hit rate is left out, see admin.PollsDominate
 }
 
 // serverLoad is the load of a server. All rates are per second.
@@ -93,6 +96,9 @@ func (f *topFigures) since(before *topFigures) *topLoad {
 			now.follow(earlier.topUsage)
 			s := serverLoad{name: p.Name + "/" + state.Node, state: state.State, usage: now.topUsage}
 			s.commands = rate(now.Requests.Count, earlier.Requests.Count, seconds)
+			if p.View != nil && s.usage.hitPercent != nil && admin.PollsDominate(s.commands, s.usage.readRate) {
+				s.usage.hitPercent, l.polled = nil, true
+			}
 			s.durations = f.latencySince(now.Requests, earlier.Requests)
 			s.errors, s.inFlight = rate(now.Errors, earlier.Errors, seconds), now.InFlight
 			switch {

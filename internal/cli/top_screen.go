@@ -102,6 +102,9 @@ func drawTop(screen tcell.Screen, l *topLoad, err error) {
 	if others != "" {
 		line(others, plain.Dim(true))
 	}
+	if l.polled {
+		line("No HITS where clients read too little to outweigh the fleet's own reads.", plain.Dim(true))
+	}
 	for i, text := range l.keys.lines(height - y) {
 		if i == 0 {
 			line(text, plain.Reverse(true))

@@ -266,3 +266,19 @@ func TestTopCallsAServerFullOnlyIfTheTopLineDoes(t *testing.T) {
 		}
 	}
 }
+
+func TestTopShowsNoHitRateForThePollsOfAFleet(t *testing.T) {
+	const fleet = `"view": {"epoch": 1},`
+	for _, c := range []struct {
+		pool           string
+		commands, hits int
+		want           string
+	}{{fleet, 0, 900, "-"}, {fleet, 900, 15, "-"}, {fleet, 900, 900, "100"}, {"", 0, 15, "100"}} {
+		s := loadOf(t, c.pool, "", func(n int) string {
+			return fmt.Sprintf(`"requests": {"count": %d}, "hits": %d, "misses": 0,`, n*c.commands, n*c.hits)
+		})
+		if got := orDash(s.usage.hitPercent, whole); got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}

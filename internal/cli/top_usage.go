@@ -15,16 +15,17 @@ type topUsage struct {
 	Hits, Misses, Evictions *float64
 
 	hitPercent, evictionRate *float64 // between the server's last two reports
+	readRate                 float64
 }
 
 // follow calculates the rates. Servers report less often than top asks, so the rates stand until the next report.
 func (u *topUsage) follow(before topUsage) {
 	if u.ReportedAt.Equal(before.ReportedAt) {
-		u.hitPercent, u.evictionRate = before.hitPercent, before.evictionRate
+		u.hitPercent, u.evictionRate, u.readRate = before.hitPercent, before.evictionRate, before.readRate
 		return
 	}
 	if hits, misses := growth(u.Hits, before.Hits), growth(u.Misses, before.Misses); hits >= 0 && misses >= 0 && hits+misses > 0 {
-		u.hitPercent = new(100 * hits / (hits + misses))
+		u.hitPercent, u.readRate = new(100*hits/(hits+misses)), (hits+misses)/u.ReportedAt.Sub(before.ReportedAt).Seconds()
 	}
 	if n, seconds := growth(u.Evictions, before.Evictions), u.ReportedAt.Sub(before.ReportedAt).Seconds(); n >= 0 && seconds > 0 {
 		u.evictionRate = new(n / seconds)

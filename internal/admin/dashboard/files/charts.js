@@ -15,7 +15,7 @@ const listedMarks = narrow ? 2 : 6;
 const charts = [
   { id: 'commands', title: 'Commands/s', value: (p) => p.commands_per_second, format: format.count, top: rounded },
   { id: 'hits', title: 'Hit rate', value: (p) => p.hit_rate, format: format.percent, top: () => 1,
-    detail: (p) => (p.evictions_per_second > 0 ? `${format.count(p.evictions_per_second)} evicted/s` : '') },
+    detail: hitsDetail },
   { id: 'latency', title: 'Latency, 99 %', value: (p) => p.latency_p99_seconds, format: format.latency, top: (most) => rounded(most || 1e-3),
     second: (p) => p.latency_seconds, detail: (p) => (p.latency_seconds === null ? '' : `avg ${format.latency(p.latency_seconds)}`) },
   { id: 'errors', title: 'Errors/s', value: (p) => p.errors_per_second, format: format.count, top: (most) => rounded(Math.max(most, 1)),
@@ -23,6 +23,12 @@ const charts = [
   { id: 'memory', title: 'Memory', value: (p) => p.memory_bytes, format: format.bytes, top: roundedBytes,
     second: (p) => p.memory_limit_bytes, detail: (p) => (p.memory_limit_bytes ? `of ${format.bytes(p.memory_limit_bytes)}` : '') },
 ];
+
+function hitsDetail(p) {
+  if (p.evictions_per_second > 0) return `${format.count(p.evictions_per_second)} evicted/s`;
+  if (!p.hits_are_polls) return '';
+  return p.hit_rate === null ? 'too few reads' : 'of busy servers';
+}
 
 let history = { step_seconds: 10, points: [], marks: [] };
 let now = null; // the point for the last seconds
