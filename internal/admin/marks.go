@@ -37,6 +37,9 @@ var marked = map[string][2]string{
 func marksBetween(before, r *reading, stood, stands []finding, first bool) (marks []mark) {
 	for _, p := range r.pools {
 		marks = append(marks, serverMarks(before, p, first)...)
+		if p.Retries && !p.Move.Active() { // each attempt would leave two marks
+			continue
+		}
 		var old *move.Status
 		if i := slices.IndexFunc(before.pools, func(o PoolState) bool { return o.Name == p.Name }); i >= 0 {
 			old = before.pools[i].Move

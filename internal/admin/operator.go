@@ -91,6 +91,8 @@ type PoolState struct {
 	Differs string `json:"differs,omitempty"`
 	// Outlook says how the list of servers is going to change, and what the change waits for. It is empty if there is nothing to tell.
 	Outlook string `json:"outlook,omitempty"`
+	// Retries is set if a change of the list has stopped, and Ringmain tries it again by itself.
+	Retries bool `json:"retries,omitempty"`
 	// View is nil if the pool has no fleet. In this case, this proxy decides alone how the servers are used.
 	View *View `json:"view,omitempty"`
 	// Fleet is nil unless this proxy is a member of the pool's fleet. Followers do not know the members.

@@ -153,6 +153,8 @@ func (d *poolFindings) checkMove(r *reading) {
 			text, action = fmt.Sprintf("Keys of pool %s are moving: %.0f %% done.", d.Name, 100*s.Progress()), "Change: "+s.Change+". "+action
 		}
 		d.add(levelNotice, "move", text, action)
+	case d.Retries:
+		d.add(levelNotice, "move_waits", "A change of the servers of pool "+d.Name+" is waiting.", sentence(d.Outlook))
 	case s != nil && s.Phase == move.Failed && (d.Outlook != "" || r.at.Sub(s.Since) < historySpan):
 		d.add(levelWarning, "move_failed", fmt.Sprintf("The latest move in pool %s (%s) has failed.", d.Name, s.Change), sentence(cmp.Or(s.Note, d.Outlook)))
 	case d.Outlook != "" || d.Differs != "":

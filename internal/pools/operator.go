@@ -29,6 +29,7 @@ func (p *pool) state() admin.PoolState {
 	pool := admin.PoolState{Name: p.name, OnNodeDown: p.Config().OnNodeDown, Managed: p.Config().IsManaged(), Move: p.move().Public()}
 	if r := p.rerouter; r != nil {
 		pool.Trouble, pool.Differs, pool.View, pool.Outlook = r.Trouble(), r.Differs(), r.View(), move.WithoutKeys(r.Outlook(p.Config()))
+		pool.Retries = rerouting.Retries(pool.Outlook)
 	}
 	f, inFleet := p.rerouter.(*fleet.Fleet)
 	if inFleet {

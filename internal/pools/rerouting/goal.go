@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -120,5 +121,10 @@ func Stopped(trouble string, paused bool) string {
 	if paused {
 		return trouble + ". To try again, run ringmain reload"
 	}
-	return trouble + ". Ringmain keeps trying"
+	return trouble + keepsTrying
 }
+
+const keepsTrying = ". Ringmain keeps trying"
+
+// Retries reports whether an outlook tells of a change that has Stopped, but is not paused.
+func Retries(outlook string) bool { return strings.Contains(outlook, keepsTrying) }
