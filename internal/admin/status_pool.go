@@ -71,7 +71,11 @@ func (d *poolFindings) checkStates() {
 		if strings.Contains(s.Reason, "ringmain ") || !s.isAtFault() { // it names a command, or there is nothing to bring back
 			return sentence("server " + s.Node + " " + s.Reason)
 		}
-		text := sentence(fmt.Sprintf("server %s (%s) %s", s.Node, cmp.Or(s.Address, "no address"), cmp.Or(s.Reason, "is down")))
+		name := s.Node
+		if name != s.Address {
+			name += " (" + cmp.Or(s.Address, "no address") + ")"
+		}
+		text := sentence("server " + name + " " + cmp.Or(s.Reason, "is down"))
 		if s.Unusable != nil {
 			return text + " The fleet still uses it: check the server, and this proxy's connection to it."
 		}

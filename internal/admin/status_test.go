@@ -106,6 +106,7 @@ func TestTopLineSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 		"nothing expires":   {edits{withPolicy("volatile-lru", 0, filled(95, 0))}, levelWarning, "nearly_full", "allkeys-lru"},
 		"evicts no more":    {edits{withPolicy("noeviction", 10, filled(110, 5))}, levelCritical, "full", "OOM"},
 		"retried move":      {edits{withMove(move.Status{Phase: move.Failed, Since: noon}), func(r *reading) { r.pools[0].Retries, r.pools[0].Outlook = true, "node d is down" }}, levelNotice, "move_waits", "is waiting. Node d is down."},
+		"unnamed":           {edits{inState(1, "down", "is dead"), func(r *reading) { r.pools[0].Servers[1].Node = "b:6379" }}, levelCritical, "down", "Server b:6379 is dead."},
 		"worst comes first": {edits{inState(0, "rerouted", "is drained"), inState(1, "rerouted", ""), withQuorum("down")}, levelCritical, "quorum_lost rerouted drained", "is lost"},
 	} {
 		list := diagnose(readingAt(0), readingAt(10, c.edits...))
