@@ -62,13 +62,13 @@ groups:
       # All proxies report the same figures of a server, hence max. A server that evicts is meant to be full.
       - alert: RingmainServerNearlyFull
         expr: |
-          max by (job, pool, node) (ringmain_server_memory_bytes / ringmain_server_memory_limit_bytes) > 0.9
+          max by (job, pool, node) (ringmain_server_fill_ratio) > 0.9
             unless max by (job, pool, node) (increase(ringmain_server_evictions_total[1h])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: Server {{ $labels.node }} of pool {{ $labels.pool }} uses {{ $value | humanizePercentage }} of its maxmemory, and evicts nothing
-          action: Raise its maxmemory or add a server, unless its maxmemory-policy lets it evict keys once it is full.
+          action: Raise its maxmemory or add a server. In a cache, set maxmemory-policy allkeys-lru.
 
       - alert: RingmainServerRefusesCommands
         expr: sum by (job, pool, node, cause) (rate(ringmain_server_failed_commands_total{cause=~"oom|refused"}[2m])) > 0
@@ -79,6 +79,7 @@ groups:
           action: For oom, raise its maxmemory or add a server. Otherwise, `INFO errorstats` on the server shows the errors.
 
       # Below four fifths of the hit rate of the hour that ended 30 minutes ago, with more than 100 reads per second.
+      # A fleet's own reads count as hits, so clients must also send more than 100 commands per second, then and now.
       - alert: RingmainHitRateFell
         expr: |
           sum by (job, pool) (rate(ringmain_server_hits_total[5m]))
@@ -86,6 +87,8 @@ groups:
             < 0.8 * sum by (job, pool) (rate(ringmain_server_hits_total[1h] offset 30m))
               / sum by (job, pool) (rate(ringmain_server_hits_total[1h] offset 30m) + rate(ringmain_server_misses_total[1h] offset 30m))
           and sum by (job, pool) (max by (job, pool, node) (rate(ringmain_server_hits_total[5m]) + rate(ringmain_server_misses_total[5m]))) > 100
+          and sum by (job, pool) (rate(ringmain_server_request_duration_seconds_count[5m])) > 100
+          and sum by (job, pool) (rate(ringmain_server_request_duration_seconds_count[1h] offset 30m)) > 100
         for: 10m
         labels: {severity: warning}
         annotations:

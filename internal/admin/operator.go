@@ -91,6 +91,8 @@ type PoolState struct {
 	Differs string `json:"differs,omitempty"`
 	// Outlook says how the list of servers is going to change, and what the change waits for. It is empty if there is nothing to tell.
 	Outlook string `json:"outlook,omitempty"`
+	// Retries is set if a change of the list has stopped, and Ringmain tries it again by itself.
+	Retries bool `json:"retries,omitempty"`
 	// View is nil if the pool has no fleet. In this case, this proxy decides alone how the servers are used.
 	View *View `json:"view,omitempty"`
 	// Fleet is nil unless this proxy is a member of the pool's fleet. Followers do not know the members.
@@ -140,6 +142,22 @@ type ServerState struct {
 	Falls int `json:"falls"`
 	// If the server is a primary in a Redis Cluster, HashSlots is the number of its hash slots. Otherwise, it is nil.
 	HashSlots *int `json:"hash_slots,omitempty"`
+	// In a fleet, State comes from the plan. Unusable is set if the server is up there, but this proxy fails its commands.
+	Unusable *Unusable `json:"unusable,omitempty"`
+}
+
+// Unusable says why, and since when, this proxy cannot use a server.
+type Unusable struct {
+	Reason string    `json:"reason"`
+	Since  time.Time `json:"since"`
+}
+
+// here returns the state that this proxy's clients meet.
+func (s ServerState) here() ServerState {
+	if u := s.Unusable; u != nil {
+		s.State, s.Reason, s.Since = "down", u.Reason, u.Since
+	}
+	return s
 }
 
 // problem is an error with an HTTP status.

@@ -38,6 +38,7 @@ type serverReading struct {
 	traffic
 	usage
 	address, word string
+	inFleet       bool
 	falls         int
 	oom           uint64 // commands that it refused because it was full
 }
@@ -64,16 +65,17 @@ func (a *Admin) read() *reading {
 // startGrace is how long a server of a pool that has just been started or reloaded does not count as down.
 const startGrace = 5 * time.Second
 
-// addStates completes r.servers from r.pools, and gives servers the state "starting" during startGrace.
+// addStates completes r.servers from r.pools. Unusable servers become "down", and those in their startGrace "starting".
 func (r *reading) addStates() {
 	for _, p := range r.pools {
 		for i := range p.Servers {
 			s := &p.Servers[i]
+			*s = s.here()
 			if s.Reason == "is not in use yet" && r.at.Sub(s.Since) < startGrace {
 				s.State = "starting"
 			}
 			one := r.servers[Server{p.Name, s.Node}]
-			one.address, one.word, one.falls = s.Address, s.word(), s.Falls
+			one.address, one.word, one.falls, one.inFleet = s.Address, s.word(), s.Falls, p.View != nil
 			r.servers[Server{p.Name, s.Node}] = one
 		}
 	}

@@ -30,6 +30,10 @@ func inState(server int, state, reason string) func(*reading) {
 	}
 }
 
+func unusable(server int, reason string) func(*reading) {
+	return func(r *reading) { r.pools[0].Servers[server].Unusable = &Unusable{reason, r.at} }
+}
+
 func reporting(node string, s serverReading) func(*reading) {
 	return func(r *reading) {
 		s.ReportedAt = r.at
@@ -39,6 +43,11 @@ func reporting(node string, s serverReading) func(*reading) {
 
 func filled(percent, evictions int64) serverReading {
 	return serverReading{usage: usage{Memory: &percent, MemoryLimit: new(int64(100)), Evictions: &evictions}}
+}
+
+func withPolicy(policy string, notCounted int64, s serverReading) func(*reading) {
+	s.Policy, s.NotCounted = policy, notCounted
+	return reporting("a", s)
 }
 
 func withQuorum(states ...string) func(*reading) {
@@ -90,6 +99,14 @@ func TestTopLineSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 		"missing member":    {edits{inFleet(FleetState{StoreAnswers: true, Expected: 3, Members: []Member{{State: MemberLive}, {State: MemberLive}, {State: MemberGone}}})}, levelWarning, "members", "2 of 3"},
 		"scaled down":       {edits{inFleet(FleetState{StoreAnswers: true, Members: []Member{{State: MemberLive}, {State: MemberGone}}})}, levelOK, "ok", "All is well"},
 		"no permit":         {edits{func(r *reading) { r.pools[0].View = &View{} }}, levelCritical, "not_served", "does not serve pool main"},
+		"unusable here":     {edits{unusable(1, "refuses connections")}, levelCritical, "down", "Server b of pool main is down: commands on its keys fail. Server b (b:6379) refuses connections. The fleet still"},
+		"all unusable":      {edits{unusable(0, "cannot be used: no majority"), unusable(1, "is dead"), unusable(2, "is dead")}, levelCritical, "down", "All 3 servers of pool main are down: commands on their keys fail. Server b"},
+		"lagging replica":   {edits{withPolicy("noeviction", 150, filled(190, 0))}, levelOK, "ok", "All is well"},
+		"before evictions":  {edits{withPolicy("allkeys-lru", 0, filled(100, 0))}, levelOK, "ok", "All is well"},
+		"nothing expires":   {edits{withPolicy("volatile-lru", 0, filled(95, 0))}, levelWarning, "nearly_full", "allkeys-lru"},
+		"evicts no more":    {edits{withPolicy("noeviction", 10, filled(110, 5))}, levelCritical, "full", "OOM"},
+		"retried move":      {edits{withMove(move.Status{Phase: move.Failed, Since: noon}), func(r *reading) { r.pools[0].Retries, r.pools[0].Outlook = true, "node d is down" }}, levelNotice, "move_waits", "is waiting. Node d is down."},
+		"unnamed":           {edits{inState(1, "down", "is dead"), func(r *reading) { r.pools[0].Servers[1].Node = "b:6379" }}, levelCritical, "down", "Server b:6379 is dead."},
 		"worst comes first": {edits{inState(0, "rerouted", "is drained"), inState(1, "rerouted", ""), withQuorum("down")}, levelCritical, "quorum_lost rerouted drained", "is lost"},
 	} {
 		list := diagnose(readingAt(0), readingAt(10, c.edits...))

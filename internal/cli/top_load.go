@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"ringmain/internal/admin"
 	"ringmain/internal/config"
 )
 
@@ -27,7 +28,12 @@ type topFigures struct {
 type topPools struct {
 	Pools []struct {
 		Name    string
-		Servers []struct{ Node, State, Reason string }
+		View    *struct{} // nil without a fleet
+		Servers []struct {
+			Node, State, Reason string
+			Replica             bool
+			Unusable            *struct{ Reason string }
+		}
 	}
 }
 
@@ -48,6 +54,7 @@ type topLoad struct {
 	durations latency
 	servers   []serverLoad
 	keys      topKeys
+	polled    bool // a hit rate is left out, see admin.PollsDominate
 }
 
 // serverLoad is the load of a server. All rates are per second.
@@ -82,16 +89,22 @@ func (f *topFigures) since(before *topFigures) *topLoad {
 	}
 	for _, p := range f.Pools {
 		for _, state := range p.Servers {
+			if state.Unusable != nil {
+				state.State, state.Reason = "down", state.Unusable.Reason
+			}
 			now, earlier := f.server(p.Name, state.Node), before.server(p.Name, state.Node)
 			now.follow(earlier.topUsage)
 			s := serverLoad{name: p.Name + "/" + state.Node, state: state.State, usage: now.topUsage}
 			s.commands = rate(now.Requests.Count, earlier.Requests.Count, seconds)
+			if p.View != nil && s.usage.hitPercent != nil && admin.PollsDominate(s.commands, s.usage.readRate) {
+				s.usage.hitPercent, l.polled = nil, true
+			}
 			s.durations = f.latencySince(now.Requests, earlier.Requests)
 			s.errors, s.inFlight = rate(now.Errors, earlier.Errors, seconds), now.InFlight
 			switch {
 			case s.state != "up":
 				s.trouble = state.Reason
-			case now.Causes.OOM > earlier.Causes.OOM:
+			case now.Causes.OOM > earlier.Causes.OOM, now.Full && !state.Replica:
 				s.trouble = "is full and refuses writes (OOM): raise its maxmemory, or add a server"
 			case now.Causes.Refused > earlier.Causes.Refused:
 				s.trouble = "refuses commands: INFO errorstats on the server shows why"
@@ -109,6 +122,7 @@ type serverCounters struct {
 	Errors     uint64
 	Causes     struct{ OOM, Refused uint64 } `json:"errors_by_cause"`
 	InFlight   int                           `json:"in_flight"`
+	Full       bool
 	topUsage
 }
 

@@ -232,3 +232,53 @@ func TestTopPrintsLinesWithoutATerminal(t *testing.T) {
 type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
+
+// loadOf returns the load of a server a in the second of two seconds. The arguments are JSON members of its pool, of its
+// state, and of its counters after n seconds.
+func loadOf(t *testing.T, pool, state string, counters func(n int) string) serverLoad {
+	t.Helper()
+	var readings [2]topFigures
+	for i := range readings {
+		text := fmt.Appendf(nil, `{"at": "2030-01-01T00:00:0%d%s", "pools": [{%s "name": "main", "servers": [{%s "node": "a", "state": "up"}]}],
+			"servers": [{%s "pool": "main", "node": "a", "reported_at": "2030-01-01T00:00:0%[1]d%[2]s"}]}`, i+1, "Z", pool, state, counters(i+1))
+		if err := json.Unmarshal(text, &readings[i]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return readings[1].since(&readings[0]).servers[0]
+}
+
+func TestTopShowsAnUnusableServerAsDown(t *testing.T) {
+	if s := loadOf(t, "", `"unusable": {"reason": "is dead"},`, func(int) string { return "" }); s.state != "down" || s.trouble != "is dead" {
+		t.Errorf("%+v", s)
+	}
+}
+
+func TestTopCallsAServerFullOnlyIfTheTopLineDoes(t *testing.T) {
+	for _, c := range []struct{ state, counters, want string }{
+		{"", `"full": true,`, "120 false"},
+		{`"replica": true,`, `"full": true,`, "120 true"},
+		{"", `"memory_not_counted_bytes": 90,`, "30 true"},
+	} {
+		s := loadOf(t, "", c.state, func(int) string { return c.counters + `"memory_bytes": 120, "memory_limit_bytes": 100,` })
+		if got := fmt.Sprint(*s.usage.memoryPercent(), s.isWell()); got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}
+
+func TestTopShowsNoHitRateForThePollsOfAFleet(t *testing.T) {
+	const fleet = `"view": {"epoch": 1},`
+	for _, c := range []struct {
+		pool           string
+		commands, hits int
+		want           string
+	}{{fleet, 0, 900, "-"}, {fleet, 900, 15, "-"}, {fleet, 900, 900, "100"}, {"", 0, 15, "100"}} {
+		s := loadOf(t, c.pool, "", func(n int) string {
+			return fmt.Sprintf(`"requests": {"count": %d}, "hits": %d, "misses": 0,`, n*c.commands, n*c.hits)
+		})
+		if got := orDash(s.usage.hitPercent, whole); got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}

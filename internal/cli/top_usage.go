@@ -10,20 +10,22 @@ type topUsage struct {
 	ReportedAt              time.Time `json:"reported_at"`
 	Memory                  *float64  `json:"memory_bytes"`
 	Limit                   *float64  `json:"memory_limit_bytes"`
+	NotCounted              float64   `json:"memory_not_counted_bytes"`
 	Keys                    *float64
 	Hits, Misses, Evictions *float64
 
 	hitPercent, evictionRate *float64 // between the server's last two reports
+	readRate                 float64
 }
 
 // follow calculates the rates. Servers report less often than top asks, so the rates stand until the next report.
 func (u *topUsage) follow(before topUsage) {
 	if u.ReportedAt.Equal(before.ReportedAt) {
-		u.hitPercent, u.evictionRate = before.hitPercent, before.evictionRate
+		u.hitPercent, u.evictionRate, u.readRate = before.hitPercent, before.evictionRate, before.readRate
 		return
 	}
 	if hits, misses := growth(u.Hits, before.Hits), growth(u.Misses, before.Misses); hits >= 0 && misses >= 0 && hits+misses > 0 {
-		u.hitPercent = new(100 * hits / (hits + misses))
+		u.hitPercent, u.readRate = new(100*hits/(hits+misses)), (hits+misses)/u.ReportedAt.Sub(before.ReportedAt).Seconds()
 	}
 	if n, seconds := growth(u.Evictions, before.Evictions), u.ReportedAt.Sub(before.ReportedAt).Seconds(); n >= 0 && seconds > 0 {
 		u.evictionRate = new(n / seconds)
@@ -43,7 +45,7 @@ func (u topUsage) memoryPercent() *float64 {
 	if u.Memory == nil || u.Limit == nil {
 		return nil
 	}
-	return new(100 * *u.Memory / *u.Limit)
+	return new(100 * max(0, *u.Memory-u.NotCounted) / *u.Limit)
 }
 
 // orDash formats a figure that may be unknown.

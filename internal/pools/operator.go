@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/admin"
 	"ringmain/internal/pools/fleet"
+	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/rerouting"
 )
 
@@ -23,13 +24,15 @@ func (o *operator) Pools() []admin.PoolState {
 	return list
 }
 
-// state describes the pool for operators.
+// state describes the pool for operators. It names no keys, because reading it needs no token.
 func (p *pool) state() admin.PoolState {
-	pool := admin.PoolState{Name: p.name, OnNodeDown: p.Config().OnNodeDown, Managed: p.Config().IsManaged(), Move: p.move()}
+	pool := admin.PoolState{Name: p.name, OnNodeDown: p.Config().OnNodeDown, Managed: p.Config().IsManaged(), Move: p.move().Public()}
 	if r := p.rerouter; r != nil {
-		pool.Trouble, pool.Differs, pool.View, pool.Outlook = r.Trouble(), r.Differs(), r.View(), r.Outlook(p.Config())
+		pool.Trouble, pool.Differs, pool.View, pool.Outlook = r.Trouble(), r.Differs(), r.View(), move.WithoutKeys(r.Outlook(p.Config()))
+		pool.Retries = rerouting.Retries(pool.Outlook)
 	}
-	if f, ok := p.rerouter.(*fleet.Fleet); ok {
+	f, inFleet := p.rerouter.(*fleet.Fleet)
+	if inFleet {
 		if pool.Fleet = f.State(); pool.Fleet != nil && p.all.cfg().Topology.Store == "raft" {
 			pool.Fleet.Expected = len(p.all.cfg().Topology.Raft.Members)
 		}
@@ -38,12 +41,15 @@ func (p *pool) state() admin.PoolState {
 		pool.Cluster = c.state()
 	}
 	hashSlots := p.hashSlots()
-	for _, s := range p.members() {
+	for slot, s := range p.members() {
 		if s.Name == "" {
 			continue
 		}
 		state := admin.ServerState{Node: s.Name, State: s.label(), Since: s.Since.UTC(), Reason: s.Reason, Falls: s.Falls}
 		state.Address, state.Replica = s.Address, s.replica
+		if inFleet && state.State == "up" {
+			state.Unusable = f.Unusable(slot)
+		}
 		if n, isPrimary := hashSlots[s.Name]; isPrimary {
 			state.HashSlots = &n
 		}
