@@ -144,8 +144,9 @@ func TestCheckFailsIfDiscoveryFindsNoServerThatWorks(t *testing.T) {
 func TestCheckTriesTheStore(t *testing.T) {
 	t.Parallel()
 	etcd := redistest.StartEtcd(t)
-	o := operatorWith(t, fmt.Sprintf("topology: {store: etcd, etcd: {endpoints: ['%s']}}\n", etcd.Addr())+poolText("managed: true, nodes: ['%s']", redistest.Start(t).Addr()))
-	o.prints("store: etcd works", "check", "--servers")
+	o := operatorWith(t, fmt.Sprintf("topology: {store: etcd, etcd: {endpoints: ['%s', '%s']}}\n", redistest.FreeAddress(t), etcd.Addr())+
+		poolText("managed: true, nodes: ['%s']", redistest.Start(t).Addr()))
+	o.prints("store: etcd works", "check", "--servers") // although its first member is down
 	etcd.Kill()
 	o.refuses("topology.etcd: the store cannot be used", "check", "--servers")
 }

@@ -194,9 +194,17 @@ func ExamineStore(ctx context.Context, cfg *config.Config) (tried bool, _ error)
 		return true, err
 	}
 	register := s.Register("check")
-	_, revision, err := register.Load(ctx)
-	if err == nil {
-		_, _, err = register.Swap(ctx, revision+1, "")
+	try := func() error {
+		_, revision, err := register.Load(ctx)
+		if err == nil {
+			_, _, err = register.Swap(ctx, revision+1, "")
+		}
+		return err
+	}
+	// As for a running proxy, neither a member that is down nor a slow first reply is a failure.
+	err = try()
+	for retries := 2 + len(cfg.Topology.Etcd.Endpoints); err != nil && retries > 0 && ctx.Err() == nil; retries-- {
+		err = try()
 	}
 	return true, cmp.Or(err, s.Close())
 }
