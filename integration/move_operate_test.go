@@ -12,6 +12,7 @@ import (
 
 	"ringmain/internal/pools/move"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // hangUp makes the process reload its file, and does not wait.
@@ -232,6 +233,25 @@ func TestADeadServerCanBeRemoved(t *testing.T) {
 			t.Errorf("%d keys are left, want %d", countPlain(t, p.Addr()), left)
 		}
 	})
+}
+
+// A pool that has not been in use has no layout to hand over, so the new servers would begin empty.
+func TestServersOfADurablePoolThatWaitsCannotBeReplaced(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := startRedis(t, 3)
+	p := startSole(t, durablePool, nodesAt(s[0]))
+	storePlain(t, p.Addr())
+	p.Kill()
+	succeed(t, s[0].Stop())
+	succeed(t, p.Restart())
+	p.write(nodesAt(s[1:]...))
+	eventually(t, "the pool waits", func() bool { return strings.Contains(p.Log(), "is not in use yet") })
+	p.refuses("Bring it back", "reload")
+	succeed(t, s[0].Continue())
+	p.await("the server is up", func() bool { return p.http.poolState(t).Servers[0].State == "up" })
+	p.must("reload")
+	expectPlain(t, p.Addr(), s[1:]...)
 }
 
 func TestNoKeyMovesWhileASecondSoleProxyUsesTheServers(t *testing.T) {

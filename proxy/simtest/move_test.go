@@ -159,6 +159,9 @@ func (r *moveRun) change() {
 		r.run(4 * time.Second)
 		r.byCommand = false
 	}
+	if r.durable && !r.shared { // Ringmain refuses the reload of a durable pool that waits for its servers
+		r.await(func() bool { return r.usesAServer() || r.settled(true) })
+	}
 	rng, host := r.w.Rand(), r.listed[r.w.Rand().IntN(len(r.listed))]
 	others := slices.DeleteFunc(slices.Clone(r.servers), func(s *server) bool { return slices.Contains(r.listed, s) })
 	least := map[bool]int{false: 1, true: 3}[r.shared && !r.durable]
@@ -193,6 +196,16 @@ func (r *moveRun) change() {
 			p.reload()
 		}
 	}
+}
+
+// usesAServer reports whether the first process serves the keys of any server.
+func (r *moveRun) usesAServer() bool {
+	for _, status := range r.processes[0].statuses {
+		if status.InUse {
+			return true
+		}
+	}
+	return false
 }
 
 // listsRecord reports whether a server in the file has a marker. Otherwise, a restarted sole proxy takes the pool for a new one.
@@ -353,6 +366,13 @@ func TestKeysMoveWithoutOldValuesAndDurablePoolsLoseNone(t *testing.T) {
 	t.Logf("%+v", total)
 	if _, _, replay := oneSeed(t); !replay && (total.restored < 10*n || total.switches < n || total.ambushed < n/2 || total.hits < total.reads/3) {
 		t.Error("the runs have too few moves and faults, or too many, to prove anything")
+	}
+}
+
+// The proxy is killed during a switch, and its successor cannot tell where the keys are. The next change replaces all servers.
+func TestAllServersAreReplacedAfterThePoolHasWaited(t *testing.T) {
+	if _, err := runMoves(12116, nil, caseOf(12116)); err != nil {
+		t.Error(err)
 	}
 }
 
