@@ -329,6 +329,10 @@ func runMoves(seed uint64, trace io.Writer, c moveCase) (r *moveRun, err error) 
 	}
 	stats := r.history.Stats()
 	r.reads, r.hits = stats.Reads, stats.Hits
+	if r.shared && !r.copier().rerouter.View().Decides { // after the loss of the store, the sweep waits for the next coordinator
+		r.await(func() bool { return r.copier().rerouter.View().Decides })
+		r.run(3 * time.Second)
+	}
 	if !r.await(func() bool { return r.settled(true) }) {
 		err = errors.New("the sweep does not end")
 	}
@@ -372,6 +376,12 @@ func TestKeysMoveWithoutOldValuesAndDurablePoolsLoseNone(t *testing.T) {
 // The proxy is killed during a switch, and its successor cannot tell where the keys are. The next change replaces all servers.
 func TestAllServersAreReplacedAfterThePoolHasWaited(t *testing.T) {
 	if _, err := runMoves(12116, nil, caseOf(12116)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestNextCoordinatorSweepsAfterTheStoreWasLostInAMove(t *testing.T) {
+	if _, err := runMoves(15847, nil, caseOf(15847)); err != nil {
 		t.Error(err)
 	}
 }
