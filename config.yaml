@@ -237,8 +237,10 @@ pools:
       # How long commands may wait while the last changes are copied (1ms to 3s).
       max_pause: 75ms
     # What happens to the keys of a server that is down. With fail, commands on these keys
-    # return an error until the server is back. Unless the pool is managed, Ringmain never deletes
-    # anything, and several proxies can use the same servers.
+    # return an error until the server is back. With wait, for queues and sessions, they wait for
+    # the server instead, and a client is disconnected where it would get CLUSTERDOWN or UNCERTAIN.
+    # With both, unless the pool is managed, Ringmain never deletes anything, and several proxies
+    # can use the same servers.
     on_node_down: fail
     # With reroute, for caches, the other servers take over these keys until the server is
     # back; docs/failover.md explains how. Ringmain DELETES data: some or all keys on the server
@@ -289,8 +291,10 @@ pools:
       request: 1s
       # The same for commands that may take long, such as KEYS (request to 24h).
       slow: 30s
+      # With on_node_down: wait, how long a command waits for a server that is down (1ms to 24h).
+      wait: 30s
     # Health checks. Each server has a connection of its own for them. While a server is
-    # down, commands for it return an error at once.
+    # down, commands for it return an error at once, or wait (on_node_down).
     health:
       # The time from the start of a check to the start of the next one (50ms to 10m).
       interval: 1s

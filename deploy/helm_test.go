@@ -266,6 +266,7 @@ func TestChartRefusesMistakes(t *testing.T) {
 		`{servers: {resources: {limits: {memory: 268435456}}}}`:       "raise servers.resources.limits.memory",
 		`{servers: {args: [--maxmemory, 1gb]}}`:                       "set servers.maxmemory",
 		`{pool: {on_node_down: fail}}`:                                "set existingServers.urls",
+		`{pool: {on_node_down: wait}}`:                                "set existingServers.urls",
 	} {
 		if _, err := helm(t, values, "template", release, chart); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error with %q", values, err, want)

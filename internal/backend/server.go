@@ -64,6 +64,8 @@ type Options struct {
 	// Request is the timeout for replies to ordinary commands, counted from Send. Slow is the timeout for commands that can
 	// take long.
 	Request, Slow time.Duration
+	// Wait is how long clients' commands wait while the server is down. If it is 0, they fail at once.
+	Wait time.Duration
 	// Username and Password are for the login on the server. Password is called on every loop, for each connection, and
 	// must return at once. If Password is nil or returns "", Ringmain connects without a login.
 	Username string
@@ -226,7 +228,7 @@ func NewServer(loop ioloop.Loop, opt *Options) *Server {
 }
 
 // Use replaces the options. New timeouts apply from the next request, and a new login from the next connection. Only
-// Connect, Request, Slow, Username and Queue can be different from the previous options.
+// Connect, Request, Slow, Wait, Username and Queue can be different from the previous options.
 func (s *Server) Use(opt *Options) {
 	s.opt = opt
 	s.queuedBound = opt.Queue + 1 // so the next call of Admits counts the bytes again, and checks Held

@@ -73,13 +73,14 @@ func (v *validator) checkMoves(path string, p *Pool) {
 	inRange(v, path+".max_pause", m.MaxPause, Millisecond, 3*Second)
 	switch {
 	case m.Forgets() && !p.Reroutes():
-		v.problem(path+".keys", "must be keep with on_node_down: fail: such a pool never gives up a key; for a cache, set on_node_down: reroute")
+		v.problem(path+".keys", "must be keep with on_node_down: %s: such a pool never gives up a key; for a cache, set on_node_down: reroute",
+			clip(p.OnNodeDown))
 	case *m != defaultMoves() && !p.Managed && !p.Reroutes():
 		v.problem(path, "is only allowed with managed: true: keys do not move with the servers of other pools; add that setting")
 	}
 }
 
-// checkManagedPool checks the settings of a pool with managed: true and on_node_down: fail.
+// checkManagedPool checks the settings of a pool with managed: true and on_node_down: fail or wait.
 func (v *validator) checkManagedPool(path string, p *Pool, t *Topology) {
 	const instead = "leave managed out"
 	switch {

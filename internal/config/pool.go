@@ -12,7 +12,7 @@ type Pool struct {
 	// Ringmain stops. A pool has either Embedded or Nodes.
 	Embedded int `yaml:"embedded"`
 	// Nodes are the servers. Their names must be unique in the pool. If a node has no other settings, write just its
-	// address. With discovery: static and on_node_down: fail, several nodes can have the same address. The server at
+	// address. With discovery: static and without on_node_down: reroute, several nodes can have the same address. The server at
 	// this address then stores the keys of all these nodes.
 	Nodes []Node `yaml:"nodes"`
 	// If the file lists a server several times, with different names, the method resolve sets Shares to all these
@@ -55,7 +55,8 @@ type Pool struct {
 	Managed bool  `yaml:"managed"`
 	Moves   Moves `yaml:"moves"`
 	// OnNodeDown is what happens to the keys of a server that is down. `fail`: commands on these keys return an error
-	// until the server is back. `reroute`, for caches: the other servers take over the keys until the server is back.
+	// until the server is back. `wait`, for queues and sessions: they wait for up to `timeouts.wait`, and then the client is
+	// disconnected. `reroute`, for caches: the other servers take over the keys until the server is back.
 	// For this, Ringmain deletes data on all servers of the pool, so these servers must not be used for anything
 	// else: see docs/failover.md.
 	OnNodeDown string `yaml:"on_node_down"`
@@ -181,11 +182,14 @@ type PoolTimeouts struct {
 	// Slow is the maximum time that a client waits for the reply to a slow command, such as KEYS or EVAL: from
 	// Request to 24h.
 	Slow Duration `yaml:"slow"`
+	// Wait is the maximum time that a command waits for a server that is down: 1ms to 24h. Then Ringmain closes the
+	// client's connection. This is only for pools with on_node_down: wait.
+	Wait Duration `yaml:"wait"`
 }
 
 // Health is how Ringmain checks whether the servers of the pool work. For this, Ringmain has a separate connection to
 // each server, on which it sends PING and ROLE. While a server is down, commands for this server return the error
-// CLUSTERDOWN at once.
+// CLUSTERDOWN at once, unless the pool has on_node_down: wait.
 type Health struct {
 	// Interval is the time from the start of a check to the start of the next one: 50ms to 10m.
 	Interval Duration `yaml:"interval"`
@@ -244,6 +248,7 @@ func DefaultPool() *Pool {
 			Connect: 500 * Millisecond,
 			Request: Second,
 			Slow:    30 * Second,
+			Wait:    30 * Second,
 		},
 		Health: Health{
 			Interval: Second, Timeout: 500 * Millisecond, Fall: 3, Rise: 2, Hold: Second, HoldMax: Minute,

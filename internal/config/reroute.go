@@ -6,17 +6,29 @@ import (
 	"slices"
 )
 
-const reroute = "reroute"
+const (
+	reroute = "reroute"
+	wait    = "wait"
+)
 
 // whenDown has the values of the setting on_node_down, and whenBack those of on_node_return. The first value is the
 // default.
 var (
-	whenDown = [...]string{"fail", reroute}
+	whenDown = [...]string{"fail", wait, reroute}
 	whenBack = [...]string{"invalidate", "flush"}
 )
 
 // Reroutes reports whether other servers take over the keys of a server that is down.
 func (p *Pool) Reroutes() bool { return p.OnNodeDown == reroute }
+
+// MaxWait returns how long a command waits for a server that is down, or 0 if it fails at once. In all other respects,
+// on_node_down: wait is the same as fail.
+func (p *Pool) MaxWait() Duration {
+	if p.OnNodeDown != wait {
+		return 0
+	}
+	return p.Timeouts.Wait
+}
 
 // MaxDown returns the maximum number of servers that can be out of use at the same time, in a pool that reroutes.
 func (p *Pool) MaxDown() int { return p.MaxDownOf(len(p.Nodes)) }
@@ -74,7 +86,7 @@ func (c *Config) CheckEndOfRerouting(next *Config, gaining []string) error {
 	return nil
 }
 
-// checkFailingPool checks a pool with on_node_down: fail. Such a pool must have no settings for rerouting.
+// checkFailingPool checks a pool with on_node_down: fail or wait. Such a pool must have no settings for rerouting.
 func (v *validator) checkFailingPool(path string, p *Pool) {
 	unused := DefaultPool()
 	if p.OnNodeReturn != unused.OnNodeReturn {

@@ -49,6 +49,9 @@ func (c *Config) NeedsRestart(next *Config, change Change) string {
 	if c.changesTopologyQuorum(change) {
 		return "restart Ringmain to change the quorum on which proxies agree about rerouting"
 	}
+	if c.onlyChangesWaiting(next, change) {
+		return ""
+	}
 	if change.Path == "topology.sole_proxy" { // only confirms something
 		return ""
 	}
@@ -64,6 +67,19 @@ func (c *Config) NeedsRestart(next *Config, change Change) string {
 		}
 	}
 	return "" // Ringmain can replace whole pools, see ReplacedPools
+}
+
+// onlyChangesWaiting reports whether a change is one between on_node_down: fail and wait, or of timeouts.wait. It only concerns
+// the clients of this proxy.
+func (c *Config) onlyChangesWaiting(next *Config, change Change) bool {
+	name := poolOf(change)
+	switch change.Path {
+	case "pools." + name + ".timeouts.wait":
+		return true
+	case "pools." + name + ".on_node_down":
+		return !c.Pools[name].Reroutes() && !next.Pools[name].Reroutes()
+	}
+	return false
 }
 
 // keepsMarkers reports whether a pool that is in both configurations has the same markers in both, or none in either.
@@ -84,6 +100,8 @@ func (c *Config) changesInPlace(next *Config, change Change) bool {
 	before, after := c.Pools[poolOf(change)], next.Pools[poolOf(change)]
 	switch {
 	case serverPasswords.MatchString(change.Path), strings.HasSuffix(change.Path, ".strict_keys"), strings.Contains(change.Path, ".moves.") && !changeableNodes.MatchString(change.Path):
+		return true
+	case c.onlyChangesWaiting(next, change):
 		return true
 	case strings.HasSuffix(change.Path, ".split_transactions"), strings.HasSuffix(change.Path, ".allow_config_set"):
 		return true

@@ -212,3 +212,34 @@ func TestReloadCannotChangeTheServersOnWhichProxiesAgree(t *testing.T) {
 		}
 	}
 }
+
+func TestReloadChangesBetweenFailAndWaitInPlace(t *testing.T) {
+	for name, text := range map[string]string{
+		"plain":   "pools: {main: {DOWN, nodes: ['h:1']}}",
+		"managed": "topology: {sole_proxy: true}\npools: {main: {DOWN, managed: true, nodes: ['h:1']}}",
+		"fleet":   "topology: {store: follow}\npools: {main: {DOWN, managed: true, nodes: ['h:1', 'h:2', 'h:3']}}",
+	} {
+		fails := mustParse(t, strings.Replace(text, "DOWN", "on_node_down: fail", 1))
+		waits := mustParse(t, strings.Replace(text, "DOWN", "on_node_down: wait, timeouts: {wait: 5s}", 1))
+		if got := fails.Pools["main"].MaxWait(); got != 0 {
+			t.Errorf("%s: commands wait for %v with fail", name, got)
+		}
+		if got := waits.Pools["main"].MaxWait(); got != 5*Second {
+			t.Errorf("%s: commands wait for %v, want 5s", name, got)
+		}
+		for _, pair := range [][2]*Config{{fails, waits}, {waits, fails}} {
+			before, after := pair[0], pair[1]
+			for _, c := range before.Changes(after) {
+				if instead := before.NeedsRestart(after, c); instead != "" {
+					t.Errorf("%s: %s: %s", name, c, instead)
+				}
+			}
+			if replaced := before.ReplacedPools(after); len(replaced) > 0 {
+				t.Errorf("%s: the reload replaces %v", name, replaced)
+			}
+			if err := before.CheckUpgrade(after); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	}
+}

@@ -66,7 +66,7 @@ followers:
   tolerations: []
 
 # Settings of the pool, as in pools.main of config.yaml, such as {moves: {rate: 2000}}. on_node_down is always reroute for the servers
-# of the chart, and fail by default for existing servers. An upgrade cannot change it.
+# of the chart, and fail by default for existing servers. An upgrade can only change it between fail and wait.
 pool: {}
 # Other sections of config.yaml: limits, timeouts, log, slowlog, tracing and loops.
 config:

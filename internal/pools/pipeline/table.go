@@ -65,9 +65,11 @@ func (t *Table) Configure(cfg *proxy.Config) {
 func applySettings(opt *backend.Options, cfg *config.Config) (changed bool) {
 	p, old := cfg.Pools[opt.Pool], *opt
 	opt.Connect, opt.Request, opt.Slow = time.Duration(p.Timeouts.Connect), time.Duration(p.Timeouts.Request), time.Duration(p.Timeouts.Slow)
+	opt.Wait = time.Duration(p.MaxWait())
 	opt.Username = p.Auth.Username
 	opt.Queue = int(cfg.Limits.NodeQueue) / cfg.Loops // each event loop gets an equal part
-	return opt.Connect != old.Connect || opt.Request != old.Request || opt.Slow != old.Slow || opt.Username != old.Username || opt.Queue != old.Queue
+	return opt.Connect != old.Connect || opt.Request != old.Request || opt.Slow != old.Slow || opt.Wait != old.Wait ||
+		opt.Username != old.Username || opt.Queue != old.Queue
 }
 
 // Hedges returns the value of proxy.Config.Hedges for a configuration.

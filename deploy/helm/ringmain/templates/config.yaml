@@ -6,12 +6,12 @@
 {{- if and $existing.username (not $existing.passwordSecret) -}}
 {{- fail "existingServers.username has no password: set existingServers.passwordSecret" -}}
 {{- end -}}
-{{- if and (not $existing.urls) (eq (toString .Values.pool.on_node_down) "fail") -}}
-{{- fail "pool.on_node_down: fail is for data that must survive, but the servers of the chart evict keys and have no disk: set existingServers.urls, or remove the setting" -}}
+{{- if and (not $existing.urls) (has (toString .Values.pool.on_node_down) (list "fail" "wait")) -}}
+{{- fail "pool.on_node_down: fail and wait are for data that must survive, but the servers of the chart evict keys and have no disk: set existingServers.urls, or remove the setting" -}}
 {{- end -}}
 {{- /* What an upgrade cannot change: Helm would delete servers with keys, or proxies would disagree about where the plan is. */ -}}
 {{- $pool := (include "ringmain.config" (list . "follower") | fromYaml).pools.main -}}
-{{- $fixed := printf "existingServers.urls %s, pool.on_node_down %s, pool.refuge_database %v" (ternary "empty" "set" (empty $existing.urls)) $pool.on_node_down ($pool.refuge_database | default 15) -}}
+{{- $fixed := printf "existingServers.urls %s, pool.on_node_down %s, pool.refuge_database %v" (ternary "empty" "set" (empty $existing.urls)) (replace "wait" "fail" $pool.on_node_down) ($pool.refuge_database | default 15) -}}
 {{- $annotations := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "metadata" "annotations" dict -}}
 {{- $installed := dig "ringmain/fixed" $fixed $annotations -}}
 {{- if ne $fixed $installed -}}
