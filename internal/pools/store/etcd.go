@@ -54,6 +54,8 @@ type etcd struct {
 	api    atomic.Uint32          // index of the API that has worked last
 	member atomic.Uint32          // index of the endpoint to use, modulo the number of endpoints
 	token  atomic.Pointer[string] // the token from the last login, or nil
+	// failures counts the members that have failed in a row with this token.
+	failures atomic.Uint32
 }
 
 // OpenEtcd returns a Store in etcd. The Store connects to etcd when it is first used. After a failure, it uses the
@@ -111,6 +113,7 @@ func (e *etcd) call(ctx context.Context, anyAPI bool, request func(etcdAPI, etcd
 	endpoint := e.set.Endpoints[int(member)%len(e.set.Endpoints)]
 	err := e.withLogin(ctx, e.apis[api], endpoint, request)
 	if err == nil {
+		e.failures.Store(0)
 		return nil
 	}
 	e.apis[api].CloseIdleConnections() // HTTP/2 would keep a connection that hangs
@@ -125,7 +128,10 @@ func (e *etcd) call(ctx context.Context, anyAPI bool, request func(etcdAPI, etcd
 			err = other
 		}
 	}
-	e.member.CompareAndSwap(member, member+1) // this member may be down, or have no leader
+	isFirst := e.member.CompareAndSwap(member, member+1) // this member may be down, or have no leader
+	if isFirst && !says(err, "permission denied") {
+		e.doubtToken()
+	}
 	switch {
 	case says(err, wrongLogin):
 		return errors.New("etcd rejects the user or the password")
@@ -135,6 +141,15 @@ func (e *etcd) call(ctx context.Context, anyAPI bool, request func(etcdAPI, etcd
 		return fmt.Errorf("etcd at %s denies access: grant the account of topology.etcd.auth, or of the client certificate, readwrite on the prefix %q", endpoint, e.set.Prefix)
 	}
 	return fmt.Errorf("etcd at %s: %w", endpoint, err)
+}
+
+// doubtToken counts the failure of a member, and forgets the token once all members have failed. etcd does not refuse a token from
+// a later position in its log than its own, as after a restore or a replacement: it never answers.
+func (e *etcd) doubtToken() {
+	failures := e.failures.Add(1)
+	if int(failures) >= len(e.set.Endpoints) {
+		e.token.Store(nil)
+	}
 }
 
 // withLogin makes a request. If etcd refuses it for want of a valid token, withLogin logs in, and makes it again.
@@ -166,6 +181,7 @@ func (e *etcd) withLogin(ctx context.Context, api etcdAPI, endpoint string, requ
 		return err
 	}
 	e.token.Store(&to.token)
+	e.failures.Store(0)
 	return request(api, to)
 }
 
