@@ -79,6 +79,7 @@ npm_ci() {
 finish() {
   if wants all; then
     "$(dirname "$0")/servers.sh"
+    "$(dirname "$0")/faulty-servers.sh"
     "$(dirname "$0")/kubernetes.sh"
     npm_ci "$(dirname "$0")/../integration/clients/node"
   fi
