@@ -245,20 +245,6 @@ func (s *copySearch) searchDatabase(ctx context.Context, client *redis.Conn, at 
 	}
 }
 
-// unlink deletes keys on the server to which the client is connected.
-func (s *copySearch) unlink(ctx context.Context, client *redis.Conn, keys []string) error {
-	if !s.cfg.ByCluster() {
-		return client.Unlink(ctx, keys...).Err()
-	}
-	_, err := client.Pipelined(ctx, func(p redis.Pipeliner) error { // a command must not have keys of several hash slots
-		for _, key := range keys {
-			p.Unlink(ctx, key)
-		}
-		return nil
-	})
-	return err
-}
-
 // addExamples appends the beginnings of some of the keys to a list, until the list has copyExamples elements.
 func addExamples(list, keys []string) []string {
 	for _, key := range keys[:min(len(keys), copyExamples-len(list))] {
