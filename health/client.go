@@ -37,6 +37,8 @@ type Target struct {
 	// Resolved is called with the addresses of a host name before each connection, in the order in which they are tried. Any goroutine
 	// may call it. It can be nil.
 	Resolved func([]netip.Addr)
+	// Dial opens a connection in place of the operating system, for example in a simulated network. It can be nil.
+	Dial func(ctx context.Context) (net.Conn, error)
 	// Timeout is the maximum duration of a whole probe, including the time to connect.
 	Timeout time.Duration
 	// If Replica is set, the server must be a replica, and its link to its primary must work. Otherwise, the server
@@ -113,6 +115,9 @@ func (t *Target) dial(ctx context.Context) (net.Conn, error) {
 
 // connect opens a socket. Of the addresses of a name, it chooses the same one as the connections for clients' commands.
 func (t *Target) connect(ctx context.Context) (net.Conn, error) {
+	if t.Dial != nil {
+		return t.Dial(ctx)
+	}
 	host, digits, _ := net.SplitHostPort(t.Address)
 	port, noPort := strconv.ParseUint(digits, 10, 16)
 	if _, notIP := netip.ParseAddr(host); t.Network != "tcp" || host == "" || notIP == nil || noPort != nil {

@@ -80,12 +80,13 @@ func (a *App) buildPools() (err error) {
 	if a.takeover.predecessor != nil {
 		badge = a.takeover.predecessor.Badge
 	}
-	cfg, err := pools.Unmoved(context.Background(), a.cfg(), a.log)
+	cfg, err := pools.Unmoved(context.Background(), pools.Real{}, a.cfg(), a.log)
 	if err != nil {
 		return err
 	}
 	a.unmoved = a.current.Swap(cfg) != cfg
-	a.pools, err = pools.New(pools.Settings{Badge: badge, Config: a.cfg(), Passwords: a.passwords, Incarnation: a.incarnation, OnQuorum: a.quorums.OpenStore, QuorumKeys: quorums.KeysIn, Background: a.background, Log: a.log})
+	a.pools, err = pools.New(pools.Settings{World: pools.Real{}, Badge: badge, Config: a.cfg(), Passwords: a.passwords,
+		Incarnation: a.incarnation, OnQuorum: a.quorums.OpenStore, QuorumKeys: quorums.KeysIn, Background: a.background, Log: a.log})
 	a.onStop(a.pools.Close)
 	a.quorums.UsePools(a.pools)
 	return err

@@ -44,7 +44,7 @@ func (s *Source) recognise(ctx context.Context) error {
 	defer cancel()
 	nodes := access.Config.Nodes
 	kinds := make([]int32, len(nodes))
-	direct.Each(nodes, func(i int) {
+	direct.Each(access.World, nodes, func(i int) {
 		_ = access.Do(ctx, nodes[i].Address, func(client *redis.Client) error {
 			kinds[i] = kindOf(ctx, client)
 			return nil

@@ -10,7 +10,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -94,13 +93,14 @@ func (r *arrival) enter(ctx context.Context, a *direct.Access, stage string) err
 
 // Unmoved returns the configuration with which a process must start. It is cfg, unless the keys of a pool have not reached its Redis
 // Cluster yet. The pool then has its former servers, and a reload moves the keys.
-func Unmoved(ctx context.Context, cfg *config.Config, log *slog.Logger) (*config.Config, error) {
+func Unmoved(ctx context.Context, w World, cfg *config.Config, log *slog.Logger) (*config.Config, error) {
 	start := cfg
-	for name, p := range cfg.Pools {
+	for _, name := range slices.Sorted(maps.Keys(cfg.Pools)) {
+		p := cfg.Pools[name]
 		if !p.ByCluster() || !p.Managed || !cfg.Topology.SoleProxy {
 			continue
 		}
-		a, err := direct.Read(name, p, log)
+		a, err := direct.Read(w, name, p, log)
 		if err != nil {
 			return nil, err
 		}
@@ -137,7 +137,7 @@ func (c *Change) clearCopies(ctx context.Context, pool string) error {
 // clear deletes all copies on the primaries at these addresses.
 func (r *arrival) clear(ctx context.Context, a *direct.Access, primaries []string) error {
 	errs := make([]error, len(primaries))
-	direct.Each(primaries, func(i int) {
+	direct.Each(a.World, primaries, func(i int) {
 		errs[i] = a.Do(ctx, primaries[i], func(client *redis.Client) error { return clearNode(ctx, client) })
 	})
 	if err := errors.Join(errs...); err != nil || len(primaries) == 0 {
@@ -198,7 +198,7 @@ func (h *handover) toCluster(ctx context.Context) error {
 	}
 	if err == nil {
 		// A restart believes the cluster, so no command may continue while it is unknown whether the cluster has stored this.
-		for tick := pace.Every(pace.Real{}, handoverPause); r.enter(ctx, a, stageSwitched) != nil; {
+		for tick := pace.Every(a.World, handoverPause); r.enter(ctx, a, stageSwitched) != nil; {
 			if !tick.Wait(ctx, nil) {
 				h.held = nil // the process stops
 				return ctx.Err()
@@ -218,7 +218,7 @@ func (h *handover) toCluster(ctx context.Context) error {
 // deletes all keys there.
 func checkEmpty(ctx context.Context, a *direct.Access, primaries []string, givers map[string]string) error {
 	errs := make([]error, len(primaries))
-	direct.Each(primaries, func(i int) {
+	direct.Each(a.World, primaries, func(i int) {
 		errs[i] = a.Do(ctx, primaries[i], func(client *redis.Client) error {
 			info, err := client.Info(ctx, "server").Result()
 			inUse := slices.Contains(slices.Collect(maps.Values(givers)), health.RunIDIn(info))
@@ -270,11 +270,11 @@ func (p *pool) finishArrival(ctx context.Context) {
 			b.Update(func(s *move.Status) { s.Phase, s.Note = phase, note })
 		}
 	}
-	tick := pace.Every(pace.Real{}, handoverPause)
+	tick := pace.Every(a.World, handoverPause)
 	note := ""
 	for _, s := range p.source.wanted().Servers {
 		for securing := new(topology.Securing); r.Refuge == 0; {
-			waits, err := securing.Step(time.Now(), func(args ...string) (string, error) { return a.Words(ctx, s.Address, args...) })
+			waits, err := securing.Step(a.World.Now(), func(args ...string) (string, error) { return a.Words(ctx, s.Address, args...) })
 			if errors.Is(err, topology.ErrRestarted) {
 				note, r.RunIDs = fmt.Sprintf("the former servers keep their keys, because node %s has restarted before it had saved its own: empty them yourself", s.Name), nil
 				p.log.Warn(note)
@@ -291,7 +291,8 @@ func (p *pool) finishArrival(ctx context.Context) {
 			}
 		}
 	}
-	for address, runID := range r.RunIDs {
+	for _, address := range slices.Sorted(maps.Keys(r.RunIDs)) {
+		runID := r.RunIDs[address]
 		if err := r.former.Do(ctx, address, func(client *redis.Client) error { return emptyFormer(ctx, client, runID) }); err != nil {
 			note = fmt.Sprintf("the former server at %s still has old values (%v): empty it with FLUSHALL before it is used again", address, err)
 			p.log.Warn(note)

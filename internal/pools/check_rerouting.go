@@ -15,6 +15,7 @@ import (
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 )
@@ -121,18 +122,15 @@ func (c *Change) awaitCleaning(ctx context.Context, pool string) error {
 		}
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, cleaningLimit)
+	ctx, cancel := c.all.world.WithTimeout(ctx, cleaningLimit)
 	defer cancel()
-	tick := time.NewTicker(cleaningInterval)
-	defer tick.Stop()
+	tick := pace.Every(c.all.world, cleaningInterval)
 	for {
 		found, err := alone.Controller().HasLeftovers(ctx, alone.WakeUp)
 		if err == nil && !found {
 			return nil
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !tick.Wait(ctx, nil) {
 			return fmt.Errorf("pool %s: Ringmain still deletes old copies of keys after an earlier change. Try again later", pool)
 		}
 	}

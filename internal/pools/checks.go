@@ -18,7 +18,7 @@ import (
 // checks runs the health checks of a pool, and keeps the states of its servers. The methods identify a server by its server slot.
 type checks struct {
 	pool    *pool
-	monitor *health.Monitor
+	monitor Monitor
 	probers []atomic.Pointer[prober] // nil if the address of the server is not known
 
 	mu       sync.Mutex
@@ -51,10 +51,10 @@ type availability struct {
 
 // newChecks returns the health checks of a pool. They do not connect before the method connect is called.
 func newChecks(p *pool) *checks {
-	l, now := p.Layout(), time.Now()
+	l, now := p.Layout(), p.all.world.Now()
 	n := len(l.Slots)
 	h := &checks{pool: p, probers: make([]atomic.Pointer[prober], n), statuses: make([]status, n), uses: make([]availability, n)}
-	detector := health.NewDetector(n, healthSettings(p.Config()), now, rand.Float64)
+	detector := health.NewDetector(n, healthSettings(p.Config()), now, rand.New(p.all.world).Float64)
 	for slot, server := range l.Slots {
 		switch {
 		case server.Name == "":
@@ -66,9 +66,14 @@ func newChecks(p *pool) *checks {
 		}
 		h.statuses[slot] = h.first(detector.Verdict(slot))
 	}
-	h.monitor = health.NewMonitor(detector, n)
-	h.monitor.Probe = h.probe
-	h.monitor.Slow = func(slot int) bool { return p.Options[slot].Facts.Slow() }
+	h.monitor = p.all.world.NewMonitor(Checked{
+		Detector: detector,
+		Slots:    n,
+		Address:  func(slot int) string { return p.Layout().Slots[slot].Address },
+		Probe:    h.probe,
+		Slow:     func(slot int) bool { return p.Options[slot].Facts.Slow() },
+		Changed:  func(c health.Change) { h.changed(p.watching.ctx, c.Server, c.Verdict) },
+	})
 	return h
 }
 
@@ -86,12 +91,6 @@ func healthSettings(pool *config.Pool) health.Settings {
 		Interval: time.Duration(pool.Health.Interval), Fall: pool.Health.Fall, Rise: pool.Health.Rise,
 		Hold: time.Duration(pool.Health.Hold), HoldMax: time.Duration(pool.Health.HoldMax), Slow: time.Duration(pool.Timeouts.Slow),
 	}
-}
-
-// run checks the servers until ctx ends.
-func (h *checks) run(ctx context.Context) error {
-	h.monitor.Changed = func(c health.Change) { h.changed(ctx, c.Server, c.Verdict) }
-	return h.monitor.Run(ctx)
 }
 
 // end ends the health checks of a server that leaves the pool.

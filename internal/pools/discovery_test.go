@@ -52,7 +52,7 @@ func runPools(t *testing.T, text string) *Pools {
 			}
 		})
 	}
-	all, err := New(Settings{Config: cfg, Passwords: credentials.NewPasswords(log), Incarnation: "test", Background: background, Log: log,
+	all, err := New(Settings{World: Real{}, Config: cfg, Passwords: credentials.NewPasswords(log), Incarnation: "test", Background: background, Log: log,
 		QuorumKeys: func(*config.Config) func([]byte) bool { return func([]byte) bool { return false } }})
 	if err != nil {
 		t.Fatal(err)

@@ -43,7 +43,7 @@ type Examined struct {
 // offline returns a Pools that can only make pools and open its store.
 func offline() *Pools {
 	log := slog.New(slog.DiscardHandler)
-	return &Pools{log: log, passwords: credentials.NewPasswords(log), incarnation: topology.FollowerName} // so that no rerouter takes this for a proxy
+	return &Pools{world: Real{}, log: log, passwords: credentials.NewPasswords(log), incarnation: topology.FollowerName} // so that no rerouter takes this for a proxy
 }
 
 // Examine finds the servers of all pools like a proxy, and tries them. It changes no data.
@@ -57,14 +57,14 @@ func Examine(ctx context.Context, cfg *config.Config) []Examined {
 
 	all, names := offline(), slices.Sorted(maps.Keys(cfg.Pools))
 	found := make([][]Examined, len(names))
-	direct.Each(names, func(i int) {
+	direct.Each(all.world, names, func(i int) {
 		p, err := all.newPool(names[i], cfg)
 		if err != nil {
 			found[i] = []Examined{{Path: "pools." + names[i], Pool: names[i], Problem: err.Error()}}
 			return
 		}
 		list := p.locateAll(ctx)
-		direct.Each(list, func(k int) {
+		direct.Each(all.world, list, func(k int) {
 			if e := &list[k]; e.Problem == "" {
 				if problem := p.examine(ctx, cfg, loop, e); problem != "" {
 					e.Problem = "the server at " + e.Address + " " + problem

@@ -16,7 +16,7 @@ import (
 // from now on. So after the change, each server has the current values of its keys. If a server is out of use, this is not possible.
 // freeze then returns an error.
 func (c *Change) freeze(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	ctx, cancel := c.all.world.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for _, p := range c.replaced() {
 		next := c.Next.Pools[p.name]
@@ -41,7 +41,7 @@ func (c *Change) freeze(ctx context.Context) error {
 // unfreeze undoes freeze.
 func (c *Change) unfreeze() {
 	for _, r := range c.frozen {
-		ctx, cancel := context.WithTimeout(c.all.loops.ctx, startTimeout)
+		ctx, cancel := c.all.world.WithTimeout(c.all.loops.ctx, startTimeout)
 		_ = r.Controller().Unfreeze(ctx, r.WakeUp) // an error does not matter: the controller receives the request later, or has ended
 		cancel()
 	}

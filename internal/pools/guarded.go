@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/pace"
 	"ringmain/proxy"
 	"ringmain/router"
 )
@@ -56,14 +57,17 @@ func (g guarded) Present() *copies.Present {
 }
 
 func (g guarded) Snapshot(ctx context.Context) (*router.Snapshot, error) {
-	used, loop := make(chan *router.Snapshot, 1), g.all.loops.list[0]
-	ioloop.PostWithRetry(ctx, loop, func() { used <- loop.Core.Servers.Snapshot() })
-	select {
-	case s := <-used:
-		return s, nil
-	case <-ctx.Done():
+	var used *router.Snapshot
+	done := make(chan struct{})
+	loop := g.all.loops.list[0]
+	ioloop.PostWithRetry(ctx, loop, func() {
+		used = loop.Core.Servers.Snapshot()
+		close(done)
+	})
+	if !g.all.world.Wait(ctx, pace.Never, done) {
 		return nil, ctx.Err()
 	}
+	return used, nil
 }
 
 func (g guarded) PendingKills(ctx context.Context) (list []backend.PendingKill) {

@@ -57,7 +57,7 @@ func (c *Change) handOver(ctx context.Context) error {
 		}
 		h.board.Configured, others = func() int { return to.Config().Moves.Rate }, append(others, h)
 	}
-	for _, p := range c.made {
+	for _, p := range inOrder(c.made) {
 		if p.Config().ByCluster() && c.Next.Topology.SoleProxy && !slices.ContainsFunc(others, func(h *handover) bool { return h.to == p }) {
 			if err := p.dropArrival(ctx); err != nil {
 				return err
@@ -90,7 +90,7 @@ func (h *handover) run(ctx context.Context) (err error) {
 	if n := h.to.Config().Embedded; n > 0 {
 		what = fmt.Sprintf("to %d embedded servers", n)
 	}
-	h.board.Begin(what, time.Now())
+	h.board.Begin(what, h.from.all.world.Now())
 	h.from.handovers.Store(h.board)
 	h.to.handovers.Store(h.board)
 	if h.job, err = handoverJob(h.from, h.to.Layout(), h.to.access.Load(), h.from.connName+topology.CopierSuffix); err == nil && h.job.Cluster {
@@ -155,14 +155,15 @@ func (h *handover) copy(ctx context.Context, fence func(context.Context) error) 
 	}
 	h.board.Update(func(s *move.Status) { s.Phase, s.Total, s.Shifts = move.Copying, e.Stored, e.Shifts })
 	copier.Start()
-	tick, limit := pace.Every(pace.Real{}, cleaningInterval/4), time.Duration(h.to.Config().Moves.MaxPause)
-	for seals, due := 0, time.Now(); tick.Wait(ctx, nil); {
+	w := h.from.all.world
+	tick, limit := pace.Every(w, cleaningInterval/4), time.Duration(h.to.Config().Moves.MaxPause)
+	for seals, due := 0, w.Now(); tick.Wait(ctx, nil); {
 		switch s := copier.State(); {
 		case h.board.Cancelled():
 			return topology.ErrCancelled
 		case s.Err != nil:
 			return s.Err
-		case !s.Ready || time.Now().Before(due):
+		case !s.Ready || w.Now().Before(due):
 			continue
 		case fence == nil:
 			return copier.Seal(embeddedSeal)
@@ -178,7 +179,7 @@ func (h *handover) copy(ctx context.Context, fence func(context.Context) error) 
 		if h.resume(); seals == maxHandoverSeals {
 			return copier.TooSlow(limit)
 		}
-		seals, due = seals+1, time.Now().Add(handoverPause)
+		seals, due = seals+1, w.Now().Add(handoverPause)
 	}
 	return ctx.Err()
 }
@@ -205,7 +206,7 @@ func (h *handover) resume() {
 func (h *handover) fence(ctx context.Context) error {
 	all, errs := h.from.all, make([]error, len(h.job.Servers))
 	lost := guarded{all}.PendingKills(ctx)
-	direct.Each(h.job.Servers, func(i int) {
+	direct.Each(all.world, h.job.Servers, func(i int) {
 		s := h.job.Servers[i]
 		if !s.Gives {
 			return

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/pace"
 	"ringmain/proxy"
 	"ringmain/proxy/near"
 )
@@ -17,18 +18,19 @@ type Loop struct {
 
 // loops are the event loops of the process. They implement pipeline.World.
 type loops struct {
-	ctx  context.Context // ends when the process stops
-	list []Loop
+	world World
+	ctx   context.Context // ends when the process stops
+	list  []Loop
 }
 
 // Now implements pipeline.World.
-func (l *loops) Now() time.Time { return time.Now() }
+func (l *loops) Now() time.Time { return l.world.Now() }
 
 // Loops implements pipeline.World.
 func (l *loops) Loops() int { return len(l.list) }
 
 // NearStore implements pipeline.World.
-func (l *loops) NearStore(size int) near.Store { return near.NewStore(size) }
+func (l *loops) NearStore(size int) near.Store { return l.world.NearStore(size) }
 
 // Await implements pipeline.World.
 func (l *loops) Await(f func(core *proxy.Core, done func())) bool { return l.await(l.ctx, f) }
@@ -38,9 +40,7 @@ func (l *loops) await(ctx context.Context, f func(core *proxy.Core, done func())
 	done := make(chan struct{}, len(l.list))
 	l.post(ctx, func(core *proxy.Core) { f(core, func() { done <- struct{}{} }) })
 	for range l.list {
-		select {
-		case <-done:
-		case <-ctx.Done():
+		if !l.world.Wait(ctx, pace.Never, done) {
 			return false
 		}
 	}
@@ -64,6 +64,7 @@ func (l *loops) post(ctx context.Context, f func(*proxy.Core)) {
 
 // task is work that runs until a reload ends it, or the process stops.
 type task struct {
+	world  pace.World
 	ctx    context.Context
 	cancel context.CancelFunc
 	ended  chan struct{}
@@ -72,7 +73,7 @@ type task struct {
 // newTask returns a task that does not run yet.
 func (all *Pools) newTask() *task {
 	ctx, cancel := context.WithCancel(all.loops.ctx)
-	return &task{ctx, cancel, make(chan struct{})}
+	return &task{all.world, ctx, cancel, make(chan struct{})}
 }
 
 // run calls f in the background. If f fails, the process stops.
@@ -86,5 +87,5 @@ func (all *Pools) run(t *task, f func(context.Context) error) {
 // stop ends a task that runs, and waits for it.
 func (t *task) stop() {
 	t.cancel()
-	<-t.ended
+	t.world.Wait(context.Background(), pace.Never, t.ended)
 }

@@ -63,7 +63,7 @@ func (all *Pools) Settle(ctx context.Context, force bool) error {
 
 // TakeUp takes up the moves that have stopped, like Settle, but does not wait for them.
 func (all *Pools) TakeUp(ctx context.Context) {
-	for _, p := range all.current.Load().pools {
+	for _, p := range inOrder(all.current.Load().pools) {
 		if p.rerouter != nil {
 			p.rerouter.TakeUp(ctx)
 		}
@@ -74,7 +74,7 @@ func (p *pool) settle(ctx context.Context, force bool) error {
 	if p.rerouter != nil {
 		return p.rerouter.Settle(ctx, force)
 	}
-	if p.arrival != nil && !(pace.Real{}).Wait(ctx, pace.Never, p.arrival.swept) {
+	if p.arrival != nil && !p.all.world.Wait(ctx, pace.Never, p.arrival.swept) {
 		return ctx.Err()
 	}
 	return nil
@@ -82,11 +82,11 @@ func (p *pool) settle(ctx context.Context, force bool) error {
 
 // awaitSuccessor reports whether a reload has replaced a pool that has stopped, and waits until the new version is in use.
 func (all *Pools) awaitSuccessor(ctx context.Context, p *pool) bool {
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(p.Config().Timeouts.Slow)+startTimeout)
+	ctx, cancel := all.world.WithTimeout(ctx, time.Duration(p.Config().Timeouts.Slow)+startTimeout)
 	defer cancel()
-	for tick := pace.Every(pace.Real{}, cleaningInterval); all.loops.ctx.Err() == nil && tick.Wait(ctx, nil); {
+	for tick := pace.Every(all.world, cleaningInterval); all.loops.ctx.Err() == nil && tick.Wait(ctx, nil); {
 		if next := all.pool(p.name); next != p {
-			return next == nil || next.rerouter == nil || (pace.Real{}).Wait(ctx, pace.Never, next.rerouter.InUse())
+			return next == nil || next.rerouter == nil || all.world.Wait(ctx, pace.Never, next.rerouter.InUse())
 		}
 	}
 	return false
@@ -120,7 +120,7 @@ func (o *operator) SteerMove(ctx context.Context, pool string, order move.Order)
 		return admin.Refused("it is too late to cancel: pool %q only has leftovers to delete. To go back, change the nodes again", pool)
 	}
 	// The order is repeated, because the coordinator of a fleet can change.
-	for tick := pace.Every(pace.Real{}, 250*time.Millisecond); s.Active(); s = p.move() {
+	for tick := pace.Every(o.pools.world, 250*time.Millisecond); s.Active(); s = p.move() {
 		if b := p.handovers.Load(); b != nil {
 			b.Steer(order)
 		}
@@ -194,7 +194,7 @@ func (c *Change) isMovable(pool string) bool {
 
 // forecast asks the servers about the move of a pool.
 func (c *Change) forecast(ctx context.Context, p *pool) (f Forecast) {
-	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	ctx, cancel := c.all.world.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	next := c.Next.Pools[p.name]
 	job, err := c.surveyJob(ctx, p)
@@ -217,7 +217,7 @@ func (c *Change) surveyJob(ctx context.Context, p *pool) (move.Job, error) {
 	if a.Config.ByCluster() {
 		source := c.made[p.name].findServers(ctx)
 		defer source.close()
-		placed, _, err := layout.New(c.from.Snapshot, c.Next, p.name, len(c.from.Backends), source.wanted(), time.Now())
+		placed, _, err := layout.New(c.from.Snapshot, c.Next, p.name, len(c.from.Backends), source.wanted(), c.all.world.Now())
 		if err != nil {
 			return move.Job{}, err
 		}
@@ -248,5 +248,5 @@ func (c *Change) surveyJob(ctx context.Context, p *pool) (move.Job, error) {
 }
 
 func (all *Pools) copierHost(board *move.Board) move.Host {
-	return move.Host{World: pace.Real{}, Loop: all.loops.list[0].Loop, Board: board}
+	return move.Host{World: all.world, Loop: all.loops.list[0].Loop, Board: board}
 }

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"ringmain/internal/pools/embedded"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
@@ -39,7 +39,7 @@ type pool struct {
 	embedded *embedded.Servers // nil if the pool has none
 	checks   *checks
 	watching *task // the health checks and the source
-	// turn has an element while the source changes the servers, or while a reload that replaces the pool keeps it from doing so.
+	// turn has one element. The source takes it while it changes the servers, and so does a reload that replaces the pool.
 	turn chan struct{}
 
 	rerouter  rerouting.Rerouter // nil if the pool is not managed
@@ -62,7 +62,7 @@ const maxSpares = 3
 // newPool returns a pool of a new configuration. It reads its certificates, and opens nothing.
 func (all *Pools) newPool(name string, next *config.Config) (*pool, error) {
 	cfg := next.Pools[name]
-	a, err := direct.Read(name, cfg, all.log)
+	a, err := direct.Read(all.world, name, cfg, all.log)
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +108,7 @@ func (p *pool) NewOptions(l *layout.Layout, slot int) *backend.Options {
 	opt := &backend.Options{
 		Password: a.Login.Password, NextPassword: a.Login.Next, PasswordInFile: a.Config.Auth.Password.File() != "", ClientName: p.connName,
 		Dedicated: p.dedicated, Spares: maxSpares, LargeReply: backend.LargeReply,
-		Facts: &backend.Facts{}, Fence: &backend.Fence{}, Rand: rand.Float64, Log: p.all.log,
+		Facts: &backend.Facts{}, Fence: &backend.Fence{}, Rand: rand.New(p.all.world).Float64, Log: p.all.log,
 		Suspect: func(refused bool) {
 			p.checks.monitor.Suspect(slot, refused)
 			p.source.soon()
@@ -137,6 +137,7 @@ func dialer(a *direct.Access) func(loop ioloop.Loop, address string, timeout tim
 func (p *pool) place(planned *pipeline.Pool) {
 	p.Pool = planned
 	p.checks, p.turn = newChecks(p), make(chan struct{}, 1)
+	p.turn <- struct{}{}
 }
 
 // open is called right before the event loops get the pool. former is its earlier version, or nil. No loop uses that any more.
@@ -173,7 +174,7 @@ func (p *pool) start() {
 
 // watch checks the servers and follows the source until ctx ends.
 func (p *pool) watch(ctx context.Context) error {
-	var following sync.WaitGroup
+	following := pace.Group{World: p.all.world}
 	var failure error
 	if p.arrival != nil {
 		following.Go(func() { p.finishArrival(ctx) })
@@ -183,7 +184,7 @@ func (p *pool) watch(ctx context.Context) error {
 			p.watching.cancel()
 		}
 	})
-	err := p.checks.run(ctx)
+	err := p.checks.monitor.Run(ctx)
 	p.watching.cancel()
 	following.Wait()
 	p.checks.disconnect()
@@ -192,12 +193,10 @@ func (p *pool) watch(ctx context.Context) error {
 
 // relist gives the pool the servers that its source wants now.
 func (p *pool) relist() {
-	select {
-	case p.turn <- struct{}{}:
-		defer func() { <-p.turn }()
-	case <-p.watching.ctx.Done():
+	if !p.all.world.Wait(p.watching.ctx, pace.Never, p.turn) {
 		return
 	}
+	defer func() { p.turn <- struct{}{} }()
 	if err := p.all.pipeline.Relist(p.Pool, p.source.wanted()); err != nil {
 		p.log.Error("the pool keeps its servers, because it cannot use those that it has found", "cause", err)
 	}

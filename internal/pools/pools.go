@@ -3,8 +3,12 @@
 package pools
 
 import (
+	"cmp"
 	"context"
+	"iter"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -22,11 +26,14 @@ import (
 
 // Settings are the parameters of New.
 type Settings struct {
+	World     World
 	Config    *config.Config
 	Passwords *credentials.Passwords
 	// Incarnation is a random number for each process. It is part of the names of connections to
 	// servers.
 	Incarnation string
+	// Member is the name of this proxy in a fleet. The default is fleet.MemberName.
+	Member string
 	// OnQuorum opens a store on a quorum. Several proxies can keep their common decisions in this store. timeout limits each
 	// operation of the store.
 	OnQuorum func(quorum string, timeout time.Duration) store.Store
@@ -44,6 +51,7 @@ type Settings struct {
 // Pools runs all pools of a process. Once Start has returned, any goroutine may call the exported methods, but only one reload may
 // be in progress.
 type Pools struct {
+	world       World
 	passwords   *credentials.Passwords
 	incarnation string
 	member      string // the name of this proxy in a fleet
@@ -71,11 +79,13 @@ type state struct {
 // New finds the servers of the pools, and starts the embedded ones. The start is a reload from an empty configuration, which the
 // method Start completes. Close must be called even after an error.
 func New(set Settings) (*Pools, error) {
-	all := &Pools{passwords: set.Passwords, incarnation: set.Incarnation, background: set.Background, log: set.Log}
-	all.member = fleet.MemberName(set.Config, set.Incarnation)
+	all := &Pools{world: set.World, passwords: set.Passwords, incarnation: set.Incarnation, background: set.Background, log: set.Log}
+	all.member = cmp.Or(set.Member, fleet.MemberName(set.Config, set.Incarnation))
+	all.loops.world = set.World
 	all.current.Store(&state{Table: pipeline.Empty()})
 	all.pipeline = pipeline.New(&all.loops)
-	all.guard = copies.New(copies.Settings{Proxy: guarded{all}, Incarnation: set.Incarnation, QuorumKeys: set.QuorumKeys, Log: set.Log}, set.Config, set.Badge)
+	guarding := copies.Settings{Proxy: guarded{all}, World: set.World, Incarnation: set.Incarnation, QuorumKeys: set.QuorumKeys, Log: set.Log}
+	all.guard = copies.New(guarding, set.Config, set.Badge)
 	c, err := all.newChange(set.Config)
 	if err != nil {
 		return all, err
@@ -83,7 +93,7 @@ func New(set Settings) (*Pools, error) {
 	if err := all.Prepare(context.Background(), c); err != nil {
 		return all, err
 	}
-	for _, p := range c.made {
+	for _, p := range inOrder(c.made) {
 		p.findArrival(context.Background())
 	}
 	all.first = c
@@ -98,6 +108,17 @@ func (all *Pools) cfg() *config.Config { return all.current.Load().Config }
 // pool returns a pool in force, or nil.
 func (all *Pools) pool(name string) *pool { return all.current.Load().pools[name] }
 
+// inOrder returns pools in the order of their names.
+func inOrder(byName map[string]*pool) iter.Seq2[string, *pool] {
+	return func(yield func(string, *pool) bool) {
+		for _, name := range slices.Sorted(maps.Keys(byName)) {
+			if !yield(name, byName[name]) {
+				return
+			}
+		}
+	}
+}
+
 // Configure sets the fields of cfg that are about pools. Before Start, the event loops get no servers yet.
 func (all *Pools) Configure(cfg *proxy.Config) {
 	all.current.Load().Configure(cfg)
@@ -108,7 +129,7 @@ func (all *Pools) Configure(cfg *proxy.Config) {
 
 // Start gives the running event loops their pools. They run until ctx ends, which must be the context of Settings.Background.
 func (all *Pools) Start(ctx context.Context, list []Loop) {
-	all.loops = loops{ctx, list}
+	all.loops = loops{all.world, ctx, list}
 	all.apply(all.first)
 	all.first = nil
 	all.background(all.guard.WarnOfLeftovers)

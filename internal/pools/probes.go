@@ -32,7 +32,7 @@ type prober struct {
 	usage atomic.Pointer[health.Usage] // nil if the server reports none; readers need not wait for mu
 }
 
-// newProber returns a prober with the current settings of the pool, or nil if the server has no address.
+// newProber returns a prober with the current settings of the pool, or nil if the server has no address or the World no probers.
 func (h *checks) newProber(slot int, server layout.Server) *prober {
 	if server.Address == "" {
 		return nil
@@ -54,7 +54,11 @@ func (h *checks) newProber(slot int, server layout.Server) *prober {
 				"node", server.Name, "address", server.Address, "addresses", fmt.Sprint(ips))
 		}
 	}
-	return &prober{Prober: health.NewProber(t), server: server, made: time.Now()}
+	made := h.pool.all.world.NewProber(t)
+	if made == nil {
+		return nil
+	}
+	return &prober{Prober: made, server: server, made: time.Now()}
 }
 
 // setProber replaces the prober of a server. If next is nil, the server is no longer checked.

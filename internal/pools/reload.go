@@ -5,13 +5,13 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
@@ -105,7 +105,7 @@ func (all *Pools) CheckUpgrade(ctx context.Context, next *config.Config) (*Chang
 
 // check does the work of Check.
 func (c *Change) check(ctx context.Context) error {
-	for name, p := range c.from.pools {
+	for name, p := range inOrder(c.from.pools) {
 		if l, next := p.Layout(), c.Next.Pools[name]; l.Source == layout.File && next != nil && c.made[name] == nil {
 			if err := l.Fits(len(next.Nodes)); err != nil { // before the search, which can take long
 				return err
@@ -120,7 +120,7 @@ func (c *Change) check(ctx context.Context) error {
 		return err
 	}
 	if c.forced { // nothing is refused, but servers with data that the checks would have protected wait for ringmain adopt
-		for name := range c.Next.Pools {
+		for _, name := range slices.Sorted(maps.Keys(c.Next.Pools)) {
 			_ = c.awaitCleaning(ctx, name)
 		}
 		c.Force(ctx)
@@ -129,7 +129,7 @@ func (c *Change) check(ctx context.Context) error {
 	if err := c.from.Config.CheckEndOfRerouting(c.Next, c.Gaining); err != nil {
 		return err
 	}
-	for name := range c.Next.Pools {
+	for _, name := range slices.Sorted(maps.Keys(c.Next.Pools)) {
 		if err := c.checkRerouting(ctx, name); err != nil {
 			return err
 		}
@@ -141,7 +141,8 @@ func (c *Change) check(ctx context.Context) error {
 // nothing has changed.
 func (all *Pools) Prepare(ctx context.Context, c *Change) (err error) {
 	for _, p := range c.replaced() {
-		p.turn <- struct{}{} // otherwise, the new version could begin with servers that this one has already left
+		// Otherwise, the new version could begin with servers that this one has already left.
+		all.world.Wait(context.Background(), pace.Never, p.turn)
 	}
 	defer func() {
 		if err != nil {
@@ -149,14 +150,14 @@ func (all *Pools) Prepare(ctx context.Context, c *Change) (err error) {
 		}
 	}()
 	keepers := map[string]pipeline.Keeper{}
-	for name, p := range c.made {
+	for name, p := range inOrder(c.made) {
 		keepers[name] = p
 		if err := p.openEmbedded(c.from.pools[name]); err != nil {
 			return err
 		}
 	}
-	var finding sync.WaitGroup
-	for _, p := range c.made {
+	finding := pace.Group{World: all.world}
+	for _, p := range inOrder(c.made) {
 		finding.Go(func() { p.source = p.findServers(ctx) })
 	}
 	finding.Wait()
@@ -165,7 +166,7 @@ func (all *Pools) Prepare(ctx context.Context, c *Change) (err error) {
 	}
 	c.next = &state{Table: c.plan.Next, pools: map[string]*pool{}, invalidated: c.from.invalidated}
 	maps.Copy(c.next.pools, c.from.pools)
-	for name, p := range c.made {
+	for name, p := range inOrder(c.made) {
 		p.place(c.next.Pools[name])
 		c.next.pools[name] = p
 	}
@@ -182,9 +183,9 @@ func (all *Pools) Prepare(ctx context.Context, c *Change) (err error) {
 func (c *Change) discard() {
 	c.unfreeze()
 	for _, p := range c.replaced() {
-		<-p.turn
+		p.turn <- struct{}{}
 	}
-	for name, p := range c.made {
+	for name, p := range inOrder(c.made) {
 		p.closeEmbedded(c.from.pools[name])
 		if p.source != nil {
 			p.source.close()
@@ -209,14 +210,14 @@ func (all *Pools) apply(c *Change) {
 	for _, p := range c.replaced() {
 		finals[p.name] = p.stop(c)
 	}
-	for name, p := range c.from.pools {
+	for name, p := range inOrder(c.from.pools) {
 		if c.Next.Pools[name] == nil {
 			p.watching.stop() // a new pool that reroutes the same servers would mistake the health checks for another proxy
 		}
 	}
 	committed := all.pipeline.Apply(c.plan, func() {
 		c.resume() // the pipeline holds the commands now
-		for name, p := range c.made {
+		for name, p := range inOrder(c.made) {
 			p.open(rerouting.Handover{Previous: finals[name], Forced: c.forced}, c.from.pools[name])
 		}
 		if c.from.Near != nil && c.next.Near != c.from.Near { // no loop uses that cache any more, so its counter is final
@@ -228,9 +229,9 @@ func (all *Pools) apply(c *Change) {
 		c.discard() // the process stops
 		return
 	}
-	for name, cfg := range c.Next.Pools {
+	for _, name := range slices.Sorted(maps.Keys(c.Next.Pools)) {
 		if p := c.next.pools[name]; c.made[name] == nil {
-			p.configure(cfg)
+			p.configure(c.Next.Pools[name])
 		} else {
 			p.start()
 		}
@@ -251,7 +252,7 @@ func (all *Pools) RemoveUnused() {
 		return
 	}
 	next := &state{Table: plan.Next, pools: maps.Clone(from.pools), invalidated: from.invalidated}
-	for name, p := range from.pools {
+	for name, p := range inOrder(from.pools) {
 		if plan.Next.Pools[name] == nil {
 			p.stop(nil)
 			delete(next.pools, name)

@@ -2,7 +2,6 @@ package pools
 
 import (
 	"context"
-	"net"
 	"slices"
 	"strconv"
 	"time"
@@ -29,7 +28,7 @@ func (p *pool) openRerouter(from rerouting.Handover) {
 			opt.ClientName += "." + strconv.Itoa(all.versions)
 		}
 	}
-	set := rerouting.Settings{Name: p.name, Pool: host{p}, World: pace.Real{}, Snapshot: l.Snapshot(), Options: p.Options, Loop: all.loops.list[0].Loop, Incarnation: all.incarnation, Log: all.log}
+	set := rerouting.Settings{Name: p.name, Pool: host{p}, World: all.world, Snapshot: l.Snapshot(), Options: p.Options, Loop: all.loops.list[0].Loop, Incarnation: all.incarnation, Log: all.log}
 	if l.Source == layout.Fleet {
 		p.rerouter = fleet.New(set, all.store, all.member)
 	} else {
@@ -68,12 +67,10 @@ const startTimeout = 3 * time.Second
 // Await waits until the pools that have just begun to reroute are in use, but at most for startTimeout. Until then, commands on their
 // keys wait.
 func (all *Pools) Await() {
-	ctx, cancel := context.WithTimeout(all.loops.ctx, startTimeout)
+	ctx, cancel := all.world.WithTimeout(all.loops.ctx, startTimeout)
 	defer cancel()
 	for _, p := range all.starting {
-		select {
-		case <-p.rerouter.InUse():
-		case <-ctx.Done():
+		if !all.world.Wait(ctx, pace.Never, p.rerouter.InUse()) {
 			all.loops.each(all.loops.ctx, func(core *proxy.Core) { core.Servers.RefuseUnserved(p.Layout().Scope) })
 		}
 	}
@@ -94,7 +91,7 @@ func (h host) Await(ctx context.Context, f func(*servers.Set, func())) {
 }
 
 func (h host) Relist(l topology.Layout, commit func(*router.Listing, []int)) (left []int, err error) {
-	return h.Follow(l, time.Now(), commit)
+	return h.Follow(l, h.all.world.Now(), commit)
 }
 
 func (h host) Status(slot int) topology.Status {
@@ -108,20 +105,16 @@ func (h host) Ask(ctx context.Context, address string) topology.Process {
 	return h.access.Load().Process(ctx, address)
 }
 
-func (host) AddressToward(ctx context.Context, list []topology.Listed) string {
-	ctx, cancel := context.WithTimeout(ctx, 250*time.Millisecond)
+func (h host) AddressToward(ctx context.Context, list []topology.Listed) string {
+	ctx, cancel := h.all.world.WithTimeout(ctx, 250*time.Millisecond)
 	defer cancel()
 	for _, s := range list {
 		if network, _ := health.SplitAddress(s.Address); s.Name == "" || network != "tcp" {
 			continue
 		}
-		conn, err := new(net.Dialer).DialContext(ctx, "udp", s.Address) // opens a UDP socket, but sends nothing
-		if err != nil {
-			continue
+		if own := h.all.world.AddressToward(ctx, s.Address); own != "" {
+			return own
 		}
-		own, _, _ := net.SplitHostPort(conn.LocalAddr().String())
-		_ = conn.Close()
-		return own
 	}
 	return ""
 }

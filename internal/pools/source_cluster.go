@@ -25,8 +25,8 @@ type cluster struct {
 
 // askCluster is findServers for a Redis Cluster.
 func (p *pool) askCluster(ctx context.Context) source {
-	c := &cluster{Cluster: direct.Cluster(p.Config(), p.log, func(address string) health.Target { return p.access.Load().Target(address) }), log: p.log}
-	ctx, cancel := context.WithTimeout(ctx, direct.FirstAnswer)
+	c := &cluster{Cluster: direct.Cluster(p.all.world, p.Config(), p.log, func(address string) health.Target { return p.access.Load().Target(address) }), log: p.log}
+	ctx, cancel := p.all.world.WithTimeout(ctx, direct.FirstAnswer)
 	defer cancel()
 	c.Ask(ctx)
 	return c

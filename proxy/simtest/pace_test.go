@@ -64,6 +64,8 @@ func (p *simPace) kill() {
 func (p *simPace) Now() time.Time       { return p.s.clients.Now() }
 func (p *simPace) Clock() time.Duration { return p.s.w.Now() + p.offset }
 
+func (p *simPace) Uint64() uint64 { return p.s.w.Rand().Uint64() }
+
 func (p *simPace) Go(f func()) <-chan struct{} {
 	t, ended := &paceTask{ready: func() bool { return true }}, make(chan struct{})
 	t.resume, t.stop = iter.Pull(func(yield func(struct{}) bool) {

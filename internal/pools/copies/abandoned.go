@@ -75,7 +75,7 @@ func (g *Guard) endLateWrites(ctx context.Context, server redis.Cmdable, process
 // endLateDeletions closes the abandoned connections on all servers that answer.
 func (g *Guard) endLateDeletions(ctx context.Context) {
 	conns := g.abandoned.list()
-	direct.Each(conns, func(i int) {
+	direct.Each(g.World, conns, func(i int) {
 		_ = conns[i].access.Do(ctx, conns[i].address, func(client *redis.Client) error { // the next reload tries again
 			process, err := processOf(ctx, client)
 			if err != nil {

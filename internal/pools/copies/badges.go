@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -24,6 +25,7 @@ import (
 
 // badges has the badge of this proxy. Any goroutine may call its methods.
 type badges struct {
+	now     func() time.Time
 	started time.Time
 	mu      sync.Mutex
 	// own is the zero Badge until this proxy has read the badges of the other proxies, see Guard.LearnBadges.
@@ -39,7 +41,9 @@ type cleanPool struct {
 	at              time.Time
 }
 
-func newBadges() *badges { return &badges{started: time.Now(), heard: map[badgeServer]follow.Server{}} }
+func newBadges(now func() time.Time) *badges {
+	return &badges{now: now, started: now(), heard: map[badgeServer]follow.Server{}}
+}
 
 // suffix returns the badge in the form in which the names of connections contain it.
 func (b *badges) suffix() string {
@@ -52,7 +56,7 @@ func (b *badges) suffix() string {
 func (b *badges) cleaned(pool, placement string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.clean = cleanPool{pool, placement, time.Now()}
+	b.clean = cleanPool{pool, placement, b.now()}
 }
 
 // wasCleaned reports whether the method cleaned was called not long ago. Keys that have appeared since then are from other proxies
@@ -60,7 +64,7 @@ func (b *badges) cleaned(pool, placement string) {
 func (b *badges) wasCleaned(pool, placement string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.clean.pool == pool && b.clean.placement == placement && time.Since(b.clean.at) < follow.MaxAge
+	return b.clean.pool == pool && b.clean.placement == placement && b.now().Sub(b.clean.at) < follow.MaxAge
 }
 
 // set replaces the badge.
@@ -83,7 +87,8 @@ func badgeServers(cfg, present *config.Config) (list []badgeServer) {
 			rerouted[n.Address] = rerouted[n.Address] || p.IsManaged()
 		}
 	}
-	for name, p := range cfg.Pools {
+	for _, name := range slices.Sorted(maps.Keys(cfg.Pools)) {
+		p := cfg.Pools[name]
 		if !p.UsesListedServers() || slices.ContainsFunc(p.Nodes, func(n config.Node) bool { return rerouted[n.Address] }) {
 			continue
 		}
@@ -128,7 +133,7 @@ func (g *Guard) LearnBadges(ctx context.Context, s router.Server, p *health.Prob
 	if !known {
 		b.heard[server] = read
 	}
-	b.begin(cfg, time.Since(b.started) > startTime)
+	b.begin(cfg, b.now().Sub(b.started) > startTime)
 }
 
 // begin sets the first badge of this proxy if all servers have been asked. If now is set, it does not wait for the others.
@@ -169,7 +174,7 @@ func (c *Change) badgeClient(ctx context.Context, server badgeServer, next bool)
 	}
 	t := access[server.pool].Target(server.address)
 	t.NameSuffix = c.g.Badge
-	limited, cancel = context.WithTimeout(ctx, t.Timeout)
+	limited, cancel = c.g.World.WithTimeout(ctx, t.Timeout)
 	return limited, cancel, health.NewClient(t)
 }
 
@@ -195,7 +200,7 @@ func (c *Change) ShowBadge(ctx context.Context) (complete func()) {
 	c.g.badges.set(c.badge)
 	servers := badgeServers(c.Next, c.now.Config)
 	clients := make([]*redis.Client, len(servers)) // the health checks have no connections to new servers yet
-	direct.Each(servers, func(i int) {
+	direct.Each(c.g.World, servers, func(i int) {
 		ctx, cancel, client := c.badgeClient(ctx, servers[i], true)
 		defer cancel()
 		if err := client.Ping(ctx).Err(); err != nil && !isReply(err) { // others then cannot follow this proxy, and search for old copies
@@ -205,7 +210,7 @@ func (c *Change) ShowBadge(ctx context.Context) (complete func()) {
 		clients[i] = client
 	})
 	return func() {
-		direct.Each(servers, func(i int) {
+		direct.Each(c.g.World, servers, func(i int) {
 			if clients[i] != nil {
 				c.g.Proxy.ShowBadge(ctx, servers[i].pool, servers[i].address)
 				_ = clients[i].Close()
@@ -222,7 +227,7 @@ func (c *Change) endLateWrites(ctx context.Context, servers []badgeServer, read 
 		return nil
 	}
 	errs := make([]error, len(servers))
-	direct.Each(servers, func(i int) {
+	direct.Each(c.g.World, servers, func(i int) {
 		if !read[i].Next {
 			return
 		}

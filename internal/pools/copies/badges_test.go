@@ -2,6 +2,7 @@ package copies
 
 import (
 	"testing"
+	"time"
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/follow"
@@ -20,7 +21,7 @@ func parsed(t *testing.T, text string) *config.Config {
 // A server that is down must not keep this proxy from showing its badge forever.
 func TestProxyWaitsOnlyForSomeTimeForTheBadgesOfOthers(t *testing.T) {
 	cfg := parsed(t, "pools: {main: {nodes: [{name: a, address: '127.0.0.1:1'}, {name: b, address: '127.0.0.1:2'}]}}\n")
-	b := newBadges()
+	b := newBadges(time.Now)
 	b.heard[badgeServer{"main", "a", "127.0.0.1:1"}] = follow.Server{Name: "a"}
 	if b.begin(cfg, false); b.suffix() != "" {
 		t.Errorf("the badge is %q before server b has answered", b.suffix())

@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
+	"ringmain/internal/pools/pace"
 	"ringmain/router"
 )
 
@@ -64,6 +65,7 @@ func (p *Present) addresses(placed *router.Snapshot) []string {
 // Settings are the parameters of New.
 type Settings struct {
 	Proxy Proxy
+	World pace.World
 	// Incarnation identifies this process in the names of its connections.
 	Incarnation string
 	// QuorumKeys returns a function that reports whether a key is stored on a quorum, according to the given configuration.
@@ -82,7 +84,7 @@ type Guard struct {
 
 // New returns the guard of a process that starts with cfg. inherited is the badge of the process that it replaces, or "".
 func New(set Settings, cfg *config.Config, inherited string) *Guard {
-	g := &Guard{Settings: set, badges: newBadges(), moved: make(chan struct{}, 1)}
+	g := &Guard{Settings: set, badges: newBadges(set.World.Now), moved: make(chan struct{}, 1)}
 	if b := follow.Parse(inherited); b.Placement == follow.PlacementOf(cfg) {
 		g.badges.set(b)
 	}

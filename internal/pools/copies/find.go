@@ -23,7 +23,7 @@ func (g *Guard) FindKeys(ctx context.Context, match string, wanted func(key []by
 	now := g.Proxy.Present()
 	var incomplete, shared atomic.Bool
 	placement := follow.PlacementOf(now.Config)
-	direct.Each(now.Servers, func(i int) {
+	direct.Each(g.World, now.Servers, func(i int) {
 		server := now.Servers[i]
 		p, access := now.Config.Pools[server.Pool], now.Access[server.Pool]
 		if server.Name == "" || server.Replica {

@@ -14,6 +14,7 @@ import (
 
 // following says whether this proxy can follow other proxies to a new configuration.
 type following struct {
+	now     func() time.Time
 	own     follow.Badge
 	next    *config.Config
 	pools   map[string]bool // the pools in which proxies can follow each other
@@ -25,7 +26,7 @@ type following struct {
 
 // tryToFollow finds out whether this proxy can follow other proxies.
 func (c *Change) tryToFollow(ctx context.Context) *following {
-	f := &following{own: c.g.ownBadge(), next: c.Next, pools: map[string]bool{}, refusal: follow.ErrNobody}
+	f := &following{now: c.g.World.Now, own: c.g.ownBadge(), next: c.Next, pools: map[string]bool{}, refusal: follow.ErrNobody}
 	placement := follow.PlacementOf(c.Next)
 	if placement == f.own.Placement {
 		return f
@@ -41,12 +42,12 @@ func (c *Change) tryToFollow(ctx context.Context) *following {
 		}
 	}
 	f.servers = make([]follow.Server, len(servers))
-	direct.Each(servers, func(i int) {
+	direct.Each(c.g.World, servers, func(i int) {
 		next := i < added
 		badges, err := c.readBadges(ctx, servers[i], next)
 		f.servers[i] = follow.Server{Name: servers[i].name, Next: next && slices.Contains(c.Gaining, servers[i].pool), Badges: badges, Err: err}
 	})
-	f.badge, f.refusal = f.own.Follow(placement, time.Now(), f.servers)
+	f.badge, f.refusal = f.own.Follow(placement, f.now(), f.servers)
 	if f.refusal == nil {
 		f.refusal = c.endLateWrites(ctx, servers, f.servers)
 	}
@@ -65,7 +66,7 @@ func (f *following) nextBadge() follow.Badge {
 	case f.refusal == nil:
 		return f.badge
 	}
-	return f.own.Change(placement, time.Now(), f.servers)
+	return f.own.Change(placement, f.now(), f.servers)
 }
 
 // explain adapts a refusal of checkCopies to what is known about other proxies.

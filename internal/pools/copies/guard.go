@@ -41,15 +41,15 @@ func (s *copySearch) checkGuard(ctx context.Context, client redis.Cmdable) error
 
 // awaitBadges returns the other proxies on a server. If wait is set, it gives them time to show their badges.
 func (s *copySearch) awaitBadges(ctx context.Context, client redis.Cmdable, wait bool) (otherProxies, error) {
-	for end := time.Now().Add(badgePatience); ; {
+	w := s.g.World
+	for end := w.Clock() + badgePatience; ; {
 		others, err := s.g.otherProxiesOn(ctx, client, s.change.Access[s.pool], s.now.Config)
-		if err != nil || !others.unknown || !wait || time.Now().After(end) {
+		if err != nil || !others.unknown || !wait || w.Clock() > end {
 			return others, err
 		}
-		select {
-		case <-ctx.Done():
+		w.Wait(ctx, w.Clock()+badgePoll, nil)
+		if ctx.Err() != nil {
 			return others, ctx.Err()
-		case <-time.After(badgePoll):
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/admin"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/pace"
 	"ringmain/router"
 )
 
@@ -42,6 +43,7 @@ func (g *Guard) CleanLeftovers(ctx context.Context, pool string, remove bool) ([
 
 // homes knows where the clients of a configuration look for each key. It does not change after identify.
 type homes struct {
+	world    pace.World
 	cfg      *config.Config
 	placed   *router.Snapshot
 	scopes   []router.Scope
@@ -66,7 +68,7 @@ func (g *Guard) homesInUse(ctx context.Context) (*homes, error) {
 		return nil, err
 	}
 	now := g.Proxy.Present()
-	h := &homes{cfg: now.Config, placed: placed, onQuorum: g.QuorumKeys(now.Config), access: now.Access, addresses: now.addresses(placed)}
+	h := &homes{world: g.World, cfg: now.Config, placed: placed, onQuorum: g.QuorumKeys(now.Config), access: now.Access, addresses: now.addresses(placed)}
 	h.identify(ctx)
 	return h, nil
 }
@@ -81,7 +83,7 @@ func (h *homes) identify(ctx context.Context) {
 
 // ask calls f for each server of the wanted pools whose address is known, for several at a time. i is the index of the server.
 func (h *homes) ask(ctx context.Context, wanted func(pool string) bool, f func(i int, client *redis.Client)) {
-	direct.Each(h.addresses, func(i int) {
+	direct.Each(h.world, h.addresses, func(i int) {
 		if pool := h.placed.Servers[i].Pool; h.addresses[i] != "" && h.placed.Has(int32(i)) && h.cfg.Pools[pool] != nil && wanted(pool) {
 			_ = h.access[pool].Do(ctx, h.addresses[i], func(client *redis.Client) error {
 				f(i, client)

@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/pace"
 	"ringmain/router"
 )
 
@@ -44,7 +45,7 @@ func SampleLeftovers(ctx context.Context, cfg *config.Config, onQuorum func(key 
 			}
 		}
 	}
-	h := &homes{cfg: cfg, placed: placed, onQuorum: onQuorum, access: access, addresses: make([]string, len(placed.Servers))}
+	h := &homes{world: pace.Real{}, cfg: cfg, placed: placed, onQuorum: onQuorum, access: access, addresses: make([]string, len(placed.Servers))}
 	for i, s := range placed.Servers {
 		if access[s.Pool] != nil {
 			h.addresses[i] = s.Address
@@ -97,19 +98,20 @@ func (g *Guard) KeysMoved() {
 // WarnOfLeftovers samples the servers after the start and after each call of KeysMoved, until ctx ends.
 func (g *Guard) WarnOfLeftovers(ctx context.Context) error {
 	warned, delay := map[string]bool{}, sampleDelay // by pool, since keys have last moved
-	for due := time.After(delay); ; {
-		select {
-		case <-ctx.Done():
+	for due := g.World.Clock() + delay; ; {
+		moved := g.World.Wait(ctx, due, g.moved)
+		switch {
+		case ctx.Err() != nil:
 			return nil
-		case <-g.moved:
+		case moved:
 			clear(warned)
 			delay = sampleDelay
-			due = time.After(delay)
-		case <-due:
-			if !g.logLeftovers(ctx, warned) {
-				delay = min(2*delay, maxSampleDelay)
-				due = time.After(delay)
-			}
+			due = g.World.Clock() + delay
+		case g.logLeftovers(ctx, warned):
+			due = pace.Never
+		default:
+			delay = min(2*delay, maxSampleDelay)
+			due = g.World.Clock() + delay
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/redis/go-redis/v9"
 
@@ -15,6 +14,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/pace"
 	"ringmain/router"
 )
 
@@ -69,7 +69,7 @@ func (s *copySearch) searchAll(ctx context.Context, nodes []router.Server) ([]ad
 	found := make([]admin.Copies, len(nodes))
 	each := func(verb string, f func(i int, client *redis.Conn) error) error {
 		errs := make([]error, len(nodes))
-		var work sync.WaitGroup
+		work := pace.Group{World: s.g.World}
 		for i, n := range nodes {
 			if n.Address == "" {
 				errs[i] = errors.New("its address is not known yet")
@@ -148,7 +148,7 @@ const (
 func (s *copySearch) findProcesses(ctx context.Context) {
 	s.addresses = s.now.addresses(s.placementBefore)
 	s.processes, s.silent = make([]string, len(s.addresses)), make([]bool, len(s.addresses))
-	direct.Each(s.addresses, func(i int) {
+	direct.Each(s.g.World, s.addresses, func(i int) {
 		if s.addresses[i] == "" || !s.placementBefore.Has(int32(i)) { // an empty server slot, or a replica
 			return
 		}

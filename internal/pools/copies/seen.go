@@ -2,6 +2,7 @@ package copies
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -125,13 +126,13 @@ func (s *copySearch) isInClusterBefore(home router.Place, at place) (here, known
 // findClusterNodes asks all Redis Clusters in use for their nodes. The event loops can have an earlier list.
 func (s *copySearch) findClusterNodes(ctx context.Context) {
 	s.clusterNodes = map[string]map[string]bool{}
-	ctx, cancel := context.WithTimeout(ctx, direct.FirstAnswer)
+	ctx, cancel := s.g.World.WithTimeout(ctx, direct.FirstAnswer)
 	defer cancel()
-	for name, p := range s.now.Config.Pools {
-		if !p.ByCluster() {
+	for _, name := range slices.Sorted(maps.Keys(s.now.Config.Pools)) {
+		if !s.now.Config.Pools[name].ByCluster() {
 			continue
 		}
-		m, err := direct.AskCluster(ctx, s.now.Config, name)
+		m, err := s.now.Access[name].AskCluster(ctx)
 		if err != nil {
 			continue // isInClusterBefore then reports that it does not know the answer
 		}

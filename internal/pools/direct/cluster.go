@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -18,9 +19,9 @@ import (
 )
 
 // Cluster returns a Cluster that asks the nodes of a pool. targetAt says how to connect to a node.
-func Cluster(pool *config.Pool, log *slog.Logger, targetAt func(address string) health.Target) *discovery.Cluster {
+func Cluster(w World, pool *config.Pool, log *slog.Logger, targetAt func(address string) health.Target) *discovery.Cluster {
 	clients := &nodeClients{targetAt: targetAt, secure: pool.Secure.On, open: map[string]*redis.Client{}}
-	settings := discovery.ClusterSettings{Ask: clients.ask, Keep: clients.keep, Interval: clusterInterval, Log: log}
+	settings := discovery.ClusterSettings{World: w, Ask: clients.ask, Keep: clients.keep, Interval: clusterInterval, Log: log}
 	for _, n := range pool.Nodes {
 		settings.Seeds = append(settings.Seeds, n.Address)
 	}
@@ -63,9 +64,9 @@ func (c *nodeClients) keep(addresses []string) {
 func (c *nodeClients) closeIf(unwanted func(address string) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for address, client := range c.open {
+	for _, address := range slices.Sorted(maps.Keys(c.open)) {
 		if unwanted(address) {
-			_ = client.Close() // no reply is pending
+			_ = c.open[address].Close() // no reply is pending
 			delete(c.open, address)
 		}
 	}
@@ -119,7 +120,12 @@ func AskCluster(ctx context.Context, cfg *config.Config, pool string) (*discover
 	if err != nil {
 		return nil, fmt.Errorf("whose server is not known: %w", err)
 	}
-	c := Cluster(cfg.Pools[pool], slog.New(slog.DiscardHandler), a.Target)
+	return a.AskCluster(ctx)
+}
+
+// AskCluster is like the function AskCluster, for the pool of an Access.
+func (a *Access) AskCluster(ctx context.Context) (*discovery.ClusterMap, error) {
+	c := Cluster(a.World, a.Config, slog.New(slog.DiscardHandler), a.Target)
 	if m := c.Ask(ctx); m != nil {
 		return m, nil
 	}

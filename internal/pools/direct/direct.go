@@ -9,7 +9,7 @@ import (
 	"log/slog"
 	"strconv"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -17,11 +17,13 @@ import (
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/topology"
 )
 
 // Access says how to connect to the servers of a pool. It is immutable.
 type Access struct {
+	World        World
 	Config       *config.Pool
 	Certificates *credentials.Certificates // nil if the pool does not use TLS
 	Sentinels    *credentials.Certificates // nil if its sentinels do not
@@ -30,9 +32,9 @@ type Access struct {
 	ClientName string
 }
 
-// Read returns an Access with the fields Config, Certificates and Sentinels. It fails if the certificates cannot be read.
-func Read(pool string, cfg *config.Pool, log *slog.Logger) (a *Access, err error) {
-	a = &Access{Config: cfg}
+// Read returns an Access with the fields World, Config, Certificates and Sentinels. It fails if the certificates cannot be read.
+func Read(w World, pool string, cfg *config.Pool, log *slog.Logger) (a *Access, err error) {
+	a = &Access{World: w, Config: cfg}
 	if cfg.Secure.On {
 		a.Certificates, err = credentials.ReadCertificates("pools."+pool+".tls", cfg.Secure.Files(), log, credentials.ForServers)
 	}
@@ -44,7 +46,7 @@ func Read(pool string, cfg *config.Pool, log *slog.Logger) (a *Access, err error
 
 // Of is Read for a command that does not log.
 func Of(cfg *config.Config, pool string) (*Access, error) {
-	return Read(pool, cfg.Pools[pool], slog.New(slog.DiscardHandler))
+	return Read(Real{}, pool, cfg.Pools[pool], slog.New(slog.DiscardHandler))
 }
 
 // Target returns the settings for a connection to the server at an address.
@@ -58,6 +60,7 @@ func (a *Access) Target(address string) health.Target {
 	if a.Certificates != nil {
 		t.TLS = func() *tls.Config { return a.Certificates.For(address, &cfg.Secure) }
 	}
+	t.Dial = a.World.Dialer(t)
 	return t
 }
 
@@ -66,7 +69,7 @@ func (a *Access) Do(ctx context.Context, address string, f func(*redis.Client) e
 	client := health.NewClient(a.Target(address))
 	end := func() { _ = client.Close() }
 	defer end()
-	defer context.AfterFunc(ctx, end)()
+	defer a.World.AfterFunc(ctx, end)()
 	return f(client)
 }
 
@@ -112,14 +115,14 @@ const (
 )
 
 // Each calls f with the index of each server, for several servers at the same time.
-func Each[S any](servers []S, f func(i int)) {
-	var work sync.WaitGroup
-	asking := make(chan struct{}, maxAsked)
-	for i := range servers {
-		asking <- struct{}{}
+func Each[S any](w pace.World, servers []S, f func(i int)) {
+	var taken atomic.Int64
+	work := pace.Group{World: w}
+	for range min(len(servers), maxAsked) {
 		work.Go(func() {
-			defer func() { <-asking }()
-			f(i)
+			for n := int(taken.Add(1)); n <= len(servers); n = int(taken.Add(1)) {
+				f(n - 1)
+			}
 		})
 	}
 	work.Wait()

@@ -149,7 +149,7 @@ func (a *Access) ProcessesAt(ctx context.Context, address string, others []strin
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	ids := make([]string, len(others))
-	Each(others, func(i int) {
+	Each(a.World, others, func(i int) {
 		own, pool := *a, *a.Config
 		own.Config, pool.Through = &pool, map[string]string{address: others[i]}
 		ids[i] = own.Process(ctx, address).RunID

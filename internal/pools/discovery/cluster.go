@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 
 // ClusterSettings are the parameters of NewCluster.
 type ClusterSettings struct {
+	World World
 	// Seeds are the addresses in the configuration, as host:port. Ringmain asks these nodes until it knows all nodes of
 	// the cluster, and again if none of the known nodes answers.
 	Seeds []string
@@ -24,6 +26,15 @@ type ClusterSettings struct {
 	// Interval is the time between two questions to the nodes. After a call of Soon, Ringmain asks them earlier.
 	Interval time.Duration
 	Log      *slog.Logger
+}
+
+// World is the part of pace.World that a Cluster needs.
+type World interface {
+	rand.Source
+	Now() time.Time
+	Clock() time.Duration
+	Wait(ctx context.Context, until time.Duration, signal <-chan struct{}) bool
+	Go(f func()) <-chan struct{}
 }
 
 // Cluster keeps track of the nodes of a Redis Cluster and their hash slots.
@@ -90,7 +101,7 @@ func (c *Cluster) Age() time.Duration {
 	if c.current == nil {
 		return 0
 	}
-	return time.Since(c.confirmed)
+	return c.settings.World.Now().Sub(c.confirmed)
 }
 
 // Unknown returns the reason why a primary has no address, in the form "is not known: …". Any goroutine may call it.
@@ -107,27 +118,27 @@ func (c *Cluster) Unknown() string {
 // it keeps the connections.
 func (c *Cluster) Run(ctx context.Context) error {
 	defer c.settings.Keep(nil)
+	w := c.settings.World
 	var until time.Time
 	for {
 		wait, kept := c.settings.Interval, []string(nil)
-		if time.Now().Before(until) {
+		if w.Now().Before(until) {
 			wait, kept = min(wait, clusterRetry), c.settings.Seeds
 			if m := c.Map(); m != nil {
 				kept = slices.Concat(kept, m.Nodes)
 			}
 		}
 		c.settings.Keep(kept)
-		select {
-		case <-c.soon:
-			until = time.Now().Add(attentive)
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if w.Wait(ctx, w.Clock()+wait, c.soon) {
+			until = w.Now().Add(attentive)
+		}
+		if ctx.Err() != nil {
 			return nil
 		}
 		if m := c.ask(ctx); m != nil && ctx.Err() == nil {
 			c.Changed(ctx, m)
 		}
-		pause(ctx, clusterSpacing)
+		w.Wait(ctx, w.Clock()+clusterSpacing, nil)
 	}
 }
 
@@ -161,11 +172,13 @@ func (c *Cluster) ask(ctx context.Context) *ClusterMap {
 // askAll asks nodes at the same time, and returns the maps of those that have answered.
 func (c *Cluster) askAll(ctx context.Context, addresses []string) ([]*ClusterMap, []error) {
 	answers, errs := make([]*ClusterMap, len(addresses)), make([]error, len(addresses))
-	var all sync.WaitGroup
+	var asking []<-chan struct{}
 	for i, address := range addresses {
-		all.Go(func() { answers[i], errs[i] = c.settings.Ask(ctx, address) })
+		asking = append(asking, c.settings.World.Go(func() { answers[i], errs[i] = c.settings.Ask(ctx, address) }))
 	}
-	all.Wait()
+	for _, ended := range asking {
+		c.settings.World.Wait(context.Background(), math.MaxInt64, ended)
+	}
 	return slices.DeleteFunc(answers, func(m *ClusterMap) bool { return m == nil }), errs
 }
 
@@ -214,13 +227,13 @@ func (c *Cluster) take(m *ClusterMap) *ClusterMap {
 		if m.Epoch >= c.current.Epoch {
 			c.current = m // it may have other importers
 		}
-		c.older, c.confirmed = 0, time.Now()
+		c.older, c.confirmed = 0, c.settings.World.Now()
 		return nil
 	case c.current != nil && m.Epoch < c.current.Epoch && c.older < acceptOlderAt:
 		c.older++
 		return nil
 	}
-	c.current, c.older, c.confirmed = m, 0, time.Now()
+	c.current, c.older, c.confirmed = m, 0, c.settings.World.Now()
 	return m
 }
 
@@ -235,7 +248,7 @@ func (c *Cluster) toAsk() []string {
 	list := slices.DeleteFunc(slices.Clone(c.current.Nodes), func(address string) bool {
 		return c.problem == "" && slices.Contains(c.current.failed, address)
 	})
-	rand.Shuffle(len(list), func(i, k int) { list[i], list[k] = list[k], list[i] })
+	rand.New(c.settings.World).Shuffle(len(list), func(i, k int) { list[i], list[k] = list[k], list[i] })
 	list = list[:min(len(list), clusterAsked)]
 	if c.problem != "" || len(list) == 0 {
 		list = sorted(append(list, c.settings.Seeds...))

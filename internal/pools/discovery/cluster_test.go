@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"ringmain/internal/pools/pace"
 )
 
 // list is a reply to CLUSTER SHARDS or CLUSTER SLOTS.
@@ -129,7 +131,7 @@ func TestInvalidMapsAreRefused(t *testing.T) {
 
 func TestOlderMapsOfAClusterAreIgnored(t *testing.T) {
 	answers := map[string]*ClusterMap{}
-	c := NewCluster(ClusterSettings{Seeds: []string{"a"}, Interval: time.Hour, Log: slog.New(slog.DiscardHandler),
+	c := NewCluster(ClusterSettings{World: pace.Real{}, Seeds: []string{"a"}, Interval: time.Hour, Log: slog.New(slog.DiscardHandler),
 		Ask: func(_ context.Context, address string) (*ClusterMap, error) {
 			if m := answers[address]; m != nil {
 				return m, nil
@@ -165,7 +167,7 @@ func TestOlderMapsOfAClusterAreIgnored(t *testing.T) {
 
 func TestAnOlderMapReplacesTheCurrentOneOnlyIfAllNodesKeepReportingIt(t *testing.T) {
 	answer := &ClusterMap{Epoch: 4, Primaries: []string{"b"}, Nodes: []string{"a"}}
-	c := NewCluster(ClusterSettings{Seeds: []string{"a"}, Interval: time.Hour, Log: slog.New(slog.DiscardHandler),
+	c := NewCluster(ClusterSettings{World: pace.Real{}, Seeds: []string{"a"}, Interval: time.Hour, Log: slog.New(slog.DiscardHandler),
 		Ask: func(context.Context, string) (*ClusterMap, error) { return answer, nil }})
 	c.Ask(t.Context())
 	current, older := answer, &ClusterMap{Epoch: 3, Primaries: []string{"a"}, Nodes: []string{"a"}}

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"ringmain/internal/pools/pace"
 )
 
 // replyOf turns a text such as `[slots [0 5] nodes [[id a port 1 ip _]]]` into a reply. _ is the empty string.
@@ -136,7 +138,7 @@ func TestAnOddNodeOnlyAffectsItsOwnKeys(t *testing.T) {
 
 // clusterAnswering returns a Cluster whose seed is a:1.
 func clusterAnswering(answer func(address string) (*ClusterMap, error)) *Cluster {
-	return NewCluster(ClusterSettings{Seeds: []string{"a:1"}, Log: slog.New(slog.DiscardHandler),
+	return NewCluster(ClusterSettings{World: pace.Real{}, Seeds: []string{"a:1"}, Log: slog.New(slog.DiscardHandler),
 		Ask: func(_ context.Context, address string) (*ClusterMap, error) { return answer(address) }})
 }
 

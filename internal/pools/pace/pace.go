@@ -1,10 +1,11 @@
-// Package pace has the clock, the goroutines and the waits of rerouters. A simulation replaces them, and so runs the real rerouters
-// in an order that depends only on its seed.
+// Package pace has the clock, the goroutines and the waits of pools and their rerouters. A simulation replaces them, and so runs the
+// real code in an order that depends only on its seed.
 package pace
 
 import (
 	"context"
 	"math"
+	"math/rand/v2"
 	"time"
 
 	"ringmain/internal/backend"
@@ -25,6 +26,8 @@ type World interface {
 	Go(f func()) <-chan struct{}
 	// WithTimeout is like context.WithTimeout.
 	WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
+	// Uint64 returns a random number, so a World is a rand.Source.
+	Uint64() uint64
 }
 
 // Never is a time that Clock does not reach.
@@ -68,6 +71,9 @@ func (Real) Go(f func()) <-chan struct{} {
 func (Real) WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, d)
 }
+
+// Uint64 implements World.
+func (Real) Uint64() uint64 { return rand.Uint64() }
 
 // Group is like sync.WaitGroup, for one owner.
 type Group struct {
