@@ -90,7 +90,7 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 	}
 	intercepted := s.core.Peers.intercepting.Load() != 0
 	if intercepted {
-		if handled, waits := s.intercept(cmd); handled {
+		if handled, waits := s.intercept(cmd, r.Args); handled {
 			return !waits
 		}
 	}

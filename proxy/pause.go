@@ -2,7 +2,9 @@ package proxy
 
 import (
 	"ringmain/internal/command"
+	"ringmain/proxy/guards"
 	"ringmain/proxy/local"
+	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 )
 
@@ -26,10 +28,22 @@ func (s *Session) unpauseClients() {
 
 // paused reports whether a command must wait because of CLIENT PAUSE. If so, the session tries the command again when
 // the pause ends. Clients that have sent MONITOR never wait.
-func (s *Session) paused(cmd *command.Command) bool {
-	if s.monitoring || !s.core.paused.Holds(s.host(), s.replicated(cmd)) {
+func (s *Session) paused(cmd *command.Command, args [][]byte) bool {
+	if s.monitoring {
 		return false
 	}
+	writes := s.replicated(cmd)
+	if writes && s.core.paused.OnlyWrites() {
+		reads, waits := s.callsReadOnlyScripts(cmd, args)
+		if waits {
+			return true
+		}
+		writes = !reads
+	}
+	if !s.core.paused.Holds(s.host(), writes) {
+		return false
+	}
+	s.function = guards.Call{} // a function may have other flags after the pause
 	s.waits.add(forWritable | inClientPause)
 	return true
 }
@@ -38,6 +52,30 @@ func (s *Session) paused(cmd *command.Command) bool {
 // only such commands wait.
 func (s *Session) replicated(cmd *command.Command) bool {
 	return cmd.Replicated() || cmd.ID() == execID && s.tx.Queueing() && s.tx.Writes
+}
+
+// callsReadOnlyScripts reports whether all that could write in a request, or in the transaction of an EXEC, is scripts and functions
+// with the flag no-writes. If waits is true, the session resumes with the same request when a server has told.
+func (s *Session) callsReadOnlyScripts(cmd *command.Command, args [][]byte) (reads, waits bool) {
+	if cmd.ID() != execID {
+		return s.core.guards.OnlyReads(s.host(), &s.function, cmd, args)
+	}
+	for i := range s.tx.Queued {
+		q := &s.tx.Queued[i]
+		if !q.Cmd.MayWrite() {
+			continue
+		}
+		if !scripts.Runs(q.Cmd.ID()) {
+			return false, false
+		}
+		called := command.ArgumentsOf(nil, s.tx.Request(q))
+		copy(called, q.Called)
+		reads, waits = s.core.guards.OnlyReads(s.host(), &s.function, q.Cmd, called)
+		if !reads {
+			return false, waits
+		}
+	}
+	return true, false
 }
 
 // Unpause implements pause.Session.

@@ -73,7 +73,10 @@ func (l *libraries) end() {
 const librariesFor = time.Second
 
 // Call has the server's libraries for the FCALL that a session is executing. The zero value has none.
-type Call struct{ libraries *libraries }
+type Call struct {
+	libraries *libraries
+	flags     map[string]*libraries // for Planner.OnlyReads, by the name in the call
+}
 
 // CallSession is what Planner.LibrariesReady needs from a client's session.
 type CallSession interface {

@@ -89,6 +89,12 @@ func (l *Loop) set(next *Pause) {
 	}
 }
 
+// OnlyWrites reports whether there is a pause that lets reads pass.
+func (l *Loop) OnlyWrites() bool {
+	p := l.shared.Current()
+	return p != nil && !p.All
+}
+
 // Holds reports whether a command must wait. If so, s.Unpause is called later. writes says whether the command writes.
 func (l *Loop) Holds(s Session, writes bool) bool {
 	p := l.shared.Current()
