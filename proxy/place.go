@@ -160,6 +160,8 @@ func (s *Session) sendTogether(keys *locate.Keys, cmd *command.Command, r *resp.
 		return s.sendToNode(place, s, cmd, r, size)
 	case cmd.Blocks(r.Args):
 		return blocking.Execute(s.host(), place, cmd, r, size)
+	case cmd.MayBlockUnannounced():
+		return s.sendApart(place, cmd, r, size)
 	}
 	return s.sendWhole(place, cmd, r, size)
 }

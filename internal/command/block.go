@@ -46,8 +46,32 @@ func (c *Command) timeoutArgument(args [][]byte) (at int, unit time.Duration) {
 	case "xread", "xreadgroup":
 		_, at = streamOptions(args)
 		return at, time.Millisecond
+	case "ts.read":
+		if string(args[2]) == "$" || string(args[2]) == "+" { // the request would mean something else if it were sent again
+			return 0, 0
+		}
+		return c.blockOption(args), time.Millisecond
 	}
 	return len(args) - 1, time.Second
+}
+
+// blockOption returns the position of the number that follows the word BLOCK, or 0 if there is none.
+func (c *Command) blockOption(args [][]byte) int {
+	for i := 1; i+1 < len(args); i++ {
+		if i == c.firstKey || !IsWord(args[i], "block") {
+			continue
+		}
+		if _, err := strconv.ParseFloat(string(args[i+1]), 64); err == nil {
+			return i + 1
+		}
+	}
+	return 0
+}
+
+// MayBlockUnannounced reports whether the server could delay the reply although Blocks is false. A module need not flag the
+// commands that block, so this holds for all its unlisted ones, unless it calls them fast.
+func (c *Command) MayBlockUnannounced() bool {
+	return c.id == Unlisted() && c.Flags&(Module|Fast) == Module
 }
 
 // BlockPosition returns the position of the timeout in a request for which Blocks is true, or 0 if it is not known.

@@ -232,11 +232,12 @@ func (c *Command) Replicated() bool { return c.replicated }
 
 // Blocks reports whether the server can delay the reply until an event happens, such as a push to a
 // list. This is always true for BLPOP, WAIT and similar commands. XREAD and XREADGROUP only block
-// with the option BLOCK, and RINGMAIN.LOCK only with the option WAIT.
+// with the option BLOCK, and RINGMAIN.LOCK only with the option WAIT. Commands of modules, such as TS.READ, can have the
+// option BLOCK without the flag Blocking.
 func (c *Command) Blocks(args [][]byte) bool {
 	switch {
 	case c.Flags&Blocking == 0:
-		return c.Name == "wait"
+		return c.Name == "wait" || (c.id == Unlisted() || c.Name == "ts.read") && c.blockOption(args) > 0
 	case c.Policy == QuorumKeys: // RINGMAIN.LOCK
 		return waitsForLock(args)
 	case c.Flags&MovableKeys == 0 || len(c.Keys) == 0 || c.Keys[0].Keyword != "STREAMS":

@@ -117,6 +117,7 @@ func (c *Command) derive() {
 		c.Access = AccessRead
 	}
 	c.replicated = c.Flags&ReadOnly == 0
+	c.Slow = c.MayBlockUnannounced()
 	c.firstKey = fixedFirstKey(c.Keys)
 	if c.Reason == "" {
 		c.Policy = SameServer

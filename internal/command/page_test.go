@@ -87,6 +87,10 @@ This section is about commands of other modules and of newer releases. Ringmain 
 as in Redis. Otherwise, Ringmain sends it to the server that has all its keys. The client needs ` + "`access: read`" + ` if the server says that
 the command only reads, and ` + "`access: write`" + ` if not. The command also works within ` + "`MULTI`" + `.
 
+A command counts as blocking if the server says so, or if it has the option ` + "`BLOCK`" + ` with a number. A module can also block
+without either, so its other commands run one at a time on a connection of their own, within ` + "`timeouts.slow`" + `. Those that it flags
+as ` + "`fast`" + ` are pipelined.
+
 Ringmain cannot forward some of these commands safely. They return ` + "`ERR command '…' is not supported`" + ` with the reason:
 
 - commands without keys, and commands for which the server does not say exactly which arguments are keys;
