@@ -306,7 +306,6 @@ func TestRedirectedTrackingContinuesAfterSELECTAndHELLO(t *testing.T) {
 	source, target := redirected(t, r.addr, "2")
 	for i, change := range []string{"SELECT 1", "HELLO 3", "HELLO 2"} {
 		source.do(strings.Fields(change)...)
-		expect(t, "after "+change, target.next(), dropAll)
 		key := fmt.Sprint("k", i)
 		source.send(array("GET", key) + array("SET", key, "1"))
 		source.replies(2)

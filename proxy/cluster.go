@@ -123,4 +123,4 @@ func (h *host) NodeCheck() *cluster.Check { return &h.session().clusterState().c
 func (h *host) NodeDatabases() cluster.Databases { return h.core.nodeDatabases }
 
 // DatabaseChanged implements cluster.Session.
-func (h *host) DatabaseChanged() { h.session().databaseChanged() }
+func (h *host) DatabaseChanged(seq uint64) { h.session().databaseChanged(seq) }

@@ -287,11 +287,10 @@ func (s *Session) answerLocally(cmd *command.Command, args [][]byte) (done bool)
 	s.core.Local.Answer(call)
 	s.core.keepScratch(call.Out)
 	s.applyCall(call)
-	if len(call.Out) > 0 {
-		s.answer(call.Out)
-	}
 	if s.client.Protocol != protocol {
-		s.protocolChanged()
+		s.protocolChanged(call.Out)
+	} else if len(call.Out) > 0 {
+		s.answer(call.Out)
 	}
 	if call.Quit {
 		s.end()

@@ -1,11 +1,14 @@
 package proxy
 
 import (
+	"bytes"
+
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/blocking"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -118,16 +121,32 @@ func (s *Session) sharedConn(p router.Place) *backend.Conn {
 	return s.core.Servers.Server(p.Server).Conn(s.client.Protocol, s.database(p))
 }
 
-// protocolChanged is called after HELLO. It makes the client's dedicated connections use the new protocol, too.
-func (s *Session) protocolChanged() {
+// protocolChanged makes the client's dedicated connections use its new protocol, too, and answers its HELLO or RESET.
+func (s *Session) protocolChanged(reply []byte) {
 	s.tx.ProtocolChanged(s.host())
-	s.tracking.Restart()
+	if s.tracking == nil || !s.tracking.Redirects() {
+		s.answer(reply)
+		if s.tracking != nil {
+			s.tracking.Restart()
+		}
+		return
+	}
+	reply = bytes.Clone(reply)
+	seq := s.openSlot(0)
+	s.suspend()
+	s.tracking.Follow(func() { s.Reply(seq, reply, true) })
 }
 
-// databaseChanged is called after SELECT. It makes the client's dedicated connections use the new database, too.
-func (s *Session) databaseChanged() {
+// databaseChanged makes the client's dedicated connections use its new database, too. Then it answers SELECT in slot seq.
+func (s *Session) databaseChanged(seq uint64) {
 	s.tx.DatabaseChanged(s.host())
-	s.tracking.Restart()
+	answer := func() { s.Reply(seq, session.ReplyOK, true) }
+	if s.tracking == nil {
+		answer()
+		return
+	}
+	s.suspend()
+	s.tracking.Follow(answer)
 }
 
 // sameServer executes a command whose keys must all be at one place.

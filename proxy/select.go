@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"ringmain/proxy/cluster"
-	"ringmain/proxy/session"
 	"ringmain/proxy/settings"
 )
 
@@ -16,8 +15,7 @@ func (s *Session) selectDatabase(args [][]byte) (done bool) {
 		return true
 	}
 	s.client.Database = n
-	s.databaseChanged()
-	s.answer(session.ReplyOK)
+	s.databaseChanged(s.openSlot(0))
 	return true
 }
 

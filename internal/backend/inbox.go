@@ -16,6 +16,7 @@ type inbox struct {
 const (
 	inboxAsksID = iota
 	ownerTracks
+	addedInboxAsksID // like inboxAsksID, after AddInbox
 )
 
 var requestID = resp.AppendCommand(nil, "CLIENT", "ID")
@@ -36,6 +37,24 @@ func (s *Server) DedicatedWithInbox(database int, h Holder, request func(inboxID
 	return in.owner
 }
 
+// AddInbox gives an inbox to a connection that has none, before it switches to RESP2. It returns false if no connection is
+// available. request and to are as for DedicatedWithInbox, but the request is sent after all others.
+func (d *Dedicated) AddInbox(request func(inboxID int64) []byte, to Receiver) bool {
+	s := d.conn.server
+	if inUse, _ := s.DedicatedCount(); inUse >= s.opt.Dedicated || s.closed {
+		return false
+	}
+	in := &inbox{owner: d, request: request, to: to}
+	in.own = s.addDedicated(3, d.conn.database, in)
+	d.inbox = in
+	in.own.conn.dial()
+	in.own.conn.send(&entry{to: in, seq: addedInboxAsksID, internal: true}, requestID)
+	return true
+}
+
+// HasInbox reports whether the connection's invalidations go to an inbox, or will.
+func (d *Dedicated) HasInbox() bool { return d.inbox != nil }
+
 // InboxID returns the id to which a further CLIENT TRACKING must redirect, or 0 if d has no inbox or AwaitsInbox.
 func (d *Dedicated) InboxID() int64 {
 	if d.inbox == nil {
@@ -54,6 +73,10 @@ func (in *inbox) Reply(seq uint64, b []byte, last bool) {
 		if last && c.state == waiting {
 			in.connectOwner()
 		}
+	case seq == addedInboxAsksID:
+		if last {
+			c.Send(in, ownerTracks, in.takeRequest(), false, false)
+		}
 	case c.handshake.runID != in.own.conn.handshake.runID: // the id means nothing to this process
 		c.abort(reasonReplaced, nil)
 		if last {
@@ -64,14 +87,20 @@ func (in *inbox) Reply(seq uint64, b []byte, last bool) {
 	}
 }
 
-// connectOwner puts the owner's first request before those that have waited meanwhile, and dials.
-func (in *inbox) connectOwner() {
-	c := in.owner.conn
+// takeRequest returns the owner's CLIENT TRACKING, once the inbox has its id.
+func (in *inbox) takeRequest() []byte {
 	request := requestID // if the server refuses CLIENT ID, the Receiver gets this error
 	if in.id = in.own.conn.handshake.id; in.id != 0 {
 		request = in.request(in.id)
 	}
 	in.request = nil
+	return request
+}
+
+// connectOwner puts the owner's first request before those that have waited meanwhile, and dials.
+func (in *inbox) connectOwner() {
+	c := in.owner.conn
+	request := in.takeRequest()
 	c.server.queuedBound += len(request)
 	c.backlog = append(request[:len(request):len(request)], c.backlog...)
 	for p := c.queue.head; p < c.queue.tail; p++ {
@@ -83,7 +112,7 @@ func (in *inbox) connectOwner() {
 // Failed implements Receiver.
 func (in *inbox) Failed(seq uint64, f *Failure) {
 	switch {
-	case seq == ownerTracks:
+	case seq != inboxAsksID:
 		in.to.Failed(0, f)
 	case in.owner.conn.state == waiting:
 		in.owner.lost(failures{notExecuted: f, unknown: f}, 0)

@@ -36,7 +36,7 @@ var Differences = []Difference{
 		"All keys of a transaction must be on one server, unless it can be [split](keys.md#split-transactions). If a command has a key on another server, it returns `CROSSSLOT`, and EXEC then fails. SELECT, HELLO and commands that need all servers return an error within a transaction. If only the server can find an error in a command, EXEC reports this error, whereas Redis reports it as soon as it queues the command. If the proxy loses the connection on which it watches keys, EXEC returns nil, as if the keys had changed.",
 		"There are no transactions across servers. The proxy sends the commands to the server together, when EXEC arrives."},
 	{[]string{"client|tracking"},
-		"When the proxy loses a connection to a server, and after SELECT or HELLO, the client is told to drop all cached keys. The target of [REDIRECT](clients.md#client-side-caching) must be a client of the same proxy.",
+		"When the proxy loses a connection to a server, and after a HELLO that changes the protocol of a client without REDIRECT, the client is told to drop all cached keys. The target of [REDIRECT](clients.md#client-side-caching) must be a client of the same proxy.",
 		"Each server tracks its own keys."},
 	{[]string{"wait", "waitaof"},
 		"Each server counts the replicas that have the client's writes. The proxy asks all servers that the client has written to, and returns the smallest count. If the client has written nothing, the proxy asks all servers. If a server was restarted, replaced or taken out after the client's writes, the count is 0 until the client writes again. Within MULTI, the reply is the count of the transaction's server, or 0 if the client has also written to another server. For WAITAOF within MULTI, it is 0 after any write.",

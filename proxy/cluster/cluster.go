@@ -16,6 +16,6 @@ type Session interface {
 	Chunks() *chunks.Pool
 	NodeCheck() *Check
 	NodeDatabases() Databases
-	// DatabaseChanged must be called after Client().Database has changed.
-	DatabaseChanged()
+	// DatabaseChanged must be called after Client().Database has changed. It answers SELECT in slot seq.
+	DatabaseChanged(seq uint64)
 }

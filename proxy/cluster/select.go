@@ -120,6 +120,5 @@ func (t *selectTrial) answered() {
 		return
 	}
 	s.Client().Database = t.database
-	s.DatabaseChanged()
-	s.Reply(t.seq, session.ReplyOK, true)
+	s.DatabaseChanged(t.seq)
 }

@@ -185,8 +185,8 @@ func (tx *Transaction) DatabaseChanged(s Session) {
 
 // If the client has watched keys, updateWatchConn sends a request, such as SELECT, on the connection on which the
 // server watches them. After the transaction, this connection is closed, because other sessions cannot use it any more.
-// If the client also uses the connection for CLIENT TRACKING, updateWatchConn sends nothing, because tracking.State.Restart
-// replaces the connection.
+// If the client also uses the connection for CLIENT TRACKING, updateWatchConn sends nothing, because tracking.State
+// changes or replaces the connection.
 func (tx *Transaction) updateWatchConn(s Session, request []byte) {
 	if tx != nil && tx.Dedicated != nil && !tx.Tracks {
 		tx.ConnChanged = true

@@ -41,7 +41,7 @@ type Session interface {
 // the same connection. So the session has a dedicated connection to each place that can have keys of the client, and
 // sends all its commands on these connections.
 //
-// A State belongs to the loop of its session. Conn, SendCaching, Intercepts, Lost and Restart do nothing if the State is nil.
+// A State belongs to the loop of its session. Conn, SendCaching, Intercepts and Lost do nothing if the State is nil.
 type State struct {
 	s         Session
 	client    *local.Client // its field Tracking has the client's options
@@ -215,12 +215,9 @@ func (t *State) TrackAll() {
 	})
 }
 
-// Restart closes all connections for CLIENT TRACKING, because the client has changed its protocol or database.
+// Restart closes all connections for CLIENT TRACKING, because a client without REDIRECT has changed its protocol.
 // In BCAST mode, it opens new connections at once. In other modes, the client's next commands open them.
 func (t *State) Restart() {
-	if t == nil {
-		return
-	}
 	t.drop()
 	t.Invalidate()
 	if t.client.Tracking.Broadcast {
