@@ -46,11 +46,15 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 	cfg, p, node := c.Next.Pools[pool], c.from.pools[pool], fmt.Sprintf("pool %s: node %s at %s", pool, n.Name, n.Address)
 	var info, marker string
 	var databases []int
+	var cleaned bool // a former server of a cache, on which ringmain clean has left only the marker
 	err := c.Access[pool].Do(ctx, n.Address, func(client *redis.Client) (err error) {
 		if info, err = client.Info(ctx).Result(); err == nil {
 			databases, err = direct.Databases(ctx, client)
 		}
 		marker = direct.Marker(ctx, client, cfg.Refuge())
+		if err == nil && cfg.Reroutes() && topology.IsMarker(marker, pool) && len(databases) == 1 {
+			cleaned, err = direct.HasOnlyOwnKeys(ctx, client, cfg.Refuge())
+		}
 		return err
 	})
 	process := topology.ReadProcess(info)
@@ -69,7 +73,7 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 		return hasData{fmt.Errorf("%s is a Ringmain, not a Redis server: correct the address", node), true}
 	case twin >= 0 && cfg.HasServer(config.Node{Name: p.members()[twin].Name, Address: p.members()[twin].Address}):
 		return hasData{fmt.Errorf("%s is the same server as node %s: correct the address", node, p.members()[twin].Name), true}
-	case len(databases) == 0, topology.HasOnlyCopies(marker, pool):
+	case len(databases) == 0, cleaned, topology.HasOnlyCopies(marker, pool):
 		return nil
 	case cfg.Reroutes():
 		return hasData{fmt.Errorf("%s already has data, and its values may be old. "+copies.UnlessCurrent+"delete them all with ringmain clean %s --yes, then reload again", node, pool), false}

@@ -2,6 +2,7 @@
 package direct
 
 import (
+	"slices"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -154,6 +155,20 @@ func ScanPage(ctx context.Context, client *redis.Client, database int, cursor ui
 		return nil, 0, err
 	}
 	return page.Result()
+}
+
+// HasOnlyOwnKeys reports whether a database has no keys but Ringmain's own.
+func HasOnlyOwnKeys(ctx context.Context, client *redis.Client, database int) (bool, error) {
+	for cursor := uint64(0); ; {
+		keys, next, err := ScanPage(ctx, client, database, cursor, "")
+		if err != nil || slices.ContainsFunc(keys, func(key string) bool { return !strings.HasPrefix(key, config.Reserved) }) {
+			return false, err
+		}
+		if next == 0 {
+			return true, nil
+		}
+		cursor = next
+	}
 }
 
 // InDatabase executes a pipeline in a database, and returns the first error. A client must use database 0 before all others.
