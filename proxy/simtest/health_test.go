@@ -42,15 +42,10 @@ func newHealthChecker(s *scene, loop *sim.Loop, n int, settings health.Settings,
 
 func (w *healthChecker) begin() { w.probeDue() }
 
-// retire ends the checks of a server, and replace begins those of another one in its slot.
+// retire ends the checks of a server.
 func (w *healthChecker) retire(server int) {
 	delete(w.probes, server)
 	w.detector.Retire(server)
-}
-
-func (w *healthChecker) replace(server int) {
-	w.detector.Replaced(w.loop.Now(), server, "is new")
-	w.schedule()
 }
 
 // probeDue starts the probes that are due.

@@ -62,7 +62,7 @@ func newMoveRun(seed uint64, trace io.Writer, c moveCase) *moveRun {
 		mode, r.listed = "managed: true", r.listed[:1+rng.IntN(3)]
 	}
 	if c.split {
-		r.cfg.SplitTransactions = map[string]bool{"main": true}
+		mode += "\n    split_transactions: true"
 	}
 	// A long timeout lets a proxy accept the reply to a write that was delayed for longer than its permit.
 	r.settings = func() string {

@@ -20,6 +20,9 @@ type simPace struct {
 	tasks   []*paceTask
 	current *paceTask
 	idle    time.Duration // the pause before the next look
+	woken   bool          // see wake
+	killed  bool
+	stepped func() // is called after tasks have continued; can be nil
 }
 
 type paceTask struct {
@@ -39,24 +42,53 @@ func newSimPace(s *scene, loop *sim.Loop) *simPace {
 	return p
 }
 
-// look lets each task continue whose wait is over.
+// look lets each task continue whose wait is over, and plans the next look.
 func (p *simPace) look() {
 	p.idle = min(2*p.idle+100*time.Microsecond, 10*time.Millisecond)
+	if p.step() {
+		p.idle = 0
+	}
+	p.loop.After(p.idle+p.s.between(0, 200*time.Microsecond), p.look)
+}
+
+// step lets each task continue whose wait is over, and reports whether there was one.
+func (p *simPace) step() (continued bool) {
 	for i := 0; i < len(p.tasks); i++ { // tasks can start others
 		if t := p.tasks[i]; t.ready() {
-			p.current, p.idle = t, 0
+			p.current = t
+			continued = true
 			t.resume()
 		}
 	}
+	if !continued {
+		return false
+	}
 	p.tasks = slices.DeleteFunc(p.tasks, func(t *paceTask) bool { return t.ended })
-	p.loop.After(p.idle+p.s.between(0, 200*time.Microsecond), p.look)
+	if p.stepped != nil {
+		p.stepped()
+	}
+	return true
+}
+
+// wake lets tasks continue without waiting for the next look.
+func (p *simPace) wake() {
+	if p.woken || p.killed {
+		return
+	}
+	p.woken = true
+	p.loop.AtEnd(func() {
+		for p.step() {
+		}
+		p.woken = false
+	})
 }
 
 // kill ends all tasks.
 func (p *simPace) kill() {
-	for _, t := range p.tasks {
-		p.current = t
-		t.stop()
+	p.killed = true
+	for i := 0; i < len(p.tasks); i++ { // deferred calls can start tasks
+		p.current = p.tasks[i]
+		p.current.stop()
 	}
 	p.tasks = nil
 }
@@ -109,6 +141,26 @@ func (p *simPace) WithTimeout(ctx context.Context, d time.Duration) (context.Con
 	ctx, cancel := context.WithCancel(ctx)
 	p.s.chaos.After(d, cancel)
 	return ctx, cancel
+}
+
+// AfterFunc is that of direct.World. f must not wait.
+func (p *simPace) AfterFunc(ctx context.Context, f func()) (stop func() bool) {
+	if ctx.Done() == nil {
+		return func() bool { return true }
+	}
+	t := &paceTask{stop: func() {}}
+	t.ready = func() bool { return !t.ended && ctx.Err() != nil }
+	t.resume = func() (struct{}, bool) {
+		t.ended = true
+		f()
+		return struct{}{}, false
+	}
+	p.tasks = append(p.tasks, t)
+	return func() bool {
+		stopped := !t.ended
+		t.ended = true
+		return stopped
+	}
 }
 
 // sleep lets the current task wait.

@@ -169,7 +169,7 @@ func (r *poolRun) otherFault() {
 
 // restart kills a process, and starts it again after a while.
 func (r *poolRun) restart(p *process, down time.Duration) {
-	if p.cores != nil {
+	if p.runs {
 		p.kill()
 		r.chaos.After(down, p.start)
 	}

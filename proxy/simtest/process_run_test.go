@@ -34,15 +34,16 @@ type poolRun struct {
 	history   *history.History
 	closing   bool // clients end, and operators do nothing new
 
-	settings func() string // the lines of the pool in a file, besides its nodes
-	tap      tap           // for the connections of the rerouters, or nil
+	settings  func() string // the lines of the pool in a file, besides its nodes
+	tap       tap           // for the connections of the rerouters, or nil
+	directTap tap           // for those of package direct, or nil
 
 	starts, values, sessions int
 	stats                    poolStats
 }
 
 // poolStats counts the events of a run. Each process counts for itself.
-type poolStats struct{ rerouted, lists, nearHits, reads, hits, gentle int }
+type poolStats struct{ rerouted, lists, nearHits, reads, hits, gentle, reloads int }
 
 // poolMutant has mistakes that the checks must find.
 type poolMutant struct {
@@ -84,7 +85,8 @@ func (r *poolRun) startProcesses(list []*server) {
 		processes = 3
 	}
 	for i := range processes {
-		p := &process{r: r, host: fmt.Sprint("proxy", i), file: file, member: i > 0 || w.Rand().IntN(4) == 0}
+		p := &process{r: r, file: file, member: i > 0 || w.Rand().IntN(4) == 0}
+		p.program = program{s: &r.scene, host: fmt.Sprint("proxy", i), skew: 2 * time.Millisecond, ownTap: r.tap, store: storeClient{p}}
 		for k := range 1 + w.Rand().IntN(2) {
 			p.loops = append(p.loops, w.NewLoop(fmt.Sprint(p.host, "/", k)))
 		}
@@ -100,7 +102,8 @@ func (r *poolRun) file(list []*server) *config.Config {
 	if r.shared {
 		text = "loops: 2\ntopology: {store: follow}\n"
 	}
-	text += "pools:\n  main:\n    health: {interval: 300ms, timeout: 100ms}\n" + r.settings()
+	text += "pools:\n  main:\n    health: {interval: 300ms, timeout: 100ms, fall: 2, rise: 2, hold: 50ms, hold_max: 400ms}\n"
+	text += r.settings()
 	if r.cached {
 		text += "    near_cache: {keys: ['*'], max_ttl: 1m}\n"
 	}
@@ -264,7 +267,10 @@ func runPool(seed uint64, trace io.Writer, shared bool, m poolMutant) (r *poolRu
 // describe returns the states of the servers, as each process sees them.
 func (r *poolRun) describe() (text string) {
 	for _, p := range r.processes {
-		text += fmt.Sprintf("\n%s: %q %q %+v %+v %+v", p.host, p.rerouter.Trouble(), p.rerouter.Outlook(p.Config()), p.rerouter.Move(), p.rerouter.Layout(), p.statuses)
+		text += fmt.Sprintf("\n%s: %q %+v", p.host, p.refusal, p.statuses)
+		if to := p.rerouter; to != nil {
+			text += fmt.Sprintf(" %q %q %+v %+v", to.Trouble(), to.Outlook(p.Config()), to.Move(), to.Layout())
+		}
 	}
 	return text
 }
@@ -278,11 +284,12 @@ func explorePool(t *testing.T, n int, shared bool) {
 		mu.Lock()
 		defer mu.Unlock()
 		s := r.stats
-		total = poolStats{total.rerouted + s.rerouted, total.lists + s.lists, total.nearHits + s.nearHits, total.reads + s.reads, total.hits + s.hits, total.gentle + s.gentle}
+		total = poolStats{total.rerouted + s.rerouted, total.lists + s.lists, total.nearHits + s.nearHits, total.reads + s.reads, total.hits + s.hits, total.gentle + s.gentle,
+			total.reloads + s.reloads}
 		return err
 	})
 	t.Logf("%+v", total)
-	if _, _, replay := oneSeed(t); !replay && (total.hits < total.reads/3 || total.rerouted < n/3 || total.nearHits < 20*n || shared && total.lists == 0) {
+	if _, _, replay := oneSeed(t); !replay && (total.hits < total.reads/3 || total.rerouted < n/3 || total.nearHits < 20*n || shared && (total.lists == 0 || total.reloads == 0)) {
 		t.Error("the runs have too few changes and faults, or too many, to prove anything")
 	}
 }

@@ -1,0 +1,217 @@
+package simtest
+
+import (
+	"context"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"ringmain/health"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools"
+	"ringmain/internal/pools/pace"
+	"ringmain/proxy/near"
+)
+
+// simWorld is the simulation as the pools of one process see it. It implements pools.World.
+type simWorld struct {
+	*simPace
+	tap      tap // for direct connections, or nil
+	nearRoom int // see nearStore.room
+}
+
+func (w *simWorld) NearStore(int) near.Store {
+	return &nearStore{s: w.s, room: w.nearRoom, entries: map[uint64]*near.Entry{}}
+}
+
+func (*simWorld) NewProber(health.Target) *health.Prober       { return nil }
+func (*simWorld) AddressToward(context.Context, string) string { return "" }
+
+func (w *simWorld) NewMonitor(c pools.Checked) pools.Monitor {
+	checker := &healthChecker{s: w.s, loop: w.loop, detector: c.Detector, probes: map[int]*probe{}, address: c.Address}
+	checker.changed = func(slot int, _ string) { c.Changed(health.Change{Server: slot, Verdict: c.Detector.Verdict(slot)}) }
+	return &simMonitor{checker: checker, world: w, slots: c.Slots}
+}
+
+// Dialer returns connections that only connect in their first Write, because the client library dials on a goroutine of its own.
+func (w *simWorld) Dialer(t health.Target) func(context.Context) (net.Conn, error) {
+	return func(context.Context) (net.Conn, error) {
+		return &directConn{world: w, address: t.Address, timeout: t.Timeout, news: make(chan struct{}, 1)}, nil
+	}
+}
+
+// simMonitor has the real detector of a pool, with models of the probes. It implements pools.Monitor.
+type simMonitor struct {
+	checker *healthChecker
+	world   *simWorld
+	slots   int
+	runs    bool
+}
+
+func (m *simMonitor) Run(ctx context.Context) error {
+	m.runs = true
+	m.checker.begin()
+	m.world.Wait(ctx, pace.Never, nil)
+	m.runs = false
+	for slot := range m.slots {
+		m.checker.retire(slot)
+	}
+	return nil
+}
+
+func (m *simMonitor) Suspect(slot int, refused bool) {
+	if m.runs {
+		m.checker.suspect(slot, refused)
+	}
+}
+
+func (m *simMonitor) Configure(_ context.Context, s health.Settings) {
+	m.checker.detector.Configure(m.world.Now(), s)
+}
+
+func (m *simMonitor) Retire(_ context.Context, slot int) { m.checker.retire(slot) }
+
+func (m *simMonitor) Replace(ctx context.Context, slot int, reason string, apply func(health.Verdict)) {
+	m.replace(ctx, slot, func() { apply(m.checker.detector.Replaced(m.world.Now(), slot, reason)) })
+}
+
+func (m *simMonitor) ReplaceUnproven(ctx context.Context, slot int, reason string, apply func(health.Verdict)) {
+	m.replace(ctx, slot, func() { apply(m.checker.detector.ReplacedByUnproven(m.world.Now(), slot, reason)) })
+}
+
+func (m *simMonitor) replace(ctx context.Context, slot int, replace func()) {
+	if ctx.Err() == nil {
+		delete(m.checker.probes, slot)
+		replace()
+		m.checker.schedule()
+	}
+}
+
+// directConn is a blocking connection in the simulated network, for the tasks of a simPace. It implements net.Conn and
+// ioloop.Handler. Deadlines are in real time, so it ignores them and gives each wait the timeout of its target instead.
+type directConn struct {
+	world   *simWorld
+	address string
+	timeout time.Duration
+
+	dialled bool
+	conn    ioloop.Conn
+	in      []byte
+	err     error         // why the connection has ended
+	news    chan struct{} // has an element if one of the last three fields has changed
+}
+
+// await waits until a condition holds, or returns why it never will.
+func (c *directConn) await(cond func() bool) error {
+	until := c.world.Clock() + c.timeout
+	for !cond() {
+		if c.err != nil {
+			return c.err
+		}
+		if !c.world.Wait(context.Background(), until, c.news) {
+			return os.ErrDeadlineExceeded
+		}
+	}
+	return nil
+}
+
+func (c *directConn) Write(b []byte) (int, error) {
+	if !c.dialled && c.err == nil {
+		c.dialled = true
+		var loop ioloop.Loop = c.world.loop
+		if c.world.tap != nil {
+			loop = tapped{loop, c.world.tap}
+		}
+		loop.Dial(c.address, c.timeout, c)
+	}
+	if err := c.await(func() bool { return c.conn != nil && c.err == nil }); err != nil {
+		return 0, err
+	}
+	c.conn.Write(b)
+	return len(b), nil
+}
+
+func (c *directConn) Read(b []byte) (int, error) {
+	if err := c.await(func() bool { return len(c.in) > 0 }); err != nil {
+		return 0, err
+	}
+	n := copy(b, c.in)
+	c.in = c.in[n:]
+	return n, nil
+}
+
+func (c *directConn) Close() error {
+	if c.conn != nil && !c.world.killed {
+		c.conn.Abort()
+	}
+	c.in = nil
+	c.end(net.ErrClosed)
+	return nil
+}
+
+func (*directConn) LocalAddr() net.Addr              { return &net.TCPAddr{} }
+func (*directConn) RemoteAddr() net.Addr             { return &net.TCPAddr{} }
+func (*directConn) SetDeadline(time.Time) error      { return nil }
+func (*directConn) SetReadDeadline(time.Time) error  { return nil }
+func (*directConn) SetWriteDeadline(time.Time) error { return nil }
+
+func (c *directConn) Opened(conn ioloop.Conn, err error) {
+	switch {
+	case err != nil:
+		c.end(&net.OpError{Op: "dial", Net: "tcp", Err: err})
+	case c.err != nil:
+		conn.Abort()
+	default:
+		c.conn = conn
+		c.notify()
+	}
+}
+
+func (c *directConn) Data(b []byte) int {
+	c.in = append(c.in, b...)
+	c.notify()
+	return len(b)
+}
+
+func (c *directConn) Drained()     {}
+func (c *directConn) HalfClosed()  { c.end(io.EOF) }
+func (c *directConn) Closed(error) { c.end(io.EOF) }
+
+func (c *directConn) end(err error) {
+	if c.err == nil {
+		c.err = err
+		c.notify()
+	}
+}
+
+func (c *directConn) notify() {
+	select {
+	case c.news <- struct{}{}:
+		c.world.wake()
+	default:
+	}
+}
+
+// unevenLoop delays some of the functions that are posted to an event loop, so that loops take each step at different times.
+type unevenLoop struct {
+	ioloop.Loop
+	s       *scene
+	skew    time.Duration // the longest delay
+	due     time.Duration // of the last delayed function
+	delayed int           // functions that have not run yet
+}
+
+func (l *unevenLoop) Post(f func()) bool {
+	if l.delayed == 0 && l.s.w.Rand().IntN(2) == 0 {
+		return l.Loop.Post(f)
+	}
+	now := l.s.w.Now()
+	l.due = max(l.due, now+l.s.between(0, l.skew))
+	l.delayed++
+	l.After(l.due-now, func() {
+		l.delayed--
+		f()
+	})
+	return true
+}
