@@ -15,12 +15,15 @@ import (
 
 // Feature is something that Ringmain only does on a server that lets it.
 type Feature struct {
+	// Name is "" if the feature is only worth mentioning where it does not work.
 	Name string
 	// Without says what happens if the server lacks a part of it. "" means that the pool cannot use the server.
 	Without string
 	// tries has a harmless use of each command, in which KEY stands for a key that does not exist, and ID for no client. A last word after
-	// ! is part of the error with which a server that permits the command answers.
-	tries   []string
+	// ! is part of the error with which a server that permits the command answers. After | comes a command that will do instead.
+	tries []string
+	// queued is like tries, for commands that must not be executed.
+	queued  []string
 	applies func(*config.Config, *config.Pool) bool // nil: to all pools
 }
 
@@ -30,26 +33,71 @@ const (
 	withoutFence = "a write that was answered UNCERTAIN may be executed after newer ones"
 )
 
+// features has every command that Ringmain sends on its own.
 var features = []Feature{
-	{Fence, withoutFence, []string{"CLIENT SETNAME ringmain-follower", "CLIENT ID", "CLIENT KILL ID ID", "INFO server"}, nil},
-	{"keys", "clients get errors for the commands and keys that the account lacks", []string{"GET KEY", "SET KEY 1 XX", "BLPOP KEY 0.01"}, nil},
-	{"pubsub", "clients get errors for the channels that the account lacks", []string{"PUBLISH KEY 1"}, nil},
-	{"health", "a server that loads its data counts as up", []string{"PING"}, nil},
-	{"blocking", "CLIENT UNBLOCK fails, and a blocking command fails if the token of its login expires", []string{"CLIENT UNBLOCK ID"}, nil},
-	{"scripts", "scripts fail", []string{"EVAL return 0"}, nil},
-	{"tracking", "CLIENT TRACKING and the near cache do not work", []string{"CLIENT TRACKING OFF"}, nil},
-	{"managed", "", []string{"CLIENT LIST TYPE master", "SCAN 0", "DBSIZE", "GET KEY", "EXISTS KEY", "SET KEY 1 XX", "UNLINK KEY"},
-		func(_ *config.Config, p *config.Pool) bool { return p.IsManaged() }},
-	{"rerouting", "", []string{"EVAL return 0"}, func(c *config.Config, p *config.Pool) bool {
-		return p.Reroutes() || p.IsManaged() && c.Topology.Shared()
-	}},
-	{"moves", "keys cannot move with their servers", []string{"HELLO 2", "CLIENT TRACKING OFF", "TYPE KEY", "MEMORY USAGE KEY", "PTTL KEY", "DUMP KEY", "RESTORE KEY 0 invalid !payload", "TIME"},
-		func(_ *config.Config, p *config.Pool) bool { return p.IsManaged() && !p.Moves.Forgets() }},
-	{"settings", "CONFIG SET fails", []string{"CONFIG GET timeout", "CONFIG SET ringmain-absent 1 !ringmain-absent"},
-		func(_ *config.Config, p *config.Pool) bool { return p.AllowConfigSet }},
-	{"RESP3", "clients must use RESP2, and CLIENT TRACKING and the near cache do not work", []string{"HELLO 3"}, nil},
-	{"transactions", "transactions fail", []string{"MULTI", "EXEC"}, nil}, // last, because the server may refuse only EXEC
+	{Name: Fence, Without: withoutFence,
+		tries: []string{"CLIENT SETNAME ringmain-follower", "CLIENT ID", "CLIENT KILL ID ID", "INFO server"}},
+	{Name: "keys", Without: "clients get errors for the commands and keys that the account lacks",
+		tries: []string{"GET KEY", "SET KEY 1 XX", "BLPOP KEY 0.01"}},
+	{Name: "pubsub", Without: "clients get errors for the channels that the account lacks", tries: []string{"PUBLISH KEY 1"}},
+	{Name: "health", Without: "a server that loads its data counts as up", tries: []string{"PING"}},
+	{Name: "blocking", Without: "CLIENT UNBLOCK fails, and a blocking command fails if the token of its login expires",
+		tries: []string{"CLIENT UNBLOCK ID"}},
+	{Name: "scripts", Without: "scripts fail", tries: []string{"EVAL return 0"}},
+	{Without: "EVALSHA can fail with NOSCRIPT", queued: []string{"SCRIPT LOAD invalid"}},
+	{Without: "commands of modules and of newer servers count as unknown", tries: []string{"COMMAND INFO get"}},
+	{Name: "tracking", Without: "CLIENT TRACKING and the near cache do not work", tries: []string{"CLIENT TRACKING OFF"}},
+	{Without: "the near cache does not work", tries: []string{"PTTL KEY"},
+		applies: func(_ *config.Config, p *config.Pool) bool { return len(p.NearCache.Keys) > 0 }},
+	{Without: "a reload cannot look for other proxies and for leftovers", tries: []string{"CLIENT LIST TYPE master", "SCAN 0"},
+		applies: func(_ *config.Config, p *config.Pool) bool { return !p.IsManaged() && !p.ByCluster() }},
+
+	{tries: []string{"CLUSTER INFO", "CLUSTER SHARDS | CLUSTER SLOTS"}, applies: isCluster},
+	{Without: "commands can fail while hash slots move", tries: []string{"CLUSTER NODES", "ASKING"}, applies: isCluster},
+
+	{Name: "managed", applies: isManaged,
+		tries: []string{"CLIENT LIST TYPE master", "SCAN 0", "DBSIZE", "GET KEY", "EXISTS KEY", "SET KEY 1 XX", "UNLINK KEY"}},
+	{Name: "rerouting", tries: []string{"EVAL return 0"},
+		applies: func(c *config.Config, p *config.Pool) bool {
+			return p.Reroutes() || p.IsManaged() && c.Topology.Shared()
+		}},
+	{queued: []string{"FLUSHDB " + invalid, "FLUSHALL " + invalid},
+		applies: func(_ *config.Config, p *config.Pool) bool { return p.Reroutes() }},
+	{Without: "a server that returns is emptied",
+		queued:  slices.Concat(withKey("HSET HSETNX", "a b"), withKey("HGET HSCAN MOVE", "0")),
+		applies: func(c *config.Config, p *config.Pool) bool { return p.Reroutes() && c.Topology.Shared() }},
+	{Without: "ringmain adopt and a move to a Redis Cluster cannot empty a server", queued: []string{"FLUSHALL " + invalid},
+		applies: isDurable},
+	{Without: "only database 0 can be used, and FLUSHDB and FLUSHALL fail", tries: []string{"SELECT 0"}, applies: isDurable},
+
+	{Name: "moves", Without: "keys cannot move with their servers", applies: movesKeys,
+		tries: []string{"HELLO 2", "PING", "CLIENT TRACKING OFF", "TYPE KEY", "MEMORY USAGE KEY", "PTTL KEY", "DUMP KEY",
+			"RESTORE KEY 0 invalid !payload", "TIME"}},
+	{Without: "large keys, and keys between different versions, cannot move", applies: movesKeys,
+		queued: slices.Concat(withKey("STRLEN LLEN SCARD HLEN ZCARD XLEN", ""), withKey("SSCAN HSCAN ZSCAN APPEND RPUSH SADD PEXPIREAT", "0"),
+			withKey("GETRANGE LRANGE HSET ZADD XRANGE", "0 0"), withKey("XADD", "0 a b"), withKey("XSETID", "0"),
+			withKey("XPENDING", "g"), withKey("XCLAIM", "g c 0 0"),
+			[]string{"XINFO STREAM KEY", "XINFO GROUPS KEY", "XINFO CONSUMERS KEY g"},
+			[]string{"XGROUP CREATE KEY g 0", "XGROUP CREATECONSUMER KEY g c", "XGROUP DESTROY KEY g"})},
+	{Without: "functions cannot move", applies: movesKeys,
+		queued: []string{"FUNCTION LIST", "FUNCTION LOAD invalid", "FUNCTION DELETE KEY"}},
+	{Without: "a move does not wait for a snapshot of the keys that it has copied",
+		tries: []string{"CONFIG GET save"}, queued: []string{"BGSAVE " + invalid},
+		applies: func(c *config.Config, p *config.Pool) bool { return isDurable(c, p) && movesKeys(c, p) }},
+
+	{Name: "settings", Without: "CONFIG SET fails", tries: []string{"CONFIG GET timeout", "CONFIG SET ringmain-absent 1 !ringmain-absent"},
+		applies: func(_ *config.Config, p *config.Pool) bool { return p.AllowConfigSet }},
+	{Name: "RESP3", Without: "clients must use RESP2, and CLIENT TRACKING and the near cache do not work", tries: []string{"HELLO 3"}},
+	{Name: "transactions", Without: "transactions fail", tries: []string{"MULTI", "EXEC"}}, // last, because the server may refuse only EXEC
 }
+
+// invalid is an argument with which a command fails, should a server execute it instead of queueing it.
+const invalid = "ringmain-check"
+
+func isCluster(_ *config.Config, p *config.Pool) bool { return p.ByCluster() }
+func isManaged(_ *config.Config, p *config.Pool) bool { return p.IsManaged() }
+func isDurable(_ *config.Config, p *config.Pool) bool { return p.IsManaged() && !p.Reroutes() }
+func movesKeys(_ *config.Config, p *config.Pool) bool { return p.IsManaged() && !p.Moves.Forgets() }
 
 // NoClient is the id of a connection that no server has.
 const NoClient = "2251799813685248"
@@ -70,6 +118,11 @@ func (a *Access) TryFeatures(ctx context.Context, cfg *config.Config, address st
 				continue
 			}
 			missing, err := refused(ctx, client, f.tries)
+			if err == nil {
+				var more []string
+				more, err = a.refusedInQueue(ctx, address, f.queued)
+				missing = append(missing, more...)
+			}
 			if f.Name == Fence && err == nil && missing == nil {
 				missing, err = a.tryFence(ctx, client, address)
 			}
@@ -79,10 +132,10 @@ func (a *Access) TryFeatures(ctx context.Context, cfg *config.Config, address st
 			switch {
 			case err != nil:
 				return err
-			case missing == nil:
-				works = append(works, f.Name)
-			default:
+			case missing != nil:
 				lacks = append(lacks, Lack{f, missing})
+			case f.Name != "":
+				works = append(works, f.Name)
 			}
 		}
 		return nil
@@ -94,21 +147,14 @@ func (a *Access) TryFeatures(ctx context.Context, cfg *config.Config, address st
 func refused(ctx context.Context, client *redis.Client, tries []string) (names []string, _ error) {
 	for _, try := range tries {
 		try, expected, _ := strings.Cut(try, " !")
-		words := strings.Fields(try)
-		args, name := []any{}, words[0]
-		if name == "CLIENT" || name == "MEMORY" || name == "CONFIG" {
-			name += " " + words[1]
+		try, instead, hasOther := strings.Cut(try, " | ")
+		name, args := parseTry(try)
+		err := client.Do(ctx, args...).Err()
+		if hasOther && isRefusal(err) {
+			_, args = parseTry(instead)
+			err = client.Do(ctx, args...).Err()
 		}
-		for i, word := range words {
-			switch last := i == len(words)-1; {
-			case word == "KEY":
-				word = config.Reserved + "absent"
-			case word == "ID" && last && i > 1:
-				word = NoClient
-			}
-			args = append(args, word)
-		}
-		switch err := client.Do(ctx, args...).Err(); {
+		switch {
 		case err == nil, err == redis.Nil, name == "EXEC" && names != nil:
 		case !isRefusal(err):
 			return nil, err
@@ -120,6 +166,28 @@ func refused(ctx context.Context, client *redis.Client, tries []string) (names [
 		}
 	}
 	return names, nil
+}
+
+// containers are the commands in features that have subcommands.
+var containers = []string{"CLIENT", "CLUSTER", "COMMAND", "CONFIG", "FUNCTION", "MEMORY", "SCRIPT", "XGROUP", "XINFO"}
+
+// parseTry returns the name of the command in a try, and its request.
+func parseTry(try string) (name string, args []any) {
+	words := strings.Fields(try)
+	name = words[0]
+	if slices.Contains(containers, name) {
+		name += " " + words[1]
+	}
+	for i, word := range words {
+		switch last := i == len(words)-1; {
+		case word == "KEY":
+			word = config.Reserved + "absent"
+		case word == "ID" && last && i > 1:
+			word = NoClient
+		}
+		args = append(args, word)
+	}
+	return name, args
 }
 
 // tryFence kills a second connection, like the fence. It returns what the server lacks for this.

@@ -1,0 +1,60 @@
+package direct
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// This file finds out whether a server permits commands that have no harmless use.
+
+// mayCall is a script that returns whether its caller may execute the command in ARGV, on Redis 7 and later.
+const mayCall = `local known, permitted = pcall(redis.acl_check_cmd, unpack(ARGV))
+if redis.acl_check_cmd == nil or known and permitted then return 1 end
+return 0`
+
+// refusedInQueue is like refused, but executes none of the commands. A server checks a command's name and permissions when it queues
+// it, so refusedInQueue sends them within a transaction, which ends with the connection. Without MULTI, it asks with a script.
+func (a *Access) refusedInQueue(ctx context.Context, address string, tries []string) (names []string, _ error) {
+	if len(tries) == 0 {
+		return nil, nil
+	}
+	err := a.Do(ctx, address, func(client *redis.Client) error {
+		conn := client.Conn() // unlike the client, it never continues on another connection
+		defer func() { _ = conn.Close() }()
+		began, err := conn.Do(ctx, "MULTI").Text()
+		if err != nil && !isRefusal(err) {
+			return err
+		}
+		for _, try := range tries {
+			name, args := parseTry(try)
+			var lacks bool
+			if began == "OK" {
+				err = conn.Do(ctx, args...).Err()
+				lacks = IsUnsupported(err)
+			} else {
+				var permitted int64
+				permitted, err = conn.Eval(ctx, mayCall, nil, args...).Int64()
+				lacks = err == nil && permitted == 0
+			}
+			switch {
+			case lacks:
+				names = append(names, name)
+			case err != nil && !isRefusal(err):
+				return fmt.Errorf("%s: %w", name, err)
+			}
+		}
+		return nil
+	})
+	return names, err
+}
+
+// withKey returns a try for each command with the same arguments after KEY. names is separated by spaces.
+func withKey(names, args string) (tries []string) {
+	for name := range strings.FieldsSeq(names) {
+		tries = append(tries, name+" KEY "+args)
+	}
+	return tries
+}
