@@ -25,7 +25,7 @@ var mayImport = map[string][]string{
 	"preview": {"admin", "config", "move", "pools", "router"},
 	"tracing": {"config", "credentials", "proxy"},
 
-	"pools": {"admin", "backend", "config", "credentials", "discovery", "embedded", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
+	"pools": {"admin", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
 		"store", "topology"},
 	"quorums": {"admin", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
 		"proxy", "voting", "resp", "store"},
@@ -35,8 +35,8 @@ var mayImport = map[string][]string{
 	"admin":    {"dashboard", "health", "metric", "move", "voting", "router", "topology"},
 	"lock":     {"voting", "resp"},
 	"counter":  {"voting", "resp"},
-	"topology": {"move", "record", "resp", "router"},
-	"move":     {"ioloop", "pace", "resp"},
+	"topology": {"erase", "move", "record", "resp", "router"},
+	"move":     {"erase", "ioloop", "pace", "resp"},
 	"pace":     {"backend", "ioloop"},
 
 	"credentials": {"config", "ioloop"},
@@ -46,6 +46,7 @@ var mayImport = map[string][]string{
 	"config":    nil,
 	"dashboard": nil,
 	"embedded":  nil,
+	"erase":     nil,
 	"health":    {"hostname", "resp"},
 	"hostname":  nil,
 	"ioloop":    {"hostname", "metric"},
