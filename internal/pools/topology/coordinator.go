@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/internal/pools/erase"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -176,7 +177,7 @@ func (c *Coordinator) Call(server, database int, args ...string) ([]byte, error)
 		return nil, err
 	}
 	reply, err := c.world.Call(server, database, args...)
-	if args[0] == "FLUSHALL" || args[0] == "EVAL" && args[1] == FlushRefuge {
+	if erase.Flushes(args) {
 		// The command deletes the notice. Proxies need a majority of the notices, so they cannot wait for the next plan.
 		c.noticed[server] = 0
 		if err == nil && server < len(c.plan.Servers) && c.plan.Servers[server].Name != "" {

@@ -16,43 +16,6 @@ import (
 
 func (c *Controller) isDurable() bool { return c.set.Refuge == 0 }
 
-// takeOverDurable prepares a server for its first use, or for its return.
-func (c *Controller) takeOverDurable(i int, g *findings) (emptied string, err error) {
-	s := &c.servers[i]
-	self := g.marker.self()
-	switch {
-	case s.adopted == adoptEmpty:
-		if err := c.flushAll(i, adoptedEmpty); err != nil {
-			return "", err
-		}
-		emptied = adoptedEmpty
-	case s.adopted == adoptData:
-		s.leftovers = true
-	case c.hasLostCopies(i, g):
-		return "", c.awaitOperator(i, fmt.Sprintf("has restarted without the keys that had just moved there. Their former servers still have them: "+
-			"copy them from there if you need them, then run: ringmain adopt %s", c.set.Pool))
-	case g.marked && c.contradicts(&g.marker):
-		return "", c.awaitOperator(i, otherRecord)
-	case !g.data, g.runID == s.runID:
-	case !g.marked && c.set.Previous == nil && !hasAddress(c.set.Servers, s.Address): // only a record names it, which may be old
-		return "", c.refuseForeign(i, g)
-	case !g.marked:
-		if err := c.checkOwnKeys(i, g); err != nil {
-			return "", err
-		}
-	case self.Name != s.Name && self.Address != s.Address && !(s.Weight == 0 && g.marker.hasOnlyCopies()):
-		return "", c.doubtValues(i, fmt.Sprintf("holds the data of node %q: compare the addresses", self.Name))
-	case self.Address != s.Address && !g.hasValidMarker() && s.vouched != g.runID && s.Weight > 0:
-		return "", c.doubtValues(i, unprovenCopy)
-	default: // a restart from an old dump can have brought leftovers back
-		s.leftovers = s.leftovers || s.Weight == 0 || g.marker.Leftovers || !g.hasValidMarker() || g.marker.Placement != c.placement()
-	}
-	if s.unknownData = false; c.unsecured[i] != nil && c.unsecured[i].RunID != g.runID {
-		c.unsecured[i] = &Securing{RunID: g.runID}
-	}
-	return emptied, nil
-}
-
 // hasLostCopies reports whether a server has restarted with a state from before a switch whose leftovers are still there. Its marker is
 // written after the copies, so a server that has loaded this marker also has them.
 func (c *Controller) hasLostCopies(i int, g *findings) bool {
@@ -79,42 +42,6 @@ func (c *Controller) inspectDurable(i int) {
 		return
 	}
 	_ = c.writeMarker(i, c.epoch) // the next inspection tries again
-}
-
-// checkOwnKeys returns an error unless all keys on a server without a marker belong there. The server then waits for an operator.
-func (c *Controller) checkOwnKeys(i int, g *findings) error {
-	owner, err := c.set.Owner(c.layout())
-	if err != nil {
-		return err
-	}
-	databases, err := c.databases(i)
-	if err != nil {
-		return err
-	}
-	alone := c.count() == 1 && c.servers[i].Weight > 0
-	for _, database := range databases {
-		for cursor := "0"; !alone; {
-			var keys []string
-			if cursor, keys, err = c.scan(i, database, cursor, deleteBatch); err != nil {
-				return err
-			}
-			for _, key := range keys {
-				if !move.Belongs(key, i, owner) {
-					return c.refuseForeign(i, g)
-				}
-			}
-			if cursor == "0" {
-				break
-			}
-		}
-		if database != c.set.Refuge { // it is from a time with another on_node_down, and its record would be followed again one day
-			if _, err := c.callInteger(i, database, "UNLINK", MarkerKey); err != nil {
-				return err
-			}
-		}
-	}
-	c.log(i).Info("server is used with its data, because all its keys belong there")
-	return nil
 }
 
 // checkInUse returns a Refusal if a durable pool would lose keys on the way to the next layout, because a server is out. It does not

@@ -79,22 +79,13 @@ func (c *Controller) serverUses() []Use {
 func (c *Controller) takeOut(i int, reason string) {
 	s := &c.servers[i]
 	c.epoch++
-	next := rerouted
-	why := ""
-	switch {
-	case c.isDurable():
-		next, why = unserved, "on_node_down is fail"
-	case s.vacated || s.Weight == 0:
-		next, why = unserved, "it has none"
-	case c.ended != "":
-		next, why = unserved, c.ended
-	case c.frozen:
-		next, why = unserved, frozenReason
-	case c.countOut() >= c.maxOut():
-		next, why = unserved, c.tooMany()
-	default:
+	v := c.table().decide(c.failureOf(i))
+	next := unserved
+	if v.do == rerouteKeys {
 		if err := c.markOthers(i, c.epoch); err != nil {
-			next, why = unserved, err.Error()
+			v.why = err.Error()
+		} else {
+			next = rerouted
 		}
 	}
 	c.world.TakeOut(i, reason)
@@ -105,7 +96,7 @@ func (c *Controller) takeOut(i int, reason string) {
 	if next == rerouted {
 		c.log(i).Warn("server is out, its keys are rerouted", "reason", "it "+reason, "epoch", c.epoch)
 	} else {
-		c.log(i).Warn("server is out, its keys are not rerouted", "reason", "it "+reason, "because", why)
+		c.log(i).Warn("server is out, its keys are not rerouted", "reason", "it "+reason, "because", v.why)
 	}
 	c.publishStatus(i)
 }

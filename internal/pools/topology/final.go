@@ -251,6 +251,5 @@ func (c *Controller) leave(i int) error {
 		}
 	}
 	s.marker = unknownMarker
-	_, err := c.callInteger(i, c.set.Refuge, "UNLINK", MarkerKey)
-	return err
+	return c.eraser(i, c.set.Refuge).Own(MarkerKey)
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
 	"ringmain/resp"
 )
@@ -143,7 +144,7 @@ func (c *Controller) cleanSome(i int, progress *cleaning) (work float64, err err
 	examined := len(keys)
 	keys = slices.DeleteFunc(keys, func(key string) bool { return move.Belongs(key, i, progress.owner) })
 	if len(keys) > 0 {
-		if _, err := c.callInteger(i, database, append([]string{"UNLINK"}, keys...)...); err != nil {
+		if err := c.eraser(i, database).Keys(erase.Leftover, keys...); err != nil {
 			return 0, err
 		}
 		progress.deleted += len(keys)

@@ -105,7 +105,7 @@ func (c *Controller) dropParts(i int) {
 	parts := c.servers[i].shared.parts
 	for _, k := range slices.Sorted(maps.Keys(parts)) {
 		if c.servers[k].state == up && c.latest[k].down == "" {
-			_, _ = c.call(k, c.set.Refuge, "UNLINK", record.Key(i))
+			_ = c.eraser(k, c.set.Refuge).Own(record.Key(i))
 		}
 	}
 	clear(parts)

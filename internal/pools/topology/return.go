@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 
+	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/record"
 	"ringmain/router"
 )
@@ -100,19 +101,6 @@ func (c *Controller) markBack(i int) (acknowledgement, error) {
 	return acknowledged, nil
 }
 
-// takeOverLate takes over a server that this Controller has not used yet. emptied has the same meaning as in tryReturn.
-func (c *Controller) takeOverLate(i int) (emptied string, err error) {
-	g, err := c.examine(i)
-	if err != nil {
-		return "", err
-	}
-	c.traceOrigin(i, g)
-	if c.isDurable() {
-		return c.takeOverDurable(i, g)
-	}
-	return c.takeOver(i, g, c.doubtLate(i, g))
-}
-
 // Values of server.recordLost.
 const (
 	flushedByClient = record.Flushed
@@ -176,49 +164,6 @@ func (s *server) remember(keys []string) bool {
 	return size <= maxRecord
 }
 
-// When a server returns, cleanUp deletes all data on this server that may be old. It returns the
-// reason why it deleted all data, or "" if it deleted only the recorded keys.
-func (c *Controller) cleanUp(i int, runID string) (emptied string, err error) {
-	markerText, err := c.callString(i, c.set.Refuge, "GET", MarkerKey)
-	if err != nil {
-		return "", err
-	}
-	s := &c.servers[i]
-	if _, ours := readMarker(markerText, c.set.Pool); markerText != "" && !ours && s.adopted != adoptEmpty {
-		return "", c.refuseForeign(i, &findings{data: true, refuge: true}) // another application has used the server in the meantime
-	}
-	if emptied = c.reasonToEmpty(i, runID, markerText); emptied != "" {
-		err = c.flushAll(i, emptied)
-	} else {
-		err = c.deleteRecorded(i)
-	}
-	// After rerouting has ended, a refuge that Ringmain has never used may have keys of another
-	// application. So it is not flushed.
-	if err == nil && (c.ended == "" || s.refugeUsed) {
-		err = c.flushRefuge(i, "")
-	}
-	return emptied, err
-}
-
-// reasonToEmpty returns the reason why all data of a returning server must be deleted, or "" if it
-// is enough to delete the recorded keys.
-func (c *Controller) reasonToEmpty(i int, runID, markerText string) string {
-	s := &c.servers[i]
-	switch {
-	case s.adopted == adoptEmpty:
-		return adoptedEmpty
-	case c.set.Flush:
-		return flushOnReturn
-	case runID != s.runID:
-		return "it has been restarted or replaced"
-	case markerText != s.marker && !c.mayHaveMarker(s, markerText):
-		return "its marker has changed"
-	case !s.complete:
-		return cmp.Or(s.recordLost, "the keys that were written in the meantime are not known")
-	}
-	return s.recordLost
-}
-
 // mayHaveMarker reports whether a server of a fleet has one of the markers that are possible while the coordinator does not know
 // which: it has not inspected the server yet, or the server has failed while it got a new marker.
 func (c *Controller) mayHaveMarker(s *server, markerText string) bool {
@@ -269,7 +214,7 @@ func (c *Controller) deleteLateKeys(i int, emptied *string) error {
 			return errors.New(s.recordLost) // takeOver decides at the next attempt
 		}
 		*emptied = s.recordLost
-		if err := c.flushAll(i, *emptied); err != nil {
+		if err := c.flushAll(i, erase.Outdated, *emptied); err != nil {
 			return err
 		}
 		return c.flushRefuge(i, "")

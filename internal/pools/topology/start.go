@@ -126,13 +126,7 @@ func (c *Controller) examineAll() (seen []*findings, reached bool) {
 // useAtStart takes over a server and changes its state to up. doubt has the same meaning as in takeOver.
 func (c *Controller) useAtStart(i int, g *findings, doubt string) {
 	s := &c.servers[i]
-	var err error
-	if c.isDurable() {
-		_, err = c.takeOverDurable(i, g)
-	} else {
-		_, err = c.takeOver(i, g, doubt)
-	}
-	if err != nil {
+	if _, err := c.takeOver(i, g, doubt); err != nil {
 		s.adopted = notAdopted // when the server can be used later, its data is no longer current
 		c.notReached(i, err)
 		return

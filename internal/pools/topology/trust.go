@@ -1,11 +1,6 @@
 package topology
 
-import (
-	"errors"
-	"fmt"
-)
-
-// This file decides what happens to the data on a server that the Controller has not used yet. A doubt is the reason why this
+// This file judges the data on a server of a cache that the Controller has not used yet. A doubt is the reason why this
 // data may be old: a clause about the server, such as "has lost its marker". It is "" if the data is current.
 
 // doubtAtStart judges a server before the first view. last is a marker of the latest view, or nil if too few servers have one.
@@ -22,7 +17,7 @@ func (c *Controller) doubtAtStart(i int, g *findings, last *marker) string {
 		}
 		return doubt
 	case c.isDurable():
-		return "" // takeOverDurable has its own rules
+		return "" // durableTable needs no doubt
 	case previous != nil:
 		return c.doubtAfterReload(i, g)
 	case c.isUndecided():
@@ -97,86 +92,4 @@ func (c *Controller) doubtOfLeftovers(i int, g *findings) string {
 		return "still had leftovers of an earlier list when keys moved again"
 	}
 	return ""
-}
-
-// takeOver prepares a server that this Controller has never used, and flushes its refuge. If there is a doubt, only a known
-// server of the pool is emptied: any other keeps its data and waits for an operator. emptied is the reason why all data was
-// deleted, or "".
-func (c *Controller) takeOver(i int, g *findings, doubt string) (emptied string, err error) {
-	s := &c.servers[i]
-	switch {
-	case s.adopted == adoptData && !g.marked && g.refuge:
-		return "", c.refuseForeign(i, g)
-	case doubt == "", !g.marked && !g.data:
-	case s.adopted == adoptEmpty:
-		emptied = adoptedEmpty
-	case s.adopted == adoptData && s.recordLost == flushedByClient:
-		emptied = flushedByClient
-	case s.adopted == adoptData && s.recordLost != "":
-		return "", c.awaitOperator(i, fmt.Sprintf("has old values, and it is not known which: %s. Run: ringmain adopt %s --empty (to delete its data)", s.recordLost, c.set.Pool))
-	case s.adopted == adoptData: // even if the server already has a marker of this pool, from a failed attempt
-		c.log(i).Info("server is adopted with its data")
-		s.leftovers = true // the data may include keys of other servers: after a change of the list, clients could read these old copies
-	case !g.data, c.known[c.member(i)], s.Weight == 0: // mayJoin has examined a server without keys
-		emptied = "it " + doubt
-	case g.marked:
-		return "", c.doubtValues(i, doubt)
-	case c.unmarked && !c.started:
-		if err := c.checkOwnKeys(i, g); err != nil {
-			return "", err
-		}
-		s.vouched = g.runID
-	default:
-		return "", c.refuseForeign(i, g)
-	}
-	if doubt != "" {
-		s.inherited = "" // from now on, the record is about this server
-	}
-	switch {
-	case emptied != "":
-		if err = c.flushAll(i, emptied); err == nil {
-			s.leftovers = false
-		}
-	case g.data:
-		err = c.deleteRecorded(i)
-	}
-	if err != nil {
-		return "", err
-	}
-	if err := c.flushRefuge(i, ""); err != nil {
-		return "", err
-	}
-	if emptied == "" && g.refuge {
-		c.log(i).Info("rerouted keys are deleted", "reason", "they are from before a reload or restart, and may be old")
-	}
-	s.unknownData, s.refugeUsed, s.dirty = false, false, false
-	return emptied, nil
-}
-
-const (
-	adoptedEmpty = "an operator has run ringmain adopt --empty"
-	unprovenCopy = "has a copy of this pool's data, but is not known to have every write of the server that it replaces"
-)
-
-// doubtValues keeps a server out of use because its data is this pool's, but may be old.
-func (c *Controller) doubtValues(i int, doubt string) error {
-	return c.awaitOperator(i, fmt.Sprintf("%s. Its values may be old. Run: ringmain adopt %s (only if they are current), or: ringmain adopt %[2]s --empty (to delete them)", doubt, c.set.Pool))
-}
-
-// refuseForeign keeps a server out of use because its data may belong to another application.
-func (c *Controller) refuseForeign(i int, g *findings) error {
-	if g.refuge {
-		return c.awaitOperator(i, fmt.Sprintf("holds foreign keys in database %d, the refuge_database. Delete them and run: ringmain adopt %s (to use the other data), or run: ringmain adopt %[2]s --empty (to delete all data)", c.set.Refuge, c.set.Pool))
-	}
-	return c.awaitOperator(i, fmt.Sprintf("holds data that is not known to be this pool's. Run: ringmain adopt %s (to use the keys that this list places there, and delete the others), or: ringmain adopt %[1]s --empty (to delete it)", c.set.Pool))
-}
-
-// awaitOperator keeps a server out of use, with its data, until an operator adopts it. It returns the reason as an error.
-func (c *Controller) awaitOperator(i int, reason string) error {
-	s := &c.servers[i]
-	if !s.unknownData || s.reason != reason {
-		c.log(i).Error("server is not used: it " + reason)
-	}
-	s.adopted, s.since, s.unknownData, s.reason = notAdopted, c.world.Now(), true, reason
-	return errors.New(reason)
 }

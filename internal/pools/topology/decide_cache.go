@@ -1,0 +1,148 @@
+package topology
+
+import "fmt"
+
+// cacheTable decides about the servers of a cache. It empties a server whose data may be old, but only one that is known to be
+// the pool's.
+var cacheTable = table{
+	{
+		on: failure, name: "no keys",
+		when: func(s situation) bool { return s.keyless },
+		do:   refuseKeys,
+		why:  because("it has none"),
+	},
+	{
+		on: failure, name: "rerouting has ended",
+		when: func(s situation) bool { return s.ended != "" },
+		do:   refuseKeys,
+		why:  func(s situation) string { return s.ended },
+	},
+	{
+		on: failure, name: "frozen",
+		when: func(s situation) bool { return s.frozen },
+		do:   refuseKeys,
+		why:  because(frozenReason),
+	},
+	{
+		on: failure, name: "too many are out",
+		when: func(s situation) bool { return s.tooMany != "" },
+		do:   refuseKeys,
+		why:  func(s situation) string { return s.tooMany },
+	},
+	{
+		on: failure, name: "any other",
+		do: rerouteKeys,
+	},
+
+	{
+		on: arrival, name: "adopted with foreign keys in the refuge",
+		when: func(s situation) bool { return s.adopted == adoptData && !s.marked && s.refugeKeys },
+		do:   awaitOperator,
+		why:  situation.foreignRefuge,
+	},
+	{
+		on: arrival, name: "current",
+		when: func(s situation) bool { return s.doubt == "" },
+		do:   use,
+	},
+	{
+		on: arrival, name: "blank",
+		when: func(s situation) bool { return !s.marked && !s.hasData },
+		do:   use,
+	},
+	{
+		on: arrival, name: "adopted empty",
+		when: func(s situation) bool { return s.adopted == adoptEmpty },
+		do:   emptyAdopted,
+		why:  because(adoptedEmpty),
+	},
+	{
+		on: arrival, name: "adopted after a flush",
+		when: func(s situation) bool { return s.adopted == adoptData && s.recordLost == flushedByClient },
+		do:   emptyOutdated,
+		why:  because(flushedByClient),
+	},
+	{
+		on: arrival, name: "adopted without a record",
+		when: func(s situation) bool { return s.adopted == adoptData && s.recordLost != "" },
+		do:   awaitOperator,
+		why: func(s situation) string {
+			return fmt.Sprintf("has old values, and it is not known which: %s. Run: ringmain adopt %s --empty (to delete its data)",
+				s.recordLost, s.pool)
+		},
+	},
+	{
+		on: arrival, name: "adopted",
+		when: func(s situation) bool { return s.adopted == adoptData },
+		do:   useAndSweep, // after a change of the list, clients could read the keys of other servers
+	},
+	{
+		on: arrival, name: "the pool's to empty",
+		when: func(s situation) bool { return !s.hasData || s.known || s.keyless }, // mayJoin has examined a keyless one
+		do:   emptyOutdated,
+		why:  func(s situation) string { return "it " + s.doubt },
+	},
+	{
+		on: arrival, name: "marked, but not known",
+		when: func(s situation) bool { return s.marked },
+		do:   awaitOperator,
+		why:  func(s situation) string { return s.oldValues(s.doubt) },
+	},
+	{
+		on: arrival, name: "from before any rerouting",
+		when: func(s situation) bool { return s.neverRerouted },
+		do:   useIfOwnKeys,
+	},
+	{
+		on: arrival, name: "any other",
+		do:  awaitOperator,
+		why: situation.foreignData,
+	},
+
+	{
+		on: comeback, name: "adopted empty",
+		when: func(s situation) bool { return s.adopted == adoptEmpty },
+		do:   emptyAdopted,
+		why:  because(adoptedEmpty),
+	},
+	{
+		on: comeback, name: "used by others meanwhile",
+		when: func(s situation) bool { return s.foreignMarker },
+		do:   awaitOperator,
+		why:  situation.foreignRefuge,
+	},
+	{
+		on: comeback, name: "flush on return",
+		when: func(s situation) bool { return s.flush },
+		do:   emptyOutdated,
+		why:  because(flushOnReturn),
+	},
+	{
+		on: comeback, name: "restarted",
+		when: func(s situation) bool { return !s.sameProcess },
+		do:   emptyOutdated,
+		why:  because("it has been restarted or replaced"),
+	},
+	{
+		on: comeback, name: "another marker",
+		when: func(s situation) bool { return s.otherMarker },
+		do:   emptyOutdated,
+		why:  because("its marker has changed"),
+	},
+	{
+		on: comeback, name: "record lost",
+		when: func(s situation) bool { return s.recordLost != "" },
+		do:   emptyOutdated,
+		why:  func(s situation) string { return s.recordLost },
+	},
+	{
+		on: comeback, name: "record begun late",
+		when: func(s situation) bool { return !s.complete },
+		do:   emptyOutdated,
+		why:  because("the keys that were written in the meantime are not known"),
+	},
+	{
+		on: comeback, name: "any other",
+		do: use,
+	},
+}

@@ -1,0 +1,115 @@
+package topology
+
+import (
+	"strings"
+	"testing"
+)
+
+// example is a situation for the row with a name. Where possible, it also meets the condition of a later row, so that it checks
+// their order. why is a part of the explanation.
+type example struct {
+	row string
+	at  situation
+	do  action
+	why string
+}
+
+// checkTable checks the examples, and that each row has one.
+func checkTable(t *testing.T, rules table, examples map[occasion][]example) {
+	covered := map[*row]bool{}
+	for on, list := range examples {
+		for _, e := range list {
+			e.at.on = on
+			e.at.pool = "main"
+			e.at.refuge = 15
+			r := rules.rowFor(e.at)
+			covered[r] = true
+			v := rules.decide(e.at)
+			if r.name != e.row || v.do != e.do || !strings.Contains(v.why, e.why) || (v.why == "") != (e.why == "") {
+				t.Errorf("occasion %d, %q: row %q decides %+v, want action %d with %q", on, e.row, r.name, v, e.do, e.why)
+			}
+		}
+	}
+	for i, r := range rules {
+		if !covered[&rules[i]] {
+			t.Errorf("row %q of occasion %d has no example", r.name, r.on)
+		}
+	}
+}
+
+func TestEachRowForCaches(t *testing.T) {
+	const doubt = "has lost its marker"
+	checkTable(t, cacheTable, map[occasion][]example{
+		failure: {
+			{"no keys", situation{keyless: true, ended: "a rival"}, refuseKeys, "it has none"},
+			{"rerouting has ended", situation{ended: "a rival", frozen: true}, refuseKeys, "a rival"},
+			{"frozen", situation{frozen: true, tooMany: "2 of 3"}, refuseKeys, "a reload"},
+			{"too many are out", situation{tooMany: "2 of 3"}, refuseKeys, "2 of 3"},
+			{"any other", situation{}, rerouteKeys, ""},
+		},
+		arrival: {
+			{"adopted with foreign keys in the refuge", situation{adopted: adoptData, hasData: true, refugeKeys: true},
+				awaitOperator, "foreign keys in database 15"},
+			{"current", situation{marked: true, hasData: true, refugeKeys: true, known: true}, use, ""},
+			{"blank", situation{doubt: doubt, known: true}, use, ""},
+			{"adopted empty", situation{doubt: doubt, hasData: true, adopted: adoptEmpty}, emptyAdopted, "adopt --empty"},
+			{"adopted after a flush", situation{doubt: doubt, hasData: true, adopted: adoptData, recordLost: flushedByClient},
+				emptyOutdated, flushedByClient},
+			{"adopted without a record", situation{doubt: doubt, hasData: true, adopted: adoptData, recordLost: tooManyKeys},
+				awaitOperator, "adopt main --empty"},
+			{"adopted", situation{doubt: doubt, hasData: true, adopted: adoptData, known: true}, useAndSweep, ""},
+			{"adopted", situation{doubt: doubt, hasData: true, adopted: adoptData, marked: true, refugeKeys: true}, useAndSweep, ""},
+			{"the pool's to empty", situation{doubt: doubt, marked: true}, emptyOutdated, "it " + doubt},
+			{"the pool's to empty", situation{doubt: doubt, marked: true, hasData: true, known: true}, emptyOutdated, doubt},
+			{"the pool's to empty", situation{doubt: doubt, marked: true, hasData: true, keyless: true}, emptyOutdated, doubt},
+			{"marked, but not known", situation{doubt: doubt, marked: true, hasData: true, neverRerouted: true},
+				awaitOperator, doubt + ". Its values may be old"},
+			{"from before any rerouting", situation{doubt: doubt, hasData: true, neverRerouted: true}, useIfOwnKeys, ""},
+			{"any other", situation{doubt: doubt, hasData: true}, awaitOperator, "not known to be this pool's"},
+			{"any other", situation{doubt: doubt, hasData: true, refugeKeys: true}, awaitOperator, "foreign keys in database 15"},
+		},
+		comeback: {
+			{"adopted empty", situation{adopted: adoptEmpty, foreignMarker: true}, emptyAdopted, "adopt --empty"},
+			{"used by others meanwhile", situation{foreignMarker: true, flush: true, adopted: adoptData}, awaitOperator, "foreign keys"},
+			{"flush on return", situation{flush: true}, emptyOutdated, "on_node_return"},
+			{"restarted", situation{otherMarker: true}, emptyOutdated, "restarted"},
+			{"another marker", situation{sameProcess: true, otherMarker: true, recordLost: tooManyKeys}, emptyOutdated, "its marker"},
+			{"record lost", situation{sameProcess: true, recordLost: undeclaredKeys}, emptyOutdated, undeclaredKeys},
+			{"record begun late", situation{sameProcess: true}, emptyOutdated, "are not known"},
+			{"any other", situation{sameProcess: true, complete: true}, use, ""},
+		},
+	})
+}
+
+func TestEachRowForDurablePools(t *testing.T) {
+	// restarted returns the situation of a restarted server with data and a marker, and with the other fields of s.
+	restarted := func(s situation) situation {
+		s.hasData = true
+		s.marked = true
+		return s
+	}
+	checkTable(t, durableTable, map[occasion][]example{
+		failure: {{"any", situation{}, refuseKeys, "on_node_down is fail"}},
+		arrival: {
+			{"adopted empty", situation{adopted: adoptEmpty, lostCopies: true}, emptyAdopted, "adopt --empty"},
+			{"adopted", situation{adopted: adoptData, lostCopies: true}, useAndSweep, ""},
+			{"lost the keys of a move", situation{lostCopies: true, otherRecord: true}, awaitOperator, "former servers still have them"},
+			{"another record", situation{otherRecord: true, sameProcess: true}, awaitOperator, "has another record"},
+			{"empty", situation{onlyRecorded: true}, use, ""},
+			{"not restarted", situation{hasData: true, sameProcess: true, onlyRecorded: true}, use, ""},
+			{"unmarked, and only in a record", situation{hasData: true, onlyRecorded: true}, awaitOperator, "not known to be this pool's"},
+			{"unmarked", situation{hasData: true, otherName: true, otherAddress: true}, useIfOwnKeys, ""},
+			{"another node's data", restarted(situation{markerName: "b", otherName: true, otherAddress: true, onlyCopies: true}),
+				awaitOperator, `the data of node "b"`},
+			{"another node's data", restarted(situation{otherName: true, otherAddress: true, keyless: true}), awaitOperator, "compare"},
+			{"unproven copy", restarted(situation{otherAddress: true}), awaitOperator, unprovenCopy},
+			{"may have leftovers", restarted(situation{onlyRecorded: true}), useAndSweep, ""},
+			{"may have leftovers", restarted(situation{otherAddress: true, vouched: true}), useAndSweep, ""},
+			{"may have leftovers", restarted(situation{otherName: true, otherAddress: true, keyless: true, onlyCopies: true}), useAndSweep, ""},
+			{"may have leftovers", restarted(situation{validMarker: true, keyless: true}), useAndSweep, ""},
+			{"may have leftovers", restarted(situation{validMarker: true, unswept: true}), useAndSweep, ""},
+			{"any other", restarted(situation{validMarker: true, otherName: true}), use, ""},
+			{"any other", restarted(situation{validMarker: true, otherAddress: true}), use, ""},
+		},
+	})
+}

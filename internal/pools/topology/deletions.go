@@ -1,0 +1,80 @@
+package topology
+
+import (
+	"maps"
+	"slices"
+
+	"ringmain/internal/pools/erase"
+)
+
+// eraser returns the means to delete keys in a database of a server. It expects integer replies.
+func (c *Controller) eraser(server, database int) erase.Server {
+	send := func(args ...string) error {
+		_, err := c.callInteger(server, database, args...)
+		return err
+	}
+	return erase.Server{Durable: c.isDurable(), Send: send}
+}
+
+// flushAll deletes all data of a server. It logs the cause first, because the command can take effect without a reply.
+func (c *Controller) flushAll(server int, why erase.Reason, cause string) error {
+	s := &c.servers[server]
+	if s.emptying != cause {
+		c.log(server).Warn("server is emptied", "reason", cause)
+	}
+	s.marker = unknownMarker
+	s.emptying = cause
+	eraser := c.eraser(server, homeDatabase)
+	eraser.Send = func(args ...string) error { // the reply is a status
+		_, err := c.call(server, homeDatabase, args...)
+		return err
+	}
+	if err := eraser.All(why); err != nil {
+		return err
+	}
+	s.marker = ""
+	s.record = nil
+	s.emptying = ""
+	return nil
+}
+
+// flushRefuge deletes the keys of other servers from a server's refuge, and writes a new marker. If
+// marker is "", the existing marker stays.
+func (c *Controller) flushRefuge(server int, marker string) error {
+	s := &c.servers[server]
+	if marker != "" {
+		s.marker = unknownMarker
+	}
+	kept := erase.Kept{MarkerKey: MarkerKey, Marker: marker, Records: c.partsOn(server), Refuge: c.set.Refuge}
+	if err := c.eraser(server, c.set.Refuge).Refuge(erase.Rerouted, kept); err != nil {
+		return err
+	}
+	if marker != "" {
+		s.marker = marker
+	}
+	return nil
+}
+
+// deleteBatch is how many keys are deleted with one command.
+const deleteBatch = 1000
+
+// deleteRecorded deletes the keys in a server's record. Each key leaves the record when the server has confirmed its deletion.
+func (c *Controller) deleteRecorded(server int) error {
+	keys := c.servers[server].record
+	if len(keys) > 0 {
+		c.log(server).Info("old values are deleted", "keys", len(keys),
+			"reason", "clients have written these keys elsewhere while the server was out")
+	}
+	for batch := range slices.Chunk(slices.Collect(maps.Keys(keys)), deleteBatch) {
+		if err := c.eraser(server, homeDatabase).Keys(erase.Outdated, batch...); err != nil {
+			return err
+		}
+		for _, key := range batch {
+			delete(keys, key)
+		}
+	}
+	return nil
+}
+
+// FlushRefuge is the script with which a Controller flushes a refuge. Models of servers must know it.
+const FlushRefuge = erase.FlushRefuge

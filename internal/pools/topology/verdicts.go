@@ -1,0 +1,246 @@
+package topology
+
+import (
+	"errors"
+
+	"ringmain/internal/pools/erase"
+	"ringmain/internal/pools/move"
+)
+
+// This file describes a server's situation to the pool's table, and carries out the verdict.
+
+// table returns the rules for the kind of pool.
+func (c *Controller) table() table {
+	if c.isDurable() {
+		return durableTable
+	}
+	return cacheTable
+}
+
+// situationOf returns the fields that all occasions have.
+func (c *Controller) situationOf(i int, on occasion) situation {
+	s := &c.servers[i]
+	return situation{on: on, pool: c.set.Pool, refuge: c.set.Refuge, keyless: s.Weight == 0, adopted: s.adopted}
+}
+
+func (c *Controller) failureOf(i int) situation {
+	at := c.situationOf(i, failure)
+	at.keyless = at.keyless || c.servers[i].vacated
+	at.ended = c.ended
+	at.frozen = c.frozen
+	if c.countOut() >= c.maxOut() {
+		at.tooMany = c.tooMany()
+	}
+	return at
+}
+
+// arrivalOf describes a server that has just been examined. doubt only matters in a cache.
+func (c *Controller) arrivalOf(i int, g *findings, doubt string) situation {
+	s := &c.servers[i]
+	at := c.situationOf(i, arrival)
+	at.marked = g.marked
+	at.hasData = g.data
+	at.refugeKeys = g.refuge
+	at.sameProcess = g.runID == s.runID
+	at.recordLost = s.recordLost
+	if !c.isDurable() {
+		at.doubt = doubt
+		at.known = c.known[c.member(i)]
+		at.neverRerouted = c.unmarked && !c.started
+		return at
+	}
+	self := g.marker.self()
+	at.lostCopies = c.hasLostCopies(i, g)
+	at.otherRecord = g.marked && c.contradicts(&g.marker)
+	at.onlyRecorded = c.set.Previous == nil && !hasAddress(c.set.Servers, s.Address)
+	at.markerName = self.Name
+	at.otherName = self.Name != s.Name
+	at.otherAddress = self.Address != s.Address
+	at.onlyCopies = g.marker.hasOnlyCopies()
+	at.validMarker = g.hasValidMarker()
+	at.vouched = s.vouched == g.runID
+	at.unswept = g.marker.Leftovers || g.marker.Placement != c.placement()
+	return at
+}
+
+// comebackOf describes a server by the run id and the value of MarkerKey that it has now.
+func (c *Controller) comebackOf(i int, runID, markerText string) situation {
+	s := &c.servers[i]
+	at := c.situationOf(i, comeback)
+	at.sameProcess = runID == s.runID
+	at.recordLost = s.recordLost
+	at.foreignMarker = markerText != "" && !IsMarker(markerText, c.set.Pool)
+	at.otherMarker = markerText != s.marker && !c.mayHaveMarker(s, markerText)
+	at.flush = c.set.Flush
+	at.complete = s.complete
+	return at
+}
+
+// obey decides about a server that is about to be used, and carries out what the verdict means in any kind of pool. After an error,
+// the server must stay out.
+func (c *Controller) obey(i int, at situation) (verdict, error) {
+	v := c.table().decide(at)
+	switch v.do {
+	case useAndSweep:
+		c.servers[i].leftovers = true
+	case useIfOwnKeys:
+		return v, c.checkOwnKeys(i, at)
+	case emptyOutdated:
+		return v, c.flushAll(i, erase.Outdated, v.why)
+	case emptyAdopted:
+		return v, c.flushAll(i, erase.AdoptedEmpty, v.why)
+	case awaitOperator:
+		return v, c.keepForOperator(i, v.why)
+	}
+	return v, nil
+}
+
+// emptied returns the reason why the verdict deletes all data, or "".
+func (v verdict) emptied() string {
+	if v.do == emptyOutdated || v.do == emptyAdopted {
+		return v.why
+	}
+	return ""
+}
+
+// takeOver prepares a server on its arrival. doubt is from trust.go. emptied is the reason why all data was deleted, or "".
+func (c *Controller) takeOver(i int, g *findings, doubt string) (emptied string, err error) {
+	at := c.arrivalOf(i, g, doubt)
+	if c.isDurable() {
+		return c.takeOverDurable(i, g, at)
+	}
+	return c.takeOverCache(i, g, at)
+}
+
+// takeOverLate is takeOver after the start.
+func (c *Controller) takeOverLate(i int) (emptied string, err error) {
+	g, err := c.examine(i)
+	if err != nil {
+		return "", err
+	}
+	c.traceOrigin(i, g)
+	doubt := ""
+	if !c.isDurable() {
+		doubt = c.doubtLate(i, g)
+	}
+	return c.takeOver(i, g, doubt)
+}
+
+func (c *Controller) takeOverDurable(i int, g *findings, at situation) (emptied string, err error) {
+	v, err := c.obey(i, at)
+	if err != nil {
+		return "", err
+	}
+	c.servers[i].unknownData = false
+	if c.unsecured[i] != nil && c.unsecured[i].RunID != g.runID {
+		c.unsecured[i] = &Securing{RunID: g.runID}
+	}
+	return v.emptied(), nil
+}
+
+func (c *Controller) takeOverCache(i int, g *findings, at situation) (emptied string, err error) {
+	s := &c.servers[i]
+	v, err := c.obey(i, at)
+	emptied = v.emptied()
+	if at.doubt != "" && (err == nil || emptied != "") { // a flush can take effect without a reply
+		s.inherited = "" // from now on, the record is about this server
+	}
+	if err != nil {
+		return "", err
+	}
+	switch v.do {
+	case useAndSweep:
+		c.log(i).Info("server is adopted with its data")
+	case useIfOwnKeys:
+		s.vouched = g.runID
+	}
+	if emptied != "" {
+		s.leftovers = false
+	} else if g.data {
+		if err := c.deleteRecorded(i); err != nil {
+			return "", err
+		}
+	}
+	if err := c.flushRefuge(i, ""); err != nil {
+		return "", err
+	}
+	if emptied == "" && g.refuge {
+		c.log(i).Info("rerouted keys are deleted", "reason", "they are from before a reload or restart, and may be old")
+	}
+	s.unknownData = false
+	s.refugeUsed = false
+	s.dirty = false
+	return emptied, nil
+}
+
+// cleanUp deletes all that may be old on a server on its comeback. emptied is as in takeOver.
+func (c *Controller) cleanUp(i int, runID string) (emptied string, err error) {
+	markerText, err := c.callString(i, c.set.Refuge, "GET", MarkerKey)
+	if err != nil {
+		return "", err
+	}
+	v, err := c.obey(i, c.comebackOf(i, runID, markerText))
+	if err == nil && v.do == use {
+		err = c.deleteRecorded(i)
+	}
+	// After rerouting has ended, a refuge that Ringmain has never used may have keys of another
+	// application. So it is not flushed.
+	if err == nil && (c.ended == "" || c.servers[i].refugeUsed) {
+		err = c.flushRefuge(i, "")
+	}
+	return v.emptied(), err
+}
+
+// checkOwnKeys returns an error unless all keys on a server without a marker belong there. The server then waits for an operator.
+func (c *Controller) checkOwnKeys(i int, at situation) error {
+	owner, err := c.set.Owner(c.layout())
+	if err != nil {
+		return err
+	}
+	databases, err := c.databases(i)
+	if err != nil {
+		return err
+	}
+	alone := c.count() == 1 && c.servers[i].Weight > 0
+	for _, database := range databases {
+		for cursor := "0"; !alone; {
+			var keys []string
+			if cursor, keys, err = c.scan(i, database, cursor, deleteBatch); err != nil {
+				return err
+			}
+			for _, key := range keys {
+				if !move.Belongs(key, i, owner) {
+					return c.keepForOperator(i, at.foreignData())
+				}
+			}
+			if cursor == "0" {
+				break
+			}
+		}
+		if database != c.set.Refuge { // it is from a time with another on_node_down, and its record would be followed again one day
+			if err := c.eraser(i, database).Own(MarkerKey); err != nil {
+				return err
+			}
+		}
+	}
+	c.log(i).Info("server is used with its data, because all its keys belong there")
+	return nil
+}
+
+// doubtValues keeps a server out of use because its data is this pool's, but may be old.
+func (c *Controller) doubtValues(i int, doubt string) error {
+	return c.keepForOperator(i, c.situationOf(i, arrival).oldValues(doubt))
+}
+
+// keepForOperator keeps a server out of use, with its data, until an operator adopts it. It returns the reason as an error.
+func (c *Controller) keepForOperator(i int, reason string) error {
+	s := &c.servers[i]
+	if !s.unknownData || s.reason != reason {
+		c.log(i).Error("server is not used: it " + reason)
+	}
+	s.adopted = notAdopted
+	s.unknownData = true
+	s.reason = reason
+	s.since = c.world.Now()
+	return errors.New(reason)
+}
