@@ -165,13 +165,16 @@ func (w *coordinatorWorld) controlOptions(c *topology.Coordinator) []*backend.Op
 // settings returns the settings of the controller.
 func (f *Fleet) settings(ctx context.Context, c *topology.Coordinator) topology.Settings {
 	return topology.Settings{
-		Pool: f.pool, Servers: c.List(), Hashing: c.Resumed().Layout.Hashing, Resumed: c.Resumed(), Owner: topology.Layout.Owner, Refuge: f.refuge,
+		Pool: f.pool, Servers: c.List(), Hashing: c.Resumed().Layout.Hashing, Owner: topology.Layout.Owner, Refuge: f.refuge,
 		Moves:       f.moves(func() context.Context { return ctx }, f.board),
 		MaxOut:      f.cfg.MaxDownInFleet,
-		Incarnation: topology.ControlName(c.Term()), Interval: time.Duration(f.cfg.Health.Interval), Shared: true, Resume: c.Resume(), FirstEpoch: c.Term() << 20,
+		Incarnation: topology.ControlName(c.Term()), Interval: time.Duration(f.cfg.Health.Interval),
 		Flush: f.cfg.OnNodeReturn == "flush",
-		Busy:  func() bool { return f.vigil.Busy(f.world.Clock()) },
-		Log:   f.log, StatusChanged: func(int, topology.Status) {}, Lost: c.Lost, Ended: func(reason string) { f.ended.Store(&reason) },
+		Fleet: &topology.FleetSettings{
+			Resume: c.Resume(), Resumed: c.Resumed(), FirstEpoch: c.Term() << 20, Lost: c.Lost,
+			Busy: func() bool { return f.vigil.Busy(f.world.Clock()) },
+		},
+		Log: f.log, StatusChanged: func(int, topology.Status) {}, Ended: func(reason string) { f.ended.Store(&reason) },
 		Await: rerouting.Await(f.world),
 		Ask:   func(address string) topology.Process { return f.host.Ask(ctx, address) },
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 
 	"ringmain/resp"
 )
@@ -256,9 +255,6 @@ func (c *Controller) killOthers(server int) error {
 	return nil
 }
 
-// reconnectTime is how long a running proxy can need to connect to a server again.
-const reconnectTime = 2500 * time.Millisecond
-
 // killConns closes the connections that foreignConns returns.
 func (c *Controller) killConns(server, database int) error {
 	conns, err := c.foreignConns(server, database)
@@ -266,9 +262,7 @@ func (c *Controller) killConns(server, database int) error {
 		return err
 	}
 	for _, conn := range conns {
-		if !c.set.Shared && c.isOtherProcess(conn) {
-			c.othersReturn = c.world.Now().Add(reconnectTime)
-		}
+		c.agreement.closing(conn)
 		if _, err := c.callInteger(server, homeDatabase, "CLIENT", "KILL", "ID", conn.id); err != nil {
 			return err
 		}
@@ -299,7 +293,7 @@ func (c *Controller) examine(server int) (*findings, error) {
 	if g.marked {
 		own++
 	}
-	if c.set.Shared || c.isDurable() {
+	if c.agreement.terms().notices || c.isDurable() {
 		notice, err := c.callString(server, c.set.Refuge, "GET", NoticeKey)
 		if err != nil {
 			return nil, err

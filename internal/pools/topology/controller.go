@@ -15,8 +15,10 @@ import (
 // Controller decides which servers of a pool are in use. Any goroutine may call its methods, except
 // Run.
 type Controller struct {
-	set   Settings
-	world World
+	set       Settings
+	world     World
+	agreement agreement
+	recorder  recorder
 
 	mu        sync.Mutex
 	reports   []report // the index is the server slot
@@ -36,7 +38,6 @@ type Controller struct {
 	left    bool      // Leave was called, so the Controller does nothing any more
 	ending  bool      // the field ended was set a moment ago, so step must call unserveAll next
 	tick    time.Time // when all servers are inspected next
-	asked   int       // the server that watchRecords has asked last
 	// hashing and order are as in Layout. followed is the epoch of the record that the start has followed, or 0. operatorDecides is set
 	// once an operator has accepted a record that may be outdated.
 	hashing         Hashing
@@ -59,16 +60,14 @@ type moving struct {
 	phase    phase
 	// intent is as in Declaration. inherited is that of the previous coordinator, until it is taken up.
 	intent, inherited *ListChange
-	// othersReturn is when the other proxies whose connections a sole proxy has closed have connected again.
-	othersReturn   time.Time
-	denied         error             // what the servers have refused in the middle of an attempt
-	forgot         bool              // the latest move could not copy its keys
-	began          bool              // a move has begun for the present request
-	logged         string            // the latest outcome in the log
-	unsecured      map[int]*Securing // by slot, see secureLater
-	findsLeftovers bool              // a marker that the start has read has some, from a switch
-	lost           string            // says whose keys the latest move has left behind
-	securing       string            // what the sweep waits for
+	denied            error             // what the servers have refused in the middle of an attempt
+	forgot            bool              // the latest move could not copy its keys
+	began             bool              // a move has begun for the present request
+	logged            string            // the latest outcome in the log
+	unsecured         map[int]*Securing // by slot, see secureLater
+	findsLeftovers    bool              // a marker that the start has read has some, from a switch
+	lost              string            // says whose keys the latest move has left behind
+	securing          string            // what the sweep waits for
 	// swept is finished when no leftovers remain, and is nil from then on. outcome is then published.
 	swept   *request
 	outcome move.Phase
@@ -105,8 +104,18 @@ func New(set Settings, world World) *Controller {
 		c.servers = append(c.servers, server{Listed: s, state: unserved, reason: "is not in use yet"})
 	}
 	c.hashing, c.unsecured = set.Hashing, map[int]*Securing{}
-	for _, i := range set.Resumed.Layout.Vacated {
-		c.servers[i].vacated = true
+	if set.Fleet == nil {
+		c.agreement = &sole{c: c}
+		c.recorder = &loopRecords{c: c}
+	} else {
+		c.agreement = &fleet{c: c, set: set.Fleet}
+		c.recorder = &refugeRecords{c: c}
+		for _, i := range set.Fleet.Resumed.Layout.Vacated {
+			c.servers[i].vacated = true
+		}
+	}
+	if c.isDurable() {
+		c.recorder = noRecords{}
 	}
 	c.markersNeeded, c.acknowledge = c.enough, (*Controller).markBack
 	if set.Previous != nil {
@@ -306,7 +315,7 @@ func (c *Controller) step() {
 	}
 	for r := c.nextRequest(c.mustWait()); r != nil; r = c.nextRequest(c.mustWait()) {
 		err := r.do(c)
-		if c.set.Lost != nil && c.set.Lost() {
+		if c.agreement.lost() {
 			err = ErrStopping // another coordinator may have taken over before the request took effect
 		}
 		r.finish(err)
@@ -322,11 +331,20 @@ func (c *Controller) step() {
 		c.settle(i)
 		c.takeOutFailed()
 	}
-	c.renewLimits()
+	c.agreement.renewLimits()
 	if !c.changing {
 		c.takeUp()
 		c.reportSweep()
 	}
+}
+
+// mustWait reports whether requests must stay in the queue because a change is in progress, or a server is busy. This includes
+// requests that arrive right after the call.
+func (c *Controller) mustWait() bool {
+	c.mu.Lock()
+	none := len(c.requests) == 0
+	c.mu.Unlock()
+	return c.changing || none || c.agreement.findsBusy()
 }
 
 // nextRequest removes the oldest request from the queue, and returns it. If onlyEarly is set, it ignores all requests that are not early.
@@ -353,7 +371,7 @@ func (c *Controller) takeOutFailed() {
 	c.mu.Unlock()
 	for i := range c.servers {
 		s, found := &c.servers[i], &c.latest[i]
-		if c.set.Shared { // in a fleet, taking out the previous server may have taken seconds, so read the report again
+		if c.agreement.terms().stragglers { // in a fleet, taking out the previous server may have taken seconds, so read the report again
 			c.mu.Lock()
 			found.down = c.reports[i].down
 			c.mu.Unlock()
@@ -382,17 +400,14 @@ func (c *Controller) settle(i int) {
 	case s.mustLeave() && !c.changing:
 		c.removeServer(i)
 		return
-	case s.state == up && s.dirty && c.set.Shared:
-		c.cleanRefuges()
-		return
 	case s.state == up && s.dirty:
-		c.cleanRefuge(i)
+		c.agreement.flushRefuges([]int{i})
 		return
 	case s.state == up:
 		c.deleteLeftovers(i)
 		return
 	}
-	if c.mayReturn(i) && !c.findsBusy() {
+	if c.mayReturn(i) && !c.agreement.findsBusy() {
 		if c.bringBack(i) {
 			return
 		}

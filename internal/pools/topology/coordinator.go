@@ -100,7 +100,7 @@ func voters(servers []Planned) (n int) {
 // List returns the list of servers at the time when this proxy became the coordinator.
 func (c *Coordinator) List() []Listed { return c.plan.List() }
 
-// Resume returns how the servers were used when this proxy became the coordinator, for Settings.Resume. It returns nil if
+// Resume returns how the servers were used when this proxy became the coordinator, for FleetSettings.Resume. It returns nil if
 // no plan was ever in use.
 func (c *Coordinator) Resume() []Planned {
 	if !slices.ContainsFunc(c.plan.Servers, func(s Planned) bool { return s.RunID != "" }) {
@@ -115,7 +115,7 @@ func (c *Coordinator) Resume() []Planned {
 	return servers
 }
 
-// Resumed returns the rest of what the plan said when this proxy became the coordinator, for Settings.
+// Resumed returns the rest of what the plan said when this proxy became the coordinator, for FleetSettings.
 func (c *Coordinator) Resumed() Declaration {
 	return Declaration{Layout: c.plan.Layout(c.set.Hashing), Intent: c.plan.Intent}
 }

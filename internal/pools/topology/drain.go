@@ -72,7 +72,7 @@ func aboutServer(clause string, err error) error {
 // mayDrain returns a Refusal if a server cannot be drained now.
 func (c *Controller) mayDrain(i int) error {
 	s := &c.servers[i]
-	switch n := c.count(); {
+	switch {
 	case s.drained:
 		return Refusal{"is drained already", true}
 	case s.vacated:
@@ -84,9 +84,8 @@ func (c *Controller) mayDrain(i int) error {
 		return refusal("cannot be drained: " + frozenReason + ": try again in a few seconds")
 	case c.isDurable() && c.countInUse() < 2:
 		return refusal("cannot be drained, because no other server is in use: add one first")
-	case c.isDurable() && c.set.Shared && c.countInUse() <= majority(n):
-		return refusal(fmt.Sprintf("cannot be drained, because the proxies need a majority of the %d servers: add one first", n))
 	case c.isDurable():
+		return c.agreement.mayDrainDurable()
 	case c.maxOut() == 0:
 		return refusal("cannot be drained: " + c.tooMany() + ". Raise this setting, then run ringmain reload")
 	case c.countOut() >= c.maxOut():
@@ -107,9 +106,7 @@ func (c *Controller) undrain(i int) error {
 	if down := c.latest[i].down; down != "" {
 		s.reason = down
 	}
-	if c.set.Shared {
-		c.serve() // the next coordinator must know that the server is no longer drained
-	}
+	c.agreement.commitRequests()
 	c.publishStatus(i)
 	if c.latest[i].down != "" {
 		return refusal("is no longer drained, but stays out: it " + s.reason + ". Ringmain uses it as soon as it works")
@@ -164,7 +161,7 @@ func (c *Controller) takeUp() {
 		}
 	}
 	for i := range c.servers {
-		if s := &c.servers[i]; s.vacated && !s.drained && s.state == up && !c.frozen && !c.left && !c.world.Now().Before(s.refill) && !c.findsBusy() {
+		if s := &c.servers[i]; s.vacated && !s.drained && s.state == up && !c.frozen && !c.left && !c.world.Now().Before(s.refill) && !c.agreement.findsBusy() {
 			if err := c.refill(i); err != nil && !errors.Is(err, ErrStopping) {
 				c.log(i).Warn("server has not got its keys back", "cause", err)
 			}

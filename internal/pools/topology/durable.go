@@ -28,7 +28,7 @@ const otherRecord = "has another record of the pool's servers than this proxy, s
 
 // contradicts reports whether another process has recorded a layout that this Controller does not know to be outdated.
 func (c *Controller) contradicts(m *marker) bool {
-	return !c.isOwn(m) && m.Placement != c.placement() && m.Phase != switching && !m.hasOnlyCopies() && m.Epoch >= c.followed
+	return !c.agreement.wrote(m) && m.Placement != c.placement() && m.Phase != switching && !m.hasOnlyCopies() && m.Epoch >= c.followed
 }
 
 // inspectDurable writes the marker of a server again if it has changed, unless another sole proxy has moved keys.
@@ -55,22 +55,12 @@ func (c *Controller) checkInUse(next Layout, abandoned map[string]bool) error {
 		case leaves && abandoned[s.Address]:
 			delete(c.unsecured, i)
 		case leaves:
-			return refusal(fmt.Sprintf("the keys of node %q would be lost, because it %s. Bring it back, or give them up with %s", s.Name, s.reason, c.howToAbandon(s.Name, next)))
+			return refusal(fmt.Sprintf("the keys of node %q would be lost, because it %s. Bring it back, or give them up with %s", s.Name, s.reason, c.agreement.abandonCommand(s.Name, next)))
 		default:
 			return refusal(fmt.Sprintf("no key moves while node %q %s: bring it back first", s.Name, s.reason))
 		}
 	}
 	return nil
-}
-
-func (c *Controller) howToAbandon(name string, next Layout) string {
-	switch i := Find(next.Servers, name); {
-	case !c.set.Shared:
-		return "ringmain reload --force"
-	case i >= 0:
-		return fmt.Sprintf("ringmain servers %s move %s %s --yes", c.set.Pool, name, next.Servers[i].Address)
-	}
-	return fmt.Sprintf("ringmain servers %s remove %s --yes", c.set.Pool, name)
 }
 
 // serversOut returns the addresses of the servers that are out.

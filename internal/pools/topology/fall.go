@@ -52,7 +52,7 @@ func (c *Controller) view() router.View {
 
 // serve makes every event loop use the current view.
 func (c *Controller) serve() {
-	c.prepareRecords()
+	c.recorder.prepare()
 	c.declare()
 	c.world.Serve(c.view(), c.serverUses())
 }
@@ -106,12 +106,10 @@ func (c *Controller) takeOut(i int, reason string) {
 func (c *Controller) beginRecord(s *server) {
 	s.complete, s.record, s.recordLost = true, nil, ""
 	s.cleaning = nil
-	if c.set.Shared {
+	if c.agreement.terms().stragglers {
 		s.killed = false // before the server returns, the connections of other proxies must be closed again
 	}
-	if c.set.Shared && !c.isDurable() {
-		c.beginSharedRecord(s)
-	}
+	c.recorder.begin(s)
 }
 
 // tooMany returns the reason why the keys of one more server cannot be rerouted.

@@ -30,7 +30,7 @@ func newFleetScene(t *testing.T, servers int) *fleetScene {
 	s.coordinator = TakeRole(CoordinatorSettings{Last: FirstPlan(list), Refuge: walkRefuge, Permit: time.Second, Retry: time.Millisecond}, s, "f")
 	s.Controller = New(Settings{
 		Pool: "main", Servers: list, Refuge: walkRefuge, MaxOut: func(n int) int { return (n - 1) / 2 }, Incarnation: ControlName(1),
-		Interval: time.Second, Log: slog.New(slog.DiscardHandler), Shared: true, StatusChanged: func(int, Status) {},
+		Interval: time.Second, Log: slog.New(slog.DiscardHandler), Fleet: &FleetSettings{}, StatusChanged: func(int, Status) {},
 		Owner: func(Layout) (func([]byte) int, error) { return func([]byte) int { return 0 }, nil },
 	}, s.coordinator)
 	if !s.start() {
@@ -110,7 +110,7 @@ func TestNoticesStayWhileRefugesAreFlushed(t *testing.T) {
 
 func TestPlannedChangesWaitForSlowCommandsButFailoversDoNot(t *testing.T) {
 	s := newFleetScene(t, 7)
-	s.set.Busy = func() bool { return true } // it only counts if a server does not answer
+	s.set.Fleet.Busy = func() bool { return true } // it only counts if a server does not answer
 	s.HealthChanged(1, "refuses connections")
 	s.settles()
 	busy, before := s.model.servers[3], s.coordinator.plan.Epoch

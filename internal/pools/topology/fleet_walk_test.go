@@ -216,7 +216,7 @@ func (p *fleetProxy) coordinate() {
 	}
 	term := p.coordinator.Term()
 	settings := Settings{Pool: "main", Servers: p.coordinator.List(), Refuge: walkRefuge, MaxOut: func(n int) int { return (n - 1) / 2 }, Owner: p.w.owner, Incarnation: ControlName(term), Interval: 300, Log: p.w.log(),
-		Shared: true, Flush: p.w.records == nil || p.earlier, Resume: p.coordinator.Resume(), FirstEpoch: term << 20,
+		Flush: p.w.records == nil || p.earlier, Fleet: &FleetSettings{Resume: p.coordinator.Resume(), FirstEpoch: term << 20},
 		StatusChanged: func(_ int, s Status) {
 			if s.InUse && s.Reason == "is back" {
 				p.w.returns++

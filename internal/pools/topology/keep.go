@@ -33,10 +33,8 @@ type Moves struct {
 var ErrCancelled = refusal("the move was cancelled, and all keys are where they were")
 
 const (
-	// maxAttempts limits how often a move begins, and maxSeals how often an attempt makes commands wait. In a fleet, each of these waits
-	// takes more than a permit.
-	maxAttempts, maxSeals, maxFleetSeals = 5, 20, 4
-	sealPause, fleetSealPause            = 250 * time.Millisecond, 3 * time.Second
+	// maxAttempts limits how often a move begins.
+	maxAttempts = 5
 	// recovery is how long an interrupted move waits for the servers that have failed.
 	recovery = 10 * time.Second
 	// poll is how often a waiting move looks at its copier.
@@ -132,8 +130,9 @@ func (c *Controller) countUp() (n int) {
 // conclude ends a move. The sweep goes on, and reportSweep publishes the outcome afterwards.
 func (c *Controller) conclude(err error) {
 	if c.intent != nil {
-		if c.intent = nil; !errors.Is(err, ErrStopping) && c.set.Shared {
-			c.serve()
+		c.intent = nil
+		if !errors.Is(err, ErrStopping) {
+			c.agreement.commitRequests()
 		}
 	}
 	c.outcome, c.changing = move.Done, false
@@ -158,7 +157,7 @@ func (c *Controller) conclude(err error) {
 func (c *Controller) tendUntil(done func() bool) error {
 	for {
 		switch c.step(); {
-		case c.left || c.set.Lost != nil && c.set.Lost():
+		case c.left || c.agreement.lost():
 			return ErrStopping
 		case c.set.Moves.Board.Cancelled():
 			return ErrCancelled
@@ -315,14 +314,13 @@ func (c *Controller) survey(job move.Job) error {
 		c.denied = nil
 		return denied
 	}
-	first := slices.IndexFunc(c.servers, func(s server) bool { return s.state == up })
-	if c.set.Shared && !c.isDurable() && first >= 0 && c.servesEarlierRelease(first) {
-		return errEarlierRelease
-	}
-	if err := c.tendUntil(func() bool { return !c.world.Now().Before(c.othersReturn) }); err != nil {
+	if err := c.agreement.mayCopy(); err != nil {
 		return err
 	}
-	if err := c.checkAlone(); err != nil {
+	if err := c.tendUntil(c.agreement.othersAreBack); err != nil {
+		return err
+	}
+	if err := c.agreement.checkAlone(); err != nil {
 		return err
 	}
 	copier, err := c.set.Moves.Open(job)
@@ -339,29 +337,6 @@ func (c *Controller) survey(job move.Job) error {
 		c.set.Moves.Board.Update(func(s *move.Status) { s.Total, s.Shifts = e.Stored, e.Shifts })
 	}
 	return err
-}
-
-// checkAlone returns an error if another proxy uses the servers of a sole proxy. It would not follow the switch.
-func (c *Controller) checkAlone() error {
-	for i := range c.servers {
-		if c.set.Shared || c.servers[i].state != up {
-			continue
-		}
-		conns, err := c.foreignConns(i, allDatabases)
-		if err != nil {
-			return fmt.Errorf("node %q: %w", c.servers[i].Name, err)
-		}
-		if slices.ContainsFunc(conns, c.isOtherProcess) {
-			return refusal(fmt.Sprintf("no key moves while another proxy is connected to node %q, because topology.sole_proxy is true: stop that proxy", c.servers[i].Name))
-		}
-	}
-	return nil
-}
-
-// isOtherProcess reports whether a connection of Ringmain is from another process. During a reload, another pool of this process can
-// still be connected to a server that has just joined.
-func (c *Controller) isOtherProcess(conn listedConn) bool {
-	return !strings.HasPrefix(conn.name, NamePrefix+processOf(c.set.Incarnation))
 }
 
 // sweepTakers deletes all keys on the takers that belong elsewhere. A script can have written one, which the move would make visible.
@@ -407,14 +382,11 @@ func (c *Controller) endCopies() {
 
 // switchOver waits for the copier, and switches to the next layout as soon as the last changes can be copied in time.
 func (c *Controller) switchOver(lists Lists, ch *change, copier *move.Copier, states string) error {
-	most, pause := maxSeals, sealPause
-	if c.set.Shared {
-		most, pause = maxFleetSeals, fleetSealPause
-	}
+	terms := c.agreement.terms()
 	for seals, due := 1, c.world.Now(); ; seals++ {
 		err := c.tendUntil(func() bool {
 			s := copier.State()
-			return c.checkStates(states) != nil || s.Err != nil || s.Ready && !c.world.Now().Before(due) && !c.findsBusy()
+			return c.checkStates(states) != nil || s.Err != nil || s.Ready && !c.world.Now().Before(due) && !c.agreement.findsBusy()
 		})
 		if err = cmp.Or(err, c.checkStates(states), copier.State().Err); err != nil {
 			return err
@@ -423,11 +395,11 @@ func (c *Controller) switchOver(lists Lists, ch *change, copier *move.Copier, st
 		if err = c.giveKeys(lists, ch, copier); !errors.Is(err, move.ErrSlow) {
 			return err
 		}
-		if seals == most {
+		if seals == terms.maxSeals {
 			return copier.TooSlow(c.set.Moves.MaxPause())
 		}
 		c.set.Moves.Board.Update(func(s *move.Status) { s.Note = "the switch takes too long, because " + copier.State().Burden })
-		due = c.world.Now().Add(pause)
+		due = c.world.Now().Add(terms.sealPause)
 	}
 }
 
@@ -438,7 +410,7 @@ func (c *Controller) seal(lists Lists, copier *move.Copier, giving []int) error 
 			return fmt.Errorf("node %q: %w", c.servers[i].Name, err)
 		}
 	}
-	return cmp.Or(c.checkAlone(), copier.Seal(c.set.Moves.MaxPause()))
+	return cmp.Or(c.agreement.checkAlone(), copier.Seal(c.set.Moves.MaxPause()))
 }
 
 // closeCopiers makes a server close the connections of all copiers, so that no copy arrives after the sweep.

@@ -54,10 +54,7 @@ func (c *Controller) deleteLeftovers(i int) {
 			s.leftovers, s.retry = true, c.world.Now().Add(c.set.Interval)
 			return
 		}
-		// A fleet gets one plan, after the last server. Until then, the plan lists more leftovers than there are, which is safe.
-		if !c.set.Shared || !c.hasLeftovers() {
-			c.serve()
-		}
+		c.agreement.commitSweep()
 		if deleted > 0 {
 			c.log(i).Info("old copies of keys that have other servers now are deleted", "keys", deleted)
 		}
@@ -163,11 +160,7 @@ func (c *Controller) spend(work float64) time.Duration {
 	if c.set.Moves == nil {
 		return cleaningPause
 	}
-	credit := poll
-	if c.set.Shared {
-		credit = 15 * poll // a coordinator cannot wait for short times
-	}
-	return c.set.Moves.Board.Spend(work, c.set.Moves.Clock(), credit)
+	return c.set.Moves.Board.Spend(work, c.set.Moves.Clock(), c.agreement.terms().shortestWait)
 }
 
 // reportSweep keeps the Board active for as long as servers have leftovers, or have yet to leave.

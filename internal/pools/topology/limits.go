@@ -16,11 +16,17 @@ var noLimits = outLimits{lowest: math.MaxInt}
 // with returns the limits for an additional value of Settings.MaxOut.
 func (l outLimits) with(n int) outLimits { return outLimits{min(l.lowest, n), max(l.highest, n)} }
 
-// knownLimits returns the limits when a Controller starts. seen has the findings about the servers.
-func (c *Controller) knownLimits(seen []*findings) outLimits {
-	if c.set.Shared {
-		return noLimits
+// maxOutOf returns how many servers could be out at the same time when a marker was written.
+func (c *Controller) maxOutOf(m *marker) int {
+	if m.MaxOut == 0 { // Ringmain did not always store it
+		return c.set.MaxOut(len(m.Servers))
 	}
+	return m.MaxOut
+}
+
+// findLimits returns the limits when a Controller starts. seen has the findings about the servers.
+func (a *sole) findLimits(seen []*findings) outLimits {
+	c := a.c
 	l := noLimits.with(c.set.MaxOut(c.count()))
 	if c.set.Previous != nil && !c.set.Previous.unmarked {
 		l = l.with(c.set.Previous.limits.lowest).with(c.set.Previous.limits.highest)
@@ -33,18 +39,11 @@ func (c *Controller) knownLimits(seen []*findings) outLimits {
 	return l
 }
 
-// maxOutOf returns how many servers could be out at the same time when a marker was written.
-func (c *Controller) maxOutOf(m *marker) int {
-	if m.MaxOut == 0 { // Ringmain did not always store it
-		return c.set.MaxOut(len(m.Servers))
-	}
-	return m.MaxOut
-}
-
 // renewLimits ends the effect of earlier values of Settings.MaxOut once all servers are in use.
-func (c *Controller) renewLimits() {
+func (a *sole) renewLimits() {
+	c := a.c
 	now := noLimits.with(c.set.MaxOut(c.count()))
-	if c.set.Shared || c.limits == now || c.countOut() > 0 {
+	if c.limits == now || c.countOut() > 0 {
 		return
 	}
 	before := c.limits

@@ -14,6 +14,12 @@ import (
 // A fleet keeps the record of a server in the refuges, see package record. This file has the coordinator's part. Whatever casts
 // doubt on a record sets server.recordLost, which makes the return empty the server.
 
+// refugeRecords is the recorder of a fleet.
+type refugeRecords struct {
+	c     *Controller
+	asked int // the server that watch has asked last
+}
+
 // sharedRecord is what the coordinator knows about the record of a server that is out.
 type sharedRecord struct {
 	list []Listed // when the server went out
@@ -31,8 +37,9 @@ const (
 	notRecorded      = "its keys were rerouted without a record of those that were written"
 )
 
-// beginSharedRecord is the part of beginRecord for a fleet. The refuges only get their parts when the keys are rerouted.
-func (c *Controller) beginSharedRecord(s *server) {
+// begin leaves the parts to prepare: the refuges only get them when the keys are rerouted.
+func (r *refugeRecords) begin(s *server) {
+	c := r.c
 	s.shared = &sharedRecord{list: c.list(), parts: map[int]string{}}
 	switch {
 	case c.set.Flush:
@@ -43,13 +50,13 @@ func (c *Controller) beginSharedRecord(s *server) {
 	s.leftovers = false // if it has any, it is emptied
 }
 
-// resumeRecord gives up the record that the previous coordinator may have kept for a server that is out.
-func (c *Controller) resumeRecord(s *server, p *Planned) {
+// resume gives up the record that the previous coordinator may have kept for a server that is out.
+func (r *refugeRecords) resume(s *server, p *Planned, plan []Planned) {
 	if p.RunID == "" {
 		return
 	}
 	s.shared, s.recordLost = &sharedRecord{parts: map[int]string{}}, otherCoordinator
-	for k, other := range c.set.Resume {
+	for k, other := range plan {
 		if p.Recorded && other.Name != "" {
 			s.shared.parts[k] = other.RunID // so that dropParts deletes them
 		}
@@ -59,31 +66,33 @@ func (c *Controller) resumeRecord(s *server, p *Planned) {
 // isRecorded reports whether the refuges have the names of all keys that clients have written since the server went out.
 func (s *server) isRecorded() bool { return s.shared != nil && s.complete && s.recordLost == "" }
 
-// prepareRecords must be called before a view is served. It gives each server in use a part of each record, and deletes the
+// prepare must be called before a view is served. It gives each server in use a part of each record, and deletes the
 // parts of incomplete records.
-func (c *Controller) prepareRecords() {
+func (r *refugeRecords) prepare() {
+	c := r.c
 	for i := range c.servers {
 		s := &c.servers[i]
 		if s.isRecorded() && !slices.Equal(s.shared.list, c.list()) {
 			s.recordLost = otherList
 		}
 		if s.isRecorded() && s.state == rerouted {
-			s.recordLost = c.beginParts(i)
+			s.recordLost = r.beginParts(i)
 		}
 		if s.shared != nil && !s.isRecorded() {
-			c.dropParts(i)
+			r.dropParts(i)
 		}
 	}
 }
 
 // beginParts begins the record of server i in the refuges that lack it. After a failure, it returns a value for recordLost.
-func (c *Controller) beginParts(i int) (lost string) {
+func (r *refugeRecords) beginParts(i int) (lost string) {
+	c := r.c
 	parts := c.servers[i].shared.parts
 	for k := range c.servers {
 		holder := &c.servers[k]
 		runID, begun := parts[k]
 		if begun && runID != holder.runID {
-			return c.restartedPart(k)
+			return r.restartedPart(k)
 		}
 		if begun || holder.state != up {
 			continue
@@ -93,7 +102,7 @@ func (c *Controller) beginParts(i int) (lost string) {
 		}
 		parts[k], holder.refugeUsed = holder.runID, true
 		if _, err := c.callInteger(k, c.set.Refuge, "EVAL", record.Begin, "1", record.Key(i), strconv.Itoa(maxRecord)); err != nil {
-			return c.unusablePart(k, err)
+			return r.unusablePart(k, err)
 		}
 	}
 	return ""
@@ -101,7 +110,8 @@ func (c *Controller) beginParts(i int) (lost string) {
 
 // dropParts deletes the parts of an incomplete record, which DBSIZE would otherwise count. Those that it misses go with the
 // next flush of their refuge.
-func (c *Controller) dropParts(i int) {
+func (r *refugeRecords) dropParts(i int) {
+	c := r.c
 	parts := c.servers[i].shared.parts
 	for _, k := range slices.Sorted(maps.Keys(parts)) {
 		if c.servers[k].state == up && c.latest[k].down == "" {
@@ -111,38 +121,30 @@ func (c *Controller) dropParts(i int) {
 	clear(parts)
 }
 
-// partsOn returns the keys of the records that a flush of a server's refuge must keep.
-func (c *Controller) partsOn(k int) (keys []string) {
+// inspect checks the parts of records on a server, which also keeps them from being evicted as unused.
+func (r *refugeRecords) inspect(k int) {
+	c := r.c
 	for i := range c.servers {
 		if s := &c.servers[i]; s.isRecorded() && s.shared.parts[k] != "" {
-			keys = append(keys, record.Key(i))
-		}
-	}
-	return keys
-}
-
-// inspectParts checks the parts of records on a server, which also keeps them from being evicted as unused.
-func (c *Controller) inspectParts(k int) {
-	for i := range c.servers {
-		if s := &c.servers[i]; s.isRecorded() && s.shared.parts[k] != "" {
-			_, s.recordLost, _ = c.examinePart(i, k) // the next inspection tries again
+			_, s.recordLost, _ = r.examinePart(i, k) // the next inspection tries again
 		}
 	}
 }
 
-// watchRecords ends the records if a proxy of an earlier release has connected, because it cannot use recorded keys. It also
+// watch ends the records if a proxy of an earlier release has connected, because it cannot use recorded keys. It also
 // lets the proxies stop adding to incomplete records. Each call asks another server, because every proxy connects to all.
-func (c *Controller) watchRecords() {
+func (r *refugeRecords) watch() {
+	c := r.c
 	inUse := func(s server) bool { return s.shared != nil && len(s.shared.parts) > 0 }
 	if !slices.ContainsFunc(c.servers, inUse) {
 		return
 	}
 	for range c.servers {
-		if c.asked = (c.asked + 1) % len(c.servers); c.servers[c.asked].state == up {
+		if r.asked = (r.asked + 1) % len(c.servers); c.servers[r.asked].state == up {
 			break
 		}
 	}
-	earlier, lost := c.servesEarlierRelease(c.asked), false
+	earlier, lost := c.servesEarlierRelease(r.asked), false
 	for i := range c.servers {
 		s := &c.servers[i]
 		if earlier && inUse(*s) && s.isRecorded() {
@@ -155,17 +157,9 @@ func (c *Controller) watchRecords() {
 	}
 }
 
-// servesEarlierRelease reports whether a proxy without records reads the notice of a server. A wrong answer costs data or
-// availability, but never leads to an old value, see Planned.Recorded.
-func (c *Controller) servesEarlierRelease(k int) bool {
-	list, _ := c.callString(k, homeDatabase, "CLIENT", "LIST") // asked again at the next inspection
-	return slices.ContainsFunc(connsIn(list), func(conn listedConn) bool {
-		return conn.name == NamePrefix+FollowerName && conn.database == strconv.Itoa(c.set.Refuge)
-	})
-}
-
 // examinePart reads the state of the part of server i's record on server k. lost is a value for recordLost.
-func (c *Controller) examinePart(i, k int) (hasNames bool, lost string, err error) {
+func (r *refugeRecords) examinePart(i, k int) (hasNames bool, lost string, err error) {
+	c := r.c
 	room, err := c.callString(k, c.set.Refuge, "HGET", record.Key(i), record.Room)
 	if room != "" {
 		return room != strconv.Itoa(maxRecord), "", nil
@@ -177,7 +171,7 @@ func (c *Controller) examinePart(i, k int) (hasNames bool, lost string, err erro
 	}
 	switch {
 	case err != nil && (isRefusal(err) || isWrongType(err)):
-		return false, c.unusablePart(k, err), nil
+		return false, r.unusablePart(k, err), nil
 	case err != nil || lost != "":
 		return false, lost, err
 	}
@@ -190,27 +184,43 @@ func isWrongType(err error) bool {
 }
 
 // unusablePart returns the value for recordLost after a command on the part on server k has failed.
-func (c *Controller) unusablePart(k int, err error) string {
-	return fmt.Sprintf("the record of the keys that were written in the meantime is not available on node %q: %v", c.servers[k].Name, err)
+func (r *refugeRecords) unusablePart(k int, err error) string {
+	return fmt.Sprintf("the record of the keys that were written in the meantime is not available on node %q: %v", r.c.servers[k].Name, err)
 }
 
 // restartedPart returns the value for recordLost if server k is no longer the process that has got a part.
-func (c *Controller) restartedPart(k int) string {
-	return fmt.Sprintf("node %q, which recorded the keys that were written in the meantime, has been restarted", c.servers[k].Name)
+func (r *refugeRecords) restartedPart(k int) string {
+	return fmt.Sprintf("node %q, which recorded the keys that were written in the meantime, has been restarted", r.c.servers[k].Name)
 }
 
-// readRecord adds the names in the refuges to server.record, or sets recordLost. No proxy may have a permit to reroute the keys
+// collect only concerns servers without a record in the refuges, which is read once, by complete.
+func (r *refugeRecords) collect(i int) {
+	s := &r.c.servers[i]
+	if s.shared != nil {
+		return
+	}
+	s.note(r.c.world.TakeMissed(i))
+	if s.recordLost == tooManyKeys {
+		s.recordLost = notRecorded
+	}
+}
+
+// complete adds the names in the refuges to server.record, or sets recordLost. No proxy may have a permit to reroute the keys
 // any more. An error means that a server in use has not answered, so that a later attempt may succeed.
-func (c *Controller) readRecord(i int) error {
+func (r *refugeRecords) complete(i int) error {
+	c := r.c
 	s := &c.servers[i]
+	if !s.isRecorded() {
+		return nil
+	}
 	names := &nameSet{names: map[string]struct{}{}}
 	for _, k := range slices.Sorted(maps.Keys(s.shared.parts)) {
-		lost, err := c.readPart(i, k, names)
+		lost, err := r.readPart(i, k, names)
 		if err != nil && c.servers[k].state == up && !isRefusal(err) {
 			return fmt.Errorf("node %q: %w", c.servers[k].Name, err)
 		}
 		if err != nil {
-			lost = c.unusablePart(k, err)
+			lost = r.unusablePart(k, err)
 		}
 		if lost != "" {
 			s.recordLost = lost
@@ -228,7 +238,8 @@ type nameSet struct {
 }
 
 // readPart reads the part of server i's record on server k. lost is a value for recordLost.
-func (c *Controller) readPart(i, k int, into *nameSet) (lost string, err error) {
+func (r *refugeRecords) readPart(i, k int, into *nameSet) (lost string, err error) {
+	c := r.c
 	if down := c.latest[k].down; down != "" && c.servers[k].state != up {
 		return "", errors.New("it " + down)
 	}
@@ -236,10 +247,10 @@ func (c *Controller) readPart(i, k int, into *nameSet) (lost string, err error) 
 	if err := c.killConns(k, c.set.Refuge); err != nil {
 		return "", err
 	}
-	hasNames, lost, err := c.examinePart(i, k)
+	hasNames, lost, err := r.examinePart(i, k)
 	if hasNames {
-		if lost, err = c.scanPart(i, k, into); lost == "" && err == nil {
-			_, lost, err = c.examinePart(i, k) // an eviction ends a scan like its last page
+		if lost, err = r.scanPart(i, k, into); lost == "" && err == nil {
+			_, lost, err = r.examinePart(i, k) // an eviction ends a scan like its last page
 		}
 	}
 	if err != nil {
@@ -247,13 +258,14 @@ func (c *Controller) readPart(i, k int, into *nameSet) (lost string, err error) 
 	}
 	runID, err := c.runID(k)
 	if err == nil && runID != c.servers[i].shared.parts[k] { // it may have loaded an older part
-		lost = c.restartedPart(k)
+		lost = r.restartedPart(k)
 	}
 	return lost, err
 }
 
 // scanPart reads the names of a part. lost is a value for recordLost.
-func (c *Controller) scanPart(i, k int, into *nameSet) (lost string, err error) {
+func (r *refugeRecords) scanPart(i, k int, into *nameSet) (lost string, err error) {
+	c := r.c
 	for cursor := "0"; ; {
 		reply, err := c.call(k, c.set.Refuge, "HSCAN", record.Key(i), cursor, "COUNT", strconv.Itoa(deleteBatch))
 		if err != nil {
@@ -275,4 +287,23 @@ func (c *Controller) scanPart(i, k int, into *nameSet) (lost string, err error) 
 			return "", nil
 		}
 	}
+}
+
+// servesEarlierRelease reports whether a proxy without records reads the notice of a server. A wrong answer costs data or
+// availability, but never leads to an old value, see Planned.Recorded.
+func (c *Controller) servesEarlierRelease(k int) bool {
+	list, _ := c.callString(k, homeDatabase, "CLIENT", "LIST") // asked again at the next inspection
+	return slices.ContainsFunc(connsIn(list), func(conn listedConn) bool {
+		return conn.name == NamePrefix+FollowerName && conn.database == strconv.Itoa(c.set.Refuge)
+	})
+}
+
+// partsOn returns the keys of the records that a flush of a server's refuge must keep.
+func (c *Controller) partsOn(k int) (keys []string) {
+	for i := range c.servers {
+		if s := &c.servers[i]; s.isRecorded() && s.shared.parts[k] != "" {
+			keys = append(keys, record.Key(i))
+		}
+	}
+	return keys
 }

@@ -246,8 +246,8 @@ func (p *fleetProxy) sendFlush(conns []*walkConn, records []string) {
 
 // mutate changes the settings of a new Controller as the mutant requires.
 func (w *recordWalk) mutate(set *Settings, c *Coordinator) {
-	if w != nil && w.mutant == "interrupted returns rerouted at once" && set.Resume != nil {
-		set.Resume = c.plan.Servers
+	if w != nil && w.mutant == "interrupted returns rerouted at once" && set.Fleet.Resume != nil {
+		set.Fleet.Resume = c.plan.Servers
 	}
 }
 

@@ -1,8 +1,6 @@
 package topology
 
-import (
-	"slices"
-)
+import "slices"
 
 // The markers of a sole proxy and of a durable pool have the whole layout. A starting Controller serves this *recorded* layout, whatever
 // the configuration says. A switch writes its markers while commands wait, so a crash can leave markers of both layouts behind.
@@ -20,7 +18,9 @@ const (
 
 // records reports whether the markers have the layout. In a cache of a fleet, earlier releases must be able to read them, and the notices
 // have it.
-func (c *Controller) records() bool { return c.set.Moves != nil && (!c.set.Shared || c.isDurable()) }
+func (c *Controller) records() bool {
+	return c.set.Moves != nil && (!c.agreement.terms().notices || c.isDurable())
+}
 
 // addRecord adds the layout to the marker of a server.
 func (c *Controller) addRecord(m *marker, server int) {
@@ -159,14 +159,7 @@ func (c *Controller) follow(l Layout) (changed bool) {
 		c.followed = 0
 		return false
 	}
-	if c.set.Shared && !slices.IsSorted(next.Order) { // a fleet places keys in the order of the slots
-		size := len(next.Servers)
-		next, _ = next.compact()
-		next.Servers = append(next.Servers, make([]Listed, size-len(next.Servers))...)
-	}
-	if c.set.Shared {
-		next.Order = nil
-	}
+	next = c.agreement.arrange(next)
 	if next.Equal(c.layout()) {
 		return false
 	}

@@ -238,12 +238,14 @@ func (s *server) mustLeave() bool {
 // makeSlot makes sure that a server slot exists.
 func (c *Controller) makeSlot(i int) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	for i >= len(c.servers) {
-		c.servers, c.latest, c.reports = append(c.servers, server{state: unserved}), append(c.latest, report{}), append(c.reports, report{})
+		c.servers = append(c.servers, server{state: unserved})
+		c.latest = append(c.latest, report{})
+		c.reports = append(c.reports, report{})
 	}
-	if c.servers[i].Name == "" && !c.set.Shared {
-		c.reports[i] = report{}
+	c.mu.Unlock()
+	if c.servers[i].Name == "" {
+		c.agreement.admit(i)
 	}
 }
 
@@ -406,7 +408,7 @@ func (c *Controller) completeSwitch(copier *move.Copier) {
 	if copier != nil {
 		c.set.Log.Info("keys have moved, and their new servers are in use", "pool", c.set.Pool, "epoch", c.epoch)
 	}
-	c.cleanRefuges()
+	c.agreement.flushRefuges(c.dirtyRefuges())
 }
 
 // handOver writes the markers for a move to a server that joinWithData has prepared. No proxy uses the replaced server any more.
@@ -448,13 +450,7 @@ func (c *Controller) cancelGiveKeys(before []server, was Layout, marked bool) {
 // removeServer removes a server without keys from the list.
 func (c *Controller) removeServer(i int) {
 	gone := c.servers[i]
-	if !c.set.Shared { // a fleet recognises a former server by its marker, and its notice leads followers to the others
-		delete(c.known, c.member(i))
-		// If a move has failed, the servers in the file keep their record, which leads a restarted proxy to the keys.
-		if gone.state == up && !(c.records() && hasAddress(c.set.Servers, gone.Address)) && c.leave(i) != nil {
-			c.log(i).Warn("a server that leaves the pool may still have a marker: empty it before it joins again")
-		}
-	}
+	c.agreement.release(i)
 	delete(c.unsecured, i)
 	c.servers[i] = server{state: unserved}
 	lists := c.world.(Lists)

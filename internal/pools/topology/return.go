@@ -1,11 +1,9 @@
 package topology
 
 import (
-	"cmp"
 	"errors"
 
 	"ringmain/internal/pools/erase"
-	"ringmain/internal/pools/record"
 	"ringmain/router"
 )
 
@@ -33,7 +31,7 @@ func (c *Controller) bringBack(i int) bool {
 		log.Info("server is used again, without the keys that were written elsewhere")
 	}
 	c.publishStatus(i)
-	c.cleanRefuges()
+	c.agreement.flushRefuges(c.dirtyRefuges())
 	return true
 }
 
@@ -49,7 +47,7 @@ func (c *Controller) tryReturn(i int) (emptied string, err error) {
 	if err != nil {
 		return "", err
 	}
-	c.collect(i)
+	c.recorder.collect(i)
 	if s.runID == "" || c.isDurable() {
 		emptied, err = c.takeOverLate(i)
 	} else {
@@ -101,76 +99,6 @@ func (c *Controller) markBack(i int) (acknowledgement, error) {
 	return acknowledged, nil
 }
 
-// Values of server.recordLost.
-const (
-	flushedByClient = record.Flushed
-	tooManyKeys     = record.TooLarge
-	undeclaredKeys  = record.Undeclared
-)
-
-const (
-	// maxRecord limits the record of a server, in bytes. The record can grow for a long time: if an
-	// attempt to bring the server back fails, Ringmain continues to add the keys that clients write on
-	// other servers.
-	maxRecord = 16 << 20
-	// keyCost is approximately how much memory a key takes in the record, besides its own bytes.
-	keyCost = 48
-)
-
-// collect takes the keys that event loops have recorded for a server, and adds them to the server's
-// record. If keys are missing in the record, collect drops the record, because the server will be
-// emptied. A record in the refuges is only read once, by deleteLateKeys.
-func (c *Controller) collect(i int) {
-	s := &c.servers[i]
-	if s.shared != nil || c.isDurable() {
-		return
-	}
-	if s.note(c.world.TakeMissed(i)); c.set.Shared && s.recordLost == tooManyKeys {
-		s.recordLost = notRecorded
-	}
-}
-
-// note adds what a server has missed to its record.
-func (s *server) note(missed Missed) {
-	switch {
-	case missed.Flushed:
-		s.recordLost = cmp.Or(s.recordLost, flushedByClient)
-	case s.recordLost != "":
-	case missed.Undeclared:
-		s.recordLost = undeclaredKeys
-	case missed.Incomplete || !s.remember(missed.Keys):
-		s.recordLost = tooManyKeys
-	}
-	if s.recordLost != "" {
-		s.record = nil
-	}
-}
-
-// remember adds keys to the record. It returns false if the record becomes too large.
-func (s *server) remember(keys []string) bool {
-	if s.record == nil {
-		s.record = map[string]struct{}{}
-	}
-	size := 0
-	for key := range s.record {
-		size += len(key) + keyCost
-	}
-	for _, key := range keys {
-		if _, known := s.record[key]; !known {
-			s.record[key] = struct{}{}
-			size += len(key) + keyCost
-		}
-	}
-	return size <= maxRecord
-}
-
-// mayHaveMarker reports whether a server of a fleet has one of the markers that are possible while the coordinator does not know
-// which: it has not inspected the server yet, or the server has failed while it got a new marker.
-func (c *Controller) mayHaveMarker(s *server, markerText string) bool {
-	m, ok := readMarker(markerText, c.set.Pool)
-	return c.set.Shared && s.marker == unknownMarker && s.emptying == "" && ok && m.RunID == s.runID
-}
-
 // prepareReturn changes the state of a server to up, and returns the new view. Event loops do not use
 // this view yet. prepareReturn also marks the used refuges of the other servers as dirty, because they
 // have copies of the returning server's keys, and these copies will become old.
@@ -203,9 +131,9 @@ func (c *Controller) refugesOfOthers(i int) (refuges []Vacated) {
 func (c *Controller) deleteLateKeys(i int, emptied *string) error {
 	s := &c.servers[i]
 	known := s.recordLost
-	c.collect(i)
-	if s.isRecorded() && *emptied == "" {
-		if err := c.readRecord(i); err != nil {
+	c.recorder.collect(i)
+	if *emptied == "" {
+		if err := c.recorder.complete(i); err != nil {
 			return err
 		}
 	}

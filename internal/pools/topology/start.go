@@ -11,8 +11,7 @@ import (
 // start takes over the servers from the previous Ringmain process. If it returns false, it must be
 // called again.
 func (c *Controller) start() bool {
-	if c.set.Resume != nil {
-		c.resume()
+	if c.agreement.resume() {
 		return true
 	}
 	seen, reached := c.examineRecorded()
@@ -27,7 +26,7 @@ func (c *Controller) start() bool {
 	})
 	last := lastView(seen, c.markersNeeded)
 	c.unmarked = c.set.Moves != nil && c.set.Previous == nil && c.neverRerouted(seen)
-	c.limits, c.known = c.knownLimits(seen), c.knownAtStart(seen, last)
+	c.limits, c.known = c.agreement.findLimits(seen), c.knownAtStart(seen, last)
 	c.epoch = max(c.epoch, latestEpoch(seen)) + 1
 	now := c.world.Now()
 	for i, g := range seen {
@@ -160,45 +159,10 @@ func (c *Controller) markFirstView() bool {
 		}
 		marked++
 		// Until now, other proxies that follow an earlier plan may have written to the refuge.
-		s.dirty = c.set.Shared && !c.isDurable()
+		s.dirty = c.agreement.terms().stragglers && !c.isDurable()
 		s.refugeUsed = s.dirty
 	}
 	return marked > 0 || refused == ""
-}
-
-// resume continues to use the servers as the previous Controller did, see Settings.Resume.
-func (c *Controller) resume() {
-	c.epoch = c.set.FirstEpoch
-	now := c.world.Now()
-	for i, p := range c.set.Resume {
-		s := &c.servers[i]
-		s.state, s.reason, s.since, s.runID = up, "is in use", now, p.RunID
-		s.dirty, s.drained, s.leftovers, s.marker = p.Dirty, p.Drained, p.Leftovers, unknownMarker
-		switch {
-		case p.Rerouted:
-			s.state, s.reason = rerouted, p.Down
-		case p.Down != "":
-			s.state, s.reason = unserved, p.Down
-		}
-		if s.state != up && !c.isDurable() {
-			c.resumeRecord(s, &p)
-		}
-		s.refugeUsed = s.state == up && !c.isDurable() // the previous Controller may have used the refuge
-		if p.Name == "" {
-			s.state = unserved
-		} else if p.RunID != "" {
-			c.known[c.member(i)] = true
-		}
-	}
-	c.inherited, c.intent, c.followed = c.set.Resumed.Intent, c.set.Resumed.Intent, c.epoch
-	if c.records() { // the previous coordinator may have ended between the markers of a switch and its plan
-		c.revoke()
-	}
-	c.serve()
-	c.secureInherited()
-	for i := range c.servers {
-		c.publishStatus(i)
-	}
 }
 
 // secureInherited is secureLater for leftovers of an earlier Controller, which may be from a switch.

@@ -31,16 +31,9 @@ type Settings struct {
 	// Interval is the time between two inspections of each server, and the pause before a retry.
 	Interval time.Duration
 	Log      *slog.Logger
-	// Shared is set if several proxies use the servers. World then makes all these proxies follow the Controller.
-	Shared bool
-	// Resume says how the previous Controller of these proxies used the servers. The new Controller continues in the same
-	// way, and its first epoch is FirstEpoch. FirstEpoch must be higher than all earlier epochs. If Resume is nil, the
-	// Controller examines the servers to find out which data it can use.
-	Resume     []Planned
-	FirstEpoch uint64
-	// Resumed is the rest of the plan that a coordinator has found.
-	Resumed Declaration
-	// Previous says how an earlier Controller of this process used the servers. If it is nil, there was none, or Shared is
+	// Fleet is nil for a sole proxy. Otherwise, World makes all proxies follow the Controller.
+	Fleet *FleetSettings
+	// Previous says how an earlier Controller of this process used the servers. If it is nil, there was none, or Fleet is
 	// set. A Controller that starts then finds out from the markers which servers were in use last.
 	Previous *Final
 	// Forced is set if an operator has skipped the checks of the reload that starts this Controller. A server whose data may be
@@ -57,11 +50,6 @@ type Settings struct {
 	Slots int
 	// Moves is nil if keys never move with their servers. Otherwise, World must implement Lists.
 	Moves *Moves
-	// Lost reports whether another Controller may have replaced this one. It is nil unless Shared is set.
-	Lost func() bool
-	// Busy reports whether a server may be executing a slow command. Returns and the requests of operators then wait, because
-	// they would fail, and could cost the command its reply. Busy may be nil.
-	Busy func() bool
 	// Await lets a request wait until done is closed, and returns false if ctx ends first. It may be nil.
 	Await func(ctx context.Context, done <-chan struct{}) bool
 	// StatusChanged is called on Run's goroutine whenever the status of a server changes.

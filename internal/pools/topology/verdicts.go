@@ -70,7 +70,7 @@ func (c *Controller) comebackOf(i int, runID, markerText string) situation {
 	at.sameProcess = runID == s.runID
 	at.recordLost = s.recordLost
 	at.foreignMarker = markerText != "" && !IsMarker(markerText, c.set.Pool)
-	at.otherMarker = markerText != s.marker && !c.mayHaveMarker(s, markerText)
+	at.otherMarker = markerText != s.marker && !c.agreement.mayHaveMarker(s, markerText)
 	at.flush = c.set.Flush
 	at.complete = s.complete
 	return at

@@ -1,9 +1,6 @@
 package topology
 
-import (
-	"slices"
-	"strconv"
-)
+import "strconv"
 
 // watch inspects all servers that are up.
 func (c *Controller) watch() {
@@ -12,18 +9,14 @@ func (c *Controller) watch() {
 			c.inspect(i)
 		}
 	}
-	c.watchRecords()
+	c.recorder.watch()
 }
 
 // isOwnMarker reports whether this process has written the given marker. If several proxies share the servers, the
 // markers of all these proxies count.
 func (c *Controller) isOwnMarker(markerText string) bool {
 	m, ok := readMarker(markerText, c.set.Pool)
-	return ok && c.isOwn(&m)
-}
-
-func (c *Controller) isOwn(m *marker) bool {
-	return processOf(m.Incarnation) == processOf(c.set.Incarnation) || c.set.Shared
+	return ok && c.agreement.wrote(&m)
 }
 
 // inspect checks that a server is still the same process, has its marker, and is not used by other
@@ -43,17 +36,10 @@ func (c *Controller) inspect(i int) {
 		c.inspectDurable(i)
 		return
 	}
-	if !c.set.Shared {
-		conns, err := c.foreignConns(i, allDatabases)
-		if err != nil {
-			return
-		}
-		if slices.ContainsFunc(conns, c.isOtherProcess) {
-			c.endRerouting("another proxy is connected to node " + strconv.Quote(s.Name) + ", although topology.sole_proxy is true")
-			return
-		}
+	if !c.agreement.inspect(i) {
+		return
 	}
-	c.inspectParts(i)
+	c.recorder.inspect(i)
 	if err := c.inspectMarker(i); err == nil && !s.refugeUsed && c.ended == "" {
 		c.inspectRefuge(i)
 	}
@@ -82,7 +68,7 @@ func (c *Controller) inspectMarker(i int) error {
 // inspectRefuge ends rerouting if a refuge that Ringmain has not used yet has keys of another application.
 func (c *Controller) inspectRefuge(i int) {
 	own := int64(1) // the number of Ringmain's own keys in the refuge: the marker
-	if c.set.Shared {
+	if c.agreement.terms().notices {
 		own++ // and the notice
 	}
 	if keys, err := c.callInteger(i, c.set.Refuge, "DBSIZE"); err == nil && keys > own {

@@ -1,0 +1,176 @@
+package topology
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// FleetSettings are the Settings that only a coordinator has.
+type FleetSettings struct {
+	// Resume says how the previous Controller of these proxies used the servers. The new Controller continues in the same
+	// way, and its first epoch is FirstEpoch. FirstEpoch must be higher than all earlier epochs. If Resume is nil, the
+	// Controller examines the servers to find out which data it can use.
+	Resume     []Planned
+	FirstEpoch uint64
+	// Resumed is the rest of the plan that a coordinator has found.
+	Resumed Declaration
+	// Lost reports whether another Controller may have replaced this one. It may be nil.
+	Lost func() bool
+	// Busy reports whether a server may be executing a slow command. Returns and the requests of operators then wait, because
+	// they would fail, and could cost the command its reply. Busy may be nil.
+	Busy func() bool
+}
+
+// fleet is the agreement of several proxies, through plans and permits. Its World is a Coordinator, and its successor has the plan.
+type fleet struct {
+	c   *Controller
+	set *FleetSettings
+}
+
+// terms allows few seals, because each makes commands wait for more than a permit.
+func (*fleet) terms() terms {
+	return terms{notices: true, stragglers: true, maxSeals: 4, sealPause: 3 * time.Second, shortestWait: 15 * poll}
+}
+
+// resume continues to use the servers as the previous Controller did, see FleetSettings.Resume.
+func (a *fleet) resume() bool {
+	if a.set.Resume == nil {
+		return false
+	}
+	c := a.c
+	c.epoch = a.set.FirstEpoch
+	now := c.world.Now()
+	for i, p := range a.set.Resume {
+		s := &c.servers[i]
+		s.state, s.reason, s.since, s.runID = up, "is in use", now, p.RunID
+		s.dirty, s.drained, s.leftovers, s.marker = p.Dirty, p.Drained, p.Leftovers, unknownMarker
+		switch {
+		case p.Rerouted:
+			s.state, s.reason = rerouted, p.Down
+		case p.Down != "":
+			s.state, s.reason = unserved, p.Down
+		}
+		if s.state != up {
+			c.recorder.resume(s, &p, a.set.Resume)
+		}
+		s.refugeUsed = s.state == up && !c.isDurable() // the previous Controller may have used the refuge
+		if p.Name == "" {
+			s.state = unserved
+		} else if p.RunID != "" {
+			c.known[c.member(i)] = true
+		}
+	}
+	c.inherited, c.intent, c.followed = a.set.Resumed.Intent, a.set.Resumed.Intent, c.epoch
+	if c.records() { // the previous coordinator may have ended between the markers of a switch and its plan
+		c.revoke()
+	}
+	c.serve()
+	c.secureInherited()
+	for i := range c.servers {
+		c.publishStatus(i)
+	}
+	return true
+}
+
+// arrange puts the servers into slots in their order, because a plan has no other.
+func (*fleet) arrange(l Layout) Layout {
+	if !slices.IsSorted(l.Order) {
+		size := len(l.Servers)
+		l, _ = l.compact()
+		l.Servers = append(l.Servers, make([]Listed, size-len(l.Servers))...)
+	}
+	l.Order = nil
+	return l
+}
+
+func (*fleet) findLimits([]*findings) outLimits { return noLimits }
+func (*fleet) renewLimits()                     {}
+func (*fleet) wrote(*marker) bool               { return true }
+func (a *fleet) lost() bool                     { return a.set.Lost != nil && a.set.Lost() }
+
+// mayHaveMarker accepts any marker of the same process while the coordinator does not know which to expect: it has not inspected
+// the server yet, or the server has failed while it got a new marker.
+func (a *fleet) mayHaveMarker(s *server, markerText string) bool {
+	m, ok := readMarker(markerText, a.c.set.Pool)
+	return ok && s.marker == unknownMarker && s.emptying == "" && m.RunID == s.runID
+}
+
+// findsBusy asks each server, so a slow command that has just begun is either over or known by then, and a proxy that is itself
+// slow delays nothing.
+func (a *fleet) findsBusy() bool {
+	if a.set.Busy == nil {
+		return false
+	}
+	c := a.c
+	for i := range c.servers {
+		if c.servers[i].state != up {
+			continue
+		}
+		if _, err := c.call(i, c.set.Refuge, "GET", MarkerKey); err != nil && a.set.Busy() {
+			return true
+		}
+	}
+	return false
+}
+
+func (a *fleet) mayDrainDurable() error {
+	if n := a.c.count(); a.c.countInUse() <= majority(n) {
+		return refusal(fmt.Sprintf("cannot be drained, because the proxies need a majority of the %d servers: add one first", n))
+	}
+	return nil
+}
+
+func (a *fleet) abandonCommand(node string, next Layout) string {
+	if i := Find(next.Servers, node); i >= 0 {
+		return fmt.Sprintf("ringmain servers %s move %s %s --yes", a.c.set.Pool, node, next.Servers[i].Address)
+	}
+	return fmt.Sprintf("ringmain servers %s remove %s --yes", a.c.set.Pool, node)
+}
+
+// admit keeps the slot's report, which follows the members' votes.
+func (*fleet) admit(int) {}
+
+// release leaves the marker, by which a fleet recognises a former server, and the notice, which leads followers to the others.
+func (*fleet) release(int) {}
+
+func (a *fleet) commitRequests() { a.c.serve() }
+
+// commitSweep writes one plan, after the last server. Until then, the plan lists more leftovers than there are, which is safe.
+func (a *fleet) commitSweep() {
+	if !a.c.hasLeftovers() {
+		a.c.serve()
+	}
+}
+
+// flushRefuges flushes all dirty refuges, so that a single plan reports them.
+func (a *fleet) flushRefuges([]int) {
+	c := a.c
+	flushed := false
+	for _, i := range c.dirtyRefuges() {
+		if c.cleanRefuge(i) {
+			flushed = true
+		} else {
+			c.servers[i].retry = c.world.Now().Add(c.set.Interval) // or settle would begin a round for each server that fails
+		}
+	}
+	if flushed {
+		c.serve()
+	}
+}
+
+// The other proxies follow the plan, so they are welcome.
+
+func (*fleet) closing(listedConn)  {}
+func (*fleet) othersAreBack() bool { return true }
+func (*fleet) inspect(int) bool    { return true }
+func (*fleet) checkAlone() error   { return nil }
+
+func (a *fleet) mayCopy() error {
+	c := a.c
+	first := slices.IndexFunc(c.servers, func(s server) bool { return s.state == up })
+	if !c.isDurable() && first >= 0 && c.servesEarlierRelease(first) {
+		return errEarlierRelease
+	}
+	return nil
+}

@@ -1,0 +1,113 @@
+package topology
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// sole is the agreement of a proxy whose servers no other one uses. Its successor has only the markers, or Final.
+type sole struct {
+	c *Controller
+	// othersReturn is when the other proxies whose connections were closed have connected again.
+	othersReturn time.Time
+}
+
+// reconnectTime is how long a running proxy can need to connect to a server again.
+const reconnectTime = 2500 * time.Millisecond
+
+func (*sole) terms() terms {
+	return terms{maxSeals: 20, sealPause: 250 * time.Millisecond, shortestWait: poll}
+}
+
+func (*sole) resume() bool                       { return false }
+func (*sole) arrange(l Layout) Layout            { return l }
+func (*sole) mayHaveMarker(*server, string) bool { return false }
+func (*sole) lost() bool                         { return false }
+
+func (a *sole) wrote(m *marker) bool {
+	return processOf(m.Incarnation) == processOf(a.c.set.Incarnation)
+}
+
+func (*sole) findsBusy() bool                      { return false }
+func (*sole) mayDrainDurable() error               { return nil }
+func (*sole) abandonCommand(string, Layout) string { return "ringmain reload --force" }
+func (*sole) commitRequests()                      {}
+func (a *sole) commitSweep()                       { a.c.serve() }
+
+// admit forgets what the health checks have said about the slot's former server.
+func (a *sole) admit(slot int) {
+	a.c.mu.Lock()
+	defer a.c.mu.Unlock()
+	a.c.reports[slot] = report{}
+}
+
+// release deletes the server's marker, so that no later process trusts its data.
+func (a *sole) release(slot int) {
+	c := a.c
+	s := &c.servers[slot]
+	delete(c.known, c.member(slot))
+	// If a move has failed, the servers in the file keep their record, which leads a restarted proxy to the keys.
+	if s.state != up || c.records() && hasAddress(c.set.Servers, s.Address) {
+		return
+	}
+	if err := c.leave(slot); err != nil {
+		c.log(slot).Warn("a server that leaves the pool may still have a marker: empty it before it joins again")
+	}
+}
+
+// flushRefuges uses each refuge again at once.
+func (a *sole) flushRefuges(due []int) {
+	for _, i := range due {
+		if a.c.cleanRefuge(i) {
+			a.c.serve()
+		}
+	}
+}
+
+func (a *sole) closing(conn listedConn) {
+	if a.isOtherProcess(conn) {
+		a.othersReturn = a.c.world.Now().Add(reconnectTime)
+	}
+}
+
+func (a *sole) othersAreBack() bool { return !a.c.world.Now().Before(a.othersReturn) }
+func (*sole) mayCopy() error        { return nil }
+
+func (a *sole) inspect(server int) bool {
+	c := a.c
+	conns, err := c.foreignConns(server, allDatabases)
+	if err != nil {
+		return false
+	}
+	if slices.ContainsFunc(conns, a.isOtherProcess) {
+		c.endRerouting(fmt.Sprintf("another proxy is connected to node %q, although topology.sole_proxy is true", c.servers[server].Name))
+		return false
+	}
+	return true
+}
+
+func (a *sole) checkAlone() error {
+	c := a.c
+	for i := range c.servers {
+		if c.servers[i].state != up {
+			continue
+		}
+		conns, err := c.foreignConns(i, allDatabases)
+		if err != nil {
+			return fmt.Errorf("node %q: %w", c.servers[i].Name, err)
+		}
+		if slices.ContainsFunc(conns, a.isOtherProcess) {
+			return refusal(fmt.Sprintf("no key moves while another proxy is connected to node %q, because topology.sole_proxy is true: "+
+				"stop that proxy", c.servers[i].Name))
+		}
+	}
+	return nil
+}
+
+// isOtherProcess reports whether a connection of Ringmain is from another process. During a reload, another pool of this process can
+// still be connected to a server that has just joined.
+func (a *sole) isOtherProcess(conn listedConn) bool {
+	return !strings.HasPrefix(conn.name, NamePrefix+processOf(a.c.set.Incarnation))
+}
