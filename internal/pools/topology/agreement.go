@@ -21,6 +21,8 @@ type terms struct {
 	notices bool
 	// stragglers is set if a proxy can write to a place after a change, until its connections there are closed.
 	stragglers bool
+	// slowSteps is set if a step can take seconds.
+	slowSteps bool
 	// maxSeals limits how often an attempt to move makes commands wait. sealPause is the time in between.
 	maxSeals  int
 	sealPause time.Duration

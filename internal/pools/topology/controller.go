@@ -1,35 +1,31 @@
 package topology
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"log/slog"
-	"slices"
-	"sync"
 	"time"
 
 	"ringmain/internal/pools/move"
 )
 
 // Controller decides which servers of a pool are in use. Any goroutine may call its methods, except
-// Run.
+// Run. DESIGN.md has a map of its parts.
 type Controller struct {
-	set       Settings
-	world     World
+	set Settings
+	inbox
+
+	// Only Run's goroutine uses the other fields, except where their types say otherwise.
+	caller
+	roster
+	lists     Lists // the World, or nil if it cannot change the list
 	agreement agreement
 	recorder  recorder
+	startup   startup
+	sweeper   sweeper
+	move      *plannedMove // nil unless one is in progress; requests then wait, and servers without keys stay
+	lastMove  moveResult
 
-	mu        sync.Mutex
-	reports   []report // the index is the server slot
-	requests  []*request
-	stopped   bool // Run has ended
-	undecided bool // see setUndecided
-
-	// Only Run's goroutine uses the other fields.
-	servers []server
 	latest  []report        // the reports that Run has last seen
-	known   map[string]bool // the servers that have been in use and may be emptied unasked, by the result of Controller.member
+	known   map[string]bool // the servers that have been in use and may be emptied unasked, by the result of roster.member
 	epoch   uint64
 	started bool      // the first view is in use
 	limits  outLimits // see limits.go
@@ -38,14 +34,8 @@ type Controller struct {
 	left    bool      // Leave was called, so the Controller does nothing any more
 	ending  bool      // the field ended was set a moment ago, so step must call unserveAll next
 	tick    time.Time // when all servers are inspected next
-	// hashing and order are as in Layout. followed is the epoch of the record that the start has followed, or 0. operatorDecides is set
-	// once an operator has accepted a record that may be outdated.
-	hashing         Hashing
-	order           []int
-	followed        uint64
-	operatorDecides bool
-	unmarked        bool // the start has found no sign that the servers were ever rerouted
-	moving
+	// intent is as in Declaration. inherited is that of the previous coordinator, until it is taken up.
+	intent, inherited *ListChange
 	// markersNeeded returns how many servers must have the marker of a view so that a starting process trusts the view. It is
 	// Controller.enough, except in some tests.
 	markersNeeded func(*marker) int
@@ -54,56 +44,18 @@ type Controller struct {
 	acknowledge func(*Controller, int) (acknowledgement, error)
 }
 
-// moving is the state of a Controller's changes of the layout.
-type moving struct {
-	changing bool // a change is in progress, so requests wait, and servers without keys stay
-	phase    phase
-	// intent is as in Declaration. inherited is that of the previous coordinator, until it is taken up.
-	intent, inherited *ListChange
-	denied            error             // what the servers have refused in the middle of an attempt
-	forgot            bool              // the latest move could not copy its keys
-	began             bool              // a move has begun for the present request
-	logged            string            // the latest outcome in the log
-	unsecured         map[int]*Securing // by slot, see secureLater
-	findsLeftovers    bool              // a marker that the start has read has some, from a switch
-	lost              string            // says whose keys the latest move has left behind
-	securing          string            // what the sweep waits for
-	// swept is finished when no leftovers remain, and is nil from then on. outcome is then published.
-	swept   *request
-	outcome move.Phase
-}
-
-// report is what health checks and connections have found out about a server.
-type report struct {
-	down    string // why the server is down; "" if the server is up
-	changed bool   // a connection has reached a new process, so the server was restarted
-}
-
-// request is a request from an operator.
-type request struct {
-	do   func(*Controller) error
-	done chan struct{} // closed when err is set
-	err  error
-	// early is set if Run also executes the request before the first view is in use.
-	early bool
-}
-
-func newRequest(do func(*Controller) error, early bool) *request {
-	return &request{do: do, done: make(chan struct{}), early: early}
-}
-
-func (r *request) finish(err error) {
-	r.err = err
-	close(r.done)
-}
-
 // New returns a Controller. It does nothing until Run is called.
 func New(set Settings, world World) *Controller {
-	c := &Controller{set: set, world: world, reports: make([]report, len(set.Servers)), latest: make([]report, len(set.Servers)), known: map[string]bool{}, limits: noLimits}
+	c := &Controller{set: set, caller: caller{world}, known: map[string]bool{}, limits: noLimits}
+	c.lists, _ = world.(Lists)
+	c.reports = make([]report, len(set.Servers))
+	c.latest = make([]report, len(set.Servers))
+	c.startup.c = c
+	c.sweeper = sweeper{c: c, unsecured: map[int]*Securing{}}
 	for _, s := range set.Servers {
 		c.servers = append(c.servers, server{Listed: s, state: unserved, reason: "is not in use yet"})
 	}
-	c.hashing, c.unsecured = set.Hashing, map[int]*Securing{}
+	c.hashing = set.Hashing
 	if set.Fleet == nil {
 		c.agreement = &sole{c: c}
 		c.recorder = &loopRecords{c: c}
@@ -124,137 +76,10 @@ func New(set Settings, world World) *Controller {
 	return c
 }
 
-// HealthChanged tells the Controller the result of the health checks: the reason why a server is down, or "" if it is
-// up. After the call, the caller must make World.Wait return.
-func (c *Controller) HealthChanged(server int, down string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if server < len(c.reports) {
-		c.reports[server].down = down
-	}
-}
-
-// ProcessChanged tells the Controller that a server was restarted. Call it when a connection has reached a process with
-// a new run id. After the call, the caller must make World.Wait return.
-func (c *Controller) ProcessChanged(server int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if server < len(c.reports) {
-		c.reports[server].changed = true
-	}
-}
-
-// Refusal is the error for a request that the state of the servers does not allow. If Drain or
-// Undrain returns it, Reason is a clause about the server, such as "is drained already".
-type Refusal struct {
-	Reason string
-	// Done is set if there is nothing to do, because the servers are already used as requested.
-	Done bool
-}
-
-func (r Refusal) Error() string { return r.Reason }
-
-func refusal(reason string) error { return Refusal{Reason: reason} }
-
-// ErrStopping is the error for requests after Run has ended.
-var ErrStopping = errors.New("this pool is just changing, or Ringmain is stopping: try again later")
-
-// Drain takes a server out of use for maintenance: pending commands finish, and the other servers
-// take over its keys. It returns when no event loop uses the server any more. A call of wake must
-// make World.Wait return.
-func (c *Controller) Drain(ctx context.Context, server int, wake func()) error {
-	return c.moveRequest(ctx, wake, func(c *Controller) error { return c.drain(server) })
-}
-
-// Undrain puts a drained server back into use. It returns nil when the server is in use, or an error if the server cannot be
-// used yet. wake has the same meaning as in Drain.
-func (c *Controller) Undrain(ctx context.Context, server int, wake func()) error {
-	return c.moveRequest(ctx, wake, func(c *Controller) error { return c.undrain(server) })
-}
-
-// Adopt lets the pool use all servers that wait for a decision about their data. If empty is true, this data is deleted
-// first. wake has the same meaning as in Drain.
-func (c *Controller) Adopt(ctx context.Context, empty bool, wake func()) error {
-	if c.isUndecided() && c.isDurable() && !empty {
-		return c.earlyRequest(ctx, wake, func(c *Controller) error {
-			c.operatorDecides = true
-			return nil
-		})
-	}
-	return c.request(ctx, wake, func(c *Controller) error { return c.adopt(empty) })
-}
-
-// Idle returns nil as soon as the Controller can begin a request. wake has the same meaning as in Drain.
-func (c *Controller) Idle(ctx context.Context, wake func()) error {
-	return c.request(ctx, wake, func(*Controller) error { return nil })
-}
-
-// ErrWithdrawn is the error for a request whose context has ended before the request was begun. It is never executed.
-var ErrWithdrawn = errors.New("the request could not be begun in time, and is withdrawn: try again when ringmain top shows that the servers are up")
-
-// request passes f to Run, waits until Run has called it, and returns its result. If ctx ends, request returns ErrWithdrawn,
-// or the error of ctx if Run has already begun to call f.
-func (c *Controller) request(ctx context.Context, wake func(), f func(*Controller) error) error {
-	return c.await(ctx, wake, newRequest(f, false))
-}
-
-// earlyRequest is like request, but Run also calls f before the first view is in use, and after ctx has ended.
-func (c *Controller) earlyRequest(ctx context.Context, wake func(), f func(*Controller) error) error {
-	return c.await(ctx, wake, newRequest(f, true))
-}
-
-func (c *Controller) await(ctx context.Context, wake func(), r *request) error {
-	c.mu.Lock()
-	if c.stopped {
-		c.mu.Unlock()
-		return ErrStopping
-	}
-	c.requests = append(c.requests, r)
-	c.mu.Unlock()
-	wake()
-	if c.awaitClosed(ctx, r.done) {
-		return r.err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if i := slices.Index(c.requests, r); i >= 0 && !r.early {
-		c.requests = slices.Delete(c.requests, i, i+1)
-		return ErrWithdrawn
-	}
-	return ctx.Err()
-}
-
-// adopt does the work of Adopt on Run's goroutine.
-func (c *Controller) adopt(empty bool) error {
-	adopted, failed := 0, error(nil)
-	for i := range c.servers {
-		s := &c.servers[i]
-		if !s.unknownData {
-			continue
-		}
-		adopted++
-		s.adopted = adoptData
-		if empty {
-			s.adopted = adoptEmpty
-		}
-		if !c.bringBack(i) {
-			failed = fmt.Errorf("node %q is not in use yet: it %s", s.Name, s.reason)
-			if s.adopted == adoptEmpty && s.unknownData { // the operator gets an error, so nothing may be deleted later
-				s.adopted = notAdopted
-				failed = fmt.Errorf("node %q is not in use yet, because a server has not answered or has refused a command: run the command again", s.Name)
-			}
-		}
-	}
-	if adopted == 0 {
-		return refusal("no server holds data that is not known to be this pool's, so there is nothing to adopt")
-	}
-	return failed
-}
-
 // Run does the work of the Controller until World.Wait returns false.
 func (c *Controller) Run() {
 	defer c.stop()
-	for c.left || !c.start() {
+	for c.left || !c.startup.run() {
 		for r := c.nextRequest(true); r != nil; r = c.nextRequest(true) {
 			r.finish(r.do(c))
 		}
@@ -273,14 +98,12 @@ func (c *Controller) Run() {
 
 // stop refuses all requests, now and later.
 func (c *Controller) stop() {
-	c.mu.Lock()
-	c.stopped = true
-	c.mu.Unlock()
+	c.refuseRequests()
 	if m := c.set.Moves; m != nil {
 		m.Board.Update(func(s *move.Status) { s.Phase, s.Note = move.Failed, ErrStopping.Error() })
 	}
-	if c.swept != nil {
-		c.swept.finish(nil)
+	if c.sweeper.swept != nil {
+		c.sweeper.swept.finish(nil)
 	}
 	for r := c.nextRequest(false); r != nil; r = c.nextRequest(false) {
 		r.finish(ErrStopping)
@@ -332,49 +155,25 @@ func (c *Controller) step() {
 		c.takeOutFailed()
 	}
 	c.agreement.renewLimits()
-	if !c.changing {
+	if c.move == nil {
 		c.takeUp()
-		c.reportSweep()
+		c.sweeper.report()
 	}
 }
 
 // mustWait reports whether requests must stay in the queue because a change is in progress, or a server is busy. This includes
 // requests that arrive right after the call.
 func (c *Controller) mustWait() bool {
-	c.mu.Lock()
-	none := len(c.requests) == 0
-	c.mu.Unlock()
-	return c.changing || none || c.agreement.findsBusy()
-}
-
-// nextRequest removes the oldest request from the queue, and returns it. If onlyEarly is set, it ignores all requests that are not early.
-func (c *Controller) nextRequest(onlyEarly bool) *request {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	i := slices.IndexFunc(c.requests, func(r *request) bool { return r.early || !onlyEarly })
-	if i < 0 {
-		return nil
-	}
-	r := c.requests[i]
-	c.requests = slices.Delete(c.requests, i, i+1)
-	return r
+	return c.move != nil || !c.hasRequests() || c.agreement.findsBusy()
 }
 
 // takeOutFailed takes out the servers that are down or were restarted.
 func (c *Controller) takeOutFailed() {
-	c.mu.Lock()
-	for i, found := range c.reports {
-		c.latest[i].down = found.down
-		c.latest[i].changed = c.latest[i].changed || found.changed
-		c.reports[i].changed = false
-	}
-	c.mu.Unlock()
+	c.takeReports(c.latest)
 	for i := range c.servers {
 		s, found := &c.servers[i], &c.latest[i]
-		if c.agreement.terms().stragglers { // in a fleet, taking out the previous server may have taken seconds, so read the report again
-			c.mu.Lock()
-			found.down = c.reports[i].down
-			c.mu.Unlock()
+		if c.agreement.terms().slowSteps { // taking out the previous server may have taken seconds, so read the report again
+			found.down = c.down(i)
 		}
 		switch {
 		case s.state != up:
@@ -397,14 +196,14 @@ func (c *Controller) settle(i int) {
 	}
 	s.retry = c.world.Now().Add(c.set.Interval) // the time of the next attempt, if this one fails
 	switch {
-	case s.mustLeave() && !c.changing:
+	case s.mustLeave() && c.move == nil:
 		c.removeServer(i)
 		return
 	case s.state == up && s.dirty:
 		c.agreement.flushRefuges([]int{i})
 		return
 	case s.state == up:
-		c.deleteLeftovers(i)
+		c.sweeper.deleteLeftovers(i)
 		return
 	}
 	if c.mayReturn(i) && !c.agreement.findsBusy() {
@@ -423,7 +222,7 @@ func (c *Controller) settle(i int) {
 // pending reports whether settle has something to do for a server.
 func (c *Controller) pending(i int) bool {
 	s := &c.servers[i]
-	return s.mustLeave() && !c.changing || s.state == up && (s.dirty || s.leftovers && !s.receives) || c.mayReturn(i) || c.mayReroute(i)
+	return s.mustLeave() && c.move == nil || s.state == up && (s.dirty || s.leftovers && !s.receives) || c.mayReturn(i) || c.mayReroute(i)
 }
 
 // mayReturn reports whether a server that is out can be put back into use now.
@@ -454,17 +253,4 @@ func (c *Controller) publishStatus(i int) {
 		status = status.Vacated(s.drained)
 	}
 	c.set.StatusChanged(i, status)
-}
-
-// awaitClosed is Settings.Await, or its default.
-func (c *Controller) awaitClosed(ctx context.Context, done <-chan struct{}) bool {
-	if c.set.Await != nil {
-		return c.set.Await(ctx, done)
-	}
-	select {
-	case <-done:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

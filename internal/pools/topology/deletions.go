@@ -78,3 +78,22 @@ func (c *Controller) deleteRecorded(server int) error {
 
 // FlushRefuge is the script with which a Controller flushes a refuge. Models of servers must know it.
 const FlushRefuge = erase.FlushRefuge
+
+// cleanRefuge flushes the refuge of a server, and reports whether it has succeeded. The caller must commit that.
+func (c *Controller) cleanRefuge(i int) bool {
+	var err error
+	if c.agreement.terms().stragglers {
+		err = c.killConns(i, c.set.Refuge)
+	}
+	if err == nil {
+		err = c.flushRefuge(i, c.markerOf(i, c.epoch))
+	}
+	if err != nil {
+		c.log(i).Debug("the refuge of a server is not flushed yet", "cause", err)
+		return false
+	}
+	c.log(i).Info("the refuge of a server is flushed", "reason", "its rerouted keys may have other servers now")
+	c.servers[i].dirty = false
+	c.servers[i].refugeUsed = false
+	return true
+}

@@ -30,11 +30,12 @@ func (c *Controller) drain(i int) error {
 		c.publishStatus(i)
 		return nil
 	} else if m := c.set.Moves; m != nil && !m.Forgets() {
-		err := c.carryOut("drain "+name, &ListChange{Action: drainAction, Name: name}, func() (*change, error) {
+		intent := &ListChange{Action: drainAction, Name: name}
+		err := c.carryOut(&plannedMove{what: "drain " + name, intent: intent, plan: func() (*change, error) {
 			next := c.layout()
 			next.Vacated = slices.Sorted(slices.Values(append(next.Vacated, i)))
 			return &change{next: next, replaced: -1, drains: true}, cmp.Or(c.mayDrain(i), c.checkInUse(next, nil))
-		})
+		}})
 		if err == nil {
 			c.servers[i].since = c.world.Now()
 			c.publishStatus(i)
@@ -122,14 +123,14 @@ func (c *Controller) undrain(i int) error {
 
 // refill gives a vacated server its keys back. If only an operator can make that succeed, the server stays drained.
 func (c *Controller) refill(i int) error {
-	err := c.carryOut("undrain "+c.servers[i].Name, nil, func() (*change, error) {
+	err := c.carryOut(&plannedMove{what: "undrain " + c.servers[i].Name, plan: func() (*change, error) {
 		if s := &c.servers[i]; s.state != up {
 			return nil, fmt.Errorf("node %q %s", s.Name, s.reason)
 		}
 		next := c.layout()
 		next.Vacated = slices.DeleteFunc(next.Vacated, func(k int) bool { return k == i })
 		return &change{next: next, replaced: -1}, c.checkInUse(next, nil)
-	})
+	}})
 	s := &c.servers[i]
 	if err == nil && s.state == up {
 		s.reason, s.since = "is back", c.world.Now()

@@ -7,28 +7,8 @@ import (
 	"ringmain/router"
 )
 
-// countOut returns the number of servers that are out or vacated. Servers without a weight do not count.
-func (c *Controller) countOut() (n int) {
-	for i := range c.servers {
-		if s := &c.servers[i]; s.Weight > 0 && (s.state != up || s.vacated) {
-			n++
-		}
-	}
-	return n
-}
-
 // maxOut returns how many servers may be out at the same time, see Settings.MaxOut and outLimits.
 func (c *Controller) maxOut() int { return min(c.set.MaxOut(c.count()), c.limits.lowest) }
-
-// count returns the number of servers with keys.
-func (c *Controller) count() (n int) {
-	for i := range c.servers {
-		if c.servers[i].Weight > 0 {
-			n++
-		}
-	}
-	return n
-}
 
 // view returns the current view, for event loops.
 func (c *Controller) view() router.View {

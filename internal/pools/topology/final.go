@@ -16,10 +16,10 @@ type Final struct {
 	incarnation string
 	limits      outLimits
 	// runIDs has the run ids of the servers that were in use. drained has the servers that an operator has drained. The keys of
-	// both maps are results of Controller.member.
+	// both maps are results of roster.member.
 	runIDs  map[string]string
 	drained map[string]bool
-	// known has the servers of the pool that have ever been in use. The keys are also results of Controller.member.
+	// known has the servers of the pool that have ever been in use. The keys are also results of roster.member.
 	known map[string]bool
 	// leftovers has the servers that may still have old copies of keys, see server.leftovers.
 	leftovers map[string]bool
@@ -118,7 +118,7 @@ func (c *Controller) Final() *Final {
 }
 
 // doubtWithoutMarker judges a server of a Final from WithoutMarkers, see doubtAtStart. member is the result of
-// Controller.member for this server.
+// roster.member for this server.
 func (f *Final) doubtWithoutMarker(member string, g *findings) string {
 	switch {
 	case !f.known[member]:
@@ -147,7 +147,7 @@ func (c *Controller) Freeze(ctx context.Context, leaves func(Listed) bool, wake 
 	return c.earlyRequest(ctx, wake, func(c *Controller) error {
 		previous := c.set.Previous
 		switch {
-		case c.changing || c.started && slices.ContainsFunc(c.servers, func(s server) bool { return s.Name != "" && s.Weight == 0 }):
+		case c.move != nil || c.started && slices.ContainsFunc(c.servers, func(s server) bool { return s.Name != "" && s.Weight == 0 }):
 			return refusal("keys are moving")
 		case c.started && len(c.known) == 0 && (previous == nil || !previous.HasRerouted() || len(previous.known) == 0): // all servers wait for ringmain adopt, so no keys were ever rerouted
 		case c.started:
@@ -236,11 +236,11 @@ func (c *Controller) dismiss(s Listed) {
 		return
 	}
 	c.makeSlot(i)
-	c.world.(Lists).Connect(i, s)
+	c.lists.Connect(i, s)
 	if g, err := c.examine(i); err == nil && !g.data && g.marker.hasOnlyCopies() {
 		_ = c.leave(i)
 	}
-	c.world.(Lists).Connect(i, Listed{})
+	c.lists.Connect(i, Listed{})
 }
 
 func (c *Controller) leave(i int) error {

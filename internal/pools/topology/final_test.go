@@ -38,7 +38,7 @@ func TestPoolIsFrozenBeforeItsFirstView(t *testing.T) {
 		server.data.home["key"] = 1
 	}
 	s.away[0], s.deaf[2] = true, true
-	if s.start() {
+	if s.startup.run() {
 		t.Fatal("the first view is in use")
 	}
 	if err := s.requested(func(ctx context.Context, wake func()) error { return s.Freeze(ctx, nobody, wake) }); err != nil {

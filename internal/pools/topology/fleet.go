@@ -30,7 +30,10 @@ type fleet struct {
 
 // terms allows few seals, because each makes commands wait for more than a permit.
 func (*fleet) terms() terms {
-	return terms{notices: true, stragglers: true, maxSeals: 4, sealPause: 3 * time.Second, shortestWait: 15 * poll}
+	return terms{
+		notices: true, stragglers: true, slowSteps: true,
+		maxSeals: 4, sealPause: 3 * time.Second, shortestWait: 15 * poll,
+	}
 }
 
 // resume continues to use the servers as the previous Controller did, see FleetSettings.Resume.
@@ -61,12 +64,12 @@ func (a *fleet) resume() bool {
 			c.known[c.member(i)] = true
 		}
 	}
-	c.inherited, c.intent, c.followed = a.set.Resumed.Intent, a.set.Resumed.Intent, c.epoch
+	c.inherited, c.intent, c.startup.followed = a.set.Resumed.Intent, a.set.Resumed.Intent, c.epoch
 	if c.records() { // the previous coordinator may have ended between the markers of a switch and its plan
 		c.revoke()
 	}
 	c.serve()
-	c.secureInherited()
+	c.sweeper.secureInherited()
 	for i := range c.servers {
 		c.publishStatus(i)
 	}

@@ -33,7 +33,7 @@ func newFleetScene(t *testing.T, servers int) *fleetScene {
 		Interval: time.Second, Log: slog.New(slog.DiscardHandler), Fleet: &FleetSettings{}, StatusChanged: func(int, Status) {},
 		Owner: func(Layout) (func([]byte) int, error) { return func([]byte) int { return 0 }, nil },
 	}, s.coordinator)
-	if !s.start() {
+	if !s.startup.run() {
 		t.Fatal("the pool is not served")
 	}
 	s.settles()

@@ -228,7 +228,7 @@ func (p *fleetProxy) coordinate() {
 	p.w.records.mutate(&settings, p.coordinator)
 	p.controller = New(settings, p.coordinator)
 	if p.w.mutant == "servers join and leave unannounced" {
-		p.controller.world = unannounced{p.coordinator}
+		p.controller.lists = unannounced{p.coordinator}
 	}
 	p.controller.Run()
 	p.controller = nil

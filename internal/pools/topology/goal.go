@@ -58,7 +58,7 @@ func (c *Controller) approach(g Goal) (rest *Goal, err error) {
 	switch undecided := slices.IndexFunc(c.servers, func(s server) bool { return s.unknownData && entry(g.To, s.Name).Address == s.Address }); {
 	case undecided >= 0: // each further step could leave more keys without a server
 		err = refusal(fmt.Sprintf("node %q is not in use: it %s", c.servers[undecided].Name, c.servers[undecided].reason))
-	case c.hasLeftovers() && more, !more && c.swept != nil && !c.set.Moves.Forgets() && !c.forgot:
+	case c.hasLeftovers() && more, !more && c.sweeper.swept != nil && c.keptKeys():
 	case !more:
 		return nil, nil
 	default:

@@ -176,26 +176,15 @@ type Declaration struct {
 	Intent *ListChange
 }
 
-// layout returns the present layout.
-func (c *Controller) layout() Layout {
-	l := Layout{Hashing: c.hashing, Servers: c.list(), Order: c.order}
-	for i := range c.servers {
-		if c.servers[i].vacated {
-			l.Vacated = append(l.Vacated, i)
-		}
-	}
-	return l
-}
-
 // declare tells the world the present layout, for its next call of Announce or Serve.
 func (c *Controller) declare() {
-	if lists, ok := c.world.(Lists); ok {
-		lists.Declare(Declaration{Layout: c.layout(), Copies: c.phase != settled, Intent: c.intent})
+	if c.lists != nil {
+		c.lists.Declare(Declaration{Layout: c.layout(), Copies: c.phase() != settled, Intent: c.intent})
 	}
 }
 
 // announce announces the present layout and view, see Lists.Announce.
-func (c *Controller) announce(lists Lists) {
+func (c *Controller) announce() {
 	c.declare()
-	lists.Announce(c.serverUses(), c.view())
+	c.lists.Announce(c.serverUses(), c.view())
 }

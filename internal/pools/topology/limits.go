@@ -54,3 +54,8 @@ func (a *sole) renewLimits() {
 	}
 	c.limits = now
 }
+
+// enough returns how many servers must have the marker m so that the data of these servers can be trusted. There may have been a
+// later view, in which all servers with this marker were out. So there must be more of them than could be out at the same time.
+// This also rules out a single marker that a delayed command of an earlier process has written.
+func (c *Controller) enough(m *marker) int { return c.maxOutOf(m) + 1 }

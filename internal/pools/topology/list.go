@@ -142,3 +142,7 @@ func sameOwners(a, b []Listed) bool {
 	}
 	return true
 }
+
+func hasAddress(list []Listed, address string) bool {
+	return slices.ContainsFunc(list, func(s Listed) bool { return s.Address == address })
+}

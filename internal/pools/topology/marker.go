@@ -3,7 +3,6 @@ package topology
 import (
 	"encoding/json"
 	"slices"
-	"strings"
 )
 
 // MarkerKey is the key of the marker in a server's refuge. From the markers, a starting process finds out which servers
@@ -21,7 +20,7 @@ type marker struct {
 	// RunID is the run id of the server process that the marker was written to. In any other
 	// process, the marker is not valid.
 	RunID string `json:"run_id"`
-	// Servers are the servers of the pool that have ever been in use, in the form that Controller.member returns.
+	// Servers are the servers of the pool that have ever been in use, in the form that roster.member returns.
 	Servers []string `json:"servers"`
 	// MaxOut is how many servers could be out at the same time when the marker was written.
 	MaxOut int `json:"max_out,omitempty"`
@@ -76,30 +75,6 @@ type viewID struct {
 	incarnation string
 }
 
-// findings are the results of examining a server, see Controller.examine.
-type findings struct {
-	runID string
-	// origin is the run id of the process whose writes the server has: its own, or that of the primary that it has replaced.
-	origin string
-	marker marker
-	marked bool // the server has a marker of this pool
-	data   bool // the server has keys other than Ringmain's own
-	refuge bool // some of these keys are in the refuge
-}
-
-// hasValidMarker reports whether the marker was written to the process whose writes the server has.
-func (g *findings) hasValidMarker() bool { return g.marked && g.marker.RunID == g.origin }
-
-// wasAt reports whether the server's marker lists a server of the pool at this address.
-func (g *findings) wasAt(address string) bool {
-	return slices.ContainsFunc(g.marker.Servers, func(member string) bool { return strings.HasSuffix(member, " "+address) })
-}
-
-// isFrom reports whether the server has a valid marker of the same view as m.
-func (g *findings) isFrom(m *marker) bool {
-	return g.hasValidMarker() && g.marker.Epoch == m.Epoch && g.marker.Incarnation == m.Incarnation
-}
-
 // latestEpoch returns the highest epoch in the markers of the servers.
 func latestEpoch(seen []*findings) (epoch uint64) {
 	for _, g := range seen {
@@ -144,4 +119,27 @@ func membersIn(seen []*findings, epoch uint64) map[string]bool {
 func IsMarker(text, pool string) bool {
 	_, ok := readMarker(text, pool)
 	return ok
+}
+
+// self returns the entry of the marker's own server in its layout, or the zero Listed.
+func (m *marker) self() Listed {
+	if m.Layout == nil {
+		return Listed{}
+	}
+	return m.Layout.Servers[m.Self]
+}
+
+// hasOnlyCopies reports whether no key belonged to the marker's server, so that all its keys are copies or leftovers.
+func (m *marker) hasOnlyCopies() bool {
+	return m.Layout != nil && m.Phase != switching && !m.Layout.hasKeys(m.Self)
+}
+
+func (m *marker) hasParty(s Listed) bool {
+	return slices.ContainsFunc(m.Parties, func(k int) bool { return m.Layout.Servers[k].Address == s.Address })
+}
+
+// HasOnlyCopies reports whether a server with this value of MarkerKey has no keys but those that a move has left behind.
+func HasOnlyCopies(text, pool string) bool {
+	m, _ := readMarker(text, pool)
+	return m.hasOnlyCopies()
 }

@@ -16,47 +16,32 @@ const (
 	switching phase = "switching"
 )
 
-// records reports whether the markers have the layout. In a cache of a fleet, earlier releases must be able to read them, and the notices
-// have it.
-func (c *Controller) records() bool {
-	return c.set.Moves != nil && (!c.agreement.terms().notices || c.isDurable())
-}
-
-// addRecord adds the layout to the marker of a server.
-func (c *Controller) addRecord(m *marker, server int) {
-	l, slots := c.layout().compact()
-	m.Layout, m.Self, m.Phase = &l, slices.Index(slots, server), c.phase
-	for k, i := range slots {
-		if c.phase != settled && c.servers[i].state == up {
-			m.Parties = append(m.Parties, k)
-		}
-	}
-}
-
 // maxHops limits how often one attempt to start follows a record to other servers.
 const maxHops = 5
 
 // examineRecorded makes the recorded layout the present one, and examines its servers. The results are those of examineAll, but reached
 // is also false while a durable pool cannot tell where its keys are.
-func (c *Controller) examineRecorded() (seen []*findings, reached bool) {
-	seen, reached = c.examineAll()
+func (u *startup) examineRecorded() (seen []*findings, reached bool) {
+	c := u.c
+	seen, reached = u.examineAll()
 	for hops := 0; c.records(); hops++ {
-		l, decided := c.findRecord(seen)
-		if l == nil || !c.follow(*l) {
-			c.setUndecided(reached && !decided, seen)
-			return seen, reached && !(c.isUndecided() && c.isDurable())
+		l, decided := u.findRecord(seen)
+		if l == nil || !u.follow(*l) {
+			u.setUndecided(reached && !decided, seen)
+			return seen, reached && !(u.undecided.Load() && c.isDurable())
 		}
 		if hops == maxHops {
 			return nil, false
 		}
-		seen, reached = c.examineAll()
+		seen, reached = u.examineAll()
 	}
 	return seen, reached
 }
 
 // findRecord returns the layout to serve, or nil if it is that of the configuration. decided is false if servers that do not answer may
 // know better.
-func (c *Controller) findRecord(seen []*findings) (l *Layout, decided bool) {
+func (u *startup) findRecord(seen []*findings) (l *Layout, decided bool) {
+	c := u.c
 	var latest *marker
 	for _, g := range seen {
 		if g != nil && g.marked && g.marker.Layout != nil && (latest == nil || g.marker.Epoch > latest.Epoch || g.marker.Epoch == latest.Epoch && g.marker.Phase == settled) {
@@ -65,22 +50,23 @@ func (c *Controller) findRecord(seen []*findings) (l *Layout, decided bool) {
 	}
 	switch previous := c.set.Previous; {
 	case previous != nil && previous.layout != nil:
-		l, decided, c.followed = previous.layout, true, previous.epoch+1
+		l, decided, u.followed = previous.layout, true, previous.epoch+1
 	case latest == nil: // the servers that answer may all be new
-		return nil, !c.isDurable() || c.set.Forced || c.operatorDecides || c.allAnswer(seen)
+		return nil, !c.isDurable() || c.set.Forced || u.operatorDecides || u.allAnswer(seen)
 	default:
-		l, decided = c.decide(latest, seen)
-		c.followed = latest.Epoch
+		l, decided = u.decide(latest, seen)
+		u.followed = latest.Epoch
 	}
-	l = c.readdress(*l, seen)
-	if l == nil || !c.isDurable() && !c.mayFollow(*l, seen) {
-		c.followed = 0
+	l = u.readdress(*l, seen)
+	if l == nil || !c.isDurable() && !u.mayFollow(*l, seen) {
+		u.followed = 0
 		return nil, true
 	}
 	return l, decided
 }
 
-func (c *Controller) allAnswer(seen []*findings) bool {
+func (u *startup) allAnswer(seen []*findings) bool {
+	c := u.c
 	for i, g := range seen {
 		if g == nil && c.servers[i].Name != "" {
 			return false
@@ -90,7 +76,8 @@ func (c *Controller) allAnswer(seen []*findings) bool {
 }
 
 // decide returns the layout that clients have used last. latest is the marker with the highest epoch.
-func (c *Controller) decide(latest *marker, seen []*findings) (l *Layout, decided bool) {
+func (u *startup) decide(latest *marker, seen []*findings) (l *Layout, decided bool) {
+	c := u.c
 	if latest.Phase == settled {
 		return latest.Layout, true
 	}
@@ -106,12 +93,13 @@ func (c *Controller) decide(latest *marker, seen []*findings) (l *Layout, decide
 			return m.Layout, true
 		}
 	}
-	return latest.Layout, c.set.Forced || c.operatorDecides || !slices.ContainsFunc(latest.Parties, func(k int) bool { return !answering[latest.Layout.Servers[k].Address] })
+	return latest.Layout, c.set.Forced || u.operatorDecides || !slices.ContainsFunc(latest.Parties, func(k int) bool { return !answering[latest.Layout.Servers[k].Address] })
 }
 
 // readdress returns a recorded layout with the addresses at which its servers have turned up. It returns nil if these servers are mere
 // copies of a part of another pool, whose other servers must be left alone.
-func (c *Controller) readdress(l Layout, seen []*findings) *Layout {
+func (u *startup) readdress(l Layout, seen []*findings) *Layout {
+	c := u.c
 	recorded, found := l.Servers, make([]bool, len(l.Servers))
 	l.Servers = slices.Clone(recorded)
 	genuine := c.set.Previous != nil
@@ -138,10 +126,11 @@ func (c *Controller) readdress(l Layout, seen []*findings) *Layout {
 
 // mayFollow reports whether a cache moves its keys from a recorded layout to that of the configuration. It does not if it has chosen to
 // forget them, or if a new server has data, about which an operator must decide.
-func (c *Controller) mayFollow(l Layout, seen []*findings) bool {
+func (u *startup) mayFollow(l Layout, seen []*findings) bool {
+	c := u.c
 	for i, g := range seen {
 		isNew := !hasAddress(l.Servers, c.servers[i].Address)
-		if g != nil && isNew && g.data && !g.marker.hasOnlyCopies() {
+		if g != nil && isNew && g.candidate().Admission() != Admitted {
 			return false
 		}
 	}
@@ -149,25 +138,25 @@ func (c *Controller) mayFollow(l Layout, seen []*findings) bool {
 }
 
 // follow makes a recorded layout the present one, and reports whether this has changed anything.
-func (c *Controller) follow(l Layout) (changed bool) {
+func (u *startup) follow(l Layout) (changed bool) {
+	c := u.c
 	next, err := l.InSlotsOf(c.list(), c.set.Slots)
 	if err == nil {
 		_, err = c.set.Owner(next)
 	}
 	if err != nil {
 		c.set.Log.Error("the record of the servers cannot be used", "pool", c.set.Pool, "cause", err)
-		c.followed = 0
+		u.followed = 0
 		return false
 	}
 	next = c.agreement.arrange(next)
 	if next.Equal(c.layout()) {
 		return false
 	}
-	lists := c.world.(Lists)
 	for i, s := range next.Servers {
 		if c.makeSlot(i); c.servers[i].Address != s.Address {
 			c.servers[i] = server{state: unserved, reason: unused}
-			lists.Connect(i, s)
+			c.lists.Connect(i, s)
 		}
 		c.servers[i].Listed, c.servers[i].vacated = s, slices.Contains(next.Vacated, i)
 	}
@@ -179,9 +168,10 @@ const undecidedReason = "is not in use, because the servers that do not answer m
 	"Bring them back, or accept old values and lost keys with: ringmain adopt "
 
 // setUndecided says whether a start cannot tell where the keys are.
-func (c *Controller) setUndecided(undecided bool, seen []*findings) {
+func (u *startup) setUndecided(undecided bool, seen []*findings) {
+	c := u.c
 	if undecided && c.isDurable() {
-		if !c.isUndecided() {
+		if !u.undecided.Load() {
 			c.set.Log.Error("the pool waits: it "+undecidedReason+c.set.Pool, "pool", c.set.Pool)
 		}
 		for i, g := range seen {
@@ -190,49 +180,5 @@ func (c *Controller) setUndecided(undecided bool, seen []*findings) {
 			}
 		}
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.undecided = undecided
-}
-
-func (c *Controller) isUndecided() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.undecided
-}
-
-// revoke replaces the markers of a switch that has not taken effect. A server that does not confirm this goes out: if clients wrote
-// there, a later start could still take the switch for complete.
-func (c *Controller) revoke() {
-	c.epoch++
-	for i := range c.servers {
-		if s := &c.servers[i]; s.state == up && c.writeMarker(i, c.epoch) != nil {
-			s.state, s.reason, s.since = unserved, "has not confirmed its marker", c.world.Now()
-			c.beginRecord(s)
-			c.publishStatus(i)
-		}
-	}
-}
-
-// self returns the entry of the marker's own server in its layout, or the zero Listed.
-func (m *marker) self() Listed {
-	if m.Layout == nil {
-		return Listed{}
-	}
-	return m.Layout.Servers[m.Self]
-}
-
-// hasOnlyCopies reports whether no key belonged to the marker's server, so that all its keys are copies or leftovers.
-func (m *marker) hasOnlyCopies() bool {
-	return m.Layout != nil && m.Phase != switching && !m.Layout.hasKeys(m.Self)
-}
-
-func (m *marker) hasParty(s Listed) bool {
-	return slices.ContainsFunc(m.Parties, func(k int) bool { return m.Layout.Servers[k].Address == s.Address })
-}
-
-// HasOnlyCopies reports whether a server with this value of MarkerKey has no keys but those that a move has left behind.
-func HasOnlyCopies(text, pool string) bool {
-	m, _ := readMarker(text, pool)
-	return m.hasOnlyCopies()
+	u.undecided.Store(undecided)
 }

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"context"
 	"errors"
 
 	"ringmain/internal/pools/erase"
@@ -115,17 +116,6 @@ func (c *Controller) prepareReturn(i int, runID string) router.View {
 	return c.view()
 }
 
-// refugesOfOthers returns the refuges of all other servers that are up. These refuges may have keys of
-// server i.
-func (c *Controller) refugesOfOthers(i int) (refuges []Vacated) {
-	for k := range c.servers {
-		if k != i && c.servers[k].state == up {
-			refuges = append(refuges, Vacated{Server: k, Refuge: true})
-		}
-	}
-	return refuges
-}
-
 // deleteLateKeys deletes the keys that event loops have recorded since tryReturn cleaned up the
 // server. If the record has become incomplete, it deletes all data, and sets emptied to the reason.
 func (c *Controller) deleteLateKeys(i int, emptied *string) error {
@@ -148,14 +138,6 @@ func (c *Controller) deleteLateKeys(i int, emptied *string) error {
 		return c.flushRefuge(i, "")
 	}
 	return c.deleteRecorded(i)
-}
-
-// dirty returns the dirty flags of all servers.
-func (c *Controller) dirty() (list []bool) {
-	for i := range c.servers {
-		list = append(list, c.servers[i].dirty)
-	}
-	return list
 }
 
 // cancelReturn restores the state that the servers had before a failed return. Call it only if the
@@ -183,4 +165,16 @@ func (c *Controller) cancelUncertainReturn(i int, before server, dirty []bool) {
 	}
 	c.cancelReturn(i, before, dirty)
 	c.publishStatus(i)
+}
+
+// logTrouble logs why a server cannot be used yet. If the last message about this server gave the same reason, it logs
+// nothing.
+func (c *Controller) logTrouble(i int, err error) {
+	if errors.Is(err, context.Canceled) { // Ringmain is stopping
+		return
+	}
+	if s, cause := &c.servers[i], err.Error(); cause != s.trouble {
+		s.trouble = cause
+		c.log(i).Warn("server is not in use yet: Ringmain keeps trying", "cause", cause)
+	}
 }

@@ -45,7 +45,7 @@ func newScene(t *testing.T) *scene {
 // begin makes the Controller take over the servers.
 func (s *scene) begin() {
 	s.t.Helper()
-	if !s.start() {
+	if !s.startup.run() {
 		s.t.Fatal("the pool is not served")
 	}
 }
@@ -344,7 +344,7 @@ func TestStatusSaysWhyThePoolCannotStart(t *testing.T) {
 	for i := range s.away {
 		s.away[i] = true
 	}
-	if s.start() || s.status[0].InUse || s.status[0].Reason != "does not answer" {
+	if s.startup.run() || s.status[0].InUse || s.status[0].Reason != "does not answer" {
 		t.Errorf("the status is %+v", s.status[0])
 	}
 }

@@ -37,11 +37,7 @@ func (*sole) commitRequests()                      {}
 func (a *sole) commitSweep()                       { a.c.serve() }
 
 // admit forgets what the health checks have said about the slot's former server.
-func (a *sole) admit(slot int) {
-	a.c.mu.Lock()
-	defer a.c.mu.Unlock()
-	a.c.reports[slot] = report{}
-}
+func (a *sole) admit(slot int) { a.c.clearSlot(slot) }
 
 // release deletes the server's marker, so that no later process trusts its data.
 func (a *sole) release(slot int) {

@@ -1,32 +1,46 @@
 package topology
 
 import (
-	"context"
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
-// start takes over the servers from the previous Ringmain process. If it returns false, it must be
+// startup finds out where the keys are and which servers have current data, and serves the first view.
+type startup struct {
+	c *Controller
+	// followed is the epoch of the record that the start has followed, or 0.
+	followed uint64
+	// undecided is set while the start cannot tell where the keys are. Any goroutine may read it.
+	undecided atomic.Bool
+	// operatorDecides is set once an operator has accepted a record that may be outdated.
+	operatorDecides bool
+	unmarked        bool // there is no sign that the servers were ever rerouted
+	findsLeftovers  bool // a marker has some, from a switch
+}
+
+// run takes over the servers from the previous Ringmain process. If it returns false, it must be
 // called again.
-func (c *Controller) start() bool {
+func (u *startup) run() bool {
+	c := u.c
 	if c.agreement.resume() {
 		return true
 	}
-	seen, reached := c.examineRecorded()
+	seen, reached := u.examineRecorded()
 	if !reached {
 		for i := range c.servers {
 			c.publishStatus(i) // so that operators see why their requests wait
 		}
 		return false
 	}
-	c.findsLeftovers = c.set.Previous == nil && slices.ContainsFunc(seen, func(g *findings) bool {
+	u.findsLeftovers = c.set.Previous == nil && slices.ContainsFunc(seen, func(g *findings) bool {
 		return g != nil && g.marker.Leftovers && g.marker.Layout != nil && g.marker.Phase != copying && g.marker.Placement == c.placement()
 	})
 	last := lastView(seen, c.markersNeeded)
-	c.unmarked = c.set.Moves != nil && c.set.Previous == nil && c.neverRerouted(seen)
-	c.limits, c.known = c.agreement.findLimits(seen), c.knownAtStart(seen, last)
+	u.unmarked = c.set.Moves != nil && c.set.Previous == nil && u.neverRerouted(seen)
+	c.limits, c.known = c.agreement.findLimits(seen), u.knownAtStart(seen, last)
 	c.epoch = max(c.epoch, latestEpoch(seen)) + 1
 	now := c.world.Now()
 	for i, g := range seen {
@@ -43,13 +57,13 @@ func (c *Controller) start() bool {
 		case g == nil:
 		case s.Weight == 0 && !g.marked: // it may belong to somebody else by now, so it just leaves
 		default:
-			c.useAtStart(i, g, c.doubtAtStart(i, g, last))
+			u.useAtStart(i, g, u.doubtAtStart(i, g, last))
 		}
 	}
 	if c.set.Previous != nil && c.set.Previous.unmarked && !slices.ContainsFunc(c.servers, func(s server) bool { return s.state == up || s.unknownData }) {
 		return false // as long as no server is in use, all data stays current
 	}
-	if !c.markFirstView() {
+	if !u.markFirstView() {
 		return false
 	}
 	for i := range c.servers {
@@ -61,7 +75,7 @@ func (c *Controller) start() bool {
 	}
 	c.serve()
 	c.started = true
-	c.secureInherited()
+	c.sweeper.secureInherited()
 	for i := range c.servers {
 		c.publishStatus(i)
 	}
@@ -69,7 +83,8 @@ func (c *Controller) start() bool {
 }
 
 // neverRerouted reports whether all servers have answered, and none has a marker or a key in its refuge.
-func (c *Controller) neverRerouted(seen []*findings) bool {
+func (u *startup) neverRerouted(seen []*findings) bool {
+	c := u.c
 	for i, g := range seen {
 		if c.servers[i].Name != "" && (g == nil || g.marked || g.refuge) {
 			return false
@@ -80,7 +95,8 @@ func (c *Controller) neverRerouted(seen []*findings) bool {
 
 // knownAtStart returns the servers that a starting Controller may empty without asking, see Controller.known. last is a marker
 // of the latest view, or nil.
-func (c *Controller) knownAtStart(seen []*findings, last *marker) map[string]bool {
+func (u *startup) knownAtStart(seen []*findings, last *marker) map[string]bool {
+	c := u.c
 	known := map[string]bool{}
 	switch {
 	case c.set.Forced:
@@ -94,14 +110,10 @@ func (c *Controller) knownAtStart(seen []*findings, last *marker) map[string]boo
 	return known
 }
 
-// enough returns how many servers must have the marker m so that the data of these servers can be trusted. There may have been a
-// later view, in which all servers with this marker were out. So there must be more of them than could be out at the same time.
-// This also rules out a single marker that a delayed command of an earlier process has written.
-func (c *Controller) enough(m *marker) int { return c.maxOutOf(m) + 1 }
-
 // examineAll examines all servers. The findings are nil for servers that it could not reach. reached is false if it could
 // not reach any server.
-func (c *Controller) examineAll() (seen []*findings, reached bool) {
+func (u *startup) examineAll() (seen []*findings, reached bool) {
+	c := u.c
 	seen = make([]*findings, len(c.servers))
 	for i := range c.servers {
 		if c.servers[i].Name == "" {
@@ -113,7 +125,7 @@ func (c *Controller) examineAll() (seen []*findings, reached bool) {
 			seen[i], err = c.examine(i)
 		}
 		if err != nil {
-			c.notReached(i, err)
+			u.notReached(i, err)
 			continue
 		}
 		c.traceOrigin(i, seen[i])
@@ -123,11 +135,12 @@ func (c *Controller) examineAll() (seen []*findings, reached bool) {
 }
 
 // useAtStart takes over a server and changes its state to up. doubt has the same meaning as in takeOver.
-func (c *Controller) useAtStart(i int, g *findings, doubt string) {
+func (u *startup) useAtStart(i int, g *findings, doubt string) {
+	c := u.c
 	s := &c.servers[i]
 	if _, err := c.takeOver(i, g, doubt); err != nil {
 		s.adopted = notAdopted // when the server can be used later, its data is no longer current
-		c.notReached(i, err)
+		u.notReached(i, err)
 		return
 	}
 	if (doubt == "" || c.isDurable()) && formerAddress(&g.marker, s.Listed) != "" {
@@ -141,7 +154,8 @@ func (c *Controller) useAtStart(i int, g *findings, doubt string) {
 // markFirstView writes the marker of the first view to all servers that are up. If a server refuses the marker, for example because its
 // memory is full, only this server stays out. If it is unknown whether a server has the marker, or if no server has it, markFirstView
 // returns false.
-func (c *Controller) markFirstView() bool {
+func (u *startup) markFirstView() bool {
+	c := u.c
 	var refused replyError
 	marked := 0
 	for i := range c.servers {
@@ -151,7 +165,7 @@ func (c *Controller) markFirstView() bool {
 		}
 		s.adopted = notAdopted
 		if err := c.writeMarker(i, c.epoch); err != nil {
-			c.notReached(i, err)
+			u.notReached(i, err)
 			if errors.As(err, &refused) {
 				continue
 			}
@@ -165,15 +179,9 @@ func (c *Controller) markFirstView() bool {
 	return marked > 0 || refused == ""
 }
 
-// secureInherited is secureLater for leftovers of an earlier Controller, which may be from a switch.
-func (c *Controller) secureInherited() {
-	if previous := c.set.Previous; c.hasLeftovers() && c.followed > 0 && (previous == nil || !previous.unmarked) {
-		c.secureLater(func(*server) bool { return true })
-	}
-}
-
 // notReached records why a server cannot be taken over.
-func (c *Controller) notReached(i int, err error) {
+func (u *startup) notReached(i int, err error) {
+	c := u.c
 	s := &c.servers[i]
 	s.state, s.since = unserved, c.world.Now()
 	if !s.unknownData {
@@ -182,18 +190,6 @@ func (c *Controller) notReached(i int, err error) {
 			s.reason = "could not be taken over: " + err.Error()
 		}
 		c.logTrouble(i, err)
-	}
-}
-
-// logTrouble logs why a server cannot be used yet. If the last message about this server gave the same reason, it logs
-// nothing.
-func (c *Controller) logTrouble(i int, err error) {
-	if errors.Is(err, context.Canceled) { // Ringmain is stopping
-		return
-	}
-	if s, cause := &c.servers[i], err.Error(); cause != s.trouble {
-		s.trouble = cause
-		c.log(i).Warn("server is not in use yet: Ringmain keeps trying", "cause", cause)
 	}
 }
 

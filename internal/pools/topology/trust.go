@@ -4,7 +4,8 @@ package topology
 // data may be old: a clause about the server, such as "has lost its marker". It is "" if the data is current.
 
 // doubtAtStart judges a server before the first view. last is a marker of the latest view, or nil if too few servers have one.
-func (c *Controller) doubtAtStart(i int, g *findings, last *marker) string {
+func (u *startup) doubtAtStart(i int, g *findings, last *marker) string {
+	c := u.c
 	s, previous := &c.servers[i], c.set.Previous
 	switch {
 	case s.vouched == g.runID:
@@ -20,7 +21,7 @@ func (c *Controller) doubtAtStart(i int, g *findings, last *marker) string {
 		return "" // durableTable needs no doubt
 	case previous != nil:
 		return c.doubtAfterReload(i, g)
-	case c.isUndecided():
+	case u.undecided.Load():
 		return "may have missed the end of a move, and a server that would know does not answer"
 	case !g.hasValidMarker():
 		return c.doubtOfMarker(i, g)

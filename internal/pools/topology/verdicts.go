@@ -46,7 +46,7 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt string) situation {
 	if !c.isDurable() {
 		at.doubt = doubt
 		at.known = c.known[c.member(i)]
-		at.neverRerouted = c.unmarked && !c.started
+		at.neverRerouted = c.startup.unmarked && !c.started
 		return at
 	}
 	self := g.marker.self()
@@ -132,8 +132,8 @@ func (c *Controller) takeOverDurable(i int, g *findings, at situation) (emptied 
 		return "", err
 	}
 	c.servers[i].unknownData = false
-	if c.unsecured[i] != nil && c.unsecured[i].RunID != g.runID {
-		c.unsecured[i] = &Securing{RunID: g.runID}
+	if c.sweeper.unsecured[i] != nil && c.sweeper.unsecured[i].RunID != g.runID {
+		c.sweeper.unsecured[i] = &Securing{RunID: g.runID}
 	}
 	return v.emptied(), nil
 }

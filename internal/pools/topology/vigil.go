@@ -241,7 +241,7 @@ func (v *Vigil) excuses(s *watched, now time.Duration) bool {
 	return v.silent(s, now) && !known && now-s.heard < v.slow
 }
 
-// Busy reports whether a server may be executing a slow command, see Settings.Busy.
+// Busy reports whether a server may be executing a slow command, see FleetSettings.Busy.
 func (v *Vigil) Busy(now time.Duration) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -4,12 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
-	"ringmain/resp"
 )
 
 const (
@@ -24,6 +22,16 @@ const (
 	securePause = 100 * time.Millisecond
 )
 
+// sweeper deletes leftovers, between the other work of the Controller, and tells operators when a move has ended.
+type sweeper struct {
+	c         *Controller
+	unsecured map[int]*Securing // by slot, see secureLater
+	securing  string            // what the sweep waits for
+	// swept is finished when no leftovers remain, and is nil from then on. The outcome of the move is then published.
+	swept  *request
+	logged string // the latest outcome in the log
+}
+
 // cleaning says how far the deletion of a server's leftovers has progressed.
 type cleaning struct {
 	owner     func(key []byte) int
@@ -33,13 +41,14 @@ type cleaning struct {
 }
 
 // deleteLeftovers deletes the next part of a server's leftovers. When all leftovers are deleted, the list can change again.
-func (c *Controller) deleteLeftovers(i int) {
+func (w *sweeper) deleteLeftovers(i int) {
+	c := w.c
 	s := &c.servers[i]
-	if !c.secure() {
+	if !w.secure() {
 		s.retry = c.world.Now().Add(securePause)
 		return
 	}
-	done, err := c.cleanStep(i)
+	done, err := w.cleanStep(i)
 	switch {
 	case err != nil:
 		s.cleaning = nil
@@ -59,24 +68,25 @@ func (c *Controller) deleteLeftovers(i int) {
 			c.log(i).Info("old copies of keys that have other servers now are deleted", "keys", deleted)
 		}
 	default:
-		s.retry = c.world.Now().Add(c.spend(0))
+		s.retry = c.world.Now().Add(w.spend(0))
 	}
 }
 
 // cleanStep continues the deletion for cleaningTime. It returns true if all leftovers are deleted.
-func (c *Controller) cleanStep(i int) (done bool, err error) {
+func (w *sweeper) cleanStep(i int) (done bool, err error) {
+	c := w.c
 	s := &c.servers[i]
 	if s.cleaning == nil {
-		if s.cleaning, err = c.beginCleaning(i); err != nil {
+		if s.cleaning, err = w.beginCleaning(i); err != nil {
 			return false, err
 		}
 	}
 	for until := c.world.Now().Add(cleaningTime); len(s.cleaning.databases) > 0; {
-		work, err := c.cleanSome(i, s.cleaning)
+		work, err := w.cleanSome(i, s.cleaning)
 		if err != nil {
 			return false, err
 		}
-		if c.set.Moves != nil && c.spend(work) > 0 || !c.world.Now().Before(until) {
+		if c.set.Moves != nil && w.spend(work) > 0 || !c.world.Now().Before(until) {
 			return false, nil
 		}
 	}
@@ -89,9 +99,10 @@ func (c *Controller) cleanStep(i int) (done bool, err error) {
 
 // beginCleaning closes old connections, so that no delayed command writes leftovers again. Then it finds the databases to
 // clean.
-func (c *Controller) beginCleaning(i int) (*cleaning, error) {
-	if lists, ok := c.world.(Lists); ok {
-		if err := lists.CloseOlder(i); err != nil {
+func (w *sweeper) beginCleaning(i int) (*cleaning, error) {
+	c := w.c
+	if c.lists != nil {
+		if err := c.lists.CloseOlder(i); err != nil {
 			return nil, err
 		}
 	}
@@ -108,28 +119,9 @@ func (c *Controller) beginCleaning(i int) (*cleaning, error) {
 	return &cleaning{owner: owner, databases: databases, cursor: "0"}, err
 }
 
-// databases returns the databases of a server that have keys, except for the refuge.
-func (c *Controller) databases(i int) ([]int, error) {
-	info, err := c.callString(i, homeDatabase, "INFO", "keyspace")
-	numbers, _ := move.Info(info).Databases(c.set.Refuge)
-	return numbers, err
-}
-
-// scan executes a SCAN for about count keys.
-func (c *Controller) scan(i, database int, cursor string, count int) (next string, keys []string, err error) {
-	reply, err := c.call(i, database, "SCAN", cursor, "COUNT", strconv.Itoa(count))
-	if err != nil {
-		return "", nil, err
-	}
-	next, keys, ok := parseScan(reply)
-	if !ok {
-		return "", nil, errReply
-	}
-	return next, keys, nil
-}
-
 // cleanSome examines some keys, and deletes those that belong to other servers. work is for spend.
-func (c *Controller) cleanSome(i int, progress *cleaning) (work float64, err error) {
+func (w *sweeper) cleanSome(i int, progress *cleaning) (work float64, err error) {
+	c := w.c
 	database, count := progress.databases[0], scanCount
 	if c.set.Moves != nil {
 		count = c.set.Moves.Board.Batch()
@@ -149,78 +141,51 @@ func (c *Controller) cleanSome(i int, progress *cleaning) (work float64, err err
 	if progress.cursor = cursor; cursor == "0" { // the database has been searched completely
 		progress.databases = progress.databases[1:]
 	}
-	if c.set.Moves != nil && !c.changing {
+	if c.set.Moves != nil && c.move == nil {
 		c.set.Moves.Board.Update(func(s *move.Status) { s.Examined += int64(examined) })
 	}
 	return float64(examined)*move.ExamineCost + float64(len(keys))*move.DeleteCost, nil
 }
 
 // spend counts the work of the sweep, and returns the pause that the rate demands.
-func (c *Controller) spend(work float64) time.Duration {
+func (w *sweeper) spend(work float64) time.Duration {
+	c := w.c
 	if c.set.Moves == nil {
 		return cleaningPause
 	}
 	return c.set.Moves.Board.Spend(work, c.set.Moves.Clock(), c.agreement.terms().shortestWait)
 }
 
-// reportSweep keeps the Board active for as long as servers have leftovers, or have yet to leave.
-func (c *Controller) reportSweep() {
+// report keeps the Board active for as long as servers have leftovers, or have yet to leave.
+func (w *sweeper) report() {
+	c := w.c
 	m := c.set.Moves
 	if m == nil {
 		return
 	}
 	switch sweeps := c.hasLeftovers() || slices.ContainsFunc(c.servers, func(s server) bool { return s.mustLeave() }); {
-	case sweeps && c.swept == nil:
-		c.swept = newRequest(nil, false)
+	case sweeps && w.swept == nil:
+		w.swept = newRequest(nil, false)
 		if !m.Board.Status().Active() {
 			m.Board.Begin(move.OnlySweep, m.Now())
 			m.Board.Update(func(s *move.Status) { s.Phase = move.Sweeping })
-			c.outcome = move.Done
+			c.lastMove.outcome = move.Done
 		}
-	case sweeps && errors.As(c.checkUnsecured(), new(Refusal)): // a fleet would not begin the operator's request while another one waits
-		c.swept.finish(c.checkUnsecured())
-		c.swept = newRequest(nil, false)
+	case sweeps && errors.As(w.checkUnsecured(), new(Refusal)): // a fleet would not begin the operator's request while another one waits
+		w.swept.finish(w.checkUnsecured())
+		w.swept = newRequest(nil, false)
 	case !sweeps:
-		clear(c.unsecured)
+		clear(w.unsecured)
 		if s := m.Board.Status(); s.Active() {
-			m.Board.Update(func(s *move.Status) { s.Phase = c.outcome })
-			if text := s.Change + s.Note; c.outcome != move.Failed || text != c.logged {
-				c.logged = text
-				c.set.Log.Info("the move has ended", "pool", c.set.Pool, "change", s.Change, "outcome", c.outcome, "copied", s.Copied, "forgotten", s.Forgotten, "note", s.Note)
+			m.Board.Update(func(s *move.Status) { s.Phase = c.lastMove.outcome })
+			if text := s.Change + s.Note; c.lastMove.outcome != move.Failed || text != w.logged {
+				w.logged = text
+				c.set.Log.Info("the move has ended", "pool", c.set.Pool, "change", s.Change, "outcome", c.lastMove.outcome, "copied", s.Copied, "forgotten", s.Forgotten, "note", s.Note)
 			}
 		}
-		if c.swept != nil {
-			c.swept.finish(nil)
-			c.swept = nil
+		if w.swept != nil {
+			w.swept.finish(nil)
+			w.swept = nil
 		}
 	}
-}
-
-// parseScan parses the reply to SCAN. ok is false if the reply is invalid.
-func parseScan(reply []byte) (cursor string, keys []string, ok bool) {
-	n, rest, ok := resp.Array(reply)
-	if !ok || n != 2 {
-		return "", nil, false
-	}
-	first, rest, err := resp.Element(rest)
-	if err != nil {
-		return "", nil, false
-	}
-	next, ok := resp.Bulk(first)
-	n, rest, isArray := resp.Array(rest)
-	if !ok || !isArray {
-		return "", nil, false
-	}
-	for range n {
-		var element []byte
-		if element, rest, err = resp.Element(rest); err != nil {
-			return "", nil, false
-		}
-		key, ok := resp.Bulk(element)
-		if !ok {
-			return "", nil, false
-		}
-		keys = append(keys, string(key))
-	}
-	return string(next), keys, true
 }

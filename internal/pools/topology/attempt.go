@@ -1,0 +1,125 @@
+package topology
+
+import (
+	"errors"
+	"fmt"
+
+	"ringmain/internal/pools/move"
+)
+
+// attempt is one try of a plannedMove. Any failure or return of a server ends it.
+type attempt struct {
+	c    *Controller
+	move *plannedMove
+	*change
+	// states is the result of roster.states when the copy was planned.
+	states string
+	// copier is nil until the copy begins, and if the keys are forgotten.
+	copier *move.Copier
+}
+
+// run has up to three parts: new servers join without keys, keys move to other servers, and servers without keys leave. At most one
+// server joins or leaves in each plan, so each majority before it and each majority after it have a server in common. Unless keeps is
+// set, the keys that move are forgotten.
+func (a *attempt) run(keeps bool) error {
+	c := a.c
+	if err := c.mayChangeList(); err != nil {
+		return err
+	}
+	defer c.removeFormer()
+	for _, i := range a.joins {
+		if err := a.join(i); err != nil {
+			return err
+		}
+	}
+	heir := a.heir()
+	err := errForgets
+	if keeps && heir < 0 {
+		err = a.keepKeys()
+	}
+	if errors.Is(err, errForgets) && !a.drains {
+		err = a.giveKeys()
+	}
+	switch {
+	case errors.As(err, new(Refusal)), errors.Is(err, ErrStopping):
+		return err
+	case err != nil:
+		return fmt.Errorf("no key has moved: %w", err)
+	case heir >= 0 && c.servers[heir].unknownData:
+		return unfinished{fmt.Errorf("the list has changed, but node %q is not in use yet: it %s", c.servers[heir].Name, c.servers[heir].reason)}
+	}
+	return nil
+}
+
+// heir returns the slot of a server that has joined with the data of the one that it replaces, or -1.
+func (a *attempt) heir() int {
+	c := a.c
+	if a.replaced >= 0 && !c.known[c.member(a.joins[0])] {
+		return a.joins[0]
+	}
+	return -1
+}
+
+// mayChangeList returns an error if the list cannot be changed now. It first removes servers without keys. They are still
+// in the list if an earlier change was not completed.
+func (c *Controller) mayChangeList() error {
+	if c.lists == nil {
+		return refusal("the list of servers is in the configuration of this proxy")
+	}
+	if c.ended != "" {
+		return refusal("the list cannot be changed, because " + c.whyEnded() + "; correct this, then restart Ringmain")
+	}
+	if c.frozen {
+		return refusal("the list cannot be changed, because " + frozenReason)
+	}
+	c.removeFormer()
+	for i := range c.servers {
+		if s := &c.servers[i]; s.state == up && s.leftovers {
+			return refusal(fmt.Sprintf("server %q still has copies of keys that an earlier change gave to other servers. Ringmain is deleting them: try again later", s.Name))
+		}
+	}
+	return nil
+}
+
+func (c *Controller) whyEnded() string {
+	if c.isDurable() {
+		return c.ended
+	}
+	return "rerouting has ended: " + c.ended
+}
+
+// makeSlot makes sure that a server slot exists.
+func (c *Controller) makeSlot(i int) {
+	for i >= len(c.servers) {
+		c.servers = append(c.servers, server{state: unserved})
+		c.latest = append(c.latest, report{})
+		c.addSlot()
+	}
+	if c.servers[i].Name == "" {
+		c.agreement.admit(i)
+	}
+}
+
+// removeFormer removes all servers that must leave.
+func (c *Controller) removeFormer() {
+	for i := range c.servers {
+		if c.servers[i].mustLeave() && !c.left {
+			c.removeServer(i)
+		}
+	}
+}
+
+// removeServer removes a server without keys from the list.
+func (c *Controller) removeServer(i int) {
+	gone := c.servers[i]
+	c.agreement.release(i)
+	delete(c.sweeper.unsecured, i)
+	c.servers[i] = server{state: unserved}
+	c.announce()
+	c.serve()
+	c.lists.Connect(i, Listed{})
+	if c.records() {
+		_ = c.markOthers(-1, c.epoch) // inspect tries again
+	}
+	c.set.Log.Info("server has left the list", "pool", c.set.Pool, "node", gone.Name, "address", gone.Address)
+}

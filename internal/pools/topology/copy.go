@@ -1,0 +1,201 @@
+package topology
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strconv"
+
+	"ringmain/internal/pools/move"
+)
+
+// keepKeys brings the next layout into force with its keys. If it returns errForgets, nothing has changed, and a cache can go on
+// without them.
+func (a *attempt) keepKeys() error {
+	c := a.c
+	c.lastMove.forgot = false
+	a.states = c.states()
+	job, err := a.job()
+	if err == nil {
+		err = a.survey(job)
+	}
+	if !c.isDurable() && (errors.Is(err, move.ErrDenied) || errors.Is(err, errEarlierRelease)) {
+		return a.forget(err)
+	}
+	if err == nil {
+		err = a.sweepTakers(job)
+	}
+	if err != nil {
+		return err
+	}
+	defer a.endCopies()
+	if err := a.beginCopies(job); err != nil {
+		return err
+	}
+	a.copier, err = c.set.Moves.Open(job)
+	if err != nil {
+		return err
+	}
+	defer a.copier.Close()
+	// The next coordinator closes the copier's connections, but only those that had their names while this one had the role.
+	if _, err := c.runID(max(0, slices.IndexFunc(c.servers, func(s server) bool { return s.state == up }))); err != nil {
+		return err
+	}
+	a.copier.Start()
+	err = a.switchOver()
+	if !c.isDurable() && errors.Is(err, move.ErrDenied) {
+		a.move.denied = err // the next attempt forgets, after the sweep
+		return errors.New(err.Error())
+	}
+	return err
+}
+
+// job returns the job for the copier. The new servers must have joined.
+func (a *attempt) job() (move.Job, error) {
+	c := a.c
+	job, err := JobBetween(c.layout(), a.next, c.set.Owner, a.move.takesAll)
+	job.Refuge = c.set.Refuge
+	job.Lossless = c.isDurable()
+	for i := range job.Servers {
+		j := &job.Servers[i]
+		j.RunID = c.servers[i].runID
+		j.Way.Name = NamePrefix + c.set.Incarnation + CopierSuffix
+		if c.servers[i].state != up {
+			j.Gives = false
+			j.Takes = false
+			j.Out = true
+		}
+	}
+	return job, err
+}
+
+// JobBetween returns the job for a change between two layouts with the same slots. Of each Way, it only sets the address. owner
+// is as Settings.Owner. Unless takesAll is set, a sample of keys decides which servers take some.
+func JobBetween(from, to Layout, owner func(Layout) (func(key []byte) int, error), takesAll bool) (job move.Job, err error) {
+	if job.From, err = owner(from); err != nil {
+		return job, err
+	}
+	if job.To, err = owner(to); err != nil {
+		return job, err
+	}
+	job.Servers = make([]move.Server, max(len(from.Servers), len(to.Servers)))
+	const sampleKeys = 20_000
+	for i, key := 0, []byte(nil); i < min(sampleKeys, 500*len(job.Servers)); i++ {
+		if key = strconv.AppendInt(key[:0], int64(i), 36); job.From(key) != job.To(key) {
+			job.Servers[job.To(key)].Takes = true
+		}
+	}
+	// If all names keep their shares, a server only loses keys if it loses all.
+	allGive := !slices.EqualFunc(from.WithKeys(), to.WithKeys(), func(a, b Listed) bool { return a.Name == b.Name && a.Weight == b.Weight }) ||
+		from.Hashing != to.Hashing || slices.ContainsFunc(from.Vacated, to.hasKeys) || len(from.Vacated) > 0 && !slices.Equal(from.Servers, to.Servers)
+	for i := range job.Servers {
+		s := &job.Servers[i]
+		switch {
+		case to.hasKeys(i):
+			s.Name, s.Way.Address, s.Joins = to.Servers[i].Name, to.Servers[i].Address, !from.hasKeys(i)
+			s.Takes, s.Gives = s.Takes || s.Joins || takesAll, !s.Joins && (allGive || from.Servers[i].Name != s.Name)
+		case from.hasKeys(i):
+			s.Name, s.Way.Address, s.Gives = from.Servers[i].Name, from.Servers[i].Address, true
+		}
+	}
+	return job, nil
+}
+
+// survey returns an error if the move cannot succeed, and publishes its size.
+func (a *attempt) survey(job move.Job) error {
+	c := a.c
+	if denied := a.move.denied; denied != nil {
+		a.move.denied = nil
+		return denied
+	}
+	if err := c.agreement.mayCopy(); err != nil {
+		return err
+	}
+	if err := a.move.tendUntil(c.agreement.othersAreBack); err != nil {
+		return err
+	}
+	if err := c.agreement.checkAlone(); err != nil {
+		return err
+	}
+	copier, err := c.set.Moves.Open(job)
+	if err != nil {
+		return err
+	}
+	defer copier.Close()
+	e, err := copier.Survey()
+	if err == nil && job.Lossless {
+		err = e.Full
+	}
+	if err == nil {
+		c.set.Log.Info("keys begin to move", "pool", c.set.Pool, "keys", e.Keys, "size", move.Size(e.Bytes))
+		c.set.Moves.Board.Update(func(s *move.Status) { s.Total, s.Shifts = e.Stored, e.Shifts })
+	}
+	return err
+}
+
+var errEarlierRelease = errors.New("a proxy of an earlier release is connected: upgrade all proxies")
+
+// forget says why a cache cannot keep its keys.
+func (a *attempt) forget(cause error) error {
+	c := a.c
+	c.lastMove.forgot = true
+	c.set.Log.Warn("the keys that move are forgotten", "pool", c.set.Pool, "cause", cause)
+	c.set.Moves.Board.Update(func(s *move.Status) { s.Note = "the keys that move are forgotten, because " + cause.Error() })
+	return errForgets
+}
+
+// checkStates returns an error unless the servers are used as they were when the copy was planned.
+func (a *attempt) checkStates() error {
+	c := a.c
+	switch {
+	case c.ended != "":
+		return refusal("no key moves, because " + c.ended + "; correct this, then restart Ringmain")
+	case c.states() != a.states:
+		return errors.New("a server has failed or returned")
+	}
+	return nil
+}
+
+// sweepTakers deletes all keys on the takers that belong elsewhere. A script can have written one, which the move would make visible.
+func (a *attempt) sweepTakers(job move.Job) error {
+	c := a.c
+	for i, j := range job.Servers {
+		if s := &c.servers[i]; j.Takes {
+			s.leftovers, s.retry = true, c.world.Now()
+		}
+	}
+	return cmp.Or(a.move.awaitSweep(), a.checkStates())
+}
+
+// beginCopies records on the servers and in the plan that the takers get copies.
+func (a *attempt) beginCopies(job move.Job) error {
+	c := a.c
+	for i, j := range job.Servers {
+		if s := &c.servers[i]; j.Takes {
+			s.leftovers, s.receives = true, true
+		}
+	}
+	c.epoch++
+	a.move.phase = copying
+	if err := c.markOthers(-1, c.epoch); err != nil {
+		return err
+	}
+	c.serve()
+	c.set.Moves.Board.Update(func(s *move.Status) { s.Phase, s.Examined = move.Copying, 0 })
+	return nil
+}
+
+// endCopies lets the sweep delete the copies of a move that has not switched.
+func (a *attempt) endCopies() {
+	c := a.c
+	for i := range c.servers {
+		if s := &c.servers[i]; s.receives {
+			s.receives, s.retry = false, c.world.Now()
+		}
+	}
+	if a.move.phase != settled {
+		a.move.phase = settled
+		c.epoch++
+		c.serve()
+	}
+}

@@ -1,0 +1,165 @@
+package topology
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// Candidate is a server that is about to join a pool. A reload, a start and a move all judge it with Admission. The Controller
+// also sets what only it knows, which lets more data count as disposable.
+type Candidate struct {
+	IsRingmain bool // it is a proxy, not a server
+	IsMember   bool // it is a server of the pool at another address
+	IsReplica  bool
+	HasData    bool
+
+	marked       bool // it has a marker of the pool
+	onlyCopies   bool // see marker.hasOnlyCopies
+	missedSwitch bool // its marker is from a switch that the pool has revoked or left behind
+	wasMember    bool // it was in use in a pool whose markers have no layout
+	replaces     bool // it takes the name of a server
+}
+
+// WithMarker returns the candidate for a server with this value of MarkerKey.
+func (s Candidate) WithMarker(text, pool string) Candidate {
+	m, ok := readMarker(text, pool)
+	s.marked = ok
+	s.onlyCopies = m.hasOnlyCopies()
+	return s
+}
+
+// Admission says whether a Candidate may join, or why not.
+type Admission uint8
+
+const (
+	// Admitted: the server is empty, may be emptied, or is examined further as the heir of the one that it replaces.
+	Admitted Admission = iota
+	RefusedAsRingmain
+	RefusedAsMember
+	RefusedAsReplica
+	// RefusedWithOwnData: the data is from the pool, but may be the only copy, or old.
+	RefusedWithOwnData
+	RefusedWithOtherData
+)
+
+// Admission is the rule for joining.
+func (s Candidate) Admission() Admission {
+	switch {
+	case s.IsRingmain:
+		return RefusedAsRingmain
+	case s.IsMember:
+		return RefusedAsMember
+	case s.IsReplica:
+		return RefusedAsReplica
+	case !s.HasData, s.isDisposable(), s.marked && s.replaces:
+		return Admitted
+	case s.marked:
+		return RefusedWithOwnData
+	}
+	return RefusedWithOtherData
+}
+
+// isDisposable reports whether the data may be deleted.
+func (s Candidate) isDisposable() bool { return s.onlyCopies || s.missedSwitch || s.wasMember }
+
+// candidate returns what the findings alone say about a joining server.
+func (g *findings) candidate() Candidate {
+	return Candidate{HasData: g.data, marked: g.marked, onlyCopies: g.marker.hasOnlyCopies()}
+}
+
+// candidate adds what the list says.
+func (a *attempt) candidate(g *findings, new Listed) Candidate {
+	c := a.c
+	s := g.candidate()
+	s.replaces = a.replaced >= 0
+	if !c.records() {
+		s.onlyCopies = false // a layout in the marker is not this fleet's
+		s.wasMember = g.wasAt(new.Address)
+		return s
+	}
+	// The marker of a switch that names a server of this pool is out of date, because its own server is not in the list.
+	s.missedSwitch = g.marker.Phase == switching && slices.ContainsFunc(g.marker.Layout.Servers, func(other Listed) bool {
+		return other.Address != new.Address && hasAddress(c.list(), other.Address)
+	})
+	return s
+}
+
+// mayJoin examines a new server before any proxy knows it. It returns an error if the server cannot join.
+func (a *attempt) mayJoin(i int, new Listed) (*findings, error) {
+	c := a.c
+	refuse := func(format string, args ...any) (*findings, error) {
+		return nil, refusal("the server at " + new.Address + " " + fmt.Sprintf(format, args...))
+	}
+	g, err := c.examine(i)
+	if err != nil {
+		return refuse("cannot be used: %v. Check that it runs and accepts Ringmain's login", err)
+	}
+	twin := slices.IndexFunc(c.servers, func(s server) bool { return s.Name != "" && s.runID == g.runID })
+	if twin >= 0 && twin == a.replaced { // it only gets another address
+		return g, nil
+	}
+	s := a.candidate(g, new)
+	s.IsMember = twin >= 0
+	s.IsReplica = !s.IsMember && c.set.Ask != nil && c.set.Ask(new.Address).Replica
+	s.wasMember = s.wasMember || !c.records() && c.known[memberOf(new)]
+	switch s.Admission() {
+	case Admitted:
+		return g, nil
+	case RefusedAsMember:
+		return refuse("is server %q: correct the address", c.servers[twin].Name)
+	case RefusedAsReplica:
+		return refuse("is a replica: promote it first, with FAILOVER on its primary")
+	}
+	return refuse("holds data that is not known to be this pool's. If nobody needs it, delete it first (FLUSHALL)")
+}
+
+// join puts a new server into slot i, without keys. It is emptied, unless it replaces a server and has a copy of the pool's
+// data: see joinWithData.
+func (a *attempt) join(i int) error {
+	c := a.c
+	new := a.next.Servers[i]
+	c.makeSlot(i)
+	new.Weight = 0
+	c.latest[i] = report{}
+	c.servers[i] = server{state: unserved}
+	c.lists.Connect(i, new)
+	g, err := a.mayJoin(i, new)
+	if err != nil {
+		c.lists.Connect(i, Listed{})
+		return err
+	}
+	c.servers[i] = server{Listed: new, state: unserved, reason: unused, since: c.world.Now()}
+	c.announce()
+	if a.replaced >= 0 && a.joinWithData(i, g) {
+		c.serve()
+		return nil
+	}
+	c.serve()
+	if c.bringBack(i) {
+		return nil
+	}
+	reason := cmp.Or(c.servers[i].trouble, "it does not answer")
+	c.removeServer(i)
+	return fmt.Errorf("the server at %s cannot be used: %s. Check it with ringmain check --servers", new.Address, reason)
+}
+
+// joinWithData prepares a server that has the data of the one that it replaces. If it has every write, it is in use from
+// now on. Otherwise, it waits for an operator. The result is false if the server is empty, or has data from an earlier time in the pool.
+func (a *attempt) joinWithData(i int, g *findings) bool {
+	c := a.c
+	s, old := &c.servers[i], &c.servers[a.replaced]
+	switch {
+	case old.state == up && c.continues(s.Address, g.runID, old.Address, old.runID):
+		s.state, s.reason, s.runID, s.marker = up, "is in use", g.runID, unknownMarker
+		s.dirty = !c.isDurable() // it has the refuge of the replaced server
+	case g.runID != old.runID && (!g.data || !g.marked || a.candidate(g, s.Listed).isDisposable()):
+		return false
+	case old.state == up:
+		_ = c.doubtValues(i, unprovenCopy) // changeList reports it
+	default:
+		_ = c.doubtValues(i, "replaces a server that was out of use, and clients may have written its keys elsewhere")
+	}
+	delete(c.known, c.member(i))
+	return true
+}

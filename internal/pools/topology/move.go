@@ -1,0 +1,236 @@
+package topology
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"ringmain/internal/pools/move"
+)
+
+// A plannedMove changes the layout, in one attempt or several. attempt.go has the steps of an attempt, copy.go the copy of the keys,
+// and switch.go the switch. Package move does the copying, and its DESIGN.md has the protocol.
+
+// Moves is what a Controller needs to keep keys. Its functions are called on Run's goroutine.
+type Moves struct {
+	Board *move.Board
+	// Open is move.Open. It completes the Way to each server, of which only the address and the name are set.
+	Open func(move.Job) (*move.Copier, error)
+	// Clock returns the time for Board.Spend, and Now the time of day, which the World of a fleet does not know.
+	Clock func() time.Duration
+	Now   func() time.Time
+	// Forgets reports whether a cache has chosen not to copy keys.
+	Forgets func() bool
+	// MaxPause returns how long a Seal may take.
+	MaxPause func() time.Duration
+}
+
+// ErrCancelled is the error for a change that an operator has cancelled.
+var ErrCancelled = refusal("the move was cancelled, and all keys are where they were")
+
+const (
+	// maxAttempts limits how often a move begins.
+	maxAttempts = 5
+	// recovery is how long an interrupted move waits for the servers that have failed.
+	recovery = 10 * time.Second
+	// poll is how often a waiting move looks at its copier.
+	poll = 10 * time.Millisecond
+	// CopierSuffix ends the names of the copier's connections.
+	CopierSuffix = "-copier"
+)
+
+// errForgets is the error for a drain that cannot keep the keys.
+var errForgets = refusal("the keys cannot be copied")
+
+// change is a planned change of the layout.
+type change struct {
+	// next has the servers that join in the slots joins, and empty slots where servers leave.
+	next  Layout
+	joins []int
+	// replaced is the slot of the server whose data the only joining one may have, or -1.
+	replaced int
+	// drains is set if the change is pointless unless it keeps the keys.
+	drains bool
+}
+
+// plannedMove is a change of the layout that is in progress. It runs on Run's goroutine, and lets the Controller tend the servers
+// whenever it waits.
+type plannedMove struct {
+	// what names the move for operators. intent is as in Declaration.
+	what   string
+	intent *ListChange
+	// plan returns the change from the present layout. Each attempt calls it again.
+	plan func() (*change, error)
+
+	c     *Controller
+	phase phase
+	// takesAll is set once a key has moved to a server for which the sample had none.
+	takesAll bool
+	// denied is what the servers have refused in the middle of the previous attempt, or nil.
+	denied error
+}
+
+// moveResult is what remains to be known of a move while its leftovers are swept.
+type moveResult struct {
+	began   bool   // it has begun for the present request
+	forgot  bool   // it could not copy its keys
+	lost    string // says whose keys it has left behind
+	outcome move.Phase
+}
+
+// phase returns how far the present move has got.
+func (c *Controller) phase() phase {
+	if c.move == nil {
+		return settled
+	}
+	return c.move.phase
+}
+
+// carryOut makes a move, of which only what, intent and plan are set.
+func (c *Controller) carryOut(m *plannedMove) error {
+	if _, err := m.plan(); err != nil { // so that a change that is refused has no effect
+		return err
+	}
+	m.c = c
+	c.move = m
+	moves := c.set.Moves
+	if moves == nil || moves.Forgets() {
+		err := m.try(false)
+		c.move = nil
+		return err
+	}
+	moves.Board.Begin(m.what, moves.Now())
+	c.intent = m.intent
+	c.lastMove.began = true
+	c.lastMove.lost = ""
+	err := m.persist()
+	m.conclude(err)
+	return err
+}
+
+// persist makes attempts that keep the keys, until one succeeds or a further one is pointless.
+func (m *plannedMove) persist() error {
+	c := m.c
+	for attempts := 1; ; attempts++ {
+		answering := c.countUp()
+		err := m.awaitSweep()
+		if err == nil {
+			err = m.try(true)
+		}
+		if err == nil || !isPassing(err) || attempts == maxAttempts {
+			return err
+		}
+		m.takesAll = m.takesAll || errors.Is(err, move.ErrUnexpected)
+		c.set.Log.Warn("the move begins again", "pool", c.set.Pool, "change", m.what, "cause", err)
+		c.set.Moves.Board.Update(func(s *move.Status) {
+			s.Phase = move.Preparing
+			s.Note = "it has begun again: " + err.Error()
+		})
+		if err := m.awaitRecovery(answering); err != nil {
+			return err
+		}
+	}
+}
+
+// try makes one attempt. Unless keeps is set, the keys that move are forgotten.
+func (m *plannedMove) try(keeps bool) error {
+	m.c.removeFormer()
+	ch, err := m.plan()
+	if err != nil {
+		return err
+	}
+	a := &attempt{c: m.c, move: m, change: ch}
+	return a.run(keeps)
+}
+
+// awaitRecovery pauses, and waits a while longer if fewer servers are up than answering.
+func (m *plannedMove) awaitRecovery(answering int) error {
+	c := m.c
+	began := c.world.Now()
+	return m.tendUntil(func() bool {
+		waited := c.world.Now().Sub(began)
+		return waited > min(c.set.Interval, time.Second) && c.countUp() >= answering || waited > recovery
+	})
+}
+
+// conclude ends the move. The sweep goes on, and publishes the outcome afterwards.
+func (m *plannedMove) conclude(err error) {
+	c := m.c
+	if c.intent != nil {
+		c.intent = nil
+		if !errors.Is(err, ErrStopping) {
+			c.agreement.commitRequests()
+		}
+	}
+	c.move = nil
+	result := &c.lastMove
+	result.outcome = outcomeOf(err)
+	c.set.Moves.Board.Update(func(s *move.Status) {
+		if result.outcome == move.Failed {
+			s.Note = err.Error()
+		} else if s.Forgotten == 0 && !result.forgot {
+			s.Note = result.lost
+		}
+		s.Phase = move.Sweeping
+		s.Examined = 0
+	})
+	c.sweeper.report()
+}
+
+// outcomeOf returns the last phase of a move with this result.
+func outcomeOf(err error) move.Phase {
+	switch {
+	case errors.Is(err, ErrCancelled):
+		return move.Cancelled
+	case err == nil, errors.Is(err, errForgets), errors.As(err, new(unfinished)):
+		return move.Done
+	}
+	return move.Failed
+}
+
+// isPassing reports whether another attempt can succeed although nobody does anything.
+func isPassing(err error) bool {
+	return !errors.As(err, new(Refusal)) && !errors.As(err, new(unfinished)) && !errors.Is(err, ErrStopping) && !errors.Is(err, move.ErrImpossible) &&
+		!errors.Is(err, move.ErrDenied)
+}
+
+// unfinished is the error for a change that has left work for an operator.
+type unfinished struct{ error }
+
+// tendUntil looks after the servers until a condition holds. Requests wait meanwhile.
+func (m *plannedMove) tendUntil(done func() bool) error {
+	c := m.c
+	for {
+		c.step()
+		switch {
+		case c.left || c.agreement.lost():
+			return ErrStopping
+		case c.set.Moves.Board.Cancelled():
+			return ErrCancelled
+		case done():
+			return nil
+		}
+		at := c.next()
+		if soon := c.world.Now().Add(poll); soon.Before(at) {
+			at = soon
+		}
+		if !c.world.Wait(at) {
+			return ErrStopping
+		}
+	}
+}
+
+// awaitSweep waits until no server in use has leftovers. It gives up if the sweep waits for a server that is out, because only a
+// request, which waits meanwhile, may bring that server back.
+func (m *plannedMove) awaitSweep() error {
+	c := m.c
+	var out error
+	err := m.tendUntil(func() bool {
+		if !c.hasLeftovers() {
+			return true
+		}
+		out = c.sweeper.checkUnsecured()
+		return out != nil
+	})
+	return cmp.Or(err, out)
+}

@@ -1,0 +1,154 @@
+package topology
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+)
+
+// Refusal is the error for a request that the state of the servers does not allow. If Drain or
+// Undrain returns it, Reason is a clause about the server, such as "is drained already".
+type Refusal struct {
+	Reason string
+	// Done is set if there is nothing to do, because the servers are already used as requested.
+	Done bool
+}
+
+func (r Refusal) Error() string { return r.Reason }
+
+func refusal(reason string) error { return Refusal{Reason: reason} }
+
+// ErrStopping is the error for requests after Run has ended.
+var ErrStopping = errors.New("this pool is just changing, or Ringmain is stopping: try again later")
+
+// Drain takes a server out of use for maintenance: pending commands finish, and the other servers
+// take over its keys. It returns when no event loop uses the server any more. A call of wake must
+// make World.Wait return.
+func (c *Controller) Drain(ctx context.Context, server int, wake func()) error {
+	return c.moveRequest(ctx, wake, func(c *Controller) error { return c.drain(server) })
+}
+
+// Undrain puts a drained server back into use. It returns nil when the server is in use, or an error if the server cannot be
+// used yet. wake has the same meaning as in Drain.
+func (c *Controller) Undrain(ctx context.Context, server int, wake func()) error {
+	return c.moveRequest(ctx, wake, func(c *Controller) error { return c.undrain(server) })
+}
+
+// Adopt lets the pool use all servers that wait for a decision about their data. If empty is true, this data is deleted
+// first. wake has the same meaning as in Drain.
+func (c *Controller) Adopt(ctx context.Context, empty bool, wake func()) error {
+	if c.startup.undecided.Load() && c.isDurable() && !empty {
+		return c.earlyRequest(ctx, wake, func(c *Controller) error {
+			c.startup.operatorDecides = true
+			return nil
+		})
+	}
+	return c.request(ctx, wake, func(c *Controller) error { return c.adopt(empty) })
+}
+
+// Idle returns nil as soon as the Controller can begin a request. wake has the same meaning as in Drain.
+func (c *Controller) Idle(ctx context.Context, wake func()) error {
+	return c.request(ctx, wake, func(*Controller) error { return nil })
+}
+
+// ErrWithdrawn is the error for a request whose context has ended before the request was begun. It is never executed.
+var ErrWithdrawn = errors.New("the request could not be begun in time, and is withdrawn: try again when ringmain top shows that the servers are up")
+
+// request passes f to Run, waits until Run has called it, and returns its result. If ctx ends, request returns ErrWithdrawn,
+// or the error of ctx if Run has already begun to call f.
+func (c *Controller) request(ctx context.Context, wake func(), f func(*Controller) error) error {
+	return c.await(ctx, wake, newRequest(f, false))
+}
+
+// earlyRequest is like request, but Run also calls f before the first view is in use, and after ctx has ended.
+func (c *Controller) earlyRequest(ctx context.Context, wake func(), f func(*Controller) error) error {
+	return c.await(ctx, wake, newRequest(f, true))
+}
+
+func (c *Controller) await(ctx context.Context, wake func(), r *request) error {
+	if !c.enqueue(r) {
+		return ErrStopping
+	}
+	wake()
+	if c.awaitClosed(ctx, r.done) {
+		return r.err
+	}
+	if !r.early && c.withdraw(r) {
+		return ErrWithdrawn
+	}
+	return ctx.Err()
+}
+
+// adopt does the work of Adopt on Run's goroutine.
+func (c *Controller) adopt(empty bool) error {
+	adopted, failed := 0, error(nil)
+	for i := range c.servers {
+		s := &c.servers[i]
+		if !s.unknownData {
+			continue
+		}
+		adopted++
+		s.adopted = adoptData
+		if empty {
+			s.adopted = adoptEmpty
+		}
+		if !c.bringBack(i) {
+			failed = fmt.Errorf("node %q is not in use yet: it %s", s.Name, s.reason)
+			if s.adopted == adoptEmpty && s.unknownData { // the operator gets an error, so nothing may be deleted later
+				s.adopted = notAdopted
+				failed = fmt.Errorf("node %q is not in use yet, because a server has not answered or has refused a command: run the command again", s.Name)
+			}
+		}
+	}
+	if adopted == 0 {
+		return refusal("no server holds data that is not known to be this pool's, so there is nothing to adopt")
+	}
+	return failed
+}
+
+// awaitClosed is Settings.Await, or its default.
+func (c *Controller) awaitClosed(ctx context.Context, done <-chan struct{}) bool {
+	if c.set.Await != nil {
+		return c.set.Await(ctx, done)
+	}
+	select {
+	case <-done:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// moveRequest is request for a change that can move keys. It also waits for the sweep after such a move.
+func (c *Controller) moveRequest(ctx context.Context, wake func(), f func(*Controller) error) error {
+	var swept *request
+	r := newRequest(func(c *Controller) error {
+		c.lastMove.began = false
+		c.lastMove.forgot = false
+		err := f(c)
+		c.sweeper.report()
+		if c.keptKeys() && (c.lastMove.began || err == nil) {
+			swept = c.sweeper.swept
+		}
+		return err
+	}, false)
+	err := c.await(ctx, wake, r)
+	select {
+	case <-r.done:
+	default:
+		return err
+	}
+	switch {
+	case swept == nil:
+		return err
+	case c.awaitClosed(ctx, swept.done):
+		return cmp.Or(err, swept.err)
+	}
+	return cmp.Or(err, ctx.Err())
+}
+
+// keptKeys reports whether the latest move, if any, has copied its keys. Only then do operators wait for its sweep.
+func (c *Controller) keptKeys() bool {
+	return c.set.Moves != nil && !c.set.Moves.Forgets() && !c.lastMove.forgot
+}

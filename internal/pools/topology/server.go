@@ -1,0 +1,97 @@
+package topology
+
+import "time"
+
+// state is the state of a server in the protocol.
+type state uint8
+
+const (
+	up       state = iota // in use
+	rerouted              // out, and other servers have its keys
+	unserved              // out, and commands on its keys fail
+)
+
+// server is the Controller's knowledge about a server. The groups of fields say when they have a meaning.
+type server struct {
+	Listed // without a name if the slot is empty, and then unserved
+	state  state
+	reason string // why it is out, a clause such as "is unreachable"
+	since  time.Time
+	runID  string // the run id of the server's process when it was last in use; "" if the server was never in use
+	marker string // the expected value of MarkerKey, "" if there should be none
+	// retry is the earliest time at which settle tries again to improve the state of the server.
+	retry time.Time
+
+	// In a cache:
+
+	// refugeUsed is set if the refuge may have keys.
+	refugeUsed bool
+	// dirty is set while the refuge may have old values. A dirty refuge is not used.
+	dirty bool
+
+	// In a cache, while the server is out:
+
+	// complete is set if the record covers the whole time since the server was taken out.
+	complete bool
+	// record has the names of the keys that clients have written on other servers while this server was out.
+	record map[string]struct{}
+	// recordLost is the reason why keys are missing in the record, or "" if no keys are missing. This reason stays set
+	// until the server is back, and the record is of no use then.
+	recordLost string
+	// shared is set while a server of a fleet is out that has been in use.
+	shared *sharedRecord
+
+	// Until its first use by this Controller:
+
+	// inherited is the run id that the node's server had under the previous Controller, or "". wasOut is set if this server
+	// was out when that Controller ended.
+	inherited string
+	wasOut    bool
+	// vouched is the run id of a server at a new address whose data an attempt to start has found current. This attempt may
+	// have replaced the marker that has shown it.
+	vouched string
+
+	// On the way into use:
+
+	// killed is set if the connections of other Ringmain processes to this server have been closed.
+	killed bool
+	// unknownData is set if the server has data that Ringmain neither uses nor deletes on its own. It is never up then.
+	unknownData bool
+	// adopted is what the operator has decided about this data with "ringmain adopt". It is reset when the server is in use.
+	adopted adoption
+	// emptying is the logged reason of a FLUSHALL that the server has not confirmed yet.
+	emptying string
+	// trouble is the last error that kept the server out of service.
+	trouble string
+
+	// Around a move:
+
+	// leftovers is set if the server may still have keys that a change of the list has given to other servers.
+	leftovers bool
+	// cleaning is the progress of their deletion. It is nil before the deletion begins, and while the server is out.
+	cleaning *cleaning
+	// receives is set while the server gets copies, which the sweep must not delete. It implies leftovers.
+	receives bool
+
+	// Around a drain, which either reroutes the keys (drained and out) or moves them (drained and vacated):
+
+	// drained is set if the server gets no keys until an operator undrains it.
+	drained bool
+	// vacated is as in Layout. Unless the server is drained, it gets its keys back, at the time refill or later.
+	vacated bool
+	refill  time.Time
+}
+
+// adoption is the decision of an operator about the data on a server, see server.unknownData.
+type adoption uint8
+
+const (
+	notAdopted adoption = iota
+	adoptData
+	adoptEmpty
+)
+
+// mustLeave reports whether the server must leave the list, because it has no weight, and no leftovers that can be swept.
+func (s *server) mustLeave() bool {
+	return s.Name != "" && s.Weight == 0 && (s.state != up || !s.leftovers)
+}

@@ -1,0 +1,179 @@
+package topology
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"ringmain/internal/pools/move"
+)
+
+// switchOver waits for the copier, and switches to the next layout as soon as the last changes can be copied in time.
+func (a *attempt) switchOver() error {
+	c := a.c
+	terms := c.agreement.terms()
+	for seals, due := 1, c.world.Now(); ; seals++ {
+		err := a.move.tendUntil(func() bool {
+			s := a.copier.State()
+			return a.checkStates() != nil || s.Err != nil || s.Ready && !c.world.Now().Before(due) && !c.agreement.findsBusy()
+		})
+		if err := cmp.Or(err, a.checkStates(), a.copier.State().Err); err != nil {
+			return err
+		}
+		c.set.Moves.Board.Update(func(s *move.Status) { s.Phase = move.Switching })
+		if err := a.giveKeys(); !errors.Is(err, move.ErrSlow) {
+			return err
+		}
+		if seals == terms.maxSeals {
+			return a.copier.TooSlow(c.set.Moves.MaxPause())
+		}
+		c.set.Moves.Board.Update(func(s *move.Status) { s.Note = "the switch takes too long, because " + a.copier.State().Burden })
+		due = c.world.Now().Add(terms.sealPause)
+	}
+}
+
+// giveKeys brings the next layout into force. Servers that are not in it keep their slots, but have no keys any more. Without a
+// copier, the keys that move are forgotten. After an error, the previous layout is in force again.
+func (a *attempt) giveKeys() error {
+	c := a.c
+	before := slices.Clone(c.servers)
+	was := c.layout()
+	heir := a.heir()
+	c.epoch++
+	giving := a.enterNext(was)
+	c.announce()
+	if a.copier != nil {
+		if err := a.seal(giving); err != nil {
+			a.cancelGiveKeys(before, was, false)
+			return err
+		}
+	}
+	if err := a.markSwitch(heir); err != nil {
+		a.cancelGiveKeys(before, was, true)
+		return err
+	}
+	for i := range before {
+		if s := &before[i]; was.hasKeys(i) && s.state != up && c.servers[i].Weight == 0 && heir < 0 {
+			c.lastMove.lost = fmt.Sprintf("the keys of node %q are lost, because it was out of use", s.Name)
+		}
+	}
+	a.completeSwitch()
+	return nil
+}
+
+// enterNext gives the roster the next layout in place of was. It returns the slots of the servers in use that had keys.
+func (a *attempt) enterNext(was Layout) (giving []int) {
+	c := a.c
+	for i := range c.servers {
+		s := &c.servers[i]
+		next := a.next.Servers[i]
+		if was.hasKeys(i) && s.state == up {
+			giving = append(giving, i)
+			s.leftovers = s.leftovers || a.copier != nil && a.copier.Gives(i) || a.copier == nil && next.Weight > 0
+		}
+		s.cleaning = nil // with the new list, different keys are leftovers
+		// With the new list, some rerouted keys belong in the refuge of another server. So the refuges that were used
+		// until now may keep old copies of these keys.
+		s.dirty = s.dirty || s.refugeUsed
+		vacated := slices.Contains(a.next.Vacated, i)
+		s.Weight = next.Weight
+		s.drained = next.Weight > 0 && (s.drained || vacated && !s.vacated)
+		s.vacated = vacated
+		if known := c.known[c.member(i)]; s.Weight > 0 && s.Name != next.Name {
+			s.Name = next.Name
+			c.known[c.member(i)] = known
+		}
+	}
+	c.hashing = a.next.Hashing
+	c.order = a.next.Order
+	return giving
+}
+
+// seal completes the copies. No proxy sends commands on moving keys any more. giving has the slots that had keys.
+func (a *attempt) seal(giving []int) error {
+	c := a.c
+	for _, i := range giving {
+		if err := c.lists.CloseOlder(i); err != nil {
+			return fmt.Errorf("node %q: %w", c.servers[i].Name, err)
+		}
+	}
+	return cmp.Or(c.agreement.checkAlone(), a.copier.Seal(c.set.Moves.MaxPause()))
+}
+
+// markSwitch writes the markers of the next layout. heir is the result of attempt.heir.
+func (a *attempt) markSwitch(heir int) error {
+	before := a.move.phase
+	a.move.phase = switching
+	defer func() { a.move.phase = before }()
+	if heir >= 0 {
+		return a.handOver(heir, a.replaced)
+	}
+	return a.c.markOthers(-1, a.c.epoch)
+}
+
+// completeSwitch serves the layout whose markers all servers have confirmed.
+func (a *attempt) completeSwitch() {
+	c := a.c
+	c.sweeper.secureLater(func(s *server) bool { return s.receives })
+	for i := range c.servers {
+		s := &c.servers[i]
+		if s.receives && !a.copier.Gives(i) {
+			s.leftovers = false // all its keys belong there now
+		}
+		if s.state != up && s.recordLost == "" && !c.isDurable() {
+			s.record, s.recordLost = nil, otherList
+		}
+		s.receives, s.retry = false, c.world.Now()
+	}
+	a.move.phase, c.intent = settled, nil
+	c.serve()
+	if c.records() {
+		_ = c.markOthers(-1, c.epoch) // inspect tries again
+	}
+	for i := range c.servers {
+		c.publishStatus(i)
+	}
+	if a.copier != nil {
+		c.set.Log.Info("keys have moved, and their new servers are in use", "pool", c.set.Pool, "epoch", c.epoch)
+	}
+	c.agreement.flushRefuges(c.dirtyRefuges())
+}
+
+// handOver writes the markers for a move to a server that joinWithData has prepared. No proxy uses the replaced server any more.
+// This server gets no marker, because it may be a replica by now.
+func (a *attempt) handOver(i, replaced int) error {
+	c := a.c
+	s, old := &c.servers[i], &c.servers[replaced]
+	if s.state != up {
+		return c.markOthers(replaced, c.epoch)
+	}
+	if err := c.lists.CloseOlder(i); err != nil { // writes to the old address may still be on their way to the same process
+		return err
+	}
+	if !c.continues(s.Address, s.runID, old.Address, old.runID) {
+		return fmt.Errorf("the server at %s %s", s.Address, unprovenCopy)
+	}
+	if err := c.markOthers(replaced, c.epoch); err != nil {
+		return err
+	}
+	c.known[c.member(i)] = true             // not earlier: after a failure, its marker must not show it as a former server, which is emptied
+	old.leftovers, old.dirty = false, false // it can be the same process
+	c.log(i).Info("server has a new address, and keeps its data")
+	return nil
+}
+
+// cancelGiveKeys brings the layout was into force again. before has the servers of that time. marked is set if some of them may have the
+// marker of the next layout.
+func (a *attempt) cancelGiveKeys(before []server, was Layout, marked bool) {
+	c := a.c
+	for i := range c.servers {
+		s, old := &c.servers[i], &before[i]
+		s.Listed, s.leftovers, s.dirty, s.drained, s.vacated = old.Listed, old.leftovers, old.dirty, old.drained, old.vacated
+	}
+	c.hashing, c.order = was.Hashing, was.Order
+	if c.epoch++; marked && c.records() {
+		c.revoke()
+	}
+	c.serve()
+}
