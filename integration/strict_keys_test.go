@@ -294,20 +294,26 @@ func TestGuardedScriptWorksWhenItIsLoadedAgainAfterAFlushElsewhere(t *testing.T)
 func TestUndeclaredKeyWrittenInAnOutageIsNotOldWhenItsOwnerReturns(t *testing.T) {
 	t.Parallel()
 	incr := []string{"EVAL", incrArgument, "1", "{x}", "{x}n"}
+	function := []string{"FCALL", "incr", "1", "{x}", "{x}n"}
+	get := []string{"EVAL", "return redis.call('get', ARGV[1])", "1", "{x}", "{x}n"}
+	declared := []string{"EVAL", "return redis.call('incr', KEYS[1])", "1", "{x}m"}
 	for name, c := range map[string]struct {
 		requests [][]string
+		strict   bool
 		emptied  bool
 	}{
-		"script":      {[][]string{incr}, true},
-		"transaction": {[][]string{{"MULTI"}, incr, {"EXEC"}}, true},
-		"function":    {[][]string{{"FCALL", "incr", "1", "{x}", "{x}n"}}, true},
-		"no undeclared write": {[][]string{
-			{"EVAL", "return redis.call('get', ARGV[1])", "1", "{x}", "{x}n"}, {"EVAL", "return redis.call('incr', KEYS[1])", "1", "{x}m"},
-			{"FCALL", "peek", "1", "{x}", "get", "{x}n"},
-		}, false},
+		"script":              {[][]string{incr}, true, true},
+		"transaction":         {[][]string{{"MULTI"}, incr, {"EXEC"}}, true, true},
+		"function":            {[][]string{function}, true, true},
+		"no undeclared write": {[][]string{get, declared, {"FCALL", "peek", "1", "{x}", "get", "{x}n"}}, true, false},
+
+		"script without strict_keys":              {[][]string{incr}, false, true},
+		"transaction without strict_keys":         {[][]string{{"MULTI"}, incr, {"EXEC"}}, false, true},
+		"function without strict_keys":            {[][]string{function}, false, true},
+		"no undeclared write without strict_keys": {[][]string{get, declared, {"FCALL_RO", "peek", "1", "{x}", "get", "{x}n"}}, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := newOutageTest(t, func(c *config.Config) { mainPool(c).StrictKeys = true })
+			a := newOutageTest(t, func(cfg *config.Config) { mainPool(cfg).StrictKeys = c.strict })
 			w := dial(t, a.proxy.Addr())
 			eventually(t, "all servers have the library", answers(t, a.proxy.Addr(), "$4\r\nkeys\r\n", "FUNCTION", "LOAD", "REPLACE", keysLibrary))
 			expect(t, "SET", w.do("SET", "{x}n", "7"), "+OK\r\n")

@@ -22,7 +22,7 @@ func (s *Session) callScript(place router.Place, keys *locate.Keys, cmd *command
 	var plan guards.Plan
 	s.planScript(&plan, keys, cmd, r.Args)
 	if plan.Unproven && place.Rerouted {
-		s.core.Servers.RecordUndeclared(s.core.Servers.Snapshot().Home(s.scope, keys.First).Server, plan.WritesUndeclared)
+		s.core.Servers.RecordUndeclared(s.core.Servers.Snapshot().Home(s.scope, keys.First).Server)
 	}
 	switch {
 	case plan.Failure != nil:

@@ -148,8 +148,7 @@ func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, 
 	default:
 		_, rule := g.ruleFor(s, keys)
 		guarded, name := g.known.GuardedFunction(f, rule), bytes.Clone(f.Name)
-		plan.WritesUndeclared = !rule.Keyless && !f.ReadOnly() && g.known.Library(f).MayWrite()
-		plan.Unproven = plan.WritesUndeclared
+		plan.Unproven = !rule.Keyless && !f.ReadOnly() && g.known.Library(f).MayWrite()
 		if plan.Name, plan.Argument = "EVAL", guarded.Body; readOnly {
 			plan.Name = "EVAL_RO"
 		}

@@ -35,8 +35,6 @@ type Plan struct {
 	Original *scripts.Script
 	// Unproven is set if a call with keys may write others, too.
 	Unproven bool
-	// WritesUndeclared is set if strict_keys lets the call write undeclared keys, all with the hash tag of its first key.
-	WritesUndeclared bool
 	// Failure is the reply if nothing is sent.
 	Failure []byte
 	// Edit changes the reply if the call has a guard.
@@ -118,6 +116,7 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 		plan.Original = nil
 	case rule.Refuse: // the server would run the script without a guard; after NOSCRIPT, the client sends its text
 		plan.Name, plan.Argument = cmd.Name, scripts.UnknownDigest
+		plan.Unproven = false
 	default:
 		if digest, ok := scripts.ParseDigest(args[1]); ok {
 			plan.why, plan.digest = WhyUnseen, digest
@@ -128,8 +127,7 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 // guard adds a guard to a script, if this is possible.
 func (g *Planner) guard(s Session, plan *Plan, script *scripts.Script, rule scripts.Rule, cmd *command.Command) {
 	switch some, all := script.Reports(); {
-	case rule.Refuse:
-		plan.WritesUndeclared = !rule.Keyless && cmd.MayWrite() && script.MayWrite()
+	case rule.Refuse: // this guard reports nothing
 	case !some:
 		plan.why, plan.digest = whyUnparsed, script.Digest
 		return

@@ -162,7 +162,7 @@ func recordWrites(s ExecSession, tx *Transaction, conn *backend.Conn) {
 		keys := cmd.KeyPositions(args)
 		for i, ok := keys.Next(); ok; i, ok = keys.Next() {
 			if tx.Unproven {
-				set.RecordUndeclared(owner(args[i]), tx.WritesUndeclared)
+				set.RecordUndeclared(owner(args[i]))
 			}
 			set.RecordWrite(owner(args[i]), args[i])
 		}

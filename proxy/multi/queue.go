@@ -126,7 +126,7 @@ func queueScript(s QueueSession, plan guards.Plan, cmd *command.Command, r *resp
 	if !queueForServer(s, cmd, sent) {
 		return
 	}
-	tx.addScript(&scriptNeeds{[...]*scripts.Script{plan.Original, plan.Called}, plan.Unproven, plan.WritesUndeclared})
+	tx.addScript(&scriptNeeds{[...]*scripts.Script{plan.Original, plan.Called}, plan.Unproven})
 	if sent != r {
 		tx.Queued[len(tx.Queued)-1].Called = session.CopyArgs(r.Args[:2])
 	}

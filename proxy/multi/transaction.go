@@ -47,8 +47,8 @@ type Transaction struct {
 	Slow        bool              // a command can take as long as timeouts.slow
 	Writes      bool              // a command can write
 	Scripts     []*scripts.Script // the scripts that the server must have
-	// Unproven and WritesUndeclared are set if they are in the guards.Plan of a script.
-	Unproven, WritesUndeclared bool
+	// Unproven is set if it is in the guards.Plan of a script.
+	Unproven bool
 	// Settings has the servers' settings, if a queued command such as CONFIG GET needs them.
 	Settings *local.Settings
 }
@@ -70,8 +70,8 @@ type Queued struct {
 
 // scriptNeeds is what a transaction keeps of a guards.Plan.
 type scriptNeeds struct {
-	scripts                    [2]*scripts.Script // can be nil
-	unproven, writesUndeclared bool
+	scripts  [2]*scripts.Script // can be nil
+	unproven bool
 }
 
 // addScript notes what the latest command needs. n may be nil.
@@ -80,7 +80,7 @@ func (tx *Transaction) addScript(n *scriptNeeds) {
 		return
 	}
 	tx.Queued[len(tx.Queued)-1].script = n
-	tx.Unproven, tx.WritesUndeclared = tx.Unproven || n.unproven, tx.WritesUndeclared || n.writesUndeclared
+	tx.Unproven = tx.Unproven || n.unproven
 	for _, script := range n.scripts {
 		if script != nil {
 			tx.Scripts = append(tx.Scripts, script)

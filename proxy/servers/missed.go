@@ -57,13 +57,12 @@ func (s *Set) RecordFlush(server int32) {
 	}
 }
 
-// RecordUndeclared must be called before RecordWrite for a script that may write any of the owner's keys. strict says whether
-// the pool has strict_keys, without which a sole proxy ignores such scripts.
-func (s *Set) RecordUndeclared(owner int32, strict bool) {
+// RecordUndeclared must be called before RecordWrite for a script that may write any of the owner's keys.
+func (s *Set) RecordUndeclared(owner int32) {
 	if r := s.records[owner]; r != nil {
 		r.undeclared = true
 	}
-	if m := s.missed[owner]; m != nil && strict {
+	if m := s.missed[owner]; m != nil {
 		m.undeclared = true
 	}
 }
