@@ -32,11 +32,13 @@ func (c *Core) Prepare(change *Change, ready func()) {
 func (c *Core) Commit(change *Change) {
 	for _, a := range change.Added {
 		c.makeRoom(a)
+		c.channels.Replace(a, a.Backends[0].Cluster)
 	}
 	for _, r := range change.Removed {
 		c.channels.Leave(r.Numbers)
 	}
 	c.Servers.Commit(c.loop, &change.Change)
+	c.channels.Moved() // a server may only have got another address
 	for _, a := range change.Added {
 		c.takeOver(a)
 	}
@@ -110,6 +112,7 @@ func (c *serverChanges) Listed(pool router.PoolPlaces) { c.channels.Listed(pool)
 // BCAST mode get connections to the new places. Clients that have selected a database are disconnected if this is no longer
 // possible.
 func (c *serverChanges) Moved() {
+	c.channels.Moved()
 	if c.near != nil {
 		c.near.Invalidate()
 	}
@@ -132,3 +135,9 @@ func (c *serverChanges) HashSlotMoved(first int32, hashSlot int) {
 	c.channels.HashSlotMoved(first, hashSlot)
 	(*Core)(c).hashSlotMoved()
 }
+
+// Flush implements servers.Observer.
+func (c *serverChanges) Flush(numbers []int32, done func()) { c.channels.Flush(numbers, done) }
+
+// Listen implements servers.Observer.
+func (c *serverChanges) Listen(numbers []int32, done func()) { c.channels.Listen(numbers, done) }

@@ -2,8 +2,10 @@ package proxy
 
 import (
 	"log/slog"
+	"time"
 
 	"ringmain/internal/command"
+	"ringmain/internal/metric"
 	"ringmain/proxy/channels"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/multi"
@@ -17,6 +19,14 @@ func (s *Session) publish(cmd *command.Command, r *resp.Request, size int) (done
 	channel := r.Args[1]
 	if isReserved(channel) {
 		s.fail(locate.ErrReservedChannel)
+		return true
+	}
+	if server := s.core.Servers.Switching(s.listenerScope); server != nil { // the channel may get another server
+		if server.Held() {
+			s.waitFor(server)
+			return false
+		}
+		s.fail(errUnsealed)
 		return true
 	}
 	place, edit := channels.PlaceFor(s.host(), cmd, channel)
@@ -43,6 +53,17 @@ func (h *host) Receive(m *pubsub.Message) {
 	s.pushMessage(b)
 }
 
+// MissMessages implements channels.Session.
+func (h *host) MissMessages() bool {
+	s := h.session()
+	if s.gone || s.closing {
+		return false
+	}
+	s.core.stats.Cut[metric.CutMessages]++
+	s.drain()
+	return true
+}
+
 // The other methods of channels.Session.
 
 func (h *host) Channels() *channels.Loop            { return &h.core.channels }
@@ -64,3 +85,5 @@ func (c *channelsOwner) Logger() *slog.Logger   { return c.Log }
 func (c *channelsOwner) Counts() *pubsub.Counts { return &c.Peers.subscriptionCounts }
 func (c *channelsOwner) RequestLimit() int      { return c.Limits.Request.Request }
 func (c *channelsOwner) MemoryLimit() int       { return c.Memory.Limit() }
+
+func (c *channelsOwner) RequestTimeout(server int32) time.Duration { return c.Backends[server].Request }

@@ -72,6 +72,26 @@ func (p *PubSubConn) Send(to Receiver, seq uint64, request []byte) {
 // the server did. It appears in errors and in the log.
 func (p *PubSubConn) Reconnect(reason string) { p.conn.abort(reason, nil) }
 
+// HandTo makes the connection that of another Server for the same address, which must have none for subscriptions yet. The
+// connection stays open.
+func (p *PubSubConn) HandTo(s *Server) {
+	p.conn.server.pubSub = nil
+	p.conn.server = s
+	s.pubSub = p
+}
+
+// Detach lets the connection outlive its Server: it hands it to a new one with the same settings, which the caller must close.
+func (p *PubSubConn) Detach() *Server {
+	from := p.conn.server
+	s := NewServer(from.loop, from.opt)
+	s.name = from.name
+	s.address = from.address
+	s.clientName = from.clientName
+	s.markedDown = from.markedDown
+	p.HandTo(s)
+	return s
+}
+
 // Buffered returns the size of the buffer for an incomplete message, in bytes.
 func (p *PubSubConn) Buffered() int { return cap(p.message) }
 

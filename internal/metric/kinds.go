@@ -16,10 +16,12 @@ const (
 	CutKilled                     // another client has disconnected this client with CLIENT KILL
 	CutTracking                   // the proxy can no longer track keys for the client
 	CutAccount                    // the client's account has been removed from the configuration
+	CutMessages                   // the client may have missed messages of its subscriptions
 	Cuts               int = iota // the number of reasons
 )
 
-var cutNames = [Cuts]string{"stall", "output", "memory", "lost_reply", "protocol", "http", "idle", "unauthenticated", "killed", "tracking", "account"}
+var cutNames = [Cuts]string{"stall", "output", "memory", "lost_reply", "protocol", "http", "idle", "unauthenticated", "killed", "tracking", "account",
+	"messages"}
 
 // String returns the value for the label of the metric.
 func (c Cut) String() string { return cutNames[c] }

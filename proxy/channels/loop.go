@@ -7,6 +7,7 @@ package channels
 import (
 	"log/slog"
 	"slices"
+	"time"
 
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/pubsub"
@@ -22,6 +23,8 @@ type Owner interface {
 	// RequestLimit returns limits.request, and MemoryLimit limits.memory, in bytes.
 	RequestLimit() int
 	MemoryLimit() int
+	// RequestTimeout returns timeouts.request for the server with this number.
+	RequestTimeout(server int32) time.Duration
 }
 
 // Loop has the subscriptions of a loop's clients, and the connections on which the loop subscribes on the
@@ -30,10 +33,7 @@ type Loop struct {
 	owner   Owner
 	loop    ioloop.Loop
 	servers *servers.Set
-
-	groups      map[int32]*pubsub.Group       // for each pool; the key is the index of the pool's first server
-	relays      map[*pubsub.Group]*subscriber // in a Redis Cluster: the only node whose messages are passed on, see subscriber.repeats
-	subscribers []*subscriber
+	pools   []*pool // those in which clients have subscribed
 }
 
 // NewLoop returns the state of an event loop without subscriptions.
@@ -41,117 +41,80 @@ func NewLoop(owner Owner, loop ioloop.Loop, set *servers.Set) Loop {
 	return Loop{owner: owner, loop: loop, servers: set}
 }
 
-// minMessageLimit is the lowest limit for the size of messages to subscribers, in bytes. If limits.request is smaller,
-// minMessageLimit applies instead. Programs that use the servers directly can publish messages that are larger than
-// limits.request.
-const minMessageLimit = 1 << 20
+// pool returns the subscriptions in the pool whose first server has this number, or nil.
+func (l *Loop) pool(first int32) *pool {
+	for _, p := range l.pools {
+		if p.first == first {
+			return p
+		}
+	}
+	return nil
+}
 
 // group returns the group that has the subscriptions in a pool. If there is no such group yet,
 // group creates the group, and opens its connections.
 func (l *Loop) group(places router.PoolPlaces) *pubsub.Group {
-	if g := l.groups[places.First]; g != nil {
-		return g
+	p := l.pool(places.First)
+	if p == nil {
+		p = l.newPool(places)
+		l.pools = append(l.pools, p)
+		p.addSubscribers()
+		p.update()
 	}
-	g := pubsub.NewGroup(l.owner.Counts(), places.First)
-	if l.servers.Snapshot().IsCluster(places.First) {
-		g.InCluster(shards{l, places.First})
-	}
-	if l.groups == nil {
-		l.groups = map[int32]*pubsub.Group{}
-	}
-	l.groups[places.First] = g
-	l.addSubscribers(g, places)
-	return g
-}
-
-// addSubscribers adds a subscriber to the group for each server that has none yet, and opens its connection. Unused
-// server slots get a subscriber, too. So the index of a server in the group is always its index in the snapshot minus
-// places.First.
-func (l *Loop) addSubscribers(g *pubsub.Group, places router.PoolPlaces) {
-	last := places.Place(places.Count - 1).Server
-	first := len(l.subscribers)
-	for server := places.First + int32(g.Servers()); server <= last; server++ {
-		s := &subscriber{l: l, index: server, group: g}
-		s.server = g.AddServer(s, l.servers.Snapshot().Servers[server].Name)
-		l.subscribers = append(l.subscribers, s)
-	}
-	for _, s := range l.subscribers[first:] {
-		s.conn = l.servers.Server(s.index).PubSub(s, max(minMessageLimit, l.owner.RequestLimit()))
-	}
+	return p.group
 }
 
 // Leave ends the loop's subscriptions on servers that are removed. numbers are the indexes of the servers. No client needs these
 // subscriptions any more. The servers will not confirm anything, so Leave treats their connections as lost. Commands that wait
 // for a confirmation then get their reply at once.
 func (l *Loop) Leave(numbers []int32) {
-	gone := func(number int32) bool { return slices.Contains(numbers, number) }
-	var left []*subscriber
-	l.subscribers = slices.DeleteFunc(l.subscribers, func(s *subscriber) bool {
-		if gone(s.index) {
-			left = append(left, s)
-		}
-		return gone(s.index)
-	})
-	for first, g := range l.groups {
-		if gone(first) {
-			delete(l.groups, first)
-			delete(l.relays, g)
-		}
+	i := slices.IndexFunc(l.pools, func(p *pool) bool { return slices.Contains(numbers, p.first) })
+	if i < 0 {
+		return
 	}
-	for _, s := range left { // only now, because Down can finish a client's command
-		if s.retry != nil {
-			s.retry.Stop()
-		}
-		s.Down(true)
+	p := l.pools[i]
+	p.ended = true
+	l.pools = slices.Delete(l.pools, i, i+1)
+	for _, s := range p.subscribers { // only now, because this can finish a client's command
+		s.close()
 	}
 }
 
 // Bytes returns roughly how much memory the loop's subscriptions take.
 func (l *Loop) Bytes() (n int) {
-	for _, g := range l.groups {
-		n += g.Bytes()
-	}
-	for _, s := range l.subscribers {
-		n += s.conn.Buffered()
+	for _, p := range l.pools {
+		n += p.group.Bytes() + p.expiries.bytes
+		for _, s := range p.subscribers {
+			n += s.conn.Buffered()
+		}
 	}
 	return n
 }
 
-// shards implements pubsub.Shards for a pool that is a Redis Cluster. first is the index of the pool's first server.
-type shards struct {
-	l     *Loop
-	first int32
-}
-
-// HashSlot implements pubsub.Shards.
-func (s shards) HashSlot(channel []byte) int {
-	return int(s.l.servers.Snapshot().ChannelPlace(s.first, channel).HashSlot) - 1 // Place.HashSlot is the hash slot plus one
-}
-
-// Owner implements pubsub.Shards.
-func (s shards) Owner(hashSlot int) int {
-	return int(s.l.servers.Snapshot().HashSlotOwner(s.first, hashSlot) - s.first)
-}
-
 // Rename is called when another server has got a server's number.
 func (l *Loop) Rename(server int32, name string) {
-	for _, sub := range l.subscribers {
-		if sub.index == server {
-			sub.server.Rename(name)
-		}
+	for _, s := range l.subscribersOf([]int32{server}) {
+		s.server.Rename(name)
 	}
 }
 
 // Listed is called when the list of a pool's servers has changed.
-func (l *Loop) Listed(pool router.PoolPlaces) {
-	if g := l.groups[pool.First]; g != nil {
-		l.addSubscribers(g, pool)
+func (l *Loop) Listed(places router.PoolPlaces) {
+	if p := l.pool(places.First); p != nil && !p.parked {
+		p.addSubscribers()
+	}
+}
+
+// Moved is called when servers or the places of keys may have changed.
+func (l *Loop) Moved() {
+	for _, p := range slices.Clone(l.pools) {
+		p.update()
 	}
 }
 
 // HashSlotMoved is called when a hash slot has a new owner. first is the index of the pool's first server.
 func (l *Loop) HashSlotMoved(first int32, hashSlot int) {
-	if g := l.groups[first]; g != nil {
-		g.Moved(hashSlot)
+	if p := l.pool(first); p != nil {
+		p.group.Moved(hashSlot)
 	}
 }

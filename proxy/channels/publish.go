@@ -33,6 +33,7 @@ func publishPlace(s Session, p *publishRequest) (place router.Place, edit sessio
 	places := poolOf(s)
 	first := int(xxhash.Sum64(p.channel) % uint64(places.Count))
 	everSubscribed := p.counts.Used()
+	var chosen *pubsub.Publishing
 	for i := range places.Count {
 		next := places.Place((first + i) % places.Count)
 		if s.ConnTo(next).Refusal() != nil {
@@ -42,17 +43,22 @@ func publishPlace(s Session, p *publishRequest) (place router.Place, edit sessio
 			return next, s.Channels().editUncounted
 		}
 		m := p.publishing(next)
-		if edit == nil || m.ReachesAll() {
-			place, edit = next, receiversEdit(m)
+		if chosen == nil && !p.urgent && s.Servers().Server(next.Server).Held() {
+			return next, receiversEdit(m) // the message waits for its server, on which the loops may just be subscribing
+		}
+		if chosen == nil || m.ReachesAll() {
+			place = next
+			chosen = m
 		}
 		if m.ReachesAll() {
 			break
 		}
 	}
-	if edit == nil {
+	if chosen == nil {
 		return places.Place(first), s.Channels().editUncounted
 	}
-	return place, edit
+	chosen.Sent()
+	return place, receiversEdit(chosen)
 }
 
 // publishRequest is a PUBLISH or SPUBLISH.
@@ -60,6 +66,7 @@ type publishRequest struct {
 	counts  *pubsub.Counts
 	kind    pubsub.Kind
 	channel []byte
+	urgent  bool // the message is sent even if its server is held, because its transaction has been executed
 	// updatePool sets these fields. pool is the index of the pool's first server. sharded is set if the channel belongs to
 	// one node of a Redis Cluster.
 	pool    int32
@@ -142,11 +149,14 @@ func (m *Queued) Prepare(p router.Place) (edit session.Edit, deferred bool) {
 	if m.request.updatePool(m.s); m.request.sharded || !deliversFrom(m.s, p) {
 		return nil, true
 	}
-	return receiversEdit(m.request.publishing(p)), false
+	publishing := m.request.publishing(p)
+	publishing.Sent()
+	return receiversEdit(publishing), false
 }
 
 // Place implements multi.Message.
 func (m *Queued) Place() (router.Place, session.Edit) {
+	m.request.urgent = true
 	return publishPlace(m.s, m.request)
 }
 

@@ -12,6 +12,8 @@ type Session interface {
 	wholepool.Session
 	// Receiver gets the client's messages.
 	pubsub.Receiver
+	// MissMessages ends the session after its pending replies. It returns false if the session is already ending.
+	MissMessages() bool
 	Channels() *Loop
 	Redirects() redirect.Client
 	// ListenerScope selects the pools that the clients of the session's listener can use.

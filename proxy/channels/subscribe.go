@@ -228,7 +228,11 @@ func Reset(s Session) {
 // MustMove reports whether the client's subscriptions are in another pool than the one that it uses now, or in an earlier
 // version of that pool.
 func MustMove(s Session) bool {
-	return s.Subscriber() != nil && !s.Subscriber().In(s.Channels().groups[poolOf(s).First])
+	if s.Subscriber() == nil {
+		return false
+	}
+	p := s.Channels().pool(poolOf(s).First)
+	return p == nil || !s.Subscriber().In(p.group)
 }
 
 // Move moves the subscriptions if MustMove is true. No command that changes them may be pending.

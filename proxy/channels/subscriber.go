@@ -1,7 +1,6 @@
 package channels
 
 import (
-	"bytes"
 	"time"
 
 	"ringmain/internal/backend"
@@ -9,90 +8,155 @@ import (
 	"ringmain/proxy/locate"
 	"ringmain/proxy/pubsub"
 	"ringmain/proxy/redirect"
+	"ringmain/proxy/servers"
 	"ringmain/resp"
 )
 
 // subscriber is a loop's connection for subscriptions to one server.
 type subscriber struct {
-	l      *Loop
-	index  int32 // of the server in Snapshot.Servers
-	group  *pubsub.Group
+	pool   *pool
+	index  int32 // of the server in the pool's snapshot
 	server *pubsub.Server
 	conn   *backend.PubSubConn
+	// parking owns the connection while the pool is parked. Otherwise, it is nil.
+	parking *backend.Server
+	address string // of the server at the latest update, or "" if it had none
 	// refused is set when the server has refused a subscription on this connection. Further refusals on this connection
 	// are not logged.
 	refused bool
 	up      bool         // the connection is up
 	retry   ioloop.Timer // see retryLater
+
+	// inUse is set while clients can publish on the server. carries stays set until its last messages have arrived. flushed is
+	// set if they have arrived although the server is still in use, because commands wait.
+	inUse, carries, flushed bool
+	// displaced is set while a flushed connection is being closed, because its server slot has got another address.
+	displaced bool
+	// connecting is set from a new address until the server has confirmed the subscriptions, or cannot be reached.
+	connecting bool
+	awaited    *wait // of Loop.Listen, or nil
+	passage
+}
+
+// newSubscriber adds the server with this number to the group. The caller must call open.
+func (p *pool) newSubscriber(number int32) *subscriber {
+	s := &subscriber{pool: p, index: number}
+	s.server = p.group.AddServer(s, p.l.servers.Snapshot().Servers[number].Name)
+	return s
+}
+
+func (s *subscriber) open() {
+	l := s.pool.l
+	s.conn = l.servers.Server(s.index).PubSub(s, max(minMessageLimit, l.owner.RequestLimit()))
+}
+
+// close ends the subscriptions on a server that no client needs any more.
+func (s *subscriber) close() {
+	s.inUse = false
+	s.carries = false
+	if s.retry != nil {
+		s.retry.Stop()
+	}
+	if s.parking != nil {
+		s.parking.Close()
+	}
+	s.Down(true)
+}
+
+// followUse follows the address and the use of the server. isHome is set if the server has keys. rested is set if no proxy has
+// sent it commands for a while.
+func (s *subscriber) followUse(isHome, rested bool) {
+	p := s.pool
+	address := p.l.servers.Server(s.index).Address()
+	if address != s.address {
+		s.address = address
+		s.displaced = s.up && s.flushed
+		s.connecting = address != ""
+	}
+	wasInUse := s.inUse
+	s.inUse = isHome && address != ""
+	switch {
+	case s.inUse:
+		s.carries = true
+		if !wasInUse && s.connecting && s.up && p.keeping.Shared {
+			p.missed(subscribedLate)
+		}
+	case !wasInUse:
+	case s.flushed || rested || !s.up:
+		s.carries = false
+	case p.keeping.Managed:
+		s.barrier(func(ok bool) { s.carries = s.inUse || !ok })
+	}
+	s.progressed()
 }
 
 // Up implements backend.PubSubHandler.
 func (s *subscriber) Up() {
 	s.refused, s.up = false, true
+	if s.carries && s.awaited == nil {
+		s.pool.missed(subscribedLate)
+	}
 	s.server.Up()
+	s.server.WhenAnswered(func() {
+		if s.up {
+			s.connecting = false
+			s.progressed()
+		}
+	})
 }
 
 // Down implements backend.PubSubHandler.
 func (s *subscriber) Down(unreachable bool) {
+	if s.up && s.carries && !s.displaced {
+		s.pool.missed(lostConnection)
+	}
 	s.up = false
+	s.displaced = false
+	s.carries = s.inUse
+	s.connecting = s.connecting && !unreachable
 	s.server.Down(unreachable)
+	s.progressed()
 }
 
 // Published implements backend.PubSubHandler.
 func (s *subscriber) Published(raw []byte, p *resp.Published) {
-	if !concernsReserved(p) && !s.repeats(p) && !s.concernsCopy(p) {
-		s.group.Deliver(raw, p)
+	if string(p.Channel) == servers.SealChannel {
+		s.seal()
+	}
+	if s.passes(raw, p) {
+		s.pool.group.Deliver(raw, p)
 	}
 }
 
-// repeats reports whether the loop must ignore a message because it gets the same message from another node. The nodes
-// of a Redis Cluster pass messages on to each other, so each message arrives from every node. The loop chooses one of
-// the nodes, the relay, and ignores the messages from all others.
-//
-// Some messages arrive only once, so the loop never ignores them: keyspace notifications, which nodes do not pass on,
-// and messages on shard channels. Ringmain subscribes to each shard channel on one node only.
-//
-// In other pools, the loop ignores messages from a server that has left the list. This server stays connected until nothing is
-// pending on it. The list may already have the same server again, with another name.
-func (s *subscriber) repeats(p *resp.Published) bool {
-	l := s.l
-	switch snapshot := l.servers.Snapshot(); {
-	case !snapshot.IsCluster(s.index):
-		return !snapshot.Has(s.index)
-	case p.Shard || bytes.HasPrefix(p.Channel, []byte("__key")):
+// passes reports whether clients get a message.
+func (s *subscriber) passes(raw []byte, m *resp.Published) bool {
+	p := s.pool
+	n, isNotification := readNotification(m)
+	switch {
+	case locate.IsReserved(m.Channel) || isNotification && n.isReserved():
 		return false
+	case p.snapshot.IsCluster(s.index):
+		return isNotification || m.Shard || s.relays()
+	case !p.snapshot.Has(s.index):
+		// The server stays connected until nothing is pending on it. The list may already have it again, with another name.
+		return false
+	case !p.keeping.Managed:
+		return true
+	case isNotification:
+		return s.counts(&n, raw)
 	}
-	if relay := l.relays[s.group]; relay == nil || !relay.up {
-		if l.relays == nil {
-			l.relays = map[*pubsub.Group]*subscriber{}
-		}
-		l.relays[s.group] = s
-	}
-	return l.relays[s.group] != s
+	return !s.isBystander()
 }
 
-// concernsCopy reports whether a message is a keyspace notification about a copy or a leftover of a key that moves.
-func (s *subscriber) concernsCopy(p *resp.Published) bool {
-	if !bytes.HasPrefix(p.Channel, []byte("__key")) {
-		return false
+// relays reports whether the loop takes the ordinary messages of a Redis Cluster from this node. The nodes pass them on to each
+// other, so each arrives from every node. Notifications arrive only once, and so do the messages of a shard channel, to which the
+// loop subscribes on one node.
+func (s *subscriber) relays() bool {
+	p := s.pool
+	if p.relay == nil || !p.relay.up {
+		p.relay = s
 	}
-	snapshot := s.l.servers.Snapshot()
-	pool, _ := snapshot.ScopeOf(snapshot.Servers[s.index].Pool)
-	kind, key, ok := bytes.Cut(p.Channel, []byte("__:"))
-	if !ok || p.Shard || pool < 0 || !s.l.servers.Keeping(snapshot.AllPlaces(pool).First).Managed {
-		return false
-	}
-	event := p.Payload
-	if bytes.HasPrefix(kind, []byte("__keyevent@")) {
-		key, event = event, key
-	} else if !bytes.HasPrefix(kind, []byte("__keyspace@")) {
-		return false
-	}
-	at := snapshot.Pick(pool, key).Server
-	if !snapshot.Has(at) { // a fleet is switching, and other proxies may already use either server
-		return string(event) == "del" || string(event) == "restore"
-	}
-	return at != s.index
+	return p.relay == s
 }
 
 // Send implements pubsub.Conn.
@@ -110,12 +174,12 @@ func (s *subscriber) Reply(_ uint64, b []byte, _ bool) {
 		return
 	}
 	s.retryLater()
-	switch server := s.l.servers.Snapshot().Servers[s.index]; {
+	switch server := s.pool.snapshot.Servers[s.index]; {
 	case !untallied && s.server.Untallied():
-		s.l.owner.Logger().Warn("server refuses the proxy's own channels, so PUBSUB NUMSUB misses clients of other proxies: "+
+		s.pool.l.owner.Logger().Warn("server refuses the proxy's own channels, so PUBSUB NUMSUB misses clients of other proxies: "+
 			"permit &"+locate.Reserved+"* in its ACL", "pool", server.Pool, "node", server.Name, "reply", string(text))
 	case !s.refused:
-		s.l.owner.Logger().Warn("server refuses a subscription", "pool", server.Pool, "node", server.Name, "reply", string(text))
+		s.pool.l.owner.Logger().Warn("server refuses a subscription", "pool", server.Pool, "node", server.Name, "reply", string(text))
 	}
 	s.refused = true
 }
@@ -136,29 +200,16 @@ func (s *subscriber) Failed(_ uint64, f *backend.Failure) {
 		return
 	}
 	s.server.Redirected()
-	redirect.Learn(s.l.servers, s.index, f.Redirect)
+	redirect.Learn(s.pool.l.servers, s.index, f.Redirect)
 	s.retryLater()
 }
 
 func (s *subscriber) retryLater() {
 	if s.retry == nil {
-		s.retry = s.l.loop.After(subscriptionRetry, func() {
+		s.retry = s.pool.l.loop.After(subscriptionRetry, func() {
 			s.retry = nil
 			s.server.Retry()
-			s.group.Moved(pubsub.AllHashSlots)
+			s.pool.group.Moved(pubsub.AllHashSlots)
 		})
 	}
-}
-
-// concernsReserved reports whether a message is on one of Ringmain's own channels, or is a keyspace notification about
-// one of Ringmain's own keys.
-func concernsReserved(p *resp.Published) bool {
-	if locate.IsReserved(p.Channel) {
-		return true
-	}
-	kind, name, ok := bytes.Cut(p.Channel, []byte("__:"))
-	if !ok || !bytes.HasPrefix(kind, []byte("__key")) {
-		return false
-	}
-	return locate.IsReserved(name) || locate.IsReserved(p.Payload)
 }

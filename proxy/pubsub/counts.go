@@ -31,6 +31,8 @@ type poolCounts struct {
 type topicCounts struct {
 	clients      int
 	unsubscribed uint64 // how many clients have unsubscribed so far
+	// underway is how many messages this process has published for the topic, minus those that have arrived. It needs no lock.
+	underway atomic.Int64
 	// servers has an entry for each of the pool's servers. It can be too short: if a server joins the pool, some loops
 	// learn this later than others. So use stateOn to read an entry.
 	servers []serverState

@@ -37,6 +37,9 @@ func (g *Group) Deliver(raw []byte, p *resp.Published) {
 	if t == nil {
 		return
 	}
+	if t.AwaitsMessages() { // only this loop subtracts
+		t.counts.underway.Add(-1)
+	}
 	g.message.Published, g.message.array, g.message.push = *p, raw, g.message.push[:0]
 	for _, list := range [][]*subscription{t.listeners, t.leaving} {
 		for _, s := range list {

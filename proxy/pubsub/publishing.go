@@ -59,6 +59,13 @@ func (c *Counts) NewPublishing(pool int32, kind Kind, channel []byte, server int
 	return m
 }
 
+// Sent is called when the message is sent to the server, see Topic.AwaitsMessages.
+func (m *Publishing) Sent() {
+	for i := range m.topics {
+		m.topics[i].topic.underway.Add(1)
+	}
+}
+
 // Receivers returns the number for the reply to PUBLISH: how many subscriptions the message has reached. n is the
 // number that the server has returned.
 func (m *Publishing) Receivers(n int64) int64 {

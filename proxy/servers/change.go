@@ -15,6 +15,8 @@ type Change struct {
 	// Drained has the numbers of the servers whose pending commands must end first. If a server has another name after the change,
 	// later commands use another connection to it, and must not overtake the pending ones.
 	Drained []int32
+	// Awaited has the numbers of the servers whose commands wait from Commit until Proceed, because clients may subscribe there.
+	Awaited []int32
 
 	Added   []*Addition
 	Lists   []*List
@@ -58,6 +60,7 @@ func (s *Set) Commit(loop ioloop.Loop, c *Change) {
 	for _, a := range c.Added {
 		s.add(loop, a)
 	}
+	s.await(c.Awaited)
 	before := s.snapshot
 	for _, l := range c.Lists {
 		s.relist(l)

@@ -16,6 +16,14 @@ type Keeping struct {
 	Seals bool
 	// Stamp is a hash of the layout for the cursors of SCAN, or 0.
 	Stamp uint64
+	// Layout is that hash, too, but never 0.
+	Layout uint64
+	// Shared is set in a fleet.
+	Shared bool
+	// Next has the places of the keys after the switch that a fleet has announced, or is nil. Resting has the number of the server
+	// whose commands wait for the next plan of a fleet, if there is one. Follow sets both.
+	Next    *router.Snapshot
+	Resting []int32
 }
 
 // Keeping returns the state of the pool whose first server has this number. It is zero unless the pool is managed.
@@ -32,6 +40,29 @@ func (s *Set) Sealing(scope router.Scope) *backend.Server {
 		}
 	}
 	return nil
+}
+
+// Switching returns the Server at which messages wait while a fleet gives their pool another layout, or nil. scope is as for
+// router.Snapshot.AllPlaces.
+func (s *Set) Switching(scope router.Scope) *backend.Server {
+	for pool, waiting := range s.moving {
+		if first := s.snapshot.AllPlaces(pool).First; first == s.snapshot.AllPlaces(scope).First && s.keeping[first].Next != nil {
+			return waiting
+		}
+	}
+	return nil
+}
+
+// keepingOf completes the Keeping of a plan.
+func (s *Set) keepingOf(pool router.Scope, p *Plan) Keeping {
+	k := p.Keeping
+	if p.Next != nil && p.NextLayout != k.Layout {
+		k.Next = s.snapshot.WithListing(pool, p.Next).WithView(pool, p.NextView)
+	}
+	if p.Held >= 0 {
+		k.Resting = []int32{int32(p.First + p.Held)}
+	}
+	return k
 }
 
 // HoldAll makes all commands for a pool wait until the next call of Follow. It calls settled when none is pending any more.

@@ -75,18 +75,23 @@ type Plan struct {
 	// Next is nil. If the next plan moves a key to another place, commands on this key wait until that plan is used.
 	Next     *router.Listing
 	NextView router.View
-	Keeping  Keeping
+	// NextLayout is Keeping.Layout of the next plan, if Next is not nil.
+	NextLayout uint64
+	Keeping    Keeping
+	// Awaited has the numbers of the servers whose commands wait from Follow until Proceed.
+	Awaited []int32
 }
 
 // Follow begins to use a plan.
 func (s *Set) Follow(pool router.Scope, p *Plan) {
+	s.await(p.Awaited)
 	if p.Held >= 0 {
 		held := s.servers[p.First+p.Held]
 		held.Hold()
 		held.DrainDedicated() // sessions can send on dedicated connections without checking whether the server is held
 	}
 	before := s.snapshot
-	s.keeping[int32(p.First)] = p.Keeping
+	s.keeping[int32(p.First)] = s.keepingOf(pool, p)
 	if p.List != nil {
 		s.snapshot = s.snapshot.WithListing(pool, p.List)
 	}

@@ -91,6 +91,7 @@ const StoreTimeout = fleetPermit / 2
 // New prepares the fleet of a pool. The fleet does nothing until its method Run is called. If this proxy only follows
 // others, shared is nil. member is the result of MemberName.
 func New(set rerouting.Settings, shared store.Store, member string) *Fleet {
+	set.SealChannel = proxyservers.SealChannel
 	name, pool := set.Name, set.Pool.Config()
 	scope, _ := set.Snapshot.ScopeOf(name)
 	first := int(set.Snapshot.AllPlaces(scope).First)

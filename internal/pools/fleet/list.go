@@ -26,12 +26,15 @@ func (f *Fleet) planFor(p *topology.Plan) (made *proxyservers.Plan, err error) {
 	view, uses, held := p.Apply(f.refuge)
 	made = rerouting.LoopPlan(f.first, uses, f.refuge, ownKeys)
 	made.View, made.Held, made.ConnName = view, held, topology.NamePrefix+topology.DataName(f.incarnation, p.Moved)
+	made.Keeping.Shared = true
+	made.Keeping.Layout = p.Layout(f.hashing).Stamp()
 	if p.Moved > 0 { // until then, cursors also work on proxies of earlier releases
-		made.Keeping.Stamp = p.Layout(f.hashing).Stamp()
+		made.Keeping.Stamp = made.Keeping.Layout
 	}
 	if p.Moves() {
 		var next topology.Layout
 		next, made.NextView = p.Next(f.hashing, f.refuge)
+		made.NextLayout = next.Stamp()
 		made.Keeping.Seals = p.Copies
 		made.Next, err = next.Listing(f.snapshot, f.scope)
 	}

@@ -27,7 +27,8 @@ type Copier struct {
 
 	// Only the goroutine of Start uses the next fields.
 	dirtyBytes int
-	weight     float64 // the share of the work that counts for the rate
+	weight     float64       // the share of the work that counts for the rate
+	heard      time.Duration // the time from which all proxies get the notifications of the takers
 
 	mu     sync.Mutex
 	ready  bool
@@ -49,12 +50,16 @@ type party struct {
 	silent    map[place]silentKey
 	// noFieldTTLs is set if the fields of its hashes cannot expire.
 	noFieldTTLs bool
+	// unheard has the keys whose copies expire before Copier.heard.
+	unheard []string
 
 	// For a taker, the server's clock showed at least clock, in Unix milliseconds, at the time clockAt of this process. evicted is
 	// its number of evictions when the copy began.
 	clock   int64
 	clockAt time.Duration
 	evicted int64
+	// clockLag is how much more than clock it may have shown.
+	clockLag time.Duration
 	// foreign has the givers whose DUMP it does not accept.
 	foreign map[*party]bool
 	loaded  map[string]bool // the libraries that it has got
@@ -160,7 +165,7 @@ func (c *Copier) Seal(limit time.Duration) error {
 		}
 		return cmp.Or(err, ErrSlow)
 	}
-	return nil
+	return c.announceSeal()
 }
 
 // TooSlow returns the error for a move that is given up because no Seal has succeeded within limit.
@@ -200,6 +205,9 @@ func (c *Copier) failure() error {
 
 // run copies until the attempt fails or ends.
 func (c *Copier) run() error {
+	if c.job.SealChannel != "" {
+		c.heard = c.host.World.Clock() + listenTime
+	}
 	for _, t := range c.takers {
 		t.evicted = t.info("stats").Number("evicted_keys")
 	}
@@ -319,6 +327,7 @@ func (c *Copier) findDatabases(g *party) {
 
 // copyDirty copies the keys that have changed so far, except for the latest keep ones of each giver.
 func (c *Copier) copyDirty(keep int) {
+	c.soilUnheard()
 	c.readReports()
 	for _, g := range c.givers {
 		n := len(g.queue) - keep

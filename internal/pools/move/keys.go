@@ -49,6 +49,7 @@ func (c *Copier) copyKeys(g *party, database int, keys []string) {
 		}
 	}
 	flush()
+	c.followShortLived(g, items)
 }
 
 // inspect finds the takers, types and sizes of keys.
@@ -242,6 +243,7 @@ func (c *Copier) readClocks(items []*item) time.Duration {
 	now := w.Clock()
 	for _, it := range items {
 		if t := it.to; t.clockAt == 0 || now-t.clockAt > time.Second {
+			asked := w.Clock()
 			if parts := t.do("TIME").texts(); len(parts) == 2 {
 				seconds, _ := strconv.ParseInt(parts[0], 10, 64)
 				micros, _ := strconv.ParseInt(parts[1], 10, 64)
@@ -250,6 +252,7 @@ func (c *Copier) readClocks(items []*item) time.Duration {
 				t.stop(fmt.Errorf("node %q does not answer TIME like Redis", t.Name))
 			}
 			t.clockAt = w.Clock()
+			t.clockLag = t.clockAt - asked
 		}
 	}
 	return w.Clock()

@@ -25,6 +25,9 @@ type Job struct {
 	Cluster bool
 	// Embedded is set for servers that have no DUMP and report no changes. Clients must not use them during the copy.
 	Embedded bool
+	// SealChannel is set in a fleet. Seal publishes there on each server, so that all proxies can tell the notifications about
+	// copies from later ones.
+	SealChannel string
 }
 
 // Server is a server in a Job.

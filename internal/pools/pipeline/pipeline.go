@@ -4,6 +4,7 @@
 package pipeline
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -132,12 +133,38 @@ func (p *Pipeline) agree(c *proxy.Change, between func()) bool {
 	if !p.world.Await(func(core *proxy.Core, ready func()) { core.Prepare(c, ready) }) {
 		return false // some loops may still use the old places
 	}
+	if len(c.Held) > 0 && len(c.Drained) > 0 {
+		p.world.Await(func(core *proxy.Core, done func()) { core.Servers.Flush(c.Drained, done) })
+		c.Awaited = newlyUsed(c)
+	}
 	between()
 	p.world.Await(func(core *proxy.Core, done func()) {
 		core.Commit(c)
-		done()
+		core.Servers.Listen(c.Awaited, done)
 	})
+	if len(c.Awaited) > 0 {
+		p.world.Await(func(core *proxy.Core, done func()) {
+			core.Servers.Proceed(c.Awaited)
+			done()
+		})
+	}
 	return true
+}
+
+// newlyUsed returns the numbers of the servers on which the event loops may have to subscribe after a change.
+func newlyUsed(c *proxy.Change) []int32 {
+	numbers := slices.Clone(c.Rerouted)
+	for _, a := range c.Added {
+		for slot := range a.Primaries {
+			numbers = append(numbers, int32(a.First+slot))
+		}
+	}
+	for _, l := range c.Lists {
+		for _, number := range l.Joined {
+			numbers = append(numbers, int32(number))
+		}
+	}
+	return numbers
 }
 
 // addStep adds a step of one pool to a change.

@@ -69,6 +69,8 @@ type Settings struct {
 	Loop        ioloop.Loop
 	Incarnation string
 	Log         *slog.Logger
+	// SealChannel is for move.Job. A fleet sets it.
+	SealChannel string
 }
 
 // Loops are the event loops of the process. If ctx ends, the methods return early.

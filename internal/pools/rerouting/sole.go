@@ -43,6 +43,8 @@ type Sole struct {
 	ended      atomic.Pointer[string] // the reason why rerouting has ended; nil if it has not
 
 	declared topology.Layout                 // only used by the controller
+	uses     []topology.Use                  // of the latest call of Serve; only used by the controller
+	holds    bool                            // commands wait for the next call of Serve; only used by the controller
 	used     atomic.Pointer[topology.Layout] // by the event loops
 	board    *move.Board
 	goal     pursuit
@@ -229,6 +231,46 @@ func (r *Sole) Hold(server int, prepared router.View, vacated []topology.Vacated
 		places = append(places, router.Place{Server: int32(r.first + l.Server), Database: prepared.Refuge, Rerouted: l.Refuge})
 	}
 	r.host.Await(r.ctx, func(s *proxyservers.Set, settled func()) { s.Hold(r.scope, r.first+server, prepared, places, settled) })
+	r.flush()
+}
+
+// flush lets all event loops read the messages of the servers, while commands wait for the next call of Serve.
+func (r *Sole) flush() {
+	r.holds = true
+	numbers := r.numbersOf(r.uses)
+	r.host.Await(r.ctx, func(s *proxyservers.Set, done func()) { s.Flush(numbers, done) })
+}
+
+// numbersOf returns the numbers of the servers that are in use.
+func (r *Sole) numbersOf(uses []topology.Use) (numbers []int32) {
+	for slot, u := range uses {
+		if u.Name != "" && u.Down == "" {
+			numbers = append(numbers, int32(r.first+slot))
+		}
+	}
+	return numbers
+}
+
+// awaited returns the servers whose commands must wait until all event loops use a plan: all if commands already wait, and
+// otherwise those that come into use.
+func (r *Sole) awaited(uses []topology.Use) []int32 {
+	numbers := r.numbersOf(uses)
+	if r.holds {
+		return numbers
+	}
+	before := r.numbersOf(r.uses)
+	return slices.DeleteFunc(numbers, func(number int32) bool { return slices.Contains(before, number) })
+}
+
+// follow makes the event loops use a plan.
+func (r *Sole) follow(plan *proxyservers.Plan) {
+	r.host.Await(r.ctx, func(s *proxyservers.Set, done func()) {
+		s.Follow(r.scope, plan)
+		s.Listen(plan.Awaited, done)
+	})
+	if len(plan.Awaited) > 0 {
+		r.host.OnLoops(r.ctx, func(s *proxyservers.Set) { s.Proceed(plan.Awaited) })
+	}
 }
 
 // Serve implements topology.World. If ctx has ended, Serve does nothing: TakeOut and Hold have possibly returned
@@ -239,9 +281,13 @@ func (r *Sole) Serve(next router.View, uses []topology.Use) {
 	}
 	plan, l := LoopPlan(r.first, uses, r.refuge, 1), r.declared
 	plan.View, plan.Keeping.Stamp = next, l.Stamp()
+	plan.Keeping.Layout = plan.Keeping.Stamp
+	plan.Awaited = r.awaited(uses)
+	r.uses = slices.Clone(uses)
+	r.holds = false
 	if _, err := r.host.Relist(l, func(listing *router.Listing, joined []int) {
 		plan.List, plan.Joined = listing, joined
-		r.host.OnLoops(r.ctx, func(s *proxyservers.Set) { s.Follow(r.scope, plan) })
+		r.follow(plan)
 	}); err != nil {
 		panic("the controller has not checked a layout: " + err.Error())
 	}
@@ -261,6 +307,7 @@ func (r *Sole) Declare(d topology.Declaration) { r.declared = d.Layout }
 func (r *Sole) Announce([]topology.Use, router.View) {
 	if l := r.Layout(); !l.Reaches(r.declared) || !slices.Equal(l.Vacated, r.declared.Vacated) {
 		r.host.Await(r.ctx, func(s *proxyservers.Set, settled func()) { s.HoldAll(r.scope, settled) })
+		r.flush()
 	}
 }
 

@@ -1,0 +1,53 @@
+package pubsub
+
+// Renumber gives the group the pool number and the servers of another version of its pool. servers must be servers of the group,
+// in their new order. Those that are left out must be down.
+func (g *Group) Renumber(pool int32, servers []*Server) {
+	for t := g.first; t != nil; t = t.next {
+		states := make([]state, len(servers))
+		for i, s := range servers {
+			states[i] = t.states[s.index]
+		}
+		t.states = states
+		g.counts.remove(g.pool, t.kind, t.name, t.counts)
+		g.counts.addClients(t.name, t.counts, -len(t.listeners))
+		t.counts = g.counts.add(pool, t.kind, t.name, len(servers))
+		g.counts.addClients(t.name, t.counts, len(t.listeners))
+	}
+	g.pool = pool
+	g.servers = servers
+	for i, s := range servers {
+		s.index = i
+		for t := g.first; t != nil; t = t.next {
+			s.updateCounts(t)
+		}
+	}
+}
+
+// WhenAnswered calls done when the server has answered the requests for all subscriptions so far, or is down. It may do so before
+// it returns.
+func (s *Server) WhenAnswered(done func()) {
+	s.announcing = append(s.announcing, &Change{g: s.g, unsettled: 1, done: done})
+	s.awaitRequests()
+}
+
+// Kind returns the kind of the topic.
+func (t *Topic) Kind() Kind { return t.kind }
+
+// AwaitsMessages reports whether this process has published more messages for the topic than the loop has received.
+func (t *Topic) AwaitsMessages() bool { return t.counts.underway.Load() > 0 }
+
+// GiveUp stops waiting for the messages of the chosen topics, and returns the receivers that are subscribed to them. A receiver
+// can occur more than once.
+func (g *Group) GiveUp(chosen func(*Topic) bool) (receivers []Receiver) {
+	for t := g.first; t != nil; t = t.next {
+		if !chosen(t) {
+			continue
+		}
+		t.counts.underway.Store(0)
+		for _, s := range t.listeners {
+			receivers = append(receivers, s.client.receiver)
+		}
+	}
+	return receivers
+}
