@@ -10,12 +10,13 @@
 //
 // The cluster tests simulate a Redis Cluster whose hash slots move while clients send pipelines.
 //
-// The process tests run whole proxies, alone and as a fleet, on the real pipeline of pools and the real rerouters. Servers,
-// processes and the store fail, while operators drain servers and change their list.
+// The process tests run whole proxies, alone and as a fleet, with the real package pools: its start, reloads, rerouters, moves and
+// ringmain clean. Only the probes and the store are models. Servers, processes and the store fail, while operators drain servers,
+// change their list, and move the keys to a Redis Cluster.
 //
 // Half of the seeds of the tests with rerouting or a cluster run with a near cache (nearOn).
 //
-// The reload tests change the configuration of a proxy while clients work: its pools, routes, limits and accounts. Some clients
+// The reload tests run such a proxy with plain pools, and change its pools, routes, limits and accounts. Some clients
 // use a listener that is bound to a pool. Others publish and receive messages. Hot keys are in the near cache.
 //
 // A run is determined by its seed alone. A failing test prints the seed, and

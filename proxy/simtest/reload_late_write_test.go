@@ -23,6 +23,7 @@ type reloadScript struct {
 func newReloadScript(t *testing.T, seed uint64, m reloadMutant) *reloadScript {
 	v := &holdConns{}
 	r := newReloader(seed, nil, m, v.tap)
+	t.Cleanup(r.stop)
 	s := &reloadScript{script: &script{r.scene, v, t}, r: r}
 	s.client = s.login()
 	s.do(s.client, "SET", "k", "v0")
@@ -37,13 +38,11 @@ func (s *reloadScript) login() *sim.Peer {
 	return p
 }
 
-// wait calls step, and runs the simulation until step has called done.
-func (s *reloadScript) wait(step func(done func())) {
+// must takes a step of the operator, which must succeed.
+func (s *reloadScript) must(step func() error) {
 	s.t.Helper()
-	complete := false
-	step(func() { complete = true })
-	if !s.w.RunUntil(func() bool { return complete }, 5*time.Second) {
-		s.t.Fatal("a step takes more than 5 s")
+	if err := s.r.await(step); err != nil {
+		s.t.Fatal(err)
 	}
 }
 
@@ -84,19 +83,13 @@ func TestLateWriteIsNotReadWhenItsServerReturns(t *testing.T) {
 			sendTo(t, s.client, "SET", "k", "v1")
 			s.wantReply(s.client, "-UNCERTAIN ")
 			all := s.r.settings
-			s.wait(func(done func()) { s.r.change(s.without(s.home), done) })
+			s.must(func() error { return s.r.use(s.without(s.home), true) })
 			s.holdNew = false
 			s.do(s.client, "SET", "k", "v2")
-			s.wait(func(done func()) {
-				s.r.searchCopies(all, deleteOld, func(_ copies, err error) {
-					if err != nil {
-						t.Error(err)
-					}
-					done()
-				})
-			})
+			s.r.serverAt(s.home).Remove(0, "k") // ringmain clean spares v0 if the other pool has this server
+			s.must(func() error { return s.r.clean(all) })
 			s.releaseWrite()
-			s.wait(func(done func()) { s.r.use(all, done) })
+			s.must(func() error { return s.r.use(all, true) })
 			switch got := s.do(s.client, "GET", "k"); {
 			case strings.HasPrefix(got, "$2\r\nv1"):
 				late++
@@ -129,7 +122,7 @@ func TestLateWriteIsNotExecutedAfterItsServerWasRenamed(t *testing.T) {
 			renamed := withPool(s.r.settings, "main", func(p *config.Pool) {
 				p.Nodes[slices.IndexFunc(p.Nodes, func(n config.Node) bool { return n.Address == s.home })].Name = "z"
 			})
-			s.wait(func(done func()) { s.r.use(renamed, done) })
+			s.must(func() error { return s.r.use(renamed, true) })
 			s.do(other, "SET", "k", "v2")
 			s.releaseWrite()
 			if got := s.do(other, "GET", "k"); !strings.HasPrefix(got, c.want) {
@@ -139,21 +132,29 @@ func TestLateWriteIsNotExecutedAfterItsServerWasRenamed(t *testing.T) {
 	}
 }
 
-// The deletion of an old copy is delayed in the network until the key is back on its server.
+// The deletion of an old copy is delayed in the network until the key is back on its server. Two rules prevent the loss of the new
+// value, each by itself.
 func TestLateDeletionOfAnOldCopySparesTheNewValue(t *testing.T) {
-	for mutant, want := range map[reloadMutant]string{{}: "$2\r\nv1", {keepsDeleters: true}: "$-1"} {
+	const kept = "$2\r\nv1"
+	for mutant, want := range map[reloadMutant]string{
+		{}: kept, {keepsConns: true}: kept, {skipsWatch: true}: kept, {keepsConns: true, skipsWatch: true}: "$-1",
+	} {
 		s := newReloadScript(t, 1, mutant)
-		all, searches, cleaner := s.r.settings, &holdConns{}, s.r.cleaner
-		s.wait(func(done func()) { s.r.change(s.without(s.home), done) })
-		s.r.cleaner = tapped{cleaner, both(rewrite(func(request []byte) []byte {
+		all := s.r.settings
+		s.must(func() error { return s.r.use(s.without(s.home), true) })
+		searches := &holdConns{}
+		s.r.proxy.world.tap = both(both(s.r.tapSearch, rewrite(func(request []byte) []byte {
 			for _, c := range searches.all {
-				c.holdOut = c.holdOut || c.RemoteAddr() == s.home && bytes.Contains(request, []byte("UNLINK"))
+				c.holdOut = c.holdOut || c.RemoteAddr() == s.home && bytes.Contains(request, []byte("unlink"))
 			}
 			return request
-		}), searches.tap)}
-		s.wait(func(done func()) { s.r.change(all, done) }) // is refused
-		s.r.cleaner = cleaner
-		s.wait(func(done func()) { s.r.change(all, done) })
+		})), searches.tap)
+		if s.r.await(func() error { return s.r.clean(all) }) == nil {
+			t.Fatal("the deletion is not delayed")
+		}
+		s.r.proxy.world.tap = s.r.tapSearch
+		s.must(func() error { return s.r.clean(all) })
+		s.must(func() error { return s.r.use(all, true) })
 		s.do(s.client, "SET", "k", "v1")
 		s.held = searches.all
 		s.releaseWrite()

@@ -2,25 +2,84 @@ package simtest
 
 import (
 	"io"
+	"slices"
+	"strings"
 	"testing"
 
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/pipeline"
+	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/tier"
+	"ringmain/proxy/servers"
+	"ringmain/resp"
 )
 
 // reloadMutants are mistakes in the steps of a reload, which the checks must find.
 var reloadMutants = map[string]reloadMutant{
 	"a list of servers is used without the first step": {skipsHold: true},
 	"one event loop is not reconfigured":               {forgetsLoop: true},
-	"old copies of keys are not deleted":               {keepsCopies: true},
+	"old copies of keys are not found":                 {keepsCopies: true},
 	"a new version of a pool is used too early":        {replacesEarly: true},
 	"new routes are used too early":                    {reroutesEarly: true},
 	"writes are reported to a former near cache":       {forgetsNear: true},
 	"old copies in another database are not found":     {ignoresDatabases: true},
 }
 
+// mutate makes the mistakes of the mutant in a change.
+func (r *reloader) mutate(from *pipeline.Table, c *pipeline.Change) {
+	var early []int32 // neither held nor drained
+	for _, p := range from.Pools {
+		if l := p.Layout(); r.skipsHold && slices.ContainsFunc(c.Loops.Lists, func(list *servers.List) bool { return list.Pool == l.Scope }) {
+			early = append(early, l.Numbers()...)
+		}
+	}
+	for _, a := range c.Loops.Added {
+		if r.replacesEarly {
+			early = append(early, a.Former...)
+		}
+	}
+	if r.reroutesEarly {
+		early = append(early, c.Loops.Rerouted...)
+	}
+	c.Loops.Held = slices.DeleteFunc(c.Loops.Held, func(number int32) bool { return slices.Contains(early, number) })
+	c.Loops.Drained = slices.DeleteFunc(c.Loops.Drained, func(number int32) bool { return r.skipsDrain || slices.Contains(early, number) })
+}
+
+// tapSearch makes the mistakes of the mutant on a direct connection.
+func (r *reloader) tapSearch(loop ioloop.Loop, address string, h ioloop.Handler) ioloop.Handler {
+	database := "0"
+	return rewriteCommands(func(args []string) []string {
+		switch name := strings.ToUpper(args[0]); {
+		case name == "SELECT":
+			database = args[1]
+		case name == "SCAN" && (r.keepsCopies || r.ignoresDatabases && database != "0"):
+			return append(args, "MATCH", "nothing")
+		case name == "CLIENT" && strings.EqualFold(args[1], "KILL") && r.keepsConns, name == "WATCH" && r.skipsWatch:
+			return []string{"EXISTS", "nothing"}
+		}
+		return args
+	})(loop, address, h)
+}
+
+// rewriteCommands is a tap that changes each command. The commands must be written whole.
+func rewriteCommands(change func(args []string) []string) tap {
+	return rewrite(func(b []byte) (changed []byte) {
+		for len(b) > 0 {
+			n, _ := element(b)
+			var args []string
+			for _, word := range history.Parse(b[:n]).([]any) {
+				args = append(args, word.(string))
+			}
+			changed = resp.AppendCommand(changed, change(args)...)
+			b = b[n:]
+		}
+		return changed
+	})
+}
+
 func TestMistakesInAReloadAreCaught(t *testing.T) {
 	tier.Long(t)
-	const seeds = 300
+	const seeds = 1000
 	for name, m := range reloadMutants {
 		t.Run(name, func(t *testing.T) {
 			seed, err := firstFailure(seeds, func(seed uint64, trace io.Writer) error {

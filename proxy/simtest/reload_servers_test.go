@@ -37,17 +37,26 @@ type keyHome struct {
 
 // homeOf returns the home of a key for the clients that use it: those of the listener with a pool, or all others.
 func homeOf(placed *router.Snapshot, key string) keyHome {
+	return homeFor(placed, key, strings.HasPrefix(key, boundPrefix))
+}
+
+// homeFor returns the home of a key for the clients of the listener with a pool, or for all others.
+func homeFor(placed *router.Snapshot, key string, bound bool) keyHome {
 	scope := router.ByRoutes
-	if strings.HasPrefix(key, boundPrefix) {
+	if bound {
 		scope, _ = placed.ScopeOf(boundPool)
 	}
 	place := placed.Home(scope, []byte(key))
 	return keyHome{placed.Servers[place.Server].Address, int(place.Database)}
 }
 
-// canSelect reports whether clients can use a database of the server, if they select it themselves. They can do this only if
-// the pool uses database 0.
-func (h keyHome) canSelect(database int) bool { return h.database == 0 || h.database == database }
+// poolOf returns the pool of a key for the clients that use it.
+func poolOf(placed *router.Snapshot, key string) string {
+	if strings.HasPrefix(key, boundPrefix) {
+		return boundPool
+	}
+	return placed.Servers[placed.Home(router.ByRoutes, []byte(key)).Server].Pool
+}
 
 // routerPool converts the settings of a pool for package router.
 func routerPool(name string, p *config.Pool) router.Pool {
@@ -101,7 +110,7 @@ func (r *reloader) otherPlacement() *config.Config {
 		if rng.IntN(2) == 0 {
 			next = withPool(next, name, r.changeNodes)
 		}
-		if rng.IntN(4) == 0 {
+		if rng.IntN(3) == 0 {
 			next = withPool(next, name, r.changeSettings)
 		}
 	}
@@ -172,49 +181,6 @@ func (r *reloader) changeNodes(p *config.Pool) {
 			p.Nodes[i].Weight = 1 + p.Nodes[i].Weight%3
 		}
 	}
-}
-
-// change makes all event loops use other pools and routes, unless a server cannot be reached, or still has old copies. See
-// copies.Change.Check.
-func (r *reloader) change(next *config.Config, done func()) {
-	if next == r.settings {
-		done()
-		return
-	}
-	r.stats.changes++
-	refuse := func(why string) {
-		r.w.Logf("reload", "%s is refused: %s", describe(next), why)
-		r.stats.refused++
-		done()
-	}
-	check := func() { // makes sure that no old copies are left
-		r.searchCopies(next, keepCopies, func(found copies, err error) {
-			switch {
-			case err != nil:
-				refuse(err.Error())
-			case found != copies{} && !r.keepsCopies:
-				refuse(fmt.Sprintf("there are old copies of keys: %+v", found))
-			default:
-				r.use(next, done)
-			}
-		})
-	}
-	if r.keepsCopies {
-		check()
-		return
-	}
-	remove := deleteOld
-	if r.w.Rand().IntN(4) > 0 {
-		remove = deleteAll
-	}
-	r.searchCopies(next, remove, func(found copies, err error) {
-		if r.stats.copies += found.old; err != nil {
-			refuse(err.Error())
-			return
-		}
-		r.stats.unsure += found.unsure
-		check()
-	})
 }
 
 // describe returns the pools and routes of a configuration for the trace.

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -9,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/ioloop/sim"
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/tier"
@@ -23,35 +24,30 @@ import (
 )
 
 const (
-	reloadServers = 5 // processes
-	reloadSlots   = 7 // server slots of each pool
-	reloadClients = 6
-	boundClients  = 2 // clients of the listener that is bound to a pool
+	reloadServers   = 5 // processes
+	reloadDatabases = 3 // that pools use; clients never select one
+	reloadClients   = 6
+	boundClients    = 2 // clients of the listener that is bound to a pool
 	// lateWrites is the longest time between the loss of a client's connection and the execution of its last write. The
 	// session soon notices the loss, and its requests time out within this time.
 	lateWrites = time.Second
 )
 
-// reloader changes the configuration of a proxy while clients work, with package pipeline and the other steps of app.App.Reload.
+// reloader changes the configuration of a proxy while clients work, with the real reload and ringmain clean.
 type reloader struct {
 	*scene
 	reloadMutant
-	cfg       *proxy.Config
-	settings  *config.Config // only what the pipeline needs
-	world     pipelineWorld
-	pipeline  *pipeline.Pipeline
-	table     *pipeline.Table
-	template  *backend.Options // for all servers
+	proxy     *program
+	settings  *config.Config   // in force
+	committed time.Duration    // when all loops had the places of the latest reload
 	snapshot  *router.Snapshot // the places in force
 	listener  *local.Listener
 	bound     *local.Listener // is bound to the pool boundPool
 	firstNear *near.Cache     // see forgetsNear
 	users     *users.Set
 	accounts  []*account
-	cleaner   ioloop.Loop           // searches for old copies of keys
-	abandoned []backend.PendingKill // searches whose deletions have got no reply
-	stopped   bool                  // there are no more reloads
-	busy      bool                  // a reload is under way
+	stopped   bool // there are no more reloads
+	busy      bool // a reload is under way
 
 	history  *history.History
 	audit    writeAudit
@@ -64,7 +60,7 @@ type reloader struct {
 // reloadStats counts the relevant events in the runs, because a run without them proves nothing.
 type reloadStats struct {
 	reloads, denied, disconnected int
-	changes, refused              int // of pools and routes
+	refused                       int
 	lists, replaced, rerouted     int
 	reused                        int // new versions of pools that have got the numbers of earlier ones
 	moved, copies, unsure         int // keys
@@ -79,7 +75,6 @@ type reloadStats struct {
 func (s *reloadStats) add(r *reloader) {
 	o, h := &r.stats, r.history.Stats()
 	s.reloads += o.reloads
-	s.changes += o.changes
 	s.refused += o.refused
 	s.lists += o.lists
 	s.replaced += o.replaced
@@ -113,15 +108,15 @@ type reloadMutant struct {
 	reroutesEarly bool
 	// forgetsLoop does not reconfigure one of the event loops if accounts only lose permissions.
 	forgetsLoop bool
-	// keepsCopies does not delete old copies of keys.
+	// keepsCopies does not find old copies of keys.
 	keepsCopies bool
-	// ignoresDatabases does not find old copies of keys whose server stays the same, but not their database.
+	// ignoresDatabases only finds old copies of keys in database 0.
 	ignoresDatabases bool
-	// keepsConns does not kill the connections that were lost before the search for old copies, so their writes may still
-	// arrive.
+	// keepsConns does not kill the connections that were lost before the search for old copies, so their writes and the
+	// deletions of failed searches may still arrive.
 	keepsConns bool
-	// keepsDeleters does not kill the connections of failed searches, so their deletions may still arrive.
-	keepsDeleters bool
+	// skipsWatch deletes old copies although they have changed.
+	skipsWatch bool
 	// forgetsNear makes sessions report their writes to the first near cache, although it is no longer in use.
 	forgetsNear bool
 	// skipsDrain uses other servers while commands are pending.
@@ -136,89 +131,110 @@ func (r *reloader) fail(format string, args ...any) {
 	}
 }
 
-// newReloader starts a proxy whose configuration can change.
+// newReloader starts a proxy whose configuration can change. t is the tap for the connections of its cores, or nil. The caller must
+// call stop.
 func newReloader(seed uint64, trace io.Writer, m reloadMutant, t tap) *reloader {
-	r := &reloader{reloadMutant: m, table: pipeline.Empty(), history: history.New()}
-	r.world.r, r.pipeline = r, pipeline.New(&r.world)
+	w := sim.New(seed)
+	w.Trace(trace)
+	r := &reloader{reloadMutant: m, history: history.New()}
+	r.scene = &scene{w: w, clients: w.NewLoop(clientHost), chaos: w.NewLoop("chaos")}
 	r.audit = newWriteAudit(r.fail)
 	r.accounts = []*account{newAccount("ann", mayWrite), newAccount("bob", mayWrite), newAccount("cat", mayRead)}
 	r.users = r.makeUsers()
-	r.listener = local.NewListener(local.ListenerSettings{Scope: router.ByRoutes, Users: r.users})
-	r.scene = newScene(seed, trace, options{
-		servers: reloadServers, loops: 2 + int(seed%2), dedicated: 16, configure: r.configure, tap: t,
-		front: func(_ ioloop.Loop, h ioloop.Handler) ioloop.Handler { return h.(*proxy.Session).Through(r.listener) },
-	})
-	started := false
-	r.use(r.settings, func() { started = true })
-	r.w.RunUntil(func() bool { return started }, time.Second)
-	r.firstNear = r.table.Near
-	scope, _ := r.snapshot.ScopeOf(boundPool)
-	r.bound = local.NewListener(local.ListenerSettings{Scope: scope, Users: r.users})
-	for i, loop := range r.loops {
-		r.w.Listen(boundAddress(i), loop, func() ioloop.Handler {
-			r.ids++
-			return r.cores[i].NewSession(r.ids, scope).Through(r.bound)
-		})
+	model := r.config(seed, trace, options{servers: reloadServers, configure: func(*scene, *proxy.Config, router.Pool) {}})
+	for i := range 2 + seed%2 {
+		r.loops = append(r.loops, w.NewLoop(fmt.Sprint(proxyHost, "/", i)))
+	}
+	r.proxy = &program{s: r.scene, host: proxyHost, loops: r.loops, control: w.NewLoop(proxyHost + "/control"),
+		skew: 10 * time.Millisecond, loopTap: t, configured: r.configure}
+	r.proxy.planned = func(from *pipeline.Table, c *pipeline.Change) {
+		r.count(from, c)
+		r.mutate(from, c)
+	}
+	r.proxy.begin()
+	r.proxy.world.tap = r.tapSearch
+	r.settings = r.firstSettings()
+	if err := r.await(func() error {
+		_, err := r.proxy.boot(r.settings, model, 1)
+		return err
+	}); err != nil {
+		panic(err)
+	}
+	r.cores = r.proxy.cores
+	r.snapshot = r.cores[0].Servers.Snapshot()
+	r.firstNear = r.proxy.cfg.Near
+	r.listener = r.listen(proxyAddress, "")
+	r.bound = r.listen(boundAddress, boundPool)
+	if seed%2 == 0 {
+		for i, loop := range r.loops {
+			freeOften(loop, r.cores[i])
+		}
 	}
 	r.observe = func(_ *server, _ int64, args [][]byte) { r.audit.executed(args) }
-	r.cleaner = r.w.NewLoop(proxyHost + "/clean")
 	return r
 }
 
-// configure makes the proxy begin without servers, see options.configure. In the first settings, each pool has three servers, and
-// room for more. In three of four runs, the pools have a near cache for the keys of clients.
-func (r *reloader) configure(s *scene, cfg *proxy.Config, pool router.Pool) {
-	r.scene, r.cfg, r.template = s, cfg, cfg.Backends[0]
-	r.settings = &config.Config{Loops: 1, Limits: config.Limits{NodeQueue: config.Size(r.template.Queue)},
-		Pools: map[string]*config.Pool{}, Routes: []config.Route{{Pool: reloadPools[0]}}, Listeners: []config.Listener{{}, {Pool: boundPool}}}
-	cached := s.w.Rand().IntN(4) > 0
-	for i, name := range reloadPools {
-		p := &config.Pool{HashTag: "{}", Hash: router.Hashes()[0], Distribution: reloadDistributions[s.w.Rand().IntN(2)], Preconnect: true}
-		p.Timeouts.Connect, p.Timeouts.Request, p.Timeouts.Slow = config.Duration(r.template.Connect), config.Duration(r.template.Request), config.Duration(r.template.Slow)
-		if cached {
-			p.NearCache = config.NearCache{Keys: []string{"k*", boundPrefix + "k*"}, MaxTTL: config.Duration(time.Second)}
-		}
-		for _, server := range pool.Servers[i:][:3] {
-			p.Nodes = append(p.Nodes, config.Node{Name: server.Name, Address: server.Address, Weight: 1})
-		}
-		r.settings.Pools[name] = p
+// stop ends the tasks of the proxy.
+func (r *reloader) stop() { r.proxy.pace.kill() }
+
+// await calls f in a task of the proxy, and lets time pass until it has returned.
+func (r *reloader) await(f func() error) error { return r.begin(f)() }
+
+// begin is the first half of await, and returns the second.
+func (r *reloader) begin(f func() error) (result func() error) {
+	err := errors.New("a step takes more than 10 s")
+	ended := false
+	r.proxy.pace.Go(func() {
+		err = f()
+		ended = true
+	})
+	return func() error {
+		r.w.RunUntil(func() bool { return ended }, 10*time.Second)
+		return err
 	}
-	cfg.Snapshot, cfg.Backends, cfg.Preconnect = router.Empty(), nil, nil
+}
+
+// listen opens a listener on all loops. pool is the pool that it is bound to, or "".
+func (r *reloader) listen(address func(loop int) string, pool string) *local.Listener {
+	scope, _ := r.snapshot.ScopeOf(pool)
+	l := local.NewListener(local.ListenerSettings{Scope: scope, Users: r.users})
+	for i, loop := range r.loops {
+		r.w.Listen(address(i), loop, func() ioloop.Handler {
+			r.ids++
+			return r.cores[i].NewSession(r.ids, scope).Through(l)
+		})
+	}
+	return l
+}
+
+// firstSettings returns a configuration in which each pool has three servers. In three of four runs, the pools have a near cache for
+// the keys of clients.
+func (r *reloader) firstSettings() *config.Config {
+	rng := r.w.Rand()
+	text := fmt.Sprintf("loops: 1\nlisteners: ['127.0.0.1:6380', {address: '127.0.0.1:6480', pool: %s}]\n", boundPool)
+	text += fmt.Sprintf("routes: [{pool: %s}]\npools:\n", reloadPools[0])
+	cached := rng.IntN(4) > 0
+	for i, name := range reloadPools {
+		text += fmt.Sprintf("  %s:\n    distribution: %s\n    preconnect: true\n", name, reloadDistributions[rng.IntN(2)])
+		text += fmt.Sprintf("    timeouts: {connect: 100ms, request: %v, slow: 1s}\n", requestTimeout)
+		text += "    health: {interval: 1s, timeout: 200ms, rise: 1, hold: 50ms, hold_max: 400ms}\n"
+		if cached {
+			text += fmt.Sprintf("    near_cache: {keys: ['k*', '%sk*'], max_ttl: 1s}\n", boundPrefix)
+		}
+		text += "    nodes:\n"
+		for k := i; k < i+3; k++ {
+			text += fmt.Sprintf("    - {name: %c, address: '%s'}\n", 'a'+k, r.servers[k].Address())
+		}
+	}
+	cfg, err := config.Parse("simulation", []byte(text))
+	if err != nil {
+		panic(err)
+	}
+	return cfg
 }
 
 // boundAddress returns the address at which a loop listens for clients of the pool boundPool.
 func boundAddress(loop int) string { return fmt.Sprintf("10.0.0.1:%d", 6480+loop) }
-
-// keepReloading reloads the configuration again and again, until stopped is set.
-func (r *reloader) keepReloading() {
-	if r.stopped {
-		return
-	}
-	r.busy = true
-	r.reload(func() {
-		r.busy = false
-		r.chaos.After(r.between(0, 150*time.Millisecond), r.keepReloading)
-	})
-}
-
-// reload applies another configuration, and then calls done.
-func (r *reloader) reload(done func()) {
-	r.stats.reloads++
-	r.change(r.otherSettings(r.otherPlacement()), func() { r.useSettings(done) })
-}
-
-// onAllLoops calls f on each event loop, at different times, and then calls done.
-func (r *reloader) onAllLoops(f func(*proxy.Core), done func()) {
-	waiting := len(r.cores)
-	for i, core := range r.cores {
-		r.loops[i].After(r.between(0, 10*time.Millisecond), func() {
-			f(core)
-			if waiting--; waiting == 0 {
-				r.chaos.After(0, done)
-			}
-		})
-	}
-}
 
 // otherSettings returns a configuration with random changes to timeouts, queues and the near cache.
 func (r *reloader) otherSettings(next *config.Config) *config.Config {
@@ -236,33 +252,23 @@ func (r *reloader) otherSettings(next *config.Config) *config.Config {
 	return next
 }
 
-// useSettings changes limits and accounts on all event loops, and gives them the timeouts and queues in force.
-func (r *reloader) useSettings(done func()) {
+// configure is program.configured. It changes limits and accounts.
+func (r *reloader) configure(next *proxy.Config) []*proxy.Core {
 	rng := r.w.Rand()
-	next := *r.cfg
+	r.committed = r.w.Now()
 	if rng.IntN(2) == 0 {
 		next.Limits.ClientOutput = 64 << 10 << rng.IntN(5)
 		next.Limits.Request.Arguments = 100 + rng.IntN(1000)
 	}
-	if r.table.Configure(&next); r.forgetsNear {
+	if r.forgetsNear {
 		next.Near = r.firstNear
 	}
-	r.cfg = &next
 	gained := r.changeAccounts()
-	forgotten := -1
 	if r.forgetsLoop && !gained {
-		forgotten = rng.IntN(len(r.cores))
+		forgotten := rng.IntN(len(r.cores))
+		return slices.Delete(slices.Clone(r.cores), forgotten, forgotten+1)
 	}
-	r.onAllLoops(func(c *proxy.Core) {
-		if forgotten < 0 || c != r.cores[forgotten] {
-			c.Reconfigure(&next)
-		}
-	}, func() {
-		for _, a := range r.accounts {
-			a.settle(r.w.Now())
-		}
-		done()
-	})
+	return r.cores
 }
 
 // changeAccounts changes the access of random accounts. It reports whether any account has gained access.
@@ -284,7 +290,7 @@ func (r *reloader) changeAccounts() (gained bool) {
 // reloadUnderFaults runs clients while the configuration changes and servers fail.
 func reloadUnderFaults(seed uint64, trace io.Writer, m reloadMutant) (*reloader, error) {
 	r := newReloader(seed, trace, m, nil)
-	defer func() { r.world.stop() }()
+	defer r.stop()
 	var all []*reloadClient
 	for i := range reloadClients + boundClients {
 		c := &reloadClient{r: r, number: i, account: r.accounts[i%len(r.accounts)], address: proxyAddress(i / 2 % len(r.loops))}
@@ -296,7 +302,7 @@ func reloadUnderFaults(seed uint64, trace io.Writer, m reloadMutant) (*reloader,
 	}
 	pubSub := r.startPubSub()
 	const span = time.Second
-	r.chaos.After(r.between(0, 100*time.Millisecond), r.keepReloading)
+	r.proxy.pace.Go(r.keepReloading)
 	r.injectFaults(span, r.w.Rand().IntN(4))
 	for range r.w.Rand().IntN(3) { // data that is delayed for long is the greatest danger when servers leave and return
 		host, lasts := r.servers[r.w.Rand().IntN(len(r.servers))], r.between(time.Millisecond, 3*requestTimeout)
@@ -330,7 +336,19 @@ func TestClientsKeepTheirPromisesWhileTheConfigurationChanges(t *testing.T) {
 		return err
 	})
 	t.Logf("%+v", total)
-	if _, _, replay := oneSeed(t); !replay && (total.hits < total.reads/2 || total.moved < total.reloads || total.refused > total.changes/2 || total.reused == 0 || total.nearHits == 0 || total.rerouted == 0 || total.copies == 0 || total.uncertain == 0) {
+	if _, _, replay := oneSeed(t); !replay && (total.hits < total.reads/2 || total.moved < total.reloads || total.refused > total.reloads/2 || total.reused == 0 || total.nearHits == 0 || total.rerouted == 0 || total.copies == 0 || total.uncertain == 0) {
 		t.Error("the runs have too few changes and faults, or too many, to prove anything")
+	}
+}
+
+func TestReloadsDependOnlyOnTheSeed(t *testing.T) {
+	for seed := range uint64(tier.Seeds(5, 500)) {
+		outcome := func() string {
+			r, err := reloadUnderFaults(seed, nil, reloadMutant{})
+			return fmt.Sprint(r.stats, r.w.Now(), r.w.Rand().Uint64(), err)
+		}
+		if first, second := outcome(), outcome(); first != second {
+			t.Errorf("seed %d: %s, and then %s", seed, first, second)
+		}
 	}
 }

@@ -68,7 +68,7 @@ func TestLateWriteIsNotExecutedAfterItsServerHasJoinedAnotherPool(t *testing.T) 
 	for seed := range uint64(20) {
 		s := newReloadScript(t, seed, reloadMutant{})
 		alone := withPool(s.r.settings, "main", func(p *config.Pool) { p.Nodes = p.Nodes[:1] }) // the other pool does not use this server
-		s.wait(func(done func()) { s.r.use(alone, done) })
+		s.must(func() error { return s.r.use(alone, true) })
 		s.home = homeOf(s.r.snapshot, "k").address
 		other := s.login()
 		s.holdHome()
@@ -79,12 +79,13 @@ func TestLateWriteIsNotExecutedAfterItsServerHasJoinedAnotherPool(t *testing.T) 
 		})
 		next.Routes = []config.Route{{Pool: "other"}}
 		before := len(s.all)
-		s.wait(func(done func()) {
-			s.r.use(next, done)
-			// The first new connection is that of the earlier pool, which replaces the connection with the late write.
-			s.w.RunUntil(func() bool { return len(s.all) > before }, time.Second)
-			s.holdNew = false
-		})
+		result := s.r.begin(func() error { return s.r.use(next, true) })
+		// The first new connection is that of the earlier pool, which replaces the connection with the late write.
+		s.w.RunUntil(func() bool { return len(s.all) > before }, time.Second)
+		s.holdNew = false
+		if err := result(); err != nil {
+			t.Fatal(err)
+		}
 		s.do(other, "SET", "k", "v2")
 		s.releaseWrite()
 		if got := s.do(other, "GET", "k"); !strings.HasPrefix(got, "$2\r\nv2") {
