@@ -24,6 +24,8 @@ type execution struct {
 	isPart     bool
 	started    bool   // a piece of the reply to EXEC has arrived
 	queueError []byte // the first error that the server returned before EXEC
+	// unanswered is the first failure before EXEC, other than a redirect. The late reply may have been the cause of an EXECABORT.
+	unanswered *backend.Failure
 	// noMulti is true if the server refused MULTI. In this case, it may have executed the commands one by one.
 	noMulti bool
 	// deferred is the number of messages that Ringmain must still publish after EXEC (see deferredPublish). head is the
@@ -140,6 +142,10 @@ func (x *execution) handleReply(b []byte, last bool) {
 		x.redirected(x.redirect)
 		return
 	}
+	if !x.started && x.queueError == nil && x.unanswered != nil && last && bytes.HasPrefix(b, []byte("-EXECABORT ")) {
+		x.GiveUp(x.unanswered)
+		return
+	}
 	if !x.started && x.queueError != nil && !x.isPart && !s.Gone() {
 		s.SetEdit(x.slot, x.explainAbort)
 	}
@@ -184,6 +190,8 @@ func (x *execution) Failed(i uint64, f *backend.Failure) {
 		x.GiveUp(f)
 	case f.Redirect != nil && x.redirect == nil:
 		x.redirect = f
+	case f.Redirect == nil && x.unanswered == nil:
+		x.unanswered = f
 	}
 }
 
@@ -191,6 +199,7 @@ func (x *execution) Failed(i uint64, f *backend.Failure) {
 // Ringmain sends the transaction again. But if the client watches keys, EXEC replies as if these keys had changed.
 func (x *execution) redirected(f *backend.Failure) {
 	x.redirect, x.queueError, x.noMulti = nil, nil, false
+	x.unanswered = nil
 	if x.node != nil {
 		x.node.Redirect(f)
 		return
