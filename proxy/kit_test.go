@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/testkit/echo"
 	"ringmain/proxy/local"
 	"ringmain/proxy/memory"
 	"ringmain/resp"
@@ -83,7 +84,7 @@ func (l *fakeLoop) Post(f func()) bool {
 }
 func (l *fakeLoop) Memory() int { return l.memory }
 func (l *fakeLoop) Dial(address string, _ time.Duration, h ioloop.Handler) {
-	l.dialled, l.dialledTo = append(l.dialled, h), append(l.dialledTo, address)
+	l.dialled, l.dialledTo = append(l.dialled, echo.Tokens(h)), append(l.dialledTo, address)
 }
 
 // fakeConn is a connection without a network. Its output counts as unread until the test calls

@@ -30,8 +30,14 @@ type Conn struct {
 	attempt  *attempt // the latest attempt to connect; nil if there was none
 	conn     ioloop.Conn
 	framer   resp.Framer
+	inReply  bool // the framer is in the middle of a reply or push
 	arrived  int  // how many bytes of the current reply have arrived
 	bulk     bool // the last input ended with a large value, or in the middle of one
+
+	tokens      tokens
+	inspection  inspection
+	held        []byte // input that waits for the echo of a token
+	transaction transaction
 
 	queue   queue
 	backlog []byte // requests to send when the handshake is done
@@ -92,40 +98,51 @@ func newConn(s *Server, protocol, database int) *Conn {
 // with the number seq. Set mayWrite if the command can change data. Set slow if the command can take long. The timeout
 // is then Options.Slow.
 func (c *Conn) Send(to Receiver, seq uint64, request []byte, mayWrite, slow bool) {
-	if f := c.Refusal(); f != nil {
-		c.countRejected()
-		to.Failed(seq, f)
-		return
-	}
-	c.send(&entry{to: to, seq: seq, mayWrite: mayWrite, slow: slow, script: slow && callsScript(request)}, request)
+	c.submit(&entry{to: to, seq: seq, mayWrite: mayWrite, slow: slow, script: slow && callsScript(request)}, request, nil)
 }
 
 // SendQueued is Send for a command between MULTI and EXEC. The server only queues it, so an error is the server's own
 // even if the command calls a script.
 func (c *Conn) SendQueued(to Receiver, seq uint64, request []byte, slow bool) {
-	if f := c.Refusal(); f != nil {
+	c.submit(&entry{to: to, seq: seq, slow: slow}, request, nil)
+}
+
+// submit sends a request and its further pieces, unless the connection refuses it. It copies the entry e.
+func (c *Conn) submit(e *entry, request []byte, pieces [][]byte) {
+	form := formOf(request)
+	if f := c.refusalOf(form); f != nil {
 		c.countRejected()
-		to.Failed(seq, f)
+		e.to.Failed(e.seq, f)
 		return
 	}
-	c.send(&entry{to: to, seq: seq, slow: slow}, request)
+	if !c.enqueue(e, request) {
+		return
+	}
+	if len(pieces) > 0 {
+		c.writePieces(pieces)
+	}
+	if form != formPlain {
+		c.follow(form, request)
+	}
 }
 
 // send does the work of Send, but does not check Refusal first. It copies the entry e.
 func (c *Conn) send(e *entry, request []byte) {
+	form := formOf(request)
+	if c.enqueue(e, request) && form != formPlain {
+		c.follow(form, request)
+	}
+}
+
+// enqueue sends a request without a token, and makes it pending. If the connection has ended, the request fails, and the result
+// is false.
+func (c *Conn) enqueue(e *entry, request []byte) (pending bool) {
 	s := c.server
-	e.sent = s.loop.Elapsed()
-	e.deadline = c.deadlines.clock(e.sent) + c.timeout(e)
-	s.queuedBound += len(request)
 	switch c.state {
 	case ready:
 		if s.opt.Permit != nil && !e.internal {
 			c.usePermit()
 		}
-		c.conn.Write(request)
-		c.written += uint64(len(request))
-		s.stats.Sent += uint64(len(request))
-		e.end = c.written
 	case closing, stopped:
 		reason := reasonStopping
 		if c.state == closing {
@@ -133,14 +150,29 @@ func (c *Conn) send(e *entry, request []byte) {
 		}
 		c.countUnanswered(e)
 		e.to.Failed(e.seq, s.failure(reason))
-		return
-	default:
-		c.backlog = append(c.backlog, request...)
-		e.end = uint64(len(c.backlog))
+		return false
 	}
+	e.sent = s.loop.Elapsed()
+	e.deadline = c.deadlines.clock(e.sent) + c.timeout(e)
+	e.end = c.write(request)
 	c.countSlow(e)
 	c.queue.push(e)
 	c.deadlines.added(e.deadline)
+	return true
+}
+
+// write sends bytes, or keeps them until the handshake is done. It returns their end, as in entry.end.
+func (c *Conn) write(b []byte) (end uint64) {
+	s := c.server
+	s.queuedBound += len(b)
+	if c.state != ready {
+		c.backlog = append(c.backlog, b...)
+		return uint64(len(c.backlog))
+	}
+	c.conn.Write(b)
+	c.written += uint64(len(b))
+	s.stats.Sent += uint64(len(b))
+	return c.written
 }
 
 // Epoch returns a number that changes each time the connection is lost. The server may have been restarted in the
@@ -232,9 +264,17 @@ func (c *Conn) Opened(conn ioloop.Conn, err error) {
 		return
 	}
 	c.conn = conn
-	c.framer, c.arrived, c.errorStart = resp.Framer{}, 0, nil
+	c.forgetPartialReply()
 	c.state = handshaking
 	c.beginHandshake()
+}
+
+// forgetPartialReply makes the next input begin a new reply.
+func (c *Conn) forgetPartialReply() {
+	c.framer = resp.Framer{}
+	c.inReply = false
+	c.arrived = 0
+	c.errorStart = nil
 }
 
 // Data implements ioloop.Handler.
@@ -242,36 +282,54 @@ func (c *Conn) Data(b []byte) int {
 	c.lastByte = c.server.loop.Elapsed()
 	c.deadlines.received(c.lastByte, len(b))
 	c.server.stats.Received += uint64(len(b))
-	for off := 0; off < len(b) && (c.state == ready || c.state == handshaking); {
-		n, last, err := c.framer.Scan(b[off:])
-		if err != nil {
-			c.server.stats.Errors[metric.ErrorProtocol]++
-			c.abort("sent an invalid reply", err)
-			break
-		}
-		piece := b[off : off+n]
-		off += n
-		switch {
-		case c.framer.Kind() == '>':
-			// A push is not the reply to a request. Commands that make the server send pushes never use a shared
-			// connection. So if a push arrives on a shared connection, Ringmain drops it.
-			switch {
-			case c.state != ready:
-			case c.dedicated != nil:
-				c.dedicated.pushPiece(piece, last)
-			case c.pubSub != nil:
-				c.pubSub.piece(piece, last)
-			}
-		case c.state == handshaking:
-			c.handshakePiece(piece, last)
-		case c.pubSub != nil:
-			c.pubSub.piece(piece, last)
-		default:
-			c.bulk = n+c.framer.Left() >= bulkValue
-			c.replyPiece(piece, last)
+	rest := b
+	if len(c.held) > 0 {
+		rest = append(c.held, b...)
+		c.held = rest[:0]
+	}
+	for len(rest) > 0 && (c.state == ready || c.state == handshaking) {
+		if c.tokens.len() > 0 && c.mustInspect(rest) {
+			rest = c.inspect(rest)
+		} else {
+			rest = rest[c.readPiece(rest):]
 		}
 	}
+	if c.held != nil && len(c.held) == 0 {
+		c.held = nil
+	}
 	return len(b)
+}
+
+// readPiece passes on the beginning of b, up to the end of the current reply or push. It returns the number of these bytes.
+func (c *Conn) readPiece(b []byte) int {
+	n, last, err := c.framer.Scan(b)
+	if err != nil {
+		c.server.stats.Errors[metric.ErrorProtocol]++
+		c.abort("sent an invalid reply", err)
+		return len(b)
+	}
+	piece := b[:n]
+	c.inReply = !last
+	switch {
+	case c.framer.Kind() == '>':
+		// A push is not the reply to a request. Commands that make the server send pushes never use a shared
+		// connection. So if a push arrives on a shared connection, Ringmain drops it.
+		switch {
+		case c.state != ready:
+		case c.dedicated != nil:
+			c.dedicated.pushPiece(piece, last)
+		case c.pubSub != nil:
+			c.pubSub.piece(piece, last)
+		}
+	case c.state == handshaking:
+		c.handshakePiece(piece, last)
+	case c.pubSub != nil:
+		c.pubSub.piece(piece, last)
+	default:
+		c.bulk = n+c.framer.Left() >= bulkValue
+		c.replyPiece(piece, last)
+	}
+	return n
 }
 
 // bulkValue is the size in bytes from which a value is worth larger reads.
@@ -366,11 +424,13 @@ func (c *Conn) abort(reason string, err error) {
 func (c *Conn) Closed(err error) {
 	c.deadlines.stop()
 	c.countConnected(false)
+	if c.state != closing && c.state != stopped {
+		c.closeInfo = closeInfo{c.state == ready, reasonClosed, err}
+		c.state = closing
+	}
+	c.passLastReply()
 	if c.state == stopped {
 		return
-	}
-	if c.state != closing {
-		c.closeInfo = closeInfo{c.state == ready, reasonClosed, err}
 	}
 	unsent := c.conn.Buffered()
 	c.conn = nil

@@ -25,6 +25,8 @@ type Failure struct {
 	Cause error
 	// Rebuffed is set if an attempt to connect has failed in a way that a slow command on the server cannot cause.
 	Rebuffed bool
+	// Faulty is set if the server has answered, but not with exactly one complete reply. It would do so again.
+	Faulty bool
 	// Redirect is set if a node of a Redis Cluster has redirected or delayed the command instead of executing it.
 	Redirect *Redirect
 }
@@ -92,6 +94,9 @@ func (s *Server) lateFailures(timeout time.Duration) failures {
 // kernel has accepted. If the end of a request is not among these bytes, the request was not sent completely, so the
 // server cannot have executed it. The writes that it can have executed only fail later, see witness.go.
 func (c *Conn) failAll(l failures, acceptedBytes uint64) {
+	c.tokens = tokens{}
+	c.inspection = inspection{}
+	c.held = nil
 	var held []heldFailure
 	writes := false
 	for n := c.queue.len(); n > 0; n-- {

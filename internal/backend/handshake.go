@@ -350,6 +350,7 @@ func (c *Conn) readRunID(reply []byte) error {
 	if !ok || reply[0] == '+' {
 		return c.allowRefusal("INFO server", reply)
 	}
+	release := ""
 	for line := range bytes.Lines(info) {
 		name, value, _ := bytes.Cut(bytes.TrimSpace(line), []byte(":"))
 		switch string(name) {
@@ -358,10 +359,14 @@ func (c *Conn) readRunID(reply []byte) error {
 		case "redis_version":
 			version := string(value)
 			c.server.opt.Facts.version.Store(&version)
+			release = cmp.Or(release, "redis "+version)
+		case "valkey_version", "dragonfly_version", "kvrocks_version": // these also claim a version of Redis
+			release = string(bytes.TrimSuffix(name, []byte("_version"))) + " " + string(value)
 		case "redis_mode", "server_mode": // the name in Valkey is server_mode
 			c.readMode(string(value))
 		}
 	}
+	c.server.opt.Facts.release.Store(&release)
 	if s := c.server; c.handshake.runID == "" {
 		if s.opt.Facts.Lack(LackRunID) {
 			s.opt.Log.Warn("server has no run_id: its restarts go unnoticed, and delayed writes may be executed after newer ones",

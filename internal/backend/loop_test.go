@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
+	"ringmain/internal/testkit/echo"
 )
 
 // testLoop is an event loop with a clock and a network that the test controls.
@@ -27,6 +28,8 @@ type testLoop struct {
 	// got has the outcome of each request, by number. A complete reply ends with an additional dot, and an error begins
 	// with an exclamation mark.
 	got map[uint64]string
+	// showsTokens is set if the test answers the tokens itself.
+	showsTokens bool
 }
 
 // testPeer is the server's end of a connection, which the test controls. It implements ioloop.Conn for Ringmain's end.
@@ -61,6 +64,9 @@ func (l *testLoop) Dial(address string, _ time.Duration, h ioloop.Handler) {
 		return
 	}
 	l.dialled = append(l.dialled, address)
+	if !l.showsTokens {
+		h = echo.Tokens(h)
+	}
 	l.dials = append(l.dials, h)
 }
 

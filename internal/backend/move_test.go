@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ringmain/internal/testkit/echo"
 )
 
 const (
@@ -177,7 +179,7 @@ func TestAllKindsOfConnectionsMove(t *testing.T) {
 	if holder.lost != 1 {
 		t.Errorf("%d dedicated connections are lost", holder.lost)
 	}
-	l.server.control.conn.(*testPeer).deliverAbort()
+	echo.Unwrap(l.server.control.conn).(*testPeer).deliverAbort()
 	l.server.Move(otherAddress, "")
 	l.expectDials(otherAddress, otherAddress, otherAddress) // subscriptions, control, the second dedicated connection
 	if subscriptions.conn.state != dialling {

@@ -4,26 +4,25 @@ package backend
 // copies head, but not the pieces. The pieces in rest must not be empty, and the caller must not use them any more. The
 // other parameters are the same as for Send.
 func (c *Conn) SendPieces(to Receiver, seq uint64, head []byte, rest [][]byte, mayWrite, slow bool) {
-	fails := c.Refusal() != nil || c.state == closing || c.state == stopped
-	c.Send(to, seq, head, mayWrite, slow)
-	if fails {
+	c.submit(&entry{to: to, seq: seq, mayWrite: mayWrite, slow: slow}, head, rest)
+}
+
+// writePieces adds pieces to the latest request.
+func (c *Conn) writePieces(pieces [][]byte) {
+	e := c.queue.at(c.queue.tail - 1)
+	if c.state != ready {
+		for _, b := range pieces {
+			e.end = c.write(b)
+		}
 		return
 	}
-	e := c.queue.at(c.queue.tail - 1)
 	size := 0
-	for _, b := range rest {
+	for _, b := range pieces {
 		size += len(b)
 	}
+	c.conn.WritePieces(pieces)
 	c.server.queuedBound += size
-	if c.state == ready {
-		c.conn.WritePieces(rest)
-		c.written += uint64(size)
-		c.server.stats.Sent += uint64(size)
-		e.end = c.written
-		return
-	}
-	for _, b := range rest {
-		c.backlog = append(c.backlog, b...)
-	}
-	e.end = uint64(len(c.backlog))
+	c.server.stats.Sent += uint64(size)
+	c.written += uint64(size)
+	e.end = c.written
 }

@@ -116,18 +116,21 @@ type Options struct {
 // may call its methods.
 type Facts struct {
 	version atomic.Pointer[string]
+	release atomic.Pointer[string]
 	// databases is the number of databases, or 0 if it is not known.
 	databases atomic.Int32
 	// connected is the number of connections to the server that can carry writes, on all loops. It includes connections whose
 	// handshake is nearly complete.
 	connected atomic.Int32
 	// slow is the number of pending requests that can take long, on all loops.
-	slow      atomic.Int64
-	problems  problems
-	lacks     lacks
-	idle      idleTimeout
-	processes processes
-	role      role
+	slow     atomic.Int64
+	problems problems
+	// faultyCommands has the commands that did not get exactly one reply, so that each is logged once.
+	faultyCommands problems
+	lacks          lacks
+	idle           idleTimeout
+	processes      processes
+	role           role
 }
 
 // Version returns the server's version from INFO, or "" before the first handshake.
@@ -138,12 +141,22 @@ func (f *Facts) Version() string {
 	return ""
 }
 
+// Release returns the server's product and its own version, such as "valkey 9.0.3", or "" before the first handshake.
+func (f *Facts) Release() string {
+	if r := f.release.Load(); r != nil {
+		return *r
+	}
+	return ""
+}
+
 // Databases returns the number of databases of the server, or 0 if it is not known.
 func (f *Facts) Databases() int { return int(f.databases.Load()) }
 
 // Reset forgets the version and the number of databases. Call it when another server has replaced this one.
 func (f *Facts) Reset() {
 	f.version.Store(nil)
+	f.release.Store(nil)
+	f.faultyCommands.clear()
 	f.databases.Store(0)
 }
 
@@ -197,6 +210,9 @@ type Server struct {
 	// earliest time at which the Server can open another spare connection.
 	switches  *uint32
 	nextSpare time.Duration
+	// sureTokensUntil is the Elapsed time until which the server is expected to refuse PING, see token.go.
+	sureTokensUntil time.Duration
+	tokenBuffer     [64]byte // see sendToken
 }
 
 // Exchange describes a request that has got its complete reply. All times are in the loop's Elapsed time.

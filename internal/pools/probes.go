@@ -153,7 +153,7 @@ func (h *checks) tryNeeds(ctx context.Context, slot int, p *prober) {
 		opt := backend.Options{Pool: h.pool.name, Facts: h.pool.Options[slot].Facts, Log: h.pool.all.log}
 		opt.RefusesKill(p.server.Name, p.server.Address, refusal)
 	}
-	if refusal := p.Refusal(ctx, "PING"); refusal != "" && h.pool.Options[slot].Facts.Lack("PING") {
+	if refusal := p.Refusal(ctx, "PING"); refusal != "" && h.pool.Options[slot].Facts.Lack(backend.LackPing) {
 		h.pool.log.Warn("server refuses PING: it can count as up while it loads its data", "node", p.server.Name, "address", p.server.Address, "reply", refusal)
 	}
 }
