@@ -26,6 +26,8 @@ type link struct {
 
 	socket   socket
 	out      []byte
+	queued   int    // the number of commands in out
+	batches  []int  // for each batch that was sent, the number of replies that next has not returned
 	in       []byte // the beginning of the next reply
 	framer   resp.Framer
 	replies  []reply
@@ -156,19 +158,49 @@ func (l *link) stop(err error) {
 }
 
 // send queues a command. The caller must take its reply with next or expect.
-func (l *link) send(args ...string) { l.out = resp.AppendCommand(l.out, args...) }
+func (l *link) send(args ...string) {
+	l.out = resp.AppendCommand(l.out, args...)
+	l.queued++
+}
 
-// flush sends the queued commands.
+// flush sends the queued commands as a batch.
 func (l *link) flush() {
-	if out := l.out; len(out) > 0 && l.err == nil {
+	if l.queued > 0 && l.err == nil {
+		out := resp.AppendCommand(l.out, "PING", endOfBatch)
+		l.batches = append(l.batches, l.queued)
 		l.post(func() { l.socket.conn.WritePieces([][]byte{out}) })
 	}
 	l.out = nil
+	l.queued = 0
 }
 
+// endOfBatch is echoed after each batch. If a server answers a command twice or in part, the later replies belong to other keys. The
+// link then stops, so that the wrong copies are never used.
+const endOfBatch = reserved + "end-of-batch"
+
 // next returns the next reply, which can be an error.
-func (l *link) next() (r reply) {
+func (l *link) next() reply {
 	l.flush()
+	r := l.receive()
+	if l.err != nil {
+		return nil
+	}
+	l.batches[0]--
+	if l.batches[0] > 0 {
+		return r
+	}
+	l.batches = l.batches[1:]
+	if echo := l.receive(); echo.text() != endOfBatch && echo.refusal() == "" { // after a surplus error, the next batch fails
+		l.stop(fmt.Errorf("node %q has not answered each command with exactly one complete reply", l.Name))
+	}
+	if l.err != nil {
+		return nil
+	}
+	return r
+}
+
+// receive waits for a reply.
+func (l *link) receive() (r reply) {
 	for until := l.host.World.Clock() + l.Way.Reply; len(l.replies) == 0 && l.err == nil; {
 		l.await(until)
 	}
