@@ -95,7 +95,7 @@ func (f *Flags) Parse(args []string) (rest []string, code int, done bool) {
 			return nil, ExitOK, true
 		}
 		if err != nil {
-			return nil, f.UsageError("%v", err), true
+			return nil, f.UsageError("%v%s", err, flagHint(err)), true
 		}
 		args = f.Args()
 		read := len(all) - len(args)
@@ -123,9 +123,12 @@ func (f *Flags) Unexpected(argument string) int {
 }
 
 // FileHint returns a hint for users who have forgotten to write --config before the name of the configuration file, or
-// --node before a URL. For other arguments, FileHint returns "".
+// --node before a URL, or have pasted a flag with other dashes. For other arguments, FileHint returns "".
 func FileHint(argument string) string {
-	if strings.Contains(argument, "://") {
+	if hasOddDash(argument) {
+		return ": a flag begins with two hyphens, so type them again"
+	}
+	if strings.Contains(argument, "://") || strings.Contains(argument, ":") && config.CheckServer("node", argument) == nil {
 		return ": write --node before the URL of each server"
 	}
 	info, err := os.Stat(argument)

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -30,7 +29,11 @@ func (f *Flags) Config() *Source {
 	s := &Source{}
 	f.StringVar(&s.file.Path, "config", config.DefaultFile, "the configuration `FILE`")
 	f.Func("node", "instead of a file: the `URL` of a server, repeated for more (RINGMAIN_NODES, with commas)", func(url string) error {
-		s.inline.Nodes = append(s.inline.Nodes, url)
+		nodes := config.TypedNodes(url, false)
+		if len(nodes) == 0 {
+			nodes = []string{""} // which choose reports
+		}
+		s.inline.Nodes = append(s.inline.Nodes, nodes...)
 		return nil
 	})
 	f.StringVar(&s.inline.Listen, "listen", "", "instead of a file: the `ADDRESS` for clients, unix:PATH or HOST:PORT (RINGMAIN_LISTEN)")
@@ -46,6 +49,9 @@ var variables = []string{"RINGMAIN_NODES", "RINGMAIN_LISTEN", "RINGMAIN_ADMIN", 
 // choose decides between the file, and the flags and variables. They are never mixed. The error is about the command line.
 func (s *Source) choose(f *Flags) error {
 	s.file.Optional = !f.Given("config")
+	if !s.hasFile() {
+		s.notes = misspeltVariables()
+	}
 	flagged := slices.ContainsFunc([]string{"node", "listen", "admin", "allow-open"}, f.Given)
 	set := slices.DeleteFunc(slices.Clone(variables), func(name string) bool {
 		value, exists := os.LookupEnv(name)
@@ -82,20 +88,17 @@ func (s *Source) readVariables(f *Flags) (err error) {
 	in := &s.inline
 	variable := func(name string) string { return strings.TrimSpace(os.Getenv(name)) }
 	if list, exists := os.LookupEnv("RINGMAIN_NODES"); exists && !f.Given("node") {
-		for node := range strings.SplitSeq(list, ",") {
-			if node = strings.TrimSpace(node); node != "" {
-				in.Nodes = append(in.Nodes, node)
-			}
-		}
+		in.Nodes = config.TypedNodes(list, true)
 		if len(in.Nodes) == 0 {
 			return errors.New("RINGMAIN_NODES has no server: set it to URLs, separated by commas")
 		}
 	}
-	in.Listen, in.Admin = cmp.Or(in.Listen, variable("RINGMAIN_LISTEN")), cmp.Or(in.Admin, variable("RINGMAIN_ADMIN"))
+	in.Listen = config.TypedAddress(cmp.Or(in.Listen, variable("RINGMAIN_LISTEN")))
+	in.Admin = config.TypedAddress(cmp.Or(in.Admin, variable("RINGMAIN_ADMIN")))
 	in.Login = os.Getenv(config.ClientPasswordVariable) != ""
 	if open := variable("RINGMAIN_ALLOW_OPEN"); open != "" && !f.Given("allow-open") {
-		if in.AllowOpen, err = strconv.ParseBool(open); err != nil {
-			return errors.New("RINGMAIN_ALLOW_OPEN must be true or false")
+		if in.AllowOpen, err = config.TypedBool(open); err != nil {
+			return fmt.Errorf("RINGMAIN_ALLOW_OPEN %w", err)
 		}
 	}
 	return nil

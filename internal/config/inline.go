@@ -54,6 +54,7 @@ func (in Inline) Load() (*Config, error) {
 	if problems, is := err.(Problems); is {
 		return nil, inlineProblems(problems)
 	}
+	c.Warnings = append(c.Warnings, in.socketWarnings()...)
 	// These warnings are about files: nodes without names, and a password that others can read.
 	c.Warnings = inlineProblems(slices.DeleteFunc(c.Warnings, func(w Problem) bool {
 		return w.Path == "pools.main.nodes" || w.Path == "pools.main.auth.password"
@@ -72,14 +73,53 @@ func (in Inline) LoadAdmin() (Admin, error) {
 func (in Inline) check() error {
 	v := &validator{}
 	for i, text := range in.Nodes {
-		if !isURL(text) && CheckServer("node", text) != nil { // not quoted: it may be the piece of a password after a comma
-			v.problem(fmt.Sprintf("pools.main.nodes[%d]", i), "must be one host:port, or one URL such as redis://user:password@host:6379/0, with a comma in the password as %%2C")
+		if isNode(text) {
+			continue
+		}
+		path, hint := fmt.Sprintf("pools.main.nodes[%d]", i), typingHint(text)
+		if isURL(text) {
+			if _, _, err := parseServer(text); hint != "" {
+				v.problem(path, "%v%s", err, hint)
+			}
+			continue
+		}
+		if hint == "" && !slices.ContainsFunc(in.Nodes[:i], isURL) {
+			hint = addressHint(text)
+		}
+		// The text is not quoted: it may be the piece of a password after a comma.
+		v.problem(path, "must be one host:port, or one URL such as redis://user:password@host:6379/0, with a comma in the password as %%2C%s", hint)
+	}
+	for _, own := range in.ownAddresses() {
+		if _, err := splitAddress(own.text); err != nil && typingHint(own.text) != "" {
+			v.problem(own.path, "%v%s", err, typingHint(own.text))
 		}
 	}
 	if a, err := splitAddress(in.Listen); err == nil && !a.local() && (a.host == "" || a.ip.IsValid()) && !in.Login && !in.AllowOpen {
 		v.problem("listeners[0]", "other machines could connect to %q without a login: set %s, or accept this with --allow-open or RINGMAIN_ALLOW_OPEN=true", in.Listen, ClientPasswordVariable)
 	}
 	return inlineProblems(v.problems).orNil()
+}
+
+// setAddress is an address with the path of its setting.
+type setAddress struct{ path, text string }
+
+// ownAddresses returns the addresses on which Ringmain listens.
+func (in Inline) ownAddresses() []setAddress {
+	return []setAddress{{"listeners[0].address", in.Listen}, {"admin.address", in.Admin}}
+}
+
+// socketWarnings returns a warning for each path of a socket that looks mistyped.
+func (in Inline) socketWarnings() Problems {
+	v, all := &validator{}, in.ownAddresses()
+	for i, text := range in.Nodes {
+		all = append(all, setAddress{fmt.Sprintf("pools.main.nodes[%d]", i), text})
+	}
+	for _, a := range all {
+		if warning := socketWarning(a.text); warning != "" {
+			v.problem(a.path, "%s", warning)
+		}
+	}
+	return v.problems
 }
 
 // inlineNode matches the path of a node, and captures its index.
@@ -89,7 +129,8 @@ var inlineNode = regexp.MustCompile(`pools\.main\.nodes\[(\d+)\](\.address)?`)
 var inlineNames = strings.NewReplacer(
 	"listeners[0].address", "--listen or RINGMAIN_LISTEN", "listeners[0]", "--listen or RINGMAIN_LISTEN",
 	"admin.address", "--admin or RINGMAIN_ADMIN", "users[0].password_env", ClientPasswordVariable,
-	"pools.main.database", "the database of the nodes",
+	"pools.main.database", "the database of the nodes", "pools.main.tls.verify", "the check of the nodes' certificates",
+	"pools.main.tls.ca_file", "ssl_ca_certs", "pools.main.tls.cert_file", "ssl_certfile", "pools.main.tls.key_file", "ssl_keyfile",
 	"; to use one server for both nodes, give each node a name", ": remove one of them",
 	"; only admin.probe_address may be open", "", `, or "" to turn it off`, "", ": set tls", ": use a file with tls")
 
@@ -107,6 +148,21 @@ func inlineProblems(all Problems) Problems {
 	return all
 }
 
+// tlsText returns the value of the key tls.
+func tlsText(t *PoolTLS) string {
+	var pairs []string
+	for key, text := range t.tlsTexts() {
+		if *text != "" {
+			pairs = append(pairs, key+": "+quoteYAML(*text))
+		}
+	}
+	if len(pairs) == 0 {
+		return strconv.FormatBool(t.On)
+	}
+	slices.Sort(pairs)
+	return "{" + strings.Join(pairs, ", ") + "}"
+}
+
 // InlineText returns the file that is equivalent to c, a result of Inline.Load. It names variables instead of passwords.
 func InlineText(c *Config) string {
 	var b strings.Builder
@@ -121,7 +177,7 @@ func InlineText(c *Config) string {
 		fmt.Fprintf(&b, "    embedded: %d\n", p.Embedded)
 		return b.String()
 	}
-	fmt.Fprintf(&b, "    discovery: %s\n    database: %d\n    tls: %v\n", p.Discovery, p.Database, p.Secure.On)
+	fmt.Fprintf(&b, "    discovery: %s\n    database: %d\n    tls: %s\n", p.Discovery, p.Database, tlsText(&p.Secure))
 	if p.Auth.Password.Reveal() != "" {
 		b.WriteString("    auth:\n")
 		if p.Auth.Username != "" {

@@ -24,12 +24,49 @@ type serverURL struct {
 	secure             bool
 }
 
-// isURL reports whether an address is meant as a URL. unix:///path is an ordinary address, unless it has a login.
+// isURL reports whether an address is meant as a URL. unix:///path is an ordinary address, unless it has a login or parameters.
 func isURL(text string) bool {
 	rest, _ := strings.CutPrefix(text, unixPrefix+"//")
 	hasLogin := strings.Contains(rest, "password=") || !strings.HasPrefix(rest, "/") && strings.Contains(rest, "@")
-	return strings.Contains(text, "://") && (!isUnix(text) || hasLogin)
+	return strings.Contains(text, "://") && (!isUnix(text) || hasLogin) || hasSocketParameters(text)
 }
+
+var (
+	errSocketLogin = errors.New("the address of a Unix socket cannot have a login: write it in auth of a configuration file")
+	errSeveralURLs = errors.New("has several URLs: give each as a node of its own")
+	errNoPassword  = errors.New("the URL has a user, but no password: write user:password@ before the host")
+)
+
+// parseServer parses a URL with its parameters. Those for the login, the database and the scheme are also in the serverURL.
+func parseServer(text string) (serverURL, urlParameters, error) {
+	text, isInsecure := strings.CutSuffix(strings.TrimSpace(text), "#insecure") // as in redis-rs
+	base, query, _ := strings.Cut(text, "?")
+	if isInsecure {
+		query += "&insecure=true"
+	}
+	p, err := parseParameters(query)
+	if err != nil {
+		return serverURL{}, p, err
+	}
+	u := serverURL{address: base, database: -1}
+	if !isUnix(base) || isURL(base) {
+		u, err = parseURL(base)
+	}
+	if err != nil {
+		return serverURL{}, p, err
+	}
+	if p.password != "" && loneWord.MatchString(base) {
+		p.username = cmp.Or(p.username, u.password)
+		u.password = ""
+	}
+	if err := p.apply(&u); err != nil {
+		return serverURL{}, p, err
+	}
+	return u, p, nil
+}
+
+// loneWord matches a URL whose login has no colon. If a parameter has the password, this word is the user.
+var loneWord = regexp.MustCompile(`^\w+://[^:]*@`)
 
 // parseURL parses scheme://[[user:]password@]host[:port][/database]. Unlike net/url, it accepts the / and # that services leave
 // unescaped in passwords, and its errors quote nothing: any part of a malformed URL may be the password.
@@ -38,13 +75,11 @@ func parseURL(text string) (serverURL, error) {
 	secure, known := schemes[strings.ToLower(scheme)]
 	switch {
 	case isUnix(text):
-		return serverURL{}, errors.New("the address of a Unix socket cannot have a login: write it in auth of a configuration file")
+		return serverURL{}, errSocketLogin
 	case !known:
 		return serverURL{}, errors.New("the URL must begin with redis://, or with rediss:// for TLS")
 	case strings.Contains(rest, "://"):
-		return serverURL{}, errors.New("has several URLs: give each as a node of its own")
-	case strings.Contains(rest, "?"):
-		return serverURL{}, errors.New("the URL has parameters, which Ringmain does not read: remove them, or write a ? in the password as %3F")
+		return serverURL{}, errSeveralURLs
 	}
 	u := serverURL{secure: secure, database: -1}
 	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
@@ -83,7 +118,7 @@ func (u *serverURL) readLogin(text string) error {
 	case errName != nil || errPassword != nil:
 		return errors.New("the login in the URL is not percent-encoded: write a % as %25")
 	case u.username != "" && u.password == "":
-		return errors.New("the URL has a user, but no password: write user:password@ before the host")
+		return errNoPassword
 	}
 	return nil
 }
@@ -112,7 +147,9 @@ type urlGroup struct {
 	// first is the group's first URL, and firstPath its place.
 	first     *serverURL
 	firstPath string
-	malformed bool // the latest URL could not be parsed
+	tls       PoolTLS  // what the parameters of the first URL ask for
+	notes     []string // about parameters that are left out
+	malformed bool     // the latest URL could not be parsed
 }
 
 // readURLs replaces the URLs of servers with their addresses, and moves the rest into the settings of their pool or quorum. So
@@ -128,7 +165,7 @@ func (d *decoder) readURLs(c *Config) {
 				d.readURL(g, fmt.Sprintf("%s.replicas[%d]", path, k), &n.Replicas[k])
 			}
 		}
-		d.useURL(g)
+		d.useURL(c, g)
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Quorums)) {
 		q := c.Quorums[name]
@@ -136,7 +173,7 @@ func (d *decoder) readURLs(c *Config) {
 		for i := range q.Nodes {
 			d.readURL(g, fmt.Sprintf("%s.nodes[%d]", g.path, i), &q.Nodes[i])
 		}
-		d.useURL(g)
+		d.useURL(c, g)
 	}
 }
 
@@ -148,13 +185,13 @@ func (d *decoder) readURL(g *urlGroup, path string, address *string) {
 		}
 		return
 	}
-	u, err := parseURL(*address)
+	u, parameters, err := parseServer(*address)
 	*address, g.malformed = u.address, err != nil
 	if err == nil {
 		if u.database < 0 && g.database != nil {
 			u.database = *g.database
 		}
-		err = d.conflict(g, &u)
+		err = cmp.Or(d.conflict(g, &u), g.tlsConflict(&parameters.tls))
 	}
 	switch {
 	case err != nil:
@@ -162,6 +199,12 @@ func (d *decoder) readURL(g *urlGroup, path string, address *string) {
 		d.problems.add(Problem{Path: path, Line: d.lineOf(path), Message: err.Error()})
 	case g.first == nil:
 		g.first, g.firstPath = &u, path
+		g.tls = parameters.tls.withoutDefault()
+	}
+	for _, note := range parameters.notes(&u) {
+		if !slices.Contains(g.notes, note) {
+			g.notes = append(g.notes, note)
+		}
 	}
 }
 
@@ -189,13 +232,34 @@ func (d *decoder) conflict(g *urlGroup, u *serverURL) error {
 	return nil
 }
 
+// tlsConflict is like conflict, for what the parameters of a URL say about TLS.
+func (g *urlGroup) tlsConflict(asked *PoolTLS) error {
+	if g.first != nil && asked.withoutDefault() != g.tls {
+		return fmt.Errorf("the URL has other parameters for TLS than the first one: use the same on all servers of the %s", g.kind)
+	}
+	texts, written := asked.tlsTexts(), g.secure.tlsTexts()
+	for _, key := range slices.Sorted(maps.Keys(texts)) {
+		if *texts[key] != "" && *written[key] != "" && *texts[key] != *written[key] {
+			return fmt.Errorf("a parameter of the URL contradicts %s.tls.%s: remove one of them", g.path, key)
+		}
+	}
+	return nil
+}
+
 // useURL gives a group the settings of its URLs.
-func (d *decoder) useURL(g *urlGroup) {
+func (d *decoder) useURL(c *Config, g *urlGroup) {
 	u := g.first
 	if u == nil {
 		return
 	}
+	for _, note := range g.notes {
+		c.note("%s: %s", g.path, note)
+	}
 	g.secure.On = g.secure.On || u.secure
+	asked := g.tls.tlsTexts()
+	for key, text := range g.secure.tlsTexts() {
+		*text = cmp.Or(*text, *asked[key])
+	}
 	if g.database != nil {
 		*g.database = u.database
 	}
@@ -213,7 +277,14 @@ func (d *decoder) useURL(g *urlGroup) {
 	}
 }
 
-// HideLogins replaces all between the first :// and the last @ of each line. It is for messages that repeat a command line.
-func HideLogins(message string) string { return logins.ReplaceAllString(message, "://"+hidden+"@") }
+// HideLogins replaces all between the first :// and the last @ of each line, and the parameters from a password on. It is for
+// messages that repeat a command line.
+func HideLogins(message string) string {
+	message = passwordParameter.ReplaceAllString(message, "${1}"+hidden+"${2}")
+	return logins.ReplaceAllString(message, "://"+hidden+"@")
+}
 
-var logins = regexp.MustCompile(`://.*@`)
+var (
+	logins            = regexp.MustCompile(`://.*@`)
+	passwordParameter = regexp.MustCompile(`(?i)([?&,][\w.-]*(?:password|pass|pwd|auth|token)=)[^\s@]*(?:(@)\S*)?`)
+)
