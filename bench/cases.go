@@ -15,6 +15,7 @@ const (
 	opMget            operation = "MGET"
 	opScript          operation = "EVALSHA KEYS"
 	opScriptBuildsKey operation = "EVALSHA ARGV"
+	opRare            operation = "STRLEN" // as cheap as GET, but followed by a token, see package backend
 )
 
 // scripts has the scripts that operations call with one key. Both read one key with its hash tag, but the second one builds
@@ -94,6 +95,7 @@ func abCases(quick bool) []benchCase {
 	cases := []benchCase{
 		{opSet, 1, 50, 32}, {opSet, 16, 50, 32},
 		{opScript, 1, 50, 32}, {opScript, 16, 50, 32}, {opScriptBuildsKey, 1, 50, 32}, {opScriptBuildsKey, 16, 50, 32},
+		{opRare, 1, 50, 32}, {opRare, 16, 50, 32},
 	}
 	for _, load := range comparedLoads {
 		cases = append(cases, load.benchCase)

@@ -53,6 +53,8 @@ func benchmark(ctx context.Context, addr string, c benchCase, n int, more ...str
 			return sample{}, err
 		}
 		args = append(args, "EVALSHA", sha, "1", "{__rand_int__}", "field")
+	case c.op == opRare:
+		args = append(args, string(opRare), "key:__rand_int__")
 	case c.op == opMget:
 		args = append(args, "MGET")
 		for range mgetKeys {
