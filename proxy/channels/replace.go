@@ -22,7 +22,7 @@ func (l *Loop) Replace(a *servers.Addition, toCluster bool) {
 	sharesServer := slices.ContainsFunc(a.Backends[:a.Primaries], func(opt *backend.Options) bool {
 		return slices.ContainsFunc(p.subscribers, func(s *subscriber) bool { return s.address != "" && s.address == opt.Address })
 	})
-	if toCluster != p.snapshot.IsCluster(p.snapshot.AllPlaces(p.scope).First) || !sharesServer || a.Unserved {
+	if toCluster != p.snapshot.IsCluster(p.snapshot.AllPlaces(p.scope).First) || !sharesServer && !a.Unserved {
 		p.end(toCluster)
 		return
 	}
