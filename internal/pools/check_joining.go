@@ -57,33 +57,51 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 		}
 		return err
 	})
-	process := topology.ReadProcess(info)
-	twin := -1
-	if p != nil && process.RunID != "" && !p.hasAddress(n.Address) {
-		twin = slices.IndexFunc(p.members(), func(m member) bool { return m.facts.Process() == process.RunID })
-	}
-	switch {
-	case redis.IsAuthError(err):
+	if redis.IsAuthError(err) {
 		return fmt.Errorf("%s refuses the login of the pool (%w): give all its servers the same password, then reload again", node, err)
-	case err != nil:
+	}
+	if err != nil {
 		return fmt.Errorf("pool %s: node %s cannot be used yet: %w. Correct this, then reload again", pool, n.Name, err)
-	case process.Replica:
-		return fmt.Errorf("%s is a replica: promote it first, with FAILOVER on its primary", node)
-	case direct.InfoField(info, "ringmain_version") != "":
-		return hasData{fmt.Errorf("%s is a Ringmain, not a Redis server: correct the address", node), true}
-	case twin >= 0 && cfg.HasServer(config.Node{Name: p.members()[twin].Name, Address: p.members()[twin].Address}):
-		return hasData{fmt.Errorf("%s is the same server as node %s: correct the address", node, p.members()[twin].Name), true}
-	case len(databases) == 0, cleaned, topology.HasOnlyCopies(marker, pool):
+	}
+	process := topology.ReadProcess(info)
+	twin := p.twinOf(n.Address, process.RunID, cfg)
+	candidate := topology.Candidate{
+		IsRingmain: direct.InfoField(info, "ringmain_version") != "",
+		IsMember:   twin != "",
+		IsReplica:  process.Replica,
+		HasData:    len(databases) > 0 && !cleaned,
+	}
+	switch admission := candidate.WithMarker(marker, pool).Admission(); {
+	case admission == topology.Admitted:
 		return nil
+	case admission == topology.RefusedAsReplica:
+		return fmt.Errorf("%s is a replica: promote it first, with FAILOVER on its primary", node)
+	case admission == topology.RefusedAsRingmain:
+		return hasData{fmt.Errorf("%s is a Ringmain, not a Redis server: correct the address", node), true}
+	case admission == topology.RefusedAsMember:
+		return hasData{fmt.Errorf("%s is the same server as node %s: correct the address", node, twin), true}
 	case cfg.Reroutes():
 		return hasData{fmt.Errorf("%s already has data, and its values may be old. "+copies.UnlessCurrent+"delete them all with ringmain clean %s --yes, then reload again", node, pool), false}
 	case p == nil || p.embedded != nil:
 		return hasData{fmt.Errorf("%s already has data: to let clients see it, run ringmain reload --force", node), true}
-	case topology.IsMarker(marker, pool):
+	case admission == topology.RefusedWithOwnData:
 		return hasData{fmt.Errorf("%s has keys of this pool from an earlier time. If it is a copy of the same node, run ringmain reload --force. "+
 			"If Ringmain was started without it by mistake, restart Ringmain with the file that it had before", node), true}
 	}
 	return hasData{fmt.Errorf("%s already has data, which a move would mix with the pool's: use an empty server", node), true}
+}
+
+// twinOf returns the name of the node that stays in next, and is the process runID at another address, or "". p may be nil.
+func (p *pool) twinOf(address, runID string, next *config.Pool) string {
+	if p == nil || runID == "" || p.hasAddress(address) {
+		return ""
+	}
+	for _, m := range p.members() {
+		if m.facts.Process() == runID && next.HasServer(config.Node{Name: m.Name, Address: m.Address}) {
+			return m.Name
+		}
+	}
+	return ""
 }
 
 // hasAddress reports whether a server of the pool is at this address.

@@ -137,9 +137,3 @@ func (m *marker) hasOnlyCopies() bool {
 func (m *marker) hasParty(s Listed) bool {
 	return slices.ContainsFunc(m.Parties, func(k int) bool { return m.Layout.Servers[k].Address == s.Address })
 }
-
-// HasOnlyCopies reports whether a server with this value of MarkerKey has no keys but those that a move has left behind.
-func HasOnlyCopies(text, pool string) bool {
-	m, _ := readMarker(text, pool)
-	return m.hasOnlyCopies()
-}
