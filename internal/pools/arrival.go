@@ -16,6 +16,7 @@ import (
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
@@ -79,6 +80,15 @@ func readArrival(ctx context.Context, a *direct.Access, pool string) (*arrival, 
 		return nil, err
 	}
 	return found, nil
+}
+
+// deleteArrival deletes arrivalKey.
+func deleteArrival(ctx context.Context, a *direct.Access) error {
+	send := func(args ...string) error {
+		_, err := onArrivalKey(ctx, a, args[0], args[1])
+		return err
+	}
+	return erase.Server{Send: send}.Own(arrivalKey)
 }
 
 // enter stores the arrival with another stage.
@@ -166,7 +176,7 @@ func clearNode(ctx context.Context, client *redis.Client) error {
 		if keys, cursor, err = direct.ScanPage(ctx, client, 0, cursor, ""); err == nil {
 			err = direct.InDatabase(ctx, client, 0, func(p redis.Pipeliner) {
 				for _, key := range slices.DeleteFunc(keys, func(key string) bool { return strings.HasPrefix(key, config.Reserved) }) {
-					p.Unlink(ctx, key)
+					_ = direct.Eraser(ctx, p).Keys(erase.Copied, key) // the pipeline has the error
 				}
 			})
 		}
@@ -243,7 +253,7 @@ func (p *pool) dropArrival(ctx context.Context) error {
 	r, err := readArrival(ctx, a, p.name)
 	if r != nil && r.Stage != stageSwitched {
 		p.log.Warn("the pool uses its Redis Cluster although its keys have not moved there")
-		_, err = onArrivalKey(ctx, a, "UNLINK", arrivalKey)
+		err = deleteArrival(ctx, a)
 	}
 	if err != nil && a.Config.Managed {
 		return fmt.Errorf("pool %s: the Redis Cluster cannot tell whether keys were moving there (%w): start it, or remove managed: true", p.name, err)
@@ -298,7 +308,7 @@ func (p *pool) finishArrival(ctx context.Context) {
 			p.log.Warn(note)
 		}
 	}
-	if _, err := onArrivalKey(ctx, a, "UNLINK", arrivalKey); err == nil {
+	if err := deleteArrival(ctx, a); err == nil {
 		p.log.Info("the keys have moved to the Redis Cluster: managed: true is no longer needed")
 	}
 	report(move.Done, note)
@@ -313,5 +323,5 @@ func emptyFormer(ctx context.Context, client *redis.Client, runID string) error 
 	if health.RunIDIn(info) != runID {
 		return errors.New("it has been restarted")
 	}
-	return client.FlushAllAsync(ctx).Err()
+	return direct.Eraser(ctx, client).All(erase.HandedOver)
 }

@@ -7,6 +7,9 @@ import (
 	"slices"
 
 	"github.com/redis/go-redis/v9"
+
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/erase"
 )
 
 // The network can deliver a deletion long after ringmain clean has failed, when a reload, a restart or another proxy has moved the
@@ -41,7 +44,7 @@ func unlinkBatchOf(ctx context.Context, client *redis.Conn, keys []string) error
 			continue
 		}
 		if isReply(err) { // the server is full, or forbids transactions: only Guard.endLateWrites can stop this deletion
-			return client.Unlink(ctx, keys...).Err()
+			return direct.Eraser(ctx, client).Keys(erase.Cleaned, keys...)
 		}
 		return err
 	}
@@ -50,22 +53,19 @@ func unlinkBatchOf(ctx context.Context, client *redis.Conn, keys []string) error
 
 // unlinkUnchanged deletes keys in a transaction. It returns redis.Nil if one of them has changed meanwhile.
 func unlinkUnchanged(ctx context.Context, client *redis.Conn, keys []string) error {
-	command := func(name string) []any {
-		args := []any{name}
-		for _, key := range keys {
-			args = append(args, key)
-		}
-		return args
+	watch := []any{"watch"}
+	for _, key := range keys {
+		watch = append(watch, key)
 	}
-	if err := client.Do(ctx, command("watch")...).Err(); err != nil {
+	if err := client.Do(ctx, watch...).Err(); err != nil {
 		return err
 	}
 	var exec *redis.Cmd
 	_, err := client.Pipelined(ctx, func(p redis.Pipeliner) error {
 		p.Do(ctx, "multi")
-		p.Do(ctx, command("unlink")...)
+		err := direct.Eraser(ctx, p).Keys(erase.Cleaned, keys...)
 		exec = p.Do(ctx, "exec")
-		return nil
+		return err
 	})
 	if exec.Err() != nil {
 		return exec.Err()

@@ -9,6 +9,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/topology"
 )
 
@@ -72,7 +73,9 @@ func TryRefuge(ctx context.Context, client *redis.Client, refuge int, pool strin
 	if err := conn.Do(ctx, "CLIENT", "LIST").Err(); err != nil {
 		return 0, err
 	}
-	return 0, conn.Eval(ctx, topology.FlushRefuge, []string{topology.MarkerKey}, "").Err()
+	eraser := Eraser(ctx, conn)
+	eraser.Durable = refuge == 0
+	return 0, eraser.Refuge(erase.Rerouted, erase.Kept{MarkerKey: topology.MarkerKey})
 }
 
 // Marker returns the value of a server's marker, or "" if it has none or does not tell.

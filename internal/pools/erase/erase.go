@@ -63,9 +63,12 @@ type Server struct {
 	Send func(args ...string) error
 }
 
+// Command is the name of the command that Keys and Own send, for errors and checks of permissions.
+const Command = "UNLINK"
+
 // Keys deletes the given keys, of which there must be at least one.
 func (s Server) Keys(why Reason, keys ...string) error {
-	return s.erase(why, namedKeys, append([]string{"UNLINK"}, keys...))
+	return s.erase(why, namedKeys, append([]string{Command}, keys...))
 }
 
 // All deletes the keys in all databases, including Ringmain's own.
@@ -111,7 +114,7 @@ func (s Server) Own(key string) error {
 	if !strings.HasPrefix(key, ownPrefix) {
 		return fmt.Errorf("%q is not one of Ringmain's own keys: report this as a bug", key)
 	}
-	return s.Send("UNLINK", key)
+	return s.Send(Command, key)
 }
 
 // Flushes reports whether a command is from Server.All or Server.Refuge. These also delete a fleet's notice.

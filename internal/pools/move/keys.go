@@ -123,9 +123,11 @@ func (c *Copier) clear(items []*item, database int) (existing []*item) {
 		if len(byTaker[t]) == 0 {
 			continue
 		}
-		refusal, unlink := t.use(database), []string{"UNLINK"}
+		refusal := t.use(database)
+		var keys []string
 		for _, it := range byTaker[t] {
-			switch unlink = append(unlink, it.key); {
+			keys = append(keys, it.key)
+			switch {
 			case it.kind == "none":
 			case refusal != "":
 				c.forget(it, fmt.Sprintf("it has no database %d (%s)", database, refusal))
@@ -136,19 +138,19 @@ func (c *Copier) clear(items []*item, database int) (existing []*item) {
 		if refusal != "" {
 			continue
 		}
-		each := len(unlink)
+		each := len(keys)
 		if c.job.Cluster { // a command must not have keys of several hash slots
 			each = 1
 		}
-		for keys := range slices.Chunk(unlink[1:], each) {
-			t.send(append(unlink[:1:1], keys...)...)
+		for batch := range slices.Chunk(keys, each) {
+			c.eraseCopies(t, batch...)
 			sent[t]++
 		}
 		t.flush()
 	}
 	for _, t := range c.takers {
 		for range sent[t] {
-			t.expect("UNLINK")
+			t.expectErased()
 		}
 	}
 	return existing

@@ -250,7 +250,9 @@ func (c *Copier) finish(g *party, items []*item) {
 			copied++
 			continue
 		}
-		if it.to.do("UNLINK", it.key); it.gone {
+		c.eraseCopies(it.to, it.key)
+		it.to.expectErased()
+		if it.gone {
 			continue
 		}
 		c.barrier() // the pieces need not fit together if the key has changed

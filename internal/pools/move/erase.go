@@ -1,0 +1,17 @@
+package move
+
+import "ringmain/internal/pools/erase"
+
+// eraseCopies queues the deletion of keys on a taker. The caller must take the reply with expectErased.
+func (c *Copier) eraseCopies(taker *party, keys ...string) {
+	send := func(args ...string) error {
+		taker.send(args...)
+		return nil
+	}
+	if err := (erase.Server{Durable: c.job.Lossless, Send: send}).Keys(erase.Copied, keys...); err != nil {
+		taker.stop(err)
+	}
+}
+
+// expectErased takes the reply to eraseCopies.
+func (p *party) expectErased() { p.expect(erase.Command) }
