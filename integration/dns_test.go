@@ -174,9 +174,9 @@ func TestClientsInEveryModeNoticeThatServersHaveChanged(t *testing.T) {
 	expect(t, "GET", tracker.do("GET", staying), "$1\r\nv\r\n")
 
 	r.setRecords(1, 2)
-	if got := waiter.next(); !strings.HasPrefix(got, "-UNBLOCKED ") {
-		t.Errorf("the client that waits: %q", got)
-	}
+	eventually(t, "the client waits on another server", func() bool { return blockedOn(t, r.servers[1:]) == 1 })
+	dial(t, r.proxy.addr).do("RPUSH", "{"+leaving+"}list", "job")
+	expect(t, "the client that waits", waiter.next(), array("{"+leaving+"}list", "job"))
 	expect(t, "the client that tracks", tracker.next(), ">2\r\n$10\r\ninvalidate\r\n_\r\n")
 	watcher.do("MULTI")
 	watcher.do("SET", staying, "w")

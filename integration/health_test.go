@@ -86,9 +86,6 @@ func TestHungServerIsMarkedDownAndUpAgain(t *testing.T) {
 	if got := w.do("GET", key); !strings.HasPrefix(got, "-CLUSTERDOWN ") {
 		t.Errorf("GET: %q", got)
 	}
-	if got := waiting.next(); !strings.HasPrefix(got, "-UNCERTAIN ") {
-		t.Errorf("the client that waits: %q", got)
-	}
 	w.do("SELECT", "1") // uses a connection that has not seen an error yet
 	if got := w.do("GET", key); !strings.HasPrefix(got, "-CLUSTERDOWN ") || !strings.Contains(got, "is down: it does not answer") {
 		t.Errorf("GET in another database: %q", got)
@@ -99,6 +96,8 @@ func TestHungServerIsMarkedDownAndUpAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "it is up", func() bool { state, _ := st.state(t, "b"); return state == "up" })
+	execute(t, st.servers[1], "RPUSH", "{"+key+"}list", "job")
+	expect(t, "the client that waits", waiting.next(), array("{"+key+"}list", "job"))
 	eventually(t, "it serves", func() bool { return w.do("GET", key) == "$1\r\nv\r\n" })
 	if n := strings.Count(st.proxy.log.String(), "server is down"); n != 1 {
 		t.Errorf("the log says %d times that it is down", n)

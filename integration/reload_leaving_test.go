@@ -131,9 +131,8 @@ func TestClientsNoticeChangesOfKeysThatHaveLeftTheirPool(t *testing.T) {
 			if invalidations == 0 {
 				t.Error("the client keeps its cached value")
 			}
-			if got := blocked.next(); !strings.HasPrefix(got, "-UNBLOCKED ") {
-				t.Errorf("BLPOP returned %q", got)
-			}
+			writer.do("RPUSH", "near:list", "job")
+			expect(t, "BLPOP", blocked.next(), array("near:list", "job"))
 			expectReplies(t, writer, [2]string{"GET near:k", "$-1"}, [2]string{"SET near:k new", "+OK"}, [2]string{"GET near:k", "$3\r\nnew"})
 			expectReplies(t, queueing, [2]string{"EXEC", "*1\r\n:10"})
 			expectReplies(t, writer, [2]string{"GET near:k", "$10\r\nnew+queued"}, [2]string{"SET near:w new", "+OK"})

@@ -224,7 +224,7 @@ func TestServerAnnouncedAsPrimaryIsUsedOnceItIsOne(t *testing.T) {
 	}
 }
 
-// A sentinel announces another primary. A client that is blocked on the former one gets an error, a client with tracking
+// A sentinel announces another primary. A client that is blocked on the former one goes on there, a client with tracking
 // is told to forget all keys, and subscriptions move to the new primary.
 func TestBlockedSubscribedAndTrackingClientsMoveWithThePrimary(t *testing.T) {
 	list := startRedis(t, 3)
@@ -242,9 +242,8 @@ func TestBlockedSubscribedAndTrackingClientsMoveWithThePrimary(t *testing.T) {
 	expect(t, "GET", tracker.do("GET", key), "$1\r\nv\r\n")
 
 	f.SetPrimary("one", list[1].Addr(), 2, true)
-	if got := waiter.next(); !strings.HasPrefix(got, "-UNCERTAIN ") || !strings.Contains(got, list[0].Addr()) || !strings.Contains(got, "is no longer the primary") {
-		t.Errorf("the client that waits: %q", got)
-	}
+	execute(t, list[1], "RPUSH", "{"+key+"}list", "job")
+	expect(t, "the client that waits", waiter.next(), array("{"+key+"}list", "job"))
 	expect(t, "the client that tracks", tracker.next(), ">2\r\n$10\r\ninvalidate\r\n_\r\n")
 	eventually(t, "the subscriptions have moved", func() bool {
 		n, err := list[1].Client().PubSubNumSub(t.Context(), "news").Result()

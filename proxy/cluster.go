@@ -100,22 +100,6 @@ func (h *host) DropCached() { h.session().dropCached() }
 // Watches implements redirect.Session.
 func (h *host) Watches(conn *backend.Conn) bool { return h.tx.WatchesOn(conn) }
 
-// DropLastSlot implements redirect.BlockingSession.
-func (h *host) DropLastSlot() { h.session().dropLastSlot() }
-
-// ExecuteAgain implements redirect.BlockingSession. It must not call Session.execute: this function would add the
-// account's key_prefix to the keys a second time, and would forget that the client has sent CLIENT REPLY SKIP.
-func (h *host) ExecuteAgain(request []byte) (done, suspended bool) {
-	// The request was already accepted, so the configured limits do not apply: a reload may have lowered them, and a
-	// key_prefix or new stream IDs may have made the request longer.
-	var p resp.Parser
-	n := len(request)
-	_, _ = p.Next(request, &resp.Limits{Request: n, Arguments: n, Bulk: n, Inline: n}, &h.core.request)
-	h.waits.remove(forReply)
-	done = h.session().runCommand(h.last, &h.core.request, n)
-	return done, h.waits.has(forReply)
-}
-
 // NodeCheck implements cluster.Session.
 func (h *host) NodeCheck() *cluster.Check { return &h.session().clusterState().check }
 

@@ -246,14 +246,14 @@ func TestRedirectedBlockingCommandIsNotSubjectToLoweredLimits(t *testing.T) {
 	f.gets(reply + "+PONG\r\n")
 }
 
-func TestXREADFailsRatherThanSkipEntriesIfTheEndOfItsStreamIsUnknown(t *testing.T) {
+func TestXREADEndsItsConnectionRatherThanSkipEntriesIfTheEndOfItsStreamIsUnknown(t *testing.T) {
 	f := newClusterScene(t)
 	f.sends("XREAD BLOCK 0 STREAMS k $\r\n")
 	f.answers(0, "-NOPERM no\r\n")
 	f.acceptDedicated()
 	f.loop.now = f.loop.now.Add(time.Minute)
 	f.newestSends(moved("k"))
-	if got := f.client.takeOutput(); !strings.HasPrefix(got, "-CLUSTERDOWN ") || f.core.redirects.Bytes() != 0 {
+	if got := f.client.takeOutput(); got != "" || !f.client.closed || f.core.redirects.Bytes() != 0 {
 		t.Errorf("the client gets %q, and %d bytes are kept", got, f.core.redirects.Bytes())
 	}
 }

@@ -49,6 +49,7 @@ func (s *Session) releaseServerState() {
 		}
 		s.tracking.Release()
 	}
+	s.call.Cancel()
 	s.conns.Close()
 	multi.End(s.host())
 	channels.Drop(s.host())

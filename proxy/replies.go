@@ -259,18 +259,6 @@ func (s *Session) flushReplies() {
 	s.core.rings.put(q)
 }
 
-// dropLastSlot removes the slot of the latest command, because this command will be executed again. There must be no
-// other slots.
-func (s *Session) dropLastSlot() {
-	q := &s.replies
-	sl := q.at(q.head)
-	s.writes.End(q.head)
-	s.pendingRequests -= sl.requestSize
-	*sl = slot{}
-	q.head = q.tail
-	s.core.rings.put(q)
-}
-
 // release frees the stored part of a slot's reply.
 func (s *Session) release(sl *slot) {
 	s.heldReplies -= sl.held.Len()

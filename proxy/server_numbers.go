@@ -55,7 +55,7 @@ func (r *retiredNumbers) usedBy(s *Session) bool {
 	if s.tx != nil && s.tx.Placed && has(s.tx.Place.Server) {
 		return true
 	}
-	if s.cluster != nil && s.cluster.Uses(has) {
+	if s.call.Uses(has) {
 		return true
 	}
 	for seq, end := s.replies.head, min(s.replies.tail, r.pendingUntil[s.client.ID]); seq < end; seq++ {

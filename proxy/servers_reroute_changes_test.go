@@ -168,7 +168,7 @@ func TestSelectEndsWatchOfKeysInRefuge(t *testing.T) {
 	r.expectsNullFromExec(key)
 }
 
-func TestBlockingCommandEndsBeforeItsKeyMoves(t *testing.T) {
+func TestBlockingCommandIsInterruptedBeforeItsKeyMoves(t *testing.T) {
 	for _, drain := range []bool{true, false} {
 		r := newRerouteScene(t, 2)
 		key := r.keyOf(0, "k")
@@ -194,11 +194,18 @@ func TestBlockingCommandEndsBeforeItsKeyMoves(t *testing.T) {
 		}
 		unblocked := "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
 		blocked.replies(unblocked)
-		r.gets(unblocked)
+		r.gets("")
 		if r.settle(); !*settled {
 			t.Error("the places are not settled")
 		}
 		r.expectsDedicated(int(p.Server), 0, 0)
+		if drain {
+			r.serves(r.view(0))
+		} else {
+			r.serves(r.view())
+		}
+		r.expects(r.placeOf(key), "BLPOP "+key+" 0").replies("*-1\r\n")
+		r.gets("*-1\r\n")
 	}
 }
 
@@ -213,19 +220,22 @@ func TestUnblockIsRepeatedIfItOvertakesBlockingCommand(t *testing.T) {
 	r.loop.now = r.loop.now.Add(20 * time.Millisecond)
 	r.expects(r.home(0), "CLIENT UNBLOCK 7 ERROR").replies(":1\r\n")
 	blocked.replies("-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n")
-	r.gets("-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n")
+	r.gets("")
 	if r.settle(); !*settled {
 		t.Error("the places are not settled")
 	}
 }
 
-func TestBlockingCommandOnFailedServerIsUncertain(t *testing.T) {
+func TestClientIsDisconnectedIfAFailedServerMayHavePoppedForIt(t *testing.T) {
 	r := newRerouteScene(t, 2)
 	key := r.keyOf(0, "k")
 	r.sends("BLPOP " + key + " 0\r\n")
 	r.expects(r.home(0), "BLPOP "+key+" 0")
 	r.takesOut(0)
-	r.gets("-UNCERTAIN node \"a\" (a) of pool \"main\" is down: it does not answer: the command may have been executed\r\n")
+	r.gets("")
+	if !r.client.closed {
+		t.Error("the client is still connected")
+	}
 }
 
 func TestUnsentCommandFailsWithItsServer(t *testing.T) {
@@ -362,7 +372,7 @@ func TestTenantCountFailsIfViewChanges(t *testing.T) {
 	r.gets("+OK\r\n" + wholepool.ErrTenantScanMoved)
 }
 
-func TestBlockingCommandEndsWhenItsRefugeIsAbandoned(t *testing.T) {
+func TestBlockingCommandLeavesARefugeThatIsAbandoned(t *testing.T) {
 	r := newRerouteScene(t, 2)
 	key := r.keyOf(0, "k")
 	r.takesOut(0)
@@ -373,7 +383,7 @@ func TestBlockingCommandEndsWhenItsRefugeIsAbandoned(t *testing.T) {
 	r.serves(v)
 	r.expects(r.home(1), "CLIENT UNBLOCK 7 ERROR").replies(":1\r\n")
 	blocked.replies("-UNBLOCKED x\r\n")
-	r.gets("-UNBLOCKED x\r\n")
+	r.gets("")
 	r.expectsDedicated(1, 0, 0)
 }
 

@@ -371,7 +371,8 @@ func TestCommandsForHeldServerContinueAtNewPlace(t *testing.T) {
 				settled = r.holdsForReturn(0)
 			}
 			left := r.sends(request + "\r\n")
-			if left == "" || r.client.resumed || !*settled {
+			blocks := strings.HasPrefix(request, "BLPOP") // it waits outside the input, so that its timeout runs
+			if (left == "") != blocks || r.client.resumed || !*settled {
 				t.Fatalf("%s: left %q, settled %v", request, left, *settled)
 			}
 			r.expectsNothing()
@@ -381,7 +382,7 @@ func TestCommandsForHeldServerContinueAtNewPlace(t *testing.T) {
 			} else {
 				r.serves(r.view())
 			}
-			if left = r.resumes(left); left != "" {
+			if !blocks && r.resumes(left) != "" {
 				t.Fatalf("%s still waits", request)
 			}
 			if r.placeOf(key).Rerouted != drain {

@@ -7,6 +7,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
+	"ringmain/proxy/blocking"
 	"ringmain/proxy/dedicated"
 	"ringmain/proxy/flood"
 	"ringmain/proxy/guards"
@@ -62,6 +63,7 @@ type Session struct {
 	tracking       *tracking.State
 	backlog        *backlog // requests that were read ahead, see readahead.go
 	cluster        *inCluster
+	call           *blocking.Call    // the blocking command that has no reply yet
 	manyKeys       *manykeys.Request // a request with very many keys that is still arriving
 	function       guards.Call       // for the FCALL that is being executed
 	quorumRequests quorumkeys.Pending

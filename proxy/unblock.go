@@ -78,5 +78,9 @@ func (s *Session) endBlocking(reason string, report func(int64)) {
 		report(n)
 		return
 	}
+	if s.call != nil {
+		s.call.Unblock(reason, report)
+		return
+	}
 	blocking.Unblock(s.conns.Blocked(), reason, report)
 }

@@ -9,7 +9,13 @@ import (
 // as "does not answer". If it is up, reason is "". When the server is marked as down, pending requests fail. Until it
 // is up again, new requests also fail at once. The connection for subscriptions stays open unless a request is pending
 // on it, so that clients miss no messages.
-func (s *Server) SetDown(reason string) {
+func (s *Server) SetDown(reason string) { s.setDown(reason, false) }
+
+// SetDownInPlace is SetDown for a server that keeps its keys while it is down. Blocking requests with a Resumer stay with the
+// server: if it only hangs, they go on later, whereas nobody could tell what they have taken if their connections were closed.
+func (s *Server) SetDownInPlace(reason string) { s.setDown(reason, true) }
+
+func (s *Server) setDown(reason string, inPlace bool) {
 	if reason == "" {
 		s.markedDown = nil
 		s.wake()
@@ -24,7 +30,9 @@ func (s *Server) SetDown(reason string) {
 		c.failPending(what)
 	}
 	for _, d := range slices.Clone(s.dedicated) {
-		d.conn.failPending(what)
+		if !inPlace || !d.Blocked() || !d.resumable() {
+			d.conn.failPending(what)
+		}
 	}
 	for _, c := range s.listening() {
 		if c.queue.len() > 0 {

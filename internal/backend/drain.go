@@ -55,7 +55,10 @@ const reasonKeysMoved = "no longer serves these keys"
 // dedicated connection as soon as nothing is pending on it, or after Options.Request at the latest.
 //
 // Drain does not prevent new requests. Call Hold for this.
-func (s *Server) Drain(database int, done func()) {
+func (s *Server) Drain(database int, done func()) { s.DrainUnless(nil, database, done) }
+
+// DrainUnless is Drain, except that it neither ends nor waits for the blocking requests that stay.
+func (s *Server) DrainUnless(stays Stays, database int, done func()) {
 	d := &drain{s: s, remaining: 1, done: done}
 	for _, c := range s.conns {
 		switch {
@@ -68,7 +71,7 @@ func (s *Server) Drain(database int, done func()) {
 			c.send(&entry{to: drainReceiver{d, c}, internal: true}, ping)
 		}
 	}
-	d.drainDedicated(func(x *Dedicated) bool { return inDatabase(x.conn, database) })
+	d.drainDedicated(func(x *Dedicated) bool { return inDatabase(x.conn, database) && !x.stays(stays) }, s.opt.Request)
 }
 
 // If a connection to the given database is not ready, requests on it are still waiting to be sent. DropUnsent ends
@@ -96,19 +99,22 @@ func (c *Conn) awaitsHandshake() bool {
 // DrainDedicated closes each dedicated connection as soon as nothing is pending on it. Shared connections stay open. It
 // is called when keys have moved. For example, a session may watch one of these keys on its dedicated connection. The
 // former server does not notice any more when this key changes.
-func (s *Server) DrainDedicated() {
+func (s *Server) DrainDedicated() { s.DrainDedicatedUnless(nil) }
+
+// DrainDedicatedUnless is DrainDedicated, except for the connections with a blocking request that stays.
+func (s *Server) DrainDedicatedUnless(stays Stays) {
 	d := &drain{s: s, remaining: 1, done: func() {}}
-	d.drainDedicated(func(x *Dedicated) bool { return inDatabase(x.conn, AllDatabases) })
+	d.drainDedicated(func(x *Dedicated) bool { return inDatabase(x.conn, AllDatabases) && !x.stays(stays) }, s.opt.Request)
 }
 
 // DrainTracking is DrainDedicated for the connections with CLIENT TRACKING, whose clients then drop their cached keys.
 func (s *Server) DrainTracking() {
 	d := &drain{s: s, remaining: 1, done: func() {}}
-	d.drainDedicated(func(x *Dedicated) bool { return x.tracks && inDatabase(x.conn, AllDatabases) })
+	d.drainDedicated(func(x *Dedicated) bool { return x.tracks && inDatabase(x.conn, AllDatabases) }, s.opt.Request)
 }
 
-// drainDedicated closes each chosen dedicated connection as soon as nothing is pending on it.
-func (d *drain) drainDedicated(chosen func(*Dedicated) bool) {
+// drainDedicated closes each chosen dedicated connection as soon as nothing is pending on it, or after limit.
+func (d *drain) drainDedicated(chosen func(*Dedicated) bool, limit time.Duration) {
 	s := d.s
 	for _, dedicated := range s.dedicated {
 		if chosen(dedicated) {
@@ -117,7 +123,7 @@ func (d *drain) drainDedicated(chosen func(*Dedicated) bool) {
 			d.dedicated = append(d.dedicated, dedicated)
 		}
 	}
-	d.timer = s.loop.After(s.opt.Request, d.closeRest)
+	d.timer = s.loop.After(limit, d.closeRest)
 	for _, dedicated := range d.dedicated {
 		dedicated.closeIfDrained()
 	}
@@ -137,7 +143,7 @@ func (d *drain) partDone() {
 	}
 }
 
-// closeRest closes the dedicated connections that are still open after Options.Request.
+// closeRest closes the dedicated connections that are still open when the time is over.
 func (d *drain) closeRest() {
 	for _, dedicated := range d.dedicated {
 		dedicated.closeDrained()
@@ -155,7 +161,7 @@ func (d *Dedicated) closeIfDrained() {
 	case d.conn.queue.len() == 0:
 		d.closeDrained()
 	case d.Blocked():
-		d.Unblock("ERROR", unblockReceiver{d})
+		d.unblockForDrain()
 	}
 }
 

@@ -133,5 +133,5 @@ func (in *inbox) Lost(*Dedicated) {
 		return
 	}
 	d := &drain{s: in.owner.conn.server, remaining: 1, done: func() {}}
-	d.drainDedicated(func(x *Dedicated) bool { return x == in.owner })
+	d.drainDedicated(func(x *Dedicated) bool { return x == in.owner }, d.s.opt.Request)
 }

@@ -17,11 +17,12 @@ const (
 	CutTracking                   // the proxy can no longer track keys for the client
 	CutAccount                    // the client's account has been removed from the configuration
 	CutMessages                   // the client may have missed messages of its subscriptions
+	CutServer                     // a server has failed, and the client must not get the error
 	Cuts               int = iota // the number of reasons
 )
 
 var cutNames = [Cuts]string{"stall", "output", "memory", "lost_reply", "protocol", "http", "idle", "unauthenticated", "killed", "tracking", "account",
-	"messages"}
+	"messages", "server"}
 
 // String returns the value for the label of the metric.
 func (c Cut) String() string { return cutNames[c] }

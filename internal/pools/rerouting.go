@@ -94,6 +94,14 @@ func (h host) Relist(l topology.Layout, commit func(*router.Listing, []int)) (le
 	return h.Follow(l, h.all.world.Now(), commit)
 }
 
+func (h host) Listing(l topology.Layout) (*router.Listing, error) {
+	step, err := h.StepTo(l, h.all.world.Now())
+	if err != nil {
+		return nil, err
+	}
+	return step.Listing(), nil
+}
+
 func (h host) Status(slot int) topology.Status {
 	s := h.checks.status(slot)
 	return topology.Status{InUse: s.State == health.Up, Rerouted: s.rerouted, Reason: s.Reason, Since: s.Since}

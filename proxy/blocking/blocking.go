@@ -1,15 +1,17 @@
-// Package blocking executes commands that wait on a server, such as BLPOP, and ends them for CLIENT UNBLOCK.
+// Package blocking executes commands that wait on a server, such as BLPOP. It sends them again when their keys move or their
+// server fails, and ends them for CLIENT UNBLOCK. See "Blocked clients" in proxy/DESIGN.md.
 //
 // Everything in this package belongs to the event loop of its session.
 package blocking
 
 import (
+	"bytes"
 	"slices"
-	"strings"
 	"time"
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/internal/ioloop"
 	"ringmain/proxy/dedicated"
 	"ringmain/proxy/redirect"
 	"ringmain/proxy/session"
@@ -20,51 +22,90 @@ import (
 
 // Session is what a blocking command needs from a client's session.
 type Session interface {
-	redirect.BlockingSession
+	session.View
+	session.Requester
+	session.Waits
 	Conns() *dedicated.Conns
 	// Tracking returns the state of CLIENT TRACKING, or nil.
 	Tracking() *tracking.State
-	// Cluster returns the state for a Redis Cluster, or nil. Redirects creates it.
-	Cluster() *redirect.State
 	Redirects() redirect.Client
 	// Received returns how many bytes of the reply for a slot have arrived.
 	Received(seq uint64) int
+	// SetCall tells the session its blocking command, or nil when this has ended.
+	SetCall(c *Call)
+	// PlaceIn returns the place of a request in a snapshot. If no server can execute it, refusal is the error.
+	PlaceIn(snapshot *router.Snapshot, cmd *command.Command, args [][]byte) (p router.Place, refusal string)
+	// HangUp closes the client's connection instead of completing the reply in slot seq, and logs the reason.
+	HangUp(seq uint64, reason string)
 }
 
-// Execute sends a blocking command, such as BLPOP, on a dedicated connection. As in Redis, the client's next commands
-// are only executed when this command has its reply.
+// Call is a blocking command, from its arrival until its reply. It is either at a server, on a dedicated connection, or waits in
+// the proxy until it can be sent. It implements backend.Receiver, backend.Resumer and servers.Blocked.
+type Call struct {
+	s       Session
+	seq     uint64 // the reply slot, which stays open across all attempts
+	cmd     *command.Command
+	text    []byte // the request, with the client's timeout; nil when the call has ended
+	caching bool   // the client has sent CLIENT CACHING for the command
+	ends    streamEnds
+
+	// Times by the loop's Elapsed.
+	began  time.Duration
+	until  time.Duration // when the command's own timeout ends; 0 if it has none, or if it is not known
+	sentAt time.Duration // of the latest attempt
+
+	home router.Place       // of the keys, at the latest attempt
+	conn *backend.Dedicated // nil unless the command is at a server
+	// tracks is set if the session also uses conn for CLIENT TRACKING.
+	tracks bool
+	// lastRead is set once the command has timed out, and is repeated without BLOCK.
+	lastRead bool
+
+	waiting
+	unblocking
+}
+
+// waiting is the state of a Call between two attempts.
+type waiting struct {
+	timer  ioloop.Timer    // begins the next attempt, or nil
+	server *backend.Server // calls Writable, or nil
+	// pausedAt is when the call was last put off, and pausedSince when this began. Both are 0 during the first attempt.
+	pausedAt, pausedSince time.Duration
+	demoted               bool // a server has become a replica during the call
+	// redirected is set if a node of a Redis Cluster has redirected the call. origin is the first such node. If the latest redirect
+	// was an ASK, ask is the address of the node that must get the next attempt.
+	redirected bool
+	origin     int32
+	ask        string
+}
+
+// Execute begins a blocking command whose keys are at p. As in Redis, the client's next commands are only executed when this
+// command has its reply.
 func Execute(s Session, p router.Place, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	if ok, done := s.MayBlock(); !ok {
 		return done
 	}
-	if p.HashSlot != 0 {
-		if handled, done := s.Redirects().ReadStreamEnds(s, p, cmd, r, size); handled {
+	c := &Call{s: s, cmd: cmd, home: p, began: s.Loop().Elapsed(), ends: endsOf(cmd, r.Args)}
+	if !c.ends.unread && c.usable(p) {
+		c.conn, c.tracks, done = s.Conns().Reserve(p)
+		if c.conn == nil {
 			return done
 		}
 	}
-	p, ask := s.Cluster().AskedNode(p)
-	d, tracks, done := s.Conns().Reserve(p)
-	if d == nil {
-		return done
+	s.Conns().StopWaiting()
+	if wait := cmd.BlockTime(r.Args); wait > 0 {
+		c.until = c.began + wait
 	}
-	request := s.RawRequest(r)
-	s.RememberWrite(cmd, p)
-	if p.Rerouted {
-		s.RecordWrites(d.Conn(), cmd, r.Args)
-	}
-	s.Tracking().SendCaching(d.Conn())
+	c.caching = s.Client().Tracking != nil && s.Client().Tracking.Caching
+	c.setText(slices.Clone(s.RawRequest(r)))
+	s.SetCall(c)
 	s.Block()
-	receiver := &pending{s: s, conn: d, keep: tracks}
-	if p.HashSlot != 0 {
-		receiver.inCluster = s.Redirects().Block(s, p, cmd, r.Args, request)
+	c.seq = s.OpenSlot(size)
+	if c.conn == nil {
+		c.attempt()
+	} else {
+		c.send(p, r.Args, c.text)
 	}
-	if d.Renews() && !tracks {
-		receiver.keepRequest(cmd, r.Args, request)
-	}
-	if ask {
-		d.Conn().Send(session.Ignore{}, 0, session.RequestAsking, false, false)
-	}
-	d.SendBlocking(receiver, s.OpenSlot(size), request, cmd.MayWrite(), Time(cmd, r.Args))
 	return true
 }
 
@@ -77,77 +118,191 @@ func Time(cmd *command.Command, args [][]byte) (wait time.Duration) {
 	return wait
 }
 
-// pending receives the reply to a blocking command, and passes it on to the session.
-type pending struct {
-	s    Session
-	conn *backend.Dedicated
-	// keep is set if the session still needs the connection after the reply, for CLIENT TRACKING.
-	keep      bool
-	inCluster *redirect.Blocking // nil outside a Redis Cluster
+// args returns the arguments of the request. The caller may replace them, but not change their bytes.
+func (c *Call) args() [][]byte { return command.ArgumentsOf(nil, c.text) }
 
-	// The next fields are for Rest. until is when the command's own timeout ends, by the loop's Elapsed; 0 if there is none.
-	cmd     *command.Command
-	request []byte
-	until   time.Duration
+// setText replaces the request, and keeps the bytes.
+func (c *Call) setText(text []byte) {
+	c.s.Redirects().CountCopy(len(text) - len(c.text))
+	c.text = text
 }
 
-// maxKept limits the copy of a request that Rest needs, in bytes.
-const maxKept = 16 << 10
+// ended reports whether the client has got its reply, or will get none.
+func (c *Call) ended() bool { return c.text == nil }
 
-// keepRequest prepares Rest, if the request means the same when it is sent again.
-func (r *pending) keepRequest(cmd *command.Command, args [][]byte, request []byte) {
-	relative := func(arg []byte) bool { return string(arg) == "$" || string(arg) == "+" }
-	if len(request) > maxKept || cmd.BlockPosition(args) == 0 || strings.HasPrefix(cmd.Name, "wait") || cmd.Name == "xread" && slices.ContainsFunc(args, relative) {
-		return
+// send sends an attempt on c.conn, which leads to p. request has the arguments args.
+func (c *Call) send(p router.Place, args [][]byte, request []byte) {
+	s, d := c.s, c.conn
+	s.RememberWrite(c.cmd, p)
+	if p.Rerouted {
+		s.RecordWrites(d.Conn(), c.cmd, args)
 	}
-	r.cmd, r.request = cmd, slices.Clone(request)
-	if wait := cmd.BlockTime(args); wait > 0 {
-		r.until = r.s.Loop().Elapsed() + wait
+	if options := s.Client().Tracking; options != nil {
+		present := options.Caching
+		options.Caching = c.caching
+		s.Tracking().SendCaching(d.Conn())
+		options.Caching = present
 	}
+	if p != c.home {
+		d.Conn().Send(session.Ignore{}, 0, session.RequestAsking, false, false)
+	}
+	c.sentAt = s.Loop().Elapsed()
+	d.SendBlocking(c, c.seq, request, c.cmd.MayWrite(), Time(c.cmd, args))
+}
+
+// rest returns the arguments that continue the wait from the time at: for the rest of the timeout, and without missing entries of
+// streams.
+func (c *Call) rest(at time.Duration) [][]byte {
+	args := c.args()
+	if c.until != 0 {
+		c.cmd.SetBlockTime(args, c.until-at)
+	}
+	c.ends.fixEmpty(args)
+	return args
 }
 
 // Rest implements backend.Resumer.
-func (r *pending) Rest() (request []byte, maxWait time.Duration) {
-	if r.request == nil || r.until == 0 {
-		return r.request, backend.NoTimeout
+func (c *Call) Rest() (request []byte, maxWait time.Duration) {
+	if c.ended() || c.tracks || c.ends.unknown || c.cmd.BlockPosition(c.args()) == 0 {
+		return nil, backend.NoTimeout
 	}
-	args := command.ArgumentsOf(nil, r.request)
-	r.cmd.SetBlockTime(args, r.until-r.s.Loop().Elapsed())
-	return resp.AppendCommand(nil, args...), Time(r.cmd, args)
+	args := c.rest(c.s.Loop().Elapsed())
+	return resp.AppendCommand(nil, args...), Time(c.cmd, args)
 }
 
-// Reply implements backend.Receiver.
-func (r *pending) Reply(seq uint64, b []byte, last bool) {
-	s := r.s
-	again := last && r.inCluster != nil && r.inCluster.HasRelativeIDs() && resp.IsNull(b) && !s.Gone() && s.Received(seq) == 0
-	if last && r.inCluster != nil && !again {
-		r.inCluster.Release()
+// StaysIn implements servers.Blocked.
+func (c *Call) StaysIn(next *router.Snapshot) bool {
+	if c.ended() {
+		return false
 	}
-	switch {
-	case !last:
-	case !r.keep:
-		s.Conns().Return(r.conn, true)
-	case r.conn.Stale():
-		s.Conns().Drop(r.conn)
-	}
-	if again {
-		r.inCluster.ReadOnceMore(seq)
+	p, refusal := c.s.PlaceIn(next, c.cmd, c.args())
+	return refusal == "" && p == c.home
+}
+
+// Reply implements backend.Receiver. An error arrives in one piece.
+func (c *Call) Reply(seq uint64, b []byte, last bool) {
+	s := c.s
+	if c.ended() {
 		return
 	}
-	s.Reply(seq, b, last)
+	if !last {
+		s.Reply(seq, b, false)
+		return
+	}
+	whole := s.Received(seq) == 0
+	if whole && !c.lastRead && c.interruptedBy(b) {
+		return
+	}
+	c.release()
+	if whole && resp.IsNull(b) && c.ends.relative && c.home.HashSlot != 0 && !c.lastRead {
+		c.readOnceMore()
+		return
+	}
+	c.answer(b)
 }
 
-// Failed implements backend.Receiver. Except after a redirect, it closes the connection, because the server is possibly
-// still executing the command.
-func (r *pending) Failed(seq uint64, f *backend.Failure) {
-	if r.inCluster != nil {
-		if f.Redirect != nil && !r.s.Gone() {
-			r.s.Conns().Return(r.conn, true)
-			r.inCluster.Redirected(seq, f)
-			return
-		}
-		r.inCluster.Release()
+// interruptedBy reports whether a reply only says that the server has ended the wait, and has executed nothing. If so, the call goes on.
+func (c *Call) interruptedBy(reply []byte) bool {
+	demoted := bytes.HasPrefix(reply, []byte("-UNBLOCKED force unblock "))
+	switch {
+	case demoted || backend.ReadOnly(reply) && c.expectsPrimary():
+		c.demoted = true
+		c.drop() // the server may be about to close it
+		c.retry(redirect.MinPause)
+	case backend.Unavailable(reply) && !backend.ReadOnly(reply):
+		c.release()
+		c.retry(redirect.MaxPause)
+	case bytes.HasPrefix(reply, []byte("-UNBLOCKED ")) && c.conn.Draining():
+		c.release()
+		c.retry(0)
+	default:
+		return false
 	}
-	r.s.Conns().Drop(r.conn)
-	r.s.Failed(seq, f)
+	return true
+}
+
+// expectsPrimary reports whether a replica at the call's place means a failover. Otherwise, the pool may consist of replicas.
+func (c *Call) expectsPrimary() bool {
+	opt := c.s.Options(c.home.Server)
+	managed := c.s.Servers().Server(c.home.Server).RunID() != ""
+	return c.demoted || opt.Primary || opt.Wait > 0 || managed
+}
+
+// Failed implements backend.Receiver. If the command may have changed data, this is only called after the fence.
+func (c *Call) Failed(seq uint64, f *backend.Failure) {
+	s := c.s
+	if c.ended() {
+		return
+	}
+	if f.Redirect != nil && !c.lastRead {
+		c.release()
+		c.follow(f.Redirect)
+		return
+	}
+	c.drop() // the server is possibly still executing the command
+	switch {
+	case f.Uncertain || s.Received(seq) > 0:
+		c.hangUp("the reply to its blocking command is lost: " + f.Text)
+	case f.Lasting():
+		c.finish()
+		s.Failed(seq, f)
+	case c.lastRead:
+		c.timeOut()
+	default:
+		c.retry(redirect.MinPause)
+	}
+}
+
+// release gives up the connection after a complete reply.
+func (c *Call) release() {
+	d := c.conn
+	c.conn = nil
+	switch {
+	case d == nil:
+	case !c.tracks:
+		c.s.Conns().Return(d, true)
+	case d.Stale():
+		c.s.Conns().Drop(d)
+	}
+}
+
+// drop closes the connection.
+func (c *Call) drop() {
+	if d := c.conn; d != nil {
+		c.conn = nil
+		c.s.Conns().Drop(d)
+	}
+}
+
+// answer ends the call with the last piece of its reply.
+func (c *Call) answer(b []byte) {
+	c.finish()
+	c.s.Reply(c.seq, b, true)
+}
+
+// timeOut ends the call with the reply of Redis after a timeout.
+func (c *Call) timeOut() { c.answer(resp.AppendNullArray(nil, c.s.Client().Protocol)) }
+
+// hangUp ends the call by closing the client's connection.
+func (c *Call) hangUp(reason string) {
+	c.finish()
+	c.s.HangUp(c.seq, reason)
+}
+
+func (c *Call) finish() {
+	c.stopWaiting()
+	c.setText(nil)
+	c.s.SetCall(nil)
+}
+
+// Cancel is called when the client has disconnected. The session closes the connection to the server. c may be nil.
+func (c *Call) Cancel() {
+	if c != nil {
+		c.finish()
+	}
+}
+
+// Uses reports whether has is true for a server whose number the call keeps. c may be nil.
+func (c *Call) Uses(has func(server int32) bool) bool {
+	return c != nil && (has(c.home.Server) || c.redirected && has(c.origin))
 }

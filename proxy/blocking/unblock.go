@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"ringmain/internal/backend"
+	"ringmain/proxy/redirect"
 	"ringmain/resp"
 )
 
@@ -24,6 +25,61 @@ func ParseUnblock(args [][]byte) (id int64, reason, text string) {
 		return 0, "", resp.TextNotInteger
 	}
 	return id, reason, ""
+}
+
+// unblocking is the state of a Call for which somebody has sent CLIENT UNBLOCK.
+type unblocking struct {
+	reason    string // TIMEOUT or ERROR; "" if the call is not being unblocked
+	unblocked bool   // the proxy itself has ended the call for this reason
+}
+
+// maxUnblockTries limits how often a server is asked to unblock a command that may be on its way there.
+const maxUnblockTries = 20
+
+var replyUnblocked = []byte("-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n")
+
+// Unblock ends the call, wherever it waits. The parameters are those of the function Unblock.
+func (c *Call) Unblock(reason string, report func(int64)) { c.unblock(reason, report, 1) }
+
+func (c *Call) unblock(reason string, report func(int64), try int) {
+	switch {
+	case c.unblocked:
+		report(1)
+		return
+	case c.ended() || c.lastRead:
+		report(0)
+		return
+	case c.conn == nil:
+		c.endAs(reason)
+		report(1)
+		return
+	}
+	c.reason = reason
+	Unblock(c.s.Conns().Blocked(), reason, func(found int64) {
+		// The client is blocked, but the server does not know it while the command moves.
+		moves := c.pausedAt != 0 || c.ends.relative || c.conn != nil && c.conn.Draining()
+		switch {
+		case c.unblocked:
+			report(1)
+		case found == 1:
+			report(found)
+		case found == 0 && moves && !c.ended() && try < maxUnblockTries:
+			c.s.Loop().After(redirect.MinPause, func() { c.unblock(reason, report, try+1) })
+		default:
+			c.reason = ""
+			report(found)
+		}
+	})
+}
+
+// endAs ends a call that is at no server, as CLIENT UNBLOCK does.
+func (c *Call) endAs(reason string) {
+	c.unblocked = true
+	if reason == "ERROR" {
+		c.answer(replyUnblocked)
+	} else {
+		c.timeOut()
+	}
 }
 
 // Unblock ends the commands that are pending on these connections. reason is TIMEOUT or ERROR. It passes the result to the

@@ -110,6 +110,9 @@ func (c *Conns) timeout() {
 	}
 }
 
+// StopWaiting is called when the current command no longer waits for a free connection.
+func (c *Conns) StopWaiting() { c.waitingSince = 0 }
+
 // OpenAll returns a dedicated connection to each place. There must be at least one place. If a connection is not
 // available, list is nil. In this case, done is true if the command has been answered with an error, and false if it
 // has to wait.

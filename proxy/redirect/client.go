@@ -30,21 +30,12 @@ type Session interface {
 // State is a session's state for commands to a Redis Cluster. The zero value has no commands.
 type State struct {
 	Order
-	// blocking is the blocking command that is being executed again after a redirect, or nil.
-	blocking *Blocking
-	// ongoing is the blocking command from its first redirect until its end, or nil.
-	ongoing *Blocking
 	// copied is the size in bytes of the copies of pending requests.
 	copied int
 }
 
 // Bytes returns how much memory the copies of pending requests take.
 func (st *State) Bytes() int { return st.copied }
-
-// Uses reports whether has is true for a server whose number the state keeps.
-func (st *State) Uses(has func(server int32) bool) bool {
-	return st.ongoing != nil && (has(st.ongoing.server) || has(st.ongoing.ask))
-}
 
 // Client sends the requests of one session. It only refers to the state, so it is passed by value.
 type Client struct {

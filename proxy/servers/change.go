@@ -30,14 +30,12 @@ type Change struct {
 
 // Prepare stops using the places that keys will leave. It calls ready when no command is pending on the drained servers, perhaps
 // before it returns.
-func (s *Set) Prepare(c *Change, ready func()) {
+func (s *Set) Prepare(c *Change, ready func()) { s.prepare(c, s.after(c), ready) }
+
+// prepare is Prepare. Blocking commands whose keys have the same place in next go on. next may be nil.
+func (s *Set) prepare(c *Change, next *router.Snapshot, ready func()) {
 	for _, server := range c.Held {
 		s.servers[server].Pause()
-	}
-	for _, l := range c.Lists {
-		for _, m := range l.Moved {
-			s.servers[m.Number].Disconnect(l.Left)
-		}
 	}
 	pending := len(c.Drained) + 1 // one more for the call at the end, in case the list is empty
 	done := func() {
@@ -45,8 +43,14 @@ func (s *Set) Prepare(c *Change, ready func()) {
 			ready()
 		}
 	}
+	for _, l := range c.Lists {
+		for _, m := range l.Moved {
+			pending++
+			s.servers[m.Number].Leave(l.Left, done)
+		}
+	}
 	for _, server := range c.Drained {
-		s.servers[server].Drain(backend.AllDatabases, done)
+		s.servers[server].DrainUnless(s.staying(server, next), backend.AllDatabases, done)
 	}
 	done()
 }
@@ -78,6 +82,7 @@ func (s *Set) Commit(loop ioloop.Loop, c *Change) {
 		s.retire(r.Numbers, "is no longer in the configuration")
 	}
 	if moved {
+		s.interruptMoved()
 		s.observer.Moved()
 	}
 	for _, l := range c.Lists {
@@ -96,6 +101,6 @@ func (s *Set) reroute(c *Change) {
 	}
 	s.snapshot = next
 	for _, server := range c.Rerouted {
-		s.servers[server].DrainDedicated()
+		s.drainDedicated(server)
 	}
 }

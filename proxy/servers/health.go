@@ -2,7 +2,7 @@ package servers
 
 // SetDown marks a server as down, so that commands for it fail. reason says why, such as "does not answer". If
 // reason is "", the server is up again.
-func (s *Set) SetDown(server int, reason string) { s.servers[server].SetDown(reason) }
+func (s *Set) SetDown(server int, reason string) { s.servers[server].SetDownInPlace(reason) }
 
 // ProcessChanged is called when a server's address leads to a new process. runID is the run id of this process.
 // ProcessChanged replaces the connections to the earlier process. moved is set if the new process is a

@@ -69,7 +69,7 @@ func (s *Set) replace(pool router.Scope, before *router.Snapshot, joined []int, 
 			n.Drain(backend.AllDatabases, func() { s.drop(server, reason) })
 			n.Release() // the commands that have waited look for their places again
 		case !slices.Contains(joined, int(server)) && !s.snapshot.IsCluster(server): // a cluster itself redirects such sessions
-			n.DrainDedicated()
+			s.drainDedicated(server)
 		}
 	}
 	s.observer.Listed(s.snapshot.AllPlaces(pool))
@@ -84,7 +84,7 @@ func (s *Set) holdMoving(pool router.Scope) {
 	n.Hold()
 	s.moving[pool] = n
 	for _, server := range s.listed(pool) {
-		s.servers[server].DrainDedicated()
+		s.drainDedicated(server)
 	}
 }
 

@@ -65,11 +65,16 @@ func (s *Set) keepingOf(pool router.Scope, p *Plan) Keeping {
 	return k
 }
 
-// HoldAll makes all commands for a pool wait until the next call of Follow. It calls settled when none is pending any more.
-func (s *Set) HoldAll(pool router.Scope, settled func()) {
+// HoldAll makes all commands for a pool wait until the next call of Follow. It calls settled when none is pending any more,
+// except blocking commands whose keys stay. list and view are those of the next plan; list is nil if it does not change.
+func (s *Set) HoldAll(pool router.Scope, list *router.Listing, view router.View, settled func()) {
+	next := s.snapshot
+	if list != nil {
+		next = next.WithListing(pool, list)
+	}
 	c := &Change{Drained: s.listed(pool)}
 	for _, server := range c.Drained {
 		s.servers[server].Hold()
 	}
-	s.Prepare(c, settled)
+	s.prepare(c, next.WithView(pool, view), settled)
 }

@@ -114,6 +114,7 @@ func (s *Set) Follow(pool router.Scope, p *Plan) {
 		s.releaseMoving(pool)
 	}
 	s.leaveRefuges(before)
+	s.interruptMoved()
 	s.observer.Moved()
 }
 

@@ -44,7 +44,7 @@ type request struct {
 }
 
 // allowedErrors are the errors that a client may get.
-var allowedErrors = []string{"UNCERTAIN ", "CLUSTERDOWN ", "LOADING ", "EXECABORT ", "UNBLOCKED "}
+var allowedErrors = []string{"UNCERTAIN ", "CLUSTERDOWN ", "LOADING ", "EXECABORT "}
 
 func (p *fleetClient) start() { p.dial() }
 

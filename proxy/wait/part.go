@@ -199,6 +199,9 @@ func (w *part) block(request []byte, timeout time.Duration, then func(reply []by
 	w.conn.SendBlocking(w, 0, request, false, timeout)
 }
 
+// EndsEarly implements backend.EarlyEnder.
+func (w *part) EndsEarly() {}
+
 // Reply implements backend.Receiver.
 func (w *part) Reply(i uint64, b []byte, last bool) {
 	if i == 0 {

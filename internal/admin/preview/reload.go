@@ -18,7 +18,7 @@ func duringReload(current, next *config.Config, changes []config.Change) []strin
 	drained := drainedPools(current, next)
 	for _, name := range drained {
 		s.add("During the reload, new commands for %s wait until Ringmain has the replies to the earlier ones. Commands that take longer than timeouts.request can return UNCERTAIN.", "pool "+name)
-		s.add("Clients that are waiting in a blocking command, such as BLPOP, get the error UNBLOCKED from %s.", "pool "+name)
+		s.add("Clients that are waiting in a blocking command, such as BLPOP, in %s go on waiting where their keys are then.", "pool "+name)
 		s.add("Clients that watch keys of %s with WATCH get nil from EXEC, as if the keys had changed.", "pool "+name)
 	}
 	replaced := current.ReplacedPools(next)

@@ -16,7 +16,7 @@ func TestSaysWhatClientsNoticeDuringAReload(t *testing.T) {
 	// Each text begins one of the effects.
 	waits := func(pools string) string { return "During the reload, new commands for " + pools + " wait until" }
 	unblocked := func(pools string) string {
-		return "Clients that are waiting in a blocking command, such as BLPOP, get the error UNBLOCKED from " + pools + "."
+		return "Clients that are waiting in a blocking command, such as BLPOP, in " + pools + " go on waiting where their keys are then."
 	}
 	watch := func(pools string) string { return "Clients that watch keys of " + pools + " with WATCH get nil" }
 	drained := func(pools string, more ...string) []string {

@@ -41,7 +41,7 @@ var features = []Feature{
 		tries: []string{"GET KEY", "SET KEY 1 XX", "BLPOP KEY 0.01"}},
 	{Name: "pubsub", Without: "clients get errors for the channels that the account lacks", tries: []string{"PUBLISH KEY 1"}},
 	{Name: "health", Without: "a server that loads its data counts as up", tries: []string{"PING"}},
-	{Name: "blocking", Without: "CLIENT UNBLOCK fails, and a blocking command fails if the token of its login expires",
+	{Name: "blocking", Without: "CLIENT UNBLOCK fails, and blocked clients are disconnected in a move or if the token of the login expires",
 		tries: []string{"CLIENT UNBLOCK ID"}},
 	{Name: "scripts", Without: "scripts fail", tries: []string{"EVAL return 0"}},
 	{Without: "EVALSHA can fail with NOSCRIPT", queued: []string{"SCRIPT LOAD invalid"}},

@@ -52,13 +52,18 @@ type Pool struct {
 // Layout returns the servers that the pool has now. Any goroutine may call it.
 func (p *Pool) Layout() *layout.Layout { return p.layout.Load() }
 
-// Follow gives a managed pool a layout. The other parameters and the results are those of rerouting.Pool.Relist.
-func (p *Pool) Follow(l topology.Layout, now time.Time, commit func(l *router.Listing, joined []int)) (left []int, err error) {
+// StepTo returns the step that would give a managed pool a layout.
+func (p *Pool) StepTo(l topology.Layout, now time.Time) (*layout.Step, error) {
 	w := layout.Wanted{Decided: &l}
 	for _, s := range l.Servers {
 		w.Servers = append(w.Servers, layout.Server(s))
 	}
-	s, err := p.Layout().Next(w, now)
+	return p.Layout().Next(w, now)
+}
+
+// Follow gives a managed pool a layout. The other parameters and the results are those of rerouting.Pool.Relist.
+func (p *Pool) Follow(l topology.Layout, now time.Time, commit func(l *router.Listing, joined []int)) (left []int, err error) {
+	s, err := p.StepTo(l, now)
 	if err != nil {
 		return nil, err
 	}

@@ -91,6 +91,8 @@ type Pool interface {
 	// nil if that stays the same, and the numbers of the new servers. left has the server slots of the servers that have left. If
 	// the list is invalid, nothing changes.
 	Relist(l topology.Layout, commit func(l *router.Listing, joined []int)) (left []int, err error)
+	// Listing returns the Listing that Relist would pass on for this layout. It changes nothing.
+	Listing(l topology.Layout) (*router.Listing, error)
 	// Status and SetStatus return and set the state that operators see.
 	Status(server int) topology.Status
 	SetStatus(server int, s topology.Status)

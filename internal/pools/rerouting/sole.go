@@ -304,9 +304,13 @@ func (r *Sole) Connect(server int, to topology.Listed) { r.control.Connect(r.ctx
 func (r *Sole) Declare(d topology.Declaration) { r.declared = d.Layout }
 
 // Announce implements topology.Lists. If any key moves, all commands for the pool wait.
-func (r *Sole) Announce([]topology.Use, router.View) {
+func (r *Sole) Announce(_ []topology.Use, view router.View) {
 	if l := r.Layout(); !l.Reaches(r.declared) || !slices.Equal(l.Vacated, r.declared.Vacated) {
-		r.host.Await(r.ctx, func(s *proxyservers.Set, settled func()) { s.HoldAll(r.scope, settled) })
+		list, err := r.host.Listing(r.declared)
+		if err != nil {
+			panic("the controller has not checked a layout: " + err.Error())
+		}
+		r.host.Await(r.ctx, func(s *proxyservers.Set, settled func()) { s.HoldAll(r.scope, list, view, settled) })
 		r.flush()
 	}
 }
