@@ -47,6 +47,9 @@ func Responds(reason string) bool {
 	return slices.Contains([]string{isLoading, isOrphan, isBusy, isFullReason}, reason)
 }
 
+// Loading reports whether a server that is down for the given reason is loading its data.
+func Loading(reason string) bool { return reason == isLoading }
+
 // Silent reports whether a server that is down for the given reason may only be executing a slow command.
 func Silent(reason string) bool { return reason == isSilent }
 

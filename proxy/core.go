@@ -73,6 +73,8 @@ type Config struct {
 	Hedges map[string]hedge.Settings
 	// StrictKeys has the names of the pools with `strict_keys`, and SplitTransactions of those with `split_transactions`.
 	StrictKeys, SplitTransactions map[string]bool
+	// Waits is set if any pool has `on_node_down: wait`, see backend.Options.Wait.
+	Waits bool
 	// AllowConfigSet is the setting `allow_config_set`, by pool name. Reconfigure can change it.
 	AllowConfigSet map[string]bool
 	// Preconnect has the places to which the core connects at the start. It connects to other places when a client
@@ -166,12 +168,14 @@ type current struct {
 	split       router.Split
 	call        local.Call
 	tenants     tenant.Buffer
+	attempt     attempt
 }
 
 // unused has objects that are kept for reuse.
 type unused struct {
 	rings          ringPool
 	scriptCalls    freeList[scriptCall]
+	keptRequests   freeList[keptRequest]
 	quorumRequests quorumkeys.Pool
 }
 

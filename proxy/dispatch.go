@@ -29,7 +29,12 @@ func (s *Session) execute(r *resp.Request, size int) (done bool) {
 	skip := s.client.ReplySkip
 	s.noReply = s.client.ReplyOff || skip
 	s.client.ReplySkip = false
-	if !s.dispatch(r, size) {
+	if s.core.Waits || s.outage != nil {
+		done = s.patiently(r, func() bool { return s.dispatch(r, size) })
+	} else {
+		done = s.dispatch(r, size)
+	}
+	if !done {
 		s.client.ReplySkip = skip
 		return false
 	}

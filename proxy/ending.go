@@ -67,7 +67,7 @@ func (c *Core) closeIdle() {
 	c.idleTimer = nil
 	now, limit := c.loop.Elapsed(), c.records.ClientIdle()
 	for _, s := range c.sessions {
-		if limit > 0 && !s.gone && !s.closing && !s.waits.has(inputPaused) && !s.client.Subscribed && !s.monitoring && s.replies.empty() && s.conn.Buffered() == 0 && now-s.lastInput >= limit {
+		if limit > 0 && !s.gone && !s.closing && !s.waits.has(inputPaused) && s.outage == nil && !s.client.Subscribed && !s.monitoring && s.replies.empty() && s.conn.Buffered() == 0 && now-s.lastInput >= limit {
 			c.Log.Debug("idle client closed (timeouts.client_idle)", "client", s.conn.RemoteAddr(), "id", s.client.ID)
 			c.stats.Cut[metric.CutIdle]++
 			s.end()

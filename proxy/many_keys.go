@@ -46,7 +46,7 @@ func (s *Session) readManyKeys(b []byte) (used, commands int) {
 	case used > 0: // the request is complete, but this slice was enough work, so the next call executes the request
 		s.nextTurn()
 	case !s.windowOpen() || !s.executeManyKeys():
-		s.pauseInput()
+		s.putOff(len(b) - used)
 	default:
 		s.releaseManyKeys()
 		if used, commands = len("\r\n"), 1; used < len(b) {
@@ -81,7 +81,12 @@ func (s *Session) executeManyKeys() (done bool) {
 	s.client.ReplySkip = false
 	s.last, s.core.request.Raw = k.Command()
 	s.core.request.Args, s.currentEdit, s.fastPath = nil, nil, false
-	if done = k.Send(); !done {
+	if s.core.Waits || s.outage != nil {
+		done = s.patiently(nil, k.Send)
+	} else {
+		done = k.Send()
+	}
+	if !done {
 		s.client.ReplySkip = skip
 	}
 	return done

@@ -43,12 +43,15 @@ func (s *Session) database(p router.Place) int {
 }
 
 // admits reports whether the session may send a request of size bytes to a place now. The session must wait if the
-// server's queue is full, or if the server's keys are moving. It must also wait if its next commands need a new
+// server's queue is full, if the server's keys are moving, or if it is down in a pool that waits. It must also wait if its next commands need a new
 // connection to the server, and replies are still pending on the old one. In these cases, admits returns false, and the
 // session resumes when it can try again.
 func (s *Session) admits(p router.Place, size int) bool {
 	if server := s.core.Servers.Server(p.Server); !server.Admits(size) {
 		s.waitFor(server)
+		return false
+	}
+	if s.core.attempt.s == s && !s.serverReady(p) {
 		return false
 	}
 	if s.switches != s.core.Servers.Switches() && !s.maySwitch(p) {

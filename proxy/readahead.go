@@ -26,7 +26,7 @@ func (s *Session) readAhead(b []byte) {
 	q.Append(&s.core.chunks, b)
 	s.core.watch(s)
 	s.core.memory.Grew(len(b))
-	if !s.waits.has(inputPaused|forReply) && !q.listed {
+	if !s.waits.has(inputPaused|forReply|forServer) && !q.listed {
 		s.serveBacklog()
 		return
 	}
@@ -79,7 +79,7 @@ func (s *Session) serveFront() (commands int, more bool) {
 		return commands, false
 	}
 	q.Used(p, used)
-	if s.waits.has(inputPaused | forReply | forTurn) {
+	if s.waits.has(inputPaused | forReply | forTurn | forServer) {
 		return commands, false
 	}
 	if q.More(p) {

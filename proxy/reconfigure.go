@@ -11,8 +11,8 @@ import (
 
 // Reconfigure replaces the Config, and applies the current settings of the listeners and their accounts to all clients.
 // When Reconfigure has returned on every loop, clients can no longer begin commands that the new settings forbid. Only
-// Limits, Local, Traces, Backends, Hedges, StrictKeys, SplitTransactions, QuorumKeys, QuorumKeysEpoch and Locks of cfg may differ
-// from the earlier Config. The comment on backend.Server.Use says which options in Backends can change.
+// Limits, Local, Traces, Backends, Hedges, StrictKeys, SplitTransactions, Waits, QuorumKeys, QuorumKeysEpoch and Locks of cfg may
+// differ from the earlier Config. The comment on backend.Server.Use says which options in Backends can change.
 func (c *Core) Reconfigure(cfg *Config) {
 	for i, opt := range cfg.Backends {
 		if opt != c.Backends[i] {
@@ -44,6 +44,7 @@ func (s *Session) reconfigure() {
 	user := l.Users.Find(s.user)
 	switch {
 	case s.closing: // the session executes no more commands, and ends after its pending replies
+		s.drained = true
 		return
 	case l.Closed || l.Scope != s.listenerScope:
 		s.drain()
@@ -91,6 +92,7 @@ func (c *Core) WhenUnblocked(done func()) {
 
 // drain ends the session when it has sent the pending replies. A blocking command ends as if it had timed out.
 func (s *Session) drain() {
+	s.drained = true
 	s.end()
 	s.unblockForDrain()
 }

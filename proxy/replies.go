@@ -34,7 +34,8 @@ type slot struct {
 	edit      editFunc      // nil: the reply is sent as it arrives
 	// key is one of the command's keys, chosen at random. Ringmain needs it to find the keys with the most traffic. It
 	// is nil if the stored beginning of the request (noteOf) is enough for this.
-	key *hotkeys.Choice
+	key  *hotkeys.Choice
+	kept *keptRequest // nil unless the command uses a pool with on_node_down: wait
 }
 
 // editFunc returns the reply for the client. reply is the complete reply of the server, and is only valid during the
@@ -77,6 +78,9 @@ func (s *Session) openSlot(size int) uint64 {
 	if len(text) >= note.Size && size > 0 { // the note may not have the whole request
 		sl.key = s.chooseLongKey()
 	}
+	if c.attempt.s == s && size > 0 {
+		sl.kept = s.keepRequest()
+	}
 	if c.near != nil {
 		s.beginWrite(seq)
 	}
@@ -89,7 +93,7 @@ func (s *Session) Reply(seq uint64, b []byte, last bool) {
 		return
 	}
 	sl := s.replies.at(seq)
-	if sl.received == 0 && isFailure(b) {
+	if sl.received == 0 && isFailure(b) && !sl.holdsError() {
 		s.noteFailure(sl, b)
 	}
 	sl.received += len(b)
@@ -156,6 +160,10 @@ func (s *Session) Failed(seq uint64, f *backend.Failure) {
 	}
 	sl := s.replies.at(seq)
 	if s.partlySent(seq) {
+		if sl.kept != nil {
+			s.stallInReply(sl, f)
+			return
+		}
 		s.cut(metric.CutLostReply, "a server was lost in the middle of a reply")
 		return
 	}
@@ -176,6 +184,9 @@ func (s *Session) partlySent(seq uint64) bool {
 // complete is called when a reply is complete. It sends this reply and the stored replies after it, unless earlier
 // replies are missing. If the session has waited for this reply, it continues.
 func (s *Session) complete(seq uint64, sl *slot) {
+	if sl.kept != nil && s.stalls(sl) {
+		return
+	}
 	if s.writes.Any() {
 		s.writes.End(seq)
 	}
@@ -253,6 +264,9 @@ func (s *Session) flushReplies() {
 		if !sl.done {
 			return
 		}
+		if sl.kept != nil {
+			s.releaseKept(sl.kept)
+		}
 		*sl = slot{}
 		q.head++
 	}
@@ -265,12 +279,13 @@ func (s *Session) release(sl *slot) {
 	s.core.chunks.Release(&sl.held)
 }
 
-// releaseReplies removes all slots of a session that has ended, and frees the stored replies.
+// releaseReplies removes all slots of a session, and frees the stored replies.
 func (s *Session) releaseReplies() {
 	q := &s.replies
 	for seq := q.head; seq != q.tail; seq++ {
 		s.writes.End(seq)
 		s.release(q.at(seq))
+		s.releaseKept(q.at(seq).kept)
 	}
 	clear(q.ring)
 	q.head = q.tail

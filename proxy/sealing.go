@@ -23,6 +23,8 @@ func (s *Session) waitsForSeal(cmd *command.Command) (held, done bool) {
 	case server.Held():
 		s.waitFor(server)
 		return true, false
+	case s.postpones(errUnsealed):
+		return true, false
 	}
 	multi.Refuse(s.host(), cmd, errUnsealed)
 	return true, true

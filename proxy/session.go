@@ -64,6 +64,7 @@ type Session struct {
 	backlog        *backlog // requests that were read ahead, see readahead.go
 	cluster        *inCluster
 	call           *blocking.Call    // the blocking command that has no reply yet
+	outage         *outage           // while the session waits for a server
 	manyKeys       *manykeys.Request // a request with very many keys that is still arriving
 	function       guards.Call       // for the FCALL that is being executed
 	quorumRequests quorumkeys.Pending
@@ -104,6 +105,7 @@ type ending struct {
 	eof      bool // the client has closed its sending side
 	closing  bool // the session executes no more commands, and ends when it has sent all replies
 	gone     bool // the client gets no more replies: its connection is closed, or will be closed without the pending replies
+	drained  bool // closing, and not even commands that have failed in an outage are executed again
 	aborting bool // the connection was aborted, but is not closed yet
 }
 
@@ -158,7 +160,7 @@ func (s *Session) Data(b []byte) int {
 // many bytes of b it has processed, and how many commands it has executed.
 func (s *Session) serve(b []byte) (used, commands int) {
 	s.waits.remove(forTurn)
-	if s.manyKeys != nil {
+	if s.manyKeys != nil && !s.waits.has(forServer) {
 		return s.readManyKeys(b)
 	}
 	outputBefore := s.output
@@ -170,7 +172,7 @@ func (s *Session) serve(b []byte) (used, commands int) {
 				s.nextTurn()
 			}
 			return used, commands
-		case s.waits.has(forReply):
+		case s.waits.has(forReply | forServer):
 			s.limitReadAhead(len(b) - used)
 			return used, commands
 		case !s.windowOpen():
@@ -186,7 +188,7 @@ func (s *Session) serve(b []byte) (used, commands int) {
 			return used + s.incomplete(b[used:]), commands
 		}
 		if len(s.core.request.Args) > 0 && !s.execute(&s.core.request, n) {
-			s.pauseInput()
+			s.putOff(len(b) - used)
 			return used, commands
 		}
 		used += n
@@ -224,6 +226,15 @@ func (s *Session) countIncomplete(size int) {
 	}
 	s.core.watch(s)
 	s.core.memory.Grew(size / 2) // about half of this memory is new, because the loop doubles its input buffer each time it is full
+}
+
+// putOff is called when the next command has to wait. unprocessed is as for limitReadAhead.
+func (s *Session) putOff(unprocessed int) {
+	if s.waits.has(forServer) {
+		s.limitReadAhead(unprocessed)
+	} else {
+		s.pauseInput()
+	}
 }
 
 // pauseInput stops reading from the client, until resumeInput is called.
@@ -286,8 +297,8 @@ func (s *Session) end() {
 
 // closeIfDone closes the connection if no reply is pending and the session will execute no more commands.
 func (s *Session) closeIfDone() {
-	allExecuted := !s.waits.has(inputPaused|forTurn) && (s.backlog == nil || s.backlog.starved)
-	if !s.gone && (s.closing || s.eof && allExecuted) && s.replies.empty() {
+	allExecuted := !s.waits.has(inputPaused|forTurn|forServer) && (s.backlog == nil || s.backlog.starved)
+	if !s.gone && (s.closing || s.eof && allExecuted) && s.replies.empty() && !s.outage.hasQueue() {
 		s.conn.CloseAfterFlush()
 	}
 }
@@ -302,6 +313,7 @@ func (s *Session) Closed(error) {
 	}
 	s.endMonitor()
 	s.releaseReplies()
+	s.outage.release()
 	s.releaseBacklog()
 	s.releaseManyKeys()
 	s.core.floods.EndStreak(&s.flood)
@@ -347,6 +359,9 @@ func (s *Session) answer(reply []byte) { s.answerWith(resultOf(reply), reply) }
 // answerWith sends Ringmain's own reply to the current command, like answer. result says how the statistics count the
 // reply.
 func (s *Session) answerWith(result metric.Result, reply []byte) {
+	if s.core.attempt.s == s && s.withholds(reply) {
+		return
+	}
 	index := commandIndex(s.last)
 	s.core.families[index].Results[result]++
 	s.core.countAnswer(index, s.last, result)

@@ -16,6 +16,8 @@ const (
 	forWritable       // paused until Writable is called, for example because a server's queue is full
 	forAllReplies     // paused until no reply is pending
 	inClientPause     // paused by CLIENT PAUSE until Writable is called
+	// forServer: the session executes nothing until a server is back, see outage. As with forReply, it still reads from the client.
+	forServer
 )
 
 // has reports whether any of these reasons is in the set.
@@ -52,6 +54,9 @@ func (s *Session) resume() {
 // limitReadAhead is called while the session is suspended. unprocessed is the number of bytes that have arrived from
 // the client, but were not processed. If there are too many, Ringmain stops reading from the client.
 func (s *Session) limitReadAhead(unprocessed int) {
+	if s.waits.has(forServer) {
+		s.countIncomplete(unprocessed)
+	}
 	if unprocessed > memory.MaxReadAhead {
 		s.conn.Pause()
 	}

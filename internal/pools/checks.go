@@ -140,7 +140,7 @@ func (h *checks) changed(ctx context.Context, slot int, v health.Verdict) {
 	}
 	h.telling.Lock()
 	defer h.telling.Unlock()
-	h.uses[slot] = availability{reason, !l.IsReplica(slot) && health.Responds(reason)}
+	h.uses[slot] = availability{reason, h.responds(slot, reason)}
 	h.tell(ctx, slot)
 }
 
@@ -149,10 +149,19 @@ func (h *checks) changed(ctx context.Context, slot int, v health.Verdict) {
 func (h *checks) failed(ctx context.Context, slot int, reason string) {
 	h.telling.Lock()
 	defer h.telling.Unlock()
-	if use, responds := &h.uses[slot], !h.pool.Layout().IsReplica(slot) && health.Responds(reason); use.down != "" && responds != use.responds {
+	if use, responds := &h.uses[slot], h.responds(slot, reason); use.down != "" && responds != use.responds {
 		use.responds = responds
 		h.tell(ctx, slot)
 	}
+}
+
+// responds reports whether commands are sent to a server that is down for the given reason, so that clients get its own errors.
+// In a pool that waits, they wait for a server that is loading instead.
+func (h *checks) responds(slot int, reason string) bool {
+	if h.pool.Layout().IsReplica(slot) || health.Loading(reason) && h.pool.Config().MaxWait() > 0 {
+		return false
+	}
+	return health.Responds(reason)
 }
 
 // tell tells the event loops whether commands for a server must fail, and why. telling must be locked.

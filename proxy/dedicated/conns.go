@@ -25,6 +25,8 @@ type Session interface {
 	Database(p router.Place) int
 	// Tracking returns the state of CLIENT TRACKING, or nil.
 	Tracking() *tracking.State
+	// ServerReady reports whether the current command may use p. If not, it must wait because the server is down.
+	ServerReady(p router.Place) bool
 	// WaitFor makes the current command wait until the server has room, or until Writable is called.
 	WaitFor(server *backend.Server)
 	CancelWait(server *backend.Server)
@@ -54,6 +56,9 @@ func (c *Conns) open(p router.Place) (d *backend.Dedicated, done bool) {
 	server := s.Servers().Server(p.Server)
 	if server.Held() { // the server's keys are moving
 		s.WaitFor(server)
+		return nil, false
+	}
+	if !s.ServerReady(p) {
 		return nil, false
 	}
 	// If the server is known to be down, there is no need to connect.

@@ -224,7 +224,10 @@ func (x *explanation) explainServer(p router.Place) {
 	s, server := x.s, x.s.Servers().Server(p.Server)
 	snapshot, refusal := s.Servers().Snapshot(), s.SharedConn(p).Refusal()
 	state := "up, " + strconv.Itoa(server.InFlight()) + " pending requests"
+	wait := s.Options(p.Server).Wait
 	switch {
+	case refusal != nil && wait > 0:
+		state = "down, so the command waits for up to " + wait.String() + ": " + refusal.Reason
 	case refusal != nil:
 		state = "down, the reply is: " + refusal.Text
 	case server.Held():
@@ -235,6 +238,11 @@ func (x *explanation) explainServer(p router.Place) {
 	}
 	x.add("node %q (%s): %s", server.Name(), server.Address(), state)
 	if refusal != nil {
+		return
+	}
+	if wait > 0 {
+		x.add("if node %q fails: commands wait for up to %v; the client is disconnected after that, or if a write may have been executed",
+			server.Name(), wait)
 		return
 	}
 	pending, later := "CLUSTERDOWN", "commands return CLUSTERDOWN until it is back"

@@ -14,6 +14,8 @@
 // ringmain clean. Only the probes and the store are models. Servers, processes and the store fail, while operators drain servers,
 // change their list, and move the keys to a Redis Cluster.
 //
+// The outage tests let servers fail while workers are blocked, and while clients of a pool that waits send pipelines.
+//
 // Half of the seeds of the tests with rerouting or a cluster run with a near cache (nearOn).
 //
 // The reload tests run such a proxy with plain pools, and change its pools, routes, limits and accounts. Some clients
