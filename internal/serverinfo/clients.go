@@ -1,0 +1,47 @@
+package serverinfo
+
+import (
+	"iter"
+	"strconv"
+	"strings"
+)
+
+// Client is a connection in the reply to CLIENT LIST. Fields that the server leaves out are empty.
+type Client struct {
+	ID, Address, Name, Database, Flags string
+	Subscribes                         bool // to a channel, pattern or shard channel
+	Idle                               int  // seconds since its last command
+}
+
+// Clients yields the connections in the reply to CLIENT LIST.
+func Clients(list string) iter.Seq[Client] {
+	return func(yield func(Client) bool) {
+		for line := range strings.Lines(list) {
+			if c := readClient(line); c != (Client{}) && !yield(c) {
+				return
+			}
+		}
+	}
+}
+
+func readClient(line string) (c Client) {
+	for field := range strings.FieldsSeq(line) {
+		switch name, value, _ := strings.Cut(field, "="); name {
+		case "id":
+			c.ID = value
+		case "addr":
+			c.Address = value
+		case "name":
+			c.Name = value
+		case "db":
+			c.Database = value
+		case "flags":
+			c.Flags = value
+		case "idle":
+			c.Idle, _ = strconv.Atoi(value) // 0 if it is no number
+		case "sub", "psub", "ssub":
+			c.Subscribes = c.Subscribes || value != "0"
+		}
+	}
+	return c
+}

@@ -1,0 +1,109 @@
+// Package serverinfo reads the texts in which a server describes itself: the replies to INFO and CLIENT LIST. It accepts any
+// text. Results share the memory of the text.
+package serverinfo
+
+import (
+	"iter"
+	"strconv"
+	"strings"
+)
+
+// Info is the reply to INFO, or to a command with the same form, such as CLUSTER INFO.
+type Info string
+
+// Fields yields the name and the value of each field.
+func (i Info) Fields() iter.Seq2[string, string] {
+	return func(yield func(name, value string) bool) {
+		for line := range strings.Lines(string(i)) {
+			name, value, isField := strings.Cut(strings.TrimSpace(line), ":")
+			if isField && !yield(name, value) {
+				return
+			}
+		}
+	}
+}
+
+// Text returns the value of a field, or "".
+func (i Info) Text(name string) string {
+	for field, value := range i.Fields() {
+		if field == name {
+			return value
+		}
+	}
+	return ""
+}
+
+// Number returns the value of a field, or 0.
+func (i Info) Number(name string) int64 {
+	n, _ := strconv.ParseInt(i.Text(name), 10, 64)
+	return n
+}
+
+// RunID returns the id of the server's process from the section server, or "".
+func (i Info) RunID() string { return i.Text("run_id") }
+
+// Mode returns standalone, sentinel or cluster from the section server, or "".
+func (i Info) Mode() string {
+	if mode := i.Text("redis_mode"); mode != "" {
+		return mode
+	}
+	return i.Text("server_mode") // Valkey
+}
+
+// Release returns the product and its own version from the section server, such as "valkey 9.0.3", or "".
+func (i Info) Release() string {
+	// Redis comes last, because the others also claim one of its versions.
+	for _, field := range [...]string{"valkey_version", "dragonfly_version", "kvrocks_version", "redis_version"} {
+		if version := i.Text(field); version != "" {
+			return strings.TrimSuffix(field, "_version") + " " + version
+		}
+	}
+	return ""
+}
+
+// Database is a line of the section keyspace, such as db0:keys=1,expires=0. Servers leave out empty databases.
+type Database struct {
+	Number int
+	Keys   int64 // Unknown if the line has no such figure
+	// Figures is the text after the colon.
+	Figures string
+}
+
+// Unknown stands for a figure that a server does not tell.
+const Unknown = -1
+
+// Databases yields the lines of the section keyspace.
+func (i Info) Databases() iter.Seq[Database] {
+	return func(yield func(Database) bool) {
+		for name, figures := range i.Fields() {
+			digits, hasPrefix := strings.CutPrefix(name, "db")
+			if !hasPrefix {
+				continue
+			}
+			number, err := strconv.ParseUint(digits, 10, 31)
+			if err == nil && !yield(Database{Number: int(number), Keys: keysIn(figures), Figures: figures}) {
+				return
+			}
+		}
+	}
+}
+
+func keysIn(figures string) int64 {
+	first, _, _ := strings.Cut(figures, ",")
+	digits, isCount := strings.CutPrefix(first, "keys=")
+	n, err := strconv.ParseUint(digits, 10, 63)
+	if !isCount || err != nil {
+		return Unknown
+	}
+	return int64(n)
+}
+
+// Keys returns the number of keys in a database, or 0 if the section keyspace does not tell it.
+func (i Info) Keys(database int) int64 {
+	for d := range i.Databases() {
+		if d.Number == database {
+			return max(0, d.Keys)
+		}
+	}
+	return 0
+}
