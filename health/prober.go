@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"ringmain/internal/serverinfo"
+
 	"github.com/redis/go-redis/v9"
 )
 
@@ -255,20 +257,11 @@ func timeoutOf(reply *redis.Cmd) time.Duration {
 }
 
 // RunIDIn returns the run id in the reply to INFO server, or "" if there is none.
-func RunIDIn(info string) string { return readInfo(info).RunID }
+func RunIDIn(info string) string { return serverinfo.Info(info).RunID() }
 
 // readInfo reads the facts in the reply to INFO server.
-func readInfo(text string) (f Found) {
-	for line := range strings.Lines(text) {
-		switch name, value, _ := strings.Cut(strings.TrimSpace(line), ":"); name {
-		case "run_id":
-			f.RunID = value
-		case "redis_mode", "server_mode": // Valkey names it server_mode
-			f.Cluster = value == "cluster"
-		case "uptime_in_seconds":
-			seconds, _ := strconv.Atoi(value)
-			f.uptime = time.Duration(seconds) * time.Second
-		}
-	}
-	return f
+func readInfo(text string) Found {
+	info := serverinfo.Info(text)
+	uptime := time.Duration(info.Number("uptime_in_seconds")) * time.Second
+	return Found{RunID: info.RunID(), Cluster: info.Mode() == "cluster", uptime: uptime}
 }

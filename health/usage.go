@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/internal/serverinfo"
+
 	"github.com/redis/go-redis/v9"
 )
 
@@ -76,12 +78,10 @@ func countKeys(keyspace string) (keys int64) {
 	if !strings.Contains(keyspace, "# Keyspace") {
 		return Unknown
 	}
-	for line := range strings.Lines(keyspace) {
-		if strings.HasPrefix(line, "db") {
-			n := figure(line, ":keys=")
-			if keys += n; n == Unknown || keys < 0 {
-				return Unknown
-			}
+	for database := range serverinfo.Info(keyspace).Databases() {
+		keys += database.Keys
+		if database.Keys == serverinfo.Unknown || keys < 0 {
+			return Unknown
 		}
 	}
 	return keys

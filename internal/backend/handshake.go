@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
+	"strings"
 	"time"
 
+	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
 
@@ -346,26 +348,19 @@ func (c *Conn) readID(reply []byte) error {
 
 // readRunID gets the run id, the version and the mode of the server from its reply to INFO.
 func (c *Conn) readRunID(reply []byte) error {
-	info, ok := resp.Bulk(reply)
+	text, ok := resp.Bulk(reply)
 	if !ok || reply[0] == '+' {
 		return c.allowRefusal("INFO server", reply)
 	}
-	release := ""
-	for line := range bytes.Lines(info) {
-		name, value, _ := bytes.Cut(bytes.TrimSpace(line), []byte(":"))
-		switch string(name) {
-		case "run_id":
-			c.handshake.runID = string(value)
-		case "redis_version":
-			version := string(value)
-			c.server.opt.Facts.version.Store(&version)
-			release = cmp.Or(release, "redis "+version)
-		case "valkey_version", "dragonfly_version", "kvrocks_version": // these also claim a version of Redis
-			release = string(bytes.TrimSuffix(name, []byte("_version"))) + " " + string(value)
-		case "redis_mode", "server_mode": // the name in Valkey is server_mode
-			c.readMode(string(value))
-		}
+	info := serverinfo.Info(text)
+	c.handshake.runID = strings.Clone(info.RunID())
+	if version := info.Text("redis_version"); version != "" {
+		c.server.opt.Facts.version.Store(&version)
 	}
+	if mode := info.Mode(); mode != "" {
+		c.readMode(mode)
+	}
+	release := info.Release()
 	c.server.opt.Facts.release.Store(&release)
 	if s := c.server; c.handshake.runID == "" {
 		if s.opt.Facts.Lack(LackRunID) {

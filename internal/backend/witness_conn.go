@@ -1,10 +1,10 @@
 package backend
 
 import (
-	"bytes"
 	"errors"
 
 	"ringmain/internal/ioloop"
+	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
 
@@ -55,11 +55,7 @@ func (c *witnessConn) send(steps ...step) {
 
 func (c *witnessConn) readRunID(reply []byte) error {
 	info, _ := resp.Bulk(reply)
-	for line := range bytes.Lines(info) {
-		if id, found := bytes.CutPrefix(bytes.TrimSpace(line), []byte("run_id:")); found {
-			c.runID = string(id)
-		}
-	}
+	c.runID = serverinfo.Info(info).RunID()
 	if c.runID == "" {
 		return errors.New("INFO server names no run_id")
 	}

@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/serverinfo"
 )
 
 // The kinds of nodes in flags and variables.
@@ -61,7 +62,7 @@ func (s *Source) recognise(ctx context.Context) error {
 func kindOf(ctx context.Context, client *redis.Client) int32 {
 	info, err := client.Info(ctx).Result()
 	if err == nil {
-		if direct.InfoField(info, "redis_mode") == "cluster" || direct.InfoField(info, "server_mode") == "cluster" || direct.InfoField(info, "cluster_enabled") == "1" {
+		if fields := serverinfo.Info(info); fields.Mode() == "cluster" || fields.Text("cluster_enabled") == "1" {
 			return cluster
 		}
 		return standalone

@@ -21,6 +21,7 @@ import (
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/serverinfo"
 )
 
 // While the keys of a sole proxy move to a Redis Cluster, its configuration already names the cluster alone. So a key in the cluster says
@@ -166,9 +167,9 @@ func errNoCluster(primaries []string) error {
 // clearNode closes the connections of copiers to a node, and deletes all keys but Ringmain's own.
 func clearNode(ctx context.Context, client *redis.Client) error {
 	list, err := client.ClientList(ctx).Result()
-	for line := range strings.Lines(list) {
-		if id, _, _ := strings.Cut(strings.TrimPrefix(line, "id="), " "); err == nil && strings.Contains(line, topology.CopierSuffix+" ") {
-			err = client.ClientKillByFilter(ctx, "ID", id).Err()
+	for c := range serverinfo.Clients(list) {
+		if err == nil && strings.HasSuffix(c.Name, topology.CopierSuffix) {
+			err = client.ClientKillByFilter(ctx, "ID", c.ID).Err()
 		}
 	}
 	for cursor := uint64(0); err == nil; {

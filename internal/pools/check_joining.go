@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/serverinfo"
 )
 
 // This file checks the servers that join or leave a managed pool.
@@ -66,7 +67,7 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 	process := topology.ReadProcess(info)
 	twin := p.twinOf(n.Address, process.RunID, cfg)
 	candidate := topology.Candidate{
-		IsRingmain: direct.InfoField(info, "ringmain_version") != "",
+		IsRingmain: serverinfo.Info(info).Text("ringmain_version") != "",
 		IsMember:   twin != "",
 		IsReplica:  process.Replica,
 		HasData:    len(databases) > 0 && !cleaned,

@@ -3,10 +3,9 @@ package pools
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
-	"ringmain/internal/pools/direct"
+	"ringmain/internal/serverinfo"
 )
 
 // noticeRestart is called after each successful probe. It logs with which data the server is back after a restart.
@@ -27,15 +26,15 @@ func (h *checks) noticeRestart(ctx context.Context, slot int, p *prober) {
 	}
 	log := h.pool.log.With("node", p.server.Name, "address", p.server.Address)
 	info, err := p.Info(ctx)
-	loaded := direct.InfoField(info, "rdb_last_load_keys_loaded") // since Redis 7
+	loaded := serverinfo.Info(info).Text("rdb_last_load_keys_loaded") // since Redis 7
 	switch {
 	case h.pool.rerouter != nil && slices.Contains(h.pool.rerouter.Layout().Vacated, slot): // all keys there are swept
 	case first && (loaded == "" || loaded == "0"): // nothing shows that this is not its first start
 	case err != nil:
 		log.Warn("server has restarted, and does not say with which data: if it has loaded a dump, clients can read old values", "cause", err)
-	case direct.InfoField(info, "aof_enabled") == "1":
+	case serverinfo.Info(info).Text("aof_enabled") == "1":
 		log.Info("server has restarted with the data of its append-only file")
-	case loaded == "0" || loaded == "" && !strings.Contains(info, ":keys="):
+	case loaded == "0" || loaded == "" && len(slices.Collect(serverinfo.Info(info).Databases())) == 0:
 		log.Info("server has restarted without data")
 	case loaded == "":
 		log.Warn("server has restarted, and has keys: if they are from a dump, clients can read old values and deleted keys. " + dumpAdvice)

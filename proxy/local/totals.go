@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
 
@@ -59,12 +60,12 @@ func (t *Totals) Add(server string, reply [][]byte, usesRefuge bool) {
 		return
 	}
 	t.answering++
-	for line := range strings.Lines(string(text)) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+	info := serverinfo.Info(text)
+	for name, value := range info.Fields() {
 		t.addField(name, value)
-		if digits, ok := strings.CutPrefix(name, "db"); ok {
-			t.addKeyspace(digits, value, usesRefuge)
-		}
+	}
+	for database := range info.Databases() {
+		t.addKeyspace(database, usesRefuge)
 	}
 }
 
@@ -74,13 +75,12 @@ func (t *Totals) agreed(name string) string { return cmp.Or(t.words[name], "mixe
 // maxDatabases limits the databases in the keyspace section.
 const maxDatabases = 1 << 12
 
-// addKeyspace adds a line from a server's reply, such as db0:keys=1,expires=0,avg_ttl=0. digits is the number of the
-// database, and value is the text after the colon.
-func (t *Totals) addKeyspace(digits, value string, usesRefuge bool) {
-	n, err := strconv.Atoi(digits)
+// addKeyspace adds a database from a server's reply.
+func (t *Totals) addKeyspace(database serverinfo.Database, usesRefuge bool) {
+	n := database.Number
 	hidden := int64(0) // keys that clients do not see
 	switch {
-	case err != nil || n < 0 || t.ownDatabase != 0 && n != t.ownDatabase:
+	case t.ownDatabase != 0 && n != t.ownDatabase:
 		return
 	case t.ownDatabase != 0:
 		n = 0
@@ -92,7 +92,7 @@ func (t *Totals) addKeyspace(digits, value string, usesRefuge bool) {
 	default: // clients see the keys in the refuge as a part of database 0
 		n, hidden = 0, t.RefugeKeys
 	}
-	if t.HomeKeys > 0 && n == 0 && strings.HasPrefix(value, "keys="+strconv.FormatInt(hidden, 10)+",") {
+	if t.HomeKeys > 0 && n == 0 && database.Keys == hidden {
 		return // an empty database has no line
 	}
 	k := t.keyspaces[n]
@@ -104,7 +104,7 @@ func (t *Totals) addKeyspace(digits, value string, usesRefuge bool) {
 		t.keyspaces[n] = k
 	}
 	fields := map[string]int64{}
-	for pair := range strings.SplitSeq(value, ",") {
+	for pair := range strings.SplitSeq(database.Figures, ",") {
 		name, v, _ := strings.Cut(pair, "=")
 		fields[name] = parseCount(v)
 	}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
-	"strings"
 	"sync/atomic"
 
 	"github.com/redis/go-redis/v9"
@@ -13,6 +11,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
+	"ringmain/internal/serverinfo"
 )
 
 // maxSearched is the size of the largest database that FindKeys searches, in keys.
@@ -51,8 +50,7 @@ func findKeys(ctx context.Context, client *redis.Client, p *config.Pool, match s
 	}
 	info := client.Info(ctx, "keyspace").Val() // without it, the number of pages is the limit
 	for _, database := range databases {
-		count, _, _ := strings.Cut(strings.TrimPrefix(direct.InfoField(info, "db"+strconv.Itoa(database)), "keys="), ",")
-		size, _ := strconv.Atoi(count)
+		size := int(serverinfo.Info(info).Keys(database))
 		for cursor, pages := uint64(0), 0; pages == 0 || cursor != 0; pages++ {
 			if max(size, pages*direct.Page) > maxSearched {
 				return errors.New("too many keys")

@@ -7,11 +7,11 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"ringmain/health"
 	"ringmain/internal/admin"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/serverinfo"
 	"ringmain/router"
 )
 
@@ -96,7 +96,8 @@ func (h *homes) ask(ctx context.Context, wanted func(pool string) bool, f func(i
 // identityOf asks a server for its identity.
 func identityOf(ctx context.Context, client redis.Cmdable) (identity, error) {
 	info, err := client.Info(ctx).Result()
-	return identity{health.RunIDIn(info), direct.InfoField(info, "master_replid"), direct.InfoField(info, "role") == "slave"}, err
+	fields := serverinfo.Info(info)
+	return identity{fields.RunID(), fields.Text("master_replid"), fields.Text("role") == "slave"}, err
 }
 
 // leftoversAmong returns the leftovers among the keys at a place of a pool. unsure has the keys that may be leftovers.

@@ -15,6 +15,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/serverinfo"
 	"ringmain/router"
 )
 
@@ -164,9 +165,7 @@ func (s *copySearch) findProcesses(ctx context.Context) {
 // processOf returns the run id of the server to which the given client is connected.
 func processOf(ctx context.Context, client redis.Cmdable) (string, error) {
 	info, err := client.Info(ctx, "server").Result()
-	_, rest, _ := strings.Cut(info, "run_id:")
-	id, _, _ := strings.Cut(rest, "\r\n")
-	return id, err
+	return serverinfo.Info(info).RunID(), err
 }
 
 // search looks for old copies on a server, and adds them to the result found. at needs neither an identity nor a database.

@@ -9,6 +9,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/backend"
+	"ringmain/internal/serverinfo"
 )
 
 // CheckServer connects to a server of a pool. If Ringmain cannot use the server, problem says why, for example "refuses
@@ -40,7 +41,7 @@ func (a *Access) CheckServer(ctx context.Context, address string, replica bool) 
 func (a *Access) isClusterNode(ctx context.Context, address string) (is bool) {
 	_ = a.Do(ctx, address, func(client *redis.Client) error { // CheckServer has found that the server answers
 		info, err := client.Info(ctx, "cluster").Result()
-		is = InfoField(info, "cluster_enabled") == "1" || isRefusal(err) && client.ClusterInfo(ctx).Err() == nil
+		is = serverinfo.Info(info).Text("cluster_enabled") == "1" || isRefusal(err) && client.ClusterInfo(ctx).Err() == nil
 		return nil
 	})
 	return is

@@ -2,13 +2,12 @@
 package direct
 
 import (
-	"slices"
 	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"log/slog"
-	"strconv"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"ringmain/internal/credentials"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/serverinfo"
 )
 
 // Access says how to connect to the servers of a pool. It is immutable.
@@ -132,11 +132,8 @@ func Each[S any](w pace.World, servers []S, f func(i int)) {
 // Databases returns the numbers of a server's databases, but leaves out empty databases.
 func Databases(ctx context.Context, client redis.Cmdable) (list []int, err error) {
 	info, err := client.Info(ctx, "keyspace").Result()
-	for line := range strings.Lines(info) {
-		name, _, _ := strings.Cut(line, ":")
-		if n, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err == nil {
-			list = append(list, n)
-		}
+	for database := range serverinfo.Info(info).Databases() {
+		list = append(list, database.Number)
 	}
 	return list, err
 }

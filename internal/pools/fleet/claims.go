@@ -3,7 +3,6 @@ package fleet
 import (
 	"context"
 	"maps"
-	"strconv"
 	"strings"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
 
@@ -75,10 +75,7 @@ func (a *planConns) readClaims(ctx context.Context, database int, address string
 
 // connectedClients returns the number of connections in the reply to INFO clients, or 0 if it has none.
 func connectedClients(info string) int {
-	_, rest, _ := strings.Cut(info, "connected_clients:")
-	count, _, _ := strings.Cut(rest, "\r")
-	n, _ := strconv.Atoi(count)
-	return n
+	return int(serverinfo.Info(info).Number("connected_clients"))
 }
 
 // keepVigil updates the vigil after a round of requests. p is the plan in use.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/serverinfo"
 )
 
 // A proxy shows its badge in the name of a connection: NAME:PLACEMENT:SINCE, and then :PLACEMENT:LEFT for each element of
@@ -50,10 +51,8 @@ func parse(name string) (proxy string, b Badge, ok bool) {
 // the proxy with the incarnation own.
 func BadgesIn(clientList, own string) map[string]Badge {
 	badges := map[string]Badge{}
-	for line := range strings.Lines(clientList) {
-		_, rest, _ := strings.Cut(line, " name=")
-		name, _, _ := strings.Cut(rest, " ")
-		if proxy, b, ok := parse(name); ok && proxy != own && b.Since > badges[proxy].Since {
+	for client := range serverinfo.Clients(clientList) {
+		if proxy, b, ok := parse(client.Name); ok && proxy != own && b.Since > badges[proxy].Since {
 			badges[proxy] = b
 		}
 	}
@@ -62,9 +61,9 @@ func BadgesIn(clientList, own string) map[string]Badge {
 
 // ProxiesIn returns the incarnation in each name of a proxy's connection in the reply to CLIENT LIST, with or without a badge.
 func ProxiesIn(clientList string) (proxies []string) {
-	for line := range strings.Lines(clientList) {
-		if _, rest, ours := strings.Cut(line, " name="+topology.NamePrefix); ours {
-			proxy := rest[:strings.IndexAny(rest+" ", " :.\r\n")]
+	for client := range serverinfo.Clients(clientList) {
+		if rest, ours := strings.CutPrefix(client.Name, topology.NamePrefix); ours {
+			proxy := rest[:strings.IndexAny(rest+":", ":.")]
 			if proxy == topology.FollowerName || proxy != "" && strings.Trim(proxy, "0123456789abcdef") == "" {
 				proxies = append(proxies, proxy)
 			}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
 
@@ -150,16 +151,9 @@ func (c *Copier) sample(g *party, e *Estimate, gained []gain) {
 // addClients appends the connections to a server that belong neither to a Ringmain nor to a replica.
 func (p *party) addClients(list []string) []string {
 	p.send("CLIENT", "LIST")
-	for line := range strings.Lines(p.next().text()) { // nothing depends on the result, so an error does not matter
-		fields := strings.Fields(line)
-		value := func(name string) string {
-			if i := slices.IndexFunc(fields, func(f string) bool { return strings.HasPrefix(f, name+"=") }); i >= 0 {
-				return fields[i][len(name)+1:]
-			}
-			return ""
-		}
-		if name := value("name"); !strings.HasPrefix(name, "ringmain-") && !strings.ContainsAny(value("flags"), "SM") && len(list) < maxClients {
-			list = append(list, strings.TrimSpace(name+" "+value("addr"))+" on "+p.Name)
+	for c := range serverinfo.Clients(p.next().text()) { // nothing depends on the result, so an error does not matter
+		if !strings.HasPrefix(c.Name, "ringmain-") && !strings.ContainsAny(c.Flags, "SM") && len(list) < maxClients {
+			list = append(list, strings.TrimSpace(c.Name+" "+c.Address)+" on "+p.Name)
 		}
 	}
 	return list

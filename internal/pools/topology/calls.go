@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
 
@@ -83,10 +84,8 @@ func (c *caller) runID(server int) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for line := range strings.Lines(info) {
-		if id, ok := strings.CutPrefix(strings.TrimSpace(line), "run_id:"); ok && id != "" {
-			return id, nil
-		}
+	if id := serverinfo.Info(info).RunID(); id != "" {
+		return id, nil
 	}
 	return "", fmt.Errorf("INFO: %w", replyError("the server has no run_id, so its restarts would go unnoticed: use it in a pool that is not managed"))
 }

@@ -2,6 +2,8 @@ package topology
 
 import (
 	"strings"
+
+	"ringmain/internal/serverinfo"
 )
 
 // Process is what a server says about itself in reply to INFO.
@@ -16,21 +18,13 @@ type Process struct {
 
 // ReadProcess parses the sections server and replication of a reply to INFO. Missing fields stay empty.
 func ReadProcess(info string) (p Process) {
-	var previous, offset string
-	for line := range strings.Lines(info) {
-		switch name, value, _ := strings.Cut(strings.TrimSpace(line), ":"); name {
-		case "run_id":
-			p.RunID = value
-		case "role":
-			p.Replica = value == "slave" || value == "replica"
-		case "master_replid":
-			p.history = value
-		case "master_replid2":
-			previous = value
-		case "second_repl_offset":
-			offset = value
-		}
-	}
+	fields := serverinfo.Info(info)
+	role := fields.Text("role")
+	p.RunID = fields.RunID()
+	p.Replica = role == "slave" || role == "replica"
+	p.history = fields.Text("master_replid")
+	previous := fields.Text("master_replid2")
+	offset := fields.Text("second_repl_offset")
 	if strings.Trim(previous, "0") != "" && offset != "" {
 		p.fork = previous + " " + offset
 	}

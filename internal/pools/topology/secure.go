@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/serverinfo"
 )
 
 // Securing follows how the replicas and the disk of a server get the keys that it has now. The zero value has not begun.
@@ -34,8 +35,8 @@ func (s *Securing) Step(now time.Time, call func(args ...string) (string, error)
 	if err != nil {
 		return "", err
 	}
-	info := move.Info(text)
-	if s.RunID = cmp.Or(s.RunID, info.Text("run_id")); s.RunID != info.Text("run_id") {
+	info := serverinfo.Info(text)
+	if s.RunID = cmp.Or(s.RunID, info.RunID()); s.RunID != info.RunID() {
 		return "", ErrRestarted
 	}
 	appends, saves := info.Number("aof_enabled") == 1, info.Number("rdb_bgsave_in_progress") == 1

@@ -1,12 +1,13 @@
 package voting
 
 import (
-	"bytes"
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
+	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
 
@@ -284,11 +285,10 @@ func (f *facts) readInfo(reply []byte) error {
 func (f *facts) readText(text []byte) error {
 	f.rewriting = false
 	f.role, f.promotion, f.memory.limit, f.memory.policy = "", "-1", "0", "noeviction"
-	for line := range bytes.Lines(text) {
-		name, value, _ := strings.Cut(string(bytes.TrimSpace(line)), ":")
+	info := serverinfo.Info(text)
+	f.runID = cmp.Or(info.RunID(), f.runID)
+	for name, value := range info.Fields() {
 		switch name {
-		case "run_id":
-			f.runID = value
 		case "uptime_in_seconds":
 			seconds, err := strconv.ParseUint(value, 10, 32)
 			if err != nil {

@@ -1,11 +1,10 @@
 package voting
 
 import (
-	"bytes"
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
+
+	"ringmain/internal/serverinfo"
 )
 
 // Inspection is what a command-line tool has found out about a server. Its methods check the server by the same
@@ -83,13 +82,9 @@ func askTexts(ask Ask, n int, args ...any) ([]*string, error) {
 
 // readKeys parses the number of keys of each database from lines of INFO such as db0:keys=1,expires=0,avg_ttl=0.
 func (i *Inspection) readKeys(info string) {
-	for line := range bytes.Lines([]byte(info)) {
-		name, value, _ := strings.Cut(string(line), ":")
-		digits, isDatabase := strings.CutPrefix(name, "db")
-		db, err := strconv.Atoi(digits)
-		count, _, _ := strings.Cut(strings.TrimPrefix(value, "keys="), ",")
-		if keys, wrong := strconv.Atoi(count); isDatabase && err == nil && wrong == nil {
-			i.keys[db] = keys
+	for database := range serverinfo.Info(info).Databases() {
+		if database.Keys != serverinfo.Unknown {
+			i.keys[database.Number] = int(database.Keys)
 		}
 	}
 }
