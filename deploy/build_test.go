@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ringmain/internal/app"
 )
 
 // copyTree copies the files for a build, and gives the copies a different modification time.
@@ -97,7 +99,8 @@ func copyFiles(t *testing.T, names ...string) string {
 }
 
 func TestVersionComesFromTheTagOrTheCommit(t *testing.T) {
-	dir := copyFiles(t, "scripts/version.sh", "scripts/revision", ".gitattributes")
+	dir := copyFiles(t, "scripts/version.sh", "scripts/revision", ".gitattributes", "internal/app/version.go")
+	release := strings.TrimSuffix(app.Version, "-dev")
 	const committed = "2026-01-02T15:04:05+01:00"
 	git := func(args ...string) string {
 		args = append([]string{"-C", dir, "-c", "user.name=x", "-c", "user.email=x@example.com"}, args...)
@@ -129,13 +132,16 @@ func TestVersionComesFromTheTagOrTheCommit(t *testing.T) {
 			t.Errorf("%s: %q, want %q", when, got, want)
 		}
 	}
-	check("without git", version(dir), "devel")
+	check("without git", version(dir), release+"-dev")
 	git("init", "-q")
 	git("add", ".")
 	git("commit", "-q", "-m", "one")
-	untagged := "0.0.0-20260102140405-" + git("rev-parse", "HEAD")[:12]
+	untagged := release + "-20260102140405-" + git("rev-parse", "HEAD")[:12]
 	check("without a tag", version(dir), untagged)
 	check("archive without a tag", archived(), untagged)
+	git("tag", "v0.3.0")
+	check("with the tag of an earlier release", version(dir), untagged)
+	git("tag", "-d", "v0.3.0")
 	git("tag", "v9.8.7")
 	check("at a tag", version(dir), "9.8.7")
 	check("archive at a tag", archived(), "9.8.7")

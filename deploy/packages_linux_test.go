@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"ringmain/internal/app"
 )
 
 // isolated runs a bash script in namespaces of its own: its mounts and processes end with it, and it has a loopback
@@ -176,7 +178,7 @@ git -c user.name=x -c user.email=x@example.com commit -qm two --allow-empty
 git clone -q --depth 1 "file://$1/origin" "$1/clone"
 git archive --prefix=archive/ HEAD | tar -x -C "$1"
 `, "bash", dir)
-	for name, version := range map[string]string{"clone": "0.0.0-", "archive": "3.2.1-1-g"} {
+	for name, version := range map[string]string{"clone": strings.TrimSuffix(app.Version, "dev"), "archive": "3.2.1-1-g"} {
 		t.Run(name, func(t *testing.T) {
 			isolated(t, `
 cd "$1"

@@ -14,7 +14,7 @@ SOURCE_DATE_EPOCH=$(scripts/version.sh time)
 export VERSION SOURCE_DATE_EPOCH
 # Packages need versions without hyphens. In both formats, ~ sorts before the release and + after it:
 # 1.0.0~rc1 < 1.0.0 < 1.0.0+5.g1fcad0e.
-PACKAGE_VERSION=$(sed -E 's/^([^0-9])/0~\1/; s/^0\.0\.0-([0-9]+)-/0.0.0~\1./; s/-([0-9]+)-g([0-9a-f]+)/+\1.g\2/; s/-dirty$/+dirty/; s/-/~/; s/-/./g' <<<"$VERSION")
+PACKAGE_VERSION=$(sed -E 's/^([^0-9])/0~\1/; s/^([0-9.]+)-([0-9]{14})-/\1~\2./; s/-([0-9]+)-g([0-9a-f]+)/+\1.g\2/; s/-dirty$/+dirty/; s/-/~/; s/-/./g' <<<"$VERSION")
 export PACKAGE_VERSION
 
 work=$(mktemp -d)

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # version.sh [time]: prints the version of this tree, or the time of its commit in Unix seconds. The version is VERSION
-# if it is set, or else the last tag and the commits since, such as 0.2.0-5-g1fcad0e. Without a tag it is made of the
-# commit's time and hash, in the form that Go uses. Archives made by git have the same data in scripts/revision.
-# Without any of them, the version is "devel" and the time is 0.
+# if it is set. Before the release in internal/app/version.go has its tag, it is that number with the commit's time and
+# hash, such as 0.4.0-20260102150405-1fcad0e12345. Then it is the last tag and the commits since, such as 0.4.0-5-g1fcad0e.
+# Archives made by git have the same data in scripts/revision. Without any of them, it is 0.4.0-dev, and the time is 0.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -20,14 +20,19 @@ if [ "${1:-}" = time ]; then
   echo "${SOURCE_DATE_EPOCH:-$time}"
   exit 0
 fi
+release=$(sed -n 's/^const release = "\(.*\)"$/\1/p' internal/app/version.go)
+tagged=${described%%-*}
+if [ "$(printf '%s\n' "v$release" "$tagged" | sort -V | head -n 1)" != "v$release" ]; then
+  described='' # the tag of an earlier release
+fi
 version=${VERSION:-}
 if [ -z "$version" ] && [ -n "$described" ]; then
   version=${described#v}$dirty
 elif [ -z "$version" ] && [ -n "$hash" ]; then
   date=$(date -u -d "@$time" +%Y%m%d%H%M%S 2>/dev/null || date -u -r "$time" +%Y%m%d%H%M%S) # GNU, or else BSD
-  version=0.0.0-$date-${hash:0:12}$dirty
+  version=$release-$date-${hash:0:12}$dirty
 fi
-version=${version:-devel}
+version=${version:-$release-dev}
 if ! [[ $version =~ ^[0-9A-Za-z][0-9A-Za-z.+_-]*$ ]]; then
   echo "version: \"$version\" is invalid: use only letters, digits and . + _ -" >&2
   exit 1

@@ -1,18 +1,23 @@
 package app
 
 import (
-	"cmp"
 	"runtime/debug"
 	"strings"
 )
 
-// Version is the version of Ringmain. scripts/build.sh sets it with the linker flag -X. Other builds have the version
-// that Go derives from the tag or the commit, or else "devel".
+// release is the number of the release that this tree is, or leads to. scripts/version.sh reads this line.
+const release = "0.4.0"
+
+// Version is the version of Ringmain. scripts/build.sh sets it with the linker flag -X. Other builds have the number of the
+// release, followed by -dev unless Go has found its tag.
 var Version string
 
 func init() {
-	if info, ok := debug.ReadBuildInfo(); ok && Version == "" && info.Main.Version != "(devel)" {
-		Version = strings.TrimPrefix(info.Main.Version, "v")
+	if Version != "" {
+		return
 	}
-	Version = cmp.Or(Version, "devel")
+	Version = release + "-dev"
+	if info, ok := debug.ReadBuildInfo(); ok && strings.TrimPrefix(info.Main.Version, "v") == release {
+		Version = release
+	}
 }
