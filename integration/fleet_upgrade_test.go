@@ -14,11 +14,14 @@ import (
 	"ringmain/internal/testkit/tier"
 )
 
-// release is the latest release that has fleets.
-const release = "cd8b19c4"
+// The commits of the releases that have fleets.
+const (
+	release020 = "cd8b19c4"
+	release030 = "865fac41"
+)
 
-// buildRelease builds the program of the release from the history of this clone.
-func buildRelease(t *testing.T) string {
+// buildRelease builds the program of a release from the history of this clone.
+func buildRelease(t *testing.T, release string) string {
 	t.Helper()
 	dir := t.TempDir()
 	build := exec.CommandContext(t.Context(), "sh", "-ec", `git -C .. archive -o "$1/source.tar" "$2"; cd "$1"; tar -xf source.tar; go build -pgo=off -buildvcs=false -o released .`, "sh", dir, release)
@@ -33,7 +36,7 @@ func buildRelease(t *testing.T) string {
 func TestReleasedFleetIsUpgradedUnderLoadAndKeepsItsList(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	released := buildRelease(t)
+	released := buildRelease(t, release020)
 	for name, order := range map[string][]int{"followers last": {0, 1, 2, 3}, "followers first": {3, 2, 1, 0}, "members at once": nil} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

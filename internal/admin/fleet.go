@@ -17,6 +17,9 @@ type Member struct {
 	// Self is set for this proxy, and Coordinator for the one that has made the plan in use.
 	Self        bool `json:"self,omitempty"`
 	Coordinator bool `json:"coordinator,omitempty"`
+	// Release is the member's version, and Format the latest format of a pool that it knows. Members up to 0.3.0 state neither.
+	Release string `json:"release,omitempty"`
+	Format  int    `json:"format,omitempty"`
 }
 
 // The states of a Member. A silent one counts as gone after topology.GoneAfter.

@@ -85,7 +85,7 @@ func (a *App) buildPools() (err error) {
 		return err
 	}
 	a.unmoved = a.current.Swap(cfg) != cfg
-	a.pools, err = pools.New(pools.Settings{World: pools.Real{}, Badge: badge, Config: a.cfg(), Passwords: a.passwords,
+	a.pools, err = pools.New(pools.Settings{World: pools.Real{}, Release: Version, Badge: badge, Config: a.cfg(), Passwords: a.passwords,
 		Incarnation: a.incarnation, OnQuorum: a.quorums.OpenStore, QuorumKeys: quorums.KeysIn, Background: a.background, Log: a.log})
 	a.onStop(a.pools.Close)
 	a.quorums.UsePools(a.pools)

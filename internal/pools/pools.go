@@ -34,6 +34,8 @@ type Settings struct {
 	Incarnation string
 	// Member is the name of this proxy in a fleet. The default is fleet.MemberName.
 	Member string
+	// Release is the version of the program.
+	Release string
 	// OnQuorum opens a store on a quorum. Several proxies can keep their common decisions in this store. timeout limits each
 	// operation of the store.
 	OnQuorum func(quorum string, timeout time.Duration) store.Store
@@ -55,6 +57,7 @@ type Pools struct {
 	passwords   *credentials.Passwords
 	incarnation string
 	member      string // the name of this proxy in a fleet
+	release     string
 	background  func(func(context.Context) error)
 	log         *slog.Logger
 
@@ -81,6 +84,7 @@ type state struct {
 func New(set Settings) (*Pools, error) {
 	all := &Pools{world: set.World, passwords: set.Passwords, incarnation: set.Incarnation, background: set.Background, log: set.Log}
 	all.member = cmp.Or(set.Member, fleet.MemberName(set.Config, set.Incarnation))
+	all.release = set.Release
 	all.loops.world = set.World
 	all.current.Store(&state{Table: pipeline.Empty()})
 	all.pipeline = pipeline.New(&all.loops)

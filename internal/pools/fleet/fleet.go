@@ -3,6 +3,7 @@ package fleet
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -37,6 +38,7 @@ const (
 // plan from the pool's servers, and follows it. If this proxy uses the store, it can also become the coordinator, and then
 // changes the plan. internal/pools/topology/DESIGN.md explains how the proxies work together.
 type Fleet struct {
+	formats     formats
 	host        rerouting.Pool
 	world       pace.World
 	log         *slog.Logger
@@ -89,8 +91,8 @@ const (
 const StoreTimeout = fleetPermit / 2
 
 // New prepares the fleet of a pool. The fleet does nothing until its method Run is called. If this proxy only follows
-// others, shared is nil. member is the result of MemberName.
-func New(set rerouting.Settings, shared store.Store, member string) *Fleet {
+// others, shared is nil. member is the result of MemberName, and release the version of the program.
+func New(set rerouting.Settings, shared store.Store, member, release string) *Fleet {
 	set.SealChannel = proxyservers.SealChannel
 	name, pool := set.Name, set.Pool.Config()
 	scope, _ := set.Snapshot.ScopeOf(name)
@@ -115,6 +117,8 @@ func New(set rerouting.Settings, shared store.Store, member string) *Fleet {
 		f.plans, f.beats = shared.Register("plan/"+name), shared.Register("coordinator/"+name)
 		f.reports, f.orders = shared.Register("reports/"+name), shared.Register("orders/"+name)
 		f.files.register, f.files.member, f.files.began = shared.Register("files/"+name), member, file
+		f.formats.register = shared.Register("formats/" + name)
+		f.formats.release = release
 	}
 	return f
 }
@@ -130,6 +134,7 @@ func (f *Fleet) Run(ctx context.Context) error {
 		work.Go(func() { f.coordinate(ctx) })
 		work.Go(func() { f.exchangeReports(ctx) })
 		work.Go(func() { f.shareFile(ctx) })
+		work.Go(func() { f.stateFormat(ctx) })
 	}
 	tick := pace.Every(f.world, askInterval)
 	for ctx.Err() == nil {
@@ -220,8 +225,13 @@ func (f *Fleet) learnLatest() {
 // apply makes the event loops use the latest plan, and extends their permit.
 func (f *Fleet) apply(ctx context.Context) {
 	p := f.follower.Plan()
-	if other := f.follower.Foreign(); other != nil && !f.permit.Valid() {
-		f.report("this proxy does not serve the pool: " + other.By + ", the coordinator, has other hash settings (distribution, hash or hash_tag) and runs an earlier version of Ringmain, or has another on_node_down or refuge_database")
+	switch other := f.follower.Foreign(); {
+	case other == nil || f.permit.Valid():
+	case other.Format > topology.Format:
+		f.report(fmt.Sprintf("this proxy does not serve the pool: it has format %d, and this release only knows format %d. Upgrade this proxy",
+			other.Format, topology.Format))
+	default:
+		f.report("this proxy does not serve the pool: " + other.By + ", the coordinator, has other hash settings (distribution, hash or hash_tag) and runs Ringmain 0.2.0, or has another on_node_down or refuge_database")
 	}
 	if p == nil {
 		return

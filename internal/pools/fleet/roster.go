@@ -19,16 +19,18 @@ func (f *Fleet) State() *admin.FleetState {
 		files = decodeFiles(*known).Members
 	}
 	live := f.files.liveAt(f.world.Clock())
-	return &admin.FleetState{StoreAnswers: live != nil, Members: roster(files, live, f.incarnation, f.coordinatorName())}
+	return &admin.FleetState{StoreAnswers: live != nil, Members: roster(files, live, f.incarnation, f.coordinatorName(), f.formats.of)}
 }
 
 // roster describes the latest process of each member. live is as from files.liveAt, own is an incarnation, and coordinator is a
-// result of Fleet.name.
-func roster(files []topology.MemberFile, live []string, own, coordinator string) []admin.Member {
+// result of Fleet.name. stated is formats.of.
+func roster(files []topology.MemberFile, live []string, own, coordinator string, stated func(string) topology.Statement) []admin.Member {
 	byName := map[string]admin.Member{}
 	for _, file := range files {
 		m := admin.Member{Name: file.Name, State: admin.MemberSilent, Self: file.Incarnation == own,
 			Coordinator: strings.HasSuffix(coordinator, "/"+file.Incarnation[:min(8, len(file.Incarnation))])}
+		m.Release = stated(file.Incarnation).Release
+		m.Format = stated(file.Incarnation).Format
 		switch _, isLive := slices.BinarySearch(live, file.Incarnation); {
 		case isLive:
 			m.State = admin.MemberLive

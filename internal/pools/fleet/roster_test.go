@@ -14,10 +14,10 @@ func TestRosterHasTheLatestProcessOfEachMember(t *testing.T) {
 		{Name: "c", Incarnation: "c1"}, {Name: "d", Incarnation: "d1", Gone: true},
 	}
 	want := []admin.Member{{Name: "a", State: "live", Self: true}, {Name: "b", State: "live", Coordinator: true}, {Name: "c", State: "silent"}, {Name: "d", State: "gone"}}
-	if got := roster(files, []string{"a1", "b2"}, "a1", "host/b2"); !slices.Equal(got, want) {
+	if got := roster(files, []string{"a1", "b2"}, "a1", "host/b2", new(formats).of); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if got := roster(files, nil, "a1", "host/b2"); got[1].State != "unknown" {
+	if got := roster(files, nil, "a1", "host/b2", new(formats).of); got[1].State != "unknown" {
 		t.Errorf("without the store: %v", got)
 	}
 }

@@ -39,7 +39,7 @@ func (c *Controller) examine(server int) (*findings, error) {
 	if g.runID, err = c.runID(server); err != nil {
 		return nil, err
 	}
-	text, err := c.callString(server, c.set.Refuge, "GET", MarkerKey)
+	text, err := c.markerText(server)
 	if err != nil {
 		return nil, err
 	}

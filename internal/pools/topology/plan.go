@@ -12,6 +12,8 @@ import (
 // Plan says how the proxies of a fleet use the servers of a pool. Only the coordinator changes the plan. It keeps the plan
 // in a store, and writes a copy to each server: the notice. All proxies read the notices.
 type Plan struct {
+	// Format is the format of the pool. A coordinator of 0.3.0 leaves it out.
+	Format int `json:"format,omitempty"`
 	// Fleet is a random name that the plan got when it was first stored.
 	Fleet string `json:"fleet"`
 	// Epoch grows with each change, Term with each new coordinator.
@@ -100,6 +102,9 @@ func (p *Plan) Next(own Hashing, refuge int) (Layout, router.View) {
 
 // suits reports whether a proxy with these settings can use the plan.
 func (p *Plan) suits(own Hashing, refuge int) bool {
+	if p.Format > Format {
+		return false
+	}
 	if p.Hashing == nil {
 		return p.Placement == own.placement(refuge)
 	}

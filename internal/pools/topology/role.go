@@ -19,10 +19,14 @@ func TakeRole(set CoordinatorSettings, world FleetWorld, fleetName string) *Coor
 			return nil
 		}
 	}
+	if stored.Format > Format {
+		return nil
+	}
 	next := *stored
 	if !stored.suits(set.Hashing, set.Refuge) || voters(stored.Servers) == 0 || stored.Epoch < set.Last.Epoch {
 		next = set.newFleet(stored, fleetName)
 	}
+	next.Format = Format
 	next.By, next.Host = set.Name, set.Host
 	next.Term++
 	next.Epoch++

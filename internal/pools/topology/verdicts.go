@@ -175,7 +175,7 @@ func (c *Controller) takeOverCache(i int, g *findings, at situation) (emptied st
 
 // cleanUp deletes all that may be old on a server on its comeback. emptied is as in takeOver.
 func (c *Controller) cleanUp(i int, runID string) (emptied string, err error) {
-	markerText, err := c.callString(i, c.set.Refuge, "GET", MarkerKey)
+	markerText, err := c.markerText(i)
 	if err != nil {
 		return "", err
 	}
