@@ -451,3 +451,49 @@ func TestFleetCanMixFailAndWait(t *testing.T) {
 	eventually(t, "the other one has noticed", func() bool { return strings.Contains(w.do("RINGMAIN", "EXPLAIN", "GET", key), "down, so") })
 	expectWaiting(t, waiting.Addr(), key, func() { succeed(t, list[0].Restart()) })
 }
+
+func TestNoKindOfCommandReportsAnOutageInAPoolThatWaits(t *testing.T) {
+	server := startRedis(t, 1)[0]
+	proxy := start(t, servers(server), healthChecks(50*time.Millisecond), waitsFor(200*time.Millisecond))
+	crash(t, proxy, server)
+	pipelines := []string{
+		"SELECT 1", "CONFIG GET maxmemory", "SUBSCRIBE c", "PSUBSCRIBE c*", "SSUBSCRIBE c", "PUBLISH c m", "PUBSUB CHANNELS", "PUBSUB NUMSUB c",
+		"SCAN 0", "RANDOMKEY", "DBSIZE", "FLUSHALL", "INFO", "TIME", "WAIT 0 0", "WATCH k", "SCRIPT LOAD return", "SCRIPT EXISTS a",
+		"SCRIPT FLUSH", "EVAL return 0", "FCALL f 1 k", "FUNCTION LIST", "FUNCTION FLUSH", "MODULE.COMMAND k", "OBJECT ENCODING k",
+		"MULTI\r\nSET k v\r\nEXEC", "MULTI\r\nMODULE.COMMAND k\r\nEXEC", "MULTI\r\nPUBLISH c m\r\nEXEC", "MULTI\r\nSELECT 1\r\nEXEC",
+		"MULTI\r\nFCALL f 1 k\r\nEXEC", "HELLO 3\r\nCLIENT TRACKING ON\r\nGET k", "CLIENT REPLY SKIP\r\nSET k v",
+	}
+	var clients []*wire
+	for _, pipeline := range pipelines {
+		w := dial(t, proxy.addr)
+		w.send(pipeline + "\r\nQUIT\r\n")
+		clients = append(clients, w)
+	}
+	for i, w := range clients {
+		if got := w.rest(); strings.Contains(got, "CLUSTERDOWN") || strings.Contains(got, "UNCERTAIN") {
+			t.Errorf("%q returns %q", pipelines[i], got)
+		}
+	}
+}
+
+func TestWaitingCommandsStayWithinTheMemoryLimit(t *testing.T) {
+	tier.Long(t)
+	server := startRedis(t, 1)[0]
+	small := func(c *config.Config) {
+		c.Limits.Memory = 64 << 20
+		c.Limits.Request = 16 << 20
+		c.Limits.ClientOutput = 16 << 20
+		c.Limits.NodeQueue = 16 << 20
+	}
+	proxy := start(t, servers(server), healthChecks(50*time.Millisecond), waitsFor(time.Hour), small)
+	crash(t, proxy, server)
+	modest := dial(t, proxy.addr)
+	modest.command("SET", "k", "v")
+	request := []byte(array("SET", "large", repeat(512<<10, "x")))
+	for range 256 {
+		_ = dial(t, proxy.addr).write(request) // fails if the client is cut off
+	}
+	eventually(t, "clients are cut off", func() bool { return proxy.log.contains("client cut off", "limits.memory") })
+	succeed(t, server.Restart())
+	expect(t, "the small command", modest.next(), "+OK\r\n")
+}

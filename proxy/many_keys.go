@@ -46,7 +46,7 @@ func (s *Session) readManyKeys(b []byte) (used, commands int) {
 	case used > 0: // the request is complete, but this slice was enough work, so the next call executes the request
 		s.nextTurn()
 	case !s.windowOpen() || !s.executeManyKeys():
-		s.putOff(len(b) - used)
+		s.putOff(0, len(b)-used)
 	default:
 		s.releaseManyKeys()
 		if used, commands = len("\r\n"), 1; used < len(b) {

@@ -188,7 +188,7 @@ func (s *Session) serve(b []byte) (used, commands int) {
 			return used + s.incomplete(b[used:]), commands
 		}
 		if len(s.core.request.Args) > 0 && !s.execute(&s.core.request, n) {
-			s.putOff(len(b) - used)
+			s.putOff(n, len(b)-used-n)
 			return used, commands
 		}
 		used += n
@@ -228,10 +228,11 @@ func (s *Session) countIncomplete(size int) {
 	s.core.memory.Grew(size / 2) // about half of this memory is new, because the loop doubles its input buffer each time it is full
 }
 
-// putOff is called when the next command has to wait. unprocessed is as for limitReadAhead.
-func (s *Session) putOff(unprocessed int) {
+// putOff is called when the next command has to wait. size is its length in the input, and behind is how many bytes follow it.
+func (s *Session) putOff(size, behind int) {
 	if s.waits.has(forServer) {
-		s.limitReadAhead(unprocessed)
+		s.countIncomplete(size + behind)
+		s.limitReadAhead(behind) // so that the disconnect of a client with a large request is noticed, too
 	} else {
 		s.pauseInput()
 	}

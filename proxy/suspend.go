@@ -54,9 +54,6 @@ func (s *Session) resume() {
 // limitReadAhead is called while the session is suspended. unprocessed is the number of bytes that have arrived from
 // the client, but were not processed. If there are too many, Ringmain stops reading from the client.
 func (s *Session) limitReadAhead(unprocessed int) {
-	if s.waits.has(forServer) {
-		s.countIncomplete(unprocessed)
-	}
 	if unprocessed > memory.MaxReadAhead {
 		s.conn.Pause()
 	}

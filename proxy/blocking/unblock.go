@@ -55,6 +55,11 @@ func (c *Call) unblock(reason string, report func(int64), try int) {
 		return
 	}
 	c.reason = reason
+	if c.s.Servers().Server(c.home.Server).Down() { // it cannot be asked, so the attempt fails, which ends the call
+		c.s.Conns().Drop(c.conn)
+		report(1)
+		return
+	}
 	Unblock(c.s.Conns().Blocked(), reason, func(found int64) {
 		// The client is blocked, but the server does not know it while the command moves.
 		moves := c.pausedAt != 0 || c.ends.relative || c.conn != nil && c.conn.Draining()
