@@ -68,8 +68,10 @@ type changes interface {
 
 // company is what a Controller does about other Ringmain processes on its servers.
 type company interface {
-	// closing is called before such a connection is closed. othersAreBack reports whether all that run have connected again.
-	closing(listedConn)
+	// closes reports whether a connection of another process, or of an earlier version of the pool, is to be closed now. One with
+	// subscriptions writes nothing, and its clients would miss messages.
+	closes(listedConn) bool
+	// othersAreBack reports whether all processes that run have connected again since then.
 	othersAreBack() bool
 	// inspect ends rerouting if a server of a cache has company that does not follow the Controller. It returns false then, and
 	// if the server does not answer.

@@ -117,10 +117,9 @@ func (c *Controller) killConns(server, database int) error {
 		return err
 	}
 	for _, conn := range conns {
-		if conn.subscribes && strings.HasPrefix(conn.name, NamePrefix+processOf(c.set.Incarnation)) {
-			continue // it writes nothing, and this version of the pool takes it over from an earlier one
+		if !c.agreement.closes(conn) {
+			continue
 		}
-		c.agreement.closing(conn)
 		if _, err := c.callInteger(server, homeDatabase, "CLIENT", "KILL", "ID", conn.id); err != nil {
 			return err
 		}

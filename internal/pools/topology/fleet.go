@@ -164,10 +164,10 @@ func (a *fleet) flushRefuges([]int) {
 
 // The other proxies follow the plan, so they are welcome.
 
-func (*fleet) closing(listedConn)  {}
-func (*fleet) othersAreBack() bool { return true }
-func (*fleet) inspect(int) bool    { return true }
-func (*fleet) checkAlone() error   { return nil }
+func (*fleet) closes(conn listedConn) bool { return !conn.subscribes }
+func (*fleet) othersAreBack() bool         { return true }
+func (*fleet) inspect(int) bool            { return true }
+func (*fleet) checkAlone() error           { return nil }
 
 func (a *fleet) mayCopy() error {
 	c := a.c

@@ -62,10 +62,12 @@ func (a *sole) flushRefuges(due []int) {
 	}
 }
 
-func (a *sole) closing(conn listedConn) {
-	if a.isOtherProcess(conn) {
-		a.othersReturn = a.c.world.Now().Add(reconnectTime)
+func (a *sole) closes(conn listedConn) bool {
+	if !a.isOtherProcess(conn) {
+		return !conn.subscribes
 	}
+	a.othersReturn = a.c.world.Now().Add(reconnectTime)
+	return true
 }
 
 func (a *sole) othersAreBack() bool { return !a.c.world.Now().Before(a.othersReturn) }
