@@ -80,7 +80,9 @@ func shardPlace(s Session, p *publishRequest) (place router.Place, edit session.
 	place = s.Servers().Snapshot().ChannelPlace(p.pool, p.channel)
 	counted := s.Channels().editUncounted
 	if p.counts.Used() {
-		counted = receiversEdit(p.publishing(place))
+		publishing := p.publishing(place)
+		publishing.Sent()
+		counted = receiversEdit(publishing)
 	}
 	return place, func(reply []byte) []byte {
 		if _, ok := resp.Integer(reply); ok && s.Servers().Snapshot().HasLeft(place) {
