@@ -41,6 +41,7 @@ var notClientsKeys = map[string]string{
 	"internal/pools/move/survey.go tryCommands":        "tries permissions, on a key of Ringmain",
 	"internal/pools/move/erase.go expectErased":        "names the command in errors",
 	"internal/pools/record/record.go Begin":            "replaces a record",
+	"internal/pools/topology/scripts.go Scripts":       "lists scripts, and runs none",
 	"internal/pools/record/record.go Add":              "replaces a record",
 	"internal/pools/record/record.go Void":             "replaces a record",
 	"internal/pools/topology/marking.go replaceMarker": "replaces a marker",

@@ -113,6 +113,7 @@ func (c *serverChanges) Listed(pool router.PoolPlaces) { c.channels.Listed(pool)
 // possible.
 func (c *serverChanges) Moved() {
 	c.channels.Moved()
+	(*Core)(c).supplyScripts()
 	if c.near != nil {
 		c.near.Invalidate()
 	}

@@ -107,6 +107,7 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 		size += grown
 	}
 	if !s.core.settings.Ready(s.host(), cmd, r.Args) ||
+		scripts.ByDigest(cmd) && !s.scriptReady(r.Args[1]) ||
 		scripts.IsFunction(cmd) && !s.core.guards.LibrariesReady(s.host(), &s.function, &s.core.Peers.unchecked, cmd, r.Args) {
 		return false
 	}

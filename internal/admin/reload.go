@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"ringmain/internal/pools/move"
@@ -64,6 +65,8 @@ type ReloadAttempt struct {
 	At time.Time `json:"at"`
 	// Error says why the reload was refused. If the reload has succeeded, Error is empty.
 	Error string `json:"error,omitempty"`
+	// Warnings are about what follows from the change. Each has a single line.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // ReloadStats are the counters of reloads.
@@ -81,7 +84,7 @@ func (a *Admin) config(w http.ResponseWriter, r *http.Request) {
 	} else if allow(w, r, http.MethodGet, http.MethodHead) {
 		state := a.opt.Configuration.Config()
 		if last := state.Attempt; last != nil {
-			state.Attempt = &ReloadAttempt{last.At, move.WithoutKeys(last.Error)}
+			state.Attempt = &ReloadAttempt{At: last.At, Error: move.WithoutKeys(last.Error), Warnings: last.Warnings}
 		}
 		reply(w, http.StatusOK, state)
 	}
@@ -95,7 +98,11 @@ func (a *Admin) reload(w http.ResponseWriter, r *http.Request) {
 			if err != nil {
 				return nil, err
 			}
-			warnings := a.opt.Configuration.Config().Warnings
+			state := a.opt.Configuration.Config()
+			warnings := state.Warnings
+			if state.Attempt != nil {
+				warnings = slices.Concat(warnings, state.Attempt.Warnings)
+			}
 			return map[string]any{"done": true, "changes": notNil(changes), "warnings": notNil(warnings)}, nil
 		})
 	})

@@ -26,6 +26,7 @@ func (a *App) Preview() (any, error) {
 		return nil, err
 	}
 	p.Refused = append(p.Refused, a.pools.RefusedNow(next)...)
+	p.Effects = append(p.Effects, a.pools.MissingScripts(a.reloading.checking, next, a.peers.Scripts())...)
 	found, unchecked := a.peers.MixedKeys()
 	p.MixedKeys, p.Unchecked = keyUses(found), keyUses(unchecked)
 	if !(activity{a}).Public() { // a preview needs no token, so it must not have names of keys

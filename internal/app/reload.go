@@ -87,11 +87,13 @@ func (a *App) reload(ctx context.Context, force bool) ([]admin.ConfigChange, err
 		return nil, err
 	}
 	var changes []config.Change
+	var warnings []string
 	next, err := r.Load()
 	if err == nil {
+		warnings = a.pools.MissingScripts(r.checking, next, a.peers.Scripts())
 		changes, err = a.apply(ctx, next, force)
 	}
-	a.recordReload(changes, err)
+	a.recordReload(changes, warnings, err)
 	if err != nil {
 		return nil, admin.Refused("%v", err)
 	}
@@ -207,8 +209,8 @@ func (a *App) reloadStats() admin.ReloadStats {
 	return admin.ReloadStats{Applied: r.applied.Load(), Refused: r.refused.Load(), Since: last.Since, LastFailed: last.Attempt != nil && last.Attempt.Error != ""}
 }
 
-// recordReload logs and counts a reload.
-func (a *App) recordReload(changes []config.Change, err error) {
+// recordReload logs and counts a reload. warnings only count if it has succeeded.
+func (a *App) recordReload(changes []config.Change, warnings []string, err error) {
 	r, now := &a.reloading, time.Now()
 	state := *r.last.Load()
 	state.Attempt = &admin.ReloadAttempt{At: now}
@@ -225,6 +227,10 @@ func (a *App) recordReload(changes []config.Change, err error) {
 		}
 		for _, c := range changes {
 			a.log.Info("configuration changed", "key", c.Path, "before", c.Before, "after", c.After)
+		}
+		state.Attempt.Warnings = warnings
+		for _, warning := range warnings {
+			a.log.Warn("new servers lack scripts", "cause", warning)
 		}
 		a.log.Info("configuration reloaded", "changes", len(changes))
 	}

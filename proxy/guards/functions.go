@@ -74,6 +74,8 @@ const librariesFor = time.Second
 
 // Call has the server's libraries for the FCALL that a session is executing. The zero value has none.
 type Call struct {
+	// Recall is the search for the text of the script if the command is an EVALSHA, or nil.
+	Recall    *scripts.Recall
 	libraries *libraries
 	flags     map[string]*libraries // for Planner.OnlyReads, by the name in the call
 }

@@ -60,6 +60,7 @@ type Script struct {
 	analysis *analysis
 	guards   []guard
 	reused   bool   // Keep has found the script in the store
+	pinned   bool   // a client has loaded it or called it by its digest, and may never send the text again
 	loads    uint32 // for a guarded form: Shared.loadsOf its original when it was last used
 }
 
@@ -135,9 +136,21 @@ func (st *store) add(d Digest, body string) *Script {
 	st.byDigest[d], st.byBody[body] = e, e
 	st.bytes += len(body)
 	for st.recent.Len() > maxScripts || st.bytes > maxBytes {
-		st.drop(st.recent.Back())
+		st.drop(st.spare())
 	}
 	return s
+}
+
+// spare returns the script to drop next: the least recently used one that is not pinned, if the older half has any.
+func (st *store) spare() *list.Element {
+	e := st.recent.Back()
+	for range st.recent.Len() / 2 {
+		if !e.Value.(*Script).pinned {
+			return e
+		}
+		e = e.Prev()
+	}
+	return st.recent.Back()
 }
 
 // drop removes a script. e may be nil.
@@ -159,6 +172,9 @@ type Shared struct {
 	loads   [256]atomic.Uint32 // see loadsOf
 	mu      sync.Mutex
 	store   store
+	// supplied has the servers that have got the pinned scripts, see Supply. derived has the guarded forms of all loops.
+	supplied map[string]bool
+	derived  map[Digest]bool
 }
 
 // loadsOf returns the counter of ClientLoads for a script. Many scripts share one.
@@ -166,7 +182,10 @@ func (sh *Shared) loadsOf(d Digest) *atomic.Uint32 { return &sh.loads[d[0]*31+d[
 
 // ClientLoads is called when a client sends SCRIPT LOAD. The servers may have been flushed through another proxy, so all
 // loops load the guarded forms of the script again.
-func (sh *Shared) ClientLoads(s *Script) { sh.loadsOf(s.Digest).Add(1) }
+func (sh *Shared) ClientLoads(s *Script) {
+	sh.loadsOf(s.Digest).Add(1)
+	sh.pin(s)
+}
 
 func (sh *Shared) find(d Digest) (body string, ok bool) {
 	sh.mu.Lock()

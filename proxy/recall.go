@@ -1,0 +1,49 @@
+package proxy
+
+import (
+	"ringmain/internal/backend"
+	"ringmain/proxy/scripts"
+	"ringmain/router"
+)
+
+// scriptReady is called before an EVALSHA is executed or queued. If no loop has the text of the script, it asks the servers that
+// can tell, because the key's own server may lack the script. It returns false if the session has to wait.
+func (s *Session) scriptReady(digest []byte) bool {
+	c := s.core
+	if script := c.scripts.FindText(digest); script != nil {
+		c.scripts.Pin(script)
+		return true
+	}
+	d, ok := scripts.ParseDigest(digest)
+	if !ok {
+		return true
+	}
+	recall := s.function.Recall
+	if recall == nil || recall.Digest != d {
+		var conns []*backend.Conn
+		c.Servers.Snapshot().EachHome(s.scope, func(p router.Place) {
+			if conn := s.sharedConn(p); scripts.MayShow(c.Backends[p.Server].Facts, conn) {
+				conns = append(conns, conn)
+			}
+		})
+		recall = c.scripts.Recall(d, conns)
+		recall.Then = s.host().Writable
+		s.function.Recall = recall
+	}
+	if !recall.Ended {
+		s.host().AwaitWritable()
+	}
+	return recall.Ended
+}
+
+// supplyScripts gives the servers that have come into use the scripts that clients have loaded.
+func (c *Core) supplyScripts() {
+	for number, listed := range c.Servers.Snapshot().Servers {
+		if server := c.Servers.Server(int32(number)); listed.Name != "" && server.Address() != "" {
+			c.scripts.Supply(server)
+		}
+	}
+}
+
+// Scripts returns the digests of the scripts that the process can load on a new server. Any goroutine may call it.
+func (p *Peers) Scripts() []string { return p.scripts.Digests() }
