@@ -57,6 +57,9 @@ var features = []Feature{
 
 	{Name: "managed", applies: isManaged,
 		tries: []string{"CLIENT LIST TYPE master", "SCAN 0", "DBSIZE", "GET KEY", "EXISTS KEY", "SET KEY 1 XX", "UNLINK KEY"}},
+	{Without: "a delayed ringmain clean may delete new values", tries: []string{"WATCH KEY"}, applies: isManaged},
+	{Without: "a blocked XREAD with $ or + cannot go on after a move or an outage", tries: []string{"XREVRANGE KEY + -", "TIME"},
+		applies: isManaged},
 	{Name: "rerouting", tries: []string{"EVAL return 0"},
 		applies: func(c *config.Config, p *config.Pool) bool {
 			return p.Reroutes() || p.IsManaged() && c.Topology.Shared()
@@ -74,7 +77,8 @@ var features = []Feature{
 		tries: []string{"HELLO 2", "PING", "CLIENT TRACKING OFF", "TYPE KEY", "MEMORY USAGE KEY", "PTTL KEY", "DUMP KEY",
 			"RESTORE KEY 0 invalid !payload", "TIME"}},
 	{Without: "large keys, and keys between different versions, cannot move", applies: movesKeys,
-		queued: slices.Concat(withKey("STRLEN LLEN SCARD HLEN ZCARD XLEN", ""), withKey("SSCAN HSCAN ZSCAN APPEND RPUSH SADD PEXPIREAT", "0"),
+		queued: slices.Concat(withKey("STRLEN LLEN SCARD HLEN ZCARD XLEN", ""),
+			withKey("SSCAN HSCAN ZSCAN APPEND RPUSH SADD PEXPIREAT", "0"),
 			withKey("GETRANGE LRANGE HSET ZADD XRANGE", "0 0"), withKey("XADD", "0 a b"), withKey("XSETID", "0"),
 			withKey("XPENDING", "g"), withKey("XCLAIM", "g c 0 0"),
 			[]string{"XINFO STREAM KEY", "XINFO GROUPS KEY", "XINFO CONSUMERS KEY g"},
@@ -85,10 +89,12 @@ var features = []Feature{
 		tries: []string{"CONFIG GET save"}, queued: []string{"BGSAVE " + invalid},
 		applies: func(c *config.Config, p *config.Pool) bool { return isDurable(c, p) && movesKeys(c, p) }},
 
-	{Name: "settings", Without: "CONFIG SET fails", tries: []string{"CONFIG GET timeout", "CONFIG SET ringmain-absent 1 !ringmain-absent"},
+	{Name: "settings", Without: "CONFIG SET fails",
+		tries:   []string{"CONFIG GET timeout", "CONFIG SET ringmain-absent 1 !ringmain-absent"},
 		applies: func(_ *config.Config, p *config.Pool) bool { return p.AllowConfigSet }},
 	{Name: "RESP3", Without: "clients must use RESP2, and CLIENT TRACKING and the near cache do not work", tries: []string{"HELLO 3"}},
-	{Name: "transactions", Without: "transactions fail", tries: []string{"MULTI", "EXEC"}}, // last, because the server may refuse only EXEC
+	// This is last, because the server may refuse only EXEC.
+	{Name: "transactions", Without: "transactions fail", tries: []string{"MULTI", "EXEC"}},
 }
 
 // invalid is an argument with which a command fails, should a server execute it instead of queueing it.
