@@ -123,8 +123,10 @@ var mistakes = []struct {
 	hint    string
 }{
 	{regexp.MustCompile(`\$[{(A-Za-z]|\{\{|^%\w+%$`), "a variable in it has not been replaced by its value"},
-	{regexp.MustCompile(`(?i)^\W*(redis|valkey)-cli\b|^\W*--?[a-z]+[ =]`), "it is a command line: give only the URL, with rediss:// for --tls"},
-	{regexp.MustCompile(`(?i)^(password|user|ssl|abortConnect|defaultDatabase)=`), "it is part of a connection string for .NET: write a URL"},
+	{regexp.MustCompile(`(?i)^\W*(redis|valkey)-cli\b|^\W*--?[a-z]+[ =]`),
+		"it is a command line: give only the URL, with rediss:// for --tls"},
+	{regexp.MustCompile(`(?i)^(password|user|ssl|abortConnect|defaultDatabase)=`),
+		"it is part of a connection string for .NET: write a URL"},
 	{regexp.MustCompile(`^\W*(export +)?[A-Z_][A-Z0-9_]* *=|^=`), "it begins with the name of a variable, or its =: give only the value"},
 	{regexp.MustCompile(`\s#`), "it ends with a comment: put that on a line of its own"},
 	{regexp.MustCompile(`[` + quotes + `]`), "it has a quotation mark: remove that"},

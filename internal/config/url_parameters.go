@@ -104,7 +104,7 @@ func parseParameters(query string) (p urlParameters, _ error) {
 	case strings.Contains(query, "@"):
 		return p, errors.New("the URL has parameters with an @, or a password with a ?: write these characters as %40 and %3F")
 	case strings.ContainsFunc(query, func(r rune) bool { return isPadding(r) || strings.ContainsRune(quotes+",;<>", r) }):
-		return p, errors.New("the parameters of the URL have a space, a quotation mark or a separator other than &: remove or percent-encode it")
+		return p, errors.New("the parameters of the URL have a space, a quote or a separator other than &: remove or percent-encode it")
 	}
 	for i, pair := range strings.Split(query, "&") {
 		if pair == "" {
