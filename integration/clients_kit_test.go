@@ -26,6 +26,8 @@ type clientTarget struct {
 	inside            *ringmain           // a Ringmain in the test's process; nil: there is none
 	sharded           bool                // it is a Ringmain whose keys are on several servers
 	nodes             []*redistest.Server // the servers that hold the keys
+	// operator changes or restarts the servers for the verb operate. It may be nil for programs that do not ask.
+	operator func(ctx context.Context, operation string) error
 }
 
 // push appends to a list once a client is blocked.
@@ -93,6 +95,10 @@ func (x clientTarget) address() string {
 
 func (x clientTarget) restart(context.Context, string, string) error { return x.Restart() }
 
+func (x clientTarget) operate(ctx context.Context, operation, _ string) error {
+	return x.operator(ctx, operation)
+}
+
 // kill closes all client connections.
 func (x clientTarget) kill(context.Context, string, string) error {
 	n, err := x.Do("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes")
@@ -114,6 +120,7 @@ var clientVerbs = map[string]struct {
 	"match":   {clientTarget.publishMatching, true},
 	"write":   {clientTarget.write, false},
 	"restart": {clientTarget.restart, false},
+	"operate": {clientTarget.operate, false},
 	"kill":    {clientTarget.kill, false},
 }
 

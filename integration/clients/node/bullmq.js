@@ -3,7 +3,7 @@
 // keeps all keys on one server.
 
 const { FlowProducer, Queue, QueueEvents, UnrecoverableError, Worker } = require('bullmq');
-const { host, kind, port, refused, run, same, sharded } = require('./kit');
+const { ask, done, host, kind, pause, port, refused, run, same, sharded } = require('./kit');
 
 const options = { connection: { host, port } };
 if (kind === 'tags') options.prefix = '{bull}';
@@ -70,6 +70,34 @@ run({
     same(await queue.getJobCounts('completed', 'failed', 'waiting', 'active', 'delayed'), {
       completed: 205, failed: 1, waiting: 0, active: 0, delayed: 0,
     });
+  },
+
+  // Runs jobs while the test changes and restarts the servers.
+  async outlast() {
+    const queue = part(Queue, 'outlast', options);
+    const events = part(QueueEvents, 'outlast', options);
+    await events.waitUntilReady();
+    const worker = part(Worker, 'outlast', async (job) => job.data.n * 2, options);
+    const refusals = []; // a worker survives every error, but one Redis would not have sent these
+    for (const emitter of [events, worker]) {
+      emitter.on('error', (e) => e.name === 'ReplyError' && !e.message.startsWith('LOADING') && refusals.push(e.message));
+    }
+    const jobs = [];
+    const enqueue = async () => jobs.push(await queue.add('double', { n: jobs.length }));
+    const runSome = async () => {
+      await enqueue();
+      await enqueue();
+      for (const job of jobs) same(await job.waitUntilFinished(events, 30000), job.data.n * 2);
+    };
+    await runSome();
+    for (const [operation, busy] of [['add', false], ['remove', false], ['add', true], ['remove', true], ['restart', false]]) {
+      ask('operate', operation);
+      const ended = done().then(() => true);
+      while (busy && !(await Promise.race([ended, pause(250)]))) await enqueue();
+      await ended;
+      await runSome();
+    }
+    same([worker.isRunning(), refusals], [true, []]);
   },
 
   // A job waits for other jobs, its children. They are in another queue.

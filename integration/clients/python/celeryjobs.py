@@ -4,6 +4,7 @@ The settings are "defaults", or "tags" for a hash tag that keeps all keys of the
 setting for the keys of results. A chord uses several of these keys in one transaction, so chords do not work with "tags".
 """
 
+import contextlib
 import os
 import queue
 import signal
@@ -87,7 +88,8 @@ class Worker:
         return self
 
     def __exit__(self, *_):
-        os.killpg(self.process.pid, signal.SIGKILL)
+        with contextlib.suppress(ProcessLookupError):  # it has exited
+            os.killpg(self.process.pid, signal.SIGKILL)
         self.process.wait()
 
 
@@ -133,6 +135,14 @@ class Steps:
             receiver = app.events.Receiver(broker, handlers={"task-succeeded": lambda _: setattr(receiver, "should_stop", True)})
             receiver.on_iteration = lambda: double.delay(1)  # repeated, because the first job may end before the subscription begins
             receiver.capture(timeout=30, wakeup=False)
+
+    def outlast(self, *flags):
+        with Worker(*flags) as worker:
+            kit.outlast(worker.process, double.delay, lambda job: job.get(timeout=60))
+
+    def outlast_without_mingle(self):
+        """For a plain Redis, after whose restart a worker of Celery 5.2 can otherwise stop fetching jobs."""
+        self.outlast("--without-mingle")
 
     def periodic(self):
         """The scheduler enqueues periodic jobs."""

@@ -4,6 +4,7 @@
 line, "ok STEP" or "FAIL STEP: reason".
 """
 
+import select
 import sys
 import time
 
@@ -23,6 +24,29 @@ def eventually(what, condition, seconds=30):
         if time.monotonic() > end:
             raise AssertionError(f"timeout: {what}")
         time.sleep(0.01)
+
+
+def outlast(worker, enqueue, result):
+    """Runs jobs while the test changes and restarts the servers.
+
+    worker is the process that must keep running. enqueue(n) adds a job that doubles n, and result(job) waits for its result.
+    """
+    jobs = []
+
+    def run_some():
+        first = len(jobs)
+        jobs.extend(enqueue(n) for n in range(first, first + 2))
+        same([result(job) for job in jobs], [n * 2 for n in range(len(jobs))])
+
+    run_some()
+    for operation, busy in ("add", False), ("remove", False), ("add", True), ("remove", True), ("restart", False):
+        print("> operate", operation, flush=True)
+        while busy and not select.select([sys.stdin], [], [], 0.25)[0]:
+            jobs.append(enqueue(len(jobs)))
+        same(sys.stdin.readline(), "done\n")
+        same((operation, "exit code", worker.poll()), (operation, "exit code", None))
+        run_some()
+    same(worker.poll(), None)
 
 
 def play(steps, names):

@@ -56,8 +56,8 @@ class Steps:
         self.connection = redis.Redis(host=host, port=port)
         self.sharded = sharded
 
-    def worker(self, *queues, burst=False):
-        command = [PYTHON, "-m", "rq.cli", "worker", "--url", self.url, "--path", FOLDER, "--with-scheduler"]
+    def worker(self, *queues, burst=False, scheduler=True):
+        command = [PYTHON, "-m", "rq.cli", "worker", "--url", self.url, "--path", FOLDER] + ["--with-scheduler"] * scheduler
         return subprocess.Popen(command + ["--burst"] * burst + list(queues), cwd=FOLDER, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def queue(self, name):
@@ -98,6 +98,14 @@ class Steps:
         same(FailedJobRegistry(queue=queues[1]).get_job_ids(), [never.id])
         same([len(FinishedJobRegistry(queue=q)) for q in queues], [7, 5])
         same([len(q) for q in queues], [0, 0])
+
+    def outlast(self):
+        queue, worker = self.queue("default"), self.worker("default", scheduler=False)
+        try:
+            kit.outlast(worker, lambda n: queue.enqueue(double, n), lambda job: self.outcome(job)[1])
+        finally:
+            worker.kill()
+            worker.wait()
 
     def delay(self):
         """The scheduler enqueues a delayed job in the second in which it is due."""

@@ -3,6 +3,8 @@
 #
 # Each step prints one line, "ok STEP" or "FAIL STEP: reason".
 
+require "io/wait"
+require "tempfile"
 require "sidekiq"
 require "sidekiq/api"
 
@@ -18,6 +20,13 @@ Sidekiq.options[:poll_interval_average] = 0.2 # every 0.2 seconds, look for dela
 # Retries are due after one second, without the random delay that Sidekiq adds.
 class Sidekiq::JobRetry
   def rand(*) = 0
+end
+
+# A worker survives every error, so it reports the error replies that one Redis would not have sent.
+Sidekiq.error_handlers << lambda do |error, _|
+  next unless ENV["JOBS_ERRORS"] && error.is_a?(Redis::CommandError) && !error.message.start_with?("LOADING")
+
+  File.write(ENV["JOBS_ERRORS"], error.message, mode: "a")
 end
 
 def push(list, value) = Sidekiq.redis { |r| r.rpush(list, value) }
@@ -129,6 +138,29 @@ def work
   end
   stats = Sidekiq::Stats.new
   same([stats.processed, stats.failed, stats.enqueued, stats.retry_size], [105, 3, 0, 0])
+end
+
+# Runs jobs while the test changes and restarts the servers.
+def outlast
+  errors = Tempfile.new
+  ENV["JOBS_ERRORS"] = errors.path
+  jobs = 0
+  enqueue = -> { Double.perform_async((jobs += 1) - 1) }
+  run_some = lambda do
+    2.times { enqueue.call }
+    eventually("all jobs have run") { Sidekiq.redis { |r| r.llen("results") } >= jobs }
+    same(Sidekiq.redis { |r| r.lrange("results", 0, -1) }.map(&:to_i).sort, (0...jobs).map { |n| n * 2 })
+  end
+  worker do
+    run_some.call
+    [["add", false], ["remove", false], ["add", true], ["remove", true], ["restart", false]].each do |operation, busy|
+      puts "> operate #{operation}"
+      enqueue.call while busy && !$stdin.wait_readable(0.25)
+      same($stdin.gets, "done\n")
+      run_some.call
+    end
+  end
+  same(errors.read, "")
 end
 
 # If a worker stops before its job has finished, it puts the job back into the queue, and the next worker runs it.
