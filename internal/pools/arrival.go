@@ -50,6 +50,31 @@ const (
 	stageSwitched = "switched" // the cluster has the keys, and the former servers have leftovers
 )
 
+// onNode calls f with a client for a node of the cluster. First, it closes all other connections of moves there, also those of
+// former processes. Otherwise, a late copy, deletion or stage could undo a later one. A node that refuses to close them is used all
+// the same.
+func onNode(ctx context.Context, a *direct.Access, address string, f func(*redis.Client) error) error {
+	moving := *a
+	moving.ClientName = topology.NamePrefix + topology.FollowerName + topology.CopierSuffix
+	return moving.Do(ctx, address, func(client *redis.Client) error {
+		if err := closeMoves(ctx, client); err != nil && !direct.IsUnsupported(err) {
+			return err
+		}
+		return f(client)
+	})
+}
+
+// closeMoves closes the connections with the name of a copier on a node, except for that of the client.
+func closeMoves(ctx context.Context, client *redis.Client) error {
+	list, err := client.ClientList(ctx).Result()
+	for c := range serverinfo.Clients(list) {
+		if err == nil && strings.HasSuffix(c.Name, topology.CopierSuffix) {
+			err = client.ClientKillByFilter(ctx, "ID", c.ID).Err()
+		}
+	}
+	return err
+}
+
 // onArrivalKey executes a command whose second word is arrivalKey on the node of a cluster that has this key.
 func onArrivalKey(ctx context.Context, a *direct.Access, args ...any) (reply any, err error) {
 	const redirects = 3
@@ -58,7 +83,7 @@ func onArrivalKey(ctx context.Context, a *direct.Access, args ...any) (reply any
 		addresses = append(addresses, n.Address)
 	}
 	for i := 0; i < len(addresses) && i < len(a.Config.Nodes)+redirects; i++ {
-		err = a.Do(ctx, addresses[i], func(client *redis.Client) (err error) {
+		err = onNode(ctx, a, addresses[i], func(client *redis.Client) (err error) {
 			reply, err = client.Do(ctx, args...).Result()
 			return err
 		})
@@ -149,7 +174,7 @@ func (c *Change) clearCopies(ctx context.Context, pool string) error {
 func (r *arrival) clear(ctx context.Context, a *direct.Access, primaries []string) error {
 	errs := make([]error, len(primaries))
 	direct.Each(a.World, primaries, func(i int) {
-		errs[i] = a.Do(ctx, primaries[i], func(client *redis.Client) error { return clearNode(ctx, client) })
+		errs[i] = onNode(ctx, a, primaries[i], func(client *redis.Client) error { return clearNode(ctx, client) })
 	})
 	if err := errors.Join(errs...); err != nil || len(primaries) == 0 {
 		return fmt.Errorf("the copies of an earlier attempt cannot be deleted in the Redis Cluster: %w", errors.Join(err, errNoCluster(primaries)))
@@ -164,14 +189,9 @@ func errNoCluster(primaries []string) error {
 	return errors.New("no node answers")
 }
 
-// clearNode closes the connections of copiers to a node, and deletes all keys but Ringmain's own.
+// clearNode deletes all keys on a node but Ringmain's own.
 func clearNode(ctx context.Context, client *redis.Client) error {
-	list, err := client.ClientList(ctx).Result()
-	for c := range serverinfo.Clients(list) {
-		if err == nil && strings.HasSuffix(c.Name, topology.CopierSuffix) {
-			err = client.ClientKillByFilter(ctx, "ID", c.ID).Err()
-		}
-	}
+	err := closeMoves(ctx, client) // unlike in onNode, a refusal counts, because late copies would stay
 	for cursor := uint64(0); err == nil; {
 		var keys []string
 		if keys, cursor, err = direct.ScanPage(ctx, client, 0, cursor, ""); err == nil {
@@ -230,7 +250,7 @@ func (h *handover) toCluster(ctx context.Context) error {
 func checkEmpty(ctx context.Context, a *direct.Access, primaries []string, givers map[string]string) error {
 	errs := make([]error, len(primaries))
 	direct.Each(a.World, primaries, func(i int) {
-		errs[i] = a.Do(ctx, primaries[i], func(client *redis.Client) error {
+		errs[i] = onNode(ctx, a, primaries[i], func(client *redis.Client) error {
 			info, err := client.Info(ctx, "server").Result()
 			inUse := slices.Contains(slices.Collect(maps.Values(givers)), health.RunIDIn(info))
 			for cursor, more := uint64(0), true; err == nil && more && !inUse; more = cursor != 0 {
