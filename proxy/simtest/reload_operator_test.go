@@ -1,14 +1,14 @@
 package simtest
 
 import (
-	"slices"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
-	"ringmain/router"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/pipeline"
+	"ringmain/router"
 )
 
 // The methods in this file must run in a task of the proxy.

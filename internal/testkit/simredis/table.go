@@ -96,6 +96,7 @@ func init() { // not in the declaration, because the functions for scripts use t
 		"brpop":        {arity: -3, noScript: true, run: blockingPop(right)},
 		"brpoplpush":   {arity: 4, noScript: true, run: runBRPopLPush},
 		"client":       {arity: -2, sub: clientCommands},
+		"cluster":      {arity: -2, sub: clusterCommands},
 		"config":       {arity: -2, sub: configCommands},
 		"dbsize":       {arity: 1, run: runDBSize},
 		"decr":         {arity: 2, run: add(-1)},
