@@ -15,7 +15,7 @@ func (s *Session) scriptReady(digest []byte) bool {
 		return true
 	}
 	d, ok := scripts.ParseDigest(digest)
-	if !ok {
+	if !ok || s.host().Checker().ReachesStrictPool() { // there, a script only exists if a client has sent its text
 		return true
 	}
 	recall := s.function.Recall

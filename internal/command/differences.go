@@ -57,7 +57,7 @@ var Differences = []Difference{
 		"If a library may use keys that a call does not declare, the proxy resets the library's variables before the call. This applies with `strict_keys`, and to calls that declare no keys in a pool with several servers.",
 		"The proxy runs these functions as a part of a script, to check their keys."},
 	{[]string{"evalsha", "evalsha_ro"},
-		"If the server does not have the script, the proxy first loads it there. This needs the text of the script, which the proxy knows if a client has sent it with EVAL or SCRIPT LOAD, or a Valkey 8 or later still has it. If the proxy does not know the text, or if somebody has flushed the scripts directly on the server, the reply is `NOSCRIPT`, even if another server has the script. With `strict_keys`, and for scripts that declare no keys in a pool with several servers, the proxy always needs the text.",
+		"If the server does not have the script, the proxy first loads it there. This needs the text of the script, which the proxy knows if a client has sent it with EVAL or SCRIPT LOAD, or a Valkey 8 or later still has it. If the proxy does not know the text, or if somebody has flushed the scripts directly on the server, the reply is `NOSCRIPT`, even if another server has the script. With `strict_keys`, and for scripts that declare no keys in a pool with several servers, the proxy always needs the text, and with `strict_keys` only takes it from a client.",
 		"Servers lose their scripts when they restart. The proxy keeps a limited number of scripts."},
 	{[]string{"script|load"},
 		"Servers that are down get the script later, when a client first needs it there.",
