@@ -72,20 +72,13 @@ func sameListener(c *config.Config, l config.Listener) int {
 	})
 }
 
-// subscribers adds a sentence for each pool in which clients have to subscribe again. Clients subscribe in the pool of their
-// listener. If it has none, they subscribe in the default pool.
+// subscribers adds a sentence if clients have to subscribe in another pool. They subscribe in the pool of their listener. If it has
+// none, they subscribe in the default pool.
 func (s *sentences) subscribers(current, next *config.Config) {
-	replaced := current.ReplacedPools(next)
 	for _, l := range next.Listeners {
-		if sameListener(current, l) < 0 {
-			continue
-		}
-		from, to := l.Pool, l.Pool
-		if l.Pool == "" {
-			from, to = current.PoolFor(""), next.PoolFor("")
-		}
-		if from != to || replaced[to] {
-			s.add("Subscribers can miss messages for a few milliseconds, until the servers of %s have confirmed the subscriptions.", "pool "+to)
+		if to := next.PoolFor(""); l.Pool == "" && sameListener(current, l) >= 0 && to != current.PoolFor("") {
+			s.add("Subscribers can miss messages for a few milliseconds, until the servers of %s have confirmed the subscriptions. "+
+				"This only concerns messages that are not published through this proxy.", "pool "+to)
 		}
 	}
 }

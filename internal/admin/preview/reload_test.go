@@ -39,7 +39,7 @@ func TestSaysWhatClientsNoticeDuringAReload(t *testing.T) {
 		"the first route": {listeners + two, listeners + two + "routes: [{pool: main}]",
 			drained("pool main")},
 		"a new pool":                {abc("", ""), two + "routes: [{pool: main}, {prefix: x, pool: more}]", drained("pool main")},
-		"another database":          {abc("", ""), abc("", "database: 1"), drained("pool main", missed("pool main"), "Clients of 127.0.0.1:6380 are disconnected if they have selected a database")},
+		"another database":          {abc("", ""), abc("", "database: 1"), drained("pool main", "Clients of 127.0.0.1:6380 are disconnected if they have selected a database")},
 		"a database for a prefix":   {abc("", ""), strings.Replace(two, "more: {", "more: {database: 1, ", 1) + "routes: [{pool: main}, {prefix: x, pool: more}]", drained("pool main", "Clients of 127.0.0.1:6380 are disconnected if")},
 		"another near cache":        {abc("", "near_cache: {keys: 'a:*'}"), abc("", "near_cache: {keys: 'b:*'}"), []string{emptied}},
 		"the first near cache":      {abc("", ""), abc("", "near_cache: {keys: 'b:*'}"), nil},
