@@ -291,7 +291,7 @@ func runCounting(seed uint64, trace io.Writer, wait time.Duration, m mutant) err
 			return fmt.Errorf("%s has got no reply", c.name)
 		}
 	}
-	s.run(5 * time.Second)
+	s.w.RunUntil(func() bool { return s.idle() == nil }, time.Minute)
 	return s.idle()
 }
 
