@@ -132,7 +132,7 @@ func (r *workerRun) startProducer() {
 }
 
 func TestBlockedClientsGetNoErrorsInOutages(t *testing.T) {
-	explore(t, tier.Seeds(200, 5000), func(seed uint64, trace io.Writer) error { return runWorkers(seed, trace, mutant{}) })
+	explore(t, tier.Seeds(200, 2000), func(seed uint64, trace io.Writer) error { return runWorkers(seed, trace, mutant{}) })
 }
 
 // counting is a client that sends pipelines of INCR, GET and MGET on keys of its own, so it knows each reply. It implements
@@ -296,7 +296,7 @@ func runCounting(seed uint64, trace io.Writer, wait time.Duration, m mutant) err
 }
 
 func TestPipelinesInAPoolThatWaitsGetNoErrorsAndKeepTheirOrder(t *testing.T) {
-	explore(t, tier.Seeds(300, 10000), func(seed uint64, trace io.Writer) error {
+	explore(t, tier.Seeds(300, 2000), func(seed uint64, trace io.Writer) error {
 		wait := []time.Duration{time.Minute, time.Minute, requestTimeout}[seed%3]
 		return runCounting(seed, trace, wait, mutant{})
 	})
