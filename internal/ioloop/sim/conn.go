@@ -233,7 +233,7 @@ func (c *Conn) read() {
 		return
 	}
 	if n > 0 {
-		c.kept = append(c.kept, c.s.take(n)...)
+		c.kept = join(c.kept, c.s.take(n))
 	}
 	c.account()
 	c.deliver()
@@ -277,6 +277,14 @@ func (c *Conn) deliver() {
 	overwrite(b[:n])
 }
 
+// join appends b to a. It takes the ownership of b, whose capacity must be its length, and so needs no copy if a is empty.
+func join(a, b []byte) []byte {
+	if len(a) == 0 {
+		return b
+	}
+	return append(a, b...)
+}
+
 // overwrite fills b with poison.
 func overwrite(b []byte) {
 	for len(b) > 0 {
@@ -298,7 +306,7 @@ func (c *Conn) flush() {
 // push passes as much output to the kernel as fits into its buffer.
 func (c *Conn) push() {
 	if n := c.s.send(c.out); n == len(c.out) {
-		c.out = nil
+		c.out = c.out[:0]
 	} else {
 		c.out = c.out[n:]
 	}

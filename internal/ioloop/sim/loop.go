@@ -33,6 +33,8 @@ type Loop struct {
 	posted  []func()
 	atEnd   []func()
 	timers  timerQueue
+
+	onWakeUp, onIterate func() // the methods, stored here to avoid an allocation for each call
 }
 
 var _ ioloop.Loop = (*Loop)(nil)
@@ -41,7 +43,10 @@ var _ ioloop.Loop = (*Loop)(nil)
 // are two loops of the same host. If the loop belongs to a server, its name should be the address that
 // the server listens on.
 func (w *World) NewLoop(name string) *Loop {
-	return &Loop{w: w, name: name, host: hostOf(name)}
+	l := &Loop{w: w, name: name, host: hostOf(name)}
+	l.onWakeUp = l.wakeUp
+	l.onIterate = l.iterate
+	return l
 }
 
 // Name returns the name that was passed to NewLoop.
@@ -70,8 +75,8 @@ func (l *Loop) Since(t time.Time) time.Duration { return l.Now().Sub(t) }
 
 // After implements ioloop.Loop. Timers for the same time keep the order in which they were created.
 func (l *Loop) After(d time.Duration, f func()) ioloop.Timer {
-	t := l.timers.push(l.Now().Add(d), f)
-	l.w.at(t.when.Sub(epoch), l.wakeUp)
+	t := l.timers.push(l.Now().Add(d).Sub(epoch), f)
+	l.w.at(t.when, l.onWakeUp)
 	return t
 }
 
@@ -123,7 +128,7 @@ func (l *Loop) wakeUp() {
 		return
 	}
 	l.scheduled = true
-	l.w.at(max(l.w.now, l.busyUntil)+l.w.between(0, l.w.conditions.latency), l.iterate)
+	l.w.at(max(l.w.now, l.busyUntil)+l.w.between(0, l.w.conditions.latency), l.onIterate)
 }
 
 // iterate runs one iteration: posted functions, timers, events of connections, AtEnd functions, and
@@ -157,16 +162,24 @@ func (l *Loop) runPosted() {
 	for n := len(l.posted); n > 0 && len(l.posted) > 0 && !l.paused; n-- {
 		f := l.posted[0]
 		l.posted[0] = nil
-		l.posted = l.posted[1:]
+		l.posted = dropFirst(l.posted)
 		f()
 	}
+}
+
+// dropFirst removes the first element of a queue. The room of the last one is used again.
+func dropFirst[T any](queue []T) []T {
+	if len(queue) == 1 {
+		return queue[:0]
+	}
+	return queue[1:]
 }
 
 // runTimers runs the timers that are due. If these timers create new ones, the new ones wait for the
 // next iteration.
 func (l *Loop) runTimers() {
 	for youngest := l.timers.seq; !l.paused; {
-		f := l.timers.due(l.now, youngest)
+		f := l.timers.due(l.now.Sub(epoch), youngest)
 		if f == nil {
 			return
 		}
@@ -199,6 +212,8 @@ func (l *Loop) serve() {
 	}
 	if n < len(batch) {
 		l.ready = append(batch[n:len(batch):len(batch)], l.ready...)
+	} else if l.ready == nil {
+		l.ready = batch[:0]
 	}
 }
 
@@ -210,12 +225,12 @@ func (l *Loop) end() {
 		case len(l.atEnd) > 0:
 			f := l.atEnd[0]
 			l.atEnd[0] = nil
-			l.atEnd = l.atEnd[1:]
+			l.atEnd = dropFirst(l.atEnd)
 			f()
 		case len(l.closed) > 0:
 			c := l.closed[0]
 			l.closed[0] = nil
-			l.closed = l.closed[1:]
+			l.closed = dropFirst(l.closed)
 			c.notify()
 		default:
 			return
@@ -233,6 +248,9 @@ func (l *Loop) flush() {
 	for _, c := range batch {
 		c.sendQueued = false
 		c.flush()
+	}
+	if l.sending == nil {
+		l.sending = batch[:0]
 	}
 }
 

@@ -135,7 +135,7 @@ func (s *socket) deliver() {
 		}
 		g := s.flight[0]
 		s.flight[0] = segment{}
-		s.flight = s.flight[1:]
+		s.flight = dropFirst(s.flight)
 		s.arrive(g)
 	}
 }
@@ -176,7 +176,7 @@ func (s *socket) receive(b []byte) {
 	case s.closed:
 		s.sendReset()
 	default:
-		s.in = append(s.in, b...)
+		s.in = join(s.in, b)
 		s.wakeReader()
 	}
 }
