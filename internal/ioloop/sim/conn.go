@@ -1,8 +1,8 @@
 package sim
 
 import (
+	"bytes"
 	"fmt"
-	"hash/crc32"
 	"strings"
 	"syscall"
 	"time"
@@ -253,9 +253,9 @@ func (w *World) readSize() int {
 // deliver passes the kept input to the handler.
 func (c *Conn) deliver() {
 	b := c.kept
-	sum := crc32.ChecksumIEEE(b)
+	c.l.delivered = append(c.l.delivered[:0], b...)
 	n := c.h.Data(b)
-	if crc32.ChecksumIEEE(b) != sum {
+	if !bytes.Equal(b, c.l.delivered) {
 		panic("sim: Data has changed its input, which a real loop may still have to send")
 	}
 	if c.state != open {

@@ -34,6 +34,8 @@ type Loop struct {
 	atEnd   []func()
 	timers  timerQueue
 
+	delivered []byte // a copy of the input that a handler has got last
+
 	onWakeUp, onIterate func() // the methods, stored here to avoid an allocation for each call
 }
 
