@@ -148,7 +148,12 @@ func TestSubscribersGetAllMessagesWhileAServerIsDrainedAndRestarted(t *testing.T
 			p.prints("drained", "drain", "b")
 			list[1].Kill()
 			succeed(t, list[1].Restart())
-			p.await("the server is undrained", func() bool { _, err := p.runWithin(testTimeout, "undrain", "b"); return err == nil })
+			if out, err := p.runWithin(6*testTimeout, "undrain", "b"); err != nil && !strings.Contains(out, "as soon as it works") {
+				t.Fatalf("undrain: %v: %s", err, out)
+			}
+			p.await("messages are published on the server again", func() bool {
+				return strings.Contains(execute(t, list[1], "INFO", "commandstats").(string), "cmdstat_publish")
+			})
 		})
 	})
 }
@@ -320,4 +325,17 @@ func TestSubscriberOfAPlainPoolLosesItsConnectionWithAMessage(t *testing.T) {
 		t.Errorf("the subscriber gets %.40q, %v", got, err)
 	}
 	expect(t, "a subscriber that has missed nothing", idle.do("PING"), array("pong", ""))
+}
+
+func TestSubscribersOfAFleetGetAllMessagesWhileItsMembersRestart(t *testing.T) {
+	tier.Long(t)
+	p := startManagedFleet(t, durablePool, nodesAt(startRedis(t, 2)...))
+	follower := p.proxies[3]
+	expectAllMessages(t, []string{follower.Addr()}, func() {
+		first := follower.http.poolState(t).View.Coordinator
+		for _, member := range p.proxies[:3] {
+			member.restart()
+		}
+		follower.await("there is another coordinator", func() bool { return follower.http.poolState(t).View.Coordinator != first })
+	})
 }

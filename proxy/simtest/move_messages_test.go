@@ -154,7 +154,7 @@ func listenToMoves(seed uint64, trace io.Writer, c moveCase, oblivious bool) (ch
 }
 
 func TestMovesAreInvisibleToSubscribers(t *testing.T) {
-	n := tier.Seeds(24, 2000)
+	n := tier.Seeds(60, 2000)
 	var total atomic.Int64
 	explore(t, n, func(seed uint64, trace io.Writer) error {
 		c := caseOf(seed)
@@ -177,7 +177,7 @@ func TestSubscribersOfATroubledMoveLoseMessagesOnlyWithTheirConnection(t *testin
 			return err
 		}
 	}
-	explore(t, tier.Seeds(24, 2000), run(false))
+	explore(t, tier.Seeds(60, 2000), run(false))
 	if _, err := firstFailure(200, run(true)); err == nil || !strings.Contains(err.Error(), "is lost") {
 		t.Errorf("subscribers that never notice the end of a connection miss nothing: %v", err)
 	}
