@@ -3,6 +3,7 @@ package simtest
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -39,6 +40,7 @@ type moverConn struct {
 	copies  bool          // it is a copier's
 	read    bool          // it has sent DUMP
 	reading bool          // its latest request was DUMP
+	skipped bool          // its latest request was a barrier, which is answered here with the end of its batch
 	due     time.Duration // of the latest reply
 	late    []byte        // requests that the network delays, even beyond the end of the connection
 	closed  bool
@@ -71,10 +73,19 @@ func (c *moverConn) Write(b []byte) {
 		for _, word := range history.Parse(b[:n]).([]any) {
 			args = append(args, word.(string))
 		}
-		b, c.copies, c.reading = b[n:], c.copies || strings.HasSuffix(args[len(args)-1], topology.CopierSuffix), args[0] == "DUMP"
+		b, c.copies = b[n:], c.copies || strings.HasSuffix(args[len(args)-1], topology.CopierSuffix)
+		if endsBatch := args[0] == "PING" && len(args) == 2; endsBatch && c.skipped {
+			c.skipped = false
+			c.loop.After(0, func() { c.Handler.Data(fmt.Appendf(nil, "+PONG\r\n$%d\r\n%s\r\n", len(args[1]), args[1])) })
+			continue
+		} else if endsBatch {
+			c.send(resp.AppendCommand(nil, args...), false)
+			continue
+		}
+		c.reading = args[0] == "DUMP"
 		switch c.read = c.read || c.reading; {
 		case args[0] == "PING" && c.copies && m.skipsBarrier:
-			c.loop.After(0, func() { c.Handler.Data([]byte("+PONG\r\n")) })
+			c.skipped = true
 			continue
 		case args[0] == "UNLINK" && (c.copies && m.skipsUnlink || !c.copies && m.skipsSweep):
 			args[0] = "EXISTS"
