@@ -19,9 +19,8 @@ type attempt struct {
 }
 
 // run has up to three parts: new servers join without keys, keys move to other servers, and servers without keys leave. At most one
-// server joins or leaves in each plan, so each majority before it and each majority after it have a server in common. Unless keeps is
-// set, the keys that move are forgotten.
-func (a *attempt) run(keeps bool) error {
+// server joins or leaves in each plan, so each majority before it and each majority after it have a server in common.
+func (a *attempt) run() error {
 	c := a.c
 	if err := c.mayChangeList(); err != nil {
 		return err
@@ -34,7 +33,7 @@ func (a *attempt) run(keeps bool) error {
 	}
 	heir := a.heir()
 	err := errForgets
-	if keeps && heir < 0 {
+	if a.move.keeps && heir < 0 {
 		err = a.keepKeys()
 	}
 	if errors.Is(err, errForgets) && !a.drains {

@@ -18,14 +18,45 @@ type caller struct{ world World }
 
 // call sends a command to a server. If the server replies with an error, call returns this error.
 func (c *caller) call(server, database int, args ...string) ([]byte, error) {
-	reply, err := c.world.Call(server, database, args...)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", args[0], err)
+	sent := Call{Args: args}
+	sent.Reply, sent.Err = c.world.Call(server, database, args...)
+	return sent.result()
+}
+
+// callAll makes calls, at the same time if the World can.
+func (c *caller) callAll(calls []Call) {
+	if b, ok := c.world.(Batches); ok {
+		b.CallAll(calls)
+		return
 	}
-	if text, isError := resp.ErrorText(reply); isError {
-		return nil, fmt.Errorf("%s: %w", args[0], replyError(text))
+	for i := range calls {
+		k := &calls[i]
+		k.Reply, k.Err = c.world.Call(k.Server, k.Database, k.Args...)
 	}
-	return reply, nil
+}
+
+// result returns the results of caller.call.
+func (k *Call) result() ([]byte, error) {
+	if k.Err != nil {
+		return nil, fmt.Errorf("%s: %w", k.Args[0], k.Err)
+	}
+	if text, isError := resp.ErrorText(k.Reply); isError {
+		return nil, fmt.Errorf("%s: %w", k.Args[0], replyError(text))
+	}
+	return k.Reply, nil
+}
+
+// text returns the results of caller.callString.
+func (k *Call) text() (string, error) {
+	reply, err := k.result()
+	if err != nil || resp.IsNull(reply) {
+		return "", err
+	}
+	b, ok := resp.Bulk(reply)
+	if !ok {
+		return "", fmt.Errorf("%s: %w", k.Args[0], errReply)
+	}
+	return string(b), nil
 }
 
 // replyError is an error that a server has returned. The server has then not executed the command.
@@ -38,15 +69,9 @@ var errReply = errors.New("the server does not reply like Redis")
 // callString sends a command, and returns the reply, which must be a string or null. If the reply is null, the result
 // is "".
 func (c *caller) callString(server, database int, args ...string) (string, error) {
-	reply, err := c.call(server, database, args...)
-	if err != nil || resp.IsNull(reply) {
-		return "", err
-	}
-	b, ok := resp.Bulk(reply)
-	if !ok {
-		return "", fmt.Errorf("%s: %w", args[0], errReply)
-	}
-	return string(b), nil
+	sent := Call{Args: args}
+	sent.Reply, sent.Err = c.world.Call(server, database, args...)
+	return sent.text()
 }
 
 // callInteger sends a command, and returns the reply, which must be an integer.

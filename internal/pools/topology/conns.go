@@ -8,18 +8,21 @@ import (
 // foreignConns returns the connections from Ringmain processes to a server, except for those of this Controller and of the event
 // loops that it controls. If database is not allDatabases, the result has only the connections that use this database. The result
 // never has connections that are only used to read notices.
-func (c *Controller) foreignConns(server, database int) (conns []listedConn, err error) {
+func (c *Controller) foreignConns(server, database int) ([]listedConn, error) {
 	list, err := c.callString(server, homeDatabase, "CLIENT", "LIST")
-	if err != nil {
-		return nil, err
-	}
+	return c.foreignIn(list, database), err
+}
+
+// foreignIn is foreignConns for a reply to CLIENT LIST.
+func (c *Controller) foreignIn(list string, database int) (conns []listedConn) {
 	own := NamePrefix + c.set.Incarnation
 	for _, conn := range connsIn(list) {
-		if strings.HasPrefix(conn.name, NamePrefix) && conn.name != own && !conn.follows() && (database == allDatabases || conn.database == strconv.Itoa(database)) {
+		foreign := strings.HasPrefix(conn.name, NamePrefix) && conn.name != own && !conn.follows()
+		if foreign && (database == allDatabases || conn.database == strconv.Itoa(database)) {
 			conns = append(conns, conn)
 		}
 	}
-	return conns, nil
+	return conns
 }
 
 const allDatabases = -1

@@ -19,11 +19,13 @@ type Controller struct {
 	lists     Lists // the World, or nil if it cannot change the list
 	agreement agreement
 	recorder  recorder
+	owners    owners
 	startup   startup
 	sweeper   sweeper
 	move      *plannedMove // nil unless one is in progress; requests then wait, and servers without keys stay
 	lastMove  moveResult
 
+	file    []Listed        // the servers in the configuration, see Reach
 	latest  []report        // the reports that Run has last seen
 	known   map[string]bool // the servers that have been in use and may be emptied unasked, by the result of roster.member
 	epoch   uint64
@@ -50,12 +52,14 @@ func New(set Settings, world World) *Controller {
 	c.lists, _ = world.(Lists)
 	c.reports = make([]report, len(set.Servers))
 	c.latest = make([]report, len(set.Servers))
+	c.owners.find = set.Owner
 	c.startup.c = c
 	c.sweeper = sweeper{c: c, unsecured: map[int]*Securing{}}
 	for _, s := range set.Servers {
 		c.servers = append(c.servers, server{Listed: s, state: unserved, reason: "is not in use yet"})
 	}
 	c.hashing = set.Hashing
+	c.file = set.Servers
 	if set.Fleet == nil {
 		c.agreement = &sole{c: c}
 		c.recorder = &loopRecords{c: c}

@@ -53,7 +53,7 @@ func (a *attempt) keepKeys() error {
 // job returns the job for the copier. The new servers must have joined.
 func (a *attempt) job() (move.Job, error) {
 	c := a.c
-	job, err := JobBetween(c.layout(), a.next, c.set.Owner, a.move.takesAll)
+	job, err := JobBetween(c.layout(), a.next, c.owners.of, a.move.takesAll)
 	job.Refuge = c.set.Refuge
 	job.Lossless = c.isDurable()
 	for i := range job.Servers {

@@ -46,7 +46,9 @@ func (c *Controller) serverUses() []Use {
 		s := &c.servers[i]
 		s.refugeUsed = s.refugeUsed || anyRerouted && s.state == up && !s.dirty
 		uses[i] = Use{Listed: s.Listed, RunID: s.runID, Leftovers: s.leftovers, Recorded: s.state == rerouted && s.isRecorded()}
-		if uses[i].Drained = s.drained; s.state != up && s.Name != "" {
+		uses[i].Drained = s.drained
+		uses[i].AwaitsOperator = s.unknownData
+		if s.state != up && s.Name != "" {
 			uses[i].Down = s.reason
 		}
 	}

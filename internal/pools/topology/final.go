@@ -220,13 +220,22 @@ func (c *Controller) Leave(ctx context.Context, leaves func(Listed) bool, wake f
 // Leave. wake has the same meaning as in Drain.
 func (c *Controller) Dismiss(ctx context.Context, next []Listed, wake func()) error {
 	return c.earlyRequest(ctx, wake, func(c *Controller) error {
-		for _, s := range c.set.Servers {
-			if c.started && c.records() && !hasAddress(next, s.Address) && !hasAddress(c.list(), s.Address) {
-				c.dismiss(s)
-			}
-		}
+		c.dismissAllBut(next)
 		return nil
 	})
+}
+
+// dismissAllBut does the work of Dismiss on Run's goroutine.
+func (c *Controller) dismissAllBut(next []Listed) {
+	if !c.started || !c.records() {
+		return
+	}
+	list := c.list()
+	for _, s := range c.file {
+		if !hasAddress(next, s.Address) && !hasAddress(list, s.Address) {
+			c.dismiss(s)
+		}
+	}
 }
 
 // dismiss deletes the record on a server if it answers, and has nothing else.

@@ -16,6 +16,8 @@ type fleetScene struct {
 	model       *fleetWalk
 	// bare is the highest number of servers that lacked a notice at the same time, since it was last reset.
 	bare int
+	// placings counts the calls of Settings.Owner.
+	placings int
 }
 
 func newFleetScene(t *testing.T, servers int) *fleetScene {
@@ -31,7 +33,10 @@ func newFleetScene(t *testing.T, servers int) *fleetScene {
 	s.Controller = New(Settings{
 		Pool: "main", Servers: list, Refuge: walkRefuge, MaxOut: func(n int) int { return (n - 1) / 2 }, Incarnation: ControlName(1),
 		Interval: time.Second, Log: slog.New(slog.DiscardHandler), Fleet: &FleetSettings{}, StatusChanged: func(int, Status) {},
-		Owner: func(Layout) (func([]byte) int, error) { return func([]byte) int { return 0 }, nil },
+		Owner: func(Layout) (func([]byte) int, error) {
+			s.placings++
+			return func([]byte) int { return 0 }, nil
+		},
 	}, s.coordinator)
 	if !s.startup.run() {
 		t.Fatal("the pool is not served")
@@ -97,6 +102,23 @@ func TestNumberOfPlansDoesNotGrowWithTheNumberOfServers(t *testing.T) {
 	}
 	if few, many := epochs(3), epochs(40); few != many {
 		t.Errorf("epochs after the start, a return and a new weight: %v with 3 servers, %v with 40", few, many)
+	}
+}
+
+func TestLayoutIsNotComputedAgainForEachServerOfASweep(t *testing.T) {
+	placings := func(servers int) int {
+		s := newFleetScene(t, servers)
+		if err := s.changeList(ListChange{Action: WeighServer, Name: "n0", Weight: 2}, false); err != nil {
+			t.Fatal(err)
+		}
+		s.settles()
+		if s.hasLeftovers() {
+			t.Fatal("the sweep has not ended")
+		}
+		return s.placings
+	}
+	if few, many := placings(3), placings(40); few != many {
+		t.Errorf("the layout is computed %d times for 3 servers, and %d times for 40", few, many)
 	}
 }
 

@@ -85,19 +85,15 @@ func (a *attempt) candidate(g *findings, new Listed) Candidate {
 	return s
 }
 
-// mayJoin examines a new server before any proxy knows it. It returns an error if the server cannot join.
-func (a *attempt) mayJoin(i int, new Listed) (*findings, error) {
+// mayJoin returns a Refusal if a new server, which no proxy knows yet, cannot join.
+func (a *attempt) mayJoin(g *findings, new Listed) error {
 	c := a.c
-	refuse := func(format string, args ...any) (*findings, error) {
-		return nil, refusal("the server at " + new.Address + " " + fmt.Sprintf(format, args...))
-	}
-	g, err := c.examine(i)
-	if err != nil {
-		return refuse("cannot be used: %v. Check that it runs and accepts Ringmain's login", err)
+	refuse := func(format string, args ...any) error {
+		return refusal("the server at " + new.Address + " " + fmt.Sprintf(format, args...))
 	}
 	twin := slices.IndexFunc(c.servers, func(s server) bool { return s.Name != "" && s.runID == g.runID })
 	if twin >= 0 && twin == a.replaced { // it only gets another address
-		return g, nil
+		return nil
 	}
 	s := a.candidate(g, new)
 	s.IsMember = twin >= 0
@@ -105,7 +101,7 @@ func (a *attempt) mayJoin(i int, new Listed) (*findings, error) {
 	s.wasMember = s.wasMember || !c.records() && c.known[memberOf(new)]
 	switch s.Admission() {
 	case Admitted:
-		return g, nil
+		return nil
 	case RefusedAsMember:
 		return refuse("is server %q: correct the address", c.servers[twin].Name)
 	case RefusedAsReplica:
@@ -124,19 +120,32 @@ func (a *attempt) join(i int) error {
 	c.latest[i] = report{}
 	c.servers[i] = server{state: unserved}
 	c.lists.Connect(i, new)
-	g, err := a.mayJoin(i, new)
+	mayBeOut := a.move.insists && !a.move.keeps
+	g, err := c.examine(i)
+	switch {
+	case err == nil:
+		err = a.mayJoin(g, new)
+	case mayBeOut: // it is judged when it has a weight, like a server that was down at the start
+		err = nil
+	default:
+		err = refusal(fmt.Sprintf("the server at %s cannot be used: %v. Check that it runs and accepts Ringmain's login", new.Address, err))
+	}
 	if err != nil {
 		c.lists.Connect(i, Listed{})
 		return err
 	}
 	c.servers[i] = server{Listed: new, state: unserved, reason: unused, since: c.world.Now()}
 	c.announce()
-	if a.replaced >= 0 && a.joinWithData(i, g) {
+	if g != nil && a.replaced >= 0 && a.joinWithData(i, g) {
 		c.serve()
 		return nil
 	}
 	c.serve()
-	if c.bringBack(i) {
+	if g == nil {
+		return nil
+	}
+	inUse := c.bringBack(i)
+	if inUse || mayBeOut {
 		return nil
 	}
 	reason := cmp.Or(c.servers[i].trouble, "it does not answer")

@@ -36,13 +36,15 @@ type Layout struct {
 
 // InOrder returns the slots that have a server, see Order.
 func (l Layout) InOrder() (slots []int) {
+	ordered := make([]bool, len(l.Servers))
 	for _, i := range l.Order {
+		ordered[i] = true
 		if l.Servers[i].Name != "" {
 			slots = append(slots, i)
 		}
 	}
 	for i, s := range l.Servers {
-		if s.Name != "" && !slices.Contains(l.Order, i) {
+		if s.Name != "" && !ordered[i] {
 			slots = append(slots, i)
 		}
 	}

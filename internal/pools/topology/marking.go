@@ -16,32 +16,88 @@ return 1`
 // writeMarker writes a marker with this epoch to a server. After an error, it is unknown whether the server has stored
 // the marker.
 func (c *Controller) writeMarker(server int, epoch uint64) error {
-	s := &c.servers[server]
-	text := c.markerOf(server, epoch)
-	s.marker = unknownMarker
-	_, err := c.call(server, c.set.Refuge, "SET", MarkerKey, text)
-	var refused replyError
-	if errors.As(err, &refused) && strings.HasPrefix(string(refused), "OOM ") {
-		_, err = c.callInteger(server, c.set.Refuge, "EVAL", replaceMarker, "1", MarkerKey, text)
+	return c.writeMarkers(c.markersOf(epoch), []int{server})[0]
+}
+
+// writeMarkers is writeMarker for several servers, in no particular order. It returns an error or nil for each.
+func (c *Controller) writeMarkers(markers *markers, slots []int) []error {
+	calls := make([]Call, len(slots))
+	for n, i := range slots {
+		calls[n] = Call{Server: i, Database: c.set.Refuge, Args: []string{"SET", MarkerKey, markers.of(i, &c.servers[i])}}
+		c.servers[i].marker = unknownMarker
 	}
-	if err != nil {
-		return err
+	c.callAll(calls)
+	errs := make([]error, len(slots))
+	for n, k := range calls {
+		text := k.Args[2]
+		_, err := k.result()
+		var refused replyError
+		if errors.As(err, &refused) && strings.HasPrefix(string(refused), "OOM ") {
+			_, err = c.callInteger(k.Server, k.Database, "EVAL", replaceMarker, "1", MarkerKey, text)
+		}
+		if err == nil {
+			c.servers[k.Server].marker = text
+		}
+		errs[n] = err
 	}
-	s.marker = text
+	return errs
+}
+
+// markAll is markOthers for all servers that are up, at the same time if the World can. Only a switch may use it, because its
+// markers are valid in any order.
+func (c *Controller) markAll() error {
+	if _, atOnce := c.world.(Batches); !atOnce {
+		return c.markOthers(-1, c.epoch)
+	}
+	slots := c.inUse()
+	for n, err := range c.writeMarkers(c.markersOf(c.epoch), slots) {
+		if err != nil {
+			return fmt.Errorf("node %q: %w", c.servers[slots[n]].Name, err)
+		}
+	}
 	return nil
 }
 
 // markerOf returns the text of the marker that a server should have in the view with this epoch.
 func (c *Controller) markerOf(server int, epoch uint64) string {
-	m := marker{Pool: c.set.Pool, Epoch: epoch, Incarnation: c.set.Incarnation, RunID: c.servers[server].runID}
+	return c.markersOf(epoch).of(server, &c.servers[server])
+}
+
+// markers has what the markers of all servers have in common in one view.
+type markers struct {
+	common marker
+	slots  []int // of the servers in common.Layout
+}
+
+func (c *Controller) markersOf(epoch uint64) *markers {
+	m := marker{Pool: c.set.Pool, Epoch: epoch, Incarnation: c.set.Incarnation, Placement: c.placement()}
+	m.MaxOut = max(c.maxOut(), c.limits.highest)
 	for i := range c.servers {
 		if name := c.member(i); c.known[name] {
 			m.Servers = append(m.Servers, name)
 		}
 	}
-	m.MaxOut, m.Placement, m.Leftovers = max(c.maxOut(), c.limits.highest), c.placement(), c.servers[server].leftovers
-	if c.records() {
-		c.addRecord(&m, server)
+	if !c.records() {
+		return &markers{common: m}
+	}
+	l, slots := c.layout().compact()
+	m.Layout = &l
+	m.Phase = c.phase()
+	for k, i := range slots {
+		if m.Phase != settled && c.servers[i].state == up {
+			m.Parties = append(m.Parties, k)
+		}
+	}
+	return &markers{common: m, slots: slots}
+}
+
+// of returns the text of the marker for the server in a slot.
+func (all *markers) of(slot int, s *server) string {
+	m := all.common
+	m.RunID = s.runID
+	m.Leftovers = s.leftovers
+	if m.Layout != nil {
+		m.Self = slices.Index(all.slots, slot)
 	}
 	return m.encode()
 }
@@ -52,11 +108,12 @@ func (c *Controller) placement() string { return c.layout().placement(c.set.Refu
 // markOthers writes markers with this epoch to all servers that are up. skipped is the index of a server that gets no
 // marker, or -1 if there is none.
 func (c *Controller) markOthers(skipped int, epoch uint64) error {
+	markers := c.markersOf(epoch)
 	for i := range c.servers {
 		if i == skipped || c.servers[i].state != up {
 			continue
 		}
-		if err := c.writeMarker(i, epoch); err != nil {
+		if err := c.writeMarkers(markers, []int{i})[0]; err != nil {
 			return fmt.Errorf("node %q: %w", c.servers[i].Name, err)
 		}
 	}
@@ -67,17 +124,6 @@ func (c *Controller) markOthers(skipped int, epoch uint64) error {
 // have it.
 func (c *Controller) records() bool {
 	return c.set.Moves != nil && (!c.agreement.terms().notices || c.isDurable())
-}
-
-// addRecord adds the layout to the marker of a server.
-func (c *Controller) addRecord(m *marker, server int) {
-	l, slots := c.layout().compact()
-	m.Layout, m.Self, m.Phase = &l, slices.Index(slots, server), c.phase()
-	for k, i := range slots {
-		if c.phase() != settled && c.servers[i].state == up {
-			m.Parties = append(m.Parties, k)
-		}
-	}
 }
 
 // revoke replaces the markers of a switch that has not taken effect. A server that does not confirm this goes out: if clients wrote

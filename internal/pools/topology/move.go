@@ -61,9 +61,15 @@ type plannedMove struct {
 	intent *ListChange
 	// plan returns the change from the present layout. Each attempt calls it again.
 	plan func() (*change, error)
+	// insists is set if a cache that forgets its keys must get the layout although servers fail: it tries again, and a new server
+	// that does not answer joins as one that is out.
+	insists bool
+	// superseded reports whether the move has become pointless. It may be nil.
+	superseded func() bool
 
 	c     *Controller
 	phase phase
+	keeps bool // it tries to copy the keys, and is on the Board
 	// takesAll is set once a key has moved to a server for which the sample had none.
 	takesAll bool
 	// denied is what the servers have refused in the middle of the previous attempt, or nil.
@@ -86,7 +92,7 @@ func (c *Controller) phase() phase {
 	return c.move.phase
 }
 
-// carryOut makes a move, of which only what, intent and plan are set.
+// carryOut makes a move, of which only the fields up to superseded are set.
 func (c *Controller) carryOut(m *plannedMove) error {
 	if _, err := m.plan(); err != nil { // so that a change that is refused has no effect
 		return err
@@ -94,8 +100,9 @@ func (c *Controller) carryOut(m *plannedMove) error {
 	m.c = c
 	c.move = m
 	moves := c.set.Moves
-	if moves == nil || moves.Forgets() {
-		err := m.try(false)
+	m.keeps = moves != nil && !moves.Forgets()
+	if !m.keeps {
+		err := m.changeAtOnce()
 		c.move = nil
 		return err
 	}
@@ -108,6 +115,24 @@ func (c *Controller) carryOut(m *plannedMove) error {
 	return err
 }
 
+// changeAtOnce makes the change without the keys.
+func (m *plannedMove) changeAtOnce() error {
+	c := m.c
+	giveUp := c.world.Now().Add(recovery)
+	for {
+		err := m.try()
+		if err == nil || !m.insists || !isPassing(err) || c.world.Now().After(giveUp) {
+			return err
+		}
+		if err := m.awaitRecovery(0); err != nil {
+			return err
+		}
+		if err := m.awaitSweep(); err != nil {
+			return err
+		}
+	}
+}
+
 // persist makes attempts that keep the keys, until one succeeds or a further one is pointless.
 func (m *plannedMove) persist() error {
 	c := m.c
@@ -115,7 +140,7 @@ func (m *plannedMove) persist() error {
 		answering := c.countUp()
 		err := m.awaitSweep()
 		if err == nil {
-			err = m.try(true)
+			err = m.try()
 		}
 		if err == nil || !isPassing(err) || attempts == maxAttempts {
 			return err
@@ -132,15 +157,15 @@ func (m *plannedMove) persist() error {
 	}
 }
 
-// try makes one attempt. Unless keeps is set, the keys that move are forgotten.
-func (m *plannedMove) try(keeps bool) error {
+// try makes one attempt.
+func (m *plannedMove) try() error {
 	m.c.removeFormer()
 	ch, err := m.plan()
 	if err != nil {
 		return err
 	}
 	a := &attempt{c: m.c, move: m, change: ch}
-	return a.run(keeps)
+	return a.run()
 }
 
 // awaitRecovery pauses, and waits a while longer if fewer servers are up than answering.
@@ -180,7 +205,7 @@ func (m *plannedMove) conclude(err error) {
 // outcomeOf returns the last phase of a move with this result.
 func outcomeOf(err error) move.Phase {
 	switch {
-	case errors.Is(err, ErrCancelled):
+	case errors.Is(err, ErrCancelled), errors.Is(err, ErrSuperseded):
 		return move.Cancelled
 	case err == nil, errors.Is(err, errForgets), errors.As(err, new(unfinished)):
 		return move.Done
@@ -205,8 +230,10 @@ func (m *plannedMove) tendUntil(done func() bool) error {
 		switch {
 		case c.left || c.agreement.lost():
 			return ErrStopping
-		case c.set.Moves.Board.Cancelled():
+		case m.keeps && c.set.Moves.Board.Cancelled():
 			return ErrCancelled
+		case m.superseded != nil && m.superseded():
+			return ErrSuperseded
 		case done():
 			return nil
 		}

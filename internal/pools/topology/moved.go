@@ -85,7 +85,7 @@ func (c *Controller) traceOrigin(i int, g *findings) {
 // holdsOwnKeys reports whether at least half of a sample of a server's keys belong to it. Markers do not name their own
 // server, so this is how a starting process notices addresses that were mixed up.
 func (c *Controller) holdsOwnKeys(i int) bool {
-	owner, err := c.set.Owner(c.layout())
+	owner, err := c.owners.of(c.layout())
 	if err != nil {
 		return false
 	}

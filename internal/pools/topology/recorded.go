@@ -142,7 +142,7 @@ func (u *startup) follow(l Layout) (changed bool) {
 	c := u.c
 	next, err := l.InSlotsOf(c.list(), c.set.Slots)
 	if err == nil {
-		_, err = c.set.Owner(next)
+		_, err = c.owners.of(next)
 	}
 	if err != nil {
 		c.set.Log.Error("the record of the servers cannot be used", "pool", c.set.Pool, "cause", err)

@@ -71,40 +71,8 @@ func (c *Controller) changeList(step ListChange, byFiles bool) error {
 	return err
 }
 
-// Reach gives the pool of a sole proxy the layout in its configuration, in one move. If abandons is set, the keys of leaving servers that
-// are out are given up. wake has the same meaning as in Drain.
-func (c *Controller) Reach(ctx context.Context, file Layout, abandons bool, wake func()) error {
-	return c.moveRequest(ctx, wake, func(c *Controller) error {
-		if c.layout().Reaches(file) {
-			return nil
-		}
-		var abandoned map[string]bool
-		if abandons {
-			abandoned = c.serversOut()
-		}
-		return c.carryOut(&plannedMove{what: Differences(c.layout(), file), plan: func() (*change, error) {
-			next, err := file.InSlotsOf(c.list(), c.set.Slots)
-			if err != nil {
-				return nil, err
-			}
-			ch := &change{replaced: -1}
-			for i, s := range next.Servers {
-				switch {
-				case s.Name == "":
-				case i >= len(c.servers) || c.servers[i].Name == "":
-					ch.joins = append(ch.joins, i)
-				case c.servers[i].vacated:
-					next.Vacated = append(next.Vacated, i)
-				}
-			}
-			ch.next = next
-			return ch, cmp.Or(c.checkValid(next), c.checkInUse(next, abandoned))
-		}})
-	})
-}
-
 func (c *Controller) checkValid(next Layout) error {
-	if _, err := c.set.Owner(next); err != nil {
+	if _, err := c.owners.of(next); err != nil {
 		return refusal("the list would be invalid: " + err.Error())
 	}
 	return nil

@@ -123,3 +123,13 @@ func (r *roster) dirtyRefuges() (slots []int) {
 	}
 	return slots
 }
+
+// inUse returns the slots of the servers that are up.
+func (r *roster) inUse() (slots []int) {
+	for i := range r.servers {
+		if r.servers[i].state == up {
+			slots = append(slots, i)
+		}
+	}
+	return slots
+}

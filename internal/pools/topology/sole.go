@@ -45,7 +45,7 @@ func (a *sole) release(slot int) {
 	s := &c.servers[slot]
 	delete(c.known, c.member(slot))
 	// If a move has failed, the servers in the file keep their record, which leads a restarted proxy to the keys.
-	if s.state != up || c.records() && hasAddress(c.set.Servers, s.Address) {
+	if s.state != up || c.records() && hasAddress(c.file, s.Address) {
 		return
 	}
 	if err := c.leave(slot); err != nil {
@@ -88,17 +88,20 @@ func (a *sole) inspect(server int) bool {
 
 func (a *sole) checkAlone() error {
 	c := a.c
-	for i := range c.servers {
-		if c.servers[i].state != up {
-			continue
-		}
-		conns, err := c.foreignConns(i, allDatabases)
+	var calls []Call
+	for _, i := range c.inUse() {
+		calls = append(calls, Call{Server: i, Database: homeDatabase, Args: []string{"CLIENT", "LIST"}})
+	}
+	c.callAll(calls)
+	for _, k := range calls {
+		node := c.servers[k.Server].Name
+		list, err := k.text()
 		if err != nil {
-			return fmt.Errorf("node %q: %w", c.servers[i].Name, err)
+			return fmt.Errorf("node %q: %w", node, err)
 		}
-		if slices.ContainsFunc(conns, a.isOtherProcess) {
+		if slices.ContainsFunc(c.foreignIn(list, allDatabases), a.isOtherProcess) {
 			return refusal(fmt.Sprintf("no key moves while another proxy is connected to node %q, because topology.sole_proxy is true: "+
-				"stop that proxy", c.servers[i].Name))
+				"stop that proxy", node))
 		}
 	}
 	return nil

@@ -111,7 +111,7 @@ func (w *sweeper) beginCleaning(i int) (*cleaning, error) {
 			return nil, err
 		}
 	}
-	owner, err := c.set.Owner(c.layout())
+	owner, err := c.owners.of(c.layout())
 	if err != nil {
 		return nil, err
 	}

@@ -109,7 +109,7 @@ func (a *attempt) markSwitch(heir int) error {
 	if heir >= 0 {
 		return a.handOver(heir, a.replaced)
 	}
-	return a.c.markOthers(-1, a.c.epoch)
+	return a.c.markAll()
 }
 
 // completeSwitch serves the layout whose markers all servers have confirmed.

@@ -112,6 +112,21 @@ type World interface {
 	ForgetMissed(server int)
 }
 
+// Batches is a World that can call several servers at the same time. A switch then holds commands for a few round trips, however many
+// servers there are.
+type Batches interface {
+	// CallAll is World.Call for each element. It sets their results.
+	CallAll([]Call)
+}
+
+// Call is a command for Batches.CallAll, and its result.
+type Call struct {
+	Server, Database int
+	Args             []string
+	Reply            []byte
+	Err              error
+}
+
 // Vacated says which databases of a server lose keys in a change: only the refuge if Refuge is set, and otherwise all
 // databases except the refuge.
 type Vacated struct {
@@ -126,6 +141,8 @@ type Use struct {
 	Listed
 	Down, RunID                  string
 	Drained, Leftovers, Recorded bool
+	// AwaitsOperator is set if the server stays out until Adopt. Plans do not have it.
+	AwaitsOperator bool
 }
 
 // Missed says which changes a server has missed while it was out. Keys has the names of the server's keys that clients

@@ -52,7 +52,7 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt string) situation {
 	self := g.marker.self()
 	at.lostCopies = c.hasLostCopies(i, g)
 	at.otherRecord = g.marked && c.contradicts(&g.marker)
-	at.onlyRecorded = c.set.Previous == nil && !hasAddress(c.set.Servers, s.Address)
+	at.onlyRecorded = c.set.Previous == nil && !hasAddress(c.set.Servers, s.Address) && !hasAddress(c.file, s.Address)
 	at.markerName = self.Name
 	at.otherName = self.Name != s.Name
 	at.otherAddress = self.Address != s.Address
@@ -193,7 +193,7 @@ func (c *Controller) cleanUp(i int, runID string) (emptied string, err error) {
 
 // checkOwnKeys returns an error unless all keys on a server without a marker belong there. The server then waits for an operator.
 func (c *Controller) checkOwnKeys(i int, at situation) error {
-	owner, err := c.set.Owner(c.layout())
+	owner, err := c.owners.of(c.layout())
 	if err != nil {
 		return err
 	}
