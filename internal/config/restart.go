@@ -129,6 +129,20 @@ func (c *Config) ReplacedPools(next *Config) map[string]bool {
 	return replaced
 }
 
+// ChangesOnlyLayout reports whether a managed pool could keep its connections in a reload, but for its nodes and hash settings.
+func (c *Config) ChangesOnlyLayout(next *Config, pool string) bool {
+	before, after := c.Pools[pool], next.Pools[pool]
+	if before == nil || after == nil || !before.IsManaged() || !after.IsManaged() {
+		return false
+	}
+	return !slices.ContainsFunc(c.Changes(next), func(change Change) bool {
+		if !strings.HasPrefix(change.Path, "pools.") || poolOf(change) != pool {
+			return false
+		}
+		return !changeableNodes.MatchString(change.Path) && !hashSettings.MatchString(change.Path) && !c.changesInPlace(next, change)
+	})
+}
+
 // CheckUpgrade returns an error if a new process must not take over with the configuration next, because a pool begins or ceases to
 // be managed: only a reload hands over the state of its servers.
 func (c *Config) CheckUpgrade(next *Config) error {

@@ -29,6 +29,7 @@ type Change struct {
 
 	plan      *pipeline.Change // from Prepare on
 	next      *state           // from Prepare on
+	aimed     []*pool          // from Prepare on, see keepControllers
 	frozen    []*rerouting.Sole
 	handovers []*handover
 }
@@ -140,6 +141,7 @@ func (c *Change) check(ctx context.Context) error {
 // Prepare finds the servers of new pools, plans the change, and hands keys over. If it returns nil, the caller must call Use soon. After an error,
 // nothing has changed.
 func (all *Pools) Prepare(ctx context.Context, c *Change) (err error) {
+	c.keepControllers()
 	for _, p := range c.replaced() {
 		// Otherwise, the new version could begin with servers that this one has already left.
 		all.world.Wait(context.Background(), pace.Never, p.turn)
@@ -236,6 +238,7 @@ func (all *Pools) apply(c *Change) {
 			p.start()
 		}
 	}
+	c.aim()
 	for _, p := range c.replaced() {
 		p.closeEmbedded(c.made[p.name])
 		all.log.Info("pool replaced, because its settings have changed", "pool", p.name)

@@ -44,6 +44,7 @@ type moveRun struct {
 type moveCase struct {
 	fleet, durable bool
 	split          bool        // the pool has split_transactions, and clients send only transactions
+	forgets        bool        // the cache has moves.keys: forget
 	faults         []moveFault // to choose from
 	mutant         moveMutant
 }
@@ -68,6 +69,12 @@ func newMoveRun(seed uint64, trace io.Writer, c moveCase) *moveRun {
 	r.settings = func() string {
 		return fmt.Sprintf("    %s\n    %s\n    moves: {rate: 300, max_pause: 100ms}\n    timeouts: {connect: 100ms, request: %s, slow: 3s}\n",
 			mode, r.hashing, []string{"200ms", "3s"}[seed/4%2])
+	}
+	if c.forgets {
+		keeping := r.settings
+		r.settings = func() string { return strings.Replace(keeping(), "moves: {", "moves: {keys: forget, ", 1) }
+		r.calm = false // servers that leave keep their keys
+		r.mayLose()
 	}
 	r.observe = r.executes
 	r.startProcesses(r.listed)
@@ -169,7 +176,7 @@ func (r *moveRun) change() {
 	switch kind := rng.IntN(8); {
 	case kind == 0:
 		r.hashing = map[bool]string{true: "distribution: modula", false: "distribution: ketama"}[strings.HasSuffix(r.hashing, "ketama")]
-	case kind == 1 && len(r.listed) > 1:
+	case kind == 1 && len(r.listed) > 1 && !r.forgets: // its drains reroute, which is no move
 		r.operate(func(ctx context.Context, to rerouting.Rerouter) error {
 			return to.Drain(ctx, max(0, to.Slot(step.Name)))
 		})
@@ -371,6 +378,14 @@ func TestKeysMoveWithoutOldValuesAndDurablePoolsLoseNone(t *testing.T) {
 	if _, _, replay := oneSeed(t); !replay && (total.restored < 10*n || total.switches < n || total.ambushed < n/2 || total.hits < total.reads/3) {
 		t.Error("the runs have too few moves and faults, or too many, to prove anything")
 	}
+}
+
+func TestSoleProxyThatForgetsTheKeysThatMoveHasNoOldValues(t *testing.T) {
+	explore(t, tier.Seeds(100, 20_000), func(seed uint64, trace io.Writer) error {
+		step := []string{"", "SWITCH", "SELECT"}[seed%3] // SELECT is in the handshake with a server that joins
+		_, err := runMoves(seed, trace, moveCase{forgets: true, faults: allMoveFaults, mutant: moveMutant{step: step}})
+		return err
+	})
 }
 
 // The proxy is killed during a switch, and its successor cannot tell where the keys are. The next change replaces all servers.

@@ -73,11 +73,30 @@ var errReplySize = errors.New("the reply is too long")
 
 // Call sends a command to a database of a server, and returns the reply.
 func (c *Control) Call(ctx context.Context, server, database int, args ...string) ([]byte, error) {
+	return c.await(ctx, c.send(ctx, server, database, args))
+}
+
+// CallAll implements topology.Batches.
+func (c *Control) CallAll(ctx context.Context, calls []topology.Call) {
+	var pending []*receiver
+	for _, k := range calls {
+		pending = append(pending, c.send(ctx, k.Server, k.Database, k.Args))
+	}
+	for i, a := range pending {
+		calls[i].Reply, calls[i].Err = c.await(ctx, a)
+	}
+}
+
+func (c *Control) send(ctx context.Context, server, database int, args []string) *receiver {
 	a := &receiver{done: make(chan struct{})}
 	c.OnServer(ctx, server, func(s *backend.Server) {
 		const protocol, mayWrite, slow = 2, true, false
 		s.Conn(protocol, database).Send(a, 0, resp.AppendCommand(nil, args...), mayWrite, slow)
 	})
+	return a
+}
+
+func (c *Control) await(ctx context.Context, a *receiver) ([]byte, error) {
 	if !c.World.Wait(ctx, pace.Never, a.done) {
 		return nil, ctx.Err()
 	}

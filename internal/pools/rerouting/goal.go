@@ -1,6 +1,7 @@
 package rerouting
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,15 +19,24 @@ type pursuit struct {
 	again chan struct{} // makes pursue begin the attempt
 
 	mu      sync.Mutex
-	attempt *attempt // the one that runs or is due, or nil
-	trouble error    // the result of the latest one
+	file    topology.Layout // in the configuration
+	attempt *attempt        // the one that runs or is due, or nil
+	trouble error           // the result of the latest one
+	stopped bool
 }
 
 // attempt is a call of topology.Controller.Reach.
 type attempt struct {
+	file     topology.Layout
 	abandons bool
-	done     chan struct{} // closed when err is set
+	cancel   context.CancelCauseFunc // nil until it runs
+	done     chan struct{}           // closed when err is set
 	err      error
+}
+
+func (a *attempt) finish(err error) {
+	a.err = err
+	close(a.done)
 }
 
 // The pause before another attempt doubles from firstRetry to lastRetry.
@@ -36,26 +46,36 @@ const firstRetry, lastRetry = 2 * time.Second, 30 * time.Second
 func (p *pursuit) due(abandons bool) *attempt {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	return p.dueLocked(abandons)
+}
+
+func (p *pursuit) dueLocked(abandons bool) *attempt {
 	if p.attempt == nil {
-		p.attempt = &attempt{abandons: abandons, done: make(chan struct{})}
+		p.attempt = &attempt{file: p.file, abandons: abandons, done: make(chan struct{})}
 	}
 	return p.attempt
 }
 
-// stop makes the present attempt and all later ones fail.
-func (p *pursuit) stop() {
-	a := p.due(true)
-	a.err = topology.ErrStopping
-	close(a.done)
+// begin returns the attempt that is due. cancel ends it if the file changes.
+func (p *pursuit) begin(cancel context.CancelCauseFunc) *attempt {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	a := p.dueLocked(false)
+	a.cancel = cancel
+	return a
 }
 
-// end ends an attempt, and reports whether the previous one had another result.
+// end ends an attempt, unless it was superseded, and reports whether the previous one had another result.
 func (p *pursuit) end(a *attempt, err error) (differs bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.attempt != a {
+		return false
+	}
 	differs = fmt.Sprint(err) != fmt.Sprint(p.trouble)
-	a.err, p.attempt, p.trouble = err, nil, err
-	close(a.done)
+	p.attempt = nil
+	p.trouble = err
+	a.finish(err)
 	select {
 	case <-p.again:
 	default:
@@ -63,22 +83,83 @@ func (p *pursuit) end(a *attempt, err error) (differs bool) {
 	return differs
 }
 
+// aim supersedes the present attempt by one for another file.
+func (p *pursuit) aim(file topology.Layout) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.stopped {
+		return
+	}
+	if a := p.attempt; a != nil {
+		if a.cancel != nil {
+			a.cancel(topology.ErrSuperseded)
+		}
+		a.finish(topology.ErrSuperseded)
+	}
+	p.file = file
+	p.trouble = nil
+	p.attempt = nil
+	p.dueLocked(false)
+}
+
+// stop makes the present attempt and all later ones fail.
+func (p *pursuit) stop() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.stopped = true
+	p.dueLocked(true).finish(topology.ErrStopping)
+}
+
+// state returns the layout in the configuration, and whether an attempt runs or is due.
+func (p *pursuit) state() (file topology.Layout, pending bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.file, p.attempt != nil && !p.stopped
+}
+
 // pursue moves the keys from the recorded layout to that of the configuration, until ctx ends.
 func (r *Sole) pursue(ctx context.Context) {
 	w := r.control.World
 	w.Wait(ctx, pace.Never, r.served)
 	for pause := firstRetry; ctx.Err() == nil; {
-		a := r.goal.due(false)
-		err := r.controller.Reach(ctx, r.file, a.abandons, r.WakeUp)
-		if r.goal.end(a, err) && err != nil && ctx.Err() == nil && !errors.Is(err, topology.ErrStopping) {
-			r.log.Warn(r.Outlook(nil), "pool", r.pool)
-		}
+		err := r.reach(ctx)
 		until := pace.Never
-		if err != nil && !topology.NeedsOperator(err) {
-			until, pause = w.Clock()+pause, min(2*pause, lastRetry)
+		if err == nil || errors.Is(err, topology.ErrSuperseded) {
+			pause = firstRetry
+		} else if !topology.NeedsOperator(err) {
+			until = w.Clock() + pause
+			pause = min(2*pause, lastRetry)
 		}
 		w.Wait(ctx, until, r.goal.again)
 	}
+}
+
+// reach makes the attempt that is due.
+func (r *Sole) reach(running context.Context) error {
+	ctx, cancel := context.WithCancelCause(running)
+	defer cancel(nil)
+	a := r.goal.begin(cancel)
+	err := r.controller.Reach(ctx, a.file, a.abandons, r.WakeUp)
+	if r.goal.end(a, err) && err != nil && running.Err() == nil && !errors.Is(err, topology.ErrStopping) {
+		r.log.Warn(r.Outlook(nil), "pool", r.pool)
+	}
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+// CanAim reports whether the controller can go on with the layout of another configuration. If not, a new one must examine the
+// servers: the pool is not in use, rerouting has ended, a server waits for an operator, or the server slots are too few.
+func (r *Sole) CanAim(next *config.Pool) bool {
+	if !r.IsServed() || r.Trouble() != "" || r.awaitsOperator.Load() {
+		return false
+	}
+	_, err := LayoutOf(next).InSlotsOf(r.Layout().Servers, len(r.options))
+	return err == nil
+}
+
+// Aim makes the keys move to the layout of a new configuration, and cancels a move to an earlier one. It does not wait.
+func (r *Sole) Aim(ctx context.Context, next *config.Pool) {
+	r.goal.aim(LayoutOf(next))
+	r.TakeUp(ctx)
 }
 
 // TakeUp implements Rerouter.
@@ -91,7 +172,13 @@ func (r *Sole) TakeUp(context.Context) {
 
 // Settle implements Rerouter.
 func (r *Sole) Settle(ctx context.Context, force bool) error {
-	if !r.IsServed() || r.Layout().Reaches(r.file) && !r.board.Status().Active() {
+	if !r.IsServed() {
+		file, _ := r.goal.state()
+		if err := r.controller.AwaitStart(ctx, file, r.WakeUp); err != nil || !r.IsServed() {
+			return err
+		}
+	}
+	if file, pending := r.goal.state(); !pending && r.Layout().Reaches(file) && !r.board.Status().Active() {
 		return nil
 	}
 	for {
@@ -99,6 +186,10 @@ func (r *Sole) Settle(ctx context.Context, force bool) error {
 		r.TakeUp(ctx)
 		if !r.control.World.Wait(ctx, pace.Never, a.done) {
 			return ctx.Err()
+		}
+		if errors.Is(a.err, topology.ErrSuperseded) {
+			force = false // the operator has not confirmed a loss by the later file
+			continue
 		}
 		if !force || a.abandons || !errors.As(a.err, new(topology.Refusal)) || topology.NeedsOperator(a.err) {
 			return a.err
@@ -110,7 +201,7 @@ func (r *Sole) Settle(ctx context.Context, force bool) error {
 func (r *Sole) Outlook(*config.Pool) string {
 	r.goal.mu.Lock()
 	defer r.goal.mu.Unlock()
-	if r.goal.trouble == nil || r.Layout().Reaches(r.file) {
+	if r.goal.trouble == nil || r.Layout().Reaches(r.goal.file) {
 		return ""
 	}
 	return "the pool keeps its earlier servers: " + Stopped(r.goal.trouble.Error(), topology.NeedsOperator(r.goal.trouble))

@@ -24,7 +24,7 @@ import (
 )
 
 // Sole manages a pool that no other proxy uses. It executes the decisions of the pool's topology.Controller, for which it implements
-// topology.World and topology.Lists.
+// topology.World, topology.Lists and topology.Batches.
 type Sole struct {
 	host       Pool
 	log        *slog.Logger
@@ -33,9 +33,8 @@ type Sole struct {
 	scope      router.Scope
 	first      int // index of the pool's first server
 	pool       string
-	refuge     int             // as in topology.Settings
-	isFirst    bool            // the pool was not managed before the reload that made this rerouter
-	file       topology.Layout // in the configuration
+	refuge     int  // as in topology.Settings
+	isFirst    bool // the pool was not managed before the reload that made this rerouter
 	control    Control
 	ctx        context.Context // the context of the method Run
 	wake       chan struct{}
@@ -48,6 +47,8 @@ type Sole struct {
 	used     atomic.Pointer[topology.Layout] // by the event loops
 	board    *move.Board
 	goal     pursuit
+	// awaitsOperator is set while a server stays out until Adopt.
+	awaitsOperator atomic.Bool
 }
 
 // Handover is what a reload tells the rerouter that it starts. It is empty when the process starts.
@@ -61,9 +62,11 @@ func NewSole(s Settings, from Handover) *Sole {
 	name, pool, previous := s.Name, s.Pool.Config(), from.Previous
 	scope, _ := s.Snapshot.ScopeOf(name)
 	r := &Sole{host: s.Pool, log: s.Log, options: s.Options[:len(s.Options)-1], pool: name, refuge: pool.Refuge(), isFirst: previous != nil && !previous.HasRerouted(),
-		scope: scope, first: int(s.Snapshot.AllPlaces(scope).First), control: Control{World: s.World, Loop: s.Loop}, file: LayoutOf(pool), board: NewBoard(s.Pool),
+		scope: scope, first: int(s.Snapshot.AllPlaces(scope).First), control: Control{World: s.World, Loop: s.Loop}, board: NewBoard(s.Pool),
 		wake: make(chan struct{}, 1), served: make(chan struct{}), goal: pursuit{again: make(chan struct{}, 1)}}
-	r.used.Store(&r.file)
+	file := LayoutOf(pool)
+	r.used.Store(&file)
+	r.goal.file = file
 	r.goal.due(from.Forced)
 	for i, opt := range r.options {
 		opt.Changed = func() {
@@ -72,7 +75,7 @@ func NewSole(s Settings, from Handover) *Sole {
 		}
 	}
 	r.controller = topology.New(topology.Settings{
-		Pool: name, Servers: r.file.Servers, Hashing: r.file.Hashing, Slots: len(r.options), Owner: topology.Layout.Owner,
+		Pool: name, Servers: file.Servers, Hashing: file.Hashing, Slots: len(r.options), Owner: topology.Layout.Owner,
 		Refuge: r.refuge, Flush: pool.OnNodeReturn == "flush", MaxOut: pool.MaxDownOf, Interval: time.Duration(pool.Health.Interval),
 		Incarnation: strings.TrimPrefix(s.Options[0].ClientName, topology.NamePrefix), Previous: previous, Forced: from.Forced,
 		Moves: s.Moves(func() context.Context { return r.ctx }, r.board), Await: Await(s.World), Log: s.Log,
@@ -219,6 +222,9 @@ func (r *Sole) Call(server, database int, args ...string) ([]byte, error) {
 	return r.control.Call(r.ctx, server, database, args...)
 }
 
+// CallAll implements topology.Batches.
+func (r *Sole) CallAll(calls []topology.Call) { r.control.CallAll(r.ctx, calls) }
+
 // TakeOut implements topology.World.
 func (r *Sole) TakeOut(server int, reason string) {
 	r.host.OnLoops(r.ctx, func(s *proxyservers.Set) { s.TakeOut(r.first+server, reason) })
@@ -292,6 +298,7 @@ func (r *Sole) Serve(next router.View, uses []topology.Use) {
 		panic("the controller has not checked a layout: " + err.Error())
 	}
 	r.used.Store(&l)
+	r.awaitsOperator.Store(slices.ContainsFunc(uses, func(u topology.Use) bool { return u.AwaitsOperator }))
 	if !r.IsServed() {
 		close(r.served)
 	}
