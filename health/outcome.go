@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 
 	"github.com/redis/go-redis/v9"
@@ -105,8 +106,8 @@ func roleOf(reply *redis.Cmd) (role, link string) {
 
 // roleIn is roleOf for the reply to INFO replication.
 func roleIn(info string) (role, link string) {
-	for line := range strings.Lines(info) {
-		switch name, value, _ := strings.Cut(strings.TrimSpace(line), ":"); {
+	for name, value := range serverinfo.Info(info).Fields() {
+		switch {
 		case name == "role":
 			role = strings.Replace(value, "replica", "slave", 1)
 		case name == "master_link_status" && value == "up":

@@ -11,8 +11,8 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/serverinfo"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/wholepool"
 )
@@ -64,7 +64,7 @@ func getsServers(before, after *config.Pool) bool {
 // all its scripts count.
 func otherScripts(ctx context.Context, a *direct.Access, address string, known []string) (n int64) {
 	_ = a.Do(ctx, address, func(client *redis.Client) error {
-		n = move.Info(client.Info(ctx, "memory").Val()).Number("number_of_cached_scripts")
+		n = serverinfo.Info(client.Info(ctx, "memory").Val()).Number("number_of_cached_scripts")
 		if n == 0 {
 			return nil
 		}

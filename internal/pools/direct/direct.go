@@ -138,13 +138,6 @@ func Databases(ctx context.Context, client redis.Cmdable) (list []int, err error
 	return list, err
 }
 
-// InfoField returns a value in the reply to INFO, or "".
-func InfoField(info, name string) string {
-	_, rest, _ := strings.Cut(info, "\n"+name+":")
-	value, _, _ := strings.Cut(rest, "\n")
-	return strings.TrimSpace(value)
-}
-
 // ScanPage executes one SCAN in a database. match can be "".
 func ScanPage(ctx context.Context, client *redis.Client, database int, cursor uint64, match string) (keys []string, next uint64, err error) {
 	var page *redis.ScanCmd

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/config"
+	"ringmain/internal/serverinfo"
 )
 
 // Feature is something that Ringmain only does on a server that lets it.
@@ -199,7 +200,7 @@ func parseTry(try string) (name string, args []any) {
 // tryFence kills a second connection, like the fence. It returns what the server lacks for this.
 func (a *Access) tryFence(ctx context.Context, client *redis.Client, address string) (missing []string, _ error) {
 	info, err := client.Info(ctx, "server").Result()
-	if err != nil || InfoField(info, "run_id") == "" {
+	if err != nil || serverinfo.Info(info).RunID() == "" {
 		return []string{"run_id"}, err
 	}
 	err = a.Do(ctx, address, func(victim *redis.Client) error {

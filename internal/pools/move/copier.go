@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/serverinfo"
 )
 
 // Copier carries out one attempt of a Job. Its owner calls Open, Start, State until it is ready, Seal and Close, on one goroutine.
@@ -317,7 +318,7 @@ func (c *Copier) scan() {
 
 // findDatabases adds the databases that have keys now to those of a giver.
 func (c *Copier) findDatabases(g *party) {
-	numbers, _ := g.info("keyspace").Databases(c.job.Refuge)
+	numbers, _ := Databases(g.info("keyspace"), c.job.Refuge)
 	for _, database := range numbers {
 		if !slices.Contains(g.databases, database) {
 			g.databases = append(g.databases, database)
@@ -410,7 +411,7 @@ func (c *Copier) checkEvictions() {
 		t.flush()
 	}
 	for _, t := range c.takers {
-		if n := Info(t.expect("INFO").text()).Number("evicted_keys") - t.evicted; n > 0 && c.job.Lossless {
+		if n := serverinfo.Info(t.expect("INFO").text()).Number("evicted_keys") - t.evicted; n > 0 && c.job.Lossless {
 			t.stop(Impossible("node %q is full, and has evicted %d keys: raise its maxmemory", t.Name, n))
 		}
 	}

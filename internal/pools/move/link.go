@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
 
@@ -120,7 +121,7 @@ func (l *link) logIn() {
 		l.check("HELLO", r)
 	}
 	l.do("CLIENT", "SETNAME", l.Way.Name)
-	if runID := l.info("server").Text("run_id"); l.RunID != "" && runID != l.RunID {
+	if runID := l.info("server").RunID(); l.RunID != "" && runID != l.RunID {
 		l.stop(fmt.Errorf("node %q has been restarted", l.Name))
 	}
 }
@@ -238,7 +239,9 @@ func (l *link) do(args ...string) reply {
 	return l.expect(args[0])
 }
 
-func (l *link) info(section string) Info { return Info(l.do("INFO", section).text()) }
+func (l *link) info(section string) serverinfo.Info {
+	return serverinfo.Info(l.do("INFO", section).text())
+}
 
 // use selects a database. It returns the server's error if there is no such database. No other reply may be pending.
 func (l *link) use(database int) (refusal string) {

@@ -2,9 +2,9 @@ package move
 
 import (
 	"bytes"
-	"strconv"
 	"strings"
 
+	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
 
@@ -74,31 +74,13 @@ func (r reply) page() (cursor string, elements []string) {
 	return "", nil
 }
 
-// Info is the reply to INFO.
-type Info string
-
-// Text returns the value of a field, or "".
-func (i Info) Text(name string) string {
-	_, rest, _ := strings.Cut(string(i), "\n"+name+":")
-	value, _, _ := strings.Cut(rest, "\n")
-	return strings.TrimSpace(value)
-}
-
-// Number returns the value of a field, or 0.
-func (i Info) Number(name string) int64 {
-	n, _ := strconv.ParseInt(i.Text(name), 10, 64)
-	return n
-}
-
-// Databases returns the numbers of the databases with keys, in ascending order, and the number of keys in each. It leaves out the
-// refuge, unless that is 0.
-func (i Info) Databases(refuge int) (numbers []int, keys []int64) {
-	for line := range strings.Lines(string(i)) {
-		name, fields, found := strings.Cut(line, ":keys=")
-		count, _, _ := strings.Cut(fields, ",")
-		database, err := strconv.Atoi(strings.TrimPrefix(name, "db"))
-		if n, _ := strconv.ParseInt(strings.TrimSpace(count), 10, 64); found && err == nil && (database != refuge || refuge == 0) {
-			numbers, keys = append(numbers, database), append(keys, n)
+// Databases returns the numbers of the databases with keys in a reply to INFO, in ascending order, and the number of keys in each. It
+// leaves out the refuge, unless that is 0.
+func Databases(info serverinfo.Info, refuge int) (numbers []int, keys []int64) {
+	for database := range info.Databases() {
+		if database.Number != refuge || refuge == 0 {
+			numbers = append(numbers, database.Number)
+			keys = append(keys, max(0, database.Keys))
 		}
 	}
 	return numbers, keys

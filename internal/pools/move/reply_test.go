@@ -4,13 +4,14 @@ import (
 	"slices"
 	"testing"
 
+	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
 
 func TestDatabasesLeaveOutTheRefuge(t *testing.T) {
-	const info = Info("# Keyspace\r\ndb0:keys=7,expires=0\r\ndb3:keys=2,expires=1\r\ndb15:keys=1\r\nother:keys=4\r\n")
+	const info = serverinfo.Info("# Keyspace\r\ndb0:keys=7,expires=0\r\ndb3:keys=2,expires=1\r\ndb15:keys=1\r\nother:keys=4\r\n")
 	for refuge, want := range map[int][]int{0: {0, 3, 15}, 15: {0, 3}} {
-		if numbers, keys := info.Databases(refuge); !slices.Equal(numbers, want) || keys[1] != 2 {
+		if numbers, keys := Databases(info, refuge); !slices.Equal(numbers, want) || keys[1] != 2 {
 			t.Errorf("with the refuge %d: %v and %v", refuge, numbers, keys)
 		}
 	}
@@ -29,7 +30,7 @@ func FuzzPieces(f *testing.F) {
 		}
 		r := reply(whole)
 		r.field("name").number()
-		if numbers, keys := Info(r.text()).Databases(15); len(numbers) != len(keys) {
+		if numbers, keys := Databases(serverinfo.Info(r.text()), 15); len(numbers) != len(keys) {
 			t.Errorf("%d databases have %d counts", len(numbers), len(keys))
 		}
 		for name, k := range kinds {

@@ -2,10 +2,10 @@ package topology
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/serverinfo"
 )
 
 // findings are the results of examining a server, see Controller.examine.
@@ -71,10 +71,10 @@ func (c *Controller) findKeys(server, own int) (data, refuge bool, err error) {
 	if err != nil {
 		return false, false, err
 	}
-	for line := range strings.Lines(info) {
-		database, keys, ok := keysIn(line)
-		if ok && database == c.set.Refuge {
-			keys -= own
+	for database := range serverinfo.Info(info).Databases() {
+		keys := database.Keys
+		if database.Number == c.set.Refuge {
+			keys -= int64(own)
 			refuge = keys > 0 && !c.isDurable()
 		}
 		data = data || keys > 0
@@ -82,21 +82,9 @@ func (c *Controller) findKeys(server, own int) (data, refuge bool, err error) {
 	return data, refuge, nil
 }
 
-// keysIn parses a line of INFO keyspace, such as db0:keys=1,expires=0.
-func keysIn(line string) (database, keys int, ok bool) {
-	name, fields, ok := strings.Cut(strings.TrimSpace(line), ":keys=")
-	if !ok {
-		return 0, 0, false
-	}
-	count, _, _ := strings.Cut(fields, ",")
-	database, err := strconv.Atoi(strings.TrimPrefix(name, "db"))
-	keys, err2 := strconv.Atoi(count)
-	return database, keys, err == nil && err2 == nil
-}
-
 // databases returns the databases of a server that have keys, except for the refuge.
 func (c *Controller) databases(i int) ([]int, error) {
 	info, err := c.callString(i, homeDatabase, "INFO", "keyspace")
-	numbers, _ := move.Info(info).Databases(c.set.Refuge)
+	numbers, _ := move.Databases(serverinfo.Info(info), c.set.Refuge)
 	return numbers, err
 }
