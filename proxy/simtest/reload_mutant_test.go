@@ -82,8 +82,9 @@ func TestMistakesInAReloadAreCaught(t *testing.T) {
 	const seeds = 1000
 	for name, m := range reloadMutants {
 		t.Run(name, func(t *testing.T) {
-			seed, err := firstFailure(seeds, func(seed uint64, trace io.Writer) error {
-				_, err := reloadUnderFaults(seed, trace, m)
+			seed, err := firstFailure(seeds, func(seed uint64, trace io.Writer) (err error) {
+				defer func() { _ = recover() }() // a mutant that crashes says nothing about the checks
+				_, err = reloadUnderFaults(seed, trace, m)
 				return err
 			})
 			if err == nil {

@@ -162,7 +162,7 @@ func newReloader(seed uint64, trace io.Writer, m reloadMutant, t tap) *reloader 
 	}
 	r.cores = r.proxy.cores
 	r.snapshot = r.cores[0].Servers.Snapshot()
-	r.firstNear = r.proxy.cfg.Near
+	r.firstNear = r.proxy.pools.Table().Near
 	r.listener = r.listen(proxyAddress, "")
 	r.bound = r.listen(boundAddress, boundPool)
 	if seed%2 == 0 {
