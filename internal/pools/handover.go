@@ -156,32 +156,40 @@ func (h *handover) copy(ctx context.Context, fence func(context.Context) error) 
 	h.board.Update(func(s *move.Status) { s.Phase, s.Total, s.Shifts = move.Copying, e.Stored, e.Shifts })
 	copier.Start()
 	w := h.from.all.world
-	tick, limit := pace.Every(w, cleaningInterval/4), time.Duration(h.to.Config().Moves.MaxPause)
-	for seals, due := 0, w.Now(); tick.Wait(ctx, nil); {
-		switch s := copier.State(); {
-		case h.board.Cancelled():
-			return topology.ErrCancelled
-		case s.Err != nil:
-			return s.Err
-		case !s.Ready || w.Now().Before(due):
-			continue
-		case fence == nil:
-			return copier.Seal(embeddedSeal)
+	tick := pace.Every(w, cleaningInterval/4)
+	limit := time.Duration(h.to.Config().Moves.MaxPause)
+	await := func(ready func() bool) error {
+		for tick.Wait(ctx, nil) {
+			if h.board.Cancelled() {
+				return topology.ErrCancelled
+			}
+			if ready() {
+				return nil
+			}
 		}
-		h.board.Update(func(s *move.Status) { s.Phase = move.Switching })
+		return ctx.Err()
+	}
+	try := func() error {
 		h.hold()
-		if err = fence(ctx); err == nil {
-			err = copier.Seal(limit)
-		}
-		if !errors.Is(err, move.ErrSlow) {
+		if err := fence(ctx); err != nil {
 			return err
 		}
-		if h.resume(); seals == maxHandoverSeals {
-			return copier.TooSlow(limit)
+		err := copier.Seal(limit)
+		if errors.Is(err, move.ErrSlow) {
+			h.resume()
 		}
-		seals, due = seals+1, w.Now().Add(handoverPause)
+		return err
 	}
-	return ctx.Err()
+	sw := move.Switch{
+		MaxSeals: maxHandoverSeals, Pause: handoverPause, MaxPause: func() time.Duration { return limit },
+		Now: w.Now, Await: await, Try: try,
+	}
+	if fence == nil { // commands wait already, so there is one long seal
+		sw.MaxSeals = 1
+		limit = embeddedSeal
+		sw.Try = func() error { return copier.Seal(embeddedSeal) }
+	}
+	return copier.SwitchOver(sw)
 }
 
 // hold makes the commands for the pool wait, and waits until none is pending.

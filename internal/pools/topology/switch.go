@@ -2,35 +2,26 @@ package topology
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
 	"ringmain/internal/pools/move"
 )
 
-// switchOver waits for the copier, and switches to the next layout as soon as the last changes can be copied in time.
+// switchOver waits for the copier, and switches to the next layout. Meanwhile, the Controller tends the servers.
 func (a *attempt) switchOver() error {
 	c := a.c
 	terms := c.agreement.terms()
-	for seals, due := 1, c.world.Now(); ; seals++ {
+	await := func(ready func() bool) error {
 		err := a.move.tendUntil(func() bool {
-			s := a.copier.State()
-			return a.checkStates() != nil || s.Err != nil || s.Ready && !c.world.Now().Before(due) && !c.agreement.findsBusy()
+			return a.checkStates() != nil || a.copier.State().Err != nil || ready() && !c.agreement.findsBusy()
 		})
-		if err := cmp.Or(err, a.checkStates(), a.copier.State().Err); err != nil {
-			return err
-		}
-		c.set.Moves.Board.Update(func(s *move.Status) { s.Phase = move.Switching })
-		if err := a.giveKeys(); !errors.Is(err, move.ErrSlow) {
-			return err
-		}
-		if seals == terms.maxSeals {
-			return a.copier.TooSlow(c.set.Moves.MaxPause())
-		}
-		c.set.Moves.Board.Update(func(s *move.Status) { s.Note = "the switch takes too long, because " + a.copier.State().Burden })
-		due = c.world.Now().Add(terms.sealPause)
+		return cmp.Or(err, a.checkStates())
 	}
+	return a.copier.SwitchOver(move.Switch{
+		MaxSeals: terms.maxSeals, Pause: terms.sealPause, MaxPause: c.set.Moves.MaxPause,
+		Now: c.world.Now, Await: await, Try: a.giveKeys,
+	})
 }
 
 // giveKeys brings the next layout into force. Servers that are not in it keep their slots, but have no keys any more. Without a
