@@ -81,7 +81,8 @@ func (c *Change) checkLossless(ctx context.Context, pool string) error {
 	if slices.Contains(slices.Collect(maps.Values(c.Moved)), true) {
 		return nil // the present address of such a node is no longer of use
 	}
-	switch f := c.forecast(ctx, p); {
+	servers := max(len(p.served().Nodes), len(next.Nodes))
+	switch f := c.forecast(ctx, p, surveyTimeout+time.Duration(servers)*surveyPerServer); {
 	case f.Err != nil && !errors.Is(f.Err, move.ErrDenied):
 		return fmt.Errorf("pool %s: its keys cannot move: %w. All its old and new servers must answer, with the same auth and tls: check this, then reload again", pool, f.Err)
 	case f.Err != nil, f.Full != nil:

@@ -159,8 +159,9 @@ type Forecast struct {
 	Refusal error
 }
 
-// surveyTimeout limits the time for a Forecast.
-const surveyTimeout = 10 * time.Second
+// surveyTimeout limits the time for a Forecast. The servers are asked one after the other, so a reload, which is refused without an
+// answer, adds surveyPerServer for each.
+const surveyTimeout, surveyPerServer = 10 * time.Second, 2 * time.Second
 
 // Forecasts returns a Forecast for each pool that would be managed or hand its keys over with the configuration next, by name. It
 // changes nothing. Any goroutine may call it.
@@ -175,7 +176,7 @@ func (all *Pools) Forecasts(ctx context.Context, next *config.Config) map[string
 		if !c.isMovable(name) && (!c.from.Config.HandsOver(next, name) || p.embedded != nil) {
 			continue
 		}
-		f := c.forecast(ctx, p)
+		f := c.forecast(ctx, p, surveyTimeout)
 		if cfg := next.Pools[name]; c.isMovable(name) && !next.Topology.Shared() && !config.SamePlacement(p.served(), cfg) {
 			if f.Refusal = c.checkNewServers(ctx, name); f.Refusal == nil && !cfg.Reroutes() {
 				f.Refusal = c.checkAllUp(p)
@@ -193,8 +194,8 @@ func (c *Change) isMovable(pool string) bool {
 }
 
 // forecast asks the servers about the move of a pool.
-func (c *Change) forecast(ctx context.Context, p *pool) (f Forecast) {
-	ctx, cancel := c.all.world.WithTimeout(ctx, surveyTimeout)
+func (c *Change) forecast(ctx context.Context, p *pool, timeout time.Duration) (f Forecast) {
+	ctx, cancel := c.all.world.WithTimeout(ctx, timeout)
 	defer cancel()
 	next := c.Next.Pools[p.name]
 	job, err := c.surveyJob(ctx, p)

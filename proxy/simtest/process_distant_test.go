@@ -12,12 +12,14 @@ import (
 // controllerTrip is how much longer than others the commands of a controller take.
 const controllerTrip = 200 * time.Millisecond
 
-// distantConn is a connection of a rerouter. It delays the requests of the controller.
+// distantConn is a connection of a rerouter. It delays the requests.
 type distantConn struct {
 	ioloop.Handler
 	ioConn
-	loop   ioloop.Loop
-	prompt bool // it is not the controller's
+	loop ioloop.Loop
+	// other is set if it is not the controller's. otherTrip is its delay then.
+	other     bool
+	otherTrip time.Duration
 }
 
 func (c *distantConn) Opened(conn ioloop.Conn, err error) {
@@ -32,13 +34,17 @@ func (c *distantConn) Opened(conn ioloop.Conn, err error) {
 func (c *distantConn) WritePieces(pieces [][]byte) { c.Write(bytes.Join(pieces, nil)) }
 
 func (c *distantConn) Write(b []byte) {
-	c.prompt = c.prompt || bytes.Contains(b, []byte(topology.CopierSuffix)) || bytes.Contains(b, []byte(topology.FollowerName))
-	if c.prompt {
+	c.other = c.other || bytes.Contains(b, []byte(topology.CopierSuffix)) || bytes.Contains(b, []byte(topology.FollowerName))
+	trip := controllerTrip
+	if c.other {
+		trip = c.otherTrip
+	}
+	if trip == 0 {
 		c.ioConn.Write(b)
 		return
 	}
 	request := bytes.Clone(b)
-	c.loop.After(controllerTrip, func() { c.ioConn.Write(request) })
+	c.loop.After(trip, func() { c.ioConn.Write(request) })
 }
 
 // A controller that examined the four servers again, or asked them one after the other in the switch, would need eight trips or more.
@@ -78,5 +84,28 @@ func TestReloadOfNodesHoldsCommandsForAFewRoundTrips(t *testing.T) {
 			t.Errorf("%s: a command has waited for %v, want one to three round trips of %v", mode, longest, controllerTrip)
 		}
 		p.kill()
+	}
+}
+
+// The reload of a durable pool first asks one server after the other for a sample of its keys.
+func TestReloadIsNotRefusedBecauseItsServersAreManyOrDistant(t *testing.T) {
+	r := newPoolServers(1, nil, false, poolMutant{})
+	r.cached = false
+	r.tap = func(loop ioloop.Loop, _ string, h ioloop.Handler) ioloop.Handler {
+		return &distantConn{Handler: h, loop: loop, otherTrip: 500 * time.Millisecond}
+	}
+	r.settings = func() string { return "    managed: true\n    timeouts: {connect: 3s, request: 3s, slow: 5s}\n" }
+	r.startProcesses(r.servers[:3])
+	p := r.processes[0]
+	defer p.kill()
+	if !r.await(r.healthy) {
+		t.Fatalf("the pool does not start: %s", r.describe())
+	}
+	began := r.w.Now()
+	p.file = r.file(r.servers)
+	p.reload()
+	r.await(func() bool { return p.loaded == p.file || p.refusal != "" })
+	if took := r.w.Now() - began; p.loaded != p.file || took < 10*time.Second {
+		t.Errorf("after %v, the reload has the result %q, want a success after more than the 10 s of a plan", took, p.refusal)
 	}
 }
