@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/serverinfo"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -179,7 +180,7 @@ func TestAMoveWithoutPermissionForgetsOrIsRefused(t *testing.T) {
 
 // usedMemory returns the field of this name in INFO.
 func usedMemory(t *testing.T, s *redistest.Server) int64 {
-	return move.Info(execute(t, s, "INFO", "memory").(string)).Number("used_memory")
+	return serverinfo.Info(execute(t, s, "INFO", "memory").(string)).Number("used_memory")
 }
 
 func TestAFullDestinationEndsTheMoveOfADurablePool(t *testing.T) {
