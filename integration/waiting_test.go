@@ -344,6 +344,12 @@ func TestBlockedClientsKeepTheirTurnIfTheirKeysStay(t *testing.T) {
 			r.apply(false)
 		})
 	})
+	inBothModes(t, func(t *testing.T, mode string) {
+		list := startRedis(t, 3)
+		nodes := []string{nodeAt("a", list[0], 1), nodeAt("c", list[2], 1)}
+		p := startSole(t, mode, nodes)
+		expectTurnsKept(t, p.Addr(), list, func() { p.change(append(nodes, nodeAt("b", list[1], 1))) })
+	})
 	t.Run("move", func(t *testing.T) {
 		list := startRedis(t, 3)
 		p := startSole(t, durablePool, []string{nodeAt("a", list[0], 1), nodeAt("b", list[1], 1), nodeAt("c", list[2], 1)})
