@@ -45,6 +45,7 @@ type outage struct {
 	s      *Session
 	timer  ioloop.Timer    // calls review, or nil
 	server *backend.Server // calls Writable, or nil
+	ticket backend.Ticket  // for this call
 	began  time.Duration   // by the loop's Elapsed
 	// since is when the next command first had to wait, or 0. down is set if it waits for a server that is down.
 	since time.Duration
@@ -198,7 +199,7 @@ func (s *Session) awaitServer(d delay) {
 	if d.server != nil && d.server != o.server {
 		o.cancelWait()
 		o.server = d.server
-		d.server.Wait(o)
+		o.ticket = d.server.Wait(o)
 	}
 	o.reviewAfter(min(redirect.MaxPause, o.since+d.limit-now)) // the keys can also get another server
 }
@@ -298,8 +299,6 @@ func (o *outage) release() {
 }
 
 func (o *outage) cancelWait() {
-	if o.server != nil {
-		o.server.CancelWait(o)
-		o.server = nil
-	}
+	o.ticket.Cancel()
+	o.server = nil
 }

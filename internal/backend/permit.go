@@ -98,7 +98,7 @@ func (s *Server) awaitPermit() {
 		return
 	}
 	s.permit.poll = s.loop.After(permitPoll, func() {
-		if s.permit.poll = nil; s.awaitsPermit() && len(s.waiters) > 0 {
+		if s.permit.poll = nil; s.awaitsPermit() && s.hasWaiters() {
 			s.awaitPermit()
 		} else {
 			s.wake()

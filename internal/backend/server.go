@@ -8,6 +8,7 @@
 package backend
 
 import (
+	"container/list"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -184,7 +185,7 @@ type Server struct {
 	pendingKills []pendingKill
 	witnesses    []*witness // at most one for each address
 	neighbours   *[]*Server // see ShareKills; may be nil
-	waiters      []Waiter
+	waiters      *list.List // of Waiter; nil if nobody has called Wait since the last wake
 	closed       bool
 	stopping     bool // closed, and not even witnesses may connect
 	stats        metric.Server
@@ -398,26 +399,4 @@ func (s *Server) admitsAfterRecount(size int) bool {
 	// at least one connection has more than LowWater bytes. Later, the loop calls the method Drained of this connection,
 	// which wakes the waiters.
 	return queued <= ioloop.LowWater*len(s.conns) || queued+size <= s.opt.Queue
-}
-
-// Wait calls w.Writable once, as soon as there may be room in the queue again.
-func (s *Server) Wait(w Waiter) {
-	s.waiters = append(s.waiters, w)
-	if s.awaitsPermit() {
-		s.awaitPermit()
-	}
-}
-
-// CancelWait ends a Wait: w.Writable will not be called.
-func (s *Server) CancelWait(w Waiter) {
-	s.waiters = slices.DeleteFunc(s.waiters, func(other Waiter) bool { return other == w })
-}
-
-// wake calls Writable for everybody who has called Wait.
-func (s *Server) wake() {
-	waiters := s.waiters
-	s.waiters = nil
-	for _, w := range waiters {
-		w.Writable()
-	}
 }

@@ -67,8 +67,8 @@ type Call struct {
 
 // waiting is the state of a Call between two attempts.
 type waiting struct {
-	timer  ioloop.Timer    // begins the next attempt, or nil
-	server *backend.Server // calls Writable, or nil
+	timer  ioloop.Timer   // begins the next attempt, or nil
+	ticket backend.Ticket // for the call of Writable
 	// pausedAt is when the call was last put off, and pausedSince when this began. Both are 0 during the first attempt.
 	pausedAt, pausedSince time.Duration
 	demoted               bool // a server has become a replica during the call

@@ -84,14 +84,12 @@ func (c *Call) await(p router.Place) {
 	}
 	c.pause(redirect.MaxPause)
 	if !c.ended() {
-		c.server = server
-		server.Wait(c)
+		c.ticket = server.Wait(c)
 	}
 }
 
 // Writable implements backend.Waiter. The next attempt begins later, because the loop may be in the middle of a change.
 func (c *Call) Writable() {
-	c.server = nil
 	if !c.ended() {
 		c.after(0)
 	}
@@ -178,8 +176,5 @@ func (c *Call) stopWaiting() {
 		c.timer.Stop()
 		c.timer = nil
 	}
-	if c.server != nil {
-		c.server.CancelWait(c)
-		c.server = nil
-	}
+	c.ticket.Cancel()
 }
