@@ -267,6 +267,9 @@ func (o *outage) review() {
 		s.hangUp(o.end)
 		o.end = ""
 	case s.waits.has(inputPaused):
+		if s.pausedWithoutBacklog() {
+			s.conn.Pause() // see stall
+		}
 		s.resumeInput()
 	case !s.waits.has(forReply) && !s.closing:
 		s.resume()
@@ -274,6 +277,9 @@ func (o *outage) review() {
 	o.endIfIdle()
 	s.closeIfDone()
 }
+
+// pausedWithoutBacklog reports whether pauseInput decides about reading. With a backlog, its size does.
+func (s *Session) pausedWithoutBacklog() bool { return s.waits.has(inputPaused) && s.backlog == nil }
 
 // hasQueue reports whether the client lacks replies that are in no slot. o may be nil.
 func (o *outage) hasQueue() bool { return o != nil && len(o.queue) > 0 }
