@@ -210,3 +210,17 @@ func TestPausedInputStaysPausedWhenARefusedCommandIsSentAgain(t *testing.T) {
 		t.Error("the session does not read on")
 	}
 }
+
+func TestRefusedCommandIsNotExecutedAfterAWriteThatFollowsAReloadToFail(t *testing.T) {
+	f := newWaitingScene(t, 1)
+	f.sends("SET k 1\r\n")
+	f.core.Waits = false
+	f.core.Backends[0].Wait = 0
+	f.sends("SET k 2\r\n")
+	f.answers(0, replyLoading+"+OK\r\n")
+	f.retries()
+	f.expectsClosed(true)
+	if n := f.core.Servers.Server(0).InFlight(); n != 0 {
+		t.Errorf("%d commands were sent again", n)
+	}
+}

@@ -230,10 +230,23 @@ func (s *Session) overtaken(seq uint64) bool {
 	k := q.at(seq).kept
 	for seq++; seq != q.tail; seq++ {
 		later := q.at(seq).kept
+		if later == nil && s.stoppedWaiting(k.servers) { // the slot does not say where its command went
+			return true
+		}
 		if later == nil || later.stalled && !later.uncertain {
 			continue
 		}
 		if later.servers&k.servers != 0 && (later.mayWrite || k.mayWrite) {
+			return true
+		}
+	}
+	return false
+}
+
+// stoppedWaiting reports whether a reload has ended on_node_down: wait for one of the servers, see serverBit.
+func (s *Session) stoppedWaiting(servers uint64) bool {
+	for number, opt := range s.core.Backends {
+		if serverBit(int32(number))&servers != 0 && opt.Wait == 0 {
 			return true
 		}
 	}
