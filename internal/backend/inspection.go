@@ -38,6 +38,7 @@ type inspection struct {
 	echoed    bool // the input ends with an echo, in the place of a token
 	misplaced bool // the input cannot be the replies to the pending requests
 	refused   bool // the place of an echo has what looks like the refusal of the token
+	swallowed bool // a reply has the text of a refusal: it may be too short, and go on with the replies of others
 	askedSure bool // sendSureToken was called
 }
 
@@ -81,9 +82,10 @@ func (c *Conn) inspect(b []byte) (rest []byte) {
 		}
 		*in = inspection{active: true, position: c.queue.head}
 	}
+	unsearched := b[in.searched:]
 	index, end, found := c.findEcho(b)
 	if !found {
-		c.awaitEcho(b)
+		c.awaitEcho(b, unsearched)
 		return nil
 	}
 	if end == 0 { // the rest of the echo is under way
@@ -182,12 +184,38 @@ func endsInRefusal(b []byte) bool {
 	return slices.ContainsFunc(refusals, func(beginning string) bool { return strings.HasPrefix(line, beginning) })
 }
 
+// hasRefusal reports whether one of the errors in refusals is anywhere in b.
+func hasRefusal(b []byte) bool {
+	for {
+		at := bytes.IndexByte(b, '-')
+		if at < 0 || at+1 == len(b) {
+			return false
+		}
+		b = b[at:]
+		begins := func(text string) bool { return len(b) >= len(text) && string(b[:len(text)]) == text }
+		if 'A' <= b[1] && b[1] <= 'Z' && slices.ContainsFunc(refusals, begins) {
+			return true
+		}
+		b = b[1:]
+	}
+}
+
 // awaitEcho keeps the input b, which has no echo. If the server seems to have refused a token, only the echo of a later one can
-// show whether the replies are in their places.
-func (c *Conn) awaitEcho(b []byte) {
+// show whether the replies are in their places. unsearched is the end of b, which may have a new refusal.
+func (c *Conn) awaitEcho(b, unsearched []byte) {
 	in := &c.inspection
 	c.countReplies(b, false)
-	if in.refused || in.misplaced {
+	if in.refused {
+		c.server.sureTokensUntil = c.server.loop.Elapsed() + sureTokensFor
+	}
+	switch kind := in.framer.Kind(); {
+	case len(b) > maxHeld:
+		in.swallowed = false // the text was part of a long value
+	case in.between || kind == '-' || kind == '+': // these take no further lines
+	case hasRefusal(unsearched):
+		in.swallowed = true
+	}
+	if in.refused || in.misplaced || in.swallowed {
 		if !in.askedSure {
 			in.askedSure = true
 			c.sendSureToken()

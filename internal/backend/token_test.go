@@ -169,6 +169,48 @@ func TestRepliesThatCannotBeToldApartBecomeErrors(t *testing.T) {
 	l.expect(4, ":4\r\n.")
 }
 
+func TestAShortReplyThatSwallowsARefusalTakesNoRepliesOfOthers(t *testing.T) {
+	other := string(resp.AppendCommand(nil, strings.Repeat("other", heldReply)))
+	for _, short := range []string{"*900\r\n:1\r\n", "$9000000\r\nab"} {
+		for _, size := range []int{3, 5000} {
+			l, c, peer := newTokenLoop(t)
+			c.Send(l, 1, hpersist, false, false)
+			l.read(c, 2)
+			peer.takeEchoes()
+			peer.sendInPieces(short+busy, size)
+			peer.sendInPieces(other, 5000)
+			if got := l.outcome(1); got != "" {
+				t.Fatalf("the sender gets %.100q", got)
+			}
+			l.read(c, 3)
+			peer.send(busy + peer.takeEchoes()[0] + ":3\r\n")
+			l.expect(1, faultyRead)
+			l.expect(2, faultyRead)
+			l.expect(3, ":3\r\n.")
+		}
+	}
+}
+
+func TestAHugeReplyMayHaveTheTextOfARefusal(t *testing.T) {
+	l, c, peer := newTokenLoop(t)
+	c.Send(l, 1, hpersist, false, false)
+	echoed := peer.takeEchoes()[0]
+	reply := string(resp.AppendCommand(nil, busy+strings.Repeat("x", maxHeld+2*heldReply)))
+	peer.sendInPieces(reply+echoed, heldReply)
+	if got := l.outcome(1); got != reply+"." {
+		t.Errorf("the sender gets %d bytes: %.100q", len(got), got)
+	}
+}
+
+func TestTokensBecomeSureEvenIfTheConnectionEndsAfterARefusal(t *testing.T) {
+	l, c, peer := newTokenLoop(t)
+	c.Send(l, 1, hpersist, false, false)
+	peer.send(":1\r\n" + busy)
+	if !c.refusesPing() {
+		t.Error("the next token is a PING again")
+	}
+}
+
 func TestAReplyBeforeTheServerClosesTheConnectionNeedsNoEcho(t *testing.T) {
 	l, c, peer := newTokenLoop(t)
 	c.Send(l, 1, hpersist, true, false)
