@@ -339,3 +339,21 @@ func TestSubscribersOfAFleetGetAllMessagesWhileItsMembersRestart(t *testing.T) {
 		follower.await("there is another coordinator", func() bool { return follower.http.poolState(t).View.Coordinator != first })
 	})
 }
+
+func TestPatternOfAPlainPoolOutlivesItsServerUnlessItGetsNotifications(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	listener := dial(t, start(t, servers(server)).Addr())
+	listener.do("PSUBSCRIBE", "*")
+	execute(t, server, "CLIENT", "KILL", "TYPE", "pubsub")
+	eventually(t, "the proxy has subscribed again", func() bool { return execute(t, server, "PUBSUB", "NUMPAT") == int64(1) })
+	expect(t, "a subscriber that has missed nothing", listener.do("PING"), array("pong", ""))
+
+	execute(t, server, "CONFIG", "SET", "notify-keyspace-events", "E$")
+	execute(t, server, "SET", "k", "v")
+	expect(t, "the notification", listener.replies(1)[0], array("pmessage", "*", "__keyevent@0__:set", "k"))
+	execute(t, server, "CLIENT", "KILL", "TYPE", "pubsub")
+	if got, err := listener.receive(); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("the subscriber gets %.40q, %v", got, err)
+	}
+}

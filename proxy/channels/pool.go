@@ -2,6 +2,7 @@ package channels
 
 import (
 	"slices"
+	"strings"
 
 	"ringmain/proxy/pubsub"
 	"ringmain/proxy/servers"
@@ -25,6 +26,7 @@ type pool struct {
 	// seal keeps the loop subscribed to servers.SealChannel while a fleet completes its copies. Otherwise, it is nil.
 	seal     *pubsub.Change
 	expiries expiries
+	notified bool // a notification has arrived
 
 	// parked is set while the connections of an earlier version of the pool wait for the next one, see Loop.Replace. awaitsPlan
 	// is set if that version is managed. ended is set if no version takes them over.
@@ -113,7 +115,13 @@ const (
 // missed is called when messages of a server may have passed the loop by. All clients of a managed pool must know. In other pools,
 // subscriptions outlive the servers unless a message is overdue, or the server itself is the publisher.
 func (p *pool) missed(reason string) {
-	p.disconnect(reason, func(t *pubsub.Topic) bool { return p.keeping.Managed || t.AwaitsMessages() || getsNotifications(t) })
+	p.disconnect(reason, func(t *pubsub.Topic) bool { return p.keeping.Managed || t.AwaitsMessages() || p.notifies(t) })
+}
+
+// notifies reports whether the servers are likely to send notifications on a topic. A pattern such as * could get them, but most
+// servers send none.
+func (p *pool) notifies(t *pubsub.Topic) bool {
+	return getsNotifications(t) && (p.notified || strings.Contains(t.Name(), "__"))
 }
 
 // disconnect ends the connections of the clients that are subscribed to any of the chosen topics, as Redis does with a client that

@@ -132,6 +132,7 @@ func (s *subscriber) Published(raw []byte, p *resp.Published) {
 func (s *subscriber) passes(raw []byte, m *resp.Published) bool {
 	p := s.pool
 	n, isNotification := readNotification(m)
+	p.notified = p.notified || isNotification
 	switch {
 	case locate.IsReserved(m.Channel) || isNotification && n.isReserved():
 		return false
