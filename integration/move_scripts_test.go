@@ -96,3 +96,23 @@ func TestValkeyShowsTheTextOfAScriptThatANewServerLacks(t *testing.T) {
 		t.Errorf("after SCRIPT FLUSH: %q", got)
 	}
 }
+
+func TestValkeyIsNotAskedAgainForScriptsThatItCannotSupply(t *testing.T) {
+	tier.All(t, "needs newer servers")
+	t.Setenv(redistest.Variable, "valkey-8")
+	for name, c := range map[string]struct{ rule, script, counts string }{
+		"forbidden": {"-script|show", limiterScript, "rejected_calls=1,"},
+		"too large": {"+script|show", limiterScript + strings.Repeat(" ", 1<<20), ":calls=1,"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server := redistest.Start(t)
+			digest := execute(t, server, "SCRIPT", "LOAD", c.script).(string)
+			execute(t, server, "ACL", "SETUSER", "default", c.rule)
+			expectScriptWorks(t, start(t, servers(server)).Addr(), digest)
+			_, stats, _ := strings.Cut(execute(t, server, "INFO", "commandstats").(string), "cmdstat_script|show")
+			if stats, _, _ = strings.Cut(stats, "\r"); !strings.Contains(stats, c.counts) {
+				t.Errorf("SCRIPT SHOW%s", stats)
+			}
+		})
+	}
+}

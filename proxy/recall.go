@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"ringmain/internal/backend"
 	"ringmain/proxy/scripts"
 	"ringmain/router"
 )
@@ -20,13 +19,11 @@ func (s *Session) scriptReady(digest []byte) bool {
 	}
 	recall := s.function.Recall
 	if recall == nil || recall.Digest != d {
-		var conns []*backend.Conn
+		var sources []scripts.Source
 		c.Servers.Snapshot().EachHome(s.scope, func(p router.Place) {
-			if conn := s.sharedConn(p); scripts.MayShow(c.Backends[p.Server].Facts, conn) {
-				conns = append(conns, conn)
-			}
+			sources = append(sources, scripts.Source{Facts: c.Backends[p.Server].Facts, Conn: s.sharedConn(p)})
 		})
-		recall = c.scripts.Recall(d, conns)
+		recall = c.scripts.Recall(d, sources)
 		recall.Then = s.host().Writable
 		s.function.Recall = recall
 	}

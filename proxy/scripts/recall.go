@@ -1,6 +1,9 @@
 package scripts
 
 import (
+	"bytes"
+	"slices"
+
 	"ringmain/internal/backend"
 	"ringmain/resp"
 )
@@ -8,13 +11,20 @@ import (
 // valkeyVersion is the redis_version of every Valkey.
 const valkeyVersion = "7.2.4"
 
-// MayShow reports whether a server may have SCRIPT SHOW. Its version is not known before its first connection is ready.
-func MayShow(facts *backend.Facts, conn *backend.Conn) bool {
-	return facts.Version() == valkeyVersion || facts.Version() == "" && !conn.Ready()
+// Source is a server that a Recall can ask.
+type Source struct {
+	Facts *backend.Facts
+	Conn  *backend.Conn
+}
+
+// mayShow reports whether a server may have SCRIPT SHOW. Its version is not known before its first connection is ready.
+func (k *Known) mayShow(s Source) bool {
+	version := s.Facts.Version()
+	return version == valkeyVersion && !k.refusesShow[s.Facts.Process()] || version == "" && !s.Conn.Ready()
 }
 
 // Recall asks servers for the text of a script that no loop has. It implements backend.Receiver; the sequence number is the index
-// of the server's connection.
+// of the server in sources.
 type Recall struct {
 	Digest Digest
 	// Ended is set when the script is known, or no server has shown it. Then is called at that moment, unless it is nil.
@@ -22,18 +32,24 @@ type Recall struct {
 	Then  func()
 
 	known   *Known
+	sources []Source
 	flushes uint64 // Shared.flushes at the beginning
 	replies [][]byte
 	pending int
 }
 
-// Recall sends SCRIPT SHOW on each of the connections.
-func (k *Known) Recall(d Digest, conns []*backend.Conn) *Recall {
-	r := &Recall{Digest: d, known: k, flushes: k.Shared.flushes.Load(), replies: make([][]byte, len(conns)), pending: len(conns)}
-	r.Ended = len(conns) == 0
+// Recall sends SCRIPT SHOW to those of the sources that may supply the script. It takes over the slice.
+func (k *Known) Recall(d Digest, sources []Source) *Recall {
+	sources = slices.DeleteFunc(sources, func(s Source) bool { return k.tooLarge[d] || !k.mayShow(s) })
+	r := &Recall{Digest: d, known: k, sources: sources, flushes: k.Shared.flushes.Load(), pending: len(sources)}
+	r.replies = make([][]byte, len(sources))
+	r.Ended = len(sources) == 0
+	if r.Ended {
+		return r
+	}
 	request := resp.AppendCommand(nil, "SCRIPT", "SHOW", string(d[:]))
-	for i, conn := range conns {
-		conn.Send(r, uint64(i), request, false, false)
+	for i, s := range sources {
+		s.Conn.Send(r, uint64(i), request, false, false)
 	}
 	return r
 }
@@ -47,12 +63,17 @@ func (r *Recall) Reply(i uint64, b []byte, last bool) {
 	if !last {
 		return
 	}
-	body, ok := resp.Bulk(r.replies[i])
+	k, reply := r.known, r.replies[i]
 	r.replies[i] = nil
-	if ok && DigestOf(body) == r.Digest && r.known.Shared.flushes.Load() == r.flushes {
-		if script := r.known.Keep(body); script != nil {
-			r.known.Pin(script)
-		}
+	body, ok := resp.Bulk(reply)
+	switch {
+	case bytes.HasPrefix(reply, []byte("-ERR ")) || bytes.HasPrefix(reply, []byte("-NOPERM ")):
+		k.refusesShow = remember(k.refusesShow, r.sources[i].Facts.Process())
+	case len(reply) > MaxBody+framing || len(body) > MaxBody:
+		k.tooLarge = remember(k.tooLarge, r.Digest)
+		r.end()
+	case ok && DigestOf(body) == r.Digest && k.Shared.flushes.Load() == r.flushes:
+		k.Pin(k.Keep(body))
 		r.end()
 	}
 	r.answered()

@@ -11,7 +11,7 @@ import (
 // A server that is new in a pool gets the scripts that clients have loaded at once, not only before their next call. So they also
 // work through a proxy that lacks their text: another one, or this one after a restart.
 
-// maxRemembered limits Shared.supplied and Shared.derived.
+// maxRemembered limits the sets of the function remember.
 const maxRemembered = 4096
 
 // remember adds a key to a set, which begins anew when it is full. It returns the set.

@@ -238,6 +238,9 @@ type Known struct {
 	seen   uint64 // the value of Shared.flushes when store was last emptied
 	// For each connection, misses has the value of loop.Elapsed() when Missed last made Ringmain load all scripts again.
 	misses map[*backend.Conn]time.Duration
+	// refusesShow has the run ids of servers, and tooLarge the scripts, for which a Recall would delay each EVALSHA in vain.
+	refusesShow map[string]bool
+	tooLarge    map[Digest]bool
 }
 
 // current returns the loop's scripts. If a client of any loop has sent SCRIPT FLUSH since the last call, current first
