@@ -47,6 +47,22 @@ func TestLoadedScriptsWorkOnANewServerAfterTheProxyRestarts(t *testing.T) {
 	})
 }
 
+func TestAServerThatReturnsToAPlainPoolGetsTheScriptsAgain(t *testing.T) {
+	t.Parallel()
+	list := startRedis(t, 2)
+	p := deployWith(t, currentProgram(t), soleProxy, nodesAt(list[0]), "managed: false")
+	p.serves()
+	digest := digestOf(t, p.Addr(), limiterScript)
+	for range 2 {
+		p.edit(nodesAt(list...))
+		p.prints("reloaded", "reload", "--force")
+		awaitScript(t, list[1], digest)
+		p.edit(nodesAt(list[0]))
+		p.prints("reloaded", "reload", "--force")
+		execute(t, list[1], "SCRIPT", "FLUSH") // as in a restart
+	}
+}
+
 func TestScriptsOfOneProxyWorkOnANewServerThroughAnother(t *testing.T) {
 	tier.Long(t)
 	list := startRedis(t, 2)

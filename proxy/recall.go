@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"ringmain/internal/backend"
 	"ringmain/proxy/scripts"
 	"ringmain/router"
 )
@@ -35,11 +36,13 @@ func (s *Session) scriptReady(digest []byte) bool {
 
 // supplyScripts gives the servers that have come into use the scripts that clients have loaded.
 func (c *Core) supplyScripts() {
+	var inUse []*backend.Server
 	for number, listed := range c.Servers.Snapshot().Servers {
 		if server := c.Servers.Server(int32(number)); listed.Name != "" && server.Address() != "" {
-			c.scripts.Supply(server)
+			inUse = append(inUse, server)
 		}
 	}
+	c.scripts.Supply(inUse)
 }
 
 // Scripts returns the digests of the scripts that the process can load on a new server. Any goroutine may call it.

@@ -23,9 +23,22 @@ func remember[K comparable](set map[K]bool, key K) map[K]bool {
 	return set
 }
 
-// Supply sends the pinned scripts to a server, unless any loop has already done so for its address and process.
-func (k *Known) Supply(server *backend.Server) {
-	name := server.Address() + " " + server.RunID()
+// Supply is called with all servers in use. It sends the pinned scripts to each, unless any loop has done so since its address and
+// process came into use.
+func (k *Known) Supply(servers []*backend.Server) {
+	inUse := map[string]bool{}
+	for _, server := range servers {
+		name := server.Address() + " " + server.RunID()
+		inUse[name] = true
+		k.supply(server, name)
+	}
+	k.Shared.mu.Lock()
+	defer k.Shared.mu.Unlock()
+	maps.DeleteFunc(k.Shared.supplied, func(name string, _ bool) bool { return !inUse[name] })
+}
+
+// supply is Supply for one server. name is its key in Shared.supplied.
+func (k *Known) supply(server *backend.Server, name string) {
 	for _, d := range k.Shared.beginSupply(name) {
 		conn := server.Conn(2, 0)
 		if script := k.Find(d); script != nil && !script.LoadedOn(conn) {
