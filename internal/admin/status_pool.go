@@ -81,7 +81,11 @@ func (d *poolFindings) checkStates() {
 		}
 		return text + " Bring it back: Ringmain then uses it again by itself."
 	}
-	d.addFor(levelCritical, "down", "down: commands on {its|their} keys fail.", repair, func(s ServerState) bool { return s.State == "down" && !s.Replica })
+	down := "down: commands on {its|their} keys fail."
+	if d.OnNodeDown == "wait" {
+		down = "down: commands on {its|their} keys wait for {it|them}, up to `timeouts.wait`."
+	}
+	d.addFor(levelCritical, "down", down, repair, func(s ServerState) bool { return s.State == "down" && !s.Replica })
 	d.addFor(levelWarning, "rerouted", "out: the other servers stand in for {it|them}.", repair, func(s ServerState) bool {
 		return s.word() == "rerouted" && !strings.HasPrefix(s.Reason, "is no longer drained")
 	})

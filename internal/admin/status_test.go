@@ -80,6 +80,7 @@ func TestTopLineSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 		"many errors":       {edits{failing(100)}, levelWarning, "errors", "10 % of the commands"},
 		"mostly errors":     {edits{failing(900)}, levelCritical, "errors", "90 % of the commands"},
 		"dead":              {edits{inState(1, "down", "refuses connections"), failing(300)}, levelCritical, "down", "Server b of pool main is down: commands on its keys fail. Server b (b:6379) refuses connections. Bring it back"},
+		"waited for":        {edits{inState(1, "down", ""), func(r *reading) { r.pools[0].OnNodeDown = "wait" }}, levelCritical, "down", "commands on its keys wait for it"},
 		"two dead":          {edits{inState(0, "down", ""), inState(2, "down", "")}, levelCritical, "down", "Servers a and c of pool main are down: commands on their keys"},
 		"starting":          {edits{inState(0, "down", "is not in use yet")}, levelNotice, "starting", "not in use yet"},
 		"never started":     {edits{inState(0, "down", "is not in use yet"), func(r *reading) { r.at = r.at.Add(startGrace) }}, levelCritical, "down", "not in use yet"},
