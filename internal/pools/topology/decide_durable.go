@@ -7,7 +7,7 @@ var durableTable = table{
 	{
 		on: failure, name: "any",
 		do:  refuseKeys,
-		why: because("on_node_down is fail"),
+		why: because("on_node_down is not reroute"),
 	},
 
 	{

@@ -89,7 +89,7 @@ func TestEachRowForDurablePools(t *testing.T) {
 		return s
 	}
 	checkTable(t, durableTable, map[occasion][]example{
-		failure: {{"any", situation{}, refuseKeys, "on_node_down is fail"}},
+		failure: {{"any", situation{}, refuseKeys, "on_node_down is not reroute"}},
 		arrival: {
 			{"adopted empty", situation{adopted: adoptEmpty, lostCopies: true}, emptyAdopted, "adopt --empty"},
 			{"adopted", situation{adopted: adoptData, lostCopies: true}, useAndSweep, ""},
