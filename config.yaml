@@ -163,8 +163,8 @@ pools:
     #             its failovers. Instead of an address, each node has a `master`: the name of
     #             the primary in Sentinel. Remove the # from `sentinel` and `nodes` below.
     #   dns       The servers are all addresses of the names in nodes, such as
-    #             [cache.default.svc:6379]. Keys move when the addresses change. Only with
-    #             on_node_down: fail.
+    #             [cache.default.svc:6379]. Keys move when the addresses change. Not with
+    #             on_node_down: reroute.
     #   cluster   The servers are a Redis Cluster. nodes has the addresses of some of them, such
     #             as [10.0.0.1:6379, 10.0.0.2:6379]. The cluster decides where keys are.
     discovery: static

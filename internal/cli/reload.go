@@ -26,7 +26,7 @@ needs a restart, the earlier configuration stays in force, and the command exits
 In a managed pool, keys move with their servers. The command shows the progress, and returns when
 they have moved. Ctrl-C leaves the move running, and ringmain move steers it. If the move is given
 up, the pool keeps its earlier servers, and the command exits with 1. With --force, a pool with
-on_node_down: fail gives up the keys of a leaving server that is down.
+on_node_down: fail or wait gives up the keys of a leaving server that is down.
 
 In other pools, the keys that move are missing afterwards. The new server of a key may still have
 an old copy of this key. Ringmain then refuses the reload until you delete the old copies with
