@@ -1,0 +1,90 @@
+package integration
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"ringmain/internal/pools/move"
+	"ringmain/internal/testkit/tier"
+)
+
+// The proxies are upgraded one at a time while 0.3.0 is copying keys. In a durable pool, the upgraded ones use on_node_down: wait,
+// so a fleet mixes it with fail.
+func TestReleasedFleetOrSoleProxyIsUpgradedUnderLoadInTheMiddleOfAMove(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	released := buildRelease(t, release030)
+	for _, kind := range []string{"sole", "fleet"} {
+		t.Run(kind, func(t *testing.T) {
+			inBothModes(t, func(t *testing.T, mode string) {
+				roles := []option{soleProxy}
+				if kind == "fleet" {
+					raft := newRaftMembers(t, 3)
+					roles = []option{raft.inFleet, raft.inFleet, raft.inFleet, inFleet(nil)}
+				}
+				upgradeDuringMove(t, released, mode, roles)
+			})
+		})
+	}
+}
+
+func upgradeDuringMove(t *testing.T, released, mode string, roles []option) {
+	list := startRedis(t, 4)
+	before, after := nodesAt(list[:3]...), nodesAt(list...)
+	p := &managedPool{t: t, mode: mode}
+	for _, role := range roles {
+		p.proxies = append(p.proxies, deployWith(t, released, role, before, p.lines(nil)...))
+	}
+	p.deployed = p.proxies[0]
+	p.awaitServing()
+	p.uses(before)
+	storePlain(t, p.Addr())
+	load := loadThrough(t, p.proxies)
+	load.Begin()
+
+	settings := []string{"moves: {rate: 5, " + patientPause + "}"} // so the move takes minutes
+	p.write(after, settings...)
+	for _, d := range p.proxies {
+		d.hangUp()
+	}
+	p.await("0.3.0 copies keys", p.copies)
+	if mode == durablePool {
+		settings = append(settings, "on_node_down: wait")
+	}
+	for _, d := range p.proxies {
+		d.settings = p.lines(settings)
+		d.edit(after)
+		d.restart()
+	}
+	p.await("the move is complete", func() bool {
+		for _, d := range p.proxies { // a new coordinator begins the move again, at the rate in its file
+			if out, err := d.run("move", "main", "--rate", "0"); err != nil && strings.Contains(out+err.Error(), "without a response") {
+				t.Fatal(out, err)
+			}
+		}
+		listed, _ := p.serversOf("main")
+		return slices.Equal(slices.Sorted(slices.Values(listed)), after)
+	})
+	p.uses(after)
+
+	load.End()
+	succeed(t, load.Read(testTimeout))
+	checkLedger(t, load)
+	if n := load.Forgotten.Load(); n > 0 {
+		t.Errorf("%d reads found a key missing", n)
+	}
+	for _, d := range p.proxies {
+		if n := countPlain(t, d.Addr()); n != plainKeys {
+			t.Errorf("%d of %d keys are left", n, plainKeys)
+		}
+	}
+}
+
+// copies reports whether one of the proxies is copying keys.
+func (p *managedPool) copies() bool {
+	return slices.ContainsFunc(p.proxies, func(d *deployed) bool {
+		s := d.http.poolState(p.t).Move
+		return s != nil && s.Phase == move.Copying && s.Copied > 0
+	})
+}
