@@ -129,7 +129,7 @@ func (o *operator) SteerMove(ctx context.Context, pool string, order move.Order)
 				return err
 			}
 		}
-		if !order.Cancel && p.move().Rate == *order.Rate {
+		if now := p.move(); !order.Cancel && now != nil && now.Rate == *order.Rate { // a new coordinator has no move at first
 			return nil
 		}
 		if !tick.Wait(ctx, nil) {
