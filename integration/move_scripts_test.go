@@ -37,6 +37,7 @@ func TestLoadedScriptsWorkOnANewServerAfterTheProxyRestarts(t *testing.T) {
 		w := dial(t, p.Addr())
 		w.do("FLUSHALL")                                                              // with a script of Ringmain
 		w.do("EVAL", "return redis.call('GET', KEYS[1] .. ARGV[1])", "1", "{k}", "x") // with a guard
+		p.prints("", "check", "--servers")                                            // with another script of Ringmain
 		p.write(nodesAt(list...))
 		if out := p.prints("", "plan") + p.change(nodesAt(list...)); strings.Contains(out, "NOSCRIPT") {
 			t.Errorf("the proxy has all scripts, but says:\n%s", out)

@@ -26,7 +26,7 @@ func (all *Pools) MissingScripts(ctx context.Context, next *config.Config, known
 	ctx, cancel := context.WithTimeout(ctx, scriptsTimeout)
 	defer cancel()
 	known = slices.Clone(known)
-	for _, text := range append(topology.Scripts(), wholepool.FlushHome) {
+	for _, text := range append(topology.Scripts(), wholepool.FlushHome, direct.TrialScript) {
 		digest := scripts.DigestOf([]byte(text))
 		known = append(known, string(digest[:]))
 	}

@@ -44,7 +44,7 @@ var features = []Feature{
 	{Name: "health", Without: "a server that loads its data counts as up", tries: []string{"PING"}},
 	{Name: "blocking", Without: "CLIENT UNBLOCK fails, and blocked clients are disconnected in a move or if the token of the login expires",
 		tries: []string{"CLIENT UNBLOCK ID"}},
-	{Name: "scripts", Without: "scripts fail", tries: []string{"EVAL return 0"}},
+	{Name: "scripts", Without: "scripts fail", tries: []string{"EVAL " + TrialScript + " 0"}},
 	{Without: "EVALSHA can fail with NOSCRIPT", queued: []string{"SCRIPT LOAD invalid"}},
 	{Without: "commands of modules and of newer servers count as unknown", tries: []string{"COMMAND INFO get"}},
 	{Name: "tracking", Without: "CLIENT TRACKING and the near cache do not work", tries: []string{"CLIENT TRACKING OFF"}},
@@ -61,7 +61,7 @@ var features = []Feature{
 	{Without: "a delayed ringmain clean may delete new values", tries: []string{"WATCH KEY"}, applies: isManaged},
 	{Without: "a blocked XREAD with $ or + cannot go on after a move or an outage", tries: []string{"XREVRANGE KEY + -", "TIME"},
 		applies: isManaged},
-	{Name: "rerouting", tries: []string{"EVAL return 0"},
+	{Name: "rerouting", tries: []string{"EVAL " + TrialScript + " 0"},
 		applies: func(c *config.Config, p *config.Pool) bool {
 			return p.Reroutes() || p.IsManaged() && c.Topology.Shared()
 		}},
@@ -105,6 +105,9 @@ func isCluster(_ *config.Config, p *config.Pool) bool { return p.ByCluster() }
 func isManaged(_ *config.Config, p *config.Pool) bool { return p.IsManaged() }
 func isDurable(_ *config.Config, p *config.Pool) bool { return p.IsManaged() && !p.Reroutes() }
 func movesKeys(_ *config.Config, p *config.Pool) bool { return p.IsManaged() && !p.Moves.Forgets() }
+
+// TrialScript is what TryFeatures evaluates. It stays among the server's scripts.
+const TrialScript = "return"
 
 // NoClient is the id of a connection that no server has.
 const NoClient = "2251799813685248"
