@@ -191,6 +191,9 @@ func (s *Source) read(ctx context.Context, offline bool) (cfg *config.Config, er
 	switch {
 	case !s.hasInline:
 		cfg, err = config.Load(s.file.Path)
+		if err != nil && !s.hasFile() && len(s.notes) > 0 { // a misspelt RINGMAIN_NODES is the likely cause
+			err = fmt.Errorf("%w; %s", err, strings.Join(s.notes, "; "))
+		}
 	case offline:
 		cfg, err = s.loadInline()
 	default:

@@ -20,6 +20,7 @@ func misspeltVariables() (notes []string) {
 			}
 			return unicode.ToUpper(r)
 		}, name)
+		name = strings.Replace(name, "CLIENT", "", 1)
 		return strings.TrimSuffix(strings.TrimPrefix(name, "EXPORT"), "S")
 	}
 	for _, entry := range os.Environ() {

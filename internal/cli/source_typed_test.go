@@ -135,7 +135,8 @@ func TestMistakesInVariablesAndFlagsAreNamedWithoutThePassword(t *testing.T) {
 func TestValuesThatAreValidButProbablyMistypedGetANote(t *testing.T) {
 	for variable, want := range map[string]string{
 		"RINGMAIN_NODE=a:1": "write RINGMAIN_NODES", "\ufeffRINGMAIN_NODES=a:1": "write RINGMAIN_NODES",
-		"ringmain_listen=x": "write RINGMAIN_LISTEN", "RINGMAIN_CLIENT_PASSWORD =hunter2": "write RINGMAIN_CLIENT_PASSWORD",
+		"RINGMAIN_PASSWORD=hunter2": `"RINGMAIN_PASSWORD" is not used`,
+		"ringmain_listen=x":         "write RINGMAIN_LISTEN", "RINGMAIN_CLIENT_PASSWORD =hunter2": "write RINGMAIN_CLIENT_PASSWORD",
 		"RINGMAIN_NODES=unix:/a.sock unix:/b.sock": "one path", "RINGMAIN_LISTEN=unix:/tmp/a.sock\u200b": "U+200B",
 		`RINGMAIN_CLIENT_PASSWORD="hunter2"`: "quot",
 	} {

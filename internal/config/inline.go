@@ -132,6 +132,7 @@ var inlineNames = strings.NewReplacer(
 	"pools.main.database", "the database of the nodes", "pools.main.tls.verify", "the check of the nodes' certificates",
 	"pools.main.tls.ca_file", "ssl_ca_certs", "pools.main.tls.cert_file", "ssl_certfile", "pools.main.tls.key_file", "ssl_keyfile",
 	"; to use one server for both nodes, give each node a name", ": remove one of them",
+	"put its certificate into ca_file, and set verify: ca", "name its certificate with ssl_ca_certs instead",
 	"; only admin.probe_address may be open", "", `, or "" to turn it off`, "", ": set tls", ": use a file with tls")
 
 // inlineProblems rewrites problems for a user who has no file.
