@@ -227,7 +227,7 @@ func (x *explanation) explainServer(p router.Place) {
 	wait := s.Options(p.Server).Wait
 	switch {
 	case refusal != nil && wait > 0:
-		state = "down, so the command waits for up to " + wait.String() + ": " + refusal.Reason
+		state = refusal.Reason + ", so the command waits for up to " + wait.String()
 	case refusal != nil:
 		state = "down, the reply is: " + refusal.Text
 	case server.Held():
