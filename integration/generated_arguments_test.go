@@ -48,7 +48,8 @@ func sendGeneratedCommands(t *testing.T, server *redistest.Server) (faulty []str
 		c.do("HELLO", protocol)
 		for i, name := range slices.Sorted(maps.Keys(syntaxes)) {
 			g := argumentMaker{rand.New(rand.NewPCG(uint64(i), uint64(protocol[0])))}
-			for range tier.Seeds(5, 200) {
+			n := countArguments(syntaxes[name])
+			for range tier.Seeds(1, 100) * (1 + n*n/48) { // options combine
 				if g.sendBatch(t, c, name, syntaxes[name]) && !slices.Contains(faulty, name) {
 					faulty = append(faulty, name)
 				}
@@ -77,6 +78,14 @@ func syntaxesOf(t *testing.T, server *redistest.Server) map[string][]difftest.Va
 	}
 	add(docs.Elems)
 	return syntaxes
+}
+
+// countArguments returns the number of arguments in a syntax, including nested ones.
+func countArguments(syntax []difftest.Value) (n int) {
+	for _, argument := range syntax {
+		n += 1 + countArguments(docField(argument, "arguments").Elems)
+	}
+	return n
 }
 
 // docField returns a field of a map in COMMAND DOCS, or the zero Value.
