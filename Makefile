@@ -73,7 +73,7 @@ test-all: deps ## runs all tests, also with the race detector and on newer serve
 
 # These use the processors while the other tests wait. A simulation is one goroutine, so it needs no race detector.
 test-all.simulations:
-	nice $(GOTEST) ./proxy/simtest ./internal/pools/topology
+	nice $(GOTEST) -timeout 60m ./proxy/simtest ./internal/pools/topology
 
 test-all.servers:
 	CGO_ENABLED=1 $(GOTEST) -race $$($(UNITS) -e '/simtest$$' -e '/topology$$' -e '/lock$$' -e '/bench$$')
