@@ -70,6 +70,12 @@ func (x clientTarget) publishOnce(ctx context.Context, channel, message string, 
 		return fmt.Errorf("no client is subscribed to %s: %w", channel, err)
 	}
 	n, err := x.Client().Publish(ctx, channel, message).Result()
+	if n == 0 && err == nil {
+		// A subscriber that gets the message and leaves before the reply to PUBLISH is not counted. The program checks that it got it.
+		if left, err := listeners(x.Client()); err != nil || left == 0 {
+			return err
+		}
+	}
 	if n != 1 && err == nil {
 		return fmt.Errorf("%d clients got the message on %s, want 1", n, channel)
 	}
