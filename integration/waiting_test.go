@@ -405,11 +405,20 @@ func TestCommandsWaitWhileTheirServerLoadsItsData(t *testing.T) {
 	tier.Long(t)
 	server := startRedis(t, 1, "key-load-delay", "500", "loading-process-events-interval-bytes", "1024")[0]
 	proxy := start(t, servers(server), healthChecks(50*time.Millisecond), waitsFor(time.Hour))
+	unchecked := start(t, servers(server), waitsFor(time.Hour), func(c *config.Config) { mainPool(c).Health.Fall = 1000 })
 	storePlain(t, proxy.addr)
 	key := keyOnServer(t, proxy, server)
 	execute(t, server, "SAVE")
 	crash(t, proxy, server)
 	expectWaiting(t, proxy.addr, key, func() { succeed(t, server.Restart()) })
+
+	// The server can be back before the health checks have marked it as down.
+	server.Kill()
+	w := dial(t, unchecked.addr)
+	eventually(t, "the connection is lost", func() bool {
+		return strings.Contains(w.do("RINGMAIN", "EXPLAIN", "GET", key), "so the command waits for")
+	})
+	expectWaiting(t, unchecked.addr, key, func() { succeed(t, server.Restart()) })
 }
 
 func TestCommandsWaitForTheNextPrimary(t *testing.T) {
@@ -454,7 +463,9 @@ func TestFleetCanMixFailAndWait(t *testing.T) {
 	list[0].Kill()
 	eventually(t, "one proxy returns errors", func() bool { return strings.HasPrefix(failing.do("GET", key), "-CLUSTERDOWN ") })
 	w := dial(t, waiting.Addr())
-	eventually(t, "the other one has noticed", func() bool { return strings.Contains(w.do("RINGMAIN", "EXPLAIN", "GET", key), "down, so") })
+	eventually(t, "the other one has noticed", func() bool {
+		return strings.Contains(w.do("RINGMAIN", "EXPLAIN", "GET", key), "so the command waits for")
+	})
 	expectWaiting(t, waiting.Addr(), key, func() { succeed(t, list[0].Restart()) })
 }
 

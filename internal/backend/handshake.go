@@ -109,6 +109,9 @@ func (c *Conn) firstSteps(password string) (steps []step) {
 		if opt.Replica { // without READONLY, the replica would redirect all reads to its primary
 			steps = append(steps, step{[]string{"READONLY"}, required("READONLY", '+')})
 		}
+		if opt.Wait > 0 {
+			steps = append(steps, step{[]string{"PING"}, readLoaded})
+		}
 	}
 	return steps
 }
@@ -267,6 +270,15 @@ func required(command string, kind byte) func([]byte) error {
 		}
 		return nil
 	}
+}
+
+// readLoaded fails while the server loads its data, which the reply to PING shows. A pool that waits could not send a script or a
+// transaction again after this error, because a script can return any text.
+func readLoaded(reply []byte) error {
+	if bytes.HasPrefix(reply, []byte("-LOADING ")) {
+		return &handshakeError{"PING", errorText(reply)}
+	}
+	return nil
 }
 
 // readSetName checks the reply to CLIENT SETNAME.
