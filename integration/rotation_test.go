@@ -64,12 +64,16 @@ func startLoad(t *testing.T, addr string) *steadyLoad {
 	ctx, cancel := context.WithCancel(t.Context())
 	var all sync.WaitGroup
 	for i := range 6 {
-		w := dial(t, addr)
-		if i%2 == 0 {
-			w.do("HELLO", "3")
+		// A client loses its connection if a server closes the one with its BLPOP. Only the test's goroutine may dial.
+		conns := make([]*wire, 4)
+		for k := range conns {
+			conns[k] = dial(t, addr)
+			if i%2 == 0 {
+				conns[k].do("HELLO", "3")
+			}
 		}
 		key := strconv.Itoa(i)
-		all.Go(func() { l.run(ctx, w, array("SET", key, "v"), array("BLPOP", "list"+key, "0.001")) })
+		all.Go(func() { l.run(ctx, conns, array("SET", key, "v"), array("BLPOP", "list"+key, "0.001")) })
 	}
 	l.stop = sync.OnceFunc(func() {
 		cancel()
@@ -79,8 +83,9 @@ func startLoad(t *testing.T, addr string) *steadyLoad {
 	return l
 }
 
-// run sends the commands in turn. BLPOP needs a dedicated connection.
-func (l *steadyLoad) run(ctx context.Context, w *wire, commands ...string) {
+// run sends the commands in turn. BLPOP needs a dedicated connection. The loss of a connection counts as an error, and the next one
+// takes its place.
+func (l *steadyLoad) run(ctx context.Context, conns []*wire, commands ...string) {
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
 	since := make([]time.Time, len(commands)) // time of the first error in a row
@@ -88,10 +93,14 @@ func (l *steadyLoad) run(ctx context.Context, w *wire, commands ...string) {
 		<-tick.C
 		sent := time.Now()
 		reply := "-closed"
-		if err := w.write([]byte(commands[i])); err == nil {
-			if reply, err = w.receive(); err != nil {
+		err := conns[0].write([]byte(commands[i]))
+		if err == nil {
+			if reply, err = conns[0].receive(); err != nil {
 				reply = "-" + err.Error()
 			}
+		}
+		if err != nil && len(conns) > 1 {
+			conns = conns[1:]
 		}
 		l.mu.Lock()
 		if reply[0] == '-' {
