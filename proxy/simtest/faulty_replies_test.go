@@ -72,6 +72,7 @@ type garbledConn struct {
 	requests [][][]byte // without a reply
 	input    []byte     // the beginning of the next reply
 	inMulti  bool
+	tracks   bool
 	spoiled  bool // the present transaction has had a fault
 }
 
@@ -98,6 +99,10 @@ func (c *garbledConn) garble(request [][]byte, reply []byte) []byte {
 		changed = c.g.garble(request, reply)
 	}
 	name := string(request[0])
+	c.tracks = c.tracks || name == "CLIENT" && string(request[1]) == "TRACKING"
+	if c.tracks && len(changed) > 0 && !bytes.HasSuffix(changed, []byte("\r\n")) {
+		changed = reply // the sender's own push could complete the line, and make a valid reply
+	}
 	c.inMulti = name == "MULTI" || c.inMulti && name != "EXEC"
 	c.spoiled = c.inMulti && (c.spoiled || !bytes.Equal(changed, reply))
 	return changed
