@@ -168,6 +168,9 @@ func (s *subscriber) Reconnect(reason string) { s.conn.Reconnect(reason) }
 
 // Reply implements backend.Receiver. Replies on this connection always come in one piece.
 func (s *subscriber) Reply(_ uint64, b []byte, _ bool) {
+	if s.server.Slow() && s.carries && s.pool.keeping.Managed { // some clients were confirmed without this server
+		s.pool.disconnect(subscribedLate, s.server.Unconfirmed)
+	}
 	untallied := s.server.Untallied()
 	s.server.Answered(b)
 	text, isError := resp.ErrorText(b)

@@ -108,7 +108,11 @@ func (p *pool) ownerIn(snapshot *router.Snapshot, key []byte) router.Place {
 // isBystander reports whether a server of a managed pool has no share of the keys, because it joins or leaves. It can be a replica
 // of another server, or that server under another address, and then repeats its messages.
 func (s *subscriber) isBystander() bool {
-	return s.owners().Servers[s.index].Weight == 0 && (s.next == nil || s.next.Servers[s.index].Weight == 0)
+	present := s.owners()
+	if s.sealed { // the switch can still be cancelled, and other proxies may learn that first
+		present = s.pool.snapshot
+	}
+	return present.Servers[s.index].Weight == 0 && (s.next == nil || s.next.Servers[s.index].Weight == 0)
 }
 
 // counts reports whether clients get a notification of a managed pool. raw is the whole message.

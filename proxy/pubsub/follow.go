@@ -51,3 +51,13 @@ func (g *Group) GiveUp(chosen func(*Topic) bool) (receivers []Receiver) {
 	}
 	return receivers
 }
+
+// Slow reports whether clients get their confirmations without waiting for this server, because it has not answered in time.
+func (s *Server) Slow() bool { return s.slow }
+
+// Unconfirmed reports whether the loop cannot be sure that it is subscribed to the topic on this server.
+func (s *Server) Unconfirmed(t *Topic) bool {
+	s.g.counts.mu.RLock()
+	defer s.g.counts.mu.RUnlock()
+	return !t.counts.stateOn(s.index).certain
+}

@@ -177,6 +177,14 @@ func TestSubscribersOfATroubledMoveLoseMessagesOnlyWithTheirConnection(t *testin
 			return err
 		}
 	}
+	for seed, what := range map[uint64]string{
+		126: "another proxy learns first that a sealed switch is cancelled",
+		411: "a subscription is confirmed without a slow server",
+	} {
+		if err := run(false)(seed, nil); err != nil {
+			t.Errorf("seed %d, where %s: %v", seed, what, err)
+		}
+	}
 	explore(t, tier.Seeds(60, 2000), run(false))
 	if _, err := firstFailure(200, run(true)); err == nil || !strings.Contains(err.Error(), "is lost") {
 		t.Errorf("subscribers that never notice the end of a connection miss nothing: %v", err)
