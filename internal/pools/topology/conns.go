@@ -3,6 +3,8 @@ package topology
 import (
 	"strconv"
 	"strings"
+
+	"ringmain/internal/serverinfo"
 )
 
 // foreignConns returns the connections from Ringmain processes to a server, except for those of this Controller and of the event
@@ -65,24 +67,9 @@ func (c *listedConn) moved() uint64 {
 
 // connsIn parses the reply to CLIENT LIST.
 func connsIn(list string) (conns []listedConn) {
-	for line := range strings.Lines(list) {
-		var conn listedConn
-		for _, field := range strings.Fields(line) {
-			switch key, value, _ := strings.Cut(field, "="); key {
-			case "id":
-				conn.id = value
-			case "name":
-				conn.name = value
-			case "db":
-				conn.database = value
-			case "idle":
-				conn.idle, _ = strconv.Atoi(value) // 0 if it is no number
-			case "sub", "psub", "ssub":
-				conn.subscribes = conn.subscribes || value != "0"
-			}
-		}
-		if conn.id != "" {
-			conns = append(conns, conn)
+	for c := range serverinfo.Clients(list) {
+		if c.ID != "" {
+			conns = append(conns, listedConn{id: c.ID, name: c.Name, database: c.Database, subscribes: c.Subscribes, idle: c.Idle})
 		}
 	}
 	return conns
