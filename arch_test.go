@@ -19,20 +19,21 @@ const module = "ringmain"
 // mayImport has the parts that the code of a part may import, besides itself. Tests may import anything. See partOf.
 var mayImport = map[string][]string{
 	"main": {"app", "cli", "config"},
-	"app":  {"admin", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing"},
-	"cli":  {"admin", "app", "command", "config", "health", "move", "pools", "preview", "voting", "quorums", "resp", "router", "topology", "serverinfo"},
+	"app":  {"admin", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing"},
+	"cli":  {"admin", "api", "app", "command", "config", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "topology", "serverinfo"},
 
-	"preview": {"admin", "config", "move", "pools", "router"},
+	"preview": {"api", "config", "move", "pools", "router"},
 	"tracing": {"config", "credentials", "proxy"},
 
-	"pools": {"admin", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
+	"pools": {"api", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
 		"store", "topology", "serverinfo"},
-	"quorums": {"admin", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
+	"quorums": {"api", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
 		"proxy", "voting", "resp", "store"},
 
 	"proxy":    {"backend", "command", "ioloop", "metric", "record", "resp", "router", "serverinfo"},
 	"backend":  {"ioloop", "metric", "resp", "serverinfo"},
-	"admin":    {"dashboard", "health", "metric", "move", "voting", "router", "topology"},
+	"api":      {"move", "voting"},
+	"admin":    {"api", "dashboard", "health", "metric", "move", "voting", "router", "topology"},
 	"lock":     {"voting", "resp"},
 	"counter":  {"voting", "resp"},
 	"topology": {"erase", "move", "record", "resp", "router", "serverinfo"},
@@ -66,7 +67,7 @@ var mayImport = map[string][]string{
 }
 
 // dataPlane are the parts that do no I/O.
-var dataPlane = []string{"backend", "command", "metric", "proxy", "voting", "resp", "router"}
+var dataPlane = []string{"api", "backend", "command", "metric", "proxy", "voting", "resp", "router"}
 
 // notInDataPlane are packages for I/O.
 var notInDataPlane = []string{"github.com/redis/go-redis/v9", "net/http", "os/exec"}

@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
@@ -220,8 +220,8 @@ func (r *ringmain) post(t testing.TB, path, token string) (status int, body stri
 
 func TestAPIReportsTheStateOfServers(t *testing.T) {
 	st := newSceneTest(t, 2, withAdmin, healthChecks(50*time.Millisecond))
-	var got struct{ Pools []admin.PoolState }
-	read := func() []admin.ServerState {
+	var got struct{ Pools []api.PoolState }
+	read := func() []api.ServerState {
 		status, body := st.proxy.get(t, "/api/pools")
 		if err := json.Unmarshal([]byte(body), &got); status != http.StatusOK || err != nil || len(got.Pools) != 1 || len(got.Pools[0].Servers) != 2 {
 			t.Fatalf("%d %s, %v", status, body, err)

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/app"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/redistest"
@@ -120,7 +120,7 @@ func TestFleetStatesItsFormatAndAFollowerRefusesALaterOne(t *testing.T) {
 	p := startManaged(t, cachePool, []option{newRaftMembers(t, 1).inFleet}, nodes, nil)
 	p.await("the member has stated its release and its format", func() bool {
 		state := p.http.poolState(t).Fleet
-		return state != nil && slices.ContainsFunc(state.Members, func(m admin.Member) bool { return m.Release == app.Version && m.Format == 1 })
+		return state != nil && slices.ContainsFunc(state.Members, func(m api.Member) bool { return m.Release == app.Version && m.Format == 1 })
 	})
 	p.uses(nodes)
 	p.Kill()

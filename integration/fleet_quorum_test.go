@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/tier"
@@ -38,7 +38,7 @@ func (f *fleet) usesAllServers(t *testing.T) {
 	t.Helper()
 	for _, r := range f.proxies {
 		eventually(t, "all servers are up", func() bool {
-			return !slices.ContainsFunc(r.poolState(t).Servers, func(s admin.ServerState) bool { return s.State != "up" })
+			return !slices.ContainsFunc(r.poolState(t).Servers, func(s api.ServerState) bool { return s.State != "up" })
 		})
 	}
 	f.serves(t, "all keys are served by their own servers")

@@ -6,14 +6,14 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/testkit/tier"
 )
 
 // poolState returns the state of the pool main in the HTTP API.
-func (r *ringmain) poolState(t *testing.T) admin.PoolState {
+func (r *ringmain) poolState(t *testing.T) api.PoolState {
 	t.Helper()
-	var got struct{ Pools []admin.PoolState }
+	var got struct{ Pools []api.PoolState }
 	if status, body := r.get(t, "/api/pools"); json.Unmarshal([]byte(body), &got) != nil || len(got.Pools) != 1 {
 		t.Fatalf("%d %s", status, body)
 	}

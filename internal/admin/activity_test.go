@@ -7,6 +7,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"ringmain/internal/admin/api"
 )
 
 // fakeActivity has one lock, or an error.
@@ -16,13 +18,13 @@ type fakeActivity struct {
 }
 
 func (f fakeActivity) Public() bool { return f.public }
-func (f fakeActivity) SlowCommands() []SlowCommand {
-	return []SlowCommand{{Args: []string{"GET", "x"}}}
+func (f fakeActivity) SlowCommands() []api.SlowCommand {
+	return []api.SlowCommand{{Args: []string{"GET", "x"}}}
 }
-func (f fakeActivity) Clients(context.Context) ClientList { return ClientList{Connected: 7} }
-func (f fakeActivity) Events() []Event                    { return []Event{{Text: "server is down"}} }
-func (f fakeActivity) Locks(context.Context) (*LockList, error) {
-	return &LockList{Held: 1, Locks: []Lock{{Key: "lock:a"}}}, f.err
+func (f fakeActivity) Clients(context.Context) api.ClientList { return api.ClientList{Connected: 7} }
+func (f fakeActivity) Events() []api.Event                    { return []api.Event{{Text: "server is down"}} }
+func (f fakeActivity) Locks(context.Context) (*api.LockList, error) {
+	return &api.LockList{Held: 1, Locks: []api.Lock{{Key: "lock:a"}}}, f.err
 }
 
 func TestActivityNeedsTheTokenUnlessItIsPublic(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ringmain/health"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/dashboard"
 	"ringmain/internal/metric/hotkeys"
 )
@@ -43,26 +44,23 @@ type Options struct {
 	// element has empty names, there is no server at its index. All these names become labels of the metrics, and each
 	// label needs memory. So the names must never come from clients. Any goroutine may call Servers.
 	Families []string
-	Servers  func() []Server
+	Servers  func() []api.Server
 	// Usage returns the servers' own figures. Any goroutine may call it. It may be nil.
-	Usage func() map[Server]health.Usage
+	Usage func() map[api.Server]health.Usage
 	// Process returns the counters of the whole process. Any goroutine may call it. It may be nil.
 	Process func() ProcessStats
 	// Operator executes the requests of operators. If it is nil, there is no API.
-	Operator Operator
+	Operator api.Operator
 	// Configuration lets operators see and reload the configuration. It may be nil.
-	Configuration Configuration
+	Configuration api.Configuration
 	// Activity reports what clients do. It may be nil.
-	Activity Activity
+	Activity api.Activity
 	// Locate returns the places of a key, see KeyPlace. It may be nil.
-	Locate func(ctx context.Context, key []byte) ([]KeyPlace, error)
+	Locate func(ctx context.Context, key []byte) ([]api.KeyPlace, error)
 	// Token is required for every change through the API. If it is empty, changes are only accepted on the socket of package owner.
 	Token string
 	Log   *slog.Logger
 }
-
-// Server identifies a server by its pool and its name in this pool.
-type Server struct{ Pool, Node string }
 
 // Admin responds to HTTP requests. Any goroutine may call its methods.
 type Admin struct {

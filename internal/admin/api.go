@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ringmain/internal/admin/api"
 )
 
 const (
@@ -61,12 +63,12 @@ func (a *Admin) processAPI(w http.ResponseWriter, r *http.Request, what string) 
 	switch what {
 	case "pools":
 		if allow(w, r, http.MethodGet, http.MethodHead) {
-			reply(w, http.StatusOK, map[string]any{"pools": a.opt.Operator.Pools()})
+			reply(w, http.StatusOK, api.PoolList{Pools: a.opt.Operator.Pools()})
 		}
 	case "topology":
 		if allow(w, r, http.MethodGet, http.MethodHead) {
-			pools := slices.DeleteFunc(a.opt.Operator.Pools(), func(p PoolState) bool { return p.OnNodeDown != "reroute" && !p.Managed })
-			reply(w, http.StatusOK, map[string]any{"pools": pools})
+			pools := slices.DeleteFunc(a.opt.Operator.Pools(), func(p api.PoolState) bool { return p.OnNodeDown != "reroute" && !p.Managed })
+			reply(w, http.StatusOK, api.PoolList{Pools: pools})
 		}
 	case "stats":
 		if allow(w, r, http.MethodGet, http.MethodHead) {
@@ -111,9 +113,9 @@ func (a *Admin) processAPI(w http.ResponseWriter, r *http.Request, what string) 
 func (a *Admin) poolAPI(w http.ResponseWriter, r *http.Request, pool, what string) {
 	switch what {
 	case "clean":
-		a.clean(w, r, pool, Configuration.Clean)
+		a.clean(w, r, pool, api.Configuration.Clean)
 	case "leftovers":
-		a.clean(w, r, pool, Configuration.CleanLeftovers)
+		a.clean(w, r, pool, api.Configuration.CleanLeftovers)
 	case "servers":
 		a.servers(w, r, pool)
 	case "move":
@@ -130,7 +132,7 @@ func (a *Admin) poolAPI(w http.ResponseWriter, r *http.Request, pool, what strin
 func (a *Admin) serverAPI(w http.ResponseWriter, r *http.Request, pool, kind, server, action string) {
 	switch {
 	case kind == "servers":
-		a.changeServers(w, r, pool, ServerChange{Action: action, Name: server})
+		a.changeServers(w, r, pool, api.ServerChange{Action: action, Name: server})
 	case kind == "nodes" && action == "drain":
 		a.change(w, r, func(ctx context.Context, _ bool) error { return a.opt.Operator.Drain(ctx, pool, server) })
 	case kind == "nodes" && action == "undrain":
@@ -160,7 +162,7 @@ func allow(w http.ResponseWriter, r *http.Request, methods ...string) bool {
 	}
 	list := strings.Join(methods, ", ")
 	w.Header().Set("Allow", list)
-	reply(w, http.StatusMethodNotAllowed, failure{"only " + list + " is allowed"})
+	reply(w, http.StatusMethodNotAllowed, api.Failure{Error: "only " + list + " is allowed"})
 	return false
 }
 
@@ -208,14 +210,14 @@ func (a *Admin) execute(w http.ResponseWriter, r *http.Request, f func(ctx conte
 	// The HTTP server's own write deadline is too short for a change.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	asked := a.opt.Log.With("request", r.URL.Path, "query", r.URL.RawQuery, "from", r.RemoteAddr)
-	var p *problem
+	var p *api.Problem
 	switch {
 	case err == nil:
 		asked.Info("request of an operator executed")
 		reply(w, http.StatusOK, result)
 	case errors.As(err, &p):
 		asked.Warn("request of an operator refused", "cause", err)
-		refuse(w, p.status, p)
+		refuse(w, statusOf(p), p)
 	case late:
 		asked.Warn("request of an operator is not finished yet", "cause", err)
 		refuse(w, http.StatusGatewayTimeout, errors.New("not finished yet, but Ringmain continues: watch the servers with ringmain top"))
@@ -269,13 +271,16 @@ func (a *Admin) authorized(w http.ResponseWriter, r *http.Request) bool {
 	return false
 }
 
-// failure is the JSON of an error.
-type failure struct {
-	Error string `json:"error"`
+// statusOf returns the HTTP status for p.
+func statusOf(p *api.Problem) int {
+	if p.Missing {
+		return http.StatusNotFound
+	}
+	return http.StatusConflict
 }
 
 func refuse(w http.ResponseWriter, status int, err error) {
-	reply(w, status, failure{err.Error()})
+	reply(w, status, api.Failure{Error: err.Error()})
 }
 
 // reply sends v as one line of JSON. If v cannot be sent, reply ignores the error.

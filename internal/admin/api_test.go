@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
 )
 
@@ -25,18 +26,18 @@ type fakeOperator struct {
 	requests []string
 	err      error
 	wait     time.Duration
-	view     *View         // of main
-	move     *move.Status  // of main
-	cluster  *ClusterState // of rest
+	view     *api.View         // of main
+	move     *move.Status      // of main
+	cluster  *api.ClusterState // of rest
 }
 
-func (operator *fakeOperator) Pools() []PoolState {
-	rest := PoolState{Name: "rest", OnNodeDown: "fail", Cluster: operator.cluster}
+func (operator *fakeOperator) Pools() []api.PoolState {
+	rest := api.PoolState{Name: "rest", OnNodeDown: "fail", Cluster: operator.cluster}
 	if operator.cluster != nil {
-		rest.Servers = []ServerState{{Node: "h:1", State: "up", HashSlots: &operator.cluster.HashSlots}, {Node: "h:1/h:2", State: "up"}}
+		rest.Servers = []api.ServerState{{Node: "h:1", State: "up", HashSlots: &operator.cluster.HashSlots}, {Node: "h:1/h:2", State: "up"}}
 	}
-	return []PoolState{
-		{Name: "main", OnNodeDown: "reroute", Trouble: "run: ringmain adopt main", View: operator.view, Move: operator.move, Servers: []ServerState{
+	return []api.PoolState{
+		{Name: "main", OnNodeDown: "reroute", Trouble: "run: ringmain adopt main", View: operator.view, Move: operator.move, Servers: []api.ServerState{
 			{Node: "a", State: "up", Since: time.Unix(5, 0).UTC()},
 			{Node: "b", State: "down", Since: time.Unix(6, 0).UTC(), Reason: "loads its data", Falls: 2},
 		}},
@@ -74,19 +75,19 @@ func (operator *fakeOperator) Adopt(ctx context.Context, pool string, empty bool
 	return operator.record(ctx, "adopt", pool)
 }
 
-func (operator *fakeOperator) Servers(pool string) (*ServerList, error) {
+func (operator *fakeOperator) Servers(pool string) (*api.ServerList, error) {
 	if pool != "main" {
-		return nil, NotFound("there is no pool %q", pool)
+		return nil, api.NotFound("there is no pool %q", pool)
 	}
-	return &ServerList{Pool: pool, Servers: []ListedServer{{Name: "a", Address: "h:1", Weight: 2, State: "up", Share: 1}}}, nil
+	return &api.ServerList{Pool: pool, Servers: []api.ListedServer{{Name: "a", Address: "h:1", Weight: 2, State: "up", Share: 1}}}, nil
 }
 
-func (operator *fakeOperator) ChangeServers(ctx context.Context, pool string, c ServerChange, preview bool) ([]Move, error) {
+func (operator *fakeOperator) ChangeServers(ctx context.Context, pool string, c api.ServerChange, preview bool) ([]api.Move, error) {
 	what := []string{c.Action, pool, c.Name, c.Address, strconv.Itoa(c.Weight)}
 	if preview {
 		what = append(what, "preview")
 	}
-	return []Move{{"a", "b", 0.5}}, operator.record(ctx, what...)
+	return []api.Move{{From: "a", To: "b", Share: 0.5}}, operator.record(ctx, what...)
 }
 
 // newOperatedAdmin returns an Admin with an operator and a token, and its log.
@@ -273,8 +274,8 @@ func TestStatusDependsOnTheOperatorsError(t *testing.T) {
 		err  error
 		want int
 	}{
-		{NotFound("there is no pool %q", "x"), 404},
-		{Refused("pool %q fails", "x"), 409},
+		{api.NotFound("there is no pool %q", "x"), 404},
+		{api.Refused("pool %q fails", "x"), 409},
 		{errors.New("node a does not answer"), 500},
 	} {
 		a, log := newOperatedAdmin(&fakeOperator{err: c.err}, rightToken)
@@ -328,7 +329,7 @@ func TestChangesMayTakeLongerThanTheWriteTimeout(t *testing.T) {
 }
 
 func TestStateOfARedisClusterIsShown(t *testing.T) {
-	a := New(Options{Operator: &fakeOperator{cluster: &ClusterState{HashSlots: 16384, Replicas: 1, MapAgeSeconds: 0.5, Redirects: map[string]uint64{"ask": 3}}}, Servers: func() []Server { return nil }})
+	a := New(Options{Operator: &fakeOperator{cluster: &api.ClusterState{HashSlots: 16384, Replicas: 1, MapAgeSeconds: 0.5, Redirects: map[string]uint64{"ask": 3}}}, Servers: func() []api.Server { return nil }})
 	body := get(a, "/api/pools").Body.String()
 	for _, want := range []string{`"cluster":{"hash_slots":16384,"replicas":1,"map_age_seconds":0.5,"redirects":{"ask":3}}`, `"node":"h:1","state":"up","since":"0001-01-01T00:00:00Z","falls":0,"hash_slots":16384}`} {
 		if !strings.Contains(body, want) {
@@ -338,7 +339,7 @@ func TestStateOfARedisClusterIsShown(t *testing.T) {
 }
 
 func TestViewOfSeveralProxiesIsShown(t *testing.T) {
-	a := New(Options{Operator: &fakeOperator{view: &View{Epoch: 7, Coordinator: "host/1", Decides: true, PermitSeconds: 0.75}}, Servers: func() []Server { return nil }})
+	a := New(Options{Operator: &fakeOperator{view: &api.View{Epoch: 7, Coordinator: "host/1", Decides: true, PermitSeconds: 0.75}}, Servers: func() []api.Server { return nil }})
 	body := get(a, "/api/topology").Body.String()
 	if want := `"view":{"epoch":7,"coordinator":"host/1","decides":true,"permit_seconds":0.75}`; !strings.Contains(body, want) || strings.Contains(body, `"rest"`) {
 		t.Errorf("the API shows %s", body)

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/quorums/voting"
@@ -90,7 +91,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		if s.Node != "" {
 			// Labels must be valid UTF-8. The name of a server can be the path of a Unix socket, and such a path can
 			// contain any bytes.
-			name := Server{strings.ToValidUTF8(s.Pool, "?"), strings.ToValidUTF8(s.Node, "?")}
+			name := api.Server{Pool: strings.ToValidUTF8(s.Pool, "?"), Node: strings.ToValidUTF8(s.Node, "?")}
 			e.server(&total.Servers[i], name)
 			e.usage(usages[s], name)
 		}
@@ -160,7 +161,7 @@ func (e emitter) commands(c *metric.Commands, family string) {
 	e.histogram(descs.commandDuration, &c.Duration, coarse, family)
 }
 
-func (e emitter) server(s *ServerStats, name Server) {
+func (e emitter) server(s *ServerStats, name api.Server) {
 	e.gauge(descs.up, oneIf(!s.Down), name.Pool, name.Node)
 	e.gauge(descs.inFlight, float64(s.InFlight), name.Pool, name.Node)
 	e.gauge(descs.queued, float64(s.Queued), name.Pool, name.Node)
@@ -182,7 +183,7 @@ func (e emitter) server(s *ServerStats, name Server) {
 	}
 }
 
-func (e emitter) usage(u usage, name Server) {
+func (e emitter) usage(u api.Usage, name api.Server) {
 	emit := func(d *prometheus.Desc, kind prometheus.ValueType, figure *int64) {
 		if figure != nil {
 			e.out <- prometheus.MustNewConstMetric(d, kind, float64(*figure), name.Pool, name.Node)
@@ -190,7 +191,7 @@ func (e emitter) usage(u usage, name Server) {
 	}
 	emit(descs.memory, prometheus.GaugeValue, u.Memory)
 	emit(descs.memoryLimit, prometheus.GaugeValue, u.MemoryLimit)
-	if part, ok := u.fill(); ok {
+	if part, ok := u.Fill(); ok {
 		e.gauge(descs.fill, part, name.Pool, name.Node)
 	}
 	emit(descs.keys, prometheus.GaugeValue, u.Keys)
@@ -199,7 +200,7 @@ func (e emitter) usage(u usage, name Server) {
 	emit(descs.evictions, prometheus.CounterValue, u.Evictions)
 }
 
-func (e emitter) view(p *PoolState, pool string) {
+func (e emitter) view(p *api.PoolState, pool string) {
 	v := p.View
 	if v == nil {
 		return
@@ -210,7 +211,7 @@ func (e emitter) view(p *PoolState, pool string) {
 	e.gauge(descs.differs, oneIf(p.Differs != ""), pool)
 }
 
-func (e emitter) move(p *PoolState, pool string) {
+func (e emitter) move(p *api.PoolState, pool string) {
 	if !p.Managed && p.Move == nil {
 		return
 	}
@@ -222,7 +223,7 @@ func (e emitter) move(p *PoolState, pool string) {
 	e.gauge(descs.moveKeys, float64(m.Forgotten), pool, "forgotten")
 }
 
-func (e emitter) cluster(p *PoolState, pool string) {
+func (e emitter) cluster(p *api.PoolState, pool string) {
 	c := p.Cluster
 	if c == nil {
 		return
@@ -238,7 +239,7 @@ func (e emitter) cluster(p *PoolState, pool string) {
 	}
 }
 
-func (e emitter) quorum(q *QuorumStats) {
+func (e emitter) quorum(q *api.QuorumStats) {
 	for i := range q.Servers {
 		s := &q.Servers[i]
 		node := strings.ToValidUTF8(s.Name, "?")

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
 )
 
@@ -77,8 +78,8 @@ func TestStatsAreTheSumOfAllLoops(t *testing.T) {
 		l.stats = LoopStats{Connected: 5, Buffers: 100, Commands: []metric.Commands{counted, counted}, Servers: []ServerStats{server}}
 	}
 	a := New(Options{Loops: []Loop{loops[0], loops[1]}, Families: []string{"hash", "string"}, Operator: &fakeOperator{},
-		Servers: serversNamed(Server{"main", "a"}, Server{}), Process: func() ProcessStats { return ProcessStats{BufferLimit: 1000} }})
-	var got figures
+		Servers: serversNamed(api.Server{Pool: "main", Node: "a"}, api.Server{}), Process: func() ProcessStats { return ProcessStats{BufferLimit: 1000} }})
+	var got api.Figures
 	if err := json.Unmarshal(get(a, "/api/stats").Body.Bytes(), &got); err != nil {
 		t.Fatal(err)
 	}

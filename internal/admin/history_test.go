@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 	"unsafe"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
 	"ringmain/internal/pools/move"
 )
@@ -21,7 +22,7 @@ func TestHistoryKeepsAnHourWithinItsBound(t *testing.T) {
 	for i := range 2 * maxPoints {
 		h.add(readingAt(10*i, func(r *reading) {
 			for k := range 100 {
-				r.pools[0].Servers = append(r.pools[0].Servers, ServerState{Node: fmt.Sprint(strings.Repeat("é", 200), k), State: []string{"up", "down"}[i%2], Since: r.at})
+				r.pools[0].Servers = append(r.pools[0].Servers, api.ServerState{Node: fmt.Sprint(strings.Repeat("é", 200), k), State: []string{"up", "down"}[i%2], Since: r.at})
 			}
 		}))
 	}
@@ -45,7 +46,7 @@ func TestHistoryKeepsAnHourWithinItsBound(t *testing.T) {
 
 func TestServersThatRestartLeaveOrJoinCauseNoSpikes(t *testing.T) {
 	counted := func(node string, hits, misses, evictions int64) func(*reading) {
-		return reporting(node, serverReading{usage: usage{Hits: &hits, Misses: &misses, Evictions: &evictions}})
+		return reporting(node, serverReading{Usage: api.Usage{Hits: &hits, Misses: &misses, Evictions: &evictions}})
 	}
 	before := readingAt(0, counted("a", 1000, 1000, 1000), counted("b", 5000, 10, 10))
 	for name, edit := range map[string]func(*reading){
@@ -66,8 +67,8 @@ func TestServersThatRestartLeaveOrJoinCauseNoSpikes(t *testing.T) {
 func TestPointCountsMemoryOnce(t *testing.T) {
 	p := pointBetween(readingAt(0), readingAt(10, reporting("a", filled(10, 0)), reporting("b", filled(20, 0)), reporting("c", filled(20, 0)), func(r *reading) {
 		r.pools[0].Servers[2].Replica = true
-		r.pools = append(r.pools, PoolState{Name: "other", Servers: r.pools[0].Servers[:1]})
-		r.servers[Server{"other", "a"}] = filled(10, 0)
+		r.pools = append(r.pools, api.PoolState{Name: "other", Servers: r.pools[0].Servers[:1]})
+		r.servers[api.Server{Pool: "other", Node: "a"}] = filled(10, 0)
 	}))
 	if p.Memory != 30 || p.MemoryLimit != 200 {
 		t.Errorf("%+v", p)
@@ -87,7 +88,7 @@ func TestMemoryOfAServerInUseSurvivesAGapInItsFigures(t *testing.T) {
 func TestEachServerHasItsOwnRates(t *testing.T) {
 	busy := func(n uint64) serverReading { return serverReading{traffic: traffic{commands: n, errors: n / 10}} }
 	before := readingAt(0, reporting("a", busy(100)), reporting("b", busy(5000)))
-	delete(before.servers, Server{"main", "c"})
+	delete(before.servers, api.Server{Pool: "main", Node: "c"})
 	got := serverPoints(before, readingAt(10, reporting("a", busy(300)), reporting("b", busy(10)), reporting("c", busy(1e9))))
 	if got[0].Node != "a" || got[0].Commands != 20 || got[0].Errors != 2 || got[1].Commands != 0 || got[2].Commands != 0 {
 		t.Errorf("%+v", got)
@@ -148,21 +149,21 @@ func TestHistoryFillsWhileNobodyLooks(t *testing.T) {
 
 func TestPollsOfAFleetMakeNoHitRate(t *testing.T) {
 	for name, c := range map[string]struct {
-		view         *View
+		view         *api.View
 		commands     uint64 // in ten seconds
 		hits, misses int64
 		want         string
 	}{
-		"idle":            {&View{}, 0, 150, 0, "NaN true"},
-		"few misses":      {&View{}, 100, 150, 100, "NaN true"},
-		"only writes":     {&View{}, 9000, 150, 0, "NaN true"},
-		"many followers":  {&View{}, 0, 9000, 0, "NaN true"},
-		"busy":            {&View{}, 1000, 3000, 1000, "0.75 false"},
+		"idle":            {&api.View{}, 0, 150, 0, "NaN true"},
+		"few misses":      {&api.View{}, 100, 150, 100, "NaN true"},
+		"only writes":     {&api.View{}, 9000, 150, 0, "NaN true"},
+		"many followers":  {&api.View{}, 0, 9000, 0, "NaN true"},
+		"busy":            {&api.View{}, 1000, 3000, 1000, "0.75 false"},
 		"without a fleet": {nil, 4, 3, 1, "0.75 false"},
 	} {
-		before := readingAt(0, reporting("a", serverReading{usage: usage{Hits: new(int64), Misses: new(int64)}}))
+		before := readingAt(0, reporting("a", serverReading{Usage: api.Usage{Hits: new(int64), Misses: new(int64)}}))
 		r := readingAt(10, func(r *reading) { r.pools[0].View = c.view },
-			reporting("a", serverReading{traffic: traffic{commands: c.commands}, usage: usage{Hits: &c.hits, Misses: &c.misses}}))
+			reporting("a", serverReading{traffic: traffic{commands: c.commands}, Usage: api.Usage{Hits: &c.hits, Misses: &c.misses}}))
 		for _, p := range []point{pointBetween(before, r), serverPoints(before, r)[0].point} {
 			if got := fmt.Sprint(p.HitRate, p.Polled); got != c.want {
 				t.Errorf("%s: %s", name, got)

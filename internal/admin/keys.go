@@ -5,26 +5,9 @@ import (
 	"strconv"
 	"strings"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/metric/hotkeys"
 )
-
-// keyList has two lists of keys: the keys with the most commands, and the keys with the most bytes.
-type keyList struct {
-	// Seconds is the length of the period in which commands and bytes were counted.
-	Seconds    int         `json:"seconds"`
-	ByCommands []keyCounts `json:"by_commands"`
-	ByBytes    []keyCounts `json:"by_bytes"`
-}
-
-// keyCounts says how many commands used a key, and how many bytes these commands and their replies had.
-type keyCounts struct {
-	// Key is the key as printable text (see the function escaped). If the key is long, its end is cut off, and MoreBytes
-	// is the number of missing bytes.
-	Key       string `json:"key"`
-	MoreBytes int    `json:"more_bytes,omitempty"`
-	Commands  int64  `json:"commands"`
-	Bytes     int64  `json:"bytes"`
-}
 
 // hotKeys returns the keys with the most commands and the most bytes on this loop. It is called on the loop.
 func (w *loopState) hotKeys() *hotkeys.Counts {
@@ -33,7 +16,7 @@ func (w *loopState) hotKeys() *hotkeys.Counts {
 }
 
 // hotKeys returns the keys with the most traffic in all event loops.
-func (a *Admin) hotKeys() keyList {
+func (a *Admin) hotKeys() api.KeyList {
 	var all []hotkeys.Counts
 	copies, fresh := a.keyReader.read()
 	for i, counts := range copies {
@@ -41,14 +24,19 @@ func (a *Admin) hotKeys() keyList {
 			all = append(all, *counts)
 		}
 	}
-	var result keyList
-	list := func(by hotkeys.Measure) []keyCounts {
+	var result api.KeyList
+	list := func(by hotkeys.Measure) []api.KeyCounts {
 		top, over := hotkeys.Top(all, by, nil)
 		result.Seconds = int(math.Ceil(over.Seconds()))
-		counts := make([]keyCounts, len(top))
+		counts := make([]api.KeyCounts, len(top))
 		for i := range top {
 			name, missing := top[i].Name()
-			counts[i] = keyCounts{escaped(name), missing, round(top[i].Of(hotkeys.Commands)), round(top[i].Of(hotkeys.Bytes))}
+			counts[i] = api.KeyCounts{
+				Key:       escaped(name),
+				MoreBytes: missing,
+				Commands:  round(top[i].Of(hotkeys.Commands)),
+				Bytes:     round(top[i].Of(hotkeys.Bytes)),
+			}
 		}
 		return counts
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/metric/hotkeys"
 )
 
@@ -28,12 +29,13 @@ func TestHotKeysOfAllLoopsAreListed(t *testing.T) {
 	opt := newAdmin(one, other).opt
 	opt.Operator = &fakeOperator{}
 	response := get(New(opt), "/api/keys")
-	var list keyList
+	var list api.KeyList
 	if err := json.Unmarshal(response.Body.Bytes(), &list); err != nil || response.Code != http.StatusOK {
 		t.Fatalf("%d %s: %v", response.Code, response.Body, err)
 	}
-	hot, odd := keyCounts{"hot", 0, 5, 50}, keyCounts{`a"b\\c\xff\r\né`, 0, 2, 2000}
-	long := keyCounts{strings.Repeat("x", hotkeys.MaxName), 5, 1, 1}
+	hot := api.KeyCounts{Key: "hot", Commands: 5, Bytes: 50}
+	odd := api.KeyCounts{Key: `a"b\\c\xff\r\né`, Commands: 2, Bytes: 2000}
+	long := api.KeyCounts{Key: strings.Repeat("x", hotkeys.MaxName), MoreBytes: 5, Commands: 1, Bytes: 1}
 	if got := list.ByCommands; list.Seconds != 1 || len(got) != 3 || got[0] != hot || got[1] != odd || got[2] != long {
 		t.Errorf("by commands, within %d s: %+v", list.Seconds, got)
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/metric/hotkeys"
 )
 
@@ -78,7 +79,7 @@ func (l *fakeLoop) turn() {
 func newAdmin(loops ...*fakeLoop) *Admin {
 	opt := Options{
 		Version: "1.2.3", Families: []string{"hash", "string"},
-		Servers: serversNamed(Server{"main", "a"}, Server{"main", "b"}), Log: slog.New(slog.DiscardHandler),
+		Servers: serversNamed(api.Server{Pool: "main", Node: "a"}, api.Server{Pool: "main", Node: "b"}), Log: slog.New(slog.DiscardHandler),
 	}
 	for _, l := range loops {
 		opt.Loops = append(opt.Loops, l)
@@ -183,4 +184,4 @@ func lifetime(t *testing.T, p *pipes, text string) time.Duration {
 	return time.Since(start)
 }
 
-func serversNamed(list ...Server) func() []Server { return func() []Server { return list } }
+func serversNamed(list ...api.Server) func() []api.Server { return func() []api.Server { return list } }

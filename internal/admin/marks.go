@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
 )
 
@@ -41,7 +42,7 @@ func marksBetween(before, r *reading, stood, stands []finding, first bool) (mark
 			continue
 		}
 		var old *move.Status
-		if i := slices.IndexFunc(before.pools, func(o PoolState) bool { return o.Name == p.Name }); i >= 0 {
+		if i := slices.IndexFunc(before.pools, func(o api.PoolState) bool { return o.Name == p.Name }); i >= 0 {
 			old = before.pools[i].Move
 		}
 		marks = append(marks, moveMarks(p.Name, old, p.Move, before.at, r.at)...)
@@ -64,10 +65,10 @@ func marksBetween(before, r *reading, stood, stands []finding, first bool) (mark
 }
 
 // serverMarks returns one mark for all servers of a pool to which the same has happened.
-func serverMarks(before *reading, p PoolState, first bool) (marks []mark) {
-	changed := map[string][]ServerState{}
+func serverMarks(before *reading, p api.PoolState, first bool) (marks []mark) {
+	changed := map[string][]api.ServerState{}
 	for _, s := range p.Servers {
-		switch old, word := before.servers[Server{p.Name, s.Node}], s.word(); {
+		switch old, word := before.servers[api.Server{Pool: p.Name, Node: s.Node}], s.Word(); {
 		case word == "up" && old.word == "up" && s.Falls > old.falls:
 			changed["briefly down"] = append(changed["briefly down"], s)
 		case word != old.word && (word != "up" || !first && old.word != "starting"):

@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"ringmain/health"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/quorums/voting"
@@ -28,7 +29,7 @@ var update = flag.Bool("update", false, "write testdata/metrics.txt")
 // numberedStats returns stats whose numbers are first, first+1 and so on. As they are all
 // different, a test notices if two are mixed up.
 func numberedStats(families, servers, first int) LoopStats {
-	s := LoopStats{Commands: make([]metric.Commands, families), Servers: make([]ServerStats, servers), Quorums: []QuorumStats{{Status: voting.Status{
+	s := LoopStats{Commands: make([]metric.Commands, families), Servers: make([]ServerStats, servers), Quorums: []api.QuorumStats{{Status: voting.Status{
 		Name: fmt.Sprintf("safe-%d", first), Servers: []voting.ServerStatus{{Name: "127.0.0.1:7201", State: voting.StateVotes}, {Name: "127.0.0.1:7202", State: voting.StateDown}},
 	}}}}
 	next := first
@@ -63,13 +64,13 @@ func setNumbers(v reflect.Value, next *int) {
 // main, which several proxies reroute, and rest, which is a Redis Cluster.
 func withProcess(a *Admin) *Admin {
 	opt := a.opt
-	opt.Operator = &fakeOperator{move: &move.Status{Phase: move.Switching, Copied: 917, Forgotten: 918}, view: &View{Epoch: 904, PermitSeconds: 0.9},
-		cluster: &ClusterState{HashSlots: 908, MapAgeSeconds: 9.09, Redirects: map[string]uint64{"moved": 910, "ask": 911}}}
-	opt.Usage = func() map[Server]health.Usage {
+	opt.Operator = &fakeOperator{move: &move.Status{Phase: move.Switching, Copied: 917, Forgotten: 918}, view: &api.View{Epoch: 904, PermitSeconds: 0.9},
+		cluster: &api.ClusterState{HashSlots: 908, MapAgeSeconds: 9.09, Redirects: map[string]uint64{"moved": 910, "ask": 911}}}
+	opt.Usage = func() map[api.Server]health.Usage {
 		const no = health.Unknown
-		return map[Server]health.Usage{
-			{"main", "a"}: {Memory: 920, MemoryLimit: 921, NotCounted: 613, Keys: 922, Hits: 923, Misses: 924, Evictions: 925},
-			{"main", "b"}: {Memory: no, MemoryLimit: no, Keys: 0, Hits: no, Misses: no, Evictions: no},
+		return map[api.Server]health.Usage{
+			{Pool: "main", Node: "a"}: {Memory: 920, MemoryLimit: 921, NotCounted: 613, Keys: 922, Hits: 923, Misses: 924, Evictions: 925},
+			{Pool: "main", Node: "b"}: {Memory: no, MemoryLimit: no, Keys: 0, Hits: no, Misses: no, Evictions: no},
 		}
 	}
 	opt.Process = func() ProcessStats {
@@ -180,7 +181,7 @@ func hasOwnMetrics[F interface{ GetName() string }](families []F) bool {
 
 func TestServerNamesMayHaveAnyBytes(t *testing.T) {
 	opt := newAdmin().opt
-	opt.Servers = serversNamed(Server{"main", "unix:/run/\xff\"\\\n.sock"})
+	opt.Servers = serversNamed(api.Server{Pool: "main", Node: "unix:/run/\xff\"\\\n.sock"})
 	if w := get(New(opt), "/metrics"); w.Code != http.StatusOK {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
@@ -190,8 +191,8 @@ func TestMetricsHaveTheCurrentServers(t *testing.T) {
 	l := newFakeLoop(t)
 	l.stats.Servers = []ServerStats{{InFlight: 1}, {InFlight: 2}, {InFlight: 3}}
 	opt := newAdmin(l).opt
-	names := []Server{{"main", "a"}, {"main", ""}, {"main", "c"}}
-	opt.Servers = func() []Server { return names }
+	names := []api.Server{{Pool: "main", Node: "a"}, {Pool: "main", Node: ""}, {Pool: "main", Node: "c"}}
+	opt.Servers = func() []api.Server { return names }
 	a := New(opt)
 	for _, want := range []map[string]int{{"a": 1, "c": 3}, {"b": 2, "c": 3}} {
 		text := get(a, "/metrics").Body.String()
@@ -203,7 +204,7 @@ func TestMetricsHaveTheCurrentServers(t *testing.T) {
 				t.Errorf("the metrics lack %q", line)
 			}
 		}
-		names = []Server{{"main", ""}, {"main", "b"}, {"main", "c"}}
+		names = []api.Server{{Pool: "main", Node: ""}, {Pool: "main", Node: "b"}, {Pool: "main", Node: "c"}}
 	}
 }
 
@@ -367,7 +368,7 @@ func BenchmarkScrape(b *testing.B) {
 	for i := range opt.Families {
 		opt.Families[i] = "family" + string(rune('a'+i))
 	}
-	opt.Servers = serversNamed(Server{"main", "a"}, Server{"main", "b"}, Server{"main", "c"})
+	opt.Servers = serversNamed(api.Server{Pool: "main", Node: "a"}, api.Server{Pool: "main", Node: "b"}, api.Server{Pool: "main", Node: "c"})
 	a := New(opt)
 	b.ReportAllocs()
 	for b.Loop() {

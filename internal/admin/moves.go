@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
 )
 
@@ -18,10 +19,10 @@ const maxRate = 10_000_000
 func (a *Admin) steerMove(w http.ResponseWriter, r *http.Request, pool string) {
 	if r.Method != http.MethodPost {
 		pools := a.opt.Operator.Pools()
-		switch i := slices.IndexFunc(pools, func(p PoolState) bool { return p.Name == pool }); {
+		switch i := slices.IndexFunc(pools, func(p api.PoolState) bool { return p.Name == pool }); {
 		case !allow(w, r, http.MethodGet, http.MethodHead, http.MethodPost):
 		case i < 0:
-			refuse(w, http.StatusNotFound, NotFound("there is no pool %q: /api/pools lists them", pool))
+			refuse(w, http.StatusNotFound, api.NotFound("there is no pool %q: /api/pools lists them", pool))
 		default:
 			reply(w, http.StatusOK, map[string]any{"move": pools[i].Move})
 		}
@@ -55,8 +56,8 @@ func readOrder(query string) (move.Order, error) {
 }
 
 // activeMove returns the first pool whose keys are moving, or nil. Unless only is "", other pools do not count.
-func activeMove(pools []PoolState, only string) *PoolState {
-	if i := slices.IndexFunc(pools, func(p PoolState) bool { return p.Move.Active() && (only == "" || p.Name == only) }); i >= 0 {
+func activeMove(pools []api.PoolState, only string) *api.PoolState {
+	if i := slices.IndexFunc(pools, func(p api.PoolState) bool { return p.Move.Active() && (only == "" || p.Name == only) }); i >= 0 {
 		return &pools[i]
 	}
 	return nil

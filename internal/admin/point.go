@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
 )
 
@@ -58,8 +59,8 @@ func pointBetween(before, r *reading) point {
 	seen := map[string]bool{}
 	for _, pool := range r.pools {
 		for _, s := range pool.Servers {
-			name, id := Server{pool.Name, s.Node}, cmp.Or(s.Address, pool.Name+"/"+s.Node)
-			if now := r.servers[name]; !seen[id] && now.usage != (usage{}) {
+			name, id := api.Server{Pool: pool.Name, Node: s.Node}, cmp.Or(s.Address, pool.Name+"/"+s.Node)
+			if now := r.servers[name]; !seen[id] && now.Usage != (api.Usage{}) {
 				seen[id] = true
 				sum.add(before.servers[name], now, r.at.Sub(before.at), !s.Replica)
 			}
@@ -80,7 +81,7 @@ func serverPoints(before, r *reading) []serverPoint {
 	list := []serverPoint{}
 	for _, pool := range r.pools {
 		for _, s := range pool.Servers {
-			old, now := before.servers[Server{pool.Name, s.Node}], r.servers[Server{pool.Name, s.Node}]
+			old, now := before.servers[api.Server{Pool: pool.Name, Node: s.Node}], r.servers[api.Server{Pool: pool.Name, Node: s.Node}]
 			var sum usageSum
 			sum.add(old, now, r.at.Sub(before.at), true)
 			if old.word == "" { // it has just joined

@@ -5,11 +5,13 @@ import (
 	"log/slog"
 	"net/http"
 	"testing"
+
+	"ringmain/internal/admin/api"
 )
 
 // changedFile is a Configuration that only has a Preview.
 type changedFile struct {
-	Configuration
+	api.Configuration
 	err error
 }
 

@@ -6,17 +6,18 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/quorums/voting"
 )
 
 func TestQuorumsOfAllLoopsAreListed(t *testing.T) {
 	one, other := newFakeLoop(t), newFakeLoop(t)
-	one.stats.Quorums = []QuorumStats{{Status: voting.Status{Name: "z", Repaired: 1, Servers: []voting.ServerStatus{
+	one.stats.Quorums = []api.QuorumStats{{Status: voting.Status{Name: "z", Repaired: 1, Servers: []voting.ServerStatus{
 		{Name: "127.0.0.1:1", State: voting.StateVotes, InState: time.Hour},
 		{Name: "127.0.0.1:2", State: voting.StateRepair, Reason: "is being repaired", Copied: 7},
 		{Name: "127.0.0.1:3", State: voting.StateQuarantine, Reason: "was restarted"},
 	}}}}
-	other.stats.Quorums = []QuorumStats{{Status: voting.Status{Name: "a", Servers: []voting.ServerStatus{{Name: "s", State: voting.StateDown, Reason: "is unreachable"}}}}}
+	other.stats.Quorums = []api.QuorumStats{{Status: voting.Status{Name: "a", Servers: []voting.ServerStatus{{Name: "s", State: voting.StateDown, Reason: "is unreachable"}}}}}
 	opt := newAdmin(one, other).opt
 	opt.Operator = &fakeOperator{}
 	response := get(New(opt), "/api/quorums")

@@ -3,6 +3,7 @@ package admin
 import (
 	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
 )
 
@@ -11,8 +12,8 @@ import (
 type reading struct {
 	at time.Time
 	traffic
-	pools   []PoolState
-	servers map[Server]serverReading
+	pools   []api.PoolState
+	servers map[api.Server]serverReading
 	quorums []quorumState
 	reloads ReloadStats
 
@@ -27,7 +28,7 @@ type traffic struct {
 	duration metric.Histogram
 }
 
-func trafficOf(d durations, commands, errors uint64) traffic {
+func trafficOf(d api.Durations, commands, errors uint64) traffic {
 	t := traffic{commands, errors, metric.Histogram{Sum: d.Seconds}}
 	copy(t.duration.Buckets[:], d.Buckets)
 	return t
@@ -36,7 +37,7 @@ func trafficOf(d durations, commands, errors uint64) traffic {
 // serverReading has the figures of a server.
 type serverReading struct {
 	traffic
-	usage
+	api.Usage
 	address, word string
 	inFleet       bool
 	falls         int
@@ -46,7 +47,7 @@ type serverReading struct {
 // read takes a reading. Its counters can be figuresAge old.
 func (a *Admin) read() *reading {
 	f := a.figures()
-	r := &reading{at: f.At, pools: a.opt.Operator.Pools(), servers: map[Server]serverReading{}, quorums: a.quorums(f.At),
+	r := &reading{at: f.At, pools: a.opt.Operator.Pools(), servers: map[api.Server]serverReading{}, quorums: a.quorums(f.At),
 		buffers: f.Buffers.Bytes, bufferLimit: f.Buffers.Limit, blocked: !a.Alive(), stopping: a.phase.Load() == draining}
 	if a.opt.Process != nil {
 		r.reloads = a.opt.Process().Reloads
@@ -56,7 +57,7 @@ func (a *Admin) read() *reading {
 	}
 	r.traffic = trafficOf(f.Commands.Duration, r.commands, r.commands-f.Commands.Results[metric.ResultOK.String()])
 	for _, s := range f.Servers {
-		r.servers[Server{s.Pool, s.Node}] = serverReading{traffic: trafficOf(s.Requests, s.Requests.Count, s.Errors), usage: s.usage, oom: s.Causes[metric.FailedOOM.String()]}
+		r.servers[api.Server{Pool: s.Pool, Node: s.Node}] = serverReading{traffic: trafficOf(s.Requests, s.Requests.Count, s.Errors), Usage: s.Usage, oom: s.Causes[metric.FailedOOM.String()]}
 	}
 	r.addStates()
 	return r
@@ -70,13 +71,13 @@ func (r *reading) addStates() {
 	for _, p := range r.pools {
 		for i := range p.Servers {
 			s := &p.Servers[i]
-			*s = s.here()
+			*s = s.Here()
 			if s.Reason == "is not in use yet" && r.at.Sub(s.Since) < startGrace {
 				s.State = "starting"
 			}
-			one := r.servers[Server{p.Name, s.Node}]
-			one.address, one.word, one.falls, one.inFleet = s.Address, s.word(), s.Falls, p.View != nil
-			r.servers[Server{p.Name, s.Node}] = one
+			one := r.servers[api.Server{Pool: p.Name, Node: s.Node}]
+			one.address, one.word, one.falls, one.inFleet = s.Address, s.Word(), s.Falls, p.View != nil
+			r.servers[api.Server{Pool: p.Name, Node: s.Node}] = one
 		}
 	}
 }
@@ -86,17 +87,9 @@ func (r *reading) addStates() {
 func (r *reading) carryOver(before *reading) {
 	for name, s := range r.servers {
 		old := before.servers[name]
-		if (s.word == "up" || s.word == "starting") && s.usage == (usage{}) && s.address == old.address && r.at.Sub(old.ReportedAt) < 3*historyStep {
-			s.usage = old.usage
+		if (s.word == "up" || s.word == "starting") && s.Usage == (api.Usage{}) && s.address == old.address && r.at.Sub(old.ReportedAt) < 3*historyStep {
+			s.Usage = old.Usage
 			r.servers[name] = s
 		}
 	}
-}
-
-// word is State, except that it tells a drained server from a failed one.
-func (s ServerState) word() string {
-	if s.State == "rerouted" && s.Reason == "is drained" {
-		return "drained"
-	}
-	return s.State
 }

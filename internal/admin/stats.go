@@ -1,8 +1,8 @@
 package admin
 
 import (
+	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
-	"ringmain/internal/quorums/voting"
 )
 
 // LoopStats are the counters and the current state of an event loop.
@@ -22,34 +22,8 @@ type LoopStats struct {
 	// Buffers is the size of all buffers of the loop's connections, in bytes.
 	Buffers int
 	// Quorums has the statistics of the quorums whose locks and counters run on this loop.
-	Quorums []QuorumStats
+	Quorums []api.QuorumStats
 	Near    metric.Near
-}
-
-// QuorumStats has the state of a quorum, and the statistics of its locks and counters.
-type QuorumStats struct {
-	voting.Status
-	Locks    LockStats
-	Counters CounterStats
-}
-
-// LockStats are the statistics of a quorum's locks.
-type LockStats struct {
-	// These are the results of attempts to acquire a lock. Granted: the client got the lock. Held: another client had the
-	// lock. Failed: too few servers have agreed in time.
-	Granted, Held, Failed uint64
-	// Splits is how often several clients wanted a free lock at the same time, and none of them got a majority.
-	Splits             uint64
-	Extended, Released uint64
-	Waiting            int // clients
-}
-
-// CounterStats are the statistics of a quorum's counters, including the fencing numbers of locks. The fields have the
-// same meaning as in counter.Stats.
-type CounterStats struct {
-	Commands, Rounds, Conflicts uint64
-	NoQuorum, Uncertain         uint64
-	Waiting                     int // commands
 }
 
 // ServerStats are the statistics of a server in one event loop.

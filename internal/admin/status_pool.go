@@ -6,18 +6,19 @@ import (
 	"slices"
 	"strings"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
 	"ringmain/router"
 )
 
 // poolFindings collects the findings about a pool.
 type poolFindings struct {
-	PoolState
+	api.PoolState
 	list []finding
 }
 
 // diagnosePool is the part of diagnose for the pool p of the reading r.
-func diagnosePool(before, r *reading, p PoolState) []finding {
+func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d := &poolFindings{PoolState: p}
 	d.checkStates()
 	d.checkMemory(before, r)
@@ -35,8 +36,8 @@ func (d *poolFindings) add(l level, kind, text, action string) {
 
 // addFor adds a finding if there are servers for which is returns true. text follows their names and "is" or "are". In it,
 // {it|them} and {its|their} follow their number. action gets the first of the servers that has a problem of its own, if any.
-func (d *poolFindings) addFor(l level, kind, text string, action func(ServerState) string, is func(ServerState) bool) {
-	servers := slices.DeleteFunc(slices.Clone(d.Servers), func(s ServerState) bool { return !is(s) })
+func (d *poolFindings) addFor(l level, kind, text string, action func(api.ServerState) string, is func(api.ServerState) bool) {
+	servers := slices.DeleteFunc(slices.Clone(d.Servers), func(s api.ServerState) bool { return !is(s) })
 	if len(servers) == 0 {
 		return
 	}
@@ -47,7 +48,7 @@ func (d *poolFindings) addFor(l level, kind, text string, action func(ServerStat
 	case n > 1:
 		subject, words = fmt.Sprintf("Servers %s of pool %s are ", enumerate(nodesOf(servers)), d.Name), plural
 	}
-	d.add(l, kind, subject+words.Replace(text), action(servers[max(0, slices.IndexFunc(servers, ServerState.isAtFault))]))
+	d.add(l, kind, subject+words.Replace(text), action(servers[max(0, slices.IndexFunc(servers, isAtFault))]))
 	d.list[len(d.list)-1].Nodes = nodesOf(servers)
 }
 
@@ -57,9 +58,9 @@ var (
 )
 
 // isAtFault is false if a server is refused because of its fleet, as for lack of a permit.
-func (s ServerState) isAtFault() bool { return !strings.HasPrefix(s.Reason, "cannot be used") }
+func isAtFault(s api.ServerState) bool { return !strings.HasPrefix(s.Reason, "cannot be used") }
 
-func nodesOf(servers []ServerState) (nodes []string) {
+func nodesOf(servers []api.ServerState) (nodes []string) {
 	for _, s := range servers {
 		nodes = append(nodes, s.Node)
 	}
@@ -67,8 +68,8 @@ func nodesOf(servers []ServerState) (nodes []string) {
 }
 
 func (d *poolFindings) checkStates() {
-	repair := func(s ServerState) string {
-		if strings.Contains(s.Reason, "ringmain ") || !s.isAtFault() { // it names a command, or there is nothing to bring back
+	repair := func(s api.ServerState) string {
+		if strings.Contains(s.Reason, "ringmain ") || !isAtFault(s) { // it names a command, or there is nothing to bring back
 			return sentence("server " + s.Node + " " + s.Reason)
 		}
 		name := s.Node
@@ -85,17 +86,17 @@ func (d *poolFindings) checkStates() {
 	if d.OnNodeDown == "wait" {
 		down = "down: commands on {its|their} keys wait for {it|them}, up to `timeouts.wait`."
 	}
-	d.addFor(levelCritical, "down", down, repair, func(s ServerState) bool { return s.State == "down" && !s.Replica })
-	d.addFor(levelWarning, "rerouted", "out: the other servers stand in for {it|them}.", repair, func(s ServerState) bool {
-		return s.word() == "rerouted" && !strings.HasPrefix(s.Reason, "is no longer drained")
+	d.addFor(levelCritical, "down", down, repair, func(s api.ServerState) bool { return s.State == "down" && !s.Replica })
+	d.addFor(levelWarning, "rerouted", "out: the other servers stand in for {it|them}.", repair, func(s api.ServerState) bool {
+		return s.Word() == "rerouted" && !strings.HasPrefix(s.Reason, "is no longer drained")
 	})
-	d.addFor(levelWarning, "replica_down", "down: {its|their} reads go to other servers.", repair, func(s ServerState) bool { return s.State == "down" && s.Replica })
+	d.addFor(levelWarning, "replica_down", "down: {its|their} reads go to other servers.", repair, func(s api.ServerState) bool { return s.State == "down" && s.Replica })
 	d.addFor(levelNotice, "drained", "drained.",
-		func(s ServerState) string {
+		func(s api.ServerState) string {
 			return fmt.Sprintf("After the maintenance, run `ringmain undrain %s/%s`.", d.Name, s.Node)
 		},
-		func(s ServerState) bool { return s.word() == "drained" })
-	d.addFor(levelNotice, "starting", "not in use yet.", func(ServerState) string { return "" }, func(s ServerState) bool { return s.State == "starting" })
+		func(s api.ServerState) bool { return s.Word() == "drained" })
+	d.addFor(levelNotice, "starting", "not in use yet.", func(api.ServerState) string { return "" }, func(s api.ServerState) bool { return s.State == "starting" })
 	if len(d.Servers) == 0 {
 		d.add(levelCritical, "no_servers", "Pool "+d.Name+" has no servers.", "Run `ringmain check --servers`.")
 	}
@@ -103,19 +104,21 @@ func (d *poolFindings) checkStates() {
 
 // checkMemory leaves out servers that evict keys, because a cache is meant to be full.
 func (d *poolFindings) checkMemory(before, r *reading) {
-	uses := func(s ServerState, part float64) bool { return r.servers[Server{d.Name, s.Node}].reaches(part) }
-	full := func(s ServerState) bool {
-		name := Server{d.Name, s.Node}
+	uses := func(s api.ServerState, part float64) bool {
+		return r.servers[api.Server{Pool: d.Name, Node: s.Node}].Reaches(part)
+	}
+	full := func(s api.ServerState) bool {
+		name := api.Server{Pool: d.Name, Node: s.Node}
 		return !s.Replica && (r.servers[name].oom > before.servers[name].oom || uses(s, 1))
 	}
-	action := func(s ServerState) string {
-		if r.servers[Server{d.Name, s.Node}].evictsAnyKey() {
+	action := func(s api.ServerState) string {
+		if r.servers[api.Server{Pool: d.Name, Node: s.Node}].EvictsAnyKey() {
 			return "Raise `maxmemory` or add a server."
 		}
 		return "Raise `maxmemory` or add a server. In a cache, set `maxmemory-policy allkeys-lru`."
 	}
 	d.addFor(levelCritical, "full", "full: writes fail with OOM.", action, full)
-	d.addFor(levelWarning, "nearly_full", "nearly full, with no evictions to make room.", action, func(s ServerState) bool { return !s.Replica && !full(s) && uses(s, nearlyFull) })
+	d.addFor(levelWarning, "nearly_full", "nearly full, with no evictions to make room.", action, func(s api.ServerState) bool { return !s.Replica && !full(s) && uses(s, nearlyFull) })
 }
 
 func (d *poolFindings) checkFleet() {
@@ -133,9 +136,9 @@ func (d *poolFindings) checkFleet() {
 	live, silent := 0, []string{}
 	for _, m := range f.Members {
 		switch m.State {
-		case MemberLive:
+		case api.MemberLive:
 			live++
-		case MemberSilent:
+		case api.MemberSilent:
 			silent = append(silent, m.Name)
 		}
 	}

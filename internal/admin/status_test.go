@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
 )
 
@@ -12,9 +13,9 @@ var noon = time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC)
 
 // readingAt returns a reading of the healthy pool main with the servers a, b and c, after the edits.
 func readingAt(seconds int, edits ...func(*reading)) *reading {
-	r := &reading{at: noon.Add(time.Duration(seconds) * time.Second), pools: []PoolState{{Name: "main"}}, servers: map[Server]serverReading{}}
+	r := &reading{at: noon.Add(time.Duration(seconds) * time.Second), pools: []api.PoolState{{Name: "main"}}, servers: map[api.Server]serverReading{}}
 	for _, name := range []string{"a", "b", "c"} {
-		r.pools[0].Servers = append(r.pools[0].Servers, ServerState{Node: name, Address: name + ":6379", State: "up"})
+		r.pools[0].Servers = append(r.pools[0].Servers, api.ServerState{Node: name, Address: name + ":6379", State: "up"})
 	}
 	for _, edit := range edits {
 		edit(r)
@@ -31,18 +32,18 @@ func inState(server int, state, reason string) func(*reading) {
 }
 
 func unusable(server int, reason string) func(*reading) {
-	return func(r *reading) { r.pools[0].Servers[server].Unusable = &Unusable{reason, r.at} }
+	return func(r *reading) { r.pools[0].Servers[server].Unusable = &api.Unusable{Reason: reason, Since: r.at} }
 }
 
 func reporting(node string, s serverReading) func(*reading) {
 	return func(r *reading) {
 		s.ReportedAt = r.at
-		r.servers[Server{"main", node}] = s
+		r.servers[api.Server{Pool: "main", Node: node}] = s
 	}
 }
 
 func filled(percent, evictions int64) serverReading {
-	return serverReading{usage: usage{Memory: &percent, MemoryLimit: new(int64(100)), Evictions: &evictions}}
+	return serverReading{Usage: api.Usage{Memory: &percent, MemoryLimit: new(int64(100)), Evictions: &evictions}}
 }
 
 func withPolicy(policy string, notCounted int64, s serverReading) func(*reading) {
@@ -68,7 +69,7 @@ func withMove(s move.Status) func(*reading) { return func(r *reading) { r.pools[
 func TestTopLineSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 	type edits = []func(*reading)
 	failing := func(errors uint64) func(*reading) { return func(r *reading) { r.commands, r.errors = 1000, errors } }
-	inFleet := func(f FleetState) func(*reading) { return func(r *reading) { r.pools[0].Fleet = &f } }
+	inFleet := func(f api.FleetState) func(*reading) { return func(r *reading) { r.pools[0].Fleet = &f } }
 	for name, c := range map[string]struct {
 		edits       edits
 		level       level
@@ -96,10 +97,10 @@ func TestTopLineSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 		"degraded quorum":   {edits{withQuorum("votes", "down", "votes")}, levelWarning, "quorum_degraded", "Server y is out. Bring it back"},
 		"quarantine":        {edits{withQuorum("votes", "quarantine", "quarantine")}, levelWarning, "quorum_quarantine", "ends by itself"},
 		"lost quorum":       {edits{withQuorum("down", "votes", "barred")}, levelCritical, "quorum_lost", "at least 1 of the 2"},
-		"lost store":        {edits{inFleet(FleetState{Expected: 3})}, levelWarning, "store_silent", "At least 2 of its 3"},
-		"missing member":    {edits{inFleet(FleetState{StoreAnswers: true, Expected: 3, Members: []Member{{State: MemberLive}, {State: MemberLive}, {State: MemberGone}}})}, levelWarning, "members", "2 of 3"},
-		"scaled down":       {edits{inFleet(FleetState{StoreAnswers: true, Members: []Member{{State: MemberLive}, {State: MemberGone}}})}, levelOK, "ok", "All is well"},
-		"no permit":         {edits{func(r *reading) { r.pools[0].View = &View{} }}, levelCritical, "not_served", "does not serve pool main"},
+		"lost store":        {edits{inFleet(api.FleetState{Expected: 3})}, levelWarning, "store_silent", "At least 2 of its 3"},
+		"missing member":    {edits{inFleet(api.FleetState{StoreAnswers: true, Expected: 3, Members: []api.Member{{State: api.MemberLive}, {State: api.MemberLive}, {State: api.MemberGone}}})}, levelWarning, "members", "2 of 3"},
+		"scaled down":       {edits{inFleet(api.FleetState{StoreAnswers: true, Members: []api.Member{{State: api.MemberLive}, {State: api.MemberGone}}})}, levelOK, "ok", "All is well"},
+		"no permit":         {edits{func(r *reading) { r.pools[0].View = &api.View{} }}, levelCritical, "not_served", "does not serve pool main"},
 		"unusable here":     {edits{unusable(1, "refuses connections")}, levelCritical, "down", "Server b of pool main is down: commands on its keys fail. Server b (b:6379) refuses connections. The fleet still"},
 		"all unusable":      {edits{unusable(0, "cannot be used: no majority"), unusable(1, "is dead"), unusable(2, "is dead")}, levelCritical, "down", "All 3 servers of pool main are down: commands on their keys fail. Server b"},
 		"lagging replica":   {edits{withPolicy("noeviction", 150, filled(190, 0))}, levelOK, "ok", "All is well"},

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
 )
 
@@ -51,7 +52,7 @@ func (a *Admin) reportProgress(w http.ResponseWriter, r *http.Request) (_ contex
 }
 
 // obstacles describes what can delay a change of one pool, or of any pool if only is "". It returns "" if all is well.
-func obstacles(pools []PoolState, only string) string {
+func obstacles(pools []api.PoolState, only string) string {
 	var list []string
 	for _, p := range pools {
 		prefix := ""

@@ -1,16 +1,20 @@
 package admin
 
-import "testing"
+import (
+	"testing"
+
+	"ringmain/internal/admin/api"
+)
 
 func TestObstaclesNameAFewServersThatAreNotUp(t *testing.T) {
-	down := func(node string) ServerState {
-		return ServerState{Node: node, State: "down", Reason: "does not answer"}
+	down := func(node string) api.ServerState {
+		return api.ServerState{Node: node, State: "down", Reason: "does not answer"}
 	}
-	pools := []PoolState{
-		{Name: "well", View: &View{PermitSeconds: 1}, Servers: []ServerState{{Node: "a", State: "up", Reason: "is back"}}},
-		{Name: "one", Servers: []ServerState{{Node: "a", State: "rerouted"}}},
-		{Name: "many", Servers: []ServerState{down("a"), down("b"), down("c"), down("d")}},
-		{Name: "alone", View: &View{}},
+	pools := []api.PoolState{
+		{Name: "well", View: &api.View{PermitSeconds: 1}, Servers: []api.ServerState{{Node: "a", State: "up", Reason: "is back"}}},
+		{Name: "one", Servers: []api.ServerState{{Node: "a", State: "rerouted"}}},
+		{Name: "many", Servers: []api.ServerState{down("a"), down("b"), down("c"), down("d")}},
+		{Name: "alone", View: &api.View{}},
 	}
 	for pool, want := range map[string]string{
 		"well":  "",

@@ -6,18 +6,20 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"ringmain/internal/admin/api"
 )
 
 // privateActivity is the activity of clients that need a login.
-type privateActivity struct{ Activity }
+type privateActivity struct{ api.Activity }
 
 func (privateActivity) Public() bool { return false }
 
 func TestWhereNeedsOneKeyAndTheTokenOfTheActivity(t *testing.T) {
 	a, _ := newOperatedAdmin(&fakeOperator{}, rightToken)
 	a.opt.Activity = privateActivity{}
-	a.opt.Locate = func(_ context.Context, key []byte) ([]KeyPlace, error) {
-		return []KeyPlace{{Pool: "main", Node: "a", Hashed: string(key)}}, nil
+	a.opt.Locate = func(_ context.Context, key []byte) ([]api.KeyPlace, error) {
+		return []api.KeyPlace{{Pool: "main", Node: "a", Hashed: string(key)}}, nil
 	}
 	for _, c := range []struct {
 		query, token string

@@ -4,11 +4,11 @@ import (
 	"context"
 	"strings"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/proxy/clients"
 )
 
-// activity implements admin.Activity.
+// activity implements api.Activity.
 type activity struct{ app *App }
 
 const (
@@ -17,7 +17,7 @@ const (
 	shownClients = 50
 )
 
-// Public implements admin.Activity. The activity contains names of keys. If no listener requires a login or a client
+// Public implements api.Activity. The activity contains names of keys. If no listener requires a login or a client
 // certificate, everybody can read all keys anyway. So in this case, everybody can also see the activity without the
 // operators' token. But if there is a listener on a Unix socket, Public returns false, because the permissions of the
 // socket's file decide who can connect.
@@ -31,17 +31,17 @@ func (a activity) Public() bool {
 	return true
 }
 
-// SlowCommands implements admin.Activity.
-func (a activity) SlowCommands() []admin.SlowCommand {
-	list := []admin.SlowCommand{}
+// SlowCommands implements api.Activity.
+func (a activity) SlowCommands() []api.SlowCommand {
+	list := []api.SlowCommand{}
 	for _, c := range a.app.proxy.Local.Records.Slow(shownSlow) {
-		list = append(list, admin.SlowCommand{At: c.At.UTC(), Seconds: c.Took.Seconds(), Args: c.Args, Address: c.Client, Name: c.Name})
+		list = append(list, api.SlowCommand{At: c.At.UTC(), Seconds: c.Took.Seconds(), Args: c.Args, Address: c.Client, Name: c.Name})
 	}
 	return list
 }
 
-// Clients implements admin.Activity.
-func (a activity) Clients(ctx context.Context) admin.ClientList {
+// Clients implements api.Activity.
+func (a activity) Clients(ctx context.Context) api.ClientList {
 	parts := make(chan []clients.Info, len(a.app.loops))
 	asked := 0
 	for _, w := range a.app.loops {
@@ -49,12 +49,12 @@ func (a activity) Clients(ctx context.Context) admin.ClientList {
 			asked++
 		}
 	}
-	list := admin.ClientList{Connected: a.app.clients(), Clients: []admin.Client{}}
+	list := api.ClientList{Connected: a.app.clients(), Clients: []api.Client{}}
 	for range asked {
 		select {
 		case part := <-parts:
 			for _, c := range part {
-				list.Clients = append(list.Clients, admin.Client{
+				list.Clients = append(list.Clients, api.Client{
 					ID: c.ID, Address: c.Address, Name: c.Name, User: c.User, Library: c.Library, Command: c.Command,
 					Age: c.Age.Seconds(), Idle: c.Idle.Seconds(), Bytes: c.Memory,
 				})
@@ -66,8 +66,8 @@ func (a activity) Clients(ctx context.Context) admin.ClientList {
 	return list
 }
 
-// Locks implements admin.Activity.
-func (a activity) Locks(ctx context.Context) (*admin.LockList, error) { return a.app.quorums.List(ctx) }
+// Locks implements api.Activity.
+func (a activity) Locks(ctx context.Context) (*api.LockList, error) { return a.app.quorums.List(ctx) }
 
-// Events implements admin.Activity.
-func (a activity) Events() []admin.Event { return a.app.events.latest() }
+// Events implements api.Activity.
+func (a activity) Events() []api.Event { return a.app.events.latest() }

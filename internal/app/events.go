@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 )
 
 const (
@@ -27,13 +27,13 @@ type events struct {
 // the eventList of the original handler.
 type eventList struct {
 	mu  sync.Mutex
-	all []admin.Event // the newest last
+	all []api.Event // the newest last
 }
 
 func newEvents(next slog.Handler) *events { return &events{next: next, kept: &eventList{}} }
 
 // latest returns the kept messages, the newest first.
-func (e *events) latest() []admin.Event {
+func (e *events) latest() []api.Event {
 	e.kept.mu.Lock()
 	defer e.kept.mu.Unlock()
 	list := slices.Clone(e.kept.all)
@@ -59,7 +59,7 @@ func (e *events) Handle(ctx context.Context, r slog.Record) error {
 
 // keep adds a log message to the list for operators. If the list is full, it drops the oldest message.
 func (e *events) keep(r slog.Record) {
-	event := admin.Event{At: r.Time.UTC(), Level: r.Level.String(), Text: r.Message, Details: slices.Clip(e.details)}
+	event := api.Event{At: r.Time.UTC(), Level: r.Level.String(), Text: r.Message, Details: slices.Clip(e.details)}
 	r.Attrs(func(a slog.Attr) bool {
 		event.Details = appendDetail(event.Details, a)
 		return true

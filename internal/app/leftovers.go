@@ -3,11 +3,11 @@ package app
 import (
 	"context"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 )
 
-// CleanLeftovers implements admin.Configuration. Reloads and upgrades wait until it has returned. Any goroutine may call it.
-func (a *App) CleanLeftovers(ctx context.Context, pool string, remove bool) ([]admin.Copies, error) {
+// CleanLeftovers implements api.Configuration. Reloads and upgrades wait until it has returned. Any goroutine may call it.
+func (a *App) CleanLeftovers(ctx context.Context, pool string, remove bool) ([]api.Copies, error) {
 	r := &a.reloading
 	defer r.lock(ctx, "the search through all keys of pool "+pool)()
 	if err := r.ready(); err != nil {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/command"
 	"ringmain/internal/pools/copies"
 	"ringmain/router"
@@ -13,7 +13,7 @@ import (
 var errLoopBusy = errors.New("event loop 0 does not respond: try again")
 
 // locate implements admin.Options.Locate. Only the snapshot of an event loop says which keys are rerouted.
-func (a *App) locate(ctx context.Context, key []byte) ([]admin.KeyPlace, error) {
+func (a *App) locate(ctx context.Context, key []byte) ([]api.KeyPlace, error) {
 	cfg := a.cfg()
 	for _, p := range cfg.Patterns() {
 		if !command.NewGlob(p.Keys).Matches(key) {
@@ -22,7 +22,7 @@ func (a *App) locate(ctx context.Context, key []byte) ([]admin.KeyPlace, error) 
 		if p.Owner() {
 			break
 		}
-		return []admin.KeyPlace{{Quorum: p.Quorum, Pattern: p.Name()}}, nil
+		return []api.KeyPlace{{Quorum: p.Quorum, Pattern: p.Name()}}, nil
 	}
 	w, current := a.loops[0], make(chan *router.Snapshot, 1)
 	if !w.loop.Post(func() { current <- w.core.Servers.Snapshot() }) {
@@ -37,15 +37,15 @@ func (a *App) locate(ctx context.Context, key []byte) ([]admin.KeyPlace, error) 
 }
 
 // placesOf returns the place of a key in each pool to which one of the scopes leads.
-func placesOf(s *router.Snapshot, scopes []router.Scope, key []byte) []admin.KeyPlace {
-	places, seen := []admin.KeyPlace{}, map[string]bool{}
+func placesOf(s *router.Snapshot, scopes []router.Scope, key []byte) []api.KeyPlace {
+	places, seen := []api.KeyPlace{}, map[string]bool{}
 	for _, scope := range scopes {
 		pool, home := s.PoolOf(scope, key).Name, s.Home(scope, key).Server
 		if seen[pool] {
 			continue
 		}
 		seen[pool] = true
-		p := admin.KeyPlace{Pool: pool, Hashed: string(s.HashedPart(scope, key))}
+		p := api.KeyPlace{Pool: pool, Hashed: string(s.HashedPart(scope, key))}
 		if !s.IsCluster(home) || len(s.Explain(scope, key).Choices) > 0 {
 			p.Node = s.Servers[home].Name
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
@@ -52,7 +53,7 @@ type reloading struct {
 	previewing sync.Mutex
 
 	applied, refused atomic.Uint64 // how many new configurations were applied, and how many were refused
-	last             atomic.Pointer[admin.ConfigState]
+	last             atomic.Pointer[api.ConfigState]
 }
 
 // ReloadFrom lets operators reload the configuration. Call it before Run.
@@ -62,7 +63,7 @@ func (a *App) ReloadFrom(s Source) { a.reloading.Source = s }
 // returns without an error, all event loops use the new configuration. If clients would see old copies of keys with the
 // new configuration, Reload refuses this configuration, unless force is set. It also waits until the keys of managed pools have
 // moved. If they cannot, the result is an error, but the configuration is in force. Any goroutine may call Reload.
-func (a *App) Reload(ctx context.Context, force bool) ([]admin.ConfigChange, error) {
+func (a *App) Reload(ctx context.Context, force bool) ([]api.ConfigChange, error) {
 	changes, err := a.reload(ctx, force)
 	if err != nil {
 		return nil, err
@@ -79,7 +80,7 @@ func (a *App) reloadUnasked(ctx context.Context) {
 }
 
 // reload is Reload without the wait for keys.
-func (a *App) reload(ctx context.Context, force bool) ([]admin.ConfigChange, error) {
+func (a *App) reload(ctx context.Context, force bool) ([]api.ConfigChange, error) {
 	r := &a.reloading
 	defer r.lock(ctx, "the check of the new configuration, which reads the names of all keys if keys move")()
 	if err := r.ready(); err != nil {
@@ -95,11 +96,11 @@ func (a *App) reload(ctx context.Context, force bool) ([]admin.ConfigChange, err
 	}
 	a.recordReload(changes, warnings, err)
 	if err != nil {
-		return nil, admin.Refused("%v", err)
+		return nil, api.Refused("%v", err)
 	}
-	var list []admin.ConfigChange
+	var list []api.ConfigChange
 	for _, c := range changes {
-		list = append(list, admin.ConfigChange{Key: c.Path, Before: c.Before, After: c.After})
+		list = append(list, api.ConfigChange{Key: c.Path, Before: c.Before, After: c.After})
 	}
 	return list, nil
 }
@@ -116,15 +117,15 @@ func (r *reloading) lock(ctx context.Context, work string) (unlock func()) {
 func (r *reloading) ready() error {
 	switch {
 	case !r.serving:
-		return admin.Refused("Ringmain is still starting: try again when ringmain probe ready succeeds")
+		return api.Refused("Ringmain is still starting: try again when ringmain probe ready succeeds")
 	case r.stopped:
-		return admin.Refused("Ringmain is stopping, or a new process takes over: try again in a few seconds")
+		return api.Refused("Ringmain is stopping, or a new process takes over: try again in a few seconds")
 	}
 	return nil
 }
 
-// Clean implements admin.Configuration. Any goroutine may call it.
-func (a *App) Clean(ctx context.Context, pool string, remove bool) ([]admin.Copies, error) {
+// Clean implements api.Configuration. Any goroutine may call it.
+func (a *App) Clean(ctx context.Context, pool string, remove bool) ([]api.Copies, error) {
 	r := &a.reloading
 	defer r.lock(ctx, "the search through all keys of pool "+pool)()
 	if err := r.ready(); err != nil {
@@ -135,7 +136,7 @@ func (a *App) Clean(ctx context.Context, pool string, remove bool) ([]admin.Copi
 		err = a.canChangeTo(next)
 	}
 	if err != nil {
-		return nil, admin.Refused("%v", err)
+		return nil, api.Refused("%v", err)
 	}
 	return a.pools.Clean(r.checking, next, pool, remove)
 }
@@ -182,7 +183,7 @@ func (a *App) canChangeTo(next *config.Config) error {
 }
 
 // Config returns the configuration in force and the latest reload. Any goroutine may call it.
-func (a *App) Config() admin.ConfigState {
+func (a *App) Config() api.ConfigState {
 	state := *a.reloading.last.Load()
 	cfg := a.cfg()
 	state.Config = cfg.Tree()
@@ -192,11 +193,11 @@ func (a *App) Config() admin.ConfigState {
 	return state
 }
 
-// configuration returns the App as the admin.Configuration of the HTTP server, and prepares reloads. It returns nil if
+// configuration returns the App as the api.Configuration of the HTTP server, and prepares reloads. It returns nil if
 // the configuration cannot be reloaded.
-func (a *App) configuration() admin.Configuration {
+func (a *App) configuration() api.Configuration {
 	a.reloading.checking, a.reloading.giveUp = context.WithCancel(context.Background())
-	a.reloading.last.Store(&admin.ConfigState{Since: a.started})
+	a.reloading.last.Store(&api.ConfigState{Since: a.started})
 	if a.reloading.Load == nil {
 		return nil
 	}
@@ -213,7 +214,7 @@ func (a *App) reloadStats() admin.ReloadStats {
 func (a *App) recordReload(changes []config.Change, warnings []string, err error) {
 	r, now := &a.reloading, time.Now()
 	state := *r.last.Load()
-	state.Attempt = &admin.ReloadAttempt{At: now}
+	state.Attempt = &api.ReloadAttempt{At: now}
 	if err != nil {
 		state.Attempt.Error = err.Error()
 		r.refused.Add(1)

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/move"
@@ -121,7 +121,7 @@ func describeMove(pool string, s *move.Status) string {
 }
 
 // movesSince describes the moves that have begun since the pools had the states before.
-func movesSince(before, now []admin.PoolState) (lines []string) {
+func movesSince(before, now []api.PoolState) (lines []string) {
 	began := map[string]time.Time{}
 	for _, p := range before {
 		if p.Move != nil && !p.Move.Active() {
@@ -137,8 +137,8 @@ func movesSince(before, now []admin.PoolState) (lines []string) {
 }
 
 // pools returns the states of the pools, or nil if the running Ringmain does not tell them.
-func (o *operator) pools(ctx context.Context) []admin.PoolState {
-	var known struct{ Pools []admin.PoolState }
+func (o *operator) pools(ctx context.Context) []api.PoolState {
+	var known api.PoolList
 	_ = o.exchange(ctx, route{}, http.MethodGet, "/api/pools", &known) // the request that matters reports the error
 	return known.Pools
 }

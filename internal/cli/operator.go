@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"ringmain/internal/admin/api"
 )
 
 var (
@@ -108,12 +110,7 @@ func operatorCommand(flags *Flags, args []string, placeholder string, send func(
 
 // find returns the pool and the name of a node that the user has written as NODE or POOL/NODE.
 func (o *operator) find(ctx context.Context, name string) (pool, node string, err error) {
-	var known struct {
-		Pools []struct {
-			Name    string
-			Servers []struct{ Node string }
-		}
-	}
+	var known api.PoolList
 	if err := o.ask(ctx, http.MethodGet, "/api/pools", &known); err != nil {
 		return "", "", err
 	}

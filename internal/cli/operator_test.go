@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
 )
 
@@ -23,17 +24,17 @@ const token = "0123456789abcdef"
 type fakeOperator struct {
 	requests      []string
 	err           error
-	configuration admin.Configuration
+	configuration api.Configuration
 }
 
-func (f *fakeOperator) Pools() []admin.PoolState {
-	nodes := func(names ...string) (list []admin.ServerState) {
+func (f *fakeOperator) Pools() []api.PoolState {
+	nodes := func(names ...string) (list []api.ServerState) {
 		for _, name := range names {
-			list = append(list, admin.ServerState{Node: name, State: "up"})
+			list = append(list, api.ServerState{Node: name, State: "up"})
 		}
 		return list
 	}
-	return []admin.PoolState{{Name: "main", Servers: nodes("a", "b", "unix:/run/x y.sock", "rest/b", "..")}, {Name: "rest", Servers: nodes("b", "c")}}
+	return []api.PoolState{{Name: "main", Servers: nodes("a", "b", "unix:/run/x y.sock", "rest/b", "..")}, {Name: "rest", Servers: nodes("b", "c")}}
 }
 
 func (f *fakeOperator) Drain(_ context.Context, pool, node string) error {
@@ -57,16 +58,16 @@ func (f *fakeOperator) Adopt(_ context.Context, pool string, empty bool) error {
 	return f.err
 }
 
-func (f *fakeOperator) Servers(string) (*admin.ServerList, error) {
-	return &admin.ServerList{Pool: "main", Shared: true, Servers: []admin.ListedServer{
+func (f *fakeOperator) Servers(string) (*api.ServerList, error) {
+	return &api.ServerList{Pool: "main", Shared: true, Servers: []api.ListedServer{
 		{Name: "a", Address: "10.0.0.1:6379", Weight: 1, State: "up", Share: 0.25},
 		{Name: "long-name", Address: "10.0.0.2:6379", Weight: 3, State: "rerouted", Share: 0.75, Cleaning: true},
 	}, Differs: "c is not in the list"}, f.err
 }
 
-func (f *fakeOperator) ChangeServers(_ context.Context, pool string, c admin.ServerChange, preview bool) ([]admin.Move, error) {
+func (f *fakeOperator) ChangeServers(_ context.Context, pool string, c api.ServerChange, preview bool) ([]api.Move, error) {
 	f.requests = append(f.requests, fmt.Sprintf("%s %s %s %s %d %v", c.Action, pool, c.Name, c.Address, c.Weight, preview))
-	return []admin.Move{{From: "a", To: "c", Share: 0.125}, {From: "b", To: "c", Share: 0.25}}, f.err
+	return []api.Move{{From: "a", To: "c", Share: 0.125}, {From: "b", To: "c", Share: 0.25}}, f.err
 }
 
 // startAPI serves the API of Ringmain until the test ends, and writes a configuration for it. expected is the token
@@ -156,8 +157,8 @@ func TestOperatorCommandsPrintTheReasonOfARefusal(t *testing.T) {
 		{nil, "drain b", `several pools have a node "b": write main/b or rest/b`},
 		{nil, "drain nosuch", `there is no node "nosuch"`},
 		{nil, "drain main/c", `there is no node "main/c"`},
-		{admin.Refused(`pool "main" does not reroute`), "drain a", `ringmain drain: pool "main" does not reroute`},
-		{admin.NotFound(`there is no pool "x"`), "adopt x", `ringmain adopt: there is no pool "x"`},
+		{api.Refused(`pool "main" does not reroute`), "drain a", `ringmain drain: pool "main" does not reroute`},
+		{api.NotFound(`there is no pool "x"`), "adopt x", `ringmain adopt: there is no pool "x"`},
 		{errors.New("node \"b\" does not answer\n\x1b[31m"), "undrain a", `ringmain undrain: node "b" does not answer??[31m`},
 		{errors.New(strings.Repeat("ü", 5000)), "undrain a", strings.Repeat("ü", maxRefusal/2) + "\n"},
 	} {

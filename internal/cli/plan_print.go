@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/preview"
 	"ringmain/internal/config"
 )
@@ -92,12 +92,12 @@ func printKeyUses(out *textWriter, p *preview.Preview) {
 
 // changeLines returns a line for each change. If many elements of a list were added or removed, there is a single line
 // for all of them, so that the other changes are easy to find.
-func changeLines(changes []admin.ConfigChange) (all []string) {
+func changeLines(changes []api.ConfigChange) (all []string) {
 	const many = 10
 	type group struct{ list, what string }
 	// If the change c adds an element to a list, split returns the name of the list, the word "added", and the element. If
 	// c removes an element, the word is "removed". For all other changes, split returns an empty group.
-	split := func(c admin.ConfigChange) (g group, element string) {
+	split := func(c api.ConfigChange) (g group, element string) {
 		list, rest, _ := strings.Cut(c.Key, "[")
 		element, whole := strings.CutSuffix(rest, "]")
 		switch {

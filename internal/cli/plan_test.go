@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/preview"
 )
 
@@ -72,7 +72,7 @@ func TestPlanOfEqualConfigurations(t *testing.T) {
 
 // changedFile is the configuration of a running Ringmain whose file has changed.
 type changedFile struct {
-	admin.Configuration
+	api.Configuration
 	preview *preview.Preview
 	err     error
 }
@@ -81,7 +81,7 @@ func (c *changedFile) Preview() (any, error) { return c.preview, c.err }
 
 func TestPlanWithoutAFileAsksTheRunningProgram(t *testing.T) {
 	c := &changedFile{preview: &preview.Preview{
-		Changes: []admin.ConfigChange{{Key: "users[ann].access", Before: "read", After: "write"}}, Effects: []string{"Ann writes\x1b[31m."},
+		Changes: []api.ConfigChange{{Key: "users[ann].access", Before: "read", After: "write"}}, Effects: []string{"Ann writes\x1b[31m."},
 	}}
 	startAPI(t, &fakeOperator{configuration: c}, token, "")
 	for _, args := range [][]string{{"plan"}, {"plan", "config.yaml"}} {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 )
 
@@ -75,10 +75,10 @@ func reload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return flags.Fail(err)
 	}
 	var result struct {
-		Done     bool                 `json:"done"`
-		Changes  []admin.ConfigChange `json:"changes"`
-		Warnings []string             `json:"warnings"`
-		Outlook  []string             `json:"outlook,omitempty"`
+		Done     bool               `json:"done"`
+		Changes  []api.ConfigChange `json:"changes"`
+		Warnings []string           `json:"warnings"`
+		Outlook  []string           `json:"outlook,omitempty"`
 	}
 	before := o.pools(ctx)
 	if err := o.ask(ctx, http.MethodPost, "/api/reload?force="+strconv.FormatBool(*force), &result); err != nil {
@@ -112,7 +112,7 @@ func reload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 }
 
 // waitingServers describes the servers that wait for ringmain adopt.
-func waitingServers(pools []admin.PoolState) (lines []string) {
+func waitingServers(pools []api.PoolState) (lines []string) {
 	for _, p := range pools {
 		for _, s := range p.Servers {
 			if strings.Contains(s.Reason, "ringmain adopt") {
@@ -124,7 +124,7 @@ func waitingServers(pools []admin.PoolState) (lines []string) {
 }
 
 // printChanges prints what a reload has changed.
-func printChanges(w io.Writer, changes []admin.ConfigChange) error {
+func printChanges(w io.Writer, changes []api.ConfigChange) error {
 	if len(changes) == 0 {
 		_, err := fmt.Fprintln(w, "reloaded: nothing has changed")
 		return err
@@ -161,10 +161,7 @@ func clean(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err != nil {
 		return flags.Fail(err)
 	}
-	var result struct {
-		Done    bool           `json:"done"`
-		Servers []admin.Copies `json:"servers"`
-	}
+	var result api.Cleaned
 	route, show := "clean", printCopies
 	if *leftovers {
 		route, show = "leftovers", printLeftovers
@@ -186,18 +183,18 @@ func clean(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 // printCopies prints how many old copies of keys each server of a pool has. Such a copy stayed on the server when
 // its key moved to another server. removed is set if Ringmain has deleted these copies.
-func printCopies(w io.Writer, servers []admin.Copies, removed bool) error {
+func printCopies(w io.Writer, servers []api.Copies, removed bool) error {
 	return printKeys(w, servers, removed, beforeCleaning, notCleaned)
 }
 
 // printLeftovers is printCopies for --leftovers.
-func printLeftovers(w io.Writer, servers []admin.Copies, removed bool) error {
+func printLeftovers(w io.Writer, servers []api.Copies, removed bool) error {
 	return printKeys(w, servers, removed, beforeCleaningLeftovers, leftoversKept)
 }
 
 // printKeys prints the table of ringmain clean. notYet follows unless the keys are deleted. kept is the format for keys that
 // Ringmain never deletes.
-func printKeys(w io.Writer, servers []admin.Copies, removed bool, notYet, kept string) error {
+func printKeys(w io.Writer, servers []api.Copies, removed bool, notYet, kept string) error {
 	total, unsure := 0, 0
 	var unsureOn []string
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)

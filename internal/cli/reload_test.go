@@ -6,23 +6,23 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 )
 
 func TestCleanSaysWhatToDoWithTheKeysThatItFinds(t *testing.T) {
-	old, unsure := admin.Copies{Node: "a", Keys: 2, Examples: []string{"k1"}}, admin.Copies{Node: "b", Unsure: 78, UnsureExamples: []string{"k2", "k3"}}
+	old, unsure := api.Copies{Node: "a", Keys: 2, Examples: []string{"k1"}}, api.Copies{Node: "b", Unsure: 78, UnsureExamples: []string{"k2", "k3"}}
 	const warning, done, nothing, left = "Do not delete these keys, but use ringmain reload --force", "They are deleted.", "There is nothing to delete.", "Other keys may be old copies, too: 78 on b (such as k2 k3)."
 	for _, c := range []struct {
-		servers []admin.Copies
+		servers []api.Copies
 		removed bool
 		want    []string
 	}{
-		{[]admin.Copies{old}, false, []string{warning}},
-		{[]admin.Copies{old}, true, []string{done}},
-		{[]admin.Copies{old, unsure}, false, []string{warning, left}},
-		{[]admin.Copies{old, unsure}, true, []string{done, left}},
-		{[]admin.Copies{unsure}, true, []string{left}},
-		{[]admin.Copies{{Node: "c"}}, false, []string{nothing}},
+		{[]api.Copies{old}, false, []string{warning}},
+		{[]api.Copies{old}, true, []string{done}},
+		{[]api.Copies{old, unsure}, false, []string{warning, left}},
+		{[]api.Copies{old, unsure}, true, []string{done, left}},
+		{[]api.Copies{unsure}, true, []string{left}},
+		{[]api.Copies{{Node: "c"}}, false, []string{nothing}},
 	} {
 		var out bytes.Buffer
 		if err := printCopies(&out, c.servers, c.removed); err != nil {
@@ -42,15 +42,15 @@ func TestCleanSaysWhatToDoWithTheKeysThatItFinds(t *testing.T) {
 
 // reloadedFile is the configuration of a running Ringmain. Each reload changes one setting.
 type reloadedFile struct {
-	admin.Configuration
+	api.Configuration
 	warnings []string
 }
 
-func (*reloadedFile) Reload(context.Context, bool) ([]admin.ConfigChange, error) {
-	return []admin.ConfigChange{{Key: "limits.clients", Before: "1", After: "2"}}, nil
+func (*reloadedFile) Reload(context.Context, bool) ([]api.ConfigChange, error) {
+	return []api.ConfigChange{{Key: "limits.clients", Before: "1", After: "2"}}, nil
 }
 
-func (f *reloadedFile) Config() admin.ConfigState { return admin.ConfigState{Warnings: f.warnings} }
+func (f *reloadedFile) Config() api.ConfigState { return api.ConfigState{Warnings: f.warnings} }
 
 func TestReloadPrintsWarningsOfTheNewConfiguration(t *testing.T) {
 	const changes = "KEY             BEFORE  AFTER\nlimits.clients  1       2\n\nreloaded: 1 change\n"

@@ -15,6 +15,7 @@ import (
 	"time"
 	"unicode"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
 )
 
@@ -127,7 +128,7 @@ func denies(status int) bool {
 
 // refusal returns the error in a response. This error has a single line, unless it is about the configuration file.
 func (o *operator) refusal(via route, status int, body io.Reader, aboutFile bool) error {
-	var answer struct{ Error string }
+	var answer api.Failure
 	err := json.NewDecoder(body).Decode(&answer)
 	switch {
 	case err != nil || answer.Error == "":

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"text/tabwriter"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 )
 
 var serversCommand = Command{
@@ -116,7 +116,7 @@ func changeRequest(args []string, weight int) (string, error) {
 
 // listServers prints the servers of a pool.
 func (o *operator) listServers(ctx context.Context, path string, asJSON bool, w io.Writer) error {
-	var list admin.ServerList
+	var list api.ServerList
 	if err := o.ask(ctx, http.MethodGet, path, &list); err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func (o *operator) listServers(ctx context.Context, path string, asJSON bool, w 
 	}
 	if list.Move.Active() {
 		fmt.Fprintf(w, "\n%s\n", printable(describeMove(list.Pool, list.Move)))
-	} else if slices.ContainsFunc(list.Servers, func(s admin.ListedServer) bool { return s.Cleaning }) {
+	} else if slices.ContainsFunc(list.Servers, func(s api.ListedServer) bool { return s.Cleaning }) {
 		fmt.Fprintln(w, "\nRingmain is deleting old copies of keys that have moved. The list cannot change until that is done.")
 	}
 	if list.Differs != "" {
@@ -148,10 +148,7 @@ func (o *operator) listServers(ctx context.Context, path string, asJSON bool, w 
 // changeServers changes the list of a pool's servers, and prints which keys have moved. If apply is false, it only prints
 // which keys would move, and changes nothing.
 func (o *operator) changeServers(ctx context.Context, path string, apply, asJSON bool, w io.Writer) error {
-	var result struct {
-		Done  bool         `json:"done"`
-		Moves []admin.Move `json:"moves"`
-	}
+	var result api.Moves
 	if !apply {
 		path += "&preview=true"
 	}

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 )
 
 func TestServersArePrintedAsATable(t *testing.T) {
@@ -73,6 +73,6 @@ func TestChangesOfTheListAreOnlyPreviewedWithoutYes(t *testing.T) {
 }
 
 func TestRefusedChangeOfTheListFails(t *testing.T) {
-	startAPI(t, &fakeOperator{err: admin.Refused("no server is called %q", "c")}, token, token)
+	startAPI(t, &fakeOperator{err: api.Refused("no server is called %q", "c")}, token, token)
 	expectFailure(t, `no server is called "c"`, "servers", "main", "remove", "c", "--yes")
 }

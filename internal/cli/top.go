@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/term"
+
+	"ringmain/internal/admin/api"
 )
 
 var topCommand = Command{
@@ -68,18 +70,18 @@ func top(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 // load reads the figures of the running Ringmain.
 func (o *operator) load(ctx context.Context) (*topFigures, error) {
 	f := &topFigures{}
-	if err := o.ask(ctx, http.MethodGet, "/api/stats", f); err != nil {
+	if err := o.ask(ctx, http.MethodGet, "/api/stats", &f.Figures); err != nil {
 		return nil, err
 	}
 	if err := o.loadKeys(ctx, &f.Keys); err != nil {
 		return nil, err
 	}
-	return f, o.ask(ctx, http.MethodGet, "/api/pools", &f.topPools)
+	return f, o.ask(ctx, http.MethodGet, "/api/pools", &f.PoolList)
 }
 
 // loadKeys reads the hot keys, if this user may see them. It never sends the token: top keeps asking, and would hand it to any
 // program that takes the address while Ringmain restarts.
-func (o *operator) loadKeys(ctx context.Context, keys *topKeys) error {
+func (o *operator) loadKeys(ctx context.Context, keys *api.KeyList) error {
 	const path = "/api/keys"
 	if err := o.ask(ctx, http.MethodGet, path, keys); !denies(statusOf(err)) {
 		return err

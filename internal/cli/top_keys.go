@@ -1,24 +1,14 @@
 package cli
 
-import "fmt"
+import (
+	"fmt"
 
-// topKeys has the keys with the most commands, sorted by the number of commands.
-type topKeys struct {
-	// Seconds is the length of the period in which Ringmain has counted the commands. It is 0 if there are no counts
-	// yet.
-	Seconds    int
-	ByCommands []topKey `json:"by_commands"`
-}
+	"ringmain/internal/admin/api"
+)
 
-type topKey struct {
-	// Key is the whole key or, if the key is long, only its beginning.
-	Key             string
-	Commands, Bytes int64
-}
-
-// lines returns a heading, and a line for each key, but at most n lines in total. If there is no room for any key, it
+// keyLines returns a heading, and a line for each hot key, but at most n lines in total. If there is no room for any key, it
 // returns nil.
-func (k *topKeys) lines(n int) []string {
+func keyLines(k api.KeyList, n int) []string {
 	if n < 2 || len(k.ByCommands) == 0 || k.Seconds == 0 {
 		return nil
 	}

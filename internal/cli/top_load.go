@@ -5,43 +5,17 @@ import (
 	"time"
 
 	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
+	"ringmain/internal/metric"
 )
 
 // topFigures are the counters of a running Ringmain, from /api/stats, /api/keys and /api/pools.
 type topFigures struct {
-	Version string
-	At      time.Time
-	Clients struct{ Connected int }
-	// Commands.Results has the number of commands with each result. All results except ok are errors.
-	Commands struct {
-		Results  map[string]uint64
-		Duration topDurations
-	}
-	Buffers struct{ Bytes int }
-	Bounds  []float64 `json:"latency_bounds_seconds"`
-	Servers []serverCounters
-	Keys    topKeys `json:"-"`
-	topPools
-}
-
-type topPools struct {
-	Pools []struct {
-		Name    string
-		View    *struct{} // nil without a fleet
-		Servers []struct {
-			Node, State, Reason string
-			Replica             bool
-			Unusable            *struct{ Reason string }
-		}
-	}
-}
-
-// topDurations counts durations in buckets. The upper bounds of the buckets are in topFigures.Bounds. The last bucket has no
-// upper bound.
-type topDurations struct {
-	Count   uint64
-	Buckets []uint64
+	api.Figures
+	api.PoolList
+	Keys  api.KeyList               `json:"-"`
+	rates map[api.Server]usageRates // set by since
 }
 
 // topLoad is the load between two readings of the figures. All rates are per second.
@@ -53,7 +27,7 @@ type topLoad struct {
 	errors    float64
 	durations latency
 	servers   []serverLoad
-	keys      topKeys
+	keys      api.KeyList
 	polled    bool // a hit rate is left out, see admin.PollsDominate
 }
 
@@ -73,7 +47,7 @@ type serverLoad struct {
 type latency struct{ median, p99 time.Duration }
 
 // since returns the load between an earlier reading of the figures and this one. If Ringmain was restarted after the
-// earlier reading, since returns the load since the restart. It keeps the rates of topUsage in f for the next call.
+// earlier reading, since returns the load since the restart. It keeps the usageRates in f for the next call.
 func (f *topFigures) since(before *topFigures) *topLoad {
 	seconds := max(f.At.Sub(before.At).Seconds(), 0.001)
 	if f.Commands.Duration.Count < before.Commands.Duration.Count {
@@ -87,26 +61,30 @@ func (f *topFigures) since(before *topFigures) *topLoad {
 			l.errors += rate(n, before.Commands.Results[name], seconds)
 		}
 	}
+	f.rates = map[api.Server]usageRates{}
 	for _, p := range f.Pools {
 		for _, state := range p.Servers {
-			if state.Unusable != nil {
-				state.State, state.Reason = "down", state.Unusable.Reason
-			}
+			state = state.Here()
 			now, earlier := f.server(p.Name, state.Node), before.server(p.Name, state.Node)
-			now.follow(earlier.topUsage)
-			s := serverLoad{name: p.Name + "/" + state.Node, state: state.State, usage: now.topUsage}
+			id := api.Server{Pool: p.Name, Node: state.Node}
+			usage := topUsage{Usage: now.Usage}
+			usage.follow(topUsage{Usage: earlier.Usage, usageRates: before.rates[id]})
+			f.rates[id] = usage.usageRates
+			s := serverLoad{name: p.Name + "/" + state.Node, state: state.State, usage: usage}
 			s.commands = rate(now.Requests.Count, earlier.Requests.Count, seconds)
 			if p.View != nil && s.usage.hitPercent != nil && admin.PollsDominate(s.commands, s.usage.readRate) {
 				s.usage.hitPercent, l.polled = nil, true
 			}
 			s.durations = f.latencySince(now.Requests, earlier.Requests)
 			s.errors, s.inFlight = rate(now.Errors, earlier.Errors, seconds), now.InFlight
+			oom := metric.FailedOOM.String()
+			refusal := metric.FailedRefused.String()
 			switch {
 			case s.state != "up":
 				s.trouble = state.Reason
-			case now.Causes.OOM > earlier.Causes.OOM, now.Full && !state.Replica:
+			case now.Causes[oom] > earlier.Causes[oom], now.Full && !state.Replica:
 				s.trouble = "is full and refuses writes (OOM): raise its maxmemory, or add a server"
-			case now.Causes.Refused > earlier.Causes.Refused:
+			case now.Causes[refusal] > earlier.Causes[refusal]:
 				s.trouble = "refuses commands: INFO errorstats on the server shows why"
 			}
 			l.servers = append(l.servers, s)
@@ -115,25 +93,14 @@ func (f *topFigures) since(before *topFigures) *topLoad {
 	return l
 }
 
-// serverCounters are the counters of a server.
-type serverCounters struct {
-	Pool, Node string
-	Requests   topDurations
-	Errors     uint64
-	Causes     struct{ OOM, Refused uint64 } `json:"errors_by_cause"`
-	InFlight   int                           `json:"in_flight"`
-	Full       bool
-	topUsage
-}
-
 // server returns the counters of a server. They are all 0 if f has none.
-func (f *topFigures) server(pool, node string) *serverCounters {
+func (f *topFigures) server(pool, node string) *api.ServerFigures {
 	for i := range f.Servers {
 		if s := &f.Servers[i]; s.Pool == pool && s.Node == node {
 			return s
 		}
 	}
-	return &serverCounters{}
+	return &api.ServerFigures{}
 }
 
 func rate(now, before uint64, seconds float64) float64 {
@@ -141,7 +108,7 @@ func rate(now, before uint64, seconds float64) float64 {
 }
 
 // latencySince returns the latency of the commands between two readings, estimated from the buckets of their durations.
-func (f *topFigures) latencySince(now, before topDurations) latency {
+func (f *topFigures) latencySince(now, before api.Durations) latency {
 	added := make([]uint64, len(now.Buckets))
 	total := uint64(0)
 	for i, n := range now.Buckets {

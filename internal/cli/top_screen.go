@@ -105,7 +105,7 @@ func drawTop(screen tcell.Screen, l *topLoad, err error) {
 	if l.polled {
 		line("No HITS where clients read too little to outweigh the fleet's own reads.", plain.Dim(true))
 	}
-	for i, text := range l.keys.lines(height - y) {
+	for i, text := range keyLines(l.keys, height-y) {
 		if i == 0 {
 			line(text, plain.Reverse(true))
 		} else {

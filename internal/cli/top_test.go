@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/gdamore/tcell/v2"
+
+	"ringmain/internal/admin/api"
 )
 
 // busyRingmain is a running Ringmain whose figures grow with each request: a second passes, with 1,000 commands of 1 to 2 ms
@@ -153,7 +155,7 @@ func TestTopKeepsRatesBetweenTheReportsOfAServer(t *testing.T) {
 	var before topUsage
 	for _, c := range []struct {
 		at                      int64
-		hits, misses, evictions float64
+		hits, misses, evictions int64
 		want                    string
 	}{
 		{5, 100, 100, 0, "- -"},
@@ -162,7 +164,7 @@ func TestTopKeepsRatesBetweenTheReportsOfAServer(t *testing.T) {
 		{15, 130, 110, 50, "- 0"}, // no reads
 		{20, 1, 200, 0, "- -"},    // restarted
 	} {
-		u := topUsage{ReportedAt: time.Unix(c.at, 0), Hits: &c.hits, Misses: &c.misses, Evictions: &c.evictions}
+		u := topUsage{Usage: api.Usage{ReportedAt: time.Unix(c.at, 0), Hits: &c.hits, Misses: &c.misses, Evictions: &c.evictions}}
 		u.follow(before)
 		if got := orDash(u.hitPercent, whole) + " " + orDash(u.evictionRate, whole); got != c.want {
 			t.Errorf("%+v: %s", c, got)
@@ -181,7 +183,7 @@ func TestTopShowsTroubleFirstWithin80Columns(t *testing.T) {
 				"memory_bytes": 107374182400, "memory_limit_bytes": 107374182400, "keys": 99949999}`, node, n*999_999, n*(i/39)))
 		}
 		states[38] = `{"node": "b", "state": "rerouted", "reason": "` + strings.Repeat("a long reason ", 8) + `ends here"}`
-		f := &topFigures{At: time.Unix(int64(n), 0)}
+		f := &topFigures{Figures: api.Figures{At: time.Unix(int64(n), 0)}}
 		if err := json.Unmarshal(fmt.Appendf(nil, `{"servers": [%s], "pools": [{"name": "main", "servers": [%s]}]}`,
 			strings.Join(counters, ","), strings.Join(states, ",")), f); err != nil {
 			t.Fatal(err)

@@ -2,26 +2,26 @@ package cli
 
 import (
 	"fmt"
-	"time"
+
+	"ringmain/internal/admin/api"
 )
 
-// topUsage has a server's own figures from /api/stats. They are nil if it does not report them.
+// topUsage has a server's own figures, and the rates that follow from them.
 type topUsage struct {
-	ReportedAt              time.Time `json:"reported_at"`
-	Memory                  *float64  `json:"memory_bytes"`
-	Limit                   *float64  `json:"memory_limit_bytes"`
-	NotCounted              float64   `json:"memory_not_counted_bytes"`
-	Keys                    *float64
-	Hits, Misses, Evictions *float64
+	api.Usage
+	usageRates
+}
 
-	hitPercent, evictionRate *float64 // between the server's last two reports
+// usageRates are the rates between a server's last two reports. They are nil if they are not known.
+type usageRates struct {
+	hitPercent, evictionRate *float64
 	readRate                 float64
 }
 
 // follow calculates the rates. Servers report less often than top asks, so the rates stand until the next report.
 func (u *topUsage) follow(before topUsage) {
 	if u.ReportedAt.Equal(before.ReportedAt) {
-		u.hitPercent, u.evictionRate, u.readRate = before.hitPercent, before.evictionRate, before.readRate
+		u.usageRates = before.usageRates
 		return
 	}
 	if hits, misses := growth(u.Hits, before.Hits), growth(u.Misses, before.Misses); hits >= 0 && misses >= 0 && hits+misses > 0 {
@@ -33,27 +33,27 @@ func (u *topUsage) follow(before topUsage) {
 }
 
 // growth is negative if a counter is unknown or was reset.
-func growth(now, before *float64) float64 {
+func growth(now, before *int64) float64 {
 	if now == nil || before == nil {
 		return -1
 	}
-	return *now - *before
+	return float64(*now - *before)
 }
 
 // memoryPercent is nil if the server has no limit.
 func (u topUsage) memoryPercent() *float64 {
-	if u.Memory == nil || u.Limit == nil {
+	if u.Memory == nil || u.MemoryLimit == nil {
 		return nil
 	}
-	return new(100 * max(0, *u.Memory-u.NotCounted) / *u.Limit)
+	return new(100 * float64(max(0, *u.Memory-u.NotCounted)) / float64(*u.MemoryLimit))
 }
 
 // orDash formats a figure that may be unknown.
-func orDash(n *float64, format func(float64) string) string {
+func orDash[N int64 | float64](n *N, format func(float64) string) string {
 	if n == nil {
 		return "-"
 	}
-	return format(*n)
+	return format(float64(*n))
 }
 
 func whole(n float64) string { return fmt.Sprintf("%.0f", n) }

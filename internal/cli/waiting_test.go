@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
 )
 
@@ -38,7 +38,7 @@ type slowReload struct {
 	once sync.Once
 }
 
-func (s *slowReload) Reload(ctx context.Context, _ bool) ([]admin.ConfigChange, error) {
+func (s *slowReload) Reload(ctx context.Context, _ bool) ([]api.ConfigChange, error) {
 	progress.Set(ctx, "100% of the keys")
 	select {
 	case <-s.told:

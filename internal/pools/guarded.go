@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
@@ -17,22 +17,22 @@ import (
 )
 
 // Clean is copies.Change.Clean for the configuration next.
-func (all *Pools) Clean(ctx context.Context, next *config.Config, pool string, remove bool) ([]admin.Copies, error) {
+func (all *Pools) Clean(ctx context.Context, next *config.Config, pool string, remove bool) ([]api.Copies, error) {
 	c, err := all.newChange(next)
 	if err != nil {
-		return nil, admin.Refused("%v", err)
+		return nil, api.Refused("%v", err)
 	}
 	c.findMoved(ctx)
 	if cfg := next.Pools[pool]; cfg != nil && cfg.IsManaged() && !next.Topology.Shared() {
 		if found := (hasData{}); errors.As(c.checkNewServers(ctx, pool), &found) && found.isPrecious {
-			return nil, admin.Refused("%v", found)
+			return nil, api.Refused("%v", found)
 		}
 	}
 	return c.Clean(ctx, pool, remove)
 }
 
 // CleanLeftovers is copies.Guard.CleanLeftovers.
-func (all *Pools) CleanLeftovers(ctx context.Context, pool string, remove bool) ([]admin.Copies, error) {
+func (all *Pools) CleanLeftovers(ctx context.Context, pool string, remove bool) ([]api.Copies, error) {
 	return all.guard.CleanLeftovers(ctx, pool, remove)
 }
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/move"
@@ -26,16 +26,16 @@ func owners[T any](describe func(key []byte) T) []T {
 	return list
 }
 
-// Servers implements admin.Operator.
-func (o *operator) Servers(pool string) (*admin.ServerList, error) {
+// Servers implements api.Operator.
+func (o *operator) Servers(pool string) (*api.ServerList, error) {
 	p := o.pools.pool(pool)
 	if p == nil {
-		return nil, admin.NoPool(pool, o.pools.cfg().Pools)
+		return nil, api.NoPool(pool, o.pools.cfg().Pools)
 	}
 	if p.Config().ByDNS() {
-		return nil, admin.Refused("pool %q finds its servers in DNS: ringmain top lists them", pool)
+		return nil, api.Refused("pool %q finds its servers in DNS: ringmain top lists them", pool)
 	}
-	list, l := &admin.ServerList{Pool: pool}, p.Layout()
+	list, l := &api.ServerList{Pool: pool}, p.Layout()
 	var planned []topology.Planned // by server slot
 	if f, ok := p.rerouter.(*fleet.Fleet); ok {
 		list.Shared, list.Differs = true, f.Differs()
@@ -53,18 +53,18 @@ func (o *operator) Servers(pool string) (*admin.ServerList, error) {
 	}
 	for slot, s := range l.Slots[:l.Primaries] {
 		if s.Name != "" {
-			list.Servers = append(list.Servers, admin.ListedServer{Name: s.Name, Address: s.Address, Weight: s.Weight, State: p.checks.status(slot).label(),
+			list.Servers = append(list.Servers, api.ListedServer{Name: s.Name, Address: s.Address, Weight: s.Weight, State: p.checks.status(slot).label(),
 				Share: float64(keys[slot]) / sampleKeys, Cleaning: slot < len(planned) && planned[slot].Leftovers})
 		}
 	}
 	return list, nil
 }
 
-// ChangeServers implements admin.Operator.
-func (o *operator) ChangeServers(ctx context.Context, pool string, change admin.ServerChange, preview bool) ([]admin.Move, error) {
+// ChangeServers implements api.Operator.
+func (o *operator) ChangeServers(ctx context.Context, pool string, change api.ServerChange, preview bool) ([]api.Move, error) {
 	next := topology.ListChange{Action: change.Action, Name: change.Name, Address: change.Address, Weight: change.Weight}
 	if err := checkListChange(&next); err != nil {
-		return nil, admin.Refused("%v", err)
+		return nil, api.Refused("%v", err)
 	}
 	if cfg := o.pools.cfg().Pools[pool]; cfg != nil && !cfg.IsManaged() {
 		return nil, fixedServers(pool, cfg, change)
@@ -79,7 +79,7 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change admin.
 	}
 	moves, err := movesIn(f.Layout(), &next)
 	if err != nil {
-		return nil, admin.Refused("pool %q: %v", pool, err)
+		return nil, api.Refused("pool %q: %v", pool, err)
 	}
 	if preview {
 		return moves, nil
@@ -88,14 +88,14 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change admin.
 }
 
 // fixedServers returns the refusal of a change in a pool that is not managed.
-func fixedServers(pool string, cfg *config.Pool, change admin.ServerChange) error {
+func fixedServers(pool string, cfg *config.Pool, change api.ServerChange) error {
 	switch {
 	case cfg.Embedded > 0:
-		return admin.Refused("pool %q has embedded servers: to use your own, replace pools.%[1]s.embedded by nodes in the configuration, then run ringmain reload", pool)
+		return api.Refused("pool %q has embedded servers: to use your own, replace pools.%[1]s.embedded by nodes in the configuration, then run ringmain reload", pool)
 	case cfg.ByDNS(), cfg.ByCluster():
-		return admin.Refused("pool %q has discovery: %s, so change its servers there: Ringmain follows by itself", pool, cfg.Discovery)
+		return api.Refused("pool %q has discovery: %s, so change its servers there: Ringmain follows by itself", pool, cfg.Discovery)
 	case cfg.BySentinel():
-		return admin.Refused("the servers of pool %q are the primaries that Sentinel reports: change pools.%[1]s.nodes in the configuration, then run ringmain reload", pool)
+		return api.Refused("the servers of pool %q are the primaries that Sentinel reports: change pools.%[1]s.nodes in the configuration, then run ringmain reload", pool)
 	}
 	return change.EditInstead(pool)
 }
@@ -113,7 +113,7 @@ func checkListChange(c *topology.ListChange) error {
 
 // movesIn returns which keys would move if the change c was applied to the list. Each element has the share of the keys that
 // would move from one server to another.
-func movesIn(current topology.Layout, c *topology.ListChange) (_ []admin.Move, err error) {
+func movesIn(current topology.Layout, c *topology.ListChange) (_ []api.Move, err error) {
 	next := current
 	if next.Servers, _, _, err = c.Apply(current.Servers); err != nil {
 		return nil, err
@@ -132,11 +132,11 @@ func movesIn(current topology.Layout, c *topology.ListChange) (_ []admin.Move, e
 			counts[[2]string{from, to}]++
 		}
 	}
-	var moves []admin.Move
+	var moves []api.Move
 	for m, n := range counts {
-		moves = append(moves, admin.Move{From: m[0], To: m[1], Share: float64(n) / sampleKeys})
+		moves = append(moves, api.Move{From: m[0], To: m[1], Share: float64(n) / sampleKeys})
 	}
-	slices.SortFunc(moves, func(a, b admin.Move) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
+	slices.SortFunc(moves, func(a, b api.Move) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
 	return moves, nil
 }
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
@@ -106,18 +106,18 @@ func (p *pool) move() *move.Status {
 	return own
 }
 
-// SteerMove implements admin.Operator.
+// SteerMove implements api.Operator.
 func (o *operator) SteerMove(ctx context.Context, pool string, order move.Order) error {
 	p := o.pools.pool(pool)
 	if p == nil {
-		return admin.NoPool(pool, o.pools.cfg().Pools)
+		return api.NoPool(pool, o.pools.cfg().Pools)
 	}
 	s := p.move()
 	switch {
 	case !s.Active():
-		return admin.Refused("no keys of pool %q are moving", pool)
+		return api.Refused("no keys of pool %q are moving", pool)
 	case order.Cancel && s.Switched():
-		return admin.Refused("it is too late to cancel: pool %q only has leftovers to delete. To go back, change the nodes again", pool)
+		return api.Refused("it is too late to cancel: pool %q only has leftovers to delete. To go back, change the nodes again", pool)
 	}
 	// The order is repeated, because the coordinator of a fleet can change.
 	for tick := pace.Every(o.pools.world, 250*time.Millisecond); s.Active(); s = p.move() {
@@ -137,7 +137,7 @@ func (o *operator) SteerMove(ctx context.Context, pool string, order move.Order)
 		}
 	}
 	if order.Cancel && s != nil && s.Phase == move.Done {
-		return admin.Refused("it was too late to cancel: the keys of pool %q have moved. To go back, change the nodes again", pool)
+		return api.Refused("it was too late to cancel: the keys of pool %q have moved. To go back, change the nodes again", pool)
 	}
 	return nil
 }

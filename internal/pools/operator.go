@@ -5,19 +5,19 @@ import (
 	"maps"
 	"slices"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/rerouting"
 )
 
-// operator implements admin.Operator.
+// operator implements api.Operator.
 type operator struct{ pools *Pools }
 
-// Pools implements admin.Operator.
-func (o *operator) Pools() []admin.PoolState {
+// Pools implements api.Operator.
+func (o *operator) Pools() []api.PoolState {
 	s := o.pools.current.Load()
-	var list []admin.PoolState
+	var list []api.PoolState
 	for _, name := range slices.Sorted(maps.Keys(s.Config.Pools)) {
 		list = append(list, s.pools[name].state())
 	}
@@ -25,8 +25,8 @@ func (o *operator) Pools() []admin.PoolState {
 }
 
 // state describes the pool for operators. It names no keys, because reading it needs no token.
-func (p *pool) state() admin.PoolState {
-	pool := admin.PoolState{Name: p.name, OnNodeDown: p.Config().OnNodeDown, Managed: p.Config().IsManaged(), Move: p.move().Public()}
+func (p *pool) state() api.PoolState {
+	pool := api.PoolState{Name: p.name, OnNodeDown: p.Config().OnNodeDown, Managed: p.Config().IsManaged(), Move: p.move().Public()}
 	if r := p.rerouter; r != nil {
 		pool.Trouble, pool.Differs, pool.View, pool.Outlook = r.Trouble(), r.Differs(), r.View(), move.WithoutKeys(r.Outlook(p.Config()))
 		pool.Retries = rerouting.Retries(pool.Outlook)
@@ -45,7 +45,7 @@ func (p *pool) state() admin.PoolState {
 		if s.Name == "" {
 			continue
 		}
-		state := admin.ServerState{Node: s.Name, State: s.label(), Since: s.Since.UTC(), Reason: s.Reason, Falls: s.Falls}
+		state := api.ServerState{Node: s.Name, State: s.label(), Since: s.Since.UTC(), Reason: s.Reason, Falls: s.Falls}
 		state.Address, state.Replica = s.Address, s.replica
 		if inFleet && state.State == "up" {
 			state.Unusable = f.Unusable(slot)
@@ -58,17 +58,17 @@ func (p *pool) state() admin.PoolState {
 	return pool
 }
 
-// Drain implements admin.Operator.
+// Drain implements api.Operator.
 func (o *operator) Drain(ctx context.Context, pool, node string) error {
 	return o.onServer(pool, node, func(c rerouting.Rerouter, server int) error { return c.Drain(ctx, server) })
 }
 
-// Undrain implements admin.Operator.
+// Undrain implements api.Operator.
 func (o *operator) Undrain(ctx context.Context, pool, node string) error {
 	return o.onServer(pool, node, func(c rerouting.Rerouter, server int) error { return c.Undrain(ctx, server) })
 }
 
-// Adopt implements admin.Operator.
+// Adopt implements api.Operator.
 func (o *operator) Adopt(ctx context.Context, pool string, empty bool) error {
 	c, err := o.controls(pool)
 	if err != nil {
@@ -86,21 +86,21 @@ func (o *operator) onServer(pool, node string, f func(rerouting.Rerouter, int) e
 	if i := c.Slot(node); i >= 0 {
 		return f(c, i)
 	}
-	return admin.NotFound("pool %q has no node %q: ringmain servers %[1]s lists its nodes", pool, node)
+	return api.NotFound("pool %q has no node %q: ringmain servers %[1]s lists its nodes", pool, node)
 }
 
 // controls returns the controls of a pool, or an error if the pool is not managed.
 func (o *operator) controls(pool string) (rerouting.Rerouter, error) {
 	p := o.pools.pool(pool)
 	if p == nil {
-		return nil, admin.NoPool(pool, o.pools.cfg().Pools)
+		return nil, api.NoPool(pool, o.pools.cfg().Pools)
 	}
 	if !p.Config().IsManaged() {
-		return nil, admin.Refused("pool %q does not reroute and is not managed, so it uses all its servers as they are: set managed: true, then run ringmain reload. Removing a server from the configuration instead forgets its keys", pool)
+		return nil, api.Refused("pool %q does not reroute and is not managed, so it uses all its servers as they are: set managed: true, then run ringmain reload. Removing a server from the configuration instead forgets its keys", pool)
 	}
 	c := p.rerouter
 	if c == nil {
-		return nil, admin.Refused("pool %q is not ready yet: try again in a few seconds", pool)
+		return nil, api.Refused("pool %q is not ready yet: try again in a few seconds", pool)
 	}
 	return c, nil
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pipeline"
@@ -39,7 +39,7 @@ func (f *fakeControls) ChangeList(_ context.Context, change topology.ListChange)
 	return f.note("%s %s", change.Action, change.Name)
 }
 
-func changed(o *operator, pool string, c admin.ServerChange) error {
+func changed(o *operator, pool string, c api.ServerChange) error {
 	_, err := o.ChangeServers(context.Background(), pool, c, false)
 	return err
 }
@@ -75,11 +75,11 @@ routes: [{pool: cache}, {prefix: d, pool: data}, {prefix: l, pool: later}]
 		{o.Drain(t.Context(), "cache", "b"), "fake"},
 		{o.Undrain(t.Context(), "cache", "a"), "fake"},
 		{o.Adopt(t.Context(), "cache", true), "fake"},
-		{changed(o, "cache", admin.ServerChange{Action: "weight", Name: "a", Weight: 2}), "fake"},
-		{changed(o, "cache", admin.ServerChange{Action: "weight", Name: "a"}), "a weight of at least 1"},
-		{changed(o, "cache", admin.ServerChange{Action: "add", Name: "c"}), "an address is required"},
-		{changed(o, "cache", admin.ServerChange{Action: "add", Name: "c", Address: "nowhere"}), "address"},
-		{changed(o, "data", admin.ServerChange{Action: "remove", Name: "a"}), `the servers of pool "data" are in the configuration`},
+		{changed(o, "cache", api.ServerChange{Action: "weight", Name: "a", Weight: 2}), "fake"},
+		{changed(o, "cache", api.ServerChange{Action: "weight", Name: "a"}), "a weight of at least 1"},
+		{changed(o, "cache", api.ServerChange{Action: "add", Name: "c"}), "an address is required"},
+		{changed(o, "cache", api.ServerChange{Action: "add", Name: "c", Address: "nowhere"}), "address"},
+		{changed(o, "data", api.ServerChange{Action: "remove", Name: "a"}), `the servers of pool "data" are in the configuration`},
 		{o.Drain(t.Context(), "cache", "c"), `pool "cache" has no node "c"`},
 		{o.Drain(t.Context(), "data", "a"), `pool "data" does not reroute`},
 		{o.Adopt(t.Context(), "data", false), `pool "data" does not reroute`},

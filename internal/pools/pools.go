@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
 	"ringmain/internal/pools/copies"
@@ -159,8 +159,8 @@ func (all *Pools) ScopeOf(pool string) (router.Scope, bool) {
 	return all.current.Load().Snapshot.ScopeOf(pool)
 }
 
-// Operator returns the admin.Operator for these pools.
-func (all *Pools) Operator() admin.Operator { return &operator{all} }
+// Operator returns the api.Operator for these pools.
+func (all *Pools) Operator() api.Operator { return &operator{all} }
 
 // OutdatedNodes is fleet.OutdatedNodes for a pool of a configuration.
 func OutdatedNodes(ctx context.Context, cfg *config.Config, pool string) string {

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ringmain/health"
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/pools/layout"
 	"ringmain/proxy/local"
@@ -97,25 +97,25 @@ func (all *Pools) Fields(name string) string {
 }
 
 // Servers returns the names of the servers, for metrics. They have the same order as the servers in the event loops.
-func (all *Pools) Servers() []admin.Server {
+func (all *Pools) Servers() []api.Server {
 	members := all.current.Load().members()
-	list := make([]admin.Server, len(members))
+	list := make([]api.Server, len(members))
 	for i, m := range members {
 		if m.pool != nil {
-			list[i] = admin.Server{Pool: m.pool.name, Node: m.Name}
+			list[i] = api.Server{Pool: m.pool.name, Node: m.Name}
 		}
 	}
 	return list
 }
 
 // Usage returns the own figures of those servers that report any.
-func (all *Pools) Usage() map[admin.Server]health.Usage {
-	usage := map[admin.Server]health.Usage{}
+func (all *Pools) Usage() map[api.Server]health.Usage {
+	usage := map[api.Server]health.Usage{}
 	for _, p := range all.current.Load().pools {
 		for slot := range p.checks.probers {
 			if prober := p.checks.probers[slot].Load(); prober != nil {
 				if u := prober.usage.Load(); u != nil {
-					usage[admin.Server{Pool: p.name, Node: prober.server.Name}] = *u
+					usage[api.Server{Pool: p.name, Node: prober.server.Name}] = *u
 				}
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"ringmain/health"
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/discovery"
@@ -74,12 +74,12 @@ func (c *cluster) run(ctx context.Context, changed func()) error {
 }
 
 // state describes the cluster for operators. It returns nil if no node has answered yet.
-func (c *cluster) state() *admin.ClusterState {
+func (c *cluster) state() *api.ClusterState {
 	m := c.Map()
 	if m == nil {
 		return nil
 	}
-	state := &admin.ClusterState{MapAgeSeconds: c.Age().Seconds(), Replicas: len(m.Replicas), Redirects: map[string]uint64{}}
+	state := &api.ClusterState{MapAgeSeconds: c.Age().Seconds(), Replicas: len(m.Replicas), Redirects: map[string]uint64{}}
 	for _, n := range m.HashSlots() {
 		state.HashSlots += n
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/quorums/lock"
@@ -39,16 +39,16 @@ func (all *Quorums) Locks() proxy.LockLister {
 const maxShown = 500
 
 // List returns the locks of all quorums, sorted by key. If there are more than maxShown, it returns only the first
-// maxShown of them. The admin API uses this method as admin.Activity.Locks.
-func (all *Quorums) List(ctx context.Context) (*admin.LockList, error) {
+// maxShown of them. The admin API uses this method as api.Activity.Locks.
+func (all *Quorums) List(ctx context.Context) (*api.LockList, error) {
 	found, err := all.findLocks(ctx)
 	if err != nil {
 		return nil, err
 	}
 	slices.SortStableFunc(found, func(a, b quorumLock) int { return cmp.Compare(a.Key, b.Key) })
-	made := &admin.LockList{Held: len(found), Locks: []admin.Lock{}}
+	made := &api.LockList{Held: len(found), Locks: []api.Lock{}}
 	for _, l := range found[:min(len(found), maxShown)] {
-		made.Locks = append(made.Locks, admin.Lock{Quorum: l.quorum, Key: l.Key, Left: l.Left.Seconds(), Fence: l.Fence, Servers: l.Servers, Waiting: l.Waiting})
+		made.Locks = append(made.Locks, api.Lock{Quorum: l.quorum, Key: l.Key, Left: l.Left.Seconds(), Fence: l.Fence, Servers: l.Servers, Waiting: l.Waiting})
 	}
 	return made, nil
 }

@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
@@ -202,7 +202,7 @@ func sharedSettings(cfg *config.Config, quorum string) string {
 }
 
 // StatsOn returns the statistics of the quorums that run on an event loop. It must be called on that loop, after Start.
-func (all *Quorums) StatsOn(loop ioloop.Loop) (stats []admin.QuorumStats) {
+func (all *Quorums) StatsOn(loop ioloop.Loop) (stats []api.QuorumStats) {
 	for _, q := range all.current.Load().runners {
 		if q.loop == loop {
 			stats = append(stats, q.stats())
@@ -212,14 +212,14 @@ func (all *Quorums) StatsOn(loop ioloop.Loop) (stats []admin.QuorumStats) {
 }
 
 // stats returns the state of the quorum's servers, and the statistics of its lock engine and counter engine.
-func (q *runner) stats() admin.QuorumStats {
+func (q *runner) stats() api.QuorumStats {
 	l := q.locks.Stats()
-	stats := admin.QuorumStats{Status: q.set.Status(), Locks: admin.LockStats{
+	stats := api.QuorumStats{Status: q.set.Status(), Locks: api.LockStats{
 		Granted: l.Granted, Held: l.Held, Failed: l.Failed, Splits: l.Splits, Extended: l.Extended, Released: l.Released, Waiting: l.Waiting,
 	}}
 	if q.counters != nil {
 		c := q.counters.Stats()
-		stats.Counters = admin.CounterStats{
+		stats.Counters = api.CounterStats{
 			Commands: c.Commands, Rounds: c.Rounds, Conflicts: c.Conflicts, NoQuorum: c.NoQuorum, Uncertain: c.Uncertain, Waiting: c.Waiting,
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strconv"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools"
 	"ringmain/internal/pools/layout"
@@ -29,8 +29,8 @@ type Pool struct {
 	// Moved is 1, and there are no Moves and no Servers.
 	Moved float64 `json:"moved"`
 	// Moves are the largest moves from one server to another, at most MaxMoves.
-	Moves   []admin.Move `json:"moves"`
-	Servers []Server     `json:"servers"`
+	Moves   []api.Move `json:"moves"`
+	Servers []Server   `json:"servers"`
 }
 
 // Server has a server's share of the keys in both configurations, and the shares that the server would lose and get.
@@ -183,7 +183,7 @@ func (k *movingKeys) compare(name string, before, after *config.Pool) error {
 		return err
 	}
 	if before.Database != after.Database {
-		k.pools = append(k.pools, Pool{Pool: name, Moved: 1, Moves: []admin.Move{}, Servers: []Server{}})
+		k.pools = append(k.pools, Pool{Pool: name, Moved: 1, Moves: []api.Move{}, Servers: []Server{}})
 		k.noteMove("Pool %s: all keys move, because it uses database %d instead of %d.", name, after.Database, before.Database)
 		return nil
 	}
@@ -305,12 +305,12 @@ func poolOf(name string, from, to *placement) Pool {
 }
 
 // largestMoves returns the largest moves from one server to another, at most MaxMoves.
-func (s *sample) largestMoves() []admin.Move {
-	moves, label := []admin.Move{}, labels(s.from, s.to, s.same)
+func (s *sample) largestMoves() []api.Move {
+	moves, label := []api.Move{}, labels(s.from, s.to, s.same)
 	for m, n := range s.moves {
-		moves = append(moves, admin.Move{From: label(s.from, m[0]), To: label(s.to, m[1]), Share: share(n)})
+		moves = append(moves, api.Move{From: label(s.from, m[0]), To: label(s.to, m[1]), Share: share(n)})
 	}
-	slices.SortFunc(moves, func(a, b admin.Move) int {
+	slices.SortFunc(moves, func(a, b api.Move) int {
 		return cmp.Or(cmp.Compare(b.Share, a.Share), cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To))
 	})
 	return slices.Clone(moves[:min(len(moves), MaxMoves)])

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools"
 )
@@ -16,7 +16,7 @@ import (
 // Preview is the difference between the configuration in use and a new one.
 type Preview struct {
 	// Changes are the settings that differ.
-	Changes []admin.ConfigChange `json:"changes"`
+	Changes []api.ConfigChange `json:"changes"`
 	// Refused are the reasons why a reload would be refused, with what to do instead. It is empty if the reload would
 	// apply all changes.
 	Refused []string `json:"refused"`
@@ -54,10 +54,10 @@ func Compare(current, next *config.Config) (*Preview, error) {
 // CompareRunning is Compare for a running proxy, which knows the lists that its fleet uses, and has asked its servers.
 func CompareRunning(current, next *config.Config, fleets map[string]pools.FleetList, forecasts map[string]pools.Forecast) (*Preview, error) {
 	changes := current.Changes(next)
-	p := &Preview{Changes: []admin.ConfigChange{}, Refused: []string{}, Warnings: newWarnings(current, next), Effects: []string{}, Pools: []Pool{}}
+	p := &Preview{Changes: []api.ConfigChange{}, Refused: []string{}, Warnings: newWarnings(current, next), Effects: []string{}, Pools: []Pool{}}
 	refused := newSentences()
 	for _, c := range changes {
-		p.Changes = append(p.Changes, admin.ConfigChange{Key: c.Path, Before: c.Before, After: c.After})
+		p.Changes = append(p.Changes, api.ConfigChange{Key: c.Path, Before: c.Before, After: c.After})
 		if instead := current.NeedsRestart(next, c); instead != "" {
 			refused.add(instead+": %s", c.Path)
 		}

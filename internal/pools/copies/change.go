@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
@@ -100,7 +100,7 @@ func (c *Change) Force(ctx context.Context) {
 		}
 		found, err := c.Find(ctx, pool, false)
 		for _, n := range next.Nodes {
-			if err != nil || slices.ContainsFunc(found, func(f admin.Copies) bool { return f.Node == n.Name && f.Keys+f.Unsure > 0 }) {
+			if err != nil || slices.ContainsFunc(found, func(f api.Copies) bool { return f.Node == n.Name && f.Keys+f.Unsure > 0 }) {
 				c.Unsearched[pool] = append(c.Unsearched[pool], n.Name)
 			}
 		}
@@ -175,29 +175,29 @@ func (c *Change) checkCopies(ctx context.Context, pool string) error {
 
 // The servers of a pool may have copies of keys that clients do not see now, but would see with the next configuration.
 // Clean counts these copies on each server. If remove is set, Clean also deletes them. All errors are made by
-// admin.NotFound or admin.Refused.
-func (c *Change) Clean(ctx context.Context, pool string, remove bool) ([]admin.Copies, error) {
+// api.NotFound or api.Refused.
+func (c *Change) Clean(ctx context.Context, pool string, remove bool) ([]api.Copies, error) {
 	next := c.Next
 	_, known := next.Pools[pool]
 	switch {
 	case !known && c.now.Config.Pools[pool] != nil:
-		return nil, admin.Refused("pool %q is no longer in the configuration file, so clients will not see its keys after the reload. %s", pool, c.adviceWithout())
+		return nil, api.Refused("pool %q is no longer in the configuration file, so clients will not see its keys after the reload. %s", pool, c.adviceWithout())
 	case !known:
-		return nil, admin.NoPool(pool, next.Pools)
+		return nil, api.NoPool(pool, next.Pools)
 	}
 	if c.StartsEmpty(pool) {
-		return nil, admin.Refused("there is nothing to clean in pool %q, because its embedded servers are new: run ringmain reload", pool)
+		return nil, api.Refused("there is nothing to clean in pool %q, because its embedded servers are new: run ringmain reload", pool)
 	}
 	if err := c.now.Config.CheckEndOfRerouting(next, c.Gaining); err != nil {
-		return nil, admin.Refused("%v", err)
+		return nil, api.Refused("%v", err)
 	}
 	f, placement := c.tryToFollow(ctx), follow.PlacementOf(next)
 	switch {
 	case f.covers(pool):
-		return nil, admin.Refused("do not clean pool %q: another proxy already uses the new configuration, so its clients use these keys. Run ringmain reload instead", pool)
+		return nil, api.Refused("do not clean pool %q: another proxy already uses the new configuration, so its clients use these keys. Run ringmain reload instead", pool)
 	case !remove || f.undoes():
 	case f.othersUse(placement):
-		return nil, admin.Refused("do not clean pool %q: another proxy already uses the new configuration, so its clients use these keys. Run ringmain reload --force instead", pool)
+		return nil, api.Refused("do not clean pool %q: another proxy already uses the new configuration, so its clients use these keys. Run ringmain reload --force instead", pool)
 	case placement != follow.PlacementOf(c.now.Config): // otherwise, no keys move
 		c.guarded = placement
 	}

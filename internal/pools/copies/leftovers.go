@@ -7,7 +7,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
@@ -19,16 +19,16 @@ import (
 // They take memory, and clients read their old values if the keys move back.
 
 // CleanLeftovers counts the leftovers on each server of a pool. If remove is set, it also deletes them. The caller must prevent
-// reloads until it returns. All errors are made by admin.NotFound or admin.Refused.
-func (g *Guard) CleanLeftovers(ctx context.Context, pool string, remove bool) ([]admin.Copies, error) {
+// reloads until it returns. All errors are made by api.NotFound or api.Refused.
+func (g *Guard) CleanLeftovers(ctx context.Context, pool string, remove bool) ([]api.Copies, error) {
 	now := g.Proxy.Present()
 	cfg := now.Config
 	if cfg.Pools[pool] == nil {
-		return nil, admin.NoPool(pool, cfg.Pools)
+		return nil, api.NoPool(pool, cfg.Pools)
 	}
 	h, err := g.homesInUse(ctx)
 	if err != nil {
-		return nil, admin.Refused("%v", err)
+		return nil, api.Refused("%v", err)
 	}
 	s := &copySearch{g: g, now: now, leftovers: h, placementBefore: h.placed, addresses: h.addresses, pool: pool, cfg: cfg.Pools[pool], change: &Change{Next: cfg, Access: now.Access}, remove: remove}
 	for _, id := range h.ids {

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"net"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 )
 
 // UnlessCurrent precedes the advice to delete data whose age only the operator can know.
@@ -19,7 +19,7 @@ func (r *refusal) Error() string { return r.cause + ". " + r.step }
 // searchFailed returns the refusal of ringmain clean for an error of a search.
 func searchFailed(err error) error {
 	if _, silent := errors.AsType[net.Error](err); silent {
-		return admin.Refused("%v: try again when this server answers", err)
+		return api.Refused("%v: try again when this server answers", err)
 	}
-	return admin.Refused("%v", err)
+	return api.Refused("%v", err)
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
@@ -20,7 +20,7 @@ import (
 )
 
 // Find looks for old copies of keys on all servers that a pool has after the change. If remove is set, it deletes them.
-func (c *Change) Find(ctx context.Context, pool string, remove bool) ([]admin.Copies, error) {
+func (c *Change) Find(ctx context.Context, pool string, remove bool) ([]api.Copies, error) {
 	now, next := c.now.Config, c.Next
 	after, err := c.placementAfter(ctx, pool)
 	if err != nil {
@@ -65,9 +65,9 @@ func (c *Change) placementAfter(ctx context.Context, pool string) (*router.Snaps
 }
 
 // searchAll searches servers of the pool, all at the same time. It deletes nothing unless all of them pass the guard.
-func (s *copySearch) searchAll(ctx context.Context, nodes []router.Server) ([]admin.Copies, error) {
+func (s *copySearch) searchAll(ctx context.Context, nodes []router.Server) ([]api.Copies, error) {
 	s.kills = s.g.pendingKills(ctx)
-	found := make([]admin.Copies, len(nodes))
+	found := make([]api.Copies, len(nodes))
 	each := func(verb string, f func(i int, client *redis.Conn) error) error {
 		errs := make([]error, len(nodes))
 		work := pace.Group{World: s.g.World}
@@ -169,7 +169,7 @@ func processOf(ctx context.Context, client redis.Cmdable) (string, error) {
 }
 
 // search looks for old copies on a server, and adds them to the result found. at needs neither an identity nor a database.
-func (s *copySearch) search(ctx context.Context, client *redis.Conn, at place, found *admin.Copies) (err error) {
+func (s *copySearch) search(ctx context.Context, client *redis.Conn, at place, found *api.Copies) (err error) {
 	if at.identity, err = identityOf(ctx, client); err != nil {
 		return err
 	}
@@ -216,7 +216,7 @@ type place struct {
 
 // searchDatabase looks for old copies in a database, and adds them to the result found. If s.remove is set, it deletes
 // them.
-func (s *copySearch) searchDatabase(ctx context.Context, client *redis.Conn, at place, found *admin.Copies) error {
+func (s *copySearch) searchDatabase(ctx context.Context, client *redis.Conn, at place, found *api.Copies) error {
 	for cursor := uint64(0); ; {
 		keys, next, err := client.Scan(ctx, cursor, "", direct.Page).Result()
 		if err != nil {

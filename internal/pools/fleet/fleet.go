@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
@@ -71,8 +71,8 @@ type Fleet struct {
 	usable    bool                          // the permit was valid when reviewPermit last checked it
 	waiting   bool                          // it was not, but commands wait for the next one
 	refusals  refusals
-	refused   [topology.MaxSlots]atomic.Pointer[admin.Unusable] // see Unusable
-	problem   atomic.Pointer[string]                            // why this proxy does not serve the pool, nil if it does
+	refused   [topology.MaxSlots]atomic.Pointer[api.Unusable] // see Unusable
+	problem   atomic.Pointer[string]                          // why this proxy does not serve the pool, nil if it does
 
 	coordination
 	files files
@@ -371,8 +371,8 @@ func (f *Fleet) Trouble() string {
 }
 
 // View implements rerouting.Rerouter.
-func (f *Fleet) View() *admin.View {
-	v := &admin.View{Coordinator: f.coordinatorName(), Decides: f.decides(), PermitSeconds: f.permit.Left().Round(time.Millisecond).Seconds()}
+func (f *Fleet) View() *api.View {
+	v := &api.View{Coordinator: f.coordinatorName(), Decides: f.decides(), PermitSeconds: f.permit.Left().Round(time.Millisecond).Seconds()}
 	if p := f.applied.Load(); p != nil {
 		v.Epoch = p.Epoch
 	}

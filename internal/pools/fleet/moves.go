@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
@@ -74,7 +74,7 @@ func (f *Fleet) Steer(ctx context.Context, o move.Order) error {
 }
 
 func (f *Fleet) onlyFollows() error {
-	return admin.Refused("this proxy only follows the others (topology.store: follow): run the command on a machine whose proxy uses the store, such as %s", f.coordinatorHost())
+	return api.Refused("this proxy only follows the others (topology.store: follow): run the command on a machine whose proxy uses the store, such as %s", f.coordinatorHost())
 }
 
 // idleLimit is how long Settle waits while no move is in progress, for example because there is no coordinator.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/topology"
 )
@@ -116,7 +116,7 @@ func (f *Fleet) request(ctx context.Context, o order) error {
 	switch {
 	case c != nil:
 		if err := f.execute(ctx, c, &o, false); errors.Is(err, topology.ErrWithdrawn) {
-			return admin.Refused("pool %q: %v", f.pool, err)
+			return api.Refused("pool %q: %v", f.pool, err)
 		}
 		if !o.Done && ctx.Err() == nil {
 			return errors.New("another proxy is the coordinator now: check with ringmain top whether the request was executed")
@@ -131,7 +131,7 @@ func (f *Fleet) request(ctx context.Context, o order) error {
 	}
 	switch {
 	case o.Refused:
-		return admin.Refused("pool %q: %s", f.pool, o.Error)
+		return api.Refused("pool %q: %s", f.pool, o.Error)
 	case o.Error != "":
 		return errors.New(o.Error)
 	}
@@ -194,7 +194,7 @@ func (f *Fleet) store(ctx context.Context, o *order) error {
 		return fmt.Errorf("the store did not answer, so the request may be executed or not: check with ringmain top: %w", err)
 	}
 	if full {
-		return admin.Refused("pool %q: too many requests are waiting: try again in a minute", f.pool)
+		return api.Refused("pool %q: too many requests are waiting: try again in a minute", f.pool)
 	}
 	return nil
 }
@@ -209,7 +209,7 @@ func (f *Fleet) send(ctx context.Context, o *order) error {
 	for beat := o.Beat + 1; ; beat++ {
 		if !tick.Wait(ctx, nil) {
 			if f.withdraw(ctx, o.ID) {
-				return admin.Refused("pool %q: %v", f.pool, topology.ErrWithdrawn)
+				return api.Refused("pool %q: %v", f.pool, topology.ErrWithdrawn)
 			}
 			return ctx.Err()
 		}

@@ -3,7 +3,7 @@ package fleet
 import (
 	"cmp"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/topology"
 )
 
@@ -61,13 +61,13 @@ func (f *Fleet) publishRefusals(own map[int]string) {
 		case f.refusals.reasons[i] == "":
 			f.refused[i].Store(nil)
 		case was == nil || was.Reason != reason:
-			f.refused[i].Store(&admin.Unusable{Reason: reason, Since: f.world.Now().UTC()})
+			f.refused[i].Store(&api.Unusable{Reason: reason, Since: f.world.Now().UTC()})
 		}
 	}
 }
 
 // Unusable says why this proxy refuses a server that the plan uses, or is nil. Any goroutine may call it, and must not change the result.
-func (f *Fleet) Unusable(slot int) *admin.Unusable {
+func (f *Fleet) Unusable(slot int) *api.Unusable {
 	if slot >= len(f.refused) {
 		return nil
 	}

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/topology"
 )
 
 // State returns the members as the store last had them, or nil if this proxy only follows. Any goroutine may call it.
-func (f *Fleet) State() *admin.FleetState {
+func (f *Fleet) State() *api.FleetState {
 	if f.files.register == nil {
 		return nil
 	}
@@ -19,31 +19,31 @@ func (f *Fleet) State() *admin.FleetState {
 		files = decodeFiles(*known).Members
 	}
 	live := f.files.liveAt(f.world.Clock())
-	return &admin.FleetState{StoreAnswers: live != nil, Members: roster(files, live, f.incarnation, f.coordinatorName(), f.formats.of)}
+	return &api.FleetState{StoreAnswers: live != nil, Members: roster(files, live, f.incarnation, f.coordinatorName(), f.formats.of)}
 }
 
 // roster describes the latest process of each member. live is as from files.liveAt, own is an incarnation, and coordinator is a
 // result of Fleet.name. stated is formats.of.
-func roster(files []topology.MemberFile, live []string, own, coordinator string, stated func(string) topology.Statement) []admin.Member {
-	byName := map[string]admin.Member{}
+func roster(files []topology.MemberFile, live []string, own, coordinator string, stated func(string) topology.Statement) []api.Member {
+	byName := map[string]api.Member{}
 	for _, file := range files {
-		m := admin.Member{Name: file.Name, State: admin.MemberSilent, Self: file.Incarnation == own,
+		m := api.Member{Name: file.Name, State: api.MemberSilent, Self: file.Incarnation == own,
 			Coordinator: strings.HasSuffix(coordinator, "/"+file.Incarnation[:min(8, len(file.Incarnation))])}
 		m.Release = stated(file.Incarnation).Release
 		m.Format = stated(file.Incarnation).Format
 		switch _, isLive := slices.BinarySearch(live, file.Incarnation); {
 		case isLive:
-			m.State = admin.MemberLive
-		case byName[m.Name].State == admin.MemberLive:
+			m.State = api.MemberLive
+		case byName[m.Name].State == api.MemberLive:
 			continue
 		case file.Gone:
-			m.State = admin.MemberGone
+			m.State = api.MemberGone
 		case live == nil:
-			m.State = admin.MemberUnknown
+			m.State = api.MemberUnknown
 		}
 		byName[m.Name] = m
 	}
-	list := slices.AppendSeq([]admin.Member{}, maps.Values(byName))
-	slices.SortFunc(list, func(a, b admin.Member) int { return strings.Compare(a.Name, b.Name) })
+	list := slices.AppendSeq([]api.Member{}, maps.Values(byName))
+	slices.SortFunc(list, func(a, b api.Member) int { return strings.Compare(a.Name, b.Name) })
 	return list
 }

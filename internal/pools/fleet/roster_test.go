@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/topology"
 )
 
@@ -13,7 +13,7 @@ func TestRosterHasTheLatestProcessOfEachMember(t *testing.T) {
 		{Name: "b", Incarnation: "b1", Gone: true}, {Name: "a", Incarnation: "a1"}, {Name: "b", Incarnation: "b2"},
 		{Name: "c", Incarnation: "c1"}, {Name: "d", Incarnation: "d1", Gone: true},
 	}
-	want := []admin.Member{{Name: "a", State: "live", Self: true}, {Name: "b", State: "live", Coordinator: true}, {Name: "c", State: "silent"}, {Name: "d", State: "gone"}}
+	want := []api.Member{{Name: "a", State: "live", Self: true}, {Name: "b", State: "live", Coordinator: true}, {Name: "c", State: "silent"}, {Name: "d", State: "gone"}}
 	if got := roster(files, []string{"a1", "b2"}, "a1", "host/b2", new(formats).of); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -6,7 +6,7 @@ import (
 	"context"
 	"log/slog"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
@@ -20,7 +20,7 @@ import (
 // Rerouter decides which servers of a pool are in use: Sole, or fleet.Fleet. The methods identify a server by its server slot. Any
 // goroutine may call them.
 type Rerouter interface {
-	// These four methods execute the requests of operators. The errors are the same as from admin.Operator.
+	// These four methods execute the requests of operators. The errors are the same as from api.Operator.
 	Drain(ctx context.Context, server int) error
 	Undrain(ctx context.Context, server int) error
 	Adopt(ctx context.Context, empty bool) error
@@ -49,7 +49,7 @@ type Rerouter interface {
 	Move() *move.Status
 	Steer(ctx context.Context, o move.Order) error
 	// View returns what several proxies have agreed on, or nil if this proxy decides alone.
-	View() *admin.View
+	View() *api.View
 	// InUse returns a channel that is closed when the pool is in use for the first time.
 	InUse() <-chan struct{}
 	// Run reroutes the pool until ctx ends.

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/move"
@@ -136,7 +136,7 @@ func (r *Sole) Reached(ctx context.Context, server int, address, runID string) {
 }
 
 // View implements Rerouter.
-func (r *Sole) View() *admin.View { return nil }
+func (r *Sole) View() *api.View { return nil }
 
 // Differs implements Rerouter.
 func (r *Sole) Differs() string { return "" }
@@ -158,7 +158,7 @@ func (r *Sole) Slot(node string) int { return topology.Find(r.Layout().Servers, 
 
 // ChangeList implements Rerouter.
 func (r *Sole) ChangeList(_ context.Context, c topology.ListChange) error {
-	return admin.ServerChange{Action: c.Action, Name: c.Name, Address: c.Address, Weight: c.Weight}.EditInstead(r.pool)
+	return api.ServerChange{Action: c.Action, Name: c.Name, Address: c.Address, Weight: c.Weight}.EditInstead(r.pool)
 }
 
 // Trouble implements Rerouter.
@@ -186,7 +186,7 @@ func (r *Sole) Undrain(ctx context.Context, server int) error {
 func (r *Sole) Adopt(ctx context.Context, empty bool) error {
 	err := r.controller.Adopt(ctx, empty, r.WakeUp)
 	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
-		return admin.Refused("pool %q: %s", r.pool, refusal.Reason)
+		return api.Refused("pool %q: %s", r.pool, refusal.Reason)
 	}
 	return r.explainWithdrawal(err)
 }
@@ -194,7 +194,7 @@ func (r *Sole) Adopt(ctx context.Context, empty bool) error {
 // explainWithdrawal turns topology.ErrWithdrawn into a refusal. Other errors stay as they are.
 func (r *Sole) explainWithdrawal(err error) error {
 	if errors.Is(err, topology.ErrWithdrawn) {
-		return admin.Refused("pool %q: %v", r.pool, err)
+		return api.Refused("pool %q: %v", r.pool, err)
 	}
 	return err
 }
@@ -202,7 +202,7 @@ func (r *Sole) explainWithdrawal(err error) error {
 // nameNode adds the names of the node and the pool to a Refusal of the controller.
 func (r *Sole) nameNode(server int, err error) error {
 	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
-		return admin.Refused("node %q of pool %q %s", r.Layout().Servers[server].Name, r.pool, refusal.Reason)
+		return api.Refused("node %q of pool %q %s", r.Layout().Servers[server].Name, r.pool, refusal.Reason)
 	}
 	return r.explainWithdrawal(err)
 }

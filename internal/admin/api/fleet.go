@@ -1,4 +1,4 @@
-package admin
+package api
 
 // FleetState is what a member knows about the other members of its fleet.
 type FleetState struct {

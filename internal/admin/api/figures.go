@@ -1,0 +1,103 @@
+package api
+
+import (
+	"strings"
+	"time"
+)
+
+// Figures are the counters that the dashboard and top show. They count from the start of the process.
+type Figures struct {
+	Version string `json:"version"`
+	// At is the time at which the counters were read.
+	At time.Time `json:"at"`
+	// Protected is set if only operators with the token can see what clients do.
+	Protected bool `json:"activity_needs_token"`
+	Clients   struct {
+		Connected int    `json:"connected"`
+		Accepted  uint64 `json:"accepted"`
+		Refused   uint64 `json:"refused"`
+	} `json:"clients"`
+	Commands struct {
+		Results  map[string]uint64 `json:"results"`
+		Duration Durations         `json:"duration"`
+	} `json:"commands"`
+	Buffers struct {
+		Bytes int `json:"bytes"`
+		Limit int `json:"limit_bytes"`
+	} `json:"buffers"`
+	// Bounds are the upper bounds of Durations.Buckets, in seconds. The last bucket has no upper bound.
+	Bounds  []float64       `json:"latency_bounds_seconds"`
+	Servers []ServerFigures `json:"servers"`
+}
+
+// ServerFigures are the counters of a server.
+type ServerFigures struct {
+	Pool     string    `json:"pool"`
+	Node     string    `json:"node"`
+	Requests Durations `json:"requests"`
+	// Errors counts the commands that failed on the server, and Causes splits them by metric.Failure.
+	Errors uint64            `json:"errors"`
+	Causes map[string]uint64 `json:"errors_by_cause"`
+	// ConnectionErrors also grows while no client sends anything.
+	ConnectionErrors uint64 `json:"connection_errors"`
+	InFlight         int    `json:"in_flight"`
+	// Full is set if the server has reached its limit, and does not evict.
+	Full bool `json:"full,omitempty"`
+	Usage
+}
+
+// Durations is a metric.Histogram of durations, for JSON.
+type Durations struct {
+	Count   uint64   `json:"count"`
+	Seconds float64  `json:"seconds"`
+	Buckets []uint64 `json:"buckets"`
+}
+
+// Usage is a health.Usage for JSON. A figure is nil if the server does not report it.
+type Usage struct {
+	ReportedAt  time.Time `json:"reported_at,omitzero"`
+	Memory      *int64    `json:"memory_bytes,omitempty"`
+	MemoryLimit *int64    `json:"memory_limit_bytes,omitempty"`
+	NotCounted  int64     `json:"memory_not_counted_bytes,omitempty"`
+	Policy      string    `json:"memory_policy,omitempty"`
+	Keys        *int64    `json:"keys,omitempty"`
+	Hits        *int64    `json:"hits,omitempty"`
+	Misses      *int64    `json:"misses,omitempty"`
+	Evictions   *int64    `json:"evictions,omitempty"`
+}
+
+// EvictsAnyKey reports whether the server's policy always finds room.
+func (u Usage) EvictsAnyKey() bool { return strings.HasPrefix(u.Policy, "allkeys-") }
+
+// Fill returns the part of the limit that the server uses, as it counts itself. ok is false if it has no limit, or EvictsAnyKey.
+func (u Usage) Fill() (part float64, ok bool) {
+	if u.Memory == nil || u.MemoryLimit == nil || u.EvictsAnyKey() {
+		return 0, false
+	}
+	return float64(max(0, *u.Memory-u.NotCounted)) / float64(*u.MemoryLimit), true
+}
+
+// Reaches reports whether the server uses this part of its limit, and is not known to make room by itself. With a volatile
+// or unknown policy, only evictions show that it does.
+func (u Usage) Reaches(part float64) bool {
+	fill, ok := u.Fill()
+	return ok && fill >= part && (u.Policy == "noeviction" || u.Evictions == nil || *u.Evictions == 0)
+}
+
+// KeyList has two lists of keys: the keys with the most commands, and the keys with the most bytes.
+type KeyList struct {
+	// Seconds is the length of the period in which commands and bytes were counted.
+	Seconds    int         `json:"seconds"`
+	ByCommands []KeyCounts `json:"by_commands"`
+	ByBytes    []KeyCounts `json:"by_bytes"`
+}
+
+// KeyCounts says how many commands used a key, and how many bytes these commands and their replies had.
+type KeyCounts struct {
+	// Key is the key as printable text (with escapes as in Go or C). If the key is long, its end is cut off, and MoreBytes
+	// is the number of missing bytes.
+	Key       string `json:"key"`
+	MoreBytes int    `json:"more_bytes,omitempty"`
+	Commands  int64  `json:"commands"`
+	Bytes     int64  `json:"bytes"`
+}

@@ -1,0 +1,121 @@
+package api
+
+import (
+	"time"
+
+	"ringmain/internal/pools/move"
+)
+
+// PoolList has the states of pools, sorted by name.
+type PoolList struct {
+	Pools []PoolState `json:"pools"`
+}
+
+// PoolState is the state of a pool.
+type PoolState struct {
+	Name       string `json:"name"`
+	OnNodeDown string `json:"on_node_down"`
+	// Managed is set if keys move with their servers. Move is the present or latest move, or nil.
+	Managed bool         `json:"managed,omitempty"`
+	Move    *move.Status `json:"move,omitempty"`
+	// Trouble says why the pool does not reroute as configured, and what operators can do. It is empty if there is no
+	// problem.
+	Trouble string `json:"trouble,omitempty"`
+	// Differs says how the nodes in this proxy's configuration differ from the servers that all proxies of the fleet use.
+	// If there is no difference, Differs is empty.
+	Differs string `json:"differs,omitempty"`
+	// Outlook says how the list of servers is going to change, and what the change waits for. It is empty if there is nothing to tell.
+	Outlook string `json:"outlook,omitempty"`
+	// Retries is set if a change of the list has stopped, and Ringmain tries it again by itself.
+	Retries bool `json:"retries,omitempty"`
+	// View is nil if the pool has no fleet. In this case, this proxy decides alone how the servers are used.
+	View *View `json:"view,omitempty"`
+	// Fleet is nil unless this proxy is a member of the pool's fleet. Followers do not know the members.
+	Fleet *FleetState `json:"fleet,omitempty"`
+	// Cluster is nil if the pool is not a Redis Cluster, or if no node of the cluster has answered yet.
+	Cluster *ClusterState `json:"cluster,omitempty"`
+	Servers []ServerState `json:"servers"`
+}
+
+// ClusterState is what this proxy knows about a Redis Cluster.
+type ClusterState struct {
+	// HashSlots is the number of hash slots that have a primary. A working cluster has 16,384.
+	HashSlots int `json:"hash_slots"`
+	// Replicas is the number of all replicas, including those that answer no reads.
+	Replicas int `json:"replicas"`
+	// MapAgeSeconds is the time since a node of the cluster last told Ringmain where the hash slots are.
+	MapAgeSeconds float64 `json:"map_age_seconds"`
+	// Redirects counts the errors with which nodes have redirected or delayed commands. The keys are the codes of these
+	// errors, such as moved.
+	Redirects map[string]uint64 `json:"redirects"`
+}
+
+// View says what this proxy knows about the plan of its fleet. The plan says how all proxies of the fleet use the servers
+// of the pool.
+type View struct {
+	// Epoch grows with each change of the plan. It is 0 until this proxy has read the plan for the first time.
+	Epoch uint64 `json:"epoch"`
+	// Coordinator is the name of the proxy that has made the plan. Decides is set if this proxy is the coordinator now.
+	Coordinator string `json:"coordinator"`
+	Decides     bool   `json:"decides"`
+	// PermitSeconds is the time until this proxy's permit ends. If the proxy gets no new permit until then, it stops
+	// serving the pool.
+	PermitSeconds float64 `json:"permit_seconds"`
+}
+
+// ServerState is the state of a server. State is a word, such as up or down.
+type ServerState struct {
+	Node  string    `json:"node"`
+	State string    `json:"state"`
+	Since time.Time `json:"since"`
+	// Address is empty while it is not known. A Replica only answers reads.
+	Address string `json:"address,omitempty"`
+	Replica bool   `json:"replica,omitempty"`
+	// Reason says why the server is in this state. It is empty if the server has always been up.
+	Reason string `json:"reason,omitempty"`
+	// Falls is how often the server has gone down since Ringmain was started.
+	Falls int `json:"falls"`
+	// If the server is a primary in a Redis Cluster, HashSlots is the number of its hash slots. Otherwise, it is nil.
+	HashSlots *int `json:"hash_slots,omitempty"`
+	// In a fleet, State comes from the plan. Unusable is set if the server is up there, but this proxy fails its commands.
+	Unusable *Unusable `json:"unusable,omitempty"`
+}
+
+// Unusable says why, and since when, this proxy cannot use a server.
+type Unusable struct {
+	Reason string    `json:"reason"`
+	Since  time.Time `json:"since"`
+}
+
+// Here returns the state that this proxy's clients meet.
+func (s ServerState) Here() ServerState {
+	if u := s.Unusable; u != nil {
+		s.State, s.Reason, s.Since = "down", u.Reason, u.Since
+	}
+	return s
+}
+
+// Word is State, except that it tells a drained server from a failed one.
+func (s ServerState) Word() string {
+	if s.State == "rerouted" && s.Reason == "is drained" {
+		return "drained"
+	}
+	return s.State
+}
+
+// KeyPlace is where commands for a key go now. A key has several places if listeners are bound to different pools.
+type KeyPlace struct {
+	// For a lock or a counter on a quorum, only Quorum and Pattern are set.
+	Quorum  string `json:"quorum,omitempty"`
+	Pattern string `json:"pattern,omitempty"`
+
+	Pool string `json:"pool,omitempty"`
+	// Hashed is the part of the key that is hashed.
+	Hashed string `json:"hashed,omitempty"`
+	// Node is empty if no server has the key's hash slot. Admin adds Address and State.
+	Node    string `json:"node,omitempty"`
+	Address string `json:"address,omitempty"`
+	State   string `json:"state,omitempty"`
+	// Home is the key's own server, if Node stands in for it.
+	Home string `json:"home,omitempty"`
+}
