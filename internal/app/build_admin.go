@@ -98,7 +98,7 @@ func (a *App) adminLoops() []admin.Loop {
 	return list
 }
 
-// Post implements admin.Loop.
+// Post implements admin.Loop and ioloop.Poster.
 func (w *worker) Post(f func()) bool { return w.loop.Post(f) }
 
 // Stats implements admin.Loop.

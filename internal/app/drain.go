@@ -2,7 +2,6 @@ package app
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"ringmain/internal/ioloop"
@@ -35,11 +34,8 @@ func (a *App) drain(draining context.Context) {
 // have ended, or when ctx ends. The other parameters are only for the log. secondSignal is a context that ends when
 // Ringmain gets a second signal to stop. stoppingSince is the time at which the App began to stop.
 func (a *App) endSessions(ctx, secondSignal context.Context, stoppingSince time.Time) {
-	gone := make(chan struct{})
-	a.drainLoops(ctx, gone)
-	select {
-	case <-gone:
-	case <-ctx.Done():
+	gone := ioloop.AwaitAll(ctx, ioloop.Receive, a.loops, func(w *worker, done func()) { w.core.Drain(done) })
+	if !gone {
 		why := "drain.timeout has passed"
 		if secondSignal.Err() != nil {
 			why = "there was a second signal"
@@ -70,21 +66,4 @@ func (a *App) stopListening() {
 		a.stopAccepting(l)
 	}
 	a.handshakes.finish()
-}
-
-// drainLoops ends the sessions of all event loops, and then closes the channel gone.
-func (a *App) drainLoops(ctx context.Context, gone chan struct{}) {
-	var remaining sync.WaitGroup
-	for _, w := range a.loops {
-		remaining.Add(1)
-		a.work.Go(func() {
-			if !ioloop.PostWithRetry(ctx, w.loop, func() { w.core.Drain(remaining.Done) }) {
-				remaining.Done() // ctx has ended before the loop accepted the call
-			}
-		})
-	}
-	a.work.Go(func() {
-		remaining.Wait()
-		close(gone)
-	})
 }

@@ -248,15 +248,8 @@ func (a *App) stopReloading() {
 
 // onAllLoops calls f on every event loop, and returns when all these calls have returned.
 func (a *App) onAllLoops(f func(*worker)) {
-	var remaining sync.WaitGroup
-	for _, w := range a.loops {
-		remaining.Add(1)
-		if !ioloop.PostWithRetry(context.Background(), w.loop, func() {
-			defer remaining.Done()
-			f(w)
-		}) {
-			remaining.Done() // the loop has ended, so it will not call f
-		}
-	}
-	remaining.Wait()
+	ioloop.AwaitAll(context.Background(), ioloop.Receive, a.loops, func(w *worker, done func()) {
+		defer done()
+		f(w)
+	})
 }

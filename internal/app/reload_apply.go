@@ -140,14 +140,5 @@ const unblockLimit = 5 * time.Second
 func (a *App) awaitUnblocked() {
 	ctx, cancel := context.WithTimeout(context.Background(), unblockLimit)
 	defer cancel()
-	ended := make(chan struct{}, len(a.loops))
-	for _, w := range a.loops {
-		ioloop.PostWithRetry(ctx, w.loop, func() { w.core.WhenUnblocked(func() { ended <- struct{}{} }) })
-	}
-	for range a.loops {
-		select {
-		case <-ended:
-		case <-ctx.Done():
-		}
-	}
+	ioloop.AwaitAll(ctx, ioloop.Receive, a.loops, func(w *worker, done func()) { w.core.WhenUnblocked(done) })
 }

@@ -10,7 +10,7 @@ const PostRetryInterval = 5 * time.Millisecond
 
 // PostWithRetry posts f to a loop, and waits if the loop's queue is full. It returns false if ctx
 // ends first. It must not be called on an event loop.
-func PostWithRetry(ctx context.Context, loop interface{ Post(func()) bool }, f func()) bool {
+func PostWithRetry(ctx context.Context, loop Poster, f func()) bool {
 	for !loop.Post(f) {
 		select {
 		case <-ctx.Done():

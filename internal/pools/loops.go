@@ -37,14 +37,8 @@ func (l *loops) Await(f func(core *proxy.Core, done func())) bool { return l.awa
 
 // await is Await, but returns false as soon as ctx ends.
 func (l *loops) await(ctx context.Context, f func(core *proxy.Core, done func())) bool {
-	done := make(chan struct{}, len(l.list))
-	l.post(ctx, func(core *proxy.Core) { f(core, func() { done <- struct{}{} }) })
-	for range l.list {
-		if !l.world.Wait(ctx, pace.Never, done) {
-			return false
-		}
-	}
-	return true
+	wait := func(ctx context.Context, signal <-chan struct{}) bool { return l.world.Wait(ctx, pace.Never, signal) }
+	return ioloop.AwaitAll(ctx, wait, l.list, func(loop Loop, done func()) { f(loop.Core, done) })
 }
 
 // each calls f on every event loop. It returns when all loops have called f, or when ctx ends.

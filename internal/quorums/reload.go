@@ -220,14 +220,9 @@ func (c *Change) Finish() {
 
 // flush waits until the mailboxes have passed on all their commands to the event loops of the quorums.
 func (all *Quorums) flush() {
-	var pending sync.WaitGroup
-	for _, loop := range all.loops {
-		pending.Add(1)
-		// If a mailbox has commands, it has already registered its method deliver with AtEnd, to pass the commands on.
-		// pending.Done is registered after deliver, so the event loop also calls it after deliver.
-		ioloop.PostWithRetry(context.Background(), loop, func() { loop.AtEnd(pending.Done) })
-	}
-	pending.Wait()
+	// If a mailbox has commands, it has already registered its method deliver with AtEnd, to pass the commands on.
+	// done is registered after deliver, so the event loop also calls it after deliver.
+	ioloop.AwaitAll(context.Background(), ioloop.Receive, all.loops, func(loop ioloop.Loop, done func()) { loop.AtEnd(done) })
 }
 
 const (
