@@ -41,7 +41,7 @@ var mayImport = map[string][]string{
 	"pace":     {"backend", "ioloop"},
 
 	"credentials": {"config", "ioloop"},
-	"discovery":   {"health"},
+	"discovery":   {"health", "serverinfo"},
 
 	"command":    {"resp"},
 	"config":     nil,

@@ -2,8 +2,6 @@ package health
 
 import (
 	"context"
-	"strconv"
-	"strings"
 	"time"
 
 	"ringmain/internal/serverinfo"
@@ -12,7 +10,7 @@ import (
 )
 
 // Unknown stands for a figure of Usage that the server does not report.
-const Unknown = -1
+const Unknown = serverinfo.Unknown
 
 // Usage has a server's own figures, from INFO. They cover all its databases and clients. Each number but NotCounted can be Unknown.
 type Usage struct {
@@ -62,49 +60,21 @@ func (p *Prober) learnUsage(replies *usageReplies) {
 var noUsage = Usage{Memory: Unknown, MemoryLimit: Unknown, Keys: Unknown, Hits: Unknown, Misses: Unknown, Evictions: Unknown}
 
 // readUsage parses sections of INFO without allocating.
-func readUsage(memory, stats, keyspace string) Usage {
-	u := noUsage
-	u.Memory, u.Keys = figure(memory, "\nused_memory:"), countKeys(keyspace)
-	u.NotCounted, u.Policy = max(0, figure(memory, "\nmem_not_counted_for_evict:")), field(memory, "\nmaxmemory_policy:")
-	if limit := figure(memory, "\nmaxmemory:"); limit > 0 {
+func readUsage(memoryText, statsText, keyspace string) Usage {
+	memory := serverinfo.Info(memoryText)
+	stats := serverinfo.Info(statsText)
+	u := Usage{
+		Memory:      memory.Count("used_memory"),
+		MemoryLimit: Unknown,
+		NotCounted:  max(0, memory.Count("mem_not_counted_for_evict")),
+		Policy:      memory.Text("maxmemory_policy"),
+		Keys:        serverinfo.Info(keyspace).AllKeys(),
+		Hits:        stats.Count("keyspace_hits"),
+		Misses:      stats.Count("keyspace_misses"),
+		Evictions:   stats.Count("evicted_keys"),
+	}
+	if limit := memory.Count("maxmemory"); limit > 0 {
 		u.MemoryLimit = limit
 	}
-	u.Hits, u.Misses, u.Evictions = figure(stats, "\nkeyspace_hits:"), figure(stats, "\nkeyspace_misses:"), figure(stats, "\nevicted_keys:")
 	return u
-}
-
-// countKeys adds up lines such as db0:keys=2,expires=0. An empty server sends only the heading.
-func countKeys(keyspace string) (keys int64) {
-	if !strings.Contains(keyspace, "# Keyspace") {
-		return Unknown
-	}
-	for database := range serverinfo.Info(keyspace).Databases() {
-		keys += database.Keys
-		if database.Keys == serverinfo.Unknown || keys < 0 {
-			return Unknown
-		}
-	}
-	return keys
-}
-
-// field returns the value that follows label in text, or "".
-func field(text, label string) string {
-	_, rest, _ := strings.Cut(text, label)
-	if end := strings.IndexAny(rest, ",\r\n"); end >= 0 {
-		rest = rest[:end]
-	}
-	return rest
-}
-
-// figure returns the whole number that follows label in text, or Unknown.
-func figure(text, label string) int64 {
-	digits := field(text, label)
-	if digits == "" { // ParseUint would allocate an error
-		return Unknown
-	}
-	n, err := strconv.ParseUint(digits, 10, 63)
-	if err != nil {
-		return Unknown
-	}
-	return int64(n)
 }

@@ -332,13 +332,13 @@ func (c *Conn) readRole(reply []byte) error {
 
 // readReplication is readRole for the reply to INFO replication.
 func readReplication(reply []byte) error {
-	switch {
-	case bytes.Contains(reply, []byte("\nrole:master\r")):
+	switch serverinfo.Info(reply).Text("role") {
+	case "master":
 		return nil
-	case bytes.Contains(reply, []byte("\nrole:")):
-		return errReplica
+	case "":
+		return errors.New("neither ROLE nor INFO replication tells whether it is a primary")
 	}
-	return errors.New("neither ROLE nor INFO replication tells whether it is a primary")
+	return errReplica
 }
 
 // addStep sends one more command, after those that the handshake has sent so far.

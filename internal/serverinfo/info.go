@@ -39,6 +39,34 @@ func (i Info) Number(name string) int64 {
 	return n
 }
 
+// Count returns the value of a field, or Unknown if it is missing, negative or no whole number.
+func (i Info) Count(name string) int64 {
+	digits := i.Text(name)
+	if digits == "" { // ParseUint would allocate an error
+		return Unknown
+	}
+	n, err := strconv.ParseUint(digits, 10, 63)
+	if err != nil {
+		return Unknown
+	}
+	return int64(n)
+}
+
+// ReplicaOffsets returns the offset of each replica in the section replication, whatever its state. An offset that is no number is 0.
+func (i Info) ReplicaOffsets() []int64 {
+	var offsets []int64
+	for _, value := range i.Fields() {
+		_, rest, isReplica := strings.Cut(value, ",offset=")
+		if !isReplica {
+			continue
+		}
+		digits, _, _ := strings.Cut(rest, ",")
+		offset, _ := strconv.ParseInt(digits, 10, 64)
+		offsets = append(offsets, offset)
+	}
+	return offsets
+}
+
 // RunID returns the id of the server's process from the section server, or "".
 func (i Info) RunID() string { return i.Text("run_id") }
 
@@ -96,6 +124,21 @@ func keysIn(figures string) int64 {
 		return Unknown
 	}
 	return int64(n)
+}
+
+// AllKeys returns the number of keys in all databases, or Unknown if the section keyspace is missing or does not tell it.
+func (i Info) AllKeys() int64 {
+	if !strings.Contains(string(i), "# Keyspace") { // an empty server sends only the heading
+		return Unknown
+	}
+	var keys int64
+	for database := range i.Databases() {
+		keys += database.Keys
+		if database.Keys == Unknown || keys < 0 {
+			return Unknown
+		}
+	}
+	return keys
 }
 
 // Keys returns the number of keys in a database, or 0 if the section keyspace does not tell it.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/serverinfo"
 	"ringmain/router"
 )
 
@@ -184,7 +184,7 @@ func (c *Change) readBadges(ctx context.Context, server badgeServer, next bool) 
 	defer cancel()
 	defer func() { _ = client.Close() }()
 	list, err := client.ClientList(ctx).Result()
-	if err == nil && !strings.Contains(list, " name="+topology.NamePrefix+c.g.Incarnation) {
+	if err == nil && !serverinfo.HasClient(list, topology.NamePrefix+c.g.Incarnation) {
 		err = errors.New("the server refuses CLIENT SETNAME")
 	}
 	return follow.BadgesIn(list, c.g.Incarnation), err

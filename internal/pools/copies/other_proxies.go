@@ -3,7 +3,6 @@ package copies
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/redis/go-redis/v9"
 
@@ -11,6 +10,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/serverinfo"
 )
 
 // otherProxies are the other proxies that are connected to a server.
@@ -29,7 +29,7 @@ func (g *Guard) otherProxiesOn(ctx context.Context, client redis.Cmdable, a *dir
 		return otherProxies{}, fmt.Errorf(refused+" (%[2]w)", "CLIENT LIST", err)
 	case err != nil:
 		return otherProxies{}, err
-	case !strings.Contains(list, " name="+a.ClientName):
+	case !serverinfo.HasClient(list, a.ClientName):
 		return otherProxies{}, fmt.Errorf(refused, "CLIENT SETNAME")
 	}
 	others := otherProxies{badges: follow.BadgesIn(list, g.Incarnation)}

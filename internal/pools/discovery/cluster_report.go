@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"ringmain/internal/serverinfo"
 )
 
 // ClusterReport collects what one node says about its Redis Cluster. Call ReadShards or ReadSlots, then ReadNodes if the
@@ -46,8 +48,8 @@ var errClusterReply = errors.New("the reply to CLUSTER SHARDS or CLUSTER SLOTS h
 
 // ReadInfo reads the epoch in the reply to CLUSTER INFO.
 func (r *ClusterReport) ReadInfo(info string) (err error) {
-	for line := range strings.Lines(info) {
-		if value, ok := strings.CutPrefix(strings.TrimSpace(line), "cluster_current_epoch:"); ok {
+	for name, value := range serverinfo.Info(info).Fields() {
+		if name == "cluster_current_epoch" {
 			r.Epoch, err = strconv.ParseUint(value, 10, 64)
 			return err
 		}

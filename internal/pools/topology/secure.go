@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -61,10 +60,8 @@ func (s *Securing) Step(now time.Time, call func(args ...string) (string, error)
 	if appends && (now.Sub(s.began) < fsyncTime || info.Text("aof_last_write_status") != "ok" || info.Number("aof_pending_bio_fsync") > 1) {
 		return "its append-only file", nil
 	}
-	for line := range strings.Lines(text) {
-		_, rest, isReplica := strings.Cut(line, ",offset=")
-		digits, _, _ := strings.Cut(rest, ",")
-		if offset, _ := strconv.ParseInt(digits, 10, 64); isReplica && offset < s.offset {
+	for _, offset := range info.ReplicaOffsets() {
+		if offset < s.offset {
 			return "its replicas", nil
 		}
 	}
