@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/proxy/memory"
+	"ringmain/proxy/fairness"
 )
 
 func TestCommandsWaitForBlockingCommandBeforeThem(t *testing.T) {
@@ -55,7 +55,7 @@ func TestReadAheadDuringBlockingCommandIsLimited(t *testing.T) {
 	f := newPoolScene(t, 1)
 	f.sends("BLPOP l 0\r\n")
 	f.acceptDedicated()
-	if f.sends(strings.Repeat("x", memory.MaxReadAhead+1)); !f.client.paused {
+	if f.sends(strings.Repeat("x", fairness.MaxReadAhead+1)); !f.client.paused {
 		t.Error("the session still reads")
 	}
 	f.newestSends("*-1\r\n")

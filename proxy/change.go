@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"ringmain/internal/command"
-	"ringmain/proxy/channels"
 	"ringmain/proxy/near"
+	"ringmain/proxy/pubsub"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/wait"
 	"ringmain/router"
@@ -90,11 +90,11 @@ func (c *Core) makeRoom(a *servers.Addition) {
 func (c *Core) moveSubscriptions() {
 	for _, s := range slices.Clone(c.sessions) {
 		switch {
-		case !channels.MustMove(s.host()):
+		case !pubsub.MustMove(s.host()):
 		case s.waits.has(forReply) && s.last != nil && s.last.Policy == command.Subscribe:
 			s.drain()
 		default:
-			channels.Move(s.host())
+			pubsub.Move(s.host())
 		}
 	}
 }

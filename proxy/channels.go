@@ -6,7 +6,6 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
-	"ringmain/proxy/channels"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/pubsub"
@@ -29,14 +28,14 @@ func (s *Session) publish(cmd *command.Command, r *resp.Request, size int) (done
 		s.fail(errUnsealed)
 		return true
 	}
-	place, edit := channels.PlaceFor(s.host(), cmd, channel)
+	place, edit := pubsub.PlaceFor(s.host(), cmd, channel)
 	s.currentEdit = unbound(edit)
 	return s.sendWhole(place, cmd, r, size)
 }
 
 // Message implements multi.QueueSession.
 func (h *host) Message(cmd *command.Command, channel []byte) multi.Message {
-	return channels.NewQueued(h, cmd, channel)
+	return pubsub.NewQueued(h, cmd, channel)
 }
 
 // Receive implements pubsub.Receiver.
@@ -47,13 +46,13 @@ func (h *host) Receive(m *pubsub.Message) {
 	}
 	b := m.Encoded(s.client.Protocol)
 	if s.tenant != nil {
-		b = channels.AppendMessage(s.scratch(), s.tenant, s.client.Protocol, m)
+		b = pubsub.AppendMessage(s.scratch(), s.tenant, s.client.Protocol, m)
 		s.core.keepScratch(b)
 	}
 	s.pushMessage(b)
 }
 
-// MissMessages implements channels.Session.
+// MissMessages implements pubsub.Session.
 func (h *host) MissMessages() bool {
 	s := h.session()
 	if s.gone || s.closing {
@@ -64,9 +63,9 @@ func (h *host) MissMessages() bool {
 	return true
 }
 
-// The other methods of channels.Session.
+// The other methods of pubsub.Session.
 
-func (h *host) Channels() *channels.Loop            { return &h.core.channels }
+func (h *host) Channels() *pubsub.Loop              { return &h.core.channels }
 func (h *host) ListenerScope() router.Scope         { return h.listenerScope }
 func (h *host) Subscriber() *pubsub.Client          { return h.subscriber }
 func (h *host) SetSubscriber(c *pubsub.Client)      { h.subscriber = c }
@@ -78,7 +77,7 @@ func (h *host) OpenConfirmationSlot() (seq uint64, noReply bool) {
 	return h.OpenLocalSlot(), noReply
 }
 
-// channelsOwner implements channels.Owner.
+// channelsOwner implements pubsub.Owner.
 type channelsOwner Core
 
 func (c *channelsOwner) Logger() *slog.Logger   { return c.Log }

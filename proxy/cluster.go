@@ -4,7 +4,6 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/cluster"
-	"ringmain/proxy/redirect"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
 	"ringmain/router"
@@ -12,11 +11,11 @@ import (
 
 // inCluster is a session's state for commands to a Redis Cluster.
 type inCluster struct {
-	redirect.State
+	cluster.State
 	// fromNotes has the requests that the method followNoted has added to the Order, by the numbers of
 	// their reply slots. When the node that first got a request has answered, the request is removed from fromNotes.
 	// fromNotes is nil if it has no requests.
-	fromNotes map[uint64]*redirect.Command
+	fromNotes map[uint64]*cluster.Command
 	check     cluster.Check
 }
 
@@ -37,7 +36,7 @@ func (s *Session) clusterState() *inCluster {
 }
 
 // redirects returns what follows the redirects of the session's requests.
-func (s *Session) redirects() redirect.Client {
+func (s *Session) redirects() cluster.Client {
 	return s.core.redirects.Client(s.host(), &s.clusterState().State)
 }
 
@@ -52,7 +51,7 @@ func (s *Session) inOrder(p router.Place) bool {
 	return o.Allows(epoch, p) || s.caughtUp()
 }
 
-// sentKeys is redirect.Order.SentKeys.
+// sentKeys is cluster.Order.SentKeys.
 func (s *Session) sentKeys(p router.Place, count int) {
 	s.clusterState().SentKeys(&s.core.Servers, p, count)
 }
@@ -88,16 +87,16 @@ func (s *Session) sendToNode(p router.Place, receiver backend.Receiver, cmd *com
 	return true
 }
 
-// FollowNoted implements redirect.Session.
+// FollowNoted implements cluster.RedirectSession.
 func (h *host) FollowNoted() { h.session().followNoted() }
 
-// RecordServer implements redirect.Session.
+// RecordServer implements cluster.RedirectSession.
 func (h *host) RecordServer(p router.Place) { h.session().recordServer(p) }
 
-// DropCached implements redirect.Session.
+// DropCached implements cluster.RedirectSession.
 func (h *host) DropCached() { h.session().dropCached() }
 
-// Watches implements redirect.Session.
+// Watches implements cluster.RedirectSession.
 func (h *host) Watches(conn *backend.Conn) bool { return h.tx.WatchesOn(conn) }
 
 // NodeCheck implements cluster.Session.

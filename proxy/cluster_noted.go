@@ -3,14 +3,14 @@ package proxy
 import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/proxy/note"
-	"ringmain/proxy/redirect"
+	"ringmain/proxy/cluster"
+	"ringmain/proxy/observe"
 	"ringmain/router"
 )
 
 // notedRequests is a Session that receives the replies to short requests to a Redis Cluster. A session stores a note
 // for each reply slot: the beginning of the request. If the request is short, the note contains the whole request, so
-// no other copy is needed. When a node redirects a request of the session, followNoted creates a redirect.Command for each
+// no other copy is needed. When a node redirects a request of the session, followNoted creates a cluster.Command for each
 // pending short request.
 type notedRequests Session
 
@@ -18,7 +18,7 @@ type notedRequests Session
 // for followNoted. The request is about to be sent to p. size is its length in bytes, and seq is the number of its
 // reply slot.
 func (s *Session) noted(seq uint64, p router.Place, cmd *command.Command, size int) bool {
-	if size > note.Size || p.HashSlot == 0 || cmd.ID() == command.Unlisted() || s.cluster.Redirecting() ||
+	if size > observe.NoteSize || p.HashSlot == 0 || cmd.ID() == command.Unlisted() || s.cluster.Redirecting() ||
 		s.core.Servers.IsReplica(p.Server) {
 		return false
 	}
@@ -27,7 +27,7 @@ func (s *Session) noted(seq uint64, p router.Place, cmd *command.Command, size i
 	return true
 }
 
-// followNoted creates a redirect.Command for each pending request that has none yet. Of these requests, the session has only
+// followNoted creates a cluster.Command for each pending request that has none yet. Of these requests, the session has only
 // kept the text (noteOf).
 func (s *Session) followNoted() {
 	o, q := s.cluster, &s.replies
@@ -40,7 +40,7 @@ func (s *Session) followNoted() {
 		n := s.redirects().Follow(s, router.Place{Server: sl.node, HashSlot: sl.hashSlot}, command.Lookup(command.ArgumentsOf(nil, request)), request)
 		n.Began, sl.hashSlot = sl.startedAt, 0
 		if o.fromNotes == nil {
-			o.fromNotes = map[uint64]*redirect.Command{}
+			o.fromNotes = map[uint64]*cluster.Command{}
 		}
 		o.fromNotes[seq] = n
 	}

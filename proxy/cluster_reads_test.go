@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/proxy/redirect"
+	"ringmain/proxy/cluster"
 	"ringmain/proxy/servers"
 	"ringmain/router"
 )
@@ -125,7 +125,7 @@ func TestReadFromALostReplicaDoesNotOvertakeARedirectedWrite(t *testing.T) {
 	f.answers(0, "-TRYAGAIN\r\n")
 	f.loop.dialled[2].Closed(nil)
 	f.answers(0, "$1\r\nv\r\n")
-	f.loop.now = f.loop.now.Add(redirect.MinPause)
+	f.loop.now = f.loop.now.Add(cluster.MinPause)
 	f.loop.runTimers()
 	f.answers(0, "+OK\r\n")
 	f.gets("$1\r\nv\r\n+OK\r\n")

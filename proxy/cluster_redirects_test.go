@@ -8,8 +8,8 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
-	"ringmain/proxy/note"
-	"ringmain/proxy/redirect"
+	"ringmain/proxy/cluster"
+	"ringmain/proxy/observe"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/tracking"
 	"ringmain/proxy/users"
@@ -49,7 +49,7 @@ func moved(key string) string {
 
 func TestRedirectedCommandsFailTogetherWhenTheirNodeIsLost(t *testing.T) {
 	f := newClusterScene(t)
-	f.sends("GET k\r\nSET k " + strings.Repeat("x", 2*redirect.KeptRequest) + "\r\nGET k\r\nGET k\r\n")
+	f.sends("GET k\r\nSET k " + strings.Repeat("x", 2*cluster.KeptRequest) + "\r\nGET k\r\nGET k\r\n")
 	f.answers(0, strings.Repeat(moved("k"), 4))
 	f.core.Servers.SetDown(1, "is down")
 	f.loop.dialled[1].Closed(nil)
@@ -110,7 +110,7 @@ func TestRedirectedCommandsOnAKeyAreSentOneAtATime(t *testing.T) {
 // A short request is only in its note until another one is redirected.
 func TestRedirectedCommandWaitsForTheRepliesToShortOnesOnItsKey(t *testing.T) {
 	f := newClusterScene(t)
-	f.sends("APPEND k " + strings.Repeat("x", note.Size) + "\r\nAPPEND k y\r\nGET other\r\n")
+	f.sends("APPEND k " + strings.Repeat("x", observe.NoteSize) + "\r\nAPPEND k y\r\nGET other\r\n")
 	f.answers(0, moved("k"))
 	f.answers(0, ":1\r\n") // the hash slot has returned to the node
 	f.gets("-CLUSTERDOWN node \"a\" (a) of pool \"main\" has not executed the command, because its keys are moving to another node: try again\r\n:1\r\n")
@@ -132,7 +132,7 @@ func TestRedirectedBlockingCommandIsSentUnchanged(t *testing.T) {
 	f.sends("CLIENT REPLY SKIP\r\nBLPOP k 0\r\n")
 	first := f.acceptDedicated().takeOutput()
 	f.newestSends(moved("shop:k"))
-	f.loop.now = f.loop.now.Add(redirect.MinPause)
+	f.loop.now = f.loop.now.Add(cluster.MinPause)
 	f.loop.runTimers()
 	if second := f.acceptDedicated().takeOutput(); second != first || !strings.Contains(first, "\r\nshop:k\r\n") {
 		t.Errorf("the nodes get %q, then %q", first, second)
@@ -215,7 +215,7 @@ func TestRedirectedBlockingCommandWaitsForTheRestOfItsTime(t *testing.T) {
 		f.acceptDedicated()
 		f.loop.now = f.loop.now.Add(7 * time.Second)
 		f.newestSends(moved("k"))
-		f.loop.now = f.loop.now.Add(redirect.MinPause)
+		f.loop.now = f.loop.now.Add(cluster.MinPause)
 		f.loop.lastTimer()
 		if got := f.acceptDedicated().takeOutput(); got != string(resp.AppendCommand(nil, strings.Fields(want)...)) {
 			t.Errorf("%s is sent again as %q", command, got)
@@ -232,7 +232,7 @@ func TestRedirectedBlockingCommandIsNotSubjectToLoweredLimits(t *testing.T) {
 	f.core.Reconfigure(&cfg)
 	f.newestSends(moved("k"))
 	dialled := len(f.loop.dialled)
-	f.loop.now = f.loop.now.Add(redirect.MinPause)
+	f.loop.now = f.loop.now.Add(cluster.MinPause)
 	f.loop.runTimers()
 	if len(f.loop.dialled) == dialled {
 		t.Fatal("the command is not sent again")

@@ -14,31 +14,23 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
-	"ringmain/proxy/channels"
 	"ringmain/proxy/chunks"
 	"ringmain/proxy/cluster"
-	"ringmain/proxy/flood"
-	"ringmain/proxy/guards"
-	"ringmain/proxy/heavy"
-	"ringmain/proxy/hedge"
-	"ringmain/proxy/hot"
+	"ringmain/proxy/fairness"
+	"ringmain/proxy/fanout"
 	"ringmain/proxy/local"
 	"ringmain/proxy/login"
-	"ringmain/proxy/memory"
-	"ringmain/proxy/merge"
-	"ringmain/proxy/mixed"
 	"ringmain/proxy/monitor"
 	"ringmain/proxy/near"
+	"ringmain/proxy/observe"
 	"ringmain/proxy/pause"
+	"ringmain/proxy/pubsub"
 	"ringmain/proxy/quorumkeys"
-	"ringmain/proxy/redirect"
 	"ringmain/proxy/replica"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/settings"
-	"ringmain/proxy/slowlog"
 	"ringmain/proxy/tenant"
-	"ringmain/proxy/traces"
 	"ringmain/proxy/unlisted"
 	"ringmain/proxy/users"
 	"ringmain/resp"
@@ -70,7 +62,7 @@ type Config struct {
 	Readers [][]int32
 	// Hedges has the settings of the pools with `hedge`, by the name of the pool. If a read in such a pool is late,
 	// Ringmain also sends it to another server that can execute it (see Readers).
-	Hedges map[string]hedge.Settings
+	Hedges map[string]replica.HedgeSettings
 	// StrictKeys has the names of the pools with `strict_keys`, and SplitTransactions of those with `split_transactions`.
 	StrictKeys, SplitTransactions map[string]bool
 	// Waits is set if any pool has `on_node_down: wait`, see backend.Options.Wait.
@@ -90,12 +82,12 @@ type Config struct {
 	// Users has the accounts for clients without a listener (see Session.Through), which only exist in tests. If Users
 	// is nil, these clients need no login.
 	Users  *users.Set
-	Memory *memory.Shared
+	Memory *fairness.Memory
 	Peers  *Peers
 	// Near is the near cache; nil if no pool has one.
 	Near *near.Cache
 	// Traces is the queue for the commands that are traced; nil if no commands are traced.
-	Traces *traces.Queue
+	Traces *observe.TraceQueue
 	Log    *slog.Logger
 }
 
@@ -123,14 +115,14 @@ type Core struct {
 	families  []*metric.Commands // by commandIndex: the counters for the command's family (see Families)
 	counts    local.Counts       // the counters that INFO shows
 	reset     metric.Clients     // the values of stats at the last CONFIG RESETSTAT
-	slowLog   slowlog.Loop
-	hotKeys   hot.Loop
+	slowLog   observe.SlowLog
+	hotKeys   observe.HotKeys
 
 	current
 	unused
 	chunks chunks.Pool
 
-	memory      memory.Loop
+	memory      fairness.MemoryLoop
 	queuedBytes int // the approximate size of all commands that are queued in transactions
 	// redirectedBytes is the size of the invalidations on their way to other clients.
 	redirectedBytes int
@@ -139,23 +131,23 @@ type Core struct {
 	schedule
 	loopQueries
 	nearCaching
-	merges        merge.Loop
-	mixedCounter  mixed.Counter
+	merges        fanout.Loop
+	mixedCounter  scripts.MixedCounter
 	settings      settings.Queries
 	logins        login.Loop
 	loginLimits   resp.Limits // the limits of requests before the login
-	floods        flood.Turns
+	floods        fairness.Turns
 	monitors      *monitor.Loop
 	paused        *pause.Loop
 	scripts       scripts.Known
-	heavy         heavy.Commands
+	heavy         fairness.HeavyCommands
 	slowCommands  int // see maxSlow
-	hedgers       hedge.Pools
+	hedgers       replica.Hedgers
 	replicaTurns  replica.Turns
 	learned       unlisted.Answers
-	channels      channels.Loop
-	guards        guards.Planner
-	redirects     redirect.Loop
+	channels      pubsub.Loop
+	guards        scripts.Planner
+	redirects     cluster.Loop
 	nodeDatabases cluster.Databases
 }
 
@@ -199,12 +191,12 @@ func NewCore(loop ioloop.Loop, cfg *Config) *Core {
 	c.loginLimits = login.Limits(cfg.Limits.Request)
 	c.slowLog.Use(cfg.Local, cfg.Traces)
 	c.memory = cfg.Memory.Join(loop, &c.chunks, (*memoryOwner)(c))
-	c.merges = merge.NewLoop(&c.chunks, &c.memory, c.addTask)
+	c.merges = fanout.NewLoop(&c.chunks, &c.memory, c.addTask)
 	c.logins = login.NewLoop(loop, &c.stats.Clients, cfg.Log)
-	c.floods = flood.NewTurns(&cfg.Peers.floods, loop)
-	c.redirects, c.nodeDatabases = redirect.NewLoop(loop, &c.Servers, &c.memory), cluster.Databases{}
-	c.channels = channels.NewLoop((*channelsOwner)(c), loop, &c.Servers)
-	c.guards = guards.NewPlanner(&c.scripts)
+	c.floods = fairness.NewTurns(&cfg.Peers.floods, loop)
+	c.redirects, c.nodeDatabases = cluster.NewLoop(loop, &c.Servers, &c.memory), cluster.Databases{}
+	c.channels = pubsub.NewLoop((*channelsOwner)(c), loop, &c.Servers)
+	c.guards = scripts.NewPlanner(&c.scripts)
 	c.scripts.Shared = &cfg.Peers.scripts
 	c.Servers.Open(loop, &servers.Options{
 		Snapshot: cfg.Snapshot, Backends: cfg.Backends, Readers: cfg.Readers, Preconnect: cfg.Preconnect,

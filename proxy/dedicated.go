@@ -2,10 +2,10 @@ package proxy
 
 import (
 	"ringmain/internal/backend"
-	"ringmain/proxy/channels"
 	"ringmain/proxy/dedicated"
-	"ringmain/proxy/heavy"
+	"ringmain/proxy/fairness"
 	"ringmain/proxy/multi"
+	"ringmain/proxy/pubsub"
 	"ringmain/proxy/tracking"
 	"ringmain/router"
 )
@@ -36,7 +36,7 @@ func (s *Session) resetState() {
 	multi.End(s.host())
 	tracking.End(s.host())
 	s.endMonitor()
-	channels.Reset(s.host())
+	pubsub.Reset(s.host())
 }
 
 // releaseServerState releases everything that the session uses on servers: dedicated connections,
@@ -52,7 +52,7 @@ func (s *Session) releaseServerState() {
 	s.call.Cancel()
 	s.conns.Close()
 	multi.End(s.host())
-	channels.Drop(s.host())
+	pubsub.Drop(s.host())
 	s.quorumRequests.Cancel()
 }
 
@@ -79,7 +79,7 @@ type dedicatedRequest struct {
 	conn *backend.Dedicated
 	// reserveHeavy sets mark and slow. mark identifies the command in Core.heavy; it is 0 if the command is not there.
 	// slow is set if Core.slowCommands includes the request.
-	mark heavy.Mark
+	mark fairness.HeavyMark
 	slow bool
 }
 

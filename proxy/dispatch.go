@@ -6,17 +6,16 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
-	"ringmain/proxy/channels"
 	"ringmain/proxy/cluster"
 	"ringmain/proxy/dedicated"
-	"ringmain/proxy/guards"
+	"ringmain/proxy/fanout"
 	"ringmain/proxy/local"
 	"ringmain/proxy/multi"
+	"ringmain/proxy/pubsub"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/proxy/tracking"
 	"ringmain/proxy/wait"
-	"ringmain/proxy/wholepool"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -88,7 +87,7 @@ func (s *Session) dispatch(r *resp.Request, size int) (done bool) {
 func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size int) (done bool) {
 	s.currentEdit, s.guarded = nil, false
 	if s.client.Subscribed {
-		if text := channels.Refusal(&s.client, cmd); text != "" {
+		if text := pubsub.Refusal(&s.client, cmd); text != "" {
 			multi.Refuse(s.host(), cmd, text)
 			return true
 		}
@@ -116,7 +115,7 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 	}
 	if s.tx.Queues(cmd) {
 		multi.Queue(s.host(), cmd, r)
-		s.function = guards.Call{}
+		s.function = scripts.Call{}
 		return true
 	}
 	if s.core.Servers.AnyMoving() {
@@ -125,7 +124,7 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 		}
 	}
 	if done = s.runCommand(cmd, r, size); done {
-		s.function = guards.Call{}
+		s.function = scripts.Call{}
 	}
 	if intercepted && done {
 		s.showMonitors(cmd, r.Args)
@@ -168,22 +167,22 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 		if snapshot := s.core.Servers.Snapshot(); snapshot.IsCluster(snapshot.AllPlaces(s.scope).First) {
 			return cluster.Scan(s.host(), cmd, r, size)
 		}
-		return wholepool.Scan(s.host(), cmd, r, size)
+		return fanout.Scan(s.host(), cmd, r, size)
 	case command.PoolInfo:
 		return s.info(cmd, r, size)
 	case command.ScriptLoad, command.ScriptExists, command.ScriptFlush, command.ScriptKill:
-		return wholepool.Script(s.host(), cmd, r, size)
+		return fanout.Script(s.host(), cmd, r, size)
 	case command.Subscribe:
-		return channels.Subscribe(s.host(), cmd, r)
+		return pubsub.Subscribe(s.host(), cmd, r)
 	case command.Publish:
 		return s.publish(cmd, r, size)
 	case command.PoolPubSub:
-		return channels.Count(s.host(), cmd, r, size)
+		return pubsub.Count(s.host(), cmd, r, size)
 	case command.PoolSum, command.PoolArrays, command.PoolOK, command.PoolSame, command.PoolRandom:
 		if ok, done := cluster.KnowsAllNodes(s.host()); !ok {
 			return done
 		}
-		return wholepool.Execute(s.host(), cmd, r, size)
+		return fanout.Execute(s.host(), cmd, r, size)
 	case command.QuorumKeys:
 		s.unsupported(s.quorum().OrdinaryKeyError(cmd, r.Args))
 		return true

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/proxy/fairness"
 	"ringmain/proxy/local"
-	"ringmain/proxy/memory"
 	"ringmain/router"
 )
 
@@ -15,7 +15,7 @@ func TestOnlyIdleClientsAreClosed(t *testing.T) {
 	answers := *limited.Local
 	answers.Records = local.NewRecords(10*time.Second, 0, 0)
 	limited.Local = &answers
-	limited.Memory = memory.NewShared(1<<30, 1)
+	limited.Memory = fairness.NewMemory(1<<30, 1)
 	core = NewCore(loop, &limited)
 	closeIdle := loop.lastTimer
 	pending, idle, busy, queued, monitor := &fakeConn{}, &fakeConn{}, &fakeConn{}, &fakeConn{}, &fakeConn{}

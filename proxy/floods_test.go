@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/proxy/flood"
+	"ringmain/proxy/fairness"
 )
 
-// floodScene has a client that floods Ringmain: it has sent flood.Streak commands without waiting for all replies.
+// floodScene has a client that floods Ringmain: it has sent fairness.FloodStreak commands without waiting for all replies.
 type floodScene struct{ *scene }
 
 func newFloodScene(t *testing.T) floodScene {
@@ -51,19 +51,19 @@ func TestFloodingClientsTakeTurnsWhileOthersAreActive(t *testing.T) {
 	other := f.newClient(2)
 	other.sends("PING\r\n")
 	f.reply(maxPendingReplies)
-	if n := f.sendAll(); n != flood.Batch {
-		t.Errorf("beside another client, it can send %d commands in its turn, want %d", n, flood.Batch)
+	if n := f.sendAll(); n != fairness.FloodBatch {
+		t.Errorf("beside another client, it can send %d commands in its turn, want %d", n, fairness.FloodBatch)
 	}
-	f.reply(flood.Batch)
+	f.reply(fairness.FloodBatch)
 	if n := f.sendAll(); n != 0 {
 		t.Errorf("it can send %d more commands in the same turn, want 0", n)
 	}
-	f.pass(flood.Turn)
-	if n := f.sendAll(); n != flood.Batch {
-		t.Errorf("it can send %d commands in its next turn, want %d", n, flood.Batch)
+	f.pass(fairness.FloodTurn)
+	if n := f.sendAll(); n != fairness.FloodBatch {
+		t.Errorf("it can send %d commands in its next turn, want %d", n, fairness.FloodBatch)
 	}
 
-	f.pass(2 * flood.ActiveFor)
+	f.pass(2 * fairness.ActiveFor)
 	if n := f.sendAll(); n != maxPendingReplies {
 		t.Errorf("when the other client has been idle for a while, it can have %d replies pending, want %d", n, maxPendingReplies)
 	}
@@ -72,7 +72,7 @@ func TestFloodingClientsTakeTurnsWhileOthersAreActive(t *testing.T) {
 func TestClientsThatSendLittleAtATimeDoNotFlood(t *testing.T) {
 	f := floodScene{newScene(t)}
 	f.sends("GET a\r\n")
-	for range 2 * flood.Streak { // one reply is always pending
+	for range 2 * fairness.FloodStreak { // one reply is always pending
 		f.sends("GET a\r\n")
 		f.reply(1)
 	}

@@ -6,7 +6,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/dedicated"
-	"ringmain/proxy/note"
+	"ringmain/proxy/observe"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
 	"ringmain/router"
@@ -39,7 +39,7 @@ func heavyKey(cmd *command.Command, args [][]byte) []byte {
 // learnHeavy remembers the command of a reply slot if it was heavy: its reply was large, or it kept the server busy for
 // at least slowCommand.
 func (s *Session) learnHeavy(seq uint64, sl *slot) {
-	var a note.Args
+	var a observe.NoteArgs
 	s.replies.noteOf(seq).Read(&a)
 	cmd := command.Lookup(a.Args)
 	if cmd == nil || sl.received < hugeReply && !(cmd.Slow && s.delays(sl).Served >= slowCommand) {

@@ -3,7 +3,7 @@ package proxy
 import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/proxy/hedge"
+	"ringmain/proxy/replica"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -18,10 +18,10 @@ import (
 // be faster. Core.hedgers must not be empty.
 func (s *Session) hedged(receiver backend.Receiver, seq uint64, p router.Place, cmd *command.Command, keys int, request []byte) backend.Receiver {
 	h := s.core.hedgers.Of(p.Server)
-	if h == nil || len(request) > hedge.MaxRequest || cmd.Slow || !s.reader().MayUse(cmd, p, keys) {
+	if h == nil || len(request) > replica.MaxHedged || cmd.Slow || !s.reader().MayUse(cmd, p, keys) {
 		return receiver
 	}
-	return h.Begin((*lateReads)(s), receiver, hedge.Request{Server: p.Server, Scope: s.scope, Command: cmd, Seq: seq, Text: request})
+	return h.Begin((*lateReads)(s), receiver, replica.LateRead{Server: p.Server, Scope: s.scope, Command: cmd, Seq: seq, Text: request})
 }
 
 // sendHedged sends an unchanged request on the shared connection to p, and opens the slot for its reply. If the request
@@ -32,14 +32,14 @@ func (s *Session) sendHedged(p router.Place, cmd *command.Command, r *resp.Reque
 	s.sharedConn(p).Send(s.hedged(s, seq, p, cmd, 1, raw), seq, raw, cmd.MayWrite(), cmd.Slow)
 }
 
-// lateReads is a Session with the methods that package hedge calls. It implements hedge.Client.
+// lateReads is a Session with the methods that package hedge calls. It implements replica.Client.
 type lateReads Session
 
-// CountCopy implements hedge.Client.
+// CountCopy implements replica.Client.
 func (l *lateReads) CountCopy(n int) { (*Session)(l).redirects().CountCopy(n) }
 
-// SendAgain implements hedge.Client. It only sends the read to servers that may answer it (see Config.Readers).
-func (l *lateReads) SendAgain(r *hedge.Request, second backend.Receiver) bool {
+// SendAgain implements replica.Client. It only sends the read to servers that may answer it (see Config.Readers).
+func (l *lateReads) SendAgain(r *replica.LateRead, second backend.Receiver) bool {
 	s := (*Session)(l)
 	args := command.ArgumentsOf(nil, r.Text)
 	keys := r.Command.KeyPositions(args)

@@ -7,19 +7,19 @@ import (
 	"time"
 
 	"ringmain/internal/metric"
-	"ringmain/proxy/hedge"
+	"ringmain/proxy/replica"
 )
 
 // newHedgingScene is newReadersScene for a pool in which reads are late after 10 ms.
 func newHedgingScene(t *testing.T, readers ...int32) *poolScene {
 	f := newReadersScene(t, readers...)
-	f.hedge(hedge.Settings{After: 10 * time.Millisecond, Percent: 100})
+	f.hedge(replica.HedgeSettings{After: 10 * time.Millisecond, Percent: 100})
 	return f
 }
 
-func (f *poolScene) hedge(settings hedge.Settings) {
+func (f *poolScene) hedge(settings replica.HedgeSettings) {
 	cfg := *f.core.Config
-	cfg.Hedges = map[string]hedge.Settings{"main": settings}
+	cfg.Hedges = map[string]replica.HedgeSettings{"main": settings}
 	f.core.Reconfigure(&cfg)
 }
 
@@ -153,7 +153,7 @@ func TestLateReadGoesToAnotherReplicaThatIsNotLateIfPossible(t *testing.T) {
 
 func TestReadIsLateIfItTakesLongerThanMostOthers(t *testing.T) {
 	f := newReadersScene(t, 2, 3)
-	f.hedge(hedge.Settings{Percent: 100})
+	f.hedge(replica.HedgeSettings{Percent: 100})
 	get := "GET " + f.keyOf(0, "k") + "\r\n"
 	for range 10 {
 		f.sends(get + get)
@@ -190,7 +190,7 @@ func TestLatePartOfAnMGETIsSentAgain(t *testing.T) {
 
 func TestLateReadsWaitForTheBudget(t *testing.T) {
 	f := newHedgingScene(t, 2, 3)
-	f.hedge(hedge.Settings{After: 10 * time.Millisecond, Percent: 0})
+	f.hedge(replica.HedgeSettings{After: 10 * time.Millisecond, Percent: 0})
 	f.core.Servers.SetDown(2, "is late")
 	for id := range int64(2) { // each client may have 32 pending replies
 		f.newClient(2 + id).sends(strings.Repeat("GET "+f.keyOf(0, "k")+"\r\n", 32))
@@ -199,7 +199,7 @@ func TestLateReadsWaitForTheBudget(t *testing.T) {
 	f.passes(15 * time.Millisecond)
 	f.expectsInFlight("more late reads than the budget allows", 0, 0, 32, 64)
 	f.counts(3, metric.Hedges{Sent: 32, Refused: 32})
-	f.hedge(hedge.Settings{After: 10 * time.Millisecond, Percent: 100})
+	f.hedge(replica.HedgeSettings{After: 10 * time.Millisecond, Percent: 100})
 	f.sends(strings.Repeat("GET "+f.keyOf(0, "k")+"\r\n", 5)) // adds five to the budget
 	f.passes(5 * time.Millisecond)
 	f.counts(3, metric.Hedges{Sent: 37, Refused: 32})

@@ -6,9 +6,9 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
 	"ringmain/proxy/chunks"
+	"ringmain/proxy/cluster"
 	"ringmain/proxy/dedicated"
 	"ringmain/proxy/local"
-	"ringmain/proxy/redirect"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/session"
@@ -106,7 +106,7 @@ func (h *host) ResumeInput() { h.session().resumeInput() }
 func (h *host) Conns() *dedicated.Conns { return h.session().dedicated() }
 
 // Redirects is Session.redirects.
-func (h *host) Redirects() redirect.Client { return h.session().redirects() }
+func (h *host) Redirects() cluster.Client { return h.session().redirects() }
 
 // Scripts returns the scripts that the loop has.
 func (h *host) Scripts() *scripts.Known { return &h.core.scripts }

@@ -3,7 +3,7 @@ package proxy
 import (
 	"ringmain/internal/command"
 	"ringmain/internal/metric/hotkeys"
-	"ringmain/proxy/hot"
+	"ringmain/proxy/observe"
 )
 
 // HotKeys returns a copy of the loop's counts for the keys with the most traffic. It is called on the loop.
@@ -12,7 +12,7 @@ func (c *Core) HotKeys(measures ...hotkeys.Measure) hotkeys.Counts {
 }
 
 // chooseLongKey chooses one of the current command's keys at random. It is called if the request is too long for its
-// note, and can return nil (see hot.Loop.Choose).
+// note, and can return nil (see observe.HotKeys.Choose).
 func (s *Session) chooseLongKey() *hotkeys.Choice {
 	if s.manyKeys != nil {
 		choice := s.manyKeys.Choice()
@@ -25,7 +25,7 @@ var hotKeysID = command.ByName([]byte("ringmain|hotkeys")).ID()
 
 // listHotKeys executes RINGMAIN HOTKEYS, which may have the argument BYTES.
 func (s *Session) listHotKeys(args [][]byte) (done bool) {
-	q, text := hot.ParseQuery(args, s.tenant)
+	q, text := observe.ParseHotKeysQuery(args, s.tenant)
 	if text != "" {
 		s.fail(text)
 		return true

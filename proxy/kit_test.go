@@ -10,8 +10,8 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/testkit/echo"
+	"ringmain/proxy/fairness"
 	"ringmain/proxy/local"
-	"ringmain/proxy/memory"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -155,7 +155,7 @@ func newUnconnectedCore(b testing.TB, pool router.Pool, n int, readers [][]int32
 		Limits: Limits{ClientOutput: 128 << 20, ClientStall: 30 * time.Second, Request: resp.Limits{
 			Request: 64 << 20, Arguments: 1 << 20, Bulk: resp.MaxBulk, Inline: resp.MaxInline}},
 		Local: &local.Answers{RedisVersion: func() string { return "7.0.15" }, Now: time.Now,
-			Records: local.NewRecords(0, 10*time.Millisecond, 128)}, Memory: memory.NewShared(1<<30, 1), Peers: &Peers{}, Log: log,
+			Records: local.NewRecords(0, 10*time.Millisecond, 128)}, Memory: fairness.NewMemory(1<<30, 1), Peers: &Peers{}, Log: log,
 	}
 	cfg.Readers = readers
 	primaries := max(n, pool.Slots)

@@ -7,8 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/proxy/flood"
-	"ringmain/proxy/mixed"
+	"ringmain/proxy/fairness"
 	"ringmain/proxy/monitor"
 	"ringmain/proxy/pause"
 	"ringmain/proxy/pubsub"
@@ -23,7 +22,7 @@ type Peers struct {
 	scripts scripts.Shared
 	// mixedKeys has the requests that strict_keys would refuse, and unchecked the scripts and functions for which this is
 	// not known.
-	mixedKeys, unchecked mixed.List
+	mixedKeys, unchecked scripts.MixedList
 	// subscriptionCounts counts the subscriptions of the clients of all loops.
 	subscriptionCounts pubsub.Counts
 
@@ -33,12 +32,12 @@ type Peers struct {
 	pause        pause.Shared
 	monitors     monitor.Shared
 	recorded     servers.Recorded // the size of all loops' lists of keys that were written while their owner was out
-	floods       flood.Shared
+	floods       fairness.Floods
 }
 
 // join adds the core of a loop.
 func (p *Peers) join(c *Core) {
-	c.mixedCounter = mixed.Counter{List: &p.mixedKeys, Uses: &c.stats.MixedKeys, Scripts: &c.scripts, Log: c.Log}
+	c.mixedCounter = scripts.MixedCounter{List: &p.mixedKeys, Uses: &c.stats.MixedKeys, Scripts: &c.scripts, Log: c.Log}
 	c.paused = pause.NewLoop(&p.pause, c.loop, &p.intercepting)
 	c.monitors = monitor.NewLoop(&p.monitors, c.loop, c.runOn, &p.intercepting)
 	p.mu.Lock()

@@ -4,14 +4,14 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/proxy/memory"
+	"ringmain/proxy/fairness"
 	"ringmain/router"
 )
 
 func TestLoopSendsOneQueryAtATime(t *testing.T) {
 	f := newPoolScene(t, 1)
 	cfg := *f.core.Config
-	cfg.Memory = memory.NewShared(1<<30, 1)
+	cfg.Memory = fairness.NewMemory(1<<30, 1)
 	peer := &fakeLoop{now: f.loop.now}
 	other := NewCore(peer, &cfg) // on another loop
 	second := f.core.NewSession(2, router.ByRoutes)

@@ -1,7 +1,7 @@
 package proxy
 
 import (
-	"ringmain/proxy/manykeys"
+	"ringmain/proxy/fanout"
 	"ringmain/resp"
 )
 
@@ -11,7 +11,7 @@ func (s *Session) beginManyKeys(b []byte) (used int) {
 	if s.needsWholeRequests() {
 		return 0
 	}
-	if s.manyKeys, used = manykeys.Begin(s.host(), &s.core.chunks, b, s.requestLimits, &s.core.request); s.manyKeys != nil {
+	if s.manyKeys, used = fanout.BeginLong(s.host(), &s.core.chunks, b, s.requestLimits, &s.core.request); s.manyKeys != nil {
 		s.parser = resp.Parser{}
 	}
 	return used
@@ -92,7 +92,7 @@ func (s *Session) executeManyKeys() (done bool) {
 	return done
 }
 
-// IsQuorumKey implements manykeys.Session.
+// IsQuorumKey implements fanout.LongSession.
 func (h *host) IsQuorumKey(key []byte) bool {
 	return h.core.QuorumKeys != nil && h.core.quorumKeysOf(key) != nil
 }

@@ -9,8 +9,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
-	"ringmain/proxy/manykeys"
-	"ringmain/proxy/merge"
+	"ringmain/proxy/fanout"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -70,7 +69,7 @@ func (l *manyKeysScene) takesSent() (all [3]string) {
 	return all
 }
 
-const keyCount = 3 * manykeys.MinMissing
+const keyCount = 3 * fanout.MinMissing
 
 // manyKeysRequest returns a command with many keys.
 func manyKeysRequest(name string) string {
@@ -125,11 +124,11 @@ func TestLongRequestIsDistributedWhileItArrives(t *testing.T) {
 				if l.s.manyKeys != nil {
 					slices++
 				}
-				if n := len(l.core.request.Args); n > merge.SliceUnits {
+				if n := len(l.core.request.Args); n > fanout.SliceUnits {
 					t.Errorf("%s: %d arguments were processed in one slice", name, n)
 				}
 			})
-			if slices < keyCount/merge.SliceUnits {
+			if slices < keyCount/fanout.SliceUnits {
 				t.Errorf("%s: the request is distributed in %d slices", name, slices)
 			}
 			if l.takesSent() != want {

@@ -2,7 +2,7 @@ package proxy
 
 import (
 	"ringmain/internal/ioloop"
-	"ringmain/proxy/memory"
+	"ringmain/proxy/fairness"
 )
 
 // pendingOutput returns how many bytes of replies Ringmain stores for the client. This includes replies that cannot be
@@ -10,9 +10,9 @@ import (
 func (s *Session) pendingOutput() int { return s.conn.Buffered() + s.heldReplies }
 
 // usage returns what Ringmain stores for the client.
-func (s *Session) usage() memory.Usage {
+func (s *Session) usage() fairness.Usage {
 	unread, backlog := s.conn.Buffered(), s.backlog.bytes()
-	return memory.Usage{
+	return fairness.Usage{
 		Unread: unread, Replies: unread + s.heldReplies, Backlog: backlog,
 		Requests:  s.conn.Kept() + backlog + s.manyKeys.Bytes() + s.tx.Bytes() + s.cluster.bytes(),
 		Delivered: s.output - uint64(unread), LastInput: s.lastInput, Pushes: s.pushed != 0,
@@ -39,13 +39,13 @@ func (s *Session) watchSlowReader() {
 	}
 }
 
-// Memory implements memory.Session.
-func (h *host) Memory() *memory.Client { return &h.memory }
+// Memory implements fairness.Session.
+func (h *host) Memory() *fairness.MemoryClient { return &h.memory }
 
-// Usage implements memory.Session.
-func (h *host) Usage() memory.Usage { return h.session().usage() }
+// Usage implements fairness.Session.
+func (h *host) Usage() fairness.Usage { return h.session().usage() }
 
-// ReadAhead implements memory.Session.
+// ReadAhead implements fairness.Session.
 func (h *host) ReadAhead() {
 	if h.backlog == nil {
 		h.backlog = &backlog{}
@@ -53,18 +53,18 @@ func (h *host) ReadAhead() {
 	h.conn.Resume()
 }
 
-// memoryOwner is a Core with the methods of memory.Owner.
+// memoryOwner is a Core with the methods of fairness.Owner.
 type memoryOwner Core
 
-// Limits implements memory.Owner.
-func (o *memoryOwner) Limits() memory.Limits { return o.Config.Limits.memory() }
+// Limits implements fairness.Owner.
+func (o *memoryOwner) Limits() fairness.Limits { return o.Config.Limits.memory() }
 
-// OtherBytes implements memory.Owner.
+// OtherBytes implements fairness.Owner.
 func (o *memoryOwner) OtherBytes() int {
 	return o.queuedBytes + o.redirectedBytes + o.redirects.Bytes() + o.channels.Bytes()
 }
 
 // memory returns the limits that package memory checks.
-func (l *Limits) memory() memory.Limits {
-	return memory.Limits{Output: l.ClientOutput, Stall: l.ClientStall}
+func (l *Limits) memory() fairness.Limits {
+	return fairness.Limits{Output: l.ClientOutput, Stall: l.ClientStall}
 }

@@ -1,20 +1,17 @@
 package proxy
 
-import (
-	"ringmain/proxy/guards"
-	"ringmain/proxy/mixed"
-)
+import "ringmain/proxy/scripts"
 
 // checker returns what checks the client's keys for the current command.
-func (s *Session) checker() mixed.Checker {
-	return mixed.Checker{Finder: s.finder(), Strict: s.core.StrictKeys, Split: s.core.SplitTransactions, Counter: &s.core.mixedCounter, Client: s.host()}
+func (s *Session) checker() scripts.Checker {
+	return scripts.Checker{Finder: s.finder(), Strict: s.core.StrictKeys, Split: s.core.SplitTransactions, Counter: &s.core.mixedCounter, Client: s.host()}
 }
 
 // MixedKeys returns the requests since the start that strict_keys would have refused. unchecked has the scripts and
 // functions for which this is not known. Any goroutine may call MixedKeys.
-func (p *Peers) MixedKeys() (found, unchecked []mixed.Finding) {
+func (p *Peers) MixedKeys() (found, unchecked []scripts.Finding) {
 	for _, f := range p.unchecked.Findings() {
-		if f.Detail == guards.WhyUnseen && p.scripts.Has(f.Name) {
+		if f.Detail == scripts.WhyUnseen && p.scripts.Has(f.Name) {
 			p.unchecked.Remove(f.Kind, f.Name)
 		}
 	}

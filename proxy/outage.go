@@ -7,7 +7,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
-	"ringmain/proxy/redirect"
+	"ringmain/proxy/cluster"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -201,7 +201,7 @@ func (s *Session) awaitServer(d delay) {
 		o.server = d.server
 		o.ticket = d.server.Wait(o)
 	}
-	o.reviewAfter(min(redirect.MaxPause, o.since+d.limit-now)) // the keys can also get another server
+	o.reviewAfter(min(cluster.MaxPause, o.since+d.limit-now)) // the keys can also get another server
 }
 
 // waitedFor returns the reason for the log when a command's time is over.
@@ -234,7 +234,7 @@ func (o *outage) reviewAfter(d time.Duration) {
 func (o *outage) reviewSoon() {
 	if o.timer == nil {
 		waited := o.s.core.loop.Elapsed() - o.began
-		o.reviewAfter(min(max(waited/4, redirect.MinPause), redirect.MaxPause))
+		o.reviewAfter(min(max(waited/4, cluster.MinPause), cluster.MaxPause))
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/command"
-	"ringmain/proxy/redirect"
+	"ringmain/proxy/cluster"
 	"ringmain/proxy/users"
 )
 
@@ -26,7 +26,7 @@ func newWaitingScene(t *testing.T, servers int) *poolScene {
 
 // retries lets time pass until a command that waits in the proxy has been tried again.
 func (sc *scene) retries() {
-	sc.loop.now = sc.loop.now.Add(redirect.MaxPause)
+	sc.loop.now = sc.loop.now.Add(cluster.MaxPause)
 	sc.runIteration()
 }
 

@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"ringmain/internal/command"
-	"ringmain/proxy/guards"
 	"ringmain/proxy/local"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
@@ -43,7 +42,7 @@ func (s *Session) paused(cmd *command.Command, args [][]byte) bool {
 	if !s.core.paused.Holds(s.host(), writes) {
 		return false
 	}
-	s.function = guards.Call{} // a function may have other flags after the pause
+	s.function = scripts.Call{} // a function may have other flags after the pause
 	s.waits.add(forWritable | inClientPause)
 	return true
 }

@@ -5,9 +5,9 @@ import (
 	"strconv"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/fanout"
 	"ringmain/proxy/local"
 	"ringmain/proxy/pubsub"
-	"ringmain/proxy/wholepool"
 	"ringmain/resp"
 )
 
@@ -51,7 +51,7 @@ func (s *Session) infoFrom(seq uint64, cmd *command.Command, sections []string, 
 	listening := &s.core.Peers.subscriptionCounts
 	view.Channels, view.Patterns = listening.Names(places.First, pubsub.Channel), listening.Names(places.First, pubsub.Pattern)
 	view.ShardChannels = listening.Names(places.First, pubsub.Shard)
-	wholepool.Info(s.host(), seq, cmd, view, reply)
+	fanout.Info(s.host(), seq, cmd, view, reply)
 }
 
 // serverStates returns the state of each server and replica for INFO. It leaves out unused server slots, and the servers of

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"ringmain/internal/ioloop"
-	"ringmain/proxy/channels"
+	"ringmain/proxy/pubsub"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -207,7 +207,7 @@ func TestDisconnectEndsUnconfirmedSubscription(t *testing.T) {
 
 func TestSubscriptionsAreLimitedByMemory(t *testing.T) {
 	sc := newSubscribeScene(t)
-	sc.core.Memory.SetLimit(channels.MemoryShare * channels.MemoryShare * 300) // a client may have one subscription, of 257 bytes
+	sc.core.Memory.SetLimit(pubsub.MemoryShare * pubsub.MemoryShare * 300) // a client may have one subscription, of 257 bytes
 	sc.subscribes()
 	sc.sends("SUBSCRIBE d\r\n")
 	sc.gets("-ERR too many subscriptions for the proxy's memory (limits.memory)\r\n")

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/proxy/memory"
+	"ringmain/proxy/fairness"
 	"ringmain/router"
 )
 
@@ -133,7 +133,7 @@ func TestClientsWithWatchReadFromPrimary(t *testing.T) {
 func TestReplicaIsDownUntilItsFirstHealthCheck(t *testing.T) {
 	f := newReadersScene(t, 2)
 	cfg := *f.core.Config
-	cfg.Memory = memory.NewShared(1<<30, 1)
+	cfg.Memory = fairness.NewMemory(1<<30, 1)
 	fresh := NewCore(f.loop, &cfg)
 	if got := fresh.Servers.Server(2).Down(); !got {
 		t.Error("a replica is in use before its first health check")

@@ -8,7 +8,7 @@ import (
 	"ringmain/internal/metric"
 	"ringmain/internal/metric/hotkeys"
 	"ringmain/proxy/chunks"
-	"ringmain/proxy/note"
+	"ringmain/proxy/observe"
 	"ringmain/proxy/scripts"
 )
 
@@ -45,9 +45,9 @@ type editFunc func(s *Session, reply []byte) []byte
 // replyQueue has the slots of a session's commands, in the order of the commands. Each new slot gets the next higher
 // number. When a reply is sent completely, its slot is removed.
 type replyQueue struct {
-	ring       []slot       // its length is a power of two; nil while no reply is pending
-	notes      *[]note.Note // the beginning of the request of each slot in ring
-	head, tail uint64       // the number of the first slot, and the number that the next new slot will get
+	ring       []slot          // its length is a power of two; nil while no reply is pending
+	notes      *[]observe.Note // the beginning of the request of each slot in ring
+	head, tail uint64          // the number of the first slot, and the number that the next new slot will get
 }
 
 func (q *replyQueue) empty() bool         { return q.head == q.tail }
@@ -55,7 +55,7 @@ func (q *replyQueue) len() int            { return int(q.tail - q.head) }
 func (q *replyQueue) at(seq uint64) *slot { return &q.ring[seq&uint64(len(q.ring)-1)] }
 
 // noteOf returns the beginning of the request for slot seq. The pointer is valid until another slot is opened.
-func (q *replyQueue) noteOf(seq uint64) *note.Note { return &(*q.notes)[seq&uint64(len(q.ring)-1)] }
+func (q *replyQueue) noteOf(seq uint64) *observe.Note { return &(*q.notes)[seq&uint64(len(q.ring)-1)] }
 
 // openSlot adds a slot for the reply to a request of size bytes, and returns its number.
 func (s *Session) openSlot(size int) uint64 {
@@ -75,7 +75,7 @@ func (s *Session) openSlot(size int) uint64 {
 	s.pendingRequests += size
 	text := c.requestText()
 	q.noteOf(seq).Keep(text)
-	if len(text) >= note.Size && size > 0 { // the note may not have the whole request
+	if len(text) >= observe.NoteSize && size > 0 { // the note may not have the whole request
 		sl.key = s.chooseLongKey()
 	}
 	if c.attempt.s == s && size > 0 {
@@ -295,7 +295,7 @@ func (s *Session) releaseReplies() {
 // awaits reports whether the client has a pending command that can use this key.
 func (q *replyQueue) awaits(key []byte) bool {
 	for seq := q.head; seq != q.tail; seq++ {
-		if text := q.noteOf(seq).Text(); !q.at(seq).done && (len(text) == note.Size || bytes.Contains(text, key)) {
+		if text := q.noteOf(seq).Text(); !q.at(seq).done && (len(text) == observe.NoteSize || bytes.Contains(text, key)) {
 			return true
 		}
 	}

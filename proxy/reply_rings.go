@@ -3,13 +3,13 @@ package proxy
 import (
 	"math/bits"
 
-	"ringmain/proxy/note"
+	"ringmain/proxy/observe"
 )
 
 // rings are the two arrays of a reply queue, which have the same length.
 type rings struct {
 	slots []slot
-	notes *[]note.Note // a pointer needs less space than a slice, and even idle sessions have a replyQueue
+	notes *[]observe.Note // a pointer needs less space than a slice, and even idle sessions have a replyQueue
 }
 
 // ringPool keeps unused arrays for reply queues. A session only has such arrays while it waits for replies.
@@ -27,7 +27,7 @@ const (
 func (p *ringPool) get(n int) rings {
 	class := bits.TrailingZeros(uint(n))
 	if class >= len(p.free) || len(p.free[class]) == 0 {
-		notes := make([]note.Note, n)
+		notes := make([]observe.Note, n)
 		return rings{make([]slot, n), &notes}
 	}
 	list := p.free[class]

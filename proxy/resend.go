@@ -8,7 +8,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
-	"ringmain/proxy/redirect"
+	"ringmain/proxy/cluster"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
 )
@@ -105,7 +105,7 @@ func (s *Session) releaseKept(k *keptRequest) {
 		return
 	}
 	s.redirects().CountCopy(-len(k.text))
-	if cap(k.text) <= redirect.KeptRequest {
+	if cap(k.text) <= cluster.KeptRequest {
 		s.core.keptRequests.put(k, maxFreeKept)
 	}
 }

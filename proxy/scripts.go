@@ -7,7 +7,6 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/proxy/guards"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
@@ -19,7 +18,7 @@ func callsScript(cmd *command.Command) bool { return scripts.ByText(cmd) || scri
 
 // callScript executes a valid call of a script or function at a place.
 func (s *Session) callScript(place router.Place, keys *locate.Keys, cmd *command.Command, r *resp.Request, size int) (done bool) {
-	var plan guards.Plan
+	var plan scripts.Plan
 	s.planScript(&plan, keys, cmd, r.Args)
 	if plan.Unproven && place.Rerouted {
 		s.core.Servers.RecordUndeclared(s.core.Servers.Snapshot().Home(s.scope, keys.First).Server)
@@ -36,7 +35,7 @@ func (s *Session) callScript(place router.Place, keys *locate.Keys, cmd *command
 
 // planScript fills plan, which must be zero, for a valid call. If the call gets a guard, planScript also sets the editFunc
 // for its reply.
-func (s *Session) planScript(plan *guards.Plan, keys *locate.Keys, cmd *command.Command, args [][]byte) {
+func (s *Session) planScript(plan *scripts.Plan, keys *locate.Keys, cmd *command.Command, args [][]byte) {
 	if scripts.IsFunction(cmd) {
 		s.core.guards.Function(s.host(), s.function, plan, keys, cmd)
 	} else {
@@ -48,14 +47,14 @@ func (s *Session) planScript(plan *guards.Plan, keys *locate.Keys, cmd *command.
 }
 
 // PlanScript implements multi.QueueSession.
-func (h *host) PlanScript(keys locate.Keys, cmd *command.Command, args [][]byte) (plan guards.Plan) {
+func (h *host) PlanScript(keys locate.Keys, cmd *command.Command, args [][]byte) (plan scripts.Plan) {
 	h.session().planScript(&plan, &keys, cmd, args)
 	plan.CountUnchecked(&h.core.Peers.unchecked)
 	return plan
 }
 
 // sendScript sends a call as its plan says.
-func (s *Session) sendScript(place router.Place, plan *guards.Plan, cmd *command.Command, r *resp.Request, size int) (done bool) {
+func (s *Session) sendScript(place router.Place, plan *scripts.Plan, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	c := s.core
 	if plan.Name != "" { // only the server sees the new arguments
 		raw := redcon.AppendBulkString(redcon.AppendBulkString(redcon.AppendArray(c.guardBuffer[:0], len(r.Args)), plan.Name), plan.Argument)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/proxy/memory"
+	"ringmain/proxy/fairness"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
 	"ringmain/router"
@@ -202,7 +202,7 @@ func TestScriptRefusedByBusyServerIsLoadedAgain(t *testing.T) {
 func TestScriptFlushClearsScriptsOfAllLoops(t *testing.T) {
 	sc := newScriptScene(t, 2)
 	cfg := *sc.core.Config
-	cfg.Memory = memory.NewShared(1<<30, 1)
+	cfg.Memory = fairness.NewMemory(1<<30, 1)
 	other := NewCore(sc.loop, &cfg)
 	sc.sendsScript()
 	sc.callsScript(0, true)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"ringmain/proxy/redirect"
+	"ringmain/proxy/cluster"
 )
 
 // releases checks which numbers the loop releases now.
@@ -50,7 +50,7 @@ func TestRedirectedBlockingCommandKeepsTheNumberOfItsNode(t *testing.T) {
 	f.newestSends(moved("k"))
 	f.core.retireNumbers([]int32{0})
 	f.releases()
-	f.loop.now = f.loop.now.Add(redirect.MinPause)
+	f.loop.now = f.loop.now.Add(cluster.MinPause)
 	f.loop.runTimers()
 	f.acceptDedicated()
 	f.releases() // the next redirect would use the number again

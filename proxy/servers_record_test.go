@@ -8,9 +8,9 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/pools/record"
+	"ringmain/proxy/fanout"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
-	"ringmain/proxy/wholepool"
 	"ringmain/router"
 )
 
@@ -110,7 +110,7 @@ func TestWriteIsNotAcknowledgedIfItsRecordIsRefused(t *testing.T) {
 
 func TestFlushOfAFleetOnlySucceedsIfARefugeHasVoidedTheRecord(t *testing.T) {
 	last := router.Place{Server: 2, Database: testRefuge, Rerouted: true}
-	flush := strings.Join([]string{"EVAL", wholepool.FlushHome, "3", wholepool.Marker, wholepool.Notice, record.Key(0), "15", "FLUSHALL"}, " ")
+	flush := strings.Join([]string{"EVAL", fanout.FlushHome, "3", fanout.Marker, fanout.Notice, record.Key(0), "15", "FLUSHALL"}, " ")
 	for _, reply := range []string{"+OK\r\n", "-BUSY\r\n"} {
 		r := newRecordScene(t)
 		r.sends("FLUSHALL\r\n")

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/fanout"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/tracking"
 	"ringmain/proxy/users"
-	"ringmain/proxy/wholepool"
 	"ringmain/router"
 )
 
@@ -296,9 +296,9 @@ func TestMovedKeysAreInvalidatedAndTrackedAgain(t *testing.T) {
 	}
 	w := read(r.placeOf(key))
 	// The client is not told of changes to the marker.
-	w.replies(">2\r\n$10\r\ninvalidate\r\n*2\r\n$17\r\n" + wholepool.Marker + "\r\n$1\r\nk\r\n")
+	w.replies(">2\r\n$10\r\ninvalidate\r\n*2\r\n$17\r\n" + fanout.Marker + "\r\n$1\r\nk\r\n")
 	r.gets(">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n")
-	w.replies(">2\r\n$10\r\ninvalidate\r\n*1\r\n$17\r\n" + wholepool.Marker + "\r\n")
+	w.replies(">2\r\n$10\r\ninvalidate\r\n*1\r\n$17\r\n" + fanout.Marker + "\r\n")
 	r.gets("")
 	if settled := r.holdsForReturn(0); !*settled {
 		t.Error("the places are not settled")
@@ -369,7 +369,7 @@ func TestTenantCountFailsIfViewChanges(t *testing.T) {
 	r.serves(r.view(0))
 	w.replies(page)
 	r.expectsNothing()
-	r.gets("+OK\r\n" + wholepool.ErrTenantScanMoved)
+	r.gets("+OK\r\n" + fanout.ErrTenantScanMoved)
 }
 
 func TestBlockingCommandLeavesARefugeThatIsAbandoned(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/proxy/fanout"
 	"ringmain/proxy/scripts"
-	"ringmain/proxy/wholepool"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -39,15 +39,15 @@ func TestDBSIZEExcludesMarkersAndUnusedRefuges(t *testing.T) {
 	r.sends("DBSIZE\r\n")
 	r.expects(r.home(1), "DBSIZE").replies(":10\r\n")
 	r.expects(r.home(2), "DBSIZE").replies(":20\r\n")
-	r.expects(r.refuge(1), "DBSIZE", "EXISTS "+wholepool.Marker+" "+wholepool.Notice).replies(":4\r\n:1\r\n")
-	r.expects(r.refuge(2), "DBSIZE", "EXISTS "+wholepool.Marker+" "+wholepool.Notice).replies(":5\r\n:0\r\n")
+	r.expects(r.refuge(1), "DBSIZE", "EXISTS "+fanout.Marker+" "+fanout.Notice).replies(":4\r\n:1\r\n")
+	r.expects(r.refuge(2), "DBSIZE", "EXISTS "+fanout.Marker+" "+fanout.Notice).replies(":5\r\n:0\r\n")
 	r.gets(":38\r\n")
 	r.dirty = router.NewServerSet(2)
 	r.serves(r.view(0))
 	r.sends("DBSIZE\r\n")
 	r.expects(r.home(1), "DBSIZE").replies(":10\r\n")
 	r.expects(r.home(2), "DBSIZE").replies(":20\r\n")
-	r.expects(r.refuge(1), "DBSIZE", "EXISTS "+wholepool.Marker+" "+wholepool.Notice).replies(":4\r\n:1\r\n")
+	r.expects(r.refuge(1), "DBSIZE", "EXISTS "+fanout.Marker+" "+fanout.Notice).replies(":4\r\n:1\r\n")
 	r.gets(":33\r\n")
 	r.expectsNothing()
 }
@@ -59,8 +59,8 @@ func TestKEYSOmitsKeysServedElsewhere(t *testing.T) {
 	r.sends("KEYS *\r\n")
 	r.expects(r.home(1), "KEYS *").replies(string(resp.AppendCommand(nil, one, moved)))
 	r.expects(r.home(2), "KEYS *").replies(string(resp.AppendCommand(nil, two, moved)))
-	r.expects(r.refuge(1), "KEYS *").replies(string(resp.AppendCommand(nil, one, wholepool.Marker, moved)))
-	r.expects(r.refuge(2), "KEYS *").replies(string(resp.AppendCommand(nil, moved, two, wholepool.Marker)))
+	r.expects(r.refuge(1), "KEYS *").replies(string(resp.AppendCommand(nil, one, fanout.Marker, moved)))
+	r.expects(r.refuge(2), "KEYS *").replies(string(resp.AppendCommand(nil, moved, two, fanout.Marker)))
 	r.gets(string(resp.AppendCommand(nil, one, two, moved)))
 }
 
@@ -111,7 +111,7 @@ func TestSCANVisitsHomesAndRefuges(t *testing.T) {
 	if cursor != "3" {
 		t.Fatalf("cursor %s", cursor)
 	}
-	cursor = r.scansPage(cursor, r.refuge(1), 0, "5", moved, wholepool.Marker)
+	cursor = r.scansPage(cursor, r.refuge(1), 0, "5", moved, fanout.Marker)
 	if cursor != "23" { // 4*5 + 3
 		t.Fatalf("cursor %s", cursor)
 	}
@@ -162,7 +162,7 @@ func TestFlushIsRecordedForServersThatAreOut(t *testing.T) {
 		"FLUSHALL": "FLUSHALL", "FLUSHALL async": "FLUSHALL ASYNC", "FLUSHDB SYNC": "FLUSHDB SYNC",
 	} {
 		r := newRerouteScene(t, 3)
-		script := fmt.Sprintf("EVAL %s 2 %s %s %d %s", wholepool.FlushHome, wholepool.Marker, wholepool.Notice, testRefuge, words)
+		script := fmt.Sprintf("EVAL %s 2 %s %s %d %s", fanout.FlushHome, fanout.Marker, fanout.Notice, testRefuge, words)
 		r.sends(request + "\r\n")
 		for i := range 3 {
 			r.expects(r.home(i), script).replies("+OK\r\n")
@@ -239,7 +239,7 @@ func (s *flushServer) fills() {
 // flushes executes the script FlushHome with a command, such as FLUSHDB ASYNC.
 func (s *flushServer) flushes(command string) {
 	s.Helper()
-	args := []any{"EVAL", wholepool.FlushHome, 2, wholepool.Marker, wholepool.Notice, testRefuge}
+	args := []any{"EVAL", fanout.FlushHome, 2, fanout.Marker, fanout.Notice, testRefuge}
 	for _, word := range strings.Fields(command) {
 		args = append(args, word)
 	}
@@ -260,7 +260,7 @@ func TestFlushScriptKeepsMarkerAndOtherDatabases(t *testing.T) {
 	} {
 		for _, memory := range []int{0, 1} { // without a limit, and with one that is exceeded
 			s.fills()
-			s.do("SET", wholepool.Marker, "the marker")
+			s.do("SET", fanout.Marker, "the marker")
 			s.do("CONFIG", "SET", "maxmemory", memory)
 			s.flushes(command)
 			s.do("CONFIG", "SET", "maxmemory", 0)
@@ -269,12 +269,12 @@ func TestFlushScriptKeepsMarkerAndOtherDatabases(t *testing.T) {
 				s.do("SELECT", database)
 				sizes = append(sizes, s.do("DBSIZE"))
 			}
-			if got, marker := strings.Join(sizes, " "), s.do("GET", wholepool.Marker); marker != "the marker" || got != want {
+			if got, marker := strings.Join(sizes, " "), s.do("GET", fanout.Marker); marker != "the marker" || got != want {
 				t.Errorf("%s, maxmemory %d: the databases have %s keys, want %s; the marker is %q", command, memory, got, want, marker)
 			}
 		}
-		s.do("DEL", wholepool.Marker)
-		if s.flushes(command); s.do("EXISTS", wholepool.Marker) != "0" {
+		s.do("DEL", fanout.Marker)
+		if s.flushes(command); s.do("EXISTS", fanout.Marker) != "0" {
 			t.Errorf("%s: the script created a marker", command)
 		}
 	}

@@ -9,18 +9,16 @@ import (
 	"ringmain/internal/metric"
 	"ringmain/proxy/blocking"
 	"ringmain/proxy/dedicated"
-	"ringmain/proxy/flood"
-	"ringmain/proxy/guards"
+	"ringmain/proxy/fairness"
+	"ringmain/proxy/fanout"
 	"ringmain/proxy/local"
 	"ringmain/proxy/login"
-	"ringmain/proxy/manykeys"
-	"ringmain/proxy/memory"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/near"
-	"ringmain/proxy/note"
+	"ringmain/proxy/observe"
 	"ringmain/proxy/pubsub"
 	"ringmain/proxy/quorumkeys"
-	"ringmain/proxy/slowlog"
+	"ringmain/proxy/scripts"
 	"ringmain/proxy/tracking"
 	"ringmain/proxy/wait"
 	"ringmain/resp"
@@ -53,7 +51,7 @@ type Session struct {
 	identity
 	traffic
 	login   login.Client
-	memory  memory.Client
+	memory  fairness.MemoryClient
 	written wait.Writes
 
 	// State that few clients have; nil for the others.
@@ -63,15 +61,15 @@ type Session struct {
 	tracking       *tracking.State
 	backlog        *backlog // requests that were read ahead, see readahead.go
 	cluster        *inCluster
-	call           *blocking.Call    // the blocking command that has no reply yet
-	outage         *outage           // while the session waits for a server
-	manyKeys       *manykeys.Request // a request with very many keys that is still arriving
-	function       guards.Call       // for the FCALL that is being executed
+	call           *blocking.Call      // the blocking command that has no reply yet
+	outage         *outage             // while the session waits for a server
+	manyKeys       *fanout.LongRequest // a request with very many keys that is still arriving
+	function       scripts.Call        // for the FCALL that is being executed
 	quorumRequests quorumkeys.Pending
 	writes         near.PendingWrites
 
 	index int32 // the session's index in core.sessions
-	flood flood.Client
+	flood fairness.FloodClient
 
 	mode
 	access accessLevel
@@ -199,7 +197,7 @@ func (s *Session) serve(b []byte) (used, commands int) {
 // incomplete is called when b is only the beginning of a request. If the request has very many keys, the session begins
 // to process those that have arrived. incomplete returns how many bytes of b were processed.
 func (s *Session) incomplete(b []byte) (used int) {
-	if s.parser.Awaits() > manykeys.MinMissing {
+	if s.parser.Awaits() > fanout.MinMissing {
 		if used = s.beginManyKeys(b); used > 0 {
 			s.nextTurn()
 			return used
@@ -221,7 +219,7 @@ func (s *Session) malformed(err error) {
 // countIncomplete counts the memory that an incomplete request takes. size is the number of its bytes that have
 // arrived.
 func (s *Session) countIncomplete(size int) {
-	if size < memory.LongRequest {
+	if size < fairness.LongRequest {
 		return
 	}
 	s.core.watch(s)
@@ -370,9 +368,9 @@ func (s *Session) answerWith(result metric.Result, reply []byte) {
 		s.core.countError(reply)
 	}
 	if s.last != nil && s.core.records.ShouldLog(0) { // the slow log is set to contain every command
-		var n note.Note
+		var n observe.Note
 		n.Keep(s.core.requestText())
-		o := slowlog.Outcome{Failed: result != metric.ResultOK}
+		o := observe.Outcome{Failed: result != metric.ResultOK}
 		if o.Failed {
 			o.Err = errorWord(reply)
 		}

@@ -5,8 +5,7 @@ import (
 
 	"ringmain/internal/metric"
 	"ringmain/proxy/local"
-	"ringmain/proxy/note"
-	"ringmain/proxy/slowlog"
+	"ringmain/proxy/observe"
 )
 
 // requestText returns the current request, or at least its beginning, in the form that clients send.
@@ -14,7 +13,7 @@ func (c *Core) requestText() []byte {
 	if c.request.Raw != nil {
 		return c.request.Raw
 	}
-	c.noteBuffer = note.AppendStart(c.noteBuffer[:0], c.request.Args)
+	c.noteBuffer = observe.AppendStart(c.noteBuffer[:0], c.request.Args)
 	return c.noteBuffer
 }
 
@@ -28,10 +27,10 @@ func (s *Session) delays(sl *slot) local.Delays {
 	return d
 }
 
-// record passes the command of a slot to the slow log and the traces, see slowlog.Loop.Record.
+// record passes the command of a slot to the slow log and the traces, see observe.SlowLog.Record.
 func (s *Session) record(seq uint64, took time.Duration, slow, sample bool) {
 	sl := s.replies.at(seq)
-	o := slowlog.Outcome{Took: took, Delays: s.delays(sl), Failed: sl.result != metric.ResultOK}
+	o := observe.Outcome{Took: took, Delays: s.delays(sl), Failed: sl.result != metric.ResultOK}
 	if o.Failed {
 		o.Err = s.core.slowLog.ErrorOf(sl.received)
 	}

@@ -7,8 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/proxy/note"
-	"ringmain/proxy/traces"
+	"ringmain/proxy/observe"
 )
 
 // slowlog returns the arguments of the newest entry in the slow log, and the number of entries.
@@ -40,7 +39,7 @@ func TestSlowLogShortensArguments(t *testing.T) {
 	many := strings.TrimSpace(strings.Repeat("k ", 40))
 	for request, want := range map[string]string{
 		"GET a\r\n": "GET a",
-		"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$300\r\n" + long + "\r\n": "SET a " + long[:note.Size-len("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$300\r\n")] + "... (199 more bytes)",
+		"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$300\r\n" + long + "\r\n": "SET a " + long[:observe.NoteSize-len("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$300\r\n")] + "... (199 more bytes)",
 		"DEL " + many + "\r\n": "DEL " + strings.Repeat("k ", 16) + "... (24 more arguments)",
 		"BLPOP a 0\r\n":        "",
 		"NOSUCH a\r\n":         "",
@@ -117,7 +116,7 @@ func TestSlowLogSaysWhichServerWasSlow(t *testing.T) {
 }
 
 // traced returns the traces of what the scene's client has done so far.
-func (sc *scene) traced(q *traces.Queue) (all []string) {
+func (sc *scene) traced(q *observe.TraceQueue) (all []string) {
 	sc.Helper()
 	for {
 		select {
@@ -129,9 +128,9 @@ func (sc *scene) traced(q *traces.Queue) (all []string) {
 	}
 }
 
-func (sc *scene) traces(slow bool, sample float64) *traces.Queue {
+func (sc *scene) traces(slow bool, sample float64) *observe.TraceQueue {
 	sc.Helper()
-	q := traces.NewQueue(slow, sample, &traces.Counts{})
+	q := observe.NewTraceQueue(slow, sample, &observe.TraceCounts{})
 	cfg := *sc.core.Config
 	cfg.Traces = q
 	sc.core.Reconfigure(&cfg)
@@ -152,7 +151,7 @@ func TestSlowCommandsAndSamplesAreTraced(t *testing.T) {
 			server.Data([]byte("*-1\r\n"))
 		}
 	}
-	slow := `lpush "` + long[:note.Size-len("*3\r\n$5\r\nLPUSH\r\n$200\r\n")] + `... (94 more bytes)" a WRONGTYPE true 10ms`
+	slow := `lpush "` + long[:observe.NoteSize-len("*3\r\n$5\r\nLPUSH\r\n$200\r\n")] + `... (94 more bytes)" a WRONGTYPE true 10ms`
 	for _, test := range []struct {
 		slow   bool
 		sample float64

@@ -4,7 +4,6 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/fanout"
-	"ringmain/proxy/merge"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
@@ -52,7 +51,7 @@ func (s *Session) split(cmd *command.Command, r *resp.Request, size int) (done b
 func (s *Session) sendSplit(cmd *command.Command, name []byte, args [][]byte, step int, place func(int) router.Place, size int) {
 	c := s.core
 	groups := c.split.Groups()
-	m := merge.New(s.host(), s.openSlot(size), cmd, groups)
+	m := fanout.NewMerge(s.host(), s.openSlot(size), cmd, groups)
 	if cmd.Policy == command.MultiGet {
 		for i := range c.split.Keys() {
 			m.How.Order = append(m.How.Order, int32(c.split.GroupOf(i)))
@@ -78,7 +77,7 @@ func (s *Session) sendSplit(cmd *command.Command, name []byte, args [][]byte, st
 }
 
 // sendGroup sends the request for one group of keys to its place.
-func (s *Session) sendGroup(m *merge.Merge, group int, p router.Place, request []byte) {
+func (s *Session) sendGroup(m *fanout.Merge, group int, p router.Place, request []byte) {
 	s.rememberWrite(m.Cmd, p)
 	conn, to, keys := s.connTo(p), backend.Receiver(m), len(s.core.split.KeysOf(group))
 	s.tracking.SendCaching(conn)
@@ -108,10 +107,10 @@ func (s *Session) allInOrder(n int, place func(int) router.Place) bool {
 	return true
 }
 
-// Merges implements merge.Session.
-func (h *host) Merges() *merge.Loop { return &h.core.merges }
+// Merges implements fanout.MergeSession.
+func (h *host) Merges() *fanout.Loop { return &h.core.merges }
 
-// CountHeld implements merge.Session.
+// CountHeld implements fanout.MergeSession.
 func (h *host) CountHeld(n int) {
 	if h.heldReplies += n; n > 0 {
 		h.core.watch(h.session())

@@ -1,6 +1,6 @@
 package proxy
 
-import "ringmain/proxy/memory"
+import "ringmain/proxy/fairness"
 
 // waitReasons is a set of reasons why a session does not process its client's input at the moment.
 type waitReasons uint8
@@ -54,7 +54,7 @@ func (s *Session) resume() {
 // limitReadAhead is called while the session is suspended. unprocessed is the number of bytes that have arrived from
 // the client, but were not processed. If there are too many, Ringmain stops reading from the client.
 func (s *Session) limitReadAhead(unprocessed int) {
-	if unprocessed > memory.MaxReadAhead {
+	if unprocessed > fairness.MaxReadAhead {
 		s.conn.Pause()
 	}
 }

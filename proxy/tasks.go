@@ -2,7 +2,7 @@ package proxy
 
 import (
 	"ringmain/internal/ioloop"
-	"ringmain/proxy/merge"
+	"ringmain/proxy/fanout"
 )
 
 // Processing a request with very many keys takes long. So the loop does this work in slices, and serves other clients
@@ -12,7 +12,7 @@ import (
 const maxSlices = 3
 
 // addTask adds a task. The loop begins with it in the next iteration.
-func (c *Core) addTask(t merge.Task) {
+func (c *Core) addTask(t fanout.Task) {
 	c.tasks = append(c.tasks, t)
 	c.scheduleNext()
 }
@@ -36,7 +36,7 @@ type schedule struct {
 	// backlogs has the sessions that will continue with their backlog in the next iteration. There are two lists, which
 	// runNext swaps each time: while it goes through one of them, sessions are added to the other.
 	backlogs, otherBacklogs []*Session
-	tasks                   []merge.Task
+	tasks                   []fanout.Task
 	nextTimer               ioloop.Timer
 }
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/proxy/merge"
+	"ringmain/proxy/fanout"
 	"ringmain/router"
 )
 
@@ -29,14 +29,14 @@ func TestLongMergedReplyDoesNotDelayOtherClients(t *testing.T) {
 	f := newPoolScene(t, 2)
 	other := f.newClient(2)
 	f.sends("KEYS *\r\nPING\r\n")
-	whole := f.answersKEYS(5*merge.SliceUnits) + "+PONG\r\n"
+	whole := f.answersKEYS(5*fanout.SliceUnits) + "+PONG\r\n"
 	got, iterations := "", 0
 	for ; len(got) < len(whole); iterations++ {
 		if iterations > 100 {
 			t.Fatalf("only %d of %d bytes have arrived", len(got), len(whole))
 		}
 		part := f.client.takeOutput()
-		if n := strings.Count(part, "$"); n > merge.SliceUnits {
+		if n := strings.Count(part, "$"); n > fanout.SliceUnits {
 			t.Errorf("%d keys were sent in one iteration", n)
 		}
 		got += part
@@ -55,7 +55,7 @@ func TestLongMergedReplyDoesNotDelayOtherClients(t *testing.T) {
 func TestDisconnectEndsTask(t *testing.T) {
 	f := newPoolScene(t, 1)
 	f.sends("KEYS *\r\n")
-	f.answers(0, fmt.Sprintf("*%d\r\n%s", 2*merge.SliceUnits, strings.Repeat("$1\r\nx\r\n", 2*merge.SliceUnits)))
+	f.answers(0, fmt.Sprintf("*%d\r\n%s", 2*fanout.SliceUnits, strings.Repeat("$1\r\nx\r\n", 2*fanout.SliceUnits)))
 	if len(f.core.tasks) != 1 {
 		t.Fatalf("%d tasks", len(f.core.tasks))
 	}

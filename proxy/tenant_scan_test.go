@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/proxy/wholepool"
+	"ringmain/proxy/fanout"
 )
 
 func TestTenantDBSIZECountsAllPages(t *testing.T) {
@@ -43,7 +43,7 @@ func TestTenantDBSIZEFailsOnTimeoutOrServerError(t *testing.T) {
 	sc.sends("DBSIZE\r\n")
 	sc.loop.now = sc.loop.now.Add(sc.core.Backends[0].Slow + time.Millisecond)
 	sc.server("*2\r\n$2\r\n17\r\n*0\r\n")
-	sc.gets(wholepool.ErrTenantScan)
+	sc.gets(fanout.ErrTenantScan)
 	for reply, want := range map[string]string{
 		"-NOPERM no\r\n":                "-NOPERM no\r\n",
 		"+OK\r\n":                       "-ERR a server's reply to SCAN is of the wrong type\r\n",

@@ -2,11 +2,11 @@ package proxy
 
 import (
 	"ringmain/internal/command"
+	"ringmain/proxy/fairness"
 	"ringmain/proxy/local"
-	"ringmain/proxy/memory"
-	"ringmain/proxy/mixed"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/quorumkeys"
+	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
@@ -28,13 +28,13 @@ func (h *host) SetTransaction(tx *multi.Transaction) {
 
 func (h *host) CountQueued(n int) {
 	h.core.queuedBytes += n
-	if h.tx.Size >= memory.LongRequest {
+	if h.tx.Size >= fairness.LongRequest {
 		h.WatchMemory()
 	}
 	h.core.memory.Grew(n)
 }
 
-func (h *host) Checker() mixed.Checker          { return h.session().checker() }
+func (h *host) Checker() scripts.Checker        { return h.session().checker() }
 func (h *host) Quorum() quorumkeys.Client       { return h.session().quorum() }
 func (h *host) Limits() *resp.Limits            { return &h.core.Limits.Request }
 func (h *host) CurrentEdit() session.Edit       { return h.session().bound(h.currentEdit) }
@@ -42,8 +42,8 @@ func (h *host) ServerSettings() *local.Settings { return h.core.settings.Current
 func (h *host) AnyPlace() router.Place          { return h.session().anyPlace() }
 func (h *host) InOrder(p router.Place) bool     { return h.session().inOrder(p) }
 
-func (h *host) SampleKey(seq uint64, tx *multi.Transaction) {
-	h.replies.at(seq).key = h.core.hotKeys.ChooseQueued(tx)
+func (h *host) SampleKey(seq uint64, cmd *command.Command, request []byte, commands int) {
+	h.replies.at(seq).key = h.core.hotKeys.ChooseQueued(cmd, request, commands)
 }
 
 func (h *host) AppendLocal(dst []byte, tx *multi.Transaction, q *multi.Queued) []byte {

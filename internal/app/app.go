@@ -22,8 +22,8 @@ import (
 	"ringmain/internal/pools"
 	"ringmain/internal/quorums"
 	"ringmain/proxy"
+	"ringmain/proxy/fairness"
 	"ringmain/proxy/local"
-	"ringmain/proxy/memory"
 	"ringmain/proxy/users"
 )
 
@@ -214,7 +214,7 @@ func (a *App) fail(err error) {
 }
 
 // answers returns the data that package local needs for its replies to INFO and similar commands.
-func (a *App) answers(used *memory.Shared, peers *proxy.Peers) *local.Answers {
+func (a *App) answers(used *fairness.Memory, peers *proxy.Peers) *local.Answers {
 	return &local.Answers{
 		Version: Version, RedisVersion: a.pools.RedisVersion, Incarnation: a.incarnation, Started: a.started,
 		Port: a.port(), Parameters: a.parameters(a.cfg()), Records: a.records(), Clients: a.clients, Connections: a.nextID.last.Load,

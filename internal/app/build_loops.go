@@ -10,13 +10,13 @@ import (
 	"ringmain/internal/pools"
 	"ringmain/internal/quorums"
 	"ringmain/proxy"
-	"ringmain/proxy/memory"
+	"ringmain/proxy/fairness"
 	"ringmain/resp"
 )
 
 // buildLoops creates and starts the event loops.
 func (a *App) buildLoops() error {
-	used := memory.NewShared(int(a.cfg().Limits.Memory), a.cfg().Loops)
+	used := fairness.NewMemory(int(a.cfg().Limits.Memory), a.cfg().Loops)
 	peers := &a.peers
 	exporter, err := a.newExporter(a.cfg())
 	if err != nil {

@@ -2,7 +2,7 @@ package app
 
 import (
 	"ringmain/internal/admin/preview"
-	"ringmain/proxy/mixed"
+	"ringmain/proxy/scripts"
 )
 
 // Preview returns what Reload would change, as a *preview.Preview. Any goroutine may call it. A preview needs much CPU
@@ -37,7 +37,7 @@ func (a *App) Preview() (any, error) {
 	return p, nil
 }
 
-func keyUses(findings []mixed.Finding) (uses []preview.KeyUse) {
+func keyUses(findings []scripts.Finding) (uses []preview.KeyUse) {
 	for _, f := range findings {
 		uses = append(uses, preview.KeyUse{Pool: f.Pool, Kind: f.Kind.String(), Name: f.Name, Detail: f.Detail, Count: f.Count})
 	}

@@ -11,7 +11,7 @@ import (
 	"ringmain/internal/pools"
 	"ringmain/internal/quorums"
 	"ringmain/internal/tracing"
-	"ringmain/proxy/traces"
+	"ringmain/proxy/observe"
 )
 
 // prepared has everything that a new configuration needs and that can fail. Either apply uses it, or discard releases it.
@@ -120,7 +120,7 @@ func (a *App) useSettings(next *config.Config) {
 }
 
 // reconfigureLoops makes all event loops use the limits and accounts of a configuration.
-func (a *App) reconfigureLoops(next *config.Config, queue *traces.Queue) {
+func (a *App) reconfigureLoops(next *config.Config, queue *observe.TraceQueue) {
 	cfg, answers := *a.proxy, *a.proxy.Local // copies, because the event loops still use the originals
 	answers.Parameters = a.parameters(next)
 	cfg.Limits, cfg.Local, cfg.Traces = clientLimits(next), &answers, queue

@@ -7,12 +7,12 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/tracing"
-	"ringmain/proxy/traces"
+	"ringmain/proxy/observe"
 )
 
 // tracer sends traces of commands if tracing is configured.
 type tracer struct {
-	counts   traces.Counts
+	counts   observe.TraceCounts
 	exporter *tracing.Exporter  // nil if tracing is not configured
 	stop     context.CancelFunc // ends the exporter
 }

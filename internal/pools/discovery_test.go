@@ -19,8 +19,8 @@ import (
 	"ringmain/internal/testkit/sentineltest"
 	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
+	"ringmain/proxy/fairness"
 	"ringmain/proxy/local"
-	"ringmain/proxy/memory"
 )
 
 // parsed returns the configuration with this text.
@@ -58,7 +58,7 @@ func runPools(t *testing.T, text string) *Pools {
 		t.Fatal(err)
 	}
 	shared := &proxy.Config{
-		Local: &local.Answers{Records: local.NewRecords(0, 0, 0)}, Memory: memory.NewShared(int(cfg.Limits.Memory), cfg.Loops),
+		Local: &local.Answers{Records: local.NewRecords(0, 0, 0)}, Memory: fairness.NewMemory(int(cfg.Limits.Memory), cfg.Loops),
 		Peers: &proxy.Peers{}, Log: log,
 	}
 	all.Configure(shared)

@@ -13,8 +13,8 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/serverinfo"
+	"ringmain/proxy/fanout"
 	"ringmain/proxy/scripts"
-	"ringmain/proxy/wholepool"
 )
 
 // scriptsTimeout limits the time for MissingScripts.
@@ -26,7 +26,7 @@ func (all *Pools) MissingScripts(ctx context.Context, next *config.Config, known
 	ctx, cancel := context.WithTimeout(ctx, scriptsTimeout)
 	defer cancel()
 	known = slices.Clone(known)
-	for _, text := range append(topology.Scripts(), wholepool.FlushHome, direct.TrialScript) {
+	for _, text := range append(topology.Scripts(), fanout.FlushHome, direct.TrialScript) {
 		digest := scripts.DigestOf([]byte(text))
 		known = append(known, string(digest[:]))
 	}

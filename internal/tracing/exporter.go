@@ -11,7 +11,7 @@ import (
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
 
 	"ringmain/internal/config"
-	"ringmain/proxy/traces"
+	"ringmain/proxy/observe"
 )
 
 const (
@@ -36,8 +36,8 @@ type Process struct{ Version, Instance string }
 // Exporter sends traces to a collector. Its settings never change: if a reload changes the settings, Ringmain creates a
 // new Exporter.
 type Exporter struct {
-	queue    *traces.Queue
-	counts   *traces.Counts
+	queue    *observe.TraceQueue
+	counts   *observe.TraceCounts
 	log      *slog.Logger
 	endpoint string
 	otlp     *otlptrace.Exporter
@@ -50,7 +50,7 @@ type Exporter struct {
 }
 
 // New returns an Exporter, or nil if no commands are traced. It starts nothing. The Exporter updates counts.
-func New(cfg *config.Tracing, of Process, counts *traces.Counts, log *slog.Logger) (*Exporter, error) {
+func New(cfg *config.Tracing, of Process, counts *observe.TraceCounts, log *slog.Logger) (*Exporter, error) {
 	if cfg.Endpoint == "" || !cfg.Slow && cfg.Sample == 0 {
 		return nil, nil
 	}
@@ -59,13 +59,13 @@ func New(cfg *config.Tracing, of Process, counts *traces.Counts, log *slog.Logge
 		return nil, err
 	}
 	return &Exporter{
-		queue: traces.NewQueue(cfg.Slow, cfg.Sample, counts), counts: counts, log: log, endpoint: cfg.URL(),
+		queue: observe.NewTraceQueue(cfg.Slow, cfg.Sample, counts), counts: counts, log: log, endpoint: cfg.URL(),
 		otlp: otlptrace.NewUnstarted(client), spans: newSpans(of, log), wait: interval,
 	}, nil
 }
 
 // Queue returns the queue for the event loops. It is nil if e is nil.
-func (e *Exporter) Queue() *traces.Queue {
+func (e *Exporter) Queue() *observe.TraceQueue {
 	if e == nil {
 		return nil
 	}

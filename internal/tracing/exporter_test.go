@@ -24,14 +24,14 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/config"
 	"ringmain/proxy/local"
-	"ringmain/proxy/traces"
+	"ringmain/proxy/observe"
 )
 
 var process = Process{Version: "1.2.3", Instance: "me"}
 
 // traced returns a slow GET that has failed.
-func traced() *traces.Command {
-	return &traces.Command{
+func traced() *observe.Trace {
+	return &observe.Trace{
 		Execution: local.Execution{
 			Command: command.ByName([]byte("get")), Ended: time.Unix(1000, 0), Took: 90 * time.Millisecond, Client: "[::1]:5000", Name: "web",
 			Delays: local.Delays{Server: "a", Queued: 30 * time.Millisecond, Served: 20 * time.Millisecond, Unread: 7},
@@ -92,7 +92,7 @@ func TestTraceReachesCollectorWithTLSAndHeaders(t *testing.T) {
 		t.Fatal(err)
 	}
 	var log strings.Builder
-	counts := &traces.Counts{}
+	counts := &observe.TraceCounts{}
 	e, err := New(&cfg.Tracing, process, counts, slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil {
 		t.Fatal(err)
@@ -141,13 +141,13 @@ func (f *fakeCollector) UploadTraces(ctx context.Context, list []*tracepb.Resour
 
 // running runs an exporter with a fake collector in a bubble of synctest, whose clock only moves while all goroutines wait.
 // It returns when the exporter has ended.
-func running(t *testing.T, answer func(context.Context) error, during func(*traces.Queue, *fakeCollector)) (f *fakeCollector, counts *traces.Counts, log string, took time.Duration) {
+func running(t *testing.T, answer func(context.Context) error, during func(*observe.TraceQueue, *fakeCollector)) (f *fakeCollector, counts *observe.TraceCounts, log string, took time.Duration) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		var lines strings.Builder
 		logger := slog.New(slog.NewTextHandler(&lines, nil))
-		f, counts = &fakeCollector{answer: answer, began: time.Now()}, &traces.Counts{}
-		e := &Exporter{queue: traces.NewQueue(true, 0, counts), counts: counts, log: logger, otlp: otlptrace.NewUnstarted(f), spans: newSpans(process, logger), wait: interval}
+		f, counts = &fakeCollector{answer: answer, began: time.Now()}, &observe.TraceCounts{}
+		e := &Exporter{queue: observe.NewTraceQueue(true, 0, counts), counts: counts, log: logger, otlp: otlptrace.NewUnstarted(f), spans: newSpans(process, logger), wait: interval}
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan struct{})
 		go func() {
@@ -164,8 +164,8 @@ func running(t *testing.T, answer func(context.Context) error, during func(*trac
 	return f, counts, log, took
 }
 
-func get() *traces.Command {
-	return &traces.Command{Execution: local.Execution{Command: command.ByName([]byte("get")), Ended: time.Now()}}
+func get() *observe.Trace {
+	return &observe.Trace{Execution: local.Execution{Command: command.ByName([]byte("get")), Ended: time.Now()}}
 }
 
 func TestCollectorThatFailsGetsTheTracesLater(t *testing.T) {
@@ -175,7 +175,7 @@ func TestCollectorThatFailsGetsTheTracesLater(t *testing.T) {
 			return &refusal{http.StatusServiceUnavailable}
 		}
 		return nil
-	}, func(q *traces.Queue, f *fakeCollector) {
+	}, func(q *observe.TraceQueue, f *fakeCollector) {
 		q.Add(get())
 		<-time.After(time.Minute)
 	})
@@ -188,7 +188,7 @@ func TestCollectorThatFailsGetsTheTracesLater(t *testing.T) {
 }
 
 func TestTracesAreDroppedIfCollectorStaysDown(t *testing.T) {
-	f, counts, log, took := running(t, func(context.Context) error { return errors.New("connection refused") }, func(q *traces.Queue, f *fakeCollector) {
+	f, counts, log, took := running(t, func(context.Context) error { return errors.New("connection refused") }, func(q *observe.TraceQueue, f *fakeCollector) {
 		for range 100_000 {
 			q.Add(get())
 		}
@@ -204,7 +204,7 @@ func TestTracesAreDroppedIfCollectorStaysDown(t *testing.T) {
 }
 
 func TestInvalidTracesAreSentOnce(t *testing.T) {
-	f, counts, _, _ := running(t, func(context.Context) error { return &refusal{http.StatusBadRequest} }, func(q *traces.Queue, f *fakeCollector) {
+	f, counts, _, _ := running(t, func(context.Context) error { return &refusal{http.StatusBadRequest} }, func(q *observe.TraceQueue, f *fakeCollector) {
 		q.Add(get())
 		<-time.After(time.Hour)
 	})
@@ -217,7 +217,7 @@ func TestCollectorThatHangsDelaysTheEndOnlyALittle(t *testing.T) {
 	_, counts, _, took := running(t, func(ctx context.Context) error {
 		<-ctx.Done()
 		return ctx.Err()
-	}, func(q *traces.Queue, f *fakeCollector) {
+	}, func(q *observe.TraceQueue, f *fakeCollector) {
 		for range 2000 {
 			q.Add(get())
 		}

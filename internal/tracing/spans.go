@@ -15,7 +15,7 @@ import (
 	semconv "go.opentelemetry.io/otel/semconv/v1.45.0"
 	"go.opentelemetry.io/otel/trace"
 
-	"ringmain/proxy/traces"
+	"ringmain/proxy/observe"
 )
 
 // spans creates the spans of commands and collects them. It implements sdk.SpanProcessor, and only one goroutine uses it.
@@ -66,7 +66,7 @@ const (
 
 // add adds a span for a command, and a child span for each phase: the wait for the server, and the time of the server
 // itself.
-func (s *spans) add(c *traces.Command) {
+func (s *spans) add(c *observe.Trace) {
 	s.commands++
 	started := c.Ended.Add(-c.Took)
 	ctx, span := s.tracer.Start(context.Background(), operation(c), trace.WithTimestamp(started), trace.WithSpanKind(trace.SpanKindClient),
@@ -100,11 +100,11 @@ func (s *spans) addPhase(ctx context.Context, name string, from, to time.Time) {
 }
 
 // operation returns the name of a command, such as GET or CONFIG SET.
-func operation(c *traces.Command) string {
+func operation(c *observe.Trace) string {
 	return strings.ToUpper(strings.ReplaceAll(c.Command.Name, "|", " "))
 }
 
-func attributesOf(c *traces.Command) []attribute.KeyValue {
+func attributesOf(c *observe.Trace) []attribute.KeyValue {
 	all := []attribute.KeyValue{semconv.DBSystemNameRedis, semconv.DBOperationName(operation(c))}
 	if c.Key != nil {
 		all = append(all, keyAttribute.String(text(string(c.Key))))

@@ -12,8 +12,8 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
+	"ringmain/proxy/cluster"
 	"ringmain/proxy/dedicated"
-	"ringmain/proxy/redirect"
 	"ringmain/proxy/session"
 	"ringmain/proxy/tracking"
 	"ringmain/resp"
@@ -28,7 +28,7 @@ type Session interface {
 	Conns() *dedicated.Conns
 	// Tracking returns the state of CLIENT TRACKING, or nil.
 	Tracking() *tracking.State
-	Redirects() redirect.Client
+	Redirects() cluster.Client
 	// Received returns how many bytes of the reply for a slot have arrived.
 	Received(seq uint64) int
 	// SetCall tells the session its blocking command, or nil when this has ended.
@@ -208,10 +208,10 @@ func (c *Call) interruptedBy(reply []byte) bool {
 	case demoted || backend.ReadOnly(reply) && c.expectsPrimary():
 		c.demoted = true
 		c.drop() // the server may be about to close it
-		c.retry(redirect.MinPause)
+		c.retry(cluster.MinPause)
 	case backend.Unavailable(reply) && !backend.ReadOnly(reply):
 		c.release()
-		c.retry(redirect.MaxPause)
+		c.retry(cluster.MaxPause)
 	case bytes.HasPrefix(reply, []byte("-UNBLOCKED ")) && c.conn.Draining():
 		c.release()
 		c.retry(0)
@@ -249,7 +249,7 @@ func (c *Call) Failed(seq uint64, f *backend.Failure) {
 	case c.lastRead:
 		c.timeOut()
 	default:
-		c.retry(redirect.MinPause)
+		c.retry(cluster.MinPause)
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
-	"ringmain/proxy/redirect"
+	"ringmain/proxy/cluster"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -82,7 +82,7 @@ func (c *Call) await(p router.Place) {
 		c.timeOut()
 		return
 	}
-	c.pause(redirect.MaxPause)
+	c.pause(cluster.MaxPause)
 	if !c.ended() {
 		c.ticket = server.Wait(c)
 	}
@@ -102,8 +102,8 @@ func (c *Call) follow(r *backend.Redirect) {
 		c.redirected = true
 		c.origin = c.home.Server
 	}
-	redirect.Learn(s.Servers(), c.home.Server, r)
-	pause := redirect.MinPause
+	cluster.Learn(s.Servers(), c.home.Server, r)
+	pause := cluster.MinPause
 	if r.Kind == backend.Ask && s.Servers().Snapshot().NodeAt(c.home.Server, r.Address) >= 0 {
 		c.ask = r.Address
 		pause = 0
@@ -116,7 +116,7 @@ func (c *Call) follow(r *backend.Redirect) {
 }
 
 // accepted reports whether the server had the latest attempt for a while.
-func (c *Call) accepted() bool { return c.s.Loop().Elapsed()-c.sentAt > redirect.MaxPause }
+func (c *Call) accepted() bool { return c.s.Loop().Elapsed()-c.sentAt > cluster.MaxPause }
 
 // retry is called when a server has got an attempt, and has changed nothing.
 func (c *Call) retry(pause time.Duration) {
@@ -141,7 +141,7 @@ func (c *Call) goOn(pause time.Duration) {
 		c.pause(pause)
 	default:
 		waited := c.s.Loop().Elapsed() - c.pausedSince
-		c.pause(min(max(pause, waited/4), redirect.MaxPause))
+		c.pause(min(max(pause, waited/4), cluster.MaxPause))
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/proxy/redirect"
+	"ringmain/proxy/cluster"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -130,7 +130,7 @@ func (q *endsQuery) done() {
 		return
 	}
 	if q.failed {
-		c.goOn(redirect.MinPause)
+		c.goOn(cluster.MinPause)
 		return
 	}
 	args := c.args()

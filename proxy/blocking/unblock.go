@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"ringmain/internal/backend"
-	"ringmain/proxy/redirect"
+	"ringmain/proxy/cluster"
 	"ringmain/resp"
 )
 
@@ -69,7 +69,7 @@ func (c *Call) unblock(reason string, report func(int64), try int) {
 		case found == 1:
 			report(found)
 		case found == 0 && moves && !c.ended() && try < maxUnblockTries:
-			c.s.Loop().After(redirect.MinPause, func() { c.unblock(reason, report, try+1) })
+			c.s.Loop().After(cluster.MinPause, func() { c.unblock(reason, report, try+1) })
 		default:
 			c.reason = ""
 			report(found)

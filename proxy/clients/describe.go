@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/proxy/fairness"
 	"ringmain/proxy/local"
-	"ringmain/proxy/memory"
 	"ringmain/proxy/pubsub"
 	"ringmain/proxy/users"
 )
@@ -31,7 +31,7 @@ type Status struct {
 	Queued     int // commands after MULTI; -1 outside a transaction
 	Input      int // bytes that were not processed yet
 	Pending    int // replies
-	Memory     memory.Usage
+	Memory     fairness.Usage
 
 	Monitoring, InMulti, Blocked, Tracking, Closing bool
 }

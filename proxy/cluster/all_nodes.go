@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
-	"ringmain/proxy/redirect"
 	"ringmain/router"
 )
 
@@ -78,7 +77,7 @@ func (c *nodeCheck) answered(q *slotsQuery, places router.PoolPlaces) {
 		if opt.Outdated != nil {
 			opt.Outdated()
 		}
-		loop.After(redirect.MaxPause/2, c.ask)
+		loop.After(MaxPause/2, c.ask)
 	}
 }
 

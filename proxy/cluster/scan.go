@@ -4,7 +4,6 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/session"
-	"ringmain/proxy/wholepool"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -25,22 +24,22 @@ const (
 )
 
 // Scan executes SCAN in a Redis Cluster. A client's cursor is (own * scanMarks + mark) * all.Span + node. Here,
-// node is the number of the node to ask next (see wholepool.ScanNumber), and own is the cursor that this node itself has
+// node is the number of the node to ask next (see fanout.ScanNumber), and own is the cursor that this node itself has
 // returned.
 func Scan(s Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
-	all, places := s.Servers().Snapshot().AllPlaces(s.Scope()), wholepool.KeyPlaces(s)
+	all, places := s.Servers().Snapshot().AllPlaces(s.Scope()), fanout.KeyPlaces(s)
 	number, own, ok := fanout.ParseCursor(r.Args[1], scanMarks*all.Span)
 	switch {
 	case !ok:
 		s.Fail("ERR invalid cursor")
 		return true
 	case places.Count == 0:
-		wholepool.FailNoServers(s, places)
+		fanout.FailNoServers(s, places)
 		return true
 	}
 	mark, node := number/all.Span, number%all.Span
-	at := wholepool.ScanAt(all, places, node)
-	found := wholepool.ScanNumber(all, places.Place(at)) // if node has left the cluster, this is the number of the next node
+	at := fanout.ScanAt(all, places, node)
+	found := fanout.ScanNumber(all, places.Place(at)) // if node has left the cluster, this is the number of the next node
 	inSecond := mark >= secondRound
 	// The first round is over if the client sends the cursor that begins the second one, or if all nodes that still had
 	// to be asked have left the cluster.
@@ -66,7 +65,7 @@ func beginRound(s Session, cmd *command.Command, args [][]byte, mark int, second
 	if ok, done := KnowsAllNodes(s); !ok {
 		return done
 	}
-	places := wholepool.KeyPlaces(s)
+	places := fanout.KeyPlaces(s)
 	if !session.AdmitsAll(s, places.Count, places.Place, size) {
 		return false
 	}
@@ -92,16 +91,16 @@ func beginRound(s Session, cmd *command.Command, args [][]byte, mark int, second
 // the client's cursor, see Scan.
 func scanNode(s Session, seq uint64, cmd *command.Command, args [][]byte, index, mark int, own uint64) {
 	snapshot := s.Servers().Snapshot()
-	all, places := snapshot.AllPlaces(s.Scope()), wholepool.KeyPlaces(s)
+	all, places := snapshot.AllPlaces(s.Scope()), fanout.KeyPlaces(s)
 	place := places.Place(min(index, places.Count-1))
-	cursors := fanout.Cursors{Places: scanMarks * all.Span, Place: mark*all.Span + wholepool.ScanNumber(all, place)}
+	cursors := fanout.Cursors{Places: scanMarks * all.Span, Place: mark*all.Span + fanout.ScanNumber(all, place)}
 	switch {
 	case index+1 < places.Count:
-		cursors.Next = mark*all.Span + wholepool.ScanNumber(all, places.Place(index+1))
+		cursors.Next = mark*all.Span + fanout.ScanNumber(all, places.Place(index+1))
 	case mark < secondRound:
 		cursors.Next = (mark + secondRound) * all.Span
 	}
-	m := wholepool.NewParts(s, seq, cmd, places, 1, func(int) router.Place { return place })
+	m := fanout.NewParts(s, seq, cmd, places, 1, func(int) router.Place { return place })
 	m.How.Cursors = cursors
 	m.Send(func(dst []byte, _ int) []byte { return fanout.AppendScanRequest(dst, args, own) })
 }

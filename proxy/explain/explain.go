@@ -13,12 +13,11 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/proxy/hedge"
 	"ringmain/proxy/locate"
-	"ringmain/proxy/mixed"
 	"ringmain/proxy/near"
 	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/replica"
+	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/proxy/tenant"
 	"ringmain/resp"
@@ -36,7 +35,7 @@ type Session interface {
 	Tenant() *tenant.Tenant
 	// WithPrefix adds this key_prefix to the keys of a request, like tenant.Tenant.Request.
 	WithPrefix(cmd *command.Command, args [][]byte) (out [][]byte, reply tenant.Kind, text string)
-	Checker() mixed.Checker
+	Checker() scripts.Checker
 	Quorum() quorumkeys.Client
 }
 
@@ -45,7 +44,7 @@ type Features struct {
 	Quorums  bool // there are locks or counters
 	Replicas bool // a pool reads from replicas
 	Reader   replica.Reader
-	Hedgers  *hedge.Pools
+	Hedgers  *replica.Hedgers
 	Near     *near.Loop // nil if no pool has a near cache
 }
 

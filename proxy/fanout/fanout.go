@@ -1,5 +1,12 @@
 // Package fanout splits commands with many keys into one command for each server, and merges the replies of the servers
-// into the reply that a single Redis would return. It does no input or output.
+// into the reply that a single Redis would return.
+//
+//   - A Merge collects the replies to the parts of a command, and a Merger, which knows no session, computes the reply.
+//   - A LongRequest distributes the keys of a very long request to the servers while the request is still arriving.
+//   - The files pool_*.go execute the commands that concern all servers of a client's default pool, such as DBSIZE, SCAN and
+//     FLUSHALL. See "Commands for a whole pool" in proxy/DESIGN.md.
+//
+// Everything in this package belongs to the event loop of its session.
 package fanout
 
 import (
@@ -23,7 +30,7 @@ const (
 	OK                   // +OK if all parts succeed
 	Arrays               // an array with all keys that the servers have returned
 	Random               // one random key, see AppendRandomRequest
-	Scan                 // for SCAN: one server's reply, with the client's cursor
+	Page                 // for SCAN: one server's reply, with the client's cursor
 	Same                 // the first reply, if all parts succeed
 	Loaded               // for SCRIPT LOAD: like Same, but servers that are down or busy can be skipped, see Command.Stored
 	Exist                // for SCRIPT EXISTS: an array with 0 or 1 for each script, see Command.Stored
@@ -44,13 +51,13 @@ type Command struct {
 	// OrderRest continues Order if there are very many keys.
 	OrderRest [][]int32
 	// OwnsKey reports whether clients may see a key that the server of a part has returned. The merged reply leaves out
-	// all other keys. OwnsKey is only used if Kind is Arrays, Random, Scan or Union. For Union, it gets the names of
+	// all other keys. OwnsKey is only used if Kind is Arrays, Random, Page or Union. For Union, it gets the names of
 	// channels instead of keys.
 	OwnsKey func(part int, key []byte) bool
 	// If Kind is Patterns, ClientPatterns is the number of different patterns of this process's clients, and OwnPatterns is
 	// how many patterns of this process a server may have counted.
 	ClientPatterns, OwnPatterns int
-	// Cursors converts the server's cursor into the client's, if Kind is Scan.
+	// Cursors converts the server's cursor into the client's, if Kind is Page.
 	Cursors Cursors
 	// Intn returns a random number in [0,n). It is only used if Kind is Random.
 	Intn func(n int64) int64
@@ -127,7 +134,7 @@ func (p *Part) usable(kind Kind) bool {
 	case Arrays, Union:
 		_, _, ok := resp.ArrayHeader(p.firstChunk())
 		return ok
-	case Scan:
+	case Page:
 		n, _, ok := resp.ArrayHeader(p.firstChunk())
 		return ok && n == 2
 	default:

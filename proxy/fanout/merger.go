@@ -15,7 +15,7 @@ type Merger struct {
 
 	nextKey int         // for Values: index in command.Order
 	framer  resp.Framer // finds the end of the current element
-	keys    keyMerger   // for Arrays and Scan
+	keys    keyMerger   // for Arrays and Page
 }
 
 // bytesPerUnit converts the length of an element into units of work, see Step. In the time of one unit, the Merger can
@@ -57,7 +57,7 @@ func (m *Merger) Begin(emit func([]byte), cmd *Command, parts []Part) {
 	case Arrays:
 		m.command = *cmd
 		m.keys = allKeys(parts)
-	case Scan:
+	case Page:
 		m.command = *cmd
 		m.keys = scanPage(emit, cmd, &parts[0])
 	default:

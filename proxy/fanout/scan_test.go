@@ -37,7 +37,7 @@ func TestTooLargeCursorIsError(t *testing.T) {
 		if next, ok := (Cursors{Place: 2, Places: 3}).next(own); ok {
 			t.Errorf("%d on server 2 of 3 became %d", own, next)
 		}
-		got := mergedKeys(Scan, Cursors{Place: 2, Places: 3}, partWith("a", "*2\r\n$20\r\n"+strconv.FormatUint(own, 10)+"\r\n*0\r\n"))
+		got := mergedKeys(Page, Cursors{Place: 2, Places: 3}, partWith("a", "*2\r\n$20\r\n"+strconv.FormatUint(own, 10)+"\r\n*0\r\n"))
 		if !strings.HasPrefix(got, "-ERR node \"a\"") {
 			t.Errorf("the reply is %q", got)
 		}
@@ -64,7 +64,7 @@ func mergedKeys(kind Kind, cursors Cursors, parts ...Part) string {
 }
 
 func TestScanOmitsKeysServedElsewhere(t *testing.T) {
-	got := mergedKeys(Scan, Cursors{Place: 1, Places: 3, Next: 2}, partWith("b", "*2\r\n$1\r\n7\r\n*3\r\n$2\r\nb1\r\n$2\r\na1\r\n$2\r\nb2\r\n"))
+	got := mergedKeys(Page, Cursors{Place: 1, Places: 3, Next: 2}, partWith("b", "*2\r\n$1\r\n7\r\n*3\r\n$2\r\nb1\r\n$2\r\na1\r\n$2\r\nb2\r\n"))
 	if want := "*2\r\n$2\r\n22\r\n*2\r\n$2\r\nb1\r\n$2\r\nb2\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -76,7 +76,7 @@ func TestPiecesOfReplyDoNotAffectResult(t *testing.T) {
 	for first := len("*2\r\n"); first < len(text); first++ {
 		for second := first; second < len(text); second++ {
 			p := Part{Node: "b", Reply: [][]byte{[]byte(text[:first]), []byte(text[first:second]), []byte(text[second:])}}
-			if got := mergedKeys(Scan, Cursors{Place: 1, Places: 3, Next: 2}, p); got != want {
+			if got := mergedKeys(Page, Cursors{Place: 1, Places: 3, Next: 2}, p); got != want {
 				t.Fatalf("cut at %d and %d: %q, want %q", first, second, got, want)
 			}
 		}

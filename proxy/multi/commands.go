@@ -5,8 +5,8 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/proxy/dedicated"
-	"ringmain/proxy/mixed"
 	"ringmain/proxy/quorumkeys"
+	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/proxy/tracking"
 	"ringmain/resp"
@@ -23,7 +23,7 @@ type Session interface {
 	Conns() *dedicated.Conns
 	// Tracking returns the state of CLIENT TRACKING, or nil.
 	Tracking() *tracking.State
-	Checker() mixed.Checker
+	Checker() scripts.Checker
 	Quorum() quorumkeys.Client
 }
 

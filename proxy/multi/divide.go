@@ -4,8 +4,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/locate"
-	"ringmain/proxy/merge"
-	"ringmain/proxy/mixed"
+	"ringmain/proxy/scripts"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -25,7 +24,7 @@ func argumentsPerKey(cmd *command.Command, args [][]byte) int {
 }
 
 // checkDivisible fills keys for a command of a transaction that may be split. Other commands' keys do not matter.
-func (tx *Transaction) checkDivisible(c mixed.Checker, keys *locate.Keys, cmd *command.Command, args [][]byte) {
+func (tx *Transaction) checkDivisible(c scripts.Checker, keys *locate.Keys, cmd *command.Command, args [][]byte) {
 	if argumentsPerKey(cmd, args) == 0 {
 		c.Check(keys, cmd, args)
 	} else {
@@ -110,7 +109,7 @@ func (d *division) partAt(p router.Place) int32 {
 }
 
 // partOf is partAt for the place of a key.
-func (d *division) partOf(c mixed.Checker, key []byte) int32 {
+func (d *division) partOf(c scripts.Checker, key []byte) int32 {
 	part := d.partAt(c.Place(key))
 	if tx := d.parts[part]; !tx.Placed {
 		tx.Placed, d.places = true, append(d.places, tx.Place)
@@ -120,8 +119,8 @@ func (d *division) partOf(c mixed.Checker, key []byte) int32 {
 }
 
 // addPieces gives each part a command with those keys of a request that are at its place.
-func (d *division) addPieces(c mixed.Checker, cmd *command.Command, args [][]byte) {
-	step, p := argumentsPerKey(cmd, args), &pieces{how: fanout.Command{Kind: merge.KindOf(cmd), Writes: cmd.MayWrite()}}
+func (d *division) addPieces(c scripts.Checker, cmd *command.Command, args [][]byte) {
+	step, p := argumentsPerKey(cmd, args), &pieces{how: fanout.Command{Kind: fanout.KindOf(cmd), Writes: cmd.MayWrite()}}
 	byPart := map[int32]int32{}
 	for k := range (len(args) - 1) / step {
 		part := d.partOf(c, args[1+k*step])

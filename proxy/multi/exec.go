@@ -5,10 +5,9 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/cluster"
 	"ringmain/proxy/dedicated"
-	"ringmain/proxy/merge"
-	"ringmain/proxy/mixed"
-	"ringmain/proxy/redirect"
+	"ringmain/proxy/fanout"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/wait"
 	"ringmain/resp"
@@ -18,12 +17,12 @@ import (
 // ExecSession is what EXEC needs from a client's session.
 type ExecSession interface {
 	Session
-	merge.Session
+	fanout.MergeSession
 	// AnyPlace returns a place for a request without keys.
 	AnyPlace() router.Place
 	// InOrder reports whether a request can be sent to p, in a Redis Cluster, now. If not, EXEC must wait.
 	InOrder(p router.Place) bool
-	Redirects() redirect.Client
+	Redirects() cluster.Client
 	// DropCached tells the client to drop all cached values, if it uses CLIENT TRACKING.
 	DropCached()
 	// Writes returns what WAIT knows about the client's writes.
@@ -35,7 +34,7 @@ type ExecSession interface {
 	// ShowQueued shows the commands to all monitors.
 	ShowQueued(tx *Transaction)
 	// SampleKey chooses one of the keys for the statistics of slot seq.
-	SampleKey(seq uint64, tx *Transaction)
+	SampleKey(seq uint64, cmd *command.Command, request []byte, commands int)
 }
 
 // exec executes EXEC. size is the length of its request in bytes.
@@ -51,7 +50,7 @@ func exec(s ExecSession, size int) (done bool) {
 		return true
 	case tx.Refused:
 		End(s)
-		s.Fail(mixed.ErrKeys)
+		s.Fail(scripts.ErrMixedKeys)
 		return true
 	case tx.maySpread(s.Servers().Snapshot()):
 		return execSpread(s, size)

@@ -2,13 +2,14 @@ package multi
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/proxy/redirect"
+	"ringmain/proxy/cluster"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 )
@@ -34,7 +35,7 @@ type execution struct {
 	head     []byte
 	// node sends the transaction again after a redirect. It is nil if this is not possible. redirect is the first
 	// redirect that the server returned before EXEC.
-	node     *redirect.Request
+	node     *cluster.Request
 	redirect *backend.Failure
 }
 
@@ -61,7 +62,7 @@ func (x *execution) announce(conn *backend.Conn) {
 	if tx.Place.HashSlot != 0 {
 		s.Redirects().SentKeys(tx.Place, 2) // 2 means several keys
 		if tx.Dedicated == nil {
-			x.node = &redirect.Request{Resender: x}
+			x.node = &cluster.Request{Resender: x}
 			x.node.Begin(s.Redirects(), tx.Place)
 			s.Redirects().CountCopy(len(tx.Raw))
 		}
@@ -78,11 +79,24 @@ func (x *execution) openSlot(size int) {
 	s := x.s
 	x.slot = s.OpenSlot(size + len(x.tx.Raw))
 	s.SetEdit(x.slot, x.Edit())
-	s.SampleKey(x.slot, x.tx)
+	x.sampleKey()
 	if x.suspends() {
 		s.Suspend() // later commands must not be executed before those that Ringmain answers itself
 	}
 	s.SetTransaction(nil)
+}
+
+// sampleKey chooses a command of the transaction at random, and then one of the command's keys, for the statistics of the slot.
+// It chooses no key if Ringmain answers this command itself, or if the command publishes a message.
+func (x *execution) sampleKey() {
+	tx := x.tx
+	if len(tx.Queued) == 0 {
+		return
+	}
+	q := &tx.Queued[rand.IntN(len(tx.Queued))]
+	if !q.Local() && q.Publish == nil {
+		x.s.SampleKey(x.slot, q.Cmd, tx.Request(q), len(tx.Queued))
+	}
 }
 
 // suspends reports whether the client's later commands must wait for the reply to EXEC.
@@ -100,7 +114,7 @@ func (x *execution) Send(conn *backend.Conn) {
 	}
 }
 
-// LoadScripts implements redirect.Resender.
+// LoadScripts implements cluster.Resender.
 func (x *execution) LoadScripts(conn *backend.Conn) {
 	for _, script := range x.tx.Scripts {
 		if !script.LoadedOn(conn) {
@@ -109,7 +123,7 @@ func (x *execution) LoadScripts(conn *backend.Conn) {
 	}
 }
 
-// SendAgain implements redirect.Resender. It also sends the transaction for the first time.
+// SendAgain implements cluster.Resender. It also sends the transaction for the first time.
 func (x *execution) SendAgain(conn *backend.Conn) {
 	tx := x.tx
 	if tx.Asked != nil { // one ASKING is enough for the whole transaction
@@ -208,13 +222,13 @@ func (x *execution) redirected(f *backend.Failure) {
 	x.to.Reply(x.slot, resp.AppendNullArray(nil, x.s.Client().Protocol), true)
 }
 
-// Uses implements redirect.Resender.
+// Uses implements cluster.Resender.
 func (x *execution) Uses(key []byte) (used bool) {
 	x.tx.EachServerCommand(func(cmd *command.Command, args [][]byte) { used = used || cmd.HasKey(args, key) })
 	return used
 }
 
-// GiveUp implements redirect.Resender.
+// GiveUp implements cluster.Resender.
 func (x *execution) GiveUp(f *backend.Failure) {
 	x.head = nil // the reply may have begun
 	x.release(false)

@@ -4,10 +4,8 @@ import (
 	"bytes"
 
 	"ringmain/internal/command"
-	"ringmain/proxy/guards"
 	"ringmain/proxy/local"
 	"ringmain/proxy/locate"
-	"ringmain/proxy/mixed"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/resp"
@@ -24,7 +22,7 @@ type QueueSession interface {
 	// ServerSettings returns the servers' settings if the current command needs them, or else nil.
 	ServerSettings() *local.Settings
 	// PlanScript says how a valid call of a script or function is sent. It can change CurrentEdit.
-	PlanScript(keys locate.Keys, cmd *command.Command, args [][]byte) guards.Plan
+	PlanScript(keys locate.Keys, cmd *command.Command, args [][]byte) scripts.Plan
 	// Message returns the Message for a PUBLISH or SPUBLISH. It keeps channel.
 	Message(cmd *command.Command, channel []byte) Message
 }
@@ -94,7 +92,7 @@ func queueWithKeys(s QueueSession, cmd *command.Command, r *resp.Request) {
 
 // checkWhole fills keys for a command of a transaction that must run at one place. It returns false if strict_keys
 // refuses the transaction, which a Redis Cluster only says on EXEC.
-func (tx *Transaction) checkWhole(s Session, c mixed.Checker, keys *locate.Keys, cmd *command.Command, args [][]byte) bool {
+func (tx *Transaction) checkWhole(s Session, c scripts.Checker, keys *locate.Keys, cmd *command.Command, args [][]byte) bool {
 	c.Check(keys, cmd, args)
 	tx.whole = tx.whole || keys.Found
 	switch {
@@ -113,7 +111,7 @@ func (tx *Transaction) checkWhole(s Session, c mixed.Checker, keys *locate.Keys,
 }
 
 // queueScript adds a valid call of a script or function to the transaction.
-func queueScript(s QueueSession, plan guards.Plan, cmd *command.Command, r *resp.Request) {
+func queueScript(s QueueSession, plan scripts.Plan, cmd *command.Command, r *resp.Request) {
 	tx, sent := s.Transaction(), r
 	if plan.Failure != nil {
 		tx.Abort()

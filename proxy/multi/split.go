@@ -10,7 +10,6 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/fanout"
-	"ringmain/proxy/merge"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
@@ -57,10 +56,10 @@ func (d *division) ready(s ExecSession, tx *Transaction) bool {
 	return session.AdmitsAll(s, len(d.parts), d.place, len(tx.Raw))
 }
 
-// split is a transaction whose parts have been sent. A merge.Merge collects their replies, and split stands in for its
+// split is a transaction whose parts have been sent. A fanout.Merge collects their replies, and split stands in for its
 // session. So whole gets the reply that one server would have sent, and adds those of local commands and messages.
 type split struct {
-	merge.Session
+	fanout.MergeSession
 	whole   *execution // sends only the messages
 	parts   []*execution
 	sources []source
@@ -69,7 +68,7 @@ type split struct {
 // sendSplit sends each part as a transaction of its own.
 func sendSplit(s ExecSession, d *division, size int) {
 	tx := s.Transaction()
-	t := &split{Session: s, whole: newExecution(s, tx, s), sources: d.sources}
+	t := &split{MergeSession: s, whole: newExecution(s, tx, s), sources: d.sources}
 	conns := make([]*backend.Conn, len(d.parts)) // chosen first, because sending can end the session
 	for i, part := range d.parts {
 		if conns[i] = s.ConnTo(part.Place); part.isHuge(s) {
@@ -85,7 +84,7 @@ func sendSplit(s ExecSession, d *division, size int) {
 	t.whole.prepareMessages(true)
 	t.whole.openSlot(size)
 	tx.Raw = nil
-	m := merge.New(t, t.whole.slot, execCommand, len(d.parts))
+	m := fanout.NewMerge(t, t.whole.slot, execCommand, len(d.parts))
 	m.Instead = t.reply
 	for i, part := range d.parts {
 		x := newExecution(s, part, m)
@@ -97,9 +96,9 @@ func sendSplit(s ExecSession, d *division, size int) {
 	}
 }
 
-// Reply implements merge.Session.
+// Reply implements fanout.MergeSession.
 func (t *split) Reply(seq uint64, b []byte, last bool) {
-	t.Session.Reply(seq, b, false)
+	t.MergeSession.Reply(seq, b, false)
 	if last {
 		t.whole.finish(!slices.ContainsFunc(t.parts, func(x *execution) bool { return !x.executed() }))
 	}

@@ -9,7 +9,6 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/local"
-	"ringmain/proxy/mixed"
 	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
@@ -24,7 +23,7 @@ type Transaction struct {
 	InMulti bool // the client has sent MULTI, so its commands are queued
 	Aborted bool // a command was refused, so EXEC will fail
 	Refused bool // strict_keys forbids the hash tags of its keys, so EXEC will fail with CROSSSLOT
-	tags    mixed.Tags
+	tags    scripts.Tags
 	// A transaction may be split unless WATCH came before MULTI (watches), or a key is in a pool without split_transactions
 	// (whole). spread is set if its keys may be at several places. Place is then only that of the latest command.
 	watches, whole, spread bool
@@ -153,7 +152,7 @@ func (tx *Transaction) Add(cmd *command.Command, r *resp.Request, edit session.E
 func (tx *Transaction) Request(q *Queued) []byte { return tx.Raw[q.start:q.end] }
 
 // Tags returns what is known about the hash tags of the transaction's keys, or nil if tx is nil.
-func (tx *Transaction) Tags() *mixed.Tags {
+func (tx *Transaction) Tags() *scripts.Tags {
 	if tx == nil {
 		return nil
 	}

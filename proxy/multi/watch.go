@@ -6,9 +6,9 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/cluster"
 	"ringmain/proxy/locate"
-	"ringmain/proxy/mixed"
-	"ringmain/proxy/redirect"
+	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
@@ -30,7 +30,7 @@ func watchKeys(s Session, cmd *command.Command, r *resp.Request, size int) (done
 	if keys.Text == "" && s.Transaction() != nil {
 		s.Transaction().updatePlace(s)
 		if keys.Text = s.Transaction().crossSlot(keys.Place); s.Checker().RefusesInTransaction(s.Transaction().Tags(), &keys) {
-			keys.Text = mixed.ErrKeys
+			keys.Text = scripts.ErrMixedKeys
 		}
 	}
 	if keys.Text != "" {
@@ -124,7 +124,7 @@ func (r *watchRequest) resend(seq uint64, to *backend.Redirect) bool {
 	if r.text == nil || to.Kind == backend.Later || tx == nil || tx.Dedicated != r.conn {
 		return false
 	}
-	redirect.Learn(s.Servers(), tx.Place.Server, to)
+	cluster.Learn(s.Servers(), tx.Place.Server, to)
 	snapshot, at := s.Servers().Snapshot(), tx.Place
 	if at.Server = snapshot.NodeAt(tx.Place.Server, to.Address); at.Server < 0 || s.SharedConn(at).Refusal() != nil {
 		return false

@@ -88,14 +88,14 @@ func (s *server) disconnect(unreachable bool) {
 	s.state.Down(unreachable)
 }
 
-// subscriber is a client that stores its messages.
-type subscriber struct {
+// testClient is a client that stores its messages.
+type testClient struct {
 	*Client
 	protocol int
 	got      []string
 }
 
-func (sub *subscriber) Receive(m *Message) {
+func (sub *testClient) Receive(m *Message) {
 	sub.got = append(sub.got, string(m.Encoded(sub.protocol)))
 }
 
@@ -121,14 +121,14 @@ func newTestGroup(t *testing.T, servers int) *testGroup {
 	return f
 }
 
-func (f *testGroup) client(protocol int) *subscriber {
-	sub := &subscriber{protocol: protocol}
+func (f *testGroup) client(protocol int) *testClient {
+	sub := &testClient{protocol: protocol}
 	sub.Client = f.g.NewClient(sub)
 	return sub
 }
 
 // subscribe subscribes a client. The result points to the client's reply, which is "" until it arrives.
-func (f *testGroup) subscribe(sub *subscriber, kind Kind, names ...string) *string {
+func (f *testGroup) subscribe(sub *testClient, kind Kind, names ...string) *string {
 	outcome := new(string)
 	var args [][]byte
 	for _, n := range names {
@@ -352,7 +352,7 @@ func TestServersMatchClientsAfterRandomEvents(t *testing.T) {
 type randomGroup struct {
 	*testGroup
 	rnd     *rand.Rand
-	clients []*subscriber
+	clients []*testClient
 	begun   int // changes of clients' subscriptions
 	done    int // those of them that have ended
 }

@@ -64,7 +64,7 @@ func TestHalfExecutedTallyIsNeverTooHigh(t *testing.T) {
 		f.want("subscribers", f.subscribers(Channel, "c"), after)
 		f.want("subscribers of five such loops", f.count(Channel, "c", &Counts{}, 5), 5*after)
 	}
-	var clients []*subscriber
+	var clients []*testClient
 	for n := range 18 {
 		clients = append(clients, f.client(2))
 		f.subscribe(clients[n], Channel, "c")
@@ -115,7 +115,7 @@ func TestBusyServerGetsItsTallyLater(t *testing.T) {
 	f.subscribe(a, Channel, "c")
 	f.subscribe(b, Channel, "c")
 	f.answerAll()
-	for i, c := range []*subscriber{a, b} {
+	for i, c := range []*testClient{a, b} {
 		c.Close()
 		for len(s.all) > 0 {
 			s.refuse("BUSY Redis is busy running a script")

@@ -1,4 +1,8 @@
-// Package replica chooses the server that executes a read, in pools that read from replicas.
+// Package replica chooses the server that executes a read, in pools that read from replicas. It also sends a read to a second
+// server if the first one does not reply in time. The client gets the reply that comes first.
+//
+// A Hedger does this for one pool on one event loop. It does not know which servers have a copy of a key: the Client
+// chooses the second server, and must use the Hedger only for reads.
 package replica
 
 import (
@@ -6,7 +10,6 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/proxy/hedge"
 	"ringmain/proxy/servers"
 	"ringmain/router"
 )
@@ -83,7 +86,7 @@ func (rd Reader) choose(list []int32, next int, p router.Place) router.Place {
 // Second returns the second server for a late read, and the connection to this server. home is the place of the
 // keys. If no other server can answer the read now, conn is nil. Second prefers servers whose oldest pending
 // request is not late, and then the server with the fewest pending replies. A request is late after the time after.
-func (rd Reader) Second(home router.Place, r *hedge.Request, after time.Duration) (p router.Place, conn *backend.Conn) {
+func (rd Reader) Second(home router.Place, r *LateRead, after time.Duration) (p router.Place, conn *backend.Conn) {
 	p = home
 	chosenLate := false
 	for _, server := range rd.Servers.Readers(home.Server) {

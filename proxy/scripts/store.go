@@ -1,5 +1,9 @@
 // Package scripts stores the Lua scripts that clients have sent, so that EVALSHA works on every server. It also finds
 // out which scripts may use keys that they do not declare, and adds a guard to them.
+// A Planner decides whether a call gets one. See "Guards" in proxy/DESIGN.md.
+//
+// A Checker finds the commands, transactions and scripts that use keys with different hash tags together, and a MixedList records
+// them. They work only while these keys share a server, and fail in a pool with strict_keys.
 package scripts
 
 import (

@@ -14,8 +14,8 @@ import (
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/history"
 	"ringmain/proxy"
-	"ringmain/proxy/memory"
-	"ringmain/proxy/wholepool"
+	"ringmain/proxy/fairness"
+	"ringmain/proxy/fanout"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -159,7 +159,7 @@ func newFleet(seed uint64, trace io.Writer, m fleetMutant) *fleet {
 	for i := range f.kind.servers {
 		host := f.startServer(fmt.Sprintf("10.0.1.%d:6379", i+1), seed<<8+uint64(i))
 		host.DefineScript(topology.FlushRefuge, flushRefuge)
-		host.DefineScript(wholepool.FlushHome, flushHome)
+		host.DefineScript(fanout.FlushHome, flushHome)
 	}
 	f.observe = f.audit.executed
 	for i := range f.kind.loops {
@@ -241,7 +241,7 @@ func (p *incarnation) config(clientName string) *proxy.Config {
 			ClientOutput: 1 << 20,
 			ClientStall:  30 * time.Second,
 		},
-		Memory: memory.NewShared(1<<30, f.kind.loops),
+		Memory: fairness.NewMemory(1<<30, f.kind.loops),
 		Peers:  &proxy.Peers{},
 		Local:  f.answers(),
 		Log:    f.log,
@@ -301,7 +301,7 @@ func flushRefuge(call func(...string) []byte, keys, argv [][]byte) []byte {
 	return []byte(":1\r\n")
 }
 
-// flushHome is the script wholepool.FlushHome for the model servers: it executes FLUSHALL or FLUSHDB, but
+// flushHome is the script fanout.FlushHome for the model servers: it executes FLUSHALL or FLUSHDB, but
 // keeps the given keys of the refuge.
 func flushHome(call func(...string) []byte, keys, argv [][]byte) []byte {
 	flush := []string{string(argv[1])}

@@ -15,7 +15,7 @@ import (
 	"ringmain/internal/metric"
 	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
-	"ringmain/proxy/hedge"
+	"ringmain/proxy/replica"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -29,7 +29,7 @@ const (
 // newHedgingScene starts a proxy whose late reads go to a second replica, too. All servers have the static keys, which
 // nobody changes, so every server gives the same reply to a read of them.
 func newHedgingScene(seed uint64, trace io.Writer, t tap) *scene {
-	settings := hedge.Settings{Percent: 20}
+	settings := replica.HedgeSettings{Percent: 20}
 	if seed%3 > 0 { // otherwise, the 99th percentile
 		settings.After = time.Duration(2+seed%7) * time.Millisecond
 	}
@@ -37,7 +37,7 @@ func newHedgingScene(seed uint64, trace io.Writer, t tap) *scene {
 		configure: func(_ *scene, cfg *proxy.Config, pool router.Pool) {
 			pool.Servers = pool.Servers[:hedgingPrimaries]
 			cfg.Snapshot = snapshotOf(pool)
-			cfg.Hedges = map[string]hedge.Settings{"main": settings}
+			cfg.Hedges = map[string]replica.HedgeSettings{"main": settings}
 			for i := range int32(hedgingPrimaries) {
 				first := int32(hedgingPrimaries) + i*hedgingReplicas
 				readers := []int32{first, first + 1}

@@ -13,7 +13,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
-	"ringmain/proxy/memory"
+	"ringmain/proxy/fairness"
 	"ringmain/router"
 )
 
@@ -83,7 +83,7 @@ func (p *processes) taps() tap {
 // startSecond starts the second process, which listens at proxyAddress(1).
 func (p *processes) startSecond() {
 	cfg := *p.cfg
-	cfg.Memory, cfg.Peers, cfg.Local, cfg.Backends = memory.NewShared(1<<30, 1), &proxy.Peers{}, p.answers(), nil
+	cfg.Memory, cfg.Peers, cfg.Local, cfg.Backends = fairness.NewMemory(1<<30, 1), &proxy.Peers{}, p.answers(), nil
 	for _, first := range p.cfg.Backends {
 		opt := *first
 		opt.Facts, opt.Fence = &backend.Facts{}, &backend.Fence{}

@@ -10,7 +10,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
-	"ringmain/proxy/memory"
+	"ringmain/proxy/fairness"
 	"ringmain/proxy/near"
 	"ringmain/router"
 )
@@ -23,7 +23,7 @@ const otherProxyAddress = "10.0.2.1:6380"
 // anotherProcess returns the configuration of a proxy that shares only the servers with cfg. It has no near cache.
 func anotherProcess(cfg *proxy.Config, loops int) *proxy.Config {
 	other := *cfg
-	other.Memory, other.Peers, other.Near, other.Backends = memory.NewShared(1<<30, loops), &proxy.Peers{}, nil, nil
+	other.Memory, other.Peers, other.Near, other.Backends = fairness.NewMemory(1<<30, loops), &proxy.Peers{}, nil, nil
 	for _, opt := range cfg.Backends {
 		own := *opt
 		own.Facts, own.Fence, own.Redirected = &backend.Facts{}, &backend.Fence{}, nil

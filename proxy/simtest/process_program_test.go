@@ -15,7 +15,7 @@ import (
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/store"
 	"ringmain/proxy"
-	"ringmain/proxy/memory"
+	"ringmain/proxy/fairness"
 )
 
 // program is a proxy with the real package pools. It makes the calls that package app makes, in the same order. Only tasks of pace
@@ -82,7 +82,7 @@ func (p *program) boot(file *config.Config, model *proxy.Config, number int) (*c
 		opt.LargeReply = model.Backends[0].LargeReply
 	}
 	cfg := *model
-	cfg.Memory = memory.NewShared(1<<30, len(p.loops))
+	cfg.Memory = fairness.NewMemory(1<<30, len(p.loops))
 	cfg.Peers = &proxy.Peers{}
 	cfg.Preconnect = nil
 	cfg.Log = log

@@ -14,8 +14,8 @@ import (
 	"ringmain/internal/ioloop/sim"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/proxy"
+	"ringmain/proxy/fairness"
 	"ringmain/proxy/local"
-	"ringmain/proxy/memory"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -57,7 +57,7 @@ type scene struct {
 	cores   []*proxy.Core
 	clients *sim.Loop
 	chaos   *sim.Loop // runs the faults
-	memory  *memory.Shared
+	memory  *fairness.Memory
 	ids     int64
 	// observe, if set, is called for each command that a server executes.
 	observe func(on *server, clientID int64, args [][]byte)
@@ -127,7 +127,7 @@ func (s *scene) config(seed uint64, trace io.Writer, o options) *proxy.Config {
 			ClientOutput: max(o.clientOutput, 1<<20),
 			ClientStall:  30 * time.Second,
 		},
-		Memory: memory.NewShared(cmp.Or(o.memory, 1<<30), o.loops),
+		Memory: fairness.NewMemory(cmp.Or(o.memory, 1<<30), o.loops),
 		Peers:  &proxy.Peers{},
 		Local:  s.answers(),
 		Log:    slog.New(slog.DiscardHandler),

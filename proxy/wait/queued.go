@@ -2,7 +2,6 @@ package wait
 
 import (
 	"ringmain/internal/backend"
-	"ringmain/proxy/replication"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
@@ -21,14 +20,14 @@ type Queued struct {
 // NewQueued must be called before the transaction is sent to place on conn, when no other reply is pending.
 func NewQueued(s session.View, writes *Writes, place router.Place, conn *backend.Conn) *Queued {
 	w := &Queued{s: s, writes: writes, place: place, conn: conn}
-	if !replication.AnyCommandMarks(s.Options(place.Server).Facts.Version()) {
-		conn.Send(w, 0, replication.RequestOffsets, false, false)
+	if !AnyCommandMarks(s.Options(place.Server).Facts.Version()) {
+		conn.Send(w, 0, RequestOffsets, false, false)
 	}
 	return w
 }
 
 // Reply implements backend.Receiver.
-func (w *Queued) Reply(_ uint64, b []byte, _ bool) { w.info = replication.AppendPiece(w.info, b) }
+func (w *Queued) Reply(_ uint64, b []byte, _ bool) { w.info = AppendPiece(w.info, b) }
 
 // Failed implements backend.Receiver.
 func (w *Queued) Failed(uint64, *backend.Failure) { w.info = nil }
@@ -36,13 +35,13 @@ func (w *Queued) Failed(uint64, *backend.Failure) { w.info = nil }
 // Edit changes the reply to a queued WAIT or WAITAOF. Its result is 0 if nothing shows that the server's number covers the client's writes.
 func (w *Queued) Edit(reply []byte) []byte {
 	_, isWait := resp.Integer(reply) // the offsets say nothing about the AOF
-	offsets, known := replication.ReadOffsets(w.info)
+	offsets, known := ReadOffsets(w.info)
 	switch {
 	case w.writes.ToOthers(w.place) || w.writes.beyond(w.conn.RunID()):
-	case replication.AnyCommandMarks(w.s.Options(w.place.Server).Facts.Version()):
+	case AnyCommandMarks(w.s.Options(w.place.Server).Facts.Version()):
 		return reply
 	case isWait && known:
-		return replication.AtMost(reply, offsets.Reached(offsets.Primary))
+		return AtMost(reply, offsets.Reached(offsets.Primary))
 	}
-	return replication.AtMost(reply, 0)
+	return AtMost(reply, 0)
 }

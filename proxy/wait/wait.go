@@ -13,16 +13,14 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/blocking"
 	"ringmain/proxy/dedicated"
-	"ringmain/proxy/merge"
-	"ringmain/proxy/replication"
-	"ringmain/proxy/wholepool"
+	"ringmain/proxy/fanout"
 	"ringmain/resp"
 	"ringmain/router"
 )
 
 // Session is what WAIT needs from a client's session.
 type Session interface {
-	wholepool.Session
+	fanout.Session
 	Conns() *dedicated.Conns
 	Writes() *Writes
 }
@@ -41,7 +39,7 @@ func Execute(s Session, cmd *command.Command, r *resp.Request, size int) (done b
 		}
 	}
 	if len(places) == 0 {
-		wholepool.FailNoServers(s, used)
+		fanout.FailNoServers(s, used)
 		return true
 	}
 	conns, done := s.Conns().OpenAll(places)
@@ -51,7 +49,7 @@ func Execute(s Session, cmd *command.Command, r *resp.Request, size int) (done b
 	w := &call{s: s, writes: s.Writes(), request: newRequest(cmd, r.Args, blocking.Time(cmd, r.Args))}
 	seq := s.OpenSlot(size)
 	s.SetEdit(seq, w.conclude)
-	m := wholepool.NewParts(s, seq, cmd, used, len(places), func(part int) router.Place { return places[part] })
+	m := fanout.NewParts(s, seq, cmd, used, len(places), func(part int) router.Place { return places[part] })
 	s.Block()
 	w.send(m.Merge, places, conns)
 	return true
@@ -67,7 +65,7 @@ type call struct {
 
 // send executes the command at each place, on the connection with the same index. It gives each connection back to the
 // session before m gets the result.
-func (c *call) send(m *merge.Merge, places []router.Place, conns []*backend.Dedicated) {
+func (c *call) send(m *fanout.Merge, places []router.Place, conns []*backend.Dedicated) {
 	c.parts = make([]part, len(places))
 	for i, d := range conns {
 		c.parts[i] = part{s: c.s, writes: c.writes, m: m, number: uint64(i), server: places[i].Server, conn: d, request: c.request, began: c.s.Loop().Elapsed()}
@@ -77,7 +75,7 @@ func (c *call) send(m *merge.Merge, places []router.Place, conns []*backend.Dedi
 
 // conclude edits the merged reply to WAIT or WAITAOF. If writes may be lost, it is 0 until the client writes again.
 func (c *call) conclude(reply []byte) []byte {
-	replicas, ok := replication.Replicas(reply)
+	replicas, ok := Replicas(reply)
 	if !ok {
 		return reply
 	}
@@ -90,7 +88,7 @@ func (c *call) conclude(reply []byte) []byte {
 		c.writes.recordedServers, c.writes.unreported = 0, false
 	}
 	if lost {
-		return replication.AtMost(reply, 0)
+		return AtMost(reply, 0)
 	}
 	return reply
 }

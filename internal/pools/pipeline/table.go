@@ -8,8 +8,8 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/proxy"
-	"ringmain/proxy/hedge"
 	"ringmain/proxy/near"
+	"ringmain/proxy/replica"
 	"ringmain/router"
 )
 
@@ -74,13 +74,13 @@ func applySettings(opt *backend.Options, cfg *config.Config) (changed bool) {
 }
 
 // Hedges returns the value of proxy.Config.Hedges for a configuration.
-func Hedges(cfg *config.Config) map[string]hedge.Settings {
-	byPool := map[string]hedge.Settings{}
+func Hedges(cfg *config.Config) map[string]replica.HedgeSettings {
+	byPool := map[string]replica.HedgeSettings{}
 	for name, p := range cfg.Pools {
 		if !p.Hedge.On {
 			continue
 		}
-		settings := hedge.Settings{Percent: p.Hedge.BudgetPercent}
+		settings := replica.HedgeSettings{Percent: p.Hedge.BudgetPercent}
 		if p.Hedge.After != config.AfterP99 {
 			settings.After = time.Duration(p.Hedge.After)
 		}

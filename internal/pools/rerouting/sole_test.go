@@ -5,14 +5,14 @@ import (
 	"testing"
 
 	"ringmain/internal/pools/topology"
+	"ringmain/proxy/fanout"
 	proxyservers "ringmain/proxy/servers"
-	"ringmain/proxy/wholepool"
 	"ringmain/router"
 )
 
 func TestProxyAndControllerUseTheSameMarker(t *testing.T) {
-	if wholepool.Marker != topology.MarkerKey {
-		t.Errorf("flushes keep %q, the controller writes %q", wholepool.Marker, topology.MarkerKey)
+	if fanout.Marker != topology.MarkerKey {
+		t.Errorf("flushes keep %q, the controller writes %q", fanout.Marker, topology.MarkerKey)
 	}
 }
 

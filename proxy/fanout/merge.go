@@ -1,0 +1,174 @@
+package fanout
+
+import (
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/proxy/chunks"
+)
+
+// MergeSession is what a Merge needs from a client's session.
+type MergeSession interface {
+	// Gone reports whether the client gets no more replies.
+	Gone() bool
+	// Reply passes a piece of the reply to a slot.
+	Reply(seq uint64, b []byte, last bool)
+	// CountHeld adds n to the bytes of replies that Ringmain stores for the client. n is negative when they are freed.
+	CountHeld(n int)
+	Merges() *Loop
+}
+
+// SliceUnits is roughly the number of keys that are processed in one slice of a Task. This takes a few tenths of a
+// millisecond.
+const SliceUnits = 2048
+
+// Merge collects the replies to the parts of a command, and merges them into one
+// reply. It implements backend.Receiver. The sequence number of a request is the index of its part. When the merged
+// reply is complete, the loop keeps the Merge for another command.
+//
+// The exported fields may be changed until the first part is sent. Functions may be nil.
+type Merge struct {
+	Cmd   *command.Command
+	Parts []Part
+	// How says how to merge the replies. NewMerge sets Kind and Writes.
+	How Command
+	// Complete is called when all parts have their replies, even if the client is gone. It may still change how.
+	Complete func(how *Command)
+	// Instead returns the client's reply, if package fanout cannot compute it.
+	Instead func(parts []Part) []byte
+
+	s       MergeSession
+	seq     uint64 // the slot of the merged reply
+	held    Held   // the replies to the parts
+	pending int    // the number of parts without a complete reply
+	// emitter is the method value m.emit. It is kept because each use of m.emit as a value allocates memory.
+	emitter func([]byte)
+	merging Merger // the merged reply that is being sent
+}
+
+// NewMerge returns a Merge for a command whose reply slot is open. seq is the number of this slot, and parts
+// is the number of parts. The caller adds each part with AddPart.
+func NewMerge(s MergeSession, seq uint64, cmd *command.Command, parts int) *Merge {
+	l := s.Merges()
+	m := l.get()
+	m.s, m.seq, m.Cmd, m.pending = s, seq, cmd, parts
+	m.held.s, m.held.loop = s, l
+	m.How.Kind, m.How.Writes = KindOf(cmd), cmd.MayWrite()
+	return m
+}
+
+// AddPart adds the part for one server. node is the name of this server, and keys is the number of keys in the part.
+func (m *Merge) AddPart(node string, keys int) {
+	m.Parts = append(m.Parts, Part{Node: node, Keys: keys})
+	m.held.parts = append(m.held.parts, chunks.Buffer{})
+}
+
+// Node returns the name of a part's server.
+func (m *Merge) Node(part uint64) string { return m.Parts[part].Node }
+
+// Reply implements backend.Receiver.
+func (m *Merge) Reply(part uint64, b []byte, last bool) {
+	held := m.held // partDone can free m
+	if m.s.Gone() {
+		m.release()
+	} else {
+		held.Add(int(part), b)
+	}
+	if last {
+		m.partDone()
+	}
+	held.Received(len(b))
+}
+
+// Failed implements backend.Receiver.
+func (m *Merge) Failed(part uint64, f *backend.Failure) {
+	p := &m.Parts[part]
+	p.Failure, p.Uncertain, p.Unconfirmed = f.Text, f.Uncertain, f.Unconfirmed
+	m.partDone()
+}
+
+// partDone is called when a part has its reply or has failed. After the last part, it begins to
+// send the merged reply.
+func (m *Merge) partDone() {
+	if m.pending--; m.pending > 0 {
+		return
+	}
+	if m.Complete != nil {
+		m.Complete(&m.How)
+	}
+	if !m.s.Gone() {
+		for i := range m.Parts {
+			m.Parts[i].Reply = m.held.Chunks(i, m.Parts[i].Reply)
+		}
+		if m.Instead != nil {
+			m.emit(m.Instead(m.Parts))
+		} else if m.merging.Begin(m.emitter, &m.How, m.Parts); !m.merging.Step(SliceUnits) {
+			m.held.loop.addTask(m)
+			return
+		}
+	}
+	m.finish()
+}
+
+// Slice implements Task. It sends the next piece of a long reply.
+func (m *Merge) Slice() (done bool) {
+	if !m.s.Gone() && !m.merging.Step(SliceUnits) {
+		for i := range m.Parts {
+			m.s.CountHeld(-m.held.loop.chunks.Drop(&m.held.parts[i], len(m.Parts[i].Reply)))
+		}
+		return false
+	}
+	m.finish()
+	return true
+}
+
+// finish completes the reply. The merge must not be used afterwards.
+func (m *Merge) finish() {
+	s, seq := m.s, m.seq
+	m.release()
+	m.held.loop.put(m)
+	s.Reply(seq, nil, true)
+}
+
+// release frees the memory of the replies to the parts.
+func (m *Merge) release() {
+	for i := range m.held.parts {
+		m.held.Release(i)
+	}
+}
+
+// emit sends the next bytes of the merged reply.
+func (m *Merge) emit(b []byte) { m.s.Reply(m.seq, b, false) }
+
+var numpatID = command.ByName([]byte("pubsub|numpat")).ID()
+
+// KindOf returns how the replies to the parts of a command are merged.
+func KindOf(cmd *command.Command) Kind {
+	switch cmd.Policy {
+	case command.SumInts, command.PoolSum:
+		return Sum
+	case command.MultiGet:
+		return Values
+	case command.PoolArrays:
+		return Arrays
+	case command.PoolRandom:
+		return Random
+	case command.PoolScan:
+		return Page
+	case command.PoolSame:
+		return Same
+	case command.ScriptLoad:
+		return Loaded
+	case command.ScriptExists:
+		return Exist
+	case command.ScriptKill:
+		return Killed
+	case command.WaitReplicas:
+		return Least
+	case command.PoolPubSub:
+		if cmd.ID() == numpatID {
+			return Patterns
+		}
+		return Union
+	}
+	return OK
+}

@@ -1,0 +1,117 @@
+package fanout
+
+import (
+	"strconv"
+	"strings"
+
+	"ringmain/internal/command"
+	"ringmain/proxy/servers"
+	"ringmain/proxy/session"
+	"ringmain/proxy/tenant"
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+// Session is what these commands need from a client's session.
+type Session interface {
+	session.View
+	session.Requester
+	session.Waits
+	MergeSession
+	// Tenant returns the key_prefix of the client's account, or nil.
+	Tenant() *tenant.Tenant
+}
+
+// Execute executes a command that concerns all keys or all servers of the session's default pool, such as DBSIZE.
+// In a Redis Cluster, the session must know all nodes.
+func Execute(s Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
+	keeping := keepingOf(s)
+	switch {
+	case s.Tenant() != nil && (cmd.Policy == command.PoolSum || cmd.Policy == command.PoolRandom), cmd.Policy == command.PoolSum && keeping.Strays:
+		return beginCount(s, cmd, size)
+	case isFlush(cmd):
+		return flush(s, cmd, r, size)
+	case cmd.Policy == command.PoolOK || cmd.Policy == command.PoolSame: // these commands also concern servers that are out
+		places := s.Servers().Snapshot().AllPlaces(s.Scope())
+		return sendToPlaces(s, cmd, places, places.Count, places.Place, size, func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, r.Args...) })
+	}
+	places := KeyPlaces(s)
+	switch cmd.Policy {
+	case command.PoolRandom:
+		each := 2 // see AppendRandomRequest
+		if keeping.Strays || keeping.OwnKeys > 0 {
+			each *= randomDraws
+		}
+		place := func(part int) router.Place { return places.Place(part / each) }
+		return sendToPlaces(s, cmd, places, each*places.Count, place, size, AppendRandomRequest)
+	case command.PoolSum:
+		return dbsize(s, cmd, places, size)
+	}
+	return sendToPlaces(s, cmd, places, places.Count, places.Place, size, func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, r.Args...) })
+}
+
+// randomDraws is how many random keys RANDOMKEY asks a server for if it has keys that clients must not see.
+const randomDraws = 32
+
+// keepingOf returns the state of the session's default pool.
+func keepingOf(s session.View) servers.Keeping {
+	return s.Servers().Keeping(s.Servers().Snapshot().AllPlaces(s.Scope()).First)
+}
+
+// KeyPlaces returns the places in the session's default pool that can have keys of the client. They include refuges
+// only if the client uses database 0.
+func KeyPlaces(s session.View) router.PoolPlaces {
+	return s.Servers().Snapshot().UsedPlaces(s.Scope(), s.Client().Database != 0)
+}
+
+// dbsize executes DBSIZE. Ringmain's own keys (ownKeys) are also in the refuges, and must not be counted. So
+// each refuge gets a second request, which asks how many of these keys exist. The merge subtracts this number.
+func dbsize(s Session, cmd *command.Command, places router.PoolPlaces, size int) (done bool) {
+	refuges := 0
+	for refuges < places.Count && places.Place(places.Count-refuges-1).Rerouted {
+		refuges++
+	}
+	if keepingOf(s).OwnKeys > 0 && s.Client().Database == 0 { // a pool without refuges has these keys in all homes
+		refuges = places.Count
+	}
+	place := func(part int) router.Place {
+		if part >= places.Count { // the refuges are at the end of the list places
+			part -= refuges
+		}
+		return places.Place(part)
+	}
+	return sendToPlaces(s, cmd, places, places.Count+refuges, place, size, func(dst []byte, part int) []byte {
+		if part >= places.Count {
+			return resp.AppendCommand(dst, append([]string{"EXISTS"}, ownKeys(s)...)...)
+		}
+		return resp.AppendCommand(dst, "DBSIZE")
+	})
+}
+
+// sendToPlaces sends several requests for one command, and merges the replies. Each of these requests is called a part,
+// and parts is the number of parts. place(i) returns the place that gets part i, and request(dst, i) appends part i to
+// dst. If one of the servers is known to be down, sendToPlaces sends nothing and answers with an error.
+func sendToPlaces(s Session, cmd *command.Command, places router.PoolPlaces, parts int, place func(int) router.Place, size int, request func([]byte, int) []byte) (done bool) {
+	switch {
+	case parts == 0:
+		FailNoServers(s, places)
+		return true
+	case s.Servers().Snapshot().IsCluster(places.First) && !s.CaughtUp(): // wait, because an earlier command can still be redirected, and would then be executed after this one
+		return false
+	case !session.AdmitsAll(s, parts, place, size):
+		return false
+	case session.FailIfDown(s, parts, place):
+		return true
+	}
+	NewParts(s, s.OpenSlot(size), cmd, places, parts, place).Send(request)
+	return true
+}
+
+// FailNoServers answers with an error because all servers of the pool are out.
+func FailNoServers(s Session, places router.PoolPlaces) {
+	var names []string
+	s.Servers().Snapshot().EachOut(s.Scope(), func(server int32) {
+		names = append(names, strconv.Quote(s.Servers().Snapshot().Servers[server].Name))
+	})
+	s.Fail("CLUSTERDOWN no node of pool " + strconv.Quote(places.Pool) + " is in use: " + strings.Join(names, ", ") + " are out")
+}

@@ -1,0 +1,215 @@
+package fanout
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"time"
+
+	"github.com/tidwall/redcon"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/proxy/session"
+	"ringmain/proxy/tenant"
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+// keyCount executes DBSIZE or RANDOMKEY by reading the names of all keys with SCAN. This is necessary if the servers' own commands would
+// include keys that the client must not see: those of other accounts, or copies of keys that move. keyCount
+// implements backend.Receiver. Requests to places.Place(i) have the sequence number i.
+type keyCount struct {
+	s        Session
+	seq      uint64
+	cmd      *command.Command
+	snapshot *router.Snapshot
+	places   router.PoolPlaces // the places that are scanned, from snapshot
+	deadline time.Duration     // the value of loop.Elapsed() at which the scan times out
+	pending  int               // the number of places that may have more keys
+	buffer   tenant.Buffer
+	pages    Held // for each place, the reply that is arriving
+	count    int64
+	chosen   []byte // one of the counted keys, chosen at random, for RANDOMKEY
+	failure  []byte // the first error, as a reply
+}
+
+// countPage is the COUNT of each SCAN: roughly how many keys the server looks at.
+const countPage = "1000"
+
+// ErrTenantScan is the reply if a keyCount times out.
+const ErrTenantScan = "-ERR the servers have too many keys to find those of this user in time (timeouts.slow)\r\n"
+
+// errCount takes its place for an account without a key_prefix.
+const errCount = "-ERR keys are moving, and the servers have too many to count them in time (timeouts.slow): try again after the move\r\n"
+
+// ErrTenantScanMoved is the reply if keys move during the keyCount of an account with a key_prefix. Other counts begin again.
+const ErrTenantScanMoved = "-TRYAGAIN the servers in use have changed\r\n"
+
+// beginCount begins a keyCount. The session executes nothing else until the scan ends, so each client has only one
+// scan at a time.
+func beginCount(s Session, cmd *command.Command, size int) (done bool) {
+	places := KeyPlaces(s)
+	switch {
+	case places.Count == 0:
+		FailNoServers(s, places)
+		return true
+	case !session.AdmitsAll(s, places.Count, places.Place, size):
+		return false
+	case session.FailIfDown(s, places.Count, places.Place):
+		return true
+	}
+	t := &keyCount{s: s, cmd: cmd, seq: s.OpenSlot(size), deadline: s.Loop().Elapsed() + s.Options(places.First).Slow}
+	s.Suspend()
+	t.scan(places)
+	return true
+}
+
+// scan asks each place for its first page.
+func (t *keyCount) scan(places router.PoolPlaces) {
+	t.snapshot, t.places, t.pending, t.pages, t.count = t.s.Servers().Snapshot(), places, places.Count, NewHeld(t.s, places.Count), 0
+	for part := range places.Count {
+		t.requestPage(part, []byte("0"))
+	}
+}
+
+var scanCommand = command.ByName([]byte("scan"))
+
+// requestPage asks the server of a place for the next page of keys. part is the index of this place.
+func (t *keyCount) requestPage(part int, cursor []byte) {
+	s := t.s
+	args := [][]byte{[]byte("SCAN"), cursor, []byte("COUNT"), []byte(countPage)}
+	if s.Tenant() != nil {
+		args, _, _ = s.Tenant().Request(&t.buffer, scanCommand, args)
+	}
+	request := resp.AppendCommand(nil, args...)
+	s.ConnTo(t.places.Place(part)).Send(t, uint64(part), request, false, true)
+}
+
+// Reply implements backend.Receiver.
+func (t *keyCount) Reply(part uint64, b []byte, last bool) {
+	s := t.s
+	if !s.Gone() {
+		t.pages.Add(int(part), b)
+	}
+	if last {
+		t.pageDone(int(part))
+	}
+	t.pages.Received(len(b))
+}
+
+// Failed implements backend.Receiver.
+func (t *keyCount) Failed(part uint64, f *backend.Failure) {
+	t.fail(f.AppendReply(nil))
+	t.pages.Release(int(part))
+	t.serverDone()
+}
+
+// fail makes the scan end with an error. If there are several errors, the client gets the first one. reply is the
+// complete error reply.
+func (t *keyCount) fail(reply []byte) {
+	if t.failure == nil {
+		t.failure = reply
+	}
+}
+
+// pageDone is called when a page of keys is complete. It counts these keys, and requests the next page from the same
+// place.
+func (t *keyCount) pageDone(part int) {
+	s := t.s
+	page := bytes.Join(t.pages.Chunks(part, nil), nil)
+	t.pages.Release(part)
+	if s.Gone() {
+		t.serverDone()
+		return
+	}
+	cursor, ok := t.readPage(part, page)
+	switch {
+	case !ok && resp.IsError(page):
+		t.fail(page)
+	case !ok:
+		t.fail([]byte("-ERR a server's reply to SCAN is of the wrong type\r\n"))
+	case string(cursor) == "0":
+	case t.outdated() && s.Tenant() != nil:
+		t.fail([]byte(ErrTenantScanMoved))
+	case t.outdated(): // serverDone begins again
+	case s.Loop().Elapsed() > t.deadline && s.Tenant() == nil:
+		t.fail([]byte(errCount))
+	case s.Loop().Elapsed() > t.deadline:
+		t.fail([]byte(ErrTenantScan))
+	case t.failure == nil:
+		t.requestPage(part, cursor)
+		return
+	}
+	t.serverDone()
+}
+
+func (t *keyCount) outdated() bool { return t.s.Servers().Snapshot().Epoch != t.snapshot.Epoch }
+
+// readPage counts the account's keys in a page, and returns the cursor for the next page. ok is false if the page is
+// not a valid reply to SCAN.
+func (t *keyCount) readPage(part int, page []byte) (cursor []byte, ok bool) {
+	n, rest, ok := resp.Array(page)
+	if !ok || n != 2 {
+		return nil, false
+	}
+	element, rest, err := resp.Element(rest)
+	if cursor, ok = resp.Bulk(element); err != nil || !ok {
+		return nil, false
+	}
+	if n, rest, ok = resp.Array(rest); !ok {
+		return nil, false
+	}
+	for range n {
+		if element, rest, err = resp.Element(rest); err != nil {
+			return nil, false
+		}
+		key, _ := resp.Bulk(element)
+		t.countKey(part, key)
+	}
+	return cursor, true
+}
+
+// countKey counts a key if it belongs to the account, and if the account's commands on this key go to the place where
+// it was found. For RANDOMKEY, countKey also selects a random key among those that were counted so far, and stores it
+// in t.chosen.
+func (t *keyCount) countKey(part int, key []byte) {
+	own, belongs := key, true
+	if t.s.Tenant() != nil {
+		own, belongs = t.s.Tenant().Key(key)
+	}
+	f := session.Finder(t.s)
+	f.Snapshot = t.snapshot
+	if !belongs || !isAt(f, key, t.places.Place(part)) {
+		return
+	}
+	if t.count++; t.cmd.Policy == command.PoolRandom && rand.Int64N(t.count) == 0 {
+		t.chosen = append(t.chosen[:0], own...)
+	}
+}
+
+// serverDone is called when a place has no more keys, or the scan of this place has failed. After the last place,
+// serverDone sends the reply.
+func (t *keyCount) serverDone() {
+	s := t.s
+	if t.pending--; t.pending > 0 || s.Gone() {
+		return
+	}
+	if places := KeyPlaces(s); t.outdated() && s.Tenant() == nil && s.Loop().Elapsed() <= t.deadline && places.Count > 0 {
+		t.failure = nil
+		t.scan(places)
+		return
+	} else if t.outdated() && s.Tenant() == nil {
+		t.fail([]byte(errCount))
+	}
+	reply := t.failure
+	switch {
+	case reply != nil:
+	case t.cmd.Policy == command.PoolSum:
+		reply = redcon.AppendInt(nil, t.count)
+	case t.count == 0:
+		reply = resp.AppendNull(nil, s.Client().Protocol)
+	default:
+		reply = redcon.AppendBulk(nil, t.chosen)
+	}
+	s.Reply(t.seq, reply, true)
+}

@@ -1,0 +1,125 @@
+package fanout
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"ringmain/internal/command"
+	"ringmain/internal/pools/record"
+	"ringmain/proxy/locate"
+	"ringmain/proxy/session"
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+// Marker is a key in each refuge. It shows which pool and view the data in the refuge belongs to, so that Ringmain
+// knows this after a restart. Clients can neither see nor delete the key.
+const Marker = locate.Reserved + "marker"
+
+// Notice is another key in each refuge, if several proxies reroute together. It tells the proxies how to use the
+// servers (see "notice" in the glossary).
+const Notice = locate.Reserved + "plan"
+
+// FlushHome is the script that executes FLUSHALL or FLUSHDB on a server of a managed pool. ARGV[1] is the number
+// of the refuge or 0, and the rest of ARGV is the command. For clients, keys in the refuge belong to database 0, so FLUSHDB
+// empties the refuge and database 0. The first two KEYS are Marker and Notice, which the script keeps. The others
+// are a fleet's records, in which it leaves the reason why they are gone.
+const FlushHome = `redis.call('SELECT', ARGV[1])
+local kept = {}
+for i, key in ipairs(KEYS) do
+  if i <= 2 then kept[i] = redis.call('GET', key) else kept[i] = redis.call('EXISTS', key) == 1 and '` + record.Flushed + `' end
+end
+redis.call(unpack(ARGV, 2))
+if ARGV[2] == 'FLUSHDB' then
+  redis.call('SELECT', 0)
+  redis.call(unpack(ARGV, 2))
+  redis.call('SELECT', ARGV[1])
+end
+for i, key in ipairs(KEYS) do if kept[i] then redis.call('SET', key, kept[i]) end end
+return redis.status_reply('OK')`
+
+var (
+	flushallID = command.ByName([]byte("flushall")).ID()
+	flushdbID  = command.ByName([]byte("flushdb")).ID()
+)
+
+func isFlush(cmd *command.Command) bool { return cmd.ID() == flushallID || cmd.ID() == flushdbID }
+
+// flush executes FLUSHALL and FLUSHDB. If a server is out and no other servers have taken over its keys, flush returns
+// an error and empties no server. If flush emptied only the other servers, the keys of this server would reappear
+// later. If other servers have taken over the keys, flush empties those servers. The server that is out is emptied
+// before it returns to service.
+func flush(s Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
+	places := s.Servers().Snapshot().PlacesToFlush(s.Scope())
+	args := r.Args
+	switch {
+	case places.Refuge == 0 && cmd.ID() == flushallID && places.Database != 0:
+		// The pool only uses this one database of its servers, so the other databases must not be emptied.
+		args = append([][]byte{[]byte("FLUSHDB")}, args[1:]...)
+		fallthrough
+	case places.Refuge == 0 && keepingOf(s).OwnKeys == 0 || cmd.ID() == flushdbID && s.Client().Database != 0:
+		return flushAt(s, cmd, size, resp.AppendCommand(nil, args...))
+	case !validFlush(args):
+		s.Fail("ERR syntax error")
+		return true
+	}
+	own := ownKeys(s)
+	words := slices.Concat([]string{"EVAL", FlushHome, strconv.Itoa(len(own))}, own, []string{strconv.Itoa(int(places.Refuge)), "FLUSHALL"})
+	if cmd.ID() == flushdbID {
+		words[len(words)-1] = "FLUSHDB"
+	}
+	for _, arg := range args[1:] {
+		words = append(words, string(bytes.ToUpper(arg)))
+	}
+	return flushAt(s, cmd, size, resp.AppendCommand(nil, words...))
+}
+
+// validFlush reports whether the options of FLUSHALL, FLUSHDB or SCRIPT FLUSH are valid. If they are not, servers
+// return an error and flush nothing.
+func validFlush(args [][]byte) bool {
+	return len(args) == 1 || len(args) == 2 && (bytes.EqualFold(args[1], []byte("async")) || bytes.EqualFold(args[1], []byte("sync")))
+}
+
+// ownKeys returns the keys that Ringmain itself can have in a refuge.
+func ownKeys(s Session) []string {
+	return append([]string{Marker, Notice}, s.Servers().RecordKeys(s.Scope())...)
+}
+
+// flushAt sends a request to all servers that must be emptied. The request is a FLUSHALL, a FLUSHDB, or an EVAL of
+// FlushHome.
+//
+// If a fleet keeps records, one more part marks them as incomplete. It goes to a refuge, because the coordinator closes the
+// connections to refuges before it reads a record: a flush that comes later than that must not succeed.
+func flushAt(s Session, cmd *command.Command, size int, request []byte) (done bool) {
+	snapshot := s.Servers().Snapshot()
+	places, records := snapshot.PlacesToFlush(s.Scope()), s.Servers().RecordKeys(s.Scope())
+	parts, place := places.Count, places.Place
+	var refuge router.Place
+	if used := snapshot.UsedPlaces(s.Scope(), false); len(records) > 0 && used.Count > 0 && used.Place(used.Count-1).Rerouted {
+		refuge, parts = used.Place(used.Count-1), parts+1
+		place = func(part int) router.Place {
+			if part == places.Count {
+				return refuge
+			}
+			return places.Place(part)
+		}
+	}
+	switch {
+	case !session.AdmitsAll(s, parts, place, size):
+		return false
+	case session.FailIfDown(s, parts, place):
+		return true
+	case len(records) > 0 && !refuge.Rerouted:
+		s.Fail("CLUSTERDOWN pool " + strconv.Quote(places.Pool) + " cannot be flushed while its refuges are being cleared: try again")
+		return true
+	}
+	snapshot.EachOut(s.Scope(), s.Servers().RecordFlush)
+	NewParts(s, s.OpenSlot(size), cmd, places, parts, place).Send(func(dst []byte, part int) []byte {
+		if part == places.Count {
+			return resp.AppendCommand(dst, slices.Concat([]string{"EVAL", record.Void, strconv.Itoa(len(records))}, records, []string{record.Flushed})...)
+		}
+		return append(dst, request...)
+	})
+	return true
+}

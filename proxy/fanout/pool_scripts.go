@@ -1,0 +1,100 @@
+package fanout
+
+import (
+	"slices"
+
+	"ringmain/internal/command"
+	"ringmain/proxy/scripts"
+	"ringmain/proxy/session"
+	"ringmain/resp"
+)
+
+// ScriptSession is what Script needs from a client's session.
+type ScriptSession interface {
+	Session
+	// Scripts returns the scripts that the loop has.
+	Scripts() *scripts.Known
+	Checker() scripts.Checker
+}
+
+// Script sends SCRIPT LOAD, EXISTS, FLUSH or KILL, or FUNCTION KILL, to every server of the session's pool.
+func Script(s ScriptSession, cmd *command.Command, r *resp.Request, size int) (done bool) {
+	if cmd.Policy == command.ScriptKill {
+		return killScripts(s, cmd, r, size)
+	}
+	places := s.Servers().Snapshot().UsedPlaces(s.Scope(), true)
+	// If Ringmain stores the script, servers that are down need not get it now: Ringmain sends them the script before
+	// its first call.
+	kept := cmd.Policy == command.ScriptLoad && len(r.Args[2]) <= scripts.MaxBody
+	if cmd.Policy == command.ScriptLoad && !kept {
+		places = s.Servers().Snapshot().AllPlaces(s.Scope())
+	}
+	switch {
+	case places.Count == 0:
+		FailNoServers(s, places)
+		return true
+	case !session.AdmitsAll(s, places.Count, places.Place, size):
+		return false
+	case !kept && session.FailIfDown(s, places.Count, places.Place):
+		return true
+	}
+	m := NewParts(s, s.OpenSlot(size), cmd, places, places.Count, places.Place)
+	updateKeptScripts(s, m.Merge, r.Args, kept)
+	args := r.Args
+	if cmd.Policy == command.ScriptExists && s.Checker().ReachesStrictPool() {
+		// EVALSHA will fail if Ringmain lacks the script, so the client must not hear that it exists.
+		args = slices.Clone(args)
+		for i, stored := range m.How.Stored {
+			if !stored {
+				args[2+i] = []byte(scripts.UnknownDigest)
+			}
+		}
+	}
+	m.Send(func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, args...) })
+	return true
+}
+
+// updateKeptScripts applies SCRIPT LOAD and FLUSH to the scripts that Ringmain itself stores. For LOAD and EXISTS, it
+// also tells the merge which of the request's scripts Ringmain has, because Ringmain can load these on servers that
+// lack them. kept is set if Ringmain stores the script of a LOAD.
+func updateKeptScripts(s ScriptSession, m *Merge, args [][]byte, kept bool) {
+	switch m.Cmd.Policy {
+	case command.ScriptLoad:
+		if script := s.Scripts().Keep(args[2]); script != nil {
+			s.Scripts().Shared.ClientLoads(script)
+		}
+		m.How.Stored = append(m.How.Stored, kept)
+	case command.ScriptExists:
+		for _, digest := range args[2:] {
+			m.How.Stored = append(m.How.Stored, s.Scripts().FindText(digest) != nil)
+		}
+		for i := range m.Parts {
+			m.Parts[i].Keys = len(m.How.Stored) // for SCRIPT EXISTS, this is the number of scripts
+		}
+	case command.ScriptFlush:
+		m.Complete = func(*Command) { s.Scripts().Shared.Flushed() }
+		if validFlush(args[1:]) {
+			s.Scripts().Shared.Flush()
+		}
+	}
+}
+
+// killScripts sends SCRIPT KILL or FUNCTION KILL to all servers. It uses the connections that backend.Server.Control
+// returns, because no scripts run there. On other connections, the command might have to wait until the script has
+// ended. As in Redis, the command is only executed when the client's own earlier commands have their replies.
+func killScripts(s ScriptSession, cmd *command.Command, r *resp.Request, size int) (done bool) {
+	if !s.CaughtUp() {
+		return false
+	}
+	places := s.Servers().Snapshot().UsedPlaces(s.Scope(), true)
+	if places.Count == 0 {
+		FailNoServers(s, places)
+		return true
+	}
+	m := NewParts(s, s.OpenSlot(size), cmd, places, places.Count, places.Place)
+	request := resp.AppendCommand(nil, r.Args...)
+	for part := range places.Count {
+		s.Servers().Server(places.Place(part).Server).Control().Send(m.Merge, uint64(part), request, cmd.MayWrite(), cmd.Slow)
+	}
+	return true
+}

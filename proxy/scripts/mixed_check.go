@@ -1,0 +1,71 @@
+package scripts
+
+import (
+	"bytes"
+
+	"ringmain/internal/command"
+	"ringmain/proxy/locate"
+)
+
+// Keys are mixed if one command, transaction or script uses them together although their hash tags differ. A pool with
+// strict_keys refuses this. Other pools count it.
+
+// Checker checks and counts the keys of one client. It is only valid while the client's current command is executed.
+type Checker struct {
+	locate.Finder
+	Strict  map[string]bool // the names of the pools with strict_keys
+	Split   map[string]bool // and of those with split_transactions
+	Counter *MixedCounter
+	Client  interface{ RemoteAddr() string }
+}
+
+// ErrMixedKeys is the error of a Redis Cluster, without the hint in resp.TextCrossSlot: the keys may share a server.
+const ErrMixedKeys = "CROSSSLOT Keys in request don't hash to the same slot"
+
+// PoolName returns the name of a key's pool.
+func (c Checker) PoolName(key []byte) string {
+	return c.Snapshot.PoolOf(c.Scope, key).Name
+}
+
+// IsStrict reports whether the pool of a key has strict_keys.
+func (c Checker) IsStrict(key []byte) bool { return c.Strict[c.PoolName(key)] }
+
+// ReachesStrictPool reports whether the client may have keys in a pool with strict_keys.
+func (c Checker) ReachesStrictPool() bool {
+	places := c.Snapshot.AllPlaces(c.Scope)
+	return c.Strict[places.Pool] || places.OtherPools && len(c.Strict) > 0
+}
+
+// Check is like locate.Finder.Find, but also sets the errors for strict_keys and for the options of a command. Afterwards,
+// keys.Mixed says whether the request must be counted.
+func (c Checker) Check(keys *locate.Keys, cmd *command.Command, args [][]byte) {
+	if c.Find(keys, cmd, args); !keys.Found || keys.Text == locate.ErrReserved {
+		return
+	}
+	refusal := ErrMixedKeys
+	if !keys.Mixed && locate.IsSort(cmd) {
+		var option string
+		option, keys.Other = locate.FindPattern(args, func(pattern []byte) bool { return !c.patternHasTag(pattern, keys.First) })
+		keys.Mixed, refusal = option != "", "ERR "+option+SortDenied
+	}
+	switch {
+	case keys.Mixed && (c.IsStrict(keys.First) || c.isProbe(keys, cmd, args)):
+		keys.Mixed, keys.Text = false, refusal
+	case keys.Text == "":
+		keys.Text = c.OptionError(cmd, args, keys.Place)
+	}
+}
+
+// patternHasTag reports whether all keys that SORT forms from a pattern have the hash tag of key.
+func (c Checker) patternHasTag(pattern, key []byte) bool {
+	prefix, _, formsKeys := bytes.Cut(pattern, []byte("*"))
+	return !formsKeys || len(c.Snapshot.HashedPart(c.Scope, prefix)) < len(prefix) && c.SameTag(prefix, key)
+}
+
+// isProbe reports whether a request with mixed keys is a script on test1 and test2 in a pool of several servers. Redisson
+// asks in this way whether keys are spread. Unless it gets CROSSSLOT, it renews all its locks with a single script.
+func (c Checker) isProbe(keys *locate.Keys, cmd *command.Command, args [][]byte) bool {
+	a, b := string(keys.First), string(keys.Other)
+	return (ByText(cmd) || ByDigest(cmd)) && string(args[2]) == "2" && (a == "test1" && b == "test2" || a == "test2" && b == "test1") &&
+		c.Snapshot.PoolOf(c.Scope, keys.First).Servers > 1
+}

@@ -1,0 +1,63 @@
+package scripts
+
+import (
+	"ringmain/internal/command"
+	"ringmain/internal/metric"
+	"ringmain/proxy/locate"
+)
+
+// Tags is what a Checker remembers about a transaction. The zero value has no keys yet.
+type Tags struct {
+	FirstKey []byte // a copy of the first key that was watched or queued; nil if there is none
+	Mixed    bool   // a later key had another hash tag
+}
+
+// Splits reports whether the pool of a key has split_transactions.
+func (c Checker) Splits(key []byte) bool { return c.Split[c.PoolName(key)] }
+
+// SplitsAll reports whether some pool has split_transactions, and no key of a request is in a pool without it.
+func (c Checker) SplitsAll(cmd *command.Command, args [][]byte) bool {
+	if len(c.Split) == 0 {
+		return false
+	}
+	keys := cmd.KeyPositions(args)
+	for i, ok := keys.Next(); ok; i, ok = keys.Next() {
+		if !c.Splits(args[i]) {
+			return false
+		}
+	}
+	return true
+}
+
+// joinsOtherTag reports whether the keys of a request have another hash tag than those of the transaction.
+func (c Checker) joinsOtherTag(tx *Tags, keys *locate.Keys) bool {
+	return keys.Found && tx.FirstKey != nil && !c.SameTag(tx.FirstKey, keys.First)
+}
+
+// RefusesInTransaction reports whether strict_keys forbids the transaction to watch or use these keys, too.
+func (c Checker) RefusesInTransaction(tx *Tags, keys *locate.Keys) bool {
+	return len(c.Strict) > 0 && c.joinsOtherTag(tx, keys) && c.IsStrict(tx.FirstKey)
+}
+
+// AddToTransaction is called once for WATCH and for each command with keys after MULTI, even if it fails. It counts mixed
+// keys, at most once for a transaction. tx may be nil.
+func (c Checker) AddToTransaction(tx *Tags, keys *locate.Keys, cmd *command.Command, args [][]byte) {
+	switch {
+	case tx == nil: // a WATCH has failed
+		if keys.Mixed {
+			c.CountKeys(keys, cmd, args)
+		}
+		return
+	case tx.Mixed:
+	case keys.Mixed:
+		tx.Mixed = true
+		c.Count(c.PoolName(keys.First), metric.MixedTransaction, []byte(cmd.Name), keys.Describe)
+	case c.joinsOtherTag(tx, keys) && !c.IsStrict(tx.FirstKey):
+		tx.Mixed = true
+		both := locate.Keys{First: tx.FirstKey, Other: keys.First}
+		c.Count(c.PoolName(tx.FirstKey), metric.MixedTransaction, []byte(cmd.Name), both.Describe)
+	}
+	if tx.FirstKey == nil && keys.Found && keys.Text == "" {
+		tx.FirstKey = append([]byte{}, keys.First...)
+	}
+}

@@ -1,0 +1,158 @@
+package scripts
+
+import (
+	"bytes"
+	"fmt"
+
+	"ringmain/internal/command"
+	"ringmain/internal/metric"
+	"ringmain/proxy/local"
+	"ringmain/proxy/locate"
+	"ringmain/router"
+)
+
+// Session is what a Planner needs from a client's session. It is not used for a script whose keys all come from KEYS.
+type Session interface {
+	Client() *local.Client
+	Checker() Checker
+}
+
+// Plan says how a call of a script or function is sent. The zero value sends it unchanged.
+type Plan struct {
+	// Unless Name is empty, Name and Argument replace the first two arguments.
+	Name, Argument string
+	// Called is the script that an EVALSHA calls, if Ringmain has it.
+	Called *Script
+	// Original is the client's script if a guarded form is called. The server gets it, too, for SCRIPT EXISTS and for the
+	// clients of other proxies.
+	Original *Script
+	// Unproven is set if a call with keys may write others, too.
+	Unproven bool
+	// Failure is the reply if nothing is sent.
+	Failure []byte
+	// Edit changes the reply if the call has a guard.
+	Edit func(reply []byte) []byte
+	// If why is not empty, it says why the keys of the script with this digest in this pool are not checked.
+	why, pool string
+	digest    Digest
+}
+
+// The reasons why the keys of a script or function are not checked.
+const (
+	WhyUnseen   = "Ringmain has not seen its text: after SCRIPT FLUSH, clients send it again"
+	whyUnparsed = "it is larger than 128 KiB, or not valid Lua"
+	whyReflects = "it uses _G or compiles code"
+	whyFunction = "its library may use undeclared keys, and only strict_keys checks functions"
+)
+
+// Planner has the state that a loop needs for guards.
+type Planner struct {
+	known *Known
+	// routes has Rule.Routes for each pool, as of the snapshot routesOf.
+	routes   map[string]string
+	routesOf *router.Snapshot
+	surveys  map[MixedSource]*libraries // when the library of a function is examined again, see survey
+}
+
+// NewPlanner returns the Planner of a loop with these scripts.
+func NewPlanner(known *Known) Planner { return Planner{known: known} }
+
+// ruleFor returns the pool in which a script or function with these keys runs, and the rule for its guard.
+func (g *Planner) ruleFor(s Session, keys *locate.Keys) (pool string, rule Rule) {
+	c := s.Checker()
+	snapshot := c.Snapshot
+	if !keys.Found {
+		places := snapshot.AllPlaces(c.Scope)
+		return places.Pool, Rule{Keyless: true, Refuse: places.Count > 1 || c.Strict[places.Pool]}
+	}
+	p := snapshot.PoolOf(c.Scope, keys.First)
+	rule = Rule{HashTag: p.HashTag, Refuse: c.Strict[p.Name]}
+	if c.Scope != router.ByRoutes {
+		return p.Name, rule
+	}
+	if g.routesOf != snapshot {
+		g.routes, g.routesOf = map[string]string{}, snapshot
+	}
+	var known bool
+	if rule.Routes, known = g.routes[p.Name]; !known {
+		rule.Routes = Routes(snapshot.Borders(c.Scope, keys.First))
+		g.routes[p.Name] = rule.Routes
+	}
+	return p.Name, rule
+}
+
+// Script fills plan, which must be zero, for a valid call of a script. When the call has been sent, queued or answered,
+// the caller must call Plan.CountUnchecked.
+func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.Command, args [][]byte) {
+	var script *Script
+	byDigest := ByDigest(cmd)
+	if byDigest {
+		script = g.known.FindText(args[1])
+		plan.Called = script
+	} else {
+		script = g.known.Keep(args[1])
+	}
+	if script != nil && script.Proven(!keys.Found) {
+		return
+	}
+	plan.Unproven = keys.Found && cmd.MayWrite() && (script == nil || script.MayWrite())
+	if keys.Mixed { // counted anyway
+		return
+	}
+	pool, rule := g.ruleFor(s, keys)
+	plan.pool = pool
+	switch {
+	case script != nil:
+		g.guard(s, plan, script, rule, cmd)
+	case !byDigest:
+		g.guard(s, plan, Unstored(args[1]), rule, cmd)
+		plan.Original = nil
+	case rule.Refuse: // the server would run the script without a guard; after NOSCRIPT, the client sends its text
+		plan.Name, plan.Argument = cmd.Name, UnknownDigest
+		plan.Unproven = false
+	default:
+		if digest, ok := ParseDigest(args[1]); ok {
+			plan.why, plan.digest = WhyUnseen, digest
+		}
+	}
+}
+
+// guard adds a guard to a script, if this is possible.
+func (g *Planner) guard(s Session, plan *Plan, script *Script, rule Rule, cmd *command.Command) {
+	switch some, all := script.Reports(); {
+	case rule.Refuse: // this guard reports nothing
+	case !some:
+		plan.why, plan.digest = whyUnparsed, script.Digest
+		return
+	case !all:
+		plan.why, plan.digest = whyReflects, script.Digest
+	}
+	guarded, pool := g.known.Guarded(script, rule), plan.pool
+	plan.Name, plan.Argument = cmd.Name, guarded.Body
+	if plan.Called != nil {
+		plan.Called, plan.Argument = guarded, string(guarded.Digest[:])
+	}
+	// Newer servers remove scripts from EVAL after a while, but never those from SCRIPT LOAD.
+	if plan.Called != nil || !g.known.Generated(script) {
+		plan.Original = script
+	}
+	plan.Edit = func(reply []byte) []byte {
+		own, use := CutReport(reply, s.Client().Protocol)
+		if use != nil {
+			s.Checker().Count(pool, metric.MixedScript, script.Digest[:], func() string {
+				return fmt.Sprintf("calls %q; the script begins with %.64q", use, script.Body)
+			})
+		}
+		if bytes.HasPrefix(own, NoScript) { // the server has been flushed, but may have the original again
+			guarded.LoadAgain()
+		}
+		return Rename(own, guarded, script.Digest[:])
+	}
+}
+
+// CountUnchecked adds the script to list if its keys are not checked.
+func (plan *Plan) CountUnchecked(list *MixedList) {
+	if plan.why != "" && list.Count(plan.pool, metric.MixedScript, plan.digest[:]) {
+		list.Add(MixedSource{Pool: plan.pool, Kind: metric.MixedScript, Name: string(plan.digest[:])}, plan.why)
+	}
+}

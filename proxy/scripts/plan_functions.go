@@ -1,0 +1,191 @@
+package scripts
+
+import (
+	"bytes"
+	"time"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/metric"
+	"ringmain/proxy/locate"
+	"ringmain/proxy/servers"
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+// Ringmain cannot add a guard to a function on a server. Where a guard would refuse keys, Ringmain asks the server for its
+// libraries before each FCALL, because any other client can replace them. Unless the library provably keeps the rule,
+// Ringmain calls it as a guarded script. Elsewhere, functions run unchanged.
+
+var requestLibraries = resp.AppendCommand(nil, "FUNCTION", "LIST", "WITHCODE")
+
+// maxLibraries is the maximum size of a reply to requestLibraries, in bytes.
+const maxLibraries = 16 << 20
+
+// libraries receives a server's libraries, and finds a function in them. It implements backend.Receiver.
+type libraries struct {
+	name []byte
+	then func() // is called when the result is known
+	list []byte // the part of the reply that has arrived
+	// The result is known if ended is set. Then either failure is the error reply, or function is set.
+	ended    bool
+	failure  []byte
+	function Function
+	expires  time.Duration // by loop.Elapsed()
+}
+
+// Reply implements backend.Receiver.
+func (l *libraries) Reply(_ uint64, b []byte, last bool) {
+	if len(l.list) <= maxLibraries {
+		l.list = append(l.list, b...)
+	}
+	var found bool
+	switch {
+	case !last:
+		return
+	case resp.IsError(l.list):
+		l.failure = l.list
+	case len(l.list) > maxLibraries:
+		l.failure = []byte("-ERR the server has too many libraries of functions for Ringmain to check their keys\r\n")
+	default:
+		if l.function, found = FindFunction(l.list, l.name); !found {
+			l.failure = []byte("-ERR Function not found\r\n")
+		}
+	}
+	l.end()
+}
+
+// Failed implements backend.Receiver.
+func (l *libraries) Failed(_ uint64, f *backend.Failure) {
+	l.failure = f.AppendReply(nil)
+	l.end()
+}
+
+func (l *libraries) end() {
+	l.ended, l.list = true, nil
+	l.then()
+}
+
+// librariesFor is how long the libraries are valid for an FCALL that has to wait for other reasons.
+const librariesFor = time.Second
+
+// Call has the server's libraries for the FCALL that a session is executing. The zero value has none.
+type Call struct {
+	// Recall is the search for the text of the script if the command is an EVALSHA, or nil.
+	Recall    *Recall
+	libraries *libraries
+	flags     map[string]*libraries // for Planner.OnlyReads, by the name in the call
+}
+
+// CallSession is what Planner.LibrariesReady needs from a client's session.
+type CallSession interface {
+	Session
+	Loop() ioloop.Loop
+	Servers() *servers.Set
+	// Admits and ConnTo are those of session.Sender.
+	Admits(p router.Place, size int) bool
+	ConnTo(p router.Place) *backend.Conn
+	// AnyPlace returns a usable place of the client's default pool.
+	AnyPlace() router.Place
+	// AwaitWritable makes the current command wait until Writable is called.
+	AwaitWritable()
+	Writable()
+}
+
+// LibrariesReady is called before an FCALL is executed or queued. If the call needs the server's libraries, it stores them
+// in call. It returns false if the session has to wait. Functions that may use undeclared keys without a guard are
+// added to unchecked.
+func (g *Planner) LibrariesReady(s CallSession, call *Call, unchecked *MixedList, cmd *command.Command, args [][]byte) bool {
+	loop := s.Loop()
+	if l := call.libraries; l != nil && bytes.Equal(l.name, args[1]) && (!l.ended || loop.Elapsed() < l.expires) {
+		if !l.ended {
+			s.AwaitWritable()
+		}
+		return l.ended
+	}
+	call.libraries = nil
+	var keys locate.Keys
+	s.Checker().Check(&keys, cmd, args)
+	if keys.Invalid || keys.Mixed || keys.Text != "" {
+		return true
+	}
+	if !keys.Found {
+		keys.Place = s.AnyPlace()
+	}
+	if pool, rule := g.ruleFor(s, &keys); !rule.Refuse {
+		g.survey(s, unchecked, keys.Place.Server, pool, args[1], rule.Keyless)
+		return true
+	}
+	if !s.Admits(keys.Place, len(requestLibraries)) {
+		return false
+	}
+	l := &libraries{name: bytes.Clone(args[1]), then: func() {}}
+	call.libraries = l
+	s.ConnTo(keys.Place).Send(l, 0, requestLibraries, false, cmd.Slow)
+	if !l.ended {
+		s.AwaitWritable()
+		l.then = func() {
+			l.expires = loop.Elapsed() + librariesFor
+			s.Writable()
+		}
+	}
+	return l.ended
+}
+
+// Function is Script for an FCALL. If a server would refuse the FCALL, the plan has the same error.
+func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, cmd *command.Command) {
+	l := call.libraries
+	if l == nil {
+		plan.Unproven = keys.Found && cmd.MayWrite()
+		return
+	}
+	f, readOnly := &l.function, ReadOnlyFunction(cmd)
+	switch {
+	case l.failure != nil:
+		plan.Failure = l.failure
+	case readOnly && !f.ReadOnly(), g.known.Library(f).Proven(!keys.Found): // the server refuses the former
+	default:
+		_, rule := g.ruleFor(s, keys)
+		guarded, name := g.known.GuardedFunction(f, rule), bytes.Clone(f.Name)
+		plan.Unproven = !rule.Keyless && !f.ReadOnly() && g.known.Library(f).MayWrite()
+		if plan.Name, plan.Argument = "EVAL", guarded.Body; readOnly {
+			plan.Name = "EVAL_RO"
+		}
+		plan.Edit = func(reply []byte) []byte { return RenameFunction(reply, guarded, name) }
+	}
+}
+
+// A loop examines the library of a function again after surveyAgain, or after surveyRetry if it has not found it.
+const (
+	surveyAgain = time.Minute
+	surveyRetry = time.Second
+)
+
+// survey examines the library of a function that runs without a guard, and warns if it may use undeclared keys.
+// No client waits for this.
+func (g *Planner) survey(s CallSession, unchecked *MixedList, server int32, pool string, name []byte, keyless bool) {
+	loop := s.Loop()
+	source := MixedSource{Pool: pool, Kind: metric.MixedFunction, Name: string(LoggedName(name))}
+	if l := g.surveys[source]; l != nil && (!l.ended || loop.Elapsed() < l.expires) || l == nil && len(g.surveys) >= MaxSources {
+		return
+	}
+	if g.surveys == nil {
+		g.surveys = map[MixedSource]*libraries{}
+	}
+	l := &libraries{name: bytes.Clone(name[:min(len(name), 1<<10)])}
+	g.surveys[source] = l
+	log := s.Checker().Counter.Log
+	l.then = func() {
+		l.expires = loop.Elapsed() + surveyAgain
+		switch {
+		case l.failure != nil && !bytes.HasPrefix(l.failure, []byte("-NOPERM ")):
+			l.expires = loop.Elapsed() + surveyRetry
+		case l.failure == nil && g.known.Library(&l.function).Proven(keyless):
+		case unchecked.Add(source, whyFunction):
+			log.Warn("a function may use keys that it does not declare: set strict_keys to check them", "pool", pool, "function", source.Name)
+		}
+		l.function, l.failure = Function{}, nil
+	}
+	s.Servers().Server(server).Control().Send(l, 0, requestLibraries, false, true)
+}

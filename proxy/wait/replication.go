@@ -1,0 +1,118 @@
+package wait
+
+import (
+	"bytes"
+	"strconv"
+	"sync"
+
+	"github.com/tidwall/redcon"
+	"golang.org/x/mod/semver"
+
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+// This file has what WAIT and WAITAOF need to know about servers: the meaning of their replies, their replication offsets, and
+// hash tags for marks.
+
+// AnyCommandMarks reports whether, on a server of this version, WAIT covers all writes before the connection's previous
+// command. From Redis 7.2 on, only commands that the server replicates count. An unknown version counts as new.
+func AnyCommandMarks(version string) bool {
+	return semver.IsValid("v"+version) && semver.Compare("v"+version, "v7.2.0") < 0
+}
+
+// Replicas returns the number of replicas in a reply to WAIT or WAITAOF. ok is false for an error.
+func Replicas(reply []byte) (n int64, ok bool) {
+	if _, numbers, isArray := resp.ArrayHeader(reply); isArray {
+		_, reply, _ = resp.Element(numbers)
+	}
+	return resp.Integer(reply)
+}
+
+// AtMost lowers the numbers in a reply to WAIT or WAITAOF to limit. It returns errors unchanged.
+func AtMost(reply []byte, limit int64) []byte {
+	if n, ok := resp.Integer(reply); ok {
+		return redcon.AppendInt(nil, min(n, limit))
+	}
+	count, rest, ok := resp.ArrayHeader(reply)
+	if !ok {
+		return reply
+	}
+	out := redcon.AppendArray(nil, count)
+	for range count {
+		var element []byte
+		element, rest, _ = resp.Element(rest)
+		n, ok := resp.Integer(element)
+		if !ok {
+			return reply
+		}
+		out = redcon.AppendInt(out, min(n, limit))
+	}
+	return out
+}
+
+// RequestOffsets is the request whose reply ReadOffsets reads.
+var RequestOffsets = resp.AppendCommand(nil, "INFO", "replication")
+
+// maxReply is enough for the offsets of several hundred replicas, in bytes.
+const maxReply = 64 << 10
+
+// AppendPiece collects a reply. It drops the rest of an overlong one, which is then invalid.
+func AppendPiece(reply, piece []byte) []byte {
+	return append(reply, piece[:min(len(piece), maxReply-len(reply))]...)
+}
+
+// Offsets are positions in a primary's replication stream, in bytes.
+type Offsets struct {
+	Primary  int64   // after the latest write
+	replicas []int64 // what each online replica has acknowledged
+}
+
+// ReadOffsets reads the reply to RequestOffsets. ok is false if it is an error, is invalid, or comes from a replica.
+func ReadOffsets(reply []byte) (o Offsets, ok bool) {
+	info, _ := resp.Bulk(reply)
+	primary := false
+	for line := range bytes.Lines(info) {
+		name, value, _ := bytes.Cut(bytes.TrimSpace(line), []byte(":"))
+		switch {
+		case string(name) == "role":
+			primary = string(value) == "master"
+		case string(name) == "master_repl_offset":
+			o.Primary, ok = resp.ParseInteger(value)
+		case bytes.HasPrefix(name, []byte("slave")) && bytes.Contains(value, []byte(",state=online,")):
+			_, value, _ = bytes.Cut(value, []byte(",offset="))
+			value, _, _ = bytes.Cut(value, []byte(","))
+			if offset, ok := resp.ParseInteger(value); ok {
+				o.replicas = append(o.replicas, offset)
+			}
+		}
+	}
+	return o, ok && primary
+}
+
+// Reached returns how many replicas have acknowledged everything up to offset.
+func (o Offsets) Reached(offset int64) (replicas int64) {
+	for _, acknowledged := range o.replicas {
+		if acknowledged >= offset {
+			replicas++
+		}
+	}
+	return replicas
+}
+
+// HashTag returns a tag, with its braces, that puts a key into a hash slot of a Redis Cluster.
+func HashTag(hashSlot int) string { return "{" + strconv.Itoa(int(tags()[hashSlot])) + "}" }
+
+// tags has a positive number for each hash slot, whose digits hash to this slot.
+var tags = sync.OnceValue(func() *[router.HashSlots]int32 {
+	var numbers [router.HashSlots]int32
+	var digits []byte
+	for n, missing := int32(1), len(numbers); missing > 0; n++ {
+		digits = strconv.AppendInt(digits[:0], int64(n), 10)
+		if slot := router.HashSlotOf(digits); numbers[slot] == 0 {
+			numbers[slot] = n
+			missing--
+		}
+	}
+	return &numbers
+})
