@@ -64,6 +64,7 @@ type party struct {
 	// foreign has the givers whose DUMP it does not accept.
 	foreign map[*party]bool
 	loaded  map[string]bool // the libraries that it has got
+	room    room
 }
 
 // place is a key in a database.
@@ -211,6 +212,9 @@ func (c *Copier) run() error {
 	}
 	for _, t := range c.takers {
 		t.evicted = t.info("stats").Number("evicted_keys")
+		t.room.buckets = hasBuckets(t.about)
+		t.send("INFO", "memory")
+		c.readMemory(t)
 	}
 	for _, g := range c.givers {
 		c.listen(g)

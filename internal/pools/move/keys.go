@@ -21,6 +21,8 @@ type item struct {
 	// expires is the end of its TTL on the taker's clock, in Unix milliseconds, or 0.
 	expires int64
 	reading // for a copy by type
+	// demand is that of its next writes.
+	demand demand
 }
 
 // silentKey is a key that can change without a report: the consumer groups of a stream do, and a module's keys may.
@@ -33,12 +35,18 @@ const pieceBytes = 128 << 10
 func (c *Copier) copyKeys(g *party, database int, keys []string) {
 	items := c.inspect(g, database, keys)
 	var group []*item
-	size, budget := int64(0), int64(c.host.Board.Batch())*bytesPerKey
+	size, budget := int64(0), c.readBudget(g)
 	flush := func() {
 		c.copySmall(g, group)
 		group, size = nil, 0
 	}
-	for _, it := range c.clear(items, database) {
+	existing := c.clear(items, database)
+	c.weigh(g, existing)
+	for _, it := range existing {
+		if r := &it.to.room; !c.job.Lossless && it.size > pieceBytes && r.limited && !r.freeing && it.size > 2*r.widest {
+			c.forget(it, noRoom) // rather than fill the taker first
+			continue
+		}
 		if it.size > pieceBytes && kinds[it.kind] != nil {
 			c.blame(fmt.Sprintf("%s on node %q is large, and clients keep changing it", named(it.key), g.Name))
 			c.copyByType(g, []*item{it})
@@ -113,7 +121,7 @@ func (c *Copier) copySilent() {
 }
 
 // clear deletes the earlier copies of keys, so that none stays if a taker refuses the new one. It returns the keys that exist, and
-// leaves their takers in the database.
+// leaves their takers in the database. In the same round trip, it learns whether they have a maxmemory.
 func (c *Copier) clear(items []*item, database int) (existing []*item) {
 	byTaker, sent := map[*party][]*item{}, map[*party]int{}
 	for _, it := range items {
@@ -146,11 +154,15 @@ func (c *Copier) clear(items []*item, database int) (existing []*item) {
 			c.eraseCopies(t, batch...)
 			sent[t]++
 		}
+		t.send("INFO", "memory")
 		t.flush()
 	}
 	for _, t := range c.takers {
 		for range sent[t] {
 			t.expectErased()
+		}
+		if sent[t] > 0 {
+			c.readMemory(t)
 		}
 	}
 	return existing
@@ -162,6 +174,8 @@ func (c *Copier) copySmall(g *party, items []*item) {
 	for _, it := range items {
 		if kinds[it.kind] != nil && (c.job.Embedded || it.to.foreign[g]) {
 			typed = append(typed, it)
+		} else if kinds[it.kind] != nil && it.to.room.isTight(dumpDemand(it, 0)) {
+			typed = append(typed, it) // its elements show what it takes
 		} else if c.job.Embedded {
 			c.forget(it, "it cannot copy the type "+it.kind)
 		} else {
@@ -178,29 +192,43 @@ func (c *Copier) copyDumps(g *party, items []*item) (foreign []*item) {
 		g.send("PTTL", it.key)
 		g.send("DUMP", it.key)
 	}
-	var sent []*item
+	var read []*item
+	dumps := map[*item]reply{}
 	for _, it := range items {
 		exists := it.setTTL(g.expect("PTTL").number(), now)
 		if dump := g.expect("DUMP"); exists && !resp.IsNull(dump) && g.err == nil {
-			it.to.send("RESTORE", it.key, strconv.FormatInt(it.expires, 10), dump.text(), "ABSTTL")
-			it.size, sent = int64(len(dump)), append(sent, it)
+			dumps[it] = dump
+			it.demand = dumpDemand(it, int64(len(dump)))
+			read = append(read, it)
 		}
+	}
+	unfit := c.writeWithinRoom(read, func(turn []*item) { foreign = append(foreign, c.restore(g, turn, dumps)...) })
+	for _, it := range unfit {
+		c.forget(it, noRoom)
+	}
+	return foreign
+}
+
+// restore writes the dumps of keys. Its result is as for copyDumps.
+func (c *Copier) restore(g *party, items []*item, dumps map[*item]reply) (foreign []*item) {
+	for _, it := range items {
+		it.to.send("RESTORE", it.key, strconv.FormatInt(it.expires, 10), dumps[it].text(), "ABSTTL")
 	}
 	for _, t := range c.takers {
 		t.flush()
 	}
 	keys, bytes, refused := 0, int64(0), map[*item]string{}
-	for _, it := range sent {
+	for _, it := range items {
 		switch refusal := it.to.result("RESTORE"); {
 		case refusal == "":
-			keys, bytes = keys+1, bytes+it.size
+			keys, bytes = keys+1, bytes+int64(len(dumps[it]))
 		case kinds[it.kind] != nil && isAboutPayload(refusal):
 			it.to.foreign[g], foreign = true, append(foreign, it)
 		default:
 			refused[it] = refusal
 		}
 	}
-	for _, it := range sent {
+	for _, it := range items {
 		if refused[it] != "" {
 			c.forget(it, refused[it])
 		}
@@ -232,6 +260,8 @@ func (c *Copier) forget(it *item, reason string) {
 	switch {
 	case !c.job.Lossless:
 		c.host.Board.Update(func(s *Status) { s.Forgotten, s.Note = s.Forgotten+1, text })
+	case reason == noRoom:
+		it.to.stop(Impossible("node %q has no room for %s: raise its maxmemory", it.to.Name, named(it.key)))
 	case strings.HasPrefix(reason, "OOM"):
 		it.to.stop(Impossible("node %q is full: raise its maxmemory", it.to.Name))
 	default:

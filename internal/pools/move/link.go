@@ -34,6 +34,8 @@ type link struct {
 	replies  []reply
 	database int
 	password string // of the latest AUTH
+	// about is the section server of INFO.
+	about serverinfo.Info
 }
 
 // socket passes the input of a connection from the event loop to a goroutine. It implements ioloop.Handler.
@@ -121,7 +123,8 @@ func (l *link) logIn() {
 		l.check("HELLO", r)
 	}
 	l.do("CLIENT", "SETNAME", l.Way.Name)
-	if runID := l.info("server").RunID(); l.RunID != "" && runID != l.RunID {
+	l.about = l.info("server")
+	if l.RunID != "" && l.about.RunID() != l.RunID {
 		l.stop(fmt.Errorf("node %q has been restarted", l.Name))
 	}
 }

@@ -205,8 +205,25 @@ func (c *Copier) addFieldTTLs(g *party, items []*item) {
 	}
 }
 
-// store executes the writes of the present pieces.
+// store executes the writes of the present pieces, if their takers have room for them.
 func (c *Copier) store(items []*item) {
+	var pending []*item
+	for _, it := range items {
+		if len(it.writes) > 0 {
+			it.demand = pieceDemand(it)
+			pending = append(pending, it)
+		}
+	}
+	for _, it := range c.writeWithinRoom(pending, c.writePieces) {
+		it.refusal = noRoom
+	}
+	for _, it := range pending {
+		it.writes = nil
+	}
+}
+
+// writePieces executes the writes of the present pieces.
+func (c *Copier) writePieces(items []*item) {
 	for _, it := range items {
 		for _, command := range it.writes {
 			it.to.send(command...)
@@ -224,7 +241,6 @@ func (c *Copier) store(items []*item) {
 				it.written += added(command, r)
 			}
 		}
-		it.writes = nil
 	}
 }
 

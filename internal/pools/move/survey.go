@@ -70,8 +70,8 @@ func (c *Copier) Survey() (e Estimate, err error) {
 		if keys := int64(gained[t.index].keys + 0.5); keys > 0 {
 			e.Shifts = append(e.Shifts, Shift{Node: t.Name, Takes: keys})
 		}
-		memory := t.info("memory")
-		if room := memory.Number("maxmemory") - memory.Number("used_memory"); memory.Number("maxmemory") > 0 && gained[t.index].bytes > float64(max(0, room)) && e.Full == nil {
+		room, limited := freeMemory(t.info("memory"))
+		if limited && gained[t.index].bytes > float64(max(0, room)) && e.Full == nil {
 			e.Full = Impossible("node %q has room for %s, but would get about %s: raise its maxmemory", t.Name, Size(max(0, room)), Size(int64(gained[t.index].bytes)))
 		}
 	}

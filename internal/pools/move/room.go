@@ -1,0 +1,285 @@
+package move
+
+import (
+	"fmt"
+	"math/bits"
+	"strconv"
+	"strings"
+	"time"
+
+	"ringmain/internal/serverinfo"
+)
+
+// room is what a Copier knows of a taker's memory. A server that exceeds its maxmemory evicts keys, or refuses its clients' writes.
+// The zero value has no limit.
+type room struct {
+	limited bool
+	// spare is how many bytes copies may still take. It can be negative. widest is its highest value so far.
+	spare, widest int64
+	// freeing is set while the server frees deleted keys in the background.
+	freeing bool
+	// keys and expiring count the entries of the two hash tables of the selected database.
+	keys, expiring int64
+	// buckets is set if the server's hash tables have buckets of seven entries, as in Valkey 8.1 and later.
+	buckets bool
+	// seen is the time of the latest reply to INFO.
+	seen time.Duration
+}
+
+// demand is the memory that the writes of an item take on its taker, in bytes.
+type demand struct {
+	likely int64
+	// most allows for an encoding that is less compact than the giver's.
+	most int64
+	// isNew is set if the writes add a key, and expires if that has a TTL.
+	isNew, expires bool
+}
+
+const (
+	// reserve is left free for the buffers of a taker's connections, and so is one part in reserveShare of its maxmemory.
+	reserve      = 256 << 10
+	reserveShare = 256
+	// entryCost is the memory for an entry of a hash table with the headers of its strings, and packedCost for one of a listpack.
+	entryCost, packedCost = 112, 16
+	// expansion is how many times larger a value can become if its taker does not pack it: a hash table instead of an intset.
+	expansion = 32
+	// greedyBytes is the most that APPEND allocates in advance.
+	greedyBytes = 1 << 20
+	// limitAge is how long a taker is trusted to have no maxmemory.
+	limitAge = 250 * time.Millisecond
+	// freeTime is how long a lossless job waits for a taker to free the earlier copies.
+	freeTime = 2 * time.Second
+)
+
+// noRoom is the reason for Copier.forget if a key does not fit.
+const noRoom = "it has no room below its maxmemory"
+
+// freeMemory returns how many bytes a server can allocate before it is full. It takes the section memory of INFO.
+func freeMemory(memory serverinfo.Info) (bytes int64, limited bool) {
+	limit := memory.Number("maxmemory")
+	return limit - memory.Number("used_memory") + memory.Number("mem_not_counted_for_evict"), limit > 0
+}
+
+// readMemory takes the section memory of INFO. If the server also gives keys, it needs room for the replies to the Copier.
+func (r *room) readMemory(memory serverinfo.Info, gives bool) {
+	r.spare, r.limited = freeMemory(memory)
+	r.spare -= reserve + memory.Number("maxmemory")/reserveShare
+	if gives {
+		r.spare -= pieceBytes
+	}
+	r.widest = max(r.widest, r.spare)
+	r.freeing = memory.Number("lazyfree_pending_objects") > 0
+}
+
+// readKeyspace takes the section keyspace of INFO.
+func (r *room) readKeyspace(keyspace serverinfo.Info, database int) {
+	r.keys = keyspace.Keys(database)
+	r.expiring = 0
+	for d := range keyspace.Databases() {
+		if d.Number == database {
+			_, rest, _ := strings.Cut(d.Figures, "expires=")
+			count, _, _ := strings.Cut(rest, ",")
+			r.expiring, _ = strconv.ParseInt(count, 10, 64)
+		}
+	}
+}
+
+// hasBuckets returns room.buckets for the section server of INFO.
+func hasBuckets(server serverinfo.Info) bool {
+	var major, minor int
+	_, err := fmt.Sscanf(server.Text("valkey_version"), "%d.%d", &major, &minor)
+	return err == nil && (major > 8 || major == 8 && minor > 0)
+}
+
+// table returns the capacity of the smallest hash table for so many entries, and its size in bytes.
+func (r *room) table(entries int64) (capacity, bytes int64) {
+	perSlot, slotBytes := int64(1), int64(8)
+	if r.buckets {
+		perSlot = 7
+		slotBytes = 64
+	}
+	slots := int64(1) << bits.Len64(uint64(max(0, entries-1)/perSlot))
+	return slots * perSlot, slots * slotBytes
+}
+
+// doubling returns the size of the hash table that a server allocates when one with so many entries gets more, or 0.
+func (r *room) doubling(entries, more int64) int64 {
+	capacity, _ := r.table(entries)
+	if entries+more <= capacity {
+		return 0
+	}
+	_, bytes := r.table(entries + more)
+	return bytes
+}
+
+// nextKey returns the size of the hash table that a database allocates for one more key, or 0. A server that lacks the memory puts
+// this off until the table is overloaded, and then evicts.
+func (r *room) nextKey(entries int64) int64 {
+	const overload = 1.618
+	capacity, bytes := r.table(entries)
+	if bytes > r.widest && entries == int64(float64(capacity/2)*overload)+1 {
+		return bytes
+	}
+	return r.doubling(entries, 1)
+}
+
+// take reserves the memory for a demand, and reports whether it fits. The first demand after a look may take all that is spare.
+// Others must leave a margin for wrong estimates and for the writes of clients.
+func (r *room) take(d demand, first bool) bool {
+	if !r.limited {
+		return true
+	}
+	tables := int64(0)
+	if d.isNew {
+		tables += r.nextKey(r.keys)
+	}
+	if d.expires {
+		tables += r.nextKey(r.expiring)
+	}
+	need := 2 * d.most
+	if first {
+		need = d.likely
+	}
+	if tables+need > r.spare {
+		return false
+	}
+	r.spare -= tables + 2*d.most
+	if d.isNew {
+		r.keys++
+	}
+	if d.expires {
+		r.expiring++
+	}
+	return true
+}
+
+// isTight reports whether a demand fits only if the taker packs the value as the giver does.
+func (r *room) isTight(d demand) bool { return r.limited && d.likely <= r.spare && r.spare < d.most }
+
+// dumpDemand returns the demand of a RESTORE with a payload of so many bytes. The payload may be compressed. It passes through the
+// query buffer and the replication backlog.
+func dumpDemand(it *item, payload int64) demand {
+	stored := max(it.size, payload)
+	d := demand{likely: stored + stored/4 + entryCost + 2*(payload+int64(len(it.key))), isNew: true, expires: it.expires != 0}
+	d.most = d.likely
+	if it.kind != "string" && it.kind != "stream" {
+		d.most += expansion * stored
+	}
+	return d
+}
+
+// pieceDemand returns the demand of item.writes.
+func pieceDemand(it *item) demand {
+	var bytes, words int64
+	for _, command := range it.writes {
+		words += int64(len(command) - 2)
+		for _, word := range command {
+			bytes += int64(len(word))
+		}
+	}
+	need := bytes + bytes/4 + 2*(bytes+words*packedCost) // allocators round up by as much as a quarter; buffers as in dumpDemand
+	switch it.kind {
+	case "string":
+		need += min(it.written+bytes, greedyBytes) + it.written/4
+	case "list":
+		need += words * packedCost
+	case "stream":
+		need += words*packedCost + int64(len(it.writes))*entryCost
+	case "set":
+		need += words*entryCost + it.to.room.doubling(it.written, words)
+	default:
+		need += words/2*entryCost + it.to.room.doubling(it.written, words/2)
+	}
+	isNew := it.written == 0
+	return demand{likely: need, most: need, isNew: isNew, expires: it.expires != 0 && (isNew || it.done)}
+}
+
+// readMemory takes the reply to INFO memory.
+func (c *Copier) readMemory(t *party) {
+	t.room.readMemory(serverinfo.Info(t.expect("INFO").text()), t.Gives)
+	t.room.seen = c.host.World.Clock()
+}
+
+// look measures the room of the items' takers, unless they have just had no limit. No reply may be pending.
+func (c *Copier) look(items []*item) {
+	now := c.host.World.Clock()
+	asked := map[*party]bool{}
+	for _, it := range items {
+		if t := it.to; !asked[t] && (t.room.limited || now-t.room.seen > limitAge) {
+			asked[t] = true
+			t.send("INFO", "memory")
+			t.send("INFO", "keyspace")
+			t.flush()
+		}
+	}
+	for _, t := range c.takers {
+		if asked[t] {
+			c.readMemory(t)
+			t.room.readKeyspace(serverinfo.Info(t.expect("INFO").text()), t.database)
+		}
+	}
+}
+
+// writeWithinRoom calls write for the items whose demands fit, in turns that get shorter as a taker fills up. It returns the other
+// items. For these, it fails a lossless job. No reply may be pending, also after write.
+func (c *Copier) writeWithinRoom(items []*item, write func([]*item)) (unfit []*item) {
+	w := c.host.World
+	patience := w.Clock() + shortRound
+	if c.job.Lossless {
+		patience += freeTime
+	}
+	for len(items) > 0 && c.failure() == nil {
+		c.look(items)
+		var turn, later []*item
+		written := map[*party]bool{}
+		for _, it := range items {
+			t := it.to
+			switch {
+			case t.room.take(it.demand, !written[t]):
+				written[t] = true
+				turn = append(turn, it)
+			case written[t] || t.room.freeing && w.Clock() < patience:
+				later = append(later, it)
+			default:
+				unfit = append(unfit, it)
+			}
+		}
+		if len(unfit) > 0 && c.job.Lossless {
+			c.forget(unfit[0], noRoom)
+			break
+		}
+		if len(later) > 0 {
+			c.blame(fmt.Sprintf("node %q is close to its maxmemory, and takes few keys at a time", later[0].to.Name))
+		}
+		if len(turn) > 0 {
+			write(turn)
+		} else if len(later) > 0 {
+			w.Wait(c.ctx, w.Clock()+idlePause, nil)
+		}
+		items = later
+	}
+	return unfit
+}
+
+// weigh corrects the sizes of small keys for takers with a limit. MEMORY USAGE looks at five elements, and can miss a huge one.
+func (c *Copier) weigh(g *party, items []*item) {
+	var asked []*item
+	for _, it := range items {
+		if it.to.room.limited && !c.job.Embedded && it.kind != "string" && it.size <= pieceBytes {
+			g.send("MEMORY", "USAGE", it.key, "SAMPLES", "0")
+			asked = append(asked, it)
+		}
+	}
+	for _, it := range asked {
+		it.size = g.expect("MEMORY USAGE").number()
+	}
+}
+
+// readBudget returns how many bytes of keys to read from a giver at once. If it also takes keys, the replies must fit into its room.
+func (c *Copier) readBudget(g *party) int64 {
+	budget := int64(c.host.Board.Batch()) * bytesPerKey
+	if g.room.limited {
+		return min(budget, max(g.room.spare/2, pieceBytes/2))
+	}
+	return budget
+}
