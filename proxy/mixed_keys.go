@@ -17,3 +17,6 @@ func (p *Peers) MixedKeys() (found, unchecked []scripts.Finding) {
 	}
 	return p.mixedKeys.Findings(), p.unchecked.Findings()
 }
+
+// TakePairs returns the mixed keys that requests have used together since the previous call. Any goroutine may call it.
+func (p *Peers) TakePairs() map[scripts.Pair]scripts.MixedSource { return p.mixedKeys.Pairs.Take() }

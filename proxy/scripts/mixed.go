@@ -36,6 +36,8 @@ type MixedList struct {
 	mu sync.Mutex // for changes of kinds
 	// kinds has a map for each kind, so that generated scripts cannot crowd out commands. The maps are immutable.
 	kinds [metric.MixedKinds]atomic.Pointer[map[MixedSource]*entry]
+	// Pairs has the keys of the latest uses.
+	Pairs Pairs
 }
 
 type entry struct {

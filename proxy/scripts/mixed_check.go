@@ -65,7 +65,11 @@ func (c Checker) patternHasTag(pattern, key []byte) bool {
 // isProbe reports whether a request with mixed keys is a script on test1 and test2 in a pool of several servers. Redisson
 // asks in this way whether keys are spread. Unless it gets CROSSSLOT, it renews all its locks with a single script.
 func (c Checker) isProbe(keys *locate.Keys, cmd *command.Command, args [][]byte) bool {
+	return isRedissonProbe(keys, cmd, args) && c.Snapshot.PoolOf(c.Scope, keys.First).Servers > 1
+}
+
+// isRedissonProbe is isProbe for a pool of any size.
+func isRedissonProbe(keys *locate.Keys, cmd *command.Command, args [][]byte) bool {
 	a, b := string(keys.First), string(keys.Other)
-	return (ByText(cmd) || ByDigest(cmd)) && string(args[2]) == "2" && (a == "test1" && b == "test2" || a == "test2" && b == "test1") &&
-		c.Snapshot.PoolOf(c.Scope, keys.First).Servers > 1
+	return (ByText(cmd) || ByDigest(cmd)) && string(args[2]) == "2" && (a == "test1" && b == "test2" || a == "test2" && b == "test1")
 }

@@ -32,6 +32,9 @@ func (c Checker) CountKeys(keys *locate.Keys, cmd *command.Command, args [][]byt
 		kind, name = metric.MixedCommand, []byte(cmd.Name)
 	}
 	c.Count(c.PoolName(keys.First), kind, name, keys.Describe)
+	if keys.Text == "" && !isRedissonProbe(keys, cmd, args) {
+		c.pairKeys(keys.First, cmd, args, kind, name)
+	}
 }
 
 // LoggedName returns a client's name for a script or function in lower case, and shortens it if it is long.

@@ -10,6 +10,7 @@ import (
 type Tags struct {
 	FirstKey []byte // a copy of the first key that was watched or queued; nil if there is none
 	Mixed    bool   // a later key had another hash tag
+	watches  bool   // so it cannot be split
 }
 
 // Splits reports whether the pool of a key has split_transactions.
@@ -59,5 +60,9 @@ func (c Checker) AddToTransaction(tx *Tags, keys *locate.Keys, cmd *command.Comm
 	}
 	if tx.FirstKey == nil && keys.Found && keys.Text == "" {
 		tx.FirstKey = append([]byte{}, keys.First...)
+	}
+	tx.watches = tx.watches || cmd.Name == "watch"
+	if tx.Mixed && tx.FirstKey != nil && keys.Text == "" && (keys.Mixed || tx.watches || !c.Splits(tx.FirstKey)) {
+		c.pairKeys(tx.FirstKey, cmd, args, metric.MixedTransaction, []byte(cmd.Name))
 	}
 }

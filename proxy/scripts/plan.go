@@ -139,6 +139,7 @@ func (g *Planner) guard(s Session, plan *Plan, script *Script, rule Rule, cmd *c
 	plan.Edit = func(reply []byte) []byte {
 		own, use := CutReport(reply, s.Client().Protocol)
 		if use != nil {
+			s.Checker().Counter.List.Pairs.add(pool, nil, nil, metric.MixedScript, script.Digest[:])
 			s.Checker().Count(pool, metric.MixedScript, script.Digest[:], func() string {
 				return fmt.Sprintf("calls %q; the script begins with %.64q", use, script.Body)
 			})
