@@ -17,6 +17,10 @@ const (
 	Securing Phase = "securing"
 	Sweeping Phase = "sweeping"
 
+	// Instead of the four phases above, the work on strays has one of these.
+	Searching Phase = "searching"
+	Rehoming  Phase = "rehoming"
+
 	Done      Phase = "done"
 	Cancelled Phase = "cancelled"
 	Failed    Phase = "failed"
@@ -65,6 +69,8 @@ func (s *Status) Progress() float64 {
 		return copying
 	case Sweeping:
 		return copying + part*(1-copying)
+	case Searching, Rehoming:
+		return part
 	case Done:
 		return 1
 	}

@@ -25,6 +25,7 @@ type Copier struct {
 	takers  []*party
 	work    pace.Group
 	wake    chan struct{}
+	spares  bool // clients use the takers, so a key there may be theirs, see Homing
 
 	// Only the goroutine of Start uses the next fields.
 	dirtyBytes int
@@ -210,12 +211,7 @@ func (c *Copier) run() error {
 	if c.job.SealChannel != "" {
 		c.heard = c.host.World.Clock() + listenTime
 	}
-	for _, t := range c.takers {
-		t.evicted = t.info("stats").Number("evicted_keys")
-		t.room.buckets = hasBuckets(t.about)
-		t.send("INFO", "memory")
-		c.readMemory(t)
-	}
+	c.measureTakers()
 	for _, g := range c.givers {
 		c.listen(g)
 	}
@@ -244,6 +240,16 @@ func (c *Copier) run() error {
 		w.Wait(c.ctx, w.Clock()+idlePause, c.wake)
 	}
 	return c.failure()
+}
+
+// measureTakers notes the state of their memory before the first copy.
+func (c *Copier) measureTakers() {
+	for _, t := range c.takers {
+		t.evicted = t.info("stats").Number("evicted_keys")
+		t.room.buckets = hasBuckets(t.about)
+		t.send("INFO", "memory")
+		c.readMemory(t)
+	}
 }
 
 // listen makes a giver report all changes.

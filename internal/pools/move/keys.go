@@ -23,6 +23,7 @@ type item struct {
 	reading // for a copy by type
 	// demand is that of its next writes.
 	demand demand
+	homecoming
 }
 
 // silentKey is a key that can change without a report: the consumer groups of a stream do, and a module's keys may.
@@ -222,6 +223,8 @@ func (c *Copier) restore(g *party, items []*item, dumps map[*item]reply) (foreig
 		switch refusal := it.to.result("RESTORE"); {
 		case refusal == "":
 			keys, bytes = keys+1, bytes+int64(len(dumps[it]))
+		case c.spares && strings.HasPrefix(refusal, "BUSYKEY"):
+			it.rival = it.to
 		case kinds[it.kind] != nil && isAboutPayload(refusal):
 			it.to.foreign[g], foreign = true, append(foreign, it)
 		default:

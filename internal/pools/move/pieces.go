@@ -58,13 +58,13 @@ func writeString(it *item, piece reply) [][]string {
 		command = "SET"
 	}
 	it.offset, it.done = it.offset+it.count, int64(len(text)) < it.count
-	return [][]string{{command, it.key, text}}
+	return [][]string{{command, it.name(), text}}
 }
 
 func writeList(it *item, piece reply) [][]string {
 	elements := piece.texts()
 	it.offset, it.done = it.offset+it.count, int64(len(elements)) < it.count
-	return withElements("RPUSH", it.key, elements)
+	return withElements("RPUSH", it.name(), elements)
 }
 
 func readPage(command string) func(*item) []string {
@@ -85,7 +85,7 @@ func writePage(command string) func(*item, reply) [][]string {
 		if it.done = it.cursor == "0"; command == "ZADD" {
 			slices.Reverse(elements) // each score before its member
 		}
-		return withElements(command, it.key, elements)
+		return withElements(command, it.name(), elements)
 	}
 }
 
@@ -151,13 +151,19 @@ func (c *Copier) measure(g *party, items []*item) {
 	}
 	for _, it := range items {
 		it.gone = !it.setTTL(g.expect("PTTL").number(), now)
-		length := g.aboutKey(it, kinds[it.kind].length).number()
-		if it.count = min(max(1, length*pieceBytes/max(1, it.size)), maxPiece); it.size <= pieceBytes {
-			it.count = maxPiece
-		}
-		if it.kind == "string" {
-			it.count = pieceBytes
-		}
+		it.choosePieces(g.aboutKey(it, kinds[it.kind].length).number())
+	}
+}
+
+// choosePieces sets the length of the pieces of a key with so many elements.
+func (it *item) choosePieces(length int64) {
+	switch {
+	case it.kind == "string":
+		it.count = pieceBytes
+	case it.size <= pieceBytes:
+		it.count = maxPiece
+	default:
+		it.count = min(max(1, length*pieceBytes/it.size), maxPiece)
 	}
 }
 
@@ -199,7 +205,7 @@ func (c *Copier) addFieldTTLs(g *party, items []*item) {
 		for i, ttl := range r.list() {
 			if ms := ttl.number(); ms != -1 && 2*i < len(pairs) { // -2: it has just expired
 				it.expiring = true
-				it.writes = append(it.writes, []string{"HPEXPIREAT", it.key, digits(it.to.deadline(ms, now)), "FIELDS", "1", pairs[2*i]})
+				it.writes = append(it.writes, []string{"HPEXPIREAT", it.name(), digits(it.to.deadline(ms, now)), "FIELDS", "1", pairs[2*i]})
 			}
 		}
 	}
@@ -211,6 +217,7 @@ func (c *Copier) store(items []*item) {
 	for _, it := range items {
 		if len(it.writes) > 0 {
 			it.demand = pieceDemand(it)
+			it.limitLife()
 			pending = append(pending, it)
 		}
 	}
@@ -247,8 +254,8 @@ func (c *Copier) writePieces(items []*item) {
 // finish sets the TTLs of complete copies, and deletes all others. A taker can have evicted the beginning of a key.
 func (c *Copier) finish(g *party, items []*item) {
 	for _, it := range items {
-		if it.to.send(kinds[it.kind].length, it.key); it.expires != 0 {
-			it.to.send("PEXPIREAT", it.key, digits(it.expires))
+		if it.to.send(kinds[it.kind].length, it.name()); it.expires != 0 {
+			it.to.send("PEXPIREAT", it.name(), digits(it.expires))
 		}
 	}
 	short := map[*item]bool{}
@@ -266,7 +273,7 @@ func (c *Copier) finish(g *party, items []*item) {
 			copied++
 			continue
 		}
-		c.eraseCopies(it.to, it.key)
+		c.eraseCopies(it.to, it.name())
 		it.to.expectErased()
 		if it.gone {
 			continue

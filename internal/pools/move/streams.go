@@ -15,7 +15,7 @@ func writeEntries(it *item, piece reply) (commands [][]string) {
 	for _, entry := range entries {
 		if parts := entry.list(); len(parts) == 2 {
 			it.cursor = parts[0].text()
-			commands = append(commands, append([]string{"XADD", it.key, it.cursor}, parts[1].texts()...))
+			commands = append(commands, append([]string{"XADD", it.name(), it.cursor}, parts[1].texts()...))
 		}
 	}
 	it.done = int64(len(entries)) < it.count
@@ -32,11 +32,11 @@ func (p *party) ask(it *item, args ...string) reply {
 func (c *Copier) completeStream(g *party, it *item) {
 	if it.written == 0 {
 		const group = reserved + "creates" // the only way to make an empty stream without using up an id
-		it.writes = [][]string{{"XGROUP", "CREATE", it.key, group, "0", "MKSTREAM"}, {"XGROUP", "DESTROY", it.key, group}}
+		it.writes = [][]string{{"XGROUP", "CREATE", it.name(), group, "0", "MKSTREAM"}, {"XGROUP", "DESTROY", it.name(), group}}
 	}
 	about := g.ask(it, "XINFO", "STREAM", it.key)
 	if added := about.field("entries-added"); added != nil {
-		it.writes = append(it.writes, []string{"XSETID", it.key, about.field("last-generated-id").text(), "ENTRIESADDED", added.text(),
+		it.writes = append(it.writes, []string{"XSETID", it.name(), about.field("last-generated-id").text(), "ENTRIESADDED", added.text(),
 			"MAXDELETEDID", about.field("max-deleted-entry-id").text()})
 	}
 	for _, group := range g.ask(it, "XINFO", "GROUPS", it.key).list() {
@@ -50,19 +50,19 @@ func (c *Copier) completeStream(g *party, it *item) {
 // copyGroup copies a consumer group, with its consumers and their pending entries.
 func (c *Copier) copyGroup(g *party, it *item, group reply) {
 	name := group.field("name").text()
-	create := []string{"XGROUP", "CREATE", it.key, name, group.field("last-delivered-id").text()}
+	create := []string{"XGROUP", "CREATE", it.name(), name, group.field("last-delivered-id").text()}
 	if read := group.field("entries-read").text(); read != "" {
 		create = append(create, "ENTRIESREAD", read)
 	}
 	it.writes = append(it.writes, create)
 	for _, consumer := range g.ask(it, "XINFO", "CONSUMERS", it.key, name).list() {
-		it.writes = append(it.writes, []string{"XGROUP", "CREATECONSUMER", it.key, name, consumer.field("name").text()})
+		it.writes = append(it.writes, []string{"XGROUP", "CREATECONSUMER", it.name(), name, consumer.field("name").text()})
 	}
 	for from := "-"; c.failure() == nil; {
 		pending := g.ask(it, "XPENDING", it.key, name, from, "+", digits(maxPiece)).list()
 		for _, entry := range pending {
 			if e := entry.texts(); len(e) == 4 { // id, consumer, idle time, deliveries
-				it.writes, from = append(it.writes, []string{"XCLAIM", it.key, name, e[1], "0", e[0], "IDLE", e[2], "RETRYCOUNT", e[3], "FORCE", "JUSTID"}), "("+e[0]
+				it.writes, from = append(it.writes, []string{"XCLAIM", it.name(), name, e[1], "0", e[0], "IDLE", e[2], "RETRYCOUNT", e[3], "FORCE", "JUSTID"}), "("+e[0]
 			}
 		}
 		if c.store([]*item{it}); len(pending) < maxPiece {

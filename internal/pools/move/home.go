@@ -1,0 +1,342 @@
+package move
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Source is a server whose strays go home.
+type Source struct {
+	// Server is the index in Job.Servers. The server must have Gives set.
+	Server int
+	// Outside is set if the server is not in the pool. All its keys count as strays, and none is deleted.
+	Outside bool
+	// Refuges are databases whose keys stay.
+	Refuges []int
+	// Doubtful reports whether a key may be a leftover. Such keys come after all others. It is nil if there are none.
+	Doubtful func(key []byte) bool
+}
+
+// Homing copies strays to their servers while clients use these, in rounds. It never overwrites a key, and deletes none: its owner
+// does that between the rounds. The owner calls BeginRound, Round until it has a result, and so on, all on one goroutine.
+type Homing struct {
+	c       *Copier
+	sources []Source
+	preview bool
+
+	// Only the goroutine of a round uses the next fields while it runs.
+	report Strays
+	gained []int64 // the keys for each server in Job.Servers
+	// turns has what remains to be scanned, in its order. It is nil before the first round.
+	turns []turn
+	round Round
+	bytes int // of the names in round
+
+	ended chan struct{} // closed when the round is complete
+}
+
+// turn is the scan of a database of a source, either for its doubtful keys or for the others.
+type turn struct {
+	source   int // the index in Homing.sources
+	doubtful bool
+	database int
+	cursor   string
+}
+
+// Round is the result of a round of a Homing.
+type Round struct {
+	// Arrived has the strays of the pool's servers whose values are at home now, even if Err is set.
+	Arrived []Arrived
+	// Homes has the indexes of the servers that have these keys, and those from outside.
+	Homes []int
+	// Last is set if all sources have been scanned. After that, or after Err, there must be no further round.
+	Last bool
+	Err  error
+}
+
+// Arrived are keys in a database of the server with an index in Job.Servers.
+type Arrived struct {
+	Server, Database int
+	Keys             []string
+}
+
+const (
+	// roundBytes limits the memory for the names in a Round. Each name also costs arrivedCost.
+	roundBytes  = 8 << 20
+	arrivedCost = 24
+	// maxTries limits how often the copy of a stray begins, if it changes meanwhile.
+	maxTries = 3
+)
+
+// Homing returns the means to bring the strays of sources home, the earlier sources first. It takes the place of Start. In the job,
+// which must be Lossless, To finds the home of a key, and a home is Out unless it Takes. If preview is set, nothing is written.
+func (c *Copier) Homing(sources []Source, preview bool) *Homing {
+	c.spares = true
+	h := &Homing{c: c, sources: sources, preview: preview, gained: make([]int64, len(c.job.Servers))}
+	for _, s := range sources {
+		h.report.Sources = append(h.report.Sources, StraySource{Node: c.job.Servers[s.Server].Name, Outside: s.Outside})
+	}
+	return h
+}
+
+// BeginRound begins a round, on another goroutine. If the move on the Board is cancelled, the round ends early.
+func (h *Homing) BeginRound() {
+	ended := make(chan struct{})
+	h.ended = ended
+	h.c.work.Go(func() {
+		defer close(ended)
+		h.runRound()
+	})
+}
+
+// Round returns the result of the latest round, or nil while it runs. The result is valid until the next BeginRound.
+func (h *Homing) Round() *Round {
+	select {
+	case <-h.ended:
+		return &h.round
+	default:
+		return nil
+	}
+}
+
+// Report returns what the rounds so far have found. None may be running.
+func (h *Homing) Report() *Strays {
+	report := h.report
+	for i, keys := range h.gained {
+		if s := &h.c.job.Servers[i]; keys > 0 {
+			report.Homes = append(report.Homes, StrayHome{Node: s.Name, Keys: keys, Out: s.Out})
+		}
+	}
+	return &report
+}
+
+func (h *Homing) runRound() {
+	c := h.c
+	h.round = Round{}
+	h.bytes = 0
+	if h.turns == nil {
+		h.begin()
+	}
+	for len(h.turns) > 0 && h.bytes < roundBytes && c.failure() == nil && !c.host.Board.Cancelled() {
+		h.scanSome(&h.turns[0])
+		if h.turns[0].cursor == "0" {
+			h.turns = h.turns[1:]
+		}
+	}
+	h.round.Err = c.failure()
+	h.round.Last = len(h.turns) == 0
+}
+
+// begin plans the turns, and copies the functions.
+func (h *Homing) begin() {
+	c := h.c
+	h.turns = []turn{}
+	total := int64(0)
+	for _, doubtful := range []bool{false, true} {
+		for k, s := range h.sources {
+			if doubtful && s.Doubtful == nil {
+				continue
+			}
+			databases, keys := Databases(c.parties[s.Server].info("keyspace"), 0)
+			for n, database := range databases {
+				if !slices.Contains(s.Refuges, database) {
+					h.turns = append(h.turns, turn{source: k, doubtful: doubtful, database: database, cursor: "0"})
+					total += keys[n]
+				}
+			}
+		}
+	}
+	c.host.Board.Update(func(s *Status) { s.Total = total })
+	if h.preview {
+		return
+	}
+	c.measureTakers()
+	h.addFunctions()
+}
+
+// addFunctions gives each home the libraries that it lacks. Like a key, a library comes from the first source that has it.
+func (h *Homing) addFunctions() {
+	c := h.c
+	wanted := map[string]string{}
+	for _, s := range slices.Backward(h.sources) {
+		maps.Copy(wanted, c.parties[s.Server].libraries())
+	}
+	for _, t := range c.takers {
+		has := t.libraries()
+		for _, name := range slices.Sorted(maps.Keys(wanted)) {
+			if _, exists := has[name]; exists {
+				continue
+			}
+			t.send("FUNCTION", "LOAD", wanted[name])
+			refusal := t.result("FUNCTION LOAD")
+			if refusal != "" && !strings.Contains(refusal, "already exists") { // by now, or its function in another library
+				t.stop(Impossible("node %q does not take the library %.64q (%.160s): delete the library, or use a server that takes it",
+					t.Name, name, refusal))
+			}
+		}
+	}
+}
+
+// scanSome brings the next strays of a turn home.
+func (h *Homing) scanSome(at *turn) {
+	c := h.c
+	source := &h.sources[at.source]
+	g := c.parties[source.Server]
+	g.mustUse(at.database)
+	cursor, keys := g.do("SCAN", at.cursor, "COUNT", strconv.Itoa(c.host.Board.Batch())).page()
+	if cursor == "" {
+		g.stop(fmt.Errorf("node %q does not answer SCAN like Redis", g.Name))
+	}
+	at.cursor = cursor
+	examined := len(keys)
+	keys = slices.DeleteFunc(keys, func(key string) bool {
+		return Belongs(key, g.index, c.job.To) || source.isDoubtful(key) != at.doubtful
+	})
+	for try := 0; len(keys) > 0 && c.failure() == nil; try++ {
+		if try == maxTries {
+			g.stop(Impossible("%s on node %q keeps changing while it is copied: stop the client that writes to it there", named(keys[0]), g.Name))
+			return
+		}
+		keys = h.bring(at, keys)
+	}
+	c.host.Board.Update(func(s *Status) { s.Examined += int64(examined) })
+	c.spend(float64(examined) * ExamineCost)
+}
+
+func (s *Source) isDoubtful(key string) bool { return s.Doubtful != nil && s.Doubtful([]byte(key)) }
+
+// bring deals with strays of a turn. It returns those that must be tried again.
+func (h *Homing) bring(at *turn, keys []string) (again []string) {
+	c := h.c
+	g := c.parties[h.sources[at.source].Server]
+	items := h.inspect(at, keys)
+	h.findRivals(at, items)
+	if !h.preview {
+		h.place(g, at.database, items)
+	}
+	c.compare(g, items)
+	if c.failure() != nil { // replies are missing, so no outcome is certain
+		return nil
+	}
+	arrived := Arrived{Server: g.index, Database: at.database}
+	for _, it := range items {
+		if it.gone {
+			again = append(again, it.key)
+			continue
+		}
+		h.count(at.source, it)
+		if h.preview || it.differs {
+			continue
+		}
+		if !slices.Contains(h.round.Homes, it.to.index) {
+			h.round.Homes = append(h.round.Homes, it.to.index)
+		}
+		if !h.sources[at.source].Outside {
+			arrived.Keys = append(arrived.Keys, it.key)
+			h.bytes += len(it.key) + arrivedCost
+		}
+	}
+	if len(arrived.Keys) > 0 {
+		h.round.Arrived = append(h.round.Arrived, arrived)
+	}
+	return again
+}
+
+// inspect returns the strays that exist and whose homes are in use, with their types and sizes. It leaves the homes in the database.
+func (h *Homing) inspect(at *turn, keys []string) (items []*item) {
+	c := h.c
+	g := c.parties[h.sources[at.source].Server]
+	for _, key := range keys {
+		home := c.job.To([]byte(key))
+		if !c.job.Servers[home].Takes {
+			h.report.Sources[at.source].Keys++
+			h.report.Sources[at.source].Waiting++
+			h.gained[home]++
+			continue
+		}
+		items = append(items, &item{key: key, to: c.parties[home]})
+		g.send("TYPE", key)
+		g.send("MEMORY", "USAGE", key)
+	}
+	for _, it := range items {
+		it.kind = g.expect("TYPE").text()
+		it.size = g.expect("MEMORY USAGE").number()
+	}
+	items = slices.DeleteFunc(items, func(it *item) bool { return it.kind == "none" })
+	for _, it := range items {
+		if refusal := it.to.use(at.database); refusal != "" {
+			c.forget(it, fmt.Sprintf("it has no database %d (%s)", at.database, refusal))
+			return nil
+		}
+	}
+	return items
+}
+
+// findRivals finds the strays whose places are taken. In a preview, earlier sources have not given their keys yet, so it asks them, too.
+func (h *Homing) findRivals(at *turn, items []*item) {
+	c := h.c
+	c.askForRivals(items, func(it *item) *party { return it.to })
+	if !h.preview {
+		return
+	}
+	for _, doubtful := range []bool{false, true} {
+		for k, s := range h.sources {
+			if k == at.source && doubtful == at.doubtful {
+				return
+			}
+			p := c.parties[s.Server]
+			if k == at.source || slices.Contains(s.Refuges, at.database) || p.use(at.database) != "" {
+				continue
+			}
+			c.askForRivals(items, func(it *item) *party {
+				if it.rival != nil || s.isDoubtful(it.key) != doubtful {
+					return nil
+				}
+				return p
+			})
+		}
+	}
+}
+
+// askForRivals sets the rivals of strays. where returns the server to ask about a stray, or nil.
+func (c *Copier) askForRivals(items []*item, where func(*item) *party) {
+	asked := make([]*party, len(items))
+	for n, it := range items {
+		asked[n] = where(it)
+		if asked[n] != nil {
+			asked[n].send("TYPE", it.key)
+		}
+	}
+	c.flushAll()
+	for n, it := range items {
+		if p := asked[n]; p != nil && p.expect("TYPE").text() != "none" {
+			it.rival = p
+		}
+	}
+}
+
+// flushAll sends the queued commands, so that the servers execute them at the same time.
+func (c *Copier) flushAll() {
+	for _, p := range c.all {
+		p.flush()
+	}
+}
+
+// count adds the outcome for a stray to the report.
+func (h *Homing) count(source int, it *item) {
+	counts := &h.report.Sources[source]
+	counts.Keys++
+	switch {
+	case it.differs:
+		counts.Conflicts++
+		h.report.AddExample(source, it.key)
+	case it.rival != nil:
+		counts.Equal++
+	default:
+		counts.Copied++
+		h.gained[it.to.index]++
+	}
+}

@@ -1,0 +1,88 @@
+package move
+
+import (
+	"slices"
+	"strings"
+)
+
+// The Changes of the work on strays, which is on the Board like a move.
+const (
+	CountStrays  = "count strays"
+	RehomeStrays = "bring strays home"
+	DeleteStrays = "delete strays"
+)
+
+// IsAboutStrays reports whether the status is of the work on strays, which changes no layout.
+func (s *Status) IsAboutStrays() bool {
+	return s.Change == CountStrays || s.Change == RehomeStrays || s.Change == DeleteStrays
+}
+
+// Strays says what has become of the strays of a pool, or in a preview what would. It has names of keys, so only readers with the
+// token may get it.
+type Strays struct {
+	// Sources are in the order in which their strays go home.
+	Sources []StraySource `json:"sources"`
+	Homes   []StrayHome   `json:"homes,omitempty"`
+	// Unsearched has the nodes that are out.
+	Unsearched []string `json:"unsearched,omitempty"`
+}
+
+// StraySource counts the strays of one server.
+type StraySource struct {
+	// Node is the address if the server is Outside of the pool. Such a server keeps all its keys.
+	Node    string `json:"node"`
+	Outside bool   `json:"outside,omitempty"`
+	// Keys is the number of strays. When they go home, it is the sum of the next four.
+	Keys int64 `json:"keys"`
+	// Copied strays were missing at home, and Equal ones were there with the same value. Conflicts were there with another value,
+	// and the home of Waiting ones is out. The last two kinds stay.
+	Copied    int64 `json:"copied"`
+	Equal     int64 `json:"equal"`
+	Conflicts int64 `json:"conflicts"`
+	Waiting   int64 `json:"waiting"`
+	// Examples has the beginnings of a few conflicts, or of a few strays that are deleted.
+	Examples []string `json:"examples,omitempty"`
+}
+
+// StrayHome counts the strays that are copied to a server, or that wait for it if it is Out.
+type StrayHome struct {
+	Node string `json:"node"`
+	Keys int64  `json:"keys"`
+	Out  bool   `json:"out,omitempty"`
+}
+
+// A fleet passes Strays through its store, so the examples are few and short.
+const (
+	examplesPerSource = 3
+	maxExamples       = 30
+	exampleBytes      = 64
+)
+
+// AddExample adds a key to the examples of the source with this index, unless there are enough.
+func (s *Strays) AddExample(source int, key string) {
+	examples := &s.Sources[source].Examples
+	if len(*examples) == examplesPerSource {
+		return
+	}
+	all := 0
+	for i := range s.Sources {
+		all += len(s.Sources[i].Examples)
+	}
+	shown := strings.ToValidUTF8(key[:min(len(key), exampleBytes)], "?")
+	if all < maxExamples && !slices.Contains(*examples, shown) {
+		*examples = append(*examples, shown)
+	}
+}
+
+// Total returns the sums of all sources.
+func (s *Strays) Total() (sum StraySource) {
+	for _, one := range s.Sources {
+		sum.Keys += one.Keys
+		sum.Copied += one.Copied
+		sum.Equal += one.Equal
+		sum.Conflicts += one.Conflicts
+		sum.Waiting += one.Waiting
+		sum.Examples = append(sum.Examples, one.Examples...)
+	}
+	return sum
+}
