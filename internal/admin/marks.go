@@ -98,6 +98,9 @@ func moveMarks(pool string, old, s *move.Status, from, to time.Time) (marks []ma
 		}
 		return marks
 	}
+	if s.Change == move.CountStrays {
+		return nil
+	}
 	begun := old == nil || !old.Since.Equal(s.Since)
 	if begun && !s.Active() && s.Since.Before(from) { // a fleet remembers a move from before this process
 		return nil

@@ -158,6 +158,8 @@ func (d *poolFindings) checkFleet() {
 
 func (d *poolFindings) checkMove(r *reading) {
 	switch s := d.Move; {
+	case s.Active() && s.Phase == move.Searching:
+		d.add(levelNotice, "move", "Pool "+d.Name+" is being searched for strays.", "Nothing to do: `ringmain move "+d.Name+"` can slow or cancel it.")
 	case s.Active():
 		text, action := "Keys of pool "+d.Name+" are moving.", cmp.Or(sentence(s.Note), "Nothing to do: `ringmain move "+d.Name+"` can slow or cancel it.")
 		if s.Change != "" { // a follower knows no details

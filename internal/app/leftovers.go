@@ -6,8 +6,12 @@ import (
 	"ringmain/internal/admin/api"
 )
 
-// CleanLeftovers implements api.Configuration. Reloads and upgrades wait until it has returned. Any goroutine may call it.
+// CleanLeftovers implements api.Configuration. Reloads and upgrades wait until it has returned, except in a durable pool,
+// whose controller orders the deletion with its moves. Any goroutine may call it.
 func (a *App) CleanLeftovers(ctx context.Context, pool string, remove bool) ([]api.Copies, error) {
+	if a.pools.IsDurable(pool) {
+		return a.pools.CleanStrays(ctx, pool, remove)
+	}
 	r := &a.reloading
 	defer r.lock(ctx, "the search through all keys of pool "+pool)()
 	if err := r.ready(); err != nil {

@@ -20,7 +20,7 @@ var moveCommand = Command{
 	Name: "move", Arguments: "POOL [--wait | --cancel | --rate N] [--json] [--config FILE]",
 	Summary: "Show or steer the move of a pool's keys",
 	Details: `Prints how far the present move has got, or how the latest one has ended. Moves begin with
-ringmain reload, servers, drain and undrain.
+ringmain reload, servers, drain, undrain and rehome.
 
 --cancel leaves all keys where they were. After a reload, the pool then keeps its earlier servers
 until you reload again: with the same file to take the move up, or with the earlier one. --rate
@@ -129,7 +129,7 @@ func movesSince(before, now []api.PoolState) (lines []string) {
 		}
 	}
 	for _, p := range now {
-		if p.Move != nil && !p.Move.Since.Equal(began[p.Name]) && p.Move.Change != move.OnlySweep {
+		if p.Move != nil && !p.Move.Since.Equal(began[p.Name]) && p.Move.Change != move.OnlySweep && !p.Move.IsAboutStrays() {
 			lines = append(lines, describeMove(p.Name, p.Move))
 		}
 	}

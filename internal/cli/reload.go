@@ -54,7 +54,8 @@ that, it would delete values that clients of the first proxy have written.
 
 With --leftovers, the command is about all keys that the running configuration does not look for on
 their server. Use it after you have added a server, to free memory. Keys that other programs store on
-these servers count as leftovers, too, so look at the examples before you add --yes.` + operatorDetails,
+these servers count as leftovers, too, so look at the examples before you add --yes. In a durable
+pool, these keys are strays, and may be the only copies: ringmain rehome keeps them.` + operatorDetails,
 }
 
 // reload runs `ringmain reload`.
@@ -172,6 +173,8 @@ func clean(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	if *asJSON {
 		err = json.NewEncoder(stdout).Encode(result)
+	} else if len(result.Servers) > 0 && result.Servers[0].Strays {
+		err = printStrays(stdout, rest[0], result.Servers, *yes)
 	} else {
 		err = show(stdout, result.Servers, *yes)
 	}

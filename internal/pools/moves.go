@@ -136,7 +136,7 @@ func (o *operator) SteerMove(ctx context.Context, pool string, order move.Order)
 			return ctx.Err()
 		}
 	}
-	if order.Cancel && s != nil && s.Phase == move.Done {
+	if order.Cancel && s != nil && s.Phase == move.Done && !s.IsAboutStrays() {
 		return api.Refused("it was too late to cancel: the keys of pool %q have moved. To go back, change the nodes again", pool)
 	}
 	return nil

@@ -41,6 +41,9 @@ type Copies struct {
 	// Examples are the beginnings of a few keys that count in Keys, and UnsureExamples of a few that count in Unsure.
 	Examples       []string `json:"examples,omitempty"`
 	UnsureExamples []string `json:"unsure_examples,omitempty"`
+	// Strays is set in a durable pool, where these keys may be the only copies. Out is set if its server could not be searched.
+	Strays bool `json:"strays,omitempty"`
+	Out    bool `json:"out,omitempty"`
 }
 
 // Cleaned is the result of Clean or CleanLeftovers. Done is false if the keys were only counted.

@@ -23,6 +23,8 @@ const (
 	Copied Reason = "Copied"
 	// HandedOver keys are on the former servers of a pool that has moved to a Redis Cluster.
 	HandedOver Reason = "HandedOver"
+	// Rehomed keys are strays whose values their own servers have secured, after ringmain rehome --yes.
+	Rehomed Reason = "Rehomed"
 	// Cleaned keys were found by ringmain clean --yes.
 	Cleaned Reason = "Cleaned"
 	// AdoptedEmpty keys were given up with ringmain adopt --empty.
@@ -50,6 +52,7 @@ var allowances = map[Reason]allowance{
 	Leftover:     {extents: []extent{namedKeys}, durable: true},
 	Copied:       {extents: []extent{namedKeys}, durable: true},
 	HandedOver:   {extents: []extent{wholeServer}, durable: true},
+	Rehomed:      {extents: []extent{namedKeys}, durable: true},
 	Cleaned:      {extents: []extent{namedKeys}, durable: true},
 	AdoptedEmpty: {extents: []extent{wholeServer}, durable: true},
 }
@@ -109,12 +112,14 @@ func (s Server) erase(why Reason, what extent, command []string) error {
 // ownPrefix begins the names of Ringmain's own keys.
 const ownPrefix = "__ringmain:"
 
-// Own deletes one of Ringmain's own keys, such as a marker. That needs no Reason.
-func (s Server) Own(key string) error {
-	if !strings.HasPrefix(key, ownPrefix) {
-		return fmt.Errorf("%q is not one of Ringmain's own keys: report this as a bug", key)
+// Own deletes some of Ringmain's own keys, such as a marker. That needs no Reason.
+func (s Server) Own(keys ...string) error {
+	for _, key := range keys {
+		if !strings.HasPrefix(key, ownPrefix) {
+			return fmt.Errorf("%q is not one of Ringmain's own keys: report this as a bug", key)
+		}
 	}
-	return s.Send(Command, key)
+	return s.Send(append([]string{Command}, keys...)...)
 }
 
 // Flushes reports whether a command is from Server.All or Server.Refuge. These also delete a fleet's notice.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/topology"
 )
@@ -24,6 +25,9 @@ type order struct {
 	// since the operator's request, this index can belong to another server. So the coordinator also compares the name.
 	Node   string               `json:"node,omitempty"`
 	Change *topology.ListChange `json:"change,omitempty"`
+	// StrayOrder is the parameter of tendStrays, and Strays its result.
+	StrayOrder *topology.StrayOrder `json:"stray_order,omitempty"`
+	Strays     *move.Strays         `json:"strays,omitempty"`
 	// Beat grows while the sender waits for the answer, see orderWatch. Earlier versions do not set it, and drop it when they
 	// change the list of orders.
 	Beat uint64 `json:"beat,omitempty"`
@@ -44,6 +48,7 @@ const (
 	adopt      = "adopt"
 	adoptEmpty = "adopt empty"
 	changeList = "change list"
+	tendStrays = "tend strays"
 )
 
 const (
@@ -109,13 +114,16 @@ func (f *Fleet) nodeAt(slot int) string {
 }
 
 // request makes the coordinator execute an order, and returns the result. The coordinator may be this proxy.
-func (f *Fleet) request(ctx context.Context, o order) error {
+func (f *Fleet) request(ctx context.Context, o order) error { return f.submit(ctx, &o) }
+
+// submit is request, and leaves the answer in o.
+func (f *Fleet) submit(ctx context.Context, o *order) error {
 	f.mu.Lock()
 	c := f.controller
 	f.mu.Unlock()
 	switch {
 	case c != nil:
-		if err := f.execute(ctx, c, &o, false); errors.Is(err, topology.ErrWithdrawn) {
+		if err := f.execute(ctx, c, o, false); errors.Is(err, topology.ErrWithdrawn) {
 			return api.Refused("pool %q: %v", f.pool, err)
 		}
 		if !o.Done && ctx.Err() == nil {
@@ -125,7 +133,7 @@ func (f *Fleet) request(ctx context.Context, o order) error {
 		return f.onlyFollows()
 	default:
 		o.ID, o.Beat = rand.Text(), 1
-		if err := f.send(ctx, &o); err != nil {
+		if err := f.send(ctx, o); err != nil {
 			return err
 		}
 	}
@@ -153,6 +161,8 @@ func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order, a
 		err = f.nameNode(o.Server, c.Undrain(ctx, o.Server, f.wakeUp))
 	case o.Action == adopt, o.Action == adoptEmpty:
 		err = c.Adopt(ctx, o.Action == adoptEmpty, f.wakeUp)
+	case o.Action == tendStrays:
+		err = f.executeStrayOrder(ctx, c, o)
 	default:
 		err = topology.Refusal{Reason: "the coordinator does not know the request: it runs another version. Upgrade all members first"}
 	}
@@ -336,7 +346,13 @@ func (f *Fleet) takeOrder(ctx context.Context, c *topology.Controller, o order, 
 // answer stores the answer to an order. If the store fails, answer tries again until ctx ends.
 func (f *Fleet) answer(ctx context.Context, o *order) {
 	for o.Done && ctx.Err() == nil {
-		if _, err := f.changeOrder(ctx, o.ID, func(stored *order) { stored.Done, stored.Refused, stored.Error = true, o.Refused, o.Error }); err == nil {
+		_, err := f.changeOrder(ctx, o.ID, func(stored *order) {
+			stored.Done = true
+			stored.Refused = o.Refused
+			stored.Error = o.Error
+			stored.Strays = o.Strays
+		})
+		if err == nil {
 			return
 		}
 		f.world.Wait(ctx, f.world.Clock()+askInterval, nil)

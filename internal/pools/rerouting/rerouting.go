@@ -20,11 +20,12 @@ import (
 // Rerouter decides which servers of a pool are in use: Sole, or fleet.Fleet. The methods identify a server by its server slot. Any
 // goroutine may call them.
 type Rerouter interface {
-	// These four methods execute the requests of operators. The errors are the same as from api.Operator.
+	// These five methods execute the requests of operators. The errors are the same as from api.Operator.
 	Drain(ctx context.Context, server int) error
 	Undrain(ctx context.Context, server int) error
 	Adopt(ctx context.Context, empty bool) error
 	ChangeList(ctx context.Context, change topology.ListChange) error
+	TendStrays(ctx context.Context, o topology.StrayOrder) (*move.Strays, error)
 	// Slot returns the server slot of a node, or -1.
 	Slot(node string) int
 	// HealthChanged is called when the health checks consider a server down, or up again. down is the reason why the

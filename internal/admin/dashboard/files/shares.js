@@ -4,7 +4,10 @@
 import { canvas, element, setHidden, setText, shape, showEach, visible } from './dom.js';
 import * as format from './format.js';
 
-const steps = { preparing: 'Preparing', copying: 'Copying', switching: 'Switching', securing: 'Securing', sweeping: 'Deleting leftovers' };
+const steps = {
+  preparing: 'Preparing', copying: 'Copying', switching: 'Switching', securing: 'Securing', sweeping: 'Deleting leftovers',
+  searching: 'Searching for strays', rehoming: 'Bringing strays home',
+};
 const sum = (list, of) => list.reduce((total, item) => total + of(item), 0);
 
 // sharesOf returns a part of the bar for each server with keys. Without shares, as for servers from DNS, keys are counted.

@@ -1,0 +1,36 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/move"
+)
+
+func (f *fakeOperator) Rehome(_ context.Context, pool string, from []string, preview bool) (*move.Strays, error) {
+	f.requests = append(f.requests, fmt.Sprintf("rehome %s %v %v", pool, from, preview))
+	return &move.Strays{}, f.err
+}
+
+func TestRehomeSaysWhereStraysGoAndWhichStay(t *testing.T) {
+	strays := &move.Strays{
+		Sources:    []move.StraySource{{Node: "a", Keys: 10, Copied: 5, Equal: 1, Conflicts: 1, Waiting: 3, Examples: []string{"cart\x1b"}}},
+		Homes:      []move.StrayHome{{Node: "b", Keys: 5}, {Node: "c", Keys: 3, Out: true}},
+		Unsearched: []string{"c"},
+	}
+	always := []string{"1 conflict, such as cart?:", "Node c is out, so its strays stay (3 keys)", "was not searched"}
+	for done, wanted := range map[bool][]string{
+		false: {"5 keys would go home: 5 to b.", "may return", "add --yes"},
+		true:  {"Brought 5 keys home: 5 to b.", "clean main --leftovers --yes deletes all strays that remain"},
+	} {
+		text := describeRehomed("main", api.Rehomed{Done: done, Strays: strays})
+		for _, want := range append(wanted, always...) {
+			if !strings.Contains(text, want) {
+				t.Errorf("%q is missing in:\n%s", want, text)
+			}
+		}
+	}
+}

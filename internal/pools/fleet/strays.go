@@ -1,0 +1,34 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+
+	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/topology"
+)
+
+// A member of an earlier release drops order.StrayOrder and order.Strays when it writes an order of its own.
+const droppedFields = "a member of an earlier release has sent a request at the same time: run the command again"
+
+// TendStrays implements rerouting.Rerouter.
+func (f *Fleet) TendStrays(ctx context.Context, what topology.StrayOrder) (*move.Strays, error) {
+	o := order{Action: tendStrays, StrayOrder: &what}
+	if err := f.submit(ctx, &o); err != nil {
+		return nil, err
+	}
+	if o.Strays == nil {
+		return nil, errors.New("the request was executed, but its result was lost, because " + droppedFields)
+	}
+	f.catchUp(ctx)
+	return o.Strays, nil
+}
+
+// executeStrayOrder is the part of execute for an order about strays.
+func (f *Fleet) executeStrayOrder(ctx context.Context, c *topology.Controller, o *order) (err error) {
+	if o.StrayOrder == nil {
+		return topology.Refusal{Reason: droppedFields}
+	}
+	o.Strays, err = c.TendStrays(ctx, *o.StrayOrder, f.wakeUp)
+	return err
+}

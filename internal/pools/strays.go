@@ -1,0 +1,63 @@
+package pools
+
+import (
+	"context"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/topology"
+)
+
+// IsDurable reports whether there is a durable pool with this name. Only such a pool keeps strays.
+func (all *Pools) IsDurable(pool string) bool {
+	p := all.pool(pool)
+	return p != nil && p.Config().IsManaged() && !p.Config().Reroutes()
+}
+
+// Rehome implements api.Operator.
+func (o *operator) Rehome(ctx context.Context, pool string, from []string, preview bool) (*move.Strays, error) {
+	switch p := o.pools.pool(pool); {
+	case p == nil:
+		return nil, api.NoPool(pool, o.pools.cfg().Pools)
+	case p.Config().Reroutes():
+		return nil, api.Refused("pool %q is a cache, which must not bring old values back, and deletes misplaced keys by itself. "+
+			"If it has your only copy, set on_node_down: fail and managed: true before you restore keys", pool)
+	case p.Config().UsesListedServers():
+		return nil, api.Refused("pool %q is not managed, so Ringmain moves none of its keys: set managed: true, then run ringmain reload. "+
+			"To delete misplaced keys instead, use ringmain clean %[1]s --leftovers", pool)
+	case !p.Config().IsManaged():
+		return nil, api.Refused("pool %q does not list its servers in nodes, so Ringmain moves none of its keys: "+
+			"restore them in a pool with managed: true, or write them through Ringmain", pool)
+	}
+	for _, address := range from {
+		if err := config.CheckServer("from", address); err != nil {
+			return nil, api.Refused("from: %s", config.HideLogins(err.Error()))
+		}
+	}
+	return o.tendStrays(ctx, pool, topology.StrayOrder{From: from, Preview: preview})
+}
+
+// CleanStrays counts the strays of a durable pool. If remove is set, it also deletes them. Its errors are as from api.Operator.
+func (all *Pools) CleanStrays(ctx context.Context, pool string, remove bool) ([]api.Copies, error) {
+	strays, err := (&operator{all}).tendStrays(ctx, pool, topology.StrayOrder{Delete: true, Preview: !remove})
+	if err != nil {
+		return nil, err
+	}
+	var found []api.Copies
+	for _, s := range strays.Sources {
+		found = append(found, api.Copies{Node: s.Node, Keys: int(s.Keys), Examples: s.Examples, Strays: true})
+	}
+	for _, node := range strays.Unsearched {
+		found = append(found, api.Copies{Node: node, Strays: true, Out: true})
+	}
+	return found, nil
+}
+
+func (o *operator) tendStrays(ctx context.Context, pool string, order topology.StrayOrder) (*move.Strays, error) {
+	c, err := o.controls(pool)
+	if err != nil {
+		return nil, err
+	}
+	return c.TendStrays(ctx, order)
+}

@@ -1,0 +1,226 @@
+package topology
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ringmain/internal/pools/erase"
+	"ringmain/internal/pools/move"
+)
+
+// StrayOrder is what an operator wants done about the strays of a durable pool.
+type StrayOrder struct {
+	// Delete is set to delete the strays. Otherwise, they go home.
+	Delete bool `json:"delete,omitempty"`
+	// From has the addresses of servers outside of the pool, whose keys also go home.
+	From []string `json:"from,omitempty"`
+	// Preview is set if the strays are only counted.
+	Preview bool `json:"preview,omitempty"`
+}
+
+// TendStrays carries an order out. After an error that is no Refusal, it may be done in part, and can be given again. Only a preview
+// ends with ctx. wake has the same meaning as in Drain.
+func (c *Controller) TendStrays(ctx context.Context, o StrayOrder, wake func()) (*move.Strays, error) {
+	var found *move.Strays
+	err := c.request(ctx, wake, func(c *Controller) (err error) {
+		e := &errand{c: c, order: o, abandoned: func() bool { return o.Preview && ctx.Err() != nil }}
+		found, err = e.run()
+		return err
+	})
+	if err != nil { // Run may still be at work
+		return nil, err
+	}
+	return found, nil
+}
+
+// errand is a StrayOrder in progress: rehome.go brings strays home, and discard.go deletes them. It takes the place of a move, so the
+// layout stays, other requests wait, and operators steer it on the Board.
+type errand struct {
+	c         *Controller
+	order     StrayOrder
+	abandoned func() bool
+
+	move *plannedMove
+	// states is the result of roster.states at the beginning. Any failure or return of a server ends the errand.
+	states string
+	// owner finds the home of a key.
+	owner func(key []byte) int
+	// giveUp is zero until an operator cancels. The strays that have arrived by then may still be deleted until this time.
+	giveUp time.Time
+	// touched has the slots of the servers on which strays may have been deleted.
+	touched []int
+}
+
+var errErrandCancelled = refusal("it was cancelled, and the remaining strays stay where they are")
+
+func (e *errand) run() (*move.Strays, error) {
+	c := e.c
+	if !c.isDurable() || c.set.Moves == nil {
+		return nil, refusal("only a durable pool keeps strays")
+	}
+	outside, err := e.examineOutside()
+	if err != nil {
+		return nil, err
+	}
+	what, phase := e.describe()
+	board := c.set.Moves.Board
+	e.move = &plannedMove{c: c, what: what, keeps: true, superseded: e.abandoned}
+	c.move = e.move
+	board.Begin(what, c.set.Moves.Now())
+	var found *move.Strays
+	err = e.prepare()
+	if err == nil {
+		board.Update(func(s *move.Status) { *s = move.Status{Change: s.Change, Since: s.Since, Phase: phase} })
+		if e.order.Delete {
+			found, err = e.discard()
+		} else {
+			found, err = e.rehome(outside)
+		}
+	}
+	err = e.conclude(found, err)
+	return found, err
+}
+
+func (e *errand) describe() (what string, phase move.Phase) {
+	switch {
+	case e.order.Preview:
+		return move.CountStrays, move.Searching
+	case e.order.Delete:
+		return move.DeleteStrays, move.Searching
+	}
+	return move.RehomeStrays, move.Rehoming
+}
+
+// prepare waits for the sweep, so that every key in the wrong place is a stray.
+func (e *errand) prepare() (err error) {
+	c := e.c
+	if err := e.move.awaitSweep(); err != nil {
+		return err
+	}
+	if len(c.inUse()) == 0 {
+		return refusal("no server is in use: ringmain servers " + c.set.Pool + " shows what they wait for")
+	}
+	if !e.order.Preview {
+		// To a proxy with another layout, these keys are no strays.
+		if err := cmp.Or(e.move.tendUntil(c.agreement.othersAreBack), c.agreement.checkAlone()); err != nil {
+			return err
+		}
+	}
+	e.move.keeps = false // from here on, await deals with a cancellation
+	e.states = c.states()
+	e.owner, err = c.owners.of(c.layout())
+	return err
+}
+
+// await looks after the servers until a condition holds. After a cancellation, it lifts the rate and waits a little longer, because a
+// stray that stays beside its copy would return if a client deleted the copy.
+func (e *errand) await(done func() bool) error {
+	c := e.c
+	var ended error
+	err := e.move.tendUntil(func() bool {
+		if board := c.set.Moves.Board; board.Cancelled() && e.giveUp.IsZero() {
+			e.giveUp = c.world.Now().Add(recovery)
+			board.Steer(move.Order{Rate: new(0)})
+		}
+		switch {
+		case c.states() != e.states:
+			ended = errors.New("a server has failed or returned")
+		case !e.giveUp.IsZero() && c.world.Now().After(e.giveUp):
+			ended = ErrCancelled
+		}
+		return ended != nil || done()
+	})
+	return cmp.Or(err, ended)
+}
+
+// inSteps calls step until it is done, between the other work of the Controller, and at the rate of moves. step returns its work for
+// Board.Spend.
+func (e *errand) inSteps(step func() (work float64, done bool, err error)) error {
+	c := e.c
+	var failed error
+	var due time.Time
+	err := e.await(func() bool {
+		if c.world.Now().Before(due) && e.giveUp.IsZero() {
+			return false
+		}
+		for until := c.world.Now().Add(cleaningTime); c.world.Now().Before(until); {
+			work, done, err := step()
+			if done || err != nil {
+				failed = err
+				return true
+			}
+			if pause := c.sweeper.spend(work); pause > 0 {
+				due = c.world.Now().Add(pause)
+				break
+			}
+		}
+		return false
+	})
+	return cmp.Or(err, failed)
+}
+
+// erase deletes strays. It uses the Controller's connection, so no server executes this after a later move has put such a key there.
+func (e *errand) erase(why erase.Reason, server, database int, keys []string) error {
+	c := e.c
+	s := &c.servers[server]
+	runID, err := c.runID(server)
+	if err == nil && runID != s.runID { // it may have loaded other values
+		err = ErrRestarted
+	}
+	if err == nil {
+		if !slices.Contains(e.touched, server) {
+			e.touched = append(e.touched, server)
+		}
+		err = c.eraser(server, database).Keys(why, keys...)
+	}
+	return c.aboutNode(server, err)
+}
+
+// aboutNode adds the name of a server to an error, which may be nil.
+func (c *Controller) aboutNode(server int, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("node %q: %w", c.servers[server].Name, err)
+}
+
+// unsearched returns the names of the servers that are out.
+func (e *errand) unsearched() (nodes []string) {
+	for _, i := range e.c.layout().InOrder() {
+		if s := &e.c.servers[i]; s.state != up {
+			nodes = append(nodes, s.Name)
+		}
+	}
+	return nodes
+}
+
+// conclude has the remaining strays counted, publishes the outcome, and returns the error for the operator. found may be nil.
+func (e *errand) conclude(found *move.Strays, err error) error {
+	c := e.c
+	board := c.set.Moves.Board
+	outcome := outcomeOf(err)
+	c.move = nil
+	board.Update(func(s *move.Status) {
+		s.Phase = outcome
+		s.Note = ""
+		if outcome == move.Failed {
+			s.Note = err.Error()
+		}
+	})
+	if found != nil && !e.order.Preview {
+		total := found.Total()
+		c.set.Log.Info("the work on strays has ended", "pool", c.set.Pool, "change", e.move.what, "outcome", outcome,
+			"strays", total.Keys, "copied", total.Copied, "conflicts", total.Conflicts, "cause", err)
+	}
+	switch {
+	case errors.Is(err, ErrCancelled):
+		return errErrandCancelled
+	case err == nil, errors.Is(err, ErrStopping), errors.As(err, new(Refusal)):
+		return err
+	}
+	return fmt.Errorf("%w. The remaining strays stay until you run the command again", err)
+}

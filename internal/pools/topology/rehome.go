@@ -1,0 +1,186 @@
+package topology
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"ringmain/internal/pools/erase"
+	"ringmain/internal/pools/move"
+	"ringmain/internal/serverinfo"
+)
+
+// rehome brings the strays home, in rounds: package move copies some, their homes secure them, and then their sources lose them. So a
+// kill at any moment leaves at most equal copies, which the next run deletes.
+func (e *errand) rehome(outside []source) (*move.Strays, error) {
+	c := e.c
+	job, sources := e.homeJob(outside)
+	if !e.order.Preview {
+		for _, i := range c.inUse() {
+			if err := e.removeStaged(i); err != nil {
+				return nil, err
+			}
+		}
+	}
+	copier, err := c.set.Moves.Open(job)
+	if err != nil {
+		return nil, err
+	}
+	homing := copier.Homing(sources, e.order.Preview)
+	err = e.makeRounds(homing)
+	copier.Close()
+	if err != nil && !e.order.Preview {
+		for _, i := range c.inUse() {
+			_ = e.removeStaged(i) // these keys also expire
+		}
+	}
+	found := homing.Report()
+	found.Unsearched = e.unsearched()
+	return found, err
+}
+
+// homeJob returns the job for the copier, and the sources in their order. The servers from outside follow the slots.
+func (e *errand) homeJob(outside []source) (move.Job, []move.Source) {
+	c := e.c
+	layout := c.layout()
+	job := move.Job{From: func([]byte) int { return -1 }, To: e.owner, Lossless: true}
+	var sources []source
+	for i := range c.servers {
+		s := &c.servers[i]
+		inUse := s.state == up
+		job.Servers = append(job.Servers, move.Server{
+			Name: s.Name, RunID: s.runID, Gives: inUse, Takes: inUse && layout.hasKeys(i), Out: !inUse,
+			Way: move.Way{Address: s.Address, Name: NamePrefix + c.set.Incarnation + CopierSuffix},
+		})
+		if inUse {
+			sources = append(sources, c.sourceAt(i))
+		}
+	}
+	for _, s := range outside {
+		s.Server = len(job.Servers)
+		sources = append(sources, s)
+		job.Servers = append(job.Servers, outsideServer(s.address, s.runID))
+	}
+	return job, c.inOrder(sources)
+}
+
+// removeStaged closes the connections of earlier copiers to a server, and deletes their incomplete copies.
+func (e *errand) removeStaged(i int) error {
+	c := e.c
+	if err := c.closeCopiers(i); err != nil {
+		return c.aboutNode(i, err)
+	}
+	databases, err := c.databases(i)
+	for _, database := range databases {
+		if err == nil {
+			err = c.eraser(i, database).Own(move.StagedKeys()...)
+		}
+	}
+	return c.aboutNode(i, err)
+}
+
+func (e *errand) makeRounds(homing *move.Homing) error {
+	c := e.c
+	// As in a move, this also proves that the copier's connections had their names while this coordinator had the role.
+	evicted, err := e.evictions(c.inUse())
+	if err != nil {
+		return err
+	}
+	for {
+		homing.BeginRound()
+		if err := e.await(func() bool { return homing.Round() != nil }); err != nil {
+			return err
+		}
+		round := homing.Round()
+		err := e.secure(round.Homes)
+		if err == nil {
+			err = e.checkEvictions(round.Homes, evicted)
+		}
+		if err == nil {
+			err = e.eraseArrived(round.Arrived)
+		}
+		switch {
+		case err != nil || round.Err != nil:
+			return cmp.Or(round.Err, err)
+		case round.Last:
+			return nil
+		case c.set.Moves.Board.Cancelled():
+			return ErrCancelled
+		}
+	}
+}
+
+// secure waits until the replicas and the disks of some servers have all that these servers have now.
+func (e *errand) secure(homes []int) error {
+	c := e.c
+	securing := map[int]*Securing{}
+	for _, i := range homes {
+		securing[i] = &Securing{RunID: c.servers[i].runID}
+	}
+	var failed error
+	var due time.Time
+	err := e.await(func() bool {
+		if c.world.Now().Before(due) {
+			return false
+		}
+		due = c.world.Now().Add(securePause)
+		note := ""
+		for _, i := range homes {
+			if securing[i] == nil {
+				continue
+			}
+			waits, err := securing[i].Step(c.world.Now(), func(args ...string) (string, error) { return c.callWords(i, args...) })
+			switch {
+			case err != nil:
+				failed = c.aboutNode(i, err)
+				return true
+			case waits != "":
+				note = fmt.Sprintf("the strays stay, too, while node %q waits for %s", c.servers[i].Name, waits)
+			default:
+				delete(securing, i)
+			}
+		}
+		c.set.Moves.Board.Update(func(s *move.Status) { s.Note = note })
+		return len(securing) == 0
+	})
+	return cmp.Or(err, failed)
+}
+
+// evictions returns how many keys some servers have evicted, by slot.
+func (e *errand) evictions(slots []int) (map[int]int64, error) {
+	counts := map[int]int64{}
+	for _, i := range slots {
+		info, err := e.c.callString(i, homeDatabase, "INFO", "stats")
+		if err != nil {
+			return nil, e.c.aboutNode(i, err)
+		}
+		counts[i] = serverinfo.Info(info).Number("evicted_keys")
+	}
+	return counts, nil
+}
+
+// checkEvictions returns an error if a home may have evicted a key that has arrived. before is a result of evictions.
+func (e *errand) checkEvictions(homes []int, before map[int]int64) error {
+	now, err := e.evictions(homes)
+	if err != nil {
+		return err
+	}
+	for _, i := range homes {
+		if now[i] != before[i] {
+			return move.Impossible("node %q is full, and evicts keys: raise its maxmemory", e.c.servers[i].Name)
+		}
+	}
+	return nil
+}
+
+// eraseArrived deletes the strays that are safe at home.
+func (e *errand) eraseArrived(arrived []move.Arrived) error {
+	return e.inSteps(func() (work float64, done bool, err error) {
+		if len(arrived) == 0 {
+			return 0, true, nil
+		}
+		next := arrived[0]
+		arrived = arrived[1:]
+		return float64(len(next.Keys)) * move.DeleteCost, false, e.erase(erase.Rehomed, next.Server, next.Database, next.Keys)
+	})
+}
