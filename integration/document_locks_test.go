@@ -66,7 +66,8 @@ func TestExamplesOfLocksAndCountersInDocumentsAreValid(t *testing.T) {
 // Each row of the table begins with an error, in which … stands for details.
 func TestErrorsOfLocksAndCountersInDocumentsExist(t *testing.T) {
 	code := sourceOf(t, "../internal/quorums/lock/*.go") + sourceOf(t, "../internal/quorums/counter/*.go") + sourceOf(t, "../internal/quorums/voting/*.go") +
-		sourceOf(t, "../proxy/*.go") + sourceOf(t, "../proxy/quorumkeys/*.go") + sourceOf(t, "../proxy/multi/*.go") +
+		sourceOf(t, "../proxy/*.go") + sourceOf(t, "../proxy/session/*.go") +
+		sourceOf(t, "../proxy/quorumkeys/*.go") + sourceOf(t, "../proxy/multi/*.go") +
 		sourceOf(t, "../internal/quorums/*.go") + sourceOf(t, "../internal/quorums/lock/scripts/*.go")
 	row := regexp.MustCompile("(?m)^\\| (`[A-Z]+ .*?) \\|")
 	details := strings.NewReplacer(`1/3 servers of quorum "safe"`, "…", "the counter may", "the … may")

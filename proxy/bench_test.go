@@ -33,7 +33,7 @@ func BenchmarkSessionInCluster(b *testing.B) {
 // BenchmarkSlowCommands measures GETs that are all slow enough for the slow log.
 func BenchmarkSlowCommands(b *testing.B) {
 	core, loop := newTestCore(b, 1)
-	core.records = local.NewRecords(0, time.Microsecond, 128)
+	*private[*local.Records](core, "records") = local.NewRecords(0, time.Microsecond, 128)
 	benchmarkGets(b, core, loop)
 }
 
@@ -94,7 +94,7 @@ func BenchmarkSplit(b *testing.B) {
 func BenchmarkScript(b *testing.B) {
 	const batch = 16
 	core, loop := newTestCore(b, 1)
-	script := core.scripts.Keep([]byte("return redis.call('GET', KEYS[1])"))
+	script := core.Scripts.Keep([]byte("return redis.call('GET', KEYS[1])"))
 	script.Loading(core.Servers.Server(0).Conn(2, 0))
 	client := &fakeConn{}
 	s := core.NewSession(1, router.ByRoutes)

@@ -7,7 +7,7 @@ import (
 	"ringmain/proxy/near"
 	"ringmain/proxy/pubsub"
 	"ringmain/proxy/servers"
-	"ringmain/proxy/wait"
+	"ringmain/proxy/session"
 	"ringmain/router"
 )
 
@@ -37,7 +37,7 @@ func (c *Core) Commit(change *Change) {
 	for _, r := range change.Removed {
 		c.channels.Leave(r.Numbers)
 	}
-	c.Servers.Commit(c.loop, &change.Change)
+	c.Servers.Commit(c.Events, &change.Change)
 	c.channels.Moved() // a server may only have got another address
 	for _, a := range change.Added {
 		c.takeOver(a)
@@ -46,7 +46,7 @@ func (c *Core) Commit(change *Change) {
 		c.retireNumbers(r.Numbers)
 	}
 	if change.Added != nil {
-		c.hedgers.Use(c.loop, c.Hedges, c.Backends)
+		c.hedgers.Use(c.Events, c.Hedges, c.Backends)
 	}
 	if change.RenewsNear {
 		c.TrackNear()
@@ -59,9 +59,9 @@ func (c *Core) takeOver(a *servers.Addition) {
 		return
 	}
 	c.channels.Leave(a.Former)
-	move := wait.NewMove(&c.Servers, a, a.Former)
-	for _, s := range c.sessions {
-		move.Apply(&s.written)
+	move := session.NewWritesMove(&c.Servers, a, a.Former)
+	for _, s := range c.Sessions() {
+		move.Apply(s.Writes())
 	}
 	c.retireNumbers(a.Former)
 }
@@ -76,10 +76,10 @@ func (c *Core) makeRoom(a *servers.Addition) {
 	}
 	c.Config = &cfg
 	c.hedgers.Grow(len(a.Backends) - reused)
-	for _, s := range c.sessions {
-		s.written.RecordAgain()
-		if s.tracking != nil {
-			s.tracking.Grow(len(a.Backends) - reused)
+	for _, s := range c.sessions() {
+		s.Writes().RecordAgain()
+		if s.Tracker() != nil {
+			s.tracking().Grow(len(a.Backends) - reused)
 		}
 	}
 }
@@ -88,13 +88,13 @@ func (c *Core) makeRoom(a *servers.Addition) {
 // pool. It moves the subscriptions of these clients. If a client is just changing its subscriptions, it is disconnected after the
 // reply.
 func (c *Core) moveSubscriptions() {
-	for _, s := range slices.Clone(c.sessions) {
+	for _, s := range c.sessions() {
 		switch {
-		case !pubsub.MustMove(s.host()):
-		case s.waits.has(forReply) && s.last != nil && s.last.Policy == command.Subscribe:
-			s.drain()
+		case !pubsub.MustMove(s.pubsub()):
+		case s.Suspended() && s.Last != nil && s.Last.Policy == command.Subscribe:
+			s.Drain()
 		default:
-			pubsub.Move(s.host())
+			pubsub.Move(s.pubsub())
 		}
 	}
 }
@@ -114,18 +114,16 @@ func (c *serverChanges) Listed(pool router.PoolPlaces) { c.channels.Listed(pool)
 func (c *serverChanges) Moved() {
 	c.channels.Moved()
 	(*Core)(c).supplyScripts()
-	if c.near != nil {
-		c.near.Invalidate()
+	if c.NearLoop != nil {
+		c.NearLoop.Invalidate()
 	}
-	for _, s := range slices.Clone(c.sessions) {
-		if s.tenant != nil {
-			s.scope = c.Servers.Snapshot().Narrow(s.listenerScope, s.tenant.Prefix())
+	for _, s := range (*Core)(c).sessions() {
+		s.Rescope()
+		if !c.Servers.Snapshot().MaySelect(s.Scope(), s.Client().Database) {
+			s.Drain()
 		}
-		if !c.Servers.Snapshot().MaySelect(s.scope, s.client.Database) {
-			s.drain()
-		}
-		if s.tracking != nil && s.client.Tracking.Broadcast {
-			s.tracking.TrackAll()
+		if s.Tracker() != nil && s.Client().Tracking.Broadcast {
+			s.tracking().TrackAll()
 		}
 	}
 	(*Core)(c).moveSubscriptions()
@@ -142,3 +140,12 @@ func (c *serverChanges) Flush(numbers []int32, done func()) { c.channels.Flush(n
 
 // Listen implements servers.Observer.
 func (c *serverChanges) Listen(numbers []int32, done func()) { c.channels.Listen(numbers, done) }
+
+// hashSlotMoved is called when a hash slot of a Redis Cluster gets a new owner.
+func (c *Core) hashSlotMoved() {
+	for _, s := range c.Sessions() {
+		if s.Tracker() != nil && c.Servers.Snapshot().UsesCluster(s.Scope()) {
+			s.DropCached()
+		}
+	}
+}

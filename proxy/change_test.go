@@ -54,7 +54,7 @@ func TestReplacedPoolForgetsItsSubscriptions(t *testing.T) {
 			if f.client.closed {
 				f.s.Closed(nil)
 			}
-			if clients, own := f.core.Peers.subscriptionCounts.Untallied(0, 0, []byte("c")); clients != 0 || own != 0 {
+			if clients, own := f.core.channels.Counts().Untallied(0, 0, []byte("c")); clients != 0 || own != 0 {
 				t.Errorf("the former pool still counts %d clients and %d subscriptions", clients, own)
 			}
 		})
@@ -67,10 +67,10 @@ func TestWAITAsksAllServersOfReplacedPool(t *testing.T) {
 	f.sends("SET a 1\r\n")
 	f.answers(0, "+OK\r\n")
 	f.replaceMain("x", "y")
-	if n := len(f.s.written.Places(f.s.core.Servers.Snapshot(), f.s.scope)); n != 2 {
+	if n := len(f.s.Writes().Places(f.s.core.Servers.Snapshot(), f.s.Scope())); n != 2 {
 		t.Errorf("WAIT would ask %d servers, want 2", n)
 	}
-	if n := len(reader.s.written.Places(reader.s.core.Servers.Snapshot(), reader.s.scope)); n != 0 {
+	if n := len(reader.s.Writes().Places(reader.s.core.Servers.Snapshot(), reader.s.Scope())); n != 0 {
 		t.Errorf("a client that has written nothing has written to %d servers", n)
 	}
 }
@@ -82,12 +82,12 @@ func TestWAITAsksTheSameServerAfterItsPoolWasReplaced(t *testing.T) {
 	f.answers(0, "+OK\r\n")
 	same := f.core.Servers.Server(0).Address()
 	f.replaceMain("x", same)
-	places := f.s.written.Places(f.s.core.Servers.Snapshot(), f.s.scope)
-	if len(places) != 1 || f.core.Servers.Server(places[0].Server).Address() != same || f.s.written.ToOthers(places[0]) {
-		t.Errorf("WAIT would ask %v, and the client has written to other servers: %v", places, f.s.written.ToOthers(places[0]))
+	places := f.s.Writes().Places(f.s.core.Servers.Snapshot(), f.s.Scope())
+	if len(places) != 1 || f.core.Servers.Server(places[0].Server).Address() != same || f.s.Writes().ToOthers(places[0]) {
+		t.Errorf("WAIT would ask %v, and the client has written to other servers: %v", places, f.s.Writes().ToOthers(places[0]))
 	}
 	f.sends("SET pa 1\r\n") // in another pool
-	if !f.s.written.ToOthers(places[0]) {
+	if !f.s.Writes().ToOthers(places[0]) {
 		t.Error("a write in another pool is not counted")
 	}
 }

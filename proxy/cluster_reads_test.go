@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/proxy/cluster"
 	"ringmain/proxy/servers"
+	"ringmain/proxy/session"
 	"ringmain/router"
 )
 
@@ -125,7 +125,7 @@ func TestReadFromALostReplicaDoesNotOvertakeARedirectedWrite(t *testing.T) {
 	f.answers(0, "-TRYAGAIN\r\n")
 	f.loop.dialled[2].Closed(nil)
 	f.answers(0, "$1\r\nv\r\n")
-	f.loop.now = f.loop.now.Add(cluster.MinPause)
+	f.loop.now = f.loop.now.Add(session.MinPause)
 	f.loop.runTimers()
 	f.answers(0, "+OK\r\n")
 	f.gets("$1\r\nv\r\n+OK\r\n")

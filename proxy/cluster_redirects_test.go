@@ -8,9 +8,9 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
-	"ringmain/proxy/cluster"
 	"ringmain/proxy/observe"
 	"ringmain/proxy/servers"
+	"ringmain/proxy/session"
 	"ringmain/proxy/tracking"
 	"ringmain/proxy/users"
 	"ringmain/resp"
@@ -49,7 +49,7 @@ func moved(key string) string {
 
 func TestRedirectedCommandsFailTogetherWhenTheirNodeIsLost(t *testing.T) {
 	f := newClusterScene(t)
-	f.sends("GET k\r\nSET k " + strings.Repeat("x", 2*cluster.KeptRequest) + "\r\nGET k\r\nGET k\r\n")
+	f.sends("GET k\r\nSET k " + strings.Repeat("x", 2*session.KeptRequest) + "\r\nGET k\r\nGET k\r\n")
 	f.answers(0, strings.Repeat(moved("k"), 4))
 	f.core.Servers.SetDown(1, "is down")
 	f.loop.dialled[1].Closed(nil)
@@ -62,7 +62,7 @@ func TestCopiesOfPendingRequestsCountAsMemory(t *testing.T) {
 	f := newClusterScene(t)
 	counted := func(what string, want int) {
 		t.Helper()
-		if total, client := f.core.redirects.Bytes(), f.s.usage().Held(); total != want || client != want {
+		if total, client := count(f.core, "copiedBytes"), f.s.Usage().Held(); total != want || client != want {
 			t.Errorf("%s: %d bytes are counted, %d for the client, want %d", what, total, client, want)
 		}
 	}
@@ -116,8 +116,8 @@ func TestRedirectedCommandWaitsForTheRepliesToShortOnesOnItsKey(t *testing.T) {
 	f.gets("-CLUSTERDOWN node \"a\" (a) of pool \"main\" has not executed the command, because its keys are moving to another node: try again\r\n:1\r\n")
 	f.answers(0, "$1\r\nz\r\n")
 	f.gets("$1\r\nz\r\n")
-	if f.s.cluster.fromNotes != nil || f.core.redirects.Bytes() != 0 {
-		t.Errorf("%d requests and %d bytes are still kept", len(f.s.cluster.fromNotes), f.core.redirects.Bytes())
+	if !field(f.s.cluster, "fromNotes").IsNil() || count(f.core, "copiedBytes") != 0 {
+		t.Errorf("%d requests and %d bytes are still kept", field(f.s.cluster, "fromNotes").Len(), count(f.core, "copiedBytes"))
 	}
 }
 
@@ -132,7 +132,7 @@ func TestRedirectedBlockingCommandIsSentUnchanged(t *testing.T) {
 	f.sends("CLIENT REPLY SKIP\r\nBLPOP k 0\r\n")
 	first := f.acceptDedicated().takeOutput()
 	f.newestSends(moved("shop:k"))
-	f.loop.now = f.loop.now.Add(cluster.MinPause)
+	f.loop.now = f.loop.now.Add(session.MinPause)
 	f.loop.runTimers()
 	if second := f.acceptDedicated().takeOutput(); second != first || !strings.Contains(first, "\r\nshop:k\r\n") {
 		t.Errorf("the nodes get %q, then %q", first, second)
@@ -196,8 +196,8 @@ func TestSplitCommandThatFailsForSomeKeysOfAMovingHashSlotIsUncertain(t *testing
 		f.answers(0, tryAgain)
 		f.answers(0, test.replies)
 		f.losesServer()
-		if got := f.client.takeOutput(); !strings.HasPrefix(got, test.want) || strings.Count(got, "\n") != 1 || f.core.redirects.Bytes() != 0 {
-			t.Errorf("%s after %q: the client gets %q, and %d bytes are kept", test.command, test.replies, got, f.core.redirects.Bytes())
+		if got := f.client.takeOutput(); !strings.HasPrefix(got, test.want) || strings.Count(got, "\n") != 1 || count(f.core, "copiedBytes") != 0 {
+			t.Errorf("%s after %q: the client gets %q, and %d bytes are kept", test.command, test.replies, got, count(f.core, "copiedBytes"))
 		}
 	}
 }
@@ -215,7 +215,7 @@ func TestRedirectedBlockingCommandWaitsForTheRestOfItsTime(t *testing.T) {
 		f.acceptDedicated()
 		f.loop.now = f.loop.now.Add(7 * time.Second)
 		f.newestSends(moved("k"))
-		f.loop.now = f.loop.now.Add(cluster.MinPause)
+		f.loop.now = f.loop.now.Add(session.MinPause)
 		f.loop.lastTimer()
 		if got := f.acceptDedicated().takeOutput(); got != string(resp.AppendCommand(nil, strings.Fields(want)...)) {
 			t.Errorf("%s is sent again as %q", command, got)
@@ -232,7 +232,7 @@ func TestRedirectedBlockingCommandIsNotSubjectToLoweredLimits(t *testing.T) {
 	f.core.Reconfigure(&cfg)
 	f.newestSends(moved("k"))
 	dialled := len(f.loop.dialled)
-	f.loop.now = f.loop.now.Add(cluster.MinPause)
+	f.loop.now = f.loop.now.Add(session.MinPause)
 	f.loop.runTimers()
 	if len(f.loop.dialled) == dialled {
 		t.Fatal("the command is not sent again")
@@ -253,7 +253,7 @@ func TestXREADEndsItsConnectionRatherThanSkipEntriesIfTheEndOfItsStreamIsUnknown
 	f.acceptDedicated()
 	f.loop.now = f.loop.now.Add(time.Minute)
 	f.newestSends(moved("k"))
-	if got := f.client.takeOutput(); got != "" || !f.client.closed || f.core.redirects.Bytes() != 0 {
-		t.Errorf("the client gets %q, and %d bytes are kept", got, f.core.redirects.Bytes())
+	if got := f.client.takeOutput(); got != "" || !f.client.closed || count(f.core, "copiedBytes") != 0 {
+		t.Errorf("the client gets %q, and %d bytes are kept", got, count(f.core, "copiedBytes"))
 	}
 }

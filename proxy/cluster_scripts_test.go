@@ -45,8 +45,8 @@ func TestOnlyErrorsOfTheNodeRedirectAScript(t *testing.T) {
 				want = ":2\r\n"
 			}
 			f.expectsInFlight(test.name, 0, 0)
-			if got := f.client.takeOutput(); got != want || f.core.redirects.Bytes() != 0 {
-				t.Fatalf("%s, split at %d: the client gets %q, and %d bytes are kept", test.name, split, got, f.core.redirects.Bytes())
+			if got := f.client.takeOutput(); got != want || count(f.core, "copiedBytes") != 0 {
+				t.Fatalf("%s, split at %d: the client gets %q, and %d bytes are kept", test.name, split, got, count(f.core, "copiedBytes"))
 			}
 		}
 	}
@@ -101,7 +101,7 @@ func TestErrorsOfScriptsDoNotCountAsOutages(t *testing.T) {
 	sc.sends("EVAL script 1 k\r\nEVAL script 1 k\r\nEVAL script 1 k\r\n")
 	sc.server("-CLUSTERDOWN own\r\n-UNCERTAIN own\r\n")
 	sc.losesServer()
-	got := sc.core.families[command.ByName([]byte("eval")).ID()].Results
+	got := (*private[[]*metric.Commands](sc.core, "families"))[command.ByName([]byte("eval")).ID()].Results
 	if got[metric.ResultError] != 2 || got[metric.ResultClusterDown] != 0 || got[metric.ResultUncertain] != 1 {
 		t.Errorf("the results are %v", got)
 	}

@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"ringmain/internal/command"
-	"ringmain/proxy/cluster"
 	"ringmain/proxy/local"
 	"ringmain/proxy/session"
 	"ringmain/proxy/settings"
@@ -10,37 +9,37 @@ import (
 
 // changesServers reports whether a request is a CONFIG SET for the servers, and the client's default pool allows that.
 func (s *Session) changesServers(cmd *command.Command, args [][]byte) bool {
-	return local.SetsOnServers(cmd, args) && s.core.AllowConfigSet[s.core.Servers.Snapshot().AllPlaces(s.scope).Pool]
+	return local.SetsOnServers(cmd, args) && s.core.AllowConfigSet[s.core.Servers.Snapshot().AllPlaces(s.Scope()).Pool]
 }
 
 // changeServers executes such a request. Ringmain's own parameters in it only change once all servers have agreed.
 func (s *Session) changeServers(cmd *command.Command, args [][]byte) (done bool) {
-	if s.tx.Queueing() {
-		s.tx.Abort()
-		s.unsupported(session.NotSupported(cmd, "not within MULTI, because it also concerns other servers"))
+	if s.InMulti() {
+		s.AbortTransaction()
+		s.Unsupported(session.NotSupported(cmd, "not within MULTI, because it also concerns other servers"))
 		return true
 	}
-	if !s.caughtUp() {
+	if !s.CaughtUp() {
 		return false
 	}
-	if ok, done := cluster.KnowsAllNodes(s.host()); !ok {
+	if ok, done := s.Redirects().KnowsAllNodes(); !ok {
 		return done
 	}
 	core := s.core
-	pairs, apply, failure := core.Local.PlanConfigSet(&local.Call{Args: args, Session: s.host(), Settings: core.settings.Current})
+	pairs, apply, failure := core.Local.PlanConfigSet(&local.Call{Args: args, Session: s, Settings: core.settings.Current})
 	if failure != nil {
-		s.answer(failure)
+		s.Answer(failure)
 		return true
 	}
-	seq := s.openLocalSlot()
-	s.suspend()
-	settings.Change(s.host(), pairs, func(failure []byte) {
+	seq := s.OpenLocalSlot()
+	s.Suspend()
+	settings.Change(&s.Session, pairs, func(failure []byte) {
 		if failure != nil {
 			s.Reply(seq, failure, true)
 			return
 		}
 		apply()
-		core.runOnAll((*Core).watchIdle)
+		core.RunOnAll((*session.Loop).WatchIdle)
 		s.Reply(seq, session.ReplyOK, true)
 	})
 	return true

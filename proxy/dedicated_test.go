@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/proxy/dedicated"
+	"ringmain/proxy/session"
 )
 
 // expectsDedicated checks how many dedicated connections to a server are in use, and how many are
@@ -33,7 +33,7 @@ func TestWaitForDedicatedConnectionsTimesOut(t *testing.T) {
 		f.s.Writable()
 	}
 	f.sends(wait)
-	f.gets("-" + dedicated.ErrNoneFree + "\r\n")
+	f.gets("-" + session.ErrNoneFree + "\r\n")
 	f.expectsDedicated(0, 0, 0)
 }
 
@@ -45,10 +45,11 @@ func TestClosedSessionNoLongerWaitsForDedicatedConnection(t *testing.T) {
 	f.sends("BLPOP k 0\r\n")
 	f.s.Closed(nil)
 	f.client.resumed = false
-	f.s.waits.add(forWritable) // a call of Writable would reset it
+	f.s.AwaitWritable() // a call of Writable would reset it
+	waits := field(f.s, "waits").Uint()
 	f.acceptDedicated()
 	f.newestSends("*-1\r\n") // a dedicated connection becomes free
-	if !f.s.waits.has(forWritable) {
+	if field(f.s, "waits").Uint() != waits {
 		t.Error("the session still waits for a connection")
 	}
 }

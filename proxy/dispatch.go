@@ -1,13 +1,7 @@
 package proxy
 
 import (
-	"github.com/tidwall/redcon"
-
-	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/internal/metric"
-	"ringmain/proxy/cluster"
-	"ringmain/proxy/dedicated"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/local"
 	"ringmain/proxy/multi"
@@ -17,104 +11,80 @@ import (
 	"ringmain/proxy/tracking"
 	"ringmain/proxy/wait"
 	"ringmain/resp"
-	"ringmain/router"
 )
 
-// execute executes a request. size is how many bytes of input the request takes. done is false if the request has to
-// wait. In this case, nothing was sent or changed, and execute is called again with the same request when the session
-// resumes. In this package, all methods that execute a command and return done follow this rule.
-func (s *Session) execute(r *resp.Request, size int) (done bool) {
-	// CLIENT REPLY SKIP applies to one command only. If this command has to wait, the SKIP must also apply to its next attempt.
-	skip := s.client.ReplySkip
-	s.noReply = s.client.ReplyOff || skip
-	s.client.ReplySkip = false
-	if s.core.Waits || s.outage != nil {
-		done = s.patiently(r, func() bool { return s.dispatch(r, size) })
-	} else {
-		done = s.dispatch(r, size)
-	}
-	if !done {
-		s.client.ReplySkip = skip
-		return false
-	}
-	if s.tracking != nil {
-		s.endCaching()
-	}
-	return true
-}
-
-// dispatch finds the command in the command table, and checks whether the client may use it. Then it executes the
-// command, or answers with an error.
-func (s *Session) dispatch(r *resp.Request, size int) (done bool) {
+// Dispatch implements session.Handler. It finds the command in the command table, and checks whether the client may use it. Then
+// it executes the command, or answers with an error.
+func (s *Session) Dispatch(r *resp.Request, size int) (done bool) {
 	if isHTTP(r) {
-		s.core.logins.WrongProtocol(s.host())
+		s.core.Logins.WrongProtocol(&s.Session)
 		return true
 	}
 	cmd := command.Lookup(r.Args)
-	s.last = cmd
+	s.Last = cmd
 	if cmd == nil {
 		var handled, waits bool
 		if cmd, handled, waits = s.unlisted(r.Args); handled || waits {
 			return !waits
 		}
-		s.last = cmd
+		s.Last = cmd
 	}
 	switch {
 	case cmd == nil:
-		s.tx.Abort()
+		s.AbortTransaction()
 		s.unknown(r.Args)
 		return true
 	case !cmd.ArityOK(len(r.Args)):
-		s.tx.Abort()
-		multi.Refuse(s.host(), cmd, resp.TextWrongArity(cmd.Name))
+		s.AbortTransaction()
+		multi.Refuse(s.multi(), cmd, resp.TextWrongArity(cmd.Name))
 		return true
-	case accessLevel(cmd.Access) > s.access && s.denied(cmd):
-		s.tx.Abort()
+	case !s.Permits(cmd) && s.denied(cmd):
+		s.AbortTransaction()
 		return true
-	// fastPath was set by an earlier command, and is still valid: only commands that do not take this path can change
+	// FastPath was set by an earlier command, and is still valid: only commands that do not take this path can change
 	// it.
-	case s.fastPath && cmd.Policy == command.Forward && s.core.Peers.intercepting.Load() == 0 &&
-		(s.core.QuorumKeys == nil || s.core.quorumKeysOf(cmd.FirstKey(r.Args)) == nil):
+	case s.FastPath && cmd.Policy == command.Forward && !s.core.Peers.Intercepting() &&
+		(s.core.QuorumKeys == nil || s.core.QuorumKeysOf(cmd.FirstKey(r.Args)) == nil):
 		return s.forward(cmd, r, size)
 	}
-	s.fastPath = cmd.Policy == command.Forward && s.tenant == nil && s.tx == nil && s.tracking == nil &&
-		!s.monitoring && !s.client.Subscribed
+	s.FastPath = cmd.Policy == command.Forward && s.Tenant() == nil && s.Tx() == nil && s.Tracker() == nil &&
+		!s.Monitoring() && !s.Client().Subscribed
 	return s.dispatchSpecial(cmd, r, size)
 }
 
 // dispatchSpecial executes the commands that are not simply forwarded. If a client is in a special state, for example
-// in a transaction, dispatchSpecial executes all its commands (see mode.fastPath).
+// in a transaction, dispatchSpecial executes all its commands (see Session.FastPath).
 func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size int) (done bool) {
-	s.currentEdit, s.guarded = nil, false
-	if s.client.Subscribed {
-		if text := pubsub.Refusal(&s.client, cmd); text != "" {
-			multi.Refuse(s.host(), cmd, text)
+	s.SetCurrentEdit(nil, false)
+	if s.Client().Subscribed {
+		if text := pubsub.Refusal(s.Client(), cmd); text != "" {
+			multi.Refuse(s.multi(), cmd, text)
 			return true
 		}
 	}
-	intercepted := s.core.Peers.intercepting.Load() != 0
+	intercepted := s.core.Peers.Intercepting()
 	if intercepted {
 		if handled, waits := s.intercept(cmd, r.Args); handled {
 			return !waits
 		}
 	}
-	if s.tenant != nil {
+	if s.Tenant() != nil {
 		grown, ok := s.asTenant(cmd, r)
 		if !ok {
 			return true
 		}
 		size += grown
 	}
-	if !s.core.settings.Ready(s.host(), cmd, r.Args) ||
+	if !s.core.settings.Ready(&s.Session, cmd, r.Args) ||
 		scripts.ByDigest(cmd) && !s.scriptReady(r.Args[1]) ||
-		scripts.IsFunction(cmd) && !s.core.guards.LibrariesReady(s.host(), &s.function, &s.core.Peers.unchecked, cmd, r.Args) {
+		scripts.IsFunction(cmd) && !s.core.guards.LibrariesReady(&s.Session, &s.function, &s.core.Peers.Unchecked, cmd, r.Args) {
 		return false
 	}
 	if s.core.settings.Current != nil && s.changesServers(cmd, r.Args) {
 		return s.changeServers(cmd, r.Args)
 	}
-	if s.tx.Queues(cmd) {
-		multi.Queue(s.host(), cmd, r)
+	if s.tx().Queues(cmd) {
+		multi.Queue(s.multi(), cmd, r)
 		s.function = scripts.Call{}
 		return true
 	}
@@ -127,7 +97,7 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 		s.function = scripts.Call{}
 	}
 	if intercepted && done {
-		s.showMonitors(cmd, r.Args)
+		s.ShowMonitors(cmd, r.Args)
 	}
 	return done
 }
@@ -136,7 +106,7 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 // says how it is executed.
 func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (done bool) {
 	if s.core.QuorumKeys != nil && cmd.Policy != command.Transaction {
-		if handled, waits := s.quorum().Execute(cmd, r, size, s.tx.WatchedLock()); handled {
+		if handled, waits := s.Quorum().Execute(cmd, r, size, s.tx().WatchedLock()); handled {
 			return !waits
 		}
 	}
@@ -148,157 +118,85 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 	case command.SameServer:
 		return s.sameServer(cmd, r, size)
 	case command.AnyServer:
-		return s.sendWhole(s.anyPlace(), cmd, r, size)
+		return s.sendWhole(s.AnyPlace(), cmd, r, size)
 	case command.Local:
 		return s.answerLocally(cmd, r.Args)
 	case command.Transaction:
-		return multi.Execute(s.host(), cmd, r, size)
+		return multi.Execute(s.multi(), cmd, r, size)
 	case command.Tracking:
-		return tracking.Execute(s.host(), r.Args, dedicated.ErrNoneFree)
+		return tracking.Execute(&s.Session, r.Args)
 	case command.Unblock:
 		return s.unblockClient(r.Args)
 	case command.WaitReplicas:
-		return wait.Execute(s.host(), cmd, r, size)
+		return wait.Execute(&s.Session, cmd, r, size)
 	case command.Select:
 		return s.selectDatabase(r.Args)
 	case command.AllLoops:
 		return s.runAllLoops(cmd, r.Args)
 	case command.PoolScan:
-		if snapshot := s.core.Servers.Snapshot(); snapshot.IsCluster(snapshot.AllPlaces(s.scope).First) {
-			return cluster.Scan(s.host(), cmd, r, size)
+		if snapshot := s.core.Servers.Snapshot(); snapshot.IsCluster(snapshot.AllPlaces(s.Scope()).First) {
+			return s.Redirects().Scan(cmd, r, size)
 		}
-		return fanout.Scan(s.host(), cmd, r, size)
+		return fanout.Scan(&s.Session, cmd, r, size)
 	case command.PoolInfo:
 		return s.info(cmd, r, size)
 	case command.ScriptLoad, command.ScriptExists, command.ScriptFlush, command.ScriptKill:
-		return fanout.Script(s.host(), cmd, r, size)
+		return fanout.Script(&s.Session, cmd, r, size)
 	case command.Subscribe:
-		return pubsub.Subscribe(s.host(), cmd, r)
+		return pubsub.Subscribe(s.pubsub(), cmd, r)
 	case command.Publish:
 		return s.publish(cmd, r, size)
 	case command.PoolPubSub:
-		return pubsub.Count(s.host(), cmd, r, size)
+		return pubsub.Count(s.pubsub(), cmd, r, size)
 	case command.PoolSum, command.PoolArrays, command.PoolOK, command.PoolSame, command.PoolRandom:
-		if ok, done := cluster.KnowsAllNodes(s.host()); !ok {
+		if ok, done := s.Redirects().KnowsAllNodes(); !ok {
 			return done
 		}
-		return fanout.Execute(s.host(), cmd, r, size)
+		return fanout.Execute(&s.Session, cmd, r, size)
 	case command.QuorumKeys:
-		s.unsupported(s.quorum().OrdinaryKeyError(cmd, r.Args))
+		s.Unsupported(s.Quorum().OrdinaryKeyError(cmd, r.Args))
 		return true
 	default:
-		s.unsupported(session.NotSupported(cmd, cmd.Reason))
+		s.Unsupported(session.NotSupported(cmd, cmd.Reason))
 		return true
 	}
 }
-
-// unsupported answers a command with an error, although Redis would execute the command. The statistics count these
-// errors separately.
-func (s *Session) unsupported(text string) {
-	s.answerWith(metric.ResultRefused, redcon.AppendError(s.scratch(), text))
-}
-
-// fail answers with an error. text begins with the error code, such as ERR.
-func (s *Session) fail(text string) { s.answer(redcon.AppendError(s.scratch(), text)) }
 
 // unknown answers a command that is neither in the command table nor known to the servers.
 func (s *Session) unknown(args [][]byte) {
 	if fromBrowser(args[0]) {
-		s.core.logins.WrongProtocol(s.host())
+		s.core.Logins.WrongProtocol(&s.Session)
 		return
 	}
 	if container := command.Container(args[0]); container != nil && len(args) > 1 {
-		s.answer(resp.AppendUnknownSubcommand(s.scratch(), container.Name, args[1]))
+		s.Answer(resp.AppendUnknownSubcommand(s.Scratch(), container.Name, args[1]))
 		return
 	}
-	s.answer(resp.AppendUnknownCommand(s.scratch(), args))
-}
-
-// forward sends a command with one key to the server of the key.
-func (s *Session) forward(cmd *command.Command, r *resp.Request, size int) (done bool) {
-	key := cmd.FirstKey(r.Args)
-	if isReserved(key) {
-		s.fail(errReserved)
-		return true
-	}
-	place := s.place(key)
-	if s.core.near != nil && cmd.ID() == getID && s.readsNear(place, key) {
-		if handled, waits := s.core.near.Execute(s.host(), place, key, s.client.Protocol, size); handled || waits {
-			return !waits
-		}
-	}
-	return s.sendWhole(s.placeForRead(cmd, place, 1), cmd, r, size)
-}
-
-// sendWhole sends an unchanged request to one place.
-func (s *Session) sendWhole(p router.Place, cmd *command.Command, r *resp.Request, size int) (done bool) {
-	if p.HashSlot != 0 {
-		return s.sendToNode(p, s, cmd, r, size)
-	}
-	if !s.admits(p, size) {
-		return false
-	}
-	s.rememberWrite(cmd, p)
-	if p.Rerouted {
-		return s.sendRerouted(p, cmd, r, size)
-	}
-	if s.core.heavy.Any() || size >= hugeRequest && len(cmd.FirstKey(r.Args)) > 0 {
-		if sent, wait := s.sendHeavy(p, cmd, r, size); sent || wait {
-			return sent
-		}
-	}
-	if s.core.hedgers.Any() && s.tracking == nil {
-		s.sendHedged(p, cmd, r, size)
-		return true
-	}
-	s.transmit(s, s.connTo(p), cmd, r, size)
-	return true
-}
-
-// transmit sends an unchanged request on a connection, and opens the slot for its reply. receiver gets the reply, and
-// passes it on to the session.
-func (s *Session) transmit(receiver backend.Receiver, conn *backend.Conn, cmd *command.Command, r *resp.Request, size int) {
-	raw := s.rawRequest(r)
-	if s.tracking != nil {
-		s.tracking.SendCaching(conn)
-	}
-	conn.Send(receiver, s.openSlot(size), raw, cmd.MayWrite(), cmd.Slow)
-}
-
-// rawRequest returns the bytes of a request in the Redis protocol. These bytes are valid until the next call of
-// scratch.
-func (s *Session) rawRequest(r *resp.Request) []byte {
-	if r.Raw != nil {
-		return r.Raw
-	}
-	raw := resp.AppendCommand(s.scratch(), r.Args...)
-	s.core.keepScratch(raw)
-	return raw
+	s.Answer(resp.AppendUnknownCommand(s.Scratch(), args))
 }
 
 // answerLocally executes a command that needs no server.
 func (s *Session) answerLocally(cmd *command.Command, args [][]byte) (done bool) {
-	if (local.ChangesProtocol(cmd) || s.changesTenant(cmd)) && !s.replies.empty() {
+	if (local.ChangesProtocol(cmd) || s.changesTenant(cmd)) && !s.CaughtUp() {
 		// The command must wait until the pending replies are sent, because these need the current protocol and key_prefix.
-		s.waits.add(forAllReplies)
 		return false
 	}
 	if cmd.ID() == resetID {
 		s.resetState()
 	}
-	protocol := s.client.Protocol
+	protocol := s.Client().Protocol
 	call := &s.core.call
-	*call = local.Call{Command: cmd, Args: args, Client: &s.client, Out: s.scratch(), Session: s.host(), Settings: s.core.settings.Current}
+	*call = local.Call{Command: cmd, Args: args, Client: s.Client(), Out: s.Scratch(), Session: s, Settings: s.core.settings.Current}
 	s.core.Local.Answer(call)
-	s.core.keepScratch(call.Out)
+	s.core.KeepScratch(call.Out)
 	s.applyCall(call)
-	if s.client.Protocol != protocol {
+	if s.Client().Protocol != protocol {
 		s.protocolChanged(call.Out)
 	} else if len(call.Out) > 0 {
-		s.answer(call.Out)
+		s.Answer(call.Out)
 	}
 	if call.Quit {
-		s.end()
+		s.End()
 	}
 	return true
 }
@@ -306,17 +204,17 @@ func (s *Session) answerLocally(cmd *command.Command, args [][]byte) (done bool)
 // applyCall updates the session after package local has executed a command. It does not handle a change of the protocol,
 // because answerLocally does this.
 func (s *Session) applyCall(call *local.Call) {
-	s.endsTurn = call.Slow
-	if s.client.User != s.user {
-		s.changeUser(s.client.User)
+	s.EndsTurn = call.Slow
+	if s.Client().User != s.User() {
+		s.changeUser(s.Client().User)
 	}
 	if call.WrongPassword {
-		s.core.logins.WrongPassword(s.host())
+		s.core.Logins.WrongPassword(&s.Session)
 	}
 	if call.ForceReply {
-		s.noReply = false
+		s.NoReply = false
 	}
 	if call.SettingsChanged {
-		s.core.runOnAll((*Core).watchIdle)
+		s.core.RunOnAll((*session.Loop).WatchIdle)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/proxy/locate"
 	"ringmain/resp"
 )
 
@@ -89,7 +90,7 @@ func TestReservedKeysAreRefused(t *testing.T) {
 	sc := newScene(t)
 	for _, words := range []string{"GET __ringmain:x", "SET __ringmain:x 1", "MGET a __ringmain:x", "MSET a 1 __ringmain:x 2", "DEL a b __ringmain:x"} {
 		sc.sends(words + "\r\n")
-		sc.gets("-" + errReserved + "\r\n")
+		sc.gets("-" + locate.ErrReserved + "\r\n")
 	}
 	sc.sends("MSET a __ringmain:x\r\n") // a value
 	sc.gets("")

@@ -25,7 +25,7 @@ func TestOnlyIdleClientsAreClosed(t *testing.T) {
 		sessions[conn].Opened(conn, nil)
 	}
 	sessions[pending].Data([]byte("GET a\r\n"))
-	core.querying = true // another client's query is pending, so this one has to wait
+	*private[bool](core, "querying") = true // another client's query is pending, so this one has to wait
 	sessions[queued].Data([]byte("CLIENT LIST\r\n"))
 	sessions[monitor].Data([]byte("MONITOR\r\n"))
 	loop.now = loop.now.Add(9 * time.Second)
@@ -73,7 +73,7 @@ func TestDrainSendsPendingRepliesAndExecutesNothingNew(t *testing.T) {
 
 func TestConfigSetTimeoutAppliesToAllLoops(t *testing.T) {
 	sc, loop, other := newTwoLoops(t)
-	other.core.records = sc.core.records
+	*private[*local.Records](other.core, "records") = *private[*local.Records](sc.core, "records")
 	sc.sends("CONFIG SET timeout 5\r\n")
 	loop.runPosted()
 	loop.now = loop.now.Add(5 * time.Second)

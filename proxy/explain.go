@@ -1,19 +1,13 @@
 package proxy
 
-import (
-	"ringmain/internal/command"
-	"ringmain/proxy/explain"
-	"ringmain/proxy/tenant"
-)
+import "ringmain/proxy/explain"
 
 // AppendExplanation implements local.Describer.
-func (h *host) AppendExplanation(dst []byte, args [][]byte) []byte {
-	c := h.core
-	f := explain.Features{Quorums: c.QuorumKeys != nil, Replicas: c.Readers != nil, Reader: h.session().reader(), Hedgers: &c.hedgers, Near: c.near}
-	return explain.Append(dst, h, f, args)
-}
-
-// WithPrefix implements explain.Session.
-func (h *host) WithPrefix(cmd *command.Command, args [][]byte) ([][]byte, tenant.Kind, string) {
-	return h.session().withPrefix(cmd, args)
+func (s *Session) AppendExplanation(dst []byte, args [][]byte) []byte {
+	c := s.core
+	f := explain.Features{
+		WithPrefix: s.withPrefix, Quorum: s.Quorum(), Replicas: c.Readers != nil, Reader: s.Reader(),
+		Hedgers: &c.hedgers, Near: c.NearLoop,
+	}
+	return explain.Append(dst, &s.Session, f, args)
 }

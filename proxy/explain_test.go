@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/locate"
 	"ringmain/resp"
 )
 
@@ -43,8 +44,8 @@ func TestExplainShowsServersAndEffectOfTheirFailure(t *testing.T) {
 	f.explains("PING", "executed by the proxy")
 	f.explains("DBSIZE", "executed by all servers; the numbers are added")
 	f.explains("SAVE", "not supported: each server saves its data itself")
-	f.explains("GET "+reserved, "refused: "+errReserved, `key "__ringmain:": pool main, node "b"`)
-	f.explains("RINGMAIN.UNLOCK k t", "refused: "+f.s.quorum().OrdinaryKeyError(command.ByName([]byte("ringmain.unlock")), [][]byte{nil, []byte("k")}))
+	f.explains("GET "+locate.Reserved, "refused: "+locate.ErrReserved, `key "__ringmain:": pool main, node "b"`)
+	f.explains("RINGMAIN.UNLOCK k t", "refused: "+f.s.Quorum().OrdinaryKeyError(command.ByName([]byte("ringmain.unlock")), [][]byte{nil, []byte("k")}))
 	f.explains("GET", "-ERR wrong number of arguments for 'get' command\r\n")
 
 	f.core.Servers.SetDown(0, "is down")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ringmain/proxy/fairness"
+	"ringmain/proxy/session"
 )
 
 // floodScene has a client that floods Ringmain: it has sent fairness.FloodStreak commands without waiting for all replies.
@@ -13,8 +14,8 @@ type floodScene struct{ *scene }
 
 func newFloodScene(t *testing.T) floodScene {
 	f := floodScene{newScene(t)}
-	f.s.replyEstimate = 5
-	for !f.s.flood.Floods() {
+	*private[int](f.s, "replyEstimate") = 5
+	for !private[fairness.FloodClient](f.s, "flood").Floods() {
 		f.sendAll()
 		f.reply(1)
 	}
@@ -24,8 +25,8 @@ func newFloodScene(t *testing.T) floodScene {
 
 // sendAll sends more GETs than the session may execute at once, and returns how many replies are pending.
 func (f floodScene) sendAll() int {
-	f.sends(strings.Repeat("GET a\r\n", 2*maxPendingReplies))
-	return f.s.replies.len()
+	f.sends(strings.Repeat("GET a\r\n", 2*session.MaxPendingReplies))
+	return f.s.Pending()
 }
 
 // reply lets the server answer the oldest n commands.
@@ -44,13 +45,13 @@ func (f floodScene) pass(d time.Duration) {
 
 func TestFloodingClientsTakeTurnsWhileOthersAreActive(t *testing.T) {
 	f := newFloodScene(t)
-	if n := f.sendAll(); n != maxPendingReplies {
-		t.Errorf("alone, the client can have %d replies pending, want %d", n, maxPendingReplies)
+	if n := f.sendAll(); n != session.MaxPendingReplies {
+		t.Errorf("alone, the client can have %d replies pending, want %d", n, session.MaxPendingReplies)
 	}
 
 	other := f.newClient(2)
 	other.sends("PING\r\n")
-	f.reply(maxPendingReplies)
+	f.reply(session.MaxPendingReplies)
 	if n := f.sendAll(); n != fairness.FloodBatch {
 		t.Errorf("beside another client, it can send %d commands in its turn, want %d", n, fairness.FloodBatch)
 	}
@@ -64,8 +65,8 @@ func TestFloodingClientsTakeTurnsWhileOthersAreActive(t *testing.T) {
 	}
 
 	f.pass(2 * fairness.ActiveFor)
-	if n := f.sendAll(); n != maxPendingReplies {
-		t.Errorf("when the other client has been idle for a while, it can have %d replies pending, want %d", n, maxPendingReplies)
+	if n := f.sendAll(); n != session.MaxPendingReplies {
+		t.Errorf("when the other client has been idle for a while, it can have %d replies pending, want %d", n, session.MaxPendingReplies)
 	}
 }
 
@@ -76,18 +77,18 @@ func TestClientsThatSendLittleAtATimeDoNotFlood(t *testing.T) {
 		f.sends("GET a\r\n")
 		f.reply(1)
 	}
-	if f.core.Peers.floods.Clients() != 0 {
+	if private[fairness.Floods](f.core.Peers, "floods").Clients() != 0 {
 		t.Error("a client that never has more than two replies pending counts as flooding")
 	}
 }
 
 func TestDisconnectedClientsNoLongerFlood(t *testing.T) {
 	f := newFloodScene(t)
-	if n := f.core.Peers.floods.Clients(); n != 1 {
+	if n := private[fairness.Floods](f.core.Peers, "floods").Clients(); n != 1 {
 		t.Errorf("%d clients flood, want 1", n)
 	}
 	f.s.Closed(nil)
-	if n := f.core.Peers.floods.Clients(); n != 0 {
+	if n := private[fairness.Floods](f.core.Peers, "floods").Clients(); n != 0 {
 		t.Errorf("%d clients flood after the only one has left, want 0", n)
 	}
 }

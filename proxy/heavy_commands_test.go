@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/session"
 )
 
 // If a slow command times out, Ringmain closes its connection. So other clients should not use this
@@ -15,7 +16,7 @@ func TestCommandThatWasSlowGetsDedicatedConnection(t *testing.T) {
 		sc := newScriptScene(t, 1)
 		sc.sendsScript()
 		sc.callsScript(0, true)
-		for _, took := range []time.Duration{slowCommand - 1, slowCommand} {
+		for _, took := range []time.Duration{session.SlowCommand - 1, session.SlowCommand} {
 			sc.sends(call)
 			sc.receives(0, call)
 			sc.loop.now = sc.loop.now.Add(took)
@@ -36,35 +37,35 @@ func TestCommandThatWasSlowGetsDedicatedConnection(t *testing.T) {
 		// This time, the command was fast, so the next one uses the shared connection again.
 		sc.sends(call)
 		sc.receives(0, call)
-		if sc.core.slowCommands != 0 {
-			t.Errorf("%d slow commands seem to be pending", sc.core.slowCommands)
+		if count(sc.core, "slowCommands") != 0 {
+			t.Errorf("%d slow commands seem to be pending", count(sc.core, "slowCommands"))
 		}
 	}
 }
 
 func TestFewSlowCommandsHaveDedicatedConnections(t *testing.T) {
 	f := newPoolScene(t, 1)
-	f.core.Backends[0].Dedicated = 2 * maxSlow
+	f.core.Backends[0].Dedicated = 2 * session.MaxSlow
 	call := request("SORT", "l")
 	f.sends(call)
-	f.loop.now = f.loop.now.Add(slowCommand)
+	f.loop.now = f.loop.now.Add(session.SlowCommand)
 	f.answers(0, "*0\r\n")
-	for i := range 2 * maxSlow {
+	for i := range 2 * session.MaxSlow {
 		f.newClient(int64(100 + i)).sends(call)
 	}
-	f.expectsDedicated(0, maxSlow, maxSlow)
+	f.expectsDedicated(0, session.MaxSlow, session.MaxSlow)
 }
 
 func TestServerKeepsLargeReplyUntilClientReads(t *testing.T) {
 	f := newPoolScene(t, 1)
-	f.core.heavy.Learn(f.loop.Elapsed(), command.Lookup([][]byte{[]byte("get")}).ID(), []byte("big"))
+	f.core.Heavy.Learn(f.loop.Elapsed(), command.Lookup([][]byte{[]byte("get")}).ID(), []byte("big"))
 	f.sends("GET big\r\n")
 	conn := f.acceptDedicated()
-	f.newestSends("$3000000\r\n" + strings.Repeat("x", maxHeavyOutput/2))
+	f.newestSends("$3000000\r\n" + strings.Repeat("x", session.MaxHeavyOutput/2))
 	if conn.paused {
 		t.Error("the proxy does not read the beginning of the reply")
 	}
-	f.newestSends(strings.Repeat("x", maxHeavyOutput))
+	f.newestSends(strings.Repeat("x", session.MaxHeavyOutput))
 	if !conn.paused {
 		t.Error("the proxy reads more than the client does")
 	}

@@ -77,7 +77,7 @@ func TestFirstReplyToLateReadCountsAndTheOtherIsDiscarded(t *testing.T) {
 	f.answers(first, "2\r\n")
 	f.gets("$2\r\nv2\r\n")
 	f.expectsInFlight("after all replies", 0, 0, 0, 0)
-	if held := f.core.redirects.Bytes(); held != 0 {
+	if held := count(f.core, "copiedBytes"); held != 0 {
 		t.Errorf("%d bytes of copied requests are left", held)
 	}
 }
@@ -247,7 +247,7 @@ func TestReloadTurnsHedgingOff(t *testing.T) {
 func TestReadsWithoutHedgingAreNotCopied(t *testing.T) {
 	f := newReadersScene(t, 2, 3)
 	f.sends("GET " + f.keyOf(0, "k") + "\r\n")
-	if f.core.redirects.Bytes() != 0 || f.s.cluster != nil {
+	if count(f.core, "copiedBytes") != 0 || f.s.cluster != nil {
 		t.Error("the request was copied")
 	}
 }

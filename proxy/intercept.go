@@ -9,9 +9,9 @@ const errKeyspace = "ERR Replica can't interact with the keyspace"
 // intercept is called before each command while there is a CLIENT PAUSE or a monitor. If handled is set, the command
 // must not be executed now. If waits is also set, the session must try the command again later.
 func (s *Session) intercept(cmd *command.Command, args [][]byte) (handled, waits bool) {
-	if s.monitoring && (cmd.Replicated() || cmd.Flags&command.ReadOnly != 0) {
-		s.tx.Abort()
-		s.fail(errKeyspace)
+	if s.Monitoring() && (cmd.Replicated() || cmd.Flags&command.ReadOnly != 0) {
+		s.AbortTransaction()
+		s.Fail(errKeyspace)
 		return true, false
 	}
 	waits = s.paused(cmd, args)

@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/testkit/echo"
 	"ringmain/proxy/fairness"
 	"ringmain/proxy/local"
+	"ringmain/proxy/pubsub"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -250,9 +251,10 @@ func (sc *scene) newClient(id int64) *scene {
 func newTwoLoops(t *testing.T) (sc *scene, otherLoop *fakeLoop, other *scene) {
 	sc = newScene(t)
 	core, loop := newTestCore(t, 1)
-	core.Peers.leave(core)
+	core.Peers.Leave(&core.Loop)
 	core.Config.Peers = sc.core.Peers
-	core.Peers.join(core)
+	core.Peers.Join(&core.Loop)
+	core.channels = pubsub.NewLoop(&core.Loop, core.Peers)
 	other = &scene{T: t, core: core, loop: loop, client: &fakeConn{keep: true}, s: core.NewSession(2, router.ByRoutes)}
 	other.s.Opened(other.client, nil)
 	return sc, loop, other

@@ -40,7 +40,7 @@ func TestLoginTimeoutRestartsAfterReset(t *testing.T) {
 	other := sc.newClient(3)
 	pass := func(d time.Duration) {
 		sc.loop.now = sc.loop.now.Add(d)
-		sc.core.logins.CloseLate()
+		sc.core.Logins.CloseLate()
 	}
 	other.sends("AUTH a p\r\n")
 	pass(login.Timeout - 1)
@@ -52,19 +52,19 @@ func TestLoginTimeoutRestartsAfterReset(t *testing.T) {
 	if !sc.client.closed || other.client.closed {
 		t.Fatalf("closed: the client without a login %v, the one that has sent RESET %v", sc.client.closed, other.client.closed)
 	}
-	if sc.core.logins.Awaited() != 1 {
-		t.Fatalf("%d clients are unauthenticated, want 1", sc.core.logins.Awaited())
+	if sc.core.Logins.Awaited() != 1 {
+		t.Fatalf("%d clients are unauthenticated, want 1", sc.core.Logins.Awaited())
 	}
 	for range 100 { // repeated logins must not add entries
 		other.sends("AUTH a p\r\nRESET\r\n")
 	}
-	if sc.core.logins.Awaited() != 1 {
-		t.Errorf("%d clients are unauthenticated, want 1", sc.core.logins.Awaited())
+	if sc.core.Logins.Awaited() != 1 {
+		t.Errorf("%d clients are unauthenticated, want 1", sc.core.Logins.Awaited())
 	}
 	pass(login.Timeout)
 	pass(login.Timeout)
-	if !other.client.closed || sc.core.logins.Awaited() != 0 {
-		t.Errorf("closed after RESET: %v; %d clients are unauthenticated", other.client.closed, sc.core.logins.Awaited())
+	if !other.client.closed || sc.core.Logins.Awaited() != 0 {
+		t.Errorf("closed after RESET: %v; %d clients are unauthenticated", other.client.closed, sc.core.Logins.Awaited())
 	}
 }
 

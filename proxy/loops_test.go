@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"ringmain/proxy/fairness"
+	"ringmain/proxy/session"
 	"ringmain/router"
 )
 
@@ -32,7 +33,7 @@ func TestLoopSendsOneQueryAtATime(t *testing.T) {
 	}
 	peer.full = true
 	second.Data([]byte("CLIENT LIST\r\n"))
-	if got := conn.takeOutput(); got != errLoopQuery {
+	if got := conn.takeOutput(); got != session.ErrLoopQuery {
 		t.Errorf("with a loop that is too busy: %q", got)
 	}
 	other.Close()

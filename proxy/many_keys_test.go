@@ -10,6 +10,8 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/fanout"
+	"ringmain/proxy/locate"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -69,7 +71,7 @@ func (l *manyKeysScene) takesSent() (all [3]string) {
 	return all
 }
 
-const keyCount = 3 * fanout.MinMissing
+const keyCount = 3 * session.MinMissing
 
 // manyKeysRequest returns a command with many keys.
 func manyKeysRequest(name string) string {
@@ -87,7 +89,7 @@ func manyKeysRequest(name string) string {
 func sentForOnePiece(t *testing.T, request string) [3]string {
 	l := newManyKeysScene(t)
 	l.receives(request, len(request), nil)
-	if l.s.manyKeys != nil {
+	if l.s.LongRequest() != nil {
 		t.Fatal("a request that comes in one piece is distributed slice by slice")
 	}
 	return l.takesSent()
@@ -121,10 +123,10 @@ func TestLongRequestIsDistributedWhileItArrives(t *testing.T) {
 			l := newManyKeysScene(t)
 			slices := 0
 			l.receives(request+"PING\r\n", size, func() {
-				if l.s.manyKeys != nil {
+				if l.s.LongRequest() != nil {
 					slices++
 				}
-				if n := len(l.core.request.Args); n > fanout.SliceUnits {
+				if n := len(l.core.Request.Args); n > fanout.SliceUnits {
 					t.Errorf("%s: %d arguments were processed in one slice", name, n)
 				}
 			})
@@ -141,8 +143,8 @@ func TestLongRequestIsDistributedWhileItArrives(t *testing.T) {
 			}
 			l.resumes(nil)
 			l.gets(reply + "+PONG\r\n")
-			if l.core.chunks.Lent() != 0 || l.s.heldReplies != 0 || l.s.pendingRequests != 0 {
-				t.Errorf("%s: %d, %d and %d bytes are still held", name, l.core.chunks.Lent(), l.s.heldReplies, l.s.pendingRequests)
+			if l.core.Chunks.Lent() != 0 || count(l.s, "heldReplies") != 0 || count(l.s, "pendingRequests") != 0 {
+				t.Errorf("%s: %d, %d and %d bytes are still held", name, l.core.Chunks.Lent(), count(l.s, "heldReplies"), count(l.s, "pendingRequests"))
 			}
 		}
 	}
@@ -152,7 +154,7 @@ func TestWAITAsksServersOfLongWrites(t *testing.T) {
 	for name, want := range map[string]int{"mget": 0, "EXISTS": 0, "TOUCH": 0, "MSET": 3, "DEL": 3, "UNLINK": 3} {
 		l := newManyKeysScene(t)
 		l.receives(manyKeysRequest(name), 16<<10, nil)
-		if got := len(l.s.written.Places(l.s.core.Servers.Snapshot(), l.s.scope)); got != want {
+		if got := len(l.s.Writes().Places(l.s.core.Servers.Snapshot(), l.s.Scope())); got != want {
 			t.Errorf("%s: WAIT would ask %d servers, want %d", name, got, want)
 		}
 	}
@@ -163,7 +165,7 @@ func TestLongRequestIsExecutedAsWholeAfterPause(t *testing.T) {
 	want := sentForOnePiece(t, request)
 	l := newManyKeysScene(t)
 	l.receives(request[:len(request)/2], 4096, nil)
-	if l.s.manyKeys == nil {
+	if l.s.LongRequest() == nil {
 		t.Fatal("the request is not distributed while it comes in")
 	}
 	other := &fakeConn{keep: true}
@@ -187,7 +189,7 @@ func TestReloadMovesKeysOfARequestThatIsStillArrivingToAQuorum(t *testing.T) {
 		l := newManyKeysScene(t)
 		request := manyKeysRequest(name)
 		l.receives(request[:len(request)/2], 4096, nil)
-		if l.s.manyKeys == nil {
+		if l.s.LongRequest() == nil {
 			t.Fatal("the request is not distributed while it comes in")
 		}
 		next := *l.core.Config
@@ -199,7 +201,7 @@ func TestReloadMovesKeysOfARequestThatIsStillArrivingToAQuorum(t *testing.T) {
 		if got := l.client.takeOutput(); !strings.HasPrefix(got, "-ERR ") || !strings.Contains(got, "counters[0]") {
 			t.Errorf("%s of ordinary keys and a counter returns %.80q", name, got)
 		}
-		if l.takesSent() != [3]string{} || l.core.chunks.Lent() != 0 {
+		if l.takesSent() != [3]string{} || l.core.Chunks.Lent() != 0 {
 			t.Errorf("%s: a server got the request, or memory is still in use", name)
 		}
 	}
@@ -209,8 +211,8 @@ func TestLongRequestWithReservedKeyIsRefused(t *testing.T) {
 	l := newManyKeysScene(t)
 	request := strings.Replace(manyKeysRequest("DEL"), "$8\r\nkey:9000", "$14\r\n__ringmain:123", 1)
 	l.receives(request, 4096, nil)
-	l.gets("-" + errReserved + "\r\n")
-	if l.takesSent() != [3]string{} || l.core.chunks.Lent() != 0 {
+	l.gets("-" + locate.ErrReserved + "\r\n")
+	if l.takesSent() != [3]string{} || l.core.Chunks.Lent() != 0 {
 		t.Error("a server got the request, or memory is still in use")
 	}
 }
@@ -219,7 +221,7 @@ func TestMalformedLongRequestIsNotExecuted(t *testing.T) {
 	l := newManyKeysScene(t)
 	l.receives(strings.Replace(manyKeysRequest("DEL"), "$8\r\nkey:9000", "!8\r\nkey:9000", 1), 4096, nil)
 	l.gets("-ERR Protocol error: expected '$', got '!'\r\n")
-	if l.takesSent() != [3]string{} || l.core.chunks.Lent() != 0 || !l.client.closed {
+	if l.takesSent() != [3]string{} || l.core.Chunks.Lent() != 0 || !l.client.closed {
 		t.Error("a server got the request, memory is still in use, or the client is still connected")
 	}
 }
@@ -228,16 +230,16 @@ func TestIncompleteLongRequestIsFreedOnDisconnect(t *testing.T) {
 	l := newManyKeysScene(t)
 	request := manyKeysRequest("MSET")
 	l.receives(request[:len(request)/2], 4096, nil)
-	if l.s.manyKeys == nil || l.s.usage().Held() < len(request)/2-ioloop.LowWater {
-		t.Errorf("%d bytes count as held", l.s.usage().Held())
+	if l.s.LongRequest() == nil || l.s.Usage().Held() < len(request)/2-ioloop.LowWater {
+		t.Errorf("%d bytes count as held", l.s.Usage().Held())
 	}
 	l.s.HalfClosed()
 	if !l.client.closed {
 		t.Error("the connection was not closed")
 	}
 	l.s.Closed(nil)
-	if l.core.chunks.Lent() != 0 || l.takesSent() != [3]string{} {
-		t.Errorf("%d bytes are held, or something is sent", l.core.chunks.Lent())
+	if l.core.Chunks.Lent() != 0 || l.takesSent() != [3]string{} {
+		t.Errorf("%d bytes are held, or something is sent", l.core.Chunks.Lent())
 	}
 }
 
@@ -261,10 +263,10 @@ func TestLongRequestWaitsForFullServerQueue(t *testing.T) {
 
 func TestServerKeepsLargeReplyToManyKeysUntilClientReads(t *testing.T) {
 	l := &manyKeysScene{poolScene: newPoolScene(t, 1)}
-	l.core.heavy.Learn(l.loop.Elapsed(), command.ByName([]byte("mget")).ID(), []byte("key:0"))
+	l.core.Heavy.Learn(l.loop.Elapsed(), command.ByName([]byte("mget")).ID(), []byte("key:0"))
 	l.receives(manyKeysRequest("mget"), 16<<10, nil)
 	conn := l.acceptDedicated()
-	l.newestSends(fmt.Sprintf("*%d\r\n$3000000\r\n", keyCount) + strings.Repeat("x", 2*maxHeavyOutput))
+	l.newestSends(fmt.Sprintf("*%d\r\n$3000000\r\n", keyCount) + strings.Repeat("x", 2*session.MaxHeavyOutput))
 	if !conn.paused {
 		t.Error("the proxy reads more than the client does")
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/proxy/session"
 	"ringmain/router"
 )
 
@@ -34,7 +35,7 @@ func TestReadingPausesAtHalfOfClientOutput(t *testing.T) {
 func (sc *scene) sendsUntilPaused() (pending int) {
 	sc.Helper()
 	for sc.sends("GET a\r\n") == "" {
-		if pending++; pending > 2*maxPendingReplies {
+		if pending++; pending > 2*session.MaxPendingReplies {
 			sc.Fatal("the number of pending replies is not limited")
 		}
 	}
@@ -63,8 +64,8 @@ func TestPendingRepliesAreLimitedByRecentReplySizes(t *testing.T) {
 		sc.getsValue(1)
 	}
 	small := sc.sendsUntilPaused()
-	if small != maxPendingReplies {
-		t.Errorf("%d small replies can be pending, want %d", small, maxPendingReplies)
+	if small != session.MaxPendingReplies {
+		t.Errorf("%d small replies can be pending, want %d", small, session.MaxPendingReplies)
 	}
 	for range small {
 		sc.getsValue(1)
@@ -84,7 +85,7 @@ func TestPendingRepliesAreLimitedByRecentReplySizes(t *testing.T) {
 
 func TestPendingRequestsAreLimitedInBytes(t *testing.T) {
 	sc := newScene(t)
-	sc.s.replyEstimate = 5
+	*private[int](sc.s, "replyEstimate") = 5
 	set := "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$100000\r\n" + strings.Repeat("x", 100_000) + "\r\n"
 	n := 0
 	for ; sc.sends(set) == ""; n++ {
@@ -147,8 +148,8 @@ func TestShortMemoryDisconnectsLargestClientFirst(t *testing.T) {
 	s2.Data([]byte("ECHO " + strings.Repeat("x", 1000) + "\r\n"))
 	sc.core.Memory.SetLimit(1000)
 	sc.loop.memory = 1001
-	sc.core.memory.Publish()
-	sc.core.memory.Publish() // before the buffers of the big client are free
+	sc.core.ClientMemory.Publish()
+	sc.core.ClientMemory.Publish() // before the buffers of the big client are free
 	if sc.client.aborted || !big.aborted {
 		t.Errorf("disconnected: the small client %v, the big one %v", sc.client.aborted, big.aborted)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/proxy/monitor"
+	"ringmain/proxy/session"
 )
 
 // lines returns what the client has received, without the times.
@@ -66,7 +67,7 @@ func TestMonitorRefusesKeyCommandsUntilReset(t *testing.T) {
 	sc.expectsLines("+PONG\r\n")
 	sc.sends("MONITOR\r\n")
 	sc.s.Closed(nil)
-	if sc.core.Peers.intercepting.Load() != 0 || sc.core.Peers.monitors.Any() {
+	if sc.core.Peers.Intercepting() || private[monitor.Shared](sc.core.Peers, "monitors").Any() {
 		t.Error("commands are still intercepted without any client in MONITOR")
 	}
 }
@@ -82,11 +83,11 @@ func TestClientPauseDoesNotAffectMonitor(t *testing.T) {
 
 func TestMonitorThatReadsNothingIsDisconnected(t *testing.T) {
 	sc := newScene(t)
-	sc.core.Limits.ClientOutput = softPushed
+	sc.core.Limits.ClientOutput = session.SoftPushed
 	sc.sends("MONITOR\r\n")
 	near := sc.newClient(3)
 	echo := "ECHO " + strings.Repeat("x", 60<<10) + "\r\n"
-	for range 2 * softPushed / len(echo) {
+	for range 2 * session.SoftPushed / len(echo) {
 		near.sends(echo)
 		near.client.takeOutput()
 	}
@@ -104,7 +105,7 @@ func TestMonitorOfBusyLoopIsDisconnected(t *testing.T) {
 		other.client.takeOutput()
 		loop.endIteration()
 	}
-	if n := other.core.monitors.Queued(); n > monitor.MaxQueue {
+	if n := (*private[*monitor.Loop](other.core, "monitors")).Queued(); n > monitor.MaxQueue {
 		t.Errorf("%d bytes are held", n)
 	}
 	for range 3 {

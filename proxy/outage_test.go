@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/command"
-	"ringmain/proxy/cluster"
+	"ringmain/proxy/session"
 	"ringmain/proxy/users"
 )
 
@@ -20,13 +20,13 @@ func newWaitingScene(t *testing.T, servers int) *poolScene {
 	for _, opt := range f.core.Backends {
 		opt.Wait = time.Minute
 	}
-	f.s.replyEstimate = 0
+	*private[int](f.s, "replyEstimate") = 0
 	return f
 }
 
 // retries lets time pass until a command that waits in the proxy has been tried again.
 func (sc *scene) retries() {
-	sc.loop.now = sc.loop.now.Add(cluster.MaxPause)
+	sc.loop.now = sc.loop.now.Add(session.MaxPause)
 	sc.runIteration()
 }
 
@@ -58,8 +58,8 @@ func TestRefusedCommandIsSentAgainWithTheStateThatItsClientHad(t *testing.T) {
 	f.gets("$1\r\n1\r\n+OK\r\n+QUEUED\r\n")
 	f.sends("GET a\r\nDISCARD\r\n")
 	f.gets("+QUEUED\r\n+OK\r\n")
-	if f.s.outage != nil || f.core.redirects.Bytes() != 0 {
-		t.Errorf("the session still waits, or keeps %d bytes", f.core.redirects.Bytes())
+	if !field(f.s, "outage").IsNil() || count(f.core, "copiedBytes") != 0 {
+		t.Errorf("the session still waits, or keeps %d bytes", count(f.core, "copiedBytes"))
 	}
 }
 
@@ -201,8 +201,8 @@ func TestPausedInputStaysPausedWhenARefusedCommandIsSentAgain(t *testing.T) {
 	f.sends("SET k v\r\nBLPOP list 0\r\n")
 	f.answers(0, replyLoading)
 	f.retries()
-	if f.client.paused != f.s.waits.has(inputPaused) {
-		t.Errorf("reading is paused: %v, but the session waits for %b", f.client.paused, f.s.waits)
+	if f.client.paused != f.s.Usage().Paused {
+		t.Errorf("reading is paused: %v, but the session waits for %b", f.client.paused, field(f.s, "waits").Uint())
 	}
 	f.answers(0, "+OK\r\n")
 	f.gets("+OK\r\n")

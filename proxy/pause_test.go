@@ -2,9 +2,11 @@ package proxy
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"ringmain/proxy/pause"
 	"ringmain/router"
 )
 
@@ -33,7 +35,7 @@ func TestClientPauseStopsCommandsOnAllLoops(t *testing.T) {
 		}
 		client.gets("+PONG\r\n")
 	}
-	if n := sc.core.Peers.intercepting.Load(); n != 0 {
+	if n := private[atomic.Int32](sc.core.Peers, "intercepting").Load(); n != 0 {
 		t.Errorf("intercepting is %d after the pause", n)
 	}
 }
@@ -66,18 +68,18 @@ func TestClientPauseWriteAllowsReads(t *testing.T) {
 func TestSecondClientPauseCannotWeakenFirst(t *testing.T) {
 	sc, _, other := newTwoLoops(t)
 	sc.sends("CLIENT PAUSE 2000 WRITE\r\nCLIENT PAUSE 1000 WRITE\r\n")
-	p := sc.core.Peers.pause.Current()
+	p := private[pause.Shared](sc.core.Peers, "pause").Current()
 	if left := p.Until.Sub(sc.loop.now); left != 2*time.Second || p.All {
 		t.Errorf("the pause lasts for %v, and affects all commands: %v", left, p.All)
 	}
 	sc.sends("CLIENT PAUSE 10 ALL\r\n")
-	p = sc.core.Peers.pause.Current()
+	p = private[pause.Shared](sc.core.Peers, "pause").Current()
 	if left := p.Until.Sub(sc.loop.now); left != 2*time.Second || !p.All {
 		t.Errorf("the pause lasts for %v, and affects all commands: %v", left, p.All)
 	}
 	other.sends("PING\r\n")
 	other.s.Closed(nil)
-	if other.core.paused.Len() != 0 {
+	if other.core.Paused.Len() != 0 {
 		t.Error("a closed session is still in the list of paused ones")
 	}
 }
@@ -86,7 +88,7 @@ func TestClientPauseWriteStopsTransactionWithWrite(t *testing.T) {
 	sc, _, other := newTwoLoops(t)
 	other.sends("MULTI\r\nSET a b\r\n")
 	sc.sends("MULTI\r\nGET a\r\n")
-	sc.core.paused.Begin(time.Hour, false)
+	sc.core.Paused.Begin(time.Hour, false)
 	if left := other.sends("EXEC\r\n"); left == "" {
 		t.Error("a transaction with a write was executed during the pause")
 	}

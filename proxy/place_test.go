@@ -104,8 +104,8 @@ func TestOptionsFollowedByNULAreRecognised(t *testing.T) {
 		want string
 	}{
 		{[]string{"SORT", a, "STORE\x00", b}, "-" + resp.TextCrossSlot},
-		{[]string{"SORT", a, "store\x00x", "__ringmain:x"}, "-" + errReserved},
-		{[]string{"GEORADIUS", a, "1", "1", "1", "km", "STORE\x00", "__ringmain:x"}, "-" + errReserved},
+		{[]string{"SORT", a, "store\x00x", "__ringmain:x"}, "-" + locate.ErrReserved},
+		{[]string{"GEORADIUS", a, "1", "1", "1", "km", "STORE\x00", "__ringmain:x"}, "-" + locate.ErrReserved},
 		{[]string{"SORT", a, "BY\x00", "w*"}, "-" + locate.ErrSortBy},
 		{[]string{"SORT", a, "BY", "nosort", "GET\x00", "w*"}, "-" + locate.ErrSortGet},
 		{[]string{"XREAD", "STREAMS\x00", a, b, "0", "0"}, "-" + resp.TextCrossSlot},

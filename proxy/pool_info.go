@@ -8,6 +8,7 @@ import (
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/local"
 	"ringmain/proxy/pubsub"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 )
 
@@ -15,21 +16,21 @@ import (
 // necessary, of all servers. If some servers do not answer, the reply names them.
 func (s *Session) info(cmd *command.Command, r *resp.Request, size int) (done bool) {
 	if len(r.Args) > maxSections {
-		s.fail("ERR too many sections in one request, at most " + strconv.Itoa(maxSections))
+		s.Fail("ERR too many sections in one request, at most " + strconv.Itoa(maxSections))
 		return true
 	}
 	sections := make([]string, 0, len(r.Args)-1)
 	for _, arg := range r.Args[1:] {
 		sections = append(sections, string(arg))
 	}
-	if s.tenant != nil {
+	if s.Tenant() != nil {
 		sections = local.TenantSections(sections)
 	}
 	if _, needsLoops := local.InfoNeeds(sections); !needsLoops {
-		s.infoFrom(s.openLocalSlot(), cmd, sections, nil)
+		s.infoFrom(s.OpenLocalSlot(), cmd, sections, nil)
 		return true
 	}
-	return queryLoops(s, (*Core).infoCounts, func(seq uint64, counts []*local.Counts, _ bool) {
+	return session.QueryLoops(&s.Session, (*session.Loop).InfoCounts, func(seq uint64, counts []*local.Counts, _ bool) {
 		sum := &local.Counts{}
 		for _, c := range counts {
 			sum.Add(c)
@@ -42,16 +43,16 @@ func (s *Session) info(cmd *command.Command, r *resp.Request, size int) (done bo
 // the answers of all loops, or nil if INFO does not need these answers.
 func (s *Session) infoFrom(seq uint64, cmd *command.Command, sections []string, counts *local.Counts) {
 	view := &local.View{Counts: counts, Servers: s.core.serverStates()}
-	reply := func() []byte { return s.core.Local.AppendInfo(nil, s.client.Protocol, sections, view) }
-	if needsServers, _ := local.InfoNeeds(sections); !needsServers || s.tenant != nil {
+	reply := func() []byte { return s.core.Local.AppendInfo(nil, s.Client().Protocol, sections, view) }
+	if needsServers, _ := local.InfoNeeds(sections); !needsServers || s.Tenant() != nil {
 		s.Reply(seq, reply(), true)
 		return
 	}
-	places := s.core.Servers.Snapshot().AllPlaces(s.scope)
-	listening := &s.core.Peers.subscriptionCounts
+	places := s.core.Servers.Snapshot().AllPlaces(s.Scope())
+	listening := s.core.channels.Counts()
 	view.Channels, view.Patterns = listening.Names(places.First, pubsub.Channel), listening.Names(places.First, pubsub.Pattern)
 	view.ShardChannels = listening.Names(places.First, pubsub.Shard)
-	fanout.Info(s.host(), seq, cmd, view, reply)
+	fanout.Info(&s.Session, seq, cmd, view, reply)
 }
 
 // serverStates returns the state of each server and replica for INFO. It leaves out unused server slots, and the servers of

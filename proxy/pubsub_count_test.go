@@ -8,10 +8,11 @@ import (
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/ioloop"
+	"ringmain/proxy/locate"
 	"ringmain/resp"
 )
 
-func isTally(request string) bool { return strings.Contains(request, reserved+"tally:") }
+func isTally(request string) bool { return strings.Contains(request, locate.Reserved+"tally:") }
 
 // takeRequests removes the requests that were sent on conn, and returns them as text.
 func takeRequests(conn *fakeConn) (requests []string) {

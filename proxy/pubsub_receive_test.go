@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"ringmain/proxy/locate"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 )
 
@@ -14,7 +15,7 @@ func TestPushWaitsForEarlierReplies(t *testing.T) {
 	a, b := f.keyOf(0, "a"), f.keyOf(1, "b")
 	f.sends("GET " + a + "\r\nGET " + b + "\r\n")
 	f.answers(1, "$1\r\n2\r\n") // held until the first reply
-	f.s.push([]byte(">1\r\n+push\r\n"))
+	f.s.Push([]byte(">1\r\n+push\r\n"))
 	f.gets("")
 	f.sends("PING\r\n")
 	f.answers(0, "$1\r\n1\r\n")
@@ -24,11 +25,11 @@ func TestPushWaitsForEarlierReplies(t *testing.T) {
 func TestPushDoesNotInterruptReply(t *testing.T) {
 	f := newPoolScene(t, 1)
 	f.sends("GET a\r\n")
-	f.s.push([]byte(">1\r\n+push\r\n")) // no reply has begun, so the push is sent first
+	f.s.Push([]byte(">1\r\n+push\r\n")) // no reply has begun, so the push is sent first
 	f.gets(">1\r\n+push\r\n")
 	f.answers(0, "$5\r\nab")
 	f.gets("$5\r\nab")
-	f.s.push([]byte(">1\r\n+push\r\n")) // has to wait for the rest of the reply
+	f.s.Push([]byte(">1\r\n+push\r\n")) // has to wait for the rest of the reply
 	f.gets("")
 	f.answers(0, "cde\r\n")
 	f.gets("cde\r\n>1\r\n+push\r\n")
@@ -40,7 +41,7 @@ var largePush = []byte(">1\r\n$1048576\r\n" + strings.Repeat("x", 1<<20) + "\r\n
 func TestClientWithTooManyUnreadPushesIsDisconnected(t *testing.T) {
 	f := newPoolScene(t, 1)
 	for i := 0; i < 40 && !f.client.aborted; i++ {
-		f.s.push(largePush)
+		f.s.Push(largePush)
 	}
 	if !f.client.aborted {
 		t.Error("the client is still connected with 40 MiB of unread pushes")
@@ -50,10 +51,10 @@ func TestClientWithTooManyUnreadPushesIsDisconnected(t *testing.T) {
 func TestClientWithUnreadPushesForAMinuteIsDisconnected(t *testing.T) {
 	f := newPoolScene(t, 1)
 	for range 10 {
-		f.s.push(largePush)
+		f.s.Push(largePush)
 	}
-	f.loop.now = f.loop.now.Add(softPushedFor)
-	f.s.push(largePush)
+	f.loop.now = f.loop.now.Add(session.SoftPushedFor)
+	f.s.Push(largePush)
 	if !f.client.aborted {
 		t.Error("the client is still connected after a minute with 10 MiB of unread pushes")
 	}
@@ -61,10 +62,10 @@ func TestClientWithUnreadPushesForAMinuteIsDisconnected(t *testing.T) {
 
 func TestUnreadRepliesDoNotCountAsPushes(t *testing.T) {
 	f := newPoolScene(t, 1)
-	f.s.write(make([]byte, 2*maxPushed)) // the replies
+	f.s.Answer(make([]byte, 2*session.MaxPushed)) // the replies
 	for range 30 {
-		f.s.push([]byte(">1\r\n+x\r\n"))
-		f.loop.now = f.loop.now.Add(softPushedFor)
+		f.s.Push([]byte(">1\r\n+x\r\n"))
+		f.loop.now = f.loop.now.Add(session.SoftPushedFor)
 	}
 	if f.client.aborted {
 		t.Error("the client was disconnected because of unread replies, not pushes")
@@ -116,7 +117,7 @@ func TestOnlySlowSubscriberIsDisconnected(t *testing.T) {
 	sc.confirmsTallies()
 	big := message("*", "c", strings.Repeat("x", 1<<20))
 	for n := 0; !sc.client.aborted; n++ {
-		if n > maxPushed>>20 {
+		if n > session.MaxPushed>>20 {
 			t.Fatal("the client was not disconnected")
 		}
 		sc.handlers[0].Data([]byte(big))

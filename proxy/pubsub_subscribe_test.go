@@ -184,7 +184,7 @@ func TestDisconnectEndsSubscriptions(t *testing.T) {
 	sc.handlers[0].Data([]byte(message("*", "c", "1")))
 	sc.confirms(1, "unsubscribe", "c")
 	sc.gets("")
-	if sc.core.Peers.subscriptionCounts.Bytes() != 0 || sc.core.channels.Bytes() != 0 {
+	if sc.core.channels.Counts().Bytes() != 0 || sc.core.channels.Bytes() != 0 {
 		t.Error("the subscription still exists")
 	}
 }
@@ -200,7 +200,7 @@ func TestDisconnectEndsUnconfirmedSubscription(t *testing.T) {
 	for i := range 2 {
 		sc.confirms(i, "unsubscribe", "c")
 	}
-	if sc.core.Peers.subscriptionCounts.Bytes() != 0 {
+	if sc.core.channels.Counts().Bytes() != 0 {
 		t.Error("the subscription still exists")
 	}
 }
@@ -222,12 +222,12 @@ func TestLongNamesOfChannelsAndPatternsAreRefused(t *testing.T) {
 func TestClientListShowsSubscriptions(t *testing.T) {
 	sc := newSubscribeScene(t)
 	sc.subscribes()
-	if got := string(sc.s.host().AppendDescription(nil)); !strings.Contains(got, " flags=P db=0 sub=1 psub=0 ssub=0 ") {
+	if got := string(sc.s.AppendDescription(nil)); !strings.Contains(got, " flags=P db=0 sub=1 psub=0 ssub=0 ") {
 		t.Errorf("%s", got)
 	}
 	sc.sends("RESET\r\n")
 	sc.gets("+RESET\r\n")
-	if got := string(sc.s.host().AppendDescription(nil)); !strings.Contains(got, " flags=N db=0 sub=0 psub=0 ssub=0 ") {
+	if got := string(sc.s.AppendDescription(nil)); !strings.Contains(got, " flags=N db=0 sub=0 psub=0 ssub=0 ") {
 		t.Errorf("after RESET: %s", got)
 	}
 }

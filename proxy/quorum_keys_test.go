@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/local"
+	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"
 )
 
@@ -52,7 +53,7 @@ func TestExecutorCanReplyImmediately(t *testing.T) {
 		t.Fatalf("the session has not processed %q", left)
 	}
 	sc.gets("+OK\r\n:1\r\n+OK\r\n+PONG\r\n")
-	if sc.s.quorumRequests.Any() || sc.s.waits.has(forReply) {
+	if sc.s.quorumRequests.Any() || sc.s.Suspended() {
 		t.Error("the session is suspended without a pending reply")
 	}
 }
@@ -142,7 +143,7 @@ func TestQuorumKeysCannotBeMixedWithOtherKeys(t *testing.T) {
 func TestReservedKeysAreNotLocks(t *testing.T) {
 	sc := newQuorumScene(t, 1)
 	sc.sends("GET __ringmain:lock:x\r\n")
-	sc.gets("-" + errReserved + "\r\n")
+	sc.gets("-" + locate.ErrReserved + "\r\n")
 	sc.refuses("MGET lock:a __ringmain:lock:x\r\n")
 }
 
@@ -156,7 +157,7 @@ func TestInvalidRequestOnLockGetsErrorOfServer(t *testing.T) {
 
 func TestQuorumKeysNeedDatabaseZero(t *testing.T) {
 	sc := newQuorumScene(t, 1)
-	sc.s.client.Database = 1
+	sc.s.Client().Database = 1
 	sc.refuses("GET lock:x\r\n", "database 0 only")
 	sc.refuses("INCR count:x\r\n", "database 0 only")
 	sc.refuses("WATCH lock:x\r\n", "database 0 only")
@@ -188,7 +189,7 @@ var scriptCommands = []string{"EVAL", "EVAL_RO", "EVALSHA", "EVALSHA_RO"}
 
 func TestAccountWithKeyPrefixCanRunScriptsOnLocks(t *testing.T) {
 	sc := newTenantQuorumScene(t)
-	sc.core.scripts.Keep([]byte("mine")) // as if another account had sent this script
+	sc.core.Scripts.Keep([]byte("mine")) // as if another account had sent this script
 	d := scripts.DigestOf([]byte("mine"))
 	digest := string(d[:])
 	for _, name := range scriptCommands {
@@ -200,7 +201,7 @@ func TestAccountWithKeyPrefixCanRunScriptsOnLocks(t *testing.T) {
 		call.done([]byte(":1\r\n"))
 		sc.gets(":1\r\n")
 	}
-	if sc.core.scripts.Find(scripts.DigestOf([]byte(digest))) != nil { // EVAL has used the digest as a script
+	if sc.core.Scripts.Find(scripts.DigestOf([]byte(digest))) != nil { // EVAL has used the digest as a script
 		t.Error("a script of an account with a key_prefix was stored")
 	}
 }
@@ -290,8 +291,8 @@ func TestDisconnectCancelsPendingQuorumCommands(t *testing.T) {
 func TestWaitForLockSuspendsClient(t *testing.T) {
 	sc := newQuorumScene(t, 1)
 	left := sc.sends("RINGMAIN.LOCK lock:x t PX 100 WAIT 1000\r\nPING\r\n")
-	if left != "PING\r\n" || !strings.Contains(string(sc.s.host().AppendDescription(nil)), " flags=b ") {
-		t.Fatalf("%q is left, the client is %s", left, sc.s.host().AppendDescription(nil))
+	if left != "PING\r\n" || !strings.Contains(string(sc.s.AppendDescription(nil)), " flags=b ") {
+		t.Fatalf("%q is left, the client is %s", left, sc.s.AppendDescription(nil))
 	}
 	call := sc.locks.expects(t, "ringmain.lock: RINGMAIN.LOCK lock:x t PX 100 WAIT 1000, keys at [1], RESP2")[0]
 	call.done([]byte("*3\r\n:1\r\n:9\r\n:99\r\n"))
@@ -301,7 +302,7 @@ func TestWaitForLockSuspendsClient(t *testing.T) {
 	}
 	sc.sends(left)
 	sc.gets("+PONG\r\n")
-	if sc.s.waits.has(inBlockingCommand) {
+	if sc.s.Blocked() {
 		t.Error("the client still counts as blocked")
 	}
 }
@@ -382,7 +383,7 @@ func TestQuorumCommandsAreCountedAndLogged(t *testing.T) {
 	sc.client.takeOutput()
 	sc.sends("SLOWLOG LEN\r\n") // waiting for a lock does not count as slow
 	sc.gets(":1\r\n")
-	counts := sc.core.infoCounts()
+	counts := sc.core.InfoCounts()
 	if n := counts.Commands[getID]; n.Calls != 1 || n.Failed != 1 || n.Spent != time.Second {
 		t.Errorf("GET is counted as %+v", n)
 	}
@@ -419,7 +420,7 @@ func TestTrackingClientCannotReadQuorumKeysItMayCache(t *testing.T) {
 		{local.Tracking{Broadcast: true, Prefixes: [][]byte{[]byte("ock:")}, KeyPrefix: []byte("l")}, true},
 	} {
 		sc := newQuorumScene(t, 1)
-		sc.s.client.Tracking = &test.tracking
+		sc.s.Client().Tracking = &test.tracking
 		if !test.mayCache {
 			sc.executes("GET lock:x\r\n", "get: GET lock:x, keys at [1], RESP2")
 			continue

@@ -35,7 +35,7 @@ func TestTransactionOnWatchedLockIsCompareAndChange(t *testing.T) {
 		sc.gets("+OK\r\n+QUEUED\r\n")
 		sc.locks.expects(t, test.call)[0].done([]byte(test.reply))
 		sc.gets(test.want)
-		if sc.sends(left); sc.s.tx != nil || sc.core.queuedBytes != 0 {
+		if sc.sends(left); sc.s.Tx() != nil || count(sc.core, "queuedBytes") != 0 {
 			t.Errorf("%s: the session still has a transaction or memory in use", test.command)
 		}
 		sc.gets("+PONG\r\n")
@@ -45,7 +45,7 @@ func TestTransactionOnWatchedLockIsCompareAndChange(t *testing.T) {
 func TestTransactionOnFreeLockChecksThatItIsStillFree(t *testing.T) {
 	for reply, want := range map[string]string{":0\r\n": "*1\r\n:0\r\n", ":1\r\n": "_\r\n", "-NOQUORUM\r\n": "-NOQUORUM\r\n"} {
 		sc := newQuorumScene(t, 1)
-		sc.s.client.Protocol = 3
+		sc.s.Client().Protocol = 3
 		sc.watchesLock("_\r\n")
 		sc.sends("MULTI\r\nPEXPIRE lock:x 100\r\nEXEC\r\n")
 		sc.gets("+OK\r\n+QUEUED\r\n")
@@ -114,7 +114,7 @@ func TestTransactionOnWatchedLockNeedsGet(t *testing.T) {
 // expectsNoTransaction checks that the session has released its transaction.
 func (sc *quorumScene) expectsNoTransaction(what string) {
 	sc.Helper()
-	if sc.s.tx != nil || sc.core.queuedBytes != 0 || sc.s.quorumRequests.Any() {
+	if sc.s.Tx() != nil || count(sc.core, "queuedBytes") != 0 || sc.s.quorumRequests.Any() {
 		sc.Errorf("%s: the session still has a transaction or memory in use", what)
 	}
 }
@@ -216,7 +216,7 @@ func TestDiscardResetAndEmptyTransactionEndWatchOfLock(t *testing.T) {
 		sc.watchesLock("$1\r\nv\r\n")
 		sc.sends(input)
 		sc.gets(want)
-		if sc.s.tx != nil || sc.core.queuedBytes != 0 {
+		if sc.s.Tx() != nil || count(sc.core, "queuedBytes") != 0 {
 			t.Errorf("%q: the session still has a transaction", input)
 		}
 		sc.locks.expects(t)
@@ -230,8 +230,8 @@ func TestDisconnectCancelsTransactionOnLock(t *testing.T) {
 	call := sc.locks.expects(t, "delifeq: DELIFEQ lock:x v, keys at [1], RESP2")[0]
 	sc.s.Closed(nil)
 	call.done([]byte(":1\r\n"))
-	if sc.core.queuedBytes != 0 || call.cancelled != 1 {
-		t.Errorf("%d bytes are still in use; the call was cancelled %d times", sc.core.queuedBytes, call.cancelled)
+	if count(sc.core, "queuedBytes") != 0 || call.cancelled != 1 {
+		t.Errorf("%d bytes are still in use; the call was cancelled %d times", count(sc.core, "queuedBytes"), call.cancelled)
 	}
 }
 

@@ -3,15 +3,19 @@ package proxy
 import (
 	"testing"
 	"time"
+
+	"ringmain/proxy/chunks"
+	"ringmain/proxy/fairness"
 )
 
 func TestStuckClientIsReadUntilBacklogIsFull(t *testing.T) {
 	sc := newScene(t)
 	s := sc.s
-	s.backlog = &backlog{}
-	s.backlog.Append(&sc.core.chunks, make([]byte, sc.core.Limits.memory().FreeBacklog()-1))
+	s.ReadAhead()
+	free := fairness.Limits{Output: sc.core.Limits.ClientOutput}.FreeBacklog()
+	private[chunks.Queue](s, "backlog.Queue").Append(&sc.core.Chunks, make([]byte, free-1))
 	sc.client.buffered = 1 << 20
-	s.pauseInput()
+	s.PauseInput()
 	sc.loop.now = sc.loop.now.Add(time.Second) // the client is stuck by now
 	sc.loop.runTimers()
 	if sc.client.paused {

@@ -10,26 +10,26 @@ import (
 // can tell, because the key's own server may lack the script. It returns false if the session has to wait.
 func (s *Session) scriptReady(digest []byte) bool {
 	c := s.core
-	if script := c.scripts.FindText(digest); script != nil {
-		c.scripts.Pin(script)
+	if script := c.Scripts.FindText(digest); script != nil {
+		c.Scripts.Pin(script)
 		return true
 	}
 	d, ok := scripts.ParseDigest(digest)
-	if !ok || s.host().Checker().ReachesStrictPool() { // there, a script only exists if a client has sent its text
+	if !ok || s.Checker().ReachesStrictPool() { // there, a script only exists if a client has sent its text
 		return true
 	}
 	recall := s.function.Recall
 	if recall == nil || recall.Digest != d {
 		var sources []scripts.Source
-		c.Servers.Snapshot().EachHome(s.scope, func(p router.Place) {
-			sources = append(sources, scripts.Source{Facts: c.Backends[p.Server].Facts, Conn: s.sharedConn(p)})
+		c.Servers.Snapshot().EachHome(s.Scope(), func(p router.Place) {
+			sources = append(sources, scripts.Source{Facts: c.Backends[p.Server].Facts, Conn: s.SharedConn(p)})
 		})
-		recall = c.scripts.Recall(d, sources)
-		recall.Then = s.host().Writable
+		recall = c.Scripts.Recall(d, sources)
+		recall.Then = s.Writable
 		s.function.Recall = recall
 	}
 	if !recall.Ended {
-		s.host().AwaitWritable()
+		s.AwaitWritable()
 	}
 	return recall.Ended
 }
@@ -42,8 +42,5 @@ func (c *Core) supplyScripts() {
 			inUse = append(inUse, server)
 		}
 	}
-	c.scripts.Supply(inUse)
+	c.Scripts.Supply(inUse)
 }
-
-// Scripts returns the digests of the scripts that the process can load on a new server. Any goroutine may call it.
-func (p *Peers) Scripts() []string { return p.scripts.Digests() }

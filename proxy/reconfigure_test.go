@@ -55,10 +55,10 @@ func TestUnchangedAccountsKeepTheirClientsState(t *testing.T) {
 	l := newListenerScene(t)
 	l.sends("AUTH bob 2\r\nMULTI\r\nSET a 2\r\n")
 	l.gets("+OK\r\n+OK\r\n+QUEUED\r\n")
-	user := l.s.user
+	user := l.s.User()
 	l.reconfigure(local.ListenerSettings{Scope: router.ByRoutes, Users: l.accounts(command.AccessWrite)})
-	if l.s.user != user || l.s.tx.Aborted || l.client.closed {
-		t.Errorf("the same account: %v; transaction aborted: %v; closed: %v", l.s.user == user, l.s.tx.Aborted, l.client.closed)
+	if l.s.User() != user || l.s.tx().Aborted || l.client.closed {
+		t.Errorf("the same account: %v; transaction aborted: %v; closed: %v", l.s.User() == user, l.s.tx().Aborted, l.client.closed)
 	}
 }
 

@@ -63,7 +63,7 @@ func TestClosedSessionFreesHeldReplies(t *testing.T) {
 	sc.s.Closed(io.EOF)
 	sc.server("$1\r\n1\r\n$1\r\n2\r\n")
 	sc.gets("")
-	if sc.core.chunks.Lent() != 0 || sc.s.replies.ring != nil {
-		t.Errorf("%d bytes are still in use, ring %v", sc.core.chunks.Lent(), sc.s.replies.ring)
+	if ring := field(sc.s, "replies.ring"); sc.core.Chunks.Lent() != 0 || !ring.IsNil() {
+		t.Errorf("%d bytes are still in use, ring %v", sc.core.Chunks.Lent(), ring)
 	}
 }

@@ -9,47 +9,45 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
-
-// callsScript reports whether a command is EVAL, EVALSHA, or the read-only form of one of them.
-func callsScript(cmd *command.Command) bool { return scripts.ByText(cmd) || scripts.ByDigest(cmd) }
 
 // callScript executes a valid call of a script or function at a place.
 func (s *Session) callScript(place router.Place, keys *locate.Keys, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	var plan scripts.Plan
 	s.planScript(&plan, keys, cmd, r.Args)
 	if plan.Unproven && place.Rerouted {
-		s.core.Servers.RecordUndeclared(s.core.Servers.Snapshot().Home(s.scope, keys.First).Server)
+		s.core.Servers.RecordUndeclared(s.core.Servers.Snapshot().Home(s.Scope(), keys.First).Server)
 	}
 	switch {
 	case plan.Failure != nil:
-		s.answer(plan.Failure)
+		s.Answer(plan.Failure)
 	case !s.sendScript(place, &plan, cmd, r, size):
 		return false
 	}
-	plan.CountUnchecked(&s.core.Peers.unchecked)
+	plan.CountUnchecked(&s.core.Peers.Unchecked)
 	return true
 }
 
-// planScript fills plan, which must be zero, for a valid call. If the call gets a guard, planScript also sets the editFunc
+// planScript fills plan, which must be zero, for a valid call. If the call gets a guard, planScript also sets the Edit
 // for its reply.
 func (s *Session) planScript(plan *scripts.Plan, keys *locate.Keys, cmd *command.Command, args [][]byte) {
 	if scripts.IsFunction(cmd) {
-		s.core.guards.Function(s.host(), s.function, plan, keys, cmd)
+		s.core.guards.Function(&s.Session, s.function, plan, keys, cmd)
 	} else {
-		s.core.guards.Script(s.host(), plan, keys, cmd, args)
+		s.core.guards.Script(&s.Session, plan, keys, cmd, args)
 	}
 	if plan.Edit != nil {
-		s.guarded, s.currentEdit = true, unbound(plan.Edit)
+		s.SetCurrentEdit(plan.Edit, true)
 	}
 }
 
-// PlanScript implements multi.QueueSession.
-func (h *host) PlanScript(keys locate.Keys, cmd *command.Command, args [][]byte) (plan scripts.Plan) {
-	h.session().planScript(&plan, &keys, cmd, args)
-	plan.CountUnchecked(&h.core.Peers.unchecked)
+// PlanScript implements multi.Features.
+func (s *Session) PlanScript(keys locate.Keys, cmd *command.Command, args [][]byte) (plan scripts.Plan) {
+	s.planScript(&plan, &keys, cmd, args)
+	plan.CountUnchecked(&s.core.Peers.Unchecked)
 	return plan
 }
 
@@ -61,17 +59,17 @@ func (s *Session) sendScript(place router.Place, plan *scripts.Plan, cmd *comman
 		for _, arg := range r.Args[2:] {
 			raw = redcon.AppendBulk(raw, arg)
 		}
-		if cap(raw) <= maxScratch {
+		if cap(raw) <= session.MaxScratch {
 			c.guardBuffer = raw
 		}
 		r, size = &resp.Request{Args: r.Args, Raw: raw}, max(size, len(raw))
 	}
 	if original := plan.Original; original != nil {
-		if conn := s.connTo(place); !original.LoadedOn(conn) && conn.Refusal() == nil {
-			if !s.admits(place, size+len(original.Body)) {
+		if conn := s.ConnTo(place); !original.LoadedOn(conn) && conn.Refusal() == nil {
+			if !s.Admits(place, size+len(original.Body)) {
 				return false
 			}
-			c.loadScript(original, conn)
+			c.LoadScript(original, conn)
 		}
 	}
 	if plan.Called != nil {
@@ -87,37 +85,32 @@ func (s *Session) sendScript(place router.Place, plan *scripts.Plan, cmd *comman
 // Ringmain also loads a script that the server only knows from an EVAL, because newer servers remove such scripts after
 // a while.
 func (s *Session) evalSHA(place router.Place, known *scripts.Script, cmd *command.Command, r *resp.Request, size int) (done bool) {
-	if handled, done := s.evalHeavy(place, known, cmd, r, size); handled {
+	if handled, done := s.EvalHeavy(place, known, cmd, r, size); handled {
 		return done
 	}
-	conn := s.connTo(place)
+	conn := s.ConnTo(place)
 	load := !known.LoadedOn(conn) && conn.Refusal() == nil
 	needed := size
 	if load {
 		needed += len(known.Body)
 	}
-	if place.HashSlot != 0 && !s.inOrder(place) || !s.admits(place, needed) {
+	if place.HashSlot != 0 && !s.InOrder(place) || !s.Admits(place, needed) {
 		return false
 	}
-	s.rememberWrite(cmd, place)
+	s.RememberWrite(cmd, place)
 	if place.Rerouted {
-		s.recordWrites(conn, cmd, r.Args)
+		s.RecordWrites(conn, cmd, r.Args)
 	}
 	if load {
-		s.core.loadScript(known, conn)
+		s.core.LoadScript(known, conn)
 	}
-	call := s.core.scriptCalls.get()
+	call := s.core.scriptCalls.Get()
 	*call = scriptCall{s: s, conn: conn}
 	if place.HashSlot != 0 {
 		return s.sendToNode(place, call, cmd, r, size)
 	}
-	s.transmit(call, conn, cmd, r, size)
+	s.Transmit(call, conn, cmd, r, size)
 	return true
-}
-
-// loadScript sends SCRIPT LOAD on a connection.
-func (c *Core) loadScript(script *scripts.Script, conn *backend.Conn) {
-	c.keepScratch(c.scripts.Load(c.scratch[:0], script, conn))
 }
 
 // scriptCall receives the reply to an EVALSHA, and passes it on to the session. It also checks whether the server had
@@ -132,7 +125,7 @@ type scriptCall struct {
 func (c *scriptCall) Reply(seq uint64, b []byte, last bool) {
 	s := c.s
 	if !c.begun && bytes.HasPrefix(b, scripts.NoScript) {
-		s.core.scripts.Missed(c.conn, s.core.loop.Elapsed())
+		s.core.Scripts.Missed(c.conn, s.core.Elapsed())
 	}
 	c.begun = true
 	if last {
@@ -154,20 +147,5 @@ const maxFreeScriptCalls = 1024
 func (c *scriptCall) release() {
 	core := c.s.core
 	*c = scriptCall{}
-	core.scriptCalls.put(c, maxFreeScriptCalls)
-}
-
-// callsWithoutKeys reports whether a request calls a script or function without declaring keys, and the pool has
-// several servers.
-func (s *Session) callsWithoutKeys(cmd *command.Command, args [][]byte) bool {
-	if !scripts.Runs(cmd.ID()) {
-		return false
-	}
-	n, ok := resp.ParseInteger(args[2])
-	return ok && n == 0 && s.core.Servers.Snapshot().AllPlaces(s.scope).Count > 1
-}
-
-// LoadScript implements multi.ExecSession.
-func (h *host) LoadScript(script *scripts.Script, conn *backend.Conn) {
-	h.core.loadScript(script, conn)
+	core.scriptCalls.Put(c, maxFreeScriptCalls)
 }

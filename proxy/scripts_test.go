@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/fairness"
+	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
 	"ringmain/router"
@@ -207,12 +208,12 @@ func TestScriptFlushClearsScriptsOfAllLoops(t *testing.T) {
 	sc.sendsScript()
 	sc.callsScript(0, true)
 	d := scripts.DigestOf([]byte(body))
-	if other.scripts.Find(d) == nil {
+	if other.Scripts.Find(d) == nil {
 		t.Error("another loop does not know the script")
 	}
 	sc.sends(request("SCRIPT", "FLUSH") + request("EVALSHA", sha, "1", sc.keyOf(0, "k")))
 	sc.receives(0, request("SCRIPT", "FLUSH"), request("EVALSHA", sha, "1", sc.keyOf(0, "k")))
-	if other.scripts.Find(d) != nil {
+	if other.Scripts.Find(d) != nil {
 		t.Error("another loop still knows the script")
 	}
 	// Scripts that are loaded before all servers have answered SCRIPT FLUSH may be flushed, too.
@@ -309,7 +310,7 @@ func TestKeysOfScriptsMustBeOnOneServer(t *testing.T) {
 		sc.sends(request(name, "x", "2", sc.keyOf(0, "k"), sc.keyOf(1, "k"), sc.keyOf(0, "k")))
 		sc.gets("-" + resp.TextCrossSlot + "\r\n")
 		sc.sends(request(name, "x", "1", "__ringmain:x"))
-		sc.gets("-" + errReserved + "\r\n")
+		sc.gets("-" + locate.ErrReserved + "\r\n")
 		for _, count := range []string{"x", "9"} {
 			sc.sends(request(name, "x", count, sc.keyOf(2, "k")))
 			sc.receives(0, request(name, "x", count, sc.keyOf(2, "k")))

@@ -10,22 +10,22 @@ import (
 const errUnsealed = "CLUSTERDOWN keys are moving to other servers, and the switch has not finished: try again"
 
 // waitsForSeal holds a command back while a fleet completes the copies of moving keys, if it can change keys that it does not name.
-// done is as for execute, and only counts if held is set.
+// done is as for Dispatch, and only counts if held is set.
 func (s *Session) waitsForSeal(cmd *command.Command) (held, done bool) {
-	changesAny := scripts.Runs(cmd.ID()) || cmd.ID() == execID && s.tx != nil || cmd.Policy == command.PoolOK || cmd.Policy == command.PoolSame
+	changesAny := scripts.Runs(cmd.ID()) || cmd.ID() == execID && s.Tx() != nil || cmd.Policy == command.PoolOK || cmd.Policy == command.PoolSame
 	if !changesAny {
 		return false, false
 	}
-	server := s.core.Servers.Sealing(s.scope)
+	server := s.core.Servers.Sealing(s.Scope())
 	switch {
 	case server == nil:
 		return false, false
 	case server.Held():
-		s.waitFor(server)
+		s.WaitFor(server)
 		return true, false
-	case s.postpones(errUnsealed):
+	case s.Postpones(errUnsealed):
 		return true, false
 	}
-	multi.Refuse(s.host(), cmd, errUnsealed)
+	multi.Refuse(s.multi(), cmd, errUnsealed)
 	return true, true
 }

@@ -17,15 +17,15 @@ type retiredNumbers struct {
 // retireNumbers is called when the servers with these numbers have left for good.
 func (c *Core) retireNumbers(numbers []int32) {
 	r := retiredNumbers{numbers, map[int64]uint64{}}
-	for _, s := range c.sessions {
-		if s.replies.empty() {
+	for _, s := range c.Sessions() {
+		if s.Pending() == 0 {
 			continue
 		}
-		end := s.replies.tail
-		if s.waits.has(inBlockingCommand) { // it can wait forever in another pool, and in this pool its connection is closed
+		end := s.NextSlot()
+		if s.Blocked() { // it can wait forever in another pool, and in this pool its connection is closed
 			end--
 		}
-		r.pendingUntil[s.client.ID] = end
+		r.pendingUntil[s.Client().ID] = end
 	}
 	c.retired = append(c.retired, r)
 }
@@ -34,7 +34,7 @@ func (c *Core) retireNumbers(numbers []int32) {
 // it has learned about these servers. When all loops have released a number, another server may get it.
 func (c *Core) ReleaseNumbers() (released []int32) {
 	c.retired = slices.DeleteFunc(c.retired, func(r retiredNumbers) bool {
-		if slices.ContainsFunc(c.sessions, r.usedBy) {
+		if slices.ContainsFunc(c.sessions(), r.usedBy) {
 			return false
 		}
 		released = append(released, r.numbers...)
@@ -43,7 +43,6 @@ func (c *Core) ReleaseNumbers() (released []int32) {
 	c.learned.Forget(released)
 	for _, number := range released {
 		c.redirects.Forget(number)
-		delete(c.nodeDatabases, number)
 		c.hedgers.Forget(number)
 	}
 	return released
@@ -52,16 +51,11 @@ func (c *Core) ReleaseNumbers() (released []int32) {
 // usedBy reports whether a session may still use one of the numbers.
 func (r *retiredNumbers) usedBy(s *Session) bool {
 	has := func(number int32) bool { return slices.Contains(r.numbers, number) }
-	if s.tx != nil && s.tx.Placed && has(s.tx.Place.Server) {
+	if tx := s.tx(); tx != nil && tx.Placed && has(tx.Place.Server) {
 		return true
 	}
 	if s.call.Uses(has) {
 		return true
 	}
-	for seq, end := s.replies.head, min(s.replies.tail, r.pendingUntil[s.client.ID]); seq < end; seq++ {
-		if !s.replies.at(seq).done {
-			return true
-		}
-	}
-	return false
+	return s.PendingBefore(r.pendingUntil[s.Client().ID])
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"ringmain/proxy/cluster"
+	"ringmain/proxy/session"
 )
 
 // releases checks which numbers the loop releases now.
@@ -50,7 +50,7 @@ func TestRedirectedBlockingCommandKeepsTheNumberOfItsNode(t *testing.T) {
 	f.newestSends(moved("k"))
 	f.core.retireNumbers([]int32{0})
 	f.releases()
-	f.loop.now = f.loop.now.Add(cluster.MinPause)
+	f.loop.now = f.loop.now.Add(session.MinPause)
 	f.loop.runTimers()
 	f.acceptDedicated()
 	f.releases() // the next redirect would use the number again
@@ -86,7 +86,7 @@ func TestWriteIsRecordedAgainWhenItsNumberHasAnotherServer(t *testing.T) {
 	f.replaceMain("x")
 	f.releases(0)
 	f.replaceMainAt(0, []int32{3}, "y")
-	if f.s.written.Recorded(0) {
+	if f.s.Writes().Recorded(0) {
 		t.Error("a write to the new server would not be recorded")
 	}
 }

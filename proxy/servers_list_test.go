@@ -226,7 +226,7 @@ func TestWatchedKeysCountAsChangedWhileOldConnectionCloses(t *testing.T) {
 	r.sends("WATCH " + key + "\r\n")
 	r.expects(placeOf('b'), "WATCH "+key).replies("+OK\r\n")
 	r.gets("+OK\r\n")
-	r.s.tx.Dedicated.Conn().Send(session.Ignore{}, 0, resp.AppendCommand(nil, "PING"), false, false) // keeps the connection busy, like a pending kill
+	r.s.tx().Dedicated.Conn().Send(session.Ignore{}, 0, resp.AppendCommand(nil, "PING"), false, false) // keeps the connection busy, like a pending kill
 	r.holds()
 	r.setsServers("abc-")
 	r.sends("MULTI\r\nSET " + key + " v\r\nEXEC\r\n")

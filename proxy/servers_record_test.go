@@ -66,7 +66,7 @@ func TestFleetRecordsEveryKindOfWriteFirstOnTheSameConnection(t *testing.T) {
 		{"FCALL f 1 @a", voids(record.Undeclared)},
 	} {
 		r := newRecordScene(t)
-		r.core.scripts.Keep([]byte(script))
+		r.core.Scripts.Keep([]byte(script))
 		keys := strings.NewReplacer("@a", r.a, "@b", r.b, "@up", r.keyOf(1, "k"))
 		r.sends(keys.Replace(test.input) + "\r\n")
 		sent := slices.DeleteFunc(r.pending(), func(request string) bool {
@@ -80,7 +80,7 @@ func TestFleetRecordsEveryKindOfWriteFirstOnTheSameConnection(t *testing.T) {
 
 func TestFleetRecordsAHeavyWriteOnItsOwnConnection(t *testing.T) {
 	r := newRecordScene(t)
-	r.core.heavy.Learn(r.loop.Elapsed(), command.ByName([]byte("getdel")).ID(), []byte(r.a))
+	r.core.Heavy.Learn(r.loop.Elapsed(), command.ByName([]byte("getdel")).ID(), []byte(r.a))
 	r.sends("GETDEL " + r.a + "\r\n")
 	r.expects(r.refuge, adds(r.a), "GETDEL "+r.a)
 	if inUse, _ := r.core.Servers.Server(r.refuge.Server).DedicatedCount(); inUse != 1 {

@@ -359,7 +359,7 @@ func TestTenantCountFailsIfViewChanges(t *testing.T) {
 	set := users.New(nil)
 	set.Add(users.User{Name: "a", Access: command.AccessAdmin, KeyPrefix: "a:"}, "p", "")
 	r.core.Users, r.core.Local.Users = set, set
-	r.s.identify(nil)
+	r.s.Identify(nil)
 	r.sends("AUTH a p\r\nDBSIZE\r\n")
 	page := "*2\r\n$1\r\n5\r\n*0\r\n"
 	first := "SCAN 0 COUNT 1000 MATCH a:*"
@@ -407,8 +407,8 @@ func TestTrackingStartsOnHeldServerOnceItIsUsed(t *testing.T) {
 
 func TestSelectedDatabaseDoesNotAffectRefuge(t *testing.T) {
 	r := newRerouteScene(t, 2)
-	r.s.client.Database = 3
-	if home, refuge := r.s.database(r.home(0)), r.s.database(r.refuge(0)); home != 3 || refuge != testRefuge {
+	r.s.Client().Database = 3
+	if home, refuge := r.s.Database(r.home(0)), r.s.Database(r.refuge(0)); home != 3 || refuge != testRefuge {
 		t.Errorf("the home's database is %d, the refuge's %d", home, refuge)
 	}
 }

@@ -3,6 +3,8 @@ package proxy
 import (
 	"strings"
 	"testing"
+
+	"ringmain/proxy/session"
 )
 
 func TestProtocolErrorClosesAfterPendingReplies(t *testing.T) {
@@ -53,7 +55,7 @@ func TestHelloWaitsForEarlierReplies(t *testing.T) {
 	if !sc.client.resumed {
 		t.Fatal("the session did not continue to read")
 	}
-	if sc.sends(left); sc.s.client.Protocol != 3 {
+	if sc.sends(left); sc.s.Client().Protocol != 3 {
 		t.Error("the protocol did not change")
 	}
 	if len(sc.loop.dialled) != 2 {
@@ -63,7 +65,7 @@ func TestHelloWaitsForEarlierReplies(t *testing.T) {
 
 func TestTurnEndsAfterMaximumOfCommands(t *testing.T) {
 	sc := newScene(t)
-	left := sc.sends(strings.Repeat("PING\r\n", maxTurnCommands+1))
+	left := sc.sends(strings.Repeat("PING\r\n", session.MaxTurnCommands+1))
 	if left != "PING\r\n" || !sc.client.resumed {
 		t.Errorf("the session has not processed %q, resumed %v", left, sc.client.resumed)
 	}

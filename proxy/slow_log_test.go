@@ -94,7 +94,7 @@ func TestSlowLogWithThresholdZeroHasAllCommands(t *testing.T) {
 func TestNoteOfLongRequestIsShort(t *testing.T) {
 	f := newPoolScene(t, 1)
 	f.sends("SET a " + strings.Repeat("x", 60<<10) + "\r\n")
-	if n := cap(f.core.noteBuffer); n > 1<<10 {
+	if n := field(f.core, "noteBuffer").Cap(); n > 1<<10 {
 		t.Errorf("%d bytes are kept for notes", n)
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/fanout"
-	"ringmain/proxy/session"
+	"ringmain/proxy/locate"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -15,30 +15,30 @@ func (s *Session) split(cmd *command.Command, r *resp.Request, size int) (done b
 	args, step := r.Args[1:], 1
 	if cmd.Policy == command.MultiSet {
 		if !command.EachKeyHasValue(r.Args) {
-			s.answer(resp.AppendWrongArity(s.scratch(), cmd.Name))
+			s.Answer(resp.AppendWrongArity(s.Scratch(), cmd.Name))
 			return true
 		}
 		step = 2
 	}
 	for i := 0; i < len(args); i += step {
-		if isReserved(args[i]) {
-			s.fail(errReserved)
+		if locate.IsReserved(args[i]) {
+			s.Fail(locate.ErrReserved)
 			return true
 		}
 	}
 	c := s.core
-	c.Servers.Snapshot().Split(&c.split, s.scope, s.client.Database != 0, args, step) // only keys in database 0 are rerouted
+	c.Servers.Snapshot().Split(&c.split, s.Scope(), s.Client().Database != 0, args, step) // only keys in database 0 are rerouted
 	if c.split.Groups() == 1 {
-		return s.sendWhole(s.placeForRead(cmd, c.split.Place(0), c.split.Keys()), cmd, r, size)
+		return s.sendWhole(s.PlaceForRead(cmd, c.split.Place(0), c.split.Keys()), cmd, r, size)
 	}
 	place := c.split.Place
 	if c.Readers != nil {
-		place = s.reader().Parts(cmd, &c.split)
+		place = s.Reader().Parts(cmd, &c.split)
 	}
-	if place(0).HashSlot != 0 && !s.allInOrder(c.split.Groups(), place) || !session.AdmitsAll(s.host(), c.split.Groups(), place, size) {
+	if place(0).HashSlot != 0 && !s.allInOrder(c.split.Groups(), place) || !s.AdmitsAll(c.split.Groups(), place, size) {
 		return false
 	}
-	if session.FailIfDown(s.host(), c.split.Groups(), place) {
+	if s.FailIfDown(c.split.Groups(), place) {
 		return true
 	}
 	s.sendSplit(cmd, r.Args[0], args, step, place, size)
@@ -51,7 +51,7 @@ func (s *Session) split(cmd *command.Command, r *resp.Request, size int) (done b
 func (s *Session) sendSplit(cmd *command.Command, name []byte, args [][]byte, step int, place func(int) router.Place, size int) {
 	c := s.core
 	groups := c.split.Groups()
-	m := fanout.NewMerge(s.host(), s.openSlot(size), cmd, groups)
+	m := c.merges.NewMerge(&s.Session, s.OpenSlot(size), cmd, groups)
 	if cmd.Policy == command.MultiGet {
 		for i := range c.split.Keys() {
 			m.How.Order = append(m.How.Order, int32(c.split.GroupOf(i)))
@@ -61,13 +61,13 @@ func (s *Session) sendSplit(cmd *command.Command, name []byte, args [][]byte, st
 		m.AddPart(c.Servers.Server(place(g).Server).Name(), len(c.split.KeysOf(g)))
 	}
 	for g := range groups {
-		part := fanout.AppendRequest(s.scratch(), name, args, step, c.split.KeysOf(g))
-		c.keepScratch(part)
+		part := fanout.AppendRequest(s.Scratch(), name, args, step, c.split.KeysOf(g))
+		c.KeepScratch(part)
 		if place(g).Rerouted && cmd.MayWrite() {
 			for _, k := range c.split.KeysOf(g) {
-				s.recordWrite(args[int(k)*step])
+				s.RecordWrite(args[int(k)*step])
 			}
-			c.Servers.SendRecords(s.connTo(place(g)), cmd.Slow)
+			c.Servers.SendRecords(s.ConnTo(place(g)), cmd.Slow)
 		}
 		s.sendGroup(m, g, place(g), part)
 	}
@@ -78,15 +78,15 @@ func (s *Session) sendSplit(cmd *command.Command, name []byte, args [][]byte, st
 
 // sendGroup sends the request for one group of keys to its place.
 func (s *Session) sendGroup(m *fanout.Merge, group int, p router.Place, request []byte) {
-	s.rememberWrite(m.Cmd, p)
-	conn, to, keys := s.connTo(p), backend.Receiver(m), len(s.core.split.KeysOf(group))
-	s.tracking.SendCaching(conn)
+	s.RememberWrite(m.Cmd, p)
+	conn, to, keys := s.ConnTo(p), backend.Receiver(m), len(s.core.split.KeysOf(group))
+	s.SendCaching(conn)
 	if s.core.hedgers.Any() {
 		to = s.hedged(m, uint64(group), p, m.Cmd, keys, request)
 	}
 	if p.HashSlot != 0 {
-		to = s.redirects().ReceiverAt(s.scope, p, to, m.Cmd, request)
-		s.sentKeys(p, keys)
+		to = s.Redirects().ReceiverAt(s.Scope(), p, to, m.Cmd, request)
+		s.Redirects().SentKeys(p, keys)
 	}
 	conn.Send(to, uint64(group), request, m.Cmd.MayWrite(), m.Cmd.Slow)
 }
@@ -100,19 +100,9 @@ const keptKeys = 64 << 10
 // allInOrder returns false, and the session resumes when no reply is pending.
 func (s *Session) allInOrder(n int, place func(int) router.Place) bool {
 	for i := range n {
-		if place(i).HashSlot != 0 && !s.inOrder(place(i)) {
+		if place(i).HashSlot != 0 && !s.InOrder(place(i)) {
 			return false
 		}
 	}
 	return true
-}
-
-// Merges implements fanout.MergeSession.
-func (h *host) Merges() *fanout.Loop { return &h.core.merges }
-
-// CountHeld implements fanout.MergeSession.
-func (h *host) CountHeld(n int) {
-	if h.heldReplies += n; n > 0 {
-		h.core.watch(h.session())
-	}
 }

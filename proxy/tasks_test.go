@@ -47,8 +47,8 @@ func TestLongMergedReplyDoesNotDelayOtherClients(t *testing.T) {
 	if got != whole {
 		t.Error("the reply differs from that of one server, or is out of order")
 	}
-	if f.s.heldReplies != 0 || len(f.core.tasks) != 0 {
-		t.Errorf("%d bytes are held, %d tasks are left", f.s.heldReplies, len(f.core.tasks))
+	if count(f.s, "heldReplies") != 0 || field(f.core, "tasks").Len() != 0 {
+		t.Errorf("%d bytes are held, %d tasks are left", count(f.s, "heldReplies"), field(f.core, "tasks").Len())
 	}
 }
 
@@ -56,12 +56,12 @@ func TestDisconnectEndsTask(t *testing.T) {
 	f := newPoolScene(t, 1)
 	f.sends("KEYS *\r\n")
 	f.answers(0, fmt.Sprintf("*%d\r\n%s", 2*fanout.SliceUnits, strings.Repeat("$1\r\nx\r\n", 2*fanout.SliceUnits)))
-	if len(f.core.tasks) != 1 {
-		t.Fatalf("%d tasks", len(f.core.tasks))
+	if field(f.core, "tasks").Len() != 1 {
+		t.Fatalf("%d tasks", field(f.core, "tasks").Len())
 	}
 	f.s.Closed(nil)
 	f.runIteration()
-	if len(f.core.tasks) != 0 || f.core.chunks.Lent() != 0 {
-		t.Errorf("%d tasks are left, %d bytes are held", len(f.core.tasks), f.core.chunks.Lent())
+	if field(f.core, "tasks").Len() != 0 || f.core.Chunks.Lent() != 0 {
+		t.Errorf("%d tasks are left, %d bytes are held", field(f.core, "tasks").Len(), f.core.Chunks.Lent())
 	}
 }

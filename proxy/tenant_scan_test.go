@@ -19,8 +19,8 @@ func TestTenantDBSIZECountsAllPages(t *testing.T) {
 	sc.gets("")
 	sc.server("*2\r\n$1\r\n0\r\n*1\r\n$3\r\na:2\r\n")
 	sc.gets(":2\r\n")
-	if sc.s.heldReplies != 0 || sc.s.pendingRequests != 0 {
-		t.Errorf("%d bytes of replies are held, %d bytes of requests are pending", sc.s.heldReplies, sc.s.pendingRequests)
+	if count(sc.s, "heldReplies") != 0 || count(sc.s, "pendingRequests") != 0 {
+		t.Errorf("%d bytes of replies are held, %d bytes of requests are pending", count(sc.s, "heldReplies"), count(sc.s, "pendingRequests"))
 	}
 }
 

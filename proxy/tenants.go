@@ -3,6 +3,7 @@ package proxy
 import (
 	"ringmain/internal/command"
 	"ringmain/proxy/local"
+	"ringmain/proxy/session"
 	"ringmain/proxy/tenant"
 	"ringmain/proxy/users"
 	"ringmain/resp"
@@ -18,11 +19,12 @@ func (s *Session) asTenant(cmd *command.Command, r *resp.Request) (grown int, ok
 	before := length(r.Args)
 	args, reply, text := s.withPrefix(cmd, r.Args)
 	if text != "" {
-		s.tx.Abort()
-		s.fail(text)
+		s.AbortTransaction()
+		s.Fail(text)
 		return 0, false
 	}
-	r.Args, s.currentEdit = args, edits[reply]
+	r.Args = args
+	s.RemovePrefix(reply)
 	if grown = length(args) - before; grown > 0 {
 		r.Raw = nil
 	}
@@ -32,11 +34,11 @@ func (s *Session) asTenant(cmd *command.Command, r *resp.Request) (grown int, ok
 // withPrefix adds the account's key_prefix to the keys of a request. The results have the same meaning as those of
 // Tenant.Request.
 func (s *Session) withPrefix(cmd *command.Command, args [][]byte) (out [][]byte, reply tenant.Kind, text string) {
-	if s.core.QuorumKeys != nil && callsScript(cmd) {
+	if s.core.QuorumKeys != nil && session.CallsScript(cmd) {
 		out, text = s.scriptAsTenant(cmd, args)
 		return out, tenant.AsIs, text
 	}
-	return s.tenant.Request(&s.core.tenants, cmd, args)
+	return s.Tenant().Request(&s.core.tenants, cmd, args)
 }
 
 // scriptAsTenant adds the account's key_prefix to the keys of a command that calls a script. Accounts with a key_prefix
@@ -45,13 +47,13 @@ func (s *Session) withPrefix(cmd *command.Command, args [][]byte) (out [][]byte,
 // does itself what the script would do with the declared keys. If the command is refused, text is the error. Otherwise,
 // text is "".
 func (s *Session) scriptAsTenant(cmd *command.Command, args [][]byte) (out [][]byte, text string) {
-	out, text = s.tenant.Script(&s.core.tenants, cmd, args)
+	out, text = s.Tenant().Script(&s.core.tenants, cmd, args)
 	if text != "" {
 		return out, text
 	}
 	// Without quorum keys, a server would have to run the script, which is forbidden. With quorum keys, package quorumkeys
 	// checks later whether the command is supported on them.
-	if quorumKeys, _, _ := s.quorum().PatternFor(cmd, out); quorumKeys == nil {
+	if quorumKeys, _, _ := s.Quorum().PatternFor(cmd, out); quorumKeys == nil {
 		text = tenant.Denied(cmd)
 	}
 	return out, text
@@ -69,21 +71,12 @@ func length(args [][]byte) int {
 // argumentOverhead is the approximate number of bytes that a request needs for an argument besides the argument itself.
 const argumentOverhead = 8
 
-// edits has an editFunc for each kind of reply. These functions remove the account's key_prefix from the keys in the
-// reply. They use the session's current account, which cannot change while replies are pending.
-var edits = func() (list [tenant.Kinds]editFunc) {
-	for kind := tenant.AsIs + 1; int(kind) < tenant.Kinds; kind++ {
-		list[kind] = func(s *Session, reply []byte) []byte { return s.tenant.Reply(kind, reply) }
-	}
-	return list
-}()
-
 // changeUser is called after a login. If the new account has another key_prefix, the client loses its transaction,
 // subscriptions and tracked keys.
 func (s *Session) changeUser(u *users.User) {
-	before := s.tenant
-	s.identify(u)
-	if s.tenant != before {
+	before := s.Tenant()
+	s.Identify(u)
+	if s.Tenant() != before {
 		s.resetState()
 	}
 }
@@ -91,8 +84,5 @@ func (s *Session) changeUser(u *users.User) {
 // changesTenant reports whether a command can change the client's key_prefix. Such a command has to wait for all
 // pending replies, which still need the current prefix.
 func (s *Session) changesTenant(cmd *command.Command) bool {
-	return s.tenant != nil && local.ChangesUser(cmd)
+	return s.Tenant() != nil && local.ChangesUser(cmd)
 }
-
-// Tenant returns the key_prefix of the client's account, or nil.
-func (h *host) Tenant() *tenant.Tenant { return h.tenant }

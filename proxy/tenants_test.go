@@ -57,7 +57,7 @@ func TestTenantGetsInvalidationsOnlyForItsKeys(t *testing.T) {
 	sc := newTenantScene(t)
 	sc.sends("AUTH a p\r\n")
 	sc.gets("+OK\r\n")
-	sc.s.dedicated().Pushed(nil, []byte(">2\r\n$10\r\ninvalidate\r\n*2\r\n$3\r\na:k\r\n$3\r\nb:k\r\n"))
+	sc.s.Conns().Pushed(nil, []byte(">2\r\n$10\r\ninvalidate\r\n*2\r\n$3\r\na:k\r\n$3\r\nb:k\r\n"))
 	sc.gets(">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n")
 }
 

@@ -58,7 +58,7 @@ func TestRedirectedFlushIsReportedOnce(t *testing.T) {
 
 func TestTargetDropsAllKeysWhenTheTrackingClientIsCutOff(t *testing.T) {
 	f, target := newRedirection(t, 1)
-	f.s.cut(metric.CutOutput, "it is a test")
+	f.s.Cut(metric.CutOutput, "it is a test")
 	f.s.Closed(nil)
 	target.gets(string(tracking.InvalidateAll))
 }
@@ -78,16 +78,16 @@ func TestInvalidationsForABusyLoopAreLimited(t *testing.T) {
 	f.newestSends("+OK\r\n" + invalidationOf("first"))
 	long := invalidationOf(strings.Repeat("k", 1<<20))
 	for range 12 {
-		if f.newestSends(long); f.core.redirectedBytes > 4<<20 {
-			t.Fatalf("%d bytes wait", f.core.redirectedBytes)
+		if f.newestSends(long); count(f.core, "redirectedBytes") > 4<<20 {
+			t.Fatalf("%d bytes wait", count(f.core, "redirectedBytes"))
 		}
 	}
 	f.newestSends(invalidationOf("last"))
 	exchange()
 	exchange()
 	target.gets(invalidationOf("first") + string(tracking.InvalidateAll) + invalidationOf("last"))
-	if f.core.redirectedBytes != 0 {
-		t.Errorf("%d bytes are still counted", f.core.redirectedBytes)
+	if count(f.core, "redirectedBytes") != 0 {
+		t.Errorf("%d bytes are still counted", count(f.core, "redirectedBytes"))
 	}
 }
 

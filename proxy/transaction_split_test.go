@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"ringmain/internal/pools/record"
-	"ringmain/proxy/dedicated"
 	"ringmain/proxy/multi"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 )
 
@@ -66,8 +66,8 @@ func TestSplitTransactionPublishesAfterAllPartsEvenIfItsClientHasLeft(t *testing
 	for _, w := range r.conns {
 		sent = append(sent, w.requests...)
 	}
-	if len(sent) != 1 || sent[0] != "PUBLISH news x" || r.core.queuedBytes != 0 {
-		t.Errorf("sent %q, and %d bytes are still counted", sent, r.core.queuedBytes)
+	if len(sent) != 1 || sent[0] != "PUBLISH news x" || count(r.core, "queuedBytes") != 0 {
+		t.Errorf("sent %q, and %d bytes are still counted", sent, count(r.core, "queuedBytes"))
 	}
 }
 
@@ -131,7 +131,7 @@ func TestFleetRecordsOnlyTheReroutedPartOfASplitTransaction(t *testing.T) {
 
 func TestHugePartOfASplitTransactionGetsADedicatedConnection(t *testing.T) {
 	r, a, b := newSplitScene(t)
-	value := strings.Repeat("x", dedicated.HugeRequest)
+	value := strings.Repeat("x", session.HugeRequest)
 	r.sends("MULTI\r\nINCR " + b + "\r\n" + string(resp.AppendCommand(nil, "APPEND", a, value)))
 	r.client.takeOutput()
 	if left := r.sends("EXEC\r\nGET " + a + "\r\n"); left == "" {

@@ -75,20 +75,20 @@ func TestQueuedCommandsAreLimitedAndCountAsMemory(t *testing.T) {
 		f.sends(string(resp.AppendCommand(nil, "SET", "a", value)))
 	}
 	f.gets(strings.Repeat("+QUEUED\r\n", 3))
-	if held := f.core.queuedBytes; held < 900<<10 || f.s.usage().Held() < held {
-		t.Errorf("%d bytes are counted, %d for the client", held, f.s.usage().Held())
+	if held := count(f.core, "queuedBytes"); held < 900<<10 || f.s.Usage().Held() < held {
+		t.Errorf("%d bytes are counted, %d for the client", held, f.s.Usage().Held())
 	}
 	f.sends(string(resp.AppendCommand(nil, "SET", "a", value)))
 	f.gets("-" + multi.ErrTooLarge + "\r\n")
 	f.sends("EXEC\r\n")
 	f.gets("-" + multi.ErrAbort + "\r\n")
-	if f.core.queuedBytes != 0 {
-		t.Errorf("%d bytes are still counted", f.core.queuedBytes)
+	if count(f.core, "queuedBytes") != 0 {
+		t.Errorf("%d bytes are still counted", count(f.core, "queuedBytes"))
 	}
 	f.sends("MULTI\r\nSET a 1\r\n")
 	f.s.Closed(nil)
-	if f.core.queuedBytes != 0 {
-		t.Errorf("%d bytes of a client that is gone are still counted", f.core.queuedBytes)
+	if count(f.core, "queuedBytes") != 0 {
+		t.Errorf("%d bytes of a client that is gone are still counted", count(f.core, "queuedBytes"))
 	}
 }
 
@@ -130,7 +130,7 @@ func (f *poolScene) watches(key string) *fakeConn {
 	f.Helper()
 	f.sends("WATCH " + key + "\r\n")
 	accept := f.acceptDedicated
-	if f.s.client.Protocol == 3 {
+	if f.s.Client().Protocol == 3 {
 		accept = f.acceptDedicatedRESP3
 	}
 	conn := accept()

@@ -4,7 +4,7 @@ import (
 	"github.com/tidwall/redcon"
 
 	"ringmain/proxy/blocking"
-	"ringmain/proxy/clients"
+	"ringmain/proxy/session"
 	"ringmain/proxy/users"
 )
 
@@ -14,19 +14,18 @@ import (
 func (s *Session) unblockClient(args [][]byte) (done bool) {
 	id, reason, text := blocking.ParseUnblock(args)
 	if text != "" {
-		s.fail(text)
+		s.Fail(text)
 		return true
 	}
-	user, peers := s.user, s.core.Peers.all()
-	u := &unblockQuery{s: s, seq: s.openSlot(0), pending: len(peers)}
-	s.replies.at(u.seq).local = true
+	user, peers := s.User(), s.core.Peers.All()
+	u := &unblockQuery{s: s, seq: s.OpenLocalSlot(), pending: len(peers)}
 	for _, peer := range peers {
-		if peer == s.core {
-			peer.unblockLocal(id, user, reason, u.add)
+		if peer == s.Loop {
+			unblockLocal(peer, id, user, reason, u.add)
 			continue
 		}
-		asked := peer.loop.Post(func() {
-			peer.unblockLocal(id, user, reason, func(n int64) { peer.runOn(s.core.loop, func() { u.add(n) }) })
+		asked := peer.Events.Post(func() {
+			unblockLocal(peer, id, user, reason, func(n int64) { peer.RunOn(s.core.Events, func() { u.add(n) }) })
 		})
 		if !asked {
 			u.add(0)
@@ -44,8 +43,8 @@ type unblockQuery struct {
 	found   int64 // the reply: 1 if a client was unblocked, otherwise 0
 }
 
-// add is called with the answer of each loop. n is the number of clients that the loop has unblocked, or blocking.CannotUnblock.
-// After the last answer, add sends the reply.
+// add is called with the answer of each loop. n is the number of clients that the loop has unblocked, or
+// session.CannotUnblock. After the last answer, add sends the reply.
 func (u *unblockQuery) add(n int64) {
 	u.found = max(u.found, n)
 	if u.pending--; u.pending == 0 {
@@ -53,23 +52,21 @@ func (u *unblockQuery) add(n int64) {
 	}
 }
 
-// unblockLocal looks for the client with this id on this loop. If the client is in a blocking command, and is visible
+// unblockLocal looks for the client with this id on a loop. If the client is in a blocking command, and is visible
 // to the account in viewer, unblockLocal ends this command. It passes the number of unblocked clients, or
-// blocking.CannotUnblock, to the function report.
-func (c *Core) unblockLocal(id int64, viewer *users.User, reason string, report func(int64)) {
-	for _, other := range c.sessions {
-		if other.client.ID == id && other.waits.has(inBlockingCommand) && clients.VisibleTo(other.host(), viewer) {
-			other.endBlocking(reason, report)
+// session.CannotUnblock, to the function report.
+func unblockLocal(l *session.Loop, id int64, viewer *users.User, reason string, report func(int64)) {
+	for _, other := range l.Sessions() {
+		if other.Client().ID == id && other.Blocked() && other.VisibleTo(viewer) {
+			other.Handler().Unblock(reason, report)
 			return
 		}
 	}
 	report(0)
 }
 
-// endBlocking ends the session's blocking command. The command can be waiting on servers, or for a lock. reason is
-// TIMEOUT or ERROR, as in CLIENT UNBLOCK. endBlocking passes the result to the function report: 1 if it has ended the
-// command, 0 if no command was waiting, or blocking.CannotUnblock.
-func (s *Session) endBlocking(reason string, report func(int64)) {
+// Unblock implements session.Handler. The command can be waiting on servers, or for a lock.
+func (s *Session) Unblock(reason string, report func(int64)) {
 	if s.quorumRequests.Any() {
 		n := int64(0)
 		if s.quorumRequests.Unblock(reason) {
@@ -82,5 +79,5 @@ func (s *Session) endBlocking(reason string, report func(int64)) {
 		s.call.Unblock(reason, report)
 		return
 	}
-	blocking.Unblock(s.conns.Blocked(), reason, report)
+	blocking.Unblock(s.Conns().Blocked(), reason, report)
 }

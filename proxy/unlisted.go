@@ -3,7 +3,6 @@ package proxy
 import (
 	"bytes"
 
-	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/resp"
 	"ringmain/router"
@@ -15,13 +14,13 @@ import (
 func (s *Session) unlisted(args [][]byte) (cmd *command.Command, handled, waits bool) {
 	// Accounts with a key_prefix cannot use unlisted commands, because these might use keys of other accounts.
 	// Unauthenticated clients must not cause work for servers.
-	if s.tenant != nil || s.access == noAccess || fromBrowser(args[0]) {
+	if s.Tenant() != nil || !s.Authenticated() || fromBrowser(args[0]) {
 		return nil, false, false
 	}
-	cmd, refusal, waits := s.core.learned.Command(s.host(), args)
+	cmd, refusal, waits := s.core.learned.Command(&s.Session, args)
 	if refusal != nil {
-		s.tx.Abort()
-		s.answer(refusal)
+		s.AbortTransaction()
+		s.Answer(refusal)
 	}
 	return cmd, refusal != nil, waits
 }
@@ -29,27 +28,27 @@ func (s *Session) unlisted(args [][]byte) (cmd *command.Command, handled, waits 
 // sendApart is sendWhole on a dedicated connection, for a command that could hold up the other clients of a shared one. As with heavy
 // commands, the shared connection remains if no other is available.
 func (s *Session) sendApart(p router.Place, cmd *command.Command, r *resp.Request, size int) (done bool) {
-	if s.tracking != nil || s.sharedConn(p).Refusal() != nil {
+	if s.Tracker() != nil || s.SharedConn(p).Refusal() != nil {
 		return s.sendWhole(p, cmd, r, size)
 	}
-	if !s.caughtUp() || p.HashSlot != 0 && !s.inOrder(p) || !s.admits(p, size) {
+	if !s.CaughtUp() || p.HashSlot != 0 && !s.InOrder(p) || !s.Admits(p, size) {
 		return false
 	}
-	d := s.dedicated().TryOpen(p)
+	d := s.Conns().TryOpen(p)
 	if d == nil {
 		return s.sendWhole(p, cmd, r, size)
 	}
-	s.suspend()
-	s.rememberWrite(cmd, p)
+	s.Suspend()
+	s.RememberWrite(cmd, p)
 	if p.Rerouted {
-		s.recordWrites(d.Conn(), cmd, r.Args)
+		s.RecordWrites(d.Conn(), cmd, r.Args)
 	}
-	var receiver backend.Receiver = &dedicatedRequest{s: s, conn: d}
-	raw := s.rawRequest(r)
-	seq := s.openSlot(size)
+	receiver := s.ReceiverOn(d)
+	raw := s.RawRequest(r)
+	seq := s.OpenSlot(size)
 	if p.HashSlot != 0 {
-		s.sentKeys(p, keysOf(cmd, r.Args))
-		receiver = s.redirects().ReceiverAt(s.scope, p, receiver, cmd, raw)
+		s.Redirects().SentKeys(p, keysOf(cmd, r.Args))
+		receiver = s.Redirects().ReceiverAt(s.Scope(), p, receiver, cmd, raw)
 	}
 	d.Conn().Send(receiver, seq, raw, cmd.MayWrite(), cmd.Slow)
 	return true

@@ -13,41 +13,23 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/cluster"
-	"ringmain/proxy/dedicated"
+	"ringmain/proxy/locate"
 	"ringmain/proxy/session"
-	"ringmain/proxy/tracking"
 	"ringmain/resp"
 	"ringmain/router"
 )
 
-// Session is what a blocking command needs from a client's session.
-type Session interface {
-	session.View
-	session.Requester
-	session.Waits
-	Conns() *dedicated.Conns
-	// Tracking returns the state of CLIENT TRACKING, or nil.
-	Tracking() *tracking.State
-	Redirects() cluster.Client
-	// Received returns how many bytes of the reply for a slot have arrived.
-	Received(seq uint64) int
-	// SetCall tells the session its blocking command, or nil when this has ended.
-	SetCall(c *Call)
-	// PlaceIn returns the place of a request in a snapshot. If no server can execute it, refusal is the error.
-	PlaceIn(snapshot *router.Snapshot, cmd *command.Command, args [][]byte) (p router.Place, refusal string)
-	// HangUp closes the client's connection instead of completing the reply in slot seq, and logs the reason.
-	HangUp(seq uint64, reason string)
-}
-
 // Call is a blocking command, from its arrival until its reply. It is either at a server, on a dedicated connection, or waits in
 // the proxy until it can be sent. It implements backend.Receiver, backend.Resumer and servers.Blocked.
 type Call struct {
-	s       Session
-	seq     uint64 // the reply slot, which stays open across all attempts
-	cmd     *command.Command
-	text    []byte // the request, with the client's timeout; nil when the call has ended
-	caching bool   // the client has sent CLIENT CACHING for the command
-	ends    streamEnds
+	s         *session.Session
+	redirects *cluster.Client
+	current   **Call // see Execute
+	seq       uint64 // the reply slot, which stays open across all attempts
+	cmd       *command.Command
+	text      []byte // the request, with the client's timeout; nil when the call has ended
+	caching   bool   // the client has sent CLIENT CACHING for the command
+	ends      streamEnds
 
 	// Times by the loop's Elapsed.
 	began  time.Duration
@@ -81,11 +63,13 @@ type waiting struct {
 
 // Execute begins a blocking command whose keys are at p. As in Redis, the client's next commands are only executed when this
 // command has its reply.
-func Execute(s Session, p router.Place, cmd *command.Command, r *resp.Request, size int) (done bool) {
+//
+// *current is the command until it has ended, and then nil.
+func Execute(s *session.Session, redirects *cluster.Client, current **Call, p router.Place, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	if ok, done := s.MayBlock(); !ok {
 		return done
 	}
-	c := &Call{s: s, cmd: cmd, home: p, began: s.Loop().Elapsed(), ends: endsOf(cmd, r.Args)}
+	c := &Call{s: s, redirects: redirects, current: current, cmd: cmd, home: p, began: s.Loop.Elapsed(), ends: endsOf(cmd, r.Args)}
 	if !c.ends.unread && c.usable(p) {
 		c.conn, c.tracks, done = s.Conns().Reserve(p)
 		if c.conn == nil {
@@ -98,7 +82,7 @@ func Execute(s Session, p router.Place, cmd *command.Command, r *resp.Request, s
 	}
 	c.caching = s.Client().Tracking != nil && s.Client().Tracking.Caching
 	c.setText(slices.Clone(s.RawRequest(r)))
-	s.SetCall(c)
+	*current = c
 	s.Block()
 	c.seq = s.OpenSlot(size)
 	if c.conn == nil {
@@ -123,7 +107,7 @@ func (c *Call) args() [][]byte { return command.ArgumentsOf(nil, c.text) }
 
 // setText replaces the request, and keeps the bytes.
 func (c *Call) setText(text []byte) {
-	c.s.Redirects().CountCopy(len(text) - len(c.text))
+	c.s.CountCopy(len(text) - len(c.text))
 	c.text = text
 }
 
@@ -140,13 +124,13 @@ func (c *Call) send(p router.Place, args [][]byte, request []byte) {
 	if options := s.Client().Tracking; options != nil {
 		present := options.Caching
 		options.Caching = c.caching
-		s.Tracking().SendCaching(d.Conn())
+		s.SendCaching(d.Conn())
 		options.Caching = present
 	}
 	if p != c.home {
 		d.Conn().Send(session.Ignore{}, 0, session.RequestAsking, false, false)
 	}
-	c.sentAt = s.Loop().Elapsed()
+	c.sentAt = s.Loop.Elapsed()
 	d.SendBlocking(c, c.seq, request, c.cmd.MayWrite(), Time(c.cmd, args))
 }
 
@@ -166,7 +150,7 @@ func (c *Call) Rest() (request []byte, maxWait time.Duration) {
 	if c.ended() || c.tracks || c.ends.unknown || c.cmd.BlockPosition(c.args()) == 0 {
 		return nil, backend.NoTimeout
 	}
-	args := c.rest(c.s.Loop().Elapsed())
+	args := c.rest(c.s.Loop.Elapsed())
 	return resp.AppendCommand(nil, args...), Time(c.cmd, args)
 }
 
@@ -175,7 +159,7 @@ func (c *Call) StaysIn(next *router.Snapshot) bool {
 	if c.ended() {
 		return false
 	}
-	p, refusal := c.s.PlaceIn(next, c.cmd, c.args())
+	p, refusal := placeIn(c.s, next, c.cmd, c.args())
 	return refusal == "" && p == c.home
 }
 
@@ -208,10 +192,10 @@ func (c *Call) interruptedBy(reply []byte) bool {
 	case demoted || backend.ReadOnly(reply) && c.expectsPrimary():
 		c.demoted = true
 		c.drop() // the server may be about to close it
-		c.retry(cluster.MinPause)
+		c.retry(session.MinPause)
 	case backend.Unavailable(reply) && !backend.ReadOnly(reply):
 		c.release()
-		c.retry(cluster.MaxPause)
+		c.retry(session.MaxPause)
 	case bytes.HasPrefix(reply, []byte("-UNBLOCKED ")) && c.conn.Draining():
 		c.release()
 		c.retry(0)
@@ -249,7 +233,7 @@ func (c *Call) Failed(seq uint64, f *backend.Failure) {
 	case c.lastRead:
 		c.timeOut()
 	default:
-		c.retry(cluster.MinPause)
+		c.retry(session.MinPause)
 	}
 }
 
@@ -292,7 +276,7 @@ func (c *Call) hangUp(reason string) {
 func (c *Call) finish() {
 	c.stopWaiting()
 	c.setText(nil)
-	c.s.SetCall(nil)
+	*c.current = nil
 }
 
 // Cancel is called when the client has disconnected. The session closes the connection to the server. c may be nil.
@@ -305,4 +289,18 @@ func (c *Call) Cancel() {
 // Uses reports whether has is true for a server whose number the call keeps. c may be nil.
 func (c *Call) Uses(has func(server int32) bool) bool {
 	return c != nil && (has(c.home.Server) || c.redirected && has(c.origin))
+}
+
+// placeIn returns the place of a request in a snapshot. If no server can execute it, refusal is the error.
+func placeIn(s *session.Session, snapshot *router.Snapshot, cmd *command.Command, args [][]byte) (p router.Place, refusal string) {
+	f := locate.Finder{Snapshot: snapshot, Scope: s.ListenerScope(), Database: s.Client().Database}
+	var keys locate.Keys
+	f.Find(&keys, cmd, args)
+	switch {
+	case !keys.Found:
+		return s.AnyPlace(), ""
+	case s.IsQuorumKey(keys.First):
+		return p, "a key is now a lock or a counter"
+	}
+	return keys.Place, keys.Text
 }

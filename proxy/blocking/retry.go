@@ -5,6 +5,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/proxy/cluster"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -22,7 +23,7 @@ func (c *Call) attempt() {
 		return // the session calls Cancel
 	}
 	args := c.args()
-	home, refusal := s.PlaceIn(s.Servers().Snapshot(), c.cmd, args)
+	home, refusal := placeIn(s, s.Servers().Snapshot(), c.cmd, args)
 	if refusal != "" {
 		c.hangUp("the keys of its blocking command have moved: " + refusal)
 		return
@@ -66,7 +67,7 @@ func (c *Call) target() router.Place {
 // because the keys can get another server.
 func (c *Call) await(p router.Place) {
 	s := c.s
-	server, now := s.Servers().Server(p.Server), s.Loop().Elapsed()
+	server, now := s.Servers().Server(p.Server), s.Loop.Elapsed()
 	var refusal *backend.Failure
 	if !server.Held() {
 		refusal = s.SharedConn(p).Refusal()
@@ -82,7 +83,7 @@ func (c *Call) await(p router.Place) {
 		c.timeOut()
 		return
 	}
-	c.pause(cluster.MaxPause)
+	c.pause(session.MaxPause)
 	if !c.ended() {
 		c.ticket = server.Wait(c)
 	}
@@ -103,7 +104,7 @@ func (c *Call) follow(r *backend.Redirect) {
 		c.origin = c.home.Server
 	}
 	cluster.Learn(s.Servers(), c.home.Server, r)
-	pause := cluster.MinPause
+	pause := session.MinPause
 	if r.Kind == backend.Ask && s.Servers().Snapshot().NodeAt(c.home.Server, r.Address) >= 0 {
 		c.ask = r.Address
 		pause = 0
@@ -116,7 +117,7 @@ func (c *Call) follow(r *backend.Redirect) {
 }
 
 // accepted reports whether the server had the latest attempt for a while.
-func (c *Call) accepted() bool { return c.s.Loop().Elapsed()-c.sentAt > cluster.MaxPause }
+func (c *Call) accepted() bool { return c.s.Loop.Elapsed()-c.sentAt > session.MaxPause }
 
 // retry is called when a server has got an attempt, and has changed nothing.
 func (c *Call) retry(pause time.Duration) {
@@ -140,14 +141,14 @@ func (c *Call) goOn(pause time.Duration) {
 	case c.ask != "" || c.pausedSince == 0:
 		c.pause(pause)
 	default:
-		waited := c.s.Loop().Elapsed() - c.pausedSince
-		c.pause(min(max(pause, waited/4), cluster.MaxPause))
+		waited := c.s.Loop.Elapsed() - c.pausedSince
+		c.pause(min(max(pause, waited/4), session.MaxPause))
 	}
 }
 
 // pause puts the next attempt off for d, or until the command's timeout ends.
 func (c *Call) pause(d time.Duration) {
-	now := c.s.Loop().Elapsed()
+	now := c.s.Loop.Elapsed()
 	c.pausedAt = now
 	if c.pausedSince == 0 {
 		c.pausedSince = now
@@ -168,7 +169,7 @@ func (c *Call) after(d time.Duration) {
 	if c.timer != nil {
 		c.timer.Stop()
 	}
-	c.timer = c.s.Loop().After(d, c.attempt)
+	c.timer = c.s.Loop.After(d, c.attempt)
 }
 
 func (c *Call) stopWaiting() {

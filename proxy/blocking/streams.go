@@ -9,7 +9,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/proxy/cluster"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -90,9 +90,9 @@ func (c *Call) readEnds(p router.Place, args [][]byte) {
 		return
 	}
 	ids, streams := relativeIDs(c.cmd, args)
-	q := &endsQuery{c: c, ids: ids, replies: make([][]byte, len(ids)+1), pending: len(ids), waited: s.Loop().Elapsed() - c.began}
+	q := &endsQuery{c: c, ids: ids, replies: make([][]byte, len(ids)+1), pending: len(ids), waited: s.Loop.Elapsed() - c.began}
 	conn := s.SharedConn(p)
-	c.sentAt = s.Loop().Elapsed()
+	c.sentAt = s.Loop.Elapsed()
 	if c.pausedAt != 0 {
 		q.pending++
 		conn.Send(q, uint64(len(ids)), requestTime, false, false)
@@ -101,7 +101,7 @@ func (c *Call) readEnds(p router.Place, args [][]byte) {
 		request := resp.AppendCommand(nil, "XREVRANGE", string(args[at-streams]), "+", "-", "COUNT", "1")
 		var to backend.Receiver = q
 		if p.HashSlot != 0 {
-			to = s.Redirects().Follow(q, p, xrevrange, request)
+			to = c.redirects.Follow(q, p, xrevrange, request)
 		}
 		conn.Send(to, uint64(i), request, false, false)
 	}
@@ -130,7 +130,7 @@ func (q *endsQuery) done() {
 		return
 	}
 	if q.failed {
-		c.goOn(cluster.MinPause)
+		c.goOn(session.MinPause)
 		return
 	}
 	args := c.args()
@@ -205,12 +205,12 @@ func (c *Call) readOnceMore() {
 		at := c.cmd.BlockPosition(args)
 		args = slices.Delete(args, at-1, at+1)
 	}
-	p, refusal := s.PlaceIn(s.Servers().Snapshot(), c.cmd, args)
+	p, refusal := placeIn(s, s.Servers().Snapshot(), c.cmd, args)
 	if refusal != "" || p.HashSlot == 0 {
 		c.timeOut()
 		return
 	}
 	c.lastRead = true
 	request := resp.AppendCommand(nil, args...)
-	s.ConnTo(p).Send(s.Redirects().Follow(c, p, c.cmd, request), c.seq, request, false, c.cmd.Slow)
+	s.ConnTo(p).Send(c.redirects.Follow(c, p, c.cmd, request), c.seq, request, false, c.cmd.Slow)
 }

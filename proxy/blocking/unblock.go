@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"ringmain/internal/backend"
-	"ringmain/proxy/cluster"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 )
 
@@ -69,7 +69,7 @@ func (c *Call) unblock(reason string, report func(int64), try int) {
 		case found == 1:
 			report(found)
 		case found == 0 && moves && !c.ended() && try < maxUnblockTries:
-			c.s.Loop().After(cluster.MinPause, func() { c.unblock(reason, report, try+1) })
+			c.s.Loop.After(session.MinPause, func() { c.unblock(reason, report, try+1) })
 		default:
 			c.reason = ""
 			report(found)
@@ -88,7 +88,7 @@ func (c *Call) endAs(reason string) {
 }
 
 // Unblock ends the commands that are pending on these connections. reason is TIMEOUT or ERROR. It passes the result to the
-// function report: 1 if it has ended a command, 0 if none was waiting, or CannotUnblock.
+// function report: 1 if it has ended a command, 0 if none was waiting, or session.CannotUnblock.
 func Unblock(blocked []*backend.Dedicated, reason string, report func(int64)) {
 	if len(blocked) == 0 {
 		report(0)
@@ -128,10 +128,7 @@ func (u *unblockReplies) done() {
 		return
 	}
 	if u.refused {
-		u.found = CannotUnblock
+		u.found = session.CannotUnblock
 	}
 	u.report(u.found)
 }
-
-// CannotUnblock is the result of Unblock if a server refuses CLIENT UNBLOCK, or does not know this command.
-const CannotUnblock = -1

@@ -7,26 +7,9 @@ import (
 	"slices"
 
 	"ringmain/proxy/local"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 )
-
-// Peer is a client that CLIENT KILL can disconnect.
-type Peer interface {
-	Session
-	// End closes the connection when all pending replies are sent.
-	End()
-	// Kill disconnects the client at once. Pending commands get no reply.
-	Kill()
-}
-
-// Sender is the client that has sent CLIENT LIST or CLIENT KILL.
-type Sender interface {
-	Peer
-	Fail(text string)
-	// AskLoops calls question on every loop, with the connected clients of this loop. Then it answers the command with the
-	// result of reply, or with an error if a loop could not be asked. If it returns false, the command must wait.
-	AskLoops(question func(iter.Seq[Peer]) Answer, reply func([]Answer) []byte) (done bool)
-}
 
 // Answer is what one loop has found.
 type Answer struct {
@@ -44,14 +27,14 @@ type clientLine struct {
 const typicalLine = 320
 
 // List executes CLIENT LIST. It leaves out the clients that the sender's account may not see.
-func List(s Sender, args [][]byte) (done bool) {
+func List(s *session.Session, args [][]byte) (done bool) {
 	filter, text := local.ParseClientFilter(args[2:])
 	if text != "" {
 		s.Fail(text)
 		return true
 	}
 	viewer := s.User()
-	return s.AskLoops(func(peers iter.Seq[Peer]) (a Answer) {
+	return askLoops(s, func(peers iter.Seq[*session.Session]) (a Answer) {
 		for p := range peers {
 			if matches(p, filter, viewer) {
 				line := AppendLine(make([]byte, 0, typicalLine), p)
@@ -77,14 +60,14 @@ func List(s Sender, args [][]byte) (done bool) {
 const oldKill = 3
 
 // Kill executes CLIENT KILL. A client that kills itself gets the reply first. answers knows the accounts.
-func Kill(s Sender, answers *local.Answers, args [][]byte) (done bool) {
+func Kill(s *session.Session, answers *local.Answers, args [][]byte) (done bool) {
 	filter, text := local.ParseKill(args, s.Client().ID, func(name string) bool { return userVisible(s, answers, name) })
 	if text != "" {
 		s.Fail(text)
 		return true
 	}
 	oldForm, user := len(args) == oldKill, s.User()
-	return s.AskLoops(func(peers iter.Seq[Peer]) (a Answer) {
+	return askLoops(s, func(peers iter.Seq[*session.Session]) (a Answer) {
 		for p := range peers {
 			switch {
 			case !matches(p, filter, user):
@@ -108,9 +91,33 @@ func Kill(s Sender, answers *local.Answers, args [][]byte) (done bool) {
 
 // userVisible reports whether an account with this name exists and is visible to the client. If the client's account
 // has a key_prefix, the client only knows its own account.
-func userVisible(s Session, answers *local.Answers, name string) bool {
+func userVisible(s *session.Session, answers *local.Answers, name string) bool {
 	if u := s.User(); u != nil && u.Tenant != nil {
 		return name == s.Client().UserName()
 	}
 	return answers.UsersFor(s.Client()).Knows(name)
+}
+
+// askLoops calls question on every loop, with the connected clients of this loop. Then it answers the command with the
+// result of reply, or with an error if a loop could not be asked. If it returns false, the command must wait.
+func askLoops(s *session.Session, question func(iter.Seq[*session.Session]) Answer, reply func([]Answer) []byte) (done bool) {
+	ask := func(l *session.Loop) Answer { return question(connected(l)) }
+	return session.QueryLoops(s, ask, func(seq uint64, answers []Answer, lost bool) {
+		if lost {
+			s.Reply(seq, []byte(session.ErrLoopQuery), true)
+			return
+		}
+		s.Reply(seq, reply(answers), true)
+	})
+}
+
+// connected yields the clients of a loop that are not gone.
+func connected(l *session.Loop) iter.Seq[*session.Session] {
+	return func(yield func(*session.Session) bool) {
+		for _, s := range l.Sessions() {
+			if !s.Gone() && !yield(s) {
+				return
+			}
+		}
+	}
 }

@@ -7,37 +7,13 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/proxy/fairness"
 	"ringmain/proxy/local"
-	"ringmain/proxy/pubsub"
+	"ringmain/proxy/session"
 	"ringmain/proxy/users"
 )
 
-// Session is what this package needs from a client's session. It may only be used on the session's loop.
-type Session interface {
-	Client() *local.Client
-	// User returns the client's account, or nil.
-	User() *users.User
-	RemoteAddr() string
-	LocalAddr() string
-	Status() Status
-}
-
-// Status says what a client is doing.
-type Status struct {
-	Age, Idle  time.Duration
-	Command    string // the latest one; "" if it is unknown, or if there was none
-	Subscriber *pubsub.Client
-	Queued     int // commands after MULTI; -1 outside a transaction
-	Input      int // bytes that were not processed yet
-	Pending    int // replies
-	Memory     fairness.Usage
-
-	Monitoring, InMulti, Blocked, Tracking, Closing bool
-}
-
 // AppendLine appends the client's line in CLIENT LIST, without its end.
-func AppendLine(dst []byte, s Session) []byte {
+func AppendLine(dst []byte, s *session.Session) []byte {
 	c, status := s.Client(), s.Status()
 	field := func(name string, value int) {
 		dst = append(dst, name...)
@@ -52,9 +28,9 @@ func AppendLine(dst []byte, s Session) []byte {
 	field(" idle=", int(status.Idle/time.Second))
 	text(" flags=", flags(s, &status))
 	field(" db=", c.Database)
-	field(" sub=", status.Subscriber.Count(pubsub.Channel))
-	field(" psub=", status.Subscriber.Count(pubsub.Pattern))
-	field(" ssub=", status.Subscriber.Count(pubsub.Shard))
+	field(" sub=", status.Channels)
+	field(" psub=", status.Patterns)
+	field(" ssub=", status.Shards)
 	field(" multi=", status.Queued)
 	field(" qbuf=", status.Input)
 	field(" obl=", status.Memory.Unread)
@@ -71,7 +47,7 @@ func AppendLine(dst []byte, s Session) []byte {
 }
 
 // flags returns the client's flags in CLIENT LIST.
-func flags(s Session, status *Status) string {
+func flags(s *session.Session, status *session.Status) string {
 	c, flags := s.Client(), ""
 	for _, f := range []struct {
 		letter string
@@ -106,7 +82,7 @@ type Info struct {
 }
 
 // Describe returns the client's description for operators.
-func Describe(s Session) Info {
+func Describe(s *session.Session) Info {
 	c, status := s.Client(), s.Status()
 	return Info{
 		ID: c.ID, Address: s.RemoteAddr(), Name: c.Name, User: c.UserName(),
@@ -115,11 +91,7 @@ func Describe(s Session) Info {
 	}
 }
 
-// VisibleTo reports whether the account u may see a client in CLIENT LIST, and disconnect it with CLIENT KILL. An
-// account with a key_prefix only sees the clients that have logged in as this account.
-func VisibleTo(s Session, u *users.User) bool { return u == nil || u.Tenant == nil || u == s.User() }
-
 // matches reports whether the client matches the filter f, and is visible to the account u.
-func matches(s Session, f *local.ClientFilter, u *users.User) bool {
-	return VisibleTo(s, u) && f.Matches(s.Client(), kind(s.Client()), s.RemoteAddr(), s.LocalAddr())
+func matches(s *session.Session, f *local.ClientFilter, u *users.User) bool {
+	return s.VisibleTo(u) && f.Matches(s.Client(), kind(s.Client()), s.RemoteAddr(), s.LocalAddr())
 }

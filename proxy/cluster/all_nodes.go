@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
+	"ringmain/proxy/session"
 	"ringmain/router"
 )
 
@@ -12,14 +13,9 @@ import (
 // know yet, DBSIZE or FLUSHALL would miss them without an error. So the session first asks the nodes which primaries have
 // keys, and waits for a newer map if the list lacks one.
 
-// Check has a session's check of the nodes. The zero value has none.
-type Check struct {
-	current *nodeCheck // the check for which a command waits, or nil
-}
-
 // nodeCheck is the check before one command. failure is only valid once ended is set.
 type nodeCheck struct {
-	s       Session
+	s       *session.Session
 	began   time.Duration // by the loop's Elapsed
 	ended   bool
 	failure *backend.Failure
@@ -27,24 +23,24 @@ type nodeCheck struct {
 
 // KnowsAllNodes reports whether a command can now be sent to all servers of the session's default pool. If not, done is
 // set if the command has failed. Otherwise, the session resumes when the check has ended.
-func KnowsAllNodes(s Session) (ok, done bool) {
+func (c *Client) KnowsAllNodes() (ok, done bool) {
+	s := c.s
 	snapshot := s.Servers().Snapshot()
 	places := snapshot.AllPlaces(s.Scope())
 	if places.Count == 0 || !snapshot.IsCluster(places.First) {
 		return true, false
 	}
-	o := s.NodeCheck()
-	switch c := o.current; {
-	case c != nil && c.ended:
-		if o.current = nil; c.failure != nil {
-			s.Answer(c.failure.AppendReply(nil))
+	switch check := c.check; {
+	case check != nil && check.ended:
+		if c.check = nil; check.failure != nil {
+			s.Answer(check.failure.AppendReply(nil))
 		}
-		return c.failure == nil, true
-	case c == nil && !s.CaughtUp():
+		return check.failure == nil, true
+	case check == nil && !s.CaughtUp():
 		return false, false
-	case c == nil:
-		o.current = &nodeCheck{s: s, began: s.Loop().Elapsed()}
-		s.Loop().After(0, o.current.ask) // not at once: a node that is down fails the request before the session waits
+	case check == nil:
+		c.check = &nodeCheck{s: s, began: s.Loop.Elapsed()}
+		s.Loop.After(0, c.check.ask) // not at once: a node that is down fails the request before the session waits
 	}
 	s.Suspend()
 	return false, false
@@ -65,7 +61,7 @@ func (c *nodeCheck) ask() {
 }
 
 func (c *nodeCheck) answered(q *slotsQuery, places router.PoolPlaces) {
-	loop, opt := c.s.Loop(), c.s.Options(places.First)
+	loop, opt := c.s.Loop.Events, c.s.Options(places.First)
 	switch {
 	case q.refused: // the map is all that Ringmain can know
 		c.end(nil)
@@ -77,7 +73,7 @@ func (c *nodeCheck) answered(q *slotsQuery, places router.PoolPlaces) {
 		if opt.Outdated != nil {
 			opt.Outdated()
 		}
-		loop.After(MaxPause/2, c.ask)
+		loop.After(session.MaxPause/2, c.ask)
 	}
 }
 

@@ -1,65 +1,45 @@
 package cluster
 
 import (
-	"ringmain/internal/backend"
-	"ringmain/proxy/fairness"
-	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/router"
 )
 
-// RedirectSession is what following redirects needs from a client's session.
-type RedirectSession interface {
-	session.View
-	session.Sender
-	// FollowNoted begins a Request for each pending request that has none yet.
-	FollowNoted()
-	// RecordServer notes for WAIT that a write may be sent to p.
-	RecordServer(p router.Place)
-	// DropCached tells the client to drop all cached values, if it uses CLIENT TRACKING.
-	DropCached()
-	// Watches reports whether a server watches keys for the client on conn.
-	Watches(conn *backend.Conn) bool
-	// Scripts returns the scripts that the loop has. LoadScript sends SCRIPT LOAD on conn.
-	Scripts() *scripts.Known
-	LoadScript(script *scripts.Script, conn *backend.Conn)
-	// WatchMemory is called when the session holds so much memory that the limits must consider it.
-	WatchMemory()
-}
-
-// State is a session's state for commands to a Redis Cluster. The zero value has no commands.
-type State struct {
-	Order
-	// copied is the size in bytes of the copies of pending requests.
-	copied int
-}
-
-// Bytes returns how much memory the copies of pending requests take.
-func (st *State) Bytes() int { return st.copied }
-
-// Client sends the requests of one session. It only refers to the state, so it is passed by value.
+// Client sends the requests of one session, and has its state for commands to a Redis Cluster.
 type Client struct {
-	s     RedirectSession
-	state *State
-	loop  *Loop
+	s    *session.Session
+	loop *Loop
+	Order
+	// fromNotes has the requests that the method followNoted has added to the Order, by the numbers of
+	// their reply slots. When the node that first got a request has answered, the request is removed from fromNotes.
+	// fromNotes is nil if it has no requests.
+	fromNotes map[uint64]*Command
+	check     *nodeCheck // the check for which a command waits, or nil
 }
 
-// Client returns the Client for a session of the loop.
-func (l *Loop) Client(s RedirectSession, state *State) Client { return Client{s, state, l} }
+// NewClient returns the Client for a session of the loop.
+func (l *Loop) NewClient(s *session.Session) *Client { return &Client{s: s, loop: l} }
 
-// CountCopy adds n to the size of the session's copies of pending requests. Ringmain makes such a copy if it may have
-// to send the request again. When a copy is no longer needed, CountCopy is called with the negative size.
-func (c Client) CountCopy(n int) {
-	c.state.copied += n
-	c.loop.copied += n
-	if n <= 0 {
-		return
+// InOrder reports whether a command can be sent to p now. It returns false if the command could be executed before earlier
+// commands of the client. The command must then wait, and the session resumes when no reply is pending.
+func (c *Client) InOrder(p router.Place) bool {
+	epoch := c.s.Servers().Snapshot().Epoch
+	if c.s.Pending() == 0 {
+		c.begin(epoch)
+		return true
 	}
-	if c.state.copied >= fairness.LongRequest && !c.s.Gone() {
-		c.s.WatchMemory()
-	}
-	c.loop.memory.Grew(n)
+	return c.allows(epoch, p) || c.s.CaughtUp()
 }
 
-// SentKeys is Order.SentKeys.
-func (c Client) SentKeys(p router.Place, count int) { c.state.SentKeys(c.loop.servers, p, count) }
+// SentKeys is called when a request was sent to p. count is the number of its keys. If the request has several keys, later
+// commands on their hash slot will wait for the reply to the request.
+func (c *Client) SentKeys(p router.Place, count int) {
+	switch {
+	case count < 2:
+	case c.s.Servers().IsReplica(p.Server): // reads from replicas may be executed in any order
+	case c.severalKeys != 0: // severalKeys already has a hash slot, and cannot store another one, so all later commands must wait
+		c.pendingEpoch = 0
+	default:
+		c.severalKeys = p.HashSlot
+	}
+}

@@ -11,19 +11,3 @@
 //
 // Everything in this package belongs to the event loop of its session.
 package cluster
-
-import (
-	"ringmain/proxy/chunks"
-	"ringmain/proxy/fanout"
-)
-
-// Session is what these commands need from a client's session.
-type Session interface {
-	fanout.Session
-	// Chunks returns the loop's memory for replies.
-	Chunks() *chunks.Pool
-	NodeCheck() *Check
-	NodeDatabases() Databases
-	// DatabaseChanged must be called after Client().Database has changed. It answers SELECT in slot seq.
-	DatabaseChanged(seq uint64)
-}

@@ -5,6 +5,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/replica"
 	"ringmain/proxy/scripts"
+	"ringmain/proxy/session"
 	"ringmain/router"
 )
 
@@ -23,14 +24,14 @@ type Command struct {
 
 // Follow returns the Receiver for a request that is about to be sent to p. The result follows redirects, passes the
 // final reply or failure on to the given receiver, and has its own copy of the request.
-func (c Client) Follow(receiver backend.Receiver, p router.Place, cmd *command.Command, request []byte) *Command {
-	n := c.loop.commands.get()
+func (c *Client) Follow(receiver backend.Receiver, p router.Place, cmd *command.Command, request []byte) *Command {
+	n := c.loop.commands.Get()
 	if n.text == nil { // n is new
 		n.Resender, n.text = n, n.short[:0]
 	}
 	n.Begin(c, p)
 	n.receiver, n.cmd, n.text = receiver, cmd, append(n.text[:0], request...)
-	c.CountCopy(len(n.text))
+	c.s.CountCopy(len(n.text))
 	return n
 }
 
@@ -55,8 +56,8 @@ func (n *Command) Failed(seq uint64, f *backend.Failure) {
 // LoadScripts implements Resender.
 func (n *Command) LoadScripts(conn *backend.Conn) {
 	if scripts.ByDigest(n.cmd) {
-		if script := n.c.s.Scripts().FindText(command.ArgumentsOf(nil, n.text)[1]); script != nil && !script.LoadedOn(conn) {
-			n.c.s.LoadScript(script, conn)
+		if script := n.c.s.Loop.Scripts.FindText(command.ArgumentsOf(nil, n.text)[1]); script != nil && !script.LoadedOn(conn) {
+			n.c.s.Loop.LoadScript(script, conn)
 		}
 	}
 }
@@ -88,8 +89,6 @@ func (n *Command) GiveUp(f *backend.Failure) {
 const (
 	// A loop keeps at most keptCommands unused Commands for reuse, and as many replicaReads.
 	keptCommands = 4096
-	// If the memory for the text of a request has more than KeptRequest bytes, it is not kept for reuse.
-	KeptRequest = 1 << 10
 )
 
 // release is called when the command has its reply or has failed. It keeps the Command for reuse, unless the
@@ -97,11 +96,11 @@ const (
 func (n *Command) release() {
 	reusable := n.failure == nil && !n.inBatch
 	n.Done()
-	n.c.CountCopy(-len(n.text))
+	n.c.s.CountCopy(-len(n.text))
 	loop := n.c.loop
-	if !reusable || cap(n.text) > KeptRequest {
+	if !reusable || cap(n.text) > session.KeptRequest {
 		return
 	}
-	n.c, n.receiver, n.AnyOrder = Client{}, nil, false // the next command overwrites the other fields, or they are still zero
-	loop.commands.put(n)
+	n.c, n.receiver, n.AnyOrder = nil, nil, false // the next command overwrites the other fields, or they are still zero
+	loop.commands.Put(n, keptCommands)
 }

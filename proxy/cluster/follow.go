@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"slices"
-	"time"
 
 	"ringmain/internal/backend"
 	"ringmain/proxy/servers"
@@ -13,15 +12,11 @@ import (
 // Before Ringmain sends a request again, it waits for a moment in three cases: the request's keys are moving, the cluster
 // elects a new primary, or the redirect names a node that Ringmain does not know yet. This pause is longer for older
 // requests.
-const (
-	MinPause = 5 * time.Millisecond
-	MaxPause = 100 * time.Millisecond
-)
 
 // pause makes the loop call n.follow after a pause. It does not block.
 func (n *Request) pause() {
-	waited := n.c.s.Loop().Elapsed() - n.Began
-	n.c.s.Loop().After(min(max(waited/4, MinPause), MaxPause), n.follow)
+	waited := n.c.s.Loop.Elapsed() - n.Began
+	n.c.s.Loop.After(min(max(waited/4, session.MinPause), session.MaxPause), n.follow)
 }
 
 // Redirect is called when a node has redirected the request instead of executing it. Ringmain will send the request again,
@@ -33,7 +28,7 @@ func (n *Request) Redirect(f *backend.Failure) {
 		return
 	}
 	first := n.failure == nil
-	n.failure, n.sentAgain, n.redirectedAt = f, false, s.Loop().Elapsed()
+	n.failure, n.sentAgain, n.redirectedAt = f, false, s.Loop.Elapsed()
 	if n.inBatch {
 		Learn(s.Servers(), n.server, f.Redirect)
 		n.followSoon()
@@ -41,9 +36,9 @@ func (n *Request) Redirect(f *backend.Failure) {
 	}
 	if first {
 		n.answered()
-		if len(n.c.state.redirected) == 0 {
-			s.FollowNoted()
-			n.c.state.countUnanswered()
+		if len(n.c.redirected) == 0 {
+			n.c.followNoted()
+			n.c.countUnanswered()
 		}
 	}
 	if f.Redirect.Kind != backend.Later {
@@ -51,11 +46,11 @@ func (n *Request) Redirect(f *backend.Failure) {
 		n.hashSlot = uint16(f.Redirect.HashSlot) + 1
 	}
 	if first {
-		n.c.state.enqueue(n)
+		n.c.enqueue(n)
 	}
-	n.c.state.pendingEpoch = 0
+	n.c.pendingEpoch = 0
 	Learn(s.Servers(), n.server, f.Redirect)
-	n.c.state.sendRedirected(n.queue)
+	n.c.sendRedirected(n.queue)
 }
 
 // Learn is called when a server has returned the redirect r. If r says that a hash slot has a new owner,
@@ -80,18 +75,18 @@ func (n *Request) Done() {
 		return
 	}
 	n.answered()
-	if len(n.c.state.redirected) > 0 {
+	if len(n.c.redirected) > 0 {
 		if !n.AnyOrder {
 			n.overtake()
 		}
-		n.c.state.sendRedirected(n.hashSlot)
+		n.c.sendRedirected(n.hashSlot)
 	}
 }
 
 // endRedirect removes the request from Order.redirected, so that the next redirected request for the same hash slot
 // can be sent again.
 func (n *Request) endRedirect() {
-	o := n.c.state
+	o := &n.c.Order
 	n.failure = nil
 	queue := n.queue
 	o.redirected[queue] = slices.DeleteFunc(o.redirected[queue], func(other *Request) bool { return other == n })
@@ -101,7 +96,7 @@ func (n *Request) endRedirect() {
 		}
 		return
 	}
-	n.c.state.sendRedirected(queue)
+	n.c.sendRedirected(queue)
 }
 
 // overtake is called when a node has executed the request n. An earlier request of the client may still be waiting to be
@@ -109,7 +104,7 @@ func (n *Request) endRedirect() {
 // requests have a key in common, overtake marks the earlier one as overtaken, so that it is not executed after n. Only
 // requests with a single key can be overtaken: if a request has several keys, later commands wait for its reply.
 func (n *Request) overtake() {
-	for _, earlier := range n.c.state.redirected[n.hashSlot] {
+	for _, earlier := range n.c.redirected[n.hashSlot] {
 		if c, ok := earlier.Resender.(*Command); ok && !earlier.sentAgain && !earlier.AnyOrder {
 			earlier.overtaken = earlier.overtaken || n.Resender.Uses(c.FirstKey())
 		}
@@ -132,7 +127,7 @@ func (n *Request) followSoon() {
 func (n *Request) nextNode() (server int32, ask bool) {
 	r, snapshot := n.failure.Redirect, n.c.s.Servers().Snapshot()
 	switch {
-	case r.Kind != backend.Later && n.c.s.Loop().Elapsed()-n.redirectedAt < MinPause:
+	case r.Kind != backend.Later && n.c.s.Loop.Elapsed()-n.redirectedAt < session.MinPause:
 		return snapshot.NodeAt(n.server, r.Address), r.Kind == backend.Ask
 	case n.hashSlot > 0:
 		return snapshot.HashSlotOwner(n.server, int(n.hashSlot)-1), false
@@ -146,7 +141,7 @@ func (n *Request) follow() {
 	s := n.c.s
 	server, ask := n.nextNode()
 	switch {
-	case s.Gone() || n.overtaken || s.Loop().Elapsed()-n.Began >= s.Options(n.server).Request:
+	case s.Gone() || n.overtaken || s.Loop.Elapsed()-n.Began >= s.Options(n.server).Request:
 		n.Resender.GiveUp(n.failure)
 		return
 	case server < 0:

@@ -1,9 +1,6 @@
 package cluster
 
-import (
-	"ringmain/proxy/servers"
-	"ringmain/router"
-)
+import "ringmain/router"
 
 // Order has a session's pending requests to a Redis Cluster, and knows which new ones must wait. The zero value has none.
 type Order struct {
@@ -17,7 +14,7 @@ type Order struct {
 	severalKeys uint16
 	// latestRequest begins a linked list of the requests that have neither a reply nor a redirect yet, from the latest to
 	// the earliest (Request.earlier). Short requests are not in this list at first. The method
-	// RedirectSession.FollowNoted adds them when a node has redirected a request.
+	// Client.followNoted adds them when a node has redirected a request.
 	latestRequest *Request
 	// For each hash slot, unanswered counts the requests in the list that begins with latestRequest. It is nil while there
 	// are no redirected requests.
@@ -28,29 +25,16 @@ type Order struct {
 	redirected map[uint16][]*Request
 }
 
-// Begin is called before a command is sent while no reply is pending. epoch is that of the current snapshot.
-func (o *Order) Begin(epoch uint64) { o.pendingEpoch, o.severalKeys = epoch, 0 }
+// begin is called before a command is sent while no reply is pending. epoch is that of the current snapshot.
+func (o *Order) begin(epoch uint64) { o.pendingEpoch, o.severalKeys = epoch, 0 }
 
-// Allows reports whether a command can be sent to p although replies are pending. epoch is that of the current snapshot.
-func (o *Order) Allows(epoch uint64, p router.Place) bool {
+// allows reports whether a command can be sent to p although replies are pending. epoch is that of the current snapshot.
+func (o *Order) allows(epoch uint64, p router.Place) bool {
 	return o.pendingEpoch == epoch && o.severalKeys != p.HashSlot
 }
 
-// Redirecting reports whether a redirected request has no reply yet. Each new request then needs a Request at once.
-func (o *Order) Redirecting() bool { return o.unanswered != nil }
-
-// SentKeys is called when a request was sent to p. count is the number of its keys. If the request has several keys, later
-// commands on their hash slot will wait for the reply to the request.
-func (o *Order) SentKeys(set *servers.Set, p router.Place, count int) {
-	switch {
-	case count < 2:
-	case set.IsReplica(p.Server): // reads from replicas may be executed in any order
-	case o.severalKeys != 0: // severalKeys already has a hash slot, and cannot store another one, so all later commands must wait
-		o.pendingEpoch = 0
-	default:
-		o.severalKeys = p.HashSlot
-	}
-}
+// redirecting reports whether a redirected request has no reply yet. Each new request then needs a Request at once.
+func (o *Order) redirecting() bool { return o.unanswered != nil }
 
 // countUnanswered begins to count the requests without a reply or redirect, because a request was redirected.
 func (o *Order) countUnanswered() {

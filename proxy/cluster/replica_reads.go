@@ -6,6 +6,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/replica"
+	"ringmain/proxy/session"
 	"ringmain/router"
 )
 
@@ -15,7 +16,7 @@ import (
 //   - The replica does not have the key. While a hash slot moves, only the primaries know which of its keys have
 //     already moved.
 type replicaRead struct {
-	c        Client
+	c        *Client
 	receiver backend.Receiver
 	scope    router.Scope // the session's scope when the read was sent
 	cmd      *command.Command
@@ -27,13 +28,13 @@ type replicaRead struct {
 // ReceiverAt returns the Receiver for a request that is about to be sent to p, a primary or a replica. If p cannot
 // execute the request, this Receiver sends it to another node. It passes the final reply or failure on to the given
 // receiver, and has its own copy of the request. scope is that of the session.
-func (c Client) ReceiverAt(scope router.Scope, p router.Place, receiver backend.Receiver, cmd *command.Command, request []byte) backend.Receiver {
-	if !c.loop.servers.IsReplica(p.Server) {
+func (c *Client) ReceiverAt(scope router.Scope, p router.Place, receiver backend.Receiver, cmd *command.Command, request []byte) backend.Receiver {
+	if !c.s.Servers().IsReplica(p.Server) {
 		return c.Follow(receiver, p, cmd, request)
 	}
-	r := c.loop.reads.get()
+	r := c.loop.reads.Get()
 	*r = replicaRead{c: c, receiver: receiver, scope: scope, cmd: cmd, text: append(r.text[:0], request...)}
-	c.CountCopy(len(r.text))
+	c.s.CountCopy(len(r.text))
 	return r
 }
 
@@ -87,10 +88,10 @@ func (r *replicaRead) askPrimary(seq uint64) {
 // release is called when the read has its reply or has failed, or when it was sent to the primary. The replicaRead must
 // not be used after that.
 func (r *replicaRead) release() {
-	r.c.CountCopy(-len(r.text))
-	if loop := r.c.loop; cap(r.text) <= KeptRequest {
+	r.c.s.CountCopy(-len(r.text))
+	if loop := r.c.loop; cap(r.text) <= session.KeptRequest {
 		*r = replicaRead{text: r.text}
-		loop.reads.put(r)
+		loop.reads.Put(r, keptCommands)
 	}
 }
 

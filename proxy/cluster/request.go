@@ -26,7 +26,7 @@ type Request struct {
 	AnyOrder bool
 	// inBatch is set if the request belongs to a batch. It is then in none of the lists, and waits for no other request.
 	inBatch  bool
-	c        Client
+	c        *Client
 	server   int32         // the node that first got the request
 	hashSlot uint16        // 1 + the hash slot of the request's keys; 0 if it is not known
 	Began    time.Duration // when the request was first sent, by the loop's Elapsed
@@ -51,9 +51,9 @@ type Request struct {
 
 // Begin is called before the request is sent to p for the first time. It adds the request to the list of requests
 // without a reply or redirect. n.Resender must be set, and the other fields must be zero.
-func (n *Request) Begin(c Client, p router.Place) {
-	o := c.state
-	n.c, n.server, n.hashSlot, n.Began = c, p.Server, p.HashSlot, c.loop.clock.Elapsed()
+func (n *Request) Begin(c *Client, p router.Place) {
+	o := &c.Order
+	n.c, n.server, n.hashSlot, n.Began = c, p.Server, p.HashSlot, c.s.Loop.Elapsed()
 	n.target, n.asking = p.Server, false
 	if o.latestRequest != nil {
 		n.earlier, o.latestRequest.later = o.latestRequest, n
@@ -66,7 +66,7 @@ func (n *Request) Begin(c Client, p router.Place) {
 
 // answered removes the request from the list of requests without a reply or redirect.
 func (n *Request) answered() {
-	o := n.c.state
+	o := &n.c.Order
 	if n.later != nil {
 		n.later.earlier = n.earlier
 	} else {

@@ -26,7 +26,8 @@ const (
 // Scan executes SCAN in a Redis Cluster. A client's cursor is (own * scanMarks + mark) * all.Span + node. Here,
 // node is the number of the node to ask next (see fanout.ScanNumber), and own is the cursor that this node itself has
 // returned.
-func Scan(s Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
+func (c *Client) Scan(cmd *command.Command, r *resp.Request, size int) (done bool) {
+	s := c.s
 	all, places := s.Servers().Snapshot().AllPlaces(s.Scope()), fanout.KeyPlaces(s)
 	number, own, ok := fanout.ParseCursor(r.Args[1], scanMarks*all.Span)
 	switch {
@@ -46,9 +47,9 @@ func Scan(s Session, cmd *command.Command, r *resp.Request, size int) (done bool
 	firstIsOver := inSecond && node == 0 && own == 0 || !inSecond && found < node
 	switch {
 	case number == 0 && own == 0:
-		return beginRound(s, cmd, r.Args, 0, false, size)
+		return c.beginRound(cmd, r.Args, 0, false, size)
 	case firstIsOver:
-		return beginRound(s, cmd, r.Args, mark%secondRound, true, size)
+		return c.beginRound(cmd, r.Args, mark%secondRound, true, size)
 	case !s.Admits(places.Place(at), size):
 		return false
 	case found != node:
@@ -61,12 +62,13 @@ func Scan(s Session, cmd *command.Command, r *resp.Request, size int) (done bool
 // beginRound asks the nodes for their hash slots, and then begins the first round or, if second is set, the second one.
 // For the second round, mark is the hash of the answers from the beginning of the SCAN. If no keys have moved during
 // the first round, there is no second round, and beginRound ends the SCAN.
-func beginRound(s Session, cmd *command.Command, args [][]byte, mark int, second bool, size int) (done bool) {
-	if ok, done := KnowsAllNodes(s); !ok {
+func (c *Client) beginRound(cmd *command.Command, args [][]byte, mark int, second bool, size int) (done bool) {
+	s := c.s
+	if ok, done := c.KnowsAllNodes(); !ok {
 		return done
 	}
 	places := fanout.KeyPlaces(s)
-	if !session.AdmitsAll(s, places.Count, places.Place, size) {
+	if !s.AdmitsAll(places.Count, places.Place, size) {
 		return false
 	}
 	seq := s.OpenSlot(size)
@@ -89,7 +91,7 @@ func beginRound(s Session, cmd *command.Command, args [][]byte, mark int, second
 
 // scanNode asks a node for its next keys. index is the index of the node in KeyPlaces. mark and own are the parts of
 // the client's cursor, see Scan.
-func scanNode(s Session, seq uint64, cmd *command.Command, args [][]byte, index, mark int, own uint64) {
+func scanNode(s *session.Session, seq uint64, cmd *command.Command, args [][]byte, index, mark int, own uint64) {
 	snapshot := s.Servers().Snapshot()
 	all, places := snapshot.AllPlaces(s.Scope()), fanout.KeyPlaces(s)
 	place := places.Place(min(index, places.Count-1))

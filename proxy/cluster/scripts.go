@@ -49,12 +49,12 @@ const (
 )
 
 // SendScript sends a request that calls a script or function to the node at p, on conn, and follows redirects. The
-// receiver gets the outcome with the number seq. watches is the result of RedirectSession.Watches. SendScript reports whether it has
+// receiver gets the outcome with the number seq. watches is the result of Session.Watches. SendScript reports whether it has
 // sent a probe.
-func (c Client) SendScript(receiver backend.Receiver, seq uint64, p router.Place, conn *backend.Conn, watches bool, cmd *command.Command, request []byte) (probed bool) {
+func (c *Client) SendScript(receiver backend.Receiver, seq uint64, p router.Place, conn *backend.Conn, watches bool, cmd *command.Command, request []byte) (probed bool) {
 	n := c.Follow(receiver, p, cmd, request)
 	n.seq = seq
-	if node := c.loop.traitsOf(p.Server); !node.takesMulti && c.loop.clock.Elapsed() >= node.bareUntil {
+	if node := c.loop.traitsOf(p.Server); !node.takesMulti && c.s.Loop.Elapsed() >= node.bareUntil {
 		c.SentKeys(p, 2) // if the node refuses the transaction, no later command must have overtaken it
 	}
 	return n.sendScript(conn, watches)
@@ -65,7 +65,7 @@ func (n *Command) sendScript(conn *backend.Conn, watches bool) (probed bool) {
 	c, mayWrite := n.c, n.cmd.MayWrite()
 	target, asking := n.target, n.asking
 	a := &scriptAttempt{n: n, conn: conn, open: 1, node: c.loop.traitsOf(target)}
-	bare := watches || c.loop.clock.Elapsed() < a.node.bareUntil // EXEC would end the client's WATCH
+	bare := watches || c.s.Loop.Elapsed() < a.node.bareUntil // EXEC would end the client's WATCH
 	// All steps are slow, because a node holds back their replies while the script runs.
 	ask := func() {
 		if asking {
@@ -166,7 +166,7 @@ func (a *scriptAttempt) refused(text []byte) {
 	if session.RefusesForGood(text) {
 		pause = bareWhenDenied
 	}
-	a.node.takesMulti, a.node.bareUntil = false, a.n.c.loop.clock.Elapsed()+pause
+	a.node.takesMulti, a.node.bareUntil = false, a.n.c.s.Loop.Elapsed()+pause
 }
 
 // retryBare is called when the node has discarded the transaction. The script is sent again like a redirected command.

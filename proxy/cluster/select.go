@@ -13,14 +13,13 @@ import (
 // The setting databases does not apply to a Redis Cluster: it has one database, or as many as cluster-databases says, and
 // CONFIG may be forbidden. So Ringmain tries SELECT on a node.
 
-// Databases has the highest database that each node has accepted in SELECT, by server. All sessions of a loop share it.
-type Databases map[int32]int
-
 // selectTrial tries a client's SELECT on one node of each cluster. It implements backend.Receiver, with the indexes in
 // nodes as sequence numbers, and backend.Holder.
 type selectTrial struct {
-	s        Session
-	seq      uint64 // the slot of the reply to SELECT
+	s        *session.Session
+	loop     *Loop
+	changed  func(seq uint64) // see TrySelect
+	seq      uint64           // the slot of the reply to SELECT
 	database int
 	nodes    []triedNode
 	pending  int
@@ -36,13 +35,13 @@ type triedNode struct {
 
 // nodesToTry returns a usable node of each cluster that the client can reach. The result is empty if the database is
 // known to exist in one of them, or if the client can also reach other servers, where the database is of use.
-func nodesToTry(s Session, database int) (nodes []triedNode) {
+func (l *Loop) nodesToTry(s *session.Session, database int) (nodes []triedNode) {
 	snapshot := s.Servers().Snapshot()
 	for i := range int32(len(snapshot.Servers)) {
 		if !snapshot.MayHaveKeys(s.Scope(), i) {
 			continue
 		}
-		if !snapshot.IsCluster(i) && !s.Options(i).Facts.Cluster() || s.NodeDatabases()[i] >= database {
+		if !snapshot.IsCluster(i) && !s.Options(i).Facts.Cluster() || l.databases[i] >= database {
 			return nil
 		}
 		samePool := func(n triedNode) bool { return s.Options(n.server).Pool == s.Options(i).Pool }
@@ -55,12 +54,13 @@ func nodesToTry(s Session, database int) (nodes []triedNode) {
 
 // TrySelect executes SELECT if nodes have to be asked first, and reports whether this is so. No reply may be pending.
 // SELECT fails if a node refuses it and none accepts it. In clusters that lack the database, each command fails instead.
-func TrySelect(s Session, database int) (handled bool) {
-	nodes := nodesToTry(s, database)
+// If SELECT succeeds, changed is called after Client().Database has changed. It must answer in slot seq.
+func (l *Loop) TrySelect(s *session.Session, database int, changed func(seq uint64)) (handled bool) {
+	nodes := l.nodesToTry(s, database)
 	if len(nodes) == 0 {
 		return false
 	}
-	t := &selectTrial{s: s, seq: s.OpenSlot(0), database: database, nodes: nodes, pending: len(nodes)}
+	t := &selectTrial{s: s, loop: l, changed: changed, seq: s.OpenSlot(0), database: database, nodes: nodes, pending: len(nodes)}
 	s.Suspend()
 	request := resp.AppendCommand(nil, "SELECT", strconv.Itoa(database))
 	for i := range nodes {
@@ -92,7 +92,11 @@ func (t *selectTrial) Reply(i uint64, b []byte, last bool) {
 		n.conn.Close() // it is in another database now
 	}
 	if bytes.Equal(n.reply, session.ReplyOK) {
-		t.accepted, t.s.NodeDatabases()[n.server] = true, t.database
+		t.accepted = true
+		if t.loop.databases == nil {
+			t.loop.databases = map[int32]int{}
+		}
+		t.loop.databases[n.server] = t.database
 	}
 	t.answered()
 }
@@ -120,5 +124,5 @@ func (t *selectTrial) answered() {
 		return
 	}
 	s.Client().Database = t.database
-	s.DatabaseChanged(t.seq)
+	t.changed(t.seq)
 }

@@ -7,13 +7,14 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/proxy/chunks"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
 
 // slotsQuery asks all nodes of a Redis Cluster for their hash slots. It implements backend.Receiver.
 type slotsQuery struct {
-	s       Session
+	s       *session.Session
 	pending int             // nodes that have not answered
 	replies []chunks.Buffer // by the index of the node in the places that askForSlots gets
 	sum     uint64          // a checksum of the answers: it changes if a hash slot gets another owner
@@ -28,7 +29,7 @@ type slotsQuery struct {
 var requestNodes = resp.AppendCommand(nil, "CLUSTER", "NODES")
 
 // askForSlots sends a slotsQuery to the nodes at the given places.
-func askForSlots(s Session, places router.PoolPlaces, done func(*slotsQuery)) {
+func askForSlots(s *session.Session, places router.PoolPlaces, done func(*slotsQuery)) {
 	q := &slotsQuery{s: s, pending: places.Count, replies: make([]chunks.Buffer, places.Count), keyHolders: keyHolders{}, done: done}
 	for i := range places.Count {
 		s.Servers().Server(places.Place(i).Server).Conn(2, 0).Send(q, uint64(i), requestNodes, false, false)
@@ -38,7 +39,7 @@ func askForSlots(s Session, places router.PoolPlaces, done func(*slotsQuery)) {
 // Reply implements backend.Receiver.
 func (q *slotsQuery) Reply(node uint64, b []byte, last bool) {
 	buffer := &q.replies[node]
-	q.s.Chunks().Append(buffer, b)
+	q.s.Loop.Chunks.Append(buffer, b)
 	if !last {
 		return
 	}
@@ -49,7 +50,7 @@ func (q *slotsQuery) Reply(node uint64, b []byte, last bool) {
 		q.refused = true
 	}
 	q.add(text)
-	q.s.Chunks().Release(buffer)
+	q.s.Loop.Chunks.Release(buffer)
 	q.answered()
 }
 
@@ -72,7 +73,7 @@ func (q *slotsQuery) add(text []byte) {
 
 // Failed implements backend.Receiver.
 func (q *slotsQuery) Failed(node uint64, f *backend.Failure) {
-	q.s.Chunks().Release(&q.replies[node])
+	q.s.Loop.Chunks.Release(&q.replies[node])
 	q.failure, q.refused = f, false
 	q.answered()
 }

@@ -17,7 +17,7 @@ import (
 // of the batch must keep the client's other commands on the hash slot waiting. batch implements backend.Receiver, with
 // the indexes of the requests as sequence numbers.
 type batch struct {
-	c       Client
+	c       *Client
 	at      router.Place
 	cmd     *command.Command
 	request func(i int) []byte // returns request i; the batch keeps the bytes
@@ -47,14 +47,14 @@ func (b *batch) advance() {
 		b.next++
 		b.pending++
 		owner := s.Servers().Snapshot().HashSlotOwner(b.at.Server, int(b.at.HashSlot)-1)
-		n.Request = Request{Resender: n, inBatch: true, c: c, server: owner, hashSlot: b.at.HashSlot, Began: s.Loop().Elapsed()}
-		c.CountCopy(len(n.text))
+		n.Request = Request{Resender: n, inBatch: true, c: c, server: owner, hashSlot: b.at.HashSlot, Began: s.Loop.Elapsed()}
+		c.s.CountCopy(len(n.text))
 		s.RememberWrite(b.cmd, router.Place{Server: owner})
 		n.SendAgain(s.ConnTo(router.Place{Server: owner}))
 	}
 	if b.pending--; b.pending == 0 { // only now, because a request can fail during the loop
 		b.done()
-		c.CountCopy(-b.held)
+		c.s.CountCopy(-b.held)
 	}
 }
 
@@ -63,7 +63,7 @@ func (b *batch) Reply(i uint64, piece []byte, last bool) {
 	if !b.c.s.Gone() {
 		b.replies[i] = append(b.replies[i], piece...)
 		b.held += len(piece)
-		b.c.CountCopy(len(piece))
+		b.c.s.CountCopy(len(piece))
 	}
 	if last {
 		b.advance()

@@ -11,41 +11,26 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/near"
 	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/replica"
-	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/proxy/tenant"
 	"ringmain/resp"
 	"ringmain/router"
 )
 
-// Session is what an explanation needs from a client's session.
-type Session interface {
-	session.View
-	// SharedConn returns the shared connection to a place.
-	SharedConn(p router.Place) *backend.Conn
-	// Permits reports whether the client's account may use a command.
-	Permits(cmd *command.Command) bool
-	// Tenant returns the key_prefix of the client's account, or nil.
-	Tenant() *tenant.Tenant
-	// WithPrefix adds this key_prefix to the keys of a request, like tenant.Tenant.Request.
-	WithPrefix(cmd *command.Command, args [][]byte) (out [][]byte, reply tenant.Kind, text string)
-	Checker() scripts.Checker
-	Quorum() quorumkeys.Client
-}
-
 // Features are the parts of the client's loop that can change where a command is executed.
 type Features struct {
-	Quorums  bool // there are locks or counters
-	Replicas bool // a pool reads from replicas
-	Reader   replica.Reader
-	Hedgers  *replica.Hedgers
-	Near     *near.Loop // nil if no pool has a near cache
+	// WithPrefix adds the key_prefix of the client's account to the keys of a request, like tenant.Tenant.Request.
+	WithPrefix func(cmd *command.Command, args [][]byte) (out [][]byte, reply tenant.Kind, text string)
+	Quorum     quorumkeys.Client
+	Replicas   bool // a pool reads from replicas
+	Reader     replica.Reader
+	Hedgers    *replica.Hedgers
+	Near       *near.Loop // nil if no pool has a near cache
 }
 
 const (
@@ -58,7 +43,7 @@ const (
 // explanation is the reply to RINGMAIN EXPLAIN.
 type explanation struct {
 	Features
-	s      Session
+	s      *session.Session
 	cmd    *command.Command
 	args   [][]byte // the command to explain; its keys include the account's key_prefix
 	lines  []string
@@ -68,7 +53,7 @@ type explanation struct {
 }
 
 // Append appends the reply to RINGMAIN EXPLAIN for a request. It does not execute the command.
-func Append(dst []byte, s Session, f Features, args [][]byte) []byte {
+func Append(dst []byte, s *session.Session, f Features, args [][]byte) []byte {
 	cmd := command.Lookup(args)
 	switch {
 	case cmd == nil && s.Tenant() == nil && command.Container(args[0]) == nil:
@@ -83,7 +68,7 @@ func Append(dst []byte, s Session, f Features, args [][]byte) []byte {
 	x := &explanation{s: s, Features: f, cmd: cmd, args: slices.Clone(args)}
 	if s.Tenant() != nil && cmd.Policy != command.Refused {
 		var text string
-		if x.args, _, text = s.WithPrefix(cmd, x.args); text != "" {
+		if x.args, _, text = f.WithPrefix(cmd, x.args); text != "" {
 			return redcon.AppendError(dst, text)
 		}
 	}
@@ -103,13 +88,13 @@ func (x *explanation) add(format string, args ...any) {
 // explain adds all lines of the reply. If the command is sent to the servers of its keys, the first line is a summary,
 // and the lines about the keys and about their servers follow. Other commands get one or two lines.
 func (x *explanation) explain() {
-	s, cmd := x.s, x.cmd
+	cmd := x.cmd
 	if cmd.Policy == command.Refused {
 		x.add("not supported: %s", cmd.Reason)
 		return
 	}
-	if x.Quorums {
-		switch quorumKeys, _, text := s.Quorum().PatternFor(cmd, x.args); {
+	if x.Quorum.Configured() {
+		switch quorumKeys, _, text := x.Quorum.PatternFor(cmd, x.args); {
 		case text != "":
 			x.add("refused: %s", text)
 			return
@@ -120,7 +105,7 @@ func (x *explanation) explain() {
 		}
 	}
 	if cmd.Policy == command.QuorumKeys {
-		x.add("refused: %s", s.Quorum().OrdinaryKeyError(cmd, x.args))
+		x.add("refused: %s", x.Quorum.OrdinaryKeyError(cmd, x.args))
 		return
 	}
 	if !locate.SentByKey(cmd) {
@@ -174,7 +159,7 @@ func (x *explanation) explainKeys() (keys int) {
 	s := x.s
 	it := x.cmd.KeyPositions(x.args)
 	for i, ok := it.Next(); ok; i, ok = it.Next() {
-		p := session.Finder(s).Place(x.args[i])
+		p := s.Finder().Place(x.args[i])
 		x.reserved = x.reserved || locate.IsReserved(x.args[i])
 		if !slices.Contains(x.places, p) {
 			x.places = append(x.places, p)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/metric/hotkeys"
 	"ringmain/proxy/chunks"
@@ -17,22 +16,6 @@ import (
 	"ringmain/router"
 )
 
-// LongSession is what a LongRequest needs from a client's session.
-type LongSession interface {
-	session.View
-	session.Requester
-	MergeSession
-	// Permits reports whether the client's account may use a command.
-	Permits(cmd *command.Command) bool
-	// IsQuorumKey reports whether a key is a lock or a counter.
-	IsQuorumKey(key []byte) bool
-	// PlaceForRead returns p, or a replica that executes the command instead. keys is the number of its keys at p.
-	PlaceForRead(cmd *command.Command, p router.Place, keys int) router.Place
-	// ConnForLong returns the connection for a request of size bytes that begins with args, and the Receiver for its reply.
-	// If conn is nil, the command must wait.
-	ConnForLong(p router.Place, cmd *command.Command, args [][]byte, size int) (conn *backend.Conn, receiver backend.Receiver)
-}
-
 const (
 	// headSize is the length of LongRequest.head in bytes, which is more than the slow log keeps.
 	headSize = 128
@@ -40,18 +23,15 @@ const (
 	longArgument = 128 << 10
 )
 
-// Ringmain usually parses a request when it is complete. But if more than MinMissing of its arguments are still
-// missing, Ringmain begins at once, and selects the server of each key while the keys arrive.
-const MinMissing = 4096
-
 // orderChunk is the length of the slices in LongRequest.order.
 const orderChunk = 4096
 
 // LongRequest is an incomplete request with very many keys, such as a long MGET. The rest of the request is still
 // arriving. Ringmain processes its arguments in parts, and adds them to the requests for the servers. It only sends
 // these requests when the client's request is complete, because an incomplete request must not be executed.
+// It implements session.LongRequest.
 type LongRequest struct {
-	s      LongSession
+	s      *session.Session
 	chunks *chunks.Pool
 	buffer []byte // for short pieces of the parts
 
@@ -82,18 +62,14 @@ type part struct {
 	keys int
 }
 
-// Bytes returns roughly how many bytes of the request have arrived. k may be nil.
-func (k *LongRequest) Bytes() int {
-	if k == nil {
-		return 0
-	}
-	return k.elements.Passed()
-}
+// Bytes returns roughly how many bytes of the request have arrived.
+func (k *LongRequest) Bytes() int { return k.elements.Passed() }
 
 // BeginLong begins to process a long request. b is the part that has arrived. BeginLong returns how many bytes of b it has
-// processed, or nil if the request must be parsed in one piece. It overwrites r, and stores the arguments in pool.
-func BeginLong(s LongSession, pool *chunks.Pool, b []byte, limits *resp.Limits, r *resp.Request) (k *LongRequest, used int) {
-	k = &LongRequest{s: s, chunks: pool, snapshot: s.Servers().Snapshot()}
+// processed, or nil if the request must be parsed in one piece. It overwrites the loop's Request.
+func BeginLong(s *session.Session, b []byte, limits *resp.Limits) (k *LongRequest, used int) {
+	r := &s.Loop.Request
+	k = &LongRequest{s: s, chunks: &s.Loop.Chunks, snapshot: s.Servers().Snapshot()}
 	k.total, used = k.elements.Begin(b, limits)
 	if k.total == 0 {
 		return nil, 0
@@ -109,7 +85,7 @@ func BeginLong(s LongSession, pool *chunks.Pool, b []byte, limits *resp.Limits, 
 	if k.step = argumentsPerKey(k.cmd, k.total); k.step == 0 {
 		return nil, 0
 	}
-	if session.Finder(s).Place(r.Args[1]).HashSlot != 0 { // a Redis Cluster can redirect the parts, and only the splitting of whole requests can handle this
+	if s.Finder().Place(r.Args[1]).HashSlot != 0 { // a Redis Cluster can redirect the parts, and only whole requests can follow it
 		return nil, 0
 	}
 	k.head = bytes.Clone(b[:min(len(b), headSize)])
@@ -166,7 +142,7 @@ func (k *LongRequest) selectGroup(key []byte) {
 	k.lastGroup = k.snapshot.SplitKey(&k.split, k.s.Scope(), k.s.Client().Database != 0, key)
 	if int(k.lastGroup) == len(k.parts) {
 		k.parts = append(k.parts, part{})
-		// Only the splitting of whole requests records writes in a refuge, and follows the redirects of a Redis Cluster.
+		// Only Session.split in package proxy records writes in a refuge, and follows the redirects of a Redis Cluster.
 		p := k.split.Place(int(k.lastGroup))
 		k.needsWhole = k.needsWhole || p.Rerouted && k.cmd.MayWrite() || p.HashSlot != 0
 	}

@@ -6,7 +6,6 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/locate"
-	"ringmain/proxy/session"
 	"ringmain/router"
 )
 
@@ -24,13 +23,13 @@ func (k *LongRequest) Send() (done bool) {
 	}
 	place := func(g int) router.Place { return places[g] }
 	size := k.elements.Passed() + len(crlf)
-	if !session.AdmitsAll(s, len(places), place, size) {
+	if !s.AdmitsAll(len(places), place, size) {
 		return false
 	}
 	if len(places) == 1 {
 		return k.sendTo(places[0], size)
 	}
-	if session.FailIfDown(s, len(places), place) {
+	if s.FailIfDown(len(places), place) {
 		return true
 	}
 	m := NewMerge(s, s.OpenSlot(size), k.cmd, len(places))

@@ -4,26 +4,16 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/chunks"
+	"ringmain/proxy/session"
 )
 
-// MergeSession is what a Merge needs from a client's session.
-type MergeSession interface {
-	// Gone reports whether the client gets no more replies.
-	Gone() bool
-	// Reply passes a piece of the reply to a slot.
-	Reply(seq uint64, b []byte, last bool)
-	// CountHeld adds n to the bytes of replies that Ringmain stores for the client. n is negative when they are freed.
-	CountHeld(n int)
-	Merges() *Loop
-}
-
-// SliceUnits is roughly the number of keys that are processed in one slice of a Task. This takes a few tenths of a
+// SliceUnits is roughly the number of keys that are processed in one slice of a session.Task. This takes a few tenths of a
 // millisecond.
 const SliceUnits = 2048
 
 // Merge collects the replies to the parts of a command, and merges them into one
 // reply. It implements backend.Receiver. The sequence number of a request is the index of its part. When the merged
-// reply is complete, the loop keeps the Merge for another command.
+// reply is complete, the Merge must not be used any more.
 //
 // The exported fields may be changed until the first part is sent. Functions may be nil.
 type Merge struct {
@@ -35,11 +25,14 @@ type Merge struct {
 	Complete func(how *Command)
 	// Instead returns the client's reply, if package fanout cannot compute it.
 	Instead func(parts []Part) []byte
+	// Finish takes over when the slot has got all bytes of the merged reply. It must complete the slot.
+	Finish func()
 
-	s       MergeSession
-	seq     uint64 // the slot of the merged reply
-	held    Held   // the replies to the parts
-	pending int    // the number of parts without a complete reply
+	s       *session.Session
+	pool    *MergePool // keeps the Merge afterwards, or nil
+	seq     uint64     // the slot of the merged reply
+	held    Held       // the replies to the parts
+	pending int        // the number of parts without a complete reply
 	// emitter is the method value m.emit. It is kept because each use of m.emit as a value allocates memory.
 	emitter func([]byte)
 	merging Merger // the merged reply that is being sent
@@ -47,13 +40,28 @@ type Merge struct {
 
 // NewMerge returns a Merge for a command whose reply slot is open. seq is the number of this slot, and parts
 // is the number of parts. The caller adds each part with AddPart.
-func NewMerge(s MergeSession, seq uint64, cmd *command.Command, parts int) *Merge {
-	l := s.Merges()
-	m := l.get()
-	m.s, m.seq, m.Cmd, m.pending = s, seq, cmd, parts
-	m.held.s, m.held.loop = s, l
-	m.How.Kind, m.How.Writes = KindOf(cmd), cmd.MayWrite()
+func NewMerge(s *session.Session, seq uint64, cmd *command.Command, parts int) *Merge {
+	m := newMerge()
+	m.begin(s, seq, cmd, parts)
 	return m
+}
+
+// newMerge returns a Merge of whose fields only emitter is set.
+func newMerge() *Merge {
+	m := &Merge{}
+	m.emitter = m.emit
+	return m
+}
+
+// begin prepares an unused Merge for a command, see NewMerge.
+func (m *Merge) begin(s *session.Session, seq uint64, cmd *command.Command, parts int) {
+	m.s = s
+	m.seq = seq
+	m.Cmd = cmd
+	m.pending = parts
+	m.held.s = s
+	m.How.Kind = KindOf(cmd)
+	m.How.Writes = cmd.MayWrite()
 }
 
 // AddPart adds the part for one server. node is the name of this server, and keys is the number of keys in the part.
@@ -102,18 +110,18 @@ func (m *Merge) partDone() {
 		if m.Instead != nil {
 			m.emit(m.Instead(m.Parts))
 		} else if m.merging.Begin(m.emitter, &m.How, m.Parts); !m.merging.Step(SliceUnits) {
-			m.held.loop.addTask(m)
+			m.s.Loop.AddTask(m)
 			return
 		}
 	}
 	m.finish()
 }
 
-// Slice implements Task. It sends the next piece of a long reply.
+// Slice implements session.Task. It sends the next piece of a long reply.
 func (m *Merge) Slice() (done bool) {
 	if !m.s.Gone() && !m.merging.Step(SliceUnits) {
 		for i := range m.Parts {
-			m.s.CountHeld(-m.held.loop.chunks.Drop(&m.held.parts[i], len(m.Parts[i].Reply)))
+			m.s.CountHeld(-m.s.Loop.Chunks.Drop(&m.held.parts[i], len(m.Parts[i].Reply)))
 		}
 		return false
 	}
@@ -123,9 +131,15 @@ func (m *Merge) Slice() (done bool) {
 
 // finish completes the reply. The merge must not be used afterwards.
 func (m *Merge) finish() {
-	s, seq := m.s, m.seq
+	s, seq, finish := m.s, m.seq, m.Finish
 	m.release()
-	m.held.loop.put(m)
+	if m.pool != nil {
+		m.pool.put(m)
+	}
+	if finish != nil {
+		finish()
+		return
+	}
 	s.Reply(seq, nil, true)
 }
 

@@ -7,24 +7,13 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/session"
-	"ringmain/proxy/tenant"
 	"ringmain/resp"
 	"ringmain/router"
 )
 
-// Session is what these commands need from a client's session.
-type Session interface {
-	session.View
-	session.Requester
-	session.Waits
-	MergeSession
-	// Tenant returns the key_prefix of the client's account, or nil.
-	Tenant() *tenant.Tenant
-}
-
 // Execute executes a command that concerns all keys or all servers of the session's default pool, such as DBSIZE.
 // In a Redis Cluster, the session must know all nodes.
-func Execute(s Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
+func Execute(s *session.Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	keeping := keepingOf(s)
 	switch {
 	case s.Tenant() != nil && (cmd.Policy == command.PoolSum || cmd.Policy == command.PoolRandom), cmd.Policy == command.PoolSum && keeping.Strays:
@@ -54,19 +43,19 @@ func Execute(s Session, cmd *command.Command, r *resp.Request, size int) (done b
 const randomDraws = 32
 
 // keepingOf returns the state of the session's default pool.
-func keepingOf(s session.View) servers.Keeping {
+func keepingOf(s *session.Session) servers.Keeping {
 	return s.Servers().Keeping(s.Servers().Snapshot().AllPlaces(s.Scope()).First)
 }
 
 // KeyPlaces returns the places in the session's default pool that can have keys of the client. They include refuges
 // only if the client uses database 0.
-func KeyPlaces(s session.View) router.PoolPlaces {
+func KeyPlaces(s *session.Session) router.PoolPlaces {
 	return s.Servers().Snapshot().UsedPlaces(s.Scope(), s.Client().Database != 0)
 }
 
 // dbsize executes DBSIZE. Ringmain's own keys (ownKeys) are also in the refuges, and must not be counted. So
 // each refuge gets a second request, which asks how many of these keys exist. The merge subtracts this number.
-func dbsize(s Session, cmd *command.Command, places router.PoolPlaces, size int) (done bool) {
+func dbsize(s *session.Session, cmd *command.Command, places router.PoolPlaces, size int) (done bool) {
 	refuges := 0
 	for refuges < places.Count && places.Place(places.Count-refuges-1).Rerouted {
 		refuges++
@@ -91,16 +80,16 @@ func dbsize(s Session, cmd *command.Command, places router.PoolPlaces, size int)
 // sendToPlaces sends several requests for one command, and merges the replies. Each of these requests is called a part,
 // and parts is the number of parts. place(i) returns the place that gets part i, and request(dst, i) appends part i to
 // dst. If one of the servers is known to be down, sendToPlaces sends nothing and answers with an error.
-func sendToPlaces(s Session, cmd *command.Command, places router.PoolPlaces, parts int, place func(int) router.Place, size int, request func([]byte, int) []byte) (done bool) {
+func sendToPlaces(s *session.Session, cmd *command.Command, places router.PoolPlaces, parts int, place func(int) router.Place, size int, request func([]byte, int) []byte) (done bool) {
 	switch {
 	case parts == 0:
 		FailNoServers(s, places)
 		return true
 	case s.Servers().Snapshot().IsCluster(places.First) && !s.CaughtUp(): // wait, because an earlier command can still be redirected, and would then be executed after this one
 		return false
-	case !session.AdmitsAll(s, parts, place, size):
+	case !s.AdmitsAll(parts, place, size):
 		return false
-	case session.FailIfDown(s, parts, place):
+	case s.FailIfDown(parts, place):
 		return true
 	}
 	NewParts(s, s.OpenSlot(size), cmd, places, parts, place).Send(request)
@@ -108,7 +97,7 @@ func sendToPlaces(s Session, cmd *command.Command, places router.PoolPlaces, par
 }
 
 // FailNoServers answers with an error because all servers of the pool are out.
-func FailNoServers(s Session, places router.PoolPlaces) {
+func FailNoServers(s *session.Session, places router.PoolPlaces) {
 	var names []string
 	s.Servers().Snapshot().EachOut(s.Scope(), func(server int32) {
 		names = append(names, strconv.Quote(s.Servers().Snapshot().Servers[server].Name))

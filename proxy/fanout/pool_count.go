@@ -19,7 +19,7 @@ import (
 // include keys that the client must not see: those of other accounts, or copies of keys that move. keyCount
 // implements backend.Receiver. Requests to places.Place(i) have the sequence number i.
 type keyCount struct {
-	s        Session
+	s        *session.Session
 	seq      uint64
 	cmd      *command.Command
 	snapshot *router.Snapshot
@@ -47,18 +47,18 @@ const ErrTenantScanMoved = "-TRYAGAIN the servers in use have changed\r\n"
 
 // beginCount begins a keyCount. The session executes nothing else until the scan ends, so each client has only one
 // scan at a time.
-func beginCount(s Session, cmd *command.Command, size int) (done bool) {
+func beginCount(s *session.Session, cmd *command.Command, size int) (done bool) {
 	places := KeyPlaces(s)
 	switch {
 	case places.Count == 0:
 		FailNoServers(s, places)
 		return true
-	case !session.AdmitsAll(s, places.Count, places.Place, size):
+	case !s.AdmitsAll(places.Count, places.Place, size):
 		return false
-	case session.FailIfDown(s, places.Count, places.Place):
+	case s.FailIfDown(places.Count, places.Place):
 		return true
 	}
-	t := &keyCount{s: s, cmd: cmd, seq: s.OpenSlot(size), deadline: s.Loop().Elapsed() + s.Options(places.First).Slow}
+	t := &keyCount{s: s, cmd: cmd, seq: s.OpenSlot(size), deadline: s.Loop.Elapsed() + s.Options(places.First).Slow}
 	s.Suspend()
 	t.scan(places)
 	return true
@@ -132,9 +132,9 @@ func (t *keyCount) pageDone(part int) {
 	case t.outdated() && s.Tenant() != nil:
 		t.fail([]byte(ErrTenantScanMoved))
 	case t.outdated(): // serverDone begins again
-	case s.Loop().Elapsed() > t.deadline && s.Tenant() == nil:
+	case s.Loop.Elapsed() > t.deadline && s.Tenant() == nil:
 		t.fail([]byte(errCount))
-	case s.Loop().Elapsed() > t.deadline:
+	case s.Loop.Elapsed() > t.deadline:
 		t.fail([]byte(ErrTenantScan))
 	case t.failure == nil:
 		t.requestPage(part, cursor)
@@ -177,7 +177,7 @@ func (t *keyCount) countKey(part int, key []byte) {
 	if t.s.Tenant() != nil {
 		own, belongs = t.s.Tenant().Key(key)
 	}
-	f := session.Finder(t.s)
+	f := t.s.Finder()
 	f.Snapshot = t.snapshot
 	if !belongs || !isAt(f, key, t.places.Place(part)) {
 		return
@@ -194,7 +194,7 @@ func (t *keyCount) serverDone() {
 	if t.pending--; t.pending > 0 || s.Gone() {
 		return
 	}
-	if places := KeyPlaces(s); t.outdated() && s.Tenant() == nil && s.Loop().Elapsed() <= t.deadline && places.Count > 0 {
+	if places := KeyPlaces(s); t.outdated() && s.Tenant() == nil && s.Loop.Elapsed() <= t.deadline && places.Count > 0 {
 		t.failure = nil
 		t.scan(places)
 		return

@@ -50,7 +50,7 @@ func isFlush(cmd *command.Command) bool { return cmd.ID() == flushallID || cmd.I
 // an error and empties no server. If flush emptied only the other servers, the keys of this server would reappear
 // later. If other servers have taken over the keys, flush empties those servers. The server that is out is emptied
 // before it returns to service.
-func flush(s Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
+func flush(s *session.Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	places := s.Servers().Snapshot().PlacesToFlush(s.Scope())
 	args := r.Args
 	switch {
@@ -82,7 +82,7 @@ func validFlush(args [][]byte) bool {
 }
 
 // ownKeys returns the keys that Ringmain itself can have in a refuge.
-func ownKeys(s Session) []string {
+func ownKeys(s *session.Session) []string {
 	return append([]string{Marker, Notice}, s.Servers().RecordKeys(s.Scope())...)
 }
 
@@ -91,7 +91,7 @@ func ownKeys(s Session) []string {
 //
 // If a fleet keeps records, one more part marks them as incomplete. It goes to a refuge, because the coordinator closes the
 // connections to refuges before it reads a record: a flush that comes later than that must not succeed.
-func flushAt(s Session, cmd *command.Command, size int, request []byte) (done bool) {
+func flushAt(s *session.Session, cmd *command.Command, size int, request []byte) (done bool) {
 	snapshot := s.Servers().Snapshot()
 	places, records := snapshot.PlacesToFlush(s.Scope()), s.Servers().RecordKeys(s.Scope())
 	parts, place := places.Count, places.Place
@@ -106,9 +106,9 @@ func flushAt(s Session, cmd *command.Command, size int, request []byte) (done bo
 		}
 	}
 	switch {
-	case !session.AdmitsAll(s, parts, place, size):
+	case !s.AdmitsAll(parts, place, size):
 		return false
-	case session.FailIfDown(s, parts, place):
+	case s.FailIfDown(parts, place):
 		return true
 	case len(records) > 0 && !refuge.Rerouted:
 		s.Fail("CLUSTERDOWN pool " + strconv.Quote(places.Pool) + " cannot be flushed while its refuges are being cleared: try again")

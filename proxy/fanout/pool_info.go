@@ -3,6 +3,7 @@ package fanout
 import (
 	"ringmain/internal/command"
 	"ringmain/proxy/local"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -11,7 +12,7 @@ var infoRequest = resp.AppendCommand(nil, "INFO")
 
 // Info asks all servers for INFO, and adds up their answers in view.Totals. When all have answered or failed, slot seq gets
 // the result of reply.
-func Info(s Session, seq uint64, cmd *command.Command, view *local.View, reply func() []byte) {
+func Info(s *session.Session, seq uint64, cmd *command.Command, view *local.View, reply func() []byte) {
 	snapshot, scope := s.Servers().Snapshot(), s.Scope()
 	places := snapshot.AllPlaces(scope)
 	m := NewParts(s, seq, cmd, places, places.Count, places.Place).Merge

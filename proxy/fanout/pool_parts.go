@@ -12,13 +12,13 @@ import (
 // Parts are the requests of one command for the servers of a pool, with the Merge for their replies.
 type Parts struct {
 	*Merge
-	s     Session
+	s     *session.Session
 	place func(part int) router.Place
 }
 
 // NewParts returns the Parts of a command whose reply slot seq is open. parts is their number, and place(i) returns the
 // place of part i.
-func NewParts(s Session, seq uint64, cmd *command.Command, places router.PoolPlaces, parts int, place func(int) router.Place) Parts {
+func NewParts(s *session.Session, seq uint64, cmd *command.Command, places router.PoolPlaces, parts int, place func(int) router.Place) Parts {
 	m, snapshot := NewMerge(s, seq, cmd, parts), s.Servers().Snapshot()
 	for i := range parts {
 		m.AddPart(snapshot.Servers[place(i).Server].Name, 0)
@@ -27,7 +27,7 @@ func NewParts(s Session, seq uint64, cmd *command.Command, places router.PoolPla
 	switch m.How.Kind {
 	case Arrays, Random, Page:
 		m.Complete = func(how *Command) {
-			f := session.Finder(s)
+			f := s.Finder()
 			f.Snapshot = snapshot // from which the places were read
 			how.OwnsKey, how.Intn, how.Protocol = ownsKey(f, places.First, place), rand.Int64N, s.Client().Protocol
 		}

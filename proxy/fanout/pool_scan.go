@@ -2,6 +2,7 @@ package fanout
 
 import (
 	"ringmain/internal/command"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -13,7 +14,7 @@ const stamps = 1 << 14
 // longer in use, the SCAN continues at the beginning of the next place. So the client sometimes gets a key twice,
 // which is normal for SCAN. In a managed pool, the cursor also has a stamp of the layout. If keys have moved since, the iteration begins
 // again, so that it misses none.
-func Scan(s Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
+func Scan(s *session.Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	all, places := s.Servers().Snapshot().AllPlaces(s.Scope()), KeyPlaces(s)
 	cursors := Cursors{Places: all.Span}
 	if all.Refuge != 0 {

@@ -9,16 +9,8 @@ import (
 	"ringmain/resp"
 )
 
-// ScriptSession is what Script needs from a client's session.
-type ScriptSession interface {
-	Session
-	// Scripts returns the scripts that the loop has.
-	Scripts() *scripts.Known
-	Checker() scripts.Checker
-}
-
 // Script sends SCRIPT LOAD, EXISTS, FLUSH or KILL, or FUNCTION KILL, to every server of the session's pool.
-func Script(s ScriptSession, cmd *command.Command, r *resp.Request, size int) (done bool) {
+func Script(s *session.Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	if cmd.Policy == command.ScriptKill {
 		return killScripts(s, cmd, r, size)
 	}
@@ -33,9 +25,9 @@ func Script(s ScriptSession, cmd *command.Command, r *resp.Request, size int) (d
 	case places.Count == 0:
 		FailNoServers(s, places)
 		return true
-	case !session.AdmitsAll(s, places.Count, places.Place, size):
+	case !s.AdmitsAll(places.Count, places.Place, size):
 		return false
-	case !kept && session.FailIfDown(s, places.Count, places.Place):
+	case !kept && s.FailIfDown(places.Count, places.Place):
 		return true
 	}
 	m := NewParts(s, s.OpenSlot(size), cmd, places, places.Count, places.Place)
@@ -57,24 +49,24 @@ func Script(s ScriptSession, cmd *command.Command, r *resp.Request, size int) (d
 // updateKeptScripts applies SCRIPT LOAD and FLUSH to the scripts that Ringmain itself stores. For LOAD and EXISTS, it
 // also tells the merge which of the request's scripts Ringmain has, because Ringmain can load these on servers that
 // lack them. kept is set if Ringmain stores the script of a LOAD.
-func updateKeptScripts(s ScriptSession, m *Merge, args [][]byte, kept bool) {
+func updateKeptScripts(s *session.Session, m *Merge, args [][]byte, kept bool) {
 	switch m.Cmd.Policy {
 	case command.ScriptLoad:
-		if script := s.Scripts().Keep(args[2]); script != nil {
-			s.Scripts().Shared.ClientLoads(script)
+		if script := s.Loop.Scripts.Keep(args[2]); script != nil {
+			s.Loop.Scripts.Shared.ClientLoads(script)
 		}
 		m.How.Stored = append(m.How.Stored, kept)
 	case command.ScriptExists:
 		for _, digest := range args[2:] {
-			m.How.Stored = append(m.How.Stored, s.Scripts().FindText(digest) != nil)
+			m.How.Stored = append(m.How.Stored, s.Loop.Scripts.FindText(digest) != nil)
 		}
 		for i := range m.Parts {
 			m.Parts[i].Keys = len(m.How.Stored) // for SCRIPT EXISTS, this is the number of scripts
 		}
 	case command.ScriptFlush:
-		m.Complete = func(*Command) { s.Scripts().Shared.Flushed() }
+		m.Complete = func(*Command) { s.Loop.Scripts.Shared.Flushed() }
 		if validFlush(args[1:]) {
-			s.Scripts().Shared.Flush()
+			s.Loop.Scripts.Shared.Flush()
 		}
 	}
 }
@@ -82,7 +74,7 @@ func updateKeptScripts(s ScriptSession, m *Merge, args [][]byte, kept bool) {
 // killScripts sends SCRIPT KILL or FUNCTION KILL to all servers. It uses the connections that backend.Server.Control
 // returns, because no scripts run there. On other connections, the command might have to wait until the script has
 // ended. As in Redis, the command is only executed when the client's own earlier commands have their replies.
-func killScripts(s ScriptSession, cmd *command.Command, r *resp.Request, size int) (done bool) {
+func killScripts(s *session.Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	if !s.CaughtUp() {
 		return false
 	}

@@ -4,33 +4,41 @@ import (
 	"strings"
 
 	"ringmain/internal/command"
-	"ringmain/proxy/dedicated"
+	"ringmain/proxy/cluster"
+	"ringmain/proxy/local"
+	"ringmain/proxy/locate"
 	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
-	"ringmain/proxy/tracking"
 	"ringmain/resp"
 )
 
-// Session is what each part of a transaction needs from a client's session.
-type Session interface {
-	session.View
-	session.Requester
-	session.Waits
-	// Transaction returns the client's transaction, or nil. SetTransaction replaces it.
-	Transaction() *Transaction
-	SetTransaction(tx *Transaction)
-	Conns() *dedicated.Conns
-	// Tracking returns the state of CLIENT TRACKING, or nil.
-	Tracking() *tracking.State
-	Checker() scripts.Checker
-	Quorum() quorumkeys.Client
+// Client is a session whose transaction this package executes. It only refers to the state, so it is passed by value.
+type Client struct {
+	*session.Session
+	Features
 }
 
-// Commands is what Execute needs from a client's session.
-type Commands interface {
-	QueueSession
-	ExecSession
+// Features are the other features that take part in a session's transactions. Package proxy has their state.
+type Features interface {
+	// Quorum returns what executes commands on quorum keys.
+	Quorum() quorumkeys.Client
+	// Redirects returns what follows the redirects of a Redis Cluster.
+	Redirects() *cluster.Client
+	// PlanScript says how a valid call of a script or function is sent. It can change the session's CurrentEdit.
+	PlanScript(keys locate.Keys, cmd *command.Command, args [][]byte) scripts.Plan
+	// Message returns the Message for a PUBLISH or SPUBLISH. It keeps channel.
+	Message(cmd *command.Command, channel []byte) Message
+	// ServerSettings returns the servers' settings if the current command needs them, or else nil.
+	ServerSettings() *local.Settings
+	// AppendLocal executes a queued command that needs no server, and appends its reply to dst.
+	AppendLocal(dst []byte, tx *Transaction, q *Queued) []byte
+}
+
+// Transaction returns the client's transaction, or nil.
+func (s Client) Transaction() *Transaction {
+	tx, _ := s.Tx().(*Transaction)
+	return tx
 }
 
 var (
@@ -43,7 +51,7 @@ var (
 )
 
 // Execute executes MULTI, EXEC, DISCARD, WATCH and UNWATCH.
-func Execute(s Commands, cmd *command.Command, r *resp.Request, size int) (done bool) {
+func Execute(s Client, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	switch cmd.ID() {
 	case multiID:
 		begin(s)
@@ -70,13 +78,13 @@ func Execute(s Commands, cmd *command.Command, r *resp.Request, size int) (done 
 }
 
 // begin executes MULTI.
-func begin(s Session) {
+func begin(s Client) {
 	switch {
 	case s.Transaction().Queueing():
 		s.Fail("ERR MULTI calls can not be nested")
 		return
 	case s.Transaction() == nil:
-		s.SetTransaction(&Transaction{})
+		s.SetTx(&Transaction{})
 	default:
 		s.Transaction().watches = true
 	}
@@ -86,12 +94,12 @@ func begin(s Session) {
 
 // End removes the transaction from the session. After that, the client watches no keys. The session also
 // stops using the connection on which the server has watched them, unless it needs this connection for CLIENT TRACKING.
-func End(s Session) {
+func End(s Client) {
 	tx := s.Transaction()
 	if tx == nil {
 		return
 	}
-	s.SetTransaction(nil)
+	s.SetTx(nil)
 	switch {
 	case tx.Dedicated == nil || s.Gone():
 	case tx.ConnChanged && !tx.Tracks:
@@ -103,7 +111,7 @@ func End(s Session) {
 
 // Refuse answers with an error, because the client must not use this command now. If the command is EXEC, the
 // transaction ends, as in Redis.
-func Refuse(s Session, cmd *command.Command, text string) {
+func Refuse(s Client, cmd *command.Command, text string) {
 	if cmd.ID() == execID {
 		End(s)
 		text = "EXECABORT Transaction discarded because of: " + strings.TrimPrefix(text, "ERR ")

@@ -68,7 +68,7 @@ type pieces struct {
 
 // divide divides tx by the current places of its keys, and changes nothing. It returns nil if keys have moved, so that
 // a command can no longer be executed. Messages are in no part, because they wait until all parts have succeeded.
-func divide(s ExecSession, tx *Transaction) *division {
+func divide(s Client, tx *Transaction) *division {
 	d, c := &division{byPlace: map[router.Place]int32{}}, s.Checker()
 	var args [][]byte
 	for i := range tx.Queued {

@@ -5,40 +5,15 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/proxy/cluster"
-	"ringmain/proxy/dedicated"
-	"ringmain/proxy/fanout"
 	"ringmain/proxy/scripts"
+	"ringmain/proxy/session"
 	"ringmain/proxy/wait"
 	"ringmain/resp"
 	"ringmain/router"
 )
 
-// ExecSession is what EXEC needs from a client's session.
-type ExecSession interface {
-	Session
-	fanout.MergeSession
-	// AnyPlace returns a place for a request without keys.
-	AnyPlace() router.Place
-	// InOrder reports whether a request can be sent to p, in a Redis Cluster, now. If not, EXEC must wait.
-	InOrder(p router.Place) bool
-	Redirects() cluster.Client
-	// DropCached tells the client to drop all cached values, if it uses CLIENT TRACKING.
-	DropCached()
-	// Writes returns what WAIT knows about the client's writes.
-	Writes() *wait.Writes
-	// LoadScript sends SCRIPT LOAD on conn.
-	LoadScript(script *scripts.Script, conn *backend.Conn)
-	// AppendLocal executes a queued command that needs no server, and appends its reply to dst.
-	AppendLocal(dst []byte, tx *Transaction, q *Queued) []byte
-	// ShowQueued shows the commands to all monitors.
-	ShowQueued(tx *Transaction)
-	// SampleKey chooses one of the keys for the statistics of slot seq.
-	SampleKey(seq uint64, cmd *command.Command, request []byte, commands int)
-}
-
 // exec executes EXEC. size is the length of its request in bytes.
-func exec(s ExecSession, size int) (done bool) {
+func exec(s Client, size int) (done bool) {
 	tx := s.Transaction()
 	switch {
 	case !tx.Queueing():
@@ -75,7 +50,7 @@ func exec(s ExecSession, size int) (done bool) {
 }
 
 // execWhole executes EXEC for a transaction that runs at one place.
-func execWhole(s ExecSession, size int) (done bool) {
+func execWhole(s Client, size int) (done bool) {
 	conn := connForExec(s)
 	if conn == nil {
 		return false
@@ -90,7 +65,7 @@ func execWhole(s ExecSession, size int) (done bool) {
 }
 
 // connForExec returns the connection on which the transaction is sent, or nil if the session has to wait.
-func connForExec(s ExecSession) (conn *backend.Conn) {
+func connForExec(s Client) (conn *backend.Conn) {
 	tx := s.Transaction()
 	if tx.Waits() && !s.CaughtUp() { // WAIT must cover the earlier writes
 		return nil
@@ -99,9 +74,7 @@ func connForExec(s ExecSession) (conn *backend.Conn) {
 		if !s.CaughtUp() { // earlier commands use other connections
 			return nil
 		}
-		if s.Tracking() != nil {
-			s.Tracking().Conn(tx.At()) // from now on, the server also tracks keys on the dedicated connection
-		}
+		s.TrackedConn(tx.At()) // with CLIENT TRACKING, the server now also tracks keys on the dedicated connection
 		conn = tx.Dedicated.Conn()
 	} else {
 		if !tx.Placed {
@@ -109,7 +82,7 @@ func connForExec(s ExecSession) (conn *backend.Conn) {
 		}
 		conn = s.ConnTo(tx.Place)
 	}
-	if tx.Place.HashSlot != 0 && !s.InOrder(tx.Place) || !s.Admits(tx.At(), len(tx.Raw)) {
+	if tx.Place.HashSlot != 0 && !s.Redirects().InOrder(tx.Place) || !s.Admits(tx.At(), len(tx.Raw)) {
 		return nil
 	}
 	if tx.isHuge(s) && conn.Refusal() == nil {
@@ -122,12 +95,12 @@ func connForExec(s ExecSession) (conn *backend.Conn) {
 }
 
 // isHuge reports whether the transaction should get a dedicated connection because of its size, like other requests.
-func (tx *Transaction) isHuge(s Session) bool {
-	return len(tx.Raw) >= dedicated.HugeRequest && tx.Dedicated == nil && s.Tracking() == nil && tx.Place.HashSlot == 0
+func (tx *Transaction) isHuge(s Client) bool {
+	return len(tx.Raw) >= session.HugeRequest && tx.Dedicated == nil && s.Tracker() == nil && tx.Place.HashSlot == 0
 }
 
 // connForHuge returns a dedicated connection if one is free, and otherwise the shared one. No earlier reply may be pending.
-func (tx *Transaction) connForHuge(s Session) *backend.Conn {
+func (tx *Transaction) connForHuge(s Client) *backend.Conn {
 	if tx.Dedicated = s.Conns().TryOpen(tx.Place); tx.Dedicated != nil {
 		return tx.Dedicated.Conn()
 	}
@@ -135,12 +108,12 @@ func (tx *Transaction) connForHuge(s Session) *backend.Conn {
 }
 
 // sendTransaction sends the whole transaction in one piece.
-func sendTransaction(s ExecSession, conn *backend.Conn, size int) {
+func sendTransaction(s Client, conn *backend.Conn, size int) {
 	tx := s.Transaction()
 	tx.Place = tx.At()
 	limitWaits(s, tx, conn)
-	s.ShowQueued(tx)
-	x := newExecution(s, tx, s)
+	showQueued(s, tx)
+	x := newExecution(s, tx, s.Session)
 	x.prepareMessages(false)
 	x.announce(conn)
 	x.openSlot(size)
@@ -151,7 +124,7 @@ func sendTransaction(s ExecSession, conn *backend.Conn, size int) {
 }
 
 // recordWrites records the keys that a transaction may write in a refuge.
-func recordWrites(s ExecSession, tx *Transaction, conn *backend.Conn) {
+func recordWrites(s Client, tx *Transaction, conn *backend.Conn) {
 	set := s.Servers()
 	owner := func(key []byte) int32 { return set.Snapshot().Home(s.Scope(), key).Server }
 	tx.EachServerCommand(func(cmd *command.Command, args [][]byte) {
@@ -170,9 +143,9 @@ func recordWrites(s ExecSession, tx *Transaction, conn *backend.Conn) {
 }
 
 // execLocally returns the reply to a transaction that needs no server.
-func execLocally(s ExecSession) []byte {
+func execLocally(s Client) []byte {
 	tx := s.Transaction()
-	s.ShowQueued(tx)
+	showQueued(s, tx)
 	out := redcon.AppendArray(nil, len(tx.Queued))
 	for i := range tx.Queued {
 		out = s.AppendLocal(out, tx, &tx.Queued[i])
@@ -189,7 +162,7 @@ const ErrKeysMoved = "EXECABORT Transaction discarded because its keys have move
 //   - Otherwise, if the client has written to exactly one server, it is this server, because the transaction may contain
 //     WAIT.
 //   - In all other cases, any place will do.
-func placeWithoutKeys(s ExecSession, tx *Transaction) router.Place {
+func placeWithoutKeys(s Client, tx *Transaction) router.Place {
 	for i := range tx.Queued {
 		if p := tx.Queued[i].Publish; p != nil {
 			place, _ := p.Place()
@@ -203,15 +176,35 @@ func placeWithoutKeys(s ExecSession, tx *Transaction) router.Place {
 }
 
 // limitWaits must be called before a transaction is sent on conn, when no other reply is pending.
-func limitWaits(s ExecSession, tx *Transaction, conn *backend.Conn) {
+func limitWaits(s Client, tx *Transaction, conn *backend.Conn) {
 	if !s.Writes().Any() || !tx.Waits() {
 		return
 	}
-	w := wait.NewQueued(s, s.Writes(), tx.Place, conn)
+	w := wait.NewQueued(s.Session, s.Writes(), tx.Place, conn)
 	for i := range tx.Queued {
 		if q := &tx.Queued[i]; q.Cmd.Policy == command.WaitReplicas {
 			q.Edit = w.Edit
 		}
 	}
 	s.Suspend() // later writes must not count
+}
+
+// showQueued sends lines about the commands of a transaction to all monitors. The transaction is about to be executed.
+func showQueued(s Client, tx *Transaction) {
+	if !s.Loop.Peers.Intercepting() {
+		return
+	}
+	for i := range tx.Queued {
+		q := &tx.Queued[i]
+		if q.Local() {
+			s.ShowMonitors(q.Cmd, q.Args)
+			continue
+		}
+		var p resp.Parser
+		var r resp.Request
+		if n, err := p.Next(tx.Request(q), &s.Loop.Limits.Request, &r); err == nil && n > 0 {
+			copy(r.Args, q.Called)
+			s.ShowMonitors(q.Cmd, r.Args)
+		}
+	}
 }

@@ -17,7 +17,7 @@ import (
 // execution receives the replies of the server to MULTI, to the commands of a transaction and to EXEC. It implements
 // backend.Receiver. MULTI has the sequence number 0, the first command has the number 1, and EXEC has the last number.
 type execution struct {
-	s          ExecSession
+	s          Client
 	to         backend.Receiver // gets the reply to EXEC: the session, unless tx is a part of a split transaction
 	slot       uint64           // the sequence number for to
 	tx         *Transaction
@@ -49,7 +49,7 @@ const (
 const maxHead = 32
 
 // newExecution returns the execution of tx at tx.Place.
-func newExecution(s ExecSession, tx *Transaction, to backend.Receiver) *execution {
+func newExecution(s Client, tx *Transaction, to backend.Receiver) *execution {
 	return &execution{s: s, to: to, tx: tx, execNumber: uint64(len(tx.Queued)) + 1}
 }
 
@@ -64,7 +64,7 @@ func (x *execution) announce(conn *backend.Conn) {
 		if tx.Dedicated == nil {
 			x.node = &cluster.Request{Resender: x}
 			x.node.Begin(s.Redirects(), tx.Place)
-			s.Redirects().CountCopy(len(tx.Raw))
+			s.CountCopy(len(tx.Raw))
 		}
 	}
 	for i := range tx.Queued {
@@ -83,7 +83,7 @@ func (x *execution) openSlot(size int) {
 	if x.suspends() {
 		s.Suspend() // later commands must not be executed before those that Ringmain answers itself
 	}
-	s.SetTransaction(nil)
+	s.SetTx(nil)
 }
 
 // sampleKey chooses a command of the transaction at random, and then one of the command's keys, for the statistics of the slot.
@@ -106,7 +106,7 @@ func (x *execution) suspends() bool {
 
 // Send sends the whole transaction in one piece.
 func (x *execution) Send(conn *backend.Conn) {
-	x.s.Tracking().SendCaching(conn)
+	x.s.SendCaching(conn)
 	x.LoadScripts(conn)
 	x.SendAgain(conn)
 	if x.node == nil {
@@ -118,7 +118,7 @@ func (x *execution) Send(conn *backend.Conn) {
 func (x *execution) LoadScripts(conn *backend.Conn) {
 	for _, script := range x.tx.Scripts {
 		if !script.LoadedOn(conn) {
-			x.s.LoadScript(script, conn)
+			x.s.Loop.LoadScript(script, conn)
 		}
 	}
 }
@@ -241,7 +241,7 @@ func (x *execution) GiveUp(f *backend.Failure) {
 func (x *execution) release(clean bool) {
 	if x.node != nil {
 		x.node.Done()
-		x.s.Redirects().CountCopy(-len(x.tx.Raw))
+		x.s.CountCopy(-len(x.tx.Raw))
 	}
 	if d := x.tx.Dedicated; d != nil && !x.tx.Tracks {
 		x.s.Conns().Return(d, clean && !x.noMulti && !x.tx.ConnChanged)

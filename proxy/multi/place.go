@@ -6,7 +6,6 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/proxy/locate"
-	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -37,7 +36,7 @@ func (tx *Transaction) crossSlotText() string {
 // If keys may have moved since the transaction got its place, updatePlace determines the place again. It returns false
 // if the keys are no longer at one place, or if this place cannot execute one of the commands. If watched keys may have
 // moved, EXEC will reply as if they had changed, because their old server does not notice later writes.
-func (tx *Transaction) updatePlace(s Session) bool {
+func (tx *Transaction) updatePlace(s Client) bool {
 	snapshot := s.Servers().Snapshot()
 	switch {
 	case !tx.Placed || tx.epoch == snapshot.Epoch || tx.WatchLost:
@@ -51,7 +50,7 @@ func (tx *Transaction) updatePlace(s Session) bool {
 
 // updateWatched updates the place of a transaction with watched keys. If these keys may have moved, the session stops
 // watching them, and EXEC will reply as if they had changed.
-func (tx *Transaction) updateWatched(s Session, snapshot *router.Snapshot) {
+func (tx *Transaction) updateWatched(s Client, snapshot *router.Snapshot) {
 	switch {
 	case tx.Asked != nil && !tx.Dedicated.Draining() && !snapshot.HasLeft(tx.At()): // the hash slot now belongs to the node that watches the keys
 		tx.setPlace(tx.At(), snapshot)
@@ -64,9 +63,9 @@ func (tx *Transaction) updateWatched(s Session, snapshot *router.Snapshot) {
 
 // placeQueued determines the place of the transaction from the keys of the queued commands. It returns false if there
 // is no place that can execute all of them.
-func (tx *Transaction) placeQueued(s Session, snapshot *router.Snapshot) bool {
+func (tx *Transaction) placeQueued(s Client, snapshot *router.Snapshot) bool {
 	tx.Placed = false
-	finder, together := session.Finder(s), true
+	finder, together := s.Finder(), true
 	tx.EachServerCommand(func(cmd *command.Command, args [][]byte) {
 		var keys locate.Keys
 		switch finder.Find(&keys, cmd, args); {
@@ -82,7 +81,7 @@ func (tx *Transaction) placeQueued(s Session, snapshot *router.Snapshot) bool {
 
 // loseWatched is called when Ringmain can no longer find out whether the watched keys change. The session stops using
 // the connection on which a server has watched these keys, and EXEC will reply as if they had changed.
-func (tx *Transaction) loseWatched(s Session) {
+func (tx *Transaction) loseWatched(s Client) {
 	d := tx.Dedicated
 	tx.Dedicated, tx.WatchLost = nil, true
 	if tx.Tracks {

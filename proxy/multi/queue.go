@@ -4,28 +4,11 @@ import (
 	"bytes"
 
 	"ringmain/internal/command"
-	"ringmain/proxy/local"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 )
-
-// QueueSession is what Queue needs from a client's session.
-type QueueSession interface {
-	Session
-	Limits() *resp.Limits
-	// CountQueued is called when Transaction.Size has grown by n bytes.
-	CountQueued(n int)
-	// CurrentEdit returns the Edit for the reply to the current command, or nil.
-	CurrentEdit() session.Edit
-	// ServerSettings returns the servers' settings if the current command needs them, or else nil.
-	ServerSettings() *local.Settings
-	// PlanScript says how a valid call of a script or function is sent. It can change CurrentEdit.
-	PlanScript(keys locate.Keys, cmd *command.Command, args [][]byte) scripts.Plan
-	// Message returns the Message for a PUBLISH or SPUBLISH. It keeps channel.
-	Message(cmd *command.Command, channel []byte) Message
-}
 
 var replyQueued = []byte("+QUEUED\r\n")
 
@@ -36,7 +19,7 @@ func (tx *Transaction) Queues(cmd *command.Command) bool {
 }
 
 // Queue adds a command to the transaction, or refuses it. Redis makes the same checks at this point.
-func Queue(s QueueSession, cmd *command.Command, r *resp.Request) {
+func Queue(s Client, cmd *command.Command, r *resp.Request) {
 	if s.Quorum().Configured() && queueQuorumCommand(s, cmd, r) {
 		return
 	}
@@ -65,7 +48,7 @@ func Queue(s QueueSession, cmd *command.Command, r *resp.Request) {
 
 // queueWithKeys adds a command to the transaction, if the command's keys are at the place of the transaction or the
 // transaction may be split. If the command has no keys, as in some calls of EVAL, the place does not matter.
-func queueWithKeys(s QueueSession, cmd *command.Command, r *resp.Request) {
+func queueWithKeys(s Client, cmd *command.Command, r *resp.Request) {
 	tx, c := s.Transaction(), s.Checker()
 	var keys locate.Keys
 	if !tx.watches && !tx.whole && c.SplitsAll(cmd, r.Args) {
@@ -92,7 +75,7 @@ func queueWithKeys(s QueueSession, cmd *command.Command, r *resp.Request) {
 
 // checkWhole fills keys for a command of a transaction that must run at one place. It returns false if strict_keys
 // refuses the transaction, which a Redis Cluster only says on EXEC.
-func (tx *Transaction) checkWhole(s Session, c scripts.Checker, keys *locate.Keys, cmd *command.Command, args [][]byte) bool {
+func (tx *Transaction) checkWhole(s Client, c scripts.Checker, keys *locate.Keys, cmd *command.Command, args [][]byte) bool {
 	c.Check(keys, cmd, args)
 	tx.whole = tx.whole || keys.Found
 	switch {
@@ -111,7 +94,7 @@ func (tx *Transaction) checkWhole(s Session, c scripts.Checker, keys *locate.Key
 }
 
 // queueScript adds a valid call of a script or function to the transaction.
-func queueScript(s QueueSession, plan scripts.Plan, cmd *command.Command, r *resp.Request) {
+func queueScript(s Client, plan scripts.Plan, cmd *command.Command, r *resp.Request) {
 	tx, sent := s.Transaction(), r
 	if plan.Failure != nil {
 		tx.Abort()
@@ -144,7 +127,7 @@ var forbiddenInMulti = func() map[int]bool {
 
 // queueForServer adds a command to the transaction. The server will execute this command on EXEC. The result is false
 // if EXEC will fail, so that the command was not stored.
-func queueForServer(s QueueSession, cmd *command.Command, r *resp.Request) (stored bool) {
+func queueForServer(s Client, cmd *command.Command, r *resp.Request) (stored bool) {
 	if !acceptQueued(s, r) {
 		return false
 	}
@@ -153,7 +136,7 @@ func queueForServer(s QueueSession, cmd *command.Command, r *resp.Request) (stor
 }
 
 // queueLocal adds a command to the transaction. Ringmain will answer this command itself on EXEC.
-func queueLocal(s QueueSession, cmd *command.Command, r *resp.Request) {
+func queueLocal(s Client, cmd *command.Command, r *resp.Request) {
 	tx := s.Transaction()
 	if acceptQueued(s, r) {
 		if settings := s.ServerSettings(); settings != nil {
@@ -168,7 +151,7 @@ const ErrTooLarge = "ERR the transaction is larger than a request may be (limits
 
 // acceptQueued answers a command that is being queued, usually with QUEUED. It returns false if EXEC will fail anyway,
 // so that the command need not be stored.
-func acceptQueued(s QueueSession, r *resp.Request) bool {
+func acceptQueued(s Client, r *resp.Request) bool {
 	tx, size := s.Transaction(), 0
 	if tx.Aborted {
 		s.Answer(replyQueued)
@@ -177,7 +160,7 @@ func acceptQueued(s QueueSession, r *resp.Request) bool {
 	for _, arg := range r.Args {
 		size += len(arg) + queuedOverhead
 	}
-	if tx.Size+size > s.Limits().Request || len(tx.Queued) >= s.Limits().Arguments {
+	if tx.Size+size > s.Loop.Limits.Request.Request || len(tx.Queued) >= s.Loop.Limits.Request.Arguments {
 		tx.Aborted = true
 		s.Fail(ErrTooLarge)
 		return false
@@ -192,7 +175,7 @@ func acceptQueued(s QueueSession, r *resp.Request) bool {
 const queuedOverhead = 16
 
 // queuePublish queues a PUBLISH or SPUBLISH in a transaction.
-func queuePublish(s QueueSession, cmd *command.Command, r *resp.Request) {
+func queuePublish(s Client, cmd *command.Command, r *resp.Request) {
 	tx := s.Transaction()
 	switch channel := r.Args[1]; {
 	case locate.IsReserved(channel):

@@ -26,7 +26,7 @@ func (tx *Transaction) WatchedLock() *quorumkeys.LockWatch {
 }
 
 // watchQuorumKeys executes a WATCH if it has quorum keys, or if the client watches a lock. It reports whether this is so.
-func watchQuorumKeys(s Session, cmd *command.Command, args [][]byte) (handled bool) {
+func watchQuorumKeys(s Client, cmd *command.Command, args [][]byte) (handled bool) {
 	switch quorumKeys, _, text := s.Quorum().PatternFor(cmd, args); {
 	case quorumKeys == nil && s.Transaction().WatchedLock() == nil:
 		return false
@@ -41,12 +41,12 @@ func watchQuorumKeys(s Session, cmd *command.Command, args [][]byte) (handled bo
 }
 
 // watchLock executes a WATCH whose keys match quorumKeys. args is the whole request.
-func watchLock(s Session, quorumKeys *quorumkeys.Pattern, cmd *command.Command, args [][]byte) {
+func watchLock(s Client, quorumKeys *session.QuorumKeys, cmd *command.Command, args [][]byte) {
 	tx := s.Transaction()
 	key := args[1]
 	text := ""
 	switch {
-	case quorumKeys.Kind != quorumkeys.KindLock:
+	case quorumKeys.Kind != session.KindLock:
 		text = s.Quorum().Unsupported(quorumKeys, cmd, key, "", "such keys cannot be watched"+quorumKeys.AllowedCommands())
 	case tx != nil && tx.LockWatch == nil:
 		text = errWatchMixed
@@ -64,14 +64,14 @@ func watchLock(s Session, quorumKeys *quorumkeys.Pattern, cmd *command.Command, 
 		s.Unsupported(text)
 		return
 	case tx == nil:
-		s.SetTransaction(&Transaction{LockWatch: quorumkeys.NewLockWatch(quorumKeys, key)})
+		s.SetTx(&Transaction{LockWatch: quorumkeys.NewLockWatch(quorumKeys, key)})
 	}
 	s.Answer(session.ReplyOK)
 }
 
 // queueQuorumCommand is called for each command in a transaction. It queues or refuses the command if this command or
 // an earlier one has quorum keys, or if the transaction watches a lock. Otherwise, it does nothing and returns false.
-func queueQuorumCommand(s QueueSession, cmd *command.Command, r *resp.Request) bool {
+func queueQuorumCommand(s Client, cmd *command.Command, r *resp.Request) bool {
 	tx := s.Transaction()
 	quorumKeys, _, text := s.Quorum().PatternFor(cmd, r.Args)
 	if quorumKeys == nil && tx.LockWatch == nil && tx.QuorumKeys == nil {
@@ -95,7 +95,7 @@ func queueQuorumCommand(s QueueSession, cmd *command.Command, r *resp.Request) b
 // quorumTransactionError returns the error for a command that cannot be queued because of quorum keys, or "".
 // quorumKeys is the pattern that the keys of this command match. If it is nil, the command has no quorum keys, but the
 // transaction already has some or watches a lock.
-func quorumTransactionError(s Session, quorumKeys *quorumkeys.Pattern, cmd *command.Command, args [][]byte) (text string) {
+func quorumTransactionError(s Client, quorumKeys *session.QuorumKeys, cmd *command.Command, args [][]byte) (text string) {
 	tx := s.Transaction()
 	watched := tx.LockWatch
 	switch {
@@ -105,7 +105,7 @@ func quorumTransactionError(s Session, quorumKeys *quorumkeys.Pattern, cmd *comm
 		text = "ERR command '" + cmd.Name + "' is not supported while a lock is watched: " + lockTransaction
 	case watched == nil:
 		text = singleCommandError(s, quorumKeys, cmd, args)
-	case quorumKeys.Kind != quorumkeys.KindLock || !watched.Allows(cmd, args) || len(tx.Queued) > 0:
+	case quorumKeys.Kind != session.KindLock || !watched.Allows(cmd, args) || len(tx.Queued) > 0:
 		text = s.Quorum().Unsupported(quorumKeys, cmd, cmd.FirstKey(args), "", lockTransaction)
 	case !watched.ValueKnown:
 		text = s.Quorum().Unsupported(quorumKeys, cmd, watched.Key, "", "there was no GET of it since WATCH, and "+lockTransaction)
@@ -118,7 +118,7 @@ func quorumTransactionError(s Session, quorumKeys *quorumkeys.Pattern, cmd *comm
 // singleCommandError returns an error if a command on quorum keys is not the only one in its transaction, or if it can
 // block. Otherwise, it returns "". If a transaction has a single command, Ringmain executes only this command, and puts
 // its reply into an array.
-func singleCommandError(s Session, quorumKeys *quorumkeys.Pattern, cmd *command.Command, args [][]byte) (text string) {
+func singleCommandError(s Client, quorumKeys *session.QuorumKeys, cmd *command.Command, args [][]byte) (text string) {
 	tx := s.Transaction()
 	switch key := cmd.FirstKey(args); {
 	case len(tx.Queued) > 0 || tx.QuorumKeys != nil || tx.Dedicated != nil:
@@ -130,14 +130,14 @@ func singleCommandError(s Session, quorumKeys *quorumkeys.Pattern, cmd *command.
 }
 
 // execLock executes EXEC for a transaction that watches a lock.
-func execLock(s ExecSession, size int) (done bool) {
+func execLock(s Client, size int) (done bool) {
 	if !s.CaughtUp() {
 		return false
 	}
 	tx := s.Transaction()
-	call := quorumkeys.Call{Keys: []int{1}, Protocol: s.Client().Protocol} // the lock is always Args[1]
+	call := session.QuorumCall{Keys: []int{1}, Protocol: s.Client().Protocol} // the lock is always Args[1]
 	tx.EachServerCommand(func(cmd *command.Command, args [][]byte) { call.Name, call.Args = tx.LockWatch.Call(cmd, args) })
-	s.ShowQueued(tx)
+	showQueued(s, tx)
 	size += len(tx.Raw)
 	End(s)
 	protocol := s.Client().Protocol
@@ -146,12 +146,12 @@ func execLock(s ExecSession, size int) (done bool) {
 }
 
 // execSingle executes EXEC for a transaction with a single command on quorum keys.
-func execSingle(s ExecSession, size int) (done bool) {
+func execSingle(s Client, size int) (done bool) {
 	tx := s.Transaction()
-	if tx.QuorumKeys.Kind == quorumkeys.KindLock && !s.CaughtUp() {
+	if tx.QuorumKeys.Kind == session.KindLock && !s.CaughtUp() {
 		return false
 	}
-	s.ShowQueued(tx)
+	showQueued(s, tx)
 	End(s)
 	tx.EachServerCommand(func(cmd *command.Command, args [][]byte) {
 		_, keys, _ := s.Quorum().PatternFor(cmd, args)

@@ -21,7 +21,7 @@ const ErrInPart = "UNCERTAIN the transaction was or may have been executed in pa
 var execCommand = command.ByName([]byte("exec"))
 
 // execSpread executes EXEC for a transaction whose keys may be at several places.
-func execSpread(s ExecSession, size int) (done bool) {
+func execSpread(s Client, size int) (done bool) {
 	tx := s.Transaction()
 	switch d := divide(s, tx); {
 	case d == nil:
@@ -36,7 +36,7 @@ func execSpread(s ExecSession, size int) (done bool) {
 		s.Fail(ErrCrossSlot)
 	case !d.ready(s, tx):
 		return false
-	case session.FailIfDown(s, len(d.parts), d.place):
+	case s.FailIfDown(len(d.parts), d.place):
 		End(s)
 	default:
 		sendSplit(s, d, size)
@@ -47,28 +47,27 @@ func execSpread(s ExecSession, size int) (done bool) {
 func (d *division) place(part int) router.Place { return d.parts[part].Place }
 
 // ready reports whether all parts of tx can be sent now. If not, EXEC must wait.
-func (d *division) ready(s ExecSession, tx *Transaction) bool {
+func (d *division) ready(s Client, tx *Transaction) bool {
 	for _, part := range d.parts {
-		if (part.Waits() || part.isHuge(s)) && !s.CaughtUp() || part.Place.HashSlot != 0 && !s.InOrder(part.Place) {
+		if (part.Waits() || part.isHuge(s)) && !s.CaughtUp() || part.Place.HashSlot != 0 && !s.Redirects().InOrder(part.Place) {
 			return false
 		}
 	}
-	return session.AdmitsAll(s, len(d.parts), d.place, len(tx.Raw))
+	return s.AdmitsAll(len(d.parts), d.place, len(tx.Raw))
 }
 
-// split is a transaction whose parts have been sent. A fanout.Merge collects their replies, and split stands in for its
-// session. So whole gets the reply that one server would have sent, and adds those of local commands and messages.
+// split is a transaction whose parts have been sent. A fanout.Merge collects their replies.
+// The slot of whole gets the reply that one server would have sent, and whole adds those of local commands and messages.
 type split struct {
-	fanout.MergeSession
 	whole   *execution // sends only the messages
 	parts   []*execution
 	sources []source
 }
 
 // sendSplit sends each part as a transaction of its own.
-func sendSplit(s ExecSession, d *division, size int) {
+func sendSplit(s Client, d *division, size int) {
 	tx := s.Transaction()
-	t := &split{MergeSession: s, whole: newExecution(s, tx, s), sources: d.sources}
+	t := &split{whole: newExecution(s, tx, s.Session), sources: d.sources}
 	conns := make([]*backend.Conn, len(d.parts)) // chosen first, because sending can end the session
 	for i, part := range d.parts {
 		if conns[i] = s.ConnTo(part.Place); part.isHuge(s) {
@@ -80,12 +79,13 @@ func sendSplit(s ExecSession, d *division, size int) {
 			limitWaits(s, tx, conns[i])
 		}
 	}
-	s.ShowQueued(tx)
+	showQueued(s, tx)
 	t.whole.prepareMessages(true)
 	t.whole.openSlot(size)
 	tx.Raw = nil
-	m := fanout.NewMerge(t, t.whole.slot, execCommand, len(d.parts))
+	m := fanout.NewMerge(s.Session, t.whole.slot, execCommand, len(d.parts))
 	m.Instead = t.reply
+	m.Finish = t.finish
 	for i, part := range d.parts {
 		x := newExecution(s, part, m)
 		x.slot, x.isPart = uint64(i), true
@@ -96,12 +96,9 @@ func sendSplit(s ExecSession, d *division, size int) {
 	}
 }
 
-// Reply implements fanout.MergeSession.
-func (t *split) Reply(seq uint64, b []byte, last bool) {
-	t.MergeSession.Reply(seq, b, false)
-	if last {
-		t.whole.finish(!slices.ContainsFunc(t.parts, func(x *execution) bool { return !x.executed() }))
-	}
+// finish completes the reply to EXEC. The messages are only published if all parts were executed.
+func (t *split) finish() {
+	t.whole.finish(!slices.ContainsFunc(t.parts, func(x *execution) bool { return !x.executed() }))
 }
 
 // reply returns the replies of all parts as one array in the order of the commands, or an error if a part has failed.

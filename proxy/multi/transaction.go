@@ -19,6 +19,7 @@ import (
 // Transaction has the state of a client's transaction. It exists from the client's MULTI or first WATCH until EXEC. On
 // EXEC, Ringmain sends all queued commands in one piece, so that no commands of other clients come between them on a
 // shared connection. The session only needs a dedicated connection if it watches keys, or if the transaction is large.
+// It implements session.Transaction.
 type Transaction struct {
 	InMulti bool // the client has sent MULTI, so its commands are queued
 	Aborted bool // a command was refused, so EXEC will fail
@@ -33,7 +34,7 @@ type Transaction struct {
 	Dedicated   *backend.Dedicated
 	Tracks      bool
 	LockWatch   *quorumkeys.LockWatch // set if the client watches a lock; it cannot watch other keys at the same time
-	QuorumKeys  *quorumkeys.Pattern   // if the transaction is a single command on quorum keys: the pattern that these keys match
+	QuorumKeys  *session.QuorumKeys   // if the transaction is a single command on quorum keys: the pattern that these keys match
 	ConnChanged bool                  // the client has changed the protocol or database of the dedicated connection with HELLO or SELECT
 	WatchLost   bool                  // the connection with the watched keys was lost, so they may have changed
 	Asked       *askedWatch           // set if an ASK redirect sent the WATCH to another node of a Redis Cluster
@@ -46,7 +47,7 @@ type Transaction struct {
 	Slow        bool              // a command can take as long as timeouts.slow
 	Writes      bool              // a command can write
 	Scripts     []*scripts.Script // the scripts that the server must have
-	// Unproven is set if it is in the guards.Plan of a script.
+	// Unproven is set if it is in the scripts.Plan of a script.
 	Unproven bool
 	// Settings has the servers' settings, if a queued command such as CONFIG GET needs them.
 	Settings *local.Settings
@@ -67,7 +68,7 @@ type Queued struct {
 	deferred *deferredPublish // set if Ringmain publishes the message itself, after EXEC
 }
 
-// scriptNeeds is what a transaction keeps of a guards.Plan.
+// scriptNeeds is what a transaction keeps of a scripts.Plan.
 type scriptNeeds struct {
 	scripts  [2]*scripts.Script // can be nil
 	unproven bool
@@ -100,17 +101,15 @@ func (tx *Transaction) Abort() {
 	}
 }
 
-// Bytes returns roughly how much memory the transaction takes, in bytes. tx may be nil.
-func (tx *Transaction) Bytes() int {
-	if tx == nil {
-		return 0
-	}
-	return tx.Size
-}
+// MayWrite implements session.Transaction.
+func (tx *Transaction) MayWrite() bool { return tx.Writes }
 
-// Commands returns the number of queued commands, or -1 if the client has not sent MULTI. tx may be nil.
+// Bytes returns roughly how much memory the transaction takes, in bytes.
+func (tx *Transaction) Bytes() int { return tx.Size }
+
+// Commands returns the number of queued commands, or -1 if the client has not sent MULTI.
 func (tx *Transaction) Commands() int {
-	if tx == nil || !tx.InMulti {
+	if !tx.InMulti {
 		return -1
 	}
 	return len(tx.Queued)

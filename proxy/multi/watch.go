@@ -17,7 +17,7 @@ import (
 var requestUnwatch = resp.AppendCommand(nil, "UNWATCH")
 
 // watchKeys executes WATCH on a dedicated connection.
-func watchKeys(s Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
+func watchKeys(s Client, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	if s.Transaction().Queueing() {
 		s.Fail("ERR WATCH inside MULTI is not allowed")
 		return true
@@ -43,12 +43,12 @@ func watchKeys(s Session, cmd *command.Command, r *resp.Request, size int) (done
 }
 
 // watchAt sends a WATCH whose keys are at the given place.
-func watchAt(s Session, place router.Place, cmd *command.Command, r *resp.Request, size int) (done bool) {
+func watchAt(s Client, place router.Place, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	if !s.CaughtUp() { // the client's earlier commands may be pending on other connections
 		return false
 	}
 	if s.Transaction() == nil {
-		s.SetTransaction(&Transaction{})
+		s.SetTx(&Transaction{})
 	}
 	tx := s.Transaction()
 	// If an ASK redirect sent the first WATCH to another node, it is possible that this node does not have the keys of
@@ -70,7 +70,7 @@ func watchAt(s Session, place router.Place, cmd *command.Command, r *resp.Reques
 	s.Suspend()
 	to.conn = tx.Dedicated
 	raw := s.RawRequest(r)
-	s.Tracking().SendCaching(to.conn.Conn())
+	s.SendCaching(to.conn.Conn())
 	to.conn.Conn().Send(to, s.OpenSlot(size), raw, cmd.MayWrite(), cmd.Slow)
 	return true
 }
@@ -78,7 +78,7 @@ func watchAt(s Session, place router.Place, cmd *command.Command, r *resp.Reques
 // connectForWatch sets tx.Dedicated, the connection on which a server watches keys. If no connection is available,
 // tx.Dedicated stays nil. In this case, done is true if WATCH has been answered with an error, and false if WATCH has
 // to wait.
-func connectForWatch(s Session, place router.Place) (done bool) {
+func connectForWatch(s Client, place router.Place) (done bool) {
 	tx := s.Transaction()
 	d, tracks, done := s.Conns().Reserve(place)
 	switch {
@@ -92,7 +92,7 @@ func connectForWatch(s Session, place router.Place) (done bool) {
 
 // watchRequest receives the reply to WATCH, and passes it on to the session.
 type watchRequest struct {
-	s    Session
+	s    Client
 	conn *backend.Dedicated
 	text []byte // the first WATCH of a transaction in a Redis Cluster, which is sent again after a redirect; otherwise nil
 }
@@ -152,6 +152,14 @@ func (tx *Transaction) WatchesOn(conn *backend.Conn) bool {
 	return tx != nil && tx.Dedicated != nil && tx.Dedicated.Conn() == conn
 }
 
+// OwnConn implements session.Transaction.
+func (tx *Transaction) OwnConn() *backend.Dedicated {
+	if tx.Tracks {
+		return nil
+	}
+	return tx.Dedicated
+}
+
 // ShareConn returns the connection on which keys are watched at p, or nil. From now on, the session also uses it for
 // CLIENT TRACKING, so that the server tracks the keys that EXEC reads. tx may be nil.
 func (tx *Transaction) ShareConn(p router.Place) *backend.Dedicated {
@@ -171,12 +179,12 @@ func (tx *Transaction) Lost(d *backend.Dedicated) {
 }
 
 // ProtocolChanged is called after HELLO. tx may be nil.
-func (tx *Transaction) ProtocolChanged(s Session) {
+func (tx *Transaction) ProtocolChanged(s Client) {
 	tx.updateWatchConn(s, resp.AppendCommand(nil, "HELLO", strconv.Itoa(s.Client().Protocol)))
 }
 
 // DatabaseChanged is called after SELECT. tx may be nil.
-func (tx *Transaction) DatabaseChanged(s Session) {
+func (tx *Transaction) DatabaseChanged(s Client) {
 	if tx != nil && tx.Dedicated != nil && tx.Place.Rerouted {
 		tx.loseWatched(s) // SELECT would make this connection leave the refuge, where the watched keys are
 	}
@@ -187,7 +195,7 @@ func (tx *Transaction) DatabaseChanged(s Session) {
 // server watches them. After the transaction, this connection is closed, because other sessions cannot use it any more.
 // If the client also uses the connection for CLIENT TRACKING, updateWatchConn sends nothing, because tracking.State
 // changes or replaces the connection.
-func (tx *Transaction) updateWatchConn(s Session, request []byte) {
+func (tx *Transaction) updateWatchConn(s Client, request []byte) {
 	if tx != nil && tx.Dedicated != nil && !tx.Tracks {
 		tx.ConnChanged = true
 		s.Conns().Setup(tx.Dedicated, request, false)

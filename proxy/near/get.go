@@ -5,7 +5,7 @@ import (
 	"ringmain/router"
 )
 
-// Session is what a GET needs from a client's session. The methods without a comment are those of package session.
+// Session is what a GET needs from a client's session. The methods without a comment are those of session.Session.
 type Session interface {
 	Admits(p router.Place, size int) bool
 	SharedConn(p router.Place) *backend.Conn

@@ -8,28 +8,23 @@ import (
 	"ringmain/proxy/servers"
 )
 
-// Session is what Record needs from a client's session.
-type Session interface {
-	Client() *local.Client
-	RemoteAddr() string
-	Servers() *servers.Set
-}
-
 // SlowLog records the commands of one event loop. Only this loop may use it, after a call of Use.
 type SlowLog struct {
 	Limit
 	Samples Sampler
 
-	local  *local.Answers
-	traces *TraceQueue
+	local   *local.Answers
+	servers *servers.Set
+	traces  *TraceQueue
 	// latestError is the first word of the latest error reply, and latestErrorSize is the size of the first piece of this
 	// reply in bytes.
 	latestError     []byte
 	latestErrorSize int
 }
 
-// Use sets where commands are recorded. queue is nil if no commands are traced.
-func (l *SlowLog) Use(answers *local.Answers, queue *TraceQueue) {
+// Use sets where commands are recorded. queue is nil if no commands are traced. set has the servers of the loop.
+func (l *SlowLog) Use(answers *local.Answers, queue *TraceQueue, set *servers.Set) {
+	l.servers = set
 	l.local, l.traces = answers, queue
 	l.Samples.Use(queue)
 }
@@ -50,16 +45,18 @@ func (l *SlowLog) ErrorOf(size int) []byte {
 
 // Outcome describes a reply whose last piece has just arrived.
 type Outcome struct {
-	Took   time.Duration // how long the command took
-	Delays local.Delays
-	Failed bool
-	Err    []byte // the first word of an error reply, or nil if it is not known
+	Address string        // of the client
+	Name    string        // of the client
+	Took    time.Duration // how long the command took
+	Delays  local.Delays
+	Failed  bool
+	Err     []byte // the first word of an error reply, or nil if it is not known
 }
 
 // Record is called when the reply to a command is complete. It can add the command to the slow log and to the traces,
 // but not if the command can block: such a command waits, but is not slow. slow is set if the command took long enough
 // for the slow log. sample is set if the Sampler has chosen the command for the traces.
-func (l *SlowLog) Record(s Session, n *Note, o Outcome, slow, sample bool) {
+func (l *SlowLog) Record(n *Note, o Outcome, slow, sample bool) {
 	var a NoteArgs
 	n.Read(&a)
 	cmd := command.Lookup(a.Args)
@@ -68,7 +65,7 @@ func (l *SlowLog) Record(s Session, n *Note, o Outcome, slow, sample bool) {
 	}
 	args, length := local.Redacted(cmd, a.Args), func(i int) int { return a.Lengths[i] }
 	e := local.Execution{Command: cmd, Args: local.Shortened(args, a.Count, length), Ended: l.local.Now(), Took: o.Took,
-		Client: s.RemoteAddr(), Name: s.Client().Name, Delays: o.Delays}
+		Client: o.Address, Name: o.Name, Delays: o.Delays}
 	slow = slow && l.local.Records.Log(&e)
 	if t := l.traces; t == nil || !sample && !(slow && t.Slow) {
 		return
@@ -79,7 +76,7 @@ func (l *SlowLog) Record(s Session, n *Note, o Outcome, slow, sample bool) {
 		traced.Key = local.Shortened(args[i:i+1], 1, func(int) int { return length(i) })[0]
 	}
 	if e.Server != "" {
-		traced.Address = s.Servers().Latest().Server.Address()
+		traced.Address = l.servers.Latest().Server.Address()
 	}
 	l.traces.Add(traced)
 }

@@ -85,7 +85,7 @@ func (e *expiry) cost() int { return len(e.message) + len(e.key) + expiryCost }
 func (x *expiries) add(s *subscriber, n *notification, raw []byte, passed bool) {
 	l := x.pool.l
 	e := &expiry{all: x, message: string(raw), key: bytes.Clone(n.key), database: n.database, from: s, passed: passed}
-	e.since = l.loop.Elapsed()
+	e.since = l.core.Events.Elapsed()
 	if !passed {
 		e.twin = x.pool.subscriberOf(s.owners(), n.key)
 	}
@@ -93,7 +93,7 @@ func (x *expiries) add(s *subscriber, n *notification, raw []byte, passed bool) 
 		e.fields = true
 		e.due = e.since + fieldLag
 	}
-	if x.bytes+e.cost() > l.owner.MemoryLimit()/expiryShare {
+	if x.bytes+e.cost() > l.core.Memory.Limit()/expiryShare {
 		x.pool.disconnect(tooManyExpiries, getsNotifications)
 		return
 	}
@@ -117,7 +117,7 @@ func (x *expiries) forget(e *expiry) {
 func (x *expiries) reviewLater(e *expiry) {
 	x.queue = append(x.queue, e)
 	if x.timer == nil {
-		x.timer = x.pool.l.loop.After(reviewInterval, func() {
+		x.timer = x.pool.l.core.Events.After(reviewInterval, func() {
 			x.timer = nil
 			x.review()
 		})
@@ -136,7 +136,7 @@ func (x *expiries) review() {
 	for _, e := range queue {
 		switch {
 		case !x.has(e):
-		case p.parked || p.l.loop.Elapsed() < e.due || switching && (e.passed || e.fields):
+		case p.parked || p.l.core.Events.Elapsed() < e.due || switching && (e.passed || e.fields):
 			x.reviewLater(e)
 		default:
 			e.look()
@@ -150,12 +150,12 @@ func (e *expiry) look() {
 	if e.twin == nil {
 		e.twin = p.subscriberOf(p.snapshot, e.key)
 	}
-	if e.fields || e.twin == e.from || !slices.Contains(p.subscribers, e.twin) || p.l.loop.Elapsed()-e.since > maxLook {
+	if e.fields || e.twin == e.from || !slices.Contains(p.subscribers, e.twin) || p.l.core.Events.Elapsed()-e.since > maxLook {
 		e.all.forget(e)
 		return
 	}
 	request := resp.AppendCommand(nil, []byte("PTTL"), e.key)
-	p.l.servers.Server(e.twin.index).Conn(2, e.database).Send(e, 0, request, false, false)
+	p.l.core.Servers.Server(e.twin.index).Conn(2, e.database).Send(e, 0, request, false, false)
 }
 
 // subscriberOf returns the subscriber of a key's owner, or nil.
@@ -176,7 +176,7 @@ func (e *expiry) Reply(_ uint64, b []byte, last bool) {
 	}
 	x := e.all
 	if ttl, ok := resp.Integer(b); ok && !e.passed && ttl >= 0 && ttl <= twinLag.Milliseconds() {
-		e.due = x.pool.l.loop.Elapsed() + time.Duration(ttl)*time.Millisecond
+		e.due = x.pool.l.core.Events.Elapsed() + time.Duration(ttl)*time.Millisecond
 		x.reviewLater(e)
 		return
 	}
@@ -185,6 +185,6 @@ func (e *expiry) Reply(_ uint64, b []byte, last bool) {
 
 // Failed implements backend.Receiver.
 func (e *expiry) Failed(uint64, *backend.Failure) {
-	e.due = e.all.pool.l.loop.Elapsed() + subscriptionRetry
+	e.due = e.all.pool.l.core.Events.Elapsed() + subscriptionRetry
 	e.all.reviewLater(e)
 }

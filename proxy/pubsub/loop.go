@@ -1,40 +1,27 @@
 package pubsub
 
 import (
-	"log/slog"
 	"slices"
-	"time"
 
-	"ringmain/internal/ioloop"
-	"ringmain/proxy/servers"
+	"ringmain/proxy/session"
 	"ringmain/router"
 )
-
-// Owner has the settings of a Loop, which a reload can change.
-type Owner interface {
-	Logger() *slog.Logger
-	// Counts returns the numbers of subscriptions of all loops.
-	Counts() *Counts
-	// RequestLimit returns limits.request, and MemoryLimit limits.memory, in bytes.
-	RequestLimit() int
-	MemoryLimit() int
-	// RequestTimeout returns timeouts.request for the server with this number.
-	RequestTimeout(server int32) time.Duration
-}
 
 // Loop has the subscriptions of a loop's clients, and the connections on which the loop subscribes on the
 // servers.
 type Loop struct {
-	owner   Owner
-	loop    ioloop.Loop
-	servers *servers.Set
-	pools   []*pool // those in which clients have subscribed
+	core   *session.Loop
+	counts *Counts // of all loops
+	pools  []*pool // those in which clients have subscribed
 }
 
 // NewLoop returns the state of an event loop without subscriptions.
-func NewLoop(owner Owner, loop ioloop.Loop, set *servers.Set) Loop {
-	return Loop{owner: owner, loop: loop, servers: set}
+func NewLoop(core *session.Loop, peers *session.Peers) Loop {
+	return Loop{core: core, counts: session.Shared[Counts](peers)}
 }
+
+// Counts returns the numbers of subscriptions of all loops.
+func (l *Loop) Counts() *Counts { return l.counts }
 
 // pool returns the subscriptions in the pool whose first server has this number, or nil.
 func (l *Loop) pool(first int32) *pool {

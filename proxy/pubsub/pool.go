@@ -39,8 +39,8 @@ const minMessageLimit = 1 << 20
 
 // newPool returns a pool without servers.
 func (l *Loop) newPool(places router.PoolPlaces) *pool {
-	p := &pool{l: l, name: places.Pool, first: places.First, group: NewGroup(l.owner.Counts(), places.First)}
-	p.snapshot = l.servers.Snapshot()
+	p := &pool{l: l, name: places.Pool, first: places.First, group: NewGroup(l.counts, places.First)}
+	p.snapshot = l.core.Servers.Snapshot()
 	p.scope, _ = p.snapshot.ScopeOf(places.Pool)
 	p.expiries.pool = p
 	if p.snapshot.IsCluster(p.first) {
@@ -51,7 +51,7 @@ func (l *Loop) newPool(places router.PoolPlaces) *pool {
 
 // span returns how many server slots of the pool need a subscriber: all up to the last one with a server, even one without keys.
 func (p *pool) span() int {
-	snapshot := p.l.servers.Snapshot()
+	snapshot := p.l.core.Servers.Snapshot()
 	n := snapshot.AllPlaces(p.scope).Span
 	for n > 1 && !snapshot.Has(p.first+int32(n)-1) {
 		n--
@@ -73,12 +73,12 @@ func (p *pool) addSubscribers() {
 
 // update follows a change of the pool's servers, or of the places of its keys.
 func (p *pool) update() {
-	keeping := p.l.servers.Keeping(p.first)
+	keeping := p.l.core.Servers.Keeping(p.first)
 	if p.ended || p.parked && p.awaitsPlan && !keeping.Managed {
 		return
 	}
 	before, was := p.snapshot, p.keeping
-	p.snapshot = p.l.servers.Snapshot()
+	p.snapshot = p.l.core.Servers.Snapshot()
 	p.keeping = keeping
 	if p.parked {
 		p.adopt(was)
@@ -128,12 +128,12 @@ func (p *pool) notifies(t *Topic) bool {
 func (p *pool) disconnect(reason string, chosen func(*Topic) bool) {
 	clients := 0
 	for _, receiver := range p.group.GiveUp(chosen) {
-		if s, ok := receiver.(Session); ok && s.MissMessages() {
+		if s, ok := receiver.(Caller); ok && s.MissMessages() {
 			clients++
 		}
 	}
 	if clients > 0 {
-		p.l.owner.Logger().Warn("subscribers disconnected: they may have missed messages", "pool", p.name, "clients", clients,
+		p.l.core.Log.Warn("subscribers disconnected: they may have missed messages", "pool", p.name, "clients", clients,
 			"cause", reason)
 	}
 }
@@ -145,10 +145,10 @@ type shards struct{ p *pool }
 
 // HashSlot implements Shards.
 func (s shards) HashSlot(channel []byte) int {
-	return int(s.p.l.servers.Snapshot().ChannelPlace(s.p.first, channel).HashSlot) - 1 // Place.HashSlot is the hash slot plus one
+	return int(s.p.l.core.Servers.Snapshot().ChannelPlace(s.p.first, channel).HashSlot) - 1 // Place.HashSlot is the hash slot plus one
 }
 
 // Owner implements Shards.
 func (s shards) Owner(hashSlot int) int {
-	return int(s.p.l.servers.Snapshot().HashSlotOwner(s.p.first, hashSlot) - s.p.first)
+	return int(s.p.l.core.Servers.Snapshot().HashSlotOwner(s.p.first, hashSlot) - s.p.first)
 }

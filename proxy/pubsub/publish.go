@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/cluster"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
@@ -16,7 +17,7 @@ var spublishID = command.ByName([]byte("spublish")).ID()
 // PlaceFor returns the place for a PUBLISH or SPUBLISH, and the Edit for its reply. This can be any server of the pool,
 // because each Ringmain process subscribes to its clients' channels on all servers. But all messages of a channel must
 // go to the same server to stay in order.
-func PlaceFor(s Session, cmd *command.Command, channel []byte) (router.Place, session.Edit) {
+func PlaceFor(s Caller, cmd *command.Command, channel []byte) (router.Place, session.Edit) {
 	return publishPlace(s, newPublishRequest(s, cmd, channel))
 }
 
@@ -24,7 +25,7 @@ func PlaceFor(s Session, cmd *command.Command, channel []byte) (router.Place, se
 // reply. The channel's hash selects the server. If this server is down, the message goes to the next one that is up.
 // Sometimes, a subscriber gets no messages from a server, for example because its loop has lost the connection for
 // subscriptions to this server. So publishPlace prefers a server from which all subscribers get the message.
-func publishPlace(s Session, p *publishRequest) (place router.Place, edit session.Edit) {
+func publishPlace(s Caller, p *publishRequest) (place router.Place, edit session.Edit) {
 	p.updatePool(s)
 	if p.sharded {
 		return shardPlace(s, p)
@@ -39,7 +40,7 @@ func publishPlace(s Session, p *publishRequest) (place router.Place, edit sessio
 			continue
 		}
 		if !everSubscribed {
-			return next, s.Channels().editUncounted
+			return next, s.loop.editUncounted
 		}
 		m := p.publishing(next)
 		if chosen == nil && !p.urgent && s.Servers().Server(next.Server).Held() {
@@ -54,7 +55,7 @@ func publishPlace(s Session, p *publishRequest) (place router.Place, edit sessio
 		}
 	}
 	if chosen == nil {
-		return places.Place(first), s.Channels().editUncounted
+		return places.Place(first), s.loop.editUncounted
 	}
 	chosen.Sent()
 	return place, receiversEdit(chosen)
@@ -75,9 +76,9 @@ type publishRequest struct {
 // shardPlace selects the place for a message on a shard channel of a Redis Cluster. It also returns a function that
 // corrects the reply. The message goes to the owner of the channel's hash slot. If the hash slot moves before the reply
 // arrives, the client gets the reply 0, because Ringmain does not know who has received the message.
-func shardPlace(s Session, p *publishRequest) (place router.Place, edit session.Edit) {
+func shardPlace(s Caller, p *publishRequest) (place router.Place, edit session.Edit) {
 	place = s.Servers().Snapshot().ChannelPlace(p.pool, p.channel)
-	counted := s.Channels().editUncounted
+	counted := s.loop.editUncounted
 	if p.counts.Used() {
 		publishing := p.publishing(place)
 		publishing.Sent()
@@ -92,8 +93,8 @@ func shardPlace(s Session, p *publishRequest) (place router.Place, edit session.
 }
 
 // newPublishRequest returns the publishRequest for a command. It does not copy channel.
-func newPublishRequest(s Session, cmd *command.Command, channel []byte) *publishRequest {
-	p := &publishRequest{counts: s.Channels().owner.Counts(), channel: channel}
+func newPublishRequest(s Caller, cmd *command.Command, channel []byte) *publishRequest {
+	p := &publishRequest{counts: s.loop.counts, channel: channel}
 	if cmd.ID() == spublishID {
 		p.kind = Shard
 	}
@@ -102,7 +103,7 @@ func newPublishRequest(s Session, cmd *command.Command, channel []byte) *publish
 
 // updatePool determines the pool in which the message is published. It must be called just before the message is sent: while
 // a transaction is queued, a reload can replace the pool or select another one.
-func (p *publishRequest) updatePool(s Session) {
+func (p *publishRequest) updatePool(s Caller) {
 	p.pool = poolOf(s).First
 	p.sharded = p.kind == Shard && s.Servers().Snapshot().IsCluster(p.pool)
 }
@@ -128,21 +129,22 @@ func receiversEdit(m *Publishing) session.Edit {
 
 // deliversFrom reports whether subscribers get a message if Ringmain publishes it at p. This is only the case if p is
 // in the pool in which Ringmain subscribes for the clients of this listener.
-func deliversFrom(s Session, p router.Place) bool {
+func deliversFrom(s Caller, p router.Place) bool {
 	places := poolOf(s)
 	return p.Server >= places.First && p.Server < places.First+int32(places.Span)
 }
 
 // Queued is a PUBLISH or SPUBLISH in a transaction. It implements multi.Message.
 type Queued struct {
-	s       Session
-	cmd     *command.Command
-	request *publishRequest
+	s         Caller
+	redirects *cluster.Client
+	cmd       *command.Command
+	request   *publishRequest
 }
 
 // NewQueued returns a PUBLISH or SPUBLISH for a transaction. It keeps channel.
-func NewQueued(s Session, cmd *command.Command, channel []byte) *Queued {
-	return &Queued{s, cmd, newPublishRequest(s, cmd, channel)}
+func NewQueued(s Caller, redirects *cluster.Client, cmd *command.Command, channel []byte) *Queued {
+	return &Queued{s, redirects, cmd, newPublishRequest(s, cmd, channel)}
 }
 
 // Prepare implements multi.Message.
@@ -164,7 +166,7 @@ func (m *Queued) Place() (router.Place, session.Edit) {
 // Send implements multi.Message.
 func (m *Queued) Send(p router.Place, request []byte, to backend.Receiver) {
 	if p.HashSlot != 0 {
-		to = m.s.Redirects().Follow(to, p, m.cmd, request)
+		to = m.redirects.Follow(to, p, m.cmd, request)
 	}
 	m.s.SharedConn(p).Send(to, 0, request, true, false)
 }
@@ -175,7 +177,7 @@ var replyZero = []byte(":0\r\n")
 // leaves the server's number of receivers unchanged. But if a client has subscribed since then, the server may have
 // counted Ringmain's subscription for this client. In this case, the result is 0, which is never too high.
 func (l *Loop) editUncounted(reply []byte) []byte {
-	if _, ok := resp.Integer(reply); ok && l.owner.Counts().Used() {
+	if _, ok := resp.Integer(reply); ok && l.counts.Used() {
 		return replyZero
 	}
 	return reply

@@ -1,8 +1,9 @@
-// Package pubsub manages subscriptions. A Group has the subscriptions of one event loop (loop for short) in one pool. The
-// Group subscribes to a channel only once on each server of the pool, even if many clients of the loop need this channel.
-// Counts has the number of subscriptions of all loops.
+// Package pubsub executes the commands that subscribe, publish and count subscriptions.
 //
-// The package does no I/O: requests and messages are passed through interfaces.
+// A Group has the subscriptions of one event loop (loop for short) in one pool. The Group subscribes to a channel only once on each
+// server of the pool, even if many clients of the loop need this channel. Counts has the number of subscriptions of all loops. These
+// two only keep the books: requests and messages are passed through interfaces. A Loop has the groups of a loop, with their
+// connections to the servers, and a Caller executes the commands of a session.
 package pubsub
 
 import "ringmain/internal/command"

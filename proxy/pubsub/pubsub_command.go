@@ -10,7 +10,6 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/locate"
-	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -22,23 +21,23 @@ var (
 )
 
 // Count executes the subcommands of PUBSUB that list or count subscriptions.
-func Count(s Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
+func Count(s Caller, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	pool, places := subscriptionPlaces(s, cmd)
 	place := func(i int) router.Place { return places[i] }
 	switch {
 	case len(places) == 0:
-		fanout.FailNoServers(s, pool)
+		fanout.FailNoServers(s.Session, pool)
 		return true
-	case !session.AdmitsAll(s, len(places), place, size):
+	case !s.AdmitsAll(len(places), place, size):
 		return false
-	case session.FailIfDown(s, len(places), place):
+	case s.FailIfDown(len(places), place):
 		return true
 	case cmd.ID() == numsubID || cmd.ID() == shardNumsubID:
 		countSubscribers(s, cmd, r.Args[2:], size)
 		return true
 	}
-	m := fanout.NewParts(s, s.OpenSlot(size), cmd, pool, len(places), place)
-	m.Complete = func(how *fanout.Command) { s.Channels().describeSubscriptions(how, pool.First) }
+	m := fanout.NewParts(s.Session, s.OpenSlot(size), cmd, pool, len(places), place)
+	m.Complete = func(how *fanout.Command) { s.loop.describeSubscriptions(how, pool.First) }
 	m.Send(func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, r.Args...) })
 	return true
 }
@@ -46,7 +45,7 @@ func Count(s Session, cmd *command.Command, r *resp.Request, size int) (done boo
 // subscriptionPlaces returns the places that are asked for a PUBSUB command. Each server knows the subscriptions of all
 // proxies, so those that are down are left out, unless all are down. In a Redis Cluster, only one node knows a shard
 // channel, so none is left out.
-func subscriptionPlaces(s Session, cmd *command.Command) (pool router.PoolPlaces, places []router.Place) {
+func subscriptionPlaces(s Caller, cmd *command.Command) (pool router.PoolPlaces, places []router.Place) {
 	pool = s.Servers().Snapshot().UsedPlaces(s.ListenerScope(), true)
 	for i := range pool.Count {
 		places = append(places, pool.Place(i))
@@ -58,7 +57,7 @@ func subscriptionPlaces(s Session, cmd *command.Command) (pool router.PoolPlaces
 	return pool, up
 }
 
-func needsAllNodes(s Session, cmd *command.Command, pool int32) bool {
+func needsAllNodes(s Caller, cmd *command.Command, pool int32) bool {
 	return (cmd.ID() == shardNumsubID || cmd.ID() == shardChannelsID) && s.Servers().Snapshot().IsCluster(pool)
 }
 
@@ -66,7 +65,7 @@ func needsAllNodes(s Session, cmd *command.Command, pool int32) bool {
 // the pool's first server.
 func (l *Loop) describeSubscriptions(w *fanout.Command, first int32) {
 	if w.Kind == fanout.Patterns {
-		w.ClientPatterns, w.OwnPatterns = l.owner.Counts().Patterns(first)
+		w.ClientPatterns, w.OwnPatterns = l.counts.Patterns(first)
 		return
 	}
 	w.OwnsKey = func(_ int, channel []byte) bool { return !locate.IsReserved(channel) }
@@ -75,7 +74,7 @@ func (l *Loop) describeSubscriptions(w *fanout.Command, first int32) {
 // subscriberCount is a pending PUBSUB NUMSUB or SHARDNUMSUB. It takes one Census after another until all channels
 // are counted. It implements backend.Receiver; the sequence number is the index in replies.
 type subscriberCount struct {
-	s     Session
+	s     Caller
 	cmd   *command.Command
 	seq   uint64
 	names [][]byte // those that are not in out yet
@@ -90,12 +89,12 @@ type subscriberCount struct {
 }
 
 // countSubscribers executes PUBSUB NUMSUB and SHARDNUMSUB. It copies names.
-func countSubscribers(s Session, cmd *command.Command, names [][]byte, size int) {
+func countSubscribers(s Caller, cmd *command.Command, names [][]byte, size int) {
 	c := &subscriberCount{s: s, cmd: cmd, seq: s.OpenSlot(size), size: size, out: redcon.AppendArray(nil, 2*len(names))}
 	for _, name := range names {
 		c.names = append(c.names, bytes.Clone(name))
 	}
-	s.Redirects().CountCopy(2 * size)
+	s.CountCopy(2 * size)
 	if c.next(); c.pending > 0 {
 		s.Suspend() // so that a client has only one census at a time
 	}
@@ -171,13 +170,13 @@ func (c *subscriberCount) answered() {
 	}
 	for i, name := range c.batch() {
 		c.out = redcon.AppendBulk(c.out, name)
-		c.out = redcon.AppendInt(c.out, c.census.Subscribers(i, c.s.Channels().owner.Counts(), c.pool))
+		c.out = redcon.AppendInt(c.out, c.census.Subscribers(i, c.s.loop.counts, c.pool))
 	}
 	c.names = c.names[len(c.batch()):]
 	c.next()
 }
 
 func (c *subscriberCount) finish(reply []byte) {
-	c.s.Redirects().CountCopy(-2 * c.size)
+	c.s.CountCopy(-2 * c.size)
 	c.s.Reply(c.seq, reply, true)
 }

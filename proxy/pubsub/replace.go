@@ -54,7 +54,7 @@ func (p *pool) adopt(was servers.Keeping) {
 	var order []*Server
 	for slot := range p.span() {
 		number := p.first + int32(slot)
-		server := p.l.servers.Server(number)
+		server := p.l.core.Servers.Server(number)
 		i := slices.IndexFunc(rest, func(s *subscriber) bool { return s.address != "" && s.address == server.Address() })
 		if i < 0 {
 			next = append(next, p.newSubscriber(number))
@@ -84,7 +84,7 @@ func (p *pool) adopt(was servers.Keeping) {
 
 // moveTo gives a parked connection to the server with this number.
 func (s *subscriber) moveTo(number int32) {
-	server := s.pool.l.servers.Server(number)
+	server := s.pool.l.core.Servers.Server(number)
 	s.conn.HandTo(server)
 	s.parking.Close()
 	s.parking = nil

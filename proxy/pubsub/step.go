@@ -20,9 +20,9 @@ func (l *Loop) Flush(numbers []int32, done func()) {
 		if !s.up || !s.carries {
 			continue
 		}
-		w.add(l.loop, l.owner.RequestTimeout(s.index))
+		w.add(l.core.Events, l.core.Backends[s.index].Request)
 		s.barrier(func(ok bool) {
-			s.flushed = ok && !w.over && l.servers.Server(s.index).Held()
+			s.flushed = ok && !w.over && l.core.Servers.Server(s.index).Held()
 			w.partDone()
 		})
 	}
@@ -46,7 +46,7 @@ func (l *Loop) Listen(numbers []int32, done func()) {
 		done()
 	}
 	for _, s := range awaited {
-		w.add(l.loop, l.owner.RequestTimeout(s.index))
+		w.add(l.core.Events, l.core.Backends[s.index].Request)
 		s.awaited = w
 	}
 	w.partDone()

@@ -48,7 +48,7 @@ func Refusal(client *local.Client, cmd *command.Command) string {
 // pendingChange is a pending command that changes subscriptions. The session executes nothing else until this command
 // has its reply.
 type pendingChange struct {
-	s       Session
+	s       Caller
 	seq     uint64
 	kind    Kind
 	reply   []byte
@@ -58,7 +58,7 @@ type pendingChange struct {
 }
 
 // Subscribe executes the six commands that change subscriptions.
-func Subscribe(s Session, cmd *command.Command, r *resp.Request) (done bool) {
+func Subscribe(s Caller, cmd *command.Command, r *resp.Request) (done bool) {
 	c := subscriptionCommands[cmd.ID()]
 	names := r.Args[1:]
 	if text := checkNames(s, c, names); text != "" {
@@ -78,13 +78,13 @@ func Subscribe(s Session, cmd *command.Command, r *resp.Request) (done bool) {
 	}
 	if !sub.done {
 		s.Suspend()
-		sub.timer = s.Loop().After(subscriptionTimeout(s), change.Expire)
+		sub.timer = s.Loop.After(subscriptionTimeout(s), change.Expire)
 	}
 	return true
 }
 
 // subscriptionTimeout returns how long servers may take to confirm a changed subscription.
-func subscriptionTimeout(s Session) time.Duration {
+func subscriptionTimeout(s Caller) time.Duration {
 	return s.Options(poolOf(s).First).Request
 }
 
@@ -94,7 +94,7 @@ const MemoryShare = 4
 
 // checkNames returns an error if the client must not subscribe to one of these names, or if there are too many
 // subscriptions. Otherwise, it returns "".
-func checkNames(s Session, c subscriptionCommand, names [][]byte) string {
+func checkNames(s Caller, c subscriptionCommand, names [][]byte) string {
 	if !c.subscribe {
 		return ""
 	}
@@ -108,8 +108,8 @@ func checkNames(s Session, c subscriptionCommand, names [][]byte) string {
 		}
 		size += Cost(name)
 	}
-	most := s.Channels().owner.MemoryLimit() / MemoryShare
-	if s.Channels().owner.Counts().Bytes()+size > most || s.Subscriber().Bytes()+size > most/MemoryShare {
+	most := s.loop.core.Memory.Limit() / MemoryShare
+	if s.loop.counts.Bytes()+size > most || s.client().Bytes()+size > most/MemoryShare {
 		return "ERR too many subscriptions for the proxy's memory (limits.memory)"
 	}
 	return ""
@@ -117,10 +117,10 @@ func checkNames(s Session, c subscriptionCommand, names [][]byte) string {
 
 // askServers makes the loop subscribe to names on the servers, unless it already has these subscriptions. When all
 // servers have answered, sub.serversAnswered is called.
-func askServers(s Session, sub *pendingChange, names [][]byte) *Change {
-	g := s.Channels().group(poolOf(s))
-	if s.Subscriber() == nil {
-		s.SetSubscriber(g.NewClient(s))
+func askServers(s Caller, sub *pendingChange, names [][]byte) *Change {
+	g := s.loop.group(poolOf(s))
+	if s.client() == nil {
+		*s.subscriptions = g.NewClient(s)
 	}
 	return g.Subscribe(sub.kind, names, sub.serversAnswered)
 }
@@ -140,21 +140,21 @@ func (sub *pendingChange) serversAnswered(change *Change) {
 		sub.finish()
 		return
 	}
-	change.Finish(s.Subscriber(), func(name string) { sub.confirm(sub.kind.SubscribeCommand(), name) })
-	s.SetAnnouncing(true)
+	change.Finish(s.client(), func(name string) { sub.confirm(sub.kind.SubscribeCommand(), name) })
+	s.Announcing = true
 	change.Announce(sub.finish)
 }
 
 // unsubscribe ends subscriptions of the client at once. The client gets the reply when the servers have confirmed that
 // Ringmain's subscriptions have ended, too. args are the names of the channels or patterns. If args is empty,
 // unsubscribe ends all subscriptions of this kind.
-func unsubscribe(s Session, sub *pendingChange, args [][]byte) *Change {
+func unsubscribe(s Caller, sub *pendingChange, args [][]byte) *Change {
 	var names []string
 	for _, arg := range args {
 		names = append(names, string(arg))
 	}
 	if len(args) == 0 {
-		names = s.Subscriber().Names(sub.kind)
+		names = s.client().Names(sub.kind)
 	}
 	word := sub.kind.UnsubscribeCommand()
 	if len(names) == 0 {
@@ -162,7 +162,7 @@ func unsubscribe(s Session, sub *pendingChange, args [][]byte) *Change {
 		sub.reply = resp.AppendNull(sub.reply, s.Client().Protocol)
 		sub.appendCount()
 	}
-	return s.Subscriber().Unsubscribe(sub.kind, names, func(name string) { sub.confirm(word, name) }, sub.finish)
+	return s.client().Unsubscribe(sub.kind, names, func(name string) { sub.confirm(word, name) }, sub.finish)
 }
 
 // confirm appends the confirmation for one channel or pattern to the reply. word is the name of the command.
@@ -178,26 +178,26 @@ func (sub *pendingChange) appendHeader(word string) {
 }
 
 func (sub *pendingChange) appendCount() {
-	sub.reply = redcon.AppendInt(sub.reply, int64(sub.s.Subscriber().ReplyCount(sub.kind)))
+	sub.reply = redcon.AppendInt(sub.reply, int64(sub.s.client().ReplyCount(sub.kind)))
 }
 
 // finish sends the reply.
 func (sub *pendingChange) finish() {
 	sub.done = true
-	sub.s.SetAnnouncing(false)
+	sub.s.Announcing = false
 	if sub.timer != nil {
 		sub.timer.Stop()
 	}
 	if s := sub.s; !s.Gone() {
-		s.Client().Subscribed = s.Subscriber().Subscribed()
+		s.Client().Subscribed = s.client().Subscribed()
 		s.Reply(sub.seq, sub.reply, true)
 	}
 }
 
 // Drop ends all subscriptions of a client that has disconnected.
-func Drop(s Session) {
-	if s.Subscriber() != nil {
-		s.Subscriber().Close()
+func Drop(s Caller) {
+	if s.client() != nil {
+		s.client().Close()
 		s.Client().Subscribed = false
 	}
 }
@@ -205,14 +205,14 @@ func Drop(s Session) {
 // Reset ends all subscriptions of the client, for RESET. The session executes nothing more until the
 // servers have confirmed that Ringmain's subscriptions have ended, too. Otherwise, the reply to the next PUBLISH might
 // still count these subscriptions.
-func Reset(s Session) {
+func Reset(s Caller) {
 	if !s.Client().Subscribed {
 		return
 	}
 	s.Client().Subscribed = false
 	var timer ioloop.Timer
 	confirmed := false // can already be true when UnsubscribeAll returns
-	change := s.Subscriber().UnsubscribeAll(func() {
+	change := s.client().UnsubscribeAll(func() {
 		if confirmed = true; timer != nil {
 			timer.Stop()
 			s.Resume()
@@ -220,25 +220,25 @@ func Reset(s Session) {
 	})
 	if !confirmed {
 		s.Suspend()
-		timer = s.Loop().After(subscriptionTimeout(s), change.Expire)
+		timer = s.Loop.After(subscriptionTimeout(s), change.Expire)
 	}
 }
 
 // MustMove reports whether the client's subscriptions are in another pool than the one that it uses now, or in an earlier
 // version of that pool.
-func MustMove(s Session) bool {
-	if s.Subscriber() == nil {
+func MustMove(s Caller) bool {
+	if s.client() == nil {
 		return false
 	}
-	p := s.Channels().pool(poolOf(s).First)
-	return p == nil || !s.Subscriber().In(p.group)
+	p := s.loop.pool(poolOf(s).First)
+	return p == nil || !s.client().In(p.group)
 }
 
 // Move moves the subscriptions if MustMove is true. No command that changes them may be pending.
-func Move(s Session) {
-	if s.Subscriber().Subscribed() {
-		s.SetSubscriber(s.Subscriber().MoveTo(s.Channels().group(poolOf(s))))
+func Move(s Caller) {
+	if s.client().Subscribed() {
+		*s.subscriptions = s.client().MoveTo(s.loop.group(poolOf(s)))
 	} else {
-		s.SetSubscriber(nil)
+		*s.subscriptions = nil
 	}
 }

@@ -40,13 +40,13 @@ type subscriber struct {
 // newSubscriber adds the server with this number to the group. The caller must call open.
 func (p *pool) newSubscriber(number int32) *subscriber {
 	s := &subscriber{pool: p, index: number}
-	s.server = p.group.AddServer(s, p.l.servers.Snapshot().Servers[number].Name)
+	s.server = p.group.AddServer(s, p.l.core.Servers.Snapshot().Servers[number].Name)
 	return s
 }
 
 func (s *subscriber) open() {
 	l := s.pool.l
-	s.conn = l.servers.Server(s.index).PubSub(s, max(minMessageLimit, l.owner.RequestLimit()))
+	s.conn = l.core.Servers.Server(s.index).PubSub(s, max(minMessageLimit, l.core.Limits.Request.Request))
 }
 
 // close ends the subscriptions on a server that no client needs any more.
@@ -66,7 +66,7 @@ func (s *subscriber) close() {
 // sent it commands for a while.
 func (s *subscriber) followUse(isHome, rested bool) {
 	p := s.pool
-	address := p.l.servers.Server(s.index).Address()
+	address := p.l.core.Servers.Server(s.index).Address()
 	if address != s.address {
 		s.address = address
 		s.displaced = s.up && s.flushed
@@ -179,10 +179,10 @@ func (s *subscriber) Reply(_ uint64, b []byte, _ bool) {
 	s.retryLater()
 	switch server := s.pool.snapshot.Servers[s.index]; {
 	case !untallied && s.server.Untallied():
-		s.pool.l.owner.Logger().Warn("server refuses the proxy's own channels, so PUBSUB NUMSUB misses clients of other proxies: "+
+		s.pool.l.core.Log.Warn("server refuses the proxy's own channels, so PUBSUB NUMSUB misses clients of other proxies: "+
 			"permit &"+locate.Reserved+"* in its ACL", "pool", server.Pool, "node", server.Name, "reply", string(text))
 	case !s.refused:
-		s.pool.l.owner.Logger().Warn("server refuses a subscription", "pool", server.Pool, "node", server.Name, "reply", string(text))
+		s.pool.l.core.Log.Warn("server refuses a subscription", "pool", server.Pool, "node", server.Name, "reply", string(text))
 	}
 	s.refused = true
 }
@@ -203,13 +203,13 @@ func (s *subscriber) Failed(_ uint64, f *backend.Failure) {
 		return
 	}
 	s.server.Redirected()
-	cluster.Learn(s.pool.l.servers, s.index, f.Redirect)
+	cluster.Learn(&s.pool.l.core.Servers, s.index, f.Redirect)
 	s.retryLater()
 }
 
 func (s *subscriber) retryLater() {
 	if s.retry == nil {
-		s.retry = s.pool.l.loop.After(subscriptionRetry, func() {
+		s.retry = s.pool.l.core.Events.After(subscriptionRetry, func() {
 			s.retry = nil
 			s.server.Retry()
 			s.pool.group.Moved(AllHashSlots)

@@ -141,7 +141,7 @@ func (p *pool) isSwitching() bool {
 		return false
 	}
 	for _, s := range p.subscribers {
-		if s.crossing || s.next != nil || s.carries && p.l.servers.Server(s.index).Held() {
+		if s.crossing || s.next != nil || s.carries && p.l.core.Servers.Server(s.index).Held() {
 			return true
 		}
 	}

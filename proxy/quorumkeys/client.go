@@ -1,3 +1,5 @@
+// Package quorumkeys executes a session's commands on locks and counters. It has the patterns of these keys, the pending
+// commands on them, and WATCH on a lock.
 package quorumkeys
 
 import (
@@ -6,40 +8,23 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
-	"ringmain/proxy/tenant"
 	"ringmain/resp"
 )
 
-// Session is what commands on quorum keys need from a client's session. Client, Pending and Pool belong to its loop.
-type Session interface {
-	session.View
-	session.Replies
-	session.Waits
-	// OpenQuorumSlot is OpenSlot for a reply whose errors are never those of a script.
-	OpenQuorumSlot(size int) (seq uint64)
-	// OpenLocalSlot is OpenSlot for a reply that comes from Ringmain itself.
-	OpenLocalSlot() (seq uint64)
-	// Tenant returns the key_prefix of the client's account, or nil.
-	Tenant() *tenant.Tenant
-	// Scripts returns the scripts that the loop has.
-	Scripts() *scripts.Known
-}
-
 // Client executes the commands of one session on quorum keys. It only refers to the state, so it is passed by value.
 type Client struct {
-	s        Session
-	patterns []Pattern
-	pool     *Pool
-	pending  *Pending
+	s       *session.Session
+	pool    *Pool
+	pending *Pending
 }
 
-// NewClient returns a Client for the current command. patterns is nil if there are no quorum keys.
-func NewClient(s Session, patterns []Pattern, pool *Pool, pending *Pending) Client {
-	return Client{s, patterns, pool, pending}
+// NewClient returns a Client for the current command.
+func NewClient(s *session.Session, pool *Pool, pending *Pending) Client {
+	return Client{s, pool, pending}
 }
 
 // Configured reports whether there are patterns of quorum keys.
-func (c Client) Configured() bool { return c.patterns != nil }
+func (c Client) Configured() bool { return c.s.Loop.QuorumKeys != nil }
 
 // Execute executes a command other than WATCH if it has quorum keys. If it has none, handled is false, and the command must
 // be executed like any other. If waits is set, the command must be tried again later. watched is the lock that the client
@@ -57,20 +42,20 @@ func (c Client) Execute(cmd *command.Command, r *resp.Request, size int, watched
 }
 
 // Exec executes the call that stands for a whole transaction. edit turns its reply into the reply to EXEC.
-func (c Client) Exec(quorumKeys *Pattern, call Call, size int, edit session.Edit) {
+func (c Client) Exec(quorumKeys *session.QuorumKeys, call session.QuorumCall, size int, edit session.Edit) {
 	q := c.pool.get()
 	q.edit = edit
 	c.submit(q, quorumKeys, call, size, false)
 }
 
 // execute executes a command whose keys all match the pattern quorumKeys. keys has the positions of these keys.
-func (c Client) execute(quorumKeys *Pattern, cmd *command.Command, r *resp.Request, keys []int, size int, watched *LockWatch) (done bool) {
+func (c Client) execute(quorumKeys *session.QuorumKeys, cmd *command.Command, r *resp.Request, keys []int, size int, watched *LockWatch) (done bool) {
 	blocks := cmd.Blocks(r.Args)
 	if blocks {
 		if ok, done := c.s.MayBlock(); !ok {
 			return done
 		}
-	} else if quorumKeys.Kind == KindLock && !c.s.CaughtUp() {
+	} else if quorumKeys.Kind == session.KindLock && !c.s.CaughtUp() {
 		return false
 	}
 	q := c.pool.get()
@@ -82,17 +67,17 @@ func (c Client) execute(quorumKeys *Pattern, cmd *command.Command, r *resp.Reque
 }
 
 // Call returns a command in the form that an Executor expects. keys has the positions of the keys in args.
-func (c Client) Call(cmd *command.Command, args [][]byte, keys []int) Call {
-	call := Call{Name: cmd.Name, Args: args, Keys: keys, Protocol: c.s.Client().Protocol}
+func (c Client) Call(cmd *command.Command, args [][]byte, keys []int) session.QuorumCall {
+	call := session.QuorumCall{Name: cmd.Name, Args: args, Keys: keys, Protocol: c.s.Client().Protocol}
 	if c.s.Tenant() != nil { // leave call.Text empty, because accounts with a key_prefix do not share scripts with others
 		return call
 	}
 	switch {
 	case scripts.ByText(cmd):
-		c.s.Scripts().Keep(args[1]) // for a later EVALSHA
+		c.s.Loop.Scripts.Keep(args[1]) // for a later EVALSHA
 	case scripts.ByDigest(cmd):
 		if d, ok := scripts.ParseDigest(args[1]); ok {
-			if known := c.s.Scripts().Find(d); known != nil {
+			if known := c.s.Loop.Scripts.Find(d); known != nil {
 				call.Text = []byte(known.Body)
 			}
 		}
@@ -102,11 +87,11 @@ func (c Client) Call(cmd *command.Command, args [][]byte, keys []int) Call {
 
 // submit passes a call to the executor. If the command is on a lock or can block, the session waits for its
 // reply.
-func (c Client) submit(q *request, quorumKeys *Pattern, call Call, size int, blocks bool) {
+func (c Client) submit(q *request, quorumKeys *session.QuorumKeys, call session.QuorumCall, size int, blocks bool) {
 	seq := c.s.OpenQuorumSlot(size)
 	if blocks {
 		c.s.Block()
-	} else if quorumKeys.Kind == KindLock {
+	} else if quorumKeys.Kind == session.KindLock {
 		c.s.Suspend()
 	}
 	q.submit(c.s, c.pending, quorumKeys.Executor, call, seq)

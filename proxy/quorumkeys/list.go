@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strconv"
 
+	"ringmain/proxy/session"
 	"ringmain/resp"
 )
 
@@ -11,7 +12,7 @@ import (
 const maxLockPattern = 1024
 
 // List executes RINGMAIN LOCKS. locks is nil if there are none.
-func List(s Session, locks LockLister, args [][]byte) {
+func List(s *session.Session, locks session.LockLister, args [][]byte) {
 	var pattern []byte
 	switch {
 	case len(args) > 3:
@@ -27,5 +28,5 @@ func List(s Session, locks LockLister, args [][]byte) {
 		pattern = bytes.Clone(args[2])
 	}
 	seq := s.OpenLocalSlot()
-	locks.Locks(s.Loop(), pattern, s.Client().Protocol, func(reply []byte) { s.Reply(seq, reply, true) })
+	locks.Locks(s.Loop.Events, pattern, s.Client().Protocol, func(reply []byte) { s.Reply(seq, reply, true) })
 }

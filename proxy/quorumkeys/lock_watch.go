@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 )
 
@@ -14,7 +15,7 @@ import (
 // has the value that GET returned. On EXEC, Ringmain executes the whole transaction as a single command, so no server
 // has to watch the key.
 type LockWatch struct {
-	Pattern *Pattern
+	Pattern *session.QuorumKeys
 	Key     []byte
 	// ValueKnown is set when a GET after the WATCH has returned the value of the key. value is this value, or nil if
 	// the key did not exist.
@@ -23,7 +24,7 @@ type LockWatch struct {
 }
 
 // NewLockWatch returns the state after a WATCH of key, which matches pattern. It copies key.
-func NewLockWatch(pattern *Pattern, key []byte) *LockWatch {
+func NewLockWatch(pattern *session.QuorumKeys, key []byte) *LockWatch {
 	return &LockWatch{Pattern: pattern, Key: bytes.Clone(key)}
 }
 

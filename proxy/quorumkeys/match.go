@@ -1,15 +1,18 @@
 package quorumkeys
 
 import (
+	"bytes"
 	"strconv"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/local"
+	"ringmain/proxy/session"
 )
 
 // PatternFor returns the pattern that the quorum keys of a request match. It returns nil if the request has no
 // quorum keys, or if its keys cannot be found. positions has the positions of all keys, and is valid until the next
 // call. If the command is not supported on these keys, text is the error. Otherwise, text is "".
-func (c Client) PatternFor(cmd *command.Command, args [][]byte) (quorumKeys *Pattern, positions []int, text string) {
+func (c Client) PatternFor(cmd *command.Command, args [][]byte) (quorumKeys *session.QuorumKeys, positions []int, text string) {
 	switch cmd.Policy {
 	case command.Forward, command.SameServer, command.SumInts, command.MultiGet, command.MultiSet, command.Transaction, command.QuorumKeys:
 	default:
@@ -32,12 +35,12 @@ func (c Client) PatternFor(cmd *command.Command, args [][]byte) (quorumKeys *Pat
 // Match looks for quorum keys in a request. own is the first of them, and pattern is the pattern that it matches.
 // other is the first key that does not match this pattern, or nil. positions has the positions of all keys, and is
 // valid until the next call. If the request has no quorum keys, or if its keys cannot be found, pattern is nil.
-func (c Client) Match(cmd *command.Command, args [][]byte) (pattern *Pattern, positions []int, own, other []byte) {
+func (c Client) Match(cmd *command.Command, args [][]byte) (pattern *session.QuorumKeys, positions []int, own, other []byte) {
 	positions = c.pool.positions[:0]
 	keys := cmd.KeyPositions(args)
 	for i, ok := keys.Next(); ok; i, ok = keys.Next() {
 		positions = append(positions, i)
-		found := PatternOf(c.patterns, args[i])
+		found := c.s.Loop.QuorumKeysOf(args[i])
 		if pattern == nil && found != nil {
 			pattern, own = found, args[i]
 		}
@@ -59,7 +62,7 @@ const keptPositions = 1024
 
 // Unsupported returns the error for a command that is not supported on a quorum key. detail is text that follows
 // the key, or "".
-func (c Client) Unsupported(quorumKeys *Pattern, cmd *command.Command, key []byte, detail, reason string) string {
+func (c Client) Unsupported(quorumKeys *session.QuorumKeys, cmd *command.Command, key []byte, detail, reason string) string {
 	return "ERR command '" + cmd.Name + "' is not supported on the " + quorumKeys.Kind + " " + c.quotedKey(key) + " (" + quorumKeys.Name + ")" + detail + ": " + reason
 }
 
@@ -80,4 +83,25 @@ const maxQuotedKey = 128
 // OrdinaryKeyError returns the error for a command such as RINGMAIN.LOCK on an ordinary key.
 func (c Client) OrdinaryKeyError(cmd *command.Command, args [][]byte) string {
 	return "ERR command '" + cmd.Name + "' is not supported on " + c.quotedKey(cmd.FirstKey(args)) + ": it matches no pattern of `locks` that is kept by a quorum"
+}
+
+// MayCache reports whether a client with the options t may cache the value of a key if it reads the key now. Clients must not cache
+// quorum keys, because Ringmain cannot tell them when these keys change.
+func MayCache(t *local.Tracking, key []byte) bool {
+	switch {
+	case t == nil:
+		return false
+	case t.OptIn:
+		return t.Caching
+	case t.OptOut:
+		return !t.Caching
+	case !t.Broadcast || len(t.Prefixes) == 0:
+		return true
+	}
+	for _, prefix := range t.Prefixes {
+		if bytes.HasPrefix(bytes.TrimPrefix(key, t.KeyPrefix), prefix) {
+			return true
+		}
+	}
+	return false
 }

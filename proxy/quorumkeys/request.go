@@ -5,12 +5,13 @@ import (
 
 	"github.com/tidwall/redcon"
 
+	"ringmain/proxy/session"
 	"ringmain/resp"
 )
 
 // request is a command on quorum keys that an executor executes for a session.
 type request struct {
-	s          Session
+	s          *session.Session
 	pending    *Pending // the list of s
 	pool       *Pool
 	seq        uint64 // the number of the reply slot
@@ -41,13 +42,13 @@ func (p *Pending) Any() bool { return p.latest != nil }
 
 // submit passes a call to the executor, and adds q to pending. s gets the reply with the number seq, perhaps before submit
 // returns. The caller must not use q any more.
-func (q *request) submit(s Session, pending *Pending, executor Executor, call Call, seq uint64) {
+func (q *request) submit(s *session.Session, pending *Pending, executor session.Executor, call session.QuorumCall, seq uint64) {
 	q.s, q.pending, q.seq = s, pending, seq
 	if q.next = pending.latest; q.next != nil {
 		q.next.prev = q
 	}
 	pending.latest = q
-	cancel := executor.Execute(s.Loop(), call, q.receive)
+	cancel := executor.Execute(s.Loop.Events, call, q.receive)
 	if q.submitted = true; q.answered {
 		q.pool.put(q)
 	} else if !q.finished {

@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"fmt"
 
+	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
 	"ringmain/proxy/local"
 	"ringmain/proxy/locate"
+	"ringmain/proxy/servers"
 	"ringmain/router"
 )
 
@@ -15,6 +18,12 @@ import (
 type Session interface {
 	Client() *local.Client
 	Checker() Checker
+	// The other methods ask a server for its functions, while the current command waits.
+	AnyPlace() router.Place
+	Admits(p router.Place, size int) bool
+	ConnTo(p router.Place) *backend.Conn
+	AwaitWritable()
+	Writable()
 }
 
 // Plan says how a call of a script or function is sent. The zero value sends it unchanged.
@@ -47,15 +56,19 @@ const (
 
 // Planner has the state that a loop needs for guards.
 type Planner struct {
-	known *Known
+	known   *Known
+	loop    ioloop.Loop
+	servers *servers.Set
 	// routes has Rule.Routes for each pool, as of the snapshot routesOf.
 	routes   map[string]string
 	routesOf *router.Snapshot
 	surveys  map[MixedSource]*libraries // when the library of a function is examined again, see survey
 }
 
-// NewPlanner returns the Planner of a loop with these scripts.
-func NewPlanner(known *Known) Planner { return Planner{known: known} }
+// NewPlanner returns the Planner of a loop with these scripts and servers.
+func NewPlanner(known *Known, loop ioloop.Loop, set *servers.Set) Planner {
+	return Planner{known: known, loop: loop, servers: set}
+}
 
 // ruleFor returns the pool in which a script or function with these keys runs, and the rule for its guard.
 func (g *Planner) ruleFor(s Session, keys *locate.Keys) (pool string, rule Rule) {

@@ -6,12 +6,9 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
 	"ringmain/proxy/locate"
-	"ringmain/proxy/servers"
 	"ringmain/resp"
-	"ringmain/router"
 )
 
 // Ringmain cannot add a guard to a function on a server. Where a guard would refuse keys, Ringmain asks the server for its
@@ -78,26 +75,11 @@ type Call struct {
 	flags     map[string]*libraries // for Planner.OnlyReads, by the name in the call
 }
 
-// CallSession is what Planner.LibrariesReady needs from a client's session.
-type CallSession interface {
-	Session
-	Loop() ioloop.Loop
-	Servers() *servers.Set
-	// Admits and ConnTo are those of session.Sender.
-	Admits(p router.Place, size int) bool
-	ConnTo(p router.Place) *backend.Conn
-	// AnyPlace returns a usable place of the client's default pool.
-	AnyPlace() router.Place
-	// AwaitWritable makes the current command wait until Writable is called.
-	AwaitWritable()
-	Writable()
-}
-
 // LibrariesReady is called before an FCALL is executed or queued. If the call needs the server's libraries, it stores them
 // in call. It returns false if the session has to wait. Functions that may use undeclared keys without a guard are
 // added to unchecked.
-func (g *Planner) LibrariesReady(s CallSession, call *Call, unchecked *MixedList, cmd *command.Command, args [][]byte) bool {
-	loop := s.Loop()
+func (g *Planner) LibrariesReady(s Session, call *Call, unchecked *MixedList, cmd *command.Command, args [][]byte) bool {
+	loop := g.loop
 	if l := call.libraries; l != nil && bytes.Equal(l.name, args[1]) && (!l.ended || loop.Elapsed() < l.expires) {
 		if !l.ended {
 			s.AwaitWritable()
@@ -164,8 +146,8 @@ const (
 
 // survey examines the library of a function that runs without a guard, and warns if it may use undeclared keys.
 // No client waits for this.
-func (g *Planner) survey(s CallSession, unchecked *MixedList, server int32, pool string, name []byte, keyless bool) {
-	loop := s.Loop()
+func (g *Planner) survey(s Session, unchecked *MixedList, server int32, pool string, name []byte, keyless bool) {
+	loop := g.loop
 	source := MixedSource{Pool: pool, Kind: metric.MixedFunction, Name: string(LoggedName(name))}
 	if l := g.surveys[source]; l != nil && (!l.ended || loop.Elapsed() < l.expires) || l == nil && len(g.surveys) >= MaxSources {
 		return
@@ -187,5 +169,5 @@ func (g *Planner) survey(s CallSession, unchecked *MixedList, server int32, pool
 		}
 		l.function, l.failure = Function{}, nil
 	}
-	s.Servers().Server(server).Control().Send(l, 0, requestLibraries, false, true)
+	g.servers.Server(server).Control().Send(l, 0, requestLibraries, false, true)
 }

@@ -12,7 +12,7 @@ var requestFunctions = resp.AppendCommand(nil, "FUNCTION", "LIST")
 
 // OnlyReads reports whether a request calls a script or function with the flag no-writes. Only a server knows the flags of a
 // function. While it is asked, waits is true, and the session resumes with the same request. call keeps the answers.
-func (g *Planner) OnlyReads(s CallSession, call *Call, cmd *command.Command, args [][]byte) (reads, waits bool) {
+func (g *Planner) OnlyReads(s Session, call *Call, cmd *command.Command, args [][]byte) (reads, waits bool) {
 	switch {
 	case ByText(cmd):
 		return DeclaresNoWrites(string(args[1])), false
@@ -37,7 +37,7 @@ func (g *Planner) OnlyReads(s CallSession, call *Call, cmd *command.Command, arg
 }
 
 // askForFlags asks the server of an FCALL for its functions. It returns nil if the session has to wait for room.
-func askForFlags(s CallSession, call *Call, cmd *command.Command, args [][]byte) *libraries {
+func askForFlags(s Session, call *Call, cmd *command.Command, args [][]byte) *libraries {
 	var keys locate.Keys
 	s.Checker().Check(&keys, cmd, args)
 	if !keys.Found || keys.Text != "" {

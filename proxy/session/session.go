@@ -1,86 +1,239 @@
-// Package session has the interfaces through which features see a client's session. Each feature declares an interface
-// Session from those that it needs, and can touch nothing else. All methods may only be called on the session's loop.
+// Package session is the core of the data path: a client's connection with its state, reply slots, waits and sending (Session),
+// and what the sessions of an event loop share (Loop). Features import it, and use a *Session as HTTP handlers use a request.
+//
+// The core executes no commands of features. It reaches them through a Handler, and through three kinds of state that change how it
+// reads, sends and counts: a Transaction, a Tracker and a LongRequest.
 //
 // A function that executes a command and returns done returns false if the command must wait. It has then sent and
 // changed nothing, and is called again with the same request when the session resumes.
+//
+// Everything in this package may only be used on the session's loop, unless its comment says otherwise.
 package session
 
 import (
-	"ringmain/internal/backend"
+	"time"
+
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/metric"
+	"ringmain/proxy/fairness"
 	"ringmain/proxy/local"
-	"ringmain/proxy/locate"
-	"ringmain/proxy/servers"
+	"ringmain/proxy/login"
+	"ringmain/proxy/near"
 	"ringmain/resp"
 	"ringmain/router"
 )
 
-// View has the facts about a session.
-type View interface {
-	// Gone reports whether the client gets no more replies.
-	Gone() bool
-	Loop() ioloop.Loop
-	// Servers returns the loop's connections to the servers.
-	Servers() *servers.Set
-	// Options returns the current options of a server.
-	Options(server int32) *backend.Options
-	Client() *local.Client
-	// Scope selects the pools that the client can use.
-	Scope() router.Scope
+// Session is one client's connection and its state. It implements ioloop.Handler, and
+// backend.Receiver for the replies to the commands that it forwards.
+//
+// Idle clients have a Session, too, so this struct must be small: small fields are next to each other, and state that
+// few clients have is behind pointers.
+type Session struct {
+	// Loop has the state that the session shares with the others of its event loop.
+	Loop *Loop
+	// Last is the latest command; nil if it is unknown, or if there was none. The Handler sets it.
+	Last *command.Command
+
+	handler       Handler
+	conn          ioloop.Conn
+	parser        resp.Parser
+	requestLimits *resp.Limits
+	replies       replyQueue
+	currentEdit   editFunc // changes the reply to the command that is being executed; nil if the client gets the server's reply
+	client        local.Client
+	lastInput     time.Duration // the value of loop.Elapsed() when the client last sent something
+	openedAt      time.Duration
+
+	identity
+	traffic
+	login   login.Client
+	memory  fairness.MemoryClient
+	written Writes
+
+	// State that few clients have; nil for the others.
+	conns    *Conns
+	tx       Transaction
+	tracker  Tracker
+	backlog  *backlog    // requests that were read ahead, see readahead.go
+	outage   *outage     // while the session waits for a server
+	manyKeys LongRequest // a request with very many keys that is still arriving
+	writes   near.PendingWrites
+
+	index int32 // the session's index in Loop.sessions
+	flood fairness.FloodClient
+
+	mode
+	access accessLevel
+	ending
+	waits waitReasons
 }
 
-// Replies answers the current command: at once, or later through a reply slot.
-type Replies interface {
-	// Answer sends a complete reply, after the pending ones. It copies the reply.
-	Answer(reply []byte)
-	// Fail answers with an error. text begins with the error code, such as ERR.
-	Fail(text string)
-	// Unsupported is Fail for a command that Redis would execute.
-	Unsupported(text string)
-	// OpenSlot adds a slot for the reply to a request of size bytes, and returns its number.
-	OpenSlot(size int) (seq uint64)
-	// SetEdit replaces the Edit of a slot. edit may be nil.
-	SetEdit(seq uint64, edit Edit)
-	// Receiver fills the slots.
-	backend.Receiver
+// Handler executes the commands of one session, and has the state of the features that do so. Package proxy implements it.
+type Handler interface {
+	// Dispatch executes a request that takes size bytes of the input. It owns r until it returns.
+	Dispatch(r *resp.Request, size int) (done bool)
+	// BeginLong begins to process a request with very many keys, of which b has arrived. It returns how many bytes of b it has
+	// processed, or nil if the request must be parsed in one piece.
+	BeginLong(b []byte, limits *resp.Limits) (k LongRequest, used int)
+	// Unblock ends the client's blocking command. reason is TIMEOUT or ERROR, as in CLIENT UNBLOCK. report gets 1 if this has ended
+	// the command, 0 if no command was waiting, or CannotUnblock.
+	Unblock(reason string, report func(found int64))
+	// Subscriptions returns how many subscriptions of each kind the client has.
+	Subscriptions() (channels, patterns, shards int)
+	// Release releases everything that the session uses on servers, because the client is gone. It can be called more than once.
+	Release()
 }
 
-// Edit returns the reply for the client. reply is the complete reply of the server, and is only valid during the call. The
-// result can be a part of reply.
-type Edit func(reply []byte) []byte
-
-// Waits keeps a client's commands in order.
-type Waits interface {
-	// CaughtUp reports whether no reply is pending. If one is, the current command must wait.
-	CaughtUp() bool
-	// MayBlock reports whether a command that can wait for long may begin. If not, done is set if the client has left,
-	// and otherwise the command must wait.
-	MayBlock() (ok, done bool)
-	// Suspend keeps the session from executing commands until no reply is pending, or until Resume is called.
-	Suspend()
-	// Block is Suspend for a command that can wait for long, and that CLIENT UNBLOCK can end.
-	Block()
-	Resume()
+// Init prepares a zero Session for a client of a loop. id is unique in the process, and scope selects the pools that the client can
+// use. Any goroutine may call Init, but the session is used on the loop only.
+func (s *Session) Init(l *Loop, h Handler, id int64, scope router.Scope) {
+	s.Loop = l
+	s.handler = h
+	s.identity = identity{scope: scope, listenerScope: scope}
+	s.replyEstimate = firstEstimate
+	s.client = local.Client{ID: id, Protocol: 2}
 }
 
-// Sender sends requests to places.
-type Sender interface {
-	// Admits reports whether a request of size bytes may be sent to p now. If not, the current command must wait.
-	Admits(p router.Place, size int) bool
-	// ConnTo returns the connection on which the session sends commands to a place.
-	ConnTo(p router.Place) *backend.Conn
-	// SharedConn returns the shared connection to a place, even if the client has its own for CLIENT TRACKING.
-	SharedConn(p router.Place) *backend.Conn
-	// RawRequest returns the bytes of a request. They are valid until the session executes or answers something.
-	RawRequest(r *resp.Request) []byte
-	// RecordWrites must be called right before a command is sent to a refuge on conn.
-	RecordWrites(conn *backend.Conn, cmd *command.Command, args [][]byte)
-	// RememberWrite must be called when a command is sent to p, for a later WAIT.
-	RememberWrite(cmd *command.Command, p router.Place)
+// Handler returns the Handler that was passed to Init.
+func (s *Session) Handler() Handler { return s.handler }
+
+// Client returns what the client has chosen for its connection, such as the protocol and the database.
+func (s *Session) Client() *local.Client { return &s.client }
+
+// RemoteAddr returns the client's address.
+func (s *Session) RemoteAddr() string { return s.conn.RemoteAddr() }
+
+// LocalAddr returns the address that the client has connected to.
+func (s *Session) LocalAddr() string { return s.conn.LocalAddr() }
+
+// Gone reports whether the client gets no more replies.
+func (s *Session) Gone() bool { return s.gone }
+
+// Ending reports whether the session executes no more commands.
+func (s *Session) Ending() bool { return s.gone || s.closing }
+
+// Aborted reports whether Ringmain has cut the connection, which is not closed yet.
+func (s *Session) Aborted() bool { return s.aborting }
+
+// mode has the state that decides how the session executes commands.
+type mode struct {
+	// FastPath is set if commands with one key can simply be forwarded to the server of the key. This is not possible
+	// while the client has a key_prefix, a transaction or subscriptions, or uses CLIENT TRACKING or MONITOR. Only
+	// commands that are not simply forwarded can change this, so FastPath is computed again after each of them. With
+	// FastPath, most commands need one check instead of five.
+	FastPath   bool
+	NoReply    bool // the current command gets no reply (CLIENT REPLY)
+	EndsTurn   bool // the last command took long, so it ends the client's turn
+	guarded    bool // currentEdit is for a script with a guard, see slot.guarded
+	monitoring bool // the client has sent MONITOR
+	Announcing bool // the client has new subscriptions, but not their confirmation yet
+	// switches is the result of servers.Set.Switches at a time when the session had no pending replies. If the result is
+	// different now, a spare connection has replaced a shared one since then. In this case, commands of the session are
+	// perhaps still pending on the former shared connection.
+	switches uint32
 }
 
-// Finder returns what locates the client's keys in the current snapshot.
-func Finder(s View) locate.Finder {
-	return locate.Finder{Snapshot: s.Servers().Snapshot(), Scope: s.Scope(), Database: s.Client().Database}
+// ending says whether the session is about to end, or has ended.
+type ending struct {
+	eof      bool // the client has closed its sending side
+	closing  bool // the session executes no more commands, and ends when it has sent all replies
+	gone     bool // the client gets no more replies: its connection is closed, or will be closed without the pending replies
+	drained  bool // closing, and not even commands that have failed in an outage are executed again
+	aborting bool // the connection was aborted, but is not closed yet
+}
+
+// Opened implements ioloop.Handler.
+func (s *Session) Opened(conn ioloop.Conn, err error) {
+	if err != nil {
+		s.gone = true
+		return
+	}
+	s.conn = conn
+	s.openedAt = s.Loop.Elapsed()
+	s.lastInput = s.openedAt
+	s.Loop.addSession(s)
+	s.Identify(nil)
+	if l := s.listener(); s.Loop.draining() || l.Closed || l.Scope != s.listenerScope {
+		s.End()
+	}
+}
+
+// Drained implements ioloop.Handler.
+func (s *Session) Drained() {
+	s.conns.Resume()
+	s.ResumeInput()
+}
+
+// HalfClosed implements ioloop.Handler.
+func (s *Session) HalfClosed() {
+	s.eof = true
+	if s.waits.has(inBlockingCommand) && !s.gone {
+		s.disconnectBlocked()
+		return
+	}
+	s.closeIfDone()
+}
+
+// End makes the session execute no more commands. The connection is closed when all pending replies are sent.
+func (s *Session) End() {
+	s.closing = true
+	s.closeIfDone()
+}
+
+// closeIfDone closes the connection if no reply is pending and the session will execute no more commands.
+func (s *Session) closeIfDone() {
+	allExecuted := !s.waits.has(inputPaused|forTurn|forServer) && (s.backlog == nil || s.backlog.starved)
+	if !s.gone && (s.closing || s.eof && allExecuted) && s.replies.empty() && !s.outage.hasQueue() {
+		s.conn.CloseAfterFlush()
+	}
+}
+
+// Closed implements ioloop.Handler.
+func (s *Session) Closed(error) {
+	s.gone = true
+	s.Loop.removeSession(s)
+	s.handler.Release()
+	if s.waits.has(inClientPause) {
+		s.Loop.Paused.Forget(s)
+	}
+	s.EndMonitor()
+	s.releaseReplies()
+	s.outage.release()
+	s.releaseBacklog()
+	s.releaseManyKeys()
+	s.Loop.floods.EndStreak(&s.flood)
+	if s.aborting {
+		s.aborting = false
+		s.Loop.ClientMemory.Aborted()
+	}
+}
+
+// Cut disconnects a client at once, because it has exceeded a limit or can no longer get correct replies. The client
+// loses the replies that it has not read yet.
+func (s *Session) Cut(kind metric.Cut, reason string) {
+	if s.gone {
+		return
+	}
+	s.gone = true
+	s.Loop.stats.Cut[kind]++
+	s.Loop.Log.Warn("client cut off", "reason", reason, "client", s.conn.RemoteAddr(),
+		"id", s.client.ID, "name", s.client.Name, "unread_replies", s.pendingOutput(), "incomplete_request", s.conn.Kept(), "held_requests", s.backlog.bytes(), "pending_replies", s.replies.len())
+	s.abandon()
+}
+
+// abandon closes the connection to the client at once. Replies that the client has not read are lost. The caller must
+// set s.gone first.
+func (s *Session) abandon() {
+	s.aborting = true
+	s.Loop.ClientMemory.Aborting()
+	s.conn.Abort()
+}
+
+// write sends bytes to the client.
+func (s *Session) write(b []byte) {
+	s.conn.Write(b)
+	s.output += uint64(len(b))
+	s.Loop.stats.Sent += uint64(len(b))
+	s.Loop.watch(s)
 }

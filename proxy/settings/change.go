@@ -41,7 +41,7 @@ type member struct {
 // Change sets parameters on all servers of the session's default pool, or on none. pairs has each name followed by its value. done
 // gets nil or the error reply, perhaps before Change returns. The error is UNCERTAIN if the servers may differ now. The change
 // continues if the client leaves.
-func Change(s session.View, pairs []string, done func(failure []byte)) {
+func Change(s *session.Session, pairs []string, done func(failure []byte)) {
 	places := s.Servers().Snapshot().AllPlaces(s.Scope())
 	c := &change{pairs: slices.Clone(pairs), set: configRequest("SET", pairs), database: int(places.Database), done: done}
 	for i := 0; i < len(pairs); i += 2 {

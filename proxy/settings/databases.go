@@ -15,7 +15,7 @@ import (
 //
 // If ok is set, the caller must switch to database n, and answer. Otherwise, done says whether the client has its reply.
 // queried belongs to the session: it is set while the current SELECT has already asked the servers for their number of databases.
-func Select(s Session, queried *bool, args [][]byte) (n int, ok, done bool) {
+func Select(s *session.Session, queried *bool, args [][]byte) (n int, ok, done bool) {
 	n, text := local.DatabaseNumber(args[1])
 	if text != "" {
 		s.Fail(text)
@@ -47,7 +47,7 @@ const unknownDatabases = 16
 
 // Databases returns how many databases the client can select. The servers that the client can reach can have different
 // numbers of databases. The result is the smallest of these numbers.
-func Databases(s session.View) int {
+func Databases(s *session.Session) int {
 	least := 0
 	for i := range s.Servers().Snapshot().Servers {
 		if !s.Servers().Snapshot().MayHaveKeys(s.Scope(), int32(i)) {
@@ -73,7 +73,7 @@ func Databases(s session.View) int {
 // queryDatabases asks servers for their number of databases if Ringmain does not know it yet. It returns true if the
 // session has to wait for the answers. The session then resumes when all of them have arrived. It returns false if
 // there is nothing to ask, or if all requests have failed immediately.
-func queryDatabases(s Session) bool {
+func queryDatabases(s *session.Session) bool {
 	ask := &databasesQuery{s: s}
 	for i := range s.Servers().Snapshot().Servers {
 		if s.Servers().Snapshot().MayHaveKeys(s.Scope(), int32(i)) && s.Options(int32(i)).Facts.Databases() == 0 {
@@ -96,7 +96,7 @@ var databasesRequest = resp.AppendCommand(nil, "CONFIG", "GET", "databases")
 
 // databasesQuery receives the replies of servers to databasesRequest.
 type databasesQuery struct {
-	s       Session
+	s       *session.Session
 	servers []int32
 	replies [][]byte
 	pending int

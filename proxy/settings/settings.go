@@ -11,22 +11,10 @@ import (
 	"ringmain/router"
 )
 
-// Session is what the queries need from a client's session. The methods without a comment are those of package session.
-type Session interface {
-	session.View
-	Answer(reply []byte)
-	Fail(text string)
-	CaughtUp() bool
-	ConnTo(p router.Place) *backend.Conn
-	// AwaitWritable makes the current command wait until Writable is called.
-	AwaitWritable()
-	Writable()
-}
-
 // query asks servers for their settings before Ringmain executes a CONFIG GET or CONFIG SET that needs them. It
 // implements backend.Receiver. The request to places[i] has the sequence number i.
 type query struct {
-	s      Session
+	s      *session.Session
 	places []router.Place
 	// The first inPool places belong to the default pool of the session. From the replies of the other places, only the
 	// number of databases is used.
@@ -44,20 +32,20 @@ var settingsRequest = resp.AppendCommand(nil, "CONFIG", "GET", "*")
 // Queries has the queries of an event loop, and only this loop may use it. Each query stays there until the command that
 // needs it is executed. The zero value has none.
 type Queries struct {
-	bySession map[Session]*query
+	bySession map[*session.Session]*query
 	// Current has the servers' settings for the command that is being executed; nil if the command does not need
 	// them.
 	Current *local.Settings
 }
 
 // Forget drops the query of a session, if it has one.
-func (l *Queries) Forget(s Session) { delete(l.bySession, s) }
+func (l *Queries) Forget(s *session.Session) { delete(l.bySession, s) }
 
 // Ready is called before a command is executed. If the command needs the settings of servers, Ready
 // asks the servers, and returns false. The session resumes when they have answered. The next call for the same command
 // stores the settings in Current, and returns true. If the command needs no settings, Ready returns
 // true at once.
-func (l *Queries) Ready(s Session, cmd *command.Command, args [][]byte) bool {
+func (l *Queries) Ready(s *session.Session, cmd *command.Command, args [][]byte) bool {
 	l.Current = nil
 	if cmd.Policy != command.Local {
 		return true
@@ -80,7 +68,7 @@ func (l *Queries) Ready(s Session, cmd *command.Command, args [][]byte) bool {
 
 // databasesUnknown reports whether Ringmain does not know the number of databases yet, for at least one server that the
 // client can reach.
-func databasesUnknown(s Session) bool {
+func databasesUnknown(s *session.Session) bool {
 	for i := range s.Servers().Snapshot().Servers {
 		if s.Servers().Snapshot().MayHaveKeys(s.Scope(), int32(i)) && s.Options(int32(i)).Facts.Databases() == 0 {
 			return true
@@ -109,12 +97,12 @@ func (q *query) selectPlaces() {
 
 // send sends a query to the servers. If all servers are down, the query is already complete when
 // send returns.
-func (l *Queries) send(s Session) *query {
+func (l *Queries) send(s *session.Session) *query {
 	q := &query{s: s}
 	q.selectPlaces()
 	q.pending, q.replies = len(q.places), make([][]byte, len(q.places))
 	if l.bySession == nil {
-		l.bySession = map[Session]*query{}
+		l.bySession = map[*session.Session]*query{}
 	}
 	l.bySession[s] = q
 	if q.pending > 0 {

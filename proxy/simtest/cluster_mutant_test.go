@@ -17,36 +17,36 @@ import (
 // then fail.
 var mistakes = []struct{ name, old, new, caughtBy string }{
 	{"redirected commands of a hash slot are sent again all at once",
-		"\tn.c.state.sendRedirected(n.queue)\n", "\tif mistake == NAME {\n\t\tn.sentAgain = true\n\t\tn.follow()\n\t\treturn\n\t}\n\tn.c.state.sendRedirected(n.queue)\n", "OfAClusterGet"},
+		"\tn.c.sendRedirected(n.queue)\n", "\tif mistake == NAME {\n\t\tn.sentAgain = true\n\t\tn.follow()\n\t\treturn\n\t}\n\tn.c.sendRedirected(n.queue)\n", "OfAClusterGet"},
 	{"new commands do not wait while redirected ones are pending",
 		"return o.pendingEpoch == epoch &&", "return (o.pendingEpoch == epoch || mistake == NAME) &&", "OfAClusterGet"},
 	{"later commands do not wait for a request with several keys",
 		"case count < 2:", "case count < 2 || mistake == NAME:", "OfAClusterGet"},
 	{"a redirected command is sent again although it was executed",
-		"\tconn.Send(n, n.seq,", "\tif mistake == NAME {\n\t\tconn.Send(ignoreReply{}, 0, n.text, true, false)\n\t}\n\tconn.Send(n, n.seq,", "OfAClusterGet"},
+		"\tconn.Send(n, n.seq,", "\tif mistake == NAME {\n\t\tconn.Send(session.Ignore{}, 0, n.text, true, false)\n\t}\n\tconn.Send(n, n.seq,", "OfAClusterGet"},
 	{"a redirected command is sent again although a later one was executed",
 		"n.Resender.Uses(c.FirstKey())", "n.Resender.Uses(c.FirstKey()) && mistake != NAME", "WhenHashSlotsReturn"},
 	{"short requests do not count as pending when a longer one is redirected",
-		"\t\t\ts.FollowNoted()\n", "\t\t\tif mistake != NAME {\n\t\t\t\ts.FollowNoted()\n\t\t\t}\n", "WhenHashSlotsReturn"},
+		"\t\t\tn.c.followNoted()\n", "\t\t\tif mistake != NAME {\n\t\t\t\tn.c.followNoted()\n\t\t\t}\n", "WhenHashSlotsReturn"},
 	{"an MSET that is executed key by key keeps the first value of a repeated key",
 		"groups = lastValues(groups)\n", "if mistake != NAME {\n\t\t\tgroups = lastValues(groups)\n\t\t}\n\t\tslices.Reverse(groups)\n", "OfAClusterGet"},
 	{"a transaction is executed where its key may not have arrived yet",
 		"return first != nil && !several", "return mistake != NAME && first != nil && !several", "WatchedKeysOfACluster"},
 	{"a client keeps cached values although a hash slot has moved",
-		"if s.tracking != nil && c.Servers", "if mistake != NAME && s.tracking != nil && c.Servers", "NeverKeepOldValues"},
+		"if s.Tracker() != nil && c.Servers", "if mistake != NAME && s.Tracker() != nil && c.Servers", "NeverKeepOldValues"},
 	{"commands do not wait for those on the former shared connection",
-		"case s.core.Servers.Server(p.Server).Switching():", "case mistake != NAME && s.core.Servers.Server(p.Server).Switching():", "ManyClientsGetTheirReplies"},
+		"case s.Loop.Servers.Server(p.Server).Switching():", "case mistake != NAME && s.Loop.Servers.Server(p.Server).Switching():", "ManyClientsGetTheirReplies"},
 	{"a GET that fills the near cache follows no redirect", "if p.HashSlot == 0 {", "if p.HashSlot == 0 || mistake == NAME {", "OfAClusterGet"},
 	{"the near cache answers without a permit",
 		"s.core.Servers.Server(p.Server).HasPermit()", "(s.core.Servers.Server(p.Server).HasPermit() || mistake == NAME)", "ThatMissesAPlan"},
 	{"the near cache keeps its values when a change is announced",
-		"\t\tc.near.Invalidate()\n", "\t\tif mistake != NAME {\n\t\t\tc.near.Invalidate()\n\t\t}\n", "ThatMissesAPlan"},
+		"\t\tc.NearLoop.Invalidate()\n", "\t\tif mistake != NAME {\n\t\t\tc.NearLoop.Invalidate()\n\t\t}\n", "ThatMissesAPlan"},
 }
 
 // mistakenFiles are in package proxy, or below it.
 var mistakenFiles = []string{
-	"change.go", "cluster_tracking.go", "near_cache.go", "place.go",
-	"multi/place.go", "redirect/command.go", "redirect/follow.go", "redirect/order.go", "redirect/split.go",
+	"change.go", "near_cache.go", "session/place.go", "multi/place.go",
+	"cluster/client.go", "cluster/command.go", "cluster/follow.go", "cluster/order.go", "cluster/split.go",
 }
 
 // buildMistaken builds the tests of this package with all mistakes. The environment variable RINGMAIN_MISTAKE selects
@@ -71,8 +71,7 @@ func buildMistaken(t *testing.T) (program string) {
 		folder := filepath.Dir(filepath.Join(source, name))
 		pkg := filepath.Base(folder)
 		replace[filepath.Join(folder, "mistake.go")] = write(pkg+"_mistake.go",
-			"package "+pkg+"\n\nimport (\n\t\"os\"\n\n\t\"ringmain/proxy/session\"\n)\n\n"+
-				"var mistake = os.Getenv(\"RINGMAIN_MISTAKE\")\n\ntype ignoreReply = session.Ignore\n")
+			"package "+pkg+"\n\nimport \"os\"\n\nvar mistake = os.Getenv(\"RINGMAIN_MISTAKE\")\n")
 	}
 	overlay, err := json.Marshal(map[string]map[string]string{"Replace": replace})
 	if err != nil {

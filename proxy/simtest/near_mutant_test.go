@@ -97,7 +97,7 @@ func (p *withoutPushes) Data(b []byte) int {
 
 // renewReads makes replies that are under way look as if the reads had begun now.
 func renewReads(core *proxy.Core, cache *near.Cache) {
-	reads := field(core, "near").Elem().FieldByName("reads")
+	reads := field(core, "NearLoop").Elem().FieldByName("reads")
 	keys := field(cache, "keys")
 	for at := reads.MapRange(); at.Next(); {
 		read := at.Value().Elem()

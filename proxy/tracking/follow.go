@@ -85,7 +85,7 @@ func (s *switching) next() {
 func (s *switching) lose() {
 	if !s.t.s.Gone() {
 		s.t.Lost(s.d)
-		s.t.s.CloseTracked(s.d)
+		s.t.close(s.d)
 	}
 	s.ended()
 }

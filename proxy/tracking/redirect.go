@@ -12,14 +12,7 @@ import (
 	"ringmain/resp"
 )
 
-// Target is the client that a REDIRECT names. It can belong to another loop.
-type Target interface {
-	// Deliver passes messages to the client, and owns them from then on. It calls done on the caller's loop, perhaps before it
-	// returns. reached is false if the client has left, or may no longer see the keys.
-	Deliver(messages []Message, done func(reached bool))
-}
-
-// Message is an invalidation for a Target.
+// Message is an invalidation for a target.
 type Message struct {
 	keys  []byte // the array of keys or the null, as the server sent it; nil if Ringmain itself invalidates all keys
 	after uint64 // the message waits for the replies in the slots before this one
@@ -57,11 +50,11 @@ const (
 	flushWait = 100 * time.Millisecond
 )
 
-// outbox sends a session's invalidations to a Target, in order and one batch at a time. It belongs to the session's loop, and
+// outbox sends a session's invalidations to a target, in order and one batch at a time. It belongs to the session's loop, and
 // outlives the REDIRECT until it is empty.
 type outbox struct {
 	t       *State
-	to      Target
+	to      *target
 	waiting []Message
 	size    int  // of waiting, in bytes
 	sending bool // a batch is under way
@@ -73,7 +66,7 @@ type outbox struct {
 }
 
 // redirect sends all further invalidations to a target, or to the client itself if it is nil.
-func (t *State) redirect(to Target) {
+func (t *State) redirect(to *target) {
 	former := t.outbox
 	if t.outbox = nil; to != nil {
 		t.outbox = &outbox{t: t, to: to}
@@ -86,9 +79,6 @@ func (t *State) redirect(to Target) {
 
 // Redirects reports whether the client has named a target.
 func (t *State) Redirects() bool { return t.outbox != nil }
-
-// InvalidateAfterReplies tells the target to drop all cached values once the client has its pending replies. Redirects must be true.
-func (t *State) InvalidateAfterReplies() { t.outbox.add(nil, true) }
 
 // Replied must be called when the client has got a reply.
 func (t *State) Replied() {
@@ -114,7 +104,7 @@ func (o *outbox) received(keys []byte) {
 	if missing <= 0 {
 		o.endFlush()
 	} else if o.flushTimer == nil {
-		o.flushTimer = o.t.s.Loop().After(flushWait, o.endFlush)
+		o.flushTimer = o.t.s.Loop.After(flushWait, o.endFlush)
 	}
 }
 
@@ -138,7 +128,7 @@ func (o *outbox) add(keys []byte, afterReplies bool) {
 	if held || afterReplies {
 		m.after = tail
 	}
-	if len(o.waiting) > 0 && (o.size+m.size() > maxWaiting || !s.HasRoom(o.size+m.size())) {
+	if len(o.waiting) > 0 && (o.size+m.size() > maxWaiting || !s.Loop.ClientMemory.HasRoom(o.size+m.size())) {
 		m = Message{after: m.after}
 		for _, dropped := range o.waiting {
 			m.after = max(m.after, dropped.after)
@@ -169,7 +159,7 @@ func (o *outbox) send() {
 		size += m.size()
 	}
 	o.waiting, o.size, o.sending = append([]Message(nil), o.waiting[n:]...), o.size-size, true
-	o.to.Deliver(batch, func(reached bool) {
+	o.to.deliver(batch, func(reached bool) {
 		o.t.s.CountRedirected(-size)
 		if !reached {
 			o.missed(n)

@@ -5,6 +5,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/metric"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -13,19 +14,18 @@ import (
 // server when it is back. wasTracking is set if begin has been called before.
 //
 // done is called when all servers have answered, perhaps before begin returns, unless the client is disconnected. Its
-// argument is nil, or the error reply after which the caller must call stop. errNoConn is the text of the error if no
-// dedicated connection is available.
-func (t *State) begin(wasTracking bool, errNoConn string, done func(refusal []byte)) {
-	first := &start{state: t, done: done, errNoConn: errNoConn, wasTracking: wasTracking, pending: 1}
+// argument is nil, or the error reply after which the caller must call stop.
+func (t *State) begin(wasTracking bool, done func(refusal []byte)) {
+	first := &start{state: t, done: done, wasTracking: wasTracking, pending: 1}
 	if t.needsInbox() {
-		t.s.LoseWatch() // its connection cannot get an inbox afterwards
+		t.loseWatch() // its connection cannot get an inbox afterwards
 	}
 	for i, present := range t.dedicated {
 		switch {
 		case present == nil:
 		case present.AwaitsInbox():
 			t.dedicated[i] = nil
-			t.s.CloseTracked(present)
+			t.close(present)
 		default:
 			first.pending++
 			present.Conn().Send(first, 0, t.client.Tracking.AppendRequest(nil, true, present.InboxID()), false, false)
@@ -67,7 +67,6 @@ const (
 type start struct {
 	state       *State
 	done        func(refusal []byte)
-	errNoConn   string
 	wasTracking bool   // CLIENT TRACKING was already on, so the client may have cached values
 	gap         bool   // the target of a REDIRECT may have missed changes on a server that is asked only now
 	pending     int    // the number of missing replies, plus one until begin has asked all servers
@@ -92,7 +91,7 @@ func (t *start) noConnection() {
 	if t.wasTracking {
 		t.state.disconnect(errCannotTrack)
 	} else if t.refusal == nil {
-		t.refusal = redcon.AppendError(nil, t.errNoConn)
+		t.refusal = redcon.AppendError(nil, session.ErrNoneFree)
 	}
 }
 
@@ -134,9 +133,3 @@ func (t *retry) noConnection() { t.state.disconnect(errCannotTrack) }
 
 // Failed implements backend.Receiver.
 func (t *retry) Failed(uint64, *backend.Failure) {}
-
-// ignoreReply is a backend.Receiver that does nothing.
-type ignoreReply struct{}
-
-func (ignoreReply) Reply(uint64, []byte, bool)      {}
-func (ignoreReply) Failed(uint64, *backend.Failure) {}

@@ -7,43 +7,20 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/metric"
 	"ringmain/proxy/local"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
 
-// Session is what CLIENT TRACKING needs from a client's session.
-type Session interface {
-	session.View
-	SharedConn(p router.Place) *backend.Conn
-	// ConnForTracking returns a dedicated connection to p, or nil if none is available. CloseTracked closes it.
-	ConnForTracking(p router.Place) *backend.Dedicated
-	CloseTracked(d *backend.Dedicated)
-	// ConnWithInbox is ConnForTracking for RESP2, see backend.Server.DedicatedWithInbox.
-	ConnWithInbox(p router.Place, request func(inboxID int64) []byte, to backend.Receiver) *backend.Dedicated
-	// LoseWatch closes the connection with the client's watched keys, unless it also tracks keys.
-	LoseWatch()
-	// Unsent returns the slots of the replies that the client has yet to get, and whether some of them have already arrived.
-	Unsent() (head, tail uint64, held bool)
-	// HasRoom reports whether limits.memory allows n more bytes. CountRedirected is called when an outbox grows by n bytes.
-	HasRoom(n int) bool
-	CountRedirected(n int)
-	// Push sends bytes to the client between two replies.
-	Push(b []byte)
-	// Cut disconnects the client at once.
-	Cut(kind metric.Cut, reason string)
-}
-
 // State is the state of CLIENT TRACKING. Clients use this command if they cache values, and want to be told when
 // these values change. A server remembers which keys were read on a connection, and reports changes of these keys on
 // the same connection. So the session has a dedicated connection to each place that can have keys of the client, and
 // sends all its commands on these connections.
 //
-// A State belongs to the loop of its session. Conn, SendCaching, Intercepts and Lost do nothing if the State is nil.
+// A State belongs to the loop of its session. It implements session.Tracker.
 type State struct {
-	s         Session
+	s         *session.Session
 	client    *local.Client // its field Tracking has the client's options
 	stopped   bool
 	dedicated []*backend.Dedicated // the connection to each place, see index; nil if there is none now
@@ -51,8 +28,14 @@ type State struct {
 	outbox    *outbox              // nil without REDIRECT
 }
 
+// Of returns the State of a session, or nil if its client does not use CLIENT TRACKING.
+func Of(s *session.Session) *State {
+	t, _ := s.Tracker().(*State)
+	return t
+}
+
 // newState returns a State without connections. client.Tracking must be set until stop is called.
-func newState(s Session, client *local.Client) *State {
+func newState(s *session.Session, client *local.Client) *State {
 	return &State{s: s, client: client, dedicated: make([]*backend.Dedicated, 2*len(s.Servers().Servers()))}
 }
 
@@ -102,9 +85,9 @@ func (t *State) trackAt(p router.Place, to receiver) bool {
 	var d *backend.Dedicated
 	options := t.client.Tracking
 	if t.needsInbox() {
-		d = t.s.ConnWithInbox(p, func(inboxID int64) []byte { return options.AppendRequest(nil, false, inboxID) }, to)
+		d = t.openWithInbox(p, func(inboxID int64) []byte { return options.AppendRequest(nil, false, inboxID) }, to)
 	} else {
-		d = t.s.ConnForTracking(p)
+		d = t.open(p)
 	}
 	if d == nil {
 		to.noConnection()
@@ -124,9 +107,6 @@ func (t *State) needsInbox() bool { return t.client.Protocol != 3 && t.outbox !=
 // Intercepts reports whether a server's push is not for the client itself. It passes a copy of an invalidation on to the target
 // of a REDIRECT.
 func (t *State) Intercepts(push []byte) bool {
-	if t == nil {
-		return false
-	}
 	if keys, ok := bytes.CutPrefix(push, []byte(pushHeader)); ok && t.outbox != nil {
 		t.outbox.received(keys)
 		return true
@@ -147,9 +127,6 @@ func (t *State) Invalidate() {
 // is down. The command is then sent on the shared connection, where it fails at once. Conn also returns nil if
 // the client uses RESP2, which has no pushes, without REDIRECT.
 func (t *State) Conn(p router.Place) *backend.Dedicated {
-	if t == nil {
-		return nil
-	}
 	d := t.dedicated[index(p)]
 	if d == nil && t.trackAt(p, &retry{t}) {
 		d = t.dedicated[index(p)]
@@ -161,14 +138,14 @@ func (t *State) Conn(p router.Place) *backend.Dedicated {
 // connection. So if the client has sent CLIENT CACHING before this command, SendCaching sends a CLIENT CACHING on c,
 // too.
 func (t *State) SendCaching(c *backend.Conn) {
-	if t == nil || !t.client.Tracking.Caching {
+	if !t.client.Tracking.Caching {
 		return
 	}
 	request := requestCachingYes
 	if t.client.Tracking.OptOut {
 		request = requestCachingNo
 	}
-	c.Send(ignoreReply{}, 0, request, false, false)
+	c.Send(session.Ignore{}, 0, request, false, false)
 }
 
 var (
@@ -179,9 +156,6 @@ var (
 // Lost is called when a dedicated connection was lost. If it was used for CLIENT TRACKING, the client is told
 // to drop all cached values.
 func (t *State) Lost(d *backend.Dedicated) {
-	if t == nil {
-		return
-	}
 	for i, own := range t.dedicated {
 		if own == d {
 			t.dedicated[i] = nil
@@ -197,7 +171,7 @@ func (t *State) retryLater() {
 	if t.s.Gone() || !t.client.Tracking.Broadcast || t.retry != nil {
 		return
 	}
-	t.retry = t.s.Loop().After(retryDelay, func() {
+	t.retry = t.s.Loop.After(retryDelay, func() {
 		if t.stopped || t.s.Gone() {
 			return
 		}
@@ -251,7 +225,7 @@ func (t *State) drop() {
 	for i, d := range t.dedicated {
 		if d != nil {
 			t.dedicated[i] = nil
-			t.s.CloseTracked(d)
+			t.close(d)
 		}
 	}
 }

@@ -1,35 +1,20 @@
 package unlisted
 
 import (
-	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/session"
 	"ringmain/resp"
-	"ringmain/router"
 )
-
-// Session is what a search for a command needs from a client's session.
-type Session interface {
-	session.View
-	// AnyPlace returns a place for a request without keys.
-	AnyPlace() router.Place
-	// Database returns the number of the server's database that has the client's keys at a place.
-	Database(p router.Place) int
-	// WaitFor makes the current command wait until the server has room, and AwaitWritable until Writable is called.
-	WaitFor(server *backend.Server)
-	AwaitWritable()
-	Writable()
-}
 
 // Command finds the command of a request. cmd is nil if the servers do not have it either. Unless refusal is nil, it is
 // the reply. If waits is true, the session has to wait until a server has answered, and then resumes with the same request.
-func (a *Answers) Command(s Session, args [][]byte) (cmd *command.Command, refusal []byte, waits bool) {
+func (a *Answers) Command(s *session.Session, args [][]byte) (cmd *command.Command, refusal []byte, waits bool) {
 	name := command.NameToLearn(args)
 	if name == "" {
 		return nil, nil, false
 	}
 	key := Key{Pool: s.Servers().Snapshot().AllPlaces(s.Scope()).First, Name: name}
-	l := a.find(key, s.Loop().Elapsed())
+	l := a.find(key, s.Loop.Elapsed())
 	if l == nil {
 		l = a.learn(s, key)
 	}
@@ -53,7 +38,7 @@ func (a *Answers) Command(s Session, args [][]byte) (cmd *command.Command, refus
 
 // learn asks a server for the COMMAND INFO of a command. If the server's queue is full, it returns nil, and the session
 // resumes when there is room.
-func (a *Answers) learn(s Session, key Key) *Answer {
+func (a *Answers) learn(s *session.Session, key Key) *Answer {
 	place := s.AnyPlace()
 	request := resp.AppendCommand(nil, "COMMAND", "INFO", key.Name)
 	server := s.Servers().Server(place.Server)
@@ -61,7 +46,7 @@ func (a *Answers) learn(s Session, key Key) *Answer {
 		s.WaitFor(server)
 		return nil
 	}
-	l := a.add(key, s.Loop())
+	l := a.add(key, s.Loop.Events)
 	server.Conn(2, s.Database(place)).Send(l, 0, request, false, false)
 	return l
 }

@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 )
 
@@ -43,12 +44,12 @@ type Key struct {
 type Answer struct {
 	loop    ioloop.Loop
 	name    string
-	Pending bool             // the server has not answered yet
-	reply   []byte           // the part of the answer that has arrived
-	waiters []Session        // sessions that wait for the answer
-	Command *command.Command // nil if the servers do not have the command
-	Failure []byte           // the error for the client, if the server did not answer the question
-	expires time.Duration    // the value of loop.Elapsed() at which the answer expires
+	Pending bool               // the server has not answered yet
+	reply   []byte             // the part of the answer that has arrived
+	waiters []*session.Session // sessions that wait for the answer
+	Command *command.Command   // nil if the servers do not have the command
+	Failure []byte             // the error for the client, if the server did not answer the question
+	expires time.Duration      // the value of loop.Elapsed() at which the answer expires
 }
 
 // Answers has the answers that a loop keeps. Only that loop may use it. The zero value has none.
@@ -84,7 +85,7 @@ func (a *Answers) add(key Key, loop ioloop.Loop) *Answer {
 }
 
 // wait calls s.Writable when the answer is no longer pending.
-func (l *Answer) wait(s Session) { l.waiters = append(l.waiters, s) }
+func (l *Answer) wait(s *session.Session) { l.waiters = append(l.waiters, s) }
 
 // Reply implements backend.Receiver.
 func (l *Answer) Reply(_ uint64, b []byte, last bool) {

@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/proxy/fanout"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -18,8 +19,8 @@ import (
 // part executes WAIT or WAITAOF on one server, on a dedicated connection, and passes the result on to the merge. It
 // implements backend.Receiver.
 type part struct {
-	s       Session
-	writes  *Writes
+	s       *session.Session
+	writes  *session.Writes
 	m       *fanout.Merge
 	number  uint64 // of the part in m
 	server  int32
@@ -147,7 +148,7 @@ const maxOffsetPause = 100 * time.Millisecond
 
 // awaitOffset reads the offsets until enough replicas have reached target, or the client's timeout has passed.
 func (w *part) awaitOffset(target int64, latest Offsets) {
-	count, waited := latest.Reached(target), w.s.Loop().Elapsed()-w.began
+	count, waited := latest.Reached(target), w.s.Loop.Elapsed()-w.began
 	result := redcon.AppendInt(nil, count)
 	if count >= w.request.replicas || waited >= w.request.timeout {
 		w.finish(result)

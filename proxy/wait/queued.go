@@ -10,15 +10,15 @@ import (
 // Queued limits the replies to WAIT and WAITAOF in a transaction. There they do not block, so no replica would have a
 // mark in time. Instead, Ringmain reads the server's offsets just before MULTI. Queued is the backend.Receiver for them.
 type Queued struct {
-	s      session.View
-	writes *Writes
+	s      *session.Session
+	writes *session.Writes
 	place  router.Place
 	conn   *backend.Conn
 	info   []byte
 }
 
 // NewQueued must be called before the transaction is sent to place on conn, when no other reply is pending.
-func NewQueued(s session.View, writes *Writes, place router.Place, conn *backend.Conn) *Queued {
+func NewQueued(s *session.Session, writes *session.Writes, place router.Place, conn *backend.Conn) *Queued {
 	w := &Queued{s: s, writes: writes, place: place, conn: conn}
 	if !AnyCommandMarks(s.Options(place.Server).Facts.Version()) {
 		conn.Send(w, 0, RequestOffsets, false, false)
@@ -37,7 +37,7 @@ func (w *Queued) Edit(reply []byte) []byte {
 	_, isWait := resp.Integer(reply) // the offsets say nothing about the AOF
 	offsets, known := ReadOffsets(w.info)
 	switch {
-	case w.writes.ToOthers(w.place) || w.writes.beyond(w.conn.RunID()):
+	case w.writes.ToOthers(w.place) || w.writes.Beyond(w.conn.RunID()):
 	case AnyCommandMarks(w.s.Options(w.place.Server).Facts.Version()):
 		return reply
 	case isWait && known:

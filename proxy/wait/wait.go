@@ -12,22 +12,15 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/blocking"
-	"ringmain/proxy/dedicated"
 	"ringmain/proxy/fanout"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
 
-// Session is what WAIT needs from a client's session.
-type Session interface {
-	fanout.Session
-	Conns() *dedicated.Conns
-	Writes() *Writes
-}
-
 // Execute executes WAIT and WAITAOF. It asks each server to which the client has written, or all servers if the
 // client has written nothing.
-func Execute(s Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
+func Execute(s *session.Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	if ok, done := s.MayBlock(); !ok {
 		return done
 	}
@@ -57,8 +50,8 @@ func Execute(s Session, cmd *command.Command, r *resp.Request, size int) (done b
 
 // call is a WAIT or WAITAOF outside a transaction.
 type call struct {
-	s       Session
-	writes  *Writes
+	s       *session.Session
+	writes  *session.Writes
 	request *request
 	parts   []part
 }
@@ -68,7 +61,7 @@ type call struct {
 func (c *call) send(m *fanout.Merge, places []router.Place, conns []*backend.Dedicated) {
 	c.parts = make([]part, len(places))
 	for i, d := range conns {
-		c.parts[i] = part{s: c.s, writes: c.writes, m: m, number: uint64(i), server: places[i].Server, conn: d, request: c.request, began: c.s.Loop().Elapsed()}
+		c.parts[i] = part{s: c.s, writes: c.writes, m: m, number: uint64(i), server: places[i].Server, conn: d, request: c.request, began: c.s.Loop.Elapsed()}
 		c.parts[i].begin()
 	}
 }
@@ -83,9 +76,9 @@ func (c *call) conclude(reply []byte) []byte {
 	for i := range c.parts {
 		asked = append(asked, c.parts[i].runID)
 	}
-	lost := c.writes.beyond(asked...)
+	lost := c.writes.Beyond(asked...)
 	if lost || replicas > 0 {
-		c.writes.recordedServers, c.writes.unreported = 0, false
+		c.writes.Reported()
 	}
 	if lost {
 		return AtMost(reply, 0)

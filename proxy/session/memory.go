@@ -1,0 +1,92 @@
+package session
+
+import (
+	"ringmain/internal/ioloop"
+	"ringmain/proxy/fairness"
+)
+
+// pendingOutput returns how many bytes of replies Ringmain stores for the client. This includes replies that cannot be
+// sent yet, because earlier replies are missing.
+func (s *Session) pendingOutput() int { return s.conn.Buffered() + s.heldReplies }
+
+// Usage returns what Ringmain stores for the client.
+func (s *Session) Usage() fairness.Usage {
+	unread, backlog := s.conn.Buffered(), s.backlog.bytes()
+	requests := s.conn.Kept() + backlog + s.transactionBytes() + s.copied
+	if s.manyKeys != nil {
+		requests += s.manyKeys.Bytes()
+	}
+	return fairness.Usage{
+		Unread: unread, Replies: unread + s.heldReplies, Backlog: backlog,
+		Requests:  requests,
+		Delivered: s.output - uint64(unread), LastInput: s.lastInput, Pushes: s.pushed != 0,
+		Paused: s.waits.has(inputPaused), MayReadAhead: s.blockedByOutput() && s.access != noAccess,
+	}
+}
+
+// watch makes the loop check the session regularly, until Ringmain stores nothing more for it.
+func (l *Loop) watch(s *Session) {
+	if !s.memory.Watched() {
+		l.ClientMemory.Watch(s, &s.memory, s.output-uint64(s.conn.Buffered()))
+	}
+}
+
+// blockedByOutput reports whether the session waits for its client to read replies, and for nothing else.
+func (s *Session) blockedByOutput() bool {
+	return s.waits.has(inputPaused) && !s.waits.has(forWritable) && !s.gone && !s.closing && s.replies.empty() && s.conn.Buffered() > ioloop.LowWater
+}
+
+// watchSlowReader adds the session to the slow readers if the session waits for its client to read replies.
+func (s *Session) watchSlowReader() {
+	if s.blockedByOutput() {
+		s.Loop.ClientMemory.WatchSlowReader(s, s.client.ID)
+	}
+}
+
+// Memory implements fairness.Session.
+func (s *Session) Memory() *fairness.MemoryClient { return &s.memory }
+
+// ReadAhead implements fairness.Session.
+func (s *Session) ReadAhead() {
+	if s.backlog == nil {
+		s.backlog = &backlog{}
+	}
+	s.conn.Resume()
+}
+
+// memoryOwner is a Loop with the methods of fairness.Owner.
+type memoryOwner Loop
+
+// Limits implements fairness.Owner.
+func (o *memoryOwner) Limits() fairness.Limits { return o.Config.Limits.memory() }
+
+// OtherBytes implements fairness.Owner.
+func (o *memoryOwner) OtherBytes() int {
+	return o.queuedBytes + o.redirectedBytes + o.copiedBytes + o.featureBytes()
+}
+
+// memory returns the limits that package fairness checks.
+func (l *Limits) memory() fairness.Limits {
+	return fairness.Limits{Output: l.ClientOutput, Stall: l.ClientStall}
+}
+
+// CountHeld adds n to the bytes of replies that Ringmain stores for the client. n is negative when they are freed.
+func (s *Session) CountHeld(n int) {
+	if s.heldReplies += n; n > 0 {
+		s.Loop.watch(s)
+	}
+}
+
+// CountCopy adds n to the size of the session's copies of pending requests. Ringmain makes such a copy if it may have
+// to send the request again. When a copy is no longer needed, CountCopy is called with the negative size.
+func (s *Session) CountCopy(n int) {
+	s.copied += n
+	s.Loop.copiedBytes += n
+	if n <= 0 {
+		return
+	}
+	if s.copied >= fairness.LongRequest && !s.gone {
+		s.Loop.watch(s)
+	}
+	s.Loop.ClientMemory.Grew(n)
+}

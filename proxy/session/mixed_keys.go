@@ -1,0 +1,22 @@
+package session
+
+import "ringmain/proxy/scripts"
+
+// Checker returns what checks the client's keys for the current command.
+func (s *Session) Checker() scripts.Checker {
+	return scripts.Checker{Finder: s.Finder(), Strict: s.Loop.StrictKeys, Split: s.Loop.SplitTransactions, Counter: &s.Loop.mixedCounter, Client: s}
+}
+
+// MixedKeys returns the requests since the start that strict_keys would have refused. unchecked has the scripts and
+// functions for which this is not known. Any goroutine may call MixedKeys.
+func (p *Peers) MixedKeys() (found, unchecked []scripts.Finding) {
+	for _, f := range p.Unchecked.Findings() {
+		if f.Detail == scripts.WhyUnseen && p.scripts.Has(f.Name) {
+			p.Unchecked.Remove(f.Kind, f.Name)
+		}
+	}
+	return p.mixedKeys.Findings(), p.Unchecked.Findings()
+}
+
+// TakePairs returns the mixed keys that requests have used together since the previous call. Any goroutine may call it.
+func (p *Peers) TakePairs() map[scripts.Pair]scripts.MixedSource { return p.mixedKeys.Pairs.Take() }
