@@ -52,6 +52,32 @@ func runHGet(c *client, args [][]byte) {
 	}
 }
 
+func runHMGet(c *client, args [][]byte) {
+	v, ok := c.lookupHash(args[1])
+	if !ok {
+		return
+	}
+	c.array(len(args) - 2)
+	for _, name := range args[2:] {
+		if i := v.field(name); i >= 0 {
+			c.text(string(v.fields[i][1]))
+		} else {
+			c.null()
+		}
+	}
+}
+
+func runHLen(c *client, args [][]byte) {
+	v, ok := c.lookupHash(args[1])
+	switch {
+	case !ok:
+	case v == nil:
+		c.integer(0)
+	default:
+		c.integer(int64(len(v.fields)))
+	}
+}
+
 // runHScan returns all fields at once, as Redis does for a small hash. It ignores the cursor and the options.
 func runHScan(c *client, args [][]byte) {
 	v, ok := c.lookupHash(args[1])

@@ -411,7 +411,8 @@ func randomLine(rng *rand.Rand) string {
 	case 14:
 		return line + "LMOVE " + key() + " " + key() + " " + side() + " " + side()
 	case 15:
-		return line + pick("LRANGE "+key()+" 0 -1", "HSET "+key()+" "+channel()+" 1", "HGET "+key()+" x", "HSCAN "+key()+" 0")
+		return line + pick("LRANGE "+key()+" 0 -1", "HSET "+key()+" "+channel()+" 1", "HGET "+key()+" x", "HSCAN "+key()+" 0",
+			"HLEN "+key(), "HMGET "+key()+" x y", "GETRANGE "+key()+pick(" 0 9", " 1 1", " 5 9"))
 	case 16:
 		return line + pick("FLUSHALL", "FLUSHDB", "DBSIZE", "SCAN x", `EVAL "`+keepBody+`" 1 `+key()+pick(" 0", " 1"))
 	case 17, 18:

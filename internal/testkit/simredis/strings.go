@@ -188,6 +188,25 @@ func runStrLen(c *client, args [][]byte) {
 	}
 }
 
+// runGetRange knows no negative offsets.
+func runGetRange(c *client, args [][]byte) {
+	first, firstValid := integer(args[2])
+	last, lastValid := integer(args[3])
+	if !firstValid || !lastValid || first < 0 || last < 0 {
+		c.fail(errInteger)
+		return
+	}
+	v, ok := c.lookupString(args[1])
+	switch {
+	case !ok:
+	case v == nil:
+		c.text("")
+	default:
+		end := min(last, int64(len(v.text))-1) + 1
+		c.text(string(v.text[min(first, end):end]))
+	}
+}
+
 // add returns the implementation of INCR or DECR. n is 1 or -1.
 func add(n int64) func(*client, [][]byte) {
 	return func(c *client, args [][]byte) { c.add(args[1], n) }
