@@ -86,6 +86,8 @@ var features = []Feature{
 			[]string{"XGROUP CREATE KEY g 0", "XGROUP CREATECONSUMER KEY g c", "XGROUP DESTROY KEY g"})},
 	{Without: "functions cannot move", applies: movesKeys,
 		queued: []string{"FUNCTION LIST", "FUNCTION LOAD invalid", "FUNCTION DELETE KEY"}},
+	{Without: "ringmain rehome fails at large keys, between different versions, and at keys that exist", applies: isDurable,
+		queued: slices.Concat(withKey("PEXPIRE SMISMEMBER HMGET ZMSCORE", "0"), []string{"PERSIST KEY", "RENAMENX KEY KEY"})},
 	{Without: "a move does not wait for a snapshot of the keys that it has copied",
 		tries: []string{"CONFIG GET save"}, queued: []string{"BGSAVE " + invalid},
 		applies: func(c *config.Config, p *config.Pool) bool { return isDurable(c, p) && movesKeys(c, p) }},
