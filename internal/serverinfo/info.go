@@ -4,6 +4,7 @@ package serverinfo
 
 import (
 	"iter"
+	"net"
 	"strconv"
 	"strings"
 )
@@ -52,19 +53,41 @@ func (i Info) Count(name string) int64 {
 	return int64(n)
 }
 
-// ReplicaOffsets returns the offset of each replica in the section replication, whatever its state. An offset that is no number is 0.
-func (i Info) ReplicaOffsets() []int64 {
-	var offsets []int64
+// Replica is a line of the section replication, such as slave0:ip=10.0.0.2,port=6379,state=online,offset=70,lag=0.
+type Replica struct {
+	IP, Port string
+	// Online is set once the server has sent all of the full sync. The replica may still be loading it.
+	Online bool
+	// Offset is what the replica has acknowledged, or 0 if that is no number.
+	Offset int64
+}
+
+// Address returns where the replica listens.
+func (r Replica) Address() string { return net.JoinHostPort(r.IP, r.Port) }
+
+// Replicas returns the connected replicas, whatever their state.
+func (i Info) Replicas() []Replica {
+	var replicas []Replica
 	for _, value := range i.Fields() {
-		_, rest, isReplica := strings.Cut(value, ",offset=")
-		if !isReplica {
+		if !strings.Contains(value, ",offset=") {
 			continue
 		}
-		digits, _, _ := strings.Cut(rest, ",")
-		offset, _ := strconv.ParseInt(digits, 10, 64)
-		offsets = append(offsets, offset)
+		var r Replica
+		for figure := range strings.SplitSeq(value, ",") {
+			switch name, text, _ := strings.Cut(figure, "="); name {
+			case "ip":
+				r.IP = text
+			case "port":
+				r.Port = text
+			case "state":
+				r.Online = text == "online"
+			case "offset":
+				r.Offset, _ = strconv.ParseInt(text, 10, 64)
+			}
+		}
+		replicas = append(replicas, r)
 	}
-	return offsets
+	return replicas
 }
 
 // RunID returns the id of the server's process from the section server, or "".
