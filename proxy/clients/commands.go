@@ -11,8 +11,8 @@ import (
 	"ringmain/resp"
 )
 
-// Answer is what one loop has found.
-type Answer struct {
+// answer is what one loop has found.
+type answer struct {
 	lines  []clientLine
 	killed int
 }
@@ -34,7 +34,7 @@ func List(s *session.Session, args [][]byte) (done bool) {
 		return true
 	}
 	viewer := s.User()
-	return askLoops(s, func(peers iter.Seq[*session.Session]) (a Answer) {
+	return askLoops(s, func(peers iter.Seq[*session.Session]) (a answer) {
 		for p := range peers {
 			if matches(p, filter, viewer) {
 				line := AppendLine(make([]byte, 0, typicalLine), p)
@@ -42,7 +42,7 @@ func List(s *session.Session, args [][]byte) (done bool) {
 			}
 		}
 		return a
-	}, func(answers []Answer) []byte {
+	}, func(answers []answer) []byte {
 		var lines []clientLine
 		for _, a := range answers {
 			lines = append(lines, a.lines...)
@@ -67,7 +67,7 @@ func Kill(s *session.Session, answers *local.Answers, args [][]byte) (done bool)
 		return true
 	}
 	oldForm, user := len(args) == oldKill, s.User()
-	return askLoops(s, func(peers iter.Seq[*session.Session]) (a Answer) {
+	return askLoops(s, func(peers iter.Seq[*session.Session]) (a answer) {
 		for p := range peers {
 			switch {
 			case !matches(p, filter, user):
@@ -80,7 +80,7 @@ func Kill(s *session.Session, answers *local.Answers, args [][]byte) (done bool)
 			a.killed++
 		}
 		return a
-	}, func(all []Answer) []byte {
+	}, func(all []answer) []byte {
 		killed := 0
 		for _, a := range all {
 			killed += a.killed
@@ -100,9 +100,9 @@ func userVisible(s *session.Session, answers *local.Answers, name string) bool {
 
 // askLoops calls question on every loop, with the connected clients of this loop. Then it answers the command with the
 // result of reply, or with an error if a loop could not be asked. If it returns false, the command must wait.
-func askLoops(s *session.Session, question func(iter.Seq[*session.Session]) Answer, reply func([]Answer) []byte) (done bool) {
-	ask := func(l *session.Loop) Answer { return question(connected(l)) }
-	return session.QueryLoops(s, ask, func(seq uint64, answers []Answer, lost bool) {
+func askLoops(s *session.Session, question func(iter.Seq[*session.Session]) answer, reply func([]answer) []byte) (done bool) {
+	ask := func(l *session.Loop) answer { return question(connected(l)) }
+	return session.QueryLoops(s, ask, func(seq uint64, answers []answer, lost bool) {
 		if lost {
 			s.Reply(seq, []byte(session.ErrLoopQuery), true)
 			return

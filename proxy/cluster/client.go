@@ -9,8 +9,8 @@ import (
 type Client struct {
 	s    *session.Session
 	loop *Loop
-	Order
-	// fromNotes has the requests that the method followNoted has added to the Order, by the numbers of
+	order
+	// fromNotes has the requests that the method followNoted has added to the order, by the numbers of
 	// their reply slots. When the node that first got a request has answered, the request is removed from fromNotes.
 	// fromNotes is nil if it has no requests.
 	fromNotes map[uint64]*Command

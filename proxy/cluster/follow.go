@@ -83,10 +83,10 @@ func (n *Request) Done() {
 	}
 }
 
-// endRedirect removes the request from Order.redirected, so that the next redirected request for the same hash slot
+// endRedirect removes the request from order.redirected, so that the next redirected request for the same hash slot
 // can be sent again.
 func (n *Request) endRedirect() {
-	o := &n.c.Order
+	o := &n.c.order
 	n.failure = nil
 	queue := n.queue
 	o.redirected[queue] = slices.DeleteFunc(o.redirected[queue], func(other *Request) bool { return other == n })

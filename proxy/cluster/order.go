@@ -2,8 +2,8 @@ package cluster
 
 import "ringmain/router"
 
-// Order has a session's pending requests to a Redis Cluster, and knows which new ones must wait. The zero value has none.
-type Order struct {
+// order has a session's pending requests to a Redis Cluster, and knows which new ones must wait. The zero value has none.
+type order struct {
 	// pendingEpoch is the epoch of a snapshot. Ringmain used this snapshot to select the nodes for all pending commands.
 	// If the current snapshot has another epoch, new commands wait until no reply is pending. pendingEpoch is 0 if new
 	// commands must wait even though the snapshot is the same, for example after a redirect.
@@ -26,18 +26,18 @@ type Order struct {
 }
 
 // begin is called before a command is sent while no reply is pending. epoch is that of the current snapshot.
-func (o *Order) begin(epoch uint64) { o.pendingEpoch, o.severalKeys = epoch, 0 }
+func (o *order) begin(epoch uint64) { o.pendingEpoch, o.severalKeys = epoch, 0 }
 
 // allows reports whether a command can be sent to p although replies are pending. epoch is that of the current snapshot.
-func (o *Order) allows(epoch uint64, p router.Place) bool {
+func (o *order) allows(epoch uint64, p router.Place) bool {
 	return o.pendingEpoch == epoch && o.severalKeys != p.HashSlot
 }
 
 // redirecting reports whether a redirected request has no reply yet. Each new request then needs a Request at once.
-func (o *Order) redirecting() bool { return o.unanswered != nil }
+func (o *order) redirecting() bool { return o.unanswered != nil }
 
 // countUnanswered begins to count the requests without a reply or redirect, because a request was redirected.
-func (o *Order) countUnanswered() {
+func (o *order) countUnanswered() {
 	o.unanswered = map[uint16]int{}
 	for n := o.latestRequest; n != nil; n = n.earlier {
 		o.unanswered[n.hashSlot]++
@@ -45,7 +45,7 @@ func (o *Order) countUnanswered() {
 }
 
 // enqueue adds a request to the list of redirected requests for its hash slot.
-func (o *Order) enqueue(n *Request) {
+func (o *order) enqueue(n *Request) {
 	if o.redirected == nil {
 		o.redirected = map[uint16][]*Request{}
 	}
@@ -53,10 +53,10 @@ func (o *Order) enqueue(n *Request) {
 	o.redirected[n.queue] = append(o.redirected[n.queue], n)
 }
 
-// sendRedirected sends the first request in the list Order.redirected[queue] again. The next request in the list
+// sendRedirected sends the first request in the list order.redirected[queue] again. The next request in the list
 // waits for the reply to the first one. sendRedirected does nothing if the first request was already sent again, or if
 // other requests for the hash slot still have neither a reply nor a redirect.
-func (o *Order) sendRedirected(queue uint16) {
+func (o *order) sendRedirected(queue uint16) {
 	list := o.redirected[queue]
 	if len(list) == 0 || list[0].sentAgain || o.unanswered[queue] > 0 {
 		return

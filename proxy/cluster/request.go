@@ -34,12 +34,12 @@ type Request struct {
 	target   int32         // the node that got the request last
 	asking   bool          // ASKING was sent to target before the request
 	// earlier and later are the neighbours in the list of requests without a reply or redirect, which begins with
-	// Order.latestRequest.
+	// order.latestRequest.
 	earlier, later *Request
 
 	// The following fields are only set after a redirect.
 
-	// The request is in the list Order.redirected[queue]. queue stays the same even if a later redirect changes hashSlot.
+	// The request is in the list order.redirected[queue]. queue stays the same even if a later redirect changes hashSlot.
 	queue        uint16
 	failure      *backend.Failure // the latest redirect
 	redirectedAt time.Duration    // when the latest redirect arrived, by the loop's Elapsed
@@ -52,7 +52,7 @@ type Request struct {
 // Begin is called before the request is sent to p for the first time. It adds the request to the list of requests
 // without a reply or redirect. n.Resender must be set, and the other fields must be zero.
 func (n *Request) Begin(c *Client, p router.Place) {
-	o := &c.Order
+	o := &c.order
 	n.c, n.server, n.hashSlot, n.Began = c, p.Server, p.HashSlot, c.s.Loop.Elapsed()
 	n.target, n.asking = p.Server, false
 	if o.latestRequest != nil {
@@ -66,7 +66,7 @@ func (n *Request) Begin(c *Client, p router.Place) {
 
 // answered removes the request from the list of requests without a reply or redirect.
 func (n *Request) answered() {
-	o := &n.c.Order
+	o := &n.c.order
 	if n.later != nil {
 		n.later.earlier = n.earlier
 	} else {

@@ -1,7 +1,7 @@
 // Package fanout splits commands with many keys into one command for each server, and merges the replies of the servers
 // into the reply that a single Redis would return.
 //
-//   - A Merge collects the replies to the parts of a command, and a Merger, which knows no session, computes the reply.
+//   - A Merge collects the replies to the parts of a command, and a merger, which knows no session, computes the reply.
 //   - A LongRequest distributes the keys of a very long request to the servers while the request is still arriving.
 //   - The files pool_*.go execute the commands that concern all servers of a client's default pool, such as DBSIZE, SCAN and
 //     FLUSHALL. See "Commands for a whole pool" in proxy/DESIGN.md.
@@ -29,7 +29,7 @@ const (
 	Values               // an array with an element for each key, in the order of the client's keys
 	OK                   // +OK if all parts succeed
 	Arrays               // an array with all keys that the servers have returned
-	Random               // one random key, see AppendRandomRequest
+	Random               // one random key, see appendRandomRequest
 	Page                 // for SCAN: one server's reply, with the client's cursor
 	Same                 // the first reply, if all parts succeed
 	Loaded               // for SCRIPT LOAD: like Same, but servers that are down or busy can be skipped, see Command.Stored

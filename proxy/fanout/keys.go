@@ -25,7 +25,7 @@ type keyMerger struct {
 	counted bool    // count is complete
 }
 
-// step continues to count or emit keys, and reports whether the array is complete. units limits the work, as in Merger.Step.
+// step continues to count or emit keys, and reports whether the array is complete. units limits the work, as in merger.Step.
 func (l *keyMerger) step(cmd *Command, emit func([]byte), units int) (done bool) {
 	for {
 		for l.current.unread == 0 {

@@ -29,13 +29,13 @@ type Merge struct {
 	Finish func()
 
 	s       *session.Session
-	pool    *MergePool // keeps the Merge afterwards, or nil
-	seq     uint64     // the slot of the merged reply
-	held    Held       // the replies to the parts
-	pending int        // the number of parts without a complete reply
+	pool    *MergePool  // keeps the Merge afterwards, or nil
+	seq     uint64      // the slot of the merged reply
+	held    heldReplies // the replies to the parts
+	pending int         // the number of parts without a complete reply
 	// emitter is the method value m.emit. It is kept because each use of m.emit as a value allocates memory.
 	emitter func([]byte)
-	merging Merger // the merged reply that is being sent
+	merging merger // the merged reply that is being sent
 }
 
 // NewMerge returns a Merge for a command whose reply slot is open. seq is the number of this slot, and parts

@@ -19,8 +19,8 @@ func (p *MergePool) NewMerge(s *session.Session, seq uint64, cmd *command.Comman
 
 const (
 	keptMerges = 1024
-	// If the capacity of a merge's Order is larger than KeptOrder, the merge is not kept.
-	KeptOrder = 1024
+	// If the capacity of a merge's Order is larger than keptOrder, the merge is not kept.
+	keptOrder = 1024
 )
 
 // get returns a merge from the pool or, if there is none, a new one. Of its fields, only emitter is set.
@@ -36,11 +36,11 @@ func (p *MergePool) get() *Merge {
 
 // put keeps a merge that is no longer used, unless it is large or there are already enough.
 func (p *MergePool) put(m *Merge) {
-	if len(p.free) == keptMerges || cap(m.How.Order) > KeptOrder {
+	if len(p.free) == keptMerges || cap(m.How.Order) > keptOrder {
 		return
 	}
 	clear(m.Parts)
 	clear(m.held.parts)
-	*m = Merge{Parts: m.Parts[:0], held: Held{parts: m.held.parts[:0]}, How: Command{Order: m.How.Order[:0]}, emitter: m.emitter}
+	*m = Merge{Parts: m.Parts[:0], held: heldReplies{parts: m.held.parts[:0]}, How: Command{Order: m.How.Order[:0]}, emitter: m.emitter}
 	p.free = append(p.free, m)
 }

@@ -6,9 +6,9 @@ import (
 	"ringmain/resp"
 )
 
-// Merger merges the replies to the parts of a command. Long replies are emitted step by step, so that other clients
+// merger merges the replies to the parts of a command. Long replies are emitted step by step, so that other clients
 // need not wait. Each call of Begin starts a new merge. The zero value is ready for use.
-type Merger struct {
+type merger struct {
 	emit    func([]byte)
 	command Command
 	parts   []Part
@@ -18,19 +18,19 @@ type Merger struct {
 	keys    keyMerger   // for Arrays and Page
 }
 
-// bytesPerUnit converts the length of an element into units of work, see Step. In the time of one unit, the Merger can
+// bytesPerUnit converts the length of an element into units of work, see Step. In the time of one unit, the merger can
 // find the end of an element, or copy about bytesPerUnit bytes.
 const bytesPerUnit = 256
 
 // Begin starts to merge the replies, and Step continues. Both call the function emit for each piece of the merged
 // reply. The piece is only valid during this call. parts are in the order of their first keys, and belong to the
-// Merger until the reply is complete.
+// merger until the reply is complete.
 //
 // If a part has failed, the whole reply is the error of the first part that failed. So a reply
 // never mixes values and errors. If parts of a write were executed, or may have been, the error is
 // UNCERTAIN and names the servers of these parts.
-func (m *Merger) Begin(emit func([]byte), cmd *Command, parts []Part) {
-	*m = Merger{emit: emit}
+func (m *merger) Begin(emit func([]byte), cmd *Command, parts []Part) {
+	*m = merger{emit: emit}
 	if cmd.Kind == Killed {
 		emitKilled(emit, parts)
 		return
@@ -92,7 +92,7 @@ func emitShort(emit func([]byte), cmd *Command, parts []Part) {
 
 // Step emits more of the merged reply, and reports whether this reply is complete. units limits the work of this
 // call: each element takes one unit, or more if it is long.
-func (m *Merger) Step(units int) (done bool) {
+func (m *merger) Step(units int) (done bool) {
 	if m.parts != nil {
 		return m.stepValues(units)
 	}
@@ -101,7 +101,7 @@ func (m *Merger) Step(units int) (done bool) {
 
 // stepValues emits the elements in the order of the client's keys. It takes the element of each key from the reply
 // to the part that has this key. Begin has checked that the replies have enough elements.
-func (m *Merger) stepValues(units int) (done bool) {
+func (m *merger) stepValues(units int) (done bool) {
 	for cmd := &m.command; ; {
 		for m.nextKey == len(cmd.Order) {
 			if len(cmd.OrderRest) == 0 {
@@ -127,7 +127,7 @@ func (m *Merger) stepValues(units int) (done bool) {
 
 // MergeAll merges the replies in one go.
 func MergeAll(emit func([]byte), cmd *Command, parts []Part) {
-	var m Merger
+	var m merger
 	m.Begin(emit, cmd, parts)
 	for !m.Step(1 << 30) {
 	}

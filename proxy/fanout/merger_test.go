@@ -37,14 +37,14 @@ func manyElements(n int) (order []int32, parts []Part) {
 func TestMergingStepByStepGivesSameReply(t *testing.T) {
 	const elements, units = 1000, 10
 	for _, kind := range []Kind{Values, Arrays} {
-		checked := 0 // the number of calls of OwnsKey: for Arrays, the Merger calls it once to count a key and once to emit it
+		checked := 0 // the number of calls of OwnsKey: for Arrays, the merger calls it once to count a key and once to emit it
 		var whole, sliced strings.Builder
 		order, parts := manyElements(elements)
 		cmd := &Command{Kind: kind, Order: order, OwnsKey: func(int, []byte) bool { checked++; return true }}
 		MergeAll(func(b []byte) { whole.Write(b) }, cmd, parts)
 
 		_, parts = manyElements(elements)
-		var m Merger
+		var m merger
 		checked = 0
 		m.Begin(func(b []byte) { sliced.Write(b) }, cmd, parts)
 		steps := 1
@@ -67,7 +67,7 @@ func TestMergingStepByStepGivesSameReply(t *testing.T) {
 func TestLongElementsCountAsMoreWork(t *testing.T) {
 	value := strings.Repeat("x", 20*bytesPerUnit)
 	reply := fmt.Appendf(nil, "*2\r\n$%d\r\n%s\r\n$%d\r\n%s\r\n", len(value), value, len(value), value)
-	var m Merger
+	var m merger
 	m.Begin(func([]byte) {}, &Command{Kind: Values, Order: []int32{0, 0}}, []Part{{Keys: 2, Reply: [][]byte{reply}}})
 	if m.Step(10) || m.nextKey != 1 {
 		t.Errorf("%d elements of 20 units each are passed in a step of 10 units", m.nextKey)

@@ -27,12 +27,12 @@ func Execute(s *session.Session, cmd *command.Command, r *resp.Request, size int
 	places := KeyPlaces(s)
 	switch cmd.Policy {
 	case command.PoolRandom:
-		each := 2 // see AppendRandomRequest
+		each := 2 // see appendRandomRequest
 		if keeping.Strays || keeping.OwnKeys > 0 {
 			each *= randomDraws
 		}
 		place := func(part int) router.Place { return places.Place(part / each) }
-		return sendToPlaces(s, cmd, places, each*places.Count, place, size, AppendRandomRequest)
+		return sendToPlaces(s, cmd, places, each*places.Count, place, size, appendRandomRequest)
 	case command.PoolSum:
 		return dbsize(s, cmd, places, size)
 	}

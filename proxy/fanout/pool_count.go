@@ -27,7 +27,7 @@ type keyCount struct {
 	deadline time.Duration     // the value of loop.Elapsed() at which the scan times out
 	pending  int               // the number of places that may have more keys
 	buffer   tenant.Buffer
-	pages    Held // for each place, the reply that is arriving
+	pages    heldReplies // for each place, the reply that is arriving
 	count    int64
 	chosen   []byte // one of the counted keys, chosen at random, for RANDOMKEY
 	failure  []byte // the first error, as a reply
@@ -66,7 +66,7 @@ func beginCount(s *session.Session, cmd *command.Command, size int) (done bool) 
 
 // scan asks each place for its first page.
 func (t *keyCount) scan(places router.PoolPlaces) {
-	t.snapshot, t.places, t.pending, t.pages, t.count = t.s.Servers().Snapshot(), places, places.Count, NewHeld(t.s, places.Count), 0
+	t.snapshot, t.places, t.pending, t.pages, t.count = t.s.Servers().Snapshot(), places, places.Count, newHeldReplies(t.s, places.Count), 0
 	for part := range places.Count {
 		t.requestPage(part, []byte("0"))
 	}

@@ -55,10 +55,10 @@ func AppendScanRequest(dst []byte, args [][]byte, own uint64) []byte {
 	return dst
 }
 
-// AppendRandomRequest appends one of the requests into which Ringmain splits a RANDOMKEY. part is the number of
+// appendRandomRequest appends one of the requests into which Ringmain splits a RANDOMKEY. part is the number of
 // this request. Each server gets two requests: request 2i asks server i for a random key, and request 2i+1 asks
 // the same server for its number of keys.
-func AppendRandomRequest(dst []byte, part int) []byte {
+func appendRandomRequest(dst []byte, part int) []byte {
 	if part%2 == 0 {
 		return resp.AppendCommand(dst, "RANDOMKEY")
 	}

@@ -147,9 +147,9 @@ func (r *watchRequest) resend(seq uint64, to *backend.Redirect) bool {
 	return true
 }
 
-// WatchesOn reports whether a server watches keys for the transaction on conn. tx may be nil.
+// WatchesOn reports whether a server watches keys for the transaction on conn.
 func (tx *Transaction) WatchesOn(conn *backend.Conn) bool {
-	return tx != nil && tx.Dedicated != nil && tx.Dedicated.Conn() == conn
+	return tx.Dedicated != nil && tx.Dedicated.Conn() == conn
 }
 
 // OwnConn implements session.Transaction.
@@ -161,9 +161,9 @@ func (tx *Transaction) OwnConn() *backend.Dedicated {
 }
 
 // ShareConn returns the connection on which keys are watched at p, or nil. From now on, the session also uses it for
-// CLIENT TRACKING, so that the server tracks the keys that EXEC reads. tx may be nil.
+// CLIENT TRACKING, so that the server tracks the keys that EXEC reads.
 func (tx *Transaction) ShareConn(p router.Place) *backend.Dedicated {
-	if tx == nil || tx.Dedicated == nil || tx.At() != p {
+	if tx.Dedicated == nil || tx.At() != p {
 		return nil
 	}
 	tx.Tracks = true
@@ -171,9 +171,9 @@ func (tx *Transaction) ShareConn(p router.Place) *backend.Dedicated {
 }
 
 // Lost is called when the session no longer has a connection. If keys were watched on it, EXEC will reply as if they had
-// changed. tx may be nil.
+// changed.
 func (tx *Transaction) Lost(d *backend.Dedicated) {
-	if tx != nil && tx.Dedicated == d {
+	if tx.Dedicated == d {
 		tx.Dedicated, tx.WatchLost = nil, true
 	}
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // Caller is a session whose commands this package executes. It only refers to the state, so it is passed by value. It implements
-// Receiver.
+// receiver.
 type Caller struct {
 	*session.Session
 	loop          *Loop
@@ -21,15 +21,15 @@ func (l *Loop) Caller(s *session.Session, subscriptions **Client) Caller {
 // client returns the session's subscriptions, or nil.
 func (s Caller) client() *Client { return *s.subscriptions }
 
-// Receive implements Receiver.
-func (s Caller) Receive(m *Message) {
+// Receive implements receiver.
+func (s Caller) Receive(m *message) {
 	if s.Ending() {
 		return
 	}
 	protocol := s.Client().Protocol
 	b := m.Encoded(protocol)
 	if s.Tenant() != nil {
-		b = AppendMessage(s.Scratch(), s.Tenant(), protocol, m)
+		b = appendMessage(s.Scratch(), s.Tenant(), protocol, m)
 		s.Loop.KeepScratch(b)
 	}
 	s.PushMessage(b)

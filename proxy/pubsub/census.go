@@ -6,12 +6,12 @@ import (
 	"ringmain/resp"
 )
 
-// CensusSize is how many channels a Census should have at most. Each one adds about 1 KiB to the requests.
-const CensusSize = 64
+// censusSize is how many channels a census should have at most. Each one adds about 1 KiB to the requests.
+const censusSize = 64
 
-// Census counts the subscribers of channels, at all proxies and directly on the servers. It adds up the servers' own
+// census counts the subscribers of channels, at all proxies and directly on the servers. It adds up the servers' own
 // numbers and their tallies.
-type Census struct {
+type census struct {
 	kind    Kind
 	names   [][]byte
 	totals  []subscribers // by name
@@ -25,13 +25,13 @@ type subscribers struct {
 	fewest  int64 // the same, on the server that has the fewest
 }
 
-// NewCensus returns a census of channels or shard channels. It keeps names.
-func NewCensus(kind Kind, names [][]byte) *Census {
-	return &Census{kind: kind, names: names, totals: make([]subscribers, len(names))}
+// newCensus returns a census of channels or shard channels. It keeps names.
+func newCensus(kind Kind, names [][]byte) *census {
+	return &census{kind: kind, names: names, totals: make([]subscribers, len(names))}
 }
 
 // Requests returns what to send to each server, in this order.
-func (c *Census) Requests() [][]byte {
+func (c *census) Requests() [][]byte {
 	words := func(sub string) [][]byte { return [][]byte{[]byte("PUBSUB"), []byte(sub)} }
 	var requests [][]byte
 	args := words("NUMSUB")
@@ -51,7 +51,7 @@ func (c *Census) Requests() [][]byte {
 
 // Add counts one server. replies are its replies to Requests, joined. If they are not the expected lists, Add counts
 // nothing and returns false.
-func (c *Census) Add(replies []byte) bool {
+func (c *census) Add(replies []byte) bool {
 	numbers, ok := readNumbers(replies)
 	if !ok || len(numbers) != len(c.names)*(1+tallyDigits) {
 		return false
@@ -103,7 +103,7 @@ func readNumbers(b []byte) (numbers []int64, ok bool) {
 
 // Subscribers returns the number of subscribers of channel i. counts and pool supply the clients of this process that
 // are in no tally.
-func (c *Census) Subscribers(i int, counts *Counts, pool int32) int64 {
+func (c *census) Subscribers(i int, counts *Counts, pool int32) int64 {
 	if bytes.HasPrefix(c.names[i], []byte(tallyPrefix)) {
 		return 0
 	}

@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// Receiver gets the messages for a client. Receive must not change any subscriptions, with one exception: it may call the
+// receiver gets the messages for a client. Receive must not change any subscriptions, with one exception: it may call the
 // method Close of any Client.
-type Receiver interface {
-	Receive(m *Message)
+type receiver interface {
+	Receive(m *message)
 }
 
 // Client has the subscriptions of one client. A nil *Client has no subscriptions.
 type Client struct {
-	g             *Group
-	receiver      Receiver
+	g             *group
+	receiver      receiver
 	subscriptions [kinds]map[string]*subscription
 	nextOrder     uint64
 	bytes         int // see Bytes
@@ -23,13 +23,13 @@ type Client struct {
 // subscription is a client's subscription to a topic.
 type subscription struct {
 	client *Client
-	topic  *Topic
+	topic  *topic
 	index  int    // in topic.listeners
 	order  uint64 // higher for later subscriptions of the client
 }
 
 // NewClient returns a client without subscriptions.
-func (g *Group) NewClient(to Receiver) *Client { return &Client{g: g, receiver: to} }
+func (g *group) NewClient(to receiver) *Client { return &Client{g: g, receiver: to} }
 
 // Count returns the number of the client's subscriptions of a kind.
 func (c *Client) Count(kind Kind) int {
@@ -60,7 +60,7 @@ func (c *Client) Bytes() int {
 }
 
 // add subscribes the client to a topic, unless it is already subscribed.
-func (c *Client) add(t *Topic) {
+func (c *Client) add(t *topic) {
 	if c.subscriptions[t.kind] == nil {
 		c.subscriptions[t.kind] = map[string]*subscription{}
 	}
@@ -115,10 +115,10 @@ func (c *Client) Names(kind Kind) []string {
 
 // UnsubscribeAll ends all of the client's subscriptions. It calls done when the servers have confirmed this. Sometimes,
 // this happens before UnsubscribeAll returns.
-func (c *Client) UnsubscribeAll(done func()) *Change {
-	ch := &Change{g: c.g, tallied: true}
+func (c *Client) UnsubscribeAll(done func()) *groupChange {
+	ch := &groupChange{g: c.g, tallied: true}
 	ch.done = func() { ch.Announce(done) }
-	var topics []*Topic
+	var topics []*topic
 	for kind := range Kind(kinds) {
 		for _, name := range c.Names(kind) {
 			topics = append(topics, c.remove(kind, name).topic)
@@ -133,23 +133,23 @@ func (c *Client) UnsubscribeAll(done func()) *Change {
 
 // MoveTo returns a new client with the same subscriptions in another group, and closes c. It does not wait until the servers of
 // the other group have confirmed the subscriptions. Messages that are published before that can be lost.
-func (c *Client) MoveTo(g *Group) *Client {
+func (c *Client) MoveTo(g *group) *Client {
 	next := g.NewClient(c.receiver)
 	for kind := range Kind(kinds) {
 		var names [][]byte
 		for _, name := range c.Names(kind) {
 			names = append(names, []byte(name))
 		}
-		g.Subscribe(kind, names, func(*Change) {}).Finish(next, func(string) {})
+		g.Subscribe(kind, names, func(*groupChange) {}).Finish(next, func(string) {})
 	}
 	c.Close()
 	return next
 }
 
 // In reports whether the client's subscriptions are in the group g.
-func (c *Client) In(g *Group) bool { return c.g == g }
+func (c *Client) In(g *group) bool { return c.g == g }
 
-// Close ends all of the client's subscriptions. If Group.Deliver is just delivering a message, the subscriptions end when
+// Close ends all of the client's subscriptions. If group.Deliver is just delivering a message, the subscriptions end when
 // this message has been delivered.
 func (c *Client) Close() {
 	if c.g.message.array != nil {

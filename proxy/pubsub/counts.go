@@ -20,10 +20,10 @@ type poolCounts struct {
 	// topics has the counts of each topic by its kind and name. Each loop has its own topicCounts.
 	topics [kinds]map[string][]*topicCounts
 	// changes is a counter. It grows each time a loop of this process begins to subscribe on a server. The field
-	// serverState.since and the type Publishing use it as a clock.
+	// serverState.since and the type publishing use it as a clock.
 	changes uint64
 	// lastRemoved is the highest serverState.since of all topics that have been removed. It shows whether a topic was
-	// added and removed again while a message was being published, see Publishing.Receivers.
+	// added and removed again while a message was being published, see publishing.Receivers.
 	lastRemoved uint64
 }
 
@@ -138,11 +138,11 @@ func (p *poolCounts) eachTopic(kind Kind, channel []byte, f func(*topicCounts)) 
 	for _, t := range p.topics[kind][string(channel)] {
 		f(t)
 	}
-	if kind != Channel || len(channel) > MaxChannel {
+	if kind != Channel || len(channel) > maxChannel {
 		return
 	}
 	for pattern, topics := range p.topics[Pattern] {
-		if Match(pattern, channel) {
+		if matches(pattern, channel) {
 			for _, t := range topics {
 				f(t)
 			}

@@ -2,7 +2,7 @@ package pubsub
 
 // Renumber gives the group the pool number and the servers of another version of its pool. servers must be servers of the group,
 // in their new order. Those that are left out must be down.
-func (g *Group) Renumber(pool int32, servers []*Server) {
+func (g *group) Renumber(pool int32, servers []*groupServer) {
 	for t := g.first; t != nil; t = t.next {
 		states := make([]state, len(servers))
 		for i, s := range servers {
@@ -26,20 +26,20 @@ func (g *Group) Renumber(pool int32, servers []*Server) {
 
 // WhenAnswered calls done when the server has answered the requests for all subscriptions so far, or is down. It may do so before
 // it returns.
-func (s *Server) WhenAnswered(done func()) {
-	s.announcing = append(s.announcing, &Change{g: s.g, unsettled: 1, done: done})
+func (s *groupServer) WhenAnswered(done func()) {
+	s.announcing = append(s.announcing, &groupChange{g: s.g, unsettled: 1, done: done})
 	s.awaitRequests()
 }
 
 // Kind returns the kind of the topic.
-func (t *Topic) Kind() Kind { return t.kind }
+func (t *topic) Kind() Kind { return t.kind }
 
 // AwaitsMessages reports whether this process has published more messages for the topic than the loop has received.
-func (t *Topic) AwaitsMessages() bool { return t.counts.underway.Load() > 0 }
+func (t *topic) AwaitsMessages() bool { return t.counts.underway.Load() > 0 }
 
 // GiveUp stops waiting for the messages of the chosen topics, and returns the receivers that are subscribed to them. A receiver
 // can occur more than once.
-func (g *Group) GiveUp(chosen func(*Topic) bool) (receivers []Receiver) {
+func (g *group) GiveUp(chosen func(*topic) bool) (receivers []receiver) {
 	for t := g.first; t != nil; t = t.next {
 		if !chosen(t) {
 			continue
@@ -53,10 +53,10 @@ func (g *Group) GiveUp(chosen func(*Topic) bool) (receivers []Receiver) {
 }
 
 // Slow reports whether clients get their confirmations without waiting for this server, because it has not answered in time.
-func (s *Server) Slow() bool { return s.slow }
+func (s *groupServer) Slow() bool { return s.slow }
 
 // Unconfirmed reports whether the loop cannot be sure that it is subscribed to the topic on this server.
-func (s *Server) Unconfirmed(t *Topic) bool {
+func (s *groupServer) Unconfirmed(t *topic) bool {
 	s.g.counts.mu.RLock()
 	defer s.g.counts.mu.RUnlock()
 	return !t.counts.stateOn(s.index).certain

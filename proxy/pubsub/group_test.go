@@ -10,9 +10,9 @@ import (
 	"ringmain/resp"
 )
 
-// server is a fake server of the group, and the connection to it. It implements Conn.
+// server is a fake server of the group, and the connection to it. It implements serverConn.
 type server struct {
-	state       *Server
+	state       *groupServer
 	all         []string        // unanswered requests, as text
 	sent        []string        // those of them that are not for a tally
 	has         map[string]bool // subscriptions that the server has, such as "p:c*"
@@ -95,7 +95,7 @@ type testClient struct {
 	got      []string
 }
 
-func (sub *testClient) Receive(m *Message) {
+func (sub *testClient) Receive(m *message) {
 	sub.got = append(sub.got, string(m.Encoded(sub.protocol)))
 }
 
@@ -103,13 +103,13 @@ func (sub *testClient) Receive(m *Message) {
 type testGroup struct {
 	*testing.T
 	counts  Counts
-	g       *Group
+	g       *group
 	servers []*server
 }
 
 func newTestGroup(t *testing.T, servers int) *testGroup {
 	f := &testGroup{T: t}
-	f.g = NewGroup(&f.counts, 7)
+	f.g = newGroup(&f.counts, 7)
 	for i := range servers {
 		s := &server{has: map[string]bool{}}
 		s.state = f.g.AddServer(s, string(rune('a'+i)))
@@ -134,7 +134,7 @@ func (f *testGroup) subscribe(sub *testClient, kind Kind, names ...string) *stri
 	for _, n := range names {
 		args = append(args, []byte(n))
 	}
-	f.g.Subscribe(kind, args, func(c *Change) {
+	f.g.Subscribe(kind, args, func(c *groupChange) {
 		if text := c.Refusal(); text != "" {
 			*outcome = text
 			c.Finish(nil, nil)
@@ -221,7 +221,7 @@ func TestSlowServerDelaysOnlyOneChange(t *testing.T) {
 	f := newTestGroup(t, 2)
 	sub := f.client(2)
 	done := false
-	c := f.g.Subscribe(Channel, [][]byte{[]byte("c")}, func(c *Change) { done = true; c.Finish(sub.Client, func(string) {}) })
+	c := f.g.Subscribe(Channel, [][]byte{[]byte("c")}, func(c *groupChange) { done = true; c.Finish(sub.Client, func(string) {}) })
 	f.servers[0].confirmNext()
 	c.Expire()
 	f.want("done", done, true)
@@ -365,7 +365,7 @@ func (f *randomGroup) event() {
 	switch rnd.IntN(8) {
 	case 0, 1:
 		f.begun++
-		c := f.g.Subscribe(kind, [][]byte{[]byte(name), []byte("x")}, func(c *Change) {
+		c := f.g.Subscribe(kind, [][]byte{[]byte(name), []byte("x")}, func(c *groupChange) {
 			f.done++
 			if c.Refusal() != "" || rnd.IntN(5) == 0 { // the client has disconnected
 				c.Finish(nil, nil)
@@ -503,7 +503,7 @@ func TestShardChannelsMoveWhenTheirServerIsLost(t *testing.T) {
 	f.subscribe(f.client(2), Shard, "a")
 	f.answerAll()
 	owners['a'] = 1
-	f.g.Moved(AllHashSlots)
+	f.g.Moved(allHashSlots)
 	f.want("sent before the end", len(f.servers[1].sent), 0)
 	f.servers[0].disconnect(false)
 	f.want("sent", f.servers[1].sent, []string{"ssubscribe a"})

@@ -35,7 +35,7 @@ func (l *Loop) pool(first int32) *pool {
 
 // group returns the group that has the subscriptions in a pool. If there is no such group yet,
 // group creates the group, and opens its connections.
-func (l *Loop) group(places router.PoolPlaces) *Group {
+func (l *Loop) group(places router.PoolPlaces) *group {
 	p := l.pool(places.First)
 	if p == nil {
 		p = l.newPool(places)

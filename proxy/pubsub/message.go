@@ -2,15 +2,15 @@ package pubsub
 
 import "ringmain/resp"
 
-// Message is a message that is being delivered.
-type Message struct {
+// message is a message that is being delivered.
+type message struct {
 	resp.Published
 	array []byte // the complete message in RESP2
 	push  []byte // the complete message in RESP3; empty until Encoded first needs it
 }
 
 // Encoded returns the message for a protocol version. It is only valid during the delivery.
-func (m *Message) Encoded(protocol int) []byte {
+func (m *message) Encoded(protocol int) []byte {
 	if protocol < 3 {
 		return m.array
 	}
@@ -20,12 +20,12 @@ func (m *Message) Encoded(protocol int) []byte {
 	return m.push
 }
 
-// maxKeptPush is the largest capacity of Message.push that is kept for the next message, in bytes.
+// maxKeptPush is the largest capacity of message.push that is kept for the next message, in bytes.
 const maxKeptPush = 64 << 10
 
 // Deliver passes a message from one of the servers to all subscribed clients. raw is the complete
 // message in RESP2.
-func (g *Group) Deliver(raw []byte, p *resp.Published) {
+func (g *group) Deliver(raw []byte, p *resp.Published) {
 	kind, name := Channel, p.Channel
 	switch {
 	case p.Pattern != nil:

@@ -71,7 +71,7 @@ func readNotification(p *resp.Published) (n notification, ok bool) {
 func (n *notification) isReserved() bool { return locate.IsReserved(n.key) }
 
 // getsNotifications reports whether notifications can arrive on a topic. For a pattern, it only looks at the literal beginning.
-func getsNotifications(t *Topic) bool {
+func getsNotifications(t *topic) bool {
 	name := t.Name()
 	open := false
 	if i := strings.IndexAny(name, `*?[\`); i >= 0 && t.Kind() == Pattern {

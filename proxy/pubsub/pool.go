@@ -14,7 +14,7 @@ type pool struct {
 	name  string
 	scope router.Scope
 	first int32 // the number of the first server
-	group *Group
+	group *group
 	// subscribers has an element for each server of the group, also for empty server slots.
 	subscribers []*subscriber
 	relay       *subscriber // in a Redis Cluster: the only node whose messages are passed on, see subscriber.repeats
@@ -23,7 +23,7 @@ type pool struct {
 	snapshot *router.Snapshot
 	keeping  servers.Keeping
 	// seal keeps the loop subscribed to servers.SealChannel while a fleet completes its copies. Otherwise, it is nil.
-	seal     *Change
+	seal     *groupChange
 	expiries expiries
 	notified bool // a notification has arrived
 
@@ -39,7 +39,7 @@ const minMessageLimit = 1 << 20
 
 // newPool returns a pool without servers.
 func (l *Loop) newPool(places router.PoolPlaces) *pool {
-	p := &pool{l: l, name: places.Pool, first: places.First, group: NewGroup(l.counts, places.First)}
+	p := &pool{l: l, name: places.Pool, first: places.First, group: newGroup(l.counts, places.First)}
 	p.snapshot = l.core.Servers.Snapshot()
 	p.scope, _ = p.snapshot.ScopeOf(places.Pool)
 	p.expiries.pool = p
@@ -114,18 +114,18 @@ const (
 // missed is called when messages of a server may have passed the loop by. All clients of a managed pool must know. In other pools,
 // subscriptions outlive the servers unless a message is overdue, or the server itself is the publisher.
 func (p *pool) missed(reason string) {
-	p.disconnect(reason, func(t *Topic) bool { return p.keeping.Managed || t.AwaitsMessages() || p.notifies(t) })
+	p.disconnect(reason, func(t *topic) bool { return p.keeping.Managed || t.AwaitsMessages() || p.notifies(t) })
 }
 
 // notifies reports whether the servers are likely to send notifications on a topic. A pattern such as * could get them, but most
 // servers send none.
-func (p *pool) notifies(t *Topic) bool {
+func (p *pool) notifies(t *topic) bool {
 	return getsNotifications(t) && (p.notified || strings.Contains(t.Name(), "__"))
 }
 
 // disconnect ends the connections of the clients that are subscribed to any of the chosen topics, as Redis does with a client that
 // cannot get its messages.
-func (p *pool) disconnect(reason string, chosen func(*Topic) bool) {
+func (p *pool) disconnect(reason string, chosen func(*topic) bool) {
 	clients := 0
 	for _, receiver := range p.group.GiveUp(chosen) {
 		if s, ok := receiver.(Caller); ok && s.MissMessages() {
@@ -138,17 +138,17 @@ func (p *pool) disconnect(reason string, chosen func(*Topic) bool) {
 	}
 }
 
-func anyTopic(*Topic) bool { return true }
+func anyTopic(*topic) bool { return true }
 
-// shards implements Shards for a pool that is a Redis Cluster.
+// shards implements shardMap for a pool that is a Redis Cluster.
 type shards struct{ p *pool }
 
-// HashSlot implements Shards.
+// HashSlot implements shardMap.
 func (s shards) HashSlot(channel []byte) int {
 	return int(s.p.l.core.Servers.Snapshot().ChannelPlace(s.p.first, channel).HashSlot) - 1 // Place.HashSlot is the hash slot plus one
 }
 
-// Owner implements Shards.
+// Owner implements shardMap.
 func (s shards) Owner(hashSlot int) int {
 	return int(s.p.l.core.Servers.Snapshot().HashSlotOwner(s.p.first, hashSlot) - s.p.first)
 }

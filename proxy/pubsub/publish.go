@@ -33,7 +33,7 @@ func publishPlace(s Caller, p *publishRequest) (place router.Place, edit session
 	places := poolOf(s)
 	first := int(xxhash.Sum64(p.channel) % uint64(places.Count))
 	everSubscribed := p.counts.Used()
-	var chosen *Publishing
+	var chosen *publishing
 	for i := range places.Count {
 		next := places.Place((first + i) % places.Count)
 		if s.ConnTo(next).Refusal() != nil {
@@ -110,14 +110,14 @@ func (p *publishRequest) updatePool(s Caller) {
 
 // publishing begins to count the clients that will receive the message. It must be called before the command is sent to
 // the given place.
-func (p *publishRequest) publishing(place router.Place) *Publishing {
+func (p *publishRequest) publishing(place router.Place) *publishing {
 	return p.counts.NewPublishing(p.pool, p.kind, p.channel, int(place.Server-p.pool))
 }
 
 // receiversEdit returns a function that corrects the reply to PUBLISH. The server has counted each subscription of this
 // Ringmain process as one receiver. The function subtracts these subscriptions, and adds the clients that have received
 // the message, on all loops.
-func receiversEdit(m *Publishing) session.Edit {
+func receiversEdit(m *publishing) session.Edit {
 	return func(reply []byte) []byte {
 		n, ok := resp.Integer(reply)
 		if !ok {

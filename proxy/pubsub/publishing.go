@@ -2,16 +2,16 @@ package pubsub
 
 import "bytes"
 
-// Publishing counts the receivers of a message that is being published. The server executes the PUBLISH at an unknown time
+// publishing counts the receivers of a message that is being published. The server executes the PUBLISH at an unknown time
 // between the calls of NewPublishing and Receivers. If a subscription changes between these calls, Ringmain does not know
 // whether the server executes the change or the PUBLISH first, because the two commands use different connections.
 //
-// So Publishing only counts clients that will certainly get the message. Between the two calls, such a client was always
+// So publishing only counts clients that will certainly get the message. Between the two calls, such a client was always
 // subscribed, and its loop was always subscribed on the server. The server's reply to PUBLISH has a number of receivers,
-// too. From this number, Publishing subtracts every subscription of this process that may have existed at any moment
+// too. From this number, publishing subtracts every subscription of this process that may have existed at any moment
 // between the two calls. If nothing changes in the meantime, the result is exact. Otherwise, the result can be too low,
 // but never too high.
-type Publishing struct {
+type publishing struct {
 	counts  *Counts
 	pool    int32
 	kind    Kind
@@ -25,7 +25,7 @@ type Publishing struct {
 // ReachesAll reports whether all subscribed clients of this process will certainly get the message. It
 // returns false if a connection for subscriptions was lost, or if the server is too slow to confirm a
 // subscription.
-func (m *Publishing) ReachesAll() bool { return !m.missed }
+func (m *publishing) ReachesAll() bool { return !m.missed }
 
 // topicBefore has the state of a topic at the call of NewPublishing.
 type topicBefore struct {
@@ -38,8 +38,8 @@ type topicBefore struct {
 
 // NewPublishing must be called before a message is sent to one of the pool's servers. kind is Channel or
 // Shard.
-func (c *Counts) NewPublishing(pool int32, kind Kind, channel []byte, server int) *Publishing {
-	m := &Publishing{counts: c, pool: pool, kind: kind, channel: bytes.Clone(channel), server: server}
+func (c *Counts) NewPublishing(pool int32, kind Kind, channel []byte, server int) *publishing {
+	m := &publishing{counts: c, pool: pool, kind: kind, channel: bytes.Clone(channel), server: server}
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	p := c.pools[pool]
@@ -59,8 +59,8 @@ func (c *Counts) NewPublishing(pool int32, kind Kind, channel []byte, server int
 	return m
 }
 
-// Sent is called when the message is sent to the server, see Topic.AwaitsMessages.
-func (m *Publishing) Sent() {
+// Sent is called when the message is sent to the server, see topic.AwaitsMessages.
+func (m *publishing) Sent() {
 	for i := range m.topics {
 		m.topics[i].topic.underway.Add(1)
 	}
@@ -68,7 +68,7 @@ func (m *Publishing) Sent() {
 
 // Receivers returns the number for the reply to PUBLISH: how many subscriptions the message has reached. n is the
 // number that the server has returned.
-func (m *Publishing) Receivers(n int64) int64 {
+func (m *publishing) Receivers(n int64) int64 {
 	c := m.counts
 	c.mu.RLock()
 	defer c.mu.RUnlock()

@@ -10,12 +10,12 @@ import (
 )
 
 // remote is a fake connection of one loop to one server. Requests and replies stay on their way
-// until the test calls execute and deliver. It implements Conn.
+// until the test calls execute and deliver. It implements serverConn.
 type remote struct {
 	world  *world
 	first  bool // whether this is the first server, on which messages are published
-	group  *Group
-	server *Server
+	group  *group
+	server *groupServer
 	in     []string        // requests that the server has not executed yet
 	out    []string        // data that the loop has not received yet
 	has    map[string]bool // subscriptions that the server has, such as "p c*"
@@ -75,7 +75,7 @@ type world struct {
 	counts      Counts
 	remotes     []*remote
 	clients     []*Client
-	message     *Publishing
+	message     *publishing
 	others      int64 // other receivers that the server counts
 	counted     int64 // by the server; -1 before it has executed the command
 	reported    int64 // to the publisher; -1 before the reply
@@ -85,8 +85,8 @@ type world struct {
 	mayBeLower  int   // other messages, whose publishers may be told a lower number
 }
 
-// Receive implements Receiver.
-func (w *world) Receive(*Message) { w.got++ }
+// Receive implements receiver.
+func (w *world) Receive(*message) { w.got++ }
 
 // publish begins a PUBLISH. The server executes it when the test calls execute.
 func (w *world) publish() {
@@ -158,7 +158,7 @@ func TestReceiversNeverCountsMissedClients(t *testing.T) {
 func newWorld(t *testing.T, others int64) *world {
 	w := &world{T: t, others: others}
 	for range 2 {
-		g := NewGroup(&w.counts, 7)
+		g := newGroup(&w.counts, 7)
 		for _, first := range []bool{true, false} {
 			r := &remote{world: w, first: first, group: g, has: map[string]bool{}}
 			r.server = g.AddServer(r, "a")
@@ -186,7 +186,7 @@ func (w *world) event(rnd *rand.Rand) {
 		r.deliver()
 	case choice == 6 && rnd.IntN(3) == 0:
 		w.undisturbed = false
-		c.g.Subscribe(kind, [][]byte{[]byte(name)}, func(ch *Change) { ch.Finish(c, func(string) {}) })
+		c.g.Subscribe(kind, [][]byte{[]byte(name)}, func(ch *groupChange) { ch.Finish(c, func(string) {}) })
 	case choice == 7 && rnd.IntN(3) == 0:
 		w.undisturbed = false
 		c.Unsubscribe(kind, []string{name}, func(string) {}, func() {})

@@ -1,6 +1,6 @@
 // Package pubsub executes the commands that subscribe, publish and count subscriptions.
 //
-// A Group has the subscriptions of one event loop (loop for short) in one pool. The Group subscribes to a channel only once on each
+// A group has the subscriptions of one event loop (loop for short) in one pool. The group subscribes to a channel only once on each
 // server of the pool, even if many clients of the loop need this channel. Counts has the number of subscriptions of all loops. These
 // two only keep the books: requests and messages are passed through interfaces. A Loop has the groups of a loop, with their
 // connections to the servers, and a Caller executes the commands of a session.
@@ -35,25 +35,25 @@ func (k Kind) UnsubscribeCommand() string { return words[k].off }
 // The longest names that clients can subscribe to, in bytes. They are limited because the time to match a pattern with a
 // channel can grow with the product of their lengths.
 const (
-	MaxChannel = 16 << 10
-	MaxPattern = 1 << 10
+	maxChannel = 16 << 10
+	maxPattern = 1 << 10
 )
 
-// TooLong reports whether a name exceeds MaxChannel or, for a pattern, MaxPattern.
+// TooLong reports whether a name exceeds maxChannel or, for a pattern, maxPattern.
 func (k Kind) TooLong(name []byte) bool {
 	if k == Pattern {
-		return len(name) > MaxPattern
+		return len(name) > maxPattern
 	}
-	return len(name) > MaxChannel
+	return len(name) > maxChannel
 }
 
-// cost returns the same as Cost, for a string.
+// cost returns the same as costOf, for a string.
 func cost(name string) int { return len(name) + 256 }
 
-// Cost returns roughly how many bytes a subscription to name takes.
-func Cost(name []byte) int { return len(name) + 256 }
+// costOf returns roughly how many bytes a subscription to name takes.
+func costOf(name []byte) int { return len(name) + 256 }
 
-// Match reports whether a pattern matches a channel.
-func Match(pattern string, channel []byte) bool {
+// matches reports whether a pattern matches a channel.
+func matches(pattern string, channel []byte) bool {
 	return command.MatchGlob([]byte(pattern), channel, false)
 }

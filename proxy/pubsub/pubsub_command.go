@@ -71,7 +71,7 @@ func (l *Loop) describeSubscriptions(w *fanout.Command, first int32) {
 	w.OwnsKey = func(_ int, channel []byte) bool { return !locate.IsReserved(channel) }
 }
 
-// subscriberCount is a pending PUBSUB NUMSUB or SHARDNUMSUB. It takes one Census after another until all channels
+// subscriberCount is a pending PUBSUB NUMSUB or SHARDNUMSUB. It takes one census after another until all channels
 // are counted. It implements backend.Receiver; the sequence number is the index in replies.
 type subscriberCount struct {
 	s     Caller
@@ -82,7 +82,7 @@ type subscriberCount struct {
 	size  int // of the client's request, in bytes
 
 	pool    int32
-	census  *Census
+	census  *census
 	replies [][]byte // by server
 	pending int      // replies
 	failure []byte   // the error for a server that has not answered
@@ -101,7 +101,7 @@ func countSubscribers(s Caller, cmd *command.Command, names [][]byte, size int) 
 }
 
 // batch returns the channels of the current census.
-func (c *subscriberCount) batch() [][]byte { return c.names[:min(len(c.names), CensusSize)] }
+func (c *subscriberCount) batch() [][]byte { return c.names[:min(len(c.names), censusSize)] }
 
 // next sends the next census, or the reply.
 func (c *subscriberCount) next() {
@@ -115,7 +115,7 @@ func (c *subscriberCount) next() {
 		kind = Shard
 	}
 	pool, places := subscriptionPlaces(s, c.cmd)
-	c.pool, c.census, c.failure = pool.First, NewCensus(kind, c.batch()), nil
+	c.pool, c.census, c.failure = pool.First, newCensus(kind, c.batch()), nil
 	requests := c.census.Requests()
 	c.replies, c.pending = make([][]byte, len(places)), 1+len(places)*len(requests)
 	for i, p := range places {
@@ -130,7 +130,7 @@ func (c *subscriberCount) next() {
 func (c *subscriberCount) Reply(server uint64, b []byte, last bool) {
 	// The replies repeat the requests, with a number for each name. Longer ones are cut, and thus invalid.
 	const tallyBytes = 2 << 10
-	if reply := &c.replies[server]; len(*reply) <= 2*c.size+CensusSize*tallyBytes {
+	if reply := &c.replies[server]; len(*reply) <= 2*c.size+censusSize*tallyBytes {
 		*reply = append(*reply, b...)
 	}
 	if last {

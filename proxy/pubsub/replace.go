@@ -51,7 +51,7 @@ func (p *pool) end(toCluster bool) {
 func (p *pool) adopt(was servers.Keeping) {
 	rest := slices.Clone(p.subscribers)
 	var next []*subscriber
-	var order []*Server
+	var order []*groupServer
 	for slot := range p.span() {
 		number := p.first + int32(slot)
 		server := p.l.core.Servers.Server(number)
@@ -79,7 +79,7 @@ func (p *pool) adopt(was servers.Keeping) {
 			s.open()
 		}
 	}
-	p.group.Moved(AllHashSlots)
+	p.group.Moved(allHashSlots)
 }
 
 // moveTo gives a parked connection to the server with this number.

@@ -7,44 +7,44 @@ import (
 	"ringmain/resp"
 )
 
-// Conn is a loop's connection to one server, for subscriptions.
-type Conn interface {
-	// Send sends a request, which is copied. Replies are passed to Server.Answered, in the order of the
+// serverConn is a loop's connection to one server, for subscriptions.
+type serverConn interface {
+	// Send sends a request, which is copied. Replies are passed to groupServer.Answered, in the order of the
 	// requests.
 	Send(request []byte)
-	// Reconnect replaces the connection. reason is logged, for example "does not answer". Server.Down is called later.
+	// Reconnect replaces the connection. reason is logged, for example "does not answer". groupServer.Down is called later.
 	Reconnect(reason string)
 }
 
 // maxUnconfirmed is how many requests to one server can wait for their confirmation.
 const maxUnconfirmed = 1024
 
-// Server is one server of a group, with the loop's connection and subscriptions.
-type Server struct {
-	g     *Group
+// groupServer is one server of a group, with the loop's connection and subscriptions.
+type groupServer struct {
+	g     *group
 	index int
-	conn  Conn
+	conn  serverConn
 	name  string
 	up    bool
 	// unreachable is set if the last attempt to connect has failed.
 	unreachable bool
-	// slow is set when a Change has waited too long for this server. It is cleared when the server answers.
+	// slow is set when a groupChange has waited too long for this server. It is cleared when the server answers.
 	slow       bool
-	queue      []*Topic  // topics for which a request must still be sent
+	queue      []*topic  // topics for which a request must still be sent
 	requests   []request // requests without a confirmation, the oldest first
 	scratch    []byte
-	untallied  bool      // see Untallied
-	announcing []*Change // see awaitRequests
+	untallied  bool           // see Untallied
+	announcing []*groupChange // see awaitRequests
 }
 
 // request is a request that waits for its confirmation.
 type request struct {
-	topic      *Topic
+	topic      *topic
 	kind       Kind   // of the topic, or Channel for its tally
 	name       string // of the topic, or of a channel of its tally
 	subscribe  bool
-	digit      digits    // of the tally; 0 if the request is for the topic itself
-	announcing []*Change // changes that wait for the confirmation, see Announce
+	digit      digits         // of the tally; 0 if the request is for the topic itself
+	announcing []*groupChange // changes that wait for the confirmation, see Announce
 }
 
 // command returns the name of the request's command.
@@ -56,8 +56,8 @@ func (r *request) command() string {
 }
 
 // AddServer adds the next server to the group. name is used in errors.
-func (g *Group) AddServer(conn Conn, name string) *Server {
-	s := &Server{g: g, index: len(g.servers), conn: conn, name: name}
+func (g *group) AddServer(conn serverConn, name string) *groupServer {
+	s := &groupServer{g: g, index: len(g.servers), conn: conn, name: name}
 	g.servers = append(g.servers, s)
 	for t := g.first; t != nil; t = t.next {
 		t.states = append(t.states, state{})
@@ -67,10 +67,10 @@ func (g *Group) AddServer(conn Conn, name string) *Server {
 
 // Rename is called when another server has replaced this one. name is the name of the new server. At this time, there must
 // be no connection to the server.
-func (s *Server) Rename(name string) { s.name = name }
+func (s *groupServer) Rename(name string) { s.name = name }
 
 // Up is called when there is a new connection. It subscribes to all topics that clients need.
-func (s *Server) Up() {
+func (s *groupServer) Up() {
 	s.up, s.unreachable, s.slow = true, false, false
 	for t := s.g.first; t != nil; t = t.next {
 		s.update(t)
@@ -80,7 +80,7 @@ func (s *Server) Up() {
 
 // Down is called when the connection was lost or, if unreachable is set, when an attempt to connect has
 // failed.
-func (s *Server) Down(unreachable bool) {
+func (s *groupServer) Down(unreachable bool) {
 	wasUp := s.up
 	s.up, s.unreachable, s.slow = false, unreachable, false
 	announcing := s.announcing
@@ -90,14 +90,14 @@ func (s *Server) Down(unreachable bool) {
 	s.queue, s.requests, s.announcing, s.untallied = nil, nil, nil, false
 	if wasUp {
 		s.reset()
-		s.g.Moved(AllHashSlots) // subscriptions on other servers may have waited until those on this server ended, see mustWait
+		s.g.Moved(allHashSlots) // subscriptions on other servers may have waited until those on this server ended, see mustWait
 	}
 	s.announced(announcing)
 	s.g.checkAllSettled()
 }
 
 // reset forgets all subscriptions of the lost connection.
-func (s *Server) reset() {
+func (s *groupServer) reset() {
 	for t := s.g.first; t != nil; t = t.next {
 		t.states[s.index] = state{}
 		s.updateCounts(t)
@@ -106,7 +106,7 @@ func (s *Server) reset() {
 }
 
 // unsettled reports whether changes of the topic must wait for this server.
-func (s *Server) unsettled(t *Topic) bool {
+func (s *groupServer) unsettled(t *topic) bool {
 	st := &t.states[s.index]
 	switch {
 	case s.slow || s.unreachable:
@@ -119,20 +119,20 @@ func (s *Server) unsettled(t *Topic) bool {
 
 // If the loop needs a subscription to the topic on this server, update subscribes. If it no longer needs the subscription,
 // update ends it. If the server has refused the subscription, update does not try again. It also updates the tally.
-func (s *Server) update(t *Topic) {
+func (s *groupServer) update(t *topic) {
 	if st := &t.states[s.index]; s.up && !st.queued && (s.needsRequest(t) || st.tally != s.wantedTally(t)) {
 		s.enqueue(t, st)
 	}
 }
 
 // needsRequest reports whether the loop must subscribe to the topic on this server now, or end the subscription.
-func (s *Server) needsRequest(t *Topic) bool {
+func (s *groupServer) needsRequest(t *topic) bool {
 	st, wants := &t.states[s.index], s.wants(t)
 	return st.requested != wants && !(wants && (st.refusal != "" || s.mustWait(t)))
 }
 
 // enqueue adds a topic to the queue, and sends as many queued requests as possible.
-func (s *Server) enqueue(t *Topic, st *state) {
+func (s *groupServer) enqueue(t *topic, st *state) {
 	st.queued = true
 	s.queue = append(s.queue, t)
 	s.sendQueued()
@@ -140,7 +140,7 @@ func (s *Server) enqueue(t *Topic, st *state) {
 
 // flush subscribes once more to a topic to which the loop is already subscribed. This changes nothing on the server. But
 // when the server's confirmation arrives, all earlier messages on this topic have arrived, too.
-func (s *Server) flush(t *Topic) {
+func (s *groupServer) flush(t *topic) {
 	st := &t.states[s.index]
 	if !s.up || !st.requested {
 		return
@@ -152,7 +152,7 @@ func (s *Server) flush(t *Topic) {
 }
 
 // sendQueued sends the requests for the queued topics, until maxUnconfirmed requests are unconfirmed.
-func (s *Server) sendQueued() {
+func (s *groupServer) sendQueued() {
 	for s.up && len(s.queue) > 0 && len(s.requests) < maxUnconfirmed {
 		t := s.queue[0]
 		s.queue = s.queue[1:]
@@ -175,7 +175,7 @@ func (s *Server) sendQueued() {
 
 // sendRequest subscribes to a topic on the server, or ends the subscription. The tally begins before the subscription and
 // ends after it, so that no proxy takes the loop for a direct subscriber.
-func (s *Server) sendRequest(t *Topic, subscribe bool) {
+func (s *groupServer) sendRequest(t *topic, subscribe bool) {
 	st := &t.states[s.index]
 	st.requested, st.lingers = subscribe, false
 	st.unconfirmed++
@@ -189,14 +189,14 @@ func (s *Server) sendRequest(t *Topic, subscribe bool) {
 	s.sendTally(t)
 }
 
-func (s *Server) send(r request) {
+func (s *groupServer) send(r request) {
 	s.requests = append(s.requests, r)
 	s.scratch = resp.AppendCommand(s.scratch[:0], r.command(), r.name)
 	s.conn.Send(s.scratch)
 }
 
 // Answered is called with the reply to the oldest request.
-func (s *Server) Answered(reply []byte) {
+func (s *groupServer) Answered(reply []byte) {
 	if len(s.requests) == 0 {
 		return // the reply is from a connection that was closed
 	}
@@ -215,7 +215,7 @@ func (s *Server) Answered(reply []byte) {
 }
 
 // takeRequest removes the oldest request, which the server has answered.
-func (s *Server) takeRequest() request {
+func (s *groupServer) takeRequest() request {
 	r := s.requests[0]
 	s.requests, s.slow = s.requests[1:], false
 	if st := &r.topic.states[s.index]; r.digit == 0 {
@@ -228,7 +228,7 @@ func (s *Server) takeRequest() request {
 }
 
 // afterReply continues whatever has waited for the reply to r.
-func (s *Server) afterReply(r request) {
+func (s *groupServer) afterReply(r request) {
 	s.sendQueued()
 	s.announced(r.announcing)
 	s.g.checkSettled(r.topic)
@@ -236,7 +236,7 @@ func (s *Server) afterReply(r request) {
 }
 
 // topicAnswered handles the reply to a request of sendRequest. text is the server's error, or nil.
-func (s *Server) topicAnswered(r request, text []byte) {
+func (s *groupServer) topicAnswered(r request, text []byte) {
 	t := r.topic
 	st := &t.states[s.index]
 	switch isError := text != nil; {
@@ -258,7 +258,7 @@ func (s *Server) topicAnswered(r request, text []byte) {
 }
 
 // refusal returns the error for the client if the server has refused a subscription. text is the server's own error.
-func (s *Server) refusal(kind Kind, text []byte) string {
+func (s *groupServer) refusal(kind Kind, text []byte) string {
 	if kind == Shard && bytes.HasPrefix(text, []byte("ERR unknown command")) {
 		return "ERR shard channels are not supported: server " + s.name + " is older than Redis 7.0"
 	}
@@ -271,8 +271,8 @@ func (r *request) confirmedBy(reply []byte) bool {
 	return ok && string(command) == r.command() && string(name) == r.name
 }
 
-// updateCounts updates the state of a topic on this server in Group.counts.
-func (s *Server) updateCounts(t *Topic) {
+// updateCounts updates the state of a topic on this server in group.counts.
+func (s *groupServer) updateCounts(t *topic) {
 	st := &t.states[s.index]
 	s.g.counts.setServer(s.g.pool, t.counts, s.index, serverState{
 		possible:  st.confirmed || st.requested || st.unconfirmed > 0,

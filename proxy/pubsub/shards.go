@@ -7,31 +7,31 @@ import (
 	"ringmain/resp"
 )
 
-// Shards says which node of a Redis Cluster serves a shard channel. Like a key, each shard channel has a hash slot, and
+// shardMap says which node of a Redis Cluster serves a shard channel. Like a key, each shard channel has a hash slot, and
 // only the owner of this hash slot accepts subscriptions. When the hash slot moves, the former owner ends the
 // subscriptions by itself. It then sends the same message as after an SUNSUBSCRIBE.
-type Shards interface {
+type shardMap interface {
 	// HashSlot returns the hash slot of a channel.
 	HashSlot(channel []byte) int
-	// Owner returns which server of the group owns a hash slot, as an index in Group.servers.
+	// Owner returns which server of the group owns a hash slot, as an index in group.servers.
 	Owner(hashSlot int) int
 }
 
 // InCluster must be called before the first subscription if the servers of the group are the nodes of a Redis Cluster.
-func (g *Group) InCluster(s Shards) { g.shards = s }
+func (g *group) InCluster(s shardMap) { g.shards = s }
 
 // sharded reports whether the topic is a shard channel of a Redis Cluster, which only one server serves.
-func (g *Group) sharded(t *Topic) bool { return g.shards != nil && t.kind == Shard }
+func (g *group) sharded(t *topic) bool { return g.shards != nil && t.kind == Shard }
 
 // wants reports whether the loop needs a subscription to the topic on this server.
-func (s *Server) wants(t *Topic) bool {
+func (s *groupServer) wants(t *topic) bool {
 	return t.wanted() && (!s.g.sharded(t) || s.g.shards.Owner(t.hashSlot) == s.index)
 }
 
 // mustWait reports whether the loop must wait before it subscribes to a shard channel on this server. It must wait as
 // long as a subscription on another server may still exist. Replicas also send the messages of their primary. So with
 // subscriptions on two servers, clients could get a message twice.
-func (s *Server) mustWait(t *Topic) bool {
+func (s *groupServer) mustWait(t *topic) bool {
 	if !s.g.sharded(t) {
 		return false
 	}
@@ -43,17 +43,17 @@ func (s *Server) mustWait(t *Topic) bool {
 	return false
 }
 
-// AllHashSlots stands for all hash slots.
-const AllHashSlots = -1
+// allHashSlots stands for all hash slots.
+const allHashSlots = -1
 
 // Moved is called when a hash slot may have a new owner. It moves the subscriptions to the new owner. If several hash
-// slots may have moved, hashSlot is AllHashSlots.
-func (g *Group) Moved(hashSlot int) {
+// slots may have moved, hashSlot is allHashSlots.
+func (g *group) Moved(hashSlot int) {
 	if len(g.topics[Shard]) == 0 {
 		return
 	}
 	for t := g.first; t != nil; t = t.next {
-		if t.kind == Shard && (hashSlot == AllHashSlots || t.hashSlot == hashSlot) {
+		if t.kind == Shard && (hashSlot == allHashSlots || t.hashSlot == hashSlot) {
 			g.update(t)
 			g.checkSettled(t)
 		}
@@ -62,7 +62,7 @@ func (g *Group) Moved(hashSlot int) {
 
 // Redirected is called when the server has answered the oldest request with a redirect, because another node serves the
 // shard channel. When the caller knows the new owner of the hash slot, it must call Moved.
-func (s *Server) Redirected() {
+func (s *groupServer) Redirected() {
 	if len(s.requests) == 0 {
 		return // the reply is from a connection that was closed
 	}
@@ -76,7 +76,7 @@ func (s *Server) Redirected() {
 }
 
 // ended records that the server has ended a subscription.
-func (s *Server) ended(t *Topic, st *state) {
+func (s *groupServer) ended(t *topic, st *state) {
 	st.confirmed = false
 	st.requested = st.requested && st.unconfirmed > 0
 	s.updateCounts(t)
@@ -89,7 +89,7 @@ func (s *Server) ended(t *Topic, st *state) {
 //   - The node redirects an SUNSUBSCRIBE that already counts as answered. This happens if the node ended the
 //     subscription by itself just before the SUNSUBSCRIBE arrived. Ringmain has then mistaken the node's own message
 //     about the end for the reply to the SUNSUBSCRIBE.
-func (s *Server) Unrequested(reply []byte) bool {
+func (s *groupServer) Unrequested(reply []byte) bool {
 	if s.g.shards == nil {
 		return false
 	}

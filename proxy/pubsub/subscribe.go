@@ -70,7 +70,7 @@ func Subscribe(s Caller, cmd *command.Command, r *resp.Request) (done bool) {
 	}
 	sub := &pendingChange{s: s, kind: c.kind}
 	sub.seq, sub.noReply = s.OpenConfirmationSlot()
-	var change *Change
+	var change *groupChange
 	if c.subscribe {
 		change = askServers(s, sub, names)
 	} else {
@@ -106,7 +106,7 @@ func checkNames(s Caller, c subscriptionCommand, names [][]byte) string {
 		case c.kind.TooLong(name):
 			return "ERR the name of the channel or pattern is too long"
 		}
-		size += Cost(name)
+		size += costOf(name)
 	}
 	most := s.loop.core.Memory.Limit() / MemoryShare
 	if s.loop.counts.Bytes()+size > most || s.client().Bytes()+size > most/MemoryShare {
@@ -117,7 +117,7 @@ func checkNames(s Caller, c subscriptionCommand, names [][]byte) string {
 
 // askServers makes the loop subscribe to names on the servers, unless it already has these subscriptions. When all
 // servers have answered, sub.serversAnswered is called.
-func askServers(s Caller, sub *pendingChange, names [][]byte) *Change {
+func askServers(s Caller, sub *pendingChange, names [][]byte) *groupChange {
 	g := s.loop.group(poolOf(s))
 	if s.client() == nil {
 		*s.subscriptions = g.NewClient(s)
@@ -127,7 +127,7 @@ func askServers(s Caller, sub *pendingChange, names [][]byte) *Change {
 
 // serversAnswered is called when the servers have confirmed or refused the subscriptions. It then subscribes the
 // client, or returns the error.
-func (sub *pendingChange) serversAnswered(change *Change) {
+func (sub *pendingChange) serversAnswered(change *groupChange) {
 	s := sub.s
 	if s.Gone() {
 		change.Finish(nil, nil)
@@ -148,7 +148,7 @@ func (sub *pendingChange) serversAnswered(change *Change) {
 // unsubscribe ends subscriptions of the client at once. The client gets the reply when the servers have confirmed that
 // Ringmain's subscriptions have ended, too. args are the names of the channels or patterns. If args is empty,
 // unsubscribe ends all subscriptions of this kind.
-func unsubscribe(s Caller, sub *pendingChange, args [][]byte) *Change {
+func unsubscribe(s Caller, sub *pendingChange, args [][]byte) *groupChange {
 	var names []string
 	for _, arg := range args {
 		names = append(names, string(arg))

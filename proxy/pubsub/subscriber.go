@@ -15,7 +15,7 @@ import (
 type subscriber struct {
 	pool   *pool
 	index  int32 // of the server in the pool's snapshot
-	server *Server
+	server *groupServer
 	conn   *backend.PubSubConn
 	// parking owns the connection while the pool is parked. Otherwise, it is nil.
 	parking *backend.Server
@@ -159,10 +159,10 @@ func (s *subscriber) relays() bool {
 	return p.relay == s
 }
 
-// Send implements Conn.
+// Send implements serverConn.
 func (s *subscriber) Send(request []byte) { s.conn.Send(s, 0, request) }
 
-// Reconnect implements Conn.
+// Reconnect implements serverConn.
 func (s *subscriber) Reconnect(reason string) { s.conn.Reconnect(reason) }
 
 // Reply implements backend.Receiver. Replies on this connection always come in one piece.
@@ -212,7 +212,7 @@ func (s *subscriber) retryLater() {
 		s.retry = s.pool.l.core.Events.After(subscriptionRetry, func() {
 			s.retry = nil
 			s.server.Retry()
-			s.pool.group.Moved(AllHashSlots)
+			s.pool.group.Moved(allHashSlots)
 		})
 	}
 }

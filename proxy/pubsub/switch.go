@@ -54,7 +54,7 @@ func (s *subscriber) crossed() {
 func (p *pool) followAnnouncement() {
 	switch seals := p.keeping.Next != nil && p.keeping.Seals; {
 	case seals && p.seal == nil:
-		p.seal = p.group.Subscribe(Channel, [][]byte{[]byte(servers.SealChannel)}, func(*Change) {})
+		p.seal = p.group.Subscribe(Channel, [][]byte{[]byte(servers.SealChannel)}, func(*groupChange) {})
 	case !seals && p.seal != nil:
 		p.seal.Finish(nil, nil)
 		p.seal = nil

@@ -40,7 +40,7 @@ func tallyStem(kind Kind, name []byte) string {
 func tallyChannel(stem string, digit int) string { return stem + string(rune('a'+digit)) }
 
 // wantedTally returns the digits that the server should have for a topic.
-func (s *Server) wantedTally(t *Topic) digits {
+func (s *groupServer) wantedTally(t *topic) digits {
 	if t.kind == Pattern || s.untallied || !t.states[s.index].requested {
 		return 0
 	}
@@ -49,7 +49,7 @@ func (s *Server) wantedTally(t *Topic) digits {
 
 // sendTally brings a topic's tally up to date. Servers usually execute the requests without interruption, because they
 // arrive together. If not, their order makes the number too low for a moment, and never too high.
-func (s *Server) sendTally(t *Topic) {
+func (s *groupServer) sendTally(t *topic) {
 	st, wanted := &t.states[s.index], s.wantedTally(t)
 	changed := st.tally ^ wanted | st.failed
 	if changed == 0 {
@@ -69,7 +69,7 @@ func (s *Server) sendTally(t *Topic) {
 
 // tallyAnswered handles the reply to a request of sendTally. refusal is the server's error, or nil. A tally that fails
 // never fails a client's subscription.
-func (s *Server) tallyAnswered(r request, refusal []byte) {
+func (s *groupServer) tallyAnswered(r request, refusal []byte) {
 	st := &r.topic.states[s.index]
 	st.tallying--
 	switch {
@@ -91,11 +91,11 @@ func temporary(refusal []byte) bool {
 }
 
 // Untallied reports whether the server has refused tallies on this connection, usually because of its ACL.
-func (s *Server) Untallied() bool { return s.untallied }
+func (s *groupServer) Untallied() bool { return s.untallied }
 
 // Retry repeats the requests that have failed temporarily and would otherwise leave PUBSUB NUMSUB wrong. Call it a while
 // after each error.
-func (s *Server) Retry() {
+func (s *groupServer) Retry() {
 	for t := s.g.first; t != nil; t = t.next {
 		st := &t.states[s.index]
 		if st.lingers {
@@ -110,7 +110,7 @@ func (s *Server) Retry() {
 
 // Announce calls done when the servers have confirmed the tallies, so that every proxy counts the change. It may do so
 // before it returns. Call it after Finish. Expire also ends this wait.
-func (c *Change) Announce(done func()) {
+func (c *groupChange) Announce(done func()) {
 	c.done, c.finished, c.unsettled = done, false, 1
 	for _, s := range c.g.servers {
 		if c.tallied && !c.expired && s.up && !s.slow && !s.untallied {
@@ -125,7 +125,7 @@ func (c *Change) Announce(done func()) {
 
 // awaitRequests makes the changes in s.announcing wait for the reply to the latest request, once all queued requests
 // are sent. They do not wait for later requests, which may never stop coming.
-func (s *Server) awaitRequests() {
+func (s *groupServer) awaitRequests() {
 	if len(s.queue) > 0 {
 		return
 	}
@@ -139,9 +139,9 @@ func (s *Server) awaitRequests() {
 }
 
 // announced ends the wait of these changes for this server.
-func (s *Server) announced(changes []*Change) {
+func (s *groupServer) announced(changes []*groupChange) {
 	for _, c := range changes {
-		c.announcing = slices.DeleteFunc(c.announcing, func(other *Server) bool { return other == s })
+		c.announcing = slices.DeleteFunc(c.announcing, func(other *groupServer) bool { return other == s })
 		c.partDone()
 	}
 }

@@ -38,7 +38,7 @@ func (s *server) numSub(requests [][]byte, times int64) (replies []byte) {
 
 // count returns the number of subscribers that a process with these counts finds, if there are times loops like the group's.
 func (f *testGroup) count(kind Kind, name string, counts *Counts, times int64) int64 {
-	census := NewCensus(kind, [][]byte{[]byte(name)})
+	census := newCensus(kind, [][]byte{[]byte(name)})
 	for _, s := range f.servers {
 		f.want("valid replies", census.Add(s.numSub(census.Requests(), times)), true)
 	}
@@ -78,23 +78,23 @@ func TestHalfExecutedTallyIsNeverTooHigh(t *testing.T) {
 }
 
 // announce subscribes a new client to c. The result is set when the tallies are confirmed.
-func (f *testGroup) announce() (change *Change, done *bool) {
+func (f *testGroup) announce() (change *groupChange, done *bool) {
 	done = new(bool)
-	return f.g.Subscribe(Channel, [][]byte{[]byte("c")}, func(c *Change) {
+	return f.g.Subscribe(Channel, [][]byte{[]byte("c")}, func(c *groupChange) {
 		c.Finish(f.client(2).Client, func(string) {})
 		c.Announce(func() { *done = true })
 	}), done
 }
 
 func TestAnnouncementWaitsForItsOwnTallyOnly(t *testing.T) {
-	for name, end := range map[string]func(f *testGroup, c *Change, requests int){
-		"confirmed": func(f *testGroup, _ *Change, requests int) {
+	for name, end := range map[string]func(f *testGroup, c *groupChange, requests int){
+		"confirmed": func(f *testGroup, _ *groupChange, requests int) {
 			for range requests {
 				f.servers[1].confirm()
 			}
 		},
-		"lost":    func(f *testGroup, _ *Change, _ int) { f.servers[1].disconnect(false) },
-		"expired": func(_ *testGroup, c *Change, _ int) { c.Expire() },
+		"lost":    func(f *testGroup, _ *groupChange, _ int) { f.servers[1].disconnect(false) },
+		"expired": func(_ *testGroup, c *groupChange, _ int) { c.Expire() },
 	} {
 		f := newTestGroup(t, 2)
 		f.announce()
@@ -141,10 +141,10 @@ func TestRefusedTallyLeavesOwnClientsExactAndOtherLoopsOnce(t *testing.T) {
 }
 
 func FuzzCensus(f *testing.F) {
-	f.Add((&server{}).numSub(NewCensus(Channel, [][]byte{[]byte("c")}).Requests(), 1))
+	f.Add((&server{}).numSub(newCensus(Channel, [][]byte{[]byte("c")}).Requests(), 1))
 	f.Add(resp.AppendCommand(nil, "c", "1"))
 	f.Fuzz(func(t *testing.T, replies []byte) {
-		census := NewCensus(Channel, [][]byte{[]byte("c")})
+		census := newCensus(Channel, [][]byte{[]byte("c")})
 		if census.Add(replies); census.Subscribers(0, &Counts{}, 0) < 0 {
 			t.Error("a negative number")
 		}

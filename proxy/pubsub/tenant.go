@@ -20,8 +20,8 @@ func nameForClient(t *tenant.Tenant, kind Kind, name []byte) []byte {
 	return name
 }
 
-// AppendMessage appends a message to dst, without the account's key_prefix.
-func AppendMessage(dst []byte, t *tenant.Tenant, protocol int, m *Message) []byte {
+// appendMessage appends a message to dst, without the account's key_prefix.
+func appendMessage(dst []byte, t *tenant.Tenant, protocol int, m *message) []byte {
 	parts := make([][]byte, 0, 4)
 	switch {
 	case m.Pattern != nil:

@@ -26,7 +26,7 @@ func (c Client) PatternFor(cmd *command.Command, args [][]byte) (quorumKeys *ses
 		text = c.Unsupported(quorumKeys, cmd, own, " together with "+c.quotedKey(other), "such keys cannot be combined with others"+quorumKeys.AllowedCommands())
 	case c.s.Client().Database != 0:
 		text = c.Unsupported(quorumKeys, cmd, own, "", "such keys exist in database 0 only, and the client has selected another one")
-	case cmd.Flags&command.ReadOnly != 0 && MayCache(c.s.Client().Tracking, own):
+	case cmd.Flags&command.ReadOnly != 0 && mayCache(c.s.Client().Tracking, own):
 		text = c.Unsupported(quorumKeys, cmd, own, "", "the client may cache the value (CLIENT TRACKING), and would not be told when it changes")
 	}
 	return quorumKeys, positions, text
@@ -85,9 +85,9 @@ func (c Client) OrdinaryKeyError(cmd *command.Command, args [][]byte) string {
 	return "ERR command '" + cmd.Name + "' is not supported on " + c.quotedKey(cmd.FirstKey(args)) + ": it matches no pattern of `locks` that is kept by a quorum"
 }
 
-// MayCache reports whether a client with the options t may cache the value of a key if it reads the key now. Clients must not cache
+// mayCache reports whether a client with the options t may cache the value of a key if it reads the key now. Clients must not cache
 // quorum keys, because Ringmain cannot tell them when these keys change.
-func MayCache(t *local.Tracking, key []byte) bool {
+func mayCache(t *local.Tracking, key []byte) bool {
 	switch {
 	case t == nil:
 		return false

@@ -66,15 +66,15 @@ const (
 	keptText  = 1 << 10
 )
 
-// NewHedger returns the Hedger of a pool. counts has an element for each server, and the Hedger updates these elements.
-func NewHedger(loop ioloop.Loop, settings HedgeSettings, counts []metric.Hedges) *Hedger {
+// newHedger returns the Hedger of a pool. counts has an element for each server, and the Hedger updates these elements.
+func newHedger(loop ioloop.Loop, settings HedgeSettings, counts []metric.Hedges) *Hedger {
 	h := &Hedger{loop: loop, counts: counts}
 	h.budget.fill()
 	h.Use(settings)
 	return h
 }
 
-// CountIn replaces the slice of counts that NewHedger got. From now on, the Hedger adds its counts to the elements of the new
+// CountIn replaces the slice of counts that newHedger got. From now on, the Hedger adds its counts to the elements of the new
 // slice.
 func (h *Hedger) CountIn(counts []metric.Hedges) { h.counts = counts }
 

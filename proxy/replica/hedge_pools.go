@@ -42,7 +42,7 @@ func (p *Hedgers) Use(loop ioloop.Loop, pools map[string]HedgeSettings, servers 
 			byPool[pool] = h
 			delete(before, pool)
 		} else {
-			byPool[pool] = NewHedger(loop, settings, p.counts)
+			byPool[pool] = newHedger(loop, settings, p.counts)
 		}
 	}
 	for i := range p.hedgers {

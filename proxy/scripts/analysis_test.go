@@ -66,7 +66,7 @@ var unprovenScripts = []string{
 func TestOnlyScriptsThatUseNothingButKEYSAreProven(t *testing.T) {
 	for want, list := range map[bool][]string{true: provenScripts, false: unprovenScripts} {
 		for _, body := range list {
-			if got := Unstored([]byte(body)).Proven(false); got != want {
+			if got := unstored([]byte(body)).proven(false); got != want {
 				t.Errorf("%.200q: proven is %v", body, got)
 			}
 		}
@@ -78,7 +78,7 @@ func TestScriptsWithoutKeysAreProvenIfAnyServerGivesTheSameResult(t *testing.T) 
 		"return ARGV[1]": true, "return redis.call('TIME')": true, "return redis.call('publish', ARGV[1], 1)": true,
 		"return redis.call('dbsize')": false, "return redis.call('get', 'k')": false, "return redis.call(ARGV[1])": false,
 	} {
-		if got := Unstored([]byte(body)).Proven(true); got != want {
+		if got := unstored([]byte(body)).proven(true); got != want {
 			t.Errorf("%q: proven is %v", body, got)
 		}
 	}
@@ -92,7 +92,7 @@ func FuzzGuard(f *testing.F) {
 	f.Add("local s = 'return redis.call(1)' -- return\r\nreturn--[[\n]]redis.call(s, ...) -- end")
 	f.Fuzz(func(t *testing.T, body string) {
 		a := analyse(body)
-		for _, rule := range []Rule{{HashTag: "{}"}, {Refuse: true, Keyless: true}} {
+		for _, rule := range []guardRule{{HashTag: "{}"}, {Refuse: true, Keyless: true}} {
 			if !a.parsed || len(body) > maxAnalysed/2 {
 				return
 			}

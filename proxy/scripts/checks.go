@@ -94,15 +94,15 @@ const checkSort = `local i=2
 		elseif option=='BY' or option=='GET' then
 			local star=k:find('*',1,true)
 			if star and (stray(k:sub(1,star-1)..'1') or stray(k:sub(1,star-1)..'2')) then
-				bad,text=k,option..'` + SortDenied + `'
+				bad,text=k,option..'` + sortDenied + `'
 			end
 			i=i+1
 		end
 		i=i+1
 	end `
 
-// SortDenied follows BY or GET in the error of a Redis Cluster for a pattern of SORT.
-const SortDenied = " option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."
+// sortDenied follows BY or GET in the error of a Redis Cluster for a pattern of SORT.
+const sortDenied = " option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."
 
 const (
 	refuseKeys = `bad,text='',"the script calls '"..name:lower()..

@@ -31,5 +31,5 @@ var NoScript = []byte("-NOSCRIPT ")
 // IsFunction reports whether a command is FCALL or its read-only form.
 func IsFunction(cmd *command.Command) bool { return cmd.ID() == fcallID || cmd.ID() == fcallROID }
 
-// ReadOnlyFunction reports whether a command is FCALL_RO.
-func ReadOnlyFunction(cmd *command.Command) bool { return cmd.ID() == fcallROID }
+// readOnlyFunction reports whether a command is FCALL_RO.
+func readOnlyFunction(cmd *command.Command) bool { return cmd.ID() == fcallROID }

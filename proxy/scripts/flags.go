@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// DeclaresNoWrites reports whether the first line of a script has the flag no-writes, which the servers enforce.
-func DeclaresNoWrites(body string) bool {
+// declaresNoWrites reports whether the first line of a script has the flag no-writes, which the servers enforce.
+func declaresNoWrites(body string) bool {
 	shebang, _ := cutShebang(body)
 	for word := range strings.FieldsSeq(shebang) {
 		flags, found := strings.CutPrefix(word, "flags=")

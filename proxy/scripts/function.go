@@ -28,9 +28,9 @@ const luaRegister = `t.callbacks={}
 		t.callbacks[f]=callback
 	end `
 
-// GuardedFunction returns a script with a guard that does the same as a function: it runs the code of the library, and
+// guardedFunction returns a script with a guard that does the same as a function: it runs the code of the library, and
 // then calls the function. The rule must refuse. The result is in the store of this loop only.
-func (k *Known) GuardedFunction(f *Function, rule Rule) *Script {
+func (k *Known) guardedFunction(f *Function, rule guardRule) *Script {
 	library := k.Library(f)
 	return k.derive(library, guard{rule: rule, function: string(f.Name)}, func() string {
 		_, code := cutShebang(library.Body)
@@ -42,17 +42,17 @@ func (k *Known) GuardedFunction(f *Function, rule Rule) *Script {
 	})
 }
 
-// RenameFunction is like Rename, for the result of GuardedFunction.
-func RenameFunction(reply []byte, guarded *Script, name []byte) []byte {
+// renameFunction is like renameScript, for the result of guardedFunction.
+func renameFunction(reply []byte, guarded *Script, name []byte) []byte {
 	if !resp.IsError(reply) {
 		return reply
 	}
-	return bytes.ReplaceAll(Rename(reply, guarded, name), []byte("user_script:"), []byte("user_function:"))
+	return bytes.ReplaceAll(renameScript(reply, guarded, name), []byte("user_script:"), []byte("user_function:"))
 }
 
-// FindFunction finds a function in a server's reply to FUNCTION LIST WITHCODE, in RESP2 or RESP3. As on the servers,
+// findFunction finds a function in a server's reply to FUNCTION LIST WITHCODE, in RESP2 or RESP3. As on the servers,
 // names are not case-sensitive.
-func FindFunction(list, name []byte) (f Function, found bool) {
+func findFunction(list, name []byte) (f Function, found bool) {
 	eachElement(list, func(library []byte) {
 		fields := fieldsOf(library)
 		eachElement(fields["functions"], func(b []byte) {

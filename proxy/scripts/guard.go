@@ -17,9 +17,9 @@ import (
 // redis.pcall with functions that check the keys first. It has no line breaks, so that errors keep their line numbers.
 // Servers keep no variables between two calls of a script, so a guard only contains what its script needs.
 
-// Rule says which keys a script may use, and what its guard does about others.
-type Rule struct {
-	// Refuse makes a command with other keys fail. Otherwise, it is executed, and the reply has a report (see CutReport).
+// guardRule says which keys a script may use, and what its guard does about others.
+type guardRule struct {
+	// Refuse makes a command with other keys fail. Otherwise, it is executed, and the reply has a report (see cutReport).
 	Refuse bool
 	// Keyless is for a call that declares no keys. It may use none, and the following fields are empty.
 	Keyless bool
@@ -29,7 +29,7 @@ type Rule struct {
 	Routes string
 }
 
-// Routes returns the value of Rule.Routes for the result of router.Snapshot.Borders.
+// Routes returns the value of guardRule.Routes for the result of router.Snapshot.Borders.
 func Routes(borders map[string]bool) string {
 	if len(borders) == 0 {
 		return ""
@@ -67,7 +67,7 @@ func isAlphanumeric(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c|0x20 
 const (
 	luaBegin = `local R,type,used=redis,type local P,t=R.pcall,{} `
 
-	// luaStray has placeholders for Rule.Routes, and for the expressions for the hash tags of `first` and `k`.
+	// luaStray has placeholders for guardRule.Routes, and for the expressions for the hash tags of `first` and `k`.
 	luaStray = `local first,tag,routes=KEYS[1]
 		local function stray(k)
 			if k==first then return end
@@ -128,7 +128,7 @@ var oneLine = strings.NewReplacer("\n", " ", "\t", "")
 
 // guarded returns a script with a guard. more is Lua code that can add to the table t. Unless the rule refuses, the script
 // must have been parsed, because it then becomes the body of a function.
-func guarded(body string, a *analysis, rule Rule, more string) string {
+func guarded(body string, a *analysis, rule guardRule, more string) string {
 	shebang, code := cutShebang(body)
 	if shebang == "" && strings.HasPrefix(body, "#!") {
 		return body // no server accepts a shebang without a line break
@@ -150,7 +150,7 @@ func guarded(body string, a *analysis, rule Rule, more string) string {
 }
 
 // strayFunction returns the Lua function stray.
-func strayFunction(rule Rule) string {
+func strayFunction(rule guardRule) string {
 	if rule.Keyless {
 		return ""
 	}
@@ -169,7 +169,7 @@ func strayFunction(rule Rule) string {
 }
 
 // checkFunction returns the Lua function check.
-func checkFunction(a *analysis, rule Rule) string {
+func checkFunction(a *analysis, rule guardRule) string {
 	c, lookUp, verdict := keyChecks, "", luaReport
 	if rule.Keyless {
 		c = keylessChecks
@@ -228,10 +228,10 @@ const reportMark = "__ringmain:uses "
 // MaxReport is more than the size of a report, in bytes.
 const MaxReport = 256
 
-// CutReport separates a guard's report from the script's own reply. It only needs the first MaxReport bytes of the reply.
-// use is the first command that has broken the Rule, followed by its key, or nil if there is no report. protocol is the
+// cutReport separates a guard's report from the script's own reply. It only needs the first MaxReport bytes of the reply.
+// use is the first command that has broken the rule, followed by its key, or nil if there is no report. protocol is the
 // version of RESP. The results may be slices of reply.
-func CutReport(reply []byte, protocol int) (own, use []byte) {
+func cutReport(reply []byte, protocol int) (own, use []byte) {
 	if len(reply) < len("*2\r\n") || reply[0] != '*' {
 		return reply, nil
 	}
@@ -246,8 +246,8 @@ func CutReport(reply []byte, protocol int) (own, use []byte) {
 	return own, bytes.TrimSpace(use)
 }
 
-// Rename replaces the digest of a guarded script in an error reply by the name that the client knows.
-func Rename(reply []byte, guarded *Script, name []byte) []byte {
+// renameScript replaces the digest of a guarded script in an error reply by the name that the client knows.
+func renameScript(reply []byte, guarded *Script, name []byte) []byte {
 	if !resp.IsError(reply) {
 		return reply
 	}
@@ -262,9 +262,9 @@ func (s *Script) analysed() *analysis {
 	return s.analysis
 }
 
-// Proven reports whether the text of a script or library shows that it uses only its KEYS, so that it needs no guard. If
+// proven reports whether the text of a script or library shows that it uses only its KEYS, so that it needs no guard. If
 // keyless is set, it must use no keys, and work on any server.
-func (s *Script) Proven(keyless bool) bool {
+func (s *Script) proven(keyless bool) bool {
 	if keyless {
 		return s.analysed().anyServer
 	}
@@ -274,13 +274,13 @@ func (s *Script) Proven(keyless bool) bool {
 // MayWrite reports whether a script or library may call a command that changes data.
 func (s *Script) MayWrite() bool { return s.analysed().anyName || s.analysed().writes }
 
-// Reports says whether a guard that does not refuse can be added to the script (some), and whether it then sees all
+// reports says whether a guard that does not refuse can be added to the script (some), and whether it then sees all
 // commands of the script (all).
-func (s *Script) Reports() (some, all bool) { return s.analysed().parsed, !s.analysed().reflects }
+func (s *Script) reports() (some, all bool) { return s.analysed().parsed, !s.analysed().reflects }
 
 // guard is a guarded form of a script. It has the digest and no pointer, so that the store limits the memory.
 type guard struct {
-	rule     Rule
+	rule     guardRule
 	function string // for a library
 	digest   Digest
 }
@@ -289,11 +289,11 @@ type guard struct {
 const maxGuards = 64
 
 // Guarded returns a script with the guard for a rule. The result is in the store of this loop only.
-func (k *Known) Guarded(s *Script, rule Rule) *Script {
+func (k *Known) Guarded(s *Script, rule guardRule) *Script {
 	g := k.derive(s, guard{rule: rule}, func() string { return guarded(s.Body, s.analysed(), rule, "") })
 	if loads := k.Shared.loadsOf(s.Digest).Load(); loads != g.loads {
 		g.loads = loads
-		g.LoadAgain()
+		g.loadAgain()
 	}
 	return g
 }

@@ -13,14 +13,14 @@ import (
 )
 
 // refuser runs the guarded script `return redis.pcall(unpack(ARGV))`, with a server that executes nothing.
-func refuser(t *testing.T, rule Rule) func(declared string, args ...string) (refused bool) {
+func refuser(t *testing.T, rule guardRule) func(declared string, args ...string) (refused bool) {
 	l := lua.NewState()
 	t.Cleanup(l.Close)
 	if err := l.DoString("redis = {pcall = function() return 1 end}"); err != nil {
 		t.Fatal(err)
 	}
 	rule.Refuse = true
-	script, err := l.LoadString((&Known{Shared: &Shared{}}).Guarded(Unstored([]byte("return redis.pcall(unpack(ARGV))")), rule).Body)
+	script, err := l.LoadString((&Known{Shared: &Shared{}}).Guarded(unstored([]byte("return redis.pcall(unpack(ARGV))")), rule).Body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestGuardFindsTheKeysThatTheCommandTableFinds(t *testing.T) {
 			requests = append(requests, strings.Join(words, " "))
 		}
 	}
-	refuses, keys := refuser(t, Rule{HashTag: "{}"}), 0
+	refuses, keys := refuser(t, guardRule{HashTag: "{}"}), 0
 	for _, request := range requests {
 		for i, word := range strings.Fields(request) {
 			words := strings.Fields(request)
@@ -103,7 +103,7 @@ func TestGuardAgreesWithTheRouterOnHashTagsAndRoutes(t *testing.T) {
 		ends := tag + "{}"
 		keys := strings.Split(strings.NewReplacer("<", ends[:1], ">", ends[1:2]).Replace("|t|<t>|x<t>y|<u>|<>t|<><t>|<<t>>|<t|t>|>t<t>|<t><u>|\x00<t>|r\n<t>|r\nx<t>|r\n'<t>"), "|")
 		for _, declared := range keys {
-			refuses := refuser(t, Rule{HashTag: tag, Routes: Routes(snapshot.Borders(router.ByRoutes, []byte(declared)))})
+			refuses := refuser(t, guardRule{HashTag: tag, Routes: Routes(snapshot.Borders(router.ByRoutes, []byte(declared)))})
 			group := func(key string) string {
 				return fmt.Sprint(snapshot.PoolOf(router.ByRoutes, []byte(key)).Name, snapshot.HashedPart(router.ByRoutes, []byte(key)))
 			}
@@ -119,17 +119,17 @@ func TestGuardAgreesWithTheRouterOnHashTagsAndRoutes(t *testing.T) {
 func TestGuardedScriptsStayWithinTheLimitsOfTheStore(t *testing.T) {
 	k := &Known{Shared: &Shared{}}
 	script := k.Keep([]byte("return redis.call('get', ARGV[1])"))
-	first := k.Guarded(script, Rule{})
-	if k.Guarded(script, Rule{}) != first || k.Generated(script) {
+	first := k.Guarded(script, guardRule{})
+	if k.Guarded(script, guardRule{}) != first || k.generated(script) {
 		t.Error("the guard was built again, or the only script counts as generated")
 	}
 	for i := range maxScripts {
-		k.Guarded(k.Keep(fmt.Appendf(nil, "return redis.call('get', '%d')", i)), Rule{})
+		k.Guarded(k.Keep(fmt.Appendf(nil, "return redis.call('get', '%d')", i)), guardRule{})
 	}
-	if again := k.Guarded(script, Rule{}); again == first || again.Body != first.Body || k.store.recent.Len() > maxScripts {
+	if again := k.Guarded(script, guardRule{}); again == first || again.Body != first.Body || k.store.recent.Len() > maxScripts {
 		t.Errorf("the guard was not dropped and built again: %d scripts", k.store.recent.Len())
 	}
-	if !k.Generated(k.Keep([]byte("return 1"))) || k.Generated(k.Keep([]byte("return 1"))) {
+	if !k.generated(k.Keep([]byte("return 1"))) || k.generated(k.Keep([]byte("return 1"))) {
 		t.Error("a script counts as generated unless it is used again")
 	}
 }

@@ -25,9 +25,9 @@ func (c Checker) CountKeys(keys *locate.Keys, cmd *command.Command, args [][]byt
 		digest := c.Counter.Scripts.For(args[1]).Digest
 		name = digest[:]
 	case ByDigest(cmd):
-		name = LoggedName(name)
+		name = loggedName(name)
 	case Runs(cmd.ID()):
-		kind, name = metric.MixedFunction, LoggedName(name)
+		kind, name = metric.MixedFunction, loggedName(name)
 	default:
 		kind, name = metric.MixedCommand, []byte(cmd.Name)
 	}
@@ -37,8 +37,8 @@ func (c Checker) CountKeys(keys *locate.Keys, cmd *command.Command, args [][]byt
 	}
 }
 
-// LoggedName returns a client's name for a script or function in lower case, and shortens it if it is long.
-func LoggedName(name []byte) []byte { return bytes.ToLower(name[:min(len(name), 64)]) }
+// loggedName returns a client's name for a script or function in lower case, and shortens it if it is long.
+func loggedName(name []byte) []byte { return bytes.ToLower(name[:min(len(name), 64)]) }
 
 // Count counts a use of mixed keys. For the first use by a command or script, it also logs the result of describe.
 func (c Checker) Count(pool string, kind metric.Mixed, name []byte, describe func() string) {

@@ -81,10 +81,10 @@ func (c Checker) hidesKeys(cmd *command.Command, args [][]byte) bool {
 	switch {
 	case ByText(cmd):
 		script := c.Counter.Scripts.Keep(args[1])
-		return script == nil || !script.Proven(false)
+		return script == nil || !script.proven(false)
 	case ByDigest(cmd):
 		script := c.Counter.Scripts.FindText(args[1])
-		return script == nil || !script.Proven(false)
+		return script == nil || !script.proven(false)
 	case locate.IsSort(cmd):
 		option, _ := locate.FindPattern(args, func([]byte) bool { return true })
 		return option != ""

@@ -59,7 +59,7 @@ type Planner struct {
 	known   *Known
 	loop    ioloop.Loop
 	servers *servers.Set
-	// routes has Rule.Routes for each pool, as of the snapshot routesOf.
+	// routes has guardRule.Routes for each pool, as of the snapshot routesOf.
 	routes   map[string]string
 	routesOf *router.Snapshot
 	surveys  map[MixedSource]*libraries // when the library of a function is examined again, see survey
@@ -71,15 +71,15 @@ func NewPlanner(known *Known, loop ioloop.Loop, set *servers.Set) Planner {
 }
 
 // ruleFor returns the pool in which a script or function with these keys runs, and the rule for its guard.
-func (g *Planner) ruleFor(s Session, keys *locate.Keys) (pool string, rule Rule) {
+func (g *Planner) ruleFor(s Session, keys *locate.Keys) (pool string, rule guardRule) {
 	c := s.Checker()
 	snapshot := c.Snapshot
 	if !keys.Found {
 		places := snapshot.AllPlaces(c.Scope)
-		return places.Pool, Rule{Keyless: true, Refuse: places.Count > 1 || c.Strict[places.Pool]}
+		return places.Pool, guardRule{Keyless: true, Refuse: places.Count > 1 || c.Strict[places.Pool]}
 	}
 	p := snapshot.PoolOf(c.Scope, keys.First)
-	rule = Rule{HashTag: p.HashTag, Refuse: c.Strict[p.Name]}
+	rule = guardRule{HashTag: p.HashTag, Refuse: c.Strict[p.Name]}
 	if c.Scope != router.ByRoutes {
 		return p.Name, rule
 	}
@@ -105,7 +105,7 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 	} else {
 		script = g.known.Keep(args[1])
 	}
-	if script != nil && script.Proven(!keys.Found) {
+	if script != nil && script.proven(!keys.Found) {
 		return
 	}
 	plan.Unproven = keys.Found && cmd.MayWrite() && (script == nil || script.MayWrite())
@@ -118,7 +118,7 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 	case script != nil:
 		g.guard(s, plan, script, rule, cmd)
 	case !byDigest:
-		g.guard(s, plan, Unstored(args[1]), rule, cmd)
+		g.guard(s, plan, unstored(args[1]), rule, cmd)
 		plan.Original = nil
 	case rule.Refuse: // the server would run the script without a guard; after NOSCRIPT, the client sends its text
 		plan.Name, plan.Argument = cmd.Name, UnknownDigest
@@ -131,8 +131,8 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 }
 
 // guard adds a guard to a script, if this is possible.
-func (g *Planner) guard(s Session, plan *Plan, script *Script, rule Rule, cmd *command.Command) {
-	switch some, all := script.Reports(); {
+func (g *Planner) guard(s Session, plan *Plan, script *Script, rule guardRule, cmd *command.Command) {
+	switch some, all := script.reports(); {
 	case rule.Refuse: // this guard reports nothing
 	case !some:
 		plan.why, plan.digest = whyUnparsed, script.Digest
@@ -146,11 +146,11 @@ func (g *Planner) guard(s Session, plan *Plan, script *Script, rule Rule, cmd *c
 		plan.Called, plan.Argument = guarded, string(guarded.Digest[:])
 	}
 	// Newer servers remove scripts from EVAL after a while, but never those from SCRIPT LOAD.
-	if plan.Called != nil || !g.known.Generated(script) {
+	if plan.Called != nil || !g.known.generated(script) {
 		plan.Original = script
 	}
 	plan.Edit = func(reply []byte) []byte {
-		own, use := CutReport(reply, s.Client().Protocol)
+		own, use := cutReport(reply, s.Client().Protocol)
 		if use != nil {
 			s.Checker().Counter.List.Pairs.add(pool, nil, nil, metric.MixedScript, script.Digest[:])
 			s.Checker().Count(pool, metric.MixedScript, script.Digest[:], func() string {
@@ -158,9 +158,9 @@ func (g *Planner) guard(s Session, plan *Plan, script *Script, rule Rule, cmd *c
 			})
 		}
 		if bytes.HasPrefix(own, NoScript) { // the server has been flushed, but may have the original again
-			guarded.LoadAgain()
+			guarded.loadAgain()
 		}
-		return Rename(own, guarded, script.Digest[:])
+		return renameScript(own, guarded, script.Digest[:])
 	}
 }
 

@@ -46,7 +46,7 @@ func (l *libraries) Reply(_ uint64, b []byte, last bool) {
 	case len(l.list) > maxLibraries:
 		l.failure = []byte("-ERR the server has too many libraries of functions for Ringmain to check their keys\r\n")
 	default:
-		if l.function, found = FindFunction(l.list, l.name); !found {
+		if l.function, found = findFunction(l.list, l.name); !found {
 			l.failure = []byte("-ERR Function not found\r\n")
 		}
 	}
@@ -122,19 +122,19 @@ func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, 
 		plan.Unproven = keys.Found && cmd.MayWrite()
 		return
 	}
-	f, readOnly := &l.function, ReadOnlyFunction(cmd)
+	f, readOnly := &l.function, readOnlyFunction(cmd)
 	switch {
 	case l.failure != nil:
 		plan.Failure = l.failure
-	case readOnly && !f.ReadOnly(), g.known.Library(f).Proven(!keys.Found): // the server refuses the former
+	case readOnly && !f.ReadOnly(), g.known.Library(f).proven(!keys.Found): // the server refuses the former
 	default:
 		_, rule := g.ruleFor(s, keys)
-		guarded, name := g.known.GuardedFunction(f, rule), bytes.Clone(f.Name)
+		guarded, name := g.known.guardedFunction(f, rule), bytes.Clone(f.Name)
 		plan.Unproven = !rule.Keyless && !f.ReadOnly() && g.known.Library(f).MayWrite()
 		if plan.Name, plan.Argument = "EVAL", guarded.Body; readOnly {
 			plan.Name = "EVAL_RO"
 		}
-		plan.Edit = func(reply []byte) []byte { return RenameFunction(reply, guarded, name) }
+		plan.Edit = func(reply []byte) []byte { return renameFunction(reply, guarded, name) }
 	}
 }
 
@@ -148,7 +148,7 @@ const (
 // No client waits for this.
 func (g *Planner) survey(s Session, unchecked *MixedList, server int32, pool string, name []byte, keyless bool) {
 	loop := g.loop
-	source := MixedSource{Pool: pool, Kind: metric.MixedFunction, Name: string(LoggedName(name))}
+	source := MixedSource{Pool: pool, Kind: metric.MixedFunction, Name: string(loggedName(name))}
 	if l := g.surveys[source]; l != nil && (!l.ended || loop.Elapsed() < l.expires) || l == nil && len(g.surveys) >= MaxSources {
 		return
 	}
@@ -163,7 +163,7 @@ func (g *Planner) survey(s Session, unchecked *MixedList, server int32, pool str
 		switch {
 		case l.failure != nil && !bytes.HasPrefix(l.failure, []byte("-NOPERM ")):
 			l.expires = loop.Elapsed() + surveyRetry
-		case l.failure == nil && g.known.Library(&l.function).Proven(keyless):
+		case l.failure == nil && g.known.Library(&l.function).proven(keyless):
 		case unchecked.Add(source, whyFunction):
 			log.Warn("a function may use keys that it does not declare: set strict_keys to check them", "pool", pool, "function", source.Name)
 		}

@@ -15,10 +15,10 @@ var requestFunctions = resp.AppendCommand(nil, "FUNCTION", "LIST")
 func (g *Planner) OnlyReads(s Session, call *Call, cmd *command.Command, args [][]byte) (reads, waits bool) {
 	switch {
 	case ByText(cmd):
-		return DeclaresNoWrites(string(args[1])), false
+		return declaresNoWrites(string(args[1])), false
 	case ByDigest(cmd):
 		script := g.known.FindText(args[1])
-		return script != nil && DeclaresNoWrites(script.Body), false
+		return script != nil && declaresNoWrites(script.Body), false
 	case !IsFunction(cmd):
 		return false, false
 	}

@@ -87,8 +87,8 @@ func (s *Script) Loading(c *backend.Conn) {
 // NotLoaded records that the server of a connection lacks the script.
 func (s *Script) NotLoaded(c *backend.Conn) { delete(s.loaded, c) }
 
-// LoadAgain makes Ringmain load the script again on every connection.
-func (s *Script) LoadAgain() { clear(s.loaded) }
+// loadAgain makes Ringmain load the script again on every connection.
+func (s *Script) loadAgain() { clear(s.loaded) }
 
 // minGone is the number of connections below which dropGone does nothing.
 const minGone = 64
@@ -305,17 +305,17 @@ func (k *Known) keepHere(body []byte) *Script {
 		return known
 	}
 	if len(body) > MaxBody {
-		return Unstored(body)
+		return unstored(body)
 	}
 	return st.add(DigestOf(body), string(body))
 }
 
-// Unstored returns a copy of a script that is too large for Keep.
-func Unstored(body []byte) *Script { return &Script{Digest: DigestOf(body), Body: string(body)} }
+// unstored returns a copy of a script that is too large for Keep.
+func unstored(body []byte) *Script { return &Script{Digest: DigestOf(body), Body: string(body)} }
 
-// Generated reports whether a script that Keep has returned is probably used only once, because a client generates scripts:
+// generated reports whether a script that Keep has returned is probably used only once, because a client generates scripts:
 // the script is new, and the store is more than half full.
-func (k *Known) Generated(s *Script) bool {
+func (k *Known) generated(s *Script) bool {
 	return !s.reused && (k.store.recent.Len() > maxScripts/2 || k.store.bytes > maxBytes/2)
 }
 
@@ -353,5 +353,5 @@ func (k *Known) For(body []byte) *Script {
 	if script := k.Keep(body); script != nil {
 		return script
 	}
-	return Unstored(body)
+	return unstored(body)
 }

@@ -192,14 +192,14 @@ func (c *Conns) Lost(d *backend.Dedicated) {
 	}
 }
 
-// Pause stops reading from a connection until Resume is called.
-func (c *Conns) Pause(d *backend.Dedicated) {
+// pause stops reading from a connection until resume is called.
+func (c *Conns) pause(d *backend.Dedicated) {
 	d.Pause()
 	c.paused = d
 }
 
-// Resume is called when the client has read most of its replies. c may be nil.
-func (c *Conns) Resume() {
+// resume is called when the client has read most of its replies. c may be nil.
+func (c *Conns) resume() {
 	if c != nil && c.paused != nil {
 		c.paused.Resume()
 		c.paused = nil

@@ -177,7 +177,7 @@ func (r *dedicatedRequest) Reply(seq uint64, b []byte, last bool) {
 	}
 	r.s.Reply(seq, b, last)
 	if r.mark != 0 && !last && !r.s.gone && r.s.conn.Buffered() > MaxHeavyOutput {
-		r.s.conns.Pause(r.conn) // until Session.Drained
+		r.s.conns.pause(r.conn) // until Session.Drained
 	}
 }
 

@@ -161,7 +161,7 @@ func (s *Session) Opened(conn ioloop.Conn, err error) {
 
 // Drained implements ioloop.Handler.
 func (s *Session) Drained() {
-	s.conns.Resume()
+	s.conns.resume()
 	s.ResumeInput()
 }
 

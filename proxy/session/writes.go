@@ -26,7 +26,7 @@ type process struct {
 	facts *backend.Facts // nil if runID is set
 }
 
-// RecordAgain makes Record necessary for the next write to each server. Call it when numbers can stand for other servers.
+// RecordAgain makes record necessary for the next write to each server. Call it when numbers can stand for other servers.
 func (w *Writes) RecordAgain() { w.recordedServers = 0 }
 
 // Reported is called when a WAIT has reported the latest writes as replicated or lost.
@@ -38,13 +38,13 @@ func (w *Writes) Reported() {
 // Any reports whether the client has ever written.
 func (w *Writes) Any() bool { return w.writtenServers != 0 }
 
-// Recorded reports whether Record need not be called for another write to the server.
+// Recorded reports whether record need not be called for another write to the server.
 func (w *Writes) Recorded(server int32) bool {
 	return w.writtenServers&w.recordedServers&serverBit(server) != 0
 }
 
-// Record notes that a write is sent to a server. conn is the client's shared connection to it.
-func (w *Writes) Record(server int32, conn *backend.Conn, facts *backend.Facts) {
+// record notes that a write is sent to a server. conn is the client's shared connection to it.
+func (w *Writes) record(server int32, conn *backend.Conn, facts *backend.Facts) {
 	w.writtenServers |= serverBit(server)
 	if conn.Refusal() != nil {
 		return
@@ -158,7 +158,7 @@ func (s *Session) RememberWrite(cmd *command.Command, p router.Place) {
 
 // RecordServer notes that a write is sent to p.
 func (s *Session) RecordServer(p router.Place) {
-	s.written.Record(p.Server, s.SharedConn(p), s.Loop.Backends[p.Server].Facts)
+	s.written.record(p.Server, s.SharedConn(p), s.Loop.Backends[p.Server].Facts)
 }
 
 // Writes returns what WAIT knows about the client's writes.

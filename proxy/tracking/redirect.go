@@ -12,8 +12,8 @@ import (
 	"ringmain/resp"
 )
 
-// Message is an invalidation for a target.
-type Message struct {
+// message is an invalidation for a target.
+type message struct {
 	keys  []byte // the array of keys or the null, as the server sent it; nil if Ringmain itself invalidates all keys
 	after uint64 // the message waits for the replies in the slots before this one
 }
@@ -25,7 +25,7 @@ const (
 )
 
 // Append appends the message for a client. As in Redis, a RESP2 client only gets it if it has a subscription, to any channel.
-func (m Message) Append(dst []byte, to *local.Client) []byte {
+func (m message) Append(dst []byte, to *local.Client) []byte {
 	switch {
 	case to.Protocol == 3:
 		dst = append(dst, pushHeader...)
@@ -41,7 +41,7 @@ func (m Message) Append(dst []byte, to *local.Client) []byte {
 }
 
 // size is about how many bytes of memory the message takes.
-func (m Message) size() int { return len(m.keys) + 48 }
+func (m message) size() int { return len(m.keys) + 48 }
 
 const (
 	// maxWaiting limits the bytes that wait in an outbox. Beyond it, they are replaced by one message that invalidates all keys.
@@ -55,7 +55,7 @@ const (
 type outbox struct {
 	t       *State
 	to      *target
-	waiting []Message
+	waiting []message
 	size    int  // of waiting, in bytes
 	sending bool // a batch is under way
 
@@ -123,13 +123,13 @@ func (o *outbox) endFlush() {
 // add queues a message. It does not overtake replies that have arrived but wait for their turn, because they can have the old
 // value. With afterReplies, it waits for all pending ones.
 func (o *outbox) add(keys []byte, afterReplies bool) {
-	s, m, before := o.t.s, Message{keys: keys}, o.size
+	s, m, before := o.t.s, message{keys: keys}, o.size
 	_, tail, held := s.Unsent()
 	if held || afterReplies {
 		m.after = tail
 	}
 	if len(o.waiting) > 0 && (o.size+m.size() > maxWaiting || !s.Loop.ClientMemory.HasRoom(o.size+m.size())) {
-		m = Message{after: m.after}
+		m = message{after: m.after}
 		for _, dropped := range o.waiting {
 			m.after = max(m.after, dropped.after)
 		}
@@ -147,7 +147,7 @@ func (o *outbox) send() {
 		return
 	}
 	head, _, _ := o.t.s.Unsent()
-	n := slices.IndexFunc(o.waiting, func(m Message) bool { return m.after > head })
+	n := slices.IndexFunc(o.waiting, func(m message) bool { return m.after > head })
 	if n < 0 || o.t.outbox != o {
 		n = len(o.waiting)
 	}
@@ -158,7 +158,7 @@ func (o *outbox) send() {
 	for _, m := range batch {
 		size += m.size()
 	}
-	o.waiting, o.size, o.sending = append([]Message(nil), o.waiting[n:]...), o.size-size, true
+	o.waiting, o.size, o.sending = append([]message(nil), o.waiting[n:]...), o.size-size, true
 	o.to.deliver(batch, func(reached bool) {
 		o.t.s.CountRedirected(-size)
 		if !reached {

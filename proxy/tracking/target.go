@@ -62,7 +62,7 @@ func findTarget(s *session.Session, id int64, found func(seq uint64, to *target)
 
 // deliver passes messages to the client, and owns them from then on. It calls done on the caller's loop, perhaps before it
 // returns. reached is false if the client has left, or may no longer see the keys.
-func (t *target) deliver(messages []Message, done func(reached bool)) {
+func (t *target) deliver(messages []message, done func(reached bool)) {
 	if t.at == t.from {
 		done(t.receive(messages))
 		return
@@ -74,7 +74,7 @@ func (t *target) deliver(messages []Message, done func(reached bool)) {
 }
 
 // receive pushes messages to the client, on its own loop.
-func (t *target) receive(messages []Message) (reached bool) {
+func (t *target) receive(messages []message) (reached bool) {
 	if !accepts(t.s, t.view) {
 		return false
 	}

@@ -44,8 +44,8 @@ func (w *part) facts() *backend.Facts { return w.s.Options(w.server).Facts }
 
 func (w *part) begin() {
 	switch {
-	case AnyCommandMarks(w.facts().Version()):
-		w.mark(func() bool { return AnyCommandMarks(w.facts().Version()) }, w.markByMessage, requestPing)
+	case anyCommandMarks(w.facts().Version()):
+		w.mark(func() bool { return anyCommandMarks(w.facts().Version()) }, w.markByMessage, requestPing)
 	case w.request.countable && w.request.replicas <= 0: // this WAIT returns before any replica can have a mark
 		w.countOffsets(w.markByMessage)
 	default:
@@ -84,12 +84,12 @@ func (w *part) replicatesMessages() bool {
 // the server has replicas.
 func (w *part) markAOFByMessage() {
 	w.ask(func(reply []byte) {
-		if offsets, ok := ReadOffsets(reply); ok && offsets.Reached(0) > 0 {
+		if offsets, ok := readOffsets(reply); ok && offsets.Reached(0) > 0 {
 			w.mark(w.replicatesMessages, w.giveUp, requestMessage)
 		} else {
 			w.giveUp()
 		}
-	}, RequestOffsets)
+	}, requestOffsets)
 }
 
 // markByKey creates and deletes the first of these keys that the server accepts.
@@ -128,26 +128,26 @@ func (w *part) markKeys() (keys []string) {
 	if first > last {
 		return nil
 	}
-	return slices.Compact([]string{markName + HashTag(first), markName + HashTag(last)})
+	return slices.Compact([]string{markName + hashTag(first), markName + hashTag(last)})
 }
 
 // countOffsets answers WAIT without a mark: it counts the replicas that reach the server's present replication offset. If
 // the server does not tell its offsets, otherwise is called.
 func (w *part) countOffsets(otherwise func()) {
 	w.ask(func(reply []byte) {
-		if offsets, ok := ReadOffsets(reply); ok {
+		if offsets, ok := readOffsets(reply); ok {
 			w.awaitOffset(offsets.Primary, offsets)
 		} else {
 			otherwise()
 		}
-	}, RequestOffsets)
+	}, requestOffsets)
 }
 
 // maxOffsetPause limits the time between two readings of the offsets. The pause grows with the time waited.
 const maxOffsetPause = 100 * time.Millisecond
 
 // awaitOffset reads the offsets until enough replicas have reached target, or the client's timeout has passed.
-func (w *part) awaitOffset(target int64, latest Offsets) {
+func (w *part) awaitOffset(target int64, latest replicationOffsets) {
 	count, waited := latest.Reached(target), w.s.Loop.Elapsed()-w.began
 	result := redcon.AppendInt(nil, count)
 	if count >= w.request.replicas || waited >= w.request.timeout {
@@ -165,12 +165,12 @@ func (w *part) awaitOffset(target int64, latest Offsets) {
 			w.finish(result)
 		default:
 			w.ask(func(reply []byte) {
-				if offsets, ok := ReadOffsets(reply); ok {
+				if offsets, ok := readOffsets(reply); ok {
 					w.awaitOffset(target, offsets)
 				} else {
 					w.finish(result)
 				}
-			}, RequestOffsets)
+			}, requestOffsets)
 		}
 	})
 }
@@ -205,7 +205,7 @@ func (w *part) EndsEarly() {}
 // Reply implements backend.Receiver.
 func (w *part) Reply(i uint64, b []byte, last bool) {
 	if i == 0 {
-		w.reply = AppendPiece(w.reply, b)
+		w.reply = appendPiece(w.reply, b)
 	}
 	if !last || w.then == nil {
 		return

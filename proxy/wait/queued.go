@@ -20,14 +20,14 @@ type Queued struct {
 // NewQueued must be called before the transaction is sent to place on conn, when no other reply is pending.
 func NewQueued(s *session.Session, writes *session.Writes, place router.Place, conn *backend.Conn) *Queued {
 	w := &Queued{s: s, writes: writes, place: place, conn: conn}
-	if !AnyCommandMarks(s.Options(place.Server).Facts.Version()) {
-		conn.Send(w, 0, RequestOffsets, false, false)
+	if !anyCommandMarks(s.Options(place.Server).Facts.Version()) {
+		conn.Send(w, 0, requestOffsets, false, false)
 	}
 	return w
 }
 
 // Reply implements backend.Receiver.
-func (w *Queued) Reply(_ uint64, b []byte, _ bool) { w.info = AppendPiece(w.info, b) }
+func (w *Queued) Reply(_ uint64, b []byte, _ bool) { w.info = appendPiece(w.info, b) }
 
 // Failed implements backend.Receiver.
 func (w *Queued) Failed(uint64, *backend.Failure) { w.info = nil }
@@ -35,13 +35,13 @@ func (w *Queued) Failed(uint64, *backend.Failure) { w.info = nil }
 // Edit changes the reply to a queued WAIT or WAITAOF. Its result is 0 if nothing shows that the server's number covers the client's writes.
 func (w *Queued) Edit(reply []byte) []byte {
 	_, isWait := resp.Integer(reply) // the offsets say nothing about the AOF
-	offsets, known := ReadOffsets(w.info)
+	offsets, known := readOffsets(w.info)
 	switch {
 	case w.writes.ToOthers(w.place) || w.writes.Beyond(w.conn.RunID()):
-	case AnyCommandMarks(w.s.Options(w.place.Server).Facts.Version()):
+	case anyCommandMarks(w.s.Options(w.place.Server).Facts.Version()):
 		return reply
 	case isWait && known:
-		return AtMost(reply, offsets.Reached(offsets.Primary))
+		return atMost(reply, offsets.Reached(offsets.Primary))
 	}
-	return AtMost(reply, 0)
+	return atMost(reply, 0)
 }

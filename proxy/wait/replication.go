@@ -15,22 +15,22 @@ import (
 // This file has what WAIT and WAITAOF need to know about servers: the meaning of their replies, their replication offsets, and
 // hash tags for marks.
 
-// AnyCommandMarks reports whether, on a server of this version, WAIT covers all writes before the connection's previous
+// anyCommandMarks reports whether, on a server of this version, WAIT covers all writes before the connection's previous
 // command. From Redis 7.2 on, only commands that the server replicates count. An unknown version counts as new.
-func AnyCommandMarks(version string) bool {
+func anyCommandMarks(version string) bool {
 	return semver.IsValid("v"+version) && semver.Compare("v"+version, "v7.2.0") < 0
 }
 
-// Replicas returns the number of replicas in a reply to WAIT or WAITAOF. ok is false for an error.
-func Replicas(reply []byte) (n int64, ok bool) {
+// replicasIn returns the number of replicas in a reply to WAIT or WAITAOF. ok is false for an error.
+func replicasIn(reply []byte) (n int64, ok bool) {
 	if _, numbers, isArray := resp.ArrayHeader(reply); isArray {
 		_, reply, _ = resp.Element(numbers)
 	}
 	return resp.Integer(reply)
 }
 
-// AtMost lowers the numbers in a reply to WAIT or WAITAOF to limit. It returns errors unchanged.
-func AtMost(reply []byte, limit int64) []byte {
+// atMost lowers the numbers in a reply to WAIT or WAITAOF to limit. It returns errors unchanged.
+func atMost(reply []byte, limit int64) []byte {
 	if n, ok := resp.Integer(reply); ok {
 		return redcon.AppendInt(nil, min(n, limit))
 	}
@@ -51,25 +51,25 @@ func AtMost(reply []byte, limit int64) []byte {
 	return out
 }
 
-// RequestOffsets is the request whose reply ReadOffsets reads.
-var RequestOffsets = resp.AppendCommand(nil, "INFO", "replication")
+// requestOffsets is the request whose reply readOffsets reads.
+var requestOffsets = resp.AppendCommand(nil, "INFO", "replication")
 
 // maxReply is enough for the offsets of several hundred replicas, in bytes.
 const maxReply = 64 << 10
 
-// AppendPiece collects a reply. It drops the rest of an overlong one, which is then invalid.
-func AppendPiece(reply, piece []byte) []byte {
+// appendPiece collects a reply. It drops the rest of an overlong one, which is then invalid.
+func appendPiece(reply, piece []byte) []byte {
 	return append(reply, piece[:min(len(piece), maxReply-len(reply))]...)
 }
 
-// Offsets are positions in a primary's replication stream, in bytes.
-type Offsets struct {
+// replicationOffsets are positions in a primary's replication stream, in bytes.
+type replicationOffsets struct {
 	Primary  int64   // after the latest write
 	replicas []int64 // what each online replica has acknowledged
 }
 
-// ReadOffsets reads the reply to RequestOffsets. ok is false if it is an error, is invalid, or comes from a replica.
-func ReadOffsets(reply []byte) (o Offsets, ok bool) {
+// readOffsets reads the reply to requestOffsets. ok is false if it is an error, is invalid, or comes from a replica.
+func readOffsets(reply []byte) (o replicationOffsets, ok bool) {
 	info, _ := resp.Bulk(reply)
 	primary := false
 	for line := range bytes.Lines(info) {
@@ -91,7 +91,7 @@ func ReadOffsets(reply []byte) (o Offsets, ok bool) {
 }
 
 // Reached returns how many replicas have acknowledged everything up to offset.
-func (o Offsets) Reached(offset int64) (replicas int64) {
+func (o replicationOffsets) Reached(offset int64) (replicas int64) {
 	for _, acknowledged := range o.replicas {
 		if acknowledged >= offset {
 			replicas++
@@ -100,8 +100,8 @@ func (o Offsets) Reached(offset int64) (replicas int64) {
 	return replicas
 }
 
-// HashTag returns a tag, with its braces, that puts a key into a hash slot of a Redis Cluster.
-func HashTag(hashSlot int) string { return "{" + strconv.Itoa(int(tags()[hashSlot])) + "}" }
+// hashTag returns a tag, with its braces, that puts a key into a hash slot of a Redis Cluster.
+func hashTag(hashSlot int) string { return "{" + strconv.Itoa(int(tags()[hashSlot])) + "}" }
 
 // tags has a positive number for each hash slot, whose digits hash to this slot.
 var tags = sync.OnceValue(func() *[router.HashSlots]int32 {

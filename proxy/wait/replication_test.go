@@ -16,12 +16,12 @@ const info = "# Replication\r\nrole:master\r\nconnected_slaves:3\r\n" +
 	"slave2:ip=127.0.0.1,port=3,state=wait_bgsave,offset=70,lag=0\r\nmaster_repl_offset:70\r\n"
 
 func TestOnlyOnlineReplicasOfAPrimaryCount(t *testing.T) {
-	o, ok := ReadOffsets(resp.AppendVerbatim(nil, 3, info))
+	o, ok := readOffsets(resp.AppendVerbatim(nil, 3, info))
 	if !ok || o.Reached(o.Primary) != 1 || o.Reached(69) != 2 {
 		t.Errorf("%+v, %v", o, ok)
 	}
 	for _, reply := range [][]byte{nil, []byte("-NOPERM no\r\n"), redcon.AppendBulkString(nil, strings.Replace(info, "role:master", "role:slave", 1))} {
-		if _, ok := ReadOffsets(reply); ok {
+		if _, ok := readOffsets(reply); ok {
 			t.Errorf("%q is accepted", reply)
 		}
 	}
@@ -29,7 +29,7 @@ func TestOnlyOnlineReplicasOfAPrimaryCount(t *testing.T) {
 
 func TestUnknownVersionsNeedAReplicatedMark(t *testing.T) {
 	for version, want := range map[string]bool{"6.2.14": true, "7.0.15": true, "7.2.0": false, "10.0.1": false, "": false, "df-1": false} {
-		if AnyCommandMarks(version) != want {
+		if anyCommandMarks(version) != want {
 			t.Errorf("%q: want %v", version, want)
 		}
 	}
@@ -37,7 +37,7 @@ func TestUnknownVersionsNeedAReplicatedMark(t *testing.T) {
 
 func TestEachHashSlotHasATag(t *testing.T) {
 	for slot := range router.HashSlots {
-		if tag := HashTag(slot); router.HashSlotOf([]byte(strings.Trim(tag, "{}"))) != slot {
+		if tag := hashTag(slot); router.HashSlotOf([]byte(strings.Trim(tag, "{}"))) != slot {
 			t.Fatalf("%s is not in slot %d", tag, slot)
 		}
 	}
@@ -47,8 +47,8 @@ func FuzzReplies(f *testing.F) {
 	f.Add(redcon.AppendBulkString(nil, info))
 	f.Add([]byte("*2\r\n:1\r\n:2\r\n"))
 	f.Fuzz(func(t *testing.T, reply []byte) {
-		ReadOffsets(reply)
-		if n, _ := Replicas(AtMost(reply, 0)); n > 0 {
+		readOffsets(reply)
+		if n, _ := replicasIn(atMost(reply, 0)); n > 0 {
 			t.Errorf("%d replicas", n)
 		}
 	})

@@ -68,7 +68,7 @@ func (c *call) send(m *fanout.Merge, places []router.Place, conns []*backend.Ded
 
 // conclude edits the merged reply to WAIT or WAITAOF. If writes may be lost, it is 0 until the client writes again.
 func (c *call) conclude(reply []byte) []byte {
-	replicas, ok := Replicas(reply)
+	replicas, ok := replicasIn(reply)
 	if !ok {
 		return reply
 	}
@@ -81,7 +81,7 @@ func (c *call) conclude(reply []byte) []byte {
 		c.writes.Reported()
 	}
 	if lost {
-		return AtMost(reply, 0)
+		return atMost(reply, 0)
 	}
 	return reply
 }
