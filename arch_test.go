@@ -66,6 +66,46 @@ var mayImport = map[string][]string{
 		"metric", "proxy", "voting", "resp", "router", "topology"},
 }
 
+// mayImportInProxy has the packages below proxy that each of them may import. Package proxy itself may import all of them, and none
+// may import it.
+var mayImportInProxy = map[string][]string{
+	// Features, which execute commands for a session.
+	"blocking":   {"session", "cluster", "locate"},
+	"clients":    {"session", "local", "users"},
+	"cluster":    {"session", "chunks", "fanout", "observe", "replica", "scripts", "servers"},
+	"explain":    {"session", "locate", "near", "quorumkeys", "replica", "tenant"},
+	"fanout":     {"session", "chunks", "local", "locate", "scripts", "servers", "tenant"},
+	"multi":      {"session", "cluster", "fanout", "local", "locate", "quorumkeys", "scripts", "wait"},
+	"pubsub":     {"session", "cluster", "fanout", "local", "locate", "servers", "tenant"},
+	"quorumkeys": {"session", "local", "scripts"},
+	"settings":   {"session", "local"},
+	"tracking":   {"session", "local"},
+	"unlisted":   {"session"},
+	"wait":       {"session", "blocking", "fanout"},
+
+	// The core, which imports no feature.
+	"session": {"chunks", "fairness", "local", "locate", "login", "monitor", "near", "observe", "pause", "replica", "scripts",
+		"servers", "tenant", "users"},
+
+	// What the core is built from.
+	"chunks":   nil,
+	"fairness": {"chunks"},
+	"local":    {"users"},
+	"locate":   nil,
+	"login":    {"local"},
+	"monitor":  {"local"},
+	"near":     nil,
+	"observe":  {"local", "locate", "servers", "tenant"},
+	"pause":    nil,
+	"replica":  {"servers"},
+	"scripts":  {"local", "locate", "servers"},
+	"servers":  nil,
+	"tenant":   nil,
+	"users":    {"tenant"},
+
+	"simtest": nil, // has only tests
+}
+
 // dataPlane are the parts that do no I/O.
 var dataPlane = []string{"api", "backend", "command", "metric", "proxy", "voting", "resp", "router"}
 
@@ -161,6 +201,35 @@ func TestImportsGoDownwardsOnly(t *testing.T) {
 			to := partOf(rest)
 			if to != from && !slices.Contains(allowed, to) {
 				t.Errorf("%s: %s may not import %s", s.path, from, p)
+			}
+		}
+	}
+}
+
+func TestPackagesOfTheProxyImportWhatTheirTableSays(t *testing.T) {
+	imported := map[string][]string{}
+	for _, s := range sources(t) {
+		from, inProxy := strings.CutPrefix(path.Dir(s.path), "proxy/")
+		if !inProxy || s.isTest() {
+			continue
+		}
+		allowed, known := mayImportInProxy[from]
+		if !known {
+			t.Errorf("%s: %s is not in mayImportInProxy: add it", s.path, from)
+			continue
+		}
+		for _, p := range s.imports() {
+			to, below := strings.CutPrefix(p, module+"/proxy/")
+			if p == module+"/proxy" || below && !slices.Contains(allowed, to) {
+				t.Errorf("%s: %s may not import %s", s.path, from, p)
+			}
+			imported[from] = append(imported[from], to)
+		}
+	}
+	for from, allowed := range mayImportInProxy {
+		for _, to := range allowed {
+			if !slices.Contains(imported[from], to) {
+				t.Errorf("%s does not import %s: remove it from mayImportInProxy", from, to)
 			}
 		}
 	}
