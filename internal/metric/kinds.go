@@ -180,7 +180,7 @@ type Hedges struct {
 	// server replied first.
 	Sent, Won uint64
 	// Refused counts the late reads that were not sent to another server, because Ringmain had already sent too many
-	// reads twice (see the type budget in package hedge).
+	// reads twice (see the type budget in package replica).
 	Refused uint64
 }
 
