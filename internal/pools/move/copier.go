@@ -54,6 +54,8 @@ type party struct {
 	noFieldTTLs bool
 	// unheard has the keys whose copies expire before Copier.heard.
 	unheard []string
+	// suspects has the keys that may be strays.
+	suspects map[string]struct{}
 
 	// For a taker, the server's clock showed at least clock, in Unix milliseconds, at the time clockAt of this process. evicted is
 	// its number of evictions when the copy began.
@@ -263,6 +265,7 @@ func (c *Copier) listen(g *party) {
 		}
 		for _, key := range keys.texts() {
 			c.soil(g, key)
+			c.suspect(g, key)
 		}
 	}
 	g.do("CLIENT", "TRACKING", "ON", "BCAST")
@@ -310,6 +313,9 @@ func (c *Copier) scan() {
 		}
 		examined := len(keys)
 		c.host.Board.Update(func(s *Status) { s.Examined += int64(examined) })
+		for _, key := range keys {
+			c.suspect(at.party, key)
+		}
 		c.copyKeys(at.party, at.left[0], slices.DeleteFunc(keys, func(key string) bool { return c.destination(at.party, key) < 0 }))
 		c.spend(float64(examined) * ExamineCost)
 		if at.cursor = cursor; cursor == "0" {
@@ -341,6 +347,7 @@ func (c *Copier) copyDirty(keep int) {
 	c.soilUnheard()
 	c.readReports()
 	for _, g := range c.givers {
+		c.checkSuspects(g)
 		n := len(g.queue) - keep
 		for n > 0 && c.failure() == nil {
 			keys := g.queue[:min(n, c.host.Board.Batch())]
@@ -383,7 +390,7 @@ func (c *Copier) complete() {
 	c.weight = 0
 	c.barrier()
 	c.copySilent()
-	for c.failure() == nil && slices.ContainsFunc(c.givers, func(g *party) bool { return len(g.queue) > 0 }) {
+	for c.failure() == nil && slices.ContainsFunc(c.givers, func(g *party) bool { return len(g.queue)+len(g.suspects) > 0 }) {
 		c.copyDirty(0)
 		c.barrier() // a key can expire or be evicted while it is read
 	}
