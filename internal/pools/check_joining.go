@@ -47,14 +47,17 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 	cfg, p, node := c.Next.Pools[pool], c.from.pools[pool], fmt.Sprintf("pool %s: node %s at %s", pool, n.Name, n.Address)
 	var info, marker string
 	var databases []int
-	var cleaned bool // a former server of a cache, on which ringmain clean has left only the marker
+	var cleaned bool // it is retired, or a former server of a cache on which ringmain clean has left only the marker
 	err := c.Access[pool].Do(ctx, n.Address, func(client *redis.Client) (err error) {
 		if info, err = client.Info(ctx).Result(); err == nil {
 			databases, err = direct.Databases(ctx, client)
 		}
 		marker = direct.Marker(ctx, client, cfg.Refuge())
-		if err == nil && cfg.Reroutes() && topology.IsMarker(marker, pool) && len(databases) == 1 {
-			cleaned, err = direct.HasOnlyOwnKeys(ctx, client, cfg.Refuge())
+		if err != nil || len(databases) != 1 {
+			return err
+		}
+		if cfg.Reroutes() && topology.IsMarker(marker, pool) || topology.IsNote(direct.Marker(ctx, client, databases[0])) {
+			cleaned, err = direct.HasOnlyOwnKeys(ctx, client, databases[0])
 		}
 		return err
 	})
@@ -82,14 +85,26 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 	case admission == topology.RefusedAsMember:
 		return hasData{fmt.Errorf("%s is the same server as node %s: correct the address", node, twin), true}
 	case cfg.Reroutes():
-		return hasData{fmt.Errorf("%s already has data, and its values may be old. "+copies.UnlessCurrent+"delete them all with ringmain clean %s --yes, then reload again", node, pool), false}
+		return hasData{fmt.Errorf("%s already has data, and its values may be old. "+copies.UnlessCurrent+"delete its %s with "+
+			"ringmain clean %s --yes, then reload again", node, countKeys(info), pool), false}
 	case p == nil || p.embedded != nil:
 		return hasData{fmt.Errorf("%s already has data: to let clients see it, run ringmain reload --force", node), true}
 	case admission == topology.RefusedWithOwnData:
-		return hasData{fmt.Errorf("%s has keys of this pool from an earlier time. If it is a copy of the same node, run ringmain reload --force. "+
-			"If Ringmain was started without it by mistake, restart Ringmain with the file that it had before", node), true}
+		return hasData{fmt.Errorf("%s has keys of this pool from an earlier time, or of another pool with its name. "+
+			"If it is a copy of the same node, run ringmain reload --force. "+
+			"If Ringmain was started without it by mistake, restart Ringmain with the file that it had before. "+
+			"To copy its keys into the pool, run ringmain rehome %s --from %s", node, pool, n.Address), true}
 	}
 	return hasData{fmt.Errorf("%s already has data, which a move would mix with the pool's: use an empty server", node), true}
+}
+
+// countKeys says how many keys a server has, by its reply to INFO.
+func countKeys(info string) string {
+	keys := 0
+	for database := range serverinfo.Info(info).Databases() {
+		keys += int(database.Keys)
+	}
+	return config.Count(keys, "key")
 }
 
 // twinOf returns the name of the node that stays in next, and is the process runID at another address, or "". p may be nil.

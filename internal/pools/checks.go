@@ -32,6 +32,7 @@ type checks struct {
 type status struct {
 	health.Verdict
 	rerouted bool
+	holdings topology.Holdings
 }
 
 // label returns the word for the state: up, down or rerouted.
@@ -192,5 +193,5 @@ func (h *checks) setStatus(slot int, s topology.Status) {
 	} else if was.State == health.Up {
 		now.Falls++
 	}
-	h.statuses[slot] = status{now, s.Rerouted}
+	h.statuses[slot] = status{now, s.Rerouted, s.Holdings}
 }

@@ -68,6 +68,9 @@ func (all *Pools) RefusedNow(next *config.Config) (reasons []string) {
 
 // cannotFreeze returns the error for a pool that cannot stop rerouting because of err.
 func cannotFreeze(pool string, err error) error {
+	if errors.Is(err, topology.ErrStrays) {
+		return fmt.Errorf("pool %s must stay durable, because %w", pool, err)
+	}
 	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
 		return fmt.Errorf("pool %s: the settings managed, on_node_down and refuge_database can only change while all servers are in use, because otherwise, clients could read old values. But %s. "+
 			"Reload again when all servers are in use", pool, refusal.Reason)

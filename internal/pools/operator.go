@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/fleet"
@@ -47,6 +48,10 @@ func (p *pool) state() api.PoolState {
 		}
 		state := api.ServerState{Node: s.Name, State: s.label(), Since: s.Since.UTC(), Reason: s.Reason, Falls: s.Falls}
 		state.Address, state.Replica = s.Address, s.replica
+		state.Strays = s.holdings.Strays
+		if at := s.holdings.EmptiedAt; at != 0 {
+			state.EmptiedAt = time.Unix(at, 0).UTC()
+		}
 		if inFleet && state.State == "up" {
 			state.Unusable = f.Unusable(slot)
 		}

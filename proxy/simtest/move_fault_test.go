@@ -147,6 +147,7 @@ func restartServer(r *moveRun, host *server, lasts time.Duration) {
 // wipeServer restarts a server without its data.
 func wipeServer(r *moveRun, host *server, lasts time.Duration) {
 	r.mayLose()
+	r.wiped = true
 	r.chaos.After(lasts+time.Nanosecond, func() { r.recordLost = r.recordLost || !r.shared && !r.listsRecord() })
 	r.restartWith(host, simredis.Snapshot{}, lasts)
 }

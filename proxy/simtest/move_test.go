@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -36,6 +37,7 @@ type moveRun struct {
 	copyDelay      time.Duration // for the next RESTORE
 	byCommand      bool          // the latest change began with ringmain servers
 	recordLost     bool          // a wiped server was the only one with the record in the file of a sole proxy
+	wiped          bool          // a server has come back empty, so copies of its keys may be strays
 	failed         error         // the first command that should not have failed
 	moveStats
 }
@@ -247,7 +249,7 @@ func (r *moveRun) settled(undrains bool) bool {
 			r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Undrain(ctx, slot) })
 		}
 	}
-	return !undrains || r.healthy()
+	return !undrains || r.healthy() && !last.hasStrays()
 }
 
 // followAdvice does what the messages of a process ask of the operator. A durable pool with its record never needs to have a server emptied.
@@ -257,10 +259,11 @@ func (r *moveRun) followAdvice(p *process) {
 		r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Undrain(ctx, l.Vacated[0]) })
 	}
 	for slot := range l.Servers {
-		if reason := p.statuses[slot].Reason; strings.Contains(reason, "adopt") && !r.durable || strings.Contains(reason, "had just moved") && !r.lossless {
+		if reason := p.statuses[slot].Reason; strings.Contains(reason, "adopt") && !r.durable || strings.Contains(reason, "would now see") && !r.lossless {
 			r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Adopt(ctx, !r.durable) })
 		}
 	}
+	r.deleteStrays(p)
 	if r.durable && !r.recordLost {
 		return
 	}
@@ -268,6 +271,28 @@ func (r *moveRun) followAdvice(p *process) {
 		if strings.Contains(outlook, host.Address()+" holds data") && topology.Find(l.Servers, r.nameOf(host)) < 0 {
 			r.restartWith(host, simredis.Snapshot{}, time.Millisecond)
 		}
+	}
+}
+
+// hasStrays reports whether a process knows of strays, or does not know yet.
+func (p *process) hasStrays() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(p.statuses)), topology.Status.MayHaveStrays)
+}
+
+// deleteStrays lets the operator delete strays. There must be none unless a server has lost its data.
+func (r *moveRun) deleteStrays(p *process) {
+	for _, slot := range slices.Sorted(maps.Keys(p.statuses)) {
+		if p.statuses[slot].Strays == 0 {
+			continue
+		}
+		if !r.wiped {
+			r.failed = cmp.Or(r.failed, fmt.Errorf("no server has lost data, but the pool has strays: %s", r.describe()))
+		}
+		r.operate(func(ctx context.Context, to rerouting.Rerouter) error {
+			_, err := to.TendStrays(ctx, topology.StrayOrder{Delete: true})
+			return err
+		})
+		return
 	}
 }
 

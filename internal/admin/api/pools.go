@@ -77,6 +77,10 @@ type ServerState struct {
 	Falls int `json:"falls"`
 	// If the server is a primary in a Redis Cluster, HashSlots is the number of its hash slots. Otherwise, it is nil.
 	HashSlots *int `json:"hash_slots,omitempty"`
+	// In a durable pool, Strays is the number of hidden keys on the server that belong to others, and may be the only copies.
+	Strays int `json:"strays,omitempty"`
+	// EmptiedAt is when a server of a durable pool has come back without its keys, if it has.
+	EmptiedAt time.Time `json:"emptied_at,omitzero"`
 	// In a fleet, State comes from the plan. Unusable is set if the server is up there, but this proxy fails its commands.
 	Unusable *Unusable `json:"unusable,omitempty"`
 }

@@ -137,7 +137,7 @@ func (f *Fleet) lead(ctx context.Context) {
 	f.leading.Store(&w.control)
 	defer f.leading.Store(nil)
 	defer f.ended.Store(nil)
-	controller := topology.New(f.settings(ctx, c), c)
+	controller := topology.New(f.settings(ctx, c, &w.control), c)
 	f.setController(controller)
 	f.log.Info("this proxy decides which servers are in use", "pool", f.pool, "term", c.Term())
 	work.Go(func() { f.takeOrders(ctx, controller) })
@@ -163,7 +163,7 @@ func (w *coordinatorWorld) controlOptions(c *topology.Coordinator) []*backend.Op
 }
 
 // settings returns the settings of the controller.
-func (f *Fleet) settings(ctx context.Context, c *topology.Coordinator) topology.Settings {
+func (f *Fleet) settings(ctx context.Context, c *topology.Coordinator, control *rerouting.Control) topology.Settings {
 	return topology.Settings{
 		Pool: f.pool, Servers: c.List(), Hashing: c.Resumed().Layout.Hashing, Owner: topology.Layout.Owner, Refuge: f.refuge,
 		Moves:       f.moves(func() context.Context { return ctx }, f.board),
@@ -173,8 +173,11 @@ func (f *Fleet) settings(ctx context.Context, c *topology.Coordinator) topology.
 		Fleet: &topology.FleetSettings{
 			Resume: c.Resume(), Resumed: c.Resumed(), FirstEpoch: c.Term() << 20, Lost: c.Lost,
 			Busy: func() bool { return f.vigil.Busy(f.world.Clock()) },
+			File: rerouting.ListOf(f.file()), Hush: c.Hush, Restart: c.Restart, Rival: c.Rival,
 		},
-		Log: f.log, StatusChanged: func(int, topology.Status) {}, Ended: func(reason string) { f.ended.Store(&reason) },
+		Seed: f.incarnation,
+		Pin:  func(server int, runID string) { control.Pin(ctx, server, runID) },
+		Log:  f.log, StatusChanged: func(int, topology.Status) {}, Ended: func(reason string) { f.ended.Store(&reason) },
 		Await: rerouting.Await(f.world),
 		Ask:   func(address string) topology.Process { return f.host.Ask(ctx, address) },
 	}
@@ -193,6 +196,16 @@ func (f *Fleet) decides() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.controller != nil
+}
+
+// obstacle says why the pool does not start without an operator, if this proxy is the coordinator.
+func (f *Fleet) obstacle() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.controller == nil {
+		return ""
+	}
+	return f.controller.Obstacle()
 }
 
 // name returns the name under which operators see this proxy.

@@ -170,8 +170,9 @@ func (f *Fleet) addresses() map[string]bool {
 // ask asks the servers for the plan.
 func (f *Fleet) ask(ctx context.Context) {
 	addresses, asked := f.addresses(), f.world.Clock()
+	var seen []topology.Sighting
 	f.planConns.ask(ctx, f.refuge, addresses, time.Duration(f.file().Health.Timeout), func(n notice) {
-		f.follower.Observe(n.address, asked, n.runID, n.text)
+		seen = append(seen, topology.Sighting{Address: n.address, RunID: n.runID, Notice: n.text})
 		if n.answered {
 			f.heard[n.address] = asked
 		}
@@ -180,6 +181,17 @@ func (f *Fleet) ask(ctx context.Context) {
 		}
 	})
 	maps.DeleteFunc(f.heard, func(address string, _ time.Duration) bool { return !addresses[address] })
+	if f.follower.Plan() == nil {
+		var problem string
+		seen, problem = f.follower.Screen(seen, rerouting.ListOf(f.file()), f.files.storedLayout().Servers)
+		if problem != "" {
+			f.report("this proxy waits, because " + problem)
+			return
+		}
+	}
+	for _, s := range seen {
+		f.follower.Observe(s.Address, asked, s.RunID, s.Notice)
+	}
 	f.learnLatest()
 }
 
@@ -336,7 +348,7 @@ func (f *Fleet) use(ctx context.Context, p *topology.Plan) error {
 // publish updates the state of a server for operators, and logs a message if this state has changed.
 func (f *Fleet) publish(i int, s topology.Planned, p *topology.Plan) {
 	was := f.host.Status(i)
-	now := topology.Status{InUse: s.Down == "", Rerouted: s.Rerouted, Reason: s.Down, Since: f.world.Now()}
+	now := topology.Status{InUse: s.Down == "", Rerouted: s.Rerouted, Reason: s.Down, Since: f.world.Now(), Holdings: s.Holdings}
 	if now.InUse {
 		now.Reason = "is in use"
 	}
@@ -345,6 +357,10 @@ func (f *Fleet) publish(i int, s topology.Planned, p *topology.Plan) {
 	}
 	sameState := was.InUse == now.InUse && was.Rerouted == now.Rerouted
 	if sameState && (now.InUse || was.Reason == now.Reason) {
+		if was.Holdings != now.Holdings {
+			was.Holdings = now.Holdings
+			f.host.SetStatus(i, was)
+		}
 		return
 	}
 	f.host.SetStatus(i, now)
@@ -364,6 +380,9 @@ func (f *Fleet) publish(i int, s topology.Planned, p *topology.Plan) {
 
 // Trouble implements rerouting.Rerouter.
 func (f *Fleet) Trouble() string {
+	if obstacle := f.obstacle(); obstacle != "" {
+		return obstacle
+	}
 	if problem := f.problem.Load(); problem != nil {
 		return *problem
 	}

@@ -66,6 +66,11 @@ func (c *Control) Connect(ctx context.Context, server int, to topology.Listed) {
 	})
 }
 
+// Pin implements topology.Settings.Pin.
+func (c *Control) Pin(ctx context.Context, server int, runID string) {
+	c.OnServer(ctx, server, func(s *backend.Server) { s.Expect(runID) })
+}
+
 // maxReply limits the size of a reply, in bytes. CLIENT LIST has about 300 bytes for each connection.
 const maxReply = 32 << 20
 

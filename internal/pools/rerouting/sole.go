@@ -79,6 +79,8 @@ func NewSole(s Settings, from Handover) *Sole {
 		Refuge: r.refuge, Flush: pool.OnNodeReturn == "flush", MaxOut: pool.MaxDownOf, Interval: time.Duration(pool.Health.Interval),
 		Incarnation: strings.TrimPrefix(s.Options[0].ClientName, topology.NamePrefix), Previous: previous, Forced: from.Forced,
 		Moves: s.Moves(func() context.Context { return r.ctx }, r.board), Await: Await(s.World), Log: s.Log,
+		Seed:          s.Incarnation,
+		Pin:           func(server int, runID string) { r.control.Pin(r.ctx, server, runID) },
 		StatusChanged: s.Pool.SetStatus,
 		Ended:         func(reason string) { r.ended.Store(&reason) },
 		Ask:           func(address string) topology.Process { return s.Pool.Ask(r.ctx, address) },
@@ -162,7 +164,7 @@ func (r *Sole) ChangeList(_ context.Context, c topology.ListChange) error {
 }
 
 // Trouble implements Rerouter.
-func (r *Sole) Trouble() string { return EndedBecause(r.ended.Load()) }
+func (r *Sole) Trouble() string { return cmp.Or(r.controller.Obstacle(), EndedBecause(r.ended.Load())) }
 
 // EndedBecause says why rerouting has ended, and what to do. It returns "" if reason is nil.
 func EndedBecause(reason *string) string {

@@ -34,6 +34,8 @@ type terms struct {
 type succession interface {
 	// resume serves the state that the predecessor has stored. If it returns false, the start must examine the servers.
 	resume() bool
+	// hush is told whether the start has an obstacle, and so must write nothing to the servers.
+	hush(on bool)
 	// arrange returns a recorded layout with the slots in which it can be served.
 	arrange(Layout) Layout
 	// findLimits returns the limits at the start. renewLimits ends those of predecessors as soon as that is safe.

@@ -25,6 +25,11 @@ func (a *attempt) run() error {
 	if err := c.mayChangeList(); err != nil {
 		return err
 	}
+	if a.replaced < 0 { // otherwise, the new server may have the data, so that no key moves
+		if err := c.checkStrays(a.next); err != nil {
+			return err
+		}
+	}
 	defer c.removeFormer()
 	for _, i := range a.joins {
 		if err := a.join(i); err != nil {
@@ -113,6 +118,9 @@ func (c *Controller) removeServer(i int) {
 	gone := c.servers[i]
 	c.agreement.release(i)
 	delete(c.sweeper.unsecured, i)
+	if gone.strays > 0 && gone.state != up {
+		c.log(i).Warn("a server with strays leaves the list. To get them, run: ringmain rehome "+c.set.Pool+" --from "+gone.Address, "keys", gone.strays)
+	}
 	c.servers[i] = server{state: unserved}
 	c.announce()
 	c.serve()

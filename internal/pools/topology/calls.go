@@ -105,7 +105,11 @@ func (c *caller) callWords(server int, args ...string) (string, error) {
 
 // runID asks a server for its run id.
 func (c *caller) runID(server int) (string, error) {
-	info, err := c.callString(server, homeDatabase, "INFO", "server")
+	return runIDIn(c.callString(server, homeDatabase, "INFO", "server"))
+}
+
+// runIDIn returns the run id in the result of INFO.
+func runIDIn(info string, err error) (string, error) {
 	if err != nil {
 		return "", err
 	}

@@ -51,7 +51,7 @@ func DataName(incarnation string, moved uint64) string {
 // carriesCommands reports whether clients' writes can be sent on this connection.
 func (c *listedConn) carriesCommands() bool {
 	rest, ours := strings.CutPrefix(c.name, NamePrefix)
-	return ours && !c.follows() && !strings.HasPrefix(rest, "control-") && !c.subscribes
+	return ours && !c.follows() && !strings.HasPrefix(rest, controlPrefix) && !c.subscribes
 }
 
 // moved returns the value that Plan.Moved had when the connection was opened. This value is part of the connection's

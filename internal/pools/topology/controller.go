@@ -25,6 +25,10 @@ type Controller struct {
 	move      *plannedMove // nil unless one is in progress; requests then wait, and servers without keys stay
 	lastMove  moveResult
 
+	id    string    // see identity; "" until the start has found or made it
+	moves moveNames // see proof.go
+	named int       // the number of calls of newName
+
 	file    []Listed        // the servers in the configuration, see Reach
 	latest  []report        // the reports that Run has last seen
 	known   map[string]bool // the servers that have been in use and may be emptied unasked, by the result of roster.member
@@ -76,6 +80,7 @@ func New(set Settings, world World) *Controller {
 	c.markersNeeded, c.acknowledge = c.enough, (*Controller).markBack
 	if set.Previous != nil {
 		c.epoch = set.Previous.epoch
+		c.id = set.Previous.id
 	}
 	return c
 }
@@ -226,7 +231,7 @@ func (c *Controller) settle(i int) {
 // pending reports whether settle has something to do for a server.
 func (c *Controller) pending(i int) bool {
 	s := &c.servers[i]
-	return s.mustLeave() && c.move == nil || s.state == up && (s.dirty || s.leftovers && !s.receives) || c.mayReturn(i) || c.mayReroute(i)
+	return s.mustLeave() && c.move == nil || s.state == up && s.dirty || s.needsSweep() && !s.receives || c.mayReturn(i) || c.mayReroute(i)
 }
 
 // mayReturn reports whether a server that is out can be put back into use now.
@@ -252,7 +257,7 @@ func (c *Controller) publishStatus(i int) {
 	if s.Name == "" {
 		return
 	}
-	status := Status{InUse: s.state == up, Rerouted: s.state == rerouted, Since: s.since, Reason: s.reason}
+	status := Status{InUse: s.state == up, Rerouted: s.state == rerouted, Since: s.since, Reason: s.reason, Holdings: s.holdings()}
 	if s.vacated {
 		status = status.Vacated(s.drained)
 	}

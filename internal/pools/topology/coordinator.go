@@ -39,6 +39,11 @@ type Coordinator struct {
 	// store has confirmed that this proxy is still the coordinator.
 	confirmed time.Time
 	stopped   bool
+	// hushed is set while no notices are written, see Hush.
+	hushed bool
+	// Until rivalUntil, another fleet certainly writes notices. Until doubtUntil, it is not known whether the fleet still runs whose
+	// notice this coordinator has found.
+	rivalUntil, doubtUntil time.Time
 }
 
 // CoordinatorSettings are the parameters of a Coordinator.
@@ -117,7 +122,7 @@ func (c *Coordinator) Resume() []Planned {
 
 // Resumed returns the rest of what the plan said when this proxy became the coordinator, for FleetSettings.
 func (c *Coordinator) Resumed() Declaration {
-	return Declaration{Layout: c.plan.Layout(c.set.Hashing), Intent: c.plan.Intent}
+	return Declaration{Layout: c.plan.Layout(c.set.Hashing), Intent: c.plan.Intent, ID: c.plan.ID, Epoch: c.plan.Recorded}
 }
 
 // Lost reports whether this proxy is no longer the coordinator. Only the goroutine that uses the Coordinator may call it.
@@ -150,7 +155,28 @@ func (c *Coordinator) refresh() {
 		c.noticedCleared = now
 	}
 	c.keepRole()
-	c.writeNotices()
+	if !c.hushed {
+		c.writeNotices()
+	}
+}
+
+// Hush stops or resumes the writing of notices between two plans. Call it while the servers may be another pool's.
+func (c *Coordinator) Hush(on bool) { c.hushed = on }
+
+// Restart replaces the plan by one with another layout, in which no server is in use. The servers must have been connected to their slots.
+func (c *Coordinator) Restart(l Layout) {
+	p := *c.plan
+	p.Servers = unusedServers(l)
+	p.Change = nil
+	c.declared = Declaration{Layout: l, ID: p.ID}
+	p.declare(c.declared, c.set.Refuge)
+	c.storePlan(p)
+}
+
+// Rival reports whether another fleet uses the servers, or may do so.
+func (c *Coordinator) Rival() (certain, possible bool) {
+	now := c.world.Now()
+	return now.Before(c.rivalUntil), now.Before(c.doubtUntil)
 }
 
 // waitUntil waits until t, and renews this proxy's role in the meantime. It returns false if the role has ended.
@@ -194,7 +220,7 @@ func (c *Coordinator) fence(server int) error {
 		return nil
 	}
 	err := c.kill(server, func(conn listedConn) bool {
-		term, isControl := strings.CutPrefix(strings.TrimSuffix(conn.name, CopierSuffix), NamePrefix+"control-")
+		term, isControl := strings.CutPrefix(strings.TrimSuffix(conn.name, CopierSuffix), NamePrefix+controlPrefix)
 		n, err := strconv.ParseUint(term, 10, 64)
 		return isControl && err == nil && n < c.plan.Term
 	})
@@ -267,7 +293,7 @@ func (c *Coordinator) swap(text string) (revision uint64, swapped bool, err erro
 // confirmed it.
 func (c *Coordinator) writeNotices() (confirmed int) {
 	for server, s := range c.plan.Servers {
-		if s.Name == "" {
+		if s.Name == "" || s.Foreign {
 			continue
 		}
 		if c.noticed[server] != c.plan.Epoch && !c.stopped {
@@ -287,8 +313,15 @@ func (c *Coordinator) writeNotice(server int, name string) {
 	if err != nil || !ok || result == 0 {
 		return
 	}
-	if replacedRival := result == 2; replacedRival && c.written[server] && c.set.Rival != nil {
-		c.set.Rival(name)
+	switch replacedRival := result == 2; {
+	case !replacedRival:
+	case !c.written[server]:
+		c.doubtUntil = c.world.Now().Add(2 * c.set.Permit) // a coordinator renews its notices twice in a permit
+	default:
+		c.rivalUntil = c.world.Now().Add(5 * c.set.Permit) // enough for that fleet to find a new coordinator
+		if c.set.Rival != nil {
+			c.set.Rival(name)
+		}
 	}
 	c.noticed[server], c.written[server] = c.plan.Epoch, true
 }

@@ -43,6 +43,11 @@ func (a *attempt) keepKeys() error {
 	}
 	a.copier.Start()
 	err = a.switchOver()
+	if errors.Is(err, move.ErrStrays) { // the next attempt finds them counted
+		for i, j := range job.Servers {
+			c.servers[i].unsearched = c.servers[i].unsearched || j.Gives && !j.Takes
+		}
+	}
 	if !c.isDurable() && errors.Is(err, move.ErrDenied) {
 		a.move.denied = err // the next attempt forgets, after the sweep
 		return errors.New(err.Error())
@@ -157,14 +162,20 @@ func (a *attempt) checkStates() error {
 }
 
 // sweepTakers deletes all keys on the takers that belong elsewhere. A script can have written one, which the move would make visible.
+// In a durable pool, it only searches for them. The copier does that on the givers.
 func (a *attempt) sweepTakers(job move.Job) error {
 	c := a.c
 	for i, j := range job.Servers {
 		if s := &c.servers[i]; j.Takes {
-			s.leftovers, s.retry = true, c.world.Now()
+			s.leftovers = !c.isDurable()
+			s.unsearched = c.isDurable()
+			s.retry = c.world.Now()
 		}
 	}
-	return cmp.Or(a.move.awaitSweep(), a.checkStates())
+	if err := a.move.awaitSweep(); err != nil {
+		return err
+	}
+	return cmp.Or(a.checkStates(), c.checkStrays(a.next))
 }
 
 // beginCopies records on the servers and in the plan that the takers get copies.
@@ -175,6 +186,7 @@ func (a *attempt) beginCopies(job move.Job) error {
 			s.leftovers, s.receives = true, true
 		}
 	}
+	c.nameMove()
 	c.epoch++
 	a.move.phase = copying
 	if err := c.markOthers(-1, c.epoch); err != nil {

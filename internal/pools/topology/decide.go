@@ -1,6 +1,9 @@
 package topology
 
-import "fmt"
+import (
+	"fmt"
+	"ringmain/internal/config"
+)
 
 // What happens to a server is a pure function of its situation: the first row that applies, in cacheTable or durableTable.
 
@@ -32,6 +35,10 @@ type situation struct {
 
 	// For an arrival: marked, hasData and refugeKeys are as in findings.
 	marked, hasData, refugeKeys bool
+	keys                        int64 // for advice; 0 if it is not known
+	// For an arrival: otherPool is "", or a clause about the pool that the server belongs to. adoptable is set if an operator may take it.
+	otherPool string
+	adoptable bool
 	// For an arrival or a comeback: sameProcess is set if the server has not been restarted since its last use. recordLost is as
 	// in server.
 	sameProcess bool
@@ -47,7 +54,7 @@ type situation struct {
 	foreignMarker, otherMarker, flush, complete bool
 
 	// For an arrival in a durable pool:
-	lostCopies   bool   // see hasLostCopies
+	exposes      bool   // see standing
 	otherRecord  bool   // see contradicts
 	onlyRecorded bool   // neither the file nor an earlier Controller names the server, but a record, which may be old
 	markerName   string // the name that the marker has for its own server
@@ -56,7 +63,7 @@ type situation struct {
 	onlyCopies   bool   // see marker.hasOnlyCopies
 	validMarker  bool   // see findings.hasValidMarker
 	vouched      bool   // see server.vouched
-	unswept      bool   // the marker tells of leftovers, or is from another placement
+	unswept      bool   // the marker is from another placement
 }
 
 // action is what the Controller does about a server.
@@ -70,6 +77,7 @@ const (
 	// After an arrival or a comeback. A cache also deletes the recorded keys, and flushes the refuge.
 	use
 	useAndSweep   // it may have leftovers
+	useAndSearch  // it may have strays
 	useIfOwnKeys  // if any key belongs elsewhere, the data counts as foreign
 	emptyOutdated // it is used after erase.Outdated has deleted all its data
 	emptyAdopted  // the same with erase.AdoptedEmpty
@@ -124,10 +132,24 @@ const (
 	unprovenCopy = "has a copy of this pool's data, but is not known to have every write of the server that it replaces"
 )
 
+// otherPoolsServer is the first row for an arrival in any kind of pool.
+var otherPoolsServer = row{
+	on: arrival, name: "another pool's",
+	when: func(s situation) bool { return s.otherPool != "" && !(s.adoptable && s.adopted != notAdopted) },
+	do:   awaitOperator,
+	why: func(s situation) string {
+		if s.adoptable {
+			return s.otherPool + ". Correct the address. If that pool is gone, run: ringmain adopt " + s.pool
+		}
+		return fmt.Sprintf("%s. Correct the address. If that pool is gone, delete the key %s in database %d there, and run: ringmain adopt %s",
+			s.otherPool, MarkerKey, s.refuge, s.pool)
+	},
+}
+
 // oldValues is the advice for data that is this pool's, but may be old.
 func (s situation) oldValues(doubt string) string {
 	return fmt.Sprintf("%s. Its values may be old. Run: ringmain adopt %s (only if they are current), "+
-		"or: ringmain adopt %[2]s --empty (to delete them)", doubt, s.pool)
+		"or: ringmain adopt %[2]s --empty (to delete %s)", doubt, s.pool, s.allKeys())
 }
 
 // foreignData is the advice for data that may belong to another application.
@@ -135,12 +157,24 @@ func (s situation) foreignData() string {
 	if s.refugeKeys {
 		return s.foreignRefuge()
 	}
+	others := "delete the others"
+	if s.refuge == 0 {
+		others = "keep the others as strays"
+	}
 	return fmt.Sprintf("holds data that is not known to be this pool's. Run: ringmain adopt %s (to use the keys that this list "+
-		"places there, and delete the others), or: ringmain adopt %[1]s --empty (to delete it)", s.pool)
+		"places there, and %s), or: ringmain adopt %[1]s --empty (to delete %[3]s)", s.pool, others, s.allKeys())
+}
+
+// allKeys names what ringmain adopt --empty deletes.
+func (s situation) allKeys() string {
+	if s.keys == 0 {
+		return "its data"
+	}
+	return "its " + config.Count(int(s.keys), "key")
 }
 
 // foreignRefuge is the advice for such data in the refuge.
 func (s situation) foreignRefuge() string {
 	return fmt.Sprintf("holds foreign keys in database %d, the refuge_database. Delete them and run: ringmain adopt %s "+
-		"(to use the other data), or run: ringmain adopt %[2]s --empty (to delete all data)", s.refuge, s.pool)
+		"(to use the other data), or run: ringmain adopt %[2]s --empty (to delete %s)", s.refuge, s.pool, s.allKeys())
 }

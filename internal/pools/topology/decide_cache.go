@@ -34,6 +34,7 @@ var cacheTable = table{
 		do: rerouteKeys,
 	},
 
+	otherPoolsServer,
 	{
 		on: arrival, name: "adopted with foreign keys in the refuge",
 		when: func(s situation) bool { return s.adopted == adoptData && !s.marked && s.refugeKeys },
@@ -67,8 +68,8 @@ var cacheTable = table{
 		when: func(s situation) bool { return s.adopted == adoptData && s.recordLost != "" },
 		do:   awaitOperator,
 		why: func(s situation) string {
-			return fmt.Sprintf("has old values, and it is not known which: %s. Run: ringmain adopt %s --empty (to delete its data)",
-				s.recordLost, s.pool)
+			return fmt.Sprintf("has old values, and it is not known which: %s. Run: ringmain adopt %s --empty (to delete %s)",
+				s.recordLost, s.pool, s.allKeys())
 		},
 	},
 	{

@@ -10,6 +10,7 @@ var durableTable = table{
 		why: because("on_node_down is not reroute"),
 	},
 
+	otherPoolsServer,
 	{
 		on: arrival, name: "adopted empty",
 		when: func(s situation) bool { return s.adopted == adoptEmpty },
@@ -19,16 +20,22 @@ var durableTable = table{
 	{
 		on: arrival, name: "adopted",
 		when: func(s situation) bool { return s.adopted == adoptData },
-		do:   useAndSweep,
+		do:   useAndSearch,
 	},
 	{
-		on: arrival, name: "lost the keys of a move",
-		when: func(s situation) bool { return s.lostCopies },
+		on: arrival, name: "another node's data",
+		when: func(s situation) bool { return s.isCopy() && s.otherName && !(s.keyless && s.onlyCopies) },
 		do:   awaitOperator,
 		why: func(s situation) string {
-			return "has restarted without the keys that had just moved there. Their former servers still have them: " +
-				"copy them from there if you need them, then run: ringmain adopt " + s.pool
+			return fmt.Sprintf("holds the data of node %q: compare the addresses. To use it all the same, run: ringmain adopt %s, "+
+				"and then: ringmain rehome %[2]s", s.markerName, s.pool)
 		},
+	},
+	{
+		on: arrival, name: "unproven copy",
+		when: func(s situation) bool { return s.isCopy() && !s.validMarker && !s.vouched && !s.keyless },
+		do:   awaitOperator,
+		why:  func(s situation) string { return s.oldValues(unprovenCopy) },
 	},
 	{
 		on: arrival, name: "another record",
@@ -58,26 +65,23 @@ var durableTable = table{
 		do:   useIfOwnKeys,
 	},
 	{
-		on: arrival, name: "another node's data",
-		when: func(s situation) bool { return s.otherName && s.otherAddress && !(s.keyless && s.onlyCopies) },
+		on: arrival, name: "hidden keys would show",
+		when: func(s situation) bool { return s.exposes },
 		do:   awaitOperator,
 		why: func(s situation) string {
-			return s.oldValues(fmt.Sprintf("holds the data of node %q: compare the addresses", s.markerName))
+			return s.oldValues("has come back with data from before the latest move, which has copies or strays that clients would now see")
 		},
 	},
 	{
-		on: arrival, name: "unproven copy",
-		when: func(s situation) bool { return s.otherAddress && !s.validMarker && !s.vouched && !s.keyless },
-		do:   awaitOperator,
-		why:  func(s situation) string { return s.oldValues(unprovenCopy) },
-	},
-	{
-		on: arrival, name: "may have leftovers",
+		on: arrival, name: "may have strays",
 		when: func(s situation) bool { return s.keyless || s.unswept || !s.validMarker }, // an old dump can have some
-		do:   useAndSweep,
+		do:   useAndSearch,
 	},
 	{
 		on: arrival, name: "any other",
 		do: use,
 	},
 }
+
+// isCopy reports whether a server has data that was at another address when it got its marker.
+func (s situation) isCopy() bool { return s.hasData && s.marked && !s.sameProcess && s.otherAddress }

@@ -7,13 +7,6 @@ import "fmt"
 
 func (c *Controller) isDurable() bool { return c.set.Refuge == 0 }
 
-// hasLostCopies reports whether a server has restarted with a state from before a switch whose leftovers are still there. Its marker is
-// written after the copies, so a server that has loaded this marker also has them.
-func (c *Controller) hasLostCopies(i int, g *findings) bool {
-	unswept := c.sweeper.unsecured[i] != nil || !c.started && c.startup.findsLeftovers && c.layout().hasKeys(i)
-	return unswept && g.runID != c.servers[i].runID && !g.hasValidMarker() && g.marker.Placement != c.placement() && !(c.set.Forced && !c.started)
-}
-
 const otherRecord = "has another record of the pool's servers than this proxy, so other servers may have its keys now. " +
 	"List all servers of the pool in nodes, then restart Ringmain"
 
@@ -22,17 +15,47 @@ func (c *Controller) contradicts(m *marker) bool {
 	return !c.agreement.wrote(m) && m.Placement != c.placement() && m.Phase != switching && !m.hasOnlyCopies() && m.Epoch >= c.startup.followed
 }
 
-// inspectDurable writes the marker of a server again if it has changed, unless another sole proxy has moved keys.
+// inspectDurable writes the marker of a server again if it has changed, unless another sole proxy has moved keys, or the server has
+// loaded other data.
 func (c *Controller) inspectDurable(i int) {
+	s := &c.servers[i]
+	c.recountStrays(i)
 	text, err := c.callString(i, homeDatabase, "GET", MarkerKey)
-	if err != nil || text == c.markerOf(i, c.epoch) {
+	if err != nil {
 		return
 	}
-	if m, ok := readMarker(text, c.set.Pool); ok && c.contradicts(&m) {
+	if text == c.markerOf(i, c.epoch) {
+		s.marker = text
+		return
+	}
+	g := &findings{runID: s.runID, origin: s.runID}
+	c.setRecord(g, homeDatabase, text)
+	switch {
+	case g.record == nil:
+		s.lacks = true // whatever has deleted the marker may have deleted other keys
+	case c.isForeign(s.Address, g):
+		c.takeOut(i, describeForeign(g.record))
+		return
+	case !g.isLive():
+		c.takeOut(i, "has loaded other data")
+		return
+	case g.marked && c.contradicts(&g.marker):
 		c.takeOut(i, otherRecord)
 		return
 	}
 	_ = c.writeMarker(i, c.epoch) // the next inspection tries again
+}
+
+// reconsider lets a server that waits for an operator be judged again once it has been restarted, perhaps with the right data.
+func (c *Controller) reconsider(i int) {
+	s := &c.servers[i]
+	if s.judged == "" || c.latest[i].down != "" {
+		return
+	}
+	if runID, err := c.runID(i); err == nil && runID != s.judged {
+		s.unknownData = false
+		s.retry = c.world.Now()
+	}
 }
 
 // checkInUse returns a Refusal if a durable pool would lose keys on the way to the next layout, because a server is out. It does not
@@ -44,7 +67,7 @@ func (c *Controller) checkInUse(next Layout, abandoned map[string]bool) error {
 		switch leaves := next.Servers[i].Weight == 0; {
 		case !c.isDurable() || s.state == up || !now.hasKeys(i) && (s.Weight == 0 || !next.hasKeys(i)):
 		case leaves && abandoned[s.Address]:
-			delete(c.sweeper.unsecured, i)
+			c.giveUp(i)
 		case leaves:
 			return refusal(fmt.Sprintf("the keys of node %q would be lost, because it %s. Bring it back, or give them up with %s", s.Name, s.reason, c.agreement.abandonCommand(s.Name, next)))
 		default:

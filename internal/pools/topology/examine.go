@@ -14,9 +14,17 @@ type findings struct {
 	// origin is the run id of the process whose writes the server has: its own, or that of the primary that it has replaced.
 	origin string
 	marker marker
-	marked bool // the server has a marker of this pool
-	data   bool // the server has keys other than Ringmain's own
-	refuge bool // some of these keys are in the refuge
+	marked bool  // the server has a marker of this pool
+	data   bool  // the server has keys other than Ringmain's own
+	refuge bool  // some of these keys are in the refuge
+	keys   int64 // their number
+	notice bool  // it has a notice in the refuge
+
+	// record is the marker or note of any pool, or nil. It is in the database recordIn.
+	record   *marker
+	recordIn int
+	retired  bool // it is a note
+	foreign  bool // see Controller.isForeign
 }
 
 // hasValidMarker reports whether the marker was written to the process whose writes the server has.
@@ -32,54 +40,136 @@ func (g *findings) isFrom(m *marker) bool {
 	return g.hasValidMarker() && g.marker.Epoch == m.Epoch && g.marker.Incarnation == m.Incarnation
 }
 
+// setRecord takes the value of MarkerKey in a database of the server.
+func (c *Controller) setRecord(g *findings, database int, text string) {
+	m, ok := parseMarker(text)
+	if !ok {
+		return
+	}
+	g.record = &m
+	g.recordIn = database
+	g.retired = m.retired
+	if m.Pool == c.set.Pool && database == c.set.Refuge && !m.retired {
+		g.marker = m
+		g.marked = true
+	}
+}
+
+// peek reads only the run ids and the markers of all servers, at the same time if the World can. The findings are nil for servers
+// that it could not reach.
+func (u *startup) peek() []*findings {
+	c := u.c
+	seen := make([]*findings, len(c.servers))
+	var infos, markers []Call
+	for i := range c.servers {
+		switch {
+		case c.servers[i].Name == "":
+		case c.set.Seed == "":
+			seen[i] = &findings{}
+		default:
+			infos = append(infos, Call{Server: i, Database: homeDatabase, Args: []string{"INFO", "server"}})
+		}
+	}
+	c.callAll(infos)
+	for _, k := range infos {
+		runID, err := runIDIn(k.text())
+		if err != nil {
+			u.notReached(k.Server, err)
+			continue
+		}
+		seen[k.Server] = &findings{runID: runID, origin: runID}
+		markers = append(markers, Call{Server: k.Server, Database: c.set.Refuge, Args: []string{"GET", MarkerKey}})
+	}
+	c.callAll(markers)
+	for _, k := range markers {
+		text, err := k.text()
+		if err != nil {
+			u.notReached(k.Server, err)
+			seen[k.Server] = nil
+			continue
+		}
+		c.setRecord(seen[k.Server], c.set.Refuge, text)
+		c.traceOrigin(k.Server, seen[k.Server])
+	}
+	return seen
+}
+
 // examine collects what a starting process must know about a server.
 func (c *Controller) examine(server int) (*findings, error) {
-	g := &findings{}
-	var err error
-	if g.runID, err = c.runID(server); err != nil {
+	runID, err := c.runID(server)
+	if err != nil {
 		return nil, err
 	}
+	g := &findings{runID: runID, origin: runID}
 	text, err := c.markerText(server)
 	if err != nil {
 		return nil, err
 	}
-	g.origin = g.runID
-	g.marker, g.marked = readMarker(text, c.set.Pool)
-	own := 0 // the number of Ringmain's own keys in the refuge
-	if g.marked {
-		own++
-	}
-	if c.agreement.terms().notices || c.isDurable() {
+	c.setRecord(g, c.set.Refuge, text)
+	if c.agreement.terms().notices || c.isDurable() || g.retired {
 		notice, err := c.callString(server, c.set.Refuge, "GET", NoticeKey)
 		if err != nil {
 			return nil, err
 		}
-		if notice != "" {
-			own++
-		}
+		g.notice = notice != ""
 	}
-	if g.data, g.refuge, err = c.findKeys(server, own); err != nil {
+	if err := c.findKeys(server, g); err != nil {
 		return nil, err
 	}
 	return g, nil
 }
 
-// findKeys reports whether a server has any keys (data), and whether there are some in its refuge (refuge). It does not
-// count Ringmain's own keys in the refuge; own is their number.
-func (c *Controller) findKeys(server, own int) (data, refuge bool, err error) {
+// examineMember is examine for a server in the list.
+func (c *Controller) examineMember(i int) (*findings, error) {
+	g, err := c.examine(i)
+	if err != nil {
+		return nil, err
+	}
+	c.traceOrigin(i, g)
+	c.setForeign(c.servers[i].Address, g)
+	return g, nil
+}
+
+// findKeys sets the fields data and refuge, and looks for a record in the other databases if the refuge has none.
+func (c *Controller) findKeys(server int, g *findings) error {
 	info, err := c.callString(server, homeDatabase, "INFO", "keyspace")
 	if err != nil {
-		return false, false, err
+		return err
 	}
 	for database := range serverinfo.Info(info).Databases() {
-		keys := database.Keys
-		if database.Number == c.set.Refuge {
-			keys -= int64(own)
-			refuge = keys > 0 && !c.isDurable()
+		own, err := c.countOwnKeys(server, database.Number, g)
+		if err != nil {
+			return err
 		}
-		data = data || keys > 0
+		if database.Keys > own {
+			g.data = true
+			g.keys += database.Keys - own
+			g.refuge = g.refuge || database.Number == c.set.Refuge && !c.isDurable()
+		}
 	}
-	return data, refuge, nil
+	return nil
+}
+
+// countOwnKeys returns how many keys in a database do not count as data.
+func (c *Controller) countOwnKeys(server, database int, g *findings) (own int64, err error) {
+	if database == c.set.Refuge {
+		if g.marked || g.retired && g.recordIn == database {
+			own++
+		}
+		if g.notice {
+			own++
+		}
+		return own, nil
+	}
+	if g.record != nil || c.set.Seed == "" {
+		return 0, nil
+	}
+	text, err := c.callString(server, database, "GET", MarkerKey)
+	c.setRecord(g, database, text)
+	if err != nil || !g.retired {
+		return 0, err
+	}
+	return c.callInteger(server, database, "EXISTS", MarkerKey, NoticeKey)
 }
 
 // databases returns the databases of a server that have keys, except for the refuge.

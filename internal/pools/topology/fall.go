@@ -47,6 +47,7 @@ func (c *Controller) serverUses() []Use {
 		s.refugeUsed = s.refugeUsed || anyRerouted && s.state == up && !s.dirty
 		uses[i] = Use{Listed: s.Listed, RunID: s.runID, Leftovers: s.leftovers, Recorded: s.state == rerouted && s.isRecorded()}
 		uses[i].Drained = s.drained
+		uses[i].Holdings = s.holdings()
 		uses[i].AwaitsOperator = s.unknownData
 		if s.state != up && s.Name != "" {
 			uses[i].Down = s.reason

@@ -13,6 +13,7 @@ import (
 // the servers, see Settings.Previous.
 type Final struct {
 	epoch       uint64
+	id          string
 	incarnation string
 	limits      outLimits
 	// runIDs has the run ids of the servers that were in use. drained has the servers that an operator has drained. The keys of
@@ -23,6 +24,8 @@ type Final struct {
 	known map[string]bool
 	// leftovers has the servers that may still have old copies of keys, see server.leftovers.
 	leftovers map[string]bool
+	// released has the servers for which server.released was set.
+	released map[string]bool
 	// handed has the servers whose data the next Controller may be able to keep, by name. placement is the result of Layout.placement.
 	handed    map[string]*handed
 	placement string
@@ -59,6 +62,7 @@ func (c *Controller) inherit(s *server) {
 	if c.set.Previous == nil {
 		return
 	}
+	s.released = c.set.Previous.released[memberOf(s.Listed)]
 	h := c.set.Previous.handed[s.Name]
 	// A record has only the keys that the server owned, so it is of no use once keys have moved.
 	if h == nil || h.open || h.state != up && c.set.Previous.placement != c.placement() {
@@ -75,7 +79,7 @@ func (c *Controller) inherit(s *server) {
 // placed is the layout of these servers, or nil if none describes where their keys are.
 func WithoutMarkers(previous *Final, servers []Listed, placed *Layout, mayBeOld func(Listed) bool) *Final {
 	if previous != nil {
-		return &Final{epoch: previous.epoch, limits: noLimits, runIDs: previous.runIDs, known: previous.known, leftovers: previous.leftovers, layout: previous.layout, unmarked: true}
+		return &Final{epoch: previous.epoch, id: previous.id, limits: noLimits, runIDs: previous.runIDs, known: previous.known, leftovers: previous.leftovers, layout: previous.layout, unmarked: true}
 	}
 	f := &Final{limits: noLimits, known: map[string]bool{}, leftovers: map[string]bool{}, layout: placed, unmarked: true}
 	for _, s := range servers {
@@ -98,6 +102,8 @@ func (c *Controller) Final() *Final {
 		handed: map[string]*handed{}, placement: c.placement()}
 	l, _ := c.layout().compact()
 	f.layout = &l
+	f.id = c.id
+	f.released = map[string]bool{}
 	for i := range c.servers {
 		s := &c.servers[i]
 		if s.Weight == 0 { // another server can have its name
@@ -110,6 +116,7 @@ func (c *Controller) Final() *Final {
 			f.handed[s.Name] = &handed{server{state: s.state, runID: cmp.Or(s.runID, s.inherited), record: s.record, recordLost: s.recordLost}, i, true}
 		}
 		f.drained[c.member(i)], f.leftovers[c.member(i)] = s.drained, s.leftovers
+		f.released[c.member(i)] = s.released
 		if c.known[c.member(i)] {
 			f.known[c.member(i)] = true
 		}
@@ -146,6 +153,9 @@ func processOf(incarnation string) string {
 func (c *Controller) Freeze(ctx context.Context, leaves func(Listed) bool, wake func()) error {
 	return c.earlyRequest(ctx, wake, func(c *Controller) error {
 		previous := c.set.Previous
+		if err := c.checkNoStrays(); err != nil && c.move == nil {
+			return err
+		}
 		switch {
 		case c.move != nil || c.started && slices.ContainsFunc(c.servers, func(s server) bool { return s.Name != "" && s.Weight == 0 }):
 			return refusal("keys are moving")
@@ -240,16 +250,12 @@ func (c *Controller) dismissAllBut(next []Listed) {
 
 // dismiss deletes the record on a server if it answers, and has nothing else.
 func (c *Controller) dismiss(s Listed) {
-	i := freeSlot(c.list(), c.set.Slots)
-	if i < 0 {
-		return
-	}
-	c.makeSlot(i)
-	c.lists.Connect(i, s)
-	if g, err := c.examine(i); err == nil && !g.data && g.marker.hasOnlyCopies() {
-		_ = c.leave(i)
-	}
-	c.lists.Connect(i, Listed{})
+	_, _ = c.examineAt(s, func(slot int, g *findings) error { // the record does no harm if it stays
+		if g.data || !g.marker.hasOnlyCopies() || g.marker.identity().differs(c.identity(), c.isDurable(), "") {
+			return nil
+		}
+		return c.eraser(slot, c.set.Refuge).Own(MarkerKey)
+	})
 }
 
 func (c *Controller) leave(i int) error {

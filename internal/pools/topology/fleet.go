@@ -20,12 +20,20 @@ type FleetSettings struct {
 	// Busy reports whether a server may be executing a slow command. Returns and the requests of operators then wait, because
 	// they would fail, and could cost the command its reply. Busy may be nil.
 	Busy func() bool
+	// File has the servers in the coordinator's configuration.
+	File []Listed
+	// These are the methods of the Coordinator. They may be nil if Settings.Moves is.
+	Hush    func(on bool)
+	Restart func(Layout)
+	Rival   func() (certain, possible bool)
 }
 
 // fleet is the agreement of several proxies, through plans and permits. Its World is a Coordinator, and its successor has the plan.
 type fleet struct {
 	c   *Controller
 	set *FleetSettings
+	// restarted is set once the plan has turned out to be outdated.
+	restarted bool
 }
 
 // terms allows few seals, because each makes commands wait for more than a permit.
@@ -38,16 +46,32 @@ func (*fleet) terms() terms {
 
 // resume continues to use the servers as the previous Controller did, see FleetSettings.Resume.
 func (a *fleet) resume() bool {
-	if a.set.Resume == nil {
+	if a.set.Resume == nil || a.restarted {
 		return false
 	}
 	c := a.c
-	c.epoch = a.set.FirstEpoch
+	c.id = a.set.Resumed.ID
+	c.epoch = max(a.set.FirstEpoch, a.set.Resumed.Epoch+1)
+	var seen []*findings
+	if c.records() {
+		current := false
+		seen, current = a.readRecords()
+		if !current {
+			a.restarted = true
+			return false
+		}
+	}
+	c.ensureID()
 	now := c.world.Now()
 	for i, p := range a.set.Resume {
 		s := &c.servers[i]
 		s.state, s.reason, s.since, s.runID = up, "is in use", now, p.RunID
 		s.dirty, s.drained, s.leftovers, s.marker = p.Dirty, p.Drained, p.Leftovers, unknownMarker
+		s.strays = p.Strays
+		s.unsearched = p.Unsearched
+		s.emptiedAt = p.EmptiedAt
+		s.foreign = p.Foreign
+		s.hadKeys = p.Weight == 0 && p.Leftovers && a.set.Resumed.Intent == nil
 		switch {
 		case p.Rerouted:
 			s.state, s.reason = rerouted, p.Down
@@ -65,15 +89,23 @@ func (a *fleet) resume() bool {
 		}
 	}
 	c.inherited, c.intent, c.startup.followed = a.set.Resumed.Intent, a.set.Resumed.Intent, c.epoch
-	if c.records() { // the previous coordinator may have ended between the markers of a switch and its plan
-		c.revoke()
+	if c.records() {
+		a.resumeProof(seen)
+		c.revoke() // the previous coordinator may have ended between the markers of a switch and its plan
 	}
 	c.serve()
+	c.started = true
 	c.sweeper.secureInherited()
 	for i := range c.servers {
 		c.publishStatus(i)
 	}
 	return true
+}
+
+func (a *fleet) hush(on bool) {
+	if a.set.Hush != nil {
+		a.set.Hush(on)
+	}
 }
 
 // arrange puts the servers into slots in their order, because a plan has no other.
@@ -134,14 +166,18 @@ func (a *fleet) abandonCommand(node string, next Layout) string {
 // admit keeps the slot's report, which follows the members' votes.
 func (*fleet) admit(int) {}
 
-// release leaves the marker, by which a fleet recognises a former server, and the notice, which leads followers to the others.
-func (*fleet) release(int) {}
+// release leaves a note or the marker, by which a fleet recognises a former server, and the notice, which leads followers to the others.
+func (a *fleet) release(slot int) {
+	if a.c.servers[slot].hadKeys {
+		a.c.retire(slot)
+	}
+}
 
 func (a *fleet) commitRequests() { a.c.serve() }
 
 // commitSweep writes one plan, after the last server. Until then, the plan lists more leftovers than there are, which is safe.
 func (a *fleet) commitSweep() {
-	if !a.c.hasLeftovers() {
+	if !a.c.needsSweep() {
 		a.c.serve()
 	}
 }
@@ -165,9 +201,25 @@ func (a *fleet) flushRefuges([]int) {
 // The other proxies follow the plan, so they are welcome.
 
 func (*fleet) closes(conn listedConn) bool { return !conn.subscribes }
-func (*fleet) othersAreBack() bool         { return true }
 func (*fleet) inspect(int) bool            { return true }
-func (*fleet) checkAlone() error           { return nil }
+
+func (a *fleet) othersAreBack() bool {
+	if a.set.Rival == nil {
+		return true
+	}
+	certain, possible := a.set.Rival()
+	return certain || !possible
+}
+
+func (a *fleet) checkAlone() error {
+	if a.set.Rival == nil {
+		return nil
+	}
+	if certain, _ := a.set.Rival(); certain {
+		return refusal("no key moves while proxies with another topology.store or prefix use the same servers: give all the same store")
+	}
+	return nil
+}
 
 func (a *fleet) mayCopy() error {
 	c := a.c

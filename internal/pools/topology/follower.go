@@ -15,7 +15,9 @@ const (
 )
 
 // ControlName is the part after NamePrefix in the names of a coordinator's connections.
-func ControlName(term uint64) string { return "control-" + strconv.FormatUint(term, 10) }
+func ControlName(term uint64) string { return controlPrefix + strconv.FormatUint(term, 10) }
+
+const controlPrefix = "control-"
 
 // Follower learns the plan of a pool from the notices on its servers, and decides until when the proxy may use this plan.
 //
@@ -62,6 +64,9 @@ func (f *Follower) Observe(address string, asked time.Duration, runID, notice st
 	p := f.read(notice, runID)
 	if p == nil {
 		return false // keep the server's previous answer, because this one has no valid notice
+	}
+	if f.plan != nil && !hasAddress(f.plan.List(), address) && p.identity().differs(f.plan.identity(), f.refuge == 0, "") {
+		return false // the address in the configuration leads to another pool
 	}
 	if !p.suits(f.own, f.refuge) || voters(p.Servers) == 0 {
 		f.foreign = p

@@ -3,6 +3,7 @@ package topology
 import (
 	"cmp"
 	"fmt"
+	"ringmain/internal/config"
 	"slices"
 )
 
@@ -24,8 +25,8 @@ type Candidate struct {
 // WithMarker returns the candidate for a server with this value of MarkerKey.
 func (s Candidate) WithMarker(text, pool string) Candidate {
 	m, ok := readMarker(text, pool)
-	s.marked = ok
-	s.onlyCopies = m.hasOnlyCopies()
+	s.marked = ok && !m.retired
+	s.onlyCopies = s.marked && m.hasOnlyCopies()
 	return s
 }
 
@@ -60,7 +61,7 @@ func (s Candidate) Admission() Admission {
 	return RefusedWithOtherData
 }
 
-// isDisposable reports whether the data may be deleted.
+// isDisposable reports whether the data may be deleted. A durable pool still needs a proof, and otherwise keeps it as strays.
 func (s Candidate) isDisposable() bool { return s.onlyCopies || s.missedSwitch || s.wasMember }
 
 // candidate returns what the findings alone say about a joining server.
@@ -95,6 +96,9 @@ func (a *attempt) mayJoin(g *findings, new Listed) error {
 	if twin >= 0 && twin == a.replaced { // it only gets another address
 		return nil
 	}
+	if twin < 0 && c.isForeign(new.Address, g) {
+		return refuse("%s: correct the address", describeForeign(g.record))
+	}
 	s := a.candidate(g, new)
 	s.IsMember = twin >= 0
 	s.IsReplica = !s.IsMember && c.set.Ask != nil && c.set.Ask(new.Address).Replica
@@ -107,7 +111,11 @@ func (a *attempt) mayJoin(g *findings, new Listed) error {
 	case RefusedAsReplica:
 		return refuse("is a replica: promote it first, with FAILOVER on its primary")
 	}
-	return refuse("holds data that is not known to be this pool's. If nobody needs it, delete it first (FLUSHALL)")
+	advice := "Use an empty server"
+	if c.isDurable() {
+		advice += ". To keep these keys, first copy them into the pool with ringmain rehome " + c.set.Pool + " --from " + new.Address
+	}
+	return refuse("holds data that is not known to be this pool's. %s. FLUSHALL there deletes %s", advice, config.Count(int(g.keys), "key"))
 }
 
 // join puts a new server into slot i, without keys. It is emptied, unless it replaces a server and has a copy of the pool's
@@ -115,6 +123,9 @@ func (a *attempt) mayJoin(g *findings, new Listed) error {
 func (a *attempt) join(i int) error {
 	c := a.c
 	new := a.next.Servers[i]
+	if kept := slices.IndexFunc(c.list(), func(s Listed) bool { return s.Address == new.Address }); kept >= 0 && c.servers[kept].strays > 0 {
+		c.removeServer(kept) // it has only stayed for its strays
+	}
 	c.makeSlot(i)
 	new.Weight = 0
 	c.latest[i] = report{}
@@ -162,6 +173,9 @@ func (a *attempt) joinWithData(i int, g *findings) bool {
 	case old.state == up && c.continues(s.Address, g.runID, old.Address, old.runID):
 		s.state, s.reason, s.runID, s.marker = up, "is in use", g.runID, unknownMarker
 		s.dirty = !c.isDurable() // it has the refuge of the replaced server
+		s.lacks = old.lacks
+		s.unsearched = old.mayHaveStrays()
+		s.origin = old.origin
 	case g.runID != old.runID && (!g.data || !g.marked || a.candidate(g, s.Listed).isDisposable()):
 		return false
 	case old.state == up:

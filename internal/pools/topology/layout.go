@@ -176,12 +176,15 @@ type Declaration struct {
 	Copies bool
 	// Intent is the request of an operator that the next coordinator must take up again, or nil.
 	Intent *ListChange
+	// ID is that of the pool, and Epoch that of its markers. They can be "" and 0 in a plan that a coordinator has found.
+	ID    string
+	Epoch uint64
 }
 
 // declare tells the world the present layout, for its next call of Announce or Serve.
 func (c *Controller) declare() {
 	if c.lists != nil {
-		c.lists.Declare(Declaration{Layout: c.layout(), Copies: c.phase() != settled, Intent: c.intent})
+		c.lists.Declare(Declaration{Layout: c.layout(), Copies: c.phase() != settled, Intent: c.intent, ID: c.id, Epoch: c.epoch})
 	}
 }
 

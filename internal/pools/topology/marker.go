@@ -36,26 +36,40 @@ type marker struct {
 	Self    int     `json:"self,omitempty"`
 	Phase   phase   `json:"phase,omitempty"`
 	Parties []int   `json:"parties,omitempty"`
+
+	annex `json:"-"`
 }
 
 // While Ringmain does not know which marker a server has, server.marker is unknownMarker.
 const unknownMarker = "?"
 
 func (m *marker) encode() string {
-	b, err := json.Marshal(m)
+	written := *m
+	written.Incarnation += m.annex.String()
+	b, err := json.Marshal(&written)
 	if err != nil {
 		panic(err) // cannot happen: a marker has only strings and numbers
 	}
 	return string(b)
 }
 
-// readMarker parses a marker. ok is true only if the text is a marker of the pool, in exactly the form that encode
-// writes. So if a later version of Ringmain has written a marker with more fields, readMarker refuses it.
-func readMarker(text, pool string) (m marker, ok bool) {
+// parseMarker parses a marker of any pool. ok is true only if the text has exactly the form that encode writes. So if a later version
+// of Ringmain has written a marker with more fields, parseMarker refuses it.
+func parseMarker(text string) (m marker, ok bool) {
 	if text == "" || len(text) > maxMarker || json.Unmarshal([]byte(text), &m) != nil || m.encode() != text {
 		return marker{}, false
 	}
-	if m.Pool != pool || m.Epoch == 0 || !m.hasValidRecord() {
+	if m.Epoch == 0 || !m.hasValidRecord() {
+		return marker{}, false
+	}
+	m.Incarnation, m.annex = cutAnnex(m.Incarnation)
+	return m, true
+}
+
+// readMarker is parseMarker for the pool with a name.
+func readMarker(text, pool string) (m marker, ok bool) {
+	m, ok = parseMarker(text)
+	if !ok || m.Pool != pool {
 		return marker{}, false
 	}
 	return m, true
@@ -119,6 +133,12 @@ func membersIn(seen []*findings, epoch uint64) map[string]bool {
 func IsMarker(text, pool string) bool {
 	_, ok := readMarker(text, pool)
 	return ok
+}
+
+// IsNote reports whether the value of MarkerKey only says that its server has been retired from some pool.
+func IsNote(text string) bool {
+	m, _ := parseMarker(text)
+	return m.retired
 }
 
 // self returns the entry of the marker's own server in its layout, or the zero Listed.

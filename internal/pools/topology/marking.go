@@ -26,6 +26,7 @@ func (c *Controller) writeMarkers(markers *markers, slots []int) []error {
 		calls[n] = Call{Server: i, Database: c.set.Refuge, Args: []string{"SET", MarkerKey, markers.of(i, &c.servers[i])}}
 		c.servers[i].marker = unknownMarker
 	}
+	defer c.pin(slots...)()
 	c.callAll(calls)
 	errs := make([]error, len(slots))
 	for n, k := range calls {
@@ -71,6 +72,8 @@ type markers struct {
 
 func (c *Controller) markersOf(epoch uint64) *markers {
 	m := marker{Pool: c.set.Pool, Epoch: epoch, Incarnation: c.set.Incarnation, Placement: c.placement()}
+	m.id = c.id
+	m.moves = c.moves
 	m.MaxOut = max(c.maxOut(), c.limits.highest)
 	for i := range c.servers {
 		if name := c.member(i); c.known[name] {
@@ -96,6 +99,9 @@ func (all *markers) of(slot int, s *server) string {
 	m := all.common
 	m.RunID = s.runID
 	m.Leftovers = s.leftovers
+	m.lacks = s.lacks
+	m.strays = s.mayHaveStrays()
+	m.origin = s.origin.epoch
 	if m.Layout != nil {
 		m.Self = slices.Index(all.slots, slot)
 	}

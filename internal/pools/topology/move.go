@@ -141,6 +141,9 @@ func (m *plannedMove) persist() error {
 		err := m.awaitSweep()
 		if err == nil {
 			err = m.try()
+		} else if isPassing(err) { // the sweep waits for a server, which may also rule out the change
+			_, refused := m.plan()
+			err = cmp.Or(refused, err)
 		}
 		if err == nil || !isPassing(err) || attempts == maxAttempts {
 			return err
@@ -247,13 +250,13 @@ func (m *plannedMove) tendUntil(done func() bool) error {
 	}
 }
 
-// awaitSweep waits until no server in use has leftovers. It gives up if the sweep waits for a server that is out, because only a
+// awaitSweep waits until no server in use has leftovers, and all strays are counted. It gives up if the sweep waits for a server that is out, because only a
 // request, which waits meanwhile, may bring that server back.
 func (m *plannedMove) awaitSweep() error {
 	c := m.c
 	var out error
 	err := m.tendUntil(func() bool {
-		if !c.hasLeftovers() {
+		if !c.needsSweep() {
 			return true
 		}
 		out = c.sweeper.checkUnsecured()

@@ -16,6 +16,9 @@ type Plan struct {
 	Format int `json:"format,omitempty"`
 	// Fleet is a random name that the plan got when it was first stored.
 	Fleet string `json:"fleet"`
+	// ID is that of the pool. Recorded is the epoch of the markers when the plan was made. A coordinator of 0.3.0 leaves both out.
+	ID       string `json:"id,omitempty"`
+	Recorded uint64 `json:"recorded,omitempty"`
 	// Epoch grows with each change, Term with each new coordinator.
 	Epoch uint64 `json:"epoch"`
 	Term  uint64 `json:"term"`
@@ -113,6 +116,8 @@ func (p *Plan) suits(own Hashing, refuge int) bool {
 
 // declare sets the fields that a Declaration has.
 func (p *Plan) declare(d Declaration, refuge int) {
+	p.ID = d.ID
+	p.Recorded = d.Epoch
 	p.Hashing, p.Refuge, p.Vacated, p.Copies, p.Intent = &d.Layout.Hashing, refuge, d.Layout.Vacated, d.Copies, d.Intent
 	if p.Placement = d.Layout.Hashing.placement(refuge); p.Copies || len(p.Vacated) > 0 {
 		p.Placement += " moves"
@@ -150,6 +155,7 @@ type Planned struct {
 	Drained bool `json:"drained,omitempty"`
 	// Leftovers is set if the server may still have keys that a change of the list has given to other servers.
 	Leftovers bool `json:"leftovers,omitempty"`
+	Holdings
 }
 
 // plannedText is Planned without its methods for JSON.
@@ -169,7 +175,8 @@ func (s *Planned) UnmarshalJSON(text []byte) error {
 }
 
 func (s *Planned) use() Use {
-	return Use{Listed: s.Listed, Down: s.Down, RunID: s.RunID, Drained: s.Drained, Leftovers: s.Leftovers, Recorded: s.Recorded}
+	return Use{Listed: s.Listed, Down: s.Down, RunID: s.RunID, Drained: s.Drained, Leftovers: s.Leftovers, Recorded: s.Recorded,
+		Holdings: s.Holdings}
 }
 
 // planned returns a list for Plan.Servers. For each server, it combines the information from the parameters uses and v.
@@ -178,6 +185,7 @@ func planned(uses []Use, v router.View) []Planned {
 	for i, u := range uses {
 		if u.Name != "" {
 			servers[i] = Planned{Listed: u.Listed, Down: u.Down, RunID: u.RunID, Rerouted: v.Rerouted.Has(i), Dirty: v.Dirty.Has(i), Drained: u.Drained, Leftovers: u.Leftovers, Recorded: u.Recorded}
+			servers[i].Holdings = u.Holdings
 		}
 	}
 	return servers

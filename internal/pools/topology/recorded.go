@@ -24,7 +24,15 @@ const maxHops = 5
 func (u *startup) examineRecorded() (seen []*findings, reached bool) {
 	c := u.c
 	seen, reached = u.examineAll()
-	for hops := 0; c.records(); hops++ {
+	if seen == nil {
+		return nil, false
+	}
+	o := u.findRetired(seen)
+	u.setObstacle(o)
+	if o != nil {
+		return nil, false
+	}
+	for hops := 0; c.records() && seen != nil; hops++ {
 		l, decided := u.findRecord(seen)
 		if l == nil || !u.follow(*l) {
 			u.setUndecided(reached && !decided, seen)
@@ -42,12 +50,7 @@ func (u *startup) examineRecorded() (seen []*findings, reached bool) {
 // know better.
 func (u *startup) findRecord(seen []*findings) (l *Layout, decided bool) {
 	c := u.c
-	var latest *marker
-	for _, g := range seen {
-		if g != nil && g.marked && g.marker.Layout != nil && (latest == nil || g.marker.Epoch > latest.Epoch || g.marker.Epoch == latest.Epoch && g.marker.Phase == settled) {
-			latest = &g.marker
-		}
-	}
+	latest := c.newestMarker(seen)
 	switch previous := c.set.Previous; {
 	case previous != nil && previous.layout != nil:
 		l, decided, u.followed = previous.layout, true, previous.epoch+1

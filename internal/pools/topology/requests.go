@@ -38,7 +38,11 @@ func (c *Controller) Undrain(ctx context.Context, server int, wake func()) error
 // Adopt lets the pool use all servers that wait for a decision about their data. If empty is true, this data is deleted
 // first. wake has the same meaning as in Drain.
 func (c *Controller) Adopt(ctx context.Context, empty bool, wake func()) error {
-	if c.startup.undecided.Load() && c.isDurable() && !empty {
+	o := c.startup.obstacle.Load()
+	if o != nil && !o.adoptable {
+		return refusal("there is nothing to adopt, because " + o.text)
+	}
+	if o != nil || c.startup.undecided.Load() && c.isDurable() && !empty {
 		return c.earlyRequest(ctx, wake, func(c *Controller) error {
 			c.startup.operatorDecides = true
 			return nil

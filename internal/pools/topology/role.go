@@ -1,6 +1,9 @@
 package topology
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // TakeRole makes the caller the coordinator of a fleet. It begins a new fleet if the store has no plan, if the plan
 // there is older than the plan that this proxy knows, or if the plan there is from proxies with other settings for the
@@ -23,6 +26,10 @@ func TakeRole(set CoordinatorSettings, world FleetWorld, fleetName string) *Coor
 		return nil
 	}
 	next := *stored
+	// No server has heard of such a plan, so a mistake in its list can be corrected in the files.
+	if stored.isUnused() && set.Last.Epoch == 0 && !slices.Equal(stored.List(), set.Last.List()) {
+		stored.Servers = nil
+	}
 	if !stored.suits(set.Hashing, set.Refuge) || voters(stored.Servers) == 0 || stored.Epoch < set.Last.Epoch {
 		next = set.newFleet(stored, fleetName)
 	}
@@ -58,14 +65,25 @@ func (set *CoordinatorSettings) newFleet(stored *Plan, fleet string) Plan {
 		l = latest.Layout(set.Hashing)
 	}
 	// Terms and epochs continue to grow, because they show which connections are older.
-	next := Plan{Fleet: fleet, Term: max(stored.Term, last.Term), Epoch: max(stored.Epoch, last.Epoch), Servers: make([]Planned, len(l.Servers))}
-	next.declare(Declaration{Layout: l}, set.Refuge)
+	next := Plan{Fleet: fleet, Term: max(stored.Term, last.Term), Epoch: max(stored.Epoch, last.Epoch), Servers: unusedServers(l)}
+	next.declare(Declaration{Layout: l, ID: latest.ID}, set.Refuge)
+	return next
+}
+
+// unusedServers returns Plan.Servers for a layout whose servers are not in use yet.
+func unusedServers(l Layout) []Planned {
+	servers := make([]Planned, len(l.Servers))
 	for i, s := range l.Servers {
 		if s.Name != "" {
-			next.Servers[i] = Planned{Listed: s, Down: unused}
+			servers[i] = Planned{Listed: s, Down: unused}
 		}
 	}
-	return next
+	return servers
+}
+
+// isUnused reports whether the plan is that of a pool which has never started.
+func (p *Plan) isUnused() bool {
+	return p.ID == "" && p.Change == nil && !slices.ContainsFunc(p.Servers, func(s Planned) bool { return s.RunID != "" })
 }
 
 // confirm is called when the store has confirmed this proxy's role. sent is the time when the request was sent to the

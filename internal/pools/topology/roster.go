@@ -76,6 +76,10 @@ func (r *roster) hasLeftovers() bool {
 	return slices.ContainsFunc(r.servers, func(s server) bool { return s.state == up && s.leftovers })
 }
 
+func (r *roster) needsSweep() bool {
+	return slices.ContainsFunc(r.servers, func(s server) bool { return s.needsSweep() })
+}
+
 // states returns a text that changes whenever a server fails, returns or restarts.
 func (r *roster) states() string {
 	var b strings.Builder

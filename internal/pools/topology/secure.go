@@ -12,17 +12,22 @@ import (
 func (w *sweeper) secureLater(took func(*server) bool) {
 	c := w.c
 	for i := range c.servers {
-		if s := &c.servers[i]; c.isDurable() && c.set.Moves != nil && s.Weight > 0 && !s.vacated && took(s) {
+		if s := &c.servers[i]; c.isDurable() && c.set.Moves != nil && s.hasKeys() && !s.lacks && took(s) {
 			w.unsecured[i] = &Securing{RunID: s.runID}
 		}
 	}
+}
+
+// awaitsReturn reports whether the sweep must wait for a server that is out. It may come back without the keys whose copies are to go.
+func (w *sweeper) awaitsReturn(s *server) bool {
+	return w.c.isDurable() && s.state != up && s.hasKeys() && !s.lacks
 }
 
 // checkUnsecured returns an error if the sweep waits for a server that is out. It is a Refusal if that server waits for an operator.
 func (w *sweeper) checkUnsecured() error {
 	c := w.c
 	for i := range c.servers {
-		if s := &c.servers[i]; w.unsecured[i] != nil && s.state != up {
+		if s := &c.servers[i]; w.awaitsReturn(s) && c.hasLeftovers() {
 			text := fmt.Sprintf("the pool waits for node %q, which %s", s.Name, s.reason)
 			if s.unknownData {
 				return refusal(text)
@@ -39,7 +44,7 @@ func (w *sweeper) secure() bool {
 	note := ""
 	for i := range c.servers {
 		s, securing := &c.servers[i], w.unsecured[i]
-		if securing == nil {
+		if securing == nil && !w.awaitsReturn(s) {
 			continue
 		}
 		waits, err := "its return", error(nil)
@@ -73,8 +78,7 @@ func (w *sweeper) secure() bool {
 
 // secureInherited is secureLater for leftovers of an earlier Controller, which may be from a switch.
 func (w *sweeper) secureInherited() {
-	c := w.c
-	if previous := c.set.Previous; c.hasLeftovers() && c.startup.followed > 0 && (previous == nil || !previous.unmarked) {
+	if w.c.hasLeftovers() {
 		w.secureLater(func(*server) bool { return true })
 	}
 }

@@ -57,6 +57,10 @@ type server struct {
 	killed bool
 	// unknownData is set if the server has data that Ringmain neither uses nor deletes on its own. It is never up then.
 	unknownData bool
+	// judged is the run id of the process that a durable pool has examined last.
+	judged string
+	// foreign is as in Holdings. The server is never up then.
+	foreign bool
 	// adopted is what the operator has decided about this data with "ringmain adopt". It is reset when the server is in use.
 	adopted adoption
 	// emptying is the logged reason of a FLUSHALL that the server has not confirmed yet.
@@ -64,14 +68,32 @@ type server struct {
 	// trouble is the last error that kept the server out of service.
 	trouble string
 
+	// In a durable pool, see proof.go and strays.go:
+	// lacks is set if the server may not have all keys that it had when the latest move began, or has got from this move.
+	lacks bool
+	// strays is the number of its strays at the time searched, and strayHomes has the slots to which they belong. unsearched is set
+	// until the sweep has counted them again.
+	strays     int
+	strayHomes map[int]bool
+	searched   time.Time
+	unsearched bool
+	origin     origin
+	// released is set while the server is out, if its strays on other servers may become visible.
+	released bool
+	// emptiedAt is as in Holdings.
+	emptiedAt int64
+
 	// Around a move:
 
-	// leftovers is set if the server may still have keys that a change of the list has given to other servers.
+	// leftovers is set if the server may still have keys that a change of the list has given to other servers. In a durable pool,
+	// all its misplaced keys are then from that change.
 	leftovers bool
 	// cleaning is the progress of their deletion. It is nil before the deletion begins, and while the server is out.
 	cleaning *cleaning
 	// receives is set while the server gets copies, which the sweep must not delete. It implies leftovers.
 	receives bool
+	// hadKeys is set if the server is leaving, rather than has failed to join.
+	hadKeys bool
 
 	// Around a drain, which either reroutes the keys (drained and out) or moves them (drained and vacated):
 
@@ -91,7 +113,14 @@ const (
 	adoptEmpty
 )
 
-// mustLeave reports whether the server must leave the list, because it has no weight, and no leftovers that can be swept.
+// hasKeys reports whether keys belong to the server.
+func (s *server) hasKeys() bool { return s.Weight > 0 && !s.vacated }
+
+// needsSweep reports whether the server is in use, and has leftovers to delete or strays to count.
+func (s *server) needsSweep() bool { return s.state == up && (s.leftovers || s.unsearched) }
+
+// mustLeave reports whether the server must leave the list, because it has no weight, no leftovers that can be swept, and no strays
+// that can be shown.
 func (s *server) mustLeave() bool {
-	return s.Name != "" && s.Weight == 0 && (s.state != up || !s.leftovers)
+	return s.Name != "" && s.Weight == 0 && (s.state != up || !s.leftovers && !s.mayHaveStrays())
 }

@@ -21,6 +21,7 @@ func (*sole) terms() terms {
 	return terms{maxSeals: 20, sealPause: 250 * time.Millisecond, shortestWait: poll}
 }
 
+func (*sole) hush(bool)                          {}
 func (*sole) resume() bool                       { return false }
 func (*sole) arrange(l Layout) Layout            { return l }
 func (*sole) mayHaveMarker(*server, string) bool { return false }
@@ -39,13 +40,16 @@ func (a *sole) commitSweep()                       { a.c.serve() }
 // admit forgets what the health checks have said about the slot's former server.
 func (a *sole) admit(slot int) { a.c.clearSlot(slot) }
 
-// release deletes the server's marker, so that no later process trusts its data.
+// release replaces the server's marker by a note, or deletes it, so that no later process trusts its data.
 func (a *sole) release(slot int) {
 	c := a.c
 	s := &c.servers[slot]
 	delete(c.known, c.member(slot))
 	// If a move has failed, the servers in the file keep their record, which leads a restarted proxy to the keys.
 	if s.state != up || c.records() && hasAddress(c.file, s.Address) {
+		return
+	}
+	if s.hadKeys && c.retire(slot) {
 		return
 	}
 	if err := c.leave(slot); err != nil {

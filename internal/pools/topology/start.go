@@ -18,7 +18,10 @@ type startup struct {
 	// operatorDecides is set once an operator has accepted a record that may be outdated.
 	operatorDecides bool
 	unmarked        bool // there is no sign that the servers were ever rerouted
-	findsLeftovers  bool // a marker has some, from a switch
+	// found is the pool whose record the servers in the configuration have, or nil.
+	found *identity
+	// obstacle is why the start waits for an operator, or nil. Any goroutine may read it.
+	obstacle atomic.Pointer[obstacle]
 }
 
 // run takes over the servers from the previous Ringmain process. If it returns false, it must be
@@ -35,9 +38,8 @@ func (u *startup) run() bool {
 		}
 		return false
 	}
-	u.findsLeftovers = c.set.Previous == nil && slices.ContainsFunc(seen, func(g *findings) bool {
-		return g != nil && g.marker.Leftovers && g.marker.Layout != nil && g.marker.Phase != copying && g.marker.Placement == c.placement()
-	})
+	c.learnMoves(seen)
+	c.ensureID()
 	last := lastView(seen, c.markersNeeded)
 	u.unmarked = c.set.Moves != nil && c.set.Previous == nil && u.neverRerouted(seen)
 	c.limits, c.known = c.agreement.findLimits(seen), u.knownAtStart(seen, last)
@@ -50,6 +52,7 @@ func (u *startup) run() bool {
 		}
 		s.state, s.since, s.complete, s.unknownData = unserved, now, false, false
 		c.inherit(s)
+		s.hadKeys = s.Weight == 0 && !hasAddress(c.file, s.Address)
 		s.drained = c.set.Previous != nil && c.set.Previous.drained[c.member(i)] && (s.vacated || !c.isDurable())
 		switch {
 		case s.drained && !s.vacated:
@@ -111,27 +114,41 @@ func (u *startup) knownAtStart(seen []*findings, last *marker) map[string]bool {
 }
 
 // examineAll examines all servers. The findings are nil for servers that it could not reach. reached is false if it could
-// not reach any server.
+// not reach any server, or has found an obstacle.
 func (u *startup) examineAll() (seen []*findings, reached bool) {
 	c := u.c
-	seen = make([]*findings, len(c.servers))
-	for i := range c.servers {
-		if c.servers[i].Name == "" {
+	seen = u.peek()
+	if u.found == nil && c.id == "" {
+		if o := u.identify(seen); o != nil {
+			u.setObstacle(o)
+			return nil, false
+		}
+	}
+	for i, peeked := range seen {
+		if peeked == nil {
 			continue
 		}
-		c.servers[i].killed = false
-		err := c.killOthers(i)
-		if err == nil {
-			seen[i], err = c.examine(i)
-		}
+		g, err := u.examineAlone(i, peeked)
 		if err != nil {
 			u.notReached(i, err)
-			continue
 		}
-		c.traceOrigin(i, seen[i])
-		reached = true
+		seen[i] = g
+		reached = reached || g != nil
 	}
 	return seen, reached
+}
+
+// examineAlone examines a server on which no earlier process can execute commands any more, unless it is another pool's.
+func (u *startup) examineAlone(i int, peeked *findings) (*findings, error) {
+	c := u.c
+	s := &c.servers[i]
+	s.killed = false
+	if !c.isForeign(s.Address, peeked) {
+		if err := c.killOthers(i); err != nil {
+			return nil, err
+		}
+	}
+	return c.examineMember(i)
 }
 
 // useAtStart takes over a server and changes its state to up. doubt has the same meaning as in takeOver.

@@ -38,13 +38,16 @@ type cleaning struct {
 	databases []int // the databases that remain to be cleaned
 	cursor    string
 	deleted   int // keys
+	// strays and strayHomes are as in server.
+	strays     int
+	strayHomes map[int]bool
 }
 
-// deleteLeftovers deletes the next part of a server's leftovers. When all leftovers are deleted, the list can change again.
+// deleteLeftovers deletes the next part of a server's leftovers, and counts its strays. When all leftovers are deleted, the list can change again.
 func (w *sweeper) deleteLeftovers(i int) {
 	c := w.c
 	s := &c.servers[i]
-	if !w.secure() {
+	if s.leftovers && !w.secure() {
 		s.retry = c.world.Now().Add(securePause)
 		return
 	}
@@ -58,12 +61,22 @@ func (w *sweeper) deleteLeftovers(i int) {
 		}
 	case done:
 		deleted := s.cleaning.deleted
-		s.leftovers, s.cleaning, s.retry = false, nil, c.world.Now()
+		hadLeftovers := s.leftovers
+		c.noteStrays(i, s.cleaning)
+		s.leftovers = false
+		s.unsearched = false
+		s.cleaning = nil
+		s.retry = c.world.Now()
 		if err := c.writeMarker(i, c.epoch); err != nil {
-			s.leftovers, s.retry = true, c.world.Now().Add(c.set.Interval)
+			s.leftovers = hadLeftovers
+			s.unsearched = !hadLeftovers
+			s.retry = c.world.Now().Add(c.set.Interval)
 			return
 		}
 		c.agreement.commitSweep()
+		if c.isDurable() {
+			c.publishStatus(i)
+		}
 		if deleted > 0 {
 			c.log(i).Info("old copies of keys that have other servers now are deleted", "keys", deleted)
 		}
@@ -76,6 +89,7 @@ func (w *sweeper) deleteLeftovers(i int) {
 func (w *sweeper) cleanStep(i int) (done bool, err error) {
 	c := w.c
 	s := &c.servers[i]
+	defer c.pin(i)()
 	if s.cleaning == nil {
 		if s.cleaning, err = w.beginCleaning(i); err != nil {
 			return false, err
@@ -116,7 +130,7 @@ func (w *sweeper) beginCleaning(i int) (*cleaning, error) {
 		return nil, err
 	}
 	databases, err := c.databases(i)
-	return &cleaning{owner: owner, databases: databases, cursor: "0"}, err
+	return &cleaning{owner: owner, databases: databases, cursor: "0", strayHomes: map[int]bool{}}, err
 }
 
 // cleanSome examines some keys, and deletes those that belong to other servers. work is for spend.
@@ -132,6 +146,12 @@ func (w *sweeper) cleanSome(i int, progress *cleaning) (work float64, err error)
 	}
 	examined := len(keys)
 	keys = slices.DeleteFunc(keys, func(key string) bool { return move.Belongs(key, i, progress.owner) })
+	if c.isDurable() {
+		keys, err = w.sortOut(i, progress, keys)
+		if err != nil {
+			return 0, err
+		}
+	}
 	if len(keys) > 0 {
 		if err := c.eraser(i, database).Keys(erase.Leftover, keys...); err != nil {
 			return 0, err
@@ -163,7 +183,9 @@ func (w *sweeper) report() {
 	if m == nil {
 		return
 	}
-	switch sweeps := c.hasLeftovers() || slices.ContainsFunc(c.servers, func(s server) bool { return s.mustLeave() }); {
+	leaves := func(s server) bool { return s.mustLeave() || s.Weight == 0 && s.needsSweep() }
+	waits := w.checkUnsecured()
+	switch sweeps := c.hasLeftovers() || slices.ContainsFunc(c.servers, leaves); {
 	case sweeps && w.swept == nil:
 		w.swept = newRequest(nil, false)
 		if !m.Board.Status().Active() {
@@ -171,8 +193,9 @@ func (w *sweeper) report() {
 			m.Board.Update(func(s *move.Status) { s.Phase = move.Sweeping })
 			c.lastMove.outcome = move.Done
 		}
-	case sweeps && errors.As(w.checkUnsecured(), new(Refusal)): // a fleet would not begin the operator's request while another one waits
-		w.swept.finish(w.checkUnsecured())
+	case sweeps && waits != nil && (errors.As(waits, new(Refusal)) || c.lastMove.outcome != move.Done):
+		// A fleet would not begin the operator's request while another one waits.
+		w.swept.finish(waits)
 		w.swept = newRequest(nil, false)
 	case !sweeps:
 		clear(w.unsecured)

@@ -61,7 +61,10 @@ func (a *attempt) enterNext(was Layout) (giving []int) {
 		next := a.next.Servers[i]
 		if was.hasKeys(i) && s.state == up {
 			giving = append(giving, i)
-			s.leftovers = s.leftovers || a.copier != nil && a.copier.Gives(i) || a.copier == nil && next.Weight > 0
+			gives := a.copier != nil && a.copier.Gives(i)
+			forgets := a.copier == nil && next.Weight > 0 && !c.isDurable()
+			s.leftovers = s.leftovers || gives || forgets
+			s.hadKeys = true
 		}
 		s.cleaning = nil // with the new list, different keys are leftovers
 		// With the new list, some rerouted keys belong in the refuge of another server. So the refuges that were used
@@ -112,6 +115,11 @@ func (a *attempt) completeSwitch() {
 		if s.receives && !a.copier.Gives(i) {
 			s.leftovers = false // all its keys belong there now
 		}
+		if s.strays > 0 { // they have other homes now, and cannot be told from leftovers
+			s.leftovers = false
+			s.unsearched = true
+			s.strayHomes = nil
+		}
 		if s.state != up && s.recordLost == "" && !c.isDurable() {
 			s.record, s.recordLost = nil, otherList
 		}
@@ -150,6 +158,9 @@ func (a *attempt) handOver(i, replaced int) error {
 	}
 	c.known[c.member(i)] = true             // not earlier: after a failure, its marker must not show it as a former server, which is emptied
 	old.leftovers, old.dirty = false, false // it can be the same process
+	old.strays = 0
+	old.unsearched = false
+	old.hadKeys = false
 	c.log(i).Info("server has a new address, and keeps its data")
 	return nil
 }

@@ -50,6 +50,12 @@ type Settings struct {
 	Slots int
 	// Moves is nil if keys never move with their servers. Otherwise, World must implement Lists.
 	Moves *Moves
+	// Seed is a random text that differs in each process. Ids and the names of moves are made from it. If it is "", the pool
+	// neither has an id, nor looks for other pools.
+	Seed string
+	// Pin makes the later calls to a server fail unless they reach the process with a run id, or any process again if that is "". It may
+	// be nil.
+	Pin func(server int, runID string)
 	// Await lets a request wait until done is closed, and returns false if ctx ends first. It may be nil.
 	Await func(ctx context.Context, done <-chan struct{}) bool
 	// StatusChanged is called on Run's goroutine whenever the status of a server changes.
@@ -69,6 +75,7 @@ type Status struct {
 	Since           time.Time
 	// Reason explains the status with a clause such as "is unreachable".
 	Reason string
+	Holdings
 }
 
 // Vacated returns the status that operators see if other servers have all keys of the server.
@@ -143,6 +150,7 @@ type Use struct {
 	Drained, Leftovers, Recorded bool
 	// AwaitsOperator is set if the server stays out until Adopt. Plans do not have it.
 	AwaitsOperator bool
+	Holdings
 }
 
 // Missed says which changes a server has missed while it was out. Keys has the names of the server's keys that clients

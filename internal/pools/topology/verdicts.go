@@ -43,6 +43,11 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt string) situation {
 	at.refugeKeys = g.refuge
 	at.sameProcess = g.runID == s.runID
 	at.recordLost = s.recordLost
+	at.keys = g.keys
+	if g.foreign {
+		at.otherPool = describeForeign(g.record)
+		at.adoptable = c.mayAdoptForeign(g)
+	}
 	if !c.isDurable() {
 		at.doubt = doubt
 		at.known = c.known[c.member(i)]
@@ -50,7 +55,8 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt string) situation {
 		return at
 	}
 	self := g.marker.self()
-	at.lostCopies = c.hasLostCopies(i, g)
+	at.sameProcess = at.sameProcess && (!g.marked || g.hasValidMarker()) // a process can load a dump, too
+	at.exposes = c.standingOf(i, g).exposes
 	at.otherRecord = g.marked && c.contradicts(&g.marker)
 	at.onlyRecorded = c.set.Previous == nil && !hasAddress(c.set.Servers, s.Address) && !hasAddress(c.file, s.Address)
 	at.markerName = self.Name
@@ -59,7 +65,7 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt string) situation {
 	at.onlyCopies = g.marker.hasOnlyCopies()
 	at.validMarker = g.hasValidMarker()
 	at.vouched = s.vouched == g.runID
-	at.unswept = g.marker.Leftovers || g.marker.Placement != c.placement()
+	at.unswept = g.marker.Placement != c.placement()
 	return at
 }
 
@@ -107,18 +113,23 @@ func (v verdict) emptied() string {
 func (c *Controller) takeOver(i int, g *findings, doubt string) (emptied string, err error) {
 	at := c.arrivalOf(i, g, doubt)
 	if c.isDurable() {
-		return c.takeOverDurable(i, g, at)
+		emptied, err = c.takeOverDurable(i, g, at)
+	} else {
+		emptied, err = c.takeOverCache(i, g, at)
 	}
-	return c.takeOverCache(i, g, at)
+	c.servers[i].foreign = g.foreign && err != nil
+	if err != nil {
+		return "", err
+	}
+	return emptied, c.clearTraces(i, g)
 }
 
 // takeOverLate is takeOver after the start.
 func (c *Controller) takeOverLate(i int) (emptied string, err error) {
-	g, err := c.examine(i)
+	g, err := c.examineMember(i)
 	if err != nil {
 		return "", err
 	}
-	c.traceOrigin(i, g)
 	doubt := ""
 	if !c.isDurable() {
 		doubt = c.doubtLate(i, g)
@@ -127,13 +138,22 @@ func (c *Controller) takeOverLate(i int) (emptied string, err error) {
 }
 
 func (c *Controller) takeOverDurable(i int, g *findings, at situation) (emptied string, err error) {
+	s := &c.servers[i]
+	s.judged = g.runID
 	v, err := c.obey(i, at)
 	if err != nil {
 		return "", err
 	}
-	c.servers[i].unknownData = false
-	if c.sweeper.unsecured[i] != nil && c.sweeper.unsecured[i].RunID != g.runID {
-		c.sweeper.unsecured[i] = &Securing{RunID: g.runID}
+	s.unknownData = false
+	c.noteLoss(i, g)
+	if v.emptied() != "" {
+		g = &findings{runID: g.runID}
+	}
+	// A server that has evicted its marker keeps what it had.
+	unknown := at.sameProcess && (s.leftovers || s.mayHaveStrays())
+	c.takeStanding(i, g, v.do == useAndSearch || unknown)
+	if s.leftovers && c.started {
+		c.sweeper.secureLater(func(other *server) bool { return other != s })
 	}
 	return v.emptied(), nil
 }

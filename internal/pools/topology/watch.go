@@ -7,6 +7,8 @@ func (c *Controller) watch() {
 	for i := range c.servers {
 		if c.servers[i].state == up {
 			c.inspect(i)
+		} else if c.servers[i].unknownData && c.isDurable() {
+			c.reconsider(i)
 		}
 	}
 	c.recorder.watch()

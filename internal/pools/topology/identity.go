@@ -1,0 +1,301 @@
+package topology
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Names do not tell pools apart, because most are called main. So each pool has a random id in its markers and plans. Those of 0.3.0 have
+// none, and are told apart by their servers.
+
+// identity is what a marker, a plan or a Controller says about its pool.
+type identity struct {
+	id        string   // "" if it is not known
+	addresses []string // of the servers with a weight, sorted
+}
+
+func identityOf(id string, list []Listed) identity {
+	found := identity{id: id}
+	for _, s := range withKeys(list) {
+		found.addresses = append(found.addresses, s.Address)
+	}
+	slices.Sort(found.addresses)
+	return found
+}
+
+func (m *marker) identity() identity {
+	if m.Layout != nil {
+		return identityOf(m.id, m.Layout.Servers)
+	}
+	var list []Listed
+	for _, member := range m.Servers {
+		list = append(list, Listed{Address: member[strings.LastIndex(member, " ")+1:], Weight: 1})
+	}
+	return identityOf(m.id, list)
+}
+
+// differs reports whether two identities are those of different pools. A common server at the address except proves nothing.
+//
+// The same servers are the same pool, because 0.3.0 drops the id when it takes over. A cache also gets a new id if it starts while its
+// markers cannot be read, so ids only separate pools if these are durable.
+func (a identity) differs(b identity, durable bool, except string) bool {
+	bothNamed := a.id != "" && b.id != ""
+	switch {
+	case bothNamed && a.id == b.id, slices.Equal(a.addresses, b.addresses):
+		return false
+	case bothNamed && durable:
+		return true
+	}
+	others := slices.DeleteFunc(slices.Clone(a.addresses), func(address string) bool { return address == except })
+	return len(others) > 0 && !slices.ContainsFunc(others, b.has)
+}
+
+func (a identity) has(address string) bool { return slices.Contains(a.addresses, address) }
+
+// isPartOf reports whether b has all servers of a.
+func (a identity) isPartOf(b identity) bool {
+	return !slices.ContainsFunc(a.addresses, func(address string) bool { return !b.has(address) })
+}
+
+// String names the first servers, for operators.
+func (a identity) String() string {
+	const shown = 3
+	text := strings.Join(a.addresses[:min(shown, len(a.addresses))], ", ")
+	if more := len(a.addresses) - shown; more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}
+
+// identity returns that of the Controller's pool.
+func (c *Controller) identity() identity {
+	if found := c.startup.found; found != nil && !c.started {
+		return *found
+	}
+	return identityOf(c.id, c.list())
+}
+
+// ensureID gives the pool an id if it has none.
+func (c *Controller) ensureID() {
+	if c.id == "" && c.set.Seed != "" {
+		c.id = c.newName()
+	}
+}
+
+// isLive reports whether the record on a server was written to the process whose writes it has.
+func (g *findings) isLive() bool { return g.record != nil && g.record.RunID == g.origin }
+
+// isOriginal reports whether the record was written to the server at this address, rather than copied there with a dump.
+func (g *findings) isOriginal(address string) bool {
+	switch {
+	case g.record == nil:
+		return false
+	case g.record.Layout != nil:
+		return g.isLive() || g.record.self().Address == address
+	}
+	return g.isLive() || g.record.identity().has(address)
+}
+
+// isIdle reports whether the marker's server has left its pool, or never got keys.
+func (m *marker) isIdle() bool {
+	return m.retired || m.Layout != nil && m.self().Weight == 0 && m.Phase == settled && !m.Leftovers && !m.strays
+}
+
+// isForeign reports whether the server at an address belongs to another pool.
+func (c *Controller) isForeign(address string, g *findings) bool {
+	if c.set.Seed == "" || !g.isOriginal(address) || g.record.isIdle() {
+		return false
+	}
+	except := ""
+	if c.started && g.isLive() { // the other pool has taken the server since
+		except = address
+	}
+	return g.record.identity().differs(c.identity(), c.isDurable(), except)
+}
+
+// setForeign makes the findings about another pool's server say so, and nothing about this pool.
+func (c *Controller) setForeign(address string, g *findings) {
+	if c.isForeign(address, g) {
+		g.foreign = true
+		g.marked = false
+		g.marker = marker{}
+	}
+}
+
+// mayAdoptForeign reports whether an operator may take a server from another pool. That is not so if nothing would show a
+// mistake in the address, because that pool has the same name and kind. But it may be a dump from before this pool began anew.
+func (c *Controller) mayAdoptForeign(g *findings) bool {
+	m := g.record
+	return m.Pool != c.set.Pool || g.recordIn != c.set.Refuge || !g.isLive() && m.identity().isPartOf(c.identity())
+}
+
+// describeForeign returns a clause about a server with the record of another pool.
+func describeForeign(m *marker) string {
+	return fmt.Sprintf("belongs to another pool, which is called %.64q and has the servers %v", m.Pool, m.identity())
+}
+
+// newestMarker returns the marker of this pool with the highest epoch, or nil. Of those, a settled one is the latest.
+func (c *Controller) newestMarker(seen []*findings) (newest *marker) {
+	known := c.id != "" || c.startup.found != nil
+	for _, g := range seen {
+		if g == nil || !g.marked || g.marker.Layout == nil {
+			continue
+		}
+		m := &g.marker
+		if known && m.identity().differs(c.identity(), c.isDurable(), "") {
+			continue
+		}
+		if newest == nil || m.Epoch > newest.Epoch || m.Epoch == newest.Epoch && m.Phase == settled {
+			newest = m
+		}
+	}
+	return newest
+}
+
+// obstacle is why a start waits for an operator, and changes nothing.
+type obstacle struct {
+	text string
+	// adoptable is set if ringmain adopt removes it.
+	adoptable bool
+}
+
+// identify finds out which pool the servers in the configuration belong to. peeked is the result of peek. If all markers are from dumps
+// at new addresses, the pool is a new one, so that a copy never leads to the servers of the original.
+func (u *startup) identify(peeked []*findings) *obstacle {
+	c := u.c
+	var active, idle []int
+	for i, g := range peeked {
+		switch {
+		case g == nil || !g.marked || !g.isOriginal(c.servers[i].Address):
+		case g.marker.isIdle():
+			idle = append(idle, i)
+		default:
+			active = append(active, i)
+		}
+	}
+	if len(active) == 0 {
+		active = idle
+	}
+	if len(active) == 0 {
+		return nil
+	}
+	newest := slices.MaxFunc(active, func(a, b int) int { return cmp.Compare(peeked[a].marker.Epoch, peeked[b].marker.Epoch) })
+	found := peeked[newest].marker.identity()
+	for _, i := range active {
+		other := peeked[i].marker.identity()
+		if other.differs(found, c.isDurable(), "") {
+			return mixedPools(c.servers[i].Listed, other, c.servers[newest].Listed, found)
+		}
+		found.id = cmp.Or(found.id, other.id)
+	}
+	u.found = &found
+	if l, _ := u.findRecord(peeked); l != nil && c.records() && leadsAway(l.Servers, c.list()) {
+		u.found = nil
+		return strangeRecord(c.servers[newest].Listed, l.Servers)
+	}
+	c.id = found.id
+	return nil
+}
+
+// leadsAway reports whether a record has servers that a file does not list, although the two have no node in common.
+func leadsAway(record, file []Listed) bool {
+	shared := slices.ContainsFunc(record, func(s Listed) bool {
+		return s.Name != "" && slices.ContainsFunc(file, func(own Listed) bool { return memberOf(own) == memberOf(s) })
+	})
+	return !shared && slices.ContainsFunc(withKeys(record), func(s Listed) bool { return !hasAddress(file, s.Address) })
+}
+
+func mixedPools(a Listed, aHas identity, b Listed, bHas identity) *obstacle {
+	return &obstacle{text: fmt.Sprintf("its nodes are from different pools: node %q at %s is from one with the servers %v, and node %q at %s "+
+		"from one with %v. Correct the addresses, then restart Ringmain", a.Name, a.Address, aHas, b.Name, b.Address, bHas)}
+}
+
+func strangeRecord(s Listed, record []Listed) *obstacle {
+	name := ""
+	if k := slices.IndexFunc(record, func(other Listed) bool { return other.Address == s.Address }); k >= 0 {
+		name = record[k].Name
+	}
+	return &obstacle{text: fmt.Sprintf("node %q at %s is called %q in a pool with the servers %v, which may be somebody else's. Correct the "+
+		"address, or if that pool is yours, give this node its name there. Then restart Ringmain", s.Name, s.Address, name, identityOf("", record))}
+}
+
+// findRetired returns an obstacle if the configuration is from before all its servers were retired. The pool would begin empty, while
+// its keys are elsewhere.
+func (u *startup) findRetired(seen []*findings) *obstacle {
+	c := u.c
+	if c.set.Previous != nil || u.operatorDecides || !u.allAnswer(seen) {
+		return nil
+	}
+	var note *marker
+	for _, g := range seen {
+		switch {
+		case g == nil:
+		case g.marked || g.data:
+			return nil
+		case g.retired && g.record.Pool == c.set.Pool && (note == nil || g.record.Epoch > note.Epoch):
+			note = g.record
+		}
+	}
+	if note == nil {
+		return nil
+	}
+	return &obstacle{adoptable: true, text: fmt.Sprintf("its nodes have been retired, and their keys have moved to %v. List the present "+
+		"servers, then restart Ringmain. Or begin a new, empty pool with: ringmain adopt %s", note.identity(), c.set.Pool)}
+}
+
+// setObstacle publishes why the start waits. o is nil if nothing is in its way.
+func (u *startup) setObstacle(o *obstacle) {
+	c := u.c
+	before := u.obstacle.Swap(o)
+	c.agreement.hush(o != nil)
+	if o == nil {
+		return
+	}
+	if before == nil || *before != *o {
+		c.set.Log.Error("the pool waits, because "+o.text, "pool", c.set.Pool)
+	}
+	for i := range c.servers {
+		c.servers[i].reason = "is not in use, because the pool waits: " + o.text
+	}
+}
+
+// Obstacle says why the pool does not start without an operator, or returns "".
+func (c *Controller) Obstacle() string {
+	if o := c.startup.obstacle.Load(); o != nil {
+		return "the pool waits, because " + o.text
+	}
+	return ""
+}
+
+// retire leaves a note on a server that leaves the pool without keys, and reports whether it has done so. A start then knows that
+// its file is outdated. In all other respects, the server counts as empty.
+func (c *Controller) retire(slot int) bool {
+	s := &c.servers[slot]
+	if c.set.Moves == nil || s.state != up {
+		return false
+	}
+	g, err := c.examine(slot)
+	if err != nil || g.data || g.runID != s.runID {
+		return false
+	}
+	note := c.markersOf(c.epoch)
+	note.common.retired = true
+	return c.writeMarkers(note, []int{slot})[0] == nil
+}
+
+// clearTraces deletes what other proxies have left on a server that comes into use: a note in another database, and the notice of a
+// fleet, whose plan a sole proxy does not keep current.
+func (c *Controller) clearTraces(i int, g *findings) error {
+	if g.retired && g.recordIn != c.set.Refuge {
+		eraser := c.eraser(i, g.recordIn)
+		if err := cmp.Or(eraser.Own(NoticeKey), eraser.Own(MarkerKey)); err != nil {
+			return err
+		}
+	}
+	if g.notice && !c.agreement.terms().notices {
+		return c.eraser(i, c.set.Refuge).Own(NoticeKey)
+	}
+	return nil
+}

@@ -1,0 +1,81 @@
+package topology
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// The store of a durable fleet can be outdated: a sole proxy may have served meanwhile. And only the markers have the proof of a move.
+// So a new coordinator reads them before it continues the plan.
+
+// readRecords examines the servers of the plan. If they have a newer record than the plan, it replaces the plan by one in which no
+// server is in use, and returns false.
+func (a *fleet) readRecords() (seen []*findings, current bool) {
+	c := a.c
+	seen = c.startup.peek()
+	kept := false // a server has a marker that this fleet has written to its present process
+	for i, g := range seen {
+		if g != nil {
+			c.setForeign(c.servers[i].Address, g)
+			kept = kept || g.hasValidMarker() && isCoordinator(g.marker.Incarnation)
+		}
+	}
+	all := slices.Clone(seen)
+	for _, s := range a.set.File {
+		if !kept && !hasAddress(c.list(), s.Address) {
+			if g, err := c.examineAt(s, nil); err == nil && g.isOriginal(s.Address) {
+				all = append(all, g)
+			}
+		}
+	}
+	newest := c.newestMarker(all)
+	if newest == nil {
+		return seen, true
+	}
+	c.id = cmp.Or(c.id, newest.id)
+	c.epoch = max(c.epoch, newest.Epoch+1)
+	if !a.supersedes(newest) || !c.startup.follow(*newest.Layout) {
+		return seen, true
+	}
+	c.set.Log.Warn("the servers have a newer record than the plan in the store, so the fleet follows the record", "pool", c.set.Pool)
+	a.set.Restart(c.layout())
+	return nil, false
+}
+
+// supersedes reports whether a marker has another layout than the plan, and is newer.
+func (a *fleet) supersedes(m *marker) bool {
+	c := a.c
+	if m.Placement == c.placement() && slices.Equal(m.Layout.WithKeys(), c.layout().WithKeys()) {
+		return false
+	}
+	if m.Phase == switching && isCoordinator(m.Incarnation) { // a fleet only switches with its plan
+		return false
+	}
+	// A process that is in use by the plan has got the markers of all its layouts.
+	inUse := slices.ContainsFunc(a.set.Resume, func(p Planned) bool { return p.RunID == m.RunID && p.Down == "" && p.Weight > 0 })
+	recorded := a.set.Resumed.Epoch
+	return inUse || recorded > 0 && m.Epoch > recorded
+}
+
+func isCoordinator(incarnation string) bool { return strings.HasPrefix(incarnation, controlPrefix) }
+
+// resumeProof takes the state of the latest move from the markers. A server that cannot tell goes out, and is judged when it returns.
+func (a *fleet) resumeProof(seen []*findings) {
+	c := a.c
+	c.learnMoves(seen)
+	for _, i := range c.inUse() {
+		s := &c.servers[i]
+		g := seen[i]
+		if g == nil || g.runID != s.runID || g.foreign || g.marked && !g.hasValidMarker() {
+			s.state = unserved
+			s.reason = "has not confirmed its marker"
+			s.foreign = g != nil && g.foreign
+			continue
+		}
+		strays := s.strays
+		g.data = true // peek does not find out
+		c.takeStanding(i, g, s.leftovers || s.mayHaveStrays())
+		s.strays = strays // until they are counted again
+	}
+}

@@ -1,0 +1,156 @@
+package topology
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"ringmain/internal/config"
+)
+
+// A *stray* is a misplaced key in a durable pool that is no proven leftover. It may be the only copy, so the pool keeps it and hides it.
+// The sweep counts strays, and no key moves until an operator has dealt with them.
+
+// Holdings is what operators and other proxies must know about the data on a server.
+type Holdings struct {
+	// Strays is the number of its strays. Unsearched is set until they are counted again.
+	Strays     int  `json:"strays,omitempty"`
+	Unsearched bool `json:"unsearched,omitempty"`
+	// EmptiedAt is the Unix time at which it has come back without its keys, or 0.
+	EmptiedAt int64 `json:"emptied_at,omitempty"`
+	// Foreign is set if it belongs to another pool, so that nothing may be written there.
+	Foreign bool `json:"foreign,omitempty"`
+}
+
+// MayHaveStrays reports whether commands on all keys must expect some.
+func (h Holdings) MayHaveStrays() bool { return h.Strays > 0 || h.Unsearched }
+
+func (s *server) holdings() Holdings {
+	return Holdings{Strays: s.strays, Unsearched: s.unsearched, EmptiedAt: s.emptiedAt, Foreign: s.foreign}
+}
+
+func (s *server) mayHaveStrays() bool { return s.holdings().MayHaveStrays() }
+
+// origin is the record that a server has come with. Of two strays with one name, that of the higher epoch is newer.
+type origin struct {
+	epoch uint64
+	// layout is nil unless some keys were misplaced by that record already. Those are older than any other copy with this epoch.
+	// self is the index of the server in it.
+	layout *Layout
+	self   int
+}
+
+// originOf returns the origin of the keys on a server that has just been examined.
+func originOf(g *findings) origin {
+	m := g.record
+	switch {
+	case m == nil:
+		return origin{}
+	case m.strays: // the marker is newer than the strays
+		return origin{epoch: m.origin, layout: m.Layout, self: m.Self}
+	case m.Leftovers:
+		return origin{epoch: m.Epoch, layout: m.Layout, self: m.Self}
+	}
+	return origin{epoch: m.Epoch}
+}
+
+// recountAfter is the time after which strays are counted again, because they expire.
+const recountAfter = 5 * time.Minute
+
+// noteStrays takes the result of a server's sweep.
+func (c *Controller) noteStrays(i int, found *cleaning) {
+	s := &c.servers[i]
+	if found.strays > s.strays {
+		c.log(i).Warn("server has strays: keys that belong to other servers, and may be the only copies. They are kept and hidden. "+
+			c.strayAdvice(), "keys", found.strays)
+	}
+	s.strays = found.strays
+	s.strayHomes = found.strayHomes
+	s.searched = c.world.Now()
+}
+
+// strayAdvice says what operators can do about strays.
+func (c *Controller) strayAdvice() string {
+	return fmt.Sprintf("Bring them to their servers with ringmain rehome %s, or delete them with ringmain clean %[1]s --leftovers", c.set.Pool)
+}
+
+// recountStrays makes the sweep count the strays of a server again if that is due.
+func (c *Controller) recountStrays(i int) {
+	s := &c.servers[i]
+	if s.strays > 0 && !s.unsearched && c.move == nil && c.world.Now().Sub(s.searched) > recountAfter {
+		s.unsearched = true
+	}
+}
+
+// releaseStrays notes that an operator wants the strays of a server that is out to go home. They may then become visible in the change
+// that gives this server up.
+func (c *Controller) releaseStrays(home int) { c.servers[home].released = true }
+
+// checkStrays returns a Refusal if the change to a layout would show strays to clients, or mix them with its leftovers.
+func (c *Controller) checkStrays(next Layout) error {
+	for _, i := range c.inUse() {
+		s := &c.servers[i]
+		if !s.hasKeys() && !next.hasKeys(i) {
+			continue
+		}
+		homes := slices.Sorted(maps.Keys(s.strayHomes))
+		homes = slices.DeleteFunc(homes, func(home int) bool { return c.servers[home].state != up && c.servers[home].released })
+		if len(homes) == 0 {
+			continue
+		}
+		text := fmt.Sprintf("no key moves while node %q has %s, which clients could then see with old values. %s",
+			s.Name, config.Count(s.strays, "stray"), c.strayAdvice())
+		if home := &c.servers[homes[0]]; home.state != up {
+			text += ". Then repeat " + c.agreement.abandonCommand(home.Name, next)
+		}
+		return refusal(text)
+	}
+	return nil
+}
+
+// ErrStrays is in the error of Freeze if the pool has strays.
+var ErrStrays = errors.New("strays")
+
+// checkNoStrays returns an error if the pool must stay durable, because any other kind would show or delete its strays.
+func (c *Controller) checkNoStrays() error {
+	for _, i := range c.inUse() {
+		switch s := &c.servers[i]; {
+		case s.strays > 0:
+			return fmt.Errorf("node %q has %w (%d). %s", s.Name, ErrStrays, s.strays, c.strayAdvice())
+		case s.unsearched || s.leftovers && c.isDurable():
+			return fmt.Errorf("node %q is being searched for %w: try again later", s.Name, ErrStrays)
+		}
+	}
+	return nil
+}
+
+// noteLoss warns if a server of a durable pool comes back without the keys that it had.
+func (c *Controller) noteLoss(i int, g *findings) {
+	s := &c.servers[i]
+	hadKeys := s.hasKeys() && s.runID != g.runID && (s.runID != "" || c.known[c.member(i)])
+	switch {
+	case g.data && g.runID != s.runID:
+		s.emptiedAt = 0
+	case hadKeys && !g.data && !g.marked && s.adopted == notAdopted && c.set.Moves != nil:
+		s.emptiedAt = c.set.Moves.Now().Unix()
+		c.log(i).Warn("server has come back empty, so its keys are lost: restore a backup, and let it save its data (appendonly yes)")
+	}
+}
+
+// examineAt examines a server that is not in the list. It changes nothing there. If f is not nil, it is then called with the slot through
+// which calls reach this server.
+func (c *Controller) examineAt(s Listed, f func(slot int, g *findings) error) (*findings, error) {
+	slot := freeSlot(c.list(), c.set.Slots)
+	if slot < 0 {
+		return nil, refusal("the list has no room for another server")
+	}
+	c.lists.Connect(slot, s)
+	defer c.lists.Connect(slot, Listed{})
+	g, err := c.examine(slot)
+	if err == nil && f != nil {
+		err = f(slot, g)
+	}
+	return g, err
+}
