@@ -22,6 +22,7 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d := &poolFindings{PoolState: p}
 	d.checkStates()
 	d.checkMemory(before, r)
+	d.checkData(r.at)
 	d.checkFleet()
 	d.checkMove(r)
 	if c := p.Cluster; c != nil && c.HashSlots < router.HashSlots {
@@ -126,6 +127,8 @@ func (d *poolFindings) checkFleet() {
 	case d.View != nil && d.View.PermitSeconds <= 0:
 		d.add(levelCritical, "not_served", "This proxy does not serve pool "+d.Name+".",
 			sentence(cmp.Or(d.Trouble, "check that it reaches the servers, and that a member of its fleet reaches the `topology.store`")))
+	case strings.HasPrefix(d.Trouble, "the pool waits"):
+		d.add(levelCritical, "waits", "Pool "+d.Name+" waits for you.", sentence(d.Trouble))
 	case d.Trouble != "":
 		d.add(levelWarning, "trouble", "Pool "+d.Name+" does not reroute.", sentence(d.Trouble))
 	}

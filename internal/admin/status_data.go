@@ -1,0 +1,33 @@
+package admin
+
+import (
+	"fmt"
+	"time"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/config"
+)
+
+// emptiedSpan is how long the loss of a server's keys stays a finding.
+const emptiedSpan = 24 * time.Hour
+
+// checkData reports the servers of a durable pool that have lost their keys, or have strays. now is the time of the reading.
+func (d *poolFindings) checkData(now time.Time) {
+	restore := func(s api.ServerState) string {
+		return fmt.Sprintf("Server %s came back empty at %s UTC. Restore a backup, and let it save its data (`appendonly yes`).",
+			s.Node, s.EmptiedAt.UTC().Format(time.DateTime))
+	}
+	d.addFor(levelWarning, "emptied", "back without {its|their} data: {its|their} earlier keys are lost.", restore, func(s api.ServerState) bool {
+		return !s.EmptiedAt.IsZero() && now.Sub(s.EmptiedAt) < emptiedSpan
+	})
+
+	strays := 0
+	for _, s := range d.Servers {
+		strays += s.Strays
+	}
+	rehome := func(api.ServerState) string {
+		return fmt.Sprintf("They may be the only copies. `ringmain rehome %s` brings them to their servers. No key moves until then.", d.Name)
+	}
+	text := "holding " + config.Count(strays, "stray") + ": keys of other servers, which clients cannot see."
+	d.addFor(levelWarning, "strays", text, rehome, func(s api.ServerState) bool { return s.Strays > 0 })
+}
