@@ -217,11 +217,11 @@ func (r *moveRun) usesAServer() bool {
 	return false
 }
 
-// listsRecord reports whether a server in the file has a marker. Otherwise, a restarted sole proxy takes the pool for a new one.
+// listsRecord reports whether a server in the file has a marker. Otherwise, a restarted sole proxy takes the pool for a new one, or waits.
 func (r *moveRun) listsRecord() bool {
 	return slices.ContainsFunc(r.listed, func(s *server) bool {
-		_, has := s.Get(r.processes[0].file.Pools["main"].Refuge(), topology.MarkerKey)
-		return has
+		text, has := s.Get(r.processes[0].file.Pools["main"].Refuge(), topology.MarkerKey)
+		return has && !topology.IsNote(text)
 	})
 }
 

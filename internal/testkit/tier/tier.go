@@ -10,6 +10,7 @@ package tier
 import (
 	"os"
 	"runtime"
+	"strconv"
 	"testing"
 )
 
@@ -44,8 +45,12 @@ func Linux(t testing.TB) {
 
 // Seeds returns the number of seeds for a simulation: usual in `make test-all`, and many in `make torture`. `make test` runs
 // only a part of them. So does the race detector, because it makes a simulation many times slower.
+// RINGMAIN_SEEDS sets another number.
 func Seeds(usual, many int) int {
+	chosen, _ := strconv.Atoi(os.Getenv("RINGMAIN_SEEDS"))
 	switch {
+	case chosen > 0:
+		return chosen
 	case IsTorture() && withRace:
 		return max(1, many/10)
 	case IsTorture():
