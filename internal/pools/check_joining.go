@@ -74,6 +74,7 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 		IsMember:   twin != "",
 		IsReplica:  process.Replica,
 		HasData:    len(databases) > 0 && !cleaned,
+		ForDurable: !cfg.Reroutes(),
 	}
 	switch admission := candidate.WithMarker(marker, pool).Admission(); {
 	case admission == topology.Admitted:

@@ -14,6 +14,7 @@ type Candidate struct {
 	IsMember   bool // it is a server of the pool at another address
 	IsReplica  bool
 	HasData    bool
+	ForDurable bool // the pool is durable
 
 	marked       bool // it has a marker of the pool
 	onlyCopies   bool // see marker.hasOnlyCopies
@@ -27,6 +28,7 @@ func (s Candidate) WithMarker(text, pool string) Candidate {
 	m, ok := readMarker(text, pool)
 	s.marked = ok && !m.retired
 	s.onlyCopies = s.marked && m.hasOnlyCopies()
+	s.missedSwitch = s.marked && s.ForDurable && m.Phase == switching
 	return s
 }
 
@@ -80,9 +82,8 @@ func (a *attempt) candidate(g *findings, new Listed) Candidate {
 		return s
 	}
 	// The marker of a switch that names a server of this pool is out of date, because its own server is not in the list.
-	s.missedSwitch = g.marker.Phase == switching && slices.ContainsFunc(g.marker.Layout.Servers, func(other Listed) bool {
-		return other.Address != new.Address && hasAddress(c.list(), other.Address)
-	})
+	isMember := func(other Listed) bool { return other.Address != new.Address && hasAddress(c.list(), other.Address) }
+	s.missedSwitch = g.marker.Phase == switching && (c.isDurable() || slices.ContainsFunc(g.marker.Layout.Servers, isMember))
 	return s
 }
 
