@@ -105,6 +105,7 @@ func (s *Server) followAddress(reason string) {
 func (c *Conn) followAddress(reason string) {
 	switch c.state {
 	case handshaking, ready:
+		c.resetBackoff()     // this is no failure, even if the address stays the same
 		c.abort(reason, nil) // the method Closed will reconnect
 		return
 	case dialling:

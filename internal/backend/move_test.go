@@ -366,6 +366,16 @@ func TestReplaceWithChangesNameAndMetrics(t *testing.T) {
 	}
 }
 
+func TestRenamedServerIsDialledAtOnceEvenIfItsConnectionWasNew(t *testing.T) {
+	l := newTestLoop(t)
+	l.server.Conn(2, 0)
+	old := l.ready(7, "r1")
+	l.expectDials("127.0.0.1:7002")
+	l.server.ReplaceWith("x", l.server.Address())
+	old.deliverAbort()
+	l.expectDials("127.0.0.1:7002")
+}
+
 func TestCopyPendingKillsForOwnAddress(t *testing.T) {
 	l := newTestLoop(t)
 	former := NewServer(l, l.server.opt)
