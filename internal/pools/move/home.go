@@ -16,15 +16,24 @@ type Source struct {
 	Outside bool
 	// Refuges are databases whose keys stay.
 	Refuges []int
-	// Doubtful reports whether a key may be a leftover. Such keys come after all others. It is nil if there are none.
-	Doubtful func(key []byte) bool
 }
+
+// Pass is a part of the strays of a source. Of two strays with one name, that of the earlier Pass goes home.
+type Pass struct {
+	// Source is an index in the sources.
+	Source int
+	// Has reports whether a key is in this part. It is nil if all are.
+	Has func(key []byte) bool
+}
+
+func (p *Pass) has(key string) bool { return p.Has == nil || p.Has([]byte(key)) }
 
 // Homing copies strays to their servers while clients use these, in rounds. It never overwrites a key, and deletes none: its owner
 // does that between the rounds. The owner calls BeginRound, Round until it has a result, and so on, all on one goroutine.
 type Homing struct {
 	c       *Copier
 	sources []Source
+	passes  []Pass
 	preview bool
 
 	// Only the goroutine of a round uses the next fields while it runs.
@@ -38,10 +47,10 @@ type Homing struct {
 	ended chan struct{} // closed when the round is complete
 }
 
-// turn is the scan of a database of a source, either for its doubtful keys or for the others.
+// turn is the scan of a database for a Pass.
 type turn struct {
-	source   int // the index in Homing.sources
-	doubtful bool
+	pass     int // the index in Homing.passes
+	source   int // that of the Pass
 	database int
 	cursor   string
 }
@@ -71,11 +80,11 @@ const (
 	maxTries = 3
 )
 
-// Homing returns the means to bring the strays of sources home, the earlier sources first. It takes the place of Start. In the job,
+// Homing returns the means to bring the strays of sources home, in the order of passes. It takes the place of Start. In the job,
 // which must be Lossless, To finds the home of a key, and a home is Out unless it Takes. If preview is set, nothing is written.
-func (c *Copier) Homing(sources []Source, preview bool) *Homing {
+func (c *Copier) Homing(sources []Source, passes []Pass, preview bool) *Homing {
 	c.spares = true
-	h := &Homing{c: c, sources: sources, preview: preview, gained: make([]int64, len(c.job.Servers))}
+	h := &Homing{c: c, sources: sources, passes: passes, preview: preview, gained: make([]int64, len(c.job.Servers))}
 	for _, s := range sources {
 		h.report.Sources = append(h.report.Sources, StraySource{Node: c.job.Servers[s.Server].Name, Outside: s.Outside})
 	}
@@ -135,17 +144,13 @@ func (h *Homing) begin() {
 	c := h.c
 	h.turns = []turn{}
 	total := int64(0)
-	for _, doubtful := range []bool{false, true} {
-		for k, s := range h.sources {
-			if doubtful && s.Doubtful == nil {
-				continue
-			}
-			databases, keys := Databases(c.parties[s.Server].info("keyspace"), 0)
-			for n, database := range databases {
-				if !slices.Contains(s.Refuges, database) {
-					h.turns = append(h.turns, turn{source: k, doubtful: doubtful, database: database, cursor: "0"})
-					total += keys[n]
-				}
+	for k, pass := range h.passes {
+		s := &h.sources[pass.Source]
+		databases, keys := Databases(c.parties[s.Server].info("keyspace"), 0)
+		for n, database := range databases {
+			if !slices.Contains(s.Refuges, database) {
+				h.turns = append(h.turns, turn{pass: k, source: pass.Source, database: database, cursor: "0"})
+				total += keys[n]
 			}
 		}
 	}
@@ -183,8 +188,7 @@ func (h *Homing) addFunctions() {
 // scanSome brings the next strays of a turn home.
 func (h *Homing) scanSome(at *turn) {
 	c := h.c
-	source := &h.sources[at.source]
-	g := c.parties[source.Server]
+	g := c.parties[h.sources[at.source].Server]
 	g.mustUse(at.database)
 	cursor, keys := g.do("SCAN", at.cursor, "COUNT", strconv.Itoa(c.host.Board.Batch())).page()
 	if cursor == "" {
@@ -193,7 +197,7 @@ func (h *Homing) scanSome(at *turn) {
 	at.cursor = cursor
 	examined := len(keys)
 	keys = slices.DeleteFunc(keys, func(key string) bool {
-		return Belongs(key, g.index, c.job.To) || source.isDoubtful(key) != at.doubtful
+		return Belongs(key, g.index, c.job.To) || !h.passes[at.pass].has(key)
 	})
 	for try := 0; len(keys) > 0 && c.failure() == nil; try++ {
 		if try == maxTries {
@@ -205,8 +209,6 @@ func (h *Homing) scanSome(at *turn) {
 	c.host.Board.Update(func(s *Status) { s.Examined += int64(examined) })
 	c.spend(float64(examined) * ExamineCost)
 }
-
-func (s *Source) isDoubtful(key string) bool { return s.Doubtful != nil && s.Doubtful([]byte(key)) }
 
 // bring deals with strays of a turn. It returns those that must be tried again.
 func (h *Homing) bring(at *turn, keys []string) (again []string) {
@@ -275,29 +277,25 @@ func (h *Homing) inspect(at *turn, keys []string) (items []*item) {
 	return items
 }
 
-// findRivals finds the strays whose places are taken. In a preview, earlier sources have not given their keys yet, so it asks them, too.
+// findRivals finds the strays whose places are taken. In a preview, earlier passes have not given their keys yet, so it asks them, too.
 func (h *Homing) findRivals(at *turn, items []*item) {
 	c := h.c
 	c.askForRivals(items, func(it *item) *party { return it.to })
 	if !h.preview {
 		return
 	}
-	for _, doubtful := range []bool{false, true} {
-		for k, s := range h.sources {
-			if k == at.source && doubtful == at.doubtful {
-				return
-			}
-			p := c.parties[s.Server]
-			if k == at.source || slices.Contains(s.Refuges, at.database) || p.use(at.database) != "" {
-				continue
-			}
-			c.askForRivals(items, func(it *item) *party {
-				if it.rival != nil || s.isDoubtful(it.key) != doubtful {
-					return nil
-				}
-				return p
-			})
+	for _, pass := range h.passes[:at.pass] {
+		s := &h.sources[pass.Source]
+		p := c.parties[s.Server]
+		if pass.Source == at.source || slices.Contains(s.Refuges, at.database) || p.use(at.database) != "" {
+			continue
 		}
+		c.askForRivals(items, func(it *item) *party {
+			if it.rival != nil || !pass.has(it.key) {
+				return nil
+			}
+			return p
+		})
 	}
 }
 

@@ -20,7 +20,7 @@ func (s *Status) IsAboutStrays() bool {
 // Strays says what has become of the strays of a pool, or in a preview what would. It has names of keys, so only readers with the
 // token may get it.
 type Strays struct {
-	// Sources are in the order in which their strays go home.
+	// Sources has the servers that were searched, those with newer records first.
 	Sources []StraySource `json:"sources"`
 	Homes   []StrayHome   `json:"homes,omitempty"`
 	// Unsearched has the nodes that are out.

@@ -166,18 +166,11 @@ func (e *errand) inSteps(step func() (work float64, done bool, err error)) error
 // erase deletes strays. It uses the Controller's connection, so no server executes this after a later move has put such a key there.
 func (e *errand) erase(why erase.Reason, server, database int, keys []string) error {
 	c := e.c
-	s := &c.servers[server]
-	runID, err := c.runID(server)
-	if err == nil && runID != s.runID { // it may have loaded other values
-		err = ErrRestarted
+	defer c.pin(server)()
+	if !slices.Contains(e.touched, server) {
+		e.touched = append(e.touched, server)
 	}
-	if err == nil {
-		if !slices.Contains(e.touched, server) {
-			e.touched = append(e.touched, server)
-		}
-		err = c.eraser(server, database).Keys(why, keys...)
-	}
-	return c.aboutNode(server, err)
+	return c.aboutNode(server, c.eraser(server, database).Keys(why, keys...))
 }
 
 // aboutNode adds the name of a server to an error, which may be nil.
@@ -198,11 +191,36 @@ func (e *errand) unsearched() (nodes []string) {
 	return nodes
 }
 
+// recount has the sweep count the strays again where their number may have changed. After a success, it waits for that, so that the
+// operator's next command finds the new numbers. found may be nil.
+func (e *errand) recount(found *move.Strays, err error) {
+	c := e.c
+	stale := e.touched
+	if err == nil {
+		for _, s := range found.Sources {
+			if i := Find(c.list(), s.Node); !s.Outside && int64(c.servers[i].strays) != s.Keys {
+				stale = append(stale, i)
+			}
+		}
+	}
+	for _, i := range stale {
+		if s := &c.servers[i]; s.state == up {
+			s.unsearched = true
+			s.retry = c.world.Now()
+		}
+	}
+	if err == nil {
+		e.move.keeps = true
+		_ = e.move.awaitSweep() // the order is carried out, and the sweep goes on by itself
+	}
+}
+
 // conclude has the remaining strays counted, publishes the outcome, and returns the error for the operator. found may be nil.
 func (e *errand) conclude(found *move.Strays, err error) error {
 	c := e.c
 	board := c.set.Moves.Board
 	outcome := outcomeOf(err)
+	e.recount(found, err)
 	c.move = nil
 	board.Update(func(s *move.Status) {
 		s.Phase = outcome

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
@@ -15,6 +16,11 @@ import (
 func (e *errand) rehome(outside []source) (*move.Strays, error) {
 	c := e.c
 	job, sources := e.homeJob(outside)
+	passes := c.passes(sources)
+	var plain []move.Source
+	for _, s := range sources {
+		plain = append(plain, s.Source)
+	}
 	if !e.order.Preview {
 		for _, i := range c.inUse() {
 			if err := e.removeStaged(i); err != nil {
@@ -26,7 +32,7 @@ func (e *errand) rehome(outside []source) (*move.Strays, error) {
 	if err != nil {
 		return nil, err
 	}
-	homing := copier.Homing(sources, e.order.Preview)
+	homing := copier.Homing(plain, passes, e.order.Preview)
 	err = e.makeRounds(homing)
 	copier.Close()
 	if err != nil && !e.order.Preview {
@@ -36,11 +42,16 @@ func (e *errand) rehome(outside []source) (*move.Strays, error) {
 	}
 	found := homing.Report()
 	found.Unsearched = e.unsearched()
+	for _, home := range found.Homes {
+		if home.Out && err == nil && !e.order.Preview {
+			c.releaseStrays(Find(c.list(), home.Node))
+		}
+	}
 	return found, err
 }
 
-// homeJob returns the job for the copier, and the sources in their order. The servers from outside follow the slots.
-func (e *errand) homeJob(outside []source) (move.Job, []move.Source) {
+// homeJob returns the job for the copier, and the sources. The servers from outside follow the slots.
+func (e *errand) homeJob(outside []source) (move.Job, []source) {
 	c := e.c
 	layout := c.layout()
 	job := move.Job{From: func([]byte) int { return -1 }, To: e.owner, Lossless: true}
@@ -53,7 +64,7 @@ func (e *errand) homeJob(outside []source) (move.Job, []move.Source) {
 			Way: move.Way{Address: s.Address, Name: NamePrefix + c.set.Incarnation + CopierSuffix},
 		})
 		if inUse {
-			sources = append(sources, c.sourceAt(i))
+			sources = append(sources, source{Source: move.Source{Server: i}, origin: s.origin})
 		}
 	}
 	for _, s := range outside {
@@ -61,7 +72,7 @@ func (e *errand) homeJob(outside []source) (move.Job, []move.Source) {
 		sources = append(sources, s)
 		job.Servers = append(job.Servers, outsideServer(s.address, s.runID))
 	}
-	return job, c.inOrder(sources)
+	return job, sources
 }
 
 // removeStaged closes the connections of earlier copiers to a server, and deletes their incomplete copies.
@@ -96,6 +107,9 @@ func (e *errand) makeRounds(homing *move.Homing) error {
 		if err == nil {
 			err = e.checkEvictions(round.Homes, evicted)
 		}
+		if err == nil && len(round.Arrived) > 0 {
+			err = c.confirmMarkers(c.inUse())
+		}
 		if err == nil {
 			err = e.eraseArrived(round.Arrived)
 		}
@@ -115,7 +129,7 @@ func (e *errand) secure(homes []int) error {
 	c := e.c
 	securing := map[int]*Securing{}
 	for _, i := range homes {
-		securing[i] = &Securing{RunID: c.servers[i].runID}
+		securing[i] = &Securing{RunID: c.servers[i].runID, Log: c.log(i)}
 	}
 	var failed error
 	var due time.Time
@@ -131,9 +145,11 @@ func (e *errand) secure(homes []int) error {
 			}
 			waits, err := securing[i].Step(c.world.Now(), func(args ...string) (string, error) { return c.callWords(i, args...) })
 			switch {
-			case err != nil:
+			case errors.Is(err, ErrRestarted):
 				failed = c.aboutNode(i, err)
 				return true
+			case err != nil:
+				note = fmt.Sprintf("the strays stay, too, because node %q fails: %v", c.servers[i].Name, err)
 			case waits != "":
 				note = fmt.Sprintf("the strays stay, too, while node %q waits for %s", c.servers[i].Name, waits)
 			default:

@@ -2,7 +2,6 @@ package topology
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net"
@@ -14,44 +13,46 @@ import (
 // source is a server whose strays go home.
 type source struct {
 	move.Source
-	// record is the marker that came with its keys, or nil.
-	record *marker
-	// address and runID are only set for a server outside of the pool.
-	address, runID string
+	origin origin
+	// address and runID are only set for a server outside of the pool. marked is the run id in its record, or "".
+	address, runID, marked string
 }
 
-// sourceAt returns the source for a server of the pool.
-func (c *Controller) sourceAt(i int) source {
-	return source{Source: move.Source{Server: i}}
-}
-
-// inOrder returns the sources in the order in which their strays go home: the newest record first.
-func (c *Controller) inOrder(sources []source) (ordered []move.Source) {
-	epoch := func(s source) uint64 {
-		if s.record == nil {
-			return 0
+// passes sorts sources by their records, the newest first, and returns the order in which their strays go home. Keys that were
+// misplaced even by the record follow all others of their epoch. If they may be leftovers, they come last: the server where they
+// belonged has a later value, whatever its record says.
+func (c *Controller) passes(sources []source) (passes []move.Pass) {
+	type dated struct {
+		move.Pass
+		epoch uint64
+	}
+	slices.SortStableFunc(sources, func(a, b source) int { return cmp.Compare(b.origin.written, a.origin.written) })
+	var placed, strays, leftovers []dated
+	for k, s := range sources {
+		o := s.origin
+		if o.layout == nil {
+			placed = append(placed, dated{move.Pass{Source: k}, o.written})
+			continue
 		}
-		return s.record.Epoch
+		owner, err := c.owners.of(*o.layout)
+		if err != nil { // no key is known to have been in its place
+			owner = func([]byte) int { return -1 }
+		}
+		placed = append(placed, dated{move.Pass{Source: k, Has: func(key []byte) bool { return owner(key) == o.self }}, o.written})
+		misplaced := dated{move.Pass{Source: k, Has: func(key []byte) bool { return owner(key) != o.self }}, o.epoch}
+		if o.leftovers {
+			leftovers = append(leftovers, misplaced)
+		} else {
+			strays = append(strays, misplaced)
+		}
 	}
-	slices.SortStableFunc(sources, func(a, b source) int { return cmp.Compare(epoch(b), epoch(a)) })
-	for _, s := range sources {
-		s.Doubtful = c.doubtful(s.record)
-		ordered = append(ordered, s.Source)
+	for _, list := range [][]dated{append(placed, strays...), leftovers} {
+		slices.SortStableFunc(list, func(a, b dated) int { return cmp.Compare(b.epoch, a.epoch) })
+		for _, d := range list {
+			passes = append(passes, d.Pass)
+		}
 	}
-	return ordered
-}
-
-// doubtful returns move.Source.Doubtful for a server with a record, which may be nil. A key that was misplaced even then is likely
-// older than the copy on the server where it belonged, whatever that server's record says.
-func (c *Controller) doubtful(record *marker) func(key []byte) bool {
-	if record == nil || record.Layout == nil || !record.Leftovers {
-		return nil
-	}
-	owner, err := c.owners.of(*record.Layout)
-	if err != nil {
-		return func([]byte) bool { return true }
-	}
-	return func(key []byte) bool { return owner(key) != record.Self }
+	return passes
 }
 
 // examineOutside returns the sources for the addresses in the order, or a Refusal.
@@ -98,13 +99,9 @@ func outsideSource(address string, about move.Description) source {
 		if database != homeDatabase {
 			s.Refuges = append(s.Refuges, database)
 		}
-		text := about.Values[database]
-		var named struct{ Pool string }
-		if s.record != nil || json.Unmarshal([]byte(text), &named) != nil {
-			continue
-		}
-		if m, ok := readMarker(text, named.Pool); ok {
-			s.record = &m
+		if m, ok := parseMarker(about.Values[database]); ok && s.marked == "" {
+			s.origin = originOf(&findings{record: &m})
+			s.marked = m.RunID
 		}
 	}
 	return s
@@ -125,7 +122,7 @@ func (c *Controller) whyNotOutside(s source, about move.Description) string {
 		case member.Address == s.address || member.runID != "" && member.runID == s.runID:
 			return fmt.Sprintf("is node %q, whose strays go home anyway: leave it out", member.Name)
 		case !process.Replica:
-		case member.Address == primary, s.record != nil && s.record.RunID == member.runID, c.historyOf(i) == process.history:
+		case member.Address == primary, s.marked != "" && s.marked == member.runID, c.historyOf(i) == process.history:
 			return fmt.Sprintf("is a replica of node %q: leave it out", member.Name)
 		}
 	}

@@ -33,27 +33,32 @@ func (s *server) holdings() Holdings {
 
 func (s *server) mayHaveStrays() bool { return s.holdings().MayHaveStrays() }
 
-// origin is the record that a server has come with. Of two strays with one name, that of the higher epoch is newer.
+// origin is the record that a server has come with. Of two strays with one name, that of the higher epoch is newer, see passes.
 type origin struct {
-	epoch uint64
-	// layout is nil unless some keys were misplaced by that record already. Those are older than any other copy with this epoch.
-	// self is the index of the server in it.
+	// written is the epoch of the record, and so of the keys that it placed on the server. epoch is that of the other keys.
+	written, epoch uint64
+	// layout is nil unless some keys were misplaced by that record already. self is the index of the server in it.
 	layout *Layout
 	self   int
+	// leftovers is set if these keys may be leftovers.
+	leftovers bool
 }
 
 // originOf returns the origin of the keys on a server that has just been examined.
 func originOf(g *findings) origin {
 	m := g.record
-	switch {
-	case m == nil:
+	if m == nil {
 		return origin{}
-	case m.strays: // the marker is newer than the strays
-		return origin{epoch: m.origin, layout: m.Layout, self: m.Self}
-	case m.Leftovers:
-		return origin{epoch: m.Epoch, layout: m.Layout, self: m.Self}
 	}
-	return origin{epoch: m.Epoch}
+	o := origin{written: m.Epoch, epoch: m.Epoch, leftovers: m.Leftovers}
+	if m.strays { // the marker is newer than the strays
+		o.epoch = m.origin
+	}
+	if m.strays || m.Leftovers {
+		o.layout = m.Layout
+		o.self = m.Self
+	}
+	return o
 }
 
 // recountAfter is the time after which strays are counted again, because they expire.
