@@ -26,7 +26,7 @@ func TestQuorumInitSetsUpEmptyServersOnce(t *testing.T) {
 		{args: []string{"start", "safe"}, code: ExitUsage, want: "use init or change"},
 		{args: []string{"init", "other"}, code: ExitError, want: `has no quorum "other": it has safe`},
 		{func() { do(t, servers[1], "SET", "k", "v") }, []string{"init", "safe"}, ExitError,
-			"ringmain quorum: nothing was changed: " + addresses[1] + " is not empty (keys: 1). If nobody needs its data, empty it (FLUSHALL)\n"},
+			"ringmain quorum: nothing was changed: " + addresses[1] + " is not empty (keys: 1): use another server. If nobody needs these keys, delete them (FLUSHALL)\n"},
 		{func() { do(t, servers[1], "FLUSHALL"); servers[2].Kill() }, []string{"init", "safe"}, ExitError,
 			"ringmain quorum: nothing was changed: " + addresses[2] + " cannot be checked: "},
 		{func() {

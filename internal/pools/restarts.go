@@ -43,4 +43,5 @@ func (h *checks) noticeRestart(ctx context.Context, slot int, p *prober) {
 	}
 }
 
-const dumpAdvice = "Unless the server saved the dump when it stopped, empty it with FLUSHALL"
+const dumpAdvice = "Keep the keys if they are the only copies, or if the server saved the dump when it stopped. " +
+	"If it is only a cache, FLUSHALL there deletes them all"

@@ -155,20 +155,23 @@ func (c *Change) checkCopies(ctx context.Context, pool string) error {
 	if old+unsure == 0 {
 		return nil
 	}
-	where, remove := strings.Join(list, ", "), "delete them with ringmain clean "+pool+" --yes, then reload again"
+	where := strings.Join(list, ", ")
+	remove := fmt.Sprintf("delete them with ringmain clean %s --yes, then reload again. That removes %s for good", pool, config.Count(old, "key"))
 	if unsure > 0 {
-		remove = fmt.Sprintf("delete the old copies yourself, then reload again. ringmain clean does not delete %d of them, because their present server does not answer, "+
-			"their pool reroutes, or only clients of another listener or in another database use them now", unsure)
+		remove = fmt.Sprintf("delete the old copies yourself (%s), then reload again. ringmain clean does not delete %d of them, "+
+			"because their present server does not answer, their pool reroutes, or only clients of another listener or in another "+
+			"database use them now", config.Count(old+unsure, "key"), unsure)
 	}
 	cause := fmt.Sprintf("pool %s: clients would see copies of keys whose values may be old: %s", pool, where)
 	switch before := c.now.Config.Pools[pool]; {
 	case c.BeginsToReroute(pool):
 		return &refusal{fmt.Sprintf("pool %s would begin to %s, but its servers have keys that its clients do not find there: %s. They are old copies, or belong to another program", pool, managing(c.Next.Pools[pool]), where),
-			"If nobody needs them, " + remove}
+			"To keep them, move them to another server first. If nobody needs them, " + remove}
 	case before != nil && before.Embedded > 0 && c.Next.Pools[pool].Embedded == 0:
 		return &refusal{fmt.Sprintf("pool %s: its new servers already have keys: %s", pool, where), "To let clients see them, run ringmain reload --force"}
 	case c.undoes:
-		return &refusal{cause + ". This proxy has used this configuration before, and its clients may have changed keys since then", "So " + remove + ". This also deletes the values that other proxies use"}
+		return &refusal{cause + ". This proxy has used this configuration before, and its clients may have changed keys since then",
+			"If they have not, keep the keys with ringmain reload --force. Otherwise, " + remove + ". This also deletes the values that other proxies use"}
 	}
 	return &refusal{cause, UnlessCurrent + remove}
 }

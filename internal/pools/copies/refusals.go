@@ -8,7 +8,7 @@ import (
 )
 
 // UnlessCurrent precedes the advice to delete data whose age only the operator can know.
-const UnlessCurrent = "Unless you know that the values are current (see ringmain reload --help), "
+const UnlessCurrent = "If the values are current (see ringmain reload --help), keep them with ringmain reload --force. Otherwise, "
 
 // refusal is an error whose next step a caller with more knowledge can replace.
 type refusal struct{ cause, step string }

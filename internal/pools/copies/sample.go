@@ -26,7 +26,9 @@ const (
 
 // LeftoversAdvice says what to do about leftovers in a pool.
 func LeftoversAdvice(pool string) string {
-	return "They take memory, and clients read their old values if a restart moves the keys back: run ringmain clean " + pool + " --leftovers"
+	return "If they are the only copies, the configuration that wrote them finds them again. Otherwise, they take memory, and " +
+		"clients read their old values if a restart moves the keys back: run ringmain clean " + pool + " --leftovers to count them, " +
+		"and add --yes to delete them"
 }
 
 // SampleLeftovers looks at about a thousand keys on each listed server of a valid configuration, and changes nothing. The result

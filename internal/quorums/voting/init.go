@@ -79,7 +79,8 @@ func (f *Initialisation) Run(servers []NewServer) (already bool, err error) {
 	}
 	switch {
 	case len(sets) > 1:
-		return false, refused("%s are initialised, but for different quorums: empty those (FLUSHALL) that belong to the wrong one", strings.Join(initialised, ", "))
+		return false, refused("%s are initialised, but for different quorums: correct the addresses. If nobody uses the other quorum, "+
+			"empty its servers (FLUSHALL), which deletes its locks and counters", strings.Join(initialised, ", "))
 	case len(empty) == 0:
 		return true, nil
 	case len(initialised) > 0 && len(initialised) <= len(servers)/2:
@@ -101,10 +102,10 @@ func (f *Initialisation) setOf(s NewServer, index int) (set string, err error) {
 	switch {
 	case facts.identity == nil && facts.settings != nil:
 		return "", refused("%s has an incomplete identity: an earlier `ringmain quorum init` was interrupted, or the server has lost a part of "+
-			"its data. If no Ringmain has used this quorum yet, empty the servers (FLUSHALL) and run this again; "+
-			"otherwise the running Ringmain repairs the server, if repair is auto", s.Name)
+			"its data. The running Ringmain repairs the server, if repair is auto. If no Ringmain has used this quorum yet, "+
+			"empty the servers (FLUSHALL), which deletes all their keys, and run this again", s.Name)
 	case facts.identity == nil && first+others > 0:
-		return "", refused("%s is not empty (keys: %d). If nobody needs its data, empty it (FLUSHALL)", s.Name, first+others)
+		return "", refused("%s is not empty (keys: %d): use another server. If nobody needs these keys, delete them (FLUSHALL)", s.Name, first+others)
 	case facts.identity == nil:
 		return "", nil
 	case why == otherSettings:

@@ -103,7 +103,7 @@ func (r *repair) handleMark(reply []byte, failed string) {
 
 const restarted = "was restarted meanwhile"
 
-const hasData = "has no identity, but unknown data: empty it (FLUSHALL) to have it repaired"
+const hasData = "has no identity, but unknown data: check its address. If nobody needs its keys, delete them all (FLUSHALL) to have it repaired"
 
 const unexpectedAnswer = "sent an unexpected answer"
 

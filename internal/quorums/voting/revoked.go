@@ -2,8 +2,9 @@ package voting
 
 // Reasons why a server must not take part in the quorum, although it has an identity.
 const (
-	rolledBack         = "has data from before its last repair, such as a backup: empty it (FLUSHALL) to have it repaired"
-	startedWithoutFile = "was started without appendonly and may lack acknowledged writes: empty it (FLUSHALL) to have it repaired"
+	emptyIt            = "empty it (FLUSHALL) to have it repaired, which deletes only its own copy of the locks and counters"
+	rolledBack         = "has data from before its last repair, such as a backup: " + emptyIt
+	startedWithoutFile = "was started without appendonly and may lack acknowledged writes: " + emptyIt
 )
 
 // maxRevoked is the maximum number of invalid identities that a proxy remembers for one server.
