@@ -179,7 +179,10 @@ func (a *Admin) change(w http.ResponseWriter, r *http.Request, f func(ctx contex
 		refuse(w, http.StatusBadRequest, err)
 		return
 	}
-	a.execute(w, r, func(ctx context.Context) (any, error) { return map[string]bool{"done": true}, f(ctx, value) })
+	a.execute(w, r, func(ctx context.Context) (any, error) {
+		err := f(ctx, value)
+		return withCosts(ctx, map[string]any{"done": true}), err
+	})
 }
 
 // mayChange reports whether r is a valid request for a change. It does not check the parameters of r. If r is invalid,
@@ -219,7 +222,7 @@ func (a *Admin) execute(w http.ResponseWriter, r *http.Request, f func(ctx conte
 		reply(w, http.StatusOK, result)
 	case errors.As(err, &p):
 		asked.Warn("request of an operator refused", "cause", err)
-		refuse(w, statusOf(p), p)
+		reply(w, statusOf(p), api.Failure{Error: p.Error(), Costs: api.ToldCosts(ctx)})
 	case late:
 		asked.Warn("request of an operator is not finished yet", "cause", err)
 		refuse(w, http.StatusGatewayTimeout, errors.New("not finished yet, but Ringmain continues: watch the servers with ringmain top"))

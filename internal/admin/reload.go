@@ -45,9 +45,17 @@ func (a *Admin) reload(w http.ResponseWriter, r *http.Request) {
 			if state.Attempt != nil {
 				warnings = slices.Concat(warnings, state.Attempt.Warnings)
 			}
-			return map[string]any{"done": true, "changes": notNil(changes), "warnings": notNil(warnings)}, nil
+			return withCosts(ctx, map[string]any{"done": true, "changes": notNil(changes), "warnings": notNil(warnings)}), nil
 		})
 	})
+}
+
+// withCosts adds the costs that the work with this context has told to its result.
+func withCosts(ctx context.Context, result map[string]any) map[string]any {
+	if costs := api.ToldCosts(ctx); len(costs) > 0 {
+		result["costs"] = costs
+	}
+	return result
 }
 
 // notNil returns list, or an empty list instead of nil. In JSON, nil would be null.
@@ -58,7 +66,7 @@ func (a *Admin) clean(w http.ResponseWriter, r *http.Request, pool string, metho
 	a.withParameter(w, r, "remove", func(remove bool) {
 		a.execute(w, r, func(ctx context.Context) (any, error) {
 			found, err := method(a.opt.Configuration, ctx, pool, remove)
-			return api.Cleaned{Done: remove, Servers: found}, err
+			return api.Cleaned{Done: remove, Servers: found, Costs: api.ToldCosts(ctx)}, err
 		})
 	})
 }

@@ -41,11 +41,11 @@ func (a *Admin) changeServers(w http.ResponseWriter, r *http.Request, pool strin
 	}
 	a.execute(w, r, func(ctx context.Context) (any, error) {
 		moves, err := a.opt.Operator.ChangeServers(ctx, pool, change, preview)
-		return api.Moves{Done: !preview, Moves: moves}, err
+		return api.Moves{Done: !preview, Moves: moves, Costs: api.ToldCosts(ctx)}, err
 	})
 }
 
-// readChange sets the address and the weight of c from the query of a request. The result preview says
+// readChange sets the address, the weight and Force in c from the query of a request. The result preview says
 // whether the request only asks for a preview.
 func readChange(c *api.ServerChange, query string) (preview bool, err error) {
 	values, err := url.ParseQuery(query)
@@ -60,6 +60,9 @@ func readChange(c *api.ServerChange, query string) (preview bool, err error) {
 		case "weight":
 			c.Weight, err = strconv.Atoi(given[0])
 			valid = valid && err == nil && c.Weight > 0
+		case "force":
+			c.Force = given[0] == "true"
+			valid = valid && (c.Force || given[0] == "false")
 		case "preview":
 			preview = given[0] == "true"
 			valid = valid && (preview || given[0] == "false")

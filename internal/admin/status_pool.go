@@ -25,6 +25,11 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d.checkData(r.at)
 	d.checkFleet()
 	d.checkMove(r)
+	if len(p.Recorded) > 0 {
+		text := fmt.Sprintf("Pool %s is not managed, but has the record of a managed pool on %s.", p.Name, enumerate(p.Recorded))
+		d.add(levelWarning, "recorded", text, sentence(api.RecordAdvice))
+		d.list[len(d.list)-1].Nodes = p.Recorded
+	}
 	if c := p.Cluster; c != nil && c.HashSlots < router.HashSlots {
 		d.add(levelCritical, "hash_slots", fmt.Sprintf("%d hash slots of pool %s have no primary.", router.HashSlots-c.HashSlots, p.Name), "Run `redis-cli --cluster check`.")
 	}
@@ -169,6 +174,8 @@ func (d *poolFindings) checkMove(r *reading) {
 			text, action = fmt.Sprintf("Keys of pool %s are moving: %.0f %% done.", d.Name, 100*s.Progress()), "Change: "+s.Change+". "+action
 		}
 		d.add(levelNotice, "move", text, action)
+	case d.Unconfirmed:
+		d.add(levelWarning, "unconfirmed", "A change of pool "+d.Name+" waits for your confirmation.", sentence(d.Outlook))
 	case d.Retries:
 		d.add(levelNotice, "move_waits", "A change of the servers of pool "+d.Name+" is waiting.", sentence(d.Outlook))
 	case s != nil && s.Phase == move.Failed && (d.Outlook != "" || r.at.Sub(s.Since) < historySpan):

@@ -3,10 +3,12 @@ package admin
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"ringmain/internal/admin/api"
@@ -19,7 +21,7 @@ const (
 	maxReport    = 1000
 )
 
-// reportProgress tells the client what its request waits for, if it has asked for that (progress.Header). The work must use the
+// reportProgress tells the client what its request costs and waits for, if it has asked for that (progress.Header). The work must use the
 // returned context, and must call done before it writes to w. The context ends when no keys have moved for changeTimeout.
 func (a *Admin) reportProgress(w http.ResponseWriter, r *http.Request) (_ context.Context, done func()) {
 	pool, first := "", "the change to be applied"
@@ -28,6 +30,21 @@ func (a *Admin) reportProgress(w http.ResponseWriter, r *http.Request) (_ contex
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	timeout := time.AfterFunc(changeTimeout, cancel)
+	var informing sync.Mutex
+	inform := func(header, text string) {
+		if r.Header.Get(progress.Header) == "" {
+			return
+		}
+		informing.Lock()
+		defer informing.Unlock()
+		w.Header().Set(header, url.QueryEscape(text))
+		w.WriteHeader(http.StatusProcessing)
+		w.Header().Del(header)
+	}
+	ctx = api.WatchCosts(ctx, func(c api.Cost) {
+		text, _ := json.Marshal(c) // cannot fail: it has only strings
+		inform(api.CostHeader, string(text))
+	})
 	ctx, stop := progress.Watch(ctx, first, func(what string) {
 		pools := a.opt.Operator.Pools()
 		if moving := activeMove(pools, pool); moving != nil {
@@ -37,12 +54,8 @@ func (a *Admin) reportProgress(w http.ResponseWriter, r *http.Request) (_ contex
 			what += " (" + list + ")"
 		}
 		// A search for old copies can take longer than changeTimeout.
-		if _ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(changeTimeout)); r.Header.Get(progress.Header) == "" {
-			return
-		}
-		w.Header().Set(progress.Header, url.QueryEscape(what[:min(len(what), maxReport)]))
-		w.WriteHeader(http.StatusProcessing)
-		w.Header().Del(progress.Header)
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(changeTimeout))
+		inform(progress.Header, what[:min(len(what), maxReport)])
 	})
 	return ctx, func() {
 		stop()

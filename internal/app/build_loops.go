@@ -80,13 +80,17 @@ func (a *App) buildPools() (err error) {
 	if a.takeover.predecessor != nil {
 		badge = a.takeover.predecessor.Badge
 	}
+	if err := pools.CheckStart(context.Background(), pools.Real{}, a.cfg(), a.log); err != nil {
+		return err
+	}
 	cfg, err := pools.Unmoved(context.Background(), pools.Real{}, a.cfg(), a.log)
 	if err != nil {
 		return err
 	}
 	a.unmoved = a.current.Swap(cfg) != cfg
 	a.pools, err = pools.New(pools.Settings{World: pools.Real{}, Release: Version, Badge: badge, Config: a.cfg(), Passwords: a.passwords,
-		Incarnation: a.incarnation, OnQuorum: a.quorums.OpenStore, QuorumKeys: quorums.KeysIn, Background: a.background, Log: a.log})
+		Incarnation: a.incarnation, OnQuorum: a.quorums.OpenStore, QuorumKeys: quorums.KeysIn, Background: a.background, Log: a.log,
+		Clients: &a.peers})
 	a.onStop(a.pools.Close)
 	a.quorums.UsePools(a.pools)
 	return err

@@ -9,6 +9,12 @@ import (
 // CleanLeftovers implements api.Configuration. Reloads and upgrades wait until it has returned, except in a durable pool,
 // whose controller orders the deletion with its moves. Any goroutine may call it.
 func (a *App) CleanLeftovers(ctx context.Context, pool string, remove bool) ([]api.Copies, error) {
+	found, err := a.cleanLeftovers(ctx, pool, remove)
+	api.TellCosts(ctx, a.pools.CleanCosts(ctx, pool, found))
+	return found, err
+}
+
+func (a *App) cleanLeftovers(ctx context.Context, pool string, remove bool) ([]api.Copies, error) {
 	if a.pools.IsDurable(pool) {
 		return a.pools.CleanStrays(ctx, pool, remove)
 	}

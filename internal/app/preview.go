@@ -15,18 +15,12 @@ func (a *App) Preview() (any, error) {
 		return nil, err
 	}
 	forecasts := a.pools.Forecasts(a.reloading.checking, next)
-	for name, f := range forecasts {
-		if len(f.Clients) > 0 && !(activity{a}).Public() { // a preview needs no token
-			f.Clients = []string{"see CLIENT LIST on the servers"}
-			forecasts[name] = f
-		}
-	}
 	p, err := preview.CompareRunning(a.pools.Served(), next, a.pools.FleetLists(next), forecasts)
 	if err != nil {
 		return nil, err
 	}
 	p.Refused = append(p.Refused, a.pools.RefusedNow(next)...)
-	p.Effects = append(p.Effects, a.pools.MissingScripts(a.reloading.checking, next, a.peers.Scripts())...)
+	p.AddCosts(a.pools.Costs(a.reloading.checking, next), activity{a}.Public())
 	found, unchecked := a.peers.MixedKeys()
 	p.MixedKeys, p.Unchecked = keyUses(found), keyUses(unchecked)
 	if !(activity{a}).Public() { // a preview needs no token, so it must not have names of keys

@@ -61,8 +61,8 @@ func (a *App) ReloadFrom(s Source) { a.reloading.Source = s }
 
 // Reload reads the configuration again, and applies it completely or not at all. It returns what has changed. When Reload
 // returns without an error, all event loops use the new configuration. If clients would see old copies of keys with the
-// new configuration, Reload refuses this configuration, unless force is set. It also waits until the keys of managed pools have
-// moved. If they cannot, the result is an error, but the configuration is in force. Any goroutine may call Reload.
+// new configuration, or a durable pool would lose or part keys, Reload refuses it, unless force is set. It also waits until the keys of
+// managed pools have moved. If they cannot, the result is an error, but the configuration is in force. Any goroutine may call Reload.
 func (a *App) Reload(ctx context.Context, force bool) ([]api.ConfigChange, error) {
 	changes, err := a.reload(ctx, force)
 	if err != nil {
@@ -88,13 +88,12 @@ func (a *App) reload(ctx context.Context, force bool) ([]api.ConfigChange, error
 		return nil, err
 	}
 	var changes []config.Change
-	var warnings []string
+	var costs []api.Cost
 	next, err := r.Load()
 	if err == nil {
-		warnings = a.pools.MissingScripts(r.checking, next, a.peers.Scripts())
-		changes, err = a.apply(ctx, next, force)
+		changes, costs, err = a.apply(ctx, next, force)
 	}
-	a.recordReload(changes, warnings, err)
+	a.recordReload(changes, costs, err)
 	if err != nil {
 		return nil, api.Refused("%v", err)
 	}
@@ -138,7 +137,9 @@ func (a *App) Clean(ctx context.Context, pool string, remove bool) ([]api.Copies
 	if err != nil {
 		return nil, api.Refused("%v", err)
 	}
-	return a.pools.Clean(r.checking, next, pool, remove)
+	found, err := a.pools.Clean(r.checking, next, pool, remove)
+	api.TellCosts(ctx, a.pools.CleanCosts(r.checking, pool, found))
+	return found, err
 }
 
 // checkCopies is called before an upgrade. It reads the configuration that the new process would use. If clients would see
@@ -160,6 +161,11 @@ func (a *App) checkCopies() (badge string, err error) {
 	if err != nil {
 		return "", err
 	}
+	costs := a.pools.Costs(a.reloading.checking, next)
+	if err := costs.Refusal(); err != nil {
+		return "", err
+	}
+	a.pools.Tell(context.Background(), costs.All())
 	return change.Badge(), nil
 }
 
@@ -210,8 +216,8 @@ func (a *App) reloadStats() admin.ReloadStats {
 	return admin.ReloadStats{Applied: r.applied.Load(), Refused: r.refused.Load(), Since: last.Since, LastFailed: last.Attempt != nil && last.Attempt.Error != ""}
 }
 
-// recordReload logs and counts a reload. warnings only count if it has succeeded.
-func (a *App) recordReload(changes []config.Change, warnings []string, err error) {
+// recordReload logs and counts a reload. costs only count if it has succeeded.
+func (a *App) recordReload(changes []config.Change, costs []api.Cost, err error) {
 	r, now := &a.reloading, time.Now()
 	state := *r.last.Load()
 	state.Attempt = &api.ReloadAttempt{At: now}
@@ -229,9 +235,8 @@ func (a *App) recordReload(changes []config.Change, warnings []string, err error
 		for _, c := range changes {
 			a.log.Info("configuration changed", "key", c.Path, "before", c.Before, "after", c.After)
 		}
-		state.Attempt.Warnings = warnings
-		for _, warning := range warnings {
-			a.log.Warn("new servers lack scripts", "cause", warning)
+		for _, c := range costs {
+			state.Attempt.Warnings = append(state.Attempt.Warnings, c.Text)
 		}
 		a.log.Info("configuration reloaded", "changes", len(changes))
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
@@ -17,6 +18,7 @@ import (
 // prepared has everything that a new configuration needs and that can fail. Either apply uses it, or discard releases it.
 type prepared struct {
 	pools     *pools.Change
+	costs     []api.Cost
 	exporter  *tracing.Exporter
 	quorums   *quorums.Change
 	listeners *listenerChanges
@@ -30,8 +32,8 @@ func (p *prepared) discard() {
 	}
 }
 
-// prepare checks a new configuration, and opens its sockets. Nothing changes for clients yet.
-func (a *App) prepare(next *config.Config, changes []config.Change, force bool) (_ *prepared, err error) {
+// prepare checks a new configuration, and opens its sockets. Nothing changes for clients yet. ctx is only for the operator.
+func (a *App) prepare(ctx context.Context, next *config.Config, changes []config.Change, force bool) (_ *prepared, err error) {
 	p := &prepared{}
 	defer func() {
 		if err != nil {
@@ -40,7 +42,9 @@ func (a *App) prepare(next *config.Config, changes []config.Change, force bool) 
 	}()
 	// The check continues even if the operator who has requested the reload no longer waits. The check only ends early if
 	// Ringmain stops.
-	if p.pools, err = a.pools.Check(a.reloading.checking, next, force); err != nil {
+	costs := a.pools.Costs(a.reloading.checking, next)
+	if p.pools, p.costs, err = a.pools.Review(a.reloading.checking, costs, force); err != nil {
+		api.TellCosts(ctx, p.costs) // --force would accept these, too
 		return nil, err
 	}
 	if p.exporter, err = a.nextExporter(next, changes); err != nil {
@@ -58,19 +62,20 @@ func (a *App) prepare(next *config.Config, changes []config.Change, force bool) 
 		return nil, err
 	}
 	p.undo = append(p.undo, func() { a.abandonHTTP(p.http) })
+	a.pools.Tell(ctx, p.costs)
 	return p, a.pools.Prepare(a.reloading.checking, p.pools)
 }
 
 // apply makes Ringmain use another configuration. If it returns an error, nothing has changed. ctx is only for
-// progress.Set.
-func (a *App) apply(ctx context.Context, next *config.Config, force bool) ([]config.Change, error) {
+// progress.Set and api.TellCosts.
+func (a *App) apply(ctx context.Context, next *config.Config, force bool) ([]config.Change, []api.Cost, error) {
 	changes := a.cfg().Changes(next)
 	if err := a.canChangeTo(next); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	p, err := a.prepare(next, changes, force)
+	p, err := a.prepare(ctx, next, changes, force)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	// From here on, nothing can fail.
 	progress.Set(ctx, "the end of the commands that clients have sent under the earlier configuration")
@@ -94,7 +99,7 @@ func (a *App) apply(ctx context.Context, next *config.Config, force bool) ([]con
 		}
 	}
 	a.current.Store(next)
-	return changes, nil
+	return changes, p.costs, nil
 }
 
 // useSettings applies the settings that can be changed from this goroutine. For the others, a function must run on each

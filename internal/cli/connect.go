@@ -16,8 +16,9 @@ import (
 // operator sends requests to a running Ringmain.
 type operator struct {
 	address, token string
-	file           string // the configuration; "" if there is none, so that address is the default
-	flags          *Flags // for saying what a request waits for; may be nil
+	file           string       // the configuration; "" if there is none, so that address is the default
+	flags          *Flags       // for saying what a request waits for; may be nil
+	costs          *costPrinter // may be nil
 }
 
 // newOperator returns an operator with the address and the token in a configuration (see loadAdmin). Errors in other

@@ -32,7 +32,7 @@ does not know which.` + operatorDetails,
 		Details: `A managed pool neither uses nor deletes data of unknown origin or age until you run this
 command. Without --empty, the pool uses the data. So make sure that the data is up to date, and
 that each key is on the server where the pool looks for it (ringmain explain): Ringmain deletes
-all other keys. With --empty, Ringmain deletes all data on these servers.` + operatorDetails,
+all other keys. With --empty, Ringmain deletes all data on these servers, and prints the number of keys.` + operatorDetails,
 	}
 )
 
@@ -77,6 +77,7 @@ func adopt(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(adoptCommand, stdout, stderr)
 	empty := flags.Bool("empty", false, "delete all data on these servers")
 	return operatorCommand(flags, args, "POOL", func(o *operator, pool string) (string, error) {
+		o.printCosts(stdout, false)
 		path := fmt.Sprintf("/api/pools/%s/adopt?empty=%v", url.PathEscape(pool), *empty)
 		return fmt.Sprintf("pool %s is adopted", pool), o.ask(ctx, http.MethodPost, path, nil)
 	})

@@ -67,9 +67,14 @@ func printPlan(w io.Writer, p *preview.Preview) error {
 		return out.err
 	}
 	out.list("A reload would be refused, and change nothing", "", p.Refused)
+	var costs []string
+	for _, c := range p.Costs {
+		costs = append(costs, c.String())
+	}
+	out.list("What it costs", "- ", costs)
 	out.list(config.Count(len(p.Changes), "change"), "", changeLines(p.Changes))
 	out.list("New warnings", "", p.Warnings)
-	out.list("Effects of the new configuration", "- ", p.Effects)
+	out.list("Effects of the new configuration", "- ", withoutCosts(p.Effects, p.Costs))
 	for i := range p.Pools {
 		printPool(out, &p.Pools[i])
 	}

@@ -19,22 +19,26 @@ var reloadCommand = Command{
 	Name: "reload", Arguments: "[--force] [--json] [--config FILE]",
 	Summary: "Make the running Ringmain use its changed configuration",
 	Details: `The running Ringmain reads its configuration file again, and applies it completely or not at all.
-Clients stay connected, except those whose account or listener is gone. It prints what has
-changed, and warnings about settings that may be mistakes. If the file is not valid, or a change
-needs a restart, the earlier configuration stays in force, and the command exits with 1.
+Clients stay connected, except those whose account or listener is gone. It prints what the change
+costs, as ringmain plan does, then what has changed, and warnings about settings that may be
+mistakes. If the file is not valid, or a change needs a restart, the earlier configuration stays in
+force, and the command exits with 1.
 
 In a managed pool, keys move with their servers. The command shows the progress, and returns when
 they have moved. Ctrl-C leaves the move running, and ringmain move steers it. If the move is given
-up, the pool keeps its earlier servers, and the command exits with 1. With --force, a pool with
-on_node_down: fail or wait gives up the keys of a leaving server that is down.
+up, the pool keeps its earlier servers, and the command exits with 1. A durable pool refuses a
+change that would lose keys, or part keys that are used together. --force accepts that, and gives
+up the keys of a leaving server that is down.
 
 In other pools, the keys that move are missing afterwards. The new server of a key may still have
-an old copy of this key. Ringmain then refuses the reload until you delete the old copies with
-ringmain clean. But in these cases the values are current, so use --force instead:
+an earlier copy of this key, and Ringmain then refuses the reload. In these cases the values are
+current, and --force keeps them:
 
 - Another proxy already uses the new configuration. Usually, Ringmain notices this, and applies it.
 - The server already has the current data, for example because it was a replica until now.
 - The present configuration was a mistake, and no client has changed data with it.
+
+Otherwise, ringmain clean counts the copies, and deletes them with --yes.
 
 --force empties no server. In a managed pool, a node whose values may be old then waits for
 ringmain adopt. The reload is also refused if a new quorum cannot be used yet. With --force, it is
@@ -62,7 +66,7 @@ pool, these keys are strays, and may be the only copies: ringmain rehome keeps t
 func reload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(reloadCommand, stdout, stderr)
 	file := flags.Config()
-	force := flags.Bool("force", false, "use servers even if they have old copies of keys, and quorums that do not work yet; give up the keys of a dead server")
+	force := flags.Bool("force", false, "accept lost or parted keys, old copies of keys, and quorums that do not work yet")
 	asJSON := flags.Bool("json", false, "print JSON")
 	rest, code, done := flags.Parse(args)
 	switch {
@@ -80,11 +84,14 @@ func reload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		Changes  []api.ConfigChange `json:"changes"`
 		Warnings []string           `json:"warnings"`
 		Outlook  []string           `json:"outlook,omitempty"`
+		Costs    []api.Cost         `json:"costs,omitempty"`
 	}
 	before := o.pools(ctx)
+	o.printCosts(stdout, *asJSON)
 	if err := o.ask(ctx, http.MethodPost, "/api/reload?force="+strconv.FormatBool(*force), &result); err != nil {
 		return flags.Fail(err)
 	}
+	o.costs.print(result.Costs...)
 	pools := o.pools(ctx)
 	result.Outlook = movesSince(before, pools)
 	if len(result.Changes) > 0 {
@@ -98,6 +105,7 @@ func reload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if *asJSON {
 		err = json.NewEncoder(stdout).Encode(result)
 	} else if err = printChanges(stdout, result.Changes); err == nil {
+		result.Warnings = withoutCosts(result.Warnings, result.Costs)
 		for i := range result.Warnings {
 			result.Warnings[i] = printable(result.Warnings[i])
 		}
@@ -168,9 +176,11 @@ func clean(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		route, show = "leftovers", printLeftovers
 	}
 	path := fmt.Sprintf("/api/pools/%s/%s?remove=%v", url.PathEscape(rest[0]), route, *yes)
+	o.printCosts(stdout, *asJSON)
 	if err := o.ask(ctx, http.MethodPost, path, &result); err != nil {
 		return flags.Fail(err)
 	}
+	o.costs.print(result.Costs...)
 	if *asJSON {
 		err = json.NewEncoder(stdout).Encode(result)
 	} else if len(result.Servers) > 0 && result.Servers[0].Strays {

@@ -61,6 +61,7 @@ func (o *operator) exchange(ctx context.Context, via route, method, path string,
 	silence := time.AfterFunc(operatorTimeout, cancel)
 	defer silence.Stop()
 	trace := &httptrace.ClientTrace{Got1xxResponse: func(_ int, header textproto.MIMEHeader) error {
+		o.costs.printHeader(header.Get(api.CostHeader))
 		if what, err := url.QueryUnescape(header.Get(progress.Header)); err == nil && what != "" {
 			silence.Reset(operatorTimeout)
 			progress.Set(ctx, what)

@@ -15,7 +15,7 @@ import (
 )
 
 var serversCommand = Command{
-	Name: "servers", Arguments: "POOL [ACTION NAME [ADDRESS | WEIGHT]] [--weight N] [--yes] [--json] [--config FILE]",
+	Name: "servers", Arguments: "POOL [ACTION NAME [ADDRESS | WEIGHT]] [--weight N] [--yes [--force]] [--json] [--config FILE]",
 	Summary: "List the servers of a pool, or change the list while Ringmain runs",
 	Details: `Without an action, it prints the servers of the pool, with their shares of the keys. Actions:
 
@@ -24,8 +24,9 @@ var serversCommand = Command{
   weight NAME N        change a server's share of the keys
   move NAME ADDRESS    use another server, at another address, for the same keys
 
-Each action only prints which keys would move, unless you write --yes. The command then returns
-when the keys have moved. If the server that leaves is down, its keys are lost. With move, nothing
+Each action only prints what it would cost and which keys would move, unless you write --yes. The
+command then returns when the keys have moved. If the server that leaves is down, its keys are
+lost. A durable pool also needs --force to part keys that are used together. With move, nothing
 is copied to the same server at a new address, or to a replica that has just taken over with
 FAILOVER. Any other copy of the data waits for ringmain adopt.
 
@@ -41,6 +42,7 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	file := flags.Config()
 	weight := flags.Int("weight", 1, "the share of the keys of a server that is added, relative to the others")
 	yes := flags.Bool("yes", false, "change the list")
+	force := flags.Bool("force", false, "with --yes: also if keys that are used together get different servers")
 	asJSON := flags.Bool("json", false, "print JSON")
 	rest, code, done := flags.Parse(args)
 	switch {
@@ -52,11 +54,16 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 		return flags.UsageError("--weight is only for add")
 	case len(rest) == 1 && *yes:
 		return flags.UsageError("--yes requires an action, such as add")
+	case *force && !*yes:
+		return flags.UsageError("--force requires --yes")
 	}
 	path := "/api/pools/" + url.PathEscape(rest[0]) + "/servers"
 	change, err := changeRequest(rest[1:], *weight)
 	if err != nil {
 		return flags.UsageError("%v", err)
+	}
+	if *force {
+		change += "&force=true"
 	}
 	connect := newOperator
 	if change == "" { // this needs no token
@@ -153,9 +160,11 @@ func (o *operator) changeServers(ctx context.Context, path string, apply, asJSON
 		path += "&preview=true"
 	}
 	before := o.pools(ctx)
+	o.printCosts(w, asJSON)
 	if err := o.ask(ctx, http.MethodPost, path, &result); err != nil {
 		return err
 	}
+	o.costs.print(result.Costs...)
 	if asJSON {
 		return json.NewEncoder(w).Encode(result)
 	}

@@ -46,6 +46,7 @@ func (o *operator) Servers(pool string) (*api.ServerList, error) {
 	if list.Move = p.move().Public(); p.rerouter != nil {
 		list.Outlook = move.WithoutKeys(p.rerouter.Outlook(p.Config()))
 	}
+	list.Outlook = cmp.Or(p.refusedCosts(), list.Outlook)
 	keys := map[int]int{} // the number of sample keys, by server slot: while a server moves, two slots have its name
 	placed := l.Snapshot()
 	for _, slot := range owners(func(key []byte) int { return int(placed.Home(l.Scope, key).Server) - l.First }) {
@@ -81,9 +82,23 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change api.Se
 	if err != nil {
 		return nil, api.Refused("pool %q: %v", pool, err)
 	}
-	if preview {
-		return moves, nil
+	p := o.pools.pool(pool)
+	if p == nil {
+		return nil, api.NoPool(pool, o.pools.cfg().Pools)
 	}
+	costs, err := p.listCosts(ctx, f.Layout(), next)
+	switch refusing := slices.IndexFunc(costs, func(c api.Cost) bool { return c.Confirm != "" }); {
+	case err != nil:
+		return nil, api.Refused("pool %q: %v", pool, err)
+	case preview:
+		api.TellCosts(ctx, costs)
+		return moves, nil
+	case refusing >= 0 && !change.Force:
+		refusal := unconfirmed(costs[refusing])
+		api.TellCosts(ctx, slices.Delete(costs, refusing, refusing+1))
+		return nil, api.Refused("%s", refusal)
+	}
+	o.pools.Tell(ctx, confirmed(costs, api.CostParted))
 	return moves, c.ChangeList(ctx, next)
 }
 

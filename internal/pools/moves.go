@@ -211,8 +211,7 @@ func (c *Change) forecast(ctx context.Context, p *pool, timeout time.Duration) (
 	return f
 }
 
-// surveyJob returns a job with the servers that a move of a pool would have. All servers in use count as givers, so that their clients
-// are found.
+// surveyJob returns a job with the servers that a move of a pool would have. All servers in use count as givers.
 func (c *Change) surveyJob(ctx context.Context, p *pool) (move.Job, error) {
 	a := c.Access[p.name]
 	if a.Config.ByCluster() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"ringmain/internal/admin/api"
@@ -32,6 +33,12 @@ func (p *pool) state() api.PoolState {
 		pool.Trouble, pool.Differs, pool.View, pool.Outlook = r.Trouble(), r.Differs(), r.View(), move.WithoutKeys(r.Outlook(p.Config()))
 		pool.Retries = rerouting.Retries(pool.Outlook)
 	}
+	if refused := p.refusedCosts(); refused != "" {
+		pool.Outlook = refused
+		pool.Retries = false
+	}
+	pool.Unconfirmed = strings.HasSuffix(pool.Outlook, forceReload)
+	pool.Recorded = p.recorded()
 	f, inFleet := p.rerouter.(*fleet.Fleet)
 	if inFleet {
 		if pool.Fleet = f.State(); pool.Fleet != nil && p.all.cfg().Topology.Store == "raft" {
@@ -78,6 +85,9 @@ func (o *operator) Adopt(ctx context.Context, pool string, empty bool) error {
 	c, err := o.controls(pool)
 	if err != nil {
 		return err
+	}
+	if p := o.pools.pool(pool); p != nil && o.pools.clients != nil {
+		o.pools.Tell(ctx, p.adoptCosts(ctx, empty))
 	}
 	return c.Adopt(ctx, empty)
 }

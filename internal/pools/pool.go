@@ -47,6 +47,8 @@ type pool struct {
 	// handovers is the Board of the latest handover from or to this version, or nil. arrival is set if it has got its keys by one.
 	handovers atomic.Pointer[move.Board]
 	arrival   *arrival
+
+	withRecord atomic.Pointer[[]string] // see recorded
 }
 
 // loginPath and sentinelLoginPath return the paths of the configuration sections with a pool's logins.

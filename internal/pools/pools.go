@@ -46,6 +46,8 @@ type Settings struct {
 	// process waits until the function has returned. If the function returns an error, the whole process stops.
 	Background func(func(context.Context) error)
 	Log        *slog.Logger
+	// Clients tells what clients have done. If it is nil, nobody looks for uses of keys, for records, or for the costs of adopt.
+	Clients Clients
 	// Badge is the badge from the process that this one replaces, see Change.Badge. It is "" if there is none.
 	Badge string
 }
@@ -69,6 +71,11 @@ type Pools struct {
 	first    *Change     // from New until Start
 	versions int         // of pools that reroute and were made by a reload, see pool.connName
 	starting []*pool     // see Await
+
+	clients  Clients
+	together together
+	refusals atomic.Pointer[[]api.Cost] // the costs for which the latest reload was refused, or nil
+	reloaded chan struct{}              // wakes watchRecords
 }
 
 // state has the pools in force. It is immutable.
@@ -85,6 +92,8 @@ func New(set Settings) (*Pools, error) {
 	all := &Pools{world: set.World, passwords: set.Passwords, incarnation: set.Incarnation, background: set.Background, log: set.Log}
 	all.member = cmp.Or(set.Member, fleet.MemberName(set.Config, set.Incarnation))
 	all.release = set.Release
+	all.clients = set.Clients
+	all.reloaded = make(chan struct{}, 1)
 	all.loops.world = set.World
 	all.current.Store(&state{Table: pipeline.Empty()})
 	all.pipeline = pipeline.New(&all.loops)
@@ -137,6 +146,10 @@ func (all *Pools) Start(ctx context.Context, list []Loop) {
 	all.apply(all.first)
 	all.first = nil
 	all.background(all.guard.WarnOfLeftovers)
+	if all.clients != nil {
+		all.background(all.watchPairs)
+		all.background(all.watchRecords)
+	}
 }
 
 // Close closes the store and stops the embedded servers. Call it after the event loops have ended.

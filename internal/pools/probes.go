@@ -30,6 +30,7 @@ type prober struct {
 	tried bool // see tryNeeds
 
 	usage atomic.Pointer[health.Usage] // nil if the server reports none; readers need not wait for mu
+	keys  atomic.Int64                 // the latest number of keys in usage, or 0
 }
 
 // newProber returns a prober with the current settings of the pool, or nil if the server has no address or the World no probers.
@@ -140,6 +141,7 @@ func (p *prober) publishUsage() {
 		p.usage.Store(nil)
 	} else if old := p.usage.Load(); old == nil || !old.At.Equal(u.At) {
 		p.usage.Store(new(u))
+		p.keys.Store(u.Keys)
 	}
 }
 

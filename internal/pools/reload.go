@@ -204,6 +204,10 @@ func (all *Pools) Use(c *Change) {
 	if follow.PlacementOf(c.from.Config) != follow.PlacementOf(c.Next) {
 		all.guard.KeysMoved()
 	}
+	select {
+	case all.reloaded <- struct{}{}:
+	default:
+	}
 }
 
 // apply stops the pools that a change replaces, lets the pipeline change the event loops, and starts the new pools.

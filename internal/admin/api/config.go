@@ -50,6 +50,7 @@ type Copies struct {
 type Cleaned struct {
 	Done    bool     `json:"done"`
 	Servers []Copies `json:"servers"`
+	Costs   []Cost   `json:"costs,omitempty"`
 }
 
 // ConfigState describes the configuration in force.

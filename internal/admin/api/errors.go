@@ -10,6 +10,8 @@ import (
 // Failure is the JSON of an error.
 type Failure struct {
 	Error string `json:"error"`
+	// Costs has further costs that a refused change would have had.
+	Costs []Cost `json:"costs,omitempty"`
 }
 
 // Problem is the error for a request that has changed nothing. NotFound, NoPool and Refused make one.

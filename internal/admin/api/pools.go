@@ -28,6 +28,10 @@ type PoolState struct {
 	Outlook string `json:"outlook,omitempty"`
 	// Retries is set if a change of the list has stopped, and Ringmain tries it again by itself.
 	Retries bool `json:"retries,omitempty"`
+	// Unconfirmed is set if a change waits for the command at the end of Outlook, which accepts its costs.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
+	// Recorded has the nodes that have the record of a managed pool, although this one is not managed.
+	Recorded []string `json:"recorded,omitempty"`
 	// View is nil if the pool has no fleet. In this case, this proxy decides alone how the servers are used.
 	View *View `json:"view,omitempty"`
 	// Fleet is nil unless this proxy is a member of the pool's fleet. Followers do not know the members.

@@ -37,6 +37,8 @@ type ListedServer struct {
 type ServerChange struct {
 	Action, Name, Address string
 	Weight                int
+	// Force accepts the costs that wait for a confirmation.
+	Force bool
 }
 
 // EditInstead returns the refusal of c for a pool whose list is in the configuration. It spells out the edit.
@@ -71,4 +73,5 @@ type Move struct {
 type Moves struct {
 	Done  bool   `json:"done"`
 	Moves []Move `json:"moves"`
+	Costs []Cost `json:"costs,omitempty"`
 }

@@ -30,9 +30,6 @@ func (p *Preview) addForecasts(current, next *config.Config, forecasts map[strin
 		say := func(format string, args ...any) {
 			p.Effects = append(p.Effects, "Pool "+name+": "+fmt.Sprintf(format, args...))
 		}
-		if len(f.Clients) > 0 {
-			say("these clients connect to its servers directly, and would not follow keys that move: %s.", Enumerate(f.Clients, "and"))
-		}
 		moves := current.HandsOver(next, name) || slices.ContainsFunc(p.Pools, func(moving Pool) bool { return moving.Pool == name })
 		switch problem := cmp.Or(f.Err, f.Full); {
 		case f.Refusal != nil:

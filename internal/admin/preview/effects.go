@@ -197,8 +197,6 @@ func (s *sentences) pool(current, next *config.Config, c config.Change) {
 	if !ok || after == nil || !after.Reroutes() && !inPool {
 		return
 	}
-	_, isNode := elementOf(key, "nodes", "")
-	_, isAddress := elementOf(key, "nodes", ".address")
 	switch {
 	case after.Reroutes() && !next.Topology.Shared() && before != nil && key == "on_node_down":
 		s.add("Pool %s begins to reroute: from then on, no other program may use its servers. If a server is down during the reload, Ringmain deletes its data when it is back.", name)
@@ -206,8 +204,6 @@ func (s *sentences) pool(current, next *config.Config, c config.Change) {
 		s.add("Pool %s begins to reroute: Ringmain deletes data on its servers. Until you run `ringmain adopt`, it does not use servers that already have data.", name)
 	case key == "managed" && after.IsManaged() && !before.IsManaged():
 		s.add("Pool %s is managed from then on: no other program may use its servers, and Ringmain deletes keys on them that belong elsewhere.", name)
-	case after.IsManaged() && !next.Topology.Shared() && (isNode && c.Before == "" || isAddress):
-		s.add("Pool %s gets other servers. They must be empty, only have a new address, or have taken over with FAILOVER: otherwise, `ringmain reload` refuses the change.", name)
 	case key == "strict_keys" && after.StrictKeys:
 		s.add("Pool %s refuses commands, transactions and scripts that use keys with different hash tags together.", name)
 	case key == "split_transactions" && after.SplitTransactions:

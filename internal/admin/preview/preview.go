@@ -22,7 +22,9 @@ type Preview struct {
 	Refused []string `json:"refused"`
 	// Warnings are about settings that may be mistakes. The list leaves out warnings that the configuration in use has, too.
 	Warnings []string `json:"warnings"`
-	// Effects are sentences about what clients and operators would notice.
+	// Costs says what the change would cost. Only a running Ringmain fills this list.
+	Costs []api.Cost `json:"costs,omitempty"`
+	// Effects are sentences about what clients and operators would notice, beginning with the Costs.
 	Effects []string `json:"effects"`
 	// Pools are the pools with keys that would move.
 	Pools []Pool `json:"pools"`

@@ -16,16 +16,6 @@ const atRestart = "All clients are disconnected when you restart Ringmain."
 func duringReload(current, next *config.Config, changes []config.Change) []string {
 	s := newSentences()
 	drained := drainedPools(current, next)
-	for _, name := range drained {
-		late := "can return UNCERTAIN"
-		if p := current.Pools[name]; p != nil && p.MaxWait() > 0 {
-			late = "can lose their connection"
-		}
-		s.add("During the reload, new commands for %s wait until Ringmain has the replies to the earlier ones. "+
-			"Commands that take longer than timeouts.request "+late+".", "pool "+name)
-		s.add("Clients that are waiting in a blocking command, such as BLPOP, in %s go on waiting where their keys are then.", "pool "+name)
-		s.add("Clients that watch keys of %s with WATCH get nil from EXEC, as if the keys had changed.", "pool "+name)
-	}
 	replaced := current.ReplacedPools(next)
 	for _, name := range slices.Sorted(maps.Keys(replaced)) {
 		if current.Pools[name].Reroutes() && next.Pools[name].Reroutes() {

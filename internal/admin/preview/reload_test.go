@@ -14,14 +14,6 @@ func TestSaysWhatClientsNoticeDuringAReload(t *testing.T) {
 		return abc("", "") + "quorums: {safe: {nodes: ['q:1', 'q:2', 'q:3']}}\nlocks: [{keys: 'lock:*', quorum: safe" + more + "}]\n"
 	}
 	// Each text begins one of the effects.
-	waits := func(pools string) string { return "During the reload, new commands for " + pools + " wait until" }
-	unblocked := func(pools string) string {
-		return "Clients that are waiting in a blocking command, such as BLPOP, in " + pools + " go on waiting where their keys are then."
-	}
-	watch := func(pools string) string { return "Clients that watch keys of " + pools + " with WATCH get nil" }
-	drained := func(pools string, more ...string) []string {
-		return append([]string{waits(pools), unblocked(pools), watch(pools)}, more...)
-	}
 	missed := func(pool string) string {
 		return "Subscribers can miss messages for a few milliseconds, until the servers of " + pool + " have confirmed"
 	}
@@ -30,20 +22,20 @@ func TestSaysWhatClientsNoticeDuringAReload(t *testing.T) {
 		before, after string
 		want          []string
 	}{
-		"another server":    {abc("", ""), abc(d, ""), drained("pool main")},
+		"another server":    {abc("", ""), abc(d, ""), nil},
 		"settings in place": {abc("", ""), abc("", "timeouts: {request: 3s}") + "users: [{name: ann, password: p, access: read}]\n", nil},
 		"another route": {two + "routes: [{pool: main}, {prefix: x, pool: more}]", two + "routes: [{pool: main}, {prefix: y, pool: more}]",
-			drained("pool main and pool more")},
+			nil},
 		"another default pool": {two + "routes: [{pool: main}, {prefix: x, pool: more}]", two + "routes: [{pool: more}, {prefix: x, pool: main}]",
-			drained("pool main and pool more", missed("pool more"))},
+			[]string{missed("pool more")}},
 		"the first route": {listeners + two, listeners + two + "routes: [{pool: main}]",
-			drained("pool main")},
-		"a new pool":                {abc("", ""), two + "routes: [{pool: main}, {prefix: x, pool: more}]", drained("pool main")},
-		"another database":          {abc("", ""), abc("", "database: 1"), drained("pool main", "Clients of 127.0.0.1:6380 are disconnected if they have selected a database")},
-		"a database for a prefix":   {abc("", ""), strings.Replace(two, "more: {", "more: {database: 1, ", 1) + "routes: [{pool: main}, {prefix: x, pool: more}]", drained("pool main", "Clients of 127.0.0.1:6380 are disconnected if")},
+			nil},
+		"a new pool":                {abc("", ""), two + "routes: [{pool: main}, {prefix: x, pool: more}]", nil},
+		"another database":          {abc("", ""), abc("", "database: 1"), []string{"Clients of 127.0.0.1:6380 are disconnected if they have selected a database"}},
+		"a database for a prefix":   {abc("", ""), strings.Replace(two, "more: {", "more: {database: 1, ", 1) + "routes: [{pool: main}, {prefix: x, pool: more}]", []string{"Clients of 127.0.0.1:6380 are disconnected if"}},
 		"another near cache":        {abc("", "near_cache: {keys: 'a:*'}"), abc("", "near_cache: {keys: 'b:*'}"), []string{emptied}},
 		"the first near cache":      {abc("", ""), abc("", "near_cache: {keys: 'b:*'}"), nil},
-		"a server and a near cache": {abc("", "near_cache: {keys: 'a:*'}"), abc(d, "near_cache: {keys: 'a:*'}"), drained("pool main", emptied)},
+		"a server and a near cache": {abc("", "near_cache: {keys: 'a:*'}"), abc(d, "near_cache: {keys: 'a:*'}"), []string{emptied}},
 		"the first lock":            {abc("", ""), quorum(""), []string{`Transactions return EXECABORT if they have already queued a command on a key that matches "lock:*".`}},
 		"a longer lock":             {quorum(""), quorum(", max_ttl: 2m"), []string{"Before the reload, run `ringmain quorum change` for quorum safe.", waiting}},
 		"another retry of locks":    {quorum(""), quorum(", split_retries: 5"), nil},

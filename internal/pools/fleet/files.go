@@ -196,7 +196,7 @@ func sameGoal(a, b *topology.Goal) bool { return a != nil && b != nil && a.Layou
 
 // approach takes a step towards a goal, stores what remains, and returns the pause before the next step.
 func (f *Fleet) approach(ctx context.Context, c *topology.Controller, goal *topology.Goal) (pause time.Duration) {
-	rest, err := c.Approach(ctx, *goal, f.wakeUp)
+	rest, err := f.approachIfPermitted(ctx, c, *goal)
 	switch {
 	case errors.Is(err, topology.ErrOverruled):
 		f.log.Warn("the list of servers no longer changes to the nodes in the members' files", "pool", f.pool, "cause", err)

@@ -3,10 +3,8 @@ package move
 import (
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
-	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
 
@@ -16,8 +14,6 @@ type Estimate struct {
 	Stored, Keys, Bytes int64
 	// Full is the error for the first taker without room for its new keys, or nil.
 	Full error
-	// Clients has the addresses of some connections to the givers that are not Ringmain's.
-	Clients []string
 	// Shifts has an element for each giver of keys, then one for each taker.
 	Shifts []Shift
 }
@@ -48,7 +44,6 @@ const (
 	sampleKeys = 2000
 	// keyOverhead is the memory of a key that used_memory_dataset leaves out, in bytes.
 	keyOverhead = 48
-	maxClients  = 20
 )
 
 // Survey tries the commands that the move needs, and estimates its size. It changes nothing. Call it before Start.
@@ -61,9 +56,6 @@ func (c *Copier) Survey() (e Estimate, err error) {
 		stored, keys := e.Stored, e.Keys
 		if c.sample(g, &e, gained); e.Keys > keys {
 			e.Shifts = append(e.Shifts, Shift{Node: g.Name, Stored: e.Stored - stored, Gives: e.Keys - keys})
-		}
-		if !c.job.Embedded {
-			e.Clients = g.addClients(e.Clients)
 		}
 	}
 	for _, t := range c.takers {
@@ -146,17 +138,6 @@ func (c *Copier) sample(g *party, e *Estimate, gained []gain) {
 		}
 		e.Keys += int64(each*float64(len(keys)) + 0.5)
 	}
-}
-
-// addClients appends the connections to a server that belong neither to a Ringmain nor to a replica.
-func (p *party) addClients(list []string) []string {
-	p.send("CLIENT", "LIST")
-	for c := range serverinfo.Clients(p.next().text()) { // nothing depends on the result, so an error does not matter
-		if !strings.HasPrefix(c.Name, "ringmain-") && !strings.ContainsAny(c.Flags, "SM") && len(list) < maxClients {
-			list = append(list, strings.TrimSpace(c.Name+" "+c.Address)+" on "+p.Name)
-		}
-	}
-	return list
 }
 
 // Size returns a number of bytes as text, such as 1.5 MiB.

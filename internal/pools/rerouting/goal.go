@@ -139,7 +139,10 @@ func (r *Sole) reach(running context.Context) error {
 	ctx, cancel := context.WithCancelCause(running)
 	defer cancel(nil)
 	a := r.goal.begin(cancel)
-	err := r.controller.Reach(ctx, a.file, a.abandons, r.WakeUp)
+	err := r.host.Permit(ctx, a.file)
+	if err == nil {
+		err = r.controller.Reach(ctx, a.file, a.abandons, r.WakeUp)
+	}
 	if r.goal.end(a, err) && err != nil && running.Err() == nil && !errors.Is(err, topology.ErrStopping) {
 		r.log.Warn(r.Outlook(nil), "pool", r.pool)
 	}
@@ -209,6 +212,9 @@ func (r *Sole) Outlook(*config.Pool) string {
 
 // Stopped says why a change has stopped, and how it goes on. paused is as in topology.Goal.
 func Stopped(trouble string, paused bool) string {
+	if paused && strings.HasSuffix(trouble, "ringmain reload --force") {
+		return trouble
+	}
 	if paused {
 		return trouble + ". To try again, run ringmain reload"
 	}

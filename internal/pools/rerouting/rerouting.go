@@ -88,6 +88,9 @@ type Pool interface {
 	Loops
 	// Config returns the settings of the pool in the configuration in force.
 	Config() *config.Pool
+	// Permit returns an error if no key may move towards a layout yet. If topology.NeedsOperator, it names the command that confirms
+	// the change. It may ask the servers.
+	Permit(ctx context.Context, to topology.Layout) error
 	// Relist gives the pool this layout. commit must make the event loops use them. It gets their Listing, or
 	// nil if that stays the same, and the numbers of the new servers. left has the server slots of the servers that have left. If
 	// the list is invalid, nothing changes.

@@ -1,0 +1,65 @@
+package pools
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/cost"
+	"ringmain/internal/pools/topology"
+)
+
+// This file weighs the requests of operators other than a reload.
+
+// listCosts returns the costs of a change to the list of a fleet. from is its layout.
+func (p *pool) listCosts(ctx context.Context, from topology.Layout, step topology.ListChange) ([]api.Cost, error) {
+	to := from
+	servers, _, leaving, err := step.Apply(from.Servers)
+	if err != nil {
+		return nil, err
+	}
+	to.Servers = servers
+	to.Vacated = slices.DeleteFunc(slices.Clone(from.Vacated), func(slot int) bool { return slot == leaving })
+	change := cost.Change{Pool: p.name, Before: p.present(), After: managedSide(to), Copies: !p.Config().Moves.Forgets()}
+	if isDurable(p.Config()) {
+		change.Confirm = fmt.Sprintf("ringmain servers %s %v --yes --force", p.name, step)
+	}
+	p.askAbout(ctx, &change, p.access.Load(), p.all.cfg())
+	return cost.Of(change), nil
+}
+
+// adoptCosts returns the costs of ringmain adopt.
+func (p *pool) adoptCosts(ctx context.Context, empty bool) []api.Cost {
+	change := cost.Change{Pool: p.name, Claims: true}
+	for _, m := range p.members() {
+		if m.Name != "" && strings.Contains(m.Reason, "ringmain adopt") {
+			change.Before.Servers = append(change.Before.Servers, cost.Server{Name: m.Name, Address: m.Address, Keys: cost.Unknown})
+		}
+	}
+	cost.Ask(ctx, p.access.Load(), change.Before.Servers, cost.Questions{OwnKeys: ownKeys, IsOutsider: p.outsiders(p.all.cfg())})
+	for _, s := range change.Before.Servers {
+		if empty {
+			change.Deletions = append(change.Deletions, cost.Deletion{Node: s.Name, Keys: s.Keys})
+		}
+	}
+	return cost.Of(change)
+}
+
+// CleanCosts returns the costs of ringmain clean, which has found these keys in a pool.
+func (all *Pools) CleanCosts(ctx context.Context, pool string, found []api.Copies) []api.Cost {
+	change := cost.Change{Pool: pool, Claims: true}
+	for _, c := range found {
+		if c.Keys > 0 {
+			change.Deletions = append(change.Deletions, cost.Deletion{Node: c.Node, Keys: int64(c.Keys)})
+		}
+	}
+	if p := all.pool(pool); p != nil && p.embedded == nil {
+		change.Before.Servers = slices.DeleteFunc(p.present().Servers, func(s cost.Server) bool {
+			return !slices.ContainsFunc(change.Deletions, func(d cost.Deletion) bool { return d.Node == s.Name })
+		})
+		cost.Ask(ctx, p.access.Load(), change.Before.Servers, cost.Questions{IsOutsider: p.outsiders(all.cfg())})
+	}
+	return cost.Of(change)
+}

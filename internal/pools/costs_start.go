@@ -1,0 +1,100 @@
+package pools
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/cost"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/follow"
+	"ringmain/internal/pools/topology"
+)
+
+// No record leads a starting process from a file that misses keys to the earlier one. So a running process leaves a cost.Note on the
+// servers that such a file lists, and the file then fails to start, like an invalid one.
+
+const (
+	// refusalDays is for how many days a refusal prevents a start.
+	refusalDays = 30
+	// startNotesTimeout limits how long the notes can delay a start.
+	startNotesTimeout = time.Second
+)
+
+// eachDurable calls f for each durable pool with listed servers.
+func eachDurable(cfg *config.Config, f func(name string, addresses []string)) {
+	for _, name := range slices.Sorted(maps.Keys(cfg.Pools)) {
+		if p := cfg.Pools[name]; p.IsManaged() && isDurable(p) {
+			var addresses []string
+			for _, n := range p.Nodes {
+				addresses = append(addresses, n.Address)
+			}
+			f(name, addresses)
+		}
+	}
+}
+
+// CheckStart returns an error if the servers know that a configuration misses keys of a durable pool, and nobody has accepted that.
+func CheckStart(ctx context.Context, w World, cfg *config.Config, log *slog.Logger) (refusal error) {
+	ctx, cancel := w.WithTimeout(ctx, startNotesTimeout)
+	defer cancel()
+	const nevertheless = "To go on without them, then reload this file with " + forceReload
+	placement := follow.PlacementOf(cfg)
+	eachDurable(cfg, func(name string, addresses []string) {
+		a, err := direct.Read(w, name, cfg.Pools[name], log)
+		if err != nil || refusal != nil { // New reports err
+			return
+		}
+		a.ClientName = topology.NamePrefix + topology.FollowerName
+		empty, mayHaveNotes := cost.Glance(ctx, a, addresses)
+		has := func(n cost.Note, days int) bool {
+			found, _ := n.Read(ctx, a, mayHaveNotes, w.Now(), days)
+			return found
+		}
+		switch {
+		case has(cost.Accepted(placement), noteDays):
+		case has(cost.Refused(placement), refusalDays):
+			refusal = fmt.Errorf("pool %s: a reload of this file was refused, because keys would be missing. "+
+				"To keep them, start with the earlier file. %s", name, nevertheless)
+		case empty && has(cost.LeftForCluster(name), noteDays):
+			refusal = fmt.Errorf("pool %s: its keys have moved to a Redis Cluster, and its nodes are empty. To keep the keys, start "+
+				"with the file that names the cluster. %s. If the cluster is gone, run SCRIPT FLUSH on the nodes", name, nevertheless)
+		}
+	})
+	return refusal
+}
+
+// noteOutcome tells the servers in a new configuration that it was refused because of missing keys, or that it is accepted.
+func (c *Change) noteOutcome(ctx context.Context, costs *Costs, accepted bool) {
+	all, placement := c.all, follow.PlacementOf(c.Next)
+	misses := waits(costs.Refusing, api.CostMissing)
+	note := cost.Refused(placement)
+	switch {
+	case accepted && (misses || slices.Contains(all.together.placements(), placement)):
+		note = cost.Accepted(placement)
+	case accepted || !misses:
+		return
+	}
+	all.together.addPlacement(placement)
+	eachDurable(c.Next, func(name string, addresses []string) {
+		if err := note.Write(ctx, c.Access[name], addresses, all.world.Now()); err != nil {
+			all.log.Warn("a restart may not know the outcome of this reload", "pool", name, "cause", err)
+		}
+	})
+}
+
+// noteHandovers tells the servers whose keys are about to move to a Redis Cluster.
+func (c *Change) noteHandovers(ctx context.Context) {
+	for _, p := range c.replaced() {
+		if isDurable(p.Config()) && c.from.Config.HandsOver(c.Next, p.name) {
+			if err := cost.LeftForCluster(p.name).Write(ctx, p.access.Load(), p.addressesInUse(), c.all.world.Now()); err != nil {
+				p.log.Warn("a start with the present file will not notice that the keys have moved to the Redis Cluster", "cause", err)
+			}
+		}
+	}
+}

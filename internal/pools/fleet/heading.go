@@ -1,0 +1,37 @@
+package fleet
+
+import (
+	"context"
+
+	"ringmain/internal/config"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/topology"
+)
+
+// HeadsFor reports whether the fleet would change to the layout in a configuration of this proxy. That is not so if the layout is in
+// use, or if the file is only outdated. Any goroutine may call it.
+func (f *Fleet) HeadsFor(cfg *config.Pool) bool {
+	file := rerouting.LayoutOf(cfg)
+	if f.Plan() == nil || topology.Fingerprint(file) == topology.Fingerprint(f.Layout()) {
+		return false
+	}
+	known := f.files.known.Load()
+	if known == nil { // a follower
+		return topology.Fingerprint(file) != topology.Fingerprint(rerouting.LayoutOf(f.file()))
+	}
+	record := decodeFiles(*known)
+	record.Enter(f.incarnation, f.files.member, file)
+	verdict, _ := record.Judge(file, f.Layout(), f.files.liveAt(f.world.Clock()))
+	return isFor(record.Goal, file) || verdict != topology.NoEdit
+}
+
+// approachIfPermitted is topology.Controller.Approach, unless the pool does not permit the goal.
+func (f *Fleet) approachIfPermitted(ctx context.Context, c *topology.Controller, goal topology.Goal) (*topology.Goal, error) {
+	err := f.host.Permit(ctx, goal.Layout())
+	if err == nil {
+		return c.Approach(ctx, goal, f.wakeUp)
+	}
+	goal.Trouble = err.Error()
+	goal.Paused = topology.NeedsOperator(err)
+	return &goal, err
+}

@@ -1,0 +1,154 @@
+package pools
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/topology"
+	"ringmain/internal/serverinfo"
+)
+
+// A pool that is not managed ignores the record on its servers. That is usually a file that was rolled back, so it warns.
+
+const (
+	// recordDelay lets a start or a reload settle before the servers are asked. The pause doubles up to maxRecordDelay while a
+	// server does not answer, or has a record.
+	recordDelay    = 500 * time.Millisecond
+	maxRecordDelay = time.Minute
+	// recordPages is how many pages of keys are searched for the record.
+	recordPages = 10
+	// recordScript returns the value of the key ARGV[1], or "" if it has none or the account may not read it.
+	recordScript = `if redis.acl_check_cmd and not redis.acl_check_cmd('GET', ARGV[1]) then return '' end
+local value = redis.pcall('GET', ARGV[1])
+return type(value) == 'string' and value or ''`
+)
+
+// watchRecords looks for records after the start and after each reload, until ctx ends.
+func (all *Pools) watchRecords(ctx context.Context) error {
+	delay := recordDelay
+	var without map[api.Server]bool // the servers that have none, since the latest reload
+	for due := all.world.Clock() + delay; ; {
+		reloaded := all.world.Wait(ctx, due, all.reloaded)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case reloaded:
+			without = nil
+			delay = recordDelay
+		default:
+			first := without == nil
+			if first {
+				without = map[api.Server]bool{}
+			}
+			delay = min(2*delay, maxRecordDelay)
+			if all.findRecords(ctx, without, first) {
+				due = pace.Never
+				continue
+			}
+		}
+		due = all.world.Clock() + delay
+	}
+}
+
+// findRecords asks the servers that are not in the set without, and reports whether all are in it now. It logs new findings, or all if again is set.
+func (all *Pools) findRecords(ctx context.Context, without map[api.Server]bool, again bool) (done bool) {
+	s := all.current.Load()
+	done = true
+	for name, p := range inOrder(s.pools) {
+		if cfg := p.Config(); cfg.IsManaged() || cfg.Embedded > 0 || cfg.ByCluster() {
+			continue
+		}
+		members := slices.DeleteFunc(p.members(), func(m member) bool {
+			return m.Name == "" || m.replica || without[api.Server{Pool: name, Node: m.Name}] || s.manages(m.Address)
+		})
+		found, errs := make([]bool, len(members)), make([]error, len(members))
+		direct.Each(all.world, members, func(i int) { found[i], errs[i] = p.hasRecord(ctx, members[i]) })
+		before := p.recorded()
+		var nodes []string
+		for i, m := range members {
+			switch {
+			case found[i], errs[i] != nil && slices.Contains(before, m.Name):
+				nodes = append(nodes, m.Name)
+			case errs[i] == nil:
+				without[api.Server{Pool: name, Node: m.Name}] = true
+				continue
+			}
+			done = false
+		}
+		p.withRecord.Store(&nodes)
+		if len(nodes) > 0 && (again || !slices.Equal(nodes, before)) {
+			p.log.Warn("the pool is not managed, but its servers have the record of a managed pool: "+api.RecordAdvice, "nodes", nodes)
+		}
+	}
+	return done
+}
+
+// manages reports whether a managed pool has a server at an address.
+func (s *state) manages(address string) bool {
+	for _, p := range s.pools {
+		if p.Config().IsManaged() && p.hasAddress(address) {
+			return true
+		}
+	}
+	return false
+}
+
+// recorded returns the nodes that have a record although the pool is not managed.
+func (p *pool) recorded() []string {
+	if nodes := p.withRecord.Load(); nodes != nil {
+		return *nodes
+	}
+	return nil
+}
+
+// hasRecord reports whether a server has the record of a durable pool, or of a cache with the usual refuge. A refusal counts as no.
+func (p *pool) hasRecord(ctx context.Context, m member) (found bool, err error) {
+	if m.label() != "up" || m.Address == "" {
+		return false, errors.New("the server is down")
+	}
+	err = p.access.Load().Do(ctx, m.Address, func(client *redis.Client) error {
+		info, err := client.Info(ctx, "keyspace").Result()
+		for _, database := range []int{0, p.Config().RefugeDatabase} {
+			if err == nil && !found && serverinfo.Info(info).Keys(database) > 0 {
+				found, err = hasMarker(ctx, client, database)
+			}
+		}
+		return err
+	})
+	if direct.IsUnsupported(err) {
+		return false, nil
+	}
+	return found, err
+}
+
+// hasMarker looks for a marker that is more than the note of a retired server. It sends no command on the key, which a server would
+// refuse and log if the account may not read it. Most databases need no script either.
+func hasMarker(ctx context.Context, client *redis.Client, database int) (bool, error) {
+	var names []string
+	var cursor uint64
+	for page := 0; page < recordPages && len(names) == 0; page++ {
+		var err error
+		names, cursor, err = direct.ScanPage(ctx, client, database, cursor, topology.MarkerKey)
+		if err != nil || len(names) == 0 && cursor == 0 {
+			return false, err
+		}
+	}
+	var reply *redis.Cmd
+	ask := func(p redis.Pipeliner) { reply = p.Eval(ctx, recordScript, nil, topology.MarkerKey) }
+	err := direct.InDatabase(ctx, client, database, ask)
+	if direct.IsUnsupported(err) {
+		return len(names) > 0, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	text, err := reply.Text()
+	return text != "" && !topology.IsNote(text), err
+}

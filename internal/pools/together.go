@@ -1,0 +1,236 @@
+package pools
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/cost"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/topology"
+	"ringmain/proxy/scripts"
+)
+
+// A durable pool parts keys that are used together only after a confirmation. The proxy that moves the keys need not be the one
+// that has seen the use or the confirmation, so both are also left on the servers, as a cost.Note.
+
+// Clients tells what the clients of this process have done. Any goroutine may call its methods.
+type Clients interface {
+	// Scripts returns the digests of the scripts that the process can load on a server.
+	Scripts() []string
+	// TakePairs returns the mixed keys that were used together since the previous call.
+	TakePairs() map[scripts.Pair]scripts.MixedSource
+}
+
+const (
+	// pairsInterval is how often the pairs are taken. noteInterval is how often a note is written again, because a server may have
+	// lost it.
+	pairsInterval = time.Second
+	noteInterval  = time.Minute
+)
+
+// together is what a process knows about keys that are used together. It outlives the versions of a pool.
+type together struct {
+	memory cost.Memory
+
+	mu    sync.Mutex // guards the next fields, and is never held while a server is asked
+	notes map[string]noted
+	// judged has the latest configurations for which this process has written cost.Refused or cost.Accepted.
+	judged []string
+}
+
+// maxJudged limits together.judged.
+const maxJudged = 16
+
+func (t *together) placements() []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Clone(t.judged)
+}
+
+func (t *together) addPlacement(placement string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !slices.Contains(t.judged, placement) {
+		t.judged = append(t.judged[max(0, len(t.judged)+1-maxJudged):], placement)
+	}
+}
+
+// noted is the state of a pool's notes.
+type noted struct {
+	// written names the day and the servers of the latest cost.UsedTogether, or is "". Until due, it is not written again.
+	written string
+	due     time.Time
+	// inherited is when the servers had that note before this process wrote any, or zero.
+	inherited time.Time
+	// confirmed is the topology.Fingerprint of the latest layout that an operator has confirmed here, and confirmedAt when.
+	confirmed   string
+	confirmedAt time.Time
+}
+
+func (t *together) get(pool string) noted {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.notes[pool]
+}
+
+func (t *together) update(pool string, edit func(*noted)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.notes == nil {
+		t.notes = map[string]noted{}
+	}
+	n := t.notes[pool]
+	edit(&n)
+	t.notes[pool] = n
+}
+
+// watchPairs keeps the memory and the notes up to date until ctx ends.
+func (all *Pools) watchPairs(ctx context.Context) error {
+	for tick := pace.Every(all.world, pairsInterval); tick.Wait(ctx, nil); {
+		all.leaveNotes(ctx)
+	}
+	last, cancel := all.world.WithTimeout(context.WithoutCancel(ctx), pairsInterval)
+	defer cancel()
+	all.leaveNotes(last)
+	return nil
+}
+
+// takePairs adds the latest uses to the memory.
+func (all *Pools) takePairs() {
+	if all.clients != nil {
+		all.together.memory.Add(all.clients.TakePairs(), all.world.Now())
+	}
+}
+
+// leaveNotes tells the servers of each durable pool if its clients use keys together.
+func (all *Pools) leaveNotes(ctx context.Context) {
+	all.takePairs()
+	for name, p := range all.current.Load().pools {
+		if used := all.together.memory.Latest(name); !used.IsZero() && p.Config().IsManaged() && isDurable(p.Config()) {
+			p.leaveNote(ctx, used)
+		}
+	}
+}
+
+// leaveNote writes cost.UsedTogether for a use at this time, unless the servers have got it lately.
+func (p *pool) leaveNote(ctx context.Context, used time.Time) {
+	t, now, addresses := &p.all.together, p.all.world.Now(), p.addressesInUse()
+	before, written := t.get(p.name), fmt.Sprint(cost.Day(used), addresses)
+	if len(addresses) == 0 || written == before.written && now.Before(before.due) {
+		return
+	}
+	note := cost.UsedTogether(p.name)
+	if before.written == "" {
+		found, err := note.Read(ctx, p.access.Load(), addresses, now, cost.RecentDays)
+		if err != nil {
+			return
+		}
+		t.update(p.name, func(n *noted) {
+			if found && n.written == "" { // otherwise, another goroutine has just written it
+				n.inherited = now
+			}
+			n.written = "nothing yet"
+		})
+	}
+	err := note.Write(ctx, p.access.Load(), addresses, used)
+	if ctx.Err() != nil {
+		return
+	}
+	due := now.Add(noteInterval)
+	if direct.IsUnsupported(err) {
+		due = now.Add(cost.Recent)
+		p.log.Warn("after a restart, and on other proxies, it is not known that clients use keys together", "cause", err)
+	}
+	t.update(p.name, func(n *noted) {
+		n.written = written
+		n.due = due
+	})
+}
+
+// addressesInUse returns the addresses of the primaries that are up.
+func (p *pool) addressesInUse() (list []string) {
+	for _, m := range p.members() {
+		if m.Address != "" && !m.replica && m.label() == "up" {
+			list = append(list, m.Address)
+		}
+	}
+	return list
+}
+
+// usedTogether returns the recent uses in the pool. After an error, those of other processes are missing.
+func (p *pool) usedTogether(ctx context.Context) (uses []cost.Use, err error) {
+	all := p.all
+	all.takePairs()
+	uses = all.together.memory.Uses(p.name)
+	if all.clients == nil || !p.Config().IsManaged() || !isDurable(p.Config()) || slices.ContainsFunc(uses, hasUnknownKeys) {
+		return uses, nil
+	}
+	now, shared := all.world.Now(), all.cfg().Topology.Shared()
+	found, err := cost.UsedTogether(p.name).Read(ctx, p.access.Load(), p.addressesInUse(), now, cost.RecentDays)
+	own := all.together.get(p.name)
+	switch {
+	case shared && found:
+		uses = append(uses, cost.Use{By: "clients of the fleet, see ringmain plan on each proxy"})
+	case own.written == "" && found, now.Sub(own.inherited) < cost.Recent:
+		uses = append(uses, cost.Use{By: "clients of the previous process, see its log"})
+	}
+	return uses, err
+}
+
+func hasUnknownKeys(u cost.Use) bool { return !u.HasKeys() }
+
+// confirm records that an operator accepts that a layout parts keys.
+func (p *pool) confirm(ctx context.Context, to topology.Layout) {
+	layout, now := topology.Fingerprint(to), p.all.world.Now()
+	p.all.together.update(p.name, func(n *noted) {
+		n.confirmed = layout
+		n.confirmedAt = now
+	})
+	if !p.Config().IsManaged() {
+		return
+	}
+	if err := cost.Confirmed(p.name, layout).Write(ctx, p.access.Load(), p.addressesInUse(), now); err != nil {
+		p.log.Warn("the confirmation may only count on this proxy, until it restarts", "cause", err)
+	}
+}
+
+// isConfirmed reports whether confirm was recently called for a layout, in any process.
+func (p *pool) isConfirmed(ctx context.Context, to topology.Layout) bool {
+	layout, now := topology.Fingerprint(to), p.all.world.Now()
+	if own := p.all.together.get(p.name); own.confirmed == layout && now.Sub(own.confirmedAt) < cost.Recent {
+		return true
+	}
+	// After an error, the operator is asked again.
+	found, _ := cost.Confirmed(p.name, layout).Read(ctx, p.access.Load(), p.addressesInUse(), now, cost.RecentDays)
+	return found
+}
+
+// Permit implements rerouting.Pool.
+func (h host) Permit(ctx context.Context, to topology.Layout) error {
+	if !isDurable(h.Config()) || h.rerouter.Layout().Reaches(to) {
+		return nil
+	}
+	uses, err := h.usedTogether(ctx)
+	if err != nil {
+		return fmt.Errorf("its servers do not tell whether keys are used together: %w", err)
+	}
+	if len(uses) == 0 {
+		return nil
+	}
+	change := cost.Change{Pool: h.name, Confirm: forceReload, Before: h.present(), After: managedSide(to), Copies: true, Together: uses}
+	if h.all.cfg().Topology.Shared() {
+		change.Via = stepsBetween(h.rerouter, to)
+	}
+	for _, c := range cost.Of(change) {
+		if c.Kind == api.CostParted && c.Confirm != "" && !h.isConfirmed(ctx, to) {
+			return move.Impossible("%s", cause(c))
+		}
+	}
+	return nil
+}
