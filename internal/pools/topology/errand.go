@@ -198,8 +198,10 @@ func (e *errand) recount(found *move.Strays, err error) {
 	stale := e.touched
 	if err == nil {
 		for _, s := range found.Sources {
-			if i := Find(c.list(), s.Node); !s.Outside && int64(c.servers[i].strays) != s.Keys {
-				stale = append(stale, i)
+			for _, i := range c.inUse() { // a server without a weight can have the name of another
+				if !s.Outside && c.servers[i].Name == s.Node && int64(c.servers[i].strays) != s.Keys {
+					stale = append(stale, i)
+				}
 			}
 		}
 	}
