@@ -113,6 +113,7 @@ func (c *Controller) takeStanding(i int, g *findings, searches bool) {
 	s.leftovers = found.leftovers && g.data
 	s.released = false
 	s.cleaning = nil
+	s.saving = nil
 	s.strays = 0
 	s.strayHomes = nil
 	s.unsearched = g.data && !s.leftovers && (searches || g.marker.strays || g.marker.Leftovers)

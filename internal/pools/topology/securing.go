@@ -107,6 +107,26 @@ func (s *Securing) Step(now time.Time, call wordsCall) (waits string, err error)
 	return cmp.Or(waits, forReplicas), nil
 }
 
+// recordPatience limits how long the sweep waits for the snapshot of a giver.
+const recordPatience = time.Minute
+
+// isSavingRecord is Step for a server that has given keys. If it restarted with a snapshot from before the move, its leftovers would be
+// strays. No key depends on this snapshot, so any trouble ends the wait.
+func (s *Securing) isSavingRecord(now time.Time, call wordsCall) bool {
+	if s.began.IsZero() {
+		s.began = now
+	}
+	text, err := call("INFO")
+	info := serverinfo.Info(text)
+	if err != nil || info.Number("aof_enabled") == 1 || info.Text("rdb_bgsave_in_progress") == "" {
+		return false
+	}
+	waits, err := s.awaitSnapshot(now, info, call)
+	return err == nil && waits == snapshotInProgress && now.Sub(s.began) < recordPatience
+}
+
+const snapshotInProgress = "its snapshot"
+
 func (s *Securing) warn(message string, args ...any) {
 	if s.Log != nil && !s.warned[message] {
 		s.warned[message] = true
@@ -164,7 +184,6 @@ func (s *Securing) awaitAppendOnlyFile(now time.Time, info serverinfo.Info) (wai
 
 // awaitSnapshot is the part of Step for the disk of other servers.
 func (s *Securing) awaitSnapshot(now time.Time, info serverinfo.Info, call wordsCall) (waits string, err error) {
-	const inProgress = "its snapshot"
 	p := &s.snapshot
 	hasChild := info.Number("rdb_bgsave_in_progress") == 1 || info.Number("aof_rewrite_in_progress") == 1
 	if p.hasSucceeded(info) {
@@ -198,7 +217,7 @@ func (s *Securing) awaitSnapshot(now time.Time, info serverinfo.Info, call words
 	case known && len(words) == 1:
 		return "", nil // it saves nothing
 	case hasChild:
-		p.waits = cmp.Or(p.waits, inProgress)
+		p.waits = cmp.Or(p.waits, snapshotInProgress)
 		p.due = now.Add(firstSavePause / 4)
 		return p.waits, nil
 	case !known && now.Sub(s.began) >= securePatience:
@@ -218,9 +237,9 @@ func (s *Securing) awaitSnapshot(now time.Time, info serverinfo.Info, call words
 	switch {
 	case err == nil:
 		p.started = true
-		p.waits = cmp.Or(p.waits, inProgress)
+		p.waits = cmp.Or(p.waits, snapshotInProgress)
 	case isAboutChild(refusal):
-		p.waits = cmp.Or(p.waits, inProgress)
+		p.waits = cmp.Or(p.waits, snapshotInProgress)
 	case !isForbidden(err):
 		s.snapshotFails(fmt.Sprintf("BGSAVE returns %.100q", refusal))
 	case known && savesSoon(words[1:], info):

@@ -47,7 +47,10 @@ type cleaning struct {
 func (w *sweeper) deleteLeftovers(i int) {
 	c := w.c
 	s := &c.servers[i]
-	if s.leftovers && !w.secure() {
+	if s.saving != nil && !s.saving.isSavingRecord(c.world.Now(), func(args ...string) (string, error) { return c.callWords(i, args...) }) {
+		s.saving = nil
+	}
+	if s.leftovers && (!w.secure() || s.saving != nil) {
 		s.retry = c.world.Now().Add(securePause)
 		return
 	}

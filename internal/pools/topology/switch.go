@@ -115,6 +115,9 @@ func (a *attempt) completeSwitch() {
 		if s.receives && !a.copier.Gives(i) {
 			s.leftovers = false // all its keys belong there now
 		}
+		if s.leftovers && c.isDurable() && c.sweeper.unsecured[i] == nil {
+			s.saving = &Securing{}
+		}
 		if s.strays > 0 { // they have other homes now, and cannot be told from leftovers
 			s.leftovers = false
 			s.unsearched = true
