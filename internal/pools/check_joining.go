@@ -52,12 +52,19 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 		if info, err = client.Info(ctx).Result(); err == nil {
 			databases, err = direct.Databases(ctx, client)
 		}
-		marker = direct.Marker(ctx, client, cfg.Refuge())
-		if err != nil || len(databases) != 1 {
+		if err != nil {
 			return err
 		}
-		if cfg.Reroutes() && topology.IsMarker(marker, pool) || topology.IsNote(direct.Marker(ctx, client, databases[0])) {
+		hasOne := len(databases) == 1
+		if hasOne && topology.IsNote(direct.Marker(ctx, client, databases[0])) {
 			cleaned, err = direct.HasOnlyOwnKeys(ctx, client, databases[0])
+			return err
+		}
+		if cfg.Refuge() != 0 || slices.Contains(databases, 0) { // the client cannot return to database 0
+			marker = direct.Marker(ctx, client, cfg.Refuge())
+		}
+		if hasOne && cfg.Reroutes() && topology.IsMarker(marker, pool) {
+			cleaned, err = direct.HasOnlyOwnKeys(ctx, client, cfg.Refuge())
 		}
 		return err
 	})
