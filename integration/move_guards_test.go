@@ -78,12 +78,14 @@ func TestLeftoversStayIfTheirNewServerRestartsWithoutTheCopies(t *testing.T) {
 		if succeed(t, s[1].Restart()); restartsToo {
 			succeed(t, p.Restart())
 		}
-		p.await("the server waits", func() bool { return strings.Contains(p.http.poolState(t).Servers[1].Reason, "had just moved") })
+		p.awaitStrays()
 		if n := len(keysOnServers(t, s[:1], 0)); n != plainKeys {
 			t.Fatalf("the former server has %d keys", n)
 		}
-		p.must("adopt", "main")
 		p.uses(nodesAt(s...))
+		execute(t, s[1], "CONFIG", "SET", "rdb-key-save-delay", "0")
+		p.must("rehome", "main", "--yes")
+		expectPlain(t, p.Addr(), s...)
 	}
 }
 

@@ -278,8 +278,11 @@ func TestADurablePoolNeverEmptiesAServer(t *testing.T) {
 	execute(t, s[1], "SAVE")
 	p.change(nodesAt(s...))
 	succeed(t, s[1].Restart()) // with the keys that it had before the move
-	eventually(t, "the leftovers are swept again", func() bool { return len(keysOnServers(t, s, 0)) == plainKeys })
-	p.awaitServing()
+	strays := p.awaitStrays()
+	if found, stored := countPlain(t, p.Addr()), len(keysOnServers(t, s, 0)); found != plainKeys || stored != plainKeys+strays {
+		t.Fatalf("clients find %d keys, and the servers store %d, of which %d are strays", found, stored, strays)
+	}
+	p.must("clean", "main", "--leftovers", "--yes")
 	expectPlain(t, p.Addr(), s...)
 }
 
