@@ -221,6 +221,13 @@ func (e emitter) move(p *api.PoolState, pool string) {
 	e.gauge(descs.moveProgress, m.Progress(), pool)
 	e.gauge(descs.moveKeys, float64(m.Copied), pool, "copied")
 	e.gauge(descs.moveKeys, float64(m.Forgotten), pool, "forgotten")
+	strays := map[string]int{} // while a node gets another server, both have its name
+	for _, s := range p.Servers {
+		strays[s.Node] += s.Strays
+	}
+	for node, n := range strays {
+		e.gauge(descs.strays, float64(n), pool, node)
+	}
 }
 
 func (e emitter) cluster(p *api.PoolState, pool string) {

@@ -25,7 +25,7 @@ type descriptions struct {
 	traces                             *prometheus.Desc
 
 	epoch, decides, permit, differs                *prometheus.Desc
-	moveActive, moveFailed, moveProgress, moveKeys *prometheus.Desc
+	moveActive, moveFailed, moveProgress, moveKeys, strays *prometheus.Desc
 
 	hashSlots, mapAge, redirects *prometheus.Desc
 
@@ -106,6 +106,7 @@ func describe() *descriptions {
 	d.moveFailed = d.add("move_failed", "1 if the latest move of the pool was given up, otherwise 0.", "pool")
 	d.moveProgress = d.add("move_progress_ratio", "How much of the present or latest move is done, from 0 to 1.", "pool")
 	d.moveKeys = d.add("move_keys", "Keys in the present or latest move, by result: copied or forgotten.", "pool", "result")
+	d.strays = d.add("strays", "Hidden keys on a server of a durable pool that belong to other servers, and may be the only copies.", "pool", "node")
 
 	d.hashSlots = d.add("cluster_hash_slots", "Hash slots of a primary in a Redis Cluster.", "pool", "node")
 	d.mapAge = d.add("cluster_map_age_seconds", "Time since a node of the Redis Cluster has last confirmed which nodes have the hash slots.", "pool")
