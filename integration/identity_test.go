@@ -107,6 +107,19 @@ func TestFileWithOnlyRetiredServersWaitsButTheyCanJoinAnyPool(t *testing.T) {
 	})
 }
 
+func TestPlainPoolDeletesTheNoteOfARetiredServerThatAReloadAdds(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 3)
+	startSole(t, durablePool, nodesAt(s[:2]...)).change(nodesAt(s[0]))
+	if poolID(t, s[1]) == "" {
+		t.Fatal("the retired server has no note")
+	}
+	plain := deployWith(t, currentProgram(t), soleProxy, nodesAt(s[2]))
+	plain.edit(nodesAt(s[2], s[1]))
+	plain.must("reload")
+	plain.await("the pool has no keys", func() bool { n, _ := plain.Do("DBSIZE"); return n == int64(0) })
+}
+
 func TestFleetFollowsTheRecordOfASoleProxyThatServedMeanwhile(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

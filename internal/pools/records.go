@@ -15,7 +15,8 @@ import (
 	"ringmain/internal/serverinfo"
 )
 
-// A pool that is not managed ignores the record on its servers. That is usually a file that was rolled back, so it warns.
+// A pool that is not managed ignores the record on its servers. That is usually a file that was rolled back, so it warns. The same
+// goes for the note on a retired server, until a reload shows that an operator wants the server there, and deletes the note.
 
 const (
 	// recordDelay lets a start or a reload settle before the servers are asked. The pause doubles up to maxRecordDelay while a
@@ -34,12 +35,14 @@ return type(value) == 'string' and value or ''`
 func (all *Pools) watchRecords(ctx context.Context) error {
 	delay := recordDelay
 	var without map[api.Server]bool // the servers that have none, since the latest reload
+	hasReloaded := false
 	for due := all.world.Clock() + delay; ; {
 		reloaded := all.world.Wait(ctx, due, all.reloaded)
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case reloaded:
+			hasReloaded = true
 			without = nil
 			delay = recordDelay
 		default:
@@ -48,7 +51,7 @@ func (all *Pools) watchRecords(ctx context.Context) error {
 				without = map[api.Server]bool{}
 			}
 			delay = min(2*delay, maxRecordDelay)
-			if all.findRecords(ctx, without, first) {
+			if all.findRecords(ctx, without, first, hasReloaded) {
 				due = pace.Never
 				continue
 			}
@@ -58,7 +61,8 @@ func (all *Pools) watchRecords(ctx context.Context) error {
 }
 
 // findRecords asks the servers that are not in the set without, and reports whether all are in it now. It logs new findings, or all if again is set.
-func (all *Pools) findRecords(ctx context.Context, without map[api.Server]bool, again bool) (done bool) {
+// If dropsNotes is set, it deletes the notes of retired servers.
+func (all *Pools) findRecords(ctx context.Context, without map[api.Server]bool, again, dropsNotes bool) (done bool) {
 	s := all.current.Load()
 	done = true
 	for name, p := range inOrder(s.pools) {
@@ -69,7 +73,7 @@ func (all *Pools) findRecords(ctx context.Context, without map[api.Server]bool, 
 			return m.Name == "" || m.replica || without[api.Server{Pool: name, Node: m.Name}] || s.manages(m.Address)
 		})
 		found, errs := make([]bool, len(members)), make([]error, len(members))
-		direct.Each(all.world, members, func(i int) { found[i], errs[i] = p.hasRecord(ctx, members[i]) })
+		direct.Each(all.world, members, func(i int) { found[i], errs[i] = p.hasRecord(ctx, members[i], dropsNotes) })
 		before := p.recorded()
 		var nodes []string
 		for i, m := range members {
@@ -109,7 +113,7 @@ func (p *pool) recorded() []string {
 }
 
 // hasRecord reports whether a server has the record of a durable pool, or of a cache with the usual refuge. A refusal counts as no.
-func (p *pool) hasRecord(ctx context.Context, m member) (found bool, err error) {
+func (p *pool) hasRecord(ctx context.Context, m member, dropsNotes bool) (found bool, err error) {
 	if m.label() != "up" || m.Address == "" {
 		return false, errors.New("the server is down")
 	}
@@ -117,7 +121,7 @@ func (p *pool) hasRecord(ctx context.Context, m member) (found bool, err error) 
 		info, err := client.Info(ctx, "keyspace").Result()
 		for _, database := range []int{0, p.Config().RefugeDatabase} {
 			if err == nil && !found && serverinfo.Info(info).Keys(database) > 0 {
-				found, err = hasMarker(ctx, client, database)
+				found, err = hasMarker(ctx, client, database, dropsNotes)
 			}
 		}
 		return err
@@ -128,9 +132,9 @@ func (p *pool) hasRecord(ctx context.Context, m member) (found bool, err error) 
 	return found, err
 }
 
-// hasMarker looks for a marker that is more than the note of a retired server. It sends no command on the key, which a server would
+// hasMarker looks for a marker or a note, see findRecords. It sends no command on the key, which a server would
 // refuse and log if the account may not read it. Most databases need no script either.
-func hasMarker(ctx context.Context, client *redis.Client, database int) (bool, error) {
+func hasMarker(ctx context.Context, client *redis.Client, database int, dropsNotes bool) (bool, error) {
 	var names []string
 	var cursor uint64
 	for page := 0; page < recordPages && len(names) == 0; page++ {
@@ -150,5 +154,11 @@ func hasMarker(ctx context.Context, client *redis.Client, database int) (bool, e
 		return false, err
 	}
 	text, err := reply.Text()
-	return text != "" && !topology.IsNote(text), err
+	if err != nil || !dropsNotes || !topology.IsNote(text) {
+		return text != "", err
+	}
+	return false, direct.InDatabase(ctx, client, database, func(p redis.Pipeliner) {
+		_ = direct.Eraser(ctx, p).Own(topology.NoticeKey) // the pipeline has the errors
+		_ = direct.Eraser(ctx, p).Own(topology.MarkerKey)
+	})
 }
