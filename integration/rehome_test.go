@@ -442,11 +442,17 @@ func TestReleasedFleetRefusesRehomeWhileItsCoordinatorIsOlder(t *testing.T) {
 	s := startRedis(t, 3)
 	raft := newRaftMembers(t, 3)
 	p := &managedPool{t: t, mode: durablePool}
-	for range 2 {
+	for range 3 {
 		p.proxies = append(p.proxies, deployWith(t, released, raft.inFleet, nodesAt(s...), durablePool))
 	}
 	p.awaitServing()
-	newer := deployWith(t, currentProgram(t), raft.inFleet, nodesAt(s...), durablePool)
-	newer.serves()
-	newer.refuses("Upgrade all members first", "rehome", "main", "--yes")
+	newer := p.proxies[slices.IndexFunc(p.proxies, func(d *deployed) bool { return !d.http.poolState(t).View.Decides })]
+	newer.restart()
+	newer.await("the older coordinator answers", func() bool {
+		out, err := newer.run("rehome", "main", "--yes")
+		if err == nil {
+			t.Fatal("the upgraded member has become the coordinator: " + out)
+		}
+		return strings.Contains(out, "Upgrade all members first")
+	})
 }
