@@ -134,15 +134,16 @@ func printKept(b *strings.Builder, pool string, r api.Rehomed) {
 		fmt.Fprintf(b, "%s, such as %s: such a key has another value at home, so its stray stays.\n",
 			config.Count(int(total.Conflicts), "conflict"), printable(strings.Join(examples, " ")))
 	}
-	inPool := int64(0)
+	var conflicts, kept int64 // on the pool's own servers
 	for _, s := range r.Sources {
 		if !s.Outside {
-			inPool += s.Conflicts
+			conflicts += s.Conflicts
+			kept += s.Conflicts + s.Waiting
 		}
 	}
-	if inPool > 0 && r.Done {
-		fmt.Fprintf(b, "To use a stray's value, delete its key through Ringmain, and run this command again. "+
-			"ringmain clean %s --leftovers --yes deletes all strays that remain, including these %d.\n", pool, inPool)
+	if conflicts > 0 && r.Done {
+		fmt.Fprintf(b, "To use a stray's value, delete its key through Ringmain, and run this command again.\n"+
+			"ringmain clean %s --leftovers --yes deletes the strays that remain (%s).\n", pool, countKeys(kept))
 	}
 	for _, home := range r.Homes {
 		if home.Out {

@@ -234,7 +234,7 @@ func (e *errand) conclude(found *move.Strays, err error) error {
 	if found != nil && !e.order.Preview {
 		total := found.Total()
 		c.set.Log.Info("the work on strays has ended", "pool", c.set.Pool, "change", e.move.what, "outcome", outcome,
-			"strays", total.Keys, "copied", total.Copied, "conflicts", total.Conflicts, "cause", err)
+			"strays", total.Keys, "copied", total.Copied, "conflicts", total.Conflicts, "note", board.Status().Note)
 	}
 	switch {
 	case errors.Is(err, ErrCancelled):
