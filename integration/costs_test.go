@@ -393,3 +393,11 @@ func TestAPlainPoolDoesNotWarnOfARetiredServer(t *testing.T) {
 		t.Errorf("only a has a record: %s", nodes)
 	}
 }
+
+func TestADrainWarnsOfPartedKeys(t *testing.T) {
+	t.Parallel()
+	p := startSole(t, durablePool, nodesAt(startRedis(t, 3)...))
+	lacks(t, p.prints("drained", "drain", "a")+p.prints("back in use", "undrain", "a"), "warning")
+	execute(t, p.Server, "EVAL", "return redis.call('EXISTS', KEYS[1] .. ':jobs')", 1, "queue")
+	p.prints(parted, "drain", "a")
+}

@@ -62,6 +62,7 @@ func nodeCommand(ctx context.Context, flags *Flags, args []string, newState stri
 		}
 		path := "/api/pools/" + url.PathEscape(pool) + "/nodes/" + url.PathEscape(node) + "/" + flags.command.Name
 		before := o.pools(ctx)
+		o.printCosts(flags.stdout, false)
 		if err := o.ask(ctx, http.MethodPost, path, nil); err != nil {
 			return "", err
 		}

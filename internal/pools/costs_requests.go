@@ -30,6 +30,28 @@ func (p *pool) listCosts(ctx context.Context, from topology.Layout, step topolog
 	return cost.Of(change), nil
 }
 
+// drainCosts returns the costs of draining a node, or of putting it back into use.
+func (p *pool) drainCosts(ctx context.Context, node string, drains bool) []api.Cost {
+	to, slot := p.rerouter.Layout(), p.rerouter.Slot(node)
+	to.Vacated = slices.DeleteFunc(slices.Clone(to.Vacated), func(other int) bool { return other == slot })
+	if drains {
+		to.Vacated = append(to.Vacated, slot)
+	}
+	if slot < 0 || len(to.Vacated) >= len(to.WithKeys()) { // the rerouter refuses this
+		return nil
+	}
+	change := cost.Change{Pool: p.name, Before: p.present(), After: managedSide(to), Copies: true}
+	change.Together, _ = p.usedTogether(ctx) // it is only a warning
+	return cost.Of(change)
+}
+
+// tellCostsIn tells the costs of a request for a pool, if this is managed.
+func (all *Pools) tellCostsIn(ctx context.Context, name string, costs func(*pool) []api.Cost) {
+	if p := all.pool(name); p != nil && p.rerouter != nil && all.clients != nil {
+		all.Tell(ctx, costs(p))
+	}
+}
+
 // adoptCosts returns the costs of ringmain adopt.
 func (p *pool) adoptCosts(ctx context.Context, empty bool) []api.Cost {
 	change := cost.Change{Pool: p.name, Claims: true}

@@ -57,8 +57,7 @@ func CheckStart(ctx context.Context, w World, cfg *config.Config, log *slog.Logg
 			return found
 		}
 		switch {
-		case has(cost.Accepted(placement), noteDays):
-		case has(cost.Refused(placement), refusalDays):
+		case has(cost.Refused(placement), refusalDays) && !has(cost.Accepted(placement), refusalDays):
 			refusal = fmt.Errorf("pool %s: a reload of this file was refused, because keys would be missing. "+
 				"To keep them, start with the earlier file. %s", name, nevertheless)
 		case empty && has(cost.LeftForCluster(name), noteDays):
@@ -77,7 +76,7 @@ func (c *Change) noteOutcome(ctx context.Context, costs *Costs, accepted bool) {
 	switch {
 	case accepted && (misses || slices.Contains(all.together.placements(), placement)):
 		note = cost.Accepted(placement)
-	case accepted || !misses:
+	case accepted, !misses, placement == follow.PlacementOf(c.from.Config): // the file in force must always start
 		return
 	}
 	all.together.addPlacement(placement)

@@ -71,24 +71,24 @@ func (p *pool) state() api.PoolState {
 }
 
 // Drain implements api.Operator.
-func (o *operator) Drain(ctx context.Context, pool, node string) error {
-	return o.onServer(pool, node, func(c rerouting.Rerouter, server int) error { return c.Drain(ctx, server) })
+func (o *operator) Drain(ctx context.Context, name, node string) error {
+	o.pools.tellCostsIn(ctx, name, func(p *pool) []api.Cost { return p.drainCosts(ctx, node, true) })
+	return o.onServer(name, node, func(c rerouting.Rerouter, server int) error { return c.Drain(ctx, server) })
 }
 
 // Undrain implements api.Operator.
-func (o *operator) Undrain(ctx context.Context, pool, node string) error {
-	return o.onServer(pool, node, func(c rerouting.Rerouter, server int) error { return c.Undrain(ctx, server) })
+func (o *operator) Undrain(ctx context.Context, name, node string) error {
+	o.pools.tellCostsIn(ctx, name, func(p *pool) []api.Cost { return p.drainCosts(ctx, node, false) })
+	return o.onServer(name, node, func(c rerouting.Rerouter, server int) error { return c.Undrain(ctx, server) })
 }
 
 // Adopt implements api.Operator.
-func (o *operator) Adopt(ctx context.Context, pool string, empty bool) error {
-	c, err := o.controls(pool)
+func (o *operator) Adopt(ctx context.Context, name string, empty bool) error {
+	c, err := o.controls(name)
 	if err != nil {
 		return err
 	}
-	if p := o.pools.pool(pool); p != nil && o.pools.clients != nil {
-		o.pools.Tell(ctx, p.adoptCosts(ctx, empty))
-	}
+	o.pools.tellCostsIn(ctx, name, func(p *pool) []api.Cost { return p.adoptCosts(ctx, empty) })
 	return c.Adopt(ctx, empty)
 }
 

@@ -46,7 +46,7 @@ type Settings struct {
 	// process waits until the function has returned. If the function returns an error, the whole process stops.
 	Background func(func(context.Context) error)
 	Log        *slog.Logger
-	// Clients tells what clients have done. If it is nil, nobody looks for uses of keys, for records, or for the costs of adopt.
+	// Clients tells what clients have done. If it is nil, nobody looks for uses of keys, for records, or for the costs of adopt and drain.
 	Clients Clients
 	// Badge is the badge from the process that this one replaces, see Change.Badge. It is "" if there is none.
 	Badge string
