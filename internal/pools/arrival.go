@@ -39,6 +39,8 @@ type arrival struct {
 	Layout topology.Layout   `json:"layout"`
 	Refuge int               `json:"refuge"`
 	RunIDs map[string]string `json:"run_ids"`
+	// Primaries has the processes of the cluster that get the copies, by address. Earlier releases leave it out.
+	Primaries map[string]string `json:"primaries,omitempty"`
 
 	former *direct.Access // to those servers
 	swept  chan struct{}  // closed when finishArrival has ended
@@ -167,11 +169,20 @@ func (c *Change) clearCopies(ctx context.Context, pool string) error {
 	for _, s := range c.locate(ctx, pool) {
 		addresses = append(addresses, s.Address)
 	}
-	return r.clear(ctx, a, addresses)
+	from := c.from.pools[pool]
+	err = r.clear(ctx, from, a, addresses)
+	if c.forced && errors.As(err, new(onlyCopies)) {
+		from.log.Warn("the Redis Cluster keeps the copies of an unfinished move, because they may be the only ones: they can be outdated")
+		return nil
+	}
+	return err
 }
 
-// clear deletes all copies on the primaries at these addresses.
-func (r *arrival) clear(ctx context.Context, a *direct.Access, primaries []string) error {
+// clear deletes all copies on the primaries at these addresses, or none if it returns onlyCopies. from serves the former servers.
+func (r *arrival) clear(ctx context.Context, from *pool, a *direct.Access, primaries []string) error {
+	if err := r.checkOriginals(ctx, from, side{a, primaries}); err != nil {
+		return err
+	}
 	errs := make([]error, len(primaries))
 	direct.Each(a.World, primaries, func(i int) {
 		errs[i] = onNode(ctx, a, primaries[i], func(client *redis.Client) error { return clearNode(ctx, client) })
@@ -220,10 +231,17 @@ func (h *handover) toCluster(ctx context.Context) error {
 			primaries = append(primaries, s.Way.Address)
 		}
 	}
-	if err := checkEmpty(ctx, a, primaries, r.RunIDs); err != nil {
+	takers, err := checkEmpty(ctx, a, primaries, r.RunIDs)
+	if err != nil {
 		return err
 	}
-	err := r.enter(ctx, a, stageCopying)
+	r.Primaries = takers
+	for i := range h.job.Servers {
+		if s := &h.job.Servers[i]; s.Takes {
+			s.RunID = takers[s.Way.Address]
+		}
+	}
+	err = r.enter(ctx, a, stageCopying)
 	if err == nil {
 		err = h.copy(ctx, h.fence)
 	}
@@ -239,20 +257,27 @@ func (h *handover) toCluster(ctx context.Context) error {
 		return nil
 	}
 	h.resume()
-	if failed := r.clear(ctx, a, primaries); failed != nil && ctx.Err() == nil {
+	switch failed := r.clear(ctx, h.from, a, primaries); {
+	case failed == nil || ctx.Err() != nil:
+	case errors.As(failed, new(onlyCopies)):
+		h.from.log.Warn(failed.Error())
+		return fmt.Errorf("%w; %w", err, failed)
+	default:
 		h.from.log.Warn("the next attempt deletes the copies in the Redis Cluster", "cause", failed)
 	}
 	return err
 }
 
 // checkEmpty returns an error if a primary of a cluster has keys of clients, or is one of the givers, whose run ids are given. A move
-// deletes all keys there.
-func checkEmpty(ctx context.Context, a *direct.Access, primaries []string, givers map[string]string) error {
+// deletes all keys there. Otherwise, it returns the run ids of the primaries, by address.
+func checkEmpty(ctx context.Context, a *direct.Access, primaries []string, givers map[string]string) (map[string]string, error) {
+	runIDs := make([]string, len(primaries))
 	errs := make([]error, len(primaries))
 	direct.Each(a.World, primaries, func(i int) {
 		errs[i] = onNode(ctx, a, primaries[i], func(client *redis.Client) error {
 			info, err := client.Info(ctx, "server").Result()
-			inUse := slices.Contains(slices.Collect(maps.Values(givers)), health.RunIDIn(info))
+			runIDs[i] = health.RunIDIn(info)
+			inUse := slices.Contains(slices.Collect(maps.Values(givers)), runIDs[i])
 			for cursor, more := uint64(0), true; err == nil && more && !inUse; more = cursor != 0 {
 				var keys []string
 				keys, cursor, err = direct.ScanPage(ctx, client, 0, cursor, "")
@@ -264,7 +289,11 @@ func checkEmpty(ctx context.Context, a *direct.Access, primaries []string, giver
 			return err
 		})
 	})
-	return cmp.Or(errs...)
+	byAddress := map[string]string{}
+	for i, address := range primaries {
+		byAddress[address] = runIDs[i]
+	}
+	return byAddress, cmp.Or(errs...)
 }
 
 // dropArrival is called before a pool serves its cluster without a move. The record of an unfinished one would make the next process
@@ -301,26 +330,14 @@ func (p *pool) finishArrival(ctx context.Context) {
 			b.Update(func(s *move.Status) { s.Phase, s.Note = phase, note })
 		}
 	}
-	tick := pace.Every(a.World, handoverPause)
 	note := ""
-	for _, s := range p.source.wanted().Servers {
-		for securing := new(topology.Securing); r.Refuge == 0; {
-			waits, err := securing.Step(a.World.Now(), func(args ...string) (string, error) { return a.Words(ctx, s.Address, args...) })
-			if errors.Is(err, topology.ErrRestarted) {
-				note, r.RunIDs = fmt.Sprintf("the former servers keep their keys, because node %s has restarted before it had saved its own: empty them yourself", s.Name), nil
-				p.log.Warn(note)
-				break
-			}
-			if err != nil {
-				waits = "an answer: " + err.Error()
-			}
-			if waits == "" {
-				break
-			}
-			if report(move.Securing, fmt.Sprintf("the keys stay on their former servers, too, while node %s waits for %s", s.Name, waits)); !tick.Wait(ctx, nil) {
-				return
-			}
-		}
+	switch err := p.checkArrived(ctx, report); {
+	case errors.As(err, new(onlyCopies)):
+		note = err.Error()
+		r.RunIDs = nil
+		p.log.Warn(note)
+	case err != nil:
+		return
 	}
 	for _, address := range slices.Sorted(maps.Keys(r.RunIDs)) {
 		runID := r.RunIDs[address]

@@ -62,6 +62,7 @@ func (c *Change) findKeeping(ctx context.Context) error {
 			if err := c.clearCopies(ctx, p.name); err != nil {
 				return fmt.Errorf("pool %s: %w", p.name, err)
 			}
+			c.awaitSearch(ctx, p)
 		case c.isMovable(p.name) && !next.Moves.Forgets():
 			c.keeps[p.name] = !c.forced || !next.Reroutes() || !errors.As(c.checkNewServers(ctx, p.name), new(hasData))
 		}

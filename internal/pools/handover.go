@@ -11,12 +11,14 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"ringmain/health"
 	"ringmain/internal/backend"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 	"ringmain/proxy"
 	"ringmain/proxy/servers"
@@ -75,6 +77,33 @@ func (c *Change) handOver(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// awaitSearch gives a pool up to cleaningLimit to sweep and search its servers, as it does after one has restarted. Until then,
+// freeze refuses a durable pool, and the sweep would close the copier's connections.
+func (c *Change) awaitSearch(ctx context.Context, p *pool) {
+	alone, ok := p.rerouter.(*rerouting.Sole)
+	if !ok || !alone.IsServed() {
+		return
+	}
+	ctx, cancel := c.all.world.WithTimeout(ctx, cleaningLimit)
+	defer cancel()
+	isBusy := func() bool {
+		if found, err := alone.Controller().HasLeftovers(ctx, alone.WakeUp); found || err != nil {
+			return found
+		}
+		for slot := range p.Layout().Primaries {
+			if s := p.checks.status(slot); s.State == health.Up && s.holdings.Unsearched {
+				return true
+			}
+		}
+		return false
+	}
+	for tick := pace.Every(c.all.world, cleaningInterval); isBusy(); {
+		if !tick.Wait(ctx, nil) {
+			return
+		}
+	}
 }
 
 // resume ends the waits that the handovers have begun.

@@ -1,0 +1,147 @@
+package integration
+
+import (
+	"strings"
+	"testing"
+
+	"ringmain/internal/pools/move"
+	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
+)
+
+// clusterAt returns the settings for a pool that is the Redis Cluster of a node.
+func clusterAt(node *redistest.Server) []string {
+	return []string{"discovery: cluster", "nodes: ['" + node.Addr() + "']"}
+}
+
+// beginArrival begins to move plain keys from a server to a cluster, and waits until some are there.
+func beginArrival(t *testing.T, options ...string) (p *managedPool, former *redistest.Server, nodes []*redistest.Server) {
+	former = redistest.Start(t, options...)
+	nodes = startNodes(t, 3, 0).nodes
+	p = startSole(t, durablePool, nodesAt(former))
+	storePlain(t, p.Addr())
+	p.beginMove(nil, clusterAt(nodes[0])...)
+	return p, former, nodes
+}
+
+func TestAClusterKeepsItsCopiesIfTheFormerServerLosesItsKeys(t *testing.T) {
+	t.Parallel()
+	p, former, nodes := beginArrival(t)
+	copies := len(keysOnServers(t, nodes, 0))
+	former.Kill()
+	p.awaitMove("the move fails", func(s *move.Status) bool { return s.Phase == move.Failed })
+	if n := len(keysOnServers(t, nodes, 0)); n < copies {
+		t.Fatalf("%d of %d copies are left", n, copies)
+	}
+	p.refuses("Bring it back", "reload")
+	succeed(t, former.Restart())
+	p.awaitServing() // so the server has a marker again
+	p.refuses("Restore its data", "reload")
+	p.must("reload", "--force")
+	if n := countEach(t, p.Addr(), keysOnServers(t, nodes, 0)); n < copies {
+		t.Errorf("%d of %d copies are served", n, copies)
+	}
+}
+
+// countEach returns how many of the keys exist.
+func countEach(t *testing.T, addr string, keys []string) (n int) {
+	w := dial(t, addr)
+	for _, key := range keys {
+		if w.do("EXISTS", key) == ":1\r\n" {
+			n++
+		}
+	}
+	return n
+}
+
+func TestARestartedProxyKeepsTheOnlyCopiesInACluster(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	p, former, nodes := beginArrival(t)
+	p.Kill()
+	p.write(nil, clusterAt(nodes[0])...)
+	copies := len(keysOnServers(t, nodes, 0))
+	succeed(t, former.Restart())
+	succeed(t, p.Restart())
+	p.refuses("may have the only copies", "reload")
+	if n := len(keysOnServers(t, nodes, 0)); n < copies {
+		t.Fatalf("%d of %d copies are left", n, copies)
+	}
+	onEach(t, nodes, "FLUSHALL")
+	p.prints("done", "reload")
+}
+
+func TestAMoveToAClusterBeginsAgainIfTheFormerServerReturnsWithItsKeys(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	p, former, nodes := beginArrival(t, durable...)
+	p.Kill()
+	p.write(nil, clusterAt(nodes[0])...)
+	succeed(t, former.Restart())
+	succeed(t, p.Restart())
+	p.await("the move ends", func() bool { return strings.Contains(p.Log(), "managed: true is no longer needed") })
+	expectPlain(t, p.Addr(), nodes...)
+	expectNoKeys(t, former)
+}
+
+func TestFormerServersAreEmptiedOnlyIfARestartedPrimaryHasItsKeys(t *testing.T) {
+	t.Parallel()
+	for name, saves := range map[string]bool{"unsaved": false, "saved": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			former, nodes := startRedis(t, 1), startNodes(t, 3, 0).nodes
+			p := startSole(t, durablePool, nodesAt(former...))
+			storePlain(t, p.Addr())
+			var slow *redistest.Server // it does not have the state of the move
+			for _, node := range nodes {
+				if _, err := node.Do("EXISTS", "__ringmain:arrival"); err != nil {
+					slow = node
+				}
+			}
+			execute(t, slow, "CONFIG", "SET", "save", "3600 1")
+			execute(t, slow, "ACL", "SETUSER", "default", "-bgsave")
+			p.write(nil, clusterAt(nodes[0])...)
+			p.hangUp()
+			p.awaitMove("the move has switched", func(s *move.Status) bool { return s.Phase == move.Securing && s.Note != "" })
+			p.Kill()
+			if saves {
+				execute(t, slow, "SAVE")
+			}
+			succeed(t, slow.Restart())
+			eventually(t, "the cluster works", func() bool {
+				info, _ := slow.Client().ClusterInfo(t.Context()).Result()
+				return strings.Contains(info, "cluster_state:ok")
+			})
+			succeed(t, p.Restart())
+			p.await("the move ends", func() bool { return strings.Contains(p.Log(), "managed: true is no longer needed") })
+			if saves {
+				expectPlain(t, p.Addr(), nodes...)
+				expectNoKeys(t, former...)
+				return
+			}
+			if n := len(keysOnServers(t, former, 0)); n != plainKeys || !strings.Contains(p.Log(), "keep their keys") {
+				t.Errorf("the former server has %d of %d keys, or the log does not say why", n, plainKeys)
+			}
+		})
+	}
+}
+
+func TestAStrayThatAppearsDuringAMoveToAClusterIsKept(t *testing.T) {
+	t.Parallel()
+	s, nodes := startRedis(t, 2), startNodes(t, 3, 0).nodes
+	p := startSole(t, durablePool, nodesAt(s...))
+	storePlain(t, p.Addr())
+	stray := "{" + keysOnServers(t, s[:1], 0)[0] + "}stray"
+	p.beginMove(nil, clusterAt(nodes[0])...)
+	execute(t, s[1], "SET", stray, "only copy")
+	_, _ = p.run("move", "main", "--rate", "0", "--wait") // it may have failed already
+	p.awaitMove("the move ends", func(s *move.Status) bool { return !s.Active() })
+	if value, err := s[1].Do("GET", stray); value != "only copy" {
+		t.Fatalf("the stray is %v: %v", value, err)
+	}
+	p.write(nil, clusterAt(nodes[0])...)
+	p.refuses("strays", "reload")
+	p.must("rehome", "main", "--yes")
+	p.prints("done", "reload")
+	expect(t, "the key", dial(t, p.Addr()).do("GET", stray), "$9\r\nonly copy\r\n")
+}
