@@ -284,7 +284,8 @@ func checkEmpty(ctx context.Context, a *direct.Access, primaries []string, giver
 				inUse = slices.ContainsFunc(keys, func(key string) bool { return !strings.HasPrefix(key, config.Reserved) })
 			}
 			if inUse {
-				return fmt.Errorf("the node at %s of the Redis Cluster is in use already: to serve the keys there without a move, run ringmain reload --force", primaries[i])
+				return fmt.Errorf("the node at %s of the Redis Cluster is in use already: to move the pool's keys, use an empty cluster. "+
+					"To serve only the keys that are there, without a move, run ringmain reload --force", primaries[i])
 			}
 			return err
 		})
@@ -342,7 +343,8 @@ func (p *pool) finishArrival(ctx context.Context) {
 	for _, address := range slices.Sorted(maps.Keys(r.RunIDs)) {
 		runID := r.RunIDs[address]
 		if err := r.former.Do(ctx, address, func(client *redis.Client) error { return emptyFormer(ctx, client, runID) }); err != nil {
-			note = fmt.Sprintf("the former server at %s still has old values (%v): empty it with FLUSHALL before it is used again", address, err)
+			note = fmt.Sprintf("the former server at %s has not been emptied (%v): check that nobody needs its keys. "+
+				"Before it is used again, delete them all with FLUSHALL", address, err)
 			p.log.Warn(note)
 		}
 	}

@@ -216,7 +216,11 @@ func (all *Pools) Tell(ctx context.Context, costs []api.Cost) {
 // checkHandover returns an unforced Change if --force only has to confirm that a move to a Redis Cluster parts keys, or else nil. A
 // forced one would serve the cluster without a move.
 func (all *Pools) checkHandover(ctx context.Context, costs *Costs) *Change {
-	isHandover := func(c api.Cost) bool { return c.Kind == api.CostParted && all.cfg().HandsOver(costs.next, c.Pool) }
+	isHandover := func(c api.Cost) bool {
+		isInUse := func(n config.Node) bool { return all.pool(c.Pool).hasAddress(n.Address) } // then no move is possible
+		return c.Kind == api.CostParted && all.cfg().HandsOver(costs.next, c.Pool) &&
+			!slices.ContainsFunc(costs.next.Pools[c.Pool].Nodes, isInUse)
+	}
 	if !slices.ContainsFunc(costs.All(), isHandover) || waits(costs.All(), api.CostLost) {
 		return nil
 	}
