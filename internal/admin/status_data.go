@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/config"
 )
 
 // emptiedSpan is how long the loss of a server's keys stays a finding.
@@ -28,6 +27,9 @@ func (d *poolFindings) checkData(now time.Time) {
 	rehome := func(api.ServerState) string {
 		return fmt.Sprintf("They may be the only copies. `ringmain rehome %s` brings them to their servers. No key moves until then.", d.Name)
 	}
-	text := "holding " + config.Count(strays, "stray") + ": keys of other servers, which clients cannot see."
+	text := fmt.Sprintf("holding %d strays: keys of other servers, which clients cannot see.", strays)
+	if strays == 1 {
+		text = "holding a stray: a key of another server, which clients cannot see."
+	}
 	d.addFor(levelWarning, "strays", text, rehome, func(s api.ServerState) bool { return s.Strays > 0 })
 }

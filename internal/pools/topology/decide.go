@@ -2,7 +2,6 @@ package topology
 
 import (
 	"fmt"
-	"ringmain/internal/config"
 )
 
 // What happens to a server is a pure function of its situation: the first row that applies, in cacheTable or durableTable.
@@ -165,12 +164,20 @@ func (s situation) foreignData() string {
 		"places there, and %s), or: ringmain adopt %[1]s --empty (to delete %[3]s)", s.pool, others, s.allKeys())
 }
 
+// counted returns a number with a noun, such as "1 key" or "2 keys".
+func counted[N int | int64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprint(n, " ", noun, "s")
+}
+
 // allKeys names what ringmain adopt --empty deletes.
 func (s situation) allKeys() string {
 	if s.keys == 0 {
 		return "its data"
 	}
-	return "its " + config.Count(int(s.keys), "key")
+	return "its " + counted(s.keys, "key")
 }
 
 // foreignRefuge is the advice for such data in the refuge.

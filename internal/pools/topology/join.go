@@ -3,7 +3,6 @@ package topology
 import (
 	"cmp"
 	"fmt"
-	"ringmain/internal/config"
 	"slices"
 )
 
@@ -116,7 +115,7 @@ func (a *attempt) mayJoin(g *findings, new Listed) error {
 	if c.isDurable() {
 		advice += ". To keep these keys, first copy them into the pool with ringmain rehome " + c.set.Pool + " --from " + new.Address
 	}
-	return refuse("holds data that is not known to be this pool's. %s. FLUSHALL there deletes %s", advice, config.Count(int(g.keys), "key"))
+	return refuse("holds data that is not known to be this pool's. %s. FLUSHALL there deletes %s", advice, counted(g.keys, "key"))
 }
 
 // join puts a new server into slot i, without keys. It is emptied, unless it replaces a server and has a copy of the pool's

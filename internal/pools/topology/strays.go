@@ -6,8 +6,6 @@ import (
 	"maps"
 	"slices"
 	"time"
-
-	"ringmain/internal/config"
 )
 
 // A *stray* is a misplaced key in a durable pool that is no proven leftover. It may be the only copy, so the pool keeps it and hides it.
@@ -106,7 +104,7 @@ func (c *Controller) checkStrays(next Layout) error {
 			continue
 		}
 		text := fmt.Sprintf("no key moves while node %q has %s, which clients could then see with old values. %s",
-			s.Name, config.Count(s.strays, "stray"), c.strayAdvice())
+			s.Name, counted(s.strays, "stray"), c.strayAdvice())
 		if home := &c.servers[homes[0]]; home.state != up {
 			text += ". Then repeat " + c.agreement.abandonCommand(home.Name, next)
 		}
