@@ -47,7 +47,7 @@ func TestFleetTakesItsListFromTheFilesOfItsMembers(t *testing.T) {
 	third.edit(edited)
 	third.must("reload")
 
-	const refusal = "holds data that is not known to be this pool's. If nobody needs it, delete it first (FLUSHALL)"
+	const refusal = "holds data that is not known to be this pool's. Use an empty server. FLUSHALL there deletes"
 	second.expects(refusal)
 	load.End()
 	second.await("the log and ringmain servers have the refusal", func() bool {

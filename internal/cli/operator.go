@@ -30,9 +30,10 @@ does not know which.` + operatorDetails,
 		Name: "adopt", Arguments: "POOL [--empty] [--config FILE]",
 		Summary: "Let a managed pool use servers that already have data",
 		Details: `A managed pool neither uses nor deletes data of unknown origin or age until you run this
-command. Without --empty, the pool uses the data. So make sure that the data is up to date, and
-that each key is on the server where the pool looks for it (ringmain explain): Ringmain deletes
-all other keys. With --empty, Ringmain deletes all data on these servers, and prints the number of keys.` + operatorDetails,
+command. Without --empty, the pool uses the data, so make sure that it is up to date. Keys that are
+not on the server where the pool looks for them (ringmain explain) stay hidden in a durable pool,
+until ringmain rehome brings them home. A cache deletes them. With --empty, Ringmain deletes all
+data on these servers, and prints the number of keys.` + operatorDetails,
 	}
 )
 
