@@ -153,6 +153,11 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 			return done
 		}
 		return fanout.Execute(&s.Session, cmd, r, size)
+	case command.PoolSave:
+		if ok, done := s.Redirects().KnowsAllNodes(); !ok {
+			return done
+		}
+		return fanout.Save(&s.Session, cmd, r.Args)
 	case command.QuorumKeys:
 		s.Unsupported(s.Quorum().OrdinaryKeyError(cmd, r.Args))
 		return true

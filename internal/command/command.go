@@ -176,6 +176,8 @@ const (
 	// PoolInfo: this is for INFO. The proxy answers the command itself, and adds up some figures of
 	// all servers.
 	PoolInfo
+	// PoolSave: this is for BGSAVE and LASTSAVE. All servers get the request, and must be in use.
+	PoolSave
 	// QuorumKeys: the command only works with quorum keys, for example locks. Quorum keys are in no
 	// pool.
 	QuorumKeys
@@ -185,7 +187,7 @@ const (
 func (p Policy) mayWrite() bool {
 	switch p {
 	case Refused, AnyServer, Local, Select, Transaction, Tracking, Unblock, WaitReplicas, AllLoops, PoolInfo, ScriptLoad, ScriptExists,
-		Subscribe, PoolPubSub:
+		Subscribe, PoolPubSub, PoolSave:
 		return false
 	}
 	return true

@@ -89,6 +89,10 @@ var Differences = []Difference{
 	{[]string{"info"},
 		"Describes the proxy's clients, and [combines what the servers report](clients.md#monitoring-agents-and-frameworks). It has additional sections about pools and servers. It always reports `loading:0` and `cluster_enabled:0`.",
 		"Clients see one Redis with the keys of all servers."},
+	{[]string{"bgsave", "lastsave"},
+		"Cover all primaries of the [default pool](#how-commands-are-executed), and fail if one is down or out. BGSAVE succeeds only if " +
+			"each has begun or scheduled a snapshot, and otherwise names a node and its error. LASTSAVE returns the oldest time.",
+		"Each server saves its own keys, at its own moment. See [backups](backup.md#back-up)."},
 	{[]string{"config|resetstat"},
 		"Resets the proxy's own counters in INFO, but neither the counters of the servers nor the metrics.",
 		"Monitoring programs may rely on the other counters and the metrics."},

@@ -29,6 +29,7 @@ var executedBy = map[Policy]string{
 	PoolRandom:   "all servers; each key has the same chance",
 	PoolScan:     "one server after the other",
 	PoolInfo:     "the proxy, with sums over all servers",
+	PoolSave:     "all servers, of which none may be out",
 	Subscribe:    "the proxy, which subscribes on all servers",
 	Publish:      "one server, chosen by the channel; the proxy adds its own subscribers to the reply",
 	PoolPubSub:   "all servers that are up, which know the subscriptions of all proxies",

@@ -241,10 +241,7 @@ func (a *Access) ProcessesAt(ctx context.Context, address string, others []strin
 // ACL returns the command that makes an account with all that Ringmain and its clients need on the servers of a pool, except for the
 // password. It permits no other administration.
 func ACL(p *config.Pool) string {
-	rules := "+client|kill +client|list +client|unblock +role +config|get"
-	if p.IsManaged() && !p.Reroutes() || p.Managed && p.ByCluster() {
-		rules += " +bgsave"
-	}
+	rules := "+client|kill +client|list +client|unblock +role +config|get +bgsave +lastsave"
 	if p.AllowConfigSet {
 		rules += " +config|set"
 	}
