@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -69,6 +70,28 @@ func TestARestartedProxyKeepsTheOnlyCopiesInACluster(t *testing.T) {
 	}
 	onEach(t, nodes, "FLUSHALL")
 	p.prints("done", "reload")
+}
+
+// A snapshot from before the switch says that all keys in the cluster are copies, although clients may have written some.
+func TestARestartedClusterKeepsKeysThatTheFormerServerLacks(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	p, _, nodes := beginArrival(t)
+	p.Kill()
+	p.write(nil, clusterAt(nodes[0])...)
+	const key = "{__ringmain:arrival}written"
+	for _, node := range nodes {
+		if _, err := node.Do("SET", key, "after the switch"); err == nil {
+			execute(t, node, "SAVE")
+			succeed(t, node.Restart())
+			eventually(t, "the node works", func() bool { _, err := node.Do("GET", key); return err == nil })
+		}
+	}
+	succeed(t, p.Restart())
+	p.refuses("a node of the cluster has been restarted", "reload")
+	if !slices.Contains(keysOnServers(t, nodes, 0), key) {
+		t.Error("the key is deleted")
+	}
 }
 
 func TestAMoveToAClusterBeginsAgainIfTheFormerServerReturnsWithItsKeys(t *testing.T) {

@@ -42,8 +42,10 @@ type arrival struct {
 	// Primaries has the processes of the cluster that get the copies, by address. Earlier releases leave it out.
 	Primaries map[string]string `json:"primaries,omitempty"`
 
-	former *direct.Access // to those servers
-	swept  chan struct{}  // closed when finishArrival has ended
+	// mayBeOld is set if the cluster may have loaded this value from a snapshot, so that clients may have used it after all.
+	mayBeOld bool
+	former   *direct.Access // to those servers
+	swept    chan struct{}  // closed when finishArrival has ended
 }
 
 const (
@@ -170,6 +172,7 @@ func (c *Change) clearCopies(ctx context.Context, pool string) error {
 		addresses = append(addresses, s.Address)
 	}
 	from := c.from.pools[pool]
+	r.mayBeOld = r.hasRestartedPrimary(ctx, a)
 	err = r.clear(ctx, from, a, addresses)
 	if c.forced && errors.As(err, new(onlyCopies)) {
 		from.log.Warn("the Redis Cluster keeps the copies of an unfinished move, because they may be the only ones: they can be outdated")

@@ -148,6 +148,17 @@ func primariesIn(l *layout.Layout) (addresses []string) {
 	return addresses
 }
 
+// hasRestartedPrimary reports whether a process that has got copies is gone.
+func (r *arrival) hasRestartedPrimary(ctx context.Context, a *direct.Access) bool {
+	for _, address := range slices.Sorted(maps.Keys(r.Primaries)) {
+		info, err := a.Words(ctx, address, "INFO", "server")
+		if err != nil || serverinfo.Info(info).RunID() != r.Primaries[address] {
+			return true
+		}
+	}
+	return false
+}
+
 // checkOriginals returns onlyCopies unless the copies in a cluster can be deleted. from is the pool that serves the former servers.
 func (r *arrival) checkOriginals(ctx context.Context, from *pool, cluster side) error {
 	if r.Refuge != 0 {
@@ -159,7 +170,7 @@ func (r *arrival) checkOriginals(ctx context.Context, from *pool, cluster side) 
 	doubted := side{access: from.access.Load()}
 	for _, address := range primariesIn(l) {
 		info, err := doubted.access.Words(ctx, address, "INFO", "server")
-		if hasChanged || err != nil || serverinfo.Info(info).RunID() != r.RunIDs[address] {
+		if hasChanged || r.mayBeOld || err != nil || serverinfo.Info(info).RunID() != r.RunIDs[address] {
 			doubted.addresses = append(doubted.addresses, address)
 		}
 	}
@@ -171,6 +182,9 @@ func (r *arrival) checkOriginals(ctx context.Context, from *pool, cluster side) 
 		return nil
 	}
 	cause := fmt.Sprintf("the server at %s has been restarted or replaced, and lacks them. Restore its data", absent.servers())
+	if r.mayBeOld {
+		cause = fmt.Sprintf("a node of the cluster has been restarted, and the server at %s lacks them. Copy them there", absent.servers())
+	}
 	if silence != nil {
 		cause = fmt.Sprintf("the server at %s cannot be asked (%v). Bring it back", absent.servers(), silence)
 	}
