@@ -13,7 +13,7 @@ func (w *sweeper) secureLater(took func(*server) bool) {
 	c := w.c
 	for i := range c.servers {
 		if s := &c.servers[i]; c.isDurable() && c.set.Moves != nil && s.hasKeys() && !s.lacks && took(s) {
-			w.unsecured[i] = &Securing{RunID: s.runID}
+			w.unsecured[i] = &Securing{RunID: s.runID, Log: c.log(i)}
 		}
 	}
 }
