@@ -57,7 +57,9 @@ func restore(t *testing.T, s *redistest.Server, dump []byte) {
 func withOneOrMany(t *testing.T, test func(t *testing.T, start func(nodes []string, settings ...string) *managedPool)) {
 	t.Run("sole", func(t *testing.T) {
 		t.Parallel()
-		test(t, func(nodes []string, settings ...string) *managedPool { return startSole(t, durablePool, nodes, settings...) })
+		test(t, func(nodes []string, settings ...string) *managedPool {
+			return startSole(t, durablePool, nodes, settings...)
+		})
 	})
 	t.Run("fleet", func(t *testing.T) {
 		tier.Long(t)

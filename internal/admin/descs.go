@@ -24,7 +24,7 @@ type descriptions struct {
 	reloads, reloadFailed, configSince *prometheus.Desc
 	traces                             *prometheus.Desc
 
-	epoch, decides, permit, differs                *prometheus.Desc
+	epoch, decides, permit, differs                        *prometheus.Desc
 	moveActive, moveFailed, moveProgress, moveKeys, strays *prometheus.Desc
 
 	hashSlots, mapAge, redirects *prometheus.Desc
