@@ -129,6 +129,7 @@ func (a *attempt) completeSwitch() {
 		s.receives, s.retry = false, c.world.Now()
 	}
 	a.move.phase, c.intent = settled, nil
+	c.startup.followed = max(c.startup.followed, c.epoch) // a server that loads an earlier marker has no better record
 	c.serve()
 	if c.records() {
 		_ = c.markOthers(-1, c.epoch) // inspect tries again
