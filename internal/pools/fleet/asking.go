@@ -23,6 +23,8 @@ type planConns struct {
 	// template has the options for each connection, except for the address.
 	template *backend.Options
 	vigil    *topology.Vigil
+	// readsMarkers is set while ask must also read the markers. Only the caller of ask uses it.
+	readsMarkers bool
 	// The other fields are used on the loop only, and have the address as their key.
 	servers map[string]*backend.Server
 	named   map[string]bool // the name of the connection may have claims
@@ -73,7 +75,8 @@ func (a *planConns) closeExcept(addresses map[string]bool) {
 type notice struct {
 	address, runID, text string
 	answered             bool
-	rebuffed             bool // see backend.Failure.Rebuffed
+	rebuffed             bool   // see backend.Failure.Rebuffed
+	marker               string // is only read with planConns.readsMarkers
 }
 
 // request collects the reply to a command. It implements backend.Receiver.
@@ -108,17 +111,22 @@ func (q *request) Failed(_ uint64, f *backend.Failure) { q.done(nil, f) }
 // It also closes the connections to all other servers. Answers count for the vigil if they take no longer than prompt.
 func (a *planConns) ask(ctx context.Context, database int, addresses map[string]bool, prompt time.Duration, f func(notice)) {
 	answers, arrived, name := make(chan notice, len(addresses)), make(chan struct{}, len(addresses)), a.vigil.ConnName()
+	readsMarkers := a.readsMarkers
 	ioloop.PostWithRetry(ctx, a.loop, func() {
 		a.closeExcept(addresses)
 		asked := a.world.Clock()
 		for _, address := range slices.Sorted(maps.Keys(addresses)) {
 			conn := a.server(address).Conn(2, database)
 			a.showClaims(address, conn, name)
+			var marker []byte
+			if readsMarkers {
+				send(conn, func(reply []byte, _ *backend.Failure) { marker, _ = resp.Bulk(reply) }, "GET", topology.MarkerKey)
+			}
 			send(conn, func(reply []byte, failure *backend.Failure) {
 				a.tellVigil(address, reply, failure, asked+prompt)
 				n := notice{address: address, rebuffed: failure != nil && failure.Rebuffed}
 				if text, ok := resp.Bulk(reply); failure == nil {
-					n = notice{address, conn.RunID(), string(text), ok || resp.IsNull(reply), false}
+					n = notice{address, conn.RunID(), string(text), ok || resp.IsNull(reply), false, string(marker)}
 				}
 				answers <- n
 				arrived <- struct{}{}

@@ -171,8 +171,9 @@ func (f *Fleet) addresses() map[string]bool {
 func (f *Fleet) ask(ctx context.Context) {
 	addresses, asked := f.addresses(), f.world.Clock()
 	var seen []topology.Sighting
+	f.planConns.readsMarkers = f.follower.Plan() == nil
 	f.planConns.ask(ctx, f.refuge, addresses, time.Duration(f.file().Health.Timeout), func(n notice) {
-		seen = append(seen, topology.Sighting{Address: n.address, RunID: n.runID, Notice: n.text})
+		seen = append(seen, topology.Sighting{Address: n.address, RunID: n.runID, Notice: n.text, Marker: n.marker})
 		if n.answered {
 			f.heard[n.address] = asked
 		}

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Sighting is the value of NoticeKey that the process RunID at an address has returned.
-type Sighting struct{ Address, RunID, Notice string }
+// Sighting has the values of NoticeKey and MarkerKey that the process RunID at an address has returned.
+type Sighting struct{ Address, RunID, Notice, Marker string }
 
 func (p *Plan) identity() identity { return identityOf(p.ID, p.List()) }
 
@@ -41,6 +41,9 @@ func (f *Follower) Screen(seen []Sighting, file, stored []Listed) (credible []Si
 		if one := active[first.Address].identity(); p.identity().differs(one, durable, "") {
 			return nil, mixedPools(first, one, node, p.identity()).text
 		}
+		if o := findOtherRecord(seen, file, node, p.identity(), durable); o != nil {
+			return nil, o.text
+		}
 		// Followers have always been free to list bare addresses.
 		if node.Name != node.Address && leadsAway(p.List(), file) {
 			return nil, strangeRecord(node, p.List()).text
@@ -50,4 +53,21 @@ func (f *Follower) Screen(seen []Sighting, file, stored []Listed) (credible []Si
 		return credible, ""
 	}
 	return others, ""
+}
+
+// findOtherRecord returns an obstacle if a server in a file has the marker of another pool than the one whose plan a node has. It may have
+// no valid notice, because it was restarted, or a sole proxy has used it. The coordinator judges the servers that are in the plan.
+func findOtherRecord(seen []Sighting, file []Listed, node Listed, planned identity, durable bool) *obstacle {
+	for _, own := range file {
+		k := slices.IndexFunc(seen, func(s Sighting) bool { return s.Address == own.Address })
+		if k < 0 || planned.has(own.Address) {
+			continue
+		}
+		m, ok := parseMarker(seen[k].Marker)
+		g := findings{origin: seen[k].RunID, record: &m}
+		if ok && g.isOriginal(own.Address) && !m.isIdle() && m.identity().differs(planned, durable, "") {
+			return mixedPools(own, m.identity(), node, planned)
+		}
+	}
+	return nil
 }
