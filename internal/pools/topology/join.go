@@ -80,6 +80,10 @@ func (a *attempt) candidate(g *findings, new Listed) Candidate {
 		s.wasMember = g.wasAt(new.Address)
 		return s
 	}
+	// Another node's data must not take the place of a server that has the right keys.
+	if s.replaces && g.marker.Layout != nil && g.marker.self().Name != new.Name && c.servers[a.replaced].state == up {
+		s.replaces = false
+	}
 	// The marker of a switch that names a server of this pool is out of date, because its own server is not in the list.
 	isMember := func(other Listed) bool { return other.Address != new.Address && hasAddress(c.list(), other.Address) }
 	s.missedSwitch = g.marker.Phase == switching && (c.isDurable() || slices.ContainsFunc(g.marker.Layout.Servers, isMember))
@@ -111,11 +115,17 @@ func (a *attempt) mayJoin(g *findings, new Listed) error {
 	case RefusedAsReplica:
 		return refuse("is a replica: promote it first, with FAILOVER on its primary")
 	}
+	return c.refuseData(g, new.Address)
+}
+
+// refuseData returns the Refusal for a new server whose data is in the way.
+func (c *Controller) refuseData(g *findings, address string) error {
 	advice := "Use an empty server"
 	if c.isDurable() {
-		advice += ". To keep these keys, first copy them into the pool with ringmain rehome " + c.set.Pool + " --from " + new.Address
+		advice += ". To keep these keys, first copy them into the pool with ringmain rehome " + c.set.Pool + " --from " + address
 	}
-	return refuse("holds data that is not known to be this pool's. %s. FLUSHALL there deletes %s", advice, counted(g.keys, "key"))
+	return refusal(fmt.Sprintf("the server at %s holds data that is not known to be this pool's. %s. FLUSHALL there deletes %s",
+		address, advice, counted(g.keys, "key")))
 }
 
 // join puts a new server into slot i, without keys. It is emptied, unless it replaces a server and has a copy of the pool's
@@ -160,7 +170,11 @@ func (a *attempt) join(i int) error {
 		return nil
 	}
 	reason := cmp.Or(c.servers[i].trouble, "it does not answer")
+	hasData := c.servers[i].unknownData
 	c.removeServer(i)
+	if hasData {
+		return c.refuseData(g, new.Address)
+	}
 	return fmt.Errorf("the server at %s cannot be used: %s. Check it with ringmain check --servers", new.Address, reason)
 }
 
