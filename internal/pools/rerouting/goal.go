@@ -144,7 +144,7 @@ func (r *Sole) reach(running context.Context) error {
 		err = r.controller.Reach(ctx, a.file, a.abandons, r.WakeUp)
 	}
 	if r.goal.end(a, err) && err != nil && running.Err() == nil && !errors.Is(err, topology.ErrStopping) {
-		r.log.Warn(r.Outlook(nil), "pool", r.pool)
+		r.log.Warn(cmp.Or(r.Outlook(nil), err.Error()), "pool", r.pool)
 	}
 	return cmp.Or(context.Cause(ctx), err)
 }
