@@ -1,0 +1,131 @@
+package simtest
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// play runs a script in place of the careless operator, with several timings. The ledger and the repair are as in any run.
+func play(t *testing.T, c carelessCase, script func(r *carelessRun) error) {
+	t.Helper()
+	explore(t, 4, func(seed uint64, trace io.Writer) error {
+		r, err := newCarelessRun(seed, trace, c)
+		if err == nil {
+			err = script(r)
+		}
+		if r.blind {
+			err = errors.New("the script has left the pool without any sign of its servers")
+			r.blind = false
+		}
+		return r.conclude(err)
+	})
+}
+
+// at lets f happen right after the next step of a move with this name.
+func (r *carelessRun) at(step string, f func()) {
+	r.traps = append(r.traps, &trap{step: step, deed: deed{"the script", func(*carelessRun) bool {
+		f()
+		return true
+	}}})
+}
+
+// list makes these the nodes in the file. Each is a name and the number of a server, such as a0.
+func (r *carelessRun) list(nodes ...string) {
+	var list nodeList
+	for _, text := range nodes {
+		n := r.nodeAt(r.disks[text[1]-'0'])
+		n.Name = text[:1]
+		list = append(list, n)
+	}
+	r.edit(list)
+}
+
+// moveTo reloads the proxies with these nodes, and waits until they have done what they can.
+func (r *carelessRun) moveTo(nodes ...string) {
+	r.list(nodes...)
+	r.meant = r.nodes
+	r.reloadAll(false)
+	r.settleDown()
+}
+
+func (r *carelessRun) settleDown() {
+	r.pause(r.slowness() * time.Second)
+	r.soon(20*time.Second, r.isQuiet)
+}
+
+// expect returns an error unless the proxies show a phrase.
+func (r *carelessRun) expect(phrase string) error {
+	if r.soon(15*time.Second, func() bool { return strings.Contains(r.messages(), phrase) }) {
+		return nil
+	}
+	return fmt.Errorf("no message has %q: %s", phrase, r.messages())
+}
+
+// The names and the order of the nodes stay the same, so only the name in the marker shows that it is from before the switch.
+func TestServerThatLosesItsCopiesAfterTwoNodesHaveExchangedServersIsNotTrusted(t *testing.T) {
+	play(t, carelessCase{size: 2}, func(r *carelessRun) error {
+		var early backup
+		r.at("RESTORE", func() { early = r.backUp() })
+		r.at("SETTLE", func() { r.load(r.disks[1], early[1], 0) })
+		r.moveTo("a1", "b0")
+		return r.expect("from before the latest move")
+	})
+}
+
+func TestBackupFromBeforeTheMoveOfAStartHasStrays(t *testing.T) {
+	play(t, carelessCase{size: 1}, func(r *carelessRun) error {
+		before := r.backUp()
+		r.list("a0", "b1")
+		r.meant = r.nodes
+		r.restartAll()
+		r.settleDown()
+		r.load(r.disks[0], before[0], 0)
+		return r.expect("shows strays")
+	})
+}
+
+// Only the neighbour's server has a valid notice.
+func TestFleetWithAMistypedAddressWaitsIfItsOwnServersHaveOnlyMarkers(t *testing.T) {
+	play(t, carelessCase{fleet: true, size: 2, neighbours: "abc", neighbourFleet: true}, func(r *carelessRun) error {
+		r.stopAll()
+		r.crash(r.disks[0], 0)
+		r.crash(r.disks[1], 0)
+		r.pause(time.Millisecond)
+		r.list("a6", "b1")
+		r.startAll()
+		r.startClient(r.processes[0])
+		r.pause(2 * time.Second)
+		return r.expect("its nodes are from different pools")
+	})
+}
+
+func TestNewServerWithAnotherNodesDumpFromASwitchIsRefusedForItsData(t *testing.T) {
+	play(t, carelessCase{size: 2}, func(r *carelessRun) error {
+		var switching backup
+		r.at("SWITCH", func() { switching = r.backUp() })
+		r.moveTo("a0", "b1", "c2")
+		k := slices.IndexFunc(switching, func(d *dump) bool { return d.record.Phase == "switching" && len(d.copies) > 0 })
+		if k < 0 {
+			return errors.New("no dump is from the switch")
+		}
+		r.load(r.disks[3], switching[k], 0)
+		r.pause(time.Millisecond)
+		r.moveTo("a0", "b1", "c2", "d3")
+		return r.expect("rehome main --from " + r.disks[3].Address())
+	})
+}
+
+func TestFleetDoesNotReplaceAServerInUseByAnotherNodesDump(t *testing.T) {
+	play(t, carelessCase{fleet: true, size: 2}, func(r *carelessRun) error {
+		r.load(r.disks[2], r.backUp()[1], 0)
+		r.pause(time.Millisecond)
+		r.list("a2", "b1")
+		r.reloadAll(false)
+		return r.expect("rehome main --from " + r.disks[2].Address())
+	})
+}

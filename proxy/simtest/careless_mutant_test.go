@@ -1,0 +1,301 @@
+package simtest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"testing"
+
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/topology"
+	"ringmain/internal/testkit/history"
+	"ringmain/internal/testkit/tier"
+	"ringmain/resp"
+)
+
+// carelessMutant breaks a rule, by what Ringmain gets to see of its servers. Its functions may be nil.
+type carelessMutant struct {
+	// alters returns the text that a controller gets in place of a server's reply, or "" for a null.
+	alters func(r *carelessRun, d *disk, request []string, text string) string
+	// asks returns the request that a server gets in place of a controller's.
+	asks func(d *disk, request []string) []string
+	// loads is called when a server is back. before is its previous marker.
+	loads func(r *carelessRun, d *disk, before poolRecord)
+	// marks is called when a server is about to get a marker.
+	marks func(r *carelessRun, d *disk)
+}
+
+// mutantConn is a connection of a rerouter to a server.
+type mutantConn struct {
+	ioloop.Handler
+	ioConn
+	r       *carelessRun
+	d       *disk
+	copies  bool       // it is a copier's, which stays as it is
+	pending [][]string // the requests without a reply
+}
+
+func (r *carelessRun) tapMutant(_ ioloop.Loop, address string, h ioloop.Handler) ioloop.Handler {
+	return &mutantConn{Handler: h, r: r, d: r.diskAt(address)}
+}
+
+func (c *mutantConn) Opened(conn ioloop.Conn, err error) {
+	if err != nil {
+		c.Handler.Opened(nil, err)
+		return
+	}
+	c.ioConn = conn
+	c.Handler.Opened(c, nil)
+}
+
+func (c *mutantConn) WritePieces(pieces [][]byte) { c.Write(bytes.Join(pieces, nil)) }
+
+func (c *mutantConn) Write(b []byte) {
+	c.copies = c.copies || bytes.Contains(b, []byte(topology.CopierSuffix))
+	if c.copies {
+		c.ioConn.Write(b)
+		return
+	}
+	var changed []byte
+	for len(b) > 0 {
+		n, _ := element(b)
+		var request []string
+		for _, word := range history.Parse(b[:n]).([]any) {
+			request = append(request, word.(string))
+		}
+		b = b[n:]
+		if asks := c.r.mutant.asks; asks != nil {
+			request = asks(c.d, request)
+		}
+		c.pending = append(c.pending, request)
+		changed = resp.AppendCommand(changed, request...)
+	}
+	c.ioConn.Write(changed)
+}
+
+func (c *mutantConn) Data(b []byte) (used int) {
+	alters := c.r.mutant.alters
+	if c.copies || alters == nil {
+		return c.Handler.Data(b)
+	}
+	for {
+		n, err := element(b[used:])
+		if n == 0 || err != nil {
+			return used
+		}
+		reply := b[used : used+n]
+		used += n
+		if reply[0] == '>' || len(c.pending) == 0 {
+			c.Handler.Data(reply)
+			continue
+		}
+		request := c.pending[0]
+		c.pending = c.pending[1:]
+		text, _ := resp.Bulk(reply)
+		switch altered := alters(c.r, c.d, request, string(text)); altered {
+		case string(text):
+			c.Handler.Data(reply)
+		case "":
+			c.Handler.Data([]byte("$-1\r\n"))
+		default:
+			c.Handler.Data(fmt.Appendf(nil, "$%d\r\n%s\r\n", len(altered), altered))
+		}
+	}
+}
+
+func asksForMarker(request []string) bool {
+	return request[0] == "GET" && request[1] == topology.MarkerKey
+}
+
+var (
+	movesWord = regexp.MustCompile(` moves=[0-9a-f,]+| lacks`)
+	runIDLine = regexp.MustCompile(`run_id:\w+`)
+)
+
+// ignoresName gives a loaded marker the names of the latest moves.
+func ignoresName(r *carelessRun, d *disk, before poolRecord) {
+	if m := d.record; m.text != "" && before.move() != "" {
+		text := movesWord.ReplaceAllString(m.text, "")
+		d.Set(0, topology.MarkerKey, strings.Replace(text, " id="+m.id, " id="+m.id+" moves="+before.word("moves"), 1))
+	}
+}
+
+// ignoresLacks lets a server keep its marker, whatever it loads.
+func ignoresLacks(_ *carelessRun, d *disk, before poolRecord) {
+	if before.text != "" {
+		d.Set(0, topology.MarkerKey, before.text)
+	}
+}
+
+// skipsPin lets each handshake find the process that the controller has last asked for its run id on an open connection.
+func skipsPin() func(*carelessRun, *disk, []string, string) string {
+	known := map[*disk]string{}
+	shaken := map[*disk]bool{}
+	return func(_ *carelessRun, d *disk, request []string, text string) string {
+		switch {
+		case request[0] == "CLIENT" && request[1] == "SETNAME":
+			shaken[d] = false
+		case request[0] != "INFO" || len(request) < 2 || request[1] != "server":
+		case shaken[d] || known[d] == "":
+			shaken[d] = true
+			known[d] = runIDLine.FindString(text)
+		default:
+			shaken[d] = true
+			return runIDLine.ReplaceAllString(text, known[d])
+		}
+		return text
+	}
+}
+
+// skipsConfirmation answers the reads of markers that follow a SCAN with the markers that were written.
+func skipsConfirmation() func(*carelessRun, *disk, []string, string) string {
+	written := map[*disk]string{}
+	scanned := false
+	return func(_ *carelessRun, d *disk, request []string, text string) string {
+		switch {
+		case asksForMarker(request) && scanned:
+			return written[d]
+		case request[0] == "SCAN":
+			scanned = true
+		case request[0] == "SET" && request[1] == topology.MarkerKey:
+			written[d] = request[2]
+			scanned = false
+		case request[0] == "UNLINK", request[0] == "CLIENT" && request[1] == "LIST":
+			scanned = false
+		}
+		return text
+	}
+}
+
+// overlooksStrays lets only the sweep of leftovers find keys.
+func overlooksStrays(d *disk, request []string) []string {
+	if request[0] == "SCAN" && !d.record.Leftovers {
+		return append(request, "MATCH", "nothing")
+	}
+	return request
+}
+
+// ignoresIDs gives the neighbour's markers the id of the operator's pool.
+func ignoresIDs(r *carelessRun, d *disk, request []string, text string) string {
+	if asksForMarker(request) && d.neighbours {
+		return strings.Replace(text, "id="+d.record.id, "id="+r.used, 1)
+	}
+	return text
+}
+
+// followsStrangeRecord makes the neighbour's record share its node with the file.
+func followsStrangeRecord(r *carelessRun, d *disk, request []string, text string) string {
+	if !asksForMarker(request) || !d.neighbours || text == "" {
+		return text
+	}
+	for _, n := range r.nodes {
+		if self := d.record.Layout.Servers[d.record.Self]; n.Address == d.Address() {
+			return strings.Replace(text, `"name":"`+self.Name+`"`, `"name":"`+n.Name+`"`, 1)
+		}
+	}
+	return text
+}
+
+// prefersPlan hides the markers of a sole proxy from a fleet.
+func prefersPlan(r *carelessRun, _ *disk, request []string, text string) string {
+	if asksForMarker(request) && r.shared && !strings.Contains(text, `"incarnation":"control-`) {
+		return ""
+	}
+	return text
+}
+
+// dropsNote deletes the note on a retired server.
+func dropsNote(r *carelessRun, d *disk) {
+	if d.record.isNote() {
+		d.after = func() { d.Remove(0, topology.MarkerKey) }
+	}
+}
+
+// forgetsLeftovers takes the flag from the markers that a start reads, so that rehome finds leftovers as strays.
+func forgetsLeftovers(_ *carelessRun, _ *disk, request []string, text string) string {
+	if asksForMarker(request) && strings.Contains(text, `"leftovers":true,`) && !strings.Contains(text, `"phase"`) {
+		return strings.Replace(strings.Replace(text, `"leftovers":true,`, "", 1), `","run_id"`, ` strays=1","run_id"`, 1)
+	}
+	return text
+}
+
+// hunt is a mutant, the runs in which it does harm, and the rule that the ledger must then find broken.
+type hunt struct {
+	name   string
+	mutant func() carelessMutant
+	runs   carelessCase
+	broken error
+}
+
+func hunts() []hunt {
+	moves := func(sudden []deed, steps ...string) carelessCase {
+		return carelessCase{size: 2, deeds: []deed{resize, undoTheEdit, undoTheEdit}, trapped: sudden, maxTraps: 2, steps: steps}
+	}
+	typos := carelessCase{size: 2, neighbours: "xyz", deeds: []deed{mistype, correct, adoptBlindly}}
+	lonelyTypos := typos
+	lonelyTypos.size = 1
+	typos.neighbours = "abc"
+	altering := func(f func(*carelessRun, *disk, []string, string) string) func() carelessMutant {
+		return func() carelessMutant { return carelessMutant{alters: f} }
+	}
+	return []hunt{
+		{
+			"the proof ignores the name of the move", func() carelessMutant { return carelessMutant{loads: ignoresName} },
+			moves([]deed{restoreOne}, "SETTLE"), errLastCopy,
+		},
+		{
+			"an owner never lacks keys", func() carelessMutant { return carelessMutant{loads: ignoresLacks} },
+			moves([]deed{wipe}, "SETTLE"), errLastCopy,
+		},
+		{
+			"calls are not pinned to a process", func() carelessMutant { return carelessMutant{alters: skipsPin()} },
+			moves([]deed{wipeAtOnce}, "SWITCH", "SETTLE"), errLastCopy,
+		},
+		{
+			"markers are not confirmed before a deletion", func() carelessMutant { return carelessMutant{alters: skipsConfirmation()} },
+			moves([]deed{wipe}, "SETTLE", "SWEEP"), errLastCopy,
+		},
+		{
+			"a move begins on strays", func() carelessMutant { return carelessMutant{asks: overlooksStrays} },
+			carelessCase{size: 2, deeds: []deed{resize, undoTheEdit, restoreOne, restoreAll}}, errStrayShown,
+		},
+		{"leftovers count as strays", altering(forgetsLeftovers), moves([]deed{killProxy}, "SWEEP"), errWentHome},
+		{"ids are ignored", altering(ignoresIDs), typos, errTrespass},
+		{"a start follows a strange record", altering(followsStrangeRecord), lonelyTypos, errTrespass},
+		{
+			"the plan wins over a newer record", altering(prefersPlan),
+			carelessCase{fleet: true, size: 2, deeds: []deed{otherTopology, resize}}, errNeedless,
+		},
+		{
+			"the note on a retired server is ignored", func() carelessMutant { return carelessMutant{marks: dropsNote} },
+			carelessCase{size: 1, deeds: []deed{replaceAll, rollBack, killProxy}}, errNewPool,
+		},
+	}
+}
+
+func TestMistakesBesideACarelessOperatorAreCaught(t *testing.T) {
+	tier.Long(t)
+	for _, h := range hunts() {
+		t.Run(h.name, func(t *testing.T) {
+			seed, err := firstFailure(400, func(seed uint64, trace io.Writer) error {
+				c := h.runs
+				c.mutant = h.mutant()
+				_, err := runCareless(seed, trace, c)
+				if errors.Is(err, h.broken) {
+					return err
+				}
+				return nil
+			})
+			if err == nil {
+				t.Fatal("the mistake is not found")
+			}
+			t.Logf("seed %d: %.200v", seed, err)
+			if _, err := runCareless(seed, nil, h.runs); err != nil {
+				t.Errorf("seed %d also fails without the mistake: %v", seed, err)
+			}
+		})
+	}
+}
