@@ -1,0 +1,164 @@
+package integration
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
+)
+
+// backupSite has the hosts of docs/backup.md, and runs the commands of that page.
+type backupSite struct {
+	*managedPool
+	hosts map[string]*redistest.Server
+	dir   string // the operator's
+}
+
+// siteShell maps the page's hosts to folders and ports in $dir, and passes systemctl to the test, on the descriptors 3 and 4.
+const siteShell = `
+systemctl() { echo "proxy systemctl $*" >&3; read -r <&4; }
+ssh() { echo "$*" >&3; read -r <&4; }
+scp() { cp "${1/:\/var\/lib\/redis/}" "${2/:\/var\/lib\/redis/}"; }
+ringmain() { "$program" "$@" --config "$file"; }
+redis-cli() {
+  local args=() port=
+  while [ $# -gt 0 ]; do
+    case $1 in
+      -h) port=$(cat "$2.port"); shift ;;
+      -p) shift ;;
+      *) args+=("$1") ;;
+    esac
+    shift
+  done
+  command redis-cli -h 127.0.0.1 -p "${port:?}" "${args[@]}"
+}
+`
+
+var pageAddress = regexp.MustCompile(`redis-[a-z]:6379`)
+
+// host returns a server. A new one is stopped and empty.
+func (b *backupSite) host(name string) *redistest.Server {
+	if b.hosts[name] == nil {
+		s := redistest.Start(b.t)
+		s.Kill()
+		b.hosts[name] = s
+		succeed(b.t, os.Symlink(s.Dir(), filepath.Join(b.dir, name)))
+		succeed(b.t, os.WriteFile(filepath.Join(b.dir, name+".port"), fmt.Append(nil, s.Port()), 0o600))
+	}
+	return b.hosts[name]
+}
+
+func (b *backupSite) withAddresses(text string) string {
+	return pageAddress.ReplaceAllStringFunc(text, func(address string) string { return b.host(strings.TrimSuffix(address, ":6379")).Addr() })
+}
+
+// nodesIn returns the nodes in a block of YAML, and their servers.
+func (b *backupSite) nodesIn(block string) (nodes []string, list []*redistest.Server) {
+	for _, match := range regexp.MustCompile(`name: (\w+), address: (redis-[a-z]):6379`).FindAllStringSubmatch(block, -1) {
+		nodes = append(nodes, nodeAt(match[1], b.host(match[2]), 1))
+		list = append(list, b.host(match[2]))
+	}
+	return nodes, list
+}
+
+// runs executes a block of commands, which must all succeed.
+func (b *backupSite) runs(block string, environment ...string) {
+	t := b.t
+	t.Helper()
+	requests, requestsEnd, err := os.Pipe()
+	succeed(t, err)
+	defer func() { _ = requests.Close() }()
+	answersEnd, answers, err := os.Pipe()
+	succeed(t, err)
+	defer func() { _ = answers.Close() }()
+	succeed(t, os.WriteFile(filepath.Join(b.dir, "proxy.port"), fmt.Append(nil, b.Port()), 0o600))
+	ctx, cancel := context.WithTimeout(t.Context(), 4*testTimeout)
+	defer cancel()
+	var out bytes.Buffer
+	shell := exec.CommandContext(ctx, "bash", "-ec", siteShell+b.withAddresses(block))
+	shell.Dir = b.dir
+	shell.Env = append(append(os.Environ(), environment...), "program="+currentProgram(t), "file="+b.file)
+	shell.ExtraFiles = []*os.File{requestsEnd, answersEnd}
+	shell.Stdout = &out
+	shell.Stderr = &out
+	succeed(t, shell.Start())
+	succeed(t, requestsEnd.Close())
+	succeed(t, answersEnd.Close())
+	for lines := bufio.NewScanner(requests); lines.Scan(); {
+		b.control(strings.Fields(lines.Text()))
+		_, _ = answers.WriteString("\n") // the shell's status tells if it has ended
+	}
+	if err := shell.Wait(); err != nil {
+		t.Fatalf("%s%v\n%s", block, err, &out)
+	}
+}
+
+// control executes "HOST systemctl ACTION UNIT".
+func (b *backupSite) control(words []string) {
+	s := b.Server
+	if words[0] != "proxy" {
+		s = b.host(words[0])
+	}
+	if words[2] == "start" {
+		succeed(b.t, s.Restart())
+	} else {
+		succeed(b.t, s.Terminate(testTimeout))
+	}
+}
+
+func TestCommandsOfTheBackupPageKeepAllKeys(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	const page = "../docs/backup.md"
+	files, commands := blocksOf(t, page, "yaml"), blocksOf(t, page, "sh")
+	if len(files) != 4 || len(commands) != 5 {
+		t.Fatalf("the page has %d files and %d blocks of commands", len(files), len(commands))
+	}
+	b := &backupSite{managedPool: &managedPool{t: t}, hosts: map[string]*redistest.Server{}, dir: t.TempDir()}
+	nodes, first := b.nodesIn(files[0])
+	for _, s := range first {
+		succeed(t, s.Restart())
+	}
+	b.managedPool = startSole(t, durablePool, nodes)
+	storePlain(t, b.Addr())
+
+	password, head := filepath.Join(b.dir, "password"), b.head
+	succeed(t, os.WriteFile(password, []byte("a-password-for-ops"), 0o600))
+	b.head = fmt.Sprintf("users: [{name: ops, access: admin, password_file: '%s'}]\n%s", password, head)
+	b.change(nodes)
+	b.runs(commands[0], "REDISCLI_AUTH=a-password-for-ops")
+	b.head = head
+	b.change(nodes)
+
+	execute(t, b.Server, "FLUSHALL")
+	b.runs(commands[1])
+	expectPlain(t, b.Addr(), first...)
+
+	for i := 1; i <= 2; i++ {
+		b.Kill()
+		others, list := b.nodesIn(files[i])
+		b.write(others)
+		b.runs(commands[i+1])
+		expectPlain(t, b.Addr(), list...)
+	}
+
+	b.write(nodes)
+	succeed(t, b.Restart())
+	b.awaitServing()
+	expectPlain(t, b.Addr(), first...)
+	nodes, last := b.nodesIn(files[3])
+	b.write(nodes)
+	b.runs(commands[4])
+	if found, stored := countPlain(t, last[0].Addr()), execute(t, last[0], "DBSIZE"); found != plainKeys || stored != int64(plainKeys) {
+		t.Errorf("the single server has %d of the keys, and %d in all", found, stored)
+	}
+}
