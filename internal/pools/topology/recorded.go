@@ -57,6 +57,7 @@ func (u *startup) findRecord(seen []*findings) (l *Layout, decided bool) {
 	case latest == nil: // the servers that answer may all be new
 		return nil, !c.isDurable() || c.set.Forced || u.operatorDecides || u.allAnswer(seen)
 	default:
+		latest = u.preferNote(latest, seen)
 		l, decided = u.decide(latest, seen)
 		u.followed = latest.Epoch
 	}
@@ -66,6 +67,24 @@ func (u *startup) findRecord(seen []*findings) (l *Layout, decided bool) {
 		return nil, true
 	}
 	return l, decided
+}
+
+// preferNote returns the note of a retired server if it is newer than the latest marker of a durable pool, and else that marker. The marker
+// is then from a backup, and the note knows where the retired server's keys are.
+func (u *startup) preferNote(latest *marker, seen []*findings) *marker {
+	c := u.c
+	own := latest.self().Address
+	for _, g := range seen {
+		if g == nil || !g.retired || !c.isDurable() {
+			continue
+		}
+		note := g.record
+		if note.id != "" && note.id == latest.id && note.Epoch > latest.Epoch && note.Layout != nil && note.identity().has(own) {
+			latest = note
+			c.epoch = max(c.epoch, note.Epoch)
+		}
+	}
+	return latest
 }
 
 func (u *startup) allAnswer(seen []*findings) bool {
