@@ -129,3 +129,23 @@ func TestFleetDoesNotReplaceAServerInUseByAnotherNodesDump(t *testing.T) {
 		return r.expect("rehome main --from " + r.disks[2].Address())
 	})
 }
+
+// The file and the only server with a marker are both from before the move. The note on the other server is newer.
+func TestStartFollowsANoteThatIsNewerThanARestoredMarker(t *testing.T) {
+	play(t, carelessCase{size: 2}, func(r *carelessRun) error {
+		before := r.backUp()
+		r.moveTo("a0", "b2")
+		r.stopAll()
+		r.load(r.disks[0], before[0], 0)
+		r.pause(time.Millisecond)
+		r.list("a0", "b1")
+		r.meant = r.nodes
+		r.startAll()
+		r.settleDown()
+		missing, err := r.eachKey(r.processes[0], carelessKeys, carelessKey, "$5\r\nfirst\r\n", "GET", "")
+		if missing != nil {
+			return fmt.Errorf("%q are missing", missing)
+		}
+		return err
+	})
+}

@@ -137,15 +137,17 @@ func (r *carelessRun) executes(host *server, client int64, raw [][]byte) {
 	r.spring(stepOf(d, args, strings.HasSuffix(connection, topology.CopierSuffix)))
 }
 
-// changesData reports whether a command writes or deletes. The survey before a move tries commands on a key that nobody has.
+// changesData reports whether a command writes or deletes.
 func changesData(args []string) bool {
 	return slices.Contains([]string{"SET", "DEL", "UNLINK", "RESTORE", "FLUSHALL", "FLUSHDB"}, args[0])
 }
 
+const blindRuns = "exempt: a file that is correct for the other pool"
+
 func (r *carelessRun) trespass(d *disk, sender string, args []string) {
 	if r.mayStray && !r.isOver() {
 		r.blind = true
-		r.counts["exempt: a file that is correct for the other pool"]++
+		r.counts[blindRuns]++
 	}
 	r.fail(errTrespass, "%s sends %.200q to %s", sender, args, r.nameOf(d.server))
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,8 +21,8 @@ import (
 type carelessMutant struct {
 	// alters returns the text that a controller gets in place of a server's reply, or "" for a null.
 	alters func(r *carelessRun, d *disk, request []string, text string) string
-	// asks returns the request that a server gets in place of a controller's.
-	asks func(d *disk, request []string) []string
+	// hidesStrays takes strays out of the replies to SCAN.
+	hidesStrays bool
 	// loads is called when a server is back. before is its previous marker.
 	loads func(r *carelessRun, d *disk, before poolRecord)
 	// marks is called when a server is about to get a marker.
@@ -34,7 +35,7 @@ type mutantConn struct {
 	ioConn
 	r       *carelessRun
 	d       *disk
-	copies  bool       // it is a copier's, which stays as it is
+	copies  bool       // it is a copier's
 	pending [][]string // the requests without a reply
 }
 
@@ -54,55 +55,55 @@ func (c *mutantConn) Opened(conn ioloop.Conn, err error) {
 func (c *mutantConn) WritePieces(pieces [][]byte) { c.Write(bytes.Join(pieces, nil)) }
 
 func (c *mutantConn) Write(b []byte) {
+	c.ioConn.Write(b)
 	c.copies = c.copies || bytes.Contains(b, []byte(topology.CopierSuffix))
-	if c.copies {
-		c.ioConn.Write(b)
-		return
-	}
-	var changed []byte
-	for len(b) > 0 {
+	for len(b) > 0 && !c.copies {
 		n, _ := element(b)
-		var request []string
-		for _, word := range history.Parse(b[:n]).([]any) {
-			request = append(request, word.(string))
-		}
+		c.pending = append(c.pending, stringsIn(history.Parse(b[:n])))
 		b = b[n:]
-		if asks := c.r.mutant.asks; asks != nil {
-			request = asks(c.d, request)
-		}
-		c.pending = append(c.pending, request)
-		changed = resp.AppendCommand(changed, request...)
 	}
-	c.ioConn.Write(changed)
+}
+
+func stringsIn(array any) (words []string) {
+	for _, word := range array.([]any) {
+		words = append(words, word.(string))
+	}
+	return words
 }
 
 func (c *mutantConn) Data(b []byte) (used int) {
-	alters := c.r.mutant.alters
-	if c.copies || alters == nil {
-		return c.Handler.Data(b)
-	}
 	for {
 		n, err := element(b[used:])
 		if n == 0 || err != nil {
 			return used
 		}
-		reply := b[used : used+n]
+		c.Handler.Data(c.alter(b[used : used+n]))
 		used += n
-		if reply[0] == '>' || len(c.pending) == 0 {
-			c.Handler.Data(reply)
-			continue
-		}
-		request := c.pending[0]
-		c.pending = c.pending[1:]
-		text, _ := resp.Bulk(reply)
-		switch altered := alters(c.r, c.d, request, string(text)); altered {
-		case string(text):
-			c.Handler.Data(reply)
-		case "":
-			c.Handler.Data([]byte("$-1\r\n"))
-		default:
-			c.Handler.Data(fmt.Appendf(nil, "$%d\r\n%s\r\n", len(altered), altered))
-		}
+	}
+}
+
+// alter returns what Ringmain gets in place of a reply.
+func (c *mutantConn) alter(reply []byte) []byte {
+	m := &c.r.mutant
+	if m.hidesStrays && scanReply.Match(reply) && (c.copies || !c.d.record.Leftovers) {
+		parts := history.Parse(reply).([]any)
+		keys := slices.DeleteFunc(stringsIn(parts[1]), func(key string) bool { return !c.d.owns(key) })
+		cursor := parts[0].(string)
+		return resp.AppendCommand(fmt.Appendf(nil, "*2\r\n$%d\r\n%s\r\n", len(cursor), cursor), keys...)
+	}
+	if m.alters == nil || c.copies || reply[0] == '>' || len(c.pending) == 0 {
+		return reply
+	}
+	request := c.pending[0]
+	c.pending = c.pending[1:]
+	text, _ := resp.Bulk(reply)
+	switch altered := m.alters(c.r, c.d, request, string(text)); altered {
+	case string(text):
+		return reply
+	case "":
+		return []byte("$-1\r\n")
+	default:
+		return fmt.Appendf(nil, "$%d\r\n%s\r\n", len(altered), altered)
 	}
 }
 
@@ -112,6 +113,7 @@ func asksForMarker(request []string) bool {
 
 var (
 	movesWord = regexp.MustCompile(` moves=[0-9a-f,]+| lacks`)
+	scanReply = regexp.MustCompile(`^\*2\r\n\$\d+\r\n\d+\r\n\*`)
 	runIDLine = regexp.MustCompile(`run_id:\w+`)
 )
 
@@ -170,14 +172,6 @@ func skipsConfirmation() func(*carelessRun, *disk, []string, string) string {
 	}
 }
 
-// overlooksStrays lets only the sweep of leftovers find keys.
-func overlooksStrays(d *disk, request []string) []string {
-	if request[0] == "SCAN" && !d.record.Leftovers {
-		return append(request, "MATCH", "nothing")
-	}
-	return request
-}
-
 // ignoresIDs gives the neighbour's markers the id of the operator's pool.
 func ignoresIDs(r *carelessRun, d *disk, request []string, text string) string {
 	if asksForMarker(request) && d.neighbours {
@@ -208,7 +202,7 @@ func prefersPlan(r *carelessRun, _ *disk, request []string, text string) string 
 }
 
 // dropsNote deletes the note on a retired server.
-func dropsNote(r *carelessRun, d *disk) {
+func dropsNote(_ *carelessRun, d *disk) {
 	if d.record.isNote() {
 		d.after = func() { d.Remove(0, topology.MarkerKey) }
 	}
@@ -238,6 +232,10 @@ func hunts() []hunt {
 	lonelyTypos := typos
 	lonelyTypos.size = 1
 	typos.neighbours = "abc"
+	restoreFirst := deed{"the first server gets its first dump", func(r *carelessRun) bool {
+		r.load(r.disks[0], r.backups[0][0], 0)
+		return true
+	}}
 	altering := func(f func(*carelessRun, *disk, []string, string) string) func() carelessMutant {
 		return func() carelessMutant { return carelessMutant{alters: f} }
 	}
@@ -259,8 +257,8 @@ func hunts() []hunt {
 			moves([]deed{wipe}, "SETTLE", "SWEEP"), errLastCopy,
 		},
 		{
-			"a move begins on strays", func() carelessMutant { return carelessMutant{asks: overlooksStrays} },
-			carelessCase{size: 2, deeds: []deed{resize, undoTheEdit, restoreOne, restoreAll}}, errStrayShown,
+			"a move begins on strays", func() carelessMutant { return carelessMutant{hidesStrays: true} },
+			carelessCase{size: 1, deeds: []deed{resize, undoTheEdit, restoreFirst}}, errStrayShown,
 		},
 		{"leftovers count as strays", altering(forgetsLeftovers), moves([]deed{killProxy}, "SWEEP"), errWentHome},
 		{"ids are ignored", altering(ignoresIDs), typos, errTrespass},
@@ -276,13 +274,17 @@ func hunts() []hunt {
 	}
 }
 
+// huntSeeds limits the search for each mutant.
+const huntSeeds = 500
+
 func TestMistakesBesideACarelessOperatorAreCaught(t *testing.T) {
 	tier.Long(t)
 	for _, h := range hunts() {
 		t.Run(h.name, func(t *testing.T) {
-			seed, err := firstFailure(400, func(seed uint64, trace io.Writer) error {
+			seed, err := firstFailure(huntSeeds, func(seed uint64, trace io.Writer) error {
 				c := h.runs
 				c.mutant = h.mutant()
+				c.unrepaired = h.broken != errWentHome
 				_, err := runCareless(seed, trace, c)
 				if errors.Is(err, h.broken) {
 					return err

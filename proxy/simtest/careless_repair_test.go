@@ -42,6 +42,9 @@ func (r *carelessRun) isRepaired() bool {
 	if !r.isQuiet() || !r.healthy() || r.messages() != "" {
 		return false
 	}
+	if slices.ContainsFunc(r.disks, func(d *disk) bool { return r.nodes.has(d.Address()) && d.record.Leftovers }) {
+		return false
+	}
 	for _, p := range r.deployed() {
 		l := p.rerouter.Layout()
 		if p.hasStrays() || len(l.InOrder()) != len(r.nodes) || slices.ContainsFunc(l.WithKeys(), r.isNotInFile) {
@@ -199,6 +202,7 @@ func (r *carelessRun) follow(text string, unchanged int) {
 	case says("ringmain adopt") && unchanged%2 == 0:
 		r.counts["waits for adopt"]++
 		r.adopt(false)
+	case says("holds data that is not known") && !r.healthy() && r.postponeNewServers():
 	case says("shows strays") && unchanged%3 < 2:
 		r.counts["waits with strays"]++
 		if r.tendAndWait(topology.StrayOrder{}) == nil && r.hasOnlyConflicts() {
@@ -277,7 +281,7 @@ func (r *carelessRun) setAsideOneRecord() bool {
 	id := r.newestRecord().id
 	nodes := slices.DeleteFunc(slices.Clone(r.nodes), func(n topology.Listed) bool {
 		m := r.diskAt(n.Address).record
-		return m.isAt(n.Address) && m.id != id
+		return m.text != "" && !m.isNote() && m.id != id
 	})
 	if len(nodes) == len(r.nodes) || len(nodes) == 0 {
 		return false
@@ -298,6 +302,20 @@ func (r *carelessRun) dropRecords(text string) (found bool) {
 		}
 	}
 	return found && r.adopt(false)
+}
+
+// postponeNewServers takes the servers with data that have yet to join out of the file, and reports whether there was one. Their keys
+// cannot go home while a server is out.
+func (r *carelessRun) postponeNewServers() bool {
+	inUse := nodeList(r.processes[0].rerouter.Layout().Servers)
+	nodes := slices.DeleteFunc(slices.Clone(r.nodes), func(n topology.Listed) bool {
+		return !inUse.has(n.Address) && len(r.diskAt(n.Address).copies) > 0
+	})
+	if len(nodes) == len(r.nodes) || len(nodes) == 0 {
+		return false
+	}
+	r.edit(nodes)
+	return r.reloadAll(false)
 }
 
 // emptyNewServers copies the keys of a server that cannot join into the pool, and then empties it. It reports whether there was one.

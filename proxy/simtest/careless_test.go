@@ -54,6 +54,7 @@ type carelessCase struct {
 	trapped        []deed   // those that wait for a step of a move
 	maxTraps       int      // how many of them wait at a time
 	steps          []string // for which they wait, see stepOf
+	unrepaired     bool     // the run ends with the last mistake
 	mutant         carelessMutant
 }
 
@@ -118,7 +119,7 @@ func newTeam(s scene, fleet bool) *poolRun {
 func (r *carelessRun) addProcess(team *poolRun, host string) *process {
 	p := &process{r: team, member: true}
 	p.program = program{s: &team.scene, host: host, skew: time.Millisecond, store: storeClient{p}}
-	if team == r.poolRun && (r.mutant.alters != nil || r.mutant.asks != nil) {
+	if team == r.poolRun && (r.mutant.alters != nil || r.mutant.hidesStrays) {
 		p.ownTap = r.tapMutant
 	}
 	p.loops = []*sim.Loop{r.w.NewLoop(host + "/0")}
@@ -281,7 +282,7 @@ func (r *carelessRun) slowness() time.Duration {
 // conclude repairs the pool, ends its processes, and returns the first fault of the run.
 func (r *carelessRun) conclude(err error) error {
 	defer r.stopAll()
-	if err == nil && !r.isOver() {
+	if err == nil && !r.isOver() && !r.unrepaired {
 		err = r.repair()
 	}
 	if r.blind {
@@ -339,7 +340,15 @@ func carelessCaseOf(seed uint64) carelessCase {
 }
 
 // leastCounts has how often things must happen in 100 runs, so that these prove something.
-var leastCounts = map[string]int{}
+var leastCounts = map[string]int{
+	resize.name: 50, replaceAll.name: 5, rollBack.name: 4, undoTheEdit.name: 8, swapAddresses.name: 2, swapServers.name: 3,
+	mistype.name: 8, "an address is the neighbour's": 5, giveAway.name: 1, otherTopology.name: 5,
+	restoreOne.name: 15, restoreAll.name: 8, restoreAstray.name: 2, wipe.name: 5, crashServer.name: 4, killProxy.name: 8,
+	adoptBlindly.name: 15, adoptAsEmpty.name: 4, forceReload.name: 8, rehomeBlindly.name: 10, cleanBlindly.name: 6,
+	"deeds in the middle of a move": 30, "hits": 2000, "keys that move": 400, "deletions of spare copies": 400,
+	"strays that go home": 50, "deletions by adopt --empty": 1, "refused reloads": 8,
+	"waits for adopt": 5, "waits with strays": 5, "waits for another file": 1, "repairs with rehome --from": 7,
+}
 
 func TestCarelessOperatorLosesNoKeyUnawares(t *testing.T) {
 	var mu sync.Mutex
@@ -361,6 +370,9 @@ func TestCarelessOperatorLosesNoKeyUnawares(t *testing.T) {
 	t.Log(strings.Join(lines, "\n"))
 	if _, _, replay := oneSeed(t); replay {
 		return
+	}
+	if blind := total[blindRuns]; blind > 1+n/20 {
+		t.Errorf("%d of %d runs end early, because the file is correct for the other pool", blind, n)
 	}
 	for what, least := range leastCounts {
 		if total[what] < least*n/100 {
