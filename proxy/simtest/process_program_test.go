@@ -57,6 +57,9 @@ func (p *program) begin() {
 func (p *program) boot(file *config.Config, model *proxy.Config, number int) (*config.Config, error) {
 	ctx := context.Background()
 	log := model.Log.With("host", p.host)
+	if err := pools.CheckStart(ctx, p.world, file, log); err != nil {
+		return nil, err
+	}
 	first, err := pools.Unmoved(ctx, p.world, file, log)
 	if err != nil {
 		return nil, err
@@ -111,7 +114,7 @@ func withTap(loop ioloop.Loop, t tap) ioloop.Loop {
 // apply is a reload, up to the wait for keys. using is called when nothing can fail any more.
 func (p *program) apply(next *config.Config, force bool, using func()) error {
 	ctx := context.Background()
-	c, err := p.pools.Check(ctx, next, force)
+	c, _, err := p.pools.Review(ctx, p.pools.Costs(ctx, next), force)
 	if err != nil {
 		return err
 	}
