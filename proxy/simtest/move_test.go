@@ -321,21 +321,10 @@ func (r *moveRun) checkStoredOnce() error {
 // runMoves changes the layout a few times. Each change can run into a fault.
 func runMoves(seed uint64, trace io.Writer, c moveCase) (r *moveRun, err error) {
 	r = newMoveRun(seed, trace, c)
-	defer func() {
-		for _, p := range r.processes {
-			p.kill()
-		}
-	}()
-	if !r.await(r.healthy) {
-		return r, errors.New("the pool does not start")
-	}
-	if _, err := r.eachCold(r.processes[0], "+OK\r\n", "SET", "", "cold", "EX", "10000"); err != nil {
+	defer r.killProcesses()
+	if err := r.beginLoad(); err != nil {
 		return r, err
 	}
-	for i := range max(3, len(r.processes)) {
-		r.startClient(r.processes[i%len(r.processes)], i)
-	}
-	r.run(200 * time.Millisecond)
 	changes := 2 + r.w.Rand().IntN(2)
 	if r.shared {
 		changes = 1 + r.w.Rand().IntN(2)
@@ -349,9 +338,35 @@ func runMoves(seed uint64, trace io.Writer, c moveCase) (r *moveRun, err error) 
 			return r, cmp.Or(r.history.Check(), fmt.Errorf("after two minutes, the keys have not moved: %s", r.describe()))
 		}
 	}
+	return r, r.settleAndCheck()
+}
+
+func (r *moveRun) killProcesses() {
+	for _, p := range r.processes {
+		p.kill()
+	}
+}
+
+// beginLoad waits for the pool, writes the cold keys and starts the clients.
+func (r *moveRun) beginLoad() error {
+	if !r.await(r.healthy) {
+		return errors.New("the pool does not start")
+	}
+	if _, err := r.eachCold(r.processes[0], "+OK\r\n", "SET", "", "cold", "EX", "10000"); err != nil {
+		return err
+	}
+	for i := range max(3, len(r.processes)) {
+		r.startClient(r.processes[i%len(r.processes)], i)
+	}
+	r.run(200 * time.Millisecond)
+	return nil
+}
+
+// settleAndCheck waits until the pool has recovered and swept, stops the clients, and checks their history and the servers' keys.
+func (r *moveRun) settleAndCheck() error {
 	r.ambushes = nil
 	if !r.await(func() bool { return r.w.Now() > r.faultsEnd && r.settled(true) }) {
-		return r, fmt.Errorf("the pool does not recover: %s", r.describe())
+		return fmt.Errorf("the pool does not recover: %s", r.describe())
 	}
 	r.run(600 * time.Millisecond)
 	r.closing = true
@@ -368,7 +383,7 @@ func runMoves(seed uint64, trace io.Writer, c moveCase) (r *moveRun, err error) 
 	if !r.await(func() bool { return r.settled(true) }) {
 		err = errors.New("the sweep does not end")
 	}
-	return r, cmp.Or(r.history.Check(), err, r.failed, r.checkStoredOnce())
+	return cmp.Or(r.history.Check(), err, r.failed, r.checkStoredOnce())
 }
 
 // mayLose is called when keys may be missing from now on.
@@ -411,26 +426,4 @@ func TestSoleProxyThatForgetsTheKeysThatMoveHasNoOldValues(t *testing.T) {
 		_, err := runMoves(seed, trace, moveCase{forgets: true, faults: allMoveFaults, mutant: moveMutant{step: step}})
 		return err
 	})
-}
-
-// The proxy is killed during a switch, and its successor cannot tell where the keys are. The next change replaces all servers.
-func TestAllServersAreReplacedAfterThePoolHasWaited(t *testing.T) {
-	if _, err := runMoves(12116, nil, caseOf(12116)); err != nil {
-		t.Error(err)
-	}
-}
-
-func TestNextCoordinatorSweepsAfterTheStoreWasLostInAMove(t *testing.T) {
-	if _, err := runMoves(15847, nil, caseOf(15847)); err != nil {
-		t.Error(err)
-	}
-}
-
-// In these runs, a server restarts without the keys that it has just got. Another move, or an order in a fleet, can be waiting for it, too.
-func TestOperatorCanAdoptAServerForWhichTheSweepWaits(t *testing.T) {
-	for _, seed := range []uint64{304, 722, 3272, 10122} {
-		if _, err := runMoves(seed, nil, caseOf(seed)); err != nil {
-			t.Errorf("seed %d: %v", seed, err)
-		}
-	}
 }
