@@ -116,8 +116,24 @@ func (i Info) Release() string {
 type Database struct {
 	Number int
 	Keys   int64 // Unknown if the line has no such figure
-	// Figures is the text after the colon.
-	Figures string
+	// figures is the text after the colon.
+	figures string
+}
+
+// Figure returns a figure such as expires. n is 0 if it is negative or no whole number, and found is false if the line lacks it.
+func (d Database) Figure(name string) (n int64, found bool) {
+	for figure := range strings.SplitSeq(d.figures, ",") {
+		key, digits, _ := strings.Cut(figure, "=")
+		if key != name {
+			continue
+		}
+		n, err := strconv.ParseInt(digits, 10, 64)
+		if err != nil || n < 0 {
+			return 0, true
+		}
+		return n, true
+	}
+	return 0, false
 }
 
 // Unknown stands for a figure that a server does not tell.
@@ -132,7 +148,7 @@ func (i Info) Databases() iter.Seq[Database] {
 				continue
 			}
 			number, err := strconv.ParseUint(digits, 10, 31)
-			if err == nil && !yield(Database{Number: int(number), Keys: keysIn(figures), Figures: figures}) {
+			if err == nil && !yield(Database{Number: int(number), Keys: keysIn(figures), figures: figures}) {
 				return
 			}
 		}

@@ -25,6 +25,18 @@ func TestADatabaseWithoutACountIsStillListed(t *testing.T) {
 	}
 }
 
+func TestAFigureIsFoundOnlyByItsWholeName(t *testing.T) {
+	d := Database{figures: "keys_with_volatile_items=2,keys=7,expires=-1,avg_ttl=x"}
+	for name, want := range map[string]int64{"keys": 7, "keys_with_volatile_items": 2, "expires": 0, "avg_ttl": 0} {
+		if n, found := d.Figure(name); n != want || !found {
+			t.Errorf("%s is %d, %v", name, n, found)
+		}
+	}
+	if _, found := d.Figure("ttl"); found {
+		t.Error("the end of a name counts as a figure")
+	}
+}
+
 func TestClientsAreNotConfusedWithTheirLibraries(t *testing.T) {
 	const list = "id=3 addr=10.0.0.1:5 laddr=10.0.0.2:6379 name=a=b idle=4 flags=S db=2 sub=0 psub=1 ssub=0 lib-name=other\n\nid=4 name= sub=0\n"
 	want := []Client{{ID: "3", Address: "10.0.0.1:5", Name: "a=b", Database: "2", Flags: "S", Subscribes: true, Idle: 4}, {ID: "4"}}

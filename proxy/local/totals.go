@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"math"
 	"strconv"
-	"strings"
 
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
@@ -103,16 +102,14 @@ func (t *Totals) addKeyspace(database serverinfo.Database, usesRefuge bool) {
 		k = &keyspace{withExpiringFields: map[string]int64{}}
 		t.keyspaces[n] = k
 	}
-	fields := map[string]int64{}
-	for pair := range strings.SplitSeq(database.Figures, ",") {
-		name, v, _ := strings.Cut(pair, "=")
-		fields[name] = parseCount(v)
-	}
-	k.keys = addCounts(k.keys, max(0, fields["keys"]-hidden))
-	k.expires = addCounts(k.expires, fields["expires"])
-	k.ttl += float64(fields["avg_ttl"]) * float64(fields["expires"])
+	keys, _ := database.Figure("keys")
+	expires, _ := database.Figure("expires")
+	averageTTL, _ := database.Figure("avg_ttl")
+	k.keys = addCounts(k.keys, max(0, keys-hidden))
+	k.expires = addCounts(k.expires, expires)
+	k.ttl += float64(averageTTL) * float64(expires)
 	for _, name := range expiringFieldCounts {
-		if n, ok := fields[name]; ok {
+		if n, found := database.Figure(name); found {
 			k.withExpiringFields[name] = addCounts(k.withExpiringFields[name], n)
 		}
 	}

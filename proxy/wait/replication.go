@@ -1,13 +1,13 @@
 package wait
 
 import (
-	"bytes"
 	"strconv"
 	"sync"
 
 	"github.com/tidwall/redcon"
 	"golang.org/x/mod/semver"
 
+	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -70,24 +70,19 @@ type replicationOffsets struct {
 
 // readOffsets reads the reply to requestOffsets. ok is false if it is an error, is invalid, or comes from a replica.
 func readOffsets(reply []byte) (o replicationOffsets, ok bool) {
-	info, _ := resp.Bulk(reply)
-	primary := false
-	for line := range bytes.Lines(info) {
-		name, value, _ := bytes.Cut(bytes.TrimSpace(line), []byte(":"))
-		switch {
-		case string(name) == "role":
-			primary = string(value) == "master"
-		case string(name) == "master_repl_offset":
-			o.Primary, ok = resp.ParseInteger(value)
-		case bytes.HasPrefix(name, []byte("slave")) && bytes.Contains(value, []byte(",state=online,")):
-			_, value, _ = bytes.Cut(value, []byte(",offset="))
-			value, _, _ = bytes.Cut(value, []byte(","))
-			if offset, ok := resp.ParseInteger(value); ok {
-				o.replicas = append(o.replicas, offset)
-			}
+	text, _ := resp.Bulk(reply)
+	info := serverinfo.Info(text)
+	offset := info.Count("master_repl_offset")
+	if offset == serverinfo.Unknown || info.Text("role") != "master" {
+		return o, false
+	}
+	o.Primary = offset
+	for _, replica := range info.Replicas() {
+		if replica.Online {
+			o.replicas = append(o.replicas, replica.Offset)
 		}
 	}
-	return o, ok && primary
+	return o, true
 }
 
 // Reached returns how many replicas have acknowledged everything up to offset.

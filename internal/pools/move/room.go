@@ -3,8 +3,6 @@ package move
 import (
 	"fmt"
 	"math/bits"
-	"strconv"
-	"strings"
 	"time"
 
 	"ringmain/internal/serverinfo"
@@ -77,9 +75,7 @@ func (r *room) readKeyspace(keyspace serverinfo.Info, database int) {
 	r.expiring = 0
 	for d := range keyspace.Databases() {
 		if d.Number == database {
-			_, rest, _ := strings.Cut(d.Figures, "expires=")
-			count, _, _ := strings.Cut(rest, ",")
-			r.expiring, _ = strconv.ParseInt(count, 10, 64)
+			r.expiring, _ = d.Figure("expires")
 		}
 	}
 }
