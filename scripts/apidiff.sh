@@ -2,7 +2,7 @@
 # apidiff.sh: fails if a package that is offered as a library has changed incompatibly since the last release.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-release=cd8b19c4
+release=865fac41 # 0.3.0
 libraries=(resp router health)
 go=${GO:-go}
 
@@ -14,7 +14,7 @@ tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 GOBIN=$tmp "$go" install golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
 mkdir "$tmp/release"
-git archive "$release" go.mod go.sum "${libraries[@]}" | tar -x -C "$tmp/release"
+git archive "$release" go.mod go.sum internal "${libraries[@]}" | tar -x -C "$tmp/release"
 
 status=0
 for library in "${libraries[@]}"; do
