@@ -72,7 +72,7 @@ func fileOutlook(pool string, record *topology.Files, file, used topology.Layout
 	case verdict == topology.AwaitsFiles && len(named) > 0:
 		return fmt.Sprintf("%s when these members have the same nodes, too: %s. Edit their files, then reload or restart them", change, some(named))
 	case verdict == topology.AwaitsFiles:
-		return fmt.Sprintf("%s when all members tell their nodes. An earlier release does not: upgrade %s", change, config.Count(unnamed, "member"))
+		return fmt.Sprintf("%s when all members tell their nodes. Ringmain 0.2.0 does not: upgrade %s", change, config.Count(unnamed, "member"))
 	case verdict == topology.AwaitsMissing && len(named) > 0:
 		return fmt.Sprintf("%s within %v, unless one of these members returns with other nodes: %s", change, topology.GoneAfter, some(named))
 	case verdict == topology.AwaitsMissing:

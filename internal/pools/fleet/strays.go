@@ -9,7 +9,7 @@ import (
 )
 
 // A member of an earlier release drops order.StrayOrder and order.Strays when it writes an order of its own.
-const droppedFields = "a member of an earlier release has sent a request at the same time: run the command again"
+const droppedFields = "a member with Ringmain 0.3.0 or earlier has sent a request at the same time: run the command again"
 
 // TendStrays implements rerouting.Rerouter.
 func (f *Fleet) TendStrays(ctx context.Context, what topology.StrayOrder) (*move.Strays, error) {

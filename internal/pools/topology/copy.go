@@ -138,7 +138,7 @@ func (a *attempt) survey(job move.Job) error {
 	return err
 }
 
-var errEarlierRelease = errors.New("a proxy of an earlier release is connected: upgrade all proxies")
+var errEarlierRelease = errors.New("a proxy with Ringmain 0.2.0 is connected: upgrade all proxies")
 
 // forget says why a cache cannot keep its keys.
 func (a *attempt) forget(cause error) error {

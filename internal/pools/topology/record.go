@@ -33,7 +33,7 @@ const (
 	otherCoordinator = "another proxy has become the coordinator in the meantime"
 	otherList        = "the list of servers has changed in the meantime"
 	hadLeftovers     = "it still had leftovers of an earlier list"
-	earlierRelease   = "a proxy of an earlier release, which does not record the keys that it writes, was connected in the meantime"
+	earlierRelease   = "a proxy with Ringmain 0.2.0, which does not record the keys that it writes, was connected in the meantime"
 	notRecorded      = "its keys were rerouted without a record of those that were written"
 )
 
