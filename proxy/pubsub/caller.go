@@ -27,7 +27,7 @@ func (s Caller) Receive(m *message) {
 		return
 	}
 	protocol := s.Client().Protocol
-	b := m.Encoded(protocol)
+	b := m.encoded(protocol)
 	if s.Tenant() != nil {
 		b = appendMessage(s.Scratch(), s.Tenant(), protocol, m)
 		s.Loop.KeepScratch(b)

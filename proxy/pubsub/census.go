@@ -30,8 +30,8 @@ func newCensus(kind Kind, names [][]byte) *census {
 	return &census{kind: kind, names: names, totals: make([]subscribers, len(names))}
 }
 
-// Requests returns what to send to each server, in this order.
-func (c *census) Requests() [][]byte {
+// requests returns what to send to each server, in this order.
+func (c *census) requests() [][]byte {
 	words := func(sub string) [][]byte { return [][]byte{[]byte("PUBSUB"), []byte(sub)} }
 	var requests [][]byte
 	args := words("NUMSUB")
@@ -49,9 +49,9 @@ func (c *census) Requests() [][]byte {
 	return append(requests, resp.AppendCommand(nil, args...))
 }
 
-// Add counts one server. replies are its replies to Requests, joined. If they are not the expected lists, Add counts
+// add counts one server. replies are its replies to requests, joined. If they are not the expected lists, add counts
 // nothing and returns false.
-func (c *census) Add(replies []byte) bool {
+func (c *census) add(replies []byte) bool {
 	numbers, ok := readNumbers(replies)
 	if !ok || len(numbers) != len(c.names)*(1+tallyDigits) {
 		return false
@@ -101,9 +101,9 @@ func readNumbers(b []byte) (numbers []int64, ok bool) {
 	return numbers, true
 }
 
-// Subscribers returns the number of subscribers of channel i. counts and pool supply the clients of this process that
+// subscribers returns the number of subscribers of channel i. counts and pool supply the clients of this process that
 // are in no tally.
-func (c *census) Subscribers(i int, counts *Counts, pool int32) int64 {
+func (c *census) subscribers(i int, counts *Counts, pool int32) int64 {
 	if bytes.HasPrefix(c.names[i], []byte(tallyPrefix)) {
 		return 0
 	}

@@ -28,8 +28,8 @@ type subscription struct {
 	order  uint64 // higher for later subscriptions of the client
 }
 
-// NewClient returns a client without subscriptions.
-func (g *group) NewClient(to receiver) *Client { return &Client{g: g, receiver: to} }
+// newClient returns a client without subscriptions.
+func (g *group) newClient(to receiver) *Client { return &Client{g: g, receiver: to} }
 
 // Count returns the number of the client's subscriptions of a kind.
 func (c *Client) Count(kind Kind) int {
@@ -117,7 +117,7 @@ func (c *Client) Names(kind Kind) []string {
 // this happens before UnsubscribeAll returns.
 func (c *Client) UnsubscribeAll(done func()) *groupChange {
 	ch := &groupChange{g: c.g, tallied: true}
-	ch.done = func() { ch.Announce(done) }
+	ch.done = func() { ch.announce(done) }
 	var topics []*topic
 	for kind := range Kind(kinds) {
 		for _, name := range c.Names(kind) {
@@ -134,13 +134,13 @@ func (c *Client) UnsubscribeAll(done func()) *groupChange {
 // MoveTo returns a new client with the same subscriptions in another group, and closes c. It does not wait until the servers of
 // the other group have confirmed the subscriptions. Messages that are published before that can be lost.
 func (c *Client) MoveTo(g *group) *Client {
-	next := g.NewClient(c.receiver)
+	next := g.newClient(c.receiver)
 	for kind := range Kind(kinds) {
 		var names [][]byte
 		for _, name := range c.Names(kind) {
 			names = append(names, []byte(name))
 		}
-		g.Subscribe(kind, names, func(*groupChange) {}).Finish(next, func(string) {})
+		g.subscribe(kind, names, func(*groupChange) {}).finish(next, func(string) {})
 	}
 	c.Close()
 	return next
@@ -149,7 +149,7 @@ func (c *Client) MoveTo(g *group) *Client {
 // In reports whether the client's subscriptions are in the group g.
 func (c *Client) In(g *group) bool { return c.g == g }
 
-// Close ends all of the client's subscriptions. If group.Deliver is just delivering a message, the subscriptions end when
+// Close ends all of the client's subscriptions. If group.deliver is just delivering a message, the subscriptions end when
 // this message has been delivered.
 func (c *Client) Close() {
 	if c.g.message.array != nil {

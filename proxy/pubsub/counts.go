@@ -23,7 +23,7 @@ type poolCounts struct {
 	// serverState.since and the type publishing use it as a clock.
 	changes uint64
 	// lastRemoved is the highest serverState.since of all topics that have been removed. It shows whether a topic was
-	// added and removed again while a message was being published, see publishing.Receivers.
+	// added and removed again while a message was being published, see publishing.receivers.
 	lastRemoved uint64
 }
 

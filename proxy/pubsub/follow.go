@@ -1,8 +1,8 @@
 package pubsub
 
-// Renumber gives the group the pool number and the servers of another version of its pool. servers must be servers of the group,
+// renumber gives the group the pool number and the servers of another version of its pool. servers must be servers of the group,
 // in their new order. Those that are left out must be down.
-func (g *group) Renumber(pool int32, servers []*groupServer) {
+func (g *group) renumber(pool int32, servers []*groupServer) {
 	for t := g.first; t != nil; t = t.next {
 		states := make([]state, len(servers))
 		for i, s := range servers {
@@ -24,22 +24,19 @@ func (g *group) Renumber(pool int32, servers []*groupServer) {
 	}
 }
 
-// WhenAnswered calls done when the server has answered the requests for all subscriptions so far, or is down. It may do so before
+// whenAnswered calls done when the server has answered the requests for all subscriptions so far, or is down. It may do so before
 // it returns.
-func (s *groupServer) WhenAnswered(done func()) {
+func (s *groupServer) whenAnswered(done func()) {
 	s.announcing = append(s.announcing, &groupChange{g: s.g, unsettled: 1, done: done})
 	s.awaitRequests()
 }
 
-// Kind returns the kind of the topic.
-func (t *topic) Kind() Kind { return t.kind }
+// awaitsMessages reports whether this process has published more messages for the topic than the loop has received.
+func (t *topic) awaitsMessages() bool { return t.counts.underway.Load() > 0 }
 
-// AwaitsMessages reports whether this process has published more messages for the topic than the loop has received.
-func (t *topic) AwaitsMessages() bool { return t.counts.underway.Load() > 0 }
-
-// GiveUp stops waiting for the messages of the chosen topics, and returns the receivers that are subscribed to them. A receiver
+// giveUp stops waiting for the messages of the chosen topics, and returns the receivers that are subscribed to them. A receiver
 // can occur more than once.
-func (g *group) GiveUp(chosen func(*topic) bool) (receivers []receiver) {
+func (g *group) giveUp(chosen func(*topic) bool) (receivers []receiver) {
 	for t := g.first; t != nil; t = t.next {
 		if !chosen(t) {
 			continue
@@ -52,11 +49,11 @@ func (g *group) GiveUp(chosen func(*topic) bool) (receivers []receiver) {
 	return receivers
 }
 
-// Slow reports whether clients get their confirmations without waiting for this server, because it has not answered in time.
-func (s *groupServer) Slow() bool { return s.slow }
+// isSlow reports whether clients get their confirmations without waiting for this server, because it has not answered in time.
+func (s *groupServer) isSlow() bool { return s.slow }
 
-// Unconfirmed reports whether the loop cannot be sure that it is subscribed to the topic on this server.
-func (s *groupServer) Unconfirmed(t *topic) bool {
+// unconfirmed reports whether the loop cannot be sure that it is subscribed to the topic on this server.
+func (s *groupServer) unconfirmed(t *topic) bool {
 	s.g.counts.mu.RLock()
 	defer s.g.counts.mu.RUnlock()
 	return !t.counts.stateOn(s.index).certain

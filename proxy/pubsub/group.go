@@ -43,14 +43,11 @@ type state struct {
 	unconfirmedEnds int32  // how many of the unconfirmed requests end the subscription
 	refresh         bool   // the loop must subscribe once more although it is subscribed, see groupServer.flush
 	refusal         string // the server's error, or ""
-	lingers         bool   // the request to end the subscription has failed temporarily, see groupServer.Retry
+	lingers         bool   // the request to end the subscription has failed temporarily, see groupServer.retry
 	tally           digits // as last sent
 	failed          digits // the request for these digits has failed temporarily
 	tallying        int32  // requests for the tally without a confirmation
 }
-
-// Name returns the name of the channel or pattern.
-func (t *topic) Name() string { return t.name }
 
 // wanted reports whether a client is subscribed to the topic, or is about to subscribe. In both cases, the loop must be
 // subscribed on the servers.
@@ -65,11 +62,11 @@ func newGroup(counts *Counts, pool int32) *group {
 	return g
 }
 
-// Servers returns the number of servers in the group.
-func (g *group) Servers() int { return len(g.servers) }
+// serverCount returns the number of servers in the group.
+func (g *group) serverCount() int { return len(g.servers) }
 
-// Bytes returns roughly how much memory all subscriptions take.
-func (g *group) Bytes() int { return g.bytes }
+// usedBytes returns roughly how much memory all subscriptions take.
+func (g *group) usedBytes() int { return g.bytes }
 
 // topic returns the topic with this kind and name. If it does not exist, topic creates it.
 func (g *group) topic(kind Kind, name []byte) *topic {
@@ -171,18 +168,18 @@ type groupChange struct {
 	g *group
 	// topics are the new subscriptions, in the order of the command.
 	topics     []*topic
-	unsettled  int // how many topics are not settled yet or, after Announce, how many servers have not answered
+	unsettled  int // how many topics are not settled yet or, after announce, how many servers have not answered
 	done       func()
 	finished   bool
 	expired    bool
 	tallied    bool           // the change can affect a tally
-	announcing []*groupServer // those that Announce waits for
+	announcing []*groupServer // those that announce waits for
 }
 
-// Subscribe is the first of two steps in which a client subscribes to names: it makes the loop subscribe on the servers.
-// When the servers have confirmed this, Subscribe calls done, perhaps before it returns. The second step is Finish, which
+// subscribe is the first of two steps in which a client subscribes to names: it makes the loop subscribe on the servers.
+// When the servers have confirmed this, subscribe calls done, perhaps before it returns. The second step is finish, which
 // the caller must then call.
-func (g *group) Subscribe(kind Kind, names [][]byte, done func(*groupChange)) *groupChange {
+func (g *group) subscribe(kind Kind, names [][]byte, done func(*groupChange)) *groupChange {
 	c := &groupChange{g: g, tallied: kind != Pattern}
 	c.done = func() { done(c) }
 	for _, name := range names {
@@ -224,7 +221,7 @@ func (c *Client) Unsubscribe(kind Kind, names []string, f func(name string), don
 		for _, s := range ended {
 			s.topic.removeLeaving(s)
 		}
-		ch.Announce(done)
+		ch.announce(done)
 	}
 	for _, t := range topics {
 		c.g.update(t)
@@ -264,9 +261,9 @@ func (c *groupChange) partDone() {
 	}
 }
 
-// Expire finishes the change after a timeout, although some servers have not confirmed it. Until such a server answers,
+// expire finishes the change after a timeout, although some servers have not confirmed it. Until such a server answers,
 // other changes do not wait for it either.
-func (c *groupChange) Expire() {
+func (c *groupChange) expire() {
 	if c.finished {
 		return
 	}
@@ -286,8 +283,8 @@ func (c *groupChange) Expire() {
 	c.g.checkAllSettled()
 }
 
-// Refusal returns the error of a server that has refused one of the subscriptions, or "".
-func (c *groupChange) Refusal() string {
+// refusal returns the error of a server that has refused one of the subscriptions, or "".
+func (c *groupChange) refusal() string {
 	for _, t := range c.topics {
 		if text := t.refusal(); text != "" {
 			return text
@@ -296,9 +293,9 @@ func (c *groupChange) Refusal() string {
 	return ""
 }
 
-// Finish subscribes the client to the topics of a finished change, and calls f(name) for each topic. If client is nil, it
+// finish subscribes the client to the topics of a finished change, and calls f(name) for each topic. If client is nil, it
 // subscribes no client. The loop then also ends its subscriptions on the servers, unless other clients need them.
-func (c *groupChange) Finish(client *Client, f func(name string)) {
+func (c *groupChange) finish(client *Client, f func(name string)) {
 	for _, t := range c.topics {
 		t.joining--
 		if client != nil {

@@ -69,7 +69,7 @@ func (s *server) confirm() {
 	if s.has[kind+":"+name] = !off; off {
 		delete(s.has, kind+":"+name)
 	}
-	s.state.Answered([]byte(fmt.Sprintf("*3\r\n$%d\r\n%s\r\n$%d\r\n%s\r\n:1\r\n", len(word), word, len(name), name)))
+	s.state.answered([]byte(fmt.Sprintf("*3\r\n$%d\r\n%s\r\n$%d\r\n%s\r\n:1\r\n", len(word), word, len(name), name)))
 }
 
 func (s *server) refuseNext(text string) {
@@ -79,13 +79,13 @@ func (s *server) refuseNext(text string) {
 
 func (s *server) refuse(text string) {
 	s.take()
-	s.state.Answered([]byte("-" + text + "\r\n"))
+	s.state.answered([]byte("-" + text + "\r\n"))
 }
 
 // disconnect ends the connection.
 func (s *server) disconnect(unreachable bool) {
 	s.all, s.sent, s.has = nil, nil, map[string]bool{}
-	s.state.Down(unreachable)
+	s.state.wentDown(unreachable)
 }
 
 // testClient is a client that stores its messages.
@@ -96,7 +96,7 @@ type testClient struct {
 }
 
 func (sub *testClient) Receive(m *message) {
-	sub.got = append(sub.got, string(m.Encoded(sub.protocol)))
+	sub.got = append(sub.got, string(m.encoded(sub.protocol)))
 }
 
 // testGroup is a group whose servers are up.
@@ -112,18 +112,18 @@ func newTestGroup(t *testing.T, servers int) *testGroup {
 	f.g = newGroup(&f.counts, 7)
 	for i := range servers {
 		s := &server{has: map[string]bool{}}
-		s.state = f.g.AddServer(s, string(rune('a'+i)))
+		s.state = f.g.addServer(s, string(rune('a'+i)))
 		f.servers = append(f.servers, s)
 	}
 	for _, s := range f.servers {
-		s.state.Up()
+		s.state.cameUp()
 	}
 	return f
 }
 
 func (f *testGroup) client(protocol int) *testClient {
 	sub := &testClient{protocol: protocol}
-	sub.Client = f.g.NewClient(sub)
+	sub.Client = f.g.newClient(sub)
 	return sub
 }
 
@@ -134,13 +134,13 @@ func (f *testGroup) subscribe(sub *testClient, kind Kind, names ...string) *stri
 	for _, n := range names {
 		args = append(args, []byte(n))
 	}
-	f.g.Subscribe(kind, args, func(c *groupChange) {
-		if text := c.Refusal(); text != "" {
+	f.g.subscribe(kind, args, func(c *groupChange) {
+		if text := c.refusal(); text != "" {
 			*outcome = text
-			c.Finish(nil, nil)
+			c.finish(nil, nil)
 			return
 		}
-		c.Finish(sub.Client, func(name string) { *outcome += fmt.Sprintf("%s %d;", name, sub.ReplyCount(kind)) })
+		c.finish(sub.Client, func(name string) { *outcome += fmt.Sprintf("%s %d;", name, sub.ReplyCount(kind)) })
 	})
 	return outcome
 }
@@ -192,7 +192,7 @@ func TestLoopSubscribesOncePerTopic(t *testing.T) {
 	f.answerAll()
 	f.want("topics", len(f.g.topics[Channel]), 0)
 	f.want("counted topics", len(f.counts.pools[7].topics[Channel]), 0)
-	f.want("bytes", f.g.Bytes()+f.counts.Bytes(), 0)
+	f.want("bytes", f.g.usedBytes()+f.counts.Bytes(), 0)
 }
 
 func TestUnreachableServersAreSubscribedWhenTheyAreBack(t *testing.T) {
@@ -202,7 +202,7 @@ func TestUnreachableServersAreSubscribedWhenTheyAreBack(t *testing.T) {
 	got := f.subscribe(sub, Channel, "c")
 	f.servers[0].confirmNext()
 	f.want("outcome", *got, "c 1;")
-	f.servers[1].state.Up()
+	f.servers[1].state.cameUp()
 	f.want("sent", f.servers[1].sent, []string{"subscribe c"})
 }
 
@@ -221,9 +221,9 @@ func TestSlowServerDelaysOnlyOneChange(t *testing.T) {
 	f := newTestGroup(t, 2)
 	sub := f.client(2)
 	done := false
-	c := f.g.Subscribe(Channel, [][]byte{[]byte("c")}, func(c *groupChange) { done = true; c.Finish(sub.Client, func(string) {}) })
+	c := f.g.subscribe(Channel, [][]byte{[]byte("c")}, func(c *groupChange) { done = true; c.finish(sub.Client, func(string) {}) })
 	f.servers[0].confirmNext()
-	c.Expire()
+	c.expire()
 	f.want("done", done, true)
 	got := f.subscribe(sub, Channel, "d")
 	f.servers[0].confirmNext()
@@ -269,7 +269,7 @@ func TestSubscribersGetMessagesInTheirProtocol(t *testing.T) {
 	for _, raw := range []string{"*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\n1\r\n", "*4\r\n$8\r\npmessage\r\n$2\r\nc*\r\n$1\r\nc\r\n$1\r\n1\r\n",
 		"*3\r\n$8\r\nsmessage\r\n$1\r\nc\r\n$1\r\n2\r\n", "*3\r\n$7\r\nmessage\r\n$1\r\nx\r\n$1\r\n3\r\n"} {
 		p, _ := resp.ReadPublished([]byte(raw))
-		f.g.Deliver([]byte(raw), &p)
+		f.g.deliver([]byte(raw), &p)
 	}
 	f.want("a", a.got, []string{"*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\n1\r\n"})
 	f.want("b", b.got, []string{">4\r\n$8\r\npmessage\r\n$2\r\nc*\r\n$1\r\nc\r\n$1\r\n1\r\n"})
@@ -287,10 +287,10 @@ func TestReceiversMatchRedis(t *testing.T) {
 	f.servers[1].disconnect(false)
 	// The first server counts five: three subscriptions of this process, which serve four of its clients' subscriptions,
 	// and two of others.
-	f.want("receivers", f.counts.NewPublishing(7, Channel, []byte("news"), 0).Receivers(5), 4+2)
-	f.want("receivers where the connection is down", f.counts.NewPublishing(7, Channel, []byte("news"), 1).Receivers(2), 2)
-	f.want("receivers of a shard channel", f.counts.NewPublishing(7, Shard, []byte("news"), 0).Receivers(1), 1)
-	f.want("receivers in another pool", f.counts.NewPublishing(8, Channel, []byte("news"), 0).Receivers(1), 1)
+	f.want("receivers", f.counts.NewPublishing(7, Channel, []byte("news"), 0).receivers(5), 4+2)
+	f.want("receivers where the connection is down", f.counts.NewPublishing(7, Channel, []byte("news"), 1).receivers(2), 2)
+	f.want("receivers of a shard channel", f.counts.NewPublishing(7, Shard, []byte("news"), 0).receivers(1), 1)
+	f.want("receivers in another pool", f.counts.NewPublishing(8, Channel, []byte("news"), 0).receivers(1), 1)
 	clients, own := f.counts.Patterns(7)
 	f.want("patterns", fmt.Sprint(clients, own), "3 3")
 	f.want("subscribers", f.subscribers(Channel, "news"), 1)
@@ -301,7 +301,7 @@ func TestWrongConfirmationReplacesConnection(t *testing.T) {
 		f := newTestGroup(t, 1)
 		f.subscribe(f.client(2), Channel, "c")
 		f.servers[0].confirmTallies()
-		f.servers[0].state.Answered([]byte(reply))
+		f.servers[0].state.answered([]byte(reply))
 		f.want(reply, f.servers[0].reconnected, true)
 	}
 }
@@ -339,7 +339,7 @@ func TestServersMatchClientsAfterRandomEvents(t *testing.T) {
 		}
 		for _, s := range f.servers {
 			s.disconnect(false) // so that refused subscriptions are tried again
-			s.state.Up()
+			s.state.cameUp()
 		}
 		f.answerAll()
 		if f.checkSubscriptions(); t.Failed() {
@@ -365,16 +365,16 @@ func (f *randomGroup) event() {
 	switch rnd.IntN(8) {
 	case 0, 1:
 		f.begun++
-		c := f.g.Subscribe(kind, [][]byte{[]byte(name), []byte("x")}, func(c *groupChange) {
+		c := f.g.subscribe(kind, [][]byte{[]byte(name), []byte("x")}, func(c *groupChange) {
 			f.done++
-			if c.Refusal() != "" || rnd.IntN(5) == 0 { // the client has disconnected
-				c.Finish(nil, nil)
+			if c.refusal() != "" || rnd.IntN(5) == 0 { // the client has disconnected
+				c.finish(nil, nil)
 				return
 			}
-			c.Finish(sub.Client, func(string) {})
+			c.finish(sub.Client, func(string) {})
 		})
 		if rnd.IntN(4) == 0 {
-			c.Expire()
+			c.expire()
 		}
 	case 2:
 		f.begun++
@@ -385,7 +385,7 @@ func (f *randomGroup) event() {
 		s.disconnect(rnd.IntN(2) == 0)
 	case 5:
 		if !s.state.up {
-			s.state.Up()
+			s.state.cameUp()
 		}
 	case 6:
 		if len(s.sent) > 0 && strings.HasPrefix(s.sent[0], "s") && rnd.IntN(4) == 0 {
@@ -461,7 +461,7 @@ func (s slots) Owner(hashSlot int) int      { return s[hashSlot] }
 func TestShardChannelsFollowTheirHashSlot(t *testing.T) {
 	f := newTestGroup(t, 2)
 	owners := slots{'a': 0, 'b': 1}
-	f.g.InCluster(owners)
+	f.g.inCluster(owners)
 	sub := f.client(2)
 	got := f.subscribe(sub, Shard, "a", "b")
 	f.want("sent to the owner of a", f.servers[0].sent, []string{"ssubscribe a"})
@@ -470,25 +470,25 @@ func TestShardChannelsFollowTheirHashSlot(t *testing.T) {
 	f.want("outcome", *got, "a 1;b 2;")
 
 	ended := []byte("*3\r\n$12\r\nsunsubscribe\r\n$1\r\na\r\n:0\r\n")
-	f.want("the end is unrequested", f.servers[0].state.Unrequested(ended), true)
+	f.want("the end is unrequested", f.servers[0].state.unrequested(ended), true)
 	f.want("sent to the former owner", f.servers[0].sent, []string{"ssubscribe a"})
 	f.servers[0].confirmTallies()
 	f.servers[0].take()
-	f.servers[0].state.Redirected()
+	f.servers[0].state.redirected()
 	owners['a'] = 1
-	f.g.Moved('a')
+	f.g.moved('a')
 	f.want("sent to the new owner", f.servers[1].sent, []string{"ssubscribe a"})
 	f.answerAll()
 
 	// The loop learns of the move before the server ends the subscription.
 	owners['b'] = 0
-	f.g.Moved('b')
+	f.g.moved('b')
 	f.want("sent to the former owner", f.servers[1].sent, []string{"sunsubscribe b"})
 	f.want("sent to the new owner too early", len(f.servers[0].sent), 0)
 	ended = []byte("*3\r\n$12\r\nsunsubscribe\r\n$1\r\nb\r\n:0\r\n")
-	f.want("the end is unrequested", f.servers[1].state.Unrequested(ended), false)
+	f.want("the end is unrequested", f.servers[1].state.unrequested(ended), false)
 	f.servers[1].confirmNext()
-	f.want("the redirect is unrequested", f.servers[1].state.Unrequested([]byte("-MOVED 98 h:1\r\n")), true)
+	f.want("the redirect is unrequested", f.servers[1].state.unrequested([]byte("-MOVED 98 h:1\r\n")), true)
 	f.want("sent to the new owner", f.servers[0].sent, []string{"ssubscribe b"})
 	f.answerAll()
 	sub.Close()
@@ -499,11 +499,11 @@ func TestShardChannelsFollowTheirHashSlot(t *testing.T) {
 func TestShardChannelsMoveWhenTheirServerIsLost(t *testing.T) {
 	f := newTestGroup(t, 2)
 	owners := slots{'a': 0}
-	f.g.InCluster(owners)
+	f.g.inCluster(owners)
 	f.subscribe(f.client(2), Shard, "a")
 	f.answerAll()
 	owners['a'] = 1
-	f.g.Moved(allHashSlots)
+	f.g.moved(allHashSlots)
 	f.want("sent before the end", len(f.servers[1].sent), 0)
 	f.servers[0].disconnect(false)
 	f.want("sent", f.servers[1].sent, []string{"ssubscribe a"})

@@ -65,7 +65,7 @@ func (l *Loop) Leave(numbers []int32) {
 // Bytes returns roughly how much memory the loop's subscriptions take.
 func (l *Loop) Bytes() (n int) {
 	for _, p := range l.pools {
-		n += p.group.Bytes() + p.expiries.bytes
+		n += p.group.usedBytes() + p.expiries.bytes
 		for _, s := range p.subscribers {
 			n += s.conn.Buffered()
 		}
@@ -76,7 +76,7 @@ func (l *Loop) Bytes() (n int) {
 // Rename is called when another server has got a server's number.
 func (l *Loop) Rename(server int32, name string) {
 	for _, s := range l.subscribersOf([]int32{server}) {
-		s.server.Rename(name)
+		s.server.rename(name)
 	}
 }
 
@@ -97,6 +97,6 @@ func (l *Loop) Moved() {
 // HashSlotMoved is called when a hash slot has a new owner. first is the index of the pool's first server.
 func (l *Loop) HashSlotMoved(first int32, hashSlot int) {
 	if p := l.pool(first); p != nil {
-		p.group.Moved(hashSlot)
+		p.group.moved(hashSlot)
 	}
 }

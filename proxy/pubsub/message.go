@@ -6,11 +6,11 @@ import "ringmain/resp"
 type message struct {
 	resp.Published
 	array []byte // the complete message in RESP2
-	push  []byte // the complete message in RESP3; empty until Encoded first needs it
+	push  []byte // the complete message in RESP3; empty until encoded first needs it
 }
 
-// Encoded returns the message for a protocol version. It is only valid during the delivery.
-func (m *message) Encoded(protocol int) []byte {
+// encoded returns the message for a protocol version. It is only valid during the delivery.
+func (m *message) encoded(protocol int) []byte {
 	if protocol < 3 {
 		return m.array
 	}
@@ -23,9 +23,9 @@ func (m *message) Encoded(protocol int) []byte {
 // maxKeptPush is the largest capacity of message.push that is kept for the next message, in bytes.
 const maxKeptPush = 64 << 10
 
-// Deliver passes a message from one of the servers to all subscribed clients. raw is the complete
+// deliver passes a message from one of the servers to all subscribed clients. raw is the complete
 // message in RESP2.
-func (g *group) Deliver(raw []byte, p *resp.Published) {
+func (g *group) deliver(raw []byte, p *resp.Published) {
 	kind, name := Channel, p.Channel
 	switch {
 	case p.Pattern != nil:
@@ -37,7 +37,7 @@ func (g *group) Deliver(raw []byte, p *resp.Published) {
 	if t == nil {
 		return
 	}
-	if t.AwaitsMessages() { // only this loop subtracts
+	if t.awaitsMessages() { // only this loop subtracts
 		t.counts.underway.Add(-1)
 	}
 	g.message.Published, g.message.array, g.message.push = *p, raw, g.message.push[:0]

@@ -72,15 +72,15 @@ func (n *notification) isReserved() bool { return locate.IsReserved(n.key) }
 
 // getsNotifications reports whether notifications can arrive on a topic. For a pattern, it only looks at the literal beginning.
 func getsNotifications(t *topic) bool {
-	name := t.Name()
+	name := t.name
 	open := false
-	if i := strings.IndexAny(name, `*?[\`); i >= 0 && t.Kind() == Pattern {
+	if i := strings.IndexAny(name, `*?[\`); i >= 0 && t.kind == Pattern {
 		name = name[:i]
 		open = true
 	}
 	for _, kind := range notificationKinds {
 		if strings.HasPrefix(name, kind.prefix) || open && strings.HasPrefix(kind.prefix, name) {
-			return t.Kind() != Shard
+			return t.kind != Shard
 		}
 	}
 	return false

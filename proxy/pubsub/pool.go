@@ -44,7 +44,7 @@ func (l *Loop) newPool(places router.PoolPlaces) *pool {
 	p.scope, _ = p.snapshot.ScopeOf(places.Pool)
 	p.expiries.pool = p
 	if p.snapshot.IsCluster(p.first) {
-		p.group.InCluster(shards{p})
+		p.group.inCluster(shards{p})
 	}
 	return p
 }
@@ -114,20 +114,20 @@ const (
 // missed is called when messages of a server may have passed the loop by. All clients of a managed pool must know. In other pools,
 // subscriptions outlive the servers unless a message is overdue, or the server itself is the publisher.
 func (p *pool) missed(reason string) {
-	p.disconnect(reason, func(t *topic) bool { return p.keeping.Managed || t.AwaitsMessages() || p.notifies(t) })
+	p.disconnect(reason, func(t *topic) bool { return p.keeping.Managed || t.awaitsMessages() || p.notifies(t) })
 }
 
 // notifies reports whether the servers are likely to send notifications on a topic. A pattern such as * could get them, but most
 // servers send none.
 func (p *pool) notifies(t *topic) bool {
-	return getsNotifications(t) && (p.notified || strings.Contains(t.Name(), "__"))
+	return getsNotifications(t) && (p.notified || strings.Contains(t.name, "__"))
 }
 
 // disconnect ends the connections of the clients that are subscribed to any of the chosen topics, as Redis does with a client that
 // cannot get its messages.
 func (p *pool) disconnect(reason string, chosen func(*topic) bool) {
 	clients := 0
-	for _, receiver := range p.group.GiveUp(chosen) {
+	for _, receiver := range p.group.giveUp(chosen) {
 		if s, ok := receiver.(Caller); ok && s.MissMessages() {
 			clients++
 		}

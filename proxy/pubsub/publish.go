@@ -46,18 +46,18 @@ func publishPlace(s Caller, p *publishRequest) (place router.Place, edit session
 		if chosen == nil && !p.urgent && s.Servers().Server(next.Server).Held() {
 			return next, receiversEdit(m) // the message waits for its server, on which the loops may just be subscribing
 		}
-		if chosen == nil || m.ReachesAll() {
+		if chosen == nil || m.reachesAll() {
 			place = next
 			chosen = m
 		}
-		if m.ReachesAll() {
+		if m.reachesAll() {
 			break
 		}
 	}
 	if chosen == nil {
 		return places.Place(first), s.loop.editUncounted
 	}
-	chosen.Sent()
+	chosen.sent()
 	return place, receiversEdit(chosen)
 }
 
@@ -81,7 +81,7 @@ func shardPlace(s Caller, p *publishRequest) (place router.Place, edit session.E
 	counted := s.loop.editUncounted
 	if p.counts.Used() {
 		publishing := p.publishing(place)
-		publishing.Sent()
+		publishing.sent()
 		counted = receiversEdit(publishing)
 	}
 	return place, func(reply []byte) []byte {
@@ -123,7 +123,7 @@ func receiversEdit(m *publishing) session.Edit {
 		if !ok {
 			return reply
 		}
-		return redcon.AppendInt(nil, m.Receivers(n))
+		return redcon.AppendInt(nil, m.receivers(n))
 	}
 }
 
@@ -153,7 +153,7 @@ func (m *Queued) Prepare(p router.Place) (edit session.Edit, deferred bool) {
 		return nil, true
 	}
 	publishing := m.request.publishing(p)
-	publishing.Sent()
+	publishing.sent()
 	return receiversEdit(publishing), false
 }
 

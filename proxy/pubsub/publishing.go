@@ -3,7 +3,7 @@ package pubsub
 import "bytes"
 
 // publishing counts the receivers of a message that is being published. The server executes the PUBLISH at an unknown time
-// between the calls of NewPublishing and Receivers. If a subscription changes between these calls, Ringmain does not know
+// between the calls of NewPublishing and receivers. If a subscription changes between these calls, Ringmain does not know
 // whether the server executes the change or the PUBLISH first, because the two commands use different connections.
 //
 // So publishing only counts clients that will certainly get the message. Between the two calls, such a client was always
@@ -22,10 +22,10 @@ type publishing struct {
 	missed  bool // clients can miss the message, because it is not certain that their loop is subscribed on this server
 }
 
-// ReachesAll reports whether all subscribed clients of this process will certainly get the message. It
+// reachesAll reports whether all subscribed clients of this process will certainly get the message. It
 // returns false if a connection for subscriptions was lost, or if the server is too slow to confirm a
 // subscription.
-func (m *publishing) ReachesAll() bool { return !m.missed }
+func (m *publishing) reachesAll() bool { return !m.missed }
 
 // topicBefore has the state of a topic at the call of NewPublishing.
 type topicBefore struct {
@@ -59,16 +59,16 @@ func (c *Counts) NewPublishing(pool int32, kind Kind, channel []byte, server int
 	return m
 }
 
-// Sent is called when the message is sent to the server, see topic.AwaitsMessages.
-func (m *publishing) Sent() {
+// sent is called when the message is sent to the server, see topic.awaitsMessages.
+func (m *publishing) sent() {
 	for i := range m.topics {
 		m.topics[i].topic.underway.Add(1)
 	}
 }
 
-// Receivers returns the number for the reply to PUBLISH: how many subscriptions the message has reached. n is the
+// receivers returns the number for the reply to PUBLISH: how many subscriptions the message has reached. n is the
 // number that the server has returned.
-func (m *publishing) Receivers(n int64) int64 {
+func (m *publishing) receivers(n int64) int64 {
 	c := m.counts
 	c.mu.RLock()
 	defer c.mu.RUnlock()

@@ -56,16 +56,16 @@ func (r *remote) deliver() {
 	raw := []byte(r.out[0])
 	r.out = r.out[1:]
 	if p, ok := resp.ReadPublished(raw); ok {
-		r.group.Deliver(raw, &p)
+		r.group.deliver(raw, &p)
 	} else {
-		r.server.Answered(raw)
+		r.server.answered(raw)
 	}
 }
 
 // disconnect loses the connection, with everything that is on its way.
 func (r *remote) disconnect() {
 	r.in, r.out, r.has = nil, nil, map[string]bool{}
-	r.server.Down(false)
+	r.server.wentDown(false)
 }
 
 // world has two servers, and two loops with clients. Clients publish one message at a time, on the
@@ -114,7 +114,7 @@ func (w *world) execute() {
 
 // report tells the publisher how many receivers the message has.
 func (w *world) report() {
-	if w.reported = w.message.Receivers(w.counted); w.undisturbed {
+	if w.reported = w.message.receivers(w.counted); w.undisturbed {
 		w.exact++
 	} else {
 		w.mayBeLower++
@@ -161,13 +161,13 @@ func newWorld(t *testing.T, others int64) *world {
 		g := newGroup(&w.counts, 7)
 		for _, first := range []bool{true, false} {
 			r := &remote{world: w, first: first, group: g, has: map[string]bool{}}
-			r.server = g.AddServer(r, "a")
+			r.server = g.addServer(r, "a")
 			w.remotes = append(w.remotes, r)
 		}
 		for _, r := range w.remotes[len(w.remotes)-2:] {
-			r.server.Up()
+			r.server.cameUp()
 		}
-		w.clients = append(w.clients, g.NewClient(w), g.NewClient(w))
+		w.clients = append(w.clients, g.newClient(w), g.newClient(w))
 	}
 	return w
 }
@@ -186,14 +186,14 @@ func (w *world) event(rnd *rand.Rand) {
 		r.deliver()
 	case choice == 6 && rnd.IntN(3) == 0:
 		w.undisturbed = false
-		c.g.Subscribe(kind, [][]byte{[]byte(name)}, func(ch *groupChange) { ch.Finish(c, func(string) {}) })
+		c.g.subscribe(kind, [][]byte{[]byte(name)}, func(ch *groupChange) { ch.finish(c, func(string) {}) })
 	case choice == 7 && rnd.IntN(3) == 0:
 		w.undisturbed = false
 		c.Unsubscribe(kind, []string{name}, func(string) {}, func() {})
 	case choice == 8 && w.reported < 0 && rnd.IntN(20) == 0:
 		w.undisturbed = false
 		r.disconnect()
-		r.server.Up()
+		r.server.cameUp()
 	case choice < 11 && w.message == nil:
 		w.publish()
 	case w.message != nil && w.counted < 0:
@@ -214,8 +214,8 @@ func TestShortSubscriptionDuringPublishIsNotCounted(t *testing.T) {
 	f.answerAll()
 	sub.Close()
 	f.answerAll()
-	f.want("receivers", m.Receivers(1), 0)
-	f.want("receivers of the next", f.counts.NewPublishing(7, Channel, []byte("c"), 0).Receivers(1), 1)
+	f.want("receivers", m.receivers(1), 0)
+	f.want("receivers of the next", f.counts.NewPublishing(7, Channel, []byte("c"), 0).receivers(1), 1)
 }
 
 func TestServersOutsideThePoolHaveNoSubscriptions(t *testing.T) {

@@ -116,7 +116,7 @@ func (c *subscriberCount) next() {
 	}
 	pool, places := subscriptionPlaces(s, c.cmd)
 	c.pool, c.census, c.failure = pool.First, newCensus(kind, c.batch()), nil
-	requests := c.census.Requests()
+	requests := c.census.requests()
 	c.replies, c.pending = make([][]byte, len(places)), 1+len(places)*len(requests)
 	for i, p := range places {
 		for _, request := range requests {
@@ -157,7 +157,7 @@ func (c *subscriberCount) answered() {
 			c.finish(redcon.AppendError(nil, string(text)))
 			return
 		}
-		if c.census.Add(reply) {
+		if c.census.add(reply) {
 			counted++
 		}
 	}
@@ -170,7 +170,7 @@ func (c *subscriberCount) answered() {
 	}
 	for i, name := range c.batch() {
 		c.out = redcon.AppendBulk(c.out, name)
-		c.out = redcon.AppendInt(c.out, c.census.Subscribers(i, c.s.loop.counts, c.pool))
+		c.out = redcon.AppendInt(c.out, c.census.subscribers(i, c.s.loop.counts, c.pool))
 	}
 	c.names = c.names[len(c.batch()):]
 	c.next()

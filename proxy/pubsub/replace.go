@@ -73,13 +73,13 @@ func (p *pool) adopt(was servers.Keeping) {
 	}
 	p.parked = false
 	p.subscribers = next
-	p.group.Renumber(p.first, order)
+	p.group.renumber(p.first, order)
 	for _, s := range next {
 		if s.conn == nil {
 			s.open()
 		}
 	}
-	p.group.Moved(allHashSlots)
+	p.group.moved(allHashSlots)
 }
 
 // moveTo gives a parked connection to the server with this number.
@@ -90,5 +90,5 @@ func (s *subscriber) moveTo(number int32) {
 	s.parking = nil
 	s.index = number
 	s.passage = passage{}
-	s.server.Rename(server.Name())
+	s.server.rename(server.Name())
 }

@@ -9,10 +9,10 @@ import (
 
 // serverConn is a loop's connection to one server, for subscriptions.
 type serverConn interface {
-	// Send sends a request, which is copied. Replies are passed to groupServer.Answered, in the order of the
+	// Send sends a request, which is copied. Replies are passed to groupServer.answered, in the order of the
 	// requests.
 	Send(request []byte)
-	// Reconnect replaces the connection. reason is logged, for example "does not answer". groupServer.Down is called later.
+	// Reconnect replaces the connection. reason is logged, for example "does not answer". groupServer.wentDown is called later.
 	Reconnect(reason string)
 }
 
@@ -33,7 +33,7 @@ type groupServer struct {
 	queue      []*topic  // topics for which a request must still be sent
 	requests   []request // requests without a confirmation, the oldest first
 	scratch    []byte
-	untallied  bool           // see Untallied
+	untallied  bool           // see refusesTallies
 	announcing []*groupChange // see awaitRequests
 }
 
@@ -44,7 +44,7 @@ type request struct {
 	name       string // of the topic, or of a channel of its tally
 	subscribe  bool
 	digit      digits         // of the tally; 0 if the request is for the topic itself
-	announcing []*groupChange // changes that wait for the confirmation, see Announce
+	announcing []*groupChange // changes that wait for the confirmation, see announce
 }
 
 // command returns the name of the request's command.
@@ -55,8 +55,8 @@ func (r *request) command() string {
 	return r.kind.UnsubscribeCommand()
 }
 
-// AddServer adds the next server to the group. name is used in errors.
-func (g *group) AddServer(conn serverConn, name string) *groupServer {
+// addServer adds the next server to the group. name is used in errors.
+func (g *group) addServer(conn serverConn, name string) *groupServer {
 	s := &groupServer{g: g, index: len(g.servers), conn: conn, name: name}
 	g.servers = append(g.servers, s)
 	for t := g.first; t != nil; t = t.next {
@@ -65,12 +65,12 @@ func (g *group) AddServer(conn serverConn, name string) *groupServer {
 	return s
 }
 
-// Rename is called when another server has replaced this one. name is the name of the new server. At this time, there must
+// rename is called when another server has replaced this one. name is the name of the new server. At this time, there must
 // be no connection to the server.
-func (s *groupServer) Rename(name string) { s.name = name }
+func (s *groupServer) rename(name string) { s.name = name }
 
-// Up is called when there is a new connection. It subscribes to all topics that clients need.
-func (s *groupServer) Up() {
+// cameUp is called when there is a new connection. It subscribes to all topics that clients need.
+func (s *groupServer) cameUp() {
 	s.up, s.unreachable, s.slow = true, false, false
 	for t := s.g.first; t != nil; t = t.next {
 		s.update(t)
@@ -78,9 +78,9 @@ func (s *groupServer) Up() {
 	s.g.checkAllSettled()
 }
 
-// Down is called when the connection was lost or, if unreachable is set, when an attempt to connect has
+// wentDown is called when the connection was lost or, if unreachable is set, when an attempt to connect has
 // failed.
-func (s *groupServer) Down(unreachable bool) {
+func (s *groupServer) wentDown(unreachable bool) {
 	wasUp := s.up
 	s.up, s.unreachable, s.slow = false, unreachable, false
 	announcing := s.announcing
@@ -90,7 +90,7 @@ func (s *groupServer) Down(unreachable bool) {
 	s.queue, s.requests, s.announcing, s.untallied = nil, nil, nil, false
 	if wasUp {
 		s.reset()
-		s.g.Moved(allHashSlots) // subscriptions on other servers may have waited until those on this server ended, see mustWait
+		s.g.moved(allHashSlots) // subscriptions on other servers may have waited until those on this server ended, see mustWait
 	}
 	s.announced(announcing)
 	s.g.checkAllSettled()
@@ -195,8 +195,8 @@ func (s *groupServer) send(r request) {
 	s.conn.Send(s.scratch)
 }
 
-// Answered is called with the reply to the oldest request.
-func (s *groupServer) Answered(reply []byte) {
+// answered is called with the reply to the oldest request.
+func (s *groupServer) answered(reply []byte) {
 	if len(s.requests) == 0 {
 		return // the reply is from a connection that was closed
 	}

@@ -17,8 +17,8 @@ type shardMap interface {
 	Owner(hashSlot int) int
 }
 
-// InCluster must be called before the first subscription if the servers of the group are the nodes of a Redis Cluster.
-func (g *group) InCluster(s shardMap) { g.shards = s }
+// inCluster must be called before the first subscription if the servers of the group are the nodes of a Redis Cluster.
+func (g *group) inCluster(s shardMap) { g.shards = s }
 
 // sharded reports whether the topic is a shard channel of a Redis Cluster, which only one server serves.
 func (g *group) sharded(t *topic) bool { return g.shards != nil && t.kind == Shard }
@@ -46,9 +46,9 @@ func (s *groupServer) mustWait(t *topic) bool {
 // allHashSlots stands for all hash slots.
 const allHashSlots = -1
 
-// Moved is called when a hash slot may have a new owner. It moves the subscriptions to the new owner. If several hash
+// moved is called when a hash slot may have a new owner. It moves the subscriptions to the new owner. If several hash
 // slots may have moved, hashSlot is allHashSlots.
-func (g *group) Moved(hashSlot int) {
+func (g *group) moved(hashSlot int) {
 	if len(g.topics[Shard]) == 0 {
 		return
 	}
@@ -60,9 +60,9 @@ func (g *group) Moved(hashSlot int) {
 	}
 }
 
-// Redirected is called when the server has answered the oldest request with a redirect, because another node serves the
-// shard channel. When the caller knows the new owner of the hash slot, it must call Moved.
-func (s *groupServer) Redirected() {
+// redirected is called when the server has answered the oldest request with a redirect, because another node serves the
+// shard channel. When the caller knows the new owner of the hash slot, it must call moved.
+func (s *groupServer) redirected() {
 	if len(s.requests) == 0 {
 		return // the reply is from a connection that was closed
 	}
@@ -83,13 +83,13 @@ func (s *groupServer) ended(t *topic, st *state) {
 	s.sendTally(t)
 }
 
-// Unrequested reports whether a reply of a node belongs to no request. There are two kinds of these replies:
+// unrequested reports whether a reply of a node belongs to no request. There are two kinds of these replies:
 //
 //   - The node says that it has ended a subscription, because the hash slot has moved.
 //   - The node redirects an SUNSUBSCRIBE that already counts as answered. This happens if the node ended the
 //     subscription by itself just before the SUNSUBSCRIBE arrived. Ringmain has then mistaken the node's own message
 //     about the end for the reply to the SUNSUBSCRIBE.
-func (s *groupServer) Unrequested(reply []byte) bool {
+func (s *groupServer) unrequested(reply []byte) bool {
 	if s.g.shards == nil {
 		return false
 	}

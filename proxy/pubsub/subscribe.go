@@ -78,7 +78,7 @@ func Subscribe(s Caller, cmd *command.Command, r *resp.Request) (done bool) {
 	}
 	if !sub.done {
 		s.Suspend()
-		sub.timer = s.Loop.After(subscriptionTimeout(s), change.Expire)
+		sub.timer = s.Loop.After(subscriptionTimeout(s), change.expire)
 	}
 	return true
 }
@@ -120,9 +120,9 @@ func checkNames(s Caller, c subscriptionCommand, names [][]byte) string {
 func askServers(s Caller, sub *pendingChange, names [][]byte) *groupChange {
 	g := s.loop.group(poolOf(s))
 	if s.client() == nil {
-		*s.subscriptions = g.NewClient(s)
+		*s.subscriptions = g.newClient(s)
 	}
-	return g.Subscribe(sub.kind, names, sub.serversAnswered)
+	return g.subscribe(sub.kind, names, sub.serversAnswered)
 }
 
 // serversAnswered is called when the servers have confirmed or refused the subscriptions. It then subscribes the
@@ -130,19 +130,19 @@ func askServers(s Caller, sub *pendingChange, names [][]byte) *groupChange {
 func (sub *pendingChange) serversAnswered(change *groupChange) {
 	s := sub.s
 	if s.Gone() {
-		change.Finish(nil, nil)
+		change.finish(nil, nil)
 		return
 	}
-	if text := change.Refusal(); text != "" {
-		change.Finish(nil, nil)
+	if text := change.refusal(); text != "" {
+		change.finish(nil, nil)
 		sub.reply = redcon.AppendError(nil, text)
 		s.SetNoReply(sub.seq, sub.noReply)
 		sub.finish()
 		return
 	}
-	change.Finish(s.client(), func(name string) { sub.confirm(sub.kind.SubscribeCommand(), name) })
+	change.finish(s.client(), func(name string) { sub.confirm(sub.kind.SubscribeCommand(), name) })
 	s.Announcing = true
-	change.Announce(sub.finish)
+	change.announce(sub.finish)
 }
 
 // unsubscribe ends subscriptions of the client at once. The client gets the reply when the servers have confirmed that
@@ -220,7 +220,7 @@ func Reset(s Caller) {
 	})
 	if !confirmed {
 		s.Suspend()
-		timer = s.Loop.After(subscriptionTimeout(s), change.Expire)
+		timer = s.Loop.After(subscriptionTimeout(s), change.expire)
 	}
 }
 

@@ -40,7 +40,7 @@ type subscriber struct {
 // newSubscriber adds the server with this number to the group. The caller must call open.
 func (p *pool) newSubscriber(number int32) *subscriber {
 	s := &subscriber{pool: p, index: number}
-	s.server = p.group.AddServer(s, p.l.core.Servers.Snapshot().Servers[number].Name)
+	s.server = p.group.addServer(s, p.l.core.Servers.Snapshot().Servers[number].Name)
 	return s
 }
 
@@ -95,8 +95,8 @@ func (s *subscriber) Up() {
 	if s.carries && s.awaited == nil {
 		s.pool.missed(subscribedLate)
 	}
-	s.server.Up()
-	s.server.WhenAnswered(func() {
+	s.server.cameUp()
+	s.server.whenAnswered(func() {
 		if s.up {
 			s.connecting = false
 			s.progressed()
@@ -113,7 +113,7 @@ func (s *subscriber) Down(unreachable bool) {
 	s.displaced = false
 	s.carries = s.inUse
 	s.connecting = s.connecting && !unreachable
-	s.server.Down(unreachable)
+	s.server.wentDown(unreachable)
 	s.progressed()
 }
 
@@ -123,7 +123,7 @@ func (s *subscriber) Published(raw []byte, p *resp.Published) {
 		s.seal()
 	}
 	if s.passes(raw, p) {
-		s.pool.group.Deliver(raw, p)
+		s.pool.group.deliver(raw, p)
 	}
 }
 
@@ -167,18 +167,18 @@ func (s *subscriber) Reconnect(reason string) { s.conn.Reconnect(reason) }
 
 // Reply implements backend.Receiver. Replies on this connection always come in one piece.
 func (s *subscriber) Reply(_ uint64, b []byte, _ bool) {
-	if s.server.Slow() && s.carries && s.pool.keeping.Managed { // some clients were confirmed without this server
-		s.pool.disconnect(subscribedLate, s.server.Unconfirmed)
+	if s.server.isSlow() && s.carries && s.pool.keeping.Managed { // some clients were confirmed without this server
+		s.pool.disconnect(subscribedLate, s.server.unconfirmed)
 	}
-	untallied := s.server.Untallied()
-	s.server.Answered(b)
+	untallied := s.server.refusesTallies()
+	s.server.answered(b)
 	text, isError := resp.ErrorText(b)
 	if !isError {
 		return
 	}
 	s.retryLater()
 	switch server := s.pool.snapshot.Servers[s.index]; {
-	case !untallied && s.server.Untallied():
+	case !untallied && s.server.refusesTallies():
 		s.pool.l.core.Log.Warn("server refuses the proxy's own channels, so PUBSUB NUMSUB misses clients of other proxies: "+
 			"permit &"+locate.Reserved+"* in its ACL", "pool", server.Pool, "node", server.Name, "reply", string(text))
 	case !s.refused:
@@ -188,7 +188,7 @@ func (s *subscriber) Reply(_ uint64, b []byte, _ bool) {
 }
 
 // Unrequested implements backend.PubSubHandler.
-func (s *subscriber) Unrequested(reply []byte) bool { return s.server.Unrequested(reply) }
+func (s *subscriber) Unrequested(reply []byte) bool { return s.server.unrequested(reply) }
 
 // subscriptionRetry is how long the loop waits after an error or a redirect before it repeats a request. After a redirect,
 // it then usually knows the new owner of the channel's hash slot.
@@ -202,7 +202,7 @@ func (s *subscriber) Failed(_ uint64, f *backend.Failure) {
 		s.conn.Reconnect("did not confirm a subscription")
 		return
 	}
-	s.server.Redirected()
+	s.server.redirected()
 	cluster.Learn(&s.pool.l.core.Servers, s.index, f.Redirect)
 	s.retryLater()
 }
@@ -211,8 +211,8 @@ func (s *subscriber) retryLater() {
 	if s.retry == nil {
 		s.retry = s.pool.l.core.Events.After(subscriptionRetry, func() {
 			s.retry = nil
-			s.server.Retry()
-			s.pool.group.Moved(allHashSlots)
+			s.server.retry()
+			s.pool.group.moved(allHashSlots)
 		})
 	}
 }

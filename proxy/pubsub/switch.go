@@ -54,9 +54,9 @@ func (s *subscriber) crossed() {
 func (p *pool) followAnnouncement() {
 	switch seals := p.keeping.Next != nil && p.keeping.Seals; {
 	case seals && p.seal == nil:
-		p.seal = p.group.Subscribe(Channel, [][]byte{[]byte(servers.SealChannel)}, func(*groupChange) {})
+		p.seal = p.group.subscribe(Channel, [][]byte{[]byte(servers.SealChannel)}, func(*groupChange) {})
 	case !seals && p.seal != nil:
-		p.seal.Finish(nil, nil)
+		p.seal.finish(nil, nil)
 		p.seal = nil
 	}
 	for _, s := range p.subscribers {

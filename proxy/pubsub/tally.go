@@ -90,12 +90,12 @@ func temporary(refusal []byte) bool {
 	return !bytes.HasPrefix(refusal, []byte("NOPERM")) && !bytes.HasPrefix(refusal, []byte("ERR"))
 }
 
-// Untallied reports whether the server has refused tallies on this connection, usually because of its ACL.
-func (s *groupServer) Untallied() bool { return s.untallied }
+// refusesTallies reports whether the server has refused tallies on this connection, usually because of its ACL.
+func (s *groupServer) refusesTallies() bool { return s.untallied }
 
-// Retry repeats the requests that have failed temporarily and would otherwise leave PUBSUB NUMSUB wrong. Call it a while
+// retry repeats the requests that have failed temporarily and would otherwise leave PUBSUB NUMSUB wrong. Call it a while
 // after each error.
-func (s *groupServer) Retry() {
+func (s *groupServer) retry() {
 	for t := s.g.first; t != nil; t = t.next {
 		st := &t.states[s.index]
 		if st.lingers {
@@ -108,9 +108,9 @@ func (s *groupServer) Retry() {
 	}
 }
 
-// Announce calls done when the servers have confirmed the tallies, so that every proxy counts the change. It may do so
-// before it returns. Call it after Finish. Expire also ends this wait.
-func (c *groupChange) Announce(done func()) {
+// announce calls done when the servers have confirmed the tallies, so that every proxy counts the change. It may do so
+// before it returns. Call it after finish. expire also ends this wait.
+func (c *groupChange) announce(done func()) {
 	c.done, c.finished, c.unsettled = done, false, 1
 	for _, s := range c.g.servers {
 		if c.tallied && !c.expired && s.up && !s.slow && !s.untallied {

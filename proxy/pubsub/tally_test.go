@@ -40,9 +40,9 @@ func (s *server) numSub(requests [][]byte, times int64) (replies []byte) {
 func (f *testGroup) count(kind Kind, name string, counts *Counts, times int64) int64 {
 	census := newCensus(kind, [][]byte{[]byte(name)})
 	for _, s := range f.servers {
-		f.want("valid replies", census.Add(s.numSub(census.Requests(), times)), true)
+		f.want("valid replies", census.add(s.numSub(census.requests(), times)), true)
 	}
-	return census.Subscribers(0, counts, 7)
+	return census.subscribers(0, counts, 7)
 }
 
 // subscribers returns the number of subscribers that another proxy finds.
@@ -80,9 +80,9 @@ func TestHalfExecutedTallyIsNeverTooHigh(t *testing.T) {
 // announce subscribes a new client to c. The result is set when the tallies are confirmed.
 func (f *testGroup) announce() (change *groupChange, done *bool) {
 	done = new(bool)
-	return f.g.Subscribe(Channel, [][]byte{[]byte("c")}, func(c *groupChange) {
-		c.Finish(f.client(2).Client, func(string) {})
-		c.Announce(func() { *done = true })
+	return f.g.subscribe(Channel, [][]byte{[]byte("c")}, func(c *groupChange) {
+		c.finish(f.client(2).Client, func(string) {})
+		c.announce(func() { *done = true })
 	}), done
 }
 
@@ -94,7 +94,7 @@ func TestAnnouncementWaitsForItsOwnTallyOnly(t *testing.T) {
 			}
 		},
 		"lost":    func(f *testGroup, _ *groupChange, _ int) { f.servers[1].disconnect(false) },
-		"expired": func(_ *testGroup, c *groupChange, _ int) { c.Expire() },
+		"expired": func(_ *testGroup, c *groupChange, _ int) { c.expire() },
 	} {
 		f := newTestGroup(t, 2)
 		f.announce()
@@ -120,7 +120,7 @@ func TestBusyServerGetsItsTallyLater(t *testing.T) {
 		for len(s.all) > 0 {
 			s.refuse("BUSY Redis is busy running a script")
 		}
-		s.state.Retry()
+		s.state.retry()
 		f.answerAll()
 		f.want("subscribers", f.subscribers(Channel, "c"), 1-i)
 	}
@@ -141,11 +141,11 @@ func TestRefusedTallyLeavesOwnClientsExactAndOtherLoopsOnce(t *testing.T) {
 }
 
 func FuzzCensus(f *testing.F) {
-	f.Add((&server{}).numSub(newCensus(Channel, [][]byte{[]byte("c")}).Requests(), 1))
+	f.Add((&server{}).numSub(newCensus(Channel, [][]byte{[]byte("c")}).requests(), 1))
 	f.Add(resp.AppendCommand(nil, "c", "1"))
 	f.Fuzz(func(t *testing.T, replies []byte) {
 		census := newCensus(Channel, [][]byte{[]byte("c")})
-		if census.Add(replies); census.Subscribers(0, &Counts{}, 0) < 0 {
+		if census.add(replies); census.subscribers(0, &Counts{}, 0) < 0 {
 			t.Error("a negative number")
 		}
 	})
