@@ -61,7 +61,11 @@ func (u *startup) findRecord(seen []*findings) (l *Layout, decided bool) {
 		l, decided = u.decide(latest, seen)
 		u.followed = latest.Epoch
 	}
-	l = u.readdress(*l, seen)
+	recorded := *l
+	l = u.readdress(recorded, seen)
+	if l == nil && c.isDurable() { // a dump on the wrong server does not cancel what the others have recorded
+		l = u.readdress(recorded, u.withoutDumps(seen))
+	}
 	if l == nil || !c.isDurable() && !u.mayFollow(*l, seen) {
 		u.followed = 0
 		return nil, true
@@ -144,6 +148,17 @@ func (u *startup) readdress(l Layout, seen []*findings) *Layout {
 		}
 	}
 	return &l
+}
+
+// withoutDumps returns the findings, with nil for the servers whose markers were copied there from other addresses.
+func (u *startup) withoutDumps(seen []*findings) []*findings {
+	originals := slices.Clone(seen)
+	for i, g := range seen {
+		if g != nil && !g.isOriginal(u.c.servers[i].Address) {
+			originals[i] = nil
+		}
+	}
+	return originals
 }
 
 // mayFollow reports whether a cache moves its keys from a recorded layout to that of the configuration. It does not if it has chosen to
