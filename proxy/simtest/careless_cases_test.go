@@ -149,3 +149,19 @@ func TestStartFollowsANoteThatIsNewerThanARestoredMarker(t *testing.T) {
 		return err
 	})
 }
+
+// Node a has a dump of node c, but that is no reason to record the mistyped address in place of its real one.
+func TestDumpOnTheWrongServerDoesNotCancelTheRecord(t *testing.T) {
+	play(t, carelessCase{size: 3}, func(r *carelessRun) error {
+		r.stopAll()
+		r.load(r.disks[0], r.backUp()[2], 0)
+		r.pause(time.Millisecond)
+		r.list("a0", "b1", "c3")
+		r.startAll()
+		r.settleDown()
+		if used := nodeList(r.processes[0].rerouter.Layout().WithKeys()); !used.has(r.disks[2].Address()) {
+			return fmt.Errorf("the pool has left the keys of node c behind: %v", used)
+		}
+		return nil
+	})
+}

@@ -140,7 +140,8 @@ func (r *carelessRun) load(d *disk, from *dump, down time.Duration) {
 	if d.down || d.neighbours {
 		return
 	}
-	r.w.Logf("operator", "%s loads the dump from %v, with %d keys and the marker %s", r.nameOf(d.server), from.at, len(from.copies), from.record.text)
+	r.w.Logf("operator", "%s loads the dump from %v, with %d keys and the marker %s",
+		r.nameOf(d.server), from.at, len(from.copies), from.record.text)
 	r.noteDamage()
 	d.losses = append(d.losses, loss{at: r.w.Now(), looked: d.looked, had: d.copies, loaded: from})
 	for _, w := range r.allWrites {

@@ -194,6 +194,9 @@ func (r *carelessRun) enter(d *disk, args []string) {
 // enterRecord notes a new marker.
 func (r *carelessRun) enterRecord(d *disk, m poolRecord) {
 	d.record = m
+	if d.restored { // its data takes effect
+		r.noteDamage()
+	}
 	d.restored = false
 	if !r.ids[m.id] {
 		r.ids[m.id] = true
@@ -213,6 +216,20 @@ func (r *carelessRun) noteUse(d *disk) {
 		r.used = d.record.id
 		r.noteDamage()
 	}
+	if slices.ContainsFunc(r.disks, func(other *disk) bool { return other.outranks(d) }) {
+		r.noteDamage()
+	}
+}
+
+// outranks reports whether a server has a newer record of the pool than one that is in use after a restore, and does not list it.
+//
+// Exemption: no proxy can know of this server. When a file lists it again, the newest record wins, and so its keys are back.
+func (d *disk) outranks(used *disk) bool {
+	m := d.record
+	if m.id != used.record.id || m.Epoch < used.record.Epoch || len(used.losses) == 0 || m.isNote() || !m.isAt(d.Address()) {
+		return false
+	}
+	return used.record.Layout != nil && !nodeList(used.record.Layout.WithKeys()).has(d.Address()) && m.move() != used.record.move()
 }
 
 func (r *carelessRun) enterWrite(d *disk, key, value string) {
@@ -255,7 +272,7 @@ func (r *carelessRun) enterRead(d *disk, key string) {
 func (r *carelessRun) hideOthers(used *disk, key string) {
 	for _, d := range r.disks {
 		if c, has := d.copies[key]; has && c.write != used.copies[key].write && d.record.id == used.record.id {
-			if d.restored && d.owns(key) {
+			if (d.restored || d.outranks(used)) && d.owns(key) {
 				continue
 			}
 			c.hidden = r.w.Now()
@@ -317,6 +334,9 @@ func (r *carelessRun) excuse(d *disk, key string, w *keyWrite, whole bool) strin
 		return ""
 	case r.cleaned.since(now) && !d.owns(key):
 		return "deletions by clean"
+	// Such a server looks like one that has left before its sweep, which may join again without an operator. The value is an old one.
+	case d.hasLoadedAMove() && !d.owns(key) && r.writes[key][len(r.writes[key])-1] != w:
+		return "exempt: a server without keys has a dump from the middle of a move"
 	}
 	for _, other := range r.disks {
 		for _, l := range other.losses {
@@ -363,6 +383,12 @@ func (r *carelessRun) isDeleted(key string, w *keyWrite) bool {
 	return slices.ContainsFunc(r.writes[key], func(later *keyWrite) bool {
 		return later.number > w.number && later.value == "" && !later.undone
 	})
+}
+
+// hasLoadedAMove reports whether a server has no weight, and its latest dump is from the copy or the switch of a move.
+func (d *disk) hasLoadedAMove() bool {
+	m := d.record
+	return m.Layout != nil && m.Layout.Servers[m.Self].Weight == 0 && len(d.losses) > 0 && d.losses[len(d.losses)-1].loaded.record.Phase != ""
 }
 
 // owns reports whether a key belongs to a server, by its marker.

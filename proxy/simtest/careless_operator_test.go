@@ -45,11 +45,13 @@ var (
 // The runs choose from these lists. Some only have mistakes around moves, or in files, because several must meet to do harm.
 var (
 	allDeeds = []deed{
-		resize, resize, resize, resize, resize, resize, replaceAll, rollBack, rollBack, swapAddresses, swapServers, mistype, mistype, correct,
-		restoreOne, restoreOne, restoreAll, restoreAstray, wipe, crashServer, killProxy, giveAway,
+		resize, resize, resize, resize, resize, resize, replaceAll, rollBack, rollBack, swapAddresses, swapServers,
+		mistype, mistype, correct, restoreOne, restoreOne, restoreAll, restoreAstray, wipe, crashServer, killProxy, giveAway,
 		adoptBlindly, adoptBlindly, adoptBlindly, adoptAsEmpty, forceReload, rehomeBlindly, rehomeBlindly, cleanBlindly,
 	}
-	moveDeeds = []deed{resize, resize, resize, undoTheEdit, undoTheEdit, undoTheEdit, restoreOne, adoptBlindly, rehomeBlindly, cleanBlindly}
+	moveDeeds = []deed{
+		resize, resize, resize, undoTheEdit, undoTheEdit, undoTheEdit, restoreOne, adoptBlindly, rehomeBlindly, cleanBlindly,
+	}
 	fileDeeds = []deed{
 		resize, resize, resize, replaceAll, giveAway, giveAway, mistype, mistype, rollBack, rollBack, correct, restoreAll,
 		killProxy, adoptBlindly, adoptAsEmpty, forceReload,
@@ -411,7 +413,7 @@ func (r *carelessRun) killProxy() bool {
 	return true
 }
 
-// otherTopology replaces the fleet by a sole proxy, or the other way round. The store keeps its plan, and the file may be an earlier one.
+// otherTopology replaces the fleet by a sole proxy, or the other way round. The store keeps its plan. The file may be an old one.
 func (r *carelessRun) otherTopology() bool {
 	r.stopAll()
 	r.shared = !r.shared

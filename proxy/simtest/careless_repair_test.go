@@ -182,7 +182,8 @@ func (r *carelessRun) followMessages() error {
 }
 
 func (r *carelessRun) asksForSomething() bool {
-	return !slices.ContainsFunc(r.deployed(), func(p *process) bool { return !p.serves }) && strings.Contains(r.messages(), "ringmain adopt")
+	starts := slices.ContainsFunc(r.deployed(), func(p *process) bool { return !p.serves })
+	return !starts && strings.Contains(r.messages(), "ringmain adopt")
 }
 
 // follow takes one step. unchanged is how often the messages have been the same before.
@@ -195,9 +196,9 @@ func (r *carelessRun) follow(text string, unchanged int) {
 		r.counts["waits for a server of an abandoned pool"]++
 	case says("Correct the address", "List the present", "List all servers") && r.listRecord():
 		r.counts["waits for another file"]++
-	case says("Correct the address", "List all servers") && r.setAsideOneRecord():
+	case says("Correct the address", "List all servers") && r.keepOneRecord():
 		r.counts["waits for a server with another record"]++
-	case says("restart Ringmain") && unchanged == 2:
+	case says("restart Ringmain", "could not be begun") && unchanged == 2:
 		r.restartAll()
 	case says("ringmain adopt") && unchanged%2 == 0:
 		r.counts["waits for adopt"]++
@@ -275,20 +276,26 @@ func (r *carelessRun) listRecord() bool {
 	return true
 }
 
-// setAsideOneRecord takes a server out of the file whose record is that of another pool of the operator, and reports whether there
-// was one.
-func (r *carelessRun) setAsideOneRecord() bool {
+// keepOneRecord deletes the markers of the operator's other pools on the servers in the file, and restarts the proxies. It reports
+// whether there was one.
+func (r *carelessRun) keepOneRecord() (found bool) {
 	id := r.newestRecord().id
-	nodes := slices.DeleteFunc(slices.Clone(r.nodes), func(n topology.Listed) bool {
-		m := r.diskAt(n.Address).record
-		return m.text != "" && !m.isNote() && m.id != id
-	})
-	if len(nodes) == len(r.nodes) || len(nodes) == 0 {
-		return false
+	for _, d := range r.own() {
+		if r.nodes.has(d.Address()) && d.record.text != "" && d.record.id != id {
+			d.dropRecord()
+			found = true
+		}
 	}
-	r.edit(nodes)
-	r.restartAll()
-	return true
+	if found {
+		r.restartAll()
+	}
+	return found
+}
+
+func (d *disk) dropRecord() {
+	d.Remove(0, topology.MarkerKey)
+	d.Remove(0, topology.NoticeKey)
+	d.record = poolRecord{}
 }
 
 // dropRecords deletes the markers on the operator's own servers that are said to belong to another pool, and adopts them. It reports
@@ -296,8 +303,7 @@ func (r *carelessRun) setAsideOneRecord() bool {
 func (r *carelessRun) dropRecords(text string) (found bool) {
 	for _, d := range r.own() {
 		if strings.Contains(text, d.Address()+" belongs to another pool") {
-			d.Remove(0, topology.MarkerKey)
-			d.record = poolRecord{}
+			d.dropRecord()
 			found = true
 		}
 	}

@@ -14,6 +14,9 @@
 // ringmain clean. Only the probes and the store are models. Servers, processes and the store fail, while operators drain servers,
 // change their list, and move the keys to a Redis Cluster.
 //
+// The careless tests give such proxies a durable pool, and an operator who restores old dumps, mistypes addresses and rolls files back.
+// A ledger checks each command that the servers execute, and states the cases that no design can avoid.
+//
 // The outage tests let servers fail while workers are blocked, and while clients of a pool that waits send pipelines.
 //
 // Half of the seeds of the tests with rerouting or a cluster run with a near cache (nearOn).
