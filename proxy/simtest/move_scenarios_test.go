@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -137,6 +138,10 @@ func loseCopiesBeforeTheSweep(r *moveRun) error {
 	}
 	taker := r.servers[3]
 	before := r.restored
+	if r.shared {
+		step := topology.ListChange{Action: topology.AddServer, Name: r.nameOf(taker), Address: taker.Address(), Weight: 1}
+		r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.ChangeList(ctx, step) })
+	}
 	r.reloadWith(r.servers)
 	if !r.catch(func() bool { return r.restored > before }) {
 		return errors.New("the move copies nothing")
