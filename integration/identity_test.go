@@ -58,6 +58,29 @@ func TestStartWithAServerOfAnotherPoolChangesNothing(t *testing.T) {
 	})
 }
 
+func TestPoolWithAnotherNameTakesNoPartOfAPool(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 3)
+	other := startSole(t, durablePool, nodesAt(s[:2]...))
+	storePlain(t, other.Addr())
+	id := poolID(t, s[1])
+
+	p := startSole(t, durablePool, nodesAt(s[2]))
+	p.head = strings.Replace(p.head, "  main:", "  jobs:", 1)
+	p.restartWith(nodesAt(s[1])...)
+	p.await("the server stays out", func() bool { return strings.Contains(p.Log(), "belongs to another pool") })
+	if _, err := p.Do("SET", "plain0", "overwritten"); err == nil {
+		t.Fatal("the pool is served")
+	}
+	expect(t, "the id on the other pool's server", poolID(t, s[1]), id)
+	expectPlain(t, other.Addr(), s[:2]...)
+
+	other.Kill()
+	p.restartWith(nodesAt(s[:2]...)...) // with all its servers, the pool is only renamed
+	p.serves()
+	expectEqual(t, "the keys of the renamed pool", countPlain(t, p.Addr()), plainKeys)
+}
+
 func TestForcedReloadTakesNoServerOfAnotherPool(t *testing.T) {
 	t.Parallel()
 	ours, theirs := startRedis(t, 2), startRedis(t, 2)

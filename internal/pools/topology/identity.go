@@ -108,6 +108,9 @@ func (c *Controller) isForeign(address string, g *findings) bool {
 	if c.set.Seed == "" || !g.isOriginal(address) || g.record.isIdle() {
 		return false
 	}
+	if g.record.Pool != c.set.Pool && !g.record.identity().isPartOf(c.identity()) { // a renamed pool lists all its servers
+		return true
+	}
 	except := ""
 	if c.started && g.isLive() { // the other pool has taken the server since
 		except = address
