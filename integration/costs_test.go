@@ -261,6 +261,18 @@ func TestARouteTakesKeysFromADurablePoolOnlyAfterAConfirmation(t *testing.T) {
 	}
 	route("unused")
 	lacks(t, p.prints("reloaded", "reload"), "missing")
+
+	// A later process accepts a file that was refused, because its keys are gone by then.
+	execute(t, p.Server, "SET", "late", "value")
+	route("late")
+	p.refuses("1 key will be missing", "reload")
+	route("unused")
+	p.restart()
+	execute(t, p.Server, "DEL", "late")
+	route("late")
+	lacks(t, p.prints("reloaded", "reload"), "missing")
+	p.restart()
+
 	route("plain299")
 	p.refuses("11 keys will be missing", "reload")
 	p.prints("11 keys will be missing", "reload", "--force")

@@ -74,7 +74,7 @@ func (c *Change) noteOutcome(ctx context.Context, costs *Costs, accepted bool) {
 	misses := waits(costs.Refusing, api.CostMissing)
 	note := cost.Refused(placement)
 	switch {
-	case accepted && (misses || slices.Contains(all.together.placements(), placement)):
+	case accepted && (misses || slices.Contains(all.together.placements(), placement) || c.wasRefused(ctx)):
 		note = cost.Accepted(placement)
 	case accepted, !misses, placement == follow.PlacementOf(c.from.Config): // the file in force must always start
 		return
@@ -85,6 +85,21 @@ func (c *Change) noteOutcome(ctx context.Context, costs *Costs, accepted bool) {
 			all.log.Warn("a restart may not know the outcome of this reload", "pool", name, "cause", err)
 		}
 	})
+}
+
+// wasRefused reports whether the servers know that some process has refused the new configuration.
+func (c *Change) wasRefused(ctx context.Context) (refused bool) {
+	placement := follow.PlacementOf(c.Next)
+	if placement == follow.PlacementOf(c.from.Config) {
+		return false
+	}
+	ctx, cancel := c.all.world.WithTimeout(ctx, startNotesTimeout)
+	defer cancel()
+	eachDurable(c.Next, func(name string, addresses []string) {
+		found, _ := cost.Refused(placement).Read(ctx, c.Access[name], addresses, c.all.world.Now(), refusalDays) // as in CheckStart
+		refused = refused || found
+	})
+	return refused
 }
 
 // noteHandovers tells the servers whose keys are about to move to a Redis Cluster.
