@@ -39,7 +39,12 @@ func (c *Controller) passes(sources []source) (passes []move.Pass) {
 			owner = func([]byte) int { return -1 }
 		}
 		placed = append(placed, dated{move.Pass{Source: k, Has: func(key []byte) bool { return owner(key) == o.self }}, o.written})
-		misplaced := dated{move.Pass{Source: k, Has: func(key []byte) bool { return owner(key) != o.self }}, o.epoch}
+		superseded := c.supersededOn(s, sources)
+		goesHome := func(key []byte) bool {
+			home := owner(key)
+			return home != o.self && !superseded[home]
+		}
+		misplaced := dated{move.Pass{Source: k, Has: goesHome}, o.epoch}
 		if o.leftovers {
 			leftovers = append(leftovers, misplaced)
 		} else {
@@ -53,6 +58,29 @@ func (c *Controller) passes(sources []source) (passes []move.Pass) {
 		}
 	}
 	return passes
+}
+
+// supersededOn returns the servers in the record of a source from outside whose keys are proven leftovers there, by their indexes. Another
+// source has a dump of each from after the move, so a key that it lacks has been deleted.
+func (c *Controller) supersededOn(s source, sources []source) map[int]bool {
+	o := s.origin
+	if !s.Outside || !o.proof.leftovers {
+		return nil
+	}
+	superseded := map[int]bool{}
+	for _, other := range sources {
+		proof := other.origin.proof
+		if !proof.whole || proof.after != o.proof.after || other.origin.written < o.written {
+			continue
+		}
+		if !other.Outside && c.servers[other.Server].Address == proof.address { // it is no dump, and may be what the restore is for
+			continue
+		}
+		if k := slices.IndexFunc(o.layout.Servers, func(l Listed) bool { return l.Address == proof.address }); k >= 0 {
+			superseded[k] = true
+		}
+	}
+	return superseded
 }
 
 // examineOutside returns the sources for the addresses in the order, or a Refusal.

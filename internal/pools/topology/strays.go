@@ -40,6 +40,16 @@ type origin struct {
 	self   int
 	// leftovers is set if these keys may be leftovers.
 	leftovers bool
+	// proof is the zero dumpProof unless the record has a layout that was in force.
+	proof dumpProof
+}
+
+// dumpProof is what the record in a dump says about the latest move before it.
+type dumpProof struct {
+	// after names the pool, the move and the placement. address is where the server was.
+	after, address string
+	// whole and leftovers are as in standing.
+	whole, leftovers bool
 }
 
 // originOf returns the origin of the keys on a server that has just been examined.
@@ -55,6 +65,12 @@ func originOf(g *findings) origin {
 	if m.strays || m.Leftovers {
 		o.layout = m.Layout
 		o.self = m.Self
+	}
+	if m.Layout != nil && m.Phase == settled {
+		o.proof = dumpProof{
+			after: m.id + " " + m.moves.latest() + " " + m.Placement, address: m.self().Address,
+			whole: !m.lacks, leftovers: m.Leftovers && !m.strays,
+		}
 	}
 	return o
 }
