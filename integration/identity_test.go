@@ -81,6 +81,30 @@ func TestPoolWithAnotherNameTakesNoPartOfAPool(t *testing.T) {
 	expectEqual(t, "the keys of the renamed pool", countPlain(t, p.Addr()), plainKeys)
 }
 
+func TestPoolOfAnotherKindTakesNoPartOfAPool(t *testing.T) {
+	t.Parallel()
+	inBothModes(t, func(t *testing.T, mode string) {
+		s := startRedis(t, 3)
+		other := startSole(t, map[string]string{durablePool: cachePool, cachePool: durablePool}[mode], nodesAt(s[:2]...))
+		storePlain(t, other.Addr())
+
+		p := startSole(t, mode, nodesAt(s[2]))
+		p.restartWith(nodesAt(s[1])...)
+		p.await("the server is judged", func() bool {
+			_, err := p.Do("SET", "plain0", "overwritten")
+			if err == nil {
+				t.Fatal("the pool is served")
+			}
+			return strings.Contains(p.Log(), "server is not used")
+		})
+		if !strings.Contains(p.Log(), "belongs to another pool") {
+			t.Error("the log does not name the other pool")
+		}
+		other.awaitServing()
+		expectPlain(t, other.Addr(), s[:2]...)
+	})
+}
+
 func TestForcedReloadTakesNoServerOfAnotherPool(t *testing.T) {
 	t.Parallel()
 	ours, theirs := startRedis(t, 2), startRedis(t, 2)

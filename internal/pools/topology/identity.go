@@ -108,7 +108,9 @@ func (c *Controller) isForeign(address string, g *findings) bool {
 	if c.set.Seed == "" || !g.isOriginal(address) || g.record.isIdle() {
 		return false
 	}
-	if g.record.Pool != c.set.Pool && !g.record.identity().isPartOf(c.identity()) { // a renamed pool lists all its servers
+	// A pool that has got another name or kind in a restart still lists all its servers.
+	otherKind := c.set.Previous == nil && (g.recordIn == homeDatabase) != c.isDurable()
+	if (g.record.Pool != c.set.Pool || otherKind) && !g.record.identity().isPartOf(c.identity()) {
 		return true
 	}
 	except := ""
