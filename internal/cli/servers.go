@@ -138,6 +138,11 @@ func (o *operator) listServers(ctx context.Context, path string, asJSON bool, w 
 	if err := t.Flush(); err != nil {
 		return err
 	}
+	for _, s := range list.Servers {
+		if s.Reason != "" {
+			fmt.Fprintf(w, "\nServer %s %s\n", printable(s.Name), printable(s.Reason))
+		}
+	}
 	if list.Move.Active() {
 		fmt.Fprintf(w, "\n%s\n", printable(describeMove(list.Pool, list.Move)))
 	} else if slices.ContainsFunc(list.Servers, func(s api.ListedServer) bool { return s.Cleaning }) {

@@ -53,10 +53,16 @@ func (o *operator) Servers(pool string) (*api.ServerList, error) {
 		keys[slot]++
 	}
 	for slot, s := range l.Slots[:l.Primaries] {
-		if s.Name != "" {
-			list.Servers = append(list.Servers, api.ListedServer{Name: s.Name, Address: s.Address, Weight: s.Weight, State: p.checks.status(slot).label(),
-				Share: float64(keys[slot]) / sampleKeys, Cleaning: slot < len(planned) && planned[slot].Leftovers})
+		if s.Name == "" {
+			continue
 		}
+		state := p.checks.status(slot)
+		listed := api.ListedServer{Name: s.Name, Address: s.Address, Weight: s.Weight, State: state.label(),
+			Share: float64(keys[slot]) / sampleKeys, Cleaning: slot < len(planned) && planned[slot].Leftovers}
+		if listed.State == "down" {
+			listed.Reason = state.Reason
+		}
+		list.Servers = append(list.Servers, listed)
 	}
 	return list, nil
 }

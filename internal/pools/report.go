@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"golang.org/x/mod/semver"
 
@@ -46,6 +47,16 @@ func (s *state) members() []member {
 func (p *pool) stateOf(node string) string {
 	if slot := slices.IndexFunc(p.Layout().Slots, func(s layout.Server) bool { return s.Name == node }); slot >= 0 {
 		return p.checks.status(slot).label()
+	}
+	return ""
+}
+
+// adviceFor returns the reason why a server is down if that tells operators what to run or restart, and otherwise "".
+func (p *pool) adviceFor(node string) string {
+	for _, m := range p.members() {
+		if m.Name == node && (strings.Contains(m.Reason, "ringmain ") || strings.Contains(m.Reason, "restart Ringmain")) {
+			return m.Reason
+		}
 	}
 	return ""
 }

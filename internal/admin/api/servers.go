@@ -25,6 +25,8 @@ type ListedServer struct {
 	Address string `json:"address"`
 	Weight  int    `json:"weight"`
 	State   string `json:"state"`
+	// Reason says why the server is not in use, as in ServerState.
+	Reason string `json:"reason,omitempty"`
 	// Share is the server's part of the keys, from 0 to 1.
 	Share float64 `json:"share"`
 	// Cleaning is set while Ringmain deletes the server's copies of keys that have moved to other servers. The list cannot
