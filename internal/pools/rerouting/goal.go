@@ -143,6 +143,9 @@ func (r *Sole) reach(running context.Context) error {
 	if err == nil {
 		err = r.controller.Reach(ctx, a.file, a.abandons, r.WakeUp)
 	}
+	if err != nil && running.Err() != nil {
+		err = topology.ErrStopping
+	}
 	if r.goal.end(a, err) && err != nil && running.Err() == nil && !errors.Is(err, topology.ErrStopping) {
 		r.log.Warn(cmp.Or(r.Outlook(nil), err.Error()), "pool", r.pool)
 	}
