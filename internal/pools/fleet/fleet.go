@@ -193,7 +193,18 @@ func (f *Fleet) ask(ctx context.Context) {
 	for _, s := range seen {
 		f.follower.Observe(s.Address, asked, s.RunID, s.Notice)
 	}
+	if f.follower.Plan() == nil && f.storeHasOtherServers() {
+		f.report("the plan in the topology.store lists other servers than the configuration, and none of them answers. Bring them back. " +
+			"To use these servers instead, as after a restore, stop all members and empty the store")
+	}
 	f.learnLatest()
+}
+
+// storeHasOtherServers reports whether only servers answer that the plan in the store does not list.
+func (f *Fleet) storeHasOtherServers() bool {
+	stored := f.files.storedLayout().WithKeys()
+	answers := func(s topology.Listed) bool { return f.heard[s.Address] > 0 }
+	return len(stored) > 0 && !slices.ContainsFunc(stored, answers) && slices.ContainsFunc(rerouting.ListOf(f.file()), answers)
 }
 
 // suspect makes the health checks look at a server in use that refuses connections. A member without clients would otherwise need
