@@ -20,6 +20,8 @@ type annex struct {
 	lacks  bool
 	strays bool // it may have some
 	origin uint64
+	// emptiedAt is as in Holdings.
+	emptiedAt int64
 }
 
 // String returns the words of the annex, each with a space before it.
@@ -35,6 +37,7 @@ func (a annex) String() string {
 	add(a.moves.latest() != unnamedMove, "moves="+strings.Join(a.moves, ","))
 	add(a.lacks, "lacks")
 	add(a.strays, "strays="+strconv.FormatUint(a.origin, 10))
+	add(a.emptiedAt != 0, "emptied="+strconv.FormatInt(a.emptiedAt, 10))
 	return text.String()
 }
 
@@ -53,6 +56,8 @@ func cutAnnex(field string) (incarnation string, a annex) {
 			a.moves = slices.Clone(names[:min(len(names), maxMoveNames)])
 		case "lacks":
 			a.lacks = true
+		case "emptied":
+			a.emptiedAt, _ = strconv.ParseInt(value, 10, 64) // 0 is never
 		case "strays":
 			a.strays = true
 			a.origin, _ = strconv.ParseUint(value, 10, 64) // 0 is the oldest origin

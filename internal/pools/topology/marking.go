@@ -100,6 +100,7 @@ func (all *markers) of(slot int, s *server) string {
 	m.RunID = s.runID
 	m.Leftovers = s.leftovers
 	m.lacks = s.lacks
+	m.emptiedAt = s.emptiedAt
 	m.strays = s.mayHaveStrays()
 	m.origin = s.origin.epoch
 	if m.Layout != nil {

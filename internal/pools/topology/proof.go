@@ -118,10 +118,13 @@ func (c *Controller) takeStanding(i int, g *findings, searches bool) {
 	s.strayHomes = nil
 	s.unsearched = g.data && !s.leftovers && (searches || g.marker.strays || g.marker.Leftovers)
 	s.origin = originOf(g)
+	if g.hasValidMarker() {
+		s.emptiedAt = g.marker.emptiedAt
+	}
 	if s.lacks {
 		delete(c.sweeper.unsecured, i)
 	} else if securing := c.sweeper.unsecured[i]; securing != nil && securing.RunID != g.runID {
-		c.sweeper.unsecured[i] = &Securing{RunID: g.runID}
+		c.sweeper.unsecured[i] = &Securing{RunID: g.runID, Log: c.log(i)}
 	}
 }
 
