@@ -393,17 +393,16 @@ func TestAPlainPoolWarnsOfARecordOnItsServers(t *testing.T) {
 	}
 }
 
-func TestAPlainPoolDoesNotWarnOfARetiredServer(t *testing.T) {
+func TestAPlainPoolWarnsOfARetiredServerOnlyUntilAReload(t *testing.T) {
 	t.Parallel()
 	s := startRedis(t, 2)
 	p := startSole(t, durablePool, nodesAt(s...))
 	p.change(nodesAt(s[0]))
 	p.Kill()
 	d := startPlain(t, nodesAt(s...))
-	d.reports(`"recorded"`)
-	if nodes := d.statusText(); !strings.Contains(nodes, "the record of a managed pool on a.") {
-		t.Errorf("only a has a record: %s", nodes)
-	}
+	d.reports("the record of a managed pool on a and b.")
+	d.must("reload")
+	d.reports("the record of a managed pool on a.")
 }
 
 func TestADrainWarnsOfPartedKeys(t *testing.T) {

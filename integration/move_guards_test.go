@@ -79,6 +79,9 @@ func TestLeftoversStayIfTheirNewServerRestartsWithoutTheCopies(t *testing.T) {
 			succeed(t, p.Restart())
 		}
 		p.awaitStrays()
+		if !restartsToo {
+			p.prints("keep them as strays", "move", "main")
+		}
 		if n := len(keysOnServers(t, s[:1], 0)); n != plainKeys {
 			t.Fatalf("the former server has %d keys", n)
 		}

@@ -120,10 +120,14 @@ func TestServersThatHaveSwappedTheirDataLoseNoKey(t *testing.T) {
 	swap()
 	restore(t, s[0], dumps[0])
 	restore(t, s[1], dumps[1])
-	p.awaitServing() // without adopt
+	p.await("both servers are used without adopt", func() bool {
+		list := p.http.poolState(t).Servers
+		return list[0].State == "up" && list[1].State == "up"
+	})
 	expectPlain(t, p.Addr(), s...)
 
 	swap()
+	p.prints(`Server a holds the data of node "b"`, "servers", "main")
 	p.must("adopt", "main")
 	p.await("all keys are strays", func() bool { return p.awaitStrays() == plainKeys })
 	p.must("rehome", "main", "--yes")
@@ -160,6 +164,9 @@ func TestCopiesStayIfTheirGiverComesBackEmpty(t *testing.T) {
 	succeed(t, s[0].Restart())
 	strays := p.awaitStrays()
 	p.finds("keys are lost")
+	succeed(t, p.Restart())
+	p.finds("keys are lost")
+	p.awaitStrays()
 	expectEqual(t, "the copies", len(keysOnServers(t, s[1:], 0)), strays)
 	p.must("rehome", "main", "--yes")
 	p.change(nodesAt(s...))
@@ -184,6 +191,17 @@ func TestKeyThatAScriptWritesElsewhereStopsAMove(t *testing.T) {
 		p.expects("1 stray")
 		expectEqual(t, "the key", execute(t, s[0], "GET", key), any("the only copy"))
 	}
+}
+
+func TestFleetSaysThatItsStoreLeadsToServersThatAreGone(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := startRedis(t, 1)
+	p := startManaged(t, durablePool, []option{newRaftMembers(t, 1).inFleet}, nodesAt(s...), nil)
+	restored := serverWith(t, dumpOf(t, s[0]))
+	s[0].Kill()
+	p.restartWith(nodesAt(restored)...)
+	p.waitsBecause("empty the store")
 }
 
 func TestPoolWithStraysStaysDurable(t *testing.T) {

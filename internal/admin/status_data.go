@@ -13,7 +13,8 @@ const emptiedSpan = 24 * time.Hour
 // checkData reports the servers of a durable pool that have lost their keys, or have strays. now is the time of the reading.
 func (d *poolFindings) checkData(now time.Time) {
 	restore := func(s api.ServerState) string {
-		return fmt.Sprintf("Server %s came back empty at %s UTC. Restore a backup, and let it save its data (`appendonly yes`).",
+		return fmt.Sprintf("Server %s came back empty at %s UTC. See whether `ringmain rehome` finds copies, or restore a backup. "+
+			"Let it save its data (`appendonly yes`).",
 			s.Node, s.EmptiedAt.UTC().Format(time.DateTime))
 	}
 	d.addFor(levelWarning, "emptied", "back without {its|their} data: {its|their} earlier keys are lost.", restore, func(s api.ServerState) bool {

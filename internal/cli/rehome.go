@@ -150,6 +150,9 @@ func printKept(b *strings.Builder, pool string, r api.Rehomed) {
 			fmt.Fprintf(b, "Node %s is out, so its strays stay (%s): run this command again when it is in use, replaced or removed.\n",
 				printable(home.Node), countKeys(home.Keys))
 		}
+		if home.Out && r.Done {
+			fmt.Fprintf(b, "They no longer stop a change that gives node %s up. Clients may then see them.\n", printable(home.Node))
+		}
 	}
 	for _, node := range r.Unsearched {
 		fmt.Fprintf(b, notSearched, printable(node))

@@ -147,8 +147,12 @@ var otherPoolsServer = row{
 
 // oldValues is the advice for data that is this pool's, but may be old.
 func (s situation) oldValues(doubt string) string {
-	return fmt.Sprintf("%s. Its values may be old. Run: ringmain adopt %s (only if they are current), "+
-		"or: ringmain adopt %[2]s --empty (to delete %s)", doubt, s.pool, s.allKeys())
+	when := "only if they are current"
+	if s.refuge == 0 { // a durable pool has no better ones
+		when = "to use them, as after a restore"
+	}
+	return fmt.Sprintf("%s. Its values may be old. Run: ringmain adopt %s (%s), "+
+		"or: ringmain adopt %[2]s --empty (to delete %[4]s)", doubt, s.pool, when, s.allKeys())
 }
 
 // foreignData is the advice for data that may belong to another application.
@@ -174,10 +178,11 @@ func counted[N int | int64](n N, noun string) string {
 
 // allKeys names what ringmain adopt --empty deletes.
 func (s situation) allKeys() string {
+	const others = ", and the data of any other server that waits"
 	if s.keys == 0 {
-		return "its data"
+		return "its data" + others
 	}
-	return "its " + counted(s.keys, "key")
+	return "its " + counted(s.keys, "key") + others
 }
 
 // foreignRefuge is the advice for such data in the refuge.

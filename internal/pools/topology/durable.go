@@ -68,6 +68,8 @@ func (c *Controller) checkInUse(next Layout, abandoned map[string]bool) error {
 		case !c.isDurable() || s.state == up || !now.hasKeys(i) && (s.Weight == 0 || !next.hasKeys(i)):
 		case leaves && abandoned[s.Address]:
 			c.giveUp(i)
+		case s.unknownData && !leaves: // the reason says what to do
+			return refusal(fmt.Sprintf("no key moves while node %q %s", s.Name, s.reason))
 		case leaves:
 			return refusal(fmt.Sprintf("the keys of node %q would be lost, because it %s. Bring it back, or give them up with %s", s.Name, s.reason, c.agreement.abandonCommand(s.Name, next)))
 		default:

@@ -122,7 +122,9 @@ func (c *Controller) checkStrays(next Layout) error {
 		text := fmt.Sprintf("no key moves while node %q has %s, which clients could then see with old values. %s",
 			s.Name, counted(s.strays, "stray"), c.strayAdvice())
 		if home := &c.servers[homes[0]]; home.state != up {
-			text += ". Then repeat " + c.agreement.abandonCommand(home.Name, next)
+			text = fmt.Sprintf("no key moves while node %q has %s, among them what remains of the keys of node %q. Their values may be old. "+
+				"To serve them all the same, run ringmain rehome %s --yes, and then repeat %s",
+				s.Name, counted(s.strays, "stray"), home.Name, c.set.Pool, c.agreement.abandonCommand(home.Name, next))
 		}
 		return refusal(text)
 	}
@@ -154,7 +156,8 @@ func (c *Controller) noteLoss(i int, g *findings) {
 		s.emptiedAt = 0
 	case hadKeys && !g.data && !g.marked && s.adopted == notAdopted && c.set.Moves != nil:
 		s.emptiedAt = c.set.Moves.Now().Unix()
-		c.log(i).Warn("server has come back empty, so its keys are lost: restore a backup, and let it save its data (appendonly yes)")
+		c.log(i).Warn("server has come back empty, so its keys are lost: see whether ringmain rehome finds copies, or restore a backup. "+
+			"Let it save its data (appendonly yes)")
 	}
 }
 

@@ -65,6 +65,9 @@ func (w *sweeper) deleteLeftovers(i int) {
 	case done:
 		deleted := s.cleaning.deleted
 		hadLeftovers := s.leftovers
+		if hadLeftovers && s.cleaning.strays > 0 {
+			w.tellOfKept()
+		}
 		c.noteStrays(i, s.cleaning)
 		s.leftovers = false
 		s.unsearched = false
@@ -86,6 +89,17 @@ func (w *sweeper) deleteLeftovers(i int) {
 	default:
 		s.retry = c.world.Now().Add(w.spend(0))
 	}
+}
+
+// tellOfKept adds to the outcome of a move that its sweep has kept keys.
+func (w *sweeper) tellOfKept() {
+	c := w.c
+	c.lastMove.lost = "a server has lost keys, and their former servers keep them as strays: see ringmain rehome " + c.set.Pool
+	c.set.Moves.Board.Update(func(s *move.Status) {
+		if s.Switched() && c.lastMove.outcome == move.Done {
+			s.Note = c.lastMove.lost
+		}
+	})
 }
 
 // cleanStep continues the deletion for cleaningTime. It returns true if all leftovers are deleted.

@@ -47,6 +47,9 @@ func (a *attempt) giveKeys() error {
 	for i := range before {
 		if s := &before[i]; was.hasKeys(i) && s.state != up && c.servers[i].Weight == 0 && heir < 0 {
 			c.lastMove.lost = fmt.Sprintf("the keys of node %q are lost, because it was out of use", s.Name)
+			if s.released {
+				c.lastMove.lost = fmt.Sprintf("node %q was out of use, so only its strays on other servers remain of its keys", s.Name)
+			}
 		}
 	}
 	a.completeSwitch()
