@@ -64,6 +64,9 @@ func isCoordinator(incarnation string) bool { return strings.HasPrefix(incarnati
 func (a *fleet) resumeProof(seen []*findings) {
 	c := a.c
 	c.learnMoves(seen)
+	if a.hasMissedAMove(seen) {
+		c.moves = moveNames{c.newName()}
+	}
 	for _, i := range c.inUse() {
 		s := &c.servers[i]
 		g := seen[i]
@@ -78,4 +81,15 @@ func (a *fleet) resumeProof(seen []*findings) {
 		c.takeStanding(i, g, s.leftovers || s.mayHaveStrays())
 		s.strays = strays // until they are counted again
 	}
+}
+
+// hasMissedAMove reports whether all markers are from a backup that is older than the plan's layout. Nobody then knows the name of the
+// latest move, so no marker proves anything.
+func (a *fleet) hasMissedAMove(seen []*findings) bool {
+	c := a.c
+	newest := c.newestMarker(seen)
+	if newest == nil || slices.ContainsFunc(seen, func(g *findings) bool { return g != nil && g.hasValidMarker() }) {
+		return false
+	}
+	return newest.Epoch < a.set.Resumed.Epoch && newest.Placement != c.placement()
 }
