@@ -165,3 +165,28 @@ func TestDumpOnTheWrongServerDoesNotCancelTheRecord(t *testing.T) {
 		return nil
 	})
 }
+
+// The markers name the last move but one, and look as if its switch had been revoked. Only the plan knows better.
+func TestBackupFromASwitchProvesNothingToTheCoordinatorAfterTheNextMove(t *testing.T) {
+	play(t, carelessCase{fleet: true, size: 2}, func(r *carelessRun) error {
+		switching := make(backup, 3)
+		r.mutant.marks = func(r *carelessRun, d *disk) {
+			if i := slices.Index(r.disks, d); d.record.Phase == "switching" && switching[i] == nil {
+				d.after = func() { switching[i] = d.dump(r.w.Now()) }
+			}
+		}
+		r.moveTo("a0", "b1", "c2")
+		r.soon(20*time.Second, r.isRepaired)
+		r.moveTo("b1", "c2")
+		r.soon(20*time.Second, r.isRepaired)
+		r.stopAll()
+		for i, from := range switching {
+			r.load(r.disks[i], from, 0)
+		}
+		r.pause(time.Millisecond)
+		r.startAll()
+		err := r.expect("from before the latest move")
+		r.meant = append(slices.Clone(r.nodes), r.nodeAt(r.disks[0]))
+		return err
+	})
+}

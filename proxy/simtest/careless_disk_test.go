@@ -3,6 +3,7 @@ package simtest
 import (
 	"encoding/json"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,6 +30,8 @@ type disk struct {
 type contents struct {
 	copies map[string]keyCopy
 	record poolRecord
+	// deletions has the DELs that these data have undergone.
+	deletions []*keyWrite
 }
 
 // keyCopy is a key on one server.
@@ -45,16 +48,12 @@ type keyWrite struct {
 	number int    // in the order of execution
 	value  string // "" for DEL
 	at     time.Duration
-	// on is the server that has the process that has executed it, or its data. undone is set once that has loaded earlier data.
-	on     *disk
-	undone bool
 }
 
 // dump is a backup of a server. The zero value is empty.
 type dump struct {
 	data simredis.Snapshot
 	contents
-	of *disk
 	at time.Duration
 }
 
@@ -123,7 +122,7 @@ func (d *disk) data() simredis.Snapshot {
 }
 
 func (d *disk) dump(now time.Duration) *dump {
-	return &dump{data: d.data(), contents: contents{maps.Clone(d.copies), d.record}, of: d, at: now}
+	return &dump{data: d.data(), contents: contents{maps.Clone(d.copies), d.record, slices.Clone(d.deletions)}, at: now}
 }
 
 func (r *carelessRun) backUp() backup {
@@ -144,11 +143,8 @@ func (r *carelessRun) load(d *disk, from *dump, down time.Duration) {
 		r.nameOf(d.server), from.at, len(from.copies), from.record.text)
 	r.noteDamage()
 	d.losses = append(d.losses, loss{at: r.w.Now(), looked: d.looked, had: d.copies, loaded: from})
-	for _, w := range r.allWrites {
-		w.undone = w.undone || w.on == d && (from.of != d || w.at >= from.at)
-	}
 	before := d.record
-	d.contents = contents{map[string]keyCopy{}, from.record}
+	d.contents = contents{map[string]keyCopy{}, from.record, slices.Clone(from.deletions)}
 	d.restored = true
 	for key, c := range from.copies {
 		if c.hidden > 0 && d.owns(key) { // the operator wants clients to see the backup

@@ -24,11 +24,11 @@ var (
 
 // ledger has the history of each key. It relies on what the servers execute, and not on what Ringmain believes.
 type ledger struct {
-	writes    map[string][]*keyWrite // by key
-	allWrites []*keyWrite
-	dumped    map[string]*disk // the server from which each key was last read with DUMP
-	ids       map[string]bool  // of the pools that the operator has had
-	used      string           // the id of the one that clients have used last
+	writes  map[string][]*keyWrite // by key
+	written int                    // their number
+	dumped  map[string]*disk       // the server from which each key was last read with DUMP
+	ids     map[string]bool        // of the pools that the operator has had
+	used    string                 // the id of the one that clients have used last
 
 	// damaged is when keys may last have been lost, replaced or revived by the operator.
 	damaged time.Duration
@@ -234,12 +234,14 @@ func (d *disk) outranks(used *disk) bool {
 
 func (r *carelessRun) enterWrite(d *disk, key, value string) {
 	r.noteUse(d)
-	w := &keyWrite{number: len(r.allWrites) + 1, value: value, at: r.w.Now(), on: d}
-	r.allWrites = append(r.allWrites, w)
+	r.written++
+	w := &keyWrite{number: r.written, value: value, at: r.w.Now()}
 	r.writes[key] = append(r.writes[key], w)
 	delete(d.copies, key)
 	if value != "" {
 		d.copies[key] = keyCopy{write: w}
+	} else {
+		d.deletions = append(d.deletions, w)
 	}
 	r.hideOthers(d, key)
 }
@@ -290,7 +292,10 @@ func (r *carelessRun) enterCopy(d *disk, key string) {
 	}
 	if d.record.Phase == "" {
 		r.counts["strays that go home"]++
-		if c.moved > 0 && r.damaged < c.moved && !r.emptied.since(c.moved) && !r.forced.since(c.moved) && !source.owns(key) {
+		// Exemption: with --from, the operator asks for all keys of a server outside of the pool, and is told that deleted ones may return.
+		inPool := d.record.Layout != nil && nodeList(d.record.Layout.Servers).has(source.Address())
+		undisturbed := r.damaged < c.moved && !r.emptied.since(c.moved) && !r.forced.since(c.moved)
+		if c.moved > 0 && inPool && undisturbed && !source.owns(key) {
 			r.fail(errWentHome, "%s=%s on %s is from the move at %v", key, c.write.value, r.nameOf(source.server), c.moved)
 		}
 		d.copies[key] = keyCopy{write: c.write}
@@ -381,7 +386,7 @@ func (r *carelessRun) isSuperseded(key string, w *keyWrite) bool {
 // isDeleted reports whether a client has deleted a key after a write, and no restore has undone that.
 func (r *carelessRun) isDeleted(key string, w *keyWrite) bool {
 	return slices.ContainsFunc(r.writes[key], func(later *keyWrite) bool {
-		return later.number > w.number && later.value == "" && !later.undone
+		return later.number > w.number && slices.ContainsFunc(r.disks, func(d *disk) bool { return slices.Contains(d.deletions, later) })
 	})
 }
 

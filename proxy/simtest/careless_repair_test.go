@@ -198,12 +198,13 @@ func (r *carelessRun) follow(text string, unchanged int) {
 		r.counts["waits for another file"]++
 	case says("Correct the address", "List all servers") && r.keepOneRecord():
 		r.counts["waits for a server with another record"]++
+	case says("give this node its name there") && r.takeRecordedNames():
 	case says("restart Ringmain", "could not be begun") && unchanged == 2:
 		r.restartAll()
 	case says("ringmain adopt") && unchanged%2 == 0:
 		r.counts["waits for adopt"]++
 		r.adopt(false)
-	case says("holds data that is not known") && !r.healthy() && r.postponeNewServers():
+	case says("holds data that is not known", "belongs to another pool") && !r.healthy() && r.postponeNewServers():
 	case says("shows strays") && unchanged%3 < 2:
 		r.counts["waits with strays"]++
 		if r.tendAndWait(topology.StrayOrder{}) == nil && r.hasOnlyConflicts() {
@@ -223,7 +224,7 @@ func (r *carelessRun) hasOnlyConflicts() bool {
 	return r.tendAndWait(topology.StrayOrder{Preview: true}) == nil && r.tended.Keys > 0 && r.tended.Conflicts == r.tended.Keys
 }
 
-// tendAndWait gives an order about strays, and returns nil if it is carried out on all servers.
+// tendAndWait gives an order about strays, and returns nil if no stray has to wait for its home.
 func (r *carelessRun) tendAndWait(o topology.StrayOrder) error {
 	c := &r.accepted
 	if o.Delete {
@@ -237,7 +238,7 @@ func (r *carelessRun) tendAndWait(o topology.StrayOrder) error {
 		if err == nil {
 			r.tended = found.Total()
 		}
-		if err == nil && (r.tended.Waiting > 0 || len(found.Unsearched) > 0) {
+		if err == nil && r.tended.Waiting > 0 {
 			result = errors.New("a server is out")
 		}
 		done = true
@@ -268,6 +269,22 @@ func (r *carelessRun) listRecord() bool {
 		d := r.diskAt(n.Address)
 		return d == nil || d.neighbours
 	})
+	if slices.Equal(nodes, r.nodes) {
+		return false
+	}
+	r.edit(nodes)
+	r.restartAll()
+	return true
+}
+
+// takeRecordedNames gives the nodes the names in their markers, and restarts the proxies. It reports whether a name has changed.
+func (r *carelessRun) takeRecordedNames() bool {
+	nodes := slices.Clone(r.nodes)
+	for k, n := range nodes {
+		if m := r.diskAt(n.Address).record; m.Layout != nil && topology.Find(nodes, m.Layout.Servers[m.Self].Name) < 0 {
+			nodes[k].Name = m.Layout.Servers[m.Self].Name
+		}
+	}
 	if slices.Equal(nodes, r.nodes) {
 		return false
 	}
@@ -315,7 +332,8 @@ func (r *carelessRun) dropRecords(text string) (found bool) {
 func (r *carelessRun) postponeNewServers() bool {
 	inUse := nodeList(r.processes[0].rerouter.Layout().Servers)
 	nodes := slices.DeleteFunc(slices.Clone(r.nodes), func(n topology.Listed) bool {
-		return !inUse.has(n.Address) && len(r.diskAt(n.Address).copies) > 0
+		d := r.diskAt(n.Address)
+		return !inUse.has(n.Address) && (len(d.copies) > 0 || d.record.text != "" && !d.record.isNote())
 	})
 	if len(nodes) == len(r.nodes) || len(nodes) == 0 {
 		return false
