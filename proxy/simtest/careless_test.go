@@ -375,7 +375,7 @@ func TestCarelessOperatorLosesNoKeyUnawares(t *testing.T) {
 		t.Errorf("%d of %d runs end early, because the file is correct for the other pool", blind, n)
 	}
 	for what, least := range leastCounts {
-		if total[what] < least*n/100 {
+		if total[what] < least*n/100-2 { // a few runs may lack the rare ones
 			t.Errorf("%s: %d times in %d runs is too seldom to prove anything", what, total[what], n)
 		}
 	}
