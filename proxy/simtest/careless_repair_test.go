@@ -333,7 +333,7 @@ func (r *carelessRun) postponeNewServers() bool {
 	inUse := nodeList(r.processes[0].rerouter.Layout().Servers)
 	nodes := slices.DeleteFunc(slices.Clone(r.nodes), func(n topology.Listed) bool {
 		d := r.diskAt(n.Address)
-		return !inUse.has(n.Address) && (len(d.copies) > 0 || d.record.text != "" && !d.record.isNote())
+		return !inUse.has(n.Address) && (len(d.copies) > 0 || d.record.isAt(n.Address) && !d.record.isNote())
 	})
 	if len(nodes) == len(r.nodes) || len(nodes) == 0 {
 		return false
