@@ -31,6 +31,9 @@ func (a *fleet) readRecords() (seen []*findings, current bool) {
 	}
 	newest := c.newestMarker(all)
 	if newest == nil {
+		newest = c.newestNote(seen)
+	}
+	if newest == nil {
 		return seen, true
 	}
 	c.id = cmp.Or(c.id, newest.id)
@@ -41,6 +44,32 @@ func (a *fleet) readRecords() (seen []*findings, current bool) {
 	c.set.Log.Warn("the servers have a newer record than the plan in the store, so the fleet follows the record", "pool", c.set.Pool)
 	a.set.Restart(c.layout())
 	return nil, false
+}
+
+// newestNote returns the note of this pool with the highest epoch, or nil. If a sole proxy has retired all servers of the plan, only
+// their notes say where the keys are.
+func (c *Controller) newestNote(seen []*findings) (newest *marker) {
+	for _, g := range seen {
+		if g == nil || !g.retired || g.record.Layout == nil || c.id == "" || g.record.id != c.id {
+			continue
+		}
+		if newest == nil || g.record.Epoch > newest.Epoch {
+			newest = g.record
+		}
+	}
+	if newest == nil {
+		return nil
+	}
+	l := *newest.Layout
+	l.Servers = slices.Clone(l.Servers)
+	for k, s := range l.Servers {
+		if s.Weight == 0 { // it has left since, and must not count for the majority of the next plan
+			l.Servers[k] = Listed{}
+		}
+	}
+	note := *newest
+	note.Layout = &l
+	return &note
 }
 
 // supersedes reports whether a marker has another layout than the plan, and is newer.
