@@ -190,3 +190,22 @@ func TestBackupFromASwitchProvesNothingToTheCoordinatorAfterTheNextMove(t *testi
 		return err
 	})
 }
+
+// Neither the plan nor the file has the server with the keys.
+func TestFleetFollowsTheNoteOnTheOnlyServerOfItsPlan(t *testing.T) {
+	play(t, carelessCase{fleet: true, size: 1}, func(r *carelessRun) error {
+		r.stopAll()
+		r.shared = false
+		r.startAll()
+		r.settleDown()
+		r.moveTo("b1")
+		r.soon(20*time.Second, r.isRepaired)
+		r.stopAll()
+		r.shared = true
+		r.list("a0")
+		r.startAll()
+		r.startClient(r.processes[0])
+		r.settleDown()
+		return nil
+	})
+}
