@@ -55,7 +55,7 @@ func (p *pool) adopt(was servers.Keeping) {
 	for slot := range p.span() {
 		number := p.first + int32(slot)
 		server := p.l.core.Servers.Server(number)
-		i := slices.IndexFunc(rest, func(s *subscriber) bool { return s.address != "" && s.address == server.Address() })
+		i := parkedAt(rest, server.Address())
 		if i < 0 {
 			next = append(next, p.newSubscriber(number))
 		} else {
@@ -80,6 +80,16 @@ func (p *pool) adopt(was servers.Keeping) {
 		}
 	}
 	p.group.moved(allHashSlots)
+}
+
+// parkedAt returns the index of the parked subscriber whose connection leads to an address, or -1. After a server was renamed, the
+// subscriber of its former slot can still have the address, but no connection any more.
+func parkedAt(parked []*subscriber, address string) int {
+	leadsThere := func(s *subscriber) bool { return address != "" && s.parking.Address() == address }
+	if i := slices.IndexFunc(parked, func(s *subscriber) bool { return s.inUse && leadsThere(s) }); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(parked, leadsThere)
 }
 
 // moveTo gives a parked connection to the server with this number.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 )
 
@@ -113,4 +114,11 @@ func (p *reloadPubSub) check() error {
 		}
 	}
 	return nil
+}
+
+// In this run, a server is renamed, and its former slot is disconnected a moment after the change. Then the pool gets a new version.
+func TestSubscribersOutliveANewVersionOfAPoolWhoseServerWasRenamed(t *testing.T) {
+	if _, err := reloadUnderFaults(1550, nil, reloadMutant{}); err != nil {
+		t.Error(err)
+	}
 }
