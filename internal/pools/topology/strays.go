@@ -156,7 +156,7 @@ func (c *Controller) noteLoss(i int, g *findings) {
 		s.emptiedAt = 0
 	case hadKeys && !g.data && !g.marked && s.adopted == notAdopted && c.set.Moves != nil:
 		s.emptiedAt = c.set.Moves.Now().Unix()
-		c.log(i).Warn("server has come back empty, so its keys are lost: see whether ringmain rehome finds copies, or restore a backup. "+
+		c.log(i).Warn("server has come back empty, so its keys are lost: see whether ringmain rehome finds copies, or restore a backup. " +
 			"Let it save its data (appendonly yes)")
 	}
 }
