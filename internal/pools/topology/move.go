@@ -120,14 +120,16 @@ func (m *plannedMove) changeAtOnce() error {
 	c := m.c
 	giveUp := c.world.Now().Add(recovery)
 	for {
+		if m.insists && c.hasLeftovers() { // a server can have returned with some
+			if err := m.awaitSweep(); err != nil {
+				return err
+			}
+		}
 		err := m.try()
 		if err == nil || !m.insists || !isPassing(err) || c.world.Now().After(giveUp) {
 			return err
 		}
 		if err := m.awaitRecovery(0); err != nil {
-			return err
-		}
-		if err := m.awaitSweep(); err != nil {
 			return err
 		}
 	}
