@@ -99,6 +99,7 @@ func TestADurablePoolPartsKeysOfScriptsOnlyAfterAConfirmation(t *testing.T) {
 }
 
 func TestARestartWithANewFileKnowsThatKeysWereUsedTogether(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 2)
 	p := startSole(t, durablePool, nodesAt(s[0]))
@@ -112,6 +113,7 @@ func TestARestartWithANewFileKnowsThatKeysWereUsedTogether(t *testing.T) {
 }
 
 func TestAConfirmedMoveBeginsAgainAfterAKill(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 2)
 	p := startSole(t, durablePool, nodesAt(s[0]))
@@ -132,6 +134,7 @@ func TestAConfirmedMoveBeginsAgainAfterAKill(t *testing.T) {
 }
 
 func TestKeysThatStayTogetherNeedNoConfirmation(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 4)
 	p := startSole(t, durablePool, nodesAt(s[0], s[1]))
@@ -203,6 +206,7 @@ func startSingleCluster(t *testing.T) (node *redistest.Server, settings []string
 }
 
 func TestTheWayBackFromAClusterNeedsAConfirmation(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 1)
 	_, cluster := startSingleCluster(t)
@@ -234,6 +238,7 @@ func TestTheWayBackFromAClusterNeedsAConfirmation(t *testing.T) {
 }
 
 func TestConfirmingPartedKeysStillMovesThemToACluster(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s, cluster := startRedis(t, 1), startNodes(t, 3, 0)
 	p := startSole(t, durablePool, nodesAt(s...))
@@ -248,6 +253,7 @@ func TestConfirmingPartedKeysStillMovesThemToACluster(t *testing.T) {
 }
 
 func TestARouteTakesKeysFromADurablePoolOnlyAfterAConfirmation(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 2)
 	p := startSole(t, durablePool, nodesAt(s[0]))
@@ -306,6 +312,7 @@ func TestReloadOfAPlainPoolBeginsWithItsMissingKeys(t *testing.T) {
 }
 
 func TestReloadNamesOutsidersAndWeakerServers(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	old := redistest.Start(t, "appendonly", "yes", "notify-keyspace-events", "Ex")
 	same := redistest.Start(t, "appendonly", "yes", "notify-keyspace-events", "AE")
@@ -365,6 +372,7 @@ func TestThePreviewAnswersNoOtherOrigin(t *testing.T) {
 }
 
 func TestAPlainPoolWarnsOfARecordOnItsServers(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	const warning = "have the record of a managed pool"
 	for name, keys := range map[string]int{"few keys": 10, "more keys than a search reads": 300_000} {
@@ -394,6 +402,7 @@ func TestAPlainPoolWarnsOfARecordOnItsServers(t *testing.T) {
 }
 
 func TestAPlainPoolWarnsOfARetiredServerOnlyUntilAReload(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 2)
 	p := startSole(t, durablePool, nodesAt(s...))
@@ -406,6 +415,7 @@ func TestAPlainPoolWarnsOfARetiredServerOnlyUntilAReload(t *testing.T) {
 }
 
 func TestADrainWarnsOfPartedKeys(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	p := startSole(t, durablePool, nodesAt(startRedis(t, 3)...))
 	lacks(t, p.prints("drained", "drain", "a")+p.prints("back in use", "undrain", "a"), "warning")

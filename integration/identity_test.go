@@ -35,6 +35,7 @@ func poolID(t *testing.T, s *redistest.Server) string {
 }
 
 func TestStartWithAServerOfAnotherPoolChangesNothing(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, mode string) {
 		ours, theirs := startRedis(t, 2), startRedis(t, 2)
@@ -59,6 +60,7 @@ func TestStartWithAServerOfAnotherPoolChangesNothing(t *testing.T) {
 }
 
 func TestPoolWithAnotherNameTakesNoPartOfAPool(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 3)
 	other := startSole(t, durablePool, nodesAt(s[:2]...))
@@ -82,6 +84,7 @@ func TestPoolWithAnotherNameTakesNoPartOfAPool(t *testing.T) {
 }
 
 func TestPoolOfAnotherKindTakesNoPartOfAPool(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, mode string) {
 		s := startRedis(t, 3)
@@ -130,6 +133,7 @@ func TestFollowerWithAServerOfAnotherFleetServesNeither(t *testing.T) {
 }
 
 func TestFileWithOnlyRetiredServersWaitsButTheyCanJoinAnyPool(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, mode string) {
 		s := startRedis(t, 4)
@@ -155,6 +159,7 @@ func TestFileWithOnlyRetiredServersWaitsButTheyCanJoinAnyPool(t *testing.T) {
 }
 
 func TestPlainPoolDeletesTheNoteOfARetiredServerThatAReloadAdds(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 3)
 	startSole(t, durablePool, nodesAt(s[:2]...)).change(nodesAt(s[0]))
@@ -210,6 +215,7 @@ func TestTwoFleetsOnTheSameServersMoveNoKeys(t *testing.T) {
 }
 
 func TestCopyForStagingGetsItsOwnID(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 2)
 	production := startSole(t, durablePool, nodesAt(s...))

@@ -26,6 +26,7 @@ func beginArrival(t *testing.T, options ...string) (p *managedPool, former *redi
 }
 
 func TestAClusterKeepsItsCopiesIfTheFormerServerLosesItsKeys(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	p, former, nodes := beginArrival(t)
 	copies := len(keysOnServers(t, nodes, 0))
@@ -108,6 +109,7 @@ func TestAMoveToAClusterBeginsAgainIfTheFormerServerReturnsWithItsKeys(t *testin
 }
 
 func TestFormerServersAreEmptiedOnlyIfARestartedPrimaryHasItsKeys(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, saves := range map[string]bool{"unsaved": false, "saved": true} {
 		t.Run(name, func(t *testing.T) {
@@ -150,6 +152,7 @@ func TestFormerServersAreEmptiedOnlyIfARestartedPrimaryHasItsKeys(t *testing.T) 
 }
 
 func TestAStrayThatAppearsDuringAMoveToAClusterIsKept(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s, nodes := startRedis(t, 2), startNodes(t, 3, 0).nodes
 	p := startSole(t, durablePool, nodesAt(s...))

@@ -65,6 +65,7 @@ func withBulkyData(t *testing.T, test func(t *testing.T, script string)) {
 }
 
 func TestADurablePoolGivesUpBeforeATakerEvicts(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	withBulkyData(t, func(t *testing.T, script string) {
 		p, s, staying := retireOntoLimited(t, durablePool, script, 4<<20)
@@ -77,6 +78,7 @@ func TestADurablePoolGivesUpBeforeATakerEvicts(t *testing.T) {
 }
 
 func TestACacheForgetsWhatWouldMakeATakerEvict(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	withBulkyData(t, func(t *testing.T, script string) {
 		p, s, staying := retireOntoLimited(t, cachePool, script, 4<<20)
@@ -89,6 +91,7 @@ func TestACacheForgetsWhatWouldMakeATakerEvict(t *testing.T) {
 }
 
 func TestAMoveThatFitsBelowMaxmemorySucceeds(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	withBulkyData(t, func(t *testing.T, script string) {
 		p, s, staying := retireOntoLimited(t, durablePool, script, 16<<20)

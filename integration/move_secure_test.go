@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/pools/move"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // awaitNote waits until the note of the move has a text.
@@ -17,6 +18,7 @@ func (p *managedPool) awaitNote(text string) {
 }
 
 func TestLeftoversStayUntilASnapshotSucceeds(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, rule := range []string{"+config", "-config"} {
 		s := []*redistest.Server{redistest.Start(t), redistest.Start(t, "save", "3600 1")}
@@ -42,6 +44,7 @@ func TestLeftoversStayUntilASnapshotSucceeds(t *testing.T) {
 }
 
 func TestWithoutBGSAVELeftoversStayUntilTheServerSavesByItself(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := []*redistest.Server{redistest.Start(t), redistest.Start(t, "save", "3600 1")}
 	execute(t, s[1], "ACL", "SETUSER", "default", "-bgsave")
@@ -59,6 +62,7 @@ func TestWithoutBGSAVELeftoversStayUntilTheServerSavesByItself(t *testing.T) {
 }
 
 func TestAMoveEndsOnAServerThatForbidsConfigAndSnapshots(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := []*redistest.Server{redistest.Start(t), redistest.Start(t, "save", "3600 1")}
 	execute(t, s[1], "ACL", "SETUSER", "default", "-bgsave", "-config")

@@ -89,6 +89,7 @@ func beforeRequest(relay *redistest.Relay, f func(*redistest.Link), words ...str
 }
 
 func TestRehomeBringsStraysOfEveryKindHomeUnderLoad(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 3)
 	p := startSole(t, durablePool, nodesAt(s...))
@@ -232,6 +233,7 @@ func TestRehomeSparesAKeyThatAClientCreatesAtThatMoment(t *testing.T) {
 }
 
 func TestRehomeCopiesALargeKeyAgainIfItChangesMeanwhile(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 2)
 	relay := redistest.StartRelay(t, s[1].Addr())
@@ -250,6 +252,7 @@ func TestRehomeCopiesALargeKeyAgainIfItChangesMeanwhile(t *testing.T) {
 }
 
 func TestStraysStayUntilTheReplicaHasThemAndAKilledRehomeIsFinishedWithoutConflicts(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 3, "repl-diskless-sync-delay", "0")
 	execute(t, s[2], "REPLICAOF", "127.0.0.1", s[1].Port())
@@ -283,6 +286,7 @@ func TestStraysStayUntilTheReplicaHasThemAndAKilledRehomeIsFinishedWithoutConfli
 }
 
 func TestRehomeDeletesTheRemainsOfAKilledRun(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 2)
 	p := startSole(t, durablePool, nodesAt(s...), "moves: {rate: 1}")
@@ -302,6 +306,7 @@ func TestRehomeDeletesTheRemainsOfAKilledRun(t *testing.T) {
 }
 
 func TestACancelledRehomeLeavesEachKeyOnce(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 2)
 	p := startSole(t, durablePool, nodesAt(s...), "moves: {rate: 20}")
@@ -325,6 +330,7 @@ func TestACancelledRehomeLeavesEachKeyOnce(t *testing.T) {
 }
 
 func TestRehomeMakesNoHomeEvictKeys(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 2, "maxmemory-policy", "allkeys-random")
 	p := startSole(t, durablePool, nodesAt(s[0]))
@@ -344,6 +350,7 @@ func TestRehomeMakesNoHomeEvictKeys(t *testing.T) {
 }
 
 func TestRehomeTakesTheKeysOfAnotherServerAndLeavesItAlone(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 4, "repl-diskless-sync-delay", "0")
 	p := startSole(t, durablePool, nodesAt(s[:2]...))
@@ -384,6 +391,7 @@ func TestRehomeSaysWhatToUseInAPoolThatIsNotManaged(t *testing.T) {
 }
 
 func TestADelayedDeletionOfStraysSparesTheKeysOfALaterMove(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 2)
 	relay := redistest.StartRelay(t, s[0].Addr())

@@ -142,6 +142,7 @@ func restoreUnderLoad(t *testing.T, p *managedPool, list, outside []*redistest.S
 }
 
 func TestOfTwoStraysTheOneWithTheNewerRecordGoesHome(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 2)
 	p := startSole(t, durablePool, nodesAt(s[0]))
@@ -169,6 +170,7 @@ func TestOfTwoStraysTheOneWithTheNewerRecordGoesHome(t *testing.T) {
 }
 
 func TestALeftoverInADumpNeverWinsOverItsKey(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 4, "repl-diskless-sync-delay", "0")
 	execute(t, s[2], "REPLICAOF", "127.0.0.1", s[1].Port())
@@ -197,6 +199,7 @@ func TestALeftoverInADumpNeverWinsOverItsKey(t *testing.T) {
 }
 
 func TestStraysOfADeadServerStayAndServeOnceItIsRemoved(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 3)
 	p := startSole(t, durablePool, nodesAt(s...))

@@ -8,6 +8,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 func persistenceOf(t *testing.T, s *redistest.Server) serverinfo.Info {
@@ -48,6 +49,7 @@ func TestBGSAVERepliesAsRedisDoes(t *testing.T) {
 }
 
 func TestLASTSAVEAdvancesWhenAllServersHaveSaved(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	list := startRedis(t, 3)
 	w := dial(t, start(t, servers(list...)).addr)

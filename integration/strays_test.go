@@ -135,6 +135,7 @@ func TestServersThatHaveSwappedTheirDataLoseNoKey(t *testing.T) {
 }
 
 func TestGiverThatIsKilledInTheSweepNeedsNoOperator(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, saves := range map[string][]string{"append-only file": {"appendonly", "yes"}, "snapshots": {"save", "3600 1"}} {
 		t.Run(name, func(t *testing.T) {
@@ -174,6 +175,7 @@ func TestCopiesStayIfTheirGiverComesBackEmpty(t *testing.T) {
 }
 
 func TestKeyThatAScriptWritesElsewhereStopsAMove(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, during := range []bool{false, true} {
 		s := startRedis(t, 3)
@@ -205,6 +207,7 @@ func TestFleetSaysThatItsStoreLeadsToServersThatAreGone(t *testing.T) {
 }
 
 func TestPoolWithStraysStaysDurable(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 2)
 	p := startSole(t, durablePool, nodesAt(s[0]))
