@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // Kinds of pools, as the beginning of a file.
@@ -17,6 +18,7 @@ const (
 )
 
 func TestCheckNamesRenamedAndForbiddenCommandsThatThePoolNeeds(t *testing.T) {
+	tier.Long(t)
 	for _, c := range []struct {
 		pool, commands string
 		code           int
