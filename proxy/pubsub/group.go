@@ -62,8 +62,6 @@ func newGroup(counts *Counts, pool int32) *group {
 	return g
 }
 
-// serverCount returns the number of servers in the group.
-func (g *group) serverCount() int { return len(g.servers) }
 
 // usedBytes returns roughly how much memory all subscriptions take.
 func (g *group) usedBytes() int { return g.bytes }
