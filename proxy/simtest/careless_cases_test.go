@@ -104,6 +104,23 @@ func TestFleetWithAMistypedAddressWaitsIfItsOwnServersHaveOnlyMarkers(t *testing
 	})
 }
 
+func TestStartWithAMistypedAddressGoesOnWaitingIfItsOwnServersFail(t *testing.T) {
+	for _, fleet := range []bool{false, true} {
+		play(t, carelessCase{fleet: fleet, size: 2, neighbours: "abc", neighbourFleet: fleet}, func(r *carelessRun) error {
+			r.stopAll()
+			r.list("a0", "b6")
+			r.startAll()
+			if err := r.expect("its nodes are from different pools"); err != nil {
+				return err
+			}
+			r.crash(r.disks[0], 3*time.Second)
+			r.startClient(r.processes[0])
+			r.pause(4 * time.Second)
+			return r.expect("its nodes are from different pools")
+		})
+	}
+}
+
 func TestNewServerWithAnotherNodesDumpFromASwitchIsRefusedForItsData(t *testing.T) {
 	play(t, carelessCase{size: 2}, func(r *carelessRun) error {
 		var switching backup

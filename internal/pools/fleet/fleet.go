@@ -61,6 +61,8 @@ type Fleet struct {
 	differ      atomic.Pointer[string]          // the result of Differs; nil until a plan is in use
 	// compared is the result of the method file when compareWithFile was last called.
 	compared *config.Pool
+	// mistaken has the nodes of a configuration that has turned out to lead to another pool, or is nil.
+	mistaken []topology.Listed
 
 	follower  *topology.Follower
 	vigil     *topology.Vigil
@@ -183,9 +185,14 @@ func (f *Fleet) ask(ctx context.Context) {
 	})
 	maps.DeleteFunc(f.heard, func(address string, _ time.Duration) bool { return !addresses[address] })
 	if f.follower.Plan() == nil {
+		file := rerouting.ListOf(f.file())
+		if slices.Equal(file, f.mistaken) { // even if the servers that have shown this fail
+			return
+		}
 		var problem string
-		seen, problem = f.follower.Screen(seen, rerouting.ListOf(f.file()), f.files.storedLayout().Servers)
+		seen, problem = f.follower.Screen(seen, file, f.files.storedLayout().Servers)
 		if problem != "" {
+			f.mistaken = file
 			f.report("this proxy waits, because " + problem)
 			return
 		}

@@ -117,6 +117,9 @@ func (u *startup) knownAtStart(seen []*findings, last *marker) map[string]bool {
 // not reach any server, or has found an obstacle.
 func (u *startup) examineAll() (seen []*findings, reached bool) {
 	c := u.c
+	if o := u.obstacle.Load(); o != nil && !o.adoptable {
+		return nil, false // or the pool's own servers would only have to fail, and the other pool's record would be followed
+	}
 	seen = u.peek()
 	if u.found == nil && c.id == "" {
 		if o := u.identify(seen); o != nil {
