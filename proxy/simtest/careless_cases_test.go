@@ -108,12 +108,12 @@ func TestStartWithAMistypedAddressGoesOnWaitingIfItsOwnServersFail(t *testing.T)
 	for _, fleet := range []bool{false, true} {
 		play(t, carelessCase{fleet: fleet, size: 2, neighbours: "abc", neighbourFleet: fleet}, func(r *carelessRun) error {
 			r.stopAll()
-			r.list("a0", "b6")
+			r.list("a0", "b5")
 			r.startAll()
 			if err := r.expect("its nodes are from different pools"); err != nil {
 				return err
 			}
-			r.crash(r.disks[0], 3*time.Second)
+			r.crash(r.disks[0], 5*time.Second)
 			r.startClient(r.processes[0])
 			r.pause(4 * time.Second)
 			return r.expect("its nodes are from different pools")
