@@ -167,8 +167,8 @@ func (a *attempt) sweepTakers(job move.Job) error {
 	c := a.c
 	for i, j := range job.Servers {
 		if s := &c.servers[i]; j.Takes {
-			s.leftovers = !c.isDurable()
-			s.unsearched = c.isDurable()
+			s.leftovers = s.leftovers || !c.isDurable()
+			s.unsearched = c.isDurable() && !s.leftovers // the sweep of proven leftovers also counts
 			s.retry = c.world.Now()
 		}
 	}
