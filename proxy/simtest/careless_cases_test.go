@@ -121,6 +121,15 @@ func TestStartWithAMistypedAddressGoesOnWaitingIfItsOwnServersFail(t *testing.T)
 	}
 }
 
+// In the first run, a fleet's store has outlived its pool. In the second, a server joins again while its earlier copies are being deleted.
+func TestRareRunsOfTheCarelessOperator(t *testing.T) {
+	for _, seed := range []uint64{4390, 6198} {
+		if _, err := runCareless(seed, nil, carelessCaseOf(seed)); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+	}
+}
+
 func TestNewServerWithAnotherNodesDumpFromASwitchIsRefusedForItsData(t *testing.T) {
 	play(t, carelessCase{size: 2}, func(r *carelessRun) error {
 		var switching backup

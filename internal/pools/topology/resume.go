@@ -1,7 +1,6 @@
 package topology
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 )
@@ -33,12 +32,18 @@ func (a *fleet) readRecords() (seen []*findings, current bool) {
 	if newest == nil {
 		newest = c.newestNote(seen)
 	}
+	begunAnew := newest == nil
+	if begunAnew {
+		newest = a.recordOfFile(seen)
+	}
 	if newest == nil {
 		return seen, true
 	}
-	c.id = cmp.Or(c.id, newest.id)
+	if begunAnew || c.id == "" {
+		c.id = newest.id
+	}
 	c.epoch = max(c.epoch, newest.Epoch+1)
-	if !a.supersedes(newest) || !c.startup.follow(*newest.Layout) {
+	if !begunAnew && !a.supersedes(newest) || !c.startup.follow(*newest.Layout) {
 		return seen, true
 	}
 	c.set.Log.Warn("the servers have a newer record than the plan in the store, so the fleet follows the record", "pool", c.set.Pool)
@@ -70,6 +75,22 @@ func (c *Controller) newestNote(seen []*findings) (newest *marker) {
 	note := *newest
 	note.Layout = &l
 	return &note
+}
+
+// recordOfFile returns the record of a pool that has begun anew on the servers of the plan, and has exactly those in the configuration.
+// It returns nil if there is none.
+func (a *fleet) recordOfFile(seen []*findings) *marker {
+	c := a.c
+	file := identityOf("", a.set.File)
+	for _, g := range seen {
+		if g == nil || !g.foreign || g.record.Pool != c.set.Pool || g.record.Layout == nil {
+			continue
+		}
+		if found := g.record.identity(); slices.Equal(found.addresses, file.addresses) && c.identity().isPartOf(found) {
+			return g.record
+		}
+	}
+	return nil
 }
 
 // supersedes reports whether a marker has another layout than the plan, and is newer.
