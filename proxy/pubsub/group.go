@@ -62,7 +62,6 @@ func newGroup(counts *Counts, pool int32) *group {
 	return g
 }
 
-
 // usedBytes returns roughly how much memory all subscriptions take.
 func (g *group) usedBytes() int { return g.bytes }
 
