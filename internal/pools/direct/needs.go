@@ -72,6 +72,8 @@ var features = []Feature{
 		applies: func(c *config.Config, p *config.Pool) bool { return p.Reroutes() && c.Topology.Shared() }},
 	{Without: "ringmain adopt and a move to a Redis Cluster cannot empty a server", queued: []string{"FLUSHALL " + invalid},
 		applies: isDurable},
+	{Without: "a change may part keys that clients of other proxies use together", applies: isDurable,
+		tries: []string{"SCRIPT EXISTS KEY"}},
 	{Without: "only database 0 can be used, and FLUSHDB and FLUSHALL fail", tries: []string{"SELECT 0"}, applies: isDurable},
 
 	{Name: "moves", Without: "keys cannot move with their servers", applies: movesKeys,
