@@ -3,6 +3,7 @@ package integration
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"ringmain/internal/pools/move"
 	"ringmain/internal/serverinfo"
@@ -30,7 +31,11 @@ func retireOntoLimited(t *testing.T, mode, script string, room int64) (p *manage
 	p = startSole(t, mode, []string{nodeAt("a", s[0], 1), nodeAt("b", s[1], 1)})
 	storePlain(t, p.Addr())
 	staying = keysOnServers(t, s[1:], 0)
-	execute(t, s[0], "EVAL", script, 1, "{"+keysOnServers(t, s[:1], 0)[0]+"}")
+	patient, err := redistest.Dial(s[0].Addr(), time.Minute) // on a busy machine, the script runs for many seconds
+	succeed(t, err)
+	defer patient.Close()
+	_, err = patient.Do("EVAL", script, 1, "{"+keysOnServers(t, s[:1], 0)[0]+"}")
+	succeed(t, err)
 	limit := usedMemory(t, s[1]) + room
 	p.write([]string{nodeAt("b", s[1], 1)}, "moves: {rate: 20, "+patientPause+"}")
 	p.hangUp()
