@@ -73,6 +73,7 @@ type poolRecord struct {
 	text, id    string
 	Epoch       uint64
 	Incarnation string
+	RunID       string `json:"run_id"`
 	Layout      *topology.Layout
 	Self        int
 	Phase       string

@@ -42,8 +42,11 @@ func (r *carelessRun) isRepaired() bool {
 	if !r.isQuiet() || !r.healthy() || r.messages() != "" {
 		return false
 	}
-	if slices.ContainsFunc(r.disks, func(d *disk) bool { return r.nodes.has(d.Address()) && d.record.Leftovers }) {
-		return false
+	for _, d := range r.disks {
+		hasUnnoticedRestart := d.record.RunID != d.RunID()
+		if r.nodes.has(d.Address()) && (d.record.Leftovers || hasUnnoticedRestart) {
+			return false
+		}
 	}
 	for _, p := range r.deployed() {
 		l := p.rerouter.Layout()
