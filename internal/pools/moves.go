@@ -240,6 +240,7 @@ func (c *Change) surveyJob(ctx context.Context, p *pool) (move.Job, error) {
 	for i := range job.Servers {
 		s := &job.Servers[i]
 		s.Way = wayTo(a, s.Way.Address, topology.NamePrefix+topology.FollowerName)
+		s.Unchecked = s.Joins
 		if s.Gives = s.Name != "" && !s.Joins; s.Gives && p.stateOf(from.Servers[i].Name) != "up" {
 			s.Gives, s.Takes = false, false
 		}

@@ -123,7 +123,7 @@ func TestStartWithAMistypedAddressGoesOnWaitingIfItsOwnServersFail(t *testing.T)
 
 // In the first run, a fleet's store has outlived its pool. In the second, a server joins again while its earlier copies are being deleted.
 func TestRareRunsOfTheCarelessOperator(t *testing.T) {
-	for _, seed := range []uint64{4390, 6198} {
+	for _, seed := range []uint64{4390, 6198, 8230, 11063, 18955} {
 		if _, err := runCareless(seed, nil, carelessCaseOf(seed)); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}

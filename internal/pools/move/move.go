@@ -40,6 +40,8 @@ type Server struct {
 	Gives, Takes, Out bool
 	// Joins is set if the server has not been in use, so it lacks the pool's functions.
 	Joins bool
+	// Unchecked is set if the server may turn out to be another pool's. If it has keys, Survey tries no write there.
+	Unchecked bool
 }
 
 // Way says how to connect to a server.

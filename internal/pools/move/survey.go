@@ -77,7 +77,7 @@ func (c *Copier) tryCommands(p *party) {
 	if p.Gives {
 		commands = [][]string{{"TYPE", key}, {"PTTL", key}, {"DUMP", key}, {"MEMORY", "USAGE", key}, {"CLIENT", "TRACKING", "OFF"}}
 	}
-	if p.Takes {
+	if p.Takes && !(p.Unchecked && p.info("keyspace").AllKeys() > 0) {
 		commands = append(commands, []string{"TIME"}, []string{"UNLINK", key}, []string{"RESTORE", key, "0", "invalid"})
 	}
 	if c.job.Embedded {
