@@ -375,7 +375,7 @@ func TestAPlainPoolWarnsOfARecordOnItsServers(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	const warning = "have the record of a managed pool"
-	for name, keys := range map[string]int{"few keys": 10, "many keys": 300_000} {
+	for name, keys := range map[string]int{"few keys": 10, "more keys than a search reads": 300_000} {
 		t.Run(name, func(t *testing.T) {
 			s := startRedis(t, 2, "enable-debug-command", "yes")
 			execute(t, s[0], "DEBUG", "POPULATE", keys)

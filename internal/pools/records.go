@@ -23,6 +23,8 @@ const (
 	// server does not answer, or has a record.
 	recordDelay    = 500 * time.Millisecond
 	maxRecordDelay = time.Minute
+	// recordPages is how many pages of keys are searched for the record.
+	recordPages = 10
 	// recordScript returns the value of the key ARGV[1], or "" if it has none or the account may not read it.
 	recordScript = `if redis.acl_check_cmd and not redis.acl_check_cmd('GET', ARGV[1]) then return '' end
 local value = redis.pcall('GET', ARGV[1])
@@ -131,11 +133,25 @@ func (p *pool) hasRecord(ctx context.Context, m member, dropsNotes bool) (found 
 }
 
 // hasMarker looks for a marker or a note, see findRecords. It sends no command on the key, which a server would
-// refuse and log if the account may not read it.
+// refuse and log if the account may not read it. It scans first, because the script
+// counts as a read in the server's statistics.
 func hasMarker(ctx context.Context, client *redis.Client, database int, dropsNotes bool) (bool, error) {
+	var names []string
+	var cursor uint64
+	for page := 0; page < recordPages && len(names) == 0; page++ {
+		var err error
+		names, cursor, err = direct.ScanPage(ctx, client, database, cursor, topology.MarkerKey)
+		if err != nil || len(names) == 0 && cursor == 0 {
+			return false, err
+		}
+	}
 	var reply *redis.Cmd
 	ask := func(p redis.Pipeliner) { reply = p.Eval(ctx, recordScript, nil, topology.MarkerKey) }
-	if err := direct.InDatabase(ctx, client, database, ask); err != nil {
+	err := direct.InDatabase(ctx, client, database, ask)
+	if direct.IsUnsupported(err) {
+		return len(names) > 0, nil
+	}
+	if err != nil {
 		return false, err
 	}
 	text, err := reply.Text()
