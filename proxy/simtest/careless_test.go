@@ -353,7 +353,7 @@ var leastCounts = map[string]int{
 func TestCarelessOperatorLosesNoKeyUnawares(t *testing.T) {
 	var mu sync.Mutex
 	total := map[string]int{}
-	n := tier.Seeds(150, 20_000)
+	n := tier.Seeds(300, 20_000)
 	explore(t, n, func(seed uint64, trace io.Writer) error {
 		r, err := runCareless(seed, trace, carelessCaseOf(seed))
 		mu.Lock()
