@@ -25,7 +25,7 @@ type moveMutant struct {
 	skipsBarrier      bool
 	sparesCopiers     bool // connections with late copies stay open
 	successorFinishes bool // a new coordinator completes an announced switch
-	skipsSweep        bool
+	skipsSweep        bool // leftovers stay, and are not found as strays either, which would stop the next move
 
 	step string // at which all faults happen, or ""
 }
@@ -89,6 +89,8 @@ func (c *moverConn) Write(b []byte) {
 			continue
 		case args[0] == "UNLINK" && (c.copies && m.skipsUnlink || !c.copies && m.skipsSweep):
 			args[0] = "EXISTS"
+		case args[0] == "SCAN" && !c.copies && m.skipsSweep:
+			args = append(args, "MATCH", "nothing")
 		case args[0] == "RESTORE" && m.skipsUnlink:
 			args = append(args, "REPLACE")
 		}
