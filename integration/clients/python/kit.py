@@ -41,8 +41,12 @@ def outlast(worker, enqueue, result):
     run_some()
     for operation, busy in ("add", False), ("remove", False), ("add", True), ("remove", True), ("restart", False):
         print("> operate", operation, flush=True)
-        while busy and not select.select([sys.stdin], [], [], 0.25)[0]:
+        pause = 0.25
+        while busy and not select.select([sys.stdin], [], [], pause)[0]:
+            began = time.monotonic()
             jobs.append(enqueue(len(jobs)))
+            result(jobs[-1])
+            pause = max(0.25, time.monotonic() - began)  # the test waits for an idle worker, also on a slow machine
         same(sys.stdin.readline(), "done\n")
         same((operation, "exit code", worker.poll()), (operation, "exit code", None))
         run_some()
