@@ -21,7 +21,7 @@ func WithLayout(p *config.Pool, l topology.Layout) *config.Pool {
 	with := *p
 	with.Distribution, with.Hash, with.HashTag, with.Nodes = l.Distribution, l.Hash, l.HashTag, nil
 	for _, s := range l.WithKeys() {
-		with.Nodes = append(with.Nodes, config.Node{Name: s.Name, Address: s.Address, Weight: s.Weight})
+		with.Nodes = append(with.Nodes, config.Node{Name: s.Name, Address: s.Address, Weight: s.Weight, Replicas: s.Replicas.List()})
 	}
 	return &with
 }

@@ -231,7 +231,7 @@ func TestServerIsRemovedOnlyIfEnoughOthersAreInUse(t *testing.T) {
 	} {
 		set := Settings{MaxOut: func(n int) int { return (n - 1) / 2 }}
 		for range test.states {
-			set.Servers = append(set.Servers, Listed{"x", "x", 1})
+			set.Servers = append(set.Servers, Listed{Name: "x", Address: "x", Weight: 1})
 		}
 		c := New(set, nil)
 		for i, s := range test.states {

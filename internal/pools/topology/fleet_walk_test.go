@@ -123,7 +123,7 @@ func fleetName(server int) string { return string(rune('a' + (server+23)%26)) }
 // firstList is the list of servers that every proxy has in its configuration.
 func firstList() (list []Listed) {
 	for i := range walkServers {
-		list = append(list, Listed{fleetName(i), fleetName(i), 1})
+		list = append(list, Listed{Name: fleetName(i), Address: fleetName(i), Weight: 1})
 	}
 	return list
 }

@@ -87,7 +87,7 @@ func (g *Goal) Layout() Layout { return Layout{Hashing: g.Hashing, Servers: g.To
 func (g *Goal) leadsThrough(list []Listed) bool {
 	for _, s := range slices.Concat(list, g.From) {
 		is, from, to := entry(list, s.Name), entry(g.From, s.Name), entry(g.To, s.Name)
-		moved := Listed{s.Name, to.Address, from.Weight}
+		moved := Listed{Name: s.Name, Address: to.Address, Weight: from.Weight, Replicas: to.Replicas}
 		makesRoom := is == Listed{} && from.Address != to.Address
 		if is != from && is != to && is != moved && !makesRoom {
 			return false

@@ -17,6 +17,8 @@ type Listed struct {
 	// moves to another address, the list has two entries with its name, and only the entry for the server with the keys
 	// has a weight above 0.
 	Weight int `json:"weight,omitempty"`
+	// Replicas has the other servers of the node, see node.go.
+	Replicas Addresses `json:"replicas,omitempty"`
 }
 
 // MaxSlots is the maximum number of servers in a list.
@@ -28,6 +30,10 @@ const (
 	RemoveServer = "remove"
 	WeighServer  = "weight"
 	MoveServer   = "move"
+	// SetReplicas gives a node other replicas. Address can name the server that must be its primary, or be "".
+	SetReplicas = "replicas"
+	// FailOver makes another server the primary of a node, see Failover.
+	FailOver = "failover"
 	// rehash only changes the hash settings. It is a step towards a Goal.
 	rehash = "hash"
 )
@@ -37,9 +43,13 @@ type ListChange struct {
 	Action string `json:"action"`
 	Name   string `json:"name"`
 	// Address is only used with AddServer and MoveServer, and Weight only with AddServer and WeighServer.
-	Address string  `json:"address,omitempty"`
-	Weight  int     `json:"weight,omitempty"`
-	hashing Hashing // for rehash
+	Address string `json:"address,omitempty"`
+	Weight  int    `json:"weight,omitempty"`
+	// Replicas is used with AddServer, MoveServer and SetReplicas.
+	Replicas Addresses `json:"replicas,omitempty"`
+	// Failover is only used with FailOver.
+	Failover Failover `json:"failover,omitzero"`
+	hashing  Hashing  // for rehash
 }
 
 // Slots returns the list in the form that package router needs.
@@ -86,11 +96,11 @@ func (c *ListChange) Apply(list []Listed) (next []Listed, joining, leaving int, 
 	}
 	switch c.Action {
 	case AddServer:
-		next[joining] = Listed{c.Name, c.Address, max(c.Weight, 1)}
+		next[joining] = Listed{Name: c.Name, Address: c.Address, Weight: max(c.Weight, 1), Replicas: c.Replicas}
 	case WeighServer:
 		next[slot].Weight = c.Weight
 	case MoveServer:
-		next[joining] = Listed{c.Name, c.Address, list[slot].Weight}
+		next[joining] = Listed{Name: c.Name, Address: c.Address, Weight: list[slot].Weight, Replicas: c.Replicas}
 		next[slot], leaving = Listed{}, slot
 	case RemoveServer:
 		next[slot], leaving = Listed{}, slot

@@ -156,6 +156,8 @@ type Planned struct {
 	// Leftovers is set if the server may still have keys that a change of the list has given to other servers.
 	Leftovers bool `json:"leftovers,omitempty"`
 	Holdings
+	// Replication is as in Status.
+	Replication *Replication `json:"replication,omitempty"`
 }
 
 // plannedText is Planned without its methods for JSON.
@@ -176,7 +178,7 @@ func (s *Planned) UnmarshalJSON(text []byte) error {
 
 func (s *Planned) use() Use {
 	return Use{Listed: s.Listed, Down: s.Down, RunID: s.RunID, Drained: s.Drained, Leftovers: s.Leftovers, Recorded: s.Recorded,
-		Holdings: s.Holdings}
+		Holdings: s.Holdings, Replication: s.Replication}
 }
 
 // planned returns a list for Plan.Servers. For each server, it combines the information from the parameters uses and v.
@@ -186,6 +188,7 @@ func planned(uses []Use, v router.View) []Planned {
 		if u.Name != "" {
 			servers[i] = Planned{Listed: u.Listed, Down: u.Down, RunID: u.RunID, Rerouted: v.Rerouted.Has(i), Dirty: v.Dirty.Has(i), Drained: u.Drained, Leftovers: u.Leftovers, Recorded: u.Recorded}
 			servers[i].Holdings = u.Holdings
+			servers[i].Replication = u.Replication
 		}
 	}
 	return servers

@@ -76,6 +76,8 @@ type Status struct {
 	// Reason explains the status with a clause such as "is unreachable".
 	Reason string
 	Holdings
+	// Replication is nil unless the node has replicas, or has had some.
+	Replication *Replication
 }
 
 // Vacated returns the status that operators see if other servers have all keys of the server.
@@ -151,6 +153,8 @@ type Use struct {
 	// AwaitsOperator is set if the server stays out until Adopt. Plans do not have it.
 	AwaitsOperator bool
 	Holdings
+	// Replication is as in Status.
+	Replication *Replication
 }
 
 // Missed says which changes a server has missed while it was out. Keys has the names of the server's keys that clients
