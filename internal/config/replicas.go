@@ -124,3 +124,41 @@ func (v *validator) zoneWarnings(path string, p *Pool, t *Topology) {
 		}
 	}
 }
+
+// WithPrimariesOf returns a copy of a pool in which the Address of each node is its primary in used, another version of the pool.
+// A node continues one of used if it lists that one's primary, or has its name and any of its servers. It then has that primary
+// even if it does not list it, because its keys are there until a failover. used can be nil.
+func (p *Pool) WithPrimariesOf(used *Pool) *Pool {
+	if used == nil || !p.MayReplicate() || p.replicas()+used.replicas() == 0 {
+		return p
+	}
+	aligned := *p
+	aligned.Nodes = slices.Clone(p.Nodes)
+	for i := range aligned.Nodes {
+		n := &aligned.Nodes[i]
+		if former := used.continuedBy(n); former != nil && former.Address != n.Address {
+			n.Replicas = slices.DeleteFunc(n.Servers(), func(address string) bool { return address == former.Address })
+			n.Address = former.Address
+		}
+	}
+	return &aligned
+}
+
+// continuedBy returns the node of the pool whose data n has, or nil.
+func (p *Pool) continuedBy(n *Node) *Node {
+	servers := n.Servers()
+	isListed := func(address string) bool { return slices.Contains(servers, address) }
+	i := slices.IndexFunc(p.Nodes, func(own Node) bool { return own.Name == n.Name && slices.ContainsFunc(own.Servers(), isListed) })
+	if i < 0 {
+		i = slices.IndexFunc(p.Nodes, func(own Node) bool { return isListed(own.Address) })
+	}
+	if i < 0 {
+		return nil
+	}
+	return &p.Nodes[i]
+}
+
+// Lists reports whether a node of the pool has a server at an address.
+func (p *Pool) Lists(address string) bool {
+	return slices.ContainsFunc(p.Nodes, func(n Node) bool { return n.Address == address || slices.Contains(n.Replicas, address) })
+}

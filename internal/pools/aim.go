@@ -42,7 +42,7 @@ func (c *Change) onlyNeedsGoal(p *pool) bool {
 // usedBesides reports whether a quorum or another pool of the new configuration lists an address.
 func (c *Change) usedBesides(pool, address string) bool {
 	for name, other := range c.Next.Pools {
-		if name != pool && slices.ContainsFunc(other.Nodes, func(n config.Node) bool { return slices.Contains(n.Servers(), address) }) {
+		if name != pool && other.Lists(address) {
 			return true
 		}
 	}
