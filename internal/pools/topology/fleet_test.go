@@ -167,6 +167,7 @@ func (w *fakeWorld) Call(int, int, ...string) ([]byte, error) {
 	w.calls++
 	return []byte(":1\r\n"), nil
 }
+func (w *fakeWorld) CallAt(string, ...string) ([]byte, error) { return w.Call(0, 0) }
 func (w *fakeWorld) Load() (string, uint64, error) {
 	if w.fails {
 		return "", 0, errors.New("unreachable")

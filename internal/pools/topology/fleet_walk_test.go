@@ -911,6 +911,11 @@ func (p *fleetProxy) connTo(slot walkSlot) (c *walkConn, ready bool) {
 	return c, ready
 }
 
+// CallAt implements FleetWorld. A cache has no replicas.
+func (p *fleetProxy) CallAt(address string, _ ...string) ([]byte, error) {
+	panic("the coordinator of a cache calls " + address)
+}
+
 // Call implements FleetWorld.
 func (p *fleetProxy) Call(server, database int, args ...string) ([]byte, error) {
 	slot := [2]int{server, database}

@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// Format is the version of all that this release stores about a pool: markers, plans and registers. 1 is the format of 0.3.0, and
+// Format is the latest version of all that this release stores about a pool: markers, plans and registers. 1 is the format of 0.3.0, and
 // of all that states no version. A pool only gets a higher one when it uses a feature that the former format cannot describe.
-const Format = 1
+const Format = 2
 
 // FormatKey is the key beside the marker in which a pool states its format, as a Statement. Servers in format 1 must not have it:
 // 0.3.0 would count it as a client's key, in DBSIZE and when it decides whether a server is empty. A higher format must also have
