@@ -97,6 +97,7 @@ func (c *Conn) failAll(l failures, acceptedBytes uint64) {
 	c.tokens = tokens{}
 	c.inspection = inspection{}
 	c.held = nil
+	c.leaveGate()
 	var held []heldFailure
 	writes := false
 	for n := c.queue.len(); n > 0; n-- {

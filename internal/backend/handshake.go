@@ -113,13 +113,17 @@ func (c *Conn) firstSteps(password string) (steps []step) {
 			steps = append(steps, step{[]string{"PING"}, readLoaded})
 		}
 	}
+	if c.pubSub != nil && c.pubSub.pinned {
+		steps = append(steps, step{[]string{"INFO", "server"}, c.readRunID})
+	}
 	return steps
 }
 
 // If Server.runID is set, the connection must lead to the process with this run id. checkProcess returns an error if the
-// connection leads to another process. This rule does not apply to connections that never write.
+// connection leads to another process. This rule does not apply to connections that never write, except
+// for those that get echoes.
 func (c *Conn) checkProcess() error {
-	neverWrites := c.control || c.pubSub != nil
+	neverWrites := c.control || c.pubSub != nil && !c.pubSub.pinned
 	if want := c.server.runID; want != "" && want != c.handshake.runID && !neverWrites {
 		return errOtherProcess
 	}
@@ -238,6 +242,9 @@ func (c *Conn) becomeReady() {
 	if len(c.backlog) > 0 {
 		if s.opt.Permit != nil {
 			c.usePermit()
+		}
+		if c.gated() {
+			s.gate.want(c)
 		}
 		c.conn.Write(c.backlog)
 		c.written = uint64(len(c.backlog))

@@ -52,6 +52,7 @@ func (s *Server) ReplaceWith(name, address string) {
 		s.name, s.stats, s.refusesKill = name, metric.Server{}, false
 	}
 	s.Move(address, "")
+	s.removeGate()
 }
 
 // CopyPendingKills copies the pending kills for the address of s from another Server to s. The next handshakes send the

@@ -194,6 +194,7 @@ type Server struct {
 	queuedBound int
 	permit      permitUse
 	renewal     renewal
+	gate        *gate // see Replicate; nil without replicas
 	// refusesKill is set when the server has refused CLIENT KILL.
 	refusesKill bool
 	// If markedDown is not nil, new requests get this error. It is set while the server is marked as down. If
@@ -249,6 +250,9 @@ func NewServer(loop ioloop.Loop, opt *Options) *Server {
 func (s *Server) Use(opt *Options) {
 	s.opt = opt
 	s.queuedBound = opt.Queue + 1 // so the next call of Admits counts the bytes again, and checks Held
+	if s.gate != nil {
+		s.gate.useOptions()
+	}
 }
 
 // Conn returns the shared connection for a protocol version (2 or 3) and a database. If there is none yet, Conn opens it.
@@ -305,6 +309,7 @@ func (s *Server) Close() {
 func (s *Server) closeConns() {
 	s.closed = true
 	s.opt.Fence.leave(s)
+	s.removeGate()
 	s.eachConn(func(c *Conn) { c.stop(reasonStopping) })
 	s.wake()
 }
@@ -341,7 +346,14 @@ func (s *Server) eachConn(f func(*Conn)) {
 }
 
 // Connections keep memory for later requests. FreeUnused frees this memory on all connections without pending requests.
-func (s *Server) FreeUnused() { s.eachConn(func(c *Conn) { c.queue.freeUnused() }) }
+func (s *Server) FreeUnused() {
+	s.eachConn(func(c *Conn) {
+		c.queue.freeUnused()
+		if c.queue.len() == 0 && len(c.held) == 0 {
+			c.held = nil
+		}
+	})
+}
 
 // Queued returns the number of bytes that the kernel has not accepted yet, on all shared connections.
 func (s *Server) Queued() int {

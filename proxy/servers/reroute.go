@@ -16,6 +16,10 @@ type Use struct {
 	Address, RunID string
 	// Recorded is set if a fleet keeps a record for the server in the refuges.
 	Recorded bool
+	// Replication says what the server's replies wait for. It is nil unless the server is the primary of a node with replicas.
+	Replication *backend.Replication
+	// Held is set while the commands for the server wait for a planned failover, even if Down is set.
+	Held bool
 }
 
 // TakeOut stops using a server. Commands for it fail with the given reason. From now on, writes to its keys
@@ -130,7 +134,8 @@ func (s *Set) applyUses(p *Plan) {
 		if p.ConnName != "" {
 			s.servers[server].Rename(p.ConnName)
 		}
-		if i != p.Held {
+		s.servers[server].Replicate(use.Replication)
+		if i != p.Held && !use.Held {
 			s.servers[server].Release()
 		}
 	}
@@ -139,7 +144,14 @@ func (s *Set) applyUses(p *Plan) {
 // applyUse changes how the loop uses a server. It takes the server out, or connects to the server's process.
 func (s *Set) applyUse(server int, use Use) {
 	n := s.servers[server]
+	if use.Held {
+		n.Hold()
+		n.DrainDedicated()
+	}
 	switch {
+	case use.Down != "" && use.Held:
+		n.Disconnect("is out")
+		n.SetDown("")
 	case use.Down != "":
 		s.TakeOut(server, use.Down)
 	case n.Address() != use.Address || n.RunID() != use.RunID:

@@ -60,7 +60,7 @@ func LoopPlan(first int, uses []topology.Use, refuge, ownKeys int) *proxyservers
 		p.Keeping.OwnKeys = ownKeys
 	}
 	for _, u := range uses {
-		p.Uses = append(p.Uses, proxyservers.Use{Down: u.Down, RunID: u.RunID, Address: u.Address, Recorded: u.Recorded})
+		p.Uses = append(p.Uses, loopUse(u))
 		p.Keeping.Strays = p.Keeping.Strays || (u.Leftovers || u.MayHaveStrays()) && u.Down == ""
 	}
 	return p
