@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 )
@@ -27,22 +28,13 @@ func (n *Node) Servers() []string { return append([]string{n.Address}, n.Replica
 
 // ZoneOf returns the zone of the server at an address, or "" if the setting `zones` does not list it.
 func (p *Pool) ZoneOf(address string) string {
-	wanted := serverAt(address)
+	wanted := NormalAddress(address)
 	for _, zone := range p.Zones {
-		if slices.ContainsFunc(zone.Servers, func(server string) bool { return serverAt(server) == wanted }) {
+		if slices.ContainsFunc(zone.Servers, func(server string) bool { return NormalAddress(server) == wanted }) {
 			return zone.Name
 		}
 	}
 	return ""
-}
-
-// serverAt returns a text that is the same for all spellings of an address.
-func serverAt(text string) string {
-	a, err := splitAddress(text)
-	if err != nil {
-		return text
-	}
-	return a.String()
 }
 
 // waitForFailovers gives pools with replicas their default for on_node_down: a failover is short, so their clients wait for it.
@@ -101,10 +93,10 @@ func (v *validator) zones(path string, zones []Zone) {
 		for k, address := range zone.Servers {
 			place := fmt.Sprintf("%s.servers[%d]", at, k)
 			v.serverAddress(place, address)
-			if first, taken := places[serverAt(address)]; taken {
+			if first, taken := places[NormalAddress(address)]; taken {
 				v.problem(place, "is also %s: a server is in one zone", first)
 			}
-			places[serverAt(address)] = place
+			places[NormalAddress(address)] = place
 		}
 	}
 }
@@ -115,10 +107,10 @@ func (v *validator) zoneWarnings(path string, p *Pool, t *Topology) {
 		return
 	}
 	listed := map[string]bool{}
-	p.eachAddress(path, func(_, address string) { listed[serverAt(address)] = true })
+	p.eachAddress(path, func(_, address string) { listed[NormalAddress(address)] = true })
 	for i, zone := range p.Zones {
 		for k, address := range zone.Servers {
-			if !listed[serverAt(address)] {
+			if !listed[NormalAddress(address)] {
 				v.problem(fmt.Sprintf("%s.zones[%d].servers[%d]", path, i, k), "is no server of the pool: write its address as in nodes")
 			}
 		}
@@ -161,4 +153,26 @@ func (p *Pool) continuedBy(n *Node) *Node {
 // Lists reports whether a node of the pool has a server at an address.
 func (p *Pool) Lists(address string) bool {
 	return slices.ContainsFunc(p.Nodes, func(n Node) bool { return n.Address == address || slices.Contains(n.Replicas, address) })
+}
+
+// CheckReplicas returns an error if a node of a managed pool cannot have these replicas. primary can be "".
+func CheckReplicas(primary string, replicas []string) error {
+	if len(replicas) > maxReplicas {
+		return fmt.Errorf("a node can have at most %d replicas, not %d", maxReplicas, len(replicas))
+	}
+	taken := map[string]bool{NormalAddress(primary): true}
+	for _, address := range replicas {
+		v := &validator{}
+		v.serverAddress("replica", address)
+		switch {
+		case len(v.problems) > 0:
+			return fmt.Errorf("replica: %s", v.problems[0].Message)
+		case isUnix(address) || isUnix(primary):
+			return errors.New("a node with replicas cannot use a Unix socket, because Redis replicates only over TCP")
+		case taken[NormalAddress(address)]:
+			return fmt.Errorf("%s is listed twice", address)
+		}
+		taken[NormalAddress(address)] = true
+	}
+	return nil
 }

@@ -1,11 +1,14 @@
 package pools
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/topology"
 )
 
 // This file checks what a reload does to the replicas that Ringmain sets up.
@@ -54,4 +57,30 @@ func checkNodeStaysWhole(old config.Node, next *config.Pool) error {
 // hasOtherNodesThan reports whether the nodes in the file have been edited.
 func (p *pool) hasOtherNodesThan(next *config.Pool) bool {
 	return !slices.Equal(rerouting.ListOf(p.Config()), rerouting.ListOf(next))
+}
+
+// checkReplicasOf returns an error if a change of a fleet's list would give a node replicas that it cannot have, or too few.
+func (p *pool) checkReplicasOf(_ context.Context, change topology.ListChange) error {
+	cfg := p.Config()
+	servers := 1 + len(change.Replicas.List())
+	switch {
+	case change.Action != topology.AddServer && change.Action != topology.MoveServer && change.Action != topology.SetReplicas:
+		return nil
+	case servers > 1 && !cfg.MayReplicate():
+		return errors.New("only a durable pool with discovery: static can have replicas")
+	case servers < cfg.MinCopies:
+		return fmt.Errorf("with %s, node %s would refuse all writes, because min_copies is %d: name more replicas",
+			config.Count(servers, "server"), change.Name, cfg.MinCopies)
+	case change.Action != topology.SetReplicas:
+		return nil
+	}
+	list := p.rerouter.Layout().Servers
+	slot := topology.Find(list, change.Name)
+	switch {
+	case slot < 0:
+		return fmt.Errorf("no node is called %q: ringmain servers %s lists the names", change.Name, p.name)
+	case slices.Contains(change.Replicas.List(), list[slot].Address):
+		return fmt.Errorf("%s is the primary of node %s: name only its other servers", list[slot].Address, change.Name)
+	}
+	return nil
 }
