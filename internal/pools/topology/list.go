@@ -30,7 +30,7 @@ const (
 	RemoveServer = "remove"
 	WeighServer  = "weight"
 	MoveServer   = "move"
-	// SetReplicas gives a node other replicas. Address can name the server that must be its primary, or be "".
+	// SetReplicas gives a node other replicas. Its servers are Replicas and Address, or its present primary if that is "".
 	SetReplicas = "replicas"
 	// FailOver makes another server the primary of a node, see Failover.
 	FailOver = "failover"
@@ -42,7 +42,7 @@ const (
 type ListChange struct {
 	Action string `json:"action"`
 	Name   string `json:"name"`
-	// Address is only used with AddServer and MoveServer, and Weight only with AddServer and WeighServer.
+	// Address is only used with AddServer, MoveServer and SetReplicas, and Weight only with AddServer and WeighServer.
 	Address string `json:"address,omitempty"`
 	Weight  int    `json:"weight,omitempty"`
 	// Replicas is used with AddServer, MoveServer and SetReplicas.
@@ -102,6 +102,10 @@ func (c *ListChange) Apply(list []Listed) (next []Listed, joining, leaving int, 
 	case MoveServer:
 		next[joining] = Listed{Name: c.Name, Address: c.Address, Weight: list[slot].Weight, Replicas: c.Replicas}
 		next[slot], leaving = Listed{}, slot
+	case SetReplicas:
+		next[slot].Address = cmp.Or(c.Address, list[slot].Address)
+		next[slot].Replicas = c.Replicas
+		next[slot] = next[slot].WithPrimary(list[slot].Address)
 	case RemoveServer:
 		next[slot], leaving = Listed{}, slot
 	default:
@@ -121,7 +125,9 @@ func (c *ListChange) conflict(list []Listed, slot int) error {
 	case c.Action != AddServer && c.Action != MoveServer:
 		return nil
 	}
-	if i := slices.IndexFunc(list, func(s Listed) bool { return s.Address == c.Address && s.Name != "" }); i >= 0 {
+	if i := slices.IndexFunc(list, func(s Listed) bool {
+		return s.Name != "" && s.overlaps(Listed{Address: c.Address, Replicas: c.Replicas})
+	}); i >= 0 {
 		return Refusal{fmt.Sprintf("%s is the address of server %q already: choose another address", c.Address, list[i].Name), i == slot}
 	}
 	return nil
@@ -154,5 +160,5 @@ func sameOwners(a, b []Listed) bool {
 }
 
 func hasAddress(list []Listed, address string) bool {
-	return slices.ContainsFunc(list, func(s Listed) bool { return s.Address == address })
+	return slices.ContainsFunc(list, func(s Listed) bool { return s.Has(address) })
 }

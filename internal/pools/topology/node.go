@@ -36,6 +36,26 @@ func (s Listed) Has(address string) bool {
 	return s.Address == address || s.Replicas != "" && slices.Contains(s.Replicas.List(), address)
 }
 
+// overlaps reports whether two nodes have a server in common.
+func (s Listed) overlaps(other Listed) bool {
+	return s.Has(other.Address) || slices.ContainsFunc(other.Replicas.List(), s.Has)
+}
+
+// sameServers reports whether two nodes have the same servers, whichever are their primaries.
+func (s Listed) sameServers(other Listed) bool {
+	other = other.WithPrimary(s.Address)
+	return s.Address == other.Address && s.Replicas == other.Replicas
+}
+
+// findNode returns the slot of the node with keys that a file's node stands for, or -1. That is the one whose primary it lists, or
+// else the one with its name and one of its servers.
+func findNode(list []Listed, wanted Listed) int {
+	if slot := slices.IndexFunc(list, func(s Listed) bool { return s.Weight > 0 && wanted.Has(s.Address) }); slot >= 0 {
+		return slot
+	}
+	return slices.IndexFunc(list, func(s Listed) bool { return s.Weight > 0 && s.Name == wanted.Name && s.overlaps(wanted) })
+}
+
 // WithPrimary returns the node with the same servers, of which the one at address is the primary. If it has no such server, it stays as it is.
 func (s Listed) WithPrimary(address string) Listed {
 	if s.Address == address || !s.Has(address) {
@@ -44,6 +64,17 @@ func (s Listed) WithPrimary(address string) Listed {
 	others := slices.DeleteFunc(s.Servers(), func(other string) bool { return other == address })
 	s.Address = address
 	s.Replicas = NewAddresses(others...)
+	return s
+}
+
+// foundAt returns a recorded node whose data has turned up on the primary of another entry. If that is none of its servers, it gets
+// all servers of this entry, so that a copy never leads to the replicas of the original.
+func (s Listed) foundAt(at Listed) Listed {
+	if s.Has(at.Address) {
+		return s.WithPrimary(at.Address)
+	}
+	s.Address = at.Address
+	s.Replicas = at.Replicas
 	return s
 }
 

@@ -48,6 +48,9 @@ func (c *Controller) tryReturn(i int) (emptied string, err error) {
 	if err != nil {
 		return "", err
 	}
+	if err := s.node.checkPrimary(runID); err != nil {
+		return "", err
+	}
 	c.recorder.collect(i)
 	if s.runID == "" || c.isDurable() {
 		emptied, err = c.takeOverLate(i)

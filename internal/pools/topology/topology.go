@@ -50,6 +50,8 @@ type Settings struct {
 	Slots int
 	// Moves is nil if keys never move with their servers. Otherwise, World must implement Lists.
 	Moves *Moves
+	// Copies is nil if nodes never have replicas. Otherwise, World must implement Lists and Nodes.
+	Copies *Copies
 	// Seed is a random text that differs in each process. Ids and the names of moves are made from it. If it is "", the pool
 	// neither has an id, nor looks for other pools.
 	Seed string
