@@ -158,7 +158,5 @@ func (n *node) forceCommand(address string) string {
 // owns reports whether a marker was written to a server of this node.
 func (n *node) owns(m *marker) bool {
 	c := n.c
-	s := n.server()
-	sameNode := m.self().overlaps(s.Listed) || m.self().Name == s.Name && m.id != "" && m.id == c.id
-	return m.Pool == c.set.Pool && sameNode && !m.identity().differs(c.identity(), true, "")
+	return m.Pool == c.set.Pool && m.self().overlaps(n.server().Listed) && !m.identity().differs(c.identity(), true, "")
 }

@@ -464,15 +464,23 @@ func (n *node) obey(order Failover, handover *request) error {
 
 // chooseHeir returns the address of a replica in sync for which may returns true, or a Refusal.
 func (n *node) chooseHeir(may func(address string) bool) (string, error) {
-	s := n.server()
-	var reasons []string
-	for _, entry := range n.record.replicasThat(func(entry Replica) bool { return may(entry.Address) }) {
-		if entry.State == ReplicaInSync && !n.record.hasUnconfirmed() {
-			return entry.Address, nil
-		}
-		reasons = append(reasons, entry.Address+" "+cmp.Or(entry.Reason, "is still catching up"))
+	heir, why := n.record.firstInSync(may)
+	if why != "" {
+		return "", refusal(fmt.Sprintf("node %q has no replica in sync to take over: %s", n.server().Name, why))
 	}
-	return "", refusal(fmt.Sprintf("node %q has no replica in sync to take over: %s", s.Name, cmp.Or(strings.Join(reasons, "; "), "try again")))
+	return heir, nil
+}
+
+// firstInSync returns the address of a replica in sync for which counts returns true, or else says why there is none.
+func (r *Replication) firstInSync(counts func(address string) bool) (address, why string) {
+	var reasons []string
+	for _, entry := range r.replicasThat(func(entry Replica) bool { return counts(entry.Address) }) {
+		if entry.State == ReplicaInSync && !r.hasUnconfirmed() {
+			return entry.Address, ""
+		}
+		reasons = append(reasons, "the server at "+entry.Address+" "+cmp.Or(entry.Reason, "is still catching up"))
+	}
+	return "", cmp.Or(strings.Join(reasons, "; "), "try again in a moment")
 }
 
 // handOver begins a planned failover.

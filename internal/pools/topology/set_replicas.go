@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // This file gives a node in use other servers. No key moves: new servers are attached, a primary that must leave hands its role over,
@@ -48,8 +49,8 @@ func (c *Controller) restaff(slot int, wanted Listed, superseded func() bool) er
 	}
 	n := c.nodeIn(slot)
 	leaves := func(entry Replica) bool { return !wanted.Has(entry.Address) }
-	if !wanted.Has(s.Address) || slices.ContainsFunc(n.record.InSync(), leaves) { // the copies must not become fewer on the way
-		if err := c.move.tendUntil(n.hasSettled); err != nil {
+	if !wanted.Has(s.Address) || wanted.Replicas != "" && slices.ContainsFunc(n.record.InSync(), leaves) {
+		if err := n.awaitCopy(wanted.Has); err != nil {
 			return err
 		}
 	}
@@ -122,22 +123,39 @@ func (c *Controller) listServers(slot int, addresses []string) error {
 	return nil
 }
 
-// hasSettled reports whether each replica is in sync or cannot be attached, or the node is out. n may be nil.
-func (n *node) hasSettled() bool {
-	if n == nil || n.server().state != up {
-		return true
-	}
+// copyTime limits how long a change waits for a replica to catch up. It is tried again later.
+const copyTime = 10 * time.Minute
+
+// awaitCopy tends the servers until each replica that counts is in sync or cannot be attached. It returns a Refusal if none is in sync
+// then. A move must be in progress.
+func (n *node) awaitCopy(counts func(address string) bool) error {
+	c := n.c
+	name := n.server().Name
+	inUse := func() bool { return n.server().node == n && n.server().state == up }
 	catchesUp := func(entry Replica) bool {
-		return entry.State == ReplicaJoining || entry.State == ReplicaAwaited || entry.Reason == notAttached
+		return counts(entry.Address) && entry.State != ReplicaInSync && (entry.State != ReplicaOut || entry.Reason == notAttached)
 	}
-	return n.record != nil && !slices.ContainsFunc(n.record.Replicas, catchesUp)
+	giveUp := c.world.Now().Add(copyTime)
+	err := c.move.tendUntil(func() bool {
+		return !inUse() || !slices.ContainsFunc(n.record.Replicas, catchesUp) || c.world.Now().After(giveUp)
+	})
+	if err != nil {
+		return err
+	}
+	if !inUse() {
+		return fmt.Errorf("node %q has failed meanwhile", name)
+	}
+	if _, why := n.record.firstInSync(counts); why != "" {
+		return refusal(fmt.Sprintf("node %q would have no replica in sync: %s", name, why))
+	}
+	return nil
 }
 
 // handOverTo makes one of the servers of wanted the primary.
 func (n *node) handOverTo(wanted Listed) error {
 	s := n.server()
-	if s.state != up || s.isFailingOver() {
-		return fmt.Errorf("node %q has failed meanwhile", s.Name)
+	if s.isFailingOver() {
+		return fmt.Errorf("node %q is just getting another primary", s.Name)
 	}
 	heir, err := n.chooseHeir(wanted.Has)
 	if err != nil {
@@ -189,22 +207,11 @@ func (n *node) dismiss(leaves func(Replica) bool) error {
 
 // awaitCopies waits until the nodes that join have their replicas, and returns a Refusal if one has none.
 func (a *attempt) awaitCopies() error {
-	c := a.c
 	for _, i := range a.joins {
-		n := c.nodeIn(i)
-		if n == nil {
-			continue
-		}
-		if err := a.move.tendUntil(func() bool { return c.servers[i].node != n || n.hasSettled() }); err != nil {
-			return err
-		}
-		if c.servers[i].node != n || c.servers[i].state != up {
-			return fmt.Errorf("node %q has failed", a.next.Servers[i].Name)
-		}
-		if len(n.record.InSync()) == 0 {
-			entry := n.record.Replicas[0]
-			return refusal(fmt.Sprintf("node %q would have only one copy of its keys, because its replica at %s %s",
-				n.server().Name, entry.Address, entry.Reason))
+		if n := a.c.nodeIn(i); n != nil {
+			if err := n.awaitCopy(func(string) bool { return true }); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
