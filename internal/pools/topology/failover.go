@@ -149,6 +149,7 @@ func (r *Replication) unconfirmed(state ReplicaState) *Replication {
 		entry.State = state
 		entry.Unconfirmed = true
 		next.set(entry)
+		next.Readable = false // such reads need no echo
 	}
 	return next
 }

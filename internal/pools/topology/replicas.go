@@ -85,7 +85,9 @@ func (n *node) prepare() error {
 	if n.record == nil {
 		n.use(n.newRecord(n.server().runID))
 	}
-	if minCopies, readable := c.set.Copies.Policy(); minCopies != n.record.MinCopies || readable != n.record.Readable {
+	minCopies, readable := c.set.Copies.Policy()
+	readable = readable && !n.record.hasUnconfirmed()
+	if minCopies != n.record.MinCopies || readable != n.record.Readable {
 		err := n.commit(func(r *Replication) {
 			r.MinCopies = minCopies
 			r.Readable = readable
