@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 )
 
 // This file gives a node another primary: after a failure, at a start, and for an operator.
@@ -493,7 +492,7 @@ func (n *node) handOver(heir string, handover *request) {
 	})
 	n.publish()
 	n.log().Info("a replica becomes the primary, as planned", "replica", heir)
-	n.due = time.Time{}
+	n.due = n.c.world.Now()
 }
 
 // force makes the server at an address the primary on the operator's word. The data of all others may be replaced then.
@@ -508,7 +507,7 @@ func (n *node) force(address string, handover *request) error {
 	}
 	n.log().Warn("an operator chooses the primary, and accepts lost writes", "primary", address)
 	n.forced = address
-	n.due = time.Time{}
+	n.due = n.c.world.Now()
 	switch {
 	case !c.started: // the next attempt to start obeys
 		handover.finish(nil)
