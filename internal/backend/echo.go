@@ -2,6 +2,7 @@ package backend
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 	"time"
 
@@ -31,38 +32,51 @@ type echoLink struct {
 }
 
 func (g *gate) openLink(replica Replica) *echoLink {
-	s := g.s
-	l := &echoLink{g: g, replica: replica}
-	l.server = NewServer(s.loop, linkOptions(s.opt, replica.Address, &Facts{}, &Fence{}))
-	l.server.name = s.name
-	l.server.runID = replica.RunID
-	l.server.clientName = s.nextName
+	l := &echoLink{g: g, replica: replica, server: g.s.newChild(replica)}
 	l.conn = &PubSubConn{conn: newConn(l.server, 2, 0), handler: l, max: maxEcho, pinned: true}
 	l.server.pubSub = l.conn
 	l.conn.open()
 	return l
 }
 
-// linkOptions returns the options of a link, which connects and logs in like the connections to its primary.
-func linkOptions(primary *Options, address string, facts *Facts, fence *Fence) *Options {
+// newChild returns a Server for a link or for reads, which only uses the replica's process. The caller must close it.
+func (s *Server) newChild(replica Replica) *Server {
+	child := NewServer(s.loop, childOptions(s.opt, replica.Address, &Facts{}, &Fence{}))
+	child.name = s.name
+	child.runID = replica.RunID
+	child.clientName = s.nextName
+	child.latest = s.latest
+	return child
+}
+
+// childOptions returns the options for a replica. Its connections are made like those to the primary, but never write.
+func childOptions(primary *Options, address string, facts *Facts, fence *Fence) *Options {
 	return &Options{
 		Pool: primary.Pool, Address: address, Dial: primary.Dial, ClientName: primary.ClientName,
-		Connect: primary.Connect, Request: primary.Request, Slow: primary.Request, Backoff: linkBackoff,
+		Connect: primary.Connect, Request: primary.Request, Slow: primary.Slow, Backoff: linkBackoff,
 		Username: primary.Username, Password: primary.Password, NextPassword: primary.NextPassword,
-		PasswordInFile: primary.PasswordInFile, Queue: primary.Queue,
+		PasswordInFile: primary.PasswordInFile, Queue: primary.Queue, Zone: primary.Zone, ZoneOf: primary.ZoneOf,
 		Facts: facts, Fence: fence, Rand: primary.Rand, Log: primary.Log,
 	}
 }
 
-// useOptions passes the Server's new options on to the links.
+// useOptions passes the Server's new options on to its children.
 func (g *gate) useOptions() {
+	children := slices.Clone(g.readers)
 	for _, l := range g.links {
-		l.server.Use(linkOptions(g.s.opt, l.replica.Address, l.server.opt.Facts, l.server.opt.Fence))
+		children = append(children, l.server)
+	}
+	for _, child := range children {
+		if child != g.s {
+			child.Use(childOptions(g.s.opt, child.address, child.opt.Facts, child.opt.Fence))
+		}
 	}
 }
 
 // Up implements PubSubHandler.
-func (l *echoLink) Up() { l.conn.Send(l, 0, resp.AppendCommand(nil, "SSUBSCRIBE", l.g.channel)) }
+func (l *echoLink) Up() {
+	l.conn.conn.Send(l, 0, resp.AppendCommand(nil, "SSUBSCRIBE", l.g.channel), false, false)
+}
 
 // Down implements PubSubHandler.
 func (l *echoLink) Down(bool) { l.subscribed = false }
@@ -108,7 +122,7 @@ func (l *echoLink) subscribeLater(refusal string) {
 func (l *echoLink) probe() {
 	c := l.conn.conn
 	if c.state == ready && c.queue.len() == 0 && l.server.loop.Elapsed()-c.lastByte >= lateEcho {
-		c.send(&entry{to: discard{}, internal: true, slow: true}, ping)
+		c.send(&entry{to: discard{}, internal: true}, ping)
 	}
 }
 

@@ -50,6 +50,8 @@ type handshake struct {
 	reply    []byte // the reply to the current step, as far as it has arrived
 	id       int64  // the reply to CLIENT ID, or 0 if the server does not support this command
 	runID    string // "" if the server does not tell it
+	zone     string // as the server tells it, or ""
+	pinned   bool   // the connection for subscriptions must lead to the expected process, too
 	pushes   bool   // the connection for subscriptions uses RESP3, see askForPushes
 	deadline time.Duration
 	login    login
@@ -113,7 +115,8 @@ func (c *Conn) firstSteps(password string) (steps []step) {
 			steps = append(steps, step{[]string{"PING"}, readLoaded})
 		}
 	}
-	if c.pubSub != nil && c.pubSub.pinned {
+	c.handshake.pinned = c.pubSub != nil && (c.pubSub.pinned || c.server.gate != nil)
+	if c.handshake.pinned {
 		steps = append(steps, step{[]string{"INFO", "server"}, c.readRunID})
 	}
 	return steps
@@ -121,9 +124,9 @@ func (c *Conn) firstSteps(password string) (steps []step) {
 
 // If Server.runID is set, the connection must lead to the process with this run id. checkProcess returns an error if the
 // connection leads to another process. This rule does not apply to connections that never write, except
-// for those that get echoes.
+// on a node with replicas.
 func (c *Conn) checkProcess() error {
-	neverWrites := c.control || c.pubSub != nil && !c.pubSub.pinned
+	neverWrites := c.control || c.pubSub != nil && !c.handshake.pinned
 	if want := c.server.runID; want != "" && want != c.handshake.runID && !neverWrites {
 		return errOtherProcess
 	}
@@ -231,6 +234,7 @@ func (c *Conn) becomeReady() {
 	}
 	c.state = ready
 	c.loggedIn()
+	c.findZone()
 	c.failFast = nil
 	c.problem = ""
 	c.readySince = s.loop.Elapsed()
@@ -373,6 +377,7 @@ func (c *Conn) readRunID(reply []byte) error {
 	}
 	info := serverinfo.Info(text)
 	c.handshake.runID = strings.Clone(info.RunID())
+	c.handshake.zone = strings.Clone(info.Text("availability_zone"))
 	if version := info.Text("redis_version"); version != "" {
 		c.server.opt.Facts.version.Store(&version)
 	}

@@ -18,6 +18,7 @@ func (s *Server) Disconnect(reason string) {
 		return
 	}
 	s.lastAddress, s.address = s.address, ""
+	s.awaitsHeir = false
 	s.followAddress(reason)
 }
 
@@ -28,6 +29,7 @@ func (s *Server) Move(address, runID string) {
 		return
 	}
 	s.address, s.runID, s.markedDown = address, runID, nil
+	s.awaitsHeir = false
 	s.pendingKills = slices.Delete(s.pendingKills, 0, max(0, len(s.pendingKills)-maxPendingKills))
 	s.followAddress(reasonAddressChanged)
 	s.wake()
@@ -52,7 +54,6 @@ func (s *Server) ReplaceWith(name, address string) {
 		s.name, s.stats, s.refusesKill = name, metric.Server{}, false
 	}
 	s.Move(address, "")
-	s.removeGate()
 }
 
 // CopyPendingKills copies the pending kills for the address of s from another Server to s. The next handshakes send the

@@ -47,7 +47,9 @@ type echoPosition struct {
 func (c *Conn) gated() bool { return c.server.gate != nil && !c.control && c.pubSub == nil }
 
 // needsEcho reports whether the reply to a request waits for the awaited replicas.
-func (g *gate) needsEcho(e *entry) bool { return !e.internal && (e.mayWrite || !g.ReadsPass) }
+func (g *gate) needsEcho(e *entry) bool {
+	return !e.internal && (e.mayWrite || !g.ReadsPass || g.s.opt.Reads == ReadsPrimary)
+}
 
 // enterGate is called for each request that is written to a ready connection of a Server with a gate.
 func (c *Conn) enterGate(e *entry) {
@@ -136,6 +138,9 @@ func (c *Conn) passes(b []byte, last uint64) (passes bool, lacking *echoLink) {
 		e := c.queue.at(position)
 		if e.internal || last == c.queue.head && !e.script && b[0] == '-' && bytes.HasPrefix(b, protocolError) {
 			continue
+		}
+		if e.blocking {
+			e.answered = !tookNothing(b)
 		}
 		if e.mayWrite && g.RefusesWrites && !e.keyless {
 			c.abort(g.lackOfCopies(), nil)

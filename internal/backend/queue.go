@@ -19,6 +19,7 @@ type entry struct {
 	countedSlow bool // counted in Facts.slow
 	overdue     bool // this is an overdue write, see overdue.go
 	barrier     bool // see echo.go
+	answered    bool // a blocking request has taken something, as its reply at the gate shows
 	keyless     bool // it needs no copies, although mayWrite is set
 }
 

@@ -16,10 +16,14 @@ import (
 type Replication struct {
 	// Term is another number for each primary of the node.
 	Term uint64
+	// Primary is the run id of this primary. Former is that of the earlier one whose acknowledged writes it has all, or "".
+	Primary, Former string
 	// Awaited has the replicas that must have executed a command before its reply is passed on.
 	Awaited []Replica
-	// ReadsPass is set if replicas answer reads. The primary's replies to reads then only need the permit.
+	// ReadsPass is set if replicas may answer reads. Unless Options.Reads forbids this, the primary's replies to reads then only need
+	// the permit, and the replicas in Readable are its Readers.
 	ReadsPass bool
+	Readable  []Replica
 	// RefusesWrites is set while fewer than MinCopies servers are in sync.
 	RefusesWrites bool
 	MinCopies     int
@@ -39,6 +43,9 @@ type gate struct {
 	links   []*echoLink      // one for each awaited replica
 	conns   map[uint64]*Conn // by passage.id
 	lastID  uint64
+	readers []*Server // see Server.Readers
+	// predecessors has run ids, with the latest at the end. See Server.Predecessors.
+	predecessors []string
 	// subscriptions counts how often a link has subscribed. A barrier only reaches the links that had subscribed before it.
 	subscriptions uint64
 
@@ -50,8 +57,8 @@ type gate struct {
 	atEnd, onTimer func()
 }
 
-// Replicate makes replies wait as r says, including those to pending requests. With nil, they wait for nothing. No Receiver is
-// called before Replicate has returned.
+// Replicate makes replies wait as r says, including those to pending requests. With nil, they wait for nothing. No reply is
+// passed on before Replicate has returned, but pending requests of former Readers fail.
 func (s *Server) Replicate(r *Replication) {
 	g := s.gate
 	switch {
@@ -61,10 +68,12 @@ func (s *Server) Replicate(r *Replication) {
 	case g == nil:
 		g = s.addGate()
 	case g.Term != r.Term:
-		s.followAddress(reasonNewPrimary)
+		s.endTerm()
 	}
+	g.followLineage(r)
 	g.Replication = r
 	g.await(r.Awaited)
+	g.readFrom(r.Readable)
 	if len(g.holding) > 0 {
 		g.reviewAfter(0)
 	}
@@ -72,9 +81,6 @@ func (s *Server) Replicate(r *Replication) {
 
 // Replicated reports whether the server is the primary of a node that has replicas, or has had some.
 func (s *Server) Replicated() bool { return s.gate != nil }
-
-// reasonNewPrimary is the reason that errors give when a connection was closed because of a failover.
-const reasonNewPrimary = "has had a failover"
 
 func (s *Server) addGate() *gate {
 	const bits53 = 1 << 53 // all that a float64 has
@@ -93,6 +99,7 @@ func (s *Server) removeGate() {
 	}
 	s.gate = nil
 	g.await(nil)
+	g.readFrom(nil)
 	g.reviewAfter(0)
 }
 

@@ -224,6 +224,7 @@ func TestReplyNeedsAPermitEvenWithoutAnAwaitedReplica(t *testing.T) {
 
 func TestReadsOnlyNeedThePermitIfReplicasAnswerReads(t *testing.T) {
 	g := newGateScene(t)
+	g.server.opt.Reads = ReadsAny
 	g.server.Replicate(&Replication{Term: 1, Awaited: []Replica{replicaX}, ReadsPass: true})
 	g.read(g.c, 1)
 	if echoes := g.primary.barriers(); len(echoes) > 0 {

@@ -334,6 +334,9 @@ func (v *validator) hedge(path string, p *Pool) {
 		v.problem(path, "must be left out with on_node_down: reroute: replicas answer no reads there; use on_node_down: fail, with replicas")
 	case p.Embedded != 0:
 		v.problem(path, "must be left out: %s", embeddedHasNoReplicas)
+	case p.Replicates():
+		v.problem(path, "must be left out in a managed pool with replicas: the primary repeats a read that a replica fails, "+
+			"and a slow replica is dropped")
 	case p.ByDNS():
 		v.problem(path, "must be left out with discovery: dns: %s", dnsHasNoReplicas)
 	case p.Reads == "primary" && (p.BySentinel() || p.ByCluster()):

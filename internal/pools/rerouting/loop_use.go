@@ -15,10 +15,23 @@ func loopUse(u topology.Use) proxyservers.Use {
 	}
 	use.Held = r.Held
 	use.Replication = &backend.Replication{
-		Term: r.Term, ReadsPass: r.Readable, RefusesWrites: r.RefusesWrites(), MinCopies: r.MinCopies,
+		Term: r.Term, Primary: r.Primary, Former: r.Former,
+		ReadsPass: r.Readable, RefusesWrites: r.RefusesWrites(), MinCopies: r.MinCopies,
 	}
 	for _, replica := range r.Awaited() {
-		use.Replication.Awaited = append(use.Replication.Awaited, backend.Replica{Address: replica.Address, RunID: replica.RunID})
+		use.Replication.Awaited = append(use.Replication.Awaited, processOf(replica))
+		if replica.Address == r.Heir {
+			use.Heir = processOf(replica)
+		}
+	}
+	if r.Readable && u.Down == "" {
+		for _, replica := range r.InSync() {
+			use.Replication.Readable = append(use.Replication.Readable, processOf(replica))
+		}
 	}
 	return use
+}
+
+func processOf(r topology.Replica) backend.Replica {
+	return backend.Replica{Address: r.Address, RunID: r.RunID}
 }
