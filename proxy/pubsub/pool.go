@@ -82,7 +82,7 @@ func (p *pool) update() {
 	p.keeping = keeping
 	if p.parked {
 		p.adopt(was)
-	} else if was.Managed && was.Layout != keeping.Layout && !keeping.FailedOver {
+	} else if was.Managed && was.Layout != keeping.Layout {
 		p.followSwitch(before, was)
 	}
 	p.followAnnouncement()

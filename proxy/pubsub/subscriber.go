@@ -22,10 +22,9 @@ type subscriber struct {
 	address string // of the server at the latest update, or "" if it had none
 	// refused is set when the server has refused a subscription on this connection. Further refusals on this connection
 	// are not logged.
-	refused  bool
-	up       bool         // the connection is up
-	retry    ioloop.Timer // see retryLater
-	patience ioloop.Timer // see lost
+	refused bool
+	up      bool         // the connection is up
+	retry   ioloop.Timer // see retryLater
 
 	// inUse is set while clients can publish on the server. carries stays set until its last messages have arrived. flushed is
 	// set if they have arrived although the server is still in use, because commands wait.
@@ -54,7 +53,6 @@ func (s *subscriber) open() {
 func (s *subscriber) close() {
 	s.inUse = false
 	s.carries = false
-	s.stopPatience()
 	if s.retry != nil {
 		s.retry.Stop()
 	}
@@ -94,8 +92,7 @@ func (s *subscriber) followUse(isHome, rested bool) {
 // Up implements backend.PubSubHandler.
 func (s *subscriber) Up() {
 	s.refused, s.up = false, true
-	s.stopPatience()
-	if s.carries && s.awaited == nil && !s.failsOver() {
+	if s.carries && s.awaited == nil {
 		s.pool.missed(subscribedLate)
 	}
 	s.server.cameUp()
@@ -110,7 +107,7 @@ func (s *subscriber) Up() {
 // Down implements backend.PubSubHandler.
 func (s *subscriber) Down(unreachable bool) {
 	if s.up && s.carries && !s.displaced {
-		s.lost()
+		s.pool.missed(lostConnection)
 	}
 	s.up = false
 	s.displaced = false

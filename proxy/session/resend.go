@@ -91,8 +91,7 @@ func (s *Session) keepRequest() *keptRequest {
 	if s.outage != nil {
 		k.since = s.outage.since
 	}
-	waitsAgain := cmd.Policy == command.WaitReplicas && a.replicated // the next primary has the client's writes
-	if (repeatable(cmd) || waitsAgain) && len(a.request) < maxKeptRequest {
+	if repeatable(cmd) && len(a.request) < maxKeptRequest {
 		k.text = append(k.text, a.request...)
 		s.CountCopy(len(k.text))
 	}

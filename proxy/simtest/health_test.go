@@ -3,7 +3,6 @@ package simtest
 import (
 	"bytes"
 	"errors"
-	"slices"
 	"syscall"
 	"time"
 
@@ -120,20 +119,12 @@ func (p *probe) Data(b []byte) int {
 	if bytes.IndexByte(b, '\n') < 0 {
 		return 0
 	}
-	switch {
-	case !bytes.HasPrefix(b, []byte("+PONG")):
-		p.end(health.Outcome{Kind: health.Failed, Reason: "is loading its data"})
-	case p.findsReplica():
-		p.end(health.Outcome{Kind: health.Failed, Reason: "is a replica, where a primary is expected"})
-	default:
+	if bytes.HasPrefix(b, []byte("+PONG")) {
 		p.end(health.Outcome{Kind: health.OK})
+	} else {
+		p.end(health.Outcome{Kind: health.Failed, Reason: "is loading its data"})
 	}
 	return len(b)
-}
-
-// findsReplica stands for the ROLE of a real probe.
-func (p *probe) findsReplica() bool {
-	return slices.ContainsFunc(p.w.s.servers, func(s *server) bool { return s.Address() == p.conn.RemoteAddr() && s.Primary() != "" })
 }
 
 func (p *probe) Drained()    {}

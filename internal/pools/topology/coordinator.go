@@ -35,10 +35,6 @@ type Coordinator struct {
 	written [MaxSlots]bool
 	// fenced says on which servers the connections of earlier coordinators were closed.
 	fenced [MaxSlots]bool
-	// fencedAt is the same for CallAt, by address.
-	fencedAt map[string]bool
-	// renamed says for which nodes with replicas Guard has only connections left to close.
-	renamed [MaxSlots]bool
 	// confirmed is the time at which the Coordinator sent its latest successful request to the store. With the reply, the
 	// store has confirmed that this proxy is still the coordinator.
 	confirmed time.Time
@@ -79,8 +75,6 @@ type FleetWorld interface {
 	Now() time.Time
 	Wait(until time.Time) bool
 	Call(server, database int, args ...string) (reply []byte, err error)
-	// CallAt is Call for database 0 of the server at an address.
-	CallAt(address string, args ...string) (reply []byte, err error)
 	// Connect puts a new server into a server slot, so that later calls for this slot go to the new server. If to.Name is
 	// "", the slot is empty from now on. At first, the slots have the servers of Coordinator.List.
 	Connect(server int, to Listed)
@@ -213,7 +207,7 @@ func (c *Coordinator) Call(server, database int, args ...string) ([]byte, error)
 		// The command deletes the notice. Proxies need a majority of the notices, so they cannot wait for the next plan.
 		c.noticed[server] = 0
 		if err == nil && server < len(c.plan.Servers) && c.plan.Servers[server].Name != "" {
-			c.writeNotice(server)
+			c.writeNotice(server, c.plan.Servers[server].Name)
 		}
 	}
 	return reply, err
@@ -225,26 +219,18 @@ func (c *Coordinator) fence(server int) error {
 	if c.fenced[server] {
 		return nil
 	}
-	err := c.kill(server, c.isEarlierControl)
+	err := c.kill(server, func(conn listedConn) bool {
+		term, isControl := strings.CutPrefix(strings.TrimSuffix(conn.name, CopierSuffix), NamePrefix+controlPrefix)
+		n, err := strconv.ParseUint(term, 10, 64)
+		return isControl && err == nil && n < c.plan.Term
+	})
 	c.fenced[server] = err == nil
 	return err
 }
 
-// isEarlierControl reports whether a connection is from an earlier coordinator.
-func (c *Coordinator) isEarlierControl(conn listedConn) bool {
-	term, isControl := strings.CutPrefix(strings.TrimSuffix(conn.name, CopierSuffix), NamePrefix+controlPrefix)
-	n, err := strconv.ParseUint(term, 10, 64)
-	return isControl && err == nil && n < c.plan.Term
-}
-
 // kill closes those connections to a server for which mustClose returns true.
 func (c *Coordinator) kill(server int, mustClose func(listedConn) bool) error {
-	return kill(func(args ...string) ([]byte, error) { return c.world.Call(server, homeDatabase, args...) }, mustClose)
-}
-
-// kill is Coordinator.kill for the server that call sends commands to.
-func kill(call func(args ...string) ([]byte, error), mustClose func(listedConn) bool) error {
-	reply, err := call("CLIENT", "LIST")
+	reply, err := c.world.Call(server, homeDatabase, "CLIENT", "LIST")
 	if err != nil {
 		return err
 	}
@@ -256,7 +242,7 @@ func kill(call func(args ...string) ([]byte, error), mustClose func(listedConn) 
 		if !mustClose(conn) {
 			continue
 		}
-		if _, err := call("CLIENT", "KILL", "ID", conn.id); err != nil {
+		if _, err := c.world.Call(server, homeDatabase, "CLIENT", "KILL", "ID", conn.id); err != nil {
 			return err
 		}
 	}
@@ -303,52 +289,29 @@ func (c *Coordinator) swap(text string) (revision uint64, swapped bool, err erro
 	return 0, false, err
 }
 
-// writeNotices writes the notice to all servers that have not confirmed it yet.
-func (c *Coordinator) writeNotices() {
+// writeNotices writes the notice to all servers that have not confirmed it yet. It returns how many servers have now
+// confirmed it.
+func (c *Coordinator) writeNotices() (confirmed int) {
 	for server, s := range c.plan.Servers {
-		if s.Name != "" && !s.Foreign && !c.hasNotice(server) && !c.stopped {
-			c.writeNotice(server)
+		if s.Name == "" || s.Foreign {
+			continue
 		}
-	}
-}
-
-// hasNotice reports whether a server has confirmed the notice with the present plan.
-func (c *Coordinator) hasNotice(server int) bool { return c.noticed[server] == c.plan.Epoch }
-
-// isAnnounced reports whether enough servers have the present plan so that no proxy gets a permit for an earlier one.
-func (c *Coordinator) isAnnounced() bool {
-	confirmed := 0
-	for server, s := range c.plan.Servers {
-		if s.Name != "" && c.hasNotice(server) {
+		if c.noticed[server] != c.plan.Epoch && !c.stopped {
+			c.writeNotice(server, s.Name)
+		}
+		if c.noticed[server] == c.plan.Epoch {
 			confirmed++
 		}
 	}
-	return confirmed >= majority(voters(c.plan.Servers))
-}
-
-// permitsExpired returns the time from which no permit is valid that a proxy has now.
-func (c *Coordinator) permitsExpired() time.Time {
-	return c.world.Now().Add(c.set.Permit + c.set.Margin)
+	return confirmed
 }
 
 // writeNotice writes the notice to a server. If that fails, writeNotices tries again.
-func (c *Coordinator) writeNotice(server int) {
-	reply, err := c.Call(server, c.set.Refuge, c.noticeCommand()...)
-	if err == nil && c.tookNotice(server, reply) {
-		c.noticed[server] = c.plan.Epoch
-	}
-}
-
-// noticeCommand returns the command that writes the present plan to a server.
-func (c *Coordinator) noticeCommand() []string {
-	return []string{"EVAL", PutNotice, "1", NoticeKey, c.plan.Fleet, strconv.FormatUint(c.plan.Epoch, 10), c.value}
-}
-
-// tookNotice evaluates the reply to noticeCommand from a server of the node in a slot. It reports whether the server has the plan now.
-func (c *Coordinator) tookNotice(server int, reply []byte) bool {
+func (c *Coordinator) writeNotice(server int, name string) {
+	reply, err := c.Call(server, c.set.Refuge, "EVAL", PutNotice, "1", NoticeKey, c.plan.Fleet, strconv.FormatUint(c.plan.Epoch, 10), c.value)
 	result, ok := resp.Integer(reply)
-	if !ok || result == 0 {
-		return false
+	if err != nil || !ok || result == 0 {
+		return
 	}
 	switch replacedRival := result == 2; {
 	case !replacedRival:
@@ -357,11 +320,10 @@ func (c *Coordinator) tookNotice(server int, reply []byte) bool {
 	default:
 		c.rivalUntil = c.world.Now().Add(5 * c.set.Permit) // enough for that fleet to find a new coordinator
 		if c.set.Rival != nil {
-			c.set.Rival(c.plan.Servers[server].Name)
+			c.set.Rival(name)
 		}
 	}
-	c.written[server] = true
-	return true
+	c.noticed[server], c.written[server] = c.plan.Epoch, true
 }
 
 // prepare announces a change in the plan, so that all proxies stop using the places that keys will leave. It returns when no
@@ -376,13 +338,13 @@ func (c *Coordinator) prepare(change Change) {
 	if !c.storePlan(p) {
 		return
 	}
-	for c.writeNotices(); !c.isAnnounced(); c.writeNotices() {
+	for c.writeNotices() < majority(voters(c.plan.Servers)) {
 		if !c.Wait(c.world.Now().Add(c.set.Retry)) {
 			return
 		}
 	}
 	// After this wait, no proxy uses the old plan: each has either read the new plan or lost its permit for the old one.
-	c.waitUntil(c.permitsExpired())
+	c.waitUntil(c.world.Now().Add(c.set.Permit + c.set.Margin))
 }
 
 // TakeOut implements World.
@@ -421,7 +383,6 @@ func (c *Coordinator) TakeMissed(server int) Missed {
 // Connect implements Lists.
 func (c *Coordinator) Connect(server int, to Listed) {
 	c.noticed[server], c.fenced[server], c.written[server] = 0, false, false
-	c.renamed[server] = false
 	c.world.Connect(server, to)
 }
 

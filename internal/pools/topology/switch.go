@@ -106,10 +106,7 @@ func (a *attempt) markSwitch(heir int) error {
 	if heir >= 0 {
 		return a.handOver(heir, a.replaced)
 	}
-	if err := a.c.markAll(); err != nil {
-		return err
-	}
-	return a.c.awaitAllReplicas() // they get the copies before the markers
+	return a.c.markAll()
 }
 
 // completeSwitch serves the layout whose markers all servers have confirmed.

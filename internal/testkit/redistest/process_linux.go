@@ -36,22 +36,10 @@ var errNotListening = errors.New("the port does not listen yet")
 // listening returns nil if the process with the given pid listens on the IPv4 port. If another process listens there, it
 // returns an error.
 func listening(pid, port int) error {
-	sockets, err := socketsOf(pid)
-	if err != nil {
-		return err
-	}
-	if len(sockets) == 0 {
-		return errNotListening
-	}
-	return findListener(sockets, port)
-}
-
-// socketsOf returns the names of the sockets of a process, as in /proc/PID/fd.
-func socketsOf(pid int) (map[string]bool, error) {
 	fds := fmt.Sprintf("/proc/%d/fd", pid)
 	entries, err := os.ReadDir(fds)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	sockets := map[string]bool{}
 	for _, e := range entries {
@@ -59,7 +47,10 @@ func socketsOf(pid int) (map[string]bool, error) {
 			sockets[target] = true
 		}
 	}
-	return sockets, nil
+	if len(sockets) == 0 {
+		return errNotListening
+	}
+	return findListener(sockets, port)
 }
 
 // findListener returns nil if one of the sockets listens on port. Their names are written as in /proc/PID/fd.

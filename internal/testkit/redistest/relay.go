@@ -29,8 +29,7 @@ type Relay struct {
 	links    []*Link
 	hold     [2]bool
 	filters  [2][]func(*Link) Filter
-	network  *Network // nil: it is in none
-	downs    int      // calls of Down so far
+	downs    int // calls of Down so far
 	closed   bool
 	running  sync.WaitGroup
 }
@@ -198,14 +197,10 @@ func (r *Relay) connect(client *net.TCPConn, downs int) {
 	}
 	r.links = append(r.links, l)
 	refuse := r.closed || r.downs != downs
-	network := r.network
 	r.changed.Broadcast()
 	r.mu.Unlock()
 	if refuse {
 		l.Reset()
-	}
-	if network != nil {
-		network.admit(r, l)
 	}
 	l.run()
 }

@@ -13,6 +13,3 @@ func Loading() map[string]bool {
 	}
 	return all
 }
-
-// Writes reports whether replicas refuse a command.
-func Writes(name string) bool { return commands[name].writes }
