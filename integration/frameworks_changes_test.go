@@ -14,7 +14,8 @@ import (
 
 // The step "outlast" of a framework's program starts one worker, and asks for these operations, with jobs between them: add and remove
 // a server while the worker is idle, both again while jobs arrive, and restart the server. In the end, each job must have its result,
-// and the worker must still run.
+// and the worker must still run. The operation "idle" checks that the worker is blocked on the queue's server. It comes before and after
+// each move, when no jobs arrive, because a slow worker would otherwise never be idle.
 
 // jobQueue is a framework whose program has that step.
 type jobQueue struct {
@@ -67,19 +68,22 @@ type queuePool struct {
 	*managedPool
 	jobQueue
 	first, second *redistest.Server
+	home          *redistest.Server // the one that has the queue
 }
 
 // operate implements clientTarget.operator.
 func (p *queuePool) operate(ctx context.Context, operation string) error {
 	switch operation {
+	case "idle":
+		return awaitWorker(ctx, p.home)
 	case "add":
 		nodes := []string{nodeAt("b", p.second, 20)} // with this weight, it gets the hash tags
 		if p.tagged {
 			nodes = append(nodes, nodeAt("a", p.first, 1))
 		}
-		return p.moveQueue(ctx, p.first, p.second, nodes)
+		return p.moveQueue(ctx, p.second, nodes)
 	case "remove":
-		return p.moveQueue(ctx, p.second, p.first, nodesAt(p.first))
+		return p.moveQueue(ctx, p.first, nodesAt(p.first))
 	}
 	if err := p.reloadWith(nodesAt(p.first), "on_node_down: wait"); err != nil {
 		return err
@@ -99,18 +103,16 @@ func (p *queuePool) reloadWith(nodes []string, settings ...string) error {
 	return nil
 }
 
-// moveQueue changes the nodes once a worker is blocked, and checks that the queue and the worker have moved.
-func (p *queuePool) moveQueue(ctx context.Context, from, to *redistest.Server, nodes []string) error {
-	if err := awaitWorker(ctx, from); err != nil {
-		return err
-	}
+// moveQueue changes the nodes, and checks that the queue has moved.
+func (p *queuePool) moveQueue(ctx context.Context, to *redistest.Server, nodes []string) error {
+	p.home = to
 	if err := p.reloadWith(nodes); err != nil {
 		return err
 	}
 	if keys, err := to.Client().Keys(ctx, p.keys).Result(); len(keys) == 0 {
 		return fmt.Errorf("%s has not moved (%v)", p.keys, err)
 	}
-	return awaitWorker(ctx, to)
+	return nil
 }
 
 // withEachQueue runs a subtest for each of jobQueues. They mostly wait, so all run at once, whatever -parallel says.
@@ -127,7 +129,7 @@ func TestWorkersOutlastChangesOfTheServersAndARestart(t *testing.T) {
 	withEachQueue(t, func(t *testing.T, _ string, queue jobQueue) {
 		first := redistest.Start(t, "appendonly", "yes")
 		second := redistest.Start(t) // without persistence, for which a move would wait
-		p := &queuePool{startSole(t, durablePool, nodesAt(first)), queue, first, second}
+		p := &queuePool{startSole(t, durablePool, nodesAt(first)), queue, first, second, first}
 		clientTarget{Server: p.Server, operator: p.operate}.try(t, queue.program(t), []string{"outlast"})
 	})
 }
@@ -140,10 +142,13 @@ func TestWorkersOutlastARestartOfRedis(t *testing.T) {
 	withEachQueue(t, func(t *testing.T, name string, queue jobQueue) {
 		redis := redistest.Start(t, "appendonly", "yes")
 		operator := func(ctx context.Context, operation string) error {
-			if err := awaitWorker(ctx, redis); err != nil || operation != "restart" {
-				return err
+			switch operation {
+			case "idle":
+				return awaitWorker(ctx, redis)
+			case "restart":
+				return restartSlowly(ctx, redis)
 			}
-			return restartSlowly(ctx, redis)
+			return nil
 		}
 		step := "outlast"
 		if strings.HasPrefix(name, "celery") {

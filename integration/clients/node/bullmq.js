@@ -89,12 +89,18 @@ run({
       await enqueue();
       for (const job of jobs) same(await job.waitUntilFinished(events, 30000), job.data.n * 2);
     };
+    const awaitIdle = () => {
+      ask('operate', 'idle');
+      return done();
+    };
     await runSome();
     for (const [operation, busy] of [['add', false], ['remove', false], ['add', true], ['remove', true], ['restart', false]]) {
+      await awaitIdle();
       ask('operate', operation);
       const ended = done().then(() => true);
       while (busy && !(await Promise.race([ended, pause(250)]))) await enqueue();
       await ended;
+      if (operation !== 'restart') await awaitIdle();
       await runSome();
     }
     same([worker.isRunning(), refusals], [true, []]);

@@ -38,16 +38,19 @@ def outlast(worker, enqueue, result):
         jobs.extend(enqueue(n) for n in range(first, first + 2))
         same([result(job) for job in jobs], [n * 2 for n in range(len(jobs))])
 
+    def await_idle():
+        print("> operate idle", flush=True)
+        same(sys.stdin.readline(), "done\n")
+
     run_some()
     for operation, busy in ("add", False), ("remove", False), ("add", True), ("remove", True), ("restart", False):
+        await_idle()
         print("> operate", operation, flush=True)
-        pause = 0.25
-        while busy and not select.select([sys.stdin], [], [], pause)[0]:
-            began = time.monotonic()
+        while busy and not select.select([sys.stdin], [], [], 0.25)[0]:
             jobs.append(enqueue(len(jobs)))
-            result(jobs[-1])
-            pause = max(0.25, time.monotonic() - began)  # the test waits for an idle worker, also on a slow machine
         same(sys.stdin.readline(), "done\n")
+        if operation != "restart":
+            await_idle()
         same((operation, "exit code", worker.poll()), (operation, "exit code", None))
         run_some()
     same(worker.poll(), None)

@@ -151,12 +151,18 @@ def outlast
     eventually("all jobs have run") { Sidekiq.redis { |r| r.llen("results") } >= jobs }
     same(Sidekiq.redis { |r| r.lrange("results", 0, -1) }.map(&:to_i).sort, (0...jobs).map { |n| n * 2 })
   end
+  await_idle = lambda do
+    puts "> operate idle"
+    same($stdin.gets, "done\n")
+  end
   worker do
     run_some.call
     [["add", false], ["remove", false], ["add", true], ["remove", true], ["restart", false]].each do |operation, busy|
+      await_idle.call
       puts "> operate #{operation}"
       enqueue.call while busy && !$stdin.wait_readable(0.25)
       same($stdin.gets, "done\n")
+      await_idle.call unless operation == "restart"
       run_some.call
     end
   end
