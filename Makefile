@@ -25,7 +25,7 @@ UNITS = $(GO) list ./... | grep -v -e /integration -e '/deploy$$'
 INTEGRATION = GO="$(GO)" scripts/integration.sh
 
 .DEFAULT_GOAL := all
-.PHONY: all help build install uninstall packages image deps test test-all lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-ab profile
+.PHONY: all help build install uninstall packages image deps test test-all lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-failover bench-replicas bench-ab profile
 .PHONY: test.units test.integration test-all.simulations test-all.servers
 
 all: build # `make` without a target
@@ -123,6 +123,12 @@ bench-large: deps ## measures the effect of very large replies on other clients
 
 bench-moves: deps ## measures how keys move to a new server, beside redis-cli --cluster rebalance; needs 4 GB of memory
 	$(GO) run ./bench -moves $(BENCHFLAGS)
+
+bench-failover: deps ## measures lost writes and the pause when a primary fails, beside Sentinel and Redis Cluster
+	$(GO) run ./bench -failover $(BENCHFLAGS)
+
+bench-replicas: deps ## compares the throughput with a managed replica to that with an asynchronous one
+	$(GO) run ./bench -replicas $(BENCHFLAGS)
 
 bench-ab: deps ## compares this tree with an older one: make bench-ab BASE=<revision>
 	@GO="$(GO)" scripts/bench-ab.sh "$(BASE)" $(BENCHFLAGS)

@@ -69,6 +69,10 @@ admin:
 # 0 means one for each CPU that the process may use, at most 4.
 loops: 0
 
+# Where this proxy runs, such as eu-1a or ${ZONE}. Reads from replicas prefer servers in the
+# same zone.
+zone: ""
+
 # The limits for clients and buffers.
 limits:
   # The maximum number of connected clients (1 to 1000000). An idle client takes less than 1 KiB.
@@ -150,7 +154,8 @@ pools:
     #   A URL such as rediss://user:password@host:6380/0 also sets auth, tls and database.
     # - weight is the server's share of the keys, relative to the others (1 to 100, more
     #   with ketama and modula; the default is 1).
-    # - replicas are the addresses of the server's replicas (at most 16), for `reads` below.
+    # - replicas are the addresses of the server's replicas (at most 16). In a managed pool,
+    #   Ringmain sets them up and fails over: see docs/replicas.md. Also see `reads` below.
     # A list of addresses is enough, too: nodes: [127.0.0.1:7001, 127.0.0.1:7002]
     # nodes:
     #   - {name: a, address: 127.0.0.1:7001, weight: 1, replicas: []}
@@ -228,6 +233,9 @@ pools:
     # pool, because Ringmain deletes keys where they do not belong. Also set `sole_proxy: true`
     # or a store in `topology` below. on_node_down: reroute implies it.
     managed: false
+    # How many servers of a node must have a write before Ringmain acknowledges it (1 to 17).
+    # More than 1 needs a managed pool with enough replicas in every node.
+    min_copies: 1
     # How the keys of a managed pool move.
     moves:
       # keep: keys are copied to their new servers. forget (only with reroute): they are missing there.
@@ -240,7 +248,7 @@ pools:
     # return an error until the server is back. With wait, for queues and sessions, they wait for
     # the server instead, and a client is disconnected where it would get CLUSTERDOWN or UNCERTAIN.
     # With both, unless the pool is managed, Ringmain never deletes anything, and several proxies
-    # can use the same servers.
+    # can use the same servers. For a managed pool with replicas, use wait, its default.
     on_node_down: fail
     # With reroute, for caches, the other servers take over these keys until the server is
     # back; docs/failover.md explains how. Ringmain DELETES data: some or all keys on the server
@@ -261,9 +269,15 @@ pools:
 
     # Which servers answer commands that only read. primary: the server of the key. replica: the
     # replicas of this server, or the server itself if no replica can. any: the server or any of
-    # its replicas. Replicas lag behind: with replica and any, clients may not see the latest
-    # writes, not even their own, and a later read may return an older value.
+    # its replicas. In a managed pool, only replicas with all acknowledged writes answer. In other
+    # pools, replicas lag behind: clients may not see the latest writes, not even their own, and a
+    # later read may return an older value.
     reads: primary
+    # Where the servers are, for `zone` above. A Valkey server that is not listed here is in its
+    # availability-zone.
+    # zones:
+    #   - {name: eu-1a, servers: [127.0.0.1:7001]}
+
     # Makes Ringmain send late reads to another replica, too. The client gets the first reply. This
     # needs two servers that answer the same reads. Ringmain never sends writes twice.
     # hedge:

@@ -15,6 +15,8 @@
 //	go run ./bench -pipelines         # the effect of very long pipelines on other clients
 //	go run ./bench -large             # the effect of very large replies on other clients
 //	go run ./bench -moves             # keys move from three servers to four, under ten minutes
+//	go run ./bench -failover          # a primary fails behind Ringmain, Sentinel and Redis Cluster, about five minutes
+//	go run ./bench -replicas          # the cost of waiting for a replica, about two minutes
 //	go run ./bench -quorum            # locks and counters, under ten minutes
 //	go run ./bench -quorum -quick     # the same, under two minutes
 package main
@@ -45,6 +47,9 @@ type options struct {
 	near      bool
 	cluster   bool
 	moves     bool
+	failover  bool
+	replicas  bool
+	systems   string        // the systems of -failover, with commas; "" for all
 	rounds    int           // number of rounds of the comparison
 	pairs     int           // number of pairs for -ab
 	loops     int           // number of Ringmain's event loops
@@ -111,6 +116,10 @@ func run(ctx context.Context, args []string) error {
 		mode = runCluster
 	case o.moves:
 		mode = runMoves
+	case o.failover:
+		mode = runFailover
+	case o.replicas:
+		mode = runReplicas
 	}
 	err = mode(ctx, o)
 	if err != nil && ctx.Err() != nil {
@@ -134,6 +143,9 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.near, "near", false, "compare reads of a hot key from the near cache with those from one redis-server")
 	f.BoolVar(&o.cluster, "cluster", false, "compare Ringmain's CPU time for commands to a Redis Cluster with that for commands to plain servers")
 	f.BoolVar(&o.moves, "moves", false, "measure how keys move from three servers to four, and compare with redis-cli --cluster rebalance")
+	f.BoolVar(&o.failover, "failover", false, "measure lost writes and the pause when a primary fails; -only takes some of kill,lag,freeze,cut,restart")
+	f.StringVar(&o.systems, "systems", "", "the systems of -failover (default sole,fleet,sentinel,cluster)")
+	f.BoolVar(&o.replicas, "replicas", false, "compare the throughput with a managed replica to that with an asynchronous one")
 	f.StringVar(&o.predixy, "predixy", os.Getenv("PREDIXY"), "binary of predixy, to compare with it, too")
 	f.BoolVar(&o.busy, "busy", false, "keep all CPUs busy with other work during the comparison")
 	f.IntVar(&o.rounds, "rounds", 0, "rounds of the comparison (default 11, or 9 with -quorum, 5 with -tls, 3 with -quick)")

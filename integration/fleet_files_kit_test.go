@@ -27,7 +27,8 @@ type deployed struct {
 	settings []string
 }
 
-// deploy starts a program with the given nodes, each written as "name address weight". topology is an option such as inFleet.
+// deploy starts a program with the given nodes, each written as "name address weight", followed by any replicas.
+// topology is an option such as inFleet.
 func deploy(t *testing.T, program string, topology option, nodes []string) *deployed {
 	t.Helper()
 	return deployWith(t, program, topology, nodes, cachePool)
@@ -74,7 +75,11 @@ func (d *deployed) edit(nodes []string) {
 	}
 	for _, n := range nodes {
 		part := strings.Fields(n)
-		text += fmt.Sprintf("    - {name: %s, address: '%s', weight: %s}\n", part[0], part[1], part[2])
+		replicas := ""
+		if len(part) > 3 {
+			replicas = ", replicas: " + yamlList(part[3:])
+		}
+		text += fmt.Sprintf("    - {name: %s, address: '%s', weight: %s%s}\n", part[0], part[1], part[2], replicas)
 	}
 	succeed(d.t, os.WriteFile(d.file, []byte(text), 0o600))
 }

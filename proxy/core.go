@@ -62,6 +62,7 @@ type current struct {
 type unused struct {
 	merges         fanout.MergePool
 	scriptCalls    session.FreeList[scriptCall]
+	inSyncReads    session.FreeList[inSyncRead]
 	quorumRequests quorumkeys.Pool
 }
 

@@ -38,10 +38,17 @@ func (s *Session) sendWhole(p router.Place, cmd *command.Command, r *resp.Reques
 	if p.Rerouted {
 		return s.SendRerouted(p, cmd, r, size)
 	}
+	replicated := s.core.Servers.Server(p.Server).Replicated()
+	if replicated && scansKey(cmd) && s.scanKey(p, cmd, r, size) {
+		return true
+	}
 	if s.core.Heavy.Any() || size >= session.HugeRequest && len(cmd.FirstKey(r.Args)) > 0 {
 		if sent, wait := s.SendHeavy(p, cmd, r, size); sent || wait {
 			return sent
 		}
+	}
+	if replicated && s.readInSync(p, cmd, r, size) {
+		return true
 	}
 	if s.core.hedgers.Any() && s.Tracker() == nil {
 		s.sendHedged(p, cmd, r, size)

@@ -38,7 +38,7 @@ func (s *Session) split(cmd *command.Command, r *resp.Request, size int) (done b
 	if place(0).HashSlot != 0 && !s.allInOrder(c.split.Groups(), place) || !s.AdmitsAll(c.split.Groups(), place, size) {
 		return false
 	}
-	if s.FailIfDown(c.split.Groups(), place) {
+	if s.FailIfDown(c.split.Groups(), place) || cmd.MayWrite() && s.FailIfRefused(c.split.Groups(), place) {
 		return true
 	}
 	s.sendSplit(cmd, r.Args[0], args, step, place, size)
@@ -51,6 +51,7 @@ func (s *Session) split(cmd *command.Command, r *resp.Request, size int) (done b
 func (s *Session) sendSplit(cmd *command.Command, name []byte, args [][]byte, step int, place func(int) router.Place, size int) {
 	c := s.core
 	groups := c.split.Groups()
+	inSync := s.BeginRead(cmd)
 	m := c.merges.NewMerge(&s.Session, s.OpenSlot(size), cmd, groups)
 	if cmd.Policy == command.MultiGet {
 		for i := range c.split.Keys() {
@@ -69,11 +70,22 @@ func (s *Session) sendSplit(cmd *command.Command, name []byte, args [][]byte, st
 			}
 			c.Servers.SendRecords(s.ConnTo(place(g)), cmd.Slow)
 		}
-		s.sendGroup(m, g, place(g), part)
+		if !inSync || !s.readGroup(m, g, place(g), part) {
+			s.sendGroup(m, g, place(g), part)
+		}
 	}
 	if c.split.Keys() > keptKeys {
 		c.split = router.Split{}
 	}
+}
+
+// readGroup is sendGroup for a read that replicas in sync may answer. It returns false if none does.
+func (s *Session) readGroup(m *fanout.Merge, group int, p router.Place, request []byte) (sent bool) {
+	read := s.inSyncRead(m, p, m.Cmd, request)
+	if read != nil {
+		read.conn.Send(read, uint64(group), request, false, m.Cmd.Slow)
+	}
+	return read != nil
 }
 
 // sendGroup sends the request for one group of keys to its place.

@@ -26,6 +26,39 @@ groups:
           summary: Server {{ $labels.node }} of pool {{ $labels.pool }} is down, as seen from {{ $labels.instance }}
           action: Run `ringmain check --servers` there, which shows the reason. Start the Redis server, or repair the network.
 
+      # All proxies report the same copies of a node, hence min.
+      - alert: RingmainNodeHasOneCopy
+        expr: min by (job, pool, node) (ringmain_node_copies) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} of pool {{ $labels.pool }} has only one copy of its data, so no replica can take over
+          action: Run `ringmain servers {{ $labels.pool }}`, which says why its replicas are out. Start them, or add one.
+
+      - alert: RingmainNodeRefusesWrites
+        expr: min by (job, pool, node) (ringmain_node_copies - ringmain_node_min_copies) < 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.node }} of pool {{ $labels.pool }} refuses writes, because it has fewer copies than min_copies
+          action: Run `ringmain servers {{ $labels.pool }}`, which says why its replicas are out. Start them, or lower min_copies and reload.
+
+      - alert: RingmainReplicaNotInSync
+        expr: min by (job, pool, node, address) (ringmain_replica_state{state="in_sync"}) == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Replica {{ $labels.address }} of node {{ $labels.node }} in pool {{ $labels.pool }} is not in sync
+          action: Run `ringmain servers {{ $labels.pool }}`, which shows its state and the reason.
+
+      # A restart of each server in turn makes two failovers.
+      - alert: RingmainNodeKeepsFailingOver
+        expr: max by (job, pool, node) (increase(ringmain_node_failovers_total[30m])) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} of pool {{ $labels.pool }} has failed over more than three times in half an hour
+          action: Read in the log why its primaries were given up. Look for slow commands, swapping and a lossy network.
+
       - alert: RingmainPoolRefusesCommands
         expr: ringmain_topology_permit_seconds == 0
         for: 30s

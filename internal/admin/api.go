@@ -130,13 +130,15 @@ func (a *Admin) poolAPI(w http.ResponseWriter, r *http.Request, pool, what strin
 }
 
 // serverAPI handles requests for /api/pools/POOL/KIND/SERVER/ACTION. If the kind is "servers", the request
-// changes the list of servers. If it is "nodes", the request drains a server or puts it back into use.
+// changes the list of servers. If it is "nodes", the request drains a node, puts it back into use, or fails it over.
 func (a *Admin) serverAPI(w http.ResponseWriter, r *http.Request, pool, kind, server, action string) {
 	switch {
 	case kind == "servers":
 		a.changeServers(w, r, pool, api.ServerChange{Action: action, Name: server})
 	case kind == "nodes" && action == "drain":
 		a.change(w, r, func(ctx context.Context, _ bool) error { return a.opt.Operator.Drain(ctx, pool, server) })
+	case kind == "nodes" && action == "failover":
+		a.failOver(w, r, pool, server)
 	case kind == "nodes" && action == "undrain":
 		a.change(w, r, func(ctx context.Context, _ bool) error { return a.opt.Operator.Undrain(ctx, pool, server) })
 	default:

@@ -23,12 +23,13 @@ const rightToken = "correct horse"
 
 // fakeOperator records its calls in requests, waits, and returns err.
 type fakeOperator struct {
-	requests []string
-	err      error
-	wait     time.Duration
-	view     *api.View         // of main
-	move     *move.Status      // of main
-	cluster  *api.ClusterState // of rest
+	requests    []string
+	err         error
+	wait        time.Duration
+	view        *api.View         // of main
+	move        *move.Status      // of main
+	cluster     *api.ClusterState // of rest
+	replication *api.Replication  // of node a in main
 }
 
 func (operator *fakeOperator) Pools() []api.PoolState {
@@ -38,7 +39,7 @@ func (operator *fakeOperator) Pools() []api.PoolState {
 	}
 	return []api.PoolState{
 		{Name: "main", OnNodeDown: "reroute", Trouble: "run: ringmain adopt main", View: operator.view, Move: operator.move, Servers: []api.ServerState{
-			{Node: "a", State: "up", Since: time.Unix(5, 0).UTC()},
+			{Node: "a", State: "up", Since: time.Unix(5, 0).UTC(), Replication: operator.replication},
 			{Node: "b", State: "down", Since: time.Unix(6, 0).UTC(), Reason: "loads its data", Falls: 2},
 		}},
 		rest,

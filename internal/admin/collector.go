@@ -80,6 +80,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		for _, p := range c.opt.Operator.Pools() {
 			e.view(&p, strings.ToValidUTF8(p.Name, "?"))
 			e.move(&p, strings.ToValidUTF8(p.Name, "?"))
+			e.replication(&p, strings.ToValidUTF8(p.Name, "?"))
 			e.cluster(&p, strings.ToValidUTF8(p.Name, "?"))
 		}
 	}

@@ -27,6 +27,8 @@ type descriptions struct {
 	epoch, decides, permit, differs                        *prometheus.Desc
 	moveActive, moveFailed, moveProgress, moveKeys, strays *prometheus.Desc
 
+	copies, minCopies, failovers, primary, replicaState, replicaLag *prometheus.Desc
+
 	hashSlots, mapAge, redirects *prometheus.Desc
 
 	loopUp, iterations, posted, lag *prometheus.Desc
@@ -107,6 +109,15 @@ func describe() *descriptions {
 	d.moveProgress = d.add("move_progress_ratio", "How much of the present or latest move is done, from 0 to 1.", "pool")
 	d.moveKeys = d.add("move_keys", "Keys in the present or latest move, by result: copied or forgotten.", "pool", "result")
 	d.strays = d.add("strays", "Hidden keys on a server of a durable pool that belong to other servers, and may be the only copies.", "pool", "node")
+
+	d.copies = d.add("node_copies", "Servers that have all writes of a node: its primary and the replicas in sync.", "pool", "node")
+	d.minCopies = d.add("node_min_copies", "Copies below which the node refuses writes (min_copies).", "pool", "node")
+	d.failovers = d.add("node_failovers_total", "Times that the node has got a new primary.", "pool", "node")
+	d.primary = d.add("node_primary", "Always 1; the label has the address of the node's primary.", "pool", "node", "address")
+	d.replicaState = d.add("replica_state", "1 for the current state of the replica, 0 for the others: out, joining, awaited, in_sync.",
+		"pool", "node", "address", "state")
+	d.replicaLag = d.add("replica_lag_bytes", "Bytes of the primary's replication stream that the replica lacks; absent if not known.",
+		"pool", "node", "address")
 
 	d.hashSlots = d.add("cluster_hash_slots", "Hash slots of a primary in a Redis Cluster.", "pool", "node")
 	d.mapAge = d.add("cluster_map_age_seconds", "Time since a node of the Redis Cluster has last confirmed which nodes have the hash slots.", "pool")

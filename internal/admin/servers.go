@@ -45,7 +45,7 @@ func (a *Admin) changeServers(w http.ResponseWriter, r *http.Request, pool strin
 	})
 }
 
-// readChange sets the address, the weight and Force in c from the query of a request. The result preview says
+// readChange sets the addresses, the weight and Force in c from the query of a request. The result preview says
 // whether the request only asks for a preview.
 func readChange(c *api.ServerChange, query string) (preview bool, err error) {
 	values, err := url.ParseQuery(query)
@@ -57,6 +57,9 @@ func readChange(c *api.ServerChange, query string) (preview bool, err error) {
 		switch name {
 		case "address":
 			c.Address = given[0]
+		case "replica":
+			c.Replicas = given
+			valid = true
 		case "weight":
 			c.Weight, err = strconv.Atoi(given[0])
 			valid = valid && err == nil && c.Weight > 0

@@ -128,6 +128,11 @@ func allWell(r *reading) finding {
 	servers := 0
 	for _, p := range r.pools {
 		servers += len(p.Servers)
+		for _, s := range p.Servers {
+			if s.Replication != nil {
+				servers += len(s.Replication.Replicas)
+			}
+		}
 	}
 	text := "All is well: the server is up"
 	if servers != 1 {

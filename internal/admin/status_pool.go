@@ -21,6 +21,7 @@ type poolFindings struct {
 func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d := &poolFindings{PoolState: p}
 	d.checkStates()
+	d.checkCopies()
 	d.checkMemory(before, r)
 	d.checkData(r.at)
 	d.checkFleet()

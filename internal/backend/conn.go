@@ -36,8 +36,9 @@ type Conn struct {
 
 	tokens      tokens
 	inspection  inspection
-	held        []byte // input that waits for the echo of a token
+	held        []byte // input that waits for the echo of a token, or at the gate
 	transaction transaction
+	passage     passage
 
 	queue   queue
 	backlog []byte // requests to send when the handshake is done
@@ -61,6 +62,7 @@ type Conn struct {
 	epoch      uint64   // how often this connection was lost, see the method Epoch
 	// control is set if the connection is only for SCRIPT KILL and FUNCTION KILL, see Server.Control.
 	control bool
+	nearby  bool // see Nearby
 	// counted is set while the connection counts in Facts.connected.
 	counted bool
 	// usesPermit is set while the connection is in permitUse.users.
@@ -115,6 +117,9 @@ func (c *Conn) submit(e *entry, request []byte, pieces [][]byte) {
 		e.to.Failed(e.seq, f)
 		return
 	}
+	if c.server.gate != nil && form != formExec && c.refusesWrite(e, request) {
+		return
+	}
 	if !c.enqueue(e, request) {
 		return
 	}
@@ -142,6 +147,9 @@ func (c *Conn) enqueue(e *entry, request []byte) (pending bool) {
 	case ready:
 		if s.opt.Permit != nil && !e.internal {
 			c.usePermit()
+		}
+		if s.gate != nil {
+			c.enterGate(e)
 		}
 	case closing, stopped:
 		reason := reasonStopping
@@ -280,24 +288,39 @@ func (c *Conn) forgetPartialReply() {
 // Data implements ioloop.Handler.
 func (c *Conn) Data(b []byte) int {
 	c.lastByte = c.server.loop.Elapsed()
-	c.deadlines.received(c.lastByte, len(b))
 	c.server.stats.Received += uint64(len(b))
+	c.consume(b)
+	return len(b)
+}
+
+// consume passes on the held input and then b, as far as tokens and the gate allow.
+func (c *Conn) consume(b []byte) {
+	if c.passage.holds {
+		c.endHold()
+	}
+	c.passage.permitted = false
+	c.deadlines.received(c.lastByte, len(b))
 	rest := b
 	if len(c.held) > 0 {
 		rest = append(c.held, b...)
 		c.held = rest[:0]
 	}
 	for len(rest) > 0 && (c.state == ready || c.state == handshaking) {
+		if c.server.gate != nil && c.holdsReply(rest) {
+			break
+		}
 		if c.tokens.len() > 0 && c.mustInspect(rest) {
 			rest = c.inspect(rest)
 		} else {
 			rest = rest[c.readPiece(rest):]
 		}
 	}
-	if c.held != nil && len(c.held) == 0 {
+	if c.held != nil && len(c.held) == 0 && !c.keepsHeld() {
 		c.held = nil
 	}
-	return len(b)
+	if c.passage.paused {
+		c.readAgain()
+	}
 }
 
 // readPiece passes on the beginning of b, up to the end of the current reply or push. It returns the number of these bytes.
@@ -394,7 +417,7 @@ func (c *Conn) endRequest(e *entry) {
 	if e.overdue {
 		c.overdueReplied()
 	}
-	if !e.blocking { // the duration of a blocking command says nothing about the server's speed
+	if !e.blocking && !e.barrier { // the duration of a blocking command says nothing about the server's speed
 		c.server.stats.Duration.Observe(c.lastByte - e.sent)
 	}
 	*c.server.latest = Exchange{Server: c.server, Sent: e.sent, Begun: max(e.sent, c.lastReply), Ended: c.lastByte}

@@ -108,6 +108,11 @@ func (d *deadlines) check() {
 			d.setTimer(now + c.server.opt.Request)
 			return
 		}
+		if c.passage.holds {
+			d.standStill(now)
+			d.setTimer(now + c.server.opt.Request/silentPart)
+			return
+		}
 		if c.index == spareIndex && c.hasLateWrite(now) {
 			c.abort(reasonSilent, nil)
 			return

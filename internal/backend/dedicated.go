@@ -108,8 +108,12 @@ func (d *Dedicated) SendBlocking(to Receiver, seq uint64, request []byte, mayWri
 		to.Failed(seq, f)
 		return
 	}
+	e := &entry{to: to, seq: seq, mayWrite: mayWrite, blocking: true}
+	if c.server.gate != nil && c.refusesWrite(e, request) {
+		return
+	}
 	d.wait = min(maxWait, NoTimeout)
-	c.send(&entry{to: to, seq: seq, mayWrite: mayWrite, blocking: true}, request)
+	c.send(e, request)
 }
 
 // Pause stops reading the current reply. The session calls Pause if its client reads too slowly. The rest of the reply
@@ -136,7 +140,7 @@ func (d *Dedicated) Resume() {
 // have no transaction, no watched keys, and no tracking.
 func (d *Dedicated) Return() {
 	c, s := d.conn, d.conn.server
-	idle := c.state == ready && c.failFast == nil && c.queue.len() == 0
+	idle := c.state == ready && c.failFast == nil && c.idle()
 	if !idle || d.stale || d.unblocked || d.interrupted || d.Draining() || s.closed {
 		d.Close()
 		return

@@ -16,6 +16,9 @@ func (s *Server) SetDown(reason string) { s.setDown(reason, false) }
 func (s *Server) SetDownInPlace(reason string) { s.setDown(reason, true) }
 
 func (s *Server) setDown(reason string, inPlace bool) {
+	if reason == "" && s.awaitsHeir {
+		return
+	}
 	if reason == "" {
 		s.markedDown = nil
 		s.wake()

@@ -17,6 +17,8 @@ func (c *Conn) Reject() *Failure {
 
 func (c *Conn) countRejected() { c.server.stats.Failed[metric.FailedUnreachable]++ }
 
+func (s *Server) countRefused() { s.stats.Failed[metric.FailedRefused]++ }
+
 func (c *Conn) countUnanswered(e *entry) {
 	if !e.internal {
 		c.countRejected()

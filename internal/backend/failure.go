@@ -14,6 +14,9 @@ type Failure struct {
 	Uncertain bool
 	// Unconfirmed is set, together with Uncertain, if the server may still execute the command.
 	Unconfirmed bool
+	// Unanswered is set, together with Uncertain, for a blocking request to a primary with replicas, unless a reply has shown that it
+	// has taken something.
+	Unanswered bool
 	// Node is the name of the server in the configuration.
 	Node string
 	// Text is the error for the client, without '-' and CRLF.
@@ -97,6 +100,7 @@ func (c *Conn) failAll(l failures, acceptedBytes uint64) {
 	c.tokens = tokens{}
 	c.inspection = inspection{}
 	c.held = nil
+	c.leaveGate()
 	var held []heldFailure
 	writes := false
 	for n := c.queue.len(); n > 0; n-- {
@@ -107,6 +111,10 @@ func (c *Conn) failAll(l failures, acceptedBytes uint64) {
 			continue
 		}
 		c.countUnanswered(&e)
+		l := l
+		if e.blocking && !e.answered && !e.started && c.gated() {
+			l.unknown = l.unknown.unanswered()
+		}
 		switch {
 		case e.end > acceptedBytes:
 			e.to.Failed(e.seq, l.notExecuted)

@@ -50,6 +50,8 @@ type handshake struct {
 	reply    []byte // the reply to the current step, as far as it has arrived
 	id       int64  // the reply to CLIENT ID, or 0 if the server does not support this command
 	runID    string // "" if the server does not tell it
+	zone     string // as the server tells it, or ""
+	pinned   bool   // the connection for subscriptions must lead to the expected process, too
 	pushes   bool   // the connection for subscriptions uses RESP3, see askForPushes
 	deadline time.Duration
 	login    login
@@ -113,13 +115,18 @@ func (c *Conn) firstSteps(password string) (steps []step) {
 			steps = append(steps, step{[]string{"PING"}, readLoaded})
 		}
 	}
+	c.handshake.pinned = c.pubSub != nil && (c.pubSub.pinned || c.server.gate != nil)
+	if c.handshake.pinned {
+		steps = append(steps, step{[]string{"INFO", "server"}, c.readRunID})
+	}
 	return steps
 }
 
 // If Server.runID is set, the connection must lead to the process with this run id. checkProcess returns an error if the
-// connection leads to another process. This rule does not apply to connections that never write.
+// connection leads to another process. This rule does not apply to connections that never write, except
+// on a node with replicas.
 func (c *Conn) checkProcess() error {
-	neverWrites := c.control || c.pubSub != nil
+	neverWrites := c.control || c.pubSub != nil && !c.handshake.pinned
 	if want := c.server.runID; want != "" && want != c.handshake.runID && !neverWrites {
 		return errOtherProcess
 	}
@@ -227,6 +234,7 @@ func (c *Conn) becomeReady() {
 	}
 	c.state = ready
 	c.loggedIn()
+	c.findZone()
 	c.failFast = nil
 	c.problem = ""
 	c.readySince = s.loop.Elapsed()
@@ -238,6 +246,9 @@ func (c *Conn) becomeReady() {
 	if len(c.backlog) > 0 {
 		if s.opt.Permit != nil {
 			c.usePermit()
+		}
+		if c.gated() {
+			s.gate.want(c)
 		}
 		c.conn.Write(c.backlog)
 		c.written = uint64(len(c.backlog))
@@ -366,6 +377,7 @@ func (c *Conn) readRunID(reply []byte) error {
 	}
 	info := serverinfo.Info(text)
 	c.handshake.runID = strings.Clone(info.RunID())
+	c.handshake.zone = strings.Clone(info.Text("availability_zone"))
 	if version := info.Text("redis_version"); version != "" {
 		c.server.opt.Facts.version.Store(&version)
 	}

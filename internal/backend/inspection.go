@@ -92,6 +92,9 @@ func (c *Conn) inspect(b []byte) (rest []byte) {
 		c.hold(b)
 		return nil
 	}
+	if c.server.gate != nil && c.holdsReplies(b, c.tokens.at(index).last) { // the gate has only seen the first reply
+		return nil
+	}
 	if index > 0 {
 		c.server.sureTokensUntil = c.server.loop.Elapsed() + sureTokensFor
 	}
@@ -250,9 +253,16 @@ func (c *Conn) hold(b []byte) {
 	case len(b) > maxHeld:
 		c.logFault(0)
 		c.abort("sent an invalid reply", fmt.Errorf("more than %d bytes without the expected echo", maxHeld))
-	case cap(c.held) >= len(b) && &c.held[:1][0] == &b[0]:
-		c.held = b // nothing was passed on
 	default:
+		c.keep(b)
+	}
+}
+
+// keep is hold without a limit.
+func (c *Conn) keep(b []byte) {
+	if cap(c.held) >= len(b) && &c.held[:1][0] == &b[0] {
+		c.held = b // nothing was passed on
+	} else {
 		c.held = append(c.held, b...)
 	}
 }
@@ -277,6 +287,9 @@ func (c *Conn) passLastReply() {
 	c.held = nil
 	complete := len(b) > 0 && in.active && in.replyEnd > 0 && in.between && in.tokens == 0 && !in.misplaced
 	if !complete || c.closeInfo.reason != reasonClosed {
+		return
+	}
+	if passes, _ := c.passes(b, c.tokens.at(0).last); !passes {
 		return
 	}
 	for b = b[:in.replyEnd]; len(b) > 0 && c.state == closing; {

@@ -18,6 +18,7 @@ func (s *Server) Disconnect(reason string) {
 		return
 	}
 	s.lastAddress, s.address = s.address, ""
+	s.awaitsHeir = false
 	s.followAddress(reason)
 }
 
@@ -28,6 +29,7 @@ func (s *Server) Move(address, runID string) {
 		return
 	}
 	s.address, s.runID, s.markedDown = address, runID, nil
+	s.awaitsHeir = false
 	s.pendingKills = slices.Delete(s.pendingKills, 0, max(0, len(s.pendingKills)-maxPendingKills))
 	s.followAddress(reasonAddressChanged)
 	s.wake()

@@ -35,6 +35,9 @@ type PubSubConn struct {
 	conn    *Conn
 	handler PubSubHandler
 	max     int
+	pinned  bool // the handshake checks the run id
+	// parts is the argument of Published, which would otherwise be allocated for each message.
+	parts resp.Published
 	// message is the beginning of an incomplete message.
 	message  []byte
 	skipping bool // set while Ringmain ignores the current message, because it is longer than max
@@ -124,7 +127,9 @@ func (p *PubSubConn) piece(b []byte, last bool) {
 		b = append([]byte{'*'}, b[1:]...) // all else is as in RESP2
 	}
 	if m, ok := resp.ReadPublished(b); ok {
-		p.handler.Published(b, &m)
+		p.parts = m
+		p.handler.Published(b, &p.parts)
+		p.parts = resp.Published{}
 		return
 	}
 	if !p.handler.Unrequested(b) {

@@ -18,6 +18,9 @@ type entry struct {
 	required    bool // see Conn.Require
 	countedSlow bool // counted in Facts.slow
 	overdue     bool // this is an overdue write, see overdue.go
+	barrier     bool // see echo.go
+	answered    bool // a blocking request has taken something, as its reply at the gate shows
+	keyless     bool // it needs no copies, although mayWrite is set
 }
 
 // queue has the pending requests in the order in which they were sent. The position of a request is the number of requests

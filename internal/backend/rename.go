@@ -47,7 +47,7 @@ func (s *Server) Rename(name string) {
 // replaceIdle closes the shared connections without pending requests. The next request opens a new connection.
 func (s *Server) replaceIdle() {
 	s.conns = slices.DeleteFunc(s.conns, func(c *Conn) bool {
-		if c.state == closing || c.queue.len() > 0 {
+		if c.state == closing || !c.idle() {
 			return false
 		}
 		c.stop(reasonStopping)

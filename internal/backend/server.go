@@ -108,6 +108,11 @@ type Options struct {
 	// Changed, if not nil, is called when a connection has reached the wrong process. This is a process whose run id is
 	// different from the one in the last call of Move or Expect. Changed must not block.
 	Changed func()
+	// Reads only applies to a server with a Replication.
+	Reads Reads
+	// Zone is the zone of the proxy, or "". ZoneOf, if not nil, returns the configured zone of the server at an address, or "".
+	Zone   string
+	ZoneOf func(address string) string
 	// Rand returns random numbers in [0,1). They vary the pauses between attempts to connect.
 	Rand func() float64
 	Log  *slog.Logger
@@ -194,11 +199,13 @@ type Server struct {
 	queuedBound int
 	permit      permitUse
 	renewal     renewal
+	gate        *gate // see Replicate; nil without replicas
 	// refusesKill is set when the server has refused CLIENT KILL.
 	refusesKill bool
 	// If markedDown is not nil, new requests get this error. It is set while the server is marked as down. If
 	// Options.Address was "", it is also set until Move is called.
 	markedDown *Failure
+	awaitsHeir bool // see AwaitHeir
 	held       bool // see Hold
 	pauses     int8 // see Pause
 	// If clientName is not "", it replaces Options.ClientName. renaming counts the calls of Rename that still wait for
@@ -245,10 +252,16 @@ func NewServer(loop ioloop.Loop, opt *Options) *Server {
 }
 
 // Use replaces the options. New timeouts apply from the next request, and a new login from the next connection. Only
-// Connect, Request, Slow, Wait, Username and Queue can be different from the previous options.
+// Connect, Request, Slow, Wait, Username, Queue and the zones can be different from the previous options.
 func (s *Server) Use(opt *Options) {
 	s.opt = opt
 	s.queuedBound = opt.Queue + 1 // so the next call of Admits counts the bytes again, and checks Held
+	for _, c := range s.conns {
+		c.findZone()
+	}
+	if s.gate != nil {
+		s.gate.useOptions()
+	}
 }
 
 // Conn returns the shared connection for a protocol version (2 or 3) and a database. If there is none yet, Conn opens it.
@@ -305,6 +318,7 @@ func (s *Server) Close() {
 func (s *Server) closeConns() {
 	s.closed = true
 	s.opt.Fence.leave(s)
+	s.removeGate()
 	s.eachConn(func(c *Conn) { c.stop(reasonStopping) })
 	s.wake()
 }
@@ -341,7 +355,14 @@ func (s *Server) eachConn(f func(*Conn)) {
 }
 
 // Connections keep memory for later requests. FreeUnused frees this memory on all connections without pending requests.
-func (s *Server) FreeUnused() { s.eachConn(func(c *Conn) { c.queue.freeUnused() }) }
+func (s *Server) FreeUnused() {
+	s.eachConn(func(c *Conn) {
+		c.queue.freeUnused()
+		if c.queue.len() == 0 && len(c.held) == 0 {
+			c.held = nil
+		}
+	})
+}
 
 // Queued returns the number of bytes that the kernel has not accepted yet, on all shared connections.
 func (s *Server) Queued() int {
@@ -378,7 +399,15 @@ func (s *Server) Down() bool {
 }
 
 // Stats returns the server's metrics.
-func (s *Server) Stats() metric.Server { return s.stats }
+func (s *Server) Stats() metric.Server {
+	stats := s.stats
+	for _, reader := range s.Readers() {
+		if reader != s {
+			addReads(&stats, reader)
+		}
+	}
+	return stats
+}
 
 // Admits reports whether size more bytes fit into the server's queue. If they do not fit, call Wait, and try again when
 // there is room.

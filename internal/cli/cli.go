@@ -44,6 +44,7 @@ func Commands() []Command {
 		checkCommand.withRun(check), planCommand.withRun(plan), explainCommand.withRun(explain), configCommand.withRun(printConfig),
 		importCommand.withRun(importFile), probeCommand.withRun(probe),
 		drainCommand.withRun(drain), undrainCommand.withRun(undrain), adoptCommand.withRun(adopt), serversCommand.withRun(runServers),
+		failoverCommand.withRun(failOver),
 		moveCommand.withRun(runMove), reloadCommand.withRun(reload), rehomeCommand.withRun(rehome), cleanCommand.withRun(clean),
 		topCommand.withRun(top), quorumCommand.withRun(runQuorum), scaleCommand.withRun(runScale),
 	}

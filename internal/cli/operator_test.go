@@ -25,6 +25,7 @@ type fakeOperator struct {
 	requests      []string
 	err           error
 	configuration api.Configuration
+	replication   *api.Replication // of server a
 }
 
 func (f *fakeOperator) Pools() []api.PoolState {
@@ -60,13 +61,14 @@ func (f *fakeOperator) Adopt(_ context.Context, pool string, empty bool) error {
 
 func (f *fakeOperator) Servers(string) (*api.ServerList, error) {
 	return &api.ServerList{Pool: "main", Shared: true, Servers: []api.ListedServer{
-		{Name: "a", Address: "10.0.0.1:6379", Weight: 1, State: "up", Share: 0.25},
+		{Name: "a", Address: "10.0.0.1:6379", Weight: 1, State: "up", Share: 0.25, Replication: f.replication},
 		{Name: "long-name", Address: "10.0.0.2:6379", Weight: 3, State: "rerouted", Share: 0.75, Cleaning: true},
 	}, Differs: "c is not in the list"}, f.err
 }
 
 func (f *fakeOperator) ChangeServers(_ context.Context, pool string, c api.ServerChange, preview bool) ([]api.Move, error) {
 	f.requests = append(f.requests, fmt.Sprintf("%s %s %s %s %d %v", c.Action, pool, c.Name, c.Address, c.Weight, preview))
+	f.requests = append(f.requests, c.Replicas...)
 	return []api.Move{{From: "a", To: "c", Share: 0.125}, {From: "b", To: "c", Share: 0.25}}, f.err
 }
 

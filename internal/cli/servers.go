@@ -15,7 +15,7 @@ import (
 )
 
 var serversCommand = Command{
-	Name: "servers", Arguments: "POOL [ACTION NAME [ADDRESS | WEIGHT]] [--weight N] [--yes [--force]] [--json] [--config FILE]",
+	Name: "servers", Arguments: "POOL [ACTION NAME [VALUE...]] [--weight N] [--replica ADDRESS] [--yes [--force]] [--json] [--config FILE]",
 	Summary: "List the servers of a pool, or change the list while Ringmain runs",
 	Details: `Without an action, it prints the servers of the pool, with their shares of the keys. Actions:
 
@@ -23,6 +23,10 @@ var serversCommand = Command{
   remove NAME          remove a server
   weight NAME N        change a server's share of the keys
   move NAME ADDRESS    use another server, at another address, for the same keys
+  replicas NAME ADDRESS...
+                       give a node these replicas beside its present primary, or none with "none"
+
+With add and move, --replica names a replica of the new server, and can be repeated.
 
 Each action only prints what it would cost and which keys would move, unless you write --yes. The
 command then returns when the keys have moved. If the server that leaves is down, its keys are
@@ -41,6 +45,11 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	flags := NewFlags(serversCommand, stdout, stderr)
 	file := flags.Config()
 	weight := flags.Int("weight", 1, "the share of the keys of a server that is added, relative to the others")
+	var replicas []string
+	flags.Func("replica", "a replica at `ADDRESS` for the server that joins; can be repeated", func(address string) error {
+		replicas = append(replicas, address)
+		return nil
+	})
 	yes := flags.Bool("yes", false, "change the list")
 	force := flags.Bool("force", false, "with --yes: also if keys that are used together get different servers")
 	asJSON := flags.Bool("json", false, "print JSON")
@@ -52,13 +61,15 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 		return flags.UsageError("missing argument POOL")
 	case flags.Given("weight") && (len(rest) < 2 || rest[1] != "add"):
 		return flags.UsageError("--weight is only for add")
+	case len(replicas) > 0 && (len(rest) < 2 || rest[1] != "add" && rest[1] != "move"):
+		return flags.UsageError("--replica is only for add and move")
 	case len(rest) == 1 && *yes:
 		return flags.UsageError("--yes requires an action, such as add")
 	case *force && !*yes:
 		return flags.UsageError("--force requires --yes")
 	}
 	path := "/api/pools/" + url.PathEscape(rest[0]) + "/servers"
-	change, err := changeRequest(rest[1:], *weight)
+	change, err := changeRequest(rest[1:], *weight, replicas)
 	if err != nil {
 		return flags.UsageError("%v", err)
 	}
@@ -73,9 +84,12 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	if err != nil {
 		return flags.Fail(err)
 	}
-	if change == "" {
+	switch {
+	case change == "":
 		err = o.listServers(ctx, path, *asJSON, stdout)
-	} else {
+	case rest[1] == "replicas":
+		err = o.setReplicas(ctx, path+change, *yes, *asJSON, stdout)
+	default:
 		err = o.changeServers(ctx, path+change, *yes, *asJSON, stdout)
 	}
 	if err != nil {
@@ -86,22 +100,27 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 
 // changeRequest returns the last part of the URL that changes the list of servers, such as /a/remove. The first element
 // of args is the action, and the others are its arguments. If args is empty, changeRequest returns "".
-func changeRequest(args []string, weight int) (string, error) {
+func changeRequest(args []string, weight int, replicas []string) (string, error) {
 	if len(args) == 0 {
 		return "", nil
 	}
-	arguments := map[string][]string{"add": {"NAME", "ADDRESS"}, "remove": {"NAME"}, "weight": {"NAME", "N"}, "move": {"NAME", "ADDRESS"}}
+	arguments := map[string][]string{"add": {"NAME", "ADDRESS"}, "remove": {"NAME"}, "weight": {"NAME", "N"}, "move": {"NAME", "ADDRESS"},
+		"replicas": {"NAME", "ADDRESS"}}
 	wanted, known := arguments[args[0]]
 	switch given := args[1:]; {
 	case !known:
-		return "", fmt.Errorf("unknown action %q: use add, remove, weight or move", args[0])
+		return "", fmt.Errorf("unknown action %q: use add, remove, weight, move or replicas", args[0])
 	case len(given) < len(wanted):
 		return "", fmt.Errorf("%s: missing argument %s", args[0], wanted[len(given)])
-	case len(given) > len(wanted):
+	case len(given) > len(wanted) && args[0] != "replicas":
 		return "", fmt.Errorf("unexpected argument %q", given[len(wanted)])
 	}
-	query := url.Values{}
+	query := url.Values{"replica": replicas}
 	switch args[0] {
+	case "replicas":
+		if len(args) > 3 || args[2] != noReplicas {
+			query["replica"] = args[2:]
+		}
 	case "add":
 		query.Set("weight", strconv.Itoa(weight))
 		fallthrough
@@ -131,10 +150,7 @@ func (o *operator) listServers(ctx context.Context, path string, asJSON bool, w 
 		return json.NewEncoder(w).Encode(list)
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "NAME\tADDRESS\tWEIGHT\tSTATE\tKEYS")
-	for _, s := range list.Servers {
-		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\n", printable(s.Name), printable(s.Address), s.Weight, s.State, percent(s.Share))
-	}
+	printServerRows(t, list.Servers)
 	if err := t.Flush(); err != nil {
 		return err
 	}
@@ -142,6 +158,7 @@ func (o *operator) listServers(ctx context.Context, path string, asJSON bool, w 
 		if s.Reason != "" {
 			fmt.Fprintf(w, "\nServer %s %s\n", printable(s.Name), printable(s.Reason))
 		}
+		printShortage(w, s)
 	}
 	if list.Move.Active() {
 		fmt.Fprintf(w, "\n%s\n", printable(describeMove(list.Pool, list.Move)))

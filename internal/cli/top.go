@@ -22,7 +22,7 @@ figures every 5 s; a dash stands for one that is not known.
 
 If the output is not a terminal, it prints a line per server and interval: time, server, state,
 commands/s, p50 and p99 in ms, errors/s, pending requests, hit rate in %, memory in bytes and in %
-of maxmemory, keys, evictions/s.
+of maxmemory, keys, evictions/s. With replicas, the copies and the largest lag in bytes follow.
 
 The command connects to the running Ringmain at admin.address in the configuration. If there is no
 config.yaml in the working directory, it uses the default address. If clients need a login, only

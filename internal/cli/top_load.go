@@ -33,14 +33,15 @@ type topLoad struct {
 
 // serverLoad is the load of a server. All rates are per second.
 type serverLoad struct {
-	name      string
-	state     string
-	trouble   string // why it is not up, or refuses commands
-	usage     topUsage
-	commands  float64
-	durations latency
-	errors    float64
-	inFlight  int
+	name        string
+	state       string
+	trouble     string // why it is not up, or refuses commands
+	usage       topUsage
+	commands    float64
+	durations   latency
+	errors      float64
+	inFlight    int
+	replication *api.Replication // or nil
 }
 
 // latency has the median and the 99th percentile of the durations of commands.
@@ -70,7 +71,7 @@ func (f *topFigures) since(before *topFigures) *topLoad {
 			usage := topUsage{Usage: now.Usage}
 			usage.follow(topUsage{Usage: earlier.Usage, usageRates: before.rates[id]})
 			f.rates[id] = usage.usageRates
-			s := serverLoad{name: p.Name + "/" + state.Node, state: state.State, usage: usage}
+			s := serverLoad{name: p.Name + "/" + state.Node, state: state.State, usage: usage, replication: state.Replication}
 			s.commands = rate(now.Requests.Count, earlier.Requests.Count, seconds)
 			if p.View != nil && s.usage.hitPercent != nil && admin.PollsDominate(s.commands, s.usage.readRate) {
 				s.usage.hitPercent, l.polled = nil, true
@@ -86,6 +87,8 @@ func (f *topFigures) since(before *topFigures) *topLoad {
 				s.trouble = "is full and refuses writes (OOM): raise its maxmemory, or add a server"
 			case now.Causes[refusal] > earlier.Causes[refusal]:
 				s.trouble = "refuses commands: INFO errorstats on the server shows why"
+			default:
+				s.trouble = state.Replication.Shortage()
 			}
 			l.servers = append(l.servers, s)
 		}
@@ -159,7 +162,8 @@ func (s serverLoad) String() string {
 	u := s.usage
 	return fmt.Sprintf("%-24s %-10s %11.0f %9s %9s %9.0f %9d %3s %11s %3s %9s %6s", clipped(printable(s.name), 24), clipped(printable(s.state), 10), s.commands,
 		inMillis(s.durations.median), inMillis(s.durations.p99), s.errors, s.inFlight,
-		orDash(u.hitPercent, whole), orDash(u.Memory, whole), orDash(u.memoryPercent(), whole), orDash(u.Keys, whole), orDash(u.evictionRate, whole))
+		orDash(u.hitPercent, whole), orDash(u.Memory, whole), orDash(u.memoryPercent(), whole), orDash(u.Keys, whole), orDash(u.evictionRate, whole)) +
+		replicaColumns(s.replication)
 }
 
 func (s serverLoad) isWell() bool { return s.state == "up" && s.trouble == "" }

@@ -77,11 +77,13 @@ func (t topTable) row(name, state string, cell func(topColumn) string) string {
 	return text
 }
 
-// lines returns the row of a server, followed by its trouble.
+// lines returns the row of a server, followed by its trouble and its replicas.
 func (t topTable) lines(s serverLoad) []string {
 	lines := []string{t.row(printable(s.name), printable(s.state), func(c topColumn) string { return c.text(s) })}
-	for _, text := range wrapped(printable(s.trouble), t.width-2) {
-		lines = append(lines, "  "+text)
+	for _, note := range append([]string{s.trouble}, replicaLines(s.replication)...) {
+		for _, text := range wrapped(printable(note), t.width-2) {
+			lines = append(lines, "  "+text)
+		}
 	}
 	return lines
 }

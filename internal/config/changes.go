@@ -260,6 +260,8 @@ func identity(element any) string {
 		return e.Name
 	case Node:
 		return e.name()
+	case Zone:
+		return e.Name
 	case Route:
 		return e.Prefix
 	case Lock:
@@ -299,6 +301,8 @@ func describe(element any) string {
 			return fmt.Sprintf("weight: %d", e.Weight)
 		}
 		return fmt.Sprintf("%s, weight: %d", cmp.Or(e.Address, e.Master), e.Weight)
+	case Zone:
+		return Count(len(e.Servers), "server")
 	case Route:
 		return "pool: " + e.Pool
 	case Lock:

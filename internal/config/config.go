@@ -27,7 +27,10 @@ type Config struct {
 	// to every server. 0 means one event loop for each CPU that the process may use, but at most 4. Ringmain takes the
 	// number of CPUs from the environment variable GOMAXPROCS. If this variable is not set, the number depends on the CPU
 	// quota of the cgroup.
-	Loops    int      `yaml:"loops"`
+	Loops int `yaml:"loops"`
+	// Zone is where this proxy runs, such as eu-1a or `${ZONE}`: at most 64 visible ASCII characters. [Reads from
+	// replicas](replicas.md#read-from-replicas) prefer servers in the same zone.
+	Zone     string   `yaml:"zone"`
 	Limits   Limits   `yaml:"limits"`
 	Timeouts Timeouts `yaml:"timeouts"`
 	Drain    Drain    `yaml:"drain"`

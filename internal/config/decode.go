@@ -30,6 +30,8 @@ type decoder struct {
 	problems Problems
 	// lines has the line of each value, by path.
 	lines map[string]int
+	// given has the paths of the keys that have a value.
+	given map[string]bool
 	// broken has the paths of the values that the decoder could not read. Only the first error about such a value is
 	// reported.
 	broken []string
@@ -102,6 +104,7 @@ func (d *decoder) decode(n ast.Node, v reflect.Value, path string) {
 		d.hintNull(n, v, path)
 		return
 	}
+	d.given[path] = true
 	text, scalar := scalarText(n)
 	if scalar {
 		if text, ok = d.finalText(n, text, path, secret); !ok {

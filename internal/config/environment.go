@@ -21,7 +21,7 @@ const maxVariable = 128
 type replacement struct{ written, text string }
 
 func newDecoder() *decoder {
-	return &decoder{lines: map[string]int{}, replaced: map[string]replacement{}}
+	return &decoder{lines: map[string]int{}, given: map[string]bool{}, replaced: map[string]replacement{}}
 }
 
 var errVariable = errors.New("${ must be followed by the name of a variable and }, such as ${PORT} or ${PORT:-6380}; write $${ for the characters ${")

@@ -1,10 +1,5 @@
 package config
 
-import (
-	"fmt"
-	"slices"
-)
-
 // Moves is how keys move with their servers in a managed pool.
 type Moves struct {
 	// Keys is what happens to the keys that a change gives to other servers. `keep`: Ringmain copies them first. `forget`, only
@@ -95,12 +90,6 @@ func (v *validator) checkManagedPool(path string, p *Pool, t *Topology) {
 	}
 	if p.Database != 0 {
 		v.problem(path+".database", "must be 0 with managed: true, is %d: all databases of the servers belong to the pool; leave it out", p.Database)
-	}
-	if p.Reads != "primary" {
-		v.problem(path+".reads", "must be primary with managed: true: replicas may lack keys that have just moved; %s", instead)
-	}
-	if i := slices.IndexFunc(p.Nodes, func(n Node) bool { return len(n.Replicas) > 0 }); i >= 0 {
-		v.problem(fmt.Sprintf("%s.nodes[%d].replicas", path, i), "must be left out with managed: true: replicas answer no reads there; the servers can have replicas all the same")
 	}
 }
 

@@ -54,11 +54,14 @@ type Pool struct {
 	// implies it.
 	Managed bool  `yaml:"managed"`
 	Moves   Moves `yaml:"moves"`
+	// MinCopies is how many servers of a node must have a write before Ringmain acknowledges it: 1 to 17. A node with fewer
+	// servers in sync refuses writes. More than 1 needs a managed pool with enough [replicas](replicas.md) in every node.
+	MinCopies int `yaml:"min_copies"`
 	// OnNodeDown is what happens to the keys of a server that is down. `fail`: commands on these keys return an error
 	// until the server is back. `wait`, for queues and sessions: they wait for up to `timeouts.wait`, and then the client is
 	// disconnected. `reroute`, for caches: the other servers take over the keys until the server is back.
 	// For this, Ringmain deletes data on all servers of the pool, so these servers must not be used for anything
-	// else: see docs/failover.md.
+	// else: see docs/failover.md. In a managed pool with `replicas`, the default is `wait`.
 	OnNodeDown string `yaml:"on_node_down"`
 	// OnNodeReturn is what Ringmain deletes from a server that is back. This is only for pools with on_node_down:
 	// reroute. `invalidate`: the keys that were written on other servers in the meantime, or everything if Ringmain
@@ -69,9 +72,11 @@ type Pool struct {
 	// used for anything else, and clients cannot select it.
 	RefugeDatabase int `yaml:"refuge_database"`
 	// Reads is which servers answer commands that only read. `primary`: the server of the key. `replica`: its
-	// replicas, or the server itself if no replica can. `any`: the server or any of its replicas. Replicas lag
-	// behind, so with `replica` and `any`, clients may not see the latest writes, not even their own.
-	Reads     string       `yaml:"reads"`
+	// replicas, or the server itself if no replica can. `any`: the server or any of its replicas. In a managed pool,
+	// only replicas with all acknowledged writes answer. In other pools, clients may not see the latest writes, not even their own.
+	Reads string `yaml:"reads"`
+	// Zones are the places of the servers, for reads from replicas. A Valkey server that is not listed here is in its `availability-zone`.
+	Zones     []Zone       `yaml:"zones"`
 	Hedge     Hedge        `yaml:"hedge"`
 	NearCache NearCache    `yaml:"near_cache"`
 	Timeouts  PoolTimeouts `yaml:"timeouts"`
@@ -141,8 +146,9 @@ type Node struct {
 	// stores twice as many keys as one with weight 1. The maximum is 1 with `jump`, 1,000,000 with `ketama` and
 	// 2,000,000 with `modula`. With `ring`, the [sum of all weights](limits.md#fixed-limits) is limited too.
 	Weight int `yaml:"weight"`
-	// Replicas are the addresses of the server's replicas: at most 16. They answer reads if `reads` of the pool is
-	// `replica` or `any`. You set up the replication yourself; Ringmain only checks that it works.
+	// Replicas are the addresses of the server's replicas: at most 16. In a managed pool, Ringmain [sets them up and
+	// fails over](replicas.md), so any server of the node can be the primary. In other pools, you set up the replication
+	// yourself. Replicas answer reads if `reads` of the pool is `replica` or `any`.
 	Replicas []string `yaml:"replicas"`
 }
 
@@ -238,6 +244,7 @@ func DefaultPool() *Pool {
 		Discovery:      "static",
 		DNS:            DNS{Interval: 5 * Second},
 		Moves:          defaultMoves(),
+		MinCopies:      1,
 		OnNodeDown:     whenDown[0],
 		OnNodeReturn:   whenBack[0],
 		RefugeDatabase: 15,
@@ -327,6 +334,9 @@ func (v *validator) hedge(path string, p *Pool) {
 		v.problem(path, "must be left out with on_node_down: reroute: replicas answer no reads there; use on_node_down: fail, with replicas")
 	case p.Embedded != 0:
 		v.problem(path, "must be left out: %s", embeddedHasNoReplicas)
+	case p.Replicates():
+		v.problem(path, "must be left out in a managed pool with replicas: the primary repeats a read that a replica fails, "+
+			"and a slow replica is dropped")
 	case p.ByDNS():
 		v.problem(path, "must be left out with discovery: dns: %s", dnsHasNoReplicas)
 	case p.Reads == "primary" && (p.BySentinel() || p.ByCluster()):

@@ -31,9 +31,10 @@ var (
 	changeablePools = regexp.MustCompile(`^pools\.[^.]+\.((auth|timeouts|health|near_cache)\.|hedge\b)`)
 	// nearCaches matches the paths of settings that a reload can change in a pool that reroutes while its connections stay open.
 	nearCaches = regexp.MustCompile(`^pools\.[^.]+\.near_cache\.`)
-	// changeableNodes matches the paths of the lists of servers. For some pools, a reload can change them while the connections
+	// changeableNodes matches the paths of the lists of servers, and of min_copies. For some pools, a reload can change them while the connections
 	// stay open, see changesInPlace.
-	changeableNodes = regexp.MustCompile(`^pools\.([^.]+)\.nodes\b`)
+	changeableNodes = regexp.MustCompile(`^pools\.([^.]+)\.(nodes|min_copies)\b`)
+	zoneSettings    = regexp.MustCompile(`^pools\.[^.]+\.zones\b`)
 	hashSettings    = regexp.MustCompile(`^pools\.[^.]+\.(distribution|hash|hash_tag)$`)
 	// wholePool matches the path of a whole pool. There is a Change with this path if the pool is only in one of the two
 	// configurations.
@@ -101,7 +102,7 @@ func (c *Config) changesInPlace(next *Config, change Change) bool {
 	switch {
 	case serverPasswords.MatchString(change.Path), strings.HasSuffix(change.Path, ".strict_keys"), strings.Contains(change.Path, ".moves.") && !changeableNodes.MatchString(change.Path):
 		return true
-	case c.onlyChangesWaiting(next, change):
+	case c.onlyChangesWaiting(next, change), zoneSettings.MatchString(change.Path):
 		return true
 	case strings.HasSuffix(change.Path, ".split_transactions"), strings.HasSuffix(change.Path, ".allow_config_set"):
 		return true

@@ -103,7 +103,7 @@ func TestShippedFileWorksWithLocksAndCounters(t *testing.T) {
 func TestShippedFileHasEveryKey(t *testing.T) {
 	said := map[string]int{}
 	agreement := withBlocks(t, "# quorums:")
-	for _, text := range []string{shipped(t), withNodes(t), withBlocks(t, "# users:", "# tls:", "# sentinel:", "# hedge:", "# on_node_down: reroute"),
+	for _, text := range []string{shipped(t), withNodes(t), withBlocks(t, "# users:", "# tls:", "# sentinel:", "# zones:", "# hedge:", "# on_node_down: reroute"),
 		agreement, uncommented(agreement, "# tls:")} {
 		_, d := decodeFile([]byte(text))
 		maps.Copy(said, d.lines)

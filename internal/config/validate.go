@@ -58,6 +58,7 @@ func (c *Config) check() Problems {
 	v.admin(c)
 	v.users(c)
 	inRange(v, "loops", c.Loops, 0, 64)
+	v.zoneName("zone", c.Zone)
 	v.limits(c.Limits)
 	if idle := c.Timeouts.ClientIdle; idle != 0 && (idle < Second || idle > 8760*Hour) {
 		v.problem("timeouts.client_idle", "must be 0s, or %v to %v, is %v", Second, 8760*Hour, idle)

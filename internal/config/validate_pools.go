@@ -70,6 +70,8 @@ func (v *validator) pool(path string, p *Pool) {
 	v.checkMoves(path+".moves", p)
 	v.oneOf(path+".reads", &p.Reads, ReadsFrom()...)
 	v.replicas(path+".nodes", p.Nodes)
+	v.replication(path, p)
+	v.zones(path+".zones", p.Zones)
 	v.hedge(path+".hedge", p)
 	t := p.Timeouts
 	inRange(v, path+".timeouts.connect", t.Connect, 10*Millisecond, Minute)

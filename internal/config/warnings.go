@@ -30,6 +30,7 @@ func (c *Config) warnings(d *decoder) []Problem {
 	for _, name := range slices.Sorted(maps.Keys(c.Pools)) {
 		w.poolWarnings(join("pools", name), c.Pools[name], d)
 		w.rerouteWarnings(join("pools", name), c.Pools[name], &c.Topology)
+		w.zoneWarnings(join("pools", name), c.Pools[name], &c.Topology)
 		w.sharedWarnings(join("pools", name), c.Pools[name])
 	}
 	c.eachServerTLS(func(path string, t *PoolTLS) {
@@ -72,7 +73,7 @@ func (v *validator) poolWarnings(path string, p *Pool, d *decoder) {
 		v.problem(path+".reads", "%s has no effect with discovery: dns: %s", p.Reads, dnsHasNoReplicas)
 	case p.Reads != "primary" && p.Embedded > 0:
 		v.problem(path+".reads", "%s has no effect: %s", p.Reads, embeddedHasNoReplicas)
-	case n > 0 && p.Reads == "primary":
+	case n > 0 && p.Reads == "primary" && !p.Replicates():
 		v.problem(path+".nodes", "replicas are not used unless reads is replica or any")
 	case n == 0 && p.Reads != "primary" && !p.ByCluster() && !p.BySentinel():
 		v.problem(path+".reads", "%s has no effect: no node has replicas", p.Reads)

@@ -34,13 +34,15 @@ func (c *Change) onlyNeedsGoal(p *pool) bool {
 		}
 	}
 	// A move to the present file takes a moment to end, and must not touch a server that others get.
-	return !slices.ContainsFunc(p.Config().Nodes, func(n config.Node) bool { return c.usedBesides(p.name, n.Address) })
+	return !slices.ContainsFunc(p.Config().Nodes, func(n config.Node) bool {
+		return slices.ContainsFunc(n.Servers(), func(address string) bool { return c.usedBesides(p.name, address) })
+	})
 }
 
 // usedBesides reports whether a quorum or another pool of the new configuration lists an address.
 func (c *Change) usedBesides(pool, address string) bool {
 	for name, other := range c.Next.Pools {
-		if name != pool && slices.ContainsFunc(other.Nodes, func(n config.Node) bool { return n.Address == address }) {
+		if name != pool && other.Lists(address) {
 			return true
 		}
 	}

@@ -30,7 +30,7 @@ type hasData struct {
 func (c *Change) checkNewServers(ctx context.Context, pool string) (first error) {
 	cfg, p := c.Next.Pools[pool], c.from.pools[pool]
 	for _, n := range cfg.Nodes {
-		if p != nil && (p.Config().HasServer(n) || c.isMovable(pool) && !cfg.Moves.Forgets() && p.hasAddress(n.Address)) || c.Moved[copies.Node{Pool: pool, Name: n.Name}] {
+		if p != nil && (p.file().HasServer(n) || c.isMovable(pool) && !cfg.Moves.Forgets() && p.hasAddress(n.Address)) || c.Moved[copies.Node{Pool: pool, Name: n.Name}] {
 			continue
 		}
 		err := c.checkNewServer(ctx, pool, n)
@@ -86,6 +86,8 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 	switch admission := candidate.WithMarker(marker, pool).Admission(); {
 	case admission == topology.Admitted:
 		return nil
+	case admission == topology.RefusedAsReplica && len(n.Replicas) > 0:
+		return fmt.Errorf("%s is a replica: for a new node, write its primary as address, and the other servers as replicas", node)
 	case admission == topology.RefusedAsReplica:
 		return fmt.Errorf("%s is a replica: promote it first, with FAILOVER on its primary", node)
 	case admission == topology.RefusedAsRingmain:
@@ -133,6 +135,11 @@ func (p *pool) hasAddress(address string) bool {
 	return slices.ContainsFunc(p.Layout().Slots, func(s layout.Server) bool { return s.Address == address })
 }
 
+// hasServer is hasAddress, and also counts the replicas that Ringmain has set up.
+func (p *pool) hasServer(address string) bool {
+	return p.hasAddress(address) || p.Config().MayReplicate() && p.served().Lists(address)
+}
+
 // checkGivenAway returns an error if another pool or a quorum would get a server that a move has yet to empty.
 func (c *Change) checkGivenAway() error {
 	for name, p := range c.from.pools {
@@ -144,12 +151,14 @@ func (c *Change) checkGivenAway() error {
 			return fmt.Errorf("%s would get the server at %s, whose keys still have to leave for other servers of pool %s: remove it there first, in a reload of its own", user, address, name)
 		}
 		for _, other := range slices.Sorted(maps.Keys(c.Next.Pools)) {
-			if i := slices.IndexFunc(c.Next.Pools[other].Nodes, func(n config.Node) bool { return p.hasAddress(n.Address) && n.Address != "" }); i >= 0 && other != name {
-				return refuse(c.Next.Pools[other].Nodes[i].Address, "pool "+other)
+			for _, n := range c.Next.Pools[other].Nodes {
+				if i := slices.IndexFunc(n.Servers(), p.hasServer); i >= 0 && n.Address != "" && other != name {
+					return refuse(n.Servers()[i], "pool "+other)
+				}
 			}
 		}
 		for quorum, q := range c.Next.Quorums {
-			if i := slices.IndexFunc(q.Nodes, p.hasAddress); i >= 0 {
+			if i := slices.IndexFunc(q.Nodes, p.hasServer); i >= 0 {
 				return refuse(q.Nodes[i], "quorum "+quorum)
 			}
 		}

@@ -73,7 +73,7 @@ func (c *Change) findKeeping(ctx context.Context) error {
 // checkLossless returns an error if a durable pool would have to give up its move.
 func (c *Change) checkLossless(ctx context.Context, pool string) error {
 	p, next := c.from.pools[pool], c.Next.Pools[pool]
-	if !c.keeps[pool] || next.Reroutes() || config.SamePlacement(p.served(), next) || config.SamePlacement(p.Config(), next) {
+	if !c.keeps[pool] || next.Reroutes() || config.SamePlacement(p.served(), next) || config.SamePlacement(p.file(), next) {
 		return nil
 	}
 	if err := c.checkAllUp(p); err != nil {
@@ -116,8 +116,11 @@ func (c *Change) checkAllUp(p *pool) error {
 // awaitCleaning waits until the rerouter of a pool has deleted all leftovers, but at most for cleaningLimit. If the change moved keys
 // again before that, the servers could have old values of their keys.
 func (c *Change) awaitCleaning(ctx context.Context, pool string) error {
-	before, next := c.from.Config.Pools[pool], c.Next.Pools[pool]
-	if before == nil || !before.IsManaged() || !next.IsManaged() || (c.keeps[pool] || config.SamePlacement(before, next)) && config.SameRefuge(before, next) {
+	if c.from.pools[pool] == nil {
+		return nil
+	}
+	before, next := c.from.pools[pool].file(), c.Next.Pools[pool]
+	if !before.IsManaged() || !next.IsManaged() || (c.keeps[pool] || config.SamePlacement(before, next)) && config.SameRefuge(before, next) {
 		return nil
 	}
 	alone, ok := c.from.pools[pool].rerouter.(*rerouting.Sole)

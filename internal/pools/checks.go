@@ -31,8 +31,9 @@ type checks struct {
 // status is the state of a server. If rerouted is set, the server is out, and other servers have taken over its keys.
 type status struct {
 	health.Verdict
-	rerouted bool
-	holdings topology.Holdings
+	rerouted    bool
+	holdings    topology.Holdings
+	replication *topology.Replication // see topology.Status
 }
 
 // label returns the word for the state: up, down or rerouted.
@@ -193,5 +194,8 @@ func (h *checks) setStatus(slot int, s topology.Status) {
 	} else if was.State == health.Up {
 		now.Falls++
 	}
-	h.statuses[slot] = status{now, s.Rerouted, s.Holdings}
+	if s.Replication != nil && s.Replication != h.statuses[slot].replication {
+		h.pool.replicas.note(h.pool.Layout().Slots[slot].Name, s.Replication)
+	}
+	h.statuses[slot] = status{now, s.Rerouted, s.Holdings, s.Replication}
 }

@@ -62,7 +62,7 @@ func (all *Pools) Costs(ctx context.Context, next *config.Config) *Costs {
 	}
 	for name, p := range inOrder(c.from.pools) {
 		// If the pool's rerouter is going to ask Permit, or has asked it, the other settings need not wait.
-		rerouterAsks := c.isMovable(name) && (next.Topology.Shared() || config.SamePlacement(p.Config(), next.Pools[name]))
+		rerouterAsks := c.isMovable(name) && (next.Topology.Shared() || config.SamePlacement(p.file(), c.Next.Pools[name]))
 		for _, one := range c.costsIn(ctx, p) {
 			if one.Confirm != "" && (one.Kind == api.CostMissing || one.Kind == api.CostParted && !rerouterAsks) {
 				costs.Refusing = append(costs.Refusing, one)
@@ -101,7 +101,7 @@ func (c *Change) costsIn(ctx context.Context, p *pool) []api.Cost {
 	}
 	change.Departures = c.departures(ctx, p)
 	costs := cost.Of(change)
-	if waits(costs, api.CostParted) && p.isConfirmed(ctx, rerouting.LayoutOf(next)) {
+	if waits(costs, api.CostParted) && p.isConfirmed(ctx, rerouting.LayoutOf(c.written.Pools[p.name])) {
 		costs = confirmed(costs, api.CostParted)
 	}
 	return costs
@@ -114,7 +114,7 @@ func (c *Change) relocates(p *pool) bool {
 		return false
 	}
 	if f, inFleet := p.rerouter.(*fleet.Fleet); inFleet && next.IsManaged() {
-		return f.HeadsFor(next)
+		return f.HeadsFor(c.written.Pools[p.name])
 	}
 	endsDrain := p.rerouter != nil && !next.IsManaged() && len(p.rerouter.Layout().Vacated) > 0
 	return !config.SamePlacement(p.served(), next) || p.Config().Embedded != next.Embedded || endsDrain

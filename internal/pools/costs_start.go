@@ -32,7 +32,7 @@ func eachDurable(cfg *config.Config, f func(name string, addresses []string)) {
 		if p := cfg.Pools[name]; p.IsManaged() && isDurable(p) {
 			var addresses []string
 			for _, n := range p.Nodes {
-				addresses = append(addresses, n.Address)
+				addresses = append(addresses, n.Servers()...)
 			}
 			f(name, addresses)
 		}

@@ -27,7 +27,7 @@ func (c *Change) freeze(ctx context.Context) error {
 		err := alone.Controller().Freeze(ctx, func(s topology.Listed) bool {
 			return !next.HasServer(config.Node{Name: s.Name, Address: s.Address}) && !c.keeps[p.name]
 		}, alone.WakeUp)
-		if err == nil && !next.IsManaged() && !c.keeps[p.name] && !c.forced && !alone.Layout().Reaches(rerouting.LayoutOf(p.Config())) {
+		if err == nil && !next.IsManaged() && !c.keeps[p.name] && !c.forced && !alone.Layout().Reaches(rerouting.LayoutOf(p.file())) {
 			err = topology.Refusal{Reason: "the keys have not moved to the nodes in the file"}
 		}
 		c.frozen = append(c.frozen, alone) // even after an error, because the controller can still receive the request later

@@ -52,6 +52,7 @@ func (o *operator) Servers(pool string) (*api.ServerList, error) {
 	for _, slot := range owners(func(key []byte) int { return int(placed.Home(l.Scope, key).Server) - l.First }) {
 		keys[slot]++
 	}
+	replication := p.replication()
 	for slot, s := range l.Slots[:l.Primaries] {
 		if s.Name == "" {
 			continue
@@ -59,6 +60,7 @@ func (o *operator) Servers(pool string) (*api.ServerList, error) {
 		state := p.checks.status(slot)
 		listed := api.ListedServer{Name: s.Name, Address: s.Address, Weight: s.Weight, State: state.label(),
 			Share: float64(keys[slot]) / sampleKeys, Cleaning: slot < len(planned) && planned[slot].Leftovers}
+		listed.Replication = replication[slot]
 		if listed.State == "down" {
 			listed.Reason = state.Reason
 		}
@@ -70,7 +72,8 @@ func (o *operator) Servers(pool string) (*api.ServerList, error) {
 // ChangeServers implements api.Operator.
 func (o *operator) ChangeServers(ctx context.Context, pool string, change api.ServerChange, preview bool) ([]api.Move, error) {
 	next := topology.ListChange{Action: change.Action, Name: change.Name, Address: change.Address, Weight: change.Weight}
-	if err := checkListChange(&next); err != nil {
+	next.Replicas = topology.NewAddresses(change.Replicas...)
+	if err := cmp.Or(checkListChange(&next), checkListedReplicas(change)); err != nil {
 		return nil, api.Refused("%v", err)
 	}
 	if cfg := o.pools.cfg().Pools[pool]; cfg != nil && !cfg.IsManaged() {
@@ -81,16 +84,28 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change api.Se
 		return nil, err
 	}
 	f, ok := c.(*fleet.Fleet)
-	if !ok {
+	switch {
+	case !ok && (change.Action == topology.SetReplicas || len(change.Replicas) > 0):
+		return nil, change.EditInstead(pool)
+	case !ok:
+		return nil, c.ChangeList(ctx, next)
+	}
+	p := o.pools.pool(pool)
+	if p == nil {
+		return nil, api.NoPool(pool, o.pools.cfg().Pools)
+	}
+	if err := p.checkReplicasOf(ctx, next); err != nil {
+		return nil, api.Refused("pool %q: %v", pool, err)
+	}
+	switch {
+	case change.Action == topology.SetReplicas && preview:
+		return nil, nil
+	case change.Action == topology.SetReplicas:
 		return nil, c.ChangeList(ctx, next)
 	}
 	moves, err := movesIn(f.Layout(), &next)
 	if err != nil {
 		return nil, api.Refused("pool %q: %v", pool, err)
-	}
-	p := o.pools.pool(pool)
-	if p == nil {
-		return nil, api.NoPool(pool, o.pools.cfg().Pools)
 	}
 	costs, err := p.listCosts(ctx, f.Layout(), next)
 	switch refusing := slices.IndexFunc(costs, func(c api.Cost) bool { return c.Confirm != "" }); {
@@ -126,10 +141,21 @@ func checkListChange(c *topology.ListChange) error {
 	if (c.Action == topology.AddServer || c.Action == topology.MoveServer) && c.Address == "" {
 		return topology.Refusal{Reason: "an address is required"}
 	}
+	if c.Action == topology.FailOver {
+		return topology.Refusal{Reason: "a failover is no change of the list: use ringmain failover"}
+	}
 	if c.Action == topology.WeighServer && c.Weight < 1 {
 		return topology.Refusal{Reason: "a weight of at least 1 is required"}
 	}
 	return config.CheckServer(c.Name, c.Address)
+}
+
+// checkListedReplicas returns an error if the replicas in a change are invalid.
+func checkListedReplicas(c api.ServerChange) error {
+	if len(c.Replicas) > 0 && c.Action != topology.AddServer && c.Action != topology.MoveServer && c.Action != topology.SetReplicas {
+		return topology.Refusal{Reason: "replicas are only for the actions add, move and replicas"}
+	}
+	return config.CheckReplicas(c.Address, c.Replicas)
 }
 
 // movesIn returns which keys would move if the change c was applied to the list. Each element has the share of the keys that

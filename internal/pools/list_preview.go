@@ -30,7 +30,7 @@ func (all *Pools) FleetLists(next *config.Config) map[string]FleetList {
 // depends on this order.
 func InFleetOrder(used, next *config.Pool) []config.Node {
 	list := rerouting.ListOf(used)
-	for _, step := range topology.Steps(list, rerouting.ListOf(next)) {
+	for _, step := range topology.Steps(list, rerouting.ListOf(next.WithPrimariesOf(used))) {
 		if changed, _, _, err := step.Apply(list); err == nil {
 			list = changed
 		}
@@ -42,7 +42,7 @@ func InFleetOrder(used, next *config.Pool) []config.Node {
 func nodesOf(list []topology.Listed) (nodes []config.Node) {
 	for _, s := range list {
 		if s.Weight > 0 {
-			nodes = append(nodes, config.Node{Name: s.Name, Address: s.Address, Weight: s.Weight})
+			nodes = append(nodes, config.Node{Name: s.Name, Address: s.Address, Weight: s.Weight, Replicas: s.Replicas.List()})
 		}
 	}
 	return nodes

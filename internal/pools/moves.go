@@ -35,7 +35,8 @@ func (all *Pools) Served() *config.Config {
 	served := *s.Config
 	served.Pools = maps.Clone(served.Pools)
 	for name, cfg := range served.Pools {
-		if sole, ok := s.pools[name].rerouter.(*rerouting.Sole); ok && !sole.Layout().Reaches(rerouting.LayoutOf(cfg)) {
+		sole, ok := s.pools[name].rerouter.(*rerouting.Sole)
+		if ok && !sole.Layout().Reaches(rerouting.LayoutOf(s.pools[name].withPrimaries(cfg))) {
 			served.Pools[name] = s.pools[name].served()
 		}
 	}
@@ -177,7 +178,7 @@ func (all *Pools) Forecasts(ctx context.Context, next *config.Config) map[string
 			continue
 		}
 		f := c.forecast(ctx, p, surveyTimeout)
-		if cfg := next.Pools[name]; c.isMovable(name) && !next.Topology.Shared() && !config.SamePlacement(p.served(), cfg) {
+		if cfg := c.Next.Pools[name]; c.isMovable(name) && !next.Topology.Shared() && !config.SamePlacement(p.served(), cfg) {
 			if f.Refusal = c.checkNewServers(ctx, name); f.Refusal == nil && !cfg.Reroutes() {
 				f.Refusal = c.checkAllUp(p)
 			}

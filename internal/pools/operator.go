@@ -49,12 +49,14 @@ func (p *pool) state() api.PoolState {
 		pool.Cluster = c.state()
 	}
 	hashSlots := p.hashSlots()
+	replication := p.replication()
 	for slot, s := range p.members() {
 		if s.Name == "" {
 			continue
 		}
 		state := api.ServerState{Node: s.Name, State: s.label(), Since: s.Since.UTC(), Reason: s.Reason, Falls: s.Falls}
 		state.Address, state.Replica = s.Address, s.replica
+		state.Replication = replication[slot]
 		state.Strays = s.holdings.Strays
 		if at := s.holdings.EmptiedAt; at != 0 {
 			state.EmptiedAt = time.Unix(at, 0).UTC()

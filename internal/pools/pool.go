@@ -44,6 +44,7 @@ type pool struct {
 
 	rerouter  rerouting.Rerouter // nil if the pool is not managed
 	rerouting *task
+	replicas  *replicaWatch
 	// handovers is the Board of the latest handover from or to this version, or nil. arrival is set if it has got its keys by one.
 	handovers atomic.Pointer[move.Board]
 	arrival   *arrival
@@ -138,6 +139,7 @@ func dialer(a *direct.Access) func(loop ioloop.Loop, address string, timeout tim
 // place is called when the pipeline has planned the pool.
 func (p *pool) place(planned *pipeline.Pool) {
 	p.Pool = planned
+	p.replicas = newReplicaWatch()
 	p.checks, p.turn = newChecks(p), make(chan struct{}, 1)
 	p.turn <- struct{}{}
 }
@@ -180,6 +182,9 @@ func (p *pool) watch(ctx context.Context) error {
 	var failure error
 	if p.arrival != nil {
 		following.Go(func() { p.finishArrival(ctx) })
+	}
+	if p.Config().MayReplicate() && p.all.clients != nil {
+		following.Go(func() { p.watchReplicas(ctx) })
 	}
 	following.Go(func() {
 		if failure = p.source.run(ctx, p.relist); failure != nil {

@@ -20,12 +20,14 @@ import (
 
 // Change is a new configuration. Check makes it, Prepare does all that can still fail, and Use applies it.
 type Change struct {
+	// Change.Next has the primaries in use, see primaries.go. written is the configuration that comes into force.
 	copies.Change
-	all    *Pools
-	from   *state
-	made   map[string]*pool // the pools that the change adds or replaces
-	forced bool             // the operator has used --force
-	keeps  map[string]bool  // the pools of a sole proxy whose keys move with the change
+	written *config.Config
+	all     *Pools
+	from    *state
+	made    map[string]*pool // the pools that the change adds or replaces
+	forced  bool             // the operator has used --force
+	keeps   map[string]bool  // the pools of a sole proxy whose keys move with the change
 
 	plan      *pipeline.Change // from Prepare on
 	next      *state           // from Prepare on
@@ -37,9 +39,12 @@ type Change struct {
 // newChange compares a new configuration with the one in force, and reads the certificates that it needs.
 func (all *Pools) newChange(next *config.Config) (*Change, error) {
 	c := &Change{all: all, from: all.current.Load(), made: map[string]*pool{}, keeps: map[string]bool{}}
-	c.Next, c.Access, c.Locate = next, map[string]*direct.Access{}, c.locate
+	c.written = next
+	c.Next = c.from.withPrimaries(next)
+	c.Access = map[string]*direct.Access{}
+	c.Locate = c.locate
 	fresh := c.from.NewPools(next)
-	for name, cfg := range next.Pools {
+	for name, cfg := range c.Next.Pools {
 		if !slices.Contains(fresh, name) {
 			a := *c.from.pools[name].access.Load()
 			a.Config, a.Login = cfg, all.passwords.Draft(loginPath(name), cfg.Auth.Password)
@@ -50,7 +55,8 @@ func (all *Pools) newChange(next *config.Config) (*Change, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.made[name], c.Access[name] = p, p.access.Load()
+		c.made[name] = p
+		c.Access[name] = accessWith(p.access.Load(), cfg)
 	}
 	all.guard.Review(&c.Change)
 	return c, nil
@@ -113,7 +119,7 @@ func (c *Change) check(ctx context.Context) error {
 			}
 		}
 	}
-	if err := cmp.Or(c.checkGivenAway(), c.checkNewRefuges(ctx, c.forced)); err != nil {
+	if err := cmp.Or(c.checkGivenAway(), c.checkNodesStayWhole(), c.checkNewRefuges(ctx, c.forced)); err != nil {
 		return err
 	}
 	c.findMoved(ctx)
@@ -163,7 +169,7 @@ func (all *Pools) Prepare(ctx context.Context, c *Change) (err error) {
 		finding.Go(func() { p.source = p.findServers(ctx) })
 	}
 	finding.Wait()
-	if c.plan, err = all.pipeline.Plan(c.from.Table, c.Next, keepers); err != nil {
+	if c.plan, err = all.pipeline.Plan(c.from.Table, c.written, keepers); err != nil {
 		return err
 	}
 	c.next = &state{Table: c.plan.Next, pools: map[string]*pool{}, invalidated: c.from.invalidated}
@@ -237,7 +243,7 @@ func (all *Pools) apply(c *Change) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Next.Pools)) {
 		if p := c.next.pools[name]; c.made[name] == nil {
-			p.configure(c.Next.Pools[name])
+			p.configure(c.written.Pools[name])
 		} else {
 			p.start()
 		}

@@ -75,8 +75,10 @@ func (all *Pools) Verdicts() []local.Verdict {
 	list := make([]local.Verdict, len(s.Backends))
 	for _, p := range s.pools {
 		hashSlots, first := p.hashSlots(), p.Layout().First
+		replication := p.replication()
 		for slot, m := range p.members() {
 			v := local.Verdict{Down: m.State == health.Down, State: m.label(), Since: m.Since, Reason: m.Reason}
+			v.More = replicationFields(replication[slot])
 			if n, ok := hashSlots[m.Name]; ok {
 				v.More = fmt.Sprintf(",hash_slots=%d", n)
 			}

@@ -104,7 +104,9 @@ func (h host) Listing(l topology.Layout) (*router.Listing, error) {
 
 func (h host) Status(slot int) topology.Status {
 	s := h.checks.status(slot)
-	return topology.Status{InUse: s.State == health.Up, Rerouted: s.rerouted, Reason: s.Reason, Since: s.Since, Holdings: s.holdings}
+	return topology.Status{
+		InUse: s.State == health.Up, Rerouted: s.rerouted, Reason: s.Reason, Since: s.Since, Holdings: s.holdings, Replication: s.replication,
+	}
 }
 
 func (h host) SetStatus(slot int, s topology.Status) { h.checks.setStatus(slot, s) }

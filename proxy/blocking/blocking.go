@@ -69,6 +69,11 @@ func Execute(s *session.Session, redirects *cluster.Client, current **Call, p ro
 	if ok, done := s.MayBlock(); !ok {
 		return done
 	}
+	if f := writeRefusal(s, cmd, p); f != nil {
+		s.Conns().StopWaiting()
+		s.Answer(f.AppendReply(nil))
+		return true
+	}
 	c := &Call{s: s, redirects: redirects, current: current, cmd: cmd, home: p, began: s.Loop.Elapsed(), ends: endsOf(cmd, r.Args)}
 	if !c.ends.unread && c.usable(p) {
 		c.conn, c.tracks, done = s.Conns().Reserve(p)
@@ -225,6 +230,8 @@ func (c *Call) Failed(seq uint64, f *backend.Failure) {
 	}
 	c.drop() // the server is possibly still executing the command
 	switch {
+	case f.Unanswered && c.cmd.BlockPosition(c.args()) != 0: // it was waiting when its primary failed; a module's may do anything
+		c.retry(session.MinPause)
 	case f.Uncertain || s.Received(seq) > 0:
 		c.hangUp("the reply to its blocking command is lost: " + f.Text)
 	case f.Lasting():

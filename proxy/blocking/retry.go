@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/proxy/cluster"
 	"ringmain/proxy/session"
 	"ringmain/resp"
@@ -12,7 +13,16 @@ import (
 
 // usable reports whether a command can be sent to p now.
 func (c *Call) usable(p router.Place) bool {
-	return !c.s.Servers().Server(p.Server).Held() && c.s.SharedConn(p).Refusal() == nil
+	return !c.s.Servers().Server(p.Server).Held() && c.s.SharedConn(p).Refusal() == nil && writeRefusal(c.s, c.cmd, p) == nil
+}
+
+// writeRefusal returns the error for a command that may write at a node with too few copies, or nil. Only a new command gets it: one
+// that is interrupted waits until the node has its copies again.
+func writeRefusal(s *session.Session, cmd *command.Command, p router.Place) *backend.Failure {
+	if !cmd.MayWrite() {
+		return nil
+	}
+	return s.Servers().Server(p.Server).WriteRefusal()
 }
 
 // attempt sends the command to the present place of its keys, or waits until it can.

@@ -145,7 +145,8 @@ func (x *explanation) summary(keys int) string {
 		return "executed by any of the servers, because the request has no keys, or they cannot be found"
 	case len(x.places) > 1:
 		return fmt.Sprintf("split into %d commands, one for each server, which are not executed as a whole", len(x.places))
-	case x.Replicas && x.cmd.OnReplica() && len(x.s.Servers().Readers(x.places[0].Server)) > 0:
+	case x.Replicas && x.cmd.OnReplica() && len(x.s.Servers().Readers(x.places[0].Server)) > 0,
+		x.cmd.OnReplica() && len(x.s.Servers().Server(x.places[0].Server).Readers()) > 0:
 		return "executed by one server, which may be a replica"
 	case x.Near != nil && x.cmd.Name == "get" && x.s.Client().Database == 0 && x.Near.Caches(x.places[0].Server, x.args[1]):
 		return "answered from the near cache, or executed by one server"

@@ -29,7 +29,7 @@ func (k *LongRequest) Send() (done bool) {
 	if len(places) == 1 {
 		return k.sendTo(places[0], size)
 	}
-	if s.FailIfDown(len(places), place) {
+	if s.FailIfDown(len(places), place) || k.cmd.MayWrite() && s.FailIfRefused(len(places), place) {
 		return true
 	}
 	m := NewMerge(s, s.OpenSlot(size), k.cmd, len(places))

@@ -89,7 +89,7 @@ func sendToPlaces(s *session.Session, cmd *command.Command, places router.PoolPl
 		return false
 	case !s.AdmitsAll(parts, place, size):
 		return false
-	case s.FailIfDown(parts, place):
+	case s.FailIfDown(parts, place), cmd.Flags&command.Write != 0 && s.FailIfRefused(parts, place):
 		return true
 	}
 	NewParts(s, s.OpenSlot(size), cmd, places, parts, place).Send(request)

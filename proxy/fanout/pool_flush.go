@@ -108,7 +108,7 @@ func flushAt(s *session.Session, cmd *command.Command, size int, request []byte)
 	switch {
 	case !s.AdmitsAll(parts, place, size):
 		return false
-	case s.FailIfDown(parts, place):
+	case s.FailIfRefused(parts, place):
 		return true
 	case len(records) > 0 && !refuge.Rerouted:
 		s.Fail("CLUSTERDOWN pool " + strconv.Quote(places.Pool) + " cannot be flushed while its refuges are being cleared: try again")

@@ -129,7 +129,7 @@ func (x *execution) SendAgain(conn *backend.Conn) {
 	if tx.Asked != nil { // one ASKING is enough for the whole transaction
 		conn.Send(session.Ignore{}, 0, session.RequestAsking, false, false)
 	}
-	conn.Send(x, 0, session.RequestMulti, false, false)
+	conn.SendMulti(x, 0, session.RequestMulti, tx.Writes)
 	for i, q := range tx.Queued {
 		if !q.Local() && q.deferred == nil {
 			conn.SendQueued(x, uint64(i)+1, tx.Request(&q), tx.Slow)

@@ -36,7 +36,7 @@ func execSpread(s Client, size int) (done bool) {
 		s.Fail(ErrCrossSlot)
 	case !d.ready(s, tx):
 		return false
-	case s.FailIfDown(len(d.parts), d.place):
+	case s.FailIfDown(len(d.parts), d.place), tx.Writes && s.FailIfRefused(len(d.parts), d.place):
 		End(s)
 	default:
 		sendSplit(s, d, size)

@@ -82,7 +82,7 @@ func (p *pool) update() {
 	p.keeping = keeping
 	if p.parked {
 		p.adopt(was)
-	} else if was.Managed && was.Layout != keeping.Layout {
+	} else if was.Managed && was.Layout != keeping.Layout && !keeping.FailedOver {
 		p.followSwitch(before, was)
 	}
 	p.followAnnouncement()

@@ -22,9 +22,10 @@ type subscriber struct {
 	address string // of the server at the latest update, or "" if it had none
 	// refused is set when the server has refused a subscription on this connection. Further refusals on this connection
 	// are not logged.
-	refused bool
-	up      bool         // the connection is up
-	retry   ioloop.Timer // see retryLater
+	refused  bool
+	up       bool         // the connection is up
+	retry    ioloop.Timer // see retryLater
+	patience ioloop.Timer // see lost
 
 	// inUse is set while clients can publish on the server. carries stays set until its last messages have arrived. flushed is
 	// set if they have arrived although the server is still in use, because commands wait.
@@ -53,6 +54,7 @@ func (s *subscriber) open() {
 func (s *subscriber) close() {
 	s.inUse = false
 	s.carries = false
+	s.stopPatience()
 	if s.retry != nil {
 		s.retry.Stop()
 	}
@@ -92,7 +94,8 @@ func (s *subscriber) followUse(isHome, rested bool) {
 // Up implements backend.PubSubHandler.
 func (s *subscriber) Up() {
 	s.refused, s.up = false, true
-	if s.carries && s.awaited == nil {
+	s.stopPatience()
+	if s.carries && s.awaited == nil && !s.failsOver() {
 		s.pool.missed(subscribedLate)
 	}
 	s.server.cameUp()
@@ -107,7 +110,7 @@ func (s *subscriber) Up() {
 // Down implements backend.PubSubHandler.
 func (s *subscriber) Down(unreachable bool) {
 	if s.up && s.carries && !s.displaced {
-		s.pool.missed(lostConnection)
+		s.lost()
 	}
 	s.up = false
 	s.displaced = false

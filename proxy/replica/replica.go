@@ -69,18 +69,55 @@ func (rd Reader) conn(p router.Place) *backend.Conn {
 }
 
 // choose returns the place for a read of keys at p. list has the servers that may answer the read. Of those that are
-// connected, it chooses the one with the fewest pending replies. If several servers have equally few, they take turns, as
+// connected, it chooses the best one, see isBetter. If several servers are equally good, they take turns, as
 // next grows. If no such server is connected, choose returns p.
 func (rd Reader) choose(list []int32, next int, p router.Place) router.Place {
-	chosen, fewest := p, -1
+	chosen := p
+	var best *backend.Conn
 	for i := range list {
 		at := router.Place{Server: list[(next+i)%len(list)], Database: p.Database, HashSlot: p.HashSlot}
-		conn := rd.conn(at)
-		if n := conn.InFlight(); conn.Ready() && (fewest < 0 || n < fewest) {
-			chosen, fewest = at, n
+		if conn := rd.conn(at); isBetter(conn, best) {
+			chosen = at
+			best = conn
 		}
 	}
 	return chosen
+}
+
+// isBetter reports whether a connection can take a read, and is preferred to best, which may be nil: first by the proxy's own zone,
+// then by fewer pending replies.
+func isBetter(conn, best *backend.Conn) bool {
+	switch {
+	case !conn.Ready():
+		return false
+	case best == nil:
+		return true
+	case conn.Nearby() != best.Nearby():
+		return conn.Nearby()
+	}
+	return conn.InFlight() < best.InFlight()
+}
+
+// InSync chooses the replica in sync that answers a read of size bytes, whose keys are at p. It returns nil if the primary does,
+// or would fail it.
+func (rd Reader) InSync(p router.Place, size int) (replica *backend.Server, conn *backend.Conn) {
+	primary := rd.Servers.Server(p.Server)
+	list := primary.Readers()
+	if len(list) == 0 || rd.conn(p).Refusal() != nil {
+		return nil, nil
+	}
+	rd.Turns.next++
+	for i := range list {
+		server := list[(rd.Turns.next+i)%len(list)]
+		if c := server.Conn(rd.Protocol, int(p.Database)+rd.Database); isBetter(c, conn) && server.Admits(size) {
+			replica = server
+			conn = c
+		}
+	}
+	if replica == primary {
+		return nil, nil
+	}
+	return replica, conn
 }
 
 // Second returns the second server for a late read, and the connection to this server. home is the place of the

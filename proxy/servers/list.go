@@ -135,5 +135,6 @@ func (s *Set) drop(server int32, reason string) {
 	if !s.snapshot.Has(server) {
 		s.servers[server].Disconnect(reason)
 		s.servers[server].SetDown(reason)
+		s.servers[server].Replicate(nil)
 	}
 }

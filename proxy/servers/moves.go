@@ -24,6 +24,10 @@ type Keeping struct {
 	// whose commands wait for the next plan of a fleet, if there is one. Follow sets both.
 	Next    *router.Snapshot
 	Resting []int32
+	// FailingOver has the numbers of the nodes with replicas that take no commands. FailedOver is set if Layout only differs from that
+	// of the previous plan in the primaries of such nodes. Follow sets both.
+	FailingOver []int32
+	FailedOver  bool
 }
 
 // Keeping returns the state of the pool whose first server has this number. It is zero unless the pool is managed.
@@ -59,6 +63,8 @@ func (s *Set) keepingOf(pool router.Scope, p *Plan) Keeping {
 	if p.Next != nil && p.NextLayout != k.Layout {
 		k.Next = s.snapshot.WithListing(pool, p.Next).WithView(pool, p.NextView)
 	}
+	k.FailedOver = s.onlyFailsOver(pool, p)
+	k.noteFailovers(p)
 	if p.Held >= 0 {
 		k.Resting = []int32{int32(p.First + p.Held)}
 	}

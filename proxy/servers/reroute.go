@@ -16,6 +16,12 @@ type Use struct {
 	Address, RunID string
 	// Recorded is set if a fleet keeps a record for the server in the refuges.
 	Recorded bool
+	// Replication says what the server's replies wait for. It is nil unless the server is the primary of a node with replicas.
+	Replication *backend.Replication
+	// Held is set while the commands for the server wait for a planned failover, even if Down is set.
+	Held bool
+	// Heir is the replica that is being promoted, or zero.
+	Heir backend.Replica
 }
 
 // TakeOut stops using a server. Commands for it fail with the given reason. From now on, writes to its keys
@@ -85,6 +91,7 @@ type Plan struct {
 // Follow begins to use a plan.
 func (s *Set) Follow(pool router.Scope, p *Plan) {
 	s.await(p.Awaited)
+	s.followTerms(p)
 	if p.Held >= 0 {
 		held := s.servers[p.First+p.Held]
 		held.Hold()
@@ -99,7 +106,11 @@ func (s *Set) Follow(pool router.Scope, p *Plan) {
 	if p.Next != nil {
 		s.snapshot = s.snapshot.WithMoves(pool, p.Next, p.NextView)
 	}
-	if p.List != nil {
+	if s.keeping[int32(p.First)].FailedOver {
+		for _, server := range p.Joined {
+			s.join(pool, server)
+		}
+	} else if p.List != nil {
 		s.replace(pool, before, p.Joined, "has left the pool")
 	}
 	if p.Next != nil {
@@ -130,7 +141,8 @@ func (s *Set) applyUses(p *Plan) {
 		if p.ConnName != "" {
 			s.servers[server].Rename(p.ConnName)
 		}
-		if i != p.Held {
+		s.servers[server].Replicate(use.Replication)
+		if i != p.Held && !use.Held {
 			s.servers[server].Release()
 		}
 	}
@@ -139,11 +151,22 @@ func (s *Set) applyUses(p *Plan) {
 // applyUse changes how the loop uses a server. It takes the server out, or connects to the server's process.
 func (s *Set) applyUse(server int, use Use) {
 	n := s.servers[server]
+	if use.Held {
+		n.Hold()
+		n.DrainDedicated()
+	}
 	switch {
+	case use.Down != "" && use.Held:
+		n.Disconnect("is out")
+		n.SetDown("")
+	case use.Down != "" && use.Heir.RunID != "":
+		n.AwaitHeir(use.Heir, use.Down)
 	case use.Down != "":
 		s.TakeOut(server, use.Down)
 	case n.Address() != use.Address || n.RunID() != use.RunID:
 		n.Move(use.Address, use.RunID)
+	default:
+		n.UseHeir()
 	}
 }
 

@@ -25,6 +25,8 @@ type attempt struct {
 	servers uint64        // the command's servers in pools that wait, see serverBit
 	limit   time.Duration // how long it may wait; 0 if one of its pools does not wait
 
+	replicated bool // one of the servers is a node with replicas
+
 	delay delay
 }
 
@@ -121,6 +123,7 @@ func (s *Session) serverReady(p router.Place) bool {
 		return true
 	}
 	conn, server := s.SharedConn(p), s.Loop.Servers.Server(p.Server)
+	a.replicated = a.replicated || server.Replicated()
 	f := conn.Refusal()
 	switch {
 	case f != nil && f.Lasting(), conn.Ready():

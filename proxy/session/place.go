@@ -48,6 +48,9 @@ func (s *Session) Admits(p router.Place, size int) bool {
 	if s.Loop.attempt.s == s && !s.serverReady(p) {
 		return false
 	}
+	if s.inSync.pending > 0 && !s.mayPassReads() {
+		return false
+	}
 	if s.switches != s.Loop.Servers.Switches() && !s.maySwitch(p) {
 		return false
 	}
@@ -157,6 +160,20 @@ func (s *Session) AdmitsAll(n int, place func(int) router.Place, size int) bool 
 		}
 	}
 	return true
+}
+
+// FailIfRefused is FailIfDown for a command that may write, which also fails if a node has too few copies.
+func (s *Session) FailIfRefused(n int, place func(int) router.Place) bool {
+	if s.FailIfDown(n, place) {
+		return true
+	}
+	for i := range n {
+		if f := s.Loop.Servers.Server(place(i).Server).WriteRefusal(); f != nil {
+			s.Answer(f.AppendReply(nil))
+			return true
+		}
+	}
+	return false
 }
 
 // FailIfDown checks whether one of n places is known to be down. If so, it answers with the error

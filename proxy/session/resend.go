@@ -91,7 +91,8 @@ func (s *Session) keepRequest() *keptRequest {
 	if s.outage != nil {
 		k.since = s.outage.since
 	}
-	if repeatable(cmd) && len(a.request) < maxKeptRequest {
+	waitsAgain := cmd.Policy == command.WaitReplicas && a.replicated // the next primary has the client's writes
+	if (repeatable(cmd) || waitsAgain) && len(a.request) < maxKeptRequest {
 		k.text = append(k.text, a.request...)
 		s.CountCopy(len(k.text))
 	}

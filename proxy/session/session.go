@@ -50,6 +50,7 @@ type Session struct {
 	login   login.Client
 	memory  fairness.MemoryClient
 	written Writes
+	inSync  inSyncReads
 
 	// State that few clients have; nil for the others.
 	conns    *Conns

@@ -3,6 +3,7 @@ package simtest
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"syscall"
 	"time"
 
@@ -119,12 +120,20 @@ func (p *probe) Data(b []byte) int {
 	if bytes.IndexByte(b, '\n') < 0 {
 		return 0
 	}
-	if bytes.HasPrefix(b, []byte("+PONG")) {
-		p.end(health.Outcome{Kind: health.OK})
-	} else {
+	switch {
+	case !bytes.HasPrefix(b, []byte("+PONG")):
 		p.end(health.Outcome{Kind: health.Failed, Reason: "is loading its data"})
+	case p.findsReplica():
+		p.end(health.Outcome{Kind: health.Failed, Reason: "is a replica, where a primary is expected"})
+	default:
+		p.end(health.Outcome{Kind: health.OK})
 	}
 	return len(b)
+}
+
+// findsReplica stands for the ROLE of a real probe.
+func (p *probe) findsReplica() bool {
+	return slices.ContainsFunc(p.w.s.servers, func(s *server) bool { return s.Address() == p.conn.RemoteAddr() && s.Primary() != "" })
 }
 
 func (p *probe) Drained()    {}

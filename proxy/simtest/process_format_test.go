@@ -18,7 +18,7 @@ func TestNoMemberTakesOverAPlanInALaterFormat(t *testing.T) {
 		t.Fatal("the pool does not start")
 	}
 	r.run(time.Second)
-	later := strings.Replace(r.store.texts["plan/main"], `"format":1,`, `"format":2,`, 1)
+	later := strings.Replace(r.store.texts["plan/main"], `"format":1,`, `"format":3,`, 1)
 	if later == r.store.texts["plan/main"] {
 		t.Fatalf("the plan states no format: %s", later)
 	}

@@ -37,7 +37,7 @@ func (w *Queued) Edit(reply []byte) []byte {
 	_, isWait := resp.Integer(reply) // the offsets say nothing about the AOF
 	offsets, known := readOffsets(w.info)
 	switch {
-	case w.writes.ToOthers(w.place) || w.writes.Beyond(w.conn.RunID()):
+	case w.writes.ToOthers(w.place) || w.writes.Beyond(sources(w.s, w.place.Server, w.conn.RunID())...):
 	case anyCommandMarks(w.s.Options(w.place.Server).Facts.Version()):
 		return reply
 	case isWait && known:

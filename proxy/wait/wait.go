@@ -74,7 +74,7 @@ func (c *call) conclude(reply []byte) []byte {
 	}
 	var asked []string
 	for i := range c.parts {
-		asked = append(asked, c.parts[i].runID)
+		asked = append(asked, sources(c.s, c.parts[i].server, c.parts[i].runID)...)
 	}
 	lost := c.writes.Beyond(asked...)
 	if lost || replicas > 0 {
@@ -84,6 +84,12 @@ func (c *call) conclude(reply []byte) []byte {
 		return atMost(reply, 0)
 	}
 	return reply
+}
+
+// sources returns the run ids of the processes whose acknowledged writes a server's process has: its own, and those of earlier
+// primaries of its node.
+func sources(s *session.Session, server int32, runID string) []string {
+	return append(s.Servers().Server(server).Predecessors(runID), runID)
 }
 
 var waitAOFID = command.ByName([]byte("waitaof")).ID()

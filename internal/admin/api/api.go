@@ -31,6 +31,8 @@ type Operator interface {
 	// ChangeServers changes the list of a pool's servers, waits until the new list is in use, and returns which keys have
 	// moved. If preview is set, ChangeServers only returns which keys would move, and changes nothing.
 	ChangeServers(ctx context.Context, pool string, change ServerChange, preview bool) ([]Move, error)
+	// FailOver makes another server the primary of a node, and returns when that one is in use.
+	FailOver(ctx context.Context, pool, node string, request Failover) (FailedOver, error)
 	// SteerMove passes an order to the move of a pool's keys, and returns when it has taken effect.
 	SteerMove(ctx context.Context, pool string, order move.Order) error
 }

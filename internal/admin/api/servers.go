@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"strings"
 
 	"ringmain/internal/pools/move"
 )
@@ -32,13 +33,16 @@ type ListedServer struct {
 	// Cleaning is set while Ringmain deletes the server's copies of keys that have moved to other servers. The list cannot
 	// change until all these copies are deleted.
 	Cleaning bool `json:"cleaning,omitempty"`
+	// Replication is as in ServerState.
+	Replication *Replication `json:"replication,omitempty"`
 }
 
-// ServerChange is a change to the list of a pool's servers. Action is add, remove, weight or move. Address is needed for
-// add and move. Weight is needed for add and weight.
+// ServerChange is a change to the list of a pool's servers. Action is add, remove, weight, move or replicas. Address is needed
+// for add and move. Weight is needed for add and weight. Replicas is for add, move and replicas.
 type ServerChange struct {
 	Action, Name, Address string
 	Weight                int
+	Replicas              []string
 	// Force accepts the costs that wait for a confirmation.
 	Force bool
 }
@@ -49,11 +53,16 @@ func (c ServerChange) EditInstead(pool string) error {
 	edit := "change " + nodes
 	switch c.Action {
 	case "add":
-		weight := ""
+		more := ""
 		if c.Weight > 1 {
-			weight = fmt.Sprint(", weight: ", c.Weight)
+			more = fmt.Sprint(", weight: ", c.Weight)
 		}
-		edit = fmt.Sprintf("add {name: %q, address: %q%s} to %s", c.Name, c.Address, weight, nodes)
+		if len(c.Replicas) > 0 {
+			more += ", replicas: " + c.writtenReplicas()
+		}
+		edit = fmt.Sprintf("add {name: %q, address: %q%s} to %s", c.Name, c.Address, more, nodes)
+	case "replicas":
+		edit = fmt.Sprintf("give node %q in %s its present primary as address, and replicas: %s", c.Name, nodes, c.writtenReplicas())
 	case "remove":
 		edit = fmt.Sprintf("remove node %q from %s", c.Name, nodes)
 	case "weight":
@@ -62,6 +71,11 @@ func (c ServerChange) EditInstead(pool string) error {
 		edit = fmt.Sprintf("set address: %q for the node with name: %q in %s", c.Address, c.Name, nodes)
 	}
 	return Refused("the servers of pool %q are in the configuration: %s, then run ringmain reload", pool, edit)
+}
+
+// writtenReplicas returns c.Replicas as a list in YAML.
+func (c ServerChange) writtenReplicas() string {
+	return strings.ReplaceAll(fmt.Sprintf("%q", c.Replicas), `" "`, `", "`)
 }
 
 // Move says that a part of a pool's keys moves from one server to another. Share is the size of this part, from 0 to 1.

@@ -9,7 +9,7 @@ import (
 // uses now and would use then. If no proxy was asked, list is the zero value, and the earlier file stands for the list in use.
 func (k *movingKeys) inFleet(name string, before, after *config.Pool, list pools.FleetList) (*config.Pool, *config.Pool) {
 	from, to := *before, *after
-	edited := !config.SameNodes(before, after)
+	edited := !config.SameNodes(before, after.WithPrimariesOf(before))
 	switch {
 	case list.Outlook != "":
 		k.note("Pool %s: %s.", name, list.Outlook)

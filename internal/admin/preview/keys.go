@@ -136,12 +136,13 @@ func keysThatMove(current, next *config.Config, fleets map[string]pools.FleetLis
 		if after == nil {
 			continue
 		}
+		made.noteReplicas(name, before, after)
 		if current.Topology.Shared() && next.Topology.Shared() && before.IsManaged() && after.IsManaged() {
 			before, after = made.inFleet(name, before, after, fleets[name])
 		}
 		if current.HandsOver(next, name) {
 			made.note("Pool %s: Ringmain copies all keys to the new servers, and then switches to them.", name)
-		} else if err := made.compare(name, before, after); err != nil {
+		} else if err := made.compare(name, before, after.WithPrimariesOf(before)); err != nil {
 			return nil, err
 		}
 	}

@@ -47,7 +47,7 @@ func duringReload(current, next *config.Config, changes []config.Change) []strin
 func drainedPools(current, next *config.Config) []string {
 	drained := current.ReplacedPools(next)
 	for name, before := range current.Pools {
-		if after := next.Pools[name]; after != nil && !config.SameNodes(before, after) {
+		if after := next.Pools[name]; after != nil && !config.SameNodes(before, after.WithPrimariesOf(before)) {
 			drained[name] = true
 		}
 	}

@@ -29,6 +29,9 @@ const (
 	Cleaned Reason = "Cleaned"
 	// AdoptedEmpty keys were given up with ringmain adopt --empty.
 	AdoptedEmpty Reason = "AdoptedEmpty"
+	// Replicated keys are on a server that becomes a replica. Its primary has all that clients were told of, or the operator has given
+	// them up with ringmain failover --force.
+	Replicated Reason = "Replicated"
 )
 
 // extent is how much a command deletes.
@@ -38,6 +41,7 @@ const (
 	namedKeys   extent = "keys"
 	wholeRefuge extent = "a refuge"
 	wholeServer extent = "all data of a server"
+	byCopy      extent = "all data of a server for a copy of another's"
 )
 
 // allowance is what a Reason allows.
@@ -55,6 +59,7 @@ var allowances = map[Reason]allowance{
 	Rehomed:      {extents: []extent{namedKeys}, durable: true},
 	Cleaned:      {extents: []extent{namedKeys}, durable: true},
 	AdoptedEmpty: {extents: []extent{wholeServer}, durable: true},
+	Replicated:   {extents: []extent{byCopy}, durable: true},
 }
 
 // Server is a database of a server on which keys are deleted. Its methods send one command and return the error of Send, or
@@ -77,6 +82,11 @@ func (s Server) Keys(why Reason, keys ...string) error {
 // All deletes the keys in all databases, including Ringmain's own.
 func (s Server) All(why Reason) error {
 	return s.erase(why, wholeServer, []string{"FLUSHALL", "ASYNC"})
+}
+
+// Replicate makes the server a replica, whose full copy deletes the keys in all databases.
+func (s Server) Replicate(why Reason, host, port string) error {
+	return s.erase(why, byCopy, []string{"REPLICAOF", host, port})
 }
 
 // Kept is what stays when a refuge is flushed.

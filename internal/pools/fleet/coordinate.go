@@ -284,6 +284,11 @@ func (w *coordinatorWorld) Call(server, database int, args ...string) ([]byte, e
 	return w.control.Call(w.ctx, server, database, args...)
 }
 
+// CallAt implements topology.FleetWorld.
+func (w *coordinatorWorld) CallAt(address string, args ...string) ([]byte, error) {
+	return w.control.CallAt(w.ctx, address, args...)
+}
+
 // Connect implements topology.FleetWorld.
 func (w *coordinatorWorld) Connect(server int, to topology.Listed) {
 	w.control.Connect(w.ctx, server, to)

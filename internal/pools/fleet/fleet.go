@@ -368,6 +368,7 @@ func (f *Fleet) use(ctx context.Context, p *topology.Plan) error {
 func (f *Fleet) publish(i int, s topology.Planned, p *topology.Plan) {
 	was := f.host.Status(i)
 	now := topology.Status{InUse: s.Down == "", Rerouted: s.Rerouted, Reason: s.Down, Since: f.world.Now(), Holdings: s.Holdings}
+	now.Replication = s.Replication
 	if now.InUse {
 		now.Reason = "is in use"
 	}
@@ -376,8 +377,9 @@ func (f *Fleet) publish(i int, s topology.Planned, p *topology.Plan) {
 	}
 	sameState := was.InUse == now.InUse && was.Rerouted == now.Rerouted
 	if sameState && (now.InUse || was.Reason == now.Reason) {
-		if was.Holdings != now.Holdings {
+		if was.Holdings != now.Holdings || was.Replication != now.Replication {
 			was.Holdings = now.Holdings
+			was.Replication = now.Replication
 			f.host.SetStatus(i, was)
 		}
 		return

@@ -47,7 +47,11 @@ func writePool(b *strings.Builder, name string, p *config.Pool) {
 		fmt.Fprintf(b, "refuge %d\n", p.Refuge())
 	}
 	for _, n := range p.Nodes {
-		fmt.Fprintf(b, "node %q %q %q %d\n", n.Name, n.Address, n.Master, n.Weight)
+		servers := n.Address
+		if p.MayReplicate() { // any of them can be the primary
+			servers = strings.Join(slices.Sorted(slices.Values(n.Servers())), " ")
+		}
+		fmt.Fprintf(b, "node %q %q %q %d\n", n.Name, servers, n.Master, n.Weight)
 	}
 	for _, s := range p.Shares {
 		fmt.Fprintf(b, "share %q %d %d\n", s.Name, s.Weight, s.Server)

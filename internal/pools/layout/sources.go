@@ -82,7 +82,7 @@ func (s *Source) slots(p *config.Pool, first Wanted) (primaries, replicas int) {
 	case Sole:
 		primaries += topology.MaxSlots + 1 // for the recorded servers, which can all be others
 	}
-	if p.Reads == "primary" {
+	if p.Reads == "primary" || p.MayReplicate() { // a primary itself has the connections to its replicas in sync
 		replicas = 0
 	}
 	return primaries, replicas

@@ -56,7 +56,7 @@ func (p *Pool) Layout() *layout.Layout { return p.layout.Load() }
 func (p *Pool) StepTo(l topology.Layout, now time.Time) (*layout.Step, error) {
 	w := layout.Wanted{Decided: &l}
 	for _, s := range l.Servers {
-		w.Servers = append(w.Servers, layout.Server(s))
+		w.Servers = append(w.Servers, layout.Server{Name: s.Name, Address: s.Address, Weight: s.Weight})
 	}
 	return p.Layout().Next(w, now)
 }

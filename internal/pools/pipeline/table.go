@@ -62,6 +62,9 @@ func (t *Table) Configure(cfg *proxy.Config) {
 	}
 }
 
+// readers has the values of backend.Options.Reads, by the setting `reads`.
+var readers = map[string]backend.Reads{"primary": backend.ReadsPrimary, "replica": backend.ReadsReplica, "any": backend.ReadsAny}
+
 // applySettings sets the options that a reload can change, and reports whether they were different.
 func applySettings(opt *backend.Options, cfg *config.Config) (changed bool) {
 	p, old := cfg.Pools[opt.Pool], *opt
@@ -69,7 +72,14 @@ func applySettings(opt *backend.Options, cfg *config.Config) (changed bool) {
 	opt.Wait = time.Duration(p.MaxWait())
 	opt.Username = p.Auth.Username
 	opt.Queue = int(cfg.Limits.NodeQueue) / cfg.Loops // each event loop gets an equal part
-	return opt.Connect != old.Connect || opt.Request != old.Request || opt.Slow != old.Slow || opt.Wait != old.Wait ||
+	opt.Reads = readers[p.Reads]
+	opt.Zone = cfg.Zone
+	opt.ZoneOf = nil
+	if len(p.Zones) > 0 {
+		opt.ZoneOf = p.ZoneOf
+	}
+	zoned := opt.ZoneOf != nil || old.ZoneOf != nil // functions cannot be compared
+	return zoned || opt.Zone != old.Zone || opt.Connect != old.Connect || opt.Request != old.Request || opt.Slow != old.Slow || opt.Wait != old.Wait ||
 		opt.Username != old.Username || opt.Queue != old.Queue
 }
 

@@ -3,6 +3,9 @@ package rerouting
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"maps"
+	"slices"
 	"time"
 
 	"ringmain/internal/backend"
@@ -18,6 +21,10 @@ type Control struct {
 	World   pace.World
 	Loop    ioloop.Loop
 	servers []*backend.Server // used on the loop only; empty before open and after close
+
+	// For CallAt, and used on the loop only: template has the options for each address.
+	template  *backend.Options
+	addressed map[string]*backend.Server
 }
 
 // Open connects to the servers. It returns false if ctx ends first.
@@ -26,6 +33,8 @@ func (c *Control) Open(ctx context.Context, options []*backend.Options) bool {
 		for _, opt := range options {
 			c.servers = append(c.servers, backend.NewServer(c.Loop, opt))
 		}
+		c.template = options[0]
+		c.addressed = map[string]*backend.Server{}
 	})
 }
 
@@ -36,6 +45,9 @@ func (c *Control) Close() {
 	pace.OnLoop(ctx, c.World, c.Loop, func() {
 		for _, n := range c.servers {
 			n.Close()
+		}
+		for _, address := range slices.Sorted(maps.Keys(c.addressed)) {
+			c.addressed[address].Close()
 		}
 		c.servers = nil
 	})
@@ -94,11 +106,42 @@ func (c *Control) CallAll(ctx context.Context, calls []topology.Call) {
 
 func (c *Control) send(ctx context.Context, server, database int, args []string) *receiver {
 	a := &receiver{done: make(chan struct{})}
-	c.OnServer(ctx, server, func(s *backend.Server) {
-		const protocol, mayWrite, slow = 2, true, false
-		s.Conn(protocol, database).Send(a, 0, resp.AppendCommand(nil, args...), mayWrite, slow)
-	})
+	c.OnServer(ctx, server, func(s *backend.Server) { a.send(s, database, args) })
 	return a
+}
+
+// addressedTimeout limits each call of CallAt, because a server that hangs must not delay the failover of other nodes.
+const addressedTimeout = time.Second
+
+// CallAt sends a command to database 0 of the server at an address, and returns the reply. All calls to an address share one
+// fence, whatever slot its server has.
+func (c *Control) CallAt(ctx context.Context, address string, args ...string) ([]byte, error) {
+	a := &receiver{done: make(chan struct{})}
+	ioloop.PostWithRetry(ctx, c.Loop, func() {
+		if c.servers != nil {
+			a.send(c.serverAt(address), 0, args)
+		}
+	})
+	return c.await(ctx, a)
+}
+
+// serverAt returns the connections for CallAt. It must be called on the loop.
+func (c *Control) serverAt(address string) *backend.Server {
+	s := c.addressed[address]
+	if s == nil {
+		opt := *c.template
+		opt.Name = address
+		opt.Address = address
+		opt.Facts = &backend.Facts{}
+		opt.Fence = &backend.Fence{}
+		opt.Request = min(opt.Request, addressedTimeout)
+		opt.Wait = 0 // a replica that loads its copy must answer INFO
+		opt.Backoff = backend.Backoff{Min: 20 * time.Millisecond, Max: 200 * time.Millisecond}
+		opt.Log = slog.New(slog.DiscardHandler) // the controller says which servers fail
+		s = backend.NewServer(c.Loop, &opt)
+		c.addressed[address] = s
+	}
+	return s
 }
 
 func (c *Control) await(ctx context.Context, a *receiver) ([]byte, error) {
@@ -113,6 +156,12 @@ type receiver struct {
 	reply []byte
 	err   error
 	done  chan struct{}
+}
+
+// send sends the command. It must be called on the loop.
+func (a *receiver) send(to *backend.Server, database int, args []string) {
+	const protocol, mayWrite, slow = 2, true, false
+	to.Conn(protocol, database).Send(a, 0, resp.AppendCommand(nil, args...), mayWrite, slow)
 }
 
 // Reply implements backend.Receiver.

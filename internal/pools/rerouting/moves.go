@@ -21,7 +21,7 @@ func WithLayout(p *config.Pool, l topology.Layout) *config.Pool {
 	with := *p
 	with.Distribution, with.Hash, with.HashTag, with.Nodes = l.Distribution, l.Hash, l.HashTag, nil
 	for _, s := range l.WithKeys() {
-		with.Nodes = append(with.Nodes, config.Node{Name: s.Name, Address: s.Address, Weight: s.Weight})
+		with.Nodes = append(with.Nodes, config.Node{Name: s.Name, Address: s.Address, Weight: s.Weight, Replicas: s.Replicas.List()})
 	}
 	return &with
 }
@@ -60,7 +60,7 @@ func LoopPlan(first int, uses []topology.Use, refuge, ownKeys int) *proxyservers
 		p.Keeping.OwnKeys = ownKeys
 	}
 	for _, u := range uses {
-		p.Uses = append(p.Uses, proxyservers.Use{Down: u.Down, RunID: u.RunID, Address: u.Address, Recorded: u.Recorded})
+		p.Uses = append(p.Uses, loopUse(u))
 		p.Keeping.Strays = p.Keeping.Strays || (u.Leftovers || u.MayHaveStrays()) && u.Down == ""
 	}
 	return p

@@ -109,7 +109,7 @@ type Pool interface {
 // ListOf returns the servers in the configuration of a pool.
 func ListOf(p *config.Pool) (list []topology.Listed) {
 	for _, n := range p.Nodes {
-		list = append(list, topology.Listed{Name: n.Name, Address: n.Address, Weight: n.Weight})
+		list = append(list, topology.Listed{Name: n.Name, Address: n.Address, Weight: n.Weight, Replicas: topology.NewAddresses(n.Replicas...)})
 	}
 	return list
 }

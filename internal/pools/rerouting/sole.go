@@ -24,7 +24,7 @@ import (
 )
 
 // Sole manages a pool that no other proxy uses. It executes the decisions of the pool's topology.Controller, for which it implements
-// topology.World, topology.Lists and topology.Batches.
+// topology.World, topology.Lists, topology.Nodes and topology.Batches.
 type Sole struct {
 	host       Pool
 	log        *slog.Logger
@@ -79,6 +79,7 @@ func NewSole(s Settings, from Handover) *Sole {
 		Refuge: r.refuge, Flush: pool.OnNodeReturn == "flush", MaxOut: pool.MaxDownOf, Interval: time.Duration(pool.Health.Interval),
 		Incarnation: strings.TrimPrefix(s.Options[0].ClientName, topology.NamePrefix), Previous: previous, Forced: from.Forced,
 		Moves: s.Moves(func() context.Context { return r.ctx }, r.board), Await: Await(s.World), Log: s.Log,
+		Copies:        CopiesOf(s.Pool),
 		Seed:          s.Incarnation,
 		Pin:           func(server int, runID string) { r.control.Pin(r.ctx, server, runID) },
 		StatusChanged: s.Pool.SetStatus,
@@ -127,7 +128,13 @@ func (r *Sole) WakeUp() {
 // controller is waiting for a reply from a server that is down, SetDown ends this wait, so that the
 // controller can react.
 func (r *Sole) HealthChanged(ctx context.Context, server int, down string) {
-	r.control.OnServer(ctx, server, func(s *backend.Server) { s.SetDown(down) })
+	checked := r.Layout().Servers
+	r.control.OnServer(ctx, server, func(s *backend.Server) {
+		failedOver := server < len(checked) && checked[server].Replicas != "" && checked[server].Address != s.Address()
+		if !failedOver { // otherwise, the health checks still look at the former primary
+			s.SetDown(down)
+		}
+	})
 	r.controller.HealthChanged(server, down)
 	r.WakeUp()
 }
@@ -159,7 +166,10 @@ func (r *Sole) Steer(_ context.Context, o move.Order) error {
 func (r *Sole) Slot(node string) int { return topology.Find(r.Layout().Servers, node) }
 
 // ChangeList implements Rerouter.
-func (r *Sole) ChangeList(_ context.Context, c topology.ListChange) error {
+func (r *Sole) ChangeList(ctx context.Context, c topology.ListChange) error {
+	if c.Action == topology.FailOver {
+		return r.namePool(r.controller.ChangeList(ctx, c, r.WakeUp))
+	}
 	return api.ServerChange{Action: c.Action, Name: c.Name, Address: c.Address, Weight: c.Weight}.EditInstead(r.pool)
 }
 
@@ -186,7 +196,11 @@ func (r *Sole) Undrain(ctx context.Context, server int) error {
 
 // Adopt implements Rerouter.
 func (r *Sole) Adopt(ctx context.Context, empty bool) error {
-	err := r.controller.Adopt(ctx, empty, r.WakeUp)
+	return r.namePool(r.controller.Adopt(ctx, empty, r.WakeUp))
+}
+
+// namePool adds the name of the pool to a Refusal of the controller.
+func (r *Sole) namePool(err error) error {
 	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
 		return api.Refused("pool %q: %s", r.pool, refusal.Reason)
 	}
@@ -299,12 +313,32 @@ func (r *Sole) Serve(next router.View, uses []topology.Use) {
 	}); err != nil {
 		panic("the controller has not checked a layout: " + err.Error())
 	}
-	r.used.Store(&l)
+	r.forgetHealth(r.used.Swap(&l).Servers, l.Servers)
 	r.awaitsOperator.Store(slices.ContainsFunc(uses, func(u topology.Use) bool { return u.AwaitsOperator }))
 	if !r.IsServed() {
 		close(r.served)
 	}
 }
+
+// forgetHealth withdraws the reports about former primaries. The health checks have begun anew for their slots.
+func (r *Sole) forgetHealth(before, now []topology.Listed) {
+	for slot := range min(len(before), len(now)) {
+		if before[slot].Address != now[slot].Address && now[slot].Has(before[slot].Address) {
+			r.controller.HealthChanged(slot, "")
+		}
+	}
+}
+
+// CallAt implements topology.Nodes.
+func (r *Sole) CallAt(address string, args ...string) ([]byte, error) {
+	return r.control.CallAt(r.ctx, address, args...)
+}
+
+// Spread implements topology.Nodes. The event loops have confirmed the plan already.
+func (r *Sole) Spread(int, string) (time.Time, error) { return r.Now(), r.ctx.Err() }
+
+// Guard implements topology.Nodes. The event loops apply a plan to pending commands, too.
+func (r *Sole) Guard(int) error { return r.ctx.Err() }
 
 // Connect implements topology.Lists.
 func (r *Sole) Connect(server int, to topology.Listed) { r.control.Connect(r.ctx, server, to) }

@@ -53,6 +53,10 @@ type succession interface {
 type changes interface {
 	// findsBusy reports whether planned changes must wait, because a server executes a slow command.
 	findsBusy() bool
+	// findsSilent reports whether the proxies agree that a replica does not answer, which the Controller has found.
+	findsSilent(address string) bool
+	// finishCommands is called when all proxies hold the commands for a server. It returns when those that are pending have ended.
+	finishCommands(slot int)
 	// mayDrainDurable returns a Refusal if a durable pool needs all servers that it has in use.
 	mayDrainDurable() error
 	// abandonCommand returns the command with which an operator gives up the keys of a node that is not in use.

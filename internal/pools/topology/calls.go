@@ -119,6 +119,9 @@ func runIDIn(info string, err error) (string, error) {
 	return "", fmt.Errorf("INFO: %w", replyError("the server has no run_id, so its restarts would go unnoticed: use it in a pool that is not managed"))
 }
 
+// isReplyError reports whether err is an error that a server has returned.
+func isReplyError(err error) bool { return errors.As(err, new(replyError)) }
+
 // isRefusal reports whether err says that the server does not know a command, or does not permit it.
 func isRefusal(err error) bool {
 	var reply replyError

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"log/slog"
+	"slices"
 	"time"
 
 	"ringmain/internal/pools/move"
@@ -17,6 +18,7 @@ type Controller struct {
 	caller
 	roster
 	lists     Lists // the World, or nil if it cannot change the list
+	nodes     Nodes // the World, or nil if nodes never have replicas
 	agreement agreement
 	recorder  recorder
 	owners    owners
@@ -54,6 +56,9 @@ type Controller struct {
 func New(set Settings, world World) *Controller {
 	c := &Controller{set: set, caller: caller{world}, known: map[string]bool{}, limits: noLimits}
 	c.lists, _ = world.(Lists)
+	if set.Copies != nil {
+		c.nodes = world.(Nodes)
+	}
 	c.reports = make([]report, len(set.Servers))
 	c.latest = make([]report, len(set.Servers))
 	c.owners.find = set.Owner
@@ -114,6 +119,9 @@ func (c *Controller) stop() {
 	if c.sweeper.swept != nil {
 		c.sweeper.swept.finish(nil)
 	}
+	for i := range c.servers {
+		c.servers[i].node.answer(ErrStopping)
+	}
 	for r := c.nextRequest(false); r != nil; r = c.nextRequest(false) {
 		r.finish(ErrStopping)
 	}
@@ -126,8 +134,12 @@ func (c *Controller) next() time.Time {
 	}
 	at := c.tick
 	for i := range c.servers {
-		if s := &c.servers[i]; c.pending(i) && s.retry.Before(at) {
+		s := &c.servers[i]
+		if c.pending(i) && s.retry.Before(at) {
 			at = s.retry
+		}
+		if s.node != nil && s.node.due.Before(at) {
+			at = s.node.due
 		}
 	}
 	return at
@@ -140,6 +152,7 @@ func (c *Controller) step() {
 		return
 	}
 	c.takeOutFailed()
+	c.tendNodes()
 	if now := c.world.Now(); !now.Before(c.tick) {
 		c.watch()
 		c.tick = c.world.Now().Add(c.set.Interval)
@@ -173,7 +186,8 @@ func (c *Controller) step() {
 // mustWait reports whether requests must stay in the queue because a change is in progress, or a server is busy. This includes
 // requests that arrive right after the call.
 func (c *Controller) mustWait() bool {
-	return c.move != nil || !c.hasRequests() || c.agreement.findsBusy()
+	failsOver := slices.ContainsFunc(c.servers, func(s server) bool { return s.isFailingOver() })
+	return c.move != nil || failsOver || !c.hasRequests() || c.agreement.findsBusy()
 }
 
 // takeOutFailed takes out the servers that are down or were restarted.
@@ -183,6 +197,9 @@ func (c *Controller) takeOutFailed() {
 		s, found := &c.servers[i], &c.latest[i]
 		if c.agreement.terms().slowSteps { // taking out the previous server may have taken seconds, so read the report again
 			found.down = c.down(i)
+		}
+		if s.node.hasNewPrimary() { // the node looks at its primary itself
+			*found = report{}
 		}
 		switch {
 		case s.state != up:
@@ -237,6 +254,9 @@ func (c *Controller) pending(i int) bool {
 // mayReturn reports whether a server that is out can be put back into use now.
 func (c *Controller) mayReturn(i int) bool {
 	s := &c.servers[i]
+	if s.isFailingOver() || s.node != nil && s.node.record == nil {
+		return false
+	}
 	return s.Weight > 0 && s.state != up && c.latest[i].down == "" && (!s.drained || s.vacated) && (!s.unknownData || s.adopted != notAdopted)
 }
 
@@ -258,6 +278,7 @@ func (c *Controller) publishStatus(i int) {
 		return
 	}
 	status := Status{InUse: s.state == up, Rerouted: s.state == rerouted, Since: s.since, Reason: s.reason, Holdings: s.holdings()}
+	status.Replication = s.replication()
 	if s.vacated {
 		status = status.Vacated(s.drained)
 	}

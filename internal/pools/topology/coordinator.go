@@ -35,6 +35,10 @@ type Coordinator struct {
 	written [MaxSlots]bool
 	// fenced says on which servers the connections of earlier coordinators were closed.
 	fenced [MaxSlots]bool
+	// fencedAt is the same for CallAt, by address.
+	fencedAt map[string]bool
+	// renamed says for which nodes with replicas Guard has only connections left to close.
+	renamed [MaxSlots]bool
 	// confirmed is the time at which the Coordinator sent its latest successful request to the store. With the reply, the
 	// store has confirmed that this proxy is still the coordinator.
 	confirmed time.Time
@@ -75,6 +79,8 @@ type FleetWorld interface {
 	Now() time.Time
 	Wait(until time.Time) bool
 	Call(server, database int, args ...string) (reply []byte, err error)
+	// CallAt is Call for database 0 of the server at an address.
+	CallAt(address string, args ...string) (reply []byte, err error)
 	// Connect puts a new server into a server slot, so that later calls for this slot go to the new server. If to.Name is
 	// "", the slot is empty from now on. At first, the slots have the servers of Coordinator.List.
 	Connect(server int, to Listed)
@@ -207,7 +213,7 @@ func (c *Coordinator) Call(server, database int, args ...string) ([]byte, error)
 		// The command deletes the notice. Proxies need a majority of the notices, so they cannot wait for the next plan.
 		c.noticed[server] = 0
 		if err == nil && server < len(c.plan.Servers) && c.plan.Servers[server].Name != "" {
-			c.writeNotice(server, c.plan.Servers[server].Name)
+			c.writeNotice(server)
 		}
 	}
 	return reply, err
@@ -219,18 +225,26 @@ func (c *Coordinator) fence(server int) error {
 	if c.fenced[server] {
 		return nil
 	}
-	err := c.kill(server, func(conn listedConn) bool {
-		term, isControl := strings.CutPrefix(strings.TrimSuffix(conn.name, CopierSuffix), NamePrefix+controlPrefix)
-		n, err := strconv.ParseUint(term, 10, 64)
-		return isControl && err == nil && n < c.plan.Term
-	})
+	err := c.kill(server, c.isEarlierControl)
 	c.fenced[server] = err == nil
 	return err
 }
 
+// isEarlierControl reports whether a connection is from an earlier coordinator.
+func (c *Coordinator) isEarlierControl(conn listedConn) bool {
+	term, isControl := strings.CutPrefix(strings.TrimSuffix(conn.name, CopierSuffix), NamePrefix+controlPrefix)
+	n, err := strconv.ParseUint(term, 10, 64)
+	return isControl && err == nil && n < c.plan.Term
+}
+
 // kill closes those connections to a server for which mustClose returns true.
 func (c *Coordinator) kill(server int, mustClose func(listedConn) bool) error {
-	reply, err := c.world.Call(server, homeDatabase, "CLIENT", "LIST")
+	return kill(func(args ...string) ([]byte, error) { return c.world.Call(server, homeDatabase, args...) }, mustClose)
+}
+
+// kill is Coordinator.kill for the server that call sends commands to.
+func kill(call func(args ...string) ([]byte, error), mustClose func(listedConn) bool) error {
+	reply, err := call("CLIENT", "LIST")
 	if err != nil {
 		return err
 	}
@@ -242,7 +256,7 @@ func (c *Coordinator) kill(server int, mustClose func(listedConn) bool) error {
 		if !mustClose(conn) {
 			continue
 		}
-		if _, err := c.world.Call(server, homeDatabase, "CLIENT", "KILL", "ID", conn.id); err != nil {
+		if _, err := call("CLIENT", "KILL", "ID", conn.id); err != nil {
 			return err
 		}
 	}
@@ -289,29 +303,52 @@ func (c *Coordinator) swap(text string) (revision uint64, swapped bool, err erro
 	return 0, false, err
 }
 
-// writeNotices writes the notice to all servers that have not confirmed it yet. It returns how many servers have now
-// confirmed it.
-func (c *Coordinator) writeNotices() (confirmed int) {
+// writeNotices writes the notice to all servers that have not confirmed it yet.
+func (c *Coordinator) writeNotices() {
 	for server, s := range c.plan.Servers {
-		if s.Name == "" || s.Foreign {
-			continue
+		if s.Name != "" && !s.Foreign && !c.hasNotice(server) && !c.stopped {
+			c.writeNotice(server)
 		}
-		if c.noticed[server] != c.plan.Epoch && !c.stopped {
-			c.writeNotice(server, s.Name)
-		}
-		if c.noticed[server] == c.plan.Epoch {
+	}
+}
+
+// hasNotice reports whether a server has confirmed the notice with the present plan.
+func (c *Coordinator) hasNotice(server int) bool { return c.noticed[server] == c.plan.Epoch }
+
+// isAnnounced reports whether enough servers have the present plan so that no proxy gets a permit for an earlier one.
+func (c *Coordinator) isAnnounced() bool {
+	confirmed := 0
+	for server, s := range c.plan.Servers {
+		if s.Name != "" && c.hasNotice(server) {
 			confirmed++
 		}
 	}
-	return confirmed
+	return confirmed >= majority(voters(c.plan.Servers))
+}
+
+// permitsExpired returns the time from which no permit is valid that a proxy has now.
+func (c *Coordinator) permitsExpired() time.Time {
+	return c.world.Now().Add(c.set.Permit + c.set.Margin)
 }
 
 // writeNotice writes the notice to a server. If that fails, writeNotices tries again.
-func (c *Coordinator) writeNotice(server int, name string) {
-	reply, err := c.Call(server, c.set.Refuge, "EVAL", PutNotice, "1", NoticeKey, c.plan.Fleet, strconv.FormatUint(c.plan.Epoch, 10), c.value)
+func (c *Coordinator) writeNotice(server int) {
+	reply, err := c.Call(server, c.set.Refuge, c.noticeCommand()...)
+	if err == nil && c.tookNotice(server, reply) {
+		c.noticed[server] = c.plan.Epoch
+	}
+}
+
+// noticeCommand returns the command that writes the present plan to a server.
+func (c *Coordinator) noticeCommand() []string {
+	return []string{"EVAL", PutNotice, "1", NoticeKey, c.plan.Fleet, strconv.FormatUint(c.plan.Epoch, 10), c.value}
+}
+
+// tookNotice evaluates the reply to noticeCommand from a server of the node in a slot. It reports whether the server has the plan now.
+func (c *Coordinator) tookNotice(server int, reply []byte) bool {
 	result, ok := resp.Integer(reply)
-	if err != nil || !ok || result == 0 {
-		return
+	if !ok || result == 0 {
+		return false
 	}
 	switch replacedRival := result == 2; {
 	case !replacedRival:
@@ -320,10 +357,11 @@ func (c *Coordinator) writeNotice(server int, name string) {
 	default:
 		c.rivalUntil = c.world.Now().Add(5 * c.set.Permit) // enough for that fleet to find a new coordinator
 		if c.set.Rival != nil {
-			c.set.Rival(name)
+			c.set.Rival(c.plan.Servers[server].Name)
 		}
 	}
-	c.noticed[server], c.written[server] = c.plan.Epoch, true
+	c.written[server] = true
+	return true
 }
 
 // prepare announces a change in the plan, so that all proxies stop using the places that keys will leave. It returns when no
@@ -338,13 +376,13 @@ func (c *Coordinator) prepare(change Change) {
 	if !c.storePlan(p) {
 		return
 	}
-	for c.writeNotices() < majority(voters(c.plan.Servers)) {
+	for c.writeNotices(); !c.isAnnounced(); c.writeNotices() {
 		if !c.Wait(c.world.Now().Add(c.set.Retry)) {
 			return
 		}
 	}
 	// After this wait, no proxy uses the old plan: each has either read the new plan or lost its permit for the old one.
-	c.waitUntil(c.world.Now().Add(c.set.Permit + c.set.Margin))
+	c.waitUntil(c.permitsExpired())
 }
 
 // TakeOut implements World.
@@ -383,6 +421,7 @@ func (c *Coordinator) TakeMissed(server int) Missed {
 // Connect implements Lists.
 func (c *Coordinator) Connect(server int, to Listed) {
 	c.noticed[server], c.fenced[server], c.written[server] = 0, false, false
+	c.renamed[server] = false
 	c.world.Connect(server, to)
 }
 

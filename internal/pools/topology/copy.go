@@ -14,6 +14,9 @@ import (
 func (a *attempt) keepKeys() error {
 	c := a.c
 	c.lastMove.forgot = false
+	if err := a.awaitCopies(); err != nil {
+		return err
+	}
 	a.states = c.states()
 	job, err := a.job()
 	if err == nil {
@@ -64,6 +67,9 @@ func (a *attempt) job() (move.Job, error) {
 	for i := range job.Servers {
 		j := &job.Servers[i]
 		j.RunID = c.servers[i].runID
+		if c.servers[i].node != nil { // it may have another primary than when the change was planned
+			j.Way.Address = c.servers[i].Address
+		}
 		j.Way.Name = NamePrefix + c.set.Incarnation + CopierSuffix
 		if c.servers[i].state != up {
 			j.Gives = false

@@ -64,6 +64,7 @@ func (u *startup) peek() []*findings {
 	for i := range c.servers {
 		switch {
 		case c.servers[i].Name == "":
+		case c.servers[i].node != nil && c.servers[i].node.record == nil: // its primary is not known
 		case c.set.Seed == "":
 			seen[i] = &findings{}
 		default:

@@ -48,6 +48,7 @@ func (c *Controller) serverUses() []Use {
 		uses[i] = Use{Listed: s.Listed, RunID: s.runID, Leftovers: s.leftovers, Recorded: s.state == rerouted && s.isRecorded()}
 		uses[i].Drained = s.drained
 		uses[i].Holdings = s.holdings()
+		uses[i].Replication = s.replication()
 		uses[i].AwaitsOperator = s.unknownData
 		if s.state != up && s.Name != "" {
 			uses[i].Down = s.reason
@@ -74,11 +75,17 @@ func (c *Controller) takeOut(i int, reason string) {
 	c.world.TakeOut(i, reason)
 	s.state, s.reason, s.since = next, reason, c.world.Now()
 	s.retry = s.since
+	if s.node != nil {
+		s.node.due = s.since
+	}
 	c.beginRecord(s)
 	c.serve()
-	if next == rerouted {
+	switch {
+	case next == rerouted:
 		c.log(i).Warn("server is out, its keys are rerouted", "reason", "it "+reason, "epoch", c.epoch)
-	} else {
+	case s.node != nil:
+		c.log(i).Warn("primary is out", "reason", "it "+reason, "replicas_in_sync", len(s.replication().InSync()))
+	default:
 		c.log(i).Warn("server is out, its keys are not rerouted", "reason", "it "+reason, "because", v.why)
 	}
 	c.publishStatus(i)

@@ -55,14 +55,14 @@ const (
 	maxMembers, maxGone, maxLists = 2000, 64, 64
 )
 
-// Fingerprint returns a short name for the hash settings and the servers of a layout, whatever their order.
+// Fingerprint returns a short name for the hash settings and the servers of a layout, whatever their order and roles.
 func Fingerprint(l Layout) string {
 	list := withKeys(l.Servers)
 	slices.SortFunc(list, func(a, b Listed) int { return strings.Compare(a.Name, b.Name) })
 	h := fnv.New64a()
 	_, _ = fmt.Fprint(h, l.Hashing)
 	for _, s := range list {
-		_, _ = fmt.Fprintf(h, "%q %q %d ", s.Name, s.Address, s.Weight)
+		_, _ = fmt.Fprintf(h, "%q %q %d ", s.Name, NewAddresses(s.Servers()...), s.Weight)
 	}
 	return strconv.FormatUint(h.Sum64(), 16)
 }

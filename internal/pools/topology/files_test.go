@@ -17,7 +17,7 @@ import (
 // listNamed returns a list with a server for each letter.
 func listNamed(letters string) (list []Listed) {
 	for _, letter := range letters {
-		list = append(list, Listed{string(letter), "at-" + string(letter), 1})
+		list = append(list, Listed{Name: string(letter), Address: "at-" + string(letter), Weight: 1})
 	}
 	return list
 }

@@ -20,6 +20,8 @@ type FleetSettings struct {
 	// Busy reports whether a server may be executing a slow command. Returns and the requests of operators then wait, because
 	// they would fail, and could cost the command its reply. Busy may be nil.
 	Busy func() bool
+	// Silent reports whether most members do not reach the replica at an address. It may be nil.
+	Silent func(address string) bool
 	// File has the servers in the coordinator's configuration.
 	File []Listed
 	// These are the methods of the Coordinator. They may be nil if Settings.Moves is.
@@ -52,6 +54,11 @@ func (a *fleet) resume() bool {
 	c := a.c
 	c.id = a.set.Resumed.ID
 	c.epoch = max(a.set.FirstEpoch, a.set.Resumed.Epoch+1)
+	for i, p := range a.set.Resume {
+		if n := c.nodeIn(i); n != nil {
+			n.use(p.Replication)
+		}
+	}
 	var seen []*findings
 	if c.records() {
 		current := false
@@ -148,6 +155,11 @@ func (a *fleet) findsBusy() bool {
 	}
 	return false
 }
+
+func (a *fleet) findsSilent(address string) bool { return a.set.Silent == nil || a.set.Silent(address) }
+
+// finishCommands has nothing to do, because the commands have had the time of a permit.
+func (*fleet) finishCommands(int) {}
 
 func (a *fleet) mayDrainDurable() error {
 	if n := a.c.count(); a.c.countInUse() <= majority(n) {

@@ -27,7 +27,7 @@ func newFleetScene(t *testing.T, servers int) *fleetScene {
 	for i := range servers {
 		name := "n" + strconv.Itoa(i)
 		s.model.servers = append(s.model.servers, &walkServer{name: name, alive: true, runID: "r" + name, data: noData(), dump: noData()})
-		list = append(list, Listed{name, name, 1})
+		list = append(list, Listed{Name: name, Address: name, Weight: 1})
 	}
 	s.coordinator = TakeRole(CoordinatorSettings{Last: FirstPlan(list), Refuge: walkRefuge, Permit: time.Second, Retry: time.Millisecond}, s, "f")
 	s.Controller = New(Settings{

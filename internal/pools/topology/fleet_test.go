@@ -167,6 +167,7 @@ func (w *fakeWorld) Call(int, int, ...string) ([]byte, error) {
 	w.calls++
 	return []byte(":1\r\n"), nil
 }
+func (w *fakeWorld) CallAt(string, ...string) ([]byte, error) { return w.Call(0, 0) }
 func (w *fakeWorld) Load() (string, uint64, error) {
 	if w.fails {
 		return "", 0, errors.New("unreachable")
@@ -231,7 +232,7 @@ func TestServerIsRemovedOnlyIfEnoughOthersAreInUse(t *testing.T) {
 	} {
 		set := Settings{MaxOut: func(n int) int { return (n - 1) / 2 }}
 		for range test.states {
-			set.Servers = append(set.Servers, Listed{"x", "x", 1})
+			set.Servers = append(set.Servers, Listed{Name: "x", Address: "x", Weight: 1})
 		}
 		c := New(set, nil)
 		for i, s := range test.states {

@@ -123,7 +123,7 @@ func fleetName(server int) string { return string(rune('a' + (server+23)%26)) }
 // firstList is the list of servers that every proxy has in its configuration.
 func firstList() (list []Listed) {
 	for i := range walkServers {
-		list = append(list, Listed{fleetName(i), fleetName(i), 1})
+		list = append(list, Listed{Name: fleetName(i), Address: fleetName(i), Weight: 1})
 	}
 	return list
 }
@@ -909,6 +909,11 @@ func (p *fleetProxy) connTo(slot walkSlot) (c *walkConn, ready bool) {
 		p.data[slot] = c
 	}
 	return c, ready
+}
+
+// CallAt implements FleetWorld. A cache has no replicas.
+func (p *fleetProxy) CallAt(address string, _ ...string) ([]byte, error) {
+	panic("the coordinator of a cache calls " + address)
 }
 
 // Call implements FleetWorld.

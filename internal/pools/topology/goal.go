@@ -55,7 +55,7 @@ func (c *Controller) approach(g Goal) (rest *Goal, err error) {
 	if next := (Layout{Hashing: g.Hashing, Servers: c.list()}); g.Hashing != c.hashing && (!more || c.checkValid(next) == nil) {
 		step, more = ListChange{Action: rehash, Name: g.Hashing.String(), hashing: g.Hashing}, true // first, if the weights allow it
 	}
-	switch undecided := slices.IndexFunc(c.servers, func(s server) bool { return s.unknownData && entry(g.To, s.Name).Address == s.Address }); {
+	switch undecided := slices.IndexFunc(c.servers, func(s server) bool { return s.unknownData && entry(g.To, s.Name).Has(s.Address) }); {
 	case undecided >= 0: // each further step could leave more keys without a server
 		err = refusal(fmt.Sprintf("node %q is not in use: it %s", c.servers[undecided].Name, c.servers[undecided].reason))
 	case c.hasLeftovers() && more, !more && c.sweeper.swept != nil && c.keptKeys():
@@ -87,7 +87,12 @@ func (g *Goal) Layout() Layout { return Layout{Hashing: g.Hashing, Servers: g.To
 func (g *Goal) leadsThrough(list []Listed) bool {
 	for _, s := range slices.Concat(list, g.From) {
 		is, from, to := entry(list, s.Name), entry(g.From, s.Name), entry(g.To, s.Name)
-		moved := Listed{s.Name, to.Address, from.Weight}
+		if is.Name != "" && (is.Replicas != "" || from.Replicas != "" || to.Replicas != "") { // its servers change in place
+			if (is.overlaps(from) || is.overlaps(to)) && (is.Weight == from.Weight || is.Weight == to.Weight) {
+				continue
+			}
+		}
+		moved := Listed{Name: s.Name, Address: to.Address, Weight: from.Weight, Replicas: to.Replicas}
 		makesRoom := is == Listed{} && from.Address != to.Address
 		if is != from && is != to && is != moved && !makesRoom {
 			return false
@@ -114,14 +119,18 @@ func withKeys(list []Listed) []Listed {
 // because they can prevent the removal of others.
 func nextStep(list, to []Listed, isOut func(slot int) bool) (ListChange, bool) {
 	used := withKeys(list)
+	to = WithPrimariesOf(to, used)
+	if step, found := nextReplicas(used, to); found {
+		return step, true
+	}
 	var candidates []ListChange
 	for _, s := range to {
-		free := len(used) < MaxSlots && !slices.ContainsFunc(used, func(u Listed) bool { return u.Address == s.Address })
+		free := len(used) < MaxSlots && !slices.ContainsFunc(used, s.overlaps)
 		switch is := entry(list, s.Name); {
 		case free && is.Name != "":
-			return ListChange{Action: MoveServer, Name: s.Name, Address: s.Address}, true // first, because its old server may be gone
+			return ListChange{Action: MoveServer, Name: s.Name, Address: s.Address, Replicas: s.Replicas}, true // first, because its old server may be gone
 		case free:
-			candidates = append(candidates, ListChange{Action: AddServer, Name: s.Name, Address: s.Address, Weight: s.Weight})
+			candidates = append(candidates, ListChange{Action: AddServer, Name: s.Name, Address: s.Address, Weight: s.Weight, Replicas: s.Replicas})
 		case is.Address == s.Address && is.Weight != s.Weight:
 			candidates = append(candidates, ListChange{Action: WeighServer, Name: s.Name, Weight: s.Weight})
 		}
@@ -142,6 +151,23 @@ func nextStep(list, to []Listed, isOut func(slot int) bool) (ListChange, bool) {
 		return ListChange{}, false
 	}
 	return candidates[0], true
+}
+
+// nextReplicas returns a change that gives a node which stays the servers that it has in the list to. If a server goes from one node
+// to another, the first node comes first.
+func nextReplicas(used, to []Listed) (step ListChange, found bool) {
+	for _, s := range to {
+		is := entry(used, s.Name)
+		if is.Name == "" || !is.overlaps(s) || is.sameServers(s) {
+			continue
+		}
+		step = ListChange{Action: SetReplicas, Name: s.Name, Address: s.Address, Replicas: s.Replicas}
+		found = true
+		if !slices.ContainsFunc(used, func(other Listed) bool { return other.Name != s.Name && other.overlaps(s) }) {
+			break
+		}
+	}
+	return step, found
 }
 
 // Steps returns the changes that lead from one list to another. It is empty if both have the same servers, in any order.
@@ -166,6 +192,9 @@ func (c ListChange) String() string {
 	words := []string{c.Action, c.Name}
 	if c.Address != "" {
 		words = append(words, c.Address)
+	}
+	for _, address := range c.Replicas.List() {
+		words = append(words, "--replica", address)
 	}
 	switch {
 	case c.Action == WeighServer:

@@ -14,7 +14,7 @@ import (
 // parseList parses servers such as "a@1 b@2*3": a name, an address, and optionally a weight.
 func parseList(text string) (list []Listed) {
 	for _, word := range strings.Fields(text) {
-		s := Listed{word[:1], word[2:3], 1}
+		s := Listed{Name: word[:1], Address: word[2:3], Weight: 1}
 		if len(word) > 3 {
 			s.Weight = int(word[4] - '0')
 		}
@@ -49,7 +49,7 @@ func randomList(r *rand.Rand) (list []Listed) {
 			k := slices.Index(names, server)
 			names[i], names[k] = names[k], names[i]
 		}
-		list = append(list, Listed{fleetName(names[i]), fleetName(server), 1 + r.IntN(4)/3})
+		list = append(list, Listed{Name: fleetName(names[i]), Address: fleetName(server), Weight: 1 + r.IntN(4)/3})
 	}
 	return list
 }

@@ -13,13 +13,13 @@ import (
 // identity is what a marker, a plan or a Controller says about its pool.
 type identity struct {
 	id        string   // "" if it is not known
-	addresses []string // of the servers with a weight, sorted
+	addresses []string // of the servers of the nodes with a weight, sorted
 }
 
 func identityOf(id string, list []Listed) identity {
 	found := identity{id: id}
 	for _, s := range withKeys(list) {
-		found.addresses = append(found.addresses, s.Address)
+		found.addresses = append(found.addresses, s.Servers()...)
 	}
 	slices.Sort(found.addresses)
 	return found
@@ -93,7 +93,7 @@ func (g *findings) isOriginal(address string) bool {
 	case g.record == nil:
 		return false
 	case g.record.Layout != nil:
-		return g.isLive() || g.record.self().Address == address
+		return g.isLive() || g.record.self().Has(address)
 	}
 	return g.isLive() || g.record.identity().has(address)
 }
@@ -207,7 +207,7 @@ func (u *startup) identify(peeked []*findings) *obstacle {
 // leadsAway reports whether a record has servers that a file does not list, although the two have no node in common.
 func leadsAway(record, file []Listed) bool {
 	shared := slices.ContainsFunc(record, func(s Listed) bool {
-		return s.Name != "" && slices.ContainsFunc(file, func(own Listed) bool { return memberOf(own) == memberOf(s) })
+		return s.Name != "" && slices.ContainsFunc(file, func(own Listed) bool { return own.Name == s.Name && own.overlaps(s) })
 	})
 	return !shared && slices.ContainsFunc(withKeys(record), func(s Listed) bool { return !hasAddress(file, s.Address) })
 }
@@ -219,7 +219,7 @@ func mixedPools(a Listed, aHas identity, b Listed, bHas identity) *obstacle {
 
 func strangeRecord(s Listed, record []Listed) *obstacle {
 	name := ""
-	if k := slices.IndexFunc(record, func(other Listed) bool { return other.Address == s.Address }); k >= 0 {
+	if k := slices.IndexFunc(record, func(other Listed) bool { return other.Has(s.Address) }); k >= 0 {
 		name = record[k].Name
 	}
 	return &obstacle{text: fmt.Sprintf("node %q at %s is called %q in a pool with the servers %v, which may be somebody else's. Correct the "+

@@ -139,7 +139,10 @@ func (a *attempt) join(i int) error {
 	c.makeSlot(i)
 	new.Weight = 0
 	c.latest[i] = report{}
-	c.servers[i] = server{state: unserved}
+	new, located, err := c.locateNew(i, new)
+	if err != nil {
+		return err
+	}
 	c.lists.Connect(i, new)
 	mayBeOut := a.move.insists && !a.move.keeps
 	g, err := c.examine(i)
@@ -155,7 +158,7 @@ func (a *attempt) join(i int) error {
 		c.lists.Connect(i, Listed{})
 		return err
 	}
-	c.servers[i] = server{Listed: new, state: unserved, reason: unused, since: c.world.Now()}
+	c.servers[i] = server{Listed: new, state: unserved, reason: unused, since: c.world.Now(), node: located}
 	c.announce()
 	if g != nil && a.replaced >= 0 && a.joinWithData(i, g) {
 		c.serve()

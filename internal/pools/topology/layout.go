@@ -103,14 +103,17 @@ func (l Layout) WithKeys() []Listed {
 }
 
 // InSlotsOf returns the layout with other slots. A server whose address is in the list gets its slot there, and all others get free ones.
+// A node keeps the primary that it has in the list.
 // slots is as in Settings.
 func (l Layout) InSlotsOf(list []Listed, slots int) (Layout, error) {
 	taken := slices.Clone(list)
 	next := Layout{Hashing: l.Hashing, Servers: make([]Listed, len(taken))}
 	for _, k := range l.InOrder() {
 		s := l.Servers[k]
-		i := slices.IndexFunc(taken, func(t Listed) bool { return t.Name != "" && t.Address == s.Address })
-		if i < 0 {
+		i := slices.IndexFunc(taken, func(t Listed) bool { return t.Name != "" && s.Has(t.Address) })
+		if i >= 0 {
+			s = s.WithPrimary(taken[i].Address)
+		} else {
 			if i = freeSlot(taken, slots); i < 0 {
 				return next, refusal("too many servers would be in the list during the move: replace them in several steps")
 			}
@@ -132,9 +135,9 @@ func (l Layout) Equal(other Layout) bool {
 	return l.Hashing == other.Hashing && slices.Equal(l.Servers, other.Servers) && slices.Equal(l.InOrder(), other.InOrder()) && slices.Equal(l.Vacated, other.Vacated)
 }
 
-// Reaches reports whether the layout has the servers and the hash settings of a configuration. Drains do not count.
+// Reaches reports whether the layout has the servers and the hash settings of a configuration. Drains and failovers do not count.
 func (l Layout) Reaches(file Layout) bool {
-	return l.Hashing == file.Hashing && slices.Equal(l.WithKeys(), file.WithKeys())
+	return l.Hashing == file.Hashing && slices.Equal(l.WithKeys(), file.WithPrimariesOf(l).WithKeys())
 }
 
 // IsValid checks the indexes in a layout from outside.

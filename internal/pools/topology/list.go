@@ -17,6 +17,8 @@ type Listed struct {
 	// moves to another address, the list has two entries with its name, and only the entry for the server with the keys
 	// has a weight above 0.
 	Weight int `json:"weight,omitempty"`
+	// Replicas has the other servers of the node, see node.go.
+	Replicas Addresses `json:"replicas,omitempty"`
 }
 
 // MaxSlots is the maximum number of servers in a list.
@@ -28,6 +30,10 @@ const (
 	RemoveServer = "remove"
 	WeighServer  = "weight"
 	MoveServer   = "move"
+	// SetReplicas gives a node other replicas. Its servers are Replicas and Address, or its present primary if that is "".
+	SetReplicas = "replicas"
+	// FailOver makes another server the primary of a node, see Failover.
+	FailOver = "failover"
 	// rehash only changes the hash settings. It is a step towards a Goal.
 	rehash = "hash"
 )
@@ -36,10 +42,14 @@ const (
 type ListChange struct {
 	Action string `json:"action"`
 	Name   string `json:"name"`
-	// Address is only used with AddServer and MoveServer, and Weight only with AddServer and WeighServer.
-	Address string  `json:"address,omitempty"`
-	Weight  int     `json:"weight,omitempty"`
-	hashing Hashing // for rehash
+	// Address is only used with AddServer, MoveServer and SetReplicas, and Weight only with AddServer and WeighServer.
+	Address string `json:"address,omitempty"`
+	Weight  int    `json:"weight,omitempty"`
+	// Replicas is used with AddServer, MoveServer and SetReplicas.
+	Replicas Addresses `json:"replicas,omitempty"`
+	// Failover is only used with FailOver.
+	Failover Failover `json:"failover,omitzero"`
+	hashing  Hashing  // for rehash
 }
 
 // Slots returns the list in the form that package router needs.
@@ -86,12 +96,16 @@ func (c *ListChange) Apply(list []Listed) (next []Listed, joining, leaving int, 
 	}
 	switch c.Action {
 	case AddServer:
-		next[joining] = Listed{c.Name, c.Address, max(c.Weight, 1)}
+		next[joining] = Listed{Name: c.Name, Address: c.Address, Weight: max(c.Weight, 1), Replicas: c.Replicas}
 	case WeighServer:
 		next[slot].Weight = c.Weight
 	case MoveServer:
-		next[joining] = Listed{c.Name, c.Address, list[slot].Weight}
+		next[joining] = Listed{Name: c.Name, Address: c.Address, Weight: list[slot].Weight, Replicas: c.Replicas}
 		next[slot], leaving = Listed{}, slot
+	case SetReplicas:
+		next[slot].Address = cmp.Or(c.Address, list[slot].Address)
+		next[slot].Replicas = c.Replicas
+		next[slot] = next[slot].WithPrimary(list[slot].Address)
 	case RemoveServer:
 		next[slot], leaving = Listed{}, slot
 	default:
@@ -111,7 +125,9 @@ func (c *ListChange) conflict(list []Listed, slot int) error {
 	case c.Action != AddServer && c.Action != MoveServer:
 		return nil
 	}
-	if i := slices.IndexFunc(list, func(s Listed) bool { return s.Address == c.Address && s.Name != "" }); i >= 0 {
+	if i := slices.IndexFunc(list, func(s Listed) bool {
+		return s.Name != "" && s.overlaps(Listed{Address: c.Address, Replicas: c.Replicas})
+	}); i >= 0 {
 		return Refusal{fmt.Sprintf("%s is the address of server %q already: choose another address", c.Address, list[i].Name), i == slot}
 	}
 	return nil
@@ -144,5 +160,5 @@ func sameOwners(a, b []Listed) bool {
 }
 
 func hasAddress(list []Listed, address string) bool {
-	return slices.ContainsFunc(list, func(s Listed) bool { return s.Address == address })
+	return slices.ContainsFunc(list, func(s Listed) bool { return s.Has(address) })
 }

@@ -36,6 +36,8 @@ type marker struct {
 	Self    int     `json:"self,omitempty"`
 	Phase   phase   `json:"phase,omitempty"`
 	Parties []int   `json:"parties,omitempty"`
+	// Replication is the record of the marker's own node, or nil. 0.3.0 refuses a marker with it, or with replicas in its layout.
+	Replication *Replication `json:"replication,omitempty"`
 
 	annex `json:"-"`
 }
@@ -77,7 +79,10 @@ func readMarker(text, pool string) (m marker, ok bool) {
 
 func (m *marker) hasValidRecord() bool {
 	if m.Layout == nil {
-		return m.Phase == settled
+		return m.Phase == settled && m.Replication == nil
+	}
+	if m.Replication != nil && len(m.Replication.Replicas) > maxReplicas {
+		return false
 	}
 	indexes := Layout{Servers: m.Layout.Servers, Order: append([]int{m.Self}, m.Parties...)}
 	return m.Layout.IsValid() && indexes.IsValid() && m.Layout.Order == nil && slices.Contains([]phase{settled, copying, switching}, m.Phase)
@@ -155,5 +160,5 @@ func (m *marker) hasOnlyCopies() bool {
 }
 
 func (m *marker) hasParty(s Listed) bool {
-	return slices.ContainsFunc(m.Parties, func(k int) bool { return m.Layout.Servers[k].Address == s.Address })
+	return slices.ContainsFunc(m.Parties, func(k int) bool { return m.Layout.Servers[k].Has(s.Address) })
 }

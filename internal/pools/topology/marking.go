@@ -105,6 +105,7 @@ func (all *markers) of(slot int, s *server) string {
 	m.origin = s.origin.epoch
 	if m.Layout != nil {
 		m.Self = slices.Index(all.slots, slot)
+		m.Replication = s.replication()
 	}
 	return m.encode()
 }

@@ -77,6 +77,12 @@ func formerAddress(m *marker, s Listed) (former string) {
 // traceOrigin makes the marker of a promoted replica valid if the replica has every write of its former primary.
 func (c *Controller) traceOrigin(i int, g *findings) {
 	s := c.servers[i].Listed
+	if r := c.servers[i].replication(); r != nil {
+		if r.Former != "" && g.runID == r.Primary && g.marker.RunID == r.Former {
+			g.origin = r.Former
+		}
+		return
+	}
 	if former := formerAddress(&g.marker, s); former != "" && !g.hasValidMarker() && c.continues(s.Address, g.runID, former, g.marker.RunID) {
 		g.origin = g.marker.RunID
 	}

@@ -3,7 +3,6 @@ package topology
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"slices"
 
 	"ringmain/router"
@@ -12,7 +11,7 @@ import (
 // Plan says how the proxies of a fleet use the servers of a pool. Only the coordinator changes the plan. It keeps the plan
 // in a store, and writes a copy to each server: the notice. All proxies read the notices.
 type Plan struct {
-	// Format is the format of the pool. A coordinator of 0.3.0 leaves it out.
+	// Format is the format of the pool, as encode has stated it. A coordinator of 0.3.0 leaves it out.
 	Format int `json:"format,omitempty"`
 	// Fleet is a random name that the plan got when it was first stored.
 	Fleet string `json:"fleet"`
@@ -156,6 +155,8 @@ type Planned struct {
 	// Leftovers is set if the server may still have keys that a change of the list has given to other servers.
 	Leftovers bool `json:"leftovers,omitempty"`
 	Holdings
+	// Replication is as in Status.
+	Replication *Replication `json:"replication,omitempty"`
 }
 
 // plannedText is Planned without its methods for JSON.
@@ -176,7 +177,7 @@ func (s *Planned) UnmarshalJSON(text []byte) error {
 
 func (s *Planned) use() Use {
 	return Use{Listed: s.Listed, Down: s.Down, RunID: s.RunID, Drained: s.Drained, Leftovers: s.Leftovers, Recorded: s.Recorded,
-		Holdings: s.Holdings}
+		Holdings: s.Holdings, Replication: s.Replication}
 }
 
 // planned returns a list for Plan.Servers. For each server, it combines the information from the parameters uses and v.
@@ -186,6 +187,7 @@ func planned(uses []Use, v router.View) []Planned {
 		if u.Name != "" {
 			servers[i] = Planned{Listed: u.Listed, Down: u.Down, RunID: u.RunID, Rerouted: v.Rerouted.Has(i), Dirty: v.Dirty.Has(i), Drained: u.Drained, Leftovers: u.Leftovers, Recorded: u.Recorded}
 			servers[i].Holdings = u.Holdings
+			servers[i].Replication = u.Replication
 		}
 	}
 	return servers
@@ -222,27 +224,6 @@ func viewOf(servers []Planned, refuge int) router.View {
 	}
 	v.Out, v.Rerouted, v.Dirty = router.NewServerSet(out...), router.NewServerSet(rerouted...), router.NewServerSet(dirty...)
 	return v
-}
-
-// encode returns the plan as text for a store.
-func (p *Plan) encode() string {
-	b, err := json.Marshal(p)
-	if err != nil {
-		panic(err) // cannot happen: a plan has only strings and numbers
-	}
-	return string(b)
-}
-
-// decodePlan parses the text of a plan from the store or from a notice. If the plan is inconsistent, it returns an error.
-func decodePlan(text string) (*Plan, error) {
-	p := &Plan{}
-	if err := json.Unmarshal([]byte(text), p); err != nil {
-		return nil, err
-	}
-	if !p.consistent() {
-		return nil, fmt.Errorf("the plan with epoch %d is inconsistent", p.Epoch)
-	}
-	return p, nil
 }
 
 // EpochOf returns the epoch of the plan in a text from the store, or 0 if the text is not a plan.

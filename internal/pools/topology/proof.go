@@ -85,7 +85,7 @@ func (c *Controller) standingOf(i int, g *findings) standing {
 	}
 	// The placement stays the same if a node only gets another server, or two nodes exchange theirs.
 	sameShare := m.Placement == c.placement() && m.Layout.hasKeys(m.Self) == s.hasKeys() && (m.self().Name == s.Name || !s.hasKeys())
-	ownData := m.self().Address == s.Address || g.hasValidMarker()
+	ownData := m.self().Has(s.Address) || g.hasValidMarker()
 	if s.adopted != notAdopted {
 		ownData = s.adopted == adoptData && m.self().Name == s.Name && sameShare && m.Phase == settled
 	}

@@ -16,6 +16,10 @@ var ErrSuperseded = refusal("a reload has changed the servers again")
 func (c *Controller) Reach(ctx context.Context, file Layout, abandons bool, wake func()) error {
 	return c.moveRequest(ctx, wake, func(c *Controller) error {
 		c.setFile(file.Servers)
+		superseded := func() bool { return errors.Is(context.Cause(ctx), ErrSuperseded) }
+		if err := c.reachReplicas(file.Servers, superseded); err != nil {
+			return err
+		}
 		if c.layout().Reaches(file) {
 			return nil
 		}
@@ -27,7 +31,7 @@ func (c *Controller) Reach(ctx context.Context, file Layout, abandons bool, wake
 			what:       Differences(c.layout(), file),
 			plan:       func() (*change, error) { return c.changeTo(file, abandoned) },
 			insists:    true,
-			superseded: func() bool { return errors.Is(context.Cause(ctx), ErrSuperseded) },
+			superseded: superseded,
 		})
 	})
 }

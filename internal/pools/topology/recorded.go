@@ -113,7 +113,9 @@ func (u *startup) decide(latest *marker, seen []*findings) (l *Layout, decided b
 		if g == nil {
 			continue
 		}
-		answering[c.servers[i].Address], answering[g.marker.self().Address] = true, true
+		for _, address := range slices.Concat(c.servers[i].Servers(), g.marker.self().Servers()) {
+			answering[address] = true
+		}
 		// A server that was restarted may have loaded an earlier marker.
 		if m := &g.marker; g.hasValidMarker() && m.Phase == copying && m.Incarnation == latest.Incarnation && latest.hasParty(m.self()) {
 			return m.Layout, true
@@ -135,9 +137,11 @@ func (u *startup) readdress(l Layout, seen []*findings) *Layout {
 				continue
 			}
 			self, address := g.marker.self(), c.servers[i].Address
-			k := slices.IndexFunc(recorded, func(s Listed) bool { return s.Address == self.Address })
-			if k >= 0 && !found[k] && atHome == (address == self.Address) {
-				l.Servers[k].Address, found[k], genuine = address, true, genuine || atHome || g.hasValidMarker()
+			k := slices.IndexFunc(recorded, func(s Listed) bool { return s.overlaps(self) })
+			if k >= 0 && !found[k] && atHome == self.Has(address) {
+				l.Servers[k] = l.Servers[k].foundAt(c.servers[i].Listed)
+				found[k] = true
+				genuine = genuine || atHome || g.hasValidMarker()
 			}
 		}
 	}
@@ -187,6 +191,11 @@ func (u *startup) follow(l Layout) (changed bool) {
 		return false
 	}
 	next = c.agreement.arrange(next)
+	for i := range next.Servers {
+		if !c.isDurable() {
+			next.Servers[i].Replicas = ""
+		}
+	}
 	if next.Equal(c.layout()) {
 		return false
 	}
@@ -196,6 +205,9 @@ func (u *startup) follow(l Layout) (changed bool) {
 			c.lists.Connect(i, s)
 		}
 		c.servers[i].Listed, c.servers[i].vacated = s, slices.Contains(next.Vacated, i)
+		if s.Replicas == "" {
+			c.servers[i].node = nil
+		}
 	}
 	c.hashing, c.order = next.Hashing, next.Order
 	return true

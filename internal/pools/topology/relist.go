@@ -29,12 +29,18 @@ type Lists interface {
 // ChangeList changes the list of servers. It returns when the new list is in use, and the keys have moved. A call of wake must make World.Wait
 // return.
 func (c *Controller) ChangeList(ctx context.Context, change ListChange, wake func()) error {
+	if change.Action == FailOver {
+		return c.failOver(ctx, change.Name, change.Failover, wake)
+	}
 	return c.moveRequest(ctx, wake, func(c *Controller) error { return c.changeList(change, false) })
 }
 
 // changeList takes one step in a fleet. If byFiles is not set, an operator has asked for it, and so gives up the keys of a leaving server
 // that is out.
 func (c *Controller) changeList(step ListChange, byFiles bool) error {
+	if step.Action == SetReplicas {
+		return c.setReplicas(step)
+	}
 	var intent *ListChange
 	var abandoned map[string]bool
 	if !byFiles {
@@ -45,6 +51,7 @@ func (c *Controller) changeList(step ListChange, byFiles bool) error {
 		for i, s := range list {
 			if s.Weight == 0 { // it is about to leave
 				list[i].Address = ""
+				list[i].Replicas = ""
 			}
 		}
 		next := c.layout()

@@ -155,7 +155,7 @@ func (w *walk) servePlainly() {
 func (w *walk) otherList() []Listed {
 	list := make([]Listed, walkServers)
 	for i := range list {
-		list[i] = Listed{string(rune('x' + i)), w.servers[i].address, 1 + w.lists.IntN(3)}
+		list[i] = Listed{Name: string(rune('x' + i)), Address: w.servers[i].address, Weight: 1 + w.lists.IntN(3)}
 	}
 	if w.lists.IntN(2) == 0 {
 		list[w.lists.IntN(walkServers)] = Listed{}

@@ -96,7 +96,7 @@ func (a *fleet) recordOfFile(seen []*findings) *marker {
 // supersedes reports whether a marker has another layout than the plan, and is newer.
 func (a *fleet) supersedes(m *marker) bool {
 	c := a.c
-	if m.Placement == c.placement() && slices.Equal(m.Layout.WithKeys(), c.layout().WithKeys()) {
+	if m.Placement == c.placement() && c.layout().Reaches(*m.Layout) {
 		return false
 	}
 	if m.Phase == switching && isCoordinator(m.Incarnation) { // a fleet only switches with its plan
@@ -120,7 +120,8 @@ func (a *fleet) resumeProof(seen []*findings) {
 	for _, i := range c.inUse() {
 		s := &c.servers[i]
 		g := seen[i]
-		if g == nil || g.runID != s.runID || g.foreign || g.marked && !g.hasValidMarker() {
+		knowsMore := g != nil && g.marker.Replication.isLaterThan(s.replication())
+		if g == nil || g.runID != s.runID || g.foreign || g.marked && !g.hasValidMarker() || knowsMore {
 			s.state = unserved
 			s.reason = "has not confirmed its marker"
 			s.foreign = g != nil && g.foreign

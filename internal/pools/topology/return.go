@@ -48,6 +48,9 @@ func (c *Controller) tryReturn(i int) (emptied string, err error) {
 	if err != nil {
 		return "", err
 	}
+	if err := s.node.checkPrimary(runID); err != nil {
+		return "", err
+	}
 	c.recorder.collect(i)
 	if s.runID == "" || c.isDurable() {
 		emptied, err = c.takeOverLate(i)
@@ -91,8 +94,11 @@ const (
 // markBack writes the marker of the new view to all servers. In this view, server i is in use again.
 // Server i gets the marker last, because a starting process trusts every server that has it.
 func (c *Controller) markBack(i int) (acknowledgement, error) {
-	if err := c.markOthers(i, c.epoch); err != nil {
-		return refused, err
+	// A start asks the servers of a node with replicas for its primary, so a failover need not wait for other nodes.
+	if s := &c.servers[i]; s.node == nil || s.Weight == 0 {
+		if err := c.markOthers(i, c.epoch); err != nil {
+			return refused, err
+		}
 	}
 	if err := c.writeMarker(i, c.epoch); err != nil {
 		return unknown, err

@@ -10,7 +10,7 @@ import (
 // placement of keys. fleetName is the random name for this new fleet. TakeRole returns nil if the store does not answer
 // or another proxy was faster.
 func TakeRole(set CoordinatorSettings, world FleetWorld, fleetName string) *Coordinator {
-	c := &Coordinator{set: set, world: world}
+	c := &Coordinator{set: set, world: world, fencedAt: map[string]bool{}}
 	asked := world.Now()
 	value, revision, err := world.Load()
 	if err != nil {
@@ -33,7 +33,6 @@ func TakeRole(set CoordinatorSettings, world FleetWorld, fleetName string) *Coor
 	if !stored.suits(set.Hashing, set.Refuge) || voters(stored.Servers) == 0 || stored.Epoch < set.Last.Epoch {
 		next = set.newFleet(stored, fleetName)
 	}
-	next.Format = Format
 	next.By, next.Host = set.Name, set.Host
 	next.Term++
 	next.Epoch++

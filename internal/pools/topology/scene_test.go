@@ -36,7 +36,7 @@ func newScene(t *testing.T) *scene {
 		Owner: newWalk(0, "").owner,
 	}
 	for i, server := range s.servers {
-		set.Servers = append(set.Servers, Listed{server.name, "host:" + strconv.Itoa(i), 1})
+		set.Servers = append(set.Servers, Listed{Name: server.name, Address: "host:" + strconv.Itoa(i), Weight: 1})
 	}
 	s.Controller = New(set, s)
 	return s

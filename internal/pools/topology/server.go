@@ -22,6 +22,9 @@ type server struct {
 	// retry is the earliest time at which settle tries again to improve the state of the server.
 	retry time.Time
 
+	// node is nil unless the slot has replicas, see Controller.nodeIn.
+	node *node
+
 	// In a cache:
 
 	// refugeUsed is set if the refuge may have keys.

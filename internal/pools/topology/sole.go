@@ -37,6 +37,10 @@ func (*sole) abandonCommand(string, Layout) string { return "ringmain reload --f
 func (*sole) commitRequests()                      {}
 func (a *sole) commitSweep()                       { a.c.serve() }
 
+func (*sole) findsSilent(string) bool { return true }
+
+func (a *sole) finishCommands(slot int) { a.c.world.Hold(slot, a.c.view(), []Vacated{{Server: slot}}) }
+
 // admit forgets what the health checks have said about the slot's former server.
 func (a *sole) admit(slot int) { a.c.clearSlot(slot) }
 

@@ -73,10 +73,10 @@ func (c *Controller) supersededOn(s source, sources []source) map[int]bool {
 		if !proof.whole || proof.after != o.proof.after || other.origin.written < o.written {
 			continue
 		}
-		if !other.Outside && c.servers[other.Server].Address == proof.address { // it is no dump, and may be what the restore is for
+		if !other.Outside && c.servers[other.Server].Has(proof.address) { // it is no dump, and may be what the restore is for
 			continue
 		}
-		if k := slices.IndexFunc(o.layout.Servers, func(l Listed) bool { return l.Address == proof.address }); k >= 0 {
+		if k := slices.IndexFunc(o.layout.Servers, func(l Listed) bool { return l.Has(proof.address) }); k >= 0 {
 			superseded[k] = true
 		}
 	}
@@ -147,7 +147,7 @@ func (c *Controller) whyNotOutside(s source, about move.Description) string {
 		member := &c.servers[i]
 		switch {
 		case member.Name == "":
-		case member.Address == s.address || member.runID != "" && member.runID == s.runID:
+		case member.Has(s.address) || member.runID != "" && member.runID == s.runID:
 			return fmt.Sprintf("is node %q, whose strays go home anyway: leave it out", member.Name)
 		case !process.Replica:
 		case member.Address == primary, s.marked != "" && s.marked == member.runID, c.historyOf(i) == process.history:

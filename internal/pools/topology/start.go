@@ -120,6 +120,7 @@ func (u *startup) examineAll() (seen []*findings, reached bool) {
 	if o := u.obstacle.Load(); o != nil && !o.adoptable {
 		return nil, false // or the pool's own servers would only have to fail, and the other pool's record would be followed
 	}
+	u.locateAll()
 	seen = u.peek()
 	if u.found == nil && c.id == "" {
 		if o := u.identify(seen); o != nil {
@@ -134,6 +135,7 @@ func (u *startup) examineAll() (seen []*findings, reached bool) {
 		g, err := u.examineAlone(i, peeked)
 		if err != nil {
 			u.notReached(i, err)
+			g = nil
 		}
 		seen[i] = g
 		reached = reached || g != nil
@@ -150,8 +152,15 @@ func (u *startup) examineAlone(i int, peeked *findings) (*findings, error) {
 		if err := c.killOthers(i); err != nil {
 			return nil, err
 		}
+		if err := s.node.establish(); err != nil {
+			return nil, err
+		}
 	}
-	return c.examineMember(i)
+	g, err := c.examineMember(i)
+	if err != nil {
+		return nil, err
+	}
+	return g, s.node.checkPrimary(g.runID)
 }
 
 // useAtStart takes over a server and changes its state to up. doubt has the same meaning as in takeOver.

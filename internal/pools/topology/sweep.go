@@ -121,6 +121,9 @@ func (w *sweeper) cleanStep(i int) (done bool, err error) {
 			return false, nil
 		}
 	}
+	if err := s.node.awaitReplicas(); err != nil { // a failover would bring the leftovers back
+		return false, err
+	}
 	runID, err := c.runID(i)
 	if err == nil && runID != s.runID { // the server was restarted, perhaps with old data
 		s.cleaning = nil

@@ -106,7 +106,10 @@ func (a *attempt) markSwitch(heir int) error {
 	if heir >= 0 {
 		return a.handOver(heir, a.replaced)
 	}
-	return a.c.markAll()
+	if err := a.c.markAll(); err != nil {
+		return err
+	}
+	return a.c.awaitAllReplicas() // they get the copies before the markers
 }
 
 // completeSwitch serves the layout whose markers all servers have confirmed.

@@ -50,6 +50,8 @@ type Settings struct {
 	Slots int
 	// Moves is nil if keys never move with their servers. Otherwise, World must implement Lists.
 	Moves *Moves
+	// Copies is nil if nodes never have replicas. Otherwise, World must implement Lists and Nodes.
+	Copies *Copies
 	// Seed is a random text that differs in each process. Ids and the names of moves are made from it. If it is "", the pool
 	// neither has an id, nor looks for other pools.
 	Seed string
@@ -76,6 +78,8 @@ type Status struct {
 	// Reason explains the status with a clause such as "is unreachable".
 	Reason string
 	Holdings
+	// Replication is nil unless the node has replicas, or has had some.
+	Replication *Replication
 }
 
 // Vacated returns the status that operators see if other servers have all keys of the server.
@@ -151,6 +155,8 @@ type Use struct {
 	// AwaitsOperator is set if the server stays out until Adopt. Plans do not have it.
 	AwaitsOperator bool
 	Holdings
+	// Replication is as in Status.
+	Replication *Replication
 }
 
 // Missed says which changes a server has missed while it was out. Keys has the names of the server's keys that clients

@@ -61,7 +61,7 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt string) situation {
 	at.onlyRecorded = c.set.Previous == nil && !hasAddress(c.set.Servers, s.Address) && !hasAddress(c.file, s.Address)
 	at.markerName = self.Name
 	at.otherName = self.Name != s.Name
-	at.otherAddress = self.Address != s.Address
+	at.otherAddress = !self.Has(s.Address)
 	at.onlyCopies = g.marker.hasOnlyCopies()
 	at.validMarker = g.hasValidMarker()
 	at.vouched = s.vouched == g.runID
@@ -140,6 +140,10 @@ func (c *Controller) takeOverLate(i int) (emptied string, err error) {
 func (c *Controller) takeOverDurable(i int, g *findings, at situation) (emptied string, err error) {
 	s := &c.servers[i]
 	s.judged = g.runID
+	if s.node == nil && c.nodes != nil && g.hasValidMarker() && g.marker.Replication != nil && g.marker.self().Has(s.Address) {
+		s.Replicas = g.marker.self().WithPrimary(s.Address).Replicas // one of them may have replaced it
+		return "", errNoPrimary
+	}
 	v, err := c.obey(i, at)
 	if err != nil {
 		return "", err

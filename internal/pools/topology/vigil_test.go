@@ -62,7 +62,7 @@ type lullProxy struct {
 func newLull(seed uint64, mutant string) *lull {
 	l := &lull{rng: rand.New(rand.NewPCG(seed, 3)), mutant: mutant, plan: Plan{Fleet: "f", Epoch: 1, Placement: Hashing{}.placement(walkRefuge)}}
 	for i := range 3 + 2*l.rng.IntN(2) {
-		l.plan.Servers = append(l.plan.Servers, Planned{Listed: Listed{fleetName(i), fleetName(i), 1}})
+		l.plan.Servers = append(l.plan.Servers, Planned{Listed: Listed{Name: fleetName(i), Address: fleetName(i), Weight: 1}})
 		l.servers = append(l.servers, &lullServer{crashes: never})
 	}
 	l.notice = notice("r", l.plan)

@@ -120,7 +120,7 @@ func newWalk(seed uint64, mutant string) *walk {
 	w := &walk{rng: rand.New(rand.NewPCG(seed, 1)), kind: walkKinds[seed%uint64(len(walkKinds))], mutant: mutant, writes: map[string][]*walkOp{}, trace: func(string, ...any) {}, maxOut: 1}
 	p := router.Pool{Name: "main", Distribution: router.Distributions()[w.rng.IntN(4)], Slots: walkServers, KeepOrder: true}
 	for i := range walkServers {
-		w.list = append(w.list, Listed{string(rune('x' + i)), "", 1})
+		w.list = append(w.list, Listed{Name: string(rune('x' + i)), Weight: 1})
 		w.servers = append(w.servers, &walkServer{name: string(rune('x' + i)), alive: true, runID: "r" + strconv.Itoa(w.id()), data: noData(), dump: noData()})
 		p.Servers = append(p.Servers, router.Server{Name: string(rune('x' + i)), Weight: 1})
 	}

@@ -36,10 +36,22 @@ var errNotListening = errors.New("the port does not listen yet")
 // listening returns nil if the process with the given pid listens on the IPv4 port. If another process listens there, it
 // returns an error.
 func listening(pid, port int) error {
+	sockets, err := socketsOf(pid)
+	if err != nil {
+		return err
+	}
+	if len(sockets) == 0 {
+		return errNotListening
+	}
+	return findListener(sockets, port)
+}
+
+// socketsOf returns the names of the sockets of a process, as in /proc/PID/fd.
+func socketsOf(pid int) (map[string]bool, error) {
 	fds := fmt.Sprintf("/proc/%d/fd", pid)
 	entries, err := os.ReadDir(fds)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	sockets := map[string]bool{}
 	for _, e := range entries {
@@ -47,10 +59,7 @@ func listening(pid, port int) error {
 			sockets[target] = true
 		}
 	}
-	if len(sockets) == 0 {
-		return errNotListening
-	}
-	return findListener(sockets, port)
+	return sockets, nil
 }
 
 // findListener returns nil if one of the sockets listens on port. Their names are written as in /proc/PID/fd.

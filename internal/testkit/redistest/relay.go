@@ -29,7 +29,8 @@ type Relay struct {
 	links    []*Link
 	hold     [2]bool
 	filters  [2][]func(*Link) Filter
-	downs    int // calls of Down so far
+	network  *Network // nil: it is in none
+	downs    int      // calls of Down so far
 	closed   bool
 	running  sync.WaitGroup
 }
@@ -197,10 +198,14 @@ func (r *Relay) connect(client *net.TCPConn, downs int) {
 	}
 	r.links = append(r.links, l)
 	refuse := r.closed || r.downs != downs
+	network := r.network
 	r.changed.Broadcast()
 	r.mu.Unlock()
 	if refuse {
 		l.Reset()
+	}
+	if network != nil {
+		network.admit(r, l)
 	}
 	l.run()
 }

@@ -29,14 +29,14 @@ func Start(t testing.TB, n int, masters map[string]*redistest.Server) []*rediste
 	t.Helper()
 	var list []*redistest.Server
 	for range n {
-		list = append(list, redistest.StartProgram(t, program(n/2+1, masters)))
+		list = append(list, redistest.StartProgram(t, Program(n/2+1, masters)))
 	}
 	return list
 }
 
-// program returns the Program of a redis-server that runs as a sentinel. A sentinel stores its state in its configuration
+// Program returns a redis-server that runs as a sentinel. A sentinel stores its state in its configuration
 // file, so this file is only written at the first start.
-func program(quorum int, masters map[string]*redistest.Server) redistest.Program {
+func Program(quorum int, masters map[string]*redistest.Server) redistest.Program {
 	path, missing := redistest.ServerPath()
 	return redistest.Program{
 		Name: "redis-sentinel", Path: path, Missing: missing,

@@ -17,8 +17,12 @@ type client struct {
 	proto  int // 2 or 3
 	db     int
 	authed bool
+	user   string
 	since  time.Time
 	gone   bool // set if no more commands of the client are executed
+
+	replica  *downstream // nil unless the client has sent PSYNC
+	readOnly bool        // the present script has tried to write on a replica
 
 	multi    *transaction // nil outside MULTI
 	watched  map[place]bool
@@ -111,6 +115,8 @@ func (c *client) execute(args [][]byte) {
 	case c.redirected(cmd, args):
 	case c.subscriptions() > 0 && c.proto == 2 && !cmd.subscriber:
 		c.reject(cmd, "ERR Can't execute '"+cmd.name+"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+	case c.s.primary != "" && (cmd.writes || cmd.name == "exec" && c.multi.writes()):
+		c.reject(cmd, errReadOnly)
 	case !cmd.loading && c.s.loop.Now().Before(c.s.loadedAt):
 		c.reject(cmd, "LOADING Redis is loading the dataset in memory")
 	case c.multi != nil && !cmd.inMulti:
@@ -124,6 +130,7 @@ func (c *client) execute(args [][]byte) {
 	}
 	c.asking = c.asking && (c.multi != nil || cmd.name == "asking")
 	c.s.serveBlocked()
+	c.s.propagate()
 }
 
 // reject refuses a command. If the client is in a transaction, EXEC will then return an error. If the refused command is EXEC
@@ -146,6 +153,7 @@ func (c *client) run(cmd command, args [][]byte) {
 		return
 	}
 	c.pushDeferred()
+	c.s.propagate()
 	if c.s.AfterExecute != nil {
 		c.s.AfterExecute(c.id, args)
 	}
@@ -161,6 +169,7 @@ func (c *client) call(cmd command, args [][]byte) bool {
 		return false
 	}
 	c.s.executed[strings.ToLower(string(args[0]))]++
+	c.s.calls[cmd.name]++
 	cmd.run(c, args)
 	c.recordReads(cmd, args)
 	return true
@@ -188,6 +197,7 @@ func (c *client) lookupString(key []byte) (v *value, ok bool) {
 // put sets the value at a key.
 func (c *client) put(key []byte, v *value) {
 	c.s.database(c.db)[string(key)] = v
+	c.s.touch(place{c.db, string(key)})
 	if v.isList {
 		c.s.ready = append(c.s.ready, place{c.db, string(key)})
 	}

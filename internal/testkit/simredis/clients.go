@@ -64,9 +64,9 @@ func (c *client) describe() string {
 	if c.multi != nil {
 		multi = len(c.multi.queue)
 	}
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=8 name=%s age=%d idle=0 flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d user=default resp=%d",
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=8 name=%s age=%d idle=0 flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d user=%s resp=%d",
 		c.id, c.conn.RemoteAddr(), c.conn.LocalAddr(), c.name, int64(c.s.loop.Now().Sub(c.since).Seconds()), c.flags(), c.db,
-		len(c.channels), len(c.patterns), len(c.shards), multi, c.proto)
+		len(c.channels), len(c.patterns), len(c.shards), multi, c.user, c.proto)
 }
 
 // flags returns the client's flags in CLIENT LIST.
@@ -76,7 +76,7 @@ func (c *client) flags() string {
 		letter string
 		on     bool
 	}{
-		{"P", c.subscriptions() > 0}, {"x", c.multi != nil}, {"b", c.waits != nil},
+		{"S", c.replica != nil}, {"P", c.subscriptions() > 0}, {"x", c.multi != nil}, {"b", c.waits != nil},
 		{"t", c.tracking != nil}, {"d", c.dirty}, {"B", c.tracking != nil && c.tracking.bcast},
 	} {
 		if f.on {
@@ -91,6 +91,9 @@ func (c *client) flags() string {
 
 // kind returns the client's type as in CLIENT LIST TYPE and CLIENT KILL TYPE.
 func (c *client) kind() string {
+	if c.replica != nil {
+		return "replica"
+	}
 	if c.subscriptions() > 0 {
 		return "pubsub"
 	}
@@ -143,7 +146,7 @@ func (f killFilter) matches(c, me *client) bool {
 		(f.addr == "" || f.addr == c.conn.RemoteAddr()) &&
 		(f.laddr == "" || f.laddr == c.conn.LocalAddr()) &&
 		(f.kind == "" || f.kind == c.kind()) &&
-		(f.user == "" || f.user == "default") &&
+		(f.user == "" || f.user == c.user) &&
 		!(f.skipMe && c == me)
 }
 

@@ -2,8 +2,8 @@ package simredis
 
 import (
 	"fmt"
+	"maps"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -41,20 +41,8 @@ func runReset(c *client, _ [][]byte) {
 	c.replyOff, c.skipNext = false, false
 	c.proto, c.db, c.name = 2, 0, ""
 	c.authed = c.s.options.Password == ""
+	c.user = defaultUser
 	c.simple("RESET")
-}
-
-// runConfigGet implements CONFIG GET. The model has only the parameter "databases".
-func runConfigGet(c *client, args [][]byte) {
-	for _, pattern := range args[2:] {
-		if matches(strings.ToLower(string(pattern)), "databases") {
-			c.pairs(1)
-			c.text("databases")
-			c.text(strconv.Itoa(databases))
-			return
-		}
-	}
-	c.pairs(0)
 }
 
 func runSelect(c *client, args [][]byte) {
@@ -87,13 +75,17 @@ func runAuth(c *client, args [][]byte) {
 	}
 }
 
-// login checks a password. The only user is Redis's default user. If the server has no password, login accepts every password.
+// login checks a password. If the server has no password, the default user can send any.
 func (c *client) login(user, password string) bool {
-	if user != "default" || c.s.options.Password != "" && password != c.s.options.Password {
-		return false
+	valid := password != "" && password == c.s.users[user]
+	if user == defaultUser {
+		valid = c.s.options.Password == "" || password == c.s.options.Password
 	}
-	c.authed = true
-	return true
+	if valid {
+		c.authed = true
+		c.user = user
+	}
+	return valid
 }
 
 func runHello(c *client, args [][]byte) {
@@ -153,12 +145,16 @@ func (c *client) greet() {
 	c.text("mode")
 	c.text(c.s.mode())
 	c.text("role")
-	c.text("master")
+	if c.s.primary == "" {
+		c.text("master")
+	} else {
+		c.text("replica")
+	}
 	c.text("modules")
 	c.array(0)
 }
 
-// runInfo implements INFO. The reply only has the sections server and keyspace.
+// runInfo implements INFO. The reply only has the sections server, replication, commandstats and keyspace.
 func runInfo(c *client, args [][]byte) {
 	wanted := func(section string) bool {
 		return len(args) == 1 || slices.ContainsFunc(args[1:], func(arg []byte) bool {
@@ -167,16 +163,30 @@ func runInfo(c *client, args [][]byte) {
 		})
 	}
 	var text strings.Builder
+	begin := func(title string) {
+		if text.Len() > 0 {
+			text.WriteString("\r\n")
+		}
+		text.WriteString("# " + title + "\r\n")
+	}
 	if wanted("server") {
 		uptime := int64(c.s.loop.Now().Sub(c.s.started).Seconds())
 		fmt.Fprintf(&text, "# Server\r\nredis_version:%s\r\nredis_mode:%s\r\nprocess_id:1\r\nrun_id:%s\r\nuptime_in_seconds:%d\r\nuptime_in_days:%d\r\n",
 			version, c.s.mode(), c.s.runID, uptime, uptime/86400)
+		text.WriteString("config_file:\r\n")
+	}
+	if wanted("replication") {
+		begin("Replication")
+		c.s.writeReplication(&text)
+	}
+	if len(args) > 1 && wanted("commandstats") {
+		begin("Commandstats")
+		for _, name := range slices.Sorted(maps.Keys(c.s.calls)) {
+			fmt.Fprintf(&text, "cmdstat_%s:calls=%d,usec=0\r\n", name, c.s.calls[name])
+		}
 	}
 	if wanted("keyspace") {
-		if text.Len() > 0 {
-			text.WriteString("\r\n")
-		}
-		text.WriteString("# Keyspace\r\n")
+		begin("Keyspace")
 		for db, keys := range c.s.dbs {
 			if len(keys) > 0 {
 				fmt.Fprintf(&text, "db%d:keys=%d,expires=%d,avg_ttl=0\r\n", db, len(keys), keys.withLifetime())

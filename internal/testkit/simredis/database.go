@@ -3,6 +3,7 @@ package simredis
 import (
 	"bytes"
 	"slices"
+	"strconv"
 	"time"
 )
 
@@ -53,6 +54,7 @@ func (s *Server) lookup(p place) *value {
 // changed notifies the clients that watch or track a key. changedBy is the client that has changed the key. It is nil
 // if the test has changed the key, or if the key has expired.
 func (s *Server) changed(changedBy *client, p place) {
+	s.touch(p)
 	for _, c := range s.clients {
 		c.dirty = c.dirty || c.watched[p]
 		c.invalidate(changedBy, p.key)
@@ -67,6 +69,7 @@ func (s *Server) flush(db int) {
 		}
 	}
 	s.dbs[db] = nil
+	s.emit("flush", strconv.Itoa(db))
 }
 
 // len returns the number of keys that have not expired.

@@ -13,3 +13,6 @@ func Loading() map[string]bool {
 	}
 	return all
 }
+
+// Writes reports whether replicas refuse a command.
+func Writes(name string) bool { return commands[name].writes }

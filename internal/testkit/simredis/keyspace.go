@@ -147,4 +147,5 @@ func (s *Server) Evict() (db int, key string, ok bool) {
 func (s *Server) Remove(db int, key string) {
 	delete(s.dbs[db], key)
 	s.changed(nil, place{db, key})
+	s.propagate()
 }

@@ -106,15 +106,19 @@ func (c *client) push(n int, writeElements func()) {
 }
 
 func runPublish(c *client, args [][]byte) {
-	channel, text := string(args[1]), string(args[2])
-	n := int64(0)
-	for _, other := range c.s.clients {
+	c.integer(c.s.publish(string(args[1]), string(args[2])))
+}
+
+// publish returns the number of receivers on this server.
+func (s *Server) publish(channel, text string) (n int64) {
+	s.emit("publish", channel, text)
+	for _, other := range s.clients {
 		if slices.Contains(other.channels, channel) {
 			other.deliver("message", channel, text)
 			n++
 		}
 	}
-	for _, other := range c.s.clients {
+	for _, other := range s.clients {
 		for _, pattern := range other.patterns {
 			if matches(pattern, channel) {
 				other.deliver("pmessage", pattern, channel, text)
@@ -122,18 +126,23 @@ func runPublish(c *client, args [][]byte) {
 			}
 		}
 	}
-	c.integer(n)
+	return n
 }
 
 func runSPublish(c *client, args [][]byte) {
-	n := int64(0)
-	for _, other := range c.s.clients {
-		if slices.Contains(other.shards, string(args[1])) {
-			other.deliver("smessage", string(args[1]), string(args[2]))
+	c.integer(c.s.publishToShard(string(args[1]), string(args[2])))
+}
+
+// publishToShard returns the number of receivers on this server.
+func (s *Server) publishToShard(channel, text string) (n int64) {
+	s.emit("spublish", channel, text)
+	for _, other := range s.clients {
+		if slices.Contains(other.shards, channel) {
+			other.deliver("smessage", channel, text)
 			n++
 		}
 	}
-	c.integer(n)
+	return n
 }
 
 // active returns the names of all channels or patterns that clients are subscribed to, sorted and without duplicates.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -350,6 +351,9 @@ var realScripts = []string{
 	"a:INFO keyspace; a:SET k v; a:SELECT 3; a:MSET k v l w; a:INFO KEYSPACE; a:SELECT 15; a:RPUSH l x; a:INFO keyspace nonsense; a:FLUSHDB; a:INFO keyspace; a:INFO nonsense",
 	"a:SET k v; a:SCAN 0 MATCH k*; a:SCAN 0 MATCH l COUNT 100; a:SCAN 0 TYPE STRING; a:SCAN 0 TYPE list; a:SCAN x; a:SCAN 0 COUNT 0; a:SCAN 0 COUNT x; a:SCAN 0 MATCH; a:SCAN 0 nonsense 1; a:SCAN",
 	"a:SET k v PX 100; b:BLPOP none 0.2; a:KEYS *; a:SCAN 0; a:RANDOMKEY; a:SELECT 3; a:RPUSH l x; a:SCAN 0 TYPE list; a:EXPIRE l -1; a:KEYS *; a:SELECT 0; a:KEYS *",
+	// Users and settings.
+	"a:ACL WHOAMI; a:ACL SETUSER u reset on >p +@all; b:AUTH u q; b:AUTH u p; b:ACL WHOAMI; a:ACL USERS; a:ACL DRYRUN default SSUBSCRIBE x; a:ACL DRYRUN v PING; a:ACL DELUSER u v; c:AUTH u p",
+	`a:CONFIG SET masteruser u masterauth p; a:CONFIG GET masteruser; a:CONFIG SET nonsense 1; a:CONFIG GET repl-diskless-load; a:REPLICAOF NO ONE; a:REPLICAOF localhost x`,
 	// Reset.
 	"a:HELLO 3 SETNAME n; a:SELECT 2; a:WATCH k; a:MULTI; a:RESET; a:CLIENT GETNAME; a:EXEC; a:GET none; a:SET k v; a:SELECT 2; a:EXISTS k; a:RESET x",
 }
@@ -375,8 +379,11 @@ func TestCommandsWhileLoadingMatchRedis(t *testing.T) {
 			t.Fatal(err)
 		}
 		row := fmt.Sprint(reply.([]any)[0].([]any)[2])
-		if strings.Contains(row, "loading") != loading {
+		if slices.Contains(strings.Fields(strings.Trim(row, "[]")), "loading") != loading {
 			t.Errorf("%s: the model says %v, Redis's flags are %s", name, loading, row)
+		}
+		if strings.Contains(row, "write") != simredis.Writes(name) {
+			t.Errorf("%s: the model and Redis differ on whether it writes: %s", name, row)
 		}
 	}
 }

@@ -119,11 +119,14 @@ func scriptArguments(args [][]byte) (keys, argv [][]byte, fault string) {
 
 // script executes a script and sends its reply.
 func (c *client) script(body string, keys, argv [][]byte) {
+	c.readOnly = false
 	if effect := c.s.effects[body]; effect != nil {
 		db := c.db
 		reply := effect(c.callFromScript, keys, argv)
 		c.db = db
-		if !c.gone {
+		if c.readOnly {
+			c.failScript(body, errReadOnly)
+		} else if !c.gone {
 			c.relay(reply)
 		}
 		return
@@ -194,6 +197,10 @@ func (c *client) callFromScript(args ...string) []byte {
 
 // capture executes a command of a script and returns its reply.
 func (c *client) capture(cmd command, args [][]byte) (reply []byte) {
+	if c.readOnly || cmd.writes && c.s.primary != "" {
+		c.readOnly = true
+		return []byte("-" + errReadOnly + "\r\n")
+	}
 	atomic := c.atomic
 	c.captured, c.atomic = &reply, true
 	c.call(cmd, args)

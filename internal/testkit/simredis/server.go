@@ -6,6 +6,8 @@
 // must define the effect with DefineScript. A test compares the model's replies with those of a real server. The server has
 // a clock of its own, which decides when keys expire. Tests can change this clock.
 //
+// Servers replicate each other over the simulated network, with the ids, offsets and partial resynchronisations of Redis (ReplicaOf).
+//
 // If the server crashes, a test can restart it with the data of an earlier Snapshot. After a connection was closed, some of
 // its requests may still be in the buffers of the network or of a paused host. The server executes these requests when the
 // loop reads them, unless a CLIENT KILL for this connection arrives first.
@@ -42,6 +44,15 @@ type Server struct {
 	AfterExecute func(clientID int64, args [][]byte)
 	// Full, if set, is called for each RESTORE. If it returns true, the server has no memory for the key.
 	Full func() bool
+	// OnFullSync, if set, is called on a replica before the data of its primary replaces its own.
+	OnFullSync func()
+	// SyncDelay is how long a primary waits before it sends all its data, and SyncLoad how long a replica takes to load it.
+	SyncDelay, SyncLoad time.Duration
+
+	replication
+	settings
+	saved settings       // for the next process
+	calls map[string]int // of this process, by the command's name
 
 	loop     ioloop.Loop
 	options  Options
@@ -70,7 +81,7 @@ func New(loop ioloop.Loop, options Options) *Server {
 }
 
 // Accept returns the handler of a new connection.
-func (s *Server) Accept() ioloop.Handler { return &client{s: s, proto: 2} }
+func (s *Server) Accept() ioloop.Handler { return &client{s: s, proto: 2, user: defaultUser} }
 
 // RunID returns the run id, 40 hexadecimal digits. It changes with each restart.
 func (s *Server) RunID() string { return s.runID }
@@ -80,10 +91,21 @@ func (s *Server) RunID() string { return s.runID }
 func (s *Server) Executed(command string) int { return s.executed[command] }
 
 // Snapshot is a copy of a server's data. The zero value is empty.
-type Snapshot struct{ dbs [databases]database }
+type Snapshot struct {
+	dbs [databases]database
+	// history and offset are the position in the replication stream. history is "" if there was no stream.
+	history string
+	offset  int64
+}
 
 // Snapshot copies the data.
-func (s *Server) Snapshot() Snapshot { return Snapshot{copyAll(s.dbs)} }
+func (s *Server) Snapshot() Snapshot {
+	if s.backlog == nil {
+		return Snapshot{dbs: copyAll(s.dbs)}
+	}
+	s.propagate()
+	return Snapshot{copyAll(s.dbs), s.history, s.offset}
+}
 
 // Restart restarts the server with the data of a snapshot. The server gets a new run id, and the ids of its clients begin at 1
 // again. Commands of earlier clients are no longer executed, and get no reply.
@@ -94,6 +116,9 @@ func (s *Server) Restart(from Snapshot) {
 	s.scripts = map[string]string{}
 	s.started, s.loadedAt = s.loop.Now(), time.Time{}
 	s.runID = fmt.Sprintf("%016x%016x%08x", s.rng.Uint64(), s.rng.Uint64(), s.rng.Uint32())
+	s.calls = map[string]int{}
+	s.settings = s.saved.clone()
+	s.restartReplication(from)
 }
 
 // Load makes the server refuse all commands that need its data, for the time d. The error is LOADING. Redis does the same
@@ -113,6 +138,7 @@ func (s *Server) forgetClients() {
 		c.stopWaiting()
 	}
 	s.clients, s.ready, s.changes = nil, nil, nil
+	s.upstream = nil
 }
 
 // Get returns the string at a key. If there is none, it returns false.
@@ -128,6 +154,17 @@ func (s *Server) Get(db int, key string) (string, bool) {
 func (s *Server) Set(db int, key, text string) {
 	s.database(db)[key] = &value{text: []byte(text)}
 	s.changed(nil, place{db, key})
+	s.propagate()
+}
+
+// List returns the elements of the list at a key, if there is one.
+func (s *Server) List(db int, key string) (elements []string) {
+	if v := s.lookup(place{db, key}); v != nil {
+		for _, element := range v.list {
+			elements = append(elements, string(element))
+		}
+	}
+	return elements
 }
 
 // Len returns the number of keys in a database that have not expired.

@@ -278,7 +278,7 @@ func TestRestartFromSnapshot(t *testing.T) {
 			f.Fatalf("run ids %s and %s", run, f.host.RunID())
 		}
 		info := fmt.Sprintf("# Server\r\nredis_version:7.0.15\r\nredis_mode:standalone\r\nprocess_id:1\r\nrun_id:%s\r\n", f.host.RunID())
-		f.expect(q, "$157\r\n"+info)
+		f.expect(q, "$171\r\n"+info)
 		f.host.Restart(simredis.Snapshot{})
 		if f.host.Len(0) != 0 {
 			f.Fatal("an empty server has keys")

@@ -1,6 +1,9 @@
 package simredis
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+)
 
 // transaction has the commands that the client has sent since MULTI.
 type transaction struct {
@@ -20,6 +23,11 @@ func (t *transaction) add(cmd command, args [][]byte) {
 		own[i] = bytes.Clone(a)
 	}
 	t.queue = append(t.queue, queued{cmd, own})
+}
+
+// writes reports whether there is a transaction, and one of its commands writes.
+func (t *transaction) writes() bool {
+	return t != nil && slices.ContainsFunc(t.queue, func(q queued) bool { return q.cmd.writes })
 }
 
 func runMulti(c *client, _ [][]byte) {

@@ -5,6 +5,7 @@ import { propose } from './change.js';
 import { element, folded, narrow, setHidden, setText, showEach, stateColumn, table, visible } from './dom.js';
 import * as format from './format.js';
 import { membersView } from './members.js';
+import { replicasView } from './replicas.js';
 import { sharesView } from './shares.js';
 
 const hashSlots = 16384;
@@ -87,16 +88,20 @@ function proposeFor(s) {
 function poolView(pool) {
   const [title, about, picture, members] = [element('h3'), element('p', 'about'), sharesView(), membersView()];
   const servers = folded(table(`Servers of pool ${visible(pool.name)}`, columns, (s) => s.node), firstRows);
-  const made = element('article', 'card pool', element('div', 'title', title, about), picture, servers, members);
+  const replicas = replicasView();
+  const made = element('article', 'card pool', element('div', 'title', title, about), picture, servers, replicas, members);
   made.update = (p) => {
     const list = (p.servers ?? []).map((s) => described(p, s));
     setText(title, visible(p.name));
     const up = list.filter((s) => s.state === 'up').length;
-    const rule = p.on_node_down === 'reroute' ? 'reroutes if one fails' : 'does not reroute';
-    setText(about, [`${up} of ${format.things(list.length, 'server')} up`, rule, ...cluster(p.cluster)].join(' · '));
+    const failsOver = list.some((s) => s.replication);
+    const otherwise = failsOver ? 'fails over to replicas' : 'does not reroute';
+    const rule = p.on_node_down === 'reroute' ? 'reroutes if one fails' : otherwise;
+    setText(about, [`${up} of ${format.things(list.length, failsOver ? 'node' : 'server')} up`, rule, ...cluster(p.cluster)].join(' · '));
     picture.update(list, p.move);
     servers.classList.toggle('fixed', !p.managed);
     servers.update(list.length > firstRows ? list.toSorted((a, b) => (a.word === 'up') - (b.word === 'up')) : list);
+    replicas.update(p);
     members.update(p);
   };
   return made;
@@ -117,7 +122,8 @@ function described(pool, planned) {
   if (s.state === 'rerouted' && s.reason === 'is drained') return { ...made, word: 'drained', reason: '' };
   if (s.state !== 'up') return made;
   const memory = latest[1].findings.find((f) => f.kind.endsWith('full') && f.pool === pool.name && f.nodes.includes(s.node));
-  return memory ? { ...made, word: memory.kind.replace('_', ' '), since: null, reason: '' } : { ...made, reason: '' };
+  if (memory) return { ...made, word: memory.kind.replace('_', ' '), since: null, reason: '' };
+  return s.replication?.copies === 1 ? { ...made, word: 'one copy', since: null, reason: '' } : { ...made, reason: '' };
 }
 
 // show updates the section with the pools. status and stats are the replies of /api/status and /api/stats.

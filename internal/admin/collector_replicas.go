@@ -1,0 +1,33 @@
+package admin
+
+import (
+	"strings"
+
+	"ringmain/internal/admin/api"
+)
+
+// replication reports the nodes of a pool whose replicas Ringmain sets up.
+func (e emitter) replication(p *api.PoolState, pool string) {
+	seen := map[string]bool{} // while a node moves to other servers, two entries have its name
+	for _, s := range p.Servers {
+		r := s.Replication
+		if r == nil || seen[s.Node] {
+			continue
+		}
+		seen[s.Node] = true
+		node := strings.ToValidUTF8(s.Node, "?")
+		e.gauge(descs.copies, float64(r.Copies), pool, node)
+		e.gauge(descs.minCopies, float64(r.MinCopies), pool, node)
+		e.counter(descs.failovers, r.Failovers, pool, node)
+		e.gauge(descs.primary, 1, pool, node, strings.ToValidUTF8(s.Address, "?"))
+		for _, replica := range r.Replicas {
+			address := strings.ToValidUTF8(replica.Address, "?")
+			for _, state := range api.ReplicaStates() {
+				e.gauge(descs.replicaState, oneIf(replica.State == state), pool, node, address, state)
+			}
+			if replica.LagBytes != nil {
+				e.gauge(descs.replicaLag, float64(*replica.LagBytes), pool, node, address)
+			}
+		}
+	}
+}

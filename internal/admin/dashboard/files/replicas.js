@@ -1,0 +1,39 @@
+// The replicas that Ringmain sets up for the nodes of a pool.
+
+import { element, folded, narrow, setHidden, setText, showEach, visible } from './dom.js';
+import * as format from './format.js';
+
+function replicaView() {
+  const state = element('span', 'word');
+  const address = element('span', 'address');
+  const about = element('span', 'about');
+  const made = element('li', '', state, ' ', address, ' ', about);
+  made.update = (r) => {
+    made.dataset.state = r.state;
+    setText(state, r.state.replace('_', ' '));
+    setText(address, visible(r.address));
+    const lag = r.lag_bytes === undefined ? '' : `lag ${format.bytes(r.lag_bytes)}`;
+    setText(about, [`of ${visible(r.node)}`, visible(r.zone), lag, visible(r.reason)].filter(Boolean).join(' · '));
+  };
+  return made;
+}
+
+// replicasView returns an element with a function update(pool). It is hidden unless a node has replicas.
+export function replicasView() {
+  const about = element('p', 'about');
+  const list = element('ul');
+  list.update = (replicas) => showEach(list, replicas, (r) => JSON.stringify([r.node, r.address]), replicaView);
+  const some = folded(list, narrow ? 3 : 9);
+  const made = element('div', 'members replicas', element('div', 'title', element('h4', '', 'Replicas'), about), some);
+  const order = ['out', 'joining', 'awaited', 'in_sync'];
+  made.update = (pool) => {
+    const nodes = (pool.servers ?? []).filter((s) => s.replication);
+    const replicas = nodes.flatMap((s) => s.replication.replicas.map((r) => ({ ...r, node: s.node })));
+    setHidden(made, replicas.length === 0);
+    const inSync = replicas.filter((r) => r.state === 'in_sync').length;
+    const failovers = nodes.reduce((sum, s) => sum + s.replication.failovers, 0);
+    setText(about, `${inSync} of ${replicas.length} in sync · ${format.things(failovers, 'failover')}`);
+    some.update(replicas.toSorted((a, b) => order.indexOf(a.state) - order.indexOf(b.state)));
+  };
+  return made;
+}

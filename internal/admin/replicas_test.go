@@ -1,0 +1,65 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"ringmain/internal/admin/api"
+)
+
+func (operator *fakeOperator) FailOver(ctx context.Context, pool, node string, f api.Failover) (api.FailedOver, error) {
+	return api.FailedOver{Done: true, Former: "h:1", Primary: "h:2"}, operator.record(ctx, "failover", pool, node, fmt.Sprint(f))
+}
+
+func TestFailoverNeedsTheTokenAndValidParameters(t *testing.T) {
+	const path = "/api/pools/main/nodes/a/failover"
+	for query, want := range map[string]string{
+		"":                    "failover main a {  false}",
+		"?from=h:1":           "failover main a {h:1  false}",
+		"?to=h:2&force=true":  "failover main a { h:2 true}",
+		"?to=h:2&force=maybe": "",
+		"?to=h:2&to=h:3":      "",
+		"?from=":              "",
+		"?form=h:1":           "",
+	} {
+		operator := &fakeOperator{}
+		a, _ := newOperatedAdmin(operator, rightToken)
+		if w := postChange(a, path+query, "Bearer wrong"); w.Code != 401 || operator.requests != nil {
+			t.Errorf("%s with a wrong token: %d %s", query, w.Code, w.Body)
+		}
+		w := postChange(a, path+query, "Bearer "+rightToken)
+		if got := strings.Join(operator.requests, ","); got != want || (w.Code == 200) != (want != "") {
+			t.Errorf("%s: %d %s, asked %q", query, w.Code, w.Body, got)
+		}
+	}
+}
+
+func TestNodeWithTooFewCopiesIsAFinding(t *testing.T) {
+	inSync := api.Replica{Address: "r:1", State: api.ReplicaInSync}
+	joining := api.Replica{Address: "r:2", State: api.ReplicaJoining}
+	dead := api.Replica{Address: "r:3", State: api.ReplicaOut, Reason: "refuses connections"}
+	for _, c := range []struct {
+		copies, minCopies int
+		replicas          []api.Replica
+		level             level
+		kind, says        string
+	}{
+		{2, 2, []api.Replica{inSync}, levelOK, "ok", "all 4 servers are up"},
+		{1, 1, []api.Replica{dead}, levelWarning, "one_copy", "Replica r:3 of node a refuses connections. Once it works"},
+		{1, 1, []api.Replica{joining}, levelWarning, "one_copy", "Nothing to do"},
+		{1, 1, nil, levelWarning, "one_copy", "Add a server"},
+		{1, 2, []api.Replica{dead}, levelCritical, "too_few_copies", "writes are refused"},
+		{2, 1, []api.Replica{inSync, dead}, levelWarning, "replica_out", "r:3"},
+		{2, 1, []api.Replica{inSync, joining}, levelNotice, "replica_joins", "catching up"},
+	} {
+		r := readingAt(10, func(r *reading) {
+			r.pools[0].Servers[0].Replication = &api.Replication{Copies: c.copies, MinCopies: c.minCopies, Replicas: c.replicas}
+		})
+		found := diagnose(readingAt(0), r)
+		if f := found[0]; len(found) != 1 || f.Level != c.level || f.Kind != c.kind || !strings.Contains(f.Text+" "+f.Action, c.says) {
+			t.Errorf("%+v: %+v", c, found)
+		}
+	}
+}

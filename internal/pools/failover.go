@@ -1,0 +1,126 @@
+package pools
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/topology"
+	"ringmain/internal/serverinfo"
+)
+
+// FailOver implements api.Operator.
+func (o *operator) FailOver(ctx context.Context, pool, node string, request api.Failover) (result api.FailedOver, _ error) {
+	p := o.pools.pool(pool)
+	switch {
+	case p == nil:
+		return result, api.NoPool(pool, o.pools.cfg().Pools)
+	case p.Config().BySentinel():
+		return result, api.Refused("Sentinel fails over for pool %q: run SENTINEL FAILOVER there", pool)
+	case p.Config().ByCluster():
+		return result, api.Refused("pool %q is a Redis Cluster: run CLUSTER FAILOVER on a replica", pool)
+	case !p.Config().MayReplicate():
+		return result, api.Refused("Ringmain does not fail over in pool %q: it needs managed: true and nodes with replicas, without reroute", pool)
+	}
+	err := o.onServer(pool, node, func(r rerouting.Rerouter, slot int) error {
+		before := nodeIn(r, slot)
+		failover, err := failoverOf(before, request)
+		if err != nil {
+			return api.Refused("pool %q: %v", pool, err)
+		}
+		if failover.Force {
+			o.pools.Tell(ctx, p.forcedFailoverCosts(ctx, before, p.checks.status(slot), failover))
+		}
+		if err := r.ChangeList(ctx, topology.ListChange{Action: topology.FailOver, Name: node, Failover: failover}); err != nil {
+			return err
+		}
+		result = api.FailedOver{Done: true, Former: before.Address, Primary: nodeIn(r, slot).Address}
+		return nil
+	})
+	return result, err
+}
+
+// nodeIn returns the node in a server slot, or the zero value.
+func nodeIn(r rerouting.Rerouter, slot int) topology.Listed {
+	if list := r.Layout().Servers; slot < len(list) {
+		return list[slot]
+	}
+	return topology.Listed{}
+}
+
+// failoverOf checks a request for a node, and spells its addresses as the list does. An unknown From is an error, because a script
+// would go on to stop the primary.
+func failoverOf(node topology.Listed, request api.Failover) (f topology.Failover, err error) {
+	f.Force = request.Force
+	if f.From, err = serverOf(node, request.From); err != nil {
+		return f, err
+	}
+	if f.To, err = serverOf(node, request.To); err != nil {
+		return f, err
+	}
+	switch {
+	case f.Force && f.To == "":
+		return f, fmt.Errorf("a forced failover needs --to, with the server of node %q whose data is to stay", node.Name)
+	case f.From != "" && f.From == f.To:
+		return f, fmt.Errorf("--from and --to are both %s: leave one out", f.To)
+	case node.Replicas == "" && !f.Force:
+		return f, fmt.Errorf("node %q has no replica: add one first", node.Name)
+	}
+	return f, nil
+}
+
+// serverOf returns the address of a node's server as it is in the list, or "" if address is "".
+func serverOf(node topology.Listed, address string) (string, error) {
+	if address == "" {
+		return "", nil
+	}
+	servers := node.Servers()
+	i := slices.IndexFunc(servers, func(own string) bool { return config.NormalAddress(own) == config.NormalAddress(address) })
+	if i < 0 {
+		return "", fmt.Errorf("node %q has no server at %.300q: use one of %s", node.Name, address, strings.Join(servers, ", "))
+	}
+	return servers[i], nil
+}
+
+// forcedFailoverCosts says what a forced failover may lose.
+func (p *pool) forcedFailoverCosts(ctx context.Context, node topology.Listed, s status, f topology.Failover) []api.Cost {
+	isInSync := slices.ContainsFunc(s.replication.InSync(), func(r topology.Replica) bool { return r.Address == f.To })
+	isKept := s.replication != nil && slices.ContainsFunc(s.replication.Replicas, func(r topology.Replica) bool { return r.Kept })
+	isCurrent := s.label() == "up" && (isInSync || f.To == node.Address) && !isKept
+	if isCurrent || f.From != "" && f.From != node.Address {
+		return nil
+	}
+	servers := node.Servers()
+	holdings := make([]string, len(servers))
+	direct.Each(p.all.world, servers, func(i int) {
+		holdings[i] = servers[i] + " does not answer"
+		_ = p.access.Load().Do(ctx, servers[i], func(client *redis.Client) error { // after an error, the text above stays
+			keys, err := countClientKeys(ctx, client)
+			if err == nil {
+				holdings[i] = servers[i] + " has " + config.Count(int(keys), "key")
+			}
+			return err
+		})
+	})
+	text := fmt.Sprintf("Pool %s: node %s goes on with the data of %s, which may lack acknowledged writes. These are lost, "+
+		"because the node's other servers get a copy of its data in place of theirs. At present, %s.",
+		p.name, node.Name, f.To, strings.Join(holdings, ", "))
+	return []api.Cost{{Pool: p.name, Kind: api.CostLost, Text: text}}
+}
+
+// countClientKeys returns the number of keys on a server, without Ringmain's own.
+func countClientKeys(ctx context.Context, client *redis.Client) (int64, error) {
+	info, err := client.Info(ctx, "keyspace").Result()
+	if err != nil {
+		return 0, err
+	}
+	own, err := client.Exists(ctx, ownKeys...).Result()
+	return max(0, serverinfo.Info(info).AllKeys()-own), err
+}

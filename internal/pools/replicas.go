@@ -1,0 +1,191 @@
+package pools
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/health"
+	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/topology"
+	"ringmain/internal/serverinfo"
+)
+
+// This file shows operators the replicas that Ringmain sets up. No decision depends on it.
+
+// replicaWatch counts the failovers of a pool's nodes, and has the latest readings of their servers. Any goroutine may use it.
+type replicaWatch struct {
+	changed chan struct{} // wakes pool.watchReplicas
+
+	mu       sync.Mutex
+	reigns   map[string]reign         // by the name of the node
+	readings map[string]streamReading // by address
+}
+
+// reign is what a replicaWatch remembers of a node's primary.
+type reign struct {
+	term      uint64
+	failovers uint64
+}
+
+// streamReading is what a server says about itself. lag is in bytes, and nil unless it replicates the node's primary.
+type streamReading struct {
+	zone string
+	lag  *int64
+}
+
+func newReplicaWatch() *replicaWatch {
+	return &replicaWatch{changed: make(chan struct{}, 1), reigns: map[string]reign{}}
+}
+
+// note is called with each new record of a node.
+func (w *replicaWatch) note(node string, r *topology.Replication) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	latest, known := w.reigns[node]
+	if known && r.Term > latest.term {
+		latest.failovers++
+	}
+	w.reigns[node] = reign{r.Term, latest.failovers}
+	select {
+	case w.changed <- struct{}{}:
+	default:
+	}
+}
+
+// replicatedNodes returns the nodes in use that have replicas.
+func (p *pool) replicatedNodes() []topology.Listed {
+	return slices.DeleteFunc(slices.Clone(p.rerouter.Layout().Servers), func(s topology.Listed) bool { return s.Replicas == "" })
+}
+
+// watchReplicas reads the servers of nodes with replicas after each change and every usageInterval, until ctx ends.
+func (p *pool) watchReplicas(ctx context.Context) {
+	clients := map[string]*redis.Client{} // by address
+	keep := func(nodes []topology.Listed) {
+		maps.DeleteFunc(clients, func(address string, client *redis.Client) bool {
+			if slices.ContainsFunc(nodes, func(s topology.Listed) bool { return s.Has(address) }) {
+				return false
+			}
+			_ = client.Close() // an error does not matter, because no request is pending
+			return true
+		})
+	}
+	defer keep(nil)
+	for due := pace.Never; ; {
+		p.all.world.Wait(ctx, due, p.replicas.changed)
+		if ctx.Err() != nil {
+			return
+		}
+		nodes := p.replicatedNodes()
+		keep(nodes)
+		for _, node := range nodes {
+			for _, address := range node.Servers() {
+				if clients[address] == nil {
+					clients[address] = health.NewClient(p.access.Load().Target(address))
+				}
+			}
+		}
+		p.readStreams(ctx, nodes, clients)
+		due = pace.Never
+		if len(nodes) > 0 {
+			due = p.all.world.Clock() + usageInterval
+		}
+	}
+}
+
+// readStreams replaces the readings of the pool. It asks each primary before its replicas, so that writes in between are no lag.
+func (p *pool) readStreams(ctx context.Context, nodes []topology.Listed, clients map[string]*redis.Client) {
+	var mu sync.Mutex
+	readings := map[string]streamReading{}
+	direct.Each(p.all.world, nodes, func(i int) {
+		var primary serverinfo.Info
+		for k, address := range nodes[i].Servers() {
+			info := serverinfo.Info(clients[address].Info(ctx, "server", "replication").Val()) // empty after an error
+			if k == 0 {
+				primary = info
+			}
+			mu.Lock()
+			readings[address] = streamReading{zone: info.Text("availability_zone"), lag: lagOf(info, primary)}
+			mu.Unlock()
+		}
+	})
+	p.replicas.mu.Lock()
+	defer p.replicas.mu.Unlock()
+	p.replicas.readings = readings
+}
+
+// lagOf returns how many bytes of its primary's replication stream a replica lacks, or nil if it has another stream.
+func lagOf(replica, primary serverinfo.Info) *int64 {
+	history := primary.Text("master_replid")
+	if history == "" || replica.Text("master_replid") != history || replica.Text("slave_repl_offset") == "" {
+		return nil
+	}
+	return new(max(0, primary.Count("master_repl_offset")-replica.Count("slave_repl_offset")))
+}
+
+// replication describes the nodes for operators, by server slot. It is nil unless some node has replicas or needs them: then one
+// without replicas is worth showing, too.
+func (p *pool) replication() map[int]*api.Replication {
+	cfg := p.Config()
+	if p.rerouter == nil || !cfg.MayReplicate() || len(p.replicatedNodes()) == 0 && cfg.MinCopies <= 1 {
+		return nil
+	}
+	nodes := map[int]*api.Replication{}
+	for slot, s := range p.rerouter.Layout().Servers {
+		if s.Name != "" && s.Weight > 0 {
+			nodes[slot] = p.replicas.describe(s, p.checks.status(slot).replication, cfg.ZoneOf)
+		}
+	}
+	return nodes
+}
+
+// describe returns the state of a node. record can be nil, and can lack servers that have just been listed.
+func (w *replicaWatch) describe(node topology.Listed, record *topology.Replication, zoneOf func(address string) string) *api.Replication {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	record = cmp.Or(record, &topology.Replication{})
+	zone := func(address string) string { return cmp.Or(zoneOf(address), w.readings[address].zone) }
+	shown := &api.Replication{
+		Copies: 1, MinCopies: max(1, record.MinCopies), Failovers: w.reigns[node.Name].failovers,
+		Heir: record.Heir, Zone: zone(node.Address), Replicas: []api.Replica{},
+	}
+	for _, address := range node.Replicas.List() {
+		replica := api.Replica{Address: address, State: api.ReplicaOut, Reason: "is not attached yet", Zone: zone(address)}
+		if i := slices.IndexFunc(record.Replicas, func(r topology.Replica) bool { return r.Address == address }); i >= 0 {
+			replica.State = string(record.Replicas[i].State)
+			replica.Reason = record.Replicas[i].Reason
+		}
+		if replica.State != api.ReplicaOut {
+			replica.LagBytes = w.readings[address].lag
+		}
+		if replica.State == api.ReplicaInSync {
+			shown.Copies++
+		}
+		shown.Replicas = append(shown.Replicas, replica)
+	}
+	return shown
+}
+
+// replicationFields returns the fields about a node's replicas for its line in INFO. r can be nil.
+func replicationFields(r *api.Replication) string {
+	if r == nil {
+		return ""
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, ",copies=%d,failovers=%d", r.Copies, r.Failovers)
+	for i, replica := range r.Replicas {
+		fmt.Fprintf(&text, ",replica%d=%s,replica%[1]d_state=%[3]s", i, replica.Address, replica.State)
+		if replica.LagBytes != nil {
+			fmt.Fprintf(&text, ",replica%d_lag_bytes=%d", i, *replica.LagBytes)
+		}
+	}
+	return text.String()
+}

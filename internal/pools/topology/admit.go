@@ -1,0 +1,162 @@
+package topology
+
+import (
+	"fmt"
+	"strings"
+
+	"ringmain/internal/serverinfo"
+	"ringmain/resp"
+)
+
+// The rules for the servers of a node with replicas. Each can become the primary or a replica, so the same hold for all.
+
+const (
+	// replicaUser begins the names of the accounts with which replicas log in on their primary. Ringmain never saves them, so a
+	// primary that has been restarted lets no replica copy its older data.
+	replicaUser = "ringmain-replica-"
+	// trialChannel stands for the channels on which proxies wait for replicas.
+	trialChannel = "__ringmain:echo:trial"
+	hostedAdvice = "If a provider runs it, leave replicas out, and use its primary endpoint as the address"
+)
+
+// Unfit returns why a server can be neither the primary nor a replica of a node with replicas, as a clause with advice. It returns ""
+// if the server can, and an error if it does not answer. It changes nothing.
+func Unfit(ask Asker) (reason string, err error) {
+	for _, rule := range []func(Asker) (string, error){isOld, lacksCommand, isWatched, losesDataInSync, followsByItself} {
+		reason, err = rule(ask)
+		if isRefusal(err) {
+			return "refuses a command that a failover needs (" + err.Error() + "): see ringmain check --acl. " + hostedAdvice, nil
+		}
+		if reason != "" || err != nil {
+			return reason, err
+		}
+	}
+	return "", nil
+}
+
+func isOld(ask Asker) (string, error) {
+	text, err := ask.text("INFO", "server")
+	version := serverinfo.Info(text).Text("redis_version")
+	if major, _, _ := strings.Cut(version, "."); len(major) == 1 && major < "7" {
+		return "runs Redis " + version + ", and replicas need 7.0 or later: upgrade it", nil
+	}
+	return "", err
+}
+
+// failoverCommands has an example of each command that only nodes with replicas need.
+var failoverCommands = [][]string{
+	{"REPLICAOF", "NO", "ONE"},
+	{"ACL", "SETUSER", replicaUser},
+	{"CONFIG", "SET", "masteruser", replicaUser},
+	{"CLIENT", "KILL", "TYPE", "normal"},
+	{"SPUBLISH", trialChannel, "0"},
+	{"SSUBSCRIBE", trialChannel},
+}
+
+func lacksCommand(ask Asker) (string, error) {
+	user, err := ask.text("ACL", "WHOAMI")
+	if err != nil {
+		return "", err
+	}
+	for _, command := range failoverCommands {
+		answer, err := ask.text(append([]string{"ACL", "DRYRUN", user}, command...)...)
+		if isReplyError(err) && strings.Contains(err.Error(), "not found") {
+			return "has no command " + command[0] + ", which a failover needs. " + hostedAdvice, nil
+		}
+		if err != nil {
+			return "", err
+		}
+		if answer != "OK" {
+			return fmt.Sprintf("forbids %s, which a failover needs (%.200s): see ringmain check --acl. %s", command[0], answer, hostedAdvice), nil
+		}
+	}
+	return "", nil
+}
+
+func isWatched(ask Asker) (string, error) {
+	list, err := ask.text("CLIENT", "LIST")
+	if serverinfo.HasClient(list, "sentinel-") {
+		return "is watched by a sentinel, which would fail over by itself: run SENTINEL REMOVE on all sentinels, or stop them", nil
+	}
+	return "", err
+}
+
+// losesDataInSync finds the modes in which a primary that dies during a full copy leaves a replica empty, with the ids of one in sync.
+func losesDataInSync(ask Asker) (string, error) {
+	mode, err := ask.setting("repl-diskless-load")
+	if mode == "flushdb" || mode == "flush-before-load" {
+		return "deletes its data before it has a new copy (repl-diskless-load " + mode + "): set it to disabled or swapdb", nil
+	}
+	return "", err
+}
+
+// followsByItself finds a server whose file makes it a replica. After a restart, it would copy a server that may be empty. No command
+// reads the file, so this is concluded from how the server has become a replica.
+func followsByItself(ask Asker) (string, error) {
+	text, err := ask.text("INFO", "server", "replication", "commandstats")
+	info := serverinfo.Info(text)
+	file := info.Text("config_file")
+	if err != nil || file == "" || !ReadProcess(text).Replica {
+		return "", err
+	}
+	user, err := ask.setting("masteruser")
+	if err != nil || strings.HasPrefix(user, replicaUser) {
+		return "", err
+	}
+	byCommand := info.Text("cmdstat_replicaof") != "" || info.Text("cmdstat_slaveof") != ""
+	if byCommand && info.Text("cmdstat_config|rewrite") == "" {
+		return "", nil
+	}
+	return fmt.Sprintf("seems to have replicaof in its file %.200q, so a restart could overwrite it: run REPLICAOF NO ONE and "+
+		"CONFIG REWRITE there, and Ringmain attaches it again", file), nil
+}
+
+// setting returns the value of a server's setting, or "" if it has no such setting.
+func (ask Asker) setting(name string) (string, error) {
+	reply, err := ask.call([]string{"CONFIG", "GET", name}).result()
+	count, rest, _ := resp.Array(reply)
+	if err != nil || count != 2 {
+		return "", err
+	}
+	_, rest, err = resp.Element(rest)
+	value, _ := resp.Bulk(rest)
+	return string(value), err
+}
+
+// mayOverwrite returns why a full copy from the primary must not replace the data of a server, or "". entry is the server's in the
+// record. The copy deletes all keys there, so it needs a reason like any other deletion.
+func (n *node) mayOverwrite(found, primary *standpoint, entry Replica) string {
+	keys := counted(found.keys, "key")
+	switch {
+	case found.runID == primary.runID:
+		return "is the primary itself, at another address: correct the address"
+	case found.marker != nil && !n.owns(found.marker):
+		return fmt.Sprintf("belongs to node %.64q of a pool with the servers %v: correct the address. FLUSHALL there deletes %s",
+			found.marker.self().Name, found.marker.identity(), keys)
+	case found.keys == 0, found.follows(primary):
+		return ""
+	case found.record() != nil && found.record().Term > n.record.Term:
+		return "has the data of a later primary. " + n.choiceAdvice(found)
+	case entry.Kept:
+		return "may have writes that the primary has lost in a restart. " + n.choiceAdvice(found)
+	case found.marker == nil && found.position(primary.history) < 0 && primary.position(found.history) < 0:
+		return "holds data that is not known to be this node's: use an empty server. FLUSHALL there deletes " + keys
+	}
+	return ""
+}
+
+// choiceAdvice is for a server whose data may be better than the primary's.
+func (n *node) choiceAdvice(found *standpoint) string {
+	return fmt.Sprintf("To use its data in place of the primary's, run: %s. To delete its %s instead, run: %s",
+		n.forceCommand(found.address), counted(found.keys, "key"), n.forceCommand(n.server().Address))
+}
+
+func (n *node) forceCommand(address string) string {
+	return fmt.Sprintf("ringmain failover %s %s --to %s --force", n.c.set.Pool, n.server().Name, address)
+}
+
+// owns reports whether a marker was written to a server of this node.
+func (n *node) owns(m *marker) bool {
+	c := n.c
+	return m.Pool == c.set.Pool && m.self().overlaps(n.server().Listed) && !m.identity().differs(c.identity(), true, "")
+}

@@ -1,0 +1,210 @@
+package topology
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Which server of a node is its primary is a pure function of the record, and of what the servers say.
+
+// ballot has all that an election depends on.
+type ballot struct {
+	// servers has all servers of the node. The first is the one to prefer.
+	servers []standpoint
+	// record is the latest one that is known, or nil. proven is set if there can be no later one.
+	record *Replication
+	proven bool
+	// avoid is set if the health checks consider the primary down.
+	avoid bool
+}
+
+// outcome is the result of an election. If winner is nil, the node must wait.
+type outcome struct {
+	winner *standpoint
+	// same is set if the winner is the primary of the record, and lossless if it has all writes that this one has acknowledged.
+	same, lossless bool
+	// waits is a clause about the node. candidate is the server that an operator would probably choose, or nil.
+	waits     string
+	candidate *standpoint
+}
+
+// elect finds the primary.
+func (b *ballot) elect() outcome {
+	if b.record == nil {
+		return b.electFirst()
+	}
+	primary := b.find(func(s *standpoint) bool { return s.runID == b.record.Primary && !s.isReplica })
+	heir := b.heir()
+	mayPromote := heir != nil && b.proven && !b.record.hasUnconfirmed()
+	switch {
+	case primary != nil && !(b.avoid && mayPromote):
+		return outcome{winner: primary, same: true, lossless: true}
+	case mayPromote:
+		return outcome{winner: heir, lossless: true}
+	case heir != nil:
+		return b.electUnproven(heir)
+	}
+	return b.electRestarted()
+}
+
+// find returns the first server that answers and meets a condition, or nil.
+func (b *ballot) find(meets func(*standpoint) bool) *standpoint {
+	for k := range b.servers {
+		if s := &b.servers[k]; s.answers() && meets(s) {
+			return s
+		}
+	}
+	return nil
+}
+
+// silent returns the first server that does not answer and meets a condition, or nil.
+func (b *ballot) silent(meets func(*standpoint) bool) *standpoint {
+	for k := range b.servers {
+		if s := &b.servers[k]; !s.answers() && meets(s) {
+			return s
+		}
+	}
+	return nil
+}
+
+func anyServer(*standpoint) bool { return true }
+
+// furthest returns the server with the latest data among those that answer and meet a condition, or nil.
+func (b *ballot) furthest(meets func(*standpoint) bool) (best *standpoint) {
+	for k := range b.servers {
+		if s := &b.servers[k]; s.answers() && meets(s) && (best == nil || s.isAhead(best)) {
+			best = s
+		}
+	}
+	return best
+}
+
+// isAhead reports whether a server is known to have later data than another one.
+func (s *standpoint) isAhead(other *standpoint) bool {
+	switch {
+	case s.marker == nil || other.marker == nil:
+		return s.marker != nil || other.isEmpty() && !s.isEmpty()
+	case s.marker.isLaterThan(other.marker):
+		return true
+	case other.marker.isLaterThan(s.marker), s.record() == nil:
+		return false
+	}
+	theirs := other.position(s.record().History)
+	return theirs >= 0 && s.position(s.record().History) > theirs
+}
+
+// heir returns the best replica in sync that is still the same process, or nil.
+func (b *ballot) heir() *standpoint {
+	return b.furthest(func(s *standpoint) bool { return b.record.mayInherit(s) })
+}
+
+// mayInherit reports whether a server is a replica in sync, and shows no sign of having lost that state.
+func (r *Replication) mayInherit(s *standpoint) bool {
+	entry := r.replica(s.address)
+	left := s.history // the stream that it has, or that it has left when it was promoted
+	if !s.isReplica {
+		left = s.previous
+	}
+	return entry.State == ReplicaInSync && entry.RunID == s.runID && left == r.History && !s.isEmpty()
+}
+
+// electUnproven is for a replica that was in sync once, but may have been dropped since, with a record that only the primary has got.
+func (b *ballot) electUnproven(heir *standpoint) outcome {
+	if silent := b.silent(anyServer); silent != nil {
+		return waitsFor(silent, heir)
+	}
+	// If the primary's data is still there, and no newer than the replica's, then nothing better exists.
+	primary := b.find(func(s *standpoint) bool { return b.record.replica(s.address).State == "" })
+	if primary != nil && primary.marker != nil && !primary.isAhead(heir) {
+		return outcome{winner: heir}
+	}
+	return outcome{waits: "has lost its primary, and cannot tell whether its replica had all writes", candidate: heir}
+}
+
+// electRestarted is for a node in which no process with all acknowledged writes is known to run.
+func (b *ballot) electRestarted() outcome {
+	hadAll := func(s *standpoint) bool {
+		state := b.record.replica(s.address).State
+		return state == "" || state == ReplicaInSync
+	}
+	hasKeys := func(s *standpoint) bool { return s.keys > 0 }
+	withKeys := b.furthest(hasKeys)
+	best := b.furthest(func(s *standpoint) bool { return hadAll(s) && !s.isReplica })
+	if silent := b.silent(hadAll); silent != nil {
+		return waitsFor(silent, withKeys)
+	}
+	// Without a proven record, any server may have become the primary. And any may have more than an empty one.
+	silent := b.silent(anyServer)
+	if silent != nil && (!b.proven || b.record.hasUnconfirmed() || best == nil || best.isEmpty()) {
+		return waitsFor(silent, withKeys)
+	}
+	switch {
+	case best == nil:
+		return outcome{waits: "has no server that is a primary", candidate: b.furthest(anyServer)}
+	case best.isEmpty() && withKeys != nil:
+		return outcome{waits: "has lost the data of its primary, and its replica was not in sync", candidate: withKeys}
+	}
+	return outcome{winner: best}
+}
+
+// electFirst is for servers that have no record of a node with replicas.
+func (b *ballot) electFirst() outcome {
+	// Such a marker would have been replaced before any replica was attached.
+	alone := b.furthest(func(s *standpoint) bool { return s.marker != nil })
+	if alone != nil && !alone.isReplica && alone.marker.RunID == alone.runID {
+		return outcome{winner: alone}
+	}
+	if silent := b.silent(anyServer); silent != nil {
+		return waitsFor(silent, b.furthest(anyServer))
+	}
+	first := &b.servers[0]
+	if alone != nil {
+		first = alone
+	}
+	if first.isReplica {
+		first = b.find(func(s *standpoint) bool { return !s.isReplica && s.history == first.history })
+	}
+	withKeys := b.furthest(func(s *standpoint) bool { return s.keys > 0 })
+	switch {
+	case first == nil:
+		return outcome{waits: "has no server that is a primary", candidate: b.furthest(anyServer)}
+	case first.isEmpty() && withKeys != nil:
+		return outcome{waits: fmt.Sprintf("has no keys at %s, but some at %s", first.address, withKeys.address), candidate: withKeys}
+	}
+	return outcome{winner: first}
+}
+
+func waitsFor(silent, candidate *standpoint) outcome {
+	waits := fmt.Sprintf("waits for its server at %s, which %s and may have the latest writes", silent.address, silent.trouble())
+	return outcome{waits: waits, candidate: candidate}
+}
+
+// latestRecord returns the latest marker of the servers, or nil if that has no record. A primary that still runs knows its own best.
+func latestRecord(servers []standpoint) *marker {
+	b := ballot{servers: servers}
+	latest := b.furthest(func(s *standpoint) bool { return s.marker != nil })
+	if latest == nil || latest.record() == nil {
+		return nil
+	}
+	k := slices.IndexFunc(servers, func(s standpoint) bool { return s.runID == latest.record().Primary })
+	if k >= 0 && servers[k].record() != nil && servers[k].record().Term == latest.record().Term {
+		return servers[k].marker
+	}
+	return latest.marker
+}
+
+// isLaterThan compares the markers of two servers of one node.
+func (m *marker) isLaterThan(other *marker) bool {
+	if m.Epoch != other.Epoch {
+		return m.Epoch > other.Epoch
+	}
+	return m.Replication.isLaterThan(other.Replication)
+}
+
+// isLaterThan compares two records of one node. A nil record is neither earlier nor later.
+func (r *Replication) isLaterThan(other *Replication) bool {
+	if r == nil || other == nil {
+		return false
+	}
+	return r.Term > other.Term || r.Term == other.Term && r.Serial > other.Serial
+}

@@ -1,0 +1,140 @@
+package topology
+
+import (
+	"errors"
+	"strings"
+	"testing"
+)
+
+// The node in these tests has the servers a, b and c. Its record says that a is the primary, with the run id a1 and the stream h.
+
+func recordWith(b, c ReplicaState) *Replication {
+	return &Replication{Term: 5, Serial: 3, Primary: "a1", History: "h", Replicas: []Replica{
+		{Address: "b", State: b, RunID: "b1"},
+		{Address: "c", State: c, RunID: "c1"},
+	}}
+}
+
+func markerWith(epoch uint64, r *Replication) *marker {
+	return &marker{Epoch: epoch, RunID: "a1", Replication: r}
+}
+
+func silentAt(address string) standpoint {
+	return standpoint{address: address, err: errors.New("timeout")}
+}
+
+func emptyAt(address string) standpoint {
+	return standpoint{address: address, runID: address + "2", history: "new-" + address}
+}
+
+// runningAt returns a server that has never been restarted, and has the stream up to an offset.
+func runningAt(address string, offset int64, r *Replication) standpoint {
+	return standpoint{address: address, runID: address + "1", isReplica: address != "a", history: "h", offset: offset,
+		marker: markerWith(6, r), keys: 10}
+}
+
+// restartedAt returns a server that has loaded a dump with the stream up to an offset.
+func restartedAt(address string, offset int64, r *Replication) standpoint {
+	s := emptyAt(address)
+	s.previous = "h"
+	s.forkedAt = offset
+	s.marker = markerWith(6, r)
+	s.keys = 10
+	return s
+}
+
+func edited(s standpoint, edit func(*standpoint)) standpoint {
+	edit(&s)
+	return s
+}
+
+func TestElectionsFindThePrimaryOrWait(t *testing.T) {
+	both := recordWith(ReplicaInSync, ReplicaInSync)
+	one := recordWith(ReplicaInSync, ReplicaOut)
+	none := recordWith(ReplicaOut, ReplicaOut)
+	awaited := recordWith(ReplicaAwaited, ReplicaOut)
+	a, b, c := runningAt("a", 100, both), runningAt("b", 90, both), runningAt("c", 95, both)
+	promoted := edited(b, func(s *standpoint) {
+		s.isReplica = false
+		s.previous = "h"
+		s.history = "next"
+	})
+	unmarked := edited(emptyAt("b"), func(s *standpoint) { s.keys = 7 })
+	servers := func(list ...standpoint) []standpoint { return list }
+	for name, test := range map[string]struct {
+		ballot ballot
+		// want is the address of the winner, followed by "=" if it is the same process, and by "?" if it may lack writes. If the
+		// node waits, want is a part of the reason.
+		want string
+	}{
+		"the primary answers":       {ballot{servers: servers(a, b, c), record: both, proven: true}, "a="},
+		"the others cannot use it":  {ballot{servers: servers(a, b, c), record: both, proven: true, avoid: true}, "c"},
+		"but it has no heir":        {ballot{servers: servers(a, b, c), record: none, proven: true, avoid: true}, "a="},
+		"the furthest replica":      {ballot{servers: servers(silentAt("a"), b, c), record: both, proven: true}, "c"},
+		"only one in sync":          {ballot{servers: servers(silentAt("a"), b, c), record: one, proven: true}, "b"},
+		"the primary is back empty": {ballot{servers: servers(emptyAt("a"), b, c), record: one, proven: true}, "b"},
+		"a successor goes on":       {ballot{servers: servers(silentAt("a"), promoted, c), record: one, proven: true}, "b"},
+		"merely awaited": {ballot{servers: servers(silentAt("a"), b, c), record: awaited, proven: true},
+			"waits for its server at a"},
+		"dropped, and the primary is empty": {ballot{servers: servers(emptyAt("a"), b, c), record: none, proven: true},
+			"was not in sync"},
+		"dropped, and the primary has a dump": {
+			ballot{servers: servers(restartedAt("a", 50, none), b, silentAt("c")), record: none, proven: true}, "a?"},
+		"an empty primary waits for any server": {
+			ballot{servers: servers(emptyAt("a"), emptyAt("b"), silentAt("c")), record: none, proven: true}, "waits for its server at c"},
+		"a replica in sync may still run": {
+			ballot{servers: servers(restartedAt("a", 50, one), silentAt("b"), c), record: one, proven: true}, "waits for its server at b"},
+		"the replica has copied the restarted primary": {ballot{record: one, proven: true, servers: servers(
+			restartedAt("a", 50, one), edited(b, func(s *standpoint) { s.history = "new-a" }), silentAt("c"))}, "a?"},
+		"the replica has been emptied for a copy": {ballot{record: one, proven: true, servers: servers(
+			silentAt("a"), standpoint{address: "b", runID: "b1", isReplica: true, history: "h"}, c)}, "waits for its server at a"},
+		"all restart, and the replica's dump is later": {ballot{record: one, proven: true, servers: servers(
+			restartedAt("a", 50, one), restartedAt("b", 60, one), emptyAt("c"))}, "b?"},
+		"all restart, and only the replica has data": {ballot{record: one, proven: true, servers: servers(
+			emptyAt("a"), restartedAt("b", 60, one), emptyAt("c"))}, "b?"},
+		"all restart empty": {ballot{servers: servers(emptyAt("a"), emptyAt("b"), emptyAt("c")), record: one, proven: true}, "a?"},
+
+		"a start finds the primary":        {ballot{servers: servers(a, silentAt("b"), silentAt("c")), record: both}, "a="},
+		"a start finds only the replica":   {ballot{servers: servers(silentAt("a"), b, c), record: both}, "waits for its server at a"},
+		"a start finds the primary empty":  {ballot{servers: servers(emptyAt("a"), b, c), record: both}, "cannot tell"},
+		"a start finds the primary's dump": {ballot{servers: servers(restartedAt("a", 50, both), b, c), record: both}, "c?"},
+		"a start finds only a dump": {ballot{servers: servers(restartedAt("a", 50, none), silentAt("b"), c), record: none},
+			"waits for its server at b"},
+
+		"new servers":                   {ballot{servers: servers(emptyAt("a"), emptyAt("b"))}, "a?"},
+		"a new server is silent":        {ballot{servers: servers(emptyAt("a"), silentAt("b"))}, "waits for its server at b"},
+		"only the second has keys":      {ballot{servers: servers(emptyAt("a"), unmarked)}, "has no keys at a"},
+		"the first is a replica":        {ballot{servers: servers(runningAt("b", 90, nil), runningAt("a", 100, nil))}, "a?"},
+		"a pool gets its first replica": {ballot{servers: servers(silentAt("b"), runningAt("a", 100, nil))}, "a?"},
+	} {
+		found := test.ballot.elect()
+		got := found.waits
+		switch {
+		case found.winner == nil:
+		case found.same:
+			got = found.winner.address + "="
+		case found.lossless:
+			got = found.winner.address
+		default:
+			got = found.winner.address + "?"
+		}
+		if waits := len(test.want) > len("a="); waits && !strings.Contains(got, test.want) || !waits && got != test.want {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func TestFailoversDoNotChangeWhatAFileAsksFor(t *testing.T) {
+	file := Layout{Servers: []Listed{
+		{Name: "x", Address: "a", Weight: 1, Replicas: NewAddresses("c", "b")},
+		{Name: "y", Address: "d", Weight: 1},
+	}}
+	used := Layout{Servers: []Listed{file.Servers[0].WithPrimary("c"), file.Servers[1]}}
+	if !used.Reaches(file) || Fingerprint(used) != Fingerprint(file) || len(Steps(used.Servers, file.Servers)) > 0 {
+		t.Errorf("%v differs from %v", used.Servers, file.Servers)
+	}
+	next := []Listed{{Name: "x", Address: "a", Weight: 1, Replicas: "e"}, {Name: "y", Address: "b", Weight: 1, Replicas: "d"}}
+	if got, want := Differences(used, Layout{Servers: next}), "replicas x a --replica e, replicas y d --replica b"; got != want {
+		t.Errorf("the steps are %q, want %q", got, want)
+	}
+}

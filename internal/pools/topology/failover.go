@@ -1,0 +1,528 @@
+package topology
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// This file gives a node another primary: after a failure, at a start, and for an operator.
+
+// replacePrimary holds an election in a node that is not in use, and takes the first step of its outcome.
+func (n *node) replacePrimary() {
+	c := n.c
+	s := n.server()
+	before := n.record
+	reason := s.reason
+	found, b := n.elect()
+	switch {
+	case found.winner == nil:
+		n.wait(found)
+	case found.same:
+		n.useAddress(found.winner.address)
+	case found.lossless || found.winner.isReplica || n.forced != "":
+		n.change(func(r *Replication) { r.Heir = found.winner.address })
+		n.log().Warn("a replica becomes the primary", "replica", found.winner.address)
+	default:
+		n.install(found.winner, false, b)
+	}
+	if n.record != before || s.reason != reason {
+		n.publish()
+	}
+	if n.record != before && found.winner != nil {
+		s.retry = c.world.Now()
+	}
+}
+
+// elect asks all servers of the node, and decides. If their markers know more than the node's record, it takes the record from there.
+func (n *node) elect() (outcome, *ballot) {
+	c := n.c
+	b := &ballot{servers: n.survey(), record: n.record, proven: true, avoid: c.started && c.latest[n.slot].down != ""}
+	if problem := n.disown(b.servers); problem != "" {
+		return outcome{waits: problem}, b
+	}
+	for _, found := range b.servers {
+		if found.marker != nil {
+			c.epoch = max(c.epoch, found.marker.Epoch)
+		}
+	}
+	latest := latestRecord(b.servers)
+	if n.record == nil || latest != nil && latest.Replication.isLaterThan(n.record) {
+		b.record = nil
+		b.proven = false
+		if latest != nil && n.server().Has(latest.self().Address) { // otherwise, it is a dump of other servers
+			b.record = n.fitted(latest.Replication, latest.self().Address)
+		}
+	}
+	found := b.elect()
+	if k := slices.IndexFunc(b.servers, func(s standpoint) bool { return s.address == n.forced && s.answers() }); k >= 0 {
+		found = outcome{winner: &b.servers[k]}
+	} else if n.forced != "" {
+		n.answer(fmt.Errorf("the server at %s does not answer", n.forced))
+	}
+	switch {
+	case b.proven:
+	case found.same && found.winner.record() == nil: // the primary has lost its marker, and may have dropped any replica
+		n.use(b.record.unconfirmed(ReplicaAwaited))
+	case found.winner != nil && b.record != nil:
+		n.use(b.record.unconfirmed(ReplicaInSync))
+	case found.winner != nil && (found.winner.isReplica || n.forced != ""):
+		n.use(n.newRecord(""))
+	default:
+		n.use(nil)
+	}
+	return found, b
+}
+
+// survey examines all servers of the node, with the present primary first. If their markers name further ones, it adds them to the node.
+func (n *node) survey() (servers []standpoint) {
+	s := n.server()
+	addresses := s.Servers()
+	for k := 0; k < len(addresses); k++ {
+		found := n.at(addresses[k]).examine(addresses[k])
+		servers = append(servers, found)
+		if n.record != nil || found.record() == nil || !found.marker.self().Has(found.address) || !n.mayOwn(found.marker) {
+			continue
+		}
+		if recorded := found.marker.self(); !s.Has(recorded.Address) && len(addresses) <= maxReplicas {
+			addresses = append(addresses, recorded.Address)
+			s.Replicas = NewAddresses(addresses[1:]...)
+		}
+	}
+	return servers
+}
+
+// maxReplicas limits the replicas in a record.
+const maxReplicas = 32
+
+// mayOwn is owns for a Controller that may not know its pool yet.
+func (n *node) mayOwn(m *marker) bool {
+	if n.c.id == "" {
+		return m.Pool == n.c.set.Pool && m.Layout != nil
+	}
+	return n.owns(m)
+}
+
+// disown makes the markers of other nodes count as mere data, and returns a clause about the node if it cannot tell which these are.
+func (n *node) disown(servers []standpoint) (problem string) {
+	var first *standpoint
+	for k := range servers {
+		found := &servers[k]
+		switch {
+		case found.marker == nil:
+		case !n.mayOwn(found.marker):
+			found.marker = nil
+			found.keys++
+		case first == nil:
+			first = found
+		case n.c.id != "":
+		case first.marker.identity().differs(found.marker.identity(), true, ""), !first.marker.self().overlaps(found.marker.self()):
+			return fmt.Sprintf("has servers from different nodes or pools, at %s and %s: correct the addresses, then restart Ringmain",
+				first.address, found.address)
+		}
+	}
+	return ""
+}
+
+// fitted returns a copy of a record, with entries for the present servers. primary is the address of its primary.
+func (n *node) fitted(recorded *Replication, primary string) *Replication {
+	r := recorded.clone()
+	r.Serial++
+	r.Heir = ""
+	r.Held = false
+	r.Replicas = nil
+	for _, address := range n.server().WithPrimary(primary).Replicas.List() {
+		r.Replicas = append(r.Replicas, cmp.Or(recorded.replica(address), Replica{Address: address, State: ReplicaOut, Reason: notAttached}))
+	}
+	return r
+}
+
+// unconfirmed returns a copy of a record from a marker. The replicas in sync get a state, and have yet to confirm that they were not
+// promoted.
+func (r *Replication) unconfirmed(state ReplicaState) *Replication {
+	next := r.clone()
+	for _, entry := range r.InSync() {
+		entry.State = state
+		entry.Unconfirmed = true
+		next.set(entry)
+		next.Readable = false // such reads need no echo
+	}
+	return next
+}
+
+// wait tells operators why the node has no primary.
+func (n *node) wait(found outcome) {
+	s := n.server()
+	reason := found.waits
+	if found.candidate != nil {
+		reason += fmt.Sprintf(". To accept lost writes and go on with the %s at %s, stop the other servers and run: %s",
+			counted(found.candidate.keys, "key"), found.candidate.address, n.forceCommand(found.candidate.address))
+	}
+	if reason != s.reason {
+		s.reason = reason
+		n.log().Error("the node is not in use: it " + reason)
+	}
+}
+
+// useAddress makes the calls for the slot go to one of the node's servers.
+func (n *node) useAddress(address string) {
+	c := n.c
+	s := n.server()
+	if s.Address == address {
+		return
+	}
+	known := c.known[c.member(n.slot)]
+	delete(c.known, c.member(n.slot))
+	s.Listed = s.WithPrimary(address)
+	if known {
+		c.known[c.member(n.slot)] = true
+	}
+	s.killed = false
+	c.lists.Connect(n.slot, s.Listed)
+	c.latest[n.slot] = report{}
+	n.healthFrom = c.world.Now().Add(healthDelay)
+}
+
+// promote takes the next step that makes the heir the primary. It can repeat each, so a successor continues.
+func (n *node) promote() {
+	c := n.c
+	s := n.server()
+	heir := n.record.Heir
+	if s.state == up {
+		ready, err := n.quieten()
+		if err != nil {
+			n.abandonHeir(err)
+		}
+		if !ready {
+			return
+		}
+	}
+	found := n.detach(heir)
+	lossless := n.record.mayInherit(&found) && !n.record.hasUnconfirmed() && n.forced != heir
+	if !found.answers() {
+		n.abandonHeir(found.err)
+		return
+	}
+	if !n.record.mayInherit(&found) && n.forced != heir {
+		out := Replica{Address: heir, State: ReplicaOut, Reason: "has not kept the data of its primary", Kept: true}
+		n.change(func(r *Replication) { r.set(out) })
+		n.abandonHeir(errors.New("it " + out.Reason))
+		return
+	}
+	// The former primary gets no echo any more. But proxies may still read from replicas or their near caches.
+	effective, err := n.isEffective(heir)
+	if err != nil {
+		n.abandonHeir(err)
+	}
+	if !effective {
+		return
+	}
+	failed := s.Address
+	if s.state == up {
+		failed = ""
+		s.state = unserved
+		s.reason = "gets another primary"
+		s.since = c.world.Now()
+		c.beginRecord(s)
+	}
+	n.install(&found, lossless, nil)
+	c.agreement.commitRequests() // a successor must know the primary before its marker says so
+	n.attachAtOnce(failed)
+	n.change(func(r *Replication) { r.Held = false })
+	s.retry = c.world.Now().Add(lookInterval)
+	if c.bringBack(n.slot) {
+		n.answer(nil)
+		return
+	}
+	n.publish()
+	n.answer(fmt.Errorf("the server at %s is the primary, but is not in use yet: %s", heir, cmp.Or(s.trouble, "it "+s.reason)))
+}
+
+// quieten reports whether a primary in use has no pending commands any more, and its replicas have all.
+func (n *node) quieten() (ready bool, err error) {
+	ready, err = n.isEffective(n.server().Address)
+	if !ready {
+		return false, err
+	}
+	n.c.agreement.finishCommands(n.slot)
+	if n.forced == "" {
+		err = n.awaitReplicas()
+	}
+	return err == nil, err
+}
+
+// detach makes a server a primary, and returns what it says afterwards. What it has said before proves nothing.
+func (n *node) detach(address string) standpoint {
+	ask := n.at(address)
+	err := n.closeEarlier(ask)
+	if err == nil {
+		err = ask.do("REPLICAOF", "NO", "ONE")
+	}
+	if err != nil {
+		return standpoint{address: address, err: err}
+	}
+	return ask.examine(address)
+}
+
+// abandonHeir ends a failover. The heir has served nothing, and no write was acknowledged without it.
+func (n *node) abandonHeir(cause error) {
+	heir := n.record.Heir
+	n.change(func(r *Replication) {
+		r.Heir = ""
+		r.Held = false
+	})
+	n.publish()
+	n.log().Warn("a replica could not become the primary", "replica", heir, "cause", cause)
+	n.answer(fmt.Errorf("the server at %s could not become the primary: %w", heir, cause))
+}
+
+// answer ends the operator's request, if there is one. n may be nil.
+func (n *node) answer(err error) {
+	if n == nil {
+		return
+	}
+	n.forced = ""
+	if n.handover != nil {
+		n.handover.finish(err)
+		n.handover = nil
+	}
+}
+
+// install begins the term of a new primary. b is the ballot that has elected a server which has not been a replica, or nil.
+func (n *node) install(winner *standpoint, lossless bool, b *ballot) {
+	before := n.record
+	forced := n.forced == winner.address
+	n.useAddress(winner.address)
+	r := n.newRecord(winner.runID)
+	r.Guarded = before == nil && winner.marker == nil // no proxy has used it yet
+	if before != nil {
+		r.Guarded = before.Guarded
+		r.Held = before.Held
+	}
+	if lossless {
+		r.Former = before.Primary
+	}
+	for k := range r.Replicas {
+		entry := &r.Replicas[k]
+		entry.Kept = before != nil && !forced && (before.replica(entry.Address).Kept || b != nil && b.mayBeAhead(entry.Address, winner))
+	}
+	n.use(r)
+	if before != nil {
+		n.log().Warn("the node has a new primary", "lossless", lossless, "term", r.Term)
+	}
+}
+
+// mayBeAhead reports whether the server at an address may have acknowledged writes that a restarted winner lacks.
+func (b *ballot) mayBeAhead(address string, winner *standpoint) bool {
+	if found := b.find(func(s *standpoint) bool { return s.address == address }); found != nil {
+		return found.keys > 0 && found.isAhead(winner)
+	}
+	// The winner has all of a replica that was out when it saved its data, unless that one has been attached since.
+	return winner.record() == nil || b.record.isLaterThan(winner.record()) || b.record.replica(address).State != ReplicaOut
+}
+
+// attachAtOnce makes the other servers replicas in sync, if that takes only a moment. No proxy uses the new primary yet, so this needs
+// no wait for permits. failed is the address of a server to leave out, or "".
+func (n *node) attachAtOnce(failed string) {
+	c := n.c
+	s := n.server()
+	var attached []Replica
+	for _, entry := range n.record.Replicas {
+		if entry.Address == failed { // it could delay the node by a timeout
+			continue
+		}
+		primary := n.at(s.Address).glance(s.Address)
+		if primary.runID != n.record.Primary {
+			return
+		}
+		next := n.attach(entry, &primary)
+		n.change(func(r *Replication) { r.set(next) })
+		if next.State == ReplicaJoining {
+			attached = append(attached, next)
+		}
+	}
+	primary := n.at(s.Address).glance(s.Address)
+	until := c.world.Now().Add(catchUpTime / 2)
+	for _, entry := range attached {
+		if primary.runID == n.record.Primary && n.record.Guarded && n.catchesUp(entry, &primary, until) {
+			entry.State = ReplicaInSync
+			n.change(func(r *Replication) {
+				r.set(entry)
+				r.History = primary.history
+			})
+		}
+	}
+}
+
+// locate is replacePrimary for a start. It changes nothing on the servers, which may be another pool's. If the node must wait, it has
+// no record.
+func (n *node) locate() {
+	n.use(nil)
+	found, b := n.elect()
+	if found.winner == nil {
+		n.wait(found)
+		return
+	}
+	n.mustDetach = found.winner.isReplica
+	if found.same {
+		n.useAddress(found.winner.address)
+	} else {
+		n.install(found.winner, false, b)
+	}
+	n.healthFrom = n.c.world.Now().Add(healthDelay)
+}
+
+// establish completes locate for a server of this pool. n may be nil.
+func (n *node) establish() error {
+	if n == nil || !n.mustDetach {
+		return nil
+	}
+	found := n.detach(n.server().Address)
+	return cmp.Or(found.err, n.checkPrimary(found.runID))
+}
+
+// locateAll calls locate for all nodes with replicas.
+func (u *startup) locateAll() {
+	for i := range u.c.servers {
+		if n := u.c.nodeIn(i); n != nil {
+			n.locate()
+		}
+	}
+}
+
+// locateNew finds the primary of a node that is about to join in an empty slot, which stays empty. It returns the node's entry with this
+// primary, and nil for a node without replicas.
+func (c *Controller) locateNew(slot int, new Listed) (Listed, *node, error) {
+	c.servers[slot] = server{Listed: new, state: unserved}
+	defer func() { c.servers[slot] = server{state: unserved} }()
+	n := c.nodeIn(slot)
+	if n == nil {
+		return new, nil, nil
+	}
+	found, b := n.elect()
+	if found.winner == nil || found.winner.isReplica || !n.server().sameServers(new) {
+		problem := cmp.Or(found.waits, "has servers that belong to another node")
+		return new, nil, refusal(fmt.Sprintf("the new node %q %s. Check its servers with ringmain check --servers", new.Name, problem))
+	}
+	n.use(nil)
+	n.install(found.winner, false, b)
+	return n.server().Listed, n, nil
+}
+
+// failOver gives a node another primary, and returns when that one is in use.
+func (c *Controller) failOver(ctx context.Context, name string, order Failover, wake func()) error {
+	handover := newRequest(nil, false)
+	begin := newRequest(func(c *Controller) error {
+		slot := Find(c.list(), name)
+		if slot < 0 {
+			return refusal(fmt.Sprintf("no node is called %q: ringmain servers lists the names", name))
+		}
+		n := c.nodeIn(slot)
+		if n == nil {
+			return refusal(fmt.Sprintf("node %q has no replica: add one to its entry in nodes", name))
+		}
+		return n.obey(order, handover)
+	}, order.Force)
+	if err := c.await(ctx, wake, begin); err != nil {
+		return err
+	}
+	if !c.awaitClosed(ctx, handover.done) {
+		return ctx.Err()
+	}
+	return handover.err
+}
+
+// obey begins the failover that an operator has ordered. Unless it returns an error, handover is finished in the end.
+func (n *node) obey(order Failover, handover *request) error {
+	s := n.server()
+	for _, address := range []string{order.From, order.To} {
+		if address != "" && !s.Has(address) {
+			return refusal(fmt.Sprintf("node %q has no server at %s, only at %s", s.Name, address, strings.Join(s.Servers(), ", ")))
+		}
+	}
+	switch {
+	case s.isFailingOver():
+		return refusal(fmt.Sprintf("node %q is just getting another primary: try again", s.Name))
+	case order.Force:
+		return n.force(order.To, handover)
+	case s.state != up:
+		return refusal(fmt.Sprintf("node %q is not in use: it %s", s.Name, s.reason))
+	case order.To == s.Address, order.To == "" && order.From != "" && order.From != s.Address:
+		handover.finish(nil)
+		return nil
+	}
+	heir, err := n.chooseHeir(func(address string) bool { return order.To == "" || address == order.To })
+	if err != nil {
+		return err
+	}
+	n.handOver(heir, handover)
+	return nil
+}
+
+// chooseHeir returns the address of a replica in sync for which may returns true, or a Refusal.
+func (n *node) chooseHeir(may func(address string) bool) (string, error) {
+	heir, why := n.record.firstInSync(may)
+	if why != "" {
+		return "", refusal(fmt.Sprintf("node %q has no replica in sync to take over: %s", n.server().Name, why))
+	}
+	return heir, nil
+}
+
+// firstInSync returns the address of a replica in sync for which counts returns true, or else says why there is none.
+func (r *Replication) firstInSync(counts func(address string) bool) (address, why string) {
+	var reasons []string
+	for _, entry := range r.replicasThat(func(entry Replica) bool { return counts(entry.Address) }) {
+		if entry.State == ReplicaInSync && !r.hasUnconfirmed() {
+			return entry.Address, ""
+		}
+		reasons = append(reasons, "the server at "+entry.Address+" "+cmp.Or(entry.Reason, "is still catching up"))
+	}
+	return "", cmp.Or(strings.Join(reasons, "; "), "try again in a moment")
+}
+
+// handOver begins a planned failover.
+func (n *node) handOver(heir string, handover *request) {
+	n.handover = handover
+	n.change(func(r *Replication) {
+		r.Heir = heir
+		r.Held = true
+	})
+	n.publish()
+	n.log().Info("a replica becomes the primary, as planned", "replica", heir)
+	n.due = n.c.world.Now()
+}
+
+// force makes the server at an address the primary on the operator's word. The data of all others may be replaced then.
+func (n *node) force(address string, handover *request) error {
+	c := n.c
+	s := n.server()
+	if address == "" {
+		return refusal("--force needs --to with the address of the server whose data is to be used")
+	}
+	if found := n.at(address).examine(address); !found.answers() {
+		return refusal(fmt.Sprintf("the server at %s %s: bring it back, or choose another", address, found.trouble()))
+	}
+	n.log().Warn("an operator chooses the primary, and accepts lost writes", "primary", address)
+	n.forced = address
+	n.due = n.c.world.Now()
+	switch {
+	case !c.started: // the next attempt to start obeys
+		handover.finish(nil)
+	case s.state != up:
+		n.handover = handover
+	case n.record == nil:
+		n.forced = ""
+		return refusal(fmt.Sprintf("node %q has only just got its replicas: try again", s.Name))
+	default:
+		for _, found := range n.survey() { // the new term must be the latest
+			if found.marker != nil && n.owns(found.marker) {
+				c.epoch = max(c.epoch, found.marker.Epoch)
+			}
+		}
+		n.handOver(address, handover)
+	}
+	return nil
+}

@@ -1,0 +1,390 @@
+package topology
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"ringmain/internal/pools/erase"
+)
+
+// This file takes the replicas of a primary in use through their states.
+
+// watch is what a node remembers about a replica from one look to the next.
+type watch struct {
+	// target is an offset that the primary had at the time since or later, and that the replica has not reached yet. since is zero if
+	// there is none.
+	target int64
+	since  time.Time
+	// failing is when the replica began to fail, or zero.
+	failing time.Time
+	// leaves is the reason for a drop that waits for the permits, or "".
+	leaves string
+	// retry is the earliest time for the next attempt to attach it.
+	retry time.Time
+}
+
+const (
+	// maxLag is how long replies may wait for a replica, before it is dropped.
+	maxLag = 2 * time.Second
+	// joinLag is the longest lag with which a replica becomes awaited.
+	joinLag = maxLag / 4
+	// linkTime is how long a replica may need to connect, including the delay before a full copy.
+	linkTime = 20 * time.Second
+	// catchUpTime limits the waits during which commands wait, too.
+	catchUpTime = 500 * time.Millisecond
+
+	notAttached = "is not attached yet"
+)
+
+func (n *node) watchOf(address string) *watch {
+	if n.watches[address] == nil {
+		n.watches[address] = &watch{}
+	}
+	return n.watches[address]
+}
+
+// tendReplicas looks at the primary and at each replica.
+func (n *node) tendReplicas() {
+	c := n.c
+	s := n.server()
+	asked := c.world.Now()
+	primary := n.at(s.Address).glance(s.Address)
+	switch {
+	case !primary.answers():
+		if n.hasLostItsLink() {
+			c.takeOut(n.slot, "does not answer, and has lost its replica")
+		}
+	case primary.runID != s.runID:
+		c.takeOut(n.slot, "has been restarted")
+	case primary.isReplica:
+		c.takeOut(n.slot, "has been made a replica")
+	case n.prepare() == nil:
+		for _, entry := range n.record.Replicas {
+			if s.state == up {
+				n.tendReplica(entry, &primary, asked)
+			}
+		}
+	}
+}
+
+// hasLostItsLink reports whether a replica in sync is a second witness of the primary's end. A primary that is merely busy keeps its links.
+func (n *node) hasLostItsLink() bool {
+	return slices.ContainsFunc(n.record.InSync(), func(entry Replica) bool {
+		found := n.at(entry.Address).glance(entry.Address)
+		return found.runID == entry.RunID && found.isReplica && !found.linked && !found.syncing
+	})
+}
+
+// prepare brings the parts of the record up to date that are about no single replica.
+func (n *node) prepare() error {
+	c := n.c
+	if n.record == nil {
+		n.use(n.newRecord(n.server().runID))
+	}
+	minCopies, readable := c.set.Copies.Policy()
+	readable = readable && !n.record.hasUnconfirmed()
+	if minCopies != n.record.MinCopies || readable != n.record.Readable {
+		err := n.commit(func(r *Replication) {
+			r.MinCopies = minCopies
+			r.Readable = readable
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if n.record.Readable {
+		n.mayBeRead = true
+	} else if n.mayBeRead {
+		effective, _ := n.isEffective(n.server().Address) // after an error, the next look tries again
+		n.mayBeRead = !effective
+	}
+	if n.record.Guarded {
+		return nil
+	}
+	n.publish()
+	if err := c.nodes.Guard(n.slot); err != nil {
+		return err
+	}
+	return n.commit(func(r *Replication) { r.Guarded = true })
+}
+
+// tendReplica takes the next step for a replica. The primary was asked for its standpoint at the time asked.
+func (n *node) tendReplica(entry Replica, primary *standpoint, asked time.Time) {
+	w := n.watchOf(entry.Address)
+	switch {
+	case entry.Unconfirmed:
+		n.confirm(entry)
+		return
+	case entry.State == ReplicaOut:
+		n.tendOut(entry, primary)
+		return
+	case w.leaves != "":
+		n.drop(entry, w.leaves)
+		return
+	}
+	found := n.at(entry.Address).glance(entry.Address)
+	if w.since.IsZero() {
+		w.target = primary.offset
+		w.since = asked
+	}
+	since := w.since
+	reached := found.follows(primary) && found.offset >= w.target
+	if reached {
+		w.since = time.Time{}
+	}
+	if fault := n.faultOf(entry, &found, primary, reached); fault != "" {
+		n.drop(entry, fault)
+	} else if reached {
+		n.advance(entry, primary, since)
+	}
+}
+
+// faultOf returns why a replica must be dropped now, or "". reached is set if it has reached the target of its watch.
+func (n *node) faultOf(entry Replica, found, primary *standpoint, reached bool) string {
+	w := n.watchOf(entry.Address)
+	now := n.c.world.Now()
+	if found.follows(primary) || found.syncing && !entry.IsAwaited() {
+		w.failing = time.Time{}
+	} else if w.failing.IsZero() {
+		w.failing = now
+	}
+	switch {
+	case !found.answers():
+		if now.Sub(w.failing) < lookInterval/2 { // it may only have closed one connection
+			return ""
+		}
+		if primary.followers >= len(n.record.Awaited()) && entry.IsAwaited() && !n.c.agreement.findsSilent(entry.Address) {
+			return "" // the others may reach it, and need it in place of the primary
+		}
+		return found.trouble()
+	case found.runID != entry.RunID:
+		return "has been restarted"
+	case !found.isReplica:
+		return "has been promoted by somebody else"
+	case entry.IsAwaited() && !found.follows(primary):
+		return "has lost its link to the primary"
+	case entry.IsAwaited() && !reached && now.Sub(w.since) > maxLag:
+		return fmt.Sprintf("lags more than %v behind", maxLag)
+	case !w.failing.IsZero() && now.Sub(w.failing) > linkTime:
+		return "cannot connect to the primary at " + primary.address + ": see its log"
+	}
+	return ""
+}
+
+// advance gives a replica its next state if that is due. It has all that the primary had at the time since.
+func (n *node) advance(entry Replica, primary *standpoint, since time.Time) {
+	switch entry.State {
+	case ReplicaJoining:
+		if n.c.world.Now().Sub(since) > joinLag {
+			return
+		}
+		entry.State = ReplicaAwaited
+		if n.commit(func(r *Replication) { r.set(entry) }) == nil {
+			_, _ = n.isEffective(primary.address) // begins the wait; after an error, the next look tries again
+		}
+	case ReplicaAwaited:
+		// From the time effective on, all writes wait for the replica. And it has all earlier ones.
+		if effective, _ := n.isEffective(primary.address); !effective || since.Before(n.effective) {
+			return
+		}
+		entry.State = ReplicaInSync
+		err := n.commit(func(r *Replication) {
+			r.set(entry)
+			r.History = primary.history
+		})
+		if err == nil {
+			n.log().Info("replica is in sync", "replica", entry.Address)
+		}
+	}
+}
+
+// drop takes the next step after which replies no longer wait for a replica, and reports whether that was the last. It takes none
+// unless the primary answers, so a replica that has lost its link to a dead primary stays in sync.
+func (n *node) drop(entry Replica, reason string) (dropped bool) {
+	w := n.watchOf(entry.Address)
+	if entry.State == ReplicaInSync && n.mayBeRead { // it must not miss a write while a proxy reads there
+		entry.State = ReplicaAwaited
+		if n.commit(func(r *Replication) { r.set(entry) }) != nil {
+			return false
+		}
+		w.leaves = reason
+	}
+	if entry.State == ReplicaAwaited && n.mayBeRead {
+		if effective, _ := n.isEffective(n.server().Address); !effective {
+			return false
+		}
+	}
+	out := Replica{Address: entry.Address, State: ReplicaOut, Reason: reason}
+	if n.commit(func(r *Replication) { r.set(out) }) != nil {
+		return false
+	}
+	*w = watch{}
+	n.log().Warn("replica is out", "replica", entry.Address, "reason", "it "+reason, "copies", 1+len(n.record.InSync()))
+	return true
+}
+
+// confirm finds out whether a replica has replaced the primary before this Controller began. Until then, it must stay awaited: if it
+// has, the former primary gets no echo, and so acknowledges nothing.
+func (n *node) confirm(entry Replica) {
+	ask := n.at(entry.Address)
+	err := n.closeEarlier(ask)
+	found := ask.examine(entry.Address)
+	switch {
+	case err != nil || !found.answers():
+		entry.Reason = fmt.Sprintf("does not answer, and may have replaced the primary, so commands wait. Bring it back. If it is "+
+			"stopped and has not done so, run: %s", n.forceCommand(n.server().Address))
+	case found.marker != nil && n.owns(found.marker) && found.record() != nil && found.record().Term > n.record.Term:
+		n.c.takeOut(n.slot, "has been replaced by the server at "+entry.Address)
+		return
+	default:
+		entry.Unconfirmed = false
+		entry.Reason = ""
+	}
+	if entry != n.record.replica(entry.Address) && n.commit(func(r *Replication) { r.set(entry) }) == nil && entry.Unconfirmed {
+		n.log().Error("the node waits for a replica", "replica", entry.Address, "reason", "it "+entry.Reason)
+	}
+}
+
+// closeEarlier closes the connections of a sole proxy's predecessors to a server, whose delayed commands could change its role. In a
+// fleet, Nodes.CallAt does that.
+func (n *node) closeEarlier(ask Asker) error {
+	c := n.c
+	if c.agreement.terms().notices {
+		return nil
+	}
+	list, err := ask.text("CLIENT", "LIST")
+	for _, conn := range c.foreignIn(list, allDatabases) {
+		err = cmp.Or(err, ask.do("CLIENT", "KILL", "ID", conn.id))
+	}
+	return err
+}
+
+// tendOut tries to attach a replica that is out.
+func (n *node) tendOut(entry Replica, primary *standpoint) {
+	c := n.c
+	w := n.watchOf(entry.Address)
+	if c.world.Now().Before(w.retry) || n.leaves != nil && n.leaves(entry) {
+		return
+	}
+	next := n.attach(entry, primary)
+	*w = watch{retry: c.world.Now().Add(min(c.set.Interval, time.Second))}
+	if next == entry || n.commit(func(r *Replication) { r.set(next) }) != nil {
+		return
+	}
+	if next.State == ReplicaOut {
+		n.log().Warn("replica is not attached", "replica", entry.Address, "reason", "it "+next.Reason)
+	} else {
+		n.log().Info("replica is attached, and catches up", "replica", entry.Address)
+	}
+}
+
+// attach makes a server that is out follow the primary, and returns its next entry.
+func (n *node) attach(entry Replica, primary *standpoint) Replica {
+	ask := n.at(entry.Address)
+	found := ask.examine(entry.Address)
+	if !found.answers() {
+		entry.Reason = found.trouble()
+		return entry
+	}
+	reason, err := n.objection(entry, &found, primary)
+	if reason == "" && err == nil {
+		err = n.link(&found, primary)
+	}
+	if reason == "" && err == nil {
+		return Replica{Address: entry.Address, State: ReplicaJoining, RunID: found.runID}
+	}
+	entry.Reason = reason
+	if err != nil {
+		entry.Reason = "cannot be attached: " + err.Error()
+	}
+	return entry
+}
+
+// objection returns why a server must not become a replica, or "".
+func (n *node) objection(entry Replica, found, primary *standpoint) (string, error) {
+	if reason := n.mayOverwrite(found, primary, entry); reason != "" {
+		return reason, nil
+	}
+	if reason, err := Unfit(n.at(found.address)); reason != "" || err != nil {
+		return reason, err
+	}
+	reason, err := Unfit(n.at(primary.address))
+	if reason != "" {
+		reason = "cannot be attached, because its primary " + reason
+	}
+	return reason, err
+}
+
+// link sends the commands that make a server a replica. Only this process of the primary accepts its login.
+func (n *node) link(found, primary *standpoint) error {
+	host, port, err := net.SplitHostPort(primary.address)
+	if err != nil {
+		return err
+	}
+	user := userOf(found.address)
+	password := n.c.set.Copies.Secret()
+	onPrimary := n.at(primary.address)
+	if err := onPrimary.do("ACL", "SETUSER", user, "reset", "on", ">"+password, "+psync", "+replconf", "+ping"); err != nil {
+		return err
+	}
+	if again := onPrimary.glance(primary.address); again.runID != primary.runID {
+		return cmp.Or(again.err, errRestarted)
+	}
+	ask := n.at(found.address)
+	if err := n.closeEarlier(ask); err != nil {
+		return err
+	}
+	if err := ask.do("CONFIG", "SET", "masteruser", user, "masterauth", password); err != nil {
+		return err
+	}
+	eraser := erase.Server{Durable: true, Send: ask.do}
+	if err := eraser.Replicate(erase.Replicated, host, port); err != nil {
+		return err
+	}
+	// A delayed write from its time as the primary must not be executed when it is the primary again.
+	return ask.do("CLIENT", "KILL", "TYPE", "normal")
+}
+
+// userOf returns the name of the account for the replica at an address.
+func userOf(address string) string { return replicaUser + shortHash(address) }
+
+// awaitReplicas returns nil once each replica in sync has all that the primary has now. That makes the Controller's own writes
+// survive a failover. n may be nil.
+func (n *node) awaitReplicas() error {
+	if n == nil || len(n.record.InSync()) == 0 {
+		return nil
+	}
+	s := n.server()
+	primary := n.at(s.Address).glance(s.Address)
+	if primary.runID != n.record.Primary {
+		return cmp.Or(primary.err, errRestarted)
+	}
+	until := n.c.world.Now().Add(catchUpTime)
+	for _, entry := range n.record.InSync() {
+		if !n.catchesUp(entry, &primary, until) {
+			return errors.New("its replica at " + entry.Address + " has not caught up")
+		}
+	}
+	return nil
+}
+
+// catchesUp reports whether a replica gets as far as a standpoint of the primary before the time until.
+func (n *node) catchesUp(entry Replica, primary *standpoint, until time.Time) bool {
+	const eager, pause = 20, 5 * time.Millisecond // a few round trips are usually enough
+	world := n.c.world
+	for looks := 1; ; looks++ {
+		found := n.at(entry.Address).glance(entry.Address)
+		switch {
+		case found.runID != entry.RunID:
+			return false
+		case found.follows(primary) && found.offset >= primary.offset:
+			return true
+		case !world.Now().Before(until), looks > eager && !world.Wait(world.Now().Add(pause)):
+			return false
+		}
+	}
+}

@@ -1,0 +1,119 @@
+package topology
+
+import (
+	"slices"
+	"time"
+)
+
+// Replication is the record of a node that has replicas, or has had some. Plans and markers have it. It must not change once it is
+// passed on, and a nil *Replication stands for a node that has only ever had one server. These rules hold:
+//
+//  1. A replica in sync has every acknowledged write.
+//  2. Only a replica in sync is promoted.
+//  3. While a proxy may use a plan, each server that can be promoted or read is the primary or awaited in this plan.
+//  4. Once a new primary serves, no earlier one can acknowledge anything.
+type Replication struct {
+	// Term grows with each new primary, and Serial with each change of the record.
+	Term   uint64 `json:"term"`
+	Serial uint64 `json:"serial"`
+	// Primary is the run id of the primary. History is the id of its replication stream, or "" until a replica is in sync.
+	Primary string `json:"primary"`
+	History string `json:"history,omitempty"`
+	// Former is the run id of the earlier primary whose acknowledged writes this one has all, or "".
+	Former string `json:"former,omitempty"`
+	// Heir is the address of the replica that is being promoted, or "".
+	Heir string `json:"heir,omitempty"`
+	// Held is set while the node's commands wait for a planned failover, even in a pool that does not wait.
+	Held bool `json:"held,omitempty"`
+	// MinCopies is the number of servers that must have a write before it is acknowledged.
+	MinCopies int `json:"min_copies,omitempty"`
+	// Readable is set if replicas in sync may answer reads.
+	Readable bool `json:"readable,omitempty"`
+	// Guarded is set once no proxy can acknowledge a command on this node without looking at its permit, see Nodes.Guard.
+	Guarded bool `json:"guarded,omitempty"`
+	// Replicas has an element for each server of the node but the primary, in the order of their addresses.
+	Replicas []Replica `json:"replicas,omitempty"`
+}
+
+// Replica is a server of a node that is not its primary.
+type Replica struct {
+	Address string       `json:"address"`
+	State   ReplicaState `json:"state"`
+	// RunID is that of the process which the state is about. It is "" if the replica is out.
+	RunID string `json:"run_id,omitempty"`
+	// Reason says why it is out, with a clause such as "does not answer", which can end with advice.
+	Reason string `json:"reason,omitempty"`
+	// Kept is set if it is out, and may have writes that the primary has lost in a restart.
+	Kept bool `json:"kept,omitempty"`
+	// Unconfirmed is set if the record is from a marker, and the replica has not shown yet that it has not been promoted since. It is
+	// then neither dropped nor counted as having every write. Reason can say what it waits for.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
+}
+
+// ReplicaState says how far a replica is trusted.
+type ReplicaState string
+
+// A replica goes through the states in this order. It can fall back from any to ReplicaOut.
+const (
+	ReplicaOut     ReplicaState = "out"
+	ReplicaJoining ReplicaState = "joining" // it gets its copy, and no command waits for it
+	ReplicaAwaited ReplicaState = "awaited" // replies wait for it, but it may lack earlier writes
+	ReplicaInSync  ReplicaState = "in_sync" // it is awaited, and has every acknowledged write
+)
+
+// IsAwaited reports whether replies wait for the replica.
+func (r Replica) IsAwaited() bool { return r.State == ReplicaAwaited || r.State == ReplicaInSync }
+
+// Awaited returns the replicas that must have executed a command before its client gets the reply.
+func (r *Replication) Awaited() []Replica { return r.replicasThat(Replica.IsAwaited) }
+
+// InSync returns the replicas that have every acknowledged write.
+func (r *Replication) InSync() []Replica {
+	return r.replicasThat(func(replica Replica) bool { return replica.State == ReplicaInSync })
+}
+
+func (r *Replication) replicasThat(are func(Replica) bool) (list []Replica) {
+	if r == nil {
+		return nil
+	}
+	for _, replica := range r.Replicas {
+		if are(replica) {
+			list = append(list, replica)
+		}
+	}
+	return list
+}
+
+// RefusesWrites reports whether the node has fewer copies than MinCopies.
+func (r *Replication) RefusesWrites() bool { return r != nil && 1+len(r.InSync()) < r.MinCopies }
+
+// clone returns a copy that may be changed.
+func (r *Replication) clone() *Replication {
+	copied := *r
+	copied.Replicas = slices.Clone(r.Replicas)
+	return &copied
+}
+
+// Nodes has the methods that a Controller needs for nodes with replicas. Its World implements them.
+type Nodes interface {
+	// CallAt is World.Call for database 0 of the server at an address. Its promise about the order holds among the calls of CallAt,
+	// including those of earlier coordinators.
+	CallAt(address string, args ...string) (reply []byte, err error)
+	// Spread makes sure that no proxy gets another permit for a node from a plan before the latest call of World.Serve. It only
+	// needs the server at the address, which must be the primary or awaited in all these plans. It does not wait, but returns the
+	// time from which all earlier permits have expired.
+	Spread(server int, address string) (effective time.Time, err error)
+	// Guard is called after World.Serve has first passed on a Replication for a node in use. When it returns nil, each reply that
+	// a proxy passes on from this node needs the node's permit at that moment. It may take as long as Lists.Announce.
+	Guard(server int) error
+}
+
+// Failover is an operator's request for another primary. Its zero value asks for any replica in sync.
+type Failover struct {
+	// From is the address of the server that must no longer be the primary, or "". If it is not the primary, nothing changes.
+	From string `json:"from,omitempty"`
+	// To is the address of the server that must become the primary, or "".
+	To string `json:"to,omitempty"`
+	// Force makes the server To the primary although it may lack acknowledged writes. The others then get a copy of its data.
+	Force bool `json:"force,omitempty"`
+}
