@@ -235,21 +235,35 @@ func (q *testQuorum) countingProxies(t testing.TB, n int) []*ringmain {
 func counts(proxies []*ringmain) func(s *quorumServer, since time.Time) bool {
 	return func(s *quorumServer, _ time.Time) bool {
 		for i, p := range proxies {
-			register := counterRegister + "counter:probe:" + strconv.Itoa(i)
-			before, err := s.Do("GET", register)
-			if err != nil {
-				return false
-			}
-			c := &reconnectingClient{addr: p.Addr()}
-			_, failed := c.do("INCR", "counter:probe:"+strconv.Itoa(i))
-			c.close()
-			after, err := s.Do("GET", register)
-			if failed != nil || err != nil || after == nil || after == before {
+			if !countsOn(s, p, fmt.Sprint("counter:probe:", i, ":")) {
 				return false
 			}
 		}
 		return identified(s)
 	}
+}
+
+// countsOn reports whether a proxy changes a counter on a server. It tries several names that begin with prefix, because a change
+// only goes to the majority that its name selects, unless one of these servers is slow.
+func countsOn(s *quorumServer, p *ringmain, prefix string) bool {
+	const names = 8
+	c := &reconnectingClient{addr: p.Addr()}
+	defer c.close()
+	for n := range names {
+		key := prefix + strconv.Itoa(n)
+		before, err := s.Do("GET", counterRegister+key)
+		if err != nil {
+			return false
+		}
+		if _, err := c.do("INCR", key); err != nil {
+			return false
+		}
+		after, err := s.Do("GET", counterRegister+key)
+		if err == nil && after != nil && after != before {
+			return true
+		}
+	}
+	return false
 }
 
 // identified reports whether a server has the key that makes it a member of its quorum.
