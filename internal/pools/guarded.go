@@ -41,7 +41,7 @@ type guarded struct{ all *Pools }
 
 func (g guarded) Present() *copies.Present {
 	s := g.all.current.Load()
-	now := &copies.Present{Config: s.withPrimaries(s.Config), Access: map[string]*direct.Access{}}
+	now := &copies.Present{File: s.Config, Config: s.withPrimaries(s.Config), Access: map[string]*direct.Access{}}
 	for name, p := range s.pools {
 		now.Access[name] = p.access.Load()
 	}

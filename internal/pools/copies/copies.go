@@ -29,7 +29,8 @@ type Proxy interface {
 
 // Present is the state of the pools at one moment. It is immutable.
 type Present struct {
-	Config  *config.Config
+	File    *config.Config            // as it was loaded; the same pointer until the next reload
+	Config  *config.Config            // a copy of File, with the primaries in use
 	Access  map[string]*direct.Access // by pool
 	Servers []Server                  // by number
 }

@@ -44,6 +44,7 @@ func (g *Guard) CleanLeftovers(ctx context.Context, pool string, remove bool) ([
 // homes knows where the clients of a configuration look for each key. It does not change after identify.
 type homes struct {
 	world    pace.World
+	file     *config.Config // see Present
 	cfg      *config.Config
 	placed   *router.Snapshot
 	scopes   []router.Scope
@@ -69,6 +70,7 @@ func (g *Guard) homesInUse(ctx context.Context) (*homes, error) {
 	}
 	now := g.Proxy.Present()
 	h := &homes{world: g.World, cfg: now.Config, placed: placed, onQuorum: g.QuorumKeys(now.Config), access: now.Access, addresses: now.addresses(placed)}
+	h.file = now.File
 	h.identify(ctx)
 	return h, nil
 }

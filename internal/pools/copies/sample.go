@@ -129,7 +129,7 @@ func (g *Guard) logLeftovers(ctx context.Context, warned map[string]bool) (compl
 		return false
 	}
 	found, complete := h.sample(ctx)
-	if used, _ := g.Proxy.Snapshot(ctx); used != h.placed || g.Proxy.Present().Config != h.cfg {
+	if used, _ := g.Proxy.Snapshot(ctx); used != h.placed || g.Proxy.Present().File != h.file {
 		return false // the sample may have keys that clients have written since the change
 	}
 	for _, pool := range slices.Sorted(maps.Keys(found)) {
