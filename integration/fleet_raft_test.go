@@ -135,6 +135,7 @@ func (f *raftFleet) reroutes(t *testing.T, server int, when string) {
 }
 
 func TestFleetKeepsItsStoreItself(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	f := startRaftFleet(t)
 	f.reroutes(t, 0, "with all members")

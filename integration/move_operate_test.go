@@ -338,6 +338,7 @@ func TestLeftoversStayUntilTheReplicaHasTheCopies(t *testing.T) {
 }
 
 func TestAMoveEndsUnderHeavyWritesOrSaysWhy(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 3)
 	p := startSole(t, durablePool, nodesAt(s[0]))

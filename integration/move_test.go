@@ -40,6 +40,7 @@ func changeEverything(t *testing.T, p *managedPool, s []*redistest.Server, load 
 }
 
 func TestEveryChangeKeepsAllKeysOfASoleProxy(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, mode string) {
 		s := startRedis(t, 7)
