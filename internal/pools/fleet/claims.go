@@ -82,7 +82,7 @@ func connectedClients(info string) int {
 func (f *Fleet) keepVigil(ctx context.Context, p *topology.Plan) {
 	now, decides := f.world.Clock(), f.decides()
 	f.vigil.Update(p, f.follower.Until(), now, time.Duration(f.file().Timeouts.Slow), func(slot int) bool { return f.options[slot].Facts.Slow() })
-	if address := f.vigil.Witness(decides, f.permit.Valid(), now); address != "" {
+	if address := f.vigil.Witness(decides, f.hasAllPermits(p), now); address != "" {
 		f.planConns.readClaims(ctx, f.refuge, address, decides)
 	}
 	f.mu.Lock()

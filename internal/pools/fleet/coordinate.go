@@ -26,11 +26,13 @@ type coordination struct {
 	wake    chan struct{} // wakes the controller when it waits
 	checked chan struct{} // wakes exchangeReports when the findings of the health checks have changed
 
-	mu         sync.Mutex
-	down       map[int]string       // servers that this proxy's health checks consider down, and why
-	agreed     map[int]string       // servers that most proxies consider down, and why
-	told       map[int]string       // those of them that no slow command excuses
-	controller *topology.Controller // nil unless this proxy is the coordinator
+	mu           sync.Mutex
+	down         map[int]string       // servers that this proxy's health checks consider down, and why
+	agreed       map[int]string       // servers that most proxies consider down, and why
+	told         map[int]string       // those of them that no slow command excuses
+	silent       []string             // the addresses of the awaited replicas that do not answer this proxy
+	agreedSilent []string             // those that do not answer most proxies
+	controller   *topology.Controller // nil unless this proxy is the coordinator
 
 	leading atomic.Pointer[rerouting.Control] // the coordinator's connections, nil unless this proxy is the coordinator
 	rival   sync.Once                         // so that reportRival logs only once
@@ -174,10 +176,12 @@ func (f *Fleet) settings(ctx context.Context, c *topology.Coordinator, control *
 			Resume: c.Resume(), Resumed: c.Resumed(), FirstEpoch: c.Term() << 20, Lost: c.Lost,
 			Busy: func() bool { return f.vigil.Busy(f.world.Clock()) },
 			File: rerouting.ListOf(f.file()), Hush: c.Hush, Restart: c.Restart, Rival: c.Rival,
+			Silent: f.isSilent,
 		},
-		Seed: f.incarnation,
-		Pin:  func(server int, runID string) { control.Pin(ctx, server, runID) },
-		Log:  f.log, StatusChanged: func(int, topology.Status) {}, Ended: func(reason string) { f.ended.Store(&reason) },
+		Copies: rerouting.CopiesOf(f.host),
+		Seed:   f.incarnation,
+		Pin:    func(server int, runID string) { control.Pin(ctx, server, runID) },
+		Log:    f.log, StatusChanged: func(int, topology.Status) {}, Ended: func(reason string) { f.ended.Store(&reason) },
 		Await: rerouting.Await(f.world),
 		Ask:   func(address string) topology.Process { return f.host.Ask(ctx, address) },
 	}

@@ -66,7 +66,8 @@ type Fleet struct {
 
 	follower  *topology.Follower
 	vigil     *topology.Vigil
-	permit    backend.Permit                // the permit to use the plan; event loops check it
+	permit    backend.Permit // the permit to use the plan at all
+	permits   [topology.MaxSlots]nodePermit
 	planConns *planConns                    // asks the servers for the plan
 	applied   atomic.Pointer[topology.Plan] // the plan that event loops use
 	since     time.Duration                 // when event loops began to use the applied plan, or last waited for a permit
@@ -100,7 +101,7 @@ func New(set rerouting.Settings, shared store.Store, member, release string) *Fl
 	scope, _ := set.Snapshot.ScopeOf(name)
 	first := int(set.Snapshot.AllPlaces(scope).First)
 	file := rerouting.LayoutOf(pool)
-	vigil := topology.NewVigil(fleetPermit)
+	vigil := topology.NewVigil(fleetPermit, pool.Refuge() == 0)
 	f := &Fleet{
 		host: set.Pool, world: set.World, log: set.Log, incarnation: set.Incarnation, loop: set.Loop, snapshot: set.Snapshot, options: set.Options[:topology.MaxSlots],
 		pool: name, cfg: pool, scope: scope, first: first, served: make(chan struct{}), heard: map[string]time.Duration{},
@@ -112,7 +113,8 @@ func New(set rerouting.Settings, shared store.Store, member, release string) *Fl
 	f.permit.Clock, f.files.free = set.World.Clock, make(chan struct{}, 1)
 	f.files.free <- struct{}{}
 	for i, opt := range f.options {
-		opt.Permit = &f.permit
+		f.permits[i].Clock = set.World.Clock
+		opt.Permit = &f.permits[i].Permit
 		opt.Changed = func() { f.processChanged(i) }
 	}
 	if shared != nil {
@@ -154,16 +156,16 @@ func (f *Fleet) file() *config.Pool { return f.host.Config() }
 // addresses returns the addresses of the servers in the configuration, and of those in the latest plan.
 func (f *Fleet) addresses() map[string]bool {
 	addresses := map[string]bool{}
-	for _, n := range f.file().Nodes {
-		addresses[n.Address] = true
-	}
 	list := f.files.storedLayout().Servers
 	if p := f.follower.Plan(); p != nil {
 		list = p.List()
 	}
-	for _, s := range list {
-		if s.Name != "" {
-			addresses[s.Address] = true
+	for _, s := range slices.Concat(rerouting.ListOf(f.file()), list) {
+		if s.Name == "" {
+			continue
+		}
+		for _, address := range s.Servers() {
+			addresses[address] = true
 		}
 	}
 	return addresses
@@ -205,12 +207,21 @@ func (f *Fleet) ask(ctx context.Context) {
 			"To use these servers instead, as after a restore, stop all members and empty the store")
 	}
 	f.learnLatest()
+	f.findSilentReplicas(asked)
+}
+
+// lastHeard returns when this proxy sent the latest request that any server of a node has answered, or 0.
+func (f *Fleet) lastHeard(node topology.Listed) (asked time.Duration) {
+	for _, address := range node.Servers() {
+		asked = max(asked, f.heard[address])
+	}
+	return asked
 }
 
 // storeHasOtherServers reports whether only servers answer that the plan in the store does not list.
 func (f *Fleet) storeHasOtherServers() bool {
 	stored := f.files.storedLayout().WithKeys()
-	answers := func(s topology.Listed) bool { return f.heard[s.Address] > 0 }
+	answers := func(s topology.Listed) bool { return f.lastHeard(s) > 0 }
 	return len(stored) > 0 && !slices.ContainsFunc(stored, answers) && slices.ContainsFunc(rerouting.ListOf(f.file()), answers)
 }
 
@@ -231,25 +242,27 @@ type latestPlan struct {
 }
 
 // learnLatest finds out the latest plan of the pool. If this proxy becomes the coordinator, but the store is empty or has an
-// older plan, the proxy uses the latest plan instead. More than half of the servers must have answered, because then at least
-// one of them knows this plan. If there is no plan yet, learnLatest makes one from the servers in the configuration.
+// older plan, the proxy uses the latest plan instead. A quorum of the nodes must have answered, because then at least
+// one of them knows each change of the list. If there is no plan yet, learnLatest makes one from the servers in the configuration.
 func (f *Fleet) learnLatest() {
 	p := f.follower.Plan()
 	if p == nil {
 		p = f.follower.Foreign()
 	}
+	durable := f.refuge == 0
 	if p == nil || !slices.ContainsFunc(p.List(), func(s topology.Listed) bool { return s.Weight > 0 }) {
 		p = topology.FirstPlan(rerouting.ListOf(f.file()))
+		durable = durable && len(f.files.storedLayout().WithKeys()) > 0 // otherwise, only a silent node may know of a plan
 	}
 	var asked []time.Duration // 0 for servers that have not answered
 	for _, s := range p.List() {
 		if s.Name != "" {
-			asked = append(asked, f.heard[s.Address])
+			asked = append(asked, f.lastHeard(s))
 		}
 	}
 	slices.Sort(asked)
-	if median := asked[(len(asked)-1)/2]; median > 0 { // more than half of the servers have answered a request that was sent at the time median or later
-		f.latest.Store(&latestPlan{p, median})
+	if since := asked[len(asked)-topology.Quorum(len(asked), durable)]; since > 0 { // a quorum has answered a request from then or later
+		f.latest.Store(&latestPlan{p, since})
 	}
 }
 
@@ -268,11 +281,11 @@ func (f *Fleet) apply(ctx context.Context) {
 		return
 	}
 	if f.applied.Load() == nil {
-		f.permit.Set(f.follower.Until()) // commands may have waited for this plan, and need the permit at once
+		f.renewPermits() // commands may have waited for this plan, and need the permit at once
 	}
 	if p != f.applied.Load() {
 		if err := f.use(ctx, p); err != nil { // possible if the coordinator runs another version of Ringmain, because that version may allow more servers
-			f.permit.Set(0)
+			f.revokePermits()
 			f.report("this proxy cannot use the list of servers that " + p.By + " has decided: " + err.Error())
 			return
 		}
@@ -282,7 +295,7 @@ func (f *Fleet) apply(ctx context.Context) {
 	if f.file() != f.compared {
 		f.compareWithFile(f.List())
 	}
-	f.permit.Set(f.follower.Until())
+	f.renewPermits()
 	f.keepVigil(ctx, p)
 	f.reviewPermit(ctx, p)
 	f.refuseUnusable(ctx, p)
@@ -292,33 +305,6 @@ func (f *Fleet) apply(ctx context.Context) {
 		default:
 			close(f.served)
 		}
-	}
-}
-
-// reviewPermit decides whether commands wait or fail while the permit is not valid, and logs each change.
-func (f *Fleet) reviewPermit(ctx context.Context, p *topology.Plan) {
-	patience, now := f.vigil.Patience(), f.world.Clock()
-	f.permit.Await(patience)
-	wasUsable, wasWaiting := f.usable, f.waiting
-	f.usable = f.permit.Valid()
-	f.waiting = !f.usable && now < patience
-	if f.waiting {
-		f.since = now // no change of the plan can end while most servers are busy
-	}
-	switch {
-	case f.usable == wasUsable && f.waiting == wasWaiting:
-	case f.usable:
-		f.problem.Store(nil)
-		f.log.Info("pool is served", "pool", f.pool, "epoch", p.Epoch)
-	case f.waiting:
-		f.log.Info("commands wait, because most of the pool's servers are busy or do not answer", "pool", f.pool)
-		f.host.OnLoops(ctx, func(s *proxyservers.Set) { // keys may move unnoticed, so clients must not use their cached values
-			for i := range p.Servers {
-				s.Server(int32(f.first + i)).DrainTracking()
-			}
-		})
-	default:
-		f.report("this proxy does not reach a majority of the pool's servers, so commands on its keys fail")
 	}
 }
 
@@ -338,7 +324,7 @@ func (f *Fleet) refuseUnusable(ctx context.Context, p *topology.Plan) {
 	}
 	own := f.ownFindings()
 	defer f.publishRefusals(own)
-	for _, i := range f.refusals.update(p, general, own, f.world.Clock()-f.since > maxHold) {
+	for _, i := range f.refusals.update(p, general, f.withUnconfirmed(own, p), f.world.Clock()-f.since > maxHold) {
 		reason := f.refusals.reasons[i]
 		f.host.OnLoops(ctx, func(s *proxyservers.Set) {
 			if reason == "" {

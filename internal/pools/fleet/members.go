@@ -29,6 +29,8 @@ type report struct {
 	// Busy lists the servers on which a long command of this proxy is running. Until this command ends, these servers are
 	// perhaps unable to answer other proxies. Coordinators of earlier releases know no claims (topology.Vigil), only this.
 	Busy []int `json:"busy,omitempty"`
+	// Silent has the addresses of the awaited replicas that do not answer.
+	Silent []string `json:"silent,omitempty"`
 }
 
 // members are the proxies of a fleet that exchange reports through the store. One text in the store has the latest
@@ -72,14 +74,15 @@ func (m *members) read(text string, now time.Duration) {
 	})
 }
 
-// write returns a new text for the store, with a new report of this proxy. ok is false if it is too early for a new
-// report.
-func (m *members) write(down map[int]string, busy []int, now time.Duration) (text string, ok bool) {
+// write returns a new text for the store, with a new report of this proxy, whose Count it sets. ok is false if it is too early
+// for a new report.
+func (m *members) write(found report, now time.Duration) (text string, ok bool) {
 	own := m.known[m.own]
-	if own.Count > 0 && now-own.changed < reportInterval && maps.Equal(own.Down, down) {
+	if own.Count > 0 && now-own.changed < reportInterval && maps.Equal(own.Down, found.Down) && slices.Equal(own.Silent, found.Silent) {
 		return "", false
 	}
-	*own = member{report: report{own.Count + 1, down, busy}, changed: now}
+	found.Count = own.Count + 1
+	*own = member{report: found, changed: now}
 	reports := map[string]report{}
 	for name, known := range m.known {
 		if now-known.changed <= forgetAfter {
@@ -95,10 +98,8 @@ func (m *members) live(now time.Duration) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.known)), func(name string) bool { return name != m.own && now-m.known[name].changed > silentAfter })
 }
 
-// agreed returns the servers that more than half of the active proxies consider down, and why. While a server executes a
-// long command, it does not count as down.
-func (m *members) agreed(now time.Duration) map[int]string {
-	active, votes, reasons, busy := 0, map[int]int{}, map[int]string{}, map[int]bool{}
+// ballots returns the reports that count in a vote, and the number of the active proxies.
+func (m *members) ballots(now time.Duration) (reports []report, active int) {
 	for _, name := range m.live(now) {
 		known := m.known[name]
 		if known.undated { // it abstains for as long as a living member can need for its next report
@@ -108,6 +109,30 @@ func (m *members) agreed(now time.Duration) map[int]string {
 			continue
 		}
 		active++
+		reports = append(reports, known.report)
+	}
+	return reports, active
+}
+
+// agreedSilent returns the addresses of the replicas that do not answer more than half of the active proxies.
+func (m *members) agreedSilent(now time.Duration) (addresses []string) {
+	reports, active := m.ballots(now)
+	votes := map[string]int{}
+	for _, r := range reports {
+		for _, address := range r.Silent {
+			votes[address]++
+		}
+	}
+	maps.DeleteFunc(votes, func(_ string, n int) bool { return 2*n <= active })
+	return slices.Sorted(maps.Keys(votes))
+}
+
+// agreed returns the servers that more than half of the active proxies consider down, and why. While a server executes a
+// long command, it does not count as down.
+func (m *members) agreed(now time.Duration) map[int]string {
+	reports, active := m.ballots(now)
+	votes, reasons, busy := map[int]int{}, map[int]string{}, map[int]bool{}
+	for _, known := range reports {
 		for server, reason := range known.Down {
 			votes[server]++
 			reasons[server] = reason
@@ -143,13 +168,14 @@ func (f *Fleet) exchange(ctx context.Context, m *members) (again bool) {
 	}
 	now := f.world.Clock()
 	m.read(text, now)
-	if text, ok := m.write(f.ownFindings(), f.busy(), now); ok {
+	if text, ok := m.write(report{Down: f.ownFindings(), Busy: f.busy(), Silent: f.silentReplicas()}, now); ok {
 		if _, swapped, err := f.reports.Swap(ctx, revision, text); err != nil || !swapped {
 			m.known[m.own].changed = 0 // write makes a new report at the next attempt
 			again = err == nil
 		}
 	}
 	f.setAgreed(m.agreed(now))
+	f.setAgreedSilent(m.agreedSilent(now))
 	f.files.live.Store(&liveMembers{m.live(now), now})
 	return again
 }

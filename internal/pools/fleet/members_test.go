@@ -12,7 +12,7 @@ func talk(t *testing.T, text string, now time.Duration, all []*members, down []m
 	t.Helper()
 	for i, m := range all {
 		m.read(text, now)
-		if next, ok := m.write(down[i], nil, now); ok {
+		if next, ok := m.write(report{Down: down[i]}, now); ok {
 			text = next
 		}
 	}
@@ -74,7 +74,7 @@ func TestReportsAreWrittenOnlyWithNews(t *testing.T) {
 		{time.Hour + 3*reportInterval, map[int]string{0: "is dead"}, true},
 	} {
 		m.read("not JSON", step.at)
-		if _, ok := m.write(step.down, nil, step.at); ok != step.wants {
+		if _, ok := m.write(report{Down: step.down}, step.at); ok != step.wants {
 			t.Errorf("after %v: written %v, want %v", step.at, ok, step.wants)
 		}
 	}
@@ -86,16 +86,16 @@ func TestServerWithALongCommandIsNotDown(t *testing.T) {
 	a, b, c := newMembers("a"), newMembers("b"), newMembers("c")
 	dead := map[int]string{1: "does not answer"}
 	c.read("", time.Hour)
-	text, _ := a.write(nil, []int{1}, time.Hour)
+	text, _ := a.write(report{Busy: []int{1}}, time.Hour)
 	for _, m := range []*members{b, c} {
 		m.read(text, time.Hour)
-		text, _ = m.write(dead, nil, time.Hour)
+		text, _ = m.write(report{Down: dead}, time.Hour)
 	}
 	if got := c.agreed(time.Hour); len(got) > 0 {
 		t.Errorf("a busy server is %v", got)
 	}
 	a.read(text, time.Hour+reportInterval)
-	text, _ = a.write(dead, []int{1}, time.Hour+reportInterval)
+	text, _ = a.write(report{Down: dead, Busy: []int{1}}, time.Hour+reportInterval)
 	c.read(text, time.Hour+reportInterval)
 	if got := c.agreed(time.Hour + reportInterval); !maps.Equal(got, dead) {
 		t.Errorf("a server that is down for all is %v", got)

@@ -98,16 +98,6 @@ var errNotCoordinator = errors.New("another proxy is the coordinator now")
 // unused is the reason in Planned.Down for a server that was never in use.
 const unused = "is not in use yet"
 
-// voters returns the number of servers in a plan. A majority of them must confirm a change.
-func voters(servers []Planned) (n int) {
-	for _, s := range servers {
-		if s.Name != "" {
-			n++
-		}
-	}
-	return n
-}
-
 // List returns the list of servers at the time when this proxy became the coordinator.
 func (c *Coordinator) List() []Listed { return c.plan.List() }
 
@@ -315,16 +305,24 @@ func (c *Coordinator) writeNotices() {
 // hasNotice reports whether a server has confirmed the notice with the present plan.
 func (c *Coordinator) hasNotice(server int) bool { return c.noticed[server] == c.plan.Epoch }
 
-// isAnnounced reports whether enough servers have the present plan so that no proxy gets a permit for an earlier one.
-func (c *Coordinator) isAnnounced() bool {
+// isAnnounced reports whether enough nodes have the present plan so that no proxy gets a permit from an earlier one for any node that
+// matters. matters may be nil if none does.
+func (c *Coordinator) isAnnounced(matters func(slot int) bool) bool {
+	nodes := voters(c.plan.Servers)
 	confirmed := 0
 	for server, s := range c.plan.Servers {
-		if s.Name != "" && c.hasNotice(server) {
+		switch {
+		case s.Name == "":
+		case c.hasNotice(server):
 			confirmed++
+		case standsAlone(nodes, c.isDurable()) && matters != nil && matters(server):
+			return false
 		}
 	}
-	return confirmed >= majority(voters(c.plan.Servers))
+	return confirmed >= Quorum(nodes, c.isDurable())
 }
+
+func (c *Coordinator) isDurable() bool { return c.set.Refuge == 0 }
 
 // permitsExpired returns the time from which no permit is valid that a proxy has now.
 func (c *Coordinator) permitsExpired() time.Time {
@@ -376,7 +374,8 @@ func (c *Coordinator) prepare(change Change) {
 	if !c.storePlan(p) {
 		return
 	}
-	for c.writeNotices(); !c.isAnnounced(); c.writeNotices() {
+	losesKeys := func(slot int) bool { return change.Server == listChange && p.Servers[slot].Weight > 0 }
+	for c.writeNotices(); !c.isAnnounced(losesKeys); c.writeNotices() {
 		if !c.Wait(c.world.Now().Add(c.set.Retry)) {
 			return
 		}
@@ -385,9 +384,11 @@ func (c *Coordinator) prepare(change Change) {
 	c.waitUntil(c.permitsExpired())
 }
 
-// TakeOut implements World.
+// TakeOut implements World. In a durable pool, no other node gets the keys, so it is enough that proxies read the next plan.
 func (c *Coordinator) TakeOut(server int, reason string) {
-	c.prepare(Change{Server: server, Down: reason})
+	if !c.isDurable() {
+		c.prepare(Change{Server: server, Down: reason})
+	}
 }
 
 // Hold implements World.

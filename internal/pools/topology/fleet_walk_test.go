@@ -774,7 +774,7 @@ func (p *fleetProxy) poll(server int) {
 		p.follower.Observe(p.w.servers[server].name, time.Duration(asked), runID, notice)
 		if plan := p.follower.plan; p.w.mutant == "one server is enough" && plan != nil {
 			for _, s := range plan.Servers {
-				p.follower.answers[s.Address] = answer{plan, max(p.follower.answers[s.Address].asked, time.Duration(asked))}
+				p.follower.answers[s.Address] = answer{plan: plan, asked: max(p.follower.answers[s.Address].asked, time.Duration(asked))}
 			}
 		}
 	}})

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,6 +26,8 @@ const controlPrefix = "control-"
 // Follower's plan was still in force when the proxy asked the first of these servers. From that moment, the proxy may use
 // the plan for the time permit. Before keys move, the coordinator waits for a longer time. A proxy that cannot reach a
 // majority stops serving the pool. Only the servers in the plan count for the majority.
+//
+// In a durable pool, some changes reach only the node that they concern. Such a node needs its own confirmation, see ConfirmsItself.
 type Follower struct {
 	own     Hashing
 	refuge  int
@@ -40,6 +43,7 @@ type Follower struct {
 // answer is a server's answer to a request for its notice.
 type answer struct {
 	plan  *Plan
+	runID string        // of the process that has answered
 	asked time.Duration // the time when the server was asked
 }
 
@@ -53,9 +57,6 @@ func NewFollower(own Hashing, refuge int, permit time.Duration) *Follower {
 	return &Follower{own: own, refuge: refuge, permit: permit, answers: map[string]answer{}}
 }
 
-// majority returns the smallest number of servers that is more than half of n.
-func majority(n int) int { return n/2 + 1 }
-
 // Observe must be called with each notice that the proxy has read. address is the address of the server, and notice is
 // the value of NoticeKey, or "" if there is none. runID is the run id of the process that has returned the notice.
 // asked is the time of the request, on a clock that also runs while the machine sleeps. Observe reports whether there
@@ -65,7 +66,7 @@ func (f *Follower) Observe(address string, asked time.Duration, runID, notice st
 	if p == nil {
 		return false // keep the server's previous answer, because this one has no valid notice
 	}
-	if f.plan != nil && !hasAddress(f.plan.List(), address) && p.identity().differs(f.plan.identity(), f.refuge == 0, "") {
+	if f.plan != nil && !hasAddress(f.plan.List(), address) && p.identity().differs(f.plan.identity(), f.isDurable(), "") {
 		return false // the address in the configuration leads to another pool
 	}
 	if !p.suits(f.own, f.refuge) || voters(p.Servers) == 0 {
@@ -75,7 +76,7 @@ func (f *Follower) Observe(address string, asked time.Duration, runID, notice st
 	if len(f.answers) >= maxAnswers {
 		clear(f.answers)
 	}
-	f.answers[address] = answer{p, asked}
+	f.answers[address] = answer{p, runID, asked}
 	if !f.replaces(p) {
 		return false
 	}
@@ -91,17 +92,21 @@ func (f *Follower) Observe(address string, asked time.Duration, runID, notice st
 }
 
 // read returns the plan in the value of NoticeKey. It returns nil if the value is invalid, or if it was not written to the
-// server process with this run id.
+// server process with this run id, or to the primary of this process.
 func (f *Follower) read(notice, runID string) *Plan {
 	run, rest, _ := strings.Cut(notice, " ")
 	_, rest, _ = strings.Cut(rest, " ")
 	_, text, ok := strings.Cut(rest, " ")
-	if !ok || run != runID {
+	if !ok {
 		return nil
 	}
 	if text != f.text {
 		f.text = text
 		f.decoded, _ = decodePlan(text) // nil after an error
+	}
+	knowsReplica := func(p *Plan) bool { return p != nil && p.knowsReplica(runID, run) }
+	if run != runID && !knowsReplica(f.decoded) && !knowsReplica(f.plan) {
+		return nil
 	}
 	return f.decoded
 }
@@ -115,38 +120,85 @@ func (f *Follower) replaces(p *Plan) bool {
 		return p.Epoch > f.plan.Epoch
 	}
 	// p is from another fleet. The proxies of that fleet may be using a few servers of this pool by mistake. So p does
-	// not replace the current plan until a majority of the servers in p has a plan of that fleet.
-	return len(f.confirmedAt(p)) >= majority(voters(p.Servers))
+	// not replace the current plan until a quorum of the nodes in p has a plan of that fleet.
+	return f.quorumAsked(p) != unanswered
 }
 
 // Foreign returns a plan that this proxy cannot use, because the proxy that made it has different settings for the placement
 // of keys. It returns nil if there is no such plan, or if a usable plan has arrived since then.
 func (f *Follower) Foreign() *Plan { return f.foreign }
 
-// confirmedAt returns the times at which the servers in p were asked for their notices. It leaves out servers that have not
-// answered with a plan of the same fleet.
-func (f *Follower) confirmedAt(p *Plan) (asked []time.Duration) {
-	for _, s := range p.Servers {
-		if a, ok := f.answers[s.Address]; ok && s.Name != "" && a.plan.Fleet == p.Fleet {
-			asked = append(asked, a.asked)
+// unanswered stands for the time of a request that has not been answered.
+const unanswered time.Duration = math.MinInt64
+
+// nodeAsked returns the time at which a node has confirmed the plan p, or unanswered. Its primary and each awaited replica must have shown a
+// plan of the same fleet, so the coordinator needs to reach only one of them. The earliest of the requests counts.
+func (f *Follower) nodeAsked(p *Plan, node *Planned) time.Duration {
+	primary, ok := f.answers[node.Address]
+	if !ok || node.Name == "" || primary.plan.Fleet != p.Fleet {
+		return unanswered
+	}
+	asked := primary.asked
+	for _, replica := range node.Replication.Awaited() {
+		a, ok := f.answers[replica.Address]
+		if !ok || a.plan.Fleet != p.Fleet || a.runID != replica.RunID {
+			return unanswered
 		}
+		asked = min(asked, a.asked)
 	}
 	return asked
 }
 
+// quorumAsked returns the latest time at or after which a Quorum of the nodes has confirmed the plan p, or unanswered.
+func (f *Follower) quorumAsked(p *Plan) time.Duration {
+	times := make([]time.Duration, len(p.Servers))
+	for i := range p.Servers {
+		times[i] = f.nodeAsked(p, &p.Servers[i])
+	}
+	slices.Sort(times)
+	return times[len(times)-Quorum(voters(p.Servers), f.isDurable())]
+}
+
+func (f *Follower) isDurable() bool { return f.refuge == 0 }
+
 // Plan returns the latest plan, or nil if none is known. The plan must not be changed.
 func (f *Follower) Plan() *Plan { return f.plan }
 
-// Until returns the time until which the proxy may use the plan, on the same clock as the times for Observe.
+// Until returns the time until which the proxy may use the plan, on the same clock as the times for Observe. It is 0 if there is no
+// permit. The permit for a node can end earlier, see Permits.
 func (f *Follower) Until() time.Duration {
 	if f.plan == nil {
 		return 0
 	}
-	times := f.confirmedAt(f.plan)
-	needed := majority(voters(f.plan.Servers))
-	if len(times) < needed {
+	return f.endOfPermit(f.quorumAsked(f.plan))
+}
+
+func (f *Follower) endOfPermit(asked time.Duration) time.Duration {
+	if asked == unanswered {
 		return 0
 	}
-	slices.Sort(times)
-	return times[len(times)-needed] + f.permit // the proxy has asked a majority of the servers at this time or later
+	return asked + f.permit
+}
+
+// Permits returns the result of Until, and for each slot of the plan the time until which the proxy may use its node.
+func (f *Follower) Permits() (pool time.Duration, nodes []time.Duration) {
+	if f.plan == nil {
+		return 0, nil
+	}
+	pool = f.Until()
+	nodes = make([]time.Duration, len(f.plan.Servers))
+	for i := range nodes {
+		nodes[i] = pool
+		if f.ConfirmsItself(i) {
+			nodes[i] = min(pool, f.endOfPermit(f.nodeAsked(f.plan, &f.plan.Servers[i])))
+		}
+	}
+	return pool, nodes
+}
+
+// ConfirmsItself reports whether the permit for the node in a slot of the plan needs this node's own confirmation. Each change to any
+// other node reaches a majority, so that one stays in use while it is busy or has evicted its notice.
+func (f *Follower) ConfirmsItself(slot int) bool {
+	node := &f.plan.Servers[slot]
+	return node.Name != "" && (node.isReplicated() || standsAlone(voters(f.plan.Servers), f.isDurable()))
 }

@@ -34,7 +34,7 @@ func (f *Follower) Screen(seen []Sighting, file, stored []Listed) (credible []Si
 	var first Listed
 	for _, address := range slices.Sorted(maps.Keys(active)) {
 		p := active[address]
-		node := file[slices.IndexFunc(file, func(s Listed) bool { return s.Address == address })]
+		node := file[slices.IndexFunc(file, func(s Listed) bool { return s.Has(address) })]
 		if first.Name == "" {
 			first = node
 		}

@@ -17,6 +17,8 @@ import (
 // All times are on the clock of Follower. Any goroutine may call the methods.
 type Vigil struct {
 	permit time.Duration
+	// durable is set in a durable pool, where a few nodes need no majority.
+	durable bool
 
 	mu      sync.Mutex
 	slow    time.Duration // timeouts.slow
@@ -39,6 +41,12 @@ type watched struct {
 	claimed bool          // by this proxy
 	// excused is the latest time at which the server was claimed, or has ended a silence; 0 if there is none.
 	excused time.Duration
+	hopeful time.Duration // see PatienceWith
+	// replicas has the addresses of the node's awaited replicas. deputy is the one that has answered last, at the time deputyHeard. It
+	// shows the claims in place of a silent primary.
+	replicas    []string
+	deputy      string
+	deputyHeard time.Duration
 }
 
 // claimPrefix begins the name of a connection with claims. The server slots follow, separated by commas.
@@ -52,15 +60,20 @@ const maxClaimIdle = 2
 
 // NewVigil returns a Vigil without servers. permit has the same meaning as in NewFollower. The proxy must ask each server
 // for the plan four times per permit.
-func NewVigil(permit time.Duration) *Vigil { return &Vigil{permit: permit} }
+func NewVigil(permit time.Duration, durable bool) *Vigil {
+	return &Vigil{permit: permit, durable: durable}
+}
 
 // grace is how long an excuse lasts. It is enough for all proxies to reconnect, claim servers and withdraw their votes.
 func (v *Vigil) grace() time.Duration { return 2 * v.permit }
 
 // silent reports whether a server has missed a request for the plan.
 func (v *Vigil) silent(s *watched, now time.Duration) bool {
-	return s.address != "" && !s.rebuffs && now-s.heard >= v.permit*3/8
+	return s.address != "" && !s.rebuffs && now-s.heard >= v.silence()
 }
+
+// silence is the time without an answer in which a server has missed a request.
+func (v *Vigil) silence() time.Duration { return v.permit * 3 / 8 }
 
 // Heard is called when a server has answered a request in time, or has rebuffed it (backend.Failure.Rebuffed).
 func (v *Vigil) Heard(address string, rebuffed bool, now time.Duration) {
@@ -68,11 +81,16 @@ func (v *Vigil) Heard(address string, rebuffed bool, now time.Duration) {
 	defer v.mu.Unlock()
 	for i := range v.servers {
 		s := &v.servers[i]
+		if !rebuffed && slices.Contains(s.replicas, address) {
+			s.deputy = address
+			s.deputyHeard = now
+		}
 		if s.address != address {
 			continue
 		}
 		if !rebuffed && !s.rebuffs && now-s.heard >= v.permit {
-			s.excused, v.hopeful = now, max(v.hopeful, now+v.grace())
+			s.excused = now
+			v.hope(s, now)
 		}
 		s.heard, s.rebuffs, s.claimed, s.missed = now, rebuffed, false, 0
 	}
@@ -92,7 +110,11 @@ func (v *Vigil) Update(p *Plan, until, now, slow time.Duration, runs func(slot i
 			*s = watched{address: planned.Address, heard: now}
 		}
 		s.inUse = planned.Name != "" && planned.Down == "" && (p.Change == nil || p.Change.Down == "" || p.Change.Server != i)
-		if s.address != "" && !s.rebuffs && now-s.heard < v.permit {
+		s.replicas = s.replicas[:0]
+		for _, replica := range planned.Replication.Awaited() {
+			s.replicas = append(s.replicas, replica.Address)
+		}
+		if s.address != "" && !s.rebuffs && now-s.heard < v.permit || s.deputy != "" && now-s.deputyHeard < v.permit {
 			answering++
 		}
 		if !s.inUse || !v.silent(s, now) {
@@ -108,10 +130,10 @@ func (v *Vigil) Update(p *Plan, until, now, slow time.Duration, runs func(slot i
 			s.excused = now
 		}
 		if s.claimed || pending {
-			v.hopeful = max(v.hopeful, now+v.grace())
+			v.hope(s, now)
 		}
 	}
-	if answering < majority(voters(p.Servers)) {
+	if answering < Quorum(voters(p.Servers), v.durable) {
 		v.outvoted = now
 	}
 	v.hopeful = max(v.hopeful, until+v.permit)
@@ -144,9 +166,13 @@ func (v *Vigil) Witness(decides, permitted bool, now time.Duration) string {
 	}
 	for range v.servers { // in turn, because the claiming proxy may not reach every server
 		v.witness = (v.witness + 1) % len(v.servers)
-		if s := &v.servers[v.witness]; s.address != "" && !s.rebuffs && !v.silent(s, now) {
+		switch s := &v.servers[v.witness]; {
+		case s.address != "" && !s.rebuffs && !v.silent(s, now):
 			v.askedClaims = now
 			return s.address
+		case s.deputy != "" && now-s.deputyHeard < v.silence():
+			v.askedClaims = now
+			return s.deputy
 		}
 	}
 	return ""
@@ -173,7 +199,8 @@ func (v *Vigil) ReadClaims(clientList string, now time.Duration) {
 	v.readClaims = now
 	for i := range v.servers {
 		if s := &v.servers[i]; claimed[i] && v.silent(s, now) {
-			s.excused, v.hopeful = now, max(v.hopeful, now+v.grace())
+			s.excused = now
+			v.hope(s, now)
 		}
 	}
 }
@@ -182,9 +209,27 @@ func (v *Vigil) ReadClaims(clientList string, now time.Duration) {
 func (v *Vigil) AssumeClaims(now time.Duration) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if slices.ContainsFunc(v.servers, func(s watched) bool { return s.inUse && v.silent(&s, now) && now-s.heard < v.slow }) {
-		v.hopeful = max(v.hopeful, now+v.grace())
+	for i := range v.servers {
+		if s := &v.servers[i]; s.inUse && v.silent(s, now) && now-s.heard < v.slow {
+			v.hope(s, now)
+		}
 	}
+}
+
+// hope lets commands wait for a permit a while longer, because a slow command explains the silence of a server.
+func (v *Vigil) hope(s *watched, now time.Duration) {
+	s.hopeful = now + v.grace()
+	v.hopeful = max(v.hopeful, s.hopeful)
+}
+
+// PatienceWith is Patience for a node that must confirm the plan itself. It is in the future while a slow command explains its silence.
+func (v *Vigil) PatienceWith(slot int) time.Duration {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if slot >= len(v.servers) {
+		return 0
+	}
+	return v.servers[slot].hopeful
 }
 
 // Patience returns the time until which commands should wait for a permit instead of failing. It is in the future while slow
@@ -195,12 +240,12 @@ func (v *Vigil) Patience() time.Duration {
 	all, possible := 0, 0
 	for i := range v.servers {
 		if s := &v.servers[i]; s.address != "" {
-			if all++; !s.rebuffs {
+			if all++; !s.rebuffs || len(s.replicas) > 0 {
 				possible++
 			}
 		}
 	}
-	if possible < majority(all) {
+	if possible < Quorum(all, v.durable) {
 		return 0
 	}
 	return v.hopeful

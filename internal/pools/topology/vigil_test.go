@@ -68,7 +68,7 @@ func newLull(seed uint64, mutant string) *lull {
 	l.notice = notice("r", l.plan)
 	for range 4 {
 		l.proxies = append(l.proxies, &lullProxy{
-			follower: NewFollower(Hashing{}, walkRefuge, lullPermit), vigil: NewVigil(lullPermit), phase: l.upTo(lullRound), freezes: never,
+			follower: NewFollower(Hashing{}, walkRefuge, lullPermit), vigil: NewVigil(lullPermit, false), phase: l.upTo(lullRound), freezes: never,
 			hold: time.Second + l.upTo(time.Minute), redial: l.upTo(2 * lullRound), pending: map[int]span{}, voted: map[int]span{},
 		})
 	}
@@ -264,7 +264,7 @@ func TestEveryMutantOfTheVigilIsCaught(t *testing.T) {
 }
 
 func TestInvalidClaimsAreIgnored(t *testing.T) {
-	v, plan := NewVigil(lullPermit), &Plan{Servers: three()}
+	v, plan := NewVigil(lullPermit, false), &Plan{Servers: three()}
 	none := func(int) bool { return false }
 	v.Update(plan, 0, time.Minute, lullSlow, none)
 	now := time.Minute + 2*lullFall
@@ -275,7 +275,7 @@ func TestInvalidClaimsAreIgnored(t *testing.T) {
 }
 
 func TestCommandsWaitNoLongerThanASlowCommandIfClaimsAreAssumed(t *testing.T) {
-	v := NewVigil(lullPermit)
+	v := NewVigil(lullPermit, false)
 	v.Update(&Plan{Servers: three()}, 0, time.Minute, lullSlow, func(int) bool { return false })
 	for _, silence := range []time.Duration{lullSlow / 2, 2 * lullSlow} {
 		now := time.Minute + silence

@@ -1,0 +1,135 @@
+package fleet
+
+import (
+	"context"
+	"time"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/pools/topology"
+	proxyservers "ringmain/proxy/servers"
+)
+
+// This file passes the permits of topology.Follower on to the event loops, and decides what becomes of commands that have none.
+
+// nodePermit is the permit to use the node in one slot.
+type nodePermit struct {
+	backend.Permit // event loops check it
+	// since is the time from which the node is overdue: the end of its latest permit, or the latest moment at which it was out.
+	since time.Duration
+	// lapsed is set if the permit was not valid when reviewNodes last checked it, and refused if commands no longer wait for it.
+	lapsed, refused bool
+}
+
+// unconfirmed is the reason for a node that lacks only its own confirmation.
+const unconfirmed = "cannot be used: it or one of its replicas does not confirm the fleet's plan to this proxy"
+
+// renewPermits sets the permits for the latest plan of the follower. Event loops must use this plan, or none yet.
+func (f *Fleet) renewPermits() {
+	pool, nodes := f.follower.Permits()
+	f.permit.Set(pool)
+	for i := range f.permits {
+		until := pool // so also for the keys that are about to move
+		if i < len(nodes) {
+			until = nodes[i]
+		}
+		f.permits[i].Set(until)
+		f.permits[i].since = max(f.permits[i].since, until)
+	}
+}
+
+// revokePermits is for a plan that event loops cannot use.
+func (f *Fleet) revokePermits() {
+	f.permit.Set(0)
+	for i := range f.permits {
+		f.permits[i].Set(0)
+	}
+}
+
+// hasAllPermits reports whether this proxy may use each node that a plan has in use.
+func (f *Fleet) hasAllPermits(p *topology.Plan) bool {
+	for i, s := range p.Servers {
+		if s.Name != "" && s.Down == "" && !f.permits[i].Valid() {
+			return false
+		}
+	}
+	return f.permit.Valid()
+}
+
+// reviewPermit decides whether commands wait or fail while the pool's permit is not valid, and logs each change.
+func (f *Fleet) reviewPermit(ctx context.Context, p *topology.Plan) {
+	patience, now := f.vigil.Patience(), f.world.Clock()
+	wasUsable, wasWaiting := f.usable, f.waiting
+	f.usable = f.permit.Valid()
+	f.waiting = !f.usable && now < patience
+	if f.waiting {
+		f.since = now // no change of the plan can end while most servers are busy
+	}
+	f.reviewNodes(ctx, p, patience)
+	switch {
+	case f.usable == wasUsable && f.waiting == wasWaiting:
+	case f.usable:
+		f.problem.Store(nil)
+		f.log.Info("pool is served", "pool", f.pool, "epoch", p.Epoch)
+	case f.waiting:
+		f.log.Info("commands wait, because most of the pool's servers are busy or do not answer", "pool", f.pool)
+	default:
+		f.report("this proxy does not reach a majority of the pool's servers, so commands on its keys fail")
+	}
+}
+
+// reviewNodes decides for each node until when commands wait for its permit. patience is that time for the pool's permit.
+func (f *Fleet) reviewNodes(ctx context.Context, p *topology.Plan, patience time.Duration) {
+	now := f.world.Clock()
+	var lapsed []int
+	for i := range f.permits {
+		permit := &f.permits[i]
+		if i >= len(p.Servers) || p.Servers[i].Name == "" {
+			permit.Await(patience)
+			permit.since = now
+			continue
+		}
+		if p.Servers[i].Down != "" {
+			permit.since = max(permit.since, now)
+		}
+		until := patience
+		if f.usable && f.follower.ConfirmsItself(i) {
+			until = max(permit.since+overdueAfter(&p.Servers[i]), f.vigil.PatienceWith(i))
+		}
+		permit.Await(until)
+		valid := permit.Valid()
+		if !valid && !permit.lapsed {
+			lapsed = append(lapsed, i)
+		}
+		permit.lapsed = !valid
+		permit.refused = !valid && now >= until
+	}
+	if lapsed == nil {
+		return
+	}
+	f.host.OnLoops(ctx, func(s *proxyservers.Set) { // keys may move unnoticed, so clients must not use their cached values
+		for _, i := range lapsed {
+			s.Server(int32(f.first + i)).DrainTracking()
+		}
+	})
+}
+
+// overdueAfter returns how long commands wait for a node's own confirmation. That of a node with replicas may need the drop of one.
+func overdueAfter(node *topology.Planned) time.Duration {
+	if node.Replication != nil {
+		return maxHold
+	}
+	return fleetPermit
+}
+
+// withUnconfirmed adds the nodes whose commands fail for lack of a permit to the findings of the health checks, in a copy.
+func (f *Fleet) withUnconfirmed(findings map[int]string, p *topology.Plan) map[int]string {
+	all := map[int]string{}
+	for i := range p.Servers {
+		if findings[i] != "" {
+			all[i] = findings[i]
+		} else if p.Servers[i].Name != "" && f.permits[i].refused {
+			all[i] = unconfirmed
+		}
+	}
+	return all
+}

@@ -1,0 +1,47 @@
+package topology
+
+// This file says which nodes must confirm a plan, and which must hear of a change. Each set of the first kind overlaps each of the second.
+
+// majority returns the smallest number of servers that is more than half of n.
+func majority(n int) int { return n/2 + 1 }
+
+// voters returns the number of nodes in a plan.
+func voters(servers []Planned) (n int) {
+	for _, s := range servers {
+		if s.Name != "" {
+			n++
+		}
+	}
+	return n
+}
+
+// standsAlone reports whether each node of a pool confirms the plan for its own keys, and for no others. That is so in a durable pool
+// of one or two nodes, where a majority would not survive any failure.
+func standsAlone(nodes int, durable bool) bool { return durable && nodes <= 2 }
+
+// Quorum returns how many of a pool's nodes must confirm a plan, so that a proxy may use any of them.
+func Quorum(nodes int, durable bool) int {
+	if standsAlone(nodes, durable) {
+		return 1
+	}
+	return majority(nodes)
+}
+
+// isReplicated reports whether the node has replicas, or has had some.
+func (s *Planned) isReplicated() bool { return s.Replication != nil || s.Replicas != "" }
+
+// knowsReplica reports whether the plan has the process with a run id as a replica of the process primary.
+func (p *Plan) knowsReplica(runID, primary string) bool {
+	for i := range p.Servers {
+		r := p.Servers[i].Replication
+		if r == nil || r.Primary != primary {
+			continue
+		}
+		for _, replica := range r.Replicas {
+			if replica.RunID == runID {
+				return true
+			}
+		}
+	}
+	return false
+}
