@@ -244,6 +244,8 @@ pools:
       rate: 10000
       # How long commands may wait while the last changes are copied (1ms to 3s).
       max_pause: 75ms
+      # true: a durable pool also moves keys of which a part cannot be copied, such as compaction rules.
+      accept_loss: false
     # What happens to the keys of a server that is down. With fail, commands on these keys
     # return an error until the server is back. With wait, for queues and sessions, they wait for
     # the server instead, and a client is disconnected where it would get CLUSTERDOWN or UNCERTAIN.

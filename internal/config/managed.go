@@ -12,6 +12,9 @@ type Moves struct {
 	// MaxPause is how long commands may wait while Ringmain copies the last changes: 1ms to 3s. If this is not enough, the
 	// commands continue, and Ringmain tries again.
 	MaxPause Duration `yaml:"max_pause"`
+	// AcceptLoss lets a durable pool move keys of which [a part cannot be copied](moves.md#what-arrives), such as the compaction rules
+	// of time series. Otherwise, such a key ends the move.
+	AcceptLoss bool `yaml:"accept_loss"`
 }
 
 const forget = "forget"

@@ -148,6 +148,7 @@ func (h *handover) run(ctx context.Context) (err error) {
 func handoverJob(from *pool, to *layout.Layout, a *direct.Access, name string) (move.Job, error) {
 	l, cfg := from.Layout(), from.Config()
 	job := move.Job{Refuge: cfg.Refuge(), Lossless: cfg.IsManaged() && !cfg.Reroutes(), Cluster: a.Config.ByCluster(), Embedded: cfg.Embedded > 0}
+	job.AcceptsLoss = a.Config.Moves.AcceptLoss
 	for slot, s := range l.Slots[:l.Primaries] {
 		server := move.Server{Name: s.Name, Gives: s.Weight > 0}
 		if server.Gives {

@@ -44,6 +44,8 @@ type Status struct {
 	Copied    int64 `json:"copied"`
 	Bytes     int64 `json:"bytes"`
 	Forgotten int64 `json:"forgotten"`
+	// Incomplete is set if a key has been copied without a part of it.
+	Incomplete bool `json:"incomplete,omitempty"`
 	// Rate is the limit in keys per second, or 0 if there is none.
 	Rate int `json:"rate"`
 	// Shifts is as in Estimate while the move is active. Its elements must not be changed.

@@ -31,6 +31,7 @@ type Copier struct {
 	dirtyBytes int
 	weight     float64       // the share of the work that counts for the rate
 	heard      time.Duration // the time from which all proxies get the notifications of the takers
+	watched    time.Duration // the time of the latest watch
 
 	mu     sync.Mutex
 	ready  bool
@@ -43,6 +44,8 @@ type Copier struct {
 type party struct {
 	*link
 	index int
+	// activity is what the latest Copier.watch has seen, or nil.
+	activity *activity
 
 	// For a giver, dirty has the moving keys that have changed since they were read, and queue has their order. databases has all
 	// that have had keys. silent has the keys that can change without a report.
@@ -52,6 +55,8 @@ type party struct {
 	silent    map[place]silentKey
 	// noFieldTTLs is set if the fields of its hashes cannot expire.
 	noFieldTTLs bool
+	// usage is the result of usageFor.
+	usage string
 	// unheard has the keys whose copies expire before Copier.heard.
 	unheard []string
 	// suspects has the keys that may be strays.
@@ -213,7 +218,8 @@ func (c *Copier) run() error {
 	if c.job.SealChannel != "" {
 		c.heard = c.host.World.Clock() + listenTime
 	}
-	c.measureTakers()
+	c.measureServers()
+	c.watch()
 	for _, g := range c.givers {
 		c.listen(g)
 	}
@@ -233,6 +239,7 @@ func (c *Copier) run() error {
 		}
 		began := w.Clock()
 		c.weight /= 2 // the move must catch up with the clients, whatever the rate
+		c.watchNowAndThen()
 		c.copyDirty(0)
 		if w.Clock()-began < shortRound || round >= maxRounds {
 			c.mu.Lock()
@@ -244,8 +251,11 @@ func (c *Copier) run() error {
 	return c.failure()
 }
 
-// measureTakers notes the state of their memory before the first copy.
-func (c *Copier) measureTakers() {
+// measureServers notes the state of their memory before the first copy.
+func (c *Copier) measureServers() {
+	for _, g := range c.givers {
+		g.usage = usageFor(g.info("memory").Text("maxmemory_policy"))
+	}
 	for _, t := range c.takers {
 		t.evicted = t.info("stats").Number("evicted_keys")
 		t.room.buckets = hasBuckets(t.about)
@@ -329,6 +339,7 @@ func (c *Copier) scan() {
 			checked = now
 			c.checkEvictions()
 		}
+		c.watchNowAndThen()
 	}
 }
 
@@ -369,6 +380,7 @@ func (c *Copier) readReports() {
 	for _, p := range c.all {
 		p.read()
 		p.renewLogin()
+		p.keepAlive()
 	}
 }
 
@@ -389,6 +401,7 @@ func (c *Copier) spend(keys float64) {
 func (c *Copier) complete() {
 	c.weight = 0
 	c.barrier()
+	c.watch()
 	c.copySilent()
 	for c.failure() == nil && slices.ContainsFunc(c.givers, func(g *party) bool { return len(g.queue)+len(g.suspects) > 0 }) {
 		c.copyDirty(0)

@@ -3,6 +3,9 @@ package move
 import (
 	"maps"
 	"slices"
+
+	"ringmain/internal/serverinfo"
+	"ringmain/resp"
 )
 
 // copyFunctions gives the servers that join the libraries of the first giver. All others have got them from the clients.
@@ -34,13 +37,19 @@ func (c *Copier) copyFunctions() {
 	}
 }
 
-// libraries returns the code of a server's libraries by name. It needs no permission if there are none.
+// libraries returns the code of a server's libraries by name. It needs no permission unless INFO shows that there are some.
 func (p *party) libraries() map[string]string {
 	all := map[string]string{}
-	if p.info("memory").Number("number_of_libraries") == 0 {
+	count := p.info("memory").Count("number_of_libraries")
+	if count == 0 {
 		return all
 	}
-	for _, library := range p.do("FUNCTION", "LIST", "WITHCODE").list() {
+	p.send("FUNCTION", "LIST", "WITHCODE")
+	list := p.next()
+	if count == serverinfo.Unknown && resp.IsUnsupported(list.refusal()) {
+		return all
+	}
+	for _, library := range p.check("FUNCTION LIST", list).list() {
 		all[library.field("library_name").text()] = library.field("library_code").text()
 	}
 	return all

@@ -158,7 +158,7 @@ func (h *Homing) begin() {
 	if h.preview {
 		return
 	}
-	c.measureTakers()
+	c.measureServers()
 	h.addFunctions()
 }
 

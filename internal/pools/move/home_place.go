@@ -67,7 +67,7 @@ func (h *Homing) place(g *party, database int, items []*item) {
 			}
 		}
 		typed = append(typed, c.copyDumps(g, dumped)...) // RESTORE never replaces a key
-		for part := range slices.Chunk(typed, maxStaged) {
+		for part := range slices.Chunk(c.dumpExtras(g, typed), maxStaged) {
 			c.stage(g, part)
 			c.publish(part)
 		}

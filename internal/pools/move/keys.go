@@ -20,6 +20,8 @@ type item struct {
 	size int64  // the reply to MEMORY USAGE
 	// expires is the end of its TTL on the taker's clock, in Unix milliseconds, or 0.
 	expires int64
+	// usage has the options of RESTORE for the count by which servers evict it.
+	usage   []string
 	reading // for a copy by type
 	// demand is that of its next writes.
 	demand demand
@@ -50,7 +52,7 @@ func (c *Copier) copyKeys(g *party, database int, keys []string) {
 		}
 		if it.size > pieceBytes && kinds[it.kind] != nil {
 			c.blame(fmt.Sprintf("%s on node %q is large, and clients keep changing it", named(it.key), g.Name))
-			c.copyByType(g, []*item{it})
+			c.copyByType(g, c.dumpExtras(g, []*item{it}))
 			continue
 		}
 		if group, size = append(group, it), size+it.size; size >= budget {
@@ -183,19 +185,29 @@ func (c *Copier) copySmall(g *party, items []*item) {
 			dumped = append(dumped, it)
 		}
 	}
-	c.copyByType(g, append(typed, c.copyDumps(g, dumped)...))
+	typed = append(typed, c.copyDumps(g, dumped)...)
+	c.copyByType(g, c.dumpExtras(g, typed))
 }
 
 // copyDumps copies keys with DUMP and RESTORE. It returns those whose takers do not accept the giver's format.
 func (c *Copier) copyDumps(g *party, items []*item) (foreign []*item) {
+	c.checkRules(g, items)
 	now := c.readClocks(items)
 	for _, it := range items {
+		if g.usage != "" { // before DUMP, which counts as a use
+			g.send("OBJECT", g.usage, it.key)
+		}
 		g.send("PTTL", it.key)
 		g.send("DUMP", it.key)
 	}
 	var read []*item
 	dumps := map[*item]reply{}
 	for _, it := range items {
+		if it.usage = nil; g.usage != "" {
+			if count, told := resp.Integer(g.next()); told { // the account need not have OBJECT
+				it.usage = []string{g.usage, digits(count)}
+			}
+		}
 		exists := it.setTTL(g.expect("PTTL").number(), now)
 		if dump := g.expect("DUMP"); exists && !resp.IsNull(dump) && g.err == nil {
 			dumps[it] = dump
@@ -213,7 +225,7 @@ func (c *Copier) copyDumps(g *party, items []*item) (foreign []*item) {
 // restore writes the dumps of keys. Its result is as for copyDumps.
 func (c *Copier) restore(g *party, items []*item, dumps map[*item]reply) (foreign []*item) {
 	for _, it := range items {
-		it.to.send("RESTORE", it.key, strconv.FormatInt(it.expires, 10), dumps[it].text(), "ABSTTL")
+		it.to.send(append([]string{"RESTORE", it.key, digits(it.expires), dumps[it].text(), "ABSTTL"}, it.usage...)...)
 	}
 	for _, t := range c.takers {
 		t.flush()

@@ -32,6 +32,7 @@ type link struct {
 	in       []byte // the beginning of the next reply
 	framer   resp.Framer
 	replies  []reply
+	sentAt   time.Duration // of the latest batch
 	database int
 	password string // of the latest AUTH
 	// about is the section server of INFO.
@@ -55,6 +56,8 @@ const (
 	maxInbox = 16 << 20
 	// maxReply limits a reply. Only a single huge element of a key makes it longer than a piece.
 	maxReply = 600 << 20
+	// maxIdle is well below the shortest timeout after which a server closes an idle connection.
+	maxIdle = 400 * time.Millisecond
 )
 
 func (s *socket) change(f func()) {
@@ -138,6 +141,14 @@ func (l *link) renewLogin() {
 	}
 }
 
+// keepAlive sends a command if the connection has been idle for maxIdle. No reply may be pending.
+func (l *link) keepAlive() {
+	if l.host.World.Clock()-l.sentAt >= maxIdle {
+		l.send("PING")
+		l.next() // an error serves as well
+	}
+}
+
 func (l *link) post(f func()) {
 	if !ioloop.PostWithRetry(l.ctx, l.host.Loop, f) {
 		l.stop(io.ErrClosedPipe)
@@ -172,6 +183,7 @@ func (l *link) flush() {
 	if l.queued > 0 && l.err == nil {
 		out := resp.AppendCommand(l.out, "PING", endOfBatch)
 		l.batches = append(l.batches, l.queued)
+		l.sentAt = l.host.World.Clock()
 		l.post(func() { l.socket.conn.WritePieces([][]byte{out}) })
 	}
 	l.out = nil

@@ -21,6 +21,8 @@ type Job struct {
 	Refuge int
 	// Lossless is set if the move must fail rather than forget a key.
 	Lossless bool
+	// AcceptsLoss is set if a Lossless job may leave out the parts of keys that cannot be copied, such as compaction rules.
+	AcceptsLoss bool
 	// Cluster is set if the keys go to the primaries of a Redis Cluster.
 	Cluster bool
 	// Embedded is set for servers that have no DUMP and report no changes. Clients must not use them during the copy.

@@ -42,7 +42,8 @@ func (c *Copier) completeStream(g *party, it *item) {
 	for _, group := range g.ask(it, "XINFO", "GROUPS", it.key).list() {
 		c.copyGroup(g, it, group)
 	}
-	if c.store([]*item{it}); it.gone {
+	c.store([]*item{it})
+	if c.copyStreamSettings(it, about); it.gone {
 		c.soil(g, it.key) // the loss of a group is not reported
 	}
 }
@@ -76,6 +77,9 @@ func (c *Copier) copyGroup(g *party, it *item, group reply) {
 func (c *Copier) renewGroups(g *party, at place) bool {
 	t := c.parties[c.job.To([]byte(at.key))]
 	if g.mustUse(at.database); t.use(at.database) != "" {
+		return false
+	}
+	if g.askForExtras(at.key); extrasIn(g.next()) != "" {
 		return false
 	}
 	it := &item{key: at.key, to: t, kind: "stream"}

@@ -41,6 +41,7 @@ func (s *Settings) Moves(ctx func() context.Context, board *move.Board) *topolog
 			for i := range job.Servers {
 				CompleteWay(&job.Servers[i].Way, s.Options[0])
 			}
+			job.AcceptsLoss = s.Pool.Config().Moves.AcceptLoss
 			job.SealChannel = s.SealChannel
 			return move.Open(ctx(), move.Host{World: s.World, Loop: s.Loop, Board: board}, job)
 		},

@@ -198,7 +198,7 @@ func (m *plannedMove) conclude(err error) {
 	c.set.Moves.Board.Update(func(s *move.Status) {
 		if result.outcome == move.Failed {
 			s.Note = err.Error()
-		} else if s.Forgotten == 0 && !result.forgot {
+		} else if s.Forgotten == 0 && !s.Incomplete && !result.forgot {
 			s.Note = result.lost
 		}
 		s.Phase = move.Sweeping

@@ -1,0 +1,114 @@
+package move
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// This file has the parts of a key besides its value and its TTL, and says what happens if one cannot be copied.
+
+// maxWholeStream limits the size of a stream that goes in one piece because only DUMP shows all of it. It blocks both servers meanwhile.
+const maxWholeStream = 64 << 20
+
+// timeSeries is the type of the keys of RedisTimeSeries.
+const timeSeries = "TSDB-TYPE"
+
+// usageFor returns the subcommand of OBJECT, and option of RESTORE, for the count by which a maxmemory_policy evicts, or "".
+func usageFor(policy string) string {
+	switch {
+	case strings.HasSuffix(policy, "-lfu"):
+		return "FREQ"
+	case strings.HasSuffix(policy, "-lru"), strings.HasSuffix(policy, "-lrm"):
+		return "IDLETIME"
+	}
+	return ""
+}
+
+// askForExtras queues the question whose reply extrasIn takes.
+func (p *party) askForExtras(stream string) { p.send("XINFO", "STREAM", stream, "FULL", "COUNT", "1") }
+
+// extrasIn names what a stream has that no command can rebuild, or returns "".
+func extrasIn(about reply) string {
+	if about.field("pids-tracked").number() > 0 {
+		return "its idempotent producers"
+	}
+	for _, group := range about.field("groups").list() {
+		if group.field("nacked-count").number() > 0 {
+			return "the state of its released entries (XNACK)"
+		}
+	}
+	return ""
+}
+
+// dumpExtras takes keys that are about to be copied by type. It copies the streams with extras by DUMP instead, and returns the other keys.
+func (c *Copier) dumpExtras(g *party, items []*item) (typed []*item) {
+	asks := func(it *item) bool { return it.kind == "stream" && !c.job.Embedded }
+	for _, it := range items {
+		if asks(it) {
+			g.askForExtras(it.key)
+		}
+	}
+	extras := map[*item]string{}
+	for _, it := range items {
+		if asks(it) {
+			extras[it] = extrasIn(g.next())
+		}
+	}
+	for _, it := range items {
+		switch {
+		case extras[it] == "":
+		case it.size > maxWholeStream:
+			c.lose(g, it, fmt.Sprintf("%s, because it is larger than %d MiB", extras[it], maxWholeStream>>20))
+		case it.to.foreign[g] || len(c.copyDumps(g, []*item{it})) > 0:
+			c.lose(g, it, fmt.Sprintf("%s, because node %q cannot read its DUMP", extras[it], it.to.Name))
+		default:
+			continue
+		}
+		typed = append(typed, it)
+	}
+	return typed
+}
+
+// checkRules looks for time series with compaction rules, which RESTORE drops.
+func (c *Copier) checkRules(g *party, items []*item) {
+	items = slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.kind != timeSeries })
+	for _, it := range items {
+		g.send("TS.INFO", it.key)
+	}
+	for _, it := range items {
+		about := g.next()
+		if refusal := about.refusal(); isDenial(refusal) || isPassing(refusal) { // after other errors, a report of a change follows
+			g.check("TS.INFO", about)
+		}
+		if len(about.field("rules").list()) > 0 || about.field("sourceKey").text() != "" {
+			c.lose(g, it, "its compaction rules")
+		}
+	}
+}
+
+// lose is called if the copy of a key lacks a part, which what names.
+func (c *Copier) lose(g *party, it *item, what string) {
+	if c.job.Lossless && !c.job.AcceptsLoss {
+		g.stop(Impossible("%s on node %q would lose %s: to accept this for all keys, set moves.accept_loss: true", named(it.key), g.Name, what))
+		return
+	}
+	c.host.Board.Update(func(s *Status) {
+		s.Incomplete = true
+		s.Note = fmt.Sprintf("some keys are incomplete: %s loses %s", named(it.key), what)
+	})
+}
+
+// copyStreamSettings gives the copy of a stream the settings of XCFGSET, if both servers have such. about is the reply to XINFO STREAM.
+func (c *Copier) copyStreamSettings(it *item, about reply) {
+	duration, size := about.field("idmp-duration").text(), about.field("idmp-maxsize").text()
+	if duration == "" || it.gone || it.refusal != "" {
+		return
+	}
+	it.to.send("XINFO", "STREAM", it.name())
+	has := it.to.next()
+	if own := has.field("idmp-duration").text(); own != "" && (own != duration || has.field("idmp-maxsize").text() != size) {
+		it.writes = [][]string{{"XCFGSET", it.name(), "IDMP-DURATION", duration, "IDMP-MAXSIZE", size}}
+		c.store([]*item{it})
+	}
+}
