@@ -221,3 +221,26 @@ func TestPoolWithStraysStaysDurable(t *testing.T) {
 	p.refuses("must stay durable", "reload", "--force")
 	expectEqual(t, "the keys on the first server", len(keysOnServers(t, s[:1], 0)), plainKeys)
 }
+
+// The new server dies after the switch, before it has saved its keys. So the former server has their only copies.
+func TestTheWayBackKeepsTheKeysThatOnlyTheFormerServerHas(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := []*redistest.Server{redistest.Start(t), redistest.Start(t, "save", "3600 1", "rdb-key-save-delay", "100000")}
+	p := startSole(t, durablePool, nodesAt(s[0]))
+	storePlain(t, p.Addr())
+	p.write(nodesAt(s...))
+	p.hangUp()
+	p.awaitMove("the move waits for the snapshot", func(s *move.Status) bool { return strings.Contains(s.Note, "its snapshot") })
+	_, _ = s[1].Do("SHUTDOWN", "NOSAVE") // unlike a signal, this also ends the process that saves
+	p.await("the new server is down", func() bool { return p.http.poolState(t).Servers[1].State != "up" })
+
+	p.write(nodesAt(s[0]))
+	p.refuses("ringmain rehome main --yes", "reload", "--force")
+	expectEqual(t, "the keys on the former server", len(keysOnServers(t, s[:1], 0)), plainKeys)
+	p.refuses("Node b is out, so its strays stay", "rehome", "main", "--yes")
+	p.must("reload", "--force")
+	p.uses(nodesAt(s[0]))
+	p.awaitServing()
+	expectPlain(t, p.Addr(), s[0])
+}
