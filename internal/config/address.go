@@ -93,26 +93,31 @@ func splitAddress(s string) (address, error) {
 	if s == "" {
 		return address{}, errors.New("is missing, must be host:port, such as 127.0.0.1:6379 or [::1]:6379, or unix:/path")
 	}
-	bad := fmt.Errorf("must be host:port, such as 127.0.0.1:6379 or [::1]:6379, or unix:/path, is %q%s", clip(s), addressHint(s))
-	if strings.Contains(s, "://") {
-		bad = fmt.Errorf("%w; write only the host:port of the URL", bad)
-	}
 	host, digits, err := net.SplitHostPort(s)
 	if err != nil {
-		return address{}, bad
+		return address{}, malformed(s)
 	}
 	port, err := strconv.ParseUint(digits, 10, 16)
 	if err != nil {
-		return address{}, bad
+		return address{}, malformed(s)
 	}
 	a := address{host: strings.ToLower(host), port: int(port)}
 	if ip, err := netip.ParseAddr(host); err == nil {
 		a.ip = ip.Unmap()
 		a.host = a.ip.String()
 	} else if host != "" && !isHostName(a.host) {
-		return address{}, bad
+		return address{}, malformed(s)
 	}
 	return a, nil
+}
+
+// malformed returns the error for a text that is no address.
+func malformed(s string) error {
+	err := fmt.Errorf("must be host:port, such as 127.0.0.1:6379 or [::1]:6379, or unix:/path, is %q%s", clip(s), addressHint(s))
+	if strings.Contains(s, "://") {
+		return fmt.Errorf("%w; write only the host:port of the URL", err)
+	}
+	return err
 }
 
 // weighted matches a server in the notation of twemproxy: host:port:weight, with or without a name after it.
