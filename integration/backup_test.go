@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -43,12 +44,15 @@ redis-cli() {
 }
 `
 
-var pageAddress = regexp.MustCompile(`redis-[a-z]:6379`)
+var (
+	pageAddress = regexp.MustCompile(`redis-[a-z]:6379`)
+	pageNode    = regexp.MustCompile(`name: (\w+), address: (redis-[a-z]):6379(, replicas: \[(redis-[a-z]))?`)
+)
 
 // host returns a server. A new one is stopped and empty.
 func (b *backupSite) host(name string) *redistest.Server {
 	if b.hosts[name] == nil {
-		s := redistest.Start(b.t)
+		s := redistest.Start(b.t, noSyncDelay...)
 		s.Kill()
 		b.hosts[name] = s
 		succeed(b.t, os.Symlink(s.Dir(), filepath.Join(b.dir, name)))
@@ -63,9 +67,14 @@ func (b *backupSite) withAddresses(text string) string {
 
 // nodesIn returns the nodes in a block of YAML, and their servers.
 func (b *backupSite) nodesIn(block string) (nodes []string, list []*redistest.Server) {
-	for _, match := range regexp.MustCompile(`name: (\w+), address: (redis-[a-z]):6379`).FindAllStringSubmatch(block, -1) {
-		nodes = append(nodes, nodeAt(match[1], b.host(match[2]), 1))
+	for _, match := range pageNode.FindAllStringSubmatch(block, -1) {
+		node := nodeAt(match[1], b.host(match[2]), 1)
 		list = append(list, b.host(match[2]))
+		if replica := match[4]; replica != "" {
+			node += " " + b.host(replica).Addr()
+			list = append(list, b.host(replica))
+		}
+		nodes = append(nodes, node)
 	}
 	return nodes, list
 }
@@ -120,9 +129,11 @@ func TestCommandsOfTheBackupPageKeepAllKeys(t *testing.T) {
 	t.Parallel()
 	const page = "../docs/backup.md"
 	files, commands := blocksOf(t, page, "yaml"), blocksOf(t, page, "sh")
-	if len(files) != 4 || len(commands) != 5 {
+	if len(files) != 5 || len(commands) != 6 {
 		t.Fatalf("the page has %d files and %d blocks of commands", len(files), len(commands))
 	}
+	t.Run("replicas", func(t *testing.T) { restoreNodeWithReplicas(t, files[1], commands[2]) })
+	files, commands = slices.Delete(slices.Clone(files), 1, 2), slices.Delete(slices.Clone(commands), 2, 3)
 	b := &backupSite{managedPool: &managedPool{t: t}, hosts: map[string]*redistest.Server{}, dir: t.TempDir()}
 	nodes, first := b.nodesIn(files[0])
 	for _, s := range first {
@@ -161,4 +172,33 @@ func TestCommandsOfTheBackupPageKeepAllKeys(t *testing.T) {
 	if found, stored := countPlain(t, last[0].Addr()), execute(t, last[0], "DBSIZE"); found != plainKeys || stored != int64(plainKeys) {
 		t.Errorf("the single server has %d of the keys, and %d in all", found, stored)
 	}
+}
+
+// restoreNodeWithReplicas runs the page's commands for such a node, with a backup from before a failover.
+func restoreNodeWithReplicas(t *testing.T, file, commands string) {
+	inBothTopologies(t, func(t *testing.T, start starter) {
+		b := &backupSite{managedPool: &managedPool{t: t}, hosts: map[string]*redistest.Server{}, dir: t.TempDir()}
+		nodes, list := b.nodesIn(file)
+		for _, s := range list {
+			succeed(t, s.Restart())
+		}
+		b.managedPool = start(t, durablePool, nodes)
+		b.awaitCopies(1)
+		storePlain(t, b.Addr())
+		execute(t, list[0], "SAVE")
+		b.runs("mkdir backup; scp redis-l:/var/lib/redis/dump.rdb backup/l.rdb")
+
+		b.prints("", "failover", "main", "l")
+		b.awaitCopies(1)
+		execute(t, b.Server, "FLUSHALL")
+		execute(t, b.Server, "SET", "later", "1")
+		b.runs(commands)
+		for _, s := range list {
+			if found := len(keysOnServers(t, []*redistest.Server{s}, 0)); found != plainKeys {
+				t.Errorf("the server at %s has %d keys, want %d", s.Addr(), found, plainKeys)
+			}
+		}
+		b.prints("", "failover", "main", "l")
+		expectPlain(t, b.Addr(), list[0])
+	})
 }

@@ -1,0 +1,87 @@
+package integration
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"ringmain/internal/testkit/redistest"
+)
+
+// starter is startSole or startManagedFleet.
+type starter func(t *testing.T, mode string, nodes []string, settings ...string) *managedPool
+
+// inBothTopologies runs a test with a sole proxy and with a fleet.
+func inBothTopologies(t *testing.T, test func(t *testing.T, start starter)) {
+	t.Run("sole", func(t *testing.T) { test(t, startSole) })
+	t.Run("fleet", func(t *testing.T) { test(t, startManagedFleet) })
+}
+
+// awaitCopies waits until ringmain servers shows a number of replicas in sync.
+func (p *managedPool) awaitCopies(replicas int) {
+	p.t.Helper()
+	p.await("the replicas are in sync", func() bool {
+		out, err := p.runWithin(testTimeout, "servers", "main")
+		return err == nil && strings.Count(out, " in_sync ") == replicas
+	})
+}
+
+// startRewritable starts a server with a configuration file, which CONFIG REWRITE changes. lines are its first content.
+func startRewritable(t *testing.T, lines ...string) *redistest.Server {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "redis.conf")
+	succeed(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
+	program, err := redistest.Redis(noSyncDelay...)
+	succeed(t, err)
+	options := program.Args
+	program.Args = func(port int, dir string) ([]string, error) {
+		args, err := options(port, dir)
+		return append([]string{file}, args...), err
+	}
+	return redistest.StartProgram(t, program)
+}
+
+// nodeWith returns node a for deploy.
+func nodeWith(primary *redistest.Server, replicas ...*redistest.Server) []string {
+	line := nodeAt("a", primary, 1)
+	for _, s := range replicas {
+		line += " " + s.Addr()
+	}
+	return []string{line}
+}
+
+// incrementThrough increments a key through each proxy until finish is called, which deletes the keys. No command may fail or get lost.
+func incrementThrough(t *testing.T, addresses []string) (finish func()) {
+	done := make(chan struct{})
+	var clients sync.WaitGroup
+	finish = sync.OnceFunc(func() {
+		close(done)
+		clients.Wait()
+	})
+	t.Cleanup(finish)
+	for _, address := range addresses {
+		conn, err := redistest.Dial(address, 2*testTimeout)
+		succeed(t, err)
+		clients.Go(func() {
+			defer func() { _ = conn.Close() }()
+			tick := time.NewTicker(5 * time.Millisecond)
+			defer tick.Stop()
+			for want := int64(1); ; want++ {
+				select {
+				case <-done:
+					_, _ = conn.Do("DEL", address) // a key that stays fails the test
+					return
+				case <-tick.C:
+				}
+				if got, err := conn.Do("INCR", address); got != want {
+					t.Errorf("%s: INCR through %s returns %v, %v, want %d", time.Now().Format("15:04:05.000"), address, got, err, want)
+					return
+				}
+			}
+		})
+	}
+	return finish
+}
