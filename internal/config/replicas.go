@@ -176,3 +176,9 @@ func CheckReplicas(primary string, replicas []string) error {
 	}
 	return nil
 }
+
+// HasReplicated reports whether the server at an address belongs to a node whose replicas Ringmain sets up.
+func (p *Pool) HasReplicated(address string) bool {
+	has := func(n Node) bool { return len(n.Replicas) > 0 && slices.Contains(n.Servers(), address) }
+	return p.MayReplicate() && slices.ContainsFunc(p.Nodes, has)
+}

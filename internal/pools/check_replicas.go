@@ -1,12 +1,15 @@
 package pools
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 )
@@ -60,7 +63,7 @@ func (p *pool) hasOtherNodesThan(next *config.Pool) bool {
 }
 
 // checkReplicasOf returns an error if a change of a fleet's list would give a node replicas that it cannot have, or too few.
-func (p *pool) checkReplicasOf(_ context.Context, change topology.ListChange) error {
+func (p *pool) checkReplicasOf(ctx context.Context, change topology.ListChange) error {
 	cfg := p.Config()
 	servers := 1 + len(change.Replicas.List())
 	switch {
@@ -72,7 +75,7 @@ func (p *pool) checkReplicasOf(_ context.Context, change topology.ListChange) er
 		return fmt.Errorf("with %s, node %s would refuse all writes, because min_copies is %d: name more replicas",
 			config.Count(servers, "server"), change.Name, cfg.MinCopies)
 	case change.Action != topology.SetReplicas:
-		return nil
+		return checkFitness(ctx, p.access.Load(), config.Node{Name: change.Name, Address: change.Address, Replicas: change.Replicas.List()}, nil)
 	}
 	list := p.rerouter.Layout().Servers
 	slot := topology.Find(list, change.Name)
@@ -81,6 +84,50 @@ func (p *pool) checkReplicasOf(_ context.Context, change topology.ListChange) er
 		return fmt.Errorf("no node is called %q: ringmain servers %s lists the names", change.Name, p.name)
 	case slices.Contains(change.Replicas.List(), list[slot].Address):
 		return fmt.Errorf("%s is the primary of node %s: name only its other servers", list[slot].Address, change.Name)
+	}
+	wanted := config.Node{Name: change.Name, Address: list[slot].Address, Replicas: change.Replicas.List()}
+	return checkFitness(ctx, p.access.Load(), wanted, p.served())
+}
+
+// checkNewReplicas calls checkFitness for the nodes of the pools whose files have been edited.
+func (c *Change) checkNewReplicas(ctx context.Context) error {
+	for _, name := range slices.Sorted(maps.Keys(c.Next.Pools)) {
+		next := c.Next.Pools[name]
+		var used *config.Pool
+		if p := c.from.pools[name]; p != nil && p.Config().MayReplicate() {
+			if !p.hasOtherNodesThan(c.written.Pools[name]) {
+				continue
+			}
+			used = p.served()
+		}
+		if !next.Replicates() {
+			continue
+		}
+		errs := make([]error, len(next.Nodes))
+		direct.Each(c.all.world, next.Nodes, func(i int) { errs[i] = checkFitness(ctx, c.Access[name], next.Nodes[i], used) })
+		if err := cmp.Or(errs...); err != nil {
+			return fmt.Errorf("pool %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// checkFitness returns an error if a node gets a replica that would stay out. used has the nodes in use, and can be nil. Servers that do
+// not answer pass, because the controller judges each one again before it attaches it.
+func checkFitness(ctx context.Context, a *direct.Access, n config.Node, used *config.Pool) error {
+	isUsed := func(address string) bool { return used != nil && used.Lists(address) }
+	added := slices.DeleteFunc(slices.Clone(n.Replicas), isUsed)
+	if len(added) == 0 {
+		return nil
+	}
+	for _, address := range append(added, n.Address) {
+		reason, _ := a.Unfit(ctx, address)
+		if reason == "" && address != n.Address && isUsed(n.Address) { // any server of a new node may turn out to be its primary
+			reason, _ = a.ForeignData(ctx, address, n.Address)
+		}
+		if reason != "" {
+			return fmt.Errorf("node %s cannot get its replicas: the server at %s %s", n.Name, address, reason)
+		}
 	}
 	return nil
 }

@@ -87,11 +87,11 @@ func (p *pool) locateAll(ctx context.Context) (list []Examined) {
 			list = append(list, e)
 		}
 	}
-	if !cfg.BySentinel() && !cfg.ByDNS() {
+	if !cfg.FollowsSentinel() && !cfg.ByDNS() {
 		for i, n := range cfg.Nodes {
 			add(fmt.Sprintf("%s[%d]", path, i), n.Address, false, "")
 			for k, address := range n.Replicas {
-				add(fmt.Sprintf("%s[%d].replicas[%d]", path, i, k), address, true, "")
+				add(fmt.Sprintf("%s[%d].replicas[%d]", path, i, k), address, !cfg.Replicates(), "")
 			}
 		}
 		if !cfg.ByCluster() {
@@ -127,10 +127,11 @@ func (p *pool) locateAll(ctx context.Context) (list []Examined) {
 func (p *pool) examine(ctx context.Context, cfg *config.Config, loop ioloop.Loop, e *Examined) (problem string) {
 	a := p.access.Load()
 	problem, isReplica := a.CheckServer(ctx, e.Address, e.IsReplica)
+	failsOver := a.Config.HasReplicated(e.Address)
 	switch {
 	case problem != "":
 		return problem
-	case isReplica && !e.IsReplica:
+	case isReplica && !e.IsReplica && !failsOver:
 		return "is a replica: it answers reads, but refuses writes (READONLY)"
 	}
 	var err error
@@ -146,7 +147,25 @@ func (p *pool) examine(ctx context.Context, cfg *config.Config, loop ioloop.Loop
 	if !e.IsReplica && a.Config.Reroutes() {
 		return a.CheckRefuge(ctx, p.name, e.Address)
 	}
+	if failsOver {
+		return examineFailover(ctx, a, e)
+	}
 	return ""
+}
+
+// examineFailover is the part of examine for a server of a node with replicas.
+func examineFailover(ctx context.Context, a *direct.Access, e *Examined) (problem string) {
+	problem, err := a.Unfit(ctx, e.Address)
+	if err != nil {
+		return "fails during the check: " + err.Error()
+	}
+	for _, n := range a.Config.Nodes {
+		if problem == "" && slices.Contains(n.Replicas, e.Address) {
+			problem, _ = a.ForeignData(ctx, e.Address, n.Address) // that server has a row of its own
+		}
+	}
+	e.Works = append(e.Works, "failover")
+	return problem
 }
 
 // shakeHands connects like an event loop, and returns the server's version. The text of an error is a clause about the server.

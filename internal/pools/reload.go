@@ -76,7 +76,7 @@ func (c *Change) replaced() (list []*pool) {
 func (c *Change) locate(ctx context.Context, name string) []router.Server {
 	cfg, p := c.Next.Pools[name], c.made[name]
 	switch {
-	case cfg.Embedded == 0 && cfg.Discovery == "static":
+	case cfg.Embedded == 0 && cfg.Discovery == "static", cfg.IsManaged():
 		return nil
 	case p == nil || cfg.Embedded > 0: // new embedded servers are never searched
 		return guarded{c.all}.Present().Primaries(name)
@@ -134,6 +134,9 @@ func (c *Change) check(ctx context.Context) error {
 		return nil
 	}
 	if err := c.from.Config.CheckEndOfRerouting(c.Next, c.Gaining); err != nil {
+		return err
+	}
+	if err := c.checkNewReplicas(ctx); err != nil {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Next.Pools)) {

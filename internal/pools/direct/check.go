@@ -20,6 +20,10 @@ func (a *Access) CheckServer(ctx context.Context, address string, replica bool) 
 	p := a.Config
 	t := a.Target(address)
 	t.Replica, t.ReadOnly, t.Writable = replica, !p.IsManaged() && !p.BySentinel(), p.Reroutes()
+	if p.HasReplicated(address) { // the file does not say which is the primary
+		t.Replica = false
+		t.AnyRole = true
+	}
 	prober := health.NewProber(t)
 	defer func() { _ = prober.Close() }() // an error does not matter, because no request is pending
 	outcome := prober.Probe(ctx)

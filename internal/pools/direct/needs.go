@@ -241,11 +241,14 @@ func (a *Access) ProcessesAt(ctx context.Context, address string, others []strin
 }
 
 // ACL returns the command that makes an account with all that Ringmain and its clients need on the servers of a pool, except for the
-// password. It permits no other administration.
+// password. It permits no other administration, but the account for a pool with replicas could give itself any.
 func ACL(p *config.Pool) string {
 	rules := "+client|kill +client|list +client|unblock +role +config|get +bgsave +lastsave"
-	if p.AllowConfigSet {
+	if p.AllowConfigSet || p.Replicates() {
 		rules += " +config|set"
+	}
+	if p.Replicates() {
+		rules += " +replicaof +acl|setuser +acl|deluser +acl|dryrun"
 	}
 	name := p.Auth.Username
 	switch {

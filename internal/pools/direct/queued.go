@@ -28,16 +28,24 @@ func (a *Access) refusedInQueue(ctx context.Context, address string, tries []str
 		if err != nil && !isRefusal(err) {
 			return err
 		}
-		for _, try := range tries {
-			name, args := parseTry(try)
-			var lacks bool
-			if began == "OK" {
-				err = conn.Do(ctx, args...).Err()
-				lacks = IsUnsupported(err)
-			} else {
-				var permitted int64
-				permitted, err = conn.Eval(ctx, mayCall, nil, args...).Int64()
-				lacks = err == nil && permitted == 0
+		// One pipeline, because the client library gives a connection up after a replica's READONLY.
+		replies := make([]*redis.Cmd, len(tries))
+		_, _ = conn.Pipelined(ctx, func(pipe redis.Pipeliner) error { // the replies have the errors
+			for i, try := range tries {
+				if _, args := parseTry(try); began == "OK" {
+					replies[i] = pipe.Do(ctx, args...)
+				} else {
+					replies[i] = pipe.Eval(ctx, mayCall, nil, args...)
+				}
+			}
+			return nil
+		})
+		for i, try := range tries {
+			name, _ := parseTry(try)
+			err := replies[i].Err()
+			lacks := IsUnsupported(err)
+			if began != "OK" {
+				lacks = replies[i].Val() == int64(0)
 			}
 			switch {
 			case lacks:

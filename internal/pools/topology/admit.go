@@ -1,7 +1,9 @@
 package topology
 
 import (
+	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"ringmain/internal/serverinfo"
@@ -47,6 +49,7 @@ func isOld(ask Asker) (string, error) {
 var failoverCommands = [][]string{
 	{"REPLICAOF", "NO", "ONE"},
 	{"ACL", "SETUSER", replicaUser},
+	{"ACL", "DELUSER", replicaUser},
 	{"CONFIG", "SET", "masteruser", replicaUser},
 	{"CLIENT", "KILL", "TYPE", "normal"},
 	{"SPUBLISH", trialChannel, "0"},
@@ -93,22 +96,35 @@ func losesDataInSync(ask Asker) (string, error) {
 // followsByItself finds a server whose file makes it a replica. After a restart, it would copy a server that may be empty. No command
 // reads the file, so this is concluded from how the server has become a replica.
 func followsByItself(ask Asker) (string, error) {
-	text, err := ask.text("INFO", "server", "replication", "commandstats")
+	text, err := ask.text("INFO", "server", "replication", "stats", "commandstats")
 	info := serverinfo.Info(text)
 	file := info.Text("config_file")
-	if err != nil || file == "" || !ReadProcess(text).Replica {
+	isReplica := ReadProcess(text).Replica
+	if err != nil || file == "" || !isReplica && info.Number("total_net_repl_input_bytes") <= 0 {
 		return "", err
 	}
 	user, err := ask.setting("masteruser")
 	if err != nil || strings.HasPrefix(user, replicaUser) {
 		return "", err
 	}
-	byCommand := info.Text("cmdstat_replicaof") != "" || info.Text("cmdstat_slaveof") != ""
-	if byCommand && info.Text("cmdstat_config|rewrite") == "" {
+	commands := callsOf(info, "replicaof") + callsOf(info, "slaveof")
+	isSaved := callsOf(info, "config|rewrite") > 0
+	mayHaveIt := commands == 0 || isSaved
+	if !isReplica { // a single command has ended the replication, so none has begun it
+		mayHaveIt = commands == 1 && !isSaved
+	}
+	if !mayHaveIt {
 		return "", nil
 	}
 	return fmt.Sprintf("seems to have replicaof in its file %.200q, so a restart could overwrite it: run REPLICAOF NO ONE and "+
 		"CONFIG REWRITE there, and Ringmain attaches it again", file), nil
+}
+
+// callsOf returns how often a server has executed a command, by the section commandstats.
+func callsOf(info serverinfo.Info, command string) int {
+	digits, _, _ := strings.Cut(strings.TrimPrefix(info.Text("cmdstat_"+command), "calls="), ",")
+	calls, _ := strconv.Atoi(digits) // 0 if it has not
+	return calls
 }
 
 // setting returns the value of a server's setting, or "" if it has no such setting.
@@ -139,10 +155,25 @@ func (n *node) mayOverwrite(found, primary *standpoint, entry Replica) string {
 		return "has the data of a later primary. " + n.choiceAdvice(found)
 	case entry.Kept:
 		return "may have writes that the primary has lost in a restart. " + n.choiceAdvice(found)
-	case found.marker == nil && found.position(primary.history) < 0 && primary.position(found.history) < 0:
-		return "holds data that is not known to be this node's: use an empty server. FLUSHALL there deletes " + keys
 	}
-	return ""
+	return found.foreignData(primary)
+}
+
+// foreignData returns a clause about a server with keys that nothing connects to a primary, or "".
+func (s *standpoint) foreignData(primary *standpoint) string {
+	if s.keys == 0 || s.marker != nil || s.position(primary.history) >= 0 || primary.position(s.history) >= 0 {
+		return ""
+	}
+	return "holds data that is not known to be this node's: use an empty server. FLUSHALL there deletes " + counted(s.keys, "key")
+}
+
+// ForeignData is the part of the rules for a full copy that needs no Controller. The results are those of Unfit.
+func ForeignData(replica, primary Asker) (reason string, err error) {
+	found, own := replica.examine(""), primary.glance("")
+	if err := cmp.Or(found.err, own.err); err != nil {
+		return "", err
+	}
+	return found.foreignData(&own), nil
 }
 
 // choiceAdvice is for a server whose data may be better than the primary's.

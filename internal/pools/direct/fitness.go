@@ -1,0 +1,57 @@
+package direct
+
+import (
+	"context"
+	"errors"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/tidwall/redcon"
+
+	"ringmain/internal/pools/topology"
+)
+
+// Unfit is topology.Unfit for the server at an address. It also checks that the server replicates with TLS if the pool uses it.
+func (a *Access) Unfit(ctx context.Context, address string) (reason string, err error) {
+	err = a.Do(ctx, address, func(client *redis.Client) error {
+		reason, err = topology.Unfit(askerOf(ctx, client))
+		if reason != "" || err != nil || !a.Config.Secure.On {
+			return err
+		}
+		setting, err := client.ConfigGet(ctx, "tls-replication").Result()
+		if setting["tls-replication"] == "no" {
+			reason = "would connect to its primary without TLS: set tls-replication yes there"
+		}
+		return err
+	})
+	return reason, err
+}
+
+// ForeignData is topology.ForeignData for the servers at two addresses.
+func (a *Access) ForeignData(ctx context.Context, replica, primary string) (reason string, err error) {
+	err = a.Do(ctx, replica, func(atReplica *redis.Client) error {
+		return a.Do(ctx, primary, func(atPrimary *redis.Client) error {
+			reason, err = topology.ForeignData(askerOf(ctx, atReplica), askerOf(ctx, atPrimary))
+			return err
+		})
+	})
+	return reason, err
+}
+
+// askerOf returns a function that sends commands through a client.
+func askerOf(ctx context.Context, client *redis.Client) topology.Asker {
+	return func(words ...string) ([]byte, error) {
+		var args []any
+		for _, word := range words {
+			args = append(args, word)
+		}
+		reply, err := client.Do(ctx, args...).Result()
+		var refusal redis.Error
+		switch {
+		case err == nil, errors.Is(err, redis.Nil):
+			return redcon.AppendAny(nil, reply), nil
+		case errors.As(err, &refusal):
+			return redcon.AppendError(nil, refusal.Error()), nil
+		}
+		return nil, err
+	}
+}
