@@ -153,6 +153,13 @@ func (d *differ) compareNodes(path string, before, after *Pool) {
 // writtenNodes returns the nodes as they are in the file. If several nodes in the file have the same address, p.Nodes
 // only has one node for all of them. writtenNodes returns them all, and gives the replicas to the first one.
 func (p *Pool) writtenNodes() []Node {
+	if p.BySentinel() {
+		nodes := slices.Clone(p.Nodes)
+		for i := range nodes {
+			nodes[i].Address = "" // see Node.Endpoint
+		}
+		return nodes
+	}
 	if len(p.Shares) == 0 {
 		return p.Nodes
 	}

@@ -8,7 +8,7 @@ func CheckServer(name, address string) error {
 	if name == "" || len(name) > maxName || !isVisible(name) {
 		return fmt.Errorf("name %q: must be 1 to %d bytes of visible UTF-8 characters without spaces", clip(name), maxName)
 	}
-	if address == "" {
+	if master, _ := MasterAt(address); address == "" || isMaster(master) {
 		return nil
 	}
 	a, err := splitAddress(address)

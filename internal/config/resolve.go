@@ -49,6 +49,9 @@ func (c *Config) resolve(root fs.FS) {
 		for i := range p.Nodes {
 			n := &p.Nodes[i]
 			n.Name = n.name()
+			if p.IsManaged() {
+				n.Address = n.Endpoint()
+			}
 		}
 		p.mergeNodes()
 	}

@@ -217,12 +217,12 @@ func sameDiscovery(a, b *Pool) bool {
 // SameNodes reports whether two pools have the same nodes in the same order. It compares their names, addresses and
 // weights, but not their replicas.
 func SameNodes(a, b *Pool) bool {
-	return slices.EqualFunc(a.Nodes, b.Nodes, func(a, b Node) bool { return a.Name == b.Name && a.Address == b.Address && a.Weight == b.Weight })
+	return slices.EqualFunc(a.Nodes, b.Nodes, func(a, b Node) bool { return a.Name == b.Name && a.Endpoint() == b.Endpoint() && a.Weight == b.Weight })
 }
 
 // HasServer reports whether the pool has a server with the same name and address as n.
 func (p *Pool) HasServer(n Node) bool {
-	return slices.ContainsFunc(p.Nodes, func(own Node) bool { return own.Name == n.Name && own.Address == n.Address })
+	return slices.ContainsFunc(p.Nodes, func(own Node) bool { return own.Name == n.Name && own.Endpoint() == n.Endpoint() })
 }
 
 // ServerPasswords returns all passwords with which Ringmain logs in to servers. The keys are the paths of the

@@ -1,9 +1,6 @@
 package config
 
-import (
-	"fmt"
-	"strings"
-)
+import "fmt"
 
 const (
 	bySentinel   = "sentinel"
@@ -134,9 +131,9 @@ func (v *validator) sentinelNode(path string, n Node) {
 		v.problem(path+".replicas", "must be left out with discovery: sentinel: Ringmain asks the sentinels for them; just set reads to replica or any")
 	}
 	switch {
-	case n.Address != "":
+	case n.Address != "" && (n.Master == "" || n.Address != n.Endpoint()): // resolve sets that one
 		v.problem(path+".address", "must be left out with discovery: sentinel: the sentinels supply the address; set master to the name that the sentinels have for the server")
-	case n.Master == "" || len(n.Master) > maxMaster || strings.ContainsFunc(n.Master, notVisible):
+	case !isMaster(n.Master):
 		v.problem(path+".master", "must be 1 to %d visible ASCII characters with discovery: sentinel, is %q", maxMaster, clip(n.Master))
 	}
 }

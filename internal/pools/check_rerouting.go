@@ -57,6 +57,9 @@ func (c *Change) findKeeping(ctx context.Context) error {
 		next := c.Next.Pools[p.name]
 		switch {
 		case c.Next.Topology.Shared():
+		case c.from.Config.HandsOver(c.Next, p.name) && p.Config().BySentinel() && !c.forced: // a restart must find the former servers
+			return fmt.Errorf("pool %s: its keys only move to a Redis Cluster from discovery: static. "+
+				"First give each node the address of its primary, and reload", p.name)
 		case c.from.Config.HandsOver(c.Next, p.name) && next.ByCluster():
 			c.keeps[p.name] = !c.forced
 			if err := c.clearCopies(ctx, p.name); err != nil {

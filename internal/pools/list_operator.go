@@ -94,6 +94,9 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change api.Se
 	if p == nil {
 		return nil, api.NoPool(pool, o.pools.cfg().Pools)
 	}
+	if _, byName := config.MasterAt(change.Address); byName && !p.Config().BySentinel() {
+		return nil, api.Refused("pool %q cannot find %s: set discovery: sentinel in the files of all proxies first", pool, change.Address)
+	}
 	if err := p.checkReplicasOf(ctx, next); err != nil {
 		return nil, api.Refused("pool %q: %v", pool, err)
 	}

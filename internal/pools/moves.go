@@ -191,7 +191,11 @@ func (all *Pools) Forecasts(ctx context.Context, next *config.Config) map[string
 // isMovable reports whether a pool is managed after the change, and its keys are where a layout can describe them.
 func (c *Change) isMovable(pool string) bool {
 	before, next := c.from.Config.Pools[pool], c.Next.Pools[pool]
-	return before != nil && next != nil && next.IsManaged() && (before.IsManaged() || before.UsesListedServers() && before.Shares == nil && before.Database == 0)
+	if before == nil || next == nil || !next.IsManaged() {
+		return false
+	}
+	isListed := before.UsesListedServers() || before.BySentinel() && next.BySentinel()
+	return before.IsManaged() || isListed && before.Shares == nil && before.Database == 0
 }
 
 // forecast asks the servers about the move of a pool.
@@ -241,6 +245,7 @@ func (c *Change) surveyJob(ctx context.Context, p *pool) (move.Job, error) {
 	for i := range job.Servers {
 		s := &job.Servers[i]
 		s.Way = wayTo(a, s.Way.Address, topology.NamePrefix+topology.FollowerName)
+		_, _ = a.Locate(ctx, s.Way.Address) // the survey reports a server that cannot be found
 		s.Unchecked = s.Joins
 		if s.Gives = s.Name != "" && !s.Joins; s.Gives && p.stateOf(from.Servers[i].Name) != "up" {
 			s.Gives, s.Takes = false, false

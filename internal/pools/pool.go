@@ -13,6 +13,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
+	"ringmain/internal/credentials"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/embedded"
@@ -34,6 +35,8 @@ type pool struct {
 	access         atomic.Pointer[direct.Access] // has the settings in force
 	connName       string                        // of the connections of event loops
 	dedicated      int                           // see backend.Options.Dedicated
+
+	sentinelLogin *credentials.Login // see openDirectory
 
 	source   source
 	embedded *embedded.Servers // nil if the pool has none
@@ -73,6 +76,9 @@ func (all *Pools) newPool(name string, next *config.Config) (*pool, error) {
 	a.Login, a.ClientName = all.passwords.Draft(loginPath(name), cfg.Auth.Password), p.connName
 	if cfg.IsManaged() {
 		a.ClientName = topology.NamePrefix + topology.FollowerName // so that a rerouter does not mistake these connections for those of another proxy
+	}
+	if a.Primaries != nil {
+		p.openDirectory(a)
 	}
 	p.access.Store(a)
 	return p, nil
@@ -124,7 +130,15 @@ func (p *pool) NewOptions(l *layout.Layout, slot int) *backend.Options {
 }
 
 // dialer returns the value for backend.Options.Dial.
-func dialer(a *direct.Access) func(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler) {
+func dialer(a *direct.Access) dialFunc {
+	if a.Primaries != nil {
+		return throughSentinels(a, hostDialer(a))
+	}
+	return hostDialer(a)
+}
+
+// hostDialer is dialer for ordinary addresses.
+func hostDialer(a *direct.Access) dialFunc {
 	switch through := a.Config.Through; {
 	case a.Certificates != nil:
 		return a.Certificates.Dialer(&a.Config.Secure)

@@ -29,8 +29,10 @@ func (p *pool) findServers(ctx context.Context) source {
 	switch cfg := p.Config(); {
 	case cfg.ByDNS():
 		return p.lookUp(ctx)
-	case cfg.BySentinel():
+	case cfg.FollowsSentinel():
 		return p.askSentinels(ctx)
+	case cfg.BySentinel():
+		return p.findEndpoints(ctx)
 	case cfg.ByCluster():
 		return p.askCluster(ctx)
 	}

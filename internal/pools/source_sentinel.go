@@ -2,8 +2,6 @@ package pools
 
 import (
 	"context"
-	"crypto/tls"
-	"time"
 
 	"ringmain/internal/backend"
 	"ringmain/internal/credentials"
@@ -21,14 +19,8 @@ type sentinels struct {
 // askSentinels is findServers for Sentinel.
 func (p *pool) askSentinels(ctx context.Context) source {
 	cfg := p.Config()
-	login := p.all.passwords.Draft(sentinelLoginPath(p.name), cfg.Sentinel.Auth.Password)
-	settings := discovery.Settings{
-		Sentinels: cfg.Sentinel.Addresses, Username: cfg.Sentinel.Auth.Username, Password: login.Password, NextPassword: login.NextInFile,
-		Replicas: cfg.Reads != "primary", ClientName: p.connName, Timeout: time.Duration(cfg.Health.Timeout), Log: p.log,
-	}
-	if certificates := p.access.Load().Sentinels; certificates != nil {
-		settings.TLS = func(address string) *tls.Config { return certificates.For(address, &cfg.Sentinel.Secure) }
-	}
+	settings, login := p.sentinelSettings(p.access.Load())
+	settings.Replicas = cfg.Reads != "primary"
 	for _, n := range cfg.Nodes {
 		settings.Masters = append(settings.Masters, n.Master)
 	}
@@ -74,11 +66,16 @@ func (s *sentinels) run(ctx context.Context, changed func()) error {
 		if changed(); ctx.Err() != nil {
 			return
 		}
-		if log := s.pool.log.With("node", from.Name); from.Address == "" {
-			log.Info("primary found", "address", to.Address, "epoch", to.Epoch)
-		} else {
-			log.Info("primary has moved", "from", from.Address, "to", to.Address, "epoch", to.Epoch)
-		}
+		s.pool.logPrimary(from.Name, from.Address, to)
 	}
 	return s.watcher.Run(ctx)
+}
+
+// logPrimary logs that sentinels name another primary for a node. from is "" if none was known.
+func (p *pool) logPrimary(node, from string, to discovery.Answer) {
+	if log := p.log.With("node", node); from == "" {
+		log.Info("primary found", "address", to.Address, "epoch", to.Epoch)
+	} else {
+		log.Info("primary has moved", "from", from, "to", to.Address, "epoch", to.Epoch)
+	}
 }

@@ -84,7 +84,7 @@ func place(name string, p *config.Pool) (*placement, error) {
 	}
 	made := &placement{cfg: p, snapshot: snapshot}
 	for _, s := range snapshot.Servers {
-		where := cmp.Or(s.Address, masters[s.Name])
+		where := cmp.Or(masters[s.Name], s.Address)
 		id := config.NormalAddress(where)
 		if p.Embedded > 0 {
 			id = s.Name
@@ -165,7 +165,7 @@ func listed(p *config.Pool) bool { return !p.ByDNS() && !p.ByCluster() }
 
 // compare adds a pool to k if some of its keys would move. before and after are its current and its new configuration.
 func (k *movingKeys) compare(name string, before, after *config.Pool) error {
-	sameNodes := slices.EqualFunc(before.Nodes, after.Nodes, func(a, b config.Node) bool { return a.Address == b.Address && a.Master == b.Master })
+	sameNodes := slices.EqualFunc(before.Nodes, after.Nodes, func(a, b config.Node) bool { return a.Endpoint() == b.Endpoint() })
 	switch {
 	case sameNodes && reflect.DeepEqual(routerPool(name, before), routerPool(name, after)),
 		before.ByCluster() && after.ByCluster(): // the cluster itself decides which node has a key

@@ -17,6 +17,7 @@ import (
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
+	"ringmain/internal/pools/discovery"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/serverinfo"
@@ -28,12 +29,13 @@ type Access struct {
 	Config       *config.Pool
 	Certificates *credentials.Certificates // nil if the pool does not use TLS
 	Sentinels    *credentials.Certificates // nil if its sentinels do not
+	Primaries    *discovery.Directory      // nil unless the pool is managed, and has Sentinel
 	// Login has the passwords. If it is nil, only the password in Config is used.
 	Login      *credentials.Login
 	ClientName string
 }
 
-// Read returns an Access with the fields World, Config, Certificates and Sentinels. It fails if the certificates cannot be read.
+// Read returns an Access with all fields but Login and ClientName. It fails if the certificates cannot be read.
 func Read(w World, pool string, cfg *config.Pool, log *slog.Logger) (a *Access, err error) {
 	a = &Access{World: w, Config: cfg}
 	if cfg.Secure.On {
@@ -41,6 +43,9 @@ func Read(w World, pool string, cfg *config.Pool, log *slog.Logger) (a *Access, 
 	}
 	if t := &cfg.Sentinel.Secure; t.On && err == nil {
 		a.Sentinels, err = credentials.ReadCertificates("pools."+pool+".sentinel.tls", t.Files(), log, credentials.ForServers)
+	}
+	if cfg.BySentinel() && cfg.IsManaged() {
+		a.Primaries = discovery.NewDirectory(a.SentinelSettings(log))
 	}
 	return a, err
 }
@@ -62,6 +67,9 @@ func (a *Access) Target(address string) health.Target {
 		t.TLS = func() *tls.Config { return a.Certificates.For(address, &cfg.Secure) }
 	}
 	t.Dial = a.World.Dialer(t)
+	if _, ok := config.MasterAt(address); ok {
+		a.throughSentinels(&t, address)
+	}
 	return t
 }
 

@@ -62,6 +62,8 @@ type Watcher struct {
 	// replicas has the current replicas of each primary, and listed[k] those in the latest round of sentinel k.
 	replicas [][]string
 	listed   [][][]string
+	// alive[k] is the field alive of the latest round of sentinel k.
+	alive [][]int
 	// responding says for each sentinel whether it responds.
 	responding []bool
 	failure    error // see Failure
@@ -73,6 +75,7 @@ type round struct {
 	sentinel int
 	answers  []Answer
 	replicas [][]string // by primary, like answers
+	alive    []int      // by primary: how many of its replicas work, whichever server they follow
 	err      error
 }
 
@@ -83,6 +86,7 @@ func New(s Settings) *Watcher {
 		settings: s, news: make(chan round), known: make([]Answer, len(s.Masters)),
 		latest: make([][]Answer, len(s.Masters)), responding: make([]bool, len(s.Sentinels)),
 		replicas: make([][]string, len(s.Masters)), listed: make([][][]string, len(s.Sentinels)),
+		alive: make([][]int, len(s.Sentinels)),
 	}
 	for i := range w.latest {
 		w.latest[i] = make([]Answer, len(s.Sentinels))
@@ -205,6 +209,7 @@ func (w *Watcher) keepAsking(ctx context.Context, i int, s *sentinel) {
 // ask asks one sentinel for all primaries.
 func (w *Watcher) ask(ctx context.Context, i int, s *sentinel) round {
 	r := round{sentinel: i, answers: make([]Answer, len(w.settings.Masters)), replicas: make([][]string, len(w.settings.Masters))}
+	r.alive = make([]int, len(w.settings.Masters))
 	for master, name := range w.settings.Masters {
 		r.answers[master], r.err = s.ask(ctx, name)
 		for rejected := []string(nil); isRejection(r.err) && s.login.next(&rejected); {
@@ -215,7 +220,7 @@ func (w *Watcher) ask(ctx context.Context, i int, s *sentinel) round {
 			break
 		}
 		if primary := r.answers[master].Address; w.settings.Replicas && primary != "" {
-			r.replicas[master] = s.askReplicas(ctx, w.settings.Log, name, primary)
+			r.replicas[master], r.alive[master] = s.askReplicas(ctx, w.settings.Log, name, primary)
 		}
 	}
 	if ctx.Err() == nil {
@@ -229,6 +234,7 @@ func (w *Watcher) note(r round) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.responding[r.sentinel], w.listed[r.sentinel] = r.err == nil, r.replicas
+	w.alive[r.sentinel] = r.alive
 	if r.err != nil {
 		w.failure = fmt.Errorf("%s: %w", w.settings.Sentinels[r.sentinel], r.err)
 	}

@@ -40,7 +40,7 @@ func SourceOf(cfg *config.Config, pool string) *Source {
 	switch p := cfg.Pools[pool]; {
 	case p.ByDNS():
 		return DNS
-	case p.BySentinel():
+	case p.FollowsSentinel():
 		return Sentinel
 	case p.ByCluster():
 		return Cluster

@@ -72,6 +72,8 @@ type Settings struct {
 	Log         *slog.Logger
 	// SealChannel is for move.Job. A fleet sets it.
 	SealChannel string
+	// Sentinels is for topology.Moves.
+	Sentinels topology.Sentinels
 }
 
 // Loops are the event loops of the process. If ctx ends, the methods return early.
@@ -109,7 +111,7 @@ type Pool interface {
 // ListOf returns the servers in the configuration of a pool.
 func ListOf(p *config.Pool) (list []topology.Listed) {
 	for _, n := range p.Nodes {
-		list = append(list, topology.Listed{Name: n.Name, Address: n.Address, Weight: n.Weight, Replicas: topology.NewAddresses(n.Replicas...)})
+		list = append(list, topology.Listed{Name: n.Name, Address: n.Endpoint(), Weight: n.Weight, Replicas: topology.NewAddresses(n.Replicas...)})
 	}
 	return list
 }

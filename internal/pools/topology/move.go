@@ -23,6 +23,8 @@ type Moves struct {
 	Forgets func() bool
 	// MaxPause returns how long a Seal may take.
 	MaxPause func() time.Duration
+	// Sentinels is nil unless the pool has Sentinel.
+	Sentinels Sentinels
 }
 
 // ErrCancelled is the error for a change that an operator has cancelled.

@@ -143,7 +143,7 @@ func (e *errand) secure(homes []int) error {
 			if securing[i] == nil {
 				continue
 			}
-			waits, err := securing[i].Step(c.world.Now(), func(args ...string) (string, error) { return c.callWords(i, args...) })
+			waits, err := c.stepSecuring(i, securing[i])
 			switch {
 			case errors.Is(err, ErrRestarted):
 				failed = c.aboutNode(i, err)

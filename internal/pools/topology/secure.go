@@ -49,7 +49,7 @@ func (w *sweeper) secure() bool {
 		}
 		waits, err := "its return", error(nil)
 		if s.state == up {
-			waits, err = securing.Step(c.world.Now(), func(args ...string) (string, error) { return c.callWords(i, args...) })
+			waits, err = c.stepSecuring(i, securing)
 		}
 		switch {
 		case err != nil:

@@ -217,10 +217,10 @@ func (a *attempt) awaitCopies() error {
 	return nil
 }
 
-// awaitAllReplicas is node.awaitReplicas for all nodes in use.
+// awaitAllReplicas is node.awaitReplicas or awaitHeirs for all nodes in use.
 func (c *Controller) awaitAllReplicas() error {
 	for _, i := range c.inUse() {
-		if err := c.servers[i].node.awaitReplicas(); err != nil {
+		if err := cmp.Or(c.servers[i].node.awaitReplicas(), c.awaitHeirs(i)); err != nil {
 			return c.aboutNode(i, err)
 		}
 	}

@@ -143,3 +143,10 @@ func (f *Fake) answer(conn redcon.Conn, question, name string) {
 		conn.WriteBulkString(s.port)
 	}
 }
+
+// ForgetReplicas removes the replicas of a primary.
+func (f *Fake) ForgetReplicas(master string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.replicas, master)
+}

@@ -1,0 +1,80 @@
+package topology
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+
+	"ringmain/internal/serverinfo"
+)
+
+// If Sentinel fails over for a node, its address stays the same, and leads to another process. To the Controller, that is a restart with
+// older data, which the marker dates. This file makes sure that such a failover takes back neither a switch, nor keys whose other
+// copies are deleted.
+
+// Sentinels tells about the servers that Sentinel fails over for.
+type Sentinels interface {
+	// Watches reports whether an address leads to the primary that sentinels name.
+	Watches(address string) bool
+	// Heirs returns how many replicas could replace this primary. ok is false if most sentinels do not confirm it. It does not block.
+	Heirs(address string) (n int, ok bool)
+}
+
+func (c *Controller) hasSentinels(i int) bool {
+	m := c.set.Moves
+	return m != nil && m.Sentinels != nil && m.Sentinels.Watches(c.servers[i].Address)
+}
+
+// stepSecuring is Securing.Step for a server in the list. A replica that has lost its link is in no INFO, but Sentinel could promote it.
+func (c *Controller) stepSecuring(i int, securing *Securing) (waits string, err error) {
+	waits, err = securing.Step(c.world.Now(), func(args ...string) (string, error) { return c.callWords(i, args...) })
+	if waits != "" || err != nil || !c.hasSentinels(i) {
+		return waits, err
+	}
+	address := c.servers[i].Address
+	heirs, confirmed := c.set.Moves.Sentinels.Heirs(address)
+	switch {
+	case !confirmed:
+		return "most of its sentinels to confirm its primary, and to answer SENTINEL REPLICAS", nil
+	case securing.countSecured() < heirs:
+		return "a replica that Sentinel could promote, but that is not connected: see SENTINEL REPLICAS", nil
+	case c.set.Ask(address).RunID != securing.RunID: // the Controller's connection may still lead to the former primary
+		return "its failover", nil
+	}
+	return "", nil
+}
+
+// countSecured returns how many replicas have the keys.
+func (s *Securing) countSecured() (n int) {
+	for _, hasKeys := range s.replicas {
+		if hasKeys {
+			n++
+		}
+	}
+	return n
+}
+
+// awaitHeirs is node.awaitReplicas for a server that Sentinel fails over for, and its connected replicas.
+func (c *Controller) awaitHeirs(i int) error {
+	if !c.hasSentinels(i) {
+		return nil
+	}
+	info, err := c.callString(i, homeDatabase, "INFO", "replication")
+	if err != nil {
+		return err
+	}
+	var online int64
+	for _, r := range serverinfo.Info(info).Replicas() {
+		if r.Online && r.Port != "0" {
+			online++
+		}
+	}
+	if online == 0 {
+		return nil
+	}
+	reached, err := c.callInteger(i, homeDatabase, "WAIT", fmt.Sprint(online), strconv.FormatInt(catchUpTime.Milliseconds(), 10))
+	if err == nil && reached < online {
+		return errors.New("a replica has not caught up")
+	}
+	return err
+}
