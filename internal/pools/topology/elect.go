@@ -93,6 +93,22 @@ func (s *standpoint) isAhead(other *standpoint) bool {
 	return theirs >= 0 && s.position(s.record().History) > theirs
 }
 
+// isCoveredBy reports whether a server is known to have no write that another one lacks. Markers are rare in the stream, so equal ones
+// prove nothing, and an append-only file has no offset.
+func (s *standpoint) isCoveredBy(other *standpoint) bool {
+	switch {
+	case s.keys == 0:
+		return true
+	case s.marker == nil || other.marker == nil, s.marker.isLaterThan(other.marker):
+		return false
+	case other.marker.isLaterThan(s.marker):
+		return true
+	}
+	return slices.ContainsFunc([]string{other.history, other.previous}, func(history string) bool {
+		return s.position(history) >= 0 && s.position(history) <= other.position(history)
+	})
+}
+
 // heir returns the best replica in sync that is still the same process, or nil.
 func (b *ballot) heir() *standpoint {
 	return b.furthest(func(s *standpoint) bool { return b.record.mayInherit(s) })
@@ -101,11 +117,9 @@ func (b *ballot) heir() *standpoint {
 // mayInherit reports whether a server is a replica in sync, and shows no sign of having lost that state.
 func (r *Replication) mayInherit(s *standpoint) bool {
 	entry := r.replica(s.address)
-	left := s.history // the stream that it has, or that it has left when it was promoted
-	if !s.isReplica {
-		left = s.previous
-	}
-	return entry.State == ReplicaInSync && entry.RunID == s.runID && left == r.History && !s.isEmpty()
+	isOurs := func(history string) bool { return history == r.History || history != "" && history == r.FormerHistory }
+	hasStream := isOurs(s.history) || !s.isReplica && isOurs(s.previous) // a promotion begins a new one
+	return entry.State == ReplicaInSync && entry.RunID == s.runID && hasStream && !s.isEmpty()
 }
 
 // electUnproven is for a replica that was in sync once, but may have been dropped since, with a record that only the primary has got.
@@ -193,9 +207,11 @@ func latestRecord(servers []standpoint) *marker {
 	return latest.marker
 }
 
-// isLaterThan compares the markers of two servers of one node.
+// isLaterThan compares the markers of two servers of one node. The term counts first, because a start that reaches only a former primary
+// gives it a new epoch.
 func (m *marker) isLaterThan(other *marker) bool {
-	if m.Epoch != other.Epoch {
+	termsDiffer := m.Replication != nil && other.Replication != nil && m.Replication.Term != other.Replication.Term
+	if m.Epoch != other.Epoch && !termsDiffer {
 		return m.Epoch > other.Epoch
 	}
 	return m.Replication.isLaterThan(other.Replication)

@@ -140,12 +140,14 @@ func (n *node) fitted(recorded *Replication, primary string) *Replication {
 	return r
 }
 
-// unconfirmed returns a copy of a record from a marker. The replicas in sync get a state, and have yet to confirm that they were not
-// promoted.
+// unconfirmed returns a copy of a record from a marker. The replicas in sync get a state. All awaited ones have yet to confirm that they
+// were not promoted, see node.drop.
 func (r *Replication) unconfirmed(state ReplicaState) *Replication {
 	next := r.clone()
-	for _, entry := range r.InSync() {
-		entry.State = state
+	for _, entry := range r.Awaited() {
+		if entry.State == ReplicaInSync {
+			entry.State = state
+		}
 		entry.Unconfirmed = true
 		next.set(entry)
 		next.Readable = false // such reads need no echo
@@ -228,7 +230,12 @@ func (n *node) promote() {
 		s.since = c.world.Now()
 		c.beginRecord(s)
 	}
+	before := n.record
+	former := Replica{Address: s.Address, State: ReplicaInSync, RunID: before.Primary}
 	n.install(&found, lossless, nil)
+	if lossless {
+		n.change(func(r *Replication) { r.inherit(before, &found, former, failed == "") })
+	}
 	c.agreement.commitRequests() // a successor must know the primary before its marker says so
 	n.attachAtOnce(failed)
 	n.change(func(r *Replication) { r.Held = false })
@@ -239,6 +246,20 @@ func (n *node) promote() {
 	}
 	n.publish()
 	n.answer(fmt.Errorf("the server at %s is the primary, but is not in use yet: %s", heir, cmp.Or(s.trouble, "it "+s.reason)))
+}
+
+// inherit completes the first record of an heir that has all acknowledged writes. The other servers that have them stay in sync, so they
+// can take over if the heir fails at once. former is the entry for the primary of the record before, and planned is set if that has not failed.
+func (r *Replication) inherit(before *Replication, heir *standpoint, former Replica, planned bool) {
+	r.Former = before.Primary
+	r.FormerHistory = heir.previous
+	r.History = heir.history
+	for _, entry := range before.InSync() {
+		r.set(entry)
+	}
+	if planned {
+		r.set(former)
+	}
 }
 
 // quieten reports whether a primary in use has no pending commands any more, and its replicas have all.
@@ -302,9 +323,6 @@ func (n *node) install(winner *standpoint, lossless bool, b *ballot) {
 		r.Guarded = before.Guarded
 		r.Held = before.Held
 	}
-	if lossless {
-		r.Former = before.Primary
-	}
 	for k := range r.Replicas {
 		entry := &r.Replicas[k]
 		entry.Kept = before != nil && !forced && (before.replica(entry.Address).Kept || b != nil && b.mayBeAhead(entry.Address, winner))
@@ -317,44 +335,47 @@ func (n *node) install(winner *standpoint, lossless bool, b *ballot) {
 
 // mayBeAhead reports whether the server at an address may have acknowledged writes that a restarted winner lacks.
 func (b *ballot) mayBeAhead(address string, winner *standpoint) bool {
+	if winner.record() != nil && winner.record().replica(address).Kept {
+		return true
+	}
 	if found := b.find(func(s *standpoint) bool { return s.address == address }); found != nil {
-		return found.keys > 0 && found.isAhead(winner)
+		return !found.isCoveredBy(winner)
 	}
 	// The winner has all of a replica that was out when it saved its data, unless that one has been attached since.
 	return winner.record() == nil || b.record.isLaterThan(winner.record()) || b.record.replica(address).State != ReplicaOut
 }
 
-// attachAtOnce makes the other servers replicas in sync, if that takes only a moment. No proxy uses the new primary yet, so this needs
-// no wait for permits. failed is the address of a server to leave out, or "".
+// attachAtOnce attaches the other servers. Those that catch up within a moment are in sync, and no command waits for the rest. No proxy
+// uses the new primary yet, so this needs no wait for permits. failed is the address of a server to leave out, or "".
 func (n *node) attachAtOnce(failed string) {
-	c := n.c
-	s := n.server()
-	var attached []Replica
+	address := n.server().Address
+	var entries []Replica
 	for _, entry := range n.record.Replicas {
 		if entry.Address == failed { // it could delay the node by a timeout
 			continue
 		}
-		primary := n.at(s.Address).glance(s.Address)
+		primary := n.at(address).glance(address)
 		if primary.runID != n.record.Primary {
 			return
 		}
-		next := n.attach(entry, &primary)
-		n.change(func(r *Replication) { r.set(next) })
-		if next.State == ReplicaJoining {
-			attached = append(attached, next)
+		entries = append(entries, n.attach(Replica{Address: entry.Address, State: ReplicaOut, Kept: entry.Kept}, &primary))
+	}
+	primary := n.at(address).glance(address)
+	until := n.c.world.Now().Add(catchUpTime / 2)
+	for k, entry := range entries {
+		if entry.State == ReplicaJoining && primary.runID == n.record.Primary && n.record.Guarded && n.catchesUp(entry, &primary, until) {
+			entries[k].State = ReplicaInSync
 		}
 	}
-	primary := n.at(s.Address).glance(s.Address)
-	until := c.world.Now().Add(catchUpTime / 2)
-	for _, entry := range attached {
-		if primary.runID == n.record.Primary && n.record.Guarded && n.catchesUp(entry, &primary, until) {
-			entry.State = ReplicaInSync
-			n.change(func(r *Replication) {
-				r.set(entry)
-				r.History = primary.history
-			})
-		}
+	if again := n.at(address).glance(address); again.runID != n.record.Primary { // those in sync must take over
+		return
 	}
+	n.change(func(r *Replication) {
+		r.History = primary.history
+		for _, entry := range entries {
+			r.set(entry)
+		}
+	})
 }
 
 // locate is replacePrimary for a start. It changes nothing on the servers, which may be another pool's. If the node must wait, it has

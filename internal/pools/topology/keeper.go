@@ -125,9 +125,9 @@ func (n *node) change(edit func(*Replication)) {
 	n.record = next
 }
 
-// bindsLike reports whether two records demand the same of proxies.
+// bindsLike reports whether a record demands no more of proxies than the one before it. They need not know that a replica is in sync.
 func (r *Replication) bindsLike(other *Replication) bool {
-	same := func(a, b Replica) bool { return a.RunID == b.RunID && a.State == b.State }
+	same := func(a, b Replica) bool { return a.RunID == b.RunID && (a.State == b.State || a.State == ReplicaInSync) }
 	return r.Term == other.Term && r.Heir == other.Heir && r.Readable == other.Readable && slices.EqualFunc(r.Awaited(), other.Awaited(), same)
 }
 

@@ -204,16 +204,19 @@ func (n *node) advance(entry Replica, primary *standpoint, since time.Time) {
 
 // drop takes the next step after which replies no longer wait for a replica, and reports whether that was the last. It takes none
 // unless the primary answers, so a replica that has lost its link to a dead primary stays in sync.
+//
+// A replica in sync first becomes merely awaited. The primary may store a marker without confirming it, and the replica is then promoted.
+// A start that reaches only this former primary must still wait for the replica.
 func (n *node) drop(entry Replica, reason string) (dropped bool) {
 	w := n.watchOf(entry.Address)
-	if entry.State == ReplicaInSync && n.mayBeRead { // it must not miss a write while a proxy reads there
+	if entry.State == ReplicaInSync {
 		entry.State = ReplicaAwaited
 		if n.commit(func(r *Replication) { r.set(entry) }) != nil {
 			return false
 		}
 		w.leaves = reason
 	}
-	if entry.State == ReplicaAwaited && n.mayBeRead {
+	if entry.State == ReplicaAwaited && n.mayBeRead { // it must not miss a write while a proxy reads there
 		if effective, _ := n.isEffective(n.server().Address); !effective {
 			return false
 		}
@@ -230,16 +233,18 @@ func (n *node) drop(entry Replica, reason string) (dropped bool) {
 // confirm finds out whether a replica has replaced the primary before this Controller began. Until then, it must stay awaited: if it
 // has, the former primary gets no echo, and so acknowledges nothing.
 func (n *node) confirm(entry Replica) {
-	ask := n.at(entry.Address)
-	err := n.closeEarlier(ask)
-	found := ask.examine(entry.Address)
+	silent, successor := n.findSuccessor(entry)
 	switch {
-	case err != nil || !found.answers():
-		entry.Reason = fmt.Sprintf("does not answer, and may have replaced the primary, so commands wait. Bring it back. If it is "+
-			"stopped and has not done so, run: %s", n.forceCommand(n.server().Address))
-	case found.marker != nil && n.owns(found.marker) && found.record() != nil && found.record().Term > n.record.Term:
-		n.c.takeOut(n.slot, "has been replaced by the server at "+entry.Address)
+	case successor != "":
+		n.c.takeOut(n.slot, "has been replaced by the server at "+successor)
 		return
+	case silent != "":
+		subject := "does not answer, and"
+		if silent != entry.Address {
+			subject = "has been restarted, and the server at " + silent + " does not answer, which"
+		}
+		entry.Reason = fmt.Sprintf("%s may have replaced the primary, so commands wait. Bring it back. If it is "+
+			"stopped and has not done so, run: %s", subject, n.forceCommand(n.server().Address))
 	default:
 		entry.Unconfirmed = false
 		entry.Reason = ""
@@ -247,6 +252,29 @@ func (n *node) confirm(entry Replica) {
 	if entry != n.record.replica(entry.Address) && n.commit(func(r *Replication) { r.set(entry) }) == nil && entry.Unconfirmed {
 		n.log().Error("the node waits for a replica", "replica", entry.Address, "reason", "it "+entry.Reason)
 	}
+}
+
+// findSuccessor asks an unconfirmed replica whether there is a later term. A restarted one may have forgotten that, and passed its role
+// on, so all other servers are asked then. The results are the address of a server that does not answer, or of one with a later term.
+func (n *node) findSuccessor(entry Replica) (silent, successor string) {
+	addresses := []string{entry.Address}
+	for k := 0; k < len(addresses); k++ {
+		ask := n.at(addresses[k])
+		if n.closeEarlier(ask) != nil {
+			return addresses[k], ""
+		}
+		found := ask.examine(addresses[k])
+		switch {
+		case !found.answers():
+			return found.address, ""
+		case found.record() != nil && n.owns(found.marker) && found.record().Term > n.record.Term:
+			return "", found.address
+		case k == 0 && found.runID != entry.RunID:
+			others := slices.DeleteFunc(n.server().Replicas.List(), func(other string) bool { return other == entry.Address })
+			addresses = append(addresses, others...)
+		}
+	}
+	return "", ""
 }
 
 // closeEarlier closes the connections of a sole proxy's predecessors to a server, whose delayed commands could change its role. In a

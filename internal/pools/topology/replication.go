@@ -19,8 +19,9 @@ type Replication struct {
 	// Primary is the run id of the primary. History is the id of its replication stream, or "" until a replica is in sync.
 	Primary string `json:"primary"`
 	History string `json:"history,omitempty"`
-	// Former is the run id of the earlier primary whose acknowledged writes this one has all, or "".
-	Former string `json:"former,omitempty"`
+	// Former is the run id of the earlier primary whose acknowledged writes this one has all, or "". FormerHistory is its History.
+	Former        string `json:"former,omitempty"`
+	FormerHistory string `json:"former_history,omitempty"`
 	// Heir is the address of the replica that is being promoted, or "".
 	Heir string `json:"heir,omitempty"`
 	// Held is set while the node's commands wait for a planned failover, even in a pool that does not wait.

@@ -65,7 +65,7 @@ func (ask Asker) glance(address string) standpoint {
 	s.history = info.Text("master_replid")
 	s.previous = info.Text("master_replid2")
 	s.offset = info.Number("master_repl_offset")
-	s.forkedAt = info.Number("second_repl_offset") - 1
+	s.forkedAt = info.Number("second_repl_offset") - 1 // negative if it has left none
 	if s.isReplica {
 		s.offset = info.Number("slave_repl_offset")
 	}
