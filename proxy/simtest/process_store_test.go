@@ -38,7 +38,7 @@ var errStoreDown = errors.New("the store does not answer")
 
 // reach takes the time that a request or a reply needs. So an outage can also lose the reply to a request that was executed.
 func (m modelRegister) reach(ctx context.Context) error {
-	if m.p.pace.sleep(m.p.r.between(0, time.Millisecond)); m.p.r.store.down > 0 {
+	if m.p.pace.sleep(m.p.r.between(0, time.Millisecond)); m.p.r.store.down > 0 || m.p.storeCuts > 0 {
 		m.p.pace.Wait(ctx, m.p.pace.Clock()+realfleet.StoreTimeout, nil)
 		return errStoreDown
 	}

@@ -22,6 +22,8 @@ type process struct {
 	r      *poolRun
 	member bool // it uses the store
 	file   *config.Config
+	// storeCuts is the number of faults in progress that keep it from the store.
+	storeCuts int
 
 	runs      bool
 	serves    bool // it accepts clients

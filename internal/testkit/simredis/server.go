@@ -107,6 +107,9 @@ func (s *Server) Snapshot() Snapshot {
 	return Snapshot{copyAll(s.dbs), s.history, s.offset}
 }
 
+// AppendOnly returns the data as an append-only file has it, without the position in the replication stream.
+func (s Snapshot) AppendOnly() Snapshot { return Snapshot{dbs: s.dbs} }
+
 // Restart restarts the server with the data of a snapshot. The server gets a new run id, and the ids of its clients begin at 1
 // again. Commands of earlier clients are no longer executed, and get no reply.
 func (s *Server) Restart(from Snapshot) {

@@ -1,0 +1,362 @@
+package simtest
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ringmain/internal/pools/topology"
+	"ringmain/resp"
+)
+
+var (
+	errLostWrite   = errors.New("lost write")
+	errOldValue    = errors.New("old value")
+	errLateWrite   = errors.New("late write")
+	errPhantom     = errors.New("write that must not be executed")
+	errOverwritten = errors.New("full copy deletes a write")
+	errNoProgress  = errors.New("no progress")
+)
+
+const totalLosses = "losses of all copies"
+
+// failoverAudit checks the replies to clients, the commands that servers execute, and each record of a node against the servers' data.
+type failoverAudit struct {
+	fault   error // the first
+	writes  [failoverKeys][]*appended
+	byToken map[string]*appended
+	// lostData has the run ids of the processes that have crashed without saving all their data.
+	lostData map[string]bool
+	// forgotten is set once a controller may have begun without a record: after the restart of a sole proxy, or the loss of the store.
+	forgotten bool
+	moves     bool // keys may have moved
+}
+
+// appended is a client's write. It appends a token that no other write has.
+type appended struct {
+	token string
+	key   int
+	// on is the server that has executed it, or nil. by is the run id of that process.
+	on *groupServer
+	by string
+	// kept is the time from which it must last, or 0. That is when it was acknowledged, or read with reads: primary.
+	kept time.Duration
+	// forgiven is set if the manual allows its loss, and givenUp if an operator has allowed its deletion.
+	forgiven, givenUp bool
+	refused           bool
+	// terms has the term of each node when the client stopped waiting, or is nil.
+	terms []uint64
+}
+
+func (w *appended) isIn(value string) bool {
+	return strings.HasPrefix(value, w.token) || strings.Contains(value, ","+w.token)
+}
+
+func (w *appended) isOn(s *groupServer) bool {
+	value, _ := s.Get(0, serverTags()[w.key])
+	return w.isIn(value)
+}
+
+func (r *failoverRun) fail(kind error, format string, args ...any) {
+	if r.fault == nil {
+		r.fault = fmt.Errorf("%w at %v: %s", kind, r.w.Now(), fmt.Sprintf(format, args...))
+		r.w.Logf("audit", "%v", r.fault)
+	}
+}
+
+// command returns a command for a client of a process, and the function that checks its reply, which is nil if the connection breaks.
+func (r *failoverRun) command(p *process, key int, writes bool) (args []string, done func(reply []byte)) {
+	if !writes {
+		began := r.w.Now()
+		return []string{"GET", serverTags()[key]}, func(reply []byte) { r.checkRead(p, key, began, reply) }
+	}
+	r.values++
+	w := &appended{token: strconv.Itoa(r.values) + ",", key: key}
+	r.byToken[w.token] = w
+	r.writes[key] = append(r.writes[key], w)
+	return []string{"APPEND", serverTags()[key], w.token}, func(reply []byte) { r.checkWrite(p, w, reply) }
+}
+
+func (r *failoverRun) checkWrite(p *process, w *appended, reply []byte) {
+	r.w.Logf(clientHost, "%s answers write %s with %q", p.host, w.token, reply)
+	switch {
+	case reply == nil || strings.HasPrefix(string(reply), "-UNCERTAIN"):
+		r.counts["uncertain writes"]++
+		for _, g := range r.groups {
+			w.terms = append(w.terms, g.term())
+		}
+	case reply[0] == '-':
+		r.counts["refused commands"]++
+		w.refused = true
+		if w.on != nil {
+			r.fail(errPhantom, "write %s is executed, but gets %q", w.token, reply)
+		}
+	case w.on == nil:
+		r.fail(errLostWrite, "write %s is acknowledged, but no server has executed it", w.token)
+	default:
+		r.counts["acknowledged writes"]++
+		r.keep(w)
+	}
+}
+
+// keep notes that a write must last from now on.
+func (r *failoverRun) keep(w *appended) {
+	if w.kept == 0 {
+		w.kept = r.w.Now()
+		for _, record := range w.on.group.records() {
+			r.checkCopies(w, record)
+		}
+	}
+}
+
+func (r *failoverRun) checkRead(p *process, key int, began time.Duration, reply []byte) {
+	if reply == nil || reply[0] == '-' {
+		r.w.Logf(clientHost, "%s answers a read of key %d with %q", p.host, key, reply)
+		r.counts["refused commands"]++
+		return
+	}
+	r.counts["reads"]++
+	text, _ := resp.Bulk(reply)
+	value := string(text)
+	for _, w := range r.writes[key] {
+		switch has := w.isIn(value); {
+		case has && r.reads == "primary":
+			r.keep(w)
+		case !has && w.kept != 0 && w.kept < began && !w.forgiven:
+			r.fail(errOldValue, "%s answers a read from %v with %q, without write %s from %v", p.host, began, value, w.token, w.kept)
+		}
+	}
+}
+
+// checkCopies checks that the primary of a record and its replicas in sync have a write that must last.
+func (r *failoverRun) checkCopies(w *appended, record *topology.Replication) {
+	if w.kept == 0 || w.givenUp || w.on.group.swept[w.key] {
+		return
+	}
+	g := w.on.group
+	if s := g.process(record.Primary); s != nil && (!w.forgiven || record.Former == w.by) && !w.isOn(s) {
+		r.fail(errLostWrite, "the primary at %s lacks write %s from %v: %+v", s.Address(), w.token, w.kept, *record)
+	}
+	for _, entry := range record.InSync() {
+		if s := g.process(entry.RunID); s != nil && !w.forgiven && !entry.Unconfirmed && !w.isOn(s) {
+			r.fail(errLostWrite, "the replica at %s is in sync, but lacks write %s from %v", s.Address(), w.token, w.kept)
+		}
+	}
+}
+
+// eachWrite calls f with the writes that a node has executed.
+func (r *failoverRun) eachWrite(g *replicaGroup, f func(*appended)) {
+	for _, writes := range r.writes {
+		for _, w := range writes {
+			if w.on != nil && w.on.group == g {
+				f(w)
+			}
+		}
+	}
+}
+
+// forgive allows the loss of all that a node has executed so far. With moves, it may have the keys of any other.
+func (r *failoverRun) forgive(g *replicaGroup) {
+	for _, other := range r.groups {
+		if other == g || r.moves {
+			r.eachWrite(other, func(w *appended) {
+				w.forgiven = true
+				w.givenUp = w.givenUp || g.forced
+			})
+		}
+	}
+}
+
+// reviewCopies finds out whether a node has just lost all processes that have all its writes. The manual then only promises what
+// these have saved.
+func (r *failoverRun) reviewCopies(g *replicaGroup) {
+	for _, record := range g.records() {
+		holders := []string{record.Primary}
+		for _, entry := range record.InSync() {
+			holders = append(holders, entry.RunID)
+		}
+		runs := func(runID string) bool { return g.process(runID) != nil && !g.process(runID).down }
+		if slices.ContainsFunc(holders, runs) {
+			continue
+		}
+		g.orphaned = true
+		if slices.ContainsFunc(holders, func(runID string) bool { return r.lostData[runID] }) {
+			r.counts[totalLosses]++
+			r.forgive(g)
+		}
+	}
+}
+
+// getsFullCopy is called before a server's data is replaced.
+func (r *failoverRun) getsFullCopy(s *groupServer) {
+	r.counts["full copies"]++
+	g := s.group
+	var had []*appended
+	r.eachWrite(g, func(w *appended) {
+		if w.kept != 0 && !w.givenUp && !g.swept[w.key] && w.isOn(s) {
+			had = append(had, w)
+		}
+	})
+	s.Loop.AtEnd(func() {
+		lacks := slices.IndexFunc(had, func(w *appended) bool { return !w.isOn(s) })
+		switch {
+		case lacks < 0:
+		case r.savesUsers: // then a restarted primary lets its replicas in
+			g.orphaned = true
+			r.counts[totalLosses]++
+			r.forgive(g)
+		default:
+			r.fail(errOverwritten, "the server at %s loses write %s to a copy from %s", s.Address(), had[lacks].token, s.Primary())
+		}
+	})
+}
+
+// term returns the node's latest term.
+func (g *replicaGroup) term() (term uint64) {
+	for _, record := range g.records() {
+		term = max(term, record.Term)
+	}
+	return term
+}
+
+// executes is called before a server executes a command.
+func (r *failoverRun) executes(host *server, id int64, args [][]byte) {
+	name := string(args[0])
+	if !slices.Contains([]string{"APPEND", "SET", "REPLICAOF", "ACL", "UNLINK", "RESTORE"}, name) {
+		return
+	}
+	s := r.serverAt(host.Address())
+	if name == "APPEND" {
+		r.appends(s, r.byToken[string(args[2])])
+		return
+	}
+	if name == "ACL" && string(args[1]) != "SETUSER" {
+		return
+	}
+	step := name
+	if name == "REPLICAOF" && string(args[1]) == "NO" {
+		step = "PROMOTE"
+	}
+	if r.spring(step, s); s.down {
+		return
+	}
+	r.checkController(s, id, args)
+	switch {
+	case name == "SET" && string(args[1]) == topology.MarkerKey:
+		r.marks(s, args[2])
+	case name == "UNLINK":
+		for _, key := range args[1:] {
+			if k := slices.Index(serverTags(), string(key)); k >= 0 {
+				s.group.swept[k] = true
+			}
+		}
+	case name == "RESTORE":
+		r.counts["keys that move"]++
+	}
+}
+
+// appends is called before a server executes a client's write.
+func (r *failoverRun) appends(s *groupServer, w *appended) {
+	g := s.group
+	switch {
+	case w.on != nil:
+		r.fail(errPhantom, "write %s is executed twice", w.token)
+	case w.refused:
+		r.fail(errPhantom, "write %s is executed after its refusal", w.token)
+	case w.terms != nil && w.terms[g.key] < g.term() && g.records()[0].Term == g.term() && g.records()[0].Primary == s.RunID():
+		r.fail(errLateWrite, "the server at %s executes write %s of term %d in term %d", s.Address(), w.token, w.terms[g.key], g.term())
+	}
+	w.on = s
+	w.by = s.RunID()
+	w.forgiven = g.forced
+	w.givenUp = g.forced
+}
+
+// checkController checks that a server takes no command from a controller after one from its successor.
+func (r *failoverRun) checkController(s *groupServer, id int64, args [][]byte) {
+	_, name := s.Sender(id)
+	digits, isCoordinator := strings.CutPrefix(strings.TrimSuffix(name, topology.CopierSuffix), topology.NamePrefix+"control-")
+	if !isCoordinator && !r.shared {
+		digits = name[len(topology.NamePrefix):][:8] // see program.boot
+	}
+	number, err := strconv.Atoi(digits)
+	if err != nil { // a reload tries whether the server allows the command
+		return
+	}
+	if number < s.controller {
+		r.fail(errLateWrite, "the server at %s executes %.40q of controller %d after a command of %d", s.Address(), args, number, s.controller)
+	}
+	s.controller = number
+}
+
+// marks is called before a server stores a marker.
+func (r *failoverRun) marks(s *groupServer, text []byte) {
+	var m struct{ Replication *topology.Replication }
+	if err := json.Unmarshal(text, &m); err != nil {
+		panic(err)
+	}
+	g := s.group
+	if m.Replication == nil {
+		m.Replication = &topology.Replication{Term: g.term(), Primary: s.RunID()}
+	}
+	before := g.marked
+	if before != nil && m.Replication.Term < before.Term { // a start has only reached a former primary
+		return
+	}
+	g.marked = m.Replication
+	if before != nil {
+		r.countChanges(before, g.marked)
+	}
+	r.recorded(g, before, g.marked)
+}
+
+// stores is called with each plan in the store.
+func (r *failoverRun) stores(_ *process, text string) {
+	var plan topology.Plan
+	if err := json.Unmarshal([]byte(strings.Trim(text, "[]")), &plan); err != nil {
+		panic(err)
+	}
+	for _, node := range plan.Servers {
+		if node.Name == "" {
+			continue
+		}
+		s := r.serverAt(node.Address)
+		before := s.group.planned
+		s.group.planned = node.Replication
+		if node.Replication != nil && node.Replication.Term < s.group.term() {
+			s.group.planned = nil
+		}
+		if after := s.group.planned; after != nil && r.recorded(s.group, before, after) {
+			r.chaos.After(0, func() { r.spring("PLAN", s) })
+		}
+	}
+}
+
+// recorded checks a node's record, and reports whether it differs from the one before, which may be nil.
+func (r *failoverRun) recorded(g *replicaGroup, before, after *topology.Replication) bool {
+	if before != nil && before.Term == after.Term && before.Heir == after.Heir && slices.Equal(before.Replicas, after.Replicas) {
+		return false
+	}
+	r.w.Logf("audit", "node %s has the record %+v", g.name, *after)
+	r.hurry(150 * time.Millisecond)
+	r.reviewCopies(g)
+	r.eachWrite(g, func(w *appended) { r.checkCopies(w, after) })
+	return true
+}
+
+func (r *failoverRun) countChanges(before, after *topology.Replication) {
+	switch {
+	case after.Term != before.Term && after.Former != "":
+		r.counts["failovers"]++
+	case after.Primary != before.Primary:
+		r.counts["restarted or chosen primaries"]++
+	case len(after.Awaited()) < len(before.Awaited()):
+		r.counts["drops"]++
+	case len(after.InSync()) > len(before.InSync()):
+		r.counts["joins"]++
+	}
+}

@@ -1,0 +1,95 @@
+package simtest
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"ringmain/internal/testkit/tier"
+)
+
+// failoverCaseOf returns the kind of run for a seed.
+func failoverCaseOf(seed uint64, fleet bool) failoverCase {
+	rng := rand.New(rand.NewPCG(seed, 42))
+	c := failoverCase{proxies: 1, nodes: 1 + int(seed%3), replicas: 1 + rng.IntN(5)/3, minCopies: 1 + rng.IntN(5)/4}
+	c.reads = []string{"primary", "primary", "replica", "any"}[rng.IntN(4)]
+	c.request = []time.Duration{200 * time.Millisecond, time.Second}[rng.IntN(2)]
+	if fleet {
+		c.proxies = 2 + rng.IntN(3)/2
+		c.members = c.proxies - rng.IntN(2)
+	}
+	switch kind := rng.IntN(10); {
+	case kind < 2:
+		c.play = (*failoverRun).lastingFaults
+	case kind == 2:
+		c.play = stormWith(editReplicas)
+	case kind == 3:
+		c.play = stormWith(editNodes)
+	case kind == 4:
+		scenes := failoverScenes(fleet)
+		c = scenes[rng.IntN(len(scenes))].with(c)
+	default:
+		c.play = (*failoverRun).storm
+		c.savesUsers = kind == 5 && rng.IntN(2) == 0
+	}
+	return c
+}
+
+// leastFailoverCounts has how often things must happen in 100 runs, so that these prove something.
+var leastFailoverCounts = map[string]int{
+	"acknowledged writes": 1000, "reads": 1000, "uncertain writes": 20, "failovers": 30, "drops": 20, "joins": 100,
+	"lasting faults": 10, "faults within a step": 10, "keys that move": 4, "forced failovers": 2,
+}
+
+func exploreFailovers(t *testing.T, n int, fleet bool) {
+	var mu sync.Mutex
+	total := map[string]int{}
+	explore(t, n, func(seed uint64, trace io.Writer) error {
+		r, err := runFailover(seed, trace, failoverCaseOf(seed, fleet))
+		mu.Lock()
+		defer mu.Unlock()
+		for what, count := range r.counts {
+			total[what] += count
+		}
+		return err
+	})
+	var lines []string
+	for _, what := range slices.Sorted(maps.Keys(total)) {
+		lines = append(lines, fmt.Sprint(what, ": ", total[what]))
+	}
+	t.Log(strings.Join(lines, "\n"))
+	if _, _, replay := oneSeed(t); replay || n < 100 {
+		return
+	}
+	for what, least := range leastFailoverCounts {
+		if total[what] < least*n/100 {
+			t.Errorf("%s: %d times in %d runs is too seldom to prove anything", what, total[what], n)
+		}
+	}
+}
+
+func TestReplicasOfASoleProxyLoseNoWrite(t *testing.T) {
+	exploreFailovers(t, tier.Seeds(200, 12_000), false)
+}
+
+func TestReplicasOfAFleetLoseNoWrite(t *testing.T) {
+	exploreFailovers(t, tier.Seeds(100, 8_000), true)
+}
+
+func TestRunsWithReplicasDependOnlyOnTheSeed(t *testing.T) {
+	for seed := range uint64(4) {
+		outcome := func() string {
+			r, err := runFailover(seed, nil, failoverCaseOf(seed, seed == 0))
+			return fmt.Sprint(r.counts, r.w.Now(), r.w.Rand().Uint64(), err)
+		}
+		if first, second := outcome(), outcome(); first != second {
+			t.Errorf("seed %d: %s, and then %s", seed, first, second)
+		}
+	}
+}
