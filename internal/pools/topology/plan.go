@@ -275,7 +275,7 @@ const NoticeKey = "__ringmain:plan"
 // another fleet.
 //
 // The value begins with the server's run id, because a notice is valid only in the process that it was written to. A
-// restarted server may have loaded an old notice from its disk.
+// restarted server may have loaded an old notice from its disk. A full server takes the notice as it takes a marker, see replaceMarker.
 const PutNotice = `local id = string.match(redis.call('INFO', 'server'), 'run_id:(%w+)')
 local old = redis.call('GET', KEYS[1])
 local done = 1
@@ -284,5 +284,11 @@ if old then
   if run == id and fleet ~= ARGV[1] then done = 2 end
   if run == id and fleet == ARGV[1] and tonumber(epoch) > tonumber(ARGV[2]) then return 0 end
 end
-redis.call('SET', KEYS[1], id .. ' ' .. ARGV[1] .. ' ' .. ARGV[2] .. ' ' .. ARGV[3])
+local new = id .. ' ' .. ARGV[1] .. ' ' .. ARGV[2] .. ' ' .. ARGV[3]
+local set = redis.pcall('SET', KEYS[1], new)
+if set.err then
+  if not string.find(set.err, 'OOM') then return set end
+  redis.call('UNLINK', KEYS[1])
+  redis.call('SET', KEYS[1], new)
+end
 return done`
