@@ -75,9 +75,6 @@ func TestEveryChangeKeepsAllKeysOfAFleetThatBeginsWithOneServer(t *testing.T) {
 	load := newMirroredLoad(t, []string{s[0].Addr()}, 0)
 	p := startManagedFleet(t, durablePool, nodesAt(s[0]))
 	load.proxies = p.addresses()
-	p.write(nodesAt(s[:2]...))
-	p.prints("Both must answer", "check")
-	p.prints("Both must answer", "plan")
 	load.during("from one server to three", s, func() { p.change(nodesAt(s...)) })
 }
 

@@ -186,7 +186,7 @@ func (v *validator) rerouteWarnings(path string, p *Pool, t *Topology) {
 	switch n := len(p.Nodes); {
 	case !p.Reroutes() && p.Health.MaxDownPercent != DefaultPool().Health.MaxDownPercent:
 		v.problem(path+".health.max_down_percent", "has no effect without on_node_down: reroute")
-	case n == 2 && t.Shared() && p.IsManaged():
+	case n == 2 && t.Shared() && p.Reroutes():
 		v.problem(path+".nodes", "are 2: %s", BothMustAnswer)
 	case !p.Reroutes():
 	case n == 1:

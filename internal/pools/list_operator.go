@@ -123,6 +123,7 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change api.Se
 		return nil, api.Refused("%s", refusal)
 	}
 	o.pools.Tell(ctx, confirmed(costs, api.CostParted))
+	next.Stopped = change.Force && f.IsOut(next.Name)
 	return moves, c.ChangeList(ctx, next)
 }
 

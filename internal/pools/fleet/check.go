@@ -19,12 +19,14 @@ func OutdatedNodes(ctx context.Context, p *config.Pool, targetAt func(address st
 	asked := map[string]bool{}
 	// ask asks the given servers for the plan, but no server twice. It returns false if all of them were already asked.
 	ask := func(servers []topology.Listed) bool {
-		answers, waiting := make(chan notice, len(servers)), 0
+		answers, waiting := make(chan notice), 0
 		for _, s := range servers {
-			if s.Name != "" && !asked[s.Address] {
-				asked[s.Address] = true
-				waiting++
-				go func() { answers <- readNotice(ctx, targetAt(s.Address), p.Refuge(), s.Address) }()
+			for _, address := range s.Servers() {
+				if s.Name != "" && !asked[address] {
+					asked[address] = true
+					waiting++
+					go func() { answers <- readNotice(ctx, targetAt(address), p.Refuge(), address) }()
+				}
 			}
 		}
 		for range waiting {

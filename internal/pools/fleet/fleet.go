@@ -208,6 +208,7 @@ func (f *Fleet) ask(ctx context.Context) {
 	}
 	f.learnLatest()
 	f.findSilentReplicas(asked)
+	f.suspectSilentPrimaries(asked)
 }
 
 // lastHeard returns when this proxy sent the latest request that any server of a node has answered, or 0.
@@ -249,7 +250,7 @@ func (f *Fleet) learnLatest() {
 	if p == nil {
 		p = f.follower.Foreign()
 	}
-	durable := f.refuge == 0
+	durable := f.isDurable()
 	if p == nil || !slices.ContainsFunc(p.List(), func(s topology.Listed) bool { return s.Weight > 0 }) {
 		p = topology.FirstPlan(rerouting.ListOf(f.file()))
 		durable = durable && len(f.files.storedLayout().WithKeys()) > 0 // otherwise, only a silent node may know of a plan
@@ -319,7 +320,7 @@ func (f *Fleet) report(problem string) {
 // servers fail at once.
 func (f *Fleet) refuseUnusable(ctx context.Context, p *topology.Plan) {
 	general := ""
-	if !f.usable && !f.waiting {
+	if !f.usable && !f.waiting && !p.NodesStandAlone(f.isDurable()) {
 		general = backend.ReasonNoPermit
 	}
 	own := f.ownFindings()

@@ -47,12 +47,15 @@ func (f *Fleet) planFor(p *topology.Plan) (made *proxyservers.Plan, err error) {
 func Differences(file, used []topology.Listed) string {
 	var all []string
 	used = slices.DeleteFunc(slices.Clone(used), func(s topology.Listed) bool { return s.Weight == 0 })
+	file = topology.WithPrimariesOf(file, used)
 	for _, s := range used {
 		switch i := topology.Find(file, s.Name); {
 		case i < 0:
 			all = append(all, fmt.Sprintf("%s is missing", s.Name))
 		case file[i].Address != s.Address:
 			all = append(all, fmt.Sprintf("%s is at %s, not %s", s.Name, s.Address, file[i].Address))
+		case file[i].Replicas != s.Replicas:
+			all = append(all, fmt.Sprintf("%s has the replicas %v, not %v", s.Name, s.Replicas.List(), file[i].Replicas.List()))
 		case file[i].Weight != s.Weight:
 			all = append(all, fmt.Sprintf("%s has weight %d, not %d", s.Name, s.Weight, file[i].Weight))
 		}
@@ -124,6 +127,12 @@ func (f *Fleet) useList(ctx context.Context, p *topology.Plan) error {
 	f.listed.Store(&l)
 	f.compareWithFile(l.Servers)
 	return nil
+}
+
+// IsOut reports whether the plan in use has a node, and says that it is out. Any goroutine may call it.
+func (f *Fleet) IsOut(node string) bool {
+	p := f.Plan()
+	return p != nil && slices.ContainsFunc(p.Servers, func(s topology.Planned) bool { return s.Name == node && s.Weight > 0 && s.Down != "" })
 }
 
 // Plan returns the plan that event loops use, or nil. Any goroutine may call it.

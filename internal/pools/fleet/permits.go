@@ -21,7 +21,7 @@ type nodePermit struct {
 }
 
 // unconfirmed is the reason for a node that lacks only its own confirmation.
-const unconfirmed = "cannot be used: it or one of its replicas does not confirm the fleet's plan to this proxy"
+const unconfirmed = "cannot be used: not all its servers confirm the fleet's plan to this proxy"
 
 // renewPermits sets the permits for the latest plan of the follower. Event loops must use this plan, or none yet.
 func (f *Fleet) renewPermits() {
@@ -57,14 +57,13 @@ func (f *Fleet) hasAllPermits(p *topology.Plan) bool {
 
 // reviewPermit decides whether commands wait or fail while the pool's permit is not valid, and logs each change.
 func (f *Fleet) reviewPermit(ctx context.Context, p *topology.Plan) {
-	patience, now := f.vigil.Patience(), f.world.Clock()
 	wasUsable, wasWaiting := f.usable, f.waiting
 	f.usable = f.permit.Valid()
+	patience, now := f.reviewNodes(ctx, p), f.world.Clock()
 	f.waiting = !f.usable && now < patience
 	if f.waiting {
 		f.since = now // no change of the plan can end while most servers are busy
 	}
-	f.reviewNodes(ctx, p, patience)
 	switch {
 	case f.usable == wasUsable && f.waiting == wasWaiting:
 	case f.usable:
@@ -72,14 +71,17 @@ func (f *Fleet) reviewPermit(ctx context.Context, p *topology.Plan) {
 		f.log.Info("pool is served", "pool", f.pool, "epoch", p.Epoch)
 	case f.waiting:
 		f.log.Info("commands wait, because most of the pool's servers are busy or do not answer", "pool", f.pool)
+	case p.NodesStandAlone(f.isDurable()):
+		f.report("no node confirms the fleet's plan to this proxy, so commands on its keys fail")
 	default:
 		f.report("this proxy does not reach a majority of the pool's servers, so commands on its keys fail")
 	}
 }
 
-// reviewNodes decides for each node until when commands wait for its permit. patience is that time for the pool's permit.
-func (f *Fleet) reviewNodes(ctx context.Context, p *topology.Plan, patience time.Duration) {
-	now := f.world.Clock()
+// reviewNodes decides for each node until when commands wait for its permit. It returns that time for the pool's permit.
+func (f *Fleet) reviewNodes(ctx context.Context, p *topology.Plan) (patience time.Duration) {
+	now, alone := f.world.Clock(), p.NodesStandAlone(f.isDurable())
+	patience = f.vigil.Patience()
 	var lapsed []int
 	for i := range f.permits {
 		permit := &f.permits[i]
@@ -88,12 +90,14 @@ func (f *Fleet) reviewNodes(ctx context.Context, p *topology.Plan, patience time
 			permit.since = now
 			continue
 		}
+		until := patience
 		if p.Servers[i].Down != "" {
 			permit.since = max(permit.since, now)
-		}
-		until := patience
-		if f.usable && f.follower.ConfirmsItself(i) {
+		} else if alone || f.usable && f.follower.ConfirmsItself(i) {
 			until = max(permit.since+overdueAfter(&p.Servers[i]), f.vigil.PatienceWith(i))
+		}
+		if alone {
+			patience = max(patience, until)
 		}
 		permit.Await(until)
 		valid := permit.Valid()
@@ -103,15 +107,17 @@ func (f *Fleet) reviewNodes(ctx context.Context, p *topology.Plan, patience time
 		permit.lapsed = !valid
 		permit.refused = !valid && now >= until
 	}
-	if lapsed == nil {
-		return
+	if lapsed != nil {
+		f.host.OnLoops(ctx, func(s *proxyservers.Set) { // keys may move unnoticed, so clients must not use their cached values
+			for _, i := range lapsed {
+				s.Server(int32(f.first + i)).DrainTracking()
+			}
+		})
 	}
-	f.host.OnLoops(ctx, func(s *proxyservers.Set) { // keys may move unnoticed, so clients must not use their cached values
-		for _, i := range lapsed {
-			s.Server(int32(f.first + i)).DrainTracking()
-		}
-	})
+	return patience
 }
+
+func (f *Fleet) isDurable() bool { return f.refuge == 0 }
 
 // overdueAfter returns how long commands wait for a node's own confirmation. That of a node with replicas may need the drop of one.
 func overdueAfter(node *topology.Planned) time.Duration {

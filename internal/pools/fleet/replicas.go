@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// This file finds out which replicas the members cannot reach. A coordinator that alone is cut off from one must not drop it.
+// This file tells the health checks and the coordinator which servers of nodes with replicas do not answer requests for the plan.
 
 // findSilentReplicas notes the awaited replicas that have answered no request for a permit's time. asked is the time of the latest.
+// The members vote on them, because a coordinator that alone is cut off from a replica must not drop it.
 func (f *Fleet) findSilentReplicas(asked time.Duration) {
 	p := f.follower.Plan()
 	if p == nil {
@@ -24,6 +25,21 @@ func (f *Fleet) findSilentReplicas(asked time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.silent = silent
+}
+
+// suspectSilentPrimaries begins the health check of each primary that has just missed its first request, which saves a failover up to
+// health.interval.
+func (f *Fleet) suspectSilentPrimaries(asked time.Duration) {
+	p := f.applied.Load()
+	if p == nil {
+		return
+	}
+	for slot, s := range p.Servers {
+		silence := asked - f.heard[s.Address]
+		if s.Replication != nil && s.Down == "" && silence > 0 && silence < askInterval*3/2 {
+			f.options[slot].Suspect(false)
+		}
+	}
 }
 
 // silentReplicas returns the result of findSilentReplicas, which must not be changed.

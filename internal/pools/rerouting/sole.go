@@ -347,7 +347,7 @@ func (r *Sole) Connect(server int, to topology.Listed) { r.control.Connect(r.ctx
 func (r *Sole) Declare(d topology.Declaration) { r.declared = d.Layout }
 
 // Announce implements topology.Lists. If any key moves, all commands for the pool wait.
-func (r *Sole) Announce(_ []topology.Use, view router.View) {
+func (r *Sole) Announce(_ []topology.Use, view router.View) error {
 	if l := r.Layout(); !l.Reaches(r.declared) || !slices.Equal(l.Vacated, r.declared.Vacated) {
 		list, err := r.host.Listing(r.declared)
 		if err != nil {
@@ -356,6 +356,7 @@ func (r *Sole) Announce(_ []topology.Use, view router.View) {
 		r.host.Await(r.ctx, func(s *proxyservers.Set, settled func()) { s.HoldAll(r.scope, list, view, settled) })
 		r.flush()
 	}
+	return nil
 }
 
 // CloseOlder implements topology.Lists. The event loops have drained all connections but those that they have lost.

@@ -3,6 +3,7 @@ package topology
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"ringmain/internal/pools/move"
 )
@@ -113,20 +114,30 @@ func (c *Controller) removeFormer() {
 	}
 }
 
-// removeServer removes a server without keys from the list.
-func (c *Controller) removeServer(i int) {
+// removeServer removes a server without keys from the list. It returns false if the server must stay for now.
+func (c *Controller) removeServer(i int) bool {
 	gone := c.servers[i]
 	c.agreement.release(i)
+	c.servers[i] = server{state: unserved}
+	if err := c.announce(); err != nil {
+		c.servers[i] = gone
+		c.servers[i].retry = c.world.Now().Add(removalRetry)
+		c.serve()
+		c.log(i).Warn("a server without keys stays in the list for now", "cause", err)
+		return false
+	}
 	delete(c.sweeper.unsecured, i)
 	if gone.strays > 0 && gone.state != up {
 		c.log(i).Warn("a server with strays leaves the list. To get them, run: ringmain rehome "+c.set.Pool+" --from "+gone.Address, "keys", gone.strays)
 	}
-	c.servers[i] = server{state: unserved}
-	c.announce()
 	c.serve()
 	c.lists.Connect(i, Listed{})
 	if c.records() {
 		_ = c.markOthers(-1, c.epoch) // inspect tries again
 	}
 	c.set.Log.Info("server has left the list", "pool", c.set.Pool, "node", gone.Name, "address", gone.Address)
+	return true
 }
+
+// removalRetry is the pause after a removal that has not been announced.
+const removalRetry = 5 * time.Second

@@ -305,23 +305,6 @@ func (c *Coordinator) writeNotices() {
 // hasNotice reports whether a server has confirmed the notice with the present plan.
 func (c *Coordinator) hasNotice(server int) bool { return c.noticed[server] == c.plan.Epoch }
 
-// isAnnounced reports whether enough nodes have the present plan so that no proxy gets a permit from an earlier one for any node that
-// matters. matters may be nil if none does.
-func (c *Coordinator) isAnnounced(matters func(slot int) bool) bool {
-	nodes := voters(c.plan.Servers)
-	confirmed := 0
-	for server, s := range c.plan.Servers {
-		switch {
-		case s.Name == "":
-		case c.hasNotice(server):
-			confirmed++
-		case standsAlone(nodes, c.isDurable()) && matters != nil && matters(server):
-			return false
-		}
-	}
-	return confirmed >= Quorum(nodes, c.isDurable())
-}
-
 func (c *Coordinator) isDurable() bool { return c.set.Refuge == 0 }
 
 // permitsExpired returns the time from which no permit is valid that a proxy has now.
@@ -362,44 +345,22 @@ func (c *Coordinator) tookNotice(server int, reply []byte) bool {
 	return true
 }
 
-// prepare announces a change in the plan, so that all proxies stop using the places that keys will leave. It returns when no
-// proxy uses these places any more.
-func (c *Coordinator) prepare(change Change) {
-	p := *c.plan
-	p.Change = &change
-	if now := p.Layout(c.set.Hashing); change.Server == listChange &&
-		(!sameOwners(p.List(), listOf(change.Next)) || now.Hashing != *change.Hashing || !slices.Equal(now.Vacated, change.Vacated)) {
-		p.Moved = p.Epoch + 1
-	}
-	if !c.storePlan(p) {
-		return
-	}
-	losesKeys := func(slot int) bool { return change.Server == listChange && p.Servers[slot].Weight > 0 }
-	for c.writeNotices(); !c.isAnnounced(losesKeys); c.writeNotices() {
-		if !c.Wait(c.world.Now().Add(c.set.Retry)) {
-			return
-		}
-	}
-	// After this wait, no proxy uses the old plan: each has either read the new plan or lost its permit for the old one.
-	c.waitUntil(c.permitsExpired())
-}
-
 // TakeOut implements World. In a durable pool, no other node gets the keys, so it is enough that proxies read the next plan.
 func (c *Coordinator) TakeOut(server int, reason string) {
 	if !c.isDurable() {
-		c.prepare(Change{Server: server, Down: reason})
+		c.insist(Change{Server: server, Down: reason})
 	}
 }
 
 // Hold implements World.
 func (c *Coordinator) Hold(server int, prepared router.View, _ []Vacated) {
-	c.prepare(Change{Server: server, Next: withView(c.plan.Servers, prepared)})
+	c.insist(Change{Server: server, Next: withView(c.plan.Servers, prepared)})
 }
 
 // Serve implements World.
 func (c *Coordinator) Serve(view router.View, uses []Use) {
 	if c.Resume() == nil { // if the previous store was lost, other proxies may still be using the last plan from that store
-		c.prepare(Change{Down: unused})
+		c.insist(Change{Down: unused})
 	}
 	p := *c.plan
 	p.Servers, p.Change = planned(uses, view), nil
@@ -429,10 +390,15 @@ func (c *Coordinator) Connect(server int, to Listed) {
 // Declare implements Lists.
 func (c *Coordinator) Declare(d Declaration) { c.declared = d }
 
-// Announce implements Lists.
-func (c *Coordinator) Announce(servers []Use, view router.View) {
+// Announce implements Lists. It only fails in a durable pool, where the nodes that are missing may need a failover.
+func (c *Coordinator) Announce(servers []Use, view router.View) error {
 	next := c.declared.Layout
-	c.prepare(Change{Server: listChange, Next: planned(servers, view), Hashing: &next.Hashing, Vacated: next.Vacated})
+	change := Change{Server: listChange, Next: planned(servers, view), Hashing: &next.Hashing, Vacated: next.Vacated}
+	if c.isDurable() {
+		return c.propose(change)
+	}
+	c.insist(change)
+	return nil
 }
 
 // CloseOlder implements Lists.

@@ -57,7 +57,7 @@ func (c *Coordinator) rename(server int) error {
 		return errNotCoordinator
 	}
 	c.writeNotices()
-	if !c.hasNotice(server) || !c.isAnnounced(nil) {
+	if !c.hasNotice(server) || !c.hasQuorum() {
 		return fmt.Errorf("node %q or too many others have not taken the plan", p.Servers[server].Name)
 	}
 	var renamed [MaxSlots]bool

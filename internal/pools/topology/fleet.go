@@ -162,7 +162,7 @@ func (a *fleet) findsSilent(address string) bool { return a.set.Silent == nil ||
 func (*fleet) finishCommands(int) {}
 
 func (a *fleet) mayDrainDurable() error {
-	if n := a.c.count(); a.c.countInUse() <= majority(n) {
+	if n := a.c.count(); a.c.countInUse() <= Quorum(n, true) {
 		return refusal(fmt.Sprintf("cannot be drained, because the proxies need a majority of the %d servers: add one first", n))
 	}
 	return nil

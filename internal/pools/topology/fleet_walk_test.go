@@ -551,10 +551,11 @@ func (p *fleetProxy) randomChange(control *Controller) ListChange {
 // unannounced is a Coordinator that adds and removes servers without telling the proxies first.
 type unannounced struct{ *Coordinator }
 
-func (c unannounced) Announce(servers []Use, view router.View) {
+func (c unannounced) Announce(servers []Use, view router.View) error {
 	if !sameOwners(c.plan.List(), listOf(planned(servers, view))) {
-		c.Coordinator.Announce(servers, view)
+		return c.Coordinator.Announce(servers, view)
 	}
+	return nil
 }
 
 // Connect implements FleetWorld.

@@ -49,7 +49,7 @@ type answer struct {
 
 // maxAnswers limits the number of answers that are kept. Without it, there would be no limit, because the addresses come
 // from plans that other proxies have made.
-const maxAnswers = 4 * MaxSlots
+const maxAnswers = (maxRecordedReplicas + 4) * MaxSlots
 
 // NewFollower makes the Follower of a pool. own and refuge are the settings of this proxy. permit is how long the proxy may use
 // a plan after it has asked the servers for it.
@@ -120,8 +120,13 @@ func (f *Follower) replaces(p *Plan) bool {
 		return p.Epoch > f.plan.Epoch
 	}
 	// p is from another fleet. The proxies of that fleet may be using a few servers of this pool by mistake. So p does
-	// not replace the current plan until a quorum of the nodes in p has a plan of that fleet.
-	return f.quorumAsked(p) != unanswered
+	// not replace the current plan until a majority of the nodes in p has a plan of that fleet. A quorum is enough for the
+	// successor of this pool's fleet, which has lost its store.
+	needed := majority(voters(p.Servers))
+	if p.ID != "" && p.ID == f.plan.ID && p.Epoch > f.plan.Epoch {
+		needed = p.quorum(f.isDurable())
+	}
+	return f.nodesAsked(p, needed) != unanswered
 }
 
 // Foreign returns a plan that this proxy cannot use, because the proxy that made it has different settings for the placement
@@ -149,14 +154,14 @@ func (f *Follower) nodeAsked(p *Plan, node *Planned) time.Duration {
 	return asked
 }
 
-// quorumAsked returns the latest time at or after which a Quorum of the nodes has confirmed the plan p, or unanswered.
-func (f *Follower) quorumAsked(p *Plan) time.Duration {
+// nodesAsked returns the latest time at or after which a number of nodes have confirmed the plan p, or unanswered.
+func (f *Follower) nodesAsked(p *Plan, needed int) time.Duration {
 	times := make([]time.Duration, len(p.Servers))
 	for i := range p.Servers {
 		times[i] = f.nodeAsked(p, &p.Servers[i])
 	}
 	slices.Sort(times)
-	return times[len(times)-Quorum(voters(p.Servers), f.isDurable())]
+	return times[len(times)-needed]
 }
 
 func (f *Follower) isDurable() bool { return f.refuge == 0 }
@@ -170,7 +175,7 @@ func (f *Follower) Until() time.Duration {
 	if f.plan == nil {
 		return 0
 	}
-	return f.endOfPermit(f.quorumAsked(f.plan))
+	return f.endOfPermit(f.nodesAsked(f.plan, f.plan.quorum(f.isDurable())))
 }
 
 func (f *Follower) endOfPermit(asked time.Duration) time.Duration {
@@ -196,9 +201,7 @@ func (f *Follower) Permits() (pool time.Duration, nodes []time.Duration) {
 	return pool, nodes
 }
 
-// ConfirmsItself reports whether the permit for the node in a slot of the plan needs this node's own confirmation. Each change to any
-// other node reaches a majority, so that one stays in use while it is busy or has evicted its notice.
+// ConfirmsItself reports whether the permit for the node in a slot of the plan needs this node's own confirmation.
 func (f *Follower) ConfirmsItself(slot int) bool {
-	node := &f.plan.Servers[slot]
-	return node.Name != "" && (node.isReplicated() || standsAlone(voters(f.plan.Servers), f.isDurable()))
+	return f.plan.needsConfirmationBy(slot, f.isDurable())
 }

@@ -134,7 +134,9 @@ func (a *attempt) join(i int) error {
 	c := a.c
 	new := a.next.Servers[i]
 	if kept := slices.IndexFunc(c.list(), func(s Listed) bool { return s.Address == new.Address }); kept >= 0 && c.servers[kept].strays > 0 {
-		c.removeServer(kept) // it has only stayed for its strays
+		if !c.removeServer(kept) { // it has only stayed for its strays
+			return fmt.Errorf("the former server at %s has not left the list yet", new.Address)
+		}
 	}
 	c.makeSlot(i)
 	new.Weight = 0
@@ -159,7 +161,12 @@ func (a *attempt) join(i int) error {
 		return err
 	}
 	c.servers[i] = server{Listed: new, state: unserved, reason: unused, since: c.world.Now(), node: located}
-	c.announce()
+	if err := c.announce(); err != nil {
+		c.servers[i] = server{state: unserved}
+		c.serve()
+		c.lists.Connect(i, Listed{})
+		return err
+	}
 	if g != nil && a.replaced >= 0 && a.joinWithData(i, g) {
 		c.serve()
 		return nil

@@ -192,7 +192,7 @@ func (c *Controller) declare() {
 }
 
 // announce announces the present layout and view, see Lists.Announce.
-func (c *Controller) announce() {
+func (c *Controller) announce() error {
 	c.declare()
-	c.lists.Announce(c.serverUses(), c.view())
+	return c.lists.Announce(c.serverUses(), c.view())
 }

@@ -49,7 +49,9 @@ type ListChange struct {
 	Replicas Addresses `json:"replicas,omitempty"`
 	// Failover is only used with FailOver.
 	Failover Failover `json:"failover,omitzero"`
-	hashing  Hashing  // for rehash
+	// Stopped is the operator's word that the servers of the node, which is out, do not run. See Coordinator.mustHear.
+	Stopped bool    `json:"stopped,omitempty"`
+	hashing Hashing // for rehash
 }
 
 // Slots returns the list in the form that package router needs.

@@ -18,7 +18,7 @@ const maxRecordedReplicas = 64
 
 // HasReplicas reports whether a node has replicas, has had some, or is about to get some.
 func (p *Plan) HasReplicas() bool {
-	replicated := func(s Planned) bool { return s.Replication != nil || s.Replicas != "" }
+	replicated := func(s Planned) bool { return s.isReplicated() }
 	return slices.ContainsFunc(p.Servers, replicated) ||
 		p.Change != nil && slices.ContainsFunc(p.Change.Next, replicated) ||
 		p.Intent != nil && p.Intent.Replicas != ""

@@ -27,6 +27,26 @@ func Quorum(nodes int, durable bool) int {
 	return majority(nodes)
 }
 
+// NodesStandAlone is standsAlone for the plan of a pool.
+func (p *Plan) NodesStandAlone(durable bool) bool { return standsAlone(voters(p.Servers), durable) }
+
+// A proxy that is cut off can keep the plan that announces a change of the list for ever, while later changes follow the rules of the next
+// list. So the next two methods demand what either list does.
+
+// quorum returns how many nodes must confirm the plan.
+func (p *Plan) quorum(durable bool) int {
+	grows := p.Moves() && !standsAlone(voters(p.Change.Next), durable)
+	return Quorum(voters(p.Servers), durable && !grows)
+}
+
+// needsConfirmationBy reports whether the permit for the node in a slot needs this node's own confirmation. Each change to any other node
+// reaches a majority, so that one stays in use while it is busy or has evicted its notice.
+func (p *Plan) needsConfirmationBy(slot int, durable bool) bool {
+	node := &p.Servers[slot]
+	shrinks := p.Moves() && standsAlone(voters(p.Change.Next), durable)
+	return node.Name != "" && (node.isReplicated() || p.NodesStandAlone(durable) || shrinks)
+}
+
 // isReplicated reports whether the node has replicas, or has had some.
 func (s *Planned) isReplicated() bool { return s.Replication != nil || s.Replicas != "" }
 

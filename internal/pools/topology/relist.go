@@ -19,8 +19,8 @@ type Lists interface {
 	Declare(Declaration)
 	// Announce tells all proxies which servers and which view will be used next, so that they stop using the places that
 	// keys will leave. It returns when no proxy uses these places any more. World.Serve then completes the change, or
-	// cancels it.
-	Announce(servers []Use, view router.View)
+	// cancels it. After an error, it must cancel it.
+	Announce(servers []Use, view router.View) error
 	// CloseOlder closes old connections to a server: all connections for clients' commands that may have been opened before the
 	// last change that gave keys to other servers.
 	CloseOlder(server int) error

@@ -33,7 +33,10 @@ func (a *attempt) giveKeys() error {
 	heir := a.heir()
 	c.epoch++
 	giving := a.enterNext(was)
-	c.announce()
+	if err := c.announce(); err != nil {
+		a.cancelGiveKeys(before, was, false)
+		return err
+	}
 	if a.copier != nil {
 		if err := a.seal(giving); err != nil {
 			a.cancelGiveKeys(before, was, false)

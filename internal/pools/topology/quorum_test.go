@@ -1,0 +1,115 @@
+package topology
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+// durablePlan returns a plan with a node in use for each letter. Its name is also its address and its run id.
+func durablePlan(names string) Plan {
+	p := Plan{Fleet: "f", ID: "pool", Epoch: 4, Hashing: &Hashing{}}
+	for _, letter := range names {
+		name := string(letter)
+		p.Servers = append(p.Servers, Planned{Listed: Listed{Name: name, Address: name, Weight: 1}, RunID: name})
+	}
+	return p
+}
+
+// withReplica gives the first node the replica r.
+func withReplica(p Plan, state ReplicaState) Plan {
+	p.Servers[0].Replicas = NewAddresses("r")
+	p.Servers[0].Replication = &Replication{Primary: "a", Replicas: []Replica{{Address: "r", State: state, RunID: "r"}}}
+	return p
+}
+
+func announcing(p Plan, next string) Plan {
+	p.Change = &Change{Server: listChange, Next: durablePlan(next).Servers}
+	return p
+}
+
+// permitted returns the names of the nodes that have a permit.
+func permitted(f *Follower) (names string) {
+	_, nodes := f.Permits()
+	for slot, until := range nodes {
+		if until > 0 {
+			names += f.Plan().Servers[slot].Name
+		}
+	}
+	return names
+}
+
+func TestNodesGetTheirPermits(t *testing.T) {
+	for _, test := range []struct {
+		what      string
+		plan      Plan
+		answering string
+		want      string
+	}{
+		{"one of two", durablePlan("ab"), "b", "b"},
+		{"one of three", durablePlan("abc"), "b", ""},
+		{"two of three", durablePlan("abc"), "bc", "abc"},
+		{"one of two, before a third joins", announcing(durablePlan("ab"), "abc"), "b", ""},
+		{"two of three, before one leaves", announcing(durablePlan("abc"), "ab"), "bc", "bc"},
+		{"primary and replica", withReplica(durablePlan("a"), ReplicaInSync), "ar", "a"},
+		{"only the primary", withReplica(durablePlan("a"), ReplicaInSync), "a", ""},
+		{"only the replica", withReplica(durablePlan("a"), ReplicaInSync), "r", ""},
+		{"a replica that is merely awaited is silent", withReplica(durablePlan("a"), ReplicaAwaited), "a", ""},
+		{"a joining replica is silent", withReplica(durablePlan("a"), ReplicaJoining), "a", "a"},
+		{"a majority without the node with replicas", withReplica(durablePlan("abc"), ReplicaInSync), "abc", "bc"},
+		{"the node with replicas without a majority", withReplica(durablePlan("abc"), ReplicaInSync), "ar", ""},
+		{"a node without its replica is no vote", withReplica(durablePlan("abc"), ReplicaInSync), "ab", ""},
+	} {
+		f := NewFollower(Hashing{}, 0, time.Second)
+		for _, letter := range test.answering {
+			address, writtenTo := string(letter), string(letter)
+			if address == "r" {
+				writtenTo = "a"
+			}
+			f.Observe(address, time.Second, address, notice(writtenTo, test.plan))
+		}
+		if got := permitted(f); got != test.want {
+			t.Errorf("%s: the nodes %q have a permit, want %q", test.what, got, test.want)
+		}
+	}
+}
+
+func TestPermitOfANodeEndsWithItsOldestAnswer(t *testing.T) {
+	f, plan := NewFollower(Hashing{}, 0, time.Second), withReplica(durablePlan("a"), ReplicaInSync)
+	f.Observe("r", 2*time.Second, "r", notice("a", plan))
+	f.Observe("a", 3*time.Second, "a", notice("a", plan))
+	for _, step := range []struct{ what, runID, notice string }{
+		{"has no notice", "r", ""},
+		{"has loaded a dump", "restarted", notice("a", plan)},
+		{"follows another primary", "r", notice("stranger", plan)},
+	} {
+		f.Observe("r", 3*time.Second, step.runID, step.notice)
+		if _, nodes := f.Permits(); !slices.Equal(nodes, []time.Duration{3 * time.Second}) {
+			t.Errorf("the replica %s, and the permits end at %v", step.what, nodes)
+		}
+	}
+	f.Observe("r", 3*time.Second, "restarted", notice("restarted", plan))
+	if permitted(f) != "" {
+		t.Error("another process confirms the plan in place of the replica")
+	}
+}
+
+func TestOneOfTwoNodesOnlyLeadsToTheSuccessorOfItsFleet(t *testing.T) {
+	for _, test := range []struct {
+		what, id string
+		epoch    uint64
+		want     string
+	}{
+		{"the successor", "pool", 5, "g"},
+		{"a predecessor", "pool", 3, "f"},
+		{"the fleet of another pool", "other", 5, "f"},
+	} {
+		f, other := NewFollower(Hashing{}, 0, time.Second), durablePlan("ab")
+		f.Observe("a", time.Second, "a", notice("a", other))
+		other.Fleet, other.ID, other.Epoch = "g", test.id, test.epoch
+		f.Observe("b", time.Second, "b", notice("b", other))
+		if got := f.Plan().Fleet; got != test.want {
+			t.Errorf("%s: the plan is from the fleet %s, want %s", test.what, got, test.want)
+		}
+	}
+}
