@@ -205,16 +205,18 @@ func (n *node) dismiss(leaves func(Replica) bool) error {
 	return nil
 }
 
-// awaitCopies waits until the nodes that join have their replicas, and returns a Refusal if one has none.
+// awaitCopies waits until the nodes that join have their replicas, and returns a Refusal if one has none. It tends all servers
+// meanwhile. If one fails, the attempt must end, or the move would leave its keys behind.
 func (a *attempt) awaitCopies() error {
+	a.states = a.c.states()
 	for _, i := range a.joins {
 		if n := a.c.nodeIn(i); n != nil {
 			if err := n.awaitCopy(func(string) bool { return true }); err != nil {
-				return err
+				return cmp.Or(a.checkStates(), err)
 			}
 		}
 	}
-	return nil
+	return a.checkStates()
 }
 
 // awaitAllReplicas is node.awaitReplicas or awaitHeirs for all nodes in use.
