@@ -32,13 +32,15 @@ func (f *Follower) Screen(seen []Sighting, file, stored []Listed) (credible []Si
 		}
 	}
 	var first Listed
+	var one identity // of the plan on first
 	for _, address := range slices.Sorted(maps.Keys(active)) {
 		p := active[address]
 		node := file[slices.IndexFunc(file, func(s Listed) bool { return s.Has(address) })]
 		if first.Name == "" {
 			first = node
+			one = p.identity()
 		}
-		if one := active[first.Address].identity(); p.identity().differs(one, durable, "") {
+		if p.identity().differs(one, durable, "") {
 			return nil, mixedPools(first, one, node, p.identity()).text
 		}
 		if o := findOtherRecord(seen, file, node, p.identity(), durable); o != nil {
