@@ -295,9 +295,16 @@ func (r *failoverRun) checkController(s *groupServer, id int64, args [][]byte) {
 
 // marks is called before a server stores a marker.
 func (r *failoverRun) marks(s *groupServer, text []byte) {
-	var m struct{ Replication *topology.Replication }
+	var m struct {
+		Incarnation string
+		Replication *topology.Replication
+	}
 	if err := json.Unmarshal(text, &m); err != nil {
 		panic(err)
+	}
+	if strings.HasPrefix(m.Incarnation, "{") { // it only covers the marker
+		r.marks(s, []byte(m.Incarnation))
+		return
 	}
 	g := s.group
 	if m.Replication == nil {

@@ -29,10 +29,11 @@ func (s failoverScene) with(c failoverCase) failoverCase {
 }
 
 func failoverScenes(fleet bool) []failoverScene {
+	both := []failoverScene{lateBatch, slowJoin, unseenRestart, heirDiesAtOnce, powerFailure, outageBeforeACopy, deciderDiesWithPrimary}
 	if fleet {
-		return []failoverScene{lateBatch, slowJoin, unseenJoin, unseenDrop, strandedPrimary, strandedJoin, unseenRestart, lateWriteOfATerm, lateMarker}
+		return append(both, unseenJoin, unseenDrop, strandedPrimary, strandedJoin, lateWriteOfATerm, lateMarker)
 	}
-	return []failoverScene{lateBatch, slowJoin, unseenRestart, savedUser, unconfirmedDrop, heirDiesAtOnce, powerFailure, formerPrimaryAlone}
+	return append(both, savedUser, unconfirmedDrop, formerPrimaryAlone)
 }
 
 // readsPass makes the case one in which reads need no echo.
@@ -285,6 +286,38 @@ var powerFailure = failoverScene{play: func(r *failoverRun) {
 	for _, restart := range restarts {
 		restart()
 	}
+}}
+
+// outageBeforeACopy stops a node while a move waits for the replicas of a new one.
+var outageBeforeACopy = failoverScene{play: func(r *failoverRun) {
+	r.busily(500 * time.Millisecond)
+	next := r.groups[r.nodes]
+	next.listed = next.servers[:r.replicas+1]
+	r.moves = true
+	r.reloadAll()
+	r.until(func() bool { return next.servers[1].Primary() != "" })
+	next.servers[1].Lag(1500 * time.Millisecond)
+	for _, s := range r.victim.listed {
+		defer r.crashTo(s, s.Snapshot(), false)()
+	}
+	r.pause(r.slowness() * 2 * time.Second)
+}}
+
+// deciderDiesWithPrimary kills the primary, and all who know the record. The address in the file is that of a replica by then.
+var deciderDiesWithPrimary = failoverScene{play: func(r *failoverRun) {
+	first := r.victim.primary()
+	r.order(r.victim, topology.Failover{}, nil)
+	r.untilState(first, topology.ReplicaInSync)
+	r.busily(500 * time.Millisecond)
+	for _, p := range r.processes {
+		p.kill()
+	}
+	r.begin(storeLost, first)()
+	defer r.begin(crash, r.victim.primary())()
+	for _, p := range r.processes {
+		p.start()
+	}
+	r.pause(2 * time.Second)
 }}
 
 // startReader starts a client that only reads the victim's key for a while, so that no write holds it up.

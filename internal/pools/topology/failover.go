@@ -208,10 +208,8 @@ func (n *node) promote() {
 		n.abandonHeir(found.err)
 		return
 	}
-	if !n.record.mayInherit(&found) && n.forced != heir {
-		out := Replica{Address: heir, State: ReplicaOut, Reason: "has not kept the data of its primary", Kept: true}
-		n.change(func(r *Replication) { r.set(out) })
-		n.abandonHeir(errors.New("it " + out.Reason))
+	if !n.record.mayInherit(&found) && n.forced != heir { // the next election decides what its data is worth
+		n.abandonHeir(errors.New("it has been restarted, or has not kept the data of its primary"))
 		return
 	}
 	// The former primary gets no echo any more. But proxies may still read from replicas or their near caches.
@@ -392,6 +390,9 @@ func (n *node) locate() {
 		n.useAddress(found.winner.address)
 	} else {
 		n.install(found.winner, false, b)
+	}
+	if n.mustDetach { // the health checks take a replica for down, and calls would fail until it is detached
+		n.c.lists.Connect(n.slot, n.server().Listed)
 	}
 	n.healthFrom = n.c.world.Now().Add(healthDelay)
 }

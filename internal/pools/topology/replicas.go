@@ -163,8 +163,12 @@ func (n *node) faultOf(entry Replica, found, primary *standpoint, reached bool) 
 		return found.trouble()
 	case found.runID != entry.RunID:
 		return "has been restarted"
+	case !found.isReplica && entry.RunID == n.record.Former:
+		return notAttached
 	case !found.isReplica:
 		return "has been promoted by somebody else"
+	case found.upstream != primary.address && n.server().Has(found.upstream):
+		return "still follows the former primary"
 	case entry.IsAwaited() && !found.follows(primary):
 		return "has lost its link to the primary"
 	case entry.IsAwaited() && !reached && now.Sub(w.since) > maxLag:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 
 	"ringmain/internal/serverinfo"
 )
@@ -34,9 +35,10 @@ type standpoint struct {
 	runID string
 
 	isReplica bool
-	linked    bool // it is a replica, and gets the stream
-	syncing   bool // it is a replica, and gets or loads a full copy
-	followers int  // the number of its own replicas
+	linked    bool   // it is a replica, and gets the stream
+	syncing   bool   // it is a replica, and gets or loads a full copy
+	upstream  string // the address that a replica was told to follow
+	followers int    // the number of its own replicas
 	// history is the id of its replication stream, and offset how much of it the server has executed. It has left the stream
 	// previous at the offset forkedAt.
 	history, previous string
@@ -68,6 +70,7 @@ func (ask Asker) glance(address string) standpoint {
 	s.forkedAt = info.Number("second_repl_offset") - 1 // negative if it has left none
 	if s.isReplica {
 		s.offset = info.Number("slave_repl_offset")
+		s.upstream = net.JoinHostPort(info.Text("master_host"), info.Text("master_port"))
 	}
 	return s
 }
