@@ -17,6 +17,8 @@
 // The careless tests give such proxies a durable pool, and an operator who restores old dumps, mistypes addresses and rolls files back.
 // A ledger checks each command that the servers execute, and states the cases that no design can avoid.
 //
+// The permit tests give a fleet one to three durable nodes, of which one fails, or is cut off together with a proxy while its keys move.
+//
 // The outage tests let servers fail while workers are blocked, and while clients of a pool that waits send pipelines.
 //
 // Half of the seeds of the tests with rerouting or a cluster run with a near cache (nearOn).

@@ -28,9 +28,11 @@ func (f *Fleet) renewPermits() {
 	pool, nodes := f.follower.Permits()
 	f.permit.Set(pool)
 	for i := range f.permits {
-		until := pool // so also for the keys that are about to move
-		if i < len(nodes) {
+		until := pool // event loops use the next plan a moment before they get its permits
+		if i < len(nodes) && f.follower.Plan().Servers[i].Name != "" {
 			until = nodes[i]
+		} else if f.isDurable() {
+			until = 0 // the node that comes into this slot may have to confirm that plan itself
 		}
 		f.permits[i].Set(until)
 		f.permits[i].since = max(f.permits[i].since, until)

@@ -365,6 +365,9 @@ func (c *Coordinator) Serve(view router.View, uses []Use) {
 	p := *c.plan
 	p.Servers, p.Change = planned(uses, view), nil
 	p.declare(c.declared, c.set.Refuge)
+	for i, s := range p.Servers {
+		c.renamed[i] = c.renamed[i] && s.Replication != nil
+	}
 	if c.storePlan(p) {
 		c.writeNotices()
 	}
