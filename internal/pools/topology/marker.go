@@ -36,7 +36,7 @@ type marker struct {
 	Self    int     `json:"self,omitempty"`
 	Phase   phase   `json:"phase,omitempty"`
 	Parties []int   `json:"parties,omitempty"`
-	// Replication is the record of the marker's own node, or nil. 0.3.0 refuses a marker with it, or with replicas in its layout.
+	// Replication is the record of the marker's own node, or nil.
 	Replication *Replication `json:"replication,omitempty"`
 
 	annex `json:"-"`
@@ -45,10 +45,26 @@ type marker struct {
 // While Ringmain does not know which marker a server has, server.marker is unknownMarker.
 const unknownMarker = "?"
 
+// coverPlacement is the placement of a *cover*, and of no layout. A cover is a marker in format 1 whose incarnation is the text of a
+// marker with replicas. 0.3.0 would replace that marker, and serve what may be a former primary. It takes a cover for another record of
+// the pool, and waits for an operator.
+const coverPlacement = "format 2"
+
 func (m *marker) encode() string {
 	written := *m
 	written.Incarnation += m.annex.String()
-	b, err := json.Marshal(&written)
+	if m.hasReplicas() {
+		written = marker{Pool: m.Pool, Epoch: m.Epoch, Incarnation: written.json(), Placement: coverPlacement}
+	}
+	return written.json()
+}
+
+func (m *marker) hasReplicas() bool {
+	return m.Replication != nil || m.Layout != nil && slices.ContainsFunc(m.Layout.Servers, func(s Listed) bool { return s.Replicas != "" })
+}
+
+func (m *marker) json() string {
+	b, err := json.Marshal(m)
 	if err != nil {
 		panic(err) // cannot happen: a marker has only strings and numbers
 	}
@@ -58,10 +74,17 @@ func (m *marker) encode() string {
 // parseMarker parses a marker of any pool. ok is true only if the text has exactly the form that encode writes. So if a later version
 // of Ringmain has written a marker with more fields, parseMarker refuses it.
 func parseMarker(text string) (m marker, ok bool) {
-	if text == "" || len(text) > maxMarker || json.Unmarshal([]byte(text), &m) != nil || m.encode() != text {
+	if text == "" || len(text) > maxMarker || json.Unmarshal([]byte(text), &m) != nil {
 		return marker{}, false
 	}
-	if m.Epoch == 0 || !m.hasValidRecord() {
+	if m.Placement == coverPlacement {
+		covered := m.Incarnation
+		m = marker{}
+		if json.Unmarshal([]byte(covered), &m) != nil {
+			return marker{}, false
+		}
+	}
+	if m.encode() != text || m.Epoch == 0 || !m.hasValidRecord() {
 		return marker{}, false
 	}
 	m.Incarnation, m.annex = cutAnnex(m.Incarnation)
