@@ -24,6 +24,9 @@ func (s *Server) AwaitHeir(heir Replica, reason string) {
 	s.followAddress(reasonNewPrimary)
 }
 
+// AwaitsHeir reports whether the server is down because of AwaitHeir.
+func (s *Server) AwaitsHeir() bool { return s.awaitsHeir }
+
 // UseHeir is called when the server at the present address is the primary. It does nothing except after AwaitHeir.
 func (s *Server) UseHeir() {
 	if s.awaitsHeir {

@@ -3,6 +3,7 @@ package servers
 import (
 	"slices"
 
+	"ringmain/internal/backend"
 	"ringmain/router"
 )
 
@@ -25,6 +26,18 @@ func (s *Set) onlyFailsOver(pool router.Scope, p *Plan) bool {
 	}
 	same := func(a, b router.Server) bool { return a.Name == b.Name && a.Weight == b.Weight }
 	return slices.EqualFunc(s.snapshot.Servers, s.snapshot.WithListing(pool, p.List).Servers, same)
+}
+
+// heirAt returns the process that is about to come into use in a failover, or zero. That can be a new primary which is not in use yet.
+// n is the loop's server.
+func (u Use) heirAt(n *backend.Server) backend.Replica {
+	if u.Heir.RunID != "" || u.Replication == nil {
+		return u.Heir
+	}
+	if u.Held || n.AwaitsHeir() && n.RunID() == u.Replication.Primary {
+		return backend.Replica{Address: u.Address, RunID: u.Replication.Primary}
+	}
+	return backend.Replica{}
 }
 
 // noteFailovers adds what a plan says about nodes with replicas to its Keeping.

@@ -155,12 +155,12 @@ func (s *Set) applyUse(server int, use Use) {
 		n.Hold()
 		n.DrainDedicated()
 	}
-	switch {
-	case use.Down != "" && use.Held:
-		n.Disconnect("is out")
-		n.SetDown("")
-	case use.Down != "" && use.Heir.RunID != "":
-		n.AwaitHeir(use.Heir, use.Down)
+	switch heir := use.heirAt(n); {
+	case use.Down != "" && heir.RunID != "":
+		n.AwaitHeir(heir, use.Down)
+		if use.Held { // commands wait, and do not fail
+			n.UseHeir()
+		}
 	case use.Down != "":
 		s.TakeOut(server, use.Down)
 	case n.Address() != use.Address || n.RunID() != use.RunID:
