@@ -140,7 +140,7 @@ func (p *pool) replication() map[int]*api.Replication {
 	}
 	nodes := map[int]*api.Replication{}
 	for slot, s := range p.rerouter.Layout().Servers {
-		if s.Name != "" && s.Weight > 0 {
+		if s.Weight > 0 || s.Replicas != "" { // also while a node joins or leaves
 			nodes[slot] = p.replicas.describe(s, p.checks.status(slot).replication, cfg.ZoneOf)
 		}
 	}
