@@ -11,7 +11,7 @@ ON_NEWER = ClusterMap|WithWhichDataAServerIsBack|ANewAddress|AreNoLeftovers|Acco
 	EveryCommandReplies|HeldBack|CommandsOfAModule|WaitCounts|SubscriberCounts|LocksCountersAndPlainKeys|LocksAreGranted|ScriptsOfLockLibraries|$\
 	EveryAcknowledgedChange|ALockNeverHasTwoHolders|NothingStaleIsReadWhereServers|ScriptsThatUseKeys|ScriptsWithoutKeys|StrictKeys|ReportedScripts|LostItsScripts|$\
 	OwnErrors|ScriptsFollowTheirKeys|WhileTheirHashSlotMoves|SELECTInACluster|RedirectedTracking|ConfigSet|$\
-	KeepsAllKeysOfASoleProxy|IsReportedToAMove|BigKeysMove|KeysMoveToARedisCluster
+	KeepsAllKeysOfASoleProxy|IsReportedToAMove|BigKeysMove|KeysMoveToARedisCluster|NobodySeesAWrite|DoesNotWipeItsReplica
 
 # Tests and linters compile with the same settings, so that they share what is compiled. The settings save time: no profile,
 # no data for debuggers, fewer garbage collections in the compiler, and no optimisation of go-redis, which alone takes a minute.
@@ -98,6 +98,8 @@ torture: deps ## runs the tests with large budgets, the integration tests on new
 	  ./internal/quorums/counter
 	for server in $(NEWER); do \
 	  RINGMAIN_ALL=1 RINGMAIN_REDIS=$$server $(INTEGRATION) . -tags browser || exit 1; done
+	for server in redis-8 valkey-9; do \
+	  RINGMAIN_TORTURE=1 RINGMAIN_REDIS=$$server TESTTIMEOUT=30m $(INTEGRATION) TenMinutesOfFaults || exit 1; done
 	@$(MAKE) fuzz
 
 fuzz: ## fuzzes every target for FUZZTIME

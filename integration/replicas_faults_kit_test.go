@@ -21,12 +21,16 @@ type faultScene struct {
 	served           func()
 }
 
-// suffer injects faults into a node one by one, each under an audited load.
-func (p *replicatedPool) suffer(n *replicatedNode, faults ...nodeFault) {
+// suffer injects a fault into a node under an audited load.
+func (p *replicatedPool) suffer(n *replicatedNode, fault nodeFault) *auditedLoad {
 	p.t.Helper()
-	for _, fault := range faults {
-		p.audited("in node "+n.name+", "+fault.name, func(served func()) { p.inject(n, fault, served) })
-	}
+	return p.audited("in node "+n.name+", "+fault.name, func(served func()) { p.inject(n, fault, served) })
+}
+
+// undergo injects a fault without a load.
+func (p *replicatedPool) undergo(n *replicatedNode, fault nodeFault) {
+	p.t.Helper()
+	p.inject(n, fault, func() {})
 }
 
 func (p *replicatedPool) inject(n *replicatedNode, fault nodeFault, served func()) {
@@ -44,20 +48,29 @@ func (p *replicatedPool) inject(n *replicatedNode, fault nodeFault, served func(
 // These faults end a process, so Ringmain notices them without a timeout.
 var (
 	primaryKilled = nodeFault{"the primary is killed", func(f faultScene) bool {
-		f.primary.crash()
-		return f.replacesDeadPrimary()
+		return f.primary.crashIfReplaceable() && f.replacesDeadPrimary()
 	}}
 	primaryKilledAhead = nodeFault{"the primary is killed while its replica lags", func(f faultScene) bool {
 		succeed(f.t, f.network.Hold(f.replica.Server, f.primary.Server))
 		eventually(f.t, "the replica lags", func() bool { return f.network.Held(redistest.ToClient) > 0 })
 		<-time.After(200 * time.Millisecond) // time for acknowledgements that must not come
-		f.primary.crash()
+		crashed := f.primary.crashIfReplaceable()
 		succeed(f.t, f.network.Heal())
-		return f.replacesDeadPrimary()
+		return crashed && f.replacesDeadPrimary()
 	}}
 	primaryRestarted = nodeFault{"the primary restarts empty at once", func(f faultScene) bool {
-		f.primary.crash()
+		if !f.primary.crashIfReplaceable() {
+			return false
+		}
 		f.primary.restartEmpty()
+		return f.failsOver()
+	}}
+	primarySwitched = nodeFault{"an operator switches the primary", func(f faultScene) bool {
+		out, err := f.proxies[0].run("failover", "main", f.node.name, "--from", f.primary.Addr())
+		if err != nil {
+			f.t.Log(out)
+			return false
+		}
 		return f.failsOver()
 	}}
 	replicaKilled = nodeFault{"the replica is killed", func(f faultScene) bool {
@@ -76,26 +89,28 @@ var (
 		return true
 	}}
 
-	nodeCrashes = []nodeFault{primaryKilled, primaryKilledAhead, primaryRestarted, replicaKilled, replicaRestarted, proxyKilled}
+	nodeCrashes = []nodeFault{primaryKilled, primaryKilledAhead, primaryRestarted, primarySwitched, replicaKilled, replicaRestarted, proxyKilled}
 )
 
 // These need a fleet.
 var fleetCrashes = []nodeFault{
 	{"the coordinator is killed together with the primary", func(f faultScene) bool {
 		coordinator := f.coordinator()
-		f.primary.crash()
+		if !f.primary.crashIfReplaceable() {
+			return false
+		}
 		coordinator.Kill()
 		f.replacesDeadPrimary()
 		succeed(f.t, coordinator.Restart())
 		return true
 	}},
-	{"the primary is killed while the store is down", func(f faultScene) bool {
+	{"the primary is killed while the store is down", func(f faultScene) (crashed bool) {
 		succeed(f.t, f.raft.interrupt(func() {
 			f.served()
-			f.primary.crash()
+			crashed = f.primary.crashIfReplaceable()
 			<-time.After(time.Second)
 		}))
-		return f.replacesDeadPrimary()
+		return crashed && f.replacesDeadPrimary()
 	}},
 	{"the replica is killed while the store is down", func(f faultScene) bool {
 		succeed(f.t, f.raft.interrupt(func() {
@@ -161,9 +176,16 @@ var fleetHangs = []nodeFault{
 	}},
 }
 
+// movingFault is how long a fault lasts in a node that is moving, because no certain reaction can be awaited.
+const movingFault = 2500 * time.Millisecond
+
 // failsOver waits until a new primary serves, see awaitReplaced.
 func (f faultScene) failsOver() bool {
 	f.t.Helper()
+	if f.node.moving {
+		<-time.After(movingFault)
+		return true
+	}
 	replaced := f.awaitReplaced(f.node, f.primary)
 	if replaced {
 		f.served()
@@ -199,6 +221,10 @@ func (f faultScene) failsOverWithout(proxy *deployed) bool {
 // drops waits until the node serves without its replica.
 func (f faultScene) drops() {
 	f.t.Helper()
+	if f.node.moving {
+		<-time.After(movingFault)
+		return
+	}
 	f.awaitDropped(f.node, f.replica)
 	f.served()
 }

@@ -5,10 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // nodeServer is a server of a replicated node. Proxies and replicas reach it through a relay, and Do reaches it directly.
@@ -27,6 +30,19 @@ func (s *nodeServer) crash() {
 	s.relay.Down()
 }
 
+// crashIfReplaceable is crash for a primary. If a starved machine has made it drop its replicas, it stays up, and the result is false.
+func (s *nodeServer) crashIfReplaceable() bool {
+	s.t.Helper()
+	s.relay.Down() // so that the marker cannot change any more
+	marker, _ := execute(s.t, s.Server, "GET", topology.MarkerKey).(string)
+	if !strings.Contains(marker, api.ReplicaInSync) {
+		succeed(s.t, s.relay.Up())
+		return false
+	}
+	s.Kill()
+	return true
+}
+
 // restartEmpty starts the server after a crash, without the dump that a full sync leaves.
 func (s *nodeServer) restartEmpty() {
 	s.t.Helper()
@@ -39,6 +55,8 @@ func (s *nodeServer) restartEmpty() {
 type replicatedNode struct {
 	name    string
 	servers []*nodeServer
+	// moving is set while the node joins or leaves the pool. Without keys, it does not fail over: it leaves, and may join again.
+	moving bool
 }
 
 // serverAt returns nil if the node has no server at the address.
@@ -81,6 +99,23 @@ const (
 	fourProxies proxyCount = 4 // three members, and then a follower
 )
 
+// withBothTopologies runs a test with a sole proxy, and then with a fleet.
+func withBothTopologies(t *testing.T, test func(t *testing.T, proxies proxyCount)) {
+	tier.Long(t)
+	t.Run("sole proxy", func(t *testing.T) { test(t, oneProxy) })
+	t.Run("fleet", func(t *testing.T) { test(t, fourProxies) })
+}
+
+// withSoleProxyFirst is withBothTopologies, but leaves the fleet to `make torture`.
+func withSoleProxyFirst(t *testing.T, test func(t *testing.T, proxies proxyCount)) {
+	withBothTopologies(t, func(t *testing.T, proxies proxyCount) {
+		if proxies == fourProxies && !tier.IsTorture() {
+			t.Skip("takes long: run `make torture`")
+		}
+		test(t, proxies)
+	})
+}
+
 // watchful is the setting for pools whose servers hang. A starved machine can make such a pool drop a replica, or fail over.
 const watchful = "timeouts: {request: 1500ms, connect: 1500ms}\n    health: {interval: 100ms, timeout: 700ms}"
 
@@ -103,6 +138,12 @@ func startReplicated(t *testing.T, proxies proxyCount, shape []int, settings ...
 			p.network.Add(link, p.proxies[i].Server)
 		}
 	}
+	t.Cleanup(func() {
+		if present := p.present(); t.Failed() && len(present) > 0 {
+			_, state := present[0].http.get(t, "/api/pools")
+			t.Log("the pool in the end:", state)
+		}
+	})
 	p.awaitInSync()
 	return p
 }
@@ -124,6 +165,9 @@ func (p *replicatedPool) newServer() *nodeServer {
 	p.network.Add(s.relay, server)
 	return s
 }
+
+// last returns the sole proxy, or the follower.
+func (p *replicatedPool) last() *deployed { return p.proxies[len(p.proxies)-1] }
 
 // present returns the proxies that run, and are not away.
 func (p *replicatedPool) present() []*deployed {

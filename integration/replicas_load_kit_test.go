@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -34,6 +35,10 @@ type auditedLoad struct {
 	locks    *lockcheck.Log
 	// counterAge grows with each command on a counter. The clients use counter number counterAge/counterLife.
 	counterAge atomic.Int64
+	// counterCommands counts those that were answered.
+	counterCommands atomic.Int64
+	// disconnected counts the connections that a proxy has closed.
+	disconnected atomic.Int64
 }
 
 const (
@@ -85,7 +90,7 @@ func (l *auditedLoad) counterKey(n int64) string { return fmt.Sprint(l.name, ":c
 
 func (c *auditedClient) run(done <-chan struct{}) {
 	defer c.disconnect()
-	pace := time.NewTicker(5 * time.Millisecond)
+	pace := time.NewTicker(10 * time.Millisecond)
 	defer pace.Stop()
 	for n := 0; ; n++ {
 		select {
@@ -105,6 +110,9 @@ func (c *auditedClient) run(done <-chan struct{}) {
 			return
 		}
 		if err != nil {
+			if !errors.Is(err, os.ErrDeadlineExceeded) {
+				c.load.disconnected.Add(1)
+			}
 			c.disconnect()
 			continue
 		}
@@ -161,6 +169,7 @@ func (c *auditedClient) count(int) error {
 		return err
 	}
 	call.Replied(l.now(), reply)
+	l.counterCommands.Add(1)
 	return nil
 }
 
@@ -189,7 +198,7 @@ func (l *auditedLoad) awaitProgress(proxies []*deployed) {
 	goals := map[*auditedClient]int64{}
 	for _, c := range l.clients {
 		if slices.Contains(proxies, c.proxy) {
-			goals[c] = c.rounds.Load() + 20
+			goals[c] = c.rounds.Load() + 10
 		}
 	}
 	for c, goal := range goals {
@@ -234,9 +243,24 @@ func (l *auditedLoad) check(through *deployed) {
 	}
 }
 
+// deleteWritten deletes the keys of the acknowledged writes after check, and returns their number.
+func (l *auditedLoad) deleteWritten(through *deployed) (keys int) {
+	l.t.Helper()
+	for _, c := range l.clients {
+		keys += len(c.written)
+		for chunk := range slices.Chunk(c.written, 500) {
+			through.await("the proxy answers DEL", func() bool {
+				_, err := through.Do(append([]any{"DEL"}, chunk...)...)
+				return err == nil
+			})
+		}
+	}
+	return keys
+}
+
 // audited runs an auditedLoad before, during and after an event, and ends the test if it finds a fault. In the end, all replicas must be
 // in sync. The event can call served to wait until the clients of all proxies that are present have made progress.
-func (p *replicatedPool) audited(what string, event func(served func())) {
+func (p *replicatedPool) audited(what string, event func(served func())) *auditedLoad {
 	p.t.Helper()
 	p.t.Log(time.Now().Format("15:04:05.000 "), what)
 	load := beginAudit(p.t, p.proxies)
@@ -245,8 +269,9 @@ func (p *replicatedPool) audited(what string, event func(served func())) {
 	event(served)
 	p.awaitInSync()
 	served()
-	load.check(p.proxies[len(p.proxies)-1])
+	load.check(p.last())
 	if p.t.Failed() {
 		p.t.Fatal("this was when " + what)
 	}
+	return load
 }

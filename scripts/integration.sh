@@ -18,6 +18,7 @@ export logs RINGMAIN_PROGRAM=$logs/ringmain GORACE="atexit_sleep_ms=0 ${GORACE:-
 
 # These tests run fleets under load. Several at once would starve each other until their permits expire, so they take turns.
 fleets='^Test(NothingStaleIsRead(ThroughAFleet|WhileTheListOfServersChanges)|ReleasedFleet|FleetTakesItsList|NewMembersReplace|EveryChangeKeepsAllKeysOfAFleet)'
+fleets+='|^Test(ReplicatedNodeLosesNothingIn|ClientsGoOnAcrossAFailover|TenMinutesOfFaults)'
 
 # one TEST [FLAGS]: runs a test. The name of its log says whether it has failed.
 # shellcheck disable=SC2317 # xargs calls it

@@ -106,6 +106,30 @@ run({
     same([worker.isRunning(), refusals], [true, []]);
   },
 
+  // Jobs arrive during ten failovers. One whose pop was under way at a crash counts as stalled, and runs later.
+  async failovers() {
+    const queue = part(Queue, 'failovers', options);
+    const waiting = new Set();
+    const quickly = { ...options, lockDuration: 2000, stalledInterval: 500, maxStalledCount: 100 };
+    const worker = part(Worker, 'failovers', async (job) => waiting.delete(job.data.n), quickly);
+    const refusals = [];
+    worker.on('error', (e) => e.name === 'ReplyError' && refusals.push(e.message));
+    let count = 0;
+    const enqueue = () => {
+      waiting.add(++count);
+      return queue.add('note', { n: count }); // the library repeats it after a lost connection
+    };
+    const round = ['kill', 'switch', 'lag', 'restart', 'kill'];
+    for (const operation of [...round, ...round]) {
+      ask('operate', operation);
+      const ended = done().then(() => true);
+      while (!(await Promise.race([ended, pause(30)]))) await enqueue();
+      await enqueue();
+      for (let tries = 0; waiting.size > 0 && tries < 3000; tries++) await pause(20);
+      same([operation, [...waiting], worker.isRunning(), refusals], [operation, [], true, []]);
+    }
+  },
+
   // A job waits for other jobs, its children. They are in another queue.
   async flow() {
     const events = part(QueueEvents, 'parents', options);

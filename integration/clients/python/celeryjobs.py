@@ -7,13 +7,17 @@ setting for the keys of results. A chord uses several of these keys in one trans
 import contextlib
 import os
 import queue
+import select
 import signal
 import subprocess
+import sys
 import tempfile
 import time
 
 import redis
 from celery import Celery, chord, group
+from celery.platforms import set_pdeathsig
+from kombu.exceptions import OperationalError
 
 import kit
 from kit import eventually, same
@@ -75,13 +79,20 @@ def linger(key):
     return connection().blpop(key + ":end", 60) is not None
 
 
+@app.task
+def note(folder, n):
+    """Records its run outside of Redis."""
+    open(os.path.join(folder, str(n)), "w").close()
+
+
 class Worker:
     """A worker with two processes. It is killed at the end of the block, because Celery 5.2 may hang when it is asked to exit."""
 
     def __init__(self, *more, **environment):
         command = [PYTHON, "-W", "ignore", "-m", "celery", "--quiet", "-A", "celeryjobs", "worker", "--concurrency=2", "--loglevel=critical"]
         self.process = subprocess.Popen(
-            command + list(more), cwd=FOLDER, env=os.environ | environment, stdout=subprocess.DEVNULL, start_new_session=True
+            command + list(more), cwd=FOLDER, env=os.environ | environment, stdout=subprocess.DEVNULL, start_new_session=True,
+            preexec_fn=lambda: set_pdeathsig("SIGKILL"),
         )
 
     def __enter__(self):
@@ -143,6 +154,36 @@ class Steps:
     def outlast_without_mingle(self):
         """For a plain Redis, after whose restart a worker of Celery 5.2 can otherwise stop fetching jobs."""
         self.outlast("--without-mingle")
+
+    def failovers(self):
+        """Jobs arrive during ten failovers. A crash may cost the job that the worker was just popping, and a switch none."""
+        with tempfile.TemporaryDirectory() as folder, Worker() as worker:
+            numbers, accepted, excused = iter(range(1 << 30)), set(), set()
+
+            def enqueue():
+                n = str(next(numbers))
+                with contextlib.suppress(OperationalError, redis.ConnectionError):
+                    note.delay(folder, n)
+                    accepted.add(n)
+
+            def missing():
+                same(("exit code", worker.process.poll()), ("exit code", None))
+                return accepted - excused - set(os.listdir(folder))
+
+            def catch_up(may_lose):
+                enqueue()
+                enqueue()
+                latest = max(accepted, key=int)
+                eventually(f"all but {may_lose} of the jobs have run", lambda: latest not in missing() and len(missing()) <= may_lose, 60)
+                excused.update(missing())
+
+            catch_up(0)
+            for operation in ("kill", "switch", "lag", "restart", "kill") * 2:
+                print("> operate", operation, flush=True)
+                while not select.select([sys.stdin], [], [], 0.03)[0]:
+                    enqueue()
+                same(sys.stdin.readline(), "done\n")
+                catch_up(0 if operation == "switch" else 1)
 
     def periodic(self):
         """The scheduler enqueues periodic jobs."""

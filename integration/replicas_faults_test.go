@@ -1,0 +1,154 @@
+package integration
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"ringmain/internal/pools/move"
+	"ringmain/internal/testkit/tier"
+)
+
+// crashes returns the faults that Ringmain notices without a timeout.
+func (n proxyCount) crashes() []nodeFault {
+	if n == oneProxy {
+		return nodeCrashes
+	}
+	return slices.Concat(nodeCrashes, fleetCrashes)
+}
+
+// hangs returns the faults that need a pool that is watchful.
+func (n proxyCount) hangs() []nodeFault {
+	if n == oneProxy {
+		return slices.Concat(nodeHangs, []nodeFault{soleCutOff})
+	}
+	return slices.Concat(nodeHangs, fleetHangs)
+}
+
+func TestReplicatedNodeLosesNothingInCrashes(t *testing.T) {
+	withBothTopologies(t, func(t *testing.T, proxies proxyCount) {
+		p := startReplicated(t, proxies, []int{2})
+		for _, fault := range proxies.crashes() {
+			p.suffer(p.nodes[0], fault)
+		}
+	})
+}
+
+func TestReplicatedNodeLosesNothingInHangs(t *testing.T) {
+	withBothTopologies(t, func(t *testing.T, proxies proxyCount) {
+		p := startReplicated(t, proxies, []int{2}, watchful)
+		for _, fault := range proxies.hangs() {
+			p.suffer(p.nodes[0], fault)
+		}
+	})
+}
+
+func TestReplicatedNodeLosesNothingDuringAMove(t *testing.T) {
+	withSoleProxyFirst(t, func(t *testing.T, proxies proxyCount) {
+		p := startReplicated(t, proxies, []int{2})
+		giver := p.nodes[0]
+		taker := p.newNode("b", 2)
+		storePlain(t, p.Addr())
+		p.audited("both primaries fail during a move", func(served func()) {
+			p.beginSlowMove([]*replicatedNode{giver, taker})
+			p.inject(giver, primaryKilledAhead, served)
+			p.inject(taker, primaryRestarted, served)
+			p.completeMove(giver, taker)
+		})
+		p.expectPlainOn(giver, taker)
+	})
+}
+
+// beginSlowMove gives all files other nodes, and returns when some keys are copied. Until completeMove, p.nodes has the nodes of both lists.
+func (p *replicatedPool) beginSlowMove(next []*replicatedNode, settings ...string) {
+	p.t.Helper()
+	p.write(linesOf(next...), append(settings, "moves: {rate: 20, "+patientPause+"}")...)
+	for _, d := range p.proxies {
+		d.hangUp()
+	}
+	p.awaitMove("keys are being copied", func(s *move.Status) bool { return s.Phase == move.Copying && s.Copied > 0 })
+	for _, n := range p.nodes {
+		n.moving = !slices.Contains(next, n)
+	}
+	for _, n := range next {
+		if !slices.Contains(p.nodes, n) {
+			n.moving = true
+			p.nodes = append(p.nodes, n)
+		}
+	}
+}
+
+// hurry ends the limit of the rate for the present attempt to move, if there is one.
+func (p *replicatedPool) hurry() { _, _ = p.run("move", "main", "--rate", "0") }
+
+// completeMove waits until the pool has only these nodes. After a fault, Ringmain must take the move up again by itself.
+func (p *replicatedPool) completeMove(nodes ...*replicatedNode) {
+	p.t.Helper()
+	p.await("the move is complete", func() bool {
+		state := p.http.poolState(p.t)
+		if state.Move.Active() {
+			p.hurry()
+		}
+		return !state.Move.Active() && state.Differs == "" && state.Outlook == "" && len(state.Servers) == len(nodes)
+	})
+	p.nodes = nodes
+	for _, n := range nodes {
+		n.moving = false
+	}
+}
+
+// Only `make torture` runs this test. The pool has one to three nodes, and every third fault happens while it gets or loses one.
+func TestTenMinutesOfFaultsInReplicatedNodes(t *testing.T) {
+	if !tier.IsTorture() {
+		return
+	}
+	withBothTopologies(t, func(t *testing.T, proxies proxyCount) {
+		p := startReplicated(t, proxies, []int{2}, watchful)
+		all := []*replicatedNode{p.nodes[0], p.newNode("b", 2), p.newNode("c", 3)}
+		faults := slices.Concat(proxies.crashes(), proxies.hangs())
+		rand.Shuffle(len(faults), func(i, k int) { faults[i], faults[k] = faults[k], faults[i] })
+		storePlain(t, p.Addr())
+		counts := map[string]int{}
+		for round, end := 0, time.Now().Add(5*time.Minute); time.Now().Before(end); round++ {
+			fault := faults[round%len(faults)]
+			var load *auditedLoad
+			if rand.IntN(3) == 0 {
+				load = p.sufferDuringMove(all, fault)
+				counts["faults during a move"]++
+			} else {
+				load = p.suffer(p.nodes[rand.IntN(len(p.nodes))], fault)
+			}
+			p.expectPlainOn(p.nodes...)
+			counts[fault.name]++
+			counts["faults"]++
+			counts["acknowledged writes of new keys"] += load.deleteWritten(p.last())
+			counts["commands on counters"] += int(load.counterCommands.Load())
+			counts["locks granted"] += load.locks.Grants()
+		}
+		for _, what := range slices.Sorted(maps.Keys(counts)) {
+			t.Logf("%7d %s", counts[what], what)
+		}
+	})
+}
+
+// sufferDuringMove adds or removes one of all nodes. The fault happens while keys are copied, or else around the switch and the sweep.
+func (p *replicatedPool) sufferDuringMove(all []*replicatedNode, fault nodeFault) *auditedLoad {
+	p.t.Helper()
+	var next []*replicatedNode
+	for len(next) == 0 {
+		toggled := all[rand.IntN(len(all))]
+		next = slices.DeleteFunc(slices.Clone(all), func(n *replicatedNode) bool { return slices.Contains(p.nodes, n) == (n == toggled) })
+	}
+	return p.audited("during a move, "+fault.name, func(served func()) {
+		p.beginSlowMove(next, watchful)
+		if rand.IntN(2) == 0 {
+			p.nodes = next // a node that leaves may be gone at any moment
+			p.hurry()
+			<-time.After(rand.N(1500 * time.Millisecond))
+		}
+		p.inject(p.nodes[rand.IntN(len(p.nodes))], fault, served)
+		p.completeMove(next...)
+	})
+}
