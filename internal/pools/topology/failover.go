@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // This file gives a node another primary: after a failure, at a start, and for an operator.
@@ -188,6 +189,10 @@ func (n *node) useAddress(address string) {
 	n.healthFrom = c.world.Now().Add(healthDelay)
 }
 
+// subscribeTime is how long the proxies of a fleet get to subscribe on the new primary in a planned failover, before anybody can publish
+// there. One that takes longer disconnects its subscribers. After a failure, they subscribe during the wait for the permits.
+const subscribeTime = 400 * time.Millisecond
+
 // promote takes the next step that makes the heir the primary. It can repeat each, so a successor continues.
 func (n *node) promote() {
 	c := n.c
@@ -235,7 +240,12 @@ func (n *node) promote() {
 		n.change(func(r *Replication) { r.inherit(before, &found, former, failed == "") })
 	}
 	c.agreement.commitRequests() // a successor must know the primary before its marker says so
+	subscribed := c.world.Now().Add(subscribeTime)
 	n.attachAtOnce(failed)
+	if failed == "" && c.agreement.terms().notices {
+		for c.world.Now().Before(subscribed) && c.world.Wait(subscribed) {
+		}
+	}
 	n.change(func(r *Replication) { r.Held = false })
 	s.retry = c.world.Now().Add(lookInterval)
 	if c.bringBack(n.slot) {
@@ -425,6 +435,13 @@ func (c *Controller) locateNew(slot int, new Listed) (Listed, *node, error) {
 		return new, nil, nil
 	}
 	found, b := n.elect()
+	if copies := b.latestCopies(found); copies != nil && n.server().sameServers(new) {
+		detached := n.detach(copies.address)
+		if !detached.answers() {
+			return new, nil, fmt.Errorf("the server at %s %s", copies.address, detached.trouble())
+		}
+		found.winner = &detached
+	}
 	if found.winner == nil || found.winner.isReplica || !n.server().sameServers(new) {
 		problem := cmp.Or(found.waits, "has servers that belong to another node")
 		return new, nil, refusal(fmt.Sprintf("the new node %q %s. Check its servers with ringmain check --servers", new.Name, problem))
@@ -432,6 +449,19 @@ func (c *Controller) locateNew(slot int, new Listed) (Listed, *node, error) {
 	n.use(nil)
 	n.install(found.winner, false, b)
 	return n.server().Listed, n, nil
+}
+
+// latestCopies returns the server to promote in a joining node whose primary has failed in an earlier attempt, or nil. No client's write
+// was acknowledged there, so it needs no proof that it has all. What becomes of its keys is decided when it joins.
+func (b *ballot) latestCopies(found outcome) *standpoint {
+	if found.winner != nil && !found.winner.isReplica || b.silent(anyServer) != nil {
+		return nil
+	}
+	best := b.furthest(anyServer)
+	if best.marker == nil || !best.marker.hasOnlyCopies() && best.marker.Phase != switching {
+		return nil
+	}
+	return best
 }
 
 // failOver gives a node another primary, and returns when that one is in use.
