@@ -19,6 +19,9 @@
 //
 // The permit tests give a fleet one to three durable nodes, of which one fails, or is cut off together with a proxy while its keys move.
 //
+// The failover tests give the nodes of such a pool replicas. An audit compares each reply, each record of a node and each full copy with the
+// servers' data, while servers, links, proxies and the store fail at random, within a step of the controller, or in scripted scenes.
+//
 // The outage tests let servers fail while workers are blocked, and while clients of a pool that waits send pipelines.
 //
 // Half of the seeds of the tests with rerouting or a cluster run with a near cache (nearOn).

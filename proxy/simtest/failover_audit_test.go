@@ -34,6 +34,7 @@ type failoverAudit struct {
 	// forgotten is set once a controller may have begun without a record: after the restart of a sole proxy, or the loss of the store.
 	forgotten bool
 	moves     bool // keys may have moved
+	readsLast bool // the pool has always had reads: primary
 }
 
 // appended is a client's write. It appends a token that no other write has.
@@ -124,7 +125,7 @@ func (r *failoverRun) checkRead(p *process, key int, began time.Duration, reply 
 	value := string(text)
 	for _, w := range r.writes[key] {
 		switch has := w.isIn(value); {
-		case has && r.reads == "primary":
+		case has && r.readsLast:
 			r.keep(w)
 		case !has && w.kept != 0 && w.kept < began && !w.forgiven:
 			r.fail(errOldValue, "%s answers a read from %v with %q, without write %s from %v", p.host, began, value, w.token, w.kept)
@@ -179,7 +180,11 @@ func (r *failoverRun) reviewCopies(g *replicaGroup) {
 		for _, entry := range record.InSync() {
 			holders = append(holders, entry.RunID)
 		}
-		runs := func(runID string) bool { return g.process(runID) != nil && !g.process(runID).down }
+		runs := func(runID string) bool {
+			s := g.process(runID)
+			isHidden := r.forgotten && g.listed != nil && !slices.Contains(g.listed, s) // only the markers of the others lead there
+			return s != nil && !s.down && !isHidden
+		}
 		if slices.ContainsFunc(holders, runs) {
 			continue
 		}
@@ -188,6 +193,14 @@ func (r *failoverRun) reviewCopies(g *replicaGroup) {
 			r.counts[totalLosses]++
 			r.forgive(g)
 		}
+	}
+}
+
+// forget notes that the next controller may begin without a record.
+func (r *failoverRun) forget() {
+	r.forgotten = true
+	for _, g := range r.groups {
+		r.reviewCopies(g)
 	}
 }
 

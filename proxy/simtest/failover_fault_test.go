@@ -105,9 +105,17 @@ var (
 		if !p.runs {
 			return func() {}
 		}
-		r.forgotten = r.forgotten || !r.shared
+		if !r.shared {
+			r.forget()
+		}
 		p.kill()
 		return p.start
+	}}
+	killProxies = mishap{"kill all proxies", func(r *failoverRun, _ *groupServer) func() {
+		for _, p := range r.processes {
+			r.restart(p, r.between(0, 2*time.Second))
+		}
+		return func() {}
 	}}
 	hangDecider = mishap{"the coordinator hangs", func(r *failoverRun, _ *groupServer) func() { return hangProcess(r.decider()) }}
 	hangProxy   = mishap{"a proxy hangs", func(r *failoverRun, _ *groupServer) func() { return hangProcess(r.processes[0]) }}
@@ -136,7 +144,7 @@ var (
 		return func() { r.store.down-- }
 	}}
 	storeLost = mishap{"the store is lost", func(r *failoverRun, _ *groupServer) func() {
-		r.forgotten = true
+		r.forget()
 		clear(r.store.texts)
 		for name := range r.store.revisions {
 			r.store.revisions[name] += 1000
@@ -161,6 +169,16 @@ var (
 		}
 		if removes && len(g.listed) > r.minCopies {
 			g.listed = slices.DeleteFunc(g.listed, func(other *groupServer) bool { return other == s })
+		}
+		r.reloadAll()
+		return func() {}
+	}}
+	editPolicy = mishap{"reload of reads and min_copies", func(r *failoverRun, _ *groupServer) func() {
+		r.reads = oneOf(r, "primary", "replica", "any")
+		r.minCopies = oneOf(r, 1, 2)
+		r.readsLast = false
+		if !r.shared { // it may get another controller
+			r.forget()
 		}
 		r.reloadAll()
 		return func() {}
@@ -336,7 +354,7 @@ func (r *failoverRun) anyMishap() mishap {
 		killDecider, killDecider, hangDecider, cutProxy, resetWire, stallWires, stallWires, switchOver, switchOver,
 	}
 	if r.shared {
-		all = append(all, strand, strand, hide, evictNotice, evictNotice, hangProxy, deafen, storeDown, storeLost)
+		all = append(all, strand, strand, hide, evictNotice, evictNotice, hangProxy, deafen, killProxies, storeDown, storeLost)
 	} else {
 		all = append(all, killDecider)
 	}

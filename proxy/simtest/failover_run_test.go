@@ -80,7 +80,7 @@ func newFailoverRun(seed uint64, trace io.Writer, c failoverCase) *failoverRun {
 	w := sim.New(seed)
 	w.Trace(trace)
 	r := &failoverRun{failoverCase: c, counts: map[string]int{}}
-	r.failoverAudit = failoverAudit{byToken: map[string]*appended{}, lostData: map[string]bool{}}
+	r.failoverAudit = failoverAudit{byToken: map[string]*appended{}, lostData: map[string]bool{}, readsLast: c.reads == "primary"}
 	r.poolRun = newTeam(scene{w: w, clients: w.NewLoop(clientHost), chaos: w.NewLoop("chaos")}, c.members > 0)
 	r.cfg = r.config(seed, trace, options{servers: 1, configure: func(*scene, *proxy.Config, router.Pool) {}})
 	for i := range c.nodes + 1 {

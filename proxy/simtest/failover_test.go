@@ -28,7 +28,7 @@ func failoverCaseOf(seed uint64, fleet bool) failoverCase {
 	case kind < 2:
 		c.play = (*failoverRun).lastingFaults
 	case kind == 2:
-		c.play = stormWith(editReplicas)
+		c.play = stormWith([]mishap{editReplicas, editReplicas, editPolicy}[rng.IntN(3)])
 	case kind == 3:
 		c.play = stormWith(editNodes)
 	case kind == 4:
