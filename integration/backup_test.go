@@ -188,17 +188,47 @@ func restoreNodeWithReplicas(t *testing.T, file, commands string) {
 		execute(t, list[0], "SAVE")
 		b.runs("mkdir backup; scp redis-l:/var/lib/redis/dump.rdb backup/l.rdb")
 
-		b.prints("", "failover", "main", "l")
+		b.switchTo("l", list[1])
 		b.awaitCopies(1)
-		execute(t, b.Server, "FLUSHALL")
-		execute(t, b.Server, "SET", "later", "1")
-		b.runs(commands)
-		for _, s := range list {
-			if found := len(keysOnServers(t, []*redistest.Server{s}, 0)); found != plainKeys {
-				t.Errorf("the server at %s has %d keys, want %d", s.Addr(), found, plainKeys)
+		restore := func(commands string) {
+			t.Helper()
+			execute(t, b.Server, "FLUSHALL")
+			execute(t, b.Server, "SET", "later", "1")
+			b.runs(commands)
+			for _, s := range list {
+				if found := len(keysOnServers(t, []*redistest.Server{s}, 0)); found != plainKeys {
+					t.Fatalf("the server at %s has %d keys, want %d", s.Addr(), found, plainKeys)
+				}
 			}
 		}
-		b.prints("", "failover", "main", "l")
+		restore(commands)
+		// The primary is back before its replica, which was out.
+		const dropReplica = "ssh redis-m systemctl stop redis\nuntil ringmain servers main | grep -q ' out '; do sleep 1; done\n"
+		restore(dropReplica + strings.Replace(commands, "in l m", "in l", 1))
+		if len(b.proxies) == 1 {
+			restore("systemctl stop ringmain\n" + strings.Replace(commands, "until", "systemctl start ringmain\nuntil", 1))
+		}
+		b.switchTo("l", list[1])
+		expectPlain(t, b.Addr(), list[0])
+	})
+}
+
+func TestScriptOfTheReplicasPageRestartsAllServersWithoutAFailedCommand(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	script := strings.ReplaceAll(blocksOf(t, "../docs/replicas.md", "sh")[0], "$host:6379", "127.0.0.1:$(cat $host.port)")
+	inBothTopologies(t, func(t *testing.T, start starter) {
+		b := &backupSite{managedPool: &managedPool{t: t}, hosts: map[string]*redistest.Server{}, dir: t.TempDir()}
+		nodes, list := b.nodesIn("name: a, address: redis-a:6379, replicas: [redis-b:6379]")
+		for _, s := range list {
+			succeed(t, s.Restart())
+		}
+		b.managedPool = start(t, durablePool, nodes)
+		b.awaitCopies(1)
+		storePlain(t, b.Addr())
+		finish := incrementThrough(t, b.addresses())
+		b.runs(script)
+		finish()
 		expectPlain(t, b.Addr(), list[0])
 	})
 }

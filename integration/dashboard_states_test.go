@@ -109,3 +109,21 @@ func TestDashboardShowsTheMembersOfAFleet(t *testing.T) {
 	p.proxies[1].Kill()
 	b.expectTopLine("warning", "has lost its store")
 }
+
+func TestDashboardShowsReplicasAFailoverAndANodeWithOneCopy(t *testing.T) {
+	p := startReplicated(t, oneProxy, []int{2, 2})
+	primary, replica := p.pair(p.nodes[0])
+	b := openDashboard(t, p.http)
+	b.await("the replicas are in sync", shows("pools", "2 of 2 in sync")+" && "+shows("pools", replica.Addr())+" && "+shows("pools", "lag "))
+	b.screenshot("healthy")
+
+	primary.crash()
+	b.expectTopLine("warning", "Node a of pool main has only one copy")
+	b.await("the row says so", serverInState("a", "one copy"))
+	b.await("the former primary is out", shows("pools", "1 of 2 in sync")+" && "+shows("pools", "1 failover")+" && "+shows("pools", "does not answer"))
+	b.screenshot("one-copy")
+
+	replica.crash()
+	b.expectTopLine("critical", "a of pool main is down")
+	b.screenshot("down")
+}

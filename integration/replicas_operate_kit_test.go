@@ -85,3 +85,12 @@ func incrementThrough(t *testing.T, addresses []string) (finish func()) {
 	}
 	return finish
 }
+
+// switchTo makes a server the primary of a node. It tries again if a starved machine has made Ringmain drop the replica.
+func (p *managedPool) switchTo(node string, s *redistest.Server) {
+	p.t.Helper()
+	p.await("node "+node+" fails over", func() bool {
+		_, err := p.runWithin(testTimeout, "failover", "main", node, "--to", s.Addr())
+		return err == nil
+	})
+}

@@ -83,7 +83,8 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 		HasData:    len(databases) > 0 && !cleaned,
 		ForDurable: !cfg.Reroutes(),
 	}
-	switch admission := candidate.WithMarker(marker, pool).Admission(); {
+	candidate = candidate.WithMarker(marker, pool)
+	switch admission := candidate.Admission(); {
 	case admission == topology.Admitted:
 		return nil
 	case admission == topology.RefusedAsReplica && len(n.Replicas) > 0:
@@ -99,6 +100,9 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 			"ringmain clean %s --yes, then reload again", node, countKeys(info), pool), false}
 	case p == nil || p.embedded != nil:
 		return hasData{fmt.Errorf("%s already has data: to let clients see it, run ringmain reload --force", node), true}
+	case admission == topology.RefusedWithOwnData && candidate.ReplicaOf != n.Name && p.isUp(candidate.ReplicaOf):
+		return hasData{fmt.Errorf("%s has been a server of node %s, and still has a copy of its keys. Check that this node has all it "+
+			"should, delete the copy with FLUSHALL there, then reload again", node, candidate.ReplicaOf), true}
 	case admission == topology.RefusedWithOwnData:
 		return hasData{fmt.Errorf("%s has keys of this pool from an earlier time, or of another pool with its name. "+
 			"If it is a copy of the same node, run ringmain reload --force. "+
@@ -107,6 +111,9 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 	}
 	return hasData{fmt.Errorf("%s already has data, which a move would mix with the pool's: use an empty server", node), true}
 }
+
+// isUp reports whether the pool has a node with this name, and uses it.
+func (p *pool) isUp(node string) bool { return node != "" && p.stateOf(node) == "up" }
 
 // countKeys says how many keys a server has, by its reply to INFO.
 func countKeys(info string) string {

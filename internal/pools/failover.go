@@ -35,6 +35,9 @@ func (o *operator) FailOver(ctx context.Context, pool, node string, request api.
 		if err != nil {
 			return api.Refused("pool %q: %v", pool, err)
 		}
+		if s := p.checks.status(slot); s.label() == "down" && !failover.Force { // the request would wait if the pool has not started
+			return api.Refused("pool %q: node %q is not in use: it %s", pool, node, s.Reason)
+		}
 		if failover.Force {
 			o.pools.Tell(ctx, p.forcedFailoverCosts(ctx, before, p.checks.status(slot), failover))
 		}
@@ -42,6 +45,9 @@ func (o *operator) FailOver(ctx context.Context, pool, node string, request api.
 			return err
 		}
 		result = api.FailedOver{Done: true, Former: before.Address, Primary: nodeIn(r, slot).Address}
+		if failover.Force && (failover.From == "" || failover.From == before.Address) { // a pool that has yet to start obeys later
+			result.Primary = failover.To
+		}
 		return nil
 	})
 	return result, err

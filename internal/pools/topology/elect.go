@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -145,12 +146,12 @@ func (b *ballot) electRestarted() outcome {
 	withKeys := b.furthest(hasKeys)
 	best := b.furthest(func(s *standpoint) bool { return hadAll(s) && !s.isReplica })
 	if silent := b.silent(hadAll); silent != nil {
-		return waitsFor(silent, withKeys)
+		return waitsFor(silent, cmp.Or(withKeys, b.furthest(anyServer)))
 	}
 	// Without a proven record, any server may have become the primary. And any may have more than an empty one.
 	silent := b.silent(anyServer)
 	if silent != nil && (!b.proven || b.record.hasUnconfirmed() || best == nil || best.isEmpty()) {
-		return waitsFor(silent, withKeys)
+		return waitsFor(silent, cmp.Or(withKeys, b.furthest(anyServer)))
 	}
 	switch {
 	case best == nil:

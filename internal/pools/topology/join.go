@@ -14,6 +14,8 @@ type Candidate struct {
 	IsReplica  bool
 	HasData    bool
 	ForDurable bool // the pool is durable
+	// ReplicaOf is the name of the node with replicas whose marker it has, or "". It is only for advice.
+	ReplicaOf string
 
 	marked       bool // it has a marker of the pool
 	onlyCopies   bool // see marker.hasOnlyCopies
@@ -28,6 +30,9 @@ func (s Candidate) WithMarker(text, pool string) Candidate {
 	s.marked = ok && !m.retired
 	s.onlyCopies = s.marked && m.hasOnlyCopies()
 	s.missedSwitch = s.marked && s.ForDurable && m.Phase == switching
+	if s.marked && m.Replication != nil {
+		s.ReplicaOf = m.self().Name
+	}
 	return s
 }
 

@@ -16,14 +16,14 @@ function findingView() {
   made.update = (f) => {
     made.dataset.state = f.level;
     setText(level, levels[f.level]);
-    setText(text, visible(f.text, 1000));
-    setAction(action, f.action);
+    setMarked(text, f.text);
+    setMarked(action, f.action);
   };
   return made;
 }
 
-// setAction shows a text in which commands and settings are in backticks.
-function setAction(node, text = '') {
+// setMarked shows a text in which commands and settings are in backticks.
+function setMarked(node, text = '') {
   if (node.source === text) return;
   node.source = text;
   node.replaceChildren(...visible(text, 1000).split('`').map((part, i) => (i % 2 ? element('code', '', part) : part)));
@@ -35,8 +35,8 @@ export function show({ findings: [first, ...rest] }) {
   setHidden(byID('status'), false);
   // Screen readers announce only this, because the figures in the text change every second.
   setText(byID('status-level'), first.level === 'ok' ? levels.ok : `${levels[first.level]}: ${first.kind.replaceAll('_', ' ')}`);
-  setText(byID('status-text'), visible(first.text, 1000));
-  setAction(byID('status-action'), first.action);
+  setMarked(byID('status-text'), first.text);
+  setMarked(byID('status-action'), first.action);
   others.update(rest);
   byID('quorums-section').classList.toggle('first', Boolean(first.quorum));
   document.title = first.level === 'ok' ? 'Ringmain' : `${levels[first.level]} · Ringmain`;
