@@ -148,11 +148,22 @@ func (f *Fleet) shareFile(ctx context.Context) {
 }
 
 // findList looks up the list in the store until this member has a plan. After an edit that replaces all servers, none of those
-// in its file has a notice yet.
+// in its file has a notice yet. It also fetches the plan of a durable pool while there is no permit: perhaps no server takes notices, and
+// operators must see what the nodes wait for.
 func (f *Fleet) findList(ctx context.Context) {
-	if f.Plan() != nil {
+	hasPlan := f.Plan() != nil
+	if hasPlan {
 		f.files.planned.Store(nil)
-	} else if text, _, err := f.plans.Load(ctx); err == nil {
+	}
+	if hasPlan && (f.permit.Valid() || !f.isDurable()) {
+		return
+	}
+	text, _, err := f.plans.Load(ctx)
+	switch {
+	case err != nil:
+	case hasPlan:
+		f.fetched.Store(&text)
+	default:
 		l := topology.LayoutIn(text, f.hashing)
 		f.files.planned.Store(&l)
 	}

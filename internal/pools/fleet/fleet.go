@@ -57,6 +57,7 @@ type Fleet struct {
 	served      chan struct{}                   // closed when the pool is in use for the first time
 	listed      atomic.Pointer[topology.Layout] // the one that event loops use
 	latest      atomic.Pointer[latestPlan]      // see learnLatest; nil until the latest plan is known
+	fetched     atomic.Pointer[string]          // a text from the store that the follower has not seen yet, see findList
 	heard       map[string]time.Duration        // when this proxy sent the latest request that a server has answered, by the server's address
 	differ      atomic.Pointer[string]          // the result of Differs; nil until a plan is in use
 	// compared is the result of the method file when compareWithFile was last called.
@@ -201,6 +202,9 @@ func (f *Fleet) ask(ctx context.Context) {
 	}
 	for _, s := range seen {
 		f.follower.Observe(s.Address, asked, s.RunID, s.Notice)
+	}
+	if text := f.fetched.Swap(nil); text != nil {
+		f.follower.Learn(*text)
 	}
 	if f.follower.Plan() == nil && f.storeHasOtherServers() {
 		f.report("the plan in the topology.store lists other servers than the configuration, and none of them answers. Bring them back. " +

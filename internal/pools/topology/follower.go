@@ -91,6 +91,14 @@ func (f *Follower) Observe(address string, asked time.Duration, runID, notice st
 	return true
 }
 
+// Learn takes the text of a plan from the store, if that is a later plan of the same fleet. It confirms nothing.
+func (f *Follower) Learn(text string) {
+	p, err := decodePlan(text)
+	if err == nil && f.plan != nil && p.Fleet == f.plan.Fleet && p.Epoch > f.plan.Epoch && p.suits(f.own, f.refuge) && voters(p.Servers) > 0 {
+		f.plan = p
+	}
+}
+
 // read returns the plan in the value of NoticeKey. It returns nil if the value is invalid, or if it was not written to the
 // server process with this run id, or to the primary of this process.
 func (f *Follower) read(notice, runID string) *Plan {

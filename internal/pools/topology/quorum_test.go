@@ -113,3 +113,18 @@ func TestOneOfTwoNodesOnlyLeadsToTheSuccessorOfItsFleet(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanFromTheStoreExtendsNoPermit(t *testing.T) {
+	f, plan := NewFollower(Hashing{}, 0, time.Second), durablePlan("a")
+	f.Observe("a", time.Second, "a", notice("a", plan))
+	for _, stored := range []struct {
+		fleet       string
+		epoch, want uint64
+	}{{"f", 3, 4}, {"g", 9, 4}, {"f", 5, 5}} {
+		plan.Fleet, plan.Epoch = stored.fleet, stored.epoch
+		f.Learn(plan.encode())
+		if f.Plan().Epoch != stored.want || f.Until() != 2*time.Second {
+			t.Errorf("after %+v: plan %d until %v", stored, f.Plan().Epoch, f.Until())
+		}
+	}
+}
