@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+
+	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // Large values are sent from the memory into which they were read. Each client sends everything before it reads, so the kernel's
@@ -36,5 +39,24 @@ func TestLargeValuesOfManyClientsArriveUnchangedAndInOrder(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestARequestOfTheLargestSizeTakesAtMostThreeTimesItsMemory(t *testing.T) {
+	tier.Long(t)
+	tier.Linux(t)
+	const size = 63 * mebibyte
+	server := redistest.Start(t)
+	r := startProcess(t, servers(server), requestTimeout(testTimeout))
+	w := dial(t, r.Addr())
+	expect(t, "a small value", w.do("SET", "k", "v"), "+OK\r\n")
+	before := peakKiB(t, r.Pid())
+	value := repeat(size/9, "abcdefghi")
+	expect(t, "SET", w.do("SET", "k", value), "+OK\r\n")
+	if grown := peakKiB(t, r.Pid()) - before; grown > 3*size>>10 {
+		t.Errorf("Ringmain took %d MiB more", grown>>10)
+	}
+	if execute(t, server, "GET", "k") != value {
+		t.Error("the server has another value")
 	}
 }

@@ -90,6 +90,9 @@ func (p *Parser) Next(b []byte, lim *Limits, r *Request) (n int, err error) {
 	return p.array(b, lim, r)
 }
 
+// Needs returns how many bytes an incomplete request has at least, as far as its headers have announced them. Call it after Next.
+func (p *Parser) Needs() int { return p.need }
+
 // array parses a request in the array form. It is called if the fast path cannot handle the request, because the request
 // is incomplete, unusual or invalid. It collects the arguments when all of them have arrived.
 func (p *Parser) array(b []byte, lim *Limits, r *Request) (int, error) {

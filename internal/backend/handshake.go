@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -250,10 +251,7 @@ func (c *Conn) becomeReady() {
 		if c.gated() {
 			s.gate.want(c)
 		}
-		c.conn.Write(c.backlog)
-		c.written = uint64(len(c.backlog))
-		s.stats.Sent += c.written
-		c.backlog = nil
+		c.sendBacklog()
 	}
 	c.deadlines.start()
 	if c.dedicated != nil {
@@ -267,6 +265,21 @@ func (c *Conn) becomeReady() {
 		c.spareReady()
 	}
 	s.wake()
+}
+
+// backlogPiece is the size in bytes of the pieces in which a long backlog is handed to the loop.
+const backlogPiece = 256 << 10
+
+// sendBacklog sends the requests that have waited for the handshake. Only the end of a long backlog is copied.
+func (c *Conn) sendBacklog() {
+	whole := len(c.backlog) - len(c.backlog)%backlogPiece
+	if whole > 0 {
+		c.conn.WritePieces(slices.Collect(slices.Chunk(c.backlog[:whole], backlogPiece)))
+	}
+	c.conn.Write(c.backlog[whole:])
+	c.written = uint64(len(c.backlog))
+	c.server.stats.Sent += c.written
+	c.backlog = nil
 }
 
 // required returns a function that checks the reply to a command. The first byte of the reply must be equal to kind:

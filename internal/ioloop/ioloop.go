@@ -61,6 +61,13 @@ type BulkReader interface {
 	ExpectsBulk() bool
 }
 
+// Announcer is a Handler whose peer announces the length of long input.
+type Announcer interface {
+	// Announced returns how many bytes the kept input must have before Data can go on, or 0 if this is not known. The number comes from
+	// the peer, so the driver only takes it as a hint.
+	Announced() int
+}
+
 // LowWater is the low-water mark of the output, in bytes. See Handler.Drained.
 const LowWater = 64 << 10
 

@@ -44,6 +44,9 @@ func (s *Session) Data(b []byte) int {
 	return used
 }
 
+// Announced implements ioloop.Announcer.
+func (s *Session) Announced() int { return s.parser.Needs() }
+
 // serve executes the complete requests in b, until the client's turn ends or the session has to wait. It returns how
 // many bytes of b it has processed, and how many commands it has executed.
 func (s *Session) serve(b []byte) (used, commands int) {
@@ -136,7 +139,7 @@ func (s *Session) countIncomplete(size int) {
 		return
 	}
 	s.Loop.watch(s)
-	s.Loop.ClientMemory.Grew(size / 2) // about half of this memory is new, because the loop doubles its input buffer each time it is full
+	s.Loop.ClientMemory.Grew(size / 2) // about half of this memory is new, because the input buffer doubles at least when it is full
 }
 
 // putOff is called when the next command has to wait. size is its length in the input, and behind is how many bytes follow it.

@@ -14,8 +14,9 @@ var classes = [...]struct{ size, keep int }{{SmallChunk, 1024}, {LargeChunk, 256
 
 // Buffers is a loop's pool of buffers. The zero value is ready for use. Buffers must only be used on the loop.
 type Buffers struct {
-	free [len(classes)][][]byte
-	lent int // the size of the buffers in use, in bytes
+	free   [len(classes)][][]byte
+	lent   int    // the size of the buffers in use, in bytes
+	shared []byte // see Share
 	inputArea
 }
 
@@ -72,9 +73,12 @@ type Output struct {
 	size   int
 }
 
-// Append appends a copy of b. If b is a long part of p.Input, the copy is put off until p.Settle.
+// Append appends a copy of b. If b is a long part of p.Input, the copy is put off until p.Settle. See also p.Share.
 func (o *Output) Append(p *Buffers, b []byte) {
 	o.size += len(b)
+	if len(b) >= sharedPiece {
+		b = o.appendShared(p, b)
+	}
 	if len(b) < minBorrowed || !p.lend(o, b) {
 		o.appendCopy(p, b)
 		return

@@ -39,21 +39,21 @@ func (a *inputArea) Filled(n int) { a.tooSmall = a.tooSmall || a.fixed+n == len(
 // Borrowed returns how many bytes all outputs together have borrowed since Settle.
 func (a *inputArea) Borrowed() int { return a.borrowed }
 
-// offset returns the position of b in the input area. If b is not a part of the area, ok is false.
-func (a *inputArea) offset(b []byte) (at int, ok bool) {
-	distance := uintptr(unsafe.Pointer(unsafe.SliceData(b))) - uintptr(unsafe.Pointer(unsafe.SliceData(a.input)))
-	return int(distance), distance < uintptr(len(a.input))
+// offsetIn returns the position of b in whole. If b is not a part of it, ok is false.
+func offsetIn(whole, b []byte) (at int, ok bool) {
+	distance := uintptr(unsafe.Pointer(unsafe.SliceData(b))) - uintptr(unsafe.Pointer(unsafe.SliceData(whole)))
+	return int(distance), distance < uintptr(len(whole))
 }
 
 // isInput reports whether b is a part of the input area.
 func (a *inputArea) isInput(b []byte) bool {
-	_, ok := a.offset(b)
+	_, ok := offsetIn(a.input, b)
 	return ok
 }
 
 // lend reports whether o may keep b until Settle. Then b counts in Lent, because it may have to be copied.
 func (p *Buffers) lend(o *Output, b []byte) bool {
-	at, ok := p.offset(b)
+	at, ok := offsetIn(p.input, b)
 	if !ok {
 		return false
 	}

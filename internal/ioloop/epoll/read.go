@@ -70,7 +70,7 @@ const maxRead = 512 << 10
 // readMore reads more of a request. The beginning of this request is already in the kept input. The buffer grows only
 // as input arrives. So a client cannot make Ringmain use much memory just by announcing a long request.
 func (c *conn) readMore() {
-	if cap(c.in)-len(c.in) < c.Kept() || cap(c.in)-len(c.in) < driver.SmallChunk {
+	if cap(c.in)-len(c.in) < driver.SmallChunk {
 		c.growInput(driver.SmallChunk)
 	}
 	n, errno := read(c.fd, c.in[len(c.in):min(cap(c.in), len(c.in)+maxRead)])
@@ -83,8 +83,7 @@ func (c *conn) readMore() {
 
 // growInput makes room for at least n bytes of new input after the kept input.
 func (c *conn) growInput(n int) {
-	kept := c.in[c.start:]
-	in := append(c.l.buffers.Get(max(driver.LargeChunk, len(kept)+max(len(kept), n)+driver.SmallChunk)), kept...)
+	in := c.l.buffers.Grow(c.in[c.start:], n, c.h)
 	c.l.buffers.Put(c.in)
 	c.in, c.start = in, 0
 }
@@ -95,7 +94,9 @@ func (c *conn) deliver() {
 		return
 	}
 	if c.Kept() > 0 {
+		c.l.buffers.Share(c.in)
 		used := c.data(c.in[c.start:])
+		c.l.buffers.Share(nil)
 		if c.state != open {
 			return // dropInput was called
 		}

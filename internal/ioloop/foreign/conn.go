@@ -252,12 +252,12 @@ func (c *conn) receive(b []byte) {
 
 // keep appends b to the kept input. The buffer grows only as input arrives.
 func (c *conn) keep(b []byte) {
-	if cap(c.in)-len(c.in) < len(b) {
-		kept := c.in[c.start:]
-		in := append(c.l.buffers.Get(len(kept)+max(len(kept), len(b))), kept...)
-		if c.in != nil {
-			c.l.buffers.Put(c.in)
-		}
+	switch {
+	case c.in == nil:
+		c.in = c.l.buffers.Get(len(b))
+	case cap(c.in)-len(c.in) < len(b):
+		in := c.l.buffers.Grow(c.in[c.start:], len(b), c.h)
+		c.l.buffers.Put(c.in)
 		c.in, c.start = in, 0
 	}
 	c.in = append(c.in, b...)
@@ -275,7 +275,9 @@ func (c *conn) deliver() {
 		c.releaseReader()
 	}
 	if c.Kept() > 0 {
+		c.l.buffers.Share(c.in)
 		used := c.data(c.in[c.start:])
+		c.l.buffers.Share(nil)
 		if c.state != open {
 			return // dropInput was called
 		}
