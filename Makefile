@@ -25,7 +25,7 @@ UNITS = $(GO) list ./... | grep -v -e /integration -e '/deploy$$'
 INTEGRATION = GO="$(GO)" scripts/integration.sh
 
 .DEFAULT_GOAL := all
-.PHONY: all help build install uninstall packages image deps test test-all lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-failover bench-replicas bench-ab profile
+.PHONY: all help build install uninstall packages image deps test test-all lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-failover bench-replicas bench-features bench-ab profile
 .PHONY: test.units test.integration test-all.simulations test-all.servers
 
 all: build # `make` without a target
@@ -107,6 +107,7 @@ fuzz: ## fuzzes every target for FUZZTIME
 
 bench: deps ## compares with twemproxy and redis-server; with predixy, too: make bench PREDIXY=<path of its binary>
 	$(GO) run ./bench $(BENCHFLAGS)
+	$(GO) run ./bench -features $(BENCHFLAGS)
 
 bench-quick: deps ## like bench, with fewer and shorter runs, in less than two minutes
 	$(GO) run ./bench -quick $(BENCHFLAGS)
@@ -131,6 +132,9 @@ bench-failover: deps ## measures lost writes and the pause when a primary fails,
 
 bench-replicas: deps ## compares the throughput with a managed replica to that with an asynchronous one
 	$(GO) run ./bench -replicas $(BENCHFLAGS)
+
+bench-features: deps ## only the second part of bench: what a managed pool, a fleet, replicas, TLS and guarded scripts cost
+	$(GO) run ./bench -features $(BENCHFLAGS)
 
 bench-ab: deps ## compares this tree with an older one: make bench-ab BASE=<revision>
 	@GO="$(GO)" scripts/bench-ab.sh "$(BASE)" $(BENCHFLAGS)

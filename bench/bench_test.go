@@ -244,6 +244,13 @@ func TestTLSComparisonReportsAllTargets(t *testing.T) {
 	}
 }
 
+func TestEverySetUpOfTheFeaturesServesALoad(t *testing.T) {
+	tier.All(t, "runs the benchmarks")
+	if err := run(t.Context(), []string{"-features", "-rounds", "1", "-slice", "100ms", "-only", "P=16 c=50 32 B"}); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestTheFileSystemOfAFolderIsThatOfItsNearestMount(t *testing.T) {
 	table := "/dev/vda / ext4 rw 0 0\ntmpfs /tmp tmpfs rw 0 0\n/dev/vdb /tmp/data xfs rw 0 0\n/dev/vdc /data ext4 rw 0 0\ntmpfs /data tmpfs rw 0 0\n"
 	for folder, want := range map[string]string{

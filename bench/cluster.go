@@ -51,7 +51,7 @@ func runCluster(ctx context.Context, o options) error {
 	}
 	fmt.Printf("CPU time of Ringmain for each command, µs, %d loop(s)\n\n%-18s %8s %8s %8s\n", o.loops, "", inCluster, plain, "ratio")
 	for _, load := range cases {
-		c := &loadCase{name: load.String(), clients: load.clients, pipeline: load.pipeline, sides: []side{clusterSide(nodes, load), clusterSide(f, load)}}
+		c := &loadCase{name: load.String(), clients: load.clients, pipeline: load.pipeline, sides: []side{sideOf(nodes, load), sideOf(f, load)}}
 		failures, err := c.measureRounds(ctx, o, time.Now().Add(o.budget/time.Duration(len(cases))))
 		if err != nil {
 			return err
@@ -62,20 +62,6 @@ func runCluster(ctx context.Context, o options) error {
 		fmt.Printf("%-18s %8.2f %8.2f %8.3f\n", load, c.series[inCluster].median(cpu), c.series[plain].median(cpu), c.ratio(inCluster, plain, cpu))
 	}
 	return nil
-}
-
-// clusterSide returns a side that runs a load on the only target of f.
-func clusterSide(f *fleet, load benchCase) side {
-	t, perSecond := f.targets[0], 10_000.0 // a guess; each run replaces this number with the measured speed
-	return side{name: t.name, proxies: []*redistest.Server{t.server}, servers: f.nodes,
-		run: func(ctx context.Context, duration time.Duration) (sample, int, error) {
-			n := int(perSecond * duration.Seconds())
-			s, err := benchmark(ctx, t.server.Addr(), load, n)
-			if err == nil {
-				perSecond = s.rps
-			}
-			return s, n, err
-		}}
 }
 
 // startCluster starts the nodes of a Redis Cluster, and waits until they serve all hash slots.

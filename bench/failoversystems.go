@@ -175,7 +175,7 @@ func (d *deployment) startProxies(ctx context.Context, topologies []string) erro
 	}
 	d.locate = func(client int) string { return d.targets[client%len(d.targets)].server.Addr() }
 	for _, admin := range admins {
-		if err := awaitInSync(ctx, admin); err != nil {
+		if err := awaitInSync(ctx, admin, 1); err != nil {
 			return err
 		}
 	}

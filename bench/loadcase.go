@@ -20,6 +20,22 @@ type side struct {
 	run func(ctx context.Context, duration time.Duration) (sample, int, error)
 	// proxies and servers are the processes whose CPU time counts.
 	proxies, servers []*redistest.Server
+	// connecting is the proxies' CPU time for opening the connections of one run. It does not count.
+	connecting time.Duration
+}
+
+// sideOf returns a side that runs a load on the only target of f.
+func sideOf(f *fleet, load benchCase) side {
+	t, perSecond := f.targets[0], 10_000.0 // a guess; each run replaces this number with the measured speed
+	return side{name: t.name, proxies: []*redistest.Server{t.server}, servers: f.nodes,
+		run: func(ctx context.Context, duration time.Duration) (sample, int, error) {
+			n := int(perSecond * duration.Seconds())
+			s, err := benchmark(ctx, t.server.Addr(), load, n)
+			if err == nil {
+				perSecond = s.rps
+			}
+			return s, n, err
+		}}
 }
 
 // loadCase is a load that runs on several sides. In each round, it runs once on each side.
@@ -66,6 +82,15 @@ func (d *loadCase) measureRounds(ctx context.Context, o options, deadline time.T
 	return failures, nil
 }
 
+// measureAll measures all rounds, and returns an error if any run has failed.
+func (d *loadCase) measureAll(ctx context.Context, o options) error {
+	failures, err := d.measureRounds(ctx, o, time.Now().Add(o.budget))
+	if err == nil && len(failures) > 0 {
+		return fmt.Errorf("%d runs have failed, first: %s", len(failures), failures[0])
+	}
+	return err
+}
+
 // progress returns a text with the results of the last round.
 func (d *loadCase) progress() string {
 	var b strings.Builder
@@ -99,7 +124,7 @@ func (s side) measure(ctx context.Context, duration time.Duration) (sample, erro
 		return sample{}, errors.Join(err, errors.New("not one operation was completed"))
 	}
 	perOperation := func(d time.Duration) float64 { return float64(d) / float64(time.Microsecond) / float64(n) }
-	m.cpu = perOperation(after.proxies - before.proxies)
+	m.cpu = perOperation(after.proxies - before.proxies - s.connecting)
 	m.servers = perOperation(after.servers - before.servers)
 	m.load = perOperation(after.load - before.load)
 	return m, err

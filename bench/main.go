@@ -17,6 +17,7 @@
 //	go run ./bench -moves             # keys move from three servers to four, under ten minutes
 //	go run ./bench -failover          # a primary fails behind Ringmain, Sentinel and Redis Cluster, about five minutes
 //	go run ./bench -replicas          # the cost of waiting for a replica, about two minutes
+//	go run ./bench -features          # the cost of a managed pool, a fleet, replicas, TLS and guards, about eight minutes
 //	go run ./bench -quorum            # locks and counters, under ten minutes
 //	go run ./bench -quorum -quick     # the same, under two minutes
 package main
@@ -49,6 +50,7 @@ type options struct {
 	moves     bool
 	failover  bool
 	replicas  bool
+	features  bool
 	systems   string        // the systems of -failover, with commas; "" for all
 	rounds    int           // number of rounds of the comparison
 	pairs     int           // number of pairs for -ab
@@ -120,6 +122,8 @@ func run(ctx context.Context, args []string) error {
 		mode = runFailover
 	case o.replicas:
 		mode = runReplicas
+	case o.features:
+		mode = runFeatures
 	}
 	err = mode(ctx, o)
 	if err != nil && ctx.Err() != nil {
@@ -146,13 +150,14 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.failover, "failover", false, "measure lost writes and the pause when a primary fails; -only takes some of kill,lag,freeze,cut,restart")
 	f.StringVar(&o.systems, "systems", "", "the systems of -failover (default sole,fleet,sentinel,cluster)")
 	f.BoolVar(&o.replicas, "replicas", false, "compare the throughput with a managed replica to that with an asynchronous one")
+	f.BoolVar(&o.features, "features", false, "compare a managed pool, a fleet, replicas, TLS and guarded scripts with a plain pool")
 	f.StringVar(&o.predixy, "predixy", os.Getenv("PREDIXY"), "binary of predixy, to compare with it, too")
 	f.BoolVar(&o.busy, "busy", false, "keep all CPUs busy with other work during the comparison")
 	f.IntVar(&o.rounds, "rounds", 0, "rounds of the comparison (default 11, or 9 with -quorum, 5 with -tls, 3 with -quick)")
 	f.IntVar(&o.pairs, "pairs", 11, "pairs of -ab, at least 9")
 	f.IntVar(&o.loops, "loops", 1, "event loops of Ringmain; twemproxy has one")
 	f.IntVar(&o.idle, "idle", -1, "idle clients when idle proxies are measured, 0 to leave this out (default 9000, or 2000 with -quick)")
-	f.DurationVar(&o.slice, "slice", 0, "target duration of one measurement (default 1.3s, or 2s with -ab, 0.2s with -quick, 0.8s with -quorum -quick)")
+	f.DurationVar(&o.slice, "slice", 0, "target duration of one measurement (default 1.3s, or 2s with -ab, 0.6s with -features, 0.2s with -quick, 0.8s with -quorum -quick)")
 	f.DurationVar(&o.budget, "budget", 0, "time limit; the report then has the results so far (default 29m, or 10m with -quorum)")
 	f.StringVar(&o.only, "only", "", "run only cases with this in their name, such as \"GET P=16 \"")
 	f.StringVar(&o.out, "out", "bench/results", "folder for the results")
@@ -207,6 +212,8 @@ func (o options) complete() (options, error) {
 			o.slice = 2 * time.Second
 		case o.quick:
 			o.slice = 200 * time.Millisecond
+		case o.features:
+			o.slice = 600 * time.Millisecond
 		default:
 			o.slice = 1300 * time.Millisecond
 		}

@@ -47,13 +47,9 @@ func runReplicas(ctx context.Context, o options) error {
 	var report strings.Builder
 	fmt.Fprintf(&report, replicasHeading, machine(), time.Now().Format(time.DateOnly), o.loops, o.rounds, o.slice)
 	for _, load := range cases {
-		c := &loadCase{name: load.String(), sides: []side{clusterSide(managed, load), clusterSide(async, load)}}
-		failures, err := c.measureRounds(ctx, o, time.Now().Add(o.budget/time.Duration(len(cases))))
-		if err != nil {
+		c := &loadCase{name: load.String(), sides: []side{sideOf(managed, load), sideOf(async, load)}}
+		if err := c.measureAll(ctx, o); err != nil {
 			return err
-		}
-		if len(failures) > 0 {
-			return fmt.Errorf("%d runs have failed, first: %s", len(failures), failures[0])
 		}
 		both := func(pick func(sample) float64) string {
 			return short(c.series[managedReplica].median(pick)) + " / " + short(c.series[asyncReplica].median(pick))
@@ -124,7 +120,7 @@ func (f *fleet) startManagedReplica(ctx context.Context, binary string, loops in
 	if _, err := f.add(managedReplica, proxyProgram(binary, admin, text)); err != nil {
 		return err
 	}
-	return awaitInSync(ctx, admin)
+	return awaitInSync(ctx, admin, 1)
 }
 
 func (f *fleet) startAsyncReplica(ctx context.Context, binary string, loops int) error {
@@ -157,8 +153,8 @@ func proxyProgram(binary, admin, text string) redistest.Program {
 	}}
 }
 
-// awaitInSync waits until the API of a proxy reports a replica in sync.
-func awaitInSync(ctx context.Context, admin string) error {
+// awaitInSync waits until the API of a proxy reports so many replicas in sync.
+func awaitInSync(ctx context.Context, admin string, replicas int) error {
 	client := http.Client{Timeout: time.Second}
 	return await(ctx, "the replica is in sync", func() bool {
 		response, err := client.Get("http://" + admin + "/api/pools")
@@ -167,7 +163,7 @@ func awaitInSync(ctx context.Context, admin string) error {
 		}
 		defer response.Body.Close()
 		body, _ := io.ReadAll(response.Body)
-		return strings.Contains(string(body), `"in_sync"`)
+		return strings.Count(string(body), `"in_sync"`) >= replicas
 	})
 }
 
