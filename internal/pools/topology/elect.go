@@ -133,8 +133,10 @@ func (b *ballot) electUnproven(heir *standpoint) outcome {
 	if primary != nil && primary.marker != nil && !primary.isAhead(heir) {
 		return outcome{winner: heir}
 	}
-	return outcome{waits: "has lost its primary, and cannot tell whether its replica had all writes", candidate: heir}
+	return outcome{waits: unprovenReplica, candidate: heir}
 }
+
+const unprovenReplica = "has lost its primary, and cannot tell whether its replica had all writes"
 
 // electRestarted is for a node in which no process with all acknowledged writes is known to run.
 func (b *ballot) electRestarted() outcome {
@@ -158,6 +160,14 @@ func (b *ballot) electRestarted() outcome {
 		return outcome{waits: "has no server that is a primary", candidate: b.furthest(anyServer)}
 	case best.isEmpty() && withKeys != nil:
 		return outcome{waits: "has lost the data of its primary, and its replica was not in sync", candidate: withKeys}
+	}
+	// It has another stream, if it has followed an heir that has left no marker.
+	runsAhead := func(s *standpoint) bool {
+		entry := b.record.replica(s.address)
+		return entry.State == ReplicaInSync && entry.RunID == s.runID && s.isAhead(best)
+	}
+	if ahead := b.furthest(runsAhead); ahead != nil {
+		return outcome{waits: unprovenReplica, candidate: ahead}
 	}
 	return outcome{winner: best}
 }

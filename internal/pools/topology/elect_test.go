@@ -98,6 +98,11 @@ func TestElectionsFindThePrimaryOrWait(t *testing.T) {
 		"a start finds only the replica":   {ballot{servers: servers(silentAt("a"), b, c), record: both}, "waits for its server at a"},
 		"a start finds the primary empty":  {ballot{servers: servers(emptyAt("a"), b, c), record: both}, "cannot tell"},
 		"a start finds the primary's dump": {ballot{servers: servers(restartedAt("a", 50, both), b, c), record: both}, "c?"},
+		"a start finds a replica that has followed a lost heir": {ballot{record: both, servers: servers(
+			emptyAt("a"), restartedAt("b", 50, both), edited(restartedAt("c", 95, both), func(s *standpoint) {
+				s.runID = "c1"
+				s.isReplica = true
+			}))}, "cannot tell"},
 		"a start finds only a dump": {ballot{servers: servers(restartedAt("a", 50, none), silentAt("b"), c), record: none},
 			"waits for its server at b"},
 
@@ -120,6 +125,34 @@ func TestElectionsFindThePrimaryOrWait(t *testing.T) {
 		}
 		if waits := len(test.want) > len("a="); waits && !strings.Contains(got, test.want) || !waits && got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func TestOnlyOffsetsOrALaterMarkerProveThatAServerHasNothingMore(t *testing.T) {
+	record := recordWith(ReplicaInSync, ReplicaOut)
+	fromLog := func(address string) standpoint {
+		return edited(restartedAt(address, -2, record), func(s *standpoint) { s.previous = strings.Repeat("0", 40) })
+	}
+	later := record.clone()
+	later.Serial++
+	successor := record.clone()
+	successor.Term++
+	for name, test := range map[string]struct {
+		server, winner standpoint
+		want           bool
+	}{
+		"an earlier dump":          {restartedAt("b", 50, record), restartedAt("a", 60, record), true},
+		"a later dump":             {restartedAt("b", 70, record), restartedAt("a", 60, record), false},
+		"append-only files":        {fromLog("b"), fromLog("a"), false},
+		"only the winner has one":  {restartedAt("b", 50, record), fromLog("a"), false},
+		"an earlier marker":        {fromLog("b"), restartedAt("a", 60, later), true},
+		"a later marker":           {restartedAt("b", 50, later), restartedAt("a", 60, record), false},
+		"a later term, less epoch": {edited(fromLog("b"), func(s *standpoint) { s.marker = markerWith(1, successor) }), fromLog("a"), false},
+		"no keys":                  {emptyAt("b"), fromLog("a"), true},
+	} {
+		if got := test.server.isCoveredBy(&test.winner); got != test.want {
+			t.Errorf("%s: got %v", name, got)
 		}
 	}
 }
