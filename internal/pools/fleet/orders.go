@@ -331,7 +331,8 @@ func (f *Fleet) endOldOrders(ctx context.Context, list []order, watch *orderWatc
 func (f *Fleet) takeOrder(ctx context.Context, c *topology.Controller, o order, left time.Duration) {
 	lease, cancel := f.world.WithTimeout(ctx, left)
 	defer cancel()
-	if c.Idle(lease, f.wakeUp) != nil {
+	forced := o.Change != nil && o.Change.Failover.Force
+	if c.Idle(lease, forced, f.wakeUp) != nil {
 		return
 	}
 	again, done := o.Started, false // again: another coordinator has perhaps executed this order

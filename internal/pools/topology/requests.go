@@ -51,9 +51,10 @@ func (c *Controller) Adopt(ctx context.Context, empty bool, wake func()) error {
 	return c.request(ctx, wake, func(c *Controller) error { return c.adopt(empty) })
 }
 
-// Idle returns nil as soon as the Controller can begin a request. wake has the same meaning as in Drain.
-func (c *Controller) Idle(ctx context.Context, wake func()) error {
-	return c.request(ctx, wake, func(*Controller) error { return nil })
+// Idle returns nil as soon as the Controller can begin a request. forced is set for a forced failover, which even a start that waits
+// accepts. wake has the same meaning as in Drain.
+func (c *Controller) Idle(ctx context.Context, forced bool, wake func()) error {
+	return c.await(ctx, wake, newRequest(func(*Controller) error { return nil }, forced))
 }
 
 // ErrWithdrawn is the error for a request whose context has ended before the request was begun. It is never executed.
