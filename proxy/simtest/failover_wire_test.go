@@ -22,8 +22,9 @@ type wire struct {
 	loop ioloop.Loop
 	kind wireKind
 
-	late   []byte // requests that are delayed
-	closed bool
+	late     []byte // requests that are delayed
+	closed   bool
+	outlives bool // it was closed while requests were delayed
 
 	// Only runs with a mutant use the other fields.
 	pending [][]string // the requests without a reply
@@ -108,10 +109,19 @@ func (c *wire) Abort() {
 		c.ioConn.Abort()
 		return
 	}
+	c.outlives = true
 	if !c.closed {
 		c.loop.AtEnd(func() { c.Handler.Closed(ioloop.ErrAborted) })
 	}
 	c.end()
+}
+
+// Buffered counts delayed requests as sent.
+func (c *wire) Buffered() int {
+	if c.outlives {
+		return 0
+	}
+	return c.ioConn.Buffered()
 }
 
 func (c *wire) end() {
