@@ -244,6 +244,8 @@ pools:
       rate: 10000
       # How long commands may wait while the last changes are copied (1ms to 3s).
       max_pause: 75ms
+      # How long writes to large, busy keys and to consumer groups may wait before that (1ms to 1m).
+      max_busy_pause: 3s
       # true: a durable pool also moves keys of which a part cannot be copied, such as compaction rules.
       accept_loss: false
     # What happens to the keys of a server that is down. With fail, commands on these keys

@@ -363,7 +363,7 @@ func TestAMoveEndsUnderHeavyWritesOrSaysWhy(t *testing.T) {
 	execute(t, p.Server, fields...)
 	flood("HINCRBY", "busy", "0", "1")
 	eventually(t, "the clients write", func() bool { return execute(t, p.Server, "HGET", "busy", 0) != "0" })
-	p.write([]string{nodeAt("c", s[2], 1)}, "moves: {max_pause: 1ms, rate: 0}")
+	p.write([]string{nodeAt("c", s[2], 1)}, "moves: {max_pause: 1ms, max_busy_pause: 1ms, rate: 0}")
 	p.refuses(`the key "busy"`, "reload")
 	if expectNoKeys(t, s[2]); countPlain(t, p.Addr()) != plainKeys {
 		t.Error("keys are lost")

@@ -88,6 +88,9 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 		s.function = scripts.Call{}
 		return true
 	}
+	if s.core.Servers.AnyBusy() && s.waitsAsBusy(cmd, r.Args) {
+		return false
+	}
 	if s.core.Servers.AnyMoving() {
 		if held, done := s.waitsForSeal(cmd); held {
 			return done

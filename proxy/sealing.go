@@ -29,3 +29,16 @@ func (s *Session) waitsForSeal(cmd *command.Command) (held, done bool) {
 	multi.Refuse(s.multi(), cmd, errUnsealed)
 	return true, true
 }
+
+// waitsAsBusy holds a command or a transaction back while a move copies its busy keys, see servers.Busy.
+func (s *Session) waitsAsBusy(cmd *command.Command, args [][]byte) bool {
+	busy := s.IsBusy(cmd, args)
+	if cmd.ID() == execID && s.InMulti() {
+		s.tx().EachServerCommand(func(queued *command.Command, args [][]byte) { busy = busy || s.IsBusy(queued, args) })
+	}
+	if busy {
+		s.AwaitWritable()
+		s.core.Servers.AwaitBusy(&s.Session)
+	}
+	return busy
+}

@@ -15,6 +15,7 @@ func (a *App) Preview() (any, error) {
 		return nil, err
 	}
 	forecasts := a.pools.Forecasts(a.reloading.checking, next)
+	a.pools.ForeseePauses(a.reloading.checking, next, forecasts)
 	p, err := preview.CompareRunning(a.pools.Served(), next, a.pools.FleetLists(next), forecasts)
 	if err != nil {
 		return nil, err

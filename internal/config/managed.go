@@ -12,6 +12,9 @@ type Moves struct {
 	// MaxPause is how long commands may wait while Ringmain copies the last changes: 1ms to 3s. If this is not enough, the
 	// commands continue, and Ringmain tries again.
 	MaxPause Duration `yaml:"max_pause"`
+	// MaxBusyPause is how long [some writes](moves.md#busy-keys) may wait before that: those to large keys that keep changing, and
+	// commands on consumer groups. 1ms to 1m; less than `max_pause` counts as that.
+	MaxBusyPause Duration `yaml:"max_busy_pause"`
 	// AcceptLoss lets a durable pool move keys of which [a part cannot be copied](moves.md#what-arrives), such as the compaction rules
 	// of time series. Otherwise, such a key ends the move.
 	AcceptLoss bool `yaml:"accept_loss"`
@@ -19,7 +22,9 @@ type Moves struct {
 
 const forget = "forget"
 
-func defaultMoves() Moves { return Moves{Keys: "keep", Rate: 10_000, MaxPause: 75 * Millisecond} }
+func defaultMoves() Moves {
+	return Moves{Keys: "keep", Rate: 10_000, MaxPause: 75 * Millisecond, MaxBusyPause: 3 * Second}
+}
 
 // MaxRate is the highest value of moves.rate.
 const MaxRate = 10_000_000
@@ -69,6 +74,7 @@ func (v *validator) checkMoves(path string, p *Pool) {
 	v.oneOf(path+".keys", &m.Keys, "keep", forget)
 	inRange(v, path+".rate", m.Rate, 0, MaxRate)
 	inRange(v, path+".max_pause", m.MaxPause, Millisecond, 3*Second)
+	inRange(v, path+".max_busy_pause", m.MaxBusyPause, Millisecond, 60*Second)
 	switch {
 	case m.Forgets() && !p.Reroutes():
 		v.problem(path+".keys", "must be keep with on_node_down: %s: such a pool never gives up a key; for a cache, set on_node_down: reroute",

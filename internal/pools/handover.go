@@ -174,7 +174,10 @@ func handoverJob(from *pool, to *layout.Layout, a *direct.Access, name string) (
 
 // copy runs the job until it is sealed. If fence is not nil, copy itself makes commands wait, and then calls it.
 func (h *handover) copy(ctx context.Context, fence func(context.Context) error) error {
-	copier, err := move.Open(ctx, h.from.all.copierHost(h.board), h.job)
+	on := h.from.all.copierHost(h.board)
+	on.Hold = rerouting.BusyHolder(h.from.all.loops.ctx, host{h.from}, h.from.Layout().Scope)
+	on.MaxBusyPause = func() time.Duration { return time.Duration(h.to.Config().Moves.MaxBusyPause) }
+	copier, err := move.Open(ctx, on, h.job)
 	if err != nil {
 		return err
 	}

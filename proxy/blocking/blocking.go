@@ -168,6 +168,9 @@ func (c *Call) StaysIn(next *router.Snapshot) bool {
 	return refusal == "" && p == c.home
 }
 
+// IsBusy implements servers.Blocked.
+func (c *Call) IsBusy() bool { return !c.ended() && c.s.IsBusy(c.cmd, c.args()) }
+
 // Reply implements backend.Receiver. An error arrives in one piece.
 func (c *Call) Reply(seq uint64, b []byte, last bool) {
 	s := c.s

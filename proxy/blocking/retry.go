@@ -40,7 +40,7 @@ func (c *Call) attempt() {
 	}
 	c.home = home
 	p := c.target()
-	if !c.usable(p) {
+	if !c.usable(p) || s.IsBusy(c.cmd, args) {
 		c.await(p)
 		return
 	}

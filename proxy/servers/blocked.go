@@ -10,6 +10,8 @@ import (
 type Blocked interface {
 	// StaysIn reports whether the command would be sent to the same place in the snapshot next.
 	StaysIn(next *router.Snapshot) bool
+	// IsBusy reports whether HoldBusy applies to the command.
+	IsBusy() bool
 }
 
 // staying returns the blocking commands on a server that may go on when the loop uses the snapshot next. If next is nil, none may.

@@ -38,6 +38,11 @@ type Set struct {
 	withKills, neighbours []*backend.Server
 	// switches counts how often a server's shared connection was replaced, see Switches.
 	switches uint32
+	// The next fields are for HoldBusy.
+	loop         ioloop.Loop
+	intercepting *atomic.Int32
+	busy         []busyHold
+	busyWaiters  []backend.Waiter
 }
 
 // Observer is told about changes that affect sessions. Its methods are called on the loop.
@@ -76,12 +81,15 @@ type Options struct {
 	Preconnect []router.Place
 	Recorded   *Recorded
 	Observer   Observer
+	// Intercepting is shared by all loops. HoldBusy adds to it, so that sessions check each command.
+	Intercepting *atomic.Int32
 }
 
 // Open initialises the set and connects to the servers. It must be called on the loop.
 func (s *Set) Open(loop ioloop.Loop, opt *Options) {
 	*s = Set{snapshot: opt.Snapshot, readers: slices.Clone(opt.Readers), missed: map[int32]*missed{}, records: map[int32]*sharedRecord{},
-		moving: map[router.Scope]*backend.Server{}, keeping: map[int32]Keeping{}, recorded: opt.Recorded, observer: opt.Observer}
+		moving: map[router.Scope]*backend.Server{}, keeping: map[int32]Keeping{}, recorded: opt.Recorded, observer: opt.Observer,
+		loop: loop, intercepting: opt.Intercepting}
 	s.connect(loop, 0, opt.Backends, len(opt.Snapshot.Servers))
 	s.preconnect(opt.Preconnect)
 }

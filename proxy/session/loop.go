@@ -105,7 +105,7 @@ func (l *Loop) Open(events ioloop.Loop, cfg *Config, observer servers.Observer, 
 	l.Scripts.Shared = &cfg.Peers.scripts
 	l.Servers.Open(events, &servers.Options{
 		Snapshot: cfg.Snapshot, Backends: cfg.Backends, Readers: cfg.Readers, Preconnect: cfg.Preconnect,
-		Recorded: &cfg.Peers.recorded, Observer: observer,
+		Recorded: &cfg.Peers.recorded, Observer: observer, Intercepting: &cfg.Peers.intercepting,
 	})
 	if cfg.Near != nil {
 		l.NearLoop = cfg.Near.Join(events)

@@ -84,7 +84,7 @@ func (c *moverConn) Write(b []byte) {
 		}
 		c.reading = args[0] == "DUMP"
 		switch c.read = c.read || c.reading; {
-		case args[0] == "PING" && c.copies && m.skipsBarrier:
+		case c.copies && m.skipsBarrier && (args[0] == "PING" || args[len(args)-1] == "commandstats"): // any round trip would be one
 			c.skipped = true
 			continue
 		case args[0] == "UNLINK" && (c.copies && m.skipsUnlink || !c.copies && m.skipsSweep):
@@ -200,10 +200,12 @@ func TestMistakesInAMoveAreCaught(t *testing.T) {
 				return r.history.Check()
 			}
 		}
-		seed, err := firstFailure(2000, run(c))
-		t.Logf("%s: seed %d: %.200v", name, seed, err)
-		if c.mutant = (moveMutant{step: c.mutant.step}); err == nil || run(c)(seed, nil) != nil {
-			t.Errorf("%s: the mistake is not found, or the seed also fails without it", name)
-		}
+		t.Run(name, func(t *testing.T) {
+			seed, err := firstFailure(2000, run(c))
+			t.Logf("seed %d: %.200v", seed, err)
+			if c.mutant = (moveMutant{step: c.mutant.step}); err == nil || run(c)(seed, nil) != nil {
+				t.Error("the mistake is not found, or the seed also fails without it")
+			}
+		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/internal/testkit/tier"
+	"ringmain/proxy"
 )
 
 // moveRun is a managed pool whose operator changes the layout again and again, while clients use its keys.
@@ -39,6 +41,7 @@ type moveRun struct {
 	recordLost     bool          // a wiped server was the only one with the record in the file of a sole proxy
 	wiped          bool          // a server has come back empty, so copies of its keys may be strays
 	failed         error         // the first command that should not have failed
+	restoredAhead  int           // keys, while writes to busy keys have waited
 	moveStats
 }
 
@@ -47,6 +50,7 @@ type moveCase struct {
 	fleet, durable bool
 	split          bool        // the pool has split_transactions, and clients send only transactions
 	forgets        bool        // the cache has moves.keys: forget
+	heavy          bool        // the values of half of the hot keys are so large that their writes wait ahead of the switch
 	faults         []moveFault // to choose from
 	mutant         moveMutant
 }
@@ -89,6 +93,9 @@ func (r *moveRun) executes(host *server, _ int64, args [][]byte) {
 	switch last := string(args[len(args)-1]); {
 	case step == "RESTORE" && last != "invalid":
 		r.restored++
+		if r.heavy && slices.ContainsFunc(r.processes[0].cores, func(c *proxy.Core) bool { return c.Servers.AnyBusy() }) {
+			r.restoredAhead++
+		}
 	case step == "CLIENT" && last == "BCAST":
 		step, r.denseUntil = "LISTEN", r.w.Now()+200*time.Millisecond
 	case step == "SET" && strings.Contains(last, `"phase":"copying"`):
@@ -124,6 +131,9 @@ func (r *moveRun) startClient(p *process, loop int) {
 		case kind < 5:
 			r.values++
 			args = []string{"SET", args[1], fmt.Sprint("v", r.values)}
+			if r.heavy && args[1] < "k4" {
+				args[2] += strings.Repeat(".", 16<<10)
+			}
 		}
 		return args
 	}
@@ -426,4 +436,21 @@ func TestSoleProxyThatForgetsTheKeysThatMoveHasNoOldValues(t *testing.T) {
 		_, err := runMoves(seed, trace, moveCase{forgets: true, faults: allMoveFaults, mutant: moveMutant{step: step}})
 		return err
 	})
+}
+
+func TestBusyKeysMoveWithoutOldValuesOrLosses(t *testing.T) {
+	tier.Long(t)
+	var ahead atomic.Int64
+	n := tier.Seeds(30, 5000)
+	explore(t, n, func(seed uint64, trace io.Writer) error {
+		c := caseOf(seed)
+		c.heavy = true
+		r, err := runMoves(seed, trace, c)
+		ahead.Add(int64(r.restoredAhead))
+		return err
+	})
+	t.Logf("%d keys were copied ahead of a seal", ahead.Load())
+	if _, _, replay := oneSeed(t); !replay && n >= 30 && ahead.Load() == 0 {
+		t.Error("the runs prove nothing")
+	}
 }

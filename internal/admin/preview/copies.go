@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"ringmain/internal/config"
@@ -55,5 +56,43 @@ func (p *Preview) addForecasts(current, next *config.Config, forecasts map[strin
 			room = " The servers have room for them."
 		}
 		say("about %s (%s) would be copied, which takes about %v.%s", config.Count(int(f.Keys), "key"), move.Size(f.Bytes), max(time.Second, f.Takes.Round(time.Second)), room)
+		if text := pauseText(f.Pause, &after.Moves, next.Topology.Shared()); text != "" {
+			say("%s", text)
+		}
 	}
+}
+
+// pauseText says who waits at the switch, or returns "" if that is as usual.
+func pauseText(p move.Pause, limits *config.Moves, inFleet bool) string {
+	var texts, whose []string
+	about := func(d time.Duration, limit config.Duration, setting string) string {
+		text := fmt.Sprint("about ", max(d.Round(10*time.Millisecond), 10*time.Millisecond))
+		if d > time.Duration(limit) {
+			text += fmt.Sprintf(", which is more than moves.%s (%v), so the move will probably be given up", setting, time.Duration(limit))
+		}
+		return text
+	}
+	if p.BusyKeys > 0 {
+		whose = append(whose, "writes to "+config.Count(int(p.BusyKeys), "large, busy key"))
+	}
+	if p.Streams > 0 {
+		whose = append(whose, fmt.Sprintf("commands on consumer groups (about %d streams move)", p.Streams))
+	}
+	switch {
+	case whose == nil:
+	case inFleet:
+		texts = append(texts, fmt.Sprintf("%s make work for %v, which must fit into the fleet's pause",
+			strings.Join(whose, " and "), p.Ahead.Round(time.Millisecond)))
+	default:
+		limit := max(limits.MaxBusyPause, limits.MaxPause)
+		texts = append(texts, strings.Join(whose, " and ")+" wait for "+about(p.Ahead, limit, "max_busy_pause"))
+	}
+	if p.Seal > time.Duration(limits.MaxPause)/4 {
+		texts = append(texts, fmt.Sprintf("about %d keys must be compared, so all commands wait for %s",
+			p.Unreported, about(p.Seal, limits.MaxPause, "max_pause")))
+	}
+	if texts == nil {
+		return ""
+	}
+	return "at the switch, " + strings.Join(texts, "; ") + "."
 }

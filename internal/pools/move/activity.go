@@ -60,7 +60,8 @@ func (a activity) continues(before activity) bool {
 	return before.infos > 0 && a.infos > before.infos && a.resets == before.resets
 }
 
-// watch looks at the statistics of all servers. It ends the attempt after a SWAPDB. No reply may be pending.
+// watch looks at the statistics of all servers. It ends the attempt after a SWAPDB, and begins a new party.epoch unless the streams
+// are as they were. No reply may be pending.
 func (c *Copier) watch() {
 	if c.job.Embedded {
 		return
@@ -71,17 +72,20 @@ func (c *Copier) watch() {
 	}
 	for _, p := range c.all {
 		now := activityIn(serverinfo.Info(p.next().text())) // a refusal has no figures
-		if before := p.activity; before != nil && now.swaps > 0 && (now.swaps != before.swaps || !now.continues(*before)) {
+		now.streams -= p.ownCalls
+		before := p.activity
+		p.activity = &now
+		if before == nil {
+			continue
+		}
+		p.blind = !now.continues(*before)
+		if now.swaps > 0 && (p.blind || now.swaps != before.swaps) {
 			p.stop(fmt.Errorf("node %q has executed SWAPDB", p.Name))
 		}
-		p.activity = &now
+		if p.blind || now.streams != before.streams {
+			p.epoch++
+			p.epochAt = c.host.World.Clock()
+		}
 	}
 	c.watched = c.host.World.Clock()
-}
-
-// watchNowAndThen calls watch if watchInterval has passed.
-func (c *Copier) watchNowAndThen() {
-	if c.host.World.Clock()-c.watched >= watchInterval {
-		c.watch()
-	}
 }

@@ -13,7 +13,7 @@ import (
 	"ringmain/internal/serverinfo"
 )
 
-// Copier carries out one attempt of a Job. Its owner calls Open, Start, State until it is ready, Seal and Close, on one goroutine.
+// Copier carries out one attempt of a Job. Its owner calls Open, Start, SwitchOver (and within it Seal) and Close, on one goroutine.
 type Copier struct {
 	job     Job
 	host    Host
@@ -28,16 +28,20 @@ type Copier struct {
 	spares  bool // clients use the takers, so a key there may be theirs, see Homing
 
 	// Only the goroutine of Start uses the next fields.
-	dirtyBytes int
-	weight     float64       // the share of the work that counts for the rate
-	heard      time.Duration // the time from which all proxies get the notifications of the takers
-	watched    time.Duration // the time of the latest watch
+	dirtyBytes, silentBytes int
+	largeStreams            bool          // a stream above heavyBytes has been copied
+	eager                   bool          // no copy of a heavy key is put off
+	weight                  float64       // the share of the work that counts for the rate
+	heard                   time.Duration // the time from which all proxies get the notifications of the takers
+	watched                 time.Duration // the time of the latest watch
 
-	mu     sync.Mutex
-	ready  bool
-	err    error
-	seal   chan struct{} // set while Seal waits; closed when the copies are complete
-	burden string        // see State.Burden
+	mu      sync.Mutex
+	ready   bool
+	err     error
+	seal    chan struct{} // set while Seal waits; closed when the copies are complete
+	pass    *pass         // the one that is due, or nil
+	hurries bool          // a seal is about to begin
+	burden  string        // see State.Burden
 }
 
 // party is a server with its connection.
@@ -48,11 +52,18 @@ type party struct {
 	activity *activity
 
 	// For a giver, dirty has the moving keys that have changed since they were read, and queue has their order. databases has all
-	// that have had keys. silent has the keys that can change without a report.
+	// that have had keys.
 	dirty     map[string]struct{}
 	queue     []string
 	databases []int
-	silent    map[place]silentKey
+	heavy     map[string]heavyKey
+	// streams and modules have its silent keys.
+	streams, modules map[place]silentKey
+	// epoch grows with each Copier.watch that cannot rule out a silent change of a stream, most recently at epochAt. compared is the
+	// epoch of the latest Copier.compareStreams. blind is set if the latest watch has found no usable statistics.
+	epoch, compared int
+	epochAt         time.Duration
+	blind           bool
 	// noFieldTTLs is set if the fields of its hashes cannot expire.
 	noFieldTTLs bool
 	// usage is the result of usageFor.
@@ -71,8 +82,15 @@ type party struct {
 	clockLag time.Duration
 	// foreign has the givers whose DUMP it does not accept.
 	foreign map[*party]bool
-	loaded  map[string]bool // the libraries that it has got
-	room    room
+	// ownCalls counts the Copier's commands that are part of activity.streams.
+	ownCalls int64
+	loaded   map[string]bool // the libraries that it has got
+	room     room
+}
+
+func (p *party) isDirty(key string) bool {
+	_, is := p.dirty[key]
+	return is
 }
 
 // place is a key in a database.
@@ -84,7 +102,7 @@ type place struct {
 const (
 	// While the scan runs, up to deferredKeys changed keys wait, because clients may well change them again.
 	deferredKeys = 20_000
-	// maxDirty limits the memory for the names of changed and of silent keys, in bytes. Each name also costs nameCost.
+	// maxDirty limits the memory for the names of changed keys, in bytes. Each name also costs nameCost.
 	maxDirty = 16 << 20
 	nameCost = 80
 	// idlePause is the pause between two looks for changes, and the longest sleep before the next look.
@@ -102,8 +120,8 @@ func Open(ctx context.Context, host Host, job Job) (*Copier, error) {
 		if !s.Gives && !s.Takes {
 			continue
 		}
-		p := &party{link: dial(c.ctx, host, s), index: i, dirty: map[string]struct{}{}, silent: map[place]silentKey{}, foreign: map[*party]bool{},
-			loaded: map[string]bool{}}
+		p := &party{link: dial(c.ctx, host, s), index: i, dirty: map[string]struct{}{}, heavy: map[string]heavyKey{},
+			streams: map[place]silentKey{}, modules: map[place]silentKey{}, foreign: map[*party]bool{}, loaded: map[string]bool{}}
 		c.parties[i], c.all = p, append(c.all, p)
 		if s.Gives {
 			c.givers = append(c.givers, p)
@@ -149,7 +167,7 @@ type State struct {
 func (c *Copier) State() State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return State{c.ready, c.err, cmp.Or(c.burden, "clients write faster than the last changes can be copied")}
+	return State{c.ready, c.err, cmp.Or(c.burden, tooManyWrites)}
 }
 
 // Seal completes the copies. No write of a moving key may reach a giver any more. If Seal returns nil, each moving key on its taker
@@ -159,11 +177,9 @@ func (c *Copier) Seal(limit time.Duration) error {
 	sealed := make(chan struct{})
 	c.mu.Lock()
 	c.seal = sealed
+	c.burden = ""
 	c.mu.Unlock()
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	c.wakeUp()
 	w := c.host.World
 	for end := w.Clock() + limit; !w.Wait(c.ctx, min(end, w.Clock()+longestSleep), sealed); {
 		err := cmp.Or(c.State().Err, c.ctx.Err())
@@ -178,9 +194,35 @@ func (c *Copier) Seal(limit time.Duration) error {
 	return c.announceSeal()
 }
 
-// TooSlow returns the error for a move that is given up because no Seal has succeeded within limit.
-func (c *Copier) TooSlow(limit time.Duration) error {
-	return Impossible("commands would have to wait for more than %v, because %s: raise moves.max_pause, or try again when clients write less", limit, c.State().Burden)
+// beginPass asks for a pass, in place of one that has not begun.
+func (c *Copier) beginPass(held hold) *pass {
+	p := &pass{held: held}
+	c.mu.Lock()
+	c.pass = p
+	c.mu.Unlock()
+	c.wakeUp()
+	return p
+}
+
+// hurry says whether a seal is about to begin, so that no work should be put off.
+func (c *Copier) hurry(on bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.hurries = on
+}
+
+func (c *Copier) wakeUp() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// awaits reports whether a call of Seal still waits.
+func (c *Copier) awaits(sealed chan struct{}) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.seal == sealed
 }
 
 // withdraw ends the wait of a call of Seal. It returns false if that has already ended.
@@ -228,18 +270,28 @@ func (c *Copier) run() error {
 	w := c.host.World
 	for round := 0; c.failure() == nil; round++ {
 		c.mu.Lock()
-		sealed := c.seal
+		sealed, p, hurries := c.seal, c.pass, c.hurries
+		c.pass = nil
 		c.mu.Unlock()
+		c.eager = sealed != nil || p != nil || hurries
+		if p != nil {
+			c.makePass(p)
+			continue
+		}
 		if sealed != nil {
-			if c.complete(); c.failure() == nil && c.withdraw(sealed) {
+			if c.complete(sealed) && c.withdraw(sealed) {
 				close(sealed)
 				return nil // clients may use the takers from now on
 			}
 			continue
 		}
+		if hurries && c.hasManyStreams() && w.Clock()-c.watched > longestSleep { // while a fleet waits for its permits to expire
+			c.watch()
+			c.compareWatchedStreams()
+		}
 		began := w.Clock()
 		c.weight /= 2 // the move must catch up with the clients, whatever the rate
-		c.watchNowAndThen()
+		c.tend()
 		c.copyDirty(0)
 		if w.Clock()-began < shortRound || round >= maxRounds {
 			c.mu.Lock()
@@ -274,6 +326,7 @@ func (c *Copier) listen(g *party) {
 			g.stop(fmt.Errorf("node %q was flushed", g.Name))
 		}
 		for _, key := range keys.texts() {
+			c.noteReport(g, key)
 			c.soil(g, key)
 			c.suspect(g, key)
 		}
@@ -283,7 +336,7 @@ func (c *Copier) listen(g *party) {
 
 // soil adds a key of a giver to the changed ones, if it moves.
 func (c *Copier) soil(g *party, key string) {
-	if _, known := g.dirty[key]; known || c.destination(g, key) < 0 {
+	if g.isDirty(key) || c.destination(g, key) < 0 {
 		return
 	}
 	g.dirty[key], g.queue = struct{}{}, append(g.queue, key)
@@ -339,7 +392,15 @@ func (c *Copier) scan() {
 			checked = now
 			c.checkEvictions()
 		}
-		c.watchNowAndThen()
+		c.tend()
+	}
+}
+
+// tend does what is due once in watchInterval.
+func (c *Copier) tend() {
+	if c.host.World.Clock()-c.watched >= watchInterval {
+		c.watch()
+		c.forgetResting()
 	}
 }
 
@@ -353,26 +414,43 @@ func (c *Copier) findDatabases(g *party) {
 	}
 }
 
-// copyDirty copies the keys that have changed so far, except for the latest keep ones of each giver.
+// copyDirty copies the keys that have changed so far, except for the latest keep ones of each giver, and those that it puts off.
 func (c *Copier) copyDirty(keep int) {
 	c.soilUnheard()
 	c.readReports()
 	for _, g := range c.givers {
 		c.checkSuspects(g)
-		n := len(g.queue) - keep
-		for n > 0 && c.failure() == nil {
-			keys := g.queue[:min(n, c.host.Board.Batch())]
-			g.queue, n = g.queue[len(keys):], n-len(keys)
-			for _, key := range keys { // first, so that a change during the read counts
-				delete(g.dirty, key)
-				c.dirtyBytes -= len(key) + nameCost
+		for n := len(g.queue) - keep; n > 0 && c.failure() == nil; {
+			batch := min(n, c.host.Board.Batch())
+			n -= batch
+			keys := c.takeDirty(g, batch) // first, so that a change during the read counts
+			if len(keys) == 0 {
+				continue
 			}
 			c.findDatabases(g) // reports name no database, and until now, those of these keys were dropped as known
+			var items []*item
 			for _, database := range g.databases {
-				c.copyKeys(g, database, keys)
+				items = append(items, c.copyKeys(g, database, keys)...)
 			}
+			c.noteHeavy(g, items)
 		}
 	}
+}
+
+// takeDirty marks the first n keys in the queue of a giver as clean, and returns them. Those that are put off go to its end instead.
+func (c *Copier) takeDirty(g *party, n int) (keys []string) {
+	first := g.queue[:n]
+	g.queue = g.queue[n:]
+	for _, key := range first {
+		if c.putsOff(g, key) {
+			g.queue = append(g.queue, key)
+			continue
+		}
+		delete(g.dirty, key)
+		c.dirtyBytes -= len(key) + nameCost
+		keys = append(keys, key)
+	}
+	return keys
 }
 
 // readReports takes the reports that have arrived. No reply may be pending.
@@ -397,18 +475,31 @@ func (c *Copier) spend(keys float64) {
 	}
 }
 
-// complete does the work of Seal.
-func (c *Copier) complete() {
+// complete does the work of Seal, and reports whether it has finished it.
+func (c *Copier) complete(sealed chan struct{}) bool {
 	c.weight = 0
 	c.barrier()
 	c.watch()
-	c.copySilent()
-	for c.failure() == nil && slices.ContainsFunc(c.givers, func(g *party) bool { return len(g.queue)+len(g.suspects) > 0 }) {
+	for _, g := range c.givers {
+		if g.compared != g.epoch {
+			c.blame(c.streamsBurden())
+		}
+		c.compareStreams(g)
+		if len(g.modules) > 0 {
+			c.blame(c.modulesBurden())
+		}
+		c.compareModules(g)
+	}
+	for slices.ContainsFunc(c.givers, func(g *party) bool { return len(g.queue)+len(g.suspects) > 0 }) {
+		if c.failure() != nil || !c.awaits(sealed) {
+			return false
+		}
 		c.copyDirty(0)
 		c.barrier() // a key can expire or be evicted while it is read
 	}
 	c.copyFunctions()
 	c.checkEvictions() // it also proves that the takers are still the same processes
+	return c.failure() == nil
 }
 
 // barrier waits for the reports of all changes so far. A server sends them at the end of an iteration, so the reply to the first
@@ -425,11 +516,11 @@ func (c *Copier) barrier() {
 	}
 }
 
-// blame records what delays a seal.
+// blame records what delays a seal, unless burden is "".
 func (c *Copier) blame(burden string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.ready {
+	if c.ready && burden != "" {
 		c.burden = burden
 	}
 }

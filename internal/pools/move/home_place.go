@@ -120,7 +120,7 @@ func (c *Copier) stage(g *party, items []*item) {
 	g.reported = nil
 	g.do("CLIENT", "TRACKING", "OFF")
 	for _, it := range items {
-		if _, changed := g.dirty[it.key]; changed {
+		if g.isDirty(it.key) {
 			it.gone = true
 		}
 	}

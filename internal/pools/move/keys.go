@@ -1,9 +1,7 @@
 package move
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,14 +26,11 @@ type item struct {
 	homecoming
 }
 
-// silentKey is a key that can change without a report: the consumer groups of a stream do, and a module's keys may.
-type silentKey struct{ isBigStream bool }
-
 // pieceBytes is roughly the most that one command reads or writes. Larger keys go in pieces, so that they block no server.
 const pieceBytes = 128 << 10
 
-// copyKeys makes the takers' copies of moving keys equal to these keys in a database of a giver.
-func (c *Copier) copyKeys(g *party, database int, keys []string) {
+// copyKeys makes the takers' copies of moving keys equal to these keys in a database of a giver. It returns what it has found.
+func (c *Copier) copyKeys(g *party, database int, keys []string) []*item {
 	items := c.inspect(g, database, keys)
 	var group []*item
 	size, budget := int64(0), c.readBudget(g)
@@ -50,8 +45,10 @@ func (c *Copier) copyKeys(g *party, database int, keys []string) {
 			c.forget(it, noRoom) // rather than fill the taker first
 			continue
 		}
-		if it.size > pieceBytes && kinds[it.kind] != nil {
-			c.blame(fmt.Sprintf("%s on node %q is large, and clients keep changing it", named(it.key), g.Name))
+		if it.size > pieceBytes {
+			c.blame(largeBurden(g, it.key))
+		}
+		if it.size > pieceBytes && kinds[it.kind] != nil && !c.dumpsLarge(g, it) {
 			c.copyByType(g, c.dumpExtras(g, []*item{it}))
 			continue
 		}
@@ -61,6 +58,7 @@ func (c *Copier) copyKeys(g *party, database int, keys []string) {
 	}
 	flush()
 	c.followShortLived(g, items)
+	return items
 }
 
 // inspect finds the takers, types and sizes of keys.
@@ -86,41 +84,9 @@ func (c *Copier) inspect(g *party, database int, keys []string) (items []*item) 
 		if it.kind = g.expect("TYPE").text(); !c.job.Embedded {
 			it.size = g.expect("MEMORY USAGE").number()
 		}
-		c.noteSilent(g, place{database, it.key}, it)
+		c.noteSilent(g, it)
 	}
 	return items
-}
-
-// noteSilent keeps track of the keys that a seal must copy again.
-func (c *Copier) noteSilent(g *party, at place, it *item) {
-	_, was := g.silent[at]
-	is := !c.job.Embedded && it.kind != "none" && (it.kind == "stream" || kinds[it.kind] == nil)
-	if was {
-		delete(g.silent, at)
-		c.dirtyBytes -= len(at.key) + nameCost
-	}
-	if !is {
-		return
-	}
-	g.silent[at] = silentKey{it.kind == "stream" && it.size > pieceBytes}
-	if c.dirtyBytes += len(at.key) + nameCost; c.dirtyBytes > maxDirty && len(g.silent) > len(g.dirty) {
-		g.stop(Impossible("more streams and keys of modules leave node %q than Ringmain can copy while commands wait: move fewer keys at a time", g.Name))
-	}
-}
-
-// copySilent copies what may have changed without a report.
-func (c *Copier) copySilent() {
-	for _, g := range c.givers {
-		if len(g.silent) == 0 {
-			continue
-		}
-		c.blame(fmt.Sprintf("the streams and keys of modules that leave node %[2]q (%[1]d), with all pending entries of their groups, must be copied again meanwhile", len(g.silent), g.Name))
-		for _, at := range slices.SortedFunc(maps.Keys(g.silent), func(a, b place) int { return cmp.Or(a.database-b.database, cmp.Compare(a.key, b.key)) }) {
-			if _, dirty := g.dirty[at.key]; dirty || !g.silent[at].isBigStream || !c.renewGroups(g, at) {
-				c.soil(g, at.key)
-			}
-		}
-	}
 }
 
 // clear deletes the earlier copies of keys, so that none stays if a taker refuses the new one. It returns the keys that exist, and
@@ -235,6 +201,7 @@ func (c *Copier) restore(g *party, items []*item, dumps map[*item]reply) (foreig
 		switch refusal := it.to.result("RESTORE"); {
 		case refusal == "":
 			keys, bytes = keys+1, bytes+int64(len(dumps[it]))
+			g.noteRestored(it, dumps[it])
 		case c.spares && strings.HasPrefix(refusal, "BUSYKEY"):
 			it.rival = it.to
 		case kinds[it.kind] != nil && isAboutPayload(refusal):

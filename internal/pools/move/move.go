@@ -79,6 +79,14 @@ type Host struct {
 	World pace.World
 	Loop  ioloop.Loop // for the connections
 	Board *Board
+
+	// Only SwitchOver needs the next two.
+
+	// Hold makes some writes wait until its next call, but for at most limit. busy is nil for none. Hold is nil in a fleet, whose
+	// Switch.Try holds the moving keys for a while before the seal.
+	Hold func(busy *Busy, limit time.Duration)
+	// MaxBusyPause returns how long these writes may wait for the seal.
+	MaxBusyPause func() time.Duration
 }
 
 // Errors of this package wrap one of these, unless another attempt can succeed without a change.

@@ -247,6 +247,9 @@ func (c *Copier) writePieces(items []*item) {
 			} else {
 				it.written += added(command, r)
 			}
+			if command[0][0] == 'X' && r.refusal() == "" && ChangesStreamsSilently(strings.ToLower(command[0])) {
+				it.to.ownCalls++
+			}
 		}
 	}
 }
@@ -279,7 +282,7 @@ func (c *Copier) finish(g *party, items []*item) {
 			continue
 		}
 		c.barrier() // the pieces need not fit together if the key has changed
-		if _, changed := g.dirty[it.key]; !changed {
+		if !g.isDirty(it.key) {
 			c.forget(it, it.refusal)
 		}
 	}

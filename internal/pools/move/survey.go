@@ -16,6 +16,8 @@ type Estimate struct {
 	Full error
 	// Shifts has an element for each giver of keys, then one for each taker.
 	Shifts []Shift
+	// Pause is left to Copier.Foresee.
+	Pause Pause
 }
 
 // Shift estimates how many keys a server gives and takes. Stored is the number of its keys before the move, if it gives any.
@@ -110,18 +112,8 @@ func (c *Copier) sample(g *party, e *Estimate, gained []gain) {
 	size := float64(g.info("memory").Number("used_memory_dataset"))/float64(max(1, stored)) + keyOverhead
 	for i, database := range databases {
 		g.mustUse(database)
-		var keys []string
-		cursor := "0"
-		for pages := 0; len(keys) < sampleKeys && pages < sampleKeys; pages++ {
-			var page []string
-			cursor, page = g.do("SCAN", cursor, "COUNT", strconv.Itoa(c.host.Board.Batch())).page()
-			if keys = append(keys, page...); cursor == "0" || cursor == "" {
-				break
-			}
-		}
-		each := float64(counts[i]) / float64(max(1, len(keys)))
-		keys = slices.DeleteFunc(keys, func(key string) bool { return c.destination(g, key) < 0 })
-		exact := cursor == "0" && !c.job.Embedded // with few keys, the average is mostly the server's own memory
+		keys, each, complete := c.sampleMoving(g, counts[i])
+		exact := complete && !c.job.Embedded // with few keys, the average is mostly the server's own memory
 		for _, key := range keys {
 			if exact {
 				g.send("MEMORY", "USAGE", key)
@@ -138,6 +130,21 @@ func (c *Copier) sample(g *party, e *Estimate, gained []gain) {
 		}
 		e.Keys += int64(each*float64(len(keys)) + 0.5)
 	}
+}
+
+// sampleMoving returns some moving keys of a giver's selected database, which has so many keys stored. Each stands for each keys.
+// complete is set if it has seen all.
+func (c *Copier) sampleMoving(g *party, stored int64) (keys []string, each float64, complete bool) {
+	cursor := "0"
+	for pages := 0; len(keys) < sampleKeys && pages < sampleKeys; pages++ {
+		var page []string
+		cursor, page = g.do("SCAN", cursor, "COUNT", strconv.Itoa(c.host.Board.Batch())).page()
+		if keys = append(keys, page...); cursor == "0" || cursor == "" {
+			break
+		}
+	}
+	each = float64(stored) / float64(max(1, len(keys)))
+	return slices.DeleteFunc(keys, func(key string) bool { return c.destination(g, key) < 0 }), each, cursor == "0"
 }
 
 // Size returns a number of bytes as text, such as 1.5 MiB.

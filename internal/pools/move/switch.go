@@ -3,12 +3,13 @@ package move
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"time"
 )
 
 // Switch is how the owner of a Copier brings the next servers into use. Its functions are called by Copier.SwitchOver.
 type Switch struct {
-	// MaxSeals limits how often commands wait. Pause is the time in between.
+	// MaxSeals limits how often commands wait. Pause is the least time in between.
 	MaxSeals int
 	Pause    time.Duration
 	// MaxPause returns how long a Seal may take.
@@ -20,26 +21,132 @@ type Switch struct {
 	Try func() error
 }
 
+// maxLongTries limits the tries that exceed Host.MaxBusyPause.
+const maxLongTries = 3
+
+// overrun is the error for a try that takes, or would take, too long.
+type overrun struct {
+	burden string
+	limit  time.Duration
+	ahead  bool // the limit is that of the pass, not of the seal
+}
+
+func (o *overrun) Error() string {
+	who, setting := "commands", "max_pause"
+	if o.ahead {
+		who, setting = "some writes", "max_busy_pause"
+	}
+	return fmt.Sprintf("%s would have to wait for more than %v, because %s: raise moves.%s, or try again when clients write less",
+		who, o.limit, o.burden, setting)
+}
+
+// switcher is a call of SwitchOver.
+type switcher struct {
+	Switch
+	c *Copier
+	// holdsScripts is set once a hold has leaked, because scripts can use any key and any command.
+	holdsScripts bool
+	// held is for how long clients have waited in the latest try.
+	held time.Duration
+}
+
 // SwitchOver waits for a started Copier, and switches as soon as the last changes can be copied in time.
 func (c *Copier) SwitchOver(sw Switch) error {
+	s := &switcher{Switch: sw, c: c}
 	due := sw.Now()
-	for seals := 1; ; seals++ {
-		err := sw.Await(func() bool {
-			s := c.State()
-			return s.Err != nil || s.Ready && !sw.Now().Before(due)
-		})
-		if err := cmp.Or(err, c.State().Err); err != nil {
+	for tries, long := 1, 0; ; tries++ {
+		if err := s.await(func() bool { return c.State().Ready && !sw.Now().Before(due) }); err != nil {
 			return err
 		}
-		c.host.Board.Update(func(s *Status) { s.Phase = Switching })
-		if err := sw.Try(); !errors.Is(err, ErrSlow) {
+		var slow *overrun
+		if err := s.try(); !errors.As(err, &slow) {
 			return err
 		}
-		if seals == sw.MaxSeals {
-			return c.TooSlow(sw.MaxPause())
+		if slow.ahead {
+			long++
 		}
-		burden := c.State().Burden
-		c.host.Board.Update(func(s *Status) { s.Note = "the switch takes too long, because " + burden })
-		due = sw.Now().Add(sw.Pause)
+		if tries == sw.MaxSeals || long == maxLongTries {
+			return Impossible("%v", slow)
+		}
+		c.host.Board.Update(func(s *Status) { s.Note = "the switch takes too long, because " + slow.burden })
+		due = sw.Now().Add(max(sw.Pause, s.held))
 	}
+}
+
+// await is Await that also ends if the Copier fails.
+func (s *switcher) await(ready func() bool) error {
+	err := s.Await(func() bool { return s.c.State().Err != nil || ready() })
+	return cmp.Or(err, s.c.State().Err)
+}
+
+// try switches, unless a rehearsal shows that this would take too long.
+func (s *switcher) try() error {
+	s.held = 0
+	expected, err := s.rehearse()
+	if err != nil {
+		return err
+	}
+	s.c.host.Board.Update(func(s *Status) { s.Phase = Switching })
+	s.c.hurry(true)
+	defer s.c.hurry(false)
+	if s.c.host.Hold != nil && !expected.needs.isEmpty() {
+		began := s.Now()
+		defer func() {
+			s.c.host.Hold(nil, 0)
+			s.held = s.Now().Sub(began)
+		}()
+		if err := s.passWhileHeld(expected); err != nil {
+			return err
+		}
+	}
+	if err := s.Try(); !errors.Is(err, ErrSlow) {
+		return err
+	}
+	return &overrun{burden: s.c.State().Burden, limit: s.MaxPause()}
+}
+
+// busyLimit returns how long the passes of a try may take.
+func (s *switcher) busyLimit() time.Duration { return max(s.MaxPause(), s.c.host.MaxBusyPause()) }
+
+// rehearse makes a pass while no client waits, and returns an overrun if a switch has no chance.
+func (s *switcher) rehearse() (*outlook, error) {
+	if s.c.job.Embedded {
+		return &outlook{}, nil
+	}
+	p := s.c.beginPass(hold{})
+	if err := s.await(func() bool { return p.result.Load() != nil }); err != nil {
+		return nil, err
+	}
+	switch o := p.result.Load(); {
+	case !o.needs.isEmpty() && o.ahead.time > s.busyLimit():
+		return nil, &overrun{burden: o.ahead.burden, limit: s.busyLimit(), ahead: true}
+	case s.c.host.Hold != nil && o.seal.time > s.MaxPause():
+		return nil, &overrun{burden: o.seal.burden, limit: s.MaxPause()}
+	default:
+		return o, nil
+	}
+}
+
+// passWhileHeld makes passes until the rest fits into the seal. The hold goes on afterwards.
+func (s *switcher) passWhileHeld(latest *outlook) error {
+	end := s.Now().Add(s.busyLimit())
+	for s.Now().Before(end) {
+		held := latest.needs
+		held.scripts = s.holdsScripts
+		s.c.host.Hold(held.busy(), end.Sub(s.Now())+s.MaxPause())
+		p := s.c.beginPass(held)
+		if err := s.await(func() bool { return p.result.Load() != nil || !s.Now().Before(end) }); err != nil {
+			return err
+		}
+		o := p.result.Load()
+		if o == nil {
+			break
+		}
+		if !o.leaks || o.ahead.time < s.MaxPause()/2 {
+			return nil
+		}
+		s.holdsScripts = true
+		latest = o
+	}
+	return &overrun{burden: latest.ahead.burden, limit: s.busyLimit(), ahead: true}
 }

@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/topology"
 	proxyservers "ringmain/proxy/servers"
+	"ringmain/router"
 )
 
 // LayoutOf returns the layout in the configuration of a pool.
@@ -43,8 +44,21 @@ func (s *Settings) Moves(ctx func() context.Context, board *move.Board) *topolog
 			}
 			job.AcceptsLoss = s.Pool.Config().Moves.AcceptLoss
 			job.SealChannel = s.SealChannel
-			return move.Open(ctx(), move.Host{World: s.World, Loop: s.Loop, Board: board}, job)
+			host := move.Host{World: s.World, Loop: s.Loop, Board: board}
+			host.MaxBusyPause = func() time.Duration { return time.Duration(s.Pool.Config().Moves.MaxBusyPause) }
+			if inFleet := s.SealChannel != ""; !inFleet {
+				scope, _ := s.Snapshot.ScopeOf(s.Name)
+				host.Hold = BusyHolder(ctx(), s.Pool, scope)
+			}
+			return move.Open(ctx(), host, job)
 		},
+	}
+}
+
+// BusyHolder returns the value of move.Host.Hold for a pool. Once ctx has ended, a hold lasts until its limit.
+func BusyHolder(ctx context.Context, loops Loops, pool router.Scope) func(*move.Busy, time.Duration) {
+	return func(busy *move.Busy, limit time.Duration) {
+		loops.OnLoops(ctx, func(s *proxyservers.Set) { s.HoldBusy(pool, (*proxyservers.Busy)(busy), limit) })
 	}
 }
 
