@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -51,7 +52,7 @@ func runMoves(ctx context.Context, o options) error {
 	for _, part := range []struct {
 		name string
 		run  func(context.Context) error
-	}{{"speed", b.speed}, {"sole", b.soleClients}, {"fleet", b.fleetClients}, {"hash", b.bigHash}, {"scale", b.scale}} {
+	}{{"speed", b.speed}, {"sole", b.soleClients}, {"fleet", b.fleetClients}, {"hash", b.bigHash}, {"busy", b.busy}, {"scale", b.scale}} {
 		if !strings.Contains(part.name, o.only) {
 			continue
 		}
@@ -145,13 +146,16 @@ type moveCase struct {
 	settings     string
 	members      int // of a fleet, or 0 for a sole proxy
 	clients      bool
+	busy         *busyLoad // moves, too, unless it is nil
+	size         int       // of busy
 }
 
 // moveResult is the result of a moveCase.
 type moveResult struct {
 	took           time.Duration
 	before, during latency
-	grown          int64 // the most that the first proxy's resident memory has grown, in bytes
+	busyWait       time.Duration // the longest on the keys of a busyLoad
+	grown          int64         // the most that the first proxy's resident memory has grown, in bytes
 }
 
 // latency has times in milliseconds.
@@ -181,13 +185,27 @@ func (b *moveBench) measure(ctx context.Context, c moveCase) (r moveResult, err 
 			return r, err
 		}
 	}
+	var tag string
+	stored := c.keys + min(1, c.fields)
+	if c.busy != nil {
+		key, err := b.keyOnFourth(ctx, f, c)
+		if err != nil {
+			return r, err
+		}
+		tag = "{" + key + "}"
+		keys, err := c.busy.fill(first.Addr(), tag, c.size)
+		if err != nil {
+			return r, err
+		}
+		stored += keys
+	}
 	fourth, err := launchRedis()
 	if err != nil {
 		return r, err
 	}
 	f.nodes = append(f.nodes, fourth)
 	if c.clients {
-		if r.before, err = useKeys(ctx, f, c.keys, func() error { pauseFor(ctx, quietRun*time.Duration(b.keys)/movedKeys); return nil }); err != nil {
+		if r.before, err = useKeys(ctx, f, c.keys, func() error { pauseFor(ctx, quietRun*time.Duration(c.keys+c.fields+c.size)/movedKeys); return nil }); err != nil {
 			return r, err
 		}
 	}
@@ -197,12 +215,18 @@ func (b *moveBench) measure(ctx context.Context, c moveCase) (r moveResult, err 
 		r.took, r.grown = time.Since(began), stop()
 		return err
 	}
+	if alone := change; c.busy != nil {
+		change = func() (err error) {
+			r.busyWait, err = c.busy.during(ctx, first.Addr(), tag, c.size, alone)
+			return err
+		}
+	}
 	if c.clients {
 		r.during, err = useKeys(ctx, f, c.keys, change)
 	} else {
 		err = change()
 	}
-	if n, failed := first.Do("DBSIZE"); err == nil && !strings.Contains(c.settings, "forget") && n != int64(c.keys+min(1, c.fields)) {
+	if n, failed := first.Do("DBSIZE"); err == nil && !strings.Contains(c.settings, "forget") && n != int64(stored) {
 		err = fmt.Errorf("%v keys are left after the move (%v)", n, failed)
 	}
 	return r, err
@@ -221,13 +245,16 @@ func poolText(settings string, addresses []string) string {
 	return fmt.Sprintf("pools: {main: {%s, nodes: [%s]}}\n", settings, strings.Join(nodes, ", "))
 }
 
+// onFourth matches the output of ringmain explain for a key of the fourth server.
+var onFourth = regexp.MustCompile(`(?m)^server +"s3"`)
+
 // keyOnFourth returns a key that the fourth server will get.
 func (b *moveBench) keyOnFourth(ctx context.Context, f *fleet, c moveCase) (string, error) {
 	file := filepath.Join(f.nodes[0].Dir(), "next.yaml")
 	err := os.WriteFile(file, []byte("topology: {sole_proxy: true}\n"+poolText(c.settings, append(f.addresses(), "127.0.0.1:1"))), 0o600)
 	for i := 0; err == nil; i++ {
 		var out []byte
-		if out, err = exec.CommandContext(ctx, b.binary, "explain", fmt.Sprint("hash:", i), "--config", file).Output(); strings.Contains(string(out), "s3") {
+		if out, err = exec.CommandContext(ctx, b.binary, "explain", fmt.Sprint("hash:", i), "--config", file).Output(); onFourth.Match(out) {
 			return fmt.Sprint("hash:", i), nil
 		}
 	}

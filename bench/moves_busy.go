@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"ringmain/internal/testkit/redistest"
+)
+
+// busyLoad is data that a client keeps changing while it moves. tag is a hash tag that the fourth server gets.
+type busyLoad struct {
+	name string // with %d for the size
+	// manyKeys is set if the size counts keys, and not the elements of one.
+	manyKeys bool
+	// store returns the commands for an element, and write those for the client's next step.
+	store, write func(tag string, i int) [][]any
+}
+
+const (
+	// busyShare is the size of a busyLoad, as a part of the keys in other measurements. busyStreams of the streams are in use.
+	busyShare, busyStreams = 10, 100
+	// busyPause is the time between two steps of the client.
+	busyPause = time.Millisecond
+)
+
+var busyLoads = []*busyLoad{{
+	name:  "a sorted set of %d members",
+	store: func(tag string, i int) [][]any { return [][]any{{"ZADD", tag, i, fmt.Sprint("player:", i)}} },
+	write: func(tag string, i int) [][]any { return [][]any{{"ZINCRBY", tag, 1, fmt.Sprint("player:", i)}} },
+}, {
+	name:  "a list of %d jobs",
+	store: func(tag string, i int) [][]any { return [][]any{{"RPUSH", tag, fmt.Sprint(i, movedText)}} },
+	write: func(tag string, i int) [][]any {
+		return [][]any{{"RPUSH", tag, fmt.Sprint(i, movedText)}, {"LPOP", tag}}
+	},
+}, {
+	name:     "%d streams with groups",
+	manyKeys: true,
+	store: func(tag string, i int) [][]any {
+		key := tag + strconv.Itoa(i)
+		return [][]any{{"XADD", key, 1, "job", movedText}, {"XGROUP", "CREATE", key, "workers", 0}}
+	},
+	write: func(tag string, i int) [][]any {
+		key := tag + strconv.Itoa(i%busyStreams)
+		return [][]any{
+			{"XADD", key, "MAXLEN", 100, "*", "job", i},
+			{"XREADGROUP", "GROUP", "workers", "worker", "NOACK", "STREAMS", key, ">"},
+		}
+	},
+}}
+
+// busy measures the clients while each busyLoad moves with the default settings.
+func (b *moveBench) busy(ctx context.Context) error {
+	for _, load := range busyLoads {
+		size := b.keys / busyShare
+		r, err := b.measure(ctx, moveCase{keys: 1000, busy: load, size: size, settings: durablePool, clients: true})
+		if err != nil {
+			return err
+		}
+		b.say("| Longest wait on other keys, "+load.name+" | %.0f ms | before the move: %.0f ms; on the busy keys: %d ms | |",
+			size, r.during.longest, r.before.longest, r.busyWait.Milliseconds())
+	}
+	return nil
+}
+
+// fill stores the data, and returns the number of its keys.
+func (l *busyLoad) fill(addr, tag string, size int) (keys int, err error) {
+	each := len(l.store(tag, 0))
+	err = fill(addr, size*each, func(i int) []any { return l.store(tag, i/each)[i%each] })
+	if l.manyKeys {
+		return size, err
+	}
+	return 1, err
+}
+
+// during changes the data until work returns. It returns the longest wait for a reply, or an error if a command fails.
+func (l *busyLoad) during(ctx context.Context, addr, tag string, size int, work func() error) (longest time.Duration, err error) {
+	c, err := redistest.Dial(addr, 0)
+	if err != nil {
+		return 0, err
+	}
+	defer c.Close()
+	ended := make(chan error, 1)
+	go func() { ended <- work() }()
+	for due := time.Now(); err == nil && len(ended) == 0; pauseFor(ctx, time.Until(due)) {
+		due = due.Add(busyPause)
+		for _, command := range l.write(tag, rand.IntN(size)) {
+			began := time.Now()
+			if _, failed := c.Do(command...); failed != nil {
+				err = fmt.Errorf("%s: %w", command[0], failed)
+			}
+			longest = max(longest, time.Since(began))
+		}
+	}
+	return longest, errors.Join(<-ended, err)
+}
