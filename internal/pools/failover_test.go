@@ -54,7 +54,7 @@ func TestOnlyReplicasInSyncCountAsCopies(t *testing.T) {
 	w.note("a", record)
 	w.note("a", record)
 	node := topology.Listed{Name: "a", Address: "h:1", Replicas: topology.NewAddresses("h:2", "h:3", "h:4")}
-	got := replicationFields(w.describe(node, record, func(string) string { return "" }))
+	got := replicationFields(w.describe(node, status{replication: record}, func(string) string { return "" }))
 	const want = ",copies=2,failovers=1,replica0=h:2,replica0_state=in_sync,replica1=h:3,replica1_state=awaited,replica2=h:4,replica2_state=out"
 	if got != want {
 		t.Errorf("got %s", got)

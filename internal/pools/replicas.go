@@ -80,9 +80,12 @@ func (p *pool) watchReplicas(ctx context.Context) {
 	}
 	defer keep(nil)
 	for due := pace.Never; ; {
-		p.all.world.Wait(ctx, due, p.replicas.changed)
+		changed := p.all.world.Wait(ctx, due, p.replicas.changed)
 		if ctx.Err() != nil {
 			return
+		}
+		if changed { // a server may be back, and a client that has failed would miss that
+			keep(nil)
 		}
 		nodes := p.replicatedNodes()
 		keep(nodes)
@@ -141,17 +144,17 @@ func (p *pool) replication() map[int]*api.Replication {
 	nodes := map[int]*api.Replication{}
 	for slot, s := range p.rerouter.Layout().Servers {
 		if s.Weight > 0 || s.Replicas != "" { // also while a node joins or leaves
-			nodes[slot] = p.replicas.describe(s, p.checks.status(slot).replication, cfg.ZoneOf)
+			nodes[slot] = p.replicas.describe(s, p.checks.status(slot), cfg.ZoneOf)
 		}
 	}
 	return nodes
 }
 
-// describe returns the state of a node. record can be nil, and can lack servers that have just been listed.
-func (w *replicaWatch) describe(node topology.Listed, record *topology.Replication, zoneOf func(address string) string) *api.Replication {
+// describe returns the state of a node. Its record can be nil, and can lack servers that have just been listed.
+func (w *replicaWatch) describe(node topology.Listed, s status, zoneOf func(address string) string) *api.Replication {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	record = cmp.Or(record, &topology.Replication{})
+	record := cmp.Or(s.replication, &topology.Replication{})
 	zone := func(address string) string { return cmp.Or(zoneOf(address), w.readings[address].zone) }
 	shown := &api.Replication{
 		Copies: 1, MinCopies: max(1, record.MinCopies), Failovers: w.reigns[node.Name].failovers,
@@ -165,6 +168,8 @@ func (w *replicaWatch) describe(node topology.Listed, record *topology.Replicati
 		}
 		if replica.State != api.ReplicaOut {
 			replica.LagBytes = w.readings[address].lag
+		} else if s.label() == "down" { // nobody tends it meanwhile, so its reason may be outdated
+			replica.Reason = ""
 		}
 		if replica.State == api.ReplicaInSync {
 			shown.Copies++
