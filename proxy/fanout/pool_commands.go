@@ -48,8 +48,11 @@ func keepingOf(s *session.Session) servers.Keeping {
 }
 
 // KeyPlaces returns the places in the session's default pool that can have keys of the client. They include refuges
-// only if the client uses database 0.
+// only if the client uses database 0. In a durable pool, they include servers that are out, whose keys still exist.
 func KeyPlaces(s *session.Session) router.PoolPlaces {
+	if keepingOf(s).OwnKeys > 0 {
+		return s.Servers().Snapshot().PlacesToFlush(s.Scope())
+	}
 	return s.Servers().Snapshot().UsedPlaces(s.Scope(), s.Client().Database != 0)
 }
 
