@@ -29,8 +29,24 @@ type analysis struct {
 	writes bool
 	// reflects is set if the script can reach redis.call without naming it, through _G or code that it compiles.
 	reflects bool
+	// fields says which fields of the table redis the script names. If anyName is set, it may use others.
+	fields usedFields
 	// tailCalls has the return statements that consist of a call of redis.call, counted from 0 in the order of the text.
 	tailCalls []int
+}
+
+// usedFields is a set of fields of the table redis.
+type usedFields struct{ call, pcall, others bool }
+
+func (f *usedFields) add(name string) {
+	switch name {
+	case "call":
+		f.call = true
+	case "pcall":
+		f.pcall = true
+	default:
+		f.others = true
+	}
 }
 
 // analyse analyses a script, or a library of functions.
@@ -354,6 +370,7 @@ func (w *walker) index(e *ast.AttrGetExpr) value {
 	case object.kind == keysTable:
 		return value{kind: declared}
 	case object.kind == redisTable && constant:
+		w.fields.add(field)
 		return value{kind: redisFields[field]}
 	}
 	w.escape(object)

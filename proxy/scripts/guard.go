@@ -65,7 +65,7 @@ func isAlphanumeric(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c|0x20 
 
 // The parts of a guard. R is the real table redis, and t replaces it.
 const (
-	luaBegin = `local R,type,used=redis,type local P,t=R.pcall,{} `
+	luaBegin = `local R,type,used=redis,type local P,t,s=R.pcall,{} `
 
 	// luaStray has placeholders for guardRule.Routes, and for the expressions for the hash tags of `first` and `k`.
 	luaStray = `local first,tag,routes=KEYS[1]
@@ -98,10 +98,11 @@ const (
 	luaRefuse = `return {err='ERR '..(text or 'Script attempted to access a non local key in a cluster node')}`
 	luaReport = `used=used or (name..' '..bad:sub(1,64)):sub(1,100):gsub('[^ -~]','?')`
 
+	luaPcall = `function t.pcall(...) return check(...) or P(...) end `
+
 	// A server adds the line of the function that raises an error, which would be the guard's. So t.call raises the error
 	// with a metatable, which puts in the line of its caller. Before Redis 7, errors were strings.
-	luaCalls = `function t.pcall(...) return check(...) or P(...) end
-		local tables=rawget(R,'REDIS_VERSION_NUM')
+	luaCall = `local tables=rawget(R,'REDIS_VERSION_NUM')
 		function t.call(...)
 			local r=check(...)
 			if not tables then if r then error(r.err,0) end return R.call(...) end
@@ -109,9 +110,9 @@ const (
 			if type(r)~='table' or not r.err then return r end
 			local line=tonumber((select(2,pcall(error,'',3))):match(':(%d+):') or '')
 			error(setmetatable(r,{__newindex=function(e,k,v) rawset(e,k,k=='line' and line or v) end}))
-		end
-		setmetatable(t,{__index=R,__newindex=R,__metatable=false})
-		local s=rawget(_G,'server') and t `
+		end `
+	luaOtherFields = `setmetatable(t,{__index=R,__newindex=R,__metatable=false}) `
+	luaServer      = `s=rawget(_G,'server') and t `
 
 	// luaHide hides the real redis.call from a script that reflects.
 	luaHide = `local function none()
@@ -134,7 +135,8 @@ func guarded(body string, a *analysis, rule guardRule, more string) string {
 		return body // no server accepts a shebang without a line break
 	}
 	code = withoutTailCalls(code, a.tailCalls)
-	guard := oneLine.Replace(luaBegin + more + strayFunction(rule) + checkFunction(a, rule) + luaCalls)
+	replaced := replacements(code, a.fields, a.anyName || a.reflects || more != "")
+	guard := oneLine.Replace(luaBegin + more + strayFunction(rule) + checkFunction(a, rule) + replaced)
 	switch {
 	case rule.Refuse && a.reflects:
 		return shebang + "local redis,server,_G,load,loadstring,getfenv=(function() " + guard + oneLine.Replace(luaHide) + "end)();" + code
@@ -147,6 +149,25 @@ func guarded(body string, a *analysis, rule guardRule, more string) string {
 	}
 	return shebang + "return (function(main) " + guard + "local r=main(t,s) if used then return {{ok='" + reportMark + "'..used},r} end return r end)" +
 		"(function(" + parameters + ") " + code + "\nend)"
+}
+
+// replacements returns the Lua code that fills t and s. Each part costs the server time in every call, so it only has the fields that
+// the script's code uses, unless all is set.
+func replacements(code string, used usedFields, all bool) string {
+	var parts strings.Builder
+	if all || used.pcall {
+		parts.WriteString(luaPcall)
+	}
+	if all || used.call {
+		parts.WriteString(luaCall)
+	}
+	if all || used.others {
+		parts.WriteString(luaOtherFields)
+	}
+	if all || strings.Contains(code, "server") {
+		parts.WriteString(luaServer)
+	}
+	return parts.String()
 }
 
 // strayFunction returns the Lua function stray.

@@ -133,3 +133,26 @@ func TestGuardedScriptsStayWithinTheLimitsOfTheStore(t *testing.T) {
 		t.Error("a script counts as generated unless it is used again")
 	}
 }
+
+// A guard only has the parts that its script needs. However the script reaches the server, it must get the guard's refusal.
+func TestGuardCoversEveryWayToCallTheServer(t *testing.T) {
+	for _, body := range []string{
+		"return redis.pcall('get', 'other').err",
+		"return server.pcall('get', 'other').err",
+		"local r = redis local f = r.pcall return f('get', 'other').err",
+		"return redis['p' .. 'call']('get', 'other').err",
+		"return select(2, pcall(function() redis.call('get', 'other') end))",
+		"return redis.sha1hex('') and redis.pcall('get', 'other').err",
+	} {
+		l := lua.NewState()
+		defer l.Close()
+		const globals = "local function one() return 1 end redis = {call = one, pcall = one, sha1hex = one} server = redis KEYS = {'own'}"
+		if err := l.DoString(globals); err != nil {
+			t.Fatal(err)
+		}
+		err := l.DoString(guarded(body, analyse(body), guardRule{Refuse: true}, ""))
+		if got := l.Get(-1).String(); err != nil || !strings.Contains(got, "non local key") {
+			t.Errorf("%q returns %q, %v", body, got, err)
+		}
+	}
+}
