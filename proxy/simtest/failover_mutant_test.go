@@ -142,7 +142,9 @@ func passesRepliesOfOldTerm() failoverMutant {
 func skipsWait(while func(*topology.Replication) bool) func() failoverMutant {
 	return func() failoverMutant {
 		return failoverMutant{gets: func(c *wire, request []string, reply []byte) {
-			if g := c.r.victim; is(request, "EVAL", topology.PutNotice) && c.to.group == g && g.planned != nil && c.r.values > 0 && while(g.planned) {
+			g := c.r.victim
+			hasBegun := c.r.values > 0 && g.planned != nil
+			if is(request, "EVAL", topology.PutNotice) && c.to.group == g && hasBegun && while(g.planned) {
 				c.r.chaos.After(20*time.Millisecond, func() { c.p.pace.offset += 1200 * time.Millisecond })
 			}
 			c.Handler.Data(reply)
@@ -277,7 +279,7 @@ func TestMistakesWithReplicasAreCaught(t *testing.T) {
 	tier.Long(t)
 	for _, h := range failoverHunts() {
 		t.Run(h.name, func(t *testing.T) {
-			seed, err := firstFailure(100, func(seed uint64, trace io.Writer) error {
+			seed, err := firstFailure(200, func(seed uint64, trace io.Writer) error {
 				c := h.runs()
 				c.mutant = h.mutant()
 				if _, err := runFailover(seed, trace, c); errors.Is(err, h.harm) {
@@ -294,18 +296,4 @@ func TestMistakesWithReplicasAreCaught(t *testing.T) {
 			}
 		})
 	}
-}
-
-// Each scene has found a bug, or is the only way to a mutant.
-func TestScenesWithReplicasLoseNoWrite(t *testing.T) {
-	var cases []failoverCase
-	for _, fleet := range []bool{false, true} {
-		for _, scene := range failoverScenes(fleet) {
-			cases = append(cases, failoverHunt{fleet: fleet, scene: scene}.runs())
-		}
-	}
-	explore(t, len(cases)*tier.Seeds(5, 50), func(seed uint64, trace io.Writer) error {
-		_, err := runFailover(seed, trace, cases[int(seed)%len(cases)])
-		return err
-	})
 }

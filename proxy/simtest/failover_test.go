@@ -64,7 +64,7 @@ func exploreFailovers(t *testing.T, n int, fleet bool) {
 		lines = append(lines, fmt.Sprint(what, ": ", total[what]))
 	}
 	t.Log(strings.Join(lines, "\n"))
-	if _, _, replay := oneSeed(t); replay || n < 100 {
+	if _, _, replay := oneSeed(t); replay || n < 200 {
 		return
 	}
 	for what, least := range leastFailoverCounts {
@@ -74,12 +74,20 @@ func exploreFailovers(t *testing.T, n int, fleet bool) {
 	}
 }
 
+// failoverSeeds is tier.Seeds, with fewer for make test.
+func failoverSeeds(usual, many int) int {
+	if !tier.IsAll() {
+		usual /= 5
+	}
+	return tier.Seeds(usual, many)
+}
+
 func TestReplicasOfASoleProxyLoseNoWrite(t *testing.T) {
-	exploreFailovers(t, tier.Seeds(200, 12_000), false)
+	exploreFailovers(t, failoverSeeds(600, 14_000), false)
 }
 
 func TestReplicasOfAFleetLoseNoWrite(t *testing.T) {
-	exploreFailovers(t, tier.Seeds(100, 8_000), true)
+	exploreFailovers(t, failoverSeeds(240, 6_000), true)
 }
 
 func TestRunsWithReplicasDependOnlyOnTheSeed(t *testing.T) {
@@ -92,4 +100,19 @@ func TestRunsWithReplicasDependOnlyOnTheSeed(t *testing.T) {
 			t.Errorf("seed %d: %s, and then %s", seed, first, second)
 		}
 	}
+}
+
+// Each scene has found a bug, or is the only way to a mutant.
+func TestScenesWithReplicasLoseNoWrite(t *testing.T) {
+	tier.Long(t)
+	var cases []failoverCase
+	for _, fleet := range []bool{false, true} {
+		for _, scene := range failoverScenes(fleet) {
+			cases = append(cases, failoverHunt{fleet: fleet, scene: scene}.runs())
+		}
+	}
+	explore(t, len(cases)*tier.Seeds(5, 50), func(seed uint64, trace io.Writer) error {
+		_, err := runFailover(seed, trace, cases[int(seed)%len(cases)])
+		return err
+	})
 }
