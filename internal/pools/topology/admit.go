@@ -24,7 +24,7 @@ const (
 // Unfit returns why a server can be neither the primary nor a replica of a node with replicas, as a clause with advice. It returns ""
 // if the server can, and an error if it does not answer. It changes nothing.
 func Unfit(ask Asker) (reason string, err error) {
-	for _, rule := range []func(Asker) (string, error){isOld, lacksCommand, isWatched, losesDataInSync, followsByItself} {
+	for _, rule := range []func(Asker) (string, error){isOld, lacksCommand, isWatched, hasHarmfulSetting, followsByItself} {
 		reason, err = rule(ask)
 		if isRefusal(err) {
 			return "refuses a command that a failover needs (" + err.Error() + "): see ringmain check --acl. " + hostedAdvice, nil
@@ -84,13 +84,37 @@ func isWatched(ask Asker) (string, error) {
 	return "", err
 }
 
-// losesDataInSync finds the modes in which a primary that dies during a full copy leaves a replica empty, with the ids of one in sync.
-func losesDataInSync(ask Asker) (string, error) {
-	mode, err := ask.setting("repl-diskless-load")
-	if mode == "flushdb" || mode == "flush-before-load" {
-		return "deletes its data before it has a new copy (repl-diskless-load " + mode + "): set it to disabled or swapdb", nil
+// harmfulSettings are the settings that would defeat a failover. problem is a clause about the server, with advice.
+var harmfulSettings = []struct {
+	name    string
+	harms   func(value string) bool
+	problem string
+}{
+	{ // a primary that dies during a full copy would leave a replica empty, with the ids of one in sync
+		"repl-diskless-load", func(mode string) bool { return mode == "flushdb" || mode == "flush-before-load" },
+		"deletes its data before it has a new copy (%s): set it to disabled or swapdb",
+	},
+	{
+		"replica-serve-stale-data", func(serves string) bool { return serves == "no" },
+		"would not answer when its primary has failed (%s): set it to yes, because Ringmain only reads from replicas in sync",
+	},
+	{
+		"min-replicas-to-write", func(replicas string) bool { return replicas != "0" },
+		"could not record a failover or the loss of a replica (%s): set it to 0, and use min_copies in its place",
+	},
+}
+
+func hasHarmfulSetting(ask Asker) (string, error) {
+	for _, setting := range harmfulSettings {
+		value, err := ask.setting(setting.name)
+		if err != nil {
+			return "", err
+		}
+		if value != "" && setting.harms(value) {
+			return fmt.Sprintf(setting.problem, setting.name+" "+value), nil
+		}
 	}
-	return "", err
+	return "", nil
 }
 
 // followsByItself finds a server whose file makes it a replica. After a restart, it would copy a server that may be empty. No command
@@ -161,7 +185,8 @@ func (n *node) mayOverwrite(found, primary *standpoint, entry Replica) string {
 
 // foreignData returns a clause about a server with keys that nothing connects to a primary, or "".
 func (s *standpoint) foreignData(primary *standpoint) string {
-	if s.keys == 0 || s.marker != nil || s.position(primary.history) >= 0 || primary.position(s.history) >= 0 {
+	hasOnlyItsWrites := s.position(primary.history) >= s.offset // otherwise, it has been promoted and written to
+	if s.keys == 0 || s.marker != nil || hasOnlyItsWrites || primary.position(s.history) >= 0 {
 		return ""
 	}
 	return "holds data that is not known to be this node's: use an empty server. FLUSHALL there deletes " + counted(s.keys, "key")
