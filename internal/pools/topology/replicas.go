@@ -206,32 +206,31 @@ func (n *node) advance(entry Replica, primary *standpoint, since time.Time) {
 	}
 }
 
-// drop takes the next step after which replies no longer wait for a replica, and reports whether that was the last. It takes none
-// unless the primary answers, so a replica that has lost its link to a dead primary stays in sync.
+// drop takes the next step after which replies no longer wait for a replica. It takes none unless the primary answers, so a
+// replica that has lost its link to a dead primary stays in sync.
 //
 // A replica in sync first becomes merely awaited. The primary may store a marker without confirming it, and the replica is then promoted.
 // A start that reaches only this former primary must still wait for the replica.
-func (n *node) drop(entry Replica, reason string) (dropped bool) {
+func (n *node) drop(entry Replica, reason string) {
 	w := n.watchOf(entry.Address)
 	if entry.State == ReplicaInSync {
 		entry.State = ReplicaAwaited
 		if n.commit(func(r *Replication) { r.set(entry) }) != nil {
-			return false
+			return
 		}
 		w.leaves = reason
 	}
 	if entry.State == ReplicaAwaited && n.mayBeRead { // it must not miss a write while a proxy reads there
 		if effective, _ := n.isEffective(n.server().Address); !effective {
-			return false
+			return
 		}
 	}
 	out := Replica{Address: entry.Address, State: ReplicaOut, Reason: reason}
 	if n.commit(func(r *Replication) { r.set(out) }) != nil {
-		return false
+		return
 	}
 	*w = watch{}
 	n.log().Warn("replica is out", "replica", entry.Address, "reason", "it "+reason, "copies", 1+len(n.record.InSync()))
-	return true
 }
 
 // confirm finds out whether a replica has replaced the primary before this Controller began. Until then, it must stay awaited: if it
@@ -360,7 +359,8 @@ func (n *node) link(found, primary *standpoint) error {
 	user := userOf(found.address)
 	password := n.c.set.Copies.Secret()
 	onPrimary := n.at(primary.address)
-	if err := onPrimary.do("ACL", "SETUSER", user, "reset", "on", ">"+password, "+psync", "+replconf", "+ping"); err != nil {
+	// Valkey sends SYNC if it gets its copy on a second connection.
+	if err := onPrimary.do("ACL", "SETUSER", user, "reset", "on", ">"+password, "+psync", "+sync", "+replconf", "+ping"); err != nil {
 		return err
 	}
 	if again := onPrimary.glance(primary.address); again.runID != primary.runID {

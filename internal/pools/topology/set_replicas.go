@@ -176,15 +176,12 @@ func (n *node) dismiss(leaves func(Replica) bool) error {
 	n.leaves = leaves
 	defer func() { n.leaves = nil }()
 	stays := func(entry Replica) bool { return leaves(entry) && entry.State != ReplicaOut }
-	var attached []Replica
 	err := n.c.move.tendUntil(func() bool {
 		if s.state != up || s.isFailingOver() || n.record.hasUnconfirmed() {
 			return true
 		}
 		for _, entry := range n.record.replicasThat(stays) {
-			if n.drop(entry, reason) {
-				attached = append(attached, entry)
-			}
+			n.drop(entry, reason)
 		}
 		return !slices.ContainsFunc(n.record.Replicas, stays)
 	})
@@ -196,10 +193,11 @@ func (n *node) dismiss(leaves func(Replica) bool) error {
 			s.Name, n.c.set.Pool))
 	}
 	// Errors do no harm: no write waits for these servers, and none is promoted.
-	for _, entry := range attached {
-		_ = n.at(entry.Address).do("REPLICAOF", "NO", "ONE")
-	}
 	for _, entry := range n.record.replicasThat(leaves) {
+		ask := n.at(entry.Address)
+		if user, _ := ask.setting("masteruser"); user == userOf(entry.Address) { // Ringmain has attached it, even if it is out now
+			_ = ask.do("REPLICAOF", "NO", "ONE")
+		}
 		_ = n.at(s.Address).do("ACL", "DELUSER", userOf(entry.Address))
 	}
 	return nil
