@@ -88,7 +88,7 @@ func (p *replicatedPool) completeMove(nodes ...*replicatedNode) {
 	p.t.Helper()
 	p.await("the move is complete", func() bool {
 		state := p.http.poolState(p.t)
-		if state.Move.Active() {
+		if state.Move.Active() && state.Move.Rate > 0 {
 			p.hurry()
 		}
 		return !state.Move.Active() && state.Differs == "" && state.Outlook == "" && len(state.Servers) == len(nodes)

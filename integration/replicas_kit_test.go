@@ -117,7 +117,7 @@ func withSoleProxyFirst(t *testing.T, test func(t *testing.T, proxies proxyCount
 }
 
 // watchful is the setting for pools whose servers hang. A starved machine can make such a pool drop a replica, or fail over.
-const watchful = "timeouts: {request: 1500ms, connect: 1500ms}\n    health: {interval: 100ms, timeout: 700ms}"
+const watchful = "timeouts: {request: 1500ms, connect: 1500ms, slow: 4s}\n    health: {interval: 100ms, timeout: 700ms}"
 
 // startReplicated starts a pool with nodes a, b and so on, and waits until all replicas are in sync. shape has the number of servers
 // of each node.
