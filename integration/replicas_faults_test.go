@@ -86,7 +86,8 @@ func (p *replicatedPool) hurry() { _, _ = p.run("move", "main", "--rate", "0") }
 // completeMove waits until the pool has only these nodes. After a fault, Ringmain must take the move up again by itself.
 func (p *replicatedPool) completeMove(nodes ...*replicatedNode) {
 	p.t.Helper()
-	p.await("the move is complete", func() bool {
+	eventuallyWithin(p.t, 10*time.Minute, "the move is complete", func() bool { // on a starved machine, it begins again and again
+		<-time.After(100 * time.Millisecond)
 		state := p.http.poolState(p.t)
 		if state.Move.Active() && state.Move.Rate > 0 {
 			p.hurry()

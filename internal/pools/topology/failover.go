@@ -239,6 +239,9 @@ func (n *node) promote() {
 	if lossless {
 		n.change(func(r *Replication) { r.inherit(before, &found, former, failed == "") })
 	}
+	if failed == "" { // later, this would close the new connections of the held commands
+		_ = c.killOthers(n.slot) // bringBack tries again
+	}
 	c.agreement.commitRequests() // a successor must know the primary before its marker says so
 	subscribed := c.world.Now().Add(subscribeTime)
 	n.attachAtOnce(failed)
