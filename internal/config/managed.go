@@ -35,7 +35,7 @@ func (m *Moves) Forgets() bool { return m.Keys == forget }
 // IsManaged reports whether Ringmain keeps markers on the pool's servers, and sweeps them. A Redis Cluster and embedded servers need
 // neither, even with `managed`.
 func (p *Pool) IsManaged() bool {
-	return p.Reroutes() || p.Managed && p.Embedded == 0 && p.Discovery == "static"
+	return p.Reroutes() || p.Managed && p.Embedded == 0 && (p.Discovery == "static" || p.BySentinel())
 }
 
 // Refuge returns the refuge_database of a pool that reroutes, and otherwise 0. The markers of a managed pool are in this database.
@@ -86,16 +86,17 @@ func (v *validator) checkMoves(path string, p *Pool) {
 
 // checkManagedPool checks the settings of a pool with managed: true and on_node_down: fail or wait.
 func (v *validator) checkManagedPool(path string, p *Pool, t *Topology) {
-	const instead = "leave managed out"
 	switch {
 	case p.Embedded != 0 || p.ByCluster():
 		return
-	case p.BySentinel():
-		v.problem(path+".discovery", "must be static or cluster with managed: true: a failover can take back the record of the servers; %s", instead)
 	case p.ByDNS():
-		v.problem(path+".discovery", "must be static or cluster with managed: true: servers vanish from DNS before their keys can move; list the servers in nodes, and leave discovery out")
+		v.problem(path+".discovery", "must be static, sentinel or cluster with managed: true: servers vanish from DNS before their keys can move; list the servers in nodes, and leave discovery out")
 	case !t.SoleProxy && !t.Shared():
 		v.problem(path+".managed", "requires topology.sole_proxy: true, which confirms that no other proxy and no client connects to the pool's servers; otherwise, they would miss keys that move. Several proxies need a topology.store that they share")
+	}
+	if p.BySentinel() && p.Reads != "primary" {
+		v.problem(path+".reads", "must be primary with managed: true and discovery: sentinel: "+
+			"a replica that lags would lack the keys that have moved to its node; leave reads out")
 	}
 	if p.Database != 0 {
 		v.problem(path+".database", "must be 0 with managed: true, is %d: all databases of the servers belong to the pool; leave it out", p.Database)

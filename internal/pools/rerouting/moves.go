@@ -22,7 +22,9 @@ func WithLayout(p *config.Pool, l topology.Layout) *config.Pool {
 	with := *p
 	with.Distribution, with.Hash, with.HashTag, with.Nodes = l.Distribution, l.Hash, l.HashTag, nil
 	for _, s := range l.WithKeys() {
-		with.Nodes = append(with.Nodes, config.Node{Name: s.Name, Address: s.Address, Weight: s.Weight, Replicas: s.Replicas.List()})
+		n := config.Node{Name: s.Name, Address: s.Address, Weight: s.Weight, Replicas: s.Replicas.List()}
+		n.Master, _ = config.MasterAt(s.Address)
+		with.Nodes = append(with.Nodes, n)
 	}
 	return &with
 }
@@ -35,7 +37,7 @@ func NewBoard(pool Pool) *move.Board {
 // Moves returns the topology.Moves of a pool. Its copiers end with the result of ctx.
 func (s *Settings) Moves(ctx func() context.Context, board *move.Board) *topology.Moves {
 	return &topology.Moves{
-		Board: board, Clock: s.World.Clock, Now: s.World.Now,
+		Board: board, Clock: s.World.Clock, Now: s.World.Now, Sentinels: s.Sentinels,
 		Forgets:  func() bool { return s.Pool.Config().Moves.Forgets() },
 		MaxPause: func() time.Duration { return time.Duration(s.Pool.Config().Moves.MaxPause) },
 		Open: func(job move.Job) (*move.Copier, error) {
