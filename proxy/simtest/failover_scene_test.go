@@ -33,7 +33,7 @@ func failoverScenes(fleet bool) []failoverScene {
 	if fleet {
 		return append(both, unseenJoin, unseenDrop, strandedPrimary, strandedJoin, lateWriteOfATerm, lateMarker)
 	}
-	return append(both, savedUser, unconfirmedDrop, formerPrimaryAlone)
+	return append(both, savedUser, restartWithinAttach, unconfirmedDrop, formerPrimaryAlone)
 }
 
 // readsPass makes the case one in which reads need no echo.
@@ -272,6 +272,19 @@ var heirDiesAtOnce = failoverScene{play: func(r *failoverRun) {
 	if heir := r.serverAt(s.Primary()); heir != nil {
 		r.crashTo(heir, heir.saved, true)()
 	}
+}}
+
+// restartWithinAttach restarts the primary and a server that has just got its login, before this is told to follow.
+var restartWithinAttach = failoverScene{play: func(r *failoverRun) {
+	s := r.dropReplica()
+	r.until(s.HasLogin)
+	control, primary := r.decider().control, r.victim.primary()
+	control.Pause()
+	defer control.Resume()
+	r.pause(20 * time.Millisecond)
+	r.crashTo(primary, primary.saved, true)()
+	r.crashTo(s, s.Snapshot(), false)()
+	r.pause(300 * time.Millisecond)
 }}
 
 // powerFailure restarts all servers of a node from append-only files, of which one lacks the latest writes.

@@ -181,6 +181,7 @@ func (f *Fleet) settings(ctx context.Context, c *topology.Coordinator, control *
 		Copies: rerouting.CopiesOf(f.host),
 		Seed:   f.incarnation,
 		Pin:    func(server int, runID string) { control.Pin(ctx, server, runID) },
+		PinAt:  func(address, runID string) { control.PinAt(ctx, address, runID) },
 		Log:    f.log, StatusChanged: c.Explain, Ended: func(reason string) { f.ended.Store(&reason) },
 		Await: rerouting.Await(f.world),
 		Ask:   func(address string) topology.Process { return f.host.Ask(ctx, address) },

@@ -125,6 +125,15 @@ func (c *Control) CallAt(ctx context.Context, address string, args ...string) ([
 	return c.await(ctx, a)
 }
 
+// PinAt implements topology.Settings.PinAt.
+func (c *Control) PinAt(ctx context.Context, address, runID string) {
+	ioloop.PostWithRetry(ctx, c.Loop, func() {
+		if c.servers != nil {
+			c.serverAt(address).Expect(runID)
+		}
+	})
+}
+
 // serverAt returns the connections for CallAt. It must be called on the loop.
 func (c *Control) serverAt(address string) *backend.Server {
 	s := c.addressed[address]

@@ -82,6 +82,7 @@ func NewSole(s Settings, from Handover) *Sole {
 		Copies:        CopiesOf(s.Pool),
 		Seed:          s.Incarnation,
 		Pin:           func(server int, runID string) { r.control.Pin(r.ctx, server, runID) },
+		PinAt:         func(address, runID string) { r.control.PinAt(r.ctx, address, runID) },
 		StatusChanged: s.Pool.SetStatus,
 		Ended:         func(reason string) { r.ended.Store(&reason) },
 		Ask:           func(address string) topology.Process { return s.Pool.Ask(r.ctx, address) },

@@ -366,6 +366,9 @@ func (n *node) link(found, primary *standpoint) error {
 	if again := onPrimary.glance(primary.address); again.runID != primary.runID {
 		return cmp.Or(again.err, errRestarted)
 	}
+	// A process that has started meanwhile has other data, and would log in as the default user, which any primary accepts.
+	n.c.set.PinAt(found.address, found.runID)
+	defer n.c.set.PinAt(found.address, "")
 	ask := n.at(found.address)
 	if err := n.closeEarlier(ask); err != nil {
 		return err

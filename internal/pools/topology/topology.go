@@ -58,6 +58,8 @@ type Settings struct {
 	// Pin makes the later calls to a server fail unless they reach the process with a run id, or any process again if that is "". It may
 	// be nil.
 	Pin func(server int, runID string)
+	// PinAt is Pin for Nodes.CallAt. It must be set if Copies is.
+	PinAt func(address, runID string)
 	// Await lets a request wait until done is closed, and returns false if ctx ends first. It may be nil.
 	Await func(ctx context.Context, done <-chan struct{}) bool
 	// StatusChanged is called on Run's goroutine whenever the status of a server changes.

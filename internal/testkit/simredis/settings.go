@@ -24,6 +24,9 @@ func (s settings) clone() settings {
 // SaveSettings is CONFIG REWRITE: later processes begin with the present users, masteruser, masterauth and REPLICAOF.
 func (s *Server) SaveSettings() { s.saved = s.settings.clone() }
 
+// HasLogin reports whether masterauth is set.
+func (s *Server) HasLogin() bool { return s.primaryPassword != "" }
+
 // SaveUsers is ACL SAVE: later processes begin with the present users.
 func (s *Server) SaveUsers() { s.saved.users = maps.Clone(s.users) }
 
