@@ -11,7 +11,8 @@ ON_NEWER = ClusterMap|WithWhichDataAServerIsBack|ANewAddress|AreNoLeftovers|Acco
 	EveryCommandReplies|HeldBack|CommandsOfAModule|WaitCounts|SubscriberCounts|LocksCountersAndPlainKeys|LocksAreGranted|ScriptsOfLockLibraries|$\
 	EveryAcknowledgedChange|ALockNeverHasTwoHolders|NothingStaleIsReadWhereServers|ScriptsThatUseKeys|ScriptsWithoutKeys|StrictKeys|ReportedScripts|LostItsScripts|$\
 	OwnErrors|ScriptsFollowTheirKeys|WhileTheirHashSlotMoves|SELECTInACluster|RedirectedTracking|ConfigSet|$\
-	KeepsAllKeysOfASoleProxy|IsReportedToAMove|BigKeysMove|KeysMoveToARedisCluster|NobodySeesAWrite|DoesNotWipeItsReplica
+	KeepsAllKeysOfASoleProxy|IsReportedToAMove|BigKeysMove|KeysMoveToARedisCluster|NobodySeesAWrite|DoesNotWipeItsReplica|$\
+	UnfitReplicas
 
 # Tests and linters compile with the same settings, so that they share what is compiled. The settings save time: no profile,
 # no data for debuggers, fewer garbage collections in the compiler, and no optimisation of go-redis, which alone takes a minute.
