@@ -177,10 +177,15 @@ func (n *node) mayOverwrite(found, primary *standpoint, entry Replica) string {
 		return ""
 	case found.record() != nil && found.record().Term > n.record.Term:
 		return "has the data of a later primary. " + n.choiceAdvice(found)
-	case entry.Kept:
+	case entry.Kept, entry.New && found.marker != nil && !n.record.hasAllWritesOf(found.marker.RunID):
 		return "may have writes that the primary has lost in a restart. " + n.choiceAdvice(found)
 	}
 	return found.foreignData(primary)
+}
+
+// hasAllWritesOf reports whether the primary is known to have all writes that the process with a run id has acknowledged.
+func (r *Replication) hasAllWritesOf(runID string) bool {
+	return runID == r.Primary || runID != "" && runID == r.Former
 }
 
 // foreignData returns a clause about a server with keys that nothing connects to a primary, or "".

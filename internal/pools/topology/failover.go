@@ -136,7 +136,7 @@ func (n *node) fitted(recorded *Replication, primary string) *Replication {
 	r.Held = false
 	r.Replicas = nil
 	for _, address := range n.server().WithPrimary(primary).Replicas.List() {
-		r.Replicas = append(r.Replicas, cmp.Or(recorded.replica(address), Replica{Address: address, State: ReplicaOut, Reason: notAttached}))
+		r.Replicas = append(r.Replicas, cmp.Or(recorded.replica(address), newReplica(address)))
 	}
 	return r
 }
@@ -337,6 +337,7 @@ func (n *node) install(winner *standpoint, lossless bool, b *ballot) {
 	for k := range r.Replicas {
 		entry := &r.Replicas[k]
 		entry.Kept = before != nil && !forced && (before.replica(entry.Address).Kept || b != nil && b.mayBeAhead(entry.Address, winner))
+		entry.New = !forced && (before == nil || before.replica(entry.Address).New)
 	}
 	n.use(r)
 	if before != nil {
@@ -369,7 +370,7 @@ func (n *node) attachAtOnce(failed string) {
 		if primary.runID != n.record.Primary {
 			return
 		}
-		entries = append(entries, n.attach(Replica{Address: entry.Address, State: ReplicaOut, Kept: entry.Kept}, &primary))
+		entries = append(entries, n.attach(Replica{Address: entry.Address, State: ReplicaOut, Kept: entry.Kept, New: entry.New}, &primary))
 	}
 	primary := n.at(address).glance(address)
 	until := n.c.world.Now().Add(catchUpTime / 2)
@@ -451,6 +452,9 @@ func (c *Controller) locateNew(slot int, new Listed) (Listed, *node, error) {
 	}
 	n.use(nil)
 	n.install(found.winner, false, b)
+	for k := range n.record.Replicas {
+		n.record.Replicas[k].New = false // they may have copies from an earlier attempt
+	}
 	return n.server().Listed, n, nil
 }
 
@@ -498,14 +502,15 @@ func (n *node) obey(order Failover, handover *request) error {
 			return refusal(fmt.Sprintf("node %q has no server at %s, only at %s", s.Name, address, strings.Join(s.Servers(), ", ")))
 		}
 	}
+	isReplaced := order.From != "" && order.From != s.Address
 	switch {
 	case s.isFailingOver():
 		return refusal(fmt.Sprintf("node %q is just getting another primary: try again", s.Name))
-	case order.Force:
+	case order.Force && !isReplaced:
 		return n.force(order.To, handover)
 	case s.state != up:
 		return refusal(fmt.Sprintf("node %q is not in use: it %s", s.Name, s.reason))
-	case order.To == s.Address, order.To == "" && order.From != "" && order.From != s.Address:
+	case order.To == s.Address, isReplaced:
 		handover.finish(nil)
 		return nil
 	}

@@ -181,9 +181,14 @@ func (n *node) newRecord(primary string) *Replication {
 	r := &Replication{Term: c.epoch, Primary: primary}
 	r.MinCopies, r.Readable = c.set.Copies.Policy()
 	for _, address := range n.server().Replicas.List() {
-		r.Replicas = append(r.Replicas, Replica{Address: address, State: ReplicaOut, Reason: notAttached})
+		r.Replicas = append(r.Replicas, newReplica(address))
 	}
 	return r
+}
+
+// newReplica returns the entry for a server that has just been listed.
+func newReplica(address string) Replica {
+	return Replica{Address: address, State: ReplicaOut, Reason: notAttached, New: true}
 }
 
 // use makes a record the node's, whatever it was before.

@@ -46,6 +46,8 @@ type Replica struct {
 	Reason string `json:"reason,omitempty"`
 	// Kept is set if it is out, and may have writes that the primary has lost in a restart.
 	Kept bool `json:"kept,omitempty"`
+	// New is set if it has not been attached since it was listed. No election has compared its data with the primary's then.
+	New bool `json:"new,omitempty"`
 	// Unconfirmed is set if the record is from a marker, and the replica has not shown yet that it has not been promoted since. It is
 	// then neither dropped nor counted as having every write. Reason can say what it waits for.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
