@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
+
 	"ringmain/internal/pools/move"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
@@ -146,6 +148,47 @@ func TestFormerServersAreEmptiedOnlyIfARestartedPrimaryHasItsKeys(t *testing.T) 
 			}
 			if n := len(keysOnServers(t, former, 0)); n != plainKeys || !strings.Contains(p.Log(), "keep their keys") {
 				t.Errorf("the former server has %d of %d keys, or the log does not say why", n, plainKeys)
+			}
+		})
+	}
+}
+
+func TestFormerServersKeepWhatClientsWriteAfterARollback(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	for _, wayForward := range []string{"restart", "reload"} {
+		t.Run(wayForward, func(t *testing.T) {
+			t.Parallel()
+			former, node := startRedis(t, 1), startNodes(t, 3, 0).nodes[0]
+			p := startSole(t, durablePool, nodesAt(former...))
+			storePlain(t, p.Addr())
+			execute(t, node, "CONFIG", "SET", "save", "3600 1")
+			execute(t, node, "ACL", "SETUSER", "default", "-bgsave")
+			p.write(nil, clusterAt(node)...)
+			p.hangUp()
+			p.awaitMove("the move has switched", func(s *move.Status) bool { return s.Phase == move.Securing && s.Note != "" })
+			p.Kill()
+			execute(t, node, "CONFIG", "SET", "save", "")
+
+			p.write(nodesAt(former...))
+			succeed(t, p.Restart())
+			p.awaitServing()
+			p.await("a client writes", func() bool { _, err := p.Do("SET", "late", "only copy"); return err == nil })
+
+			p.write(nil, clusterAt(node)...)
+			if wayForward == "reload" {
+				p.must("reload", "--force")
+			}
+			p.Kill()
+			succeed(t, p.Restart())
+			p.await("the cluster has no state of a move", func() bool {
+				cluster := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{node.Addr()}})
+				defer cluster.Close()
+				n, err := cluster.Exists(t.Context(), "__ringmain:arrival").Result()
+				return err == nil && n == 0
+			})
+			if value, err := former[0].Do("GET", "late"); value != "only copy" {
+				t.Fatalf("the key is %v: %v", value, err)
 			}
 		})
 	}

@@ -41,6 +41,8 @@ type arrival struct {
 	RunIDs map[string]string `json:"run_ids"`
 	// Primaries has the processes of the cluster that get the copies, by address. Earlier releases leave it out.
 	Primaries map[string]string `json:"primaries,omitempty"`
+	// Proxy is the incarnation of the process that has moved the keys. Earlier releases leave it out.
+	Proxy string `json:"proxy,omitempty"`
 
 	// mayBeOld is set if the cluster may have loaded this value from a snapshot, so that clients may have used it after all.
 	mayBeOld bool
@@ -239,6 +241,7 @@ func (h *handover) toCluster(ctx context.Context) error {
 		return err
 	}
 	r.Primaries = takers
+	r.Proxy = h.from.all.incarnation
 	for i := range h.job.Servers {
 		if s := &h.job.Servers[i]; s.Takes {
 			s.RunID = takers[s.Way.Address]
@@ -301,11 +304,12 @@ func checkEmpty(ctx context.Context, a *direct.Access, primaries []string, giver
 }
 
 // dropArrival is called before a pool serves its cluster without a move. The record of an unfinished one would make the next process
-// return to the former servers.
-func (p *pool) dropArrival(ctx context.Context) error {
+// return to the former servers. skipsMove is set if the pool has served other servers until now. The record of an earlier switch would
+// then make the next process delete what clients have written there since.
+func (p *pool) dropArrival(ctx context.Context, skipsMove bool) error {
 	a := p.access.Load()
 	r, err := readArrival(ctx, a, p.name)
-	if r != nil && r.Stage != stageSwitched {
+	if r != nil && (r.Stage != stageSwitched || skipsMove) {
 		p.log.Warn("the pool uses its Redis Cluster although its keys have not moved there")
 		err = deleteArrival(ctx, a)
 	}
@@ -344,8 +348,7 @@ func (p *pool) finishArrival(ctx context.Context) {
 		return
 	}
 	for _, address := range slices.Sorted(maps.Keys(r.RunIDs)) {
-		runID := r.RunIDs[address]
-		if err := r.former.Do(ctx, address, func(client *redis.Client) error { return emptyFormer(ctx, client, runID) }); err != nil {
+		if err := r.former.Do(ctx, address, func(client *redis.Client) error { return r.emptyFormer(ctx, client, address) }); err != nil {
 			note = fmt.Sprintf("the former server at %s has not been emptied (%v): check that nobody needs its keys. "+
 				"Before it is used again, delete them all with FLUSHALL", address, err)
 			p.log.Warn(note)
@@ -357,14 +360,28 @@ func (p *pool) finishArrival(ctx context.Context) {
 	report(move.Done, note)
 }
 
-// emptyFormer empties a server if it still is the process with this run id.
-func emptyFormer(ctx context.Context, client *redis.Client, runID string) error {
+// emptyFormer empties the former server at an address if it still is the same process, and no other proxy has managed it since, as after
+// a rollback of the file.
+func (r *arrival) emptyFormer(ctx context.Context, client *redis.Client, address string) error {
 	info, err := client.Info(ctx, "server").Result()
 	if err != nil {
 		return err
 	}
-	if health.RunIDIn(info) != runID {
+	if health.RunIDIn(info) != r.RunIDs[address] {
 		return errors.New("it has been restarted")
+	}
+	databases, err := direct.Databases(ctx, client)
+	if err != nil {
+		return err
+	}
+	for _, database := range databases {
+		marker, err := direct.ReadMarker(ctx, client, database)
+		if err != nil {
+			return err
+		}
+		if r.Proxy != "" && topology.IsMarkerOfOther(marker, r.Proxy) {
+			return errors.New("a pool has used it since the switch")
+		}
 	}
 	return direct.Eraser(ctx, client).All(erase.HandedOver)
 }

@@ -61,7 +61,7 @@ func (c *Change) handOver(ctx context.Context) error {
 	}
 	for _, p := range inOrder(c.made) {
 		if p.Config().ByCluster() && c.Next.Topology.SoleProxy && !slices.ContainsFunc(others, func(h *handover) bool { return h.to == p }) {
-			if err := p.dropArrival(ctx); err != nil {
+			if err := p.dropArrival(ctx, c.from.Config.HandsOver(c.Next, p.name)); err != nil {
 				return err
 			}
 		}

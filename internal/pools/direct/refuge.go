@@ -80,9 +80,19 @@ func TryRefuge(ctx context.Context, client *redis.Client, refuge int, pool strin
 
 // Marker returns the value of a server's marker, or "" if it has none or does not tell.
 func Marker(ctx context.Context, client *redis.Client, refuge int) string {
+	marker, _ := ReadMarker(ctx, client, refuge) // it is "" after an error
+	return marker
+}
+
+// ReadMarker is Marker for callers that must tell an error from a missing marker.
+func ReadMarker(ctx context.Context, client *redis.Client, database int) (string, error) {
 	var marker *redis.StringCmd
-	if InDatabase(ctx, client, refuge, func(p redis.Pipeliner) { marker = p.Get(ctx, topology.MarkerKey) }) != nil {
-		return ""
+	err := InDatabase(ctx, client, database, func(p redis.Pipeliner) { marker = p.Get(ctx, topology.MarkerKey) })
+	switch {
+	case errors.Is(err, redis.Nil):
+		return "", nil
+	case err != nil:
+		return "", err
 	}
-	return marker.Val()
+	return marker.Val(), nil
 }

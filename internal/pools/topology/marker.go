@@ -169,6 +169,12 @@ func IsNote(text string) bool {
 	return m.retired
 }
 
+// IsMarkerOfOther reports whether the value of MarkerKey is a marker of any pool that a process other than this one has written.
+func IsMarkerOfOther(text, process string) bool {
+	m, ok := parseMarker(text)
+	return ok && !m.retired && processOf(m.Incarnation) != process
+}
+
 // self returns the entry of the marker's own server in its layout, or the zero Listed.
 func (m *marker) self() Listed {
 	if m.Layout == nil {
