@@ -108,6 +108,51 @@ func TestPoolOfAnotherKindTakesNoPartOfAPool(t *testing.T) {
 	})
 }
 
+func TestCacheDoesNotEmptyAnotherPoolsServerThatTakesOverAnAddress(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	inBothModes(t, func(t *testing.T, mode string) {
+		ours, theirs := startRedis(t, 3), startRedis(t, 2)
+		relay := redistest.StartRelay(t, ours[2].Addr())
+		leadTo := func(s *redistest.Server) {
+			relay.Down()
+			relay.SetTarget(s.Addr())
+			succeed(t, relay.Up())
+		}
+		p := startSole(t, cachePool, append(nodesAt(ours[:2]...), nodeAt("c", relay, 1)))
+		other := startSole(t, mode, nodesAt(theirs...))
+		storePlain(t, other.Addr())
+		other.Kill()
+		before := len(keysOnServers(t, theirs, 0))
+
+		leadTo(theirs[1])
+		p.await("the server is judged", func() bool {
+			return strings.Contains(p.Log(), "belongs to another pool") || strings.Contains(p.Log(), "server is used again")
+		})
+		_, _ = p.run("adopt", "main") // it fails
+		expectEqual(t, "the keys of the other pool", len(keysOnServers(t, theirs, 0)), before)
+
+		leadTo(ours[2])
+		p.await("its own server is back", func() bool { return strings.Contains(p.Log(), "server is used again") })
+	})
+}
+
+func TestStartClosesNoConnectionOfAPoolOfAnotherKind(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	inBothModes(t, func(t *testing.T, mode string) {
+		s := startRedis(t, 3)
+		startSole(t, map[string]string{durablePool: cachePool, cachePool: durablePool}[mode], nodesAt(s[:2]...)).Kill()
+		theirs := dial(t, s[1].Addr())
+		expect(t, "CLIENT SETNAME", theirs.do("CLIENT", "SETNAME", topology.NamePrefix+"other"), "+OK\r\n")
+
+		p := startSole(t, mode, nodesAt(s[2]))
+		p.restartWith(nodesAt(s[1])...)
+		p.await("the server is judged", func() bool { return strings.Contains(p.Log(), "belongs to another pool") })
+		expect(t, "PING", theirs.do("PING"), "+PONG\r\n")
+	})
+}
+
 func TestForcedReloadTakesNoServerOfAnotherPool(t *testing.T) {
 	t.Parallel()
 	ours, theirs := startRedis(t, 2), startRedis(t, 2)

@@ -35,7 +35,8 @@ type situation struct {
 	// For an arrival: marked, hasData and refugeKeys are as in findings.
 	marked, hasData, refugeKeys bool
 	keys                        int64 // for advice; 0 if it is not known
-	// For an arrival: otherPool is "", or a clause about the pool that the server belongs to. adoptable is set if an operator may take it.
+	// For an arrival or a comeback: otherPool is "", or a clause about the pool that the server belongs to. adoptable is set if an
+	// operator may take it.
 	otherPool string
 	adoptable bool
 	// For an arrival or a comeback: sameProcess is set if the server has not been restarted since its last use. recordLost is as
@@ -137,12 +138,21 @@ var otherPoolsServer = row{
 	when: func(s situation) bool { return s.otherPool != "" && !(s.adoptable && s.adopted != notAdopted) },
 	do:   awaitOperator,
 	why: func(s situation) string {
-		if s.adoptable {
-			return s.otherPool + ". Correct the address. If that pool is gone, run: ringmain adopt " + s.pool
+		command := "ringmain adopt " + s.pool
+		if s.refuge != 0 && s.keys > 0 {
+			command += fmt.Sprintf(" (which deletes those of its %s that this list places elsewhere)", counted(s.keys, "key"))
 		}
-		return fmt.Sprintf("%s. Correct the address. If that pool is gone, delete the key %s in database %d there, and run: ringmain adopt %s",
-			s.otherPool, MarkerKey, s.refuge, s.pool)
+		return s.otherPoolAdvice(command)
 	},
+}
+
+// otherPoolAdvice is the advice for another pool's server. command takes the server from that pool.
+func (s situation) otherPoolAdvice(command string) string {
+	if s.adoptable {
+		return s.otherPool + ". Correct the address. If that pool is gone, run: " + command
+	}
+	return fmt.Sprintf("%s. Correct the address. If that pool is gone, delete the key %s in database %d there, and run: %s",
+		s.otherPool, MarkerKey, s.refuge, command)
 }
 
 // oldValues is the advice for data that is this pool's, but may be old.

@@ -101,6 +101,14 @@ var cacheTable = table{
 	},
 
 	{
+		on: comeback, name: "another pool's",
+		when: func(s situation) bool { return s.otherPool != "" && !(s.adoptable && s.adopted == adoptEmpty) },
+		do:   awaitOperator,
+		why: func(s situation) string {
+			return s.otherPoolAdvice(fmt.Sprintf("ringmain adopt %s --empty (to delete %s)", s.pool, s.allKeys()))
+		},
+	},
+	{
 		on: comeback, name: "adopted empty",
 		when: func(s situation) bool { return s.adopted == adoptEmpty },
 		do:   emptyAdopted,

@@ -49,6 +49,7 @@ func TestEachRowForCaches(t *testing.T) {
 		},
 		arrival: {
 			{"another pool's", situation{otherPool: "belongs to x", marked: true, hasData: true, known: true}, awaitOperator, "belongs to x"},
+			{"another pool's", situation{otherPool: "belongs to x", adoptable: true, keys: 7}, awaitOperator, "deletes those of its 7 keys"},
 			{"adopted with foreign keys in the refuge", situation{adopted: adoptData, hasData: true, refugeKeys: true},
 				awaitOperator, "foreign keys in database 15"},
 			{"current", situation{marked: true, hasData: true, refugeKeys: true, known: true}, use, ""},
@@ -70,6 +71,10 @@ func TestEachRowForCaches(t *testing.T) {
 			{"any other", situation{doubt: doubt, hasData: true, refugeKeys: true}, awaitOperator, "foreign keys in database 15"},
 		},
 		comeback: {
+			{"another pool's", situation{otherPool: "belongs to x", adopted: adoptEmpty}, awaitOperator, "delete the key " + MarkerKey},
+			{"another pool's", situation{otherPool: "belongs to x", adoptable: true, adopted: adoptData, keys: 7},
+				awaitOperator, "--empty (to delete its 7 keys"},
+			{"adopted empty", situation{otherPool: "belongs to x", adoptable: true, adopted: adoptEmpty}, emptyAdopted, "adopt --empty"},
 			{"adopted empty", situation{adopted: adoptEmpty, foreignMarker: true}, emptyAdopted, "adopt --empty"},
 			{"used by others meanwhile", situation{foreignMarker: true, flush: true, adopted: adoptData}, awaitOperator, "foreign keys"},
 			{"flush on return", situation{flush: true}, emptyOutdated, "on_node_return"},

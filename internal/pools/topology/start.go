@@ -148,6 +148,11 @@ func (u *startup) examineAlone(i int, peeked *findings) (*findings, error) {
 	c := u.c
 	s := &c.servers[i]
 	s.killed = false
+	if peeked.record == nil && c.set.Seed != "" { // a pool of another kind has its record in another database
+		if err := c.findKeys(i, peeked); err != nil {
+			return nil, err
+		}
+	}
 	if !c.isForeign(s.Address, peeked) {
 		if err := c.killOthers(i); err != nil {
 			return nil, err

@@ -203,7 +203,12 @@ func (c *Controller) cleanUp(i int, runID string) (emptied string, err error) {
 	if err != nil {
 		return "", err
 	}
-	v, err := c.obey(i, c.comebackOf(i, runID, markerText))
+	at := c.comebackOf(i, runID, markerText)
+	if err := c.findOtherPool(i, &at); err != nil {
+		return "", err
+	}
+	v, err := c.obey(i, at)
+	c.servers[i].foreign = at.otherPool != "" && err != nil
 	if err == nil && v.do == use {
 		err = c.deleteRecorded(i)
 	}
@@ -213,6 +218,26 @@ func (c *Controller) cleanUp(i int, runID string) (emptied string, err error) {
 		err = c.flushRefuge(i, "")
 	}
 	return v.emptied(), err
+}
+
+// findOtherPool completes the situation of a comeback if the address now leads to a server of another pool.
+func (c *Controller) findOtherPool(i int, at *situation) error {
+	if c.set.Seed == "" || at.sameProcess && !at.otherMarker {
+		return nil
+	}
+	g, err := c.examineMember(i)
+	if err != nil {
+		return err
+	}
+	// This cache has used the address, so a durable pool has come later, even one that has no other server.
+	takenOver := g.isLive() && g.recordIn == homeDatabase && !g.record.isIdle()
+	if g.foreign || takenOver {
+		at.otherPool = describeForeign(g.record)
+		at.adoptable = c.mayAdoptForeign(g)
+		at.keys = g.keys
+		c.servers[i].judged = g.runID
+	}
+	return nil
 }
 
 // checkOwnKeys returns an error unless all keys on a server without a marker belong there. The server then waits for an operator.

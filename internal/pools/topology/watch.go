@@ -7,7 +7,7 @@ func (c *Controller) watch() {
 	for i := range c.servers {
 		if c.servers[i].state == up {
 			c.inspect(i)
-		} else if c.servers[i].unknownData && c.isDurable() {
+		} else if c.servers[i].unknownData && (c.isDurable() || c.servers[i].foreign) {
 			c.reconsider(i)
 		}
 	}
