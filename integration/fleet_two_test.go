@@ -40,7 +40,11 @@ func TestDurableFleetOfTwoServersOutlivesOne(t *testing.T) {
 		}
 		return strings.Contains(out, "Stop its servers, then repeat the command with --force")
 	})
-	p.prints("", "servers", "main", "remove", "b", "--yes", "--force")
+	p.await("the dead server is removed", func() bool { // the answer is lost if the coordinator changes
+		_, _ = p.runWithin(testTimeout, "servers", "main", "remove", "b", "--yes", "--force")
+		_, err := p.Do("GET", lost)
+		return err == nil
+	})
 	p.awaitWrite(lost)
 	for _, d := range p.proxies {
 		expect(t, "EXISTS", fmt.Sprint(execute(t, d.Server, "EXISTS", kept[0], kept[1], lost)), "3")
@@ -52,10 +56,15 @@ func TestFleetPromotesAReplicaWhoseMemoryIsFull(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	p := startReplicated(t, fourProxies, []int{2})
-	execute(t, p.Server, "SET", "k", "v")
-	primary, replica := p.pair(p.nodes[0])
-	execute(t, replica.Server, "CONFIG", "SET", "maxmemory", "1")
-	primary.crash()
+	p.awaitWrite("k")
+	p.undergo(p.nodes[0], nodeFault{"the primary is killed, and its replica is full", func(f faultScene) bool {
+		execute(t, f.replica.Server, "CONFIG", "SET", "maxmemory", "1")
+		if f.primary.crashIfReplaceable() && f.failsOver() {
+			return true
+		}
+		execute(t, f.replica.Server, "CONFIG", "SET", "maxmemory", "0")
+		return false
+	}})
 	for _, d := range p.proxies {
 		d.await("the proxy reads from the new primary", func() bool { value, _ := d.Do("GET", "k"); return value == "v" })
 	}
