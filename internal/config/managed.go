@@ -103,5 +103,5 @@ func (v *validator) checkManagedPool(path string, p *Pool, t *Topology) {
 	}
 }
 
-// BothMustAnswer is the advice for a managed pool of a fleet with two servers.
+// BothMustAnswer is the advice for a cache of a fleet with two servers.
 const BothMustAnswer = "if one of them fails, all keys of the pool fail, because several proxies need the majority of at least 3 servers. Both must answer, so use three"
