@@ -51,7 +51,8 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 		return nil
 	})
 	yes := flags.Bool("yes", false, "change the list")
-	force := flags.Bool("force", false, "with --yes: also if keys that are used together get different servers; vouches that a node which is out is stopped")
+	force := flags.Bool("force", false, "with --yes: also if keys that are used together get different servers; "+
+		"vouches that a node which is out is stopped")
 	asJSON := flags.Bool("json", false, "print JSON")
 	rest, code, done := flags.Parse(args)
 	switch {

@@ -91,6 +91,7 @@ func TestMistakesWithThePermitsOfNodesAreCaught(t *testing.T) {
 	tier.Long(t)
 	isOldValue := regexp.MustCompile(` reads | finds nothing`).MatchString
 	isDelay := regexp.MustCompile(errDelayed.Error()).MatchString
+	unbounded := poolMutant{ignoresPermits: true}
 	for name, test := range map[string]struct {
 		mutant  permitMutant
 		play    func(*permitRun) error
@@ -99,7 +100,7 @@ func TestMistakesWithThePermitsOfNodesAreCaught(t *testing.T) {
 		"one permit for two nodes":        {permitMutant{nodes: 2, sharesPermit: true}, (*permitRun).outage, isDelay},
 		"a change skips one of two nodes": {permitMutant{nodes: 2, skipsNode: true}, (*permitRun).strand, isOldValue},
 		"two nodes forget the third":      {permitMutant{nodes: 2, hidesGrowth: true}, (*permitRun).strand, isOldValue},
-		"three nodes need no majority":    {permitMutant{nodes: 3, poolMutant: poolMutant{ignoresPermits: true}}, (*permitRun).strand, isOldValue},
+		"three nodes need no majority":    {permitMutant{nodes: 3, poolMutant: unbounded}, (*permitRun).strand, isOldValue},
 	} {
 		seed, err := firstFailure(200, func(seed uint64, trace io.Writer) error {
 			_, err := runPermits(seed, trace, test.mutant, test.play)

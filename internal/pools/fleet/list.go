@@ -132,7 +132,11 @@ func (f *Fleet) useList(ctx context.Context, p *topology.Plan) error {
 // IsOut reports whether the plan in use has a node, and says that it is out. Any goroutine may call it.
 func (f *Fleet) IsOut(node string) bool {
 	p := f.Plan()
-	return p != nil && slices.ContainsFunc(p.Servers, func(s topology.Planned) bool { return s.Name == node && s.Weight > 0 && s.Down != "" })
+	if p == nil {
+		return false
+	}
+	slot := topology.Find(p.List(), node)
+	return slot >= 0 && p.Servers[slot].Down != ""
 }
 
 // Plan returns the plan that event loops use, or nil. Any goroutine may call it.

@@ -94,7 +94,10 @@ func (f *Follower) Observe(address string, asked time.Duration, runID, notice st
 // Learn takes the text of a plan from the store, if that is a later plan of the same fleet. It confirms nothing.
 func (f *Follower) Learn(text string) {
 	p, err := decodePlan(text)
-	if err == nil && f.plan != nil && p.Fleet == f.plan.Fleet && p.Epoch > f.plan.Epoch && p.suits(f.own, f.refuge) && voters(p.Servers) > 0 {
+	if err != nil || !p.suits(f.own, f.refuge) || voters(p.Servers) == 0 {
+		return
+	}
+	if f.plan != nil && p.Fleet == f.plan.Fleet && p.Epoch > f.plan.Epoch {
 		f.plan = p
 	}
 }
