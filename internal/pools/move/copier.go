@@ -353,36 +353,52 @@ func (c *Copier) destination(g *party, key string) int {
 	return c.job.To([]byte(key))
 }
 
-// scan copies all moving keys once. The givers take turns.
+// moves reports whether a key that a giver has listed leaves it. It notes one that would be a stray.
+func (c *Copier) moves(g *party, key string) bool {
+	if Belongs(key, g.index, c.job.To) {
+		return false
+	}
+	if Belongs(key, g.index, c.job.From) {
+		return true
+	}
+	c.suspect(g, key)
+	return false
+}
+
+// scan copies all moving keys once. The givers take turns, and each looks for its next keys during the turns of the others.
 func (c *Copier) scan() {
 	type position struct {
 		*party
 		left   []int // databases
 		cursor string
 	}
+	ask := func(at *position) {
+		at.mustUse(at.left[0])
+		at.sendAhead("SCAN", at.cursor, "COUNT", strconv.Itoa(c.host.Board.Batch()))
+	}
 	var open []*position
 	for _, g := range c.givers {
 		if c.findDatabases(g); len(g.databases) > 0 {
 			open = append(open, &position{g, slices.Clone(g.databases), "0"})
+			ask(open[len(open)-1])
 		}
 	}
 	checked := c.host.World.Clock()
 	for i := 0; len(open) > 0 && c.failure() == nil; i++ {
 		at := open[i%len(open)]
-		at.mustUse(at.left[0])
-		cursor, keys := at.do("SCAN", at.cursor, "COUNT", strconv.Itoa(c.host.Board.Batch())).page()
+		cursor, keys := at.check("SCAN", at.takeAhead()).page()
 		if cursor == "" {
 			at.stop(fmt.Errorf("node %q does not answer SCAN like Redis", at.Name))
 		}
 		examined := len(keys)
 		c.host.Board.Update(func(s *Status) { s.Examined += int64(examined) })
-		for _, key := range keys {
-			c.suspect(at.party, key)
-		}
-		c.copyKeys(at.party, at.left[0], slices.DeleteFunc(keys, func(key string) bool { return c.destination(at.party, key) < 0 }))
+		c.copyKeys(at.party, at.left[0], slices.DeleteFunc(keys, func(key string) bool { return !c.moves(at.party, key) }))
 		c.spend(float64(examined) * ExamineCost)
 		if at.cursor = cursor; cursor == "0" {
 			at.left = at.left[1:]
+		}
+		if len(at.left) > 0 {
+			ask(at)
 		}
 		open = slices.DeleteFunc(open, func(p *position) bool { return len(p.left) == 0 })
 		c.weight = 0

@@ -67,10 +67,13 @@ func (c *Copier) inspect(g *party, database int, keys []string) (items []*item) 
 		return nil
 	}
 	g.mustUse(database)
-	for _, key := range keys {
+	all := make([]item, len(keys))
+	items = make([]*item, 0, len(keys))
+	for i, key := range keys {
 		switch to := c.job.To([]byte(key)); {
 		case to >= 0 && c.job.Servers[to].Takes:
-			items = append(items, &item{key: key, to: c.parties[to]})
+			all[i] = item{key: key, to: c.parties[to]}
+			items = append(items, &all[i])
 			if g.send("TYPE", key); !c.job.Embedded {
 				g.send("MEMORY", "USAGE", key)
 			}
@@ -167,7 +170,7 @@ func (c *Copier) copyDumps(g *party, items []*item) (foreign []*item) {
 		g.send("DUMP", it.key)
 	}
 	var read []*item
-	dumps := map[*item]reply{}
+	dumps := make(map[*item]reply, len(items))
 	for _, it := range items {
 		if it.usage = nil; g.usage != "" {
 			if count, told := resp.Integer(g.next()); told { // the account need not have OBJECT
@@ -191,7 +194,8 @@ func (c *Copier) copyDumps(g *party, items []*item) (foreign []*item) {
 // restore writes the dumps of keys. Its result is as for copyDumps.
 func (c *Copier) restore(g *party, items []*item, dumps map[*item]reply) (foreign []*item) {
 	for _, it := range items {
-		it.to.send(append([]string{"RESTORE", it.key, digits(it.expires), dumps[it].text(), "ABSTTL"}, it.usage...)...)
+		args := append(make([]string, 0, 7), "RESTORE", it.key, digits(it.expires), dumps[it].text(), "ABSTTL")
+		it.to.send(append(args, it.usage...)...)
 	}
 	for _, t := range c.takers {
 		t.flush()

@@ -25,16 +25,19 @@ type link struct {
 	// reported gets the keys that have changed, or nil after a flush.
 	reported func(keys reply)
 
-	socket   socket
-	out      []byte
-	queued   int    // the number of commands in out
-	batches  []int  // for each batch that was sent, the number of replies that next has not returned
-	in       []byte // the beginning of the next reply
-	framer   resp.Framer
-	replies  []reply
-	sentAt   time.Duration // of the latest batch
-	database int
-	password string // of the latest AUTH
+	socket  socket
+	out     []byte
+	queued  int    // the number of commands in out
+	batches []int  // for each batch that was sent, the number of replies that next has not returned
+	in      []byte // the beginning of the next reply
+	framer  resp.Framer
+	replies []reply
+	// asksAhead is set from sendAhead until its reply has become early.
+	asksAhead bool
+	early     reply
+	sentAt    time.Duration // of the latest batch
+	database  int
+	password  string // of the latest AUTH
 	// about is the section server of INFO.
 	about serverinfo.Info
 }
@@ -194,9 +197,26 @@ func (l *link) flush() {
 // link then stops, so that the wrong copies are never used.
 const endOfBatch = reserved + "end-of-batch"
 
+// sendAhead sends a command whose reply does not count as pending, and waits for takeAhead. No reply may be pending.
+func (l *link) sendAhead(args ...string) {
+	l.send(args...)
+	l.flush()
+	l.asksAhead = true
+}
+
+// takeAhead returns the reply to the latest sendAhead.
+func (l *link) takeAhead() reply {
+	if l.asksAhead {
+		l.asksAhead = false
+		l.early = l.next()
+	}
+	return l.early
+}
+
 // next returns the next reply, which can be an error.
 func (l *link) next() reply {
 	l.flush()
+	l.takeAhead()
 	r := l.receive()
 	if l.err != nil {
 		return nil
@@ -217,8 +237,10 @@ func (l *link) next() reply {
 
 // receive waits for a reply.
 func (l *link) receive() (r reply) {
-	for until := l.host.World.Clock() + l.Way.Reply; len(l.replies) == 0 && l.err == nil; {
-		l.await(until)
+	if len(l.replies) == 0 { // the clock can cost a system call
+		for until := l.host.World.Clock() + l.Way.Reply; len(l.replies) == 0 && l.err == nil; {
+			l.await(until)
+		}
 	}
 	if l.err != nil {
 		return nil

@@ -2,6 +2,7 @@ package move
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 
 	"ringmain/internal/serverinfo"
@@ -29,7 +30,10 @@ func (r reply) number() int64 {
 
 // refusal returns the text of an error, or "".
 func (r reply) refusal() string {
-	text, _ := resp.ErrorText(r)
+	text, isError := resp.ErrorText(r)
+	if !isError {
+		return ""
+	}
 	cause, _, _ := strings.Cut(string(text), ", with args beginning with") // an unknown command echoes keys and values
 	return cause
 }
@@ -37,6 +41,7 @@ func (r reply) refusal() string {
 // list returns the elements of an array, or the keys and values of a map.
 func (r reply) list() (all []reply) {
 	n, rest, _ := resp.Array(r)
+	all = slices.Grow(all, min(max(0, n), len(rest)))
 	for range n {
 		var element []byte
 		var err error
@@ -49,7 +54,9 @@ func (r reply) list() (all []reply) {
 }
 
 func (r reply) texts() (all []string) {
-	for _, element := range r.list() {
+	list := r.list()
+	all = slices.Grow(all, len(list))
+	for _, element := range list {
 		all = append(all, element.text())
 	}
 	return all
