@@ -11,7 +11,7 @@ ON_NEWER = ClusterMap|WithWhichDataAServerIsBack|ANewAddress|AreNoLeftovers|Acco
 	EveryCommandReplies|HeldBack|CommandsOfAModule|WaitCounts|SubscriberCounts|LocksCountersAndPlainKeys|LocksAreGranted|ScriptsOfLockLibraries|$\
 	EveryAcknowledgedChange|ALockNeverHasTwoHolders|NothingStaleIsReadWhereServers|ScriptsThatUseKeys|ScriptsWithoutKeys|StrictKeys|ReportedScripts|LostItsScripts|$\
 	OwnErrors|ScriptsFollowTheirKeys|WhileTheirHashSlotMoves|SELECTInACluster|RedirectedTracking|ConfigSet|$\
-	KeepsAllKeysOfASoleProxy|IsReportedToAMove|BigKeysMove|KeysMoveToARedisCluster|NobodySeesAWrite|DoesNotWipeItsReplica|$\
+	KeepsAllKeysOfASoleProxy|IsReportedToAMove|BigKeysMove|BusyConsumerGroups|KeysMoveToARedisCluster|NobodySeesAWrite|DoesNotWipeItsReplica|$\
 	UnfitReplicas
 
 # Tests and linters compile with the same settings, so that they share what is compiled. The settings save time: no profile,
