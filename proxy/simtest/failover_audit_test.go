@@ -347,6 +347,9 @@ func (r *failoverRun) stores(_ *process, text string) {
 		s := r.serverAt(node.Address)
 		before := s.group.planned
 		s.group.planned = node.Replication
+		if marked := s.group.marked; before != nil && marked != nil && node.Replication == nil && marked.Serial > before.Serial {
+			r.forget() // a coordinator has ended between a marker and its plan, so its successor cannot trust the store
+		}
 		if node.Replication != nil && node.Replication.Term < s.group.term() {
 			s.group.planned = nil
 		}

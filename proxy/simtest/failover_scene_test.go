@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/testkit/simredis"
 )
 
 // failoverScene has faults in an order that chance would hardly find.
@@ -33,7 +34,7 @@ func failoverScenes(fleet bool) []failoverScene {
 	if fleet {
 		return append(both, unseenJoin, unseenDrop, strandedPrimary, strandedJoin, lateWriteOfATerm, lateMarker)
 	}
-	return append(both, savedUser, restartWithinAttach, unconfirmedDrop, formerPrimaryAlone)
+	return append(both, savedUser, restartWithinAttach, unconfirmedList, unconfirmedDrop, formerPrimaryAlone)
 }
 
 // readsPass makes the case one in which reads need no echo.
@@ -261,6 +262,18 @@ var unconfirmedDrop = failoverScene{play: func(r *failoverRun) {
 	defer r.unlink(replica)()
 	r.until(func() bool { return r.stateOf(replica) != topology.ReplicaInSync })
 	r.startWithFormerPrimary(s, r.begin(isolate, s))
+}}
+
+// unconfirmedList lets the primary lose its data after it has stored, but not confirmed, a marker with another replica.
+var unconfirmedList = failoverScene{play: func(r *failoverRun) {
+	g := r.victim
+	s, before := g.primary(), g.marked
+	g.listed = g.servers
+	r.reloadAll()
+	r.until(func() bool { return len(g.marked.Replicas) > len(before.Replicas) })
+	defer r.cutOff([]string{s.Address()}, []string{r.processes[0].host})()
+	r.pause(50 * time.Millisecond)
+	r.crashTo(s, simredis.Snapshot{}, true)()
 }}
 
 // heirDiesAtOnce lets the heir of a planned failover lose its data before it has served.

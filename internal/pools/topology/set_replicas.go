@@ -114,6 +114,9 @@ func (c *Controller) listServers(slot int, addresses []string) error {
 		if s.node != nil {
 			s.node.record = record
 		}
+		if record != nil { // the marker may be stored, and must not look like a later record than this one
+			s.node.change(func(r *Replication) { r.Serial++ })
+		}
 		return c.aboutNode(slot, err)
 	}
 	c.serve()
