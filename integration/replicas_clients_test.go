@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // awaitBlocked waits until a number of clients are blocked on a server.
@@ -23,7 +24,8 @@ type bystanders struct {
 	popper, mover, reader, member        *wire
 	subscriber, tracker, watcher, writer *wire
 	script                               string // the hash of a loaded one
-	began                                time.Time
+	// patience is the time until which the subscriber must stay connected.
+	patience time.Time
 }
 
 func newBystanders(t *testing.T, proxy *deployed, primary *nodeServer) *bystanders {
@@ -50,7 +52,7 @@ func newBystanders(t *testing.T, proxy *deployed, primary *nodeServer) *bystande
 	b.member.command("XREADGROUP", "GROUP", "group", "me", "BLOCK", "0", "STREAMS", "tasks", ">")
 	primary.awaitBlocked(4)
 	expect(t, "INCR", b.writer.do("INCR", "count"), ":1\r\n")
-	b.began = time.Now()
+	b.patience = time.Now().Add(5 * time.Second) // as long as Ringmain waits for a new primary
 	return b
 }
 
@@ -94,7 +96,6 @@ func (b *bystanders) expectServed() {
 
 func (b *bystanders) expectMessages() {
 	b.t.Helper()
-	const patience = 5 * time.Second // of Ringmain, after which it disconnects subscribers
 	for _, c := range []struct{ command, channel, want string }{
 		{"PUBLISH", "news", array("message", "news", "text")},
 		{"PUBLISH", "sports", array("pmessage", "sport*", "sports", "text")},
@@ -102,7 +103,7 @@ func (b *bystanders) expectMessages() {
 	} {
 		b.writer.do(c.command, c.channel, "text")
 		got, err := b.subscriber.receive()
-		if err != nil && time.Since(b.began) > patience {
+		if err != nil && time.Now().After(b.patience) {
 			b.t.Logf("the subscriber is disconnected after a slow failover: %v", err)
 			return
 		}
@@ -117,6 +118,9 @@ func TestClientsGoOnAcrossAFailover(t *testing.T) {
 			p.undergo(p.nodes[0], nodeFault{fault.name, func(f faultScene) bool {
 				clients := newBystanders(t, p.last(), f.primary)
 				defer clients.close()
+				if proxies == fourProxies && !tier.IsTorture() { // a proxy that stalls can subscribe later than another one publishes
+					clients.patience = time.Time{}
+				}
 				if !fault.do(f) {
 					return false
 				}
