@@ -28,7 +28,8 @@ func TestRelease030ServesANodeOnlyAfterItsReplicasAreRemoved(t *testing.T) {
 	withSoleProxyFirst(t, func(t *testing.T, proxies proxyCount) {
 		p := startReplicated(t, proxies, []int{2}, "on_node_down: fail")
 		n := p.nodes[0]
-		if out, err := exec.Command(released, "check", "--config", p.file).CombinedOutput(); err == nil || !strings.Contains(string(out), "replicas") {
+		out, err := exec.Command(released, "check", "--config", p.file).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "replicas") {
 			t.Errorf("0.3.0 checks a file with replicas: %v: %s", err, out)
 		}
 		former, heir := p.failOverPast(n)

@@ -89,7 +89,9 @@ var (
 		return true
 	}}
 
-	nodeCrashes = []nodeFault{primaryKilled, primaryKilledAhead, primaryRestarted, primarySwitched, replicaKilled, replicaRestarted, proxyKilled}
+	nodeCrashes = []nodeFault{
+		primaryKilled, primaryKilledAhead, primaryRestarted, primarySwitched, replicaKilled, replicaRestarted, proxyKilled,
+	}
 )
 
 // These need a fleet.

@@ -61,7 +61,7 @@ func TestReplicatedNodeLosesNothingDuringAMove(t *testing.T) {
 	})
 }
 
-// beginSlowMove gives all files other nodes, and returns when some keys are copied. Until completeMove, p.nodes has the nodes of both lists.
+// beginSlowMove gives all files other nodes, and returns when some keys are copied. Until completeMove, p.nodes has both lists.
 func (p *replicatedPool) beginSlowMove(next []*replicatedNode, settings ...string) {
 	p.t.Helper()
 	p.write(linesOf(next...), append(settings, "moves: {rate: 20, "+patientPause+"}")...)

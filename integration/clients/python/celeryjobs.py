@@ -91,8 +91,8 @@ class Worker:
     def __init__(self, *more, **environment):
         command = [PYTHON, "-W", "ignore", "-m", "celery", "--quiet", "-A", "celeryjobs", "worker", "--concurrency=2", "--loglevel=critical"]
         self.process = subprocess.Popen(
-            command + list(more), cwd=FOLDER, env=os.environ | environment, stdout=subprocess.DEVNULL, start_new_session=True,
-            preexec_fn=lambda: set_pdeathsig("SIGKILL"),
+            command + list(more), cwd=FOLDER, env=os.environ | environment, stdout=subprocess.DEVNULL,
+            start_new_session=True, preexec_fn=lambda: set_pdeathsig("SIGKILL"),
         )
 
     def __enter__(self):

@@ -1,6 +1,7 @@
 package redistest
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"sync"
@@ -59,7 +60,12 @@ func (n *Network) begin(o *outage) error {
 	n.outage = o
 	for r, target := range n.targets {
 		for _, l := range r.Links() {
-			if !l.Ended(ToServer) && o.includes(l, target) {
+			if l.Ended(ToServer) {
+				continue
+			}
+			included, err := o.includes(l, target)
+			o.err = cmp.Or(o.err, err)
+			if included {
 				o.held = append(o.held, l)
 			}
 		}
@@ -74,9 +80,17 @@ func (n *Network) begin(o *outage) error {
 // admit is called for each new link before it delivers anything.
 func (n *Network) admit(r *Relay, l *Link) {
 	n.mu.Lock()
-	defer n.mu.Unlock()
 	o := n.outage
-	if o == nil || slices.Contains(o.held, l) || !o.includes(l, n.targets[r]) {
+	target := n.targets[r]
+	n.mu.Unlock()
+	if o == nil {
+		return
+	}
+	included, err := o.includes(l, target) // without the lock, or new connections would queue on a busy machine until all time out
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	o.err = cmp.Or(o.err, err)
+	if !included || n.outage != o || slices.Contains(o.held, l) {
 		return
 	}
 	o.held = append(o.held, l)
@@ -84,12 +98,12 @@ func (n *Network) admit(r *Relay, l *Link) {
 	l.Hold(ToClient)
 }
 
-func (o *outage) includes(l *Link, to *Server) bool {
-	fromSuspect, err := openedBy(l.client, o.suspects)
-	if o.err == nil {
-		o.err = err
+func (o *outage) includes(l *Link, to *Server) (bool, error) {
+	if o.affects(true, to) == o.affects(false, to) {
+		return o.affects(true, to), nil
 	}
-	return o.affects(fromSuspect, to)
+	fromSuspect, err := openedBy(l.client, o.suspects)
+	return o.affects(fromSuspect, to), err
 }
 
 // Held returns the number of bytes that the outage keeps back in one direction.

@@ -15,6 +15,9 @@ func openedBy(c *net.TCPConn, processes []*Server) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("asking the kernel for the socket at %v: %w", c.RemoteAddr(), err)
 	}
+	if inode == 0 {
+		return false, nil
+	}
 	for _, p := range processes {
 		sockets, _ := socketsOf(p.Pid()) // a process that has ended has none
 		if sockets[fmt.Sprintf("socket:[%d]", inode)] {
