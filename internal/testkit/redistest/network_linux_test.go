@@ -35,6 +35,8 @@ func TestNetworkHoldsOnlyTheConnectionsOfAnOutage(t *testing.T) {
 		return func() bool { got, _ := replica.Do("GET", "k"); return got == value }
 	}
 	client := dial(t, relay.Addr())
+	must(primary.Do("SET", "k", "copied"))
+	await("the replica has its copy", replicaHas("copied")) // the stream only begins afterwards
 	send(t, client, "SET k first\r\n")
 	expect(t, client, "+OK\r\n")
 	await("the replica has the first value", replicaHas("first"))
