@@ -59,6 +59,22 @@ func TestStartWithAServerOfAnotherPoolChangesNothing(t *testing.T) {
 	})
 }
 
+// Both pools have the nodes a and b. At first, only the mistyped address answers.
+func TestStartWithAServerOfAnotherPoolWaitsForItsOwnSlowServer(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	ours, theirs := startRedis(t, 2), startRedis(t, 2)
+	p, other := startSole(t, durablePool, nodesAt(ours...)), startSole(t, durablePool, nodesAt(theirs...))
+	other.Kill()
+	p.Kill()
+	reads := calls(t, theirs[1], "get")
+	succeed(t, ours[0].Stop())
+	p.restartWith(nodesAt(ours[0], theirs[1])...)
+	eventually(t, "the start has read the other pool's marker", func() bool { return calls(t, theirs[1], "get") > reads })
+	succeed(t, ours[0].Continue())
+	p.waitsBecause("from different pools")
+}
+
 func TestPoolWithAnotherNameTakesNoPartOfAPool(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Names do not tell pools apart, because most are called main. So each pool has a random id in its markers and plans. Those of 0.3.0 have
@@ -200,8 +201,37 @@ func (u *startup) identify(peeked []*findings) *obstacle {
 		u.found = nil
 		return strangeRecord(c.servers[newest].Listed, l.Servers)
 	}
+	if u.awaitsWitness(peeked, found) {
+		u.found = nil
+		return unconfirmed
+	}
 	c.id = found.id
 	return nil
+}
+
+// witnessTime is how long a start waits for a server that could show a mistyped address. It cannot wait for ever, because the server
+// may also be a replacement that does not run yet, or a retired one.
+const witnessTime = 10 * time.Second
+
+// unconfirmed is the result of identify while awaitsWitness. It needs no operator, so it is never published.
+var unconfirmed = &obstacle{}
+
+// awaitsWitness reports whether the start should wait before it follows a record to servers that the file does not list, because the
+// file has other servers instead, which do not answer. These may be from another pool than the record.
+func (u *startup) awaitsWitness(peeked []*findings, found identity) bool {
+	c := u.c
+	if c.set.Previous != nil || found.isPartOf(identityOf("", c.list())) {
+		return false
+	}
+	silent := false
+	for i, g := range peeked {
+		s := &c.servers[i]
+		silent = silent || g == nil && s.Name != "" && !slices.ContainsFunc(s.Servers(), found.has)
+	}
+	if silent && u.witnessUntil.IsZero() {
+		u.witnessUntil = c.world.Now().Add(witnessTime)
+	}
+	return silent && c.world.Now().Before(u.witnessUntil)
 }
 
 // leadsAway reports whether a record has servers that a file does not list, although the two have no node in common.

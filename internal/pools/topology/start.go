@@ -20,6 +20,8 @@ type startup struct {
 	unmarked        bool // there is no sign that the servers were ever rerouted
 	// found is the pool whose record the servers in the configuration have, or nil.
 	found *identity
+	// witnessUntil is zero, or the end of the time in which the start waits, see awaitsWitness.
+	witnessUntil time.Time
 	// obstacle is why the start waits for an operator, or nil. Any goroutine may read it.
 	obstacle atomic.Pointer[obstacle]
 }
@@ -124,7 +126,9 @@ func (u *startup) examineAll() (seen []*findings, reached bool) {
 	seen = u.peek()
 	if u.found == nil && c.id == "" {
 		if o := u.identify(seen); o != nil {
-			u.setObstacle(o)
+			if o != unconfirmed {
+				u.setObstacle(o)
+			}
 			return nil, false
 		}
 	}
