@@ -162,7 +162,8 @@ func TestHopelessMoveIsForeseenAndPausesNobody(t *testing.T) {
 	eventually(t, "the plan shows the busy key", func() bool {
 		return strings.Contains(strings.Join(strings.Fields(p.prints("", "plan")), " "), "writes to 1 large, busy key wait for about")
 	})
-	p.refuses(`more than 1s, because the key "{b}usy" on node "a" is large, and clients keep changing it: raise moves.max_busy_pause`, "reload")
+	const cause = `the key "{b}usy" on node "a" is large, and clients keep changing it`
+	p.refuses("more than 1s, because "+cause+": raise moves.max_busy_pause", "reload")
 	if n := executionsOf(t, s[0], "client|unblock"); n > 0 {
 		t.Errorf("the worker was interrupted %d times", n)
 	}
