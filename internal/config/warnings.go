@@ -74,7 +74,7 @@ func (v *validator) poolWarnings(path string, p *Pool, d *decoder) {
 	case p.Reads != "primary" && p.Embedded > 0:
 		v.problem(path+".reads", "%s has no effect: %s", p.Reads, embeddedHasNoReplicas)
 	case n > 0 && p.Reads == "primary" && !p.Replicates():
-		v.problem(path+".nodes", "replicas are not used unless reads is replica or any")
+		v.problem(path+".nodes", "replicas are not used unless reads is replica or any; only a durable pool (managed: true) fails over to them")
 	case n == 0 && p.Reads != "primary" && !p.ByCluster() && !p.BySentinel():
 		v.problem(path+".reads", "%s has no effect: no node has replicas", p.Reads)
 	}
