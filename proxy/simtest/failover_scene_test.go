@@ -34,7 +34,7 @@ func failoverScenes(fleet bool) []failoverScene {
 	if fleet {
 		return append(both, unseenJoin, unseenDrop, strandedPrimary, strandedJoin, lateWriteOfATerm, lateMarker)
 	}
-	return append(both, savedUser, restartWithinAttach, unconfirmedList, unconfirmedDrop, formerPrimaryAlone)
+	return append(both, savedUser, restartWithinAttach, unconfirmedList, heirLeavesTheFile, unconfirmedDrop, formerPrimaryAlone)
 }
 
 // readsPass makes the case one in which reads need no echo.
@@ -298,6 +298,17 @@ var restartWithinAttach = failoverScene{play: func(r *failoverRun) {
 	r.crashTo(primary, primary.saved, true)()
 	r.crashTo(s, s.Snapshot(), false)()
 	r.pause(300 * time.Millisecond)
+}}
+
+// heirLeavesTheFile kills the proxy within a planned failover, and starts it with a file that lacks the heir.
+var heirLeavesTheFile = failoverScene{play: func(r *failoverRun) {
+	g := r.victim
+	s := g.primary()
+	r.order(g, topology.Failover{}, nil)
+	r.until(func() bool { return s.Primary() != "" })
+	defer r.begin(killDecider, s)()
+	g.listed = slices.DeleteFunc(slices.Clone(g.servers), func(other *groupServer) bool { return other.Address() == s.Primary() })
+	r.reloadAll()
 }}
 
 // powerFailure restarts all servers of a node from append-only files, of which one lacks the latest writes.

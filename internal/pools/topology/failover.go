@@ -88,9 +88,17 @@ func (n *node) survey() (servers []standpoint) {
 		if n.record != nil || found.record() == nil || !found.marker.self().Has(found.address) || !n.mayOwn(found.marker) {
 			continue
 		}
-		if recorded := found.marker.self(); !s.Has(recorded.Address) && len(addresses) <= maxReplicas {
-			addresses = append(addresses, recorded.Address)
-			s.Replicas = NewAddresses(addresses[1:]...)
+		candidates := []string{found.marker.self().Address}
+		for _, entry := range found.record().Awaited() {
+			if !n.c.started { // it may have been promoted before it could leave
+				candidates = append(candidates, entry.Address)
+			}
+		}
+		for _, address := range candidates {
+			if !s.Has(address) && len(addresses) <= maxReplicas {
+				addresses = append(addresses, address)
+				s.Replicas = NewAddresses(addresses[1:]...)
+			}
 		}
 	}
 	return servers
