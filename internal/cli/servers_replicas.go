@@ -93,7 +93,7 @@ func (o *operator) setReplicas(ctx context.Context, path string, apply, asJSON b
 	case asJSON:
 		return json.NewEncoder(w).Encode(result)
 	case apply:
-		fmt.Fprintln(w, "The list has changed. New replicas catch up in the background: ringmain servers shows their states.")
+		fmt.Fprintln(w, "The list has changed. Servers join or leave in the background: ringmain servers shows their states.")
 	default:
 		fmt.Fprintln(w, "The node can get these replicas, and no key would move. Nothing has changed: add --yes to change the list.")
 	}
