@@ -270,7 +270,10 @@ func (r *failoverRun) crashTo(s *groupServer, data simredis.Snapshot, loses bool
 	if r.savesUsers {
 		s.SaveUsers()
 	}
-	r.lostData[s.RunID()] = loses
+	s.ended = append(s.ended, s.RunID())
+	for _, runID := range s.ended { // a record can still name an earlier one
+		r.lostData[runID] = r.lostData[runID] || loses
+	}
 	s.Crash()
 	s.down = true
 	s.group.crashed = true

@@ -70,6 +70,8 @@ type groupServer struct {
 	*server
 	group *replicaGroup
 	down  bool
+	// ended has the run ids of its processes that have crashed.
+	ended []string
 	// controller is the number of the latest controller whose command this process has executed.
 	controller int
 }
