@@ -52,7 +52,8 @@ func runMoves(ctx context.Context, o options) error {
 	for _, part := range []struct {
 		name string
 		run  func(context.Context) error
-	}{{"speed", b.speed}, {"sole", b.soleClients}, {"fleet", b.fleetClients}, {"hash", b.bigHash}, {"busy", b.busy}, {"scale", b.scale}} {
+	}{{"speed", b.speed}, {"sole", b.soleClients}, {"fleet", b.fleetClients}, {"hash", b.bigHash}, {"busy", b.busy},
+		{"ten", b.busyFleet}, {"scale", b.scale}} {
 		if !strings.Contains(part.name, o.only) {
 			continue
 		}
@@ -145,6 +146,7 @@ type moveCase struct {
 	keys, fields int // fields is the size of a hash that moves, too
 	settings     string
 	members      int // of a fleet, or 0 for a sole proxy
+	followers    int // further proxies of a fleet
 	clients      bool
 	busy         *busyLoad // moves, too, unless it is nil
 	size         int       // of busy
@@ -263,7 +265,7 @@ func (b *moveBench) keyOnFourth(ctx context.Context, f *fleet, c moveCase) (stri
 
 // startProxies starts the proxies of a case as the targets of f. reload gives them the servers that f has by then, and waits for the move.
 func (b *moveBench) startProxies(ctx context.Context, f *fleet, c moveCase) (reload func() error, err error) {
-	ports, err := freeAddresses(c.members + max(1, c.members))
+	ports, err := freeAddresses(c.members + max(1, c.members+c.followers))
 	if err != nil {
 		return nil, err
 	}
@@ -272,8 +274,10 @@ func (b *moveBench) startProxies(ctx context.Context, f *fleet, c moveCase) (rel
 	for i, admin := range admins {
 		_, err := f.add(ringmain, redistest.Program{Name: ringmain, Path: b.binary, Ready: pong, Args: func(port int, dir string) ([]string, error) {
 			topology, file := "sole_proxy: true", filepath.Join(dir, "config.yaml")
-			if c.members > 0 {
+			if i < c.members {
 				topology = fmt.Sprintf("store: raft, raft: {address: %q, members: [%s], data: %q}", raft[i], strings.Join(quoted(raft), ", "), dir)
+			} else if c.members > 0 {
+				topology = "store: follow"
 			}
 			writers[i] = func() (string, error) {
 				text := fmt.Sprintf("listeners: ['127.0.0.1:%d']\nadmin: {address: %q}\nloops: 1\ntopology: {%s}\n", port, admin, topology)
@@ -292,7 +296,7 @@ func (b *moveBench) startProxies(ctx context.Context, f *fleet, c moveCase) (rel
 		}
 	}
 	return func() error {
-		for _, write := range writers {
+		for _, write := range writers[:len(writers)-c.followers] {
 			file, err := write()
 			if err != nil {
 				return err

@@ -54,14 +54,20 @@ var busyLoads = []*busyLoad{{
 }}
 
 // busy measures the clients while each busyLoad moves with the default settings.
-func (b *moveBench) busy(ctx context.Context) error {
+func (b *moveBench) busy(ctx context.Context) error { return b.busyWith(ctx, "one proxy", 0, 0) }
+
+// busyFleet is busy with ten proxies.
+func (b *moveBench) busyFleet(ctx context.Context) error { return b.busyWith(ctx, "ten proxies", 3, 7) }
+
+func (b *moveBench) busyWith(ctx context.Context, title string, members, followers int) error {
 	for _, load := range busyLoads {
 		size := b.keys / busyShare
-		r, err := b.measure(ctx, moveCase{keys: 1000, busy: load, size: size, settings: durablePool, clients: true})
+		c := moveCase{keys: 1000, busy: load, size: size, settings: durablePool, clients: true, members: members, followers: followers}
+		r, err := b.measure(ctx, c)
 		if err != nil {
 			return err
 		}
-		b.say("| Longest wait on other keys, "+load.name+" | %.0f ms | before the move: %.0f ms; on the busy keys: %d ms | |",
+		b.say("| Longest wait on other keys, "+title+", "+load.name+" | %.0f ms | before the move: %.0f ms; on the busy keys: %d ms | |",
 			size, r.during.longest, r.before.longest, r.busyWait.Milliseconds())
 	}
 	return nil
