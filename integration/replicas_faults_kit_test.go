@@ -69,7 +69,7 @@ var (
 		out, err := f.proxies[0].run("failover", "main", f.node.name, "--from", f.primary.Addr())
 		if err != nil {
 			f.t.Log(out)
-			return false
+			return f.node.moving // a node without keys is refused
 		}
 		return f.failsOver()
 	}}

@@ -142,6 +142,12 @@ func (p *replicatedPool) sufferDuringMove(all []*replicatedNode, fault nodeFault
 		toggled := all[rand.IntN(len(all))]
 		next = slices.DeleteFunc(slices.Clone(all), func(n *replicatedNode) bool { return slices.Contains(p.nodes, n) == (n == toggled) })
 	}
+	for _, n := range next {
+		primary := slices.IndexFunc(n.servers, func(s *nodeServer) bool { return !isReplica(s) })
+		if !slices.Contains(p.nodes, n) && primary > 0 { // the file must name the primary of a new node
+			n.servers[0], n.servers[primary] = n.servers[primary], n.servers[0]
+		}
+	}
 	return p.audited("during a move, "+fault.name, func(served func()) {
 		p.beginSlowMove(next, watchful)
 		if rand.IntN(2) == 0 {
