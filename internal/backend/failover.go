@@ -35,6 +35,19 @@ func (s *Server) UseHeir() {
 	}
 }
 
+// Redial makes the shared connections that are down forget their failures, and connect at once. Call it before held commands go to
+// a new primary: the coordinator closes all connections there first, which is no reason to refuse commands.
+func (s *Server) Redial() {
+	for _, c := range s.conns {
+		switch c.state {
+		case waiting:
+			c.followAddress(reasonNewPrimary)
+		case dialling, handshaking:
+			c.resetBackoff()
+		}
+	}
+}
+
 // endTerm closes the connections with requests or a client's state from the time of the former primary.
 func (s *Server) endTerm() {
 	for _, c := range s.conns {

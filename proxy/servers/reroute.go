@@ -166,6 +166,9 @@ func (s *Set) applyUse(server int, use Use) {
 	case n.Address() != use.Address || n.RunID() != use.RunID:
 		n.Move(use.Address, use.RunID)
 	default:
+		if n.Replicated() && (n.AwaitsHeir() || n.Held() && !use.Held) {
+			n.Redial()
+		}
 		n.UseHeir()
 	}
 }
