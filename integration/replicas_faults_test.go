@@ -24,6 +24,9 @@ func (n proxyCount) hangs() []nodeFault {
 	if n == oneProxy {
 		return slices.Concat(nodeHangs, []nodeFault{soleCutOff})
 	}
+	if !tier.IsTorture() { // on a starved machine, a cut delays new connections so much that the other members lose each other, too
+		return []nodeFault{primaryFrozen, replicaFrozen, streamHeld}
+	}
 	return slices.Concat(nodeHangs, fleetHangs)
 }
 
