@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -95,7 +96,11 @@ func (p *replicatedPool) completeMove(nodes ...*replicatedNode) {
 		if state.Move.Active() && state.Move.Rate > 0 {
 			p.hurry()
 		}
-		return !state.Move.Active() && state.Differs == "" && state.Outlook == "" && len(state.Servers) == len(nodes)
+		if state.Move.Active() || state.Differs != "" || state.Outlook != "" {
+			return false
+		}
+		list, _ := p.serversOf("main") // a proxy that has just restarted shows no move yet
+		return len(list) == len(nodes) && !slices.ContainsFunc(list, func(s string) bool { return strings.HasSuffix(s, " 0") })
 	})
 	p.nodes = nodes
 	for _, n := range nodes {
