@@ -383,6 +383,38 @@ func TestRehomeTakesTheKeysOfAnotherServerAndLeavesItAlone(t *testing.T) {
 	}
 }
 
+func TestRehomeLeavesOutTheLeftoversOfAServerThatHasMissedItsSweep(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	giver, taker := redistest.Start(t), redistest.Start(t, "save", "3600 1")
+	execute(t, taker, "ACL", "SETUSER", "default", "-bgsave")
+	p := startSole(t, durablePool, nodesAt(giver))
+	storePlain(t, p.Addr())
+	p.write(nodesAt(taker))
+	p.hangUp()
+	p.awaitMove("the move waits for the snapshot", func(s *move.Status) bool { return s.Phase == move.Securing })
+	dump := dumpOf(t, giver)
+	giver.Kill()
+	p.await("the giver has left", func() bool { return strings.Contains(p.Log(), "server has left the list") })
+	p.awaitMove("the move ends", func(s *move.Status) bool { return !s.Active() })
+	expect(t, "FLUSHALL", dial(t, p.Addr()).do("FLUSHALL"), "+OK\r\n")
+	execute(t, taker, "CONFIG", "SET", "save", "")
+	restore(t, giver, dump)
+
+	p.restart()
+	p.awaitServing()
+	expectEqual(t, "the deleted keys that return", p.rehome("--yes", "--from", giver.Addr()).Copied, 0)
+	expectEqual(t, "the keys in a dump at another address", p.rehome("--from", serverWith(t, dump).Addr()).Copied, plainKeys)
+
+	// Now the leftovers may be the only copies.
+	execute(t, p.Server, "SET", "key", "lost")
+	succeed(t, taker.Restart())
+	p.finds("keys are lost")
+	p.awaitServing()
+	p.rehome("--yes", "--from", giver.Addr())
+	expectPlain(t, p.Addr(), taker)
+}
+
 func TestRehomeSaysWhatToUseInAPoolThatIsNotManaged(t *testing.T) {
 	t.Parallel()
 	d := deployWith(t, currentProgram(t), soleProxy, nodesAt(startRedis(t, 2)...))

@@ -16,6 +16,8 @@ type source struct {
 	origin origin
 	// address and runID are only set for a server outside of the pool. marked is the run id in its record, or "".
 	address, runID, marked string
+	// missedSweep is set if it has left this pool, and its misplaced keys are proven leftovers.
+	missedSweep bool
 }
 
 // passes sorts sources by their records, the newest first, and returns the order in which their strays go home. Keys that were
@@ -39,6 +41,9 @@ func (c *Controller) passes(sources []source) (passes []move.Pass) {
 			owner = func([]byte) int { return -1 }
 		}
 		placed = append(placed, dated{move.Pass{Source: k, Has: func(key []byte) bool { return owner(key) == o.self }}, o.written})
+		if s.missedSweep {
+			continue
+		}
 		superseded := c.supersededOn(s, sources)
 		goesHome := func(key []byte) bool {
 			home := owner(key)
@@ -91,7 +96,7 @@ func (e *errand) examineOutside() (sources []source, err error) {
 		if err != nil {
 			return nil, refusal(fmt.Sprintf("the server at %s cannot be used: %v. Check that it runs and accepts the pool's login", address, err))
 		}
-		s := outsideSource(address, about)
+		s := c.outsideSource(address, about)
 		why := c.whyNotOutside(s, about)
 		if slices.ContainsFunc(sources, func(other source) bool { return other.runID == s.runID }) {
 			why = "is named twice: name it once"
@@ -121,7 +126,7 @@ func (c *Controller) describeOutside(address string) (move.Description, error) {
 
 // outsideSource takes a record of any pool, because a restore may give the pool another name. A database other than 0 with a marker is
 // the refuge of a cache.
-func outsideSource(address string, about move.Description) source {
+func (c *Controller) outsideSource(address string, about move.Description) source {
 	s := source{Source: move.Source{Outside: true}, address: address, runID: about.Info.RunID()}
 	for _, database := range slices.Sorted(maps.Keys(about.Values)) {
 		if database != homeDatabase {
@@ -130,9 +135,22 @@ func outsideSource(address string, about move.Description) source {
 		if m, ok := parseMarker(about.Values[database]); ok && s.marked == "" {
 			s.origin = originOf(&findings{record: &m})
 			s.marked = m.RunID
+			s.missedSweep = c.hasMissedSweep(s, &m)
 		}
 	}
 	return s
+}
+
+// hasMissedSweep reports whether the sweep would delete all keys of a source with this marker if it joined again, see standingOf. A dump
+// at another address does not count, because it may be what a restore is for.
+func (c *Controller) hasMissedSweep(s source, m *marker) bool {
+	if m.id == "" || m.id != c.id || m.Layout == nil {
+		return false
+	}
+	ownData := m.self().Has(s.address) || m.RunID == s.runID
+	retired := !m.Layout.hasKeys(m.Self)
+	poolIsWhole := slices.Contains(c.moves.all(), m.moves.latest()) && !c.anyLacks()
+	return ownData && retired && poolIsWhole && m.Leftovers && !m.strays
 }
 
 // whyNotOutside returns a clause that says why a server cannot be a source from outside, or "". The copies on a replica lag behind, so
