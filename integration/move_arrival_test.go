@@ -153,24 +153,63 @@ func TestFormerServersAreEmptiedOnlyIfARestartedPrimaryHasItsKeys(t *testing.T) 
 	}
 }
 
+// switchToSlowCluster moves plain keys to a cluster whose node does not save them, so that the move stays in the phase securing.
+func switchToSlowCluster(t *testing.T) (p *managedPool, former []*redistest.Server, node *redistest.Server) {
+	former = startRedis(t, 1)
+	node = startNodes(t, 3, 0).nodes[0]
+	p = startSole(t, durablePool, nodesAt(former...))
+	storePlain(t, p.Addr())
+	execute(t, node, "CONFIG", "SET", "save", "3600 1")
+	execute(t, node, "ACL", "SETUSER", "default", "-bgsave")
+	p.write(nil, clusterAt(node)...)
+	p.hangUp()
+	p.awaitMove("the move has switched", func(s *move.Status) bool { return s.Phase == move.Securing && s.Note != "" })
+	return p, former, node
+}
+
+func TestTheEarlierFileStartsOnlyAfterAConfirmationWhileAClusterSecuresItsKeys(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	p, former, node := switchToSlowCluster(t)
+	p.Kill()
+	p.write(nodesAt(former...))
+	p.refuses("its nodes have old values", "serve")
+	expectEqual(t, "the keys on the former server", len(keysOnServers(t, former, 0)), plainKeys)
+
+	p.write(nil, clusterAt(node)...)
+	succeed(t, p.Restart())
+	p.awaitServing()
+	p.write(nodesAt(former...))
+	p.must("reload", "--force")
+	p.awaitServing()
+	p.restart()
+	p.awaitServing()
+}
+
+func TestTheEarlierFileStartsIfAMoveToAClusterHasNotSwitched(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	p, former, _ := beginArrival(t)
+	p.Kill()
+	p.write(nodesAt(former))
+	succeed(t, p.Restart())
+	p.awaitServing()
+	expectPlain(t, p.Addr(), former)
+}
+
 func TestFormerServersKeepWhatClientsWriteAfterARollback(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	for _, wayForward := range []string{"restart", "reload"} {
 		t.Run(wayForward, func(t *testing.T) {
 			t.Parallel()
-			former, node := startRedis(t, 1), startNodes(t, 3, 0).nodes[0]
-			p := startSole(t, durablePool, nodesAt(former...))
-			storePlain(t, p.Addr())
-			execute(t, node, "CONFIG", "SET", "save", "3600 1")
-			execute(t, node, "ACL", "SETUSER", "default", "-bgsave")
-			p.write(nil, clusterAt(node)...)
-			p.hangUp()
-			p.awaitMove("the move has switched", func(s *move.Status) bool { return s.Phase == move.Securing && s.Note != "" })
+			p, former, node := switchToSlowCluster(t)
 			p.Kill()
 			execute(t, node, "CONFIG", "SET", "save", "")
 
 			p.write(nodesAt(former...))
+			p.refuses("SCRIPT FLUSH", "serve")
+			onEach(t, former, "SCRIPT", "FLUSH")
 			succeed(t, p.Restart())
 			p.awaitServing()
 			p.await("a client writes", func() bool { _, err := p.Do("SET", "late", "only copy"); return err == nil })

@@ -259,6 +259,7 @@ func (h *handover) toCluster(ctx context.Context) error {
 				return ctx.Err()
 			}
 		}
+		h.from.noteSwitch(ctx, slices.Sorted(maps.Keys(r.RunIDs))) // before a client can write in the cluster
 		r.former, r.swept, h.to.arrival = h.from.access.Load(), make(chan struct{}), r
 		return nil
 	}

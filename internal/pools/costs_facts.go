@@ -150,6 +150,7 @@ func (p *pool) knownScripts(to topology.Layout) (known []string) {
 		known = append(known, cost.Confirmed(p.name, topology.Fingerprint(p.rerouter.Layout())).Digests(now, noteDays)...)
 		known = append(known, cost.Confirmed(p.name, topology.Fingerprint(to)).Digests(now, cost.RecentDays)...)
 		known = append(known, cost.LeftForCluster(p.name).Digests(now, noteDays)...)
+		known = append(known, cost.SwitchedToCluster(p.name).Digests(now, noteDays)...)
 		for _, placement := range append(p.all.together.placements(), follow.PlacementOf(p.all.cfg())) {
 			known = append(known, cost.Refused(placement).Digests(now, refusalDays)...)
 			known = append(known, cost.Accepted(placement).Digests(now, refusalDays)...)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/cost"
@@ -63,9 +65,27 @@ func CheckStart(ctx context.Context, w World, cfg *config.Config, log *slog.Logg
 		case empty && has(cost.LeftForCluster(name), noteDays):
 			refusal = fmt.Errorf("pool %s: its keys have moved to a Redis Cluster, and its nodes are empty. To keep the keys, start "+
 				"with the file that names the cluster. %s. If the cluster is gone, run SCRIPT FLUSH on the nodes", name, nevertheless)
+		case has(cost.SwitchedToCluster(name), noteDays) && lackMarkers(ctx, a, addresses):
+			refusal = fmt.Errorf("pool %s: its keys have moved to a Redis Cluster, and its nodes have old values. To keep the current "+
+				"ones, start with the file that names the cluster. %s. If the cluster is gone, run SCRIPT FLUSH on the nodes, "+
+				"which accepts the old values", name, nevertheless)
 		}
 	})
 	return refusal
+}
+
+// lackMarkers reports whether some servers of a durable pool answer, and none of them has a marker. A pool deletes its markers before
+// clients use its Redis Cluster, and writes new ones after an operator has confirmed the way back.
+func lackMarkers(ctx context.Context, a *direct.Access, addresses []string) bool {
+	markers := make([]string, len(addresses))
+	errs := make([]error, len(addresses))
+	direct.Each(a.World, addresses, func(i int) {
+		errs[i] = a.Do(ctx, addresses[i], func(client *redis.Client) (err error) {
+			markers[i], err = direct.ReadMarker(ctx, client, 0)
+			return err
+		})
+	})
+	return slices.Contains(errs, nil) && !slices.ContainsFunc(markers, func(marker string) bool { return marker != "" })
 }
 
 // noteOutcome tells the servers in a new configuration that it was refused because of missing keys, or that it is accepted.
@@ -110,5 +130,15 @@ func (c *Change) noteHandovers(ctx context.Context) {
 				p.log.Warn("a start with the present file will not notice that the keys have moved to the Redis Cluster", "cause", err)
 			}
 		}
+	}
+}
+
+// noteSwitch tells the servers at these addresses that a Redis Cluster has their keys now. They can keep old values for a long time.
+func (p *pool) noteSwitch(ctx context.Context, addresses []string) {
+	if !isDurable(p.Config()) {
+		return
+	}
+	if err := cost.SwitchedToCluster(p.name).Write(ctx, p.access.Load(), addresses, p.all.world.Now()); err != nil {
+		p.log.Warn("a start with the earlier file may not notice that the keys have moved to the Redis Cluster", "cause", err)
 	}
 }

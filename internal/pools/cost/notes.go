@@ -40,6 +40,11 @@ func LeftForCluster(pool string) Note {
 	return Note(fmt.Sprintf("pool %q: keys move to a Redis Cluster", pool))
 }
 
+// SwitchedToCluster says that the move of LeftForCluster has switched, so that the keys on this server are leftovers.
+func SwitchedToCluster(pool string) Note {
+	return Note(fmt.Sprintf("pool %q: keys have moved to a Redis Cluster", pool))
+}
+
 const (
 	day = 24 * time.Hour
 	// RecentDays is the number of days on which a Recent note can have been written.
