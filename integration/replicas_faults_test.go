@@ -111,7 +111,7 @@ func (p *replicatedPool) completeMove(nodes ...*replicatedNode) {
 // Only `make torture` runs this test. The pool has one to three nodes, and every third fault happens while it gets or loses one.
 func TestTenMinutesOfFaultsInReplicatedNodes(t *testing.T) {
 	if !tier.IsTorture() {
-		return
+		t.Skip("takes long: run `make torture`")
 	}
 	withBothTopologies(t, func(t *testing.T, proxies proxyCount) {
 		p := startReplicated(t, proxies, []int{2}, watchful)
