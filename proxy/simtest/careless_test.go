@@ -355,7 +355,11 @@ func TestCarelessOperatorLosesNoKeyUnawares(t *testing.T) {
 	total := map[string]int{}
 	n := tier.Seeds(300, 20_000)
 	explore(t, n, func(seed uint64, trace io.Writer) error {
-		r, err := runCareless(seed, trace, carelessCaseOf(seed))
+		c := carelessCaseOf(seed)
+		if seed%25 == 0 { // otherwise, adopt --empty rarely meets a server that waits with keys
+			c.deeds = []deed{restoreAstray, swapServers, adoptAsEmpty, adoptAsEmpty}
+		}
+		r, err := runCareless(seed, trace, c)
 		mu.Lock()
 		defer mu.Unlock()
 		for what, count := range r.counts {
