@@ -66,9 +66,10 @@ var (
 		return f.failsOver()
 	}}
 	primarySwitched = nodeFault{"an operator switches the primary", func(f faultScene) bool {
+		f.hurry() // the command waits for a move
 		out, err := f.proxies[0].run("failover", "main", f.node.name, "--from", f.primary.Addr())
 		if err != nil {
-			f.t.Log(out)
+			f.t.Log(out, err)
 			return f.node.moving // a node without keys is refused
 		}
 		return f.failsOver()

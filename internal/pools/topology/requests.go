@@ -58,7 +58,8 @@ func (c *Controller) Idle(ctx context.Context, forced bool, wake func()) error {
 }
 
 // ErrWithdrawn is the error for a request whose context has ended before the request was begun. It is never executed.
-var ErrWithdrawn = errors.New("the request could not be begun in time, and is withdrawn: try again when ringmain top shows that the servers are up")
+var ErrWithdrawn = errors.New("the request could not be begun in time, and is withdrawn: " +
+	"try again when ringmain top shows that the servers are up, and no keys move")
 
 // request passes f to Run, waits until Run has called it, and returns its result. If ctx ends, request returns ErrWithdrawn,
 // or the error of ctx if Run has already begun to call f.
