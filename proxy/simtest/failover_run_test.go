@@ -359,6 +359,24 @@ func (r *failoverRun) followAdvice() {
 	}
 }
 
+// replaceOutdatedFiles follows the advice of a fleet that has forgotten an edit, because its store and all members were lost together.
+func (r *failoverRun) replaceOutdatedFiles() {
+	p := r.processes[0]
+	if !r.shared || !r.forgotten || p.rerouter == nil || !strings.Contains(p.rerouter.Outlook(p.Config()), "are outdated") {
+		return
+	}
+	for _, g := range r.groups {
+		g.listed = nil
+	}
+	for _, node := range p.rerouter.Layout().WithKeys() {
+		for _, address := range node.Servers() {
+			s := r.serverAt(address)
+			s.group.listed = append(s.group.listed, s)
+		}
+	}
+	r.reloadAll()
+}
+
 // recover waits until the faults have ended, and the pool is whole again.
 func (r *failoverRun) recover() error {
 	r.snares = nil
@@ -371,6 +389,7 @@ func (r *failoverRun) recover() error {
 			return fmt.Errorf("%w: the pool does not become whole: %s", errNoProgress, r.describe())
 		}
 		r.followAdvice()
+		r.replaceOutdatedFiles()
 		r.operate(func(ctx context.Context, to rerouting.Rerouter) error {
 			to.TakeUp(ctx)
 			return nil

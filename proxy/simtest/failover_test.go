@@ -116,3 +116,11 @@ func TestScenesWithReplicasLoseNoWrite(t *testing.T) {
 		return err
 	})
 }
+
+// The store and all proxies are lost during a move. The fleet keeps its nodes, and says that the files are outdated.
+func TestFleetWithReplicasThatForgetsAnEditLosesNoWrite(t *testing.T) {
+	const seed = 2543
+	if _, err := runFailover(seed, nil, failoverCaseOf(seed, true)); err != nil {
+		t.Fatal(err)
+	}
+}
