@@ -124,3 +124,12 @@ func TestFleetWithReplicasThatForgetsAnEditLosesNoWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// The store is lost together with a primary. The fleet must show the operator what the node waits for.
+func TestFleetThatLosesItsStoreAndAPrimaryAsksTheOperator(t *testing.T) {
+	for _, seed := range []uint64{4092, 5162} {
+		if _, err := runFailover(seed, nil, failoverCaseOf(seed, true)); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+	}
+}

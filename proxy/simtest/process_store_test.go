@@ -68,6 +68,19 @@ func (m modelRegister) Swap(ctx context.Context, revision uint64, text string) (
 	return revision + 1, true, nil
 }
 
+// putNoticeOfAnyFleet is putNotice for runs that lose the store. Like the script, it lets a new fleet replace a notice with any epoch.
+func putNoticeOfAnyFleet(on *server) func(call func(...string) []byte, keys, argv [][]byte) []byte {
+	return func(call func(...string) []byte, keys, argv [][]byte) []byte {
+		return putNotice(on)(func(args ...string) []byte {
+			reply := call(args...)
+			if old, ok := resp.Bulk(reply); ok && !strings.HasPrefix(string(old), fmt.Sprintf("%s %s ", on.RunID(), argv[0])) {
+				return []byte("$-1\r\n")
+			}
+			return reply
+		}, keys, argv)
+	}
+}
+
 // putNotice is the script topology.PutNotice for a model server that only one fleet uses.
 func putNotice(on *server) func(call func(...string) []byte, keys, argv [][]byte) []byte {
 	return func(call func(...string) []byte, keys, argv [][]byte) []byte {

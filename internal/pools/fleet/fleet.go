@@ -60,6 +60,8 @@ type Fleet struct {
 	fetched     atomic.Pointer[string]          // a text from the store that the follower has not seen yet, see findList
 	heard       map[string]time.Duration        // when this proxy sent the latest request that a server has answered, by the server's address
 	differ      atomic.Pointer[string]          // the result of Differs; nil until a plan is in use
+	// startWaits is nil or empty, unless this proxy is the coordinator and its start needs an operator. See explainStart.
+	startWaits atomic.Pointer[string]
 	// compared is the result of the method file when compareWithFile was last called.
 	compared *config.Pool
 	// mistaken has the nodes of a configuration that has turned out to lead to another pool, or is nil.
@@ -394,6 +396,9 @@ func (f *Fleet) publish(i int, s topology.Planned, p *topology.Plan) {
 func (f *Fleet) Trouble() string {
 	if obstacle := f.obstacle(); obstacle != "" {
 		return obstacle
+	}
+	if waits := f.startWaits.Load(); waits != nil && *waits != "" {
+		return *waits
 	}
 	if problem := f.problem.Load(); problem != nil {
 		return *problem
