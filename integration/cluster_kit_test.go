@@ -43,10 +43,7 @@ func startNodes(t *testing.T, primaries, replicas int) *redisCluster {
 // startNode starts a node that belongs to no cluster yet. options are further settings and their values.
 func startNode(t *testing.T, options ...string) *redistest.Server {
 	t.Helper()
-	bus, err := net.Listen("tcp", "127.0.0.1:0") // by default, a node uses its own port plus 10,000, which may not exist
-	succeed(t, err)
-	_, port, _ := net.SplitHostPort(bus.Addr().String())
-	succeed(t, bus.Close())
+	_, port, _ := net.SplitHostPort(redistest.FreeAddress(t)) // by default, a node uses its own port plus 10,000, which may not exist
 	return redistest.Start(t, append(options, "cluster-enabled", "yes", "cluster-port", port, "save", "")...)
 }
 
