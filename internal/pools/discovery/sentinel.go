@@ -48,17 +48,12 @@ func (s *sentinel) close() { _ = s.client.Close() }
 //
 // ask first asks for the epoch. So if a failover happens between the two questions, the result has the new address with
 // the old epoch. The old address with the new epoch would be worse, because it would win over the new address.
+// That could still happen if the sentinel goes back to an earlier state between the questions. So if the address has
+// changed, ask reads the epoch again, and takes the lower one.
 func (s *sentinel) ask(ctx context.Context, name string) (Answer, error) {
-	state, err := s.client.Master(ctx, name).Result()
-	if isUnknown(err) {
-		return Answer{}, nil
-	}
-	if err != nil {
+	before, err := s.askState(ctx, name)
+	if before.Address == "" {
 		return Answer{}, err
-	}
-	epoch, err := strconv.ParseUint(state["config-epoch"], 10, 64)
-	if err != nil {
-		return Answer{}, fmt.Errorf("SENTINEL MASTER returns an invalid config-epoch: %q", clip(state["config-epoch"]))
 	}
 	// After a failover, GET-MASTER-ADDR-BY-NAME returns the new primary earlier than SENTINEL
 	// MASTER does.
@@ -71,7 +66,32 @@ func (s *sentinel) ask(ctx context.Context, name string) (Answer, error) {
 	case len(at) != 2 || !isHost(at[0]) || !isPort(at[1]):
 		return Answer{}, fmt.Errorf("SENTINEL GET-MASTER-ADDR-BY-NAME returns an invalid address: %q", clip(strings.Join(at, " ")))
 	}
-	return Answer{net.JoinHostPort(at[0], at[1]), epoch}, nil
+	address := net.JoinHostPort(at[0], at[1])
+	if address == before.Address {
+		return before, nil
+	}
+	after, err := s.askState(ctx, name)
+	if after.Address == "" {
+		return Answer{}, err
+	}
+	return Answer{address, min(before.Epoch, after.Epoch)}, nil
+}
+
+// askState returns the reply to SENTINEL MASTER, whose address is not checked. If there is an error, or the sentinel
+// knows no such primary, the Answer is empty.
+func (s *sentinel) askState(ctx context.Context, name string) (Answer, error) {
+	state, err := s.client.Master(ctx, name).Result()
+	if isUnknown(err) {
+		return Answer{}, nil
+	}
+	if err != nil {
+		return Answer{}, err
+	}
+	epoch, err := strconv.ParseUint(state["config-epoch"], 10, 64)
+	if err != nil {
+		return Answer{}, fmt.Errorf("SENTINEL MASTER returns an invalid config-epoch: %q", clip(state["config-epoch"]))
+	}
+	return Answer{net.JoinHostPort(state["ip"], state["port"]), epoch}, nil
 }
 
 // isUnknown reports whether the sentinel has replied that it knows no primary with this name.

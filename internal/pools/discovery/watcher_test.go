@@ -183,6 +183,19 @@ func TestOutdatedSentinelChangesNothing(t *testing.T) {
 	}
 }
 
+func TestAnAddressNeverGetsALaterEpochThanItsOwn(t *testing.T) {
+	for _, epoch := range []int{4, 6} { // the sentinel goes back, or forward
+		r := newRig(t, 1)
+		r.sentinels[0].SetPrimary("one", "10.0.0.2:7001", 5, false)
+		r.sentinels[0].SetPrimaryMidway("one", "10.0.0.1:7001", epoch)
+		r.w.Ask(context.Background())
+		r.w.Close()
+		if got := r.w.Primary(0); got.Address != "10.0.0.1:7001" || got.Epoch > uint64(epoch) {
+			t.Errorf("after a change to the epoch %d, the primary is at %v", epoch, got)
+		}
+	}
+}
+
 func TestUnknownPrimariesAreFoundLater(t *testing.T) {
 	r := newRig(t, 1)
 	r.w.Ask(context.Background())

@@ -20,6 +20,7 @@ type Fake struct {
 	mu       sync.Mutex
 	password string
 	masters  map[string]state
+	next     map[string]state      // see SetPrimaryMidway
 	replicas map[string][][]string // by primary: the fields of each replica
 	asked    int
 }
@@ -36,7 +37,7 @@ func NewFake(t testing.TB) *Fake {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &Fake{Address: listener.Addr().String(), masters: map[string]state{}, replicas: map[string][][]string{}}
+	f := &Fake{Address: listener.Addr().String(), masters: map[string]state{}, next: map[string]state{}, replicas: map[string][][]string{}}
 	var ended sync.WaitGroup
 	ended.Go(func() { _ = redcon.Serve(listener, f.serve, nil, nil) })
 	t.Cleanup(func() {
@@ -56,6 +57,14 @@ func (f *Fake) SetPrimary(master, address string, epoch int, announced bool) {
 	if announced {
 		f.pubsub.Publish("+switch-master", master+" 127.0.0.1 1 "+host+" "+port)
 	}
+}
+
+// SetPrimaryMidway is like SetPrimary, but the change happens between two questions: right after the next SENTINEL MASTER.
+func (f *Fake) SetPrimaryMidway(master, address string, epoch int) {
+	host, port, _ := net.SplitHostPort(address)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.next[master] = state{host, port, epoch}
 }
 
 // AddReplica lists a replica for the primary with the name master. follows is the address from which the replica gets its data.
@@ -129,9 +138,10 @@ func (f *Fake) answer(conn redcon.Conn, question, name string) {
 		conn.WriteError("ERR No such master with that name")
 	case question == "master":
 		f.asked++
-		conn.WriteArray(4)
-		for _, text := range []string{"name", name, "config-epoch", strconv.Itoa(s.epoch)} {
-			conn.WriteBulkString(text)
+		conn.WriteAny([]string{"name", name, "ip", s.host, "port", s.port, "config-epoch", strconv.Itoa(s.epoch)})
+		if next, ok := f.next[name]; ok {
+			f.masters[name] = next
+			delete(f.next, name)
 		}
 	case question == "replicas":
 		conn.WriteAny(f.replicas[name])
