@@ -11,7 +11,6 @@ import (
 	"os/signal"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -68,7 +67,7 @@ func commands(drainCtx context.Context) []cli.Command {
 	first, last := serveCommand, versionCommand
 	first.Run, last.Run = serveFunc(drainCtx), version
 	generate := cli.Generate(func() []cli.Command { return commands(drainCtx) })
-	return slices.Concat([]cli.Command{first}, cli.Commands(), []cli.Command{generate, last})
+	return cli.Sorted(slices.Concat([]cli.Command{first}, cli.Commands(), []cli.Command{generate, last}))
 }
 
 // run executes a command line and returns the exit code.
@@ -84,14 +83,13 @@ func run(ctx, drainCtx context.Context, args []string, stdout, stderr io.Writer)
 			name, args = first, args[1:]
 		}
 	}
-	var names []string
-	for _, c := range commands(drainCtx) {
+	all := commands(drainCtx)
+	for _, c := range all {
 		if c.Name == name {
 			return c.Run(ctx, args, stdout, stderr)
 		}
-		names = append(names, c.Name)
 	}
-	fmt.Fprintf(stderr, "ringmain: unknown command %q%s\ncommands: %s\n`ringmain --help` explains them.\n", config.HideLogins(name), cli.FileHint(name), strings.Join(names, ", "))
+	cli.PrintUnknown(stderr, name, all)
 	return cli.ExitUsage
 }
 
@@ -100,16 +98,8 @@ func help(ctx, drainCtx context.Context, args []string, stdout, stderr io.Writer
 	if len(args) > 0 && args[0] != "help" && args[0] != "" && args[0][0] != '-' {
 		return run(ctx, drainCtx, []string{args[0], "--help"}, stdout, stderr)
 	}
-	printUsage(stdout)
+	cli.PrintUsage(stdout, commands(drainCtx))
 	return cli.ExitOK
-}
-
-func printUsage(w io.Writer) {
-	fmt.Fprint(w, "usage: ringmain [COMMAND] [ARGUMENTS]\n\nCommands:\n")
-	for _, c := range commands(context.Background()) {
-		fmt.Fprintf(w, "  %s\n      %s\n", c.Usage(), c.Summary)
-	}
-	fmt.Fprint(w, "\n`ringmain COMMAND --help` explains a command.\n")
 }
 
 func version(_ context.Context, args []string, stdout, stderr io.Writer) int {

@@ -40,6 +40,9 @@ func TestErrorsHaveAnExitCodeAndAMessage(t *testing.T) {
 		want string // in standard error
 	}{
 		"unknown command":     {[]string{"nosuch"}, cli.ExitUsage, `unknown command "nosuch"`},
+		"guess":               {[]string{"add", "d"}, cli.ExitUsage, "\nTo add a server"},
+		"guess after help":    {[]string{"help", "backup"}, cli.ExitUsage, "BGSAVE"},
+		"misspelt command":    {[]string{"stauts"}, cli.ExitUsage, "Did you mean `ringmain status`?"},
 		"unknown flag":        {[]string{"--nosuch"}, cli.ExitUsage, "flag provided but not defined: -nosuch"},
 		"unknown flag, serve": {[]string{"serve", "--nosuch"}, cli.ExitUsage, "usage: ringmain"},
 		"flag without value":  {[]string{"--config"}, cli.ExitUsage, "flag needs an argument"},
@@ -94,10 +97,18 @@ func TestOutputOfCommandsGoesToStandardOutput(t *testing.T) {
 func TestUsageListsAllCommands(t *testing.T) {
 	var stdout bytes.Buffer
 	run(t.Context(), t.Context(), []string{"help"}, &stdout, &stdout)
-	for _, name := range []string{"serve", "check", "explain", "import nutcracker FILE", "drain NODE", "undrain NODE", "adopt POOL", "version"} {
-		if !strings.Contains(stdout.String(), "\n  ringmain "+name) {
+	for _, name := range []string{"serve", "check", "explain", "import", "drain", "undrain", "adopt", "status", "version"} {
+		if !strings.Contains(stdout.String(), "\n  ringmain "+name+" ") {
 			t.Errorf("%s is not in\n%s", name, stdout.String())
 		}
+	}
+}
+
+func TestUsageBeginsWithTheDailyCommands(t *testing.T) {
+	var stdout bytes.Buffer
+	run(t.Context(), t.Context(), []string{"help"}, &stdout, &stdout)
+	if !strings.Contains(stdout.String(), "\n\nEvery day:\n  ringmain status ") || strings.Contains(stdout.String(), "Other:") {
+		t.Errorf("status is not first, or a command has no group:\n%s", stdout.String())
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/quorums/voting"
 )
 
@@ -22,6 +23,9 @@ type status struct {
 	// Now and Servers cover the last 6 to 16 seconds.
 	Now     point         `json:"now"`
 	Servers []serverPoint `json:"servers"`
+	// Pools and Quorums are the states that the findings are about. A server that this proxy cannot use is down in them.
+	Pools   []api.PoolState `json:"pools"`
+	Quorums []quorumState   `json:"quorums"`
 }
 
 // finding says what is wrong, and what to do.
@@ -80,7 +84,11 @@ func (a *Admin) status() status {
 		before := a.history.before(r)
 		r.carryOver(before)
 		findings := diagnose(before, r)
-		last.at, last.status = time.Now(), status{findings[0].Level, findings, pointBetween(before, r), serverPoints(before, r)}
+		last.at = time.Now()
+		last.status = status{
+			Level: findings[0].Level, Findings: findings, Now: pointBetween(before, r), Servers: serverPoints(before, r),
+			Pools: r.pools, Quorums: r.quorums,
+		}
 	}
 	return last.status
 }

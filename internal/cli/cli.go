@@ -22,6 +22,9 @@ const (
 	ExitOK    = 0
 	ExitError = 1 // the command failed
 	ExitUsage = 2 // the command line is invalid
+	// ringmain status has these for its verdict.
+	ExitWarning  = 3
+	ExitCritical = 4
 )
 
 // Command is one of the program's commands.
@@ -38,7 +41,7 @@ type Command struct {
 	Run func(ctx context.Context, args []string, stdout, stderr io.Writer) int
 }
 
-// Commands returns the commands of this package, in the order of the usage text.
+// Commands returns the commands of this package, in no particular order.
 func Commands() []Command {
 	return []Command{
 		checkCommand.withRun(check), planCommand.withRun(plan), explainCommand.withRun(explain), configCommand.withRun(printConfig),
@@ -46,7 +49,7 @@ func Commands() []Command {
 		drainCommand.withRun(drain), undrainCommand.withRun(undrain), adoptCommand.withRun(adopt), serversCommand.withRun(runServers),
 		failoverCommand.withRun(failOver),
 		moveCommand.withRun(runMove), reloadCommand.withRun(reload), rehomeCommand.withRun(rehome), cleanCommand.withRun(clean),
-		topCommand.withRun(top), quorumCommand.withRun(runQuorum), scaleCommand.withRun(runScale),
+		statusCommand.withRun(runStatus), topCommand.withRun(top), quorumCommand.withRun(runQuorum), scaleCommand.withRun(runScale),
 	}
 }
 

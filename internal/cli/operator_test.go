@@ -80,7 +80,10 @@ func startAPI(t *testing.T, f *fakeOperator, expected, configured string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := admin.New(admin.Options{Operator: f, Configuration: f.configuration, Token: expected, Log: slog.New(slog.DiscardHandler)})
+	a := admin.New(admin.Options{
+		Operator: f, Configuration: f.configuration, Token: expected, Log: slog.New(slog.DiscardHandler),
+		Servers: func() []api.Server { return nil },
+	})
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- a.Serve(ctx, l) }()

@@ -38,6 +38,17 @@ func (p *Pool) IsManaged() bool {
 	return p.Reroutes() || p.Managed && p.Embedded == 0 && (p.Discovery == "static" || p.BySentinel())
 }
 
+// Setup returns the name that the manual has for this kind of pool: cache, durable or pass-through.
+func (p *Pool) Setup() string {
+	switch {
+	case p.Reroutes() || p.Embedded > 0:
+		return "cache"
+	case p.IsManaged():
+		return "durable"
+	}
+	return "pass-through"
+}
+
 // Refuge returns the refuge_database of a pool that reroutes, and otherwise 0. The markers of a managed pool are in this database.
 func (p *Pool) Refuge() int {
 	if p.Reroutes() {

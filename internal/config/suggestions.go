@@ -184,6 +184,11 @@ func similar(key string, names []string) string {
 // maxTypo is the maximum length of a key that is checked for typing mistakes.
 const maxTypo = 32
 
+// Misspells reports whether word, such as a command, is probably name with a typing mistake.
+func Misspells(word, name string) bool {
+	return len(word) < maxTypo && edits(strings.ToLower(word), name) <= min(len(name)/3, 2)
+}
+
 // edits returns the number of changes that turn a into b. Each change inserts, deletes or replaces a letter, or swaps
 // two neighbouring letters.
 func edits(a, b string) int {

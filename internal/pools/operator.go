@@ -29,6 +29,7 @@ func (o *operator) Pools() []api.PoolState {
 // state describes the pool for operators. It names no keys, because reading it needs no token.
 func (p *pool) state() api.PoolState {
 	pool := api.PoolState{Name: p.name, OnNodeDown: p.Config().OnNodeDown, Managed: p.Config().IsManaged(), Move: p.move().Public()}
+	pool.Setup = p.Config().Setup()
 	if r := p.rerouter; r != nil {
 		pool.Trouble, pool.Differs, pool.View, pool.Outlook = r.Trouble(), r.Differs(), r.View(), move.WithoutKeys(r.Outlook(p.Config()))
 		pool.Retries = rerouting.Retries(pool.Outlook)

@@ -13,7 +13,9 @@ type PoolList struct {
 
 // PoolState is the state of a pool.
 type PoolState struct {
-	Name       string `json:"name"`
+	Name string `json:"name"`
+	// Setup is SetupCache, SetupDurable or SetupPassThrough. Releases up to 0.3.0 do not state it.
+	Setup      string `json:"setup,omitempty"`
 	OnNodeDown string `json:"on_node_down"`
 	// Managed is set if keys move with their servers. Move is the present or latest move, or nil.
 	Managed bool         `json:"managed,omitempty"`
@@ -40,6 +42,13 @@ type PoolState struct {
 	Cluster *ClusterState `json:"cluster,omitempty"`
 	Servers []ServerState `json:"servers"`
 }
+
+// The set-ups of a pool.
+const (
+	SetupCache       = "cache"        // forgets rather than fails
+	SetupDurable     = "durable"      // keeps every key
+	SetupPassThrough = "pass-through" // leaves the servers to their owner
+)
 
 // ClusterState is what this proxy knows about a Redis Cluster.
 type ClusterState struct {

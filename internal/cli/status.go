@@ -1,0 +1,138 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"ringmain/internal/admin/api"
+)
+
+var statusCommand = Command{
+	Name: "status", Arguments: "[--json] [--config FILE]",
+	Summary: "Say whether all is well, and if not, what to do",
+	Details: `Prints the verdict of the dashboard, with the most urgent finding first. The pools follow, with their
+servers and the members of their fleet, and then the quorums. The exit status is:
+
+  0  all is well, or there are only notices, such as a move
+  1  Ringmain does not answer
+  3  warning: clients are served, but somebody should look
+  4  critical: commands fail
+
+The command finds the running Ringmain at admin.address in the configuration, or at the default
+address if there is no config.yaml here. It needs no token.`,
+}
+
+// statusTimeout is how long ringmain status waits for the reply. Scripts that watch Ringmain must not hang with it.
+const statusTimeout = 30 * time.Second
+
+// verdict is the part of /api/status that ringmain status prints.
+type verdict struct {
+	Level    string          `json:"level"`
+	Findings []finding       `json:"findings"`
+	Pools    []api.PoolState `json:"pools"`
+	Quorums  []quorumState   `json:"quorums"`
+}
+
+type finding struct {
+	Level  string   `json:"level"`
+	Kind   string   `json:"kind"`
+	Pool   string   `json:"pool,omitempty"`
+	Quorum string   `json:"quorum,omitempty"`
+	Nodes  []string `json:"nodes,omitempty"`
+	Text   string   `json:"text"`
+	Action string   `json:"action,omitempty"`
+}
+
+type quorumState struct {
+	Name     string `json:"name"`
+	Majority int    `json:"majority"`
+	Voting   int    `json:"voting"`
+	Servers  []struct {
+		Node   string `json:"node"`
+		State  string `json:"state"`
+		Reason string `json:"reason,omitempty"`
+	} `json:"servers"`
+}
+
+// runStatus runs `ringmain status`.
+func runStatus(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	flags := NewFlags(statusCommand, stdout, stderr)
+	file := flags.Config()
+	asJSON := flags.Bool("json", false, "print JSON")
+	rest, code, done := flags.Parse(args)
+	switch {
+	case done:
+		return code
+	case len(rest) > 0:
+		return flags.Unexpected(rest[0])
+	}
+	o, err := newReader(flags, file)
+	if err != nil {
+		return flags.Fail(err)
+	}
+	v, err := o.verdict(ctx)
+	if err != nil {
+		return flags.Fail(err)
+	}
+	if *asJSON {
+		err = json.NewEncoder(stdout).Encode(v)
+	} else {
+		_, err = io.WriteString(stdout, v.describe())
+	}
+	if err != nil {
+		return flags.Fail(err)
+	}
+	switch v.Level {
+	case "ok", "notice":
+		return ExitOK
+	case "warning":
+		return ExitWarning
+	}
+	return ExitCritical
+}
+
+// verdict asks the running Ringmain for its status.
+func (o *operator) verdict(ctx context.Context) (v verdict, err error) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	err = o.ask(ctx, http.MethodGet, "/api/status", &v)
+	if err == nil && len(v.Findings) == 0 {
+		return v, fmt.Errorf("%s: the program at this address is not Ringmain: check admin.address", o.address)
+	}
+	if err == nil && v.Quorums == nil {
+		err = o.addStates(ctx, &v)
+	}
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = fmt.Errorf("%s: no response within %v: see Ringmain's log", o.address, statusTimeout)
+	}
+	return v, err
+}
+
+// addStates adds the pools and quorums to the status of 0.3.0, which lacks them.
+func (o *operator) addStates(ctx context.Context, v *verdict) error {
+	for _, path := range []string{"/api/pools", "/api/quorums"} {
+		if err := o.ask(ctx, http.MethodGet, path, v); err != nil {
+			return err
+		}
+	}
+	for i := range v.Pools {
+		p := &v.Pools[i]
+		setup := api.SetupPassThrough
+		if p.OnNodeDown == "reroute" {
+			setup = api.SetupCache
+		} else if p.Managed {
+			setup = api.SetupDurable
+		}
+		p.Setup = cmp.Or(p.Setup, setup)
+		for k := range p.Servers {
+			p.Servers[k] = p.Servers[k].Here()
+		}
+	}
+	return nil
+}

@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/config"
+)
+
+// describe returns the output of ringmain status. It has no figures that change by themselves: those are for ringmain top.
+func (v verdict) describe() string {
+	var b strings.Builder
+	for _, f := range v.Findings {
+		if f.Level != "ok" {
+			b.WriteString(printable(strings.ToUpper(f.Level)) + ": ")
+		}
+		fmt.Fprintln(&b, printable(f.Text))
+		if f.Action != "" {
+			fmt.Fprintf(&b, "  %s\n", printable(f.Action))
+		}
+	}
+	for _, p := range v.Pools {
+		printTable(&b, fmt.Sprintf("Pool %s (%s)", p.Name, p.Setup), v.serverRows(p))
+		if p.Fleet != nil {
+			printTable(&b, "Fleet of pool "+p.Name, memberRows(p.Fleet))
+		} else if p.View != nil && p.View.Coordinator != "" {
+			fmt.Fprintf(&b, "\nThis proxy follows the fleet of pool %s. Its members list each other.\n", printable(p.Name))
+		}
+	}
+	for _, q := range v.Quorums {
+		rows := [][]string{{"NODE", "STATE"}}
+		for _, s := range q.Servers {
+			rows = append(rows, []string{s.Node, s.State})
+		}
+		printTable(&b, fmt.Sprintf("Quorum %s (%d must agree)", q.Name, q.Majority), rows)
+	}
+	return b.String()
+}
+
+// serverRows returns a heading, and a row for each server of a pool. Only pools with replicas have the column ROLE.
+func (v verdict) serverRows(p api.PoolState) [][]string {
+	rows := [][]string{{"NODE", "ADDRESS", "ROLE", "STATE"}}
+	for _, s := range p.Servers {
+		role := "primary"
+		if s.Replica {
+			role = "replica"
+		}
+		rows = append(rows, []string{s.Node, cmp.Or(s.Address, "-"), role, v.stateOf(p, s)})
+		for _, r := range cmp.Or(s.Replication, &api.Replication{}).Replicas {
+			rows = append(rows, []string{s.Node, r.Address, "replica", strings.ReplaceAll(r.State, "_", " ")})
+		}
+	}
+	if !slices.ContainsFunc(rows, func(row []string) bool { return row[2] == "replica" }) {
+		for i := range rows {
+			rows[i] = slices.Delete(rows[i], 2, 3)
+		}
+	}
+	return rows
+}
+
+// stateNotes has what a finding adds to the state of its servers, by its kind. A finding names three servers at most.
+var stateNotes = map[string]string{
+	"slow": "slow", "full": "full", "nearly_full": "nearly full", "emptied": "came back empty",
+	"one_copy": "one copy", "too_few_copies": "too few copies", "failed_over": "failed over",
+}
+
+// stateOf returns the state of a server, such as "up, slow".
+func (v verdict) stateOf(p api.PoolState, s api.ServerState) string {
+	words := []string{s.Word()}
+	for _, f := range v.Findings {
+		if note := stateNotes[f.Kind]; note != "" && f.Pool == p.Name && slices.Contains(f.Nodes, s.Node) {
+			words = append(words, note)
+		}
+	}
+	if s.Strays > 0 {
+		words = append(words, config.Count(s.Strays, "stray"))
+	}
+	return strings.Join(words, ", ")
+}
+
+func memberRows(f *api.FleetState) [][]string {
+	rows := [][]string{{"MEMBER", "RELEASE", "STATE"}}
+	for _, m := range f.Members {
+		state := m.State
+		if m.Coordinator {
+			state += ", coordinator"
+		}
+		if m.Self {
+			state += ", this proxy"
+		}
+		rows = append(rows, []string{m.Name, cmp.Or(m.Release, "-"), state})
+	}
+	return rows
+}
+
+// printTable prints an empty line, a title, and indented rows.
+func printTable(b *strings.Builder, title string, rows [][]string) {
+	fmt.Fprintf(b, "\n%s\n", printable(title))
+	t := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		for i := range row {
+			row[i] = printable(row[i])
+		}
+		fmt.Fprintf(t, "  %s\n", strings.Join(row, "\t"))
+	}
+	_ = t.Flush() // a Builder does not fail
+}

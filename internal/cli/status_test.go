@@ -1,0 +1,108 @@
+package cli
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"ringmain/internal/admin/api"
+)
+
+// answerWith serves fixed replies, by path, at the admin.address of the configuration.
+func answerWith(t *testing.T, replies map[string]string) {
+	t.Helper()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = w.Write([]byte(replies[r.URL.Path]))
+	}))
+	t.Cleanup(server.Close)
+	configure(t, server.Listener.Addr().String(), "")
+}
+
+func TestStatusPrintsTheVerdictThenPoolsMembersAndQuorums(t *testing.T) {
+	answerWith(t, map[string]string{"/api/status": `{"level": "warning", "findings": [
+		{"level": "warning", "kind": "slow", "pool": "main", "nodes": ["b"], "text": "Server b is slow.", "action": "Look\u001b."},
+		{"level": "notice", "kind": "stopping", "text": "Ringmain is stopping."}],
+	"pools": [
+		{"name": "main", "setup": "durable", "servers": [
+			{"node": "a", "address": "10.0.0.1:1", "state": "up", "strays": 2,
+				"replication": {"replicas": [{"address": "10.0.0.2:1", "state": "in_sync"}]}},
+			{"node": "b", "address": "10.0.0.3:1", "state": "up"}],
+		"fleet": {"members": [
+			{"name": "one", "state": "live", "self": true, "coordinator": true, "release": "0.4.0"}, {"name": "two", "state": "gone"}]}},
+		{"name": "rest", "setup": "cache", "view": {"coordinator": "one"}, "servers": [
+			{"node": "b", "state": "rerouted", "reason": "is drained"}]}],
+	"quorums": [{"name": "safe", "majority": 1, "servers": [{"node": "x", "state": "votes"}]}]}`})
+	want := `WARNING: Server b is slow.
+  Look?.
+NOTICE: Ringmain is stopping.
+
+Pool main (durable)
+  NODE  ADDRESS     ROLE     STATE
+  a     10.0.0.1:1  primary  up, 2 strays
+  a     10.0.0.2:1  replica  in sync
+  b     10.0.0.3:1  primary  up, slow
+
+Fleet of pool main
+  MEMBER  RELEASE  STATE
+  one     0.4.0    live, coordinator, this proxy
+  two     -        gone
+
+Pool rest (cache)
+  NODE  ADDRESS  STATE
+  b     -        drained
+
+This proxy follows the fleet of pool rest. Its members list each other.
+
+Quorum safe (1 must agree)
+  NODE  STATE
+  x     votes
+`
+	if code, stdout, stderr := callHere(t, "status"); code != ExitWarning || stdout != want || stderr != "" {
+		t.Errorf("exit code %d, %q, and\n%s", code, stderr, stdout)
+	}
+}
+
+func TestStatusExitsWithItsLevel(t *testing.T) {
+	for level, want := range map[string]int{"ok": 0, "notice": 0, "warning": 3, "critical": 4} {
+		answerWith(t, map[string]string{"/api/status": `{"level": "` + level + `", "findings": [{"kind": "k"}], "quorums": []}`})
+		for _, args := range [][]string{{"status"}, {"status", "--json"}} {
+			if code, _, stderr := callHere(t, args...); code != want {
+				t.Errorf("%s, %q: exit code %d, %q", level, args, code, stderr)
+			}
+		}
+	}
+}
+
+func TestStatusOfAnotherProgramIsAnError(t *testing.T) {
+	answerWith(t, map[string]string{"/api/status": `{"level": "ok"}`})
+	expectFailure(t, "is not Ringmain", "status")
+}
+
+func TestStatusReadsTheAPIWithoutAToken(t *testing.T) {
+	startAPI(t, &fakeOperator{}, token, "")
+	code, stdout, stderr := callHere(t, "status", "--json")
+	var v verdict
+	if err := json.Unmarshal([]byte(stdout), &v); err != nil || code != ExitOK {
+		t.Fatalf("exit code %d, %q, %q", code, stdout, stderr)
+	}
+	if v.Level != "ok" || !strings.HasPrefix(v.Findings[0].Text, "All is well") || len(v.Pools) != 2 || v.Pools[1].Servers[1].Node != "c" {
+		t.Error(stdout)
+	}
+}
+
+func TestStatusOfAnEarlierReleaseHasPoolsAndTheirSetups(t *testing.T) {
+	answerWith(t, map[string]string{
+		"/api/status":  `{"level": "ok", "findings": [{"level": "ok", "text": "All is well."}]}`,
+		"/api/quorums": `{"quorums": []}`,
+		"/api/pools": `{"pools": [{"name": "a", "on_node_down": "reroute", "managed": true}, {"name": "b", "managed": true},
+			{"name": "c", "servers": [{"node": "x", "state": "up", "unusable": {"reason": "is dead"}}]}]}`,
+	})
+	_, stdout, _ := callHere(t, "status")
+	for _, want := range []string{"a (" + api.SetupCache, "b (" + api.SetupDurable, "c (" + api.SetupPassThrough, "down"} {
+		if !strings.Contains(stdout, want) {
+			t.Errorf("%q is not in\n%s", want, stdout)
+		}
+	}
+}
