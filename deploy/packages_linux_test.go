@@ -80,7 +80,7 @@ serve() {
   local unit=/usr/lib/systemd/system/ringmain.service
   ping setpriv --reuid ringmain --regid ringmain --clear-groups $(sed -n 's/^ExecStart=//p' $unit)
 }
-edit() { sed -i 's/^loops: 0/loops: 1/' $config; }
+edit() { echo 'loops: 1' >>$config; }
 edited() { grep -q '^loops: 1' $config; }
 `
 

@@ -1,4 +1,4 @@
-# The configuration of Ringmain as a sidecar. The config.yaml in the repository explains all settings.
+# The configuration of Ringmain as a sidecar. `ringmain generate config full` explains all settings.
 
 # Only the containers of the Pod can connect, because they share the loopback interface.
 listeners:

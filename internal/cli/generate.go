@@ -12,8 +12,16 @@ import (
 )
 
 var generateCommand = Command{
-	Name: "generate", Arguments: "schema|man|bash|zsh|fish", Summary: "Print the configuration's JSON Schema, the man page or shell completions",
-	Details: `With the schema, editors complete and check config.yaml. Save it as ringmain.schema.json, and
+	Name: "generate", Arguments: "config [cache|durable|pass-through|full] | schema|man|bash|zsh|fish",
+	Summary: "Print a configuration to start with, its JSON Schema, the man page or shell completions",
+	Details: `Choose a set-up, and save its file, as in: ringmain generate config durable > config.yaml
+
+  cache          Forgets rather than fails: the other servers take over from one that is down.
+  durable        Replicas, failover and moves, for data such as sessions and queues.
+  pass-through   A hosted server, Sentinel or a Redis Cluster, whose owner keeps control.
+  full           All settings, with their defaults and explanations. This is the default.
+
+With the schema, editors complete and check config.yaml. Save it as ringmain.schema.json, and
 begin config.yaml with this line:
 
   # yaml-language-server: $schema=ringmain.schema.json
@@ -23,8 +31,8 @@ Packages install the man page and the completions. To try the completions in bas
   source <(ringmain generate bash)`,
 }
 
-// Generate returns the command that prints the schema, the man page and the shell completions. list returns all commands
-// of the program.
+// Generate returns the command that prints a configuration, the schema, the man page and the shell completions. list
+// returns all commands of the program.
 func Generate(list func() []Command) Command {
 	return generateCommand.withRun(func(_ context.Context, args []string, stdout, stderr io.Writer) int {
 		flags := NewFlags(generateCommand, stdout, stderr)
@@ -33,7 +41,10 @@ func Generate(list func() []Command) Command {
 			return code
 		}
 		if len(rest) == 0 {
-			return flags.UsageError("missing argument schema, man, bash, zsh or fish")
+			return flags.UsageError("missing argument config, schema, man, bash, zsh or fish")
+		}
+		if rest[0] == "config" {
+			return printSetup(flags, rest[1:])
 		}
 		if len(rest) > 1 {
 			return flags.UsageError("unexpected argument %q", rest[1])
@@ -43,7 +54,7 @@ func Generate(list func() []Command) Command {
 			"man":    manPage, "bash": bashCompletions, "zsh": zshCompletions, "fish": fishCompletions,
 		}[rest[0]]
 		if !ok {
-			return flags.UsageError("unknown format %q: use schema, man, bash, zsh or fish", rest[0])
+			return flags.UsageError("unknown format %q: use config, schema, man, bash, zsh or fish", rest[0])
 		}
 		var commands []described
 		for _, c := range list() {
@@ -54,6 +65,25 @@ func Generate(list func() []Command) Command {
 		}
 		return ExitOK
 	})
+}
+
+// printSetup runs `ringmain generate config`. args are the arguments after these words.
+func printSetup(flags *Flags, args []string) int {
+	if len(args) > 1 {
+		return flags.UsageError("unexpected argument %q", args[1])
+	}
+	name := "full"
+	if len(args) == 1 {
+		name = args[0]
+	}
+	text, ok := config.Setup(name)
+	if !ok {
+		return flags.UsageError("unknown set-up %q: use cache, durable, pass-through or full", name)
+	}
+	if _, err := io.WriteString(flags.stdout, text); err != nil {
+		return flags.Fail(err)
+	}
+	return ExitOK
 }
 
 // described is a command with its flags.
@@ -85,7 +115,7 @@ func (*flagReceiver) Write(p []byte) (int, error) { return len(p), nil }
 
 var (
 	flagInUsage = regexp.MustCompile(`--[a-z-]+( [A-Z:]+)?`)
-	fixedWord   = regexp.MustCompile(`\b[a-z]+\b`)
+	fixedWord   = regexp.MustCompile(`\b[a-z]+(-[a-z]+)*\b`)
 )
 
 // inspect returns the command c together with its flags. The flags are only defined in c.Run, so inspect calls c.Run

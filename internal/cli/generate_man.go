@@ -39,7 +39,8 @@ With them, clients must log in if RINGMAIN_CLIENT_PASSWORD is set.
 .I config.yaml
 The configuration, in the working directory. The service uses
 .IR /etc/ringmain/config.yaml .
-The file that comes with Ringmain explains all settings.
+.B ringmain generate config full
+prints a file that explains all settings.
 `, ExitOK, ExitError, ExitUsage)
 	return b.String()
 }

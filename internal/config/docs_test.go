@@ -21,8 +21,10 @@ const docsPath = "../../docs/configuration.md"
 var docsHead = strings.ReplaceAll(`<!-- Generated from the comments in package config: go test ./internal/config -run Reference -update -->
 # Configuration
 
-Start with a copy of the [config.yaml](../config.yaml) in the repository. It has all settings with their defaults, and
-explains them. Ringmain reads the file that you give with ~--config FILE~, or else ~config.yaml~ in the working directory.
+Start with the short file that ~ringmain generate config SETUP~ prints for ~cache~, ~durable~ or ~pass-through~.
+~ringmain generate config full~ prints a file that explains all settings, with their defaults.
+
+Ringmain reads the file that you give with ~--config FILE~, or else ~config.yaml~ in the working directory.
 If there is no such file, it runs three embedded servers inside its own process, so that you can try Ringmain out.
 
 ~ringmain check --config FILE~ lists up to 1,000 errors with their lines. It also warns of valid values that are probably

@@ -212,7 +212,7 @@ func FuzzParse(f *testing.F) {
 	f.Setenv("RINGMAIN_TEST_SECRET", "hunter2")
 	f.Setenv("A", "1")
 	f.Add([]byte("loops: ${A}\npools: {main: {nodes: ['${A:-h}:${A}'], hash: '$${A}', auth: {password: \"${B:-x}\"}}}"))
-	for _, file := range append(files, "../../config.yaml") {
+	for _, file := range append(files, "setups/full.yaml") {
 		data, err := os.ReadFile(file)
 		if err != nil {
 			f.Fatal(err)

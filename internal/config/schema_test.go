@@ -97,9 +97,10 @@ func TestSchemaAcceptsEveryExample(t *testing.T) {
 	if t.Log(found); found[".yaml"] < 7 || found[".md"] < 15 {
 		t.Errorf("too few examples: %v", found)
 	}
-	for _, text := range []string{withNodes(t), withBlocks(t, "# users:", "# sentinel:", "# hedge:"), withBlocks(t, "# quorums:")} {
+	for _, text := range []string{fullFile(t), withNodes(t), withBlocks(t, "# users:", "# sentinel:", "# hedge:"),
+		withBlocks(t, "# quorums:")} {
 		if err := check(text); err != nil {
-			t.Errorf("config.yaml without some comment signs: %v", err)
+			t.Errorf("the full file, with or without some comment signs: %v", err)
 		}
 	}
 }

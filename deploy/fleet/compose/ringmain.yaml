@@ -1,4 +1,4 @@
-# The configuration of the three proxies in compose.yaml. The config.yaml in the repository explains all settings.
+# The configuration of the three proxies in compose.yaml. `ringmain generate config full` explains all settings.
 
 # Ringmain listens on all interfaces of the container. compose.yaml decides who can connect.
 listeners:

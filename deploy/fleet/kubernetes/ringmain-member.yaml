@@ -1,4 +1,4 @@
-# The configuration of the members. The config.yaml in the repository explains all settings.
+# The configuration of the members. `ringmain generate config full` explains all settings.
 
 # Applications without a sidecar connect to this address, through the Service ringmain.
 listeners:

@@ -2,27 +2,18 @@ package config
 
 import (
 	"maps"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 )
 
-func shipped(t *testing.T) string {
-	t.Helper()
-	data, err := os.ReadFile("../../config.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(data)
-}
+// fullFile is the file that explains all settings.
+func fullFile(t *testing.T) string { return setup(t, "full") }
 
-func TestShippedFileHasTheDefaults(t *testing.T) {
-	if _, err := Load("../../config.yaml"); err != nil {
-		t.Fatal(err)
-	}
-	got, d := decodeFile([]byte(shipped(t)))
+func TestFullFileHasTheDefaults(t *testing.T) {
+	mustParse(t, fullFile(t))
+	got, d := decodeFile([]byte(fullFile(t)))
 	if err := d.problems.orNil(); err != nil {
 		t.Fatal(err)
 	}
@@ -34,13 +25,13 @@ func TestShippedFileHasTheDefaults(t *testing.T) {
 	}
 }
 
-// withNodes is the shipped file after following its instructions for using existing servers.
+// withNodes is the full file after following its instructions for using existing servers.
 func withNodes(t *testing.T) string { return withBlocks(t, "# nodes:", "# routes:") }
 
-// withBlocks is the shipped file with some blocks uncommented.
+// withBlocks is the full file with some blocks uncommented.
 func withBlocks(t *testing.T, blocks ...string) string {
 	t.Helper()
-	return uncommented(shipped(t), blocks...)
+	return uncommented(fullFile(t), blocks...)
 }
 
 // uncommented removes the line for embedded servers from a file, and uncomments the blocks that
@@ -66,14 +57,14 @@ func uncommented(text string, blocks ...string) string {
 	return strings.Join(lines, "")
 }
 
-func TestShippedFileWorksWithOwnServers(t *testing.T) {
+func TestFullFileWorksWithOwnServers(t *testing.T) {
 	c := mustParse(t, strings.Replace(withNodes(t), "pool: sessions", "pool: main", 1))
 	if p := c.Pools["main"]; p.Embedded != 0 || len(p.Nodes) != 3 || !reflect.DeepEqual(p.Nodes[2], Node{Name: "c", Address: "127.0.0.1:7003", Weight: 1}) {
 		t.Errorf("got %+v", p)
 	}
 }
 
-func TestShippedFileWorksWithRerouting(t *testing.T) {
+func TestFullFileWorksWithRerouting(t *testing.T) {
 	text := withBlocks(t, "# nodes:", "# on_node_down: reroute")
 	for _, change := range [][2]string{{"sole_proxy: false", "sole_proxy: true"}, {"    on_node_down: fail\n", ""}} {
 		if strings.Count(text, change[0]) != 1 {
@@ -87,7 +78,7 @@ func TestShippedFileWorksWithRerouting(t *testing.T) {
 	}
 }
 
-func TestShippedFileWorksWithLocksAndCounters(t *testing.T) {
+func TestFullFileWorksWithLocksAndCounters(t *testing.T) {
 	c := mustParse(t, withBlocks(t, "# nodes:", "# quorums:"))
 	quorum, lock, counter := *DefaultQuorum(), DefaultLock(), DefaultCounter()
 	quorum.Nodes = []string{"127.0.0.1:7201", "127.0.0.1:7202", "127.0.0.1:7203"}
@@ -100,10 +91,10 @@ func TestShippedFileWorksWithLocksAndCounters(t *testing.T) {
 	}
 }
 
-func TestShippedFileHasEveryKey(t *testing.T) {
+func TestFullFileHasEveryKey(t *testing.T) {
 	said := map[string]int{}
 	agreement := withBlocks(t, "# quorums:")
-	for _, text := range []string{shipped(t), withNodes(t), withBlocks(t, "# users:", "# tls:", "# sentinel:", "# zones:", "# hedge:", "# on_node_down: reroute"),
+	for _, text := range []string{fullFile(t), withNodes(t), withBlocks(t, "# users:", "# tls:", "# sentinel:", "# zones:", "# hedge:", "# on_node_down: reroute"),
 		agreement, uncommented(agreement, "# tls:")} {
 		_, d := decodeFile([]byte(text))
 		maps.Copy(said, d.lines)
@@ -145,10 +136,10 @@ func keysOf(t reflect.Type, path string) []string {
 	return nil
 }
 
-func TestShippedFileExplainsEveryKey(t *testing.T) {
+func TestFullFileExplainsEveryKey(t *testing.T) {
 	explained := []string{"address", "auth", "main", "timeouts"} // by a comment above their parent, or above their own keys
 	above := ""
-	for line := range strings.Lines(shipped(t)) {
+	for line := range strings.Lines(fullFile(t)) {
 		key, _, isKey := strings.Cut(strings.TrimLeft(strings.TrimSpace(line), "- "), ":")
 		comment := strings.HasPrefix(strings.TrimSpace(line), "#")
 		if isKey && !comment && !strings.HasPrefix(strings.TrimSpace(above), "#") &&

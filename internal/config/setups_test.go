@@ -1,0 +1,57 @@
+package config
+
+import (
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+func setup(t *testing.T, name string) string {
+	t.Helper()
+	text, ok := Setup(name)
+	if !ok {
+		t.Fatalf("there is no set-up %s", name)
+	}
+	return text
+}
+
+// shortFile is the most lines that a file to start with may have.
+const shortFile = 25
+
+func TestSetupsAreShortAndHaveNoWarnings(t *testing.T) {
+	t.Setenv("REDIS_URL", "rediss://user:password@host:6380")
+	check := schemaCheck(t)
+	for name, fits := range map[string]func(*Pool) bool{
+		"cache":        (*Pool).Reroutes,
+		"durable":      func(p *Pool) bool { return p.Replicates() && p.OnNodeDown == "wait" },
+		"pass-through": func(p *Pool) bool { return !p.IsManaged() && p.Nodes[0].Address == "host:6380" },
+	} {
+		text := setup(t, name)
+		if lines := strings.Count(text, "\n"); lines > shortFile {
+			t.Errorf("%s has %d lines", name, lines)
+		}
+		if c := mustParse(t, text); len(c.Warnings) > 0 || !fits(c.Pools["main"]) {
+			t.Errorf("%s has the pool %+v, and the warnings %q", name, c.Pools["main"], c.Warnings)
+		}
+		if err := check(text); err != nil {
+			t.Errorf("%s does not fit the schema: %v", name, err)
+		}
+	}
+}
+
+func TestShippedFileIsShortAndMeansTheSameAsTheFullOne(t *testing.T) {
+	data, err := os.ReadFile("../../config.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if lines := strings.Count(string(data), "\n"); lines > shortFile {
+		t.Errorf("it has %d lines", lines)
+	}
+	mustParse(t, string(data))
+	got, _ := decodeFile(data)
+	want, _ := decodeFile([]byte(fullFile(t)))
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("it says\n%+v %+v\nthe full file says\n%+v %+v", got, got.Pools["main"], want, want.Pools["main"])
+	}
+}
