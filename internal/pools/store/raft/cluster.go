@@ -85,12 +85,16 @@ func (m *member) enter(ctx context.Context) time.Duration {
 func (m *member) startCluster() error {
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // never fails
-	members := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(m.set.Address), Address: raft.ServerAddress(m.set.Address)}}}
-	first := &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(members)}
-	if err := m.journal.join(binary.BigEndian.Uint64(id[:])|1, first); err != nil {
+	if err := m.journal.join(binary.BigEndian.Uint64(id[:])|1, onlyMember(m.set.Address, 1, 1)); err != nil {
 		return err
 	}
 	return m.begin()
+}
+
+// onlyMember returns an entry after which the cluster consists of the member at an address.
+func onlyMember(address string, index, term uint64) *raft.Log {
+	members := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(address), Address: raft.ServerAddress(address)}}}
+	return &raft.Log{Index: index, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(members)}
 }
 
 type joinRequest struct{ Address string }

@@ -47,7 +47,11 @@ func (j *journal) load(address string) error {
 	if err != nil {
 		return j.damaged(err)
 	}
-	if j.who.Address != address {
+	switch {
+	case j.who.Address == address, j.who.Address == alone:
+	case address == alone:
+		return fmt.Errorf("the folder %s belongs to the member %s: start it with this address and its list of members", j.folder, j.who.Address)
+	default:
 		return fmt.Errorf("the folder %s belongs to the member %s, not to %s: use another folder for each address, or delete it if that member no longer exists",
 			j.folder, j.who.Address, address)
 	}
@@ -58,7 +62,29 @@ func (j *journal) load(address string) error {
 		return fmt.Errorf("the journal cannot be written: %w", err)
 	}
 	j.size, j.rewrittenSize = int64(valid), int64(valid)
+	if j.who.Address != address {
+		return j.takeAddress(address)
+	}
 	return nil
+}
+
+// takeAddress gives an address to a member that was alone, so that others can join it. Nobody else has ever had a vote or an entry,
+// so the member can change the cluster by itself.
+func (j *journal) takeAddress(address string) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	r := &record{Identity: &identity{address, j.who.Cluster}}
+	if j.who.Cluster != 0 {
+		var index, term uint64
+		if j.snapshot != nil {
+			index, term = j.snapshot.Meta.Index, j.snapshot.Meta.Term
+		}
+		if n := len(j.entries); n > 0 && j.entries[n-1].Index > index {
+			index, term = j.entries[n-1].Index, j.entries[n-1].Term
+		}
+		r.Entries = append(r.Entries, onlyMember(address, index+1, term))
+	}
+	return j.write(r)
 }
 
 // stop makes all later writes fail.

@@ -257,6 +257,10 @@ func (j *journal) writeAll(to io.Writer) (size int64, sequence uint64, err error
 // damaged completes an error about the contents of the journal. It adds the path of the file, and what the operator must
 // do.
 func (j *journal) damaged(err error) error {
-	return fmt.Errorf("%s: %w; delete the folder %s, and start Ringmain again: it gets the data from the other members",
-		filepath.Join(j.folder, journalName), err, j.folder)
+	source := "the other members"
+	if j.who.Address == alone {
+		source = "the servers"
+	}
+	return fmt.Errorf("%s: %w; delete the folder %s, and start Ringmain again: it gets the data from %s",
+		filepath.Join(j.folder, journalName), err, j.folder, source)
 }

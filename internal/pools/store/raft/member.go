@@ -1,4 +1,4 @@
-// Package raftstore implements store.Store within the proxies themselves, without another system. Three or five of the
+// Package raftstore implements store.Store within the proxies themselves, without another system. One, three or five of the
 // proxies are members. The members agree on the texts with the algorithm Raft. Each member has all texts in memory, and
 // keeps a journal of the changes in its data folder.
 //
@@ -24,7 +24,7 @@ import (
 
 // Settings are the parameters of Open.
 type Settings struct {
-	// Address is this member's host:port. It is one of Members.
+	// Address is this member's host:port. It is one of Members. If both are empty, this is the only member, and opens no port.
 	Address string
 	// Listen is the address on which this member listens for connections from the others. If it is "", the member listens on
 	// Address.
@@ -47,6 +47,9 @@ const (
 	// askTimeout is the maximum time to connect to another member, and also the maximum time to get its status.
 	askTimeout = time.Second
 )
+
+// alone stands for the address of a single member that has none.
+const alone = "alone"
 
 // member is this process's part of the cluster.
 type member struct {
@@ -71,6 +74,9 @@ type member struct {
 
 // Open makes this process a member, and returns the Store. The other members need not be reachable yet.
 func Open(set Settings) (store.Store, error) {
+	if set.Address == "" {
+		set.Address, set.Members = alone, []string{alone}
+	}
 	j, err := openJournal(set.Data, set.Address, set.Log)
 	if err != nil {
 		return nil, fmt.Errorf("topology.raft.data: %w", err)
@@ -86,7 +92,7 @@ func Open(set Settings) (store.Store, error) {
 	if j.identity().Cluster != 0 {
 		err = m.begin()
 	}
-	if err == nil {
+	if err == nil && set.Address != alone {
 		err = m.wire.listen()
 	}
 	if err != nil {
