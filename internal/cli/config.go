@@ -9,7 +9,7 @@ import (
 )
 
 var configCommand = Command{
-	Name: "config", Arguments: "[--node URL]… [--listen ADDRESS] [--admin HOST:PORT] [--allow-open]",
+	Name: "config", Arguments: "[--node URL]… [--listen ADDRESS] [--admin HOST:PORT] [--allow-open] [--data FOLDER]",
 	Summary: "Print the configuration file that is equivalent to flags and variables",
 	Details: `Keys stay on their servers when you switch to this file. It names environment variables instead of
 passwords. The command asks the nodes whether they are a Redis Cluster.`,

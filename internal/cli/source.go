@@ -19,6 +19,7 @@ import (
 type Source struct {
 	file      config.File
 	inline    config.Inline
+	members   string   // the flag, which readVariables splits
 	hasInline bool     // inline is used instead of file
 	notes     []string // about what is not used
 	kind      atomic.Int32
@@ -39,12 +40,16 @@ func (f *Flags) Config() *Source {
 	f.StringVar(&s.inline.Listen, "listen", "", "instead of a file: the `ADDRESS` for clients, unix:PATH or HOST:PORT (RINGMAIN_LISTEN)")
 	f.StringVar(&s.inline.Admin, "admin", "", "instead of a file: the `HOST:PORT` for operators (RINGMAIN_ADMIN)")
 	f.BoolVar(&s.inline.AllowOpen, "allow-open", false, "instead of a file: let other machines connect without a login (RINGMAIN_ALLOW_OPEN)")
+	f.StringVar(&s.inline.Data, "data", "", "instead of a file: be a fleet's member, which moves keys and fails over, with this `FOLDER` (RINGMAIN_DATA)")
+	f.StringVar(&s.members, "members", "", "with --data, for three or five members: their `ADDRESSES`, as HOST:PORT with commas (RINGMAIN_MEMBERS)")
+	f.StringVar(&s.inline.Member, "member", "", "with --members: this member's own `HOST:PORT`, on which it listens (RINGMAIN_MEMBER)")
 	f.source = s
 	return s
 }
 
 // variables are the environment variables that can replace a file.
-var variables = []string{"RINGMAIN_NODES", "RINGMAIN_LISTEN", "RINGMAIN_ADMIN", "RINGMAIN_ALLOW_OPEN", config.ClientPasswordVariable}
+var variables = []string{"RINGMAIN_NODES", "RINGMAIN_LISTEN", "RINGMAIN_ADMIN", "RINGMAIN_ALLOW_OPEN", config.ClientPasswordVariable,
+	"RINGMAIN_DATA", "RINGMAIN_MEMBERS", "RINGMAIN_MEMBER"}
 
 // choose decides between the file, and the flags and variables. They are never mixed. The error is about the command line.
 func (s *Source) choose(f *Flags) error {
@@ -52,12 +57,17 @@ func (s *Source) choose(f *Flags) error {
 	if !s.hasFile() {
 		s.notes = misspeltVariables()
 	}
-	flagged := slices.ContainsFunc([]string{"node", "listen", "admin", "allow-open"}, f.Given)
+	forMember := slices.ContainsFunc([]string{"data", "members", "member"}, f.Given)
+	flagged := forMember || slices.ContainsFunc([]string{"node", "listen", "admin", "allow-open"}, f.Given)
 	set := slices.DeleteFunc(slices.Clone(variables), func(name string) bool {
 		value, exists := os.LookupEnv(name)
 		return value == "" && (!exists || name != "RINGMAIN_NODES" || s.hasFile()) // an empty list must not start embedded servers
 	})
 	switch {
+	case forMember && !s.file.Optional:
+		return errors.New("--config cannot be used with --data, --members or --member: write topology.raft in the file")
+	case f.Given("data") && s.inline.Data == "":
+		return errors.New("--data is empty: give it a folder")
 	case flagged && !s.file.Optional:
 		return errors.New("--config cannot be used with --node, --listen, --admin or --allow-open: write these settings in the file")
 	case slices.Contains(s.inline.Nodes, ""):
@@ -95,6 +105,9 @@ func (s *Source) readVariables(f *Flags) (err error) {
 	}
 	in.Listen = config.TypedAddress(cmp.Or(in.Listen, variable("RINGMAIN_LISTEN")))
 	in.Admin = config.TypedAddress(cmp.Or(in.Admin, variable("RINGMAIN_ADMIN")))
+	in.Data = cmp.Or(in.Data, config.TypedPath(variable("RINGMAIN_DATA")))
+	in.Member = config.TypedAddress(cmp.Or(in.Member, variable("RINGMAIN_MEMBER")))
+	in.Members = config.TypedNodes(cmp.Or(s.members, variable("RINGMAIN_MEMBERS")), true)
 	in.Login = os.Getenv(config.ClientPasswordVariable) != ""
 	if open := variable("RINGMAIN_ALLOW_OPEN"); open != "" && !f.Given("allow-open") {
 		if in.AllowOpen, err = config.TypedBool(open); err != nil {

@@ -26,7 +26,7 @@ func misspeltVariables() (notes []string) {
 	for _, entry := range os.Environ() {
 		name, _, _ := strings.Cut(entry, "=")
 		i := slices.IndexFunc(variables, func(known string) bool { return letters(known) == letters(name) })
-		if i >= 0 && os.Getenv(variables[i]) == "" && name != variables[i] {
+		if i >= 0 && os.Getenv(variables[i]) == "" && !slices.Contains(variables, name) {
 			notes = append(notes, fmt.Sprintf("the variable %+q is not used: write %s", name, variables[i]))
 		}
 	}

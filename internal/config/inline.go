@@ -21,7 +21,7 @@ const serverPasswordVariable = "REDIS_PASSWORD"
 
 // Inline is a configuration from flags and environment variables. Settings that are empty have their defaults.
 type Inline struct {
-	// Nodes are URLs or addresses. Without any, the pool has embedded servers.
+	// Nodes are URLs or addresses, each perhaps with replicas after a plus. Without any, the pool has embedded servers.
 	Nodes         []string
 	Listen, Admin string
 	AllowOpen     bool
@@ -29,6 +29,10 @@ type Inline struct {
 	Login bool
 	// Cluster is set if Nodes belong to a Redis Cluster.
 	Cluster bool
+	// Data makes this proxy a member of a fleet, and its pool durable. Data, Member and Members are as Data, Address and Members
+	// in Raft.
+	Data, Member string
+	Members      []string
 }
 
 // Load validates and resolves the configuration like that of a file. The error is Problems, whose paths are the names of flags
@@ -45,7 +49,16 @@ func (in Inline) Load() (*Config, error) {
 	}
 	p := c.Pools[InlinePool]
 	for _, text := range in.Nodes {
-		p.Embedded, p.Nodes = 0, append(p.Nodes, Node{Address: text, Weight: 1})
+		servers := serversOf(text)
+		node := Node{Address: servers[0], Weight: 1}
+		node.Replicas = append(node.Replicas, servers[1:]...)
+		p.Embedded, p.Nodes = 0, append(p.Nodes, node)
+	}
+	if in.Data != "" {
+		c.Topology.Store = raftStore
+		c.Topology.Raft = Raft{Address: in.Member, Members: in.Members, Data: in.Data, Secure: c.Topology.Raft.Secure}
+		p.Managed = true
+		p.OnNodeDown = wait // ringmain servers can add replicas
 	}
 	if in.Cluster {
 		p.Discovery = byCluster
@@ -97,7 +110,26 @@ func (in Inline) check() error {
 	if a, err := splitAddress(in.Listen); err == nil && !a.local() && (a.host == "" || a.ip.IsValid()) && !in.Login && !in.AllowOpen {
 		v.problem("listeners[0]", "other machines could connect to %q without a login: set %s, or accept this with --allow-open or RINGMAIN_ALLOW_OPEN=true", in.Listen, ClientPasswordVariable)
 	}
+	in.checkMember(v)
 	return inlineProblems(v.problems).orNil()
+}
+
+// checkMember is the part of check about Data, Member and Members.
+func (in Inline) checkMember(v *validator) {
+	const path = "topology.raft"
+	switch {
+	case in.Data == "" && (in.Member != "" || len(in.Members) > 0):
+		v.problem(path+".data", "is required for a member: give it a folder of its own, such as /var/lib/ringmain")
+	case in.Data == "":
+	case len(in.Nodes) == 0:
+		v.problem(path+".data", "needs servers: give their URLs with --node or RINGMAIN_NODES")
+	case in.Cluster:
+		v.problem(path+".data", "is only for separate servers, but these are a Redis Cluster, which moves keys itself: leave it out")
+	case in.Member == "" && len(in.Members) > 0:
+		v.problem(path+".address", "is required with a list of members: give this proxy's own address from that list")
+	case in.Member != "" && len(in.Members) == 0:
+		v.problem(path+".members", "is required with an own address: list all members, or leave both out for a single one")
+	}
 }
 
 // setAddress is an address with the path of its setting.
@@ -129,6 +161,9 @@ var inlineNode = regexp.MustCompile(`pools\.main\.nodes\[(\d+)\](\.address)?`)
 var inlineNames = strings.NewReplacer(
 	"listeners[0].address", "--listen or RINGMAIN_LISTEN", "listeners[0]", "--listen or RINGMAIN_LISTEN",
 	"admin.address", "--admin or RINGMAIN_ADMIN", "users[0].password_env", ClientPasswordVariable,
+	"topology.raft.data", "--data or RINGMAIN_DATA", "topology.raft.address", "--member or RINGMAIN_MEMBER",
+	"topology.raft.members", "--members or RINGMAIN_MEMBERS", "set tls, or let only", "use a file with tls, or let only",
+	"with managed: true, is", "with --data, is", "belong to the pool; leave it out", "belong to the pool. Copy the keys to database 0 first",
 	"pools.main.database", "the database of the nodes", "pools.main.tls.verify", "the check of the nodes' certificates",
 	"pools.main.tls.ca_file", "ssl_ca_certs", "pools.main.tls.cert_file", "ssl_certfile", "pools.main.tls.key_file", "ssl_keyfile",
 	"; to use one server for both nodes, give each node a name", ": remove one of them",
@@ -164,6 +199,15 @@ func tlsText(t *PoolTLS) string {
 	return "{" + strings.Join(pairs, ", ") + "}"
 }
 
+// listText returns a list in one line.
+func listText(texts []string) string {
+	var quoted []string
+	for _, text := range texts {
+		quoted = append(quoted, quoteYAML(text))
+	}
+	return "[" + strings.Join(quoted, ", ") + "]"
+}
+
 // InlineText returns the file that is equivalent to c, a result of Inline.Load. It names variables instead of passwords.
 func InlineText(c *Config) string {
 	var b strings.Builder
@@ -173,7 +217,16 @@ func InlineText(c *Config) string {
 	if len(c.Users) > 0 {
 		fmt.Fprintf(&b, "users:\n  - {name: default, password_env: %s, access: admin}\n", ClientPasswordVariable)
 	}
+	if r := c.Topology.Raft; c.Topology.InRaft() {
+		fmt.Fprintf(&b, "topology:\n  store: %s\n  raft:\n    data: %s\n", raftStore, quoteYAML(r.Data))
+		if r.Address != "" {
+			fmt.Fprintf(&b, "    address: %s\n    members: %s\n", quoteYAML(r.Address), listText(r.Members))
+		}
+	}
 	fmt.Fprintf(&b, "pools:\n  %s:\n", InlinePool)
+	if p.Managed {
+		fmt.Fprintf(&b, "    managed: true\n    on_node_down: %s\n", p.OnNodeDown)
+	}
 	if p.Embedded > 0 {
 		fmt.Fprintf(&b, "    embedded: %d\n", p.Embedded)
 		return b.String()
@@ -188,9 +241,12 @@ func InlineText(c *Config) string {
 	}
 	b.WriteString("    nodes:\n")
 	for _, n := range p.Nodes {
-		if p.ByCluster() {
+		switch {
+		case p.ByCluster():
 			fmt.Fprintf(&b, "      - %s\n", quoteYAML(n.Address))
-		} else {
+		case len(n.Replicas) > 0:
+			fmt.Fprintf(&b, "      - {name: %s, address: %s, replicas: %s}\n", quoteYAML(n.Name), quoteYAML(n.Address), listText(n.Replicas))
+		default:
 			fmt.Fprintf(&b, "      - {name: %s, address: %s}\n", quoteYAML(n.Name), quoteYAML(n.Address))
 		}
 	}

@@ -13,14 +13,15 @@ const raftStore = "raft"
 // member writes the store to its own disk, and a majority of the members must be up.
 type Raft struct {
 	// Address is the host:port at which the other members reach this proxy. It must be one of
-	// Members. Without TLS, make sure that only the members can connect to it.
+	// Members. Without TLS, make sure that only the members can connect to it. Without Address and Members, this proxy is the
+	// only member, and opens no port.
 	Address string `yaml:"address"`
 	// Listen is the host:port on which this proxy listens for the other members. If empty, it listens on Address. In a
 	// container, set Listen to 0.0.0.0:7390, because a container may not be able to look up its own name while it
 	// starts.
 	Listen string `yaml:"listen"`
-	// Members are the addresses of all members, including this proxy: 3 or 5, or 1 to try it out. All members must have
-	// the same list, written in the same way.
+	// Members are the addresses of all members, including this proxy: 1, 3 or 5. All members must have the same list,
+	// written in the same way.
 	Members []string `yaml:"members"`
 	// Data is the folder for this member's data. Each member needs a folder of its own. If the folder does not exist,
 	// Ringmain creates it. A relative path begins at the working directory.
@@ -43,14 +44,16 @@ func (v *validator) raft(t *Topology) {
 		v.problem(path, "is only allowed with topology.store: raft")
 		return
 	case !given && t.InRaft():
-		v.problem(path, "is required with topology.store: raft: give address, members and data")
+		v.problem(path, "is required with topology.store: raft: give data, and for several members also address and members")
 		return
 	case !given:
 		return
 	}
-	v.raftMembers(r.Members)
-	if !slices.Contains(r.Members, r.Address) {
-		v.problem(path+".address", "must be this proxy's own address, written as in members, is %q", clip(r.Address))
+	if r.Address != "" || r.Listen != "" || len(r.Members) > 0 {
+		v.raftMembers(r.Members)
+		if !slices.Contains(r.Members, r.Address) {
+			v.problem(path+".address", "must be this proxy's own address, written as in members, is %q", clip(r.Address))
+		}
 	}
 	if r.Listen != "" {
 		v.raftListen(r.Listen)
@@ -68,7 +71,7 @@ func (v *validator) raft(t *Topology) {
 func (v *validator) raftMembers(members []string) {
 	const path = "topology.raft.members"
 	if n := len(members); n != 1 && n != 3 && n != 5 {
-		v.problem(path, "must be the addresses of 3 or 5 proxies, or of 1 to try it out, such as [10.0.0.1:7390, 10.0.0.2:7390, 10.0.0.3:7390], are %d", n)
+		v.problem(path, "must be the addresses of 1, 3 or 5 proxies, such as [10.0.0.1:7390, 10.0.0.2:7390, 10.0.0.3:7390], are %d", n)
 	}
 	first := map[string]int{} // index by address
 	for i, member := range members {

@@ -45,8 +45,31 @@ func unwrap(text string) string {
 	return text
 }
 
-// isNode reports whether text is a valid URL or address of a server.
+// isNode reports whether text is a valid node: a server, and perhaps its replicas.
 func isNode(text string) bool {
+	return !slices.ContainsFunc(serversOf(text), func(server string) bool { return !isServer(server) })
+}
+
+// beginsServer matches the text after a plus that is not part of a password: a URL, or an address without a later login.
+var beginsServer = regexp.MustCompile(`^\w+://|^[^@+]+(\+\w+://|\+[^@]*$|$)`)
+
+// serversOf splits a node into its primary and its replicas, each of which follows a plus. A valid server is never split.
+func serversOf(node string) (servers []string) {
+	if isServer(node) {
+		return []string{node}
+	}
+	start := 0
+	for i, r := range node {
+		if r == '+' && beginsServer.MatchString(node[i+1:]) {
+			servers = append(servers, node[start:i])
+			start = i + 1
+		}
+	}
+	return append(servers, node[start:])
+}
+
+// isServer reports whether text is a valid URL or address of a server.
+func isServer(text string) bool {
 	if isURL(text) {
 		_, _, err := parseServer(text)
 		return err == nil
@@ -97,6 +120,14 @@ func TypedAddress(text string) string {
 		if _, err := splitAddress(address); err == nil || address == "" {
 			return address
 		}
+	}
+	return text
+}
+
+// TypedPath returns an absolute path without the quotation marks and invisible characters around it. Any other text is unchanged.
+func TypedPath(text string) string {
+	if path := unwrap(text); strings.HasPrefix(path, "/") && !strings.HasPrefix(text, "/") {
+		return path
 	}
 	return text
 }
