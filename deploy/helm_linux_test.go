@@ -131,6 +131,7 @@ func (n *namespace) startMembers(t *testing.T, binary string, ports *renumber) m
 	}
 	pod := n.templates(t)[0]
 	w := n.workload(t, &pod, &pod.Spec.Containers[0])
+	clear(w.env) // the defaults in the file apply
 	const member = "/etc/ringmain/member.yaml"
 	shipped, files := w.files[member], map[string]string{}
 	for i, ip := range ips {

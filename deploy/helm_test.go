@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -38,6 +39,9 @@ var variants = map[string]string{
 	"existing": `{existingServers: {urls: ["rediss://a.example:6380", "rediss://b.example:6380", "rediss://c.example"], username: shop, passwordSecret: own},
   followers: {replicas: 1}, pool: {on_node_down: fail}}`,
 	"no-login":   `{existingServers: {urls: ["redis://a", "redis://b", "redis://c"]}, pool: {on_node_down: reroute}}`,
+	"openshift":  `{openShift: true, followers: {replicas: 1}}`,
+	"valkey":     `{servers: {image: "docker.io/valkey/valkey:8.1-alpine", program: valkey-server}}`,
+	"private-ca": `{existingServers: {urls: ["rediss://a.example"], caSecret: tls, certificateSecret: tls}, pool: {tls: true}}`,
 	"monitoring": `{monitoring: {podMonitor: true, alerts: true, dashboard: true, labels: {release: prometheus}}}`,
 }
 
@@ -155,6 +159,9 @@ func (n *namespace) pasteSidecars(t *testing.T, notes string) {
 		pod.InitContainers, pod.Volumes = nil, nil
 		strict(t, "the notes", snippets[i], pod)
 		application := &pod.Containers[0]
+		if pod.InitContainers[0].SecurityContext.RunAsUser == nil { // on OpenShift
+			application.SecurityContext.RunAsUser, application.SecurityContext.RunAsGroup = nil, nil
+		}
 		application.Command = []string{"redis-cli", "-h", "127.0.0.1", "-p", "6380", "-r", "-1", "-i", "0.1", "INCR", name}
 		if name == "socket" {
 			application.Command = slices.Replace(application.Command, 1, 5, "-s", "/run/ringmain/redis.sock")
@@ -170,7 +177,7 @@ func (n *namespace) workload(t *testing.T, pod *corev1.PodTemplateSpec, box *cor
 	w := workload{args: box.Args, env: map[string]string{}, files: map[string]string{},
 		stop: time.Duration(*pod.Spec.TerminationGracePeriodSeconds) * time.Second, memory: box.Resources.Limits.Memory().Value()}
 	for _, e := range box.Env {
-		w.env[e.Name] = pod.Name
+		w.env[e.Name] = cmp.Or(e.Value, pod.Name)
 	}
 	for _, m := range box.VolumeMounts {
 		v := pod.Spec.Volumes[slices.IndexFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name })]
@@ -255,6 +262,10 @@ func TestChartRefusesMistakes(t *testing.T) {
 
 		`{existingServers: {urls: ["redis://a"], username: shop}}`: "set existingServers.passwordSecret",
 
+		`{existingServers: {urls: ["redis://a"], caSecret: own}}`: "each with rediss://",
+		`{existingServers: {certificateSecret: own}}`:             "set existingServers.urls",
+		`{servers: {program: valkey}}`:                            "program",
+
 		`{image: {repository: "registry.example/ringmain:1.0"}}`:      "/image/repository",
 		`{image: {repository: "registry.example:5000/ringmain:1.0"}}`: "/image/repository",
 		`{image: {repository: "ringmain:1.0"}}`:                       "/image/repository",
@@ -299,10 +310,14 @@ func TestChartOnAnAPIServer(t *testing.T) {
 		t.Run("all Pods and configurations are valid/"+name, func(t *testing.T) {
 			own := object{"metadata": object{"name": "own"}, "stringData": object{"password": "one", "redis-password": "two", "token": "three"}}
 			n.do(t, http.MethodPost, n.core+"secrets", own, nil)
+			n.privateCA(t)
 			n.pasteSidecars(t, n.helm(t, variants[name], "install", release, chart))
 			n.helm(t, variants[name], "upgrade", release, chart)
 			proxies := 0
 			for _, pod := range n.templates(t) {
+				if strings.Contains(variants[name], "openShift") {
+					admitAsOpenShift(t, &pod)
+				}
 				n.do(t, http.MethodPost, n.core+"pods?dryRun=All", corev1.Pod{ObjectMeta: pod.ObjectMeta, Spec: pod.Spec}, nil)
 				if pod.Spec.ServiceAccountName != release+"-scaler" { // which needs its token
 					checkPrivileges(t, &pod.Spec)
@@ -425,7 +440,8 @@ func TestChartOnAnAPIServer(t *testing.T) {
 		}
 		n.do(t, http.MethodGet, "/apis/monitoring.coreos.com/v1/namespaces/"+n.name+"/prometheusrules/"+release, nil, &rule)
 		var got, want object
-		strict(t, "the rule", string(rule.Spec), &got)
+		own := `namespace=~\"monitoring|\", release=~\"ringmain|\"`
+		strict(t, "the rule", strings.NewReplacer("{"+own+"}", "", own+", ", "").Replace(string(rule.Spec)), &got)
 		strict(t, "alerts.yaml", read(t, "prometheus", "alerts.yaml"), &want)
 		if !reflect.DeepEqual(got, want) || rule.Metadata.Labels["release"] != "prometheus" {
 			t.Errorf("the rule has %v and %s", rule.Metadata.Labels, rule.Spec)

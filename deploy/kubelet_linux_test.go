@@ -222,9 +222,14 @@ func (k *kubelet) start(t *testing.T, p *runningPod, box *corev1.Container) *con
 	}
 	var variables []string
 	for _, e := range box.Env {
-		value := p.Name
-		if from := e.ValueFrom.SecretKeyRef; from != nil {
-			value = string(k.secret(t, from.Name)[from.Key])
+		value := e.Value
+		switch from := e.ValueFrom; {
+		case strings.HasPrefix(value, ":"): // a port on all addresses
+			value = p.ip + k.ports.in(value)
+		case from != nil && from.SecretKeyRef != nil:
+			value = string(k.secret(t, from.SecretKeyRef.Name)[from.SecretKeyRef.Key])
+		case from != nil:
+			value = p.Name
 		}
 		args, variables = append(args, "--env", e.Name+"="+value), append(variables, "$("+e.Name+")", value)
 	}

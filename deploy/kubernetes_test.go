@@ -260,7 +260,7 @@ func TestKubeletReachesTheProbesAndOthersDoNotReachTheRedisPort(t *testing.T) {
 func checkProbes(t *testing.T, pod *corev1.PodTemplateSpec, box *corev1.Container, cfg *config.Config) {
 	t.Helper()
 	host, port, err := net.SplitHostPort(cfg.Admin.ProbeAddress)
-	if ip := net.ParseIP(host); err != nil || ip == nil || !ip.IsUnspecified() {
+	if ip := net.ParseIP(host); err != nil || host != "" && !ip.IsUnspecified() {
 		t.Errorf("admin.probe_address is %q, which is not the Pod's address", cfg.Admin.ProbeAddress)
 	}
 	for name, p := range probes(box) {

@@ -9,6 +9,9 @@ image:
 # For this image, such as [{name: registry}].
 imagePullSecrets: []
 
+# Sets no user or group ids, so that OpenShift can choose them.
+openShift: false
+
 auth:
   # A Secret with the keys `password` (for clients) and `redis-password` (of the servers). If empty, the chart generates both, and
   # keeps them in upgrades. `helm template` cannot see earlier passwords, so tools that use it, such as Argo CD, need this value.
@@ -21,8 +24,10 @@ auth:
 servers:
   # Change it and run `helm upgrade`: the keys move.
   count: 3
-  # It needs sh and redis-server.
+  # It needs sh and the program.
   image: docker.io/library/redis:7.2-alpine
+  # Or valkey-server, with an image such as docker.io/valkey/valkey:8.1-alpine.
+  program: redis-server
   imagePullSecrets: []
   # Keep it well below resources.limits.memory.
   maxmemory: 256mb
@@ -36,11 +41,15 @@ servers:
 
 # Your own servers, instead of those above.
 existingServers:
-  # Such as rediss://a.example.com:6380, without a login. The chart cannot mount a private CA.
+  # Such as rediss://a.example.com:6380, without a login.
   urls: []
   username: ""
   # A Secret with their password in the key `redis-password`. If empty, they have none.
   passwordSecret: ""
+  # A Secret with the certificate of their private CA in the key `ca.crt`. If empty, the public CAs in the image are trusted.
+  caSecret: ""
+  # A Secret with the keys `tls.crt` and `tls.key`, if they ask their clients for a certificate.
+  certificateSecret: ""
 
 # The three proxies that decide which servers are in use. They also serve the clients, unless there are followers.
 members:

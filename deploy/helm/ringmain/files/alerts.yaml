@@ -1,1 +1,185 @@
-../../../prometheus/alerts.yaml
+# Alerts for Prometheus: list this file in rule_files. The job that scrapes Ringmain is called ringmain.
+groups:
+  - name: ringmain
+    rules:
+      - alert: RingmainDown
+        expr: up{job="ringmain"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Ringmain on {{ $labels.instance }} does not respond
+          action: Check whether Ringmain runs (systemctl status ringmain), and read the end of its log. Start Ringmain again.
+
+      - alert: RingmainEventLoopBlocked
+        expr: ringmain_loop_up == 0
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: Event loop {{ $labels.loop }} of {{ $labels.instance }} is blocked, so some clients get no replies
+          action: Restart this Ringmain, unless systemd or Kubernetes does so. Keep its log, and report it as a bug.
+
+      - alert: RingmainServerDown
+        expr: ringmain_server_up == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Server {{ $labels.node }} of pool {{ $labels.pool }} is down, as seen from {{ $labels.instance }}
+          action: Run `ringmain check --servers` there, which shows the reason. Start the Redis server, or repair the network.
+
+      # All proxies report the same copies of a node, hence min.
+      - alert: RingmainNodeHasOneCopy
+        expr: min by (job, pool, node) (ringmain_node_copies) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} of pool {{ $labels.pool }} has only one copy of its data, so no replica can take over
+          action: Run `ringmain servers {{ $labels.pool }}`, which says why its replicas are out. Start them, or add one.
+
+      - alert: RingmainNodeRefusesWrites
+        expr: min by (job, pool, node) (ringmain_node_copies - ringmain_node_min_copies) < 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.node }} of pool {{ $labels.pool }} refuses writes, because it has fewer copies than min_copies
+          action: Run `ringmain servers {{ $labels.pool }}`, which says why its replicas are out. Start them, or lower min_copies and reload.
+
+      - alert: RingmainReplicaNotInSync
+        expr: min by (job, pool, node, address) (ringmain_replica_state{state="in_sync"}) == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Replica {{ $labels.address }} of node {{ $labels.node }} in pool {{ $labels.pool }} is not in sync
+          action: Run `ringmain servers {{ $labels.pool }}`, which shows its state and the reason.
+
+      # A restart of each server in turn makes two failovers.
+      - alert: RingmainNodeKeepsFailingOver
+        expr: max by (job, pool, node) (increase(ringmain_node_failovers_total[30m])) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} of pool {{ $labels.pool }} has failed over more than three times in half an hour
+          action: Read in the log why its primaries were given up. Look for slow commands, swapping and a lossy network.
+
+      - alert: RingmainPoolRefusesCommands
+        expr: ringmain_topology_permit_seconds == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses all commands for pool {{ $labels.pool }}, because it does not know which Redis servers are in use"
+          action: Check the connection to the store that topology.store selects, and that a majority of the store's members runs.
+
+      - alert: RingmainQuorumWithoutMajority
+        expr: |
+          sum by (instance, quorum) (ringmain_quorum_server_state{state="votes"})
+            <= count by (instance, quorum) (ringmain_quorum_server_state{state="votes"}) / 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Locks and counters of quorum {{ $labels.quorum }} do not work on {{ $labels.instance }}
+          action: Run `ringmain check` there, which shows the state of each server. Start the servers that are down.
+
+      - alert: RingmainQuorumServerDoesNotVote
+        expr: ringmain_quorum_server_state{state="votes"} == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Server {{ $labels.node }} of quorum {{ $labels.quorum }} does not vote
+          action: Repair the server soon, because until then, the quorum survives fewer failures. `ringmain check` shows its state.
+
+      - alert: RingmainOutcomeUnknown
+        expr: sum by (instance) (increase(ringmain_commands_total{result="uncertain"}[5m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Clients of {{ $labels.instance }} got UNCERTAIN errors
+          action: Find out from the log which server failed. Applications must check whether these writes were executed.
+
+      # All proxies report the same figures of a server, hence max. A server that evicts is meant to be full.
+      - alert: RingmainServerNearlyFull
+        expr: |
+          max by (job, pool, node) (ringmain_server_fill_ratio) > 0.9
+            unless max by (job, pool, node) (increase(ringmain_server_evictions_total[1h])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Server {{ $labels.node }} of pool {{ $labels.pool }} uses {{ $value | humanizePercentage }} of its maxmemory, and evicts nothing
+          action: Raise its maxmemory or add a server. In a cache, set maxmemory-policy allkeys-lru.
+
+      - alert: RingmainServerRefusesCommands
+        expr: sum by (job, pool, node, cause) (rate(ringmain_server_failed_commands_total{cause=~"oom|refused"}[2m])) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: Server {{ $labels.node }} of pool {{ $labels.pool }} refuses commands ({{ $labels.cause }})
+          action: For oom, raise its maxmemory or add a server. Otherwise, `INFO errorstats` on the server shows the errors.
+
+      # Below four fifths of the hit rate of the hour that ended 30 minutes ago, with more than 100 reads per second.
+      # A fleet's own reads count as hits, so clients must also send more than 100 commands per second, then and now.
+      - alert: RingmainHitRateFell
+        expr: |
+          sum by (job, pool) (rate(ringmain_server_hits_total[5m]))
+              / sum by (job, pool) (rate(ringmain_server_hits_total[5m]) + rate(ringmain_server_misses_total[5m]))
+            < 0.8 * sum by (job, pool) (rate(ringmain_server_hits_total[1h] offset 30m))
+              / sum by (job, pool) (rate(ringmain_server_hits_total[1h] offset 30m) + rate(ringmain_server_misses_total[1h] offset 30m))
+          and sum by (job, pool) (max by (job, pool, node) (rate(ringmain_server_hits_total[5m]) + rate(ringmain_server_misses_total[5m]))) > 100
+          and sum by (job, pool) (rate(ringmain_server_request_duration_seconds_count[5m])) > 100
+          and sum by (job, pool) (rate(ringmain_server_request_duration_seconds_count[1h] offset 30m)) > 100
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The hit rate of pool {{ $labels.pool }} has fallen to {{ $value | humanizePercentage }}
+          action: Run `ringmain top`. If servers evict keys, give them more memory. Otherwise, look for a restarted server or a change in the application.
+
+      - alert: RingmainMoveStuck
+        expr: |
+          max by (job, pool) (ringmain_move_active) == 1
+            and max by (job, pool) (changes(ringmain_move_progress_ratio[15m])) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The move of keys in pool {{ $labels.pool }} makes no progress
+          action: Run `ringmain move {{ $labels.pool }}`, which says what the move waits for.
+
+      - alert: RingmainMemoryNearLimit
+        expr: ringmain_buffer_bytes / ringmain_buffer_limit_bytes > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The buffers of {{ $labels.instance }} use {{ $value | humanizePercentage }} of limits.memory
+          action: Look for clients that do not read their replies (CLIENT LIST, omem). Otherwise, increase limits.memory.
+
+      - alert: RingmainTooManyClients
+        expr: increase(ringmain_clients_refused_total{reason="max_clients"}[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses clients, because limits.clients is reached"
+          action: Look for applications that do not close connections (CLIENT LIST). Otherwise, increase limits.clients.
+
+      - alert: RingmainOverloaded
+        expr: histogram_quantile(0.99, sum by (instance, le) (rate(ringmain_loop_lag_seconds_bucket[5m]))) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Commands wait {{ $value | humanizeDuration }} before {{ $labels.instance }} starts to execute them
+          action: Give Ringmain more CPUs and event loops (loops), or start another Ringmain for a part of the clients.
+
+      - alert: RingmainReloadRefused
+        expr: ringmain_config_reload_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} still uses an earlier configuration, because the latest one was refused"
+          action: Run `ringmain check` there, correct the errors, and run `ringmain reload`.
+
+      - alert: RingmainUpgradeFailed
+        expr: increase(ringmain_upgrades_failed_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The new version has not taken over on {{ $labels.instance }}, and the old one still runs
+          action: Read in the log why the new process has ended. Correct the cause, and send SIGUSR2 again.
+
+      - alert: RingmainServersDiffer
+        expr: ringmain_topology_nodes_differ == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: The configuration of {{ $labels.instance }} does not have the current servers of pool {{ $labels.pool }}
+          action: Run `ringmain servers {{ $labels.pool }}` there, which says what the list waits for, or that the file is outdated.

@@ -38,7 +38,9 @@ automountServiceAccountToken: {{ eq (index . 2) "scaler" }}
 enableServiceLinks: false
 securityContext:
   runAsNonRoot: true
+  {{- if not $root.Values.openShift }}
   fsGroup: {{ last . }}
+  {{- end }}
   seccompProfile: {type: RuntimeDefault}
 imagePullSecrets: {{ toJson (ternary $root.Values.servers $root.Values (eq (index . 2) "server")).imagePullSecrets }}
 nodeSelector: {{ toJson (index . 1).nodeSelector }}
@@ -71,11 +73,13 @@ spec:
       {{- include "ringmain.labels" (list (first .) (last .)) | nindent 6 }}
 {{- end -}}
 
-{{/* For a container that runs as the given user. */}}
+{{/* The securityContext of a container: (list $ USER). OpenShift chooses the user itself, and rejects any other. */}}
 {{- define "ringmain.restricted" -}}
 securityContext:
-  runAsUser: {{ . }}
-  runAsGroup: {{ . }}
+  {{- if not (first .).Values.openShift }}
+  runAsUser: {{ last . }}
+  runAsGroup: {{ last . }}
+  {{- end }}
   runAsNonRoot: true
   readOnlyRootFilesystem: true
   allowPrivilegeEscalation: false
@@ -86,7 +90,12 @@ securityContext:
 {{- define "ringmain.image" -}}
 image: {{ printf "%s:%s" .Values.image.repository .Values.image.tag | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
-{{ include "ringmain.restricted" 65532 }}
+{{ include "ringmain.restricted" (list . 65532) }}
+{{- end -}}
+
+{{/* The program in servers.image. After `helm upgrade --reuse-values` from 0.3.0, the value is missing. */}}
+{{- define "ringmain.serverProgram" -}}
+{{- .Values.servers.program | default "redis-server" -}}
 {{- end -}}
 
 {{/* The bytes in a quantity of Kubernetes, such as 1.5Gi, or a size of Redis, such as 256mb. 0 if it is neither. */}}

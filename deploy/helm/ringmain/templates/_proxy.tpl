@@ -20,15 +20,27 @@
 {{- $_ := set $pool "auth" (dict "password_file" "/run/secrets/ringmain/redis-password") -}}
 {{- with $existing.username }}{{ $_ := set $pool.auth "username" . }}{{ end -}}
 {{- end -}}
+{{- $tls := dict -}}
+{{- if $existing.caSecret -}}
+{{- $_ := set $tls "ca_file" "/run/secrets/ringmain/ca.crt" -}}
+{{- end -}}
+{{- if $existing.certificateSecret -}}
+{{- $_ := merge $tls (dict "cert_file" "/run/secrets/ringmain/tls.crt" "key_file" "/run/secrets/ringmain/tls.key") -}}
+{{- end -}}
+{{- $own := deepCopy .Values.pool -}}
+{{- if $tls -}}
+{{- $_ := set $own "tls" (ternary $own.tls dict (kindIs "map" $own.tls) | merge $tls) -}}
+{{- end -}}
+# A reload cannot change the address of a port, so the Pod has the addresses. The defaults are for Pods of chart 0.3.0.
 listeners:
-  - address: {{ get (dict "sidecar" "127.0.0.1:6380" "sidecar-socket" "unix:/run/ringmain/redis.sock") $role | default "0.0.0.0:6380" }}
+  - address: {{ get (dict "sidecar" "127.0.0.1:6380" "sidecar-socket" "unix:/run/ringmain/redis.sock") $role | default "${CLIENT_ADDRESS:-0.0.0.0:6380}" }}
 {{- if not $sidecar }}
 users:
   - {name: default, password_file: /run/secrets/ringmain/password, access: write}
 {{- end }}
 admin:
   address: 127.0.0.1:9380
-  probe_address: 0.0.0.0:9381
+  probe_address: ${PROBE_ADDRESS:-0.0.0.0:9381}
   {{- if and .Values.auth.tokenSecret (not $sidecar) }}
   token_file: /run/secrets/ringmain/token
   {{- end }}
@@ -42,14 +54,14 @@ topology:
   store: raft
   raft:
     address: "${POD_NAME}.{{ $name }}-members.{{ .Release.Namespace }}.svc:7390"
-    # The name of a new Pod may not resolve yet.
+    # The name of a new Pod may not resolve yet. For Raft, this address includes IPv6.
     listen: 0.0.0.0:7390
     members: {{ include "ringmain.members" (list . 7390) | splitList "," | toJson }}
     data: /data/raft
 {{- else }}
   store: follow
 {{- end }}
-{{ toYaml (merge (dict "pools" (dict "main" (mergeOverwrite $pool (deepCopy .Values.pool)))) .Values.config) }}
+{{ toYaml (merge (dict "pools" (dict "main" (mergeOverwrite $pool $own))) .Values.config) }}
 {{- end -}}
 {{- end -}}
 
@@ -78,7 +90,14 @@ topology:
     {{- end }}
     {{- if eq $role "member" }}
     - {name: raft, containerPort: 7390}
+    {{- end }}
   env:
+    {{- /* Without a host, an address stands for IPv4 and IPv6, or for the one that the machine has. */}}
+    - {name: PROBE_ADDRESS, value: ":9381"}
+    {{- if not (hasPrefix "sidecar" $role) }}
+    - {name: CLIENT_ADDRESS, value: ":6380"}
+    {{- end }}
+    {{- if eq $role "member" }}
     - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
     {{- end }}
   startupProbe: {httpGet: {path: /readyz, port: probes}, periodSeconds: 1, timeoutSeconds: 2, failureThreshold: 30}
@@ -87,7 +106,7 @@ topology:
   resources: {{ toJson (ternary .Values.members .Values.followers (eq $role "member")).resources }}
   volumeMounts:
     - {name: ringmain-config, mountPath: /etc/ringmain, readOnly: true}
-    {{- if or (include "ringmain.serverSecret" .) (not (hasPrefix "sidecar" $role)) }}
+    {{- if include "ringmain.secretSources" (list . $role) }}
     - {name: ringmain-secrets, mountPath: /run/secrets/ringmain, readOnly: true}
     {{- end }}
 {{- end -}}
@@ -95,23 +114,33 @@ topology:
 
 {{/* The volumes of a proxy: (list $ ROLE). */}}
 {{- define "ringmain.volumes" -}}
-{{- $clients := not (hasPrefix "sidecar" (last .)) -}}
-{{- with first . -}}
-{{- $servers := include "ringmain.serverSecret" . -}}
-- {name: ringmain-config, configMap: {name: {{ include "ringmain.name" . }}}}
-{{- if or $clients $servers }}
+- {name: ringmain-config, configMap: {name: {{ include "ringmain.name" (first .) }}}}
+{{- with include "ringmain.secretSources" . }}
 - name: ringmain-secrets
   projected:
     sources:
-      {{- if $clients }}
-      - secret: {name: {{ include "ringmain.secret" . | quote }}, items: [{key: password, path: password}]}
-      {{- with .Values.auth.tokenSecret }}
-      - secret: {name: {{ quote . }}, items: [{key: token, path: token}]}
-      {{- end }}
-      {{- end }}
-      {{- with $servers }}
-      - secret: {name: {{ quote . }}, items: [{key: redis-password, path: redis-password}]}
-      {{- end }}
+      {{- trim . | nindent 6 }}
+{{- end }}
+{{- end -}}
+
+{{/* The Secrets that a proxy mounts, or nothing: (list $ ROLE). */}}
+{{- define "ringmain.secretSources" -}}
+{{- $clients := not (hasPrefix "sidecar" (last .)) -}}
+{{- with first . -}}
+{{- if $clients }}
+- secret: {name: {{ include "ringmain.secret" . | quote }}, items: [{key: password, path: password}]}
+{{- with .Values.auth.tokenSecret }}
+- secret: {name: {{ quote . }}, items: [{key: token, path: token}]}
+{{- end }}
+{{- end }}
+{{- with include "ringmain.serverSecret" . }}
+- secret: {name: {{ quote . }}, items: [{key: redis-password, path: redis-password}]}
+{{- end }}
+{{- with .Values.existingServers.caSecret }}
+- secret: {name: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}
+{{- end }}
+{{- with .Values.existingServers.certificateSecret }}
+- secret: {name: {{ quote . }}, items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]}
 {{- end }}
 {{- end -}}
 {{- end -}}

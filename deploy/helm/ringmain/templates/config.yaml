@@ -3,6 +3,13 @@
 {{- if and (not $existing.urls) (or $existing.username $existing.passwordSecret) -}}
 {{- fail "existingServers has a login, but no servers: set existingServers.urls" -}}
 {{- end -}}
+{{- if or $existing.caSecret $existing.certificateSecret -}}
+{{- range $existing.urls | default (list "") -}}
+{{- if not (regexMatch "^(redis|valkey)s:" .) -}}
+{{- fail "existingServers has caSecret or certificateSecret, which are for servers with TLS: set existingServers.urls, each with rediss://" -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
 {{- if and $existing.username (not $existing.passwordSecret) -}}
 {{- fail "existingServers.username has no password: set existingServers.passwordSecret" -}}
 {{- end -}}

@@ -16,16 +16,24 @@ spec:
   podMetricsEndpoints:
     - port: probes
       relabelings:
-        # The alerts expect this job.
+        # The alerts expect these labels. The Operator adds namespace.
         - {action: replace, targetLabel: job, replacement: ringmain}
+        - {action: replace, targetLabel: release, replacement: {{ quote .Release.Name }}}
 {{- end }}
 {{- if $values.alerts }}
+{{- /* Each metric is limited to this release. Series without these labels come from the user's own scraping, such as of sidecars. */}}
+{{- $own := printf `namespace=~"%s|", release=~"%s|"` .Release.Namespace .Release.Name }}
+{{- $alerts := .Files.Get "files/alerts.yaml" | fromYaml }}
+{{- range (first $alerts.groups).rules }}
+{{- $expr := regexReplaceAll `\b(up|ringmain_\w+)\b` .expr (printf "${1}{%s}" $own) }}
+{{- $_ := set . "expr" (replace "}{" ", " $expr) }}
+{{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata: {{ toJson $metadata }}
 spec:
-  {{- .Files.Get "files/alerts.yaml" | nindent 2 }}
+  {{- toYaml $alerts | nindent 2 }}
 {{- end }}
 {{- if $values.dashboard }}
 ---

@@ -30,7 +30,7 @@ spec:
       containers:
         - name: redis
           image: {{ quote $values.image }}
-          {{- include "ringmain.restricted" 999 | nindent 10 }}
+          {{- include "ringmain.restricted" (list . 999) | nindent 10 }}
           command:
             - sh
             - -c
@@ -39,7 +39,7 @@ spec:
               breaks=$(printf '\n\r')
               PASSWORD=${PASSWORD%"${PASSWORD##*[!$breaks]}"}
               exec "$0" --requirepass "${PASSWORD:?redis-password is empty}" "$@"
-            - redis-server
+            - {{ include "ringmain.serverProgram" . }}
           args: {{ concat (list "--save" "" "--maxmemory" $values.maxmemory "--maxmemory-policy" "allkeys-lru") $values.args | toJson }}
           env:
             - name: PASSWORD

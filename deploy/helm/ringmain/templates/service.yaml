@@ -4,6 +4,7 @@ kind: Service
 metadata:
   {{- include "ringmain.metadata" (list . "" $role) | nindent 2 }}
 spec:
+  ipFamilyPolicy: PreferDualStack
   internalTrafficPolicy: {{ ternary "Local" "Cluster" .Values.followers.perNode }}
   selector:
     {{- include "ringmain.labels" (list . $role) | nindent 4 }}
