@@ -83,7 +83,7 @@ func TestOutputOfCommandsGoesToStandardOutput(t *testing.T) {
 		"generate man": ".TH RINGMAIN 1", "generate bash": "# Completions of ringmain", "generate zsh": "#compdef ringmain",
 		"generate schema": "{\n  \"$schema\"",
 		"check --help":    "usage: ringmain check", "help explain": "usage: ringmain explain",
-		"import -h": "usage: ringmain import nutcracker", "drain -h": "usage: ringmain drain NODE", "help adopt": "usage: ringmain adopt POOL [--empty]", "check": "config.yaml is valid",
+		"import -h": "usage: ringmain import nutcracker", "drain -h": "usage: ringmain drain NODE", "help adopt": "usage: ringmain adopt [POOL] [--empty]", "check": "config.yaml is valid",
 		"explain --config config.yaml key": "key ",
 	} {
 		var stdout, stderr bytes.Buffer

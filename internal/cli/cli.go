@@ -145,6 +145,9 @@ func FileHint(argument string) string {
 // Fail prints the reason why a command failed, and returns the exit code. It prints nothing if the program that reads the
 // output has ended early, as in `ringmain plan | head`.
 func (f *Flags) Fail(err error) int {
+	if usage, ok := errors.AsType[usageError](err); ok {
+		return f.UsageError("%v", usage)
+	}
 	var output *fs.PathError
 	if errors.As(err, &output) && errors.Is(output.Err, syscall.EPIPE) {
 		return ExitError

@@ -17,14 +17,14 @@ import (
 )
 
 var moveCommand = Command{
-	Name: "move", Arguments: "POOL [--wait | --cancel | --rate N] [--json] [--config FILE]",
+	Name: "move", Arguments: "[POOL] [--wait | --cancel | --rate N] [--json] [--config FILE]",
 	Summary: "Show or steer the move of a pool's keys",
 	Details: `Prints how far the present move has got, or how the latest one has ended. Moves begin with
 ringmain reload, servers, drain, undrain and rehome.
 
 --cancel leaves all keys where they were. After a reload, the pool then keeps its earlier servers
 until you reload again: with the same file to take the move up, or with the earlier one. --rate
-replaces moves.rate until this move ends. --wait exits with 1 unless the move succeeds.` + operatorDetails,
+replaces moves.rate until this move ends. --wait exits with 1 unless the move succeeds.` + poolDetails + operatorDetails,
 }
 
 // runMove runs `ringmain move`.
@@ -40,8 +40,6 @@ func runMove(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	switch {
 	case done:
 		return code
-	case len(rest) == 0:
-		return flags.UsageError("missing argument POOL")
 	case len(rest) > 1:
 		return flags.Unexpected(rest[1])
 	case *cancel && (*wait || flags.Given("rate")):
@@ -53,17 +51,25 @@ func runMove(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case flags.Given("rate"):
 		query = "?rate=" + strconv.Itoa(*rate)
 	}
-	connect, path := newReader, "/api/pools/"+url.PathEscape(rest[0])+"/move"
+	connect := newReader
 	if query != "" {
 		connect = newOperator
 	}
 	o, err := connect(flags, file)
-	if err == nil && query != "" {
+	if err != nil {
+		return flags.Fail(err)
+	}
+	pool, err := o.pool(ctx, rest)
+	if err != nil {
+		return flags.Fail(err)
+	}
+	path := "/api/pools/" + url.PathEscape(pool) + "/move"
+	if query != "" {
 		err = o.ask(ctx, http.MethodPost, path+query, nil)
 	}
 	var status *move.Status
 	if err == nil {
-		status, err = o.watchMove(ctx, rest[0], path, *wait)
+		status, err = o.watchMove(ctx, pool, path, *wait)
 	}
 	switch {
 	case err != nil:
@@ -71,9 +77,9 @@ func runMove(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case *asJSON:
 		_ = json.NewEncoder(stdout).Encode(map[string]any{"move": status})
 	case status == nil:
-		fmt.Fprintf(stdout, "pool %s: no keys have moved since Ringmain was started\n", printable(rest[0]))
+		fmt.Fprintf(stdout, "pool %s: no keys have moved since Ringmain was started\n", printable(pool))
 	default:
-		fmt.Fprintln(stdout, printable(describeMove(rest[0], status)))
+		fmt.Fprintln(stdout, printable(describeMove(pool, status)))
 	}
 	if *wait && status != nil && status.Phase != move.Done {
 		return ExitError

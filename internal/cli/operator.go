@@ -27,13 +27,13 @@ Ringmain deletes those on the server that clients have written in the meantime, 
 does not know which.` + operatorDetails,
 	}
 	adoptCommand = Command{
-		Name: "adopt", Arguments: "POOL [--empty] [--config FILE]",
+		Name: "adopt", Arguments: "[POOL] [--empty] [--config FILE]",
 		Summary: "Let a managed pool use servers that already have data",
 		Details: `A managed pool neither uses nor deletes data of unknown origin or age until you run this
 command. Without --empty, the pool uses the data, so make sure that it is up to date. Keys that are
 not on the server where the pool looks for them (ringmain explain) stay hidden in a durable pool,
 until ringmain rehome brings them home. A cache deletes them. With --empty, Ringmain deletes all
-data on these servers, and prints the number of keys.` + operatorDetails,
+data on these servers, and prints the number of keys.` + poolDetails + operatorDetails,
 	}
 )
 
@@ -56,8 +56,8 @@ func undrain(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 // nodeCommand runs drain or undrain: it sends the command for a node to the running Ringmain. newState is the new state
 // of the node, for example "back in use".
 func nodeCommand(ctx context.Context, flags *Flags, args []string, newState string) int {
-	return operatorCommand(flags, args, "NODE", func(o *operator, name string) (string, error) {
-		pool, node, err := o.find(ctx, name)
+	return operatorCommand(flags, args, "NODE", func(o *operator, rest []string) (string, error) {
+		pool, node, err := o.find(ctx, rest[0])
 		if err != nil {
 			return "", err
 		}
@@ -78,24 +78,28 @@ func nodeCommand(ctx context.Context, flags *Flags, args []string, newState stri
 func adopt(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(adoptCommand, stdout, stderr)
 	empty := flags.Bool("empty", false, "delete all data on these servers")
-	return operatorCommand(flags, args, "POOL", func(o *operator, pool string) (string, error) {
+	return operatorCommand(flags, args, "", func(o *operator, rest []string) (string, error) {
+		pool, err := o.pool(ctx, rest)
+		if err != nil {
+			return "", err
+		}
 		o.printCosts(stdout, false)
 		path := fmt.Sprintf("/api/pools/%s/adopt?empty=%v", url.PathEscape(pool), *empty)
 		return fmt.Sprintf("pool %s is adopted", pool), o.ask(ctx, http.MethodPost, path, nil)
 	})
 }
 
-// operatorCommand runs a command that has exactly one argument. It calls send with this argument, to send the requests
-// to the running Ringmain, and then prints the text that send returns. placeholder stands for the argument in error
-// messages, for example NODE.
-func operatorCommand(flags *Flags, args []string, placeholder string, send func(o *operator, name string) (done string, err error)) int {
+// operatorCommand runs a command that has at most one argument. It calls send with the arguments, to send the requests
+// to the running Ringmain, and then prints the text that send returns. required stands for the argument in error
+// messages, for example NODE, or is "" if the argument is optional.
+func operatorCommand(flags *Flags, args []string, required string, send func(o *operator, rest []string) (done string, err error)) int {
 	file := flags.Config()
 	rest, code, over := flags.Parse(args)
 	switch {
 	case over:
 		return code
-	case len(rest) == 0:
-		return flags.UsageError("missing argument %s", placeholder)
+	case len(rest) == 0 && required != "":
+		return flags.UsageError("missing argument %s", required)
 	case len(rest) > 1:
 		return flags.UsageError("unexpected argument %q", rest[1])
 	}
@@ -103,7 +107,7 @@ func operatorCommand(flags *Flags, args []string, placeholder string, send func(
 	if err != nil {
 		return flags.Fail(err)
 	}
-	done, err := send(o, rest[0])
+	done, err := send(o, rest)
 	if err != nil {
 		return flags.Fail(err)
 	}

@@ -26,6 +26,7 @@ type fakeOperator struct {
 	err           error
 	configuration api.Configuration
 	replication   *api.Replication // of server a
+	only          string           // the name of the only pool, or "" for the pools main and rest
 }
 
 func (f *fakeOperator) Pools() []api.PoolState {
@@ -34,6 +35,9 @@ func (f *fakeOperator) Pools() []api.PoolState {
 			list = append(list, api.ServerState{Node: name, State: "up"})
 		}
 		return list
+	}
+	if f.only != "" {
+		return []api.PoolState{{Name: f.only, Servers: nodes("a", "b")}}
 	}
 	return []api.PoolState{{Name: "main", Servers: nodes("a", "b", "unix:/run/x y.sock", "rest/b", "..")}, {Name: "rest", Servers: nodes("b", "c")}}
 }

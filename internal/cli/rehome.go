@@ -17,7 +17,7 @@ import (
 )
 
 var rehomeCommand = Command{
-	Name: "rehome", Arguments: "POOL [--from ADDRESS]... [--yes] [--json] [--config FILE]",
+	Name: "rehome", Arguments: "[POOL] [--from ADDRESS]... [--yes] [--json] [--config FILE]",
 	Summary: "Bring the strays of a durable pool to their servers",
 	Details: `A stray is a key on a server where the pool does not look for it, for example after a restore.
 Clients do not see it. The command prints how many strays each server has, and where they belong.
@@ -30,7 +30,7 @@ from the server with the newer record of the pool goes home.
 pool's servers, and changes nothing. Stop the clients that write to it first.
 
 Ctrl-C leaves the work running, and ringmain move steers it. After a failure, run the command again.
-It exits with 1 if a server is out, and so has kept or not got its keys.` + operatorDetails,
+It exits with 1 if a server is out, and so has kept or not got its keys.` + poolDetails + operatorDetails,
 }
 
 // rehome runs `ringmain rehome`.
@@ -48,8 +48,6 @@ func rehome(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	switch {
 	case done:
 		return code
-	case len(rest) == 0:
-		return flags.UsageError("missing argument POOL")
 	case len(rest) > 1:
 		return flags.UsageError("unexpected argument %q: write --from before each address", rest[1])
 	}
@@ -62,15 +60,19 @@ func rehome(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err != nil {
 		return flags.Fail(err)
 	}
+	pool, err := o.pool(ctx, rest)
+	if err != nil {
+		return flags.Fail(err)
+	}
 	query.Set("preview", strconv.FormatBool(!*yes))
 	result := api.Rehomed{Strays: &move.Strays{}}
-	if err := o.ask(ctx, http.MethodPost, "/api/pools/"+url.PathEscape(rest[0])+"/rehome?"+query.Encode(), &result); err != nil {
+	if err := o.ask(ctx, http.MethodPost, "/api/pools/"+url.PathEscape(pool)+"/rehome?"+query.Encode(), &result); err != nil {
 		return flags.Fail(err)
 	}
 	if *asJSON {
 		err = json.NewEncoder(stdout).Encode(result)
 	} else {
-		_, err = io.WriteString(stdout, describeRehomed(printable(rest[0]), result))
+		_, err = io.WriteString(stdout, describeRehomed(printable(pool), result))
 	}
 	if err != nil {
 		return flags.Fail(err)

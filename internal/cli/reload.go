@@ -46,7 +46,7 @@ applied anyway.` + operatorDetails,
 }
 
 var cleanCommand = Command{
-	Name: "clean", Arguments: "POOL [--leftovers] [--yes] [--json] [--config FILE]",
+	Name: "clean", Arguments: "[POOL] [--leftovers] [--yes] [--json] [--config FILE]",
 	Summary: "Delete keys that have moved to other servers",
 	Details: `Some keys on the servers of a pool are old copies: clients do not see them now, but would see them
 after a reload of the changed configuration. The command prints how many of them each server has.
@@ -59,7 +59,7 @@ that, it would delete values that clients of the first proxy have written.
 With --leftovers, the command is about all keys that the running configuration does not look for on
 their server. Use it after you have added a server, to free memory. Keys that other programs store on
 these servers count as leftovers, too, so look at the examples before you add --yes. In a durable
-pool, these keys are strays, and may be the only copies: ringmain rehome keeps them.` + operatorDetails,
+pool, these keys are strays, and may be the only copies: ringmain rehome keeps them.` + poolDetails + operatorDetails,
 }
 
 // reload runs `ringmain reload`.
@@ -161,12 +161,14 @@ func clean(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	switch {
 	case done:
 		return code
-	case len(rest) == 0:
-		return flags.UsageError("missing argument POOL")
 	case len(rest) > 1:
 		return flags.Unexpected(rest[1])
 	}
 	o, err := newOperator(flags, file)
+	if err != nil {
+		return flags.Fail(err)
+	}
+	pool, err := o.pool(ctx, rest)
 	if err != nil {
 		return flags.Fail(err)
 	}
@@ -175,7 +177,7 @@ func clean(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if *leftovers {
 		route, show = "leftovers", printLeftovers
 	}
-	path := fmt.Sprintf("/api/pools/%s/%s?remove=%v", url.PathEscape(rest[0]), route, *yes)
+	path := fmt.Sprintf("/api/pools/%s/%s?remove=%v", url.PathEscape(pool), route, *yes)
 	o.printCosts(stdout, *asJSON)
 	if err := o.ask(ctx, http.MethodPost, path, &result); err != nil {
 		return flags.Fail(err)
@@ -184,7 +186,7 @@ func clean(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if *asJSON {
 		err = json.NewEncoder(stdout).Encode(result)
 	} else if len(result.Servers) > 0 && result.Servers[0].Strays {
-		err = printStrays(stdout, rest[0], result.Servers, *yes)
+		err = printStrays(stdout, pool, result.Servers, *yes)
 	} else {
 		err = show(stdout, result.Servers, *yes)
 	}

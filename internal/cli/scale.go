@@ -13,14 +13,14 @@ import (
 )
 
 var scaleCommand = Command{
-	Name: "scale", Arguments: "POOL --statefulset NAME --servers N --members LIST [--probe-address HOST:PORT]",
+	Name: "scale", Arguments: "[POOL] --statefulset NAME --servers N --members LIST [--probe-address HOST:PORT]",
 	Summary: "Keep a Kubernetes StatefulSet as large as a pool needs it",
 	Details: `The Helm chart runs this command in a Pod, until it is stopped. It adds Pods to the StatefulSet
 at once. It removes Pods only when every member reports that the pool has exactly the first N, so
 that their keys have left. It never changes the pool: for that, edit nodes in the members' files.
 
 The nodes must have the names of the Pods. The Pod's service account must be allowed to get and
-patch statefulsets/scale.`,
+patch statefulsets/scale.` + poolDetails,
 }
 
 // runScale runs `ringmain scale`.
@@ -34,10 +34,10 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	switch {
 	case done:
 		return code
-	case len(rest) == 0:
-		return flags.UsageError("missing argument POOL")
 	case len(rest) > 1:
 		return flags.UsageError("unexpected argument %q", rest[1])
+	case len(rest) == 1 && rest[0] == "": // perhaps an unset variable of a script
+		return flags.UsageError("POOL is empty")
 	case *name == "":
 		return flags.UsageError("missing flag --statefulset")
 	case *servers < 1 || *servers > scaler.MaxServers:
@@ -53,7 +53,10 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	if err != nil {
 		return flags.Fail(err)
 	}
-	s := &scaler.Scaler{Pool: rest[0], Servers: *servers, Members: members, Set: set, Log: slog.New(slog.NewTextHandler(stderr, nil))}
+	s := &scaler.Scaler{Servers: *servers, Members: members, Set: set, Log: slog.New(slog.NewTextHandler(stderr, nil))}
+	if len(rest) > 0 {
+		s.Pool = rest[0]
+	}
 	if *probes != "" {
 		stop, err := serveReadiness(*probes, s.Ready)
 		if err != nil {

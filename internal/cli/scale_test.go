@@ -8,7 +8,7 @@ import (
 func TestScaleRefusesIncompleteCommandLines(t *testing.T) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	for line, want := range map[string]string{
-		"":                                 "missing argument POOL",
+		"":                                 "missing flag --statefulset",
 		"main --servers 3":                 "missing flag --statefulset",
 		"main --statefulset s":             "--servers must be 1 to 255, is 0",
 		"main --statefulset s --servers 3": "--members needs HOST:PORT",

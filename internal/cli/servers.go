@@ -15,7 +15,7 @@ import (
 )
 
 var serversCommand = Command{
-	Name: "servers", Arguments: "POOL [ACTION NAME [VALUE...]] [--weight N] [--replica ADDRESS] [--yes [--force]] [--json] [--config FILE]",
+	Name: "servers", Arguments: "[POOL] [ACTION NAME [VALUE...]] [--weight N] [--replica ADDRESS] [--yes [--force]] [--json] [--config FILE]",
 	Summary: "List the servers of a pool, or change the list while Ringmain runs",
 	Details: `Without an action, it prints the servers of the pool, with their shares of the keys. Actions:
 
@@ -37,7 +37,12 @@ FAILOVER. Any other copy of the data waits for ringmain adopt.
 The usual way to change the list is to edit pools.*.nodes, then reload or restart. The actions are a
 shortcut for proxies that manage the pool together (topology.store): all of them use the new list
 at once, whatever their files say. Outdated files undo nothing, but update them soon, because the
-next edit of nodes replaces the whole list.` + operatorDetails,
+next edit of nodes replaces the whole list.` + poolDetails + operatorDetails,
+}
+
+// actionArguments has the arguments that each action of ringmain servers needs.
+var actionArguments = map[string][]string{
+	"add": {"NAME", "ADDRESS"}, "remove": {"NAME"}, "weight": {"NAME", "N"}, "move": {"NAME", "ADDRESS"}, "replicas": {"NAME", "ADDRESS"},
 }
 
 // runServers runs `ringmain servers`.
@@ -55,22 +60,24 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 		"vouches that a node which is out is stopped")
 	asJSON := flags.Bool("json", false, "print JSON")
 	rest, code, done := flags.Parse(args)
-	switch {
-	case done:
+	if done {
 		return code
-	case len(rest) == 0:
-		return flags.UsageError("missing argument POOL")
-	case flags.Given("weight") && (len(rest) < 2 || rest[1] != "add"):
+	}
+	name, action := splitServersArguments(rest)
+	if len(name) > 0 && len(action) > 0 && actionArguments[action[0]] == nil {
+		return flags.UsageError("neither %q nor %q is an action: use add, remove, weight, move or replicas", name[0], action[0])
+	}
+	switch {
+	case flags.Given("weight") && (len(action) == 0 || action[0] != "add"):
 		return flags.UsageError("--weight is only for add")
-	case len(replicas) > 0 && (len(rest) < 2 || rest[1] != "add" && rest[1] != "move"):
+	case len(replicas) > 0 && (len(action) == 0 || action[0] != "add" && action[0] != "move"):
 		return flags.UsageError("--replica is only for add and move")
-	case len(rest) == 1 && *yes:
-		return flags.UsageError("--yes requires an action, such as add")
+	case len(action) == 0 && *yes:
+		return flags.UsageError("--yes requires an action and a node, such as remove NAME")
 	case *force && !*yes:
 		return flags.UsageError("--force requires --yes")
 	}
-	path := "/api/pools/" + url.PathEscape(rest[0]) + "/servers"
-	change, err := changeRequest(rest[1:], *weight, replicas)
+	change, err := changeRequest(action, *weight, replicas)
 	if err != nil {
 		return flags.UsageError("%v", err)
 	}
@@ -85,10 +92,15 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	if err != nil {
 		return flags.Fail(err)
 	}
+	pool, err := o.serversPool(ctx, name, action)
+	if err != nil {
+		return flags.Fail(err)
+	}
+	path := "/api/pools/" + url.PathEscape(pool) + "/servers"
 	switch {
 	case change == "":
 		err = o.listServers(ctx, path, *asJSON, stdout)
-	case rest[1] == "replicas":
+	case action[0] == "replicas":
 		err = o.setReplicas(ctx, path+change, *yes, *asJSON, stdout)
 	default:
 		err = o.changeServers(ctx, path+change, *yes, *asJSON, stdout)
@@ -100,17 +112,13 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 }
 
 // changeRequest returns the last part of the URL that changes the list of servers, such as /a/remove. The first element
-// of args is the action, and the others are its arguments. If args is empty, changeRequest returns "".
+// of args is a known action, and the others are its arguments. If args is empty, changeRequest returns "".
 func changeRequest(args []string, weight int, replicas []string) (string, error) {
 	if len(args) == 0 {
 		return "", nil
 	}
-	arguments := map[string][]string{"add": {"NAME", "ADDRESS"}, "remove": {"NAME"}, "weight": {"NAME", "N"}, "move": {"NAME", "ADDRESS"},
-		"replicas": {"NAME", "ADDRESS"}}
-	wanted, known := arguments[args[0]]
+	wanted := actionArguments[args[0]]
 	switch given := args[1:]; {
-	case !known:
-		return "", fmt.Errorf("unknown action %q: use add, remove, weight, move or replicas", args[0])
 	case len(given) < len(wanted):
 		return "", fmt.Errorf("%s: missing argument %s", args[0], wanted[len(given)])
 	case len(given) > len(wanted) && args[0] != "replicas":

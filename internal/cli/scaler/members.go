@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 )
@@ -22,6 +23,7 @@ const (
 // report is what a member says about a pool. It comes from the metrics, which other Pods can read without a token.
 type report struct {
 	member string
+	pool   string
 	err    error
 	up     map[string]bool // by node; includes servers that are joining or leaving
 	// serves: the member has a current plan. differs: its file has other nodes than the plan.
@@ -61,6 +63,12 @@ func (r *report) read(ctx context.Context, pool string) error {
 	if err != nil || response.StatusCode != http.StatusOK {
 		return fmt.Errorf("has no valid metrics (status %d): check its admin.probe_address", response.StatusCode)
 	}
+	if pool == "" {
+		if pool, err = onlyPool(families["ringmain_server_up"].GetMetric()); err != nil {
+			return err
+		}
+	}
+	r.pool = pool
 	// gauges returns the pool's values of a metric, by node.
 	gauges := func(name string) map[string]float64 {
 		values := map[string]float64{}
@@ -85,4 +93,23 @@ func (r *report) read(ctx context.Context, pool string) error {
 	r.serves = gauges("ringmain_topology_permit_seconds")[""] > 0
 	r.differs, r.moves = mayHold("ringmain_topology_nodes_differ"), mayHold("ringmain_move_active")
 	return nil
+}
+
+// onlyPool returns the pool of these servers, or an error unless all are in the same one.
+func onlyPool(servers []*dto.Metric) (pool string, err error) {
+	for _, m := range servers {
+		for _, l := range m.GetLabel() {
+			if l.GetName() != "pool" {
+				continue
+			}
+			if pool != "" && pool != l.GetValue() {
+				return "", errors.New("has several pools: give ringmain scale the argument POOL")
+			}
+			pool = l.GetValue()
+		}
+	}
+	if pool == "" {
+		return "", errors.New("has no servers yet: see its log")
+	}
+	return pool, nil
 }

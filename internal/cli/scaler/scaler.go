@@ -29,7 +29,7 @@ const (
 
 // Scaler keeps a StatefulSet at the wanted size, or larger while the pool uses more of its Pods. Set all exported fields before Run.
 type Scaler struct {
-	// Pool has a node for each Pod, with the Pod's name.
+	// Pool has a node for each Pod, with the Pod's name. "" stands for the members' only pool.
 	Pool string
 	// Servers is the wanted number of Pods.
 	Servers int
@@ -98,7 +98,7 @@ func (s *Scaler) scale(ctx context.Context) error {
 		}
 		for node, up := range r.up {
 			if needed = max(needed, s.ordinal(node)+1); !up && down == nil {
-				down = fmt.Errorf("member %s: a server is down: run ringmain servers %s there", r.member, s.Pool)
+				down = fmt.Errorf("member %s: a server is down: run ringmain servers %s there", r.member, r.pool)
 			}
 		}
 	}
@@ -125,11 +125,11 @@ func (s *Scaler) check(r report) error {
 	case r.err != nil:
 		return r.err
 	case !r.serves:
-		return fmt.Errorf("does not serve pool %s yet: see its log", s.Pool)
+		return fmt.Errorf("does not serve pool %s yet: see its log", r.pool)
 	case r.moves:
-		return fmt.Errorf("keys are moving: run ringmain move %s there to see how far", s.Pool)
+		return fmt.Errorf("keys are moving: run ringmain move %s there to see how far", r.pool)
 	case r.differs:
-		return fmt.Errorf("its nodes are not in use yet: run ringmain servers %s there to see why", s.Pool)
+		return fmt.Errorf("its nodes are not in use yet: run ringmain servers %s there to see why", r.pool)
 	}
 	wanted := 0
 	for node := range r.up {

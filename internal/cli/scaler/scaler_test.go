@@ -187,3 +187,13 @@ func TestOutsideOfAPodTheErrorSaysSo(t *testing.T) {
 		}
 	}
 }
+
+func TestPoolNeedsANameOnlyIfThereAreSeveral(t *testing.T) {
+	w := newWorld(t, 4, using(0, 1, 2))
+	w.Pool = ""
+	w.after(t, 2*confirmations, 4, "has several pools")
+	for i := range w.metrics {
+		w.report(i, strings.Replace(using(0, 1, 2), `ringmain_server_up{node="redis-9",pool="other"} 1`, "", 1))
+	}
+	w.after(t, 2*confirmations, 3, "<nil>")
+}

@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+
+	"ringmain/internal/admin/api"
+)
+
+// poolDetails is for the help of commands with an optional POOL.
+const poolDetails = `
+
+POOL is only needed if there are several pools.`
+
+// usageError is an error in the command line that only shows when the running Ringmain has answered.
+type usageError string
+
+// Error implements error.
+func (e usageError) Error() string { return string(e) }
+
+// pool returns the pool that a command is for: the first of its arguments or, without any, the only pool. A name is never replaced,
+// not even an empty or unknown one, so that a mistake selects nothing.
+func (o *operator) pool(ctx context.Context, args []string) (string, error) {
+	if len(args) > 0 {
+		return args[0], nil
+	}
+	names, err := o.poolNames(ctx)
+	if err != nil {
+		return "", err
+	}
+	return onlyPool(names)
+}
+
+func (o *operator) poolNames(ctx context.Context) (names []string, err error) {
+	var known api.PoolList
+	err = o.ask(ctx, http.MethodGet, "/api/pools", &known)
+	for _, p := range known.Pools {
+		names = append(names, p.Name)
+	}
+	return names, err
+}
+
+func onlyPool(names []string) (string, error) {
+	switch len(names) {
+	case 0:
+		return "", usageError("the running Ringmain has no pool")
+	case 1:
+		return names[0], nil
+	}
+	return "", usageError("missing argument POOL: write " + printable(strings.Join(names, " or ")))
+}
+
+// splitServersArguments splits the arguments of ringmain servers into the pool's name, if any, and the action with its arguments.
+// A pool can be called like an action. So the name only counts as left out if the command line would be incomplete otherwise.
+func splitServersArguments(args []string) (name, action []string) {
+	isAction := func(i int) bool { return i < len(args) && actionArguments[args[i]] != nil }
+	if len(args) == 0 || len(args) > 1 && isAction(0) && !isAction(1) {
+		return nil, args
+	}
+	return args[:1], args[1:]
+}
+
+// serversPool is pool for the results of splitServersArguments. It refuses a word that could be a pool as well as an action.
+func (o *operator) serversPool(ctx context.Context, name, action []string) (string, error) {
+	args := slices.Concat(name, action)
+	if len(args) == 0 || actionArguments[args[0]] == nil {
+		return o.pool(ctx, name)
+	}
+	names, err := o.poolNames(ctx)
+	switch isPool := slices.Contains(names, args[0]); {
+	case err != nil:
+		return "", err
+	case isPool && len(name) == 0:
+		return "", usageError(args[0] + " is also the name of a pool: write both POOL and ACTION")
+	case len(name) == 0:
+		return onlyPool(names)
+	case isPool:
+		return args[0], nil
+	case len(action) == 0:
+		return "", usageError(args[0] + ": missing argument NAME")
+	}
+	return "", usageError("there is no pool " + args[0] + ": for a node called " + args[1] + ", write POOL before the action")
+}

@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestOnlyPoolNeedsNoName(t *testing.T) {
+	for _, c := range []struct{ only, line, request, complaint string }{
+		{"main", "adopt --empty", "adopt main true", ""},
+		{"main", "move --cancel", `move main {"cancel":true`, ""},
+		{"main", "servers", "", ""},
+		{"main", "servers add c h:1 --weight 2 --yes", "add main c h:1 2 false", ""},
+		{"main", "servers remove b", "remove main b  0 true", ""},
+		{"main", "servers replicas a h:2 --yes", "replicas main a  0 false,h:2", ""},
+		{"main", "servers main remove add --yes", "remove main add  0 false", ""},
+		{"main", "servers add", "", "add: missing argument NAME"},
+		{"main", "servers remvoe b --yes", "", `"remvoe"`},
+		{"main", "servers remove main b --yes", "", `unexpected argument "b"`},
+		{"main", "servers move remove b --yes", "", "there is no pool move"},
+
+		// A name is passed on as it is, and Ringmain refuses an unknown one.
+		{"main", "adopt mian --empty", "adopt mian true", ""},
+		{"main", "adopt  --empty", "adopt  true", ""},
+		{"main", "servers mian remove b --yes", "remove mian b  0 false", ""},
+
+		{"add", "servers add", "", ""},
+		{"add", "servers add remove b --yes", "remove add b  0 false", ""},
+		{"add", "servers add add c h:1 --yes", "add add c h:1 1 false", ""},
+		{"add", "servers remove b --yes", "remove add b  0 false", ""},
+		{"add", "servers add remvoe b --yes", "", "add is also the name of a pool"},
+		{"remove", "servers remove b --yes", "", "remove is also the name of a pool"},
+
+		{"", "adopt --empty", "", "missing argument POOL: write main or rest"},
+		{"", "clean --yes", "", "missing argument POOL"},
+		{"", "rehome --yes", "", "missing argument POOL"},
+		{"", "move --cancel", "", "missing argument POOL"},
+		{"", "servers remove c --yes", "", "missing argument POOL"},
+	} {
+		t.Run(c.only+": "+c.line, func(t *testing.T) {
+			f := &fakeOperator{only: c.only}
+			startAPI(t, f, token, token)
+			code, _, stderr := callHere(t, strings.Split(c.line, " ")...)
+			want := ExitOK
+			if c.complaint != "" {
+				want = ExitUsage
+			}
+			got := strings.Join(f.requests, ",")
+			if code != want || !strings.Contains(stderr, c.complaint) || !strings.HasPrefix(got, c.request) || c.request == "" && got != "" {
+				t.Errorf("exit code %d, requests %q, errors %q", code, got, stderr)
+			}
+		})
+	}
+}
