@@ -31,6 +31,7 @@ Without a command, it runs the proxy.
 	}
 	fmt.Fprintf(&b, `.SH EXIT STATUS
 %d if the command succeeded, %d if it failed, %d if the command line is invalid.
+The command status exits with %d for a warning, and with %d if commands fail.
 .SH ENVIRONMENT
 RINGMAIN_NODES, RINGMAIN_LISTEN, RINGMAIN_ADMIN and RINGMAIN_ALLOW_OPEN stand for the flags that replace a file.
 With them, clients must log in if RINGMAIN_CLIENT_PASSWORD is set.
@@ -41,7 +42,7 @@ The configuration, in the working directory. The service uses
 .IR /etc/ringmain/config.yaml .
 .B ringmain generate config full
 prints a file that explains all settings.
-`, ExitOK, ExitError, ExitUsage)
+`, ExitOK, ExitError, ExitUsage, ExitWarning, ExitCritical)
 	return b.String()
 }
 
