@@ -75,6 +75,7 @@ type Admin struct {
 	last        lastFigures
 	lastStatus  lastStatus
 	history     history
+	speeds      speedWatch
 }
 
 // New returns an Admin. It starts nothing.

@@ -26,7 +26,7 @@ func (a *Admin) metrics() http.Handler {
 	a.registry.MustRegister(
 		collectors.NewGoCollector(),
 		&cached{Collector: collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})},
-		newCollector(&a.opt, a.reader))
+		newCollector(&a.opt, a.reader, &a.speeds))
 	return promhttp.HandlerFor(a.registry, promhttp.HandlerOpts{
 		// There is no ErrorLog, because clients that disconnect early could fill this log.
 		MaxRequestsInFlight: maxScrapes,
@@ -39,11 +39,12 @@ func (a *Admin) metrics() http.Handler {
 type collector struct {
 	opt    *Options
 	loops  *reader[loopCounters]
+	speeds *speedWatch
 	labels []string // the label of each loop
 }
 
-func newCollector(opt *Options, loops *reader[loopCounters]) *collector {
-	c := &collector{opt: opt, loops: loops}
+func newCollector(opt *Options, loops *reader[loopCounters], speeds *speedWatch) *collector {
+	c := &collector{opt: opt, loops: loops, speeds: speeds}
 	for i := range loops.all {
 		c.labels = append(c.labels, strconv.Itoa(i))
 	}
@@ -95,6 +96,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 			name := api.Server{Pool: strings.ToValidUTF8(s.Pool, "?"), Node: strings.ToValidUTF8(s.Node, "?")}
 			e.server(&total.Servers[i], name)
 			e.usage(usages[s], name)
+			e.gauge(descs.slow, oneIf(c.speeds.isSlow(s)), name.Pool, name.Node)
 		}
 	}
 }

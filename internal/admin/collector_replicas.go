@@ -16,7 +16,7 @@ func (e emitter) replication(p *api.PoolState, pool string) {
 		}
 		seen[s.Node] = true
 		node := strings.ToValidUTF8(s.Node, "?")
-		e.gauge(descs.copies, float64(r.Copies), pool, node)
+		e.gauge(descs.copies, float64(r.Copies)-oneIf(s.State == "down"), pool, node)
 		e.gauge(descs.minCopies, float64(r.MinCopies), pool, node)
 		e.counter(descs.failovers, r.Failovers, pool, node)
 		e.gauge(descs.primary, 1, pool, node, strings.ToValidUTF8(s.Address, "?"))

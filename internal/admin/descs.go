@@ -15,7 +15,7 @@ type descriptions struct {
 
 	nearReads, nearInvalidated, nearBytes *prometheus.Desc
 
-	up, inFlight, queued, dedicated, serverErrors, reconnects, serverReceived, serverSent, serverDuration *prometheus.Desc
+	up, slow, inFlight, queued, dedicated, serverErrors, reconnects, serverReceived, serverSent, serverDuration *prometheus.Desc
 
 	serverFailed, memory, memoryLimit, fill, keys, hits, misses, evictions *prometheus.Desc
 
@@ -70,6 +70,7 @@ func describe() *descriptions {
 	d.nearBytes = d.add("near_cache_bytes", "Size of the near cache.")
 
 	d.up = d.add("server_up", "0 while commands for the server fail at once in any event loop, otherwise 1.", "pool", "node")
+	d.slow = d.add("server_slow", "1 if the server has been much slower than the others of its pool for a while.", "pool", "node")
 	d.inFlight = d.add("server_requests_in_flight", "Requests without a reply yet.", "pool", "node")
 	d.queued = d.add("server_queue_bytes", "Bytes of requests that are not sent yet.", "pool", "node")
 	d.dedicated = d.add("server_leases", "Dedicated connections, for clients that wait for elements, watch keys or use client-side caching.", "pool", "node")
@@ -110,7 +111,7 @@ func describe() *descriptions {
 	d.moveKeys = d.add("move_keys", "Keys in the present or latest move, by result: copied or forgotten.", "pool", "result")
 	d.strays = d.add("strays", "Hidden keys on a server of a durable pool that belong to other servers, and may be the only copies.", "pool", "node")
 
-	d.copies = d.add("node_copies", "Servers that have all writes of a node: its primary and the replicas in sync.", "pool", "node")
+	d.copies = d.add("node_copies", "Servers that have all writes of a node: its primary unless it is down, and the replicas in sync.", "pool", "node")
 	d.minCopies = d.add("node_min_copies", "Copies below which the node refuses writes (min_copies).", "pool", "node")
 	d.failovers = d.add("node_failovers_total", "Times that the node has got a new primary.", "pool", "node")
 	d.primary = d.add("node_primary", "Always 1; the label has the address of the node's primary.", "pool", "node", "address")

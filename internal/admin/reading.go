@@ -41,7 +41,8 @@ type serverReading struct {
 	address, word string
 	inFleet       bool
 	falls         int
-	oom           uint64 // commands that it refused because it was full
+	oom           uint64    // commands that it refused because it was full
+	slow          *slowness // nil unless the speedWatch finds it slow
 }
 
 // read takes a reading. Its counters can be figuresAge old.
@@ -60,6 +61,7 @@ func (a *Admin) read() *reading {
 		r.servers[api.Server{Pool: s.Pool, Node: s.Node}] = serverReading{traffic: trafficOf(s.Requests, s.Requests.Count, s.Errors), Usage: s.Usage, oom: s.Causes[metric.FailedOOM.String()]}
 	}
 	r.addStates()
+	a.speeds.observe(r)
 	return r
 }
 

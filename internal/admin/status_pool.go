@@ -23,6 +23,7 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d.checkStates()
 	d.checkCopies()
 	d.checkMemory(before, r)
+	d.checkSpeed(r)
 	d.checkData(r.at)
 	d.checkFleet()
 	d.checkMove(r)
