@@ -25,21 +25,34 @@ type Usage struct {
 	Keys   int64
 	// Hits, Misses and Evictions begin at 0 after a restart of the server, or CONFIG RESETSTAT.
 	Hits, Misses, Evictions int64
+	// Saving is append_only, snapshots or nothing, or "" if the server does not tell. SaveFailed is about its latest attempt.
+	Saving     string
+	SaveFailed bool
 }
 
 // Usage returns the latest figures, see Target.UsageInterval. ok is false if the latest attempt to read them got none.
 // It must not be called during a probe.
 func (p *Prober) Usage() (u Usage, ok bool) { return p.usage, !p.usage.At.IsZero() }
 
-// usageReplies are the sections of INFO with the figures. Redis 6 accepts only one section per command.
-type usageReplies [3]*redis.StringCmd
+// usageReplies have the figures. Redis 6 accepts only one section of INFO per command.
+type usageReplies struct {
+	memory, stats, keyspace, persistence *redis.StringCmd
+	save                                 *redis.MapStringStringCmd // nil if the server refuses CONFIG GET
+}
 
 // askUsage adds the requests for the figures to a probe if they are due, and otherwise returns nil.
 func (p *Prober) askUsage(ctx context.Context, pipe redis.Pipeliner) *usageReplies {
 	if p.target.UsageInterval <= 0 || time.Since(p.usageAnswered) < p.target.UsageInterval {
 		return nil
 	}
-	return &usageReplies{pipe.Info(ctx, "memory"), pipe.Info(ctx, "stats"), pipe.Info(ctx, "keyspace")}
+	replies := &usageReplies{
+		memory: pipe.Info(ctx, "memory"), stats: pipe.Info(ctx, "stats"), keyspace: pipe.Info(ctx, "keyspace"),
+		persistence: pipe.Info(ctx, "persistence"),
+	}
+	if !p.noConfig {
+		replies.save = pipe.ConfigGet(ctx, "save")
+	}
+	return replies
 }
 
 // learnUsage stores the figures in the replies to askUsage. Without a reply, they stay due.
@@ -47,12 +60,18 @@ func (p *Prober) learnUsage(replies *usageReplies) {
 	if replies == nil {
 		return
 	}
-	p.usage = readUsage(replies[0].Val(), replies[1].Val(), replies[2].Val())
+	p.usage = readUsage(replies.memory.Val(), replies.stats.Val(), replies.keyspace.Val())
+	var settings map[string]string
+	if replies.save != nil {
+		settings = replies.save.Val()
+	}
+	persistence := serverinfo.Info(replies.persistence.Val())
+	p.usage.Saving, p.usage.SaveFailed = string(persistence.Saving(settings)), persistence.SaveFailed()
 	now := time.Now()
 	if p.usage != noUsage {
 		p.usage.At = now
 	}
-	if err := replies[0].Err(); err == nil || isReply(err) {
+	if err := replies.memory.Err(); err == nil || isReply(err) {
 		p.usageAnswered = now
 	}
 }

@@ -65,3 +65,31 @@ func TestProbesAskForUsageOncePerInterval(t *testing.T) {
 		_ = p.Close()
 	}
 }
+
+func TestUsageTellsOfSnapshotsUnlessTheServerRefusesConfig(t *testing.T) {
+	for refuses, want := range map[bool]string{false: "snapshots", true: ""} {
+		var server testServer
+		var asked atomic.Int32
+		address := fakeServer(t, func(conn redcon.Conn, args []string) {
+			switch command := strings.Join(args, " "); {
+			case command == "info persistence":
+				conn.WriteBulkString("aof_enabled:0\r\nrdb_last_bgsave_status:err\r\n")
+			case args[0] == "config" && refuses:
+				asked.Add(1)
+				conn.WriteError("NOPERM no")
+			case command == "config get save":
+				conn.WriteAny([]string{"save", "3600 1"})
+			default:
+				server.answer(conn, args)
+			}
+		})
+		p := NewProber(Target{Network: "tcp", Address: address, Timeout: testTimeout, UsageInterval: time.Nanosecond})
+		expectOutcome(t, p, Outcome{})
+		atFirst := asked.Load()
+		expectOutcome(t, p, Outcome{})
+		if u, _ := p.Usage(); u.Saving != want || !u.SaveFailed || asked.Load() != atFirst {
+			t.Errorf("CONFIG is refused: %v, %d times: %+v", refuses, asked.Load(), u)
+		}
+		_ = p.Close()
+	}
+}

@@ -38,6 +38,7 @@ func (a *Admin) readFigures() api.Figures {
 	total := sum(readings, len(a.opt.Families), len(servers))
 	f := api.Figures{Version: a.opt.Version, At: time.Now().UTC(), Servers: []api.ServerFigures{}}
 	f.Protected = !a.activityIsPublic()
+	f.HasToken = a.token.Load() != nil
 	for i := range metric.Bounded {
 		f.Bounds = append(f.Bounds, metric.Bound(i))
 	}

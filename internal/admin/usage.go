@@ -22,6 +22,7 @@ func (o *Options) usages() map[api.Server]api.Usage {
 			Hits:        known(u.Hits),
 			Misses:      known(u.Misses),
 			Evictions:   known(u.Evictions),
+			Persistence: api.Persistence{Saving: u.Saving, SaveFailed: u.SaveFailed},
 		}
 	}
 	return all

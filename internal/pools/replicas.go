@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -34,12 +35,14 @@ type replicaWatch struct {
 type reign struct {
 	term      uint64
 	failovers uint64
+	since     time.Time // of the latest failover, or zero
 }
 
 // streamReading is what a server says about itself. lag is in bytes, and nil unless it replicates the node's primary.
 type streamReading struct {
-	zone string
-	lag  *int64
+	zone        string
+	lag         *int64
+	persistence api.Persistence
 }
 
 func newReplicaWatch() *replicaWatch {
@@ -53,8 +56,10 @@ func (w *replicaWatch) note(node string, r *topology.Replication) {
 	latest, known := w.reigns[node]
 	if known && r.Term > latest.term {
 		latest.failovers++
+		latest.since = time.Now().UTC()
 	}
-	w.reigns[node] = reign{r.Term, latest.failovers}
+	latest.term = r.Term
+	w.reigns[node] = latest
 	select {
 	case w.changed <- struct{}{}:
 	default:
@@ -111,12 +116,17 @@ func (p *pool) readStreams(ctx context.Context, nodes []topology.Listed, clients
 	direct.Each(p.all.world, nodes, func(i int) {
 		var primary serverinfo.Info
 		for k, address := range nodes[i].Servers() {
-			info := serverinfo.Info(clients[address].Info(ctx, "server", "replication").Val()) // empty after an error
+			info := serverinfo.Info(clients[address].Info(ctx, "server", "replication", "persistence").Val()) // empty after an error
+			var settings map[string]string
 			if k == 0 {
 				primary = info
+			} else if info.Text("aof_enabled") == "0" {
+				settings = clients[address].ConfigGet(ctx, "save").Val()
 			}
+			reading := streamReading{zone: info.Text("availability_zone"), lag: lagOf(info, primary)}
+			reading.persistence = api.Persistence{Saving: string(info.Saving(settings)), SaveFailed: info.SaveFailed()}
 			mu.Lock()
-			readings[address] = streamReading{zone: info.Text("availability_zone"), lag: lagOf(info, primary)}
+			readings[address] = reading
 			mu.Unlock()
 		}
 	})
@@ -157,11 +167,12 @@ func (w *replicaWatch) describe(node topology.Listed, s status, zoneOf func(addr
 	record := cmp.Or(s.replication, &topology.Replication{})
 	zone := func(address string) string { return cmp.Or(zoneOf(address), w.readings[address].zone) }
 	shown := &api.Replication{
-		Copies: 1, MinCopies: max(1, record.MinCopies), Failovers: w.reigns[node.Name].failovers,
+		Copies: 1, MinCopies: max(1, record.MinCopies), Failovers: w.reigns[node.Name].failovers, FailedOverAt: w.reigns[node.Name].since,
 		Heir: record.Heir, Zone: zone(node.Address), Replicas: []api.Replica{},
 	}
 	for _, address := range node.Replicas.List() {
 		replica := api.Replica{Address: address, State: api.ReplicaOut, Reason: "is not attached yet", Zone: zone(address)}
+		replica.Persistence = w.readings[address].persistence
 		if i := slices.IndexFunc(record.Replicas, func(r topology.Replica) bool { return r.Address == address }); i >= 0 {
 			replica.State = string(record.Replicas[i].State)
 			replica.Reason = record.Replicas[i].Reason

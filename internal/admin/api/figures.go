@@ -12,7 +12,9 @@ type Figures struct {
 	At time.Time `json:"at"`
 	// Protected is set if only operators with the token can see what clients do.
 	Protected bool `json:"activity_needs_token"`
-	Clients   struct {
+	// HasToken is set if a token is configured. Without one, nothing that needs it can be had over HTTP.
+	HasToken bool `json:"has_token"`
+	Clients  struct {
 		Connected int    `json:"connected"`
 		Accepted  uint64 `json:"accepted"`
 		Refused   uint64 `json:"refused"`
@@ -64,6 +66,15 @@ type Usage struct {
 	Hits        *int64    `json:"hits,omitempty"`
 	Misses      *int64    `json:"misses,omitempty"`
 	Evictions   *int64    `json:"evictions,omitempty"`
+	Persistence
+}
+
+// Persistence says whether a server saves its data.
+type Persistence struct {
+	// Saving is append_only, snapshots or nothing, or "" if the server does not tell.
+	Saving string `json:"saving,omitempty"`
+	// SaveFailed is set if its latest attempt has failed.
+	SaveFailed bool `json:"save_failed,omitempty"`
 }
 
 // EvictsAnyKey reports whether the server's policy always finds room.

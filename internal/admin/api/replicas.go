@@ -1,14 +1,18 @@
 package api
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 // Replication is the state of a node in a pool whose replicas Ringmain sets up.
 type Replication struct {
 	// Copies counts the primary and the replicas in sync. With fewer than MinCopies, the node refuses writes.
 	Copies    int `json:"copies"`
 	MinCopies int `json:"min_copies"`
-	// Failovers is how often this proxy has seen the node get a new primary.
-	Failovers uint64 `json:"failovers"`
+	// Failovers is how often this proxy has seen the node get a new primary, and FailedOverAt when it last did.
+	Failovers    uint64    `json:"failovers"`
+	FailedOverAt time.Time `json:"failed_over_at,omitzero"`
 	// Heir is the address of the replica that is being promoted, or "".
 	Heir string `json:"heir,omitempty"`
 	// Zone is that of the primary, or "".
@@ -25,6 +29,7 @@ type Replica struct {
 	Zone   string `json:"zone,omitempty"`
 	// LagBytes is how much of the primary's replication stream it lacked at the latest look, or nil if that is not known.
 	LagBytes *int64 `json:"lag_bytes,omitempty"`
+	Persistence
 }
 
 // The states of a Replica.
