@@ -117,7 +117,7 @@ func newFailoverRun(seed uint64, trace io.Writer, c failoverCase) *failoverRun {
 
 func (r *failoverRun) startGroupServer(g *replicaGroup, address string, seed uint64) *groupServer {
 	s := &groupServer{server: r.startServer(address, seed), group: g}
-	s.DefineScript(topology.PutNotice, putNoticeOfAnyFleet(s.server))
+	s.DefineScript(topology.PutNotice, putNotice(s.server))
 	s.OnFullSync = func() { r.getsFullCopy(s) }
 	if r.w.Rand().IntN(3) == 0 {
 		s.SyncDelay = r.between(0, 300*time.Millisecond)

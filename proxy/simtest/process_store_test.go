@@ -68,30 +68,21 @@ func (m modelRegister) Swap(ctx context.Context, revision uint64, text string) (
 	return revision + 1, true, nil
 }
 
-// putNoticeOfAnyFleet is putNotice for runs that lose the store. Like the script, it lets a new fleet replace a notice with any epoch.
-func putNoticeOfAnyFleet(on *server) func(call func(...string) []byte, keys, argv [][]byte) []byte {
-	return func(call func(...string) []byte, keys, argv [][]byte) []byte {
-		return putNotice(on)(func(args ...string) []byte {
-			reply := call(args...)
-			if old, ok := resp.Bulk(reply); ok && !strings.HasPrefix(string(old), fmt.Sprintf("%s %s ", on.RunID(), argv[0])) {
-				return []byte("$-1\r\n")
-			}
-			return reply
-		}, keys, argv)
-	}
-}
-
-// putNotice is the script topology.PutNotice for a model server that only one fleet uses.
+// putNotice is the script topology.PutNotice for a model server.
 func putNotice(on *server) func(call func(...string) []byte, keys, argv [][]byte) []byte {
 	return func(call func(...string) []byte, keys, argv [][]byte) []byte {
+		reply := ":1\r\n"
 		old, _ := resp.Bulk(call("get", string(keys[0])))
 		if words := strings.SplitN(string(old), " ", 4); words[0] == on.RunID() {
 			has, _ := strconv.Atoi(words[2])
-			if next, _ := strconv.Atoi(string(argv[1])); has > next {
+			next, _ := strconv.Atoi(string(argv[1]))
+			if words[1] != string(argv[0]) {
+				reply = ":2\r\n"
+			} else if has > next {
 				return []byte(":0\r\n")
 			}
 		}
 		call("set", string(keys[0]), fmt.Sprintf("%s %s %s %s", on.RunID(), argv[0], argv[1], argv[2]))
-		return []byte(":1\r\n")
+		return []byte(reply)
 	}
 }
