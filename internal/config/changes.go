@@ -304,10 +304,14 @@ func describe(element any) string {
 	case User:
 		return "access: " + e.Access
 	case Node:
-		if e.Name == e.Address {
-			return fmt.Sprintf("weight: %d", e.Weight)
+		text := fmt.Sprintf("weight: %d", e.Weight)
+		if e.Name != e.Address {
+			text = cmp.Or(e.Address, e.Master) + ", " + text
 		}
-		return fmt.Sprintf("%s, weight: %d", cmp.Or(e.Address, e.Master), e.Weight)
+		if len(e.Replicas) > 0 {
+			text += ", replicas: [" + strings.Join(e.Replicas, ", ") + "]"
+		}
+		return text
 	case Zone:
 		return Count(len(e.Servers), "server")
 	case Route:

@@ -39,7 +39,7 @@ users:
 limits: {clients: 200, request: 1MiB}
 timeouts: {client_idle: 1m}
 pools:
-  main: {distribution: jump, nodes: [{name: c, address: 'h:3', replicas: ['r:2', 'r:3']}, {name: d, address: 'h:4'}, {name: a, address: 'h:9'}]}
+  main: {distribution: jump, nodes: [{name: c, address: 'h:3', replicas: ['r:2', 'r:3']}, {name: d, address: 'h:4', replicas: ['r:4', 'r:5']}, {name: a, address: 'h:9'}]}
   new: {nodes: ['n:1', 'n:2'], tls: true}
 routes: [{pool: main}, {prefix: 'p:', pool: new}, {prefix: "o:\n", pool: new}]
 locks: [{keys: 'm:*', mode: owner}, {keys: 'l:*', mode: owner}]
@@ -57,7 +57,7 @@ pools.main.nodes[a].address: h:1 -> h:9
 pools.main.nodes[b]: h:2, weight: 1 -> 
 pools.main.nodes[c].replicas[r:1]: r:1 -> 
 pools.main.nodes[c].replicas[r:3]:  -> r:3
-pools.main.nodes[d]:  -> h:4, weight: 1
+pools.main.nodes[d]:  -> h:4, weight: 1, replicas: [r:4, r:5]
 pools.new:  -> nodes: 2
 pools.old: embedded: 3 -> 
 routes[o:]: pool: old -> 
