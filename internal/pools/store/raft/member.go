@@ -44,6 +44,8 @@ const (
 	// If a follower gets no message from its leader for this long, it starts an election. If a leader gets no answers from a
 	// majority for this long, it gives up its role.
 	silence = 500 * time.Millisecond
+	// aloneSilence takes its place if no other member can be the leader, so that the store answers right after the start.
+	aloneSilence = 50 * time.Millisecond
 	// askTimeout is the maximum time to connect to another member, and also the maximum time to get its status.
 	askTimeout = time.Second
 )
@@ -110,6 +112,9 @@ func (m *member) begin() error {
 	cfg := raft.DefaultConfig()
 	cfg.LocalID, cfg.Logger, cfg.ShutdownOnRemove, cfg.NoLegacyTelemetry = raft.ServerID(m.set.Address), libraryLog(m.set.Log), false, true
 	cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = silence, silence, silence
+	if m.set.Address == alone {
+		cfg.HeartbeatTimeout, cfg.LeaderLeaseTimeout = aloneSilence, aloneSilence
+	}
 	cfg.MaxAppendEntries = maxEntries
 	cfg.CommitTimeout = silence // only the leader's registers are read, so the others need not learn quickly what is committed
 	// Raft takes no snapshots by itself. tend makes Raft take a snapshot when the journal has grown enough. If a member
