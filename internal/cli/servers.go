@@ -12,6 +12,7 @@ import (
 	"text/tabwriter"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/config"
 )
 
 var serversCommand = Command{
@@ -19,7 +20,8 @@ var serversCommand = Command{
 	Summary: "List the servers of a pool, or change the list while Ringmain runs",
 	Details: `Without an action, it prints the servers of the pool, with their shares of the keys. Actions:
 
-  add NAME ADDRESS     add a server, with --weight N (1 by default)
+  add [NAME] ADDRESS   add a server, with --weight N (1 by default); without a name, it is called
+                       by its address, like those of --node
   remove NAME          remove a server
   weight NAME N        change a server's share of the keys
   move NAME ADDRESS    use another server, at another address, for the same keys
@@ -116,6 +118,9 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 func changeRequest(args []string, weight int, replicas []string) (string, error) {
 	if len(args) == 0 {
 		return "", nil
+	}
+	if len(args) == 2 && args[0] == "add" && config.CheckServer(args[1], args[1]) == nil {
+		args = []string{"add", args[1], args[1]}
 	}
 	wanted := actionArguments[args[0]]
 	switch given := args[1:]; {

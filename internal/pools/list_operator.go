@@ -199,6 +199,9 @@ func ownersIn(l topology.Layout) ([]string, error) {
 	}
 	return owners(func(key []byte) string {
 		s := l.Servers[owner(key)]
+		if s.Name == s.Address {
+			return s.Name
+		}
 		return s.Name + " at " + s.Address
 	}), nil
 }

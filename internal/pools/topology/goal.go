@@ -190,7 +190,7 @@ func Steps(list, to []Listed) (steps []ListChange) {
 // String returns the change as the arguments of ringmain servers, such as "add d 10.0.0.4:6379".
 func (c ListChange) String() string {
 	words := []string{c.Action, c.Name}
-	if c.Address != "" {
+	if c.Address != "" && (c.Address != c.Name || c.Action != AddServer) {
 		words = append(words, c.Address)
 	}
 	for _, address := range c.Replicas.List() {
