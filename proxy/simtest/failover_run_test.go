@@ -345,10 +345,8 @@ func (r *failoverRun) followAdvice() {
 				reasons += " " + entry.Reason
 			}
 		}
-		for _, member := range r.processes { // after a loss of the store, only the coordinator may know
-			if member.rerouter != nil && slot == 0 && !forceAdvice.MatchString(reasons) {
-				reasons += " " + member.rerouter.Trouble()
-			}
+		if slot == 0 && !forceAdvice.MatchString(reasons) { // after a loss of the store, the statuses can be from the former plan
+			reasons += " " + p.rerouter.Trouble()
 		}
 		advice := forceAdvice.FindAllStringSubmatch(reasons, -1)
 		if advice == nil {

@@ -2,11 +2,7 @@ package fleet
 
 import (
 	"context"
-	"fmt"
-	"maps"
 	"os"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -151,7 +147,6 @@ func (f *Fleet) lead(ctx context.Context) {
 	work.Go(func() { f.resignIfCutOff(ctx, stop) })
 	controller.Run()
 	f.setController(nil)
-	f.startWaits.Store(nil)
 	f.log.Info("this proxy no longer decides which servers are in use", "pool", f.pool, "term", c.Term())
 }
 
@@ -167,23 +162,6 @@ func (w *coordinatorWorld) controlOptions(c *topology.Coordinator) []*backend.Op
 		opt.Request = min(opt.Request, fleetPermit) // a server that hangs must not delay changes to the other servers
 	}
 	return options
-}
-
-// explainStart returns topology.Settings.StatusChanged. While the start waits for nodes with replicas, the plan says why. So does Trouble,
-// because after a loss of the store, the proxies may still follow the notices of the former plan.
-func (f *Fleet) explainStart(c *topology.Coordinator) func(int, topology.Status) {
-	reasons := map[int]string{} // by slot
-	return func(slot int, status topology.Status) {
-		c.Explain(slot, status)
-		delete(reasons, slot)
-		if c.Resume() != nil {
-			clear(reasons)
-		} else if list := c.List(); slot < len(list) && list[slot].Replicas != "" && strings.Contains(status.Reason, "ringmain failover") {
-			reasons[slot] = fmt.Sprintf("node %q %s", list[slot].Name, status.Reason)
-		}
-		text := strings.Join(slices.Sorted(maps.Values(reasons)), "; ")
-		f.startWaits.Store(&text)
-	}
 }
 
 // settings returns the settings of the controller.
@@ -204,7 +182,7 @@ func (f *Fleet) settings(ctx context.Context, c *topology.Coordinator, control *
 		Seed:   f.incarnation,
 		Pin:    func(server int, runID string) { control.Pin(ctx, server, runID) },
 		PinAt:  func(address, runID string) { control.PinAt(ctx, address, runID) },
-		Log:    f.log, StatusChanged: f.explainStart(c), Ended: func(reason string) { f.ended.Store(&reason) },
+		Log:    f.log, StatusChanged: c.Explain, Ended: func(reason string) { f.ended.Store(&reason) },
 		Await: rerouting.Await(f.world),
 		Ask:   func(address string) topology.Process { return f.host.Ask(ctx, address) },
 	}

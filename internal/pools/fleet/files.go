@@ -156,9 +156,12 @@ func (f *Fleet) findList(ctx context.Context) {
 		f.files.planned.Store(nil)
 	}
 	if hasPlan && (f.permit.Valid() || !f.isDurable()) {
+		f.startWaits.Store(nil)
 		return
 	}
 	text, _, err := f.plans.Load(ctx)
+	waits := topology.StartWaitsIn(text) // after a loss of the store, this proxy may still have the former fleet's plan
+	f.startWaits.Store(&waits)
 	switch {
 	case err != nil:
 	case hasPlan:

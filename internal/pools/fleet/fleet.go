@@ -60,7 +60,7 @@ type Fleet struct {
 	fetched     atomic.Pointer[string]          // a text from the store that the follower has not seen yet, see findList
 	heard       map[string]time.Duration        // when this proxy sent the latest request that a server has answered, by the server's address
 	differ      atomic.Pointer[string]          // the result of Differs; nil until a plan is in use
-	// startWaits is nil or empty, unless this proxy is the coordinator and its start needs an operator. See explainStart.
+	// startWaits is nil, or topology.StartWaitsIn for the plan that findList has fetched.
 	startWaits atomic.Pointer[string]
 	// compared is the result of the method file when compareWithFile was last called.
 	compared *config.Pool
@@ -399,6 +399,9 @@ func (f *Fleet) Trouble() string {
 	}
 	if waits := f.startWaits.Load(); waits != nil && *waits != "" {
 		return *waits
+	}
+	if p := f.Plan(); p != nil && p.StartWaits() != "" {
+		return p.StartWaits()
 	}
 	if problem := f.problem.Load(); problem != nil {
 		return *problem

@@ -1,6 +1,10 @@
 package topology
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
 
 // Explain is Settings.StatusChanged for a fleet. While the start waits for a node with replicas, no plan is served that would tell operators
 // why, and which command decides. So it puts the reason into the unused plan.
@@ -15,4 +19,27 @@ func (c *Coordinator) Explain(server int, status Status) {
 	p.Servers = slices.Clone(p.Servers)
 	p.Servers[server].Down = status.Reason
 	c.storePlan(p)
+}
+
+// StartWaits returns the reasons that Explain has put into a plan which is not in use yet, or "".
+func (p *Plan) StartWaits() string {
+	var reasons []string
+	for _, s := range p.Servers {
+		if s.RunID != "" {
+			return ""
+		}
+		if s.Replicas != "" && s.Down != unused {
+			reasons = append(reasons, fmt.Sprintf("node %q %s", s.Name, s.Down))
+		}
+	}
+	return strings.Join(reasons, "; ")
+}
+
+// StartWaitsIn is Plan.StartWaits for a text from the store. It is "" if the text is not a plan.
+func StartWaitsIn(text string) string {
+	p, err := decodePlan(text)
+	if err != nil {
+		return ""
+	}
+	return p.StartWaits()
 }
