@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/fleet"
+	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
@@ -114,6 +115,10 @@ func (h host) SetStatus(slot int, s topology.Status) { h.checks.setStatus(slot, 
 
 func (h host) Ask(ctx context.Context, address string) topology.Process {
 	return h.access.Load().Process(ctx, address)
+}
+
+func (h host) Dissenter() func(string) (string, bool) {
+	return follow.Dissenter(h.all.cfg(), h.all.incarnation)
 }
 
 func (h host) AddressToward(ctx context.Context, list []topology.Listed) string {

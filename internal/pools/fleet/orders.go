@@ -331,7 +331,7 @@ func (f *Fleet) endOldOrders(ctx context.Context, list []order, watch *orderWatc
 func (f *Fleet) takeOrder(ctx context.Context, c *topology.Controller, o order, left time.Duration) {
 	lease, cancel := f.world.WithTimeout(ctx, left)
 	defer cancel()
-	forced := o.Change != nil && o.Change.Failover.Force
+	forced := o.Change != nil && o.Change.Failover.Force || o.Action == adopt && c.StartAwaitsAdoption()
 	if c.Idle(lease, forced, f.wakeUp) != nil {
 		return
 	}

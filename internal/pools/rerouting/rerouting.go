@@ -104,6 +104,8 @@ type Pool interface {
 	SetStatus(server int, s topology.Status)
 	// Ask asks the server at an address for its process. It waits for about health.timeout.
 	Ask(ctx context.Context, address string) topology.Process
+	// Dissenter returns the value for topology.FleetSettings.
+	Dissenter() func(clientList string) (host string, untold bool)
 	// AddressToward returns the address that this machine has in the network of the servers, or "" if it has none.
 	AddressToward(ctx context.Context, servers []topology.Listed) string
 }

@@ -24,6 +24,9 @@ type FleetSettings struct {
 	Silent func(address string) bool
 	// File has the servers in the coordinator's configuration.
 	File []Listed
+	// Dissenter is nil unless the pool may take over from sidecars, see founding.go. It takes a reply to CLIENT LIST, and returns the host
+	// of a proxy that places keys otherwise than File, or "". untold is set if a proxy does not show how it places them.
+	Dissenter func(clientList string) (host string, untold bool)
 	// These are the methods of the Coordinator. They may be nil if Settings.Moves is.
 	Hush    func(on bool)
 	Restart func(Layout)

@@ -165,6 +165,8 @@ type obstacle struct {
 	text string
 	// adoptable is set if ringmain adopt removes it.
 	adoptable bool
+	// passing is set if it ends without an operator.
+	passing bool
 }
 
 // identify finds out which pool the servers in the configuration belong to. peeked is the result of peek. If all markers are from dumps
@@ -288,10 +290,17 @@ func (u *startup) setObstacle(o *obstacle) {
 	if o == nil {
 		return
 	}
-	if before == nil || *before != *o {
+	switch {
+	case before != nil && *before == *o:
+	case o.passing:
+		c.set.Log.Info("the pool waits, because "+o.text, "pool", c.set.Pool)
+	default:
 		c.set.Log.Error("the pool waits, because "+o.text, "pool", c.set.Pool)
 	}
 	for i := range c.servers {
+		if n := c.servers[i].node; o.adoptable && n != nil && n.record == nil {
+			continue // each attempt to start would set and log its own reason again
+		}
 		c.servers[i].reason = "is not in use, because the pool waits: " + o.text
 	}
 }

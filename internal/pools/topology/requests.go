@@ -51,7 +51,15 @@ func (c *Controller) Adopt(ctx context.Context, empty bool, wake func()) error {
 	return c.request(ctx, wake, func(c *Controller) error { return c.adopt(empty) })
 }
 
-// Idle returns nil as soon as the Controller can begin a request. forced is set for a forced failover, which even a start that waits
+// StartAwaitsAdoption reports whether the start waits for something that Adopt overrules. Any goroutine may call it.
+func (c *Controller) StartAwaitsAdoption() bool {
+	if o := c.startup.obstacle.Load(); o != nil {
+		return o.adoptable
+	}
+	return c.startup.undecided.Load() && c.isDurable()
+}
+
+// Idle returns nil as soon as the Controller can begin a request. forced is set for one that even a start that waits
 // accepts. wake has the same meaning as in Drain.
 func (c *Controller) Idle(ctx context.Context, forced bool, wake func()) error {
 	return c.await(ctx, wake, newRequest(func(*Controller) error { return nil }, forced))

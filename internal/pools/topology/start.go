@@ -24,6 +24,7 @@ type startup struct {
 	witnessUntil time.Time
 	// obstacle is why the start waits for an operator, or nil. Any goroutine may read it.
 	obstacle atomic.Pointer[obstacle]
+	founding founding
 }
 
 // run takes over the servers from the previous Ringmain process. If it returns false, it must be
@@ -131,6 +132,10 @@ func (u *startup) examineAll() (seen []*findings, reached bool) {
 			}
 			return nil, false
 		}
+	}
+	if o := u.checkFounding(seen); o != nil {
+		u.setObstacle(o)
+		return nil, false
 	}
 	for i, peeked := range seen {
 		if peeked == nil {

@@ -242,30 +242,20 @@ func (c *Controller) findOtherPool(i int, at *situation) error {
 
 // checkOwnKeys returns an error unless all keys on a server without a marker belong there. The server then waits for an operator.
 func (c *Controller) checkOwnKeys(i int, at situation) error {
-	owner, err := c.owners.of(c.layout())
-	if err != nil {
-		return err
+	if c.started || !c.startup.founding.confirmed {
+		own, err := c.hasOnlyOwnKeys(i)
+		if err != nil {
+			return err
+		}
+		if !own {
+			return c.keepForOperator(i, at.foreignData())
+		}
 	}
 	databases, err := c.databases(i)
 	if err != nil {
 		return err
 	}
-	alone := c.count() == 1 && c.servers[i].Weight > 0
 	for _, database := range databases {
-		for cursor := "0"; !alone; {
-			var keys []string
-			if cursor, keys, err = c.scan(i, database, cursor, deleteBatch); err != nil {
-				return err
-			}
-			for _, key := range keys {
-				if !move.Belongs(key, i, owner) {
-					return c.keepForOperator(i, at.foreignData())
-				}
-			}
-			if cursor == "0" {
-				break
-			}
-		}
 		if database != c.set.Refuge { // it is from a time with another on_node_down, and its record would be followed again one day
 			if err := c.eraser(i, database).Own(MarkerKey); err != nil {
 				return err
@@ -274,6 +264,38 @@ func (c *Controller) checkOwnKeys(i int, at situation) error {
 	}
 	c.log(i).Info("server is used with its data, because all its keys belong there")
 	return nil
+}
+
+// hasOnlyOwnKeys reports whether all keys on a server belong there. It changes nothing.
+func (c *Controller) hasOnlyOwnKeys(i int) (bool, error) {
+	owner, err := c.owners.of(c.layout())
+	if err != nil {
+		return false, err
+	}
+	if c.count() == 1 && c.servers[i].Weight > 0 {
+		return true, nil
+	}
+	databases, err := c.databases(i)
+	if err != nil {
+		return false, err
+	}
+	for _, database := range databases {
+		for cursor := "0"; ; {
+			var keys []string
+			if cursor, keys, err = c.scan(i, database, cursor, deleteBatch); err != nil {
+				return false, err
+			}
+			for _, key := range keys {
+				if !move.Belongs(key, i, owner) {
+					return false, nil
+				}
+			}
+			if cursor == "0" {
+				break
+			}
+		}
+	}
+	return true, nil
 }
 
 // doubtValues keeps a server out of use because its data is this pool's, but may be old.

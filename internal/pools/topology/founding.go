@@ -1,0 +1,120 @@
+package topology
+
+import (
+	"fmt"
+	"time"
+)
+
+// A fleet that takes over from sidecars has only its list to tell where their keys are. They follow its first plan, and that plan
+// outlasts a correction of the list. So the start writes nothing until the servers confirm the list.
+
+// founding is the state of that check.
+type founding struct {
+	// misplaced is the result of the latest search for keys in the wrong place, or nil. The search is not repeated before searchAfter.
+	misplaced   *obstacle
+	searchAfter time.Time
+	// confirmed is set if the latest search has found none.
+	confirmed bool
+	// badgesUntil is zero, or the end of the wait for proxies that show no badge.
+	badgesUntil time.Time
+}
+
+// badgeTime is how long a proxy can take to show its badge after its start. The wait must end, because not all releases have badges.
+const badgeTime = 15 * time.Second
+
+// searchPause is the time between two searches, each of which can read all keys.
+const searchPause = 5 * time.Second
+
+// sameURLs is the advice for a list that may be wrong.
+const sameURLs = "Give this member exactly the servers of the sidecars, and restart it"
+
+// checkFounding returns an obstacle if no server has a record, and the list may not be the one by which their keys were placed. peeked is
+// the result of peek.
+func (u *startup) checkFounding(peeked []*findings) *obstacle {
+	c, f := u.c, &u.founding
+	f.confirmed = false
+	if c.set.Fleet == nil || c.set.Fleet.Dissenter == nil {
+		return nil
+	}
+	for _, g := range peeked {
+		if g != nil && g.record != nil {
+			return nil
+		}
+	}
+	if u.operatorDecides {
+		for i, g := range peeked {
+			if g != nil && f.misplaced != nil {
+				c.servers[i].adopted = adoptData
+			}
+		}
+		return nil
+	}
+	if o := u.findDissent(peeked); o != nil {
+		f.misplaced = nil // or ringmain adopt would accept keys that the operator is not asked about
+		return o
+	}
+	if f.misplaced == nil || !c.world.Now().Before(f.searchAfter) {
+		f.misplaced = u.findMisplaced()
+		f.searchAfter = c.world.Now().Add(searchPause)
+	}
+	f.confirmed = f.misplaced == nil
+	return f.misplaced
+}
+
+// findDissent returns an obstacle if a server does not answer, or has a proxy that places keys in another way.
+func (u *startup) findDissent(peeked []*findings) *obstacle {
+	c, f := u.c, &u.founding
+	awaitsBadge := false
+	for i, g := range peeked {
+		s := &c.servers[i]
+		switch {
+		case s.Name == "":
+			continue
+		case g == nil && s.node != nil && s.node.record == nil:
+			return &obstacle{adoptable: true, text: fmt.Sprintf("node %q %s", s.Name, s.reason)}
+		case g == nil:
+			return silentAtFounding(s.Name)
+		}
+		list, err := c.callString(i, homeDatabase, "CLIENT", "LIST")
+		if err != nil && !isRefusal(err) {
+			return silentAtFounding(s.Name)
+		}
+		host, untold := c.set.Fleet.Dissenter(list)
+		if host != "" {
+			return &obstacle{adoptable: true, text: fmt.Sprintf("the proxy at %s uses node %q with another list of servers. %s. "+
+				"If only that proxy is wrong, correct or stop it", host, s.Name, sameURLs)}
+		}
+		awaitsBadge = awaitsBadge || untold
+	}
+	if awaitsBadge && f.badgesUntil.IsZero() {
+		f.badgesUntil = c.world.Now().Add(badgeTime)
+	}
+	if awaitsBadge && c.world.Now().Before(f.badgesUntil) {
+		return &obstacle{adoptable: true, passing: true, text: "a proxy on its servers has not shown its own list yet, which takes a few seconds"}
+	}
+	return nil
+}
+
+func silentAtFounding(node string) *obstacle {
+	return &obstacle{adoptable: true, text: fmt.Sprintf("node %q does not answer, and a new pool needs all its servers. "+
+		"Start it, or correct its address and restart this member", node)}
+}
+
+// findMisplaced returns an obstacle if a server has a key that the list places on another one.
+func (u *startup) findMisplaced() *obstacle {
+	c := u.c
+	for i := range c.servers {
+		s := &c.servers[i]
+		if s.Name == "" {
+			continue
+		}
+		switch own, err := c.hasOnlyOwnKeys(i); {
+		case err != nil:
+			return &obstacle{adoptable: true, text: fmt.Sprintf("the keys of node %q cannot be read: %v", s.Name, err)}
+		case !own:
+			return &obstacle{adoptable: true, text: fmt.Sprintf("node %q has keys that this list places on other servers. %s. "+
+				"If it has them already, keep those keys as strays with: ringmain adopt %s", s.Name, sameURLs, c.set.Pool)}
+		}
+	}
+	return nil
+}
