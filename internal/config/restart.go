@@ -106,6 +106,8 @@ func (c *Config) changesInPlace(next *Config, change Change) bool {
 		return true
 	case strings.HasSuffix(change.Path, ".split_transactions"), strings.HasSuffix(change.Path, ".allow_config_set"):
 		return true
+	case change.Path == "pools."+poolOf(change)+".hand_over":
+		return true
 	case change.Path == "pools."+poolOf(change)+".managed":
 		return c.keepsMarkers(next, poolOf(change))
 	case hashSettings.MatchString(change.Path):

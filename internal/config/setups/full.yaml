@@ -236,6 +236,9 @@ pools:
     # How many servers of a node must have a write before Ringmain acknowledges it (1 to 17).
     # More than 1 needs a managed pool with enough replicas in every node.
     min_copies: 1
+    # With true, a server with replica-priority 0 is about to stop: a primary hands its role
+    # over, and a replica is dropped. This is for managed pools with replicas.
+    hand_over: false
     # How the keys of a managed pool move.
     moves:
       # keep: keys are copied to their new servers. forget (only with reroute): they are missing there.

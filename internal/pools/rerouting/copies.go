@@ -13,6 +13,7 @@ func CopiesOf(pool Pool) *topology.Copies {
 			cfg := pool.Config()
 			return cfg.MinCopies, cfg.Reads != "primary"
 		},
-		Secret: rand.Text,
+		HeedsStops: func() bool { return pool.Config().HandOver },
+		Secret:     rand.Text,
 	}
 }

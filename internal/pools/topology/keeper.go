@@ -12,6 +12,8 @@ import (
 type Copies struct {
 	// Policy returns the values for Replication.MinCopies and Replication.Readable.
 	Policy func() (minCopies int, readable bool)
+	// HeedsStops reports whether servers can announce their stop, see stops.go. It may be nil.
+	HeedsStops func() bool
 	// Secret returns a new password.
 	Secret func() string
 }
@@ -40,6 +42,9 @@ type node struct {
 	// forced is the address that an operator has chosen, until that server is the primary. handover is the operator's request, or nil.
 	forced   string
 	handover *request
+	// awaitsRelief is set while the request of relieve is in the queue. reliefFrom is the earliest time for the next one.
+	awaitsRelief bool
+	reliefFrom   time.Time
 	// mustDetach is set if a start has chosen a server that is still a replica.
 	mustDetach bool
 }

@@ -68,6 +68,9 @@ func (n *node) tendReplicas() {
 				n.tendReplica(entry, &primary, asked)
 			}
 		}
+		if s.state == up {
+			n.relieve()
+		}
 	}
 }
 
@@ -175,6 +178,8 @@ func (n *node) faultOf(entry Replica, found, primary *standpoint, reached bool) 
 		return fmt.Sprintf("lags more than %v behind", maxLag)
 	case !w.failing.IsZero() && now.Sub(w.failing) > linkTime:
 		return "cannot connect to the primary at " + primary.address + ": see its log"
+	case n.announcesStop(entry.Address):
+		return aboutToStop
 	}
 	return ""
 }
@@ -339,6 +344,9 @@ func (n *node) attach(entry Replica, primary *standpoint) Replica {
 func (n *node) objection(entry Replica, found, primary *standpoint) (string, error) {
 	if reason := n.mayOverwrite(found, primary, entry); reason != "" {
 		return reason, nil
+	}
+	if n.announcesStop(found.address) {
+		return aboutToStop, nil
 	}
 	if reason, err := Unfit(n.at(found.address)); reason != "" || err != nil {
 		return reason, err
