@@ -173,7 +173,7 @@ func TestChartCommandsAndScalerWorkWithAndWithoutAToken(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := &scaler.Scaler{Pool: "main", Servers: 3, Set: set, Log: slog.New(slog.DiscardHandler)}
+			s := &scaler.Scaler{Pool: "main", Name: set.Name, Servers: 3, Sets: []*scaler.StatefulSet{set}, Log: slog.New(slog.DiscardHandler)}
 			for ip := range files {
 				s.Members = append(s.Members, ip+ports.in(":9381"))
 			}

@@ -50,6 +50,7 @@ func Commands() []Command {
 		failoverCommand.withRun(failOver),
 		moveCommand.withRun(runMove), reloadCommand.withRun(reload), rehomeCommand.withRun(rehome), cleanCommand.withRun(clean),
 		statusCommand.withRun(runStatus), topCommand.withRun(top), quorumCommand.withRun(runQuorum), scaleCommand.withRun(runScale),
+		attendCommand.withRun(runAttend),
 	}
 }
 

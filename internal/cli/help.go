@@ -16,7 +16,7 @@ var groups = []struct{ title, names string }{
 	{"Change servers", "plan move failover drain undrain"},
 	{"Repair data", "adopt rehome clean"},
 	{"Look things up", "explain version"},
-	{"Set up locks and Kubernetes", "quorum probe scale"},
+	{"Set up locks and Kubernetes", "quorum probe scale attend"},
 }
 
 // placeOf returns the title of a command's group, and its rank in the usage text.

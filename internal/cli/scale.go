@@ -2,10 +2,12 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 
@@ -13,14 +15,18 @@ import (
 )
 
 var scaleCommand = Command{
-	Name: "scale", Arguments: "[POOL] --statefulset NAME --servers N --members LIST [--probe-address HOST:PORT]",
+	Name: "scale", Arguments: "[POOL] --statefulset NAME --servers N --members LIST [--copies LIST] [--probe-address HOST:PORT]",
 	Summary: "Keep a Kubernetes StatefulSet as large as a pool needs it",
 	Details: `The Helm chart runs this command in a Pod, until it is stopped. It adds Pods to the StatefulSet
 at once. It removes Pods only when every member reports that the pool has exactly the first N, so
 that their keys have left. It never changes the pool: for that, edit nodes in the members' files.
 
 The nodes must have the names of the Pods. The Pod's service account must be allowed to get and
-patch statefulsets/scale.` + poolDetails,
+patch statefulsets/scale.
+
+With --copies a,b, node NAME-0 has the Pods NAME-a-0 and NAME-b-0, in two StatefulSets with the
+update strategy OnDelete. The command then also evicts outdated Pods, one at a time, and only while
+all replicas are in sync. For this, it must get the StatefulSets and Pods, and create pods/eviction.` + poolDetails,
 }
 
 // runScale runs `ringmain scale`.
@@ -29,6 +35,7 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	name := flags.String("statefulset", "", "the `NAME` of the StatefulSet of the servers")
 	servers := flags.Int("servers", 0, "keep `N` servers")
 	list := flags.String("members", "", "a `LIST` with the admin.probe_address of every member, separated by commas")
+	copies := flags.String("copies", "", "for nodes with replicas: a `LIST` of the suffixes of their StatefulSets, such as a,b")
 	probes := flags.String("probe-address", "", "serve /readyz at `HOST:PORT`: it succeeds while the pool has N servers that are up")
 	rest, code, done := flags.Parse(args)
 	switch {
@@ -43,17 +50,28 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	case *servers < 1 || *servers > scaler.MaxServers:
 		return flags.UsageError("--servers must be 1 to %d, is %d", scaler.MaxServers, *servers)
 	}
-	members := strings.Split(*list, ",")
-	for _, member := range members {
-		if _, _, err := net.SplitHostPort(member); err != nil {
-			return flags.UsageError("--members needs HOST:PORT for each member, has %q", member)
+	members, err := splitMembers(*list)
+	if err != nil {
+		return flags.UsageError("%v", err)
+	}
+	sets := []string{*name}
+	if flags.Given("copies") {
+		sets = strings.Split(*copies, ",")
+		if len(sets) < 2 || slices.Contains(sets, "") {
+			return flags.UsageError("--copies needs at least two suffixes, such as a,b, has %q", *copies)
+		}
+		for i, suffix := range sets {
+			sets[i] = *name + "-" + suffix
 		}
 	}
-	set, err := scaler.InCluster(*name, scaler.AccountFolder)
-	if err != nil {
-		return flags.Fail(err)
+	s := &scaler.Scaler{Name: *name, Servers: *servers, Members: members, Log: slog.New(slog.NewTextHandler(stderr, nil))}
+	for _, name := range sets {
+		set, err := scaler.InCluster(name, scaler.AccountFolder)
+		if err != nil {
+			return flags.Fail(err)
+		}
+		s.Sets = append(s.Sets, set)
 	}
-	s := &scaler.Scaler{Servers: *servers, Members: members, Set: set, Log: slog.New(slog.NewTextHandler(stderr, nil))}
 	if len(rest) > 0 {
 		s.Pool = rest[0]
 	}
@@ -66,6 +84,17 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	}
 	s.Run(ctx)
 	return ExitOK
+}
+
+// splitMembers reads the value of --members.
+func splitMembers(list string) ([]string, error) {
+	members := strings.Split(list, ",")
+	for _, member := range members {
+		if _, _, err := net.SplitHostPort(member); err != nil {
+			return nil, fmt.Errorf("--members needs HOST:PORT for each member, has %q", member)
+		}
+	}
+	return members, nil
 }
 
 // serveReadiness answers /readyz with the result of ready, until stop is called.

@@ -13,7 +13,8 @@ func TestScaleRefusesIncompleteCommandLines(t *testing.T) {
 		"main --statefulset s":             "--servers must be 1 to 255, is 0",
 		"main --statefulset s --servers 3": "--members needs HOST:PORT",
 
-		"main --statefulset s --servers 3 --members 127.0.0.1:1": "run this command in a Pod",
+		"main --statefulset s --servers 3 --members 127.0.0.1:1 --copies a": "at least two suffixes",
+		"main --statefulset s --servers 3 --members 127.0.0.1:1":            "run this command in a Pod",
 	} {
 		if code, _, stderr := callHere(t, strings.Fields("scale "+line)...); code == ExitOK || !strings.Contains(stderr, want) {
 			t.Errorf("scale %s: exit code %d, %q, want %q", line, code, stderr, want)

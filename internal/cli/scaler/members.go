@@ -11,6 +11,8 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
+
+	"ringmain/internal/admin/api"
 )
 
 const (
@@ -28,7 +30,21 @@ type report struct {
 	up     map[string]bool // by node; includes servers that are joining or leaving
 	// serves: the member has a current plan. differs: its file has other nodes than the plan.
 	serves, differs, moves bool
+	// servers has the servers of all nodes with replicas, by address.
+	servers map[string]server
 }
+
+// server is the part that a server has in its node.
+type server struct {
+	node string
+	// role is primary, or the state of a replica, such as api.ReplicaInSync.
+	role string
+}
+
+const primary = "primary"
+
+// hasCopy reports whether the server has every acknowledged write.
+func (s server) hasCopy() bool { return s.role == primary || s.role == api.ReplicaInSync }
 
 // memberClient uses no HTTP proxy, and looks a member's name up for each request, because Pods change their addresses.
 var memberClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: memberTimeout}
@@ -39,13 +55,17 @@ func ask(ctx context.Context, members []string, pool string) []report {
 	var all sync.WaitGroup
 	for i, member := range members {
 		all.Go(func() {
-			r := &reports[i]
-			r.member, r.up = member, map[string]bool{}
-			r.err = r.read(ctx, pool)
+			reports[i] = askOne(ctx, member, pool)
 		})
 	}
 	all.Wait()
 	return reports
+}
+
+func askOne(ctx context.Context, member, pool string) report {
+	r := report{member: member, up: map[string]bool{}, servers: map[string]server{}}
+	r.err = r.read(ctx, pool)
+	return r
 }
 
 func (r *report) read(ctx context.Context, pool string) error {
@@ -69,20 +89,32 @@ func (r *report) read(ctx context.Context, pool string) error {
 		}
 	}
 	r.pool = pool
-	// gauges returns the pool's values of a metric, by node.
-	gauges := func(name string) map[string]float64 {
-		values := map[string]float64{}
+	// each calls f for the pool's values of a metric.
+	each := func(name string, f func(labels map[string]string, value float64)) {
 		for _, m := range families[name].GetMetric() {
 			labels := map[string]string{}
 			for _, l := range m.GetLabel() {
 				labels[l.GetName()] = l.GetValue()
 			}
 			if labels["pool"] == pool {
-				values[labels["node"]] = m.GetGauge().GetValue()
+				f(labels, m.GetGauge().GetValue())
 			}
 		}
+	}
+	// gauges returns these values by node.
+	gauges := func(name string) map[string]float64 {
+		values := map[string]float64{}
+		each(name, func(labels map[string]string, value float64) { values[labels["node"]] = value })
 		return values
 	}
+	each("ringmain_replica_state", func(labels map[string]string, value float64) {
+		if value > 0 {
+			r.servers[labels["address"]] = server{labels["node"], labels["state"]}
+		}
+	})
+	each("ringmain_node_primary", func(labels map[string]string, _ float64) {
+		r.servers[labels["address"]] = server{labels["node"], primary}
+	})
 	for node, up := range gauges("ringmain_server_up") {
 		r.up[node] = up > 0
 	}

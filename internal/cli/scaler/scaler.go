@@ -1,17 +1,18 @@
-// Package scaler sets the size of a Kubernetes StatefulSet of Redis servers, so that no server stops before its keys have left.
+// Package scaler runs Redis servers in Kubernetes StatefulSets, so that no server stops while the pool needs it. The Scaler sets their
+// number, and replaces their Pods in an update. The Attendant runs beside a server whose node has replicas, and delays its stop.
 //
-// It keeps no state but a count of confirmations, and decides from what the members of the fleet report. So it does not matter
+// The Scaler keeps no state but a count of confirmations, and decides from what the members of the fleet report. So it does not matter
 // how long a move takes, whether it fails, or in which order the members and the scaler learn of a new size.
 package scaler
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 )
 
@@ -27,72 +28,57 @@ const (
 	roundTimeout = 3 * time.Second
 )
 
-// Scaler keeps a StatefulSet at the wanted size, or larger while the pool uses more of its Pods. Set all exported fields before Run.
+// Scaler keeps StatefulSets at the wanted size, or larger while the pool uses more of their Pods. Set all exported fields before Run.
 type Scaler struct {
-	// Pool has a node for each Pod, with the Pod's name. "" stands for the members' only pool.
-	Pool string
-	// Servers is the wanted number of Pods.
+	// Pool has the nodes Name-0, Name-1 and so on. "" stands for the members' only pool.
+	Pool, Name string
+	// Servers is the wanted number of Pods in each StatefulSet.
 	Servers int
 	// Members has the admin.probe_address of every member.
 	Members []string
-	Set     *StatefulSet
-	Log     *slog.Logger
+	// Sets have a Pod for each node, with the node's number. With several, the Scaler also replaces outdated Pods, see Scaler.update.
+	Sets []*StatefulSet
+	Log  *slog.Logger
 
+	status
 	confirmed int
-	status    atomic.Pointer[string] // what the latest round waited for; "" if nothing
+	updated   int // successive rounds in which no Pod was outdated or unready
 }
 
-// Run scales until ctx ends. It logs errors, and tries again.
+// Run scales until ctx ends. It logs errors, and tries again. Meanwhile, Ready returns nil if the StatefulSets and the pool have exactly
+// the wanted servers, and all are up, in sync and up to date.
 func (s *Scaler) Run(ctx context.Context) {
 	for {
 		s.round(ctx)
-		select {
-		case <-ctx.Done():
+		if !pause(ctx, interval) {
 			return
-		case <-time.After(interval):
 		}
 	}
-}
-
-// Ready returns nil if the StatefulSet and the pool have exactly the wanted servers, and all are up. Otherwise, the error says what
-// is missing. Any goroutine may call it.
-func (s *Scaler) Ready() error {
-	switch status := s.status.Load(); {
-	case status == nil:
-		return errors.New("starting")
-	case *status != "":
-		return errors.New(*status)
-	}
-	return nil
 }
 
 func (s *Scaler) round(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	status := ""
-	if err := s.scale(limited); err != nil {
-		status = err.Error()
-	}
-	switch before := s.status.Swap(&status); {
-	case ctx.Err() != nil, before != nil && *before == status:
-	case status == "":
-		s.Log.Info("the pool has the wanted servers", "servers", s.Servers)
-	default:
-		s.Log.Info("waiting", "reason", status)
+	if s.set(s.scale(limited)) && ctx.Err() == nil {
+		s.log(s.Log, "the pool has the wanted servers", "servers", s.Servers)
 	}
 }
 
-// scale changes the size if that is necessary and safe. Its result is that of Ready.
+// scale changes the sizes if that is necessary and safe, and then takes the next step of an update. Its result is that of Ready.
 func (s *Scaler) scale(ctx context.Context) error {
-	confirmed := s.confirmed
-	s.confirmed = 0
-	size, err := s.Set.read(ctx)
-	if err != nil {
-		return err
+	confirmed, updated := s.confirmed, s.updated
+	s.confirmed, s.updated = 0, 0
+	sizes := make([]size, len(s.Sets))
+	for i, set := range s.Sets {
+		var err error
+		if sizes[i], err = set.read(ctx); err != nil {
+			return err
+		}
 	}
 	needed := s.Servers
 	var unsettled, down error
-	for _, r := range ask(ctx, s.Members, s.Pool) {
+	reports := ask(ctx, s.Members, s.Pool)
+	for _, r := range reports {
 		if err := s.check(r); err != nil && unsettled == nil {
 			unsettled = fmt.Errorf("member %s: %w", r.member, err)
 		}
@@ -105,18 +91,27 @@ func (s *Scaler) scale(ctx context.Context) error {
 	if unsettled == nil {
 		s.confirmed = min(confirmed+1, confirmations)
 	}
-	if present := size.Spec.Replicas; present < needed || present > needed && s.confirmed == confirmations {
-		if err := s.Set.resize(ctx, size, needed); err != nil {
-			return err
+	for i, set := range s.Sets {
+		if present := sizes[i].Spec.Replicas; present < needed || present > needed && s.confirmed == confirmations {
+			if err := set.resize(ctx, sizes[i], needed); err != nil {
+				return err
+			}
+			s.Log.Info("the StatefulSet has a new size", "name", set.Name, "before", present, "after", needed)
+		} else if present > needed && unsettled == nil {
+			return errors.New("the keys have moved, and the members are confirming it")
 		}
-		s.Log.Info("the StatefulSet has a new size", "name", s.Set.Name, "before", present, "after", needed)
-	} else if present > needed && unsettled == nil {
-		return errors.New("the keys have moved, and the members are confirming it")
 	}
-	if unsettled != nil {
-		return unsettled
+	if len(s.Sets) == 1 {
+		return cmp.Or(unsettled, down)
 	}
-	return down
+	if err := s.update(ctx, reports, cmp.Or(unsettled, down)); err != nil {
+		return err
+	}
+	// Helm may have started this Scaler just before it has changed the StatefulSets.
+	if s.updated = min(updated+1, confirmations); s.updated < confirmations {
+		return errors.New("all servers are in sync, and the members are confirming it")
+	}
+	return nil
 }
 
 // check returns nil if a member uses exactly the wanted servers, and has no reason to change that.
@@ -138,15 +133,15 @@ func (s *Scaler) check(r report) error {
 		}
 	}
 	if wanted != s.Servers || len(r.up) != wanted {
-		return fmt.Errorf("uses %d servers instead of %s-0 to %[2]s-%d: it may not have its new file yet", len(r.up), s.Set.Name, s.Servers-1)
+		return fmt.Errorf("uses %d servers instead of %s-0 to %[2]s-%d: it may not have its new file yet", len(r.up), s.Name, s.Servers-1)
 	}
 	return nil
 }
 
-// ordinal returns the number of the Pod with a node's name, or -1.
+// ordinal returns the number of a node, or -1.
 func (s *Scaler) ordinal(node string) int {
 	i, _ := strconv.Atoi(node[strings.LastIndex(node, "-")+1:])
-	if i >= MaxServers || node != s.Set.Name+"-"+strconv.Itoa(i) {
+	if i >= MaxServers || node != s.Name+"-"+strconv.Itoa(i) {
 		return -1
 	}
 	return i

@@ -59,7 +59,7 @@ func newWorld(t *testing.T, replicas int, metrics string) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.Scaler = &Scaler{Pool: "main", Servers: 3, Set: set, Log: slog.New(slog.DiscardHandler)}
+	w.Scaler = &Scaler{Pool: "main", Name: "redis", Servers: 3, Sets: []*StatefulSet{set}, Log: slog.New(slog.DiscardHandler)}
 	for i := range w.metrics {
 		member := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) {
 			w.mu.Lock()
@@ -172,7 +172,7 @@ func TestDeadServerIsNotReadyButPreventsNoRemoval(t *testing.T) {
 func TestRenewedTokenIsUsed(t *testing.T) {
 	w := newWorld(t, 3, using(0, 1, 2))
 	w.after(t, 1, 3, "<nil>")
-	if err := os.WriteFile(w.Set.tokenFile, []byte("another"), 0o600); err != nil {
+	if err := os.WriteFile(w.Sets[0].tokenFile, []byte("another"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	w.after(t, 1, 3, "status 403: forbidden")

@@ -1,0 +1,88 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"strings"
+
+	"ringmain/health"
+	"ringmain/internal/cli/scaler"
+)
+
+var attendCommand = Command{
+	Name: "attend", Arguments: "[POOL] --address ADDRESS --members LIST --hold FILE [--server HOST:PORT] [--password-file FILE] " +
+		"[--probe-address HOST:PORT]",
+	Summary: "Run beside a server, and take it out of its node before it stops",
+	Details: `The Helm chart runs this command in the Pod of each server of a durable pool, which must have
+hand_over: true. It creates the file of --hold. When it gets SIGTERM, it announces the server's
+stop, waits until the server is neither the primary nor a replica in use, and deletes the file.
+The server must keep running while the file exists.` + poolDetails,
+}
+
+// runAttend runs `ringmain attend`.
+func runAttend(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	flags := NewFlags(attendCommand, stdout, stderr)
+	address := flags.String("address", "", "the `ADDRESS` of the server, as in the pool's nodes")
+	list := flags.String("members", "", "a `LIST` with the admin.probe_address of every member, separated by commas")
+	hold := flags.String("hold", "", "the `FILE` that exists while the server must run")
+	server := flags.String("server", "127.0.0.1:6379", "connect to the server at `HOST:PORT`")
+	passwordFile := flags.String("password-file", "", "the `FILE` with the server's password")
+	probes := flags.String("probe-address", "", "serve /readyz at `HOST:PORT`: it succeeds while the server is the primary or in sync")
+	rest, code, done := flags.Parse(args)
+	switch {
+	case done:
+		return code
+	case len(rest) == 1 && rest[0] == "": // perhaps an unset variable of a script
+		return flags.UsageError("POOL is empty")
+	case len(rest) > 1:
+		return flags.UsageError("unexpected argument %q", rest[1])
+	case *hold == "":
+		return flags.UsageError("missing flag --hold")
+	}
+	if _, _, err := net.SplitHostPort(*address); err != nil {
+		return flags.UsageError("--address needs HOST:PORT, has %q", *address)
+	}
+	members, err := splitMembers(*list)
+	if err != nil {
+		return flags.UsageError("%v", err)
+	}
+	var password []byte // read once, as the server does
+	if *passwordFile != "" {
+		if password, err = os.ReadFile(*passwordFile); err != nil {
+			return flags.Fail(err)
+		}
+	}
+	client := health.NewClient(health.Target{
+		Network: "tcp", Address: *server, Timeout: probeTimeout,
+		Password: func() string { return strings.TrimRight(string(password), "\r\n") },
+	})
+	defer func() { _ = client.Close() }()
+	a := &scaler.Attendant{
+		Address: *address, Server: client, Members: members,
+		Lookup: net.DefaultResolver.LookupHost, Log: slog.New(slog.NewTextHandler(stderr, nil)),
+	}
+	if len(rest) > 0 {
+		a.Pool = rest[0]
+	}
+	if *probes != "" {
+		stop, err := serveReadiness(*probes, a.Ready)
+		if err != nil {
+			return flags.Fail(err)
+		}
+		defer stop()
+	}
+	if err := os.WriteFile(*hold, nil, 0o644); err != nil {
+		return flags.Fail(err)
+	}
+	a.Run(ctx)
+	if err := a.Leave(context.WithoutCancel(ctx)); err != nil { // the Pod's grace period limits it
+		return flags.Fail(err)
+	}
+	if err := os.Remove(*hold); err != nil {
+		return flags.Fail(err)
+	}
+	return ExitOK
+}
