@@ -28,7 +28,7 @@ func (a *Admin) activity(w http.ResponseWriter, r *http.Request, kind string) {
 	case "clients":
 		reply(w, http.StatusOK, a.opt.Activity.Clients(ctx))
 	case "events":
-		reply(w, http.StatusOK, map[string]any{"events": a.opt.Activity.Events()})
+		reply(w, http.StatusOK, map[string]any{"events": withSentences(a.opt.Activity.Events())})
 	case "locks":
 		list, err := a.opt.Activity.Locks(ctx)
 		if err != nil {

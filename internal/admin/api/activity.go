@@ -82,4 +82,6 @@ type Event struct {
 	Text  string    `json:"text"`
 	// Details has the attributes that follow the text in the log. Each of them is a pair of a name and a value.
 	Details [][2]string `json:"details"`
+	// Sentence tells Text and Details in plain words. Admin adds it.
+	Sentence string `json:"sentence"`
 }
