@@ -83,9 +83,7 @@ func (a *Admin) processAPI(w http.ResponseWriter, r *http.Request, what string) 
 			reply(w, http.StatusOK, a.status())
 		}
 	case "history":
-		if allow(w, r, http.MethodGet, http.MethodHead) {
-			reply(w, http.StatusOK, a.history.report(time.Now()))
-		}
+		a.serveHistory(w, r)
 	case "where":
 		a.where(w, r)
 	case "slowlog", "clients", "locks", "events":

@@ -1,35 +1,43 @@
 package admin
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"net/http"
+	"net/url"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 )
 
 const (
-	// The history has a point for each historyStep of the last historySpan.
+	// The history has a point for each historyStep of the last historySpan, and one for each recentStep of the last recentSpan.
 	historyStep, historySpan = 10 * time.Second, time.Hour
-	maxPoints                = int(historySpan / historyStep)
-	// It also has the latest maxMarks marks, with at most maxMarkText bytes each. Points and marks take at most 32 KiB.
-	maxMarks, maxMarkText = 64, 128
+	recentStep, recentSpan   = 2 * time.Second, 5 * time.Minute
+	// It also has the latest maxMarks marks, with at most maxMarkText bytes each. All this takes at most 48 KiB, and 12 KiB for each line.
+	maxMarks, maxMarkText = 64, 256
 	// minWindow is the least time that the rates in the status cover. The servers' own figures must change in it.
 	minWindow = 6 * time.Second
 )
 
 // history has the data for the dashboard's charts. Any goroutine may call its methods.
 type history struct {
-	mu     sync.Mutex
-	points []point // the newest last, like marks
-	marks  []mark
-	// The two latest readings, or nil. standing has the findings of the latest one that have marks.
-	previous, latest *reading
-	standing         []finding
+	mu           sync.Mutex
+	began        time.Time
+	hour, recent series
+	marks        []mark // in the order in which they were noticed
+	// The two latest readings of hour, and the latest one of recent. Each can be nil.
+	previous, latest, newest *reading
+	// marked is the reading up to which there are marks. standing has those of its findings that have marks.
+	marked   *reading
+	standing []finding
 }
 
 // Record fills the history until ctx ends. It needs Options.Operator.
 func (a *Admin) Record(ctx context.Context) error {
-	tick := time.NewTicker(historyStep)
+	tick := time.NewTicker(recentStep)
 	defer tick.Stop()
 	for {
 		a.history.add(a.read())
@@ -42,18 +50,53 @@ func (a *Admin) Record(ctx context.Context) error {
 }
 
 func (h *history) add(r *reading) {
+	before := h.before(r)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.latest != nil {
-		r.carryOver(h.latest)
-		h.points = push(h.points, pointBetween(h.latest, r), maxPoints)
-		standing := slices.DeleteFunc(diagnose(h.latest, r), func(f finding) bool { return marked[f.Kind] == [2]string{} })
-		for _, m := range marksBetween(h.latest, r, h.standing, standing, h.previous == nil) {
-			h.marks = push(h.marks, m, maxMarks)
-		}
-		h.standing = standing
+	if h.newest == nil {
+		h.began, h.latest, h.newest, h.marked = r.at, r, r, r
+		h.hour = series{step: historyStep, span: historySpan}
+		h.recent = series{step: recentStep, span: recentSpan}
+		return
 	}
-	h.previous, h.latest = h.latest, r
+	if r.at.Equal(h.newest.at) { // after a stall, two ticks can get the same figures
+		return
+	}
+	r.carryOver(h.newest)
+	h.recent.add(recentPoints(before, h.newest, r))
+	h.newest = r
+	starting := h.previous == nil
+	if r.at.Sub(h.latest.at).Abs() >= historyStep-recentStep/2 { // the clock can be set back
+		h.hour.add(pointBetween(h.latest, r), serverPoints(h.latest, r))
+		h.previous, h.latest = h.latest, r
+	}
+	if h.previous != nil { // the states that servers pass through at the start are no news
+		h.addMarks(before, r, starting)
+	}
+}
+
+// recentPoints returns the points between the readings last and r. Servers report less often than that, so the rates of their own
+// figures count since the reading before.
+func recentPoints(before, last, r *reading) (point, []serverPoint) {
+	total, servers := pointBetween(last, r), serverPoints(last, r)
+	total.takeServersRates(pointBetween(before, r))
+	for i, longer := range serverPoints(before, r) {
+		servers[i].takeServersRates(longer.point)
+	}
+	return total, servers
+}
+
+func (p *point) takeServersRates(from point) {
+	p.HitRate, p.Evictions, p.Polled = from.HitRate, from.Evictions, from.Polled
+}
+
+// addMarks adds the marks up to the reading r. Its findings count since the reading before, like those of the status.
+func (h *history) addMarks(before, r *reading, first bool) {
+	standing := slices.DeleteFunc(diagnose(before, r), func(f finding) bool { return endings[f.Kind] == "" })
+	for _, m := range marksBetween(h.marked, r, h.standing, standing, first) {
+		h.marks = push(h.marks, m, maxMarks)
+	}
+	h.marked, h.standing = r, standing
 }
 
 // push appends to a list with room for exactly limit elements. If it is full, the first one is dropped.
@@ -80,21 +123,60 @@ func (h *history) before(r *reading) *reading {
 	return h.latest
 }
 
-// historyReport is the reply to /api/history.
+// historyReport is the reply to /api/history. Times are Unix times in milliseconds.
 type historyReport struct {
-	Step   float64 `json:"step_seconds"`
-	Points []point `json:"points"`
-	Marks  []mark  `json:"marks"`
+	Step float64 `json:"step_seconds"`
+	// Began is the time of the first reading, or 0 before it. It changes with a restart.
+	Began   int64        `json:"began_at"`
+	Points  []point      `json:"points"`
+	Servers []lineReport `json:"servers"`
+	Marks   []mark       `json:"marks"`
 }
 
-// report returns a copy of the last historySpan.
-func (h *history) report(now time.Time) historyReport {
+// historyQuery selects the points of a historyReport: those of the recent series instead of the hour's, and only those after a time.
+type historyQuery struct {
+	recent bool
+	after  int64
+}
+
+// report returns a copy of the selected points, and of all marks of the last historySpan.
+func (h *history) report(now time.Time, q historyQuery) historyReport {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	first := now.Add(-historySpan).UnixMilli()
-	return historyReport{
-		Step:   historyStep.Seconds(),
-		Points: slices.DeleteFunc(append([]point{}, h.points...), func(p point) bool { return p.At < first }),
-		Marks:  slices.DeleteFunc(append([]mark{}, h.marks...), func(m mark) bool { return m.At < first }),
+	s, r := &h.hour, historyReport{Step: historyStep.Seconds()}
+	if q.recent {
+		s, r.Step = &h.recent, recentStep.Seconds()
 	}
+	if h.newest != nil {
+		r.Began = h.began.UnixMilli()
+	}
+	r.Points, r.Servers = s.after(max(q.after, now.Add(-s.span).UnixMilli()))
+	first := now.Add(-historySpan).UnixMilli()
+	r.Marks = slices.DeleteFunc(append([]mark{}, h.marks...), func(m mark) bool { return m.At < first })
+	slices.SortStableFunc(r.Marks, func(a, b mark) int { return cmp.Compare(a.At, b.At) })
+	return r
+}
+
+// serveHistory handles /api/history?recent=true&after=TIME. Both parameters are optional.
+func (a *Admin) serveHistory(w http.ResponseWriter, r *http.Request) {
+	if !allow(w, r, http.MethodGet, http.MethodHead) {
+		return
+	}
+	q, err := readHistoryQuery(r.URL.Query())
+	if err != nil {
+		refuse(w, http.StatusBadRequest, err)
+		return
+	}
+	reply(w, http.StatusOK, a.history.report(time.Now(), q))
+}
+
+// readHistoryQuery ignores other parameters, as 0.3.0 does.
+func readHistoryQuery(values url.Values) (q historyQuery, err error) {
+	if q.recent, err = strconv.ParseBool(cmp.Or(values.Get("recent"), "false")); err != nil {
+		return q, errors.New("the parameter recent must be true or false")
+	}
+	if q.after, err = strconv.ParseInt(cmp.Or(values.Get("after"), "0"), 10, 64); err != nil {
+		return q, errors.New("the parameter after must be a Unix time in milliseconds, such as the field at of a point")
+	}
+	return q, nil
 }

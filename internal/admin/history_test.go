@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -19,27 +20,27 @@ import (
 
 func TestHistoryKeepsAnHourWithinItsBound(t *testing.T) {
 	var h history
-	for i := range 2 * maxPoints {
+	for i := range 400 {
 		h.add(readingAt(10*i, func(r *reading) {
 			for k := range 100 {
 				r.pools[0].Servers = append(r.pools[0].Servers, api.ServerState{Node: fmt.Sprint(strings.Repeat("é", 200), k), State: []string{"up", "down"}[i%2], Since: r.at})
 			}
 		}))
 	}
-	size := cap(h.points)*int(unsafe.Sizeof(point{})) + cap(h.marks)*int(unsafe.Sizeof(mark{}))
+	size := (cap(h.hour.points)+cap(h.recent.points))*int(unsafe.Sizeof(point{})) + cap(h.marks)*int(unsafe.Sizeof(mark{}))
 	for _, m := range h.marks {
 		if size += len(m.Text); !utf8.ValidString(m.Text) {
 			t.Fatalf("mark %q", m.Text)
 		}
 	}
-	if size > 32<<10 {
+	if size > 48<<10 {
 		t.Errorf("the history takes %d bytes", size)
 	}
-	got := h.report(h.latest.at)
+	got := h.report(h.latest.at, historyQuery{})
 	if len(got.Points) != 360 || got.Points[359].At != h.latest.at.UnixMilli() || len(got.Marks) != maxMarks {
 		t.Errorf("%d points, %d marks", len(got.Points), len(got.Marks))
 	}
-	if got := h.report(h.latest.at.Add(61 * time.Minute)); len(got.Points)+len(got.Marks) > 0 {
+	if got := h.report(h.latest.at.Add(61*time.Minute), historyQuery{}); len(got.Points)+len(got.Marks)+len(got.Servers) > 0 {
 		t.Errorf("an hour later: %+v", got)
 	}
 }
@@ -80,8 +81,8 @@ func TestMemoryOfAServerInUseSurvivesAGapInItsFigures(t *testing.T) {
 	h.add(readingAt(0, reporting("a", filled(10, 0)), reporting("b", filled(20, 0))))
 	h.add(readingAt(10, inState(1, "down", "")))
 	h.add(readingAt(30, reporting("c", filled(40, 0))))
-	if h.points[0].Memory != 10 || h.points[1].Memory != 40 {
-		t.Errorf("%+v", h.points)
+	if points := h.hour.points; points[0].Memory != 10 || points[1].Memory != 40 {
+		t.Errorf("%+v", points)
 	}
 }
 
@@ -107,7 +108,7 @@ func TestPointHasRatesAndNullForTheUnknown(t *testing.T) {
 }
 
 func TestHistoryMarksFailuresAndMoves(t *testing.T) {
-	copying := move.Status{Since: noon.Add(35 * time.Second), Phase: move.Copying}
+	copying := move.Status{Since: noon.Add(35 * time.Second), Phase: move.Copying, Change: "add d"}
 	done := move.Status{Since: copying.Since, Phase: move.Done}
 	var h history
 	for i, edits := range [][]func(*reading){
@@ -126,8 +127,11 @@ func TestHistoryMarksFailuresAndMoves(t *testing.T) {
 	for _, m := range h.marks {
 		got = append(got, fmt.Sprint((m.At-noon.UnixMilli())/1000, " ", m.Text))
 	}
-	want := []string{"19 main: a and b down", "19 main: c drained", "20 main: a and b up", "30 safe: quorum lost", "30 main: c up", "35 main: move began",
-		"40 main: a briefly down", "50 safe: quorum back", "60 main: move done"}
+	want := []string{
+		"19 Servers a and b of pool main went down.", "19 Server c of pool main got drained.", "20 Servers a and b of pool main came back.",
+		"30 Quorum safe is lost: its locks and counters fail.", "30 Server c of pool main came back.", "35 A move began in pool main: add d.",
+		"40 Server a of pool main went down for a moment.", "50 Quorum safe is back.", "60 The move in pool main finished.",
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -143,6 +147,13 @@ func TestHistoryFillsWhileNobodyLooks(t *testing.T) {
 		}
 		if body := get(a, "/api/history").Body.String(); strings.Count(body, `"commands_per_second":0,`) != 3 {
 			t.Error(body)
+		}
+		query := fmt.Sprint("/api/history?recent=true&after=", time.Now().Add(-10*time.Second).UnixMilli())
+		if body := get(a, query).Body.String(); strings.Count(body, `"commands_per_second":0,`) != 5 {
+			t.Error(body)
+		}
+		if w := get(a, "/api/history?after=noon"); w.Code != http.StatusBadRequest {
+			t.Error(w.Body)
 		}
 	})
 }
@@ -169,5 +180,81 @@ func TestPollsOfAFleetMakeNoHitRate(t *testing.T) {
 				t.Errorf("%s: %s", name, got)
 			}
 		}
+	}
+}
+
+func TestHistoryMarksAFailoverWithinSeconds(t *testing.T) {
+	copies := func(n int, failovers uint64) func(*reading) {
+		return func(r *reading) {
+			r.pools[0].Servers[0].Replication = &api.Replication{Copies: n, Failovers: failovers}
+		}
+	}
+	var h history
+	h.add(readingAt(0, copies(1, 0)))
+	h.add(readingAt(2, copies(1, 0), inState(1, "down", ""))) // part of the start
+	h.add(readingAt(10, copies(2, 0)))
+	h.add(readingAt(12, copies(1, 0), inState(0, "down", "")))
+	h.add(readingAt(14, copies(1, 1)))
+	h.add(readingAt(16, copies(2, 1)))
+	var got []string
+	for _, m := range h.report(h.newest.at, historyQuery{}).Marks {
+		got = append(got, fmt.Sprint((m.At-noon.UnixMilli())/1000, " ", m.Text))
+	}
+	want := []string{"11 Server a of pool main went down.", "14 Node a of pool main failed over to a replica.",
+		"14 Node a of pool main went down to one copy.", "16 Node a of pool main got a replica in sync."}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestLinesOfServersMatchThePoints(t *testing.T) {
+	sent := func(node string, n uint64) func(*reading) {
+		return reporting(node, serverReading{traffic: traffic{commands: n}})
+	}
+	cBecomesD := func(r *reading) { r.pools[0].Servers[2].Node = "d" }
+	var h history
+	h.add(readingAt(0))
+	h.add(readingAt(2, sent("a", 20), sent("c", 6)))
+	h.add(readingAt(4, sent("a", 60), cBecomesD))
+	h.add(readingAt(6, sent("a", 60), cBecomesD, sent("d", 8)))
+	for after, want := range map[int64]string{
+		0: "a[10 20 0] b[0 0 0] c[3 NaN NaN] d[NaN 0 4] ", noon.UnixMilli() + 2000: "a[20 0] b[0 0] d[0 4] ",
+	} {
+		got := ""
+		for _, l := range h.report(h.newest.at, historyQuery{recent: true, after: after}).Servers {
+			got += fmt.Sprintf("%s%v ", l.Node, l.Commands)
+		}
+		if got != want {
+			t.Errorf("after %d: got %q, want %q", after, got, want)
+		}
+	}
+}
+
+func TestRecentPointsHaveAHitRateBetweenTheServersReports(t *testing.T) {
+	reported := func(second int, hits, misses int64) func(*reading) {
+		usage := api.Usage{ReportedAt: noon.Add(time.Duration(second) * time.Second), Hits: &hits, Misses: &misses}
+		return func(r *reading) { r.servers[api.Server{Pool: "main", Node: "a"}] = serverReading{Usage: usage} }
+	}
+	var h history
+	h.add(readingAt(0, reported(0, 0, 0)))
+	h.add(readingAt(6, reported(5, 30, 10)))
+	h.add(readingAt(8, reported(5, 30, 10)))
+	if got := h.report(h.newest.at, historyQuery{recent: true}); got.Points[1].HitRate != 0.75 || got.Servers[0].HitRate[1] != 0.75 {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestLinesStayWithinTheirBoundWhileServersComeAndGo(t *testing.T) {
+	var h history
+	for i := range 400 {
+		h.add(readingAt(10*i, func(r *reading) { r.pools[0].Servers[2].Node = fmt.Sprint("c", i) }))
+	}
+	a := api.Server{Pool: "main", Node: "a"}
+	size := (cap(h.hour.lines[a].samples) + cap(h.recent.lines[a].samples)) * int(unsafe.Sizeof(sample{}))
+	if len(h.hour.lines) != 3+maxGone || len(h.recent.lines) != 3+maxGone || size > 12<<10 {
+		t.Errorf("%d and %d lines, each with %d bytes", len(h.hour.lines), len(h.recent.lines), size)
+	}
+	if h.hour.lines[api.Server{Pool: "main", Node: "c398"}] == nil {
+		t.Error("the server that has left last has no line")
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"ringmain/internal/pools/move"
 )
 
-// mark is an event in the charts. Unlike an Event, it never names keys or clients, so it needs no token.
+// mark is an event in the charts, as a sentence. Unlike an Event, it never names keys or clients, so it needs no token.
 type mark struct {
 	At    int64  `json:"at"` // Unix time in milliseconds
 	Level level  `json:"level"`
@@ -26,75 +26,141 @@ func newMark(at time.Time, l level, format string, args ...any) mark {
 	return mark{at.UnixMilli(), l, text}
 }
 
-// marked has the texts for the beginning and the end of a finding, by its kind. They take the name of the pool or quorum.
-var marked = map[string][2]string{
-	"full":         {"%s: servers full", "%s: room again"},
-	"quorum_lost":  {"%s: quorum lost", "%s: quorum back"},
-	"store_silent": {"%s: store lost", "%s: store back"},
+// endings has the kinds of findings that are marked, with a sentence for their end. It takes the name of the pool or quorum.
+var endings = map[string]string{
+	"full":         "No server of pool %s is full any more.",
+	"slow":         "No server of pool %s is slow any more.",
+	"strays":       "Pool %s has no strays any more.",
+	"quorum_lost":  "Quorum %s is back.",
+	"store_silent": "The fleet of pool %s has its store back.",
 }
 
 // marksBetween returns what has happened between two readings, sorted by time. stood and stands are their marked findings. If before
 // is the first reading, servers that come up are no news.
 func marksBetween(before, r *reading, stood, stands []finding, first bool) (marks []mark) {
 	for _, p := range r.pools {
-		marks = append(marks, serverMarks(before, p, first)...)
+		var old api.PoolState
+		if i := slices.IndexFunc(before.pools, func(o api.PoolState) bool { return o.Name == p.Name }); i >= 0 {
+			old = before.pools[i]
+		}
+		marks = append(marks, serverMarks(before, r, old, p, first)...)
 		if p.Retries && !p.Move.Active() { // each attempt would leave two marks
 			continue
 		}
-		var old *move.Status
-		if i := slices.IndexFunc(before.pools, func(o api.PoolState) bool { return o.Name == p.Name }); i >= 0 {
-			old = before.pools[i].Move
-		}
-		marks = append(marks, moveMarks(p.Name, old, p.Move, before.at, r.at)...)
+		marks = append(marks, moveMarks(p.Name, old.Move, p.Move, before.at, r.at)...)
 	}
 	for _, f := range stands {
 		if !slices.ContainsFunc(stood, f.isLike) {
-			marks = append(marks, newMark(r.at, f.Level, marked[f.Kind][0], f.Pool+f.Quorum))
+			marks = append(marks, newMark(r.at, f.Level, "%s", f.Text))
 		}
 	}
 	for _, f := range stood {
 		if !slices.ContainsFunc(stands, f.isLike) {
-			marks = append(marks, newMark(r.at, levelOK, marked[f.Kind][1], f.Pool+f.Quorum))
+			marks = append(marks, newMark(r.at, levelOK, endings[f.Kind], f.Pool+f.Quorum))
 		}
 	}
 	if r.reloads.Applied > before.reloads.Applied {
-		marks = append(marks, newMark(r.reloads.Since, levelNotice, "configuration reloaded"))
+		marks = append(marks, newMark(r.reloads.Since, levelNotice, "The configuration was reloaded."))
 	}
 	slices.SortStableFunc(marks, func(a, b mark) int { return cmp.Compare(a.At, b.At) })
 	return marks
 }
 
-// serverMarks returns one mark for all servers of a pool to which the same has happened.
-func serverMarks(before *reading, p api.PoolState, first bool) (marks []mark) {
-	changed := map[string][]api.ServerState{}
+// serverChange is something that happens to servers. text follows "Server a of pool main", or "Servers a and b of pool main".
+type serverChange struct {
+	level      level
+	noun, text string
+}
+
+var (
+	wentDown    = serverChange{levelCritical, "Server", "went down"}
+	wentOut     = serverChange{levelWarning, "Server", "went out of use, and the others stood in"}
+	blinked     = serverChange{levelWarning, "Server", "went down for a moment"}
+	wasDrained  = serverChange{levelNotice, "Server", "got drained"}
+	joined      = serverChange{levelOK, "Server", "came into use"}
+	cameBack    = serverChange{levelOK, "Server", "came back"}
+	failedOver  = serverChange{levelWarning, "Node", "failed over to a replica"}
+	lostCopies  = serverChange{levelWarning, "Node", "went down to one copy"}
+	gainsCopies = serverChange{levelOK, "Node", "got a replica in sync"}
+
+	serverChanges = []serverChange{wentDown, wentOut, blinked, wasDrained, joined, cameBack, failedOver, lostCopies, gainsCopies}
+)
+
+// serverMarks returns one mark for all servers of a pool to which the same has happened. stood is the pool in the reading before.
+func serverMarks(before, r *reading, stood, p api.PoolState, first bool) (marks []mark) {
+	olds := map[string]api.ServerState{}
+	for _, s := range stood.Servers {
+		olds[s.Node] = s
+	}
+	changed := map[serverChange][]api.ServerState{}
 	for _, s := range p.Servers {
-		switch old, word := before.servers[api.Server{Pool: p.Name, Node: s.Node}], s.Word(); {
-		case word == "up" && old.word == "up" && s.Falls > old.falls:
-			changed["briefly down"] = append(changed["briefly down"], s)
-		case word != old.word && (word != "up" || !first && old.word != "starting"):
-			changed[word] = append(changed[word], s)
+		for _, c := range changesOf(olds[s.Node], s, first) {
+			changed[c] = append(changed[c], s)
 		}
 	}
-	for _, kind := range []struct {
-		word  string
-		level level
-	}{{"down", levelCritical}, {"rerouted", levelWarning}, {"briefly down", levelWarning}, {"drained", levelNotice}, {"up", levelOK}} {
-		if list := changed[kind.word]; len(list) > 0 {
-			at := list[0].Since
-			if at.Before(before.at) { // Since does not change with every state
-				at = before.at
-			}
-			marks = append(marks, newMark(at, kind.level, "%s: %s %s", p.Name, enumerate(nodesOf(list)), kind.word))
+	for _, c := range serverChanges {
+		list := changed[c]
+		if len(list) == 0 {
+			continue
 		}
+		at, subject := list[0].Since, c.noun
+		if c.noun == "Node" { // Since is about the primary's state
+			at = r.at
+		}
+		if at.Before(before.at) { // Since does not change with every state
+			at = before.at
+		}
+		if len(list) > 1 {
+			subject += "s"
+		}
+		marks = append(marks, newMark(at, c.level, "%s %s of pool %s %s.", subject, enumerate(nodesOf(list)), p.Name, c.text))
 	}
 	return marks
 }
+
+// changesOf compares two states of a server. old is the zero value if the server is new.
+func changesOf(old, s api.ServerState, first bool) (changes []serverChange) {
+	was, is := old.Replication, s.Replication
+	replicated := was != nil && is != nil
+	switch word := s.Word(); {
+	case replicated && is.Failovers > was.Failovers:
+		changes = append(changes, failedOver)
+	case word == "up" && old.Word() == "up" && s.Falls > old.Falls:
+		changes = append(changes, blinked)
+	case word == old.Word():
+	case word == "down":
+		changes = append(changes, wentDown)
+	case word == "rerouted" && old.Word() != "drained": // otherwise, it is getting its keys back
+		changes = append(changes, wentOut)
+	case word == "drained":
+		changes = append(changes, wasDrained)
+	case word != "up" || first || old.State == "starting":
+	case old.State == "":
+		changes = append(changes, joined)
+	default:
+		changes = append(changes, cameBack)
+	}
+	switch {
+	case !replicated || s.State != "up":
+	case is.Copies == 1 && (was.Copies > 1 || is.Failovers > was.Failovers):
+		changes = append(changes, lostCopies)
+	case is.Copies > 1 && was.Copies <= 1 && old.State == "up" && !first:
+		changes = append(changes, gainsCopies)
+	}
+	return changes
+}
+
+// moveEndings has the level and the words for each way in which a move ends.
+var moveEndings = map[move.Phase]struct {
+	level level
+	text  string
+}{move.Done: {levelOK, "finished"}, move.Cancelled: {levelNotice, "was cancelled"}, move.Failed: {levelWarning, "failed"}}
 
 // moveMarks compares the moves of a pool at the times from and to. Each can be nil.
 func moveMarks(pool string, old, s *move.Status, from, to time.Time) (marks []mark) {
 	if s == nil { // a follower does not learn the outcome
 		if old.Active() {
-			marks = append(marks, newMark(to, levelNotice, "%s: move ended", pool))
+			marks = append(marks, newMark(to, levelNotice, "The move in pool %s ended.", pool))
 		}
 		return marks
 	}
@@ -106,11 +172,15 @@ func moveMarks(pool string, old, s *move.Status, from, to time.Time) (marks []ma
 		return nil
 	}
 	if begun {
-		marks = append(marks, newMark(cmp.Or(s.Since, to), levelNotice, "%s: move began", pool))
+		change := ""
+		if s.Change != "" { // a follower knows no details
+			change = ": " + s.Change
+		}
+		marks = append(marks, newMark(cmp.Or(s.Since, to), levelNotice, "A move began in pool %s%s.", pool, change))
 	}
 	if !s.Active() && (begun || old.Active()) {
-		l := map[move.Phase]level{move.Done: levelOK, move.Cancelled: levelNotice, move.Failed: levelWarning}[s.Phase]
-		marks = append(marks, newMark(to, l, "%s: move %s", pool, s.Phase))
+		ending := moveEndings[s.Phase]
+		marks = append(marks, newMark(to, ending.level, "The move in pool %s %s.", pool, ending.text))
 	}
 	return marks
 }

@@ -55,7 +55,7 @@ const indexText = `Ringmain (browsers get a dashboard here: they ask for text/ht
 /metrics    for Prometheus
 /version    as JSON
 /api/status  what is wrong and what to do, as JSON
-/api/history  load, hit rate, latency, errors and memory of the last hour, as JSON
+/api/history  load, hit rate, latency, errors and memory of the last hour, in total and for each server, as JSON
 /api/where?key=KEY  the server of a key, as JSON
 /api/pools  pools and their servers, as JSON
 /api/topology  pools that reroute: who decides, and which servers are out, as JSON
