@@ -20,8 +20,9 @@ const module = "ringmain"
 var mayImport = map[string][]string{
 	"main": {"app", "cli", "config"},
 	"app":  {"admin", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing"},
-	"cli":  {"admin", "api", "app", "command", "config", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "topology", "serverinfo"},
+	"cli":  {"admin", "api", "app", "command", "config", "demo", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "topology", "serverinfo"},
 
+	"demo":    {"api", "app", "config"},
 	"preview": {"api", "config", "move", "pools", "router"},
 	"tracing": {"config", "credentials", "proxy"},
 

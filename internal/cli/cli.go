@@ -45,7 +45,7 @@ type Command struct {
 func Commands() []Command {
 	return []Command{
 		checkCommand.withRun(check), planCommand.withRun(plan), explainCommand.withRun(explain), configCommand.withRun(printConfig),
-		importCommand.withRun(importFile), probeCommand.withRun(probe),
+		importCommand.withRun(importFile), probeCommand.withRun(probe), demoCommand.withRun(runDemo),
 		drainCommand.withRun(drain), undrainCommand.withRun(undrain), adoptCommand.withRun(adopt), serversCommand.withRun(runServers),
 		failoverCommand.withRun(failOver),
 		moveCommand.withRun(runMove), reloadCommand.withRun(reload), rehomeCommand.withRun(rehome), cleanCommand.withRun(clean),

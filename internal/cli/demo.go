@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"ringmain/internal/demo"
+)
+
+var demoCommand = Command{
+	Name: "demo", Arguments: "[--wait DURATION] [--server FILE]",
+	Summary: "Watch a move and a failover with real servers on this machine",
+	Details: `The demo starts redis-server or valkey-server six times, stores 100,000 keys, and runs clients that
+check every reply. It adds a server and kills a primary, while the dashboard shows it. Then it reads
+all keys, and prints the numbers of writes and losses, and the longest pause. A loss makes it fail.
+
+It uses free ports on 127.0.0.1, reads no configuration, and leaves nothing behind. To look around
+for as long as you like, run it with --wait 1h, and press Enter for each step.`,
+}
+
+// How long the demo waits before each step, if somebody can press Enter and if not.
+const attendedWait, unattendedWait = 15 * time.Second, 3 * time.Second
+
+// runDemo runs `ringmain demo`.
+func runDemo(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	flags := NewFlags(demoCommand, stdout, stderr)
+	options := demo.Options{Input: os.Stdin, Output: stdout}
+	flags.DurationVar(&options.Wait, "wait", attendedWait, "the `DURATION` for which each step waits for Enter; without a terminal, "+
+		unattendedWait.String()+" unless given")
+	flags.StringVar(&options.Program, "server", "", "the `FILE` of the server program, if not redis-server or valkey-server in PATH")
+	rest, code, done := flags.Parse(args)
+	switch {
+	case done:
+		return code
+	case len(rest) > 0:
+		return flags.UsageError("unexpected argument %q", rest[0])
+	case options.Wait < 0:
+		return flags.UsageError("--wait must not be negative")
+	case !flags.Given("wait") && !demo.IsKeyboard(options.Input):
+		options.Wait = unattendedWait
+	}
+	endings := []os.Signal{syscall.SIGQUIT} // besides those that end ctx; their default action would leave the servers running
+	if !signal.Ignored(syscall.SIGHUP) {
+		endings = append(endings, syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(ctx, endings...)
+	defer stop()
+	if err := demo.Run(ctx, options); err != nil {
+		return flags.Fail(err)
+	}
+	return ExitOK
+}

@@ -1,0 +1,232 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"slices"
+	"time"
+
+	"ringmain/internal/admin/api"
+)
+
+// start brings up two nodes and the proxy, stores the keys, and starts the clients.
+func (d *demo) start(ctx context.Context) (err error) {
+	d.screen.say("This demo adds a server and kills a primary, while clients check every reply.")
+	d.screen.say("It stays on this machine, and leaves nothing behind. Ctrl-C ends it.")
+	d.screen.heading("1. Start")
+	d.screen.say("Ringmain spreads the keys over two nodes. Their servers are %s.", d.program.title)
+	var nodes []node
+	for _, name := range []string{"a", "b"} {
+		n, err := d.startNode(ctx, name)
+		if err != nil {
+			return err
+		}
+		nodes = append(nodes, n)
+	}
+	if d.proxy, err = startProxy(nodes, d.password); err != nil {
+		return err
+	}
+	if _, err := d.awaitCopies(ctx); err != nil {
+		return err
+	}
+	d.screen.status("Storing the keys")
+	d.load = newLoad(ctx, d.proxy.address, keyCount)
+	if err := d.load.fill(ctx); err != nil {
+		return err
+	}
+	d.load.start()
+	host, port, _ := net.SplitHostPort(d.proxy.address)
+	d.screen.say("They have %s keys now. %d clients keep reading and writing them.\n", number(keyCount), clientCount)
+	d.screen.say("  Watch the dashboard:  http://%s/", d.proxy.admin)
+	d.screen.say("  Try it yourself:      %s -h %s -p %s SET greeting hello", d.program.client, host, port)
+	return nil
+}
+
+// startNode starts two empty servers. Ringmain makes the second one a replica.
+func (d *demo) startNode(ctx context.Context, name string) (node, error) {
+	var addresses [2]string
+	for i := range addresses {
+		s, err := startServer(ctx, d.program.path, d.password)
+		if err != nil {
+			return node{}, err
+		}
+		d.servers = append(d.servers, s)
+		addresses[i] = s.address
+	}
+	n := node{name: name, primary: addresses[0], replica: addresses[1]}
+	d.screen.say("  node %s:  primary %s,  replica %s", n.name, n.primary, n.replica)
+	return n, nil
+}
+
+// addServer adds a third node with a reload, and waits until its keys have moved.
+func (d *demo) addServer(ctx context.Context) error {
+	if err := d.prompt(ctx, "add a server"); err != nil {
+		return err
+	}
+	d.screen.heading("2. Add a server")
+	d.screen.say("A new server joins, with a replica. A third of the keys move to it.")
+	n, err := d.startNode(ctx, "c")
+	if err != nil {
+		return err
+	}
+	d.load.takePause()
+	began := time.Now()
+	if err := d.move(ctx, n); err != nil {
+		return fmt.Errorf("the move has failed: %w", err)
+	}
+	took := time.Since(began)
+	pool, err := d.awaitCopies(ctx)
+	if err != nil {
+		return err
+	}
+	if pool.Move == nil {
+		return errors.New("the pool reports no move to its new node")
+	}
+	d.screen.say("Ringmain has copied %s keys in %s, while the clients went on.", number(pool.Move.Copied), duration(took))
+	return d.sayPause(ctx)
+}
+
+// move adds a node to the pool, and shows the progress until its keys have moved.
+func (d *demo) move(ctx context.Context, n node) error {
+	ended := make(chan error, 1)
+	go func() { ended <- d.proxy.add(ctx, n) }()
+	for {
+		select {
+		case err := <-ended:
+			return err
+		case <-time.After(pollInterval):
+		}
+		if pool, err := d.proxy.pool(ctx); err == nil && pool.Move.Active() {
+			d.screen.status("%s  %s", bar(pool.Move.Progress()), d.load.counts().brief())
+		}
+	}
+}
+
+// killPrimary kills the primary of the new node, so the keys that have just moved must survive that, too.
+func (d *demo) killPrimary(ctx context.Context) error {
+	if err := d.prompt(ctx, "kill a primary"); err != nil {
+		return err
+	}
+	d.screen.heading("3. Kill a primary")
+	if err := d.load.awaitProgress(ctx); err != nil { // after a stall of this machine, Ringmain may be about to drop a replica
+		return err
+	}
+	pool, err := d.awaitCopies(ctx)
+	if err != nil {
+		return err
+	}
+	last := len(pool.Servers) - 1
+	victim := pool.Servers[last]
+	i := slices.IndexFunc(d.servers, func(s *server) bool { return s.address == victim.Address })
+	if i < 0 {
+		return fmt.Errorf("the primary of node %s, %q, is no server of this demo", victim.Node, victim.Address)
+	}
+	d.load.takePause()
+	d.servers[i].kill()
+	d.screen.say("The primary of node %s, %s, is killed without warning.", victim.Node, victim.Address)
+	err = await(ctx, "the failover", func() (err error) {
+		if pool, err = d.proxy.pool(ctx); err != nil {
+			return err
+		}
+		if now := pool.Servers[last]; now.State != "up" || now.Address == victim.Address {
+			return trouble(now)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	d.screen.say("Its replica, %s, has taken over.", pool.Servers[last].Address)
+	if err := d.sayPause(ctx); err != nil {
+		return err
+	}
+	d.screen.say("The dashboard now warns that node %s has only one copy.", victim.Node)
+	return nil
+}
+
+// readAll stops the clients, and checks the last write of each key.
+func (d *demo) readAll(ctx context.Context) error {
+	if err := d.prompt(ctx, "check all keys and end the demo"); err != nil {
+		return err
+	}
+	d.screen.heading("4. Check all keys")
+	d.load.stop()
+	return d.load.readAll(ctx)
+}
+
+// report prints the result, after the servers have ended.
+func (d *demo) report(c counts) {
+	row := func(name, value string) { d.screen.say("  %-24s%9s", name, value) }
+	d.screen.say("The clients have stopped, and all %s keys were read once more.\n", number(c.swept))
+	row("Acknowledged writes", number(c.writes))
+	row("Lost writes", number(c.lost))
+	row("Wrong replies", number(c.wrong))
+	row("Error replies", number(c.refused))
+	row("Commands without reply", number(c.unanswered))
+	row("Longest pause", duration(c.longestPause))
+	if c.unanswered > 0 {
+		d.screen.say("\nIf a primary dies during a write, its client is disconnected, and tries again.")
+	}
+	d.screen.say("\nAll servers have ended. To set this up with your own:")
+	d.screen.say("  ringmain generate config durable > config.yaml")
+}
+
+// prompt waits until Enter is pressed or the time is up, and shows the clients' counts meanwhile.
+func (d *demo) prompt(ctx context.Context, next string) error {
+	if d.wait > 0 && IsKeyboard(d.input) {
+		d.screen.say("\nPress Enter to %s, or wait.", next)
+	}
+	for end := time.Now().Add(d.wait); time.Now().Before(end); {
+		d.screen.status("%s. Next step in %.0f s.", d.load.counts().brief(), math.Ceil(time.Until(end).Seconds()))
+		if !sleep(ctx, pollInterval) || enterPressed(d.input) {
+			break
+		}
+	}
+	return ctx.Err()
+}
+
+// sayPause prints the longest pause of the step, once it has ended for all clients.
+func (d *demo) sayPause(ctx context.Context) error {
+	if err := d.load.awaitProgress(ctx); err != nil {
+		return err
+	}
+	d.screen.say("The longest pause for a client was %s.", duration(d.load.takePause()))
+	return nil
+}
+
+// awaitCopies returns the state of the pool once each node is up, and has its replica in sync.
+func (d *demo) awaitCopies(ctx context.Context) (pool api.PoolState, err error) {
+	err = await(ctx, "the replication", func() (err error) {
+		if pool, err = d.proxy.pool(ctx); err != nil {
+			return err
+		}
+		for _, s := range pool.Servers {
+			if s.State != "up" || s.Replication == nil || s.Replication.Copies < 2 {
+				d.screen.status("Waiting for the replicas")
+				return trouble(s)
+			}
+		}
+		return nil
+	})
+	return pool, err
+}
+
+// trouble describes a node that is not in the state that the demo waits for.
+func trouble(s api.ServerState) error {
+	text := fmt.Sprintf("node %s at %s is %s", s.Node, s.Address, s.State)
+	if s.Reason != "" {
+		text += " (" + s.Reason + ")"
+	}
+	if s.Replication != nil {
+		for _, r := range s.Replication.Replicas {
+			text += fmt.Sprintf(", and its replica %s is %s", r.Address, r.State)
+			if r.Reason != "" {
+				text += " (" + r.Reason + ")"
+			}
+		}
+	}
+	return errors.New(text)
+}
