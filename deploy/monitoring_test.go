@@ -32,7 +32,7 @@ func metricsOfRingmain(t *testing.T) map[string][]string {
 var (
 	selector = regexp.MustCompile(`\b(up|ringmain_\w+)\b(?:\{([^}]*)\})?`)
 	matcher  = regexp.MustCompile(`(\w+)(?:=|!=|=~|!~)"`)
-	grouping = regexp.MustCompile(`by \(([^)]*)\)`)
+	grouping = regexp.MustCompile(`(?:by|without|ignoring|group_left) \(([^)]*)\)`)
 )
 
 // mistakes describes the metrics and labels in a query that do not exist.
@@ -48,7 +48,7 @@ func mistakes(query string, metrics map[string][]string) []string {
 			found = append(found, "there is no metric "+s[1])
 			continue
 		}
-		known = append(slices.Clone(known), "instance", "job")
+		known = append(slices.Clone(known), "instance", "job", "namespace", "release")
 		labels = append(labels, known...)
 		for _, m := range matcher.FindAllStringSubmatch(s[2], -1) {
 			if !slices.Contains(known, m[1]) {
@@ -82,24 +82,34 @@ func TestMistakesInQueriesAreFound(t *testing.T) {
 	}
 }
 
-func TestAlertsUseExistingMetricsAndSayWhatToDo(t *testing.T) {
-	var file struct {
-		Groups []struct {
-			Rules []struct {
-				Alert, Expr string
-				Labels      struct{ Severity string }
-				Annotations struct{ Summary, Action string }
-			}
-		}
-	}
+// alertRule is a rule in alerts.yaml.
+type alertRule struct {
+	Alert, Expr         string
+	Labels, Annotations map[string]string
+}
+
+func alertRules(t *testing.T) []alertRule {
+	t.Helper()
+	var file struct{ Groups []struct{ Rules []alertRule } }
 	if err := yaml.Unmarshal([]byte(read(t, "prometheus", "alerts.yaml")), &file); err != nil || len(file.Groups) != 1 {
 		t.Fatalf("%d groups (%v)", len(file.Groups), err)
 	}
+	return file.Groups[0].Rules
+}
+
+func TestAlertsUseExistingMetricsAndSayWhatToDo(t *testing.T) {
 	metrics := metricsOfRingmain(t)
-	for _, r := range file.Groups[0].Rules {
+	headings := strings.ToLower(read(t, root, "docs", "runbooks.md"))
+	for _, r := range alertRules(t) {
 		checkQuery(t, r.Alert, r.Expr, metrics)
-		if r.Annotations.Summary == "" || r.Annotations.Action == "" || r.Labels.Severity == "" {
+		if r.Annotations["summary"] == "" || r.Annotations["action"] == "" || r.Labels["severity"] == "" {
 			t.Errorf("%s needs a severity, a summary and an action", r.Alert)
+		}
+		if link, ok := r.Annotations["runbook"]; ok {
+			section := strings.ReplaceAll(strings.TrimPrefix(link, "docs/runbooks.md#"), "-", " ")
+			if !strings.Contains(headings, "\n## "+section+"\n") {
+				t.Errorf("%s: there is no runbook %s", r.Alert, link)
+			}
 		}
 	}
 }

@@ -64,6 +64,7 @@ if wants all; then
   need_file /usr/share/php/Symfony/Component/Cache php-symfony-cache
   need_file /usr/include/hiredis/hiredis.h libhiredis-dev
   need chromium chromium
+  need promtool prometheus
   need podman podman
   need runc runc
 fi
@@ -138,7 +139,7 @@ export DEBIAN_FRONTEND=noninteractive
 # list, and stay as they are.
 for package in "${packages[@]}"; do
   case $package in
-    redis-server | nutcracker | stunnel4) service=$package ;;
+    redis-server | nutcracker | stunnel4 | prometheus) service=$package ;;
     etcd-server) service=etcd ;;
     *) continue ;;
   esac

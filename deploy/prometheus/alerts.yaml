@@ -1,4 +1,6 @@
 # Alerts for Prometheus: list this file in rule_files. The job that scrapes Ringmain is called ringmain.
+# All alerts keep the labels namespace and release, if the series have them, and never mix series that differ in them.
+# A runbook is a section of the manual, which packages install in /usr/share/doc/ringmain.
 groups:
   - name: ringmain
     rules:
@@ -8,7 +10,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Ringmain on {{ $labels.instance }} does not respond
-          action: Check whether Ringmain runs (systemctl status ringmain), and read the end of its log. Start Ringmain again.
+          action: Check whether Ringmain runs (systemctl status ringmain, or kubectl describe pod), and read the end of its log.
 
       - alert: RingmainEventLoopBlocked
         expr: ringmain_loop_up == 0
@@ -18,42 +20,68 @@ groups:
           summary: Event loop {{ $labels.loop }} of {{ $labels.instance }} is blocked, so some clients get no replies
           action: Restart this Ringmain, unless systemd or Kubernetes does so. Keep its log, and report it as a bug.
 
+      # The first line adds the label setup. Releases up to 0.3.0 do not report it.
       - alert: RingmainServerDown
-        expr: ringmain_server_up == 0
+        expr: |
+          (ringmain_server_up * ignoring (node, setup) group_left (setup) ringmain_pool_info
+            or ignoring (setup) ringmain_server_up) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: Server {{ $labels.node }} of pool {{ $labels.pool }} is down, as seen from {{ $labels.instance }}
-          action: Run `ringmain check --servers` there, which shows the reason. Start the Redis server, or repair the network.
+          action: >-
+            Run `ringmain status` there, which shows the reason.
+            {{ if eq $labels.setup "cache" -}}
+            Other servers take over its keys, without their values. Start it again, or replace it.
+            {{- else if eq $labels.setup "durable" -}}
+            No replica has taken over, so its keys are unavailable. Start it again with its data.
+            {{- else if eq $labels.setup "pass-through" -}}
+            Ringmain does not fail over in this pool. Start the server, or check its provider, sentinels or cluster.
+            {{- else -}}
+            Start the server, or repair the network.
+            {{- end }}
+          runbook: docs/runbooks.md#a-server-is-down
+
+      - alert: RingmainServerSlow
+        expr: ringmain_server_slow == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Server {{ $labels.node }} of pool {{ $labels.pool }} is much slower than the others, as seen from {{ $labels.instance }}
+          action: Run `ringmain status` there. Look at `SLOWLOG GET` on the server, and at its CPU, swap and network.
+          runbook: docs/runbooks.md#a-server-is-slow
 
       # All proxies report the same copies of a node, hence min.
       - alert: RingmainNodeHasOneCopy
-        expr: min by (job, pool, node) (ringmain_node_copies) == 1
+        expr: min by (namespace, release, job, pool, node) (ringmain_node_copies) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.node }} of pool {{ $labels.pool }} has only one copy of its data, so no replica can take over
           action: Run `ringmain servers {{ $labels.pool }}`, which says why its replicas are out. Start them, or add one.
+          runbook: docs/runbooks.md#a-node-has-one-copy
 
       - alert: RingmainNodeRefusesWrites
-        expr: min by (job, pool, node) (ringmain_node_copies - ringmain_node_min_copies) < 0
+        expr: min by (namespace, release, job, pool, node) (ringmain_node_copies - ringmain_node_min_copies) < 0
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: Node {{ $labels.node }} of pool {{ $labels.pool }} refuses writes, because it has fewer copies than min_copies
-          action: Run `ringmain servers {{ $labels.pool }}`, which says why its replicas are out. Start them, or lower min_copies and reload.
+          action: Run `ringmain servers {{ $labels.pool }}`, which says which of its servers are out, and why. Start or replace them.
+          runbook: docs/runbooks.md#a-node-has-one-copy
 
       - alert: RingmainReplicaNotInSync
-        expr: min by (job, pool, node, address) (ringmain_replica_state{state="in_sync"}) == 0
+        expr: min by (namespace, release, job, pool, node, address) (ringmain_replica_state{state="in_sync"}) == 0
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: Replica {{ $labels.address }} of node {{ $labels.node }} in pool {{ $labels.pool }} is not in sync
           action: Run `ringmain servers {{ $labels.pool }}`, which shows its state and the reason.
+          runbook: docs/runbooks.md#a-node-has-one-copy
 
       # A restart of each server in turn makes two failovers.
       - alert: RingmainNodeKeepsFailingOver
-        expr: max by (job, pool, node) (increase(ringmain_node_failovers_total[30m])) > 3
+        expr: max by (namespace, release, job, pool, node) (increase(ringmain_node_failovers_total[30m])) > 3
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.node }} of pool {{ $labels.pool }} has failed over more than three times in half an hour
@@ -66,11 +94,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses all commands for pool {{ $labels.pool }}, because it does not know which Redis servers are in use"
           action: Check the connection to the store that topology.store selects, and that a majority of the store's members runs.
+          runbook: docs/runbooks.md#the-store-is-lost
 
       - alert: RingmainQuorumWithoutMajority
         expr: |
-          sum by (instance, quorum) (ringmain_quorum_server_state{state="votes"})
-            <= count by (instance, quorum) (ringmain_quorum_server_state{state="votes"}) / 2
+          sum without (node, state) (ringmain_quorum_server_state{state="votes"})
+            <= count without (node, state) (ringmain_quorum_server_state{state="votes"}) / 2
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -86,7 +115,7 @@ groups:
           action: Repair the server soon, because until then, the quorum survives fewer failures. `ringmain check` shows its state.
 
       - alert: RingmainOutcomeUnknown
-        expr: sum by (instance) (increase(ringmain_commands_total{result="uncertain"}[5m])) > 0
+        expr: sum without (family, result) (increase(ringmain_commands_total{result="uncertain"}[5m])) > 0
         labels: {severity: warning}
         annotations:
           summary: Clients of {{ $labels.instance }} got UNCERTAIN errors
@@ -95,33 +124,47 @@ groups:
       # All proxies report the same figures of a server, hence max. A server that evicts is meant to be full.
       - alert: RingmainServerNearlyFull
         expr: |
-          max by (job, pool, node) (ringmain_server_fill_ratio) > 0.9
-            unless max by (job, pool, node) (increase(ringmain_server_evictions_total[1h])) > 0
+          max by (namespace, release, job, pool, node, setup) (
+            ringmain_server_fill_ratio * ignoring (node, setup) group_left (setup) ringmain_pool_info
+              or ignoring (setup) ringmain_server_fill_ratio) > 0.9
+          unless ignoring (setup) max by (namespace, release, job, pool, node) (increase(ringmain_server_evictions_total[1h])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: Server {{ $labels.node }} of pool {{ $labels.pool }} uses {{ $value | humanizePercentage }} of its maxmemory, and evicts nothing
-          action: Raise its maxmemory or add a server. In a cache, set maxmemory-policy allkeys-lru.
+          action: >-
+            {{ if eq $labels.setup "cache" -}}
+            Set maxmemory-policy allkeys-lru, so that it evicts keys instead of refusing writes.
+            {{- else if eq $labels.setup "durable" -}}
+            Raise maxmemory on it and its replicas, or add a server. Do not let it evict, because that loses data.
+            {{- else -}}
+            Raise its maxmemory. If it holds only a cache, set maxmemory-policy allkeys-lru.
+            {{- end }}
+          runbook: docs/runbooks.md#a-server-is-full
 
       - alert: RingmainServerRefusesCommands
-        expr: sum by (job, pool, node, cause) (rate(ringmain_server_failed_commands_total{cause=~"oom|refused"}[2m])) > 0
+        expr: |
+          sum by (namespace, release, job, pool, node, cause) (rate(ringmain_server_failed_commands_total{cause=~"oom|refused"}[2m])) > 0
         for: 3m
         labels: {severity: critical}
         annotations:
           summary: Server {{ $labels.node }} of pool {{ $labels.pool }} refuses commands ({{ $labels.cause }})
-          action: For oom, raise its maxmemory or add a server. Otherwise, `INFO errorstats` on the server shows the errors.
+          action: For oom, raise its maxmemory, or follow the advice of `ringmain status`. Otherwise, run `INFO errorstats` on the server.
+          runbook: docs/runbooks.md#a-server-is-full
 
       # Below four fifths of the hit rate of the hour that ended 30 minutes ago, with more than 100 reads per second.
       # A fleet's own reads count as hits, so clients must also send more than 100 commands per second, then and now.
       - alert: RingmainHitRateFell
         expr: |
-          sum by (job, pool) (rate(ringmain_server_hits_total[5m]))
-              / sum by (job, pool) (rate(ringmain_server_hits_total[5m]) + rate(ringmain_server_misses_total[5m]))
-            < 0.8 * sum by (job, pool) (rate(ringmain_server_hits_total[1h] offset 30m))
-              / sum by (job, pool) (rate(ringmain_server_hits_total[1h] offset 30m) + rate(ringmain_server_misses_total[1h] offset 30m))
-          and sum by (job, pool) (max by (job, pool, node) (rate(ringmain_server_hits_total[5m]) + rate(ringmain_server_misses_total[5m]))) > 100
-          and sum by (job, pool) (rate(ringmain_server_request_duration_seconds_count[5m])) > 100
-          and sum by (job, pool) (rate(ringmain_server_request_duration_seconds_count[1h] offset 30m)) > 100
+          sum by (namespace, release, job, pool) (rate(ringmain_server_hits_total[5m]))
+              / sum by (namespace, release, job, pool) (rate(ringmain_server_hits_total[5m]) + rate(ringmain_server_misses_total[5m]))
+            < 0.8 * sum by (namespace, release, job, pool) (rate(ringmain_server_hits_total[1h] offset 30m))
+              / sum by (namespace, release, job, pool) (
+                rate(ringmain_server_hits_total[1h] offset 30m) + rate(ringmain_server_misses_total[1h] offset 30m))
+          and sum by (namespace, release, job, pool) (max by (namespace, release, job, pool, node) (
+            rate(ringmain_server_hits_total[5m]) + rate(ringmain_server_misses_total[5m]))) > 100
+          and sum by (namespace, release, job, pool) (rate(ringmain_server_request_duration_seconds_count[5m])) > 100
+          and sum by (namespace, release, job, pool) (rate(ringmain_server_request_duration_seconds_count[1h] offset 30m)) > 100
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -130,8 +173,8 @@ groups:
 
       - alert: RingmainMoveStuck
         expr: |
-          max by (job, pool) (ringmain_move_active) == 1
-            and max by (job, pool) (changes(ringmain_move_progress_ratio[15m])) == 0
+          max by (namespace, release, job, pool) (ringmain_move_active) == 1
+            and max by (namespace, release, job, pool) (changes(ringmain_move_progress_ratio[15m])) == 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -154,7 +197,7 @@ groups:
           action: Look for applications that do not close connections (CLIENT LIST). Otherwise, increase limits.clients.
 
       - alert: RingmainOverloaded
-        expr: histogram_quantile(0.99, sum by (instance, le) (rate(ringmain_loop_lag_seconds_bucket[5m]))) > 0.05
+        expr: histogram_quantile(0.99, sum without (loop) (rate(ringmain_loop_lag_seconds_bucket[5m]))) > 0.05
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -33,12 +33,12 @@ type fakeOperator struct {
 }
 
 func (operator *fakeOperator) Pools() []api.PoolState {
-	rest := api.PoolState{Name: "rest", OnNodeDown: "fail", Cluster: operator.cluster}
+	rest := api.PoolState{Name: "rest", Setup: api.SetupPassThrough, OnNodeDown: "fail", Cluster: operator.cluster}
 	if operator.cluster != nil {
 		rest.Servers = []api.ServerState{{Node: "h:1", State: "up", HashSlots: &operator.cluster.HashSlots}, {Node: "h:1/h:2", State: "up"}}
 	}
 	return []api.PoolState{
-		{Name: "main", OnNodeDown: "reroute", Trouble: "run: ringmain adopt main", View: operator.view, Move: operator.move, Servers: []api.ServerState{
+		{Name: "main", Setup: api.SetupCache, OnNodeDown: "reroute", Trouble: "run: ringmain adopt main", View: operator.view, Move: operator.move, Servers: []api.ServerState{
 			{Node: "a", State: "up", Since: time.Unix(5, 0).UTC(), Replication: operator.replication},
 			{Node: "b", State: "down", Since: time.Unix(6, 0).UTC(), Reason: "loads its data", Falls: 2},
 		}},
@@ -169,10 +169,10 @@ func TestListOfServersCanBeReadAndChanged(t *testing.T) {
 func TestReadingPoolsRequiresNoToken(t *testing.T) {
 	a, _ := newOperatedAdmin(&fakeOperator{}, rightToken)
 	w := get(a, "/api/pools")
-	want := `{"pools":[{"name":"main","on_node_down":"reroute","trouble":"run: ringmain adopt main","servers":[` +
+	want := `{"pools":[{"name":"main","setup":"cache","on_node_down":"reroute","trouble":"run: ringmain adopt main","servers":[` +
 		`{"node":"a","state":"up","since":"1970-01-01T00:00:05Z","falls":0},` +
 		`{"node":"b","state":"down","since":"1970-01-01T00:00:06Z","reason":"loads its data","falls":2}]},` +
-		`{"name":"rest","on_node_down":"fail","servers":null}]}` + "\n"
+		`{"name":"rest","setup":"pass-through","on_node_down":"fail","servers":null}]}` + "\n"
 	if w.Code != 200 || w.Body.String() != want || w.Header().Get("Content-Type") != "application/json" {
 		t.Errorf("%d %v %s", w.Code, w.Header(), w.Body)
 	}
