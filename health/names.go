@@ -2,6 +2,7 @@ package health
 
 import (
 	"context"
+	"slices"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -15,19 +16,36 @@ func (p *Prober) ClientList(ctx context.Context) (string, error) {
 // Info is like ClientList, but returns the reply to INFO.
 func (p *Prober) Info(ctx context.Context) (string, error) { return p.text(ctx, "INFO") }
 
+// HasScript is like ClientList, but reports whether the server has a script with one of these SHA-1 digests.
+func (p *Prober) HasScript(ctx context.Context, digests ...string) (bool, error) {
+	args := []any{"SCRIPT", "EXISTS"}
+	for _, digest := range digests {
+		args = append(args, digest)
+	}
+	reply := redis.NewBoolSliceCmd(ctx, args...)
+	err := p.process(ctx, reply)
+	return slices.Contains(reply.Val(), true), err
+}
+
 // text sends a command on the connection of the latest probe, and returns the reply.
 func (p *Prober) text(ctx context.Context, args ...any) (string, error) {
+	reply := redis.NewStringCmd(ctx, args...)
+	err := p.process(ctx, reply)
+	return reply.Val(), err
+}
+
+// process is text for any kind of reply.
+func (p *Prober) process(ctx context.Context, reply redis.Cmder) error {
 	client := p.current()
 	if client == nil {
-		return "", redis.ErrClosed
+		return redis.ErrClosed
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.target.Timeout)
 	defer cancel()
-	reply := redis.NewStringCmd(ctx, args...)
 	_, err := client.Pipelined(ctx, func(pipe redis.Pipeliner) error { // other commands would need a second connection
 		return pipe.Process(ctx, reply)
 	})
-	return reply.Val(), err
+	return err
 }
 
 // Rename gives the existing connection its current name, see Target.NameSuffix. If there is no connection yet, it returns

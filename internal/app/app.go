@@ -58,7 +58,8 @@ type App struct {
 	tracer     tracer
 
 	pools   *pools.Pools
-	unmoved bool // the configuration in force is not the file, see pools.Unmoved
+	sidecar *pools.Sidecar // nil unless the configuration is from URLs, and may have to follow a plan
+	unmoved bool           // the configuration in force is not the file, see pools.Unmoved
 	quorums *quorums.Quorums
 	// tasks are goroutines other than the event loops. They run until taskCtx ends.
 	tasks   sync.WaitGroup
@@ -151,6 +152,9 @@ func (a *App) start() error {
 	}
 	for _, warning := range a.cfg().Warnings {
 		a.log.Warn(warning.Error())
+	}
+	if err := a.buildSidecar(); err != nil {
+		return err
 	}
 	if err := a.beginTakeover(); err != nil {
 		return err

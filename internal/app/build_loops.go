@@ -90,7 +90,7 @@ func (a *App) buildPools() (err error) {
 	a.unmoved = a.current.Swap(cfg) != cfg
 	a.pools, err = pools.New(pools.Settings{World: pools.Real{}, Release: Version, Badge: badge, Config: a.cfg(), Passwords: a.passwords,
 		Incarnation: a.incarnation, OnQuorum: a.quorums.OpenStore, QuorumKeys: quorums.KeysIn, Background: a.background, Log: a.log,
-		Clients: &a.peers})
+		Clients: &a.peers, Sidecar: a.sidecar})
 	a.onStop(a.pools.Close)
 	a.quorums.UsePools(a.pools)
 	return err

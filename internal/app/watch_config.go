@@ -31,6 +31,9 @@ func (a *App) awaitReloads(ctx context.Context) error {
 	if source.Mistaken != nil {
 		correcting.Go(func() { a.correct(ctx) })
 	}
+	if a.sidecar != nil {
+		correcting.Go(func() { a.followFleet(ctx) })
+	}
 	var tick <-chan time.Time
 	file := &watchedFile{path: source.File, used: source.Contents}
 	if source.File != "" {

@@ -52,6 +52,8 @@ type Config struct {
 	Counters []Counter `yaml:"counters"`
 	Topology Topology  `yaml:"topology"`
 
+	// URLs has the addresses of the servers that flags or variables have named. It is nil for a file.
+	URLs []string `yaml:"-"`
 	// Notes are messages for the log, for example about values that Load or Parse has lowered. Each message is one
 	// sentence.
 	Notes []string `yaml:"-"`

@@ -67,6 +67,9 @@ func (in Inline) Load() (*Config, error) {
 	if problems, is := err.(Problems); is {
 		return nil, inlineProblems(problems)
 	}
+	for _, n := range p.Nodes {
+		c.URLs = append(c.URLs, n.Servers()...)
+	}
 	c.Warnings = append(c.Warnings, in.socketWarnings()...)
 	// These warnings are about files: nodes without names, and a password that others can read.
 	c.Warnings = inlineProblems(slices.DeleteFunc(c.Warnings, func(w Problem) bool {

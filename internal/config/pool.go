@@ -19,6 +19,8 @@ type Pool struct {
 	// names. The keys are then distributed over them. From then on, Nodes has each server only once, with its first
 	// name.
 	Shares []Share `yaml:"-"`
+	// FromPlan is set if Nodes are not from a file, but from a plan that a proxy with URLs has found. Nobody has to update them.
+	FromPlan bool `yaml:"-"`
 	// Through is only set in tests. It maps the address of a server to another address, and Ringmain then connects to
 	// that one instead. So a test can cut the connections of one proxy, but not those of other proxies.
 	Through map[string]string `yaml:"-"`

@@ -44,7 +44,7 @@ var (
 // NeedsRestart is called for a change from c to the configuration next. It returns "" if a reload can make this change.
 // Otherwise, it returns advice for the operator, such as "restart Ringmain to change the pool".
 func (c *Config) NeedsRestart(next *Config, change Change) string {
-	if serverPasswords.MatchString(change.Path) {
+	if serverPasswords.MatchString(change.Path) || next.FollowsFromURLs() { // a follower needs no store
 		return ""
 	}
 	if c.changesTopologyQuorum(change) {

@@ -172,7 +172,24 @@ func (h *checks) tell(ctx context.Context, slot int) {
 	if h.uses[slot].responds {
 		reason = ""
 	}
+	if s := h.pool.sidecar; s != nil {
+		if barred := s.bars(h.pool.Layout().Slots[slot].Address); barred != "" {
+			reason = cmp.Or(h.uses[slot].down, barred)
+		}
+	}
 	h.pool.all.loops.post(ctx, func(c *proxy.Core) { c.Servers.SetDown(number, reason) })
+}
+
+// tellAll is tell for all primaries, when the results of Sidecar.bars may have changed.
+func (h *checks) tellAll(ctx context.Context) {
+	h.telling.Lock()
+	defer h.telling.Unlock()
+	l := h.pool.Layout()
+	for slot, server := range l.Slots[:l.Primaries] {
+		if server.Name != "" {
+			h.tell(ctx, slot)
+		}
+	}
 }
 
 // status returns the state of a server.

@@ -57,7 +57,7 @@ func unconfirmed(c api.Cost) string {
 func (all *Pools) Costs(ctx context.Context, next *config.Config) *Costs {
 	costs := &Costs{next: next}
 	c, err := all.newChange(next)
-	if err != nil { // Check reports it
+	if err != nil || next.FollowsFromURLs() { // Check reports the error, and a follower has no choice
 		return costs
 	}
 	for name, p := range inOrder(c.from.pools) {

@@ -46,6 +46,11 @@ func (p *pool) state() api.PoolState {
 			pool.Fleet.Expected = len(p.all.cfg().Topology.Raft.Members)
 		}
 	}
+	if s := p.all.sidecar; s != nil && inFleet {
+		_, pool.UnusedURLs = s.state(f.List())
+	} else if p.sidecar != nil {
+		pool.Unfollowed, _ = s.state(nil)
+	}
 	if c, ok := p.source.(*cluster); ok {
 		pool.Cluster = c.state()
 	}

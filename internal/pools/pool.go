@@ -38,6 +38,9 @@ type pool struct {
 
 	sentinelLogin *credentials.Login // see openDirectory
 
+	// sidecar is nil unless the pool is from URLs, and places keys in its own way.
+	sidecar *Sidecar
+
 	source   source
 	embedded *embedded.Servers // nil if the pool has none
 	checks   *checks
@@ -76,6 +79,9 @@ func (all *Pools) newPool(name string, next *config.Config) (*pool, error) {
 	a.Login, a.ClientName = all.passwords.Draft(loginPath(name), cfg.Auth.Password), p.connName
 	if cfg.IsManaged() {
 		a.ClientName = topology.NamePrefix + topology.FollowerName // so that a rerouter does not mistake these connections for those of another proxy
+	}
+	if next.SeeksPlan() {
+		p.sidecar = all.sidecar
 	}
 	if a.Primaries != nil {
 		p.openDirectory(a)
@@ -182,6 +188,9 @@ func (p *pool) start() {
 		}
 		p.source.soon()
 	})
+	if p.sidecar != nil {
+		p.checks.tellAll(p.watching.ctx)
+	}
 	p.checks.connect()
 	p.all.run(p.watching, p.watch)
 	if r := p.rerouter; r != nil {

@@ -50,6 +50,8 @@ type Settings struct {
 	Clients Clients
 	// Badge is the badge from the process that this one replaces, see Change.Badge. It is "" if there is none.
 	Badge string
+	// Sidecar is nil unless the configuration is a result of its method Adapt.
+	Sidecar *Sidecar
 }
 
 // Pools runs all pools of a process. Once Start has returned, any goroutine may call the exported methods, but only one reload may
@@ -72,6 +74,7 @@ type Pools struct {
 	versions int         // of pools that reroute and were made by a reload, see pool.connName
 	starting []*pool     // see Await
 
+	sidecar  *Sidecar
 	clients  Clients
 	together together
 	refusals atomic.Pointer[[]api.Cost] // the costs for which the latest reload was refused, or nil
@@ -93,6 +96,7 @@ func New(set Settings) (*Pools, error) {
 	all.member = cmp.Or(set.Member, fleet.MemberName(set.Config, set.Incarnation))
 	all.release = set.Release
 	all.clients = set.Clients
+	all.sidecar = set.Sidecar
 	all.reloaded = make(chan struct{}, 1)
 	all.loops.world = set.World
 	all.current.Store(&state{Table: pipeline.Empty()})

@@ -28,6 +28,8 @@ type prober struct {
 	runID string // from the latest successful probe
 	made  time.Time
 	tried bool // see tryNeeds
+	// givesNoHints is set once the server has refused the question of Sidecar.probed.
+	givesNoHints bool
 
 	usage atomic.Pointer[health.Usage] // nil if the server reports none; readers need not wait for mu
 	keys  atomic.Int64                 // the latest number of keys in usage, or 0
@@ -129,6 +131,9 @@ func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome he
 		h.pool.all.guard.LearnBadges(ctx, router.Server{Pool: h.pool.name, Name: p.server.Name, Address: p.server.Address}, p.Prober)
 		h.noticeRestart(ctx, slot, p)
 		h.tryNeeds(ctx, slot, p)
+		if s := h.pool.sidecar; s != nil {
+			s.probed(ctx, p)
+		}
 	default:
 		h.failed(ctx, slot, outcome.Reason)
 	}

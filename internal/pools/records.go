@@ -69,6 +69,10 @@ func (all *Pools) findRecords(ctx context.Context, without map[api.Server]bool, 
 		if cfg := p.Config(); cfg.IsManaged() || cfg.Embedded > 0 || cfg.ByCluster() {
 			continue
 		}
+		if p.sidecar != nil && p.sidecar.knowsRecord() {
+			p.withRecord.Store(nil)
+			continue
+		}
 		members := slices.DeleteFunc(p.members(), func(m member) bool {
 			return m.Name == "" || m.replica || without[api.Server{Pool: name, Node: m.Name}] || s.manages(m.Address)
 		})

@@ -112,6 +112,9 @@ func (all *Pools) CheckUpgrade(ctx context.Context, next *config.Config) (*Chang
 
 // check does the work of Check.
 func (c *Change) check(ctx context.Context) error {
+	if c.Next.FollowsFromURLs() { // the fleet's coordinator has judged the data
+		return nil
+	}
 	for name, p := range inOrder(c.from.pools) {
 		if l, next := p.Layout(), c.Next.Pools[name]; l.Source == layout.File && next != nil && c.made[name] == nil {
 			if err := l.Fits(len(next.Nodes)); err != nil { // before the search, which can take long

@@ -34,6 +34,10 @@ type PoolState struct {
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// Recorded has the nodes that have the record of a managed pool, although this one is not managed.
 	Recorded []string `json:"recorded,omitempty"`
+	// Unfollowed says why a proxy from URLs follows no plan although its servers belong to a managed pool, and what to do.
+	Unfollowed string `json:"unfollowed,omitempty"`
+	// UnusedURLs has the addresses in the URLs of a follower that should be replaced, because they may not lead to the pool.
+	UnusedURLs []string `json:"unused_urls,omitempty"`
 	// View is nil if the pool has no fleet. In this case, this proxy decides alone how the servers are used.
 	View *View `json:"view,omitempty"`
 	// Fleet is nil unless this proxy is a member of the pool's fleet. Followers do not know the members.

@@ -72,6 +72,9 @@ func Differences(file, used []topology.Listed) string {
 // differ, and when they are the same again.
 func (f *Fleet) compareWithFile(list []topology.Listed) {
 	f.compared = f.file()
+	if f.compared.FromPlan {
+		return
+	}
 	before, now := f.Differs(), Differences(rerouting.ListOf(f.compared), list)
 	f.differ.Store(&now)
 	if now == before {

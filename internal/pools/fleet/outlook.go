@@ -16,7 +16,7 @@ func (f *Fleet) Outlook(cfg *config.Pool) string {
 	file, used := rerouting.LayoutOf(cfg), f.Layout()
 	known, live := f.files.known.Load(), f.files.liveAt(f.world.Clock())
 	switch {
-	case f.Plan() == nil:
+	case f.Plan() == nil, cfg.FromPlan:
 		return ""
 	case known != nil && live != nil:
 		record := decodeFiles(*known)

@@ -32,6 +32,7 @@ const allDatabases = -1
 // listedConn is a connection in the reply to CLIENT LIST.
 type listedConn struct {
 	id, name, database string
+	address            string
 	subscribes         bool
 	idle               int // seconds since its last command
 }
@@ -51,7 +52,7 @@ func DataName(incarnation string, moved uint64) string {
 // carriesCommands reports whether clients' writes can be sent on this connection.
 func (c *listedConn) carriesCommands() bool {
 	rest, ours := strings.CutPrefix(c.name, NamePrefix)
-	return ours && !c.follows() && !strings.HasPrefix(rest, controlPrefix) && !c.subscribes
+	return ours && !c.follows() && !c.showsBadge() && !strings.HasPrefix(rest, controlPrefix) && !c.subscribes
 }
 
 // moved returns the value that Plan.Moved had when the connection was opened. This value is part of the connection's
@@ -69,7 +70,7 @@ func (c *listedConn) moved() uint64 {
 func connsIn(list string) (conns []listedConn) {
 	for c := range serverinfo.Clients(list) {
 		if c.ID != "" {
-			conns = append(conns, listedConn{id: c.ID, name: c.Name, database: c.Database, subscribes: c.Subscribes, idle: c.Idle})
+			conns = append(conns, listedConn{id: c.ID, name: c.Name, database: c.Database, address: c.Address, subscribes: c.Subscribes, idle: c.Idle})
 		}
 	}
 	return conns

@@ -215,8 +215,14 @@ func (a *fleet) flushRefuges([]int) {
 
 // The other proxies follow the plan, so they are welcome.
 
-func (*fleet) closes(conn listedConn) bool { return !conn.subscribes }
-func (*fleet) inspect(int) bool            { return true }
+func (*fleet) inspect(int) bool { return true }
+
+// closes spares the health checks of outsiders, by which they are found. A pool that was not managed until now also spares their
+// commands, because they are about to follow.
+func (a *fleet) closes(conn listedConn) bool {
+	isFounding := a.c.startup.founds && !a.c.started
+	return !conn.subscribes && !conn.showsBadge() && !(isFounding && conn.isUnplanned())
+}
 
 func (a *fleet) othersAreBack() bool {
 	if a.set.Rival == nil {

@@ -105,9 +105,7 @@ func (f *Follower) Learn(text string) {
 // read returns the plan in the value of NoticeKey. It returns nil if the value is invalid, or if it was not written to the
 // server process with this run id, or to the primary of this process.
 func (f *Follower) read(notice, runID string) *Plan {
-	run, rest, _ := strings.Cut(notice, " ")
-	_, rest, _ = strings.Cut(rest, " ")
-	_, text, ok := strings.Cut(rest, " ")
+	run, text, ok := splitNotice(notice)
 	if !ok {
 		return nil
 	}
@@ -120,6 +118,14 @@ func (f *Follower) read(notice, runID string) *Plan {
 		return nil
 	}
 	return f.decoded
+}
+
+// splitNotice returns the run id and the plan in a value of NoticeKey, see PutNotice.
+func splitNotice(notice string) (runID, plan string, ok bool) {
+	runID, rest, _ := strings.Cut(notice, " ")
+	_, rest, _ = strings.Cut(rest, " ")
+	_, plan, ok = strings.Cut(rest, " ")
+	return runID, plan, ok
 }
 
 // replaces reports whether p replaces the current plan.

@@ -18,6 +18,8 @@ type startup struct {
 	// operatorDecides is set once an operator has accepted a record that may be outdated.
 	operatorDecides bool
 	unmarked        bool // there is no sign that the servers were ever rerouted
+	// founds is set if the start has found servers, and none of them had a record.
+	founds bool
 	// found is the pool whose record the servers in the configuration have, or nil.
 	found *identity
 	// witnessUntil is zero, or the end of the time in which the start waits, see awaitsWitness.
@@ -125,6 +127,9 @@ func (u *startup) examineAll() (seen []*findings, reached bool) {
 	}
 	u.locateAll()
 	seen = u.peek()
+	if slices.ContainsFunc(seen, func(g *findings) bool { return g != nil }) {
+		u.founds = u.founds || !slices.ContainsFunc(seen, func(g *findings) bool { return g != nil && g.record != nil })
+	}
 	if u.found == nil && c.id == "" {
 		if o := u.identify(seen); o != nil {
 			if o != unconfirmed {

@@ -1,0 +1,254 @@
+package pools
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ringmain/internal/config"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/topology"
+)
+
+// Sidecar finds out whether the servers of a configuration from URLs belong to a fleet. If so, it turns the configuration into that
+// of a follower, for the rest of the process. Any goroutine may call its methods.
+type Sidecar struct {
+	world World
+	log   *slog.Logger
+	urls  []string
+	// access has the login and the hash settings of the URLs.
+	access *direct.Access
+	wake   chan struct{} // makes Run look
+
+	mu sync.Mutex
+	// followed is nil until the proxy follows.
+	followed *topology.Traced
+	// cleared has the URLs whose servers have answered without a plan to follow. Keys are only placed on these.
+	cleared map[string]bool
+	// closed has the URLs whose servers do not let the account read a plan.
+	closed map[string]bool
+	// hinted has the URLs whose servers have run the script of a coordinator, see probed.
+	hinted map[string]bool
+	// problem says why the proxy does not follow although it should, or is "".
+	problem string
+	// looked is when the latest look has ended, and awaited is since when a fleet is about to serve, or 0. Both are from World.Clock.
+	looked, awaited time.Duration
+}
+
+const (
+	// A Sidecar looks at its servers after lookEager while a fleet is about to serve. The first replica of a node can cost it its
+	// connections a second later.
+	lookEager = 250 * time.Millisecond
+	// lookRetry is the pause between other looks that have a reason, and between two attempts to follow.
+	lookRetry = 2 * time.Second
+	// Without a reason, it looks after lookSeldom, or after lookBlind if a server gives no hints.
+	lookSeldom, lookBlind = 30 * time.Second, 5 * time.Second
+	// awaitPatience is for how long a fleet can be about to serve before operators are told.
+	awaitPatience = 10 * time.Second
+)
+
+// NewSidecar looks at the servers of a configuration for which SeeksPlan is true. That takes a few seconds if some do not answer.
+// The error is about the certificates.
+func NewSidecar(ctx context.Context, w World, cfg *config.Config, log *slog.Logger) (*Sidecar, error) {
+	access, err := direct.Read(w, config.InlinePool, cfg.Pools[config.InlinePool], log)
+	if err != nil {
+		return nil, err
+	}
+	access.ClientName = topology.NamePrefix + topology.NoticesName
+	s := &Sidecar{world: w, log: log, urls: cfg.URLs, access: access, wake: make(chan struct{}, 1)}
+	s.cleared, s.closed, s.hinted = map[string]bool{}, map[string]bool{}, map[string]bool{}
+	s.look(ctx)
+	return s, nil
+}
+
+// Adapt returns the configuration to use in place of one from the same URLs.
+func (s *Sidecar) Adapt(cfg *config.Config) *config.Config {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.followed == nil || !cfg.SeeksPlan() {
+		return cfg
+	}
+	pool := rerouting.WithLayout(cfg.Pools[config.InlinePool], s.followed.Layout)
+	return cfg.Following(s.followed.Pool, pool, s.followed.Refuge)
+}
+
+// Run looks for a plan until the pools serve one, or ctx ends. reload must apply the result of Adapt.
+func (s *Sidecar) Run(ctx context.Context, all *Pools, reload func() error) {
+	for outdated := false; ; {
+		s.world.Wait(ctx, s.nextLook(), s.wake)
+		cfg := all.cfg()
+		if ctx.Err() != nil || !cfg.SeeksPlan() && (!cfg.FollowsFromURLs() || all.Awaited() == "") {
+			return
+		}
+		outdated = s.look(ctx) || outdated
+		if outdated && reload() == nil { // the log has the error
+			outdated = false
+		}
+		if p := all.pool(config.InlinePool); p != nil && p.sidecar != nil {
+			p.checks.tellAll(ctx)
+		}
+	}
+}
+
+// nextLook returns when Run looks again, unless it is woken.
+func (s *Sidecar) nextLook() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.followed != nil, s.problem != "":
+		return s.looked + lookRetry
+	case s.awaited > 0:
+		return s.looked + lookEager
+	case len(s.closed) == len(s.urls):
+		return pace.Never // the server logs each refusal
+	}
+	return s.looked + lookSeldom
+}
+
+// look asks the servers, and reports whether the result of Adapt has changed.
+func (s *Sidecar) look(ctx context.Context) (changed bool) {
+	var answered, closed []string
+	found := topology.TraceFleet(s.urls, rerouting.LayoutOf(s.access.Config).Hashing, func(addresses []string) []topology.Visit {
+		visits, refusing := s.visitAll(ctx, addresses)
+		closed = append(closed, refusing...)
+		for _, v := range visits {
+			answered = append(answered, v.Address)
+		}
+		return visits
+	})
+	isOther := func(address string) bool { return !slices.Contains(s.urls, address) }
+	answered, closed = slices.DeleteFunc(answered, isOther), slices.DeleteFunc(closed, isOther)
+	if found.Found() && found.Problem == "" {
+		found.Problem = unsuitable(s.access.Config, found.Layout)
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.looked = s.world.Clock()
+	for _, address := range answered {
+		delete(s.closed, address)
+	}
+	for _, address := range closed {
+		s.closed[address] = true
+	}
+	// Clients that are being served would get errors from a plan that does not serve yet.
+	isNew := slices.ContainsFunc(answered, func(address string) bool { return !s.cleared[address] })
+	if found.Found() && found.Problem == "" && !found.Founding && (found.Serves || isNew || s.followed != nil) {
+		return s.follow(&found)
+	}
+	if s.followed == nil && len(answered)+len(closed) > 0 {
+		s.goOnAlone(&found, slices.Concat(answered, closed))
+	}
+	return false
+}
+
+// unsuitable returns topology.Traced.Problem if a pool from URLs cannot have a layout, and otherwise "".
+func unsuitable(own *config.Pool, l topology.Layout) string {
+	if own.Database != 0 {
+		return fmt.Sprintf("its URLs have database %d, but all databases of these servers belong to a fleet, whose keys are in database 0. "+
+			"Remove the number, or use other servers", own.Database)
+	}
+	if _, err := l.Owner(); err != nil {
+		return fmt.Sprintf("this release cannot use the fleet's list of servers (%v). Upgrade it", err)
+	}
+	for _, s := range l.WithKeys() {
+		if _, bySentinel := config.MasterAt(s.Address); bySentinel {
+			return "the fleet on its servers finds them through Sentinel. Give it the members' file, with topology.store: follow"
+		}
+	}
+	return ""
+}
+
+// follow makes Adapt return the follower of a fleet, and reports whether that is news. mu must be locked.
+func (s *Sidecar) follow(found *topology.Traced) bool {
+	if f := s.followed; f != nil && f.Refuge == found.Refuge && f.Layout.Equal(found.Layout) {
+		return false
+	}
+	s.followed = found
+	s.problem = ""
+	s.log.Info("the servers belong to a fleet, so this proxy follows its plan instead of the URLs", "pool", found.Pool)
+	if len(found.Strangers) > 0 {
+		s.log.Warn("some URLs are not in the fleet's pool, and get no keys: remove them from the URLs", "urls", found.Strangers)
+	}
+	return true
+}
+
+// goOnAlone lets the proxy place keys in its own way on the servers that have answered. mu must be locked.
+func (s *Sidecar) goOnAlone(found *topology.Traced, answered []string) {
+	problem := found.Problem
+	if !found.Found() || problem != "" {
+		s.awaited = 0
+	} else if s.awaited == 0 || found.Founding {
+		s.awaited = s.looked
+	} else if s.looked-s.awaited > awaitPatience {
+		problem = fmt.Sprintf("the fleet on its servers does not serve yet, or this proxy does not reach them as %s. Run ringmain "+
+			"status on a member, and check these addresses from here", strings.Join(addressesOf(found.Layout), ", "))
+	}
+	if k := slices.IndexFunc(s.urls, func(address string) bool { return s.closed[address] && s.hinted[address] }); k >= 0 && problem == "" {
+		problem = fmt.Sprintf("a fleet has used %s, but the account in the URLs may not read its plan. Give the account the same "+
+			"permissions as that of the fleet", s.urls[k])
+	}
+	// An earlier process may have followed, and the URL that is in the way may have been retired since.
+	mayHaveFollowed := len(s.cleared) == 0 && found.Changed && s.access.Config.Database == 0
+	if mayHaveFollowed {
+		problem += ". Until then, it serves no keys"
+	} else {
+		for _, address := range answered {
+			s.cleared[address] = true
+		}
+	}
+	if problem != "" && problem != s.problem {
+		s.log.Warn("this proxy follows no plan, so other proxies may miss its keys, because " + problem)
+	}
+	s.problem = problem
+}
+
+// addressesOf returns the primaries of a layout that have keys.
+func addressesOf(l topology.Layout) (addresses []string) {
+	for _, s := range l.WithKeys() {
+		addresses = append(addresses, s.Address)
+	}
+	return addresses
+}
+
+// bars returns why the server at a URL gets no commands, or "".
+func (s *Sidecar) bars(address string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.cleared[address]:
+		return ""
+	case s.problem != "" && len(s.cleared) == 0:
+		return "cannot be used: this proxy cannot follow the plan of its fleet, see ringmain status"
+	}
+	return "has not answered since Ringmain started"
+}
+
+// state returns the values for api.PoolState.Unfollowed and UnusedURLs. list has the servers in the plan in use.
+func (s *Sidecar) state(list []topology.Listed) (problem string, unused []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.followed == nil {
+		return s.problem, nil
+	}
+	isListed := func(address string) bool {
+		return slices.ContainsFunc(list, func(node topology.Listed) bool { return node.Has(address) })
+	}
+	if !slices.ContainsFunc(s.urls, isListed) {
+		return "", s.urls
+	}
+	return "", slices.DeleteFunc(slices.Clone(s.followed.Strangers), isListed)
+}
+
+// knowsRecord reports whether the Sidecar has found the record of a managed pool, and so tells operators what they must know.
+func (s *Sidecar) knowsRecord() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.followed != nil || s.problem != "" || s.awaited > 0
+}

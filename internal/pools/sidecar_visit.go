@@ -1,0 +1,98 @@
+package pools
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/topology"
+	"ringmain/internal/serverinfo"
+)
+
+// This file has what a Sidecar asks its servers. Reading a plan counts as a miss in their statistics, and they log it if the account
+// may not. So the health checks only ask whether a server has the script that writes plans.
+
+// noticeDigests are those of topology.PutNotice, and of its version up to 0.3.0.
+var noticeDigests = []string{redis.NewScript(topology.PutNotice).Hash(), "e1c2dfa58ecf6db939971ce93aac368919d88a12"}
+
+// probed is called after each successful probe of a URL, with p.mu locked. It makes Run look if there is a reason.
+func (s *Sidecar) probed(ctx context.Context, p *prober) {
+	hint := false
+	if !p.givesNoHints {
+		var err error
+		hint, err = p.HasScript(ctx, noticeDigests...)
+		p.givesNoHints = isFinalRefusal(err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	address, idle := p.server.Address, s.world.Clock()-s.looked
+	isNews := hint && !s.hinted[address]
+	s.hinted[address] = hint
+	isAwaited := !s.cleared[address] && (len(s.cleared) > 0 || s.problem == "")
+	isBlind := (p.givesNoHints || p.Found().Replica) && !s.closed[address] // a replica gets the plan without the script
+	if isNews || isAwaited || hint && idle > lookRetry || isBlind && idle > lookBlind {
+		select {
+		case s.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// visitAll returns the visits of the servers that answer, apart from those in refusing, which do not let the account look.
+func (s *Sidecar) visitAll(ctx context.Context, addresses []string) (visits []topology.Visit, refusing []string) {
+	ctx, cancel := s.world.WithTimeout(ctx, direct.FirstAnswer)
+	defer cancel()
+	all, errs := make([]topology.Visit, len(addresses)), make([]error, len(addresses))
+	direct.Each(s.world, addresses, func(i int) {
+		all[i].Address = addresses[i]
+		errs[i] = s.access.Do(ctx, addresses[i], func(client *redis.Client) error { return visit(ctx, client, &all[i]) })
+	})
+	for i, err := range errs {
+		if err == nil {
+			visits = append(visits, all[i])
+		} else if isFinalRefusal(err) {
+			refusing = append(refusing, addresses[i])
+		}
+	}
+	return visits, refusing
+}
+
+// visit completes a Visit that has only an address.
+func visit(ctx context.Context, client *redis.Client, v *topology.Visit) error {
+	text, err := client.Info(ctx).Result() // older servers accept only one section
+	if err != nil {
+		return err
+	}
+	info := serverinfo.Info(text)
+	v.RunID = info.RunID()
+	for database := range info.Databases() {
+		var values *redis.SliceCmd
+		err := direct.InDatabase(ctx, client, database.Number, func(p redis.Pipeliner) {
+			values = p.MGet(ctx, topology.NoticeKey, topology.MarkerKey)
+		})
+		if err != nil {
+			return err
+		}
+		visited := topology.Visited{Number: database.Number, Keys: database.Keys}
+		if found := values.Val(); len(found) == 2 {
+			visited.Notice, _ = found[0].(string)
+			visited.Marker, _ = found[1].(string)
+		}
+		v.Databases = append(v.Databases, visited)
+	}
+	return nil
+}
+
+// isFinalRefusal reports whether a server has replied with an error that does not pass by itself. Hosted servers have many of them.
+func isFinalRefusal(err error) bool {
+	var reply redis.Error
+	if !errors.As(err, &reply) || redis.IsAuthError(err) || redis.IsMaxClientsError(err) {
+		return false
+	}
+	word, _, _ := strings.Cut(reply.Error(), " ")
+	return !slices.Contains([]string{"LOADING", "BUSY", "MASTERDOWN"}, word)
+}
