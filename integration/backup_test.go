@@ -1,12 +1,8 @@
 package integration
 
 import (
-	"bufio"
-	"bytes"
-	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -83,31 +79,10 @@ func (b *backupSite) nodesIn(block string) (nodes []string, list []*redistest.Se
 func (b *backupSite) runs(block string, environment ...string) {
 	t := b.t
 	t.Helper()
-	requests, requestsEnd, err := os.Pipe()
-	succeed(t, err)
-	defer func() { _ = requests.Close() }()
-	answersEnd, answers, err := os.Pipe()
-	succeed(t, err)
-	defer func() { _ = answers.Close() }()
 	succeed(t, os.WriteFile(filepath.Join(b.dir, "proxy.port"), fmt.Append(nil, b.Port()), 0o600))
-	ctx, cancel := context.WithTimeout(t.Context(), 4*testTimeout)
-	defer cancel()
-	var out bytes.Buffer
-	shell := exec.CommandContext(ctx, "bash", "-ec", siteShell+b.withAddresses(block))
-	shell.Dir = b.dir
-	shell.Env = append(append(os.Environ(), environment...), "program="+currentProgram(t), "file="+b.file)
-	shell.ExtraFiles = []*os.File{requestsEnd, answersEnd}
-	shell.Stdout = &out
-	shell.Stderr = &out
-	succeed(t, shell.Start())
-	succeed(t, requestsEnd.Close())
-	succeed(t, answersEnd.Close())
-	for lines := bufio.NewScanner(requests); lines.Scan(); {
-		b.control(strings.Fields(lines.Text()))
-		_, _ = answers.WriteString("\n") // the shell's status tells if it has ended
-	}
-	if err := shell.Wait(); err != nil {
-		t.Fatalf("%s%v\n%s", block, err, &out)
+	environment = append(environment, "program="+currentProgram(t), "file="+b.file)
+	if out, err := runShell(t, b.dir, siteShell+b.withAddresses(block), environment, b.control); err != nil {
+		t.Fatalf("%s%v\n%s", block, err, out)
 	}
 }
 

@@ -1,0 +1,215 @@
+package integration
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
+)
+
+func pageText(t *testing.T, name string) string {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join("..", "docs", name))
+	succeed(t, err)
+	return string(data)
+}
+
+func TestTutorialPrintsWhatItsPageShows(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	newRehearsal(t).follow(pageText(t, "tutorial.md"))
+}
+
+// incident brings about what a runbook is for.
+type incident struct {
+	inFleet bool
+	spares  string // empty servers that the runbook has the operator start
+	cause   func(s *runbookSite)
+}
+
+// incidents has an entry for each heading of docs/runbooks.md that has commands.
+var incidents = map[string]incident{
+	"A server is down":                {cause: func(s *runbookSite) { s.server("b1").Kill() }},
+	"All servers of a node were down": {cause: (*runbookSite).cutPower},
+	"Another server has taken over":   {spares: "b3", cause: func(s *runbookSite) { s.server("b1").Kill() }},
+	"Only an outdated replica is left": {cause: func(s *runbookSite) {
+		s.dropReplica()
+		s.server("b1").Kill()
+		succeed(s.t, s.server("b2").Restart())
+	}},
+	"No server of the node is left": {spares: "b3 b4", cause: (*runbookSite).killNode},
+	"A server is slow":              {spares: "b3", cause: (*runbookSite).slowDown},
+	"A server is full":              {cause: func(s *runbookSite) { s.run("redis-cli -h redis-b1 CONFIG SET maxmemory 500kb", "OK") }},
+	"A node has one copy": {cause: func(s *runbookSite) {
+		s.dropReplica()
+		s.run(`cd redis-b2; rm -r appendonlydir; printf '*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n' > appendonly.aof`, "")
+		succeed(s.t, s.server("b2").Restart())
+	}},
+	"Add a server": {spares: "c1 c2", cause: func(*runbookSite) {}},
+	"Restore a backup": {cause: func(s *runbookSite) {
+		s.run("mkdir backup; redis-cli -h redis-a1 --rdb backup/a.rdb; redis-cli -h redis-b1 --rdb backup/b.rdb", "…")
+		s.run("redis-cli -p 6380 FLUSHALL", "OK")
+	}},
+	"Strays": {cause: func(s *runbookSite) {
+		s.run("redis-cli -h redis-a1 MSET session:3 other cart:1 x cart:2 y", "OK")
+		s.run("ringmain rehome", "…")
+	}},
+	"The store is lost": {inFleet: true, cause: func(s *runbookSite) {
+		s.run("for host in proxy-2 proxy-3; do ssh $host systemctl stop ringmain; rm -r $host/ringmain/*; done", "")
+		s.run("for host in proxy-2 proxy-3; do ssh $host systemctl start ringmain; done", "")
+	}},
+	"Change servers in a fleet": {inFleet: true, spares: "a3 c1 c2", cause: func(s *runbookSite) {
+		s.killNode()
+		s.run("ringmain status", "CRITICAL: …\n…\nb redis-b1:6379 primary down\n…")
+	}},
+}
+
+// runbooks returns the introduction of the page, and the text below each heading that has commands.
+func runbooks(t *testing.T) (introduction string, sections map[string]string) {
+	parts := regexp.MustCompile(`(?m)^##+ `).Split(pageText(t, "runbooks.md"), -1)
+	sections = map[string]string{}
+	for _, part := range parts[1:] {
+		if heading, text, _ := strings.Cut(part, "\n"); strings.Contains(text, "```") {
+			sections[heading] = text
+		}
+	}
+	return parts[0], sections
+}
+
+func TestEveryRunbookHasAnIncident(t *testing.T) {
+	_, sections := runbooks(t)
+	for heading := range sections {
+		if incidents[heading].cause == nil {
+			t.Errorf("nothing tests the runbook %q", heading)
+		}
+	}
+	if len(sections) != len(incidents) {
+		t.Errorf("there are %d runbooks for %d incidents", len(sections), len(incidents))
+	}
+}
+
+func TestRunbooksMendTheirIncidents(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	introduction, sections := runbooks(t)
+	for heading, text := range sections {
+		t.Run(heading, func(t *testing.T) {
+			t.Parallel()
+			s := startRunbookSite(t, introduction, incidents[heading])
+			incidents[heading].cause(s)
+			s.follow(text)
+		})
+	}
+}
+
+// runbookSite has the hosts of docs/runbooks.md.
+type runbookSite struct{ *rehearsal }
+
+// startRunbookSite starts the pool of the page's introduction, fills it, and waits until it is healthy.
+func startRunbookSite(t *testing.T, introduction string, in incident) *runbookSite {
+	s := &runbookSite{newRehearsal(t)}
+	for name := range strings.FieldsSeq("a1 a2 b1 b2 " + in.spares) {
+		host := "redis-" + name
+		succeed(t, os.Mkdir(filepath.Join(s.dir, host), 0o700))
+		_, port := hostPort(s.address(host + ":6379"))
+		s.start(host+":6379", fmt.Sprintf(runbookServer, port, host))
+	}
+	s.follow(introduction)
+	if in.inFleet {
+		s.startMembers()
+	} else {
+		s.start(rehearsalProxy, "ringmain")
+	}
+	const healthy = "All is well: all 4 servers are up.\n…"
+	s.run("ringmain status", healthy)
+	s.run("redis-cli -p 6380 MSET $(seq 1000 | sed 's/.*/session:& user-&/')", "OK")
+	// A replica's copy is on its disk only after this rewrite.
+	s.run("redis-cli -h redis-b2 INFO persistence", "…\naof_rewrite_in_progress:0\naof_rewrite_scheduled:0\n…")
+	s.run("ringmain status", healthy)
+	return s
+}
+
+// runbookServer takes a port and a folder. On a busy machine, any command could count as slow, and "appendfsync everysec" would
+// postpone writes to the file.
+const runbookServer = "redis-server --port %s --dir %s --bind 127.0.0.1 --appendonly yes --appendfsync always --save '' " +
+	"--repl-diskless-sync-delay 0 --slowlog-log-slower-than -1"
+
+// startMembers starts three Raft members. The operator works on the first.
+func (s *runbookSite) startMembers() {
+	s.addresses[rehearsalProxy] = s.address("proxy-1:6380")
+	s.addresses["admin of "+rehearsalProxy] = s.address("admin of proxy-1:6380")
+	hosts := []string{"proxy-1", "proxy-2", "proxy-3"}
+	var members []string
+	for _, host := range hosts {
+		members = append(members, s.address(host+":7390"))
+	}
+	for i, host := range hosts {
+		succeed(s.t, os.MkdirAll(filepath.Join(s.dir, host, "ringmain"), 0o700))
+		raft := fmt.Sprintf("store: raft, raft: {address: '%s', members: %s, data: '%s'}",
+			members[i], yamlList(members), filepath.Join(s.dir, host, "ringmain"))
+		s.writeFile(host, host+":6380", strings.Replace(s.file, "sole_proxy: true", raft, 1))
+		s.start(host+":6380", "ringmain --config "+host+"/config.yaml")
+	}
+	s.run("cp proxy-1/config.yaml .", "")
+}
+
+func (s *runbookSite) server(name string) *redistest.Server { return s.programs["redis-"+name+":6379"] }
+
+// dropReplica kills the replica of node b, and waits until it is out.
+func (s *runbookSite) dropReplica() {
+	s.server("b2").Kill()
+	s.run("ringmain status", "WARNING: …\n…\nb redis-b2:6379 replica out\n…")
+}
+
+// killNode kills both servers of node b at once: a frozen primary cannot confirm that its replica is dropped.
+func (s *runbookSite) killNode() {
+	succeed(s.t, s.server("b1").Stop())
+	s.server("b2").Kill()
+	s.server("b1").Kill()
+}
+
+func (s *runbookSite) cutPower() {
+	s.killNode()
+	succeed(s.t, s.server("b1").Restart())
+	succeed(s.t, s.server("b2").Restart())
+}
+
+// slowDown freezes redis-b1 during each read of a client, until the test ends. No read may fail. Node a stays idle, because on a busy
+// machine, it would not be much faster.
+func (s *runbookSite) slowDown() {
+	const stall, keyOfB = 400 * time.Millisecond, "session:3"
+	slow := s.server("b1")
+	client, err := redistest.Dial(s.address(rehearsalProxy), testTimeout)
+	succeed(s.t, err)
+	read := func() error {
+		if err := errors.Join(slow.Stop(), client.Send("GET", keyOfB), client.Flush()); err != nil {
+			return err
+		}
+		<-time.After(stall)
+		if err := slow.Continue(); err != nil {
+			return err
+		}
+		_, err := client.Receive()
+		<-time.After(stall / 2)
+		return err
+	}
+	var reading sync.WaitGroup
+	s.t.Cleanup(reading.Wait)
+	reading.Go(func() {
+		defer client.Close()
+		for s.t.Context().Err() == nil {
+			if err := read(); err != nil {
+				s.t.Error(err)
+				return
+			}
+		}
+	})
+}
