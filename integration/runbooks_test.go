@@ -187,9 +187,12 @@ func (s *runbookSite) cutPower() {
 func (s *runbookSite) slowDown() {
 	const stall, keyOfB = 400 * time.Millisecond, "session:3"
 	slow := s.server("b1")
-	client, err := redistest.Dial(s.address(rehearsalProxy), testTimeout)
+	client, err := redistest.Dial(s.address(rehearsalProxy), 0)
 	succeed(s.t, err)
 	read := func() error {
+		if err := client.SetDeadline(time.Now().Add(testTimeout)); err != nil {
+			return err
+		}
 		if err := errors.Join(slow.Stop(), client.Send("GET", keyOfB), client.Flush()); err != nil {
 			return err
 		}
