@@ -1,5 +1,9 @@
 # docs/kubernetes.md has examples.
 
+# cache: the servers evict keys, and one that restarts is empty. durable: each server has a replica, and no key is evicted.
+# An upgrade cannot change this.
+setup: cache
+
 # `make image` builds this image. Load it into your nodes, or push it to your registry and name it here.
 image:
   # Without the tag.
@@ -20,11 +24,11 @@ auth:
   # A Secret with the admin token of members and followers in the key `token`. The dashboard needs it to show keys and to drain.
   tokenSecret: ""
 
-# The Redis servers of the chart. They keep nothing on disk: a server that restarts is empty.
+# The Redis servers of the chart.
 servers:
-  # Change it and run `helm upgrade`: the keys move.
+  # Change it and run `helm upgrade`: the keys move. A cache needs at least 3. With setup: durable, it counts nodes of two servers.
   count: 3
-  # It needs sh and the program.
+  # It needs sh, sleep and the program.
   image: docker.io/library/redis:7.2-alpine
   # Or valkey-server, with an image such as docker.io/valkey/valkey:8.1-alpine.
   program: redis-server
@@ -38,6 +42,18 @@ servers:
     limits: {cpu: "1", memory: 384Mi}
   nodeSelector: {}
   tolerations: []
+  # The rest is for setup: durable.
+  # Each server's volume, for its append-only file. With size "", the file ends with the Pod. An upgrade cannot change these.
+  volume:
+    # At least four times maxmemory.
+    size: 2Gi
+    # If empty, the cluster's default.
+    storageClass: ""
+  # Two zones, such as [eu-1a, eu-1b]. Each node then has a server in both, and proxies read from the one in their zone. If empty,
+  # the scheduler prefers different zones, and the primaries answer all reads. With volumes, an upgrade cannot change this.
+  zones: []
+  # How long the server in a new Pod waits before it starts. It must be longer than your DNS caches the Pod's earlier address.
+  startDelaySeconds: 35
 
 # Your own servers, instead of those above.
 existingServers:
@@ -64,6 +80,7 @@ members:
 
 # Proxies that serve the clients instead of the members. Set one of the first two values.
 followers:
+  # With servers.zones, each zone gets half, rounded up.
   replicas: 0
   # One on each node, which serves the clients on that node.
   perNode: false
@@ -74,8 +91,8 @@ followers:
   nodeSelector: {}
   tolerations: []
 
-# Settings of the pool, as in pools.main of config.yaml, such as {moves: {rate: 2000}}. on_node_down is always reroute for the servers
-# of the chart, and fail by default for existing servers. An upgrade can only change it between fail and wait.
+# Settings of the pool, as in pools.main of config.yaml, such as {moves: {rate: 2000}}. on_node_down is always reroute for a cache.
+# By default, it is wait with setup: durable, and fail for existing servers. An upgrade can only change it between fail and wait.
 pool: {}
 # Other sections of config.yaml: limits, timeouts, log, slowlog, tracing and loops.
 config:

@@ -42,7 +42,11 @@ securityContext:
   fsGroup: {{ last . }}
   {{- end }}
   seccompProfile: {type: RuntimeDefault}
-imagePullSecrets: {{ toJson (ternary $root.Values.servers $root.Values (eq (index . 2) "server")).imagePullSecrets }}
+{{- $secrets := (ternary $root.Values.servers $root.Values (eq (index . 2) "server")).imagePullSecrets }}
+{{- if and (eq (index . 2) "server") (include "ringmain.durable" $root) }}{{/* The attendant has Ringmain's image. */}}
+{{- $secrets = concat ($secrets | default list) ($root.Values.imagePullSecrets | default list) | uniq }}
+{{- end }}
+imagePullSecrets: {{ toJson $secrets }}
 nodeSelector: {{ toJson (index . 1).nodeSelector }}
 tolerations: {{ toJson (index . 1).tolerations }}
 {{- end -}}

@@ -16,6 +16,9 @@
 {{- end -}}
 {{- end -}}
 {{- $pool := dict "managed" true "nodes" $nodes "on_node_down" (ternary "reroute" "fail" (empty $existing.urls)) -}}
+{{- if include "ringmain.durable" . -}}
+{{- $_ := mergeOverwrite $pool (include "ringmain.durablePool" . | fromYaml) -}}
+{{- end -}}
 {{- if include "ringmain.serverSecret" . -}}
 {{- $_ := set $pool "auth" (dict "password_file" "/run/secrets/ringmain/redis-password") -}}
 {{- with $existing.username }}{{ $_ := set $pool.auth "username" . }}{{ end -}}
@@ -37,6 +40,9 @@ listeners:
 {{- if not $sidecar }}
 users:
   - {name: default, password_file: /run/secrets/ringmain/password, access: write}
+{{- end }}
+{{- if include "ringmain.durable" . }}
+zone: "${ZONE:-}"
 {{- end }}
 admin:
   address: 127.0.0.1:9380
@@ -99,6 +105,9 @@ topology:
     {{- end }}
     {{- if eq $role "member" }}
     - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+    {{- end }}
+    {{- if include "ringmain.durable" . }}
+    - {name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
     {{- end }}
   startupProbe: {httpGet: {path: /readyz, port: probes}, periodSeconds: 1, timeoutSeconds: 2, failureThreshold: 30}
   livenessProbe: {httpGet: {path: /livez, port: probes}, timeoutSeconds: 2}

@@ -13,13 +13,38 @@
 {{- if and $existing.username (not $existing.passwordSecret) -}}
 {{- fail "existingServers.username has no password: set existingServers.passwordSecret" -}}
 {{- end -}}
-{{- if and (not $existing.urls) (has (toString .Values.pool.on_node_down) (list "fail" "wait")) -}}
-{{- fail "pool.on_node_down: fail and wait are for data that must survive, but the servers of the chart evict keys and have no disk: set existingServers.urls, or remove the setting" -}}
+{{- $durable := include "ringmain.durable" . -}}
+{{- if $durable -}}
+{{- if $existing.urls -}}
+{{- fail "setup: durable is for the servers of the chart: remove it, or existingServers.urls" -}}
+{{- end -}}
+{{- if eq (toString .Values.pool.on_node_down) "reroute" -}}
+{{- fail "pool.on_node_down: reroute may empty servers, so it is not for setup: durable: remove one of the two" -}}
+{{- end -}}
+{{- if gt (len $name) 44 -}}
+{{- fail (printf "%s is too long for the Pods of setup: durable: choose a release name of up to 35 characters" $name) -}}
+{{- end -}}
+{{- else if or .Values.servers.zones .Values.pool.reads -}}
+{{- fail "servers.zones and pool.reads are for servers with replicas: set setup: durable, or remove them" -}}
+{{- else if and (not $existing.urls) (has (toString .Values.pool.on_node_down) (list "fail" "wait")) -}}
+{{- fail "pool.on_node_down: fail and wait are for data that must survive, but the servers of a cache evict keys and have no disk: set setup: durable, set existingServers.urls, or remove the setting" -}}
 {{- end -}}
 {{- /* What an upgrade cannot change: Helm would delete servers with keys, or proxies would disagree about where the plan is. */ -}}
 {{- $pool := (include "ringmain.config" (list . "follower") | fromYaml).pools.main -}}
 {{- $fixed := printf "existingServers.urls %s, pool.on_node_down %s, pool.refuge_database %v" (ternary "empty" "set" (empty $existing.urls)) (replace "wait" "fail" $pool.on_node_down) ($pool.refuge_database | default 15) -}}
 {{- $annotations := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "metadata" "annotations" dict -}}
+{{- $setup := ternary "cache" "durable" (empty $durable) -}}
+{{- $installedSetup := dig "ringmain/setup" "cache" $annotations -}}
+{{- if and $annotations (ne $setup $installedSetup) -}}
+{{- fail (printf "an upgrade cannot change setup from %s to %s, because the servers and their keys would be deleted. Keep setup: %s, or install a second release" $installedSetup $setup $installedSetup) -}}
+{{- end -}}
+{{- if $durable -}}
+{{- $volume := .Values.servers.volume | default dict -}}
+{{- $fixed = printf "%s, servers.volume.size %q" $fixed ($volume.size | default "") -}}
+{{- if $volume.size -}}{{/* A volume stays in its zone. */}}
+{{- $fixed = printf "%s, servers.volume.storageClass %q, servers.zones %v" $fixed ($volume.storageClass | default "") (.Values.servers.zones | default list) -}}
+{{- end -}}
+{{- end -}}
 {{- $installed := dig "ringmain/fixed" $fixed $annotations -}}
 {{- if ne $fixed $installed -}}
 {{- fail (printf "an upgrade cannot change these values: %s. Keep them, or install a second release" $installed) -}}
@@ -45,6 +70,7 @@ kind: ConfigMap
 metadata:
   {{- include "ringmain.metadata" (list . "" "config") | nindent 2 }}
   annotations:
+    ringmain/setup: {{ $setup }}
     ringmain/fixed: {{ quote $fixed }}
     ringmain/existing-secret: {{ quote $wanted }}
 data:

@@ -1,5 +1,7 @@
 {{- if not .Values.existingServers.urls -}}
 {{- $name := include "ringmain.name" . -}}
+{{- $durable := include "ringmain.durable" . -}}
+{{- $sets := ternary (list (print $name "-redis")) (list (print $name "-redis-a") (print $name "-redis-b")) (empty $durable) -}}
 {{- $metadata := include "ringmain.metadata" (list . "-scaler" "scaler") | nindent 2 -}}
 # Adds servers at once, and removes them when all members report that their keys have left. Unlike a hook, it also works after Helm
 # has been interrupted. Its Pod is ready when the pool has servers.count servers, so `helm upgrade --wait` waits for the move.
@@ -19,6 +21,11 @@ spec:
     metadata:
       labels:
         {{- include "ringmain.labels" (list . "scaler") | nindent 8 }}
+      {{- if $durable }}
+      annotations:
+        # A new scaler is not ready until it has replaced the servers' Pods, so Helm waits for that, too.
+        ringmain/servers: {{ include (print .Template.BasePath "/servers-durable.yaml") . | sha256sum }}
+      {{- end }}
     spec:
       {{- include "ringmain.pod" (list . .Values.members "scaler" 65532) | nindent 6 }}
       serviceAccountName: {{ $name }}-scaler
@@ -30,6 +37,9 @@ spec:
             - main
             - --statefulset={{ $name }}-redis
             - --servers={{ int .Values.servers.count }}
+            {{- if $durable }}
+            - --copies=a,b
+            {{- end }}
             - --members={{ include "ringmain.members" (list . 9381) }}
             - --probe-address=0.0.0.0:9381
           ports:
@@ -49,8 +59,19 @@ metadata: {{- $metadata }}
 rules:
   - apiGroups: [apps]
     resources: [statefulsets/scale]
-    resourceNames: [{{ $name }}-redis]
+    resourceNames: [{{ join ", " $sets }}]
     verbs: [get, patch]
+  {{- if $durable }}
+  {{- $pods := list }}
+  {{- range $set := $sets }}
+  {{- range until (int $.Values.servers.count) }}
+  {{- $pods = append $pods (printf "%s-%d" $set .) }}
+  {{- end }}
+  {{- end }}
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: {{ toJson $sets }}, verbs: [get]}
+  - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [get]}
+  - {apiGroups: [""], resources: [pods/eviction], resourceNames: {{ toJson $pods }}, verbs: [create]}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -9,6 +9,7 @@
 {{- if has "--maxmemory" $values.args -}}
 {{- fail "servers.args has --maxmemory, which is not checked against the memory limit: set servers.maxmemory instead" -}}
 {{- end -}}
+{{- if not (include "ringmain.durable" .) -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -29,29 +30,13 @@ spec:
       {{- include "ringmain.spread" $server | nindent 6 }}
       containers:
         - name: redis
-          image: {{ quote $values.image }}
-          {{- include "ringmain.restricted" (list . 999) | nindent 10 }}
-          command:
-            - sh
-            - -c
-            # Like Ringmain, ignore line breaks at the end of the password.
-            - |
-              breaks=$(printf '\n\r')
-              PASSWORD=${PASSWORD%"${PASSWORD##*[!$breaks]}"}
-              exec "$0" --requirepass "${PASSWORD:?redis-password is empty}" "$@"
-            - {{ include "ringmain.serverProgram" . }}
-          args: {{ concat (list "--save" "" "--maxmemory" $values.maxmemory "--maxmemory-policy" "allkeys-lru") $values.args | toJson }}
-          env:
-            - name: PASSWORD
-              valueFrom:
-                secretKeyRef: {name: {{ include "ringmain.secret" . | quote }}, key: redis-password}
-          ports:
-            - {name: redis, containerPort: 6379}
+          {{- include "ringmain.server" (list . (list "--maxmemory-policy" "allkeys-lru")) | nindent 10 }}
           # No liveness probe: a restart would cost a busy server its keys.
           # The delay paces updates: a restarted server must be in DNS (30 s) and in use again before the next one restarts. Ringmain
           # does not wait for it. With Parallel, older versions of Kubernetes ignore minReadySeconds (kubernetes#119234).
           readinessProbe: {tcpSocket: {port: redis}, initialDelaySeconds: 40, periodSeconds: 2}
           resources: {{ toJson $values.resources }}
+{{- end }}
 ---
 {{ include "ringmain.budget" (list . "-redis" "server") }}
 ---

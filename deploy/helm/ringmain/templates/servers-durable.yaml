@@ -1,0 +1,118 @@
+{{- if include "ringmain.durable" . -}}
+{{- $name := include "ringmain.name" . -}}
+{{- $values := .Values.servers -}}
+{{- $volume := $values.volume | default dict -}}
+{{- $server := list . "server" -}}
+{{- $small := `{requests: {cpu: 10m, memory: 32Mi}, limits: {cpu: 500m, memory: 128Mi}}` -}}
+{{- /* Node N has the Pods a-N and b-N. With a StatefulSet for each copy, a Pod's number tells the scheduler which Pods to keep apart. */ -}}
+{{- range $i, $copy := list "a" "b" }}
+{{- $placed := deepCopy $values }}
+{{- with $values.zones }}
+{{- $_ := set $placed "nodeSelector" (merge (dict "topology.kubernetes.io/zone" (index . $i)) ($values.nodeSelector | default dict)) }}
+{{- end }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "ringmain.metadata" (list $ (print "-redis-" $copy) "server") | nindent 2 }}
+spec:
+  # No replicas: only the scaler sets them. Otherwise, an upgrade or a rollback would stop servers that still have keys.
+  serviceName: {{ $name }}-redis
+  # No server is ready before the pool has started, which needs all of them.
+  podManagementPolicy: Parallel
+  # The scaler evicts outdated Pods while all copies are in sync.
+  updateStrategy: {type: OnDelete}
+  selector:
+    matchLabels:
+      {{- include "ringmain.labels" $server | nindent 6 }}
+      ringmain/copy: {{ $copy }}
+  template:
+    metadata:
+      labels:
+        {{- include "ringmain.labels" $server | nindent 8 }}
+        ringmain/copy: {{ $copy }}
+      annotations:
+        kubectl.kubernetes.io/default-container: redis
+    spec:
+      {{- include "ringmain.pod" (list $ $placed "server" 999) | nindent 6 }}
+      topologySpreadConstraints:
+        # The servers of a node must not share a machine, unless there is only one, and should not share a zone.
+        {{- range $key, $otherwise := dict "kubernetes.io/hostname" "DoNotSchedule" "topology.kubernetes.io/zone" "ScheduleAnyway" }}
+        - maxSkew: 1
+          topologyKey: {{ $key }}
+          whenUnsatisfiable: {{ $otherwise }}
+          matchLabelKeys: [apps.kubernetes.io/pod-index]
+          labelSelector:
+            matchLabels:
+              {{- include "ringmain.labels" $server | nindent 14 }}
+        {{- end }}
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              {{- include "ringmain.labels" $server | nindent 14 }}
+      # A primary keeps running until a replica is in sync and no keys move. Normally, a server stops within seconds.
+      terminationGracePeriodSeconds: 3600
+      initContainers:
+        # Replies wait for a replica in sync, so each proxy must know its new address by then.
+        - name: await-dns
+          image: {{ quote $values.image }}
+          {{- include "ringmain.restricted" (list $ 999) | nindent 10 }}
+          command: [sh, -c, "trap exit TERM; sleep {{ int $values.startDelaySeconds }} & wait"]
+          resources: {{ $small }}
+      containers:
+        - name: redis
+          {{- $own := list "--maxmemory-policy" "noeviction" "--dir" "/data" "--appendonly" "yes" "--repl-diskless-sync-delay" "0" }}
+          {{- include "ringmain.server" (list $ $own) | nindent 10 }}
+          lifecycle:
+            preStop:
+              exec:
+                command: [sh, -c, "while [ -e /run/ringmain/hold ]; do sleep 1; done"]
+          resources: {{ toJson $values.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: hold, mountPath: /run/ringmain, readOnly: true}
+        # Is ready while the server is the primary or in sync. At a stop, it deletes the file hold once the server has left its node.
+        - name: attendant
+          {{- include "ringmain.image" $ | nindent 10 }}
+          args:
+            - attend
+            - main
+            - --address=$(POD_NAME).{{ $name }}-redis.{{ $.Release.Namespace }}.svc:6379
+            - --server=127.0.0.1:6379
+            - --password-file=/run/secrets/ringmain/redis-password
+            - --members={{ include "ringmain.members" (list $ 9381) }}
+            - --hold=/run/ringmain/hold
+            - --probe-address=0.0.0.0:9381
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+          ports:
+            - {name: attendant, containerPort: 9381}
+          readinessProbe: {httpGet: {path: /readyz, port: attendant}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 1}
+          resources: {{ $small }}
+          volumeMounts:
+            - {name: hold, mountPath: /run/ringmain}
+            - {name: password, mountPath: /run/secrets/ringmain, readOnly: true}
+      volumes:
+        - {name: hold, emptyDir: {}}
+        - name: password
+          projected:
+            sources:
+              - secret: {name: {{ include "ringmain.secret" $ | quote }}, items: [{key: redis-password, path: redis-password}]}
+  {{- if not $volume.size }}
+        - {name: data, emptyDir: {}}
+  {{- else }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $volume.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ quote $volume.size }}}
+  {{- end }}
+{{- end }}
+{{- end }}
