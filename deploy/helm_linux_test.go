@@ -68,6 +68,14 @@ type counters struct {
 	prefix string
 	rounds atomic.Int64 // passes over all keys without a failed command
 	failed atomic.Int64
+	// waits is set for a pool with on_node_down: wait, which ends the connection instead of sending an error.
+	waits bool
+}
+
+// isDisconnection reports whether a command has got no reply.
+func isDisconnection(err error) bool {
+	_, isReply := errors.AsType[redis.Error](err)
+	return err != nil && !isReply
 }
 
 func (c *counters) run(ctx context.Context) error {
@@ -86,10 +94,20 @@ func (c *counters) run(ctx context.Context) error {
 				switch got, err := reply.(*redis.IntCmd).Result(); {
 				case redis.HasErrorPrefix(err, "CLUSTERDOWN"), redis.HasErrorPrefix(err, "UNCERTAIN"): // the machine has stalled
 					c.failed.Add(1)
+				case c.waits && isDisconnection(err):
+					c.failed.Add(1)
 				case got <= least[key] || got > most[key]:
 					return fmt.Errorf("%v: got %d (%v), want %d to %d", reply.Args(), got, err, least[key]+1, most[key])
 				default:
 					least[key], most[key] = got, got
+				}
+			}
+			if c.waits { // a replica may answer
+				switch got, err := c.client.Get(context.WithoutCancel(ctx), fmt.Sprint(c.prefix, first)).Int64(); {
+				case isDisconnection(err):
+					c.failed.Add(1)
+				case got < least[first] || got > most[first]:
+					return fmt.Errorf("GET %s%d: got %d (%v), want %d to %d", c.prefix, first, got, err, least[first], most[first])
 				}
 			}
 			time.Sleep(10 * time.Millisecond) // the rate of the load

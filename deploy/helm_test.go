@@ -43,6 +43,12 @@ var variants = map[string]string{
 	"valkey":     `{servers: {image: "docker.io/valkey/valkey:8.1-alpine", program: valkey-server}}`,
 	"private-ca": `{existingServers: {urls: ["rediss://a.example"], caSecret: tls, certificateSecret: tls}, pool: {tls: true}}`,
 	"monitoring": `{monitoring: {podMonitor: true, alerts: true, dashboard: true, labels: {release: prometheus}}}`,
+
+	"durable": `{setup: durable, servers: {count: 1}}`,
+	"durable-zones": `{setup: durable, servers: {zones: [eu-1a, eu-1b], nodeSelector: {disk: ssd}, volume: {storageClass: fast}},
+  followers: {replicas: 3}, imagePullSecrets: [{name: registry}], auth: {tokenSecret: own}}`,
+	"durable-openshift": `{setup: durable, openShift: true, followers: {perNode: true}, pool: {reads: primary, on_node_down: fail},
+  servers: {image: "docker.io/valkey/valkey:8.1-alpine", program: valkey-server, volume: {size: ""}, zones: [eu-1a, eu-1b]}}`,
 }
 
 // helmCommand returns a command that knows no cluster, plug-in or cache of the user.
@@ -264,7 +270,14 @@ func TestChartRefusesMistakes(t *testing.T) {
 
 		`{existingServers: {urls: ["redis://a"], caSecret: own}}`: "each with rediss://",
 		`{existingServers: {certificateSecret: own}}`:             "set existingServers.urls",
-		`{servers: {program: valkey}}`:                            "program",
+		`{setup: data}`:                                            "setup",
+		`{setup: durable, servers: {count: 0}}`:                    "count",
+		`{setup: durable, servers: {zones: [a]}}`:                  "zones",
+		`{setup: durable, pool: {on_node_down: reroute}}`:          "may empty servers",
+		`{setup: durable, existingServers: {urls: ["redis://a"]}}`: "for the servers of the chart",
+		`{servers: {zones: [a, b]}}`:                               "set setup: durable",
+		`{pool: {reads: any}}`:                                     "set setup: durable",
+		`{servers: {program: valkey}}`:                             "program",
 
 		`{image: {repository: "registry.example/ringmain:1.0"}}`:      "/image/repository",
 		`{image: {repository: "registry.example:5000/ringmain:1.0"}}`: "/image/repository",
@@ -327,7 +340,11 @@ func TestChartOnAnAPIServer(t *testing.T) {
 					proxies++
 				}
 			}
-			if want := 3 + strings.Count(variants[name], "followers:"); proxies != want {
+			want := 3 + strings.Count(variants[name], "followers:")
+			if name == "durable-zones" { // each zone has its followers
+				want++
+			}
+			if proxies != want {
 				t.Errorf("%d kinds of proxies, want %d", proxies, want)
 			}
 		})
@@ -393,6 +410,19 @@ func TestChartOnAnAPIServer(t *testing.T) {
 		} {
 			if _, err := helm(t, values, installed[name].in("upgrade", release, chart)...); err == nil || !strings.Contains(err.Error(), "cannot change") {
 				t.Errorf("%s: %v", values, err)
+			}
+		}
+	})
+
+	t.Run("an upgrade cannot change the set-up, or leave the volumes behind", func(t *testing.T) {
+		for _, c := range []struct{ variant, values, want string }{
+			{"plain", `{setup: durable}`, "setup from cache to durable"},
+			{"durable", `{servers: {count: 3}}`, "setup from durable to cache"},
+			{"durable", `{setup: durable, servers: {volume: {size: ""}}}`, `servers.volume.size "2Gi"`},
+			{"durable", `{setup: durable, servers: {zones: [a, b]}}`, "servers.zones []"},
+		} {
+			if _, err := helm(t, c.values, installed[c.variant].in("upgrade", release, chart)...); err == nil || !strings.Contains(err.Error(), c.want) {
+				t.Errorf("%v: got %v", c, err)
 			}
 		}
 	})
