@@ -30,5 +30,13 @@ func (d *poolFindings) command(format string, args ...any) string {
 	return text
 }
 
+// onMember returns a sentence to append to advice that names a command, or "".
+func (d *poolFindings) onMember() string {
+	if d.follows() {
+		return " Run the command on a member."
+	}
+	return ""
+}
+
 // follows reports whether this proxy is in the pool's fleet, but no member.
 func (d *poolFindings) follows() bool { return d.View != nil && d.Fleet == nil }

@@ -13,9 +13,9 @@ const emptiedSpan = 24 * time.Hour
 // checkData reports the servers of a durable pool that have lost their keys, or have strays. now is the time of the reading.
 func (d *poolFindings) checkData(now time.Time) {
 	restore := func(s api.ServerState) string {
-		return fmt.Sprintf("Server %s came back empty at %s UTC. See whether `ringmain rehome` finds copies, or restore a backup. "+
-			"Let it save its data (`appendonly yes`).",
-			s.Node, s.EmptiedAt.UTC().Format(time.DateTime))
+		return fmt.Sprintf("Server %s came back empty at %s UTC. Let it save its data (`appendonly yes`). If you have its dump, "+
+			"load that into a temporary server, and run %s. This warning ends after a day. %s", s.Node, s.EmptiedAt.UTC().Format(time.DateTime),
+			d.command("rehome %s --from %s --yes", d.Name, newAddress), runbook("Restore a backup"))
 	}
 	d.addFor(levelWarning, "emptied", "back without {its|their} data: {its|their} earlier keys are lost.", restore, func(s api.ServerState) bool {
 		return !s.EmptiedAt.IsZero() && now.Sub(s.EmptiedAt) < emptiedSpan
@@ -26,11 +26,22 @@ func (d *poolFindings) checkData(now time.Time) {
 		strays += s.Strays
 	}
 	rehome := func(api.ServerState) string {
-		return fmt.Sprintf("They may be the only copies. `ringmain rehome %s` brings them to their servers. No key moves until then.", d.Name)
+		return fmt.Sprintf("They may be the only copies. %s brings them to their servers, and without --yes only counts them. "+
+			"No key moves until then. %s", d.command("rehome %s --yes", d.Name), runbook("Strays"))
 	}
 	text := fmt.Sprintf("holding %d strays: keys of other servers, which clients cannot see.", strays)
 	if strays == 1 {
 		text = "holding a stray: a key of another server, which clients cannot see."
 	}
 	d.addFor(levelWarning, "strays", text, rehome, func(s api.ServerState) bool { return s.Strays > 0 })
+}
+
+// checkSaving reports the servers whose latest attempt to save has failed. By default, Redis then refuses writes.
+func (d *poolFindings) checkSaving(r *reading) {
+	action := func(s api.ServerState) string {
+		return "Look for the cause in the log of " + serverName(s) + ", such as a full disk. This ends when it has saved again, as after `BGSAVE`."
+	}
+	d.addFor(levelWarning, "unsaved", "unable to save {its|their} data: writes may fail with MISCONF.", action, func(s api.ServerState) bool {
+		return s.State == "up" && !s.Replica && r.servers[api.Server{Pool: d.Name, Node: s.Node}].SaveFailed
+	})
 }

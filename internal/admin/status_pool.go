@@ -22,7 +22,9 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d := &poolFindings{PoolState: p}
 	d.checkStates()
 	d.checkCopies()
+	d.checkFailovers(r.at)
 	d.checkMemory(before, r)
+	d.checkSaving(r)
 	d.checkSpeed(r)
 	d.checkData(r.at)
 	d.checkFleet()
@@ -33,7 +35,8 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 		d.list[len(d.list)-1].Nodes = p.Recorded
 	}
 	if c := p.Cluster; c != nil && c.HashSlots < router.HashSlots {
-		d.add(levelCritical, "hash_slots", fmt.Sprintf("%d hash slots of pool %s have no primary.", router.HashSlots-c.HashSlots, p.Name), "Run `redis-cli --cluster check`.")
+		d.add(levelCritical, "hash_slots", fmt.Sprintf("%d hash slots of pool %s have no primary.", router.HashSlots-c.HashSlots, p.Name),
+			"Run `redis-cli --cluster check` with the address of one of its nodes.")
 	}
 	return d.list
 }
@@ -76,32 +79,18 @@ func nodesOf(servers []api.ServerState) (nodes []string) {
 }
 
 func (d *poolFindings) checkStates() {
-	repair := func(s api.ServerState) string {
-		if strings.Contains(s.Reason, "ringmain ") || !isAtFault(s) { // it names a command, or there is nothing to bring back
-			return sentence("server " + s.Node + " " + s.Reason)
-		}
-		name := s.Node
-		if name != s.Address {
-			name += " (" + cmp.Or(s.Address, "no address") + ")"
-		}
-		text := sentence("server " + name + " " + cmp.Or(s.Reason, "is down"))
-		if s.Unusable != nil {
-			return text + " The fleet still uses it: check the server, and this proxy's connection to it."
-		}
-		return text + " Bring it back: Ringmain then uses it again by itself."
-	}
 	down := "down: commands on {its|their} keys fail."
 	if d.OnNodeDown == "wait" {
 		down = "down: commands on {its|their} keys wait for {it|them}, up to `timeouts.wait`."
 	}
-	d.addFor(levelCritical, "down", down, repair, func(s api.ServerState) bool { return s.State == "down" && !s.Replica })
-	d.addFor(levelWarning, "rerouted", "out: the other servers stand in for {it|them}.", repair, func(s api.ServerState) bool {
+	d.addFor(levelCritical, "down", down, d.repair, func(s api.ServerState) bool { return s.State == "down" && !s.Replica })
+	d.addFor(levelWarning, "rerouted", "out: the other servers stand in for {it|them}.", d.repair, func(s api.ServerState) bool {
 		return s.Word() == "rerouted" && !strings.HasPrefix(s.Reason, "is no longer drained")
 	})
-	d.addFor(levelWarning, "replica_down", "down: {its|their} reads go to other servers.", repair, func(s api.ServerState) bool { return s.State == "down" && s.Replica })
+	d.addFor(levelWarning, "replica_down", "down: {its|their} reads go to other servers.", d.repair, func(s api.ServerState) bool { return s.State == "down" && s.Replica })
 	d.addFor(levelNotice, "drained", "drained.",
 		func(s api.ServerState) string {
-			return fmt.Sprintf("After the maintenance, run `ringmain undrain %s/%s`.", d.Name, s.Node)
+			return "After the maintenance, run " + d.command("undrain %s", d.nodeArgument(s)) + "."
 		},
 		func(s api.ServerState) bool { return s.Word() == "drained" })
 	d.addFor(levelNotice, "starting", "not in use yet.", func(api.ServerState) string { return "" }, func(s api.ServerState) bool { return s.State == "starting" })
@@ -120,13 +109,25 @@ func (d *poolFindings) checkMemory(before, r *reading) {
 		return !s.Replica && (r.servers[name].oom > before.servers[name].oom || uses(s, 1))
 	}
 	action := func(s api.ServerState) string {
-		if r.servers[api.Server{Pool: d.Name, Node: s.Node}].EvictsAnyKey() {
-			return "Raise `maxmemory` or add a server."
-		}
-		return "Raise `maxmemory` or add a server. In a cache, set `maxmemory-policy allkeys-lru`."
+		return d.makeRoom(s, r.servers[api.Server{Pool: d.Name, Node: s.Node}].Usage) + " " + runbook("A server is full")
 	}
 	d.addFor(levelCritical, "full", "full: writes fail with OOM.", action, full)
 	d.addFor(levelWarning, "nearly_full", "nearly full, with no evictions to make room.", action, func(s api.ServerState) bool { return !s.Replica && !full(s) && uses(s, nearlyFull) })
+}
+
+// makeRoom returns the action for a server that is short of memory.
+func (d *poolFindings) makeRoom(s api.ServerState, u api.Usage) string {
+	switch {
+	case d.Setup == api.SetupDurable && hasReplicas(s):
+		return "Raise `maxmemory` on all servers of the node, replicas first. Then add a node. Evictions would delete data."
+	case d.Setup == api.SetupDurable:
+		return "Raise `maxmemory`, then add a server. Evictions would delete the only copy of keys."
+	case u.EvictsAnyKey():
+		return "Raise `maxmemory`: it is too low even with evictions."
+	case d.Setup == api.SetupCache:
+		return "Let it evict keys with `CONFIG SET maxmemory-policy allkeys-lru`, also in its redis.conf. Or raise `maxmemory`."
+	}
+	return "Raise `maxmemory`, or have its owner do so. If it only holds a cache, set `maxmemory-policy allkeys-lru`."
 }
 
 func (d *poolFindings) checkFleet() {
@@ -136,42 +137,21 @@ func (d *poolFindings) checkFleet() {
 			sentence(cmp.Or(d.Trouble, "check that it reaches the servers, and that a member of its fleet reaches the `topology.store`")))
 	case strings.HasPrefix(d.Trouble, "the pool waits"):
 		d.add(levelCritical, "waits", "Pool "+d.Name+" waits for you.", sentence(d.Trouble))
+	case d.Trouble != "" && d.Setup == api.SetupDurable:
+		d.add(levelWarning, "trouble", "Pool "+d.Name+" can neither move keys nor fail over.", sentence(d.Trouble))
 	case d.Trouble != "":
 		d.add(levelWarning, "trouble", "Pool "+d.Name+" does not reroute.", sentence(d.Trouble))
 	}
-	f := d.Fleet
-	if f == nil {
-		return
-	}
-	live, silent := 0, []string{}
-	for _, m := range f.Members {
-		switch m.State {
-		case api.MemberLive:
-			live++
-		case api.MemberSilent:
-			silent = append(silent, m.Name)
-		}
-	}
-	switch {
-	case !f.StoreAnswers:
-		action := "Check the `topology.store`."
-		if f.Expected > 0 {
-			action = fmt.Sprintf("At least %d of its %d members must run and reach each other.", f.Expected/2+1, f.Expected)
-		}
-		d.add(levelWarning, "store_silent", "The fleet of pool "+d.Name+" has lost its store: it cannot react if a server fails.", action)
-	case live < f.Expected:
-		d.add(levelWarning, "members", fmt.Sprintf("Only %d of %d members in the fleet of pool %s are live.", live, f.Expected, d.Name), "Start the others: the store needs a majority.")
-	case len(silent) > 0:
-		d.add(levelNotice, "members", fmt.Sprintf("The fleet of pool %s has no news from %s.", d.Name, enumerate(silent)), "This is normal while a member restarts or leaves.")
-	}
+	d.checkMembers()
 }
 
 func (d *poolFindings) checkMove(r *reading) {
+	steer := "Nothing to do: " + d.command("move %s", d.Name) + " shows the progress, and has --rate and --cancel."
 	switch s := d.Move; {
 	case s.Active() && s.Phase == move.Searching:
-		d.add(levelNotice, "move", "Pool "+d.Name+" is being searched for strays.", "Nothing to do: `ringmain move "+d.Name+"` can slow or cancel it.")
+		d.add(levelNotice, "move", "Pool "+d.Name+" is being searched for strays.", steer)
 	case s.Active():
-		text, action := "Keys of pool "+d.Name+" are moving.", cmp.Or(sentence(s.Note), "Nothing to do: `ringmain move "+d.Name+"` can slow or cancel it.")
+		text, action := "Keys of pool "+d.Name+" are moving.", cmp.Or(sentence(s.Note), steer)
 		if s.Change != "" { // a follower knows no details
 			text, action = fmt.Sprintf("Keys of pool %s are moving: %.0f %% done.", d.Name, 100*s.Progress()), "Change: "+s.Change+". "+action
 		}
@@ -183,6 +163,10 @@ func (d *poolFindings) checkMove(r *reading) {
 	case s != nil && s.Phase == move.Failed && (d.Outlook != "" || r.at.Sub(s.Since) < historySpan):
 		d.add(levelWarning, "move_failed", fmt.Sprintf("The latest move in pool %s (%s) has failed.", d.Name, s.Change), sentence(cmp.Or(s.Note, d.Outlook)))
 	case d.Outlook != "" || d.Differs != "":
-		d.add(levelNotice, "list", "Pool "+d.Name+" does not use the servers in this proxy's configuration.", strings.TrimSpace(sentence(d.Differs)+" "+sentence(d.Outlook)))
+		action := sentence(d.Outlook)
+		if d.Differs != "" { // it can begin with a name
+			action = strings.TrimSpace(sentence("the difference: "+d.Differs) + " " + action)
+		}
+		d.add(levelNotice, "list", "Pool "+d.Name+" does not use the servers in this proxy's configuration.", action)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"ringmain/internal/admin/api"
 )
@@ -25,6 +26,27 @@ func (d *poolFindings) checkCopies() {
 	})
 }
 
+// failoverSpan is how long a failover stays a finding.
+const failoverSpan = 5 * time.Minute
+
+// checkFailovers reports the nodes that have just got another primary. now is the time of the reading.
+func (d *poolFindings) checkFailovers(now time.Time) {
+	nodes := slices.DeleteFunc(slices.Clone(d.Servers), func(s api.ServerState) bool {
+		return s.Replication == nil || s.State != "up" || now.Sub(s.Replication.FailedOverAt) >= failoverSpan
+	})
+	if len(nodes) == 0 {
+		return
+	}
+	text := fmt.Sprintf("Node %s of pool %s has just failed over.", nodes[0].Node, d.Name)
+	if len(nodes) > 1 {
+		text = fmt.Sprintf("Nodes %s of pool %s have just failed over.", enumerate(nodesOf(nodes)), d.Name)
+	}
+	latest := slices.MaxFunc(nodes, func(a, b api.ServerState) int { return a.Replication.FailedOverAt.Compare(b.Replication.FailedOverAt) })
+	d.add(levelNotice, "failed_over", text, fmt.Sprintf("Since %s UTC, the primary of node %s is %s. The configuration need not change. "+
+		"If nobody has asked for this, the log has the cause.", latest.Replication.FailedOverAt.UTC().Format(time.TimeOnly), latest.Node, latest.Address))
+	d.list[len(d.list)-1].Nodes = nodesOf(nodes)
+}
+
 func isOut(r api.Replica) bool { return r.State == api.ReplicaOut }
 
 // addForNodes adds a finding if there are nodes in use for which has returns true. text follows their names and "has" or "have".
@@ -39,12 +61,12 @@ func (d *poolFindings) addForNodes(l level, kind, text string, has func(*api.Rep
 	if len(nodes) > 1 {
 		subject = fmt.Sprintf("Nodes %s of pool %s have ", enumerate(nodesOf(nodes)), d.Name)
 	}
-	d.add(l, kind, subject+text+".", restoreCopies(nodes))
+	d.add(l, kind, subject+text+".", d.restoreCopies(nodes))
 	d.list[len(d.list)-1].Nodes = nodesOf(nodes)
 }
 
 // restoreCopies returns the action for the first of these nodes that needs one.
-func restoreCopies(nodes []api.ServerState) string {
+func (d *poolFindings) restoreCopies(nodes []api.ServerState) string {
 	for _, s := range nodes {
 		r := s.Replication
 		if i := slices.IndexFunc(r.Replicas, isOut); i >= 0 {
@@ -53,10 +75,11 @@ func restoreCopies(nodes []api.ServerState) string {
 			if strings.Contains(reason, ": ") { // it has advice of its own
 				return text
 			}
-			return text + " Once it works, Ringmain attaches it again by itself."
+			return text + " Once it works, Ringmain attaches it again by itself. If it stays dead, " +
+				d.replicaReplacement(s, r.Replicas[i].Address) + ". " + runbook("A node has one copy")
 		}
 		if 1+len(r.Replicas) < max(2, r.MinCopies) {
-			return fmt.Sprintf("Add a server to the `replicas` of node %s.", s.Node)
+			return fmt.Sprintf("Give node %s a replica: %s.", s.Node, d.replicaReplacement(s, ""))
 		}
 	}
 	return "Nothing to do: this ends when the replica has caught up."

@@ -23,8 +23,8 @@ func (d *poolFindings) checkSpeed(r *reading) {
 // relief returns advice for taking the load off a slow server, which ends with a space, or "".
 func (d *poolFindings) relief(s api.ServerState) string {
 	switch {
-	case s.Replication != nil && s.Replication.Copies > 1:
-		return fmt.Sprintf("If it is the machine, %s changes the primary. ", d.command("failover %s", d.nodeArgument(s)))
+	case hasReplicas(s):
+		return "Replies wait for its replicas, so examine those, too, and replace the slow one. "
 	case d.Managed && len(d.Servers) > 2:
 		return fmt.Sprintf("If it is the machine, %s moves its keys to the others. ", d.command("drain %s", d.nodeArgument(s)))
 	}

@@ -122,6 +122,59 @@ func TestTopLineSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 	}
 }
 
+func TestAdviceDependsOnThePool(t *testing.T) {
+	type edits = []func(*reading)
+	pool := func(edit func(*api.PoolState)) func(*reading) { return func(r *reading) { edit(&r.pools[0]) } }
+	cache := pool(func(p *api.PoolState) { p.Setup, p.Managed = api.SetupCache, true })
+	durable := pool(func(p *api.PoolState) { p.Setup, p.Managed = api.SetupDurable, true })
+	follower := pool(func(p *api.PoolState) { p.View = &api.View{PermitSeconds: 1} })
+	member := func(f api.FleetState) func(*reading) {
+		return pool(func(p *api.PoolState) { p.View, p.Fleet = &api.View{PermitSeconds: 1}, &f })
+	}
+	leader := member(api.FleetState{StoreAnswers: true, Members: []api.Member{{State: api.MemberLive, Coordinator: true}}})
+	replicated := func(r api.Replication) func(*reading) {
+		return pool(func(p *api.PoolState) { p.Servers[1].Replication = &r })
+	}
+	twoReplicas := []api.Replica{{Address: "x:1", State: api.ReplicaOut}, {Address: "y:1", State: api.ReplicaInSync}}
+	dead := func(server int) func(*reading) { return inState(server, "down", "is dead") }
+	rerouted := inState(1, "rerouted", "is dead")
+	for name, c := range map[string]struct {
+		edits      edits
+		kind, says string
+	}{
+		"pass-through":     {edits{dead(1)}, "down", "have its owner do so"},
+		"cache":            {edits{cache, rerouted}, "rerouted", "in the file for node b, and run `ringmain reload`."},
+		"cache, too many":  {edits{cache, rerouted, dead(2)}, "down", "at the same address"},
+		"cache in a fleet": {edits{cache, leader, rerouted}, "rerouted", "`ringmain servers main move b NEW_ADDRESS --yes`."},
+		"durable":          {edits{durable, dead(1), dead(2)}, "down", "for nodes b and c, and run `ringmain reload --force`"},
+		"all dead":         {edits{durable, dead(0), dead(1), dead(2)}, "down", "restart Ringmain"},
+		"follower":         {edits{durable, follower, dead(1)}, "down", "--yes --force` on a member"},
+		"no majority":      {edits{durable, leader, dead(1), dead(2)}, "down", "at the same address"},
+		"no store":         {edits{durable, member(api.FleetState{}), dead(1)}, "down", "restore the store first"},
+		"loading":          {edits{durable, inState(1, "down", "is loading its data")}, "down", "Nothing to do"},
+		"password":         {edits{durable, inState(1, "down", "refuses the proxy's login (wrong)")}, "down", "the pool's `auth`"},
+		"failing over":     {edits{durable, dead(1), replicated(api.Replication{Heir: "y:1", Replicas: twoReplicas})}, "down", "y:1 is taking over"},
+		"dead replica": {edits{durable, leader, replicated(api.Replication{Copies: 2, Replicas: twoReplicas})}, "replica_out",
+			"`ringmain servers main replicas b y:1 NEW_ADDRESS --yes`"},
+		"failed over": {edits{durable, replicated(api.Replication{Copies: 2, Replicas: twoReplicas[1:], FailedOverAt: noon})}, "failed_over",
+			"Since 12:00:00 UTC, the primary of node b is b:6379."},
+		"failed over long ago": {edits{replicated(api.Replication{Copies: 2, FailedOverAt: noon.Add(-failoverSpan)})}, "ok", ""},
+		"raft":                 {edits{member(api.FleetState{Store: "raft", Expected: 3})}, "store_silent", "stop all members, empty the data folder"},
+		"one member":           {edits{member(api.FleetState{Store: "raft", Expected: 1})}, "store_silent", "stop it, empty its data folder"},
+		"etcd":                 {edits{member(api.FleetState{Store: "etcd"})}, "store_silent", "Check that etcd runs"},
+		"no coordinator": {edits{member(api.FleetState{StoreAnswers: true, Members: []api.Member{{State: api.MemberLive}}})}, "no_coordinator",
+			"takes over"},
+		"full cache":   {edits{cache, reporting("a", serverReading{oom: 1})}, "full", "allkeys-lru"},
+		"full durable": {edits{durable, reporting("a", serverReading{oom: 1})}, "full", "Evictions would delete"},
+		"cannot save": {edits{reporting("a", serverReading{Usage: api.Usage{Persistence: api.Persistence{SaveFailed: true}}})}, "unsaved",
+			"a (a:6379)"},
+	} {
+		if f := diagnose(readingAt(0), readingAt(10, c.edits...))[0]; f.Kind != c.kind || !strings.Contains(f.Action, c.says) {
+			t.Errorf("%s: %+v", name, f)
+		}
+	}
+}
+
 func TestEarlierErrorsAreNoFinding(t *testing.T) {
 	old := func(r *reading) {
 		r.commands, r.errors = 1000, 1000

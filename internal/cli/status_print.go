@@ -51,7 +51,11 @@ func (v verdict) serverRows(p api.PoolState) [][]string {
 		}
 		rows = append(rows, []string{s.Node, cmp.Or(s.Address, "-"), role, v.stateOf(p, s)})
 		for _, r := range cmp.Or(s.Replication, &api.Replication{}).Replicas {
-			rows = append(rows, []string{s.Node, r.Address, "replica", strings.ReplaceAll(r.State, "_", " ")})
+			state := strings.ReplaceAll(r.State, "_", " ")
+			if s.State == "down" && r.State != api.ReplicaOut { // nobody tends the replicas of such a node
+				state = "was " + state
+			}
+			rows = append(rows, []string{s.Node, r.Address, "replica", state})
 		}
 	}
 	if !slices.ContainsFunc(rows, func(row []string) bool { return row[2] == "replica" }) {
@@ -65,7 +69,7 @@ func (v verdict) serverRows(p api.PoolState) [][]string {
 // stateNotes has what a finding adds to the state of its servers, by its kind. A finding names three servers at most.
 var stateNotes = map[string]string{
 	"slow": "slow", "full": "full", "nearly_full": "nearly full", "emptied": "came back empty",
-	"one_copy": "one copy", "too_few_copies": "too few copies", "failed_over": "failed over",
+	"one_copy": "one copy", "too_few_copies": "too few copies", "unsaved": "cannot save",
 }
 
 // stateOf returns the state of a server, such as "up, slow".

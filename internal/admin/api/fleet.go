@@ -4,6 +4,8 @@ package api
 type FleetState struct {
 	// StoreAnswers is set if the topology.store has answered within the last seconds.
 	StoreAnswers bool `json:"store_answers"`
+	// Store is the setting topology.store. Releases up to 0.3.0 do not state it.
+	Store string `json:"store,omitempty"`
 	// Expected is the number of members that run the store themselves, or 0 if other programs run it.
 	Expected int `json:"expected,omitempty"`
 	// Members is sorted by name.

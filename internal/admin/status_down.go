@@ -1,0 +1,124 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ringmain/health"
+	"ringmain/internal/admin/api"
+)
+
+// This file has the advice for a server that is down. newAddress stands for the operator's choice in its commands.
+const newAddress = "NEW_ADDRESS"
+
+// repair returns the action for a server that is down or rerouted: its cause, the way back, and what to do if there is none.
+func (d *poolFindings) repair(s api.ServerState) string {
+	subject := "server "
+	if hasReplicas(s) {
+		subject = "node "
+	}
+	if !isAtFault(s) { // there is nothing to bring back
+		return sentence(subject + s.Node + " " + s.Reason)
+	}
+	if strings.Contains(s.Reason, "ringmain ") { // it has advice of its own
+		return sentence(subject+s.Node+" "+s.Reason) + d.onMember()
+	}
+	name := serverName(s)
+	if strings.Contains(s.Reason, s.Address) && s.Address != "" {
+		name = s.Node
+	}
+	cause := sentence(subject+name+" "+cmp.Or(s.Reason, "is down")) + " "
+	switch {
+	case d.Fleet != nil && !d.Fleet.StoreAnswers:
+		return cause + "The fleet cannot react without its store, even if the server is back: restore the store first."
+	case s.Replication != nil && s.Replication.Heir != "":
+		return cause + "Nothing to do: its replica " + s.Replication.Heir + " is taking over."
+	case s.Unusable != nil && d.View != nil && d.View.PermitSeconds <= 0: // the plan may not be able to change
+		return cause + "If it runs, check this proxy's connection to it. " + d.comeback(s)
+	case s.Unusable != nil:
+		return cause + "The fleet still uses it: check the server, and this proxy's connection to it."
+	case health.Loading(s.Reason):
+		return cause + "Nothing to do: Ringmain uses it when it has finished."
+	case strings.Contains(s.Reason, "the proxy's login"):
+		return cause + "Correct its account, or the pool's `auth`: Ringmain then uses it again by itself."
+	case s.Replica:
+		return cause + "Bring it back as a replica: Ringmain then reads from it again by itself."
+	}
+	return cause + d.comeback(s)
+}
+
+// comeback returns what to do about a dead server, by the kind of its pool.
+func (d *poolFindings) comeback(s api.ServerState) string {
+	const byItself = "Ringmain then uses it again by itself. "
+	staysDead := runbook("A server stays dead")
+	switch {
+	case d.Setup == api.SetupCache:
+		return "Bring it back: " + byItself + "If it stays dead, " + d.replacement(s) + ". " + staysDead
+	case d.Setup == api.SetupDurable && hasReplicas(s):
+		return "Bring back one of its servers with its data. If all stay dead, make sure that they are stopped. Then give up the node's keys: " +
+			d.replacement(s) + ". " + staysDead
+	case d.Setup == api.SetupDurable:
+		return "Bring it back with its data: " + byItself + "If it stays dead, make sure that it is stopped. Then give up its keys: " +
+			d.replacement(s) + ". " + staysDead
+	}
+	return "Bring it back, or have its owner do so: " + byItself + "If it stays dead, put its successor's address in the configuration, " +
+		"and run `ringmain reload`, with --force if that server has the current data. Without a file, restart Ringmain instead."
+}
+
+// replacement returns a clause on how another server takes the place of a dead one in a managed pool. The list of a pool only changes
+// while enough of its servers are in use. Otherwise, the successor needs the same address.
+func (d *poolFindings) replacement(s api.ServerState) string {
+	dead := slices.DeleteFunc(slices.Clone(d.Servers), func(s api.ServerState) bool { return !isDead(s) })
+	force := ""
+	if d.Setup == api.SetupDurable {
+		force = " --force"
+	}
+	place := "start an empty server, put its address in the file for node " + s.Node
+	if len(dead) > 1 || hasReplicas(s) {
+		place = "start empty servers, put their addresses in the file for " + counted("node", nodesOf(dead))
+	}
+	switch {
+	case d.View == nil && len(dead) == len(d.Servers):
+		return place + ", and restart Ringmain"
+	case d.Setup == api.SetupCache && slices.ContainsFunc(dead, func(s api.ServerState) bool { return s.State == "down" }),
+		d.View != nil && len(dead) > 1:
+		return "start an empty server at the same address, because the list cannot change while so many are down"
+	case d.View != nil:
+		return "start an empty server, and run " + d.command("servers %s move %s %s --yes%s", d.Name, s.Node, newAddress, force)
+	}
+	return place + ", and run `ringmain reload" + force + "`"
+}
+
+func isDead(s api.ServerState) bool {
+	return (s.Word() == "down" || s.Word() == "rerouted") && isAtFault(s)
+}
+
+// counted returns "node a" or "nodes a and b".
+func counted(noun string, names []string) string {
+	if len(names) > 1 {
+		noun += "s"
+	}
+	return noun + " " + enumerate(names)
+}
+
+// replicaReplacement returns a clause on how an empty server becomes a replica of a node, in place of dead unless that is "".
+func (d *poolFindings) replicaReplacement(s api.ServerState, dead string) string {
+	switch {
+	case d.View != nil:
+		var list []string
+		for _, r := range s.Replication.Replicas {
+			list = append(list, r.Address)
+		}
+		list = append(slices.DeleteFunc(list, func(address string) bool { return address == dead }), newAddress)
+		return "start an empty server, and run " + d.command("servers %s replicas %s %s --yes", d.Name, s.Node, strings.Join(list, " "))
+	case dead == "":
+		return fmt.Sprintf("start an empty server, add it to the `replicas` of node %s in the file, and run `ringmain reload`", s.Node)
+	}
+	return "start an empty server, put its address in place of that one in the file, and run `ringmain reload`"
+}
+
+func hasReplicas(s api.ServerState) bool {
+	return s.Replication != nil && len(s.Replication.Replicas) > 0
+}

@@ -1,0 +1,62 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ringmain/internal/admin/api"
+)
+
+// checkMembers reports what a member knows about the store and the other members of its fleet.
+func (d *poolFindings) checkMembers() {
+	f := d.Fleet
+	if f == nil {
+		return
+	}
+	var live int
+	var silent, gone []string
+	for _, m := range f.Members {
+		switch m.State {
+		case api.MemberLive:
+			live++
+		case api.MemberSilent:
+			silent = append(silent, m.Name)
+		case api.MemberGone:
+			gone = append(gone, m.Name)
+		}
+	}
+	switch {
+	case !f.StoreAnswers:
+		text := "The fleet of pool " + d.Name + " has lost its store: it cannot react if a server fails."
+		d.add(levelWarning, "store_silent", text, restoreStore(f)+" "+runbook("The store is lost"))
+	case live < f.Expected:
+		missing := "the others"
+		if len(silent)+len(gone) == f.Expected-live { // otherwise, some have never run, or have been replaced
+			missing = strings.Join(append(silent, gone...), " and ")
+		}
+		d.add(levelWarning, "members", fmt.Sprintf("Only %d of %d members in the fleet of pool %s are live.", live, f.Expected, d.Name),
+			"Start "+missing+": the store needs a majority. A member that has lost its disk starts with an empty data folder, never with a backup.")
+	case d.View != nil && !slices.ContainsFunc(f.Members, func(m api.Member) bool { return m.Coordinator && m.State == api.MemberLive }):
+		d.add(levelWarning, "no_coordinator", "The fleet of pool "+d.Name+" has no coordinator: it cannot react if a server fails.",
+			"A member takes over within seconds. If none does, their logs say why.")
+	case len(silent) > 0:
+		d.add(levelNotice, "members", fmt.Sprintf("The fleet of pool %s has no news from %s.", d.Name, enumerate(silent)),
+			"This is normal while a member restarts or leaves.")
+	}
+}
+
+// restoreStore returns the action for a store that does not answer.
+func restoreStore(f *api.FleetState) string {
+	const noLoss = " No key is lost, because the servers have the plan."
+	switch {
+	case f.Expected > 1:
+		return fmt.Sprintf("At least %d of its %d members must run and reach each other. If that many have lost their disks, "+
+			"stop all members, empty the data folder of each (`topology.raft.data`), and start them.", f.Expected/2+1, f.Expected) + noLoss
+	case f.Store == "raft":
+		return "Look in the log for errors of this member's disk. If its data is damaged, stop it, empty its data folder, and start it." + noLoss
+	}
+	return "Check that " + cmp.Or(f.Store, "the store") + " runs, and that this member reaches it. " +
+		"If it has lost its data, start an empty one at the same addresses, never a backup." + noLoss
+}
