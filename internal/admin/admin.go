@@ -57,6 +57,8 @@ type Options struct {
 	Activity api.Activity
 	// Locate returns the places of a key, see KeyPlace. It may be nil.
 	Locate func(ctx context.Context, key []byte) ([]api.KeyPlace, error)
+	// Awaited says what the proxy waits for before it is ready, or returns "". Any goroutine may call it. It may be nil.
+	Awaited func() string
 	// Token is required for every change through the API. If it is empty, changes are only accepted on the socket of package owner.
 	Token string
 	Log   *slog.Logger

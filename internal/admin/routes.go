@@ -30,11 +30,17 @@ func (a *Admin) livez(w http.ResponseWriter, _ *http.Request) {
 // Ringmain runs as a sidecar of an application and is not ready, Kubernetes sends no requests to this
 // application. But many applications also work without their cache.
 func (a *Admin) readyz(w http.ResponseWriter, _ *http.Request) {
-	switch a.phase.Load() {
-	case ready:
-		answer(w, http.StatusOK, "ok\n")
-	case draining:
+	awaited := ""
+	if a.opt.Awaited != nil {
+		awaited = a.opt.Awaited()
+	}
+	switch phase := a.phase.Load(); {
+	case phase == draining:
 		answer(w, http.StatusServiceUnavailable, "draining\n")
+	case awaited != "":
+		answer(w, http.StatusServiceUnavailable, awaited+"\n")
+	case phase == ready:
+		answer(w, http.StatusOK, "ok\n")
 	default:
 		answer(w, http.StatusServiceUnavailable, "starting\n")
 	}

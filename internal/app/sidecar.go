@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"sync/atomic"
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools"
@@ -33,4 +34,23 @@ func (a *App) followFleet(ctx context.Context) {
 		_, err := a.reload(ctx, false)
 		return err
 	})
+}
+
+// awaitedPlan returns admin.Options.Awaited. A proxy from URLs is ready without a plan, as it is without servers. A pool that a reload
+// adds does not take a proxy out of service.
+func (a *App) awaitedPlan() func() string {
+	if cfg := a.cfg(); !cfg.Topology.Follows() || cfg.FollowsFromURLs() {
+		return nil
+	}
+	var wasReady atomic.Bool
+	return func() string {
+		if wasReady.Load() {
+			return ""
+		}
+		awaited := a.pools.Awaited()
+		if awaited == "" {
+			wasReady.Store(true)
+		}
+		return awaited
+	}
 }

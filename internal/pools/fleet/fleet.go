@@ -66,6 +66,8 @@ type Fleet struct {
 	compared *config.Pool
 	// mistaken has the nodes of a configuration that has turned out to lead to another pool, or is nil.
 	mistaken []topology.Listed
+	// planless counts the rounds before the first plan.
+	planless int
 
 	follower  *topology.Follower
 	vigil     *topology.Vigil
@@ -285,6 +287,7 @@ func (f *Fleet) apply(ctx context.Context) {
 		f.report("this proxy does not serve the pool: " + other.By + ", the coordinator, has other hash settings (distribution, hash or hash_tag) and runs Ringmain 0.2.0, or has another on_node_down or refuge_database")
 	}
 	if p == nil {
+		f.explainWait()
 		return
 	}
 	if f.applied.Load() == nil {
