@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools"
 )
 
 // Source is where a command gets its configuration: a file, or flags and environment variables. It is complete after
@@ -210,12 +212,25 @@ func (s *Source) read(ctx context.Context, offline bool) (cfg *config.Config, er
 	case offline:
 		cfg, err = s.loadInline()
 	default:
-		return s.Reload(ctx)
+		return s.readFollower(ctx)
 	}
 	if err == nil {
 		cfg.Notes = append(cfg.Notes, s.notes...)
 	}
 	return cfg, err
+}
+
+// readFollower is Reload for flags and variables, with the plan that a proxy would follow.
+func (s *Source) readFollower(ctx context.Context) (*config.Config, error) {
+	cfg, err := s.Reload(ctx)
+	if err != nil || !cfg.SeeksPlan() || s.kind.Load() == unknown {
+		return cfg, err
+	}
+	sidecar, err := pools.NewSidecar(ctx, pools.Real{}, cfg, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil, err
+	}
+	return sidecar.Adapt(cfg), nil
 }
 
 // admin is like loadAdmin.

@@ -211,10 +211,11 @@ func listText(texts []string) string {
 	return "[" + strings.Join(quoted, ", ") + "]"
 }
 
-// InlineText returns the file that is equivalent to c, a result of Inline.Load. It names variables instead of passwords.
+// InlineText returns the file that is equivalent to c, a result of Inline.Load or Following. It names variables instead of passwords.
 func InlineText(c *Config) string {
 	var b strings.Builder
-	l, p := c.Listeners[0], c.Pools[InlinePool]
+	name := c.PoolFor("")
+	l, p := c.Listeners[0], c.Pools[name]
 	fmt.Fprintf(&b, "listeners:\n  - {address: %s, allow_open: %v}\n", quoteYAML(l.Address), l.AllowOpen)
 	fmt.Fprintf(&b, "admin: {address: %s}\n", quoteYAML(c.Admin.Address))
 	if len(c.Users) > 0 {
@@ -226,7 +227,16 @@ func InlineText(c *Config) string {
 			fmt.Fprintf(&b, "    address: %s\n    members: %s\n", quoteYAML(r.Address), listText(r.Members))
 		}
 	}
-	fmt.Fprintf(&b, "pools:\n  %s:\n", InlinePool)
+	if c.Topology.Follows() {
+		fmt.Fprintf(&b, "topology: {store: %s}\n", followStore)
+	}
+	fmt.Fprintf(&b, "pools:\n  %s:\n", name)
+	if p.Reroutes() {
+		fmt.Fprintf(&b, "    on_node_down: %s\n    refuge_database: %d\n", reroute, p.RefugeDatabase)
+	}
+	if p.FromPlan {
+		fmt.Fprintf(&b, "    distribution: %s\n    hash: %s\n    hash_tag: %s\n", p.Distribution, p.Hash, quoteYAML(p.HashTag))
+	}
 	if p.Managed {
 		fmt.Fprintf(&b, "    managed: true\n    on_node_down: %s\n", p.OnNodeDown)
 	}
@@ -244,14 +254,18 @@ func InlineText(c *Config) string {
 	}
 	b.WriteString("    nodes:\n")
 	for _, n := range p.Nodes {
-		switch {
-		case p.ByCluster():
+		if p.ByCluster() {
 			fmt.Fprintf(&b, "      - %s\n", quoteYAML(n.Address))
-		case len(n.Replicas) > 0:
-			fmt.Fprintf(&b, "      - {name: %s, address: %s, replicas: %s}\n", quoteYAML(n.Name), quoteYAML(n.Address), listText(n.Replicas))
-		default:
-			fmt.Fprintf(&b, "      - {name: %s, address: %s}\n", quoteYAML(n.Name), quoteYAML(n.Address))
+			continue
 		}
+		fmt.Fprintf(&b, "      - {name: %s, address: %s", quoteYAML(n.Name), quoteYAML(n.Address))
+		if n.Weight != 1 {
+			fmt.Fprintf(&b, ", weight: %d", n.Weight)
+		}
+		if len(n.Replicas) > 0 {
+			fmt.Fprintf(&b, ", replicas: %s", listText(n.Replicas))
+		}
+		b.WriteString("}\n")
 	}
 	return b.String()
 }

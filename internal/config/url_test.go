@@ -106,6 +106,7 @@ func TestTextOfFlagsIsAnEquivalentFile(t *testing.T) {
 		if err != nil || strings.Contains(text, "hunter2") {
 			t.Fatalf("%s%v", text, err)
 		}
+		want.URLs = got.URLs // only flags lead to a plan
 		expectSame(t, got, want)
 	}
 }
