@@ -183,6 +183,9 @@ func (o *operator) listServers(ctx context.Context, path string, asJSON bool, w 
 	} else if slices.ContainsFunc(list.Servers, func(s api.ListedServer) bool { return s.Cleaning }) {
 		fmt.Fprintln(w, "\nRingmain is deleting old copies of keys that have moved. The list cannot change until that is done.")
 	}
+	for _, o := range list.Outsiders {
+		fmt.Fprintf(w, "\nProxy %s at %s does not follow the plan, so no key moves.\n", printable(o.Name), printable(o.Address))
+	}
 	if list.Differs != "" {
 		fmt.Fprintf(w, "\nThe configuration of this proxy has other nodes: %s\n", printable(list.Differs))
 	}

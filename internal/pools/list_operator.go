@@ -47,6 +47,7 @@ func (o *operator) Servers(pool string) (*api.ServerList, error) {
 		list.Outlook = move.WithoutKeys(p.rerouter.Outlook(p.Config()))
 	}
 	list.Outlook = cmp.Or(p.refusedCosts(), list.Outlook)
+	list.Outsiders = p.outsiderStates()
 	keys := map[int]int{} // the number of sample keys, by server slot: while a server moves, two slots have its name
 	placed := l.Snapshot()
 	for _, slot := range owners(func(key []byte) int { return int(placed.Home(l.Scope, key).Server) - l.First }) {

@@ -40,6 +40,7 @@ func (p *pool) state() api.PoolState {
 	}
 	pool.Unconfirmed = strings.HasSuffix(pool.Outlook, forceReload)
 	pool.Recorded = p.recorded()
+	pool.Outsiders = p.outsiderStates()
 	f, inFleet := p.rerouter.(*fleet.Fleet)
 	if inFleet {
 		if pool.Fleet = f.State(); pool.Fleet != nil && p.all.cfg().Topology.Store == "raft" {

@@ -33,6 +33,8 @@ type prober struct {
 
 	usage atomic.Pointer[health.Usage] // nil if the server reports none; readers need not wait for mu
 	keys  atomic.Int64                 // the latest number of keys in usage, or 0
+
+	outsiders atomic.Pointer[outsiderSearch] // nil before the first search
 }
 
 // newProber returns a prober with the current settings of the pool, or nil if the server has no address or the World no probers.
@@ -131,6 +133,7 @@ func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome he
 		h.pool.all.guard.LearnBadges(ctx, router.Server{Pool: h.pool.name, Name: p.server.Name, Address: p.server.Address}, p.Prober)
 		h.noticeRestart(ctx, slot, p)
 		h.tryNeeds(ctx, slot, p)
+		h.searchOutsiders(ctx, p)
 		if s := h.pool.sidecar; s != nil {
 			s.probed(ctx, p)
 		}

@@ -34,6 +34,8 @@ type PoolState struct {
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// Recorded has the nodes that have the record of a managed pool, although this one is not managed.
 	Recorded []string `json:"recorded,omitempty"`
+	// Outsiders has the proxies that use the servers without following the plan. Only the members of a fleet search for them.
+	Outsiders []Outsider `json:"outsiders,omitempty"`
 	// Unfollowed says why a proxy from URLs follows no plan although its servers belong to a managed pool, and what to do.
 	Unfollowed string `json:"unfollowed,omitempty"`
 	// UnusedURLs has the addresses in the URLs of a follower that should be replaced, because they may not lead to the pool.
@@ -53,6 +55,12 @@ const (
 	SetupDurable     = "durable"      // keeps every key
 	SetupPassThrough = "pass-through" // leaves the servers to their owner
 )
+
+// Outsider is a proxy that does not follow the plan of a fleet, as CLIENT LIST shows one of its connections.
+type Outsider struct {
+	Name    string `json:"name"`
+	Address string `json:"address"`
+}
 
 // ClusterState is what this proxy knows about a Redis Cluster.
 type ClusterState struct {

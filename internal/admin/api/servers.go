@@ -18,6 +18,8 @@ type ServerList struct {
 	// Outlook and Move have the same meaning as in PoolState.
 	Outlook string       `json:"outlook,omitempty"`
 	Move    *move.Status `json:"move,omitempty"`
+	// Outsiders is as in PoolState.
+	Outsiders []Outsider `json:"outsiders,omitempty"`
 }
 
 // ListedServer is a server in a ServerList.

@@ -176,7 +176,7 @@ func (f *Fleet) settings(ctx context.Context, c *topology.Coordinator, control *
 			Resume: c.Resume(), Resumed: c.Resumed(), FirstEpoch: c.Term() << 20, Lost: c.Lost,
 			Busy: func() bool { return f.vigil.Busy(f.world.Clock()) },
 			File: rerouting.ListOf(f.file()), Hush: c.Hush, Restart: c.Restart, Rival: c.Rival,
-			Silent: f.isSilent, Dissenter: f.host.Dissenter(),
+			Silent: f.isSilent, Outsiders: topology.OutsidersIn, Dissenter: f.host.Dissenter(),
 		},
 		Copies: rerouting.CopiesOf(f.host),
 		Seed:   f.incarnation,

@@ -84,6 +84,8 @@ type company interface {
 	inspect(server int) bool
 	// checkAlone returns an error if there is such company on any server, which would not follow a switch.
 	checkAlone() error
+	// findOutsiders returns the proxies that do not follow the plan of a fleet. After an error, the result may lack some.
+	findOutsiders() ([]Outsider, error)
 	// mayCopy returns errEarlierRelease if a cache must forget its keys rather than copy them.
 	mayCopy() error
 }

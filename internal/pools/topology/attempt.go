@@ -30,6 +30,9 @@ func (a *attempt) run() error {
 		if err := c.checkStrays(a.next); err != nil {
 			return err
 		}
+		if err := a.move.awaitFollowers(); err != nil {
+			return err
+		}
 	}
 	defer c.removeFormer()
 	for _, i := range a.joins {
@@ -38,6 +41,11 @@ func (a *attempt) run() error {
 		}
 	}
 	heir := a.heir()
+	if heir < 0 && len(a.joins) > 0 { // the new servers can have outsiders of their own
+		if err := a.move.awaitFollowers(); err != nil {
+			return err
+		}
+	}
 	err := errForgets
 	if a.move.keeps && heir < 0 {
 		err = a.keepKeys()

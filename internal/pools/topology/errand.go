@@ -106,7 +106,7 @@ func (e *errand) prepare() (err error) {
 	}
 	if !e.order.Preview {
 		// To a proxy with another layout, these keys are no strays.
-		if err := cmp.Or(e.move.tendUntil(c.agreement.othersAreBack), c.agreement.checkAlone()); err != nil {
+		if err := cmp.Or(e.move.tendUntil(c.agreement.othersAreBack), c.agreement.checkAlone(), c.refuseOutsiders()); err != nil {
 			return err
 		}
 	}

@@ -22,6 +22,8 @@ type FleetSettings struct {
 	Busy func() bool
 	// Silent reports whether most members do not reach the replica at an address. It may be nil.
 	Silent func(address string) bool
+	// Outsiders is OutsidersIn. If it is nil, the Controller does not search for them.
+	Outsiders func(clientList string) []Outsider
 	// File has the servers in the coordinator's configuration.
 	File []Listed
 	// Dissenter is nil unless the pool may take over from sidecars, see founding.go. It takes a reply to CLIENT LIST, and returns the host

@@ -76,6 +76,9 @@ type plannedMove struct {
 	takesAll bool
 	// denied is what the servers have refused in the middle of the previous attempt, or nil.
 	denied error
+	// outsiders is what allFollow has found. If there are any, it does not search again before searchOutsiders.
+	outsiders       []Outsider
+	searchOutsiders time.Time
 }
 
 // moveResult is what remains to be known of a move while its leftovers are swept.
@@ -148,6 +151,11 @@ func (m *plannedMove) persist() error {
 		} else if isPassing(err) { // the sweep waits for a server, which may also rule out the change
 			_, refused := m.plan()
 			err = cmp.Or(refused, err)
+		}
+		if errors.Is(err, errOutsiders) {
+			attempts--
+			c.set.Moves.Board.Update(func(s *move.Status) { s.Phase = move.Preparing })
+			continue
 		}
 		if err == nil || !isPassing(err) || attempts == maxAttempts {
 			return err

@@ -14,7 +14,7 @@ func (a *attempt) switchOver() error {
 	terms := c.agreement.terms()
 	await := func(ready func() bool) error {
 		err := a.move.tendUntil(func() bool {
-			return a.checkStates() != nil || a.copier.State().Err != nil || ready() && !c.agreement.findsBusy()
+			return a.checkStates() != nil || a.copier.State().Err != nil || ready() && !c.agreement.findsBusy() && a.move.allFollow()
 		})
 		return cmp.Or(err, a.checkStates())
 	}
@@ -36,6 +36,12 @@ func (a *attempt) giveKeys() error {
 	if err := c.announce(); err != nil {
 		a.cancelGiveKeys(before, was, false)
 		return err
+	}
+	if heir < 0 {
+		if err := a.move.checkFollowers(); err != nil {
+			a.cancelGiveKeys(before, was, false)
+			return err
+		}
 	}
 	if a.copier != nil {
 		if err := a.seal(giving); err != nil {

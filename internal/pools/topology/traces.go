@@ -253,9 +253,12 @@ func (s *search) result(own Hashing) Traced {
 			}
 		}
 	}
-	if p := follower.Plan(); follower.Until() > 0 && p.Change == nil {
-		found.Serves = slices.ContainsFunc(p.Servers, func(node Planned) bool { return node.Name != "" && node.Down == "" })
-	}
+	found.Serves = follower.Until() > 0 && follower.Plan().Change == nil && follower.Plan().UsesServers()
 	found.Founding = found.Pool == "" && s.latest.plan != nil && s.latest.plan.isUnused()
 	return found
+}
+
+// UsesServers reports whether the plan has any server in use.
+func (p *Plan) UsesServers() bool {
+	return slices.ContainsFunc(p.Servers, func(s Planned) bool { return s.Name != "" && s.Down == "" })
 }

@@ -1,0 +1,78 @@
+package pools
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/fleet"
+	"ringmain/internal/pools/topology"
+)
+
+// The members of a fleet search their servers for proxies that do not follow the plan, on the connections of the health checks. This
+// only informs operators. Before keys move, the coordinator searches by itself.
+
+const (
+	// outsiderInterval is the pause between two searches on a server. CLIENT LIST blocks a server for longer if it has many
+	// connections, so each outsiderBytes of its reply add a second.
+	outsiderInterval = 3 * time.Second
+	outsiderBytes    = 40 << 10
+)
+
+// outsiderSearch is what a prober knows about outsiders.
+type outsiderSearch struct {
+	due  time.Duration // of World.Clock
+	seen []topology.Outsider
+	// lasting has those that two searches in a row have seen. A sidecar needs a moment to follow a new plan.
+	lasting []topology.Outsider
+}
+
+// searchOutsiders is called after each successful probe, with p.mu locked.
+func (h *checks) searchOutsiders(ctx context.Context, p *prober) {
+	f, inFleet := h.pool.rerouter.(*fleet.Fleet)
+	if !inFleet || h.pool.all.store == nil || f.Plan() == nil || !f.Plan().UsesServers() {
+		return
+	}
+	before, now := p.outsiders.Load(), h.pool.all.world.Clock()
+	if before != nil && now < before.due {
+		return
+	}
+	list, _ := p.ClientList(ctx) // the coordinator reports a refusal
+	search := &outsiderSearch{due: now + outsiderInterval + time.Duration(len(list)/outsiderBytes)*time.Second}
+	search.seen = topology.OutsidersIn(list)
+	for _, o := range search.seen {
+		if before != nil && slices.ContainsFunc(before.seen, o.IsSameProxy) {
+			search.lasting = append(search.lasting, o)
+		}
+	}
+	known := h.outsiders()
+	p.outsiders.Store(search)
+	isKnown := func(o topology.Outsider) bool { return slices.ContainsFunc(known, o.IsSameProxy) }
+	if news := slices.DeleteFunc(slices.Clone(search.lasting), isKnown); len(news) > 0 {
+		h.pool.log.Warn(topology.DescribeOutsiders(news)+", so clients can miss keys or read old values, and no key moves. "+
+			topology.OutsiderAdvice, "node", p.server.Name)
+	}
+}
+
+// outsiders returns the proxies that do not follow the plan, as far as this one has searched for them.
+func (h *checks) outsiders() (found []topology.Outsider) {
+	for slot := range h.probers {
+		p := h.probers[slot].Load()
+		if p == nil || h.status(slot).label() != "up" {
+			continue
+		}
+		if search := p.outsiders.Load(); search != nil {
+			found = topology.MergeOutsiders(found, search.lasting)
+		}
+	}
+	return found
+}
+
+// outsiderStates is checks.outsiders for operators.
+func (p *pool) outsiderStates() (list []api.Outsider) {
+	for _, o := range p.checks.outsiders() {
+		list = append(list, api.Outsider(o))
+	}
+	return list
+}
