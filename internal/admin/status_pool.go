@@ -28,6 +28,7 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d.checkSpeed(r)
 	d.checkData(r.at)
 	d.checkFleet()
+	d.checkFollowing()
 	d.checkMove(r)
 	if len(p.Recorded) > 0 {
 		text := fmt.Sprintf("Pool %s is not managed, but has the record of a managed pool on %s.", p.Name, enumerate(p.Recorded))
