@@ -27,6 +27,7 @@ var wordings = map[string]string{
 	"primary is out":                  "the primary of node {node} of pool {pool}, at {address}, is out",
 	"a replica becomes the primary":   "replica {replica} becomes the primary of node {node} of pool {pool}",
 	"the node has a new primary":      "node {node} of pool {pool} has a new primary at {address}",
+	"connection to server lost":       "Ringmain has lost a connection to server {node} of pool {pool}",
 	"cluster found":                   "pool {pool} is a Redis Cluster with the primaries {primaries}",
 	"servers found in DNS":            "DNS gives pool {pool} the servers {servers}",
 	"keys begin to move":              "about {keys} keys ({size}) of pool {pool} begin to move",
@@ -55,7 +56,7 @@ var (
 	placeholder = regexp.MustCompile(`\{\w+\}`)
 	// causes are the details that explain an event, and internals those that only a reader of the log needs.
 	causes    = []string{"reason", "because", "cause", "why", "note"}
-	internals = []string{"epoch", "term", "falls", "run_id", "loops", "kind", "query"}
+	internals = []string{"epoch", "term", "falls", "run_id", "loops", "kind", "query", "attempt", "tls", "pending"}
 )
 
 // withSentences returns a copy of the events in which each has its Sentence.

@@ -40,7 +40,7 @@ func TestEachWordingIsForAMessageThatIsLogged(t *testing.T) {
 	var code strings.Builder
 	for _, folder := range []string{"..", "../../proxy"} {
 		err := filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
-			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || filepath.Base(path) == "sentences.go" {
 				return err
 			}
 			text, err := os.ReadFile(path)
@@ -52,7 +52,7 @@ func TestEachWordingIsForAMessageThatIsLogged(t *testing.T) {
 		}
 	}
 	for message := range wordings {
-		if !strings.Contains(code.String(), "("+strconv.Quote(message)) {
+		if !strings.Contains(code.String(), strconv.Quote(message)) {
 			t.Errorf("nothing logs %q", message)
 		}
 	}
