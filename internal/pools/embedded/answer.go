@@ -192,6 +192,7 @@ func (s *server) info(sections []string) string {
 			fmt.Sprintf("uptime_in_seconds:%d\r\nuptime_in_days:%d\r\n", up, up/86400)},
 		{"clients", fmt.Sprintf("# Clients\r\nconnected_clients:%d\r\n", s.clients())},
 		{"memory", "# Memory\r\nmaxmemory:0\r\nmaxmemory_policy:noeviction\r\n"},
+		{"persistence", "# Persistence\r\naof_enabled:0\r\n"},
 		{"stats", fmt.Sprintf("# Stats\r\ntotal_commands_processed:%d\r\n", s.commands.TotalCommands())},
 		{"replication", "# Replication\r\nrole:master\r\nconnected_slaves:0\r\n"},
 	}
