@@ -39,8 +39,14 @@ func openDashboard(t testing.TB, r *ringmain) *browser {
 	b := &browser{t: t, ctx: ctx}
 	b.resize(1280, 900)
 	b.watchConsole()
-	b.do("open the dashboard", chromedp.Navigate("http://"+r.admin[0]+"/"))
+	b.visit(r)
 	return b
+}
+
+// visit leaves the present page for the dashboard of r.
+func (b *browser) visit(r *ringmain) {
+	b.t.Helper()
+	b.do("open the dashboard", chromedp.Navigate("http://"+r.admin[0]+"/"))
 }
 
 // watchConsole collects the errors in the console until the page is closed.
@@ -114,6 +120,12 @@ func (b *browser) click(selector string) {
 func (b *browser) write(selector, text string) {
 	b.t.Helper()
 	b.do("write into "+selector, chromedp.SendKeys(chromedp.CSS(selector), text))
+}
+
+// press gives an element the focus, and presses keys.
+func (b *browser) press(selector, keys string) {
+	b.t.Helper()
+	b.do("press keys on "+selector, chromedp.Focus(chromedp.CSS(selector)), chromedp.KeyEvent(keys))
 }
 
 // resize sets the size of the page. If it is narrow, the device is a phone.

@@ -23,6 +23,12 @@ func shows(id, text string) string {
 	return fmt.Sprintf("document.getElementById('%s').innerText.includes('%s')", id, text)
 }
 
+// offers is a JavaScript expression that tells whether the servers have exactly these buttons.
+func offers(labels ...string) string {
+	return fmt.Sprintf("[...document.querySelectorAll('#pools .action button')].filter((b) => b.checkVisibility({visibilityProperty: true}))"+
+		".map((b) => b.ariaLabel).join() === '%s'", strings.Join(labels, ","))
+}
+
 // markedWithin is how soon the dashboard must show that a server is down.
 const markedWithin = 3 * time.Second
 
@@ -64,6 +70,7 @@ func TestDashboardShowsAndDrainsServers(t *testing.T) {
 		t.Errorf("it took %v until the dashboard showed that a server is down", took)
 	}
 	b.await("the event is listed", shows("events", "refuses connections"))
+	b.await("it is a sentence", shows("events", "Server c of pool main is out, its keys are rerouted: it "))
 	b.expectNoErrors()
 	b.screenshotAllStyles()
 }
@@ -71,6 +78,7 @@ func TestDashboardShowsAndDrainsServers(t *testing.T) {
 // drainAndUndrain drains the server b with the buttons of the dashboard, and puts it back into use.
 func (b *browser) drainAndUndrain() {
 	b.t.Helper()
+	b.await("each server has a button", offers("Drain a", "Drain b", "Drain c"))
 	b.click("button[aria-label='Drain b']")
 	b.write("#token", "a-token")
 	b.screenshot("dialog")
@@ -80,6 +88,7 @@ func (b *browser) drainAndUndrain() {
 	b.click("button[aria-label='Undrain b']") // the page knows the token now
 	b.click("#change-confirm")
 	b.await("b is up", serverInState("b", "up"))
+	b.await("the move has ended", offers("Drain a", "Drain b", "Drain c"))
 }
 
 // screenshotAllStyles takes screenshots with light and dark colours, each for a wide and for a narrow screen.

@@ -1,9 +1,10 @@
 // Shows what clients do, and what has happened. If clients need a login, only users with the token
 // can see this.
 
+import { mayWatch, watchingNeedsToken } from './access.js';
 import { hasToken, read } from './api.js';
 import { forgetToken, propose } from './change.js';
-import { element, folded, narrow, setHidden, setText, table, visible } from './dom.js';
+import { folded, narrow, setHidden, setText, table, visible } from './dom.js';
 import * as format from './format.js';
 
 const byID = (id) => document.getElementById(id);
@@ -16,14 +17,8 @@ const events = table('Recent events', [
 function fillEvent(cell, e) {
   if (cell.firstChild) return; // events do not change
   cell.dataset.level = e.level;
-  const details = new Map(e.details ?? []);
-  for (const place of [['pool', 'node'], ['quorum', 'server']]) {
-    if (!place.every((name) => details.has(name))) continue;
-    cell.append(element('strong', '', place.map((name) => visible(details.get(name))).join('/')), ' ');
-    for (const name of place) details.delete(name);
-  }
-  cell.append(visible(e.text, 500));
-  for (const [name, value] of details) if (value) cell.append(' ', element('span', 'detail', `${visible(name)}: ${visible(value)}`));
+  cell.title = visible([e.text, ...(e.details ?? []).map((detail) => detail.join('='))].join(' '), 1000); // as in the log
+  cell.append(visible(e.sentence, 1000));
 }
 
 const slow = table('Slow commands', [
@@ -63,9 +58,10 @@ for (const [id, content] of Object.entries({ events, hot, big, slow, clients }))
 for (const section of byID('activity').children) section.open = !narrow;
 
 // refresh reads and shows the activity, unless this needs the token and the page does not know it.
-export async function refresh(needsToken) {
-  const allowed = !needsToken || hasToken();
-  setHidden(byID('login'), allowed);
+export async function refresh() {
+  const allowed = !watchingNeedsToken() || (mayWatch() && hasToken());
+  setHidden(byID('login'), allowed || !mayWatch());
+  setHidden(byID('closed'), mayWatch());
   setHidden(byID('activity'), !allowed);
   if (!allowed) return;
   try {

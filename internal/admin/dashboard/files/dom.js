@@ -8,6 +8,7 @@ export const narrow = matchMedia('(max-width: 48rem)').matches;
 const longest = 200; // the maximum length of a name or a message, in characters
 
 // Characters without a visible form, and those that change the direction of text.
+// eslint-disable-next-line no-control-regex
 const invisible = /[\u0000-\u001f\u007f-\u009f\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff]/g;
 
 // visible returns a text in a form that the page can show: with at most limit characters, and without invisible ones.
@@ -30,6 +31,13 @@ export function element(tag, className, ...children) {
 // readers would read it again, and selected text would lose its selection.
 export function setText(node, text) {
   if (node.textContent !== text) node.textContent = text;
+}
+
+// setMarked shows a text in which commands and settings are in backticks.
+export function setMarked(node, text = '') {
+  if (node.source === text) return;
+  node.source = text;
+  node.replaceChildren(...visible(text, 1000).split('`').map((part, i) => (i % 2 ? element('code', '', part) : part)));
 }
 
 export function setHidden(node, hidden) {

@@ -21,7 +21,7 @@ export function things(n, noun) {
 }
 
 function digits(n) {
-  if (n >= 100 || Number.isInteger(n)) return String(Math.round(n));
+  if (n >= 100 || Math.abs(n - Math.round(n)) < 1e-6) return String(Math.round(n));
   return n >= 10 ? n.toFixed(1) : n.toFixed(n >= 0.1 ? 1 : 2);
 }
 
@@ -55,6 +55,11 @@ export function age(ms) {
   if (seconds < 3600) return `${Math.floor(seconds / 60)} min`;
   if (seconds < 2 * 86400) return `${Math.floor(seconds / 3600)} h`;
   return `${Math.floor(seconds / 86400)} days`;
+}
+
+// clock formats a time of the day, with seconds only if there are any.
+export function clock(time) {
+  return time.toLocaleTimeString([], { hourCycle: 'h23', hour: '2-digit', minute: '2-digit', second: time.getSeconds() ? '2-digit' : undefined });
 }
 
 // moment formats a time with the date, if it is not today.

@@ -1,5 +1,6 @@
 // Reads the state of Ringmain every second, and shows it.
 
+import { setAccess } from './access.js';
 import * as activity from './activity.js';
 import { hasToken, read } from './api.js';
 import * as charts from './charts.js';
@@ -12,11 +13,11 @@ import * as status from './status.js';
 import * as where from './where.js';
 
 const interval = 1000; // milliseconds
-const pause = 5000; // milliseconds between two calls of charts.refresh and activity.refresh
+const pause = 5000; // milliseconds between two calls of activity.refresh
 
 const byID = (id) => document.getElementById(id);
 let lastReply = Date.now();
-let lastRest = 0; // when charts.refresh and activity.refresh were last called
+let lastRest = 0; // when activity.refresh was last called
 let hadToken = false;
 let version = '';
 
@@ -25,30 +26,29 @@ async function refresh() {
   const [state, stats, verdict] = await Promise.all(['pools', 'stats', 'status'].map((what) => read(`/api/${what}`)));
   if (version && version !== stats.version) location.reload(); // this page may not fit the new version
   version = stats.version;
+  setAccess(stats);
   status.show(verdict);
-  charts.showNow(verdict.now);
-  pools.show(state.pools, verdict, stats);
-  where.setProtected(stats.activity_needs_token);
-  showSummary(stats, verdict.now);
+  charts.showNow(verdict.now, pools.show(state.pools, verdict, stats));
+  where.show();
+  showSummary(stats);
   lastReply = Date.now();
-  refreshRest(state.pools, stats.activity_needs_token).catch(() => {}); // if this fails, the page is still useful
+  refreshRest(state.pools).catch(() => {}); // if this fails, the page is still useful
 }
 
-async function refreshRest(list, needsToken) {
-  const work = [pools.readShares(list)];
+async function refreshRest(list) {
+  const work = [pools.readShares(list), charts.refresh().then(pools.showAgain)];
   const due = Date.now() - lastRest >= pause || hasToken() !== hadToken;
-  if (due || !byID('quorums-section').hidden) work.push(quorums.refresh(needsToken));
+  if (due || !byID('quorums-section').hidden) work.push(quorums.refresh());
   if (due) {
     [lastRest, hadToken] = [Date.now(), hasToken()];
-    work.push(charts.refresh(), activity.refresh(needsToken));
+    work.push(activity.refresh());
   }
   await Promise.all(work);
 }
 
-function showSummary(stats, now) {
+function showSummary(stats) {
   setText(byID('instance'), `${visible(stats.version)} · ${location.host}`);
   showEach(byID('summary'), [
-    ['Keys', format.count(now.keys)],
     ['Clients', format.count(stats.clients.connected)],
     ['Buffers', `${format.bytes(stats.buffers.bytes)} of ${format.bytes(stats.buffers.limit_bytes)}`],
   ], ([name]) => name, figure);

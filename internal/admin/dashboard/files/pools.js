@@ -1,11 +1,15 @@
 // The pools with their servers.
 
+import { mayChange } from './access.js';
 import { change, read, Refusal } from './api.js';
 import { propose } from './change.js';
-import { element, folded, narrow, setHidden, setText, showEach, stateColumn, table, visible } from './dom.js';
+import { element, folded, narrow, setHidden, setMarked, setText, showEach, stateColumn, table, visible } from './dom.js';
 import * as format from './format.js';
+import { keyOf } from './history.js';
+import { hasInk, paint } from './inks.js';
 import { membersView } from './members.js';
 import { replicasView } from './replicas.js';
+import { savingClause, savingOf } from './saving.js';
 import { sharesView } from './shares.js';
 
 const hashSlots = 16384;
@@ -17,13 +21,21 @@ const shares = new Map();
 let latest = null; // the arguments of show
 let figures = new Map(); // by keyOf
 
-const keyOf = (pool, node) => JSON.stringify([pool, node]);
+const setups = {
+  cache: 'Forgets rather than fails',
+  durable: 'Keeps every key, also when servers come and go',
+  'pass-through': 'The owner of the servers keeps control of them',
+};
+
+// The findings that are the state of a server that is up, the gravest first.
+const notedKinds = ['full', 'slow', 'nearly_full', 'emptied', 'strays', 'one_copy', 'failed_over'];
 
 // Narrower screens leave out the columns of the class wide, and phones also those of the class medium.
 const columns = [
-  { title: 'Server', text: (s) => visible(s.node) },
-  { title: 'Address', className: 'address', text: (s) => visible(s.address) },
+  { title: 'Server', fill: fillName },
+  { title: 'Address', className: 'address', text: (s) => (s.address === s.node ? '' : visible(s.address)) },
   stateColumn,
+  { title: 'Saves', className: 'saving', hint: 'How the server keeps its data across a restart', fill: fillSaving },
   { title: 'Share', className: 'number wide', hint: 'Part of the keys that belong to the server', text: (s) => format.percent(s.share) },
   { title: 'Keys', className: 'number medium', text: (s) => format.count(s.keys) },
   { title: 'Memory', className: 'number memory', fill: fillMemory },
@@ -35,6 +47,16 @@ const columns = [
   { title: 'Errors/s', className: 'number medium', fill: fillErrors },
   { title: 'Action', className: 'action', fill: fillAction },
 ];
+
+function fillName(cell, s) {
+  if (!cell.firstChild) cell.append(element('span', 'swatch'), visible(s.node));
+  paint(cell, keyOf(s.pool, s.node));
+}
+
+function fillSaving(cell, s) {
+  setText(cell, narrow ? savingClause(s) : savingOf(s));
+  cell.classList.toggle('failing', Boolean(s.save_failed));
+}
 
 function fillMemory(cell, s) {
   if (!cell.level) {
@@ -67,10 +89,32 @@ function fillAction(cell, s) {
     cell.append(cell.button);
   }
   cell.server = s;
-  const verb = s.word === 'drained' ? 'Undrain' : 'Drain';
-  setText(cell.button, verb);
-  cell.button.setAttribute('aria-label', `${verb} ${visible(s.node)}`);
-  setHidden(cell.button, !s.managed || (s.state !== 'up' && s.word !== 'drained'));
+  setText(cell.button, s.verb);
+  cell.button.setAttribute('aria-label', `${s.verb} ${visible(s.node)}`);
+  setHidden(cell.button, s.verb === '');
+}
+
+// verbFor returns the label of a server's button, or "" if Ringmain would refuse its request.
+function verbFor(pool, s) {
+  if (!pool.managed || !mayChange()) return '';
+  if (s.word === 'drained') return pool.no_undrain ? '' : 'Undrain';
+  return s.state === 'up' && !pool.no_drain ? 'Drain' : '';
+}
+
+// maintenance says why a managed pool has no buttons, and what to use instead.
+function maintenance(pool, servers) {
+  if (!pool.managed) return '';
+  const node = `${pool.name}/NODE`;
+  const hints = [];
+  if (servers.some((s) => s.replication?.copies > 1) && !(pool.view && !pool.fleet?.store_answers)) {
+    hints.push(`Before you stop a primary, run \`ringmain failover ${node}\`.`);
+  }
+  if (pool.no_drain) {
+    hints.push(`No server can be drained here: ${pool.no_drain}.`);
+  } else if (!mayChange()) {
+    hints.push(`To take a server out of use, run \`ringmain drain ${node}\`. With \`admin.token_file\`, this page has a button for it.`);
+  }
+  return hints.join(' ');
 }
 
 function proposeFor(s) {
@@ -89,23 +133,31 @@ function poolView(pool) {
   const [title, about, picture, members] = [element('h3'), element('p', 'about'), sharesView(), membersView()];
   const servers = folded(table(`Servers of pool ${visible(pool.name)}`, columns, (s) => s.node), firstRows);
   const replicas = replicasView();
-  const made = element('article', 'card pool', element('div', 'title', title, about), picture, servers, replicas, members);
+  const [setup, hint] = [element('span', 'setup'), element('p', 'hint about')];
+  const made = element('article', 'card pool', element('div', 'title', title, setup, about), picture, servers, replicas, members, hint);
   made.update = (p) => {
-    const list = (p.servers ?? []).map((s) => described(p, s));
+    const list = p.servers;
     setText(title, visible(p.name));
+    setText(setup, p.setup);
+    setup.title = setups[p.setup];
     const up = list.filter((s) => s.state === 'up').length;
     const failsOver = list.some((s) => s.replication);
-    const otherwise = failsOver ? 'fails over to replicas' : 'does not reroute';
+    const waits = p.on_node_down === 'wait' ? 'commands wait for a server that is down' : 'does not reroute';
+    const otherwise = failsOver ? 'fails over to replicas' : waits;
     const rule = p.on_node_down === 'reroute' ? 'reroutes if one fails' : otherwise;
     setText(about, [`${up} of ${format.things(list.length, failsOver ? 'node' : 'server')} up`, rule, ...cluster(p.cluster)].join(' · '));
     picture.update(list, p.move);
-    servers.classList.toggle('fixed', !p.managed);
-    servers.update(list.length > firstRows ? list.toSorted((a, b) => (a.word === 'up') - (b.word === 'up')) : list);
+    servers.classList.toggle('fixed', list.every((s) => s.verb === ''));
+    servers.update(list.length > firstRows ? list.toSorted((a, b) => interest(b) - interest(a)) : list);
     replicas.update(p);
     members.update(p);
+    setMarked(hint, maintenance(p, list));
   };
   return made;
 }
+
+// interest orders a long table: first the servers in trouble, then those that stand out in the charts.
+const interest = (s) => (s.word === 'up' ? Number(hasInk(keyOf(s.pool, s.node))) : 2);
 
 function cluster(state) {
   if (!state) return [];
@@ -117,22 +169,32 @@ function described(pool, planned) {
   const s = planned.unusable ? { ...planned, ...planned.unusable, state: 'down' } : planned;
   const share = pool.cluster ? (s.hash_slots ?? 0) / hashSlots : shares.get(pool.name)?.list.get(s.node);
   const made = {
-    ...figures.get(keyOf(pool.name, s.node)), ...s, word: s.state, pool: pool.name, managed: Boolean(pool.managed), share: share ?? NaN,
+    ...figures.get(keyOf(pool.name, s.node)), ...s, word: s.state, pool: pool.name, share: share ?? NaN,
   };
   if (s.state === 'rerouted' && s.reason === 'is drained') return { ...made, word: 'drained', reason: '' };
   if (s.state !== 'up') return made;
-  const memory = latest[1].findings.find((f) => f.kind.endsWith('full') && f.pool === pool.name && f.nodes.includes(s.node));
-  if (memory) return { ...made, word: memory.kind.replace('_', ' '), since: null, reason: '' };
-  return s.replication?.copies === 1 ? { ...made, word: 'one copy', since: null, reason: '' } : { ...made, reason: '' };
+  const isFound = (kind) => latest[1].findings.some((f) => f.kind === kind && f.pool === pool.name && f.nodes?.includes(s.node));
+  const holds = (kind) => (kind === 'one_copy' ? s.replication?.copies === 1 : isFound(kind));
+  const [word, ...more] = notedKinds.filter(holds).map((kind) => kind.replace('_', ' '));
+  return word ? { ...made, word, since: null, reason: more.join(', ') } : { ...made, reason: '' };
 }
 
-// show updates the section with the pools. status and stats are the replies of /api/status and /api/stats.
+// show updates the section with the pools. status and stats are the replies of /api/status and /api/stats. It returns the
+// servers of all pools, as described.
 export function show(pools, status, stats) {
   latest = [pools, status, stats];
-  const pending = new Map(stats.servers.map((s) => [keyOf(s.pool, s.node), s.in_flight]));
-  figures = new Map(status.servers.map((s) => [keyOf(s.pool, s.node), { ...s, in_flight: pending.get(keyOf(s.pool, s.node)) }]));
-  showEach(document.getElementById('pools'), pools, (p) => p.name, poolView);
+  figures = new Map(status.servers.map((s) => [keyOf(s.pool, s.node), s]));
+  for (const { pool, node, in_flight, saving, save_failed } of stats.servers) {
+    figures.set(keyOf(pool, node), { ...figures.get(keyOf(pool, node)), in_flight, saving, save_failed });
+  }
+  const shown = pools.map((p) => ({ ...p, servers: (p.servers ?? []).map((s) => described(p, s)) }));
+  for (const p of shown) for (const s of p.servers) s.verb = verbFor(p, s);
+  showEach(document.getElementById('pools'), shown, (p) => p.name, poolView);
+  return shown.flatMap((p) => p.servers);
 }
+
+// showAgain repeats the latest show, for new shares or colours.
+export function showAgain() { show(...latest); }
 
 // readShares reads the shares of at most one pool, because Ringmain has to compute them.
 export async function readShares(pools) {
@@ -147,7 +209,7 @@ export async function readShares(pools) {
       entry.list = new Map();
       // While a server is replaced, two entries have its name.
       for (const s of answer.servers ?? []) entry.list.set(s.name, (entry.list.get(s.name) ?? 0) + s.share);
-      show(...latest);
+      showAgain();
     } catch (e) {
       if (!(e instanceof Refusal)) throw e;
       entry.at = Infinity; // shares are not known for servers from DNS

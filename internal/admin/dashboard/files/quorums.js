@@ -1,5 +1,6 @@
 // The quorums with their servers, and the locks.
 
+import { mayWatch, watchingNeedsToken } from './access.js';
 import { hasToken, read } from './api.js';
 import { propose } from './change.js';
 import { element, setHidden, setText, showEach, stateColumn, table, visible } from './dom.js';
@@ -33,11 +34,9 @@ locks.className = 'card';
 byID('locks').append(locks);
 setHidden(locks, true);
 
-let needsToken = false;
-
 // refresh reads and shows the quorums.
-export async function refresh(protectedActivity) {
-  needsToken = protectedActivity;
+export async function refresh() {
+  setHidden(byID('locks-button'), !mayWatch());
   const { quorums } = await read('/api/quorums');
   setHidden(byID('quorums-section'), quorums.length === 0);
   showEach(byID('quorums'), quorums, (q) => q.name, quorumView);
@@ -54,7 +53,7 @@ async function listLocks() {
 // To find the locks, the servers have to search all their keys. So the page only lists them when
 // the user clicks this button.
 byID('locks-button').addEventListener('click', () => {
-  if (needsToken && !hasToken()) {
+  if (watchingNeedsToken() && !hasToken()) {
     propose({ title: 'List locks', verb: 'List', done: '', run: listLocks,
       text: 'Clients of this Ringmain need a login, so the names of locks are only shown with the token.' });
     return;

@@ -2,18 +2,23 @@
 
 import { element, folded, narrow, setHidden, setText, showEach, visible } from './dom.js';
 import * as format from './format.js';
+import { keyOf } from './history.js';
+import { paint } from './inks.js';
+import { savingClause } from './saving.js';
 
-function replicaView() {
+function replicaView({ pool, node }) {
   const state = element('span', 'word');
   const address = element('span', 'address');
   const about = element('span', 'about');
-  const made = element('li', '', state, ' ', address, ' ', about);
+  const made = element('li', '', element('span', 'swatch'), element('strong', '', visible(node)), ' ', address, ' ', state, ' ', about);
   made.update = (r) => {
+    paint(made, keyOf(pool, node));
     made.dataset.state = r.state;
     setText(state, r.state.replace('_', ' '));
     setText(address, visible(r.address));
     const lag = r.lag_bytes === undefined ? '' : `lag ${format.bytes(r.lag_bytes)}`;
-    setText(about, [`of ${visible(r.node)}`, visible(r.zone), lag, visible(r.reason)].filter(Boolean).join(' · '));
+    const saving = r.state === 'out' && !r.saving ? '' : savingClause(r);
+    setText(about, [visible(r.zone), lag, saving, visible(r.reason)].filter(Boolean).join(' · '));
   };
   return made;
 }
@@ -28,7 +33,7 @@ export function replicasView() {
   const order = ['out', 'joining', 'awaited', 'in_sync'];
   made.update = (pool) => {
     const nodes = (pool.servers ?? []).filter((s) => s.replication);
-    const replicas = nodes.flatMap((s) => s.replication.replicas.map((r) => ({ ...r, node: s.node })));
+    const replicas = nodes.flatMap((s) => s.replication.replicas.map((r) => ({ ...r, pool: pool.name, node: s.node })));
     setHidden(made, replicas.length === 0);
     const inSync = replicas.filter((r) => r.state === 'in_sync').length;
     const failovers = nodes.reduce((sum, s) => sum + s.replication.failovers, 0);

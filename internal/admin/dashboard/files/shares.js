@@ -3,6 +3,8 @@
 
 import { canvas, element, setHidden, setText, shape, showEach, visible } from './dom.js';
 import * as format from './format.js';
+import { keyOf } from './history.js';
+import { paint } from './inks.js';
 
 const steps = {
   preparing: 'Preparing', copying: 'Copying', switching: 'Switching', securing: 'Securing', sweeping: 'Deleting leftovers',
@@ -15,7 +17,7 @@ function sharesOf(servers) {
   const primaries = servers.filter((s) => !s.replica);
   const weight = primaries.some((s) => s.share > 0) ? (s) => s.share || 0 : (s) => s.keys ?? 0;
   const total = sum(primaries, weight);
-  return primaries.filter((s) => weight(s) > 0).map((s) => ({ node: s.node, word: s.word, share: weight(s) / total, moving: 0 }));
+  return primaries.filter((s) => weight(s) > 0).map((s) => ({ pool: s.pool, node: s.node, word: s.word, share: weight(s) / total, moving: 0 }));
 }
 
 // shifted returns the bars before and after a move. moving is the share that leaves or arrives.
@@ -24,7 +26,7 @@ function shifted(parts, shifts) {
   const after = before.map((p) => ({ ...p, share: p.share - p.moving, moving: 0 }));
   const perKey = sum(before, (p) => p.moving) / sum(shifts, (s) => s.takes ?? 0);
   for (const s of shifts.filter((one) => one.takes)) {
-    if (!after.some((p) => p.node === s.node)) after.push({ node: s.node, word: 'up', share: 0, moving: 0 });
+    if (!after.some((p) => p.node === s.node)) after.push({ pool: parts[0].pool, node: s.node, word: 'up', share: 0, moving: 0 });
     const taker = after.find((p) => p.node === s.node);
     taker.share += s.takes * perKey;
     taker.moving += s.takes * perKey;
@@ -65,6 +67,7 @@ function partView() {
   made.update = (p) => {
     const figure = format.percent(p.share) + (p.word === 'up' ? '' : ` · ${p.word}`);
     made.dataset.state = p.word;
+    paint(made, keyOf(p.pool, p.node));
     made.style.width = `${100 * p.share}%`;
     made.title = `${visible(p.node)}: ${figure}`;
     moving.style.width = `${100 * p.moving / p.share}%`;

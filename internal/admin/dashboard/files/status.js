@@ -1,6 +1,6 @@
 // The line at the top: what is wrong, and what to do.
 
-import { element, folded, narrow, setHidden, setText, showEach, visible } from './dom.js';
+import { element, folded, narrow, setHidden, setMarked, setText, showEach } from './dom.js';
 
 const byID = (id) => document.getElementById(id);
 const levels = { ok: 'OK', notice: 'Note', warning: 'Warning', critical: 'Problem' };
@@ -20,13 +20,6 @@ function findingView() {
     setMarked(action, f.action);
   };
   return made;
-}
-
-// setMarked shows a text in which commands and settings are in backticks.
-function setMarked(node, text = '') {
-  if (node.source === text) return;
-  node.source = text;
-  node.replaceChildren(...visible(text, 1000).split('`').map((part, i) => (i % 2 ? element('code', '', part) : part)));
 }
 
 // show shows a reply of /api/status.

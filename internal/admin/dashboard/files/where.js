@@ -1,13 +1,14 @@
 // The field that finds the server of a key.
 
+import { mayWatch, watchingNeedsToken } from './access.js';
 import { hasToken, read } from './api.js';
 import { forgetToken, propose } from './change.js';
-import { element, setText, visible } from './dom.js';
+import { element, setHidden, setText, visible } from './dom.js';
 
 const [field, button, answer] = ['where-key', 'where-button', 'where-answer'].map((id) => document.getElementById(id));
 
-let needsToken = false;
-export function setProtected(value) { needsToken = value; }
+// show offers the field if the page can get an answer.
+export function show() { setHidden(document.getElementById('where'), !mayWatch()); }
 
 function sentence(key, p) {
   const made = element('p', '', element('code', '', visible(key)));
@@ -31,7 +32,7 @@ async function find() {
 
 function ask() {
   if (field.value === '') return;
-  if (needsToken && !hasToken()) {
+  if (watchingNeedsToken() && !hasToken()) {
     propose({ title: 'Find a key', verb: 'Find', done: '', run: find, text: 'Clients of this Ringmain need a login, so keys are only looked up with the token.' });
     return;
   }
