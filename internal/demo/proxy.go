@@ -14,8 +14,8 @@ import (
 	"ringmain/internal/config"
 )
 
-// configuration is the durable set-up on free ports, up to its nodes. The rate makes the move slow enough to watch. The other
-// limits are long, because the machine may be busy. They do not delay the failover, since a killed server refuses connections.
+// configuration is the durable set-up on free ports, up to its nodes. Its limits are long, because the machine may be busy. They
+// do not delay the failover, since a killed server refuses connections.
 const configuration = `
 listeners: [{address: "127.0.0.1:0"}]
 admin: {address: "127.0.0.1:0"}
@@ -25,7 +25,7 @@ pools:
   main:
     managed: true
     auth: {password: %q}
-    moves: {rate: 6000, max_pause: 3s}
+    moves: {max_pause: 3s}
     timeouts: {connect: 10s, request: 10s}
     health: {timeout: 10s}
     nodes:
