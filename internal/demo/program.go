@@ -30,7 +30,8 @@ const howToInstall = `The demo needs redis-server or valkey-server, 7.0 or later
   macOS            brew install valkey
   Windows          run the demo in WSL
 
-If yours is not in PATH, name it with --server. Without a server, ringmain alone serves embedded ones.`
+If yours is not in PATH, name it with --server.
+To try Ringmain without any server, run it without a command.`
 
 // findProgram returns the program with this name or path. For "", it is the first usable one of the usual names.
 func findProgram(ctx context.Context, name string) (program, error) {
