@@ -103,7 +103,11 @@ func zshArguments(c described) []string {
 		list = append(list, fmt.Sprintf("--%s[%s]%s", f.name, zshQuote.Replace(f.text), value))
 	}
 	if len(c.words) > 0 {
-		list = append(list, fmt.Sprintf("1:argument:(%s)", strings.Join(c.words, " ")))
+		position := "*" // any, as in `generate config cache`
+		if c.files {
+			position = "1"
+		}
+		list = append(list, fmt.Sprintf("%s:argument:(%s)", position, strings.Join(c.words, " ")))
 	}
 	if c.files {
 		list = append(list, "*:file:_files")
