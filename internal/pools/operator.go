@@ -76,6 +76,7 @@ func (p *pool) state() api.PoolState {
 		}
 		pool.Servers = append(pool.Servers, state)
 	}
+	pool.NoDrain, pool.NoUndrain = drainObstacle(&pool, p.Config()), undrainObstacle(&pool)
 	return pool
 }
 

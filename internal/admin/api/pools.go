@@ -32,6 +32,10 @@ type PoolState struct {
 	Retries bool `json:"retries,omitempty"`
 	// Unconfirmed is set if a change waits for the command at the end of Outlook, which accepts its costs.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
+	// NoDrain says why no server could be drained now, and NoUndrain why none could be undrained. Each is a clause with commands and
+	// settings in backticks, or empty if nothing is known to be in the way.
+	NoDrain   string `json:"no_drain,omitempty"`
+	NoUndrain string `json:"no_undrain,omitempty"`
 	// Recorded has the nodes that have the record of a managed pool, although this one is not managed.
 	Recorded []string `json:"recorded,omitempty"`
 	// Outsiders has the proxies that use the servers without following the plan. Only the members of a fleet search for them.
