@@ -1,0 +1,214 @@
+package integration
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
+)
+
+// passThroughPool is the setting of a pool that is not managed.
+const passThroughPool = "on_node_down: fail"
+
+// startSmallFleet starts one member and a follower.
+func startSmallFleet(t *testing.T, mode string, nodes []string, settings ...string) *managedPool {
+	t.Helper()
+	return startManaged(t, mode, []option{newRaftMembers(t, 1).inFleet, inFleet(nil)}, nodes, settings)
+}
+
+// aloneAndInAFleet runs a test with a sole proxy and with a small fleet.
+func aloneAndInAFleet(t *testing.T, test func(t *testing.T, start starter)) {
+	for name, start := range map[string]starter{"sole": startSole, "fleet": startSmallFleet} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, start)
+		})
+	}
+}
+
+// replaces follows the advice for a dead server with an empty one. nodes is the list with that one.
+func (p *managedPool) replaces(f verdictFinding, empty *redistest.Server, nodes []string) {
+	p.t.Helper()
+	if strings.Contains(f.Action, "in the file") {
+		p.write(nodes)
+	}
+	if strings.Contains(f.Action, "restart Ringmain") {
+		succeed(p.t, p.Restart())
+	} else {
+		p.follows(f, empty)
+	}
+	p.write(nodes)
+	for _, d := range p.proxies {
+		d.hangUp()
+	}
+	p.awaitServing()
+}
+
+func TestAdviceForAServerThatStaysDeadLeadsToAHealthyPool(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	for _, c := range []struct {
+		name, mode, kind string
+		nodes, code      int
+	}{
+		{"cache", cachePool, "rerouted", 3, 3},
+		{"durable", durablePool, "down", 3, 4},
+		{"durable with one node", durablePool, "down", 1, 4},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			aloneAndInAFleet(t, func(t *testing.T, start starter) {
+				s := startRedis(t, c.nodes+1)
+				p := start(t, c.mode, nodesAt(s[1:]...))
+				storePlain(t, p.Addr())
+				p.statusIs(0, "All is well", "Pool main ("+strings.Fields(c.name)[0]+")")
+				lost := len(keysOnServers(t, s[1:2], 0))
+				s[1].Kill()
+				f := p.advises(c.kind, "If it stays dead")
+				p.statusIs(c.code, f.Text)
+				if last := p.proxies[len(p.proxies)-1]; last != p.deployed && c.nodes > 1 {
+					last.advises(c.kind, "` on a member")
+				}
+				p.replaces(f, s[0], nodesAt(slices.Concat(s[:1], s[2:])...))
+				p.statusIs(0, "All is well", s[0].Addr())
+				expectEqual(t, "the keys of the other servers", countPlain(t, p.Addr()), plainKeys-lost)
+			})
+		})
+	}
+}
+
+func TestAdviceForADeadServerOfAPassThroughPoolLeadsToItsSuccessor(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := startRedis(t, 3)
+	d := deployWith(t, currentProgram(t), func(*config.Config) {}, nodesAt(s[:2]...), passThroughPool)
+	storePlain(t, d.Addr())
+	d.statusIs(0, "All is well", "Pool main (pass-through)")
+	restore(t, s[2], dumpOf(t, s[1]))
+	s[1].Kill()
+	f := d.advises("down", "successor")
+	d.edit(nodesAt(s[0], s[2]))
+	expectEqual(t, "the advice for a server with data", strings.Contains(f.Action, "`ringmain reload`, with --force"), true)
+	d.prints("reloaded", "reload", "--force")
+	d.statusIs(0, "All is well")
+	expectPlain(t, d.Addr(), s[0], s[2])
+}
+
+func TestAdviceAfterAFailoverRestoresTheSecondCopy(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	aloneAndInAFleet(t, func(t *testing.T, start starter) {
+		s := startRedis(t, 3, noSyncDelay...)
+		p := start(t, durablePool, nodeWith(s[0], s[1]))
+		p.awaitCopies(1)
+		storePlain(t, p.Addr())
+		s[0].Kill()
+		f := p.advises("one_copy", "eplica "+s[0].Addr())
+		p.statusIs(3, "has only one copy", "up, one copy")
+		p.replaces(f, s[2], nodeWith(s[2], s[1]))
+		p.statusIs(0, "NOTICE: Node a of pool main has just failed over.", s[2].Addr(), "in sync")
+		expectEqual(t, "the keys", countPlain(t, p.Addr()), plainKeys)
+	})
+}
+
+func TestAdviceForANodeWhoseServersAllStayDeadLeadsToAPoolThatServes(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	aloneAndInAFleet(t, func(t *testing.T, start starter) {
+		s := startRedis(t, 6, noSyncDelay...)
+		other := nodeAt("b", s[4], 1) + " " + s[5].Addr()
+		p := start(t, durablePool, append(nodeWith(s[0], s[1]), other))
+		p.awaitCopies(2)
+		storePlain(t, p.Addr())
+		kept := len(keysOnServers(t, s[4:5], 0))
+		succeed(t, s[1].Stop()) // so that it cannot take over
+		s[0].Kill()
+		s[1].Kill()
+		f := p.advises("down", "If all stay dead")
+		p.replaces(f, s[2], append(nodeWith(s[2], s[3]), other))
+		p.statusIs(0, s[2].Addr(), s[3].Addr())
+		expectEqual(t, "the keys of the other node", countPlain(t, p.Addr()), kept)
+	})
+}
+
+func TestAdviceForALostStoreRestoresIt(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s, raft := startRedis(t, 3), newRaftMembers(t, 3)
+	p := startManaged(t, durablePool, []option{raft.inFleet, raft.inFleet, raft.inFleet}, nodesAt(s...), nil)
+	storePlain(t, p.Addr())
+	p.statusIs(0, "All is well", "Fleet of pool main", "coordinator")
+	loseDisks := func(members ...int) {
+		for _, i := range members {
+			p.proxies[i].Kill()
+		}
+		for _, i := range members {
+			succeed(t, os.RemoveAll(filepath.Join(raft.dir, raft.listen[i])))
+		}
+		for _, i := range members {
+			succeed(t, p.proxies[i].Restart())
+		}
+	}
+	loseDisks(1, 2)
+	p.advises("store_silent", "stop all members, empty the data folder of each")
+	loseDisks(0, 1, 2)
+	p.statusIs(0, "All is well", "coordinator")
+	p.awaitServing()
+	expectPlain(t, p.Addr(), s...)
+}
+
+func TestAdviceForLostKeysAndStraysBringsThemHome(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	aloneAndInAFleet(t, func(t *testing.T, start starter) {
+		s := startRedis(t, 3)
+		p := start(t, durablePool, nodesAt(s[0]))
+		storePlain(t, p.Addr())
+		backup := dumpOf(t, s[0])
+		p.change(nodesAt(s[:2]...))
+		expect(t, "FLUSHALL", dial(t, p.Addr()).do("FLUSHALL"), "+OK\r\n")
+		restore(t, s[0], backup)
+		strays := p.awaitStrays()
+		p.statusIs(3, fmt.Sprint("is holding ", strays, " strays"), fmt.Sprint("up, ", strays, " strays"))
+		p.follows(p.advises("strays", ""), nil)
+		p.statusIs(0, "All is well")
+		expectPlain(t, p.Addr(), s[:2]...)
+
+		restore(t, s[2], dumpOf(t, s[1]))
+		s[1].Kill()
+		succeed(t, os.Remove(filepath.Join(s[1].Dir(), "dump.rdb")))
+		succeed(t, s[1].Restart())
+		p.follows(p.advises("emptied", ""), s[2])
+		expectPlain(t, p.Addr(), s[:2]...)
+	})
+}
+
+func TestAdviceForAFullServerDependsOnThePool(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	inBothModes(t, func(t *testing.T, mode string) {
+		s := startRedis(t, 2)
+		p := startSole(t, mode, nodesAt(s...))
+		execute(t, s[0], "CONFIG", "SET", "maxmemory", "8mb")
+		w, value := dial(t, p.Addr()), strings.Repeat("v", 16<<10)
+		for i := 0; !strings.HasPrefix(w.do("SET", fmt.Sprint("key", i), value), "-OOM"); i++ {
+			if i > 10_000 {
+				t.Fatal("the server does not fill up")
+			}
+		}
+		if mode == cachePool {
+			p.advises("full", "`CONFIG SET maxmemory-policy allkeys-lru`")
+			execute(t, s[0], "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+		} else {
+			p.advises("full", "Raise `maxmemory`, then add a server")
+			execute(t, s[0], "CONFIG", "SET", "maxmemory", "64mb")
+		}
+		storePlain(t, p.Addr())
+		p.statusIs(0, "All is well")
+	})
+}

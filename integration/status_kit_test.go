@@ -1,0 +1,96 @@
+package integration
+
+import (
+	"encoding/json"
+	"errors"
+	"os/exec"
+	"regexp"
+	"strings"
+
+	"ringmain/internal/testkit/redistest"
+)
+
+// verdictFinding is a finding of /api/status.
+type verdictFinding struct {
+	Level, Kind, Text, Action string
+	Nodes                     []string
+}
+
+func (d *deployed) findings() []verdictFinding {
+	d.t.Helper()
+	_, body := d.http.get(d.t, "/api/status")
+	var status struct{ Findings []verdictFinding }
+	succeed(d.t, json.Unmarshal([]byte(body), &status))
+	return status.Findings
+}
+
+// advises waits for a finding of this kind whose action contains a text, and returns it.
+func (d *deployed) advises(kind, text string) (found verdictFinding) {
+	d.t.Helper()
+	var latest []verdictFinding
+	defer func() {
+		if found.Kind == "" {
+			d.t.Logf("the findings are %+v", latest)
+		}
+	}()
+	d.await("there is the finding "+kind+" with "+text, func() bool {
+		latest = d.findings()
+		for _, f := range latest {
+			if f.Kind == kind && strings.Contains(f.Action, text) {
+				found = f
+			}
+		}
+		return found.Kind != ""
+	})
+	return found
+}
+
+// statusIs waits until ringmain status exits with a code, and prints all texts.
+func (d *deployed) statusIs(code int, texts ...string) {
+	d.t.Helper()
+	var out string
+	matches := false
+	defer func() {
+		if !matches {
+			d.t.Logf("ringmain status has printed:\n%s", out)
+		}
+	}()
+	levels := map[string]int{"warning": 3, "critical": 4}
+	d.await("ringmain status prints "+strings.Join(texts, ", "), func() bool {
+		latest := d.findings()
+		if out = latest[0].Text + " " + latest[0].Action; levels[latest[0].Level] != code { // saves starting a process
+			return false
+		}
+		var err error
+		out, err = d.runWithin(testTimeout, "status")
+		exit, failed := errors.AsType[*exec.ExitError](err)
+		matches = err == nil && code == 0 || failed && exit.ExitCode() == code
+		for _, text := range texts {
+			matches = matches && strings.Contains(out, text)
+		}
+		return matches
+	})
+}
+
+// follows runs the last command of Ringmain in the action of a finding, with the address of a server for its placeholder. server
+// can be nil. A command may be refused for the moment, as while the members of a fleet elect a coordinator.
+func (d *deployed) follows(f verdictFinding, server *redistest.Server) {
+	d.t.Helper()
+	commands := regexp.MustCompile("`ringmain ([^`]+)`").FindAllStringSubmatch(f.Action, -1)
+	if commands == nil {
+		d.t.Fatalf("there is no command in %+v", f)
+	}
+	command := commands[len(commands)-1][1]
+	if server != nil {
+		command = strings.Replace(command, "NEW_ADDRESS", server.Addr(), 1)
+	}
+	previous := ""
+	d.await("ringmain "+command+" succeeds", func() bool {
+		out, err := d.runWithin(4*testTimeout, strings.Fields(command)...)
+		if err != nil && out != previous {
+			d.t.Logf("ringmain %s: %s", command, out)
+			previous = out
+		}
+		return err == nil
+	})
+}
