@@ -212,3 +212,22 @@ func TestAdviceForAFullServerDependsOnThePool(t *testing.T) {
 		p.statusIs(0, "All is well")
 	})
 }
+
+func TestNodeWhoseServersAllComeBackEmptyIsAFinding(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	aloneAndInAFleet(t, func(t *testing.T, start starter) {
+		s := startRedis(t, 2, noSyncDelay...)
+		p := start(t, durablePool, nodeWith(s[0], s[1]))
+		p.awaitCopies(1)
+		storePlain(t, p.Addr())
+		succeed(t, s[1].Stop()) // so that it cannot take over
+		s[0].Kill()
+		s[1].Kill()
+		_ = os.Remove(filepath.Join(s[1].Dir(), "dump.rdb")) // from its first copy, unless that was diskless
+		succeed(t, s[0].Restart())
+		p.advises("down", "ringmain failover")
+		succeed(t, s[1].Restart())
+		p.advises("emptied", "came back empty")
+	})
+}

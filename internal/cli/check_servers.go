@@ -91,6 +91,7 @@ func judgeExamined(found []pools.Examined) (problems, weaker []string) {
 		if e.Problem != "" {
 			problems = append(problems, e.Path+": "+e.Problem)
 		}
+		weaker = append(weaker, e.Notes...)
 		for _, l := range e.Lacks {
 			missing := strings.Join(l.Missing, ", ")
 			if isFatal(l) {

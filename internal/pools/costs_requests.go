@@ -66,6 +66,9 @@ func (p *pool) adoptCosts(ctx context.Context, empty bool) []api.Cost {
 			change.Deletions = append(change.Deletions, cost.Deletion{Node: s.Name, Keys: s.Keys})
 		}
 	}
+	if !empty && len(change.Before.Servers) > 0 {
+		return append(p.dumpCosts(ctx), cost.Of(change)...)
+	}
 	return cost.Of(change)
 }
 

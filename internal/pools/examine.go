@@ -38,6 +38,8 @@ type Examined struct {
 	Problem string
 	Works   []string
 	Lacks   []direct.Lack
+	// Notes has sentences about what the operator must still do. Each begins with a setting.
+	Notes []string
 }
 
 // offline returns a Pools that can only make pools and open its store.
@@ -71,6 +73,9 @@ func Examine(ctx context.Context, cfg *config.Config) []Examined {
 				}
 			}
 		})
+		if !slices.ContainsFunc(list, func(e Examined) bool { return e.Problem != "" }) {
+			p.noteDumps(ctx, list)
+		}
 		found[i] = list
 	})
 	return slices.Concat(found...)
