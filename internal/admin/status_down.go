@@ -54,6 +54,12 @@ func (d *poolFindings) comeback(s api.ServerState) string {
 	const byItself = "Ringmain then uses it again by itself. "
 	staysDead := runbook("A server stays dead")
 	switch {
+	case d.Discovery == "sentinel":
+		return "Ringmain follows Sentinel, which promotes a replica if most sentinels agree. If it does not, see their logs, or bring the server back."
+	case d.Discovery == "cluster":
+		return "Ringmain follows the cluster, which promotes a replica if there is one and most primaries run. Otherwise, bring the server back."
+	case d.Discovery == "dns":
+		return "Bring it back: " + byItself + "If it stays dead, take its address out of the DNS name. Other servers then get its keys, empty."
 	case d.Setup == api.SetupCache:
 		return "Bring it back: " + byItself + "If it stays dead, " + d.replacement(s) + ". " + staysDead
 	case d.Setup == api.SetupDurable && hasReplicas(s):

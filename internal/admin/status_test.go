@@ -135,6 +135,7 @@ func TestAdviceDependsOnThePool(t *testing.T) {
 	replicated := func(r api.Replication) func(*reading) {
 		return pool(func(p *api.PoolState) { p.Servers[1].Replication = &r })
 	}
+	foundBy := func(discovery string) func(*reading) { return pool(func(p *api.PoolState) { p.Discovery = discovery }) }
 	twoReplicas := []api.Replica{{Address: "x:1", State: api.ReplicaOut}, {Address: "y:1", State: api.ReplicaInSync}}
 	dead := func(server int) func(*reading) { return inState(server, "down", "is dead") }
 	rerouted := inState(1, "rerouted", "is dead")
@@ -143,6 +144,9 @@ func TestAdviceDependsOnThePool(t *testing.T) {
 		kind, says string
 	}{
 		"pass-through":     {edits{dead(1)}, "down", "have its owner do so"},
+		"Sentinel":         {edits{durable, foundBy("sentinel"), dead(1)}, "down", "follows Sentinel"},
+		"cluster":          {edits{foundBy("cluster"), dead(1)}, "down", "follows the cluster"},
+		"DNS":              {edits{foundBy("dns"), dead(1)}, "down", "out of the DNS name"},
 		"cache":            {edits{cache, rerouted}, "rerouted", "in the file for node b, and run `ringmain reload`."},
 		"cache, too many":  {edits{cache, rerouted, dead(2)}, "down", "at the same address"},
 		"cache in a fleet": {edits{cache, leader, rerouted}, "rerouted", "`ringmain servers main move b NEW_ADDRESS --yes`."},

@@ -30,6 +30,7 @@ func (o *operator) Pools() []api.PoolState {
 func (p *pool) state() api.PoolState {
 	pool := api.PoolState{Name: p.name, OnNodeDown: p.Config().OnNodeDown, Managed: p.Config().IsManaged(), Move: p.move().Public()}
 	pool.Setup = p.Config().Setup()
+	pool.Discovery = p.Config().Discovery
 	if r := p.rerouter; r != nil {
 		pool.Trouble, pool.Differs, pool.View, pool.Outlook = r.Trouble(), r.Differs(), r.View(), move.WithoutKeys(r.Outlook(p.Config()))
 		pool.Retries = rerouting.Retries(pool.Outlook)
@@ -51,6 +52,9 @@ func (p *pool) state() api.PoolState {
 		_, pool.UnusedURLs = s.state(f.List())
 	} else if p.sidecar != nil {
 		pool.Unfollowed, _ = s.state(nil)
+	}
+	if pool.Fleet != nil {
+		pool.Fleet.Store = p.all.cfg().Topology.Store
 	}
 	if c, ok := p.source.(*cluster); ok {
 		pool.Cluster = c.state()

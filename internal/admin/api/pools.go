@@ -17,6 +17,8 @@ type PoolState struct {
 	// Setup is SetupCache, SetupDurable or SetupPassThrough. Releases up to 0.3.0 do not state it.
 	Setup      string `json:"setup,omitempty"`
 	OnNodeDown string `json:"on_node_down"`
+	// Discovery is the pool's setting of this name. Releases up to 0.3.0 do not state it.
+	Discovery string `json:"discovery,omitempty"`
 	// Managed is set if keys move with their servers. Move is the present or latest move, or nil.
 	Managed bool         `json:"managed,omitempty"`
 	Move    *move.Status `json:"move,omitempty"`
