@@ -41,6 +41,17 @@ func (h *host) start(t *testing.T) {
 	h.eventually(t, "it is ready", testTimeout, func() error { return get(h.addr("9380"), "/readyz", nil) })
 }
 
+// exec runs the program once more in its container, like `docker exec`, and returns its output.
+func (h *host) exec(t *testing.T, args ...string) (string, error) {
+	t.Helper()
+	var env []string
+	for name, value := range h.w.env {
+		env = append(env, name+"="+value)
+	}
+	enter := fmt.Sprintf("--target %d --pid --root --wd --setuid %d --setgid %d /ringmain", h.pid, h.w.uid, h.w.gid)
+	return command(t, env, "nsenter", append(strings.Fields(enter), args...)...)
+}
+
 // resolve writes names to the /etc/hosts of the program, which reads this file again every few seconds.
 func (h *host) resolve(t *testing.T, names string) {
 	t.Helper()

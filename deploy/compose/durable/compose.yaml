@@ -1,0 +1,69 @@
+# For data that must survive: a primary, a replica and Ringmain, at 127.0.0.1:6380 of this machine.
+#   make image
+#   docker load -i ringmain.tar
+#   cd deploy/compose/durable
+#   docker compose up -d --wait
+#   docker compose exec ringmain /ringmain status
+name: ringmain-durable
+
+x-redis: &redis
+  image: docker.io/library/redis:7.2-alpine
+  # No replicaof: Ringmain gives the servers their roles. A full server refuses writes.
+  command: [redis-server, --save, "", --appendonly, "yes", --maxmemory, 256mb, --maxmemory-policy, noeviction]
+  restart: unless-stopped
+  # Twice maxmemory, for the fork that rewrites the file or fills the replica.
+  mem_limit: 512m
+  networks: [servers]
+  healthcheck:
+    test: [CMD, redis-cli, ping]
+    interval: 5s
+    timeout: 2s
+    retries: 5
+
+services:
+  redis-a:
+    <<: *redis
+    volumes: ["redis-a:/data"]
+  redis-b:
+    <<: *redis
+    volumes: ["redis-b:/data"]
+
+  ringmain:
+    image: ${RINGMAIN_IMAGE:-localhost/ringmain:latest}
+    restart: unless-stopped
+    depends_on: [redis-a, redis-b]
+    environment:
+      # One node: its first primary, and a replica. This need not change after a failover.
+      RINGMAIN_NODES: redis-a:6379+redis-b:6379
+      RINGMAIN_DATA: /data
+      RINGMAIN_LISTEN: ":6380"
+      # For a login, set RINGMAIN_CLIENT_PASSWORD instead.
+      RINGMAIN_ALLOW_OPEN: "true"
+    volumes: ["ringmain:/data"]
+    # Only this machine can connect, because clients need no login.
+    ports: ["127.0.0.1:6380:6380"]
+    networks: [clients, servers]
+    healthcheck:
+      test: [CMD, /ringmain, probe, ready]
+      interval: 5s
+      timeout: 3s
+      retries: 3
+      start_period: 5s
+    mem_limit: 1g
+    read_only: true
+    user: "65532:65532"
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    # More than drain.timeout.
+    stop_grace_period: 40s
+
+networks:
+  clients:
+  # Applications can only reach the servers through Ringmain.
+  servers:
+    internal: true
+
+volumes:
+  redis-a:
+  redis-b:
+  ringmain:
