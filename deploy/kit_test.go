@@ -140,7 +140,7 @@ func (r *renumber) in(text string) string { return r.replacer.Replace(text) }
 // on returns a function that replaces two things in a text: the ports from the shipped files, and the addresses that a
 // program listens on, which become ip. So several programs can use the same ports without network namespaces.
 func (r *renumber) on(ip string) func(string) string {
-	hosts := strings.NewReplacer("0.0.0.0", ip, "127.0.0.1", ip)
+	hosts := strings.NewReplacer("0.0.0.0", ip, "127.0.0.1", ip, `address: ":`, `address: "`+ip+":", "address=:", "address="+ip+":")
 	return func(text string) string { return r.in(hosts.Replace(text)) }
 }
 

@@ -9,7 +9,7 @@ admin:
   address: 127.0.0.1:9380
   # /livez, /readyz and /metrics for the kubelet and Prometheus, which connect to the
   # address of the Pod.
-  probe_address: 0.0.0.0:9381
+  probe_address: ":9381"
 
 # A sidecar stops after the application has ended, so it need not wait for load balancers.
 # The sum of both times must be less than the Pod's terminationGracePeriodSeconds.

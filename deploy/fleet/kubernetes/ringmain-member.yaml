@@ -2,7 +2,7 @@
 
 # Applications without a sidecar connect to this address, through the Service ringmain.
 listeners:
-  - address: 0.0.0.0:6380
+  - address: ":6380"
 users:
   - name: default
     password_file: /run/secrets/members/client-password
@@ -14,7 +14,7 @@ admin:
   token_file: /run/secrets/members/admin-token
   # /livez, /readyz and /metrics for the kubelet and Prometheus, which connect to the
   # address of the Pod.
-  probe_address: 0.0.0.0:9381
+  probe_address: ":9381"
 
 # During the delay, the Service stops sending clients. The sum of both times must be less than
 # the Pod's terminationGracePeriodSeconds.

@@ -41,7 +41,7 @@ spec:
             - --copies=a,b
             {{- end }}
             - --members={{ include "ringmain.members" (list . 9381) }}
-            - --probe-address=0.0.0.0:9381
+            - --probe-address=:9381
           ports:
             - {name: probes, containerPort: 9381}
           readinessProbe: {httpGet: {path: /readyz, port: probes}, periodSeconds: 2, timeoutSeconds: 2}

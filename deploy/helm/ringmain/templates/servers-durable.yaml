@@ -84,7 +84,7 @@ spec:
             - --password-file=/run/secrets/ringmain/redis-password
             - --members={{ include "ringmain.members" (list $ 9381) }}
             - --hold=/run/ringmain/hold
-            - --probe-address=0.0.0.0:9381
+            - --probe-address=:9381
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
           ports:
