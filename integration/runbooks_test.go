@@ -66,7 +66,7 @@ var incidents = map[string]incident{
 		s.run("for host in proxy-2 proxy-3; do ssh $host systemctl stop ringmain; rm -r $host/ringmain/*; done", "")
 		s.run("for host in proxy-2 proxy-3; do ssh $host systemctl start ringmain; done", "")
 	}},
-	"Change servers in a fleet": {inFleet: true, spares: "a3 c1 c2", cause: func(s *runbookSite) {
+	"Change servers in a fleet": {inFleet: true, spares: "a3 b3 b4 c1 c2", cause: func(s *runbookSite) {
 		s.killNode()
 		s.run("ringmain status", "CRITICAL: …\n…\nb redis-b1:6379 primary down\n…")
 	}},
