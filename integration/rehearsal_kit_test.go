@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -58,13 +59,7 @@ var (
 
 func newRehearsal(t *testing.T) *rehearsal {
 	r := &rehearsal{t: t, dir: t.TempDir(), addresses: map[string]string{}, programs: map[string]*redistest.Server{}}
-	server, missing := redistest.ServerPath()
-	server, err := exec.LookPath(server)
-	if err != nil {
-		t.Fatal(missing, err)
-	}
 	succeed(t, os.Mkdir(filepath.Join(r.dir, "bin"), 0o700))
-	succeed(t, os.Symlink(server, filepath.Join(r.dir, "bin", "redis-server")))
 	succeed(t, os.Symlink(currentProgram(t), filepath.Join(r.dir, "bin", "ringmain")))
 	return r
 }
@@ -114,6 +109,8 @@ func (r *rehearsal) writeFile(folder, listener, text string) {
 
 // start runs a localised command that listens at an address of the page, until the end of the test.
 func (r *rehearsal) start(onPage, command string) {
+	server, _ := redistest.ServerPath()
+	command = strings.Replace(command, "redis-server", strconv.Quote(server), 1)
 	script := fmt.Sprintf("cd %q; export %q; exec %s", r.dir, r.path(), command)
 	address := r.address(onPage)
 	r.programs[onPage] = redistest.StartProgram(r.t, redistest.Program{
