@@ -30,7 +30,7 @@ func TestTutorialPrintsWhatItsPageShows(t *testing.T) {
 
 // incident brings about what a runbook is for.
 type incident struct {
-	inFleet bool
+	members int    // of the fleet; 0 for a sole proxy
 	spares  string // empty servers that the runbook has the operator start
 	cause   func(s *runbookSite)
 }
@@ -62,11 +62,11 @@ var incidents = map[string]incident{
 		s.run("redis-cli -h redis-a1 MSET session:3 other cart:1 x cart:2 y", "OK")
 		s.run("ringmain rehome", "…")
 	}},
-	"The store is lost": {inFleet: true, cause: func(s *runbookSite) {
+	"The store is lost": {members: 3, cause: func(s *runbookSite) {
 		s.run("for host in proxy-2 proxy-3; do ssh $host systemctl stop ringmain; rm -r $host/ringmain/*; done", "")
 		s.run("for host in proxy-2 proxy-3; do ssh $host systemctl start ringmain; done", "")
 	}},
-	"Change servers in a fleet": {inFleet: true, spares: "a3 b3 b4 c1 c2", cause: func(s *runbookSite) {
+	"Change servers in a fleet": {members: 1, spares: "a3 b3 b4 c1 c2", cause: func(s *runbookSite) {
 		s.killNode()
 		s.run("ringmain status", "CRITICAL: …\n…\nb redis-b1:6379 primary down\n…")
 	}},
@@ -123,8 +123,8 @@ func startRunbookSite(t *testing.T, introduction string, in incident) *runbookSi
 		s.start(host+":6379", fmt.Sprintf(runbookServer, port, host))
 	}
 	s.follow(introduction)
-	if in.inFleet {
-		s.startMembers()
+	if in.members > 0 {
+		s.startMembers(in.members)
 	} else {
 		s.start(rehearsalProxy, "ringmain")
 	}
@@ -142,11 +142,11 @@ func startRunbookSite(t *testing.T, introduction string, in incident) *runbookSi
 const runbookServer = "redis-server --port %s --dir %s --bind 127.0.0.1 --appendonly yes --appendfsync always --save '' " +
 	"--repl-diskless-sync-delay 0 --slowlog-log-slower-than -1"
 
-// startMembers starts three Raft members. The operator works on the first.
-func (s *runbookSite) startMembers() {
+// startMembers starts up to three Raft members. The operator works on the first.
+func (s *runbookSite) startMembers(n int) {
 	s.addresses[rehearsalProxy] = s.address("proxy-1:6380")
 	s.addresses["admin of "+rehearsalProxy] = s.address("admin of proxy-1:6380")
-	hosts := []string{"proxy-1", "proxy-2", "proxy-3"}
+	hosts := []string{"proxy-1", "proxy-2", "proxy-3"}[:n]
 	var members []string
 	for _, host := range hosts {
 		members = append(members, s.address(host+":7390"))
