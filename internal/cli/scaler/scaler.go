@@ -57,27 +57,27 @@ func (s *Scaler) Run(ctx context.Context) {
 }
 
 func (s *Scaler) round(ctx context.Context) {
-	limited, cancel := context.WithTimeout(ctx, roundTimeout)
-	defer cancel()
-	if s.set(s.scale(limited)) && ctx.Err() == nil {
+	if s.set(s.scale(ctx)) && ctx.Err() == nil {
 		s.log(s.Log, "the pool has the wanted servers", "servers", s.Servers)
 	}
 }
 
 // scale changes the sizes if that is necessary and safe, and then takes the next step of an update. Its result is that of Ready.
 func (s *Scaler) scale(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, roundTimeout)
+	defer cancel()
 	confirmed, updated := s.confirmed, s.updated
 	s.confirmed, s.updated = 0, 0
 	sizes := make([]size, len(s.Sets))
 	for i, set := range s.Sets {
 		var err error
-		if sizes[i], err = set.read(ctx); err != nil {
+		if sizes[i], err = set.read(limited); err != nil {
 			return err
 		}
 	}
 	needed := s.Servers
 	var unsettled, down error
-	reports := ask(ctx, s.Members, s.Pool)
+	reports := ask(limited, s.Members, s.Pool)
 	for _, r := range reports {
 		if err := s.check(r); err != nil && unsettled == nil {
 			unsettled = fmt.Errorf("member %s: %w", r.member, err)
@@ -93,7 +93,7 @@ func (s *Scaler) scale(ctx context.Context) error {
 	}
 	for i, set := range s.Sets {
 		if present := sizes[i].Spec.Replicas; present < needed || present > needed && s.confirmed == confirmations {
-			if err := set.resize(ctx, sizes[i], needed); err != nil {
+			if err := set.resize(limited, sizes[i], needed); err != nil {
 				return err
 			}
 			s.Log.Info("the StatefulSet has a new size", "name", set.Name, "before", present, "after", needed)

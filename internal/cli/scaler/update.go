@@ -9,10 +9,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // This file replaces the Pods of nodes with replicas. Kubernetes' own rolling update would not do: it knows nothing of the other
 // StatefulSet, ignores the PodDisruptionBudget, and stops a Pod while one with a lower number is not ready.
+
+// updateTimeout leaves time for a request about each Pod of a large pool. The reports may be that old at an eviction, but the
+// PodDisruptionBudget and the Attendant judge it again.
+const updateTimeout = 30 * time.Second
 
 // pod is what matters of a server's Pod.
 type pod struct {
@@ -25,6 +30,8 @@ type pod struct {
 // update evicts at most one outdated Pod. It returns nil if there is none, and all servers are in sync. trouble says why the pool
 // should not lose a server now, or is nil.
 func (s *Scaler) update(ctx context.Context, reports []report, trouble error) error {
+	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
+	defer cancel()
 	var outdated []pod
 	for _, set := range s.Sets {
 		pods, err := set.readPods(ctx, s.Servers)
