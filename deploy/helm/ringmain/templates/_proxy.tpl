@@ -109,7 +109,9 @@ topology:
     {{- if include "ringmain.durable" . }}
     - {name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
     {{- end }}
-  startupProbe: {httpGet: {path: /readyz, port: probes}, periodSeconds: 1, timeoutSeconds: 2, failureThreshold: 30}
+  {{- /* A follower is not ready before its first plan, which a new durable pool only has after servers.startDelaySeconds. */}}
+  {{- $seconds := ternary 30 900 (empty (include "ringmain.durable" .)) }}
+  startupProbe: {httpGet: {path: /readyz, port: probes}, periodSeconds: 1, timeoutSeconds: 2, failureThreshold: {{ $seconds }}}
   livenessProbe: {httpGet: {path: /livez, port: probes}, timeoutSeconds: 2}
   readinessProbe: {httpGet: {path: /readyz, port: probes}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 1}
   resources: {{ toJson (ternary .Values.members .Values.followers (eq $role "member")).resources }}
