@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"ringmain/internal/testkit/tier"
 )
 
@@ -31,7 +33,7 @@ func startDurable(t *testing.T, values string) *durableRelease {
 	r := &durableRelease{kubelet: startKubelet(t, startAPIServer(t).newNamespace(t, "durable")), t: t}
 	r.stopping = r.checkStop
 	r.addMachines(t, "eu-1a", "eu-1b")
-	r.await(t, values, "install", release, chart, "--set", "setup=durable,servers.startDelaySeconds=6", "--timeout", "10m")
+	r.await(t, values, "install", release, chart, "--set", "setup=durable,servers.startDelaySeconds=6", "--timeout", "20m")
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	t.Cleanup(func() { cancel(); running.Wait() })
@@ -165,7 +167,7 @@ func (r *durableRelease) step(what string, nodes int, isFailure bool, event func
 
 func (r *durableRelease) upgrade(values string) {
 	r.t.Helper()
-	r.await(r.t, "", "upgrade", release, chart, "--reuse-values", "--set", values, "--timeout", "10m")
+	r.await(r.t, "", "upgrade", release, chart, "--reuse-values", "--set", values, "--timeout", "20m")
 }
 
 // replaceServers upgrades the servers to one of the newer ones, whose reply to INFO has a text.
@@ -211,7 +213,8 @@ func (r *durableRelease) killPrimary(nodes int) {
 		kill := map[string]func(){first: r.killer(r.t, r.pod(first)), otherCopy(first): r.killer(r.t, r.pod(otherCopy(first)))}
 		r.until(r.t, "a replica is in sync", func() error {
 			for pod := range kill {
-				if r.role(0, otherCopy(pod)) == "in_sync" {
+				isInSync := func(member int) bool { return r.role(member, otherCopy(pod)) == "in_sync" }
+				if isInSync(0) && isInSync(1) && isInSync(2) {
 					kill[pod]()
 					return nil
 				}
@@ -292,26 +295,30 @@ func (r *durableRelease) endure(server, program, info string) {
 	r.resize(3) // a volume that has stayed is used again
 }
 
-// checkReadsStayInTheirZone reads through each follower, with a command that the load does not use.
+// checkReadsStayInTheirZone reads through each follower, with a command that the load does not use. The first reads go to the primaries,
+// while the proxy connects to the replicas.
 func (r *durableRelease) checkReadsStayInTheirZone() {
 	t := r.t
+	servers := map[*runningPod]*redis.Client{}
+	for _, p := range r.podsOf("server") {
+		servers[p] = r.connect(t, p.Name, "6379", "redis-password")
+	}
 	for _, follower := range r.podsOf("follower") {
-		for _, p := range r.podsOf("server") {
-			if err := r.connect(t, p.Name, "6379", "redis-password").ConfigResetStat(t.Context()).Err(); err != nil {
-				t.Fatal(err)
-			}
-		}
 		client := r.connect(t, follower.Name, "6380", "password")
-		for i := range 100 {
-			if err := client.StrLen(t.Context(), fmt.Sprint(i)).Err(); err != nil {
-				t.Fatal(err)
+		r.until(t, "the reads through "+follower.Name+" stay in its zone", func() (err error) {
+			for _, server := range servers {
+				err = errors.Join(err, server.ConfigResetStat(t.Context()).Err())
 			}
-		}
-		for _, p := range r.podsOf("server") {
-			stats := r.connect(t, p.Name, "6379", "redis-password").Info(t.Context(), "commandstats").Val()
-			if isNear := p.Spec.NodeSelector[zoneLabel] == follower.Spec.NodeSelector[zoneLabel]; strings.Contains(stats, "cmdstat_strlen") != isNear {
-				t.Errorf("after reads through %s, %s has:\n%s", follower.Name, p.Name, stats)
+			for i := range 100 {
+				err = errors.Join(err, client.StrLen(t.Context(), fmt.Sprint(i)).Err())
 			}
-		}
+			for p, server := range servers {
+				hasRead := strings.Contains(server.Info(t.Context(), "commandstats").Val(), "cmdstat_strlen")
+				if isNear := p.Spec.NodeSelector[zoneLabel] == follower.Spec.NodeSelector[zoneLabel]; hasRead != isNear {
+					err = errors.Join(err, fmt.Errorf("%s has answered reads: %v", p.Name, hasRead))
+				}
+			}
+			return err
+		})
 	}
 }

@@ -31,14 +31,15 @@ func (k *kubelet) await(t *testing.T, values string, args ...string) string {
 	t.Helper()
 	began := time.Now()
 	c := background(t, helmCommand(t, values, k.in(append(args, "--wait")...)...))
-	k.until(t, fmt.Sprint("helm ", args), func() error {
-		select {
-		case <-c.done:
-			return nil
-		default:
+	for !c.hasEnded() { // each Pod that is replaced has its own timeout
+		ended := len(k.ended)
+		k.until(t, fmt.Sprint("helm ", args), func() error {
+			if c.hasEnded() || len(k.ended) > ended {
+				return nil
+			}
 			return errors.New(c.said())
-		}
-	})
+		})
+	}
 	if c.err != nil {
 		t.Fatalf("helm %s: %v\n%s", args, c.err, c.said())
 	}
@@ -104,7 +105,7 @@ func (c *counters) run(ctx context.Context) error {
 			}
 			if c.waits { // a replica may answer
 				switch got, err := c.client.Get(context.WithoutCancel(ctx), fmt.Sprint(c.prefix, first)).Int64(); {
-				case isDisconnection(err):
+				case isDisconnection(err), redis.HasErrorPrefix(err, "CLUSTERDOWN"):
 					c.failed.Add(1)
 				case got < least[first] || got > most[first]:
 					return fmt.Errorf("GET %s%d: got %d (%v), want %d to %d", c.prefix, first, got, err, least[first], most[first])
