@@ -60,3 +60,23 @@ func TestOnlyReplicasInSyncCountAsCopies(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestOnlyAPromotionIsTimedAsAFailover(t *testing.T) {
+	replicas := []topology.Replica{{Address: "x:1", RunID: "x"}, {Address: "y:1"}}
+	for name, c := range map[string]struct {
+		heir, primary string
+		want          bool
+	}{
+		"replica in sync":   {"", "x", true},
+		"forced replica":    {"y:1", "y", true},
+		"restarted primary": {"", "p2", false},
+		"forced primary":    {"p:1", "p2", false},
+	} {
+		w := newReplicaWatch()
+		w.note("a", &topology.Replication{Term: 1, Primary: "p", Heir: c.heir, Replicas: replicas})
+		w.note("a", &topology.Replication{Term: 2, Primary: c.primary})
+		if got := !w.reigns["a"].since.IsZero(); got != c.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}

@@ -35,7 +35,8 @@ type replicaWatch struct {
 type reign struct {
 	term      uint64
 	failovers uint64
-	since     time.Time // of the latest failover, or zero
+	since     time.Time             // when a replica last took over, or zero
+	record    *topology.Replication // the latest one
 }
 
 // streamReading is what a server says about itself. lag is in bytes, and nil unless it replicates the node's primary.
@@ -56,14 +57,25 @@ func (w *replicaWatch) note(node string, r *topology.Replication) {
 	latest, known := w.reigns[node]
 	if known && r.Term > latest.term {
 		latest.failovers++
-		latest.since = time.Now().UTC()
+		if isPromoted(latest.record, r.Primary) {
+			latest.since = time.Now().UTC()
+		}
 	}
 	latest.term = r.Term
+	latest.record = r
 	w.reigns[node] = latest
 	select {
 	case w.changed <- struct{}{}:
 	default:
 	}
+}
+
+// isPromoted reports whether the new primary with this run id was a replica in the record before. A term also begins when the
+// primary restarts, or when the node gets other servers.
+func isPromoted(before *topology.Replication, runID string) bool {
+	return slices.ContainsFunc(before.Replicas, func(r topology.Replica) bool {
+		return r.Address == before.Heir || r.RunID != "" && r.RunID == runID
+	})
 }
 
 // replicatedNodes returns the nodes in use that have replicas.

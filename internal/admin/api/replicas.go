@@ -10,7 +10,7 @@ type Replication struct {
 	// Copies counts the primary and the replicas in sync. With fewer than MinCopies, the node refuses writes.
 	Copies    int `json:"copies"`
 	MinCopies int `json:"min_copies"`
-	// Failovers is how often this proxy has seen the node get a new primary, and FailedOverAt when it last did.
+	// Failovers is how often this proxy has seen the node get a new primary, and FailedOverAt when that was last a replica.
 	Failovers    uint64    `json:"failovers"`
 	FailedOverAt time.Time `json:"failed_over_at,omitzero"`
 	// Heir is the address of the replica that is being promoted, or "".
