@@ -184,9 +184,9 @@ func TestPollsOfAFleetMakeNoHitRate(t *testing.T) {
 }
 
 func TestHistoryMarksAFailoverWithinSeconds(t *testing.T) {
-	copies := func(n int, failovers uint64) func(*reading) {
+	copies := func(n int, failovers int64) func(*reading) {
 		return func(r *reading) {
-			r.pools[0].Servers[0].Replication = &api.Replication{Copies: n, Failovers: failovers}
+			r.pools[0].Servers[0].Replication = &api.Replication{Copies: n, FailedOverAt: time.Unix(failovers, 0)}
 		}
 	}
 	var h history

@@ -122,8 +122,9 @@ func serverMarks(before, r *reading, stood, p api.PoolState, first bool) (marks 
 func changesOf(old, s api.ServerState, first bool) (changes []serverChange) {
 	was, is := old.Replication, s.Replication
 	replicated := was != nil && is != nil
+	tookOver := replicated && !is.FailedOverAt.Equal(was.FailedOverAt)
 	switch word := s.Word(); {
-	case replicated && is.Failovers > was.Failovers:
+	case tookOver:
 		changes = append(changes, failedOver)
 	case word == "up" && old.Word() == "up" && s.Falls > old.Falls:
 		changes = append(changes, blinked)
@@ -142,7 +143,7 @@ func changesOf(old, s api.ServerState, first bool) (changes []serverChange) {
 	}
 	switch {
 	case !replicated || s.State != "up":
-	case is.Copies == 1 && (was.Copies > 1 || is.Failovers > was.Failovers):
+	case is.Copies == 1 && (was.Copies > 1 || tookOver):
 		changes = append(changes, lostCopies)
 	case is.Copies > 1 && was.Copies <= 1 && old.State == "up" && !first:
 		changes = append(changes, gainsCopies)
