@@ -14,7 +14,7 @@ function replicaView({ pool, node }) {
   made.update = (r) => {
     paint(made, keyOf(pool, node));
     made.dataset.state = r.state;
-    setText(state, r.state.replace('_', ' '));
+    setText(state, r.state.replaceAll('_', ' '));
     setText(address, visible(r.address));
     const lag = r.lag_bytes === undefined ? '' : `lag ${format.bytes(r.lag_bytes)}`;
     const saving = r.state === 'out' && !r.saving ? '' : savingClause(r);
@@ -23,6 +23,9 @@ function replicaView({ pool, node }) {
   return made;
 }
 
+// stateOf returns the state of a replica. While its node is down, nobody checks whether it is still in sync.
+const stateOf = (replica, node) => (node.state === 'down' && replica.state === 'in_sync' ? 'was_in_sync' : replica.state);
+
 // replicasView returns an element with a function update(pool). It is hidden unless a node has replicas.
 export function replicasView() {
   const about = element('p', 'about');
@@ -30,10 +33,10 @@ export function replicasView() {
   list.update = (replicas) => showEach(list, replicas, (r) => JSON.stringify([r.node, r.address]), replicaView);
   const some = folded(list, narrow ? 3 : 9);
   const made = element('div', 'members replicas', element('div', 'title', element('h4', '', 'Replicas'), about), some);
-  const order = ['out', 'joining', 'awaited', 'in_sync'];
+  const order = ['out', 'was_in_sync', 'joining', 'awaited', 'in_sync'];
   made.update = (pool) => {
     const nodes = (pool.servers ?? []).filter((s) => s.replication);
-    const replicas = nodes.flatMap((s) => s.replication.replicas.map((r) => ({ ...r, pool: pool.name, node: s.node })));
+    const replicas = nodes.flatMap((s) => s.replication.replicas.map((r) => ({ ...r, state: stateOf(r, s), pool: pool.name, node: s.node })));
     setHidden(made, replicas.length === 0);
     const inSync = replicas.filter((r) => r.state === 'in_sync').length;
     const failovers = nodes.reduce((sum, s) => sum + s.replication.failovers, 0);
