@@ -57,7 +57,10 @@ func TestDashboardTellsOfFullAndDeadServers(t *testing.T) {
 	b.expectTopLine("critical", fmt.Sprintf("Server %s of pool main is down", nodeName(home)))
 	b.where(key, "which is down")
 	b.await("the charts mark one of the failures", "/ (full|down)/.test(document.getElementById('marks').innerText) && document.querySelector('#chart-errors .flag') !== null")
-	b.await("a chart has a line", "document.querySelector('#chart-commands .line').getAttribute('d').includes('L')")
+	b.await("a chart has a line", "document.querySelector('#chart-commands .line')?.getAttribute('d').includes('L')")
+	b.await("marks lie below the lines", `[...document.querySelectorAll('.flag')].every(
+		(flag) => flag.getBoundingClientRect().top >= flag.closest('.chart').querySelector('.plot').getBoundingClientRect().bottom)`)
+	b.await("a pass-through pool has no buttons", shows("pools", "pass-through")+" && "+offers())
 }
 
 func TestDashboardShowsKeysOnTheirWay(t *testing.T) {
@@ -71,6 +74,7 @@ func TestDashboardShowsKeysOnTheirWay(t *testing.T) {
 		const c = document.querySelector('#pools .flow + .bar .part:last-child');
 		return c?.querySelector('strong').textContent === 'c' && Math.abs(parseFloat(c.style.width) - 33) < 8;
 	})()`)
+	b.await("nothing can be drained meanwhile", offers()+" && "+shows("pools", "a move is in progress"))
 	p.finishMove()
 	p.change(nodesAt(list...)) // without the low rate
 	b.expectTopLine("ok", "all 3 servers are up")
@@ -104,10 +108,15 @@ func TestDashboardShowsTheMembersOfAFleet(t *testing.T) {
 	b := openDashboard(t, p.http)
 	b.await("three members are live", "document.querySelectorAll('.members [data-state=live]').length === 3")
 	b.await("they have names and roles", shows("pools", p.proxies[2].Addr())+" && "+shows("pools", "coordinator")+" && "+shows("pools", "this proxy"))
+	b.await("a member has buttons", offers("Drain a", "Drain b", "Drain c"))
+	b.visit(p.proxies[3].http)
+	b.await("a follower names the command instead", shows("pools", "ringmain undrain on a member")+" && "+offers())
+	b.visit(p.http)
 	p.proxies[2].Kill()
 	b.expectTopLine("warning", "Only 2 of 3 members")
 	p.proxies[1].Kill()
 	b.expectTopLine("warning", "has lost its store")
+	b.await("no request could reach the coordinator", offers())
 }
 
 func TestDashboardShowsReplicasAFailoverAndANodeWithOneCopy(t *testing.T) {
@@ -115,12 +124,15 @@ func TestDashboardShowsReplicasAFailoverAndANodeWithOneCopy(t *testing.T) {
 	primary, replica := p.pair(p.nodes[0])
 	b := openDashboard(t, p.http)
 	b.await("the replicas are in sync", shows("pools", "2 of 2 in sync")+" && "+shows("pools", replica.Addr())+" && "+shows("pools", "lag "))
+	b.await("the set-up is named", "document.querySelector('#pools .setup').textContent === 'durable'")
+	b.await("the replicas tell whether they save", "/saves nothing|append-only file|snapshots/.test(document.querySelector('.replicas').innerText)")
 	b.screenshot("healthy")
 
 	primary.crash()
 	b.expectTopLine("warning", "Node a of pool main has only one copy")
 	b.await("the row says so", serverInState("a", "one copy"))
 	b.await("the former primary is out", shows("pools", "1 of 2 in sync")+" && "+shows("pools", "1 failover")+" && "+shows("pools", "does not answer"))
+	b.await("the timeline has the failover", shows("marks", "Node a of pool main failed over"))
 	b.screenshot("one-copy")
 
 	replica.crash()

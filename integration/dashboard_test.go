@@ -71,6 +71,7 @@ func TestDashboardShowsAndDrainsServers(t *testing.T) {
 	}
 	b.await("the event is listed", shows("events", "refuses connections"))
 	b.await("it is a sentence", shows("events", "Server c of pool main is out, its keys are rerouted: it "))
+	b.await("no further server may be out", offers()+" && "+shows("pools", "health.max_down_percent"))
 	b.expectNoErrors()
 	b.screenshotAllStyles()
 }
@@ -84,6 +85,7 @@ func (b *browser) drainAndUndrain() {
 	b.screenshot("dialog")
 	b.click("#change-confirm")
 	b.await("b is drained", serverInState("b", "drained"))
+	b.await("only b has a button", offers("Undrain b"))
 	b.await("the dialog is closed", "!document.getElementById('change').open")
 	b.click("button[aria-label='Undrain b']") // the page knows the token now
 	b.click("#change-confirm")
