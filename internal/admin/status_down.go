@@ -92,7 +92,11 @@ func (d *poolFindings) replacement(s api.ServerState) string {
 		d.View != nil && len(dead) > 1:
 		return "start an empty server at the same address, because the list cannot change while so many are down"
 	case d.View != nil:
-		return "start an empty server, and run " + d.command("servers %s move %s %s --yes%s", d.Name, s.Node, newAddress, force)
+		command := d.command("servers %s move %s %s --yes%s", d.Name, s.Node, newAddress, force)
+		if hasReplicas(s) {
+			return "start empty servers, and run " + command + ", with `--replica ADDRESS` for each replica"
+		}
+		return "start an empty server, and run " + command
 	}
 	return place + ", and run `ringmain reload" + force + "`"
 }
