@@ -41,7 +41,8 @@ func (d *poolFindings) checkSaving(r *reading) {
 	action := func(s api.ServerState) string {
 		return "Look for the cause in the log of " + serverName(s) + ", such as a full disk. This ends when it has saved again, as after `BGSAVE`."
 	}
-	d.addFor(levelWarning, "unsaved", "unable to save {its|their} data: writes may fail with MISCONF.", action, func(s api.ServerState) bool {
+	text := "unable to save {its|their} data: writes may fail with MISCONF."
+	d.addFor(levelWarning, "unsaved", text, action, func(s api.ServerState) bool {
 		return s.State == "up" && !s.Replica && r.servers[api.Server{Pool: d.Name, Node: s.Node}].SaveFailed
 	})
 }

@@ -55,7 +55,8 @@ func (d *poolFindings) comeback(s api.ServerState) string {
 	staysDead := runbook("A server stays dead")
 	switch {
 	case d.Discovery == "sentinel":
-		return "Ringmain follows Sentinel, which promotes a replica if most sentinels agree. If it does not, see their logs, or bring the server back."
+		return "Ringmain follows Sentinel, which promotes a replica if most sentinels agree. " +
+			"If it does not, see their logs, or bring the server back."
 	case d.Discovery == "cluster":
 		return "Ringmain follows the cluster, which promotes a replica if there is one and most primaries run. Otherwise, bring the server back."
 	case d.Discovery == "dns":

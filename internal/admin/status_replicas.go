@@ -42,8 +42,9 @@ func (d *poolFindings) checkFailovers(now time.Time) {
 		text = fmt.Sprintf("Nodes %s of pool %s have just failed over.", enumerate(nodesOf(nodes)), d.Name)
 	}
 	latest := slices.MaxFunc(nodes, func(a, b api.ServerState) int { return a.Replication.FailedOverAt.Compare(b.Replication.FailedOverAt) })
+	at := latest.Replication.FailedOverAt.UTC().Format(time.TimeOnly)
 	d.add(levelNotice, "failed_over", text, fmt.Sprintf("Since %s UTC, the primary of node %s is %s. The configuration need not change. "+
-		"If nobody has asked for this, the log has the cause.", latest.Replication.FailedOverAt.UTC().Format(time.TimeOnly), latest.Node, latest.Address))
+		"If nobody has asked for this, the log has the cause.", at, latest.Node, latest.Address))
 	d.list[len(d.list)-1].Nodes = nodesOf(nodes)
 }
 

@@ -17,7 +17,9 @@ func (d *poolFindings) checkSpeed(r *reading) {
 		return text + ". Look for the cause in its `SLOWLOG GET`, and in its machine's CPU, swap and network. " +
 			d.relief(s) + runbook("A server is slow")
 	}
-	d.addFor(levelWarning, "slow", "slow: commands on {its|their} keys are delayed.", action, func(s api.ServerState) bool { return slow(s) != nil })
+	d.addFor(levelWarning, "slow", "slow: commands on {its|their} keys are delayed.", action, func(s api.ServerState) bool {
+		return slow(s) != nil
+	})
 }
 
 // relief returns advice for taking the load off a slow server, which ends with a space, or "".

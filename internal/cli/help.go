@@ -58,9 +58,11 @@ func PrintUsage(w io.Writer, commands []Command) {
 // guesses has advice for words that are no commands, but that other programs have.
 var guesses = []struct{ words, advice string }{
 	{"add add-node add-server join grow expand",
-		"To add a server, add it to `nodes` in the file and run `ringmain reload`. In a fleet, `ringmain servers add NAME ADDRESS` does it, too."},
+		"To add a server, add it to `nodes` in the file and run `ringmain reload`. " +
+			"In a fleet, `ringmain servers add NAME ADDRESS` does it, too."},
 	{"remove rm del delete del-node remove-node remove-server shrink",
-		"To remove a server, take it out of `nodes` in the file and run `ringmain reload`. In a fleet, `ringmain servers remove NAME` does it, too."},
+		"To remove a server, take it out of `nodes` in the file and run `ringmain reload`. " +
+			"In a fleet, `ringmain servers remove NAME` does it, too."},
 	{"replace", "To replace a server, change its `address` in the file and run `ringmain reload`. " +
 		"In a fleet, `ringmain servers move NAME ADDRESS` does it, too."},
 	{"rebalance reshard balance migrate weight",
@@ -70,14 +72,17 @@ var guesses = []struct{ words, advice string }{
 		"To make a backup, send BGSAVE to Ringmain as an admin, wait for LASTSAVE to change, and copy each server's dump: see docs/backup.md."},
 	{"restore recover", "To restore a backup, start the servers with their dumps. `ringmain status` then says whether the pool needs " +
 		"`ringmain adopt` or `ringmain rehome`: see docs/backup.md."},
-	{"validate verify test lint configtest check-config", "To check a configuration, run `ringmain check`. With --servers, it also tries the servers."},
+	{"validate verify test lint configtest check-config", "To check a configuration, run `ringmain check`. " +
+		"With --servers, it also tries the servers."},
 	{"health info doctor state show ping members cluster", "To see whether all is well, run `ringmain status`."},
-	{"list ls nodes node server pools pool replicas", "`ringmain status` lists all pools and servers, and `ringmain servers` changes those of a pool."},
+	{"list ls nodes node server pools pool replicas", "`ringmain status` lists all pools and servers, " +
+		"and `ringmain servers` changes those of a pool."},
 	{"stats monitor watch metrics", "To watch the load, run `ringmain top`."},
 	{"dashboard ui web", "The dashboard is at admin.address, by default http://127.0.0.1:9380/. `ringmain status` prints its verdict."},
 	{"start run up proxy", "To run the proxy, run `ringmain serve`."},
 	{"stop shutdown down quit", "To stop Ringmain, send it SIGTERM: it first answers the commands that it has received."},
-	{"restart upgrade", "To restart or upgrade Ringmain without refusing clients, send it SIGUSR2. For a changed file, `ringmain reload` is enough."},
+	{"restart upgrade", "To restart or upgrade Ringmain without refusing clients, send it SIGUSR2. " +
+		"For a changed file, `ringmain reload` is enough."},
 	{"apply", "To use a changed file, run `ringmain reload`. `ringmain plan` shows what that would change."},
 	{"diff preview dry-run", "To see what a reload would change, run `ringmain plan`."},
 	{"init new setup create", "To get a configuration file, see `ringmain generate --help`."},
