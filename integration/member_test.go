@@ -1,0 +1,250 @@
+package integration
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
+)
+
+// pageStep is a command in a page, with the lines that it prints.
+type pageStep struct {
+	command string
+	prints  []string
+}
+
+// stepsOfFleet returns the commands in the section "From sidecars to a fleet", up to its first subsection.
+func stepsOfFleet(t *testing.T, replace *strings.Replacer) (steps []pageStep) {
+	t.Helper()
+	page, err := os.ReadFile("../docs/sidecar.md")
+	succeed(t, err)
+	_, section, _ := strings.Cut(string(page), "\n## From sidecars to a fleet\n")
+	section, _, _ = strings.Cut(section, "\n#")
+	inBlock := false
+	for _, line := range strings.Split(replace.Replace(section), "\n") {
+		command, isCommand := strings.CutPrefix(line, "$ ")
+		switch {
+		case line == "```":
+			inBlock = !inBlock
+		case inBlock && isCommand:
+			steps = append(steps, pageStep{command: command})
+		case inBlock && line != "" && line != "…":
+			steps[len(steps)-1].prints = append(steps[len(steps)-1].prints, line)
+		}
+	}
+	return steps
+}
+
+// varyingFigure matches what depends on the names of the servers, and on the load.
+var varyingFigure = regexp.MustCompile(`[\d.]+%|\d+ keys \([^)]+\)`)
+
+// isPrintedIn reports whether an output has all lines of the step.
+func (s pageStep) isPrintedIn(out string) bool {
+	plain := func(line string) string {
+		return strings.Join(strings.Fields(varyingFigure.ReplaceAllString(line, "N")), " ")
+	}
+	var lines []string
+	for line := range strings.Lines(out) {
+		lines = append(lines, plain(line))
+	}
+	return !slices.ContainsFunc(s.prints, func(line string) bool { return !slices.Contains(lines, plain(line)) })
+}
+
+func TestFiveSidecarsBecomeAFleetAndGetTwoServersAsTheManualSays(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	list := startRedis(t, 5)
+	places := []string{"/var/lib/ringmain", filepath.Join(t.TempDir(), "data")}
+	for i, s := range list {
+		places = append(places, fmt.Sprintf("10.0.0.%d:6379", i+1), s.Addr())
+	}
+	var sidecars []*urlProxy
+	for i := range 5 {
+		sidecars = append(sidecars, startURLSidecar(t, urlsOf(list[i%3], list[(i+1)%3], list[(i+2)%3])))
+	}
+	storePlainThrough(t, sidecars[0])
+	load := beginSidecarLoad(t, sidecars, list)
+
+	var member *urlProxy
+	variables := map[string]string{}
+	for _, step := range stepsOfFleet(t, strings.NewReplacer(places...)) {
+		switch words := strings.Fields(step.command); {
+		case words[0] == "export" && len(words) == 2:
+			name, value, _ := strings.Cut(words[1], "=")
+			variables[name] = value
+		case step.command == "ringmain &":
+			member = startURLProxy(t, variables)
+		case words[0] != "ringmain" || member == nil:
+			t.Fatalf("cannot run %q", step.command)
+		case !slices.Contains(words, "--yes"):
+			member.awaitOutput(fmt.Sprintf("%q", step.prints), step.isPrintedIn, words[1:]...)
+		default:
+			out, err := member.command(words[1:]...)
+			if err != nil && load.stalled.Load() {
+				member.add(list[slices.IndexFunc(list, func(s *redistest.Server) bool { return slices.Contains(words, s.Addr()) })])
+			} else if err != nil || !step.isPrintedIn(out) {
+				t.Fatalf("%s: %v, want %q in\n%s", step.command, err, step.prints, out)
+			}
+		}
+	}
+	load.end()
+	for _, s := range sidecars {
+		s.awaitServers(list...)
+	}
+	expectPlainThrough(t, append(sidecars, member)...)
+	stored := 0
+	for _, s := range list {
+		keys := len(execute(t, s, "KEYS", "plain*").([]any))
+		if stored += keys; keys == 0 {
+			t.Errorf("%s has no keys", s.Addr())
+		}
+	}
+	if stored != plainKeys {
+		t.Errorf("the servers store %d keys, want %d", stored, plainKeys)
+	}
+}
+
+func TestSingleMemberCanBeDownAndLoseItsDiskAfterOneServerHasBecomeTwo(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	list := startRedis(t, 4, "repl-diskless-sync-delay", "0")
+	a, b, c, replica := list[0], list[1], list[2], list[3]
+	sidecars := []*urlProxy{startURLSidecar(t, urlsOf(a)), startURLSidecar(t, urlsOf(a))}
+	storePlainThrough(t, sidecars[0])
+	load := beginSidecarLoad(t, sidecars, list)
+	member := startURLMember(t, urlsOf(a))
+	member.awaitServers(a)
+	member.add(b)
+	member.awaitServers(a, b)
+
+	member.Kill()
+	late := startURLSidecar(t, urlsOf(a))
+	late.awaitServers(a, b)
+	expectPlainThrough(t, late)
+	load.end()
+
+	succeed(t, member.Restart())
+	member.awaitOutput("the new list", func(out string) bool { return strings.Contains(out, "The list has changed") },
+		"servers", "replicas", b.Addr(), replica.Addr(), "--yes")
+	member.awaitText("servers", "in_sync - replica")
+
+	member.Kill()
+	succeed(t, os.RemoveAll(member.variables["RINGMAIN_DATA"]))
+	succeed(t, member.Restart())
+	member.awaitText("servers", "are outdated, and change nothing")
+	member.add(c) // takes longer than a member needs to apply an edit
+	member.awaitText("servers", "are outdated, and change nothing", "in_sync - replica")
+	for _, p := range append(sidecars, late, member) {
+		p.awaitServers(a, b, c)
+		expectPlainThrough(t, p)
+	}
+}
+
+func TestSingleMemberGetsServersFromItsVariableAndGrowsToThree(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	list := startRedis(t, 4, "repl-diskless-sync-delay", "0")
+	a, b, c, replica := list[0], list[1], list[2], list[3]
+	sidecars := []*urlProxy{startURLSidecar(t, urlsOf(a)), startURLSidecar(t, urlsOf(a))}
+	storePlainThrough(t, sidecars[0])
+	load := beginSidecarLoad(t, sidecars, list)
+	first := startURLMember(t, urlsOf(a))
+	first.awaitServers(a)
+	nodes := urlsOf(a, b) + "+" + urlsOf(replica)
+	first.restartWith(nodes)
+	first.awaitServers(a, b)
+	first.awaitText("servers", "in_sync - replica")
+
+	addresses := []string{redistest.FreeAddress(t), redistest.FreeAddress(t), redistest.FreeAddress(t)}
+	first.variables["RINGMAIN_MEMBERS"] = strings.Join(addresses, ",")
+	first.variables["RINGMAIN_MEMBER"] = addresses[0]
+	first.restartWith(nodes)
+	members := []*urlProxy{first}
+	for _, address := range addresses[1:] {
+		members = append(members, startURLProxy(t, map[string]string{
+			"RINGMAIN_NODES": nodes, "RINGMAIN_DATA": t.TempDir(), "RINGMAIN_MEMBERS": strings.Join(addresses, ","), "RINGMAIN_MEMBER": address,
+		}))
+	}
+	eventually(t, "the new members have votes", func() bool {
+		return strings.Count(first.Log()+members[1].Log()+members[2].Log(), "a proxy takes part in the Raft cluster") >= 2
+	})
+	first.Kill()
+	members[1].add(c)
+	load.end()
+	for _, p := range append(sidecars, members[1:]...) {
+		p.awaitServers(a, b, c)
+		expectPlainThrough(t, p)
+	}
+}
+
+func TestMemberWithAWrongListChangesNothingAndSaysWhatToDo(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	list := startRedis(t, 4)
+	a, b, c, spare := list[0], list[1], list[2], list[3]
+	sidecar := startURLSidecar(t, urlsOf(a, b, c))
+	storePlainThrough(t, sidecar)
+	expectNoRecord := func() {
+		t.Helper()
+		for _, s := range list {
+			if keys := execute(t, s, "KEYS", "__ringmain:*").([]any); len(keys) > 0 {
+				t.Fatalf("%s has %v", s.Addr(), keys)
+			}
+		}
+	}
+	const advice = "Give this member exactly the servers of the sidecars, and restart it"
+
+	// All keys on these two are where this list places them, so only the sidecar shows the mistake.
+	eventually(t, "the sidecar shows its badge", func() bool {
+		return regexp.MustCompile(`name=ringmain-\w+:`).MatchString(fmt.Sprint(execute(t, a, "CLIENT", "LIST")))
+	})
+	member := startURLMember(t, urlsOf(a, b))
+	member.awaitText("status", "with another list of servers", advice)
+	expectNoRecord()
+	expectPlainThrough(t, sidecar)
+
+	sidecar.Kill()
+	member.restartWith(urlsOf(a, b, c) + "," + redistest.FreeAddress(t))
+	member.awaitText("status", "does not answer", "correct its address")
+	member.restartWith(urlsOf(a, b, c, spare))
+	member.awaitText("status", "has keys that this list places on other servers", advice)
+	expectNoRecord()
+
+	succeed(t, sidecar.Restart())
+	member.restartWith(urlsOf(c, a, b))
+	for _, p := range []*urlProxy{member, sidecar} {
+		p.awaitServers(a, b, c)
+		expectPlainThrough(t, p)
+	}
+}
+
+func TestMemberAdoptsTheLeftoversOfAnEarlierListAsStrays(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	list := startRedis(t, 2)
+	sidecar := startURLSidecar(t, urlsOf(list...))
+	storePlainThrough(t, sidecar)
+	for _, s := range list {
+		execute(t, s, "SET", "twice", "value")
+	}
+	member := startURLMember(t, urlsOf(list...))
+	member.awaitText("status", "keep those keys as strays with: ringmain adopt main")
+	eventually(t, "the keys are adopted", func() bool {
+		_, err := member.command("adopt", "main")
+		return err == nil
+	})
+	member.awaitServers(list...)
+	member.awaitText("status", "1 stray")
+	expectPlainThrough(t, member, sidecar)
+	for _, s := range list {
+		if execute(t, s, "EXISTS", "twice") != int64(1) {
+			t.Errorf("%s has lost a key", s.Addr())
+		}
+	}
+}
