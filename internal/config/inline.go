@@ -19,6 +19,10 @@ const ClientPasswordVariable = "RINGMAIN_CLIENT_PASSWORD"
 // serverPasswordVariable takes the place of the servers' password in the text of an Inline.
 const serverPasswordVariable = "REDIS_PASSWORD"
 
+// memberMaxPause is moves.max_pause for a member, which has no file in which to raise it. A fleet's switch holds commands for
+// longer anyway.
+const memberMaxPause = Second
+
 // Inline is a configuration from flags and environment variables. Settings that are empty have their defaults.
 type Inline struct {
 	// Nodes are URLs or addresses, each perhaps with replicas after a plus. Without any, the pool has embedded servers.
@@ -59,6 +63,7 @@ func (in Inline) Load() (*Config, error) {
 		c.Topology.Raft = Raft{Address: in.Member, Members: in.Members, Data: in.Data, Secure: c.Topology.Raft.Secure}
 		p.Managed = true
 		p.OnNodeDown = wait // ringmain servers can add replicas
+		p.Moves.MaxPause = memberMaxPause
 	}
 	if in.Cluster {
 		p.Discovery = byCluster
@@ -238,7 +243,7 @@ func InlineText(c *Config) string {
 		fmt.Fprintf(&b, "    distribution: %s\n    hash: %s\n    hash_tag: %s\n", p.Distribution, p.Hash, quoteYAML(p.HashTag))
 	}
 	if p.Managed {
-		fmt.Fprintf(&b, "    managed: true\n    on_node_down: %s\n", p.OnNodeDown)
+		fmt.Fprintf(&b, "    managed: true\n    on_node_down: %s\n    moves: {max_pause: %v}\n", p.OnNodeDown, p.Moves.MaxPause)
 	}
 	if p.Embedded > 0 {
 		fmt.Fprintf(&b, "    embedded: %d\n", p.Embedded)
