@@ -1,6 +1,7 @@
 package pools
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/copies"
+	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/layout"
@@ -119,6 +121,26 @@ func (h host) Ask(ctx context.Context, address string) topology.Process {
 
 func (h host) Dissenter() func(string) (string, bool) {
 	return follow.Dissenter(h.all.cfg(), h.all.incarnation)
+}
+
+func (h host) MayHaveOwnStore() bool {
+	cfg := h.all.cfg()
+	return cfg.Topology.InRaft() && (cfg.Topology.Raft.Address == "" || len(cfg.URLs) > 0)
+}
+
+func (h host) FindCoordinator(ctx context.Context, list []topology.Listed) string {
+	var addresses []string
+	for _, s := range list {
+		if s.Name != "" {
+			addresses = append(addresses, s.Servers()...)
+		}
+	}
+	found := make([]string, len(addresses))
+	direct.Each(h.all.world, addresses, func(i int) {
+		clients, _ := h.access.Load().Words(ctx, addresses[i], "CLIENT", "LIST") // the others tell if this server does not
+		found[i] = topology.RunningCoordinatorIn(clients)
+	})
+	return cmp.Or(found...)
 }
 
 func (h host) AddressToward(ctx context.Context, list []topology.Listed) string {

@@ -53,8 +53,11 @@ const (
 func (f *Fleet) coordinate(ctx context.Context) {
 	tick := pace.Every(f.world, fleetPermit/2)
 	seen := &heartbeat{}
+	yielding := false
 	for ctx.Err() == nil {
-		if f.coordinatorIsMissing(ctx, seen) {
+		missing := f.coordinatorIsMissing(ctx, seen)
+		yielding = missing && f.yields(ctx, yielding)
+		if missing && !yielding {
 			f.lead(ctx)
 			seen.text, seen.since = "", 0
 		}

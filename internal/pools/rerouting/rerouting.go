@@ -106,6 +106,11 @@ type Pool interface {
 	Ask(ctx context.Context, address string) topology.Process
 	// Dissenter returns the value for topology.FleetSettings.
 	Dissenter() func(clientList string) (host string, untold bool)
+	// MayHaveOwnStore reports whether a second process with the same settings could have a store of its own: this one is a single
+	// Raft member, or has no file.
+	MayHaveOwnStore() bool
+	// FindCoordinator returns the address of a coordinator that uses one of the servers, or "". It waits for about health.timeout.
+	FindCoordinator(ctx context.Context, servers []topology.Listed) string
 	// AddressToward returns the address that this machine has in the network of the servers, or "" if it has none.
 	AddressToward(ctx context.Context, servers []topology.Listed) string
 }
