@@ -56,7 +56,7 @@ func interrupts() (ctx, drainCtx context.Context, stop func()) {
 var (
 	serveCommand = cli.Command{
 		Name: "serve", Arguments: "[--config FILE [--watch] | --node URL…]", Summary: "Run the proxy (the default command)",
-		Details: "With --node or RINGMAIN_NODES, it needs no file. A URL is redis://user:password@host:6379/0, or\nrediss://… for TLS. If RINGMAIN_CLIENT_PASSWORD is set, clients must log in with it.\n\nOtherwise, without --config, it reads config.yaml in the working directory. If there is no such\nfile, it serves three embedded servers to try Ringmain out.\n\nSIGHUP makes it read the configuration again, like the command reload. With --watch, it does so\nwhenever the file changes. SIGUSR2 starts the program again, and the new process\ntakes over without refusing clients.",
+		Details: "With --node or RINGMAIN_NODES, it needs no file. A URL is redis://user:password@host:6379/0, or\nrediss://… for TLS. If RINGMAIN_CLIENT_PASSWORD is set, clients must log in with it.\n\nWith --data or RINGMAIN_DATA, too, it is the member of a fleet: sidecars with the same URLs follow\nit, and keys move when ringmain servers adds a server.\n\nWithout URLs and --config, it reads config.yaml in the working directory. If there is no such\nfile, it serves three embedded servers to try Ringmain out.\n\nSIGHUP makes it read the configuration again, like the command reload. With --watch, it does so\nwhenever the file changes. SIGUSR2 starts the program again, and the new process\ntakes over without refusing clients.",
 	}
 	versionCommand = cli.Command{Name: "version", Summary: "Print the versions of Ringmain and Go, and the platform"}
 )

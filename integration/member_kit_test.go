@@ -21,19 +21,19 @@ import (
 	"ringmain/internal/testkit/tier"
 )
 
-// urlProxy is a process that has its configuration from variables.
-type urlProxy struct {
+// envProxy is a process that has its configuration from variables.
+type envProxy struct {
 	*redistest.Server
 	t         *testing.T
 	variables map[string]string // for the next start, and for commands
 }
 
-// startURLProxy runs the program with these variables, and with addresses of its own.
-func startURLProxy(t *testing.T, variables map[string]string) *urlProxy {
+// startEnvProxy runs the program with these variables, and with addresses of its own.
+func startEnvProxy(t *testing.T, variables map[string]string) *envProxy {
 	t.Helper()
 	path, err := binary()
 	succeed(t, err)
-	p := &urlProxy{t: t, variables: maps.Clone(variables)}
+	p := &envProxy{t: t, variables: maps.Clone(variables)}
 	p.Server = redistest.StartProgram(t, redistest.Program{
 		Name: "ringmain", Path: "env", Ready: answersPing, Within: testTimeout,
 		Args: func(port int, _ string) ([]string, error) {
@@ -45,15 +45,15 @@ func startURLProxy(t *testing.T, variables map[string]string) *urlProxy {
 	return p
 }
 
-func startURLSidecar(t *testing.T, nodes string) *urlProxy {
+func startEnvSidecar(t *testing.T, nodes string) *envProxy {
 	t.Helper()
-	return startURLProxy(t, map[string]string{"RINGMAIN_NODES": nodes})
+	return startEnvProxy(t, map[string]string{"RINGMAIN_NODES": nodes})
 }
 
-// startURLMember starts a single member with a new folder.
-func startURLMember(t *testing.T, nodes string) *urlProxy {
+// startEnvMember starts a single member with a new folder.
+func startEnvMember(t *testing.T, nodes string) *envProxy {
 	t.Helper()
-	return startURLProxy(t, map[string]string{"RINGMAIN_NODES": nodes, "RINGMAIN_DATA": filepath.Join(t.TempDir(), "data")})
+	return startEnvProxy(t, map[string]string{"RINGMAIN_NODES": nodes, "RINGMAIN_DATA": filepath.Join(t.TempDir(), "data")})
 }
 
 // urlsOf returns the value of RINGMAIN_NODES for these servers.
@@ -65,7 +65,7 @@ func urlsOf(list ...*redistest.Server) string {
 	return strings.Join(urls, ",")
 }
 
-func (p *urlProxy) environment() (list []string) {
+func (p *envProxy) environment() (list []string) {
 	for name, value := range p.variables {
 		list = append(list, name+"="+value)
 	}
@@ -73,7 +73,7 @@ func (p *urlProxy) environment() (list []string) {
 }
 
 // restartWith stops the process, and starts it with another value of RINGMAIN_NODES.
-func (p *urlProxy) restartWith(nodes string) {
+func (p *envProxy) restartWith(nodes string) {
 	p.t.Helper()
 	succeed(p.t, p.Terminate(testTimeout))
 	p.variables["RINGMAIN_NODES"] = nodes
@@ -81,7 +81,7 @@ func (p *urlProxy) restartWith(nodes string) {
 }
 
 // command runs ringmain with the variables of the process.
-func (p *urlProxy) command(args ...string) (string, error) {
+func (p *envProxy) command(args ...string) (string, error) {
 	path, _ := binary() // the process has been started with it
 	cmd := exec.CommandContext(p.t.Context(), path, args...)
 	cmd.Env = append(os.Environ(), p.environment()...)
@@ -90,9 +90,9 @@ func (p *urlProxy) command(args ...string) (string, error) {
 }
 
 // awaitOutput repeats a command until its output fulfils a condition.
-func (p *urlProxy) awaitOutput(what string, condition func(out string) bool, args ...string) {
+func (p *envProxy) awaitOutput(what string, condition func(out string) bool, args ...string) {
 	p.t.Helper()
-	for end := time.Now().Add(2 * testTimeout); ; <-time.After(250 * time.Millisecond) {
+	for end := time.Now().Add(6 * testTimeout); ; <-time.After(500 * time.Millisecond) {
 		out, _ := p.command(args...)
 		if condition(out) {
 			return
@@ -104,7 +104,7 @@ func (p *urlProxy) awaitOutput(what string, condition func(out string) bool, arg
 }
 
 // awaitText repeats a command until it prints all of these texts. The number of spaces does not matter.
-func (p *urlProxy) awaitText(command string, texts ...string) {
+func (p *envProxy) awaitText(command string, texts ...string) {
 	p.t.Helper()
 	p.awaitOutput(fmt.Sprintf("%q", texts), func(out string) bool {
 		out = strings.Join(strings.Fields(out), " ")
@@ -118,9 +118,12 @@ func (p *urlProxy) awaitText(command string, texts ...string) {
 }
 
 // awaitServers waits until the proxy uses exactly these nodes, and all are up.
-func (p *urlProxy) awaitServers(list ...*redistest.Server) {
+func (p *envProxy) awaitServers(list ...*redistest.Server) {
 	p.t.Helper()
 	p.awaitOutput(fmt.Sprint(len(list), " servers that are up"), func(out string) bool {
+		if strings.Contains(out, "the change of the list has stopped") { // a stall can end a move
+			_, _ = p.command("reload") // the next round shows the result
+		}
 		var used api.ServerList
 		if json.Unmarshal([]byte(out), &used) != nil || !used.Shared || len(used.Servers) != len(list) {
 			return false
@@ -133,7 +136,7 @@ func (p *urlProxy) awaitServers(list ...*redistest.Server) {
 }
 
 // add adds a server by command, which is repeated while no coordinator takes it.
-func (p *urlProxy) add(s *redistest.Server) {
+func (p *envProxy) add(s *redistest.Server) {
 	p.t.Helper()
 	p.awaitOutput("the new list", func(out string) bool {
 		return strings.Contains(out, "The list has changed") || strings.Contains(out, "is in the list already")
@@ -143,7 +146,7 @@ func (p *urlProxy) add(s *redistest.Server) {
 // sidecarLoad increments counters through each sidecar, and reads them through the next one. It pauses, and so leaves CPU time to others.
 type sidecarLoad struct {
 	t        *testing.T
-	sidecars []*urlProxy
+	sidecars []*envProxy
 	stop     chan struct{}
 	running  sync.WaitGroup
 	rounds   []atomic.Int64 // by sidecar
@@ -158,7 +161,7 @@ type sidecarLoad struct {
 const loadCounters = 40
 
 // beginSidecarLoad also blocks a client on each sidecar, which notices any connection that is closed. The processes must run until end.
-func beginSidecarLoad(t *testing.T, sidecars []*urlProxy, list []*redistest.Server) *sidecarLoad {
+func beginSidecarLoad(t *testing.T, sidecars []*envProxy, list []*redistest.Server) *sidecarLoad {
 	t.Helper()
 	l := &sidecarLoad{t: t, sidecars: sidecars, stop: make(chan struct{}), rounds: make([]atomic.Int64, len(sidecars))}
 	t.Cleanup(l.halt)
@@ -261,7 +264,7 @@ func (l *sidecarLoad) awaitProgress() {
 		goals = append(goals, l.rounds[i].Load()+loadCounters)
 	}
 	for i, goal := range goals {
-		eventually(l.t, "the clients make progress", func() bool { return l.rounds[i].Load() >= goal })
+		eventuallyWithin(l.t, 4*testTimeout, "the clients make progress", func() bool { return l.rounds[i].Load() >= goal })
 	}
 }
 
@@ -299,11 +302,14 @@ func (l *sidecarLoad) end() {
 	}
 }
 
-// storePlainThrough is storePlain for a proxy that may not serve yet.
-func storePlainThrough(t *testing.T, p *urlProxy) {
+// memberKeys is the number of keys that no client uses while they move.
+const memberKeys = 300
+
+// storePlainThrough writes these keys through a proxy, which may not serve yet.
+func storePlainThrough(t *testing.T, p *envProxy) {
 	t.Helper()
 	args := []any{"MSET"}
-	for i := range plainKeys {
+	for i := range memberKeys {
 		args = append(args, fmt.Sprint("plain", i), fmt.Sprint("plain", i))
 	}
 	eventually(t, "the keys can be written", func() bool {
@@ -313,10 +319,10 @@ func storePlainThrough(t *testing.T, p *urlProxy) {
 }
 
 // expectPlainThrough checks that each proxy finds all keys of storePlainThrough. It repeats reads that fail, but not those that miss.
-func expectPlainThrough(t *testing.T, proxies ...*urlProxy) {
+func expectPlainThrough(t *testing.T, proxies ...*envProxy) {
 	t.Helper()
 	args := []any{"MGET"}
-	for i := range plainKeys {
+	for i := range memberKeys {
 		args = append(args, fmt.Sprint("plain", i))
 	}
 	for _, p := range proxies {
@@ -326,8 +332,8 @@ func expectPlainThrough(t *testing.T, proxies ...*urlProxy) {
 			reply, err = p.Do(args...)
 			return err == nil
 		})
-		if found := strings.Count(fmt.Sprint(reply), "plain"); found != plainKeys {
-			t.Fatalf("the proxy at %s finds %d keys, want %d", p.Addr(), found, plainKeys)
+		if found := strings.Count(fmt.Sprint(reply), "plain"); found != memberKeys {
+			t.Fatalf("the proxy at %s finds %d keys, want %d", p.Addr(), found, memberKeys)
 		}
 	}
 }

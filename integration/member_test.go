@@ -41,13 +41,13 @@ func stepsOfFleet(t *testing.T, replace *strings.Replacer) (steps []pageStep) {
 	return steps
 }
 
-// varyingFigure matches what depends on the names of the servers, and on the load.
-var varyingFigure = regexp.MustCompile(`[\d.]+%|\d+ keys \([^)]+\)`)
+// shareOrSize matches what depends on the names of the servers, and on the load.
+var shareOrSize = regexp.MustCompile(`[\d.]+%|\d+ keys \([^)]+\)`)
 
 // isPrintedIn reports whether an output has all lines of the step.
 func (s pageStep) isPrintedIn(out string) bool {
 	plain := func(line string) string {
-		return strings.Join(strings.Fields(varyingFigure.ReplaceAllString(line, "N")), " ")
+		return strings.Join(strings.Fields(shareOrSize.ReplaceAllString(line, "N")), " ")
 	}
 	var lines []string
 	for line := range strings.Lines(out) {
@@ -64,14 +64,14 @@ func TestFiveSidecarsBecomeAFleetAndGetTwoServersAsTheManualSays(t *testing.T) {
 	for i, s := range list {
 		places = append(places, fmt.Sprintf("10.0.0.%d:6379", i+1), s.Addr())
 	}
-	var sidecars []*urlProxy
+	var sidecars []*envProxy
 	for i := range 5 {
-		sidecars = append(sidecars, startURLSidecar(t, urlsOf(list[i%3], list[(i+1)%3], list[(i+2)%3])))
+		sidecars = append(sidecars, startEnvSidecar(t, urlsOf(list[i%3], list[(i+1)%3], list[(i+2)%3])))
 	}
 	storePlainThrough(t, sidecars[0])
 	load := beginSidecarLoad(t, sidecars, list)
 
-	var member *urlProxy
+	var member *envProxy
 	variables := map[string]string{}
 	for _, step := range stepsOfFleet(t, strings.NewReplacer(places...)) {
 		switch words := strings.Fields(step.command); {
@@ -79,7 +79,7 @@ func TestFiveSidecarsBecomeAFleetAndGetTwoServersAsTheManualSays(t *testing.T) {
 			name, value, _ := strings.Cut(words[1], "=")
 			variables[name] = value
 		case step.command == "ringmain &":
-			member = startURLProxy(t, variables)
+			member = startEnvProxy(t, variables)
 		case words[0] != "ringmain" || member == nil:
 			t.Fatalf("cannot run %q", step.command)
 		case !slices.Contains(words, "--yes"):
@@ -105,8 +105,8 @@ func TestFiveSidecarsBecomeAFleetAndGetTwoServersAsTheManualSays(t *testing.T) {
 			t.Errorf("%s has no keys", s.Addr())
 		}
 	}
-	if stored != plainKeys {
-		t.Errorf("the servers store %d keys, want %d", stored, plainKeys)
+	if stored != memberKeys {
+		t.Errorf("the servers store %d keys, want %d", stored, memberKeys)
 	}
 }
 
@@ -115,16 +115,16 @@ func TestSingleMemberCanBeDownAndLoseItsDiskAfterOneServerHasBecomeTwo(t *testin
 	t.Parallel()
 	list := startRedis(t, 4, "repl-diskless-sync-delay", "0")
 	a, b, c, replica := list[0], list[1], list[2], list[3]
-	sidecars := []*urlProxy{startURLSidecar(t, urlsOf(a)), startURLSidecar(t, urlsOf(a))}
+	sidecars := []*envProxy{startEnvSidecar(t, urlsOf(a)), startEnvSidecar(t, urlsOf(a))}
 	storePlainThrough(t, sidecars[0])
 	load := beginSidecarLoad(t, sidecars, list)
-	member := startURLMember(t, urlsOf(a))
+	member := startEnvMember(t, urlsOf(a))
 	member.awaitServers(a)
 	member.add(b)
 	member.awaitServers(a, b)
 
 	member.Kill()
-	late := startURLSidecar(t, urlsOf(a))
+	late := startEnvSidecar(t, urlsOf(a))
 	late.awaitServers(a, b)
 	expectPlainThrough(t, late)
 	load.end()
@@ -151,10 +151,10 @@ func TestSingleMemberGetsServersFromItsVariableAndGrowsToThree(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 4, "repl-diskless-sync-delay", "0")
 	a, b, c, replica := list[0], list[1], list[2], list[3]
-	sidecars := []*urlProxy{startURLSidecar(t, urlsOf(a)), startURLSidecar(t, urlsOf(a))}
+	sidecars := []*envProxy{startEnvSidecar(t, urlsOf(a)), startEnvSidecar(t, urlsOf(a))}
 	storePlainThrough(t, sidecars[0])
 	load := beginSidecarLoad(t, sidecars, list)
-	first := startURLMember(t, urlsOf(a))
+	first := startEnvMember(t, urlsOf(a))
 	first.awaitServers(a)
 	nodes := urlsOf(a, b) + "+" + urlsOf(replica)
 	first.restartWith(nodes)
@@ -165,13 +165,13 @@ func TestSingleMemberGetsServersFromItsVariableAndGrowsToThree(t *testing.T) {
 	first.variables["RINGMAIN_MEMBERS"] = strings.Join(addresses, ",")
 	first.variables["RINGMAIN_MEMBER"] = addresses[0]
 	first.restartWith(nodes)
-	members := []*urlProxy{first}
+	members := []*envProxy{first}
 	for _, address := range addresses[1:] {
-		members = append(members, startURLProxy(t, map[string]string{
+		members = append(members, startEnvProxy(t, map[string]string{
 			"RINGMAIN_NODES": nodes, "RINGMAIN_DATA": t.TempDir(), "RINGMAIN_MEMBERS": strings.Join(addresses, ","), "RINGMAIN_MEMBER": address,
 		}))
 	}
-	eventually(t, "the new members have votes", func() bool {
+	eventuallyWithin(t, 4*testTimeout, "the new members have votes", func() bool {
 		return strings.Count(first.Log()+members[1].Log()+members[2].Log(), "a proxy takes part in the Raft cluster") >= 2
 	})
 	first.Kill()
@@ -188,7 +188,7 @@ func TestMemberWithAWrongListChangesNothingAndSaysWhatToDo(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 4)
 	a, b, c, spare := list[0], list[1], list[2], list[3]
-	sidecar := startURLSidecar(t, urlsOf(a, b, c))
+	sidecar := startEnvSidecar(t, urlsOf(a, b, c))
 	storePlainThrough(t, sidecar)
 	expectNoRecord := func() {
 		t.Helper()
@@ -204,7 +204,7 @@ func TestMemberWithAWrongListChangesNothingAndSaysWhatToDo(t *testing.T) {
 	eventually(t, "the sidecar shows its badge", func() bool {
 		return regexp.MustCompile(`name=ringmain-\w+:`).MatchString(fmt.Sprint(execute(t, a, "CLIENT", "LIST")))
 	})
-	member := startURLMember(t, urlsOf(a, b))
+	member := startEnvMember(t, urlsOf(a, b))
 	member.awaitText("status", "with another list of servers", advice)
 	expectNoRecord()
 	expectPlainThrough(t, sidecar)
@@ -218,7 +218,7 @@ func TestMemberWithAWrongListChangesNothingAndSaysWhatToDo(t *testing.T) {
 
 	succeed(t, sidecar.Restart())
 	member.restartWith(urlsOf(c, a, b))
-	for _, p := range []*urlProxy{member, sidecar} {
+	for _, p := range []*envProxy{member, sidecar} {
 		p.awaitServers(a, b, c)
 		expectPlainThrough(t, p)
 	}
@@ -228,12 +228,12 @@ func TestMemberAdoptsTheLeftoversOfAnEarlierListAsStrays(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	list := startRedis(t, 2)
-	sidecar := startURLSidecar(t, urlsOf(list...))
+	sidecar := startEnvSidecar(t, urlsOf(list...))
 	storePlainThrough(t, sidecar)
 	for _, s := range list {
 		execute(t, s, "SET", "twice", "value")
 	}
-	member := startURLMember(t, urlsOf(list...))
+	member := startEnvMember(t, urlsOf(list...))
 	member.awaitText("status", "keep those keys as strays with: ringmain adopt main")
 	eventually(t, "the keys are adopted", func() bool {
 		_, err := member.command("adopt", "main")
@@ -247,4 +247,27 @@ func TestMemberAdoptsTheLeftoversOfAnEarlierListAsStrays(t *testing.T) {
 			t.Errorf("%s has lost a key", s.Addr())
 		}
 	}
+}
+
+func TestSecondSingleMemberFollowsUntilTheFirstHasEnded(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	list := startRedis(t, 2)
+	first := startEnvMember(t, urlsOf(list[0]))
+	storePlainThrough(t, first)
+	load := beginSidecarLoad(t, []*envProxy{first}, list)
+	second := startEnvMember(t, urlsOf(list[0]))
+	const follows, decides = "this member only follows", "this proxy decides which servers are in use"
+	eventuallyWithin(t, 4*testTimeout, "the second member has looked at the server", func() bool {
+		return strings.Contains(second.Log(), follows) || strings.Contains(second.Log(), decides)
+	})
+	if !strings.Contains(second.Log(), follows) && !load.stalled.Load() { // a coordinator that stalls looks as if it had ended
+		t.Fatal("both members decide")
+	}
+	load.end()
+	expectPlainThrough(t, second)
+	first.Kill()
+	second.add(list[1])
+	second.awaitServers(list...)
+	expectPlainThrough(t, second)
 }

@@ -33,7 +33,8 @@ Without a command, it runs the proxy.
 %d if the command succeeded, %d if it failed, %d if the command line is invalid.
 The command status exits with %d for a warning, and with %d if commands fail.
 .SH ENVIRONMENT
-RINGMAIN_NODES, RINGMAIN_LISTEN, RINGMAIN_ADMIN and RINGMAIN_ALLOW_OPEN stand for the flags that replace a file.
+RINGMAIN_NODES, RINGMAIN_LISTEN, RINGMAIN_ADMIN, RINGMAIN_ALLOW_OPEN, RINGMAIN_DATA, RINGMAIN_MEMBERS and RINGMAIN_MEMBER
+stand for the flags that replace a file.
 With them, clients must log in if RINGMAIN_CLIENT_PASSWORD is set.
 .SH FILES
 .TP

@@ -497,12 +497,12 @@ topology:
   # For store: raft.
   raft:
     # The address at which the other members reach this proxy, such as 10.0.0.1:7390. It must be
-    # one of the addresses in members.
+    # one of the addresses in members. A single member needs neither, and then opens no port.
     address:
     # The address on which this proxy listens for the other members, if that is not address. In
     # containers, use 0.0.0.0:7390, because the name of a container may not resolve while it starts.
     listen:
-    # The members are the proxies that store the decisions: 3 or 5, or 1 to try it out. All members
+    # The members are the proxies that store the decisions: 1, 3 or 5. All members
     # must have the same list of addresses, such as [10.0.0.1:7390, 10.0.0.2:7390, 10.0.0.3:7390].
     members:
     # This member's folder, such as /var/lib/ringmain/raft. Ringmain creates it if it is missing.
