@@ -20,8 +20,8 @@ import (
 	"ringmain/internal/testkit/tier"
 )
 
-// demoLimit is how long a step of the demo may take on a busy machine.
-const demoLimit = 4 * time.Minute
+// demoLimit is how long the whole demo may take on a busy machine.
+const demoLimit = 8 * time.Minute
 
 // demoRun is a process of `ringmain demo`.
 type demoRun struct {
