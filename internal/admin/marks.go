@@ -77,7 +77,7 @@ var (
 	wentOut     = serverChange{levelWarning, "Server", "went out of use, and the others stood in"}
 	blinked     = serverChange{levelWarning, "Server", "went down for a moment"}
 	wasDrained  = serverChange{levelNotice, "Server", "got drained"}
-	joined      = serverChange{levelOK, "Server", "came into use"}
+	joined      = serverChange{levelOK, "Server", "joined"}
 	cameBack    = serverChange{levelOK, "Server", "came back"}
 	failedOver  = serverChange{levelWarning, "Node", "failed over to a replica"}
 	lostCopies  = serverChange{levelWarning, "Node", "went down to one copy"}
