@@ -149,6 +149,11 @@ func (a *App) checkCopies() (badge string, err error) {
 	if a.reloading.Load == nil {
 		return "", nil
 	}
+	if a.sidecar != nil {
+		if err := a.sidecar.CheckUpgrade(a.reloading.checking); err != nil {
+			return "", err
+		}
+	}
 	next, err := a.reloading.Load()
 	if err != nil {
 		a.log.Info("upgrade: this version cannot read the configuration, so the new process takes over only if no keys move")

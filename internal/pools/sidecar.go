@@ -2,6 +2,7 @@ package pools
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -35,6 +36,8 @@ type Sidecar struct {
 	closed map[string]bool
 	// hinted has the URLs whose servers have run the script of a coordinator, see probed.
 	hinted map[string]bool
+	// missed counts the successful probes of each URL that is not cleared.
+	missed map[string]int
 	// problem says why the proxy does not follow although it should, or is "".
 	problem string
 	// looked is when the latest look has ended, and awaited is since when a fleet is about to serve, or 0. Both are from World.Clock.
@@ -63,6 +66,7 @@ func NewSidecar(ctx context.Context, w World, cfg *config.Config, log *slog.Logg
 	access.ClientName = topology.NamePrefix + topology.NoticesName
 	s := &Sidecar{world: w, log: log, urls: cfg.URLs, access: access, wake: make(chan struct{}, 1)}
 	s.cleared, s.closed, s.hinted = map[string]bool{}, map[string]bool{}, map[string]bool{}
+	s.missed = map[string]int{}
 	s.look(ctx)
 	return s, nil
 }
@@ -111,10 +115,24 @@ func (s *Sidecar) nextLook() time.Duration {
 	return s.looked + lookSeldom
 }
 
-// look asks the servers, and reports whether the result of Adapt has changed.
-func (s *Sidecar) look(ctx context.Context) (changed bool) {
-	var answered, closed []string
-	found := topology.TraceFleet(s.urls, rerouting.LayoutOf(s.access.Config).Hashing, func(addresses []string) []topology.Visit {
+// CheckUpgrade returns an error if this proxy follows a plan that a new process would not find.
+func (s *Sidecar) CheckUpgrade(ctx context.Context) error {
+	s.mu.Lock()
+	follows := s.followed != nil
+	s.mu.Unlock()
+	if !follows {
+		return nil
+	}
+	if found, _, _ := s.trace(ctx); !found.Found() || found.Problem != "" {
+		return errors.New("the URLs no longer lead to the plan that this proxy follows, so a new process would miss keys: " +
+			"restart it with the addresses that ringmain servers shows")
+	}
+	return nil
+}
+
+// trace asks the servers. answered has the URLs that have let it look, and closed those that have refused.
+func (s *Sidecar) trace(ctx context.Context) (found topology.Traced, answered, closed []string) {
+	found = topology.TraceFleet(s.urls, rerouting.LayoutOf(s.access.Config).Hashing, func(addresses []string) []topology.Visit {
 		visits, refusing := s.visitAll(ctx, addresses)
 		closed = append(closed, refusing...)
 		for _, v := range visits {
@@ -123,11 +141,15 @@ func (s *Sidecar) look(ctx context.Context) (changed bool) {
 		return visits
 	})
 	isOther := func(address string) bool { return !slices.Contains(s.urls, address) }
-	answered, closed = slices.DeleteFunc(answered, isOther), slices.DeleteFunc(closed, isOther)
 	if found.Found() && found.Problem == "" {
 		found.Problem = unsuitable(s.access.Config, found.Layout)
 	}
+	return found, slices.DeleteFunc(answered, isOther), slices.DeleteFunc(closed, isOther)
+}
 
+// look asks the servers, and reports whether the result of Adapt has changed.
+func (s *Sidecar) look(ctx context.Context) (changed bool) {
+	found, answered, closed := s.trace(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.looked = s.world.Clock()

@@ -19,6 +19,9 @@ import (
 // noticeDigests are those of topology.PutNotice, and of its version up to 0.3.0.
 var noticeDigests = []string{redis.NewScript(topology.PutNotice).Hash(), "e1c2dfa58ecf6db939971ce93aac368919d88a12"}
 
+// maxMissedLooks is after how many successful probes a server is used although no look has succeeded. It cannot be a fleet's then.
+const maxMissedLooks = 10
+
 // probed is called after each successful probe of a URL, with p.mu locked. It makes Run look if there is a reason.
 func (s *Sidecar) probed(ctx context.Context, p *prober) {
 	hint := false
@@ -33,6 +36,12 @@ func (s *Sidecar) probed(ctx context.Context, p *prober) {
 	isNews := hint && !s.hinted[address]
 	s.hinted[address] = hint
 	isAwaited := !s.cleared[address] && (len(s.cleared) > 0 || s.problem == "")
+	if isAwaited && s.followed == nil {
+		if s.missed[address]++; s.missed[address] > maxMissedLooks {
+			s.cleared[address] = true
+			s.closed[address] = true
+		}
+	}
 	isBlind := (p.givesNoHints || p.Found().Replica) && !s.closed[address] // a replica gets the plan without the script
 	if isNews || isAwaited || hint && idle > lookRetry || isBlind && idle > lookBlind {
 		select {
@@ -69,22 +78,24 @@ func visit(ctx context.Context, client *redis.Client, v *topology.Visit) error {
 	}
 	info := serverinfo.Info(text)
 	v.RunID = info.RunID()
-	for database := range info.Databases() {
-		var values *redis.SliceCmd
-		err := direct.InDatabase(ctx, client, database.Number, func(p redis.Pipeliner) {
-			values = p.MGet(ctx, topology.NoticeKey, topology.MarkerKey)
-		})
-		if err != nil {
-			return err
+	var values []*redis.SliceCmd
+	_, err = client.Pipelined(ctx, func(p redis.Pipeliner) error {
+		for database := range info.Databases() { // in ascending order
+			if database.Number != 0 {
+				p.Do(ctx, "SELECT", database.Number)
+			}
+			values = append(values, p.MGet(ctx, topology.NoticeKey, topology.MarkerKey))
+			v.Databases = append(v.Databases, topology.Visited{Number: database.Number, Keys: database.Keys})
 		}
-		visited := topology.Visited{Number: database.Number, Keys: database.Keys}
-		if found := values.Val(); len(found) == 2 {
-			visited.Notice, _ = found[0].(string)
-			visited.Marker, _ = found[1].(string)
+		return nil
+	})
+	for i, reply := range values {
+		if found := reply.Val(); len(found) == 2 {
+			v.Databases[i].Notice, _ = found[0].(string)
+			v.Databases[i].Marker, _ = found[1].(string)
 		}
-		v.Databases = append(v.Databases, visited)
 	}
-	return nil
+	return err
 }
 
 // isFinalRefusal reports whether a server has replied with an error that does not pass by itself. Hosted servers have many of them.

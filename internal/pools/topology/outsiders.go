@@ -40,10 +40,16 @@ func (c *listedConn) showsBadge() bool {
 	return ok && strings.HasPrefix(rest, ":")
 }
 
+// isPlanned reports whether the connection is from a proxy that has had a plan.
+func (c *listedConn) isPlanned() bool {
+	_, rest, ok := c.process()
+	return ok && strings.HasPrefix(rest, "@")
+}
+
 // isUnplanned reports whether the connection was opened without a plan.
 func (c *listedConn) isUnplanned() bool {
-	_, rest, ok := c.process()
-	return ok && !strings.HasPrefix(rest, "@")
+	_, _, ok := c.process()
+	return ok && !c.isPlanned()
 }
 
 // OutsidersIn returns one connection of each outsider in the reply to CLIENT LIST.
@@ -51,7 +57,7 @@ func OutsidersIn(clientList string) (found []Outsider) {
 	conns := connsIn(clientList)
 	settled := map[string]bool{} // the proxies that follow, or are in found
 	for _, conn := range conns {
-		if name, _, ok := conn.process(); ok && !conn.isUnplanned() {
+		if name, _, _ := conn.process(); conn.isPlanned() {
 			settled[name] = true
 		}
 	}
