@@ -28,8 +28,8 @@ function digits(n) {
 // latency formats a duration in seconds: 85 µs, 1.2 ms, 3.4 s.
 export function latency(seconds) {
   if (!Number.isFinite(seconds)) return none;
-  if (seconds < 1e-3) return `${Math.round(seconds * 1e6)} µs`;
-  if (seconds < 1) return `${digits(seconds * 1e3)} ms`;
+  if (seconds < 0.9995e-3) return `${Math.round(seconds * 1e6)} µs`;
+  if (seconds < 0.9995) return `${digits(seconds * 1e3)} ms`;
   return `${digits(seconds)} s`;
 }
 
