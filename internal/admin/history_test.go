@@ -184,9 +184,10 @@ func TestPollsOfAFleetMakeNoHitRate(t *testing.T) {
 }
 
 func TestHistoryMarksAFailoverWithinSeconds(t *testing.T) {
-	copies := func(n int, failovers int64) func(*reading) {
+	copies := func(n, failovers int) func(*reading) {
+		at := []time.Time{{}, noon}[failovers]
 		return func(r *reading) {
-			r.pools[0].Servers[0].Replication = &api.Replication{Copies: n, FailedOverAt: time.Unix(failovers, 0)}
+			r.pools[0].Servers[0].Replication = &api.Replication{Copies: n, FailedOverAt: at}
 		}
 	}
 	var h history
@@ -204,6 +205,15 @@ func TestHistoryMarksAFailoverWithinSeconds(t *testing.T) {
 		"14 Node a of pool main went down to one copy.", "16 Node a of pool main got a replica in sync."}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestFailoverInTheFirstSecondsIsMarked(t *testing.T) {
+	var h history
+	h.add(readingAt(0))
+	h.add(readingAt(10, func(r *reading) { r.pools[0].Servers[0].Replication = &api.Replication{Copies: 2, FailedOverAt: r.at} }))
+	if len(h.marks) != 1 || !strings.Contains(h.marks[0].Text, "failed over") {
+		t.Errorf("%+v", h.marks)
 	}
 }
 

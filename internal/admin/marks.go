@@ -122,7 +122,7 @@ func serverMarks(before, r *reading, stood, p api.PoolState, first bool) (marks 
 func changesOf(old, s api.ServerState, first bool) (changes []serverChange) {
 	was, is := old.Replication, s.Replication
 	replicated := was != nil && is != nil
-	tookOver := replicated && !is.FailedOverAt.Equal(was.FailedOverAt)
+	tookOver := !failoverTime(s).IsZero() && !failoverTime(s).Equal(failoverTime(old))
 	switch word := s.Word(); {
 	case tookOver:
 		changes = append(changes, failedOver)
@@ -149,6 +149,14 @@ func changesOf(old, s api.ServerState, first bool) (changes []serverChange) {
 		changes = append(changes, gainsCopies)
 	}
 	return changes
+}
+
+// failoverTime returns when the node last failed over, or zero. A pool that is starting states no replication yet.
+func failoverTime(s api.ServerState) time.Time {
+	if s.Replication == nil {
+		return time.Time{}
+	}
+	return s.Replication.FailedOverAt
 }
 
 // moveEndings has the level and the words for each way in which a move ends.
