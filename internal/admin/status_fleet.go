@@ -28,6 +28,10 @@ func (d *poolFindings) checkMembers() {
 		}
 	}
 	switch {
+	case !f.StoreAnswers && f.Expected > 1 && len(f.Members) == 0 && d.View != nil && d.View.PermitSeconds <= 0: // as in a first start
+		first := fmt.Sprintf("A new fleet begins only when all %d members have started: the log names those that are missing. ", f.Expected)
+		d.add(levelWarning, "store_silent", "This member has not reached the store of pool "+d.Name+" yet.",
+			first+"If the fleet has run before, see \"The store is lost\" in docs/runbooks.md.")
 	case !f.StoreAnswers:
 		text := "The fleet of pool " + d.Name + " has lost its store: it cannot react if a server fails."
 		d.add(levelWarning, "store_silent", text, restoreStore(f)+" "+runbook("The store is lost"))

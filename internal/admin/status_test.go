@@ -179,6 +179,19 @@ func TestAdviceDependsOnThePool(t *testing.T) {
 	}
 }
 
+func TestNewFleetAsksForAllItsMembersAndHasLostNothing(t *testing.T) {
+	starting := func(r *reading) {
+		r.pools[0].View, r.pools[0].Fleet = &api.View{}, &api.FleetState{Store: "raft", Expected: 3}
+	}
+	var advice string
+	for _, f := range diagnose(readingAt(0), readingAt(10, starting)) {
+		advice += f.Action
+	}
+	if !strings.Contains(advice, "all 3 members have started") || strings.Contains(advice, "empty the data folder") {
+		t.Errorf("the advice is %q", advice)
+	}
+}
+
 func TestEarlierErrorsAreNoFinding(t *testing.T) {
 	old := func(r *reading) {
 		r.commands, r.errors = 1000, 1000
