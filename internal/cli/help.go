@@ -70,8 +70,8 @@ var guesses = []struct{ words, advice string }{
 			"`ringmain move` shows the progress."},
 	{"backup dump snapshot save bgsave",
 		"To make a backup, send BGSAVE to Ringmain as an admin, wait for LASTSAVE to change, and copy each server's dump: see docs/backup.md."},
-	{"restore recover", "To restore a backup, start the servers with their dumps. `ringmain status` then says whether the pool needs " +
-		"`ringmain adopt` or `ringmain rehome`: see docs/backup.md."},
+	{"restore recover", "To restore a backup, load each dump into a temporary server, and run `ringmain rehome --from ADDRESS`: " +
+		`see "Restore a backup" in docs/runbooks.md.`},
 	{"validate verify test lint configtest check-config", "To check a configuration, run `ringmain check`. " +
 		"With --servers, it also tries the servers."},
 	{"health info doctor state show ping members cluster", "To see whether all is well, run `ringmain status`."},

@@ -15,6 +15,7 @@ func TestOnlyPoolNeedsNoName(t *testing.T) {
 		{"main", "servers replicas a h:2 --yes", "replicas main a  0 false,h:2", ""},
 		{"main", "servers main remove add --yes", "remove main add  0 false", ""},
 		{"main", "servers add", "", "add: missing argument NAME"},
+		{"main", "servers add redis://h:1 --yes", "", "add: write HOST:PORT instead of a URL"},
 		{"main", "servers remvoe b --yes", "", `"remvoe"`},
 		{"main", "servers remove main b --yes", "", `unexpected argument "b"`},
 		{"main", "servers move remove b --yes", "", "there is no pool move"},

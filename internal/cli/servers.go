@@ -3,12 +3,14 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"text/tabwriter"
 
 	"ringmain/internal/admin/api"
@@ -118,6 +120,9 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 func changeRequest(args []string, weight int, replicas []string) (string, error) {
 	if len(args) == 0 {
 		return "", nil
+	}
+	if len(args) == 2 && args[0] == "add" && strings.Contains(args[1], "://") { // not quoted, because it can have a password
+		return "", errors.New("add: write HOST:PORT instead of a URL, because a new server gets the pool's login and TLS")
 	}
 	if len(args) == 2 && args[0] == "add" && config.CheckServer(args[1], args[1]) == nil {
 		args = []string{"add", args[1], args[1]}
