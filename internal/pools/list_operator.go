@@ -78,7 +78,7 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change api.Se
 		return nil, api.Refused("%v", err)
 	}
 	if cfg := o.pools.cfg().Pools[pool]; cfg != nil && !cfg.IsManaged() {
-		return nil, fixedServers(pool, cfg, change)
+		return nil, fixedServers(pool, cfg, len(o.pools.cfg().URLs) > 0, change)
 	}
 	c, err := o.controls(pool)
 	if err != nil {
@@ -128,13 +128,16 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change api.Se
 	return moves, c.ChangeList(ctx, next)
 }
 
-// fixedServers returns the refusal of a change in a pool that is not managed.
-func fixedServers(pool string, cfg *config.Pool, change api.ServerChange) error {
+// fixedServers returns the refusal of a change in a pool that is not managed. fromURLs is set if the proxy has no file.
+func fixedServers(pool string, cfg *config.Pool, fromURLs bool, change api.ServerChange) error {
 	switch {
 	case cfg.Embedded > 0:
 		return api.Refused("pool %q has embedded servers: to use your own, replace pools.%[1]s.embedded by nodes in the configuration, then run ringmain reload", pool)
 	case cfg.ByDNS(), cfg.ByCluster():
 		return api.Refused("pool %q has discovery: %s, so change its servers there: Ringmain follows by itself", pool, cfg.Discovery)
+	case fromURLs:
+		return api.Refused("the servers of pool %q are this proxy's URLs, and other URLs would leave keys behind: start a member with --data, "+
+			`and run the command there. See "From sidecars to a fleet" in docs/sidecar.md`, pool)
 	case cfg.BySentinel():
 		return api.Refused("the servers of pool %q are the primaries that Sentinel reports: change pools.%[1]s.nodes in the configuration, then run ringmain reload", pool)
 	}

@@ -93,4 +93,8 @@ routes: [{pool: cache}, {prefix: d, pool: data}, {prefix: l, pool: later}]
 	if want := []string{"drain 1", "undrain 0", "adopt true", "weight a"}; !slices.Equal(f.calls, want) {
 		t.Errorf("the calls are %q", f.calls)
 	}
+	cfg.URLs = []string{"h:3"}
+	if err := changed(o, "data", api.ServerChange{Action: "remove", Name: "a"}); err == nil || !strings.Contains(err.Error(), "start a member") {
+		t.Errorf("without a file, got %v", err)
+	}
 }

@@ -64,7 +64,7 @@ func fileOutlook(pool string, record *topology.Files, file, used topology.Layout
 	case verdict == topology.NoEdit && file.Hashing != used.Hashing:
 		return fmt.Sprintf("the hash settings in this file are outdated, and change nothing: the fleet has %v", used.Hashing)
 	case verdict == topology.NoEdit:
-		return fmt.Sprintf("the nodes in this file are outdated, and change nothing: replace them with those that ringmain servers %s shows", pool)
+		return fmt.Sprintf("the configured nodes are outdated, and change nothing: replace them with those that ringmain servers %s shows", pool)
 	case verdict == topology.OldFile && len(steps) > 0:
 		return fmt.Sprintf("the nodes in this file are an earlier list, which a single new member does not bring back: to go back, run ringmain servers %s %v", pool, steps[0])
 	case verdict == topology.OldFile:
