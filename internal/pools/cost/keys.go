@@ -80,7 +80,7 @@ func (w *weighing) lost() {
 		}
 		c := api.Cost{Kind: api.CostLost, Text: fmt.Sprintf("the keys of node %s will be lost, because it is down.", s.Name)}
 		if s.Keys > 0 {
-			c.Text += fmt.Sprintf(" It had about %s.", countKeys(s.Keys))
+			c.Text += fmt.Sprintf(" It had %s at the last count, some seconds before it failed.", countKeys(s.Keys))
 		}
 		if w.Abandon != nil {
 			c.Text += " To keep them, bring it back first."
