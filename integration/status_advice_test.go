@@ -174,8 +174,10 @@ func TestAdviceForLostKeysAndStraysBringsThemHome(t *testing.T) {
 		expect(t, "FLUSHALL", dial(t, p.Addr()).do("FLUSHALL"), "+OK\r\n")
 		restore(t, s[0], backup)
 		strays := p.awaitStrays()
-		p.statusIs(3, fmt.Sprint("is holding ", strays, " strays"), fmt.Sprint("up, ", strays, " strays"))
+		p.statusIs(3, fmt.Sprint("is holding ", strays, " strays"), fmt.Sprint(", ", strays, " strays"))
 		p.follows(p.advises("strays", ""), nil)
+		p.advises("from_dump", "`CONFIG SET appendonly yes`")
+		execute(t, s[0], "CONFIG", "SET", "appendonly", "yes")
 		p.statusIs(0, "All is well")
 		expectPlain(t, p.Addr(), s[:2]...)
 
@@ -229,5 +231,27 @@ func TestNodeWhoseServersAllComeBackEmptyIsAFinding(t *testing.T) {
 		p.advises("down", "ringmain failover")
 		succeed(t, s[1].Restart())
 		p.advises("emptied", "came back empty")
+	})
+}
+
+func TestNodeThatComesBackFromAnOldDumpIsAFinding(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	aloneAndInAFleet(t, func(t *testing.T, start starter) {
+		s := startRedis(t, 2, noSyncDelay...)
+		p := start(t, durablePool, nodeWith(s[0], s[1]))
+		p.awaitCopies(1)
+		execute(t, s[1], "SAVE") // like the dump of its first copy, this has the marker and no keys
+		storePlain(t, p.Addr())
+		p.awaitCopies(1)
+		succeed(t, s[0].Stop()) // so that it cannot confirm that its replica is dropped
+		s[1].Kill()
+		s[0].Kill()
+		succeed(t, s[0].Restart())
+		succeed(t, s[1].Restart())
+		p.statusIs(3, "WARNING: Server a of pool main is back from a dump", ", back from a dump")
+		p.Kill()
+		succeed(t, p.Restart())
+		p.advises("from_dump", "came back with a dump")
 	})
 }

@@ -36,6 +36,21 @@ func (d *poolFindings) checkData(now time.Time) {
 	d.addFor(levelWarning, "strays", text, rehome, func(s api.ServerState) bool { return s.Strays > 0 })
 }
 
+// checkRestarts reports the servers of a durable pool that have come back with a dump. Nothing tells whether that was saved at a
+// clean shutdown, or long before. An append-only file is written before each reply.
+func (d *poolFindings) checkRestarts(r *reading) {
+	action := func(s api.ServerState) string {
+		return fmt.Sprintf("Server %s came back with a dump at %s UTC. Unless it saved that as it stopped, the later writes are lost. "+
+			"Give it an append-only file (`CONFIG SET appendonly yes`, also in its redis.conf). This warning ends then, or after a day. %s",
+			s.Node, s.RestartedAt.UTC().Format(time.DateTime), runbook("Restore a backup"))
+	}
+	d.addFor(levelWarning, "from_dump", "back from a dump: acknowledged writes may be lost.", action, func(s api.ServerState) bool {
+		usage := r.servers[api.Server{Pool: d.Name, Node: s.Node}].Usage
+		hasOnlyDumps := !usage.ReportedAt.IsZero() && !usage.HasAppendOnlyFile()
+		return r.at.Sub(s.RestartedAt) < emptiedSpan && !s.EmptiedAt.After(s.RestartedAt) && hasOnlyDumps
+	})
+}
+
 // checkSaving reports the servers whose latest attempt to save has failed. By default, Redis then refuses writes.
 func (d *poolFindings) checkSaving(r *reading) {
 	action := func(s api.ServerState) string {

@@ -27,6 +27,7 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d.checkSaving(r)
 	d.checkSpeed(r)
 	d.checkData(r.at)
+	d.checkRestarts(r)
 	d.checkFleet()
 	d.checkFollowing()
 	d.checkMove(r)

@@ -68,7 +68,7 @@ func (v verdict) serverRows(p api.PoolState) [][]string {
 
 // stateNotes has what a finding adds to the state of its servers, by its kind. A finding names three servers at most.
 var stateNotes = map[string]string{
-	"slow": "slow", "full": "full", "nearly_full": "nearly full", "emptied": "came back empty",
+	"slow": "slow", "full": "full", "nearly_full": "nearly full", "emptied": "came back empty", "from_dump": "back from a dump",
 	"one_copy": "one copy", "too_few_copies": "too few copies", "unsaved": "cannot save",
 }
 

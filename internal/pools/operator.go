@@ -72,6 +72,9 @@ func (p *pool) state() api.PoolState {
 		if at := s.holdings.EmptiedAt; at != 0 {
 			state.EmptiedAt = time.Unix(at, 0).UTC()
 		}
+		if at := s.holdings.RestartedAt; at != 0 {
+			state.RestartedAt = time.Unix(at, 0).UTC()
+		}
 		if inFleet && state.State == "up" {
 			state.Unusable = f.Unusable(slot)
 		}

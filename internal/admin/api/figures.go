@@ -77,6 +77,9 @@ type Persistence struct {
 	SaveFailed bool `json:"save_failed,omitempty"`
 }
 
+// HasAppendOnlyFile reports whether the server is known to save each write.
+func (p Persistence) HasAppendOnlyFile() bool { return p.Saving == "append_only" }
+
 // EvictsAnyKey reports whether the server's policy always finds room.
 func (u Usage) EvictsAnyKey() bool { return strings.HasPrefix(u.Policy, "allkeys-") }
 

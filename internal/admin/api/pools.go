@@ -112,6 +112,8 @@ type ServerState struct {
 	Strays int `json:"strays,omitempty"`
 	// EmptiedAt is when a server of a durable pool has come back without its keys, if it has.
 	EmptiedAt time.Time `json:"emptied_at,omitzero"`
+	// RestartedAt is when a node of a durable pool has come back with saved data, because no replica in sync could take over.
+	RestartedAt time.Time `json:"restarted_at,omitzero"`
 	// Replication is nil unless Ringmain sets up replicas in the pool. Address is then that of the node's primary.
 	Replication *Replication `json:"replication,omitempty"`
 	// In a fleet, State comes from the plan. Unusable is set if the server is up there, but this proxy fails its commands.

@@ -20,8 +20,8 @@ type annex struct {
 	lacks  bool
 	strays bool // it may have some
 	origin uint64
-	// emptiedAt is as in Holdings.
-	emptiedAt int64
+	// emptiedAt and restartedAt are as in Holdings.
+	emptiedAt, restartedAt int64
 }
 
 // String returns the words of the annex, each with a space before it.
@@ -38,6 +38,7 @@ func (a annex) String() string {
 	add(a.lacks, "lacks")
 	add(a.strays, "strays="+strconv.FormatUint(a.origin, 10))
 	add(a.emptiedAt != 0, "emptied="+strconv.FormatInt(a.emptiedAt, 10))
+	add(a.restartedAt != 0, "restarted="+strconv.FormatInt(a.restartedAt, 10))
 	return text.String()
 }
 
@@ -58,6 +59,8 @@ func cutAnnex(field string) (incarnation string, a annex) {
 			a.lacks = true
 		case "emptied":
 			a.emptiedAt, _ = strconv.ParseInt(value, 10, 64) // 0 is never
+		case "restarted":
+			a.restartedAt, _ = strconv.ParseInt(value, 10, 64) // 0 is never
 		case "strays":
 			a.strays = true
 			a.origin, _ = strconv.ParseUint(value, 10, 64) // 0 is the oldest origin

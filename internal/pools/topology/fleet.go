@@ -82,6 +82,7 @@ func (a *fleet) resume() bool {
 		s.strays = p.Strays
 		s.unsearched = p.Unsearched
 		s.emptiedAt = p.EmptiedAt
+		s.restartedAt = p.RestartedAt
 		s.foreign = p.Foreign
 		s.hadKeys = p.Weight == 0 && p.Leftovers && a.set.Resumed.Intent == nil
 		switch {

@@ -101,6 +101,7 @@ func (all *markers) of(slot int, s *server) string {
 	m.Leftovers = s.leftovers
 	m.lacks = s.lacks
 	m.emptiedAt = s.emptiedAt
+	m.restartedAt = s.restartedAt
 	m.strays = s.mayHaveStrays()
 	m.origin = s.origin.epoch
 	if m.Layout != nil {

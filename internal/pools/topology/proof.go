@@ -120,6 +120,7 @@ func (c *Controller) takeStanding(i int, g *findings, searches bool) {
 	s.origin = originOf(g)
 	if g.hasValidMarker() {
 		s.emptiedAt = g.marker.emptiedAt
+		s.restartedAt = g.marker.restartedAt
 	}
 	if s.lacks {
 		delete(c.sweeper.unsecured, i)

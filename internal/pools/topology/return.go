@@ -154,6 +154,7 @@ func (c *Controller) cancelReturn(i int, before server, dirty []bool) {
 	before.record, before.recordLost, before.inherited, before.marker, before.killed = s.record, s.recordLost, s.inherited, s.marker, s.killed
 	before.leftovers = before.leftovers || s.leftovers
 	before.emptiedAt = s.emptiedAt
+	before.restartedAt = s.restartedAt
 	*s = before
 	for k := range c.servers {
 		c.servers[k].dirty = dirty[k]

@@ -83,8 +83,8 @@ type server struct {
 	origin     origin
 	// released is set while the server is out, if its strays on other servers may become visible.
 	released bool
-	// emptiedAt is as in Holdings.
-	emptiedAt int64
+	// emptiedAt and restartedAt are as in Holdings.
+	emptiedAt, restartedAt int64
 
 	// Around a move:
 

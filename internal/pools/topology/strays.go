@@ -18,6 +18,8 @@ type Holdings struct {
 	Unsearched bool `json:"unsearched,omitempty"`
 	// EmptiedAt is the Unix time at which it has come back without its keys, or 0.
 	EmptiedAt int64 `json:"emptied_at,omitempty"`
+	// RestartedAt is the Unix time at which it has come back with what an earlier process had saved, or 0.
+	RestartedAt int64 `json:"restarted_at,omitempty"`
 	// Foreign is set if it belongs to another pool, so that nothing may be written there.
 	Foreign bool `json:"foreign,omitempty"`
 }
@@ -26,7 +28,7 @@ type Holdings struct {
 func (h Holdings) MayHaveStrays() bool { return h.Strays > 0 || h.Unsearched }
 
 func (s *server) holdings() Holdings {
-	return Holdings{Strays: s.strays, Unsearched: s.unsearched, EmptiedAt: s.emptiedAt, Foreign: s.foreign}
+	return Holdings{Strays: s.strays, Unsearched: s.unsearched, EmptiedAt: s.emptiedAt, RestartedAt: s.restartedAt, Foreign: s.foreign}
 }
 
 func (s *server) mayHaveStrays() bool { return s.holdings().MayHaveStrays() }
@@ -158,6 +160,18 @@ func (c *Controller) noteLoss(i int, g *findings) {
 		s.emptiedAt = c.set.Moves.Now().Unix()
 		c.log(i).Warn("server has come back empty, so its keys are lost: see whether ringmain rehome finds copies, or restore a backup. " +
 			"Let it save its data (appendonly yes)")
+	}
+}
+
+// noteRestart notes when a node of a durable pool goes on with saved data, which may lack acknowledged writes, unless an operator
+// has chosen that data.
+func (c *Controller) noteRestart(i int, g *findings) {
+	s := &c.servers[i]
+	fromDisk := g.marked && !g.hasValidMarker() && g.marker.self().Has(s.Address)
+	inherited := s.replication() != nil && s.replication().Former != ""
+	chosen := s.adopted != notAdopted || s.node != nil && s.node.forced != ""
+	if s.hasKeys() && fromDisk && !inherited && !chosen && c.set.Moves != nil {
+		s.restartedAt = c.set.Moves.Now().Unix()
 	}
 }
 

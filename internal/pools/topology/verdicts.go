@@ -150,6 +150,7 @@ func (c *Controller) takeOverDurable(i int, g *findings, at situation) (emptied 
 	}
 	s.unknownData = false
 	c.noteLoss(i, g)
+	c.noteRestart(i, g)
 	if v.emptied() != "" {
 		g = &findings{runID: g.runID}
 	}

@@ -28,7 +28,7 @@ const setups = {
 };
 
 // The findings that are the state of a server that is up, the gravest first.
-const notedKinds = ['full', 'slow', 'nearly_full', 'emptied', 'unsaved', 'strays', 'one_copy', 'failed_over'];
+const notedKinds = ['full', 'slow', 'nearly_full', 'emptied', 'from_dump', 'unsaved', 'strays', 'one_copy', 'failed_over'];
 
 // Narrower screens leave out the columns of the class wide, and phones also those of the class medium.
 const columns = [
