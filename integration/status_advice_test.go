@@ -107,6 +107,7 @@ func TestAdviceAfterAFailoverRestoresTheSecondCopy(t *testing.T) {
 		p := start(t, durablePool, nodeWith(s[0], s[1]))
 		p.awaitCopies(1)
 		storePlain(t, p.Addr())
+		p.awaitCopies(1) // a stall during the writes can drop the replica
 		s[0].Kill()
 		f := p.advises("one_copy", "eplica "+s[0].Addr())
 		p.statusIs(3, "has only one copy", "up, one copy")
@@ -198,16 +199,21 @@ func TestAdviceForAFullServerDependsOnThePool(t *testing.T) {
 		p := startSole(t, mode, nodesAt(s...))
 		execute(t, s[0], "CONFIG", "SET", "maxmemory", "8mb")
 		w, value := dial(t, p.Addr()), strings.Repeat("v", 16<<10)
-		for i := 0; !strings.HasPrefix(w.do("SET", fmt.Sprint("key", i), value), "-OOM"); i++ {
-			if i > 10_000 {
+		last := 0
+		for ; !strings.HasPrefix(w.do("SET", fmt.Sprint("key", last), value), "-OOM"); last++ {
+			if last > 10_000 {
 				t.Fatal("the server does not fill up")
 			}
 		}
+		// One refusal is a finding for seconds only, and the server may be just below its limit afterwards.
+		stop := sendInTurn(t, p.Addr(), []any{"APPEND", fmt.Sprint("key", last), value})
 		if mode == cachePool {
 			p.advises("full", "`CONFIG SET maxmemory-policy allkeys-lru`")
+			stop()
 			execute(t, s[0], "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
 		} else {
 			p.advises("full", "Raise `maxmemory`, then add a server")
+			stop()
 			execute(t, s[0], "CONFIG", "SET", "maxmemory", "64mb")
 		}
 		storePlain(t, p.Addr())

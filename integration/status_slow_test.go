@@ -53,7 +53,7 @@ func TestSlowServerIsAFindingButBlockingCommandsAreNot(t *testing.T) {
 	sendInTurn(t, p.Addr(), []any{"SET", keys[0], keys[0]}, []any{"WAIT", 1, 300})
 	sendInTurn(t, p.Addr(), []any{"GET", keys[1]})
 	sendInTurn(t, p.Addr(), []any{"GET", keys[2]})
-	stop := sendInTurn(t, s[2].Addr(), []any{"DEBUG", "SLEEP", "0.3"})
+	stop := sendInTurn(t, s[2].Addr(), []any{"DEBUG", "SLEEP", "1"}) // ten times what the others take on a starved machine
 
 	p.await("server c alone is slow", func() bool {
 		return slices.ContainsFunc(p.findings(), func(f verdictFinding) bool { return f.Kind == "slow" && slices.Equal(f.Nodes, []string{"c"}) })
