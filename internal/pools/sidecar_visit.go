@@ -19,7 +19,7 @@ import (
 // noticeDigests are those of topology.PutNotice, and of its version up to 0.3.0.
 var noticeDigests = []string{redis.NewScript(topology.PutNotice).Hash(), "e1c2dfa58ecf6db939971ce93aac368919d88a12"}
 
-// maxMissedLooks is after how many successful probes a server is used although no look has succeeded. It cannot be a fleet's then.
+// maxMissedLooks is after how many successful probes a server is used although no look has succeeded, unless it gives a hint.
 const maxMissedLooks = 10
 
 // probed is called after each successful probe of a URL, with p.mu locked. It makes Run look if there is a reason.
@@ -36,7 +36,7 @@ func (s *Sidecar) probed(ctx context.Context, p *prober) {
 	isNews := hint && !s.hinted[address]
 	s.hinted[address] = hint
 	isAwaited := !s.cleared[address] && (len(s.cleared) > 0 || s.problem == "")
-	if isAwaited && s.followed == nil {
+	if isAwaited && s.followed == nil && !hint {
 		if s.missed[address]++; s.missed[address] > maxMissedLooks {
 			s.cleared[address] = true
 			s.closed[address] = true
