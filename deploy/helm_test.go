@@ -301,6 +301,8 @@ func TestChartRefusesMistakes(t *testing.T) {
 func TestChartAcceptsValuesThatResembleMistakes(t *testing.T) {
 	for _, values := range []string{
 		`{image: {repository: "registry.example:5000/team/ringmain"}, servers: {maxmemory: 383mb}}`,
+		`{pool: {reads: primary}}`,
+		`{pool: {reads: any}, existingServers: {urls: ["redis://a"]}}`,
 		`{image: {repository: ringmain}, servers: {maxmemory: 1gb, resources: {limits: {memory: 1.5Gi}}}}`,
 		`{servers: {resources: {limits: {memory: 268435457}}}}`,
 		`{servers: {maxmemory: 1gb, resources: {limits: null}}}`,

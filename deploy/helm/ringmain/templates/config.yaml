@@ -24,7 +24,7 @@
 {{- if gt (len $name) 44 -}}
 {{- fail (printf "%s is too long for the Pods of setup: durable: choose a release name of up to 35 characters" $name) -}}
 {{- end -}}
-{{- else if or .Values.servers.zones .Values.pool.reads -}}
+{{- else if or .Values.servers.zones (and (not $existing.urls) (ne (lower (.Values.pool.reads | default "primary")) "primary")) -}}
 {{- fail "servers.zones and pool.reads are for servers with replicas: set setup: durable, or remove them" -}}
 {{- else if and (not $existing.urls) (has (toString .Values.pool.on_node_down) (list "fail" "wait")) -}}
 {{- fail "pool.on_node_down: fail and wait are for data that must survive, but the servers of a cache evict keys and have no disk: set setup: durable, set existingServers.urls, or remove the setting" -}}
