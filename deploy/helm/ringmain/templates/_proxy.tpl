@@ -109,8 +109,8 @@ topology:
     {{- if include "ringmain.durable" . }}
     - {name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
     {{- end }}
-  {{- /* A follower is not ready before its first plan, which a new durable pool only has after servers.startDelaySeconds. */}}
-  {{- $seconds := ternary 30 900 (empty (include "ringmain.durable" .)) }}
+  {{- /* A follower is not ready before its first plan, which a new pool only has once its members and servers run. */}}
+  {{- $seconds := ternary 30 900 (eq $role "member") }}
   startupProbe: {httpGet: {path: /readyz, port: probes}, periodSeconds: 1, timeoutSeconds: 2, failureThreshold: {{ $seconds }}}
   livenessProbe: {httpGet: {path: /livez, port: probes}, timeoutSeconds: 2}
   readinessProbe: {httpGet: {path: /readyz, port: probes}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 1}
