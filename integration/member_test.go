@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -144,6 +145,43 @@ func TestSingleMemberCanBeDownAndLoseItsDiskAfterOneServerHasBecomeTwo(t *testin
 		p.awaitServers(a, b, c)
 		expectPlainThrough(t, p)
 	}
+}
+
+func TestMemberThatIsLostWithTheOnlyServerInItsVariableBeginsNoNewPool(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	list := startRedis(t, 2)
+	a, b := list[0], list[1]
+	member := startEnvMember(t, urlsOf(a))
+	storePlainThrough(t, member)
+	if info := fmt.Sprint(execute(t, a, "INFO", "server")); regexp.MustCompile(`uptime_in_seconds:[012]\r`).MatchString(info) {
+		t.Error("the member has begun a pool before sidecars could connect to its server")
+	}
+	member.add(b)
+	sidecar := startEnvSidecar(t, urlsOf(a))
+	sidecar.awaitServers(a, b)
+	member.awaitServers(a, b)
+	kept := execute(t, b, "KEYS", "plain*").([]any)
+
+	member.Kill()
+	succeed(t, os.RemoveAll(member.variables["RINGMAIN_DATA"]))
+	a.Kill()
+	succeed(t, a.Restart())
+	eventually(t, "the sidecar is back", func() bool { // the member would not wait for one that stalls
+		return strings.Contains(fmt.Sprint(execute(t, a, "CLIENT", "LIST")), topology.JoinedName)
+	})
+	succeed(t, member.Restart())
+	member.awaitText("status", "follow a plan that its servers have lost")
+	if keys := execute(t, a, "KEYS", "*").([]any); len(keys) > 0 {
+		t.Fatalf("the member has written %v", keys)
+	}
+
+	member.restartWith(urlsOf(a, b))
+	sidecar.awaitServers(a, b)
+	eventually(t, "the sidecar finds the keys of the other server", func() bool {
+		found, _ := sidecar.Do(append([]any{"EXISTS"}, kept...)...)
+		return found == int64(len(kept))
+	})
 }
 
 func TestSingleMemberGetsServersFromItsVariableAndGrowsToThree(t *testing.T) {

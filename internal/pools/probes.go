@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/topology"
 	"ringmain/proxy"
 	"ringmain/router"
 )
@@ -49,6 +50,9 @@ func (h *checks) newProber(slot int, server layout.Server) *prober {
 	t.ReadOnly = !cfg.IsManaged() && (!cfg.BySentinel() || t.Replica)
 	if l.Source != layout.Fleet { // health checks write nothing, so a coordinator need not close their connections
 		t.ClientName = h.pool.Options[slot].ClientName
+	}
+	if cfg.FromPlan {
+		t.ClientName = topology.JoinedName
 	}
 	if cfg.Embedded == 0 && !cfg.IsManaged() {
 		t.NameSuffix = h.pool.all.guard.Badge

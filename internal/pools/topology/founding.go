@@ -1,8 +1,13 @@
 package topology
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
+	"strconv"
 	"time"
+
+	"ringmain/internal/serverinfo"
 )
 
 // A fleet that takes over from sidecars has only its list to tell where their keys are. They follow its first plan, and that plan
@@ -17,6 +22,8 @@ type founding struct {
 	confirmed bool
 	// badgesUntil is zero, or the end of the wait for proxies that show no badge.
 	badgesUntil time.Time
+	// earlier is the result of findEarlierPool. Once it is set it stays, because a sidecar can lose its connection for a moment.
+	earlier *obstacle
 }
 
 // badgeTime is how long a proxy can take to show its badge after its start. The wait must end, because not all releases have badges.
@@ -24,6 +31,12 @@ const badgeTime = 15 * time.Second
 
 // searchPause is the time between two searches, each of which can read all keys.
 const searchPause = 5 * time.Second
+
+// JoinedName is the name of the health checks of a sidecar that has found a plan. To all releases, it is a claim without slots.
+const JoinedName = claimPrefix + "joined"
+
+// rejoinTime is the uptime after which the health checks of all sidecars have found a server again. Servers tell it in whole seconds.
+const rejoinTime = 3
 
 // sameURLs is the advice for a list that may be wrong.
 const sameURLs = "Give this member exactly the servers of the sidecars, and restart it"
@@ -75,9 +88,15 @@ func (u *startup) findDissent(peeked []*findings) *obstacle {
 		case g == nil:
 			return silentAtFounding(s.Name)
 		}
+		if u.hasJustStarted(i) {
+			return &obstacle{adoptable: true, passing: true, text: "a server has just started, and proxies need a few seconds to show their lists"}
+		}
 		list, err := c.callString(i, homeDatabase, "CLIENT", "LIST")
 		if err != nil && !isRefusal(err) {
 			return silentAtFounding(s.Name)
+		}
+		if f.earlier = cmp.Or(f.earlier, u.findEarlierPool(i, list)); f.earlier != nil {
+			return f.earlier
 		}
 		host, untold := c.set.Fleet.Dissenter(list)
 		if host != "" {
@@ -93,6 +112,27 @@ func (u *startup) findDissent(peeked []*findings) *obstacle {
 		return &obstacle{adoptable: true, passing: true, text: "a proxy on its servers has not shown its own list yet, which takes a few seconds"}
 	}
 	return nil
+}
+
+// hasJustStarted reports whether sidecars may have yet to connect to a server.
+func (u *startup) hasJustStarted(i int) bool {
+	text, err := u.c.callString(i, homeDatabase, "INFO", "server")
+	if err != nil {
+		return !isRefusal(err)
+	}
+	uptime, err := strconv.Atoi(serverinfo.Info(text).Text("uptime_in_seconds"))
+	return err == nil && uptime >= 0 && uptime < rejoinTime
+}
+
+// findEarlierPool returns an obstacle if a sidecar on a server without a record follows a plan. The server has then lost its data, and
+// so has the store. A new pool would lead the sidecars away from their other servers.
+func (u *startup) findEarlierPool(i int, clientList string) *obstacle {
+	if !slices.ContainsFunc(connsIn(clientList), func(conn listedConn) bool { return conn.name == JoinedName }) {
+		return nil
+	}
+	return &obstacle{adoptable: true, text: fmt.Sprintf("sidecars on node %q follow a plan that its servers have lost. Give this member all "+
+		"servers that ringmain servers shows on a sidecar, and restart it. If there are no others, begin a new pool with: ringmain adopt %s",
+		u.c.servers[i].Name, u.c.set.Pool)}
 }
 
 func silentAtFounding(node string) *obstacle {
