@@ -204,6 +204,9 @@ func (n *namespace) checkProxy(t *testing.T, pod *corev1.PodTemplateSpec, box *c
 	}
 	if pod.Annotations["prometheus.io/port"] != "" {
 		checkProbes(t, pod, box, w.parse(t))
+		if p := box.StartupProbe; w.parse(t).Topology.Follows() && p.PeriodSeconds*p.FailureThreshold < 300 {
+			t.Error("a follower may be restarted while it waits for the first plan of a new pool")
+		}
 	}
 	if box.Image != mustDefaultImage(t) {
 		t.Errorf("the image is %q, which `make image` does not build", box.Image)
