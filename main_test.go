@@ -56,7 +56,7 @@ func TestErrorsHaveAnExitCodeAndAMessage(t *testing.T) {
 		"missing file":        {[]string{"--config", filepath.Join(dir, "none.yaml")}, cli.ExitError, "none.yaml: no such file"},
 		"unknown key":         {[]string{"--config", typo}, cli.ExitError, "lopps"},
 		"its line":            {[]string{"--config", typo}, cli.ExitError, "typo.yaml:2"},
-		"address in use":      {[]string{"--config", busy}, cli.ExitError, "address already in use"},
+		"address in use":      {[]string{"--config", busy}, cli.ExitError, "address already in use: stop the program"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var stdout, stderr bytes.Buffer

@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"ringmain/internal/config"
@@ -64,6 +65,9 @@ func (a *App) buildListeners() error {
 	})
 	for i, l := range a.cfg().Listeners {
 		opened, err := a.openListener(l, listenerPath(i))
+		if errors.Is(err, syscall.EADDRINUSE) {
+			return fmt.Errorf("%w: stop the program that uses it, or choose another address", err)
+		}
 		if err != nil {
 			return err
 		}
