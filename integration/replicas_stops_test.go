@@ -3,6 +3,8 @@ package integration
 import (
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // setPriority announces the stop of a server with 0, and takes that back with any other value.
@@ -30,6 +32,7 @@ func (p *replicatedPool) awaitStopping(servers ...*nodeServer) (out *nodeServer)
 }
 
 func TestServersThatAnnounceTheirStopLeaveOneAfterTheOther(t *testing.T) {
+	tier.Long(t)
 	withSoleProxyFirst(t, func(t *testing.T, proxies proxyCount) {
 		p := startReplicated(t, proxies, []int{2}, "hand_over: true", "reads: any")
 		n := p.nodes[0]
