@@ -57,7 +57,7 @@ image: ## builds the container image as the archive ringmain.tar: make image IMA
 deps: ## installs what all tests and linters need: redis, twemproxy, gcc, buildah, …
 	@scripts/deps.sh
 
-test: ## runs the tests that need only Go and redis-server, in five minutes
+test: ## runs the tests that need only Go and redis-server, in five to six minutes
 	@scripts/deps.sh redis
 	$(GO) build ./internal/app ./internal/testkit/redistest # once, for both of the next parts
 	@$(MAKE) --no-print-directory -k -j2 test.units test.integration
