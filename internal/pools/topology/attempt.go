@@ -135,6 +135,7 @@ func (c *Controller) removeServer(i int) bool {
 		return false
 	}
 	delete(c.sweeper.unsecured, i)
+	gone.node.answer(refusal(fmt.Sprintf("node %q has left the list meanwhile", gone.Name)))
 	if gone.strays > 0 && gone.state != up {
 		c.log(i).Warn("a server with strays leaves the list. To get them, run: ringmain rehome "+c.set.Pool+" --from "+gone.Address, "keys", gone.strays)
 	}

@@ -580,7 +580,14 @@ func (n *node) force(address string, handover *request) error {
 	case !c.started: // the next attempt to start obeys
 		handover.finish(nil)
 	case s.state != up:
+		// The heir is named at once. Until it is, the node could come back with another primary, and overwrite the chosen data.
 		n.handover = handover
+		if s.Weight > 0 {
+			n.replacePrimary()
+		}
+		if !s.isFailingOver() {
+			n.answer(refusal(fmt.Sprintf("node %q is not in use: it %s", s.Name, s.reason)))
+		}
 	case n.record == nil:
 		n.forced = ""
 		return refusal(fmt.Sprintf("node %q has only just got its replicas: try again", s.Name))

@@ -40,6 +40,7 @@ type node struct {
 	// healthFrom is the time until which the health checks may still be about the former primary.
 	healthFrom time.Time
 	// forced is the address that an operator has chosen, until that server is the primary. handover is the operator's request, or nil.
+	// There is one only while the record has an heir, so each end of a promotion answers it.
 	forced   string
 	handover *request
 	// awaitsRelief is set while the request of relieve is in the queue. reliefFrom is the earliest time for the next one.
