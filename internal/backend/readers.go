@@ -27,7 +27,7 @@ func (s *Server) Readers() []*Server {
 
 // Trusts reports whether a reply that has just arrived from one of the Readers reflects all acknowledged writes.
 func (s *Server) Trusts(reader *Server) bool {
-	return !reader.closed && s.markedDown == nil && s.HasPermit()
+	return slices.Contains(s.Readers(), reader) && s.markedDown == nil && s.HasPermit()
 }
 
 // readFrom keeps connections for reads to each of these replicas, and to no other.
@@ -51,9 +51,19 @@ func (g *gate) readFrom(replicas []Replica) {
 		g.readers = append(g.readers, s)
 	}
 	for _, reader := range former {
-		reader.Close()
+		s.dismiss(reader)
 		addReads(&s.stats, reader)
 	}
+}
+
+// dismiss closes a former reader. If a reply has begun to arrive, it first waits for the pending ones: a client may have a part of
+// this reply already, so the primary cannot repeat the read.
+func (s *Server) dismiss(reader *Server) {
+	if s.closed || !slices.ContainsFunc(reader.conns, func(c *Conn) bool { return c.inReply }) {
+		reader.Close()
+		return
+	}
+	reader.Drain(AllDatabases, func() { s.loop.After(0, reader.Close) })
 }
 
 // addReads adds a reader's traffic to the metrics of its node. Its failures do not count, because the primary repeats these reads.

@@ -58,7 +58,7 @@ type gate struct {
 }
 
 // Replicate makes replies wait as r says, including those to pending requests. With nil, they wait for nothing. No reply is
-// passed on before Replicate has returned, but pending requests of former Readers fail.
+// passed on before Replicate has returned, but pending requests of former Readers may fail.
 func (s *Server) Replicate(r *Replication) {
 	g := s.gate
 	switch {
