@@ -44,6 +44,7 @@ type failoverCase struct {
 	minCopies        int
 	request          time.Duration // timeouts.request
 	savesUsers       bool          // somebody runs ACL SAVE before a server crashes
+	handsOver        bool          // hand_over
 	// play has the faults of the run.
 	play   func(*failoverRun) error
 	mutant failoverMutant
@@ -139,11 +140,12 @@ func (r *failoverRun) file() *config.Config {
     on_node_down: wait
     reads: %s
     min_copies: %d
+    hand_over: %v
     health: {interval: 500ms, timeout: 100ms, fall: 2, rise: 2, hold: 50ms, hold_max: 400ms}
     moves: {rate: 300, max_pause: 100ms}
     timeouts: {connect: 100ms, request: %v, slow: 10s, wait: 5s}
     nodes:
-`, r.reads, r.minCopies, r.request)
+`, r.reads, r.minCopies, r.handsOver, r.request)
 	for _, g := range r.listedGroups() {
 		var addresses []string
 		for _, s := range g.listed {
@@ -313,12 +315,17 @@ func (g *replicaGroup) isWhole(node topology.Listed, record *topology.Replicatio
 
 // order lets an operator ask the last process for a failover. done gets the answer, and may be nil.
 func (r *failoverRun) order(g *replicaGroup, f topology.Failover, done func(error)) {
+	r.orderWithin(10*time.Second, g, f, done)
+}
+
+// orderWithin is order for an operator who waits for the answer no longer than limit.
+func (r *failoverRun) orderWithin(limit time.Duration, g *replicaGroup, f topology.Failover, done func(error)) {
 	p := r.processes[len(r.processes)-1]
 	if !p.runs || p.rerouter == nil {
 		return
 	}
 	p.pace.Go(func() {
-		ctx, cancel := p.pace.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := p.pace.WithTimeout(context.Background(), limit)
 		defer cancel()
 		err := p.rerouter.ChangeList(ctx, topology.ListChange{Action: topology.FailOver, Name: g.name, Failover: f})
 		r.w.Logf("operator", "the answer to %+v is %v", f, err)
@@ -353,7 +360,7 @@ func (r *failoverRun) followAdvice() {
 			continue
 		}
 		to := r.serverAt(oneOf(r, advice...)[1])
-		if g := to.group; g.orphaned || g.crashed && r.forgotten {
+		if g := to.group; g.orphaned || g.crashed && (r.forgotten || g.forced) {
 			r.counts["forced failovers"]++
 			g.forced = true
 			r.forgive(g)

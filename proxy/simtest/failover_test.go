@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -133,49 +132,4 @@ func TestFleetThatLosesItsStoreAndAPrimaryAsksTheOperator(t *testing.T) {
 			t.Errorf("seed %d: %v", seed, err)
 		}
 	}
-}
-
-// All servers of a node restart from a backup. The operator chooses one while the node is about to come back by itself.
-func TestForcedFailoverIsObeyedWhileTheNodeComesBack(t *testing.T) {
-	explore(t, tier.Seeds(60, 2000), func(seed uint64, trace io.Writer) error {
-		c := failoverCase{proxies: 1, nodes: 1, replicas: 1, minCopies: 1, reads: "primary", request: time.Second, play: forceDuringReturn}
-		if seed%2 == 0 {
-			c.proxies = 2
-			c.members = 2
-		}
-		_, err := runFailover(seed, trace, c)
-		return err
-	})
-}
-
-func forceDuringReturn(r *failoverRun) error {
-	g := r.victim
-	backup := g.primary().Snapshot()
-	r.busily(300 * time.Millisecond)
-	var restarts []func()
-	for _, s := range g.listed {
-		restarts = append(restarts, r.crashTo(s, backup, true))
-	}
-	r.pause(r.between(0, 500*time.Millisecond))
-	for _, restart := range restarts {
-		restart()
-	}
-	r.run(r.between(0, 120*time.Millisecond))
-
-	chosen := oneOf(r, g.listed...)
-	g.forced = true
-	r.forgive(g)
-	var answer error
-	answered := false
-	r.order(g, topology.Failover{To: chosen.Address(), Force: true}, func(err error) {
-		answer = err
-		answered = true
-	})
-	switch {
-	case !r.soon(8*time.Second, func() bool { return answered }): // before the operator gives up
-		return fmt.Errorf("the operator gets no answer: %s", r.describe())
-	case answer == nil && g.primary() != chosen:
-		return fmt.Errorf("the operator has chosen %s, but the primary is %s", chosen.Address(), g.primary().Address())
-	}
-	return nil
 }

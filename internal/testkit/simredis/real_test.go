@@ -353,7 +353,7 @@ var realScripts = []string{
 	"a:SET k v PX 100; b:BLPOP none 0.2; a:KEYS *; a:SCAN 0; a:RANDOMKEY; a:SELECT 3; a:RPUSH l x; a:SCAN 0 TYPE list; a:EXPIRE l -1; a:KEYS *; a:SELECT 0; a:KEYS *",
 	// Users and settings.
 	"a:ACL WHOAMI; a:ACL SETUSER u reset on >p +@all; b:AUTH u q; b:AUTH u p; b:ACL WHOAMI; a:ACL USERS; a:ACL DRYRUN default SSUBSCRIBE x; a:ACL DRYRUN v PING; a:ACL DELUSER u v; c:AUTH u p",
-	`a:CONFIG SET masteruser u masterauth p; a:CONFIG GET masteruser; a:CONFIG SET nonsense 1; a:CONFIG GET repl-diskless-load; a:REPLICAOF NO ONE; a:REPLICAOF localhost x`,
+	`a:CONFIG SET masteruser u masterauth p; a:CONFIG GET masteruser; a:CONFIG SET nonsense 1; a:CONFIG GET repl-diskless-load; a:CONFIG GET replica-priority; a:REPLICAOF NO ONE; a:REPLICAOF localhost x`,
 	// Reset.
 	"a:HELLO 3 SETNAME n; a:SELECT 2; a:WATCH k; a:MULTI; a:RESET; a:CLIENT GETNAME; a:EXEC; a:GET none; a:SET k v; a:SELECT 2; a:EXISTS k; a:RESET x",
 }

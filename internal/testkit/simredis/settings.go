@@ -1,6 +1,7 @@
 package simredis
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -14,6 +15,7 @@ type settings struct {
 	users                        map[string]string // passwords by name, without the default user; users may do everything
 	primary                      string            // the address of REPLICAOF, or ""
 	primaryUser, primaryPassword string            // masteruser and masterauth
+	priority                     string            // replica-priority, or "" for its default
 }
 
 func (s settings) clone() settings {
@@ -27,6 +29,9 @@ func (s *Server) SaveSettings() { s.saved = s.settings.clone() }
 // HasLogin reports whether masterauth is set.
 func (s *Server) HasLogin() bool { return s.primaryPassword != "" }
 
+// SetPriority is CONFIG SET replica-priority.
+func (s *Server) SetPriority(value string) { s.priority = value }
+
 // SaveUsers is ACL SAVE: later processes begin with the present users.
 func (s *Server) SaveUsers() { s.saved.users = maps.Clone(s.users) }
 
@@ -39,7 +44,7 @@ func runConfigGet(c *client, args [][]byte) {
 	var found []string
 	for _, parameter := range [][]string{
 		{"databases", strconv.Itoa(databases)}, {"masteruser", c.s.primaryUser}, {"masterauth", c.s.primaryPassword},
-		{"repl-diskless-load", "disabled"},
+		{"repl-diskless-load", "disabled"}, {"replica-priority", cmp.Or(c.s.priority, "100")},
 	} {
 		wanted := func(pattern []byte) bool { return matches(strings.ToLower(string(pattern)), parameter[0]) }
 		if slices.ContainsFunc(args[2:], wanted) {

@@ -1,0 +1,166 @@
+package simtest
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"testing"
+	"time"
+
+	"ringmain/internal/pools/topology"
+	"ringmain/internal/testkit/simredis"
+	"ringmain/internal/testkit/tier"
+)
+
+// This file has the failovers that somebody asks for: an operator with --force, or a server that announces its stop.
+
+// exploreWith runs play in all kinds of pools, alone and in a fleet. needs changes the case, and may be nil.
+func exploreWith(t *testing.T, n int, play func(*failoverRun) error, needs func(*failoverCase)) {
+	explore(t, n, func(seed uint64, trace io.Writer) error {
+		c := failoverCaseOf(seed, seed%4 == 0)
+		c.play = play
+		c.savesUsers = false
+		if needs != nil {
+			needs(&c)
+		}
+		_, err := runFailover(seed, trace, c)
+		return err
+	})
+}
+
+// All servers of a node restart from a backup. The operator chooses one during the election with which the node comes back by itself.
+func TestForcedFailoverIsObeyedWhileTheNodeComesBack(t *testing.T) {
+	exploreWith(t, tier.Seeds(50, 2000), func(r *failoverRun) error {
+		g := r.victim
+		backup := g.primary().Snapshot()
+		r.busily(300 * time.Millisecond)
+		var restarts []func()
+		for _, s := range g.listed {
+			restarts = append(restarts, r.crashTo(s, backup, true))
+		}
+		r.pause(r.between(0, 500*time.Millisecond))
+		for _, restart := range restarts {
+			restart()
+		}
+		elects := false
+		r.observe = func(host *server, id int64, args [][]byte) {
+			elects = elects || r.serverAt(host.Address()).group == g && fmt.Sprintf("%s", args) == "[INFO keyspace]"
+			r.executes(host, id, args)
+		}
+		if !r.until(func() bool { return elects }) {
+			return fmt.Errorf("%w: no election begins: %s", errNoProgress, r.describe())
+		}
+		return r.forceAny()
+	}, nil)
+}
+
+func TestForcedFailoverIsObeyedWhileServersFail(t *testing.T) {
+	tier.Long(t)
+	exploreWith(t, tier.Seeds(100, 2000), func(r *failoverRun) error {
+		for range 1 + r.w.Rand().IntN(3) {
+			m := oneOf(r, crash, crashAtOnce, crashAhead, crashAll, hang, isolate, cutLink, resetLink, lag, switchOver)
+			r.inflict(m, oneOf(r, r.victim.listed...))
+			r.run(r.between(0, oneOf(r, 50*time.Millisecond, r.slowness()*400*time.Millisecond)))
+		}
+		return r.forceAny()
+	}, nil)
+}
+
+// forceAny lets an operator choose any server of the victim. The order may be refused, but must neither hang nor be dropped.
+func (r *failoverRun) forceAny() error {
+	g := r.victim
+	chosen := oneOf(r, g.listed...)
+	g.forced = true
+	r.forgive(g)
+	var answer error
+	answered := false
+	r.orderWithin(time.Minute, g, topology.Failover{To: chosen.Address(), Force: true}, func(err error) {
+		answer = err
+		answered = true
+	})
+	obeyed := false
+	term := g.term()
+	r.w.RunUntil(func() bool {
+		obeyed = obeyed || g.term() > term && g.primary() == chosen
+		return answered
+	}, 2*patience)
+	switch {
+	case !answered:
+		return fmt.Errorf("%w: the operator gets no answer: %s", errNoProgress, r.describe())
+	case answer == nil && !obeyed:
+		return fmt.Errorf("the operator has chosen %s, but the primary is %s", chosen.Address(), g.primary().Address())
+	}
+	return nil
+}
+
+func handsOver(c *failoverCase) {
+	c.handsOver = true
+	c.minCopies = 1 // otherwise, writes are refused while a server is away
+}
+
+// All servers announce their stop at about the same time, as when their machines are drained, and come back empty.
+func TestAnnouncedStopsFailNoCommand(t *testing.T) {
+	tier.Long(t)
+	exploreWith(t, tier.Seeds(60, 2000), func(r *failoverRun) error {
+		failed := func() int { return r.counts["uncertain writes"] + r.counts["refused commands"] }
+		if !r.serves(patience, r.processes...) {
+			return fmt.Errorf("%w before the stops: %s", errNoProgress, r.describe())
+		}
+		before := failed()
+		for _, s := range r.victim.listed {
+			r.stopWhenOut(s)
+		}
+		switch {
+		case !r.soon(time.Minute, func() bool { return r.faults == 0 }):
+			return fmt.Errorf("%w: a server may never stop: %s", errNoProgress, r.describe())
+		case r.victim.orphaned:
+			return fmt.Errorf("%w: the last copy has stopped", errLostWrite)
+		case failed() > before:
+			return fmt.Errorf("%d commands fail", failed()-before)
+		}
+		return nil
+	}, handsOver)
+}
+
+func TestAnnouncedStopsLoseNoWriteInAStorm(t *testing.T) {
+	tier.Long(t)
+	exploreWith(t, tier.Seeds(60, 2000), func(r *failoverRun) error {
+		for range 1 + r.w.Rand().IntN(2) {
+			r.stopWhenOut(r.anyServer())
+		}
+		return r.storm()
+	}, handsOver)
+}
+
+// stopWhenOut plays ringmain attend: a server soon announces its stop, and is replaced by an empty one when a member says that it is out.
+func (r *failoverRun) stopWhenOut(s *groupServer) {
+	var look func()
+	look = func() {
+		s.SetPriority(topology.StopValue)
+		if s.down || !r.isReportedOut(s) {
+			r.chaos.After(50*time.Millisecond, look)
+			return
+		}
+		restart := r.crashTo(s, simredis.Snapshot{}, true)
+		r.chaos.After(r.between(0, time.Second), func() {
+			restart()
+			r.faults--
+		})
+	}
+	r.faults++
+	r.chaos.After(r.between(0, r.slowness()*300*time.Millisecond), look)
+}
+
+// isReportedOut reports whether the last process says that a server is out, and that its node is in use.
+func (r *failoverRun) isReportedOut(s *groupServer) bool {
+	p := r.processes[len(r.processes)-1]
+	isOut := func(entry topology.Replica) bool {
+		return entry.Address == s.Address() && entry.State == topology.ReplicaOut
+	}
+	for _, status := range p.statuses {
+		if p.runs && status.InUse && status.Replication != nil && slices.ContainsFunc(status.Replication.Replicas, isOut) {
+			return true
+		}
+	}
+	return false
+}
