@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 )
@@ -59,9 +58,13 @@ func (n *node) elect() (outcome, *ballot) {
 		}
 	}
 	found := b.elect()
-	if k := slices.IndexFunc(b.servers, func(s standpoint) bool { return s.address == n.forced && s.answers() }); k >= 0 {
-		found = outcome{winner: &b.servers[k]}
-	} else if n.forced != "" {
+	isChosen := func(s *standpoint) bool { return s.address == n.forced }
+	switch chosen, silent := b.find(isChosen), b.silent(isChosen); {
+	case chosen != nil:
+		found = outcome{winner: chosen}
+	case silent != nil && n.handover == nil: // the operator has had the answer, so another server must not overwrite this one
+		found = waitsFor(silent, b.furthest(anyServer))
+	case n.forced != "":
 		n.answer(fmt.Errorf("the server at %s does not answer", n.forced))
 	}
 	switch {
@@ -573,6 +576,9 @@ func (n *node) force(address string, handover *request) error {
 	if found := n.at(address).examine(address); !found.answers() {
 		return refusal(fmt.Sprintf("the server at %s %s: bring it back, or choose another", address, found.trouble()))
 	}
+	if err := n.checkMayStart(); err != nil {
+		return err
+	}
 	n.log().Warn("an operator chooses the primary, and accepts lost writes", "primary", address)
 	n.forced = address
 	n.due = n.c.world.Now()
@@ -598,6 +604,22 @@ func (n *node) force(address string, handover *request) error {
 			}
 		}
 		n.handOver(address, handover)
+	}
+	return nil
+}
+
+// checkMayStart returns a Refusal if the start waits for something that a forced failover does not overcome. The restart that is
+// needed then would forget the operator's choice.
+func (n *node) checkMayStart() error {
+	c := n.c
+	if c.started {
+		return nil
+	}
+	if o := c.startup.obstacle.Load(); o != nil && !o.adoptable {
+		return refusal("no primary can be chosen, because " + o.text)
+	}
+	if problem := n.disown(n.survey()); problem != "" {
+		return refusal(fmt.Sprintf("node %q %s", n.server().Name, problem))
 	}
 	return nil
 }
