@@ -3,6 +3,7 @@ package topology
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"ringmain/internal/pools/move"
 )
@@ -36,6 +37,13 @@ func (w *sweeper) checkUnsecured() error {
 		}
 	}
 	return nil
+}
+
+// keepsOrdersWaiting reports whether the sweep of a fleet has waited for a server for so long that it may need an operator's order.
+func (w *sweeper) keepsOrdersWaiting() bool {
+	c := w.c
+	isOverdue := func(s server) bool { return w.awaitsReturn(&s) && c.world.Now().Sub(s.since) > recovery }
+	return c.agreement.terms().notices && slices.ContainsFunc(c.servers, isOverdue)
 }
 
 // secure reports whether the sweep may go on, see secureLater.

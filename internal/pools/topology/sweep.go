@@ -213,7 +213,7 @@ func (w *sweeper) report() {
 			m.Board.Update(func(s *move.Status) { s.Phase = move.Sweeping })
 			c.lastMove.outcome = move.Done
 		}
-	case sweeps && waits != nil && (errors.As(waits, new(Refusal)) || c.lastMove.outcome != move.Done):
+	case sweeps && waits != nil && (errors.As(waits, new(Refusal)) || c.lastMove.outcome != move.Done || w.keepsOrdersWaiting()):
 		// A fleet would not begin the operator's request while another one waits.
 		w.swept.finish(waits)
 		w.swept = newRequest(nil, false)
