@@ -273,6 +273,10 @@ func TestMemberAdoptsTheLeftoversOfAnEarlierListAsStrays(t *testing.T) {
 	}
 	member := startEnvMember(t, urlsOf(list...))
 	member.awaitText("status", "keep those keys as strays with: ringmain adopt main")
+	eventually(t, "--empty is refused", func() bool {
+		said, err := member.command("adopt", "main", "--empty")
+		return err != nil && strings.Contains(said, "--empty deletes nothing")
+	})
 	eventually(t, "the keys are adopted", func() bool {
 		_, err := member.command("adopt", "main")
 		return err == nil

@@ -42,6 +42,9 @@ func (c *Controller) Adopt(ctx context.Context, empty bool, wake func()) error {
 	if o != nil && !o.adoptable {
 		return refusal("there is nothing to adopt, because " + o.text)
 	}
+	if o != nil && empty {
+		return refusal("--empty deletes nothing before the pool has started. It waits, because " + o.text)
+	}
 	if o != nil || c.startup.undecided.Load() && c.isDurable() && !empty {
 		return c.earlyRequest(ctx, wake, func(c *Controller) error {
 			c.startup.operatorDecides = true
