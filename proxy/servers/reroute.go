@@ -52,7 +52,14 @@ func (s *Set) Hold(pool router.Scope, server int, prepared router.View, abandone
 		if !p.Rerouted {
 			database = backend.AllDatabases // clients can select all databases, but only keys in database 0 are rerouted
 		}
-		s.servers[p.Server].Drain(database, done)
+		n := s.servers[p.Server]
+		for _, reader := range n.Readers() { // a failover closes their connections, too
+			if reader != n {
+				pending++
+				reader.Drain(database, done)
+			}
+		}
+		n.Drain(database, done)
 	}
 	done()
 }
