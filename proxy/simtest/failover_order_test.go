@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -8,7 +9,6 @@ import (
 	"time"
 
 	"ringmain/internal/pools/topology"
-	"ringmain/internal/testkit/simredis"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -93,12 +93,117 @@ func (r *failoverRun) forceAny() error {
 	return nil
 }
 
+// The operator's member is not the coordinator, so the orders wait for each other in the store.
+func TestOrdersAreTakenWhileASweepWaitsForADeadNode(t *testing.T) {
+	tier.Long(t)
+	exploreWith(t, tier.Seeds(5, 50), func(r *failoverRun) error {
+		if r.decider() != r.processes[0] {
+			slices.Reverse(r.processes)
+		}
+		r.busily(time.Second)
+		next, p := r.groups[r.nodes], r.processes[1]
+		next.listed = next.servers[:2]
+		r.moves = true
+		p.pace.Go(func() {
+			ctx, cancel := p.pace.WithTimeout(context.Background(), time.Minute)
+			defer cancel()
+			_ = p.rerouter.ChangeList(ctx, topology.ListChange{
+				Action: topology.AddServer, Name: next.name, Weight: 1,
+				Address: next.servers[0].Address(), Replicas: topology.NewAddresses(next.servers[1].Address()),
+			})
+		})
+		if !r.until(func() bool { return topology.Find(r.processes[0].rerouter.Layout().Servers, next.name) >= 0 }) {
+			return fmt.Errorf("%w: the move does not switch: %s", errNoProgress, r.describe())
+		}
+		for _, s := range next.listed {
+			defer r.crashTo(s, s.Snapshot(), false)()
+		}
+		answered := false
+		r.orderWithin(time.Minute, r.victim, topology.Failover{}, func(error) { answered = true })
+		if !r.soon(2*patience, func() bool { return answered }) {
+			return fmt.Errorf("%w: the operator gets no answer: %s", errNoProgress, r.describe())
+		}
+		return nil
+	}, func(c *failoverCase) {
+		*c = failoverCase{proxies: 2, members: 2, nodes: 3, replicas: 1, minCopies: 1, reads: "primary", request: time.Second, play: c.play}
+	})
+}
+
+// The chosen server is silent just after the operator has had the answer, and the other one returns meanwhile.
+func TestForcedFailoverBeforeTheStartIsNotForgotten(t *testing.T) {
+	exploreWith(t, tier.Seeds(10, 200), func(r *failoverRun) error {
+		g, p := r.victim, r.processes[0]
+		former, chosen := g.primary(), g.others()[0]
+		r.busily(300 * time.Millisecond)
+		start := r.begin(killDecider, former)
+		heal := r.begin(isolate, former)
+		start()
+		r.pause(2 * time.Second)
+		g.forced = true
+		r.forgive(g)
+		answer := errNoProgress
+		r.order(g, topology.Failover{To: chosen.Address(), Force: true}, func(err error) { answer = err })
+		if r.until(func() bool { return answer != errNoProgress }); answer != nil {
+			return fmt.Errorf("the order fails: %w: %s", answer, r.describe())
+		}
+		resume := r.begin(isolate, chosen)
+		heal()
+		r.pause(3 * time.Second)
+		resume()
+		if !r.serves(patience, p) || g.primary() != chosen {
+			return fmt.Errorf("the operator has chosen %s: %s", chosen.Address(), r.describe())
+		}
+		return nil
+	}, func(c *failoverCase) {
+		*c = failoverCase{proxies: 1, nodes: 1, replicas: 1, minCopies: 1, reads: "primary", request: time.Second, play: c.play}
+	})
+}
+
+// withSlowReplicas breaks no rule. It lets the second half of each value from a replica arrive later, as with large values.
+func withSlowReplicas(delay time.Duration) failoverMutant {
+	waiting := map[*wire][][]byte{}
+	return failoverMutant{gets: func(c *wire, request []string, reply []byte) {
+		if len(waiting[c]) == 0 {
+			if c.kind != forClients || c.to.Primary() == "" || !is(request, "GET") {
+				c.Handler.Data(reply)
+				return
+			}
+			reply = reply[c.Handler.Data(reply[:len(reply)/2]):]
+			c.loop.After(delay, func() {
+				for _, rest := range waiting[c] {
+					if !c.closed {
+						c.Handler.Data(rest)
+					}
+				}
+				delete(waiting, c)
+			})
+		}
+		waiting[c] = append(waiting[c], slices.Clone(reply))
+	}}
+}
+
+func TestPlannedFailoverCutsNoReplyOfAReplica(t *testing.T) {
+	exploreWith(t, tier.Seeds(25, 500), func(r *failoverRun) error {
+		r.busily(r.slowness() * 300 * time.Millisecond)
+		for range 4 {
+			r.startReader(r.processes[0])
+		}
+		return r.switchUnnoticed()
+	}, func(c *failoverCase) {
+		c.replicas = 2
+		c.minCopies = 1
+		c.reads = "replica"
+		c.request = time.Second
+		c.mutant = withSlowReplicas(300 * time.Millisecond)
+	})
+}
+
 func handsOver(c *failoverCase) {
 	c.handsOver = true
 	c.minCopies = 1 // otherwise, writes are refused while a server is away
 }
 
-// All servers announce their stop at about the same time, as when their machines are drained, and come back empty.
+// All servers announce their stop at about the same time, as when their machines are drained.
 func TestAnnouncedStopsFailNoCommand(t *testing.T) {
 	tier.Long(t)
 	exploreWith(t, tier.Seeds(60, 2000), func(r *failoverRun) error {
@@ -119,7 +224,10 @@ func TestAnnouncedStopsFailNoCommand(t *testing.T) {
 			return fmt.Errorf("%d commands fail", failed()-before)
 		}
 		return nil
-	}, handsOver)
+	}, func(c *failoverCase) {
+		handsOver(c)
+		c.mutant = withSlowReplicas(40 * time.Millisecond)
+	})
 }
 
 func TestAnnouncedStopsLoseNoWriteInAStorm(t *testing.T) {
@@ -132,7 +240,7 @@ func TestAnnouncedStopsLoseNoWriteInAStorm(t *testing.T) {
 	}, handsOver)
 }
 
-// stopWhenOut plays ringmain attend: a server soon announces its stop, and is replaced by an empty one when a member says that it is out.
+// stopWhenOut plays ringmain attend: a server soon announces its stop, and restarts shortly after a member says that it is out.
 func (r *failoverRun) stopWhenOut(s *groupServer) {
 	var look func()
 	look = func() {
@@ -141,10 +249,12 @@ func (r *failoverRun) stopWhenOut(s *groupServer) {
 			r.chaos.After(50*time.Millisecond, look)
 			return
 		}
-		restart := r.crashTo(s, simredis.Snapshot{}, true)
-		r.chaos.After(r.between(0, time.Second), func() {
-			restart()
-			r.faults--
+		r.chaos.After(100*time.Millisecond, func() {
+			restart := r.crash(s)
+			r.chaos.After(r.between(0, time.Second), func() {
+				restart()
+				r.faults--
+			})
 		})
 	}
 	r.faults++
