@@ -360,7 +360,8 @@ func (r *failoverRun) followAdvice() {
 			continue
 		}
 		to := r.serverAt(oneOf(r, advice...)[1])
-		if g := to.group; g.orphaned || g.crashed && (r.forgotten || g.forced) {
+		// A forced failover or an announced stop leaves one copy, which can crash before any marker has shown that to the audit.
+		if g := to.group; g.orphaned || g.crashed && (r.forgotten || g.forced || r.handsOver) {
 			r.counts["forced failovers"]++
 			g.forced = true
 			r.forgive(g)
