@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -162,4 +163,25 @@ func descriptors(t testing.TB, pid int) int {
 		t.Fatal(err)
 	}
 	return len(entries)
+}
+
+// used is what the test's own process uses. Tests that compare it must not be parallel.
+type used struct{ goroutines, descriptors int }
+
+func usedNow(t testing.TB) used {
+	t.Helper()
+	return used{runtime.NumGoroutine(), descriptors(t, os.Getpid())}
+}
+
+// expectAgain waits until the process uses at most spare more of each, because closed connections take a moment to end.
+func (u used) expectAgain(t testing.TB, spare int) {
+	t.Helper()
+	var now used
+	isBack := func() bool {
+		now = usedNow(t)
+		return now.goroutines <= u.goroutines+spare && now.descriptors <= u.descriptors+spare
+	}
+	if !happens(testTimeout, isBack) {
+		t.Fatalf("the process used %+v, and now uses %+v", u, now)
+	}
 }

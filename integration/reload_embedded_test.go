@@ -2,8 +2,7 @@ package integration
 
 import (
 	"fmt"
-	"os"
-	"runtime"
+	"strings"
 	"testing"
 )
 
@@ -11,12 +10,12 @@ import (
 func TestReloadChangesEmbeddedServers(t *testing.T) {
 	redis := startRedis(t, 2)
 	text := func(pools, routes string) string {
-		return fmt.Sprintf("listeners: ['127.0.0.1:0']\nadmin: {address: ''}\npools: {main: {%s\nroutes: [{pool: main}%s]\n", pools, routes)
+		return fmt.Sprintf("listeners: ['127.0.0.1:0']\nadmin: {address: ''}\nloops: 2\npools: {main: {%s\nroutes: [{pool: main}%s]\n", pools, routes)
 	}
 	three := text("embedded: 3}}", "")
 	r := startReloadable(t, three)
 	w := dial(t, r.addr)
-	goroutines, files := 0, 0
+	var before used
 	for round := range 3 {
 		if got := refusals(t, r.addr); got != 0 {
 			t.Errorf("%d commands were refused", got)
@@ -33,14 +32,19 @@ func TestReloadChangesEmbeddedServers(t *testing.T) {
 		if kept := keptKeys(t, r.addr); kept != fleetKeys {
 			t.Errorf("%d of %d keys are on the new embedded servers", kept, fleetKeys)
 		}
-		r.reload(text(fmt.Sprintf("nodes: ['%s', '%s']}}", redis[0].Addr(), redis[1].Addr()), ""))
+		r.reload(text(fmt.Sprintf("nodes: ['%s', '%s'], health: {interval: 100ms}}}", redis[0].Addr(), redis[1].Addr()), ""))
 		expectReplies(t, w, [2]string{"SET a 1", "+OK"}, [2]string{"GET a", "$1\r\n1"})
-		r.reload(three)
-		if round == 0 {
-			goroutines, files = runtime.NumGoroutine(), descriptors(t, os.Getpid())
-		} else if g, f := runtime.NumGoroutine(), descriptors(t, os.Getpid()); g > goroutines+3 || f > files+3 {
-			t.Errorf("%d goroutines and %d descriptors after the first round, %d and %d after round %d", goroutines, files, g, f, round+1)
+		for _, s := range redis { // the first check of a server comes at a random time
+			eventually(t, "both loops, the health check and the test are connected", func() bool {
+				return strings.Count(mustDo(t, s, "CLIENT", "LIST").(string), "\n") >= 4
+			})
 		}
+		if round == 0 {
+			before = usedNow(t)
+		} else {
+			before.expectAgain(t, 3)
+		}
+		r.reload(three)
 	}
 }
 

@@ -2,8 +2,6 @@ package integration
 
 import (
 	"fmt"
-	"os"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,7 +18,7 @@ func withoutQuorum(text string) string { return text[:strings.Index(text, "quoru
 func TestReloadAddsAndRemovesTheFirstQuorum(t *testing.T) {
 	tier.Long(t)
 	servers := startRedis(t, 3, durable...)
-	with := strings.Replace(quorumConfig(servers, "")+quorumCounters, "{embedded: 1}", "{embedded: 1, timeouts: {request: 2s}}", 1)
+	with := strings.Replace(quorumConfig(servers, "")+quorumCounters, "{embedded: 1}", "{embedded: 1, timeouts: {request: 2s}, health: {interval: 100ms}}", 1)
 	r := startReloadable(t, withoutQuorum(with))
 	w := dial(t, r.addr)
 	expectReplies(t, w, [2]string{"SET counter:a 41", "+OK"}, [2]string{"SET lock:a text", "+OK"}, [2]string{"RINGMAIN LOCKS", "-ERR no locks"})
@@ -31,7 +29,7 @@ func TestReloadAddsAndRemovesTheFirstQuorum(t *testing.T) {
 	}
 	other := startCounting(t, r.addr, "ordinary") // is not disturbed
 	var counted *countingClients
-	before := [2]int{}
+	var before used
 	for round := range 3 {
 		r.reload(with)
 		expectReplies(t, w, [2]string{"SET lock:a t NX PX 1000", "-NOQUORUM the configuration was reloaded"})
@@ -48,10 +46,10 @@ func TestReloadAddsAndRemovesTheFirstQuorum(t *testing.T) {
 		r.force(withoutQuorum(with))
 		expectReplies(t, w, [2]string{"INCR counter:a", fmt.Sprint(":", 43+round)}, [2]string{"GET lock:a", "-NOQUORUM the configuration was reloaded"})
 		eventually(t, "lock:a is an ordinary key", func() bool { return w.do("GET", "lock:a") == "$4\r\ntext\r\n" })
-		if now := [2]int{runtime.NumGoroutine(), descriptors(t, os.Getpid())}; round == 0 {
-			before = now
-		} else if now[0] > before[0]+2 || now[1] > before[1]+2 {
-			t.Errorf("goroutines and descriptors: %v after the first round, %v after round %d", before, now, round+1)
+		if round == 0 {
+			before = usedNow(t)
+		} else {
+			before.expectAgain(t, 2)
 		}
 	}
 	other.stop(t)

@@ -110,9 +110,7 @@ func TestPoolsAreAddedAndRemovedWhileClientsWork(t *testing.T) {
 			goroutines = runtime.NumGoroutine()
 		}
 	}
-	if now := runtime.NumGoroutine(); now > goroutines+3 {
-		t.Errorf("%d goroutines after the first removals, then %d", goroutines, now)
-	}
+	eventually(t, "the goroutines of removed pools have ended", func() bool { return runtime.NumGoroutine() <= goroutines+3 })
 	for _, s := range redis[1:] {
 		eventually(t, "the connections to removed pools are closed", func() bool {
 			list, err := s.Do("CLIENT", "LIST")
