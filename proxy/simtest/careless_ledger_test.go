@@ -30,6 +30,9 @@ type ledger struct {
 	ids     map[string]bool        // of the pools that the operator has had
 	used    string                 // the id of the one that clients have used last
 
+	// sweptAgain has the old values that Ringmain has deleted after a dump revived them, see passesForALeftover.
+	sweptAgain map[*keyWrite]bool
+
 	// damaged is when keys may last have been lost, replaced or revived by the operator.
 	damaged time.Duration
 	// accepted covers adopt and rehome, emptied adopt --empty, and cleaned clean --leftovers --yes.
@@ -54,7 +57,7 @@ type consent struct {
 func (c *consent) since(t time.Duration) bool { return c.pending > 0 || c.until >= t }
 
 func newLedger() ledger {
-	return ledger{writes: map[string][]*keyWrite{}, dumped: map[string]*disk{}, ids: map[string]bool{}}
+	return ledger{writes: map[string][]*keyWrite{}, dumped: map[string]*disk{}, ids: map[string]bool{}, sweptAgain: map[*keyWrite]bool{}}
 }
 
 func (l *ledger) isOver() bool { return l.fault != nil || l.blind }
@@ -339,8 +342,8 @@ func (r *carelessRun) excuse(d *disk, key string, w *keyWrite, whole bool) strin
 		return ""
 	case r.cleaned.since(now) && !d.owns(key):
 		return "deletions by clean"
-	// Such a server looks like one that has left before its sweep, which may join again without an operator. The value is an old one.
-	case d.hasLoadedAMove() && !d.owns(key) && r.writes[key][len(r.writes[key])-1] != w:
+	case r.passesForALeftover(d, key, w):
+		r.sweptAgain[w] = true
 		return "exempt: a server without keys has a dump from the middle of a move"
 	}
 	for _, other := range r.disks {
@@ -388,6 +391,14 @@ func (r *carelessRun) isDeleted(key string, w *keyWrite) bool {
 	return slices.ContainsFunc(r.writes[key], func(later *keyWrite) bool {
 		return later.number > w.number && slices.ContainsFunc(r.disks, func(d *disk) bool { return slices.Contains(d.deletions, later) })
 	})
+}
+
+// passesForALeftover reports whether a client has overwritten or deleted a value that a server has from a dump of a move.
+//
+// Exemption: such a server looks like one that has left before its sweep. So it may join again without an operator, and rehome leaves
+// its keys out.
+func (r *carelessRun) passesForALeftover(d *disk, key string, w *keyWrite) bool {
+	return d.hasLoadedAMove() && !d.owns(key) && r.writes[key][len(r.writes[key])-1] != w
 }
 
 // hasLoadedAMove reports whether a server has no weight, and its latest dump is from the copy or the switch of a move.

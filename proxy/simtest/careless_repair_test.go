@@ -109,7 +109,7 @@ func (r *carelessRun) repair() error {
 			return fmt.Errorf("%w: %w", errStuck, err)
 		}
 		for key, w := range kept {
-			if !slices.Contains(present, key) && !r.isDeleted(key, w) {
+			if !slices.Contains(present, key) && !r.isDeleted(key, w) && !r.sweptAgain[w] {
 				missing[key] = true
 			}
 		}
@@ -120,11 +120,14 @@ func (r *carelessRun) repair() error {
 	return cmp.Or(r.checkLedger(), r.checkAtHome())
 }
 
-// keptKeys returns the latest value of each key that a server has.
+// keptKeys returns the latest value of each key that a server has, apart from old values that pass for leftovers.
 func (r *carelessRun) keptKeys() map[string]*keyWrite {
 	kept := map[string]*keyWrite{}
 	for _, d := range r.own() {
 		for key, c := range d.copies {
+			if r.passesForALeftover(d, key, c.write) {
+				continue
+			}
 			if kept[key] == nil || c.write.number > kept[key].number {
 				kept[key] = c.write
 			}
