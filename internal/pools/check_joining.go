@@ -47,7 +47,7 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 	cfg, p, node := c.Next.Pools[pool], c.from.pools[pool], fmt.Sprintf("pool %s: node %s at %s", pool, n.Name, n.Address)
 	var info, marker string
 	var databases []int
-	var cleaned bool // it is retired, or a former server of a cache on which ringmain clean has left only the marker
+	var cleaned bool // it has nothing but a note, a notice, or the marker that ringmain clean leaves on a former server of a cache
 	err := c.Access[pool].Do(ctx, n.Address, func(client *redis.Client) (err error) {
 		if info, err = client.Info(ctx).Result(); err == nil {
 			databases, err = direct.Databases(ctx, client)
@@ -63,8 +63,12 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 		if cfg.Refuge() != 0 || slices.Contains(databases, 0) { // the client cannot return to database 0
 			marker = direct.Marker(ctx, client, cfg.Refuge())
 		}
-		if hasOne && cfg.Reroutes() && topology.IsMarker(marker, pool) {
+		switch {
+		case !hasOne:
+		case cfg.Reroutes() && topology.IsMarker(marker, pool):
 			cleaned, err = direct.HasOnlyOwnKeys(ctx, client, cfg.Refuge())
+		case databases[0] == cfg.Refuge():
+			cleaned, err = direct.HasOnlyANotice(ctx, client, cfg.Refuge())
 		}
 		return err
 	})

@@ -78,6 +78,16 @@ func TryRefuge(ctx context.Context, client *redis.Client, refuge int, pool strin
 	return 0, eraser.Refuge(erase.Rerouted, erase.Kept{MarkerKey: topology.MarkerKey})
 }
 
+// HasOnlyANotice reports whether a fleet's notice is the only key in a database. A fleet writes it to a new server before the marker.
+func HasOnlyANotice(ctx context.Context, client *redis.Client, database int) (bool, error) {
+	var all, notices *redis.IntCmd
+	err := InDatabase(ctx, client, database, func(p redis.Pipeliner) {
+		all = p.DBSize(ctx)
+		notices = p.Exists(ctx, topology.NoticeKey)
+	})
+	return err == nil && all.Val() == notices.Val(), err
+}
+
 // Marker returns the value of a server's marker, or "" if it has none or does not tell.
 func Marker(ctx context.Context, client *redis.Client, refuge int) string {
 	marker, _ := ReadMarker(ctx, client, refuge) // it is "" after an error
