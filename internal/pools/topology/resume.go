@@ -29,12 +29,15 @@ func (a *fleet) readRecords() (seen []*findings, current bool) {
 		}
 	}
 	newest := c.newestMarker(all)
+	begunAnew := false
 	if newest == nil {
-		newest = c.newestNote(seen)
-	}
-	begunAnew := newest == nil
-	if begunAnew {
-		newest = a.recordOfFile(seen)
+		lastKnown := c.identity()
+		if newest = c.newestNote(seen); newest != nil {
+			lastKnown = newest.identity()
+		}
+		if successor := a.recordOfFile(seen, lastKnown); successor != nil {
+			newest, begunAnew = successor, true
+		}
 	}
 	if newest == nil {
 		return seen, true
@@ -77,16 +80,16 @@ func (c *Controller) newestNote(seen []*findings) (newest *marker) {
 	return &note
 }
 
-// recordOfFile returns the record of a pool that has begun anew on the servers of the plan, and has exactly those in the configuration.
-// It returns nil if there is none.
-func (a *fleet) recordOfFile(seen []*findings) *marker {
+// recordOfFile returns the record of a pool that has begun anew on the last known servers of this one, and has exactly those in the
+// configuration. It returns nil if there is none.
+func (a *fleet) recordOfFile(seen []*findings, lastKnown identity) *marker {
 	c := a.c
 	file := identityOf("", a.set.File)
 	for _, g := range seen {
 		if g == nil || !g.foreign || g.record.Pool != c.set.Pool || g.record.Layout == nil {
 			continue
 		}
-		if found := g.record.identity(); slices.Equal(found.addresses, file.addresses) && c.identity().isPartOf(found) {
+		if found := g.record.identity(); slices.Equal(found.addresses, file.addresses) && lastKnown.isPartOf(found) {
 			return g.record
 		}
 	}
