@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -8,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ringmain/internal/pools/topology"
 )
 
 // play runs a script in place of the careless operator, with several timings. The ledger and the repair are as in any run.
@@ -121,9 +124,10 @@ func TestStartWithAMistypedAddressGoesOnWaitingIfItsOwnServersFail(t *testing.T)
 	}
 }
 
-// In the first run, a fleet's store has outlived its pool. In the second, a server joins again while its earlier copies are being deleted.
+// In 2473 and 3313, a dump from the middle of a move revives a deleted key. In 4390, a fleet's store has outlived its pool. In 6198, a
+// server joins again while its earlier copies are being deleted.
 func TestRareRunsOfTheCarelessOperator(t *testing.T) {
-	for _, seed := range []uint64{4390, 6198, 8230, 11063, 18955} {
+	for _, seed := range []uint64{2473, 3313, 4390, 6198, 7980, 8230, 8305, 11063, 18955} {
 		if _, err := runCareless(seed, nil, carelessCaseOf(seed)); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
@@ -232,6 +236,71 @@ func TestFleetFollowsTheNoteOnTheOnlyServerOfItsPlan(t *testing.T) {
 		r.startAll()
 		r.startClient(r.processes[0])
 		r.settleDown()
+		return nil
+	})
+}
+
+// restartAs replaces the proxies by a fleet or a sole proxy with these nodes.
+func (r *carelessRun) restartAs(fleet bool, nodes ...string) {
+	r.stopAll()
+	r.shared = fleet
+	r.list(nodes...)
+	r.meant = r.nodes
+	r.startAll()
+	r.settleDown()
+}
+
+// The note on server 0 leads to server 1, which has lost everything, and belongs to a new pool with the servers in the file.
+func TestFleetFollowsANoteToAPoolThatHasBegunAnew(t *testing.T) {
+	play(t, carelessCase{fleet: true, size: 2}, func(r *carelessRun) error {
+		r.restartAs(false, "a0", "b1")
+		r.moveTo("b1")
+		r.soon(20*time.Second, r.isRepaired)
+		r.stopAll()
+		r.load(r.disks[1], &dump{}, 0)
+		r.pause(time.Millisecond)
+		r.restartAs(false, "b1", "d3")
+		r.restartAs(true, "b1", "d3")
+		if !r.soon(20*time.Second, r.isRepaired) {
+			return fmt.Errorf("the fleet does not serve: %s", r.messages())
+		}
+		return nil
+	})
+}
+
+// The fleet finds the other pool's server in a record, and not in its file. If a third server is down, its start waits.
+func TestFleetThatFollowsARecordWritesNothingToAnotherPoolsServer(t *testing.T) {
+	for _, thirdIsDown := range []bool{false, true} {
+		explore(t, 4, func(seed uint64, trace io.Writer) error {
+			r, err := newCarelessRun(seed, trace, carelessCase{fleet: true, size: 1, neighbours: "xyz"})
+			if err != nil {
+				return err
+			}
+			defer r.stopAll()
+			r.restartAs(false, "a0")
+			r.moveTo("a0", "b1", "c2")
+			r.soon(20*time.Second, r.isRepaired)
+			r.stopAll()
+			r.load(r.disks[1], &dump{}, 0)
+			r.pause(time.Millisecond)
+			r.give(r.disks[1])
+			if thirdIsDown {
+				r.crash(r.disks[2], time.Minute)
+			}
+			r.restartAs(true, "a0")
+			return cmp.Or(r.fault, r.expect("belongs to another pool"), r.fault)
+		})
+	}
+}
+
+// A fleet writes its notice to a new server before that has a marker.
+func TestServerWithOnlyANoticeIsEmptyForAReload(t *testing.T) {
+	play(t, carelessCase{size: 1}, func(r *carelessRun) error {
+		r.disks[1].Set(0, topology.NoticeKey, "from an earlier fleet")
+		r.moveTo("a0", "b1")
+		if !r.soon(20*time.Second, r.isRepaired) {
+			return fmt.Errorf("the server does not join: %s", r.messages())
+		}
 		return nil
 	})
 }

@@ -34,7 +34,7 @@ type terms struct {
 type succession interface {
 	// resume serves the state that the predecessor has stored. If it returns false, the start must examine the servers.
 	resume() bool
-	// hush is told whether the start has an obstacle, and so must write nothing to the servers.
+	// hush is told whether the start must write no notices, because it has an obstacle or has found another pool's server.
 	hush(on bool)
 	// arrange returns a recorded layout with the slots in which it can be served.
 	arrange(Layout) Layout

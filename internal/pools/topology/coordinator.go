@@ -360,6 +360,7 @@ func (c *Coordinator) Hold(server int, prepared router.View, _ []Vacated) {
 // Serve implements World.
 func (c *Coordinator) Serve(view router.View, uses []Use) {
 	if c.Resume() == nil { // if the previous store was lost, other proxies may still be using the last plan from that store
+		c.noteForeign(uses)
 		c.insist(Change{Down: unused})
 	}
 	p := *c.plan
@@ -371,6 +372,16 @@ func (c *Coordinator) Serve(view router.View, uses []Use) {
 	if c.storePlan(p) {
 		c.writeNotices()
 	}
+}
+
+// noteForeign keeps the announcement of the first view from the servers that the start has found to be another pool's.
+func (c *Coordinator) noteForeign(uses []Use) {
+	p := *c.plan
+	p.Servers = slices.Clone(p.Servers)
+	for i := range min(len(uses), len(p.Servers)) {
+		p.Servers[i].Foreign = uses[i].Foreign
+	}
+	c.plan = &p
 }
 
 // TakeMissed implements World, for servers without a record in the refuges. Such a server has only missed nothing if it was

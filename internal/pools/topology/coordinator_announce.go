@@ -54,11 +54,13 @@ func (c *Coordinator) storeChange(change Change) bool {
 	return c.storePlan(p)
 }
 
-// hasQuorum reports whether a Quorum of the nodes has the present plan.
+// hasQuorum reports whether a Quorum of the nodes has the present plan. Before the first view, another pool's server counts as such a
+// node. It must not get the plan, and the start could not show the mistake while it waited for that server.
 func (c *Coordinator) hasQuorum() bool {
+	isFirst := c.Resume() == nil
 	confirmed := 0
 	for server, s := range c.plan.Servers {
-		if s.Name != "" && c.hasNotice(server) {
+		if s.Name != "" && (c.hasNotice(server) || isFirst && s.Foreign) {
 			confirmed++
 		}
 	}

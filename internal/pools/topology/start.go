@@ -43,6 +43,9 @@ func (u *startup) run() bool {
 		}
 		return false
 	}
+	if slices.ContainsFunc(seen, func(g *findings) bool { return g != nil && g.foreign }) {
+		c.agreement.hush(true) // only the plan of the first view says which server to leave out
+	}
 	c.learnMoves(seen)
 	c.ensureID()
 	last := lastView(seen, c.markersNeeded)
@@ -82,6 +85,7 @@ func (u *startup) run() bool {
 		}
 	}
 	c.serve()
+	c.agreement.hush(false)
 	c.started = true
 	c.sweeper.secureInherited()
 	for i := range c.servers {
