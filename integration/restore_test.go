@@ -213,6 +213,7 @@ func TestStraysOfADeadServerStayAndServeOnceItIsRemoved(t *testing.T) {
 	p.write(nodesAt(s[:2]...))
 	p.refuses("ringmain rehome main", "reload", "--force")
 	p.refuses("Node c is out, so its strays stay", "rehome", "main", "--yes")
+	p.prints("Node a keeps", "clean", "main", "--leftovers", "--yes")
 	if stored := len(keysOnServers(t, s[:2], 0)); stored != plainKeys {
 		t.Fatalf("the servers store %d keys", stored)
 	}

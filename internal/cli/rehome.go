@@ -136,16 +136,15 @@ func printKept(b *strings.Builder, pool string, r api.Rehomed) {
 		fmt.Fprintf(b, "%s, such as %s: such a key has another value at home, so its stray stays.\n",
 			config.Count(int(total.Conflicts), "conflict"), printable(strings.Join(examples, " ")))
 	}
-	var conflicts, kept int64 // on the pool's own servers
+	var conflicts int64 // on the pool's own servers
 	for _, s := range r.Sources {
 		if !s.Outside {
 			conflicts += s.Conflicts
-			kept += s.Conflicts + s.Waiting
 		}
 	}
 	if conflicts > 0 && r.Done {
 		fmt.Fprintf(b, "To use a stray's value, delete its key through Ringmain, and run this command again.\n"+
-			"ringmain clean %s --leftovers --yes deletes the strays that remain (%s).\n", pool, countKeys(kept))
+			"ringmain clean %s --leftovers --yes deletes the strays in conflict (%s).\n", pool, countKeys(conflicts))
 	}
 	for _, home := range r.Homes {
 		if home.Out {
@@ -175,6 +174,9 @@ func printStrays(w io.Writer, pool string, servers []api.Copies, removed bool) e
 		}
 		searched = append(searched, s)
 		total += s.Keys
+		if s.Waiting > 0 {
+			out += fmt.Sprintf(sparedStrays, printable(s.Node), config.Count(s.Waiting, "stray"))
+		}
 	}
 	notYet := fmt.Sprintf(beforeCleaningStrays, printable(pool), config.Count(total, "key"))
 	if err := printKeys(w, searched, removed, notYet, ""); err != nil {
@@ -183,6 +185,8 @@ func printStrays(w io.Writer, pool string, servers []api.Copies, removed bool) e
 	_, err := io.WriteString(w, out)
 	return err
 }
+
+const sparedStrays = "Node %s keeps %s that ringmain rehome has sent to a node that is out.\n"
 
 const beforeCleaningStrays = `
 Nothing is deleted yet. These are strays, and may be the only copies of their keys.

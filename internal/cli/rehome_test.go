@@ -24,13 +24,23 @@ func TestRehomeSaysWhereStraysGoAndWhichStay(t *testing.T) {
 	always := []string{"1 conflict, such as cart?:", "Node c is out, so its strays stay (3 keys)", "was not searched"}
 	for done, wanted := range map[bool][]string{
 		false: {"5 keys would go home: 5 to b.", "may return", "add --yes"},
-		true:  {"Brought 5 keys home: 5 to b.", "clean main --leftovers --yes deletes the strays that remain (4 keys)"},
+		true:  {"Brought 5 keys home: 5 to b.", "clean main --leftovers --yes deletes the strays in conflict (1 key)"},
 	} {
 		text := describeRehomed("main", api.Rehomed{Done: done, Strays: strays})
 		for _, want := range append(wanted, always...) {
 			if !strings.Contains(text, want) {
 				t.Errorf("%q is missing in:\n%s", want, text)
 			}
+		}
+	}
+}
+
+func TestCleanSaysWhichStraysItSpares(t *testing.T) {
+	var b strings.Builder
+	err := printStrays(&b, "main", []api.Copies{{Node: "a", Keys: 1, Waiting: 3, Strays: true}}, false)
+	for _, want := range []string{"deletes 1 key for good", "Node a keeps 3 strays"} {
+		if err != nil || !strings.Contains(b.String(), want) {
+			t.Errorf("%q is missing in:\n%s\nerror: %v", want, &b, err)
 		}
 	}
 }

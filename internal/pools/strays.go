@@ -46,7 +46,7 @@ func (all *Pools) CleanStrays(ctx context.Context, pool string, remove bool) ([]
 	}
 	var found []api.Copies
 	for _, s := range strays.Sources {
-		found = append(found, api.Copies{Node: s.Node, Keys: int(s.Keys), Examples: s.Examples, Strays: true})
+		found = append(found, api.Copies{Node: s.Node, Keys: int(s.Keys - s.Waiting), Waiting: int(s.Waiting), Examples: s.Examples, Strays: true})
 	}
 	for _, node := range strays.Unsearched {
 		found = append(found, api.Copies{Node: node, Strays: true, Out: true})

@@ -125,9 +125,9 @@ func TestStartWithAMistypedAddressGoesOnWaitingIfItsOwnServersFail(t *testing.T)
 }
 
 // In 2473 and 3313, a dump from the middle of a move revives a deleted key. In 4390, a fleet's store has outlived its pool. In 6198, a
-// server joins again while its earlier copies are being deleted.
+// server joins again while its earlier copies are being deleted. In 18983, a conflict must be deleted while other strays wait for a dead node.
 func TestRareRunsOfTheCarelessOperator(t *testing.T) {
-	for _, seed := range []uint64{2473, 3313, 4390, 6198, 7980, 8230, 8305, 11063, 18955} {
+	for _, seed := range []uint64{2473, 3313, 4390, 6198, 7980, 8230, 8305, 11063, 18955, 18983} {
 		if _, err := runCareless(seed, nil, carelessCaseOf(seed)); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}

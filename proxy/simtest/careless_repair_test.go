@@ -17,6 +17,7 @@ import (
 var (
 	errStuck      = errors.New("the messages do not lead to a pool that serves")
 	errUnreadable = errors.New("a key has not survived the repair")
+	errHomeIsOut  = errors.New("a server is out")
 )
 
 // isQuiet reports whether the proxies have done what they can do without an operator, as far as they show it.
@@ -213,7 +214,7 @@ func (r *carelessRun) follow(text string, unchanged int) {
 	case says("holds data that is not known", "belongs to another pool") && !r.healthy() && r.postponeNewServers():
 	case says("shows strays") && unchanged%3 < 2:
 		r.counts["waits with strays"]++
-		if r.tendAndWait(topology.StrayOrder{}) == nil && r.hasOnlyConflicts() {
+		if isThrough(r.tendAndWait(topology.StrayOrder{})) && r.hasOnlyConflicts() {
 			_ = r.tendAndWait(topology.StrayOrder{Delete: true}) // an error shows in the next round
 		}
 	case says("holds data", "already has data", "has keys of this pool", "belongs to another pool") && r.emptyNewServers():
@@ -225,10 +226,14 @@ func (r *carelessRun) follow(text string, unchanged int) {
 	}
 }
 
-// hasOnlyConflicts reports whether a preview finds strays, all of whose places are taken.
+// hasOnlyConflicts reports whether a preview finds strays whose places are taken, and no others but those whose home is out.
 func (r *carelessRun) hasOnlyConflicts() bool {
-	return r.tendAndWait(topology.StrayOrder{Preview: true}) == nil && r.tended.Keys > 0 && r.tended.Conflicts == r.tended.Keys
+	return isThrough(r.tendAndWait(topology.StrayOrder{Preview: true})) &&
+		r.tended.Conflicts > 0 && r.tended.Conflicts+r.tended.Waiting == r.tended.Keys
 }
+
+// isThrough reports whether tendAndWait has dealt with all strays whose homes are in use.
+func isThrough(err error) bool { return err == nil || errors.Is(err, errHomeIsOut) }
 
 // tendAndWait gives an order about strays, and returns nil if no stray has to wait for its home.
 func (r *carelessRun) tendAndWait(o topology.StrayOrder) error {
@@ -245,7 +250,7 @@ func (r *carelessRun) tendAndWait(o topology.StrayOrder) error {
 			r.tended = found.Total()
 		}
 		if err == nil && r.tended.Waiting > 0 {
-			result = errors.New("a server is out")
+			result = errHomeIsOut
 		}
 		done = true
 		return err

@@ -32,7 +32,7 @@ type StraySource struct {
 	// Node is the address if the server is Outside of the pool. Such a server keeps all its keys.
 	Node    string `json:"node"`
 	Outside bool   `json:"outside,omitempty"`
-	// Keys is the number of strays. When they go home, it is the sum of the next four.
+	// Keys is the number of strays. When they go home, it is the sum of the next four. A deletion spares the Waiting ones.
 	Keys int64 `json:"keys"`
 	// Copied strays were missing at home, and Equal ones were there with the same value. Conflicts were there with another value,
 	// and the home of Waiting ones is out. The last two kinds stay.

@@ -109,6 +109,11 @@ func (c *Controller) recountStrays(i int) {
 // that gives this server up.
 func (c *Controller) releaseStrays(home int) { c.servers[home].released = true }
 
+// isAwaited reports whether a server is out, and its strays have been released.
+func (c *Controller) isAwaited(home int) bool {
+	return c.servers[home].state != up && c.servers[home].released
+}
+
 // checkStrays returns a Refusal if the change to a layout would show strays to clients, or mix them with its leftovers.
 func (c *Controller) checkStrays(next Layout) error {
 	for _, i := range c.inUse() {
@@ -117,7 +122,7 @@ func (c *Controller) checkStrays(next Layout) error {
 			continue
 		}
 		homes := slices.Sorted(maps.Keys(s.strayHomes))
-		homes = slices.DeleteFunc(homes, func(home int) bool { return c.servers[home].state != up && c.servers[home].released })
+		homes = slices.DeleteFunc(homes, c.isAwaited)
 		if len(homes) == 0 {
 			continue
 		}
