@@ -106,12 +106,12 @@ func (t *takeover) serve(ctx context.Context, a *App, run func(context.Context, 
 			end()
 			return next, <-ended
 		}
-		if ctx.Err() == nil {
-			t.reportFailure(err)
-		}
-		select { // requests during an upgrade have no effect
+		select { // requests during an upgrade have no effect, but one that follows the report has
 		case <-requests:
 		default:
+		}
+		if ctx.Err() == nil {
+			t.reportFailure(err)
 		}
 	}
 }
