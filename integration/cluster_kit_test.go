@@ -115,20 +115,7 @@ func (c *redisCluster) reshard(t *testing.T, from, to, slots int) {
 // moveSlotOf moves the hash slot of a key to another node. The key must not exist.
 func (c *redisCluster) moveSlotOf(t *testing.T, key string) {
 	t.Helper()
-	slot, err := c.nodes[0].Do("CLUSTER", "KEYSLOT", key)
-	succeed(t, err)
-	for i, n := range c.nodes {
-		if _, err := n.Do("GET", key); err != nil { // it is elsewhere
-			continue
-		}
-		to := (i + 1) % len(c.nodes)
-		for _, node := range []int{to, i} {
-			_, err := c.nodes[node].Do("CLUSTER", "SETSLOT", slot, "NODE", c.id(t, to))
-			succeed(t, err)
-		}
-		return
-	}
-	t.Fatalf("no node has the hash slot of %s", key)
+	c.beginMigration(t, key).finish(t) // only a node that imports the slot takes a new epoch, so that its claim wins
 }
 
 // migration is a hash slot whose keys are moving from one node to another.

@@ -127,25 +127,22 @@ func TestAPIAndMetricsListTheCurrentServers(t *testing.T) {
 	r := newDNSTest(t, 3)
 	r.setRecords(0, 1)
 	r.proxy = startFrom(t, r.configuration("\nadmin: {address: '127.0.0.1:0'}\n"))
-	seen := func(servers ...int) {
-		t.Helper()
+	shows := func(servers ...int) bool {
 		_, pools := r.proxy.get(t, "/api/pools")
 		_, metrics := r.proxy.get(t, "/metrics")
 		for i, node := range r.nodes {
 			want := slices.Contains(servers, i)
 			if strings.Contains(pools, `"`+node+`"`) != want || strings.Contains(metrics, `ringmain_server_up{node="`+node+`",pool="main"} 1`) != want {
-				t.Errorf("wrong servers: %s:\n%s\n%s", node, pools, metrics)
+				return false
 			}
 		}
-		if n := strings.Count(metrics, "\nringmain_server_up{"); n != len(servers) {
-			t.Errorf("%d servers have metrics, want %d", n, len(servers))
-		}
+		return strings.Count(metrics, "\nringmain_server_up{") == len(servers)
 	}
 	r.awaitServers(0, 1)
-	seen(0, 1)
+	eventually(t, "API and metrics show servers 0 and 1 alone", func() bool { return shows(0, 1) })
 	r.setRecords(2, 1)
 	r.awaitServers(2, 1)
-	seen(2, 1)
+	eventually(t, "API and metrics show servers 2 and 1 alone", func() bool { return shows(2, 1) })
 	r.servers[2].Kill()
 	w := dial(t, r.proxy.addr)
 	eventually(t, "a server that is down is still in the list", func() bool {

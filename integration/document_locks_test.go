@@ -216,7 +216,8 @@ func TestServersSetUpAsDocumentedServeLocksAndCounters(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "config.yaml")
-	text := "admin: {address: ''}\npools: {main: {embedded: 1}}\nquorums: {safe: {nodes: [" + strings.Join(addresses, ", ") + "], auth: {username: ringmain, password: secret}}}\n" +
+	text := "admin: {address: ''}\npools: {main: {embedded: 1}}\nquorums: {safe: {nodes: [" + strings.Join(addresses, ", ") + "], " +
+		"node_timeout: 400ms, auth: {username: ringmain, password: secret}}}\n" +
 		"locks: [{keys: 'lock:*', quorum: safe}]\ncounters: [{keys: 'counter:*', quorum: safe}]\n"
 	run := func(args ...string) string {
 		t.Helper()

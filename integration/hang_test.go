@@ -86,12 +86,16 @@ func TestAServerThatHangsDelaysAPipelineByOneDeadlineHoweverLongItIs(t *testing.
 		proxies = append(proxies, start(t, servers(list...), requestTimeout(deadline), connectTimeout(deadline)))
 	}
 	keys := keysOf(t, proxies[0].Addr(), 500, list)
-	normal := pipelines(t, proxies, lengths, keys, hung, false)
+	var batches [][]expected
+	for _, n := range lengths {
+		batches = append(batches, mixed(n, keys, hung))
+	}
+	normal := pipelines(t, proxies, batches, false)
 	if err := list[hung].Stop(); err != nil {
 		t.Fatal(err)
 	}
-	first := pipelines(t, proxies, lengths, keys, hung, true)
-	second := pipelines(t, proxies, lengths, keys, hung, true)
+	first := pipelines(t, proxies, batches, true)
+	second := pipelines(t, proxies, batches, true)
 	t.Logf("normally %v, when the server hangs %v, when that is known %v", normal, first, second)
 	for i, n := range lengths {
 		// A busy machine may need more time for each command than before.
@@ -103,18 +107,17 @@ func TestAServerThatHangsDelaysAPipelineByOneDeadlineHoweverLongItIs(t *testing.
 			t.Errorf("when the server is known to hang, a pipeline of %d took %v", n, second[i])
 		}
 	}
-	recovers(t, list[hung], proxies, lengths, keys, hung)
+	recovers(t, list[hung], proxies, batches, keys[hung])
 }
 
-// pipelines runs one pipeline of each length at the same time, each through a Ringmain of its own, and returns how
+// pipelines runs several pipelines at the same time, each through a Ringmain of its own, and returns how
 // long they took.
-func pipelines(t *testing.T, proxies []*ringmain, lengths []int, keys [][]string, hung int, hangs bool) []time.Duration {
+func pipelines(t *testing.T, proxies []*ringmain, batches [][]expected, hangs bool) []time.Duration {
 	t.Helper()
-	took := make([]time.Duration, len(lengths))
+	took := make([]time.Duration, len(batches))
 	var all sync.WaitGroup
-	for i, n := range lengths {
+	for i, list := range batches {
 		all.Go(func() {
-			list := mixed(n, keys, hung)
 			var replies []string
 			replies, took[i] = timedExchange(proxies[i].Addr(), t, list)
 			checkReplies(t, list, replies, hangs)
@@ -128,13 +131,13 @@ func pipelines(t *testing.T, proxies []*ringmain, lengths []int, keys [][]string
 }
 
 // recovers lets the server continue, and expects that all pipelines get the usual replies again.
-func recovers(t *testing.T, s *redistest.Server, proxies []*ringmain, lengths []int, keys [][]string, hung int) {
+func recovers(t *testing.T, s *redistest.Server, proxies []*ringmain, batches [][]expected, keys []string) {
 	t.Helper()
 	if err := s.Continue(); err != nil {
 		t.Fatal(err)
 	}
 	for i, p := range proxies {
-		eventually(t, fmt.Sprintf("proxy %d uses the server again", i), answers(t, p.Addr(), "$1\r\nv\r\n", "GET", keys[hung][0]))
+		eventually(t, fmt.Sprintf("proxy %d uses the server again", i), answers(t, p.Addr(), "$1\r\nv\r\n", "GET", keys[0]))
 	}
-	pipelines(t, proxies, lengths, keys, hung, false)
+	pipelines(t, proxies, batches, false)
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"ringmain/internal/serverinfo"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
@@ -255,9 +256,9 @@ func TestEachExpiryIsAnnouncedOnceIfAMoveIsCancelled(t *testing.T) {
 	p := startSole(t, durablePool, nodesAt(list[0]))
 	expectEachExpiryOnce(t, p.Addr(), p.Addr(), func() {
 		p.beginMove(nodesAt(list...))
-		p.must("move", "main", "--rate", "2000")
+		p.must("move", "main", "--rate", "200")
 		eventually(t, "copies have expired", func() bool {
-			return !strings.Contains(execute(t, list[1], "INFO", "stats").(string), "expired_keys:0\r")
+			return serverinfo.Info(execute(t, list[1], "INFO", "stats").(string)).Number("expired_keys") >= 20
 		})
 		p.must("move", "main", "--cancel")
 	})

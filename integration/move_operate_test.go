@@ -191,7 +191,8 @@ func TestAFullDestinationEndsTheMoveOfADurablePool(t *testing.T) {
 		storePlain(t, p.Addr())
 		p.beginMove(nodesAt(s[1]))
 		execute(t, s[1], "CONFIG", "SET", "maxmemory", usedMemory(t, s[1])+50_000)
-		p.refuses("maxmemory", "move", "main", "--rate", "0", "--wait")
+		_, _ = p.runWithin(testTimeout, "move", "main", "--rate", "0") // it fails if the move has ended already
+		p.refuses("maxmemory", "move", "main", "--wait")
 		expectPlain(t, p.Addr(), s[0])
 		expectNoKeys(t, s[1])
 		p.write(nodesAt(s[1]))

@@ -81,6 +81,7 @@ func TestOperatorsSeeTheLocksThatAreHeld(t *testing.T) {
 	cfg.Quorums["safe"].NodeTimeout = config.Duration(testTimeout / 3)
 	proxy := serve(t, cfg)
 	w := dial(t, proxy.addr)
+	eventually(t, "all servers vote", func() bool { return strings.Count(proxy.log.String(), "server of a quorum may vote") >= 3 })
 	eventually(t, "the quorum votes", func() bool { return w.do("SET", "lock:b", "t2", "NX", "PX", "60000") == "+OK\r\n" })
 	expect(t, "none", w.do("RINGMAIN", "LOCKS", "lock:a*"), "*0\r\n")
 	expectBegins := func(what, got, want string) {

@@ -272,13 +272,14 @@ func TestAPIAndMetricsShowTheStateOfAQuorum(t *testing.T) {
 	t.Parallel()
 	servers := startRedis(t, 3, durable...)
 	text := strings.Replace(quorumConfig(servers, "")+quorumCounters, "admin: {address: ''}", "admin: {address: '127.0.0.1:0'}", 1)
+	text = strings.Replace(text, "max_ttl: 1s", "max_ttl: 1m", 1) // the lock must outlast the test
 	if code, said := quorumInit(t, text, "--at-once"); code != 0 {
 		t.Fatal(said)
 	}
 	r := startFrom(t, text)
 	w := dial(t, r.Addr())
 	increment(t, w, "counter:a")
-	eventually(t, "a lock is granted", func() bool { return w.do("SET", "lock:a", "t", "NX", "PX", "1000") == "+OK\r\n" })
+	eventually(t, "a lock is granted", func() bool { return w.do("SET", "lock:a", "t", "NX", "PX", "60000") == "+OK\r\n" })
 	if reply := w.do("SET", "lock:a", "u", "NX", "PX", "1000"); reply != "$-1\r\n" {
 		t.Errorf("a second holder gets %q", reply)
 	}

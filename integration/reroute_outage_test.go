@@ -139,7 +139,9 @@ func TestTheKeysOfAServerThatFailsAreServedByTheOthersSoon(t *testing.T) {
 			proxy := startProcess(t, servers(list...), loops(2), reroutes, func(cfg *config.Config) {
 				if !torture() {
 					rerouting(3 * soon)(cfg) // a busy machine must not cause errors
-					noticingHangs(cfg)
+					if c.name == "hung" {
+						noticingHangs(cfg)
+					}
 					requestTimeout(20 * soon)(cfg)
 				}
 				pool = *mainPool(cfg)
@@ -240,6 +242,7 @@ func expectOwners(t *testing.T, addr string, keys [][]string, list []*redistest.
 type outageTest struct {
 	t      *testing.T
 	server *redistest.Server
+	node   string // the name of server
 	proxy  *ringmain
 	tag    string
 	others [][]string // keys of the other servers
@@ -248,13 +251,14 @@ type outageTest struct {
 // newOutageTest starts three servers. The one that stores the key {x} is chosen for the outage.
 func newOutageTest(t *testing.T, options ...option) *outageTest {
 	list := startRedis(t, 3, "enable-debug-command", "local")
-	r := start(t, servers(list...), append([]option{rerouting(soon), noticingHangs, loops(2), requestTimeout(20 * soon)}, options...)...)
+	usual := []option{rerouting(soon), probeTimeout(10 * soon), requestTimeout(20 * soon), loops(2)}
+	r := start(t, servers(list...), append(usual, options...)...)
 	eventually(t, "a server serves", answers(t, r.Addr(), "+OK\r\n", "SET", "{x}", "v"))
 	a := &outageTest{t: t, proxy: r, tag: "{x}"}
 	keys := keysOf(t, r.Addr(), 300, list)
 	for i, s := range list {
 		if holds(t, s, 0, "{x}") {
-			a.server = s
+			a.server, a.node = s, nodeName(i)
 		} else {
 			a.others = append(a.others, keys[i])
 		}
@@ -308,17 +312,27 @@ func (a *outageTest) read(text string, first, n int) map[string]int {
 // pause stops the server, and waits until its keys are rerouted.
 func (a *outageTest) pause() {
 	a.t.Helper()
-	succeed(a.t, a.server.Stop())
-	eventually(a.t, "its keys are rerouted", func() bool { return a.proxy.log.contains("its keys are rerouted") })
+	a.awaitLine("its keys are rerouted", a.server.Stop)
 }
 
 // resume lets the server continue, and returns how long it took to be used again.
 func (a *outageTest) resume() time.Duration {
 	a.t.Helper()
 	began := time.Now()
-	succeed(a.t, a.server.Continue())
-	eventually(a.t, "it is used again", func() bool { return a.proxy.log.contains("server is used again") })
+	a.awaitLine("server is used again", a.server.Continue)
 	return time.Since(began)
+}
+
+// awaitLine calls act, and waits for a new line in the log that has a text and is about the server.
+func (a *outageTest) awaitLine(text string, act func() error) {
+	a.t.Helper()
+	before := len(a.proxy.log.String())
+	succeed(a.t, act())
+	eventually(a.t, text, func() bool {
+		return slices.ContainsFunc(strings.Split(a.proxy.log.String()[before:], "\n"), func(line string) bool {
+			return strings.Contains(line, text) && strings.Contains(line+" ", " node="+a.node+" ")
+		})
+	})
 }
 
 // A server that was out for a short time only loses the keys that were written during this time.

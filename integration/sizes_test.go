@@ -21,15 +21,21 @@ type otherClients struct {
 	turns []int
 }
 
+// startOtherClients returns when each client has had its first turn.
 func startOtherClients(addr string, n int) *otherClients {
 	b := &otherClients{stop: make(chan struct{}), fault: make([]error, n), turns: make([]int, n)}
+	var begun sync.WaitGroup
+	begun.Add(n)
 	for i := range n {
-		b.ended.Go(func() { b.fault[i] = b.run(addr, i) })
+		b.ended.Go(func() { b.fault[i] = b.run(addr, i, sync.OnceFunc(begun.Done)) })
 	}
+	begun.Wait()
 	return b
 }
 
-func (b *otherClients) run(addr string, number int) error {
+// run calls afterTurn after each turn, and when it ends.
+func (b *otherClients) run(addr string, number int, afterTurn func()) error {
+	defer afterTurn()
 	c, err := redistest.Dial(addr, 0)
 	if err != nil {
 		return err
@@ -53,6 +59,7 @@ func (b *otherClients) run(addr string, number int) error {
 		if fmt.Sprintf("%s", got) != value {
 			return fmt.Errorf("GET gives %q, want %q", got, value)
 		}
+		afterTurn()
 	}
 }
 

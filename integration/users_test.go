@@ -3,6 +3,7 @@ package integration
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -202,12 +203,18 @@ func TestReloadWaitsForCommandsThatItForbids(t *testing.T) {
 	r := startReloadable(t, text("write"))
 	c := dial(t, r.addr)
 	expectReplies(t, c, [2]string{"AUTH u p", "+OK"}, [2]string{"SET k 1", "+OK"})
-	mustDo(t, redis, "CLIENT", "PAUSE", "300", "WRITE")
+	mustDo(t, redis, "CLIENT", "PAUSE", "60000", "WRITE")
 	succeed(t, c.write([]byte(array("SET", "k", "2"))))
 	eventually(t, "the write has reached the server", func() bool {
 		return strings.Contains(fmt.Sprint(mustDo(t, redis, "INFO", "clients")), "blocked_clients:1")
 	})
 	r.text = text("read")
+	var unpausing sync.WaitGroup
+	defer unpausing.Wait()
+	unpausing.Go(func() {
+		time.Sleep(300 * time.Millisecond)   // in which a reload that does not wait would end
+		_, _ = redis.Do("CLIENT", "UNPAUSE") // otherwise, the write has no reply
+	})
 	_, err := r.app.Reload(t.Context(), false)
 	succeed(t, err)
 	if got := mustDo(t, redis, "GET", "k"); got != "2" {
