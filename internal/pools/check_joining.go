@@ -68,7 +68,7 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 		case cfg.Reroutes() && topology.IsMarker(marker, pool):
 			cleaned, err = direct.HasOnlyOwnKeys(ctx, client, cfg.Refuge())
 		case databases[0] == cfg.Refuge():
-			cleaned, err = direct.HasOnlyANotice(ctx, client, cfg.Refuge())
+			cleaned = direct.HasOnlyANotice(ctx, client, cfg.Refuge())
 		}
 		return err
 	})

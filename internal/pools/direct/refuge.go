@@ -79,13 +79,14 @@ func TryRefuge(ctx context.Context, client *redis.Client, refuge int, pool strin
 }
 
 // HasOnlyANotice reports whether a fleet's notice is the only key in a database. A fleet writes it to a new server before the marker.
-func HasOnlyANotice(ctx context.Context, client *redis.Client, database int) (bool, error) {
+// The result is false if the server does not tell.
+func HasOnlyANotice(ctx context.Context, client *redis.Client, database int) bool {
 	var all, notices *redis.IntCmd
 	err := InDatabase(ctx, client, database, func(p redis.Pipeliner) {
 		all = p.DBSize(ctx)
 		notices = p.Exists(ctx, topology.NoticeKey)
 	})
-	return err == nil && all.Val() == notices.Val(), err
+	return err == nil && all.Val() == notices.Val()
 }
 
 // Marker returns the value of a server's marker, or "" if it has none or does not tell.
