@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -136,15 +137,10 @@ func printKept(b *strings.Builder, pool string, r api.Rehomed) {
 		fmt.Fprintf(b, "%s, such as %s: such a key has another value at home, so its stray stays.\n",
 			config.Count(int(total.Conflicts), "conflict"), printable(strings.Join(examples, " ")))
 	}
-	var conflicts int64 // on the pool's own servers
-	for _, s := range r.Sources {
-		if !s.Outside {
-			conflicts += s.Conflicts
-		}
-	}
-	if conflicts > 0 && r.Done {
+	isOwnConflict := func(s move.StraySource) bool { return !s.Outside && s.Conflicts > 0 }
+	if r.Done && slices.ContainsFunc(r.Sources, isOwnConflict) {
 		fmt.Fprintf(b, "To use a stray's value, delete its key through Ringmain, and run this command again.\n"+
-			"ringmain clean %s --leftovers --yes deletes the strays in conflict (%s).\n", pool, countKeys(conflicts))
+			"To keep the present values, run ringmain clean %s --leftovers, which first shows what it would delete.\n", pool)
 	}
 	for _, home := range r.Homes {
 		if home.Out {

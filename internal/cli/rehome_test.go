@@ -24,7 +24,7 @@ func TestRehomeSaysWhereStraysGoAndWhichStay(t *testing.T) {
 	always := []string{"1 conflict, such as cart?:", "Node c is out, so its strays stay (3 keys)", "was not searched"}
 	for done, wanted := range map[bool][]string{
 		false: {"5 keys would go home: 5 to b.", "may return", "add --yes"},
-		true:  {"Brought 5 keys home: 5 to b.", "clean main --leftovers --yes deletes the strays in conflict (1 key)"},
+		true:  {"Brought 5 keys home: 5 to b.", "clean main --leftovers, which first shows what it would delete"},
 	} {
 		text := describeRehomed("main", api.Rehomed{Done: done, Strays: strays})
 		for _, want := range append(wanted, always...) {
