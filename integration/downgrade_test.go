@@ -87,9 +87,9 @@ func TestServersInALaterFormatAreNeitherUsedNorEmptied(t *testing.T) {
 		writeKeys(t, server, "k")
 		server.do("SELECT", database)
 		server.do("SET", topology.MarkerKey, `{"pool":"main","epoch":7,"replicas":[]}`)
-		server.do("SET", topology.FormatKey, `{"format":3,"release":"0.5.0","more":true}`)
+		server.do("SET", topology.FormatKey, `{"format":3,"release":"9.0.0","more":true}`)
 		r := startReloadable(t, "topology: {sole_proxy: true}\n"+sharedBy(slices.Concat(list, startRedis(t, 2)), 3)+"    "+mode+"\n")
-		eventually(t, "the log names the release", func() bool { return r.log.contains("format 3", "0.5.0") })
+		eventually(t, "the log names the release", func() bool { return r.log.contains("format 3", "9.0.0") })
 		if reply := dial(t, r.addr).do("KEYS", "k*"); strings.Contains(reply, "k1") {
 			t.Errorf("%s: the server is used: %.60q", mode, reply)
 		}

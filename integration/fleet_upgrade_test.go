@@ -18,6 +18,7 @@ import (
 const (
 	release020 = "cd8b19c4"
 	release030 = "865fac41"
+	release040 = "a2e056a9"
 )
 
 // buildRelease builds the program of a release from the history of this clone.

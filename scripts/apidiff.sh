@@ -2,7 +2,7 @@
 # apidiff.sh: fails if a package that is offered as a library has changed incompatibly since the last release.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-release=865fac41 # 0.3.0
+release=a2e056a9 # 0.4.0
 libraries=(resp router health)
 go=${GO:-go}
 
