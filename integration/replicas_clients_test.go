@@ -46,14 +46,29 @@ func newBystanders(t *testing.T, proxy *deployed, primary *nodeServer) *bystande
 	expect(t, "CLIENT TRACKING", b.tracker.do("CLIENT", "TRACKING", "ON"), "+OK\r\n")
 	expect(t, "GET", b.tracker.do("GET", "cached"), "_\r\n")
 	expect(t, "WATCH", b.watcher.do("WATCH", "watched"), "+OK\r\n")
-	b.popper.command("BLPOP", "jobs", "0")
-	b.mover.command("BLMOVE", "from", "to", "LEFT", "LEFT", "0")
+	b.pop()
 	b.reader.command("XREAD", "BLOCK", "0", "STREAMS", "events", "$")
-	b.member.command("XREADGROUP", "GROUP", "group", "me", "BLOCK", "0", "STREAMS", "tasks", ">")
 	primary.awaitBlocked(4)
 	expect(t, "INCR", b.writer.do("INCR", "count"), ":1\r\n")
 	b.patience = time.Now().Add(5 * time.Second) // as long as Ringmain waits for a new primary
 	return b
+}
+
+// pop sends the blocking commands that take something.
+func (b *bystanders) pop() {
+	b.popper.command("BLPOP", "jobs", "0")
+	b.mover.command("BLMOVE", "from", "to", "LEFT", "LEFT", "0")
+	b.member.command("XREADGROUP", "GROUP", "group", "me", "BLOCK", "0", "STREAMS", "tasks", ">")
+}
+
+// reconnectWorkers expects that a crash has disconnected the clients of pop without a reply, and starts them again.
+func (b *bystanders) reconnectWorkers(proxy *deployed) {
+	b.t.Helper()
+	for _, w := range []**wire{&b.popper, &b.mover, &b.member} {
+		expect(b.t, "all that a worker gets after a crash", (*w).rest(), "")
+		*w = dial(b.t, proxy.Addr())
+	}
+	b.pop()
 }
 
 func (b *bystanders) close() {
@@ -125,6 +140,9 @@ func TestClientsGoOnAcrossAFailover(t *testing.T) {
 					return false
 				}
 				p.awaitInSync()
+				if fault.name != primarySwitched.name {
+					clients.reconnectWorkers(p.last())
+				}
 				clients.expectServed()
 				return true
 			}})

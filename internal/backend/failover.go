@@ -96,9 +96,9 @@ func tookNothing(b []byte) bool {
 	return b[0] == '_' || b[0] == '-' || bytes.HasPrefix(b[1:], []byte("-1"))
 }
 
-// unanswered returns the form of f for a blocking request to a primary with replicas, which has shown no sign of taking anything.
-func (f *Failure) unanswered() *Failure {
+// withNothingTaken returns a copy of f with TookNothing.
+func (f *Failure) withNothingTaken() *Failure {
 	copied := *f
-	copied.Unanswered = true
+	copied.TookNothing = true
 	return &copied
 }

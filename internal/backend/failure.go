@@ -14,9 +14,8 @@ type Failure struct {
 	Uncertain bool
 	// Unconfirmed is set, together with Uncertain, if the server may still execute the command.
 	Unconfirmed bool
-	// Unanswered is set, together with Uncertain, for a blocking request to a primary with replicas, unless a reply has shown that it
-	// has taken something.
-	Unanswered bool
+	// TookNothing is set, together with Uncertain, if the reply to a blocking request was a null or an error, and was lost at the gate.
+	TookNothing bool
 	// Node is the name of the server in the configuration.
 	Node string
 	// Text is the error for the client, without '-' and CRLF.
@@ -112,8 +111,8 @@ func (c *Conn) failAll(l failures, acceptedBytes uint64) {
 		}
 		c.countUnanswered(&e)
 		l := l
-		if e.blocking && !e.answered && !e.started && c.gated() {
-			l.unknown = l.unknown.unanswered()
+		if e.tookNothing && !e.started {
+			l.unknown = l.unknown.withNothingTaken()
 		}
 		switch {
 		case e.end > acceptedBytes:

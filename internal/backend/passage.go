@@ -139,8 +139,8 @@ func (c *Conn) passes(b []byte, last uint64) (passes bool, lacking *echoLink) {
 		if e.internal || last == c.queue.head && !e.script && b[0] == '-' && bytes.HasPrefix(b, protocolError) {
 			continue
 		}
-		if e.blocking {
-			e.answered = !tookNothing(b)
+		if e.blocking && position == c.queue.head && !c.inReply { // otherwise, b does not begin with its reply
+			e.tookNothing = tookNothing(b)
 		}
 		if e.mayWrite && g.RefusesWrites && !e.keyless {
 			c.abort(g.lackOfCopies(), nil)

@@ -19,7 +19,7 @@ type entry struct {
 	countedSlow bool // counted in Facts.slow
 	overdue     bool // this is an overdue write, see overdue.go
 	barrier     bool // see echo.go
-	answered    bool // a blocking request has taken something, as its reply at the gate shows
+	tookNothing bool // see Failure.TookNothing
 	keyless     bool // it needs no copies, although mayWrite is set
 }
 

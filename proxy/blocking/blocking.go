@@ -233,7 +233,7 @@ func (c *Call) Failed(seq uint64, f *backend.Failure) {
 	}
 	c.drop() // the server is possibly still executing the command
 	switch {
-	case f.Unanswered && c.cmd.BlockPosition(c.args()) != 0: // it was waiting when its primary failed; a module's may do anything
+	case f.TookNothing && c.cmd.BlockPosition(c.args()) != 0: // the reply of a module's command proves nothing
 		c.retry(session.MinPause)
 	case f.Uncertain || s.Received(seq) > 0:
 		c.hangUp("the reply to its blocking command is lost: " + f.Text)
