@@ -15,6 +15,9 @@ func (s *Server) SetDown(reason string) { s.setDown(reason, false) }
 // server: if it only hangs, they go on later, whereas nobody could tell what they have taken if their connections were closed.
 func (s *Server) SetDownInPlace(reason string) { s.setDown(reason, true) }
 
+// MarkedDown reports whether SetDown is in effect. Unlike Down, it ignores what only this loop's connections have noticed.
+func (s *Server) MarkedDown() bool { return s.markedDown != nil }
+
 func (s *Server) setDown(reason string, inPlace bool) {
 	if reason == "" && s.awaitsHeir {
 		return

@@ -27,6 +27,10 @@ type Failure struct {
 	Cause error
 	// Rebuffed is set if an attempt to connect has failed in a way that a slow command on the server cannot cause.
 	Rebuffed bool
+	// Denied is set if the server has refused or closed a new connection in its handshake, although it keeps others open.
+	Denied bool
+	// Full is set if the server has refused a new connection because of maxclients.
+	Full bool
 	// Faulty is set if the server has answered, but not with exactly one complete reply. It would do so again.
 	Faulty bool
 	// Redirect is set if a node of a Redis Cluster has redirected or delayed the command instead of executing it.

@@ -341,6 +341,9 @@ func (c *Conn) readRole(reply []byte) error {
 		c.addStep(step{[]string{"INFO", "replication"}, readReplication})
 		return nil
 	}
+	if bytes.HasPrefix(reply, []byte("-"+tooManyClients)) {
+		return &handshakeError{"ROLE", errorText(reply)}
+	}
 	if resp.IsError(reply) {
 		return fmt.Errorf("ROLE: %s", errorText(reply))
 	}

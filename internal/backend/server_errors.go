@@ -85,19 +85,25 @@ type handshakeError struct{ command, text string }
 // Error implements error.
 func (r *handshakeError) Error() string { return r.command + ": " + r.text }
 
+// tooManyClients begins the error of a server that has reached maxclients.
+const tooManyClients = "ERR max number of clients"
+
 // temporaryErrors are the beginnings of error messages after which client libraries try again.
-var temporaryErrors = []string{"ERR max number of clients", "LOADING ", "BUSY ", "MASTERDOWN "}
+var temporaryErrors = []string{tooManyClients, "LOADING ", "BUSY ", "MASTERDOWN "}
 
 // connectFailure returns the error for requests that fail because Ringmain could not connect to the server. If the
 // server has refused the handshake with a temporary error, clients get the server's own text.
 func (s *Server) connectFailure(address, reason string, cause error) *Failure {
 	f := s.failureAt(address, reason)
+	servesOthers := s.opt.Facts.connected.Load() > 0
 	var r *handshakeError
 	if !errors.As(cause, &r) {
 		f.Rebuffed = !errors.Is(cause, errHandshake) && !errors.Is(cause, ioloop.ErrDialTimeout)
+		f.Denied = servesOthers && f.Rebuffed && (reason == reasonClosed || errors.Is(cause, ioloop.ErrTLS))
 		return f
 	}
 	f.Rebuffed = !strings.HasPrefix(r.text, "BUSY ")
+	f.Denied, f.Full = servesOthers, strings.HasPrefix(r.text, tooManyClients)
 	lacksDatabase := strings.HasPrefix(r.command, "SELECT ") && (strings.HasPrefix(r.text, "ERR ") || strings.HasPrefix(r.text, "NOPERM "))
 	if lacksDatabase && (s.opt.Cluster || s.opt.Facts.Cluster()) { // CLUSTERDOWN would make the client try again
 		f.Text = "ERR " + s.label(address) + " refuses " + r.command + " (" + r.text + "): use database 0 for the keys of this pool"
@@ -105,6 +111,7 @@ func (s *Server) connectFailure(address, reason string, cause error) *Failure {
 	for _, p := range temporaryErrors {
 		if strings.HasPrefix(r.text, p) {
 			f.Text, f.Reason = r.text, r.text
+			f.Denied = f.Denied && f.Full // the other errors concern all connections
 		}
 	}
 	return f

@@ -42,6 +42,7 @@ type Call struct {
 	tracks bool
 	// lastRead is set once the command has timed out, and is repeated without BLOCK.
 	lastRead bool
+	patience patience
 
 	waiting
 	unblocking
@@ -85,6 +86,7 @@ func Execute(s *session.Session, redirects *cluster.Client, current **Call, p ro
 	if wait := cmd.BlockTime(r.Args); wait > 0 {
 		c.until = c.began + wait
 	}
+	c.patience.unasked = cmd.MayWrite()
 	c.caching = s.Client().Tracking != nil && s.Client().Tracking.Caching
 	c.setText(slices.Clone(s.RawRequest(r)))
 	*current = c
@@ -195,18 +197,26 @@ func (c *Call) Reply(seq uint64, b []byte, last bool) {
 
 // interruptedBy reports whether a reply only says that the server has ended the wait, and has executed nothing. If so, the call goes on.
 func (c *Call) interruptedBy(reply []byte) bool {
+	if !resp.IsError(reply) {
+		return false
+	}
+	o := obstacle{failing, string(bytes.TrimSpace(reply[1:]))}
+	unblocked := bytes.HasPrefix(reply, []byte("-UNBLOCKED "))
+	if unblocked {
+		c.patience.unasked = false
+	}
 	demoted := bytes.HasPrefix(reply, []byte("-UNBLOCKED force unblock "))
 	switch {
 	case demoted || backend.ReadOnly(reply) && c.expectsPrimary():
 		c.demoted = true
 		c.drop() // the server may be about to close it
-		c.retry(session.MinPause)
+		c.retry(o, session.MinPause)
 	case backend.Unavailable(reply) && !backend.ReadOnly(reply):
 		c.release()
-		c.retry(session.MaxPause)
-	case bytes.HasPrefix(reply, []byte("-UNBLOCKED ")) && c.conn.Draining():
+		c.retry(o, session.MaxPause)
+	case unblocked && c.conn.Draining():
 		c.release()
-		c.retry(0)
+		c.retry(o, 0)
 	default:
 		return false
 	}
@@ -228,13 +238,13 @@ func (c *Call) Failed(seq uint64, f *backend.Failure) {
 	}
 	if f.Redirect != nil && !c.lastRead {
 		c.release()
-		c.follow(f.Redirect)
+		c.follow(f)
 		return
 	}
 	c.drop() // the server is possibly still executing the command
 	switch {
 	case f.TookNothing && c.cmd.BlockPosition(c.args()) != 0: // the reply of a module's command proves nothing
-		c.retry(session.MinPause)
+		c.retry(obstacleOf(f), session.MinPause)
 	case f.Uncertain || s.Received(seq) > 0:
 		c.hangUp("the reply to its blocking command is lost: " + f.Text)
 	case f.Lasting():
@@ -243,7 +253,7 @@ func (c *Call) Failed(seq uint64, f *backend.Failure) {
 	case c.lastRead:
 		c.timeOut()
 	default:
-		c.retry(session.MinPause)
+		c.retry(obstacleOf(f), session.MinPause)
 	}
 }
 

@@ -41,7 +41,7 @@ func (c *Call) attempt() {
 	c.home = home
 	p := c.target()
 	if !c.usable(p) || s.IsBusy(c.cmd, args) {
-		c.await(p)
+		c.await(p, obstacle{kind: held})
 		return
 	}
 	if c.ends.unread {
@@ -50,7 +50,7 @@ func (c *Call) attempt() {
 	}
 	c.conn, c.tracks = s.Conns().TryReserve(p)
 	if c.conn == nil {
-		c.await(p)
+		c.await(p, noneFree)
 		return
 	}
 	if c.pausedAt != 0 {
@@ -74,8 +74,8 @@ func (c *Call) target() router.Place {
 }
 
 // await is called if the command cannot be sent to p now. It tries again when the server's state changes, and also after a pause,
-// because the keys can get another server.
-func (c *Call) await(p router.Place) {
+// because the keys can get another server. o is the obstacle unless the server refuses commands.
+func (c *Call) await(p router.Place, o obstacle) {
 	s := c.s
 	server, now := s.Servers().Server(p.Server), s.Loop.Elapsed()
 	var refusal *backend.Failure
@@ -86,11 +86,17 @@ func (c *Call) await(p router.Place) {
 		c.Failed(c.seq, s.SharedConn(p).Reject())
 		return
 	}
-	if c.until != 0 && now >= c.until {
+	switch {
+	case server.Held():
+	case server.MarkedDown() || writeRefusal(s, c.cmd, p) != nil:
+		o = obstacle{kind: down}
+	case refusal != nil:
+		o = obstacleOf(refusal)
+	}
+	if c.givesUp(o, now) {
 		if refusal != nil {
 			s.SharedConn(p).Reject() // so that the metrics show the outage
 		}
-		c.timeOut()
 		return
 	}
 	c.pause(session.MaxPause)
@@ -107,8 +113,8 @@ func (c *Call) Writable() {
 }
 
 // follow is called when a node of a Redis Cluster has redirected the command.
-func (c *Call) follow(r *backend.Redirect) {
-	s := c.s
+func (c *Call) follow(f *backend.Failure) {
+	s, r := c.s, f.Redirect
 	if !c.redirected {
 		c.redirected = true
 		c.origin = c.home.Server
@@ -120,9 +126,9 @@ func (c *Call) follow(r *backend.Redirect) {
 		pause = 0
 	}
 	if c.accepted() {
-		c.retry(pause)
+		c.retry(obstacleOf(f), pause)
 	} else {
-		c.goOn(pause) // the node has never waited for the command, so no ID has got a meaning yet
+		c.goOn(obstacleOf(f), pause) // the node has never waited for the command, so no ID has got a meaning yet
 	}
 }
 
@@ -130,24 +136,23 @@ func (c *Call) follow(r *backend.Redirect) {
 func (c *Call) accepted() bool { return c.s.Loop.Elapsed()-c.sentAt > session.MaxPause }
 
 // retry is called when a server has got an attempt, and has changed nothing.
-func (c *Call) retry(pause time.Duration) {
+func (c *Call) retry(o obstacle, pause time.Duration) {
 	if c.ends.unknown && c.reason == "" {
 		c.hangUp("its blocking command was interrupted, and would skip entries if it were sent again")
 		return
 	}
-	c.goOn(pause)
+	c.goOn(o, pause)
 }
 
 // goOn begins another attempt after at least the given pause, which grows while attempts keep failing.
-func (c *Call) goOn(pause time.Duration) {
+func (c *Call) goOn(o obstacle, pause time.Duration) {
 	if c.accepted() {
 		c.pausedSince = 0
 	}
 	switch {
 	case c.reason != "":
 		c.endAs(c.reason)
-	case c.until != 0 && c.pausedAt >= c.until: // this attempt was the last
-		c.timeOut()
+	case c.givesUp(o, c.pausedAt):
 	case c.ask != "" || c.pausedSince == 0:
 		c.pause(pause)
 	default:

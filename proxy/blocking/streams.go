@@ -86,7 +86,7 @@ const replyStart = 64
 func (c *Call) readEnds(p router.Place, args [][]byte) {
 	s := c.s
 	if !s.Servers().Server(p.Server).Admits(len(c.text)) {
-		c.await(p)
+		c.await(p, obstacle{kind: held})
 		return
 	}
 	ids, streams := relativeIDs(c.cmd, args)
@@ -130,7 +130,7 @@ func (q *endsQuery) done() {
 		return
 	}
 	if q.failed {
-		c.goOn(session.MinPause)
+		c.goOn(obstacle{kind: failing}, session.MinPause)
 		return
 	}
 	args := c.args()
