@@ -22,6 +22,8 @@
 // The failover tests give the nodes of such a pool replicas. An audit compares each reply, each record of a node and each full copy with the
 // servers' data, while servers, links, proxies and the store fail at random, within a step of the controller, or in scripted scenes.
 //
+// The job tests add queues to such a pool, and lose the replies to pops. Each missing job needs a failed pop of its worker.
+//
 // The outage tests let servers fail while workers are blocked, and while clients of a pool that waits send pipelines.
 //
 // Half of the seeds of the tests with rerouting or a cluster run with a near cache (nearOn).
