@@ -224,3 +224,59 @@ func TestStraysOfADeadServerStayAndServeOnceItIsRemoved(t *testing.T) {
 		t.Errorf("the pool still counts %d strays", n)
 	}
 }
+
+// strandStrays starts a pool whose first server has all keys, kills the third server, and sends the strays home.
+func strandStrays(t *testing.T, start starter) (*managedPool, []*redistest.Server) {
+	t.Helper()
+	s := startRedis(t, 3)
+	p := start(t, durablePool, nodesAt(s...))
+	p.uses(nodesAt(s...))
+	storePlain(t, s[0].Addr())
+	s[2].Kill()
+	p.awaitOutput("Node c is out, so its strays stay", "rehome", "main", "--yes")
+	return p, s
+}
+
+// awaitOutput repeats a command until it prints a text.
+func (d *deployed) awaitOutput(text string, args ...string) {
+	d.t.Helper()
+	d.await("ringmain "+args[0]+" says: "+text, func() bool {
+		out, _ := d.run(args...)
+		return strings.Contains(out, text)
+	})
+}
+
+// killAndRestart restarts all proxies, so that none remembers anything.
+func (p *managedPool) killAndRestart() {
+	p.t.Helper()
+	for _, d := range p.proxies {
+		d.Kill()
+	}
+	for _, d := range p.proxies {
+		succeed(p.t, d.Restart())
+	}
+}
+
+func TestCleanSparesTheStraysOfADeadNodeAfterRestarts(t *testing.T) {
+	t.Parallel()
+	aloneAndInAFleet(t, func(t *testing.T, start starter) {
+		p, s := strandStrays(t, start)
+		for range 2 {
+			p.killAndRestart()
+			p.awaitOutput("Node c is out", "clean", "main", "--leftovers", "--yes")
+			if stored := len(keysOnServers(t, s[:2], 0)); stored != plainKeys {
+				t.Fatalf("the servers store %d keys", stored)
+			}
+		}
+	})
+}
+
+func TestRelease040ServesAPoolWhoseStraysWaitForADeadNode(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	p, s := strandStrays(t, startSole)
+	p.replaceBy(buildRelease(t, release040))
+	succeed(t, s[2].Restart())
+	p.awaitOutput("Brought", "rehome", "main", "--yes")
+	expectPlain(t, p.Addr(), s...)
+}

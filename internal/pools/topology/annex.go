@@ -22,6 +22,8 @@ type annex struct {
 	origin uint64
 	// emptiedAt and restartedAt are as in Holdings.
 	emptiedAt, restartedAt int64
+	// awaited is the result of Controller.awaited.
+	awaited []string
 }
 
 // String returns the words of the annex, each with a space before it.
@@ -39,6 +41,7 @@ func (a annex) String() string {
 	add(a.strays, "strays="+strconv.FormatUint(a.origin, 10))
 	add(a.emptiedAt != 0, "emptied="+strconv.FormatInt(a.emptiedAt, 10))
 	add(a.restartedAt != 0, "restarted="+strconv.FormatInt(a.restartedAt, 10))
+	add(len(a.awaited) > 0, "awaited="+strings.Join(a.awaited, ","))
 	return text.String()
 }
 
@@ -55,6 +58,8 @@ func cutAnnex(field string) (incarnation string, a annex) {
 		case "moves":
 			names := strings.Split(value, ",")
 			a.moves = slices.Clone(names[:min(len(names), maxMoveNames)])
+		case "awaited":
+			a.awaited = strings.Split(value, ",")
 		case "lacks":
 			a.lacks = true
 		case "emptied":

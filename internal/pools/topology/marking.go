@@ -74,6 +74,7 @@ func (c *Controller) markersOf(epoch uint64) *markers {
 	m := marker{Pool: c.set.Pool, Epoch: epoch, Incarnation: c.set.Incarnation, Placement: c.placement()}
 	m.id = c.id
 	m.moves = c.moves
+	m.awaited = c.awaited()
 	m.MaxOut = max(c.maxOut(), c.limits.highest)
 	for i := range c.servers {
 		if name := c.member(i); c.known[name] {

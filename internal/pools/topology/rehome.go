@@ -42,10 +42,8 @@ func (e *errand) rehome(outside []source) (*move.Strays, error) {
 	}
 	found := homing.Report()
 	found.Unsearched = e.unsearched()
-	for _, home := range found.Homes {
-		if home.Out && err == nil && !e.order.Preview {
-			c.releaseStrays(Find(c.list(), home.Node))
-		}
+	if err == nil && !e.order.Preview {
+		err = c.releaseStrays(found.Homes)
 	}
 	return found, err
 }

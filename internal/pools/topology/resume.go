@@ -117,6 +117,7 @@ func isCoordinator(incarnation string) bool { return strings.HasPrefix(incarnati
 func (a *fleet) resumeProof(seen []*findings) {
 	c := a.c
 	c.learnMoves(seen)
+	c.learnAwaited(seen)
 	if a.hasMissedAMove(seen) {
 		c.moves = moveNames{c.newName()}
 	}

@@ -47,6 +47,7 @@ func (u *startup) run() bool {
 		c.agreement.hush(true) // only the plan of the first view says which server to leave out
 	}
 	c.learnMoves(seen)
+	c.learnAwaited(seen)
 	c.ensureID()
 	last := lastView(seen, c.markersNeeded)
 	u.unmarked = c.set.Moves != nil && c.set.Previous == nil && u.neverRerouted(seen)

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"ringmain/internal/pools/move"
 )
 
 // A *stray* is a misplaced key in a durable pool that is no proven leftover. It may be the only copy, so the pool keeps it and hides it.
@@ -105,9 +107,47 @@ func (c *Controller) recountStrays(i int) {
 	}
 }
 
-// releaseStrays notes that an operator wants the strays of a server that is out to go home. They may then become visible in the change
-// that gives this server up.
-func (c *Controller) releaseStrays(home int) { c.servers[home].released = true }
+// releaseStrays notes in the markers that an operator wants strays to go to those of the homes that are out. They may then become
+// visible in the change that gives such a server up.
+func (c *Controller) releaseStrays(homes []move.StrayHome) error {
+	anyOut := false
+	for _, home := range homes {
+		if home.Out {
+			c.servers[Find(c.list(), home.Node)].released = true
+			anyOut = true
+		}
+	}
+	if !anyOut {
+		return nil
+	}
+	if err := c.confirmMarkers(c.inUse()); err != nil { // a new marker would hide a loss
+		return err
+	}
+	return c.markOthers(-1, c.epoch)
+}
+
+// awaited returns the nodes for which isAwaited holds, as hashes, because a name can contain the separators of the annex.
+func (c *Controller) awaited() (hashes []string) {
+	for i := range c.servers {
+		if s := &c.servers[i]; s.hasKeys() && c.isAwaited(i) {
+			hashes = append(hashes, shortHash(s.Name))
+		}
+	}
+	return hashes
+}
+
+// learnAwaited takes from the newest marker whose strays an earlier process or coordinator has released.
+func (c *Controller) learnAwaited(seen []*findings) {
+	m := c.newestMarker(seen)
+	if m == nil || !c.isDurable() {
+		return
+	}
+	for i := range c.servers {
+		if s := &c.servers[i]; s.hasKeys() && slices.Contains(m.awaited, shortHash(s.Name)) {
+			s.released = true
+		}
+	}
+}
 
 // isAwaited reports whether a server is out, and its strays have been released.
 func (c *Controller) isAwaited(home int) bool {
