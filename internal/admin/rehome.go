@@ -16,34 +16,39 @@ func (a *Admin) rehome(w http.ResponseWriter, r *http.Request, pool string) {
 	if !a.mayChange(w, r) {
 		return
 	}
-	from, preview, err := readRehome(r.URL.RawQuery)
+	request, err := readRehome(r.URL.RawQuery)
 	if err != nil {
 		refuse(w, http.StatusBadRequest, err)
 		return
 	}
 	a.execute(w, r, func(ctx context.Context) (any, error) {
-		strays, err := a.opt.Operator.Rehome(ctx, pool, from, preview)
-		return api.Rehomed{Done: !preview, Strays: strays}, err
+		strays, err := a.opt.Operator.Rehome(ctx, pool, request)
+		return api.Rehomed{Done: !request.Preview, Strays: strays}, err
 	})
 }
 
 // readRehome parses the query of a request to bring strays home.
-func readRehome(query string) (from []string, preview bool, err error) {
+func readRehome(query string) (request api.Rehome, _ error) {
 	values, err := url.ParseQuery(query)
 	if err != nil {
-		return nil, false, err
+		return request, err
 	}
-	from = values["from"]
+	request.From = values["from"]
 	delete(values, "from")
-	preview, err = onlyParameter(values.Encode(), []string{"preview"})
+	request.ScriptKeys, err = onlyParameter(url.Values{"script_keys": values["script_keys"]}.Encode(), []string{"script_keys"})
 	if err != nil {
-		return nil, false, err
+		return request, err
 	}
-	if len(from) > api.MaxSources {
-		return nil, false, fmt.Errorf("from: give at most %d servers at a time", api.MaxSources)
+	delete(values, "script_keys")
+	request.Preview, err = onlyParameter(values.Encode(), []string{"preview"})
+	if err != nil {
+		return request, err
 	}
-	if slices.Contains(from, "") {
-		return nil, false, errors.New("from: give the address of a server, such as 10.0.0.9:6379")
+	if len(request.From) > api.MaxSources {
+		return request, fmt.Errorf("from: give at most %d servers at a time", api.MaxSources)
 	}
-	return from, preview, nil
+	if slices.Contains(request.From, "") {
+		return request, errors.New("from: give the address of a server, such as 10.0.0.9:6379")
+	}
+	return request, nil
 }

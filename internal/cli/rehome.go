@@ -18,7 +18,7 @@ import (
 )
 
 var rehomeCommand = Command{
-	Name: "rehome", Arguments: "[POOL] [--from ADDRESS]... [--yes] [--json] [--config FILE]",
+	Name: "rehome", Arguments: "[POOL] [--from ADDRESS]... [--script-keys] [--yes] [--json] [--config FILE]",
 	Summary: "Bring the strays of a durable pool to their servers",
 	Details: `A stray is a key on a server where the pool does not look for it, for example after a restore.
 Clients do not see it. The command prints how many strays each server has, and where they belong.
@@ -27,11 +27,14 @@ With --yes, it moves them there while clients use the pool. Keys that were delet
 No key is overwritten: a stray stays if its key exists with another value. Of two strays, the one
 from the server with the newer record of the pool goes home.
 
+A script that uses keys without declaring them finds them only on its own server. So the strays of
+a node stay if such a script may have run there, unless you add --script-keys.
+
 --from also copies all keys of a server that is not in the pool. Ringmain logs in there as on the
 pool's servers, and changes nothing. Stop the clients that write to it first.
 
 Ctrl-C leaves the work running, and ringmain move steers it. After a failure, run the command again.
-It exits with 1 if a server is out, and so has kept or not got its keys.` + poolDetails + operatorDetails,
+It exits with 1 if a server is out, and so has kept or not got its keys, or if strays stay for a script.` + poolDetails + operatorDetails,
 }
 
 // rehome runs `ringmain rehome`.
@@ -39,6 +42,7 @@ func rehome(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(rehomeCommand, stdout, stderr)
 	file := flags.Config()
 	yes := flags.Bool("yes", false, "move the keys")
+	scriptKeys := flags.Bool("script-keys", false, "also move the strays that a script may use where they are")
 	asJSON := flags.Bool("json", false, "print JSON")
 	query := url.Values{}
 	flags.Func("from", "also copy the keys of the server at `ADDRESS`; can be repeated", func(address string) error {
@@ -66,6 +70,9 @@ func rehome(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return flags.Fail(err)
 	}
 	query.Set("preview", strconv.FormatBool(!*yes))
+	if *scriptKeys {
+		query.Set("script_keys", "true")
+	}
 	result := api.Rehomed{Strays: &move.Strays{}}
 	if err := o.ask(ctx, http.MethodPost, "/api/pools/"+url.PathEscape(pool)+"/rehome?"+query.Encode(), &result); err != nil {
 		return flags.Fail(err)
@@ -78,7 +85,7 @@ func rehome(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err != nil {
 		return flags.Fail(err)
 	}
-	if *yes && (result.Total().Waiting > 0 || len(result.Unsearched) > 0) {
+	if *yes && (result.Total().Waiting > 0 || result.Total().Spared > 0 || len(result.Unsearched) > 0) {
 		return ExitError
 	}
 	return ExitOK
@@ -142,6 +149,15 @@ func printKept(b *strings.Builder, pool string, r api.Rehomed) {
 		fmt.Fprintf(b, "To use a stray's value, delete its key through Ringmain, and run this command again.\n"+
 			"To keep the present values, run ringmain clean %s --leftovers, which first shows what it would delete.\n", pool)
 	}
+	for _, s := range r.Sources {
+		if s.Spared > 0 {
+			fmt.Fprintf(b, "Node %s keeps %s, because a script or function may use undeclared keys there, and would miss them.\n",
+				printable(s.Node), config.Count(int(s.Spared), "stray"))
+		}
+	}
+	if r.Total().Spared > 0 {
+		fmt.Fprintln(b, "ringmain plan names the scripts that a proxy has seen. Once none of them needs these keys, add --script-keys.")
+	}
 	for _, home := range r.Homes {
 		if home.Out {
 			fmt.Fprintf(b, "Node %s is out, so its strays stay (%s): run this command again when it is in use, replaced or removed.\n",
@@ -170,6 +186,9 @@ func printStrays(w io.Writer, pool string, servers []api.Copies, removed bool) e
 		}
 		searched = append(searched, s)
 		total += s.Keys
+		if s.Scripts && s.Keys > 0 {
+			out += fmt.Sprintf("A script or function may use undeclared keys on node %s, and miss these strays.\n", printable(s.Node))
+		}
 		if s.Waiting > 0 {
 			out += fmt.Sprintf(sparedStrays, printable(s.Node), config.Count(s.Waiting, "stray"))
 		}

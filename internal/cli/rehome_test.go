@@ -10,8 +10,8 @@ import (
 	"ringmain/internal/pools/move"
 )
 
-func (f *fakeOperator) Rehome(_ context.Context, pool string, from []string, preview bool) (*move.Strays, error) {
-	f.requests = append(f.requests, fmt.Sprintf("rehome %s %v %v", pool, from, preview))
+func (f *fakeOperator) Rehome(_ context.Context, pool string, request api.Rehome) (*move.Strays, error) {
+	f.requests = append(f.requests, fmt.Sprintf("rehome %s %v %v", pool, request.From, request.Preview))
 	return &move.Strays{}, f.err
 }
 

@@ -151,6 +151,13 @@ func (p *pool) knownScripts(to topology.Layout) (known []string) {
 		known = append(known, cost.Confirmed(p.name, topology.Fingerprint(to)).Digests(now, cost.RecentDays)...)
 		known = append(known, cost.LeftForCluster(p.name).Digests(now, noteDays)...)
 		known = append(known, cost.SwitchedToCluster(p.name).Digests(now, noteDays)...)
+		for _, node := range p.rerouter.Layout().Servers {
+			days := siteDays // noteDays for every node would be too many digests in a large pool
+			if _, isSite := p.all.together.sites.get(scripts.Site{Pool: p.name, Node: node.Name}); isSite {
+				days = noteDays
+			}
+			known = append(known, cost.ScriptSite(p.name, node.Name).Digests(now, days)...)
+		}
 		for _, placement := range append(p.all.together.placements(), follow.PlacementOf(p.all.cfg())) {
 			known = append(known, cost.Refused(placement).Digests(now, refusalDays)...)
 			known = append(known, cost.Accepted(placement).Digests(now, refusalDays)...)

@@ -2,6 +2,7 @@ package pools
 
 import (
 	"context"
+	"slices"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
@@ -16,8 +17,9 @@ func (all *Pools) IsDurable(pool string) bool {
 }
 
 // Rehome implements api.Operator.
-func (o *operator) Rehome(ctx context.Context, pool string, from []string, preview bool) (*move.Strays, error) {
-	switch p := o.pools.pool(pool); {
+func (o *operator) Rehome(ctx context.Context, pool string, request api.Rehome) (*move.Strays, error) {
+	p := o.pools.pool(pool)
+	switch {
 	case p == nil:
 		return nil, api.NoPool(pool, o.pools.cfg().Pools)
 	case p.Config().Reroutes():
@@ -30,12 +32,17 @@ func (o *operator) Rehome(ctx context.Context, pool string, from []string, previ
 		return nil, api.Refused("pool %q does not list its servers in nodes, so Ringmain moves none of its keys: "+
 			"restore them in a pool with managed: true, or write them through Ringmain", pool)
 	}
-	for _, address := range from {
+	for _, address := range request.From {
 		if err := config.CheckServer("from", address); err != nil {
 			return nil, api.Refused("from: %s", config.HideLogins(err.Error()))
 		}
 	}
-	return o.tendStrays(ctx, pool, topology.StrayOrder{From: from, Preview: preview})
+	order := topology.StrayOrder{From: request.From, Preview: request.Preview}
+	if !request.ScriptKeys {
+		o.pools.awaitNotes(ctx)
+		order.Spare = p.scriptSites(ctx)
+	}
+	return o.tendStrays(ctx, pool, order)
 }
 
 // CleanStrays counts the strays of a durable pool. If remove is set, it also deletes them. Its errors are as from api.Operator.
@@ -44,9 +51,14 @@ func (all *Pools) CleanStrays(ctx context.Context, pool string, remove bool) ([]
 	if err != nil {
 		return nil, err
 	}
+	var sites []string
+	if p := all.pool(pool); p != nil && p.rerouter != nil {
+		sites = p.scriptSites(ctx)
+	}
 	var found []api.Copies
 	for _, s := range strays.Sources {
-		found = append(found, api.Copies{Node: s.Node, Keys: int(s.Keys - s.Waiting), Waiting: int(s.Waiting), Examples: s.Examples, Strays: true})
+		found = append(found, api.Copies{Node: s.Node, Keys: int(s.Keys - s.Waiting), Waiting: int(s.Waiting), Examples: s.Examples,
+			Strays: true, Scripts: slices.Contains(sites, s.Node)})
 	}
 	for _, node := range strays.Unsearched {
 		found = append(found, api.Copies{Node: node, Strays: true, Out: true})

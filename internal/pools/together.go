@@ -25,6 +25,8 @@ type Clients interface {
 	Scripts() []string
 	// TakePairs returns the mixed keys that were used together since the previous call.
 	TakePairs() map[scripts.Pair]scripts.MixedSource
+	// TakeSites returns the nodes on which scripts may have used strays since the previous call.
+	TakeSites() map[scripts.Site]bool
 }
 
 const (
@@ -37,6 +39,7 @@ const (
 // together is what a process knows about keys that are used together. It outlives the versions of a pool.
 type together struct {
 	memory cost.Memory
+	sites  siteMemory
 
 	mu    sync.Mutex // guards the next fields, and is never held while a server is asked
 	notes map[string]noted
@@ -105,14 +108,19 @@ func (all *Pools) watchPairs(ctx context.Context) error {
 func (all *Pools) takePairs() {
 	if all.clients != nil {
 		all.together.memory.Add(all.clients.TakePairs(), all.world.Now())
+		all.together.sites.add(all.clients.TakeSites(), all.world.Now())
 	}
 }
 
-// leaveNotes tells the servers of each durable pool if its clients use keys together.
+// leaveNotes tells the servers of each durable pool if its clients use keys together, and where scripts may use strays.
 func (all *Pools) leaveNotes(ctx context.Context) {
 	all.takePairs()
 	for name, p := range all.current.Load().pools {
-		if used := all.together.memory.Latest(name); !used.IsZero() && p.Config().IsManaged() && isDurable(p.Config()) {
+		if !p.Config().IsManaged() || !isDurable(p.Config()) {
+			continue
+		}
+		p.leaveSiteNotes(ctx)
+		if used := all.together.memory.Latest(name); !used.IsZero() {
 			p.leaveNote(ctx, used)
 		}
 	}

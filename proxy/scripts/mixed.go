@@ -38,6 +38,8 @@ type MixedList struct {
 	kinds [metric.MixedKinds]atomic.Pointer[map[MixedSource]*entry]
 	// Pairs has the keys of the latest uses.
 	Pairs Pairs
+	// Sites has the nodes of the latest scripts that may use strays.
+	Sites Sites
 }
 
 type entry struct {

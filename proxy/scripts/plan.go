@@ -39,7 +39,7 @@ type Plan struct {
 	Unproven bool
 	// Failure is the reply if nothing is sent.
 	Failure []byte
-	// Edit changes the reply if the call has a guard.
+	// Edit changes the reply if the call has a guard, and can watch that of an unknown script.
 	Edit func(reply []byte) []byte
 	// If why is not empty, it says why the keys of the script with this digest in this pool are not checked.
 	why, pool string
@@ -110,15 +110,16 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 	}
 	plan.Unproven = keys.Found && cmd.MayWrite() && (script == nil || script.MayWrite())
 	if keys.Mixed { // counted anyway
+		s.Checker().watchUnguarded(plan, script, keys)
 		return
 	}
 	pool, rule := g.ruleFor(s, keys)
 	plan.pool = pool
 	switch {
 	case script != nil:
-		g.guard(s, plan, script, rule, cmd)
+		g.guard(s, plan, script, rule, cmd, keys)
 	case !byDigest:
-		g.guard(s, plan, unstored(args[1]), rule, cmd)
+		g.guard(s, plan, unstored(args[1]), rule, cmd, keys)
 		plan.Original = nil
 	case rule.Refuse: // the server would run the script without a guard; after NOSCRIPT, the client sends its text
 		plan.Name, plan.Argument = cmd.Name, UnknownDigest
@@ -126,19 +127,24 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 	default:
 		if digest, ok := ParseDigest(args[1]); ok {
 			plan.why, plan.digest = WhyUnseen, digest
+			s.Checker().watchUnguarded(plan, nil, keys)
 		}
 	}
 }
 
 // guard adds a guard to a script, if this is possible.
-func (g *Planner) guard(s Session, plan *Plan, script *Script, rule guardRule, cmd *command.Command) {
+func (g *Planner) guard(s Session, plan *Plan, script *Script, rule guardRule, cmd *command.Command, keys *locate.Keys) {
+	c := s.Checker()
+	sites, site := &c.Counter.List.Sites, c.siteOf(keys)
 	switch some, all := script.reports(); {
 	case rule.Refuse: // this guard reports nothing
 	case !some:
 		plan.why, plan.digest = whyUnparsed, script.Digest
+		sites.add(site)
 		return
 	case !all:
 		plan.why, plan.digest = whyReflects, script.Digest
+		sites.add(site)
 	}
 	guarded, pool := g.known.Guarded(script, rule), plan.pool
 	plan.Name, plan.Argument = cmd.Name, guarded.Body
@@ -152,6 +158,7 @@ func (g *Planner) guard(s Session, plan *Plan, script *Script, rule guardRule, c
 	plan.Edit = func(reply []byte) []byte {
 		own, use := cutReport(reply, s.Client().Protocol)
 		if use != nil {
+			sites.add(site)
 			s.Checker().Counter.List.Pairs.add(pool, nil, nil, metric.MixedScript, script.Digest[:])
 			s.Checker().Count(pool, metric.MixedScript, script.Digest[:], func() string {
 				return fmt.Sprintf("calls %q; the script begins with %.64q", use, script.Body)

@@ -2,6 +2,7 @@ package scripts
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"ringmain/internal/backend"
@@ -30,6 +31,9 @@ type libraries struct {
 	failure  []byte
 	function Function
 	expires  time.Duration // by loop.Elapsed()
+	// In a survey, sites has those of the calls before the result, and unproven is set if the library may use undeclared keys.
+	sites    []Site
+	unproven bool
 }
 
 // Reply implements backend.Receiver.
@@ -89,14 +93,14 @@ func (g *Planner) LibrariesReady(s Session, call *Call, unchecked *MixedList, cm
 	call.libraries = nil
 	var keys locate.Keys
 	s.Checker().Check(&keys, cmd, args)
-	if keys.Invalid || keys.Mixed || keys.Text != "" {
+	if keys.Invalid || keys.Text != "" {
 		return true
 	}
 	if !keys.Found {
 		keys.Place = s.AnyPlace()
 	}
 	if pool, rule := g.ruleFor(s, &keys); !rule.Refuse {
-		g.survey(s, unchecked, keys.Place.Server, pool, args[1], rule.Keyless)
+		g.survey(s, unchecked, &keys, pool, args[1])
 		return true
 	}
 	if !s.Admits(keys.Place, len(requestLibraries)) {
@@ -146,28 +150,48 @@ const (
 
 // survey examines the library of a function that runs without a guard, and warns if it may use undeclared keys.
 // No client waits for this.
-func (g *Planner) survey(s Session, unchecked *MixedList, server int32, pool string, name []byte, keyless bool) {
-	loop := g.loop
+func (g *Planner) survey(s Session, unchecked *MixedList, keys *locate.Keys, pool string, name []byte) {
+	loop, c, keyless := g.loop, s.Checker(), !keys.Found
+	sites, site := &c.Counter.List.Sites, c.siteOf(keys)
 	source := MixedSource{Pool: pool, Kind: metric.MixedFunction, Name: string(loggedName(name))}
-	if l := g.surveys[source]; l != nil && (!l.ended || loop.Elapsed() < l.expires) || l == nil && len(g.surveys) >= MaxSources {
+	switch l := g.surveys[source]; {
+	case l == nil && len(g.surveys) >= MaxSources:
+		sites.add(site)
+		return
+	case l == nil:
+	case !l.ended:
+		if !slices.Contains(l.sites, site) {
+			l.sites = append(l.sites, site)
+		}
+		return
+	case loop.Elapsed() < l.expires:
+		if l.unproven {
+			sites.add(site)
+		}
 		return
 	}
 	if g.surveys == nil {
 		g.surveys = map[MixedSource]*libraries{}
 	}
-	l := &libraries{name: bytes.Clone(name[:min(len(name), 1<<10)])}
+	l := &libraries{name: bytes.Clone(name[:min(len(name), 1<<10)]), sites: []Site{site}}
 	g.surveys[source] = l
-	log := s.Checker().Counter.Log
+	log := c.Counter.Log
 	l.then = func() {
 		l.expires = loop.Elapsed() + surveyAgain
 		switch {
 		case l.failure != nil && !bytes.HasPrefix(l.failure, []byte("-NOPERM ")):
 			l.expires = loop.Elapsed() + surveyRetry
 		case l.failure == nil && g.known.Library(&l.function).proven(keyless):
-		case unchecked.Add(source, whyFunction):
+		default:
+			l.unproven = true
+			for _, site := range l.sites {
+				sites.add(site)
+			}
+		}
+		if l.unproven && unchecked.Add(source, whyFunction) {
 			log.Warn("a function may use keys that it does not declare: set strict_keys to check them", "pool", pool, "function", source.Name)
 		}
 		l.function, l.failure = Function{}, nil
 	}
-	g.servers.Server(server).Control().Send(l, 0, requestLibraries, false, true)
+	g.servers.Server(keys.Place.Server).Control().Send(l, 0, requestLibraries, false, true)
 }

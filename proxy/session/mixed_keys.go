@@ -20,3 +20,6 @@ func (p *Peers) MixedKeys() (found, unchecked []scripts.Finding) {
 
 // TakePairs returns the mixed keys that requests have used together since the previous call. Any goroutine may call it.
 func (p *Peers) TakePairs() map[scripts.Pair]scripts.MixedSource { return p.mixedKeys.Pairs.Take() }
+
+// TakeSites returns the nodes on which scripts may have used strays since the previous call.
+func (p *Peers) TakeSites() map[scripts.Site]bool { return p.mixedKeys.Sites.Take() }

@@ -23,9 +23,8 @@ type Operator interface {
 	// Adopt lets a pool use servers that contain data of unknown origin. If empty is set, this data is
 	// deleted first. Adopt returns when the servers are in use.
 	Adopt(ctx context.Context, pool string, empty bool) error
-	// Rehome brings the strays of a durable pool to their servers, and the keys of the servers at the addresses from. If preview is
-	// set, it only says what it would do.
-	Rehome(ctx context.Context, pool string, from []string, preview bool) (*move.Strays, error)
+	// Rehome brings the strays of a durable pool to their servers.
+	Rehome(ctx context.Context, pool string, request Rehome) (*move.Strays, error)
 	// Servers returns the list of a pool's servers.
 	Servers(pool string) (*ServerList, error)
 	// ChangeServers changes the list of a pool's servers, waits until the new list is in use, and returns which keys have

@@ -46,6 +46,8 @@ type Copies struct {
 	Out    bool `json:"out,omitempty"`
 	// Waiting is the number of strays that stay, because rehome has sent them to a node that is out. They do not count in Keys.
 	Waiting int `json:"waiting,omitempty"`
+	// Scripts is set if a script may use the strays where they are.
+	Scripts bool `json:"scripts,omitempty"`
 }
 
 // Cleaned is the result of Clean or CleanLeftovers. Done is false if the keys were only counted.

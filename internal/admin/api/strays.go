@@ -5,6 +5,16 @@ import "ringmain/internal/pools/move"
 // MaxSources limits the servers outside of the pool in a call of Operator.Rehome.
 const MaxSources = 255
 
+// Rehome is a request to bring strays home.
+type Rehome struct {
+	// From has the addresses of servers outside of the pool, whose keys also go home.
+	From []string
+	// Preview is set if nothing is to change.
+	Preview bool
+	// ScriptKeys includes the strays that a script may use where they are.
+	ScriptKeys bool
+}
+
 // Rehomed is the result of Operator.Rehome. Done is false for a preview.
 type Rehomed struct {
 	Done bool `json:"done"`

@@ -24,6 +24,11 @@ func UsedTogether(pool string) Note {
 	return Note(fmt.Sprintf("pool %q: keys are used together", pool))
 }
 
+// ScriptSite says that a node is a scripts.Site. Only its own servers have this note.
+func ScriptSite(pool, node string) Note {
+	return Note(fmt.Sprintf("pool %q: scripts use undeclared keys on node %q", pool, node))
+}
+
 // Confirmed says that an operator has accepted that the layout with this topology.Fingerprint parts such keys.
 func Confirmed(pool, layout string) Note {
 	return Note(fmt.Sprintf("pool %q: layout %s is confirmed", pool, layout))

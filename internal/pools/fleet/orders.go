@@ -49,6 +49,8 @@ const (
 	adoptEmpty = "adopt empty"
 	changeList = "change list"
 	tendStrays = "tend strays"
+	// tendSomeStrays is tendStrays with StrayOrder.Spare. A coordinator of 0.4.0 would ignore that field, but refuses this action.
+	tendSomeStrays = "tend some strays"
 )
 
 const (
@@ -161,7 +163,7 @@ func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order, a
 		err = f.nameNode(o.Server, c.Undrain(ctx, o.Server, f.wakeUp))
 	case o.Action == adopt, o.Action == adoptEmpty:
 		err = c.Adopt(ctx, o.Action == adoptEmpty, f.wakeUp)
-	case o.Action == tendStrays:
+	case o.Action == tendStrays, o.Action == tendSomeStrays:
 		err = f.executeStrayOrder(ctx, c, o)
 	default:
 		err = topology.Refusal{Reason: "the coordinator does not know the request: it runs another version. Upgrade all members first"}

@@ -8,12 +8,15 @@ import (
 	"ringmain/internal/pools/topology"
 )
 
-// A member of an earlier release drops order.StrayOrder and order.Strays when it writes an order of its own.
-const droppedFields = "a member with Ringmain 0.3.0 or earlier has sent a request at the same time: run the command again"
+// A member of an earlier release drops order.StrayOrder and order.Strays, or their newer fields, when it writes an order of its own.
+const droppedFields = "a member with an earlier release has sent a request at the same time: run the command again"
 
 // TendStrays implements rerouting.Rerouter.
 func (f *Fleet) TendStrays(ctx context.Context, what topology.StrayOrder) (*move.Strays, error) {
 	o := order{Action: tendStrays, StrayOrder: &what}
+	if len(what.Spare) > 0 {
+		o.Action = tendSomeStrays
+	}
 	if err := f.submit(ctx, &o); err != nil {
 		return nil, err
 	}
@@ -26,7 +29,7 @@ func (f *Fleet) TendStrays(ctx context.Context, what topology.StrayOrder) (*move
 
 // executeStrayOrder is the part of execute for an order about strays.
 func (f *Fleet) executeStrayOrder(ctx context.Context, c *topology.Controller, o *order) (err error) {
-	if o.StrayOrder == nil {
+	if o.StrayOrder == nil || o.Action == tendSomeStrays && len(o.StrayOrder.Spare) == 0 {
 		return topology.Refusal{Reason: droppedFields}
 	}
 	o.Strays, err = c.TendStrays(ctx, *o.StrayOrder, f.wakeUp)

@@ -14,6 +14,8 @@ type Source struct {
 	Server int
 	// Outside is set if the server is not in the pool. All its keys count as strays, and none is deleted.
 	Outside bool
+	// Spared is set if its strays are only counted.
+	Spared bool
 	// Refuges are databases whose keys stay.
 	Refuges []int
 }
@@ -199,6 +201,11 @@ func (h *Homing) scanSome(at *turn) {
 	keys = slices.DeleteFunc(keys, func(key string) bool {
 		return Belongs(key, g.index, c.job.To) || !h.passes[at.pass].has(key)
 	})
+	if h.sources[at.source].Spared {
+		h.report.Sources[at.source].Keys += int64(len(keys))
+		h.report.Sources[at.source].Spared += int64(len(keys))
+		keys = nil
+	}
 	for try := 0; len(keys) > 0 && c.failure() == nil; try++ {
 		if try == maxTries {
 			g.stop(Impossible("%s on node %q keeps changing while it is copied: stop the client that writes to it there", named(keys[0]), g.Name))
@@ -287,7 +294,7 @@ func (h *Homing) findRivals(at *turn, items []*item) {
 	for _, pass := range h.passes[:at.pass] {
 		s := &h.sources[pass.Source]
 		p := c.parties[s.Server]
-		if pass.Source == at.source || slices.Contains(s.Refuges, at.database) || p.use(at.database) != "" {
+		if pass.Source == at.source || s.Spared || slices.Contains(s.Refuges, at.database) || p.use(at.database) != "" {
 			continue
 		}
 		c.askForRivals(items, func(it *item) *party {

@@ -32,7 +32,7 @@ type StraySource struct {
 	// Node is the address if the server is Outside of the pool. Such a server keeps all its keys.
 	Node    string `json:"node"`
 	Outside bool   `json:"outside,omitempty"`
-	// Keys is the number of strays. When they go home, it is the sum of the next four. A deletion spares the Waiting ones.
+	// Keys is the number of strays. When they go home, it is the sum of the next five. A deletion spares the Waiting ones.
 	Keys int64 `json:"keys"`
 	// Copied strays were missing at home, and Equal ones were there with the same value. Conflicts were there with another value,
 	// and the home of Waiting ones is out. The last two kinds stay.
@@ -40,6 +40,8 @@ type StraySource struct {
 	Equal     int64 `json:"equal"`
 	Conflicts int64 `json:"conflicts"`
 	Waiting   int64 `json:"waiting"`
+	// Spared strays stay, too, because a script may use them where they are.
+	Spared int64 `json:"spared,omitempty"`
 	// Examples has the beginnings of a few conflicts, or of a few strays that are deleted.
 	Examples []string `json:"examples,omitempty"`
 }
@@ -82,6 +84,7 @@ func (s *Strays) Total() (sum StraySource) {
 		sum.Equal += one.Equal
 		sum.Conflicts += one.Conflicts
 		sum.Waiting += one.Waiting
+		sum.Spared += one.Spared
 		sum.Examples = append(sum.Examples, one.Examples...)
 	}
 	return sum

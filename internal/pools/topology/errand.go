@@ -18,6 +18,8 @@ type StrayOrder struct {
 	Delete bool `json:"delete,omitempty"`
 	// From has the addresses of servers outside of the pool, whose keys also go home.
 	From []string `json:"from,omitempty"`
+	// Spare has the nodes whose strays do not go home, because a script may use them there.
+	Spare []string `json:"spare,omitempty"`
 	// Preview is set if the strays are only counted.
 	Preview bool `json:"preview,omitempty"`
 }

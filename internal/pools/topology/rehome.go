@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"ringmain/internal/pools/erase"
@@ -62,7 +63,8 @@ func (e *errand) homeJob(outside []source) (move.Job, []source) {
 			Way: move.Way{Address: s.Address, Name: NamePrefix + c.set.Incarnation + CopierSuffix},
 		})
 		if inUse {
-			sources = append(sources, source{Source: move.Source{Server: i}, origin: s.origin})
+			spared := layout.hasKeys(i) && slices.Contains(e.order.Spare, s.Name)
+			sources = append(sources, source{Source: move.Source{Server: i, Spared: spared}, origin: s.origin})
 		}
 	}
 	for _, s := range outside {
