@@ -26,7 +26,7 @@ The server must keep running while the file exists.` + poolDetails,
 func runAttend(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(attendCommand, stdout, stderr)
 	address := flags.String("address", "", "the `ADDRESS` of the server, as in the pool's nodes")
-	list := flags.String("members", "", "a `LIST` with the admin.probe_address of every member, separated by commas")
+	list := flags.list("members", "a `LIST` with the admin.probe_address of every member, separated by commas")
 	hold := flags.String("hold", "", "the `FILE` that exists while the server must run")
 	server := flags.String("server", "127.0.0.1:6379", "connect to the server at `HOST:PORT`")
 	passwordFile := flags.String("password-file", "", "the `FILE` with the server's password")

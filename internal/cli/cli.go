@@ -82,6 +82,19 @@ func NewFlags(c Command, stdout, stderr io.Writer) *Flags {
 	return f
 }
 
+// list defines a flag for a whole list. As with any flag, the last one counts, but the user is told that the others do not.
+func (f *Flags) list(name, usage string) *string {
+	list := new(string)
+	f.Func(name, usage, func(value string) error {
+		if *list != "" && *list != value {
+			fmt.Fprintf(f.stderr, "warning: only the last --%s is used: write one list, with commas\n", name)
+		}
+		*list = value
+		return nil
+	})
+	return list
+}
+
 // Given reports whether the user has set the flag with the given name on the command line.
 func (f *Flags) Given(name string) (given bool) {
 	f.Visit(func(one *flag.Flag) { given = given || one.Name == name })

@@ -34,7 +34,7 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	flags := NewFlags(scaleCommand, stdout, stderr)
 	name := flags.String("statefulset", "", "the `NAME` of the StatefulSet of the servers")
 	servers := flags.Int("servers", 0, "keep `N` servers")
-	list := flags.String("members", "", "a `LIST` with the admin.probe_address of every member, separated by commas")
+	list := flags.list("members", "a `LIST` with the admin.probe_address of every member, separated by commas")
 	copies := flags.String("copies", "", "for nodes with replicas: a `LIST` of the suffixes of their StatefulSets, such as a,b")
 	probes := flags.String("probe-address", "", "serve /readyz at `HOST:PORT`: it succeeds while the pool has N servers that are up")
 	rest, code, done := flags.Parse(args)

@@ -21,7 +21,7 @@ import (
 type Source struct {
 	file      config.File
 	inline    config.Inline
-	members   string   // the flag, which readVariables splits
+	members   *string  // the flag, which readVariables splits
 	hasInline bool     // inline is used instead of file
 	notes     []string // about what is not used
 	kind      atomic.Int32
@@ -43,7 +43,7 @@ func (f *Flags) Config() *Source {
 	f.StringVar(&s.inline.Admin, "admin", "", "instead of a file: the `HOST:PORT` for operators (RINGMAIN_ADMIN)")
 	f.BoolVar(&s.inline.AllowOpen, "allow-open", false, "instead of a file: let other machines connect without a login (RINGMAIN_ALLOW_OPEN)")
 	f.StringVar(&s.inline.Data, "data", "", "instead of a file: be a fleet's member, which moves keys and fails over, with this `FOLDER` (RINGMAIN_DATA)")
-	f.StringVar(&s.members, "members", "", "with --data, for three or five members: their `ADDRESSES`, as HOST:PORT with commas (RINGMAIN_MEMBERS)")
+	s.members = f.list("members", "with --data, for three or five members: their `ADDRESSES`, as HOST:PORT with commas (RINGMAIN_MEMBERS)")
 	f.StringVar(&s.inline.Member, "member", "", "with --members: this member's own `HOST:PORT`, on which it listens (RINGMAIN_MEMBER)")
 	f.source = s
 	return s
@@ -105,11 +105,14 @@ func (s *Source) readVariables(f *Flags) (err error) {
 			return errors.New("RINGMAIN_NODES has no server: set it to URLs, separated by commas")
 		}
 	}
+	if f.Given("node") && variable("RINGMAIN_NODES") != "" {
+		s.notes = append(s.notes, "RINGMAIN_NODES is not used, because --node gives the servers")
+	}
 	in.Listen = config.TypedAddress(cmp.Or(in.Listen, variable("RINGMAIN_LISTEN")))
 	in.Admin = config.TypedAddress(cmp.Or(in.Admin, variable("RINGMAIN_ADMIN")))
 	in.Data = cmp.Or(in.Data, config.TypedPath(variable("RINGMAIN_DATA")))
 	in.Member = config.TypedAddress(cmp.Or(in.Member, variable("RINGMAIN_MEMBER")))
-	in.Members = config.TypedNodes(cmp.Or(s.members, variable("RINGMAIN_MEMBERS")), true)
+	in.Members = config.TypedNodes(cmp.Or(*s.members, variable("RINGMAIN_MEMBERS")), true)
 	in.Login = os.Getenv(config.ClientPasswordVariable) != ""
 	if open := variable("RINGMAIN_ALLOW_OPEN"); open != "" && !f.Given("allow-open") {
 		if in.AllowOpen, err = config.TypedBool(open); err != nil {

@@ -50,6 +50,11 @@ func TestReplicasFollowAPlusThatIsNotInAPassword(t *testing.T) {
 		"redis://u:1+2@a:1+redis://u:1+2@b:2":     "a:1 b:2 1+2",
 		"redis://:+p+q+@a:1+b:2+redis://:+p+q+@c": "a:1 b:2 c:6379 +p+q+",
 		"redis://:p+b:2@a:1":                      "a:1 p+b:2",
+		"redis://a:1?timeout=5+b:2+[::1]:3":       "a:1 b:2 [::1]:3",
+		"redis://a:1?client_name=my+app+b:2":      "a:1 b:2",
+		"redis://a:1?password=p+q+b:2":            "a:1 b:2 p q",
+		"redis://a:1+redis://b:2?timeout=5+c:3":   "a:1 b:2 c:3",
+		"redis://a:1?name=my+app&timeout=1e+3":    "a:1",
 		"unix:/run/a+b:2":                         "unix:/run/a+b:2",
 	} {
 		cfg, out := typedConfig(t, "RINGMAIN_NODES="+value, "--data", "d")
@@ -60,6 +65,32 @@ func TestReplicasFollowAPlusThatIsNotInAPassword(t *testing.T) {
 		if got := strings.TrimSpace(strings.Join(append(p.Nodes[0].Servers(), p.Auth.Password.Reveal()), " ")); got != want {
 			t.Errorf("%s: got %q, want %q", value, got, want)
 		}
+	}
+}
+
+func TestNoPartOfAServerListIsDroppedInSilence(t *testing.T) {
+	for list, want := range map[string]string{
+		"redis://a:1?timeout=5+replica":  "node 1",
+		"redis://a:1?timeout=5+b:2&db=0": "node 1",
+		"redis://a:1?timeout=5%2Bb:2":    "another server",
+		"redis://a:1?timeout=5|b:2":      "another server",
+		"redis://a:1?name=x+10.0.0.2":    "node 1",
+		"redis://:p@a:1+:p@b:2":          "several servers",
+	} {
+		if cfg, out := typedConfig(t, "RINGMAIN_NODES="+list, "--data", "d"); cfg != nil || !strings.Contains(out, want) {
+			t.Errorf("%s: %q is missing in %q", list, want, out)
+		}
+	}
+	_, err := config.Parse("file", []byte("pools: {main: {nodes: ['redis://a:1?timeout=5+b:2']}}"))
+	if err == nil || !strings.Contains(err.Error(), "under replicas") {
+		t.Errorf("in a file: %v", err)
+	}
+	var out strings.Builder
+	flags := NewFlags(checkCommand, &out, &out)
+	flags.Config()
+	flags.Parse([]string{"--members", "a:1", "--members", "b:2"})
+	if !strings.Contains(out.String(), "only the last --members") {
+		t.Errorf("a repeated list: %q", &out)
 	}
 }
 

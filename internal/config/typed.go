@@ -60,12 +60,18 @@ func serversOf(node string) (servers []string) {
 	}
 	start := 0
 	for i, r := range node {
-		if r == '+' && beginsServer.MatchString(node[i+1:]) {
+		if r == '+' && beginsServer.MatchString(node[i+1:]) && !isSpaceInParameter(node[start:i], node[i+1:]) {
 			servers = append(servers, node[start:i])
 			start = i + 1
 		}
 	}
 	return append(servers, node[start:])
+}
+
+// isSpaceInParameter reports whether the plus between two texts belongs to a parameter of a URL, because no server follows it.
+func isSpaceInParameter(before, after string) bool {
+	next, _, _ := strings.Cut(after, "+")
+	return strings.Contains(before, "?") && !isURL(next) && !isServer(next)
 }
 
 // isServer reports whether text is a valid URL or address of a server.
@@ -187,8 +193,12 @@ func socketWarning(address string) string {
 	case !isUnix(address):
 	case odd != "":
 		return odd + ", which is part of the path: type it again"
+	case strings.Contains(address, ","+unixPrefix):
+		return "is read as one path: give each server a flag of its own"
 	case strings.ContainsAny(address, " ;") && strings.Count(address, ":") > 1:
 		return "is read as one path: separate addresses with commas"
+	case serverAfterPlus.MatchString(address):
+		return "is read as one path: a node with replicas needs host:port"
 	}
 	return ""
 }

@@ -68,6 +68,9 @@ func parseServer(text string) (serverURL, urlParameters, error) {
 // loneWord matches a URL whose login has no colon. If a parameter has the password, this word is the user.
 var loneWord = regexp.MustCompile(`^\w+://[^:]*@`)
 
+// serverInLogin matches a list of servers of which all but the last would be taken for the password.
+var serverInLogin = regexp.MustCompile(`@([\w.-]+|\[[^\]]*\]):\d+(/\d*)?[+,; ].*@`)
+
 // parseURL parses scheme://[[user:]password@]host[:port][/database]. Unlike net/url, it accepts the / and # that services leave
 // unescaped in passwords, and its errors quote nothing: any part of a malformed URL may be the password.
 func parseURL(text string) (serverURL, error) {
@@ -80,6 +83,8 @@ func parseURL(text string) (serverURL, error) {
 		return serverURL{}, errors.New("the URL must begin with redis://, or with rediss:// for TLS")
 	case strings.Contains(rest, "://"):
 		return serverURL{}, errSeveralURLs
+	case serverInLogin.MatchString(rest):
+		return serverURL{}, errors.New("the URL has several servers with a login: begin each with redis://, or write an @ in a password as %40")
 	}
 	u := serverURL{secure: secure, database: -1}
 	if at := strings.LastIndexByte(rest, '@'); at >= 0 {

@@ -96,6 +96,22 @@ func hasSocketParameters(address string) bool {
 	return isUnix(path) && hasValue && (isKnown || strings.HasPrefix(path, unixPrefix+"//"))
 }
 
+// serverAfterPlus matches a parameter in which a plus is followed by an address, and so stands for no space.
+var serverAfterPlus = regexp.MustCompile(`\+(unix:/|\[[^\]]*\]:|([\w.-]+:\d+|\d+(\.\d+){3})($|[+/?#:]))`)
+
+// freeTextParameters are the tuningParameters whose values can have several words.
+var freeTextParameters = strings.Fields(
+	"name clientname connectionname libname libraryname libversion libraryversion persistent persistentid retryonerror")
+
+// secondWord matches a value that goes on after a space or plus, or with a port.
+var secondWord = regexp.MustCompile(`.[ +].|[.\pL].*:\d`)
+
+// hidesServer reports whether a parameter that would be left out has more than its number or word, such as a host without a port.
+func hidesServer(key, value string) bool {
+	_, err := strconv.ParseFloat(strings.ReplaceAll(value, " ", "+"), 64)
+	return err != nil && secondWord.MatchString(value) && slices.Contains(tuningParameters, key) && !slices.Contains(freeTextParameters, key)
+}
+
 // parseParameters parses the part of a URL after the ?.
 func parseParameters(query string) (p urlParameters, _ error) {
 	switch {
@@ -118,6 +134,9 @@ func parseParameters(query string) (p urlParameters, _ error) {
 		}
 		key := parameterKey(name)
 		switch read := parameterReaders[key]; {
+		case serverAfterPlus.MatchString(pair), hidesServer(key, value):
+			return p, fmt.Errorf("parameter %d of the URL seems to contain another server: write a replica as host:port, "+
+				"in a file under replicas, and a space in a value as %%20", i+1)
 		case read != nil:
 			if err := read(&p, value); err != nil {
 				return p, fmt.Errorf("the parameter %s of the URL %w", name, err)

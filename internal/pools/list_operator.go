@@ -149,6 +149,9 @@ func checkListChange(c *topology.ListChange) error {
 	if (c.Action == topology.AddServer || c.Action == topology.MoveServer) && c.Address == "" {
 		return topology.Refusal{Reason: "an address is required"}
 	}
+	if c.Action == topology.SetReplicas && c.Address != "" {
+		return topology.Refusal{Reason: "the action replicas takes no address: give each server as the parameter replica"}
+	}
 	if c.Action == topology.FailOver {
 		return topology.Refusal{Reason: "a failover is no change of the list: use ringmain failover"}
 	}
