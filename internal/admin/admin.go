@@ -59,6 +59,8 @@ type Options struct {
 	Locate func(ctx context.Context, key []byte) ([]api.KeyPlace, error)
 	// Awaited says what the proxy waits for before it is ready, or returns "". Any goroutine may call it. It may be nil.
 	Awaited func() string
+	// MayHaveLogin reports whether an argument of a request may contain a password. Any goroutine may call it. It may be nil.
+	MayHaveLogin func(text string) bool
 	// Token is required for every change through the API. If it is empty, changes are only accepted on the socket of package owner.
 	Token string
 	Log   *slog.Logger

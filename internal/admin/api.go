@@ -40,6 +40,9 @@ func (a *Admin) withAPI(h http.Handler) http.Handler {
 // cannot make a browser send one.
 func (a *Admin) api(w http.ResponseWriter, r *http.Request) {
 	path, err := segments(r.URL.EscapedPath())
+	if err == nil {
+		err = a.checkNoLogin(path, r.URL.Query())
+	}
 	if err != nil {
 		refuse(w, http.StatusBadRequest, err)
 		return

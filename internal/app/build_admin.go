@@ -8,6 +8,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"ringmain/internal/admin"
+	"ringmain/internal/config"
 	"ringmain/internal/metric"
 	"ringmain/internal/metric/hotkeys"
 	"ringmain/proxy"
@@ -19,7 +20,8 @@ func (a *App) buildAdmin() error {
 	a.admin = admin.New(admin.Options{
 		Version: Version, Loops: a.adminLoops(), Families: proxy.Families(), Servers: a.pools.Servers, Usage: a.pools.Usage,
 		Process: a.processStats, Operator: a.pools.Operator(), Configuration: a.configuration(), Activity: activity{a}, Token: a.cfg().Admin.Token.Reveal(), Log: a.log,
-		Locate: a.locate, Awaited: a.awaitedPlan(),
+		MayHaveLogin: config.MayHaveLogin,
+		Locate:       a.locate, Awaited: a.awaitedPlan(),
 	})
 	a.startTasks()
 	servers, err := a.planHTTP(a.cfg())

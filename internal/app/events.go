@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/config"
 )
 
 const (
@@ -59,7 +60,7 @@ func (e *events) Handle(ctx context.Context, r slog.Record) error {
 
 // keep adds a log message to the list for operators. If the list is full, it drops the oldest message.
 func (e *events) keep(r slog.Record) {
-	event := api.Event{At: r.Time.UTC(), Level: r.Level.String(), Text: r.Message, Details: slices.Clip(e.details)}
+	event := api.Event{At: r.Time.UTC(), Level: r.Level.String(), Text: config.HideLogins(r.Message), Details: slices.Clip(e.details)}
 	r.Attrs(func(a slog.Attr) bool {
 		event.Details = appendDetail(event.Details, a)
 		return true
@@ -77,7 +78,7 @@ func appendDetail(list [][2]string, a slog.Attr) [][2]string {
 	if a.Equal(slog.Attr{}) {
 		return list
 	}
-	value := a.Value.Resolve().String()
+	value := config.HideLogins(a.Value.Resolve().String())
 	if len(value) > maxDetail {
 		value = value[:maxDetail] + "…"
 	}

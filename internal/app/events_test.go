@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"ringmain/internal/config"
 )
 
 func TestLatestLogMessagesAreKept(t *testing.T) {
@@ -26,5 +28,17 @@ func TestLatestLogMessagesAreKept(t *testing.T) {
 	}
 	if strings.Count(out.String(), "\n") != 1 {
 		t.Errorf("the log has the wrong messages: %s", &out)
+	}
+}
+
+func TestLogAndEventsHidePasswordsInURLs(t *testing.T) {
+	for _, format := range []string{"text", "json"} {
+		var out strings.Builder
+		e := newEvents(NewLog(config.Log{Level: "info", Format: format}, &out).Handler())
+		const server = "redis://:hunter2@a:1"
+		slog.New(e).With("node", server).Warn("no redis://a:1?password=hunter2", "cause", fmt.Errorf("%q is down", server))
+		if said := fmt.Sprint(&out, e.latest()); strings.Contains(said, "hunter2") || !strings.Contains(said, "@a:1") {
+			t.Error(said)
+		}
 	}
 }

@@ -23,10 +23,22 @@ type logSettings struct {
 // NewLog returns a log that writes to w.
 func NewLog(cfg config.Log, w io.Writer) *Log {
 	s := &logSettings{}
-	options := &slog.HandlerOptions{Level: &s.level}
+	options := &slog.HandlerOptions{Level: &s.level, ReplaceAttr: hideLogins}
 	l := &Log{slog.New(&logHandler{s, slog.NewTextHandler(w, options), slog.NewJSONHandler(w, options)}), s}
 	l.Use(cfg)
 	return l
+}
+
+// hideLogins keeps passwords out of the log if a URL was written where nothing expects one, such as in the name of a node.
+func hideLogins(_ []string, a slog.Attr) slog.Attr {
+	if kind := a.Value.Kind(); kind != slog.KindString && kind != slog.KindAny {
+		return a
+	}
+	text := a.Value.String()
+	if hidden := config.HideLogins(text); hidden != text {
+		return slog.String(a.Key, hidden)
+	}
+	return a
 }
 
 // Use applies the level and the format of a valid configuration.

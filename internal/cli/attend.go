@@ -10,6 +10,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/cli/scaler"
+	"ringmain/internal/config"
 )
 
 var attendCommand = Command{
@@ -41,6 +42,9 @@ func runAttend(ctx context.Context, args []string, stdout, stderr io.Writer) int
 		return flags.UsageError("unexpected argument %q", rest[1])
 	case *hold == "":
 		return flags.UsageError("missing flag --hold")
+	}
+	if config.MayHaveLogin(*address) || config.MayHaveLogin(*server) {
+		return flags.UsageError("--address and --server: %v, and use --password-file", config.ErrLogin)
 	}
 	if _, _, err := net.SplitHostPort(*address); err != nil {
 		return flags.UsageError("--address needs HOST:PORT, has %q", *address)

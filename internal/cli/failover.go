@@ -8,6 +8,7 @@ import (
 	"net/url"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/config"
 )
 
 var failoverCommand = Command{
@@ -41,6 +42,8 @@ func failOver(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		return flags.UsageError("unexpected argument %q", rest[2])
 	case flags.Given("from") && *from == "", flags.Given("to") && *to == "": // perhaps an unset variable of a script
 		return flags.UsageError("--from and --to need an address")
+	case config.MayHaveLogin(*from), config.MayHaveLogin(*to):
+		return flags.UsageError("--from and --to: %v", config.ErrLogin)
 	case *force && *to == "":
 		return flags.UsageError("--force requires --to, with the server whose data is to stay")
 	}

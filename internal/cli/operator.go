@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/config"
 )
 
 var (
@@ -134,6 +135,9 @@ func (o *operator) find(ctx context.Context, name string) (pool, node string, er
 	}
 	switch len(pools) {
 	case 0:
+		if config.MayHaveLogin(name) {
+			return "", "", fmt.Errorf("there is no such node: give its name, or %w", config.ErrLogin)
+		}
 		return "", "", fmt.Errorf("there is no node %q: ringmain top lists the nodes", name)
 	case 1:
 		return pools[0], name, nil

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"ringmain/internal/cli/scaler"
+	"ringmain/internal/config"
 )
 
 var scaleCommand = Command{
@@ -90,6 +91,9 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 func splitMembers(list string) ([]string, error) {
 	members := strings.Split(list, ",")
 	for _, member := range members {
+		if config.MayHaveLogin(member) {
+			return nil, fmt.Errorf("--members: %w", config.ErrLogin)
+		}
 		if _, _, err := net.SplitHostPort(member); err != nil {
 			return nil, fmt.Errorf("--members needs HOST:PORT for each member, has %q", member)
 		}

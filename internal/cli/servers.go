@@ -153,6 +153,9 @@ func changeRequest(args []string, weight int, replicas []string) (string, error)
 		weight = n
 		query.Set("weight", args[2])
 	}
+	if slices.ContainsFunc(slices.Concat(query["address"], query["replica"]), config.MayHaveLogin) {
+		return "", fmt.Errorf("%s: %w: a new server gets the pool's login and TLS", args[0], config.ErrLogin)
+	}
 	if weight < 1 {
 		return "", fmt.Errorf("the weight must be at least 1, is %d", weight)
 	}

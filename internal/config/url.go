@@ -282,8 +282,17 @@ func (d *decoder) useURL(c *Config, g *urlGroup) {
 	}
 }
 
+// ErrLogin refuses an argument for which MayHaveLogin holds, without repeating it.
+var ErrLogin = errors.New("write HOST:PORT, without a URL or a login")
+
+// MayHaveLogin reports whether a text that should be a plain address is a URL, or may contain a password in another form.
+func MayHaveLogin(text string) bool {
+	isSecret := strings.Contains(text, "@") || setting.MatchString(text) || passwordParameter.MatchString(text)
+	return isURL(text) || isSecret && CheckServer("node", text) != nil
+}
+
 // HideLogins replaces all between the first :// and the last @ of each line, and the parameters from a password on. It is for
-// messages that repeat a command line.
+// the log, and for messages that repeat a command line.
 func HideLogins(message string) string {
 	message = passwordParameter.ReplaceAllString(message, "${1}"+hidden+"${2}")
 	return logins.ReplaceAllString(message, "://"+hidden+"@")
@@ -291,5 +300,5 @@ func HideLogins(message string) string {
 
 var (
 	logins            = regexp.MustCompile(`://.*@`)
-	passwordParameter = regexp.MustCompile(`(?i)([?&,][\w.-]*(?:password|pass|pwd|auth|token)=)[^\s@]*(?:(@)\S*)?`)
+	passwordParameter = regexp.MustCompile(`(?i)([?&,][\w.-]*(?:pass[_.-]?word|pass|pwd|auth|token)=)[^\s@]*(?:(@)\S*)?`)
 )

@@ -209,7 +209,7 @@ func (s *Secret) UnmarshalText(text []byte) error {
 }
 
 // setting matches a secret in a connection string, such as password=…, and everything after it.
-var setting = regexp.MustCompile(`(?i)((?:passw|pwd|secret|token|auth)[a-z]*=).*`)
+var setting = regexp.MustCompile(`(?i)((?:passw|\bpass[_.-]?|pwd|secret|token|auth)[a-z]*=).*`)
 
 // withoutLogin matches the part of a URL after ://, if this part begins with a host, or with a host and a port. Anything
 // else could contain a password.
