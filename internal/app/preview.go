@@ -21,7 +21,7 @@ func (a *App) Preview() (any, error) {
 		return nil, err
 	}
 	p.Refused = append(p.Refused, a.pools.RefusedNow(next)...)
-	p.AddCosts(a.pools.Costs(a.reloading.checking, next), activity{a}.Public())
+	p.AddCosts(a.costs(next), activity{a}.Public())
 	found, unchecked := a.peers.MixedKeys()
 	p.MixedKeys, p.Unchecked = keyUses(found), keyUses(unchecked)
 	if !(activity{a}).Public() { // a preview needs no token, so it must not have names of keys

@@ -166,7 +166,7 @@ func (a *App) checkCopies() (badge string, err error) {
 	if err != nil {
 		return "", err
 	}
-	costs := a.pools.Costs(a.reloading.checking, next)
+	costs := a.costs(next)
 	if err := costs.Refusal(); err != nil {
 		return "", err
 	}

@@ -32,6 +32,13 @@ func (p *prepared) discard() {
 	}
 }
 
+// costs returns what a new configuration would cost in pools and quorums. Any goroutine may call it.
+func (a *App) costs(next *config.Config) *pools.Costs {
+	costs := a.pools.Costs(a.reloading.checking, next)
+	costs.Others = append(costs.Others, quorums.Costs(a.reloading.checking, a.cfg(), next)...)
+	return costs
+}
+
 // prepare checks a new configuration, and opens its sockets. Nothing changes for clients yet. ctx is only for the operator.
 func (a *App) prepare(ctx context.Context, next *config.Config, changes []config.Change, force bool) (_ *prepared, err error) {
 	p := &prepared{}
@@ -42,7 +49,7 @@ func (a *App) prepare(ctx context.Context, next *config.Config, changes []config
 	}()
 	// The check continues even if the operator who has requested the reload no longer waits. The check only ends early if
 	// Ringmain stops.
-	costs := a.pools.Costs(a.reloading.checking, next)
+	costs := a.costs(next)
 	if p.pools, p.costs, err = a.pools.Review(a.reloading.checking, costs, force); err != nil {
 		api.TellCosts(ctx, p.costs) // --force would accept these, too
 		return nil, err

@@ -100,6 +100,7 @@ func (c *Change) costsIn(ctx context.Context, p *pool) []api.Cost {
 		cost.Ask(ctx, p.access.Load(), change.Before.Servers, cost.Questions{IsOutsider: p.outsiders(c.Next)})
 	}
 	change.Departures = c.departures(ctx, p)
+	change.Hidden = c.hidden(ctx, p)
 	costs := cost.Of(change)
 	if waits(costs, api.CostParted) && p.isConfirmed(ctx, rerouting.LayoutOf(c.written.Pools[p.name])) {
 		costs = confirmed(costs, api.CostParted)

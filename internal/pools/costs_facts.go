@@ -3,6 +3,7 @@ package pools
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -196,7 +197,7 @@ func (c *Change) departures(ctx context.Context, p *pool) (list []cost.Departure
 		after := c.sideAfter(ctx, to)
 		cost.Ask(ctx, c.Access[to], after.Servers, cost.Questions{})
 		keeps := cost.Keeps(before, after)
-		d := p.countKeys(ctx, before.Servers, func(server int, key string) bool {
+		d := p.countKeys(ctx, before.Servers, departurePages, func(server int, key string) bool {
 			isVisible := now.PoolFor(key) == p.name && before.Owner([]byte(key)) == server
 			return isVisible && c.Next.PoolFor(key) == to && !keeps(server, []byte(key))
 		})
@@ -206,8 +207,22 @@ func (c *Change) departures(ctx context.Context, p *pool) (list []cost.Departure
 	return list
 }
 
-// countKeys counts the wanted keys of clients on the pool's servers. It calls wanted from several goroutines.
-func (p *pool) countKeys(ctx context.Context, servers []cost.Server, wanted func(server int, key string) bool) (sum cost.Departure) {
+// hidden counts the keys of a pool that the new patterns give to a quorum. Counters are rare among keys, so a sample would not do.
+func (c *Change) hidden(ctx context.Context, p *pool) cost.Departure {
+	now := c.from.Config
+	if !c.Next.FreesQuorumKeys(now) { // the way back would free them
+		return cost.Departure{}
+	}
+	before, wasOnQuorum, isOnQuorum := p.present(), c.all.guard.QuorumKeys(now), c.all.guard.QuorumKeys(c.Next)
+	return p.countKeys(ctx, before.Servers, math.MaxInt, func(server int, name string) bool {
+		key := []byte(name)
+		return isOnQuorum(key) && !wasOnQuorum(key) && before.Owner(key) == server
+	})
+}
+
+// countKeys counts the wanted keys of clients on the pool's servers. It calls wanted from several goroutines. After enough pages of a
+// server, it stops there if it has found any.
+func (p *pool) countKeys(ctx context.Context, servers []cost.Server, enough int, wanted func(server int, key string) bool) (sum cost.Departure) {
 	ctx, cancel := p.all.world.WithTimeout(ctx, departureTimeout)
 	defer cancel()
 	found := make([]cost.Departure, len(servers))
@@ -218,7 +233,7 @@ func (p *pool) countKeys(ctx context.Context, servers []cost.Server, wanted func
 		found[i].Partial = true
 		if !servers[i].Down && servers[i].Address != "" {
 			_ = p.access.Load().Do(ctx, servers[i].Address, func(client *redis.Client) error { // an error leaves Partial set
-				return countOn(ctx, client, p.Config(), func(key string) bool { return wanted(i, key) }, &found[i])
+				return countOn(ctx, client, p.Config(), enough, func(key string) bool { return wanted(i, key) }, &found[i])
 			})
 		}
 	})
@@ -230,7 +245,7 @@ func (p *pool) countKeys(ctx context.Context, servers []cost.Server, wanted func
 }
 
 // countOn is countKeys for one server. It clears found.Partial if it has seen all keys.
-func countOn(ctx context.Context, client *redis.Client, cfg *config.Pool, wanted func(key string) bool, found *cost.Departure) error {
+func countOn(ctx context.Context, client *redis.Client, cfg *config.Pool, enough int, wanted func(key string) bool, found *cost.Departure) error {
 	databases, err := direct.Databases(ctx, client)
 	if err != nil {
 		return err
@@ -241,7 +256,7 @@ func countOn(ctx context.Context, client *redis.Client, cfg *config.Pool, wanted
 			continue
 		}
 		for cursor, more := uint64(0), true; more; more = cursor != 0 {
-			if pages >= departurePages && found.Keys > 0 {
+			if pages >= enough && found.Keys > 0 {
 				return nil
 			}
 			pages++

@@ -25,7 +25,7 @@ func PersistenceOf(q *config.Quorum) voting.Persistence {
 	return voting.None
 }
 
-// Client returns a client for one server of the quorum with the given name, for command-line tools. server is
+// Client returns a client for one server of the quorum with the given name, outside of the event loops. server is
 // the server's index in the configuration. The client connects when it is first used. The caller must close it.
 func Client(cfg *config.Config, name string, server int) (*redis.Client, error) {
 	q := cfg.Quorums[name]

@@ -8,6 +8,7 @@ import (
 
 // Cost is a consequence of a change for the data or the clients of a pool.
 type Cost struct {
+	// Pool is "" if the cost concerns a quorum.
 	Pool string `json:"pool"`
 	// Kind is one of the constants below.
 	Kind string `json:"kind"`

@@ -30,6 +30,8 @@ type Change struct {
 	// Departures has the keys that other pools take over, and Deletions those that the operator deletes.
 	Departures []Departure
 	Deletions  []Deletion
+	// Hidden counts the keys that become locks or counters on a quorum. Its To is "".
+	Hidden Departure
 }
 
 // Owner returns the index of a key's server.
@@ -64,6 +66,7 @@ func Of(c Change) []api.Cost {
 	w.deleted()
 	w.lost()
 	w.missing()
+	w.hidden()
 	w.parted()
 	w.outsiders()
 	w.weakerServers()

@@ -107,21 +107,36 @@ func (w *weighing) missing() {
 		w.add(api.Cost{Kind: api.CostMissing, Text: text, Confirm: w.Confirm})
 	}
 	for _, d := range w.Departures {
-		c := api.Cost{Kind: api.CostMissing, Confirm: w.Confirm}
-		switch {
-		case d.Keys == 0 && !d.Partial:
+		if d.isNone() {
 			continue
-		case d.Keys == 0:
-			c.Text = "some keys may"
-			c.Confirm = ""
-		case d.Partial:
-			c.Text = "at least " + countKeys(d.Keys) + " will"
-		default:
-			c.Text = countKeys(d.Keys) + " will"
 		}
-		c.Text += " be missing, because the routes give them to pool " + d.To + ", and they are not copied."
+		c := api.Cost{Kind: api.CostMissing, Text: d.missing() + ", because the routes give them to pool " + d.To + ", and they are not copied."}
+		if d.Keys > 0 {
+			c.Confirm = w.Confirm
+		}
 		w.add(c)
 	}
+}
+
+// hidden adds the keys that become locks or counters. They stay on their servers, so this needs no confirmation.
+func (w *weighing) hidden() {
+	if !w.Hidden.isNone() {
+		w.add(api.Cost{Kind: api.CostMissing, Text: w.Hidden.missing() + ", because a pattern of locks or counters gives them to a quorum, " +
+			"and they are not copied. A counter then starts at 0: set it to its old value, which stays hidden on the pool's server."})
+	}
+}
+
+func (d Departure) isNone() bool { return d.Keys == 0 && !d.Partial }
+
+// missing returns a clause such as "3 keys will be missing".
+func (d Departure) missing() string {
+	switch {
+	case d.Keys == 0:
+		return "some keys may be missing"
+	case d.Partial:
+		return "at least " + countKeys(d.Keys) + " will be missing"
+	}
+	return countKeys(d.Keys) + " will be missing"
 }
 
 // parted adds the keys that are used together, and that get different servers.

@@ -19,6 +19,9 @@ const (
 	refillKey = "__ringmain:refill"
 )
 
+// KeyPrefix precedes the key of a client's counter on the servers of its quorum.
+const KeyPrefix = clientRegister
+
 // The content of a register is a single string, so a script writes it completely or not at all. Characters 0 to 32 are
 // the promised ballot, and characters 33 to 65 are the accepted ballot. The rest is the accepted state. The Redis
 // command GETRANGE counts characters from 0, but Lua's string.sub counts from 1.
