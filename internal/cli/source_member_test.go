@@ -85,6 +85,9 @@ func TestNoPartOfAServerListIsDroppedInSilence(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "under replicas") {
 		t.Errorf("in a file: %v", err)
 	}
+	if cfg, out := typedConfig(t, "RINGMAIN_NODES=a:1+b:2"); cfg == nil || len(cfg.Warnings) != 1 {
+		t.Errorf("no warning about a replica that nothing sets up: %s", out)
+	}
 	var out strings.Builder
 	flags := NewFlags(checkCommand, &out, &out)
 	flags.Config()

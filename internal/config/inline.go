@@ -80,7 +80,16 @@ func (in Inline) Load() (*Config, error) {
 	c.Warnings = inlineProblems(slices.DeleteFunc(c.Warnings, func(w Problem) bool {
 		return w.Path == "pools.main.nodes" || w.Path == "pools.main.auth.password"
 	}))
+	if p.replicas() > 0 && !p.Replicates() {
+		c.Warnings = append(c.Warnings, unusedReplicas)
+	}
 	return c, nil
+}
+
+// unusedReplicas is the warning for an Inline with replicas that is no member, and follows none.
+var unusedReplicas = Problem{
+	Path:    "--node or RINGMAIN_NODES",
+	Message: "the replicas after a plus are not used unless a member sets them up: start one proxy with --data",
 }
 
 // LoadAdmin is like the function LoadAdmin.

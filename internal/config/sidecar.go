@@ -1,5 +1,7 @@
 package config
 
+import "slices"
+
 // A configuration from URLs has no say in how its servers are used. If they have the plan of a fleet, it gives way to that of a
 // follower.
 
@@ -28,6 +30,7 @@ func (c *Config) Following(name string, pool *Pool, refuge int) *Config {
 		pool.OnNodeDown = wait // the plan can get replicas at any time
 	}
 	follower := *c
+	follower.Warnings = slices.DeleteFunc(slices.Clone(c.Warnings), func(w Problem) bool { return w == unusedReplicas })
 	follower.Topology.Store = followStore
 	follower.Pools = map[string]*Pool{name: pool}
 	return &follower
