@@ -27,7 +27,7 @@ var mayImport = map[string][]string{
 	"tracing": {"config", "credentials", "proxy"},
 
 	"pools": {"api", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
-		"store", "topology", "serverinfo"},
+		"store", "topology", "traits", "serverinfo"},
 	"quorums": {"api", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
 		"proxy", "voting", "resp", "store"},
 
@@ -37,8 +37,9 @@ var mayImport = map[string][]string{
 	"admin":    {"api", "dashboard", "health", "metric", "move", "voting", "router", "topology"},
 	"lock":     {"voting", "resp"},
 	"counter":  {"voting", "resp"},
-	"topology": {"erase", "move", "record", "resp", "router", "serverinfo"},
-	"move":     {"erase", "ioloop", "pace", "resp", "serverinfo"},
+	"topology": {"erase", "move", "record", "resp", "router", "serverinfo", "traits"},
+	"move":     {"erase", "ioloop", "pace", "resp", "serverinfo", "traits"},
+	"traits":   {"resp", "serverinfo"},
 	"pace":     {"backend", "ioloop"},
 
 	"credentials": {"config", "ioloop"},
@@ -79,7 +80,7 @@ var mayImportInProxy = map[string][]string{
 	"multi":      {"session", "cluster", "fanout", "local", "locate", "quorumkeys", "scripts", "wait"},
 	"pubsub":     {"session", "cluster", "fanout", "local", "locate", "servers", "tenant"},
 	"quorumkeys": {"session", "local", "scripts"},
-	"settings":   {"session", "local"},
+	"settings":   {"session", "local", "scripts"},
 	"tracking":   {"session", "local"},
 	"unlisted":   {"session"},
 	"wait":       {"session", "blocking", "fanout"},

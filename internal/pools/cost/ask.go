@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/traits"
 	"ringmain/internal/serverinfo"
 )
 
@@ -30,7 +31,7 @@ type Questions struct {
 	IsOutsider func(incarnation string, badge follow.Badge) bool
 	// KnownScripts has the digests of the scripts that need no warning. If it is nil, Ask does not look at scripts.
 	KnownScripts []string
-	// Settings makes Ask read CONFIG.
+	// Settings makes Ask read the traits.
 	Settings bool
 }
 
@@ -54,7 +55,7 @@ func Ask(ctx context.Context, a *direct.Access, servers []Server, q Questions) {
 				s.Keys = max(0, s.Keys-existing(ctx, client, q.OwnKeys))
 			}
 			if q.Settings {
-				s.askSettings(ctx, client, info)
+				s.Traits, _ = traits.Read(direct.AskerOf(ctx, client), info)
 			}
 			if q.IsOutsider != nil {
 				s.readClients(client.ClientList(ctx).Val(), q.IsOutsider)
@@ -81,10 +82,6 @@ func (s *Server) readInfo(info serverinfo.Info, a *direct.Access) {
 	case cfg.Refuge() != 0:
 		s.Keys -= info.Keys(cfg.Refuge())
 	}
-	s.Policy = info.Text("maxmemory_policy")
-	if info.Text("maxmemory") == "0" {
-		s.Policy = "noeviction"
-	}
 }
 
 // existing counts keys one by one, as a Redis Cluster demands.
@@ -93,40 +90,6 @@ func existing(ctx context.Context, client *redis.Client, keys []string) (n int64
 		n += client.Exists(ctx, key).Val()
 	}
 	return n
-}
-
-func (s *Server) askSettings(ctx context.Context, client *redis.Client, info serverinfo.Info) {
-	get := func(name string) (string, bool) {
-		value, told := client.ConfigGet(ctx, name).Val()[name]
-		return value, told
-	}
-	events, tells := get("notify-keyspace-events")
-	if tells {
-		s.Events = &events
-	}
-	switch info.Text("aof_enabled") {
-	case "1":
-		s.Saving = SavesLog
-		if !tells {
-			return
-		}
-		switch sync, _ := get("appendfsync"); sync {
-		case "no":
-			s.Saving = SavesLogUnsynced
-		case "always":
-			s.Saving = SavesLogAlways
-		}
-	case "0":
-		s.Saving = savesNoLog
-		if !tells {
-			return
-		}
-		if rules, _ := get("save"); rules == "" {
-			s.Saving = SavesNothing
-		} else {
-			s.Saving = SavesSnapshots
-		}
-	}
 }
 
 // readClients sets Clients and Proxies from the reply to CLIENT LIST.

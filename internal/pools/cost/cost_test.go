@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/metric"
+	"ringmain/internal/pools/traits"
 	"ringmain/proxy/scripts"
 )
 
@@ -27,9 +28,11 @@ func server(name string, keys int64, edits ...func(*Server)) Server {
 func TestEachChangeHasItsCosts(t *testing.T) {
 	a, b := server("a", 1000), server("b", 0)
 	down := func(s *Server) { s.Down = true }
-	saves := func(how Saving) func(*Server) { return func(s *Server) { s.Saving = how } }
-	evicts := func(policy string) func(*Server) { return func(s *Server) { s.Policy = policy } }
-	announces := func(classes string) func(*Server) { return func(s *Server) { s.Events = &classes } }
+	saves := func(how traits.Saving) func(*Server) { return func(s *Server) { s.Traits.Saving = how } }
+	evicts := func(policy string) func(*Server) {
+		return func(s *Server) { s.Traits.Memory = traits.Memory{Limit: 1 << 30, Policy: policy} }
+	}
+	announces := func(classes string) func(*Server) { return func(s *Server) { s.Traits.Events = &classes } }
 	history := func(ids ...string) func(*Server) { return func(s *Server) { s.Histories = ids } }
 	replace := func(before, after func(*Server)) Change {
 		return Change{Before: side(server("a", 1, before)), After: side(server("b", 0, after)), Copies: true}
@@ -57,10 +60,10 @@ func TestEachChangeHasItsCosts(t *testing.T) {
 		"a route":                {Change{Departures: []Departure{{To: "other", Keys: 1}}}, "missing!"},
 		"a route, not searched":  {Change{Departures: []Departure{{To: "other", Partial: true}}}, "missing"},
 		"a route without keys":   {Change{Departures: []Departure{{To: "other"}}}, ""},
-		"no more snapshots":      {replace(saves(SavesSnapshots), saves(SavesNothing)), "weaker_server"},
-		"fewer syncs":            {replace(saves(SavesLogAlways), saves(SavesLog)), "weaker_server"},
-		"more saving":            {replace(saves(SavesSnapshots), saves(SavesLog)), ""},
-		"unknown snapshots":      {replace(saves(SavesSnapshots), saves(savesNoLog)), ""},
+		"no more snapshots":      {replace(saves(traits.SavesSnapshots), saves(traits.SavesNothing)), "weaker_server"},
+		"fewer syncs":            {replace(saves(traits.SavesLogAlways), saves(traits.SavesLog)), "weaker_server"},
+		"more saving":            {replace(saves(traits.SavesSnapshots), saves(traits.SavesLog)), ""},
+		"unknown snapshots":      {replace(saves(traits.SavesSnapshots), saves(traits.SavesNoLog)), ""},
 		"evicts keys with a TTL": {replace(evicts("noeviction"), evicts("volatile-lru")), "weaker_server"},
 		"evicts as much":         {replace(evicts("allkeys-lfu"), evicts("allkeys-lru")), ""},
 		"fewer events":           {replace(announces("AE"), announces("xE")), "weaker_server"},

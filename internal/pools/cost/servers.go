@@ -3,10 +3,10 @@ package cost
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/traits"
 )
 
 // Unknown is a number of keys that a server has not told.
@@ -20,39 +20,11 @@ type Server struct {
 	// Histories has its replication id, and that of the primary that it has replaced.
 	Histories []string
 	Keys      int64 // those of clients
-	Saving    Saving
-	// Policy is its maxmemory-policy, or noeviction if it has no maxmemory.
-	Policy string
-	// Events is its notify-keyspace-events.
-	Events *string
+	Traits    traits.Traits
 	// Clients has the other programs that are connected to it, and Proxies the Ringmains that do not take part in the change.
 	Clients, Proxies []string
 	// Scripts counts its scripts that this proxy cannot load elsewhere.
 	Scripts int64
-}
-
-// Saving says what a server keeps on its disk. Larger values lose less in a restart.
-type Saving uint8
-
-const (
-	SavesNothing Saving = 1 + iota
-	SavesSnapshots
-	savesNoLog // the server does not tell whether it saves snapshots
-	SavesLogUnsynced
-	SavesLog
-	SavesLogAlways
-)
-
-// String returns a clause about a server.
-func (s Saving) String() string {
-	return [...]string{
-		SavesNothing:     "saves nothing",
-		SavesSnapshots:   "saves only snapshots",
-		savesNoLog:       "has no append-only file",
-		SavesLogUnsynced: "has an append-only file with appendfsync no",
-		SavesLog:         "has an append-only file",
-		SavesLogAlways:   "has an append-only file with appendfsync always",
-	}[s]
 }
 
 // is reports whether two entries are the same server. If an address is not known, the name decides.
@@ -127,49 +99,14 @@ func (w *weighing) weakerServers() {
 		if i := slices.IndexFunc(olds, func(old Server) bool { return old.Name == s.Name }); i >= 0 {
 			compared = olds[i : i+1]
 		}
-		for _, compare := range []func(s, old Server) string{savesLess, evictsMore, announcesLess} {
-			for _, old := range compared {
-				if text := compare(s, old); text != "" {
-					w.add(api.Cost{Kind: api.CostWeaker, Text: fmt.Sprintf("the new server %s at %s %s", s.Name, s.Address, text)})
-					break
-				}
-			}
+		var others []traits.Server
+		for _, old := range compared {
+			others = append(others, traits.Server{Address: old.Address, Traits: old.Traits})
+		}
+		for _, weakness := range traits.Compare(traits.Server{Address: s.Address, Traits: s.Traits}, others...) {
+			w.add(api.Cost{Kind: api.CostWeaker, Text: fmt.Sprintf("the new server %s at %s %s", s.Name, s.Address, weakness.Text)})
 		}
 	}
-}
-
-func savesLess(s, old Server) string {
-	if s.Saving == 0 || s.Saving >= old.Saving || old.Saving == savesNoLog {
-		return ""
-	}
-	return fmt.Sprintf("%v, but %s %v. So a restart loses more: set appendonly, appendfsync and save as there.", s.Saving, old.Address, old.Saving)
-}
-
-func evictsMore(s, old Server) string {
-	rank := func(policy string) int {
-		kind, _, _ := strings.Cut(policy, "-")
-		return slices.Index([]string{"noeviction", "volatile", "allkeys"}, kind)
-	}
-	if rank(old.Policy) < 0 || rank(s.Policy) <= rank(old.Policy) {
-		return ""
-	}
-	than := "never evicts"
-	if rank(old.Policy) > 0 {
-		than = "only evicts keys with a TTL"
-	}
-	return fmt.Sprintf("evicts keys when it is full (maxmemory-policy %s), but %s %s.", s.Policy, old.Address, than)
-}
-
-func announcesLess(s, old Server) string {
-	if s.Events == nil || old.Events == nil {
-		return ""
-	}
-	classes := strings.NewReplacer("A", "g$lshzxetd")
-	has, had := classes.Replace(*s.Events), classes.Replace(*old.Events)
-	if !strings.ContainsAny(had, "KE") || !strings.ContainsFunc(had, func(class rune) bool { return !strings.ContainsRune(has, class) }) {
-		return ""
-	}
-	return fmt.Sprintf("has notify-keyspace-events %q, but %s has %q. So subscribers miss notifications.", *s.Events, old.Address, *old.Events)
 }
 
 // scripts adds the scripts that new servers will lack.

@@ -13,7 +13,7 @@ import (
 // Unfit is topology.Unfit for the server at an address. It also checks that the server replicates with TLS if the pool uses it.
 func (a *Access) Unfit(ctx context.Context, address string) (reason string, err error) {
 	err = a.Do(ctx, address, func(client *redis.Client) error {
-		reason, err = topology.Unfit(askerOf(ctx, client))
+		reason, err = topology.Unfit(AskerOf(ctx, client))
 		if reason != "" || err != nil || !a.Config.Secure.On {
 			return err
 		}
@@ -30,15 +30,15 @@ func (a *Access) Unfit(ctx context.Context, address string) (reason string, err 
 func (a *Access) ForeignData(ctx context.Context, replica, primary string) (reason string, err error) {
 	err = a.Do(ctx, replica, func(atReplica *redis.Client) error {
 		return a.Do(ctx, primary, func(atPrimary *redis.Client) error {
-			reason, err = topology.ForeignData(askerOf(ctx, atReplica), askerOf(ctx, atPrimary))
+			reason, err = topology.ForeignData(AskerOf(ctx, atReplica), AskerOf(ctx, atPrimary))
 			return err
 		})
 	})
 	return reason, err
 }
 
-// askerOf returns a function that sends commands through a client.
-func askerOf(ctx context.Context, client *redis.Client) topology.Asker {
+// AskerOf returns a function that sends commands through a client.
+func AskerOf(ctx context.Context, client *redis.Client) topology.Asker {
 	return func(words ...string) ([]byte, error) {
 		var args []any
 		for _, word := range words {
