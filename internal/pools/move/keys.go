@@ -103,7 +103,7 @@ func (c *Copier) clear(items []*item, database int) (existing []*item) {
 		if len(byTaker[t]) == 0 {
 			continue
 		}
-		refusal := t.use(database)
+		refusal := t.useWithReplicas(database)
 		var keys []string
 		for _, it := range byTaker[t] {
 			keys = append(keys, it.key)
@@ -158,7 +158,7 @@ func (c *Copier) copySmall(g *party, items []*item) {
 	c.copyByType(g, c.dumpExtras(g, typed))
 }
 
-// copyDumps copies keys with DUMP and RESTORE. It returns those whose takers do not accept the giver's format.
+// copyDumps copies keys with DUMP and RESTORE. It returns those whose takers, or their replicas, do not accept the giver's format.
 func (c *Copier) copyDumps(g *party, items []*item) (foreign []*item) {
 	c.checkRules(g, items)
 	now := c.readClocks(items)
@@ -184,7 +184,19 @@ func (c *Copier) copyDumps(g *party, items []*item) (foreign []*item) {
 			read = append(read, it)
 		}
 	}
-	unfit := c.writeWithinRoom(read, func(turn []*item) { foreign = append(foreign, c.restore(g, turn, dumps)...) })
+	var readable []*item
+	for _, it := range read {
+		switch refusal := it.to.dumpRefusal(dumps[it]); {
+		case refusal == "":
+			readable = append(readable, it)
+		case kinds[it.kind] != nil:
+			it.to.foreign[g] = true
+			foreign = append(foreign, it)
+		default:
+			c.forget(it, refusal)
+		}
+	}
+	unfit := c.writeWithinRoom(readable, func(turn []*item) { foreign = append(foreign, c.restore(g, turn, dumps)...) })
 	for _, it := range unfit {
 		c.forget(it, noRoom)
 	}

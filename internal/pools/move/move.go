@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/traits"
 )
 
 // Job says which keys move where. It must not change once it is in use.
@@ -44,6 +45,9 @@ type Server struct {
 	Joins bool
 	// Unchecked is set if the server may turn out to be another pool's. If it has keys, Survey tries no write there.
 	Unchecked bool
+	// Replicas has the servers that must execute its writes, too. If there are any, Traits has its own.
+	Replicas []traits.Server
+	Traits   traits.Traits
 }
 
 // Way says how to connect to a server.

@@ -215,6 +215,10 @@ func (c *Copier) addFieldTTLs(g *party, items []*item) {
 func (c *Copier) store(items []*item) {
 	var pending []*item
 	for _, it := range items {
+		if refusal := it.to.replicaRefusal(it.writes...); refusal != "" {
+			it.refusal = refusal
+			it.writes = nil
+		}
 		if len(it.writes) > 0 {
 			it.demand = pieceDemand(it)
 			it.limitLife()
