@@ -25,7 +25,7 @@ const maxEcho = 4 << 10
 type echoLink struct {
 	g          *gate
 	replica    Replica
-	server     *Server // only has the connection conn
+	server     *Server // has the connection conn, and those of AwaitedReplicas
 	conn       *PubSubConn
 	subscribed bool
 	refused    bool // the log already says that the replica refuses SSUBSCRIBE

@@ -82,6 +82,17 @@ func (s *Server) Replicate(r *Replication) {
 // Replicated reports whether the server is the primary of a node that has replicas, or has had some.
 func (s *Server) Replicated() bool { return s.gate != nil }
 
+// AwaitedReplicas returns the replicas for which replies wait, for commands that Redis does not replicate. They belong to s, which closes
+// each when it is no longer awaited.
+func (s *Server) AwaitedReplicas() (replicas []*Server) {
+	if s.gate != nil {
+		for _, l := range s.gate.links {
+			replicas = append(replicas, l.server)
+		}
+	}
+	return replicas
+}
+
 func (s *Server) addGate() *gate {
 	const bits53 = 1 << 53 // all that a float64 has
 	g := &gate{s: s, conns: map[uint64]*Conn{}}

@@ -19,6 +19,7 @@ import (
 	"ringmain/internal/pools/topology"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/scripts"
+	"ringmain/proxy/settings"
 )
 
 // This file collects the facts of a cost.Change.
@@ -145,6 +146,9 @@ func (p *pool) knownScripts(to topology.Layout) (known []string) {
 	for _, text := range append(topology.Scripts(), fanout.FlushHome, direct.TrialScript, recordScript) {
 		digest := scripts.DigestOf([]byte(text))
 		known = append(known, string(digest[:]))
+	}
+	for _, note := range settings.Notes() {
+		known = append(known, note.Digest)
 	}
 	if now := p.all.world.Now(); p.rerouter != nil && isDurable(p.Config()) {
 		known = append(known, cost.UsedTogether(p.name).Digests(now, noteDays)...)

@@ -26,6 +26,9 @@ const dataSettingNames = `
 	stream-node-max-bytes stream-node-max-entries tracking-table-max-keys
 	zset-max-listpack-entries zset-max-listpack-value zset-max-ziplist-entries zset-max-ziplist-value`
 
+// DataSettings returns the names of these parameters.
+func DataSettings() []string { return strings.Fields(dataSettingNames) }
+
 // serverSettings has the names of the server parameters that CONFIG GET shows. All these parameters are about how data
 // is stored. Ringmain never shows other parameters: a newer server or a module can have parameters with passwords,
 // paths or addresses.

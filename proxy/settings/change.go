@@ -16,12 +16,13 @@ import (
 
 // change is a CONFIG SET on all servers of a pool, in three rounds. The first reads the old values, and so finds servers that are
 // down before anything changes. The second sets the new ones. The third undoes this if a server has refused, and otherwise checks
-// that no other CONFIG SET has come in between.
+// that no other CONFIG SET has come in between. In a managed pool, share follows.
 type change struct {
 	pairs    []string // each name, in lower case, is followed by its value
 	set      []byte   // the request as the client wrote it, because errors quote the names
 	servers  []*member
 	database int
+	managed  bool
 	done     func(failure []byte)
 
 	pending int    // replies of the current round
@@ -35,6 +36,7 @@ type member struct {
 	name      string // quoted
 	old       map[string]string
 	reply     []byte // in the latest round
+	failed    bool   // reply is not from the server
 	uncertain bool   // reply is a failure after which the server may have executed the request
 }
 
@@ -44,6 +46,7 @@ type member struct {
 func Change(s *session.Session, pairs []string, done func(failure []byte)) {
 	places := s.Servers().Snapshot().AllPlaces(s.Scope())
 	c := &change{pairs: slices.Clone(pairs), set: configRequest("SET", pairs), database: int(places.Database), done: done}
+	c.managed = s.Servers().Keeping(places.First).Managed
 	for i := 0; i < len(pairs); i += 2 {
 		c.pairs[i] = strings.ToLower(pairs[i])
 	}
@@ -62,7 +65,7 @@ func configRequest(subcommand string, args []string) []byte {
 func (c *change) round(servers []*member, mayWrite bool, request func(*member) []byte, next func()) {
 	c.pending, c.next = len(servers)+1, next
 	for _, m := range servers {
-		m.reply, m.uncertain = nil, false
+		m.reply, m.failed, m.uncertain = nil, false, false
 		m.server.Conn(2, c.database).Send(m, 0, request(m), mayWrite, false)
 	}
 	c.answered()
@@ -86,7 +89,7 @@ func (m *member) Reply(_ uint64, b []byte, last bool) {
 
 // Failed implements backend.Receiver.
 func (m *member) Failed(_ uint64, f *backend.Failure) {
-	m.reply, m.uncertain = f.AppendReply(nil), f.Uncertain
+	m.reply, m.failed, m.uncertain = f.AppendReply(nil), true, f.Uncertain
 	m.c.answered()
 }
 
@@ -178,7 +181,7 @@ func (c *change) compare() {
 			}
 		}
 	}
-	c.done(nil)
+	c.share()
 }
 
 func (c *change) fail(format string, args ...any) {
