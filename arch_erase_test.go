@@ -31,6 +31,7 @@ var notClientsKeys = map[string]string{
 	"internal/quorums/": "has servers of its own, with locks and counters",
 
 	"internal/admin/waiting.go reportProgress": "deletes an HTTP header",
+	"internal/pools/topology/upkeep.go shield": "names the value swapdb of a setting",
 	"proxy/local/redact.go secret":             "describes clients' commands",
 	"proxy/tenant/rules.go refusedCommands":    "describes clients' commands",
 	"proxy/quorumkeys/lock_watch.go Call":      "passes on a client's release of a lock",

@@ -97,7 +97,9 @@ func serverOf(node topology.Listed, address string) (string, error) {
 
 // forcedFailoverCosts says what a forced failover may lose.
 func (p *pool) forcedFailoverCosts(ctx context.Context, node topology.Listed, s status, f topology.Failover) []api.Cost {
-	isInSync := slices.ContainsFunc(s.replication.InSync(), func(r topology.Replica) bool { return r.Address == f.To })
+	isInSync := slices.ContainsFunc(s.replication.InSync(), func(r topology.Replica) bool {
+		return r.Address == f.To && r.Audit.Gap == topology.NoGap
+	})
 	mayBeAhead := func(r topology.Replica) bool { return r.Kept || r.New }
 	isKept := s.replication != nil && slices.ContainsFunc(s.replication.Replicas, mayBeAhead)
 	isCurrent := s.label() == "up" && (isInSync || f.To == node.Address) && !isKept

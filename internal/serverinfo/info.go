@@ -53,6 +53,21 @@ func (i Info) Count(name string) int64 {
 	return int64(n)
 }
 
+// Calls returns how often a command has succeeded, by the section commandstats. name is in lower case, such as "config|set".
+func (i Info) Calls(name string) (calls int64) {
+	for figure := range strings.SplitSeq(i.Text("cmdstat_"+name), ",") {
+		key, digits, _ := strings.Cut(figure, "=")
+		n, _ := strconv.ParseUint(digits, 10, 62) // 0 for anything but a count
+		switch key {
+		case "calls":
+			calls += int64(n)
+		case "failed_calls":
+			calls -= int64(n)
+		}
+	}
+	return max(0, calls)
+}
+
 // Replica is a line of the section replication, such as slave0:ip=10.0.0.2,port=6379,state=online,offset=70,lag=0.
 type Replica struct {
 	IP, Port string

@@ -248,7 +248,7 @@ func ACL(p *config.Pool) string {
 		rules += " +config|set"
 	}
 	if p.Replicates() {
-		rules += " +replicaof +acl|setuser +acl|deluser +acl|dryrun"
+		rules += " +replicaof +acl|setuser +acl|deluser +acl|dryrun +config|rewrite"
 	}
 	name := p.Auth.Username
 	switch {

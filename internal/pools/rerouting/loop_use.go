@@ -25,8 +25,10 @@ func loopUse(u topology.Use) proxyservers.Use {
 		}
 	}
 	if r.Readable && u.Down == "" {
-		for _, replica := range r.InSync() {
-			use.Replication.Readable = append(use.Replication.Readable, processOf(replica))
+		for _, replica := range r.Replicas {
+			if replica.AnswersReads() {
+				use.Replication.Readable = append(use.Replication.Readable, processOf(replica))
+			}
 		}
 	}
 	return use

@@ -3,7 +3,6 @@ package topology
 import (
 	"cmp"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"ringmain/internal/serverinfo"
@@ -13,7 +12,7 @@ import (
 // The rules for the servers of a node with replicas. Each can become the primary or a replica, so the same hold for all.
 
 const (
-	// replicaUser begins the names of the accounts with which replicas log in on their primary. Ringmain never saves them, so a
+	// replicaUser begins the names of the accounts with which replicas log in on their primary. No saved password stays in use, so a
 	// primary that has been restarted lets no replica copy its older data.
 	replicaUser = "ringmain-replica-"
 	// trialChannel stands for the channels on which proxies wait for replicas.
@@ -117,38 +116,15 @@ func hasHarmfulSetting(ask Asker) (string, error) {
 	return "", nil
 }
 
-// followsByItself finds a server whose file makes it a replica. After a restart, it would copy a server that may be empty. No command
-// reads the file, so this is concluded from how the server has become a replica.
+// followsByItself finds a server whose file has a saved role with a login that is not Ringmain's.
 func followsByItself(ask Asker) (string, error) {
-	text, err := ask.text("INFO", "server", "replication", "stats", "commandstats")
-	info := serverinfo.Info(text)
-	file := info.Text("config_file")
-	isReplica := ReadProcess(text).Replica
-	if err != nil || file == "" || !isReplica && info.Number("total_net_repl_input_bytes") <= 0 {
+	p, err := ask.past()
+	mayHaveIt := p.beganAsReplica() || p.isReplica && p.rewrites > 0
+	if err != nil || p.file == "" || p.attached || !mayHaveIt {
 		return "", err
-	}
-	user, err := ask.setting("masteruser")
-	if err != nil || strings.HasPrefix(user, replicaUser) {
-		return "", err
-	}
-	commands := callsOf(info, "replicaof") + callsOf(info, "slaveof")
-	isSaved := callsOf(info, "config|rewrite") > 0
-	mayHaveIt := commands == 0 || isSaved
-	if !isReplica { // a single command has ended the replication, so none has begun it
-		mayHaveIt = commands == 1 && !isSaved
-	}
-	if !mayHaveIt {
-		return "", nil
 	}
 	return fmt.Sprintf("seems to have replicaof in its file %.200q, so a restart could overwrite it: run REPLICAOF NO ONE and "+
-		"CONFIG REWRITE there, and Ringmain attaches it again", file), nil
-}
-
-// callsOf returns how often a server has executed a command, by the section commandstats.
-func callsOf(info serverinfo.Info, command string) int {
-	digits, _, _ := strings.Cut(strings.TrimPrefix(info.Text("cmdstat_"+command), "calls="), ",")
-	calls, _ := strconv.Atoi(digits) // 0 if it has not
-	return calls
+		"CONFIG REWRITE there, and Ringmain attaches it again. If --replicaof is among its arguments, remove that, too", p.file), nil
 }
 
 // setting returns the value of a server's setting, or "" if it has no such setting.

@@ -24,6 +24,8 @@ type annex struct {
 	emptiedAt, restartedAt int64
 	// awaited is the result of Controller.awaited.
 	awaited []string
+	// node is a nodeAnnex as a word. It is only set while a marker is encoded or parsed.
+	node string
 }
 
 // String returns the words of the annex, each with a space before it.
@@ -42,6 +44,7 @@ func (a annex) String() string {
 	add(a.emptiedAt != 0, "emptied="+strconv.FormatInt(a.emptiedAt, 10))
 	add(a.restartedAt != 0, "restarted="+strconv.FormatInt(a.restartedAt, 10))
 	add(len(a.awaited) > 0, "awaited="+strings.Join(a.awaited, ","))
+	add(a.node != "", "node="+a.node)
 	return text.String()
 }
 
@@ -53,6 +56,8 @@ func cutAnnex(field string) (incarnation string, a annex) {
 		switch name {
 		case "id":
 			a.id = value
+		case "node":
+			a.node = value
 		case "retired":
 			a.retired = true
 		case "moves":

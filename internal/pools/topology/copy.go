@@ -69,6 +69,7 @@ func (a *attempt) job() (move.Job, error) {
 		j.RunID = c.servers[i].runID
 		if c.servers[i].node != nil { // it may have another primary than when the change was planned
 			j.Way.Address = c.servers[i].Address
+			j.Traits, j.Replicas = c.servers[i].node.copyTraits()
 		}
 		j.Way.Name = NamePrefix + c.set.Incarnation + CopierSuffix
 		if c.servers[i].state != up {

@@ -17,6 +17,8 @@ type ballot struct {
 	proven bool
 	// avoid is set if the health checks consider the primary down.
 	avoid bool
+	// preferred is the result of bestCandidates, or nil.
+	preferred []string
 }
 
 // outcome is the result of an election. If winner is nil, the node must wait.
@@ -112,7 +114,8 @@ func (s *standpoint) isCoveredBy(other *standpoint) bool {
 
 // heir returns the best replica in sync that is still the same process, or nil.
 func (b *ballot) heir() *standpoint {
-	return b.furthest(func(s *standpoint) bool { return b.record.mayInherit(s) })
+	isPreferred := func(s *standpoint) bool { return b.record.mayInherit(s) && slices.Contains(b.preferred, s.address) }
+	return cmp.Or(b.furthest(isPreferred), b.furthest(b.record.mayInherit))
 }
 
 // mayInherit reports whether a server is a replica in sync, and shows no sign of having lost that state.
@@ -120,7 +123,7 @@ func (r *Replication) mayInherit(s *standpoint) bool {
 	entry := r.replica(s.address)
 	isOurs := func(history string) bool { return history == r.History || history != "" && history == r.FormerHistory }
 	hasStream := isOurs(s.history) || !s.isReplica && isOurs(s.previous) // a promotion begins a new one
-	return entry.State == ReplicaInSync && entry.RunID == s.runID && hasStream && !s.isEmpty()
+	return entry.State == ReplicaInSync && entry.RunID == s.runID && hasStream && !s.isEmpty() && !r.hasGap(s)
 }
 
 // electUnproven is for a replica that was in sync once, but may have been dropped since, with a record that only the primary has got.
@@ -142,11 +145,16 @@ const unprovenReplica = "has lost its primary, and cannot tell whether its repli
 func (b *ballot) electRestarted() outcome {
 	hadAll := func(s *standpoint) bool {
 		state := b.record.replica(s.address).State
-		return state == "" || state == ReplicaInSync
+		return state == "" || state == ReplicaInSync && !b.record.hasGap(s)
+	}
+	// A saved role makes a restarted server a replica. Its data is still its own if it cannot log in.
+	standsAlone := func(s *standpoint) bool {
+		isRestarted := s.runID != b.record.Primary && s.runID != b.record.replica(s.address).RunID
+		return !s.isReplica || isRestarted && s.neverLinked && !s.syncing
 	}
 	hasKeys := func(s *standpoint) bool { return s.keys > 0 }
 	withKeys := b.furthest(hasKeys)
-	best := b.furthest(func(s *standpoint) bool { return hadAll(s) && !s.isReplica })
+	best := b.furthest(func(s *standpoint) bool { return hadAll(s) && standsAlone(s) })
 	if silent := b.silent(hadAll); silent != nil {
 		return waitsFor(silent, cmp.Or(withKeys, b.furthest(anyServer)))
 	}
@@ -168,6 +176,9 @@ func (b *ballot) electRestarted() outcome {
 	}
 	if ahead := b.furthest(runsAhead); ahead != nil {
 		return outcome{waits: unprovenReplica, candidate: ahead}
+	}
+	if ahead := b.furthest(func(s *standpoint) bool { return b.record.hasGap(s) && s.isAhead(best) }); ahead != nil {
+		return outcome{waits: "has got its primary back with older data than a replica that cannot take over", candidate: ahead}
 	}
 	return outcome{winner: best}
 }

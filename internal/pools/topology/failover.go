@@ -2,11 +2,11 @@ package topology
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
+
+	"ringmain/internal/pools/traits"
 )
 
 // This file gives a node another primary: after a failure, at a start, and for an operator.
@@ -57,6 +57,13 @@ func (n *node) elect() (outcome, *ballot) {
 			b.record = n.fitted(latest.Replication, latest.self().Address)
 		}
 	}
+	if b.proven && n.record != nil {
+		for k := range b.servers {
+			n.noteGap(&b.servers[k])
+		}
+		b.record = n.record
+		b.preferred = n.preferred(b.servers)
+	}
 	found := b.elect()
 	isChosen := func(s *standpoint) bool { return s.address == n.forced }
 	switch chosen, silent := b.find(isChosen), b.silent(isChosen); {
@@ -79,6 +86,23 @@ func (n *node) elect() (outcome, *ballot) {
 		n.use(nil)
 	}
 	return found, b
+}
+
+// preferred returns the value of ballot.preferred. It only asks the servers if there is a choice.
+func (n *node) preferred(servers []standpoint) []string {
+	var candidates []traits.Server
+	for k := range servers {
+		if n.record.mayInherit(&servers[k]) {
+			candidates = append(candidates, traits.Server{Address: servers[k].address})
+		}
+	}
+	if len(candidates) < 2 || n.record.hasUnconfirmed() {
+		return nil
+	}
+	for k := range candidates {
+		candidates[k].Traits, _ = n.readTraits(candidates[k].Address) // after an error, the earlier ones will do
+	}
+	return n.record.bestCandidates(candidates, traits.Traits{Memory: n.record.Memory})
 }
 
 // survey examines all servers of the node, with the present primary first. If their markers name further ones, it adds them to the node.
@@ -171,6 +195,9 @@ func (r *Replication) unconfirmed(state ReplicaState) *Replication {
 func (n *node) wait(found outcome) {
 	s := n.server()
 	reason := found.waits
+	if entry, found := n.record.onlyCopyWithGap(); found {
+		reason += ". Its replica at " + entry.Address + " " + entry.Audit.Gap.Clause()
+	}
 	if found.candidate != nil {
 		reason += fmt.Sprintf(". To accept lost writes and go on with the %s at %s, stop the other servers and run: %s",
 			counted(found.candidate.keys, "key"), found.candidate.address, n.forceCommand(found.candidate.address))
@@ -219,13 +246,15 @@ func (n *node) promote() {
 		}
 	}
 	found := n.detach(heir)
+	n.noteGap(&found)
 	lossless := n.record.mayInherit(&found) && !n.record.hasUnconfirmed() && n.forced != heir
 	if !found.answers() {
 		n.abandonHeir(found.err)
 		return
 	}
 	if !n.record.mayInherit(&found) && n.forced != heir { // the next election decides what its data is worth
-		n.abandonHeir(errors.New("it has been restarted, or has not kept the data of its primary"))
+		gap := n.record.replica(heir).Audit.Gap
+		n.abandonHeir(errors.New("it " + cmp.Or(gap.Clause(), "has been restarted, or has not kept the data of its primary")))
 		return
 	}
 	// The former primary gets no echo any more. But proxies may still read from replicas or their near caches.
@@ -246,9 +275,16 @@ func (n *node) promote() {
 	}
 	before := n.record
 	former := Replica{Address: s.Address, State: ReplicaInSync, RunID: before.Primary}
+	former.Audit = Audit{RunID: before.Primary, Counters: n.primaryCounters}
 	n.install(&found, lossless, nil)
 	if lossless {
-		n.change(func(r *Replication) { r.inherit(before, &found, former, failed == "") })
+		n.change(func(r *Replication) {
+			r.inherit(before, &found, former, failed == "")
+			for _, entry := range r.InSync() {
+				entry.Audit.MaySkip = entry.Audit.MaySkip || traits.MaySkip(n.profileOf(entry.Address).traits, n.profileOf(heir).traits)
+				r.set(entry)
+			}
+		})
 	}
 	if failed == "" { // later, this would close the new connections of the held commands
 		_ = c.killOthers(n.slot) // bringBack tries again
@@ -302,6 +338,9 @@ func (n *node) detach(address string) standpoint {
 	ask := n.at(address)
 	err := n.closeEarlier(ask)
 	if err == nil {
+		err = n.prepareCandidate(address)
+	}
+	if err == nil {
 		err = ask.do("REPLICAOF", "NO", "ONE")
 	}
 	if err != nil {
@@ -344,11 +383,19 @@ func (n *node) install(winner *standpoint, lossless bool, b *ballot) {
 	if before != nil {
 		r.Guarded = before.Guarded
 		r.Held = before.Held
+		r.Memory = before.Memory
+		r.Setups = before.Setups
 	}
 	for k := range r.Replicas {
 		entry := &r.Replicas[k]
 		entry.Kept = before != nil && !forced && (before.replica(entry.Address).Kept || b != nil && b.mayBeAhead(entry.Address, winner))
 		entry.New = !forced && (before == nil || before.replica(entry.Address).New)
+		if before != nil {
+			entry.Audit = before.replica(entry.Address).Audit
+		}
+		if before != nil && before.hasGap(winner) { // a partial resync would keep what the winner lacks
+			entry.Audit.Gap = cmp.Or(entry.Audit.Gap, GapPossible)
+		}
 	}
 	n.use(r)
 	if before != nil {
@@ -381,12 +428,14 @@ func (n *node) attachAtOnce(failed string) {
 		if primary.runID != n.record.Primary {
 			return
 		}
-		entries = append(entries, n.attach(Replica{Address: entry.Address, State: ReplicaOut, Kept: entry.Kept, New: entry.New}, &primary))
+		out := Replica{Address: entry.Address, State: ReplicaOut, Kept: entry.Kept, New: entry.New, Audit: entry.Audit}
+		entries = append(entries, n.attach(out, &primary))
 	}
 	primary := n.at(address).glance(address)
 	until := n.c.world.Now().Add(catchUpTime / 2)
 	for k, entry := range entries {
-		if entry.State == ReplicaJoining && primary.runID == n.record.Primary && n.record.Guarded && n.catchesUp(entry, &primary, until) {
+		resumes := entry.State == ReplicaJoining && entry.Audit.Gap == NoGap
+		if resumes && primary.runID == n.record.Primary && n.record.Guarded && n.catchesUp(entry, &primary, until) {
 			entries[k].State = ReplicaInSync
 		}
 	}
@@ -480,146 +529,4 @@ func (b *ballot) latestCopies(found outcome) *standpoint {
 		return nil
 	}
 	return best
-}
-
-// failOver gives a node another primary, and returns when that one is in use.
-func (c *Controller) failOver(ctx context.Context, name string, order Failover, wake func()) error {
-	handover := newRequest(nil, false)
-	begin := newRequest(func(c *Controller) error {
-		slot := Find(c.list(), name)
-		if slot < 0 {
-			return refusal(fmt.Sprintf("no node is called %q: ringmain servers lists the names", name))
-		}
-		n := c.nodeIn(slot)
-		if n == nil {
-			return refusal(fmt.Sprintf("node %q has no replica: add one to its entry in nodes", name))
-		}
-		return n.obey(order, handover)
-	}, order.Force)
-	if err := c.await(ctx, wake, begin); err != nil {
-		return err
-	}
-	if !c.awaitClosed(ctx, handover.done) {
-		return ctx.Err()
-	}
-	return handover.err
-}
-
-// obey begins the failover that an operator has ordered. Unless it returns an error, handover is finished in the end.
-func (n *node) obey(order Failover, handover *request) error {
-	s := n.server()
-	for _, address := range []string{order.From, order.To} {
-		if address != "" && !s.Has(address) {
-			return refusal(fmt.Sprintf("node %q has no server at %s, only at %s", s.Name, address, strings.Join(s.Servers(), ", ")))
-		}
-	}
-	isReplaced := order.From != "" && order.From != s.Address
-	switch {
-	case s.isFailingOver():
-		return refusal(fmt.Sprintf("node %q is just getting another primary: try again", s.Name))
-	case order.Force && !isReplaced:
-		return n.force(order.To, handover)
-	case s.state != up:
-		return refusal(fmt.Sprintf("node %q is not in use: it %s", s.Name, s.reason))
-	case order.To == s.Address, isReplaced:
-		handover.finish(nil)
-		return nil
-	}
-	heir, err := n.chooseHeir(func(address string) bool { return order.To == "" || address == order.To })
-	if err != nil {
-		return err
-	}
-	n.handOver(heir, handover)
-	return nil
-}
-
-// chooseHeir returns the address of a replica in sync for which may returns true, or a Refusal.
-func (n *node) chooseHeir(may func(address string) bool) (string, error) {
-	heir, why := n.record.firstInSync(may)
-	if why != "" {
-		return "", refusal(fmt.Sprintf("node %q has no replica in sync to take over: %s", n.server().Name, why))
-	}
-	return heir, nil
-}
-
-// firstInSync returns the address of a replica in sync for which counts returns true, or else says why there is none.
-func (r *Replication) firstInSync(counts func(address string) bool) (address, why string) {
-	var reasons []string
-	for _, entry := range r.replicasThat(func(entry Replica) bool { return counts(entry.Address) }) {
-		if entry.State == ReplicaInSync && !r.hasUnconfirmed() {
-			return entry.Address, ""
-		}
-		reasons = append(reasons, "the server at "+entry.Address+" "+cmp.Or(entry.Reason, "is still catching up"))
-	}
-	return "", cmp.Or(strings.Join(reasons, "; "), "try again in a moment")
-}
-
-// handOver begins a planned failover.
-func (n *node) handOver(heir string, handover *request) {
-	n.handover = handover
-	n.change(func(r *Replication) {
-		r.Heir = heir
-		r.Held = true
-	})
-	n.publish()
-	n.log().Info("a replica becomes the primary, as planned", "replica", heir)
-	n.due = n.c.world.Now()
-}
-
-// force makes the server at an address the primary on the operator's word. The data of all others may be replaced then.
-func (n *node) force(address string, handover *request) error {
-	c := n.c
-	s := n.server()
-	if address == "" {
-		return refusal("--force needs --to with the address of the server whose data is to be used")
-	}
-	if found := n.at(address).examine(address); !found.answers() {
-		return refusal(fmt.Sprintf("the server at %s %s: bring it back, or choose another", address, found.trouble()))
-	}
-	if err := n.checkMayStart(); err != nil {
-		return err
-	}
-	n.log().Warn("an operator chooses the primary, and accepts lost writes", "primary", address)
-	n.forced = address
-	n.due = n.c.world.Now()
-	switch {
-	case !c.started: // the next attempt to start obeys
-		handover.finish(nil)
-	case s.state != up:
-		// The heir is named at once. Until it is, the node could come back with another primary, and overwrite the chosen data.
-		n.handover = handover
-		if s.Weight > 0 {
-			n.replacePrimary()
-		}
-		if !s.isFailingOver() {
-			n.answer(refusal(fmt.Sprintf("node %q is not in use: it %s", s.Name, s.reason)))
-		}
-	case n.record == nil:
-		n.forced = ""
-		return refusal(fmt.Sprintf("node %q has only just got its replicas: try again", s.Name))
-	default:
-		for _, found := range n.survey() { // the new term must be the latest
-			if found.marker != nil && n.owns(found.marker) {
-				c.epoch = max(c.epoch, found.marker.Epoch)
-			}
-		}
-		n.handOver(address, handover)
-	}
-	return nil
-}
-
-// checkMayStart returns a Refusal if the start waits for something that a forced failover does not overcome. The restart that is
-// needed then would forget the operator's choice.
-func (n *node) checkMayStart() error {
-	c := n.c
-	if c.started {
-		return nil
-	}
-	if o := c.startup.obstacle.Load(); o != nil && !o.adoptable {
-		return refusal("no primary can be chosen, because " + o.text)
-	}
-	if problem := n.disown(n.survey()); problem != "" {
-		return refusal(fmt.Sprintf("node %q %s", n.server().Name, problem))
-	}
-	return nil
 }

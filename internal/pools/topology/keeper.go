@@ -3,6 +3,7 @@ package topology
 import (
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,8 @@ type Copies struct {
 	Policy func() (minCopies int, readable bool)
 	// HeedsStops reports whether servers can announce their stop, see stops.go. It may be nil.
 	HeedsStops func() bool
+	// SharedSettings returns the settings that clients may change. It may be nil.
+	SharedSettings func() []SharedSetting
 	// Secret returns a new password.
 	Secret func() string
 }
@@ -33,7 +36,12 @@ type node struct {
 	effective time.Time
 	// mayBeRead is set while a proxy may read from the replicas.
 	mayBeRead bool
-	watches   map[string]*watch // by the address of a replica
+	// isUnstored is set if a review has changed the record, which the next look must commit.
+	isUnstored bool
+	watches    map[string]*watch   // by address
+	profiles   map[string]*profile // by address
+	// primaryCounters has those of the primary at the latest look, for its audit as a replica.
+	primaryCounters Counters
 	// leaves reports whether a replica is about to leave the node. It may be nil.
 	leaves func(Replica) bool
 
@@ -62,7 +70,7 @@ const (
 func (c *Controller) nodeIn(slot int) *node {
 	s := &c.servers[slot]
 	if s.node == nil && s.Replicas != "" && c.nodes != nil && c.isDurable() {
-		s.node = &node{c: c, slot: slot, mayBeRead: true, watches: map[string]*watch{}}
+		s.node = &node{c: c, slot: slot, mayBeRead: true, watches: map[string]*watch{}, profiles: map[string]*profile{}}
 	}
 	return s.node
 }
@@ -150,6 +158,7 @@ func (n *node) commit(edit func(*Replication)) error {
 		})
 		return err
 	}
+	n.isUnstored = false
 	n.publish()
 	return nil
 }
@@ -202,6 +211,7 @@ func (n *node) use(r *Replication) {
 	n.record = r
 	n.isSpread = false
 	clear(n.watches)
+	maps.DeleteFunc(n.profiles, func(address string, _ *profile) bool { return !n.server().Has(address) })
 }
 
 // checkPrimary returns an error unless the process with a run id may come into use as the primary. n may be nil.

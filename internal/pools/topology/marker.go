@@ -52,7 +52,8 @@ const coverPlacement = "format 2"
 
 func (m *marker) encode() string {
 	written := *m
-	written.Incarnation += m.annex.String()
+	written.Replication, written.node = m.Replication.splitAnnex()
+	written.Incarnation += written.annex.String()
 	if m.hasReplicas() {
 		written = marker{Pool: m.Pool, Epoch: m.Epoch, Incarnation: written.json(), Placement: coverPlacement}
 	}
@@ -88,6 +89,10 @@ func parseMarker(text string) (m marker, ok bool) {
 		return marker{}, false
 	}
 	m.Incarnation, m.annex = cutAnnex(m.Incarnation)
+	if !m.Replication.joinAnnex(m.node) {
+		return marker{}, false
+	}
+	m.node = ""
 	return m, true
 }
 

@@ -72,7 +72,7 @@ func (s *Planned) isValidNode() bool {
 	if r == nil {
 		return true
 	}
-	if len(r.Replicas) > maxRecordedReplicas || r.MinCopies < 0 {
+	if len(r.Replicas) > maxRecordedReplicas || len(r.Setups) > maxRecordedReplicas || r.MinCopies < 0 {
 		return false
 	}
 	states := []ReplicaState{ReplicaOut, ReplicaJoining, ReplicaAwaited, ReplicaInSync}

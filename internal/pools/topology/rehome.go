@@ -62,6 +62,7 @@ func (e *errand) homeJob(outside []source) (move.Job, []source) {
 			Name: s.Name, RunID: s.runID, Gives: inUse, Takes: inUse && layout.hasKeys(i), Out: !inUse,
 			Way: move.Way{Address: s.Address, Name: NamePrefix + c.set.Incarnation + CopierSuffix},
 		})
+		job.Servers[i].Traits, job.Servers[i].Replicas = s.node.copyTraits()
 		if inUse {
 			spared := layout.hasKeys(i) && slices.Contains(e.order.Spare, s.Name)
 			sources = append(sources, source{Source: move.Source{Server: i, Spared: spared}, origin: s.origin})

@@ -4,16 +4,15 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/erase"
+	"ringmain/internal/pools/traits"
 )
 
 // This file takes the replicas of a primary in use through their states.
 
-// watch is what a node remembers about a replica from one look to the next.
+// watch is what a node remembers about a server from one look to the next.
 type watch struct {
 	// target is an offset that the primary had at the time since or later, and that the replica has not reached yet. since is zero if
 	// there is none.
@@ -25,6 +24,11 @@ type watch struct {
 	leaves string
 	// retry is the earliest time for the next attempt to attach it.
 	retry time.Time
+	// review is the time of its next review.
+	review time.Time
+	// saves is profile.saves of the primary when the replica got its password. needsLogin is set if it must get another one.
+	saves      int64
+	needsLogin bool
 }
 
 const (
@@ -63,10 +67,15 @@ func (n *node) tendReplicas() {
 	case primary.isReplica:
 		c.takeOut(n.slot, "has been made a replica")
 	case n.prepare() == nil:
+		n.primaryCounters = primary.counters
+		n.reviewPrimary(&primary)
 		for _, entry := range n.record.Replicas {
 			if s.state == up {
 				n.tendReplica(entry, &primary, asked)
 			}
+		}
+		if s.state == up && n.isUnstored {
+			_ = n.commit(func(*Replication) {}) // after an error, the next look tries again
 		}
 		if s.state == up {
 			n.relieve()
@@ -89,7 +98,8 @@ func (n *node) prepare() error {
 		n.use(n.newRecord(n.server().runID))
 	}
 	minCopies, readable := c.set.Copies.Policy()
-	readable = readable && !n.record.hasUnconfirmed()
+	isUnaudited := func(entry Replica) bool { return entry.Audit.RunID == "" }
+	readable = readable && !n.record.hasUnconfirmed() && !slices.ContainsFunc(n.record.InSync(), isUnaudited)
 	if minCopies != n.record.MinCopies || readable != n.record.Readable {
 		err := n.commit(func(r *Replication) {
 			r.MinCopies = minCopies
@@ -130,6 +140,10 @@ func (n *node) tendReplica(entry Replica, primary *standpoint, asked time.Time) 
 		return
 	}
 	found := n.at(entry.Address).glance(entry.Address)
+	entry, stays := n.audit(entry, &found, primary)
+	if !stays {
+		return
+	}
 	if w.since.IsZero() {
 		w.target = primary.offset
 		w.since = asked
@@ -143,6 +157,40 @@ func (n *node) tendReplica(entry Replica, primary *standpoint, asked time.Time) 
 		n.drop(entry, fault)
 	} else if reached {
 		n.advance(entry, primary, since)
+	}
+}
+
+// audit stores the next audit of a replica that is not out, and drops it for a gap. stays is false if this look must do no more.
+func (n *node) audit(entry Replica, found, primary *standpoint) (next Replica, stays bool) {
+	if found.runID != entry.RunID { // faultOf drops it, and attach looks at its next process
+		return entry, true
+	}
+	audit := entry.Audit
+	if entry.State == ReplicaJoining { // attach has seen to a full copy, so only a new gap counts
+		audit.Gap = NoGap
+	}
+	next = entry.withAudit(n.reviewReplica(audit, found, primary))
+	drops := n.record.dropsForGap(next)
+	if !found.follows(primary) { // that copy has not arrived
+		next.Audit.Gap = cmp.Or(next.Audit.Gap, entry.Audit.Gap)
+	}
+	// A joining replica gets its new gap together with the state out.
+	if next != entry && (next.IsAwaited() || !drops) && n.commit(func(r *Replication) { r.set(next) }) != nil {
+		return entry, false
+	}
+	if drops {
+		n.drop(next, next.Audit.Gap.Clause()+", and needs a full copy")
+	}
+	return next, !drops
+}
+
+// noteGap adds the gap that a server shows to the record, without the primary. The caller must publish the record.
+func (n *node) noteGap(found *standpoint) {
+	entry := n.record.replica(found.address)
+	if audit := entry.Audit.after(found); entry.IsAwaited() && audit.Gap != entry.Audit.Gap {
+		n.change(func(r *Replication) { r.set(entry.withAudit(audit)) })
+		n.isUnstored = true
+		n.log().Warn("a replica cannot take over", "replica", entry.Address, "reason", "it "+audit.Gap.Clause())
 	}
 }
 
@@ -176,6 +224,8 @@ func (n *node) faultOf(entry Replica, found, primary *standpoint, reached bool) 
 		return "has lost its link to the primary"
 	case entry.IsAwaited() && !reached && now.Sub(w.since) > maxLag:
 		return fmt.Sprintf("lags more than %v behind", maxLag)
+	case !found.canResume(primary) && !traits.ReadsFullCopy(n.profileOf(entry.Address).traits, n.profileOf(primary.address).traits):
+		return "needs a full copy that it cannot load"
 	case !w.failing.IsZero() && now.Sub(w.failing) > linkTime:
 		return "cannot connect to the primary at " + primary.address + ": see its log"
 	case n.announcesStop(entry.Address):
@@ -198,6 +248,9 @@ func (n *node) advance(entry Replica, primary *standpoint, since time.Time) {
 	case ReplicaAwaited:
 		// From the time effective on, all writes wait for the replica. And it has all earlier ones.
 		if effective, _ := n.isEffective(primary.address); !effective || since.Before(n.effective) {
+			return
+		}
+		if n.shareSettings(entry.Address) != nil {
 			return
 		}
 		entry.State = ReplicaInSync
@@ -230,11 +283,14 @@ func (n *node) drop(entry Replica, reason string) {
 			return
 		}
 	}
-	out := Replica{Address: entry.Address, State: ReplicaOut, Reason: reason}
+	out := Replica{Address: entry.Address, State: ReplicaOut, Reason: reason, Audit: entry.Audit}
 	if n.commit(func(r *Replication) { r.set(out) }) != nil {
 		return
 	}
 	*w = watch{}
+	if p := n.profileOf(entry.Address); entry.Audit.Gap != NoGap {
+		p.relapses = p.relapses.after(entry.RunID, n.c.world.Now())
+	}
 	n.log().Warn("replica is out", "replica", entry.Address, "reason", "it "+reason, "copies", 1+len(n.record.InSync()))
 }
 
@@ -299,102 +355,6 @@ func (n *node) closeEarlier(ask Asker) error {
 	return err
 }
 
-// tendOut tries to attach a replica that is out.
-func (n *node) tendOut(entry Replica, primary *standpoint) {
-	c := n.c
-	w := n.watchOf(entry.Address)
-	if c.world.Now().Before(w.retry) || n.leaves != nil && n.leaves(entry) {
-		return
-	}
-	next := n.attach(entry, primary)
-	*w = watch{retry: c.world.Now().Add(min(c.set.Interval, time.Second))}
-	if next == entry || n.commit(func(r *Replication) { r.set(next) }) != nil {
-		return
-	}
-	if next.State == ReplicaOut {
-		n.log().Warn("replica is not attached", "replica", entry.Address, "reason", "it "+next.Reason)
-	} else {
-		n.log().Info("replica is attached, and catches up", "replica", entry.Address)
-	}
-}
-
-// attach makes a server that is out follow the primary, and returns its next entry.
-func (n *node) attach(entry Replica, primary *standpoint) Replica {
-	ask := n.at(entry.Address)
-	found := ask.examine(entry.Address)
-	if !found.answers() {
-		entry.Reason = found.trouble()
-		return entry
-	}
-	reason, err := n.objection(entry, &found, primary)
-	if reason == "" && err == nil {
-		err = n.link(&found, primary)
-	}
-	if reason == "" && err == nil {
-		return Replica{Address: entry.Address, State: ReplicaJoining, RunID: found.runID}
-	}
-	entry.Reason = reason
-	if err != nil {
-		entry.Reason = "cannot be attached: " + err.Error()
-	}
-	return entry
-}
-
-// objection returns why a server must not become a replica, or "".
-func (n *node) objection(entry Replica, found, primary *standpoint) (string, error) {
-	if reason := n.mayOverwrite(found, primary, entry); reason != "" {
-		return reason, nil
-	}
-	if n.announcesStop(found.address) {
-		return aboutToStop, nil
-	}
-	if reason, err := Unfit(n.at(found.address)); reason != "" || err != nil {
-		return reason, err
-	}
-	reason, err := Unfit(n.at(primary.address))
-	if reason != "" {
-		reason = "cannot be attached, because its primary " + reason
-	}
-	return reason, err
-}
-
-// link sends the commands that make a server a replica. Only this process of the primary accepts its login.
-func (n *node) link(found, primary *standpoint) error {
-	host, port, err := net.SplitHostPort(primary.address)
-	if err != nil {
-		return err
-	}
-	user := userOf(found.address)
-	password := n.c.set.Copies.Secret()
-	onPrimary := n.at(primary.address)
-	// Valkey sends SYNC if it gets its copy on a second connection.
-	if err := onPrimary.do("ACL", "SETUSER", user, "reset", "on", ">"+password, "+psync", "+sync", "+replconf", "+ping"); err != nil {
-		return err
-	}
-	if again := onPrimary.glance(primary.address); again.runID != primary.runID {
-		return cmp.Or(again.err, errRestarted)
-	}
-	// A process that has started meanwhile has other data, and would log in as the default user, which any primary accepts.
-	n.c.set.PinAt(found.address, found.runID)
-	defer n.c.set.PinAt(found.address, "")
-	ask := n.at(found.address)
-	if err := n.closeEarlier(ask); err != nil {
-		return err
-	}
-	if err := ask.do("CONFIG", "SET", "masteruser", user, "masterauth", password); err != nil {
-		return err
-	}
-	eraser := erase.Server{Durable: true, Send: ask.do}
-	if err := eraser.Replicate(erase.Replicated, host, port); err != nil {
-		return err
-	}
-	// A delayed write from its time as the primary must not be executed when it is the primary again.
-	return ask.do("CLIENT", "KILL", "TYPE", "normal")
-}
-
-// userOf returns the name of the account for the replica at an address.
-func userOf(address string) string { return replicaUser + shortHash(address) }
-
 // awaitReplicas returns nil once each replica in sync has all that the primary has now. That makes the Controller's own writes
 // survive a failover. n may be nil.
 func (n *node) awaitReplicas() error {
@@ -406,23 +366,24 @@ func (n *node) awaitReplicas() error {
 	if primary.runID != n.record.Primary {
 		return cmp.Or(primary.err, errRestarted)
 	}
+	n.primaryCounters = primary.counters
 	until := n.c.world.Now().Add(catchUpTime)
 	for _, entry := range n.record.InSync() {
 		if !n.catchesUp(entry, &primary, until) {
-			return errors.New("its replica at " + entry.Address + " has not caught up")
+			return errors.New("its replica at " + entry.Address + " has not caught up, or has skipped a command")
 		}
 	}
 	return nil
 }
 
-// catchesUp reports whether a replica gets as far as a standpoint of the primary before the time until.
+// catchesUp reports whether a replica gets as far as a standpoint of the primary before the time until, and skips nothing.
 func (n *node) catchesUp(entry Replica, primary *standpoint, until time.Time) bool {
 	const eager, pause = 20, 5 * time.Millisecond // a few round trips are usually enough
 	world := n.c.world
 	for looks := 1; ; looks++ {
 		found := n.at(entry.Address).glance(entry.Address)
 		switch {
-		case found.runID != entry.RunID:
+		case found.runID != entry.RunID, entry.Audit.after(&found).Gap.isProven():
 			return false
 		case found.follows(primary) && found.offset >= primary.offset:
 			return true

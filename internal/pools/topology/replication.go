@@ -3,13 +3,15 @@ package topology
 import (
 	"slices"
 	"time"
+
+	"ringmain/internal/pools/traits"
 )
 
 // Replication is the record of a node that has replicas, or has had some. Plans and markers have it. It must not change once it is
 // passed on, and a nil *Replication stands for a node that has only ever had one server. These rules hold:
 //
-//  1. A replica in sync has every acknowledged write.
-//  2. Only a replica in sync is promoted.
+//  1. A replica in sync has every acknowledged write, unless its Audit shows a gap.
+//  2. Only a replica in sync is promoted, and its Audit is checked after the promotion.
 //  3. While a proxy may use a plan, each server that can be promoted or read is the primary or awaited in this plan.
 //  4. Once a new primary serves, no earlier one can acknowledge anything.
 type Replication struct {
@@ -34,6 +36,10 @@ type Replication struct {
 	Guarded bool `json:"guarded,omitempty"`
 	// Replicas has an element for each server of the node but the primary, in the order of their addresses.
 	Replicas []Replica `json:"replicas,omitempty"`
+	// Memory is the primary's, for the time when it no longer answers.
+	Memory traits.Memory `json:"memory,omitzero"`
+	// Setups has an element for some of the node's servers, in any role.
+	Setups []Setup `json:"setups,omitempty"`
 }
 
 // Replica is a server of a node that is not its primary.
@@ -50,7 +56,8 @@ type Replica struct {
 	New bool `json:"new,omitempty"`
 	// Unconfirmed is set if the record is from a marker, and the replica has not shown yet that it has not been promoted since. It is
 	// then neither dropped nor counted as having every write. Reason can say what it waits for.
-	Unconfirmed bool `json:"unconfirmed,omitempty"`
+	Unconfirmed bool  `json:"unconfirmed,omitempty"`
+	Audit       Audit `json:"audit,omitzero"`
 }
 
 // ReplicaState says how far a replica is trusted.
@@ -94,6 +101,7 @@ func (r *Replication) RefusesWrites() bool { return r != nil && 1+len(r.InSync()
 func (r *Replication) clone() *Replication {
 	copied := *r
 	copied.Replicas = slices.Clone(r.Replicas)
+	copied.Setups = slices.Clone(r.Setups)
 	return &copied
 }
 

@@ -90,3 +90,24 @@ func (w *sweeper) secureInherited() {
 		w.secureLater(func(*server) bool { return true })
 	}
 }
+
+// awaitWholeCopy completes Securing.Step, to which a replica with a gap looks like any other. It returns what the keys wait for, or "".
+// n may be nil.
+func (n *node) awaitWholeCopy(securing *Securing) (waits string) {
+	if n == nil {
+		return ""
+	}
+	if n.awaitReplicas() != nil {
+		return "its replicas"
+	}
+	entry, found := n.record.onlyCopyWithGap()
+	if !found {
+		return ""
+	}
+	if n.c.world.Now().Sub(securing.began) >= securePatience {
+		securing.warn("a move no longer waits for a replica that needs a full copy", "replica", entry.Address)
+		return ""
+	}
+	return fmt.Sprintf("a full copy on its replica at %s, which %s: see ringmain status, or the wait ends after an hour",
+		entry.Address, entry.Audit.Gap.Clause())
+}

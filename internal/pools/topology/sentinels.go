@@ -28,8 +28,11 @@ func (c *Controller) hasSentinels(i int) bool {
 // stepSecuring is Securing.Step for a server in the list. A replica that has lost its link is in no INFO, but Sentinel could promote it.
 func (c *Controller) stepSecuring(i int, securing *Securing) (waits string, err error) {
 	waits, err = securing.Step(c.world.Now(), func(args ...string) (string, error) { return c.callWords(i, args...) })
-	if waits != "" || err != nil || !c.hasSentinels(i) {
+	if waits != "" || err != nil {
 		return waits, err
+	}
+	if !c.hasSentinels(i) {
+		return c.servers[i].node.awaitWholeCopy(securing), nil
 	}
 	address := c.servers[i].Address
 	heirs, confirmed := c.set.Moves.Sentinels.Heirs(address)

@@ -148,7 +148,7 @@ func (n *node) awaitCopy(counts func(address string) bool) error {
 	if !inUse() {
 		return fmt.Errorf("node %q has failed meanwhile", name)
 	}
-	if _, why := n.record.firstInSync(counts); why != "" {
+	if _, why := n.record.promotable(counts); why != "" {
 		return refusal(fmt.Sprintf("node %q would have no replica in sync: %s", name, why))
 	}
 	return nil

@@ -34,15 +34,19 @@ type standpoint struct {
 	err   error
 	runID string
 
-	isReplica bool
-	linked    bool   // it is a replica, and gets the stream
-	syncing   bool   // it is a replica, and gets or loads a full copy
-	upstream  string // the address that a replica was told to follow
-	followers int    // the number of its own replicas
+	isReplica   bool
+	linked      bool   // it is a replica, and gets the stream
+	syncing     bool   // it is a replica, and gets or loads a full copy
+	neverLinked bool   // it is a replica, and has had no link since it became one
+	upstream    string // the address that a replica was told to follow
+	followers   int    // the number of its own replicas
 	// history is the id of its replication stream, and offset how much of it the server has executed. It has left the stream
 	// previous at the offset forkedAt.
 	history, previous string
 	offset, forkedAt  int64
+	// backlogFrom is the first offset that it can still send to a replica.
+	backlogFrom int64
+	counters    Counters
 
 	// Only examine sets the other fields. marker is that of any pool, or nil. keys counts all but Ringmain's own.
 	marker *marker
@@ -51,7 +55,7 @@ type standpoint struct {
 
 // glance asks a server for all of its standpoint that one command tells.
 func (ask Asker) glance(address string) standpoint {
-	text, err := ask.text("INFO", "server", "replication")
+	text, err := ask.text("INFO", "server", "replication", "stats")
 	if err != nil {
 		return standpoint{address: address, err: err}
 	}
@@ -63,11 +67,16 @@ func (ask Asker) glance(address string) standpoint {
 	s.isReplica = ReadProcess(text).Replica
 	s.linked = info.Text("master_link_status") == "up"
 	s.syncing = info.Number("master_sync_in_progress") == 1
+	s.neverLinked = info.Text("master_link_down_since_seconds") == "-1"
 	s.followers = int(info.Number("connected_slaves"))
 	s.history = info.Text("master_replid")
 	s.previous = info.Text("master_replid2")
 	s.offset = info.Number("master_repl_offset")
 	s.forkedAt = info.Number("second_repl_offset") - 1 // negative if it has left none
+	s.backlogFrom = info.Number("repl_backlog_first_byte_offset")
+	s.counters = Counters{
+		Errors: info.Number("unexpected_error_replies"), Evicted: info.Number("evicted_keys"), Commands: info.Number("total_commands_processed"),
+	}
 	if s.isReplica {
 		s.offset = info.Number("slave_repl_offset")
 		s.upstream = net.JoinHostPort(info.Text("master_host"), info.Text("master_port"))
@@ -92,7 +101,7 @@ func (ask Asker) examine(address string) standpoint {
 
 var errRestarted = errors.New("the server has just been restarted")
 
-// readData sets the fields marker and keys.
+// readData sets the fields marker, keys and counters.Reset.
 func (ask Asker) readData(s *standpoint) error {
 	text, err := ask.text("GET", MarkerKey)
 	if err != nil {
@@ -102,11 +111,12 @@ func (ask Asker) readData(s *standpoint) error {
 	if err != nil {
 		return err
 	}
-	keyspace, err := ask.text("INFO", "keyspace")
+	info, err := ask.text("INFO", "keyspace", "commandstats")
 	if err != nil {
 		return err
 	}
-	s.keys = serverinfo.Info(keyspace).AllKeys()
+	s.counters.Reset = resetIn(serverinfo.Info(info))
+	s.keys = serverinfo.Info(info).AllKeys()
 	if m, ok := parseMarker(text); ok {
 		s.keys--
 		if !m.retired {
@@ -148,6 +158,12 @@ func (s *standpoint) position(history string) int64 {
 // follows reports whether the server gets the stream of a primary.
 func (s *standpoint) follows(primary *standpoint) bool {
 	return s.isReplica && s.linked && s.history == primary.history
+}
+
+// canResume reports whether the server can follow a primary without a full copy.
+func (s *standpoint) canResume(primary *standpoint) bool {
+	isPrefix := s.history == primary.history || s.offset <= primary.position(s.history)
+	return s.follows(primary) || isPrefix && s.offset+1 >= primary.backlogFrom
 }
 
 // trouble returns a clause about a server that has not answered.
