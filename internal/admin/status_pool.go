@@ -25,6 +25,7 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d.checkFailovers(r.at)
 	d.checkMemory(before, r)
 	d.checkSaving(r)
+	d.checkRisks()
 	d.checkSpeed(r)
 	d.checkData(r.at)
 	d.checkRestarts(r)

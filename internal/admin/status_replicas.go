@@ -26,6 +26,36 @@ func (d *poolFindings) checkCopies() {
 	})
 }
 
+// riskFindings has the text for each kind of risk, as for addForNodes.
+var riskFindings = []struct{ kind, text string }{
+	{api.RiskEvictionOff, "a server whose eviction is switched off"},
+	{api.RiskUnproven, "a replica that cannot take over"},
+	{api.RiskSavedRole, "a server that restarts as a replica"},
+	{api.RiskWeaker, "a server that is weaker than another"},
+}
+
+// checkRisks reports the risks of all nodes. Those that are down count, too: their servers are about to be restarted.
+func (d *poolFindings) checkRisks() {
+	const maxShown = 6
+	for _, f := range riskFindings {
+		var nodes, sentences []string
+		for _, s := range d.Servers {
+			for _, risk := range cmp.Or(s.Replication, &api.Replication{}).Risks {
+				if risk.Kind == f.kind {
+					nodes = append(nodes, s.Node)
+					sentences = append(sentences, risk.Address+" "+risk.Text)
+				}
+			}
+		}
+		if len(sentences) > maxShown {
+			sentences = append(sentences[:maxShown], "`/api/pools` lists the rest.")
+		}
+		if len(nodes) > 0 {
+			d.addAbout(slices.Compact(nodes), levelWarning, f.kind, f.text, strings.Join(sentences, " "))
+		}
+	}
+}
+
 // failoverSpan is how long a failover stays a finding.
 const failoverSpan = 5 * time.Minute
 
@@ -55,15 +85,19 @@ func (d *poolFindings) addForNodes(l level, kind, text string, has func(*api.Rep
 	nodes := slices.DeleteFunc(slices.Clone(d.Servers), func(s api.ServerState) bool {
 		return s.Replication == nil || s.State != "up" || !has(s.Replication)
 	})
-	if len(nodes) == 0 {
-		return
+	if len(nodes) > 0 {
+		d.addAbout(nodesOf(nodes), l, kind, text, d.restoreCopies(nodes))
 	}
-	subject := fmt.Sprintf("Node %s of pool %s has ", nodes[0].Node, d.Name)
+}
+
+// addAbout adds a finding about the nodes with these names. text is as for addForNodes.
+func (d *poolFindings) addAbout(nodes []string, l level, kind, text, action string) {
+	subject := fmt.Sprintf("Node %s of pool %s has ", nodes[0], d.Name)
 	if len(nodes) > 1 {
-		subject = fmt.Sprintf("Nodes %s of pool %s have ", enumerate(nodesOf(nodes)), d.Name)
+		subject = fmt.Sprintf("Nodes %s of pool %s have ", enumerate(nodes), d.Name)
 	}
-	d.add(l, kind, subject+text+".", d.restoreCopies(nodes))
-	d.list[len(d.list)-1].Nodes = nodesOf(nodes)
+	d.add(l, kind, subject+text+".", action)
+	d.list[len(d.list)-1].Nodes = nodes
 }
 
 // restoreCopies returns the action for the first of these nodes that needs one.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -69,6 +70,11 @@ func (all *Pools) Costs(ctx context.Context, next *config.Config) *Costs {
 			} else {
 				costs.Others = append(costs.Others, one)
 			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Next.Pools)) {
+		if cfg := c.Next.Pools[name]; cfg.Replicates() {
+			costs.Others = append(costs.Others, riskCosts(ctx, c.Access[name], name, cfg.Nodes...)...)
 		}
 	}
 	return costs

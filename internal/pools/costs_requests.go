@@ -27,7 +27,7 @@ func (p *pool) listCosts(ctx context.Context, from topology.Layout, step topolog
 		change.Confirm = fmt.Sprintf("ringmain servers %s %v --yes --force", p.name, step)
 	}
 	p.askAbout(ctx, &change, p.access.Load(), p.all.cfg())
-	return cost.Of(change), nil
+	return append(cost.Of(change), p.listedRiskCosts(ctx, step)...), nil
 }
 
 // drainCosts returns the costs of draining a node, or of putting it back into use.

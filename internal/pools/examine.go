@@ -76,6 +76,7 @@ func Examine(ctx context.Context, cfg *config.Config) []Examined {
 		if !slices.ContainsFunc(list, func(e Examined) bool { return e.Problem != "" }) {
 			p.noteDumps(ctx, list)
 		}
+		p.noteRisks(ctx, list)
 		found[i] = list
 	})
 	return slices.Concat(found...)

@@ -103,8 +103,10 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change api.Se
 	}
 	switch {
 	case change.Action == topology.SetReplicas && preview:
+		api.TellCosts(ctx, p.listedRiskCosts(ctx, next))
 		return nil, nil
 	case change.Action == topology.SetReplicas:
+		o.pools.Tell(ctx, p.listedRiskCosts(ctx, next))
 		return nil, c.ChangeList(ctx, next)
 	}
 	moves, err := movesIn(f.Layout(), &next)

@@ -17,6 +17,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/traits"
 	"ringmain/internal/serverinfo"
 )
 
@@ -44,6 +45,7 @@ type streamReading struct {
 	zone        string
 	lag         *int64
 	persistence api.Persistence
+	traits      traits.Traits
 }
 
 func newReplicaWatch() *replicaWatch {
@@ -125,6 +127,9 @@ func (p *pool) watchReplicas(ctx context.Context) {
 func (p *pool) readStreams(ctx context.Context, nodes []topology.Listed, clients map[string]*redis.Client) {
 	var mu sync.Mutex
 	readings := map[string]streamReading{}
+	p.replicas.mu.Lock()
+	earlier := p.replicas.readings
+	p.replicas.mu.Unlock()
 	direct.Each(p.all.world, nodes, func(i int) {
 		var primary serverinfo.Info
 		for k, address := range nodes[i].Servers() {
@@ -137,6 +142,9 @@ func (p *pool) readStreams(ctx context.Context, nodes []topology.Listed, clients
 			}
 			reading := streamReading{zone: info.Text("availability_zone"), lag: lagOf(info, primary)}
 			reading.persistence = api.Persistence{Saving: string(info.Saving(settings)), SaveFailed: info.SaveFailed()}
+			if info != "" {
+				reading.traits, _ = traits.ReadAll(direct.AskerOf(ctx, clients[address]), earlier[address].traits) // unknown after an error
+			}
 			mu.Lock()
 			readings[address] = reading
 			mu.Unlock()
@@ -199,6 +207,11 @@ func (w *replicaWatch) describe(node topology.Listed, s status, zoneOf func(addr
 		}
 		shown.Replicas = append(shown.Replicas, replica)
 	}
+	var servers []traits.Server
+	for _, address := range node.Servers() {
+		servers = append(servers, traits.Server{Address: address, Traits: w.readings[address].traits})
+	}
+	shown.Risks = risksOf(servers, record)
 	return shown
 }
 

@@ -18,7 +18,26 @@ type Replication struct {
 	// Zone is that of the primary, or "".
 	Zone     string    `json:"zone,omitempty"`
 	Replicas []Replica `json:"replicas"`
+	Risks    []Risk    `json:"risks,omitempty"`
 }
+
+// Risk is something about a server of a node that can cost keys or service in a failover or a restart.
+type Risk struct {
+	Address string `json:"address"`
+	Kind    string `json:"kind"`
+	// Aspect says in which respect a server is weaker, such as "version" or "memory".
+	Aspect string `json:"aspect,omitempty"`
+	// Text has sentences with the cause and the cure. The first lacks its subject, the server.
+	Text string `json:"text"`
+}
+
+// The kinds of a Risk, which are also those of its finding.
+const (
+	RiskEvictionOff = "eviction_off"
+	RiskUnproven    = "unproven_replica"
+	RiskSavedRole   = "saved_role"
+	RiskWeaker      = "weaker_server"
+)
 
 // Replica is a server of a node that is not its primary.
 type Replica struct {

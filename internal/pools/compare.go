@@ -1,0 +1,108 @@
+package pools
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/traits"
+)
+
+// This file tells operators what endangers the copies of a node: in check --servers, plan and reload, and in the status.
+
+// compareTimeout limits the questions to one server. One that takes longer is left out.
+const compareTimeout = 2 * time.Second
+
+// askForRisks asks the servers of a node.
+func askForRisks(ctx context.Context, a *direct.Access, node config.Node) []api.Risk {
+	if len(node.Replicas) == 0 {
+		return nil
+	}
+	ctx, cancel := a.World.WithTimeout(ctx, compareTimeout)
+	defer cancel()
+	addresses := node.Servers()
+	servers := make([]traits.Server, len(addresses))
+	setups := make([]topology.Setup, len(addresses))
+	direct.Each(a.World, addresses, func(i int) {
+		servers[i].Address = addresses[i]
+		setups[i].Address = addresses[i]
+		_ = a.Do(ctx, addresses[i], func(client *redis.Client) (err error) { // what is unknown is no risk
+			ask := direct.AskerOf(ctx, client)
+			if servers[i].Traits, err = traits.ReadAll(ask, traits.Traits{}); err == nil {
+				setups[i].Role, err = topology.FindSavedRole(ask, addresses[i])
+			}
+			return err
+		})
+	})
+	return risksOf(servers, &topology.Replication{Setups: setups})
+}
+
+// risksOf returns the risks of a node with these servers and this record.
+func risksOf(servers []traits.Server, record *topology.Replication) (risks []api.Risk) {
+	for _, s := range servers {
+		setup := record.Setup(s.Address)
+		if danger := setup.Role.Danger(); danger != "" {
+			risks = append(risks, api.Risk{Address: s.Address, Kind: api.RiskSavedRole, Text: danger})
+		}
+		if setup.SuspendedPolicy != "" {
+			text := fmt.Sprintf("would have evicted keys after a failover, so Ringmain has set maxmemory-policy noeviction. It refuses "+
+				"writes while it is full: raise its maxmemory, then set the policy %s again.", setup.SuspendedPolicy)
+			risks = append(risks, api.Risk{Address: s.Address, Kind: api.RiskEvictionOff, Text: text})
+		}
+	}
+	for _, replica := range record.InSync() {
+		if gap := replica.Audit.Gap; gap != topology.NoGap {
+			text := gap.Clause() + ", because its statistics were reset. It counts for min_copies, but cannot take over: " +
+				"set it up like the primary, and restart it."
+			risks = append(risks, api.Risk{Address: replica.Address, Kind: api.RiskUnproven, Text: text})
+		}
+	}
+	for _, weakness := range traits.CompareNode(servers) {
+		risks = append(risks, api.Risk{Address: weakness.Address, Kind: api.RiskWeaker, Aspect: string(weakness.Aspect), Text: weakness.Text})
+	}
+	return risks
+}
+
+// riskCosts returns the risks of some nodes of a pool as the costs of a change.
+func riskCosts(ctx context.Context, a *direct.Access, pool string, nodes ...config.Node) []api.Cost {
+	costs := make([][]api.Cost, len(nodes))
+	direct.Each(a.World, nodes, func(i int) {
+		for _, risk := range askForRisks(ctx, a, nodes[i]) {
+			text := fmt.Sprintf("Pool %s: the server of node %s at %s %s", pool, nodes[i].Name, risk.Address, risk.Text)
+			costs[i] = append(costs[i], api.Cost{Pool: pool, Kind: api.CostWeaker, Text: text})
+		}
+	})
+	return slices.Concat(costs...)
+}
+
+// listedRiskCosts is riskCosts for the node that a change of a fleet's list leaves.
+func (p *pool) listedRiskCosts(ctx context.Context, change topology.ListChange) []api.Cost {
+	node := config.Node{Name: change.Name, Address: change.Address, Replicas: change.Replicas.List()}
+	list := p.rerouter.Layout().Servers
+	if slot := topology.Find(list, change.Name); slot >= 0 && change.Action == topology.SetReplicas {
+		node.Address = list[slot].Address
+	}
+	return riskCosts(ctx, p.access.Load(), p.name, node)
+}
+
+// noteRisks adds the risks of the pool's nodes to the results of Examine.
+func (p *pool) noteRisks(ctx context.Context, list []Examined) {
+	cfg := p.Config()
+	if !cfg.Replicates() {
+		return
+	}
+	risks := make([][]api.Risk, len(cfg.Nodes))
+	direct.Each(p.all.world, cfg.Nodes, func(i int) { risks[i] = askForRisks(ctx, p.access.Load(), cfg.Nodes[i]) })
+	for _, risk := range slices.Concat(risks...) {
+		if k := slices.IndexFunc(list, func(e Examined) bool { return e.Address == risk.Address && e.Problem == "" }); k >= 0 {
+			list[k].Notes = append(list[k].Notes, list[k].Path+": the server at "+risk.Address+" "+risk.Text)
+		}
+	}
+}
