@@ -143,7 +143,7 @@ func (r *failoverRun) checkCopies(w *appended, record *topology.Replication) {
 		r.fail(errLostWrite, "the primary at %s lacks write %s from %v: %+v", s.Address(), w.token, w.kept, *record)
 	}
 	for _, entry := range record.InSync() {
-		if s := g.process(entry.RunID); s != nil && !w.forgiven && !entry.Unconfirmed && !w.isOn(s) {
+		if s := g.process(entry.RunID); s != nil && !w.forgiven && !entry.Unconfirmed && !w.isOn(s) && !s.HasSkipped() {
 			r.fail(errLostWrite, "the replica at %s is in sync, but lacks write %s from %v", s.Address(), w.token, w.kept)
 		}
 	}
@@ -178,7 +178,10 @@ func (r *failoverRun) reviewCopies(g *replicaGroup) {
 	for _, record := range g.records() {
 		holders := []string{record.Primary}
 		for _, entry := range record.InSync() {
-			holders = append(holders, entry.RunID)
+			// The manual says that a write has one copy if the replica skips it, or cannot prove the opposite.
+			if s := r.serverAt(entry.Address); !s.HasSkipped() && !(s.wasReset && s.Databases < g.servers[0].Databases) {
+				holders = append(holders, entry.RunID)
+			}
 		}
 		runs := func(runID string) bool {
 			s := g.process(runID)
@@ -207,6 +210,7 @@ func (r *failoverRun) forget() {
 // getsFullCopy is called before a server's data is replaced.
 func (r *failoverRun) getsFullCopy(s *groupServer) {
 	r.counts["full copies"]++
+	s.wasReset = false
 	g := s.group
 	var had []*appended
 	r.eachWrite(g, func(w *appended) {
@@ -366,6 +370,7 @@ func (r *failoverRun) recorded(g *replicaGroup, before, after *topology.Replicat
 	}
 	r.w.Logf("audit", "node %s has the record %+v", g.name, *after)
 	r.hurry(150 * time.Millisecond)
+	r.checkNoSkipperLeads(g, after)
 	r.reviewCopies(g)
 	r.eachWrite(g, func(w *appended) { r.checkCopies(w, after) })
 	return true

@@ -281,6 +281,9 @@ func (r *failoverRun) crashTo(s *groupServer, data simredis.Snapshot, loses bool
 	return func() {
 		r.w.Logf(s.Address(), "restarts")
 		s.Restart(data)
+		if _, hasData := s.Get(0, topology.MarkerKey); !hasData {
+			s.ForgetSkips()
+		}
 		s.saved = data
 		s.down = false
 		s.controller = 0
@@ -360,6 +363,9 @@ func (r *failoverRun) anyMishap() mishap {
 		all = append(all, strand, strand, hide, evictNotice, evictNotice, hangProxy, deafen, killProxies, storeDown, storeLost)
 	} else {
 		all = append(all, killDecider)
+	}
+	if r.unequal {
+		all = append(all, skip, skip, skip, skip, skip, skip, resetStats)
 	}
 	return oneOf(r, all...)
 }

@@ -277,7 +277,7 @@ func (h failoverHunt) runs() failoverCase {
 
 func TestMistakesWithReplicasAreCaught(t *testing.T) {
 	tier.Long(t)
-	for _, h := range failoverHunts() {
+	for _, h := range slices.Concat(failoverHunts(), skipHunts()) {
 		t.Run(h.name, func(t *testing.T) {
 			seed, err := firstFailure(200, func(seed uint64, trace io.Writer) error {
 				c := h.runs()

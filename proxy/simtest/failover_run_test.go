@@ -45,6 +45,7 @@ type failoverCase struct {
 	request          time.Duration // timeouts.request
 	savesUsers       bool          // somebody runs ACL SAVE before a server crashes
 	handsOver        bool          // hand_over
+	unequal          bool          // some servers have fewer databases, and can skip commands
 	// play has the faults of the run.
 	play   func(*failoverRun) error
 	mutant failoverMutant
@@ -75,6 +76,8 @@ type groupServer struct {
 	ended []string
 	// controller is the number of the latest controller whose command this process has executed.
 	controller int
+	// wasReset is set if it has lost its statistics since its last full copy.
+	wasReset bool
 }
 
 const failoverKeys = 4
@@ -120,6 +123,9 @@ func (r *failoverRun) startGroupServer(g *replicaGroup, address string, seed uin
 	s := &groupServer{server: r.startServer(address, seed), group: g}
 	s.DefineScript(topology.PutNotice, putNotice(s.server))
 	s.OnFullSync = func() { r.getsFullCopy(s) }
+	if r.unequal {
+		s.Databases = []int{16, 4, oneOf(r, 16, 2), 4}[len(g.servers)]
+	}
 	if r.w.Rand().IntN(3) == 0 {
 		s.SyncDelay = r.between(0, 300*time.Millisecond)
 		s.SyncLoad = r.between(0, 300*time.Millisecond)
@@ -307,7 +313,8 @@ func (g *replicaGroup) isWhole(node topology.Listed, record *topology.Replicatio
 	}
 	follows := func(entry topology.Replica) bool {
 		s := g.process(entry.RunID)
-		return entry.State == topology.ReplicaInSync && !entry.Unconfirmed && s != nil && s.Linked() && s.Primary() == node.Address
+		return entry.State == topology.ReplicaInSync && !entry.Unconfirmed && s != nil && s.Linked() && s.Primary() == node.Address &&
+			!s.HasSkipped()
 	}
 	lacks := slices.ContainsFunc(record.Replicas, func(entry topology.Replica) bool { return !follows(entry) })
 	return !lacks && record.Heir == "" && g.process(record.Primary) != nil && len(record.Replicas) == len(g.listed)-1

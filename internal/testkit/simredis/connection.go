@@ -175,6 +175,10 @@ func runInfo(c *client, args [][]byte) {
 			version, c.s.mode(), c.s.runID, uptime, uptime/86400)
 		text.WriteString("config_file:\r\n")
 	}
+	if len(args) > 1 && wanted("stats") {
+		begin("Stats")
+		c.s.writeStats(&text)
+	}
 	if wanted("replication") {
 		begin("Replication")
 		c.s.writeReplication(&text)

@@ -26,9 +26,10 @@ type replication struct {
 	backlog          []byte // the end of the stream; nil until there is a stream
 	pending          pending
 
-	upstream  *upstream    // the connection to the primary, or nil
-	reconnect ioloop.Timer // or nil
-	lagsUntil time.Time
+	upstream                 *upstream    // the connection to the primary, or nil
+	reconnect                ioloop.Timer // or nil
+	lagsUntil                time.Time
+	unexpectedErrors, resets int
 }
 
 // downstream is what a server knows about a client that is a replica.
@@ -233,5 +234,6 @@ func (s *Server) writeReplication(text *strings.Builder) {
 	field("master_replid", s.history)
 	field("master_replid2", s.former)
 	field("master_repl_offset", offset)
+	field("repl_backlog_first_byte_offset", strconv.FormatInt(s.offset+1-int64(len(s.backlog)), 10))
 	field("second_repl_offset", strconv.FormatInt(s.forkedAt, 10))
 }

@@ -48,11 +48,16 @@ type Server struct {
 	OnFullSync func()
 	// SyncDelay is how long a primary waits before it sends all its data, and SyncLoad how long a replica takes to load it.
 	SyncDelay, SyncLoad time.Duration
+	// Skips, if set, is called on a replica for each change of a key in its stream. If it returns true, the command fails there.
+	Skips func(key string) bool
+	// Databases, if set, is the number of databases that CONFIG GET tells.
+	Databases int
 
 	replication
 	settings
-	saved settings       // for the next process
-	calls map[string]int // of this process, by the command's name
+	saved   settings        // for the next process
+	calls   map[string]int  // of this process, by the command's name
+	skipped map[string]bool // by key
 
 	loop     ioloop.Loop
 	options  Options
@@ -76,6 +81,7 @@ type Server struct {
 // New returns an empty server on a loop.
 func New(loop ioloop.Loop, options Options) *Server {
 	s := &Server{loop: loop, options: options, rng: rand.New(rand.NewPCG(options.Seed, 6379)), executed: map[string]int{}}
+	s.skipped = map[string]bool{}
 	s.Restart(Snapshot{})
 	return s
 }

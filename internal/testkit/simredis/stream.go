@@ -106,6 +106,9 @@ func (s *Server) apply(effects [][]byte) {
 			s.Remove(int(number(words[1])), string(words[2]))
 		default:
 			p := place{int(number(words[1])), string(words[2])}
+			if s.Linked() && s.skips(p.key) {
+				continue
+			}
 			s.database(p.db)[p.key] = decodeValue(kind, words[3], words[4:])
 			s.changed(nil, p)
 		}

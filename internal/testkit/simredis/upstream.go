@@ -153,6 +153,7 @@ func (u *upstream) load(keys [][]byte) {
 		s.flush(db)
 	}
 	s.invalidateAll(nil)
+	s.ForgetSkips()
 	s.apply(keys)
 	s.begin(u.history)
 	s.offset = u.offset
