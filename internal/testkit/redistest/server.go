@@ -61,6 +61,16 @@ type Server struct {
 	process *process
 }
 
+// Reinstall makes the next Restart run another program, with the same port, folder and password. It must not be called concurrently.
+func (s *Server) Reinstall(p Program) error {
+	path, err := findBinary(p.Path)
+	if err == nil {
+		s.program = p
+		s.path, err = filepath.Abs(path)
+	}
+	return err
+}
+
 // Launch starts a program on a free port and waits until it is ready. The caller must call Close.
 func Launch(p Program) (*Server, error) {
 	path, err := findBinary(p.Path)
