@@ -114,3 +114,6 @@ func (c *Conn) stop(reason string) {
 	c.failAll(c.server.failures(reason), acceptedBytes)
 	c.runOnClosed()
 }
+
+// TakesCommands reports whether the server is not marked as down, and any loop has a connection for commands to it.
+func (s *Server) TakesCommands() bool { return s.markedDown == nil && s.opt.Facts.connected.Load() > 0 }

@@ -38,13 +38,18 @@ func (t *topic) awaitsMessages() bool { return t.counts.underway.Load() > 0 }
 // can occur more than once.
 func (g *group) giveUp(chosen func(*topic) bool) (receivers []receiver) {
 	for t := g.first; t != nil; t = t.next {
-		if !chosen(t) {
-			continue
+		if chosen(t) {
+			receivers = t.giveUp(receivers)
 		}
-		t.counts.underway.Store(0)
-		for _, s := range t.listeners {
-			receivers = append(receivers, s.client.receiver)
-		}
+	}
+	return receivers
+}
+
+// giveUp is group.giveUp for one topic. It appends to receivers.
+func (t *topic) giveUp(receivers []receiver) []receiver {
+	t.counts.underway.Store(0)
+	for _, s := range t.listeners {
+		receivers = append(receivers, s.client.receiver)
 	}
 	return receivers
 }

@@ -52,6 +52,7 @@ func (s *server) confirmTallies() {
 }
 
 func (s *server) Reconnect(string) { s.reconnected = true }
+func (s *server) Refused(*topic)   {}
 
 // confirmNext confirms the oldest request in s.sent.
 func (s *server) confirmNext() {

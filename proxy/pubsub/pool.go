@@ -106,9 +106,11 @@ const (
 	missedSwitch   = "this proxy has learnt too late that keys change servers"
 	unclearSwitch  = "it is not known on which side of a switch a notification belongs: permit PUBLISH and SUBSCRIBE on " +
 		servers.SealChannel
-	cancelledSwitch = "a switch was cancelled after its seal"
-	otherKind       = "keys have moved to a Redis Cluster"
-	tooManyExpiries = "more keys expire during a move than the proxy can keep track of (limits.memory)"
+	cancelledSwitch   = "a switch was cancelled after its seal"
+	otherKind         = "keys have moved to a Redis Cluster"
+	refusedRenewal    = "a server has refused to renew their subscription"
+	refusedConnection = "a server in use refuses the connection for subscriptions"
+	tooManyExpiries   = "more keys expire during a move than the proxy can keep track of (limits.memory)"
 )
 
 // missed is called when messages of a server may have passed the loop by. All clients of a managed pool must know. In other pools,
@@ -126,8 +128,13 @@ func (p *pool) notifies(t *topic) bool {
 // disconnect ends the connections of the clients that are subscribed to any of the chosen topics, as Redis does with a client that
 // cannot get its messages.
 func (p *pool) disconnect(reason string, chosen func(*topic) bool) {
+	p.cut(reason, p.group.giveUp(chosen))
+}
+
+// cut is disconnect for the result of giveUp.
+func (p *pool) cut(reason string, receivers []receiver) {
 	clients := 0
-	for _, receiver := range p.group.giveUp(chosen) {
+	for _, receiver := range receivers {
 		if s, ok := receiver.(Caller); ok && s.MissMessages() {
 			clients++
 		}

@@ -31,6 +31,7 @@ func (r *remote) Send(request []byte) {
 }
 
 func (r *remote) Reconnect(reason string) { r.world.Fatalf("reconnected: %s", reason) }
+func (r *remote) Refused(*topic)          {}
 
 // execute makes the server execute the oldest request.
 func (r *remote) execute() {

@@ -14,6 +14,8 @@ type serverConn interface {
 	Send(request []byte)
 	// Reconnect replaces the connection. reason is logged, for example "does not answer". groupServer.wentDown is called later.
 	Reconnect(reason string)
+	// Refused reports that the server has refused to subscribe to a topic. It may close clients.
+	Refused(t *topic)
 }
 
 // maxUnconfirmed is how many requests to one server can wait for their confirmation.
@@ -211,7 +213,11 @@ func (s *groupServer) answered(reply []byte) {
 	} else {
 		s.topicAnswered(r, refusal)
 	}
+	refused := isError && r.digit == 0 && r.subscribe && !r.topic.states[s.index].confirmed
 	s.afterReply(r)
+	if refused {
+		s.conn.Refused(r.topic)
+	}
 }
 
 // takeRequest removes the oldest request, which the server has answered.

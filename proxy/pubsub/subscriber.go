@@ -26,6 +26,8 @@ type subscriber struct {
 	up       bool         // the connection is up
 	retry    ioloop.Timer // see retryLater
 	patience ioloop.Timer // see lost
+	// refusedUntil is the Elapsed time until which the server may refuse the connection, or 0. See attemptFailed.
+	refusedUntil time.Duration
 
 	// inUse is set while clients can publish on the server. carries stays set until its last messages have arrived. flushed is
 	// set if they have arrived although the server is still in use, because commands wait.
@@ -94,6 +96,7 @@ func (s *subscriber) followUse(isHome, rested bool) {
 // Up implements backend.PubSubHandler.
 func (s *subscriber) Up() {
 	s.refused, s.up = false, true
+	s.refusedUntil = 0
 	s.stopPatience()
 	if s.carries && s.awaited == nil && !s.failsOver() {
 		s.pool.missed(subscribedLate)
@@ -117,6 +120,9 @@ func (s *subscriber) Down(unreachable bool) {
 	s.carries = s.inUse
 	s.connecting = s.connecting && !unreachable
 	s.server.wentDown(unreachable)
+	if unreachable {
+		s.attemptFailed()
+	}
 	s.progressed()
 }
 
