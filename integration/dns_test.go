@@ -163,7 +163,8 @@ func TestClientsInEveryModeNoticeThatServersHaveChanged(t *testing.T) {
 	waiter := dial(t, r.proxy.addr)
 	waiter.command("BLPOP", "{"+leaving+"}list", "0")
 	eventually(t, "a client waits", func() bool { return blockedOn(t, r.servers[:1]) == 1 })
-	watcher := dial(t, r.proxy.addr)
+	watcher, loser := dial(t, r.proxy.addr), dial(t, r.proxy.addr)
+	expect(t, "WATCH", loser.do("WATCH", leaving), "+OK\r\n")
 	expect(t, "WATCH", watcher.do("WATCH", staying), "+OK\r\n")
 	tracker := dial(t, r.proxy.addr)
 	tracker.do("HELLO", "3")
@@ -175,9 +176,14 @@ func TestClientsInEveryModeNoticeThatServersHaveChanged(t *testing.T) {
 	dial(t, r.proxy.addr).do("RPUSH", "{"+leaving+"}list", "job")
 	expect(t, "the client that waits", waiter.next(), array("{"+leaving+"}list", "job"))
 	expect(t, "the client that tracks", tracker.next(), ">2\r\n$10\r\ninvalidate\r\n_\r\n")
+	want := "*-1\r\n" // the new server may have taken this key, too
+	if dial(t, r.proxy.addr).do("EXISTS", staying) == ":1\r\n" {
+		want = execOfSet
+	}
 	watcher.do("MULTI")
 	watcher.do("SET", staying, "w")
-	expect(t, "EXEC", watcher.do("EXEC"), "*-1\r\n")
+	expect(t, "EXEC", watcher.do("EXEC"), want)
+	expect(t, "EXEC on a key that has moved", loser.commit(leaving), "*-1\r\n")
 	r.awaitServers(1, 2)
 	r.awaitDisconnect(0)
 

@@ -105,7 +105,7 @@ func (b *bystanders) expectServed() {
 	expect(t, "the tracking client", b.tracker.next(), invalidate+array("cached"))
 
 	b.watcher.send(array("MULTI") + array("SET", "watched", "mine") + array("EXEC"))
-	expect(t, "EXEC", b.watcher.replies(3)[2], "*-1\r\n")
+	expectBeginning(t, "EXEC", b.watcher.replies(3)[2], watchLost)
 	b.expectMessages()
 }
 

@@ -30,10 +30,11 @@ func (s *Session) waitsForSeal(cmd *command.Command) (held, done bool) {
 	return true, true
 }
 
-// waitsAsBusy holds a command or a transaction back while a move copies its busy keys, see servers.Busy.
+// waitsAsBusy holds a command or a transaction back while a move copies its busy keys, see servers.Busy. A transaction with a
+// watch passes, because the switch would end the watch. The next ones wait at their WATCH.
 func (s *Session) waitsAsBusy(cmd *command.Command, args [][]byte) bool {
 	busy := s.IsBusy(cmd, args)
-	if cmd.ID() == execID && s.InMulti() {
+	if cmd.ID() == execID && s.InMulti() && s.tx().Dedicated == nil {
 		s.tx().EachServerCommand(func(queued *command.Command, args [][]byte) { busy = busy || s.IsBusy(queued, args) })
 	}
 	if busy {

@@ -39,8 +39,9 @@ type Dedicated struct {
 	unblocked bool
 	// interrupted is like unblocked, for a CLIENT UNBLOCK of the method interrupt whose effect has not been seen.
 	interrupted bool
-	tracks      bool   // see Tracks
-	inbox       *inbox // nil, except after DedicatedWithInbox
+	tracks      bool     // see Tracks
+	watcher     Receiver // see SetWatcher
+	inbox       *inbox   // nil, except after DedicatedWithInbox
 }
 
 // NoTimeout is the argument maxWait of SendBlocking for requests without a timeout.
@@ -146,6 +147,7 @@ func (d *Dedicated) Return() {
 		return
 	}
 	d.holder = nil
+	d.watcher = nil
 	s.free = append(s.free, d)
 	s.wake()
 }

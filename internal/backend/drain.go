@@ -57,7 +57,7 @@ const reasonKeysMoved = "no longer serves these keys"
 // Drain does not prevent new requests. Call Hold for this.
 func (s *Server) Drain(database int, done func()) { s.DrainUnless(nil, database, done) }
 
-// DrainUnless is Drain, except that it neither ends nor waits for the blocking requests that stay.
+// DrainUnless is Drain, except that it neither ends nor waits for the blocking requests and watches that stay.
 func (s *Server) DrainUnless(stays Stays, database int, done func()) {
 	d := &drain{s: s, remaining: 1, done: done}
 	for _, c := range s.conns {
@@ -101,7 +101,7 @@ func (c *Conn) awaitsHandshake() bool {
 // former server does not notice any more when this key changes.
 func (s *Server) DrainDedicated() { s.DrainDedicatedUnless(nil) }
 
-// DrainDedicatedUnless is DrainDedicated, except for the connections with a blocking request that stays.
+// DrainDedicatedUnless is DrainDedicated, except for the connections with a blocking request or a watch that stays.
 func (s *Server) DrainDedicatedUnless(stays Stays) {
 	d := &drain{s: s, remaining: 1, done: func() {}}
 	d.drainDedicated(func(x *Dedicated) bool { return inDatabase(x.conn, AllDatabases) && !x.stays(stays) }, s.opt.Request)

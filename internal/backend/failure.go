@@ -16,6 +16,8 @@ type Failure struct {
 	Unconfirmed bool
 	// TookNothing is set, together with Uncertain, if the reply to a blocking request was a null or an error, and was lost at the gate.
 	TookNothing bool
+	// Outage is set if the server is down or out of reach, and the command has changed nothing.
+	Outage bool
 	// Node is the name of the server in the configuration.
 	Node string
 	// Text is the error for the client, without '-' and CRLF.
@@ -79,7 +81,7 @@ func (s *Server) label(address string) string {
 func (s *Server) failure(reason string) *Failure { return s.failureAt(s.address, reason) }
 
 func (s *Server) failureAt(address, reason string) *Failure {
-	return &Failure{Node: s.name, Reason: reason, Text: "CLUSTERDOWN " + s.label(address) + " " + reason}
+	return &Failure{Outage: true, Node: s.name, Reason: reason, Text: "CLUSTERDOWN " + s.label(address) + " " + reason}
 }
 
 // failures returns the errors for requests that the server may have received.

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Stays reports whether the blocking request with this Receiver may go on where it is. A nil Stays is false for all.
+// Stays reports whether the blocking request or the watch with this Receiver may go on where it is. A nil Stays is false for all.
 type Stays func(to Receiver) bool
 
 // EarlyEnder is a Receiver whose blocking request has a valid result at any time, as WAIT has. A drain ends it as if it had
@@ -30,7 +30,13 @@ func (d *Dedicated) resumable() bool {
 
 // stays reports whether a drain leaves the connection alone. It never leaves one that tracks keys, because some of those may move.
 func (d *Dedicated) stays(stays Stays) bool {
-	return stays != nil && !d.tracks && d.resumable() && stays(d.blocker())
+	switch {
+	case stays == nil || d.tracks:
+		return false
+	case d.watcher != nil:
+		return stays(d.watcher)
+	}
+	return d.resumable() && stays(d.blocker())
 }
 
 // unblockForDrain ends the blocking request of a draining connection.

@@ -14,7 +14,7 @@ const renameTimeout = 200 * time.Millisecond
 // When all pending requests on a connection are answered, a new connection with the new name replaces it. New requests
 // wait until this is done, but no longer than renameTimeout. If a connection still has pending requests after this
 // time, it keeps the old name, and those that still wait for a connection fail. So no earlier request is ever sent under the new
-// name. Connections for subscriptions always keep their name.
+// name. Connections for subscriptions always keep their name, and those with a watch stay open.
 func (s *Server) Rename(name string) {
 	if s.nextName == name || s.closed {
 		return
@@ -38,7 +38,7 @@ func (s *Server) Rename(name string) {
 		}
 	}
 	timer := s.loop.After(renameTimeout, finish)
-	s.Drain(AllDatabases, func() {
+	s.DrainUnless(s.renameWatching(name), AllDatabases, func() {
 		timer.Stop()
 		finish()
 	})

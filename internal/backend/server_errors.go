@@ -106,6 +106,7 @@ func (s *Server) connectFailure(address, reason string, cause error) *Failure {
 	f.Denied, f.Full = servesOthers, strings.HasPrefix(r.text, tooManyClients)
 	lacksDatabase := strings.HasPrefix(r.command, "SELECT ") && (strings.HasPrefix(r.text, "ERR ") || strings.HasPrefix(r.text, "NOPERM "))
 	if lacksDatabase && (s.opt.Cluster || s.opt.Facts.Cluster()) { // CLUSTERDOWN would make the client try again
+		f.Outage = false
 		f.Text = "ERR " + s.label(address) + " refuses " + r.command + " (" + r.text + "): use database 0 for the keys of this pool"
 	}
 	for _, p := range temporaryErrors {

@@ -33,7 +33,7 @@ var Differences = []Difference{
 		"Work on the servers of the [default pool](#how-commands-are-executed) only.",
 		"Other pools may belong to other applications."},
 	{[]string{"multi", "exec", "watch"},
-		"All keys of a transaction must be on one server, unless it can be [split](keys.md#split-transactions). If a command has a key on another server, it returns `CROSSSLOT`, and EXEC then fails. SELECT, HELLO and commands that need all servers return an error within a transaction. If only the server can find an error in a command, EXEC reports this error, whereas Redis reports it as soon as it queues the command. If the proxy loses the connection on which it watches keys, EXEC returns nil, as if the keys had changed.",
+		"All keys of a transaction must be on one server, unless it can be [split](keys.md#split-transactions). If a command has a key on another server, it returns `CROSSSLOT`, and EXEC then fails. SELECT, HELLO and commands that need all servers return an error within a transaction. If only the server can find an error in a command, EXEC reports this error, whereas Redis reports it as soon as it queues the command. If the proxy loses the connection on which it watches keys, EXEC returns [`EXECABORT` or nil](guarantees.md#watched-keys).",
 		"There are no transactions across servers. The proxy sends the commands to the server together, when EXEC arrives."},
 	{[]string{"client|tracking"},
 		"When the proxy loses a connection to a server, and after a HELLO that changes the protocol of a client without REDIRECT, the client is told to drop all cached keys. The target of [REDIRECT](clients.md#client-side-caching) must be a client of the same proxy.",

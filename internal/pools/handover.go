@@ -229,7 +229,12 @@ func (h *handover) copy(ctx context.Context, fence func(context.Context) error) 
 func (h *handover) hold() {
 	h.held = h.from.Layout().Numbers()
 	c := &servers.Change{Held: h.held, Drained: h.held}
-	h.from.all.loops.Await(func(core *proxy.Core, ready func()) { core.Servers.Prepare(c, ready) })
+	grace := &servers.Grace{Servers: h.held}
+	h.from.all.loops.Await(func(core *proxy.Core, done func()) { core.Servers.BeginGrace(grace, done) })
+	h.from.all.loops.Await(func(core *proxy.Core, ready func()) {
+		core.Servers.Prepare(c, ready)
+		core.Servers.EndGrace(grace)
+	})
 }
 
 // resume undoes hold.

@@ -100,6 +100,7 @@ func End(s Client) {
 		return
 	}
 	s.SetTx(nil)
+	tx.leaveWatch()
 	switch {
 	case tx.Dedicated == nil || s.Gone():
 	case tx.ConnChanged && !tx.Tracks:

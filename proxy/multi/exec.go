@@ -33,9 +33,9 @@ func exec(s Client, size int) (done bool) {
 		End(s)
 		s.Fail(ErrKeysMoved)
 		return true
-	case tx.WatchLost || tx.mayMissKey(): // the client gets the same reply as if a watched key had changed
+	case tx.WatchLost || tx.mayMissKey():
 		End(s)
-		s.Answer(resp.AppendNullArray(nil, s.Client().Protocol))
+		s.Answer(tx.lostReply(s))
 		return true
 	case tx.LockWatch != nil && len(tx.Queued) > 0:
 		return execLock(s, size)
@@ -56,8 +56,12 @@ func execWhole(s Client, size int) (done bool) {
 		return false
 	}
 	if f := conn.Reject(); f != nil {
+		reply := f.AppendReply(nil)
+		if tx := s.Transaction(); tx.onlyLosesWatch(s, f) {
+			reply = tx.lostReply(s)
+		}
 		End(s)
-		s.Answer(f.AppendReply(nil))
+		s.Answer(reply)
 		return true
 	}
 	sendTransaction(s, conn, size)
@@ -110,6 +114,7 @@ func (tx *Transaction) connForHuge(s Client) *backend.Conn {
 // sendTransaction sends the whole transaction in one piece.
 func sendTransaction(s Client, conn *backend.Conn, size int) {
 	tx := s.Transaction()
+	tx.leaveWatch()
 	tx.Place = tx.At()
 	limitWaits(s, tx, conn)
 	showQueued(s, tx)

@@ -210,7 +210,7 @@ func (x *execution) Failed(i uint64, f *backend.Failure) {
 }
 
 // redirected is called when a node of a Redis Cluster has redirected the transaction. The node has executed nothing, so
-// Ringmain sends the transaction again. But if the client watches keys, EXEC replies as if these keys had changed.
+// Ringmain sends the transaction again. But if the client watches keys, the watch is lost.
 func (x *execution) redirected(f *backend.Failure) {
 	x.redirect, x.queueError, x.noMulti = nil, nil, false
 	x.unanswered = nil
@@ -219,7 +219,7 @@ func (x *execution) redirected(f *backend.Failure) {
 		return
 	}
 	x.release(false)
-	x.to.Reply(x.slot, resp.AppendNullArray(nil, x.s.Client().Protocol), true)
+	x.to.Reply(x.slot, x.tx.lostReply(x.s), true)
 }
 
 // Uses implements cluster.Resender.
@@ -232,6 +232,10 @@ func (x *execution) Uses(key []byte) (used bool) {
 func (x *execution) GiveUp(f *backend.Failure) {
 	x.head = nil // the reply may have begun
 	x.release(false)
+	if !x.started && !x.noMulti && x.tx.onlyLosesWatch(x.s, f) {
+		x.to.Reply(x.slot, x.tx.lostReply(x.s), true)
+		return
+	}
 	x.to.Failed(x.slot, f)
 }
 

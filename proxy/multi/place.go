@@ -35,7 +35,7 @@ func (tx *Transaction) crossSlotText() string {
 
 // If keys may have moved since the transaction got its place, updatePlace determines the place again. It returns false
 // if the keys are no longer at one place, or if this place cannot execute one of the commands. If watched keys may have
-// moved, EXEC will reply as if they had changed, because their old server does not notice later writes.
+// moved, the watch is lost, because their old server does not notice later writes.
 func (tx *Transaction) updatePlace(s Client) bool {
 	snapshot := s.Servers().Snapshot()
 	switch {
@@ -48,15 +48,14 @@ func (tx *Transaction) updatePlace(s Client) bool {
 	return tx.placeQueued(s, snapshot)
 }
 
-// updateWatched updates the place of a transaction with watched keys. If these keys may have moved, the session stops
-// watching them, and EXEC will reply as if they had changed.
+// updateWatched updates the place of a transaction with watched keys. If these keys may have moved, the watch is lost.
 func (tx *Transaction) updateWatched(s Client, snapshot *router.Snapshot) {
 	switch {
 	case tx.Asked != nil && !tx.Dedicated.Draining() && !snapshot.HasLeft(tx.At()): // the hash slot now belongs to the node that watches the keys
 		tx.setPlace(tx.At(), snapshot)
-	case tx.Place.Rerouted || tx.Dedicated.Draining() || snapshot.HasLeft(tx.Place):
+	case tx.Place.Rerouted || tx.Dedicated.Draining() || snapshot.HasLeft(tx.Place) || !tx.keepsPlace(s, snapshot):
 		tx.loseWatched(s)
-	default: // the watched keys have not moved: otherwise, their connection would already be closed or about to be closed
+	default: // had the keys been elsewhere in between, their connection would be closed or draining
 		tx.epoch = snapshot.Epoch
 	}
 }
@@ -80,8 +79,9 @@ func (tx *Transaction) placeQueued(s Client, snapshot *router.Snapshot) bool {
 }
 
 // loseWatched is called when Ringmain can no longer find out whether the watched keys change. The session stops using
-// the connection on which a server has watched these keys, and EXEC will reply as if they had changed.
+// the connection on which a server has watched these keys, and EXEC will get lostReply.
 func (tx *Transaction) loseWatched(s Client) {
+	tx.leaveWatch()
 	d := tx.Dedicated
 	tx.Dedicated, tx.WatchLost = nil, true
 	if tx.Tracks {

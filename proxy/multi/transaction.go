@@ -33,6 +33,7 @@ type Transaction struct {
 	// also uses this connection for CLIENT TRACKING, and keeps it after the transaction.
 	Dedicated   *backend.Dedicated
 	Tracks      bool
+	watched     watchedKeys
 	LockWatch   *quorumkeys.LockWatch // set if the client watches a lock; it cannot watch other keys at the same time
 	QuorumKeys  *session.QuorumKeys   // if the transaction is a single command on quorum keys: the pattern that these keys match
 	ConnChanged bool                  // the client has changed the protocol or database of the dedicated connection with HELLO or SELECT
@@ -105,7 +106,7 @@ func (tx *Transaction) Abort() {
 func (tx *Transaction) MayWrite() bool { return tx.Writes }
 
 // Bytes returns roughly how much memory the transaction takes, in bytes.
-func (tx *Transaction) Bytes() int { return tx.Size }
+func (tx *Transaction) Bytes() int { return tx.Size + tx.watched.size }
 
 // Commands returns the number of queued commands, or -1 if the client has not sent MULTI.
 func (tx *Transaction) Commands() int {

@@ -47,6 +47,9 @@ func watchAt(s Client, place router.Place, cmd *command.Command, r *resp.Request
 	if !s.CaughtUp() { // the client's earlier commands may be pending on other connections
 		return false
 	}
+	if waitsForSwitch(s, place) {
+		return false
+	}
 	if s.Transaction() == nil {
 		s.SetTx(&Transaction{})
 	}
@@ -57,21 +60,45 @@ func watchAt(s Client, place router.Place, cmd *command.Command, r *resp.Request
 		tx.loseWatched(s)
 		tx.Asked = nil
 	}
-	to := &watchRequest{s: s}
+	to := &watchRequest{s: s, tx: tx}
 	if tx.Dedicated == nil {
 		if place.HashSlot != 0 {
 			to.text = slices.Clone(s.RawRequest(r))
 		}
-		if done := connectForWatch(s, place); tx.Dedicated == nil {
-			return done
+		if done := connectForWatch(s, place); tx.Dedicated == nil && !done {
+			return false
 		}
+	}
+	tx.watched.add(s, r.Args[1:])
+	if tx.Dedicated == nil || s.Gone() { // the copies can exceed limits.memory
+		return true
 	}
 	tx.setPlace(place, s.Servers().Snapshot())
 	s.Suspend()
 	to.conn = tx.Dedicated
+	to.conn.SetWatcher(to)
 	raw := s.RawRequest(r)
 	s.SendCaching(to.conn.Conn())
 	to.conn.Conn().Send(to, s.OpenSlot(size), raw, cmd.MayWrite(), cmd.Slow)
+	return true
+}
+
+// waitsForSwitch holds a WATCH back if a planned change could end it. It reports whether it has done so.
+func waitsForSwitch(s Client, place router.Place) bool {
+	set, tx := s.Servers(), s.Transaction()
+	switch server := set.Server(place.Server); {
+	case server.Held():
+		s.WaitFor(server)
+	case tx != nil && tx.Dedicated != nil: // the change waits for this transaction
+		return false
+	case set.HoldsWatches(place.Server):
+		s.AwaitWritable()
+		set.AwaitBusy(s.Session)
+	case s.Tracker() != nil && set.Relisting(place.Server) != nil: // its connection ends even if the keys stay
+		s.WaitFor(set.Relisting(place.Server))
+	default:
+		return false
+	}
 	return true
 }
 
@@ -93,6 +120,7 @@ func connectForWatch(s Client, place router.Place) (done bool) {
 // watchRequest receives the reply to WATCH, and passes it on to the session.
 type watchRequest struct {
 	s    Client
+	tx   *Transaction
 	conn *backend.Dedicated
 	text []byte // the first WATCH of a transaction in a Redis Cluster, which is sent again after a redirect; otherwise nil
 }
@@ -108,10 +136,10 @@ func (r *watchRequest) Reply(seq uint64, b []byte, last bool) {
 // Failed implements backend.Receiver.
 func (r *watchRequest) Failed(seq uint64, f *backend.Failure) {
 	switch s := r.s; {
-	case f.Redirect == nil || s.Gone():
+	case f.Redirect == nil && !r.tx.onlyLosesWatch(s, f) || s.Gone():
 		s.Conns().Drop(r.conn)
 		s.Failed(seq, f)
-	case !r.resend(seq, f.Redirect): // the WATCH cannot be sent again: the client gets OK for it, but EXEC will reply as if the keys had changed
+	case f.Redirect == nil || !r.resend(seq, f.Redirect): // the client hears of the lost watch from EXEC
 		s.Conns().Drop(r.conn)
 		s.Reply(seq, session.ReplyOK, true)
 	}
@@ -133,6 +161,7 @@ func (r *watchRequest) resend(seq uint64, to *backend.Redirect) bool {
 	if d == nil {
 		return false
 	}
+	tx.leaveWatch()
 	if !tx.Tracks {
 		s.Conns().Return(r.conn, true)
 	}
@@ -143,7 +172,9 @@ func (r *watchRequest) resend(seq uint64, to *backend.Redirect) bool {
 	} else {
 		tx.setPlace(at, snapshot)
 	}
-	d.Conn().Send(&watchRequest{s: s, conn: d}, seq, r.text, false, false)
+	again := &watchRequest{s: s, tx: tx, conn: d}
+	d.SetWatcher(again)
+	d.Conn().Send(again, seq, r.text, false, false)
 	return true
 }
 
@@ -170,8 +201,7 @@ func (tx *Transaction) ShareConn(p router.Place) *backend.Dedicated {
 	return tx.Dedicated
 }
 
-// Lost is called when the session no longer has a connection. If keys were watched on it, EXEC will reply as if they had
-// changed.
+// Lost is called when the session no longer has a connection. If keys were watched on it, EXEC will get lostReply.
 func (tx *Transaction) Lost(d *backend.Dedicated) {
 	if tx.Dedicated == d {
 		tx.Dedicated, tx.WatchLost = nil, true

@@ -5,22 +5,27 @@ import (
 	"ringmain/router"
 )
 
+// Staying is the backend.Receiver of a blocking command or a WATCH, whose connection outlasts a change that does not move its keys.
+type Staying interface {
+	// StaysIn reports whether the command would be sent to the same place in the snapshot next.
+	StaysIn(next *router.Snapshot) bool
+}
+
 // Blocked is the backend.Receiver of a client's blocking command. If a change leaves its keys where they are, the command is not
 // interrupted, so the client keeps its position among the server's waiting clients.
 type Blocked interface {
-	// StaysIn reports whether the command would be sent to the same place in the snapshot next.
-	StaysIn(next *router.Snapshot) bool
+	Staying
 	// IsBusy reports whether HoldBusy applies to the command.
 	IsBusy() bool
 }
 
-// staying returns the blocking commands on a server that may go on when the loop uses the snapshot next. If next is nil, none may.
+// staying returns the blocking commands and watches on a server that may go on when the loop uses the snapshot next. If next is nil, none may.
 func (s *Set) staying(server int32, next *router.Snapshot) backend.Stays {
 	if next == nil || int(server) >= len(next.Servers) || next.Servers[server].Name != s.servers[server].Name() {
 		return nil
 	}
 	return func(to backend.Receiver) bool {
-		b, ok := to.(Blocked)
+		b, ok := to.(Staying)
 		return ok && b.StaysIn(next)
 	}
 }
@@ -48,7 +53,7 @@ func (s *Set) after(c *Change) *router.Snapshot {
 	return next
 }
 
-// drainDedicated closes the dedicated connections to a server, except those of blocked clients whose keys are still there.
+// drainDedicated closes the dedicated connections to a server, except those of blocked or watching clients whose keys are still there.
 func (s *Set) drainDedicated(server int32) {
 	s.servers[server].DrainDedicatedUnless(s.staying(server, s.snapshot))
 }

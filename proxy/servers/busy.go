@@ -42,6 +42,10 @@ func (s *Set) HoldBusy(pool router.Scope, busy *Busy, limit time.Duration) {
 			})
 		}
 	}
+	s.wakeBusy()
+}
+
+func (s *Set) wakeBusy() {
 	waiters := s.busyWaiters
 	s.busyWaiters = nil
 	for _, w := range waiters {
@@ -55,8 +59,7 @@ func (s *Set) AnyBusy() bool { return len(s.busy) > 0 }
 // IsBusy reports whether the writing command with this name must wait because of a key, whose place is on a server.
 func (s *Set) IsBusy(command string, key []byte, server int32) bool {
 	return slices.ContainsFunc(s.busy, func(h busyHold) bool {
-		places := s.snapshot.AllPlaces(h.pool)
-		if server < places.First || server >= places.First+int32(places.Span) {
+		if !s.inPool(h.pool, server) {
 			return false
 		}
 		_, named := h.Keys[string(key)]
@@ -64,5 +67,5 @@ func (s *Set) IsBusy(command string, key []byte, server int32) bool {
 	})
 }
 
-// AwaitBusy calls w.Writable once, after the next call of HoldBusy.
+// AwaitBusy calls w.Writable once, after the next call of HoldBusy or EndGrace.
 func (s *Set) AwaitBusy(w backend.Waiter) { s.busyWaiters = append(s.busyWaiters, w) }

@@ -32,7 +32,7 @@ type Change struct {
 // before it returns.
 func (s *Set) Prepare(c *Change, ready func()) { s.prepare(c, s.after(c), ready) }
 
-// prepare is Prepare. Blocking commands whose keys have the same place in next go on. next may be nil.
+// prepare is Prepare. Blocking commands and watches whose keys have the same place in next go on. next may be nil.
 func (s *Set) prepare(c *Change, next *router.Snapshot, ready func()) {
 	for _, server := range c.Held {
 		s.servers[server].Pause()

@@ -108,6 +108,12 @@ func (s *Set) SetHashSlot(server int32, hashSlot int) {
 // listed returns the numbers of the pool's servers.
 func (s *Set) listed(pool router.Scope) []int32 { return numbersOf(s.snapshot, pool) }
 
+// inPool reports whether a number is that of one of the pool's server slots.
+func (s *Set) inPool(pool router.Scope, server int32) bool {
+	places := s.snapshot.AllPlaces(pool)
+	return server >= places.First && server < places.First+int32(places.Span)
+}
+
 // numbersOf returns the numbers of the servers that a pool has in a snapshot.
 func numbersOf(snapshot *router.Snapshot, pool router.Scope) (numbers []int32) {
 	places := snapshot.AllPlaces(pool)

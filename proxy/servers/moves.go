@@ -36,6 +36,16 @@ func (s *Set) Keeping(first int32) Keeping { return s.keeping[first] }
 // AnyMoving reports whether keys of any pool are about to move.
 func (s *Set) AnyMoving() bool { return len(s.moving) > 0 }
 
+// Relisting returns the Server at which commands wait while a fleet changes the list with this server, or nil.
+func (s *Set) Relisting(server int32) *backend.Server {
+	for pool, waiting := range s.moving {
+		if s.inPool(pool, server) && waiting.Held() {
+			return waiting
+		}
+	}
+	return nil
+}
+
 // Sealing returns the Server at which commands wait while any pool in a scope completes its copies, or nil.
 func (s *Set) Sealing(scope router.Scope) *backend.Server {
 	for pool, waiting := range s.moving {

@@ -38,10 +38,11 @@ type Set struct {
 	withKills, neighbours []*backend.Server
 	// switches counts how often a server's shared connection was replaced, see Switches.
 	switches uint32
-	// The next fields are for HoldBusy.
+	// The next fields are for HoldBusy and BeginGrace.
 	loop         ioloop.Loop
 	intercepting *atomic.Int32
 	busy         []busyHold
+	graces       []*Grace
 	busyWaiters  []backend.Waiter
 }
 

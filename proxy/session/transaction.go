@@ -15,7 +15,7 @@ type Transaction interface {
 	EachServerCommand(do func(cmd *command.Command, args [][]byte))
 	// MayWrite reports whether a queued command can write.
 	MayWrite() bool
-	// Bytes returns roughly how much memory the queued commands take.
+	// Bytes returns roughly how much memory the queued commands and the watched keys take.
 	Bytes() int
 	// Abort makes EXEC fail, if the client has sent MULTI.
 	Abort()

@@ -113,11 +113,13 @@ func (f *Fleet) useList(ctx context.Context, p *topology.Plan) error {
 	if err != nil {
 		return err
 	}
+	grace := rerouting.AwaitTransactions(ctx, f.host, f.first, f.disturbedBy(p))
 	l := p.Layout(f.hashing)
 	left, err := f.host.Relist(l, func(listing *router.Listing, joined []int) {
 		plan.List, plan.Joined = listing, joined
 		f.host.OnLoops(ctx, func(s *proxyservers.Set) {
 			s.Follow(f.scope, plan)
+			s.EndGrace(grace)
 			for i := range plan.Uses {
 				s.ForgetMissed(f.first + i) // a fleet keeps its records in the refuges
 			}
@@ -130,6 +132,19 @@ func (f *Fleet) useList(ctx context.Context, p *topology.Plan) error {
 	f.listed.Store(&l)
 	f.compareWithFile(l.Servers)
 	return nil
+}
+
+// disturbedBy returns the server slots whose transactions may finish before the event loops use a plan. They do so under the permit
+// for the present plan, so there are none if that ends too soon, or if commands already wait for the next one.
+func (f *Fleet) disturbedBy(p *topology.Plan) []int {
+	present := f.applied.Load()
+	if present == nil || present.Change != nil && p.Change == nil || f.permit.Left() < proxyservers.MaxGrace {
+		return nil
+	}
+	_, before, _ := present.Apply(f.refuge)
+	_, next, _ := p.Apply(f.refuge)
+	announces := p.Change != nil && present.Change == nil
+	return rerouting.Disturbed(before, next, announces || p.Moved != present.Moved || !rerouting.SameServers(before, next))
 }
 
 // IsOut reports whether the plan in use has a node, and says that it is out. Any goroutine may call it.

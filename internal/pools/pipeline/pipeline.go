@@ -135,10 +135,19 @@ func (p *Pipeline) Apply(c *Change, between func()) bool {
 
 // agree takes all event loops through both steps of a change. The result is that of Apply.
 func (p *Pipeline) agree(c *proxy.Change, between func()) bool {
-	if !p.world.Await(func(core *proxy.Core, ready func()) { core.Prepare(c, ready) }) {
+	planned := len(c.Held) > 0 && len(c.Drained) > 0
+	grace := &servers.Grace{Servers: c.Drained}
+	if planned {
+		p.world.Await(func(core *proxy.Core, done func()) { core.Servers.BeginGrace(grace, done) })
+	}
+	prepare := func(core *proxy.Core, ready func()) {
+		core.Prepare(c, ready)
+		core.Servers.EndGrace(grace)
+	}
+	if !p.world.Await(prepare) {
 		return false // some loops may still use the old places
 	}
-	if len(c.Held) > 0 && len(c.Drained) > 0 {
+	if planned {
 		p.world.Await(func(core *proxy.Core, done func()) { core.Servers.Flush(c.Drained, done) })
 		c.Awaited = newlyUsed(c)
 	}

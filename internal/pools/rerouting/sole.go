@@ -250,10 +250,21 @@ func (r *Sole) TakeOut(server int, reason string) {
 // Hold implements topology.World.
 func (r *Sole) Hold(server int, prepared router.View, vacated []topology.Vacated) {
 	var places []router.Place
+	var slots []int
 	for _, l := range vacated {
+		slots = append(slots, l.Server)
 		places = append(places, router.Place{Server: int32(r.first + l.Server), Database: prepared.Refuge, Rerouted: l.Refuge})
 	}
-	r.host.Await(r.ctx, func(s *proxyservers.Set, settled func()) { s.Hold(r.scope, r.first+server, prepared, places, settled) })
+	r.hold(slots, func(s *proxyservers.Set, settled func()) { s.Hold(r.scope, r.first+server, prepared, places, settled) })
+}
+
+// hold lets the transactions on these server slots finish, and then takes a step that makes commands wait.
+func (r *Sole) hold(slots []int, step func(s *proxyservers.Set, settled func())) {
+	grace := AwaitTransactions(r.ctx, r.host, r.first, slots)
+	r.host.Await(r.ctx, func(s *proxyservers.Set, settled func()) {
+		step(s, settled)
+		s.EndGrace(grace)
+	})
 	r.flush()
 }
 
@@ -285,10 +296,11 @@ func (r *Sole) awaited(uses []topology.Use) []int32 {
 	return slices.DeleteFunc(numbers, func(number int32) bool { return slices.Contains(before, number) })
 }
 
-// follow makes the event loops use a plan.
-func (r *Sole) follow(plan *proxyservers.Plan) {
+// follow makes the event loops use a plan. grace may be nil.
+func (r *Sole) follow(plan *proxyservers.Plan, grace *proxyservers.Grace) {
 	r.host.Await(r.ctx, func(s *proxyservers.Set, done func()) {
 		s.Follow(r.scope, plan)
+		s.EndGrace(grace)
 		s.Listen(plan.Awaited, done)
 	})
 	if len(plan.Awaited) > 0 {
@@ -299,6 +311,10 @@ func (r *Sole) follow(plan *proxyservers.Plan) {
 // Serve implements topology.World. If ctx has ended, Serve does nothing: TakeOut and Hold have possibly returned
 // before all event loops stopped using the old places.
 func (r *Sole) Serve(next router.View, uses []topology.Use) {
+	var grace *proxyservers.Grace
+	if !r.holds {
+		grace = AwaitTransactions(r.ctx, r.host, r.first, Disturbed(r.uses, uses, !SameServers(r.uses, uses)))
+	}
 	if r.ctx.Err() != nil {
 		return
 	}
@@ -310,7 +326,7 @@ func (r *Sole) Serve(next router.View, uses []topology.Use) {
 	r.holds = false
 	if _, err := r.host.Relist(l, func(listing *router.Listing, joined []int) {
 		plan.List, plan.Joined = listing, joined
-		r.follow(plan)
+		r.follow(plan, grace)
 	}); err != nil {
 		panic("the controller has not checked a layout: " + err.Error())
 	}
@@ -354,8 +370,7 @@ func (r *Sole) Announce(_ []topology.Use, view router.View) error {
 		if err != nil {
 			panic("the controller has not checked a layout: " + err.Error())
 		}
-		r.host.Await(r.ctx, func(s *proxyservers.Set, settled func()) { s.HoldAll(r.scope, list, view, settled) })
-		r.flush()
+		r.hold(Disturbed(r.uses, r.uses, true), func(s *proxyservers.Set, settled func()) { s.HoldAll(r.scope, list, view, settled) })
 	}
 	return nil
 }
