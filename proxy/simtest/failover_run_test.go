@@ -379,7 +379,7 @@ func (r *failoverRun) followAdvice() {
 
 // replaceOutdatedFiles follows the advice of a fleet that has forgotten an edit, because its store and all members were lost together.
 func (r *failoverRun) replaceOutdatedFiles() {
-	p := r.processes[0]
+	p := r.processes[len(r.processes)-1] // a follower gives no such advice
 	if !r.shared || !r.forgotten || p.rerouter == nil || !strings.Contains(p.rerouter.Outlook(p.Config()), "are outdated") {
 		return
 	}
