@@ -133,3 +133,13 @@ func TestFleetStatesItsFormatAndAFollowerRefusesALaterOne(t *testing.T) {
 		t.Error("the follower serves the pool")
 	}
 }
+
+func TestRelease040ServesAPoolWhoseStraysWaitForADeadNode(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	p, s := strandStrays(t, startSole)
+	p.replaceBy(buildRelease(t, release040))
+	succeed(t, s[2].Restart())
+	p.awaitOutput("Brought", "rehome", "main", "--yes")
+	expectPlain(t, p.Addr(), s...)
+}

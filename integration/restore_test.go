@@ -270,13 +270,3 @@ func TestCleanSparesTheStraysOfADeadNodeAfterRestarts(t *testing.T) {
 		}
 	})
 }
-
-func TestRelease040ServesAPoolWhoseStraysWaitForADeadNode(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	p, s := strandStrays(t, startSole)
-	p.replaceBy(buildRelease(t, release040))
-	succeed(t, s[2].Restart())
-	p.awaitOutput("Brought", "rehome", "main", "--yes")
-	expectPlain(t, p.Addr(), s...)
-}
