@@ -63,6 +63,9 @@ func (set *CoordinatorSettings) newFleet(stored *Plan, fleet string) Plan {
 	if latest.suits(set.Hashing, set.Refuge) {
 		l = latest.Layout(set.Hashing)
 	}
+	if fleet == last.Fleet { // this proxy has begun that one, too, and servers with a later plan of it would refuse all of the new one
+		fleet += "b"
+	}
 	// Terms and epochs continue to grow, because they show which connections are older.
 	next := Plan{Fleet: fleet, Term: max(stored.Term, last.Term), Epoch: max(stored.Epoch, last.Epoch), Servers: unusedServers(l)}
 	next.declare(Declaration{Layout: l, ID: latest.ID}, set.Refuge)
