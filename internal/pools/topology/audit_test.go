@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 
@@ -93,6 +94,28 @@ func TestASavedRoleIsRememberedUntilItIsCured(t *testing.T) {
 	} {
 		if setup = setup.after(step.past); setup.Role != step.want {
 			t.Errorf("it %s: role %q, want %q", step.event, setup.Role, step.want)
+		}
+	}
+}
+
+func TestElectionAfterRestartsPassesOverAGapAndPrefersTheFormerPrimary(t *testing.T) {
+	for name, c := range map[string]struct {
+		audit Audit
+		ahead uint64 // how many records more the replica has saved
+		want  string
+	}{
+		"a tie":                         {Audit{}, 0, "primary"},
+		"the replica is ahead":          {Audit{RunID: "r"}, 1, "replica"},
+		"ahead, but could have skipped": {Audit{RunID: "r", MaySkip: true}, 1, ""},
+	} {
+		r := &Replication{Term: 1, Primary: "p", Replicas: []Replica{{Address: "replica", State: ReplicaInSync, RunID: "r", Audit: c.audit}}}
+		saved := func(serial uint64) *marker { return &marker{Replication: &Replication{Term: 1, Serial: serial}} }
+		b := ballot{record: r, proven: true, servers: []standpoint{
+			{address: "replica", runID: "r2", isReplica: true, neverLinked: true, keys: 1, marker: saved(c.ahead)},
+			{address: "primary", runID: "p2", keys: 1, marker: saved(0)},
+		}}
+		if got := cmp.Or(b.elect().winner, &standpoint{}).address; got != c.want {
+			t.Errorf("%s: %q wins, want %q", name, got, c.want)
 		}
 	}
 }

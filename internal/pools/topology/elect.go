@@ -155,6 +155,10 @@ func (b *ballot) electRestarted() outcome {
 	hasKeys := func(s *standpoint) bool { return s.keys > 0 }
 	withKeys := b.furthest(hasKeys)
 	best := b.furthest(func(s *standpoint) bool { return hadAll(s) && standsAlone(s) })
+	former := b.find(func(s *standpoint) bool { return b.record.replica(s.address).State == "" && standsAlone(s) })
+	if former != nil && !best.isAhead(former) { // it has executed each write first
+		best = former
+	}
 	if silent := b.silent(hadAll); silent != nil {
 		return waitsFor(silent, cmp.Or(withKeys, b.furthest(anyServer)))
 	}
