@@ -213,6 +213,23 @@ func TestOlderReplicaKeepsItsDataWhenItNeedsAFullCopy(t *testing.T) {
 	})
 }
 
+func TestOlderReplicaThatWasOnlyResetRejoinsForMinCopies(t *testing.T) {
+	withNewerServers(t, func(t *testing.T, path string) {
+		p, older, newer := startHalfUpgraded(t, path)
+		p.change(nodeWith(older, newer), "min_copies: 2")
+		p.await("the node needs two copies", func() bool {
+			node, _ := p.nodeState(older)
+			return node.Replication != nil && node.Replication.MinCopies == 2
+		})
+		execute(t, older, "CONFIG", "RESETSTAT")
+		succeed(t, older.Stop())
+		p.awaitOut(older, "")
+		succeed(t, older.Continue())
+		p.await("the node takes writes", func() bool { return replies(p.Server, "OK", "SET", "k", "v") })
+		p.refuses("cannot prove", "failover", "a")
+	})
+}
+
 func TestUnequalPoolOf040ServesAsBeforeAndCanGoBack(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -59,7 +59,7 @@ func risksOf(servers []traits.Server, record *topology.Replication) (risks []api
 	}
 	for _, replica := range record.InSync() {
 		if gap := replica.Audit.Gap; gap != topology.NoGap {
-			text := gap.Clause() + ", because its statistics were reset. It counts for min_copies, but cannot take over: " +
+			text := gap.Clause() + ", because its statistics were cleared. It counts for min_copies, but cannot take over: " +
 				"set it up like the primary, and restart it."
 			risks = append(risks, api.Risk{Address: replica.Address, Kind: api.RiskUnproven, Text: text})
 		}

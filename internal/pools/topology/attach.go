@@ -46,6 +46,7 @@ func (n *node) attach(entry Replica, primary *standpoint) Replica {
 	if reason == "" && err == nil {
 		return Replica{Address: entry.Address, State: ReplicaJoining, RunID: found.runID, Audit: entry.Audit}
 	}
+	entry.Audit.Copying = false
 	entry.Reason = reason
 	if err != nil {
 		entry.Reason = "cannot be attached: " + err.Error()
@@ -67,7 +68,11 @@ func (n *node) compare(entry *Replica, found, primary *standpoint) (string, erro
 		entry.Audit = entry.Audit.afterComparing(found, own, source)
 	}
 	entry.Audit.MaySkip = traits.MaySkip(own, source)
-	if entry.Audit.Gap == NoGap && found.canResume(primary) {
+	// A replica that writes need keeps a possible gap, rather than stay out for a copy that might not load.
+	keepsGap := !n.record.dropsForGap(*entry) && traits.CannotLoad(own, source, true) != ""
+	resumes := found.canResume(primary) && (entry.Audit.Gap == NoGap || keepsGap)
+	entry.Audit.Copying = entry.Audit.Gap != NoGap && !resumes
+	if resumes {
 		return "", nil
 	}
 	return n.objectionToCopy(entry.Audit.Gap, found, primary)
@@ -136,7 +141,7 @@ func (n *node) link(audit Audit, found, primary *standpoint) (Audit, error) {
 		return audit, err
 	}
 	before := *found
-	if audit.Gap != NoGap {
+	if audit.Copying {
 		if before = ask.forgetStream(found, primary, follow); !before.answers() {
 			return audit, before.err
 		}

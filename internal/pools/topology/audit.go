@@ -39,6 +39,8 @@ type Audit struct {
 	// MaySkip is the latest result of traits.MaySkip. Such a replica answers no reads.
 	MaySkip bool `json:"may_skip,omitempty"`
 	Gap     Gap  `json:"gap,omitempty"`
+	// Copying is set while a joining replica with a gap can only follow its primary after a full copy.
+	Copying bool `json:"copying,omitempty"`
 }
 
 // Gap says why a replica may lack writes before its offset. Such a replica is not promoted. Only a full copy closes a gap.
@@ -87,6 +89,7 @@ func (a Audit) after(found *standpoint) Audit {
 		a.Commands = now.Commands
 	}
 	a.Reset = cmp.Or(now.Reset, a.Reset)
+	a.Copying = a.Copying && !cleared // or nothing would show a skip since the copy
 	switch {
 	case now.Errors > a.Errors:
 		a.Gap = GapSkipped
@@ -98,13 +101,26 @@ func (a Audit) after(found *standpoint) Audit {
 	return a
 }
 
-// afterComparing is after, with the present traits of the replica and its primary.
+// afterCopy closes the gap of a replica whose full copy has arrived. Call after next, which finds what it has skipped since.
+func (a Audit) afterCopy(found, primary *standpoint) Audit {
+	if a.Copying && found.runID == a.RunID && found.follows(primary) {
+		a.Gap = NoGap
+		a.Copying = false
+	}
+	return a
+}
+
+// afterComparing is after, with the present traits of the replica and its primary. found must have Counters.Reset.
 func (a Audit) afterComparing(found *standpoint, replica, primary traits.Traits) Audit {
-	if a.RunID == "" && replica.LimitsReplica { // its evictions so far count, too
+	isFirst := a.RunID == ""
+	if isFirst && replica.LimitsReplica { // its evictions so far count, too
 		a.RunID = found.runID
 	}
 	a = a.after(found)
 	a.MaySkip = traits.MaySkip(replica, primary)
+	if isFirst && a.MaySkip && a.Reset != resetIn("") {
+		a.Gap = cmp.Or(a.Gap, GapPossible)
+	}
 	return a
 }
 
@@ -125,7 +141,8 @@ func (r *Replication) hasGap(s *standpoint) bool {
 
 // dropsForGap reports whether a replica must leave, to get a full copy. A mere possibility does not make the node refuse writes.
 func (r *Replication) dropsForGap(entry Replica) bool {
-	isNeeded := entry.State == ReplicaInSync && len(r.InSync()) < r.MinCopies
+	others := r.replicasThat(func(other Replica) bool { return other.State == ReplicaInSync && other.Address != entry.Address })
+	isNeeded := 1+len(others) < r.MinCopies
 	return entry.Audit.Gap.isProven() || entry.Audit.Gap == GapPossible && !isNeeded
 }
 

@@ -119,3 +119,12 @@ func TestElectionAfterRestartsPassesOverAGapAndPrefersTheFormerPrimary(t *testin
 		}
 	}
 }
+
+func TestAResetBeforeTheFirstLookIsAPossibleGapOfAWeakerReplica(t *testing.T) {
+	for reset, want := range map[string]Gap{resetIn(""): NoGap, resetIn("cmdstat_config|resetstat:calls=1"): GapPossible} {
+		found := standpoint{runID: "1", isReplica: true, counters: Counters{Reset: reset}}
+		if got := (Audit{}).afterComparing(&found, traits.Traits{Databases: 2}, traits.Traits{Databases: 16}).Gap; got != want {
+			t.Errorf("gap %q, want %q", got, want)
+		}
+	}
+}

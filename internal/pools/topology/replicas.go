@@ -165,17 +165,9 @@ func (n *node) audit(entry Replica, found, primary *standpoint) (next Replica, s
 	if found.runID != entry.RunID { // faultOf drops it, and attach looks at its next process
 		return entry, true
 	}
-	audit := entry.Audit
-	if entry.State == ReplicaJoining { // attach has seen to a full copy, so only a new gap counts
-		audit.Gap = NoGap
-	}
-	next = entry.withAudit(n.reviewReplica(audit, found, primary))
-	drops := n.record.dropsForGap(next)
-	if !found.follows(primary) { // that copy has not arrived
-		next.Audit.Gap = cmp.Or(next.Audit.Gap, entry.Audit.Gap)
-	}
-	// A joining replica gets its new gap together with the state out.
-	if next != entry && (next.IsAwaited() || !drops) && n.commit(func(r *Replication) { r.set(next) }) != nil {
+	next = entry.withAudit(n.reviewReplica(entry.Audit.afterCopy(found, primary), found, primary))
+	drops := !next.Audit.Copying && n.record.dropsForGap(next)
+	if next != entry && n.commit(func(r *Replication) { r.set(next) }) != nil {
 		return entry, false
 	}
 	if drops {
@@ -284,6 +276,7 @@ func (n *node) drop(entry Replica, reason string) {
 		}
 	}
 	out := Replica{Address: entry.Address, State: ReplicaOut, Reason: reason, Audit: entry.Audit}
+	out.Audit.Copying = false
 	if n.commit(func(r *Replication) { r.set(out) }) != nil {
 		return
 	}
