@@ -153,6 +153,9 @@ func (n *node) mayOverwrite(found, primary *standpoint, entry Replica) string {
 		return ""
 	case found.record() != nil && found.record().Term > n.record.Term:
 		return "has the data of a later primary. " + n.choiceAdvice(found)
+	case entry.Kept && entry.Audit.Gap.isProven():
+		return fmt.Sprintf("%s, so it cannot take over, but may have writes that the primary has lost in a restart. "+
+			"To keep the primary's data and rebuild the replica, run: %s", entry.Audit.Gap.Clause(), n.forceCommand(primary.address))
 	case entry.Kept, entry.New && found.marker != nil && !n.record.hasAllWritesOf(found.marker.RunID):
 		return "may have writes that the primary has lost in a restart. " + n.choiceAdvice(found)
 	}
