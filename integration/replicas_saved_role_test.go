@@ -2,7 +2,6 @@ package integration
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -38,9 +37,7 @@ func TestReplicaofAsAnArgumentIsAFindingUntilItIsRemoved(t *testing.T) {
 	p.switchTo("a", first)
 	reinstall(t, second, "")
 	succeed(t, second.Restart())
-	p.await("the finding ends", func() bool {
-		return !slices.ContainsFunc(p.findings(), func(f verdictFinding) bool { return f.Kind == "saved_role" })
-	})
+	p.awaitEndOf("saved_role")
 }
 
 // rewriteFiles plays a configuration tool, and waits until the password that it has saved is out of use.

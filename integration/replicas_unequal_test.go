@@ -148,7 +148,20 @@ func TestSmallReplicaIsNamedRefusedAndPromotedWithoutEviction(t *testing.T) {
 		p.awaitServedBy(replica)
 		p.advises("eviction_off", "allkeys-lfu")
 		expectFrom(t, p.Server, bulkKeys, "DBSIZE")
+		execute(t, replica, "CONFIG", "SET", "maxmemory", "1gb")
+		p.awaitEndOf("eviction_off")
 	})
+}
+
+func TestReplicaWithRoomTakesOverWithoutItsHarsherPolicy(t *testing.T) {
+	t.Parallel()
+	first := startCopy(t, "maxmemory", "1gb", "maxmemory-policy", "volatile-lru")
+	second := startCopy(t, "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru")
+	p := startSole(t, durablePool, nodeWith(first, second))
+	p.switchTo("a", second)
+	expectFrom(t, second, "[maxmemory-policy noeviction]", "CONFIG", "GET", "maxmemory-policy")
+	p.switchTo("a", first)
+	expectFrom(t, first, "[maxmemory-policy volatile-lru]", "CONFIG", "GET", "maxmemory-policy")
 }
 
 func TestEqualServersThatAreFullFailOver(t *testing.T) {

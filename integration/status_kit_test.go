@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 
 	"ringmain/internal/testkit/redistest"
@@ -43,6 +44,14 @@ func (d *deployed) advises(kind, text string) (found verdictFinding) {
 		return found.Kind != ""
 	})
 	return found
+}
+
+// awaitEndOf waits until there is no finding of a kind.
+func (d *deployed) awaitEndOf(kind string) {
+	d.t.Helper()
+	d.await("the finding "+kind+" ends", func() bool {
+		return !slices.ContainsFunc(d.findings(), func(f verdictFinding) bool { return f.Kind == kind })
+	})
 }
 
 // statusIs waits until ringmain status exits with a code, and prints all texts.

@@ -46,14 +46,17 @@ func askForRisks(ctx context.Context, a *direct.Access, node config.Node) []api.
 
 // risksOf returns the risks of a node with these servers and this record.
 func risksOf(servers []traits.Server, record *topology.Replication) (risks []api.Risk) {
-	for _, s := range servers {
+	servers = slices.Clone(servers)
+	for i, s := range servers {
 		setup := record.Setup(s.Address)
 		if danger := setup.Role.Danger(); danger != "" {
 			risks = append(risks, api.Risk{Address: s.Address, Kind: api.RiskSavedRole, Text: danger})
 		}
-		if setup.SuspendedPolicy != "" {
-			text := fmt.Sprintf("would have evicted keys after a failover, so Ringmain has set maxmemory-policy noeviction. It refuses "+
-				"writes while it is full: raise its maxmemory, then set the policy %s again.", setup.SuspendedPolicy)
+		if setup.IsSuspended() {
+			servers[i].Memory = setup.Suspended
+			text := fmt.Sprintf("would evict keys that the former primary kept, so Ringmain has replaced its maxmemory-policy %s by noeviction. "+
+				"It refuses writes while it is full, and evicts again after a restart. Give all servers of the node the same maxmemory and "+
+				"policy, also in their files or arguments. This warning ends when either changes there, or with a restart.", setup.Suspended.Policy)
 			risks = append(risks, api.Risk{Address: s.Address, Kind: api.RiskEvictionOff, Text: text})
 		}
 	}

@@ -71,6 +71,8 @@ func (n *node) chooseHeir(may func(address string) bool) (string, error) {
 		return "", refusal(fmt.Sprintf("node %q has no replica in sync to take over: %s", s.Name, why))
 	}
 	primary, _ := n.readTraits(s.Address) // the failover itself finds out whether the servers answer
+	n.noteMemory(primary.Memory)
+	primary.Memory = n.record.Memory
 	var candidates []traits.Server
 	var harms []string
 	for _, address := range addresses {
@@ -84,7 +86,6 @@ func (n *node) chooseHeir(may func(address string) bool) (string, error) {
 	if len(candidates) == 0 {
 		return "", refusal(fmt.Sprintf("node %q keeps its primary: %s", s.Name, strings.Join(harms, "; ")))
 	}
-	n.noteMemory(primary.Memory)
 	return n.record.bestCandidates(candidates, primary)[0], nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"ringmain/internal/pools/traits"
 	"ringmain/internal/serverinfo"
 )
 
@@ -17,9 +18,12 @@ type Setup struct {
 	Role    SavedRole `json:"role,omitempty"`
 	// Rewrites is how many calls of CONFIG REWRITE Role accounts for.
 	Rewrites int64 `json:"rewrites,omitempty"`
-	// SuspendedPolicy is the maxmemory-policy that Ringmain has replaced by noeviction before a promotion, or "".
-	SuspendedPolicy string `json:"suspended_policy,omitempty"`
+	// Suspended has the settings that the server had when Ringmain switched its eviction off, until somebody changes one.
+	Suspended traits.Memory `json:"suspended,omitzero"`
 }
+
+// IsSuspended reports whether Ringmain has switched the server's eviction off.
+func (s Setup) IsSuspended() bool { return s.Suspended.Policy != "" }
 
 // SavedRole says whether a server will start as a replica.
 type SavedRole string

@@ -59,10 +59,10 @@ func (n *node) readProfile(found *standpoint) (traits.Traits, error) {
 	found.counters.Reset = p.reset
 	before := n.record.Setup(found.address)
 	setup := before.after(p)
-	if own.Memory.Policy != traits.NoEviction || own.Memory.Limit == 0 {
-		setup.SuspendedPolicy = ""
+	if own.Memory.Policy != traits.NoEviction || own.Memory.Limit != setup.Suspended.Limit {
+		setup.Suspended = traits.Memory{}
 	}
-	if p.file == "" && setup.Role == NoSavedRole && setup.SuspendedPolicy == "" { // nothing is worth storing
+	if p.file == "" && setup.Role == NoSavedRole && !setup.IsSuspended() { // nothing is worth storing
 		setup = Setup{Address: found.address}
 	}
 	if setup.Role != before.Role && setup.Role.Danger() != "" && setup.Role.afterRewrite(p.isReplica) == setup.Role {
@@ -103,9 +103,10 @@ func (n *node) reviewPrimary(primary *standpoint) {
 	n.disarm(primary)
 }
 
-// noteMemory records the primary's limit and policy, if they are known.
+// noteMemory records the primary's limit and policy, if they are known. While its eviction is switched off, those of its
+// predecessor remain the measure for the next primary.
 func (n *node) noteMemory(memory traits.Memory) {
-	if memory.Policy != "" && memory != n.record.Memory {
+	if memory.Policy != "" && memory != n.record.Memory && !n.record.Setup(n.server().Address).IsSuspended() {
 		n.change(func(r *Replication) { r.Memory = memory })
 		n.isUnstored = true
 	}
@@ -203,7 +204,7 @@ func (n *node) prepareCandidate(address string) error {
 	}
 	setup := n.record.Setup(address)
 	setup.RunID = found.runID
-	setup.SuspendedPolicy = own.Memory.Policy
+	setup.Suspended = own.Memory
 	n.setSetup(setup)
 	n.log().Warn("eviction is switched off on the next primary (maxmemory-policy noeviction), so it refuses writes while it is full",
 		"replica", address, "reason", "it "+traits.Evicts.Explain(own))
@@ -260,7 +261,7 @@ func (n *node) changedSettings() (changed []SharedSetting, _ error) {
 	for _, setting := range all[:min(count, len(all))] {
 		var element []byte
 		element, rest, _ = resp.Element(rest)
-		isSuspended := setting.Name == "maxmemory-policy" && n.record.Setup(primary).SuspendedPolicy != ""
+		isSuspended := setting.Name == "maxmemory-policy" && n.record.Setup(primary).IsSuspended()
 		if exists, _ := resp.Integer(element); exists == 1 && !isSuspended {
 			changed = append(changed, setting)
 		}

@@ -75,12 +75,12 @@ const (
 	RefusesUnsaved
 )
 
-// HarmOf returns the worst harm of a promotion. Of the primary, it only needs Memory and StopsWrites.
+// HarmOf returns the worst harm that a promotion would do at once. Of the primary, it only needs Memory and StopsWrites.
 func HarmOf(candidate, primary Traits) Harm {
 	switch {
 	case candidate.StopsWrites && !primary.StopsWrites:
 		return RefusesUnsaved
-	case WouldEvict(candidate, primary.Memory):
+	case candidate.isFull() && WouldEvict(candidate, primary.Memory):
 		return Evicts
 	case candidate.isFull() && (candidate.Memory.isSmallerThan(primary.Memory) || candidate.Memory.eviction() < primary.Memory.eviction()):
 		return RefusesWhenFull
@@ -88,10 +88,11 @@ func HarmOf(candidate, primary Traits) Harm {
 	return NoHarm
 }
 
-// WouldEvict reports whether a candidate would at once evict keys that its primary keeps.
+// WouldEvict reports whether a candidate would evict keys that its primary keeps: now, for its limit, or at any time, for its policy.
 func WouldEvict(candidate Traits, primary Memory) bool {
 	own, theirs := candidate.Memory.eviction(), primary.eviction()
-	return candidate.isFull() && own > evictsNothing && theirs != evictsUnknown && (own > theirs || candidate.Memory.isSmallerThan(primary))
+	isTooSmall := candidate.isFull() && candidate.Memory.isSmallerThan(primary)
+	return own > evictsNothing && theirs != evictsUnknown && (own > theirs || isTooSmall)
 }
 
 // isFull reports whether less than a tenth of the server's memory is left. A primary needs that for the buffers of its clients.
