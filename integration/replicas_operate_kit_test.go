@@ -32,9 +32,15 @@ func (p *managedPool) awaitCopies(replicas int) {
 // startRewritable starts a server with a configuration file, which CONFIG REWRITE changes. lines are its first content.
 func startRewritable(t *testing.T, lines ...string) *redistest.Server {
 	t.Helper()
+	return startRewritableWith(t, strings.Join(lines, "\n"))
+}
+
+// startRewritableWith is startRewritable with the text of the file, and with further arguments as for redistest.Start.
+func startRewritableWith(t *testing.T, text string, arguments ...string) *redistest.Server {
+	t.Helper()
 	file := filepath.Join(t.TempDir(), "redis.conf")
-	succeed(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
-	program, err := redistest.Redis(noSyncDelay...)
+	succeed(t, os.WriteFile(file, []byte(text+"\n"), 0o600))
+	program, err := redistest.Redis(append(arguments, noSyncDelay...)...)
 	succeed(t, err)
 	options := program.Args
 	program.Args = func(port int, dir string) ([]string, error) {

@@ -40,6 +40,22 @@ func TestReplicaofAsAnArgumentIsAFindingUntilItIsRemoved(t *testing.T) {
 	p.awaitEndOf("saved_role")
 }
 
+func TestReplicaofArgumentBesideARewrittenFileCopiesNothing(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	first := startCopy(t)
+	second := startRewritableWith(t, "", "replicaof", fmt.Sprint("127.0.0.1 ", first.Port()))
+	eventually(t, "the replica follows", func() bool { return link(second) == "connected" })
+	execute(t, second, "REPLICAOF", "NO", "ONE")
+	execute(t, second, "CONFIG", "REWRITE")
+	p := startSole(t, durablePool, nodeWith(first, second))
+	p.awaitCopies(1)
+	p.awaitEndOf("saved_role")
+	p.Kill()
+	succeed(t, second.Restart())
+	eventually(t, "the server is refused", func() bool { return strings.Contains(second.Log(), "WRONGPASS") })
+}
+
 // rewriteFiles plays a configuration tool, and waits until the password that it has saved is out of use.
 func (p *managedPool) rewriteFiles(primary, replica *redistest.Server) {
 	p.t.Helper()

@@ -130,6 +130,9 @@ func (n *node) link(audit Audit, found, primary *standpoint) (Audit, error) {
 	if err != nil {
 		return audit, err
 	}
+	if !found.isReplica { // now a rewrite adds no role
+		n.disarm(found)
+	}
 	if err := n.renewLogin(found, primary); err != nil {
 		return audit, err
 	}

@@ -33,6 +33,8 @@ const (
 	NoSavedRole SavedRole = ""
 	// RoleAtStart is from the arguments, or from a file that a person has written. Ringmain changes neither.
 	RoleAtStart SavedRole = "start"
+	// RolePerhapsAtStart is RoleAtStart after CONFIG REWRITE on a primary, which removes a line, but no argument.
+	RolePerhapsAtStart SavedRole = "argument"
 	// RoleInFile is from CONFIG REWRITE on a replica. RolePerhapsInFile is for a call when no controller has seen the server's role.
 	RoleInFile        SavedRole = "file"
 	RolePerhapsInFile SavedRole = "perhaps"
@@ -47,6 +49,8 @@ func (r SavedRole) Danger() string {
 	switch r {
 	case RoleAtStart:
 		return "was started with replicaof" + harm + "Remove --replicaof from its arguments, or the line from its file" + restart
+	case RolePerhapsAtStart:
+		return "may have --replicaof among its arguments" + harm + "Remove that if it is there" + restart
 	case RoleInFile:
 		return "has replicaof in its file after CONFIG REWRITE" + harm +
 			"Permit CONFIG REWRITE for Ringmain's account (ringmain check --acl), which then makes it harmless. Or remove the line" + restart
@@ -102,11 +106,15 @@ func (s Setup) after(p past) Setup {
 	if s.RunID != p.runID {
 		return Setup{Address: s.Address, RunID: p.runID, Role: p.roleAtFirstSight(), Rewrites: p.rewrites}
 	}
-	if p.rewrites > 0 && p.rewrites != s.Rewrites {
+	switch {
+	case p.rewrites == 0 || p.rewrites == s.Rewrites:
+	case p.isReplica && (p.attached || s.Role != RoleAtStart):
+		s.Role = RoleInFile
+	case p.isReplica:
+	case s.Role == RoleAtStart || s.Role == RolePerhapsAtStart:
+		s.Role = RolePerhapsAtStart
+	default:
 		s.Role = NoSavedRole
-		if p.isReplica {
-			s.Role = RoleInFile
-		}
 	}
 	s.Rewrites = p.rewrites
 	return s
@@ -121,6 +129,8 @@ func (p past) roleAtFirstSight() SavedRole {
 		return RoleAtStart
 	case p.rewrites > 0 && (p.isReplica || p.attached):
 		return RolePerhapsInFile
+	case p.rewrites > 0 && p.hasReplicated && p.orders == 1:
+		return RolePerhapsAtStart
 	}
 	return NoSavedRole
 }

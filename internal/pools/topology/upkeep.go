@@ -145,8 +145,8 @@ func (w *watch) beginsReview(now time.Time) bool {
 	return true
 }
 
-// disarm makes a role harmless that CONFIG REWRITE has saved: it rewrites the file with a password that no server accepts. On a primary,
-// that also removes the role. The result is true if the server may have this password now.
+// disarm makes a saved role harmless: it rewrites the server's file with a login that no server accepts, which also defeats an argument.
+// On a primary, that removes the role from the file. The result is true if the server may have this login now.
 func (n *node) disarm(found *standpoint) bool {
 	setup, p := n.record.Setup(found.address), n.profileOf(found.address)
 	role := setup.Role.afterRewrite(found.isReplica)
@@ -155,7 +155,7 @@ func (n *node) disarm(found *standpoint) bool {
 	}
 	defer n.pin(found)()
 	ask := n.at(found.address)
-	err := ask.do("CONFIG", "SET", "masterauth", n.c.set.Copies.Secret())
+	err := ask.do("CONFIG", "SET", "masteruser", userOf(found.address), "masterauth", n.c.set.Copies.Secret())
 	if err == nil {
 		err = ask.do("CONFIG", "REWRITE")
 	}
