@@ -223,6 +223,8 @@ func TestConfigSetHoldsAfterACrashAndOnAReplicaThatJoinsLater(t *testing.T) {
 		p.awaitServedBy(second)
 		expectFrom(t, second, "[notify-keyspace-events xE]", "CONFIG", "GET", "notify-keyspace-events")
 
+		p.await("the record has the setting", func() bool { return calls(t, second, "script|exists") > 0 })
+		execute(t, p.Server, "SCRIPT", "FLUSH")
 		succeed(t, first.Restart())
 		p.switchTo("a", first)
 		expectFrom(t, first, "[notify-keyspace-events xE]", "CONFIG", "GET", "notify-keyspace-events")

@@ -10,9 +10,10 @@ import (
 // nodeAnnex has the fields of a Replication that 0.4.0 does not know. It refuses a marker with further fields, so they are a word of
 // the annex there. Plans have them in place.
 type nodeAnnex struct {
-	Audits map[string]Audit `json:"audits,omitempty"` // by address
-	Memory traits.Memory    `json:"memory,omitzero"`
-	Setups []Setup          `json:"setups,omitempty"`
+	Audits   map[string]Audit `json:"audits,omitempty"` // by address
+	Memory   traits.Memory    `json:"memory,omitzero"`
+	Setups   []Setup          `json:"setups,omitempty"`
+	Settings []string         `json:"settings,omitempty"`
 }
 
 // splitAnnex returns a copy of a record without these fields, and the fields as a word, or "" if all are zero. r may be nil.
@@ -23,7 +24,8 @@ func (r *Replication) splitAnnex() (rest *Replication, word string) {
 	rest = r.clone()
 	rest.Memory = traits.Memory{}
 	rest.Setups = nil
-	a := nodeAnnex{Audits: map[string]Audit{}, Memory: r.Memory, Setups: r.Setups}
+	rest.Settings = nil
+	a := nodeAnnex{Audits: map[string]Audit{}, Memory: r.Memory, Setups: r.Setups, Settings: r.Settings}
 	for k, entry := range r.Replicas {
 		if entry.Audit != (Audit{}) {
 			a.Audits[entry.Address] = entry.Audit
@@ -52,6 +54,7 @@ func (r *Replication) joinAnnex(word string) bool {
 	}
 	r.Memory = a.Memory
 	r.Setups = a.Setups
+	r.Settings = a.Settings
 	for k, entry := range r.Replicas {
 		r.Replicas[k].Audit = a.Audits[entry.Address]
 	}

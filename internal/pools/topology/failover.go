@@ -312,6 +312,7 @@ func (r *Replication) inherit(before *Replication, heir *standpoint, former Repl
 	r.Former = before.Primary
 	r.FormerHistory = heir.previous
 	r.History = heir.history
+	r.Settings = before.Settings
 	for _, entry := range before.InSync() {
 		r.set(entry)
 	}

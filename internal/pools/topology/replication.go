@@ -40,6 +40,8 @@ type Replication struct {
 	Memory traits.Memory `json:"memory,omitzero"`
 	// Setups has an element for some of the node's servers, in any role.
 	Setups []Setup `json:"setups,omitempty"`
+	// Settings has the names of those that clients have changed on the primary, because SCRIPT FLUSH deletes their notes.
+	Settings []string `json:"settings,omitempty"`
 }
 
 // Replica is a server of a node that is not its primary.
@@ -102,6 +104,7 @@ func (r *Replication) clone() *Replication {
 	copied := *r
 	copied.Replicas = slices.Clone(r.Replicas)
 	copied.Setups = slices.Clone(r.Setups)
+	copied.Settings = slices.Clone(r.Settings)
 	return &copied
 }
 

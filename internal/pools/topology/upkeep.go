@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"ringmain/internal/pools/traits"
-	"ringmain/resp"
 )
 
 // This file reviews the configuration of a node's servers, and changes the few settings with which a failover or a restart would
@@ -101,6 +100,7 @@ func (n *node) reviewPrimary(primary *standpoint) {
 	}
 	n.noteMemory(own.Memory)
 	n.disarm(primary)
+	_, _ = n.changedSettings() // also while all replicas are out
 }
 
 // noteMemory records the primary's limit and policy, if they are known. While its eviction is switched off, those of its
@@ -209,64 +209,6 @@ func (n *node) prepareCandidate(address string) error {
 	n.log().Warn("eviction is switched off on the next primary (maxmemory-policy noeviction), so it refuses writes while it is full",
 		"replica", address, "reason", "it "+traits.Evicts.Explain(own))
 	return nil
-}
-
-// SharedSetting is a setting that clients can change through a proxy. The proxy then loads Script, whose digest is Digest, as a note
-// that lasts as long as the value.
-type SharedSetting struct{ Name, Script, Digest string }
-
-// shareSettings gives a replica the values that clients have set on the primary. Proxies only reach the replicas that are awaited then.
-func (n *node) shareSettings(address string) error {
-	changed, err := n.changedSettings()
-	if err != nil {
-		return err
-	}
-	onReplica, onPrimary := n.at(address), n.at(n.server().Address)
-	for _, setting := range changed {
-		// In this order, a value that a proxy is just setting is not taken back.
-		has, err := onReplica.setting(setting.Name)
-		if err != nil {
-			return err
-		}
-		wanted, err := onPrimary.setting(setting.Name)
-		if err == nil && has != wanted {
-			err = onReplica.do("CONFIG", "SET", setting.Name, wanted)
-		}
-		if err == nil {
-			err = onReplica.do("SCRIPT", "LOAD", setting.Script)
-		}
-		if err != nil && !isReplyError(err) { // an older server can lack the setting
-			return err
-		}
-	}
-	return nil
-}
-
-// changedSettings returns the settings whose notes are on the primary.
-func (n *node) changedSettings() (changed []SharedSetting, _ error) {
-	var all []SharedSetting
-	if shared := n.c.set.Copies.SharedSettings; shared != nil {
-		all = shared()
-	}
-	if len(all) == 0 {
-		return nil, nil
-	}
-	command := []string{"SCRIPT", "EXISTS"}
-	for _, setting := range all {
-		command = append(command, setting.Digest)
-	}
-	primary := n.server().Address
-	reply, err := n.at(primary)(command...)
-	count, rest, _ := resp.Array(reply) // a server that refuses scripts has no notes
-	for _, setting := range all[:min(count, len(all))] {
-		var element []byte
-		element, rest, _ = resp.Element(rest)
-		isSuspended := setting.Name == "maxmemory-policy" && n.record.Setup(primary).IsSuspended()
-		if exists, _ := resp.Integer(element); exists == 1 && !isSuspended {
-			changed = append(changed, setting)
-		}
-	}
-	return changed, err
 }
 
 // copyTraits returns the traits of the primary and of the replicas that get its writes, for a copier. n may be nil.
