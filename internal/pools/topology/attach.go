@@ -101,12 +101,14 @@ func (n *node) objectionToCopy(gap Gap, found, primary *standpoint) (string, err
 	own, source := n.profileOf(found.address), n.profileOf(primary.address)
 	usesModules := gap == GapSkipped
 	if len(own.traits.MissingModules(source.traits)) > 0 && !usesModules {
-		text, err := n.at(primary.address).text("INFO", "commandstats")
+		text, err := n.at(primary.address).text("INFO", "commandstats", "persistence")
 		if err != nil {
 			return "", err
 		}
-		isUsed := func(command string) bool { return serverinfo.Info(text).Calls(command) > 0 }
-		usesModules = slices.ContainsFunc(own.traits.MissingCommands(source.traits), isUsed)
+		info := serverinfo.Info(text)
+		isUsed := func(command string) bool { return info.Calls(command) > 0 }
+		hasUncountedKeys := info.Number("rdb_last_load_keys_loaded") > 0 || info.Calls("restore")+info.Calls("config|resetstat") > 0
+		usesModules = hasUncountedKeys && found.keys > 0 || slices.ContainsFunc(own.traits.MissingCommands(source.traits), isUsed)
 	}
 	reason := traits.CannotLoad(own.traits, source.traits, usesModules)
 	switch {

@@ -216,7 +216,7 @@ func (n *node) faultOf(entry Replica, found, primary *standpoint, reached bool) 
 		return "has lost its link to the primary"
 	case entry.IsAwaited() && !reached && now.Sub(w.since) > maxLag:
 		return fmt.Sprintf("lags more than %v behind", maxLag)
-	case !found.canResume(primary) && !traits.ReadsFullCopy(n.profileOf(entry.Address).traits, n.profileOf(primary.address).traits):
+	case !found.canResume(primary) && traits.RejectsFullCopy(n.profileOf(entry.Address).traits, n.profileOf(primary.address).traits):
 		return "needs a full copy that it cannot load"
 	case !w.failing.IsZero() && now.Sub(w.failing) > linkTime:
 		return "cannot connect to the primary at " + primary.address + ": see its log"

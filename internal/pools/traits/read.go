@@ -26,7 +26,7 @@ const (
 // an error, the result has what INFO has told.
 func Read(ask Asker, info serverinfo.Info) (Traits, error) {
 	settings, err := Settings(ask, "notify-keyspace-events", "save", "appendfsync", "stop-writes-on-bgsave-error", "databases",
-		"replica-ignore-maxmemory", "replica-priority", "repl-diskless-load")
+		"replica-ignore-maxmemory", "replica-priority", "repl-diskless-load", "rdb-version-check")
 	t := Traits{
 		RunID: info.RunID(), Release: short(info.Release()), Compatible: short(info.Text("redis_version")), Modules: modulesIn(info),
 		Memory:    Memory{Limit: info.Number("maxmemory"), Policy: short(info.Text("maxmemory_policy"))},
@@ -39,6 +39,7 @@ func Read(ask Asker, info serverinfo.Info) (Traits, error) {
 		t.LastDatabase = max(t.LastDatabase, database.Number)
 	}
 	t.Databases, _ = strconv.Atoi(settings["databases"]) // 0 is unknown
+	t.TriesAnyFormat = settings["rdb-version-check"] == "relaxed"
 	t.LimitsReplica = t.Memory.Limit > 0 && settings["replica-ignore-maxmemory"] == "no"
 	needsSnapshots := settings["save"] != "" && settings["stop-writes-on-bgsave-error"] == "yes"
 	t.StopsWrites = needsSnapshots && info.Text("rdb_last_bgsave_status") == "err" ||

@@ -46,12 +46,17 @@ func ReadsFullCopy(replica, primary Traits) bool {
 	return ReadsDump(replica, primary, primary.Format) || adapts && ReadsDump(replica, primary, lastSharedFormat)
 }
 
+// RejectsFullCopy reports whether a replica would not even try to read all data of its primary.
+func RejectsFullCopy(replica, primary Traits) bool {
+	return !replica.TriesAnyFormat && !ReadsFullCopy(replica, primary)
+}
+
 // CannotLoad returns why a full copy would fail and leave a replica without its data, as a clause with advice, or "". usesModules is
 // set if the primary may have data of modules.
 func CannotLoad(replica, primary Traits, usesModules bool) string {
 	missing := replica.MissingModules(primary)
 	switch {
-	case !ReadsFullCopy(replica, primary):
+	case RejectsFullCopy(replica, primary):
 		return fmt.Sprintf("runs %s, which cannot load a copy from %s: upgrade it", replica.Release, primary.Release)
 	case replica.LacksDatabase(primary.LastDatabase):
 		return fmt.Sprintf("cannot load a copy with keys in database %d: restart it with databases %d", primary.LastDatabase,

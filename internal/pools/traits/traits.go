@@ -35,6 +35,8 @@ type Traits struct {
 	SaveFails, StopsWrites bool
 	// Swaps is set if it keeps its data until it has loaded a full copy: repl-diskless-load swapdb.
 	Swaps bool
+	// TriesAnyFormat is set with rdb-version-check relaxed. Whether it loads a later format then depends on the data.
+	TriesAnyFormat bool
 
 	// Events is its notify-keyspace-events, and Priority its replica-priority.
 	Events   *string

@@ -78,6 +78,7 @@ func TestOnlyAFullCopyThatLoadsIsAllowed(t *testing.T) {
 		"Valkey 9.1 from Redis 8.8":   {server(valkey91), server(redis88), false},
 		"Redis 7.0 from Valkey 9.1":   {server(redis70), server(valkey91), false},
 		"Valkey 8.1 from 9.0":         {server(valkey81), server(valkey90), false},
+		"likewise, but relaxed":       {server(valkey81, func(t *Traits) { t.TriesAnyFormat = true }), server(valkey90), true},
 		"Valkey 8.1 from 9.1":         {server(valkey81), server(valkey91), true},
 		"older, with a secret format": {server(release("redis 7.0.15", "7.0.15", 0)), server(), false},
 		"keys in its last database":   {fourDatabases, server(func(t *Traits) { t.LastDatabase = 3 }), true},
