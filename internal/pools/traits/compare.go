@@ -83,7 +83,8 @@ func isOlder(s, other Server) string {
 	if !s.isOlderThan(other.Traits) {
 		return ""
 	}
-	return fmt.Sprintf("runs %s, but %s runs %s. So it may lack commands: upgrade it to the same version.", s.Release, other.Address, other.Release)
+	return fmt.Sprintf("runs %s, which may lack commands of %s at %s: run one product and version on both, see \"Upgrade Redis\" in docs/replicas.md.",
+		s.Release, other.Release, other.Address)
 }
 
 func lacksModules(s, other Server) string {
@@ -132,7 +133,7 @@ func evictsMore(s, other Server) string {
 	if theirs == evictsVolatile {
 		than = "only evicts keys with a TTL"
 	}
-	return fmt.Sprintf("evicts keys when it is full (maxmemory-policy %s), but %s %s.", s.Memory.Policy, other.Address, than)
+	return fmt.Sprintf("evicts keys when it is full (maxmemory-policy %s), but %s %s. Set the policy as there.", s.Memory.Policy, other.Address, than)
 }
 
 func holdsLess(s, other Server) string {
@@ -156,7 +157,7 @@ func announcesLess(s, other Server) string {
 	if !strings.ContainsAny(had, "KE") || !strings.ContainsFunc(had, func(class rune) bool { return !strings.ContainsRune(has, class) }) {
 		return ""
 	}
-	return fmt.Sprintf("has notify-keyspace-events %q, but %s has %q. So subscribers miss notifications.", *s.Events, other.Address, *other.Events)
+	return fmt.Sprintf("has notify-keyspace-events %q, but %s has %q. So subscribers miss notifications: set it as there.", *s.Events, other.Address, *other.Events)
 }
 
 func mebibytes(bytes int64) string { return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20)) }

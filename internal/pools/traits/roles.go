@@ -57,7 +57,7 @@ func CannotLoad(replica, primary Traits, usesModules bool) string {
 	missing := replica.MissingModules(primary)
 	switch {
 	case RejectsFullCopy(replica, primary):
-		return fmt.Sprintf("runs %s, which cannot load a copy from %s: upgrade it", replica.Release, primary.Release)
+		return fmt.Sprintf("runs %s, which cannot load a copy from %s: install that version there", replica.Release, primary.Release)
 	case replica.LacksDatabase(primary.LastDatabase):
 		return fmt.Sprintf("cannot load a copy with keys in database %d: restart it with databases %d", primary.LastDatabase,
 			max(primary.Databases, primary.LastDatabase+1))
