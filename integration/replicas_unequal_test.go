@@ -140,6 +140,7 @@ func TestSmallReplicaIsNamedRefusedAndPromotedWithoutEviction(t *testing.T) {
 		if out := p.change(nodeWith(primary, replica)); !strings.Contains(out, warning) {
 			t.Errorf("the reload prints: %s", out)
 		}
+		p.prints(warning, "plan")
 		p.advises("weaker_server", warning)
 		p.awaitCopies(1)
 		p.refuses("would evict keys", "failover", "a")

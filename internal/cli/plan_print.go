@@ -60,17 +60,18 @@ func (l *textWriter) list(heading, bullet string, elements []string) {
 // printPlan writes a preview as text. In each line, numbers come before names, because names can be long.
 func printPlan(w io.Writer, p *preview.Preview) error {
 	out := &textWriter{w: w}
-	if len(p.Changes) == 0 {
-		out.add("Both configurations have the same values.")
-		out.begun = true
-		printKeyUses(out, p)
-		return out.err
-	}
-	out.list("A reload would be refused, and change nothing", "", p.Refused)
 	var costs []string
 	for _, c := range p.Costs {
 		costs = append(costs, c.String())
 	}
+	if len(p.Changes) == 0 {
+		out.add("Both configurations have the same values.")
+		out.begun = true
+		out.list("Warnings", "- ", costs)
+		printKeyUses(out, p)
+		return out.err
+	}
+	out.list("A reload would be refused, and change nothing", "", p.Refused)
 	out.list("What it costs", "- ", costs)
 	out.list(config.Count(len(p.Changes), "change"), "", changeLines(p.Changes))
 	out.list("New warnings", "", p.Warnings)
