@@ -168,7 +168,7 @@ func TestReplicaWithRoomTakesOverWithoutItsHarsherPolicy(t *testing.T) {
 func TestEqualServersThatAreFullFailOver(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	full := []string{"maxmemory", "6mb", "maxmemory-policy", "allkeys-lru"}
+	full := []string{"maxmemory", "6mb", "maxmemory-policy", "allkeys-lru", "repl-backlog-size", "1mb"} // Valkey's default would not fit
 	first, second := startCopy(t, full...), startCopy(t, full...)
 	p := startSole(t, durablePool, nodeWith(first, second))
 	for _, next := range []*redistest.Server{second, first} {
