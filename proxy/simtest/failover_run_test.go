@@ -368,13 +368,20 @@ func (r *failoverRun) followAdvice() {
 		}
 		to := r.serverAt(oneOf(r, advice...)[1])
 		// A forced failover or an announced stop leaves one copy, which can crash before any marker has shown that to the audit.
-		if g := to.group; g.orphaned || g.crashed && (r.forgotten || g.forced || r.handsOver) {
+		if g := to.group; g.orphaned || g.hasLostItsHeir(status.Replication) || g.crashed && (r.forgotten || g.forced || r.handsOver) {
 			r.counts["forced failovers"]++
 			g.forced = true
 			r.forgive(g)
 			r.order(g, topology.Failover{To: to.Address(), Force: true}, nil)
 		}
 	}
+}
+
+// hasLostItsHeir reports whether a new primary without a replica in sync has crashed before it stored its first marker. The controller
+// cannot know that, so the manual's "The primary fails while no replica is in sync" applies. shown is the record in a status, or nil.
+func (g *replicaGroup) hasLostItsHeir(shown *topology.Replication) bool {
+	hasCrashed := func(s *groupServer) bool { return slices.Contains(s.ended, shown.Primary) }
+	return shown != nil && shown.Term > g.term() && len(shown.InSync()) == 0 && slices.ContainsFunc(g.servers, hasCrashed)
 }
 
 // replaceOutdatedFiles follows the advice of a fleet that has forgotten an edit, because its store and all members were lost together.
