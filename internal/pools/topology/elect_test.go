@@ -171,3 +171,12 @@ func TestFailoversDoNotChangeWhatAFileAsksFor(t *testing.T) {
 		t.Errorf("the steps are %q, want %q", got, want)
 	}
 }
+
+func TestAnEmptyReplicaIsKeptBecauseItsCopyMayStillArrive(t *testing.T) {
+	b := ballot{servers: []standpoint{{address: "restarted"}, {address: "joining", isReplica: true}, {address: "idle"}}}
+	for address, want := range map[string]bool{"joining": true, "idle": false} {
+		if got := b.mayBeAhead(address, &b.servers[0]); got != want {
+			t.Errorf("%s: may be ahead: %v", address, got)
+		}
+	}
+}

@@ -410,7 +410,8 @@ func (b *ballot) mayBeAhead(address string, winner *standpoint) bool {
 		return true
 	}
 	if found := b.find(func(s *standpoint) bool { return s.address == address }); found != nil {
-		return !found.isCoveredBy(winner)
+		awaitsCopy := found.isReplica && found.keys == 0 // the former primary may have sent it before its end
+		return awaitsCopy || !found.isCoveredBy(winner)
 	}
 	// The winner has all of a replica that was out when it saved its data, unless that one has been attached since.
 	return winner.record() == nil || b.record.isLaterThan(winner.record()) || b.record.replica(address).State != ReplicaOut
