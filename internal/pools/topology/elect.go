@@ -173,10 +173,11 @@ func (b *ballot) electRestarted() outcome {
 	case best.isEmpty() && withKeys != nil:
 		return outcome{waits: "has lost the data of its primary, and its replica was not in sync", candidate: withKeys}
 	}
-	// A replica in sync has another stream than the record knows if a failover has left no marker.
+	// A replica in sync has another stream than the record knows if a failover has left no marker. The primary can be a replica then.
 	runsAhead := func(s *standpoint) bool {
 		entry := b.record.replica(s.address)
-		return entry.State == ReplicaInSync && entry.RunID == s.runID && s.history != best.history && !s.isCoveredBy(best)
+		stillRuns := entry.State == ReplicaInSync && entry.RunID == s.runID || s.runID == b.record.Primary
+		return stillRuns && s.history != best.history && !s.isCoveredBy(best)
 	}
 	if ahead := b.furthest(runsAhead); ahead != nil {
 		return outcome{waits: unprovenReplica, candidate: ahead}

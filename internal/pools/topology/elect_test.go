@@ -103,6 +103,8 @@ func TestElectionsFindThePrimaryOrWait(t *testing.T) {
 				s.runID = "c1"
 				s.isReplica = true
 			}))}, "cannot tell"},
+		"a start finds the primary as the replica of a lost heir": {ballot{record: one, servers: servers(
+			edited(a, func(s *standpoint) { s.isReplica = true }), restartedAt("b", 50, one), emptyAt("c"))}, "cannot tell"},
 		"a start finds only a dump": {ballot{servers: servers(restartedAt("a", 50, none), silentAt("b"), c), record: none},
 			"waits for its server at b"},
 
