@@ -280,6 +280,9 @@ func (r *failoverRun) crashTo(s *groupServer, data simredis.Snapshot, loses bool
 	r.reviewCopies(s.group)
 	return func() {
 		r.w.Logf(s.Address(), "restarts")
+		for _, status := range r.decider().statuses {
+			s.group.orphaned = s.group.orphaned || s.group.hasLostItsHeir(status.Replication)
+		}
 		s.Restart(data)
 		if _, hasData := s.Get(0, topology.MarkerKey); !hasData {
 			s.ForgetSkips()

@@ -368,7 +368,7 @@ func (r *failoverRun) followAdvice() {
 		}
 		to := r.serverAt(oneOf(r, advice...)[1])
 		// A forced failover or an announced stop leaves one copy, which can crash before any marker has shown that to the audit.
-		if g := to.group; g.orphaned || g.hasLostItsHeir(status.Replication) || g.crashed && (r.forgotten || g.forced || r.handsOver) {
+		if g := to.group; g.orphaned || g.crashed && (r.forgotten || g.forced || r.handsOver) {
 			r.counts["forced failovers"]++
 			g.forced = true
 			r.forgive(g)
