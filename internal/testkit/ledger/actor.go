@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // answerTimeout limits the wait for a reply.
@@ -15,6 +16,7 @@ const answerTimeout = 30 * time.Second
 // run sends commands until the load ends.
 func (a *actor) run() {
 	for !a.load.stopping() {
+		tier.Think()
 		conn := a.rng.IntN(len(a.conns))
 		if a.rng.IntN(200) == 0 { // sometimes connect again, because another event loop may serve the new connection
 			a.disconnect(conn)

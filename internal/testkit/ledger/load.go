@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -118,40 +119,31 @@ func (l *Load) Keys() map[string]int {
 	return all
 }
 
-// Fill writes all keys. If a command is refused, Fill writes all keys again, until the timeout has passed.
+// Fill writes all keys. It repeats refused commands until the timeout has passed.
 func (l *Load) Fill(timeout time.Duration) error {
 	return l.repeatCalls(timeout, func(a *actor, e *entry) call { return a.set(e) })
 }
 
-// Read reads all keys. If a command is refused, Read reads all keys again, until the timeout has passed.
+// Read reads all keys. It repeats refused commands until the timeout has passed.
 func (l *Load) Read(timeout time.Duration) error {
 	return l.repeatCalls(timeout, func(_ *actor, e *entry) call { return get(e) })
 }
 
-// repeatCalls executes a call on every key. It repeats all calls until every command is executed, or until the timeout has
-// passed. callFor returns the call for a key.
+// repeatCalls executes a call on every key. It repeats the calls on a pair of keys until both are executed, and returns an error if
+// they fail after the timeout. callFor returns the call for a key.
 func (l *Load) repeatCalls(timeout time.Duration, callFor func(*actor, *entry) call) error {
 	end := time.Now().Add(timeout)
-	for {
-		err := l.callEachKey(callFor)
-		if err == nil || time.Now().After(end) {
-			return err
-		}
-		<-time.After(5 * time.Millisecond)
-	}
-}
-
-// callEachKey executes a call on each key of every actor. It returns an error as soon as a command was perhaps not
-// executed, because a whole round can take long on a busy machine.
-func (l *Load) callEachKey(callFor func(*actor, *entry) call) error {
 	for _, a := range l.allActors() {
-		for i := range a.pairs {
-			n, err := a.callPair(i, callFor)
-			if err != nil {
-				return err
-			}
-			if n > 0 {
-				return fmt.Errorf("a command on %s or %s was not executed", a.pairs[i][0].key, a.pairs[i][1].key)
+		for i, pair := range a.pairs {
+			for {
+				failed, err := a.callPair(i, callFor)
+				if failed == 0 && err == nil {
+					break
+				}
+				if time.Now().After(end) {
+					return errors.Join(fmt.Errorf("a command on %s or %s was not executed", pair[0].key, pair[1].key), err)
+				}
+				<-time.After(5 * time.Millisecond)
 			}
 		}
 	}

@@ -21,8 +21,8 @@ type client struct {
 	since  time.Time
 	gone   bool // set if no more commands of the client are executed
 
-	replica  *downstream // nil unless the client has sent PSYNC
-	readOnly bool        // the present script has tried to write on a replica
+	replica *downstream // nil unless the client has sent PSYNC
+	refusal string      // of a write in the present script, or ""
 
 	multi    *transaction // nil outside MULTI
 	watched  map[place]bool
@@ -115,8 +115,10 @@ func (c *client) execute(args [][]byte) {
 	case c.redirected(cmd, args):
 	case c.subscriptions() > 0 && c.proto == 2 && !cmd.subscriber:
 		c.reject(cmd, "ERR Can't execute '"+cmd.name+"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
-	case c.s.primary != "" && (cmd.writes || cmd.name == "exec" && c.multi.writes()):
-		c.reject(cmd, errReadOnly)
+	case c.s.DiskFull && cmd.name == "ping":
+		c.reject(cmd, errDiskFull)
+	case c.s.writeRefusal() != "" && (cmd.writes || cmd.name == "exec" && c.multi.writes()):
+		c.reject(cmd, c.s.writeRefusal())
 	case !cmd.loading && c.s.loop.Now().Before(c.s.loadedAt):
 		c.reject(cmd, "LOADING Redis is loading the dataset in memory")
 	case c.multi != nil && !cmd.inMulti:

@@ -175,6 +175,10 @@ func runInfo(c *client, args [][]byte) {
 			version, c.s.mode(), c.s.runID, uptime, uptime/86400)
 		text.WriteString("config_file:\r\n")
 	}
+	if c.s.DiskFull && wanted("persistence") {
+		begin("Persistence")
+		text.WriteString(fullDiskInfo)
+	}
 	if len(args) > 1 && wanted("stats") {
 		begin("Stats")
 		c.s.writeStats(&text)

@@ -119,13 +119,13 @@ func scriptArguments(args [][]byte) (keys, argv [][]byte, fault string) {
 
 // script executes a script and sends its reply.
 func (c *client) script(body string, keys, argv [][]byte) {
-	c.readOnly = false
+	c.refusal = ""
 	if effect := c.s.effects[body]; effect != nil {
 		db := c.db
 		reply := effect(c.callFromScript, keys, argv)
 		c.db = db
-		if c.readOnly {
-			c.failScript(body, errReadOnly)
+		if c.refusal != "" {
+			c.failScript(body, c.refusal)
 		} else if !c.gone {
 			c.relay(reply)
 		}
@@ -197,9 +197,11 @@ func (c *client) callFromScript(args ...string) []byte {
 
 // capture executes a command of a script and returns its reply.
 func (c *client) capture(cmd command, args [][]byte) (reply []byte) {
-	if c.readOnly || cmd.writes && c.s.primary != "" {
-		c.readOnly = true
-		return []byte("-" + errReadOnly + "\r\n")
+	if cmd.writes {
+		c.refusal = c.s.writeRefusal()
+	}
+	if c.refusal != "" {
+		return []byte("-" + c.refusal + "\r\n")
 	}
 	atomic := c.atomic
 	c.captured, c.atomic = &reply, true

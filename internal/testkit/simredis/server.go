@@ -52,6 +52,9 @@ type Server struct {
 	Skips func(key string) bool
 	// Databases, if set, is the number of databases that CONFIG GET tells.
 	Databases int
+	// DiskFull makes the server answer writes and PING with MISCONF. A real replica would also exit at the next write in its stream,
+	// which is left to the test.
+	DiskFull bool
 
 	replication
 	settings

@@ -32,6 +32,9 @@ func (s *Server) HasLogin() bool { return s.primaryPassword != "" }
 // SetPriority is CONFIG SET replica-priority.
 func (s *Server) SetPriority(value string) { s.priority = value }
 
+// Priority returns what SetPriority has set in the latest process, or "".
+func (s *Server) Priority() string { return s.priority }
+
 // SaveUsers is ACL SAVE: later processes begin with the present users.
 func (s *Server) SaveUsers() { s.saved.users = maps.Clone(s.users) }
 

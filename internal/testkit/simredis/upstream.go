@@ -47,6 +47,12 @@ func (s *Server) Lag(d time.Duration) {
 	}
 }
 
+// DropLink makes a replica connect to its primary again. What it has not read of its stream is lost.
+func (s *Server) DropLink() {
+	s.unlink()
+	s.link()
+}
+
 func (s *Server) link() {
 	s.upstream = &upstream{s: s}
 	s.loop.Dial(s.primary, linkTimeout, s.upstream)

@@ -29,7 +29,7 @@ func All(t testing.TB, reason string) {
 	}
 }
 
-// Long is like All, for a test that takes too long for the five minutes of `make test`.
+// Long is like All, for a test that takes too long for the four minutes of `make test`.
 func Long(t testing.TB) {
 	t.Helper()
 	All(t, "takes long")
