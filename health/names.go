@@ -42,6 +42,7 @@ func (p *Prober) process(ctx context.Context, reply redis.Cmder) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.target.Timeout)
 	defer cancel()
+	defer closeOnCancel(ctx, client)()
 	_, err := client.Pipelined(ctx, func(pipe redis.Pipeliner) error { // other commands would need a second connection
 		return pipe.Process(ctx, reply)
 	})
@@ -57,6 +58,7 @@ func (p *Prober) Rename(ctx context.Context) (connected bool) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.target.Timeout)
 	defer cancel()
+	defer closeOnCancel(ctx, client)()
 	_, _ = client.Pipelined(ctx, func(pipe redis.Pipeliner) error { // after an error, only the next connection has the name
 		pipe.Do(ctx, "CLIENT", "SETNAME", p.target.name())
 		return nil

@@ -2,6 +2,7 @@ package health
 
 import (
 	"context"
+	"errors"
 	"strconv"
 	"strings"
 	"sync"
@@ -102,7 +103,7 @@ func (p *Prober) use(client *redis.Client, final bool) error {
 // Found returns the facts from the latest successful probe. It must not be called during a probe.
 func (p *Prober) Found() Found { return p.found }
 
-// Probe checks the server. It takes at most the target's Timeout, and returns at once if ctx ends.
+// Probe checks the server. It takes at most the target's Timeout, and returns at once if ctx is cancelled.
 func (p *Prober) Probe(ctx context.Context) Outcome {
 	ctx, cancel := context.WithTimeout(ctx, p.target.Timeout)
 	defer cancel()
@@ -139,12 +140,23 @@ func (p *Prober) Probe(ctx context.Context) Outcome {
 // the command, and otherwise "". It must not be called during a probe.
 func (p *Prober) Refusal(ctx context.Context, args ...any) string {
 	if client := p.current(); client != nil {
+		defer closeOnCancel(ctx, client)()
 		// Commands outside a pipeline would get another connection.
 		if _, err := client.Pipelined(ctx, func(pipe redis.Pipeliner) error { return pipe.Do(ctx, args...).Err() }); isUnsupported(err) {
 			return clip(err.Error())
 		}
 	}
 	return ""
+}
+
+// closeOnCancel closes the client if ctx is cancelled before stop is called, because go-redis does not interrupt a read.
+// A deadline is left to the client's own timeout, whose error says that the server does not answer.
+func closeOnCancel(ctx context.Context, client *redis.Client) (stop func() bool) {
+	return context.AfterFunc(ctx, func() {
+		if errors.Is(ctx.Err(), context.Canceled) {
+			_ = client.Close()
+		}
+	})
 }
 
 // maxAge returns maxAgeTLS for TLS connections, and otherwise the constant maxAge.
@@ -169,6 +181,7 @@ func (p *Prober) learn(f Found, previousFailed bool) {
 // ask sends the commands of a probe on one connection, and evaluates the replies. If isNew is true, it
 // also reads the server's idle timeout.
 func (p *Prober) ask(ctx context.Context, client *redis.Client, isNew bool) (Outcome, Found) {
+	defer closeOnCancel(ctx, client)()
 	var ping *redis.StatusCmd
 	var roleReply, timeout *redis.Cmd
 	var info, replication *redis.StringCmd

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -188,6 +189,53 @@ func TestProbeLogsInWithAUTH(t *testing.T) {
 			defer mu.Unlock()
 			if login != test.want {
 				t.Errorf("the server was sent %q, want %q", login, test.want)
+			}
+		})
+	}
+}
+
+// Otherwise, a server that hangs would delay the end of the program by health.timeout.
+func TestCancelledProbeDoesNotWaitForItsServer(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	address := fakeServer(t, func(redcon.Conn, []string) { cancel() }) // it never answers
+	p := NewProber(Target{Network: "tcp", Address: address, Timeout: testTimeout})
+	defer func() { _ = p.Close() }()
+	began := time.Now()
+	if got := p.Probe(ctx); got.Kind != Failed || time.Since(began) >= testTimeout {
+		t.Errorf("%+v after %v", got, time.Since(began))
+	}
+}
+
+func TestCancelledRequestAfterAProbeDoesNotWaitForItsServer(t *testing.T) {
+	for name, request := range map[string]func(context.Context, *Prober){
+		"Info":    func(ctx context.Context, p *Prober) { _, _ = p.Info(ctx) },
+		"Rename":  func(ctx context.Context, p *Prober) { p.Rename(ctx) },
+		"Refusal": func(ctx context.Context, p *Prober) { p.Refusal(ctx, "PING") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			var hangs atomic.Bool
+			address := fakeServer(t, func(conn redcon.Conn, args []string) {
+				switch {
+				case hangs.Load():
+					cancel()
+				case args[0] == "hello":
+					conn.WriteError("ERR unknown command 'HELLO'")
+				default:
+					conn.WriteString("OK")
+				}
+			})
+			p := NewProber(Target{Network: "tcp", Address: address, Timeout: testTimeout})
+			defer func() { _ = p.Close() }()
+			if got := p.Probe(ctx); got.Kind != OK {
+				t.Fatalf("the probe finds %+v", got)
+			}
+			hangs.Store(true)
+			began := time.Now()
+			if request(ctx, p); ctx.Err() == nil || time.Since(began) >= testTimeout {
+				t.Errorf("it returns after %v, and the context says %v", time.Since(began), ctx.Err())
 			}
 		})
 	}
