@@ -146,7 +146,9 @@ func (w *witness) review() {
 	now := s.loop.Elapsed()
 	w.timer = s.loop.After(w.interval(), w.review)
 	silent := w.silent(now)
-	w.endDoubts(false, func(d *doubt) bool { return silent || now >= d.closed+patience*s.opt.Request })
+	w.endDoubts(false, func(d *doubt) bool {
+		return silent || now >= d.closed+patience*s.opt.Request || w.isOutOfReach(d.kill)
+	})
 	s.eachConn(func(c *Conn) {
 		if c.overdue > 0 && c.attempt.address == w.address && c.reviewOverdue(now, silent) {
 			w.needed = now
@@ -154,11 +156,17 @@ func (w *witness) review() {
 	})
 	switch {
 	case s.stopping:
-	case len(w.doubts) > 0 && w.conn == nil:
+	case len(w.doubts) > 0: // the shared connection that has sent a kill may be lost by now
 		w.connect()
-	case len(w.doubts) == 0 && now > w.needed+2*w.interval():
+	case now > w.needed+2*w.interval():
 		w.end()
 	}
+}
+
+// isOutOfReach reports whether nobody can confirm a kill: the address leads to another process now, and no shared connection to the
+// former one is left.
+func (w *witness) isOutOfReach(k pendingKill) bool {
+	return w.conn != nil && w.conn.runID != "" && w.conn.runID != k.runID && !w.s.sendsKill(k)
 }
 
 // silent reports whether the server has not answered on any connection of this loop within Options.Request of being asked.

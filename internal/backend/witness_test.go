@@ -79,6 +79,33 @@ func TestErrorSaysThatAWriteMayStillBeExecutedIfTheKillIsNotConfirmed(t *testing
 	}
 }
 
+// A second connection carries the kill, but its process has ended, too. The loop only learns this after the witness has connected.
+func TestWriteToAProcessThatHasEndedFailsSoonAfterTheConnectionWithItsKill(t *testing.T) {
+	for name, c := range map[string]struct{ before, after func(*testLoop) }{
+		"the witness was refused":         {(*testLoop).refuseWitness, func(l *testLoop) { l.acceptWitness("r2") }},
+		"the witness has the new process": {func(l *testLoop) { l.acceptWitness("r2") }, func(*testLoop) {}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newTestLoop(t)
+			l.server.ParallelConn(1)
+			second := l.ready(8, "r1")
+			conn := l.server.ParallelConn(0)
+			first := l.ready(7, "r1")
+			l.write(conn, 1)
+			first.close()
+			l.advance(250 * time.Millisecond)
+			l.ready(9, "r2")
+			c.before(l)
+			l.expect(1, "")
+
+			second.close()
+			l.advance(250 * time.Millisecond)
+			c.after(l)
+			l.expect(1, lostWrite+orLater)
+		})
+	}
+}
+
 func TestWriteToAServerWithoutAFenceMayStillBeExecuted(t *testing.T) {
 	l := newTestLoop(t)
 	l.write(l.server.Conn(2, 0), 1)
