@@ -147,14 +147,15 @@ func (f *Fleet) disturbedBy(p *topology.Plan) []int {
 	return rerouting.Disturbed(before, next, announces || p.Moved != present.Moved || !rerouting.SameServers(before, next))
 }
 
-// IsOut reports whether the plan in use has a node, and says that it is out. Any goroutine may call it.
+// IsOut reports whether operators see a node of the plan in use as out: the plan says so, or this proxy cannot use it. The plan can
+// arrive later, above all if no server is left to carry it. Any goroutine may call it.
 func (f *Fleet) IsOut(node string) bool {
 	p := f.Plan()
 	if p == nil {
 		return false
 	}
 	slot := topology.Find(p.List(), node)
-	return slot >= 0 && p.Servers[slot].Down != ""
+	return slot >= 0 && (p.Servers[slot].Down != "" || f.Unusable(slot) != nil)
 }
 
 // Plan returns the plan that event loops use, or nil. Any goroutine may call it.
