@@ -58,6 +58,9 @@ const (
 	maxOrders = 100
 	// keepAnswer is how long an answer stays in the store if the proxy that sent the order does not fetch it.
 	keepAnswer = time.Minute
+	// storePatience is how long a sender tries to store its order. It outlasts a slow disk or an election in the store. It must be far
+	// below abandonedAfter, because an order whose first attempt has arrived shows no sign of life meanwhile.
+	storePatience = 3 * time.Second
 )
 
 // Drain implements rerouting.Rerouter.
@@ -192,16 +195,21 @@ func (f *Fleet) nameNode(server int, err error) error {
 	return err
 }
 
-// store writes a new order into the store.
+// store writes a new order into the store, at most once. It tries again after errors until storePatience has passed.
 func (f *Fleet) store(ctx context.Context, o *order) error {
 	full := false
-	err := f.changeOrders(ctx, func(list []order) []order {
-		full = len(list) >= maxOrders
-		if full {
+	add := func(list []order) []order {
+		arrived := slices.ContainsFunc(list, func(stored order) bool { return stored.ID == o.ID }) // only the store's reply was lost
+		if full = !arrived && len(list) >= maxOrders; arrived || full {
 			return list
 		}
 		return append(list, *o)
-	})
+	}
+	tick, giveUp := pace.Every(f.world, askInterval), f.world.Clock()+storePatience
+	err := f.changeOrders(ctx, add)
+	for err != nil && f.world.Clock() < giveUp && tick.Wait(ctx, nil) {
+		err = f.changeOrders(ctx, add)
+	}
 	if err != nil {
 		return fmt.Errorf("the store did not answer, so the request may be executed or not: check with ringmain top: %w", err)
 	}
