@@ -51,11 +51,12 @@ func (u *startup) examineRecorded() (seen []*findings, reached bool) {
 func (u *startup) findRecord(seen []*findings) (l *Layout, decided bool) {
 	c := u.c
 	latest := c.newestMarker(seen)
+	mayBeginAnew := !c.isDurable() || c.set.Forced || u.operatorDecides || u.allAnswer(seen)
 	switch previous := c.set.Previous; {
 	case previous != nil && previous.layout != nil:
 		l, decided, u.followed = previous.layout, true, previous.epoch+1
 	case latest == nil: // the servers that answer may all be new
-		return nil, !c.isDurable() || c.set.Forced || u.operatorDecides || u.allAnswer(seen)
+		return nil, mayBeginAnew
 	default:
 		latest = u.preferNote(latest, seen)
 		l, decided = u.decide(latest, seen)
@@ -68,7 +69,7 @@ func (u *startup) findRecord(seen []*findings) (l *Layout, decided bool) {
 	}
 	if l == nil || !c.isDurable() && !u.mayFollow(*l, seen) {
 		u.followed = 0
-		return nil, true
+		return nil, mayBeginAnew || c.set.Previous != nil || u.found != nil // beside mere dumps, a silent server may have the only record
 	}
 	return l, decided
 }
