@@ -113,8 +113,9 @@ func (c *Coordinator) keepRole() {
 	case revision == c.revision && value == c.value:
 		c.confirm(asked)
 	default:
-		// If fleet and term are the same, this coordinator has written the value itself, and the reply was lost.
-		if p, err := decodePlan(value); err != nil || p.Term != c.plan.Term || p.Fleet != c.plan.Fleet {
+		// A later plan of the same fleet and term is from this coordinator, which has missed the reply. An earlier one is from a
+		// backup. The store would then never confirm the role again, so it must be taken anew.
+		if p, err := decodePlan(value); err != nil || p.Term != c.plan.Term || p.Fleet != c.plan.Fleet || p.Epoch <= c.plan.Epoch {
 			c.stop()
 		}
 	}
