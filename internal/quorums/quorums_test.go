@@ -35,10 +35,16 @@ type testQuorum struct {
 }
 
 // startQuorum runs a quorum. addresses are those of the servers, or of relays to them. more is added to the quorum's
-// configuration.
+// configuration. Its servers have more time to reply than a file can give them, because the machine may be busy.
 func startQuorum(t *testing.T, servers []*redistest.Server, addresses []string, more string) *testQuorum {
 	t.Helper()
-	text := "pools: {main: {embedded: 1}}\nquorums: {safe: {node_timeout: 400ms, " + more
+	return startQuorumWithTimeout(t, servers, addresses, more, testTimeout/3)
+}
+
+// startQuorumWithTimeout is startQuorum with another node_timeout, for a test that makes a server hang.
+func startQuorumWithTimeout(t *testing.T, servers []*redistest.Server, addresses []string, more string, timeout time.Duration) *testQuorum {
+	t.Helper()
+	text := "pools: {main: {embedded: 1}}\nquorums: {safe: {timeouts: {connect: 10s}, " + more
 	if len(addresses) > 0 {
 		text += " nodes: ['" + strings.Join(addresses, "', '") + "']"
 	}
@@ -47,6 +53,7 @@ func startQuorum(t *testing.T, servers []*redistest.Server, addresses []string, 
 	if err != nil {
 		t.Fatal(err)
 	}
+	cfg.Quorums["safe"].NodeTimeout = config.Duration(timeout)
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
 	all, err := New(Settings{Config: cfg, Passwords: credentials.NewPasswords(log), ClientName: "test", Log: log})
 	t.Cleanup(func() {
@@ -137,7 +144,7 @@ func (r *testQuorum) awaitBarred(server int, want string) {
 		if time.Now().After(end) {
 			r.t.Fatalf("server %d: %q, not %q", server, why, want)
 		}
-		time.Sleep(time.Millisecond)
+		time.Sleep(10 * time.Millisecond)
 	}
 }
 
@@ -258,7 +265,7 @@ func TestStalledConnectionIsReplaced(t *testing.T) {
 	servers, addresses := startServers(t, durable...)
 	relay := redistest.StartRelay(t, addresses[0])
 	addresses[0] = relay.Addr()
-	r := startQuorum(t, servers, addresses, "")
+	r := startQuorumWithTimeout(t, servers, addresses, "", 2*time.Second)
 	r.awaitBarred(0, "has no identity")
 	r.identify()
 	r.awaitBarred(0, "")
@@ -273,8 +280,7 @@ func TestStalledConnectionIsReplaced(t *testing.T) {
 		if a := r.call(0); a.Outcome != voting.Done {
 			lost++
 			reasons[a.Reason]++
-			// On a busy machine, the remaining connection may miss its deadline, too. Until one is open again, calls fail at once.
-			time.Sleep(100 * time.Millisecond)
+			r.awaitBarred(0, "")
 		}
 	}
 	// Each connection that hangs costs one call, and perhaps another one after it was replaced.

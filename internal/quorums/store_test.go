@@ -12,11 +12,11 @@ import (
 	"ringmain/internal/testkit/storetest"
 )
 
-// load loads a text, with as many attempts as it takes.
+// load waits until a majority of the servers votes, and returns a text.
 func (r *testQuorum) load(register store.Register) (text string, revision uint64) {
 	r.t.Helper()
 	var err error
-	for end := time.Now().Add(testTimeout); time.Now().Before(end); {
+	for end := time.Now().Add(testTimeout); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		if text, revision, err = register.Load(r.t.Context()); err == nil {
 			return text, revision
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 // runOnServer runs a script on a real server, as voting.Set does. The keys that guard the script have the expected values.
-func runOnServer(t *testing.T, server *redistest.Server, s *voting.Script, keys, args []string) []voting.Value {
+func runOnServer(t *testing.T, server *redistest.Conn, s *voting.Script, keys, args []string) []voting.Value {
 	t.Helper()
 	guards, expected := []string{voting.IdentityKey, voting.SettingsKey}, []string{"identity", "settings"}
 	if s.Kind == voting.Refill {
@@ -80,7 +80,11 @@ func randomCall(rng *rand.Rand, model *acceptor, step int, last *state) (script 
 
 // This test runs the same scripts on a real server and on the model, and compares the replies and then all keys.
 func TestModelMatchesScriptsOnRealServer(t *testing.T) {
-	server := redistest.Start(t)
+	server, err := redistest.Start(t).Dial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
 	model := newAcceptor()
 	put := func(key, value string) {
 		model.keys[key] = value
@@ -129,7 +133,7 @@ func TestModelMatchesScriptsOnRealServer(t *testing.T) {
 }
 
 // compareRepairScripts sets a floor on both sides, as at the beginning of a repair, and ends the repair.
-func compareRepairScripts(t *testing.T, server *redistest.Server, model *acceptor) {
+func compareRepairScripts(t *testing.T, server *redistest.Conn, model *acceptor) {
 	t.Helper()
 	runOnServer(t, server, floorScript, nil, []string{noBallot})
 	model.run(floorScript, nil, []string{noBallot})
@@ -143,7 +147,7 @@ func compareRepairScripts(t *testing.T, server *redistest.Server, model *accepto
 }
 
 // compareScans checks that a scan finds the same registers on both sides.
-func compareScans(t *testing.T, server *redistest.Server, model *acceptor) {
+func compareScans(t *testing.T, server *redistest.Conn, model *acceptor) {
 	t.Helper()
 	var onServer []string
 	for cursor := "0"; ; {

@@ -23,7 +23,7 @@ func TestNoIncrementIsLostOrCountedTwice(t *testing.T) {
 		return
 	}
 	var sum struct{ commands, refused, uncertain, wipes, repairs, checked atomic.Int64 }
-	runSeeds("", 0, seeds, func(seed uint64, s *sim) bool {
+	runSeeds("", tier.FirstSeed(t), seeds, func(seed uint64, s *sim) bool {
 		if s.violation != "" {
 			t.Errorf("seed %d: %s (RINGMAIN_TRACE_SEED=%d shows it)", seed, s.violation, seed)
 			return false

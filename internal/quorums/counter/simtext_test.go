@@ -90,7 +90,7 @@ func (s *sim) checkTexts() {
 func TestNoTextIsLostOrReplacedTwice(t *testing.T) {
 	seeds := tier.Seeds(1500, 50_000)
 	var swaps, lost, uncertain, repairs atomic.Int64
-	runSeeds("", textSeeds, seeds, func(seed uint64, s *sim) bool {
+	runSeeds("", textSeeds+tier.FirstSeed(t), seeds, func(seed uint64, s *sim) bool {
 		if s.violation != "" {
 			t.Errorf("seed %d: %s (RINGMAIN_TRACE_SEED=%d shows it)", seed, s.violation, seed)
 			return false

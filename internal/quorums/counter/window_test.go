@@ -87,7 +87,8 @@ func TestBurstIsExecutedWithinServerCapacity(t *testing.T) {
 
 func TestOverloadIsNotUncertain(t *testing.T) {
 	s, e := newBusyServers()
-	const keys = 60_000 // the servers are busy for six seconds
+	s.service = 200 * time.Microsecond
+	const keys = 15_000 // the servers are busy for six seconds
 	done, refused, other := 0, 0, 0
 	for i := range keys {
 		e.Do(command(fmt.Sprintf("incr k%d", i)), func(reply []byte) {

@@ -128,7 +128,8 @@ func newSeveral(seed uint64, mutant string) *chaos {
 func TestTwoClientsNeverHoldOneOfSeveralLocks(t *testing.T) {
 	grants, extended := 0, 0
 	seeds := tier.Seeds(10, 100)
-	for seed := uint64(1); seed <= uint64(seeds); seed++ {
+	for i := range uint64(seeds) {
+		seed := tier.FirstSeed(t) + i
 		c := newSeveral(seed, "")
 		c.run(chaosLength)
 		c.checkLeftovers()

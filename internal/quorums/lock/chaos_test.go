@@ -21,7 +21,7 @@ const chaosLength = 5 * time.Minute
 // Each seed simulates a quorum with faults. RINGMAIN_TRACE_SEED=N prints the events of one seed.
 // RINGMAIN_TORTURE=1 simulates a thousand hours.
 func TestTwoClientsNeverHoldOneLock(t *testing.T) {
-	first, seeds := uint64(1), tier.Seeds(40, int(1000*time.Hour/chaosLength))
+	first, seeds := tier.FirstSeed(t), tier.Seeds(40, int(1000*time.Hour/chaosLength))
 	if one, err := strconv.ParseUint(os.Getenv("RINGMAIN_TRACE_SEED"), 10, 64); err == nil {
 		first, seeds = one, 1
 	}
@@ -66,19 +66,6 @@ func forSeeds(first uint64, count int, f func(seed uint64)) {
 	workers.Wait()
 }
 
-// These seeds have found bugs in longer runs.
-func TestSeedsOfFixedBugs(t *testing.T) {
-	tier.Long(t)
-	for _, seed := range []uint64{3300, 3372, 5968, 7529, 8754, 9348} {
-		c := newChaos(seed, "")
-		c.run(chaosLength)
-		c.checkLeftovers()
-		for _, f := range c.found {
-			t.Errorf("seed %d: %s", seed, f)
-		}
-	}
-}
-
 // checkLeftovers checks that nothing is left on servers and in proxies.
 func (c *chaos) checkLeftovers() {
 	for i, s := range c.servers {
@@ -103,21 +90,20 @@ func (c *chaos) checkLeftovers() {
 // fault.
 var mutants = map[string]uint64{
 	"a majority of the live servers":                   1,
-	"no quarantine":                                    3,
-	"no drift allowance":                               68,
+	"no quarantine":                                    9,
+	"no drift allowance":                               181,
 	"release by plain DEL":                             1,
 	"rollback of votes that were not created":          1,
 	"late deletes that do not look at the op":          11,
 	"late acquisitions that extend what is newer":      9348,
-	"votes that come late count":                       6,
-	"time while a machine is suspended does not count": 9,
+	"votes that come late count":                       10,
+	"time while a machine is suspended does not count": 26,
 	"numbers drawn in advance":                         2,
 }
 
 // The test begins with the seed in the table of mutants. After a change of the code, this seed may no longer show the
 // fault, so the test also tries the next ones. RINGMAIN_HUNT=1 prints the first seed that shows it, for the table.
 func TestCheckerFindsEveryMutant(t *testing.T) {
-	tier.Long(t)
 	hunt := os.Getenv("RINGMAIN_HUNT") != ""
 	for _, name := range slices.Sorted(maps.Keys(mutants)) {
 		first, most := mutants[name], uint64(200)

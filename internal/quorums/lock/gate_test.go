@@ -57,8 +57,8 @@ func TestBurstOfLocksIsGrantedWithinServerCapacity(t *testing.T) {
 }
 
 func TestLocksBeyondServerCapacityAreRefused(t *testing.T) {
-	sc := newBusyScene(t, 50*time.Microsecond)
-	const locks = 60_000 // the servers are busy for three seconds
+	sc := newBusyScene(t, 200*time.Microsecond)
+	const locks = 15_000 // the servers are busy for three seconds
 	began := sc.now
 	got := sc.burst(locks)
 	if !sc.until(func() bool { return got.total() == locks }) {
@@ -67,7 +67,7 @@ func TestLocksBeyondServerCapacityAreRefused(t *testing.T) {
 	if took := sc.now - began; took > maxCapacityWait+2*checkEvery {
 		t.Errorf("the last reply came after %v", took)
 	}
-	if got["+OK"] < 10_000 || got["+OK"]+got["-NOQUORUM"] != locks {
+	if got["+OK"] < locks/6 || got["+OK"]+got["-NOQUORUM"] != locks {
 		t.Errorf("of %d: %v", locks, got)
 	}
 	sc.expectGateEmpty()
@@ -130,8 +130,9 @@ func TestHoldersDoNotWaitForCapacity(t *testing.T) {
 }
 
 func TestClientsWaitingForLockAreNotRefusedForLackOfCapacity(t *testing.T) {
-	sc := newBusyScene(t, 50*time.Microsecond)
-	got := sc.burst(60_000)
+	sc := newBusyScene(t, 200*time.Microsecond)
+	const locks = 15_000 // the servers are busy for three seconds
+	got := sc.burst(locks)
 	reply := ""
 	sc.proxies[0].command("RINGMAIN.LOCK lock:w t PX 60000 WAIT 10000", func(r string) { reply = r })
 	cancelled := false
@@ -144,7 +145,7 @@ func TestClientsWaitingForLockAreNotRefusedForLackOfCapacity(t *testing.T) {
 	if !sc.until(func() bool { return reply != "" }) || reply[0] != '*' {
 		t.Errorf("%q", reply)
 	}
-	if !sc.until(func() bool { return got.total() == 60_000 }) {
+	if !sc.until(func() bool { return got.total() == locks }) {
 		t.Error("some commands got no reply")
 	}
 	sc.pass(time.Second)

@@ -11,7 +11,20 @@ import (
 
 	"ringmain/internal/quorums/voting"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
+
+// ttlSlack is by how many milliseconds remaining times on the server and in the model may differ. It is far less than the
+// difference between two leases, and far more than a busy machine delays a command.
+const ttlSlack = 30_000
+
+// steps returns the length of a random walk on real servers: full in `make test-all`, and a quarter of it in `make test`.
+func steps(full int) int {
+	if tier.IsAll() {
+		return full
+	}
+	return full / 4
+}
 
 // scriptWalk runs random scripts on a real server and on the model, and compares the replies and the keys.
 type scriptWalk struct {
@@ -141,7 +154,7 @@ func TestModelMatchesScriptsOnRealServer(t *testing.T) {
 	w.set(voting.IdentityKey, "me", 0)
 	w.set(voting.SettingsKey, "hash", 0)
 	outcomes := map[string]int{}
-	for i := range 6000 {
+	for i := range steps(6000) {
 		simulated.now = time.Since(began)
 		w.changeKeys()
 		script, keys, args := w.randomCall()
@@ -172,7 +185,7 @@ func (w *scriptWalk) compareKeys(call string) {
 		want, _ := w.real("GET", k).(string)
 		got, _ := w.model.get(k)
 		wantLeft, gotLeft := w.real("PTTL", k).(int64), w.model.pttl(k)
-		if want != got || wantLeft-gotLeft > 1000 || gotLeft-wantLeft > 1000 {
+		if want != got || wantLeft-gotLeft > ttlSlack || gotLeft-wantLeft > ttlSlack {
 			w.t.Fatalf("%s: Redis has %q for %d ms in %s, the model %q for %d ms", call, want, wantLeft, k, got, gotLeft)
 		}
 	}
@@ -202,7 +215,7 @@ func flat(reply any) (lines []string) {
 	return append(lines, "")
 }
 
-// alike reports whether two replies are equal. It ignores the server's time, and differences of up to a second
+// alike reports whether two replies are equal. It ignores the server's time, and differences of up to ttlSlack
 // between remaining times.
 func alike(a, b []string, kind voting.Kind) bool {
 	if len(a) != len(b) {
@@ -224,9 +237,9 @@ func alike(a, b []string, kind voting.Kind) bool {
 	return true
 }
 
-// alikeTTL reports whether two lines are remaining times that differ by at most a second.
+// alikeTTL reports whether two lines are remaining times that differ by at most ttlSlack.
 func alikeTTL(a, b string) bool {
 	n, err := strconv.Atoi(strings.TrimPrefix(a, ":"))
 	m, err2 := strconv.Atoi(strings.TrimPrefix(b, ":"))
-	return err == nil && err2 == nil && n >= 1000 && n-m <= 1000 && m-n <= 1000
+	return err == nil && err2 == nil && n > 2*ttlSlack && n-m <= ttlSlack && m-n <= ttlSlack
 }

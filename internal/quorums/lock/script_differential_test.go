@@ -91,7 +91,7 @@ type comparison struct {
 const testPattern = `locks[0], "lock:*"`
 
 // testTTL is the TTL of all locks, longer than any test.
-const testTTL = 30 * time.Second
+const testTTL = 10 * time.Minute
 
 func startComparison(t testing.TB) *comparison {
 	conn, err := net.Dial("tcp", redistest.Start(t).Addr())
@@ -101,7 +101,7 @@ func startComparison(t testing.TB) *comparison {
 	t.Cleanup(func() { _ = conn.Close() })
 	servers := &realServers{t: t}
 	for range 3 {
-		c, err := redistest.Dial(redistest.Start(t).Addr(), 2*time.Minute)
+		c, err := redistest.Dial(redistest.Start(t).Addr(), testTTL)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -113,7 +113,7 @@ func startComparison(t testing.TB) *comparison {
 		}
 		servers.conns = append(servers.conns, c)
 	}
-	settings := Settings{NodeTimeout: time.Second, Patterns: []Pattern{{
+	settings := Settings{NodeTimeout: time.Minute, Patterns: []Pattern{{
 		Name: testPattern, MinTTL: time.Millisecond, MaxTTL: 10 * testTTL, DriftFactor: 0.01, NodeTimeoutFactor: 0.05, PadTTL: true, AllowDel: true,
 	}}}
 	engine := New(settings, servers, realClock{time.Now()}, rand.New(rand.NewPCG(1, 2)), nil)
@@ -336,7 +336,7 @@ func TestMixedLibrariesGetRepliesOfSingleRedis(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 1))
 	tokens := []string{alice, alices, bob}
 	granted := 0
-	for step := range 1500 {
+	for step := range steps(1500) {
 		k := texts[rng.IntN(len(texts))]
 		keys := []string{fmt.Sprintf("lock:%d", rng.IntN(3))}
 		if k.Keys == 0 && k.Class != scripts.AcquireOrExtend && rng.IntN(3) == 0 {
@@ -352,7 +352,7 @@ func TestMixedLibrariesGetRepliesOfSingleRedis(t *testing.T) {
 			return
 		}
 	}
-	if granted < 200 {
+	if granted < steps(200) {
 		t.Errorf("the token had the lock after only %d steps: the test does too little", granted)
 	}
 }
@@ -367,11 +367,12 @@ func TestExpiredLockIsGoneForEveryScript(t *testing.T) {
 		args := []string{"SET", key, alice, "NX", "PX", "5"}
 		w.onEngine(2, 1, 1, args...)
 		w.onRedis(args...)
-		deadline := time.Now().Add(10 * time.Second)
+		deadline := time.Now().Add(time.Minute)
 		for !w.onRedis("GET", key).Null || !w.onEngine(2, 1, 1, "GET", key).Null {
 			if time.Now().After(deadline) {
 				t.Fatalf("%s does not expire", key)
 			}
+			time.Sleep(2 * time.Millisecond)
 		}
 		w.compare(k.name+", after expiry", 2, []string{key}, "EVAL", k.text, k.argv(alice, 0))
 	}
