@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -94,14 +95,14 @@ type fakeConn struct {
 	wrote                            int  // all output so far, in bytes
 	buffered, kept                   int  // the results of Buffered and Kept
 	keep                             bool // store the output in text, and count it in buffered
-	text                             string
+	text                             strings.Builder
 	paused, resumed, closed, aborted bool
 }
 
 func (c *fakeConn) Write(b []byte) {
 	c.wrote += len(b)
 	if c.keep {
-		c.text += string(b)
+		c.text.Write(b)
 		c.buffered += len(b)
 	}
 }
@@ -121,8 +122,9 @@ func (c *fakeConn) LocalAddr() string  { return "here" }
 
 // takeOutput returns the output and empties it.
 func (c *fakeConn) takeOutput() string {
-	text := c.text
-	c.text, c.buffered = "", 0
+	text := c.text.String()
+	c.text.Reset()
+	c.buffered = 0
 	return text
 }
 

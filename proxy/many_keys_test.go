@@ -250,7 +250,7 @@ func TestLongRequestWaitsForFullServerQueue(t *testing.T) {
 	l.core.Backends[1].Queue = ioloop.LowWater
 	l.servers[1].buffered = 2 * ioloop.LowWater
 	l.receives(request, 4096, nil)
-	if l.servers[0].text != "" || !l.client.paused {
+	if l.servers[0].text.Len() > 0 || !l.client.paused {
 		t.Error("a part of the request was sent")
 	}
 	l.servers[1].buffered = 0

@@ -43,7 +43,7 @@ func opensSubscriptions(h ioloop.Handler, confirm bool) {
 	h.Opened(conn, nil)
 	conn.takeOutput()
 	h.Data([]byte("+OK\r\n"))
-	for confirm && conn.text != "" {
+	for confirm && conn.text.Len() > 0 {
 		confirmAll(h, takeRequests(conn))
 	}
 }

@@ -37,7 +37,8 @@ func (sc *subscribeScene) connects() {
 		h.Opened(conn, nil)
 		h.Data([]byte("+OK\r\n"))
 		_, rest, _ := strings.Cut(conn.takeOutput(), "SETNAME\r\n$0\r\n\r\n")
-		conn.text = rest
+		conn.text.Reset()
+		conn.text.WriteString(rest)
 		sc.handlers, sc.sent = append(sc.handlers, h), append(sc.sent, conn)
 	}
 }
@@ -54,7 +55,9 @@ func (sc *subscribeScene) confirms(i int, word, name string) {
 // confirmsTallies lets each server confirm its requests if they are all for tallies.
 func (sc *subscribeScene) confirmsTallies() {
 	for i, conn := range sc.sent {
-		if !slices.ContainsFunc(takeRequests(&fakeConn{text: conn.text}), func(r string) bool { return !isTally(r) }) {
+		var copied fakeConn
+		copied.text.WriteString(conn.text.String())
+		if !slices.ContainsFunc(takeRequests(&copied), func(r string) bool { return !isTally(r) }) {
 			confirmAll(sc.handlers[i], takeRequests(conn))
 		}
 	}

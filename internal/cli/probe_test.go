@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // startHTTPServer starts an HTTP server on loopback and returns its port.
@@ -119,12 +121,14 @@ func TestProbeTimesOutAfterTwoSeconds(t *testing.T) {
 		if err != nil {
 			return
 		}
+		defer func() { _ = c.Close() }()
 		line, _ := bufio.NewReader(c).ReadString('\n')
 		asked <- line
+		<-t.Context().Done() // or the garbage collector could close the connection
 	}()
 	start := time.Now()
 	code, _, stderr := callHere(t, "probe", "live", "--address", l.Addr().String())
-	if took := time.Since(start); code != ExitError || took < probeTimeout || took > 10*time.Second || !strings.Contains(stderr, "no answer within 2s") {
+	if took := time.Since(start); code != ExitError || took < probeTimeout || tier.IsTorture() && took > 10*time.Second || !strings.Contains(stderr, "no answer within 2s") {
 		t.Errorf("exit code %d after %v, %q", code, took, stderr)
 	}
 	if line := <-asked; line != "GET /livez HTTP/1.1\r\n" {

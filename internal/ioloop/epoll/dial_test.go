@@ -155,15 +155,16 @@ func hang(ctx context.Context, _ string) ([]netip.Addr, error) {
 func TestDialTimeoutIncludesNameResolution(t *testing.T) {
 	h := newHarness()
 	loop := h.newLoop(t, WithResolver(hang))
-	slow, fast := newRecorder(), newRecorder()
+	slow, endless, fast := newRecorder(), newRecorder(), newRecorder()
 	address := "127.0.0.1:" + listenTCPAt(t, "127.0.0.1:0")
 	h.Do(loop, func() {
-		loop.Dial("redis-a:1", time.Second/2, slow)
+		loop.Dial("redis-a:1", 50*time.Millisecond, slow)
+		loop.Dial("redis-b:1", time.Hour, endless)
 		loop.Dial(address, looptest.Patience, fast)
 	})
 	fast.wait(t)
-	if fast.openErr != nil || slow.done() {
-		t.Errorf("another dial: %v; the slow one ended before it: %v", fast.openErr, slow.done())
+	if fast.openErr != nil || endless.done() {
+		t.Errorf("another dial: %v; the one that hangs ended before it: %v", fast.openErr, endless.done())
 	}
 	slow.wait(t)
 	if !errors.Is(slow.openErr, ioloop.ErrNoAddress) || !errors.Is(slow.openErr, context.DeadlineExceeded) {

@@ -1,8 +1,8 @@
 package looptest
 
 import (
-	"crypto/sha256"
 	"hash"
+	"hash/crc32"
 	"os"
 
 	"ringmain/internal/ioloop"
@@ -32,7 +32,7 @@ type source struct {
 
 // newSource creates a source for size bytes. Call fill to start it.
 func newSource(p *probe, size int) *source {
-	s := &source{p: p, remaining: size, piece: pattern(300_000), sum: sha256.New()}
+	s := &source{p: p, remaining: size, piece: pattern(300_000), sum: crc32.NewIEEE()}
 	p.onDrain = s.fill
 	return s
 }
@@ -55,9 +55,9 @@ type sink struct {
 
 // newSink makes p consume all input and add it to a checksum.
 func newSink(p *probe) *sink {
-	s := &sink{sum: sha256.New()}
+	s := &sink{sum: crc32.NewIEEE()}
 	p.data = func(b []byte) int {
-		p.got = nil
+		p.got = p.got[:0]
 		s.n += len(b)
 		s.sum.Write(b)
 		return len(b)
@@ -100,7 +100,7 @@ func boundedEcho(e *env) {
 	client, server := newProbe(e), newProbe(e)
 	out, in := newSource(client, size), newSink(client)
 	server.data = func(b []byte) int {
-		server.got = nil
+		server.got = server.got[:0]
 		if server.conn.Write(b); server.conn.Buffered() > ioloop.LowWater {
 			server.pause()
 		}

@@ -2,6 +2,7 @@ package looptest
 
 import (
 	"bytes"
+	"slices"
 	"sync"
 	"time"
 
@@ -78,8 +79,11 @@ func (p *probe) Data(b []byte) int {
 	if p.data != nil {
 		n = p.data(b)
 	}
+	if len(p.got)+n > cap(p.got) {
+		p.got = slices.Grow(p.got, len(p.got)+n) // append grows a large slice in small steps, and copies it each time
+	}
 	p.got = append(p.got, b[:n]...)
-	p.rest = bytes.Clone(b[n:])
+	p.rest = append(p.rest[:0], b[n:]...)
 	return n
 }
 

@@ -46,7 +46,7 @@ func (r *Running) Do(loop ioloop.Loop, f func()) {
 
 // Wait implements Harness.
 func (r *Running) Wait(loop ioloop.Loop, cond func() bool) bool {
-	for end := time.Now().Add(Patience); time.Now().Before(end); runtime.Gosched() {
+	for began := time.Now(); time.Since(began) < Patience; pauseAfter(time.Since(began)) {
 		met := make(chan bool, 1)
 		if !loop.Post(func() { met <- cond() }) {
 			if r.stops[loop] == nil {
@@ -59,4 +59,14 @@ func (r *Running) Wait(loop ioloop.Loop, cond func() bool) bool {
 		}
 	}
 	return false
+}
+
+// pauseAfter pauses between two checks of a condition. Most conditions hold within a few iterations, and a longer wait leaves
+// the processor to others.
+func pauseAfter(waited time.Duration) {
+	if waited < 200*time.Microsecond {
+		runtime.Gosched()
+	} else {
+		time.Sleep(time.Millisecond)
+	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/ioloop/sim"
+	"ringmain/internal/testkit/tier"
 )
 
 const serverAddress = "10.0.0.1:6379"
@@ -100,13 +101,13 @@ func (s *scene) pass(d time.Duration) { s.w.Run(s.w.Now() + d) }
 // eachSeed runs f in many worlds with different seeds.
 func eachSeed(t *testing.T, f func(s *scene, seed int)) {
 	t.Helper()
-	seed := 0
+	seed := int(tier.FirstSeed(t))
 	defer func() {
 		if t.Failed() {
 			t.Logf("seed %d", seed)
 		}
 	}()
-	for n := seeds(100, 5000); seed < n && !t.Failed(); seed++ {
+	for end := seed + tier.Seeds(100, 5000); seed < end && !t.Failed(); seed++ {
 		f(newScene(t, seed), seed)
 	}
 }

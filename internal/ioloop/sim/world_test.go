@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop/sim"
+	"ringmain/internal/testkit/tier"
 )
 
 // finalState is what two equal runs have in common at their end.
@@ -52,7 +53,8 @@ func runEverything(t *testing.T, seed int, tracing bool) (trace string, end fina
 }
 
 func TestSameSeedResultsInSameRun(t *testing.T) {
-	for seed := range seeds(20, 500) {
+	for n := range tier.Seeds(20, 500) {
+		seed := int(tier.FirstSeed(t)) + n
 		trace, end := runEverything(t, seed, true)
 		trace2, end2 := runEverything(t, seed, true)
 		if trace2 != trace || end2 != end {

@@ -43,7 +43,7 @@ func client(t *testing.T, addr string) *redis.Client {
 // eventually waits until f is true.
 func eventually(t *testing.T, what string, f func() bool) {
 	t.Helper()
-	for end := time.Now().Add(deadline); !f(); runtime.Gosched() {
+	for end := time.Now().Add(deadline); !f(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("never: %s", what)
 		}
