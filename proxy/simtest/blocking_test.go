@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -134,6 +133,9 @@ func (r *blockingRun) listsEmpty() bool {
 	return !slices.ContainsFunc(r.servers, func(host *server) bool { return host.Len(0) > 0 })
 }
 
+var popOfDisconnectedClient = exempt("a client was disconnected for each missing element",
+	"docs/errors.md", "`UNCERTAIN`, or the connection ends | Perhaps, or in part")
+
 // check returns an error if an element was given to several clients, or was lost. killed is the number of clients that
 // were disconnected: each of them may have lost the element that was on its way to it.
 func (r *blockingRun) check(killed int) error {
@@ -147,7 +149,7 @@ func (r *blockingRun) check(killed int) error {
 		return r.fault
 	case r.acknowledged < r.pushed:
 		return fmt.Errorf("%d of %d pushes are acknowledged", r.acknowledged, r.pushed)
-	case len(r.popped) < r.pushed-killed:
+	case !popOfDisconnectedClient.when(r.pushed-len(r.popped) <= killed):
 		return fmt.Errorf("%d of %d elements were delivered, %d clients were disconnected", len(r.popped), r.pushed, killed)
 	}
 	for _, host := range r.servers {
@@ -159,7 +161,7 @@ func (r *blockingRun) check(killed int) error {
 }
 
 func TestEachPushedElementGoesToOneBlockedClient(t *testing.T) {
-	explore(t, tier.Seeds(300, 5000), func(seed uint64, trace io.Writer) error { return runBlockingPops(seed, trace, mutant{}) })
+	explore(t, costlySeeds(300, 5000), func(seed uint64, trace io.Writer) error { return runBlockingPops(seed, trace, mutant{}) })
 }
 
 // replacePushes is a mutant that sends servers a different command in place of each push.

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,22 +12,26 @@ import (
 	"time"
 
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/testkit/tier"
 )
 
-// play runs a script in place of the careless operator, with several timings. The ledger and the repair are as in any run.
+// play runs a script with several timings.
 func play(t *testing.T, c carelessCase, script func(r *carelessRun) error) {
 	t.Helper()
-	explore(t, 4, func(seed uint64, trace io.Writer) error {
-		r, err := newCarelessRun(seed, trace, c)
-		if err == nil {
-			err = script(r)
-		}
-		if r.blind {
-			err = errors.New("the script has left the pool without any sign of its servers")
-			r.blind = false
-		}
-		return r.conclude(err)
-	})
+	explore(t, tier.Seeds(4, 40), func(seed uint64, trace io.Writer) error { return runCarelessScript(seed, trace, c, script) })
+}
+
+// runCarelessScript runs a script in place of the careless operator. The ledger and the repair are as in any run.
+func runCarelessScript(seed uint64, trace io.Writer, c carelessCase, script func(r *carelessRun) error) error {
+	r, err := newCarelessRun(seed, trace, c)
+	if err == nil {
+		err = script(r)
+	}
+	if r.blind {
+		err = errors.New("the script has left the pool without any sign of its servers")
+		r.blind = false
+	}
+	return r.conclude(err)
 }
 
 // at lets f happen right after the next step of a move with this name.
@@ -67,6 +72,14 @@ func (r *carelessRun) expect(phrase string) error {
 		return nil
 	}
 	return fmt.Errorf("no message has %q: %s", phrase, r.messages())
+}
+
+// expectRepaired returns an error unless the pool soon serves the nodes in the file, without the help of an operator.
+func (r *carelessRun) expectRepaired() error {
+	if r.soon(20*time.Second, r.isRepaired) {
+		return nil
+	}
+	return fmt.Errorf("the pool does not serve the nodes in the file: %s", r.messages())
 }
 
 // The names and the order of the nodes stay the same, so only the name in the marker shows that it is from before the switch.
@@ -124,14 +137,33 @@ func TestStartWithAMistypedAddressGoesOnWaitingIfItsOwnServersFail(t *testing.T)
 	}
 }
 
-// In 2473 and 3313, a dump from the middle of a move revives a deleted key. In 4390, a fleet's store has outlived its pool. In 6198, a
-// server joins again while its earlier copies are being deleted. In 18983, a conflict must be deleted while other strays wait for a dead node.
-func TestRareRunsOfTheCarelessOperator(t *testing.T) {
-	for _, seed := range []uint64{2473, 3313, 4390, 6198, 7980, 8230, 8305, 11063, 18955, 18983} {
-		if _, err := runCareless(seed, nil, carelessCaseOf(seed)); err != nil {
-			t.Errorf("seed %d: %v", seed, err)
+// A forecast comes before the check that refuses the neighbour's server. The ledger fails the run at any write there.
+func TestForecastWritesNothingToAnotherPoolsServer(t *testing.T) {
+	play(t, carelessCase{size: 2, neighbours: "xyz"}, func(r *carelessRun) error {
+		r.list("a0", "b1", "c5")
+		return r.orderAndWait(&consent{}, "plan", func(ctx context.Context, p *process) error {
+			f := p.pools.Forecasts(ctx, p.read(fileWith(r.nodes, false)))["main"]
+			if f.Err != nil || f.Keys == 0 || f.Refusal == nil {
+				return fmt.Errorf("the forecast must count keys and refuse the server, but is %+v", f)
+			}
+			return nil
+		})
+	})
+}
+
+// The store has outlived its pool: the servers have lost everything, and a sole proxy has begun a larger pool on them.
+func TestFleetFollowsAPoolThatHasBegunAnewOnItsServers(t *testing.T) {
+	play(t, carelessCase{fleet: true, size: 1}, func(r *carelessRun) error {
+		r.stopAll()
+		r.load(r.disks[0], &dump{}, 0)
+		r.pause(time.Millisecond)
+		r.restartAs(false, "a0", "b1")
+		if _, err := r.eachKey(r.processes[0], carelessKeys, carelessKey, "+OK\r\n", "SET", "", "second"); err != nil {
+			return err
 		}
-	}
+		r.restartAs(true, "a0", "b1")
+		return r.expectRepaired()
+	})
 }
 
 func TestNewServerWithAnotherNodesDumpFromASwitchIsRefusedForItsData(t *testing.T) {
@@ -193,6 +225,18 @@ func TestDumpOnTheWrongServerDoesNotCancelTheRecord(t *testing.T) {
 			return fmt.Errorf("the pool has left the keys of node c behind: %v", used)
 		}
 		return nil
+	})
+}
+
+// Node a is down with the only record that is on its own server. Node b has a dump of node a, and node c is new and empty.
+func TestDumpOnTheWrongServerBeginsNoNewPoolWhileTheRecordIsDown(t *testing.T) {
+	play(t, carelessCase{size: 2}, func(r *carelessRun) error {
+		r.stopAll()
+		r.load(r.disks[1], r.backUp()[0], 0)
+		r.crash(r.disks[0], time.Second)
+		r.pause(time.Millisecond)
+		r.restartAs(false, "a0", "b1", "c2")
+		return r.expect(`holds the data of node "a"`)
 	})
 }
 
@@ -261,17 +305,14 @@ func TestFleetFollowsANoteToAPoolThatHasBegunAnew(t *testing.T) {
 		r.pause(time.Millisecond)
 		r.restartAs(false, "b1", "d3")
 		r.restartAs(true, "b1", "d3")
-		if !r.soon(20*time.Second, r.isRepaired) {
-			return fmt.Errorf("the fleet does not serve: %s", r.messages())
-		}
-		return nil
+		return r.expectRepaired()
 	})
 }
 
 // The fleet finds the other pool's server in a record, and not in its file. If a third server is down, its start waits.
 func TestFleetThatFollowsARecordWritesNothingToAnotherPoolsServer(t *testing.T) {
 	for _, thirdIsDown := range []bool{false, true} {
-		explore(t, 4, func(seed uint64, trace io.Writer) error {
+		explore(t, tier.Seeds(4, 40), func(seed uint64, trace io.Writer) error {
 			r, err := newCarelessRun(seed, trace, carelessCase{fleet: true, size: 1, neighbours: "xyz"})
 			if err != nil {
 				return err
@@ -298,9 +339,6 @@ func TestServerWithOnlyANoticeIsEmptyForAReload(t *testing.T) {
 	play(t, carelessCase{size: 1}, func(r *carelessRun) error {
 		r.disks[1].Set(0, topology.NoticeKey, "from an earlier fleet")
 		r.moveTo("a0", "b1")
-		if !r.soon(20*time.Second, r.isRepaired) {
-			return fmt.Errorf("the server does not join: %s", r.messages())
-		}
-		return nil
+		return r.expectRepaired()
 	})
 }

@@ -22,6 +22,7 @@ type disk struct {
 	scanned, looked time.Duration
 	losses          []loss
 	restored        bool               // it has loaded a dump, and has not got a marker since
+	atRisk          []string           // the keys that the dumps since its last marker can have changed
 	crashed         time.Duration      // when it last went down
 	dumps           map[string]keyCopy // what it has last returned for DUMP
 }
@@ -135,6 +136,16 @@ func (r *carelessRun) backUp() backup {
 	return all
 }
 
+// keysChangedBy returns the keys that may be lost, replaced or revived if the server loads a dump. These are all keys if the dump has the
+// record of another layout, or a move is in progress.
+func (d *disk) keysChangedBy(from *dump) []string {
+	m := from.record
+	otherLayout := m.text != "" && (m.id != d.record.id || m.move() != d.record.move() || m.Phase != "")
+	return carelessKeysWhere(func(key string) bool {
+		return otherLayout || d.record.Phase != "" || d.owns(key) || d.copies[key].write != nil || from.copies[key].write != nil
+	})
+}
+
 // load restarts a server with other data, after it has been down for a while.
 func (r *carelessRun) load(d *disk, from *dump, down time.Duration) {
 	if d.down || d.neighbours {
@@ -142,7 +153,8 @@ func (r *carelessRun) load(d *disk, from *dump, down time.Duration) {
 	}
 	r.w.Logf("operator", "%s loads the dump from %v, with %d keys and the marker %s",
 		r.nameOf(d.server), from.at, len(from.copies), from.record.text)
-	r.noteDamage()
+	d.atRisk = append(d.atRisk, d.keysChangedBy(from)...)
+	r.noteDamageTo(d.atRisk)
 	d.losses = append(d.losses, loss{at: r.w.Now(), looked: d.looked, had: d.copies, loaded: from})
 	before := d.record
 	d.contents = contents{map[string]keyCopy{}, from.record, slices.Clone(from.deletions)}

@@ -33,14 +33,16 @@ type ledger struct {
 	// sweptAgain has the old values that Ringmain has deleted after a dump revived them, see passesForALeftover.
 	sweptAgain map[*keyWrite]bool
 
-	// damaged is when keys may last have been lost, replaced or revived by the operator.
-	damaged time.Duration
+	// damaged is when keys may last have been lost, replaced or revived by the operator. keyDamaged has this time by key.
+	damaged    time.Duration
+	keyDamaged map[string]time.Duration
 	// accepted covers adopt and rehome, emptied adopt --empty, and cleaned clean --leftovers --yes.
 	// forced covers the commands that give up the keys of a server that is out.
 	accepted, emptied, cleaned, forced consent
 	// mayBegin is set if the proxies were started without any sign of the pool. mayStray is set if the only sign was of another one.
 	mayBegin, mayStray bool
 	started            time.Duration // when the proxies were last started
+	hasBegun           bool          // they have served a client since then
 
 	fault error
 	// blind is set once the pool has taken another pool for itself, see noteStart. The run proves nothing from then on.
@@ -57,7 +59,10 @@ type consent struct {
 func (c *consent) since(t time.Duration) bool { return c.pending > 0 || c.until >= t }
 
 func newLedger() ledger {
-	return ledger{writes: map[string][]*keyWrite{}, dumped: map[string]*disk{}, ids: map[string]bool{}, sweptAgain: map[*keyWrite]bool{}}
+	return ledger{
+		writes: map[string][]*keyWrite{}, dumped: map[string]*disk{}, ids: map[string]bool{}, sweptAgain: map[*keyWrite]bool{},
+		keyDamaged: map[string]time.Duration{},
+	}
 }
 
 func (l *ledger) isOver() bool { return l.fault != nil || l.blind }
@@ -70,32 +75,58 @@ func (r *carelessRun) fail(rule error, format string, args ...any) {
 	r.w.Logf("ledger", "%v", r.fault)
 }
 
-func (r *carelessRun) noteDamage() { r.damaged = max(r.damaged, r.w.Now()) }
+// noteDamage is called when any key may have been lost, replaced or revived.
+func (r *carelessRun) noteDamage() {
+	r.noteDamageTo(carelessKeysWhere(func(string) bool { return true }))
+}
+
+// noteDamageTo is noteDamage for some keys.
+func (r *carelessRun) noteDamageTo(keys []string) {
+	r.damaged = r.w.Now()
+	for _, key := range keys {
+		r.keyDamaged[key] = r.damaged
+	}
+}
+
+// carelessKeysWhere returns the clients' keys that meet a condition.
+func carelessKeysWhere(cond func(key string) bool) (keys []string) {
+	for i := range carelessKeys {
+		if key := carelessKey(i); cond(key) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
 
 // noteDamageOf is called when a server is back, because other data only takes effect then.
 func (r *carelessRun) noteDamageOf(d *disk) {
 	if n := len(d.losses); n > 0 && d.losses[n-1].at >= d.crashed {
-		r.noteDamage()
+		r.noteDamageTo(d.atRisk)
 	}
 }
 
-// isUndamagedSince reports whether the operator has neither touched nor given up any data since a time.
-func (r *carelessRun) isUndamagedSince(t time.Duration) bool {
-	return r.damaged < t && !r.accepted.since(t) && !r.emptied.since(t) && !r.cleaned.since(t) && !r.forced.since(t)
+// mayHaveLost reports whether the operator may have undone the write of a key at a time.
+func (r *carelessRun) mayHaveLost(key string, t time.Duration) bool {
+	return keyWasRestored.when(r.keyDamaged[key] >= t) || operatorVouched.when(r.accepted.since(t)) ||
+		operatorGaveUpKeys.when(r.emptied.since(t) || r.forced.since(t))
 }
 
-// noteStart is called when a proxy starts or reloads, and when a server changes. It finds out what the file lets a proxy know.
+// noteStart is called when a proxy starts or reloads, and when a server changes. It finds out what the file lets a proxy know. A server
+// that is down counts with the data that it will load, because a start waits for longer than any downtime.
 //
-// Exemption: if none of the pool's own servers in the file answers with a record, the file can also be a correct one for the other
+// If none of the pool's own servers in the file has a record, the file can also be a correct one for the other
 // pool: if a mistyped node has the same name there, or if it has all servers of that pool, whose nodes it may rename.
 func (r *carelessRun) noteStart() {
+	if r.hasBegun && !r.shared { // in a fleet, each new coordinator has a start
+		return
+	}
 	hasRecord := false
 	hasNote := false
 	hasData := false
 	sameName := false
 	for _, n := range r.nodes {
 		switch d := r.diskAt(n.Address); {
-		case d == nil || d.down:
+		case d == nil:
 		case d.neighbours:
 			sameName = sameName || r.neighbours != "" && slices.Contains(r.neighbourNodes(), n)
 		case d.record.isAt(n.Address):
@@ -145,12 +176,10 @@ func changesData(args []string) bool {
 	return slices.Contains([]string{"SET", "DEL", "UNLINK", "RESTORE", "FLUSHALL", "FLUSHDB"}, args[0])
 }
 
-const blindRuns = "exempt: a file that is correct for the other pool"
-
 func (r *carelessRun) trespass(d *disk, sender string, args []string) {
-	if r.mayStray && !r.isOver() {
+	if fileFitsOtherPool.when(r.mayStray) && !r.isOver() {
 		r.blind = true
-		r.counts[blindRuns]++
+		r.counts[fileFitsOtherPool.event]++
 	}
 	r.fail(errTrespass, "%s sends %.200q to %s", sender, args, r.nameOf(d.server))
 }
@@ -198,13 +227,14 @@ func (r *carelessRun) enter(d *disk, args []string) {
 func (r *carelessRun) enterRecord(d *disk, m poolRecord) {
 	d.record = m
 	if d.restored { // its data takes effect
-		r.noteDamage()
+		r.noteDamageTo(d.atRisk)
 	}
 	d.restored = false
+	d.atRisk = nil
 	if !r.ids[m.id] {
 		r.ids[m.id] = true
 		r.noteDamage()
-		if !r.mayBegin && !r.accepted.since(r.started) && !r.emptied.since(r.started) {
+		if !fileHasOnlyNewServers.when(r.mayBegin) && !adoptBeginsAPool.when(r.accepted.since(r.started) || r.emptied.since(r.started)) {
 			r.fail(errNewPool, "%s gets the marker %s", r.nameOf(d.server), m.text)
 		}
 	}
@@ -215,18 +245,19 @@ func (r *carelessRun) enterRecord(d *disk, m poolRecord) {
 
 // noteUse notes which of the operator's pools clients use. A file without any sign of the first one begins another.
 func (r *carelessRun) noteUse(d *disk) {
+	r.hasBegun = r.hasBegun || r.processes[0].serves
 	if d.record.id != r.used {
 		r.used = d.record.id
 		r.noteDamage()
 	}
-	if slices.ContainsFunc(r.disks, func(other *disk) bool { return other.outranks(d) }) {
+	if newerRecordElsewhere.when(slices.ContainsFunc(r.disks, func(other *disk) bool { return other.outranks(d) })) {
 		r.noteDamage()
 	}
 }
 
 // outranks reports whether a server has a newer record of the pool than one that is in use after a restore, and does not list it.
 //
-// Exemption: no proxy can know of this server. When a file lists it again, the newest record wins, and so its keys are back.
+// No proxy can know of this server. When a file lists it again, the newest record wins, and so its keys are back.
 func (d *disk) outranks(used *disk) bool {
 	m := d.record
 	if m.id != used.record.id || m.Epoch < used.record.Epoch || len(used.losses) == 0 || m.isNote() || !m.isAt(d.Address()) {
@@ -253,7 +284,7 @@ func (r *carelessRun) enterRead(d *disk, key string) {
 	r.counts["reads"]++
 	r.noteUse(d)
 	c, has := d.copies[key]
-	if has && c.hidden > 0 && !r.accepted.since(c.hidden) {
+	if has && c.hidden > 0 && !operatorVouched.when(r.accepted.since(c.hidden)) {
 		r.fail(errStrayShown, "%s has %s=%s, which clients did not see at %v", r.nameOf(d.server), key, c.write.value, c.hidden)
 	}
 	if has {
@@ -263,7 +294,7 @@ func (r *carelessRun) enterRead(d *disk, key string) {
 	}
 	if all := r.writes[key]; len(all) > 0 {
 		last := all[len(all)-1]
-		if current := c.write == last || !has && last.value == ""; !current && r.isUndamagedSince(last.at) {
+		if current := c.write == last || !has && last.value == ""; !current && !r.mayHaveLost(key, last.at) {
 			r.fail(errNeedless, "%s does not have %s=%q from %v", r.nameOf(d.server), key, last.value, last.at)
 		}
 	}
@@ -272,12 +303,12 @@ func (r *carelessRun) enterRead(d *disk, key string) {
 
 // hideOthers is called when a client uses a key on a server. The copies that differ from that one must stay hidden.
 //
-// Exemption: a restored server that Ringmain has not used yet may get back the keys that it had in its backup. A file that only lists
+// A restored server that Ringmain has not used yet may get back the keys that it had in its backup. A file that only lists
 // such servers is how a whole pool is restored.
 func (r *carelessRun) hideOthers(used *disk, key string) {
 	for _, d := range r.disks {
 		if c, has := d.copies[key]; has && c.write != used.copies[key].write && d.record.id == used.record.id {
-			if (d.restored || d.outranks(used)) && d.owns(key) {
+			if (backupShowsItsKeys.when(d.restored) || newerRecordElsewhere.when(d.outranks(used))) && d.owns(key) {
 				continue
 			}
 			c.hidden = r.w.Now()
@@ -295,10 +326,8 @@ func (r *carelessRun) enterCopy(d *disk, key string) {
 	}
 	if d.record.Phase == "" {
 		r.counts["strays that go home"]++
-		// Exemption: with --from, the operator asks for all keys of a server outside of the pool, and is told that deleted ones may return.
-		inPool := d.record.Layout != nil && nodeList(d.record.Layout.Servers).has(source.Address())
-		undisturbed := r.damaged < c.moved && !r.emptied.since(c.moved) && !r.forced.since(c.moved)
-		if c.moved > 0 && inPool && undisturbed && !source.owns(key) {
+		hasLostKeys := r.damaged >= c.moved || r.emptied.since(c.moved) || r.forced.since(c.moved)
+		if c.moved > 0 && !leftoverMayBeNeeded.when(hasLostKeys) && !source.owns(key) {
 			r.fail(errWentHome, "%s=%s on %s is from the move at %v", key, c.write.value, r.nameOf(source.server), c.moved)
 		}
 		d.copies[key] = keyCopy{write: c.write}
@@ -337,14 +366,14 @@ func (r *carelessRun) excuse(d *disk, key string, w *keyWrite, whole bool) strin
 	case r.isSuperseded(key, w):
 		return "deletions of spare copies"
 	case whole && r.emptied.since(now):
-		return "deletions by adopt --empty"
+		return emptiedByAdopt.event
 	case whole:
 		return ""
 	case r.cleaned.since(now) && !d.owns(key):
-		return "deletions by clean"
+		return deletedByClean.event
 	case r.passesForALeftover(d, key, w):
 		r.sweptAgain[w] = true
-		return "exempt: a server without keys has a dump from the middle of a move"
+		return revivedLeftover.event
 	}
 	for _, other := range r.disks {
 		for _, l := range other.losses {
@@ -367,10 +396,10 @@ func (l loss) excuse(d *disk, key string, w *keyWrite, now time.Duration) string
 		return ""
 	// Ringmain has found the key, and then its owner intact. No command covers two servers, so the deletion comes later still.
 	case l.looked >= d.scanned && now-l.looked < lastLook:
-		return "exempt: the owner fails after the last look"
+		return ownerFailsAfterLastLook.event
 	// This looks like any restart of a server that saves now and then, after which no operator may be needed.
 	case l.loaded.record.move() == d.record.move() && l.loaded.record.text != "" && lost.write.at >= l.loaded.at:
-		return "exempt: the owner has the current record, but not the later writes"
+		return ownerLosesLaterWrite.event
 	}
 	return ""
 }
@@ -395,7 +424,7 @@ func (r *carelessRun) isDeleted(key string, w *keyWrite) bool {
 
 // passesForALeftover reports whether a client has overwritten or deleted a value that a server has from a dump of a move.
 //
-// Exemption: such a server looks like one that has left before its sweep. So it may join again without an operator, and rehome leaves
+// Such a server looks like one that has left before its sweep. So it may join again without an operator, and rehome leaves
 // its keys out.
 func (r *carelessRun) passesForALeftover(d *disk, key string, w *keyWrite) bool {
 	return d.hasLoadedAMove() && !d.owns(key) && r.writes[key][len(r.writes[key])-1] != w

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/topology"
@@ -225,42 +226,18 @@ type hunt struct {
 }
 
 func hunts() []hunt {
-	moves := func(sudden []deed, steps ...string) carelessCase {
-		return carelessCase{size: 2, deeds: []deed{resize, undoTheEdit, undoTheEdit}, trapped: sudden, maxTraps: 2, steps: steps}
+	kills := carelessCase{
+		size: 2, deeds: []deed{resize, undoTheEdit, undoTheEdit}, trapped: []deed{killProxy}, maxTraps: 2, steps: []string{"SWEEP"},
 	}
 	typos := carelessCase{size: 2, neighbours: "xyz", deeds: []deed{mistype, correct, adoptBlindly}}
 	lonelyTypos := typos
 	lonelyTypos.size = 1
 	typos.neighbours = "abc"
-	restoreFirst := deed{"the first server gets its first dump", func(r *carelessRun) bool {
-		r.load(r.disks[0], r.backups[0][0], 0)
-		return true
-	}}
 	altering := func(f func(*carelessRun, *disk, []string, string) string) func() carelessMutant {
 		return func() carelessMutant { return carelessMutant{alters: f} }
 	}
 	return []hunt{
-		{
-			"the proof ignores the name of the move", func() carelessMutant { return carelessMutant{loads: ignoresName} },
-			moves([]deed{restoreOne}, "SETTLE"), errLastCopy,
-		},
-		{
-			"an owner never lacks keys", func() carelessMutant { return carelessMutant{loads: ignoresLacks} },
-			moves([]deed{wipe}, "SETTLE"), errLastCopy,
-		},
-		{
-			"calls are not pinned to a process", func() carelessMutant { return carelessMutant{alters: skipsPin()} },
-			moves([]deed{wipeAtOnce}, "SWITCH", "SETTLE"), errLastCopy,
-		},
-		{
-			"markers are not confirmed before a deletion", func() carelessMutant { return carelessMutant{alters: skipsConfirmation()} },
-			moves([]deed{wipe}, "SETTLE", "SWEEP"), errLastCopy,
-		},
-		{
-			"a move begins on strays", func() carelessMutant { return carelessMutant{hidesStrays: true} },
-			carelessCase{size: 1, deeds: []deed{resize, undoTheEdit, restoreFirst}}, errStrayShown,
-		},
-		{"leftovers count as strays", altering(forgetsLeftovers), moves([]deed{killProxy}, "SWEEP"), errWentHome},
+		{"leftovers count as strays", altering(forgetsLeftovers), kills, errWentHome},
 		{"ids are ignored", altering(ignoresIDs), typos, errTrespass},
 		{"a start follows a strange record", altering(followsStrangeRecord), lonelyTypos, errTrespass},
 		{
@@ -278,9 +255,11 @@ func hunts() []hunt {
 const huntSeeds = 500
 
 func TestMistakesBesideACarelessOperatorAreCaught(t *testing.T) {
-	tier.Long(t)
 	for _, h := range hunts() {
 		t.Run(h.name, func(t *testing.T) {
+			if h.broken != errTrespass { // no script has a mutant for this promise
+				tier.Long(t)
+			}
 			seed, err := firstFailure(huntSeeds, func(seed uint64, trace io.Writer) error {
 				c := h.runs
 				c.mutant = h.mutant()
@@ -296,6 +275,94 @@ func TestMistakesBesideACarelessOperatorAreCaught(t *testing.T) {
 			}
 			t.Logf("seed %d: %.200v", seed, err)
 			if _, err := runCareless(seed, nil, h.runs); err != nil {
+				t.Errorf("seed %d also fails without the mistake: %v", seed, err)
+			}
+		})
+	}
+}
+
+// takerIsWipedAt returns a script in which a new server restarts empty at a step of its move.
+func takerIsWipedAt(step string) func(*carelessRun) error {
+	return func(r *carelessRun) error {
+		r.at(step, func() { r.load(r.disks[1], &dump{}, 0) })
+		r.moveTo("a0", "b1")
+		return nil
+	}
+}
+
+// takerIsWipedBeforeItsMarker lets a new server restart empty after the switch, while the controller waits for the giver to confirm its
+// marker. The taker's marker is next, and needs a new connection.
+func takerIsWipedBeforeItsMarker(r *carelessRun) error {
+	r.mutant.marks = func(r *carelessRun, giver *disk) {
+		if giver != r.disks[0] || !giver.record.Leftovers || giver.record.Phase != "" {
+			return
+		}
+		r.mutant.marks = nil
+		r.load(r.disks[1], &dump{}, 0)
+		r.w.Partition(giver.Address(), r.processes[0].host, true)
+		r.chaos.After(r.between(50*time.Millisecond, 80*time.Millisecond), func() { r.w.Partition(giver.Address(), r.processes[0].host, false) })
+	}
+	r.moveTo("a0", "b1")
+	return nil
+}
+
+// takerIsRestored lets node b join for the second time, and restart after the switch with its dump from the first time. The layout is
+// the same as in the dump, but the values are newer.
+func takerIsRestored(r *carelessRun) error {
+	r.moveTo("a0", "b1")
+	before := r.backUp()
+	r.moveTo("a0")
+	if _, err := r.eachKey(r.processes[0], carelessKeys, carelessKey, "+OK\r\n", "SET", "", "second"); err != nil {
+		return err
+	}
+	r.at("SETTLE", func() { r.load(r.disks[1], before[1], 0) })
+	r.moveTo("a0", "b1")
+	return nil
+}
+
+// moveOntoStrays restores keys on node a that clients have deleted on node b. Then it asks for a move that makes node a their home.
+func moveOntoStrays(r *carelessRun) error {
+	p, before := r.processes[0], r.backUp()
+	r.moveTo("a0", "b1")
+	r.load(r.disks[0], before[0], 0)
+	r.settleDown()
+	if _, err := r.eachKey(p, carelessKeys, carelessKey, ":1\r\n", "DEL", ""); err != nil {
+		return err
+	}
+	r.moveTo("a0")
+	_, err := r.eachKey(p, carelessKeys, carelessKey, "$-1\r\n", "GET", "")
+	return err
+}
+
+func TestMistakesInTheProofOfAMoveAreCaught(t *testing.T) {
+	for name, c := range map[string]struct {
+		mutant func() carelessMutant
+		script func(*carelessRun) error
+		broken error
+	}{
+		"the proof ignores the name of the move": {
+			func() carelessMutant { return carelessMutant{loads: ignoresName} }, takerIsRestored, errLastCopy,
+		},
+		"an owner never lacks keys": {
+			func() carelessMutant { return carelessMutant{loads: ignoresLacks} }, takerIsWipedAt("SETTLE"), errLastCopy,
+		},
+		"calls are not pinned to a process": {
+			func() carelessMutant { return carelessMutant{alters: skipsPin()} }, takerIsWipedBeforeItsMarker, errLastCopy,
+		},
+		"markers are not confirmed before a deletion": {
+			func() carelessMutant { return carelessMutant{alters: skipsConfirmation()} }, takerIsWipedAt("SWEEP"), errLastCopy,
+		},
+		"a move begins on strays": {func() carelessMutant { return carelessMutant{hidesStrays: true} }, moveOntoStrays, errStrayShown},
+	} {
+		t.Run(name, func(t *testing.T) {
+			seed, err := firstFailure(50, func(seed uint64, trace io.Writer) error {
+				return runCarelessScript(seed, trace, carelessCase{size: 1, unrepaired: true, mutant: c.mutant()}, c.script)
+			})
+			if !errors.Is(err, c.broken) {
+				t.Fatalf("the mistake is not found: %v", err)
+			}
+			t.Logf("seed %d: %.200v", seed, err)
+			if err := runCarelessScript(seed, nil, carelessCase{size: 1}, c.script); err != nil {
 				t.Errorf("seed %d also fails without the mistake: %v", seed, err)
 			}
 		})

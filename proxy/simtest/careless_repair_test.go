@@ -126,7 +126,7 @@ func (r *carelessRun) keptKeys() map[string]*keyWrite {
 	kept := map[string]*keyWrite{}
 	for _, d := range r.own() {
 		for key, c := range d.copies {
-			if r.passesForALeftover(d, key, c.write) {
+			if revivedLeftover.when(r.passesForALeftover(d, key, c.write)) {
 				continue
 			}
 			if kept[key] == nil || c.write.number > kept[key].number {
@@ -241,19 +241,27 @@ func (r *carelessRun) tendAndWait(o topology.StrayOrder) error {
 	if o.Delete {
 		c = &r.cleaned
 	}
-	result := errors.New("there is no answer")
-	done := false
-	r.order(c, "the work on strays", func(ctx context.Context, p *process) error {
+	err := r.orderAndWait(c, "the work on strays", func(ctx context.Context, p *process) error {
 		found, err := p.rerouter.TendStrays(ctx, o)
-		result = err
 		if err == nil {
 			r.tended = found.Total()
 		}
-		if err == nil && r.tended.Waiting > 0 {
-			result = errHomeIsOut
-		}
-		done = true
 		return err
+	})
+	if err == nil && r.tended.Waiting > 0 {
+		return errHomeIsOut
+	}
+	return err
+}
+
+// orderAndWait is like order, but lets time pass until send has returned, and returns its error.
+func (r *carelessRun) orderAndWait(c *consent, what string, send func(context.Context, *process) error) error {
+	result := errors.New("there is no answer")
+	done := false
+	r.order(c, what, func(ctx context.Context, p *process) error {
+		result = send(ctx, p)
+		done = true
+		return result
 	})
 	r.soon(15*time.Second, func() bool { return done })
 	r.pause(20 * time.Millisecond)

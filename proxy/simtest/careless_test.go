@@ -214,6 +214,7 @@ func (r *carelessRun) startAll() {
 	file := fileWith(r.nodes, r.shared)
 	if !slices.ContainsFunc(r.processes, func(p *process) bool { return p.runs }) {
 		r.started = r.w.Now()
+		r.hasBegun = false
 		r.mayBegin = false
 		r.mayStray = false
 	}
@@ -346,14 +347,14 @@ var leastCounts = map[string]int{
 	restoreOne.name: 15, restoreAll.name: 8, restoreAstray.name: 2, wipe.name: 5, crashServer.name: 4, killProxy.name: 8,
 	adoptBlindly.name: 15, adoptAsEmpty.name: 4, forceReload.name: 8, rehomeBlindly.name: 10, cleanBlindly.name: 6,
 	"deeds in the middle of a move": 30, "hits": 2000, "keys that move": 400, "deletions of spare copies": 400,
-	"strays that go home": 50, "deletions by adopt --empty": 1, "refused reloads": 8,
+	"strays that go home": 50, emptiedByAdopt.event: 1, "refused reloads": 8,
 	"waits for adopt": 5, "waits with strays": 5, "waits for another file": 1, "repairs with rehome --from": 7,
 }
 
 func TestCarelessOperatorLosesNoKeyUnawares(t *testing.T) {
 	var mu sync.Mutex
 	total := map[string]int{}
-	n := tier.Seeds(300, 20_000)
+	n := costlySeeds(200, 20_000)
 	explore(t, n, func(seed uint64, trace io.Writer) error {
 		c := carelessCaseOf(seed)
 		if seed%25 == 0 { // otherwise, adopt --empty rarely meets a server that waits with keys
@@ -375,7 +376,7 @@ func TestCarelessOperatorLosesNoKeyUnawares(t *testing.T) {
 	if _, _, replay := oneSeed(t); replay {
 		return
 	}
-	if blind := total[blindRuns]; blind > 1+n/20 {
+	if blind := total[fileFitsOtherPool.event]; blind > 1+n/20 {
 		t.Errorf("%d of %d runs end early, because the file is correct for the other pool", blind, n)
 	}
 	for what, least := range leastCounts {
@@ -386,7 +387,7 @@ func TestCarelessOperatorLosesNoKeyUnawares(t *testing.T) {
 }
 
 func TestRunsOfACarelessOperatorDependOnlyOnTheSeed(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range uint64(tier.Seeds(6, 60)) {
 		outcome := func() string {
 			r, err := runCareless(seed, nil, carelessCaseOf(seed))
 			return fmt.Sprint(r.counts, r.w.Now(), r.w.Rand().Uint64(), err)

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -135,5 +134,5 @@ func cacheInCluster(seed uint64, trace io.Writer) error {
 }
 
 func TestClientsOfAClusterNeverKeepOldValuesWhileHashSlotsMove(t *testing.T) {
-	explore(t, tier.Seeds(300, 20_000), cacheInCluster)
+	explore(t, costlySeeds(150, 20_000), cacheInCluster)
 }

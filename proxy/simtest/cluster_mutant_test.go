@@ -78,7 +78,9 @@ func buildMistaken(t *testing.T) (program string) {
 		t.Fatal(err)
 	}
 	program = filepath.Join(dir, "simtest")
-	out, err := osexec.Command("go", "test", "-c", "-o", program, "-overlay", write("overlay.json", string(overlay)), ".").CombinedOutput()
+	// The program only runs for seconds, so a quick build counts for more than quick code.
+	out, err := osexec.Command("go", "test", "-c", "-vet=off", "-gcflags=-N -l -dwarf=false", "-ldflags=-s -w", "-o", program,
+		"-overlay", write("overlay.json", string(overlay)), ".").CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -119,7 +121,8 @@ func TestMistakesInTheOrderOfCommandsAreCaught(t *testing.T) {
 	for _, m := range mistakes {
 		t.Run(m.name, func(t *testing.T) {
 			run := osexec.Command(program, "-test.run", m.caughtBy)
-			run.Env = append(os.Environ(), "RINGMAIN_MISTAKE="+m.name, "RINGMAIN_SEED=", "RINGMAIN_TORTURE=", "RINGMAIN_ALL=1")
+			run.Env = append(os.Environ(), "RINGMAIN_MISTAKE="+m.name,
+				"RINGMAIN_SEED=", "RINGMAIN_FIRST_SEED=", "RINGMAIN_SEEDS=", "RINGMAIN_TORTURE=", "RINGMAIN_ALL=1")
 			out, err := run.CombinedOutput()
 			found := replayed.Find(out)
 			if err == nil || found == nil || strings.Contains(string(found), "panic") {

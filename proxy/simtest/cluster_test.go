@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -125,5 +124,5 @@ func (s *scene) pipelineInCluster(clients, n int) error {
 }
 
 func TestClientsOfAClusterGetTheRepliesOfOneRedisWhileHashSlotsMove(t *testing.T) {
-	explore(t, tier.Seeds(300, 40_000), func(seed uint64, trace io.Writer) error { return runInCluster(seed, trace, nil, 3, 100) })
+	explore(t, costlySeeds(300, 40_000), func(seed uint64, trace io.Writer) error { return runInCluster(seed, trace, nil, 3, 100) })
 }

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -23,18 +22,25 @@ const (
 	disputed         // UNCERTAIN, and not read since
 )
 
+var (
+	nodeLostWithinAReply = exempt("a client is disconnected after a connection to a node of the cluster was broken or delayed",
+		"docs/errors.md", "It hit a [limit](limits.md), or a server failed in the middle of a reply.")
+	replyOfANodeLost = exempt("a write gets UNCERTAIN after a connection to a node of the cluster was broken or delayed",
+		"docs/errors.md", "The reply was lost or late. The command will not run later.")
+)
+
 // appender appends numbered parts to its keys and reads them. A part's number is that of its command, so the values
 // show in which order the commands were executed. The client may get errors. It checks that they are true: for example,
 // a part that was refused must never be in a value.
 type appender struct {
 	*pipeliner
 	outcomes map[string]map[int]outcome // by key and part
-	// certain is set if no connection is lost, so that there is no reason for the reply UNCERTAIN.
+	// certain is set until the first fault of a connection. Before that, there is no reason for the reply UNCERTAIN.
 	certain bool
 }
 
-func newAppender(s *scene, number, n int, certain bool) *appender {
-	a := &appender{pipeliner: &pipeliner{s: s, address: proxyAddress(number % len(s.loops))}, outcomes: map[string]map[int]outcome{}, certain: certain}
+func newAppender(s *scene, number, n int) *appender {
+	a := &appender{pipeliner: &pipeliner{s: s, address: proxyAddress(number % len(s.loops))}, outcomes: map[string]map[int]outcome{}, certain: true}
 	a.judge = a.check
 	add := func(args ...string) {
 		a.request = resp.AppendCommand(a.request, args...)
@@ -68,7 +74,7 @@ func (a *appender) start() { a.s.clients.Dial(a.address, time.Minute, a) }
 
 // Closed implements ioloop.Handler. A client is disconnected if a node is lost in the middle of a reply.
 func (a *appender) Closed(err error) {
-	if a.certain || a.next == len(a.expected) {
+	if !nodeLostWithinAReply.when(!a.certain) || a.next == len(a.expected) {
 		a.pipeliner.Closed(err)
 		return
 	}
@@ -131,7 +137,7 @@ func (a *appender) allows(args []string, reply []byte) bool {
 	case reply[0] != '-', bytes.HasPrefix(reply, []byte("-CLUSTERDOWN ")):
 		return true
 	case bytes.HasPrefix(reply, []byte("-UNCERTAIN ")):
-		return !a.certain && args[0] != "GET" && args[0] != "MGET"
+		return replyOfANodeLost.when(!a.certain && args[0] != "GET" && args[0] != "MGET")
 	case bytes.HasPrefix(reply, []byte("-TRYAGAIN ")): // the keys were moving for longer than the timeout
 		return !a.certain
 	}
@@ -191,14 +197,14 @@ func runInTroubledCluster(seed uint64, trace io.Writer, t tap, lossy bool) error
 	}
 	var all []*appender
 	for i := range 3 {
-		a := newAppender(s, i, 100, !lossy)
+		a := newAppender(s, i, 100)
 		all = append(all, a)
 		a.start()
 	}
 	s.nodes.reshard()
 	s.reportClusterDown()
 	if lossy {
-		s.breakConnections()
+		s.breakConnections(all)
 	}
 	for i, a := range all {
 		s.w.RunUntil(func() bool { return a.fault != nil || a.next == len(a.expected) }, time.Minute)
@@ -242,19 +248,24 @@ func (s *scene) reportClusterDown() {
 	}
 }
 
-// breakConnections causes four faults that break or delay connections to random nodes.
-func (s *scene) breakConnections() {
+// breakConnections causes four faults that break or delay connections to random nodes, and tells the clients.
+func (s *scene) breakConnections(clients []*appender) {
 	rng := s.w.Rand()
 	for range 4 {
 		host, kind := s.servers[rng.IntN(len(s.servers))], 3+rng.IntN(4)
-		s.chaos.After(s.between(0, 50*time.Millisecond), func() { s.fault(kind, host, s.between(time.Millisecond, 2*requestTimeout)) })
+		s.chaos.After(s.between(0, 50*time.Millisecond), func() {
+			for _, a := range clients {
+				a.certain = false
+			}
+			s.fault(kind, host, s.between(time.Millisecond, 2*requestTimeout))
+		})
 	}
 }
 
 func TestCommandsStayInOrderWhenHashSlotsReturnOrTheClusterIsDown(t *testing.T) {
-	explore(t, tier.Seeds(300, 40_000), func(seed uint64, trace io.Writer) error { return runInTroubledCluster(seed, trace, nil, false) })
+	explore(t, costlySeeds(300, 40_000), func(seed uint64, trace io.Writer) error { return runInTroubledCluster(seed, trace, nil, false) })
 }
 
 func TestCommandsStayInOrderWhenConnectionsToNodesOfAClusterBreak(t *testing.T) {
-	explore(t, tier.Seeds(200, 40_000), func(seed uint64, trace io.Writer) error { return runInTroubledCluster(seed, trace, nil, true) })
+	explore(t, costlySeeds(200, 40_000), func(seed uint64, trace io.Writer) error { return runInTroubledCluster(seed, trace, nil, true) })
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -118,5 +117,5 @@ func incrementWatched(seed uint64, trace io.Writer) error {
 }
 
 func TestWatchedKeysOfAClusterAreNeverOverwrittenWhileHashSlotsMove(t *testing.T) {
-	explore(t, tier.Seeds(500, 20_000), incrementWatched)
+	explore(t, costlySeeds(250, 20_000), incrementWatched)
 }

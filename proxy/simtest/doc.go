@@ -5,14 +5,15 @@
 // Clients compare each reply with that of a twin: a single simulated server that gets the same commands. The method
 // planner.refusal has the cases in which the reply of the proxy may differ.
 //
-// The fleet tests simulate a whole pool that reroutes, with its controller, its health checks and a proxy that is
-// killed. Package history defines which replies are allowed in these tests.
-//
 // The cluster tests simulate a Redis Cluster whose hash slots move while clients send pipelines.
 //
 // The process tests run whole proxies, alone and as a fleet, with the real package pools: its start, reloads, rerouters, moves and
 // ringmain clean. Only the probes and the store are models. Servers, processes and the store fail, while operators drain servers,
 // change their list, and move the keys to a Redis Cluster.
+//
+// The cache scenes script one situation for each rule of rerouting, and must show an old value with the mutant that breaks the rule. The
+// mixed tests give a sole proxy's cache pipelines of all kinds of commands, under short and dense faults. Package history defines which
+// replies are allowed.
 //
 // The careless tests give such proxies a durable pool, and an operator who restores old dumps, mistypes addresses and rolls files back.
 // A ledger checks each command that the servers execute, and states the cases that no design can avoid.
@@ -21,6 +22,9 @@
 //
 // The failover tests give the nodes of such a pool replicas. An audit compares each reply, each record of a node and each full copy with the
 // servers' data, while servers, links, proxies and the store fail at random, within a step of the controller, or in scripted scenes.
+//
+// The progress tests put such a pool on machines, with the default timeouts. After a storm, they repair only what one node needs, and demand
+// that it serves without an operator. Then they repair the rest, and demand all copies back. knownStalls lists where this fails.
 //
 // The job tests add queues to such a pool, and lose the replies to pops. Each missing job needs a failed pop of its worker.
 //
@@ -35,6 +39,5 @@
 //
 //	RINGMAIN_SEED=17 go test -run TestName ./proxy/simtest
 //
-// runs only that seed and writes a trace to standard error. RINGMAIN_TORTURE=1 runs many more seeds. Without it and without
-// RINGMAIN_ALL=1, or with the race detector, only a part of the seeds run: see tier.Seeds.
+// runs only that seed and writes a trace to standard error. tier.Seeds says how many seeds run, and tier.FirstSeed where they begin.
 package simtest

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,25 +23,27 @@ var (
 	errNoProgress  = errors.New("no progress")
 )
 
-const totalLosses = "losses of all copies"
-
 // failoverAudit checks the replies to clients, the commands that servers execute, and each record of a node against the servers' data.
 type failoverAudit struct {
-	fault   error // the first
-	writes  [failoverKeys][]*appended
+	fault   error         // the first
+	keys    []string      // that clients use
+	writes  [][]*appended // by the index of the key
 	byToken map[string]*appended
+	// overwritten is the first server that has lost a write to a full copy, or nil.
+	overwritten *groupServer
 	// lostData has the run ids of the processes that have crashed without saving all their data.
 	lostData map[string]bool
 	// forgotten is set once a controller may have begun without a record: after the restart of a sole proxy, or the loss of the store.
 	forgotten bool
 	moves     bool // keys may have moved
+	moveEnded bool // see watchMove
 	readsLast bool // the pool has always had reads: primary
 }
 
 // appended is a client's write. It appends a token that no other write has.
 type appended struct {
 	token string
-	key   int
+	name  string // of its key
 	// on is the server that has executed it, or nil. by is the run id of that process.
 	on *groupServer
 	by string
@@ -49,6 +52,7 @@ type appended struct {
 	// forgiven is set if the manual allows its loss, and givenUp if an operator has allowed its deletion.
 	forgiven, givenUp bool
 	refused           bool
+	lateOn            []*groupServer // see lateStream
 	// terms has the term of each node when the client stopped waiting, or is nil.
 	terms []uint64
 }
@@ -58,7 +62,7 @@ func (w *appended) isIn(value string) bool {
 }
 
 func (w *appended) isOn(s *groupServer) bool {
-	value, _ := s.Get(0, serverTags()[w.key])
+	value, _ := s.Get(0, w.name)
 	return w.isIn(value)
 }
 
@@ -73,13 +77,13 @@ func (r *failoverRun) fail(kind error, format string, args ...any) {
 func (r *failoverRun) command(p *process, key int, writes bool) (args []string, done func(reply []byte)) {
 	if !writes {
 		began := r.w.Now()
-		return []string{"GET", serverTags()[key]}, func(reply []byte) { r.checkRead(p, key, began, reply) }
+		return []string{"GET", r.keys[key]}, func(reply []byte) { r.checkRead(p, key, began, reply) }
 	}
 	r.values++
-	w := &appended{token: strconv.Itoa(r.values) + ",", key: key}
+	w := &appended{token: strconv.Itoa(r.values) + ",", name: r.keys[key]}
 	r.byToken[w.token] = w
 	r.writes[key] = append(r.writes[key], w)
-	return []string{"APPEND", serverTags()[key], w.token}, func(reply []byte) { r.checkWrite(p, w, reply) }
+	return []string{"APPEND", r.keys[key], w.token}, func(reply []byte) { r.checkWrite(p, w, reply) }
 }
 
 func (r *failoverRun) checkWrite(p *process, w *appended, reply []byte) {
@@ -135,7 +139,7 @@ func (r *failoverRun) checkRead(p *process, key int, began time.Duration, reply 
 
 // checkCopies checks that the primary of a record and its replicas in sync have a write that must last.
 func (r *failoverRun) checkCopies(w *appended, record *topology.Replication) {
-	if w.kept == 0 || w.givenUp || w.on.group.swept[w.key] {
+	if w.kept == 0 || w.givenUp || w.on.group.swept[w.name] {
 		return
 	}
 	g := w.on.group
@@ -143,7 +147,8 @@ func (r *failoverRun) checkCopies(w *appended, record *topology.Replication) {
 		r.fail(errLostWrite, "the primary at %s lacks write %s from %v: %+v", s.Address(), w.token, w.kept, *record)
 	}
 	for _, entry := range record.InSync() {
-		if s := g.process(entry.RunID); s != nil && !w.forgiven && !entry.Unconfirmed && !w.isOn(s) && !s.HasSkipped() {
+		s := g.process(entry.RunID)
+		if s != nil && !w.forgiven && !w.isOn(s) && !unconfirmedReplica.when(entry.Unconfirmed) && !skippingReplica.when(s.HasSkipped()) {
 			r.fail(errLostWrite, "the replica at %s is in sync, but lacks write %s from %v", s.Address(), w.token, w.kept)
 		}
 	}
@@ -160,53 +165,6 @@ func (r *failoverRun) eachWrite(g *replicaGroup, f func(*appended)) {
 	}
 }
 
-// forgive allows the loss of all that a node has executed so far. With moves, it may have the keys of any other.
-func (r *failoverRun) forgive(g *replicaGroup) {
-	for _, other := range r.groups {
-		if other == g || r.moves {
-			r.eachWrite(other, func(w *appended) {
-				w.forgiven = true
-				w.givenUp = w.givenUp || g.forced
-			})
-		}
-	}
-}
-
-// reviewCopies finds out whether a node has just lost all processes that have all its writes. The manual then only promises what
-// these have saved.
-func (r *failoverRun) reviewCopies(g *replicaGroup) {
-	for _, record := range g.records() {
-		holders := []string{record.Primary}
-		for _, entry := range record.InSync() {
-			// The manual says that a write has one copy if the replica skips it, or cannot prove the opposite.
-			if s := r.serverAt(entry.Address); !s.HasSkipped() && !(s.wasReset && s.Databases < g.servers[0].Databases) {
-				holders = append(holders, entry.RunID)
-			}
-		}
-		runs := func(runID string) bool {
-			s := g.process(runID)
-			isHidden := r.forgotten && g.listed != nil && !slices.Contains(g.listed, s) // only the markers of the others lead there
-			return s != nil && !s.down && !isHidden
-		}
-		if slices.ContainsFunc(holders, runs) {
-			continue
-		}
-		g.orphaned = true
-		if slices.ContainsFunc(holders, func(runID string) bool { return r.lostData[runID] }) {
-			r.counts[totalLosses]++
-			r.forgive(g)
-		}
-	}
-}
-
-// forget notes that the next controller may begin without a record.
-func (r *failoverRun) forget() {
-	r.forgotten = true
-	for _, g := range r.groups {
-		r.reviewCopies(g)
-	}
-}
-
 // getsFullCopy is called before a server's data is replaced.
 func (r *failoverRun) getsFullCopy(s *groupServer) {
 	r.counts["full copies"]++
@@ -214,7 +172,7 @@ func (r *failoverRun) getsFullCopy(s *groupServer) {
 	g := s.group
 	var had []*appended
 	r.eachWrite(g, func(w *appended) {
-		if w.kept != 0 && !w.givenUp && !g.swept[w.key] && w.isOn(s) {
+		if w.kept != 0 && !w.givenUp && !g.swept[w.name] && w.isOn(s) && !lateStream.when(slices.Contains(w.lateOn, s)) {
 			had = append(had, w)
 		}
 	})
@@ -222,11 +180,11 @@ func (r *failoverRun) getsFullCopy(s *groupServer) {
 		lacks := slices.IndexFunc(had, func(w *appended) bool { return !w.isOn(s) })
 		switch {
 		case lacks < 0:
-		case r.savesUsers: // then a restarted primary lets its replicas in
-			g.orphaned = true
-			r.counts[totalLosses]++
-			r.forgive(g)
+		case r.savesUsers && s.Primary() != "" && len(r.serverAt(s.Primary()).ended) > 0:
+			r.orphan(g)
+			r.loseAllCopies(g, savedReplicaLogin)
 		default:
+			r.overwritten = cmp.Or(r.overwritten, s)
 			r.fail(errOverwritten, "the server at %s loses write %s to a copy from %s", s.Address(), had[lacks].token, s.Primary())
 		}
 	})
@@ -243,12 +201,16 @@ func (g *replicaGroup) term() (term uint64) {
 // executes is called before a server executes a command.
 func (r *failoverRun) executes(host *server, id int64, args [][]byte) {
 	name := string(args[0])
-	if !slices.Contains([]string{"APPEND", "SET", "REPLICAOF", "ACL", "UNLINK", "RESTORE"}, name) {
+	if !slices.Contains([]string{"APPEND", "SET", "REPLICAOF", "ACL", "UNLINK", "RESTORE", "RPUSH"}, name) {
 		return
 	}
 	s := r.serverAt(host.Address())
 	if name == "APPEND" {
 		r.appends(s, r.byToken[string(args[2])])
+		return
+	}
+	if name == "RPUSH" {
+		s.group.held[string(args[1])] = true
 		return
 	}
 	if name == "ACL" && string(args[1]) != "SETUSER" {
@@ -267,11 +229,12 @@ func (r *failoverRun) executes(host *server, id int64, args [][]byte) {
 		r.marks(s, args[2])
 	case name == "UNLINK":
 		for _, key := range args[1:] {
-			if k := slices.Index(serverTags(), string(key)); k >= 0 {
-				s.group.swept[k] = true
-			}
+			s.group.swept[string(key)] = true
 		}
+	case name == "REPLICAOF":
+		s.promoted = step == "PROMOTE"
 	case name == "RESTORE":
+		s.group.held[string(args[1])] = true
 		r.counts["keys that move"]++
 	}
 }
@@ -289,8 +252,8 @@ func (r *failoverRun) appends(s *groupServer, w *appended) {
 	}
 	w.on = s
 	w.by = s.RunID()
-	w.forgiven = g.forced
-	w.givenUp = g.forced
+	w.givenUp = forcedPrimary.when(g.forced)
+	w.forgiven = w.givenUp
 }
 
 // checkController checks that a server takes no command from a controller after one from its successor.
@@ -332,6 +295,7 @@ func (r *failoverRun) marks(s *groupServer, text []byte) {
 		return
 	}
 	g.marked = m.Replication
+	g.lostPrimary = false
 	if before != nil {
 		r.countChanges(before, g.marked)
 	}

@@ -96,6 +96,7 @@ var (
 	save = mishap{"save", func(_ *failoverRun, s *groupServer) func() {
 		if !s.down {
 			s.saved = s.Snapshot()
+			s.savedInMove = false
 		}
 		return func() {}
 	}}
@@ -194,6 +195,7 @@ var (
 			s.group.listed = nil
 		}
 		r.reloadAll()
+		r.watchMove()
 		return func() {}
 	}}
 )
@@ -258,6 +260,8 @@ func (r *failoverRun) crash(s *groupServer) (restart func()) {
 	}
 	kind := r.w.Rand().IntN(3)
 	data := []simredis.Snapshot{s.Snapshot(), s.saved, {}}[kind]
+	s.savedInMove = s.savedInMove && kind == 1
+	s.group.loadsOldCopies = s.group.loadsOldCopies || s.savedInMove
 	if r.w.Rand().IntN(2) == 0 {
 		data = data.AppendOnly()
 	}
@@ -276,19 +280,17 @@ func (r *failoverRun) crashTo(s *groupServer, data simredis.Snapshot, loses bool
 	}
 	s.Crash()
 	s.down = true
-	s.group.crashed = true
-	r.reviewCopies(s.group)
+	r.reviewCrash(s)
 	return func() {
 		r.w.Logf(s.Address(), "restarts")
-		for _, status := range r.decider().statuses {
-			s.group.orphaned = s.group.orphaned || s.group.hasLostItsHeir(status.Replication)
-		}
+		r.reviewRestart(s)
 		s.Restart(data)
 		if _, hasData := s.Get(0, topology.MarkerKey); !hasData {
 			s.ForgetSkips()
 		}
 		s.saved = data
 		s.down = false
+		s.promoted = false
 		s.controller = 0
 	}
 }
@@ -479,7 +481,7 @@ func (r *failoverRun) switchUnnoticed() error {
 		return fmt.Errorf("a planned failover fails: %w: %s", answer, r.describe())
 	case !r.serves(patience, r.processes...) || r.victim.primary() == former:
 		return fmt.Errorf("%w after a planned failover: %s", errNoProgress, r.describe())
-	case failed() > before && r.minCopies == 1: // otherwise, writes are refused until the former primary has caught up
+	case failed() > before && !tooFewCopies.when(r.minCopies > 1):
 		return fmt.Errorf("%d commands fail in a planned failover", failed()-before)
 	}
 	r.counts["unnoticed failovers"]++

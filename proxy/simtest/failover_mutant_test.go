@@ -275,10 +275,20 @@ func (h failoverHunt) runs() failoverCase {
 	return h.scene.with(c)
 }
 
+// make test runs the first mutant of each list: one loses a write, and one promotes a replica that has skipped a command.
 func TestMistakesWithReplicasAreCaught(t *testing.T) {
-	tier.Long(t)
-	for _, h := range slices.Concat(failoverHunts(), skipHunts()) {
+	for _, hunts := range [][]failoverHunt{failoverHunts(), skipHunts()} {
+		catchFailoverMutants(t, hunts)
+	}
+}
+
+// catchFailoverMutants runs a subtest for each hunt.
+func catchFailoverMutants(t *testing.T, hunts []failoverHunt) {
+	for i, h := range hunts {
 		t.Run(h.name, func(t *testing.T) {
+			if i > 0 {
+				tier.Long(t)
+			}
 			seed, err := firstFailure(200, func(seed uint64, trace io.Writer) error {
 				c := h.runs()
 				c.mutant = h.mutant()

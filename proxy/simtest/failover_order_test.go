@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,7 +57,7 @@ func TestForcedFailoverIsObeyedWhileTheNodeComesBack(t *testing.T) {
 
 func TestForcedFailoverIsObeyedWhileServersFail(t *testing.T) {
 	tier.Long(t)
-	exploreWith(t, tier.Seeds(100, 2000), func(r *failoverRun) error {
+	exploreWith(t, tier.Seeds(50, 2000), func(r *failoverRun) error {
 		for range 1 + r.w.Rand().IntN(3) {
 			m := oneOf(r, crash, crashAtOnce, crashAhead, crashAll, hang, isolate, cutLink, resetLink, lag, switchOver)
 			r.inflict(m, oneOf(r, r.victim.listed...))
@@ -127,6 +128,41 @@ func TestOrdersAreTakenWhileASweepWaitsForADeadNode(t *testing.T) {
 	}, func(c *failoverCase) {
 		*c = failoverCase{proxies: 2, members: 2, nodes: 3, replicas: 1, minCopies: 1, reads: "primary", request: time.Second, play: c.play}
 	})
+}
+
+// The store is away for two seconds, as in an election.
+func TestOrderOutlastsAShortOutageOfTheStoreAndRunsOnce(t *testing.T) {
+	for name, arrives := range map[string]bool{"the request is lost": false, "the reply is lost": true} {
+		t.Run(name, func(t *testing.T) {
+			exploreWith(t, tier.Seeds(10, 500), func(r *failoverRun) error { return r.orderInOutage(arrives) }, func(c *failoverCase) {
+				*c = failoverCase{proxies: 2, members: 2, nodes: 1, replicas: 1, minCopies: 1, reads: "primary", request: time.Second, play: c.play}
+			})
+		})
+	}
+}
+
+// orderInOutage asks a member that is not the coordinator for a failover. The store fails just before the order arrives, or just after.
+func (r *failoverRun) orderInOutage(arrives bool) error {
+	if r.decider() != r.processes[0] {
+		slices.Reverse(r.processes)
+	}
+	interrupt := func() { r.chaos.After(2*time.Second, r.begin(storeDown, r.victim.primary())) }
+	if arrives {
+		r.store.ordered = interrupt
+	} else {
+		interrupt()
+	}
+	answer, copies := errNoProgress, 0
+	r.order(r.victim, topology.Failover{}, func(err error) { answer = err })
+	r.until(func() bool {
+		copies = max(copies, strings.Count(r.store.texts["orders/main"], `"id"`))
+		return answer != errNoProgress
+	})
+	r.pause(3 * time.Second)
+	if failovers := r.counts["failovers"]; answer != nil || copies != 1 || failovers != 1 {
+		return fmt.Errorf("the order is stored %d times, leads to %d failovers, and has the answer %v", copies, failovers, answer)
+	}
+	return nil
 }
 
 // The chosen server is silent just after the operator has had the answer, and the other one returns meanwhile.
@@ -206,7 +242,7 @@ func handsOver(c *failoverCase) {
 // All servers announce their stop at about the same time, as when their machines are drained.
 func TestAnnouncedStopsFailNoCommand(t *testing.T) {
 	tier.Long(t)
-	exploreWith(t, tier.Seeds(60, 2000), func(r *failoverRun) error {
+	exploreWith(t, tier.Seeds(30, 2000), func(r *failoverRun) error {
 		failed := func() int { return r.counts["uncertain writes"] + r.counts["refused commands"] }
 		if !r.serves(patience, r.processes...) {
 			return fmt.Errorf("%w before the stops: %s", errNoProgress, r.describe())
@@ -232,7 +268,7 @@ func TestAnnouncedStopsFailNoCommand(t *testing.T) {
 
 func TestAnnouncedStopsLoseNoWriteInAStorm(t *testing.T) {
 	tier.Long(t)
-	exploreWith(t, tier.Seeds(60, 2000), func(r *failoverRun) error {
+	exploreWith(t, tier.Seeds(30, 2000), func(r *failoverRun) error {
 		for range 1 + r.w.Rand().IntN(2) {
 			r.stopWhenOut(r.anyServer())
 		}

@@ -42,7 +42,7 @@ type failoverCase struct {
 	nodes, replicas  int
 	reads            string
 	minCopies        int
-	request          time.Duration // timeouts.request
+	request          time.Duration // timeouts.request, or 0 for the defaults of all timeouts and health checks
 	savesUsers       bool          // somebody runs ACL SAVE before a server crashes
 	handsOver        bool          // hand_over
 	unequal          bool          // some servers have fewer databases, and can skip commands
@@ -60,11 +60,8 @@ type replicaGroup struct {
 
 	// marked is the latest record in a marker, and planned that in the store. Both can be nil.
 	marked, planned *topology.Replication
-	swept           [failoverKeys]bool // a move has deleted the key here
-	crashed         bool               // a server has, at any time
-	// orphaned is set once no process has run that was known to have all acknowledged writes.
-	orphaned bool
-	forced   bool // an operator has chosen the primary, and the node is not whole yet
+	swept           map[string]bool // the keys that a move has deleted here
+	nodeExemptions
 }
 
 // groupServer is a server of a node.
@@ -72,25 +69,35 @@ type groupServer struct {
 	*server
 	group *replicaGroup
 	down  bool
+	// promoted is set if the latest REPLICAOF of this process was REPLICAOF NO ONE.
+	promoted bool
 	// ended has the run ids of its processes that have crashed.
 	ended []string
 	// controller is the number of the latest controller whose command this process has executed.
 	controller int
 	// wasReset is set if it has lost its statistics since its last full copy.
 	wasReset bool
+	// savedInMove is set if a move has ended since it has last saved its data.
+	savedInMove bool
 }
 
-const failoverKeys = 4
-
 func newFailoverRun(seed uint64, trace io.Writer, c failoverCase) *failoverRun {
+	return newFailoverRunWith(seed, trace, c, (*process).start)
+}
+
+// newFailoverRunWith starts the servers of a run, and calls start for each of its processes.
+func newFailoverRunWith(seed uint64, trace io.Writer, c failoverCase, start func(*process)) *failoverRun {
 	w := sim.New(seed)
 	w.Trace(trace)
 	r := &failoverRun{failoverCase: c, counts: map[string]int{}}
 	r.failoverAudit = failoverAudit{byToken: map[string]*appended{}, lostData: map[string]bool{}, readsLast: c.reads == "primary"}
+	r.keys = serverTags()
+	r.writes = make([][]*appended, len(r.keys))
 	r.poolRun = newTeam(scene{w: w, clients: w.NewLoop(clientHost), chaos: w.NewLoop("chaos")}, c.members > 0)
 	r.cfg = r.config(seed, trace, options{servers: 1, configure: func(*scene, *proxy.Config, router.Pool) {}})
 	for i := range c.nodes + 1 {
-		g := &replicaGroup{name: string(rune('a' + i)), key: i}
+		g := &replicaGroup{name: string(rune('a' + i)), key: i, swept: map[string]bool{}}
+		g.held = map[string]bool{}
 		for k := range c.replicas + 2 {
 			g.servers = append(g.servers, r.startGroupServer(g, fmt.Sprintf("10.1.%d.%d:6379", i, k), seed<<8+uint64(16*i+k+1)))
 		}
@@ -114,7 +121,7 @@ func newFailoverRun(seed uint64, trace io.Writer, c failoverCase) *failoverRun {
 		}
 		p.control = w.NewLoop(p.host + "/control")
 		r.processes = append(r.processes, p)
-		p.start()
+		start(p)
 	}
 	return r
 }
@@ -147,11 +154,14 @@ func (r *failoverRun) file() *config.Config {
     reads: %s
     min_copies: %d
     hand_over: %v
-    health: {interval: 500ms, timeout: 100ms, fall: 2, rise: 2, hold: 50ms, hold_max: 400ms}
+`, r.reads, r.minCopies, r.handsOver)
+	if r.request != 0 {
+		text += fmt.Sprintf(`    health: {interval: 500ms, timeout: 100ms, fall: 2, rise: 2, hold: 50ms, hold_max: 400ms}
     moves: {rate: 300, max_pause: 100ms}
     timeouts: {connect: 100ms, request: %v, slow: 10s, wait: 5s}
-    nodes:
-`, r.reads, r.minCopies, r.handsOver, r.request)
+`, r.request)
+	}
+	text += "    nodes:\n"
 	for _, g := range r.listedGroups() {
 		var addresses []string
 		for _, s := range g.listed {
@@ -168,6 +178,14 @@ func (r *failoverRun) file() *config.Config {
 
 func (r *failoverRun) listedGroups() []*replicaGroup {
 	return slices.DeleteFunc(slices.Clone(r.groups), func(g *replicaGroup) bool { return len(g.listed) == 0 })
+}
+
+// allServers returns the listed servers of all nodes.
+func (r *failoverRun) allServers() (all []*groupServer) {
+	for _, g := range r.groups {
+		all = append(all, g.listed...)
+	}
+	return all
 }
 
 // serverAt returns the server at an address, or nil.
@@ -244,7 +262,7 @@ func (r *failoverRun) startClient(p *process, loop int, resp3 bool) {
 		if r.closing {
 			return nil
 		}
-		key := oneOf(r, r.victim.key, r.victim.key, rng.IntN(failoverKeys))
+		key := oneOf(r, r.victim.key, r.victim.key, rng.IntN(len(r.keys)))
 		args, done = r.command(p, key, rng.IntN(2) == 0 && p != r.onlyReads)
 		return args
 	}
@@ -261,16 +279,18 @@ func (r *failoverRun) serves(limit time.Duration, processes ...*process) bool {
 		step, pause := 0, time.Duration(0)
 		c.think = func() time.Duration { return pause }
 		c.next = func() (args []string) {
-			if step == failoverKeys+1 {
-				return nil
+			for ; step <= len(r.keys); step++ {
+				if key := (r.victim.key + step) % len(r.keys); !r.mayStayOut(p, r.keys[key]) {
+					args, done = r.command(p, key, step == 0)
+					return args
+				}
 			}
-			args, done = r.command(p, (r.victim.key+step)%failoverKeys, step == 0)
-			return args
+			return nil
 		}
 		c.done = func(_ []string, reply []byte) {
 			done(reply)
 			pause = 100 * time.Millisecond
-			if len(reply) > 0 && (reply[0] != '-' || r.minCopies > 1 && strings.HasPrefix(string(reply), "-NOREPLICAS")) {
+			if len(reply) > 0 && (reply[0] != '-' || tooFewCopies.when(r.minCopies > 1) && strings.HasPrefix(string(reply), "-NOREPLICAS")) {
 				step++
 				pause = 0
 			}
@@ -308,8 +328,13 @@ func (g *replicaGroup) isWhole(node topology.Listed, record *topology.Replicatio
 	if len(node.Servers()) != len(g.listed) || slices.ContainsFunc(g.listed, func(s *groupServer) bool { return !node.Has(s.Address()) }) {
 		return false
 	}
+	return g.hasAllCopies(node, record)
+}
+
+// hasAllCopies reports whether all replicas of a node are in sync, both by its record, which may be nil, and in fact.
+func (g *replicaGroup) hasAllCopies(node topology.Listed, record *topology.Replication) bool {
 	if record == nil {
-		return len(g.listed) == 1
+		return len(node.Servers()) == 1
 	}
 	follows := func(entry topology.Replica) bool {
 		s := g.process(entry.RunID)
@@ -317,7 +342,7 @@ func (g *replicaGroup) isWhole(node topology.Listed, record *topology.Replicatio
 			!s.HasSkipped()
 	}
 	lacks := slices.ContainsFunc(record.Replicas, func(entry topology.Replica) bool { return !follows(entry) })
-	return !lacks && record.Heir == "" && g.process(record.Primary) != nil && len(record.Replicas) == len(g.listed)-1
+	return !lacks && record.Heir == "" && g.process(record.Primary) != nil && len(record.Replicas) == len(node.Servers())-1
 }
 
 // order lets an operator ask the last process for a failover. done gets the answer, and may be nil.
@@ -367,8 +392,8 @@ func (r *failoverRun) followAdvice() {
 			continue
 		}
 		to := r.serverAt(oneOf(r, advice...)[1])
-		// A forced failover or an announced stop leaves one copy, which can crash before any marker has shown that to the audit.
-		if g := to.group; g.orphaned || g.crashed && (r.forgotten || g.forced || r.handsOver) {
+		if g := to.group; g.mayWait != nil {
+			r.counts["exempt: "+g.mayWait.event]++
 			r.counts["forced failovers"]++
 			g.forced = true
 			r.forgive(g)
@@ -377,17 +402,10 @@ func (r *failoverRun) followAdvice() {
 	}
 }
 
-// hasLostItsHeir reports whether a new primary without a replica in sync has crashed before it stored its first marker. The controller
-// cannot know that, so the manual's "The primary fails while no replica is in sync" applies. shown is the record in a status, or nil.
-func (g *replicaGroup) hasLostItsHeir(shown *topology.Replication) bool {
-	hasCrashed := func(s *groupServer) bool { return slices.Contains(s.ended, shown.Primary) }
-	return shown != nil && shown.Term > g.term() && len(shown.InSync()) == 0 && slices.ContainsFunc(g.servers, hasCrashed)
-}
-
 // replaceOutdatedFiles follows the advice of a fleet that has forgotten an edit, because its store and all members were lost together.
 func (r *failoverRun) replaceOutdatedFiles() {
 	p := r.processes[len(r.processes)-1] // a follower gives no such advice
-	if !r.shared || !r.forgotten || p.rerouter == nil || !strings.Contains(p.rerouter.Outlook(p.Config()), "are outdated") {
+	if !forgottenEdit.when(r.shared && r.forgotten) || p.rerouter == nil || !strings.Contains(p.rerouter.Outlook(p.Config()), "are outdated") {
 		return
 	}
 	for _, g := range r.groups {
@@ -407,7 +425,7 @@ func (r *failoverRun) recover() error {
 	r.snares = nil
 	r.soon(time.Minute, func() bool { return r.faults == 0 })
 	for tries := 0; !r.soon(r.slowness()*1500*time.Millisecond, r.isWhole); tries++ {
-		if r.fault != nil || r.isBlind() {
+		if r.fault != nil || r.isWholeButForLosses() {
 			return nil
 		}
 		if tries == 20 {
@@ -420,17 +438,9 @@ func (r *failoverRun) recover() error {
 			return nil
 		})
 	}
-	for _, g := range r.groups {
-		if g.forced {
-			r.forgive(g)
-			g.forced = false
-		}
-	}
+	r.endExemptions()
 	return nil
 }
-
-// isBlind reports whether a node has lost all its copies around a move. The careless tests have what an operator must do then.
-func (r *failoverRun) isBlind() bool { return r.moves && r.counts[totalLosses] > 0 }
 
 // slowness is how many times longer the changes of a fleet take.
 func (r *failoverRun) slowness() time.Duration {
@@ -475,7 +485,7 @@ func runFailover(seed uint64, trace io.Writer, c failoverCase) (*failoverRun, er
 	if err == nil {
 		err = r.recover()
 	}
-	if err == nil && !r.isBlind() && !r.serves(20*time.Second, r.processes...) {
+	if err == nil && !r.serves(20*time.Second, r.processes...) {
 		err = fmt.Errorf("%w: the pool is whole, but does not serve: %s", errNoProgress, r.describe())
 	}
 	r.counts["simulated seconds"] = int(r.w.Now() / time.Second)

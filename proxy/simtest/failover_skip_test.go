@@ -50,13 +50,16 @@ var (
 	}}
 )
 
+var forcedSkipper = exempt("an operator has forced a primary on the node of a server that has skipped a command",
+	"docs/guarantees.md", "You choose a server with `failover --force` | **old**")
+
 // checkNoSkipperLeads checks that only an operator makes a server the primary that has skipped a command.
 func (r *failoverRun) checkNoSkipperLeads(g *replicaGroup, record *topology.Replication) {
 	s := g.process(record.Primary)
 	if s == nil || s.Primary() != "" || !s.HasSkipped() {
 		return
 	}
-	if !g.forced {
+	if !forcedSkipper.when(g.forced) {
 		r.fail(errLostWrite, "the primary at %s has skipped a command: %+v", s.Address(), *record)
 	}
 	s.ForgetSkips()
@@ -157,7 +160,7 @@ func TestScenesWithASkippedCommandServeNoOldValue(t *testing.T) {
 
 func TestReplicasThatSkipCommandsAtAnyMomentServeNoOldValue(t *testing.T) {
 	var skipped atomic.Int64
-	seeds := failoverSeeds(300, 6_000)
+	seeds := costlySeeds(150, 6_000)
 	explore(t, seeds, func(seed uint64, trace io.Writer) error {
 		c := failoverCaseOf(seed, seed%4 == 0)
 		c.unequal = true

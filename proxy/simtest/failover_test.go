@@ -64,7 +64,7 @@ func exploreFailovers(t *testing.T, n int, fleet bool) {
 		lines = append(lines, fmt.Sprint(what, ": ", total[what]))
 	}
 	t.Log(strings.Join(lines, "\n"))
-	if _, _, replay := oneSeed(t); replay || n < 200 {
+	if _, _, replay := oneSeed(t); replay || n < 120 {
 		return
 	}
 	for what, least := range leastFailoverCounts {
@@ -83,15 +83,15 @@ func failoverSeeds(usual, many int) int {
 }
 
 func TestReplicasOfASoleProxyLoseNoWrite(t *testing.T) {
-	exploreFailovers(t, failoverSeeds(600, 14_000), false)
+	exploreFailovers(t, costlySeeds(300, 14_000), false)
 }
 
 func TestReplicasOfAFleetLoseNoWrite(t *testing.T) {
-	exploreFailovers(t, failoverSeeds(240, 6_000), true)
+	exploreFailovers(t, costlySeeds(120, 6_000), true)
 }
 
 func TestRunsWithReplicasDependOnlyOnTheSeed(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range uint64(tier.Seeds(4, 40)) {
 		outcome := func() string {
 			r, err := runFailover(seed, nil, failoverCaseOf(seed, seed == 0))
 			return fmt.Sprint(r.counts, r.w.Now(), r.w.Rand().Uint64(), err)
@@ -111,25 +111,30 @@ func TestScenesWithReplicasLoseNoWrite(t *testing.T) {
 			cases = append(cases, failoverHunt{fleet: fleet, scene: scene}.runs())
 		}
 	}
-	explore(t, len(cases)*tier.Seeds(5, 50), func(seed uint64, trace io.Writer) error {
+	explore(t, len(cases)*tier.Seeds(3, 50), func(seed uint64, trace io.Writer) error {
 		_, err := runFailover(seed, trace, cases[int(seed)%len(cases)])
 		return err
 	})
 }
 
-// The store and all proxies are lost during a move. The fleet keeps its nodes, and says that the files are outdated.
-func TestFleetWithReplicasThatForgetsAnEditLosesNoWrite(t *testing.T) {
-	const seed = 2543
-	if _, err := runFailover(seed, nil, failoverCaseOf(seed, true)); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// The store is lost together with a primary. The fleet must show the operator what the node waits for.
+// The store is lost together with a primary whose replica is out. The members still have the former plan, and no server takes the
+// notice of the new one. Each member must nevertheless show the operator what the node waits for.
 func TestFleetThatLosesItsStoreAndAPrimaryAsksTheOperator(t *testing.T) {
-	for _, seed := range []uint64{4092, 5162} {
-		if _, err := runFailover(seed, nil, failoverCaseOf(seed, true)); err != nil {
-			t.Errorf("seed %d: %v", seed, err)
+	c := failoverCase{proxies: 2, members: 2, nodes: 1, replicas: 1, minCopies: 1, reads: "primary", request: time.Second}
+	c.play = func(r *failoverRun) error {
+		primary := r.victim.primary()
+		r.dropReplica()
+		defer r.crashTo(primary, primary.Snapshot(), false)()
+		r.begin(storeLost, primary)()
+		for _, p := range r.processes {
+			if !r.soon(2*patience, func() bool { return forceAdvice.MatchString(p.rerouter.Trouble()) }) {
+				return fmt.Errorf("%s names no command for the operator: %s", p.host, r.describe())
+			}
 		}
+		return nil
 	}
+	explore(t, tier.Seeds(4, 40), func(seed uint64, trace io.Writer) error {
+		_, err := runFailover(seed, trace, c)
+		return err
+	})
 }

@@ -14,7 +14,6 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/testkit/echo"
-	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -320,7 +319,7 @@ func serveFaultyReplies(seed uint64, trace io.Writer, mutant tap) (*garbling, er
 
 func TestFaultyRepliesHarmOnlyTheirSender(t *testing.T) {
 	var doubled, dropped, cut atomic.Int64
-	n := tier.Seeds(500, 20_000)
+	n := costlySeeds(500, 20_000)
 	explore(t, n, func(seed uint64, trace io.Writer) error {
 		g, err := serveFaultyReplies(seed, trace, nil)
 		doubled.Add(int64(g.doubled))

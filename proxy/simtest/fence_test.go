@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/testkit/tier"
 )
 
 // writeLog records the connection and the time of each write to a server, and when the proxy closed that connection.
@@ -165,7 +164,7 @@ func (s *scene) holdBack(at time.Duration) {
 }
 
 func TestWriteOnAClosedConnectionIsNeverExecutedAfterALaterWrite(t *testing.T) {
-	explore(t, tier.Seeds(1000, 20_000), func(seed uint64, trace io.Writer) error {
+	explore(t, costlySeeds(1000, 20_000), func(seed uint64, trace io.Writer) error {
 		_, err := writeUnderFaults(seed, trace, nil)
 		return err
 	})

@@ -28,19 +28,6 @@ type healthChecker struct {
 	changed  func(server int, down string)
 }
 
-// newHealthChecker returns the checks of n server slots. address returns "" for an empty one. changed gets the reason why a server is
-// down, or "" if it is up again.
-func newHealthChecker(s *scene, loop *sim.Loop, n int, settings health.Settings, address func(int) string, changed func(int, string)) *healthChecker {
-	w := &healthChecker{s: s, loop: loop, probes: map[int]*probe{}, address: address, changed: changed}
-	w.detector = health.NewDetector(n, settings, loop.Now(), s.w.Rand().Float64)
-	for i := range n {
-		if address(i) == "" {
-			w.detector.Retire(i)
-		}
-	}
-	return w
-}
-
 func (w *healthChecker) begin() { w.probeDue() }
 
 // retire ends the checks of a server.

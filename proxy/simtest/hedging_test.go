@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"syscall"
@@ -88,12 +89,17 @@ func newHedgingClient(s *scene, number, n int) *pipeliner {
 	return t
 }
 
+var readOnFailingReplica = exempt("connections to replicas break, and the read's error names a replica",
+	"docs/failover.md", "A read that is pending on a failing replica returns `CLUSTERDOWN`")
+
 // allowLostReads makes the client accept that reads fail, because connections to replicas break.
 func (t *pipeliner) allowLostReads() {
 	t.judge = func(number int, reply []byte) error {
 		want := &t.expected[number]
 		isWrite := want.args[0] == "INCR" || want.args[0] == "APPEND"
-		if bytes.Equal(reply, want.reply) || !isWrite && bytes.HasPrefix(reply, []byte("-CLUSTERDOWN ")) {
+		isNamed := func(replica *server) bool { return bytes.Contains(reply, []byte(replica.Address())) }
+		isLost := bytes.HasPrefix(reply, []byte("-CLUSTERDOWN ")) && slices.ContainsFunc(t.s.servers[hedgingPrimaries:], isNamed)
+		if bytes.Equal(reply, want.reply) || readOnFailingReplica.when(!isWrite && isLost) {
 			return nil
 		}
 		return fmt.Errorf("reply %d, to %q, is %q, want %q", number+1, want.args, reply, want.reply)

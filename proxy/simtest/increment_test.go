@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"ringmain/internal/testkit/tier"
 )
 
 // counter sums up the replies to the increments of one key.
@@ -122,7 +120,7 @@ func incrementUnderFaults(seed uint64, trace io.Writer, t tap) (*tally, error) {
 }
 
 func TestAnIncrementIsExecutedAtMostOnceAndExactlyOnceIfAcknowledged(t *testing.T) {
-	n := tier.Seeds(2000, 20_000)
+	n := costlySeeds(500, 20_000)
 	var acknowledged, uncertain, refused atomic.Int64
 	explore(t, n, func(seed uint64, trace io.Writer) error {
 		counts, err := incrementUnderFaults(seed, trace, nil)

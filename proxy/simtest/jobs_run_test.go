@@ -123,7 +123,7 @@ func (r *jobRun) deliver(q *jobQueue, name string) {
 	r.counts["delivered jobs"]++
 	at := slices.IndexFunc(q.undelivered, func(j *job) bool { return j.name == name })
 	if at < 0 {
-		r.failUnlessForgiven(errPhantom, "%s of %s is delivered twice or out of order", name, q.key)
+		r.failUnlessForgiven(q, errPhantom, "%s of %s is delivered twice or out of order", name, q.key)
 		return
 	}
 	q.undelivered = slices.Delete(q.undelivered, at, at+1)
@@ -138,26 +138,24 @@ func (r *jobRun) explainGap(q *jobQueue, n int) {
 			lost = append(lost, j.name)
 		}
 	}
-	if len(lost) > q.failedPops {
-		r.failUnlessForgiven(errVanishedJob, "%s lacks %q, but %d pops have failed", q.key, lost, q.failedPops)
+	if !failedPop.when(len(lost) <= q.failedPops) {
+		r.failUnlessForgiven(q, errVanishedJob, "%s lacks %q, but %d pops have failed", q.key, lost, q.failedPops)
 	}
 	r.counts["explained losses"] += len(lost)
 	q.undelivered = slices.DeleteFunc(q.undelivered, func(j *job) bool { return slices.Contains(lost, j.name) })
 	q.failedPops = 0
 }
 
-// failUnlessForgiven is fail, except where the manual allows the loss of acknowledged writes.
-func (r *jobRun) failUnlessForgiven(kind error, format string, args ...any) {
-	if r.counts[totalLosses]+r.counts["forced failovers"] == 0 {
+// failUnlessForgiven is fail, unless the queue has been on a node that may lack acknowledged writes: see lossOfAllCopies and forcedPrimary.
+func (r *jobRun) failUnlessForgiven(q *jobQueue, kind error, format string, args ...any) {
+	if !slices.ContainsFunc(r.groups, func(g *replicaGroup) bool { return g.mayLackWrites && g.held[q.key] }) {
 		r.fail(kind, format, args...)
 	}
 }
 
 // emptyQueues lets the workers take what is still queued, and checks the jobs that remain.
 func (r *jobRun) emptyQueues() error {
-	if r.isBlind() {
-		return nil
-	}
+	r.queues = slices.DeleteFunc(r.queues, func(q *jobQueue) bool { return r.mayStayOut(r.decider(), q.key) })
 	var producers, workers []*client
 	for _, q := range r.queues {
 		producers, workers = append(producers, q.producer), append(workers, q.worker)

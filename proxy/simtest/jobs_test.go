@@ -60,7 +60,7 @@ func runLosingPops(seed uint64, trace io.Writer, lose func(*wire, []byte)) (*fai
 
 func TestNoJobVanishesWithoutAFailedPop(t *testing.T) {
 	var explained atomic.Int64
-	seeds := failoverSeeds(200, 4000)
+	seeds := max(8, failoverSeeds(110, 4000))
 	explore(t, seeds, func(seed uint64, trace io.Writer) error {
 		r, err := runLosingPops(seed, trace, breakWithin)
 		explained.Add(int64(r.counts["explained losses"]))
@@ -93,7 +93,7 @@ func TestPlannedChangesDisturbNoWorker(t *testing.T) {
 		r.reloadAll()
 		return func() {}
 	}}
-	explore(t, failoverSeeds(150, 2000), func(seed uint64, trace io.Writer) error {
+	explore(t, max(6, failoverSeeds(80, 2000)), func(seed uint64, trace io.Writer) error {
 		c := jobCaseOf(seed)
 		handsOver(&c)
 		c.play = withJobs(func(r *jobRun) error {

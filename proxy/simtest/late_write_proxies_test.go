@@ -11,7 +11,6 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
 	"ringmain/proxy/fairness"
 	"ringmain/router"
@@ -25,10 +24,13 @@ type lateWriteAudit struct {
 	fault                  error
 }
 
+var killUnconfirmed = exempt("the write's own error says that it may still be executed",
+	"docs/guarantees.md", "Without this confirmation, the error ends in `or may still be executed`.")
+
 func (a *lateWriteAudit) replied(args []string, reply []byte) {
 	switch {
 	case args[0] != "SET" || !bytes.HasPrefix(reply, []byte("-")):
-	case bytes.Contains(reply, []byte("may still be executed")):
+	case killUnconfirmed.when(bytes.Contains(reply, []byte("may still be executed"))):
 		a.unconfirmed++
 	default:
 		a.ended[args[2]] = string(reply)
@@ -163,7 +165,7 @@ func TestNoWriteIsExecutedAfterItsClientHasGotAnError(t *testing.T) {
 	for name, upgrade := range twoProcesses {
 		t.Run(name, func(t *testing.T) {
 			var confirmed, unconfirmed atomic.Int64
-			explore(t, tier.Seeds(500, 20_000), func(seed uint64, trace io.Writer) error {
+			explore(t, costlySeeds(500, 20_000), func(seed uint64, trace io.Writer) error {
 				audit, err := writeThroughTwoProcesses(seed, trace, upgrade, lateWriteMutant{})
 				confirmed.Add(int64(audit.confirmed))
 				unconfirmed.Add(int64(audit.unconfirmed))

@@ -12,7 +12,8 @@ import (
 // One client pipelines requests with thousands of keys, while another one sends short commands.
 func TestRequestsWithThousandsOfKeysKeepOrderAndDoNotBlockOthers(t *testing.T) {
 	const keys = 9000
-	for seed := range uint64(tier.Seeds(4, 100)) {
+	for i := range uint64(tier.Seeds(4, 100)) {
+		seed := tier.FirstSeed(t) + i
 		s := newScriptWith(t, seed, options{servers: 2, loops: 1, clientOutput: 16 << 20, arguments: 1 << 20})
 		a, b := s.connect("2"), s.connect("2")
 		var names, pairs []string

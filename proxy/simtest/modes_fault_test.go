@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -316,7 +315,7 @@ func runCheckedClients(seed uint64, trace io.Writer, m mutant) (*outcomes, error
 
 func TestClientsThatSwitchModesUnderFaultsGetConsistentReplies(t *testing.T) {
 	var replies, faults atomic.Int64
-	explore(t, tier.Seeds(2000, 20_000), func(seed uint64, trace io.Writer) error {
+	explore(t, costlySeeds(1000, 20_000), func(seed uint64, trace io.Writer) error {
 		b, err := runCheckedClients(seed, trace, mutant{})
 		replies.Add(int64(b.replies))
 		faults.Add(int64(b.faults))

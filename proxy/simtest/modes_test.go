@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -468,5 +467,5 @@ func (s *scene) idle() error {
 }
 
 func TestClientsThatSwitchModesGetTheRepliesOfOneRedis(t *testing.T) {
-	explore(t, tier.Seeds(2000, 20_000), func(seed uint64, trace io.Writer) error { return runModeClients(seed, trace, mutant{}) })
+	explore(t, costlySeeds(1000, 20_000), func(seed uint64, trace io.Writer) error { return runModeClients(seed, trace, mutant{}) })
 }

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"context"
+	"math"
 	"reflect"
 	"runtime"
 	"slices"
@@ -60,7 +61,7 @@ func (r *moveRun) spring(step string, host *server) {
 		}
 		victim, lasts := host, r.between(time.Millisecond, 4*time.Second)
 		if r.ambushed, r.calm, r.faultsEnd = r.ambushed+1, false, r.w.Now()+5*time.Second; !r.durable {
-			r.mayLose()
+			r.mayLose(cacheForgets)
 		}
 		r.chaos.After(r.between(0, 500*time.Microsecond), func() {
 			r.w.Logf("chaos", "%s on %s after %s, for %v", runtime.FuncForPC(reflect.ValueOf(a.fault).Pointer()).Name(), r.nameOf(victim), step, lasts)
@@ -146,7 +147,7 @@ func restartServer(r *moveRun, host *server, lasts time.Duration) {
 
 // wipeServer restarts a server without its data.
 func wipeServer(r *moveRun, host *server, lasts time.Duration) {
-	r.mayLose()
+	r.mayLose(unsavedKeys)
 	r.wiped = true
 	r.chaos.After(lasts+time.Nanosecond, func() { r.recordLost = r.recordLost || !r.shared && !r.listsRecord() })
 	r.restartWith(host, simredis.Snapshot{}, lasts)
@@ -170,8 +171,11 @@ func fillServer(r *moveRun, host *server, lasts time.Duration) {
 }
 
 func evictKey(r *moveRun, host *server, _ time.Duration) {
-	r.mayLose()
-	host.Remove(0, r.key())
+	key := r.key()
+	if _, has := host.Get(0, key); evictedKey.when(has) {
+		r.history.Forget(r.w.Now(), math.MaxInt64, key) // the loss of a copy only shows after the switch
+	}
+	host.Remove(0, key)
 }
 
 func stopStore(r *moveRun, _ *server, lasts time.Duration) {

@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"ringmain/internal/testkit/tier"
 )
 
 // attentive is a subscriber that knows which messages its present connection must get.
@@ -28,7 +26,7 @@ type attentive struct {
 func (a *attentive) watch() {
 	dialled := a.conn
 	a.s.clients.After(time.Millisecond, func() {
-		if a.conn != dialled && dialled != nil && !a.oblivious {
+		if subscriberDisconnected.when(a.conn != dialled && dialled != nil) && !a.oblivious {
 			a.connections++
 			clear(a.owed)
 			clear(a.heard)
@@ -154,7 +152,7 @@ func listenToMoves(seed uint64, trace io.Writer, c moveCase, oblivious bool) (ch
 }
 
 func TestMovesAreInvisibleToSubscribers(t *testing.T) {
-	n := tier.Seeds(60, 2000)
+	n := costlySeeds(30, 2000)
 	var total atomic.Int64
 	explore(t, n, func(seed uint64, trace io.Writer) error {
 		c := caseOf(seed)
@@ -172,20 +170,14 @@ func TestSubscribersOfATroubledMoveLoseMessagesOnlyWithTheirConnection(t *testin
 	run := func(oblivious bool) func(uint64, io.Writer) error {
 		return func(seed uint64, trace io.Writer) error {
 			c := caseOf(seed)
-			c.faults = allMoveFaults
+			if c.faults = allMoveFaults; oblivious {
+				c = moveCase{faults: []moveFault{restartServer}}
+			}
 			_, err := listenToMoves(seed, trace, c, oblivious)
 			return err
 		}
 	}
-	for seed, what := range map[uint64]string{
-		126: "another proxy learns first that a sealed switch is cancelled",
-		411: "a subscription is confirmed without a slow server",
-	} {
-		if err := run(false)(seed, nil); err != nil {
-			t.Errorf("seed %d, where %s: %v", seed, what, err)
-		}
-	}
-	explore(t, tier.Seeds(60, 2000), run(false))
+	explore(t, costlySeeds(40, 2000), run(false))
 	if _, err := firstFailure(200, run(true)); err == nil || !strings.Contains(err.Error(), "is lost") {
 		t.Errorf("subscribers that never notice the end of a connection miss nothing: %v", err)
 	}

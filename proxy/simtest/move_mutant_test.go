@@ -16,16 +16,13 @@ import (
 	"ringmain/resp"
 )
 
-// moveMutant breaks a rule of the protocol, on the connections of the copier and the controller, or in the store.
+// moveMutant breaks a rule of the protocol, on the connections of the copier, or in the store. move_script_test.go has more.
 type moveMutant struct {
 	listensLate       bool // reports only begin after the first SCAN
 	cleansLate        bool // a key counts as clean after its read, although it has changed since
 	skipsUnlink       bool // an earlier copy stays if the next one is refused
-	sparesClients     bool // connections with late writes stay open
 	skipsBarrier      bool
-	sparesCopiers     bool // connections with late copies stay open
 	successorFinishes bool // a new coordinator completes an announced switch
-	skipsSweep        bool // leftovers stay, and are not found as strays either, which would stop the next move
 
 	step string // at which all faults happen, or ""
 }
@@ -63,7 +60,7 @@ func (c *moverConn) WritePieces(pieces [][]byte) { c.Write(bytes.Join(pieces, ni
 
 func (c *moverConn) Write(b []byte) {
 	m := &c.r.mutant
-	if !c.copies && !m.skipsSweep && !bytes.Contains(b, []byte(topology.CopierSuffix)) {
+	if !c.copies && !bytes.Contains(b, []byte(topology.CopierSuffix)) {
 		c.ioConn.Write(b)
 		return
 	}
@@ -87,10 +84,8 @@ func (c *moverConn) Write(b []byte) {
 		case c.copies && m.skipsBarrier && (args[0] == "PING" || args[len(args)-1] == "commandstats"): // any round trip would be one
 			c.skipped = true
 			continue
-		case args[0] == "UNLINK" && (c.copies && m.skipsUnlink || !c.copies && m.skipsSweep):
+		case args[0] == "UNLINK" && c.copies && m.skipsUnlink:
 			args[0] = "EXISTS"
-		case args[0] == "SCAN" && !c.copies && m.skipsSweep:
-			args = append(args, "MATCH", "nothing")
 		case args[0] == "RESTORE" && m.skipsUnlink:
 			args = append(args, "REPLACE")
 		}
@@ -124,7 +119,7 @@ func (c *moverConn) Abort() {
 
 func (c *moverConn) Data(b []byte) (used int) {
 	m := &c.r.mutant
-	if !c.copies && !m.sparesClients && !m.sparesCopiers {
+	if !c.copies {
 		return c.Handler.Data(b)
 	}
 	for {
@@ -135,8 +130,6 @@ func (c *moverConn) Data(b []byte) (used int) {
 		reply := bytes.Clone(b[used : used+n])
 		used += n
 		switch isReport := reply[0] == '>'; {
-		case !c.copies:
-			c.Handler.Data(m.hide(reply))
 		case isReport && (m.listensLate && !c.read || m.cleansLate && c.reading):
 		default:
 			c.deliver(reply, isReport)
@@ -151,17 +144,6 @@ func (c *moverConn) deliver(reply []byte, isReport bool) {
 		c.due = max(c.due, now+c.r.between(0, 20*time.Millisecond))
 	}
 	c.loop.After(c.due-now, func() { c.Handler.Data(reply) })
-}
-
-// hide changes the names of the connections that must be spared in a reply to CLIENT LIST.
-func (m *moveMutant) hide(reply []byte) (changed []byte) {
-	for line := range bytes.Lines(reply) {
-		if m.sparesClients && bytes.Contains(line, []byte("@")) || m.sparesCopiers && bytes.Contains(line, []byte(topology.CopierSuffix+" ")) {
-			line = bytes.Replace(line, []byte("name=ringmain-"), []byte("name=xxxxxxxx-"), 1)
-		}
-		changed = append(changed, line...)
-	}
-	return changed
 }
 
 // finishAnnounced is called when the coordinator dies.
@@ -184,14 +166,11 @@ func delayCopy(r *moveRun, host *server, lasts time.Duration) {
 func TestMistakesInAMoveAreCaught(t *testing.T) {
 	tier.Long(t)
 	for name, c := range map[string]moveCase{
-		"scan before listening":       {durable: true, mutant: moveMutant{listensLate: true}},
-		"clean after the read":        {durable: true, mutant: moveMutant{cleansLate: true}},
-		"no UNLINK":                   {faults: []moveFault{fillServer}, mutant: moveMutant{skipsUnlink: true, step: "RESTORE"}},
-		"no fence on the source":      {fleet: true, durable: true, faults: []moveFault{delayClients}, mutant: moveMutant{sparesClients: true, step: "DUMP"}},
-		"no barrier":                  {durable: true, mutant: moveMutant{skipsBarrier: true}},
-		"no fence on the destination": {durable: true, faults: []moveFault{delayCopy}, mutant: moveMutant{sparesCopiers: true, step: "DUMP"}},
-		"the successor finishes":      {fleet: true, durable: true, faults: []moveFault{killCopier}, mutant: moveMutant{successorFinishes: true, step: "ANNOUNCE"}},
-		"no sweep":                    {durable: true, mutant: moveMutant{skipsSweep: true}},
+		"scan before listening":  {durable: true, mutant: moveMutant{listensLate: true}},
+		"clean after the read":   {durable: true, mutant: moveMutant{cleansLate: true}},
+		"no UNLINK":              {faults: []moveFault{fillServer}, mutant: moveMutant{skipsUnlink: true, step: "RESTORE"}},
+		"no barrier":             {durable: true, mutant: moveMutant{skipsBarrier: true}},
+		"the successor finishes": {fleet: true, durable: true, faults: []moveFault{killCopier}, mutant: moveMutant{successorFinishes: true, step: "ANNOUNCE"}},
 	} {
 		// Only a read of an old value or of a lost key counts, not a key that is stored twice.
 		run := func(c moveCase) func(uint64, io.Writer) error {

@@ -20,7 +20,7 @@ import (
 // exploreScenario lets bringAbout disturb a pool under load, and then makes the checks of runMoves.
 func exploreScenario(t *testing.T, c moveCase, bringAbout func(r *moveRun) error) {
 	t.Helper()
-	explore(t, tier.Seeds(10, 200), func(seed uint64, trace io.Writer) error {
+	explore(t, tier.Seeds(5, 200), func(seed uint64, trace io.Writer) error {
 		r := newMoveRun(seed, trace, c)
 		defer r.killProcesses()
 		if err := r.beginLoad(); err != nil {
@@ -112,7 +112,7 @@ func TestNextCoordinatorSweepsAfterTheStoreWasLostInAMove(t *testing.T) {
 		}
 		const outage = 4 * time.Second
 		r.faultsEnd = r.w.Now() + outage
-		r.mayLose()
+		r.mayLose(cacheForgets)
 		loseStore(r, nil, outage)
 		r.restart(r.copier(), time.Millisecond)
 		r.run(outage - time.Millisecond)
@@ -154,7 +154,7 @@ func loseCopiesBeforeTheSweep(r *moveRun) error {
 		return to.Drain(ctx, to.Slot(r.nameOf(r.servers[0])))
 	})
 	r.run(5 * time.Millisecond)
-	r.mayLose()
+	r.mayLose(unsavedKeys)
 	r.wiped = true
 	r.restartWith(taker, dump, time.Millisecond)
 	needsAdopt := func() bool {

@@ -80,7 +80,7 @@ func newMoveRun(seed uint64, trace io.Writer, c moveCase) *moveRun {
 		keeping := r.settings
 		r.settings = func() string { return strings.Replace(keeping(), "moves: {", "moves: {keys: forget, ", 1) }
 		r.calm = false // servers that leave keep their keys
-		r.mayLose()
+		r.mayLose(moveForgetsKeys)
 	}
 	r.observe = r.executes
 	r.startProcesses(r.listed)
@@ -274,7 +274,7 @@ func (r *moveRun) followAdvice(p *process) {
 		}
 	}
 	r.deleteStrays(p)
-	if r.durable && !r.recordLost {
+	if r.durable && !fileLostRecord.when(r.recordLost) {
 		return
 	}
 	for _, host := range r.listed {
@@ -295,7 +295,7 @@ func (r *moveRun) deleteStrays(p *process) {
 		if p.statuses[slot].Strays == 0 {
 			continue
 		}
-		if !r.wiped {
+		if !straysAfterLoss.when(r.wiped) {
 			r.failed = cmp.Or(r.failed, fmt.Errorf("no server has lost data, but the pool has strays: %s", r.describe()))
 		}
 		r.operate(func(ctx context.Context, to rerouting.Rerouter) error {
@@ -397,8 +397,9 @@ func (r *moveRun) settleAndCheck() error {
 }
 
 // mayLose is called when keys may be missing from now on.
-func (r *moveRun) mayLose() {
+func (r *moveRun) mayLose(why *exemption) {
 	if r.lossless {
+		r.w.Logf("audit", "keys may be missing: %v", why)
 		r.lossless = false
 		r.history.Forget(r.w.Now()-3*time.Second, math.MaxInt64) // a read can be pending for that long
 	}
@@ -416,7 +417,7 @@ func caseOf(seed uint64) moveCase {
 func TestKeysMoveWithoutOldValuesAndDurablePoolsLoseNone(t *testing.T) {
 	var mu sync.Mutex
 	var total moveStats
-	n := tier.Seeds(200, 20_000)
+	n := costlySeeds(150, 20_000)
 	explore(t, n, func(seed uint64, trace io.Writer) error {
 		r, err := runMoves(seed, trace, caseOf(seed))
 		mu.Lock()
@@ -431,7 +432,7 @@ func TestKeysMoveWithoutOldValuesAndDurablePoolsLoseNone(t *testing.T) {
 }
 
 func TestSoleProxyThatForgetsTheKeysThatMoveHasNoOldValues(t *testing.T) {
-	explore(t, tier.Seeds(100, 20_000), func(seed uint64, trace io.Writer) error {
+	explore(t, costlySeeds(75, 20_000), func(seed uint64, trace io.Writer) error {
 		step := []string{"", "SWITCH", "SELECT"}[seed%3] // SELECT is in the handshake with a server that joins
 		_, err := runMoves(seed, trace, moveCase{forgets: true, faults: allMoveFaults, mutant: moveMutant{step: step}})
 		return err

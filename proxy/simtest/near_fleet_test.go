@@ -11,7 +11,6 @@ import (
 
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/testkit/history"
-	"ringmain/internal/testkit/tier"
 	"ringmain/proxy/near"
 )
 
@@ -48,7 +47,7 @@ func (r *poolRun) repeat(p *process, next func() []string) {
 	c := &client{s: &r.scene, address: p.address(0), think: func() time.Duration { return r.between(0, 200*time.Millisecond) }}
 	c.next = func() []string {
 		began, args := r.w.Now(), next()
-		if args[0] == "GET" {
+		if nearCacheLags.when(args[0] == "GET") {
 			began -= near.MaxDelay
 		}
 		call = r.history.Send(began, session, args...)
@@ -95,5 +94,5 @@ func missDrain(seed uint64, trace io.Writer) (hits int, err error) {
 }
 
 func TestProxyThatMissesAPlanStopsUsingItsNearCache(t *testing.T) {
-	exploreNear(t, tier.Seeds(30, 2_000), 5, missDrain)
+	exploreNear(t, costlySeeds(30, 2_000), 5, missDrain)
 }

@@ -136,7 +136,7 @@ func (n *nearScene) mustSee(read *nearCommand, h *keyHistory, state int) string 
 	switch {
 	case !s.by.direct && s.by.answeredAt != 0 && s.by.answeredAt < read.sent:
 		return "the write was answered before"
-	case read.sent > s.since+near.MaxDelay:
+	case !nearCacheLags.when(read.sent <= s.since+near.MaxDelay):
 		return "it is too long ago"
 	}
 	for _, at := range h.told {

@@ -4,6 +4,7 @@ import (
 	"io"
 	"math"
 	"reflect"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"unsafe"
 
 	"ringmain/internal/ioloop"
+	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
 	"ringmain/proxy/near"
 )
@@ -58,11 +60,14 @@ var nearMutants = []struct {
 	}}},
 }
 
+// rareNearMutants need some dozen seeds each.
+var rareNearMutants = []string{"IgnoresOwnWritesInPipelines", "KeepsValuesWithoutTracking", "TrustsASilentConnection", "UsesTwoCachesAtOnce"}
+
 func ignoreWrites(n *nearScene) { reportElsewhere(n.clients.Now(), n.cores) }
 
 // reportElsewhere makes sessions report their writes to a second cache, which nobody reads.
 func reportElsewhere(now time.Time, cores []*proxy.Core) {
-	other := near.New(now, len(cores[0].Backends))
+	other := near.New(now, len(cores[0].Servers.Servers()))
 	for _, core := range cores {
 		cfg := *core.Config
 		cfg.Near = other
@@ -121,6 +126,9 @@ func TestMistakesOfTheNearCacheAreCaught(t *testing.T) {
 	const within = 1000
 	for _, m := range nearMutants {
 		t.Run(m.name, func(t *testing.T) {
+			if slices.Contains(rareNearMutants, m.name) {
+				tier.Long(t)
+			}
 			seed, err := firstFailure(within, func(seed uint64, trace io.Writer) error {
 				_, err := readNear(seed, trace, m.nearMutant)
 				if err != nil && !strings.Contains(err.Error(), m.catches) {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
 	"ringmain/proxy/servers"
 	"ringmain/resp"
@@ -73,11 +72,14 @@ func runWorkers(seed uint64, trace io.Writer, m mutant) error {
 			missing++
 		}
 	}
-	if r.fault == nil && missing > r.lostPops {
+	if r.fault == nil && !popCutByOutage.when(missing <= r.lostPops) {
 		return fmt.Errorf("%d jobs are missing, but only %d pops have lost their connection", missing, r.lostPops)
 	}
 	return r.fault
 }
+
+var popCutByOutage = exempt("a pop has lost its connection for each missing job",
+	"docs/failover.md", "the client's connection is closed, because the pop may have taken a job.")
 
 func (r *workerRun) startWorker(number int) *client {
 	timeout := []time.Duration{100 * time.Millisecond, 2 * time.Second}[number/blockingLists]
@@ -132,7 +134,7 @@ func (r *workerRun) startProducer() {
 }
 
 func TestBlockedClientsGetNoErrorsInOutages(t *testing.T) {
-	explore(t, tier.Seeds(200, 2000), func(seed uint64, trace io.Writer) error { return runWorkers(seed, trace, mutant{}) })
+	explore(t, costlySeeds(200, 2000), func(seed uint64, trace io.Writer) error { return runWorkers(seed, trace, mutant{}) })
 }
 
 // counting is a client that sends pipelines of INCR, GET and MGET on keys of its own, so it knows each reply. It implements
@@ -296,7 +298,7 @@ func runCounting(seed uint64, trace io.Writer, wait time.Duration, m mutant) err
 }
 
 func TestPipelinesInAPoolThatWaitsGetNoErrorsAndKeepTheirOrder(t *testing.T) {
-	explore(t, tier.Seeds(300, 2000), func(seed uint64, trace io.Writer) error {
+	explore(t, costlySeeds(300, 2000), func(seed uint64, trace io.Writer) error {
 		wait := []time.Duration{time.Minute, time.Minute, requestTimeout}[seed%3]
 		return runCounting(seed, trace, wait, mutant{})
 	})

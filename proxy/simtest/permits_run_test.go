@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"strings"
 	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/history"
@@ -263,16 +263,49 @@ func (r *permitRun) slowCommand() error {
 }
 
 // change lets an operator ask the last process for a change of the list, and waits for the answer.
-func (r *permitRun) change(step topology.ListChange) (err error) {
+func (r *permitRun) change(step topology.ListChange) error {
+	return r.ask(step, func(ctx context.Context, p *process) error { return p.rerouter.ChangeList(ctx, step) })
+}
+
+// ask runs an operator's request in the last process, and waits for the answer. what names it in the trace.
+func (r *permitRun) ask(what any, request func(context.Context, *process) error) (err error) {
 	p, answered := r.processes[len(r.processes)-1], false
 	p.pace.Go(func() {
 		ctx, cancel := p.pace.WithTimeout(context.Background(), 40*time.Second)
 		defer cancel()
-		err = p.rerouter.ChangeList(ctx, step)
-		r.w.Logf("operator", "the answer to %v is %v", step, err)
+		err = request(ctx, p)
+		r.w.Logf("operator", "the answer to %v is %v", what, err)
 		answered = true
 	})
 	r.await(func() bool { return answered })
+	return err
+}
+
+// replaceAsAdvised lets the only node crash. An operator replaces it with --force as soon as ringmain status advises this: when the
+// member shows the node as down, and has no permit. The member may not have learnt by then that the plan has taken the node out.
+func (r *permitRun) replaceAsAdvised() error {
+	r.victim.Crash()
+	defer r.forgetKeys(r.w.Now(), func(string) bool { return nodeGivenUp.when(true) })
+	member := r.processes[len(r.processes)-1]
+	isAdvised := func() bool {
+		pool := member.pools.Operator().Pools()[0]
+		return pool.Servers[0].Here().State == "down" && pool.View.PermitSeconds <= 0
+	}
+	if !r.await(isAdvised) {
+		return errors.New("the member does not show the node as down")
+	}
+	if member.statuses[0].InUse {
+		r.counts["requests before the member has the plan"]++
+	}
+	change := api.ServerChange{Action: topology.MoveServer, Name: r.nameOf(r.victim), Address: r.spare.Address(), Force: true}
+	err := r.ask(change, func(ctx context.Context, p *process) error {
+		_, err := p.pools.Operator().ChangeServers(ctx, "main", change, false)
+		return err
+	})
+	if follower := r.processes[0]; !follower.member { // no server is left that could tell it of the new one
+		follower.file = r.file([]*server{r.spare})
+		r.restart(follower, 0)
+	}
 	return err
 }
 
@@ -329,14 +362,11 @@ func (r *permitRun) giveUpVictim() error {
 		step.Action = topology.MoveServer
 		step.Address = r.spare.Address()
 	}
-	for _, host := range r.servers {
-		if !slices.Contains(r.healthyNodes(), host) {
-			for _, owner := range []string{"", "proxy0", "proxy1", "proxy2"} {
-				r.history.Forget(r.w.Now(), math.MaxInt64, r.tagOf(host)+owner)
-			}
-		}
+	owner, err := last.rerouter.Layout().Owner()
+	if err != nil {
+		return err
 	}
-	var err error
+	defer r.forgetKeys(r.w.Now(), func(key string) bool { return nodeGivenUp.when(owner([]byte(key)) == slot) })
 	for range 5 {
 		switch err = r.change(step); {
 		case err == nil && step.Stopped:
@@ -354,4 +384,17 @@ func (r *permitRun) giveUpVictim() error {
 		r.run(time.Second)
 	}
 	return fmt.Errorf("the victim cannot be given up: %w", err)
+}
+
+var nodeGivenUp = exempt("the operator's command gives up the key's node", "docs/moves.md", "**A dead server** leaves without its keys.")
+
+// forgetKeys tells the history that some of the clients' keys may have been lost between from and now.
+func (r *permitRun) forgetKeys(from time.Duration, isLost func(key string) bool) {
+	for _, host := range r.servers {
+		for _, writer := range []string{"", "proxy0", "proxy1", "proxy2"} {
+			if key := r.tagOf(host) + writer; isLost(key) {
+				r.history.Forget(from, r.w.Now(), key)
+			}
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"ringmain/internal/pools/topology"
@@ -37,20 +38,32 @@ func explorePermits(t *testing.T, n int, play func(*permitRun) error, least map[
 }
 
 func TestFailedNodeOfADurableFleetDelaysNoOther(t *testing.T) {
-	explorePermits(t, tier.Seeds(50, 10_000), (*permitRun).outage, map[string]int{
+	explorePermits(t, costlySeeds(50, 10_000), (*permitRun).outage, map[string]int{
 		"values that are read": 5000, "writes to healthy nodes": 5000, "takeovers while a node is down": 20, "lost stores": 4,
 	})
 }
 
 func TestProxyThatIsCutOffWithANodeNeverUsesKeysThatHaveMoved(t *testing.T) {
-	explorePermits(t, tier.Seeds(50, 10_000), (*permitRun).strand, map[string]int{
+	explorePermits(t, costlySeeds(50, 10_000), (*permitRun).strand, map[string]int{
 		"values that are read": 5000, "servers that are added": 5,
 		"nodes that are given up on the operator's word": 10, "nodes that are given up by a majority": 4,
 	})
 }
 
+func TestForceGivesUpANodeAsSoonAsStatusAdvisesIt(t *testing.T) {
+	var early atomic.Int64
+	explore(t, costlySeeds(50, 1_000), func(seed uint64, trace io.Writer) error {
+		r, err := runPermits(seed, trace, permitMutant{nodes: 1}, (*permitRun).replaceAsAdvised)
+		early.Add(int64(r.counts["requests before the member has the plan"]))
+		return err
+	})
+	if _, _, replay := oneSeed(t); !replay && early.Load() == 0 {
+		t.Error("no request has come before the member had the plan, so this proves nothing")
+	}
+}
+
 func TestSlowCommandOnANodeOfADurableFleetGetsItsReply(t *testing.T) {
-	explorePermits(t, tier.Seeds(20, 2_000), (*permitRun).slowCommand, nil)
+	explorePermits(t, costlySeeds(20, 2_000), (*permitRun).slowCommand, nil)
 }
 
 // permitMutant has mistakes that the checks of a permitRun must find.

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -213,13 +212,13 @@ func runPipelines(seed uint64, trace io.Writer, t tap, clients, n int) error {
 }
 
 func TestTenThousandPipelinedCommandsGetTheirRepliesInOrder(t *testing.T) {
-	explore(t, tier.Seeds(8, 200), func(seed uint64, trace io.Writer) error {
+	explore(t, costlySeeds(8, 200), func(seed uint64, trace io.Writer) error {
 		return runPipelines(seed, trace, nil, 1, 10_000)
 	})
 }
 
 func TestManyClientsGetTheirRepliesInOrder(t *testing.T) {
-	explore(t, tier.Seeds(100, 2000), func(seed uint64, trace io.Writer) error {
+	explore(t, costlySeeds(100, 2000), func(seed uint64, trace io.Writer) error {
 		return runPipelines(seed, trace, nil, 8, 200)
 	})
 }

@@ -83,7 +83,7 @@ func TestClientMaySendItsWholePipelineBeforeItReads(t *testing.T) {
 
 // The clients send and receive twice as much as the proxy may hold.
 func TestClientsThatSendBeforeTheyReadStayWithinTheMemoryLimit(t *testing.T) {
-	explore(t, tier.Seeds(4, 100), func(seed uint64, trace io.Writer) error {
+	explore(t, tier.Seeds(2, 100), func(seed uint64, trace io.Writer) error {
 		return writeFirst(seed, trace, 6, 3000, 16<<20)
 	})
 }

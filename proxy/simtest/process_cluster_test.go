@@ -252,7 +252,7 @@ func (r *arrivalRun) hasColdKeys(host *server) bool {
 func TestKeysMoveToARedisClusterWithoutLossOrOldValues(t *testing.T) {
 	var mu sync.Mutex
 	var restored, ambushed int
-	n := tier.Seeds(75, 20_000)
+	n := costlySeeds(60, 20_000)
 	explore(t, n, func(seed uint64, trace io.Writer) error {
 		r, err := runArrival(seed, trace, arrivalMutant{})
 		mu.Lock()

@@ -146,11 +146,11 @@ func (r *poolRun) missPlans(p *process, server int, lasts time.Duration) {
 	}
 }
 
-// otherFault disturbs a process, the store, a record or a connection.
+// otherFault disturbs a process, the store, a key of Ringmain or a connection.
 func (r *poolRun) otherFault() {
 	rng := r.w.Rand()
 	p, lasts := r.processes[rng.IntN(len(r.processes))], r.between(time.Millisecond, 3*time.Second)
-	switch rng.IntN(6) {
+	switch rng.IntN(8) {
 	case 0:
 		r.restart(p, lasts)
 	case 1:
@@ -162,6 +162,14 @@ func (r *poolRun) otherFault() {
 		r.cut(p, rng.IntN(3), lasts)
 	case 4: // it is evicted
 		r.chaos.After(lasts, func() { r.servers[rng.IntN(3)].Remove(refuge, record.Key(rng.IntN(3))) })
+	case 5:
+		r.servers[rng.IntN(3)].Remove(refuge, []string{topology.MarkerKey, topology.NoticeKey}[rng.IntN(2)])
+	case 6: // the store loses the plan, or gets an earlier one back
+		backup := []string{"", r.store.texts["plan/main"]}[rng.IntN(2)]
+		r.chaos.After(lasts, func() {
+			r.store.texts["plan/main"] = backup
+			r.store.revisions["plan/main"]++
+		})
 	default:
 		r.w.ResetOne(p.host, r.servers[rng.IntN(3)].Loop.Host())
 	}

@@ -32,6 +32,8 @@ type program struct {
 	loopTap tap // for the connections of the cores
 	ownTap  tap // for those of rerouters and copiers
 	store   store.Store
+	// onStep is called on an event loop in place of each function that the pools post there. It must call step, now or later.
+	onStep func(loop int, step func())
 	// planned can change what a reload asks of the event loops, and configured the settings that they get afterwards. It returns
 	// the cores that get them.
 	planned    func(from *pipeline.Table, c *pipeline.Change)
@@ -52,8 +54,8 @@ func (p *program) begin() {
 	p.cores = nil
 }
 
-// boot starts the pools and the cores. model has the settings that are not about pools, and the sizes of replies and spare
-// connections for the first servers. number is different for each start. The result is that of pools.Unmoved.
+// boot starts the pools and the cores. model has the settings that are not about pools. Its backends, if any, have the sizes of replies
+// and spare connections for the first servers. number is different for each start. The result is that of pools.Unmoved.
 func (p *program) boot(file *config.Config, model *proxy.Config, number int) (*config.Config, error) {
 	ctx := context.Background()
 	log := model.Log.With("host", p.host)
@@ -80,9 +82,11 @@ func (p *program) boot(file *config.Config, model *proxy.Config, number int) (*c
 	if err != nil {
 		return nil, err
 	}
-	for _, opt := range all.Table().Backends {
-		opt.Spares = model.Backends[0].Spares
-		opt.LargeReply = model.Backends[0].LargeReply
+	if len(model.Backends) > 0 {
+		for _, opt := range all.Table().Backends {
+			opt.Spares = model.Backends[0].Spares
+			opt.LargeReply = model.Backends[0].LargeReply
+		}
 	}
 	cfg := *model
 	cfg.Memory = fairness.NewMemory(1<<30, len(p.loops))
@@ -93,10 +97,14 @@ func (p *program) boot(file *config.Config, model *proxy.Config, number int) (*c
 	p.pools = all
 	p.cfg = &cfg
 	var loops []pools.Loop
-	for _, loop := range p.loops {
+	for i, loop := range p.loops {
 		core := proxy.NewCore(withTap(loop, p.loopTap), &cfg)
 		p.cores = append(p.cores, core)
-		loops = append(loops, pools.Loop{Loop: &unevenLoop{Loop: withTap(loop, p.ownTap), s: p.s, skew: p.skew}, Core: core})
+		uneven := &unevenLoop{Loop: withTap(loop, p.ownTap), s: p.s, skew: p.skew}
+		if p.onStep != nil {
+			uneven.around = func(step func()) { p.onStep(i, step) }
+		}
+		loops = append(loops, pools.Loop{Loop: uneven, Core: core})
 	}
 	all.Start(ctx, loops)
 	all.Await()

@@ -7,10 +7,14 @@ import (
 	"ringmain/internal/pools/record"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/history"
+	"ringmain/proxy/fanout"
 	"ringmain/resp"
 )
 
-// defineRecordScripts gives a model server the scripts of package record, and a topology.FlushRefuge that keeps records. A record
+// refuge is the refuge_database of all simulated caches.
+const refuge = 15
+
+// defineRecordScripts gives a model server the scripts of package record, and those that flush it and keep records. A record
 // never becomes too large.
 func (r *poolRun) defineRecordScripts(host *server) {
 	host.DefineScript(record.Begin, func(call func(...string) []byte, keys, argv [][]byte) []byte {
@@ -28,10 +32,19 @@ func (r *poolRun) defineRecordScripts(host *server) {
 		}
 		return []byte(":1\r\n")
 	})
+	host.DefineScript(record.Void, func(call func(...string) []byte, keys, argv [][]byte) []byte {
+		for _, key := range keys {
+			call("set", string(key), string(argv[0]), "xx")
+		}
+		return []byte("+OK\r\n")
+	})
+	host.DefineScript(fanout.FlushHome, flushHome)
 	host.DefineScript(topology.FlushRefuge, func(call func(...string) []byte, keys, argv [][]byte) []byte {
 		var restore [][]string
 		for _, key := range argv[min(2, len(argv)):] {
-			if scanned, ok := history.Parse(call("hscan", string(key), "0")).([]any); ok {
+			if reason, ok := resp.Bulk(call("get", string(key))); ok {
+				restore = append(restore, []string{"set", string(key), string(reason)})
+			} else if scanned, ok := history.Parse(call("hscan", string(key), "0")).([]any); ok {
 				for pair := range slices.Chunk(scanned[1].([]any), 2) {
 					restore = append(restore, []string{"hset", string(key), pair[0].(string), pair[1].(string)})
 				}
@@ -43,4 +56,49 @@ func (r *poolRun) defineRecordScripts(host *server) {
 		}
 		return reply
 	})
+}
+
+// flushRefuge is the script topology.FlushRefuge for the model servers: it flushes the refuge, but
+// keeps or replaces the marker.
+func flushRefuge(call func(...string) []byte, keys, argv [][]byte) []byte {
+	marker := string(argv[0])
+	if marker == "" {
+		kept, _ := resp.Bulk(call("get", string(keys[0])))
+		marker = string(kept)
+	}
+	call("flushdb", "async")
+	if marker != "" {
+		call("set", string(keys[0]), marker)
+	}
+	return []byte(":1\r\n")
+}
+
+// flushHome is the script fanout.FlushHome for the model servers: it executes FLUSHALL or FLUSHDB, but
+// keeps the marker and the notice, and marks the records as incomplete.
+func flushHome(call func(...string) []byte, keys, argv [][]byte) []byte {
+	flush := []string{string(argv[1])}
+	for _, arg := range argv[2:] {
+		flush = append(flush, string(arg))
+	}
+	call("select", string(argv[0]))
+	kept := map[string]string{}
+	for i, key := range keys {
+		if isRecord := i >= 2; isRecord && string(call("exists", string(key))) == ":1\r\n" {
+			kept[string(key)] = record.Flushed
+		} else if value, ok := resp.Bulk(call("get", string(key))); ok {
+			kept[string(key)] = string(value)
+		}
+	}
+	call(flush...)
+	if flush[0] == "FLUSHDB" {
+		call("select", "0")
+		call(flush...)
+		call("select", string(argv[0]))
+	}
+	for _, key := range keys {
+		if value, ok := kept[string(key)]; ok {
+			call("set", string(key), value)
+		}
+	}
+	return []byte("+OK\r\n")
 }

@@ -29,6 +29,7 @@ type poolRun struct {
 	cfg       *proxy.Config // the model for the processes
 	shared    bool          // there is a fleet
 	cached    bool          // the processes have near caches
+	flushes   bool          // clients sometimes flush the pool
 	processes []*process
 	store     modelStore
 	history   *history.History
@@ -69,7 +70,7 @@ func newPoolServers(seed uint64, trace io.Writer, shared bool, m poolMutant) *po
 	w.Trace(trace)
 	r := &poolRun{scene: scene{w: w, clients: w.NewLoop(clientHost), chaos: w.NewLoop("chaos")}, poolMutant: m, shared: shared, cached: nearOn(seed),
 		store: modelStore{texts: map[string]string{}, revisions: map[string]uint64{}}, history: history.New()}
-	r.history.Forget(0, math.MaxInt64) // only gentle runs check that keys stay
+	r.history.Forget(0, math.MaxInt64) // see cacheForgets; runs that know when keys may be lost replace the history
 	r.cfg = r.config(seed, trace, options{servers: 4, configure: func(*scene, *proxy.Config, router.Pool) {}})
 	for _, host := range r.servers {
 		r.defineRecordScripts(host)
@@ -85,15 +86,28 @@ func (r *poolRun) startProcesses(list []*server) {
 		processes = 3
 	}
 	for i := range processes {
-		p := &process{r: r, file: file, member: i > 0 || w.Rand().IntN(4) == 0}
-		p.program = program{s: &r.scene, host: fmt.Sprint("proxy", i), skew: 2 * time.Millisecond, ownTap: r.tap, store: storeClient{p}}
-		for k := range 1 + w.Rand().IntN(2) {
-			p.loops = append(p.loops, w.NewLoop(fmt.Sprint(p.host, "/", k)))
-		}
-		p.control = w.NewLoop(p.host + "/control")
-		r.processes = append(r.processes, p)
-		p.start()
+		member := i > 0 || w.Rand().IntN(4) == 0
+		r.newProcess(fmt.Sprint("proxy", i), file, member, 1+w.Rand().IntN(2)).start()
 	}
+}
+
+// newProcess adds a process that does not run yet.
+func (r *poolRun) newProcess(host string, file *config.Config, member bool, loops int) *process {
+	p := &process{r: r, file: file, member: member}
+	p.program = program{s: &r.scene, host: host, skew: 2 * time.Millisecond, ownTap: r.tap, store: storeClient{p}}
+	for k := range loops {
+		p.loops = append(p.loops, r.w.NewLoop(fmt.Sprint(host, "/", k)))
+	}
+	p.control = r.w.NewLoop(host + "/control")
+	r.processes = append(r.processes, p)
+	return p
+}
+
+// addFifthServer starts one more server than newPoolServers does.
+func (r *poolRun) addFifthServer(seed uint64) {
+	host := r.startServer("10.0.1.5:6379", seed<<8+4)
+	r.defineRecordScripts(host)
+	host.DefineScript(topology.PutNotice, putNotice(host))
 }
 
 // file returns a configuration with these servers.
@@ -170,7 +184,9 @@ func (r *poolRun) startClient(p *process, loop int, writes bool) *client {
 		case kind < 4 && writes:
 			r.values++
 			args = []string{"SET", key, fmt.Sprint("v", r.values)}
-		case shared && r.cached:
+		case kind == 4 && writes && r.flushes && rng.IntN(20) == 0:
+			args = []string{"FLUSHALL"}
+		case nearCacheLags.when(shared && r.cached):
 			began -= near.MaxDelay
 		}
 		call = r.history.Send(began, session, args...)
@@ -243,6 +259,7 @@ func runPool(seed uint64, trace io.Writer, shared bool, m poolMutant) (r *poolRu
 		r.stats.gentle++
 		r.suspend(r.between(time.Second, 4*time.Second), r.servers[r.w.Rand().IntN(3)].Loop)
 	} else {
+		r.flushes = !r.cached // a near cache may learn late of a flush through another proxy
 		r.disturb(span / 2)
 	}
 	r.run(span)
@@ -255,7 +272,7 @@ func runPool(seed uint64, trace io.Writer, shared bool, m poolMutant) (r *poolRu
 	for _, p := range r.processes {
 		if lost, err := r.eachColdKey(p, "$4\r\ncold\r\n", "GET", ""); err != nil {
 			return r, err
-		} else if gentle && lost != nil {
+		} else if lost != nil && !cacheForgets.when(!gentle) {
 			return r, fmt.Errorf("a server has only hung, but %q are lost", lost)
 		}
 	}
@@ -295,11 +312,11 @@ func explorePool(t *testing.T, n int, shared bool) {
 }
 
 func TestSoleProxyNeverReturnsAnOlderValue(t *testing.T) {
-	explorePool(t, tier.Seeds(200, 40_000), false)
+	explorePool(t, costlySeeds(150, 40_000), false)
 }
 
 func TestProxiesOfAFleetNeverReturnOlderValuesThanPromised(t *testing.T) {
-	explorePool(t, tier.Seeds(150, 40_000), true)
+	explorePool(t, costlySeeds(120, 40_000), true)
 }
 
 func TestMistakesOfAFleetAreCaught(t *testing.T) {
@@ -317,7 +334,7 @@ func TestMistakesOfAFleetAreCaught(t *testing.T) {
 }
 
 func TestRunsOfAFleetDependOnlyOnTheSeed(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range uint64(tier.Seeds(3, 100)) {
 		outcome := func() string {
 			r, err := runPool(seed, nil, true, poolMutant{})
 			return fmt.Sprint(r.stats, r.w.Now(), r.w.Rand().Uint64(), err)
@@ -326,4 +343,18 @@ func TestRunsOfAFleetDependOnlyOnTheSeed(t *testing.T) {
 			t.Errorf("seed %d: %s, and then %s", seed, first, second)
 		}
 	}
+}
+
+// fleetSnapshot returns the initial snapshot of a pool, in which all servers are up.
+func fleetSnapshot(pool router.Pool) *router.Snapshot {
+	key := fmt.Sprint(pool.Distribution, len(pool.Servers))
+	if s, ok := snapshots.Load(key); ok {
+		return s.(*router.Snapshot)
+	}
+	s, err := router.New(1, []router.Pool{pool}, nil)
+	if err != nil {
+		panic(err)
+	}
+	snapshots.Store(key, s)
+	return s
 }

@@ -10,7 +10,6 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/testkit/tier"
 )
 
 // runSlowCommand sends KEYS through any process of a fleet, and keeps one, two or all servers busy with it for seconds. Sometimes,
@@ -98,7 +97,7 @@ func runSlowCommand(seed uint64, trace io.Writer, hangs bool) (err error) {
 }
 
 func TestSlowCommandInAFleetGetsItsReplyAndHarmsNoOtherKey(t *testing.T) {
-	explore(t, tier.Seeds(40, 5_000), func(seed uint64, trace io.Writer) error { return runSlowCommand(seed, trace, false) })
+	explore(t, costlySeeds(30, 5_000), func(seed uint64, trace io.Writer) error { return runSlowCommand(seed, trace, false) })
 }
 
 func TestFleetTakesOutASilentServerWithoutASlowCommand(t *testing.T) {

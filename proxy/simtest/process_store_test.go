@@ -20,6 +20,8 @@ type modelStore struct {
 	down      int // the number of outages in progress
 	// stored, if set, is called with each new plan and the process that has written it, before its notices are written.
 	stored func(by *process, plan string)
+	// ordered, if set, is called once when the orders have changed, before the writer has the reply.
+	ordered func()
 }
 
 // storeClient is the store as one process sees it. It implements store.Store.
@@ -61,6 +63,9 @@ func (m modelRegister) Swap(ctx context.Context, revision uint64, text string) (
 	s.texts[m.name], s.revisions[m.name] = text, revision+1
 	if s.stored != nil && m.name == "plan/main" {
 		s.stored(m.p, text)
+	}
+	if m.name == "orders/main" {
+		callOnce(&s.ordered)
 	}
 	if err := m.reach(ctx); err != nil {
 		return 0, false, err

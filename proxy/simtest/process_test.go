@@ -24,6 +24,8 @@ type process struct {
 	file   *config.Config
 	// storeCuts is the number of faults in progress that keep it from the store.
 	storeCuts int
+	// front, if set, sits between a client's connection and its session.
+	front func(ioloop.Handler) ioloop.Handler
 
 	runs      bool
 	serves    bool // it accepts clients
@@ -159,7 +161,11 @@ func (p *process) listen() {
 	for i, core := range p.cores {
 		p.r.w.Listen(p.address(i), p.loops[i], func() ioloop.Handler {
 			p.r.ids++
-			return core.NewSession(p.r.ids, router.ByRoutes)
+			session := core.NewSession(p.r.ids, router.ByRoutes)
+			if p.front != nil {
+				return p.front(session)
+			}
+			return session
 		})
 	}
 }

@@ -19,6 +19,8 @@ type simWorld struct {
 	*simPace
 	tap      tap // for direct connections, or nil
 	nearRoom int // see nearStore.room
+	// monitor makes the monitor of a pool. If it is nil, pools get a simMonitor.
+	monitor func(pools.Checked) pools.Monitor
 }
 
 func (w *simWorld) NearStore(int) near.Store {
@@ -29,6 +31,9 @@ func (*simWorld) NewProber(health.Target) *health.Prober       { return nil }
 func (*simWorld) AddressToward(context.Context, string) string { return "" }
 
 func (w *simWorld) NewMonitor(c pools.Checked) pools.Monitor {
+	if w.monitor != nil {
+		return w.monitor(c)
+	}
 	checker := &healthChecker{s: w.s, loop: w.loop, detector: c.Detector, probes: map[int]*probe{}, address: c.Address}
 	checker.changed = func(slot int, _ string) { c.Changed(health.Change{Server: slot, Verdict: c.Detector.Verdict(slot)}) }
 	return &simMonitor{checker: checker, world: w, slots: c.Slots}
@@ -197,13 +202,17 @@ func (c *directConn) notify() {
 type unevenLoop struct {
 	ioloop.Loop
 	s       *scene
-	skew    time.Duration // the longest delay
-	due     time.Duration // of the last delayed function
-	delayed int           // functions that have not run yet
+	skew    time.Duration     // the longest delay
+	due     time.Duration     // of the last delayed function
+	delayed int               // functions that have not run yet
+	around  func(step func()) // see program.onStep; can be nil
 }
 
 func (l *unevenLoop) Post(f func()) bool {
-	if l.delayed == 0 && l.s.w.Rand().IntN(2) == 0 {
+	if step := f; l.around != nil {
+		f = func() { l.around(step) }
+	}
+	if l.skew == 0 || l.delayed == 0 && l.s.w.Rand().IntN(2) == 0 {
 		return l.Loop.Post(f)
 	}
 	now := l.s.w.Now()

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
 
@@ -28,6 +27,8 @@ type subscriber struct {
 	// heard has the numbers of the received messages, in the order of their arrival. It has a list for each combination
 	// of subscription, channel and publisher.
 	heard map[string][]int
+	// gets is called with each message and the name of its list in heard. It may be nil.
+	gets  func(stream string, number int)
 	fault error
 }
 
@@ -88,6 +89,9 @@ func (c *subscriber) take(reply []byte) {
 		}
 		stream := fmt.Sprintf("%q %s %s", p.Pattern, p.Channel, publisher)
 		c.heard[stream] = append(c.heard[stream], number)
+		if c.gets != nil {
+			c.gets(stream, number)
+		}
 		return
 	}
 	if c.left--; c.left < 0 {
@@ -242,7 +246,7 @@ func TestSubscriberRunsWithTheSameSeedAreIdentical(t *testing.T) {
 }
 
 func TestMessagesComeAtMostOnceUnderFaultsAndExactlyOnceAfterThem(t *testing.T) {
-	n := tier.Seeds(300, 5000)
+	n := costlySeeds(300, 5000)
 	var heard atomic.Int64
 	explore(t, n, func(seed uint64, trace io.Writer) error {
 		got, err := listenUnderFaults(seed, trace)

@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop/sim"
+	"ringmain/internal/testkit/tier"
 )
 
 // reloadScript is a script in which the list of servers can change.
@@ -77,7 +78,11 @@ func (s *reloadScript) without(address string) *config.Config {
 func TestLateWriteIsNotReadWhenItsServerReturns(t *testing.T) {
 	for _, mutant := range []reloadMutant{{}, {keepsConns: true}} {
 		late := 0 // how often a client reads the late write; with the mutant, this depends on the other connections to the server
-		for seed := range uint64(20) {
+		seeds := uint64(tier.Seeds(20, 200))
+		if mutant.keepsConns {
+			seeds = 20
+		}
+		for seed := uint64(0); seed < seeds && late == 0; seed++ {
 			s := newReloadScript(t, seed, mutant)
 			s.holdHome()
 			sendTo(t, s.client, "SET", "k", "v1")

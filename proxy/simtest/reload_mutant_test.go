@@ -14,15 +14,12 @@ import (
 	"ringmain/resp"
 )
 
-// reloadMutants are mistakes in the steps of a reload, which the checks must find.
+// reloadMutants are mistakes in the steps of a reload, which the checks must find. The other fields of reloadMutant have scenes.
 var reloadMutants = map[string]reloadMutant{
-	"a list of servers is used without the first step": {skipsHold: true},
-	"one event loop is not reconfigured":               {forgetsLoop: true},
-	"old copies of keys are not found":                 {keepsCopies: true},
-	"a new version of a pool is used too early":        {replacesEarly: true},
-	"new routes are used too early":                    {reroutesEarly: true},
-	"writes are reported to a former near cache":       {forgetsNear: true},
-	"old copies in another database are not found":     {ignoresDatabases: true},
+	"one event loop is not reconfigured":           {forgetsLoop: true},
+	"old copies of keys are not found":             {keepsCopies: true},
+	"writes are reported to a former near cache":   {forgetsNear: true},
+	"old copies in another database are not found": {ignoresDatabases: true},
 }
 
 // mutate makes the mistakes of the mutant in a change.

@@ -11,6 +11,13 @@ import (
 	"ringmain/router"
 )
 
+var (
+	keyGetsAnotherHome = exempt("a reload gives the key another server or database",
+		"docs/reload.md", "In a pass-through pool, a key that gets another server is missing")
+	copyOfOtherListener = exempt("the key moves within its pool, to a place where the other listener's clients can read it",
+		"docs/reload.md", "a key that one pool's listener can read never counts as an old copy of the other pool.")
+)
+
 // The methods in this file must run in a task of the proxy.
 
 // keepReloading reloads the configuration again and again, until stopped is set. Sometimes, it deletes leftovers in between.
@@ -90,7 +97,7 @@ func (r *reloader) deleteShared(planned *router.Snapshot) {
 		next := homeOf(planned, key)
 		others := homeFor(r.snapshot, key, !bound)
 		isShared := others.address == next.address && (others.database == 0 || others.database == next.database)
-		if now != next && isShared && poolOf(r.snapshot, key) == poolOf(planned, key) {
+		if copyOfOtherListener.when(now != next && isShared && poolOf(r.snapshot, key) == poolOf(planned, key)) {
 			r.serverAt(next.address).Remove(next.database, key)
 		}
 	}
@@ -119,6 +126,9 @@ func (r *reloader) use(next *config.Config, force bool) error {
 		a.settle(r.w.Now())
 	}
 	before := r.snapshot
+	if r.settings.PoolFor("") != next.PoolFor("") {
+		r.defaultChanges = append(r.defaultChanges, reloadPeriod{began, r.w.Now()})
+	}
 	r.settings = next
 	r.snapshot = r.cores[0].Servers.Snapshot()
 	for _, key := range reloadKeys {
@@ -126,7 +136,7 @@ func (r *reloader) use(next *config.Config, force bool) error {
 		if now != homeOf(planned, key) {
 			r.fail("the home of %s is %v, but %v according to the configuration", key, now, homeOf(planned, key))
 		}
-		if now != homeOf(before, key) {
+		if keyGetsAnotherHome.when(now != homeOf(before, key)) {
 			r.stats.moved++
 			r.history.Forget(began, r.committed, key)
 		}

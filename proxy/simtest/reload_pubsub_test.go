@@ -3,10 +3,18 @@ package simtest
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/config"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/testkit/tier"
+	"ringmain/proxy/session"
+	"ringmain/resp"
 )
 
 // reloadPubSub has clients that publish messages and receive them while the configuration changes. During this time, messages can
@@ -16,7 +24,18 @@ type reloadPubSub struct {
 	subscribers []*subscriber
 	publishers  []*client
 	stopped     bool
+	repeats     []repeatedMessage
 }
+
+// repeatedMessage is a message that a subscriber has received twice.
+type repeatedMessage struct {
+	subscriber    int
+	message       string
+	first, second time.Duration
+}
+
+var messageAtNewDefault = exempt("another pool becomes the subscriber's default between the two arrivals of a message",
+	"docs/reload.md", "If the pools share a server, a message can arrive twice at that moment.")
 
 // reloadChannels are the channels to which all subscribers listen.
 var reloadChannels = []string{"ab", "ac", "b"}
@@ -27,11 +46,36 @@ func (r *reloader) startPubSub() *reloadPubSub {
 	for i := range 4 {
 		c := &subscriber{s: r.scene, address: p.address(i), protocol: 2 + i/2%2, login: []string{"ann", "secret"}, heard: map[string][]int{}}
 		c.requests = [][]string{{"SUBSCRIBE", "b"}, {"PSUBSCRIBE", "a*"}}
+		c.gets = p.noteRepeats(i)
 		p.subscribers = append(p.subscribers, c)
 		c.dial()
 	}
 	p.publish("rough", func(int) bool { return !p.stopped }, 20*time.Millisecond)
 	return p
+}
+
+// noteRepeats returns subscriber.gets for the subscriber with this number.
+func (p *reloadPubSub) noteRepeats(subscriber int) func(string, int) {
+	arrived := map[string]time.Duration{}
+	return func(stream string, number int) {
+		message := fmt.Sprint(stream, " ", number)
+		if first, isRepeat := arrived[message]; isRepeat {
+			p.repeats = append(p.repeats, repeatedMessage{subscriber, message, first, p.r.w.Now()})
+		}
+		arrived[message] = p.r.w.Now()
+	}
+}
+
+// checkRepeats returns an error if a message has arrived twice without a change of the default pool.
+func (p *reloadPubSub) checkRepeats() error {
+	const transit = 50 * time.Millisecond // from the proxy to a subscriber, at most
+	for _, m := range p.repeats {
+		isBetween := func(change reloadPeriod) bool { return m.first <= change.ended+transit && m.second >= change.began }
+		if !messageAtNewDefault.when(!p.isBound(m.subscriber) && slices.ContainsFunc(p.r.defaultChanges, isBetween)) {
+			return fmt.Errorf("subscriber %d gets the message %s at %v, and again at %v", m.subscriber, m.message, m.first, m.second)
+		}
+	}
+	return nil
 }
 
 // address returns the address of the proxy for a client with this number. Every third client uses the listener with a pool.
@@ -75,12 +119,8 @@ func (p *reloadPubSub) check() error {
 	}
 	p.r.run(5 * time.Second) // the proxy's subscriptions are restored
 	for i, c := range p.subscribers {
-		err := c.repeated()
-		if p.r.stats.defaults > 0 && !p.isBound(i) {
-			err = nil // a message can arrive from a server in the former default pool, and later from the same server in the new one
-		}
-		if err = errors.Join(err, c.fault); err != nil || c.left > 0 {
-			return fmt.Errorf("subscriber %d waits for %d confirmations: %w", i, c.left, err)
+		if c.fault != nil || c.left > 0 {
+			return fmt.Errorf("subscriber %d waits for %d confirmations: %w", i, c.left, c.fault)
 		}
 		for _, numbers := range c.heard {
 			p.r.stats.heard += len(numbers)
@@ -109,16 +149,43 @@ func (p *reloadPubSub) check() error {
 				}
 			}
 		}
-		if err := c.repeated(); err != nil {
-			return fmt.Errorf("subscriber %d: %w", i, err)
-		}
 	}
-	return nil
+	return p.checkRepeats()
 }
 
-// In this run, a server is renamed, and its former slot is disconnected a moment after the change. Then the pool gets a new version.
-func TestSubscribersOutliveANewVersionOfAPoolWhoseServerWasRenamed(t *testing.T) {
-	if _, err := reloadUnderFaults(1550, nil, reloadMutant{}); err != nil {
-		t.Error(err)
+// pingWhileHeld keeps a request pending on a server whenever commands are held, as the kill of a connection can be. It ends when the
+// server is disconnected.
+func pingWhileHeld(loop ioloop.Loop, s *backend.Server) {
+	if s.Address() == "" {
+		return
 	}
+	if s.Held() {
+		s.Conn(2, 0).Send(session.Ignore{}, 0, resp.AppendCommand(nil, "PING"), false, false)
+	}
+	loop.After(50*time.Microsecond, func() { pingWhileHeld(loop, s) })
+}
+
+// A server is renamed while a request is pending, so its former slot is only disconnected a moment after the change. Then the pool gets a
+// new version.
+func TestSubscribersOutliveANewVersionOfAPoolWhoseServerWasRenamed(t *testing.T) {
+	rename := func(p *config.Pool) { p.Nodes[0].Name = "z" }
+	renew := func(p *config.Pool) {
+		p.Nodes = p.Nodes[:1] // so that all messages pass through the renamed server
+		p.Database = 1
+	}
+	explore(t, tier.Seeds(4, 40), func(seed uint64, trace io.Writer) error {
+		r := newReloader(seed, trace, reloadMutant{}, nil)
+		defer r.stop()
+		pubSub := r.startPubSub()
+		for i, loop := range r.loops {
+			loop.After(100*time.Millisecond, func() { pingWhileHeld(loop, r.cores[i].Servers.Server(0)) })
+		}
+		for _, change := range []func(*config.Pool){rename, renew} {
+			r.run(100 * time.Millisecond)
+			if err := r.await(func() error { return r.use(withPool(r.settings, "main", change), true) }); err != nil {
+				return err
+			}
+		}
+		return pubSub.check()
+	})
 }

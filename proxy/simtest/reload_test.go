@@ -48,6 +48,8 @@ type reloader struct {
 	accounts  []*account
 	stopped   bool // there are no more reloads
 	busy      bool // a reload is under way
+	// defaultChanges has the reloads that have made another pool the default.
+	defaultChanges []reloadPeriod
 
 	history  *history.History
 	audit    writeAudit
@@ -56,6 +58,9 @@ type reloader struct {
 	fault    error
 	stats    reloadStats
 }
+
+// reloadPeriod is the time in which the event loops have switched to another configuration.
+type reloadPeriod struct{ began, ended time.Duration }
 
 // reloadStats counts the relevant events in the runs, because a run without them proves nothing.
 type reloadStats struct {
@@ -328,7 +333,7 @@ func reloadUnderFaults(seed uint64, trace io.Writer, m reloadMutant) (*reloader,
 func TestClientsKeepTheirPromisesWhileTheConfigurationChanges(t *testing.T) {
 	var mu sync.Mutex
 	var total reloadStats
-	explore(t, tier.Seeds(60, 20_000), func(seed uint64, trace io.Writer) error {
+	explore(t, costlySeeds(60, 20_000), func(seed uint64, trace io.Writer) error {
 		r, err := reloadUnderFaults(seed, trace, reloadMutant{})
 		mu.Lock()
 		defer mu.Unlock()
@@ -342,7 +347,8 @@ func TestClientsKeepTheirPromisesWhileTheConfigurationChanges(t *testing.T) {
 }
 
 func TestReloadsDependOnlyOnTheSeed(t *testing.T) {
-	for seed := range uint64(tier.Seeds(5, 500)) {
+	for i := range uint64(costlySeeds(5, 500)) {
+		seed := tier.FirstSeed(t) + i
 		outcome := func() string {
 			r, err := reloadUnderFaults(seed, nil, reloadMutant{})
 			return fmt.Sprint(r.stats, r.w.Now(), r.w.Rand().Uint64(), err)

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // oneSeed returns the seed to replay, if any, and where its trace goes.
@@ -26,7 +28,15 @@ func oneSeed(t testing.TB) (seed uint64, trace io.Writer, replay bool) {
 	return seed, os.Stderr, true
 }
 
-// explore calls run for the seeds from 1 to n, on all CPUs, and fails the test with the lowest seed whose run returns
+// costlySeeds is tier.Seeds for the simulations that take the most time. It halves their number in make test.
+func costlySeeds(usual, many int) int {
+	if !tier.IsAll() {
+		usual /= 2
+	}
+	return tier.Seeds(usual, many)
+}
+
+// explore calls run for n seeds from tier.FirstSeed on, on all CPUs, and fails the test with the lowest seed whose run returns
 // an error. Calls of run are concurrent and must not share state.
 func explore(t *testing.T, n int, run func(seed uint64, trace io.Writer) error) {
 	t.Helper()
@@ -37,16 +47,22 @@ func explore(t *testing.T, n int, run func(seed uint64, trace io.Writer) error) 
 		return
 	}
 	began := time.Now()
-	if seed, err := firstFailure(n, run); err != nil {
-		t.Fatalf("seed %d of %d: %v\nto replay: RINGMAIN_SEED=%d go test -run '^%s$' ./proxy/simtest",
-			seed, n, err, seed, t.Name())
+	first := tier.FirstSeed(t)
+	if seed, err := firstFailureFrom(first, n, run); err != nil {
+		t.Fatalf("seed %d of %d to %d: %v\nto replay: RINGMAIN_SEED=%d go test -run '^%s$' ./proxy/simtest",
+			seed, first, first+uint64(n)-1, err, seed, t.Name())
 	}
-	t.Logf("%d seeds in %v", n, time.Since(began).Round(time.Millisecond))
+	t.Logf("%d seeds from %d on in %v", n, first, time.Since(began).Round(time.Millisecond))
 }
 
 // firstFailure runs the seeds from 1 to n until one fails, and returns that seed and its error. If none
-// fails, the error is nil.
+// fails, the error is nil. It is for mutants, and begins at 1 in long runs, too: other seeds could miss a mutant by chance.
 func firstFailure(n int, run func(uint64, io.Writer) error) (uint64, error) {
+	return firstFailureFrom(1, n, run)
+}
+
+// firstFailureFrom runs n seeds from start on, on all CPUs. It returns the lowest one that fails and its error, or 0 and nil.
+func firstFailureFrom(start uint64, n int, run func(uint64, io.Writer) error) (uint64, error) {
 	var (
 		next  atomic.Uint64
 		mu    sync.Mutex
@@ -56,7 +72,8 @@ func firstFailure(n int, run func(uint64, io.Writer) error) (uint64, error) {
 	)
 	for range runtime.GOMAXPROCS(0) {
 		all.Go(func() {
-			for seed := next.Add(1); seed <= uint64(n); seed = next.Add(1) {
+			for i := next.Add(1); i <= uint64(n); i = next.Add(1) {
+				seed := start + i - 1
 				err := guarded(run, seed, nil)
 				if err == nil {
 					continue

@@ -200,9 +200,7 @@ func TestSplitTransactionsGetTheRepliesOfOneRedisWhileHashSlotsMove(t *testing.T
 
 func TestSplitTransactionsLeaveNoOlderValueWhileKeysAreRerouted(t *testing.T) {
 	explore(t, tier.Seeds(25, 10_000), func(seed uint64, trace io.Writer) error {
-		m := fleetMutant{}
-		m.split, m.near = true, nearOn(seed)
-		_, err := reroute(seed, trace, m)
+		_, err := runMixed(seed, trace, mixedCase{split: true})
 		return err
 	})
 }

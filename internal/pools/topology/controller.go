@@ -44,12 +44,6 @@ type Controller struct {
 	tick    time.Time // when all servers are inspected next
 	// intent is as in Declaration. inherited is that of the previous coordinator, until it is taken up.
 	intent, inherited *ListChange
-	// markersNeeded returns how many servers must have the marker of a view so that a starting process trusts the view. It is
-	// Controller.enough, except in some tests.
-	markersNeeded func(*marker) int
-	// When a server is put back into use, acknowledge writes the markers of the new view. It is markBack, except in some
-	// tests.
-	acknowledge func(*Controller, int) (acknowledgement, error)
 }
 
 // New returns a Controller. It does nothing until Run is called.
@@ -82,7 +76,6 @@ func New(set Settings, world World) *Controller {
 	if c.isDurable() {
 		c.recorder = noRecords{}
 	}
-	c.markersNeeded, c.acknowledge = c.enough, (*Controller).markBack
 	if set.Previous != nil {
 		c.epoch = set.Previous.epoch
 		c.id = set.Previous.id

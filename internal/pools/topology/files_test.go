@@ -220,8 +220,9 @@ func TestTwoProcessesOfOneMemberBringBackNoEarlierList(t *testing.T) {
 // files that they have, and a pod with a former file is alone for a while.
 func TestRandomDeploymentsEndWithTheListThatTheOperatorWants(t *testing.T) {
 	lists := []string{"abc", "abcd", "abd", "bcde", "xyz"}
-	for seed := range tier.Seeds(200, 20_000) {
-		r, d := rand.New(rand.NewPCG(uint64(seed), 4)), newDeployment("abc")
+	for i := range uint64(tier.Seeds(200, 20_000)) {
+		seed := tier.FirstSeed(t) + i
+		r, d := rand.New(rand.NewPCG(seed, 4)), newDeployment("abc")
 		names, file, want, former := []string{"A", "B", "C", "D"}[:2+r.IntN(3)], "abc", "abc", []string{"abc"}
 		var played []string
 		play := func(format string, args ...any) {

@@ -1,23 +1,8 @@
 package topology
 
-import (
-	"context"
-	"testing"
-)
+import "testing"
 
-// requested makes the Controller execute an early request, and returns its result.
-func (s *scene) requested(send func(ctx context.Context, wake func()) error) error {
-	s.t.Helper()
-	sent, result := make(chan struct{}), make(chan error, 1)
-	go func() { result <- send(s.t.Context(), func() { close(sent) }) }()
-	<-sent
-	r := s.nextRequest(true)
-	if r == nil {
-		s.t.Fatal("the request is not early")
-	}
-	r.finish(r.do(s.Controller))
-	return <-result
-}
+func (s *scene) freeze() error { return s.controller().Freeze(s.t.Context(), nobody, noWake) }
 
 func nobody(Listed) bool    { return false }
 func everybody(Listed) bool { return true }
@@ -38,10 +23,10 @@ func TestPoolIsFrozenBeforeItsFirstView(t *testing.T) {
 		server.data.home["key"] = 1
 	}
 	s.away[0], s.deaf[2] = true, true
-	if s.startup.run() {
+	if s.starts() {
 		t.Fatal("the first view is in use")
 	}
-	if err := s.requested(func(ctx context.Context, wake func()) error { return s.Freeze(ctx, nobody, wake) }); err != nil {
+	if err := s.freeze(); err != nil {
 		t.Fatal(err)
 	}
 	s.deaf[2] = false
@@ -50,7 +35,7 @@ func TestPoolIsFrozenBeforeItsFirstView(t *testing.T) {
 	if s.status[0].Rerouted || !s.status[1].InUse || len(s.servers[1].data.home) == 0 {
 		t.Errorf("%+v; the data of a server that was in use: %v", s.status, s.servers[1].data.home)
 	}
-	if err := s.requested(func(ctx context.Context, wake func()) error { return s.Leave(ctx, everybody, wake) }); err != nil {
+	if err := s.controller().Leave(t.Context(), everybody, noWake); err != nil {
 		t.Fatal(err)
 	}
 	s.goesOn()
@@ -63,22 +48,22 @@ func TestPoolIsFrozenBeforeItsFirstView(t *testing.T) {
 
 func TestPoolThatHasReroutedIsOnlyFrozenWithAllServers(t *testing.T) {
 	s := newScene(t)
-	freeze := func(ctx context.Context, wake func()) error { return s.Freeze(ctx, nobody, wake) }
-	s.away[0] = true
-	if s.requested(freeze) == nil {
+	s.away[0], s.deaf[2] = true, true
+	if s.freeze() == nil {
 		t.Error("it is frozen before it is in use")
 	}
+	s.deaf[2] = false
 	s.begin()
 	s.goesOn()
-	if s.requested(freeze) == nil {
+	if s.freeze() == nil {
 		t.Error("it is frozen while a server is out")
 	}
 	s.away[0] = false
 	s.goesOn()
-	if err := s.requested(freeze); err != nil {
+	if err := s.freeze(); err != nil {
 		t.Error(err)
 	}
-	s.HealthChanged(1, "does not answer")
+	s.controller().HealthChanged(1, "does not answer")
 	s.goesOn()
 	if s.status[1].InUse || s.status[1].Rerouted {
 		t.Errorf("after that, a server fails: %+v", s.status[1])
@@ -92,8 +77,12 @@ func TestServersWithPossiblyOldDataAreEmptied(t *testing.T) {
 	for _, server := range s.servers {
 		server.data.home["key"] = 1
 	}
-	s.Controller.servers[1].leftovers = true
-	final := s.Final()
+	s.servers[1].markLeftovers()
+	s = s.restarted("host:0")
+	s.refuses = []string{"SCAN"}
+	s.begin()
+	s.end()
+	final := s.controller().Final()
 	for _, server := range s.servers {
 		server.data.marker = ""
 	}

@@ -1,79 +1,99 @@
 package topology
 
 import (
+	"context"
 	"errors"
 	"log/slog"
-	"strconv"
+	"slices"
 	"testing"
 	"time"
 )
 
-// A fleetScene is a coordinator with any number of model servers, which respond at once. It implements FleetWorld.
+// A fleetScene is a coordinator with any number of fakeServers. It implements FleetWorld.
 type fleetScene struct {
 	fakeWorld
-	*Controller
-	coordinator *Coordinator
-	model       *fleetWalk
+	coroutine
+	t          *testing.T
+	controller *Controller
+	servers    []*fakeServer
+	away       map[int]bool // unreachable
+	busy       bool         // the result of FleetSettings.Busy
+	pauseAt    time.Time    // when Wait gives the test its turn
 	// bare is the highest number of servers that lacked a notice at the same time, since it was last reset.
 	bare int
 	// placings counts the calls of Settings.Owner.
 	placings int
 }
 
-func newFleetScene(t *testing.T, servers int) *fleetScene {
-	s := &fleetScene{fakeWorld: fakeWorld{now: time.Unix(1, 0)}, model: &fleetWalk{walk: newWalk(0, "")}}
-	s.model.servers, s.model.records = nil, &recordWalk{fleetWalk: s.model}
-	var list []Listed
-	for i := range servers {
-		name := "n" + strconv.Itoa(i)
-		s.model.servers = append(s.model.servers, &walkServer{name: name, alive: true, runID: "r" + name, data: noData(), dump: noData()})
-		list = append(list, Listed{Name: name, Address: name, Weight: 1})
-	}
-	s.coordinator = TakeRole(CoordinatorSettings{Last: FirstPlan(list), Refuge: walkRefuge, Permit: time.Second, Retry: time.Millisecond}, s, "f")
-	s.Controller = New(Settings{
-		Pool: "main", Servers: list, Refuge: walkRefuge, MaxOut: func(n int) int { return (n - 1) / 2 }, Incarnation: ControlName(1),
-		Interval: time.Second, Log: slog.New(slog.DiscardHandler), Fleet: &FleetSettings{}, StatusChanged: func(int, Status) {},
+func newFleetScene(t *testing.T, n int) *fleetScene {
+	servers, list := newFakeServers(n)
+	s := &fleetScene{fakeWorld: fakeWorld{now: time.Unix(1, 0)}, t: t, servers: servers, away: map[int]bool{}}
+	coordinator := TakeRole(CoordinatorSettings{Last: FirstPlan(list), Refuge: testRefuge, Permit: time.Second, Retry: time.Millisecond}, s, "f")
+	s.controller = New(Settings{
+		Pool: "main", Servers: list, Refuge: testRefuge, MaxOut: func(n int) int { return (n - 1) / 2 }, Incarnation: ControlName(1),
+		Interval: time.Second, Log: slog.New(slog.DiscardHandler), StatusChanged: func(int, Status) {},
+		Fleet: &FleetSettings{Busy: func() bool { return s.busy }},
+		Await: func(context.Context, <-chan struct{}) bool { return true }, // the tests look at the plan instead
 		Owner: func(Layout) (func([]byte) int, error) {
 			s.placings++
 			return func([]byte) int { return 0 }, nil
 		},
-	}, s.coordinator)
-	if !s.startup.run() {
-		t.Fatal("the pool is not served")
-	}
+	}, coordinator)
+	s.prepare(t, s.controller)
 	s.settles()
 	return s
 }
 
 // settles lets the Controller work for a few intervals.
 func (s *fleetScene) settles() {
-	for range 3 {
-		s.now = s.now.Add(s.set.Interval)
-		s.step()
-	}
+	s.pauseAt = s.now.Add(5 * time.Second)
+	s.resume()
+}
+
+func (s *fleetScene) Wait(until time.Time) bool {
+	s.now = until
+	return s.yield == nil || s.now.Before(s.pauseAt) || s.yield(struct{}{})
 }
 
 func (s *fleetScene) Call(server, _ int, args ...string) ([]byte, error) {
-	if !s.model.servers[server].alive {
+	if s.away[server] {
 		return nil, errors.New("is unreachable")
 	}
-	reply, bare := s.model.execute(s.model.servers[server], nil, args), 0
-	for _, m := range s.model.servers {
+	reply, bare := s.servers[server].execute(args), 0
+	for _, m := range s.servers {
 		if m.data.notice == "" {
 			bare++
 		}
 	}
 	s.bare = max(s.bare, bare)
-	return []byte(reply), nil
+	return reply, nil
+}
+
+// plan returns the plan in the store.
+func (s *fleetScene) plan() *Plan {
+	p, err := decodePlan(s.value)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return p
+}
+
+// reweighs gives the first server another weight, and waits for the sweep.
+func (s *fleetScene) reweighs() {
+	_ = s.controller.ChangeList(s.t.Context(), ListChange{Action: WeighServer, Name: "n0", Weight: 2}, noWake)
+	s.settles()
+	if list := s.plan().Servers; list[0].Weight != 2 || slices.ContainsFunc(list, func(p Planned) bool { return p.Leftovers }) {
+		s.t.Fatalf("the change or its sweep has not ended: %+v", list)
+	}
 }
 
 // failsAndReturns lets a server be out for a while.
 func (s *fleetScene) failsAndReturns(server int) {
-	s.model.servers[server].alive = false
-	s.HealthChanged(server, "refuses connections")
+	s.away[server] = true
+	s.controller.HealthChanged(server, "refuses connections")
 	s.settles()
-	s.model.servers[server].alive = true
-	s.HealthChanged(server, "")
+	s.away[server] = false
+	s.controller.HealthChanged(server, "")
 	s.settles()
 }
 
@@ -83,20 +103,15 @@ func TestNumberOfPlansDoesNotGrowWithTheNumberOfServers(t *testing.T) {
 		for i, event := range []func(){
 			func() {},
 			func() { s.failsAndReturns(1) },
-			func() {
-				if err := s.changeList(ListChange{Action: WeighServer, Name: "n0", Weight: 2}, false); err != nil {
-					t.Fatal(err)
-				}
-				s.settles()
-			},
+			s.reweighs,
 		} {
 			event()
-			for _, p := range s.coordinator.plan.Servers {
+			for _, p := range s.plan().Servers {
 				if p.Down != "" || p.Dirty || p.Leftovers {
 					t.Fatalf("after event %d, the plan has %+v", i, p)
 				}
 			}
-			after[i] = s.coordinator.plan.Epoch
+			after[i] = s.plan().Epoch
 		}
 		return after
 	}
@@ -108,13 +123,7 @@ func TestNumberOfPlansDoesNotGrowWithTheNumberOfServers(t *testing.T) {
 func TestLayoutIsNotComputedAgainForEachServerOfASweep(t *testing.T) {
 	placings := func(servers int) int {
 		s := newFleetScene(t, servers)
-		if err := s.changeList(ListChange{Action: WeighServer, Name: "n0", Weight: 2}, false); err != nil {
-			t.Fatal(err)
-		}
-		s.settles()
-		if s.hasLeftovers() {
-			t.Fatal("the sweep has not ended")
-		}
+		s.reweighs()
 		return s.placings
 	}
 	if few, many := placings(3), placings(40); few != many {
@@ -132,23 +141,23 @@ func TestNoticesStayWhileRefugesAreFlushed(t *testing.T) {
 
 func TestPlannedChangesWaitForSlowCommandsButFailoversDoNot(t *testing.T) {
 	s := newFleetScene(t, 7)
-	s.set.Fleet.Busy = func() bool { return true } // it only counts if a server does not answer
-	s.HealthChanged(1, "refuses connections")
+	s.busy = true // it only counts if a server does not answer
+	s.controller.HealthChanged(1, "refuses connections")
 	s.settles()
-	busy, before := s.model.servers[3], s.coordinator.plan.Epoch
-	busy.alive = false
-	s.HealthChanged(1, "")
-	s.post(func(c *Controller) error { return c.drain(2) })
-	if s.settles(); s.coordinator.plan.Epoch != before {
-		t.Errorf("while a server is busy, the plan has changed to %+v", s.coordinator.plan)
+	before := s.plan().Epoch
+	s.away[3] = true
+	s.controller.HealthChanged(1, "")
+	_ = s.controller.Drain(t.Context(), 2, noWake)
+	if s.settles(); s.plan().Epoch != before {
+		t.Errorf("while a server is busy, the plan has changed to %+v", s.plan())
 	}
-	s.HealthChanged(4, "refuses connections")
-	if s.settles(); s.coordinator.plan.Servers[4].Down == "" {
+	s.controller.HealthChanged(4, "refuses connections")
+	if s.settles(); s.plan().Servers[4].Down == "" {
 		t.Error("a failed server stays in use")
 	}
-	busy.alive = true
+	s.away[3] = false
 	s.settles()
-	if list := s.coordinator.plan.Servers; list[1].Down != "" || !list[2].Drained {
+	if list := s.plan().Servers; list[1].Down != "" || !list[2].Drained {
 		t.Errorf("afterwards, the plan has %+v", list)
 	}
 }

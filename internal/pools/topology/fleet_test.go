@@ -2,98 +2,22 @@ package topology
 
 import (
 	"errors"
-	"os"
-	"runtime"
 	"strconv"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"ringmain/internal/testkit/tier"
 	"ringmain/router"
 )
 
-const fleetSteps = 80_000
+// fleetName is the name of a server, and its address.
+func fleetName(server int) string { return string(rune('a' + (server+23)%26)) }
 
-func TestFleetsHaveNoStaleReads(t *testing.T) {
-	seeds := tier.Seeds(200, 20_000)
-	if one, err := strconv.Atoi(os.Getenv("RINGMAIN_TRACE_SEED")); err == nil {
-		w := newFleetWalk(uint64(one), os.Getenv("RINGMAIN_TRACE_MUTANT"))
-		w.trace = func(format string, args ...any) { t.Logf("%5d "+format, append([]any{w.now}, args...)...) }
-		w.run(fleetSteps)
-		t.Log(w.lie)
-		return
+// firstList is the list of servers that every proxy has in its configuration.
+func firstList() (list []Listed) {
+	for i := range 3 {
+		list = append(list, Listed{Name: fleetName(i), Address: fleetName(i), Weight: 1})
 	}
-	all := []int{6488} // this one once led to a stale read
-	for seed := range seeds {
-		all = append(all, seed)
-	}
-	var next atomic.Int64
-	var workers sync.WaitGroup
-	sums := make([]fleetCounts, runtime.GOMAXPROCS(0))
-	for i := range sums {
-		workers.Go(func() {
-			for n := next.Add(1) - 1; int(n) < len(all) && !t.Failed(); n = next.Add(1) - 1 {
-				w := newFleetWalk(uint64(all[n]), "")
-				w.run(fleetSteps)
-				if w.lie != "" {
-					t.Errorf("seed %d: %s (RINGMAIN_TRACE_SEED=%d shows it)", all[n], w.lie, all[n])
-				}
-				sums[i].add(fleetCounts{w.reads, w.hits, w.returns, w.roles, w.relists})
-			}
-		})
-	}
-	workers.Wait()
-	sum := fleetCounts{}
-	for _, s := range sums {
-		sum.add(s)
-	}
-	t.Logf("%d walks: %+v", seeds, sum)
-	if sum.hits < sum.reads/10 || sum.returns < seeds || sum.coordinators < seeds || sum.listChanges < seeds {
-		t.Error("too few of these for a meaningful test")
-	}
-}
-
-// fleetCounts says how often something has happened in walks.
-type fleetCounts struct {
-	reads, hits  int // hits are reads that found a value
-	returns      int // of servers
-	coordinators int
-	listChanges  int
-}
-
-func (c *fleetCounts) add(more fleetCounts) {
-	c.reads += more.reads
-	c.hits += more.hits
-	c.returns += more.returns
-	c.coordinators += more.coordinators
-	c.listChanges += more.listChanges
-}
-
-// fleetMutants are faults in the protocol of fleets, each with a seed that leads to a stale read.
-var fleetMutants = map[string]uint64{
-	"changes do not wait for leftovers":     2,
-	"keys used while they move":             2,
-	"leftovers not deleted":                 10,
-	"new stores begin with epoch 0":         948,
-	"no connections closed":                 11,
-	"no permit":                             8,
-	"one server is enough":                  0,
-	"permits count from the reply":          16,
-	"permits not checked last":              76,
-	"prepared changes ignored":              9,
-	"refuges not flushed":                   85,
-	"refuges used before and after changes": 52,
-	"returning servers not emptied":         17,
-}
-
-func TestEveryMutantOfFleetsLeadsToAStaleRead(t *testing.T) {
-	expectStaleReads(t, fleetMutants, func(seed uint64, mutant string) string {
-		w := newFleetWalk(seed, mutant)
-		w.run(fleetSteps)
-		return w.lie
-	})
+	return list
 }
 
 // notice is the value of NoticeKey on a server whose process has a run id.
@@ -111,8 +35,8 @@ func three() []Planned {
 }
 
 func TestFollowerUsesAPlanWhileAMajorityKnowsNoNewerOne(t *testing.T) {
-	f := NewFollower(Hashing{}, walkRefuge, time.Second)
-	plan := Plan{Fleet: "f", Epoch: 4, Placement: Hashing{}.placement(walkRefuge), Servers: three()}
+	f := NewFollower(Hashing{}, testRefuge, time.Second)
+	plan := Plan{Fleet: "f", Epoch: 4, Placement: Hashing{}.placement(testRefuge), Servers: three()}
 	check := func(step string, epoch uint64, until time.Duration) {
 		t.Helper()
 		got := uint64(0)

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"ringmain/internal/testkit/tier"
 )
 
 // parseList parses servers such as "a@1 b@2*3": a name, an address, and optionally a weight.
@@ -41,10 +39,10 @@ func TestStepsAddServersBeforeTheyRemoveOthers(t *testing.T) {
 	}
 }
 
-// randomList returns three or four of the model servers, under random names.
+// randomList returns three or four of five servers, under random names.
 func randomList(r *rand.Rand) (list []Listed) {
-	names := r.Perm(fleetServers)
-	for i, server := range r.Perm(fleetServers)[:3+r.IntN(2)] {
+	names := r.Perm(5)
+	for i, server := range r.Perm(5)[:3+r.IntN(2)] {
 		if r.IntN(3) > 0 && !slices.ContainsFunc(list, func(s Listed) bool { return s.Name == fleetName(server) }) {
 			k := slices.Index(names, server)
 			names[i], names[k] = names[k], names[i]
@@ -94,47 +92,5 @@ func TestGoalWaitsWhileOneOfItsServersWaitsForAdopt(t *testing.T) {
 		if rest == nil || strings.Contains(rest.Trouble, "ringmain adopt main") != waits {
 			t.Errorf("to %s: %+v", to, rest)
 		}
-	}
-}
-
-// pursue lets the controller take a step towards the goal of the walk, or sets a new goal. Sometimes, the result is not recorded.
-func (p *fleetProxy) pursue(c *Controller) {
-	w := p.w
-	if w.goal == nil {
-		w.goal = &Goal{From: withKeys(c.list()), To: randomList(w.goals)}
-		if _, err := w.owner(w.goal.Layout()); err != nil { // not all distributions support weights
-			for i := range w.goal.To {
-				w.goal.To[i].Weight = 1
-			}
-		}
-	}
-	_ = c.adopt(true) // refused if no server waits
-	g, before := w.goal, Fingerprint(Layout{Servers: c.list()})
-	rest, err := c.approach(*g)
-	w.trace("%s: %+v: %v", p.name, rest, err)
-	if Fingerprint(Layout{Servers: c.list()}) != before {
-		w.relists++
-	}
-	if rest == nil && err == nil && before != Fingerprint(Layout{Servers: g.To}) {
-		w.lie = fmt.Sprintf("the goal %v counts as reached with %v", g.To, c.list())
-	}
-	if w.goal == g && (rest == nil || !p.coordinator.Lost() && w.goals.IntN(5) > 0) {
-		w.goal = rest
-	}
-}
-
-func TestFleetsThatPursueGoalsHaveNoStaleReads(t *testing.T) {
-	seeds, steps := tier.Seeds(30, 5_000), 0
-	for seed := range seeds {
-		w := newFleetWalk(2*uint64(seed), "") // with an odd seed, the list never changes
-		w.goals = rand.New(rand.NewPCG(uint64(seed), 6))
-		if w.run(2 * fleetSteps); w.lie != "" {
-			t.Fatalf("seed %d: %s", seed, w.lie)
-		}
-		steps += w.relists
-	}
-	t.Logf("%d walks: %d steps", seeds, steps)
-	if steps < seeds {
-		t.Error("too few for a meaningful test")
 	}
 }

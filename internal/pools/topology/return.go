@@ -67,7 +67,7 @@ func (c *Controller) tryReturn(i int) (emptied string, err error) {
 			return "", err
 		}
 	}
-	switch got, err := c.acknowledge(c, i); got {
+	switch got, err := c.markBack(i); got {
 	case refused:
 		c.cancelReturn(i, before, dirty)
 		return "", err

@@ -1,8 +1,8 @@
 package topology
 
 import (
+	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"slices"
 	"strconv"
@@ -13,39 +13,56 @@ import (
 	"ringmain/router"
 )
 
-// A scene is a Controller with the model servers of a walk, which respond at once. It implements
-// World.
+// A scene is a Controller with three fakeServers. It implements World.
 type scene struct {
-	*Controller
-	t       *testing.T
-	servers []*walkServer
-	away    [walkServers]bool // unreachable
-	deaf    [walkServers]bool // store markers, but do not reply
-	refuses []string          // commands that all servers refuse
-	missed  [walkServers]Missed
-	uses    []Use               // as served last
-	status  [walkServers]Status // by StatusChanged
-	now     time.Time
+	coroutine
+	set      Settings // can be changed until the first call of controller
+	made     *Controller
+	t        *testing.T
+	servers  []*fakeServer
+	away     [sceneServers]bool // unreachable
+	deaf     [sceneServers]bool // store markers, but do not reply
+	refuses  []string           // commands that all servers refuse
+	unlinked int                // the number of keys in all UNLINKs, even refused ones
+	missed   [sceneServers]Missed
+	uses     []Use                // as served last
+	status   [sceneServers]Status // by StatusChanged
+	now      time.Time
 }
 
+const sceneServers = 3
+
 func newScene(t *testing.T) *scene {
-	s := &scene{t: t, servers: newWalk(0, "").servers, now: time.Unix(1, 0)}
-	set := Settings{
-		Pool: "main", Refuge: walkRefuge, MaxOut: func(int) int { return 1 }, Incarnation: "me", Interval: time.Second,
-		Log: slog.New(slog.NewTextHandler(io.Discard, nil)), StatusChanged: func(i int, st Status) { s.status[i] = st },
-		Owner: newWalk(0, "").owner,
+	s := &scene{t: t, now: time.Unix(1, 0)}
+	s.set = Settings{
+		Pool: "main", Refuge: testRefuge, MaxOut: func(int) int { return 1 }, Incarnation: "me", Interval: time.Second,
+		Log: slog.New(slog.DiscardHandler), StatusChanged: func(i int, st Status) { s.status[i] = st },
+		Owner: Layout.Owner, Await: s.await,
 	}
-	for i, server := range s.servers {
-		set.Servers = append(set.Servers, Listed{Name: server.name, Address: "host:" + strconv.Itoa(i), Weight: 1})
-	}
-	s.Controller = New(set, s)
+	s.servers, s.set.Servers = newFakeServers(sceneServers)
 	return s
+}
+
+// controller returns the Controller, which the first call makes.
+func (s *scene) controller() *Controller {
+	if s.made == nil {
+		s.made = New(s.set, s)
+		s.prepare(s.t, s.made)
+	}
+	return s.made
+}
+
+// starts lets the Controller try to take over the servers, and reports whether it has served a view.
+func (s *scene) starts() bool {
+	s.controller()
+	s.resume()
+	return s.uses != nil
 }
 
 // begin makes the Controller take over the servers.
 func (s *scene) begin() {
 	s.t.Helper()
-	if !s.startup.run() {
+	if !s.starts() {
 		s.t.Fatal("the pool is not served")
 	}
 }
@@ -53,23 +70,39 @@ func (s *scene) begin() {
 // goesOn lets the Controller do its next step, after an interval.
 func (s *scene) goesOn() {
 	s.now = s.now.Add(s.set.Interval)
-	s.step()
+	s.resume()
 }
 
+// await is Settings.Await. The Controller must answer a request in its next step.
+func (s *scene) await(_ context.Context, done <-chan struct{}) bool {
+	s.resume()
+	select {
+	case <-done:
+	default:
+		s.t.Fatal("a request is not answered")
+	}
+	return true
+}
+
+func (s *scene) adopt(empty bool) error { return s.controller().Adopt(s.t.Context(), empty, noWake) }
+
 func (s *scene) Now() time.Time      { return s.now }
-func (s *scene) Wait(time.Time) bool { return false }
+func (s *scene) Wait(time.Time) bool { return s.yield(struct{}{}) }
 
 func (s *scene) Call(server, _ int, args ...string) ([]byte, error) {
+	if args[0] == "UNLINK" {
+		s.unlinked += len(args) - 1
+	}
 	switch {
 	case s.away[server]:
 		return nil, errors.New("is unreachable")
 	case s.deaf[server] && args[0] == "SET":
-		s.servers[server].execute(&walk{}, nil, args)
+		s.servers[server].execute(args)
 		return nil, errors.New("no reply")
 	case slices.Contains(s.refuses, args[0]):
 		return []byte("-ERR unknown command\r\n"), nil
 	}
-	return []byte(s.servers[server].execute(&walk{}, nil, args)), nil
+	return s.servers[server].execute(args), nil
 }
 
 func (s *scene) TakeOut(int, string)              {}
@@ -89,22 +122,19 @@ func (s *scene) ForgetMissed(server int) { s.missed[server] = Missed{} }
 func TestRecordOfAServerThatCannotBeCleanedIsLimited(t *testing.T) {
 	s := newScene(t)
 	s.begin()
-	s.HealthChanged(0, "does not answer")
+	s.controller().HealthChanged(0, "does not answer")
 	s.goesOn()
 	s.refuses = []string{"UNLINK", "FLUSHALL"}
-	s.HealthChanged(0, "")
+	s.controller().HealthChanged(0, "")
 	for turn := range 10 {
 		for i := range 40 {
 			s.missed[0].Keys = append(s.missed[0].Keys, strings.Repeat("k", 100_000)+strconv.Itoa(turn*40+i))
 		}
 		s.goesOn()
 	}
-	size := 0
-	for key := range s.Controller.servers[0].record {
-		size += len(key)
-	}
-	if size > maxRecord {
-		t.Errorf("the record has %d bytes of keys", size)
+	s.unlinked = 0
+	if s.goesOn(); s.unlinked > 0 {
+		t.Errorf("the record still has %d keys", s.unlinked)
 	}
 	if s.status[0].InUse {
 		t.Error("the server is in use, uncleaned")
@@ -143,7 +173,7 @@ func TestAdoptedServerIsEmptiedIfAClientHasFlushedThePool(t *testing.T) {
 // one is configured with the given address.
 func (s *scene) restarted(address string) *scene {
 	next := newScene(s.t)
-	next.servers, next.set.Incarnation, next.Controller.servers[0].Address = s.servers, "next", address
+	next.servers, next.set.Incarnation, next.set.Servers[0].Address = s.servers, "next", address
 	return next
 }
 
@@ -175,11 +205,11 @@ func TestServerThatWasUsedByOthersIsLeftAlone(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			s := newScene(t)
 			s.begin()
-			s.HealthChanged(0, "does not answer")
+			s.controller().HealthChanged(0, "does not answer")
 			s.goesOn()
 			s.servers[0].data.marker = mark
 			s.servers[0].data.home["foreign"] = 1
-			s.HealthChanged(0, "")
+			s.controller().HealthChanged(0, "")
 			for range 3 {
 				s.goesOn()
 			}
@@ -238,7 +268,7 @@ func TestAdoptedDataIsKeptUntilTheReturnSucceeds(t *testing.T) {
 			}
 			s.deaf[deaf] = false
 			for _, other := range s.servers[1:] {
-				if strings.Contains(other.data.marker, s.member(0)) {
+				if strings.Contains(other.data.marker, memberOf(s.set.Servers[0])) {
 					t.Errorf("the marker of %s says that the server has been in use", other.name)
 				}
 			}
@@ -253,12 +283,12 @@ func TestAdoptedDataIsKeptUntilTheReturnSucceeds(t *testing.T) {
 func TestUndrainedServerThatIsDownShowsWhy(t *testing.T) {
 	s := newScene(t)
 	s.begin()
-	if err := s.drain(0); err != nil {
+	if err := s.controller().Drain(t.Context(), 0, noWake); err != nil {
 		t.Fatal(err)
 	}
-	s.HealthChanged(0, "does not answer")
+	s.controller().HealthChanged(0, "does not answer")
 	s.goesOn()
-	if err := s.undrain(0); err == nil {
+	if err := s.controller().Undrain(t.Context(), 0, noWake); err == nil {
 		t.Error("a server that is down is taken back")
 	}
 	if got := s.status[0]; got.InUse || !got.Rerouted || got.Reason != "does not answer" {
@@ -268,13 +298,15 @@ func TestUndrainedServerThatIsDownShowsWhy(t *testing.T) {
 
 func TestRequestsAreRefusedWhileTheProgramStops(t *testing.T) {
 	s := newScene(t)
-	s.away = [walkServers]bool{true, true, true} // so that no request is executed
+	s.away = [sceneServers]bool{true, true, true} // so that no request is executed
+	s.set.Await = nil
+	s.starts()
 	early := make(chan error)
 	asked := make(chan struct{})
-	go func() { early <- s.Drain(t.Context(), 0, func() { close(asked) }) }()
+	go func() { early <- s.controller().Drain(t.Context(), 0, func() { close(asked) }) }()
 	<-asked
-	s.Run() // ends soon, since Wait returns false
-	for when, err := range map[string]error{"before": <-early, "after": s.Drain(t.Context(), 0, func() {})} {
+	s.end()
+	for when, err := range map[string]error{"before": <-early, "after": s.controller().Drain(t.Context(), 0, func() {})} {
 		if !errors.Is(err, ErrStopping) {
 			t.Errorf("asked %s: %v", when, err)
 		}
@@ -318,11 +350,10 @@ func TestLogSaysWhyAServerIsEmptied(t *testing.T) {
 		"has been restarted":            func(s, _ *scene) { s.servers[0].runID = "another" },
 		"has lost its marker":           func(s, _ *scene) { s.servers[0].data.marker = "" },
 		"too few servers have the same": func(_, next *scene) { next.away[1], next.away[2] = true, true },
-		"written its keys elsewhere":    func(s, _ *scene) { s.HealthChanged(0, "does not answer"); s.goesOn() },
+		"written its keys elsewhere":    func(s, _ *scene) { s.controller().HealthChanged(0, "does not answer"); s.goesOn() },
 		"still had leftovers": func(s, next *scene) {
-			s.Controller.servers[0].leftovers = true
-			s.inspect(0)
-			next.Controller.servers[1].Weight = 2
+			s.servers[0].markLeftovers()
+			next.set.Servers[1].Weight = 2
 		},
 	} {
 		s := newScene(t)
@@ -344,7 +375,7 @@ func TestStatusSaysWhyThePoolCannotStart(t *testing.T) {
 	for i := range s.away {
 		s.away[i] = true
 	}
-	if s.startup.run() || s.status[0].InUse || s.status[0].Reason != "does not answer" {
+	if s.starts() || s.status[0].InUse || s.status[0].Reason != "does not answer" {
 		t.Errorf("the status is %+v", s.status[0])
 	}
 }

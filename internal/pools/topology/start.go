@@ -49,7 +49,7 @@ func (u *startup) run() bool {
 	c.learnMoves(seen)
 	c.learnAwaited(seen)
 	c.ensureID()
-	last := lastView(seen, c.markersNeeded)
+	last := lastView(seen, c.enough)
 	u.unmarked = c.set.Moves != nil && c.set.Previous == nil && u.neverRerouted(seen)
 	c.limits, c.known = c.agreement.findLimits(seen), u.knownAtStart(seen, last)
 	c.epoch = max(c.epoch, latestEpoch(seen)) + 1

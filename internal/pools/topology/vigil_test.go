@@ -60,7 +60,7 @@ type lullProxy struct {
 }
 
 func newLull(seed uint64, mutant string) *lull {
-	l := &lull{rng: rand.New(rand.NewPCG(seed, 3)), mutant: mutant, plan: Plan{Fleet: "f", Epoch: 1, Placement: Hashing{}.placement(walkRefuge)}}
+	l := &lull{rng: rand.New(rand.NewPCG(seed, 3)), mutant: mutant, plan: Plan{Fleet: "f", Epoch: 1, Placement: Hashing{}.placement(testRefuge)}}
 	for i := range 3 + 2*l.rng.IntN(2) {
 		l.plan.Servers = append(l.plan.Servers, Planned{Listed: Listed{Name: fleetName(i), Address: fleetName(i), Weight: 1}})
 		l.servers = append(l.servers, &lullServer{crashes: never})
@@ -68,7 +68,7 @@ func newLull(seed uint64, mutant string) *lull {
 	l.notice = notice("r", l.plan)
 	for range 4 {
 		l.proxies = append(l.proxies, &lullProxy{
-			follower: NewFollower(Hashing{}, walkRefuge, lullPermit), vigil: NewVigil(lullPermit, false), phase: l.upTo(lullRound), freezes: never,
+			follower: NewFollower(Hashing{}, testRefuge, lullPermit), vigil: NewVigil(lullPermit, false), phase: l.upTo(lullRound), freezes: never,
 			hold: time.Second + l.upTo(time.Minute), redial: l.upTo(2 * lullRound), pending: map[int]span{}, voted: map[int]span{},
 		})
 	}
@@ -241,7 +241,8 @@ func runLull(seed uint64, mutant string) string {
 }
 
 func TestBusyServersAreWaitedForAndFailedOnesAreNot(t *testing.T) {
-	for seed := range uint64(tier.Seeds(400, 20_000)) {
+	for i := range uint64(tier.Seeds(400, 20_000)) {
+		seed := tier.FirstSeed(t) + i
 		if wrong := runLull(seed, ""); wrong != "" {
 			t.Fatalf("seed %d: %s", seed, wrong)
 		}

@@ -12,7 +12,7 @@ import (
 // write that was answered UNCERTAIN can no longer be executed: when its late reply arrives, or its connection is
 // closed. From then on the fence must hold.
 type writeTracker struct {
-	f        *fleet
+	f        *mixedRun
 	all      map[*serverConn]bool
 	inFlight map[string][]*sentRequest // by key
 	flushes  []*sentRequest
@@ -43,7 +43,7 @@ type openWrite struct {
 	left int
 }
 
-func newWriteTracker(f *fleet) *writeTracker {
+func newWriteTracker(f *mixedRun) *writeTracker {
 	return &writeTracker{f: f, all: map[*serverConn]bool{}, inFlight: map[string][]*sentRequest{}}
 }
 

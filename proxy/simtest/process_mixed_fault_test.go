@@ -1,9 +1,12 @@
 package simtest
 
 import (
+	"context"
+	"slices"
 	"time"
 
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/resp"
@@ -44,13 +47,13 @@ const (
 	faultKinds
 )
 
-// injectFleetFaults schedules faults for the next d.
-func (f *fleet) injectFleetFaults(d time.Duration, faults int) {
+// scheduleFaults schedules faults for the next d.
+func (f *mixedRun) scheduleFaults(d time.Duration, faults int) {
 	rng := f.w.Rand()
 	for range faults {
-		host := f.servers[rng.IntN(len(f.servers))]
+		host := f.listed[rng.IntN(len(f.listed))]
 		kind := rng.IntN(faultKinds)
-		if frequentFaults := f.mutant.frequentFaults; len(frequentFaults) > 0 && rng.IntN(2) == 0 {
+		if frequentFaults := f.frequentFaults; len(frequentFaults) > 0 && rng.IntN(2) == 0 {
 			kind = frequentFaults[rng.IntN(len(frequentFaults))]
 		}
 		at, lasts := f.between(0, d), f.between(time.Millisecond, 200*time.Millisecond)
@@ -62,7 +65,7 @@ func (f *fleet) injectFleetFaults(d time.Duration, faults int) {
 }
 
 // injectFault causes a fault. lasts is the duration of faults such as a hang.
-func (f *fleet) injectFault(kind int, host *server, lasts time.Duration) {
+func (f *mixedRun) injectFault(kind int, host *server, lasts time.Duration) {
 	if f.closing {
 		return
 	}
@@ -127,7 +130,7 @@ func (f *fleet) injectFault(kind int, host *server, lasts time.Duration) {
 	case faultDrain:
 		f.drainFor(host, lasts)
 	case faultForeignKey: // a client of the server itself writes into the refuge, which is reserved for the proxy
-		if f.kind.foreignWrites {
+		if f.foreignWrites {
 			host.Set(refuge, "foreign", "x")
 		}
 	default:
@@ -136,13 +139,13 @@ func (f *fleet) injectFault(kind int, host *server, lasts time.Duration) {
 }
 
 // combinedFault hits a server and the proxy together, or at a certain step of the protocol.
-func (f *fleet) combinedFault(kind int, host *server, lasts time.Duration) {
+func (f *mixedRun) combinedFault(kind int, host *server, lasts time.Duration) {
 	name := host.Loop.Host()
 	soon := f.between(0, 50*time.Millisecond)
 	after := func(d time.Duration, do func()) { f.chaos.After(d, do) }
 	switch kind {
 	case faultSecondProxy:
-		if f.kind.foreignWrites {
+		if f.foreignWrites {
 			f.connectForeignProxy(host, lasts)
 		}
 	case faultKillProxyInCut: // commands of the killed proxy arrive when the next one is already running
@@ -176,25 +179,29 @@ func (f *fleet) combinedFault(kind int, host *server, lasts time.Duration) {
 }
 
 // killFor kills the proxy and restarts it after d.
-func (f *fleet) killFor(d time.Duration) {
+func (f *mixedRun) killFor(d time.Duration) {
 	if f.closing {
 		return
 	}
-	f.kill()
+	if f.proxy.runs {
+		f.proxy.kill()
+		f.writeTracker.closeAll()
+		f.audit.proxyGone()
+	}
 	f.chaos.After(d, func() {
-		if f.proxy == nil {
-			f.start()
+		if !f.proxy.runs {
+			f.proxy.start()
 		}
 	})
 }
 
 // connectForeignProxy opens a connection with the name that another proxy would give it.
-func (f *fleet) connectForeignProxy(host *server, lasts time.Duration) {
+func (f *mixedRun) connectForeignProxy(host *server, lasts time.Duration) {
 	f.chaos.Dial(host.Address(), time.Second, &foreignProxy{f: f, lasts: lasts})
 }
 
 type foreignProxy struct {
-	f     *fleet
+	f     *mixedRun
 	conn  ioloop.Conn
 	lasts time.Duration
 }
@@ -213,7 +220,7 @@ func (i *foreignProxy) HalfClosed()       { i.conn.Abort() }
 func (i *foreignProxy) Closed(error)      {}
 
 // crashServer kills a server and restarts it after a while. Sometimes it is then busy loading its data.
-func (f *fleet) crashServer(host *server, down time.Duration) {
+func (f *mixedRun) crashServer(host *server, down time.Duration) {
 	host.Crash()
 	data := host.Snapshot() // what it has after the restart: usually everything, but perhaps nothing or an old copy
 	switch f.w.Rand().IntN(4) {
@@ -226,11 +233,7 @@ func (f *fleet) crashServer(host *server, down time.Duration) {
 	loads := f.w.Rand().IntN(4) == 0
 	f.chaos.After(down, func() {
 		host.Restart(data)
-		for _, key := range f.keys { // the data may be lost, also if the proxy is dead
-			if f.owner(key) == host {
-				f.history.Forget(died, f.w.Now(), key)
-			}
-		}
+		f.forgetKeysOf(host, died, cacheServerRestarted)
 		if loads {
 			host.Load(f.between(0, 300*time.Millisecond))
 		}
@@ -241,9 +244,9 @@ func (f *fleet) crashServer(host *server, down time.Duration) {
 }
 
 // scheduleSaves lets servers save their data now and then.
-func (f *fleet) scheduleSaves(until time.Duration) {
+func (f *mixedRun) scheduleSaves(until time.Duration) {
 	f.chaos.After(f.between(0, time.Second), func() {
-		host := f.servers[f.w.Rand().IntN(len(f.servers))]
+		host := f.listed[f.w.Rand().IntN(len(f.listed))]
 		host.saved = host.Snapshot()
 		if f.w.Now() < until {
 			f.scheduleSaves(until)
@@ -251,32 +254,30 @@ func (f *fleet) scheduleSaves(until time.Duration) {
 	})
 }
 
-func (f *fleet) evict(host *server) {
-	if _, key, ok := host.Evict(); ok {
+func (f *mixedRun) evict(host *server) {
+	if _, key, ok := host.Evict(); evictedKey.when(ok) {
 		f.w.Logf(host.Address(), "evicts %s", key)
 		f.history.Forget(f.w.Now(), f.w.Now(), key)
 	}
 }
 
-func (f *fleet) stepClock(host *server) {
+func (f *mixedRun) stepClock(host *server) {
 	host.StepClock(f.between(-2*time.Second, 2*time.Second))
 }
 
 // drainFor has the operator drain a server for a while.
-func (f *fleet) drainFor(host *server, lasts time.Duration) {
-	for i, s := range f.servers {
-		if s == host && f.proxy != nil {
-			p := f.proxy
-			p.driver.drain(i)
-			f.chaos.After(lasts, func() { p.driver.undrain(i) })
-		}
-	}
+func (f *mixedRun) drainFor(host *server, lasts time.Duration) {
+	slot := slices.Index(f.listed, host)
+	f.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Drain(ctx, slot) })
+	f.chaos.After(lasts, func() {
+		f.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Undrain(ctx, slot) })
+	})
 }
 
 // heal ends all lasting faults.
-func (f *fleet) heal() {
+func (f *mixedRun) heal() {
 	f.returned = nil
-	for _, s := range f.servers {
+	for _, s := range f.listed {
 		name := s.Loop.Host()
 		s.before, s.after, s.marked = nil, nil, nil
 		s.Remove(refuge, "foreign")

@@ -1,23 +1,25 @@
 package simtest
 
 import (
+	"encoding/json"
 	"fmt"
-	"strings"
 
+	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/history"
-	"ringmain/proxy"
+	"ringmain/proxy/near"
 )
 
 // audit compares the commands that the servers have executed with the replies that clients got.
 type audit struct {
 	writeAudit
-	f *fleet
+	f *mixedRun
 	// lost has commands whose client connection broke, by the client's address. They may still be executed until the
 	// proxy notices that the connection is broken.
 	lost map[string][]lostCall
 	// past has the client connections that the proxy has closed.
-	past map[string]bool
+	past  map[string]bool
+	epoch uint64 // the highest in any marker so far
 }
 
 type lostCall struct {
@@ -25,52 +27,33 @@ type lostCall struct {
 	commands [][]string
 }
 
-func (b *audit) init(f *fleet) {
-	*b = audit{f: f, writeAudit: newWriteAudit(f.fail), lost: map[string][]lostCall{}, past: map[string]bool{}}
-}
-
 // executed is called for each command that a server executes.
-func (b *audit) executed(on *server, id int64, args [][]byte) {
-	switch strings.ToUpper(string(args[0])) {
-	case "WATCH", "BLPOP":
-		if b.f.dedicated[on] == nil {
-			b.f.dedicated[on] = map[int64]bool{}
-		}
-		b.f.dedicated[on][id] = true
+func (b *audit) executed(on *server, _ int64, args [][]byte) {
+	switch string(args[0]) {
 	case "SET":
 		if string(args[1]) == topology.MarkerKey {
 			b.marked(on, epochOf(string(args[2])))
 		}
 	case "FLUSHALL":
-		b.emptied(on)
+		if !b.f.hasView() {
+			b.f.forgetKeysOf(on, b.f.w.Now(), emptiedAtStart)
+		}
 	}
 	b.writeAudit.executed(args)
 }
 
-// marked is called when a server gets a marker. If that happens during a change, it triggers the faults that were
-// planned for this moment.
+// marked triggers the faults that wait for a marker of the latest view.
 func (b *audit) marked(on *server, epoch uint64) {
 	f := b.f
-	if f.proxy == nil || epoch <= f.epoch {
+	if !f.proxy.serves || epoch < b.epoch {
 		return
 	}
+	b.epoch = epoch
 	callOnce(&on.marked)
-	if s := f.proxy.driver; s.returning && f.returned != nil {
-		f.returned(on, f.servers[s.held] == on)
-	}
-}
-
-// emptied is called when a server executes FLUSHALL. If the proxy is still starting, it may have
-// emptied the server for its own reasons, so the history must forget the server's keys.
-func (b *audit) emptied(on *server) {
-	p := b.f.proxy
-	if p == nil || p.driver.served {
-		return
-	}
-	now := b.f.w.Now()
-	for _, key := range b.f.keys {
-		if b.f.owner(key) == on {
-			b.f.history.Forget(now, now, key)
+	for slot, host := range f.listed {
+		returns := !f.proxy.statuses[slot].InUse && f.proxy.cores[0].Servers.Server(int32(slot)).Held()
+		if returns && f.returned != nil {
+			f.returned(on, host == on)
 		}
 	}
 }
@@ -87,7 +70,7 @@ func (b *audit) close(from string, call *history.Call, commands [][]string) {
 		call.NotAfter(b.f.w.Now())
 		return
 	}
-	if b.f.proxy != nil && !b.past[from] {
+	if b.f.proxy.runs && !b.past[from] {
 		b.lost[from] = append(b.lost[from], lostCall{call, commands})
 		return
 	}
@@ -112,8 +95,8 @@ func (b *audit) proxyGone() {
 
 // trackedSession is a session that reports its end to the audit.
 type trackedSession struct {
-	*proxy.Session
-	f    *fleet
+	ioloop.Handler
+	f    *mixedRun
 	from string
 }
 
@@ -121,19 +104,19 @@ func (c *trackedSession) Opened(conn ioConn, err error) {
 	if err == nil {
 		c.from = conn.RemoteAddr()
 	}
-	c.Session.Opened(conn, err)
+	c.Handler.Opened(conn, err)
 }
 
 func (c *trackedSession) Closed(err error) {
-	c.Session.Closed(err)
-	c.f.clientGone()
+	c.Handler.Closed(err)
+	c.f.lagsUntil = c.f.w.Now() + slowTimeout + near.MaxDelay
 	c.f.audit.disconnected(c.from)
 }
 
 // misplacedKeys returns an error if, at the end, a server has keys that belong elsewhere.
-func (f *fleet) misplacedKeys() error {
-	for i, s := range f.servers {
-		if n := s.Len(refuge); n > 1 && f.stats.endings == 0 {
+func (f *mixedRun) misplacedKeys() error {
+	for i, s := range f.listed {
+		if n := s.Len(refuge); n > 1 && !f.foreignWrites {
 			return fmt.Errorf("the refuge of server %d holds %d keys when all servers are back", i, n)
 		}
 		if _, marked := s.Get(refuge, topology.MarkerKey); !marked {
@@ -146,4 +129,13 @@ func (f *fleet) misplacedKeys() error {
 		}
 	}
 	return nil
+}
+
+// epochOf returns the epoch in a marker, or 0.
+func epochOf(text string) (epoch uint64) {
+	var m struct {
+		Epoch uint64 `json:"epoch"`
+	}
+	_ = json.Unmarshal([]byte(text), &m)
+	return m.Epoch
 }

@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strconv"
@@ -13,16 +12,15 @@ import (
 	"ringmain/resp"
 )
 
-// fleetClient sends a pipeline, waits for all replies, and continues with the next. It implements ioloop.Handler.
-type fleetClient struct {
-	f       *fleet
+// variedClient sends a pipeline, waits for all replies, and continues with the next. It implements ioloop.Handler.
+type variedClient struct {
+	f       *mixedRun
 	number  int
 	address string
 	conn    ioloop.Conn
 	session int
 	sent    []*request
 	since   time.Duration // when the pipeline was sent
-	greeted bool
 	ended   bool
 	// script, if set, makes the pipelines instead of randomPipeline.
 	script func() []*request
@@ -46,15 +44,15 @@ type request struct {
 // allowedErrors are the errors that a client may get.
 var allowedErrors = []string{"UNCERTAIN ", "CLUSTERDOWN ", "LOADING ", "EXECABORT "}
 
-func (p *fleetClient) start() { p.dial() }
+func (p *variedClient) start() { p.dial() }
 
-func (p *fleetClient) dial() {
-	p.conn, p.greeted = nil, false
+func (p *variedClient) dial() {
+	p.conn = nil
 	p.f.clients.Dial(p.address, time.Second, p)
 }
 
 // later calls the function do after d, unless the connection has changed or the client has ended by then.
-func (p *fleetClient) later(d time.Duration, do func()) {
+func (p *variedClient) later(d time.Duration, do func()) {
 	conn := p.conn
 	p.f.clients.After(d, func() {
 		if p.conn == conn && !p.ended {
@@ -63,11 +61,11 @@ func (p *fleetClient) later(d time.Duration, do func()) {
 	})
 }
 
-func (p *fleetClient) pause() time.Duration { return p.f.between(0, 2*thinkTime) }
+func (p *variedClient) pause() time.Duration { return p.f.between(0, 2*thinkTime) }
 
 const thinkTime = 25 * time.Millisecond
 
-func (p *fleetClient) Opened(conn ioloop.Conn, err error) {
+func (p *variedClient) Opened(conn ioloop.Conn, err error) {
 	if err != nil {
 		p.later(50*time.Millisecond, p.dial)
 		return
@@ -82,7 +80,7 @@ func (p *fleetClient) Opened(conn ioloop.Conn, err error) {
 }
 
 // next sends the next pipeline, or ends the client.
-func (p *fleetClient) next() {
+func (p *variedClient) next() {
 	if p.script == nil && p.f.closing {
 		p.end()
 		return
@@ -95,12 +93,12 @@ func (p *fleetClient) next() {
 	p.send(requests)
 }
 
-func (p *fleetClient) end() {
+func (p *variedClient) end() {
 	p.ended = true
 	p.conn.CloseAfterFlush()
 }
 
-func (p *fleetClient) choose() []*request {
+func (p *variedClient) choose() []*request {
 	if p.script != nil {
 		return p.script()
 	}
@@ -108,7 +106,7 @@ func (p *fleetClient) choose() []*request {
 }
 
 // send sends a pipeline.
-func (p *fleetClient) send(requests []*request) {
+func (p *variedClient) send(requests []*request) {
 	p.since = p.f.w.Now()
 	var out []byte
 	for _, o := range requests {
@@ -128,7 +126,7 @@ func (p *fleetClient) send(requests []*request) {
 	p.conn.Write(out)
 }
 
-func (p *fleetClient) Data(b []byte) (used int) {
+func (p *variedClient) Data(b []byte) (used int) {
 	for used < len(b) {
 		n, err := element(b[used:])
 		if err != nil {
@@ -146,7 +144,7 @@ func (p *fleetClient) Data(b []byte) (used int) {
 }
 
 // take checks and records a reply. After the last one, the client continues with the next pipeline.
-func (p *fleetClient) take(raw []byte) {
+func (p *variedClient) take(raw []byte) {
 	if len(p.sent) == 0 {
 		p.f.fail("client %d: got %q without a request", p.number, raw)
 		return
@@ -155,18 +153,13 @@ func (p *fleetClient) take(raw []byte) {
 	p.sent = p.sent[1:]
 	now := p.f.w.Now()
 	p.f.w.Logf("client "+strconv.Itoa(p.number), "%.60q: %.60q", strings.Join(o.args, " "), raw)
-	if p.f.mutant.flushed && strings.HasPrefix(o.args[0], "FLUSH") && raw[0] == '-' && !bytes.HasPrefix(raw, []byte("-UNCERTAIN")) {
-		raw = []byte("+OK\r\n")
-	}
 	if !o.allows(raw) {
 		p.f.fail("client %d: reply to %q: %q", p.number, o.args, raw)
 	}
 	reply := history.Parse(raw)
-	took, limit := now-p.since, p.f.patience
+	took, limit := now-p.since, mixedPatience
 	if o.slow {
 		limit += slowTimeout
-	} else {
-		p.f.stats.longest = max(p.f.stats.longest, took)
 	}
 	if took > limit {
 		p.f.fail("client %d: reply to %q after %v", p.number, o.args, took)
@@ -181,7 +174,7 @@ func (p *fleetClient) take(raw []byte) {
 }
 
 // outcome records the reply to a command. from is "", or the client's address if its connection broke before the reply.
-func (p *fleetClient) outcome(o *request, reply any, from string) {
+func (p *variedClient) outcome(o *request, reply any, from string) {
 	if o.kind == "QUEUED" {
 		return
 	}
@@ -236,10 +229,10 @@ func (o *request) allows(raw []byte) bool {
 	return text == fmt.Sprintf("$%d\r\n%s\r\n", len(o.kind), o.kind)
 }
 
-func (p *fleetClient) Drained()    {}
-func (p *fleetClient) HalfClosed() { p.conn.Abort() }
+func (p *variedClient) Drained()    {}
+func (p *variedClient) HalfClosed() { p.conn.Abort() }
 
-func (p *fleetClient) Closed(error) {
+func (p *variedClient) Closed(error) {
 	from := p.conn.LocalAddr()
 	for _, o := range p.sent {
 		p.outcome(o, errors.New("UNCERTAIN the connection broke"), from)
@@ -260,13 +253,13 @@ var (
 	taggedKeys   = []string{"{t0}a", "{t0}b", "{t1}a", "{t1}b", "{t2}a", "{t2}b"}
 )
 
-func (f *fleet) newValue() string {
-	f.serials++
-	return "v" + strconv.Itoa(f.serials)
+func (f *mixedRun) newValue() string {
+	f.values++
+	return "v" + strconv.Itoa(f.values)
 }
 
 // randomCommand returns a command on random keys.
-func (p *fleetClient) randomCommand() *request {
+func (p *variedClient) randomCommand() *request {
 	f, rng := p.f, p.f.w.Rand()
 	pick := func(of []string) string { return of[rng.IntN(len(of))] }
 	some := func(of []string) (keys []string) {
@@ -326,7 +319,7 @@ func (p *fleetClient) randomCommand() *request {
 }
 
 // randomPipeline returns a random pipeline.
-func (p *fleetClient) randomPipeline() (requests []*request) {
+func (p *variedClient) randomPipeline() (requests []*request) {
 	f, rng := p.f, p.f.w.Rand()
 	if p.watched != nil {
 		return p.commit()
@@ -336,10 +329,10 @@ func (p *fleetClient) randomPipeline() (requests []*request) {
 		return []*request{{args: []string{"UNWATCH"}, kind: "+"}}
 	}
 	kind := rng.IntN(60)
-	if f.mutant.manyWatches && rng.IntN(2) == 0 {
+	if f.manyWatches && rng.IntN(2) == 0 {
 		kind = 3 // WATCH
 	}
-	if f.mutant.split && rng.IntN(3) == 0 {
+	if f.split && rng.IntN(3) == 0 {
 		kind = 0 // a transaction
 	}
 	switch kind {
@@ -362,7 +355,7 @@ func (p *fleetClient) randomPipeline() (requests []*request) {
 	case 11, 12:
 		return []*request{{args: []string{"SCAN", "0", "COUNT", "100"}, kind: "*"}}
 	}
-	if rng.IntN(4) == 0 && f.outage() && len(f.coldKeys) < 200 {
+	if rng.IntN(4) == 0 && f.proxy.serves && !f.usesAll() && len(f.coldKeys) < 200 {
 		key := "cold:" + strconv.Itoa(len(f.coldKeys))
 		f.coldKeys, f.keys = append(f.coldKeys, key), append(f.keys, key)
 		requests = append(requests, &request{args: []string{"SET", key, f.newValue()}, kind: "+"})
@@ -374,7 +367,7 @@ func (p *fleetClient) randomPipeline() (requests []*request) {
 }
 
 // taggedCommands returns commands on keys with the same hash tag.
-func (p *fleetClient) taggedCommands(tag int) (commands [][]string) {
+func (p *variedClient) taggedCommands(tag int) (commands [][]string) {
 	rng := p.f.w.Rand()
 	for range 1 + rng.IntN(4) {
 		key := taggedKeys[2*tag+rng.IntN(2)]
@@ -396,16 +389,16 @@ func exec(commands [][]string) []*request {
 	return append(requests, &request{args: []string{"EXEC"}, exec: commands, kind: "*-"})
 }
 
-func (p *fleetClient) transaction() []*request {
+func (p *variedClient) transaction() []*request {
 	commands := p.taggedCommands(p.f.w.Rand().IntN(3))
-	if p.f.mutant.split {
+	if p.f.split {
 		commands = append(commands, p.taggedCommands(p.f.w.Rand().IntN(3))...)
 	}
 	return exec(commands)
 }
 
 // watch returns WATCH and GET of a key. The next pipeline is the transaction.
-func (p *fleetClient) watch() []*request {
+func (p *variedClient) watch() []*request {
 	key := taggedKeys[p.f.w.Rand().IntN(len(taggedKeys))]
 	return []*request{
 		{args: []string{"WATCH", key}, kind: "+", onReply: func(reply any) { p.watching = reply == "OK" }},
@@ -418,7 +411,7 @@ func (p *fleetClient) watch() []*request {
 }
 
 // commit returns the transaction that follows watch.
-func (p *fleetClient) commit() []*request {
+func (p *variedClient) commit() []*request {
 	p.watching = false
 	for key := range p.watched {
 		return exec([][]string{{"SET", key, p.f.newValue()}})
@@ -427,7 +420,7 @@ func (p *fleetClient) commit() []*request {
 }
 
 // pop returns a BLPOP, which may time out.
-func (p *fleetClient) pop() []*request {
+func (p *variedClient) pop() []*request {
 	key := "l" + strconv.Itoa(p.f.w.Rand().IntN(2))
 	timeout := []string{"0.05", "0.3", "1"}[p.f.w.Rand().IntN(3)]
 	return []*request{{args: []string{"BLPOP", key, timeout}, kind: "*-", slow: true}}

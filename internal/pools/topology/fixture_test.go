@@ -1,0 +1,112 @@
+package topology
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"ringmain/internal/pools/record"
+)
+
+// This file has what the scripted tests of a Controller share. Whatever needs clients, a network or timing is in proxy/simtest.
+
+const testRefuge = 15
+
+// fakeServer answers the commands of a cache's Controller at once. It has no connections, and its refuge has only Ringmain's own keys.
+type fakeServer struct {
+	name, runID string
+	data        fakeData
+}
+
+// fakeData has the keys in database 0 of a fakeServer, and Ringmain's own.
+type fakeData struct {
+	home           map[string]int
+	marker, notice string
+}
+
+func noData() fakeData { return fakeData{home: map[string]int{}} }
+
+// newFakeServers returns n empty servers, and their list.
+func newFakeServers(n int) (servers []*fakeServer, list []Listed) {
+	for i := range n {
+		name := fmt.Sprint("n", i)
+		servers = append(servers, &fakeServer{name: name, runID: "r" + name, data: noData()})
+		list = append(list, Listed{Name: name, Address: fmt.Sprint("host:", i), Weight: 1})
+	}
+	return servers, list
+}
+
+// execute returns the reply to a command. It panics if it does not know the command.
+func (s *fakeServer) execute(args []string) []byte {
+	is := func(words ...string) bool { return slices.Equal(args[:min(len(args), len(words))], words) }
+	d := &s.data
+	own := min(len(d.marker), 1) + min(len(d.notice), 1)
+	switch {
+	case is("INFO", "server"):
+		return fakeBulk("run_id:" + s.runID + "\r\n")
+	case is("INFO"):
+		return fakeBulk(fmt.Sprintf("db0:keys=%d,expires=0\r\ndb%d:keys=%d,expires=0\r\n", len(d.home), testRefuge, own))
+	case is("DBSIZE"):
+		return fmt.Appendf(nil, ":%d\r\n", own)
+	case is("CLIENT", "LIST"), is("GET", FormatKey):
+		return fakeBulk("")
+	case is("GET", MarkerKey):
+		return fakeBulk(d.marker)
+	case is("GET", NoticeKey):
+		return fakeBulk(d.notice)
+	case is("HGET"): // each record is empty
+		return fakeBulk(strconv.Itoa(maxRecord))
+	case is("SCAN"): // no key is a leftover
+		return []byte("*2\r\n$1\r\n0\r\n*0\r\n")
+	case is("SET", MarkerKey):
+		d.marker = args[2]
+	case is("UNLINK", MarkerKey):
+		d.marker = ""
+	case is("UNLINK"):
+		for _, key := range args[1:] {
+			delete(d.home, key)
+		}
+	case is("FLUSHALL"):
+		*d = noData()
+	case is("EVAL", FlushRefuge):
+		d.marker, d.notice = cmp.Or(args[4], d.marker), ""
+	case is("EVAL", PutNotice):
+		d.notice = s.runID + " " + strings.Join(args[4:], " ")
+	case is("EVAL", record.Begin), is("CLIENT", "KILL"):
+	default:
+		panic(fmt.Sprintf("unknown command %q", args))
+	}
+	return []byte(":1\r\n")
+}
+
+func fakeBulk(text string) []byte { return fmt.Appendf(nil, "$%d\r\n%s\r\n", len(text), text) }
+
+// markLeftovers makes the server's marker say that it has leftovers.
+func (s *fakeServer) markLeftovers() {
+	m, _ := parseMarker(s.data.marker)
+	m.Leftovers = true
+	s.data.marker = m.encode()
+}
+
+// coroutine lets a test and Controller.Run take turns. The Controller's World calls yield in Wait.
+type coroutine struct {
+	resume func() (struct{}, bool) // runs it until its next yield
+	end    func()                  // makes yield return false, and waits for Run
+	yield  func(struct{}) bool
+}
+
+// prepare makes the first resume call Run. The Controller ends with the test at the latest.
+func (r *coroutine) prepare(t *testing.T, c *Controller) {
+	r.resume, r.end = iter.Pull(func(yield func(struct{}) bool) {
+		r.yield = yield
+		c.Run()
+	})
+	t.Cleanup(r.end)
+}
+
+// noWake is the parameter wake for the requests to a Controller that a test resumes itself.
+func noWake() {}

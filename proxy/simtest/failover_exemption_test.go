@@ -1,0 +1,282 @@
+package simtest
+
+import (
+	"slices"
+	"time"
+
+	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/topology"
+)
+
+// This file has the exemptions of the failover and job tests, and recognises their events.
+
+// After these events, a node may lack acknowledged writes.
+var (
+	lossOfAllCopies = exempt("the node's primary and replicas in sync have all crashed, and one had not saved everything",
+		"docs/replicas.md", "If the primary and its replicas in sync all restart, the node has what they have saved.")
+	lossOfLonePrimary = exempt("the node's new primary has lost data before its first marker, without a replica in sync",
+		"docs/guarantees.md", primaryFailsAlone)
+	lateStream = exempt("the write has reached a replica that was not in sync, and only after the primary had lost it in a crash",
+		"docs/guarantees.md", primaryFailsAlone)
+	unlistedNode = exempt("the node has left the file, all listed nodes have lost data, and a controller has begun without a record",
+		"docs/replicas.md", unlistedServerIsHidden)
+	forcedPrimary = exempt("an operator has forced a primary on the node",
+		"docs/replicas.md", "The node's other servers then get a copy of that server's data, in place of theirs.")
+	savedReplicaLogin = exempt("the node's primary has crashed right after ACL SAVE, and a replica has copied it",
+		"docs/replicas.md", "If it restarts before that, they copy whatever it has loaded.")
+)
+
+// After these events, a replica that a record has in sync is no copy.
+var (
+	skippingReplica = exempt("the replica has skipped a command since its last full copy",
+		"docs/replicas.md", "Even then, a write that the replica [skips](#unequal-servers) is acknowledged until Ringmain notices")
+	unauditedReplica = exempt("the replica is weaker than the first primary, and has lost its statistics since its last full copy",
+		"docs/replicas.md", "Could skip, and has lost its statistics in a restart or by `CONFIG RESETSTAT` | Likewise")
+	unconfirmedReplica = exempt("a start has taken the replica's state from a marker, and has not heard from the replica yet",
+		"docs/replicas.md", "Until a replica in that record has answered, commands wait for it, and it cannot take over.")
+	unlistedCopy = exempt("the server has left the file, and a controller has begun without a record",
+		"docs/replicas.md", unlistedServerIsHidden)
+)
+
+// After these events, a node may wait for ringmain failover --force.
+var (
+	noRunningCopy = exempt("the node's primary and replicas in sync have all crashed",
+		"docs/replicas.md", "the others then stay `out`, with their data, until you choose one with `ringmain failover --force`.")
+	lonePromotedPrimary = exempt("the node's new primary has crashed before its first marker, without a replica in sync",
+		"docs/replicas.md", newPrimaryIsAlone)
+	loneForcedPrimary = exempt("a primary of the node has crashed after a forced failover, before the node was whole",
+		"docs/replicas.md", newPrimaryIsAlone)
+	loneAfterAnnouncedStop = exempt("the node's only copy has crashed before its first marker, after an announced stop in this node",
+		"docs/replicas.md", newPrimaryIsAlone)
+	primaryLostWithRecord = exempt("the node's primary has crashed, and was not replaced before a controller began without a record",
+		"docs/replicas.md", "The same command decides if a start cannot tell the primary, as after a sole proxy and the primary have died together.")
+)
+
+const unlistedServerIsHidden = "A server that is no longer in the file is only found if a listed one still has the record."
+
+const primaryFailsAlone = "The primary fails while no replica is in sync | error until it returns; then as in a pass-through pool"
+
+const newPrimaryIsAlone = "So it does if a new primary crashes while it has the only copy, " +
+	"as after a failure, a forced failover or an announced stop."
+
+// These events excuse other things: a node that stays out, a lost edit, a refused write, and a lost job.
+var (
+	lossAroundMove = exempt("the node has lost all its copies during a move, or one of its servers has loaded data from before the end of that move",
+		"docs/moves.md", "A server stays out if it has another node's data, or old copies that clients would see.")
+	forgottenEdit = exempt("the fleet has lost its store during an edit",
+		"docs/fleet.md", "If no member stayed up, an unfinished edit ends where it is.")
+	tooFewCopies = exempt("the node needs two copies, and one of its servers has failed or changed its role",
+		"docs/replicas.md", "With 2, it answers writes with `NOREPLICAS` until a replica is in sync.")
+	failedPop = exempt("a pop of the queue's worker has failed since its last job",
+		"docs/replicas.md", "So a job whose pop was under way at a crash can be lost, together with the connection of its worker.")
+)
+
+// nodeExemptions has the events of one node that exemptions depend on.
+type nodeExemptions struct {
+	// The first four fields are cleared when the pool has recovered.
+
+	// mayWait is the reason why the node may wait for an operator, or nil.
+	mayWait     *exemption
+	orphaned    bool // see noRunningCopy
+	forced      bool // see forcedPrimary
+	lostPrimary bool // its primary has crashed, and no successor has stored a marker
+
+	lostRecord     bool // a controller may have begun without its record, and has not confirmed it yet
+	loadsOldCopies bool // after the end of a move, one of its servers has crashed with a file from before
+	lostAroundMove bool // see lossAroundMove
+	mayLackWrites  bool // forgive has been called
+	// held has the keys that the node has got from a move, and the queues that it has had.
+	held map[string]bool
+}
+
+// allowWait lets a node wait for an operator if the event of an exemption has happened.
+func (r *failoverRun) allowWait(g *replicaGroup, e *exemption, happened bool) {
+	if happened && g.mayWait == nil {
+		r.w.Logf("audit", "node %s may wait for an operator: %v", g.name, e)
+		g.mayWait = e
+	}
+}
+
+// forgive allows the loss of the writes so far that a node has executed, or has got from a move.
+func (r *failoverRun) forgive(g *replicaGroup) {
+	g.mayLackWrites = true
+	for _, w := range slices.Concat(r.writes...) {
+		if w.on != nil && (w.on.group == g || g.held[w.name]) {
+			w.forgiven = true
+			w.givenUp = w.givenUp || forcedPrimary.when(g.forced)
+		}
+	}
+}
+
+// loseAllCopies notes that no server of a node need have all its writes any more.
+func (r *failoverRun) loseAllCopies(g *replicaGroup, why *exemption) {
+	r.counts["exempt: "+why.event]++
+	g.lostAroundMove = lossAroundMove.when(r.moves && (!r.moveEnded || g.loadsOldCopies))
+	r.forgive(g)
+}
+
+// orphan notes that no running process of a node is known to have all its writes.
+func (r *failoverRun) orphan(g *replicaGroup) {
+	g.orphaned = true
+	r.allowWait(g, noRunningCopy, true)
+}
+
+// reviewCopies finds out whether a node has just lost all processes that have all its writes.
+func (r *failoverRun) reviewCopies(g *replicaGroup) {
+	runs := func(runID string) bool {
+		s := g.process(runID)
+		return s != nil && !s.down && !unlistedCopy.when(r.forgotten && g.listed != nil && !slices.Contains(g.listed, s))
+	}
+	for _, record := range g.records() {
+		holders := []string{record.Primary}
+		for _, entry := range record.InSync() {
+			s := r.serverAt(entry.Address)
+			if !skippingReplica.when(s.HasSkipped()) && !unauditedReplica.when(s.wasReset && s.Databases < g.servers[0].Databases) {
+				holders = append(holders, entry.RunID)
+			}
+		}
+		if slices.ContainsFunc(holders, runs) {
+			continue
+		}
+		r.orphan(g)
+		if slices.ContainsFunc(holders, func(runID string) bool { return r.lostData[runID] }) {
+			r.loseAllCopies(g, lossOfAllCopies)
+		}
+	}
+	r.allowWait(g, primaryLostWithRecord, g.lostPrimary && g.lostRecord)
+	hasRecord := slices.ContainsFunc(r.listedGroups(), func(listed *replicaGroup) bool { return !listed.lostAroundMove })
+	for _, other := range r.groups {
+		if unlistedNode.when(other.listed == nil && r.forgotten && !hasRecord) {
+			r.forgive(other)
+		}
+	}
+}
+
+// reviewCrash is called when a server has crashed. A promotion comes before its record, so the server's own role counts, too.
+func (r *failoverRun) reviewCrash(s *groupServer) {
+	g := s.group
+	leads := s.promoted || slices.ContainsFunc(g.records(), func(record *topology.Replication) bool { return record.Primary == s.RunID() })
+	g.lostRecord = g.lostRecord && (g.lostPrimary || !r.hasConfirmedRecord(g))
+	g.lostPrimary = g.lostPrimary || leads
+	r.reviewCopies(g)
+	r.reviewStreams(s)
+	stops := func(other *groupServer) bool { return other != s && other.Priority() == topology.StopValue }
+	follows := func(other *groupServer) bool {
+		return other.Linked() && other.Primary() == s.Address() && !stops(other)
+	}
+	isUnmarked := s.promoted && g.marked != nil && g.marked.Primary != s.RunID()
+	r.allowWait(g, loneAfterAnnouncedStop, isUnmarked && slices.ContainsFunc(g.listed, stops) && !slices.ContainsFunc(g.listed, follows))
+	r.allowWait(g, loneForcedPrimary, leads && g.forced)
+}
+
+// hasConfirmedRecord reports whether the sole proxy, or the store of a fleet, has a record of a node that all its replicas have confirmed.
+func (r *failoverRun) hasConfirmedRecord(g *replicaGroup) bool {
+	isConfirmed := func(record *topology.Replication) bool {
+		return record != nil && !slices.ContainsFunc(record.Replicas, func(entry topology.Replica) bool { return entry.Unconfirmed })
+	}
+	if r.shared {
+		return r.store.texts["plan/main"] != "" && isConfirmed(g.planned)
+	}
+	p := r.processes[0]
+	for _, status := range p.statuses {
+		if p.runs && !p.reloading && status.InUse && isConfirmed(status.Replication) && g.process(status.Replication.Primary) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// watchMove sets moveEnded once the controller says that the move is done.
+func (r *failoverRun) watchMove() {
+	if p := r.decider(); p.rerouter == nil || p.rerouter.Move() == nil || p.rerouter.Move().Phase != move.Done || !r.isWhole() {
+		r.chaos.After(100*time.Millisecond, r.watchMove)
+		return
+	}
+	r.moveEnded = true
+	for _, s := range r.allServers() {
+		s.savedInMove = true
+	}
+}
+
+// reviewStreams notes the writes that a crashed server has lost, but that may still be on their way to a replica that is not in sync.
+func (r *failoverRun) reviewStreams(s *groupServer) {
+	if !r.lostData[s.RunID()] || s.group.marked == nil {
+		return
+	}
+	for _, other := range s.group.listed {
+		if !other.Linked() || other.Primary() != s.Address() || r.stateOf(other) == topology.ReplicaInSync {
+			continue
+		}
+		r.eachWrite(s.group, func(w *appended) {
+			if w.forgiven && !w.isOn(other) {
+				w.lateOn = append(w.lateOn, other)
+			}
+		})
+	}
+}
+
+// reviewRestart is called before a server restarts. Only the controller's status shows a term that has no marker.
+func (r *failoverRun) reviewRestart(s *groupServer) {
+	for _, status := range r.decider().statuses {
+		shown := status.Replication
+		if shown == nil || !slices.Contains(s.ended, shown.Primary) || shown.Term <= s.group.term() || len(shown.InSync()) > 0 {
+			continue
+		}
+		r.allowWait(s.group, lonePromotedPrimary, true)
+		if r.lostData[shown.Primary] {
+			r.loseAllCopies(s.group, lossOfLonePrimary)
+		}
+	}
+}
+
+// forget notes that the next controller may begin without a record.
+func (r *failoverRun) forget() {
+	r.forgotten = true
+	for _, g := range r.groups {
+		g.lostRecord = true
+		r.reviewCopies(g)
+	}
+}
+
+// endExemptions is called when the pool is whole again. Earlier events then excuse no further wait, and no loss of later writes.
+func (r *failoverRun) endExemptions() {
+	for _, g := range r.groups {
+		if g.forced {
+			r.forgive(g)
+		}
+		g.mayWait = nil
+		g.orphaned, g.forced, g.lostPrimary = false, false, false
+	}
+}
+
+// isWholeButForLosses reports whether a node has lost all its copies around a move, and all other nodes in use are whole. The move need
+// not end then. The careless tests have what an operator must do about it.
+func (r *failoverRun) isWholeButForLosses() bool {
+	if !slices.ContainsFunc(r.groups, func(g *replicaGroup) bool { return g.lostAroundMove }) {
+		return false
+	}
+	for _, p := range r.processes {
+		if !p.serves {
+			return false
+		}
+		for slot, node := range p.rerouter.Layout().Servers {
+			if node.Weight == 0 || r.serverAt(node.Address).group.lostAroundMove {
+				continue
+			}
+			if status := p.statuses[slot]; !status.InUse || !r.serverAt(node.Address).group.hasAllCopies(node, status.Replication) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// mayStayOut reports whether a process has a key on a node that it does not use, and that lossAroundMove excuses.
+func (r *failoverRun) mayStayOut(p *process, key string) bool {
+	if !r.moves || !p.serves {
+		return false
+	}
+	slot := int(p.pool().Layout().Snapshot().Home(0, []byte(key)).Server)
+	nodes := p.rerouter.Layout().Servers
+	return slot < len(nodes) && nodes[slot].Name != "" && r.serverAt(nodes[slot].Address).group.lostAroundMove && !p.statuses[slot].InUse
+}
