@@ -25,7 +25,7 @@ var (
 // notClientsKeys has the folders, files and declarations that name a deleting command, but do not send one for clients' keys on
 // their own account.
 var notClientsKeys = map[string]string{
-	"bench/":            "no part of the program",
+	"lab/":              "no part of the program",
 	"internal/testkit/": "no part of the program",
 	"internal/command/": "describes clients' commands",
 	"internal/quorums/": "has servers of its own, with locks and counters",

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -62,7 +63,7 @@ var mayImport = map[string][]string{
 	"store":      nil,
 
 	// Test kits and measurements, which are not part of the program.
-	"bench":       {"app", "cli", "config", "health", "testkit"},
+	"lab":         {"app", "cli", "config", "health", "testkit"},
 	"integration": {"app", "cli", "config", "testkit"},
 	"testkit": {"app", "backend", "command", "config", "counter", "embedded", "health", "ioloop", "lock",
 		"metric", "proxy", "voting", "resp", "router", "topology"},
@@ -152,6 +153,18 @@ func (s source) imports() []string {
 // sources returns all Go files of the module.
 func sources(t *testing.T) []source {
 	t.Helper()
+	all, err := parseSources()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(all) < 10 {
+		t.Fatalf("only %d Go files found: this test looks in the wrong place", len(all))
+	}
+	return all
+}
+
+// parseSources parses the files once for all tests, which must not change the result.
+var parseSources = sync.OnceValues(func() ([]source, error) {
 	var all []source
 	err := filepath.WalkDir(".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -168,21 +181,15 @@ func sources(t *testing.T) []source {
 		if err != nil {
 			return err
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.ParseComments)
+		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.ParseComments|parser.SkipObjectResolution)
 		if err != nil {
 			return err
 		}
 		all = append(all, source{filepath.ToSlash(name), file})
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(all) < 10 {
-		t.Fatalf("only %d Go files found: this test looks in the wrong place", len(all))
-	}
-	return all
-}
+	return all, err
+})
 
 func TestImportsGoDownwardsOnly(t *testing.T) {
 	for _, s := range sources(t) {

@@ -46,7 +46,7 @@ type client struct {
 
 func (c client) steps() []string { return slices.Concat(clientSteps[:1], c.more, clientSteps[1:]) }
 
-// clients are programs in the folder clients. Each uses a client library with its default settings.
+// clients are programs in the folder clients, or in lab/clients for Go. Each uses a client library with its default settings.
 var clients = map[string]client{
 	"redis-py": {program: interpreted("/usr/bin/python3", "python/steps.py")},
 	"redis-rb": {program: interpreted("/usr/bin/ruby", "ruby/steps.rb")},
@@ -98,10 +98,13 @@ func golang(library string) func(*testing.T) []string {
 }
 
 // golangProgram builds the program for Go libraries, once, and returns its path. Like the other programs, it does
-// not use the race detector.
+// not use the race detector. RINGMAIN_CLIENTS names one that is already built.
 var golangProgram = sync.OnceValues(func() (string, error) {
+	if path := os.Getenv("RINGMAIN_CLIENTS"); path != "" {
+		return path, nil
+	}
 	path := filepath.Join(binaryDir, "golang")
-	return path, compile("go", "build", "-o", path, "./"+clientFile("golang"))
+	return path, compile("go", "build", "-C", "../lab", "-o", path, "./clients")
 })
 
 func hiredis(t *testing.T) []string {
@@ -149,7 +152,12 @@ func TestEveryClientWorksUnchangedWithItsDefaults(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			redis := startRedis(t, 3)
 			proxy := startProcess(t, servers(redis...), loops(0))
-			clientTarget{Server: proxy, nodes: redis, sharded: true}.try(t, c.program(t), c.steps())
+			steps := c.steps()
+			// For stepMebibytes, it matters only whether a client reads while it sends. ioredis does, and redis-py does not.
+			if name != "ioredis" && name != "redis-py" && !torture() {
+				steps = slices.DeleteFunc(steps, func(step string) bool { return step == stepMebibytes })
+			}
+			clientTarget{Server: proxy, nodes: redis, sharded: true}.try(t, c.program(t), steps)
 		})
 	}
 }

@@ -1,5 +1,3 @@
-//go:build browser
-
 package integration
 
 import (
@@ -21,11 +19,13 @@ func (b *browser) expectTopLine(level, text string) {
 func (b *browser) where(key, text string) {
 	b.t.Helper()
 	b.await("the field is empty", "(document.getElementById('where-key').value = '') === ''")
-	b.write("#where-key", key+"\r")
+	b.write("#where-key", key)
+	b.press("#where-key", "Enter")
 	b.await("the answer is "+text, shows("where-answer", text))
 }
 
 func TestDashboardTellsOfFullAndDeadServers(t *testing.T) {
+	b := openBrowser(t)
 	list := startRedis(t, 3)
 	r := start(t, servers(list...), withAdminToken)
 	w := dial(t, r.Addr())
@@ -37,7 +37,7 @@ func TestDashboardTellsOfFullAndDeadServers(t *testing.T) {
 			home = i
 		}
 	}
-	b := openDashboard(t, r)
+	b.visit(r)
 	b.expectTopLine("ok", "all 3 servers are up")
 	b.await("rows have addresses", shows("pools", list[0].Addr()))
 	b.await("the picture has the servers", "document.querySelectorAll('#pools .part').length === 3")
@@ -64,11 +64,13 @@ func TestDashboardTellsOfFullAndDeadServers(t *testing.T) {
 }
 
 func TestDashboardShowsKeysOnTheirWay(t *testing.T) {
+	b := openBrowser(t)
 	list := startRedis(t, 3)
 	p := startSole(t, cachePool, nodesAt(list[:2]...))
 	storePlain(t, p.Addr())
-	b := openDashboard(t, p.http)
+	b.visit(p.http)
 	p.beginMove(nodesAt(list...))
+	p.prints("", "move", "main", "--rate", "1") // so that the move outlasts a slow browser
 	b.expectTopLine("notice", "Keys of pool main are moving")
 	b.await("the picture has a third of the keys on their way to c", `(() => {
 		const c = document.querySelector('#pools .flow + .bar .part:last-child');
@@ -90,11 +92,12 @@ func TestDashboardShowsKeysOnTheirWay(t *testing.T) {
 }
 
 func TestDashboardTellsOfALostQuorum(t *testing.T) {
+	b := openBrowser(t)
 	q := startQuorum(t, 3, persistAll, 1)
 	q.relaxedTimeouts = true
 	q.initialise(t)
 	r := startFrom(t, q.text()+"admin: {address: '127.0.0.1:0'}\n")
-	b := openDashboard(t, r)
+	b.visit(r)
 	b.expectTopLine("ok", "every quorum is complete")
 	b.where("lock:1", "belongs to quorum safe")
 	q.servers[0].Kill()
@@ -104,8 +107,9 @@ func TestDashboardTellsOfALostQuorum(t *testing.T) {
 }
 
 func TestDashboardShowsTheMembersOfAFleet(t *testing.T) {
+	b := openBrowser(t)
 	p := startManagedFleet(t, cachePool, nodesAt(startRedis(t, 3)...))
-	b := openDashboard(t, p.http)
+	b.visit(p.http)
 	b.await("three members are live", "document.querySelectorAll('.members [data-state=live]').length === 3")
 	b.await("they have names and roles", shows("pools", p.proxies[2].Addr())+" && "+shows("pools", "coordinator")+" && "+shows("pools", "this proxy"))
 	b.await("a member has buttons", offers("Drain a", "Drain b", "Drain c"))
@@ -120,9 +124,10 @@ func TestDashboardShowsTheMembersOfAFleet(t *testing.T) {
 }
 
 func TestDashboardShowsReplicasAFailoverAndANodeWithOneCopy(t *testing.T) {
+	b := openBrowser(t)
 	p := startReplicated(t, oneProxy, []int{2, 2})
 	primary, replica := p.pair(p.nodes[0])
-	b := openDashboard(t, p.http)
+	b.visit(p.http)
 	b.await("the replicas are in sync", shows("pools", "2 of 2 in sync")+" && "+shows("pools", replica.Addr())+" && "+shows("pools", "lag "))
 	b.await("the set-up is named", "document.querySelector('#pools .setup').textContent === 'durable'")
 	b.await("the replicas tell whether they save", "/saves nothing|append-only file|snapshots/.test(document.querySelector('.replicas').innerText)")

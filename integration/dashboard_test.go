@@ -1,5 +1,3 @@
-//go:build browser
-
 package integration
 
 import (
@@ -46,6 +44,7 @@ func withLocks(c *config.Config) {
 }
 
 func TestDashboardShowsAndDrainsServers(t *testing.T) {
+	b := openBrowser(t)
 	list := startRedis(t, 3)
 	r := start(t, servers(list...), loops(2), rerouting(patient), withAdminToken, logEverySlow, withLocks)
 	eventually(t, "all keys are served", func() bool { return refusals(t, r.Addr()) == 0 })
@@ -54,7 +53,7 @@ func TestDashboardShowsAndDrainsServers(t *testing.T) {
 	for range 500 {
 		w.do("GET", "popular")
 	}
-	b := openDashboard(t, r)
+	b.visit(r)
 	for i := range list {
 		b.await("all servers are up", serverInState(nodeName(i), "up"))
 	}
@@ -106,6 +105,7 @@ func (b *browser) screenshotAllStyles() {
 }
 
 func TestDashboardTrustsNeitherClientsNorWrongTokens(t *testing.T) {
+	b := openBrowser(t)
 	r := start(t, servers(startRedis(t, 3)...), rerouting(patient), withAdminToken, logEverySlow)
 	eventually(t, "all keys are served", func() bool { return refusals(t, r.Addr()) == 0 })
 	w := dial(t, r.Addr())
@@ -113,7 +113,7 @@ func TestDashboardTrustsNeitherClientsNorWrongTokens(t *testing.T) {
 	expect(t, "SET", w.do("SET", html, "1"), "+OK\r\n")
 	expect(t, "SET", w.do("SET", strings.Repeat("<b>", 1<<20/3), "2"), "+OK\r\n")
 	expect(t, "CLIENT SETNAME", w.do("CLIENT", "SETNAME", "<h1>name</h1>"), "+OK\r\n")
-	b := openDashboard(t, r)
+	b.visit(r)
 	b.await("the commands are listed", shows("slow", "<img src=x onerror=alert(1)>"))
 	b.await("the long key is listed", shows("slow", "more bytes"))
 	b.await("the client is listed", shows("clients", "<h1>name</h1>"))
@@ -131,15 +131,22 @@ func TestDashboardTrustsNeitherClientsNorWrongTokens(t *testing.T) {
 }
 
 func TestDashboardRecoversFromAnOutage(t *testing.T) {
+	b := openBrowser(t)
 	list := startRedis(t, 1)
 	address := redistest.FreeAddress(t)
 	at := func(c *config.Config) { c.Admin.Address = address }
 	r := start(t, servers(list...), at)
-	b := openDashboard(t, r)
+	b.visit(r)
 	b.await("a is up", serverInState("a", "up"))
 	r.stop()
 	b.await("the page tells of the outage", shows("outage", "has not replied since"))
 	b.screenshot("outage")
 	start(t, servers(list...), at)
 	b.await("the page has recovered", "document.getElementById('outage').hidden")
+
+	// The other tests rely on noticing each kind of error.
+	b.await("errors are made", "(console.error('a logged error'), setTimeout(() => { throw new Error('an exception'); }), true)")
+	for _, text := range []string{"Failed to load resource", "a logged error", "an exception"} {
+		eventually(t, "the console has "+text, func() bool { return strings.Contains(b.consoleErrors(), text) })
+	}
 }

@@ -16,4 +16,4 @@ git archive "$base" | tar -x -C "$tmp/tree"
 (cd "$tmp/tree" && CGO_ENABLED=0 $go build -trimpath -buildvcs=false -o "$tmp/old" .)
 CGO_ENABLED=0 $go build -trimpath -buildvcs=false -o "$tmp/new" .
 echo "old: $(git rev-parse --short "$base"), new: this tree"
-$go run ./bench -ab "$@" "$tmp/old" "$tmp/new"
+$go run -C lab ./bench -ab "$@" "$tmp/old" "$tmp/new"

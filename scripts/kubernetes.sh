@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # kubernetes.sh: installs Helm and the control plane of Kubernetes, which Debian lacks, from conda-forge into the user's cache
-# folder. The tests in deploy look for them there, and then in PATH. It needs no root, and does nothing if the programs are there.
+# folder. The tests in lab/deploy look for them there, and then in PATH. It needs no root, and does nothing if the programs are there.
 set -euo pipefail
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/ringmain/kubernetes
 

@@ -7,7 +7,6 @@ out=$(realpath -m "${1:?usage: packages.sh FOLDER}")
 cd "$(dirname "$0")/.."
 platforms=${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64}
 formats=${FORMATS:-tar.gz deb rpm image}
-nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
 VERSION=$(scripts/version.sh)
 SOURCE_DATE_EPOCH=$(scripts/version.sh time)
@@ -53,7 +52,8 @@ package() { # package FORMAT ARCHITECTURE
     sed -i 's/](LICENSE)/](copyright)/' "$ROOT/usr/share/doc/ringmain/README.md"
   fi
   find "$ROOT" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
-  GOOS='' GOARCH='' ${GO:-go} run "$nfpm" package --config deploy/packages/nfpm.yaml --packager "$1" --target "$out" >/dev/null
+  nfpm=$(scripts/nfpm.sh)
+  "$nfpm" package --config deploy/packages/nfpm.yaml --packager "$1" --target "$out" >/dev/null
 }
 
 for platform in $platforms; do

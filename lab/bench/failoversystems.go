@@ -1,0 +1,279 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/sentineltest"
+)
+
+// failoverSystem is a way to replace a primary that has failed. start returns when the system is ready for a failure.
+type failoverSystem struct {
+	name, title string
+	start       func(*deployment, context.Context) error
+}
+
+var failoverSystems = []failoverSystem{
+	{"sole", "Ringmain, sole proxy", (*deployment).startSole},
+	{"fleet", "Ringmain, fleet", (*deployment).startFleet},
+	{"sentinel", "Sentinel", (*deployment).startSentinel},
+	{"cluster", "Redis Cluster", (*deployment).startRedisCluster},
+}
+
+// othersTimeout is the time after which sentinels and the nodes of a cluster suspect a server, in milliseconds.
+const othersTimeout = "1000"
+
+// deployment is a running failoverSystem. Its servers are reached through relays.
+type deployment struct {
+	fleet
+	binary  string
+	network redistest.Network
+	// relays has those of each server: the one for clients, and in a cluster the one for the other nodes.
+	relays           map[*redistest.Server][]*redistest.Relay
+	primary, replica *redistest.Server
+	// neighbour is what a client on the primary's side of a cut connects to: a proxy, or the primary itself.
+	neighbour *redistest.Server
+	// locate returns the address to which a client connects now, or "" if there is none.
+	locate func(client int) string
+}
+
+func (d *deployment) close() {
+	d.fleet.close()
+	for _, relays := range d.relays {
+		closeRelays(relays)
+	}
+}
+
+func closeRelays(relays []*redistest.Relay) {
+	for _, r := range relays {
+		r.Close()
+	}
+}
+
+func (d *deployment) addressOf(s *redistest.Server) string { return d.relays[s][0].Addr() }
+
+func portOf(address string) string {
+	_, port, _ := net.SplitHostPort(address)
+	return port
+}
+
+// addRelayed starts a server that tells others the addresses of its relays.
+func (d *deployment) addRelayed(inCluster bool) (s *redistest.Server, err error) {
+	var relays []*redistest.Relay
+	defer func() {
+		if err != nil {
+			closeRelays(relays)
+		}
+	}()
+	front, err := redistest.NewRelay("")
+	if err != nil {
+		return nil, err
+	}
+	relays = append(relays, front)
+	options := []string{"replica-announce-port", portOf(front.Addr())}
+	if inCluster {
+		busAddress, err := redistest.UnusedAddress()
+		if err != nil {
+			return nil, err
+		}
+		bus, err := redistest.NewRelay(busAddress)
+		if err != nil {
+			return nil, err
+		}
+		relays = append(relays, bus)
+		options = append(options, "cluster-enabled", "yes", "cluster-node-timeout", othersTimeout, "cluster-port", portOf(busAddress),
+			"cluster-announce-port", portOf(front.Addr()), "cluster-announce-bus-port", portOf(bus.Addr()))
+	}
+	if s, err = d.addServer(options...); err != nil {
+		return nil, err
+	}
+	front.SetTarget(s.Addr())
+	for _, r := range relays {
+		d.network.Add(r, s)
+	}
+	if d.relays == nil {
+		d.relays = map[*redistest.Server][]*redistest.Relay{}
+	}
+	d.relays[s] = relays
+	return s, nil
+}
+
+// addRelayedPair starts the primary and the server that will be its replica.
+func (d *deployment) addRelayedPair(inCluster bool) (err error) {
+	if d.primary, err = d.addRelayed(inCluster); err != nil {
+		return err
+	}
+	d.neighbour = d.primary
+	d.replica, err = d.addRelayed(inCluster)
+	return err
+}
+
+// killPrimary also drops what the relays hold, and makes them refuse connections, as the server's port does.
+func (d *deployment) killPrimary() {
+	d.primary.Kill()
+	for _, r := range d.relays[d.primary] {
+		r.Down()
+	}
+}
+
+func (d *deployment) restartPrimary() error {
+	if err := os.RemoveAll(filepath.Join(d.primary.Dir(), "dump.rdb")); err != nil {
+		return err
+	}
+	if err := d.primary.Restart(); err != nil {
+		return err
+	}
+	for _, r := range d.relays[d.primary] {
+		if err := r.Up(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *deployment) startSole(ctx context.Context) error {
+	return d.startProxies(ctx, []string{"sole_proxy: true"})
+}
+
+func (d *deployment) startFleet(ctx context.Context) (err error) {
+	members, err := freeAddresses(3)
+	if err != nil {
+		return err
+	}
+	if d.scratch, err = os.MkdirTemp("", "ringmain-bench-"); err != nil {
+		return err
+	}
+	var topologies []string
+	for _, member := range members {
+		topologies = append(topologies, fmt.Sprintf("store: raft, raft: {address: %q, members: [%s], data: %q}",
+			member, strings.Join(quoted(members), ", "), filepath.Join(d.scratch, portOf(member))))
+	}
+	return d.startProxies(ctx, append(topologies, "store: follow"))
+}
+
+// startProxies starts a proxy for each section topology. The last one is the primary's neighbour.
+func (d *deployment) startProxies(ctx context.Context, topologies []string) error {
+	if err := d.addRelayedPair(false); err != nil {
+		return err
+	}
+	admins, err := freeAddresses(len(topologies))
+	if err != nil {
+		return err
+	}
+	pool := replicatedPool(d.addressOf(d.primary), d.addressOf(d.replica))
+	for i, topology := range topologies {
+		t, err := d.add(ringmain, proxyProgram(d.binary, admins[i], "loops: 1\ntopology: {"+topology+"}\n"+pool))
+		if err != nil {
+			return err
+		}
+		d.neighbour = t.server
+	}
+	d.locate = func(client int) string { return d.targets[client%len(d.targets)].server.Addr() }
+	for _, admin := range admins {
+		if err := awaitInSync(ctx, admin, 1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *deployment) startSentinel(ctx context.Context) error {
+	if err := d.addRelayedPair(false); err != nil {
+		return err
+	}
+	if err := replicate(ctx, d.replica, d.addressOf(d.primary)); err != nil {
+		return err
+	}
+	for range 3 {
+		t, err := d.add("sentinel", sentineltest.Program(2, nil))
+		if err != nil {
+			return err
+		}
+		if _, err := t.server.Do("SENTINEL", "MONITOR", "a", "127.0.0.1", portOf(d.addressOf(d.primary)), 2); err != nil {
+			return err
+		}
+		if _, err := t.server.Do("SENTINEL", "SET", "a", "down-after-milliseconds", othersTimeout, "failover-timeout", 5000); err != nil {
+			return err
+		}
+	}
+	for _, t := range d.targets {
+		if err := awaitReply(ctx, t.server, "num-other-sentinels 2", "SENTINEL", "MASTER", "a"); err != nil {
+			return err
+		}
+		if err := awaitReply(ctx, t.server, "master-link-status ok", "SENTINEL", "REPLICAS", "a"); err != nil {
+			return err
+		}
+	}
+	d.locate = func(client int) string {
+		reply, _ := d.targets[client%len(d.targets)].server.Do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "a")
+		if address, ok := reply.([]any); ok {
+			return fmt.Sprint(address[0], ":", address[1])
+		}
+		return ""
+	}
+	return nil
+}
+
+// startRedisCluster gives the primary all hash slots but two. Their owners are there to vote.
+func (d *deployment) startRedisCluster(ctx context.Context) error {
+	if err := d.addRelayedPair(true); err != nil {
+		return err
+	}
+	if _, err := d.primary.Do("CLUSTER", "ADDSLOTSRANGE", 2, 16383); err != nil {
+		return err
+	}
+	var voters []*redistest.Server
+	for slot := range 2 {
+		voter, err := d.addRelayed(true)
+		if err != nil {
+			return err
+		}
+		if _, err := voter.Do("CLUSTER", "ADDSLOTS", slot); err != nil {
+			return err
+		}
+		voters = append(voters, voter)
+	}
+	for _, s := range d.nodes[1:] {
+		if _, err := d.primary.Do("CLUSTER", "MEET", "127.0.0.1", portOf(d.addressOf(s)), portOf(d.relays[s][1].Addr())); err != nil {
+			return err
+		}
+	}
+	if err := d.awaitCluster(ctx); err != nil {
+		return err
+	}
+	id, err := d.primary.Do("CLUSTER", "MYID")
+	if err != nil {
+		return err
+	}
+	if err := awaitReply(ctx, d.replica, "OK", "CLUSTER", "REPLICATE", id); err != nil {
+		return err
+	}
+	if err := awaitReply(ctx, d.replica, "master_link_status:up", "INFO", "replication"); err != nil {
+		return err
+	}
+	for _, voter := range voters {
+		if err := awaitReply(ctx, voter, fmt.Sprint("slave ", id), "CLUSTER", "NODES"); err != nil {
+			return err
+		}
+	}
+	d.locate = func(client int) string { return ownerOfLastSlot(voters[client%len(voters)]) }
+	return nil
+}
+
+// ownerOfLastSlot returns the address of the primary of hash slot 16383 according to a node, or "".
+func ownerOfLastSlot(node *redistest.Server) string {
+	reply, _ := node.Do("CLUSTER", "SLOTS")
+	ranges, _ := reply.([]any)
+	for _, r := range ranges {
+		if fields := r.([]any); fields[1] == int64(16383) {
+			owner := fields[2].([]any)
+			return fmt.Sprint(owner[0], ":", owner[1])
+		}
+	}
+	return ""
+}
