@@ -6,12 +6,25 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptrace"
+	"net/textproto"
 	"strings"
 	"testing"
-	"time"
 
+	"ringmain/internal/admin/progress"
 	"ringmain/internal/testkit/redistest"
 )
+
+// awaitingAdoption returns how many of the first servers of a proxy stay out of use until an operator runs ringmain adopt.
+func awaitingAdoption(t *testing.T, address string, servers int) (n int) {
+	t.Helper()
+	for i := range servers {
+		if awaitsAdoption(t, address, nodeName(i)) {
+			n++
+		}
+	}
+	return n
+}
 
 // An operator gives up on adopt --empty while no server can be used.
 func TestAbandonedAdoptionDeletesNothingLater(t *testing.T) {
@@ -21,25 +34,28 @@ func TestAbandonedAdoptionDeletesNothingLater(t *testing.T) {
 		executeOn(t, s, []string{"SET", "key", "kept"}, []string{"ACL", "SETUSER", "default", "-get"})
 	}
 	r := start(t, servers(list...), rerouting(patient), withAdminToken)
-	eventually(t, "Ringmain has noticed that the operator is gone", func() bool {
-		ctx, giveUp := context.WithTimeout(t.Context(), time.Second)
-		defer giveUp()
-		request, err := http.NewRequestWithContext(ctx, http.MethodPost, fmt.Sprintf("http://%s/api/pools/main/adopt?empty=true", r.admin[0]), nil)
-		succeed(t, err)
-		request.Header.Set("Authorization", "Bearer a-token")
-		if response, err := http.DefaultClient.Do(request); err == nil {
-			_ = response.Body.Close()
-			t.Fatalf("the request has ended with %s", response.Status)
-		}
-		return happens(testTimeout/2, func() bool { return r.log.contains("request of an operator") })
-	})
+	ctx, giveUp := context.WithTimeout(t.Context(), testTimeout)
+	defer giveUp()
+	// The first report of progress shows that Ringmain has the request.
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: func(int, textproto.MIMEHeader) error {
+		giveUp()
+		return nil
+	}})
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, fmt.Sprintf("http://%s/api/pools/main/adopt?empty=true", r.admin[0]), nil)
+	succeed(t, err)
+	request.Header.Set("Authorization", "Bearer a-token")
+	request.Header.Set(progress.Header, "true")
+	if response, err := http.DefaultClient.Do(request); err == nil {
+		_ = response.Body.Close()
+		t.Fatalf("the request has ended with %s", response.Status)
+	}
+	eventually(t, "Ringmain has noticed that the operator is gone", func() bool { return r.log.contains("request of an operator") })
 	for _, s := range list {
 		executeOn(t, s, []string{"ACL", "SETUSER", "default", "+get"})
 	}
-	eventually(t, "an operator can adopt the data", func() bool {
-		_, err := newOperator(t, r).run("adopt", "main")
-		return err == nil || r.log.contains("server is emptied")
-	})
+	// The third server is the owner of the key, and only needs an adoption if the pool has begun without it.
+	eventually(t, "two servers wait for ringmain adopt", func() bool { return awaitingAdoption(t, r.addr, 2) == 2 })
+	newOperator(t, r).must("adopt", "main")
 	for _, s := range list {
 		if r.log.contains("server is emptied", s.Addr()) {
 			t.Errorf("%s was emptied", s.Addr())

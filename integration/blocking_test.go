@@ -2,6 +2,7 @@ package integration
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -197,9 +198,7 @@ func TestEachPushedElementGoesToOneOfManyBlockedClients(t *testing.T) {
 	expectEachOnce(t, delivered, pushes*lists)
 	over := dial(t, st.proxy.addr) // each element "over" ends one of the readers
 	for l := range lists {
-		for range clients / lists {
-			over.do("RPUSH", fmt.Sprint("list:", l), "over")
-		}
+		over.do(append([]string{"RPUSH", fmt.Sprint("list:", l)}, slices.Repeat([]string{"over"}, clients/lists)...)...)
 	}
 	readers.Wait()
 	eventually(t, "no dedicated connection is left", func() bool { return st.dedicatedConns(t) == 0 })

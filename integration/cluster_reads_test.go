@@ -116,7 +116,7 @@ func TestReadsOfAClusterDoNotFailWithItsReplicas(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newReadCluster(t, "replica", loops(2))
+			c := newReadCluster(t, "replica", loops(2), probeTimeout(hangProbeTimeout))
 			load := readUnderLoad(t, c.proxy.addr, "k")
 			change(t, c)
 			c.answersReads(t, c.replica)

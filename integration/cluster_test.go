@@ -181,7 +181,7 @@ func TestBlockedClientsFollowTheirHashSlot(t *testing.T) {
 func TestCommandsFollowTheirKeysDuringALongMigration(t *testing.T) {
 	t.Parallel()
 	c := startNodes(t, 3, 0)
-	proxy := start(t, servers(c.nodes[0]), inCluster, requestTimeout(500*time.Millisecond))
+	proxy := start(t, servers(c.nodes[0]), inCluster, requestTimeout(hangTimeout))
 	client, waiting := dial(t, proxy.Addr()), dial(t, proxy.Addr())
 	check := func(want string, args ...string) {
 		t.Helper()

@@ -5,12 +5,14 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // Clients use two proxies. One server at a time is faulty, and all links lose messages.
 func TestEveryAcknowledgedChangeOfACounterCountsOnceWhileAMinorityOfServersFails(t *testing.T) {
 	t.Parallel()
-	const seed = 3
+	seed := tier.FirstSeed(t) + 2
 	lasts, least := 6*time.Second, 200 // at least so many commands must be answered
 	if torture() {
 		lasts, least = 10*time.Minute, 100*least

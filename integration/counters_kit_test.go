@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/countercheck"
+	"ringmain/internal/testkit/tier"
 )
 
 // callsPerName is the number of commands after which a load uses a new name for a counter: longer histories take long
@@ -159,6 +160,7 @@ type counterClient struct {
 
 func (c *counterClient) run() {
 	for {
+		tier.Think()
 		select {
 		case <-c.stop:
 			c.conn.close()

@@ -247,6 +247,7 @@ FLUSHDB nosuch
 `
 
 func TestCommandsWithoutKeysReplyAsRedisDoes(t *testing.T) {
+	tier.Long(t)
 	a := newTestbed(t)
 	a.compareWithoutKeys(t)
 	a.expectTolerated(t)

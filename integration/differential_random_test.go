@@ -7,7 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // templates are commands with placeholders. A word stands for
@@ -314,7 +315,8 @@ func (g *generator) value() string {
 }
 
 func TestRandomCommandsReplyAsRedisDoes(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	tier.Long(t)
+	seed := tier.FirstSeed(t)
 	if text := os.Getenv("RINGMAIN_SEED"); text != "" {
 		n, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {

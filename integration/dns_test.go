@@ -200,6 +200,7 @@ func TestClientsInEveryModeNoticeThatServersHaveChanged(t *testing.T) {
 }
 
 func TestScanReturnsTheKeysThatStayWhileServersChange(t *testing.T) {
+	tier.Long(t)
 	r := newDNSTest(t, 3)
 	r.start(0, 1)
 	scanner, w := dial(t, r.proxy.addr), dial(t, r.proxy.addr)

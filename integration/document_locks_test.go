@@ -144,17 +144,11 @@ func TestCommandsInTheLocksPageWork(t *testing.T) {
 		},
 	})
 	command := strings.Replace(commands[2], "python3", "/usr/bin/python3", 1) + " " + strconv.Itoa(server.Port())
-	var out []byte
-	for try := 0; ; try++ {
-		program := exec.CommandContext(t.Context(), "sh", "-c", command)
-		program.Dir = ".."
-		if out, err = program.CombinedOutput(); err == nil {
-			break
-		}
-		// A very busy machine may delay a server until the lock's timeout.
-		if try == 2 || !strings.Contains(string(out), "NOQUORUM ") {
-			t.Fatalf("%v\n%s", err, out)
-		}
+	program := exec.CommandContext(t.Context(), "sh", "-c", command)
+	program.Dir = ".."
+	out, err := program.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
 	}
 	if got := string(out); got != want {
 		t.Errorf("it says\n%s\nthe page says\n%s", got, want)

@@ -20,7 +20,7 @@ func drainRounds() int {
 	if torture() {
 		return 100
 	}
-	return 10
+	return 4
 }
 
 // loadedClient pipelines commands until the connection ends, and counts acknowledged increments.

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -15,7 +16,7 @@ func TestCommandsOnAllKeysOfADurablePoolOmitNoServerThatIsOut(t *testing.T) {
 	storePlain(t, p.Addr())
 	execute(t, list[0], "SAVE")
 	list[0].Kill()
-	p.await("the server is out", func() bool { return strings.Contains(p.Log(), "server is out") })
+	p.awaitNode("a", "is down", func(s api.ServerState) bool { return s.State == "down" })
 	w := dial(t, p.Addr())
 	for _, command := range [][]string{{"DBSIZE"}, {"KEYS", "*"}, {"SCAN", "0"}} {
 		if reply := w.do(command...); !strings.HasPrefix(reply, "-CLUSTERDOWN") {

@@ -173,7 +173,7 @@ func startRelayedServers(t *testing.T, n int) (list []*relayedServer, addresses 
 func incrementUnderFaults(t *testing.T, loopCount int, lasts time.Duration) {
 	const clients, keys = 64, 24
 	relayedServers, addresses := startRelayedServers(t, 3)
-	r := start(t, addresses, loops(loopCount), requestTimeout(200*time.Millisecond))
+	r := start(t, addresses, loops(loopCount), requestTimeout(200*time.Millisecond), probeTimeout(500*time.Millisecond))
 	counts := make([]count, keys)
 	stop, failed := make(chan struct{}), make(chan error, clients+len(relayedServers))
 	var load, faults sync.WaitGroup

@@ -101,6 +101,8 @@ type faultInjector struct {
 	// faults are injected one after the other, repeatedly, beginning with number first.
 	faults []fault
 	first  int
+	// least is the number of faults that a run injects even if its time is over.
+	least int
 	// between is called after most faults; nil: never.
 	between func(v *faultyServer)
 	// counts has the number of injected faults by name.
@@ -119,7 +121,7 @@ func (a *faultInjector) goesOn(end time.Time) bool {
 func (a *faultInjector) run(lasts time.Duration) error {
 	a.counts = map[string]int{}
 	end := time.Now().Add(lasts)
-	for i := 0; a.goesOn(end); i++ {
+	for i := 0; i < a.least || a.goesOn(end); i++ {
 		v := a.faulty[i%len(a.faulty)]
 		if v.rng.IntN(3) > 0 || !v.saved {
 			if err := v.save(); err != nil {

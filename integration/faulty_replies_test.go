@@ -161,6 +161,7 @@ func TestALoginWithoutAReplyShiftsNoReplies(t *testing.T) {
 }
 
 func TestAMoveNeverUsesRepliesThatAreOutOfPlace(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 2)
 	relay := redistest.StartRelay(t, s[0].Addr())

@@ -103,6 +103,7 @@ func letFlap(t *testing.T, relay *redistest.Relay, between, lasts time.Duration)
 // replies.
 func readUntil(t *testing.T, done <-chan struct{}, w *wire, key func(n int) string, replied func(string)) {
 	for n := 0; ; n++ {
+		tier.Think()
 		select {
 		case <-done:
 			return
@@ -124,6 +125,7 @@ func readUntil(t *testing.T, done <-chan struct{}, w *wire, key func(n int) stri
 // While every server is down, errors return at once and nothing accumulates. Afterwards all keys are served soon,
 // with few new connections.
 func TestAllServersFailAndRecover(t *testing.T) {
+	tier.Long(t)
 	for name, policy := range downPolicies {
 		t.Run(name, func(t *testing.T) { failAndRecover(t, name, policy) })
 	}

@@ -81,10 +81,10 @@ func TestNothingStaleIsReadThroughAFleet(t *testing.T) {
 				mainPool(c).Through = map[string]string{tr.servers[0].Addr(): links[0].Addr(), tr.servers[1].Addr(): links[1].Addr()}
 			}
 
-			victim := startProcess(t, tr.addresses, rerouting(soon), noticingHangs, member)
+			victim := startProcess(t, tr.addresses, rerouting(soon), noticingPauses, member)
 			tr.options.Others = []string{victim.Addr()}
 			for _, options := range [][]option{{member, throughLinks}, {inFleet(nil), throughLinks}, {inFleet(nil)}} {
-				tr.options.Others = append(tr.options.Others, start(t, tr.addresses, append([]option{rerouting(soon), noticingHangs}, options...)...).Addr())
+				tr.options.Others = append(tr.options.Others, start(t, tr.addresses, append([]option{rerouting(soon), noticingPauses}, options...)...).Addr())
 			}
 			tr.notices = 1
 			tr.serve(t, member)

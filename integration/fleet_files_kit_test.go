@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/ledger"
@@ -132,9 +131,7 @@ func (d *deployed) lists(nodes []string) {
 // await is eventually for changes of several steps, which take seconds each.
 func (d *deployed) await(what string, condition func() bool) {
 	d.t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	eventuallyWithin(d.t, 4*testTimeout, what, func() bool { <-tick.C; return condition() })
+	eventuallyWithin(d.t, 4*testTimeout, what, condition)
 }
 
 func currentProgram(t *testing.T) string {

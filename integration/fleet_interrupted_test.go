@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // sharedPlan is a part of the plan of a fleet, which every server has.
@@ -59,6 +60,7 @@ func writeThrough(t *testing.T, proxies []*ringmain) *failedWrites {
 		w.work.Go(func() {
 			defer client.Close()
 			for i := 0; ; i++ {
+				tier.Think()
 				select {
 				case <-w.stop:
 					return

@@ -58,6 +58,7 @@ func (f *fleet) keepsServing(t *testing.T, what string) {
 	stoodStill, stop := watchForStandstills()
 	defer stop()
 	for n, began := 0, time.Now(); time.Since(began) < 3*permit; n++ {
+		tier.Think()
 		i := n % len(clients)
 		reply := clients[i].do("SET", fmt.Sprint("key", n/len(clients)%fleetKeys), "value")
 		expired := strings.Contains(reply, backend.ReasonNoPermit) && stoodStill(2*permit)

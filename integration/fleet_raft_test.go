@@ -163,6 +163,7 @@ func TestRollingRestartOfAllMembersIsNotNoticed(t *testing.T) {
 	go func() {
 		var errs []error
 		for i := 0; ; i++ {
+			tier.Think()
 			select {
 			case <-stop:
 				failed <- errs

@@ -11,9 +11,8 @@ import (
 // outages drains server b of a fleet while clients write.
 type outages struct {
 	*fleet
-	t        *testing.T
-	keys     []string // of b
-	problems []string
+	t    *testing.T
+	keys []string // of b
 }
 
 func (o *outages) logged(text string) (n int) {
@@ -24,51 +23,37 @@ func (o *outages) logged(text string) (n int) {
 }
 
 func (o *outages) expect(w *wire, want string, args ...string) {
+	o.t.Helper()
 	if got := w.do(args...); !strings.Contains(got, want) || strings.Contains(got, "__ringmain") {
-		o.problems = append(o.problems, fmt.Sprintf("%q: %q, want %q", args, got, want))
+		o.t.Errorf("%q: %q, want %q", args, got, want)
 	}
 }
 
-// change repeats a command for b until all proxies serve its keys in the wanted state.
+// change runs a command for b, and waits until all proxies serve its keys in the wanted state.
 func (o *outages) change(command, state string) {
-	operator := newOperator(o.t, o.proxies[1])
+	newOperator(o.t, o.proxies[1]).submit(command, "b")
 	for _, r := range o.proxies {
 		w := dial(o.t, r.Addr())
 		eventually(o.t, "b is "+state, func() bool {
-			if o.proxies[1].poolState(o.t).Servers[1].State != state {
-				_, _ = operator.run(command, "b") // the state shows the outcome
-			}
 			return r.poolState(o.t).Servers[1].State == state && w.do(append([]string{"MGET"}, o.keys...)...)[0] == '*'
 		})
 	}
 }
 
-// play gives all keys a value, and calls during while b is out and after when it is back. On a busy machine, a fleet can rightly
-// give up a record or fail a command, so play then begins again.
+// play gives all keys a value, and calls during while b is out and after when it is back.
 func (o *outages) play(during, after func()) {
 	o.t.Helper()
-	stalls := func() int {
-		return o.logged("this proxy decides") + o.logged("is not available on node") + o.logged("commands wait") + o.logged("pool is not served")
-	}
-	for range 5 {
-		o.serves(o.t, "all keys are written")
-		before := stalls()
-		o.problems = nil
-		o.change("drain", "rerouted")
-		during()
-		o.change("undrain", "up")
-		if after(); o.problems == nil || stalls() == before {
-			break
-		}
-	}
-	for _, problem := range o.problems {
-		o.t.Error(problem)
-	}
+	o.serves(o.t, "all keys are written")
+	o.change("drain", "rerouted")
+	during()
+	o.change("undrain", "up")
+	after()
 }
 
 func (o *outages) expectReason(reason string) {
+	o.t.Helper()
 	if o.logged(`reason="`+reason) == 0 {
-		o.problems = append(o.problems, "the log does not say: "+reason)
+		o.t.Error("the log does not say:", reason)
 	}
 }
 

@@ -65,7 +65,7 @@ func TestSlowCommandsOfAFollowerCostNoKeyAndNoReply(t *testing.T) {
 			}
 
 			succeed(t, suspended(func() {
-				eventually(t, "a server that hangs without a slow command is rerouted", func() bool { return member.log.contains("its keys are rerouted") })
+				eventually(t, "a server that hangs without a slow command is rerouted", func() bool { return stateOf(member.addr, "a") == "rerouted" })
 			}, list[0]))
 		})
 	}

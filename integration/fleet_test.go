@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // inFleet makes a proxy reroute together with others: it agrees with them in etcd, or only follows if etcd is nil.
@@ -66,10 +67,10 @@ func TestAnotherProxyDecidesWhenTheCoordinatorHasStopped(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
 	etcd := redistest.StartEtcd(t)
-	decides := func(r *ringmain) bool { return strings.Contains(r.log.String(), "this proxy decides") }
-	first := start(t, servers(list...), rerouting(soon), inFleet(etcd))
+	decides := func(r *ringmain) bool { view := r.poolState(t).View; return view != nil && view.Decides }
+	first := start(t, servers(list...), rerouting(soon), inFleet(etcd), withAdminToken)
 	eventually(t, "the first proxy decides", func() bool { return decides(first) })
-	second := start(t, servers(list...), rerouting(soon), inFleet(etcd))
+	second := start(t, servers(list...), rerouting(soon), inFleet(etcd), withAdminToken)
 	eventually(t, "both serve", func() bool { return refusals(t, first.Addr()) == 0 && refusals(t, second.Addr()) == 0 })
 	first.stop()
 	list[0].Kill()
@@ -155,18 +156,17 @@ func TestDrainedServerStaysOutWhenAnotherProxyDecides(t *testing.T) {
 		first, second = second, first
 	}
 	newOperator(t, first).must("drain", "b")
+	epoch := first.poolState(t).View.Epoch
 	first.stop()
 	eventually(t, "the other proxy decides", func() bool { return decides(second) })
-	epoch := second.poolState(t).View.Epoch
 	eventually(t, "its first view is in use", func() bool { return second.poolState(t).View.Epoch > epoch })
 	for end := time.Now().Add(2 * time.Second); time.Now().Before(end); { // long enough for a healthy server to be used again
+		tier.Think()
 		if s := proxies[2].poolState(t).Servers[1]; s.State != "rerouted" || s.Reason != "is drained" {
 			t.Fatalf("the server is %+v", s)
 		}
 	}
-	if out, err := newOperator(t, second).run("undrain", "b"); err != nil && !strings.Contains(out, "keeps trying") { // a busy server may miss the first attempt
-		t.Fatalf("undrain: %v\n%s", err, out)
-	}
+	newOperator(t, second).submit("undrain", "b")
 	eventually(t, "the server is in use", func() bool { return proxies[2].poolState(t).Servers[1].State == "up" })
 }
 
@@ -178,6 +178,7 @@ func TestOneProxyAloneTakesNoServerOut(t *testing.T) {
 	eventually(t, "the proxy that cannot log in refuses the server's keys", func() bool { return refusals(t, proxies[0].Addr()) > 0 })
 	proxies[0].awaitTopLine(t, "critical", "Server a of pool main is down")
 	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); { // longer than it takes to reroute
+		tier.Think()
 		for i, r := range proxies[1:] {
 			if n := refusals(t, r.Addr()); n > 0 {
 				t.Fatalf("proxy %d refuses %d keys", i+1, n)
@@ -266,6 +267,7 @@ func TestFleetsThatShareServersAreReported(t *testing.T) {
 
 // The members have no clients, and their next regular probes are minutes away.
 func TestIdleMembersVoteOnACrashAtOnce(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	list, store := startRedis(t, 3), newRaftMembers(t, 3)
 	rare := func(c *config.Config) { mainPool(c).Health.Interval = 10 * config.Minute }

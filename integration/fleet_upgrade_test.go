@@ -2,8 +2,6 @@ package integration
 
 import (
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -13,24 +11,6 @@ import (
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
-
-// The commits of the releases that have fleets.
-const (
-	release020 = "cd8b19c4"
-	release030 = "865fac41"
-	release040 = "a2e056a9"
-)
-
-// buildRelease builds the program of a release from the history of this clone.
-func buildRelease(t *testing.T, release string) string {
-	t.Helper()
-	dir := t.TempDir()
-	build := exec.CommandContext(t.Context(), "sh", "-ec", `git -C .. archive -o "$1/source.tar" "$2"; cd "$1"; tar -xf source.tar; go build -pgo=off -buildvcs=false -o released .`, "sh", dir, release)
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("cannot build %s (in a shallow clone, run git fetch --unshallow): %v\n%s", release, err, out)
-	}
-	return filepath.Join(dir, "released")
-}
 
 // The files of the fleet are outdated, because ringmain servers has added a server. They stay so during the upgrade, and during
 // another round of restarts.
@@ -49,11 +29,9 @@ func TestReleasedFleetIsUpgradedUnderLoadAndKeepsItsList(t *testing.T) {
 			}
 			members := proxies[:3]
 			members[0].serves()
+			members[0].submit("servers", "main", "add", "d", list[3].Addr(), "--yes")
 			members[0].await("the server is added", func() bool {
 				now, cleaning := members[0].serversOf("main")
-				if !slices.Equal(now, used) {
-					_, _ = members[0].run("servers", "main", "add", "d", list[3].Addr(), "--yes") // can time out on a busy machine
-				}
 				return slices.Equal(now, used) && !cleaning
 			})
 			load, fleet := loadThrough(t, proxies), fleetNameOn(t, list[0])

@@ -70,17 +70,20 @@ func TestClientsThatFloodAHungServerDoNotDisturbOthers(t *testing.T) {
 	tier.Long(t)
 	const clients, perClient, value = 200, 16, 64 << 10
 	list := startRedis(t, 2)
-	r := startProcess(t, servers(list...), floodLimits, requestTimeout(2*time.Second))
+	r := startProcess(t, servers(list...), floodLimits, requestTimeout(2*time.Second), probeTimeout(hangProbeTimeout))
 	before := statusKiB(t, r.Pid(), "VmRSS")
 	key, other := keyOn(t, r, list[0], "flood"), keyOn(t, r, list[1], "other")
+	var flooders []*wire // connected in advance, so that the queue is full before the server counts as down
+	for range clients {
+		flooders = append(flooders, dial(t, r.Addr()))
+	}
 	if err := list[0].Stop(); err != nil {
 		t.Fatal(err)
 	}
 	p := startProbe("on another server", r.Addr(), other)
 	request := array("SET", key, repeat(value, "x"))
 	answered := make(chan error, clients)
-	for range clients {
-		w := dial(t, r.Addr())
+	for _, w := range flooders {
 		go func() { answered <- sendAndRead(w, request, perClient) }()
 	}
 	for range clients {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -71,8 +72,13 @@ func TestForeignKeysThatComeIntoARefugeEndRerouting(t *testing.T) {
 	st := newSceneTest(t, 3, rerouting(soon), noticingHangs, withAdminToken)
 	onRedis(t, st.servers[1], "15", "SET key foreign")
 	eventually(t, "rerouting has ended", func() bool { return strings.Contains(st.proxy.poolState(t).Trouble, "has keys of another application") })
+	marker := func() string { return onDatabase(t, st.servers[1], "15", "GET", topology.MarkerKey) }
+	earlier := marker()
 	st.servers[0].Kill()
 	eventually(t, "a server is down", func() bool { return st.proxy.poolState(t).Servers[0].State == "down" })
+	// A server that hangs before it has confirmed its new marker is emptied as a whole, which is not the case at hand.
+	eventually(t, "the next one has its new marker", func() bool { return marker() != earlier })
+	onRedis(t, st.servers[1], "0", "PING") // by now, it has also sent its reply to Ringmain
 	if err := st.servers[1].Stop(); err != nil {
 		t.Fatal(err)
 	}

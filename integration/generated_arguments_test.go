@@ -47,7 +47,7 @@ func sendGeneratedCommands(t *testing.T, server *redistest.Server) (faulty []str
 		c := dial(t, r.addr)
 		c.do("HELLO", protocol)
 		for i, name := range slices.Sorted(maps.Keys(syntaxes)) {
-			g := argumentMaker{rand.New(rand.NewPCG(uint64(i), uint64(protocol[0])))}
+			g := argumentMaker{rand.New(rand.NewPCG(uint64(i), uint64(protocol[0])+2*(tier.FirstSeed(t)-1)))}
 			n := countArguments(syntaxes[name])
 			for range tier.Seeds(1, 100) * (1 + n*n/48) { // options combine
 				if g.sendBatch(t, c, name, syntaxes[name]) && !slices.Contains(faulty, name) {

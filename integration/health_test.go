@@ -14,8 +14,7 @@ import (
 	"ringmain/internal/testkit/tier"
 )
 
-// healthChecks sets the interval of the health checks. Their timeout stays the default, so that healthy servers have
-// enough time to answer on a busy machine.
+// healthChecks sets the interval of the health checks. A test that makes a server hang also needs probeTimeout.
 func healthChecks(interval time.Duration) option {
 	return func(c *config.Config) {
 		h := &mainPool(c).Health
@@ -70,7 +69,7 @@ func (st *sceneTest) keyOn(t *testing.T, i int) string {
 
 func TestHungServerIsMarkedDownAndUpAgain(t *testing.T) {
 	tier.Long(t)
-	st := newSceneTest(t, 3, loops(2), healthChecks(50*time.Millisecond))
+	st := newSceneTest(t, 3, loops(2), healthChecks(50*time.Millisecond), probeTimeout(hangProbeTimeout))
 	key := st.keyOn(t, 1)
 	if state, _ := st.state(t, "b"); state != "up" {
 		t.Errorf("at first it is %s", state)

@@ -28,7 +28,7 @@ func newHeldWriteTest(t *testing.T, front func(t *testing.T, target string) addr
 	if front != nil {
 		server = front(t, s.relay.Addr())
 	}
-	s.rm = start(t, []addresser{server}, append(options, requestTimeout(150*time.Millisecond))...)
+	s.rm = start(t, []addresser{server}, append([]option{requestTimeout(hangTimeout)}, options...)...)
 	return s
 }
 
@@ -39,18 +39,16 @@ func (s *heldWriteTest) client(protocol string) *wire {
 		s.t.Fatalf("HELLO %s: %q", protocol, hello)
 	}
 	expect(s.t, "ECHO", w.do("ECHO", "x"), "$1\r\nx\r\n")
-	retry(s.t, w, "GET", "warm")
+	onceServed(s.t, w, "GET", "warm")
 	return w
 }
 
-// retry sends a command until it is acknowledged, because a busy machine may cause timeouts. The command may be
-// executed twice.
-func retry(t *testing.T, w *wire, args ...string) string {
+// onceServed waits until Ringmain no longer refuses a command, as it may while it replaces a connection, and returns the reply.
+func onceServed(t *testing.T, w *wire, args ...string) (reply string) {
 	t.Helper()
-	var reply string
-	eventually(t, "the command is executed", func() bool {
+	eventually(t, "the server is in use", func() bool {
 		reply = w.do(args...)
-		return !strings.HasPrefix(reply, "-CLUSTERDOWN") && !strings.HasPrefix(reply, "-UNCERTAIN")
+		return !strings.HasPrefix(reply, "-CLUSTERDOWN")
 	})
 	return reply
 }
@@ -63,9 +61,9 @@ func (s *heldWriteTest) heldWrite(protocol1, protocol2 string, alone bool) strin
 	t.Helper()
 	b := s.client(protocol2)
 	a := s.client(protocol1)
-	l := s.holdWrite(a, func() { s.relay.HoldNew(redistest.ToServer, alone) }, func() { s.relay.HoldNew(redistest.ToServer, false) })
+	l := s.holdWrite(a, func() { s.relay.HoldNew(redistest.ToServer, alone) })
 	eventually(t, "Ringmain closes the connection", func() bool { return l.Ended(redistest.ToServer) })
-	expect(t, "SET k v2", retry(s.t, b, "SET", "k", "v2"), "+OK\r\n")
+	expect(t, "SET k v2", onceServed(s.t, b, "SET", "k", "v2"), "+OK\r\n")
 	deliver(t, l)
 	s.relay.HoldNew(redistest.ToServer, false)
 	for _, l := range live(s.relay) {
@@ -75,51 +73,28 @@ func (s *heldWriteTest) heldWrite(protocol1, protocol2 string, alone bool) strin
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again := retry(s.t, b, "GET", "k"); !strings.Contains(again, v.(string)) {
+	if again := onceServed(s.t, b, "GET", "k"); !strings.Contains(again, v.(string)) {
 		t.Errorf("the server has %q, a client reads %q", v, again)
 	}
 	return v.(string)
 }
 
-// holdWrite holds SET k v1 back until it times out, and returns its connection. begin is called just before the command is
-// sent. On a busy machine, Ringmain may already use another connection by then. In this case, holdWrite calls undo, and
-// begins again.
-func (s *heldWriteTest) holdWrite(w *wire, begin, undo func()) (l *redistest.Link) {
+// holdWrite holds SET k v1 back until it times out, and returns its connection. It calls begin just before it sends the command.
+func (s *heldWriteTest) holdWrite(w *wire, begin func()) *redistest.Link {
 	s.t.Helper()
-	eventually(s.t, "a write is held back", func() bool {
-		l = s.connectionOf(w)
-		begin()
-		l.Hold(redistest.ToServer)
-		reply := w.do("SET", "k", "v1")
-		switch {
-		case strings.HasPrefix(reply, "-UNCERTAIN "):
-			s.uncertain = reply
-			return true
-		case reply != "+OK\r\n":
-			s.t.Fatalf("a write that is held back returns %q", reply)
-		}
-		l.Release(redistest.ToServer)
-		undo()
-		return false
-	})
+	l := s.connectionOf(w)
+	begin()
+	l.Hold(redistest.ToServer)
+	if s.uncertain = w.do("SET", "k", "v1"); !strings.HasPrefix(s.uncertain, "-UNCERTAIN ") {
+		s.t.Fatalf("a write that is held back returns %q", s.uncertain)
+	}
 	return l
 }
 
-// connectionOf returns the server connection that a client's next command will use.
-func (s *heldWriteTest) connectionOf(w *wire) *redistest.Link {
+// connectionOf finds the server connection that a client's commands take: it holds back all connections, and looks where
+// a GET gets stuck.
+func (s *heldWriteTest) connectionOf(w *wire) (found *redistest.Link) {
 	s.t.Helper()
-	for {
-		found, reply := s.tryConnectionOf(w)
-		if !strings.HasPrefix(reply, "-") {
-			return found
-		}
-		retry(s.t, w, "GET", "k") // a timeout has closed the connection
-	}
-}
-
-// tryConnectionOf finds the connection that a client's GET takes: it holds back all connections, and looks where
-// the request gets stuck. reply is the reply to the GET.
-func (s *heldWriteTest) tryConnectionOf(w *wire) (found *redistest.Link, reply string) {
 	list := live(s.relay)
 	for _, l := range list {
 		l.Hold(redistest.ToServer)
@@ -137,10 +112,14 @@ func (s *heldWriteTest) tryConnectionOf(w *wire) (found *redistest.Link, reply s
 	for _, l := range list {
 		l.Release(redistest.ToServer)
 	}
-	return found, w.next()
+	if reply := w.next(); strings.HasPrefix(reply, "-") {
+		s.t.Fatalf("GET returns %q", reply)
+	}
+	return found
 }
 
-const heldWriteRounds = 10
+// heldWriteRounds lets each test hold a write on a first connection, and on one that has replaced it.
+const heldWriteRounds = 2
 
 func TestWriteThatWasHeldBackIsNotExecutedAfterALaterOne(t *testing.T) {
 	t.Parallel()
@@ -175,17 +154,16 @@ func TestWriteThatWasHeldBackIsNotExecutedAfterOneOfAnotherLoop(t *testing.T) {
 // The second proxy knows nothing of the first one's closed connection.
 func TestWriteThatWasHeldBackIsNotExecutedAfterOneOfAnotherProxy(t *testing.T) {
 	t.Parallel()
-	s := newHeldWriteTest(t, nil)
+	s := newHeldWriteTest(t, nil, requestTimeout(2*hangTimeout)) // the server has a quarter of it to confirm the kill
 	second := dial(t, start(t, servers(s.redis)).Addr())
 	for range heldWriteRounds {
-		var l *redistest.Link
-		eventually(t, "the server confirms the kill in time", func() bool {
-			l = s.holdWrite(s.client("2"), func() {}, func() {})
-			return !strings.Contains(s.uncertain, mayStillBeExecuted)
-		})
-		expect(t, "SET k v2", retry(s.t, second, "SET", "k", "v2"), "+OK\r\n")
+		l := s.holdWrite(s.client("2"), func() {})
+		if strings.Contains(s.uncertain, mayStillBeExecuted) {
+			t.Fatalf("the server has not confirmed the kill: %q", s.uncertain)
+		}
+		expect(t, "SET k v2", second.do("SET", "k", "v2"), "+OK\r\n")
 		deliver(t, l)
-		expect(t, "GET k", retry(s.t, second, "GET", "k"), "$2\r\nv2\r\n")
+		expect(t, "GET k", second.do("GET", "k"), "$2\r\nv2\r\n")
 	}
 }
 
@@ -194,21 +172,13 @@ const mayStillBeExecuted = ": the command may have been executed, or may still b
 func TestErrorSaysThatAWriteMayStillBeExecutedIfTheServerIsCutOff(t *testing.T) {
 	t.Parallel()
 	s := newHeldWriteTest(t, nil)
-	eventually(t, "a write is held back while no connection works", func() bool {
-		s.relay.HoldNew(redistest.ToServer, false)
-		for _, l := range live(s.relay) {
-			l.Release(redistest.ToServer)
-		}
-		w := s.client("2")
-		s.relay.HoldNew(redistest.ToServer, true)
-		for _, l := range live(s.relay) {
-			l.Hold(redistest.ToServer)
-		}
-		s.uncertain = w.do("SET", "k", "v1")
-		return strings.HasPrefix(s.uncertain, "-UNCERTAIN ")
-	})
-	if !strings.HasSuffix(s.uncertain, mayStillBeExecuted) {
-		t.Errorf("SET returns %q", s.uncertain)
+	w := s.client("2")
+	s.relay.HoldNew(redistest.ToServer, true)
+	for _, l := range live(s.relay) {
+		l.Hold(redistest.ToServer)
+	}
+	if reply := w.do("SET", "k", "v1"); !strings.HasPrefix(reply, "-UNCERTAIN ") || !strings.HasSuffix(reply, mayStillBeExecuted) {
+		t.Errorf("SET returns %q", reply)
 	}
 }
 

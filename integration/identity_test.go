@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
@@ -17,6 +18,11 @@ func (d *deployed) waitsBecause(text string) {
 	if _, err := d.Do("SET", "plain0", "overwritten"); err == nil {
 		d.t.Fatal("the pool is served")
 	}
+}
+
+// isOfAnotherPool reports whether a node is out because its server belongs to another pool.
+func isOfAnotherPool(s api.ServerState) bool {
+	return strings.Contains(s.Reason, "belongs to another pool")
 }
 
 // restartWith starts the proxy again with other nodes.
@@ -86,7 +92,7 @@ func TestPoolWithAnotherNameTakesNoPartOfAPool(t *testing.T) {
 	p := startSole(t, durablePool, nodesAt(s[2]))
 	p.head = strings.Replace(p.head, "  main:", "  jobs:", 1)
 	p.restartWith(nodesAt(s[1])...)
-	p.await("the server stays out", func() bool { return strings.Contains(p.Log(), "belongs to another pool") })
+	p.awaitNode("a", "stays out", isOfAnotherPool)
 	if _, err := p.Do("SET", "plain0", "overwritten"); err == nil {
 		t.Fatal("the pool is served")
 	}
@@ -142,14 +148,12 @@ func TestCacheDoesNotEmptyAnotherPoolsServerThatTakesOverAnAddress(t *testing.T)
 		before := len(keysOnServers(t, theirs, 0))
 
 		leadTo(theirs[1])
-		p.await("the server is judged", func() bool {
-			return strings.Contains(p.Log(), "belongs to another pool") || strings.Contains(p.Log(), "server is used again")
-		})
+		p.awaitNode("c", "stays out", isOfAnotherPool)
 		_, _ = p.run("adopt", "main") // it fails
 		expectEqual(t, "the keys of the other pool", len(keysOnServers(t, theirs, 0)), before)
 
 		leadTo(ours[2])
-		p.await("its own server is back", func() bool { return strings.Contains(p.Log(), "server is used again") })
+		p.awaitNode("c", "has its own server again", func(s api.ServerState) bool { return s.State == "up" })
 	})
 }
 
@@ -164,7 +168,7 @@ func TestStartClosesNoConnectionOfAPoolOfAnotherKind(t *testing.T) {
 
 		p := startSole(t, mode, nodesAt(s[2]))
 		p.restartWith(nodesAt(s[1])...)
-		p.await("the server is judged", func() bool { return strings.Contains(p.Log(), "belongs to another pool") })
+		p.awaitNode("a", "stays out", isOfAnotherPool)
 		expect(t, "PING", theirs.do("PING"), "+PONG\r\n")
 	})
 }

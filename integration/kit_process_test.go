@@ -129,7 +129,7 @@ func yamlOf(c *config.Config) string {
 		h.Interval, h.Timeout, h.Fall, h.Rise, h.Hold, h.HoldMax)
 	fmt.Fprintf(&b, "    distribution: %s\n    on_node_down: %s\n", p.Distribution, p.OnNodeDown)
 	if p.Reroutes() {
-		fmt.Fprintf(&b, "    on_node_return: %s\n    moves: {keys: %s}\n", p.OnNodeReturn, p.Moves.Keys)
+		fmt.Fprintf(&b, "    on_node_return: %s\n    moves: {keys: %s, max_pause: %v}\n", p.OnNodeReturn, p.Moves.Keys, p.Moves.MaxPause)
 	}
 	return b.String()
 }

@@ -21,6 +21,13 @@ const testTimeout = 30 * time.Second
 // patience is the timeout for servers that are not made to hang. A busy machine does not reach it.
 const patience = config.Duration(testTimeout / 3)
 
+// A test that makes a server hang must wait for a timeout, which also applies to the healthy servers of its pool. Such a pool
+// gives a request hangTimeout, and a health check hangProbeTimeout. A server is down after three failed checks.
+const (
+	hangTimeout      = 3 * time.Second
+	hangProbeTimeout = time.Second
+)
+
 // eventually waits until a condition holds.
 func eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
@@ -35,16 +42,22 @@ func eventuallyWithin(t testing.TB, within time.Duration, what string, condition
 	}
 }
 
-// happens waits until a condition holds, and reports whether it does in time.
+// happens waits until a condition holds, and reports whether it does in time. The longer it has waited, and the longer the
+// condition takes, the less often it asks: many conditions start a program, or send hundreds of commands.
 func happens(within time.Duration, condition func() bool) bool {
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(within); !condition(); <-tick.C {
-		if time.Now().After(end) {
+	const shortestPause, longestPause = 2 * time.Millisecond, 250 * time.Millisecond
+	began := time.Now()
+	for {
+		asked := time.Now()
+		if condition() {
+			return true
+		}
+		waited := asked.Sub(began)
+		if waited > within {
 			return false
 		}
+		time.Sleep(min(max(shortestPause, waited/20, 8*time.Since(asked)), longestPause))
 	}
-	return true
 }
 
 // option changes the configuration that a test starts Ringmain with. The result is neither checked nor completed with
@@ -162,6 +175,12 @@ func tryParse(text string) (*config.Config, error) {
 		}
 		if p.Timeouts.Request == usual.Request {
 			p.Timeouts.Request = patience
+		}
+		if p.Health.Timeout == config.DefaultPool().Health.Timeout {
+			p.Health.Timeout = patience
+		}
+		if p.Moves.MaxPause == config.DefaultPool().Moves.MaxPause {
+			p.Moves.MaxPause = 3 * config.Second // the maximum
 		}
 	}
 	for _, q := range cfg.Quorums {

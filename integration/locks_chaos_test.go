@@ -17,7 +17,7 @@ func TestALockNeverHasTwoHoldersWhileAMinorityOfServersFails(t *testing.T) {
 	for _, persistence := range []string{persistNothing, persistAll} {
 		t.Run(persistence, func(t *testing.T) {
 			t.Parallel()
-			const seed = 1
+			seed := tier.FirstSeed(t)
 			q := startQuorum(t, 3, persistence, seed)
 			proxies := q.proxies(t, 2)
 			l := &lockLoad{clients: 16, keys: 50, fences: persistence == persistAll, seed: seed}
@@ -32,15 +32,16 @@ func TestALockNeverHasTwoHoldersWhileAMinorityOfServersFails(t *testing.T) {
 			l.run(proxies)
 			x := &quorumFaultInjector{quorum: q, faults: faults, rng: rand.New(rand.NewPCG(seed, 99)), recovered: l.votes(len(proxies))}
 			x.run(t, time.Now().Add(lasts))
+			eventuallyWithin(t, 4*testTimeout, "enough locks are granted", func() bool {
+				enough := l.taken.Load() >= least && (!l.fences || l.numbered.Load() >= least/4)
+				if !enough {
+					x.run(t, time.Now()) // the faults go on for as long as the load
+				}
+				return enough
+			})
 			l.end()
 			t.Log(l)
 			l.check(t)
-			if n := l.taken.Load(); n < least {
-				t.Errorf("only %d grants, want %d", n, least)
-			}
-			if l.fences && l.numbered.Load() < least/4 {
-				t.Errorf("only %d fencing numbers", l.numbered.Load())
-			}
 			for i, s := range q.servers {
 				if s.losses.LostRequests.Load() == 0 || s.losses.LostReplies.Load() == 0 || s.losses.LateRequests.Load() == 0 {
 					t.Errorf("the links to server %d have not lost messages in every way", i)
@@ -59,36 +60,26 @@ type lockScene struct {
 	clients []lockService
 	log     *lockcheck.Log
 	began   time.Time
-	key     string
+	ttl     time.Duration // of the locks that must last until the end of the scene
 }
+
+// sceneLock is the key of the lock in a lockScene.
+const sceneLock = "lock:scene"
 
 // take lets a client try to take the lock. The client trusts the reply.
 func (s *lockScene) take(client int, ttl time.Duration) bool {
 	s.t.Helper()
 	sent := time.Since(s.began)
-	taken, err := s.clients[client].take(s.key, token(client), ttl)
+	taken, err := s.clients[client].take(sceneLock, token(client), ttl)
 	if !taken {
 		return false
 	}
-	s.t.Logf("client %d takes %s: %v", client, s.key, err)
-	s.log.Granted(s.key, token(client), sent, time.Since(s.began), ttl)
+	s.t.Logf("client %d takes %s: %v", client, sceneLock, err)
+	s.log.Granted(sceneLock, token(client), sent, time.Since(s.began), ttl)
 	return true
 }
 
 func token(client int) string { return fmt.Sprint("client ", client) }
-
-// playUntil plays a scene until done returns true. A busy machine may need several attempts.
-func (s *lockScene) playUntil(play func(*lockScene), done func() bool) {
-	s.t.Helper()
-	const tries = 5
-	for i := range tries {
-		s.key = fmt.Sprint("lock:scene:", i)
-		if play(s); done() {
-			return
-		}
-	}
-	s.t.Errorf("no result in %d attempts", tries)
-}
 
 func (s *lockScene) must(err error) {
 	s.t.Helper()
@@ -99,42 +90,40 @@ func (s *lockScene) must(err error) {
 // Ringmain. Two clients must hold the lock at the same time in the first run, and never in the second.
 var lockScenes = []struct {
 	name string
-	// first is set if Ringmain must grant the lock to the first client.
-	first bool
 	// broken returns locks that break the rule.
 	broken func(q *testQuorum) lockService
 	play   func(s *lockScene)
 }{
-	{"a majority counts all servers, not only those that answer", false,
+	{"a majority counts all servers, not only those that answer",
 		func(q *testQuorum) lockService { return &redsyncLocks{servers: q.servers, onlyLive: true} },
 		func(s *lockScene) {
 			s.must(s.q.servers[1].Stop())
 			s.must(s.q.servers[2].Stop())
-			s.take(0, maxLockTTL)
+			s.take(0, s.ttl)
 			s.must(s.q.servers[1].Continue())
 			s.must(s.q.servers[2].Continue())
 			s.must(s.q.servers[0].Stop())
-			s.take(1, maxLockTTL)
+			s.take(1, s.ttl)
 			s.must(s.q.servers[0].Continue())
 		}},
-	{"a server that was restarted has no vote", true, unmodified, sharedServerForgets(func(s *quorumServer) error { return s.Restart() })},
-	{"a server that was emptied has no vote", true, unmodified, sharedServerForgets(func(s *quorumServer) error {
+	{"a server that was restarted has no vote", unmodified, sharedServerForgets(func(s *quorumServer) error { return s.Restart() })},
+	{"a server that was emptied has no vote", unmodified, sharedServerForgets(func(s *quorumServer) error {
 		_, err := s.Do("FLUSHALL")
 		return err
 	})},
-	{"a server whose clock was set has no vote", true, unmodified, sharedServerForgets(func(s *quorumServer) error {
-		return s.clock.Step(s.Server, 2*maxLockTTL)
-	})},
-	{"a client that has lost a lock cannot release it for its holder", true,
+	{"a server whose clock was set has no vote", unmodified, func(scene *lockScene) {
+		sharedServerForgets(func(s *quorumServer) error { return s.clock.Step(s.Server, 2*scene.ttl) })(scene)
+	}},
+	{"a client that has lost a lock cannot release it for its holder",
 		func(q *testQuorum) lockService { return &redsyncLocks{servers: q.servers, plainDelete: true} },
 		func(s *lockScene) {
 			const short = 300 * time.Millisecond
 			s.take(0, short)
-			eventually(s.t, "the next client takes it", func() bool { return s.take(1, maxLockTTL) })
-			if err := s.clients[0].release(s.key, token(0)); err != nil {
+			eventually(s.t, "the next client takes it", func() bool { return s.take(1, s.ttl) })
+			if err := s.clients[0].release(sceneLock, token(0)); err != nil {
 				s.t.Logf("the release returned %v", err)
 			}
-			s.take(2, maxLockTTL)
+			s.take(2, s.ttl)
 		}},
 }
 
@@ -148,25 +137,30 @@ func unmodified(q *testQuorum) lockService { return &redsyncLocks{servers: q.ser
 func sharedServerForgets(forget func(s *quorumServer) error) func(*lockScene) {
 	return func(s *lockScene) {
 		s.must(s.q.servers[2].Stop())
-		s.take(0, maxLockTTL)
+		eventually(s.t, "the first client has the lock", func() bool { return s.take(0, s.ttl) })
 		s.must(forget(s.q.servers[1]))
 		s.must(s.q.servers[2].Continue())
 		s.must(s.q.servers[0].Stop())
-		s.take(1, maxLockTTL)
+		s.take(1, s.ttl)
 		s.must(s.q.servers[0].Continue())
 	}
 }
+
+// brokenLockTTL outlasts a scene on a busy machine. Ringmain's locks are shorter, because a new server does not vote for max_ttl.
+const brokenLockTTL = time.Minute
 
 func TestLocksThatBreakARuleGetTwoHolders(t *testing.T) {
 	for _, scene := range lockScenes {
 		t.Run(scene.name, func(t *testing.T) {
 			t.Parallel()
 			q := startQuorum(t, 3, persistNothing, 0)
-			s := &lockScene{t: t, q: q, log: lockcheck.New(prompt), began: time.Now()}
+			s := &lockScene{t: t, q: q, log: lockcheck.New(prompt), began: time.Now(), ttl: brokenLockTTL}
 			for range 3 {
 				s.clients = append(s.clients, scene.broken(q))
 			}
-			s.playUntil(scene.play, func() bool { return len(s.log.Overlaps()) > 0 })
+			if scene.play(s); len(s.log.Overlaps()) == 0 {
+				t.Error("the lock never had two holders")
+			}
 		})
 	}
 }
@@ -179,7 +173,7 @@ func TestLocksOfRingmainGetOneHolderWhereBrokenOnesGetTwo(t *testing.T) {
 	for i := range lockScenes { // in parallel, because servers without persistence vote only after a while
 		q := startQuorum(t, 3, persistNothing, 0)
 		q.relaxedTimeouts = true
-		scenes = append(scenes, &lockScene{q: q, log: lockcheck.New(prompt)})
+		scenes = append(scenes, &lockScene{q: q, log: lockcheck.New(prompt), ttl: maxLockTTL})
 		proxies = append(proxies, q.startProxies(t, 2))
 		for client := range 3 {
 			scenes[i].clients = append(scenes[i].clients, proxyLocks{&reconnectingClient{addr: proxies[i][client%2].Addr()}})
@@ -190,7 +184,7 @@ func TestLocksOfRingmainGetOneHolderWhereBrokenOnesGetTwo(t *testing.T) {
 			s := scenes[i]
 			s.q.awaitVotes(t, proxies[i])
 			s.t, s.began = t, time.Now()
-			s.playUntil(scene.play, func() bool { return s.log.Grants() > 0 || !scene.first })
+			scene.play(s)
 			for _, one := range s.log.Overlaps() {
 				t.Error(one)
 			}

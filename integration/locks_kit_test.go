@@ -16,6 +16,7 @@ import (
 	redsyncpool "github.com/go-redsync/redsync/v4/redis/goredis/v9"
 
 	"ringmain/internal/testkit/lockcheck"
+	"ringmain/internal/testkit/tier"
 )
 
 // lockService takes and releases locks for one client. One goroutine uses it. An error means that the outcome is
@@ -68,13 +69,13 @@ func (r *redsyncLocks) mutex(key, token string, options ...redsync.Option) *reds
 }
 
 func (s *quorumServer) answers() bool {
-	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
+	ctx, cancel := context.WithTimeout(context.Background(), hangProbeTimeout)
 	defer cancel()
 	return s.Client().Ping(ctx).Err() == nil
 }
 
 func (r *redsyncLocks) take(key, token string, ttl time.Duration) (bool, error) {
-	err := r.mutex(key, token, redsync.WithExpiry(ttl)).TryLock()
+	err := r.mutex(key, token, redsync.WithExpiry(ttl), redsync.WithTimeoutFactor(float64(hangTimeout)/float64(ttl))).TryLock()
 	return err == nil, nil
 }
 
@@ -198,6 +199,7 @@ type lockUser struct {
 
 func (c *lockUser) run() {
 	for {
+		tier.Think()
 		select {
 		case <-c.stop:
 			c.locks.close()

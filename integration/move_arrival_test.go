@@ -140,7 +140,12 @@ func TestFormerServersAreEmptiedOnlyIfARestartedPrimaryHasItsKeys(t *testing.T) 
 				return strings.Contains(info, "cluster_state:ok")
 			})
 			succeed(t, p.Restart())
-			p.await("the move ends", func() bool { return strings.Contains(p.Log(), "managed: true is no longer needed") })
+			p.await("the state of the move is deleted", func() bool {
+				return slices.ContainsFunc(nodes, func(node *redistest.Server) bool {
+					n, err := node.Do("EXISTS", "__ringmain:arrival")
+					return err == nil && n == int64(0)
+				})
+			})
 			if saves {
 				expectPlain(t, p.Addr(), nodes...)
 				expectNoKeys(t, former...)

@@ -51,9 +51,7 @@ var troubledSettings = []string{"timeouts: {request: 1s, connect: 1s, slow: 2s}"
 
 func startTroubledMoves(t *testing.T, mode string, shared bool) *troubledMoves {
 	t.Helper()
-	seed := rand.Uint64()
-	t.Log("seed", seed)
-	m := &troubledMoves{rng: ledger.Random(seed, 0), servers: startRedis(t, 4, durable...), counts: map[string]int{}}
+	m := &troubledMoves{rng: ledger.Random(tier.FirstSeed(t), 0), servers: startRedis(t, 4, durable...), counts: map[string]int{}}
 	for _, s := range m.servers {
 		m.links = append(m.links, redistest.StartRelay(t, s.Addr()))
 	}

@@ -8,9 +8,11 @@ import (
 
 	"ringmain/internal/pools/move"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 func TestCleanDeletesNothingOnANewNodeOfADurablePool(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 3)
 	earlier := startSole(t, durablePool, nodesAt(s[1]))
@@ -110,6 +112,7 @@ func TestALeavingServerCannotJoinAnotherPoolInTheSameReload(t *testing.T) {
 }
 
 func TestAChangeOfOnNodeDownWaitsForTheSweep(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, mode string) {
 		s := startRedis(t, 2)
@@ -145,6 +148,7 @@ func TestSubscribersGetNoNotificationsAboutCopiesAndLeftovers(t *testing.T) {
 
 // The report of the second write is dropped, because the name of the key already waits.
 func TestKeysOfADatabaseThatWasEmptyMove(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 2)
 	p := startSole(t, durablePool, nodesAt(s[0]))

@@ -14,6 +14,7 @@ import (
 
 	"ringmain/internal/testkit/ledger"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // mirroredLoad writes, deletes and reads keys of all types through proxies. It sends each command to a single Redis as well, and
@@ -149,8 +150,6 @@ func (l *mirroredLoad) begin() {
 		c := l.connect(database)
 		clients.Go(func() {
 			defer c.close()
-			pace := time.NewTicker(time.Millisecond)
-			defer pace.Stop()
 			for {
 				kind := mirroredTypes[c.rng.IntN(len(mirroredTypes))]
 				choice := slices.Concat(mirroredCommands[kind][:1], mirroredCommands[kind], mirroredCommands[kind], anyTypeDoes)
@@ -162,7 +161,8 @@ func (l *mirroredLoad) begin() {
 				select {
 				case <-done:
 					return
-				case <-pace.C:
+				default:
+					tier.Think()
 				}
 			}
 		})

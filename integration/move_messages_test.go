@@ -88,6 +88,7 @@ func expectAllMessages(t *testing.T, addresses []string, changes func()) {
 		w := dial(t, addr)
 		publishing.Go(func() {
 			for number := 0; !stop.Load(); number++ {
+				tier.Think()
 				pipeline, replies, messages := messageRound(i, number)
 				w.send(pipeline)
 				if got := strings.Join(w.replies(replies), ""); strings.Contains(got, "\n-") || got[0] == '-' {
@@ -149,9 +150,7 @@ func TestSubscribersGetAllMessagesWhileAServerIsDrainedAndRestarted(t *testing.T
 			p.prints("drained", "drain", "b")
 			list[1].Kill()
 			succeed(t, list[1].Restart())
-			if out, err := p.runWithin(6*testTimeout, "undrain", "b"); err != nil && !strings.Contains(out, "as soon as it works") {
-				t.Fatalf("undrain: %v: %s", err, out)
-			}
+			p.submit("undrain", "b")
 			p.await("messages are published on the server again", func() bool {
 				return strings.Contains(execute(t, list[1], "INFO", "commandstats").(string), "cmdstat_publish")
 			})
@@ -202,7 +201,7 @@ func expectEachExpiryOnce(t *testing.T, writeAt, listenAt string, change func())
 	var writing sync.WaitGroup
 	keys := 0
 	writing.Go(func() {
-		for ; !stop.Load(); keys++ {
+		for ; !stop.Load(); keys++ { // without a pause, so that keys expire at every step of the move
 			w.do("SET", fmt.Sprint("timer", keys), "x", "PX", fmt.Sprint(1+keys*7%[]int{20, 200, 1500}[keys%3]))
 		}
 	})

@@ -122,6 +122,7 @@ func TestNewServersKeepTheRecordOfACancelledMoveWhileTheyAreInTheFile(t *testing
 }
 
 func TestAKilledProxyTakesItsMoveUpAgain(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, mode string) {
 		s := startRedis(t, 4)
@@ -143,6 +144,7 @@ func TestAKilledProxyTakesItsMoveUpAgain(t *testing.T) {
 }
 
 func TestAKilledProxyTakesUpItsMoveToARedisCluster(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s, cluster := startRedis(t, 2), startNodes(t, 3, 0)
 	p := startSole(t, durablePool, nodesAt(s...))
@@ -184,6 +186,7 @@ func usedMemory(t *testing.T, s *redistest.Server) int64 {
 }
 
 func TestAFullDestinationEndsTheMoveOfADurablePool(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, policy := range []string{"noeviction", "allkeys-lru"} {
 		s := startRedis(t, 2, "maxmemory-policy", policy)

@@ -37,6 +37,7 @@ func TestReloadOfNodesKeepsTheConnectionsOfThePool(t *testing.T) {
 }
 
 func TestLaterReloadTakesThePlaceOfAMove(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, mode string) {
 		s := startRedis(t, 3)

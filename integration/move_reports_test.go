@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/testkit/tier"
 )
 
 // newerWrites has writing commands that commandCases lacks, because Redis 7.0 does not have them.
@@ -41,6 +42,7 @@ func listenTo(t *testing.T, server addresser) (reports func() string) {
 
 // A move relies on this. Only streams may change without a report, and only by the commands that the move looks for.
 func TestEveryWritingCommandIsReportedToAMove(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	a := newControl(t)
 	server, tried := a.reference, map[string]bool{}

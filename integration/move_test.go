@@ -269,6 +269,7 @@ func storeOddKeys(t *testing.T, addresses ...string) {
 }
 
 func TestBigKeysMoveInPieces(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 2)
 	p := startSole(t, durablePool, nodesAt(s[0]))

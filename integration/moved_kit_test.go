@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // endpoint is an address that leads to one of two servers. When it moves, existing connections still lead to the
@@ -59,6 +60,7 @@ func startWriter(t *testing.T, addr string) *writer {
 	go func() {
 		defer close(w.ended)
 		for i := 0; ; i++ {
+			tier.Think()
 			select {
 			case <-w.end:
 				return

@@ -74,7 +74,7 @@ func TestWriteHeldBackIsNotExecutedAfterItsAddressHasMovedBack(t *testing.T) {
 	s := newHeldWriteTest(t, nil)
 	other := redistest.Start(t)
 	w := s.client("2")
-	l := s.holdWrite(w, func() { s.relay.SetTarget(other.Addr()) }, func() { s.relay.SetTarget(s.redis.Addr()) })
+	l := s.holdWrite(w, func() { s.relay.SetTarget(other.Addr()) })
 	eventuallyWithin(t, servedWithin(), "the other server is written to", func() bool {
 		return w.do("SET", "k", "v2") == "+OK\r\n" && mustDo(t, other, "GET", "k") == "v2"
 	})
@@ -94,8 +94,9 @@ func TestPrimaryThatHangsIsReplacedBehindItsAddress(t *testing.T) {
 	list := startRedis(t, 2)
 	awaitReplication(t, list[1], list[0])
 	e := newEndpoint(t, list[0], list[1])
-	w := dial(t, start(t, servers(e), requestTimeout(500*time.Millisecond)).Addr())
-	expect(t, "SET", retry(t, w, "SET", "before", "v"), "+OK\r\n")
+	timeout := min(hangTimeout, servedWithin()/10)
+	w := dial(t, start(t, servers(e), requestTimeout(timeout)).Addr())
+	expect(t, "SET", w.do("SET", "before", "v"), "+OK\r\n")
 	eventually(t, "the replica has it", func() bool { return holds(t, e.second, 0, "before") })
 	if err := e.first.Stop(); err != nil {
 		t.Fatal(err)
@@ -105,5 +106,5 @@ func TestPrimaryThatHangsIsReplacedBehindItsAddress(t *testing.T) {
 	moved := time.Now()
 	eventuallyWithin(t, servedWithin(), "writes reach the new primary", func() bool { return w.do("SET", "after", "v") == "+OK\r\n" })
 	t.Logf("served again after %v", time.Since(moved))
-	expect(t, "GET", retry(t, w, "GET", "before"), "$1\r\nv\r\n")
+	expect(t, "GET", w.do("GET", "before"), "$1\r\nv\r\n")
 }

@@ -205,7 +205,7 @@ pools: {main: {nodes: [{name: a, address: '%s'}, {name: b, address: 'no-such-hos
 }
 
 func TestClientsThatAreIdleForTooLongAreClosed(t *testing.T) {
-	r := startFrom(t, "listeners: [{address: '127.0.0.1:0'}]\nloops: 1\ntimeouts: {client_idle: 1s}\npools: {main: {embedded: 1}}")
+	r := startFrom(t, "listeners: [{address: '127.0.0.1:0'}]\nloops: 1\ntimeouts: {client_idle: 3s}\npools: {main: {embedded: 1}}")
 	idle, busy := dial(t, r.Addr()), dial(t, r.Addr())
 	expect(t, "PING", idle.do("PING"), "+PONG\r\n")
 	closed := make(chan string, 1)

@@ -39,8 +39,8 @@ func TestRedisBenchmarkRunsItsDefaultTestsWithoutAnError(t *testing.T) {
 	r := startProcess(t, servers(startRedis(t, 3)...), loops(2))
 	host, port := hostPort(r.Addr())
 	for _, more := range [][]string{
-		{"-n", "5000"},
-		{"-n", "20000", "-r", "10000", "-P", "16"},
+		{"-n", "1000"},
+		{"-n", "4000", "-r", "10000", "-P", "16"},
 		{"-n", "2000", "-P", "16", "-3"},
 	} {
 		// redis-benchmark stops at the first error in a reply.

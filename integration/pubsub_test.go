@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -348,10 +347,10 @@ func subscribedTo(channel string) string {
 // has the new subscriptions, too.
 func TestHungServerDoesNotBlockSubscribersForLong(t *testing.T) {
 	list := startRedis(t, 2)
-	r := start(t, servers(list...), requestTimeout(200*time.Millisecond))
+	r := start(t, servers(list...), requestTimeout(hangTimeout))
 	w := dial(t, r.Addr())
 	w.do("SUBSCRIBE", "c")
-	for _, s := range list { // SUBSCRIBE only waits for 200 ms
+	for _, s := range list { // SUBSCRIBE only waits for the timeout
 		listeningAt(t, s, "c", 1)
 	}
 	if err := list[0].Stop(); err != nil {
@@ -604,12 +603,12 @@ func TestMessageSentRightAfterSubscribeArrives(t *testing.T) {
 func TestMessageAfterSubscribeArrivesEvenIfAServerHasNotConfirmed(t *testing.T) {
 	list := startRedis(t, 2)
 	relay := redistest.StartRelay(t, list[0].Addr())
-	r := start(t, []addresser{relay, list[1]}, requestTimeout(200*time.Millisecond))
+	r := start(t, []addresser{relay, list[1]}, requestTimeout(hangTimeout))
 	publisher := dial(t, r.Addr())
 	var names []string
 	for i := range 12 { // on both servers
 		names = append(names, fmt.Sprint("c", i))
-		expect(t, "nobody is subscribed", retry(t, publisher, "PUBLISH", names[i], "x"), ":0\r\n")
+		expect(t, "nobody is subscribed", publisher.do("PUBLISH", names[i], "x"), ":0\r\n")
 	}
 	relay.HoldNew(redistest.ToServer, true) // the connection for subscriptions does not exist yet
 	w := dial(t, r.Addr())

@@ -78,10 +78,14 @@ func TestLocksCountersAndPlainKeysAreAnsweredAsByOneRedis(t *testing.T) {
 
 func TestOperatorsSeeTheLocksThatAreHeld(t *testing.T) {
 	cfg := parse(t, withQuorumKeys)
+	withAdminToken(cfg)
 	cfg.Quorums["safe"].NodeTimeout = config.Duration(testTimeout / 3)
 	proxy := serve(t, cfg)
 	w := dial(t, proxy.addr)
-	eventually(t, "all servers vote", func() bool { return strings.Count(proxy.log.String(), "server of a quorum may vote") >= 3 })
+	eventually(t, "all servers vote", func() bool {
+		_, metrics := proxy.get(t, "/metrics")
+		return strings.Count(metrics, `state="votes"} 1`) == 3
+	})
 	eventually(t, "the quorum votes", func() bool { return w.do("SET", "lock:b", "t2", "NX", "PX", "60000") == "+OK\r\n" })
 	expect(t, "none", w.do("RINGMAIN", "LOCKS", "lock:a*"), "*0\r\n")
 	expectBegins := func(what, got, want string) {

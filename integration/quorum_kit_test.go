@@ -69,7 +69,7 @@ func (q *testQuorum) text() string {
 		nodes = append(nodes, "'"+s.Addr()+"'")
 	}
 	nodeTimeout, timeoutFactor := "", ""
-	if q.relaxedTimeouts {
+	if q.relaxedTimeouts || !torture() { // only an idle machine keeps the defaults
 		nodeTimeout, timeoutFactor = ", node_timeout: 400ms", ", node_timeout_factor: 0.25"
 	}
 	text := fmt.Sprintf(`listeners: [{address: '127.0.0.1:0'}]

@@ -73,7 +73,7 @@ func TestLocksAndCountersLeaveNothingBehindButTheCountersRegisters(t *testing.T)
 	running, before := goroutines(), allocated()
 	// Short rounds, so that the recorded histories do not fill the memory.
 	end := time.Now().Add(soakTime(t))
-	for seed := uint64(2); time.Now().Before(end); seed++ {
+	for seed := tier.FirstSeed(t) + 1; time.Now().Before(end); seed++ {
 		use(seed, min(time.Minute, time.Until(end)))
 	}
 	eventually(t, "goroutines are back", func() bool { return goroutines() <= running })

@@ -14,6 +14,7 @@ import (
 
 	program "ringmain/internal/cli"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // durable are the options of a server that persists everything that it acknowledges.
@@ -27,7 +28,7 @@ func quorumConfig(servers []*redistest.Server, options string) string {
 		addresses = append(addresses, s.Addr())
 	}
 	return fmt.Sprintf("listeners: [{address: '127.0.0.1:0'}]\nadmin: {address: ''}\nloops: 2\npools: {main: {embedded: 1}}\n"+
-		"quorums: {safe: {nodes: [%s], node_timeout: 400ms%s}}\nlocks: [{keys: 'lock:*', quorum: safe, max_ttl: 1s, min_ttl: 10ms}]\n",
+		"quorums: {safe: {nodes: [%s], node_timeout: 400ms%s}}\nlocks: [{keys: 'lock:*', quorum: safe, max_ttl: 1s, min_ttl: 10ms, node_timeout_factor: 0.25}]\n",
 		strings.Join(addresses, ", "), options)
 }
 
@@ -109,13 +110,16 @@ func onServer(t *testing.T, s *redistest.Server, args ...any) any {
 // counters must still have their values: the cold ones, which nobody used during the repair, and the hot one, which was
 // incremented all the time.
 func TestOneServerOfThreeMayBeLostAndIsRepaired(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	servers := startRedis(t, 3, durable...)
 	text := quorumConfig(servers, "") + quorumCounters
 	if code, said := quorumInit(t, text, "--at-once"); code != 0 {
 		t.Fatal(said)
 	}
-	r := startFrom(t, text)
+	cfg := parse(t, text)
+	withAdminToken(cfg)
+	r := serve(t, cfg)
 	w := dial(t, r.Addr())
 	cold := incrementCold(t, w)
 	hot := increment(t, w, "counter:hot")
@@ -135,7 +139,7 @@ func TestOneServerOfThreeMayBeLostAndIsRepaired(t *testing.T) {
 		lose(t, lost)
 		eventually(t, "the server is repaired", func() bool {
 			incrementHot()
-			return strings.Count(r.log.String(), "server of a quorum is repaired") == round+1
+			return r.total(t, "ringmain_quorum_repairs_total") == float64(round+1)
 		})
 		gone.Kill() // so that the vote of the repaired server is needed
 		checkCounters(t, w, cold)
@@ -280,7 +284,7 @@ func TestAPIAndMetricsShowTheStateOfAQuorum(t *testing.T) {
 	w := dial(t, r.Addr())
 	increment(t, w, "counter:a")
 	eventually(t, "a lock is granted", func() bool { return w.do("SET", "lock:a", "t", "NX", "PX", "60000") == "+OK\r\n" })
-	if reply := w.do("SET", "lock:a", "u", "NX", "PX", "1000"); reply != "$-1\r\n" {
+	if reply := w.do("SET", "lock:a", "u", "NX", "PX", "60000"); reply != "$-1\r\n" {
 		t.Errorf("a second holder gets %q", reply)
 	}
 	onServer(t, servers[0], "CONFIG", "SET", "appendfsync", "no")

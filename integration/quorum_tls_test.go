@@ -51,7 +51,7 @@ quorums:
     timeouts: {connect: 5s}
     auth: {password: %s}
     tls: {ca_file: '%s', cert_file: '%s', key_file: '%s'}
-locks: [{keys: 'lock:*', quorum: safe, max_ttl: 10s, node_timeout_factor: 0.25}]
+locks: [{keys: 'lock:*', quorum: safe, max_ttl: 1m, node_timeout_factor: 0.25}]
 counters: [{keys: 'counter:*', quorum: safe, deadline: 10s}]
 `, strings.Join(nodes, ", "), password, ca, q.cert, q.key)
 }
@@ -88,14 +88,15 @@ func TestAQuorumSpeaksTLSWithCertificatesAndPasswords(t *testing.T) {
 	if code, said := checkConfig(t, text); code != 0 || strings.Contains(said, "nodes[") || strings.Contains(said, "not initialised") {
 		t.Fatalf("check after: %d\n%s", code, said)
 	}
-	r := startFrom(t, text)
-	w := dial(t, r.Addr())
-	eventually(t, "a lock is granted", func() bool { return w.do("SET", "lock:a", "token", "NX", "PX", "5000") == "+OK\r\n" })
+	cfg := parse(t, text)
+	cfg.Quorums["safe"].NodeTimeout = patience // more than a file may have
+	w := dial(t, serve(t, cfg).Addr())
+	eventually(t, "a lock is granted", func() bool { return w.do("SET", "lock:a", "token", "NX", "PX", "50000") == "+OK\r\n" })
 	expect(t, "its holder", w.do("GET", "lock:a"), "$5\r\ntoken\r\n")
-	expect(t, "another", w.do("SET", "lock:a", "other", "NX", "PX", "5000"), "$-1\r\n")
-	expect(t, "its extension", w.do("SET", "lock:a", "token", "IFEQ", "token", "PX", "9000"), "+OK\r\n")
+	expect(t, "another", w.do("SET", "lock:a", "other", "NX", "PX", "50000"), "$-1\r\n")
+	expect(t, "its extension", w.do("SET", "lock:a", "token", "IFEQ", "token", "PX", "60000"), "+OK\r\n")
 	expect(t, "its release", w.do("DELIFEQ", "lock:a", "token"), ":1\r\n")
-	expect(t, "another, then", w.do("SET", "lock:a", "other", "NX", "PX", "5000"), "+OK\r\n")
+	expect(t, "another, then", w.do("SET", "lock:a", "other", "NX", "PX", "50000"), "+OK\r\n")
 	for i := range 3 {
 		expect(t, "the counter", w.do("INCR", "counter:a"), fmt.Sprintf(":%d\r\n", i+1))
 	}
@@ -157,7 +158,7 @@ func TestUnusableServersOfAQuorumAreReportedWithTheReasonButNoPassword(t *testin
 			expectNoPassword("check", expectCheckReports(t, test.text, len(q.servers), test.why))
 			r := startFrom(t, test.text)
 			w := dial(t, r.Addr())
-			for _, command := range [][]string{{"SET", "lock:a", "token", "NX", "PX", "5000"}, {"INCR", "counter:a"}} {
+			for _, command := range [][]string{{"SET", "lock:a", "token", "NX", "PX", "50000"}, {"INCR", "counter:a"}} {
 				expectNoPassword("the reply", q.awaitRefusal(t, w, command, test.why))
 			}
 			for _, s := range q.servers {

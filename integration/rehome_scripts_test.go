@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // queueScript adds ARGV[1] to 20 keys whose names it forms from KEYS[1], and returns their sum.
 const queueScript = `local n = 0 for i = 1, 20 do n = n + redis.call('INCRBY', KEYS[1] .. ':' .. i, ARGV[1]) end return n`
 
 func TestRehomeLeavesTheKeysOfAScriptUnlessAsked(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	// Each function returns a call without its last argument. The keys belong to the server.
 	for name, prepare := range map[string]func(t *testing.T, s *redistest.Server, keys []string) []any{
@@ -48,6 +50,7 @@ func TestRehomeLeavesTheKeysOfAScriptUnlessAsked(t *testing.T) {
 }
 
 func TestRehomeKnowsOfScriptsThatAnotherProcessHasSeen(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	aloneAndInAFleet(t, func(t *testing.T, start starter) {
 		nodes := nodesAt(startRedis(t, 3)...)

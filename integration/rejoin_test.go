@@ -8,16 +8,18 @@ import (
 
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // A server that is down when it leaves a cache keeps its keys and its marker.
 func TestFormerServerOfACacheJoinsAgainAfterClean(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	list := startRedis(t, 3)
 	relay := redistest.StartRelay(t, list[2].Addr())
 	all := []addresser{list[0], list[1], relay}
 	file := func(n int) string {
-		return "topology: {sole_proxy: true}\n" + sharedBy(all, n) + "    on_node_down: reroute\n    health: {interval: 100ms, timeout: 2s}\n"
+		return "topology: {sole_proxy: true}\n" + sharedBy(all, n) + "    on_node_down: reroute\n    health: {interval: 100ms}\n"
 	}
 	r := startReloadable(t, file(3))
 	eventually(t, "all keys are served", func() bool { return setAll(t, r.addr, "old") == 0 })

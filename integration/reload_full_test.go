@@ -13,14 +13,14 @@ func TestServerThatCountsAsDownHasNoOldValues(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
 	text := func(weights ...int) string {
-		return shortTimeouts(reroutingText(list, weights, "health: {interval: 100ms, timeout: 100ms, hold: 10s, hold_max: 10s, max_down_percent: 50}"))
+		return hangTimeouts(reroutingText(list, weights, "health: {interval: 100ms, timeout: 10s, hold: 10s, hold_max: 10s, max_down_percent: 50}"))
 	}
 	r := startReloadable(t, withoutRerouting.Replace(text(1, 1, 1)))
 	eventually(t, "all keys are served", func() bool { return setAll(t, r.addr, "old") == 0 })
 	r.reload(withoutRerouting.Replace(text(100, 1, 100)))
 	eventually(t, "all keys are served", func() bool { return setAll(t, r.addr, "new") == 0 })
 	succeed(t, list[1].Stop())
-	eventually(t, "the server is down", func() bool { return r.log.contains("server is down") })
+	eventually(t, "the server is down", func() bool { return stateOf(r.addr, "b") == "down" })
 	succeed(t, list[1].Continue())
 	r.reload(text(1, 1, 1))
 	if old := countValues(t, r.addr, "old"); old > 0 {

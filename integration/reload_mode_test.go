@@ -78,7 +78,7 @@ func TestPoolBeginsAndCeasesToRerouteWithoutOldValues(t *testing.T) {
 func TestPoolKeepsItsDataWhenItBeginsToReroute(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
-	rerouting := shortTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)))
+	rerouting := hangTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)))
 	plain := withoutRerouting.Replace(rerouting)
 	r := startReloadable(t, plain)
 	eventually(t, "the pool is served", func() bool { return refusals(t, r.addr) == 0 })
@@ -116,7 +116,7 @@ func TestPoolKeepsItsDataWhenItBeginsToReroute(t *testing.T) {
 func TestPoolBeginsToRerouteWhileAServerIsDown(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
-	rerouting := shortTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)))
+	rerouting := hangTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)))
 	r := startReloadable(t, withoutRerouting.Replace(rerouting))
 	eventually(t, "the pool is served", func() bool { return refusals(t, r.addr) == 0 })
 	succeed(t, list[1].Stop())
@@ -171,13 +171,13 @@ func startWithoutRerouting(t *testing.T) (r *reloadable, list []*redistest.Serve
 func TestPoolDoesNotCeaseToRerouteWhileAServerIsNotAdopted(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
-	rerouting := shortTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)))
+	rerouting := hangTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)))
 	setAll(t, list[1].Addr(), "old")
 	succeed(t, list[1].Stop())
 	r := startReloadable(t, rerouting)
 	eventually(t, "all keys are served", func() bool { return setAll(t, r.addr, "new") == 0 })
 	succeed(t, list[1].Continue())
-	eventually(t, "the server is refused", func() bool { return r.log.contains("server is not used") })
+	eventually(t, "the server is refused", func() bool { return awaitsAdoption(t, r.addr, "b") })
 	r.refuses(withoutRerouting.Replace(rerouting))
 	if old := countValues(t, r.addr, "old"); old > 0 {
 		t.Errorf("%d keys have old values", old)

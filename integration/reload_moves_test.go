@@ -82,6 +82,7 @@ func TestLocksThatMoveAreNotGrantedTwice(t *testing.T) {
 		key, name := fmt.Sprint("lock:", client%2), fmt.Sprint("client", client)
 		work.Go(func() {
 			for !end.Load() {
+				tier.Think()
 				now, sent := step.Load(), time.Since(began)
 				switch reply := w.do("SET", key, name, "NX", "PX", "300"); {
 				case reply == "+OK\r\n":
@@ -190,6 +191,7 @@ func TestRepliesKeepTheirOrderWhileQuorumsComeAndGo(t *testing.T) {
 		}
 		work.Go(func() {
 			for n := 0; !end.Load(); n++ {
+				tier.Think()
 				if err := pipeline(fmt.Sprint(client, "-", n)); err != nil {
 					t.Error(err)
 					return

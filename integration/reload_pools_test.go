@@ -76,6 +76,7 @@ func startPrefixedLoad(t *testing.T, n int, connect func(id int) *wire) *prefixe
 		c := &prefixedClient{conn: connect(id), id: id, values: map[string]string{}}
 		l.clients.Go(func() {
 			for n := 1; !l.end.Load(); n++ {
+				tier.Think()
 				if err := c.round(n); err != nil {
 					t.Errorf("client %d, pipeline %d: %v", id, n, err)
 					return

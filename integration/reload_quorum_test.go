@@ -26,6 +26,7 @@ func startCounting(t *testing.T, addr, key string) *countingClients {
 		c.work.Go(func() {
 			last := 0
 			for !c.end.Load() {
+				tier.Think()
 				reply := w.do("INCR", key)
 				n, err := strconv.Atoi(strings.Trim(reply, ":\r\n"))
 				if err != nil || n <= last {

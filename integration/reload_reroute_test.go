@@ -30,11 +30,16 @@ func reroutingText(list []*redistest.Server, weights []int, settings string) str
 
 const fastChecks = "health: {interval: 100ms, timeout: 10s, hold: 100ms, hold_max: 400ms, max_down_percent: %d}"
 
-// shortTimeouts is noticingHangs for the text of a configuration.
+// hangTimeouts is noticingHangs for the text of a configuration.
+var hangTimeouts = strings.NewReplacer("timeout: 10s", fmt.Sprint("timeout: ", hangProbeTimeout),
+	"{request: 10s, connect: 10s}", fmt.Sprintf("{request: %v, connect: %[1]v}", hangTimeout)).Replace
+
+// shortTimeouts is noticingPauses for the text of a configuration.
 var shortTimeouts = strings.NewReplacer("timeout: 10s", "timeout: 100ms", "{request: 10s, connect: 10s}", "{request: 300ms, connect: 300ms}").Replace
 
 // Servers join, leave and get other weights, and the pool gets other settings, while two of the servers fail.
 func TestPoolThatReroutesGetsOtherServersAndSettingsWithoutOldValues(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	lasts := 5 * time.Second
 	if torture() {
@@ -126,7 +131,7 @@ func TestPoolThatReroutesKeepsItsDataAfterAMistake(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
 	text := func(more string) string { // with the mistake, handshakes hang
-		return shortTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)+more))
+		return hangTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)+more))
 	}
 	r := startReloadable(t, text(""))
 	eventually(t, "the pool is served", func() bool { return refusals(t, r.addr) == 0 })
@@ -148,7 +153,7 @@ func TestPoolWithTLSReroutes(t *testing.T) {
 	}
 	text := "listeners: ['127.0.0.1:0']\nadmin: {address: ''}\ntopology: {sole_proxy: true}\n" +
 		strings.Replace(certs.pool(list...), "  main:\n", "  main:\n    on_node_down: reroute\n    "+fmt.Sprintf(fastChecks, 50)+"\n", 1)
-	r := startReloadable(t, shortTimeouts(text))
+	r := startReloadable(t, hangTimeouts(text))
 	eventually(t, "the pool is served", func() bool { return refusals(t, r.addr) == 0 })
 	succeed(t, list[1].(*redistest.TLSServer).Stop())
 	eventually(t, "the keys of the server are rerouted", func() bool { return stateOf(r.addr, nodeName(1)) == "rerouted" && refusals(t, r.addr) == 0 })
@@ -159,7 +164,7 @@ func TestPoolThatReroutesGetsAnotherAccount(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
 	text := func(user string) string {
-		return shortTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)+fmt.Sprintf(", auth: {username: %s, password: secret}", user)))
+		return hangTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)+fmt.Sprintf(", auth: {username: %s, password: secret}", user)))
 	}
 	for _, s := range list {
 		executeOn(t, s, []string{"ACL", "SETUSER", "one", "on", ">secret", "~*", "&*", "+@all"}, []string{"ACL", "SETUSER", "two", "on", ">secret", "~*", "&*", "+@all"})
@@ -191,7 +196,7 @@ func TestServerWithDataDoesNotJoinAPoolThatReroutes(t *testing.T) {
 	if _, err := r.app.Reload(t.Context(), true); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the server waits for ringmain adopt", func() bool { return r.log.contains("ringmain adopt main") })
+	eventually(t, "the server waits for ringmain adopt", func() bool { return awaitsAdoption(t, r.addr, "c") })
 	if !holds(t, list[2], 0, "another-application") {
 		t.Error("Ringmain has deleted data of another application")
 	}
@@ -248,7 +253,7 @@ func TestClusterGetsOtherSettingsWhileClientsWork(t *testing.T) {
 		expect(t, "SET", c.do("SET", fmt.Sprint("key", i), "value"), "+OK\r\n")
 	}
 	load := startPrefixedLoad(t, 4, func(int) *wire { return dial(t, r.addr) })
-	for i, settings := range []string{", preconnect: false", "", ", timeouts: {slow: 20s}, health: {timeout: 500ms}"} {
+	for i, settings := range []string{", preconnect: false", "", ", timeouts: {slow: 20s}, health: {timeout: 9s}"} {
 		before := load.rounds.Load()
 		r.reload(text(i, settings))
 		eventually(t, "pipelines continue", func() bool { return load.rounds.Load() > before+10 || t.Failed() })

@@ -14,6 +14,7 @@ import (
 	"ringmain/internal/app"
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // reloadable is a Ringmain whose configuration changes while clients work.
@@ -203,6 +204,7 @@ func TestClientsWorkWhileTheConfigurationChanges(t *testing.T) {
 		}
 		work.Go(func() {
 			for n := 1; !end.Load(); n++ {
+				tier.Think()
 				if err := c.round(n); err != nil {
 					t.Error(err)
 					return
@@ -211,7 +213,7 @@ func TestClientsWorkWhileTheConfigurationChanges(t *testing.T) {
 			}
 		})
 	}
-	rng := rand.New(rand.NewPCG(1, uint64(time.Now().UnixNano())))
+	rng := rand.New(rand.NewPCG(1, tier.FirstSeed(t)))
 	reloads := 0
 	for began := time.Now(); (time.Since(began) < duration || reloads < 10) && !t.Failed(); reloads++ {
 		if reloads%7 == 6 {

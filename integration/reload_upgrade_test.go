@@ -37,6 +37,7 @@ type persistentClient struct {
 // must not execute the others, so the client always knows the values of its keys.
 func (c *persistentClient) run(end *atomic.Bool) error {
 	for n := 1; !end.Load(); n++ {
+		tier.Think()
 		if c.conn == nil {
 			c.connections++
 			if err := c.connect(); err != nil {
@@ -171,7 +172,7 @@ func TestClientsWorkDuringReloadsAndUpgrades(t *testing.T) {
 	files, goroutines := u.uses(t)
 	memory := statusKiB(t, u.pid, "VmRSS")
 	load := startPersistentLoad(t, u.Addr(), now.passwords[0], clients)
-	rng := rand.New(rand.NewPCG(2, uint64(time.Now().UnixNano())))
+	rng := rand.New(rand.NewPCG(2, tier.FirstSeed(t)))
 	step, upgraded := 0, 0
 	for began := time.Now(); (step < reloads || time.Since(began) < duration) && !t.Failed(); step++ {
 		if step%7 == 6 {

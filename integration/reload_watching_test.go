@@ -38,6 +38,7 @@ func startWatching(t *testing.T, n int, pools string) (list []*watching) {
 		w.client = &steadyClient{conn: dial(t, w.Addr()), id: id}
 		work.Go(func() {
 			for n := 1; !end.Load(); n++ {
+				tier.Think()
 				if err := w.client.round(n); err != nil {
 					t.Error(err)
 					return

@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"strings"
 	"time"
 
 	"ringmain/internal/testkit/redistest"
@@ -68,11 +69,16 @@ var (
 	primarySwitched = nodeFault{"an operator switches the primary", func(f faultScene) bool {
 		f.hurry() // the command waits for a move
 		out, err := f.proxies[0].run("failover", "main", f.node.name, "--from", f.primary.Addr())
-		if err != nil {
-			f.t.Log(out, err)
-			return f.node.moving // a node without keys is refused
+		switch {
+		case err == nil:
+			return f.failsOver()
+		case f.node.moving: // a node without keys is refused
+			return true
+		case !strings.Contains(out, "has no replica in sync") && !strings.Contains(out, "try again"):
+			f.t.Fatalf("failover: %v\n%s", err, out)
 		}
-		return f.failsOver()
+		f.t.Log(out)
+		return false
 	}}
 	replicaKilled = nodeFault{"the replica is killed", func(f faultScene) bool {
 		f.replica.crash()

@@ -117,17 +117,18 @@ func TestTenMinutesOfFaultsInReplicatedNodes(t *testing.T) {
 		p := startReplicated(t, proxies, []int{2}, watchful)
 		all := []*replicatedNode{p.nodes[0], p.newNode("b", 2), p.newNode("c", 3)}
 		faults := slices.Concat(proxies.crashes(), proxies.hangs())
-		rand.Shuffle(len(faults), func(i, k int) { faults[i], faults[k] = faults[k], faults[i] })
+		rng := rand.New(rand.NewPCG(tier.FirstSeed(t), 0))
+		rng.Shuffle(len(faults), func(i, k int) { faults[i], faults[k] = faults[k], faults[i] })
 		storePlain(t, p.Addr())
 		counts := map[string]int{}
 		for round, end := 0, time.Now().Add(5*time.Minute); time.Now().Before(end); round++ {
 			fault := faults[round%len(faults)]
 			var load *auditedLoad
-			if rand.IntN(3) == 0 {
-				load = p.sufferDuringMove(all, fault)
+			if rng.IntN(3) == 0 {
+				load = p.sufferDuringMove(rng, all, fault)
 				counts["faults during a move"]++
 			} else {
-				load = p.suffer(p.nodes[rand.IntN(len(p.nodes))], fault)
+				load = p.suffer(p.nodes[rng.IntN(len(p.nodes))], fault)
 			}
 			p.expectPlainOn(p.nodes...)
 			counts[fault.name]++
@@ -143,11 +144,11 @@ func TestTenMinutesOfFaultsInReplicatedNodes(t *testing.T) {
 }
 
 // sufferDuringMove adds or removes one of all nodes. The fault happens while keys are copied, or else around the switch and the sweep.
-func (p *replicatedPool) sufferDuringMove(all []*replicatedNode, fault nodeFault) *auditedLoad {
+func (p *replicatedPool) sufferDuringMove(rng *rand.Rand, all []*replicatedNode, fault nodeFault) *auditedLoad {
 	p.t.Helper()
 	var next []*replicatedNode
 	for len(next) == 0 {
-		toggled := all[rand.IntN(len(all))]
+		toggled := all[rng.IntN(len(all))]
 		next = slices.DeleteFunc(slices.Clone(all), func(n *replicatedNode) bool { return slices.Contains(p.nodes, n) == (n == toggled) })
 	}
 	for _, n := range next {
@@ -158,12 +159,12 @@ func (p *replicatedPool) sufferDuringMove(all []*replicatedNode, fault nodeFault
 	}
 	return p.audited("during a move, "+fault.name, func(served func()) {
 		p.beginSlowMove(next, watchful)
-		if rand.IntN(2) == 0 {
+		if rng.IntN(2) == 0 {
 			p.nodes = next // a node that leaves may be gone at any moment
 			p.hurry()
-			<-time.After(rand.N(1500 * time.Millisecond))
+			<-time.After(time.Duration(rng.IntN(1500)) * time.Millisecond)
 		}
-		p.inject(p.nodes[rand.IntN(len(p.nodes))], fault, served)
+		p.inject(p.nodes[rng.IntN(len(p.nodes))], fault, served)
 		p.completeMove(next...)
 	})
 }

@@ -3,11 +3,13 @@ package integration
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/testkit/redistest"
 )
 
@@ -92,11 +94,12 @@ func incrementThrough(t *testing.T, addresses []string) (finish func()) {
 	return finish
 }
 
-// switchTo makes a server the primary of a node. It tries again if a starved machine has made Ringmain drop the replica.
+// switchTo waits until a server is a replica in sync, and makes it the primary of its node.
 func (p *managedPool) switchTo(node string, s *redistest.Server) {
 	p.t.Helper()
-	p.await("node "+node+" fails over", func() bool {
-		_, err := p.runWithin(testTimeout, "failover", "main", node, "--to", s.Addr())
-		return err == nil
+	isReady := func(r api.Replica) bool { return r.Address == s.Addr() && r.State == api.ReplicaInSync }
+	p.awaitNode(node, "has a replica in sync at "+s.Addr(), func(n api.ServerState) bool {
+		return n.State == "up" && n.Replication != nil && n.Replication.Heir == "" && slices.ContainsFunc(n.Replication.Replicas, isReady)
 	})
+	p.must("failover", "main", node, "--to", s.Addr())
 }

@@ -52,8 +52,16 @@ func TestReplicaofArgumentBesideARewrittenFileCopiesNothing(t *testing.T) {
 	p.awaitCopies(1)
 	p.awaitEndOf("saved_role")
 	p.Kill()
+	second.Kill()
+	execute(t, first, "CONFIG", "RESETSTAT")
 	succeed(t, second.Restart())
-	eventually(t, "the server is refused", func() bool { return strings.Contains(second.Log(), "WRONGPASS") })
+	eventually(t, "the server is refused", func() bool { return hasRefusedLogin(t, first) })
+}
+
+// hasRefusedLogin reports whether the statistics of a server count a wrong password.
+func hasRefusedLogin(t *testing.T, s *redistest.Server) bool {
+	t.Helper()
+	return strings.Contains(fmt.Sprint(execute(t, s, "INFO", "errorstats")), "errorstat_WRONGPASS")
 }
 
 // rewriteFiles plays a configuration tool, and waits until the password that it has saved is out of use.
@@ -74,7 +82,7 @@ func TestRoleThatConfigRewriteHasSavedCopiesNoOlderData(t *testing.T) {
 			older, newer := startRewritable(t), startRewritable(t)
 			p := startSole(t, durablePool, nodeWith(older, newer))
 			p.rewriteFiles(older, newer)
-			p.await("the file is rewritten", func() bool { return strings.Contains(p.Log(), "file is rewritten") })
+			p.await("Ringmain has rewritten the file, too", func() bool { return calls(t, newer, "config|rewrite") > 1 })
 			execute(t, p.Server, "SET", "k", "old")
 			execute(t, older, "SAVE")
 			if failsOver {
@@ -86,10 +94,11 @@ func TestRoleThatConfigRewriteHasSavedCopiesNoOlderData(t *testing.T) {
 			p.Kill()
 			execute(t, newer, "SAVE")
 
+			newer.Kill() // so that only its next process can be refused
 			succeed(t, older.Restart())
 			succeed(t, newer.Restart())
 			eventually(t, "the newer server is a primary, or is refused", func() bool {
-				return link(newer) == "" || strings.Contains(newer.Log(), "WRONGPASS")
+				return link(newer) == "" || hasRefusedLogin(t, older)
 			})
 			succeed(t, p.Restart())
 			p.awaitServedBy(newer)

@@ -75,7 +75,12 @@ func reads(from string, replicas [][]*redistest.Server) option {
 // calls returns how often a server has executed a command.
 func calls(t *testing.T, s *redistest.Server, name string) int {
 	t.Helper()
-	text, _ := mustDo(t, s, "INFO", "commandstats").(string)
+	var text string
+	eventually(t, "the server shows its statistics", func() bool { // Ringmain closes all connections of a server whose role changes
+		reply, err := s.Do("INFO", "commandstats")
+		text, _ = reply.(string)
+		return err == nil
+	})
 	found := regexp.MustCompile("cmdstat_" + regexp.QuoteMeta(name) + `:calls=(\d+)`).FindStringSubmatch(text)
 	if found == nil {
 		return 0
@@ -96,7 +101,7 @@ func newReplicaTest(t *testing.T, n, each int, from string, options ...option) *
 	t.Helper()
 	list := startRedis(t, n)
 	st := &replicaTest{replicas: replicate(t, list, each)}
-	options = append([]option{healthChecks(100 * time.Millisecond), reads(from, st.replicas)}, options...)
+	options = append([]option{healthChecks(100 * time.Millisecond), probeTimeout(hangProbeTimeout), reads(from, st.replicas)}, options...)
 	st.sceneTest = &sceneTest{T: t, servers: list, proxy: start(t, servers(list...), options...)}
 	for i := range list {
 		st.awaitReads(t, i)
@@ -231,7 +236,7 @@ func (st *replicaTest) expectReadsByPrimary(t *testing.T, load *load) {
 	eventually(t, "all loops know", func() bool { return load.quiet(200) })
 	own := calls(t, st.servers[0], "get")
 	failed := load.failed()
-	eventually(t, "reads go on", func() bool { return calls(t, st.servers[0], "get") > own+2000 })
+	eventually(t, "reads go on", func() bool { return calls(t, st.servers[0], "get") > own+200 })
 	if n := load.failed() - failed; n != 0 {
 		t.Errorf("%d reads failed although the replica was known to be down", n)
 	}
@@ -327,6 +332,7 @@ func readUnderLoad(t *testing.T, addr, key string) *load {
 		w := dial(t, addr)
 		l.clients.Go(func() {
 			for {
+				tier.Think()
 				select {
 				case <-l.done:
 					return

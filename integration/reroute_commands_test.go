@@ -54,7 +54,7 @@ func expectKeys(t *testing.T, w *wire, when string, want []string) {
 // Keys in refuges are visible like any others, markers are not.
 func TestCommandsOnAllKeysSeeKeysInRefuges(t *testing.T) {
 	list := startRedis(t, 3)
-	r := start(t, servers(list...), rerouting(5*soon), noticingHangs, requestTimeout(20*soon))
+	r := start(t, servers(list...), rerouting(soon), noticingHangs)
 	eventually(t, "a server serves", answers(t, r.Addr(), "+OK\r\n", "SET", "x", "v"))
 	w := dial(t, r.Addr())
 	const n = 90
@@ -73,7 +73,7 @@ func TestCommandsOnAllKeysSeeKeysInRefuges(t *testing.T) {
 	write()
 	expectKeys(t, w, "before", all)
 	succeed(t, list[0].Stop())
-	eventually(t, "its keys are rerouted", func() bool { return r.log.contains("its keys are rerouted") })
+	eventually(t, "its keys are rerouted", func() bool { return stateOf(r.addr, "a") == "rerouted" })
 	write()
 	expectKeys(t, w, "in the outage", all)
 	if reply := w.do("RANDOMKEY"); !strings.Contains(reply, "key") {
@@ -95,7 +95,7 @@ func TestCommandsOnAllKeysSeeKeysInRefuges(t *testing.T) {
 		}
 	}
 	succeed(t, list[0].Continue())
-	eventually(t, "it is used again", func() bool { return r.log.contains("server is used again, and was emptied") })
+	eventually(t, "it is used again", func() bool { return stateOf(r.addr, "a") == "up" })
 	expectKeys(t, w, "after the return", nil)
 	write()
 	expectKeys(t, w, "in the end", all)

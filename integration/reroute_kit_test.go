@@ -26,8 +26,16 @@ func rerouting(interval time.Duration) option {
 	}
 }
 
-// noticingHangs follows rerouting in tests that make a server hang. It derives the timeouts from the interval of the health checks.
+// noticingHangs follows rerouting in tests that make a server hang, and need the other servers to stay in use.
 func noticingHangs(c *config.Config) {
+	probeTimeout(hangProbeTimeout)(c)
+	requestTimeout(hangTimeout)(c)
+	connectTimeout(hangTimeout)(c)
+}
+
+// noticingPauses follows rerouting in tests with many short faults, in which any server may be taken out. It derives the timeouts
+// from the interval of the health checks.
+func noticingPauses(c *config.Config) {
 	p := mainPool(c)
 	d := p.Health.Interval
 	p.Health.Timeout, p.Timeouts.Request, p.Timeouts.Connect = d, 3*d, 3*d
@@ -53,6 +61,8 @@ type rerouteTest struct {
 	servers []*redistest.Server
 	// faulty has the first servers, which fail.
 	faulty []*faultyServer
+	// leastFaults is the number of faults that injectFaults injects even if its time is over.
+	leastFaults int
 	// addresses are those of the servers for the proxy. options are the settings of the load. Both are used by serve.
 	addresses []addresser
 	options   ledger.Options
@@ -90,14 +100,14 @@ func newRerouteTest(t *testing.T, seed uint64, n, faulty int) *rerouteTest {
 // serve starts Ringmain in the test's process, and writes every key.
 func (tr *rerouteTest) serve(t *testing.T, options ...option) {
 	t.Helper()
-	tr.proxy = start(t, tr.addresses, append([]option{rerouting(soon), noticingHangs}, options...)...)
+	tr.proxy = start(t, tr.addresses, append([]option{rerouting(soon), noticingPauses}, options...)...)
 	tr.begin(t, tr.proxy.Addr())
 }
 
 // serveAsProcess is like serve, with a separate process.
 func (tr *rerouteTest) serveAsProcess(t *testing.T, options ...option) {
 	t.Helper()
-	tr.process = startProcess(t, tr.addresses, append([]option{rerouting(soon), noticingHangs}, options...)...)
+	tr.process = startProcess(t, tr.addresses, append([]option{rerouting(soon), noticingPauses}, options...)...)
 	tr.begin(t, tr.process.Addr())
 }
 
@@ -116,7 +126,7 @@ const leastReads = 1000
 // injectFaults injects faults under load for a while.
 func (tr *rerouteTest) injectFaults(t *testing.T, lasts time.Duration, faults []fault) {
 	t.Helper()
-	injector := &faultInjector{faulty: tr.faulty, faults: faults, first: tr.first, between: func(v *faultyServer) {
+	injector := &faultInjector{faulty: tr.faulty, faults: faults, first: tr.first, least: tr.leastFaults, between: func(v *faultyServer) {
 		tr.awaitUp(t, v)
 		previous := tr.outages + coldClasses - 1 // the part that the outage before the last one wrote
 		succeed(t, tr.load.ReadCold(previous, coldClasses, time.Second))
@@ -191,6 +201,15 @@ func (tr *rerouteTest) awaitUp(t *testing.T, v *faultyServer) {
 	} else if !happens(testTimeout/2, up) {
 		tr.calm(func() { eventually(t, "the server is up without other faults", up) })
 	}
+}
+
+// awaitsAdoption reports whether INFO says that a node waits for ringmain adopt.
+func awaitsAdoption(t *testing.T, addr, node string) bool {
+	t.Helper()
+	w := dial(t, addr)
+	defer w.Close()
+	_, reason := nodeState(w.do("INFO", "servers"), node)
+	return strings.Contains(reason, "ringmain adopt main")
 }
 
 // stateOf returns the state of a node in INFO; "" if there is none.

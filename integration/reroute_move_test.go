@@ -233,7 +233,7 @@ func TestForcedReloadToReroutingKeepsTheKeysOfOtherPrograms(t *testing.T) {
 		executeOn(t, s, []string{"SELECT", "5"}, []string{"SET", "job", "x"})
 	}
 	r.force(rerouting)
-	eventually(t, "two servers wait for ringmain adopt", func() bool { return strings.Count(r.log.String(), "server is not used") == 2 })
+	eventually(t, "two servers wait for ringmain adopt", func() bool { return awaitingAdoption(t, r.addr, len(list)) == 2 })
 	for _, s := range list {
 		if !holds(t, s, 5, "job") {
 			t.Errorf("%s has lost its key", s.Addr())

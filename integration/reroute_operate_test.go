@@ -14,6 +14,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // withAdminToken makes Ringmain listen for operators who know the token.
@@ -68,6 +69,7 @@ func (o *operator) must(args ...string) {
 }
 
 func TestDrainingAndUndrainingAServerFailsNoCommand(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	rounds := 3
 	if torture() {

@@ -19,6 +19,7 @@ func reroutes(c *config.Config) {
 	c.Topology.SoleProxy = true
 	p := mainPool(c)
 	p.OnNodeDown, p.Timeouts = "reroute", config.DefaultPool().Timeouts
+	p.Health.Timeout = config.DefaultPool().Health.Timeout
 }
 
 // timedCommand is a command of a commandLoad.
@@ -49,6 +50,7 @@ func startCommandLoad(t *testing.T, addr string, clients int, keys [][]string) *
 		rng := rand.New(rand.NewPCG(uint64(i), 5))
 		h.all.Go(func() {
 			for {
+				tier.Think()
 				select {
 				case <-h.stop:
 					return
@@ -121,6 +123,7 @@ type serverFailure struct {
 // serve their own keys as before. When the server is back, every key is on its owner again, and only keys of the
 // failed server may be lost.
 func TestTheKeysOfAServerThatFailsAreServedByTheOthersSoon(t *testing.T) {
+	tier.Long(t)
 	for _, c := range []serverFailure{
 		{"killed", func(s *redistest.Server) error { s.Kill(); return nil }, (*redistest.Server).Restart,
 			func(config.Pool) time.Duration { return 2 * time.Second }},
@@ -139,10 +142,10 @@ func TestTheKeysOfAServerThatFailsAreServedByTheOthersSoon(t *testing.T) {
 			proxy := startProcess(t, servers(list...), loops(2), reroutes, func(cfg *config.Config) {
 				if !torture() {
 					rerouting(3 * soon)(cfg) // a busy machine must not cause errors
+					mainPool(cfg).Timeouts.Connect, mainPool(cfg).Timeouts.Request = patience, patience
 					if c.name == "hung" {
 						noticingHangs(cfg)
 					}
-					requestTimeout(20 * soon)(cfg)
 				}
 				pool = *mainPool(cfg)
 			})
@@ -251,7 +254,7 @@ type outageTest struct {
 // newOutageTest starts three servers. The one that stores the key {x} is chosen for the outage.
 func newOutageTest(t *testing.T, options ...option) *outageTest {
 	list := startRedis(t, 3, "enable-debug-command", "local")
-	usual := []option{rerouting(soon), probeTimeout(10 * soon), requestTimeout(20 * soon), loops(2)}
+	usual := []option{rerouting(soon), noticingHangs, loops(2)}
 	r := start(t, servers(list...), append(usual, options...)...)
 	eventually(t, "a server serves", answers(t, r.Addr(), "+OK\r\n", "SET", "{x}", "v"))
 	a := &outageTest{t: t, proxy: r, tag: "{x}"}
@@ -312,27 +315,22 @@ func (a *outageTest) read(text string, first, n int) map[string]int {
 // pause stops the server, and waits until its keys are rerouted.
 func (a *outageTest) pause() {
 	a.t.Helper()
-	a.awaitLine("its keys are rerouted", a.server.Stop)
+	a.awaitState("rerouted", a.server.Stop)
 }
 
 // resume lets the server continue, and returns how long it took to be used again.
 func (a *outageTest) resume() time.Duration {
 	a.t.Helper()
 	began := time.Now()
-	a.awaitLine("server is used again", a.server.Continue)
+	a.awaitState("up", a.server.Continue)
 	return time.Since(began)
 }
 
-// awaitLine calls act, and waits for a new line in the log that has a text and is about the server.
-func (a *outageTest) awaitLine(text string, act func() error) {
+// awaitState calls act, and waits until the server is in a state.
+func (a *outageTest) awaitState(state string, act func() error) {
 	a.t.Helper()
-	before := len(a.proxy.log.String())
 	succeed(a.t, act())
-	eventually(a.t, text, func() bool {
-		return slices.ContainsFunc(strings.Split(a.proxy.log.String()[before:], "\n"), func(line string) bool {
-			return strings.Contains(line, text) && strings.Contains(line+" ", " node="+a.node+" ")
-		})
-	})
+	eventually(a.t, "the server is "+state, func() bool { return stateOf(a.proxy.Addr(), a.node) == state })
 }
 
 // A server that was out for a short time only loses the keys that were written during this time.

@@ -96,7 +96,9 @@ func TestNothingStaleIsReadWhereTheNetworkMisbehaves(t *testing.T) {
 	for n := 1; n <= 2; n++ {
 		t.Run(fmt.Sprintf("%d loops", n), func(t *testing.T) {
 			t.Parallel()
-			tr := newRerouteTest(t, uint64(20+3*n), 5, 2) // begins with swallowed data or with cuts
+			tr := newRerouteTest(t, uint64(20+3*n), 5, 2)
+			tr.leastFaults = len(linkFaults()) / 2 // together, the two runs inject every kind
+			tr.first = (n - 1) * tr.leastFaults
 			tr.addresses = append(throughToxicLinks(t, tr.faulty), tr.addresses[2:]...)
 			tr.options.MayClose = true // Ringmain closes a client's connection if a server is lost in the middle of a reply
 			tr.serve(t, loops(n))

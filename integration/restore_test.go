@@ -258,6 +258,7 @@ func (p *managedPool) killAndRestart() {
 }
 
 func TestCleanSparesTheStraysOfADeadNodeAfterRestarts(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	aloneAndInAFleet(t, func(t *testing.T, start starter) {
 		p, s := strandStrays(t, start)

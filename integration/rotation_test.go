@@ -182,7 +182,9 @@ func TestClientsWorkWhileThePasswordOfServersChanges(t *testing.T) {
 	for _, s := range list {
 		executeOn(t, s, []string{"AUTH", "third"}, killAll)
 	}
-	eventually(t, "both servers are down", func() bool { return strings.Count(r.log.String(), "server is down") == 2 })
+	eventually(t, "both servers are down", func() bool {
+		return stateOf(r.addr, list[0].Addr()) == "down" && stateOf(r.addr, list[1].Addr()) == "down"
+	})
 	write("third")
 	outage = l.quiet(t, time.Now())
 	t.Logf("servers first: errors for %v after the file was written", outage)

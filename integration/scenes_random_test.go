@@ -163,8 +163,8 @@ func TestRandomCommandsOfSeveralClientsReplyAsRedisDoes(t *testing.T) {
 		plays, length = 400, 400
 	}
 	st := newSceneTest(t, 3, loops(2))
-	for n := range plays {
-		seed := uint64(n)
+	for n := range uint64(plays) {
+		seed := tier.FirstSeed(t) + n
 		if !t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { runRandomScene(t, st, seed, length) }) {
 			break
 		}

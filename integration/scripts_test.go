@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -64,11 +65,17 @@ func TestKnownScriptIsAlwaysFoundWhileServersRestart(t *testing.T) {
 	sha := digestOf(t, r.Addr(), "return redis.call('incr', KEYS[1])")
 	keys := keysOf(t, r.Addr(), 20, list)
 	stop := make(chan struct{})
-	clients := make(chan scriptReplies)
-	const each = 3
-	for range each {
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer close(stop)
+	for range 3 {
 		for _, owned := range keys {
-			go func() { clients <- callUntil(stop, dial(t, r.Addr()), sha, "{"+owned[0]+"}n") }()
+			w := dial(t, r.Addr())
+			clients.Go(func() {
+				if c := callUntil(stop, w, sha, "{"+owned[0]+"}n"); c.wrong != "" || c.counted == 0 {
+					t.Errorf("%d calls were counted, %d failed; one got %q", c.counted, c.failed, c.wrong)
+				}
+			})
 		}
 	}
 	for i := range 6 {
@@ -77,12 +84,6 @@ func TestKnownScriptIsAlwaysFoundWhileServersRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		eventually(t, "the server is used", answers(t, r.Addr(), "+OK\r\n", "SET", keys[i%2][0], "x"))
-	}
-	close(stop)
-	for range each * len(keys) {
-		if c := <-clients; c.wrong != "" || c.counted == 0 {
-			t.Errorf("%d calls were counted, %d failed; one got %q", c.counted, c.failed, c.wrong)
-		}
 	}
 }
 
@@ -140,8 +141,10 @@ func TestAScriptThatHasWrittenCannotBeKilled(t *testing.T) {
 	list := startRedis(t, 2, "busy-reply-threshold", "50")
 	r := start(t, servers(list...))
 	w, killer := dial(t, r.Addr()), dial(t, r.Addr())
-	// The script ends by itself, because the server could not be stopped cleanly otherwise.
-	w.send(array("EVAL", "redis.call('set', KEYS[1], 1) local t0 = redis.call('time')[1] while redis.call('time')[1] - t0 < 2 do end", "1", "k"))
+	for _, s := range list {
+		defer s.Kill() // nothing else ends the script, and Ringmain would wait for its reply
+	}
+	w.send(array("EVAL", "redis.call('set', KEYS[1], 1) while true do end", "1", "k"))
 	eventually(t, "the script is seen to run", func() bool {
 		got := killer.do("SCRIPT", "KILL")
 		return strings.HasPrefix(got, "-UNKILLABLE ")

@@ -42,6 +42,7 @@ func (b *otherClients) run(addr string, number int, afterTurn func()) error {
 	}
 	defer c.Close()
 	for ; ; b.turns[number]++ {
+		tier.Think()
 		select {
 		case <-b.stop:
 			return nil

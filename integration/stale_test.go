@@ -71,13 +71,13 @@ func TestPoolThatDoesNotRerouteLosesNothingIfServersPauseOrTheNetworkFails(t *te
 	list := startRedis(t, 3)
 	faulty := newFaultyServers(list, 2, time.Second, 2)
 	addresses := append(throughToxicLinks(t, faulty), list[2])
-	r := start(t, addresses, loops(2), healthChecks(100*time.Millisecond), requestTimeout(300*time.Millisecond))
+	r := start(t, addresses, loops(2), healthChecks(100*time.Millisecond), probeTimeout(500*time.Millisecond), requestTimeout(300*time.Millisecond))
 	l := ledger.New(ledger.Options{Addr: r.Addr(), Actors: 8, Pairs: 60, Seed: 2,
 		MayClose: true}) // in the middle of a reply
 	t.Cleanup(l.Close)
 	succeed(t, l.Fill(testTimeout))
 	l.Begin()
-	injector := &faultInjector{faulty: faulty, faults: append(linkFaults(), pauses...), first: 4}
+	injector := &faultInjector{faulty: faulty, faults: append(linkFaults(), pauses...), first: 4, least: 6} // all that lose data
 	err := injector.run(lasts)
 	l.End()
 	succeed(t, err)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/testkit/redistest"
 )
 
@@ -46,6 +47,16 @@ func (d *deployed) advises(kind, text string) (found verdictFinding) {
 	return found
 }
 
+// awaitNode waits until the state of a node in the API meets a condition. what continues the sentence "node a …".
+func (d *deployed) awaitNode(name, what string, condition func(api.ServerState) bool) {
+	d.t.Helper()
+	d.await("node "+name+" "+what, func() bool {
+		return slices.ContainsFunc(d.http.poolState(d.t).Servers, func(s api.ServerState) bool {
+			return s.Node == name && !s.Replica && condition(s)
+		})
+	})
+}
+
 // awaitEndOf waits until there is no finding of a kind.
 func (d *deployed) awaitEndOf(kind string) {
 	d.t.Helper()
@@ -82,7 +93,7 @@ func (d *deployed) statusIs(code int, texts ...string) {
 }
 
 // follows runs the last command of Ringmain in the action of a finding, with the address of a server for its placeholder. server
-// can be nil. A command may be refused for the moment, as while the members of a fleet elect a coordinator.
+// can be nil.
 func (d *deployed) follows(f verdictFinding, server *redistest.Server) {
 	d.t.Helper()
 	commands := regexp.MustCompile("`ringmain ([^`]+)`").FindAllStringSubmatch(f.Action, -1)
@@ -93,13 +104,5 @@ func (d *deployed) follows(f verdictFinding, server *redistest.Server) {
 	if server != nil {
 		command = strings.Replace(command, "NEW_ADDRESS", server.Addr(), 1)
 	}
-	previous := ""
-	d.await("ringmain "+command+" succeeds", func() bool {
-		out, err := d.runWithin(4*testTimeout, strings.Fields(command)...)
-		if err != nil && out != previous {
-			d.t.Logf("ringmain %s: %s", command, out)
-			previous = out
-		}
-		return err == nil
-	})
+	d.submit(strings.Fields(command)...)
 }

@@ -71,6 +71,7 @@ func withOneOrMany(t *testing.T, test func(t *testing.T, start func(nodes []stri
 }
 
 func TestKeysOfABackupFromBeforeAMoveAreKeptHiddenAndStopTheNextMove(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	withOneOrMany(t, func(t *testing.T, start func([]string, ...string) *managedPool) {
 		s := startRedis(t, 3)

@@ -292,6 +292,7 @@ func TestGuardedScriptWorksWhenItIsLoadedAgainAfterAFlushElsewhere(t *testing.T)
 }
 
 func TestUndeclaredKeyWrittenInAnOutageIsNotOldWhenItsOwnerReturns(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	incr := []string{"EVAL", incrArgument, "1", "{x}", "{x}n"}
 	function := []string{"FCALL", "incr", "1", "{x}", "{x}n"}

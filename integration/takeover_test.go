@@ -31,6 +31,9 @@ type upgradable struct {
 	admin, socket     string // addresses for HTTP and for clients
 }
 
+// unhurriedInline is unhurried for a pool that is written on one line.
+const unhurriedInline = "timeouts: {request: 10s, connect: 10s}, health: {timeout: 10s}"
+
 // startUpgradable runs the program until the end of the test. pools is the part of the configuration that follows the
 // listeners.
 func startUpgradable(t *testing.T, pools string) *upgradable {
@@ -173,6 +176,7 @@ func (u *upgradable) whileClientsVisit(t *testing.T, f func()) {
 		visitors = append(visitors, v)
 		work.Go(func() {
 			for !stop.Load() {
+				tier.Think()
 				if err := v.visit(); err != nil {
 					t.Errorf("%s, visit %d: %v", v.key, v.visits, err)
 					return
@@ -197,6 +201,7 @@ func (u *upgradable) whileClientsVisit(t *testing.T, f func()) {
 func (u *upgradable) expectReady(t *testing.T, stop *atomic.Bool) {
 	client := &http.Client{Timeout: testTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	for !stop.Load() {
+		tier.Think()
 		response, err := client.Get("http://" + u.admin + "/readyz")
 		if err != nil {
 			t.Errorf("/readyz: %v", err)
@@ -236,7 +241,7 @@ func TestUpgradesLoseNoConnectionAndNoReply(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			list := startRedis(t, 3)
-			u := startUpgradable(t, fmt.Sprintf("pools: {main: {nodes: %s%s\n", listNodes(list), settings(t)))
+			u := startUpgradable(t, fmt.Sprintf("pools: {main: {"+unhurriedInline+", nodes: %s%s\n", listNodes(list), settings(t)))
 			eventually(t, "all keys are served", func() bool { return refusals(t, u.Addr()) == 0 })
 			u.whileClientsVisit(t, func() {
 				for range upgrades() {
@@ -304,7 +309,7 @@ func (u *upgradable) get(t *testing.T, path string) string {
 }
 
 func TestFailedUpgradesDisturbNobody(t *testing.T) {
-	u := startUpgradable(t, fmt.Sprintf("pools: {main: {nodes: %s}}\n", listNodes(startRedis(t, 1))))
+	u := startUpgradable(t, fmt.Sprintf("pools: {main: {"+unhurriedInline+", nodes: %s}}\n", listNodes(startRedis(t, 1))))
 	idle, busy := dial(t, u.Addr()), redistest.FreeAddress(t)
 	expect(t, "PING", idle.do("PING"), "+PONG\r\n")
 	taken, err := net.Listen("tcp", busy)
@@ -326,7 +331,7 @@ func TestFailedUpgradesDisturbNobody(t *testing.T) {
 // With sole_proxy, only one process may use the servers. So the old process has already disconnected its clients when the
 // new one fails, and must accept clients again.
 func TestOldProcessServesAgainIfTheNewOneFailsLate(t *testing.T) {
-	u := startUpgradable(t, fmt.Sprintf("pools: {main: {nodes: %s, on_node_down: reroute}}\ntopology: {sole_proxy: true}\n", listNodes(startRedis(t, 3))))
+	u := startUpgradable(t, fmt.Sprintf("pools: {main: {"+unhurriedInline+", nodes: %s, on_node_down: reroute}}\ntopology: {sole_proxy: true}\n", listNodes(startRedis(t, 3))))
 	address := redistest.FreeAddress(t)
 	raft := fmt.Sprintf("store: raft, raft: {address: '%s', members: ['%s', '127.0.0.1:1', '127.0.0.1:2'], data: /nonexistent/folder/raft}", address, address)
 	u.change(t, "sole_proxy: true", raft)
@@ -345,7 +350,7 @@ func TestServiceManagerFollowsTheNewProcess(t *testing.T) {
 	succeed(t, manager.SetReadDeadline(time.Now().Add(testTimeout)))
 	t.Setenv("NOTIFY_SOCKET", socket)
 	t.Setenv("WATCHDOG_USEC", "10000000")
-	u := startUpgradable(t, fmt.Sprintf("pools: {main: {nodes: %s}}\n", listNodes(startRedis(t, 1))))
+	u := startUpgradable(t, fmt.Sprintf("pools: {main: {"+unhurriedInline+", nodes: %s}}\n", listNodes(startRedis(t, 1))))
 	t.Setenv("NOTIFY_SOCKET", "")
 	told := func() string {
 		b := make([]byte, 200)
@@ -375,7 +380,7 @@ func TestServiceManagerFollowsTheNewProcess(t *testing.T) {
 func TestPipelinesEndInAnOrderlyWayWhenANewProcessTakesOver(t *testing.T) {
 	tier.Long(t)
 	list := startRedis(t, 3)
-	u := startUpgradable(t, fmt.Sprintf("pools: {main: {nodes: %s}}\n", listNodes(list)))
+	u := startUpgradable(t, fmt.Sprintf("pools: {main: {"+unhurriedInline+", nodes: %s}}\n", listNodes(list)))
 	clients := make([]*loadedClient, 10)
 	var replies atomic.Int64
 	var work sync.WaitGroup
@@ -408,7 +413,7 @@ func TestLocksAndCountersKeepTheirPromisesDuringUpgrades(t *testing.T) {
 	q.relaxedTimeouts = true
 	q.initialise(t)
 	_, settings, _ := strings.Cut(q.text(), "\nquorums:")
-	u := startUpgradable(t, fmt.Sprintf("pools: {main: {nodes: %s}}\nquorums:%s", listNodes(startRedis(t, 1)), settings))
+	u := startUpgradable(t, fmt.Sprintf("pools: {main: {"+unhurriedInline+", nodes: %s}}\nquorums:%s", listNodes(startRedis(t, 1)), settings))
 	probe := dial(t, u.Addr())
 	eventually(t, "the quorum works", func() bool { return probe.do("SET", "lock:probe", "x", "NX", "PX", "1000") == "+OK\r\n" })
 	eventually(t, "the quorum counts", func() bool { return strings.HasPrefix(probe.do("INCR", "counter:probe"), ":") })
@@ -419,6 +424,7 @@ func TestLocksAndCountersKeepTheirPromisesDuringUpgrades(t *testing.T) {
 	for i := range 3 {
 		work.Go(func() {
 			for !stop.Load() && lock.try(t, u.Addr(), i) {
+				tier.Think()
 			}
 		})
 	}

@@ -57,8 +57,8 @@ func TestRandomCommandsOfATenantReplyAsRedisDoes(t *testing.T) {
 		plays = 200
 	}
 	st := newTenantSceneTest(t)
-	for n := range plays {
-		seed := uint64(1000 + n)
+	for n := range uint64(plays) {
+		seed := 1000 + tier.FirstSeed(t) + n
 		if !t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { runRandomScene(t, st, seed, 120) }) {
 			break
 		}

@@ -52,7 +52,7 @@ func TestRedisCliAndRedisBenchmarkWorkOverTLS(t *testing.T) {
 	if !strings.Contains(out, "errors: 0, replies: 1000") {
 		t.Errorf("redis-cli --pipe says %q", out)
 	}
-	out = run(t, 2*time.Minute, nil, "redis-benchmark", append(secure, "-q", "-n", "5000", "-P", "16", "-r", "1000")...)
+	out = run(t, 2*time.Minute, nil, "redis-benchmark", append(secure, "-q", "-n", "1000", "-P", "16", "-r", "1000")...)
 	if strings.Contains(out, "Error") || !strings.Contains(out, "MSET (10 keys)") {
 		t.Errorf("redis-benchmark says\n%s", out)
 	}

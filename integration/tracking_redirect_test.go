@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // In redirectScenes, client 1 tracks keys, and client 2 gets its invalidations. They are played in all four combinations of
@@ -168,6 +169,7 @@ func playRedirectScenes(t *testing.T, st *sceneTest) {
 }
 
 func TestRedirectedTrackingSendsWhatRedisSends(t *testing.T) {
+	tier.Long(t)
 	t.Run("one loop", func(t *testing.T) { playRedirectScenes(t, newSceneTest(t, 3)) })
 	t.Run("four loops", func(t *testing.T) { playRedirectScenes(t, newSceneTest(t, 3, loops(4))) })
 	t.Run("key_prefix", func(t *testing.T) { playRedirectScenes(t, newTenantSceneTest(t)) })
