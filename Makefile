@@ -1,7 +1,6 @@
 # Everything needs Go; `make deps` installs the rest on Debian and its relatives.
 
 GO ?= go
-STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 FUZZTIME ?= 10m
 
 # The newer servers that scripts/servers.sh fetches, and parts of the names of the tests whose results may depend on
@@ -14,27 +13,40 @@ ON_NEWER = ClusterMap|WithWhichDataAServerIsBack|ANewAddress|AreNoLeftovers|Acco
 	KeepsAllKeysOfASoleProxy|IsReportedToAMove|BigKeysMove|BusyConsumerGroups|KeysMoveToARedisCluster|NobodySeesAWrite|DoesNotWipeItsReplica|$\
 	UnfitReplicas
 
-# Tests and linters compile with the same settings, so that they share what is compiled. The settings save time: no profile,
-# no data for debuggers, fewer garbage collections in the compiler, and no optimisation of go-redis, which alone takes a minute.
-test test-all lint: export CGO_ENABLED = 0
-test test-all lint: export GOFLAGS := $(GOFLAGS) -trimpath -buildvcs=false -pgo=off '-toolexec=env GOGC=400' $\
-	-gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-dwarf=false -N -l'
-test-all: export RINGMAIN_ALL = 1
+# Parts of the names of the integration tests in which the proxy's goroutines meet: event loops, reloads, discovery, stores and the API.
+# The race detector doubles a test's CPU time, and sees nothing of a proxy in another process. `make torture` uses it for all tests.
+WITH_RACE = Reload|Loops|Metrics|API|Monitor|NearCache|Tracking|EverySubscriber|SubscribersGetWhat|Sentinel|DNS|Quorum|TLS|Trace|ClientsWork|$\
+	Rerout|Blocked|Memory|FleetServes|FleetKeepsItsStore|ClusterMap|AnnouncedOnceAcrossMoves
 
-GOTEST = $(GO) test -vet=off -count=1 -timeout 30m
-UNITS = $(GO) list ./... | grep -v -e /integration -e '/deploy$$'
+# The parts of test-all. Like test and lint, each is a stage of .ci/run.
+LONG = test-simulations test-units test-integration test-servers test-lab
+
+# Tests and linters compile with the same settings, so that they share what is compiled. The settings save time: no profile,
+# no data for debuggers, fewer garbage collections in the compiler, and no optimisation of large packages whose speed does not matter.
+UNOPTIMISED = github.com/redis/go-redis/v9 k8s.io/... sigs.k8s.io/... go.etcd.io/... google.golang.org/grpc/... github.com/redis/rueidis/... $\
+	github.com/compose-spec/... github.com/json-iterator/... github.com/fxamacker/... github.com/hibiken/... ringmain/integration
+TESTFLAGS := $(GOFLAGS) -trimpath -buildvcs=false -pgo=off '-toolexec=env GOGC=400' -ldflags=-w -gcflags=all=-dwarf=false $\
+	$(foreach package,$(UNOPTIMISED),'-gcflags=$(package)=-dwarf=false -N -l')
+deps test lint $(LONG): export CGO_ENABLED = 0
+deps test lint $(LONG): export GOFLAGS = $(TESTFLAGS)
+$(LONG): export RINGMAIN_ALL = 1
+
+UNITS = GO="$(GO)" "$(CURDIR)/scripts/units.sh"
 INTEGRATION = GO="$(GO)" scripts/integration.sh
+PACKAGES = $(GO) list ./... | grep -v -e /integration
+# The packages whose tests need no race detector: simulations, and other code that runs on one goroutine.
+SEQUENTIAL = ^ringmain/(proxy|resp|router|internal/(command|config|ioloop/sim|metric/hotkeys|pools/topology|quorums/(lock|counter|voting)|testkit/simredis))
 
 .DEFAULT_GOAL := all
 .PHONY: all help build install uninstall packages image deps test test-all lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-failover bench-replicas bench-features bench-ab profile
-.PHONY: test.units test.integration test-all.simulations test-all.servers
+.PHONY: test.units test.integration $(LONG)
 
 all: build # `make` without a target
 	@echo "built ./ringmain. The targets of make:"
 	@$(MAKE) --no-print-directory help
 
 help: ## lists the targets
-	@sed -n 's/^\([a-z-]*\):[^#]*## /  \1\t/p' Makefile | expand -t 19
+	@sed -n 's/^\([a-z-]*\):[^#]*## /  \1\t/p' Makefile | expand -t 20
 
 build: ## builds the static binary ./ringmain
 	@GO="$(GO)" scripts/build.sh ringmain
@@ -55,50 +67,65 @@ image: ## builds the container image as the archive ringmain.tar: make image IMA
 	@GO="$(GO)" IMAGE="$(IMAGE)" scripts/image.sh ringmain.tar
 
 deps: ## installs what all tests and linters need: redis, twemproxy, gcc, buildah, …
-	@scripts/deps.sh
+	@GO="$(GO)" scripts/deps.sh $(PART)
 
-test: ## runs the tests that need only Go and redis-server, in five to six minutes
+test: ## runs the tests that need only Go and redis-server, in about four minutes
 	@scripts/deps.sh redis
 	$(GO) build ./internal/app ./internal/testkit/redistest # once, for both of the next parts
 	@$(MAKE) --no-print-directory -k -j2 test.units test.integration
 	@echo "Passed. \`make test-all\` also runs the tests that take long, or need other programs."
 
 test.units:
-	$(GOTEST) -p 3 $$($(UNITS))
+	@$(UNITS) units -p 3 $$($(PACKAGES))
 
 test.integration:
-	JOBS=6 $(INTEGRATION)
+	@$(INTEGRATION)
 
-test-all: deps ## runs all tests, also with the race detector and on newer servers; needs Debian and root
-	@$(MAKE) --no-print-directory -k -j2 test-all.simulations test-all.servers
+test-all: ## runs the next five targets side by side; they need Debian and root
+	@.ci/run $(LONG)
 
-# These use the processors while the other tests wait. A simulation is one goroutine, so it needs no race detector.
-test-all.simulations:
-	nice $(GOTEST) -timeout 60m ./proxy/simtest ./internal/pools/topology
+test-simulations: deps ## runs the simulations of whole proxies with more seeds, and all their mutants
+	@$(UNITS) simulations ./proxy/simtest
 
-test-all.servers:
-	CGO_ENABLED=1 $(GOTEST) -race $$($(UNITS) -e '/simtest$$' -e '/topology$$' -e '/lock$$' -e '/bench$$')
-	$(GOTEST) ./internal/quorums/lock ./internal/quorums/counter ./bench ./deploy
-	$(INTEGRATION) . -race -tags browser
-	$(INTEGRATION) 'TLS|Pipeline|Drain' -tags foreign,browser # with the event loop for other platforms
-	for server in $(NEWER); do RINGMAIN_REDIS=$$server $(INTEGRATION) '$(ON_NEWER)' || exit 1; done
+test-units: deps ## runs all unit tests, and those of concurrent code with the race detector
+	@$(UNITS) sequential -p 3 $$($(PACKAGES) -e /simtest | grep -E '$(SEQUENTIAL)')
+	@CGO_ENABLED=1 $(UNITS) race -race -p 4 $$($(PACKAGES) | grep -vE '$(SEQUENTIAL)')
 
-lint: ## runs gofmt, go vet (for macOS and Windows too), staticcheck, apidiff, shellcheck and ESLint
-	@scripts/deps.sh lint
+# .ci/run sets PASSED to the list of the tests that have just passed in `make test`.
+test-integration: deps ## runs all integration tests, and those in WITH_RACE with the race detector
+	@$(INTEGRATION) '$(WITH_RACE)' -race
+	@EXCEPT='tmp/logs/integration-race-all/passed $(PASSED)' $(INTEGRATION)
+
+test-servers: deps ## repeats some of them on newer servers, and with the event loop for other platforms
+	@for server in $(NEWER); do RINGMAIN_REDIS=$$server $(INTEGRATION) '$(ON_NEWER)' || exit 1; done
+	@$(INTEGRATION) 'TLS|Pipeline|Drain' -tags foreign
+
+# The layers of containers need a disk.
+test-lab: export TMPDIR ?= /tmp
+test-lab: deps ## tests the packages, the image, the chart and the benchmarks
+	@$(GO) build -o tmp/bin/lab/ringmain .
+	@cd lab && RINGMAIN_PROGRAM="$(CURDIR)/tmp/bin/lab/ringmain" $(UNITS) lab ./...
+
+# go vet does not have the check scannererr yet.
+CROSSVET = crossvet -scannererr=false
+
+lint: export PATH := $(CURDIR)/tmp/bin:$(PATH)
+lint: export GOGC = 300
+lint: ## runs gofmt, go vet (for macOS and Windows too), staticcheck, apidiff, shellcheck, ESLint and actionlint
+	@GO="$(GO)" scripts/deps.sh lint
 	@scripts/gofmt.sh
 	scripts/lint-scripts.sh
-	$(GO) vet -tags browser ./...
-	GOOS=darwin $(GO) vet -gcflags='all=-dwarf=false -N -l' ./...
-	GOOS=windows $(GO) vet -gcflags='all=-dwarf=false -N -l' ./...
-	$(GO) run $(STATICCHECK) -tags browser ./...
-	@GO="$(GO)" scripts/apidiff.sh
+	for module in . lab .ci/tools; do (cd $$module && $(GO) vet ./... && staticcheck ./...) || exit 1; done
+	for system in darwin windows; do (cd lab && GOOS=$$system $(CROSSVET) ./bench) && GOOS=$$system $(CROSSVET) ./... || exit 1; done
+	@scripts/apidiff.sh
 
 torture: deps ## runs the tests with large budgets, the integration tests on newer servers, then fuzzing: FUZZTIME=10m for each target
-	RINGMAIN_TORTURE=1 CGO_ENABLED=1 $(GO) test -race -tags browser -vet=off -count=1 -timeout 3h ./...
-	RINGMAIN_TORTURE=1 $(GO) test -vet=off -count=1 -timeout 3h ./proxy/simtest ./internal/pools/topology ./internal/quorums/lock \
+	RINGMAIN_TORTURE=1 CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 3h ./...
+	RINGMAIN_TORTURE=1 $(GO) test -v -vet=off -count=1 -timeout 3h ./proxy/simtest ./internal/pools/topology ./internal/quorums/lock \
 	  ./internal/quorums/counter
+	RINGMAIN_TORTURE=1 $(GO) test -C lab -vet=off -count=1 -timeout 3h ./...
 	for server in $(NEWER); do \
-	  RINGMAIN_ALL=1 RINGMAIN_REDIS=$$server $(INTEGRATION) . -tags browser || exit 1; done
+	  RINGMAIN_ALL=1 RINGMAIN_REDIS=$$server $(INTEGRATION) || exit 1; done
 	for server in redis-8 valkey-9; do \
 	  RINGMAIN_TORTURE=1 RINGMAIN_REDIS=$$server TESTTIMEOUT=30m $(INTEGRATION) TenMinutesOfFaults || exit 1; done
 	@$(MAKE) fuzz
@@ -107,35 +134,35 @@ fuzz: ## fuzzes every target for FUZZTIME
 	@GO="$(GO)" scripts/fuzz.sh $(FUZZTIME)
 
 bench: deps ## compares with twemproxy and redis-server; with predixy, too: make bench PREDIXY=<path of its binary>
-	$(GO) run ./bench $(BENCHFLAGS)
-	$(GO) run ./bench -features $(BENCHFLAGS)
+	$(GO) run -C lab ./bench $(BENCHFLAGS)
+	$(GO) run -C lab ./bench -features $(BENCHFLAGS)
 
 bench-quick: deps ## like bench, with fewer and shorter runs, in less than two minutes
-	$(GO) run ./bench -quick $(BENCHFLAGS)
+	$(GO) run -C lab ./bench -quick $(BENCHFLAGS)
 
 bench-tls: deps ## compares clients with TLS with clients without it, and with twemproxy behind stunnel
-	$(GO) run ./bench -tls $(BENCHFLAGS)
+	$(GO) run -C lab ./bench -tls $(BENCHFLAGS)
 
 bench-quorum: deps ## compares locks and counters with plain INCR, redsync and etcd, in less than ten minutes
-	$(GO) run ./bench -quorum $(BENCHFLAGS)
+	$(GO) run -C lab ./bench -quorum $(BENCHFLAGS)
 
 bench-pipelines: deps ## measures the effect of very long pipelines on other clients
-	$(GO) run ./bench -pipelines $(BENCHFLAGS)
+	$(GO) run -C lab ./bench -pipelines $(BENCHFLAGS)
 
 bench-large: deps ## measures the effect of very large replies on other clients
-	$(GO) run ./bench -large $(BENCHFLAGS)
+	$(GO) run -C lab ./bench -large $(BENCHFLAGS)
 
 bench-moves: deps ## measures how keys move to a new server, beside redis-cli --cluster rebalance; needs 4 GB of memory
-	$(GO) run ./bench -moves $(BENCHFLAGS)
+	$(GO) run -C lab ./bench -moves $(BENCHFLAGS)
 
 bench-failover: deps ## measures lost writes and the pause when a primary fails, beside Sentinel and Redis Cluster
-	$(GO) run ./bench -failover $(BENCHFLAGS)
+	$(GO) run -C lab ./bench -failover $(BENCHFLAGS)
 
 bench-replicas: deps ## compares the throughput with a managed replica to that with an asynchronous one
-	$(GO) run ./bench -replicas $(BENCHFLAGS)
+	$(GO) run -C lab ./bench -replicas $(BENCHFLAGS)
 
 bench-features: deps ## only the second part of bench: what a managed pool, a fleet, replicas, TLS and guarded scripts cost
-	$(GO) run ./bench -features $(BENCHFLAGS)
+	$(GO) run -C lab ./bench -features $(BENCHFLAGS)
 
 bench-ab: deps ## compares this tree with an older one: make bench-ab BASE=<revision>
 	@GO="$(GO)" scripts/bench-ab.sh "$(BASE)" $(BENCHFLAGS)

@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 release=a2e056a9 # 0.4.0
 libraries=(resp router health)
-go=${GO:-go}
+apidiff=$PWD/tmp/bin/apidiff # from scripts/deps.sh lint
 
 if ! git cat-file -e "$release^{commit}" 2>/dev/null; then
   echo "apidiff: this clone lacks the release $release: run git fetch --unshallow" >&2
@@ -12,14 +12,13 @@ if ! git cat-file -e "$release^{commit}" 2>/dev/null; then
 fi
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
-GOBIN=$tmp "$go" install golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
 mkdir "$tmp/release"
 git archive "$release" go.mod go.sum internal "${libraries[@]}" | tar -x -C "$tmp/release"
 
 status=0
 for library in "${libraries[@]}"; do
-  (cd "$tmp/release" && "$tmp/apidiff" -w "$tmp/$library.api" "ringmain/$library")
-  changes=$("$tmp/apidiff" -incompatible "$tmp/$library.api" "ringmain/$library")
+  (cd "$tmp/release" && "$apidiff" -w "$tmp/$library.api" "ringmain/$library")
+  changes=$("$apidiff" -incompatible "$tmp/$library.api" "ringmain/$library")
   if [ -n "$changes" ]; then
     printf 'apidiff: programs that use %s of %s would break:\n%s\n' "$library" "$release" "$changes" >&2
     status=1

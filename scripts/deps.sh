@@ -63,7 +63,7 @@ if wants all; then
   need_file /usr/share/php/Illuminate/Redis php-illuminate-redis
   need_file /usr/share/php/Symfony/Component/Cache php-symfony-cache
   need_file /usr/include/hiredis/hiredis.h libhiredis-dev
-  need chromium chromium
+  need chromium-headless-shell chromium-headless-shell
   need promtool prometheus
   need podman podman
   need runc runc
@@ -82,9 +82,15 @@ finish() {
     "$(dirname "$0")/servers.sh"
     "$(dirname "$0")/faulty-servers.sh"
     "$(dirname "$0")/kubernetes.sh"
+    "$(dirname "$0")/nfpm.sh" >/dev/null
     npm_ci "$(dirname "$0")/../integration/clients/node"
   fi
-  if wants lint; then npm_ci "$(dirname "$0")/../.ci/eslint"; fi
+  if wants lint; then
+    npm_ci "$(dirname "$0")/../.ci/eslint"
+    cd "$(dirname "$0")/.."
+    "${GO:-go}" -C lab mod download
+    GOBIN=$PWD/tmp/bin "${GO:-go}" -C .ci/tools install tool
+  fi
   exit 0
 }
 

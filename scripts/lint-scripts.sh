@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# lint-scripts.sh: checks shell scripts with shellcheck, and JavaScript files with ESLint. It leaves out the files that are
-# older than these checks. `scripts/deps.sh lint` installs both programs.
+# lint-scripts.sh: checks shell scripts with shellcheck, JavaScript files with ESLint, and workflows with actionlint. It leaves
+# out the files that are older than these checks. `scripts/deps.sh lint` installs the programs.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 unchecked=cd8b19c4 # the files of this commit
@@ -18,3 +18,4 @@ new_files() {
 
 new_files '*.sh' | xargs -0 shellcheck .ci/run scripts/integration.sh
 new_files '*.js' '*.mjs' | xargs -0 .ci/eslint/node_modules/.bin/eslint --config .ci/eslint/eslint.config.mjs
+tmp/bin/actionlint

@@ -1,0 +1,35 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  stage:
+    name: ${{ matrix.stage }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    container:
+      image: golang:1.26-bookworm
+      # Tests make namespaces, run containers, and keep their files in memory.
+      options: --privileged --init --tmpfs /dev/shm:rw,exec,size=4g
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [test, lint, test-simulations, test-units, test-integration, test-servers, test-lab]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # tests build earlier releases
+      - uses: mamba-org/setup-micromamba@v2
+      - run: git config --global --add safe.directory "$PWD"
+      - run: .ci/run ${{ matrix.stage }}
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: logs-${{ matrix.stage }}
+          path: tmp/logs
