@@ -23,8 +23,15 @@ const (
 
 func isRaft(kind byte) bool { return kind >= 'A' && kind <= 'Z' }
 
-// raftTimeout is the maximum time for a request of Raft, except for snapshots.
-const raftTimeout = 2 * time.Second
+const (
+	// raftTimeout is the maximum time for a request of Raft without entries or a snapshot.
+	raftTimeout = 2 * time.Second
+	// Entries get more time: a second for each slowestRate bytes. After a timeout, Raft sends the same entries again, so a
+	// member that is too slow for them would never catch up.
+	slowestRate = 64 << 10
+	// bulkTimeout is the maximum time for a request with entries or a snapshot.
+	bulkTimeout = 2 * transferTime
+)
 
 // snapshotRequest has a whole snapshot.
 type snapshotRequest struct {
@@ -53,7 +60,11 @@ func (w *wire) send(to raft.ServerAddress, kind byte, within time.Duration, requ
 // AppendEntries implements raft.Transport.
 func (w *wire) AppendEntries(_ raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
 	*a = raft.AppendEntriesResponse{} // *a may still contain an earlier reply
-	return w.send(to, raftAppend, raftTimeout, q, a)
+	within := raftTimeout
+	for _, e := range q.Entries {
+		within += time.Duration(len(e.Data)) * time.Second / slowestRate
+	}
+	return w.send(to, raftAppend, min(within, bulkTimeout), q, a)
 }
 
 // RequestVote implements raft.Transport.
@@ -77,7 +88,7 @@ func (w *wire) InstallSnapshot(_ raft.ServerID, to raft.ServerAddress, q *raft.I
 	if err != nil {
 		return err
 	}
-	return w.send(to, raftSnapshot, 2*transferTime, &snapshotRequest{*q, b}, a)
+	return w.send(to, raftSnapshot, bulkTimeout, &snapshotRequest{*q, b}, a)
 }
 
 // EncodePeer implements raft.Transport.
