@@ -172,8 +172,9 @@ func suffrageOf(r *raft.Raft, address string) (s raft.ServerSuffrage, known bool
 // new members, and removes former ones. It returns the pause before the next call.
 func (m *member) tend(ctx context.Context, r *raft.Raft) time.Duration {
 	m.watch.update()
-	if growth, size := m.journal.growth(); growth > mostGrowth+size {
-		_ = m.waitForChange(ctx, r.Snapshot()) // if this fails, the next call of tend tries again
+	// If one of these steps fails, the next call tries again. Raft itself shrinks the file only if it deletes entries.
+	if m.journal.isBloated() && m.waitForChange(ctx, r.Snapshot()) == nil && m.journal.isBloated() {
+		_ = m.journal.compact()
 	}
 	if address, _ := r.LeaderWithID(); address == "" {
 		m.diagnose()

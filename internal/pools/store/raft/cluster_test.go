@@ -150,6 +150,19 @@ func TestJournalStaysSmall(t *testing.T) {
 	expect(t, c.members[0], "x", "last")
 }
 
+// Raft keeps the latest entries beside a snapshot. If there are no others, it deletes none.
+func TestFewLongEntriesLeadToOneSnapshot(t *testing.T) {
+	t.Parallel()
+	m := startCluster(t, 1).members[0]
+	for range 8 {
+		put(t, m, "x", strings.Repeat("x", mostGrowth/8))
+	}
+	eventually(t, "no further snapshot is due", func() bool { return !m.journal.isBloated() })
+	if snapshots, err := m.journal.List(); len(snapshots) != 1 || err != nil {
+		t.Errorf("there are %d snapshots (%v)", len(snapshots), err)
+	}
+}
+
 // Member 3 replaces member 0. It starts with the new list of members, and members 1 and 2 are restarted with this list, one
 // after the other. Then member 0 stops.
 func TestMemberIsReplacedByRestartingAll(t *testing.T) {

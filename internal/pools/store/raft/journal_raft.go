@@ -30,12 +30,20 @@ func (j *journal) join(cluster uint64, first *raft.Log) error {
 	return j.write(r)
 }
 
-// growth returns by how many bytes the file has grown since it was last written anew, and the size that it had at that
-// time.
-func (j *journal) growth() (growth, size int64) {
+// isBloated reports whether the file has grown so much since it was last written anew that a snapshot is due.
+func (j *journal) isBloated() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.size - j.rewrittenSize, j.rewrittenSize
+	return j.size-j.rewrittenSize > j.rewrittenSize+mostGrowth
+}
+
+// compact writes the file anew, without deleted entries and earlier snapshots.
+func (j *journal) compact() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	err := j.rewrite()
+	j.noteWrite(err)
+	return err
 }
 
 // FirstIndex implements raft.LogStore.
