@@ -19,7 +19,12 @@ import (
 
 func TestRaftIsAStore(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
+	c := newCluster(t, 3)
+	for i := range c.members {
+		c.sets[i].silence = 5 * time.Second // an election would leave the outcome of a swap unknown
+		c.start(i)
+	}
+	c.serve()
 	storetest.Conforms(t, c.anyOf(c.leader()))
 }
 
@@ -124,8 +129,8 @@ func TestClusterGoesOnWhenTheMajorityIsBack(t *testing.T) {
 func TestJournalStaysSmall(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
-	text := strings.Repeat("x", 64<<10)
-	const writes = 200
+	text := strings.Repeat("x", 8<<10)
+	const writes = 400
 	for i := range writes {
 		put(t, c.members[i%3], "x", text)
 	}

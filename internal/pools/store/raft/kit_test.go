@@ -56,7 +56,7 @@ func newCluster(t *testing.T, n int) *cluster {
 	}
 	for i, address := range addresses {
 		log := slog.New(slog.NewTextHandler(c.log, &slog.HandlerOptions{Level: slog.LevelDebug})).With("of", i)
-		c.sets = append(c.sets, Settings{Address: address, Members: addresses, Data: filepath.Join(dir, strconv.Itoa(i)), Timeout: 5 * time.Second, Log: log})
+		c.sets = append(c.sets, Settings{Address: address, Members: addresses, Data: filepath.Join(dir, strconv.Itoa(i)), Timeout: testTimeout / 2, Log: log})
 	}
 	t.Cleanup(func() {
 		for i := range c.members {

@@ -8,6 +8,7 @@
 package raftstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -38,6 +39,9 @@ type Settings struct {
 	ServerTLS func() *tls.Config
 	ClientTLS func(address string) *tls.Config
 	Log       *slog.Logger
+
+	// silence replaces the constant of that name unless it is 0. With it, tests keep their leader on a busy machine.
+	silence time.Duration
 }
 
 const (
@@ -111,7 +115,8 @@ func (m *member) begin() error {
 	m.machine.begin(m.cluster.Load())
 	cfg := raft.DefaultConfig()
 	cfg.LocalID, cfg.Logger, cfg.ShutdownOnRemove, cfg.NoLegacyTelemetry = raft.ServerID(m.set.Address), libraryLog(m.set.Log), false, true
-	cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = silence, silence, silence
+	limit := cmp.Or(m.set.silence, silence)
+	cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = limit, limit, limit
 	if m.set.Address == alone {
 		cfg.HeartbeatTimeout, cfg.LeaderLeaseTimeout = aloneSilence, aloneSilence
 	}
