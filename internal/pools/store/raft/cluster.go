@@ -151,7 +151,7 @@ func (m *member) admit(ctx context.Context, q *joinRequest) (*joinReply, error) 
 	return &joinReply{m.cluster.Load()}, nil
 }
 
-// waitForChange waits until Raft has completed a change of the members, or a snapshot.
+// waitForChange waits until Raft has completed a change of the members.
 func (m *member) waitForChange(ctx context.Context, f raft.Future) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
@@ -173,7 +173,7 @@ func suffrageOf(r *raft.Raft, address string) (s raft.ServerSuffrage, known bool
 func (m *member) tend(ctx context.Context, r *raft.Raft) time.Duration {
 	m.watch.update()
 	// If one of these steps fails, the next call tries again. Raft itself shrinks the file only if it deletes entries.
-	if m.journal.isBloated() && m.waitForChange(ctx, r.Snapshot()) == nil && m.journal.isBloated() {
+	if m.journal.isBloated() && m.wait(ctx, r.Snapshot()) == nil && m.journal.isBloated() {
 		_ = m.journal.compact()
 	}
 	if address, _ := r.LeaderWithID(); address == "" {

@@ -156,12 +156,20 @@ func (j *journal) read(b []byte) (valid int, err error) {
 	return valid, nil
 }
 
-// write stores a change in the file, and then applies it. The caller must hold mu.
-func (j *journal) write(r *record) error {
+// isStopped reports whether stop has been called.
+func (j *journal) isStopped() bool {
 	select {
 	case <-j.stopped:
-		return os.ErrClosed
+		return true
 	default:
+		return false
+	}
+}
+
+// write stores a change in the file, and then applies it. The caller must hold mu.
+func (j *journal) write(r *record) error {
+	if j.isStopped() {
+		return os.ErrClosed
 	}
 	err := j.add(r)
 	j.noteWrite(err)

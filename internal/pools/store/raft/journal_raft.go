@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"time"
 
@@ -41,6 +42,9 @@ func (j *journal) isBloated() bool {
 func (j *journal) compact() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	if j.isStopped() {
+		return os.ErrClosed
+	}
 	err := j.rewrite()
 	j.noteWrite(err)
 	return err

@@ -26,8 +26,8 @@ func isRaft(kind byte) bool { return kind >= 'A' && kind <= 'Z' }
 const (
 	// raftTimeout is the maximum time for a request of Raft without entries or a snapshot.
 	raftTimeout = 2 * time.Second
-	// Entries get more time: a second for each slowestRate bytes. After a timeout, Raft sends the same entries again, so a
-	// member that is too slow for them would never catch up.
+	// A member gets more time to decode and store entries: a second for each slowestRate bytes, up to bulkTimeout. After a
+	// timeout, Raft sends the same entries again, which only adds to the work of a slow member.
 	slowestRate = 64 << 10
 	// bulkTimeout is the maximum time for a request with entries or a snapshot.
 	bulkTimeout = 2 * transferTime
