@@ -7,7 +7,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"reflect"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -94,15 +93,16 @@ func ownMetrics(a *Admin) string {
 }
 
 func TestAllCountersAreReported(t *testing.T) {
-	one, other := newFakeLoop(t), newFakeLoop(t)
-	one.stats, other.stats = numberedStats(2, 2, 1000), numberedStats(2, 2, 5000)
-	other.stats.Servers[1].Down, other.stats.Servers[1].Hedges.On = true, true
-	a := withProcess(newAdmin(one, other))
-	a.loops[0].beat(time.Now().Add(-3 * time.Second))
-	one.turn()
-	got := ownMetrics(a)
-	// The lag of the first loop is 3 s and a fraction that differs each time.
-	got = regexp.MustCompile(`(ringmain_loop_lag_seconds_sum\{loop="0"\} 3)\.\S+`).ReplaceAllString(got, "$1")
+	var got string
+	synctest.Test(t, func(t *testing.T) {
+		one, other := newFakeLoop(t), newFakeLoop(t)
+		one.stats, other.stats = numberedStats(2, 2, 1000), numberedStats(2, 2, 5000)
+		other.stats.Servers[1].Down, other.stats.Servers[1].Hedges.On = true, true
+		a := withProcess(newAdmin(one, other))
+		a.loops[0].beat(time.Now().Add(-3 * time.Second))
+		one.turn()
+		got = ownMetrics(a)
+	})
 	const file = "testdata/metrics.txt"
 	if *update {
 		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {

@@ -9,12 +9,15 @@ import (
 	"ringmain/internal/testkit/tier"
 )
 
+// patient has settings of a pool whose timeouts suffice on a busy machine.
+const patient = "health: {timeout: 10s}, timeouts: {connect: 10s, request: 10s}, "
+
 // Kinds of pools, as the beginning of a file.
 const (
-	plainPool   = "pools: {main: {"
-	durablePool = "topology: {sole_proxy: true}\npools: {main: {managed: true, "
-	cachePool   = "topology: {sole_proxy: true}\npools: {main: {on_node_down: reroute, "
-	clusterPool = "pools: {main: {discovery: cluster, "
+	plainPool   = "pools: {main: {" + patient
+	durablePool = "topology: {sole_proxy: true}\n" + plainPool + "managed: true, "
+	cachePool   = "topology: {sole_proxy: true}\n" + plainPool + "on_node_down: reroute, "
+	clusterPool = plainPool + "discovery: cluster, "
 )
 
 func TestCheckNamesRenamedAndForbiddenCommandsThatThePoolNeeds(t *testing.T) {

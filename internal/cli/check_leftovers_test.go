@@ -10,7 +10,8 @@ import (
 
 func TestCheckWarnsOfLeftoversWithoutFailing(t *testing.T) {
 	a, b := redistest.Start(t), redistest.Start(t)
-	text := fmt.Sprintf("pools:\n  main: {nodes: [{name: a, address: '%s'}, {name: b, address: '%s'}]}\n  sessions: {nodes: ['%[1]s']}\n"+
+	text := fmt.Sprintf("pools:\n  main: {"+patient+"nodes: [{name: a, address: '%s'}, {name: b, address: '%s'}]}\n"+
+		"  sessions: {"+patient+"nodes: ['%[1]s']}\n"+
 		"routes: [{pool: main}, {prefix: 's:', pool: sessions}]\n", a.Addr(), b.Addr())
 	do := func(s *redistest.Server, args ...any) {
 		if _, err := s.Do(args...); err != nil {

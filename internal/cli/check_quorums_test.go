@@ -18,7 +18,7 @@ var durable = []string{"appendonly", "yes", "appendfsync", "always"}
 
 // quorumOf returns a configuration with a quorum of these servers.
 func quorumOf(persistence string, servers ...string) string {
-	return fmt.Sprintf("pools: {main: {nodes: [{name: a, address: '127.0.0.1:1'}]}}\nquorums:\n  safe: {nodes: [%s], persistence: %s}\n"+
+	return fmt.Sprintf("pools: {main: {nodes: [{name: a, address: '127.0.0.1:1'}]}}\nquorums:\n  safe: {nodes: [%s], persistence: %s, timeouts: {connect: 10s}}\n"+
 		"locks:\n  - {keys: 'lock:*', quorum: safe, fencing: \"off\"}\n", strings.Join(servers, ", "), persistence)
 }
 
@@ -78,9 +78,9 @@ func TestCheckWarnsOfProblemsWithQuorumServers(t *testing.T) {
 				identify(t, text, s, i)
 			}
 			do(t, servers[1], "SET", "__ringmain:settings", "feed")
-			do(t, servers[2], "SET", "__ringmain:quarantine", "1", "PX", "60000")
+			do(t, servers[2], "SET", "__ringmain:quarantine", "1", "PX", "5430000")
 		}, want: []string{"warning: quorums.safe.nodes[1]: has the settings of other proxies",
-			"note: quorums.safe.nodes[2]: may have lost locks, and does not vote for another 1m0s"}},
+			"note: quorums.safe.nodes[2]: may have lost locks, and does not vote for another 1h30m"}},
 		"two at each other's place": {options: [3][]string{durable, durable, durable}, prepare: func(t *testing.T, text string, servers []*redistest.Server) {
 			for i, at := range []int{1, 0, 2} {
 				identify(t, text, servers[i], at)

@@ -18,10 +18,8 @@ func TestCheckWarnsOfServersThatCannotBeUsed(t *testing.T) {
 	plain := redistest.Start(t)
 	cluster := redistest.Start(t, "cluster-enabled", "yes")
 	closed := redistest.Start(t, "requirepass", "sesame")
-	text := "pools:\n  main:\n    nodes:\n"
-	for i, s := range []*redistest.Server{plain, cluster, closed} {
-		text += fmt.Sprintf("    - {name: s%d, address: '%s'}\n", i, s.Addr())
-	}
+	text := plainPool + fmt.Sprintf("nodes: [{name: s0, address: '%s'}, {name: s1, address: '%s'}, {name: s2, address: '%s'}]}}",
+		plain.Addr(), cluster.Addr(), closed.Addr())
 	code, stdout, _ := call(t, text, "check", "--servers")
 	if code != ExitError {
 		t.Errorf("exit code %d", code)
@@ -48,7 +46,7 @@ func TestCheckWarnsOfReplicas(t *testing.T) {
 	primary := redistest.Start(t)
 	host, port, _ := strings.Cut(primary.Addr(), ":")
 	replica := redistest.Start(t, "replicaof", host+" "+port)
-	text := fmt.Sprintf("pools: {main: {nodes: [{name: a, address: '%s'}, {name: b, address: '%s'}]}}", primary.Addr(), replica.Addr())
+	text := plainPool + fmt.Sprintf("nodes: [{name: a, address: '%s'}, {name: b, address: '%s'}]}}", primary.Addr(), replica.Addr())
 	code, stdout, _ := call(t, text, "check", "--servers")
 	if want := "warning: pools.main.nodes[1]: the server at " + replica.Addr() + " is a replica: it answers reads, but refuses writes"; code != ExitError || !strings.Contains(stdout, want) {
 		t.Errorf("exit code %d\n%s", code, stdout)
@@ -58,7 +56,7 @@ func TestCheckWarnsOfReplicas(t *testing.T) {
 func TestCheckWarnsOfMissingDatabases(t *testing.T) {
 	server := redistest.Start(t, "databases", "4")
 	for database, want := range map[int]int{3: ExitOK, 4: ExitError} {
-		text := fmt.Sprintf("pools: {main: {database: %d, nodes: ['%s']}}", database, server.Addr())
+		text := plainPool + fmt.Sprintf("database: %d, nodes: ['%s']}}", database, server.Addr())
 		code, stdout, _ := call(t, text, "check", "--servers")
 		warning := "warning: pools.main.nodes[0]: the server at " + server.Addr() + " does not let Ringmain select database 4: ERR DB index is out of range\n"
 		if code != want || strings.Contains(stdout, warning) != (want == ExitError) {
@@ -97,7 +95,7 @@ func TestCheckWarnsOfRefugesWithOtherKeys(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			text := "topology: {sole_proxy: true}\npools: {main: {on_node_down: reroute, nodes: [{name: a, address: '" + server.Addr() + "'}]}}"
+			text := cachePool + "nodes: [{name: a, address: '" + server.Addr() + "'}]}}"
 			code, stdout, _ := call(t, text, "check", "--servers")
 			if c.want == "" {
 				if code != ExitOK || !strings.Contains(stdout, "servers: all of them can be used") {
@@ -115,7 +113,7 @@ func TestCheckWarnsOfRefugesWithOtherKeys(t *testing.T) {
 
 func TestCheckAcceptsNodesOfARedisCluster(t *testing.T) {
 	node, plain := redistest.Start(t, "cluster-enabled", "yes"), redistest.Start(t)
-	text := "pools: {main: {discovery: cluster, nodes: ['" + node.Addr() + "', '" + plain.Addr() + "']}}"
+	text := clusterPool + "nodes: ['" + node.Addr() + "', '" + plain.Addr() + "']}}"
 	_, stdout, _ := call(t, text, "check", "--servers")
 	want := "warning: pools.main.nodes[1]: the server at " + plain.Addr() + " is not a node of a Redis Cluster\n"
 	if strings.Count(stdout, "warning: ") != 1 || !strings.Contains(stdout, want) {

@@ -10,7 +10,7 @@ import (
 
 func TestExplainAsksARedisClusterForTheServerOfAKey(t *testing.T) {
 	node := redistest.Start(t, "cluster-enabled", "yes")
-	file := "pools: {main: {discovery: cluster, nodes: ['" + node.Addr() + "']}}"
+	file := clusterPool + "nodes: ['" + node.Addr() + "']}}"
 	const where = `key "{user}:1" is in pool main, in hash slot 5474, `
 	expectError := func(want string) {
 		t.Helper()

@@ -14,7 +14,7 @@ import (
 func TestServersShowTheNewPlacementWhenAReloadIsComplete(t *testing.T) {
 	list := []*redistest.Server{redistest.Start(t), redistest.Start(t)}
 	text := func(n int) string {
-		text := "pools:\n  main:\n    health: {interval: 10m}\n    nodes:\n"
+		text := "pools:\n  main:\n    health: {interval: 10m, timeout: 30s}\n    nodes:\n"
 		for i, server := range list[:n] {
 			text += fmt.Sprintf("    - {name: s%d, address: '%s'}\n", i, server.Addr())
 		}

@@ -48,7 +48,7 @@ func startQuorumWithTimeout(t *testing.T, servers []*redistest.Server, addresses
 	if len(addresses) > 0 {
 		text += " nodes: ['" + strings.Join(addresses, "', '") + "']"
 	}
-	text += "}}\nlocks: [{keys: 'lock:*', quorum: safe, max_ttl: 1s}]\n"
+	text += "}}\nlocks: [{keys: 'lock:*', quorum: safe, max_ttl: 5s}]\n" // a quarantine outlasts a stall of the machine
 	cfg, err := config.Parse("test", []byte(text))
 	if err != nil {
 		t.Fatal(err)

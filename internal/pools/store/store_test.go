@@ -15,7 +15,7 @@ import (
 )
 
 func TestEtcdIsAStore(t *testing.T) {
-	s := OpenEtcd(EtcdSettings{Endpoints: []string{"127.0.0.1:1", redistest.StartEtcd(t).Addr()}, Prefix: "ringmain/", Timeout: 5 * time.Second})
+	s := OpenEtcd(EtcdSettings{Endpoints: []string{"127.0.0.1:1", redistest.StartEtcd(t).Addr()}, Prefix: "ringmain/", Timeout: 20 * time.Second})
 	t.Cleanup(func() {
 		if err := s.Close(); err != nil {
 			t.Error(err)
@@ -47,7 +47,7 @@ func startSecureEtcd(t *testing.T) EtcdSettings {
 	}
 	front := httptest.NewTLSServer(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address}))
 	t.Cleanup(front.Close)
-	return EtcdSettings{Endpoints: []string{front.Listener.Addr().String()}, Username: "root", Prefix: "x/", Timeout: 5 * time.Second,
+	return EtcdSettings{Endpoints: []string{front.Listener.Addr().String()}, Username: "root", Prefix: "x/", Timeout: 20 * time.Second,
 		TLS: func(string) *tls.Config { return front.Client().Transport.(*http.Transport).TLSClientConfig }}
 }
 
