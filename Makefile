@@ -85,7 +85,7 @@ test-all: ## runs the next five targets side by side; they need Debian and root
 	@.ci/run $(LONG)
 
 # .ci/run gives the simulations a low priority, so they last about as long as all other stages.
-test-simulations: export TESTTIMEOUT ?= 80m
+test-simulations: export TESTTIMEOUT ?= 70m
 test-simulations: deps ## runs the simulations of whole proxies with more seeds, and all their mutants
 	@$(UNITS) simulations ./proxy/simtest
 

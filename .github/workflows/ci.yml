@@ -12,7 +12,7 @@ jobs:
   stage:
     name: ${{ matrix.stage }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 90
     container:
       image: golang:1.26-bookworm
       # Tests make namespaces, run containers, and keep their files in memory.
