@@ -46,7 +46,7 @@ var notClientsKeys = map[string]string{
 	"internal/pools/record/record.go Add":              "replaces a record",
 	"internal/pools/record/record.go Void":             "replaces a record",
 	"internal/pools/topology/marking.go replaceMarker": "replaces a marker",
-	"internal/pools/topology/plan.go PutNotice":        "replaces a notice",
+	"internal/pools/state/plan.go PutNotice":           "replaces a notice",
 	"internal/pools/topology/deletions.go FlushRefuge": "names the script for models of servers",
 }
 

@@ -21,27 +21,34 @@ const module = "ringmain"
 var mayImport = map[string][]string{
 	"main": {"app", "cli", "config"},
 	"app":  {"admin", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing"},
-	"cli":  {"admin", "api", "app", "command", "config", "demo", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "topology", "serverinfo"},
+	"cli":  {"admin", "api", "app", "command", "config", "demo", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo"},
 
 	"demo":    {"api", "app", "config"},
 	"preview": {"api", "config", "move", "pools", "router"},
 	"tracing": {"config", "credentials", "proxy"},
 
 	"pools": {"api", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
-		"store", "topology", "traits", "serverinfo"},
+		"advice", "coordination", "remote", "replio", "replset", "state", "store", "topology", "traits", "serverinfo"},
 	"quorums": {"api", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
 		"proxy", "voting", "resp", "store"},
 
 	"proxy":    {"backend", "command", "ioloop", "metric", "record", "resp", "router", "serverinfo"},
 	"backend":  {"ioloop", "metric", "resp", "serverinfo"},
 	"api":      {"move", "voting"},
-	"admin":    {"api", "dashboard", "health", "metric", "move", "voting", "router", "topology"},
+	"admin":    {"api", "dashboard", "health", "metric", "move", "voting", "router", "advice", "state"},
 	"lock":     {"voting", "resp"},
 	"counter":  {"voting", "resp"},
-	"topology": {"erase", "move", "record", "resp", "router", "serverinfo", "traits"},
+	"topology": {"advice", "coordination", "erase", "move", "pace", "record", "remote", "replio", "replset", "resp", "router", "serverinfo", "state", "traits"},
 	"move":     {"erase", "ioloop", "pace", "resp", "serverinfo", "traits"},
 	"traits":   {"resp", "serverinfo"},
 	"pace":     {"backend", "ioloop"},
+
+	"coordination": {"advice", "erase", "move", "pace", "remote", "resp", "router", "state"},
+	"replio":       {"erase", "remote", "replset", "resp", "serverinfo", "state", "traits"},
+	"replset":      {"advice", "state", "traits"},
+	"remote":       {"resp", "serverinfo"},
+	"advice":       {"state"},
+	"state":        {"router", "traits"},
 
 	"credentials": {"config", "ioloop"},
 	"discovery":   {"health", "serverinfo"},
@@ -66,7 +73,7 @@ var mayImport = map[string][]string{
 	"lab":         {"app", "cli", "config", "health", "testkit"},
 	"integration": {"app", "cli", "config", "testkit"},
 	"testkit": {"app", "backend", "command", "config", "counter", "embedded", "health", "ioloop", "lock",
-		"metric", "proxy", "voting", "resp", "router", "topology"},
+		"metric", "proxy", "voting", "resp", "router", "state", "topology"},
 }
 
 // mayImportInProxy has the packages below proxy that each of them may import. Package proxy itself may import all of them, and none
@@ -110,7 +117,7 @@ var mayImportInProxy = map[string][]string{
 }
 
 // dataPlane are the parts that do no I/O.
-var dataPlane = []string{"api", "backend", "command", "metric", "proxy", "voting", "resp", "router"}
+var dataPlane = []string{"api", "backend", "command", "metric", "proxy", "voting", "resp", "router", "advice", "replset", "state"}
 
 // notInDataPlane are packages for I/O.
 var notInDataPlane = []string{"github.com/redis/go-redis/v9", "net/http", "os/exec"}

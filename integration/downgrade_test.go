@@ -11,7 +11,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/app"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -86,8 +86,8 @@ func TestServersInALaterFormatAreNeitherUsedNorEmptied(t *testing.T) {
 		server := dial(t, list[0].Addr())
 		writeKeys(t, server, "k")
 		server.do("SELECT", database)
-		server.do("SET", topology.MarkerKey, `{"pool":"main","epoch":7,"replicas":[]}`)
-		server.do("SET", topology.FormatKey, `{"format":3,"release":"9.0.0","more":true}`)
+		server.do("SET", state.MarkerKey, `{"pool":"main","epoch":7,"replicas":[]}`)
+		server.do("SET", state.FormatKey, `{"format":3,"release":"9.0.0","more":true}`)
 		r := startReloadable(t, "topology: {sole_proxy: true}\n"+sharedBy(slices.Concat(list, startRedis(t, 2)), 3)+"    "+mode+"\n")
 		eventually(t, "the log names the release", func() bool { return r.log.contains("format 3", "9.0.0") })
 		if reply := dial(t, r.addr).do("KEYS", "k*"); strings.Contains(reply, "k1") {
@@ -104,11 +104,11 @@ func changeNotices(t *testing.T, list []*redistest.Server, old, next string) boo
 	for _, s := range list {
 		w := dial(t, s.Addr())
 		w.do("SELECT", "15")
-		notice := strings.Split(w.do("GET", topology.NoticeKey), "\r\n")[1]
+		notice := strings.Split(w.do("GET", state.NoticeKey), "\r\n")[1]
 		if !strings.Contains(notice, old) {
 			return false
 		}
-		w.do("SET", topology.NoticeKey, strings.Replace(notice, old, next, 1))
+		w.do("SET", state.NoticeKey, strings.Replace(notice, old, next, 1))
 	}
 	return true
 }

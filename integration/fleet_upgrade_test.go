@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -90,7 +90,7 @@ func fleetNameOn(t *testing.T, server *redistest.Server) (name string) {
 	defer c.Close()
 	c.do("SELECT", fmt.Sprint(config.DefaultPool().RefugeDatabase))
 	eventually(t, "the server has a notice", func() bool {
-		words := strings.Fields(c.do("GET", topology.NoticeKey)) // the length, the run id, the name, and more
+		words := strings.Fields(c.do("GET", state.NoticeKey)) // the length, the run id, the name, and more
 		if len(words) > 2 {
 			name = words[2]
 		}

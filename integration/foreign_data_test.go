@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -72,7 +72,7 @@ func TestForeignKeysThatComeIntoARefugeEndRerouting(t *testing.T) {
 	st := newSceneTest(t, 3, rerouting(soon), noticingHangs, withAdminToken)
 	onRedis(t, st.servers[1], "15", "SET key foreign")
 	eventually(t, "rerouting has ended", func() bool { return strings.Contains(st.proxy.poolState(t).Trouble, "has keys of another application") })
-	marker := func() string { return onDatabase(t, st.servers[1], "15", "GET", topology.MarkerKey) }
+	marker := func() string { return onDatabase(t, st.servers[1], "15", "GET", state.MarkerKey) }
 	earlier := marker()
 	st.servers[0].Kill()
 	eventually(t, "a server is down", func() bool { return st.proxy.poolState(t).Servers[0].State == "down" })

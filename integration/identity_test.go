@@ -6,7 +6,8 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -36,7 +37,7 @@ func (d *deployed) restartWith(nodes ...string) {
 // poolID returns the id in the marker on a server of a durable pool, or "".
 func poolID(t *testing.T, s *redistest.Server) string {
 	t.Helper()
-	marker, _ := execute(t, s, "GET", topology.MarkerKey).(string)
+	marker, _ := execute(t, s, "GET", state.MarkerKey).(string)
 	return regexp.MustCompile(`id=\w+`).FindString(marker)
 }
 
@@ -164,7 +165,7 @@ func TestStartClosesNoConnectionOfAPoolOfAnotherKind(t *testing.T) {
 		s := startRedis(t, 3)
 		startSole(t, map[string]string{durablePool: cachePool, cachePool: durablePool}[mode], nodesAt(s[:2]...)).Kill()
 		theirs := dial(t, s[1].Addr())
-		expect(t, "CLIENT SETNAME", theirs.do("CLIENT", "SETNAME", topology.NamePrefix+"other"), "+OK\r\n")
+		expect(t, "CLIENT SETNAME", theirs.do("CLIENT", "SETNAME", remote.NamePrefix+"other"), "+OK\r\n")
 
 		p := startSole(t, mode, nodesAt(s[2]))
 		p.restartWith(nodesAt(s[1])...)

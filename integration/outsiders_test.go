@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -96,7 +96,7 @@ func TestCacheThatForgetsChangesItsListOnlyWhenAllProxiesFollow(t *testing.T) {
 	list := startRedis(t, 4)
 	member := startMemberOf(t, cachePool, nodesAt(list[:3]...), forgets)
 	outsider := dial(t, list[0].Addr())
-	expect(t, "SETNAME", outsider.do("CLIENT", "SETNAME", topology.NamePrefix+"0123abcd:00ff:1"), "+OK\r\n")
+	expect(t, "SETNAME", outsider.do("CLIENT", "SETNAME", remote.NamePrefix+"0123abcd:00ff:1"), "+OK\r\n")
 
 	member.write(nodesAt(list...), forgets)
 	member.hangUp()

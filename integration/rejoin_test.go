@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -30,7 +30,7 @@ func TestFormerServerOfACacheJoinsAgainAfterClean(t *testing.T) {
 	succeed(t, relay.Up())
 	former := dial(t, list[2].Addr())
 	former.do("SELECT", "15")
-	expect(t, "the marker", former.do("EXISTS", topology.MarkerKey), ":1\r\n")
+	expect(t, "the marker", former.do("EXISTS", state.MarkerKey), ":1\r\n")
 
 	r.refuses(file(3))
 	r.reload(file(3))

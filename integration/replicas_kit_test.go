@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -34,7 +34,7 @@ func (s *nodeServer) crash() {
 func (s *nodeServer) crashIfReplaceable() bool {
 	s.t.Helper()
 	s.relay.Down() // so that the marker cannot change any more
-	marker, _ := execute(s.t, s.Server, "GET", topology.MarkerKey).(string)
+	marker, _ := execute(s.t, s.Server, "GET", state.MarkerKey).(string)
 	if !strings.Contains(marker, api.ReplicaInSync) {
 		succeed(s.t, s.relay.Up())
 		return false

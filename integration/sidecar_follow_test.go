@@ -11,7 +11,8 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/ledger"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
@@ -132,7 +133,7 @@ func TestSidecarsUnderLoadFollowAPlanThatAppearsLater(t *testing.T) {
 		bystander, err := list[0].Dial() // a stall can also close those of the sidecars
 		succeed(t, err)
 		defer bystander.Close()
-		_, err = bystander.Do("CLIENT", "SETNAME", topology.NamePrefix+"0123abcd")
+		_, err = bystander.Do("CLIENT", "SETNAME", remote.NamePrefix+"0123abcd")
 		succeed(t, err)
 
 		// The fleet has another name for the pool than the sidecars.
@@ -230,7 +231,7 @@ func TestSidecarFollowsThePlanThroughAReplica(t *testing.T) {
 	list := startRedis(t, 3)
 	member := startMemberOf(t, durablePool, []string{nodeAt("a", list[0], 1) + " " + list[1].Addr(), nodeAt("b", list[2], 1)})
 	storePlain(t, member.Addr())
-	member.await("the replica has the plan", func() bool { n, _ := list[1].Do("EXISTS", topology.NoticeKey); return n == int64(1) })
+	member.await("the replica has the plan", func() bool { n, _ := list[1].Do("EXISTS", state.NoticeKey); return n == int64(1) })
 	startURLProxy(t, currentProgram(t), list[1].Addr()).findsAllKeys()
 }
 

@@ -1,16 +1,19 @@
 package admin
 
-import "ringmain/internal/pools/topology"
+import (
+	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/state"
+)
 
 // checkFollowing finds proxies that use the servers of a fleet without following its plan.
 func (d *poolFindings) checkFollowing() {
 	if len(d.Outsiders) > 0 {
-		var list []topology.Outsider
+		var list []state.Outsider
 		for _, o := range d.Outsiders {
-			list = append(list, topology.Outsider(o))
+			list = append(list, state.Outsider(o))
 		}
-		d.add(levelWarning, "outsiders", "In pool "+d.Name+", "+topology.DescribeOutsiders(list)+".",
-			"Clients can miss keys or read old values, and no key moves. "+sentence(topology.OutsiderAdvice))
+		d.add(levelWarning, "outsiders", "In pool "+d.Name+", "+advice.DescribeOutsiders(list)+".",
+			"Clients can miss keys or read old values, and no key moves. "+sentence(advice.OutsiderAdvice))
 	}
 	if d.Unfollowed != "" {
 		d.add(levelCritical, "unfollowed", "This proxy follows no plan, although its servers belong to a managed pool.", sentence(d.Unfollowed))

@@ -19,8 +19,9 @@ import (
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
 
@@ -36,7 +37,7 @@ type arrival struct {
 	// Stage is one of the next constants.
 	Stage string `json:"stage"`
 	// Layout and Refuge are those of the former servers, and RunIDs has their processes by address.
-	Layout topology.Layout   `json:"layout"`
+	Layout state.Layout      `json:"layout"`
 	Refuge int               `json:"refuge"`
 	RunIDs map[string]string `json:"run_ids"`
 	// Primaries has the processes of the cluster that get the copies, by address. Earlier releases leave it out.
@@ -61,7 +62,7 @@ const (
 // the same.
 func onNode(ctx context.Context, a *direct.Access, address string, f func(*redis.Client) error) error {
 	moving := *a
-	moving.ClientName = topology.NamePrefix + topology.FollowerName + topology.CopierSuffix
+	moving.ClientName = remote.NamePrefix + remote.FollowerName + remote.CopierSuffix
 	return moving.Do(ctx, address, func(client *redis.Client) error {
 		if err := closeMoves(ctx, client); err != nil && !direct.IsUnsupported(err) {
 			return err
@@ -74,7 +75,7 @@ func onNode(ctx context.Context, a *direct.Access, address string, f func(*redis
 func closeMoves(ctx context.Context, client *redis.Client) error {
 	list, err := client.ClientList(ctx).Result()
 	for c := range serverinfo.Clients(list) {
-		if err == nil && strings.HasSuffix(c.Name, topology.CopierSuffix) {
+		if err == nil && strings.HasSuffix(c.Name, remote.CopierSuffix) {
 			err = client.ClientKillByFilter(ctx, "ID", c.ID).Err()
 		}
 	}
@@ -227,7 +228,7 @@ func clearNode(ctx context.Context, client *redis.Client) error {
 // toCluster is the part of handover.run for a Redis Cluster.
 func (h *handover) toCluster(ctx context.Context) error {
 	a, served := h.to.access.Load(), h.from.rerouter.Layout()
-	r := &arrival{Pool: h.from.name, Layout: topology.Layout{Hashing: served.Hashing, Servers: served.WithKeys()}, Refuge: h.job.Refuge, RunIDs: map[string]string{}}
+	r := &arrival{Pool: h.from.name, Layout: state.Layout{Hashing: served.Hashing, Servers: served.WithKeys()}, Refuge: h.job.Refuge, RunIDs: map[string]string{}}
 	var primaries []string
 	for _, s := range h.job.Servers {
 		if s.Gives {
@@ -380,7 +381,7 @@ func (r *arrival) emptyFormer(ctx context.Context, client *redis.Client, address
 		if err != nil {
 			return err
 		}
-		if r.Proxy != "" && topology.IsMarkerOfOther(marker, r.Proxy) {
+		if r.Proxy != "" && state.IsMarkerOfOther(marker, r.Proxy) {
 			return errors.New("a pool has used it since the switch")
 		}
 	}

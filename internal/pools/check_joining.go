@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/serverinfo"
 )
@@ -56,7 +57,7 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 			return err
 		}
 		hasOne := len(databases) == 1
-		if hasOne && topology.IsNote(direct.Marker(ctx, client, databases[0])) {
+		if hasOne && state.IsNote(direct.Marker(ctx, client, databases[0])) {
 			cleaned, err = direct.HasOnlyOwnKeys(ctx, client, databases[0])
 			return err
 		}
@@ -65,7 +66,7 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 		}
 		switch {
 		case !hasOne:
-		case cfg.Reroutes() && topology.IsMarker(marker, pool):
+		case cfg.Reroutes() && state.IsMarker(marker, pool):
 			cleaned, err = direct.HasOnlyOwnKeys(ctx, client, cfg.Refuge())
 		case databases[0] == cfg.Refuge():
 			cleaned = direct.HasOnlyANotice(ctx, client, cfg.Refuge())
@@ -80,7 +81,7 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 	}
 	process := topology.ReadProcess(info)
 	twin := p.twinOf(n.Address, process.RunID, cfg)
-	candidate := topology.Candidate{
+	candidate := topology.Joiner{
 		IsRingmain: serverinfo.Info(info).Text("ringmain_version") != "",
 		IsMember:   twin != "",
 		IsReplica:  process.Replica,

@@ -11,7 +11,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // This file checks what a reload does to the replicas that Ringmain sets up.
@@ -63,22 +63,22 @@ func (p *pool) hasOtherNodesThan(next *config.Pool) bool {
 }
 
 // checkReplicasOf returns an error if a change of a fleet's list would give a node replicas that it cannot have, or too few.
-func (p *pool) checkReplicasOf(ctx context.Context, change topology.ListChange) error {
+func (p *pool) checkReplicasOf(ctx context.Context, change state.ListChange) error {
 	cfg := p.Config()
 	servers := 1 + len(change.Replicas.List())
 	switch {
-	case change.Action != topology.AddServer && change.Action != topology.MoveServer && change.Action != topology.SetReplicas:
+	case change.Action != state.AddServer && change.Action != state.MoveServer && change.Action != state.SetReplicas:
 		return nil
 	case servers > 1 && !cfg.MayReplicate():
 		return errors.New("only a durable pool with discovery: static can have replicas")
 	case servers < cfg.MinCopies:
 		return fmt.Errorf("with %s, node %s would refuse all writes, because min_copies is %d: name more replicas",
 			config.Count(servers, "server"), change.Name, cfg.MinCopies)
-	case change.Action != topology.SetReplicas:
+	case change.Action != state.SetReplicas:
 		return checkFitness(ctx, p.access.Load(), config.Node{Name: change.Name, Address: change.Address, Replicas: change.Replicas.List()}, nil)
 	}
 	list := p.rerouter.Layout().Servers
-	slot := topology.Find(list, change.Name)
+	slot := state.Find(list, change.Name)
 	switch {
 	case slot < 0:
 		return fmt.Errorf("no node is called %q: ringmain servers %s lists the names", change.Name, p.name)

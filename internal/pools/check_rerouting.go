@@ -51,7 +51,7 @@ func (c *Change) checkRerouting(ctx context.Context, pool string) error {
 	return nil
 }
 
-// findKeeping sets c.keeps. The Controller that starts next comes to the same result, by topology.Candidate.
+// findKeeping sets c.keeps. The Controller that starts next comes to the same result, by topology.Joiner.
 func (c *Change) findKeeping(ctx context.Context) error {
 	for _, p := range c.replaced() {
 		next := c.Next.Pools[p.name]

@@ -10,7 +10,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/proxy"
 	"ringmain/proxy/servers"
 )
@@ -32,8 +32,8 @@ type checks struct {
 type status struct {
 	health.Verdict
 	rerouted    bool
-	holdings    topology.Holdings
-	replication *topology.Replication // see topology.Status
+	holdings    state.Holdings
+	replication *state.Replication // see state.Status
 }
 
 // label returns the word for the state: up, down or rerouted.
@@ -201,7 +201,7 @@ func (h *checks) status(slot int) status {
 
 // setStatus sets the state of a server in a pool that reroutes. In such a pool, this state comes from the controller, and
 // not from the health checks.
-func (h *checks) setStatus(slot int, s topology.Status) {
+func (h *checks) setStatus(slot int, s state.Status) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	was := h.statuses[slot].Verdict

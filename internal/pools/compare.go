@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/pools/traits"
 )
@@ -29,7 +30,7 @@ func askForRisks(ctx context.Context, a *direct.Access, node config.Node) []api.
 	defer cancel()
 	addresses := node.Servers()
 	servers := make([]traits.Server, len(addresses))
-	setups := make([]topology.Setup, len(addresses))
+	setups := make([]state.Setup, len(addresses))
 	direct.Each(a.World, addresses, func(i int) {
 		servers[i].Address = addresses[i]
 		setups[i].Address = addresses[i]
@@ -41,11 +42,11 @@ func askForRisks(ctx context.Context, a *direct.Access, node config.Node) []api.
 			return err
 		})
 	})
-	return risksOf(servers, &topology.Replication{Setups: setups})
+	return risksOf(servers, &state.Replication{Setups: setups})
 }
 
 // risksOf returns the risks of a node with these servers and this record.
-func risksOf(servers []traits.Server, record *topology.Replication) (risks []api.Risk) {
+func risksOf(servers []traits.Server, record *state.Replication) (risks []api.Risk) {
 	servers = slices.Clone(servers)
 	for i, s := range servers {
 		setup := record.Setup(s.Address)
@@ -61,7 +62,7 @@ func risksOf(servers []traits.Server, record *topology.Replication) (risks []api
 		}
 	}
 	for _, replica := range record.InSync() {
-		if gap := replica.Audit.Gap; gap != topology.NoGap {
+		if gap := replica.Audit.Gap; gap != state.NoGap {
 			text := gap.Clause() + ", because its statistics were cleared. It counts for min_copies, but cannot take over: " +
 				"set it up like the primary, and restart it."
 			risks = append(risks, api.Risk{Address: replica.Address, Kind: api.RiskUnproven, Text: text})
@@ -86,10 +87,10 @@ func riskCosts(ctx context.Context, a *direct.Access, pool string, nodes ...conf
 }
 
 // listedRiskCosts is riskCosts for the node that a change of a fleet's list leaves.
-func (p *pool) listedRiskCosts(ctx context.Context, change topology.ListChange) []api.Cost {
+func (p *pool) listedRiskCosts(ctx context.Context, change state.ListChange) []api.Cost {
 	node := config.Node{Name: change.Name, Address: change.Address, Replicas: change.Replicas.List()}
 	list := p.rerouter.Layout().Servers
-	if slot := topology.Find(list, change.Name); slot >= 0 && change.Action == topology.SetReplicas {
+	if slot := state.Find(list, change.Name); slot >= 0 && change.Action == state.SetReplicas {
 		node.Address = list[slot].Address
 	}
 	return riskCosts(ctx, p.access.Load(), p.name, node)

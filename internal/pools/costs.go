@@ -13,7 +13,7 @@ import (
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // This file weighs a new configuration: it asks cost.Of about each pool, and refuses what waits for a confirmation.
@@ -267,10 +267,10 @@ func (p *pool) refusedCosts() string {
 func cause(c api.Cost) string { return strings.TrimPrefix(unconfirmed(c), "pool "+c.Pool+": ") }
 
 // stepsBetween returns the owners in the layouts through which a fleet goes to another one.
-func stepsBetween(r rerouting.Rerouter, to topology.Layout) (owners []cost.Owner) {
+func stepsBetween(r rerouting.Rerouter, to state.Layout) (owners []cost.Owner) {
 	l := r.Layout()
-	l = topology.Layout{Hashing: to.Hashing, Servers: l.WithKeys()}
-	for _, step := range topology.Steps(l.Servers, to.Servers) {
+	l = state.Layout{Hashing: to.Hashing, Servers: l.WithKeys()}
+	for _, step := range state.Steps(l.Servers, to.Servers) {
 		var err error
 		if l.Servers, _, _, err = step.Apply(l.Servers); err != nil {
 			break

@@ -16,6 +16,7 @@ import (
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/scripts"
@@ -25,7 +26,7 @@ import (
 // This file collects the facts of a cost.Change.
 
 // ownKeys are the keys that Ringmain can have among those of a managed pool's clients.
-var ownKeys = []string{topology.MarkerKey, topology.NoticeKey, arrivalKey}
+var ownKeys = []string{state.MarkerKey, state.NoticeKey, arrivalKey}
 
 // sideIn returns the servers of a layout. They have not been asked yet.
 func sideIn(l *layout.Layout, cfg *config.Pool) cost.Side {
@@ -39,7 +40,7 @@ func sideIn(l *layout.Layout, cfg *config.Pool) cost.Side {
 }
 
 // managedSide is sideIn for the layout of a managed pool. It is empty if the layout is invalid.
-func managedSide(l topology.Layout) cost.Side {
+func managedSide(l state.Layout) cost.Side {
 	owner, err := l.Owner()
 	if err != nil {
 		return cost.Side{}
@@ -139,7 +140,7 @@ const noteDays = 1000
 
 // knownScripts returns the digests of the scripts that this process can load on new servers, or that no client needs. to is the
 // layout that the pool is to get.
-func (p *pool) knownScripts(to topology.Layout) (known []string) {
+func (p *pool) knownScripts(to state.Layout) (known []string) {
 	if p.all.clients != nil {
 		known = slices.Clone(p.all.clients.Scripts())
 	}
@@ -152,8 +153,8 @@ func (p *pool) knownScripts(to topology.Layout) (known []string) {
 	}
 	if now := p.all.world.Now(); p.rerouter != nil && isDurable(p.Config()) {
 		known = append(known, cost.UsedTogether(p.name).Digests(now, noteDays)...)
-		known = append(known, cost.Confirmed(p.name, topology.Fingerprint(p.rerouter.Layout())).Digests(now, noteDays)...)
-		known = append(known, cost.Confirmed(p.name, topology.Fingerprint(to)).Digests(now, cost.RecentDays)...)
+		known = append(known, cost.Confirmed(p.name, state.Fingerprint(p.rerouter.Layout())).Digests(now, noteDays)...)
+		known = append(known, cost.Confirmed(p.name, state.Fingerprint(to)).Digests(now, cost.RecentDays)...)
 		known = append(known, cost.LeftForCluster(p.name).Digests(now, noteDays)...)
 		known = append(known, cost.SwitchedToCluster(p.name).Digests(now, noteDays)...)
 		for _, node := range p.rerouter.Layout().Servers {

@@ -8,13 +8,13 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/cost"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // This file weighs the requests of operators other than a reload.
 
 // listCosts returns the costs of a change to the list of a fleet. from is its layout.
-func (p *pool) listCosts(ctx context.Context, from topology.Layout, step topology.ListChange) ([]api.Cost, error) {
+func (p *pool) listCosts(ctx context.Context, from state.Layout, step state.ListChange) ([]api.Cost, error) {
 	to := from
 	servers, _, leaving, err := step.Apply(from.Servers)
 	if err != nil {

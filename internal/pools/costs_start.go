@@ -15,7 +15,7 @@ import (
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
 )
 
 // No record leads a starting process from a file that misses keys to the earlier one. So a running process leaves a cost.Note on the
@@ -52,7 +52,7 @@ func CheckStart(ctx context.Context, w World, cfg *config.Config, log *slog.Logg
 		if err != nil || refusal != nil { // New reports err
 			return
 		}
-		a.ClientName = topology.NamePrefix + topology.FollowerName
+		a.ClientName = remote.NamePrefix + remote.FollowerName
 		empty, mayHaveNotes := cost.Glance(ctx, a, addresses)
 		has := func(n cost.Note, days int) bool {
 			found, _ := n.Read(ctx, a, mayHaveNotes, w.Now(), days)

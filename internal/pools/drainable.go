@@ -5,7 +5,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/coordination"
 )
 
 // This file foresees the refusals of topology.Controller.Drain, so that the dashboard offers no button that cannot work. Only the
@@ -55,7 +55,7 @@ func drainObstacle(p *api.PoolState, cfg *config.Pool) string {
 		return "no key moves while a server is down"
 	case up < 2:
 		return "no other server could take its keys"
-	case inFleet && up <= topology.Quorum(all, durable):
+	case inFleet && up <= coordination.Quorum(all, durable):
 		return "the fleet needs a majority of the servers"
 	case !durable && all-up >= mayBeOut:
 		return "`health.max_down_percent` lets no further server be out"

@@ -10,14 +10,14 @@ import (
 	"ringmain/health"
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // This file tells operators about the dumps that they have restored onto the servers of a durable pool.
 
 // origin is where the data of a server comes from.
 type origin struct {
-	topology.Dump
+	state.Dump
 	isCopy bool // Dump is set
 	isBare bool // the server has no marker of the pool
 }
@@ -31,8 +31,8 @@ func (p *pool) originOf(ctx context.Context, address string) (o origin) {
 		}
 		info, err := client.Info(ctx, "server").Result()
 		if err == nil {
-			o.Dump, o.isCopy = topology.DumpIn(text, p.name, address, health.RunIDIn(info))
-			o.isBare = !topology.IsMarker(text, p.name)
+			o.Dump, o.isCopy = state.DumpIn(text, p.name, address, health.RunIDIn(info))
+			o.isBare = !state.IsMarker(text, p.name)
 		}
 		return err
 	})
@@ -52,7 +52,7 @@ func (p *pool) origins(ctx context.Context, addresses []string) []origin {
 // missingDumps returns sentences about the nodes that a restore lacks, or "". If a server has kept its own data or does not answer,
 // it may have their keys.
 func missingDumps(pool string, origins []origin) string {
-	var dumps []topology.Dump
+	var dumps []state.Dump
 	for _, o := range origins {
 		if o.isCopy {
 			dumps = append(dumps, o.Dump)
@@ -60,7 +60,7 @@ func missingDumps(pool string, origins []origin) string {
 			return ""
 		}
 	}
-	nodes := topology.MissingDumps(dumps)
+	nodes := state.MissingDumps(dumps)
 	if len(nodes) == 0 {
 		return ""
 	}

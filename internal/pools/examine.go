@@ -22,8 +22,8 @@ import (
 	"ringmain/internal/ioloop/foreign"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
 )
 
 // This file tries the servers and the store of a configuration for ringmain check, without a running proxy.
@@ -45,7 +45,7 @@ type Examined struct {
 // offline returns a Pools that can only make pools and open its store.
 func offline() *Pools {
 	log := slog.New(slog.DiscardHandler)
-	return &Pools{world: Real{}, log: log, passwords: credentials.NewPasswords(log), incarnation: topology.FollowerName} // so that no rerouter takes this for a proxy
+	return &Pools{world: Real{}, log: log, passwords: credentials.NewPasswords(log), incarnation: remote.FollowerName} // so that no rerouter takes this for a proxy
 }
 
 // Examine finds the servers of all pools like a proxy, and tries them. It changes no data.

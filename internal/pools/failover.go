@@ -12,7 +12,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
 
@@ -41,7 +41,7 @@ func (o *operator) FailOver(ctx context.Context, pool, node string, request api.
 		if failover.Force {
 			o.pools.Tell(ctx, p.forcedFailoverCosts(ctx, before, p.checks.status(slot), failover))
 		}
-		if err := r.ChangeList(ctx, topology.ListChange{Action: topology.FailOver, Name: node, Failover: failover}); err != nil {
+		if err := r.ChangeList(ctx, state.ListChange{Action: state.FailOver, Name: node, Failover: failover}); err != nil {
 			return err
 		}
 		result = api.FailedOver{Done: true, Former: before.Address, Primary: nodeIn(r, slot).Address}
@@ -54,16 +54,16 @@ func (o *operator) FailOver(ctx context.Context, pool, node string, request api.
 }
 
 // nodeIn returns the node in a server slot, or the zero value.
-func nodeIn(r rerouting.Rerouter, slot int) topology.Listed {
+func nodeIn(r rerouting.Rerouter, slot int) state.Listed {
 	if list := r.Layout().Servers; slot < len(list) {
 		return list[slot]
 	}
-	return topology.Listed{}
+	return state.Listed{}
 }
 
 // failoverOf checks a request for a node, and spells its addresses as the list does. An unknown From is an error, because a script
 // would go on to stop the primary.
-func failoverOf(node topology.Listed, request api.Failover) (f topology.Failover, err error) {
+func failoverOf(node state.Listed, request api.Failover) (f state.Failover, err error) {
 	f.Force = request.Force
 	if f.From, err = serverOf(node, request.From); err != nil {
 		return f, err
@@ -83,7 +83,7 @@ func failoverOf(node topology.Listed, request api.Failover) (f topology.Failover
 }
 
 // serverOf returns the address of a node's server as it is in the list, or "" if address is "".
-func serverOf(node topology.Listed, address string) (string, error) {
+func serverOf(node state.Listed, address string) (string, error) {
 	if address == "" {
 		return "", nil
 	}
@@ -96,11 +96,11 @@ func serverOf(node topology.Listed, address string) (string, error) {
 }
 
 // forcedFailoverCosts says what a forced failover may lose.
-func (p *pool) forcedFailoverCosts(ctx context.Context, node topology.Listed, s status, f topology.Failover) []api.Cost {
-	isInSync := slices.ContainsFunc(s.replication.InSync(), func(r topology.Replica) bool {
-		return r.Address == f.To && r.Audit.Gap == topology.NoGap
+func (p *pool) forcedFailoverCosts(ctx context.Context, node state.Listed, s status, f state.Failover) []api.Cost {
+	isInSync := slices.ContainsFunc(s.replication.InSync(), func(r state.Replica) bool {
+		return r.Address == f.To && r.Audit.Gap == state.NoGap
 	})
-	mayBeAhead := func(r topology.Replica) bool { return r.Kept || r.New }
+	mayBeAhead := func(r state.Replica) bool { return r.Diverged || r.New }
 	isKept := s.replication != nil && slices.ContainsFunc(s.replication.Replicas, mayBeAhead)
 	isCurrent := s.label() == "up" && (isInSync || f.To == node.Address) && !isKept
 	if isCurrent || f.From != "" && f.From != node.Address {

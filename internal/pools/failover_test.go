@@ -6,12 +6,12 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
 
 func TestFailoverOnlyNamesServersOfTheNode(t *testing.T) {
-	node := topology.Listed{Name: "a", Address: "127.0.0.1:1", Replicas: topology.NewAddresses("h:2")}
+	node := state.Listed{Name: "a", Address: "127.0.0.1:1", Replicas: state.NewAddresses("h:2")}
 	for request, want := range map[api.Failover]string{
 		{From: "localhost:1"}:    "{127.0.0.1:1  false} <nil>",
 		{To: "H:2", Force: true}: "{ h:2 true} <nil>",
@@ -47,13 +47,13 @@ func TestLagIsOnlyKnownWithinOneReplicationStream(t *testing.T) {
 
 func TestOnlyReplicasInSyncCountAsCopies(t *testing.T) {
 	w := newReplicaWatch()
-	record := &topology.Replication{Term: 5, Replicas: []topology.Replica{
-		{Address: "h:2", State: topology.ReplicaInSync}, {Address: "h:3", State: topology.ReplicaAwaited},
+	record := &state.Replication{Term: 5, Replicas: []state.Replica{
+		{Address: "h:2", State: state.ReplicaInSync}, {Address: "h:3", State: state.ReplicaAwaited},
 	}}
-	w.note("a", &topology.Replication{Term: 4})
+	w.note("a", &state.Replication{Term: 4})
 	w.note("a", record)
 	w.note("a", record)
-	node := topology.Listed{Name: "a", Address: "h:1", Replicas: topology.NewAddresses("h:2", "h:3", "h:4")}
+	node := state.Listed{Name: "a", Address: "h:1", Replicas: state.NewAddresses("h:2", "h:3", "h:4")}
 	got := replicationFields(w.describe(node, status{replication: record}, func(string) string { return "" }))
 	const want = ",copies=2,failovers=1,replica0=h:2,replica0_state=in_sync,replica1=h:3,replica1_state=awaited,replica2=h:4,replica2_state=out"
 	if got != want {
@@ -62,7 +62,7 @@ func TestOnlyReplicasInSyncCountAsCopies(t *testing.T) {
 }
 
 func TestOnlyAPromotionIsTimedAsAFailover(t *testing.T) {
-	replicas := []topology.Replica{{Address: "x:1", RunID: "x"}, {Address: "y:1"}}
+	replicas := []state.Replica{{Address: "x:1", RunID: "x"}, {Address: "y:1"}}
 	for name, c := range map[string]struct {
 		heir, primary string
 		want          bool
@@ -73,8 +73,8 @@ func TestOnlyAPromotionIsTimedAsAFailover(t *testing.T) {
 		"forced primary":    {"p:1", "p2", false},
 	} {
 		w := newReplicaWatch()
-		w.note("a", &topology.Replication{Term: 1, Primary: "p", Heir: c.heir, Replicas: replicas})
-		w.note("a", &topology.Replication{Term: 2, Primary: c.primary})
+		w.note("a", &state.Replication{Term: 1, Primary: "p", Candidate: c.heir, Replicas: replicas})
+		w.note("a", &state.Replication{Term: 2, Primary: c.primary})
 		if got := !w.reigns["a"].since.IsZero(); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 )
 
@@ -24,11 +25,11 @@ func (c *Change) freeze(ctx context.Context) error {
 		if !ok || config.SameRefuge(p.Config(), next) {
 			continue
 		}
-		err := alone.Controller().Freeze(ctx, func(s topology.Listed) bool {
+		err := alone.Controller().Freeze(ctx, func(s state.Listed) bool {
 			return !next.HasServer(config.Node{Name: s.Name, Address: s.Address}) && !c.keeps[p.name]
 		}, alone.WakeUp)
 		if err == nil && !next.IsManaged() && !c.keeps[p.name] && !c.forced && !alone.Layout().Reaches(rerouting.LayoutOf(p.file())) {
-			err = topology.Refusal{Reason: "the keys have not moved to the nodes in the file"}
+			err = state.Refusal{Reason: "the keys have not moved to the nodes in the file"}
 		}
 		c.frozen = append(c.frozen, alone) // even after an error, because the controller can still receive the request later
 		if err != nil {
@@ -57,8 +58,8 @@ func (all *Pools) RefusedNow(next *config.Config) (reasons []string) {
 			continue
 		}
 		for _, n := range after.Nodes {
-			if state := s.pools[name].stateOf(n.Name); before.HasServer(n) && state != "up" {
-				reasons = append(reasons, cannotFreeze(name, topology.Refusal{Reason: "node " + n.Name + " is " + state}).Error())
+			if word := s.pools[name].stateOf(n.Name); before.HasServer(n) && word != "up" {
+				reasons = append(reasons, cannotFreeze(name, state.Refusal{Reason: "node " + n.Name + " is " + word}).Error())
 				break
 			}
 		}
@@ -71,7 +72,7 @@ func cannotFreeze(pool string, err error) error {
 	if errors.Is(err, topology.ErrStrays) {
 		return fmt.Errorf("pool %s must stay durable, because %w", pool, err)
 	}
-	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
+	if refusal := (state.Refusal{}); errors.As(err, &refusal) {
 		return fmt.Errorf("pool %s: the settings managed, on_node_down and refuge_database can only change while all servers are in use, because otherwise, clients could read old values. But %s. "+
 			"Reload again when all servers are in use", pool, refusal.Reason)
 	}

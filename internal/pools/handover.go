@@ -18,6 +18,7 @@ import (
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 	"ringmain/proxy"
@@ -122,7 +123,7 @@ func (h *handover) run(ctx context.Context) (err error) {
 	h.board.Begin(what, h.from.all.world.Now())
 	h.from.handovers.Store(h.board)
 	h.to.handovers.Store(h.board)
-	if h.job, err = handoverJob(h.from, h.to.Layout(), h.to.access.Load(), h.from.connName+topology.CopierSuffix); err == nil && h.job.Cluster {
+	if h.job, err = handoverJob(h.from, h.to.Layout(), h.to.access.Load(), h.from.connName+remote.CopierSuffix); err == nil && h.job.Cluster {
 		err = h.toCluster(ctx)
 	} else if err == nil {
 		h.hold()
@@ -264,7 +265,7 @@ func (h *handover) fence(ctx context.Context) error {
 				}
 			}
 			list, err := client.ClientList(ctx).Result()
-			if slices.ContainsFunc(follow.ProxiesIn(list), func(proxy string) bool { return proxy != all.incarnation && proxy != topology.FollowerName }) {
+			if slices.ContainsFunc(follow.ProxiesIn(list), func(proxy string) bool { return proxy != all.incarnation && proxy != remote.FollowerName }) {
 				return fmt.Errorf("another proxy is connected to node %q, although topology.sole_proxy is true: stop that proxy", s.Name)
 			}
 			return err

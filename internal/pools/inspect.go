@@ -3,7 +3,7 @@ package pools
 import (
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // With these methods, a simulation checks the state of pools, and plants the mistakes that its checks must find.
@@ -15,7 +15,7 @@ func (all *Pools) Table() *pipeline.Table { return all.current.Load().Table }
 func (all *Pools) Rerouter(pool string) rerouting.Rerouter { return all.pool(pool).rerouter }
 
 // Status returns the state of a server slot of a pool in force.
-func (all *Pools) Status(pool string, slot int) topology.Status {
+func (all *Pools) Status(pool string, slot int) state.Status {
 	return host{all.pool(pool)}.Status(slot)
 }
 

@@ -10,7 +10,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // sampleKeys is how many sample keys Ringmain places on the servers to estimate the share of each server.
@@ -36,7 +36,7 @@ func (o *operator) Servers(pool string) (*api.ServerList, error) {
 		return nil, api.Refused("pool %q finds its servers in DNS: ringmain top lists them", pool)
 	}
 	list, l := &api.ServerList{Pool: pool}, p.Layout()
-	var planned []topology.Planned // by server slot
+	var planned []state.Planned // by server slot
 	if f, ok := p.rerouter.(*fleet.Fleet); ok {
 		list.Shared, list.Differs = true, f.Differs()
 		if plan := f.Plan(); plan != nil {
@@ -72,8 +72,8 @@ func (o *operator) Servers(pool string) (*api.ServerList, error) {
 
 // ChangeServers implements api.Operator.
 func (o *operator) ChangeServers(ctx context.Context, pool string, change api.ServerChange, preview bool) ([]api.Move, error) {
-	next := topology.ListChange{Action: change.Action, Name: change.Name, Address: change.Address, Weight: change.Weight}
-	next.Replicas = topology.NewAddresses(change.Replicas...)
+	next := state.ListChange{Action: change.Action, Name: change.Name, Address: change.Address, Weight: change.Weight}
+	next.Replicas = state.NewAddresses(change.Replicas...)
 	if err := cmp.Or(checkListChange(&next), checkListedReplicas(change)); err != nil {
 		return nil, api.Refused("%v", err)
 	}
@@ -86,7 +86,7 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change api.Se
 	}
 	f, ok := c.(*fleet.Fleet)
 	switch {
-	case !ok && (change.Action == topology.SetReplicas || len(change.Replicas) > 0):
+	case !ok && (change.Action == state.SetReplicas || len(change.Replicas) > 0):
 		return nil, change.EditInstead(pool)
 	case !ok:
 		return nil, c.ChangeList(ctx, next)
@@ -102,10 +102,10 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change api.Se
 		return nil, api.Refused("pool %q: %v", pool, err)
 	}
 	switch {
-	case change.Action == topology.SetReplicas && preview:
+	case change.Action == state.SetReplicas && preview:
 		api.TellCosts(ctx, p.listedRiskCosts(ctx, next))
 		return nil, nil
-	case change.Action == topology.SetReplicas:
+	case change.Action == state.SetReplicas:
 		o.pools.Tell(ctx, p.listedRiskCosts(ctx, next))
 		return nil, c.ChangeList(ctx, next)
 	}
@@ -147,33 +147,33 @@ func fixedServers(pool string, cfg *config.Pool, fromURLs bool, change api.Serve
 }
 
 // checkListChange returns an error if a change has an invalid name, address or weight.
-func checkListChange(c *topology.ListChange) error {
-	if (c.Action == topology.AddServer || c.Action == topology.MoveServer) && c.Address == "" {
-		return topology.Refusal{Reason: "an address is required"}
+func checkListChange(c *state.ListChange) error {
+	if (c.Action == state.AddServer || c.Action == state.MoveServer) && c.Address == "" {
+		return state.Refusal{Reason: "an address is required"}
 	}
-	if c.Action == topology.SetReplicas && c.Address != "" {
-		return topology.Refusal{Reason: "the action replicas takes no address: give each server as the parameter replica"}
+	if c.Action == state.SetReplicas && c.Address != "" {
+		return state.Refusal{Reason: "the action replicas takes no address: give each server as the parameter replica"}
 	}
-	if c.Action == topology.FailOver {
-		return topology.Refusal{Reason: "a failover is no change of the list: use ringmain failover"}
+	if c.Action == state.FailOver {
+		return state.Refusal{Reason: "a failover is no change of the list: use ringmain failover"}
 	}
-	if c.Action == topology.WeighServer && c.Weight < 1 {
-		return topology.Refusal{Reason: "a weight of at least 1 is required"}
+	if c.Action == state.WeighServer && c.Weight < 1 {
+		return state.Refusal{Reason: "a weight of at least 1 is required"}
 	}
 	return config.CheckServer(c.Name, c.Address)
 }
 
 // checkListedReplicas returns an error if the replicas in a change are invalid.
 func checkListedReplicas(c api.ServerChange) error {
-	if len(c.Replicas) > 0 && c.Action != topology.AddServer && c.Action != topology.MoveServer && c.Action != topology.SetReplicas {
-		return topology.Refusal{Reason: "replicas are only for the actions add, move and replicas"}
+	if len(c.Replicas) > 0 && c.Action != state.AddServer && c.Action != state.MoveServer && c.Action != state.SetReplicas {
+		return state.Refusal{Reason: "replicas are only for the actions add, move and replicas"}
 	}
 	return config.CheckReplicas(c.Address, c.Replicas)
 }
 
 // movesIn returns which keys would move if the change c was applied to the list. Each element has the share of the keys that
 // would move from one server to another.
-func movesIn(current topology.Layout, c *topology.ListChange) (_ []api.Move, err error) {
+func movesIn(current state.Layout, c *state.ListChange) (_ []api.Move, err error) {
 	next := current
 	if next.Servers, _, _, err = c.Apply(current.Servers); err != nil {
 		return nil, err
@@ -201,7 +201,7 @@ func movesIn(current topology.Layout, c *topology.ListChange) (_ []api.Move, err
 }
 
 // ownersIn returns the name and the address of each sample key's owner in a layout.
-func ownersIn(l topology.Layout) ([]string, error) {
+func ownersIn(l state.Layout) ([]string, error) {
 	owner, err := l.Owner()
 	if err != nil {
 		return nil, err

@@ -5,7 +5,7 @@ import (
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // FleetList is the list of servers that a fleet uses, and what a new configuration would do to it.
@@ -30,7 +30,7 @@ func (all *Pools) FleetLists(next *config.Config) map[string]FleetList {
 // depends on this order.
 func InFleetOrder(used, next *config.Pool) []config.Node {
 	list := rerouting.ListOf(used)
-	for _, step := range topology.Steps(list, rerouting.ListOf(next.WithPrimariesOf(used))) {
+	for _, step := range state.Steps(list, rerouting.ListOf(next.WithPrimariesOf(used))) {
 		if changed, _, _, err := step.Apply(list); err == nil {
 			list = changed
 		}
@@ -39,7 +39,7 @@ func InFleetOrder(used, next *config.Pool) []config.Node {
 }
 
 // nodesOf returns the servers that have keys.
-func nodesOf(list []topology.Listed) (nodes []config.Node) {
+func nodesOf(list []state.Listed) (nodes []config.Node) {
 	for _, s := range list {
 		if s.Weight > 0 {
 			nodes = append(nodes, config.Node{Name: s.Name, Address: s.Address, Weight: s.Weight, Replicas: s.Replicas.List()})

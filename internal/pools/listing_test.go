@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/router"
 )
@@ -60,8 +60,8 @@ func TestServerWithoutKeysHasNoShareEvenIfAnotherHasItsName(t *testing.T) {
 	t.Parallel()
 	a, b, next := redistest.Start(t).Addr(), redistest.Start(t).Addr(), redistest.Start(t).Addr()
 	all := runPools(t, fmt.Sprintf("topology: {store: follow}\npools: {main: {on_node_down: reroute, nodes: [{name: a, address: '%s'}, {name: b, address: '%s'}]}}\n", a, b))
-	moving := []topology.Listed{{Name: "a", Address: a, Weight: 1}, {Name: "b", Address: b, Weight: 1}, {Name: "a", Address: next}}
-	if _, err := (host{all.pool("main")}).Relist(topology.Layout{Servers: moving}, func(*router.Listing, []int) {}); err != nil {
+	moving := []state.Listed{{Name: "a", Address: a, Weight: 1}, {Name: "b", Address: b, Weight: 1}, {Name: "a", Address: next}}
+	if _, err := (host{all.pool("main")}).Relist(state.Layout{Servers: moving}, func(*router.Listing, []int) {}); err != nil {
 		t.Fatal(err)
 	}
 	list, err := all.Operator().Servers("main")

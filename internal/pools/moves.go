@@ -14,7 +14,9 @@ import (
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 )
 
@@ -50,7 +52,7 @@ func (all *Pools) Settle(ctx context.Context, force bool) error {
 	for _, name := range slices.Sorted(maps.Keys(all.current.Load().pools)) {
 		var err error
 		for p := all.pool(name); p != nil; p = all.pool(name) {
-			if err = p.settle(ctx, force); !errors.Is(err, topology.ErrStopping) || !all.awaitSuccessor(ctx, p) {
+			if err = p.settle(ctx, force); !errors.Is(err, state.ErrStopping) || !all.awaitSuccessor(ctx, p) {
 				break
 			}
 		}
@@ -240,11 +242,11 @@ func (c *Change) surveyJob(ctx context.Context, p *pool) (move.Job, error) {
 	if err != nil {
 		return move.Job{}, err
 	}
-	job, err := topology.JobBetween(from, to, topology.Layout.Owner, false)
+	job, err := topology.JobBetween(from, to, state.Layout.Owner, false)
 	job.Refuge = p.Config().Refuge()
 	for i := range job.Servers {
 		s := &job.Servers[i]
-		s.Way = wayTo(a, s.Way.Address, topology.NamePrefix+topology.FollowerName)
+		s.Way = wayTo(a, s.Way.Address, remote.NamePrefix+remote.FollowerName)
 		_, _ = a.Locate(ctx, s.Way.Address) // the survey reports a server that cannot be found
 		s.Unchecked = s.Joins
 		if s.Gives = s.Name != "" && !s.Joins; s.Gives && p.stateOf(from.Servers[i].Name) != "up" {

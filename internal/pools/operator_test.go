@@ -13,7 +13,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // fakeControls records its calls, and returns an error.
@@ -35,7 +35,7 @@ func (f *fakeControls) Undrain(_ context.Context, server int) error {
 }
 func (f *fakeControls) Adopt(_ context.Context, empty bool) error { return f.note("adopt %v", empty) }
 
-func (f *fakeControls) ChangeList(_ context.Context, change topology.ListChange) error {
+func (f *fakeControls) ChangeList(_ context.Context, change state.ListChange) error {
 	return f.note("%s %s", change.Action, change.Name)
 }
 
@@ -60,7 +60,7 @@ routes: [{pool: cache}, {prefix: d, pool: data}, {prefix: l, pool: later}]
 	}
 	f := &fakeControls{}
 	all := &Pools{}
-	s := &state{Table: &pipeline.Table{Config: cfg}, pools: map[string]*pool{}}
+	s := &version{Table: &pipeline.Table{Config: cfg}, pools: map[string]*pool{}}
 	for name, p := range cfg.Pools {
 		s.pools[name] = &pool{}
 		s.pools[name].access.Store(&direct.Access{Config: p})

@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // The members of a fleet search their servers for proxies that do not follow the plan, on the connections of the health checks. This
@@ -23,9 +25,9 @@ const (
 // outsiderSearch is what a prober knows about outsiders.
 type outsiderSearch struct {
 	due  time.Duration // of World.Clock
-	seen []topology.Outsider
+	seen []state.Outsider
 	// lasting has those that two searches in a row have seen. A sidecar needs a moment to follow a new plan.
-	lasting []topology.Outsider
+	lasting []state.Outsider
 }
 
 // searchOutsiders is called after each successful probe, with p.mu locked.
@@ -40,7 +42,7 @@ func (h *checks) searchOutsiders(ctx context.Context, p *prober) {
 	}
 	list, _ := p.ClientList(ctx) // the coordinator reports a refusal
 	search := &outsiderSearch{due: now + outsiderInterval + time.Duration(len(list)/outsiderBytes)*time.Second}
-	search.seen = topology.OutsidersIn(list)
+	search.seen = coordination.OutsidersIn(list)
 	for _, o := range search.seen {
 		if before != nil && slices.ContainsFunc(before.seen, o.IsSameProxy) {
 			search.lasting = append(search.lasting, o)
@@ -48,22 +50,22 @@ func (h *checks) searchOutsiders(ctx context.Context, p *prober) {
 	}
 	known := h.outsiders()
 	p.outsiders.Store(search)
-	isKnown := func(o topology.Outsider) bool { return slices.ContainsFunc(known, o.IsSameProxy) }
+	isKnown := func(o state.Outsider) bool { return slices.ContainsFunc(known, o.IsSameProxy) }
 	if news := slices.DeleteFunc(slices.Clone(search.lasting), isKnown); len(news) > 0 {
-		h.pool.log.Warn(topology.DescribeOutsiders(news)+", so clients can miss keys or read old values, and no key moves. "+
-			topology.OutsiderAdvice, "node", p.server.Name)
+		h.pool.log.Warn(advice.DescribeOutsiders(news)+", so clients can miss keys or read old values, and no key moves. "+
+			advice.OutsiderAdvice, "node", p.server.Name)
 	}
 }
 
 // outsiders returns the proxies that do not follow the plan, as far as this one has searched for them.
-func (h *checks) outsiders() (found []topology.Outsider) {
+func (h *checks) outsiders() (found []state.Outsider) {
 	for slot := range h.probers {
 		p := h.probers[slot].Load()
 		if p == nil || h.status(slot).label() != "up" {
 			continue
 		}
 		if search := p.outsiders.Load(); search != nil {
-			found = topology.MergeOutsiders(found, search.lasting)
+			found = coordination.MergeOutsiders(found, search.lasting)
 		}
 	}
 	return found

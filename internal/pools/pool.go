@@ -21,7 +21,9 @@ import (
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/pipeline"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 )
 
@@ -75,10 +77,10 @@ func (all *Pools) newPool(name string, next *config.Config) (*pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &pool{all: all, name: name, log: all.log.With("pool", name), connName: topology.NamePrefix + all.incarnation, dedicated: maxDedicated / next.Loops}
+	p := &pool{all: all, name: name, log: all.log.With("pool", name), connName: remote.NamePrefix + all.incarnation, dedicated: maxDedicated / next.Loops}
 	a.Login, a.ClientName = all.passwords.Draft(loginPath(name), cfg.Auth.Password), p.connName
 	if cfg.IsManaged() {
-		a.ClientName = topology.NamePrefix + topology.FollowerName // so that a rerouter does not mistake these connections for those of another proxy
+		a.ClientName = remote.NamePrefix + remote.FollowerName // so that a rerouter does not mistake these connections for those of another proxy
 	}
 	if next.SeeksPlan() {
 		p.sidecar = all.sidecar
@@ -171,7 +173,7 @@ func (p *pool) open(from rerouting.Handover, former *pool) {
 		return
 	}
 	if former != nil {
-		from.Previous.Collect(func(slot int) topology.Missed {
+		from.Previous.Collect(func(slot int) state.Missed {
 			return rerouting.TakeMissed(p.all.loops.ctx, host{former}, former.Layout().First+slot)
 		})
 	}

@@ -65,7 +65,7 @@ type Pools struct {
 	background  func(func(context.Context) error)
 	log         *slog.Logger
 
-	current  atomic.Pointer[state]
+	current  atomic.Pointer[version]
 	loops    loops
 	pipeline *pipeline.Pipeline
 	guard    *copies.Guard
@@ -81,8 +81,8 @@ type Pools struct {
 	reloaded chan struct{}              // wakes watchRecords
 }
 
-// state has the pools in force. It is immutable.
-type state struct {
+// version has the pools in force. It is immutable.
+type version struct {
 	*pipeline.Table
 	pools map[string]*pool // the same as in the table
 	// invalidated is the counter near.Stats.Invalidated of all earlier near caches.
@@ -99,7 +99,7 @@ func New(set Settings) (*Pools, error) {
 	all.sidecar = set.Sidecar
 	all.reloaded = make(chan struct{}, 1)
 	all.loops.world = set.World
-	all.current.Store(&state{Table: pipeline.Empty()})
+	all.current.Store(&version{Table: pipeline.Empty()})
 	all.pipeline = pipeline.New(&all.loops)
 	guarding := copies.Settings{Proxy: guarded{all}, World: set.World, Incarnation: set.Incarnation, QuorumKeys: set.QuorumKeys, Log: set.Log}
 	all.guard = copies.New(guarding, set.Config, set.Badge)

@@ -22,7 +22,7 @@ func (p *pool) withPrimaries(cfg *config.Pool) *config.Pool {
 func (p *pool) file() *config.Pool { return p.withPrimaries(p.Config()) }
 
 // withPrimaries returns a copy of a configuration whose pools have the primaries in use.
-func (s *state) withPrimaries(cfg *config.Config) *config.Config {
+func (s *version) withPrimaries(cfg *config.Config) *config.Config {
 	aligned := *cfg
 	aligned.Pools = maps.Clone(cfg.Pools)
 	for name, pool := range cfg.Pools {

@@ -12,7 +12,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
 	"ringmain/proxy"
 	"ringmain/router"
 )
@@ -52,7 +52,7 @@ func (h *checks) newProber(slot int, server layout.Server) *prober {
 		t.ClientName = h.pool.Options[slot].ClientName
 	}
 	if cfg.FromPlan {
-		t.ClientName = topology.JoinedName
+		t.ClientName = remote.JoinedName
 	}
 	if cfg.Embedded == 0 && !cfg.IsManaged() {
 		t.NameSuffix = h.pool.all.guard.Badge

@@ -11,7 +11,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
 
@@ -99,7 +99,7 @@ func (all *Pools) findRecords(ctx context.Context, without map[api.Server]bool, 
 }
 
 // manages reports whether a managed pool has a server at an address.
-func (s *state) manages(address string) bool {
+func (s *version) manages(address string) bool {
 	for _, p := range s.pools {
 		if p.Config().IsManaged() && p.hasAddress(address) {
 			return true
@@ -144,13 +144,13 @@ func hasMarker(ctx context.Context, client *redis.Client, database int, dropsNot
 	var cursor uint64
 	for page := 0; page < recordPages && len(names) == 0; page++ {
 		var err error
-		names, cursor, err = direct.ScanPage(ctx, client, database, cursor, topology.MarkerKey)
+		names, cursor, err = direct.ScanPage(ctx, client, database, cursor, state.MarkerKey)
 		if err != nil || len(names) == 0 && cursor == 0 {
 			return false, err
 		}
 	}
 	var reply *redis.Cmd
-	ask := func(p redis.Pipeliner) { reply = p.Eval(ctx, recordScript, nil, topology.MarkerKey) }
+	ask := func(p redis.Pipeliner) { reply = p.Eval(ctx, recordScript, nil, state.MarkerKey) }
 	err := direct.InDatabase(ctx, client, database, ask)
 	if direct.IsUnsupported(err) {
 		return len(names) > 0, nil
@@ -159,11 +159,11 @@ func hasMarker(ctx context.Context, client *redis.Client, database int, dropsNot
 		return false, err
 	}
 	text, err := reply.Text()
-	if err != nil || !dropsNotes || !topology.IsNote(text) {
+	if err != nil || !dropsNotes || !state.IsNote(text) {
 		return text != "", err
 	}
 	return false, direct.InDatabase(ctx, client, database, func(p redis.Pipeliner) {
-		_ = direct.Eraser(ctx, p).Own(topology.NoticeKey) // the pipeline has the errors
-		_ = direct.Eraser(ctx, p).Own(topology.MarkerKey)
+		_ = direct.Eraser(ctx, p).Own(state.NoticeKey) // the pipeline has the errors
+		_ = direct.Eraser(ctx, p).Own(state.MarkerKey)
 	})
 }

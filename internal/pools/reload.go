@@ -24,13 +24,13 @@ type Change struct {
 	copies.Change
 	written *config.Config
 	all     *Pools
-	from    *state
+	from    *version
 	made    map[string]*pool // the pools that the change adds or replaces
 	forced  bool             // the operator has used --force
 	keeps   map[string]bool  // the pools of a sole proxy whose keys move with the change
 
 	plan      *pipeline.Change // from Prepare on
-	next      *state           // from Prepare on
+	next      *version         // from Prepare on
 	aimed     []*pool          // from Prepare on, see keepControllers
 	frozen    []*rerouting.Sole
 	handovers []*handover
@@ -178,7 +178,7 @@ func (all *Pools) Prepare(ctx context.Context, c *Change) (err error) {
 	if c.plan, err = all.pipeline.Plan(c.from.Table, c.written, keepers); err != nil {
 		return err
 	}
-	c.next = &state{Table: c.plan.Next, pools: map[string]*pool{}, invalidated: c.from.invalidated}
+	c.next = &version{Table: c.plan.Next, pools: map[string]*pool{}, invalidated: c.from.invalidated}
 	maps.Copy(c.next.pools, c.from.pools)
 	for name, p := range inOrder(c.made) {
 		p.place(c.next.Pools[name])
@@ -270,7 +270,7 @@ func (all *Pools) RemoveUnused() {
 	if plan == nil {
 		return
 	}
-	next := &state{Table: plan.Next, pools: maps.Clone(from.pools), invalidated: from.invalidated}
+	next := &version{Table: plan.Next, pools: maps.Clone(from.pools), invalidated: from.invalidated}
 	for name, p := range inOrder(from.pools) {
 		if plan.Next.Pools[name] == nil {
 			p.stop(nil)

@@ -16,7 +16,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
 	"ringmain/internal/serverinfo"
 )
@@ -36,8 +36,8 @@ type replicaWatch struct {
 type reign struct {
 	term      uint64
 	failovers uint64
-	since     time.Time             // when a replica last took over, or zero
-	record    *topology.Replication // the latest one
+	since     time.Time          // when a replica last took over, or zero
+	record    *state.Replication // the latest one
 }
 
 // streamReading is what a server says about itself. lag is in bytes, and nil unless it replicates the node's primary.
@@ -53,7 +53,7 @@ func newReplicaWatch() *replicaWatch {
 }
 
 // note is called with each new record of a node.
-func (w *replicaWatch) note(node string, r *topology.Replication) {
+func (w *replicaWatch) note(node string, r *state.Replication) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	latest, known := w.reigns[node]
@@ -74,23 +74,23 @@ func (w *replicaWatch) note(node string, r *topology.Replication) {
 
 // isPromoted reports whether the new primary with this run id was a replica in the record before. A term also begins when the
 // primary restarts, or when the node gets other servers.
-func isPromoted(before *topology.Replication, runID string) bool {
-	return slices.ContainsFunc(before.Replicas, func(r topology.Replica) bool {
-		return r.Address == before.Heir || r.RunID != "" && r.RunID == runID
+func isPromoted(before *state.Replication, runID string) bool {
+	return slices.ContainsFunc(before.Replicas, func(r state.Replica) bool {
+		return r.Address == before.Candidate || r.RunID != "" && r.RunID == runID
 	})
 }
 
 // replicatedNodes returns the nodes in use that have replicas.
-func (p *pool) replicatedNodes() []topology.Listed {
-	return slices.DeleteFunc(slices.Clone(p.rerouter.Layout().Servers), func(s topology.Listed) bool { return s.Replicas == "" })
+func (p *pool) replicatedNodes() []state.Listed {
+	return slices.DeleteFunc(slices.Clone(p.rerouter.Layout().Servers), func(s state.Listed) bool { return s.Replicas == "" })
 }
 
 // watchReplicas reads the servers of nodes with replicas after each change and every usageInterval, until ctx ends.
 func (p *pool) watchReplicas(ctx context.Context) {
 	clients := map[string]*redis.Client{} // by address
-	keep := func(nodes []topology.Listed) {
+	keep := func(nodes []state.Listed) {
 		maps.DeleteFunc(clients, func(address string, client *redis.Client) bool {
-			if slices.ContainsFunc(nodes, func(s topology.Listed) bool { return s.Has(address) }) {
+			if slices.ContainsFunc(nodes, func(s state.Listed) bool { return s.Has(address) }) {
 				return false
 			}
 			_ = client.Close() // an error does not matter, because no request is pending
@@ -124,7 +124,7 @@ func (p *pool) watchReplicas(ctx context.Context) {
 }
 
 // readStreams replaces the readings of the pool. It asks each primary before its replicas, so that writes in between are no lag.
-func (p *pool) readStreams(ctx context.Context, nodes []topology.Listed, clients map[string]*redis.Client) {
+func (p *pool) readStreams(ctx context.Context, nodes []state.Listed, clients map[string]*redis.Client) {
 	var mu sync.Mutex
 	readings := map[string]streamReading{}
 	p.replicas.mu.Lock()
@@ -181,19 +181,19 @@ func (p *pool) replication() map[int]*api.Replication {
 }
 
 // describe returns the state of a node. Its record can be nil, and can lack servers that have just been listed.
-func (w *replicaWatch) describe(node topology.Listed, s status, zoneOf func(address string) string) *api.Replication {
+func (w *replicaWatch) describe(node state.Listed, s status, zoneOf func(address string) string) *api.Replication {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	record := cmp.Or(s.replication, &topology.Replication{})
+	record := cmp.Or(s.replication, &state.Replication{})
 	zone := func(address string) string { return cmp.Or(zoneOf(address), w.readings[address].zone) }
 	shown := &api.Replication{
 		Copies: 1, MinCopies: max(1, record.MinCopies), Failovers: w.reigns[node.Name].failovers, FailedOverAt: w.reigns[node.Name].since,
-		Heir: record.Heir, Zone: zone(node.Address), Replicas: []api.Replica{},
+		Heir: record.Candidate, Zone: zone(node.Address), Replicas: []api.Replica{},
 	}
 	for _, address := range node.Replicas.List() {
 		replica := api.Replica{Address: address, State: api.ReplicaOut, Reason: "is not attached yet", Zone: zone(address)}
 		replica.Persistence = w.readings[address].persistence
-		if i := slices.IndexFunc(record.Replicas, func(r topology.Replica) bool { return r.Address == address }); i >= 0 {
+		if i := slices.IndexFunc(record.Replicas, func(r state.Replica) bool { return r.Address == address }); i >= 0 {
 			replica.State = string(record.Replicas[i].State)
 			replica.Reason = record.Replicas[i].Reason
 		}

@@ -35,7 +35,7 @@ func (p *pool) members() (list []member) {
 }
 
 // members returns the server slots of all pools, by number.
-func (s *state) members() []member {
+func (s *version) members() []member {
 	list := make([]member, len(s.Backends))
 	for _, p := range s.pools {
 		copy(list[p.Layout().First:], p.members())
@@ -165,7 +165,7 @@ func (all *Pools) RedisVersion() string {
 func (all *Pools) NearStats() near.Stats { return all.current.Load().nearStats() }
 
 // nearStats returns the counters of the near cache and of all earlier ones.
-func (s *state) nearStats() (stats near.Stats) {
+func (s *version) nearStats() (stats near.Stats) {
 	if s.Near != nil {
 		stats = s.Near.Stats()
 	}

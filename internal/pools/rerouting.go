@@ -9,6 +9,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/fleet"
@@ -16,6 +17,7 @@ import (
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 	"ringmain/proxy"
 	"ringmain/proxy/servers"
@@ -60,7 +62,7 @@ func (p *pool) endRerouting(c *Change) (final *topology.Final) {
 		if !c.isMovable(p.name) {
 			placed = nil
 		}
-		final = topology.WithoutMarkers(final, l.Servers, placed, func(s topology.Listed) bool { return slices.Contains(c.Unsearched[p.name], s.Name) })
+		final = topology.WithoutMarkers(final, l.Servers, placed, func(s state.Listed) bool { return slices.Contains(c.Unsearched[p.name], s.Name) })
 	}
 	return final
 }
@@ -94,11 +96,11 @@ func (h host) Await(ctx context.Context, f func(*servers.Set, func())) {
 	h.all.loops.await(ctx, func(c *proxy.Core, done func()) { f(&c.Servers, done) })
 }
 
-func (h host) Relist(l topology.Layout, commit func(*router.Listing, []int)) (left []int, err error) {
+func (h host) Relist(l state.Layout, commit func(*router.Listing, []int)) (left []int, err error) {
 	return h.Follow(l, h.all.world.Now(), commit)
 }
 
-func (h host) Listing(l topology.Layout) (*router.Listing, error) {
+func (h host) Listing(l state.Layout) (*router.Listing, error) {
 	step, err := h.StepTo(l, h.all.world.Now())
 	if err != nil {
 		return nil, err
@@ -106,14 +108,14 @@ func (h host) Listing(l topology.Layout) (*router.Listing, error) {
 	return step.Listing(), nil
 }
 
-func (h host) Status(slot int) topology.Status {
+func (h host) Status(slot int) state.Status {
 	s := h.checks.status(slot)
-	return topology.Status{
+	return state.Status{
 		InUse: s.State == health.Up, Rerouted: s.rerouted, Reason: s.Reason, Since: s.Since, Holdings: s.holdings, Replication: s.replication,
 	}
 }
 
-func (h host) SetStatus(slot int, s topology.Status) { h.checks.setStatus(slot, s) }
+func (h host) SetStatus(slot int, s state.Status) { h.checks.setStatus(slot, s) }
 
 func (h host) Ask(ctx context.Context, address string) topology.Process {
 	return h.access.Load().Process(ctx, address)
@@ -128,7 +130,7 @@ func (h host) MayHaveOwnStore() bool {
 	return cfg.Topology.InRaft() && (cfg.Topology.Raft.Address == "" || len(cfg.URLs) > 0)
 }
 
-func (h host) FindCoordinator(ctx context.Context, list []topology.Listed) string {
+func (h host) FindCoordinator(ctx context.Context, list []state.Listed) string {
 	var addresses []string
 	for _, s := range list {
 		if s.Name != "" {
@@ -138,12 +140,12 @@ func (h host) FindCoordinator(ctx context.Context, list []topology.Listed) strin
 	found := make([]string, len(addresses))
 	direct.Each(h.all.world, addresses, func(i int) {
 		clients, _ := h.access.Load().Words(ctx, addresses[i], "CLIENT", "LIST") // the others tell if this server does not
-		found[i] = topology.RunningCoordinatorIn(clients)
+		found[i] = coordination.RunningCoordinatorIn(clients)
 	})
 	return cmp.Or(found...)
 }
 
-func (h host) AddressToward(ctx context.Context, list []topology.Listed) string {
+func (h host) AddressToward(ctx context.Context, list []state.Listed) string {
 	ctx, cancel := h.all.world.WithTimeout(ctx, 250*time.Millisecond)
 	defer cancel()
 	for _, s := range list {

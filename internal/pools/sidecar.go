@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // Sidecar finds out whether the servers of a configuration from URLs belong to a fleet. If so, it turns the configuration into that
@@ -29,7 +31,7 @@ type Sidecar struct {
 
 	mu sync.Mutex
 	// followed is nil until the proxy follows.
-	followed *topology.Traced
+	followed *coordination.Traced
 	// cleared has the URLs whose servers have answered without a plan to follow. Keys are only placed on these.
 	cleared map[string]bool
 	// closed has the URLs whose servers do not let the account read a plan.
@@ -63,7 +65,7 @@ func NewSidecar(ctx context.Context, w World, cfg *config.Config, log *slog.Logg
 	if err != nil {
 		return nil, err
 	}
-	access.ClientName = topology.NamePrefix + topology.NoticesName
+	access.ClientName = remote.NamePrefix + remote.NoticesName
 	s := &Sidecar{world: w, log: log, urls: cfg.URLs, access: access, wake: make(chan struct{}, 1)}
 	s.cleared, s.closed, s.hinted = map[string]bool{}, map[string]bool{}, map[string]bool{}
 	s.missed = map[string]int{}
@@ -131,8 +133,8 @@ func (s *Sidecar) CheckUpgrade(ctx context.Context) error {
 }
 
 // trace asks the servers. answered has the URLs that have let it look, and closed those that have refused.
-func (s *Sidecar) trace(ctx context.Context) (found topology.Traced, answered, closed []string) {
-	found = topology.TraceFleet(s.urls, rerouting.LayoutOf(s.access.Config).Hashing, func(addresses []string) []topology.Visit {
+func (s *Sidecar) trace(ctx context.Context) (found coordination.Traced, answered, closed []string) {
+	found = coordination.TraceFleet(s.urls, rerouting.LayoutOf(s.access.Config).Hashing, func(addresses []string) []coordination.Visit {
 		visits, refusing := s.visitAll(ctx, addresses)
 		closed = append(closed, refusing...)
 		for _, v := range visits {
@@ -170,8 +172,8 @@ func (s *Sidecar) look(ctx context.Context) (changed bool) {
 	return false
 }
 
-// unsuitable returns topology.Traced.Problem if a pool from URLs cannot have a layout, and otherwise "".
-func unsuitable(own *config.Pool, l topology.Layout) string {
+// unsuitable returns coordination.Traced.Problem if a pool from URLs cannot have a layout, and otherwise "".
+func unsuitable(own *config.Pool, l state.Layout) string {
 	if own.Database != 0 {
 		return fmt.Sprintf("its URLs have database %d, but all databases of these servers belong to a fleet, whose keys are in database 0. "+
 			"Remove the number, or use other servers", own.Database)
@@ -188,7 +190,7 @@ func unsuitable(own *config.Pool, l topology.Layout) string {
 }
 
 // follow makes Adapt return the follower of a fleet, and reports whether that is news. mu must be locked.
-func (s *Sidecar) follow(found *topology.Traced) bool {
+func (s *Sidecar) follow(found *coordination.Traced) bool {
 	if f := s.followed; f != nil && f.Refuge == found.Refuge && f.Layout.Equal(found.Layout) {
 		return false
 	}
@@ -202,7 +204,7 @@ func (s *Sidecar) follow(found *topology.Traced) bool {
 }
 
 // goOnAlone lets the proxy place keys in its own way on the servers that have answered. mu must be locked.
-func (s *Sidecar) goOnAlone(found *topology.Traced, answered []string) {
+func (s *Sidecar) goOnAlone(found *coordination.Traced, answered []string) {
 	problem := found.Problem
 	if !found.Found() || problem != "" {
 		s.awaited = 0
@@ -232,7 +234,7 @@ func (s *Sidecar) goOnAlone(found *topology.Traced, answered []string) {
 }
 
 // addressesOf returns the primaries of a layout that have keys.
-func addressesOf(l topology.Layout) (addresses []string) {
+func addressesOf(l state.Layout) (addresses []string) {
 	for _, s := range l.WithKeys() {
 		addresses = append(addresses, s.Address)
 	}
@@ -253,14 +255,14 @@ func (s *Sidecar) bars(address string) string {
 }
 
 // state returns the values for api.PoolState.Unfollowed and UnusedURLs. list has the servers in the plan in use.
-func (s *Sidecar) state(list []topology.Listed) (problem string, unused []string) {
+func (s *Sidecar) state(list []state.Listed) (problem string, unused []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.followed == nil {
 		return s.problem, nil
 	}
 	isListed := func(address string) bool {
-		return slices.ContainsFunc(list, func(node topology.Listed) bool { return node.Has(address) })
+		return slices.ContainsFunc(list, func(node state.Listed) bool { return node.Has(address) })
 	}
 	if !slices.ContainsFunc(s.urls, isListed) {
 		return "", s.urls

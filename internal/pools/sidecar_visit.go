@@ -8,16 +8,17 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
 
 // This file has what a Sidecar asks its servers. Reading a plan counts as a miss in their statistics, and they log it if the account
 // may not. So the health checks only ask whether a server has the script that writes plans.
 
-// noticeDigests are those of topology.PutNotice, and of its version up to 0.3.0.
-var noticeDigests = []string{redis.NewScript(topology.PutNotice).Hash(), "e1c2dfa58ecf6db939971ce93aac368919d88a12"}
+// noticeDigests are those of state.PutNotice, and of its version up to 0.3.0.
+var noticeDigests = []string{redis.NewScript(state.PutNotice).Hash(), "e1c2dfa58ecf6db939971ce93aac368919d88a12"}
 
 // maxMissedLooks is after how many successful probes a server is used although no look has succeeded, unless it gives a hint.
 const maxMissedLooks = 10
@@ -52,10 +53,10 @@ func (s *Sidecar) probed(ctx context.Context, p *prober) {
 }
 
 // visitAll returns the visits of the servers that answer, apart from those in refusing, which do not let the account look.
-func (s *Sidecar) visitAll(ctx context.Context, addresses []string) (visits []topology.Visit, refusing []string) {
+func (s *Sidecar) visitAll(ctx context.Context, addresses []string) (visits []coordination.Visit, refusing []string) {
 	ctx, cancel := s.world.WithTimeout(ctx, direct.FirstAnswer)
 	defer cancel()
-	all, errs := make([]topology.Visit, len(addresses)), make([]error, len(addresses))
+	all, errs := make([]coordination.Visit, len(addresses)), make([]error, len(addresses))
 	direct.Each(s.world, addresses, func(i int) {
 		all[i].Address = addresses[i]
 		errs[i] = s.access.Do(ctx, addresses[i], func(client *redis.Client) error { return visit(ctx, client, &all[i]) })
@@ -71,7 +72,7 @@ func (s *Sidecar) visitAll(ctx context.Context, addresses []string) (visits []to
 }
 
 // visit completes a Visit that has only an address.
-func visit(ctx context.Context, client *redis.Client, v *topology.Visit) error {
+func visit(ctx context.Context, client *redis.Client, v *coordination.Visit) error {
 	text, err := client.Info(ctx).Result() // older servers accept only one section
 	if err != nil {
 		return err
@@ -84,8 +85,8 @@ func visit(ctx context.Context, client *redis.Client, v *topology.Visit) error {
 			if database.Number != 0 {
 				p.Do(ctx, "SELECT", database.Number)
 			}
-			values = append(values, p.MGet(ctx, topology.NoticeKey, topology.MarkerKey))
-			v.Databases = append(v.Databases, topology.Visited{Number: database.Number, Keys: database.Keys})
+			values = append(values, p.MGet(ctx, state.NoticeKey, state.MarkerKey))
+			v.Databases = append(v.Databases, coordination.Visited{Number: database.Number, Keys: database.Keys})
 		}
 		return nil
 	})

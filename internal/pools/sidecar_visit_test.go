@@ -6,7 +6,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/pools/layout"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/redistest"
 )
 
@@ -14,7 +14,7 @@ func TestSidecarWhoseLooksFailUsesAServerOnlyIfNoCoordinatorHasUsedIt(t *testing
 	for _, hasScript := range []bool{false, true} {
 		server := redistest.Start(t)
 		if hasScript {
-			if _, err := server.Do("SCRIPT", "LOAD", topology.PutNotice); err != nil {
+			if _, err := server.Do("SCRIPT", "LOAD", state.PutNotice); err != nil {
 				t.Fatal(err)
 			}
 		}

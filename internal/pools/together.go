@@ -12,7 +12,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/proxy/scripts"
 )
 
@@ -71,7 +71,7 @@ type noted struct {
 	due     time.Time
 	// inherited is when the servers had that note before this process wrote any, or zero.
 	inherited time.Time
-	// confirmed is the topology.Fingerprint of the latest layout that an operator has confirmed here, and confirmedAt when.
+	// confirmed is the state.Fingerprint of the latest layout that an operator has confirmed here, and confirmedAt when.
 	confirmed   string
 	confirmedAt time.Time
 }
@@ -194,8 +194,8 @@ func (p *pool) usedTogether(ctx context.Context) (uses []cost.Use, err error) {
 func hasUnknownKeys(u cost.Use) bool { return !u.HasKeys() }
 
 // confirm records that an operator accepts that a layout parts keys.
-func (p *pool) confirm(ctx context.Context, to topology.Layout) {
-	layout, now := topology.Fingerprint(to), p.all.world.Now()
+func (p *pool) confirm(ctx context.Context, to state.Layout) {
+	layout, now := state.Fingerprint(to), p.all.world.Now()
 	p.all.together.update(p.name, func(n *noted) {
 		n.confirmed = layout
 		n.confirmedAt = now
@@ -209,8 +209,8 @@ func (p *pool) confirm(ctx context.Context, to topology.Layout) {
 }
 
 // isConfirmed reports whether confirm was recently called for a layout, in any process.
-func (p *pool) isConfirmed(ctx context.Context, to topology.Layout) bool {
-	layout, now := topology.Fingerprint(to), p.all.world.Now()
+func (p *pool) isConfirmed(ctx context.Context, to state.Layout) bool {
+	layout, now := state.Fingerprint(to), p.all.world.Now()
 	if own := p.all.together.get(p.name); own.confirmed == layout && now.Sub(own.confirmedAt) < cost.Recent {
 		return true
 	}
@@ -220,7 +220,7 @@ func (p *pool) isConfirmed(ctx context.Context, to topology.Layout) bool {
 }
 
 // Permit implements rerouting.Pool.
-func (h host) Permit(ctx context.Context, to topology.Layout) error {
+func (h host) Permit(ctx context.Context, to state.Layout) error {
 	if !isDurable(h.Config()) || h.rerouter.Layout().Reaches(to) {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -337,7 +337,7 @@ func TestFleetThatFollowsARecordWritesNothingToAnotherPoolsServer(t *testing.T) 
 // A fleet writes its notice to a new server before that has a marker.
 func TestServerWithOnlyANoticeIsEmptyForAReload(t *testing.T) {
 	play(t, carelessCase{size: 1}, func(r *carelessRun) error {
-		r.disks[1].Set(0, topology.NoticeKey, "from an earlier fleet")
+		r.disks[1].Set(0, state.NoticeKey, "from an earlier fleet")
 		r.moveTo("a0", "b1")
 		return r.expectRepaired()
 	})

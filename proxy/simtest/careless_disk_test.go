@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/simredis"
 )
 
@@ -75,7 +75,7 @@ type poolRecord struct {
 	Epoch       uint64
 	Incarnation string
 	RunID       string `json:"run_id"`
-	Layout      *topology.Layout
+	Layout      *state.Layout
 	Self        int
 	Phase       string
 	Leftovers   bool
@@ -104,7 +104,7 @@ func (m poolRecord) move() string {
 	return name
 }
 
-func (m poolRecord) isNote() bool { return topology.IsNote(m.text) }
+func (m poolRecord) isNote() bool { return state.IsNote(m.text) }
 
 // isAt reports whether the marker was written to a server at this address, which had keys or was retired.
 func (m poolRecord) isAt(address string) bool {

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 )
 
 // The rules that the ledger checks.
@@ -159,7 +160,7 @@ func (r *carelessRun) executes(host *server, client int64, raw [][]byte) {
 		r.trespass(d, sender, args)
 	}
 	if sender == neighbourHost {
-		if command == "SET" && args[1] == topology.MarkerKey {
+		if command == "SET" && args[1] == state.MarkerKey {
 			d.record = parseRecord(args[2])
 		}
 		return
@@ -168,7 +169,7 @@ func (r *carelessRun) executes(host *server, client int64, raw [][]byte) {
 		return
 	}
 	r.enter(d, args)
-	r.spring(stepOf(d, args, strings.HasSuffix(connection, topology.CopierSuffix)))
+	r.spring(stepOf(d, args, strings.HasSuffix(connection, remote.CopierSuffix)))
 }
 
 // changesData reports whether a command writes or deletes.
@@ -195,9 +196,9 @@ func (r *carelessRun) enter(d *disk, args []string) {
 	switch {
 	case command == "SCAN":
 		d.scanned = now
-	case command == "GET" && key == topology.MarkerKey, command == "INFO" && key == "stats", command == "TYPE":
+	case command == "GET" && key == state.MarkerKey, command == "INFO" && key == "stats", command == "TYPE":
 		d.looked = now
-	case command == "SET" && key == topology.MarkerKey:
+	case command == "SET" && key == state.MarkerKey:
 		r.enterRecord(d, parseRecord(args[2]))
 	case command == "UNLINK":
 		for _, key := range args[1:] {
@@ -344,7 +345,7 @@ func (r *carelessRun) enterCopy(d *disk, key string) {
 
 // enterDeletion checks the deletion of a key by Ringmain. whole is set if the server is flushed.
 func (r *carelessRun) enterDeletion(d *disk, key string, whole bool) {
-	if key == topology.MarkerKey {
+	if key == state.MarkerKey {
 		d.record = poolRecord{}
 	}
 	c, has := d.copies[key]

@@ -12,7 +12,8 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
@@ -57,7 +58,7 @@ func (c *mutantConn) WritePieces(pieces [][]byte) { c.Write(bytes.Join(pieces, n
 
 func (c *mutantConn) Write(b []byte) {
 	c.ioConn.Write(b)
-	c.copies = c.copies || bytes.Contains(b, []byte(topology.CopierSuffix))
+	c.copies = c.copies || bytes.Contains(b, []byte(remote.CopierSuffix))
 	for len(b) > 0 && !c.copies {
 		n, _ := element(b)
 		c.pending = append(c.pending, stringsIn(history.Parse(b[:n])))
@@ -109,7 +110,7 @@ func (c *mutantConn) alter(reply []byte) []byte {
 }
 
 func asksForMarker(request []string) bool {
-	return request[0] == "GET" && request[1] == topology.MarkerKey
+	return request[0] == "GET" && request[1] == state.MarkerKey
 }
 
 var (
@@ -122,14 +123,14 @@ var (
 func ignoresName(r *carelessRun, d *disk, before poolRecord) {
 	if m := d.record; m.text != "" && before.move() != "" {
 		text := movesWord.ReplaceAllString(m.text, "")
-		d.Set(0, topology.MarkerKey, strings.Replace(text, " id="+m.id, " id="+m.id+" moves="+before.word("moves"), 1))
+		d.Set(0, state.MarkerKey, strings.Replace(text, " id="+m.id, " id="+m.id+" moves="+before.word("moves"), 1))
 	}
 }
 
 // ignoresLacks lets a server keep its marker, whatever it loads.
 func ignoresLacks(_ *carelessRun, d *disk, before poolRecord) {
 	if before.text != "" {
-		d.Set(0, topology.MarkerKey, before.text)
+		d.Set(0, state.MarkerKey, before.text)
 	}
 }
 
@@ -163,7 +164,7 @@ func skipsConfirmation() func(*carelessRun, *disk, []string, string) string {
 			return written[d]
 		case request[0] == "SCAN":
 			scanned = true
-		case request[0] == "SET" && request[1] == topology.MarkerKey:
+		case request[0] == "SET" && request[1] == state.MarkerKey:
 			written[d] = request[2]
 			scanned = false
 		case request[0] == "UNLINK", request[0] == "CLIENT" && request[1] == "LIST":
@@ -205,7 +206,7 @@ func prefersPlan(r *carelessRun, _ *disk, request []string, text string) string 
 // dropsNote deletes the note on a retired server.
 func dropsNote(_ *carelessRun, d *disk) {
 	if d.record.isNote() {
-		d.after = func() { d.Remove(0, topology.MarkerKey) }
+		d.after = func() { d.Remove(0, state.MarkerKey) }
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 )
 
@@ -85,7 +86,7 @@ func stepOf(d *disk, args []string, byCopier bool) string {
 		return "SWEEP"
 	case args[0] == "RESTORE" && args[3] != "invalid", !byCopier && (args[0] == "SCAN" || args[0] == "UNLINK"):
 		return args[0]
-	case args[0] != "SET" || args[1] != topology.MarkerKey:
+	case args[0] != "SET" || args[1] != state.MarkerKey:
 		return ""
 	case strings.Contains(args[2], `"phase":"copying"`):
 		return "RECORD"
@@ -248,9 +249,9 @@ func (r *carelessRun) tend(o topology.StrayOrder) bool {
 }
 
 // changeList runs ringmain servers in a fleet, which gives up the keys of a leaving server that is out.
-func (r *carelessRun) changeList(step topology.ListChange) bool {
+func (r *carelessRun) changeList(step state.ListChange) bool {
 	c := &consent{}
-	if step.Action != topology.AddServer {
+	if step.Action != state.AddServer {
 		c = &r.forced
 	}
 	return r.order(c, "servers "+step.String(), func(ctx context.Context, p *process) error {
@@ -266,21 +267,21 @@ func (r *carelessRun) resize() bool {
 	nodes := slices.Clone(r.meant)
 	spare := r.spare(nodes)
 	k := rng.IntN(len(nodes))
-	step := topology.ListChange{Action: topology.RemoveServer, Name: nodes[k].Name}
+	step := state.ListChange{Action: state.RemoveServer, Name: nodes[k].Name}
 	switch kind := rng.IntN(5); {
 	case len(spare) == 0 || kind < 2 && len(nodes) > 1:
 		nodes = slices.Delete(nodes, k, k+1)
 	case kind == 2:
 		nodes[k].Address = pick(r, spare).Address()
-		step.Action = topology.MoveServer
+		step.Action = state.MoveServer
 		step.Address = nodes[k].Address
 	default:
 		n := r.nodeAt(pick(r, spare))
-		for topology.Find(nodes, n.Name) >= 0 {
+		for state.Find(nodes, n.Name) >= 0 {
 			n.Name += "2"
 		}
 		nodes = append(nodes, n)
-		step = topology.ListChange{Action: topology.AddServer, Name: n.Name, Address: n.Address, Weight: 1}
+		step = state.ListChange{Action: state.AddServer, Name: n.Name, Address: n.Address, Weight: 1}
 	}
 	r.meant = nodes
 	if r.shared && rng.IntN(3) > 0 {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 )
 
@@ -58,7 +59,7 @@ func (r *carelessRun) isRepaired() bool {
 	return !r.shared || slices.ContainsFunc(r.processes, func(p *process) bool { return p.rerouter.View().Decides })
 }
 
-func (r *carelessRun) isNotInFile(n topology.Listed) bool { return !slices.Contains(r.nodes, n) }
+func (r *carelessRun) isNotInFile(n state.Listed) bool { return !slices.Contains(r.nodes, n) }
 
 // messages returns all that the proxies tell the operator.
 func (r *carelessRun) messages() string {
@@ -284,7 +285,7 @@ func (r *carelessRun) listRecord() bool {
 	if m.Layout == nil {
 		return false
 	}
-	nodes := slices.DeleteFunc(m.Layout.WithKeys(), func(n topology.Listed) bool {
+	nodes := slices.DeleteFunc(m.Layout.WithKeys(), func(n state.Listed) bool {
 		d := r.diskAt(n.Address)
 		return d == nil || d.neighbours
 	})
@@ -300,7 +301,7 @@ func (r *carelessRun) listRecord() bool {
 func (r *carelessRun) takeRecordedNames() bool {
 	nodes := slices.Clone(r.nodes)
 	for k, n := range nodes {
-		if m := r.diskAt(n.Address).record; m.Layout != nil && topology.Find(nodes, m.Layout.Servers[m.Self].Name) < 0 {
+		if m := r.diskAt(n.Address).record; m.Layout != nil && state.Find(nodes, m.Layout.Servers[m.Self].Name) < 0 {
 			nodes[k].Name = m.Layout.Servers[m.Self].Name
 		}
 	}
@@ -329,8 +330,8 @@ func (r *carelessRun) keepOneRecord() (found bool) {
 }
 
 func (d *disk) dropRecord() {
-	d.Remove(0, topology.MarkerKey)
-	d.Remove(0, topology.NoticeKey)
+	d.Remove(0, state.MarkerKey)
+	d.Remove(0, state.NoticeKey)
 	d.record = poolRecord{}
 }
 
@@ -350,7 +351,7 @@ func (r *carelessRun) dropRecords(text string) (found bool) {
 // cannot go home while a server is out.
 func (r *carelessRun) postponeNewServers() bool {
 	inUse := nodeList(r.processes[0].rerouter.Layout().Servers)
-	nodes := slices.DeleteFunc(slices.Clone(r.nodes), func(n topology.Listed) bool {
+	nodes := slices.DeleteFunc(slices.Clone(r.nodes), func(n state.Listed) bool {
 		d := r.diskAt(n.Address)
 		return !inUse.has(n.Address) && (len(d.copies) > 0 || d.record.isAt(n.Address) && !d.record.isNote())
 	})
@@ -388,17 +389,17 @@ func (r *carelessRun) changeListToFile() {
 	for _, n := range r.nodes {
 		switch {
 		case list.has(n.Address):
-		case topology.Find(list, n.Name) >= 0:
-			r.changeList(topology.ListChange{Action: topology.MoveServer, Name: n.Name, Address: n.Address})
+		case state.Find(list, n.Name) >= 0:
+			r.changeList(state.ListChange{Action: state.MoveServer, Name: n.Name, Address: n.Address})
 			return
 		default:
-			r.changeList(topology.ListChange{Action: topology.AddServer, Name: n.Name, Address: n.Address, Weight: 1})
+			r.changeList(state.ListChange{Action: state.AddServer, Name: n.Name, Address: n.Address, Weight: 1})
 			return
 		}
 	}
 	for _, n := range list {
 		if !r.nodes.has(n.Address) {
-			r.changeList(topology.ListChange{Action: topology.RemoveServer, Name: n.Name})
+			r.changeList(state.ListChange{Action: state.RemoveServer, Name: n.Name})
 			return
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop/sim"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
 	"ringmain/router"
@@ -59,10 +59,10 @@ type carelessCase struct {
 }
 
 // nodeList has the nodes in a file. It is never changed in place.
-type nodeList []topology.Listed
+type nodeList []state.Listed
 
 func (l nodeList) has(address string) bool {
-	return slices.ContainsFunc(l, func(n topology.Listed) bool { return n.Address == address })
+	return slices.ContainsFunc(l, func(n state.Listed) bool { return n.Address == address })
 }
 
 const (
@@ -86,7 +86,7 @@ func newCarelessRun(seed uint64, trace io.Writer, c carelessCase) (*carelessRun,
 	r.poolRun = newTeam(scene{w: w, clients: w.NewLoop(clientHost), chaos: w.NewLoop("chaos")}, c.fleet)
 	r.cfg = r.config(seed, trace, options{servers: ownServers + 2, configure: func(*scene, *proxy.Config, router.Pool) {}})
 	for i, host := range r.servers {
-		host.DefineScript(topology.PutNotice, putNotice(host))
+		host.DefineScript(state.PutNotice, putNotice(host))
 		r.disks = append(r.disks, &disk{server: host, neighbours: i >= ownServers, dumps: map[string]keyCopy{}})
 		r.disks[i].copies = map[string]keyCopy{}
 	}
@@ -151,14 +151,14 @@ func (r *carelessRun) startNeighbour() error {
 func (r *carelessRun) neighbourNodes() (nodes nodeList) {
 	for _, d := range slices.Backward(r.disks) {
 		if d.neighbours {
-			nodes = append(nodes, topology.Listed{Name: string(r.neighbours[len(nodes)]), Address: d.Address(), Weight: 1})
+			nodes = append(nodes, state.Listed{Name: string(r.neighbours[len(nodes)]), Address: d.Address(), Weight: 1})
 		}
 	}
 	return nodes
 }
 
-func (r *carelessRun) nodeAt(d *disk) topology.Listed {
-	return topology.Listed{Name: r.nameOf(d.server), Address: d.Address(), Weight: 1}
+func (r *carelessRun) nodeAt(d *disk) state.Listed {
+	return state.Listed{Name: r.nameOf(d.server), Address: d.Address(), Weight: 1}
 }
 
 // diskAt returns the server at an address, or nil.

@@ -10,7 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/resp"
 )
 
@@ -138,7 +139,7 @@ func (r *failoverRun) checkRead(p *process, key int, began time.Duration, reply 
 }
 
 // checkCopies checks that the primary of a record and its replicas in sync have a write that must last.
-func (r *failoverRun) checkCopies(w *appended, record *topology.Replication) {
+func (r *failoverRun) checkCopies(w *appended, record *state.Replication) {
 	if w.kept == 0 || w.givenUp || w.on.group.swept[w.name] {
 		return
 	}
@@ -225,7 +226,7 @@ func (r *failoverRun) executes(host *server, id int64, args [][]byte) {
 	}
 	r.checkController(s, id, args)
 	switch {
-	case name == "SET" && string(args[1]) == topology.MarkerKey:
+	case name == "SET" && string(args[1]) == state.MarkerKey:
 		r.marks(s, args[2])
 	case name == "UNLINK":
 		for _, key := range args[1:] {
@@ -259,9 +260,9 @@ func (r *failoverRun) appends(s *groupServer, w *appended) {
 // checkController checks that a server takes no command from a controller after one from its successor.
 func (r *failoverRun) checkController(s *groupServer, id int64, args [][]byte) {
 	_, name := s.Sender(id)
-	digits, isCoordinator := strings.CutPrefix(strings.TrimSuffix(name, topology.CopierSuffix), topology.NamePrefix+"control-")
+	digits, isCoordinator := strings.CutPrefix(strings.TrimSuffix(name, remote.CopierSuffix), remote.NamePrefix+"control-")
 	if !isCoordinator && !r.shared {
-		digits = name[len(topology.NamePrefix):][:8] // see program.boot
+		digits = name[len(remote.NamePrefix):][:8] // see program.boot
 	}
 	number, err := strconv.Atoi(digits)
 	if err != nil { // a reload tries whether the server allows the command
@@ -277,7 +278,7 @@ func (r *failoverRun) checkController(s *groupServer, id int64, args [][]byte) {
 func (r *failoverRun) marks(s *groupServer, text []byte) {
 	var m struct {
 		Incarnation string
-		Replication *topology.Replication
+		Replication *state.Replication
 	}
 	if err := json.Unmarshal(text, &m); err != nil {
 		panic(err)
@@ -288,7 +289,7 @@ func (r *failoverRun) marks(s *groupServer, text []byte) {
 	}
 	g := s.group
 	if m.Replication == nil {
-		m.Replication = &topology.Replication{Term: g.term(), Primary: s.RunID()}
+		m.Replication = &state.Replication{Term: g.term(), Primary: s.RunID()}
 	}
 	before := g.marked
 	if before != nil && m.Replication.Term < before.Term { // a start has only reached a former primary
@@ -304,7 +305,7 @@ func (r *failoverRun) marks(s *groupServer, text []byte) {
 
 // stores is called with each plan in the store.
 func (r *failoverRun) stores(_ *process, text string) {
-	var plan topology.Plan
+	var plan state.Plan
 	if err := json.Unmarshal([]byte(strings.Trim(text, "[]")), &plan); err != nil {
 		panic(err)
 	}
@@ -328,8 +329,8 @@ func (r *failoverRun) stores(_ *process, text string) {
 }
 
 // recorded checks a node's record, and reports whether it differs from the one before, which may be nil.
-func (r *failoverRun) recorded(g *replicaGroup, before, after *topology.Replication) bool {
-	if before != nil && before.Term == after.Term && before.Heir == after.Heir && slices.Equal(before.Replicas, after.Replicas) {
+func (r *failoverRun) recorded(g *replicaGroup, before, after *state.Replication) bool {
+	if before != nil && before.Term == after.Term && before.Candidate == after.Candidate && slices.Equal(before.Replicas, after.Replicas) {
 		return false
 	}
 	r.w.Logf("audit", "node %s has the record %+v", g.name, *after)
@@ -340,7 +341,7 @@ func (r *failoverRun) recorded(g *replicaGroup, before, after *topology.Replicat
 	return true
 }
 
-func (r *failoverRun) countChanges(before, after *topology.Replication) {
+func (r *failoverRun) countChanges(before, after *state.Replication) {
 	switch {
 	case after.Term != before.Term && after.Former != "":
 		r.counts["failovers"]++

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // This file has the exemptions of the failover and job tests, and recognises their events.
@@ -155,12 +155,12 @@ func (r *failoverRun) reviewCopies(g *replicaGroup) {
 // reviewCrash is called when a server has crashed. A promotion comes before its record, so the server's own role counts, too.
 func (r *failoverRun) reviewCrash(s *groupServer) {
 	g := s.group
-	leads := s.promoted || slices.ContainsFunc(g.records(), func(record *topology.Replication) bool { return record.Primary == s.RunID() })
+	leads := s.promoted || slices.ContainsFunc(g.records(), func(record *state.Replication) bool { return record.Primary == s.RunID() })
 	g.lostRecord = g.lostRecord && (g.lostPrimary || !r.hasConfirmedRecord(g))
 	g.lostPrimary = g.lostPrimary || leads
 	r.reviewCopies(g)
 	r.reviewStreams(s)
-	stops := func(other *groupServer) bool { return other != s && other.Priority() == topology.StopValue }
+	stops := func(other *groupServer) bool { return other != s && other.Priority() == state.StopValue }
 	follows := func(other *groupServer) bool {
 		return other.Linked() && other.Primary() == s.Address() && !stops(other)
 	}
@@ -171,8 +171,8 @@ func (r *failoverRun) reviewCrash(s *groupServer) {
 
 // hasConfirmedRecord reports whether the sole proxy, or the store of a fleet, has a record of a node that all its replicas have confirmed.
 func (r *failoverRun) hasConfirmedRecord(g *replicaGroup) bool {
-	isConfirmed := func(record *topology.Replication) bool {
-		return record != nil && !slices.ContainsFunc(record.Replicas, func(entry topology.Replica) bool { return entry.Unconfirmed })
+	isConfirmed := func(record *state.Replication) bool {
+		return record != nil && !slices.ContainsFunc(record.Replicas, func(entry state.Replica) bool { return entry.Unconfirmed })
 	}
 	if r.shared {
 		return r.store.texts["plan/main"] != "" && isConfirmed(g.planned)
@@ -204,7 +204,7 @@ func (r *failoverRun) reviewStreams(s *groupServer) {
 		return
 	}
 	for _, other := range s.group.listed {
-		if !other.Linked() || other.Primary() != s.Address() || r.stateOf(other) == topology.ReplicaInSync {
+		if !other.Linked() || other.Primary() != s.Address() || r.stateOf(other) == state.ReplicaInSync {
 			continue
 		}
 		r.eachWrite(s.group, func(w *appended) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/simredis"
 )
 
@@ -89,7 +89,7 @@ var (
 	}}
 	evictNotice = mishap{"evict the notice", func(_ *failoverRun, s *groupServer) func() {
 		if !s.down {
-			s.Remove(0, topology.NoticeKey)
+			s.Remove(0, state.NoticeKey)
 		}
 		return func() {}
 	}}
@@ -154,7 +154,7 @@ var (
 	}}
 
 	switchOver = mishap{"planned failover", func(r *failoverRun, s *groupServer) func() {
-		r.order(s.group, topology.Failover{}, nil)
+		r.order(s.group, state.Failover{}, nil)
 		return func() {}
 	}}
 	editReplicas = mishap{"reload of replicas", func(r *failoverRun, s *groupServer) func() {
@@ -285,7 +285,7 @@ func (r *failoverRun) crashTo(s *groupServer, data simredis.Snapshot, loses bool
 		r.w.Logf(s.Address(), "restarts")
 		r.reviewRestart(s)
 		s.Restart(data)
-		if _, hasData := s.Get(0, topology.MarkerKey); !hasData {
+		if _, hasData := s.Get(0, state.MarkerKey); !hasData {
 			s.ForgetSkips()
 		}
 		s.saved = data
@@ -474,7 +474,7 @@ func (r *failoverRun) switchUnnoticed() error {
 	before, former := failed(), r.victim.primary()
 	answer := errNoProgress
 	r.hurry(200 * time.Millisecond)
-	r.order(r.victim, topology.Failover{From: former.Address()}, func(err error) { answer = err })
+	r.order(r.victim, state.Failover{From: former.Address()}, func(err error) { answer = err })
 	r.soon(patience, func() bool { return answer != errNoProgress })
 	switch {
 	case answer != nil:

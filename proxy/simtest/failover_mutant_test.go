@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )
@@ -139,12 +139,12 @@ func passesRepliesOfOldTerm() failoverMutant {
 }
 
 // skipsWait lets the coordinator's clock jump by a permit after each notice, while the victim's record meets a condition.
-func skipsWait(while func(*topology.Replication) bool) func() failoverMutant {
+func skipsWait(while func(*state.Replication) bool) func() failoverMutant {
 	return func() failoverMutant {
 		return failoverMutant{gets: func(c *wire, request []string, reply []byte) {
 			g := c.r.victim
 			hasBegun := c.r.values > 0 && g.planned != nil
-			if is(request, "EVAL", topology.PutNotice) && c.to.group == g && hasBegun && while(g.planned) {
+			if is(request, "EVAL", state.PutNotice) && c.to.group == g && hasBegun && while(g.planned) {
 				c.r.chaos.After(20*time.Millisecond, func() { c.p.pace.offset += 1200 * time.Millisecond })
 			}
 			c.Handler.Data(reply)
@@ -152,11 +152,11 @@ func skipsWait(while func(*topology.Replication) bool) func() failoverMutant {
 	}
 }
 
-func awaitsMerely(r *topology.Replication) bool { return len(r.Awaited()) > len(r.InSync()) }
-func hasHeir(r *topology.Replication) bool      { return r.Heir != "" }
+func awaitsMerely(r *state.Replication) bool { return len(r.Awaited()) > len(r.InSync()) }
+func hasHeir(r *state.Replication) bool      { return r.Candidate != "" }
 
 // skipsNotice gives a follower the primary's notice in place of that of an awaited replica, if this has one of some states in its plan.
-func skipsNotice(states ...topology.ReplicaState) func() failoverMutant {
+func skipsNotice(states ...state.ReplicaState) func() failoverMutant {
 	return func() failoverMutant {
 		type source struct {
 			p     *process
@@ -164,7 +164,7 @@ func skipsNotice(states ...topology.ReplicaState) func() failoverMutant {
 		}
 		notices := map[source][]byte{}
 		return failoverMutant{gets: func(c *wire, request []string, reply []byte) {
-			if c.kind == forNotices && !c.p.member && is(request, "GET", topology.NoticeKey) {
+			if c.kind == forNotices && !c.p.member && is(request, "GET", state.NoticeKey) {
 				notices[source{c.p, c.to.RunID()}] = slices.Clone(reply)
 				for _, status := range c.p.statuses {
 					for _, entry := range status.Replication.Awaited() {
@@ -181,7 +181,7 @@ func skipsNotice(states ...topology.ReplicaState) func() failoverMutant {
 }
 
 // misreads changes the replies to INFO on one kind of connections. The function gets the record of the server's node.
-func misreads(kind wireKind, change func(c *wire, record *topology.Replication, info string) string) func() failoverMutant {
+func misreads(kind wireKind, change func(c *wire, record *state.Replication, info string) string) func() failoverMutant {
 	return func() failoverMutant {
 		return failoverMutant{gets: func(c *wire, request []string, reply []byte) {
 			if info, ok := resp.Bulk(reply); ok && c.kind == kind && is(request, "INFO") && c.to.group.marked != nil {
@@ -198,19 +198,19 @@ var (
 	historyLine = regexp.MustCompile(`(master_replid2?):\w+`)
 )
 
-func hasCaughtUp(_ *wire, _ *topology.Replication, info string) string {
+func hasCaughtUp(_ *wire, _ *state.Replication, info string) string {
 	return offsetLine.ReplaceAllString(info, "slave_repl_offset:999999999")
 }
 
-func hasKeptTheStream(c *wire, record *topology.Replication, info string) string {
-	if !slices.ContainsFunc(record.InSync(), func(entry topology.Replica) bool { return entry.RunID == c.to.RunID() }) {
+func hasKeptTheStream(c *wire, record *state.Replication, info string) string {
+	if !slices.ContainsFunc(record.InSync(), func(entry state.Replica) bool { return entry.RunID == c.to.RunID() }) {
 		return info
 	}
-	return historyLine.ReplaceAllString(info, "$1:"+record.History)
+	return historyLine.ReplaceAllString(info, "$1:"+record.ReplID)
 }
 
-func isSameProcess(c *wire, record *topology.Replication, info string) string {
-	if slices.ContainsFunc(record.Replicas, func(entry topology.Replica) bool { return entry.Address == c.to.Address() }) {
+func isSameProcess(c *wire, record *state.Replication, info string) string {
+	if slices.ContainsFunc(record.Replicas, func(entry state.Replica) bool { return entry.Address == c.to.Address() }) {
 		return info
 	}
 	return runIDLine.ReplaceAllString(info, "run_id:"+record.Primary)
@@ -252,8 +252,8 @@ func failoverHunts() []failoverHunt {
 		{"a joining replica need not catch up", misreads(forControl, hasCaughtUp), sole, slowJoin, nil, errLostWrite},
 		{"a drop does not wait for permits", skipsWait(awaitsMerely), fleet, unseenDrop, nil, errOldValue},
 		{"a promotion does not wait for permits", skipsWait(hasHeir), fleet, strandedPrimary, nil, errOldValue},
-		{"proxies only ask the primary", skipsNotice(topology.ReplicaAwaited, topology.ReplicaInSync), fleet, strandedPrimary, nil, errOldValue},
-		{"proxies do not ask a joining replica", skipsNotice(topology.ReplicaAwaited), fleet, strandedJoin, nil, errOldValue},
+		{"proxies only ask the primary", skipsNotice(state.ReplicaAwaited, state.ReplicaInSync), fleet, strandedPrimary, nil, errOldValue},
+		{"proxies do not ask a joining replica", skipsNotice(state.ReplicaAwaited), fleet, strandedJoin, nil, errOldValue},
 		{"replicas have no account of their own", omits("CONFIG", "SET", "masteruser"), sole, unseenRestart, nil, errOverwritten},
 		{"the heir's stream is not checked", misreads(forControl, hasKeptTheStream), sole, savedUser, nil, errLostWrite},
 		{"connections do not check the run id", misreads(forClients, isSameProcess), sole, unseenRestart, readsPass, errOldValue},

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -75,7 +75,7 @@ func (r *failoverRun) forceAny() error {
 	r.forgive(g)
 	var answer error
 	answered := false
-	r.orderWithin(time.Minute, g, topology.Failover{To: chosen.Address(), Force: true}, func(err error) {
+	r.orderWithin(time.Minute, g, state.Failover{To: chosen.Address(), Force: true}, func(err error) {
 		answer = err
 		answered = true
 	})
@@ -108,19 +108,19 @@ func TestOrdersAreTakenWhileASweepWaitsForADeadNode(t *testing.T) {
 		p.pace.Go(func() {
 			ctx, cancel := p.pace.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
-			_ = p.rerouter.ChangeList(ctx, topology.ListChange{
-				Action: topology.AddServer, Name: next.name, Weight: 1,
-				Address: next.servers[0].Address(), Replicas: topology.NewAddresses(next.servers[1].Address()),
+			_ = p.rerouter.ChangeList(ctx, state.ListChange{
+				Action: state.AddServer, Name: next.name, Weight: 1,
+				Address: next.servers[0].Address(), Replicas: state.NewAddresses(next.servers[1].Address()),
 			})
 		})
-		if !r.until(func() bool { return topology.Find(r.processes[0].rerouter.Layout().Servers, next.name) >= 0 }) {
+		if !r.until(func() bool { return state.Find(r.processes[0].rerouter.Layout().Servers, next.name) >= 0 }) {
 			return fmt.Errorf("%w: the move does not switch: %s", errNoProgress, r.describe())
 		}
 		for _, s := range next.listed {
 			defer r.crashTo(s, s.Snapshot(), false)()
 		}
 		answered := false
-		r.orderWithin(time.Minute, r.victim, topology.Failover{}, func(error) { answered = true })
+		r.orderWithin(time.Minute, r.victim, state.Failover{}, func(error) { answered = true })
 		if !r.soon(2*patience, func() bool { return answered }) {
 			return fmt.Errorf("%w: the operator gets no answer: %s", errNoProgress, r.describe())
 		}
@@ -153,7 +153,7 @@ func (r *failoverRun) orderInOutage(arrives bool) error {
 		interrupt()
 	}
 	answer, copies := errNoProgress, 0
-	r.order(r.victim, topology.Failover{}, func(err error) { answer = err })
+	r.order(r.victim, state.Failover{}, func(err error) { answer = err })
 	r.until(func() bool {
 		copies = max(copies, strings.Count(r.store.texts["orders/main"], `"id"`))
 		return answer != errNoProgress
@@ -178,7 +178,7 @@ func TestForcedFailoverBeforeTheStartIsNotForgotten(t *testing.T) {
 		g.forced = true
 		r.forgive(g)
 		answer := errNoProgress
-		r.order(g, topology.Failover{To: chosen.Address(), Force: true}, func(err error) { answer = err })
+		r.order(g, state.Failover{To: chosen.Address(), Force: true}, func(err error) { answer = err })
 		if r.until(func() bool { return answer != errNoProgress }); answer != nil {
 			return fmt.Errorf("the order fails: %w: %s", answer, r.describe())
 		}
@@ -280,7 +280,7 @@ func TestAnnouncedStopsLoseNoWriteInAStorm(t *testing.T) {
 func (r *failoverRun) stopWhenOut(s *groupServer) {
 	var look func()
 	look = func() {
-		s.SetPriority(topology.StopValue)
+		s.SetPriority(state.StopValue)
 		if s.down || !r.isReportedOut(s) {
 			r.chaos.After(50*time.Millisecond, look)
 			return
@@ -300,8 +300,8 @@ func (r *failoverRun) stopWhenOut(s *groupServer) {
 // isReportedOut reports whether the last process says that a server is out, and that its node is in use.
 func (r *failoverRun) isReportedOut(s *groupServer) bool {
 	p := r.processes[len(r.processes)-1]
-	isOut := func(entry topology.Replica) bool {
-		return entry.Address == s.Address() && entry.State == topology.ReplicaOut
+	isOut := func(entry state.Replica) bool {
+		return entry.Address == s.Address() && entry.State == state.ReplicaOut
 	}
 	for _, status := range p.statuses {
 		if p.runs && status.InUse && status.Replication != nil && slices.ContainsFunc(status.Replication.Replicas, isOut) {

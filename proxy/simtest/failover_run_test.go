@@ -14,7 +14,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop/sim"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/proxy"
 	"ringmain/router"
 )
@@ -59,7 +59,7 @@ type replicaGroup struct {
 	listed  []*groupServer // in the present file
 
 	// marked is the latest record in a marker, and planned that in the store. Both can be nil.
-	marked, planned *topology.Replication
+	marked, planned *state.Replication
 	swept           map[string]bool // the keys that a move has deleted here
 	nodeExemptions
 }
@@ -128,7 +128,7 @@ func newFailoverRunWith(seed uint64, trace io.Writer, c failoverCase, start func
 
 func (r *failoverRun) startGroupServer(g *replicaGroup, address string, seed uint64) *groupServer {
 	s := &groupServer{server: r.startServer(address, seed), group: g}
-	s.DefineScript(topology.PutNotice, putNotice(s.server))
+	s.DefineScript(state.PutNotice, putNotice(s.server))
 	s.OnFullSync = func() { r.getsFullCopy(s) }
 	if r.unequal {
 		s.Databases = []int{16, 4, oneOf(r, 16, 2), 4}[len(g.servers)]
@@ -224,8 +224,8 @@ func (g *replicaGroup) others() []*groupServer {
 }
 
 // records returns the latest records that are not nil.
-func (g *replicaGroup) records() []*topology.Replication {
-	return slices.DeleteFunc([]*topology.Replication{g.planned, g.marked}, func(r *topology.Replication) bool { return r == nil })
+func (g *replicaGroup) records() []*state.Replication {
+	return slices.DeleteFunc([]*state.Replication{g.planned, g.marked}, func(r *state.Replication) bool { return r == nil })
 }
 
 // oneOf returns a random element.
@@ -324,7 +324,7 @@ func (r *failoverRun) isWhole() bool {
 	return true
 }
 
-func (g *replicaGroup) isWhole(node topology.Listed, record *topology.Replication) bool {
+func (g *replicaGroup) isWhole(node state.Listed, record *state.Replication) bool {
 	if len(node.Servers()) != len(g.listed) || slices.ContainsFunc(g.listed, func(s *groupServer) bool { return !node.Has(s.Address()) }) {
 		return false
 	}
@@ -332,26 +332,26 @@ func (g *replicaGroup) isWhole(node topology.Listed, record *topology.Replicatio
 }
 
 // hasAllCopies reports whether all replicas of a node are in sync, both by its record, which may be nil, and in fact.
-func (g *replicaGroup) hasAllCopies(node topology.Listed, record *topology.Replication) bool {
+func (g *replicaGroup) hasAllCopies(node state.Listed, record *state.Replication) bool {
 	if record == nil {
 		return len(node.Servers()) == 1
 	}
-	follows := func(entry topology.Replica) bool {
+	follows := func(entry state.Replica) bool {
 		s := g.process(entry.RunID)
-		return entry.State == topology.ReplicaInSync && !entry.Unconfirmed && s != nil && s.Linked() && s.Primary() == node.Address &&
+		return entry.State == state.ReplicaInSync && !entry.Unconfirmed && s != nil && s.Linked() && s.Primary() == node.Address &&
 			!s.HasSkipped()
 	}
-	lacks := slices.ContainsFunc(record.Replicas, func(entry topology.Replica) bool { return !follows(entry) })
-	return !lacks && record.Heir == "" && g.process(record.Primary) != nil && len(record.Replicas) == len(node.Servers())-1
+	lacks := slices.ContainsFunc(record.Replicas, func(entry state.Replica) bool { return !follows(entry) })
+	return !lacks && record.Candidate == "" && g.process(record.Primary) != nil && len(record.Replicas) == len(node.Servers())-1
 }
 
 // order lets an operator ask the last process for a failover. done gets the answer, and may be nil.
-func (r *failoverRun) order(g *replicaGroup, f topology.Failover, done func(error)) {
+func (r *failoverRun) order(g *replicaGroup, f state.Failover, done func(error)) {
 	r.orderWithin(10*time.Second, g, f, done)
 }
 
 // orderWithin is order for an operator who waits for the answer no longer than limit.
-func (r *failoverRun) orderWithin(limit time.Duration, g *replicaGroup, f topology.Failover, done func(error)) {
+func (r *failoverRun) orderWithin(limit time.Duration, g *replicaGroup, f state.Failover, done func(error)) {
 	p := r.processes[len(r.processes)-1]
 	if !p.runs || p.rerouter == nil {
 		return
@@ -359,7 +359,7 @@ func (r *failoverRun) orderWithin(limit time.Duration, g *replicaGroup, f topolo
 	p.pace.Go(func() {
 		ctx, cancel := p.pace.WithTimeout(context.Background(), limit)
 		defer cancel()
-		err := p.rerouter.ChangeList(ctx, topology.ListChange{Action: topology.FailOver, Name: g.name, Failover: f})
+		err := p.rerouter.ChangeList(ctx, state.ListChange{Action: state.FailOver, Name: g.name, Failover: f})
 		r.w.Logf("operator", "the answer to %+v is %v", f, err)
 		if done != nil {
 			done(err)
@@ -397,7 +397,7 @@ func (r *failoverRun) followAdvice() {
 			r.counts["forced failovers"]++
 			g.forced = true
 			r.forgive(g)
-			r.order(g, topology.Failover{To: to.Address(), Force: true}, nil)
+			r.order(g, state.Failover{To: to.Address(), Force: true}, nil)
 		}
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/simredis"
 )
 
@@ -41,7 +41,7 @@ func failoverScenes(fleet bool) []failoverScene {
 func readsPass(c *failoverCase) { c.reads = "any" }
 
 // stateOf returns the state of a replica in the record that counts.
-func (r *failoverRun) stateOf(s *groupServer) topology.ReplicaState {
+func (r *failoverRun) stateOf(s *groupServer) state.ReplicaState {
 	for _, record := range s.group.records()[:1] {
 		for _, entry := range record.Replicas {
 			if entry.Address == s.Address() {
@@ -57,7 +57,7 @@ func (r *failoverRun) until(cond func() bool) bool {
 	return r.w.RunUntil(func() bool { return r.fault != nil || cond() }, patience) && r.fault == nil
 }
 
-func (r *failoverRun) untilState(s *groupServer, state topology.ReplicaState) bool {
+func (r *failoverRun) untilState(s *groupServer, state state.ReplicaState) bool {
 	return r.until(func() bool { return r.stateOf(s) == state })
 }
 
@@ -81,7 +81,7 @@ func (r *failoverRun) dropReplica() *groupServer {
 	s := r.victim.others()[0]
 	r.busily(500 * time.Millisecond)
 	restart := r.crashTo(s, s.Snapshot(), false)
-	r.untilState(s, topology.ReplicaOut)
+	r.untilState(s, state.ReplicaOut)
 	r.busily(300 * time.Millisecond)
 	restart()
 	return s
@@ -118,11 +118,11 @@ var unseenJoin = failoverScene{
 	play: func(r *failoverRun) {
 		s := r.dropReplica()
 		r.hurry(time.Second)
-		r.untilState(s, topology.ReplicaJoining)
+		r.untilState(s, state.ReplicaJoining)
 		defer r.begin(deafen, s)()
 		from, to := r.processes[0].host, r.victim.primary().Address()
 		r.w.Partition(from, to, r.w.Rand().IntN(2) == 0)
-		r.untilState(s, topology.ReplicaInSync)
+		r.untilState(s, state.ReplicaInSync)
 		s.Lag(time.Second)
 		r.w.Partition(from, to, false)
 		r.busily(600 * time.Millisecond)
@@ -150,7 +150,7 @@ func (r *failoverRun) strandPrimary(deaf bool) {
 		r.onlyReads = r.processes[0]
 	}
 	defer r.cutOff([]string{s.Address()}, r.hostsBut(s.Address(), r.processes[0].host))()
-	r.until(func() bool { return g.records()[0].Heir != "" })
+	r.until(func() bool { return g.records()[0].Candidate != "" })
 	if deaf {
 		defer r.begin(deafen, s)()
 	}
@@ -168,7 +168,7 @@ var strandedPrimary = failoverScene{
 // strandedJoin cuts the primary off when the store says that its replica is in sync, but no notice does.
 var strandedJoin = failoverScene{needs: readsPass, play: func(r *failoverRun) {
 	s := r.dropReplica()
-	r.untilState(s, topology.ReplicaInSync)
+	r.untilState(s, state.ReplicaInSync)
 	r.strandPrimary(false)
 }}
 
@@ -199,10 +199,10 @@ var lateWriteOfATerm = failoverScene{play: func(r *failoverRun) {
 	r.w.Partition(p.host, s.Address(), true)
 	r.busily(80 * time.Millisecond)
 	p.kill()
-	r.order(g, topology.Failover{}, nil)
-	r.untilState(s, topology.ReplicaInSync)
+	r.order(g, state.Failover{}, nil)
+	r.untilState(s, state.ReplicaInSync)
 	r.pause(time.Second)
-	r.order(g, topology.Failover{To: s.Address()}, nil)
+	r.order(g, state.Failover{To: s.Address()}, nil)
 	r.until(func() bool { return g.primary() == s })
 	r.pause(300 * time.Millisecond)
 	r.w.Partition(p.host, s.Address(), false)
@@ -211,7 +211,7 @@ var lateWriteOfATerm = failoverScene{play: func(r *failoverRun) {
 }}
 
 func writesMarkerIn(requests []byte) bool {
-	return bytes.Contains(requests, []byte("SET\r\n$17\r\n"+topology.MarkerKey))
+	return bytes.Contains(requests, []byte("SET\r\n$17\r\n"+state.MarkerKey))
 }
 
 // lateMarker delays all commands of the coordinator's process from a marker on, until its successor has written others.
@@ -260,7 +260,7 @@ var formerPrimaryAlone = failoverScene{play: func(r *failoverRun) {
 var unconfirmedDrop = failoverScene{play: func(r *failoverRun) {
 	s, replica := r.victim.primary(), r.victim.others()[0]
 	defer r.unlink(replica)()
-	r.until(func() bool { return r.stateOf(replica) != topology.ReplicaInSync })
+	r.until(func() bool { return r.stateOf(replica) != state.ReplicaInSync })
 	r.startWithFormerPrimary(s, r.begin(isolate, s))
 }}
 
@@ -280,7 +280,7 @@ var unconfirmedList = failoverScene{play: func(r *failoverRun) {
 var heirDiesAtOnce = failoverScene{play: func(r *failoverRun) {
 	s := r.victim.primary()
 	r.busily(500 * time.Millisecond)
-	r.order(r.victim, topology.Failover{}, nil)
+	r.order(r.victim, state.Failover{}, nil)
 	r.until(func() bool { return s.Primary() != "" })
 	if heir := r.serverAt(s.Primary()); heir != nil {
 		r.crashTo(heir, heir.saved, true)()
@@ -304,7 +304,7 @@ var restartWithinAttach = failoverScene{play: func(r *failoverRun) {
 var heirLeavesTheFile = failoverScene{play: func(r *failoverRun) {
 	g := r.victim
 	s := g.primary()
-	r.order(g, topology.Failover{}, nil)
+	r.order(g, state.Failover{}, nil)
 	r.until(func() bool { return s.Primary() != "" })
 	defer r.begin(killDecider, s)()
 	g.listed = slices.DeleteFunc(slices.Clone(g.servers), func(other *groupServer) bool { return other.Address() == s.Primary() })
@@ -343,8 +343,8 @@ var outageBeforeACopy = failoverScene{play: func(r *failoverRun) {
 // deciderDiesWithPrimary kills the primary, and all who know the record. The address in the file is that of a replica by then.
 var deciderDiesWithPrimary = failoverScene{play: func(r *failoverRun) {
 	first := r.victim.primary()
-	r.order(r.victim, topology.Failover{}, nil)
-	r.untilState(first, topology.ReplicaInSync)
+	r.order(r.victim, state.Failover{}, nil)
+	r.untilState(first, state.ReplicaInSync)
 	r.busily(500 * time.Millisecond)
 	for _, p := range r.processes {
 		p.kill()

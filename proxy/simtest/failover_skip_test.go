@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // In the runs of this file, replicas skip commands. They echo and advance their offsets all the same.
@@ -54,7 +54,7 @@ var forcedSkipper = exempt("an operator has forced a primary on the node of a se
 	"docs/guarantees.md", "You choose a server with `failover --force` | **old**")
 
 // checkNoSkipperLeads checks that only an operator makes a server the primary that has skipped a command.
-func (r *failoverRun) checkNoSkipperLeads(g *replicaGroup, record *topology.Replication) {
+func (r *failoverRun) checkNoSkipperLeads(g *replicaGroup, record *state.Replication) {
 	s := g.process(record.Primary)
 	if s == nil || s.Primary() != "" || !s.HasSkipped() {
 		return
@@ -129,7 +129,7 @@ var (
 // overlooks returns a mutant whose controller does not see the fields of INFO that match a pattern.
 func overlooks(fields string) func() failoverMutant {
 	line := regexp.MustCompile("(" + fields + "):.*\n")
-	return misreads(forControl, func(_ *wire, _ *topology.Replication, info string) string { return line.ReplaceAllString(info, "") })
+	return misreads(forControl, func(_ *wire, _ *state.Replication, info string) string { return line.ReplaceAllString(info, "") })
 }
 
 func skipHunts() []failoverHunt {

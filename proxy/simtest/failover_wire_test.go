@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/testkit/history"
 	"ringmain/resp"
 )
@@ -79,7 +79,7 @@ func (c *wire) Write(b []byte) {
 	switch {
 	case c.kind == forClients && bytes.Contains(b, []byte("SSUBSCRIBE")):
 		c.kind = forEchoes
-	case c.kind == forControl && bytes.Contains(b[:min(len(b), 200)], []byte(topology.NamePrefix+topology.NoticesName)):
+	case c.kind == forControl && bytes.Contains(b[:min(len(b), 200)], []byte(remote.NamePrefix+remote.NoticesName)):
 		c.kind = forNotices
 	}
 	if r.mutant.isSet() {

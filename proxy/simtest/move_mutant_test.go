@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
@@ -60,7 +61,7 @@ func (c *moverConn) WritePieces(pieces [][]byte) { c.Write(bytes.Join(pieces, ni
 
 func (c *moverConn) Write(b []byte) {
 	m := &c.r.mutant
-	if !c.copies && !bytes.Contains(b, []byte(topology.CopierSuffix)) {
+	if !c.copies && !bytes.Contains(b, []byte(remote.CopierSuffix)) {
 		c.ioConn.Write(b)
 		return
 	}
@@ -70,7 +71,7 @@ func (c *moverConn) Write(b []byte) {
 		for _, word := range history.Parse(b[:n]).([]any) {
 			args = append(args, word.(string))
 		}
-		b, c.copies = b[n:], c.copies || strings.HasSuffix(args[len(args)-1], topology.CopierSuffix)
+		b, c.copies = b[n:], c.copies || strings.HasSuffix(args[len(args)-1], remote.CopierSuffix)
 		if endsBatch := args[0] == "PING" && len(args) == 2; endsBatch && c.skipped {
 			c.skipped = false
 			c.loop.After(0, func() { c.Handler.Data(fmt.Appendf(nil, "+PONG\r\n$%d\r\n%s\r\n", len(args[1]), args[1])) })
@@ -148,7 +149,7 @@ func (c *moverConn) deliver(reply []byte, isReport bool) {
 
 // finishAnnounced is called when the coordinator dies.
 func (m *moveMutant) finishAnnounced(r *moveRun) {
-	var p topology.Plan
+	var p state.Plan
 	if !m.successorFinishes || json.Unmarshal([]byte(r.store.texts["plan/main"]), &p) != nil || !p.Copies || !p.Moves() {
 		return
 	}

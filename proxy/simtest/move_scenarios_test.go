@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -139,7 +139,7 @@ func loseCopiesBeforeTheSweep(r *moveRun) error {
 	taker := r.servers[3]
 	before := r.restored
 	if r.shared {
-		step := topology.ListChange{Action: topology.AddServer, Name: r.nameOf(taker), Address: taker.Address(), Weight: 1}
+		step := state.ListChange{Action: state.AddServer, Name: r.nameOf(taker), Address: taker.Address(), Weight: 1}
 		r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.ChangeList(ctx, step) })
 	}
 	r.reloadWith(r.servers)

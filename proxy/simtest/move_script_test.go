@@ -5,14 +5,15 @@ import (
 	"testing"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // These mutants of a move need an order of events that few random runs have.
 var (
 	sparesLateWrites = hideConns("no fence on the source", "@")
-	sparesLateCopies = hideConns("no fence on the destination", topology.CopierSuffix+" ")
+	sparesLateCopies = hideConns("no fence on the destination", remote.CopierSuffix+" ")
 )
 
 // In these scripts, the key moves from a to d. It must never be missing, unless a client has deleted it.
@@ -20,7 +21,7 @@ func TestMovesOfADurablePoolLoseNoWriteAndUndoNoDeletion(t *testing.T) {
 	playCacheScripts(t, []cacheScript{
 		{name: "a write reaches the source after the switch", durable: true, fleet: true, catches: []cacheMutant{sparesLateWrites}, play: func(s *cacheScene) {
 			s.useKey(nodeD, nodeA)
-			s.operate(s.changeOf(topology.AddServer, nodeD))
+			s.operate(s.changeOf(state.AddServer, nodeD))
 			s.awaitQuery("the key is copied", func(q query) bool { return q.is("DUMP", s.key) })
 			s.follower.control.Pause()
 			c := s.connect(s.follower.address(1)).send(s.setKey()...)

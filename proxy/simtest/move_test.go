@@ -17,6 +17,7 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/simredis"
@@ -184,7 +185,7 @@ func (r *moveRun) change() {
 	rng, host := r.w.Rand(), r.listed[r.w.Rand().IntN(len(r.listed))]
 	others := slices.DeleteFunc(slices.Clone(r.servers), func(s *server) bool { return slices.Contains(r.listed, s) })
 	least := map[bool]int{false: 1, true: 3}[r.shared && !r.durable]
-	step := topology.ListChange{Name: r.nameOf(host)}
+	step := state.ListChange{Name: r.nameOf(host)}
 	switch kind := rng.IntN(8); {
 	case kind == 0:
 		r.hashing = map[bool]string{true: "distribution: modula", false: "distribution: ketama"}[strings.HasSuffix(r.hashing, "ketama")]
@@ -196,13 +197,13 @@ func (r *moveRun) change() {
 	case kind == 2 && len(others) > 0: // as many servers as possible are replaced
 		r.listed = append(others, r.listed[min(len(others), len(r.listed)):]...)
 	case kind < 6 && len(r.listed) > least || len(others) == 0:
-		step.Action, r.listed = topology.RemoveServer, slices.DeleteFunc(r.listed, func(s *server) bool { return s == host })
+		step.Action, r.listed = state.RemoveServer, slices.DeleteFunc(r.listed, func(s *server) bool { return s == host })
 	default:
-		step = topology.ListChange{Action: topology.AddServer, Name: r.nameOf(others[0]), Address: others[0].Address(), Weight: 1}
+		step = state.ListChange{Action: state.AddServer, Name: r.nameOf(others[0]), Address: others[0].Address(), Weight: 1}
 		r.listed = append(r.listed, others[0])
 	}
 	// The command removes a server even if it is out, and so may lose its keys.
-	if step.Action == topology.AddServer && r.shared {
+	if step.Action == state.AddServer && r.shared {
 		r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.ChangeList(ctx, step) })
 		r.byCommand = true
 	}
@@ -230,8 +231,8 @@ func (r *moveRun) usesAServer() bool {
 // listsRecord reports whether a server in the file has a marker. Otherwise, a restarted sole proxy takes the pool for a new one, or waits.
 func (r *moveRun) listsRecord() bool {
 	return slices.ContainsFunc(r.listed, func(s *server) bool {
-		text, has := s.Get(r.processes[0].file.Pools["main"].Refuge(), topology.MarkerKey)
-		return has && !topology.IsNote(text)
+		text, has := s.Get(r.processes[0].file.Pools["main"].Refuge(), state.MarkerKey)
+		return has && !state.IsNote(text)
 	})
 }
 
@@ -248,7 +249,7 @@ func (r *moveRun) settled(undrains bool) bool {
 		return false
 	}
 	l, file := last.rerouter.Layout(), rerouting.LayoutOf(last.file.Pools["main"])
-	if topology.Fingerprint(l) != topology.Fingerprint(file) || len(l.WithKeys()) != len(l.InOrder()) {
+	if state.Fingerprint(l) != state.Fingerprint(file) || len(l.WithKeys()) != len(l.InOrder()) {
 		if r.w.Rand().IntN(40) == 0 {
 			last.pace.Go(func() { last.rerouter.TakeUp(context.Background()) })
 		}
@@ -278,7 +279,7 @@ func (r *moveRun) followAdvice(p *process) {
 		return
 	}
 	for _, host := range r.listed {
-		if strings.Contains(outlook, host.Address()+" holds data") && topology.Find(l.Servers, r.nameOf(host)) < 0 {
+		if strings.Contains(outlook, host.Address()+" holds data") && state.Find(l.Servers, r.nameOf(host)) < 0 {
 			r.restartWith(host, simredis.Snapshot{}, time.Millisecond)
 		}
 	}
@@ -286,7 +287,7 @@ func (r *moveRun) followAdvice(p *process) {
 
 // hasStrays reports whether a process knows of strays, or does not know yet.
 func (p *process) hasStrays() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(p.statuses)), topology.Status.MayHaveStrays)
+	return slices.ContainsFunc(slices.Collect(maps.Values(p.statuses)), state.Status.MayHaveStrays)
 }
 
 // deleteStrays lets the operator delete strays. There must be none unless a server has lost its data.

@@ -12,7 +12,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/history"
 )
 
@@ -46,7 +46,7 @@ func newPermitRun(seed uint64, trace io.Writer, m permitMutant) *permitRun {
 	r.spare = r.servers[3]
 	for _, host := range r.servers {
 		put := putNotice(host)
-		host.DefineScript(topology.PutNotice, func(call func(...string) []byte, keys, argv [][]byte) []byte {
+		host.DefineScript(state.PutNotice, func(call func(...string) []byte, keys, argv [][]byte) []byte {
 			if host == r.victim && r.deaf {
 				return []byte("-ERR the server takes no notice\r\n")
 			}
@@ -263,7 +263,7 @@ func (r *permitRun) slowCommand() error {
 }
 
 // change lets an operator ask the last process for a change of the list, and waits for the answer.
-func (r *permitRun) change(step topology.ListChange) error {
+func (r *permitRun) change(step state.ListChange) error {
 	return r.ask(step, func(ctx context.Context, p *process) error { return p.rerouter.ChangeList(ctx, step) })
 }
 
@@ -297,7 +297,7 @@ func (r *permitRun) replaceAsAdvised() error {
 	if member.statuses[0].InUse {
 		r.counts["requests before the member has the plan"]++
 	}
-	change := api.ServerChange{Action: topology.MoveServer, Name: r.nameOf(r.victim), Address: r.spare.Address(), Force: true}
+	change := api.ServerChange{Action: state.MoveServer, Name: r.nameOf(r.victim), Address: r.spare.Address(), Force: true}
 	err := r.ask(change, func(ctx context.Context, p *process) error {
 		_, err := p.pools.Operator().ChangeServers(ctx, "main", change, false)
 		return err
@@ -330,7 +330,7 @@ func (r *permitRun) strand() error {
 				cut()
 			}
 		}
-		if r.change(topology.ListChange{Action: topology.AddServer, Name: r.nameOf(r.spare), Address: r.spare.Address(), Weight: 1}) == nil {
+		if r.change(state.ListChange{Action: state.AddServer, Name: r.nameOf(r.spare), Address: r.spare.Address(), Weight: 1}) == nil {
 			r.counts["servers that are added"]++
 		}
 	}
@@ -357,9 +357,9 @@ func (r *permitRun) giveUpVictim() error {
 	if !r.await(func() bool { return !last.statuses[slot].InUse }) || len(last.rerouter.Layout().WithKeys()) == 1 {
 		return nil // no member can decide without any node
 	}
-	step := topology.ListChange{Action: topology.RemoveServer, Name: r.nameOf(r.victim)}
+	step := state.ListChange{Action: state.RemoveServer, Name: r.nameOf(r.victim)}
 	if last.rerouter.Slot(r.nameOf(r.spare)) < 0 && r.w.Rand().IntN(2) == 0 {
-		step.Action = topology.MoveServer
+		step.Action = state.MoveServer
 		step.Address = r.spare.Address()
 	}
 	owner, err := last.rerouter.Layout().Owner()

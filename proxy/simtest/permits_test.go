@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -91,7 +91,7 @@ func (m permitMutant) mixUpPermits(r *permitRun) {
 
 // notice returns the text that servers keep for a plan.
 func (m permitMutant) notice(text []byte) []byte {
-	var p topology.Plan
+	var p state.Plan
 	if !m.hidesGrowth || json.Unmarshal(text, &p) != nil || !p.Moves() || len(p.Change.Next) <= len(p.Servers) {
 		return text
 	}

@@ -7,7 +7,7 @@ import (
 
 	"ringmain/internal/ioloop/sim"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/simredis"
 )
 
@@ -55,7 +55,7 @@ func TestProxyWithAnOutdatedPlanReadsNoOldValues(t *testing.T) {
 			c.succeeds()
 		}},
 		{name: "it only knows that a drain is announced", fleet: true, catches: []cacheMutant{ignoresAnnouncements}, play: func(s *cacheScene) {
-			s.hidePlansFromFollower(func(p *topology.Plan) bool { return p.Servers[nodeA].Rerouted })
+			s.hidePlansFromFollower(func(p *state.Plan) bool { return p.Servers[nodeA].Rerouted })
 			s.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Drain(ctx, nodeA) })
 			s.until("a is drained", func() bool { return s.main.statuses[nodeA].Rerouted })
 			s.write(s.main)
@@ -64,8 +64,8 @@ func TestProxyWithAnOutdatedPlanReadsNoOldValues(t *testing.T) {
 		{name: "it only knows that a move is announced", fleet: true, catches: []cacheMutant{usesMovingKeys}, play: func(s *cacheScene) {
 			s.useKey(nodeD, nodeA)
 			s.refuse(query.sweeps)
-			s.hidePlansFromFollower(func(p *topology.Plan) bool { return topology.Find(p.List(), "d") >= 0 })
-			s.operate(s.changeOf(topology.AddServer, nodeD))
+			s.hidePlansFromFollower(func(p *state.Plan) bool { return state.Find(p.List(), "d") >= 0 })
+			s.operate(s.changeOf(state.AddServer, nodeD))
 			s.until("d has keys", func() bool { return s.main.rerouter.Slot("d") >= 0 })
 			s.write(s.main)
 			s.try(s.follower, s.getKey)
@@ -95,7 +95,7 @@ func (s *cacheScene) wakeFollower(loop *sim.Loop, since time.Duration) {
 }
 
 // hidePlansFromFollower makes servers refuse to show the follower certain plans.
-func (s *cacheScene) hidePlansFromFollower(isHidden func(*topology.Plan) bool) {
+func (s *cacheScene) hidePlansFromFollower(isHidden func(*state.Plan) bool) {
 	s.refuse(func(q query) bool {
 		if !q.readsNotice() || !q.isFrom(s.follower) {
 			return false
@@ -116,7 +116,7 @@ func TestChangesInAFleetBringNoOldValuesBack(t *testing.T) {
 			s.resize(4)
 			s.write(s.main)
 			for range 2 {
-				err := s.order(s.changeOf(topology.RemoveServer, nodeD))
+				err := s.order(s.changeOf(state.RemoveServer, nodeD))
 				s.settle()
 				s.read(s.main)
 				s.require("the change is refused", err != nil)
@@ -132,7 +132,7 @@ func TestChangesInAFleetBringNoOldValuesBack(t *testing.T) {
 		}},
 		// The sweep after the next change must not continue the interrupted one, which has nothing left to search.
 		{name: "a restart has interrupted an earlier sweep", fleet: true, play: func(s *cacheScene) {
-			s.operate(s.changeOf(topology.AddServer, nodeD))
+			s.operate(s.changeOf(state.AddServer, nodeD))
 			s.awaitQuery("a is swept", func(q query) bool { return q.to == nodeA && q.sweeps() })
 			s.main.control.Pause()
 			s.run(50 * time.Millisecond)
@@ -149,13 +149,13 @@ func TestChangesInAFleetBringNoOldValuesBack(t *testing.T) {
 			s.read(s.main)
 		}},
 		{name: "an outdated replica replaces a server", fleet: true, catches: []cacheMutant{trustsAnyPromotion}, play: func(s *cacheScene) {
-			change := topology.ListChange{Action: topology.MoveServer, Name: "a", Address: s.promoteEarly()}
+			change := state.ListChange{Action: state.MoveServer, Name: "a", Address: s.promoteEarly()}
 			_ = s.order(func(ctx context.Context, to rerouting.Rerouter) error { return to.ChangeList(ctx, change) }) // it asks for adopt
 			s.settle()
 			s.readAroundAdoption()
 		}},
 		{name: "a replica with all writes replaces a server", fleet: true, play: func(s *cacheScene) {
-			change := topology.ListChange{Action: topology.MoveServer, Name: "a", Address: s.handOver(func() { s.write(s.follower) })}
+			change := state.ListChange{Action: state.MoveServer, Name: "a", Address: s.handOver(func() { s.write(s.follower) })}
 			s.require("the address changes", s.order(func(ctx context.Context, to rerouting.Rerouter) error { return to.ChangeList(ctx, change) }) == nil)
 			s.readAfterHandover()
 		}},

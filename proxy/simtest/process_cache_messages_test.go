@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/proxy/servers"
 )
 
@@ -17,11 +17,11 @@ func TestSubscribersOfAFleetMissNoMessageUnnoticed(t *testing.T) {
 			channel := s.channelOnA()
 			c := s.connect(s.follower.address(1))
 			s.require("a client subscribes", c.send("SUBSCRIBE", channel).succeeds())
-			s.operate(s.changeOf(topology.RemoveServer, nodeA))
+			s.operate(s.changeOf(state.RemoveServer, nodeA))
 			s.awaitQuery("the copies are sealed", func(q query) bool { return q.to == nodeA && q.is("PUBLISH", servers.SealChannel) })
 			s.follower.control.Pause()
 			s.refuse(func(q query) bool { return q.writesMarker() && strings.Contains(q.args[2], `"phase":"switching"`) })
-			s.awaitNotices("the switch is cancelled", func(p *topology.Plan) bool { return p.Change == nil && p.Servers[nodeA].Weight > 0 })
+			s.awaitNotices("the switch is cancelled", func(p *state.Plan) bool { return p.Change == nil && p.Servers[nodeA].Weight > 0 })
 			s.publishThroughA(channel)
 			s.run(100 * time.Millisecond)
 			s.follower.control.Resume()

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"ringmain/internal/pools/record"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/proxy/servers"
 	"ringmain/resp"
 	"ringmain/router"
@@ -71,7 +72,7 @@ var (
 		})
 	}}
 
-	sparesPredecessor = hideConns("the previous process is not fenced", topology.NamePrefix)
+	sparesPredecessor = hideConns("the previous process is not fenced", remote.NamePrefix)
 )
 
 // hideConns returns a mutant that does not recognise a connection as Ringmain's if its line in CLIENT LIST has a certain part.
@@ -79,7 +80,7 @@ func hideConns(name, part string) cacheMutant {
 	return wireMutant(name, editReplies(func(q query) bool { return q.is("CLIENT", "LIST") }, func(_ query, list string) (changed string) {
 		for line := range strings.Lines(list) {
 			if strings.Contains(line, part) {
-				line = strings.Replace(line, "name="+topology.NamePrefix, "name=", 1)
+				line = strings.Replace(line, "name="+remote.NamePrefix, "name=", 1)
 			}
 			changed += line
 		}
@@ -99,12 +100,12 @@ func withMarkerField(marker, name string, value any) string {
 
 // misreadMarkers returns a rule that changes the markers that a starting process reads.
 func misreadMarkers(edit func(q query, marker string) string) queryRule {
-	return editReplies(func(q query) bool { return q.is("GET", topology.MarkerKey) && !q.s.main.serves }, edit)
+	return editReplies(func(q query) bool { return q.is("GET", state.MarkerKey) && !q.s.main.serves }, edit)
 }
 
 // forgeEpoch gives the marker on a server another epoch.
 func (s *cacheScene) forgeEpoch(server int, epoch uint64) {
-	s.servers[server].Set(refuge, topology.MarkerKey, withMarkerField(s.markerOn(server), "epoch", int(epoch)))
+	s.servers[server].Set(refuge, state.MarkerKey, withMarkerField(s.markerOn(server), "epoch", int(epoch)))
 }
 
 // Mutants of the markers.
@@ -201,7 +202,7 @@ func skipRefugeFlush(hits func(query) bool) queryRule {
 		if !hits(q) || !q.flushesDirtyRefuge() {
 			return nil
 		}
-		q.raw("SET", topology.MarkerKey, q.args[4])
+		q.raw("SET", state.MarkerKey, q.args[4])
 		return []byte(":1\r\n")
 	}
 }
@@ -356,7 +357,7 @@ var (
 )
 
 // misreadPlans returns a rule that changes the plans in the notices that proxies read.
-func misreadPlans(edit func(*topology.Plan)) queryRule {
+func misreadPlans(edit func(*state.Plan)) queryRule {
 	return editReplies(query.readsNotice, func(_ query, notice string) string {
 		head, plan := parseNotice(notice)
 		edit(plan)
@@ -395,9 +396,9 @@ var (
 		}
 	}}
 
-	ignoresAnnouncements = wireMutant("announced changes are ignored", misreadPlans(func(p *topology.Plan) { p.Change = nil }))
+	ignoresAnnouncements = wireMutant("announced changes are ignored", misreadPlans(func(p *state.Plan) { p.Change = nil }))
 
-	usesMovingKeys = wireMutant("keys are used while they move", misreadPlans(func(p *topology.Plan) {
+	usesMovingKeys = wireMutant("keys are used while they move", misreadPlans(func(p *state.Plan) {
 		if p.Moves() {
 			p.Change = nil
 		}
@@ -406,7 +407,7 @@ var (
 	// A later member takes each plan of the first coordinator for its first one.
 	forgetsEpochs = cacheMutant{"a new coordinator ignores the epochs of the notices", func(s *cacheScene) {
 		starts := s.starts
-		s.mistake.answers = misreadPlans(func(p *topology.Plan) {
+		s.mistake.answers = misreadPlans(func(p *state.Plan) {
 			if s.starts > starts && p.Term == 1 {
 				p.Epoch = 1
 			}

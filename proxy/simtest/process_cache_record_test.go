@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"ringmain/internal/pools/record"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // recordScripts happen while the server a of a fleet is out, and b has the key in its refuge. Afterwards a returns, and a client reads.
@@ -69,7 +70,7 @@ var recordScripts = []struct {
 		dump := s.servers[nodeB].Snapshot()
 		s.write(s.follower)
 		s.unreachable[nodeA] = false
-		s.awaitNotices("the return is announced", func(p *topology.Plan) bool { return p.Held() == nodeA })
+		s.awaitNotices("the return is announced", func(p *state.Plan) bool { return p.Held() == nodeA })
 		s.restartServer(nodeB, dump)
 	}},
 	{name: "the list changes", emptied: "the list of servers has changed", events: func(s *cacheScene) { s.resize(4) }},
@@ -81,7 +82,7 @@ var recordScripts = []struct {
 		s.returnUntilMarked()
 		s.unreachable[nodeA] = true
 		s.replaceCoordinator()
-		s.awaitNotices("a is rerouted again", func(p *topology.Plan) bool { return p.Change == nil && p.Servers[nodeA].Rerouted })
+		s.awaitNotices("a is rerouted again", func(p *state.Plan) bool { return p.Change == nil && p.Servers[nodeA].Rerouted })
 		s.main.kill()
 		s.write(s.follower)
 		clear(s.store.texts)
@@ -134,10 +135,10 @@ func TestReturningServerOfAFleetKeepsUnwrittenKeysUnlessTheRecordIsInDoubt(t *te
 }
 
 // awaitNotices waits until b and c, which are a majority, have got a certain plan.
-func (s *cacheScene) awaitNotices(what string, holds func(*topology.Plan) bool) {
+func (s *cacheScene) awaitNotices(what string, holds func(*state.Plan) bool) {
 	var has [5]bool
 	s.awaitQuery(what, func(q query) bool {
-		if q.is("EVAL", topology.PutNotice) {
+		if q.is("EVAL", state.PutNotice) {
 			_, plan := parseNotice(q.args[len(q.args)-1])
 			has[q.to] = holds(plan)
 		}
@@ -170,8 +171,8 @@ func (s *cacheScene) downgrade(p *process) {
 	p.file.Pools["main"].OnNodeReturn = "flush"
 	s.addRule(func(q query) []byte {
 		if notice := s.noticeOn(q.to); q.isFrom(p) && q.readsNotice() && notice != "" {
-			if q.name() == topology.NamePrefix+topology.NoticesName {
-				q.raw("CLIENT", "SETNAME", topology.NamePrefix+topology.FollowerName)
+			if q.name() == remote.NamePrefix+remote.NoticesName {
+				q.raw("CLIENT", "SETNAME", remote.NamePrefix+remote.FollowerName)
 			}
 			return bulkReply(withoutRecords(notice))
 		}

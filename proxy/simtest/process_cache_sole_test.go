@@ -7,8 +7,9 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/simredis"
 )
 
@@ -103,7 +104,7 @@ func TestReturningServerOfASoleProxyHasNoOldValues(t *testing.T) {
 		{name: "a client flushes while too many are out", catches: []cacheMutant{confirmsFailedFlush}, play: func(s *cacheScene) {
 			s.takeAway(nodeB)
 			s.unreachable[nodeA] = true
-			s.awaitStatus(nodeA, "out", func(status topology.Status) bool { return !status.InUse })
+			s.awaitStatus(nodeA, "out", func(status state.Status) bool { return !status.InUse })
 			s.tryFlush(s.main)
 			s.readAfterReturn()
 		}},
@@ -126,8 +127,8 @@ func TestReturningServerOfASoleProxyHasNoOldValues(t *testing.T) {
 		}},
 		{name: "another proxy ends rerouting", catches: []cacheMutant{endsReroutingHastily}, play: func(s *cacheScene) {
 			s.writeInOutage()
-			s.connect(s.servers[nodeB].Address()).send("CLIENT", "SETNAME", topology.NamePrefix+"another")
-			s.awaitStatus(nodeA, "not rerouted", func(status topology.Status) bool { return !status.Rerouted })
+			s.connect(s.servers[nodeB].Address()).send("CLIENT", "SETNAME", remote.NamePrefix+"another")
+			s.awaitStatus(nodeA, "not rerouted", func(status state.Status) bool { return !status.Rerouted })
 			s.settle()
 			s.main.control.Pause()
 			s.unreachable[nodeA] = false
@@ -197,7 +198,7 @@ func TestRefugesOfASoleProxyHaveNoOldValues(t *testing.T) {
 			s.returnUntilCleaned()
 			s.awaitQuery("the others have their markers", func(q query) bool { return q.to == nodeC && q.writesMarker() })
 			allowMarkers := s.refuse(query.writesMarker)
-			s.awaitStatus(nodeA, "not served", func(status topology.Status) bool { return !status.Rerouted && !status.InUse })
+			s.awaitStatus(nodeA, "not served", func(status state.Status) bool { return !status.Rerouted && !status.InUse })
 			s.returnUntilCleaned()
 			allowMarkers()
 			s.writeAtHomeAndFailAgain()
@@ -249,7 +250,7 @@ func TestSuccessorOfAKilledProxyTrustsNoOldData(t *testing.T) {
 		{name: "the markers of a failure are refused", catches: []cacheMutant{marksAfterRerouting}, play: func(s *cacheScene) {
 			allowMarkers := s.refuse(query.writesMarker)
 			s.unreachable[nodeA] = true
-			s.awaitStatus(nodeA, "out", func(status topology.Status) bool { return !status.InUse })
+			s.awaitStatus(nodeA, "out", func(status state.Status) bool { return !status.InUse })
 			s.try(s.main, s.setKey)
 			s.main.kill()
 			s.settle()
@@ -389,7 +390,7 @@ func (s *cacheScene) handOver(before func()) string {
 func (s *cacheScene) readAfterHandover() {
 	s.until("a is in use at its new address", func() bool {
 		list := s.main.rerouter.Layout().Servers // in a fleet, it gets another slot
-		return list[topology.Find(list, "a")].Address == s.servers[nodeD].Address() && s.healthy()
+		return list[state.Find(list, "a")].Address == s.servers[nodeD].Address() && s.healthy()
 	})
 	s.settle()
 	s.read(s.main)

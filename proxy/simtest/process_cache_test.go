@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/internal/testkit/tier"
@@ -180,7 +180,7 @@ func (s *cacheScene) until(what string, holds func() bool) {
 func (s *cacheScene) settle() { s.run(700 * time.Millisecond) }
 
 // awaitStatus waits until a server has a status in all processes that run.
-func (s *cacheScene) awaitStatus(slot int, what string, holds func(topology.Status) bool) {
+func (s *cacheScene) awaitStatus(slot int, what string, holds func(state.Status) bool) {
 	s.until(s.nameOf(s.servers[slot])+" is "+what, func() bool {
 		return !slices.ContainsFunc(s.processes, func(p *process) bool { return p.runs && !(p.serves && holds(p.statuses[slot])) })
 	})
@@ -189,13 +189,13 @@ func (s *cacheScene) awaitStatus(slot int, what string, holds func(topology.Stat
 // takeAway makes a server unreachable, and waits until its keys are rerouted.
 func (s *cacheScene) takeAway(slot int) {
 	s.unreachable[slot] = true
-	s.awaitStatus(slot, "rerouted", func(status topology.Status) bool { return status.Rerouted })
+	s.awaitStatus(slot, "rerouted", func(status state.Status) bool { return status.Rerouted })
 }
 
 // bringBack makes a server reachable, and waits until it is in use.
 func (s *cacheScene) bringBack(slot int) {
 	s.unreachable[slot] = false
-	s.awaitStatus(slot, "in use", func(status topology.Status) bool { return status.InUse })
+	s.awaitStatus(slot, "in use", func(status state.Status) bool { return status.InUse })
 	s.settle()
 }
 
@@ -222,7 +222,7 @@ func (s *cacheScene) changeOf(action string, server int) func(context.Context, r
 	host := s.servers[server]
 	return func(ctx context.Context, to rerouting.Rerouter) error {
 		s.listChanges++
-		return to.ChangeList(ctx, topology.ListChange{Action: action, Name: s.nameOf(host), Address: host.Address(), Weight: 1})
+		return to.ChangeList(ctx, state.ListChange{Action: action, Name: s.nameOf(host), Address: host.Address(), Weight: 1})
 	}
 }
 
@@ -234,9 +234,9 @@ func (s *cacheScene) resize(n int) {
 		s.main.file = s.file(s.servers[:n])
 		s.main.reload()
 	case n > count():
-		s.require("a server is added", s.order(s.changeOf(topology.AddServer, n-1)) == nil)
+		s.require("a server is added", s.order(s.changeOf(state.AddServer, n-1)) == nil)
 	default:
-		s.require("a server is removed", s.order(s.changeOf(topology.RemoveServer, n)) == nil)
+		s.require("a server is removed", s.order(s.changeOf(state.RemoveServer, n)) == nil)
 	}
 	s.until("the list has changed", func() bool { return count() == n })
 	s.settle()
@@ -269,18 +269,18 @@ func (s *cacheScene) lag() (end func()) {
 
 // markerOn returns the marker of a server, or "".
 func (s *cacheScene) markerOn(server int) string {
-	text, _ := s.servers[server].Get(refuge, topology.MarkerKey)
+	text, _ := s.servers[server].Get(refuge, state.MarkerKey)
 	return text
 }
 
 // noticeOn returns the notice of a server, or "".
 func (s *cacheScene) noticeOn(server int) string {
-	text, _ := s.servers[server].Get(refuge, topology.NoticeKey)
+	text, _ := s.servers[server].Get(refuge, state.NoticeKey)
 	return text
 }
 
 // parseNotice returns the plan in a notice, and the words before it. The plan is nil if there is none.
-func parseNotice(text string) (head string, plan *topology.Plan) {
+func parseNotice(text string) (head string, plan *state.Plan) {
 	head, rest, _ := strings.Cut(text, "{")
 	if json.Unmarshal([]byte("{"+rest), &plan) != nil {
 		return text, nil

@@ -8,6 +8,8 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/record"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/simredis"
@@ -46,11 +48,11 @@ func (q query) is(words ...string) bool {
 	return len(q.args) >= len(words) && slices.EqualFunc(q.args[:len(words)], words, strings.EqualFold)
 }
 
-func (q query) writesMarker() bool { return q.is("SET", topology.MarkerKey) }
-func (q query) readsNotice() bool  { return q.is("GET", topology.NoticeKey) }
+func (q query) writesMarker() bool { return q.is("SET", state.MarkerKey) }
+func (q query) readsNotice() bool  { return q.is("GET", state.NoticeKey) }
 func (q query) addsToRecord() bool { return q.is("EVAL", record.Add) }
 func (q query) sweeps() bool {
-	return q.is("SCAN") && q.isFromRerouter() && !strings.HasSuffix(q.name(), topology.CopierSuffix)
+	return q.is("SCAN") && q.isFromRerouter() && !strings.HasSuffix(q.name(), remote.CopierSuffix)
 }
 
 // flushesOwnRefuge recognises the last command that a returning server gets before the event loops hold its commands.

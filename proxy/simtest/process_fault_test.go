@@ -11,7 +11,7 @@ import (
 	"ringmain/internal/ioloop/sim"
 	"ringmain/internal/pools/record"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // disturb schedules faults and requests of operators for the next d. Each fault ends after at most seven seconds.
@@ -100,12 +100,12 @@ func (r *poolRun) moveKeys() {
 // changeList lets an operator add the spare server, and then take the keys from another server or give it more.
 func (r *poolRun) changeList(host *server) {
 	spare := r.servers[3]
-	second := topology.ListChange{Action: topology.RemoveServer, Name: r.nameOf(host)}
+	second := state.ListChange{Action: state.RemoveServer, Name: r.nameOf(host)}
 	if r.w.Rand().IntN(2) == 0 {
-		second.Action, second.Weight = topology.WeighServer, 3
+		second.Action, second.Weight = state.WeighServer, 3
 	}
 	r.operate(func(ctx context.Context, to rerouting.Rerouter) error {
-		err := to.ChangeList(ctx, topology.ListChange{Action: topology.AddServer, Name: r.nameOf(spare), Address: spare.Address(), Weight: 1})
+		err := to.ChangeList(ctx, state.ListChange{Action: state.AddServer, Name: r.nameOf(spare), Address: spare.Address(), Weight: 1})
 		return errors.Join(err, to.ChangeList(ctx, second))
 	})
 }
@@ -163,7 +163,7 @@ func (r *poolRun) otherFault() {
 	case 4: // it is evicted
 		r.chaos.After(lasts, func() { r.servers[rng.IntN(3)].Remove(refuge, record.Key(rng.IntN(3))) })
 	case 5:
-		r.servers[rng.IntN(3)].Remove(refuge, []string{topology.MarkerKey, topology.NoticeKey}[rng.IntN(2)])
+		r.servers[rng.IntN(3)].Remove(refuge, []string{state.MarkerKey, state.NoticeKey}[rng.IntN(2)])
 	case 6: // the store loses the plan, or gets an earlier one back
 		backup := []string{"", r.store.texts["plan/main"]}[rng.IntN(2)]
 		r.chaos.After(lasts, func() {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/proxy/near"
 )
@@ -31,7 +31,7 @@ type lostCall struct {
 func (b *audit) executed(on *server, _ int64, args [][]byte) {
 	switch string(args[0]) {
 	case "SET":
-		if string(args[1]) == topology.MarkerKey {
+		if string(args[1]) == state.MarkerKey {
 			b.marked(on, epochOf(string(args[2])))
 		}
 	case "FLUSHALL":
@@ -119,7 +119,7 @@ func (f *mixedRun) misplacedKeys() error {
 		if n := s.Len(refuge); n > 1 && !f.foreignWrites {
 			return fmt.Errorf("the refuge of server %d holds %d keys when all servers are back", i, n)
 		}
-		if _, marked := s.Get(refuge, topology.MarkerKey); !marked {
+		if _, marked := s.Get(refuge, state.MarkerKey); !marked {
 			return fmt.Errorf("server %d has no marker", i)
 		}
 		for _, key := range f.keys {

@@ -6,8 +6,9 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/resp"
 )
@@ -123,7 +124,7 @@ func (f *mixedRun) injectFault(kind int, host *server, lasts time.Duration) {
 		}
 	case faultLostMarker:
 		if rng.IntN(2) == 0 {
-			host.Remove(refuge, topology.MarkerKey)
+			host.Remove(refuge, state.MarkerKey)
 		}
 	case faultClock:
 		f.chaos.After(f.between(0, lasts), func() { f.stepClock(host) })
@@ -210,7 +211,7 @@ func (i *foreignProxy) Opened(conn ioloop.Conn, err error) {
 	if i.conn = conn; err != nil {
 		return
 	}
-	conn.Write(resp.AppendCommand(nil, "CLIENT", "SETNAME", topology.NamePrefix+"another"))
+	conn.Write(resp.AppendCommand(nil, "CLIENT", "SETNAME", remote.NamePrefix+"another"))
 	i.f.chaos.After(i.lasts, conn.Abort)
 }
 

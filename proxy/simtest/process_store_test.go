@@ -73,7 +73,7 @@ func (m modelRegister) Swap(ctx context.Context, revision uint64, text string) (
 	return revision + 1, true, nil
 }
 
-// putNotice is the script topology.PutNotice for a model server.
+// putNotice is the script state.PutNotice for a model server.
 func putNotice(on *server) func(call func(...string) []byte, keys, argv [][]byte) []byte {
 	return func(call func(...string) []byte, keys, argv [][]byte) []byte {
 		reply := ":1\r\n"

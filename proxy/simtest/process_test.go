@@ -12,7 +12,7 @@ import (
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/router"
 )
 
@@ -36,7 +36,7 @@ type process struct {
 	// The method watch keeps the next fields current.
 	rerouter rerouting.Rerouter // nil until the loops have the pool, and in a Redis Cluster
 	layout   *layout.Layout
-	statuses map[int]topology.Status // by server slot
+	statuses map[int]state.Status // by server slot
 }
 
 // start starts the process, with its present file. After an error, it is started again, as by a service manager.
@@ -50,7 +50,7 @@ func (p *process) start() {
 	p.pace.stepped = p.watch
 	p.rerouter = nil
 	p.layout = nil
-	p.statuses = map[int]topology.Status{}
+	p.statuses = map[int]state.Status{}
 	p.runs = true
 	p.reloading = true
 	p.pace.Go(func() {

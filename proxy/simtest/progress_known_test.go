@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // knownStall is a situation in which Ringmain fails the check of progress. It is a defect, and no exemption: its scene must fail, so whoever
@@ -138,7 +138,7 @@ func delayByLostMajority(r *progressRun) time.Duration {
 // delayByCutReplica is for an awaited replica that has no link to its primary. The coordinator cannot ask it, and does not drop it while the
 // other members reach it.
 func delayByCutReplica(r *progressRun) time.Duration {
-	isCut := func(entry topology.Replica) bool {
+	isCut := func(entry state.Replica) bool {
 		m := r.homes[entry.Address]
 		return m.state == machineRuns && m.cut[r.machineOf(r.victim.primary())] && m.cut[r.homes[r.decider().host]]
 	}
@@ -173,7 +173,7 @@ func delayByHiddenPrimary(r *progressRun) time.Duration {
 }
 
 // delayByHiddenLonePrimary is for a replica that must join for min_copies, while the coordinator has no link to the pool's only server in
-// use. The coordinator's topology.Vigil takes that server for busy, so it keeps its role, although the other members could attach the replica.
+// use. The coordinator's coordination.Vigil takes that server for busy, so it keeps its role, although the other members could attach the replica.
 func delayByHiddenLonePrimary(r *progressRun) time.Duration {
 	s, isAlone := r.victim.primary(), r.nodes == 1 && len(r.victim.records()[0].Awaited()) == 0
 	return untilRepairedIf(r.members > 1 && r.minCopies > 1 && isAlone && r.works(s) && r.isSilentTo(r.decider(), s))
@@ -210,7 +210,7 @@ func (r *progressRun) trackUnheard() {
 	for _, s := range r.allServers() {
 		primary := s.group.records()[0].Primary
 		hasEnded := slices.ContainsFunc(s.group.listed, func(other *groupServer) bool { return slices.Contains(other.ended, primary) })
-		if hasEnded && r.stateOf(s) == topology.ReplicaOut && (s.down || r.isSilentTo(r.decider(), s)) {
+		if hasEnded && r.stateOf(s) == state.ReplicaOut && (s.down || r.isSilentTo(r.decider(), s)) {
 			r.unheard[s] = true
 		}
 	}
@@ -247,7 +247,7 @@ func (r *progressRun) isSilentTo(p *process, s *groupServer) bool {
 // missesServer reports whether a node's primary or one of its awaited replicas has failed, or has lost a link.
 func (r *progressRun) missesServer(g *replicaGroup) bool {
 	record, primary := g.records()[0], g.primary()
-	return primary.RunID() != record.Primary || !r.works(primary) || slices.ContainsFunc(record.Awaited(), func(entry topology.Replica) bool {
+	return primary.RunID() != record.Primary || !r.works(primary) || slices.ContainsFunc(record.Awaited(), func(entry state.Replica) bool {
 		s := g.process(entry.RunID)
 		return s == nil || !r.works(s) || r.machineOf(s).cut[r.machineOf(primary)]
 	})
@@ -263,5 +263,5 @@ func (r *progressRun) lacksOffsets(g *replicaGroup) bool {
 // keepsReplica reports whether a node in use leaves a server out because it may have later writes than the primary.
 func (r *progressRun) keepsReplica(g *replicaGroup) bool {
 	status := r.witness.statuses[g.key]
-	return status.InUse && slices.ContainsFunc(status.Replication.Replicas, func(entry topology.Replica) bool { return entry.Kept })
+	return status.InUse && slices.ContainsFunc(status.Replication.Replicas, func(entry state.Replica) bool { return entry.Diverged })
 }

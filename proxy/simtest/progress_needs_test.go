@@ -3,7 +3,7 @@ package simtest
 import (
 	"slices"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // This file says what a node needs in order to serve without the risk of losing a write. It must not ask for more because Ringmain happens
@@ -61,8 +61,8 @@ func (r *progressRun) neededServers(g *replicaGroup) []*groupServer {
 
 // hasAllWrites reports whether the server's process is the primary or in sync in all the latest records of its node, and has not ended.
 func (s *groupServer) hasAllWrites() bool {
-	return !s.down && !slices.ContainsFunc(s.group.records(), func(record *topology.Replication) bool {
-		isIt := func(entry topology.Replica) bool { return entry.RunID == s.RunID() }
+	return !s.down && !slices.ContainsFunc(s.group.records(), func(record *state.Replication) bool {
+		isIt := func(entry state.Replica) bool { return entry.RunID == s.RunID() }
 		return record.Primary != s.RunID() && !slices.ContainsFunc(record.InSync(), isIt)
 	})
 }
@@ -70,7 +70,7 @@ func (s *groupServer) hasAllWrites() bool {
 // lacksRecord reports whether a sole proxy has ended, and its successor has not confirmed the record of a node yet.
 func (r *progressRun) lacksRecord(g *replicaGroup) bool {
 	record := r.witness.statuses[g.key].Replication
-	isUnconfirmed := func(entry topology.Replica) bool { return entry.Unconfirmed }
+	isUnconfirmed := func(entry state.Replica) bool { return entry.Unconfirmed }
 	return !r.shared && (!r.witness.runs || record == nil || slices.ContainsFunc(record.Replicas, isUnconfirmed))
 }
 

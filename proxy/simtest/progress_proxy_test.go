@@ -11,7 +11,7 @@ import (
 	"ringmain/health"
 	"ringmain/internal/pools"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/resp"
 )
 
@@ -31,7 +31,7 @@ func startTimed(p *process) {
 	}
 	p.pace.stepped = p.watch
 	p.rerouter, p.layout = nil, nil
-	p.statuses = map[int]topology.Status{}
+	p.statuses = map[int]state.Status{}
 	p.runs = true
 	p.pace.Go(func() {
 		if _, err := p.boot(file, &model, number); err != nil {

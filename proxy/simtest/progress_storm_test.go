@@ -3,7 +3,7 @@ package simtest
 import (
 	"time"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // rage plays a random storm. Its faults last, unless the storm itself repairs them.
@@ -56,7 +56,7 @@ func (r *progressRun) anyFault() {
 func (r *progressRun) switchOver(g *replicaGroup) {
 	r.note("an operator asks for a failover of node %s", g.name)
 	r.touched[g] = true
-	r.orderWithin(time.Minute, g, topology.Failover{}, nil)
+	r.orderWithin(time.Minute, g, state.Failover{}, nil)
 }
 
 // switchOverAfter strikes the machine of a replica, sends its node a write, and asks for a planned failover after a delay.

@@ -24,7 +24,7 @@ type Member struct {
 	Format  int    `json:"format,omitempty"`
 }
 
-// The states of a Member. A silent one counts as gone after topology.GoneAfter.
+// The states of a Member. A silent one counts as gone after coordination.GoneAfter.
 const (
 	MemberLive    = "live"
 	MemberSilent  = "silent"

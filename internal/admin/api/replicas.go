@@ -77,7 +77,7 @@ func (r *Replication) Shortage() string {
 	return ""
 }
 
-// Failover is an operator's request for another primary. The fields are those of topology.Failover.
+// Failover is an operator's request for another primary. The fields are those of state.Failover.
 type Failover struct {
 	From, To string
 	Force    bool

@@ -13,7 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
 
@@ -22,7 +22,7 @@ const (
 	leaveInterval = 250 * time.Millisecond
 	// namelessTime is how long the server's name must be unknown to DNS before it counts as removed. It outlasts a cached answer.
 	namelessTime = 45 * time.Second
-	// usualPriority is the default of topology.StopSetting.
+	// usualPriority is the default of state.StopSetting.
 	usualPriority = "100"
 )
 
@@ -50,7 +50,7 @@ func (a *Attendant) Run(ctx context.Context) {
 	for reset := false; ; {
 		var err error
 		if !reset { // an earlier Attendant may have announced a stop that has not come
-			err = a.Server.ConfigSet(ctx, topology.StopSetting, usualPriority).Err()
+			err = a.Server.ConfigSet(ctx, state.StopSetting, usualPriority).Err()
 			reset = err == nil
 		}
 		if err != nil {
@@ -125,7 +125,7 @@ func (a *Attendant) Leave(ctx context.Context) error {
 
 // mayStop returns why the server must keep running, or nil.
 func (a *Attendant) mayStop(ctx context.Context) error {
-	err := a.Server.ConfigSet(ctx, topology.StopSetting, topology.StopValue).Err()
+	err := a.Server.ConfigSet(ctx, state.StopSetting, state.StopValue).Err()
 	if errors.Is(err, syscall.ECONNREFUSED) || a.isNameless(ctx) {
 		return nil
 	}

@@ -15,7 +15,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/router"
 )
@@ -184,7 +184,7 @@ func (c *Change) readBadges(ctx context.Context, server badgeServer, next bool) 
 	defer cancel()
 	defer func() { _ = client.Close() }()
 	list, err := client.ClientList(ctx).Result()
-	if err == nil && !serverinfo.HasClient(list, topology.NamePrefix+c.g.Incarnation) {
+	if err == nil && !serverinfo.HasClient(list, remote.NamePrefix+c.g.Incarnation) {
 		err = errors.New("the server refuses CLIENT SETNAME")
 	}
 	return follow.BadgesIn(list, c.g.Incarnation), err

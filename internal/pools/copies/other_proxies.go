@@ -9,7 +9,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/serverinfo"
 )
 
@@ -35,7 +35,7 @@ func (g *Guard) otherProxiesOn(ctx context.Context, client redis.Cmdable, a *dir
 	others := otherProxies{badges: follow.BadgesIn(list, g.Incarnation)}
 	for _, proxy := range follow.ProxiesIn(list) {
 		_, known := others.badges[proxy]
-		own := proxy == g.Incarnation || proxy == topology.FollowerName && a.Config.IsManaged() && !cfg.Topology.Shared()
+		own := proxy == g.Incarnation || proxy == remote.FollowerName && a.Config.IsManaged() && !cfg.Topology.Shared()
 		others.unknown = others.unknown || !known && !own
 	}
 	return others, nil

@@ -10,7 +10,7 @@ import (
 
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/traits"
 	"ringmain/internal/serverinfo"
 )
@@ -94,11 +94,11 @@ func existing(ctx context.Context, client *redis.Client, keys []string) (n int64
 
 // readClients sets Clients and Proxies from the reply to CLIENT LIST.
 func (s *Server) readClients(list string, isOutsider func(string, follow.Badge) bool) {
-	if !serverinfo.HasClient(list, topology.NamePrefix) { // the server refuses names, so Ringmain's connections look like any other
+	if !serverinfo.HasClient(list, remote.NamePrefix) { // the server refuses names, so Ringmain's connections look like any other
 		return
 	}
 	for c := range serverinfo.Clients(list) {
-		isClient := !strings.HasPrefix(c.Name, topology.NamePrefix) && !strings.HasPrefix(c.Name, "sentinel-") &&
+		isClient := !strings.HasPrefix(c.Name, remote.NamePrefix) && !strings.HasPrefix(c.Name, "sentinel-") &&
 			!strings.ContainsAny(c.Flags, "SM")
 		if isClient && len(s.Clients) < maxClients {
 			s.Clients = append(s.Clients, strings.TrimSpace(c.Name[:min(len(c.Name), 64)]+" "+c.Address))
@@ -106,9 +106,9 @@ func (s *Server) readClients(list string, isOutsider func(string, follow.Badge) 
 	}
 	badges := follow.BadgesIn(list, "")
 	for _, proxy := range follow.ProxiesIn(list) {
-		name := topology.NamePrefix + proxy
+		name := remote.NamePrefix + proxy
 		isNew := len(s.Proxies) < maxClients && !slices.Contains(s.Proxies, name)
-		if isNew && proxy != topology.FollowerName && isOutsider(proxy, badges[proxy]) {
+		if isNew && proxy != remote.FollowerName && isOutsider(proxy, badges[proxy]) {
 			s.Proxies = append(s.Proxies, name)
 		}
 	}

@@ -29,7 +29,7 @@ func ScriptSite(pool, node string) Note {
 	return Note(fmt.Sprintf("pool %q: scripts use undeclared keys on node %q", pool, node))
 }
 
-// Confirmed says that an operator has accepted that the layout with this topology.Fingerprint parts such keys.
+// Confirmed says that an operator has accepted that the layout with this state.Fingerprint parts such keys.
 func Confirmed(pool, layout string) Note {
 	return Note(fmt.Sprintf("pool %q: layout %s is confirmed", pool, layout))
 }

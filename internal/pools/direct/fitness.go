@@ -7,6 +7,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/tidwall/redcon"
 
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/topology"
 )
 
@@ -38,7 +39,7 @@ func (a *Access) ForeignData(ctx context.Context, replica, primary string) (reas
 }
 
 // AskerOf returns a function that sends commands through a client.
-func AskerOf(ctx context.Context, client *redis.Client) topology.Asker {
+func AskerOf(ctx context.Context, client *redis.Client) remote.Asker {
 	return func(words ...string) ([]byte, error) {
 		var args []any
 		for _, word := range words {

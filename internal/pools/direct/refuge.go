@@ -10,7 +10,7 @@ import (
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/erase"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // CheckRefuge checks the refuge_database on a server of a pool that reroutes. If Ringmain could not use this database, the
@@ -43,18 +43,18 @@ func (a *Access) CheckRefuge(ctx context.Context, pool, address string) (problem
 // foreignKeys returns the number of keys in a refuge, except for Ringmain's own keys. If the refuge has a marker of the pool,
 // all keys are Ringmain's, and marked is true. The connection must have selected the refuge.
 func foreignKeys(ctx context.Context, conn *redis.Conn, pool string) (n int64, marked bool, err error) {
-	marker, err := conn.Get(ctx, topology.MarkerKey).Result()
+	marker, err := conn.Get(ctx, state.MarkerKey).Result()
 	if err != nil && !errors.Is(err, redis.Nil) {
 		return 0, false, err
 	}
-	if topology.IsMarker(marker, pool) {
+	if state.IsMarker(marker, pool) {
 		return 0, true, nil
 	}
 	all, err := conn.DBSize(ctx).Result()
 	if err != nil || marker != "" { // another pool or another program has written this marker
 		return all, false, err
 	}
-	own, err := conn.Exists(ctx, topology.NoticeKey).Result()
+	own, err := conn.Exists(ctx, state.NoticeKey).Result()
 	return all - own, false, err
 }
 
@@ -75,7 +75,7 @@ func TryRefuge(ctx context.Context, client *redis.Client, refuge int, pool strin
 	}
 	eraser := Eraser(ctx, conn)
 	eraser.Durable = refuge == 0
-	return 0, eraser.Refuge(erase.Rerouted, erase.Kept{MarkerKey: topology.MarkerKey})
+	return 0, eraser.Refuge(erase.Rerouted, erase.Kept{MarkerKey: state.MarkerKey})
 }
 
 // HasOnlyANotice reports whether a fleet's notice is the only key in a database. A fleet writes it to a new server before the marker.
@@ -84,7 +84,7 @@ func HasOnlyANotice(ctx context.Context, client *redis.Client, database int) boo
 	var all, notices *redis.IntCmd
 	err := InDatabase(ctx, client, database, func(p redis.Pipeliner) {
 		all = p.DBSize(ctx)
-		notices = p.Exists(ctx, topology.NoticeKey)
+		notices = p.Exists(ctx, state.NoticeKey)
 	})
 	return err == nil && all.Val() == notices.Val()
 }
@@ -98,7 +98,7 @@ func Marker(ctx context.Context, client *redis.Client, refuge int) string {
 // ReadMarker is Marker for callers that must tell an error from a missing marker.
 func ReadMarker(ctx context.Context, client *redis.Client, database int) (string, error) {
 	var marker *redis.StringCmd
-	err := InDatabase(ctx, client, database, func(p redis.Pipeliner) { marker = p.Get(ctx, topology.MarkerKey) })
+	err := InDatabase(ctx, client, database, func(p redis.Pipeliner) { marker = p.Get(ctx, state.MarkerKey) })
 	switch {
 	case errors.Is(err, redis.Nil):
 		return "", nil

@@ -9,9 +9,11 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/resp"
 )
 
@@ -22,7 +24,7 @@ type planConns struct {
 	loop  ioloop.Loop
 	// template has the options for each connection, except for the address.
 	template *backend.Options
-	vigil    *topology.Vigil
+	vigil    *coordination.Vigil
 	// readsMarkers is set while ask must also read the markers. Only the caller of ask uses it.
 	readsMarkers bool
 	// The other fields are used on the loop only, and have the address as their key.
@@ -32,9 +34,9 @@ type planConns struct {
 
 // newPlanConns prepares the connections. opt has the options with which event loops connect to one of the pool's
 // servers. The new connections use most of these options.
-func newPlanConns(world pace.World, loop ioloop.Loop, opt *backend.Options, vigil *topology.Vigil) *planConns {
+func newPlanConns(world pace.World, loop ioloop.Loop, opt *backend.Options, vigil *coordination.Vigil) *planConns {
 	own := *rerouting.ControlOptions([]*backend.Options{opt})[0]
-	own.ClientName = topology.NamePrefix + topology.NoticesName
+	own.ClientName = remote.NamePrefix + remote.NoticesName
 	own.Log = slog.New(slog.DiscardHandler)                               // the health checks already log which servers do not work
 	own.Backoff = backend.Backoff{Min: askInterval / 4, Max: askInterval} // commands wait for the permit after a slow command
 	return &planConns{world: world, loop: loop, template: &own, vigil: vigil, servers: map[string]*backend.Server{}, named: map[string]bool{}}
@@ -120,7 +122,7 @@ func (a *planConns) ask(ctx context.Context, database int, addresses map[string]
 			a.showClaims(address, conn, name)
 			var marker []byte
 			if readsMarkers {
-				send(conn, func(reply []byte, _ *backend.Failure) { marker, _ = resp.Bulk(reply) }, "GET", topology.MarkerKey)
+				send(conn, func(reply []byte, _ *backend.Failure) { marker, _ = resp.Bulk(reply) }, "GET", state.MarkerKey)
 			}
 			send(conn, func(reply []byte, failure *backend.Failure) {
 				a.tellVigil(address, reply, failure, asked+prompt)
@@ -130,7 +132,7 @@ func (a *planConns) ask(ctx context.Context, database int, addresses map[string]
 				}
 				answers <- n
 				arrived <- struct{}{}
-			}, "GET", topology.NoticeKey)
+			}, "GET", state.NoticeKey)
 		}
 	})
 	end := a.world.Clock() + askInterval

@@ -7,18 +7,20 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/coordination"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // All proxies that reroute a pool together share a list of its servers. OutdatedNodes compares this list with the nodes in
 // a configuration, and describes the differences. It returns "" if there are none. It also returns "" if no majority of the
 // servers answers before ctx ends, because the list is then not known. It writes nothing to the servers.
 func OutdatedNodes(ctx context.Context, p *config.Pool, targetAt func(address string) health.Target) string {
-	follower := topology.NewFollower(rerouting.LayoutOf(p).Hashing, p.Refuge(), 1) // the length of the permit does not matter: Until only shows whether a majority has answered
+	follower := coordination.NewFollower(rerouting.LayoutOf(p).Hashing, p.Refuge(), 1) // the length of the permit does not matter: Until only shows whether a majority has answered
 	asked := map[string]bool{}
 	// ask asks the given servers for the plan, but no server twice. It returns false if all of them were already asked.
-	ask := func(servers []topology.Listed) bool {
+	ask := func(servers []state.Listed) bool {
 		answers, waiting := make(chan notice), 0
 		for _, s := range servers {
 			for _, address := range s.Servers() {
@@ -49,13 +51,13 @@ func OutdatedNodes(ctx context.Context, p *config.Pool, targetAt func(address st
 // plan: the refuge.
 func readNotice(ctx context.Context, t health.Target, refuge int, address string) notice {
 	n := notice{address: address}
-	t.ClientName = topology.NamePrefix + topology.NoticesName
+	t.ClientName = remote.NamePrefix + remote.NoticesName
 	client := health.NewClient(t)
 	defer func() { _ = client.Close() }() // an error does not matter, because no request is pending
 	var text, info *redis.StringCmd
 	_, err := client.Pipelined(ctx, func(pipe redis.Pipeliner) error {
 		pipe.Do(ctx, "SELECT", refuge)
-		text, info = pipe.Get(ctx, topology.NoticeKey), pipe.Info(ctx, "server")
+		text, info = pipe.Get(ctx, state.NoticeKey), pipe.Info(ctx, "server")
 		return nil
 	})
 	if err == nil {

@@ -9,12 +9,12 @@ import (
 	"ringmain/health"
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
 
-// This file connects topology.Vigil, which knows of slow commands, with the servers, the votes and the controller.
+// This file connects coordination.Vigil, which knows of slow commands, with the servers, the votes and the controller.
 
 // tellVigil passes on the outcome of a request for the plan. A reply that arrives after the time due is no sign of health.
 func (a *planConns) tellVigil(address string, reply []byte, failure *backend.Failure, due time.Duration) {
@@ -28,7 +28,7 @@ func (a *planConns) tellVigil(address string, reply []byte, failure *backend.Fai
 	}
 }
 
-// showClaims gives a connection the name from topology.Vigil.ConnName. It must be called on the loop.
+// showClaims gives a connection the name from coordination.Vigil.ConnName. It must be called on the loop.
 func (a *planConns) showClaims(address string, conn *backend.Conn, name string) {
 	claims := name != a.template.ClientName
 	if !claims && !a.named[address] {
@@ -79,7 +79,7 @@ func connectedClients(info string) int {
 }
 
 // keepVigil updates the vigil after a round of requests. p is the plan in use.
-func (f *Fleet) keepVigil(ctx context.Context, p *topology.Plan) {
+func (f *Fleet) keepVigil(ctx context.Context, p *state.Plan) {
 	now, decides := f.world.Clock(), f.decides()
 	f.vigil.Update(p, f.follower.Until(), now, time.Duration(f.file().Timeouts.Slow), func(slot int) bool { return f.options[slot].Facts.Slow() })
 	if address := f.vigil.Witness(decides, f.hasAllPermits(p), now); address != "" {

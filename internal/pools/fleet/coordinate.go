@@ -8,15 +8,18 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
+	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/store"
 	"ringmain/internal/pools/topology"
 )
 
-// coordination has the fields of the type Fleet that are needed if this proxy uses the store (topology.store). The
+// membership has the fields of the type Fleet that are needed if this proxy uses the store (topology.store). The
 // coordinator is one of the proxies that use the store, and decides which servers are in use.
-type coordination struct {
+type membership struct {
 	// These four fields are nil if this proxy does not use the store. It then only follows the plan.
 	plans   store.Register // the plan
 	beats   store.Register // the coordinator's heartbeat
@@ -129,9 +132,9 @@ func (f *Fleet) lead(ctx context.Context) {
 		stop()
 		work.Wait()
 	}()
-	set := topology.CoordinatorSettings{Name: f.name(), Host: f.host.AddressToward(ctx, latest.List()), Refuge: f.refuge, Hashing: f.hashing, Last: latest.Plan,
+	set := coordination.CoordinatorSettings{Name: f.name(), Host: f.host.AddressToward(ctx, latest.List()), Refuge: f.refuge, Hashing: f.hashing, Last: latest.Plan,
 		Permit: fleetPermit, Margin: fleetMargin, Retry: fleetMargin, Rival: f.reportRival()}
-	c := topology.TakeRole(set, w, f.incarnation)
+	c := coordination.TakeRole(set, w, f.incarnation)
 	if c == nil {
 		return
 	}
@@ -154,32 +157,32 @@ func (f *Fleet) lead(ctx context.Context) {
 }
 
 // controlOptions returns the options for the coordinator's connections to the servers, by server slot.
-func (w *coordinatorWorld) controlOptions(c *topology.Coordinator) []*backend.Options {
+func (w *coordinatorWorld) controlOptions(c *coordination.Coordinator) []*backend.Options {
 	options, list := rerouting.ControlOptions(w.options), c.List()
 	for slot, opt := range options {
 		opt.Name, opt.Address, opt.NoAddress = "", "", "is not in the list"
 		if slot < len(list) {
 			opt.Name, opt.Address = list[slot].Name, list[slot].Address
 		}
-		opt.ClientName, opt.Permit = topology.NamePrefix+topology.ControlName(c.Term()), &w.permit
+		opt.ClientName, opt.Permit = remote.NamePrefix+remote.ControlName(c.Term()), &w.permit
 		opt.Request = min(opt.Request, fleetPermit) // a server that hangs must not delay changes to the other servers
 	}
 	return options
 }
 
 // settings returns the settings of the controller.
-func (f *Fleet) settings(ctx context.Context, c *topology.Coordinator, control *rerouting.Control) topology.Settings {
+func (f *Fleet) settings(ctx context.Context, c *coordination.Coordinator, control *rerouting.Control) topology.Settings {
 	return topology.Settings{
-		Pool: f.pool, Servers: c.List(), Hashing: c.Resumed().Layout.Hashing, Owner: topology.Layout.Owner, Refuge: f.refuge,
+		Pool: f.pool, Servers: c.List(), Hashing: c.Resumed().Layout.Hashing, Owner: state.Layout.Owner, Refuge: f.refuge,
 		Moves:       f.moves(func() context.Context { return ctx }, f.board),
 		MaxOut:      f.cfg.MaxDownInFleet,
-		Incarnation: topology.ControlName(c.Term()), Interval: time.Duration(f.cfg.Health.Interval),
+		Incarnation: remote.ControlName(c.Term()), Interval: time.Duration(f.cfg.Health.Interval),
 		Flush: f.cfg.OnNodeReturn == "flush",
 		Fleet: &topology.FleetSettings{
 			Resume: c.Resume(), Resumed: c.Resumed(), FirstEpoch: c.Term() << 20, Lost: c.Lost,
 			Busy: func() bool { return f.vigil.Busy(f.world.Clock()) },
 			File: rerouting.ListOf(f.file()), Hush: c.Hush, Restart: c.Restart, Rival: c.Rival,
-			Silent: f.isSilent, Outsiders: topology.OutsidersIn, Dissenter: f.host.Dissenter(),
+			Silent: f.isSilent, Outsiders: coordination.OutsidersIn, Dissenter: f.host.Dissenter(),
 		},
 		Copies: rerouting.CopiesOf(f.host),
 		Seed:   f.incarnation,
@@ -298,7 +301,7 @@ func (w *coordinatorWorld) CallAt(address string, args ...string) ([]byte, error
 }
 
 // Connect implements topology.FleetWorld.
-func (w *coordinatorWorld) Connect(server int, to topology.Listed) {
+func (w *coordinatorWorld) Connect(server int, to state.Listed) {
 	w.control.Connect(w.ctx, server, to)
 }
 

@@ -12,30 +12,32 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/store"
 	"ringmain/internal/pools/topology"
 )
 
 const (
-	// filesInterval is how often a member reads topology.Files, and the coordinator reviews it.
+	// filesInterval is how often a member reads coordination.Files, and the coordinator reviews it.
 	filesInterval = 2 * askInterval
 	// The pauses before a step is tried again. A refused step costs nothing, but a failed one may have made commands wait.
 	retryRefused, retryFailed = 3 * time.Second, 15 * time.Second
 )
 
-// files is a member's access to topology.Files. It has a register of its own, because members of cd8b19c4 drop unknown fields
+// files is a member's access to coordination.Files. It has a register of its own, because members of cd8b19c4 drop unknown fields
 // from the others.
 type files struct {
-	register store.Register  // nil if this proxy only follows
-	member   string          // see MemberName
-	began    topology.Layout // that of its file at the start
+	register store.Register // nil if this proxy only follows
+	member   string         // see MemberName
+	began    state.Layout   // that of its file at the start
 
-	free    chan struct{}                   // has an element unless changeFiles is running
-	known   atomic.Pointer[string]          // the latest text of the register; it replaces one that the store has lost
-	live    atomic.Pointer[liveMembers]     // set by exchange
-	planned atomic.Pointer[topology.Layout] // see findList
+	free    chan struct{}                // has an element unless changeFiles is running
+	known   atomic.Pointer[string]       // the latest text of the register; it replaces one that the store has lost
+	live    atomic.Pointer[liveMembers]  // set by exchange
+	planned atomic.Pointer[state.Layout] // see findList
 }
 
 // liveMembers has the incarnations of the members that were live at a time of backend.Clock.
@@ -62,12 +64,12 @@ func (s *files) liveAt(now time.Duration) []string {
 }
 
 // decodeFiles parses a text from the store. An invalid text counts as empty.
-func decodeFiles(text string) *topology.Files {
-	record := &topology.Files{}
+func decodeFiles(text string) *coordination.Files {
+	record := &coordination.Files{}
 	if json.Unmarshal([]byte(text), record) != nil {
-		return &topology.Files{}
+		return &coordination.Files{}
 	}
-	if g := record.Goal; g != nil && !slices.Contains(record.Standing, topology.Fingerprint(g.Layout())) {
+	if g := record.Goal; g != nil && !slices.Contains(record.Standing, state.Fingerprint(g.Layout())) {
 		record.Goal = nil
 	}
 	return record
@@ -75,7 +77,7 @@ func decodeFiles(text string) *topology.Files {
 
 // changeFiles enters this member's file into the record in the store, applies edit, and returns the result. It writes only if
 // something has changed, and starts over if another member was faster.
-func (f *Fleet) changeFiles(ctx context.Context, edit func(record *topology.Files, file topology.Layout)) (*topology.Files, error) {
+func (f *Fleet) changeFiles(ctx context.Context, edit func(record *coordination.Files, file state.Layout)) (*coordination.Files, error) {
 	if !f.world.Wait(ctx, pace.Never, f.files.free) {
 		return nil, ctx.Err()
 	}
@@ -114,7 +116,7 @@ func (f *Fleet) changeFiles(ctx context.Context, edit func(record *topology.File
 	}
 }
 
-func encodeFiles(record *topology.Files) string {
+func encodeFiles(record *coordination.Files) string {
 	b, _ := json.Marshal(record) // cannot fail: it has only strings and numbers
 	return string(b)
 }
@@ -160,30 +162,30 @@ func (f *Fleet) findList(ctx context.Context) {
 		return
 	}
 	text, _, err := f.plans.Load(ctx)
-	waits := topology.StartWaitsIn(text) // after a loss of the store, this proxy may still have the former fleet's plan
+	waits := coordination.StartWaitsIn(text) // after a loss of the store, this proxy may still have the former fleet's plan
 	f.startWaits.Store(&waits)
 	switch {
 	case err != nil:
 	case hasPlan:
 		f.fetched.Store(&text)
 	default:
-		l := topology.LayoutIn(text, f.hashing)
+		l := state.LayoutIn(text, f.hashing)
 		f.files.planned.Store(&l)
 	}
 }
 
 // storedLayout returns what findList has found, or a layout without servers.
-func (s *files) storedLayout() topology.Layout {
+func (s *files) storedLayout() state.Layout {
 	if l := s.planned.Load(); l != nil {
 		return *l
 	}
-	return topology.Layout{}
+	return state.Layout{}
 }
 
 // followFiles changes the list of servers when the members' files agree on a new one, until ctx ends.
 func (f *Fleet) followFiles(ctx context.Context, c *topology.Controller) {
-	var watch topology.FileWatch
-	var failed *topology.Goal // not tried again before retry
+	var watch coordination.FileWatch
+	var failed *state.Goal // not tried again before retry
 	var retry time.Duration
 	tick := pace.Every(f.world, filesInterval)
 	for ctx.Err() == nil {
@@ -191,14 +193,14 @@ func (f *Fleet) followFiles(ctx context.Context, c *topology.Controller) {
 		if f.Plan() != nil {
 			used = f.Layout()
 		}
-		record, err := f.changeFiles(ctx, func(record *topology.Files, file topology.Layout) {
+		record, err := f.changeFiles(ctx, func(record *coordination.Files, file state.Layout) {
 			if live != nil && len(used.Servers) > 0 {
 				watch.Review(record, file, used, live, f.world.Clock())
 			}
 		})
 		switch {
 		case err != nil || live == nil:
-			watch = topology.FileWatch{}
+			watch = coordination.FileWatch{}
 		case record.Goal != nil && !record.Goal.Paused && (!sameGoal(record.Goal, failed) || record.Goal.Trouble == "" || f.world.Clock() >= retry):
 			failed, retry = record.Goal, f.approach(ctx, c, record.Goal)+f.world.Clock()
 		}
@@ -206,24 +208,24 @@ func (f *Fleet) followFiles(ctx context.Context, c *topology.Controller) {
 	}
 }
 
-func sameGoal(a, b *topology.Goal) bool { return a != nil && b != nil && a.Layout().Equal(b.Layout()) }
+func sameGoal(a, b *state.Goal) bool { return a != nil && b != nil && a.Layout().Equal(b.Layout()) }
 
 // approach takes a step towards a goal, stores what remains, and returns the pause before the next step.
-func (f *Fleet) approach(ctx context.Context, c *topology.Controller, goal *topology.Goal) (pause time.Duration) {
+func (f *Fleet) approach(ctx context.Context, c *topology.Controller, goal *state.Goal) (pause time.Duration) {
 	rest, err := f.approachIfPermitted(ctx, c, *goal)
 	switch {
 	case errors.Is(err, topology.ErrOverruled):
 		f.log.Warn("the list of servers no longer changes to the nodes in the members' files", "pool", f.pool, "cause", err)
 	case err != nil && rest == nil: // this proxy is no longer the coordinator
 		return 0
-	case errors.As(err, new(topology.Refusal)):
+	case errors.As(err, new(state.Refusal)):
 		pause = retryRefused
 	case err != nil:
 		pause = retryFailed
 	case rest == nil:
 		f.log.Info("the list of servers has changed to the nodes in the members' files", "pool", f.pool)
 	}
-	_, _ = f.changeFiles(ctx, func(record *topology.Files, _ topology.Layout) { // after an error, Approach finds the step done
+	_, _ = f.changeFiles(ctx, func(record *coordination.Files, _ state.Layout) { // after an error, Approach finds the step done
 		if sameGoal(record.Goal, goal) {
 			record.Goal = rest
 		}

@@ -6,9 +6,10 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // textRegister is a store.Register for one goroutine.
@@ -56,9 +57,9 @@ func memberWith(letters string, files, reports *textRegister) *Fleet {
 func TestMemberRestoresTheFilesThatTheStoreHasLost(t *testing.T) {
 	register, reports := &textRegister{}, &textRegister{text: `{"own": {"count": 1}, "x": {"count": 7}, "y": {"count": 9}}`}
 	f := memberWith("abc", register, reports)
-	share := func() *topology.Files {
+	share := func() *coordination.Files {
 		t.Helper()
-		if _, err := f.changeFiles(t.Context(), func(*topology.Files, topology.Layout) {}); err != nil {
+		if _, err := f.changeFiles(t.Context(), func(*coordination.Files, state.Layout) {}); err != nil {
 			t.Fatal(err)
 		}
 		return decodeFiles(register.text)
@@ -80,28 +81,28 @@ func TestMemberRestoresTheFilesThatTheStoreHasLost(t *testing.T) {
 func TestReloadBeforeTheStoreAnswersIsAnEdit(t *testing.T) {
 	f := memberWith("abc", &textRegister{}, &textRegister{})
 	f.host = poolFile{cfg: poolNamed("abd")}
-	record, err := f.changeFiles(t.Context(), func(*topology.Files, topology.Layout) {})
+	record, err := f.changeFiles(t.Context(), func(*coordination.Files, state.Layout) {})
 	if err != nil || !record.Members[0].Edited {
 		t.Errorf("%+v, %v", record, err)
 	}
 }
 
 func TestOutlookNamesTheStepsAndWhatTheyWaitFor(t *testing.T) {
-	list := func(letters string) topology.Layout { return rerouting.LayoutOf(poolNamed(letters)) }
+	list := func(letters string) state.Layout { return rerouting.LayoutOf(poolNamed(letters)) }
 	for _, test := range []struct {
 		own, other, live string // the files of two members that began with abc, and the live members
-		goal             *topology.Goal
+		goal             *state.Goal
 		want             string
 	}{
 		{"abc", "abd", "A B", nil, ""},
 		{"abd", "abc", "A B", nil, "the list will change (add d d:1, remove c) when these members have the same nodes, too: host-b. Edit their files"},
 		{"abd", "abd", "A B released", nil, "Ringmain 0.2.0 does not: upgrade 1 member"},
 		{"abd", "abd", "A B", nil, "the list will change (add d d:1, remove c) in a moment"},
-		{"abd", "abd", "A B", &topology.Goal{To: list("abd").Servers, Hashing: list("abd").Hashing}, "the list is changing (add d d:1, remove c)"},
-		{"abd", "abd", "A B", &topology.Goal{To: list("abd").Servers, Hashing: list("abd").Hashing, Trouble: "d is down"}, "the change of the list has stopped: d is down. Ringmain keeps trying"},
-		{"abe", "abd", "A B", &topology.Goal{To: list("abd").Servers, Hashing: list("abd").Hashing, Trouble: "d is down"}, "keeps trying. Then the list will change (add e e:1, remove c) when"},
+		{"abd", "abd", "A B", &state.Goal{To: list("abd").Servers, Hashing: list("abd").Hashing}, "the list is changing (add d d:1, remove c)"},
+		{"abd", "abd", "A B", &state.Goal{To: list("abd").Servers, Hashing: list("abd").Hashing, Trouble: "d is down"}, "the change of the list has stopped: d is down. Ringmain keeps trying"},
+		{"abe", "abd", "A B", &state.Goal{To: list("abd").Servers, Hashing: list("abd").Hashing, Trouble: "d is down"}, "keeps trying. Then the list will change (add e e:1, remove c) when"},
 	} {
-		record := &topology.Files{}
+		record := &coordination.Files{}
 		record.Enter("A", "host-a", list("abc"))
 		record.Enter("B", "host-b", list("abc"))
 		record.Complete, record.Goal = true, test.goal

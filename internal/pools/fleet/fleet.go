@@ -14,9 +14,11 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/store"
 	"ringmain/internal/pools/topology"
 	proxyservers "ringmain/proxy/servers"
@@ -48,41 +50,41 @@ type Fleet struct {
 	options     []*backend.Options // by server slot
 	pool        string
 	cfg         *config.Pool
-	hashing     topology.Hashing // in cfg
-	refuge      int              // as in topology.Settings
+	hashing     state.Hashing // in cfg
+	refuge      int           // as in topology.Settings
 	board       *move.Board
 	moves       func(ctx func() context.Context, board *move.Board) *topology.Moves
 	scope       router.Scope
-	first       int                             // index of the pool's first server
-	served      chan struct{}                   // closed when the pool is in use for the first time
-	listed      atomic.Pointer[topology.Layout] // the one that event loops use
-	latest      atomic.Pointer[latestPlan]      // see learnLatest; nil until the latest plan is known
-	fetched     atomic.Pointer[string]          // a text from the store that the follower has not seen yet, see findList
-	heard       map[string]time.Duration        // when this proxy sent the latest request that a server has answered, by the server's address
-	differ      atomic.Pointer[string]          // the result of Differs; nil until a plan is in use
-	// startWaits is nil, or topology.StartWaitsIn for the plan that findList has fetched.
+	first       int                          // index of the pool's first server
+	served      chan struct{}                // closed when the pool is in use for the first time
+	listed      atomic.Pointer[state.Layout] // the one that event loops use
+	latest      atomic.Pointer[latestPlan]   // see learnLatest; nil until the latest plan is known
+	fetched     atomic.Pointer[string]       // a text from the store that the follower has not seen yet, see findList
+	heard       map[string]time.Duration     // when this proxy sent the latest request that a server has answered, by the server's address
+	differ      atomic.Pointer[string]       // the result of Differs; nil until a plan is in use
+	// startWaits is nil, or coordination.StartWaitsIn for the plan that findList has fetched.
 	startWaits atomic.Pointer[string]
 	// compared is the result of the method file when compareWithFile was last called.
 	compared *config.Pool
 	// mistaken has the nodes of a configuration that has turned out to lead to another pool, or is nil.
-	mistaken []topology.Listed
+	mistaken []state.Listed
 	// planless counts the rounds before the first plan.
 	planless int
 
-	follower  *topology.Follower
-	vigil     *topology.Vigil
+	follower  *coordination.Follower
+	vigil     *coordination.Vigil
 	permit    backend.Permit // the permit to use the plan at all
-	permits   [topology.MaxSlots]nodePermit
-	planConns *planConns                    // asks the servers for the plan
-	applied   atomic.Pointer[topology.Plan] // the plan that event loops use
-	since     time.Duration                 // when event loops began to use the applied plan, or last waited for a permit
-	usable    bool                          // the permit was valid when reviewPermit last checked it
-	waiting   bool                          // it was not, but commands wait for the next one
+	permits   [state.MaxSlots]nodePermit
+	planConns *planConns                 // asks the servers for the plan
+	applied   atomic.Pointer[state.Plan] // the plan that event loops use
+	since     time.Duration              // when event loops began to use the applied plan, or last waited for a permit
+	usable    bool                       // the permit was valid when reviewPermit last checked it
+	waiting   bool                       // it was not, but commands wait for the next one
 	refusals  refusals
-	refused   [topology.MaxSlots]atomic.Pointer[api.Unusable] // see Unusable
-	problem   atomic.Pointer[string]                          // why this proxy does not serve the pool, nil if it does
+	refused   [state.MaxSlots]atomic.Pointer[api.Unusable] // see Unusable
+	problem   atomic.Pointer[string]                       // why this proxy does not serve the pool, nil if it does
 
-	coordination
+	membership
 	files files
 }
 
@@ -106,13 +108,13 @@ func New(set rerouting.Settings, shared store.Store, member, release string) *Fl
 	scope, _ := set.Snapshot.ScopeOf(name)
 	first := int(set.Snapshot.AllPlaces(scope).First)
 	file := rerouting.LayoutOf(pool)
-	vigil := topology.NewVigil(fleetPermit, pool.Refuge() == 0)
+	vigil := coordination.NewVigil(fleetPermit, pool.Refuge() == 0)
 	f := &Fleet{
-		host: set.Pool, world: set.World, log: set.Log, incarnation: set.Incarnation, loop: set.Loop, snapshot: set.Snapshot, options: set.Options[:topology.MaxSlots],
+		host: set.Pool, world: set.World, log: set.Log, incarnation: set.Incarnation, loop: set.Loop, snapshot: set.Snapshot, options: set.Options[:state.MaxSlots],
 		pool: name, cfg: pool, scope: scope, first: first, served: make(chan struct{}), heard: map[string]time.Duration{},
-		follower: topology.NewFollower(file.Hashing, pool.Refuge(), fleetPermit), vigil: vigil, planConns: newPlanConns(set.World, set.Loop, set.Options[0], vigil),
+		follower: coordination.NewFollower(file.Hashing, pool.Refuge(), fleetPermit), vigil: vigil, planConns: newPlanConns(set.World, set.Loop, set.Options[0], vigil),
 		hashing: file.Hashing, refuge: pool.Refuge(), board: rerouting.NewBoard(set.Pool), moves: set.Moves,
-		coordination: coordination{wake: make(chan struct{}, 1), checked: make(chan struct{}, 1), down: map[int]string{}},
+		membership: membership{wake: make(chan struct{}, 1), checked: make(chan struct{}, 1), down: map[int]string{}},
 	}
 	f.listed.Store(&file)
 	f.permit.Clock, f.files.free = set.World.Clock, make(chan struct{}, 1)
@@ -179,10 +181,10 @@ func (f *Fleet) addresses() map[string]bool {
 // ask asks the servers for the plan.
 func (f *Fleet) ask(ctx context.Context) {
 	addresses, asked := f.addresses(), f.world.Clock()
-	var seen []topology.Sighting
+	var seen []coordination.Sighting
 	f.planConns.readsMarkers = f.follower.Plan() == nil
 	f.planConns.ask(ctx, f.refuge, addresses, time.Duration(f.file().Health.Timeout), func(n notice) {
-		seen = append(seen, topology.Sighting{Address: n.address, RunID: n.runID, Notice: n.text, Marker: n.marker})
+		seen = append(seen, coordination.Sighting{Address: n.address, RunID: n.runID, Notice: n.text, Marker: n.marker})
 		if n.answered {
 			f.heard[n.address] = asked
 		}
@@ -220,7 +222,7 @@ func (f *Fleet) ask(ctx context.Context) {
 }
 
 // lastHeard returns when this proxy sent the latest request that any server of a node has answered, or 0.
-func (f *Fleet) lastHeard(node topology.Listed) (asked time.Duration) {
+func (f *Fleet) lastHeard(node state.Listed) (asked time.Duration) {
 	for _, address := range node.Servers() {
 		asked = max(asked, f.heard[address])
 	}
@@ -230,7 +232,7 @@ func (f *Fleet) lastHeard(node topology.Listed) (asked time.Duration) {
 // storeHasOtherServers reports whether only servers answer that the plan in the store does not list.
 func (f *Fleet) storeHasOtherServers() bool {
 	stored := f.files.storedLayout().WithKeys()
-	answers := func(s topology.Listed) bool { return f.lastHeard(s) > 0 }
+	answers := func(s state.Listed) bool { return f.lastHeard(s) > 0 }
 	return len(stored) > 0 && !slices.ContainsFunc(stored, answers) && slices.ContainsFunc(rerouting.ListOf(f.file()), answers)
 }
 
@@ -238,7 +240,7 @@ func (f *Fleet) storeHasOtherServers() bool {
 // health.fall probes for its vote, and delay the failover.
 func (f *Fleet) suspect(address string) {
 	if p := f.applied.Load(); p != nil {
-		if slot := slices.IndexFunc(p.Servers, func(s topology.Planned) bool { return s.Address == address && s.Down == "" }); slot >= 0 {
+		if slot := slices.IndexFunc(p.Servers, func(s state.Planned) bool { return s.Address == address && s.Down == "" }); slot >= 0 {
 			f.options[slot].Suspect(true)
 		}
 	}
@@ -246,7 +248,7 @@ func (f *Fleet) suspect(address string) {
 
 // latestPlan is a plan of the pool. At the time askedAt, no newer plan was in use.
 type latestPlan struct {
-	*topology.Plan
+	*state.Plan
 	askedAt time.Duration
 }
 
@@ -259,8 +261,8 @@ func (f *Fleet) learnLatest() {
 		p = f.follower.Foreign()
 	}
 	durable := f.isDurable()
-	if p == nil || !slices.ContainsFunc(p.List(), func(s topology.Listed) bool { return s.Weight > 0 }) {
-		p = topology.FirstPlan(rerouting.ListOf(f.file()))
+	if p == nil || !slices.ContainsFunc(p.List(), func(s state.Listed) bool { return s.Weight > 0 }) {
+		p = state.FirstPlan(rerouting.ListOf(f.file()))
 		durable = durable && len(f.files.storedLayout().WithKeys()) > 0 // otherwise, only a silent node may know of a plan
 	}
 	var asked []time.Duration // 0 for servers that have not answered
@@ -270,7 +272,7 @@ func (f *Fleet) learnLatest() {
 		}
 	}
 	slices.Sort(asked)
-	if since := asked[len(asked)-topology.Quorum(len(asked), durable)]; since > 0 { // a quorum has answered a request from then or later
+	if since := asked[len(asked)-coordination.Quorum(len(asked), durable)]; since > 0 { // a quorum has answered a request from then or later
 		f.latest.Store(&latestPlan{p, since})
 	}
 }
@@ -280,9 +282,9 @@ func (f *Fleet) apply(ctx context.Context) {
 	p := f.follower.Plan()
 	switch other := f.follower.Foreign(); {
 	case other == nil || f.permit.Valid():
-	case other.Format > topology.Format:
+	case other.Format > state.Format:
 		f.report(fmt.Sprintf("this proxy does not serve the pool: it has format %d, and this release only knows format %d. Upgrade this proxy",
-			other.Format, topology.Format))
+			other.Format, state.Format))
 	default:
 		f.report("this proxy does not serve the pool: " + other.By + ", the coordinator, has other hash settings (distribution, hash or hash_tag) and runs Ringmain 0.2.0, or has another on_node_down or refuge_database")
 	}
@@ -327,9 +329,9 @@ func (f *Fleet) report(problem string) {
 
 // Sometimes, a server is in use according to the plan, but this proxy cannot use it. refuseUnusable makes commands for such
 // servers fail at once.
-func (f *Fleet) refuseUnusable(ctx context.Context, p *topology.Plan) {
+func (f *Fleet) refuseUnusable(ctx context.Context, p *state.Plan) {
 	general := ""
-	if !f.usable && !f.waiting && !p.NodesStandAlone(f.isDurable()) {
+	if !f.usable && !f.waiting && !coordination.NodesStandAlone(p, f.isDurable()) {
 		general = backend.ReasonNoPermit
 	}
 	own := f.ownFindings()
@@ -347,7 +349,7 @@ func (f *Fleet) refuseUnusable(ctx context.Context, p *topology.Plan) {
 }
 
 // use makes the event loops use a plan.
-func (f *Fleet) use(ctx context.Context, p *topology.Plan) error {
+func (f *Fleet) use(ctx context.Context, p *state.Plan) error {
 	if err := f.useList(ctx, p); err != nil {
 		return err
 	}
@@ -361,9 +363,9 @@ func (f *Fleet) use(ctx context.Context, p *topology.Plan) error {
 }
 
 // publish updates the state of a server for operators, and logs a message if this state has changed.
-func (f *Fleet) publish(i int, s topology.Planned, p *topology.Plan) {
+func (f *Fleet) publish(i int, s state.Planned, p *state.Plan) {
 	was := f.host.Status(i)
-	now := topology.Status{InUse: s.Down == "", Rerouted: s.Rerouted, Reason: s.Down, Since: f.world.Now(), Holdings: s.Holdings}
+	now := state.Status{InUse: s.Down == "", Rerouted: s.Rerouted, Reason: s.Down, Since: f.world.Now(), Holdings: s.Holdings}
 	now.Replication = s.Replication
 	if now.InUse {
 		now.Reason = "is in use"
@@ -403,8 +405,8 @@ func (f *Fleet) Trouble() string {
 	if waits := f.startWaits.Load(); waits != nil && *waits != "" {
 		return *waits
 	}
-	if p := f.Plan(); p != nil && p.StartWaits() != "" {
-		return p.StartWaits()
+	if p := f.Plan(); p != nil && coordination.StartWaits(p) != "" {
+		return coordination.StartWaits(p)
 	}
 	if problem := f.problem.Load(); problem != nil {
 		return *problem

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/store"
-	"ringmain/internal/pools/topology"
 )
 
 // formatsInterval is how often a member reads the statements of the others.
@@ -23,7 +23,7 @@ type formats struct {
 	known    atomic.Pointer[statements]
 }
 
-// statements has the text of each member's topology.Statement, so that the fields of later releases survive.
+// statements has the text of each member's state.Statement, so that the fields of later releases survive.
 type statements map[string]json.RawMessage
 
 // stateFormat keeps this member's statement in the store until ctx ends.
@@ -53,8 +53,8 @@ func (s *formats) exchange(ctx context.Context, own string, live []string) bool 
 			return false
 		}
 		maps.DeleteFunc(all, func(member string, _ json.RawMessage) bool { return !slices.Contains(live, member) })
-		all[own], _ = json.Marshal(topology.Statement{Format: topology.Format, Release: s.release}) // cannot fail
-		next, _ := json.Marshal(all)                                                                // its parts are valid
+		all[own], _ = json.Marshal(state.Statement{Format: state.Format, Release: s.release}) // cannot fail
+		next, _ := json.Marshal(all)                                                          // its parts are valid
 		_, swapped, err := s.register.Swap(ctx, revision, string(next))
 		if err != nil || !swapped {
 			return false
@@ -65,9 +65,9 @@ func (s *formats) exchange(ctx context.Context, own string, live []string) bool 
 }
 
 // of returns the statement of an incarnation. It is the zero Statement if there is none.
-func (s *formats) of(incarnation string) (stated topology.Statement) {
+func (s *formats) of(incarnation string) (stated state.Statement) {
 	if all := s.known.Load(); all != nil && json.Unmarshal((*all)[incarnation], &stated) == nil {
 		return stated
 	}
-	return topology.Statement{}
+	return state.Statement{}
 }

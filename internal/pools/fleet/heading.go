@@ -4,7 +4,9 @@ import (
 	"context"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 )
 
@@ -12,21 +14,21 @@ import (
 // use, or if the file is only outdated. Any goroutine may call it.
 func (f *Fleet) HeadsFor(cfg *config.Pool) bool {
 	file := rerouting.LayoutOf(cfg)
-	if f.Plan() == nil || topology.Fingerprint(file) == topology.Fingerprint(f.Layout()) {
+	if f.Plan() == nil || state.Fingerprint(file) == state.Fingerprint(f.Layout()) {
 		return false
 	}
 	known := f.files.known.Load()
 	if known == nil { // a follower
-		return topology.Fingerprint(file) != topology.Fingerprint(rerouting.LayoutOf(f.file()))
+		return state.Fingerprint(file) != state.Fingerprint(rerouting.LayoutOf(f.file()))
 	}
 	record := decodeFiles(*known)
 	record.Enter(f.incarnation, f.files.member, file)
 	verdict, _ := record.Judge(file, f.Layout(), f.files.liveAt(f.world.Clock()))
-	return isFor(record.Goal, file) || verdict != topology.NoEdit
+	return isFor(record.Goal, file) || verdict != coordination.NoEdit
 }
 
 // approachIfPermitted is topology.Controller.Approach, unless the pool does not permit the goal.
-func (f *Fleet) approachIfPermitted(ctx context.Context, c *topology.Controller, goal topology.Goal) (*topology.Goal, error) {
+func (f *Fleet) approachIfPermitted(ctx context.Context, c *topology.Controller, goal state.Goal) (*state.Goal, error) {
 	err := f.host.Permit(ctx, goal.Layout())
 	if err == nil {
 		return c.Approach(ctx, goal, f.wakeUp)

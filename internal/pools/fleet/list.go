@@ -5,34 +5,35 @@ import (
 	"fmt"
 	"slices"
 
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	proxyservers "ringmain/proxy/servers"
 	"ringmain/router"
 )
 
 // Layout implements rerouting.Rerouter.
-func (f *Fleet) Layout() topology.Layout { return *f.listed.Load() }
+func (f *Fleet) Layout() state.Layout { return *f.listed.Load() }
 
 // List returns the servers of Layout.
-func (f *Fleet) List() []topology.Listed { return f.Layout().Servers }
+func (f *Fleet) List() []state.Listed { return f.Layout().Servers }
 
 // Slot returns the server slot of a node, or -1 if the list does not have this node.
-func (f *Fleet) Slot(node string) int { return topology.Find(f.List(), node) }
+func (f *Fleet) Slot(node string) int { return state.Find(f.List(), node) }
 
 // planFor converts a plan to the form that event loops use. The fields List and Joined are not set.
-func (f *Fleet) planFor(p *topology.Plan) (made *proxyservers.Plan, err error) {
+func (f *Fleet) planFor(p *state.Plan) (made *proxyservers.Plan, err error) {
 	const ownKeys = 2 // the marker and the notice
 	view, uses, held := p.Apply(f.refuge)
 	made = rerouting.LoopPlan(f.first, uses, f.refuge, ownKeys)
-	made.View, made.Held, made.ConnName = view, held, topology.NamePrefix+topology.DataName(f.incarnation, p.Moved)
+	made.View, made.Held, made.ConnName = view, held, remote.NamePrefix+remote.DataName(f.incarnation, p.Moved)
 	made.Keeping.Shared = true
 	made.Keeping.Layout = p.Layout(f.hashing).Stamp()
 	if p.Moved > 0 { // until then, cursors also work on proxies of earlier releases
 		made.Keeping.Stamp = made.Keeping.Layout
 	}
 	if p.Moves() {
-		var next topology.Layout
+		var next state.Layout
 		next, made.NextView = p.Next(f.hashing, f.refuge)
 		made.NextLayout = next.Stamp()
 		made.Keeping.Seals = p.Copies
@@ -44,12 +45,12 @@ func (f *Fleet) planFor(p *topology.Plan) (made *proxyservers.Plan, err error) {
 // Differences describes how two lists of servers differ. file is the list in the configuration of this proxy, and used is
 // the list that all proxies use. If the lists have the same servers, Differences returns "". The order of the servers does
 // not matter.
-func Differences(file, used []topology.Listed) string {
+func Differences(file, used []state.Listed) string {
 	var all []string
-	used = slices.DeleteFunc(slices.Clone(used), func(s topology.Listed) bool { return s.Weight == 0 })
-	file = topology.WithPrimariesOf(file, used)
+	used = slices.DeleteFunc(slices.Clone(used), func(s state.Listed) bool { return s.Weight == 0 })
+	file = state.WithPrimariesOf(file, used)
 	for _, s := range used {
-		switch i := topology.Find(file, s.Name); {
+		switch i := state.Find(file, s.Name); {
 		case i < 0:
 			all = append(all, fmt.Sprintf("%s is missing", s.Name))
 		case file[i].Address != s.Address:
@@ -61,7 +62,7 @@ func Differences(file, used []topology.Listed) string {
 		}
 	}
 	for _, s := range file {
-		if topology.Find(used, s.Name) < 0 {
+		if state.Find(used, s.Name) < 0 {
 			all = append(all, fmt.Sprintf("%s is not in the list", s.Name))
 		}
 	}
@@ -70,7 +71,7 @@ func Differences(file, used []topology.Listed) string {
 
 // compareWithFile compares the servers in the configuration with the list in use. It logs when the two lists begin to
 // differ, and when they are the same again.
-func (f *Fleet) compareWithFile(list []topology.Listed) {
+func (f *Fleet) compareWithFile(list []state.Listed) {
 	f.compared = f.file()
 	if f.compared.FromPlan {
 		return
@@ -108,7 +109,7 @@ func (f *Fleet) forgetHealth(slots []int) {
 
 // useList makes the event loops use a plan. If the plan has a new list of servers, useList also updates the health
 // checks.
-func (f *Fleet) useList(ctx context.Context, p *topology.Plan) error {
+func (f *Fleet) useList(ctx context.Context, p *state.Plan) error {
 	plan, err := f.planFor(p)
 	if err != nil {
 		return err
@@ -136,7 +137,7 @@ func (f *Fleet) useList(ctx context.Context, p *topology.Plan) error {
 
 // disturbedBy returns the server slots whose transactions may finish before the event loops use a plan. They do so under the permit
 // for the present plan, so there are none if that ends too soon, or if commands already wait for the next one.
-func (f *Fleet) disturbedBy(p *topology.Plan) []int {
+func (f *Fleet) disturbedBy(p *state.Plan) []int {
 	present := f.applied.Load()
 	if present == nil || present.Change != nil && p.Change == nil || f.permit.Left() < proxyservers.MaxGrace {
 		return nil
@@ -154,9 +155,9 @@ func (f *Fleet) IsOut(node string) bool {
 	if p == nil {
 		return false
 	}
-	slot := topology.Find(p.List(), node)
+	slot := state.Find(p.List(), node)
 	return slot >= 0 && (p.Servers[slot].Down != "" || f.Unusable(slot) != nil)
 }
 
 // Plan returns the plan that event loops use, or nil. Any goroutine may call it.
-func (f *Fleet) Plan() *topology.Plan { return f.applied.Load() }
+func (f *Fleet) Plan() *state.Plan { return f.applied.Load() }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 const (
@@ -27,7 +27,7 @@ type report struct {
 	// Down says why servers are down, by the index of the server.
 	Down map[int]string `json:"down,omitempty"`
 	// Busy lists the servers on which a long command of this proxy is running. Until this command ends, these servers are
-	// perhaps unable to answer other proxies. Coordinators of earlier releases know no claims (topology.Vigil), only this.
+	// perhaps unable to answer other proxies. Coordinators of earlier releases know no claims (coordination.Vigil), only this.
 	Busy []int `json:"busy,omitempty"`
 	// Silent has the addresses of the awaited replicas that do not answer.
 	Silent []string `json:"silent,omitempty"`
@@ -226,7 +226,7 @@ func (f *Fleet) tellController() {
 	if f.controller == nil {
 		return
 	}
-	for i := range topology.MaxSlots {
+	for i := range state.MaxSlots {
 		f.controller.HealthChanged(i, f.told[i])
 	}
 	f.wakeUp()

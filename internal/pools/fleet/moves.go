@@ -8,16 +8,17 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
-// The coordinator moves the keys. The other members see and steer its move through topology.Files.
+// The coordinator moves the keys. The other members see and steer its move through coordination.Files.
 
 // shareMove exchanges the status of the coordinator's move for the orders of operators.
-func (f *Fleet) shareMove(record *topology.Files, _ topology.Layout) {
+func (f *Fleet) shareMove(record *coordination.Files, _ state.Layout) {
 	if !f.decides() {
 		return
 	}
@@ -39,7 +40,7 @@ func (f *Fleet) Move() *move.Status {
 	case p == nil:
 	case p.Copies:
 		return &move.Status{Phase: move.Copying, Note: "ask a member for details, such as " + f.coordinatorHost()}
-	case slices.ContainsFunc(p.Servers, func(s topology.Planned) bool { return s.Leftovers && s.Down == "" }):
+	case slices.ContainsFunc(p.Servers, func(s state.Planned) bool { return s.Leftovers && s.Down == "" }):
 		return &move.Status{Phase: move.Sweeping, Note: "ask a member for details, such as " + f.coordinatorHost()}
 	}
 	return nil
@@ -67,7 +68,7 @@ func (f *Fleet) Steer(ctx context.Context, o move.Order) error {
 	case f.files.register == nil:
 		return f.onlyFollows()
 	}
-	if _, err := f.changeFiles(ctx, func(record *topology.Files, _ topology.Layout) { record.Order = &o }); err != nil {
+	if _, err := f.changeFiles(ctx, func(record *coordination.Files, _ state.Layout) { record.Order = &o }); err != nil {
 		return fmt.Errorf("the topology.store does not answer: try again: %w", err)
 	}
 	return nil
@@ -81,8 +82,8 @@ func (f *Fleet) onlyFollows() error {
 const idleLimit = 20 * time.Second
 
 // isFor reports whether a goal, which can be nil, is the layout in a file.
-func isFor(g *topology.Goal, file topology.Layout) bool {
-	return g != nil && topology.Fingerprint(g.Layout()) == topology.Fingerprint(file)
+func isFor(g *state.Goal, file state.Layout) bool {
+	return g != nil && state.Fingerprint(g.Layout()) == state.Fingerprint(file)
 }
 
 // TakeUp implements rerouting.Rerouter.
@@ -93,7 +94,7 @@ func (f *Fleet) takeUp(ctx context.Context) bool {
 	if f.files.register == nil || f.Plan() == nil || f.files.liveAt(f.world.Clock()) == nil {
 		return false
 	}
-	_, err := f.changeFiles(ctx, func(record *topology.Files, file topology.Layout) {
+	_, err := f.changeFiles(ctx, func(record *coordination.Files, file state.Layout) {
 		if isFor(record.Goal, file) {
 			record.Goal.Paused, record.Goal.Trouble = false, ""
 		}
@@ -113,7 +114,7 @@ func (f *Fleet) Settle(ctx context.Context, _ bool) error {
 		case live == nil:
 		case isFor(record.Goal, file) && record.Goal.Trouble != "":
 			return errors.New(record.Goal.Trouble)
-		case !isFor(record.Goal, file) && verdict != topology.Agreed:
+		case !isFor(record.Goal, file) && verdict != coordination.Agreed:
 			if waited {
 				f.catchUp(ctx)
 			}

@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 )
 
@@ -23,8 +24,8 @@ type order struct {
 	Server int    `json:"server"`
 	// Node is the name of the server. The field Server has the index of the server, but if the list of servers has changed
 	// since the operator's request, this index can belong to another server. So the coordinator also compares the name.
-	Node   string               `json:"node,omitempty"`
-	Change *topology.ListChange `json:"change,omitempty"`
+	Node   string            `json:"node,omitempty"`
+	Change *state.ListChange `json:"change,omitempty"`
 	// StrayOrder is the parameter of tendStrays, and Strays its result.
 	StrayOrder *topology.StrayOrder `json:"stray_order,omitempty"`
 	Strays     *move.Strays         `json:"strays,omitempty"`
@@ -83,7 +84,7 @@ func (f *Fleet) Adopt(ctx context.Context, empty bool) error {
 
 // ChangeList implements rerouting.Rerouter. It waits until this proxy uses the new list, too. Otherwise, this proxy would still check
 // the operator's next request against the old list.
-func (f *Fleet) ChangeList(ctx context.Context, change topology.ListChange) error {
+func (f *Fleet) ChangeList(ctx context.Context, change state.ListChange) error {
 	err := f.request(ctx, order{Action: changeList, Change: &change})
 	if err == nil {
 		f.catchUp(ctx)
@@ -102,7 +103,7 @@ func (f *Fleet) catchUp(ctx context.Context) {
 	}
 	tick := pace.Every(f.world, askInterval/4)
 	f.awaitOutcome(ctx)
-	for latest := topology.EpochOf(text); ctx.Err() == nil; {
+	for latest := state.EpochOf(text); ctx.Err() == nil; {
 		if p := f.applied.Load(); p != nil && p.Epoch >= latest {
 			return
 		}
@@ -159,7 +160,7 @@ func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order, a
 	case o.Action == changeList && o.Change != nil:
 		err = c.ChangeList(ctx, *o.Change, f.wakeUp)
 	case (o.Action == drain || o.Action == undrain) && (o.Node == "" || f.nodeAt(o.Server) != o.Node):
-		err = topology.Refusal{Reason: "the list of servers has just changed: try again"}
+		err = state.Refusal{Reason: "the list of servers has just changed: try again"}
 	case o.Action == drain:
 		err = f.nameNode(o.Server, c.Drain(ctx, o.Server, f.wakeUp))
 	case o.Action == undrain:
@@ -169,13 +170,13 @@ func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order, a
 	case o.Action == tendStrays, o.Action == tendSomeStrays:
 		err = f.executeStrayOrder(ctx, c, o)
 	default:
-		err = topology.Refusal{Reason: "the coordinator does not know the request: it runs another version. Upgrade all members first"}
+		err = state.Refusal{Reason: "the coordinator does not know the request: it runs another version. Upgrade all members first"}
 	}
-	if ctx.Err() != nil || errors.Is(err, topology.ErrStopping) {
+	if ctx.Err() != nil || errors.Is(err, state.ErrStopping) {
 		return err
 	}
 	o.Done = true
-	refusal := topology.Refusal{}
+	refusal := state.Refusal{}
 	o.Refused = errors.As(err, &refusal)
 	if o.Refused && refusal.Done && again { // the other coordinator has already executed the order
 		o.Refused, err = false, nil
@@ -188,7 +189,7 @@ func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order, a
 
 // nameNode adds the name of the node to a Refusal of the controller.
 func (f *Fleet) nameNode(server int, err error) error {
-	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
+	if refusal := (state.Refusal{}); errors.As(err, &refusal) {
 		refusal.Reason = fmt.Sprintf("node %q %s", f.nodeAt(server), refusal.Reason)
 		return refusal
 	}

@@ -6,8 +6,9 @@ import (
 	"strings"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // Outlook tells operators how the list of servers is going to change if cfg is this proxy's configuration, and what the change
@@ -22,7 +23,7 @@ func (f *Fleet) Outlook(cfg *config.Pool) string {
 		record := decodeFiles(*known)
 		record.Enter(f.incarnation, f.files.member, file)
 		return outlook(f.pool, record, file, used, live)
-	case topology.Fingerprint(file) == topology.Fingerprint(used):
+	case state.Fingerprint(file) == state.Fingerprint(used):
 		return ""
 	case f.files.register == nil:
 		return "this proxy only follows, so its nodes change nothing: the list changes when the files of all members have changed"
@@ -30,53 +31,53 @@ func (f *Fleet) Outlook(cfg *config.Pool) string {
 	return "the list cannot change while the topology.store does not answer"
 }
 
-// outlook is Outlook for a member. The parameters are those of topology.Files.Judge.
-func outlook(pool string, record *topology.Files, file, used topology.Layout, live []string) string {
+// outlook is Outlook for a member. The parameters are those of coordination.Files.Judge.
+func outlook(pool string, record *coordination.Files, file, used state.Layout, live []string) string {
 	if g := record.Goal; g != nil {
 		text := ""
 		if g.Trouble != "" {
 			text = "the change of the list has stopped: " + rerouting.Stopped(g.Trouble, g.Paused)
-		} else if topology.Fingerprint(used) != topology.Fingerprint(g.Layout()) {
-			text = fmt.Sprintf("the list is changing (%s)", topology.Differences(used, g.Layout()))
+		} else if state.Fingerprint(used) != state.Fingerprint(g.Layout()) {
+			text = fmt.Sprintf("the list is changing (%s)", state.Differences(used, g.Layout()))
 		}
-		if topology.Fingerprint(file) == topology.Fingerprint(g.Layout()) {
+		if state.Fingerprint(file) == state.Fingerprint(g.Layout()) {
 			return text
 		}
 		if text != "" {
 			return text + ". Then " + fileOutlook(pool, record, file, used, live)
 		}
 	}
-	if topology.Fingerprint(file) == topology.Fingerprint(used) {
+	if state.Fingerprint(file) == state.Fingerprint(used) {
 		return ""
 	}
 	return fileOutlook(pool, record, file, used, live)
 }
 
 // fileOutlook says what becomes of the nodes in a member's file.
-func fileOutlook(pool string, record *topology.Files, file, used topology.Layout, live []string) string {
-	steps, change := topology.Steps(used.Servers, file.Servers), "the list stays as it is"
-	if topology.Fingerprint(file) != topology.Fingerprint(used) {
-		change = fmt.Sprintf("the list will change (%s)", topology.Differences(used, file))
+func fileOutlook(pool string, record *coordination.Files, file, used state.Layout, live []string) string {
+	steps, change := state.Steps(used.Servers, file.Servers), "the list stays as it is"
+	if state.Fingerprint(file) != state.Fingerprint(used) {
+		change = fmt.Sprintf("the list will change (%s)", state.Differences(used, file))
 	}
 	verdict, awaited := record.Judge(file, used, live)
 	named := slices.Sorted(slices.Values(slices.DeleteFunc(slices.Clone(awaited), func(name string) bool { return name == "" })))
 	switch unnamed := len(awaited) - len(named); {
-	case verdict == topology.NoEdit && file.Hashing != used.Hashing:
+	case verdict == coordination.NoEdit && file.Hashing != used.Hashing:
 		return fmt.Sprintf("the hash settings in this file are outdated, and change nothing: the fleet has %v", used.Hashing)
-	case verdict == topology.NoEdit:
+	case verdict == coordination.NoEdit:
 		return fmt.Sprintf("the configured nodes are outdated, and change nothing: replace them with those that ringmain servers %s shows", pool)
-	case verdict == topology.OldFile && len(steps) > 0:
+	case verdict == coordination.OldFile && len(steps) > 0:
 		return fmt.Sprintf("the nodes in this file are an earlier list, which a single new member does not bring back: to go back, run ringmain servers %s %v", pool, steps[0])
-	case verdict == topology.OldFile:
+	case verdict == coordination.OldFile:
 		return "the nodes in this file change nothing, because a single new member cannot stop a change"
-	case verdict == topology.AwaitsFiles && len(named) > 0:
+	case verdict == coordination.AwaitsFiles && len(named) > 0:
 		return fmt.Sprintf("%s when these members have the same nodes, too: %s. Edit their files, then reload or restart them", change, some(named))
-	case verdict == topology.AwaitsFiles:
+	case verdict == coordination.AwaitsFiles:
 		return fmt.Sprintf("%s when all members tell their nodes. Ringmain 0.2.0 does not: upgrade %s", change, config.Count(unnamed, "member"))
-	case verdict == topology.AwaitsMissing && len(named) > 0:
-		return fmt.Sprintf("%s within %v, unless one of these members returns with other nodes: %s", change, topology.GoneAfter, some(named))
-	case verdict == topology.AwaitsMissing:
-		return fmt.Sprintf("%s within %v, unless a member appears with other nodes", change, topology.GoneAfter)
+	case verdict == coordination.AwaitsMissing && len(named) > 0:
+		return fmt.Sprintf("%s within %v, unless one of these members returns with other nodes: %s", change, coordination.GoneAfter, some(named))
+	case verdict == coordination.AwaitsMissing:
+		return fmt.Sprintf("%s within %v, unless a member appears with other nodes", change, coordination.GoneAfter)
 	}
 	return change + " in a moment, because all live members have these nodes"
 }

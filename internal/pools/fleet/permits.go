@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/coordination"
+	"ringmain/internal/pools/state"
 	proxyservers "ringmain/proxy/servers"
 )
 
-// This file passes the permits of topology.Follower on to the event loops, and decides what becomes of commands that have none.
+// This file passes the permits of coordination.Follower on to the event loops, and decides what becomes of commands that have none.
 
 // nodePermit is the permit to use the node in one slot.
 type nodePermit struct {
@@ -48,7 +49,7 @@ func (f *Fleet) revokePermits() {
 }
 
 // hasAllPermits reports whether this proxy may use each node that a plan has in use.
-func (f *Fleet) hasAllPermits(p *topology.Plan) bool {
+func (f *Fleet) hasAllPermits(p *state.Plan) bool {
 	for i, s := range p.Servers {
 		if s.Name != "" && s.Down == "" && !f.permits[i].Valid() {
 			return false
@@ -58,7 +59,7 @@ func (f *Fleet) hasAllPermits(p *topology.Plan) bool {
 }
 
 // reviewPermit decides whether commands wait or fail while the pool's permit is not valid, and logs each change.
-func (f *Fleet) reviewPermit(ctx context.Context, p *topology.Plan) {
+func (f *Fleet) reviewPermit(ctx context.Context, p *state.Plan) {
 	wasUsable, wasWaiting := f.usable, f.waiting
 	f.usable = f.permit.Valid()
 	patience, now := f.reviewNodes(ctx, p), f.world.Clock()
@@ -73,7 +74,7 @@ func (f *Fleet) reviewPermit(ctx context.Context, p *topology.Plan) {
 		f.log.Info("pool is served", "pool", f.pool, "epoch", p.Epoch)
 	case f.waiting:
 		f.log.Info("commands wait, because most of the pool's servers are busy or do not answer", "pool", f.pool)
-	case p.NodesStandAlone(f.isDurable()):
+	case coordination.NodesStandAlone(p, f.isDurable()):
 		f.report("no node confirms the fleet's plan to this proxy, so commands on its keys fail")
 	default:
 		f.report("this proxy does not reach a majority of the pool's servers, so commands on its keys fail")
@@ -81,8 +82,8 @@ func (f *Fleet) reviewPermit(ctx context.Context, p *topology.Plan) {
 }
 
 // reviewNodes decides for each node until when commands wait for its permit. It returns that time for the pool's permit.
-func (f *Fleet) reviewNodes(ctx context.Context, p *topology.Plan) (patience time.Duration) {
-	now, alone := f.world.Clock(), p.NodesStandAlone(f.isDurable())
+func (f *Fleet) reviewNodes(ctx context.Context, p *state.Plan) (patience time.Duration) {
+	now, alone := f.world.Clock(), coordination.NodesStandAlone(p, f.isDurable())
 	patience = f.vigil.Patience()
 	var lapsed []int
 	for i := range f.permits {
@@ -122,7 +123,7 @@ func (f *Fleet) reviewNodes(ctx context.Context, p *topology.Plan) (patience tim
 func (f *Fleet) isDurable() bool { return f.refuge == 0 }
 
 // overdueAfter returns how long commands wait for a node's own confirmation. That of a node with replicas may need the drop of one.
-func overdueAfter(node *topology.Planned) time.Duration {
+func overdueAfter(node *state.Planned) time.Duration {
 	if node.Replication != nil {
 		return maxHold
 	}
@@ -130,7 +131,7 @@ func overdueAfter(node *topology.Planned) time.Duration {
 }
 
 // withUnconfirmed adds the nodes whose commands fail for lack of a permit to the findings of the health checks, in a copy.
-func (f *Fleet) withUnconfirmed(findings map[int]string, p *topology.Plan) map[int]string {
+func (f *Fleet) withUnconfirmed(findings map[int]string, p *state.Plan) map[int]string {
 	all := map[int]string{}
 	for i := range p.Servers {
 		if findings[i] != "" {

@@ -4,14 +4,14 @@ import (
 	"cmp"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // refusals are the servers that this proxy refuses to use, although they are in use according to the plan.
 type refusals struct {
 	// reasons has the reason for each server, or "" if this proxy uses the server. The last element is for keys that are about
 	// to move.
-	reasons [topology.MaxSlots + 1]string
+	reasons [state.MaxSlots + 1]string
 	// Some commands must wait for the end of a change: a drain, the return of a server to service, or a new list of
 	// servers. gaveUp is set if these commands no longer wait, because the change takes too long, or because the proxy
 	// has no permit.
@@ -19,9 +19,9 @@ type refusals struct {
 }
 
 // begin is called when event loops begin to use a new plan. It clears the reasons that no longer apply.
-func (r *refusals) begin(p *topology.Plan) {
+func (r *refusals) begin(p *state.Plan) {
 	r.gaveUp = false
-	r.reasons[topology.MaxSlots] = ""
+	r.reasons[state.MaxSlots] = ""
 	for i, s := range p.Servers {
 		if s.Down != "" {
 			r.reasons[i] = "" // event loops now use the reason in the plan, and clear it themselves when the server returns
@@ -32,7 +32,7 @@ func (r *refusals) begin(p *topology.Plan) {
 // update finds out the current reasons, and returns the servers whose reasons have changed. general is a reason to refuse
 // all servers, or "". unreachable has the reasons for the servers that this proxy cannot reach. late is set if commands
 // have waited too long for the end of a change.
-func (r *refusals) update(p *topology.Plan, general string, unreachable map[int]string, late bool) (changed []int) {
+func (r *refusals) update(p *state.Plan, general string, unreachable map[int]string, late bool) (changed []int) {
 	r.gaveUp = r.gaveUp || late || general != ""
 	for i, s := range p.Servers {
 		reason := cmp.Or(general, unreachable[i])
@@ -47,7 +47,7 @@ func (r *refusals) update(p *topology.Plan, general string, unreachable map[int]
 			changed = append(changed, i)
 		}
 	}
-	if moving := topology.MaxSlots; r.gaveUp && p.Moves() && r.reasons[moving] == "" {
+	if moving := state.MaxSlots; r.gaveUp && p.Moves() && r.reasons[moving] == "" {
 		r.reasons[moving] = unfinishedList
 		changed = append(changed, moving)
 	}

@@ -5,17 +5,17 @@ import (
 	"testing"
 
 	"ringmain/internal/backend"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 func TestServersAreRefusedOnlyWhileThereIsAReason(t *testing.T) {
-	inUse := &topology.Plan{Servers: make([]topology.Planned, 3)}
-	draining := &topology.Plan{Servers: inUse.Servers, Change: &topology.Change{Server: 1, Next: inUse.Servers}}
-	out := &topology.Plan{Servers: []topology.Planned{{}, {Down: "is drained"}, {}}}
+	inUse := &state.Plan{Servers: make([]state.Planned, 3)}
+	draining := &state.Plan{Servers: inUse.Servers, Change: &state.Change{Server: 1, Next: inUse.Servers}}
+	out := &state.Plan{Servers: []state.Planned{{}, {Down: "is drained"}, {}}}
 	r, plan := refusals{}, inUse
 	for _, step := range []struct {
 		what    string
-		plan    *topology.Plan
+		plan    *state.Plan
 		general string         // the reason to use no server at all
 		down    map[int]string // the servers that this proxy does not reach, and why
 		late    bool           // whether the drain takes too long

@@ -6,7 +6,8 @@ import (
 	"strings"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/coordination"
+	"ringmain/internal/pools/state"
 )
 
 // State returns the members as the store last had them, or nil if this proxy only follows. Any goroutine may call it.
@@ -14,7 +15,7 @@ func (f *Fleet) State() *api.FleetState {
 	if f.files.register == nil {
 		return nil
 	}
-	var files []topology.MemberFile
+	var files []coordination.MemberFile
 	if known := f.files.known.Load(); known != nil {
 		files = decodeFiles(*known).Members
 	}
@@ -24,7 +25,7 @@ func (f *Fleet) State() *api.FleetState {
 
 // roster describes the latest process of each member. live is as from files.liveAt, own is an incarnation, and coordinator is a
 // result of Fleet.name. stated is formats.of.
-func roster(files []topology.MemberFile, live []string, own, coordinator string, stated func(string) topology.Statement) []api.Member {
+func roster(files []coordination.MemberFile, live []string, own, coordinator string, stated func(string) state.Statement) []api.Member {
 	byName := map[string]api.Member{}
 	for _, file := range files {
 		m := api.Member{Name: file.Name, State: api.MemberSilent, Self: file.Incarnation == own,

@@ -5,11 +5,11 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/coordination"
 )
 
 func TestRosterHasTheLatestProcessOfEachMember(t *testing.T) {
-	files := []topology.MemberFile{
+	files := []coordination.MemberFile{
 		{Name: "b", Incarnation: "b1", Gone: true}, {Name: "a", Incarnation: "a1"}, {Name: "b", Incarnation: "b2"},
 		{Name: "c", Incarnation: "c1"}, {Name: "d", Incarnation: "d1", Gone: true},
 	}

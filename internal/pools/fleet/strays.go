@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 )
 
@@ -30,7 +31,7 @@ func (f *Fleet) TendStrays(ctx context.Context, what topology.StrayOrder) (*move
 // executeStrayOrder is the part of execute for an order about strays.
 func (f *Fleet) executeStrayOrder(ctx context.Context, c *topology.Controller, o *order) (err error) {
 	if o.StrayOrder == nil || o.Action == tendSomeStrays && len(o.StrayOrder.Spare) == 0 {
-		return topology.Refusal{Reason: droppedFields}
+		return state.Refusal{Reason: droppedFields}
 	}
 	o.Strays, err = c.TendStrays(ctx, *o.StrayOrder, f.wakeUp)
 	return err

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/serverinfo"
 )
 
@@ -37,7 +37,7 @@ func Dissenter(cfg *config.Config, own string) func(clientList string) (host str
 		}
 		badges := BadgesIn(clientList, own)
 		return "", slices.ContainsFunc(ProxiesIn(clientList), func(proxy string) bool {
-			return proxy != own && proxy != topology.FollowerName && badges[proxy].Placement == ""
+			return proxy != own && proxy != remote.FollowerName && badges[proxy].Placement == ""
 		})
 	}
 }

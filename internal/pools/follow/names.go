@@ -4,12 +4,12 @@ import (
 	"strconv"
 	"strings"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/serverinfo"
 )
 
 // A proxy shows its badge in the name of a connection: NAME:PLACEMENT:SINCE, and then :PLACEMENT:LEFT for each element of
-// Badge.From. NAME is topology.NamePrefix and the incarnation of the proxy.
+// Badge.From. NAME is remote.NamePrefix and the incarnation of the proxy.
 
 // String returns the text that follows the name of a connection. It is "" for the zero Badge.
 func (b Badge) String() string {
@@ -25,13 +25,13 @@ func (b Badge) String() string {
 
 // Parse reads the text that Badge.String returns. If the text is invalid, the result is the zero Badge.
 func Parse(text string) Badge {
-	_, b, _ := parse(topology.NamePrefix + text)
+	_, b, _ := parse(remote.NamePrefix + text)
 	return b
 }
 
 // parse reads the name of a connection. ok is false if it has no valid badge.
 func parse(name string) (proxy string, b Badge, ok bool) {
-	rest, ours := strings.CutPrefix(name, topology.NamePrefix)
+	rest, ours := strings.CutPrefix(name, remote.NamePrefix)
 	fields := strings.Split(rest, ":")
 	if !ours || len(fields) < 3 || len(fields)%2 != 1 || len(fields) > 3+2*maxSteps {
 		return "", Badge{}, false
@@ -62,9 +62,9 @@ func BadgesIn(clientList, own string) map[string]Badge {
 // ProxiesIn returns the incarnation in each name of a proxy's connection in the reply to CLIENT LIST, with or without a badge.
 func ProxiesIn(clientList string) (proxies []string) {
 	for client := range serverinfo.Clients(clientList) {
-		if rest, ours := strings.CutPrefix(client.Name, topology.NamePrefix); ours {
+		if rest, ours := strings.CutPrefix(client.Name, remote.NamePrefix); ours {
 			proxy := rest[:strings.IndexAny(rest+":", ":.")]
-			if proxy == topology.FollowerName || proxy != "" && strings.Trim(proxy, "0123456789abcdef") == "" {
+			if proxy == remote.FollowerName || proxy != "" && strings.Trim(proxy, "0123456789abcdef") == "" {
 				proxies = append(proxies, proxy)
 			}
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/router"
 )
 
@@ -37,7 +37,7 @@ type Wanted struct {
 	// For a Redis Cluster, Owner returns the owner of a hash slot, as an index in Servers, or -1.
 	Owner func(hashSlot int) int
 	// For a managed pool, Decided has the same servers, and all else that places the keys.
-	Decided *topology.Layout
+	Decided *state.Layout
 }
 
 // Placed converts the servers for package router.
@@ -63,7 +63,7 @@ type Layout struct {
 	Readers [][]int32
 
 	cfg                 *config.Pool     // only for the settings that a version of a pool keeps
-	decided             *topology.Layout // see Wanted
+	decided             *state.Layout    // see Wanted
 	base                *router.Snapshot // has the pool
 	primaries, replicas slots
 }

@@ -3,7 +3,7 @@ package layout
 import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/discovery"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 // Source is a kind of source of a pool's servers. It says what event loops must do before they use other servers.
@@ -78,9 +78,9 @@ func (s *Source) slots(p *config.Pool, first Wanted) (primaries, replicas int) {
 	case Cluster:
 		primaries, replicas = discovery.MaxAddresses, maxClusterReplicas
 	case Fleet:
-		primaries = topology.MaxSlots + 1 // one more slot, without a server, for keys that are about to move
+		primaries = state.MaxSlots + 1 // one more slot, without a server, for keys that are about to move
 	case Sole:
-		primaries += topology.MaxSlots + 1 // for the recorded servers, which can all be others
+		primaries += state.MaxSlots + 1 // for the recorded servers, which can all be others
 	}
 	if p.Reads == "primary" || p.MayReplicate() { // a primary itself has the connections to its replicas in sync
 		replicas = 0

@@ -10,7 +10,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/pools/layout"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/proxy"
 	"ringmain/proxy/near"
 	"ringmain/proxy/servers"
@@ -53,7 +53,7 @@ type Pool struct {
 func (p *Pool) Layout() *layout.Layout { return p.layout.Load() }
 
 // StepTo returns the step that would give a managed pool a layout.
-func (p *Pool) StepTo(l topology.Layout, now time.Time) (*layout.Step, error) {
+func (p *Pool) StepTo(l state.Layout, now time.Time) (*layout.Step, error) {
 	w := layout.Wanted{Decided: &l}
 	for _, s := range l.Servers {
 		w.Servers = append(w.Servers, layout.Server{Name: s.Name, Address: s.Address, Weight: s.Weight})
@@ -62,7 +62,7 @@ func (p *Pool) StepTo(l topology.Layout, now time.Time) (*layout.Step, error) {
 }
 
 // Follow gives a managed pool a layout. The other parameters and the results are those of rerouting.Pool.Relist.
-func (p *Pool) Follow(l topology.Layout, now time.Time, commit func(l *router.Listing, joined []int)) (left []int, err error) {
+func (p *Pool) Follow(l state.Layout, now time.Time, commit func(l *router.Listing, joined []int)) (left []int, err error) {
 	s, err := p.StepTo(l, now)
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/pools/record"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/testkit/redistest"
 )
@@ -93,7 +94,7 @@ func TestFlushOfARefugeKeepsOnlyTheGivenRecords(t *testing.T) {
 	r := newRefuge(t)
 	r.add("a")
 	r.do("MSET", "a", 1, record.Key(3), "other")
-	flush := []any{"EVAL", topology.FlushRefuge, 1, topology.MarkerKey, "marker", 15, key}
+	flush := []any{"EVAL", topology.FlushRefuge, 1, state.MarkerKey, "marker", 15, key}
 	r.do(flush...)
 	r.expect("1", "HEXISTS", key, "a")
 	r.expect("2", "DBSIZE")

@@ -11,7 +11,8 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/resp"
 )
 
@@ -63,7 +64,7 @@ func (c *Control) OnServer(ctx context.Context, server int, f func(*backend.Serv
 }
 
 // Connect implements topology.Lists.
-func (c *Control) Connect(ctx context.Context, server int, to topology.Listed) {
+func (c *Control) Connect(ctx context.Context, server int, to state.Listed) {
 	c.OnServer(ctx, server, func(s *backend.Server) {
 		if to.Name == "" {
 			s.Disconnect("has left the list")
@@ -94,7 +95,7 @@ func (c *Control) Call(ctx context.Context, server, database int, args ...string
 }
 
 // CallAll implements topology.Batches.
-func (c *Control) CallAll(ctx context.Context, calls []topology.Call) {
+func (c *Control) CallAll(ctx context.Context, calls []remote.Call) {
 	var pending []*receiver
 	for _, k := range calls {
 		pending = append(pending, c.send(ctx, k.Server, k.Database, k.Args))

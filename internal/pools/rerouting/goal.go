@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 )
 
@@ -19,15 +20,15 @@ type pursuit struct {
 	again chan struct{} // makes pursue begin the attempt
 
 	mu      sync.Mutex
-	file    topology.Layout // in the configuration
-	attempt *attempt        // the one that runs or is due, or nil
-	trouble error           // the result of the latest one
+	file    state.Layout // in the configuration
+	attempt *attempt     // the one that runs or is due, or nil
+	trouble error        // the result of the latest one
 	stopped bool
 }
 
 // attempt is a call of topology.Controller.Reach.
 type attempt struct {
-	file     topology.Layout
+	file     state.Layout
 	abandons bool
 	cancel   context.CancelCauseFunc // nil until it runs
 	done     chan struct{}           // closed when err is set
@@ -84,7 +85,7 @@ func (p *pursuit) end(a *attempt, err error) (differs bool) {
 }
 
 // aim supersedes the present attempt by one for another file.
-func (p *pursuit) aim(file topology.Layout) {
+func (p *pursuit) aim(file state.Layout) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.stopped {
@@ -107,11 +108,11 @@ func (p *pursuit) stop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.stopped = true
-	p.dueLocked(true).finish(topology.ErrStopping)
+	p.dueLocked(true).finish(state.ErrStopping)
 }
 
 // state returns the layout in the configuration, and whether an attempt runs or is due.
-func (p *pursuit) state() (file topology.Layout, pending bool) {
+func (p *pursuit) state() (file state.Layout, pending bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.file, p.attempt != nil && !p.stopped
@@ -144,9 +145,9 @@ func (r *Sole) reach(running context.Context) error {
 		err = r.controller.Reach(ctx, a.file, a.abandons, r.WakeUp)
 	}
 	if err != nil && running.Err() != nil {
-		err = topology.ErrStopping
+		err = state.ErrStopping
 	}
-	if r.goal.end(a, err) && err != nil && running.Err() == nil && !errors.Is(err, topology.ErrStopping) {
+	if r.goal.end(a, err) && err != nil && running.Err() == nil && !errors.Is(err, state.ErrStopping) {
 		r.log.Warn(cmp.Or(r.Outlook(nil), err.Error()), "pool", r.pool)
 	}
 	return cmp.Or(context.Cause(ctx), err)
@@ -197,7 +198,7 @@ func (r *Sole) Settle(ctx context.Context, force bool) error {
 			force = false // the operator has not confirmed a loss by the later file
 			continue
 		}
-		if !force || a.abandons || !errors.As(a.err, new(topology.Refusal)) || topology.NeedsOperator(a.err) {
+		if !force || a.abandons || !errors.As(a.err, new(state.Refusal)) || topology.NeedsOperator(a.err) {
 			return a.err
 		}
 	}
@@ -213,7 +214,7 @@ func (r *Sole) Outlook(*config.Pool) string {
 	return "the pool keeps its earlier servers: " + Stopped(r.goal.trouble.Error(), topology.NeedsOperator(r.goal.trouble))
 }
 
-// Stopped says why a change has stopped, and how it goes on. paused is as in topology.Goal.
+// Stopped says why a change has stopped, and how it goes on. paused is as in state.Goal.
 func Stopped(trouble string, paused bool) string {
 	if paused && strings.HasSuffix(trouble, "ringmain reload --force") {
 		return trouble

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	proxyservers "ringmain/proxy/servers"
 )
 
@@ -24,12 +24,12 @@ func AwaitTransactions(ctx context.Context, host Pool, first int, slots []int) *
 
 // Disturbed returns the server slots whose watches can end with a planned step between two plans. all is set if the step concerns the
 // whole pool. If a server goes out in the same step, there are none, because that must not wait.
-func Disturbed(before, next []topology.Use, all bool) (slots []int) {
+func Disturbed(before, next []state.Use, all bool) (slots []int) {
 	for slot, was := range before {
 		if !takesCommands(was) {
 			continue
 		}
-		var now topology.Use
+		var now state.Use
 		if slot < len(next) {
 			now = next[slot]
 		}
@@ -44,12 +44,12 @@ func Disturbed(before, next []topology.Use, all bool) (slots []int) {
 }
 
 // SameServers reports whether two plans have the same servers in their nodes, whichever of them are the primaries.
-func SameServers(a, b []topology.Use) bool {
-	return slices.EqualFunc(a, b, func(x, y topology.Use) bool {
+func SameServers(a, b []state.Use) bool {
+	return slices.EqualFunc(a, b, func(x, y state.Use) bool {
 		return x.Name == y.Name && slices.Equal(slices.Sorted(slices.Values(x.Servers())), slices.Sorted(slices.Values(y.Servers())))
 	})
 }
 
-func takesCommands(u topology.Use) bool {
+func takesCommands(u state.Use) bool {
 	return u.Name != "" && u.Down == "" && (u.Replication == nil || !u.Replication.Held)
 }

@@ -4,15 +4,15 @@ import (
 	"slices"
 	"testing"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 )
 
 func TestOnlyPlannedStepsWaitForTransactions(t *testing.T) {
-	type uses = []topology.Use
-	up := topology.Use{Listed: topology.Listed{Name: "a"}}
+	type uses = []state.Use
+	up := state.Use{Listed: state.Listed{Name: "a"}}
 	down, held := up, up
 	down.Down = "does not answer"
-	held.Replication = &topology.Replication{Held: true}
+	held.Replication = &state.Replication{Held: true}
 	for name, c := range map[string]struct {
 		before, next uses
 		all          bool

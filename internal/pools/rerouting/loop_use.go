@@ -2,12 +2,12 @@ package rerouting
 
 import (
 	"ringmain/internal/backend"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	proxyservers "ringmain/proxy/servers"
 )
 
 // loopUse returns what event loops must know about one server slot.
-func loopUse(u topology.Use) proxyservers.Use {
+func loopUse(u state.Use) proxyservers.Use {
 	use := proxyservers.Use{Down: u.Down, RunID: u.RunID, Address: u.Address, Recorded: u.Recorded}
 	r := u.Replication
 	if r == nil {
@@ -20,7 +20,7 @@ func loopUse(u topology.Use) proxyservers.Use {
 	}
 	for _, replica := range r.Awaited() {
 		use.Replication.Awaited = append(use.Replication.Awaited, processOf(replica))
-		if replica.Address == r.Heir {
+		if replica.Address == r.Candidate {
 			use.Heir = processOf(replica)
 		}
 	}
@@ -34,6 +34,6 @@ func loopUse(u topology.Use) proxyservers.Use {
 	return use
 }
 
-func processOf(r topology.Replica) backend.Replica {
+func processOf(r state.Replica) backend.Replica {
 	return backend.Replica{Address: r.Address, RunID: r.RunID}
 }

@@ -7,18 +7,19 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 	proxyservers "ringmain/proxy/servers"
 	"ringmain/router"
 )
 
 // LayoutOf returns the layout in the configuration of a pool.
-func LayoutOf(p *config.Pool) topology.Layout {
-	return topology.Layout{Hashing: topology.Hashing{Distribution: p.Distribution, Hash: p.Hash, HashTag: p.HashTag}, Servers: ListOf(p)}
+func LayoutOf(p *config.Pool) state.Layout {
+	return state.Layout{Hashing: state.Hashing{Distribution: p.Distribution, Hash: p.Hash, HashTag: p.HashTag}, Servers: ListOf(p)}
 }
 
 // WithLayout returns a copy of a pool's configuration with the servers and hash settings of a layout.
-func WithLayout(p *config.Pool, l topology.Layout) *config.Pool {
+func WithLayout(p *config.Pool, l state.Layout) *config.Pool {
 	with := *p
 	with.Distribution, with.Hash, with.HashTag, with.Nodes = l.Distribution, l.Hash, l.HashTag, nil
 	for _, s := range l.WithKeys() {
@@ -71,7 +72,7 @@ func CompleteWay(w *move.Way, opt *backend.Options) {
 
 // LoopPlan returns the plan with which event loops use servers in this way. first is the number of the first one, and ownKeys is how
 // many keys Ringmain has in each refuge.
-func LoopPlan(first int, uses []topology.Use, refuge, ownKeys int) *proxyservers.Plan {
+func LoopPlan(first int, uses []state.Use, refuge, ownKeys int) *proxyservers.Plan {
 	p := &proxyservers.Plan{First: first, Held: -1, Keeping: proxyservers.Keeping{Managed: true}}
 	if refuge == 0 {
 		p.Keeping.OwnKeys = ownKeys

@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 	proxyservers "ringmain/proxy/servers"
 	"ringmain/router"
@@ -24,7 +25,7 @@ type Rerouter interface {
 	Drain(ctx context.Context, server int) error
 	Undrain(ctx context.Context, server int) error
 	Adopt(ctx context.Context, empty bool) error
-	ChangeList(ctx context.Context, change topology.ListChange) error
+	ChangeList(ctx context.Context, change state.ListChange) error
 	TendStrays(ctx context.Context, o topology.StrayOrder) (*move.Strays, error)
 	// Slot returns the server slot of a node, or -1.
 	Slot(node string) int
@@ -38,7 +39,7 @@ type Rerouter interface {
 	// Differs says how the servers in the configuration differ from those in use. It returns "" if they are the same.
 	Differs() string
 	// Layout returns the layout that the event loops use.
-	Layout() topology.Layout
+	Layout() state.Layout
 	// Outlook says what the change to the layout in a configuration of this proxy waits for, or "".
 	Outlook(cfg *config.Pool) string
 	// Settle waits until the keys have moved to the layout in the configuration, and returns an error if they cannot. It takes a move
@@ -92,16 +93,16 @@ type Pool interface {
 	Config() *config.Pool
 	// Permit returns an error if no key may move towards a layout yet. If topology.NeedsOperator, it names the command that confirms
 	// the change. It may ask the servers.
-	Permit(ctx context.Context, to topology.Layout) error
+	Permit(ctx context.Context, to state.Layout) error
 	// Relist gives the pool this layout. commit must make the event loops use them. It gets their Listing, or
 	// nil if that stays the same, and the numbers of the new servers. left has the server slots of the servers that have left. If
 	// the list is invalid, nothing changes.
-	Relist(l topology.Layout, commit func(l *router.Listing, joined []int)) (left []int, err error)
+	Relist(l state.Layout, commit func(l *router.Listing, joined []int)) (left []int, err error)
 	// Listing returns the Listing that Relist would pass on for this layout. It changes nothing.
-	Listing(l topology.Layout) (*router.Listing, error)
+	Listing(l state.Layout) (*router.Listing, error)
 	// Status and SetStatus return and set the state that operators see.
-	Status(server int) topology.Status
-	SetStatus(server int, s topology.Status)
+	Status(server int) state.Status
+	SetStatus(server int, s state.Status)
 	// Ask asks the server at an address for its process. It waits for about health.timeout.
 	Ask(ctx context.Context, address string) topology.Process
 	// Dissenter returns the value for topology.FleetSettings.
@@ -110,15 +111,15 @@ type Pool interface {
 	// Raft member, or has no file.
 	MayHaveOwnStore() bool
 	// FindCoordinator returns the address of a coordinator that uses one of the servers, or "". It waits for about health.timeout.
-	FindCoordinator(ctx context.Context, servers []topology.Listed) string
+	FindCoordinator(ctx context.Context, servers []state.Listed) string
 	// AddressToward returns the address that this machine has in the network of the servers, or "" if it has none.
-	AddressToward(ctx context.Context, servers []topology.Listed) string
+	AddressToward(ctx context.Context, servers []state.Listed) string
 }
 
 // ListOf returns the servers in the configuration of a pool.
-func ListOf(p *config.Pool) (list []topology.Listed) {
+func ListOf(p *config.Pool) (list []state.Listed) {
 	for _, n := range p.Nodes {
-		list = append(list, topology.Listed{Name: n.Name, Address: n.Endpoint(), Weight: n.Weight, Replicas: topology.NewAddresses(n.Replicas...)})
+		list = append(list, state.Listed{Name: n.Name, Address: n.Endpoint(), Weight: n.Weight, Replicas: state.NewAddresses(n.Replicas...)})
 	}
 	return list
 }

@@ -17,6 +17,8 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 	proxyservers "ringmain/proxy/servers"
 	"ringmain/resp"
@@ -41,10 +43,10 @@ type Sole struct {
 	served     chan struct{}          // closed when the first view is in use
 	ended      atomic.Pointer[string] // the reason why rerouting has ended; nil if it has not
 
-	declared topology.Layout                 // only used by the controller
-	uses     []topology.Use                  // of the latest call of Serve; only used by the controller
-	holds    bool                            // commands wait for the next call of Serve; only used by the controller
-	used     atomic.Pointer[topology.Layout] // by the event loops
+	declared state.Layout                 // only used by the controller
+	uses     []state.Use                  // of the latest call of Serve; only used by the controller
+	holds    bool                         // commands wait for the next call of Serve; only used by the controller
+	used     atomic.Pointer[state.Layout] // by the event loops
 	board    *move.Board
 	goal     pursuit
 	// awaitsOperator is set while a server stays out until Adopt.
@@ -75,9 +77,9 @@ func NewSole(s Settings, from Handover) *Sole {
 		}
 	}
 	r.controller = topology.New(topology.Settings{
-		Pool: name, Servers: file.Servers, Hashing: file.Hashing, Slots: len(r.options), Owner: topology.Layout.Owner,
+		Pool: name, Servers: file.Servers, Hashing: file.Hashing, Slots: len(r.options), Owner: state.Layout.Owner,
 		Refuge: r.refuge, Flush: pool.OnNodeReturn == "flush", MaxOut: pool.MaxDownOf, Interval: time.Duration(pool.Health.Interval),
-		Incarnation: strings.TrimPrefix(s.Options[0].ClientName, topology.NamePrefix), Previous: previous, Forced: from.Forced,
+		Incarnation: strings.TrimPrefix(s.Options[0].ClientName, remote.NamePrefix), Previous: previous, Forced: from.Forced,
 		Moves: s.Moves(func() context.Context { return r.ctx }, r.board), Await: Await(s.World), Log: s.Log,
 		Copies:        CopiesOf(s.Pool),
 		Seed:          s.Incarnation,
@@ -152,7 +154,7 @@ func (r *Sole) View() *api.View { return nil }
 func (r *Sole) Differs() string { return "" }
 
 // Layout implements Rerouter.
-func (r *Sole) Layout() topology.Layout { return *r.used.Load() }
+func (r *Sole) Layout() state.Layout { return *r.used.Load() }
 
 // Move implements Rerouter.
 func (r *Sole) Move() *move.Status { return r.board.Status() }
@@ -164,11 +166,11 @@ func (r *Sole) Steer(_ context.Context, o move.Order) error {
 }
 
 // Slot implements Rerouter.
-func (r *Sole) Slot(node string) int { return topology.Find(r.Layout().Servers, node) }
+func (r *Sole) Slot(node string) int { return state.Find(r.Layout().Servers, node) }
 
 // ChangeList implements Rerouter.
-func (r *Sole) ChangeList(ctx context.Context, c topology.ListChange) error {
-	if c.Action == topology.FailOver {
+func (r *Sole) ChangeList(ctx context.Context, c state.ListChange) error {
+	if c.Action == state.FailOver {
 		return r.namePool(r.controller.ChangeList(ctx, c, r.WakeUp))
 	}
 	return api.ServerChange{Action: c.Action, Name: c.Name, Address: c.Address, Weight: c.Weight}.EditInstead(r.pool)
@@ -202,7 +204,7 @@ func (r *Sole) Adopt(ctx context.Context, empty bool) error {
 
 // namePool adds the name of the pool to a Refusal of the controller.
 func (r *Sole) namePool(err error) error {
-	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
+	if refusal := (state.Refusal{}); errors.As(err, &refusal) {
 		return api.Refused("pool %q: %s", r.pool, refusal.Reason)
 	}
 	return r.explainWithdrawal(err)
@@ -218,7 +220,7 @@ func (r *Sole) explainWithdrawal(err error) error {
 
 // nameNode adds the names of the node and the pool to a Refusal of the controller.
 func (r *Sole) nameNode(server int, err error) error {
-	if refusal := (topology.Refusal{}); errors.As(err, &refusal) {
+	if refusal := (state.Refusal{}); errors.As(err, &refusal) {
 		return api.Refused("node %q of pool %q %s", r.Layout().Servers[server].Name, r.pool, refusal.Reason)
 	}
 	return r.explainWithdrawal(err)
@@ -240,7 +242,7 @@ func (r *Sole) Call(server, database int, args ...string) ([]byte, error) {
 }
 
 // CallAll implements topology.Batches.
-func (r *Sole) CallAll(calls []topology.Call) { r.control.CallAll(r.ctx, calls) }
+func (r *Sole) CallAll(calls []remote.Call) { r.control.CallAll(r.ctx, calls) }
 
 // TakeOut implements topology.World.
 func (r *Sole) TakeOut(server int, reason string) {
@@ -248,7 +250,7 @@ func (r *Sole) TakeOut(server int, reason string) {
 }
 
 // Hold implements topology.World.
-func (r *Sole) Hold(server int, prepared router.View, vacated []topology.Vacated) {
+func (r *Sole) Hold(server int, prepared router.View, vacated []state.Vacated) {
 	var places []router.Place
 	var slots []int
 	for _, l := range vacated {
@@ -276,7 +278,7 @@ func (r *Sole) flush() {
 }
 
 // numbersOf returns the numbers of the servers that are in use.
-func (r *Sole) numbersOf(uses []topology.Use) (numbers []int32) {
+func (r *Sole) numbersOf(uses []state.Use) (numbers []int32) {
 	for slot, u := range uses {
 		if u.Name != "" && u.Down == "" {
 			numbers = append(numbers, int32(r.first+slot))
@@ -287,7 +289,7 @@ func (r *Sole) numbersOf(uses []topology.Use) (numbers []int32) {
 
 // awaited returns the servers whose commands must wait until all event loops use a plan: all if commands already wait, and
 // otherwise those that come into use.
-func (r *Sole) awaited(uses []topology.Use) []int32 {
+func (r *Sole) awaited(uses []state.Use) []int32 {
 	numbers := r.numbersOf(uses)
 	if r.holds {
 		return numbers
@@ -310,7 +312,7 @@ func (r *Sole) follow(plan *proxyservers.Plan, grace *proxyservers.Grace) {
 
 // Serve implements topology.World. If ctx has ended, Serve does nothing: TakeOut and Hold have possibly returned
 // before all event loops stopped using the old places.
-func (r *Sole) Serve(next router.View, uses []topology.Use) {
+func (r *Sole) Serve(next router.View, uses []state.Use) {
 	var grace *proxyservers.Grace
 	if !r.holds {
 		grace = AwaitTransactions(r.ctx, r.host, r.first, Disturbed(r.uses, uses, !SameServers(r.uses, uses)))
@@ -331,14 +333,14 @@ func (r *Sole) Serve(next router.View, uses []topology.Use) {
 		panic("the controller has not checked a layout: " + err.Error())
 	}
 	r.forgetHealth(r.used.Swap(&l).Servers, l.Servers)
-	r.awaitsOperator.Store(slices.ContainsFunc(uses, func(u topology.Use) bool { return u.AwaitsOperator }))
+	r.awaitsOperator.Store(slices.ContainsFunc(uses, func(u state.Use) bool { return u.AwaitsOperator }))
 	if !r.IsServed() {
 		close(r.served)
 	}
 }
 
 // forgetHealth withdraws the reports about former primaries. The health checks have begun anew for their slots.
-func (r *Sole) forgetHealth(before, now []topology.Listed) {
+func (r *Sole) forgetHealth(before, now []state.Listed) {
 	for slot := range min(len(before), len(now)) {
 		if before[slot].Address != now[slot].Address && now[slot].Has(before[slot].Address) {
 			r.controller.HealthChanged(slot, "")
@@ -358,13 +360,13 @@ func (r *Sole) Spread(int, string) (time.Time, error) { return r.Now(), r.ctx.Er
 func (r *Sole) Guard(int) error { return r.ctx.Err() }
 
 // Connect implements topology.Lists.
-func (r *Sole) Connect(server int, to topology.Listed) { r.control.Connect(r.ctx, server, to) }
+func (r *Sole) Connect(server int, to state.Listed) { r.control.Connect(r.ctx, server, to) }
 
 // Declare implements topology.Lists.
-func (r *Sole) Declare(d topology.Declaration) { r.declared = d.Layout }
+func (r *Sole) Declare(d state.Declaration) { r.declared = d.Layout }
 
 // Announce implements topology.Lists. If any key moves, all commands for the pool wait.
-func (r *Sole) Announce(_ []topology.Use, view router.View) error {
+func (r *Sole) Announce(_ []state.Use, view router.View) error {
 	if l := r.Layout(); !l.Reaches(r.declared) || !slices.Equal(l.Vacated, r.declared.Vacated) {
 		list, err := r.host.Listing(r.declared)
 		if err != nil {
@@ -397,7 +399,7 @@ func (r *Sole) CloseOlder(server int) error {
 }
 
 // TakeMissed implements topology.World.
-func (r *Sole) TakeMissed(server int) topology.Missed {
+func (r *Sole) TakeMissed(server int) state.Missed {
 	return TakeMissed(r.ctx, r.host, r.first+server)
 }
 
@@ -407,10 +409,10 @@ func (r *Sole) ForgetMissed(server int) {
 }
 
 // TakeMissed takes what all event loops have recorded for the server with this number.
-func TakeMissed(ctx context.Context, loops Loops, server int) topology.Missed {
+func TakeMissed(ctx context.Context, loops Loops, server int) state.Missed {
 	parts := make(chan proxyservers.Missed, loops.Count())
 	loops.OnLoops(ctx, func(s *proxyservers.Set) { parts <- s.TakeMissed(server) })
-	whole := topology.Missed{Incomplete: len(parts) < loops.Count()} // if ctx has ended, some loops take their keys later
+	whole := state.Missed{Incomplete: len(parts) < loops.Count()} // if ctx has ended, some loops take their keys later
 	for range len(parts) {
 		p := <-parts
 		whole.Keys = append(whole.Keys, p.Keys...)
@@ -429,7 +431,7 @@ func (r *Sole) Leave(ctx context.Context, next *config.Pool, stays func(node str
 	ctx, cancel := r.control.World.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	_ = r.controller.Dismiss(ctx, ListOf(cmp.Or(next, &config.Pool{})), r.WakeUp) // Leave reports the same errors
-	err := r.controller.Leave(ctx, func(s topology.Listed) bool {
+	err := r.controller.Leave(ctx, func(s state.Listed) bool {
 		return next == nil || !next.IsManaged() || next.Refuge() != r.refuge ||
 			!next.HasServer(config.Node{Name: s.Name, Address: s.Address}) && !stays(s.Name)
 	}, r.WakeUp)

@@ -4,15 +4,15 @@ import (
 	"context"
 	"testing"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/state"
 	"ringmain/proxy/fanout"
 	proxyservers "ringmain/proxy/servers"
 	"ringmain/router"
 )
 
 func TestProxyAndControllerUseTheSameMarker(t *testing.T) {
-	if fanout.Marker != topology.MarkerKey {
-		t.Errorf("flushes keep %q, the controller writes %q", fanout.Marker, topology.MarkerKey)
+	if fanout.Marker != state.MarkerKey {
+		t.Errorf("flushes keep %q, the controller writes %q", fanout.Marker, state.MarkerKey)
 	}
 }
 

@@ -6,13 +6,14 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 )
 
 // TendStrays implements Rerouter.
 func (r *Sole) TendStrays(ctx context.Context, o topology.StrayOrder) (*move.Strays, error) {
 	strays, err := r.controller.TendStrays(ctx, o, r.WakeUp)
-	if refusal, refused := errors.AsType[topology.Refusal](err); refused {
+	if refusal, refused := errors.AsType[state.Refusal](err); refused {
 		return nil, api.Refused("pool %q: %s", r.pool, refusal.Reason)
 	}
 	return strays, r.explainWithdrawal(err)

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"strings"
 
+	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
-	"ringmain/resp"
 )
 
 // The rules for the servers of a node with replicas. Each can become the primary or a replica, so the same hold for all.
@@ -22,10 +24,10 @@ const (
 
 // Unfit returns why a server can be neither the primary nor a replica of a node with replicas, as a clause with advice. It returns ""
 // if the server can, and an error if it does not answer. It changes nothing.
-func Unfit(ask Asker) (reason string, err error) {
-	for _, rule := range []func(Asker) (string, error){isOld, lacksCommand, isWatched, hasHarmfulSetting, followsByItself} {
+func Unfit(ask remote.Asker) (reason string, err error) {
+	for _, rule := range []func(remote.Asker) (string, error){isOld, lacksCommand, isWatched, hasHarmfulSetting, followsByItself} {
 		reason, err = rule(ask)
-		if isRefusal(err) {
+		if remote.IsRefusal(err) {
 			return "refuses a command that a failover needs (" + err.Error() + "): see ringmain check --acl. " + hostedAdvice, nil
 		}
 		if reason != "" || err != nil {
@@ -35,8 +37,8 @@ func Unfit(ask Asker) (reason string, err error) {
 	return "", nil
 }
 
-func isOld(ask Asker) (string, error) {
-	text, err := ask.text("INFO", "server")
+func isOld(ask remote.Asker) (string, error) {
+	text, err := ask.Text("INFO", "server")
 	version := serverinfo.Info(text).Text("redis_version")
 	if major, _, _ := strings.Cut(version, "."); len(major) == 1 && major < "7" {
 		return "runs Redis " + version + ", and replicas need 7.0 or later: upgrade it", nil
@@ -55,14 +57,14 @@ var failoverCommands = [][]string{
 	{"SSUBSCRIBE", trialChannel},
 }
 
-func lacksCommand(ask Asker) (string, error) {
-	user, err := ask.text("ACL", "WHOAMI")
+func lacksCommand(ask remote.Asker) (string, error) {
+	user, err := ask.Text("ACL", "WHOAMI")
 	if err != nil {
 		return "", err
 	}
 	for _, command := range failoverCommands {
-		answer, err := ask.text(append([]string{"ACL", "DRYRUN", user}, command...)...)
-		if isReplyError(err) && strings.Contains(err.Error(), "not found") {
+		answer, err := ask.Text(append([]string{"ACL", "DRYRUN", user}, command...)...)
+		if remote.IsReplyError(err) && strings.Contains(err.Error(), "not found") {
 			return "has no command " + command[0] + ", which a failover needs. " + hostedAdvice, nil
 		}
 		if err != nil {
@@ -75,8 +77,8 @@ func lacksCommand(ask Asker) (string, error) {
 	return "", nil
 }
 
-func isWatched(ask Asker) (string, error) {
-	list, err := ask.text("CLIENT", "LIST")
+func isWatched(ask remote.Asker) (string, error) {
+	list, err := ask.Text("CLIENT", "LIST")
 	if serverinfo.HasClient(list, "sentinel-") {
 		return "is watched by a sentinel, which would fail over by itself: run SENTINEL REMOVE on all sentinels, or stop them", nil
 	}
@@ -103,9 +105,9 @@ var harmfulSettings = []struct {
 	},
 }
 
-func hasHarmfulSetting(ask Asker) (string, error) {
+func hasHarmfulSetting(ask remote.Asker) (string, error) {
 	for _, setting := range harmfulSettings {
-		value, err := ask.setting(setting.name)
+		value, err := ask.Setting(setting.name)
 		if err != nil {
 			return "", err
 		}
@@ -117,8 +119,8 @@ func hasHarmfulSetting(ask Asker) (string, error) {
 }
 
 // followsByItself finds a server whose file has a saved role with a login that is not Ringmain's.
-func followsByItself(ask Asker) (string, error) {
-	p, err := ask.past()
+func followsByItself(ask remote.Asker) (string, error) {
+	p, err := readPast(ask)
 	mayHaveIt := p.beganAsReplica() || p.isReplica && p.rewrites > 0
 	if err != nil || p.file == "" || p.attached || !mayHaveIt {
 		return "", err
@@ -127,58 +129,41 @@ func followsByItself(ask Asker) (string, error) {
 		"CONFIG REWRITE there, and Ringmain attaches it again. If --replicaof is among its arguments, remove that, too", p.file), nil
 }
 
-// setting returns the value of a server's setting, or "" if it has no such setting.
-func (ask Asker) setting(name string) (string, error) {
-	reply, err := ask.call([]string{"CONFIG", "GET", name}).result()
-	count, rest, _ := resp.Array(reply)
-	if err != nil || count != 2 {
-		return "", err
-	}
-	_, rest, err = resp.Element(rest)
-	value, _ := resp.Bulk(rest)
-	return string(value), err
-}
-
 // mayOverwrite returns why a full copy from the primary must not replace the data of a server, or "". entry is the server's in the
 // record. The copy deletes all keys there, so it needs a reason like any other deletion.
-func (n *node) mayOverwrite(found, primary *standpoint, entry Replica) string {
-	keys := counted(found.keys, "key")
+func (n *node) mayOverwrite(found, primary *replicationStatus, entry state.Replica) string {
+	keys := advice.Counted(found.keys, "key")
 	switch {
 	case found.runID == primary.runID:
 		return "is the primary itself, at another address: correct the address"
 	case found.marker != nil && !n.owns(found.marker):
 		return fmt.Sprintf("belongs to node %.64q of a pool with the servers %v: correct the address. FLUSHALL there deletes %s",
-			found.marker.self().Name, found.marker.identity(), keys)
+			found.marker.Node().Name, found.marker.Identity(), keys)
 	case found.keys == 0, found.follows(primary):
 		return ""
 	case found.record() != nil && found.record().Term > n.record.Term:
 		return "has the data of a later primary. " + n.choiceAdvice(found)
-	case entry.Kept && entry.Audit.Gap.isProven():
+	case entry.Diverged && entry.Audit.Gap.IsProven():
 		return fmt.Sprintf("%s, so it cannot take over, but may have writes that the primary has lost in a restart. "+
 			"To keep the primary's data and rebuild the replica, run: %s", entry.Audit.Gap.Clause(), n.forceCommand(primary.address))
-	case entry.Kept, entry.New && found.marker != nil && !n.record.hasAllWritesOf(found.marker.RunID):
+	case entry.Diverged, entry.New && found.marker != nil && !n.record.HasAllWritesOf(found.marker.RunID):
 		return "may have writes that the primary has lost in a restart. " + n.choiceAdvice(found)
 	}
 	return found.foreignData(primary)
 }
 
-// hasAllWritesOf reports whether the primary is known to have all writes that the process with a run id has acknowledged.
-func (r *Replication) hasAllWritesOf(runID string) bool {
-	return runID == r.Primary || runID != "" && runID == r.Former
-}
-
 // foreignData returns a clause about a server with keys that nothing connects to a primary, or "".
-func (s *standpoint) foreignData(primary *standpoint) string {
+func (s *replicationStatus) foreignData(primary *replicationStatus) string {
 	hasOnlyItsWrites := s.position(primary.history) >= s.offset // otherwise, it has been promoted and written to
 	if s.keys == 0 || s.marker != nil || hasOnlyItsWrites || primary.position(s.history) >= 0 {
 		return ""
 	}
-	return "holds data that is not known to be this node's: use an empty server. FLUSHALL there deletes " + counted(s.keys, "key")
+	return "holds data that is not known to be this node's: use an empty server. FLUSHALL there deletes " + advice.Counted(s.keys, "key")
 }
 
 // ForeignData is the part of the rules for a full copy that needs no Controller. The results are those of Unfit.
-func ForeignData(replica, primary Asker) (reason string, err error) {
-	found, own := replica.examine(""), primary.glance("")
+func ForeignData(replica, primary remote.Asker) (reason string, err error) {
+	found, own := examineServer(replica, ""), pollServer(primary, "")
 	if err := cmp.Or(found.err, own.err); err != nil {
 		return "", err
 	}
@@ -186,9 +171,9 @@ func ForeignData(replica, primary Asker) (reason string, err error) {
 }
 
 // choiceAdvice is for a server whose data may be better than the primary's.
-func (n *node) choiceAdvice(found *standpoint) string {
+func (n *node) choiceAdvice(found *replicationStatus) string {
 	return fmt.Sprintf("To use its data in place of the primary's, run: %s. To delete its %s instead, run: %s",
-		n.forceCommand(found.address), counted(found.keys, "key"), n.forceCommand(n.server().Address))
+		n.forceCommand(found.address), advice.Counted(found.keys, "key"), n.forceCommand(n.server().Address))
 }
 
 func (n *node) forceCommand(address string) string {
@@ -196,7 +181,7 @@ func (n *node) forceCommand(address string) string {
 }
 
 // owns reports whether a marker was written to a server of this node.
-func (n *node) owns(m *marker) bool {
+func (n *node) owns(m *state.Marker) bool {
 	c := n.c
-	return m.Pool == c.set.Pool && m.self().overlaps(n.server().Listed) && !m.identity().differs(c.identity(), true, "")
+	return m.Pool == c.set.Pool && m.Node().Overlaps(n.server().Listed) && !m.Identity().Differs(c.identity(), true, "")
 }

@@ -30,16 +30,16 @@ func TestSettingsThatWouldDefeatAFailoverAreRefused(t *testing.T) {
 }
 
 func TestAServerWithoutAMarkerIsOnlyOverwrittenByThePrimaryOfItsData(t *testing.T) {
-	primary := standpoint{history: "h", offset: 100, previous: "before", forkedAt: 10}
+	primary := replicationStatus{history: "h", offset: 100, previous: "before", forkedAt: 10}
 	for name, test := range map[string]struct {
-		server  standpoint
+		server  replicationStatus
 		foreign bool
 	}{
-		"a stranger":                      {standpoint{history: "other"}, true},
-		"a replica without a link":        {standpoint{isReplica: true, history: "h", offset: 90}, false},
-		"the former primary":              {standpoint{history: "before", offset: 12}, false},
-		"a replica that is detached":      {standpoint{history: "own", offset: 90, previous: "h", forkedAt: 90}, false},
-		"one that has taken writes since": {standpoint{history: "own", offset: 95, previous: "h", forkedAt: 90}, true},
+		"a stranger":                      {replicationStatus{history: "other"}, true},
+		"a replica without a link":        {replicationStatus{isReplica: true, history: "h", offset: 90}, false},
+		"the former primary":              {replicationStatus{history: "before", offset: 12}, false},
+		"a replica that is detached":      {replicationStatus{history: "own", offset: 90, previous: "h", forkedAt: 90}, false},
+		"one that has taken writes since": {replicationStatus{history: "own", offset: 95, previous: "h", forkedAt: 90}, true},
 	} {
 		test.server.keys = 1
 		if reason := test.server.foreignData(&primary); (reason != "") != test.foreign {

@@ -1,6 +1,11 @@
 package topology
 
-import "time"
+import (
+	"time"
+
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
+)
 
 // agreement has all that depends on who must agree on the places of keys: the event loops of a sole proxy (sole.go), or the
 // proxies of a fleet (fleet.go). The Controller announces a change, waits and commits it through its World in both cases. But
@@ -37,12 +42,12 @@ type succession interface {
 	// hush is told whether the start must write no notices, because it has an obstacle or has found another pool's server.
 	hush(on bool)
 	// arrange returns a recorded layout with the slots in which it can be served.
-	arrange(Layout) Layout
+	arrange(state.Layout) state.Layout
 	// findLimits returns the limits at the start. renewLimits ends those of predecessors as soon as that is safe.
 	findLimits(seen []*findings) outLimits
 	renewLimits()
 	// wrote reports whether a marker is from this Controller, or from a predecessor whose state it has.
-	wrote(*marker) bool
+	wrote(*state.Marker) bool
 	// mayHaveMarker reports whether a text other than server.marker can still be the right marker of a server.
 	mayHaveMarker(s *server, markerText string) bool
 	// lost reports whether a successor may have taken over.
@@ -60,7 +65,7 @@ type changes interface {
 	// mayDrainDurable returns a Refusal if a durable pool needs all servers that it has in use.
 	mayDrainDurable() error
 	// abandonCommand returns the command with which an operator gives up the keys of a node that is not in use.
-	abandonCommand(node string, next Layout) string
+	abandonCommand(node string, next state.Layout) string
 	// admit prepares an empty slot for a server. release is called before a server leaves its slot.
 	admit(slot int)
 	release(slot int)
@@ -76,7 +81,7 @@ type changes interface {
 type company interface {
 	// closes reports whether a connection of another process, or of an earlier version of the pool, is to be closed now. One with
 	// subscriptions writes nothing, and its clients would miss messages.
-	closes(listedConn) bool
+	closes(remote.Conn) bool
 	// othersAreBack reports whether all processes that run have connected again since then.
 	othersAreBack() bool
 	// inspect ends rerouting if a server of a cache has company that does not follow the Controller. It returns false then, and
@@ -85,7 +90,7 @@ type company interface {
 	// checkAlone returns an error if there is such company on any server, which would not follow a switch.
 	checkAlone() error
 	// findOutsiders returns the proxies that do not follow the plan of a fleet. After an error, the result may lack some.
-	findOutsiders() ([]Outsider, error)
+	findOutsiders() ([]state.Outsider, error)
 	// mayCopy returns errEarlierRelease if a cache must forget its keys rather than copy them.
 	mayCopy() error
 }

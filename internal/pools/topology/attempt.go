@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 )
 
 // attempt is one try of a plannedMove. Any failure or return of a server ends it.
@@ -54,7 +55,7 @@ func (a *attempt) run() error {
 		err = a.giveKeys()
 	}
 	switch {
-	case errors.As(err, new(Refusal)), errors.Is(err, ErrStopping):
+	case errors.As(err, new(state.Refusal)), errors.Is(err, state.ErrStopping):
 		return err
 	case err != nil:
 		return fmt.Errorf("no key has moved: %w", err)
@@ -77,18 +78,18 @@ func (a *attempt) heir() int {
 // in the list if an earlier change was not completed.
 func (c *Controller) mayChangeList() error {
 	if c.lists == nil {
-		return refusal("the list of servers is in the configuration of this proxy")
+		return state.Refused("the list of servers is in the configuration of this proxy")
 	}
 	if c.ended != "" {
-		return refusal("the list cannot be changed, because " + c.whyEnded() + "; correct this, then restart Ringmain")
+		return state.Refused("the list cannot be changed, because " + c.whyEnded() + "; correct this, then restart Ringmain")
 	}
 	if c.frozen {
-		return refusal("the list cannot be changed, because " + frozenReason)
+		return state.Refused("the list cannot be changed, because " + frozenReason)
 	}
 	c.removeFormer()
 	for i := range c.servers {
 		if s := &c.servers[i]; s.state == up && s.leftovers {
-			return refusal(fmt.Sprintf("server %q still has copies of keys that an earlier change gave to other servers. Ringmain is deleting them: try again later", s.Name))
+			return state.Refused(fmt.Sprintf("server %q still has copies of keys that an earlier change gave to other servers. Ringmain is deleting them: try again later", s.Name))
 		}
 	}
 	return nil
@@ -135,12 +136,12 @@ func (c *Controller) removeServer(i int) bool {
 		return false
 	}
 	delete(c.sweeper.unsecured, i)
-	gone.node.answer(refusal(fmt.Sprintf("node %q has left the list meanwhile", gone.Name)))
+	gone.node.answer(state.Refused(fmt.Sprintf("node %q has left the list meanwhile", gone.Name)))
 	if gone.strays > 0 && gone.state != up {
 		c.log(i).Warn("a server with strays leaves the list. To get them, run: ringmain rehome "+c.set.Pool+" --from "+gone.Address, "keys", gone.strays)
 	}
 	c.serve()
-	c.lists.Connect(i, Listed{})
+	c.lists.Connect(i, state.Listed{})
 	if c.records() {
 		_ = c.markOthers(-1, c.epoch) // inspect tries again
 	}

@@ -4,74 +4,18 @@ import (
 	"cmp"
 	"time"
 
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
 	"ringmain/internal/serverinfo"
 )
 
-// A replica that cannot execute a command skips it, and still echoes and advances its offset. Only its statistics show that. This file
-// has the rules for them, as pure functions.
-
-// Counters has the statistics of a server that an Audit needs. A restart and CONFIG RESETSTAT clear them.
-type Counters struct {
-	Errors  int64 `json:"errors,omitempty"`  // unexpected_error_replies
-	Evicted int64 `json:"evicted,omitempty"` // evicted_keys
-	// The other two only serve to notice a reset. Commands is total_commands_processed, which can grow back while nobody looks.
-	// Reset is a result of resetIn, which can be the same for two resets, or "" if it was not asked.
-	Commands int64  `json:"commands,omitempty"`
-	Reset    string `json:"reset,omitempty"`
-}
-
 // resetIn returns a name for the latest CONFIG RESETSTAT, by its duration in the section commandstats.
-func resetIn(info serverinfo.Info) string { return shortHash(info.Text("cmdstat_config|resetstat")) }
-
-// wereResetSince reports whether a process has cleared its statistics since it had earlier ones.
-func (c Counters) wereResetSince(earlier Counters) bool {
-	hasOtherReset := c.Reset != "" && earlier.Reset != "" && c.Reset != earlier.Reset
-	return hasOtherReset || c.Commands < earlier.Commands || c.Errors < earlier.Errors || c.Evicted < earlier.Evicted
+func resetIn(info serverinfo.Info) string {
+	return state.ShortHash(info.Text("cmdstat_config|resetstat"))
 }
 
-// Audit says whether a replica has executed its whole stream. It stays with the address through all states and terms. The zero value is
-// for a server that has not been looked at, as in a record of 0.4.0.
-type Audit struct {
-	// RunID is the process that had the Counters while its data was complete.
-	RunID string `json:"run_id,omitempty"`
-	Counters
-	// MaySkip is the latest result of traits.MaySkip. Such a replica answers no reads.
-	MaySkip bool `json:"may_skip,omitempty"`
-	Gap     Gap  `json:"gap,omitempty"`
-	// Copying is set while a joining replica with a gap can only follow its primary after a full copy.
-	Copying bool `json:"copying,omitempty"`
-}
-
-// Gap says why a replica may lack writes before its offset. Such a replica is not promoted. Only a full copy closes a gap.
-type Gap string
-
-// The kinds of gaps.
-const (
-	NoGap      Gap = ""
-	GapSkipped Gap = "skipped"
-	GapEvicted Gap = "evicted"
-	// GapPossible is for a replica that may skip commands, and has lost the statistics that would show it.
-	GapPossible Gap = "possible"
-)
-
-func (g Gap) isProven() bool { return g != NoGap && g != GapPossible }
-
-// Clause describes a replica with this gap.
-func (g Gap) Clause() string {
-	switch g {
-	case NoGap:
-		return ""
-	case GapEvicted:
-		return "has evicted keys by itself"
-	case GapPossible:
-		return "cannot prove that it has skipped no command"
-	}
-	return "has skipped a command"
-}
-
-// after returns the audit once the replica has said found.
-func (a Audit) after(found *standpoint) Audit {
+// auditAfter returns the audit once the replica has said found.
+func auditAfter(a state.Audit, found *replicationStatus) state.Audit {
 	if !found.answers() {
 		return a
 	}
@@ -81,10 +25,10 @@ func (a Audit) after(found *standpoint) Audit {
 	case a.RunID != found.runID:
 		cleared = a.RunID != ""
 		a.RunID = found.runID
-		a.Counters = Counters{Evicted: now.Evicted, Commands: now.Commands} // it may have evicted as a primary
-	case now.wereResetSince(a.Counters):
+		a.Counters = state.Counters{Evicted: now.Evicted, Commands: now.Commands} // it may have evicted as a primary
+	case now.WereResetSince(a.Counters):
 		cleared = true
-		a.Counters = Counters{Commands: now.Commands}
+		a.Counters = state.Counters{Commands: now.Commands}
 	case a.MaySkip && now.Commands > 2*a.Commands: // seldom enough to store, and often enough that a reset falls below it
 		a.Commands = now.Commands
 	}
@@ -92,73 +36,51 @@ func (a Audit) after(found *standpoint) Audit {
 	a.Copying = a.Copying && !cleared // or nothing would show a skip since the copy
 	switch {
 	case now.Errors > a.Errors:
-		a.Gap = GapSkipped
+		a.Gap = state.GapSkipped
 	case now.Evicted > a.Evicted && found.isReplica:
-		a.Gap = GapEvicted
+		a.Gap = state.GapEvicted
 	case cleared && a.MaySkip:
-		a.Gap = cmp.Or(a.Gap, GapPossible)
+		a.Gap = cmp.Or(a.Gap, state.GapPossible)
 	}
 	return a
 }
 
-// afterCopy closes the gap of a replica whose full copy has arrived. Call after next, which finds what it has skipped since.
-func (a Audit) afterCopy(found, primary *standpoint) Audit {
+// auditAfterCopy closes the gap of a replica whose full copy has arrived. Call after next, which finds what it has skipped since.
+func auditAfterCopy(a state.Audit, found, primary *replicationStatus) state.Audit {
 	if a.Copying && found.runID == a.RunID && found.follows(primary) {
-		a.Gap = NoGap
+		a.Gap = state.NoGap
 		a.Copying = false
 	}
 	return a
 }
 
-// afterComparing is after, with the present traits of the replica and its primary. found must have Counters.Reset.
-func (a Audit) afterComparing(found *standpoint, replica, primary traits.Traits) Audit {
+// auditAfterComparing is after, with the present traits of the replica and its primary. found must have Counters.Reset.
+func auditAfterComparing(a state.Audit, found *replicationStatus, replica, primary traits.Traits) state.Audit {
 	isFirst := a.RunID == ""
 	if isFirst && replica.LimitsReplica { // its evictions so far count, too
 		a.RunID = found.runID
 	}
-	a = a.after(found)
+	a = auditAfter(a, found)
 	a.MaySkip = traits.MaySkip(replica, primary)
 	if isFirst && a.MaySkip && a.Reset != resetIn("") {
-		a.Gap = cmp.Or(a.Gap, GapPossible)
+		a.Gap = cmp.Or(a.Gap, state.GapPossible)
 	}
 	return a
 }
 
-// withAudit returns the entry with another audit. A proven gap ends the state in sync, and node.drop does the rest.
-func (r Replica) withAudit(a Audit) Replica {
-	r.Audit = a
-	if r.State == ReplicaInSync && a.Gap.isProven() {
-		r.State = ReplicaAwaited
-	}
-	return r
-}
-
 // hasGap reports whether a server has a gap, by the record or by what it says.
-func (r *Replication) hasGap(s *standpoint) bool {
-	entry := r.replica(s.address)
-	return entry.State != "" && entry.Audit.after(s).Gap != NoGap
+func hasGap(r *state.Replication, s *replicationStatus) bool {
+	entry := r.Replica(s.address)
+	return entry.State != "" && auditAfter(entry.Audit, s).Gap != state.NoGap
 }
 
 // dropsForGap reports whether a replica must leave, to get a full copy. A mere possibility does not make the node refuse writes.
-func (r *Replication) dropsForGap(entry Replica) bool {
-	others := r.replicasThat(func(other Replica) bool { return other.State == ReplicaInSync && other.Address != entry.Address })
+func dropsForGap(r *state.Replication, entry state.Replica) bool {
+	others := r.ReplicasThat(func(other state.Replica) bool {
+		return other.State == state.ReplicaInSync && other.Address != entry.Address
+	})
 	isNeeded := 1+len(others) < r.MinCopies
-	return entry.Audit.Gap.isProven() || entry.Audit.Gap == GapPossible && !isNeeded
-}
-
-// AnswersReads reports whether proxies may read from the replica, if the node is Readable.
-func (r Replica) AnswersReads() bool {
-	return r.State == ReplicaInSync && !r.Audit.MaySkip && r.Audit.Gap == NoGap
-}
-
-// onlyCopyWithGap returns a replica with a gap if no other one is in sync. r may be nil.
-func (r *Replication) onlyCopyWithGap() (entry Replica, found bool) {
-	whole := r.replicasThat(func(entry Replica) bool { return entry.State == ReplicaInSync && entry.Audit.Gap == NoGap })
-	marked := r.replicasThat(func(entry Replica) bool { return entry.Audit.Gap != NoGap })
-	if len(whole) > 0 || len(marked) == 0 {
-		return Replica{}, false
-	}
-	return marked[0], true
+	return entry.Audit.Gap.IsProven() || entry.Audit.Gap == state.GapPossible && !isNeeded
 }
 
 // relapses spaces out the full copies for a replica that keeps getting gaps, because each makes the primary fork.

@@ -1,11 +1,11 @@
 package topology
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
@@ -18,13 +18,13 @@ type caller struct{ world World }
 
 // call sends a command to a server. If the server replies with an error, call returns this error.
 func (c *caller) call(server, database int, args ...string) ([]byte, error) {
-	sent := Call{Args: args}
+	sent := remote.Call{Args: args}
 	sent.Reply, sent.Err = c.world.Call(server, database, args...)
-	return sent.result()
+	return sent.Result()
 }
 
 // callAll makes calls, at the same time if the World can.
-func (c *caller) callAll(calls []Call) {
+func (c *caller) callAll(calls []remote.Call) {
 	if b, ok := c.world.(Batches); ok {
 		b.CallAll(calls)
 		return
@@ -35,43 +35,12 @@ func (c *caller) callAll(calls []Call) {
 	}
 }
 
-// result returns the results of caller.call.
-func (k *Call) result() ([]byte, error) {
-	if k.Err != nil {
-		return nil, fmt.Errorf("%s: %w", k.Args[0], k.Err)
-	}
-	if text, isError := resp.ErrorText(k.Reply); isError {
-		return nil, fmt.Errorf("%s: %w", k.Args[0], replyError(text))
-	}
-	return k.Reply, nil
-}
-
-// text returns the results of caller.callString.
-func (k *Call) text() (string, error) {
-	reply, err := k.result()
-	if err != nil || resp.IsNull(reply) {
-		return "", err
-	}
-	b, ok := resp.Bulk(reply)
-	if !ok {
-		return "", fmt.Errorf("%s: %w", k.Args[0], errReply)
-	}
-	return string(b), nil
-}
-
-// replyError is an error that a server has returned. The server has then not executed the command.
-type replyError string
-
-func (e replyError) Error() string { return string(e) }
-
-var errReply = errors.New("the server does not reply like Redis")
-
 // callString sends a command, and returns the reply, which must be a string or null. If the reply is null, the result
 // is "".
 func (c *caller) callString(server, database int, args ...string) (string, error) {
-	sent := Call{Args: args}
+	sent := remote.Call{Args: args}
 	sent.Reply, sent.Err = c.world.Call(server, database, args...)
-	return sent.text()
+	return sent.Text()
 }
 
 // callInteger sends a command, and returns the reply, which must be an integer.
@@ -82,7 +51,7 @@ func (c *caller) callInteger(server, database int, args ...string) (int64, error
 	}
 	n, ok := resp.Integer(reply)
 	if !ok {
-		return 0, fmt.Errorf("%s: %w", args[0], errReply)
+		return 0, fmt.Errorf("%s: %w", args[0], remote.ErrReply)
 	}
 	return n, nil
 }
@@ -116,16 +85,7 @@ func runIDIn(info string, err error) (string, error) {
 	if id := serverinfo.Info(info).RunID(); id != "" {
 		return id, nil
 	}
-	return "", fmt.Errorf("INFO: %w", replyError("the server has no run_id, so its restarts would go unnoticed: use it in a pool that is not managed"))
-}
-
-// isReplyError reports whether err is an error that a server has returned.
-func isReplyError(err error) bool { return errors.As(err, new(replyError)) }
-
-// isRefusal reports whether err says that the server does not know a command, or does not permit it.
-func isRefusal(err error) bool {
-	var reply replyError
-	return errors.As(err, &reply) && resp.IsUnsupported(string(reply))
+	return "", fmt.Errorf("INFO: %w", remote.ReplyError("the server has no run_id, so its restarts would go unnoticed: use it in a pool that is not managed"))
 }
 
 // scan executes a SCAN for about count keys.
@@ -136,7 +96,7 @@ func (c *caller) scan(i, database int, cursor string, count int) (next string, k
 	}
 	next, keys, ok := parseScan(reply)
 	if !ok {
-		return "", nil, errReply
+		return "", nil, remote.ErrReply
 	}
 	return next, keys, nil
 }

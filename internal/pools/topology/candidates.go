@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
 )
 
@@ -12,7 +13,7 @@ const defaultPriority = 100
 
 // bestCandidates returns the addresses of the replicas that would make the best primary, in their given order. Each candidate must have
 // all acknowledged writes. Of the primary, it needs what traits.HarmOf needs.
-func (r *Replication) bestCandidates(candidates []traits.Server, primary traits.Traits) (best []string) {
+func bestCandidates(r *state.Replication, candidates []traits.Server, primary traits.Traits) (best []string) {
 	penalty := func(applies bool) int {
 		if applies {
 			return 1

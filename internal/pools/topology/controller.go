@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 )
 
 // Controller decides which servers of a pool are in use. Any goroutine may call its methods, except
@@ -27,11 +28,11 @@ type Controller struct {
 	move      *plannedMove // nil unless one is in progress; requests then wait, and servers without keys stay
 	lastMove  moveResult
 
-	id    string    // see identity; "" until the start has found or made it
-	moves moveNames // see proof.go
-	named int       // the number of calls of newName
+	id    string          // see identity; "" until the start has found or made it
+	moves state.MoveNames // see proof.go
+	named int             // the number of calls of newName
 
-	file    []Listed        // the servers in the configuration, see Reach
+	file    []state.Listed  // the servers in the configuration, see Reach
 	latest  []report        // the reports that Run has last seen
 	known   map[string]bool // the servers that have been in use and may be emptied unasked, by the result of roster.member
 	epoch   uint64
@@ -43,7 +44,7 @@ type Controller struct {
 	ending  bool      // the field ended was set a moment ago, so step must call unserveAll next
 	tick    time.Time // when all servers are inspected next
 	// intent is as in Declaration. inherited is that of the previous coordinator, until it is taken up.
-	intent, inherited *ListChange
+	intent, inherited *state.ListChange
 }
 
 // New returns a Controller. It does nothing until Run is called.
@@ -107,16 +108,16 @@ func (c *Controller) Run() {
 func (c *Controller) stop() {
 	c.refuseRequests()
 	if m := c.set.Moves; m != nil {
-		m.Board.Update(func(s *move.Status) { s.Phase, s.Note = move.Failed, ErrStopping.Error() })
+		m.Board.Update(func(s *move.Status) { s.Phase, s.Note = move.Failed, state.ErrStopping.Error() })
 	}
 	if c.sweeper.swept != nil {
 		c.sweeper.swept.finish(nil)
 	}
 	for i := range c.servers {
-		c.servers[i].node.answer(ErrStopping)
+		c.servers[i].node.answer(state.ErrStopping)
 	}
 	for r := c.nextRequest(false); r != nil; r = c.nextRequest(false) {
-		r.finish(ErrStopping)
+		r.finish(state.ErrStopping)
 	}
 }
 
@@ -154,7 +155,7 @@ func (c *Controller) step() {
 	for r := c.nextRequest(c.mustWait()); r != nil; r = c.nextRequest(c.mustWait()) {
 		err := r.do(c)
 		if c.agreement.lost() {
-			err = ErrStopping // another coordinator may have taken over before the request took effect
+			err = state.ErrStopping // another coordinator may have taken over before the request took effect
 		}
 		r.finish(err)
 		if c.left {
@@ -270,7 +271,7 @@ func (c *Controller) publishStatus(i int) {
 	if s.Name == "" {
 		return
 	}
-	status := Status{InUse: s.state == up, Rerouted: s.state == rerouted, Since: s.since, Reason: s.reason, Holdings: s.holdings()}
+	status := state.Status{InUse: s.state == up, Rerouted: s.state == rerouted, Since: s.since, Reason: s.reason, Holdings: s.holdings()}
 	status.Replication = s.replication()
 	if s.vacated {
 		status = status.Vacated(s.drained)

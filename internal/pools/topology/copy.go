@@ -7,6 +7,8 @@ import (
 	"strconv"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 )
 
 // keepKeys brings the next layout into force with its keys. If it returns errForgets, nothing has changed, and a cache can go on
@@ -71,7 +73,7 @@ func (a *attempt) job() (move.Job, error) {
 			j.Way.Address = c.servers[i].Address
 			j.Traits, j.Replicas = c.servers[i].node.copyTraits()
 		}
-		j.Way.Name = NamePrefix + c.set.Incarnation + CopierSuffix
+		j.Way.Name = remote.NamePrefix + c.set.Incarnation + remote.CopierSuffix
 		if c.servers[i].state != up {
 			j.Gives = false
 			j.Takes = false
@@ -83,7 +85,7 @@ func (a *attempt) job() (move.Job, error) {
 
 // JobBetween returns the job for a change between two layouts with the same slots. Of each Way, it only sets the address. owner
 // is as Settings.Owner. Unless takesAll is set, a sample of keys decides which servers take some.
-func JobBetween(from, to Layout, owner func(Layout) (func(key []byte) int, error), takesAll bool) (job move.Job, err error) {
+func JobBetween(from, to state.Layout, owner func(state.Layout) (func(key []byte) int, error), takesAll bool) (job move.Job, err error) {
 	if job.From, err = owner(from); err != nil {
 		return job, err
 	}
@@ -98,15 +100,15 @@ func JobBetween(from, to Layout, owner func(Layout) (func(key []byte) int, error
 		}
 	}
 	// If all names keep their shares, a server only loses keys if it loses all.
-	allGive := !slices.EqualFunc(from.WithKeys(), to.WithKeys(), func(a, b Listed) bool { return a.Name == b.Name && a.Weight == b.Weight }) ||
-		from.Hashing != to.Hashing || slices.ContainsFunc(from.Vacated, to.hasKeys) || len(from.Vacated) > 0 && !slices.Equal(from.Servers, to.Servers)
+	allGive := !slices.EqualFunc(from.WithKeys(), to.WithKeys(), func(a, b state.Listed) bool { return a.Name == b.Name && a.Weight == b.Weight }) ||
+		from.Hashing != to.Hashing || slices.ContainsFunc(from.Vacated, to.HasKeys) || len(from.Vacated) > 0 && !slices.Equal(from.Servers, to.Servers)
 	for i := range job.Servers {
 		s := &job.Servers[i]
 		switch {
-		case to.hasKeys(i):
-			s.Name, s.Way.Address, s.Joins = to.Servers[i].Name, to.Servers[i].Address, !from.hasKeys(i)
+		case to.HasKeys(i):
+			s.Name, s.Way.Address, s.Joins = to.Servers[i].Name, to.Servers[i].Address, !from.HasKeys(i)
 			s.Takes, s.Gives = s.Takes || s.Joins || takesAll, !s.Joins && (allGive || from.Servers[i].Name != s.Name)
-		case from.hasKeys(i):
+		case from.HasKeys(i):
 			s.Name, s.Way.Address, s.Gives = from.Servers[i].Name, from.Servers[i].Address, true
 		}
 	}
@@ -161,7 +163,7 @@ func (a *attempt) checkStates() error {
 	c := a.c
 	switch {
 	case c.ended != "":
-		return refusal("no key moves, because " + c.ended + "; correct this, then restart Ringmain")
+		return state.Refused("no key moves, because " + c.ended + "; correct this, then restart Ringmain")
 	case c.states() != a.states:
 		return errors.New("a server has failed or returned")
 	}
@@ -195,7 +197,7 @@ func (a *attempt) beginCopies(job move.Job) error {
 	}
 	c.nameMove()
 	c.epoch++
-	a.move.phase = copying
+	a.move.phase = state.Copying
 	if err := c.markOthers(-1, c.epoch); err != nil {
 		return err
 	}
@@ -212,8 +214,8 @@ func (a *attempt) endCopies() {
 			s.receives, s.retry = false, c.world.Now()
 		}
 	}
-	if a.move.phase != settled {
-		a.move.phase = settled
+	if a.move.phase != state.Settled {
+		a.move.phase = state.Settled
 		c.epoch++
 		c.serve()
 	}

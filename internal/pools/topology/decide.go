@@ -2,6 +2,9 @@ package topology
 
 import (
 	"fmt"
+
+	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/state"
 )
 
 // What happens to a server is a pure function of its situation: the first row that applies, in cacheTable or durableTable.
@@ -140,7 +143,7 @@ var otherPoolsServer = row{
 	why: func(s situation) string {
 		command := "ringmain adopt " + s.pool
 		if s.refuge != 0 && s.keys > 0 {
-			command += fmt.Sprintf(" (which deletes those of its %s that this list places elsewhere)", counted(s.keys, "key"))
+			command += fmt.Sprintf(" (which deletes those of its %s that this list places elsewhere)", advice.Counted(s.keys, "key"))
 		}
 		return s.otherPoolAdvice(command)
 	},
@@ -152,7 +155,7 @@ func (s situation) otherPoolAdvice(command string) string {
 		return s.otherPool + ". Correct the address. If that pool is gone, run: " + command
 	}
 	return fmt.Sprintf("%s. Correct the address. If that pool is gone, delete the key %s in database %d there, and run: %s",
-		s.otherPool, MarkerKey, s.refuge, command)
+		s.otherPool, state.MarkerKey, s.refuge, command)
 }
 
 // oldValues is the advice for data that is this pool's, but may be old.
@@ -178,21 +181,13 @@ func (s situation) foreignData() string {
 		"places there, and %s), or: ringmain adopt %[1]s --empty (to delete %[3]s)", s.pool, others, s.allKeys())
 }
 
-// counted returns a number with a noun, such as "1 key" or "2 keys".
-func counted[N int | int64](n N, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprint(n, " ", noun, "s")
-}
-
 // allKeys names what ringmain adopt --empty deletes.
 func (s situation) allKeys() string {
 	const others = ", and the data of any other server that waits"
 	if s.keys == 0 {
 		return "its data" + others
 	}
-	return "its " + counted(s.keys, "key") + others
+	return "its " + advice.Counted(s.keys, "key") + others
 }
 
 // foreignRefuge is the advice for such data in the refuge.

@@ -3,6 +3,8 @@ package topology
 import (
 	"strings"
 	"testing"
+
+	"ringmain/internal/pools/state"
 )
 
 // example is a situation for the row with a name. Where possible, it also meets the condition of a later row, so that it checks
@@ -71,7 +73,7 @@ func TestEachRowForCaches(t *testing.T) {
 			{"any other", situation{doubt: doubt, hasData: true, refugeKeys: true}, awaitOperator, "foreign keys in database 15"},
 		},
 		comeback: {
-			{"another pool's", situation{otherPool: "belongs to x", adopted: adoptEmpty}, awaitOperator, "delete the key " + MarkerKey},
+			{"another pool's", situation{otherPool: "belongs to x", adopted: adoptEmpty}, awaitOperator, "delete the key " + state.MarkerKey},
 			{"another pool's", situation{otherPool: "belongs to x", adoptable: true, adopted: adoptData, keys: 7},
 				awaitOperator, "--empty (to delete its 7 keys"},
 			{"adopted empty", situation{otherPool: "belongs to x", adoptable: true, adopted: adoptEmpty}, emptyAdopted, "adopt --empty"},
@@ -97,7 +99,7 @@ func TestEachRowForDurablePools(t *testing.T) {
 	checkTable(t, durableTable, map[occasion][]example{
 		failure: {{"any", situation{}, refuseKeys, "on_node_down is not reroute"}},
 		arrival: {
-			{"another pool's", situation{otherPool: "belongs to x", adopted: adoptEmpty}, awaitOperator, "delete the key " + MarkerKey},
+			{"another pool's", situation{otherPool: "belongs to x", adopted: adoptEmpty}, awaitOperator, "delete the key " + state.MarkerKey},
 			{"another pool's", situation{otherPool: "belongs to x", adoptable: true}, awaitOperator, "gone, run: ringmain adopt main"},
 			{"adopted empty", situation{adopted: adoptEmpty, otherPool: "belongs to x", adoptable: true}, emptyAdopted, "adopt --empty"},
 			{"adopted", restarted(situation{adopted: adoptData, otherAddress: true, exposes: true}), useAndSearch, ""},

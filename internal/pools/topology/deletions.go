@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ringmain/internal/pools/erase"
+	"ringmain/internal/pools/state"
 )
 
 // eraser returns the means to delete keys in a database of a server. It expects integer replies.
@@ -45,7 +46,7 @@ func (c *Controller) flushRefuge(server int, marker string) error {
 	if marker != "" {
 		s.marker = unknownMarker
 	}
-	kept := erase.Kept{MarkerKey: MarkerKey, Marker: marker, Records: c.partsOn(server), Refuge: c.set.Refuge}
+	kept := erase.Kept{MarkerKey: state.MarkerKey, Marker: marker, Records: c.partsOn(server), Refuge: c.set.Refuge}
 	if err := c.eraser(server, c.set.Refuge).Refuge(erase.Rerouted, kept); err != nil {
 		return err
 	}

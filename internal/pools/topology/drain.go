@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 )
 
 // A drain *vacates* a server: its keys move to the homes on their next choices, like in any change of the layout. If a cache cannot
@@ -30,7 +31,7 @@ func (c *Controller) drain(i int) error {
 		c.publishStatus(i)
 		return nil
 	} else if m := c.set.Moves; m != nil && !m.Forgets() {
-		intent := &ListChange{Action: drainAction, Name: name}
+		intent := &state.ListChange{Action: drainAction, Name: name}
 		err := c.carryOut(&plannedMove{what: "drain " + name, intent: intent, plan: func() (*change, error) {
 			next := c.layout()
 			next.Vacated = slices.Sorted(slices.Values(append(next.Vacated, i)))
@@ -52,7 +53,7 @@ func (c *Controller) drain(i int) error {
 	if err := c.markOthers(i, c.epoch); err != nil {
 		return err
 	}
-	c.world.Hold(i, c.view(), []Vacated{{Server: i}})
+	c.world.Hold(i, c.view(), []state.Vacated{{Server: i}})
 	s.state, s.reason, s.since = rerouted, "is drained", c.world.Now()
 	s.drained = true
 	c.beginRecord(s)
@@ -64,8 +65,8 @@ func (c *Controller) drain(i int) error {
 
 // aboutServer turns the error of a move into a clause about a server, if it is a Refusal.
 func aboutServer(clause string, err error) error {
-	if r := (Refusal{}); errors.As(err, &r) {
-		return refusal(clause + ": " + r.Reason)
+	if r := (state.Refusal{}); errors.As(err, &r) {
+		return state.Refused(clause + ": " + r.Reason)
 	}
 	return err
 }
@@ -75,22 +76,22 @@ func (c *Controller) mayDrain(i int) error {
 	s := &c.servers[i]
 	switch {
 	case s.drained:
-		return Refusal{"is drained already", true}
+		return state.Refusal{Reason: "is drained already", Done: true}
 	case s.vacated:
 	case s.state != up:
-		return refusal("is out already: it " + s.reason + ". To keep it out, drain it when it is back")
+		return state.Refused("is out already: it " + s.reason + ". To keep it out, drain it when it is back")
 	case c.ended != "":
-		return refusal("cannot be drained: " + c.ended + "; correct this, then restart Ringmain")
+		return state.Refused("cannot be drained: " + c.ended + "; correct this, then restart Ringmain")
 	case c.frozen:
-		return refusal("cannot be drained: " + frozenReason + ": try again in a few seconds")
+		return state.Refused("cannot be drained: " + frozenReason + ": try again in a few seconds")
 	case c.isDurable() && c.countInUse() < 2:
-		return refusal("cannot be drained, because no other server is in use: add one first")
+		return state.Refused("cannot be drained, because no other server is in use: add one first")
 	case c.isDurable():
 		return c.agreement.mayDrainDurable()
 	case c.maxOut() == 0:
-		return refusal("cannot be drained: " + c.tooMany() + ". Raise this setting, then run ringmain reload")
+		return state.Refused("cannot be drained: " + c.tooMany() + ". Raise this setting, then run ringmain reload")
 	case c.countOut() >= c.maxOut():
-		return refusal("cannot be drained: " + c.tooMany() + ". Try again when another server is back in use")
+		return state.Refused("cannot be drained: " + c.tooMany() + ". Try again when another server is back in use")
 	}
 	return nil
 }
@@ -99,7 +100,7 @@ func (c *Controller) mayDrain(i int) error {
 func (c *Controller) undrain(i int) error {
 	s := &c.servers[i]
 	if !s.drained && !s.vacated {
-		return Refusal{"is not drained, so there is nothing to undo", true}
+		return state.Refusal{Reason: "is not drained, so there is nothing to undo", Done: true}
 	}
 	if s.drained = false; s.state != up {
 		s.reason = "is no longer drained, but not in use yet"
@@ -110,7 +111,7 @@ func (c *Controller) undrain(i int) error {
 	c.agreement.commitRequests()
 	c.publishStatus(i)
 	if c.latest[i].down != "" {
-		return refusal("is no longer drained, but stays out: it " + s.reason + ". Ringmain uses it as soon as it works")
+		return state.Refused("is no longer drained, but stays out: it " + s.reason + ". Ringmain uses it as soon as it works")
 	}
 	if s.state != up && !c.bringBack(i) {
 		return fmt.Errorf("node %q is no longer drained, but not in use yet: Ringmain keeps trying", s.Name)
@@ -149,21 +150,21 @@ func (c *Controller) takeUp() {
 	if intent := c.inherited; intent != nil {
 		c.inherited, c.intent = nil, nil
 		var err error
-		if slot := Find(c.list(), intent.Name); intent.Action != drainAction {
+		if slot := state.Find(c.list(), intent.Name); intent.Action != drainAction {
 			err = c.changeList(*intent, false)
 		} else if slot >= 0 {
 			err = c.drain(slot)
 		}
-		if err != nil && !isDone(err) && !errors.Is(err, ErrStopping) {
+		if err != nil && !isDone(err) && !errors.Is(err, state.ErrStopping) {
 			c.set.Log.Error("the change that the previous coordinator had begun has failed", "pool", c.set.Pool, "change", intent.String(), "cause", err)
 		}
-		if err != nil && !errors.Is(err, ErrStopping) {
+		if err != nil && !errors.Is(err, state.ErrStopping) {
 			c.serve() // without the intent
 		}
 	}
 	for i := range c.servers {
 		if s := &c.servers[i]; s.vacated && !s.drained && s.state == up && !c.frozen && !c.left && !c.world.Now().Before(s.refill) && !c.agreement.findsBusy() {
-			if err := c.refill(i); err != nil && !errors.Is(err, ErrStopping) {
+			if err := c.refill(i); err != nil && !errors.Is(err, state.ErrStopping) {
 				c.log(i).Warn("server has not got its keys back", "cause", err)
 			}
 		}

@@ -1,6 +1,10 @@
 package topology
 
-import "fmt"
+import (
+	"fmt"
+
+	"ringmain/internal/pools/state"
+)
 
 // A *durable* pool is a managed pool with on_node_down: fail. It has no refuges, so its markers and notices are in database 0. Its
 // keys are never rerouted, so a server is never emptied: it can only have leftovers.
@@ -11,8 +15,8 @@ const otherRecord = "has another record of the pool's servers than this proxy, s
 	"List all servers of the pool in nodes, then restart Ringmain"
 
 // contradicts reports whether another process has recorded a layout that this Controller does not know to be outdated.
-func (c *Controller) contradicts(m *marker) bool {
-	return !c.agreement.wrote(m) && m.Placement != c.placement() && m.Phase != switching && !m.hasOnlyCopies() && m.Epoch >= c.startup.followed
+func (c *Controller) contradicts(m *state.Marker) bool {
+	return !c.agreement.wrote(m) && m.Placement != c.placement() && m.Phase != state.Switching && !m.HasOnlyCopies() && m.Epoch >= c.startup.followed
 }
 
 // inspectDurable writes the marker of a server again if it has changed, unless another sole proxy has moved keys, or the server has
@@ -20,7 +24,7 @@ func (c *Controller) contradicts(m *marker) bool {
 func (c *Controller) inspectDurable(i int) {
 	s := &c.servers[i]
 	c.recountStrays(i)
-	text, err := c.callString(i, homeDatabase, "GET", MarkerKey)
+	text, err := c.callString(i, homeDatabase, "GET", state.MarkerKey)
 	if err != nil {
 		return
 	}
@@ -60,20 +64,20 @@ func (c *Controller) reconsider(i int) {
 
 // checkInUse returns a Refusal if a durable pool would lose keys on the way to the next layout, because a server is out. It does not
 // count the leaving servers whose addresses are in abandoned.
-func (c *Controller) checkInUse(next Layout, abandoned map[string]bool) error {
+func (c *Controller) checkInUse(next state.Layout, abandoned map[string]bool) error {
 	now := c.layout()
 	for i := range c.servers {
 		s := &c.servers[i]
 		switch leaves := next.Servers[i].Weight == 0; {
-		case !c.isDurable() || s.state == up || !now.hasKeys(i) && (s.Weight == 0 || !next.hasKeys(i)):
+		case !c.isDurable() || s.state == up || !now.HasKeys(i) && (s.Weight == 0 || !next.HasKeys(i)):
 		case leaves && abandoned[s.Address]:
 			c.giveUp(i)
 		case s.unknownData && !leaves: // the reason says what to do
-			return refusal(fmt.Sprintf("no key moves while node %q %s", s.Name, s.reason))
+			return state.Refused(fmt.Sprintf("no key moves while node %q %s", s.Name, s.reason))
 		case leaves:
-			return refusal(fmt.Sprintf("the keys of node %q would be lost, because it %s. Bring it back, or give them up with %s", s.Name, s.reason, c.agreement.abandonCommand(s.Name, next)))
+			return state.Refused(fmt.Sprintf("the keys of node %q would be lost, because it %s. Bring it back, or give them up with %s", s.Name, s.reason, c.agreement.abandonCommand(s.Name, next)))
 		default:
-			return refusal(fmt.Sprintf("no key moves while node %q %s: bring it back first", s.Name, s.reason))
+			return state.Refused(fmt.Sprintf("no key moves while node %q %s: bring it back first", s.Name, s.reason))
 		}
 	}
 	return nil

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"ringmain/internal/pools/state"
 )
 
 // Which server of a node is its primary is a pure function of the record, and of what the servers say.
@@ -11,9 +13,9 @@ import (
 // ballot has all that an election depends on.
 type ballot struct {
 	// servers has all servers of the node. The first is the one to prefer.
-	servers []standpoint
+	servers []replicationStatus
 	// record is the latest one that is known, or nil. proven is set if there can be no later one.
-	record *Replication
+	record *state.Replication
 	proven bool
 	// avoid is set if the health checks consider the primary down.
 	avoid bool
@@ -23,12 +25,12 @@ type ballot struct {
 
 // outcome is the result of an election. If winner is nil, the node must wait.
 type outcome struct {
-	winner *standpoint
+	winner *replicationStatus
 	// same is set if the winner is the primary of the record, and lossless if it has all writes that this one has acknowledged.
 	same, lossless bool
 	// waits is a clause about the node. candidate is the server that an operator would probably choose, or nil.
 	waits     string
-	candidate *standpoint
+	candidate *replicationStatus
 }
 
 // elect finds the primary.
@@ -36,9 +38,9 @@ func (b *ballot) elect() outcome {
 	if b.record == nil {
 		return b.electFirst()
 	}
-	primary := b.find(func(s *standpoint) bool { return s.runID == b.record.Primary && !s.isReplica })
+	primary := b.find(func(s *replicationStatus) bool { return s.runID == b.record.Primary && !s.isReplica })
 	heir := b.heir()
-	mayPromote := heir != nil && b.proven && !b.record.hasUnconfirmed()
+	mayPromote := heir != nil && b.proven && !b.record.HasUnconfirmed()
 	switch {
 	case primary != nil && !(b.avoid && mayPromote):
 		return outcome{winner: primary, same: true, lossless: true}
@@ -51,7 +53,7 @@ func (b *ballot) elect() outcome {
 }
 
 // find returns the first server that answers and meets a condition, or nil.
-func (b *ballot) find(meets func(*standpoint) bool) *standpoint {
+func (b *ballot) find(meets func(*replicationStatus) bool) *replicationStatus {
 	for k := range b.servers {
 		if s := &b.servers[k]; s.answers() && meets(s) {
 			return s
@@ -61,7 +63,7 @@ func (b *ballot) find(meets func(*standpoint) bool) *standpoint {
 }
 
 // silent returns the first server that does not answer and meets a condition, or nil.
-func (b *ballot) silent(meets func(*standpoint) bool) *standpoint {
+func (b *ballot) silent(meets func(*replicationStatus) bool) *replicationStatus {
 	for k := range b.servers {
 		if s := &b.servers[k]; !s.answers() && meets(s) {
 			return s
@@ -70,10 +72,10 @@ func (b *ballot) silent(meets func(*standpoint) bool) *standpoint {
 	return nil
 }
 
-func anyServer(*standpoint) bool { return true }
+func anyServer(*replicationStatus) bool { return true }
 
 // furthest returns the server with the latest data among those that answer and meet a condition, or nil.
-func (b *ballot) furthest(meets func(*standpoint) bool) (best *standpoint) {
+func (b *ballot) furthest(meets func(*replicationStatus) bool) (best *replicationStatus) {
 	for k := range b.servers {
 		if s := &b.servers[k]; s.answers() && meets(s) && (best == nil || s.isAhead(best)) {
 			best = s
@@ -83,28 +85,28 @@ func (b *ballot) furthest(meets func(*standpoint) bool) (best *standpoint) {
 }
 
 // isAhead reports whether a server is known to have later data than another one.
-func (s *standpoint) isAhead(other *standpoint) bool {
+func (s *replicationStatus) isAhead(other *replicationStatus) bool {
 	switch {
 	case s.marker == nil || other.marker == nil:
 		return s.marker != nil || other.isEmpty() && !s.isEmpty()
-	case s.marker.isLaterThan(other.marker):
+	case s.marker.IsLaterThan(other.marker):
 		return true
-	case other.marker.isLaterThan(s.marker), s.record() == nil:
+	case other.marker.IsLaterThan(s.marker), s.record() == nil:
 		return false
 	}
-	theirs := other.position(s.record().History)
-	return theirs >= 0 && s.position(s.record().History) > theirs
+	theirs := other.position(s.record().ReplID)
+	return theirs >= 0 && s.position(s.record().ReplID) > theirs
 }
 
 // isCoveredBy reports whether a server is known to have no write that another one lacks. Markers are rare in the stream, so equal ones
 // prove nothing, and an append-only file has no offset.
-func (s *standpoint) isCoveredBy(other *standpoint) bool {
+func (s *replicationStatus) isCoveredBy(other *replicationStatus) bool {
 	switch {
 	case s.keys == 0:
 		return true
-	case s.marker == nil || other.marker == nil, s.marker.isLaterThan(other.marker):
+	case s.marker == nil || other.marker == nil, s.marker.IsLaterThan(other.marker):
 		return false
-	case other.marker.isLaterThan(s.marker):
+	case other.marker.IsLaterThan(s.marker):
 		return true
 	}
 	return slices.ContainsFunc([]string{other.history, other.previous}, func(history string) bool {
@@ -113,26 +115,28 @@ func (s *standpoint) isCoveredBy(other *standpoint) bool {
 }
 
 // heir returns the best replica in sync that is still the same process, or nil.
-func (b *ballot) heir() *standpoint {
-	isPreferred := func(s *standpoint) bool { return b.record.mayInherit(s) && slices.Contains(b.preferred, s.address) }
-	return cmp.Or(b.furthest(isPreferred), b.furthest(b.record.mayInherit))
+func (b *ballot) heir() *replicationStatus {
+	isPreferred := func(s *replicationStatus) bool {
+		return mayBePromoted(b.record, s) && slices.Contains(b.preferred, s.address)
+	}
+	return cmp.Or(b.furthest(isPreferred), b.furthest(func(s *replicationStatus) bool { return mayBePromoted(b.record, s) }))
 }
 
-// mayInherit reports whether a server is a replica in sync, and shows no sign of having lost that state.
-func (r *Replication) mayInherit(s *standpoint) bool {
-	entry := r.replica(s.address)
-	isOurs := func(history string) bool { return history == r.History || history != "" && history == r.FormerHistory }
+// mayBePromoted reports whether a server is a replica in sync, and shows no sign of having lost that state.
+func mayBePromoted(r *state.Replication, s *replicationStatus) bool {
+	entry := r.Replica(s.address)
+	isOurs := func(history string) bool { return history == r.ReplID || history != "" && history == r.FormerReplID }
 	hasStream := isOurs(s.history) || !s.isReplica && isOurs(s.previous) // a promotion begins a new one
-	return entry.State == ReplicaInSync && entry.RunID == s.runID && hasStream && !s.isEmpty() && !r.hasGap(s)
+	return entry.State == state.ReplicaInSync && entry.RunID == s.runID && hasStream && !s.isEmpty() && !hasGap(r, s)
 }
 
 // electUnproven is for a replica that was in sync once, but may have been dropped since, with a record that only the primary has got.
-func (b *ballot) electUnproven(heir *standpoint) outcome {
+func (b *ballot) electUnproven(heir *replicationStatus) outcome {
 	if silent := b.silent(anyServer); silent != nil {
 		return waitsFor(silent, heir)
 	}
 	// If the primary's data is still there, and no newer than the replica's, then nothing better exists.
-	primary := b.find(func(s *standpoint) bool { return b.record.replica(s.address).State == "" })
+	primary := b.find(func(s *replicationStatus) bool { return b.record.Replica(s.address).State == "" })
 	if primary != nil && primary.marker != nil && !primary.isAhead(heir) {
 		return outcome{winner: heir}
 	}
@@ -143,19 +147,19 @@ const unprovenReplica = "has lost its primary, and cannot tell whether its repli
 
 // electRestarted is for a node in which no process with all acknowledged writes is known to run.
 func (b *ballot) electRestarted() outcome {
-	hadAll := func(s *standpoint) bool {
-		state := b.record.replica(s.address).State
-		return state == "" || state == ReplicaInSync && !b.record.hasGap(s)
+	hadAll := func(s *replicationStatus) bool {
+		trust := b.record.Replica(s.address).State
+		return trust == "" || trust == state.ReplicaInSync && !hasGap(b.record, s)
 	}
 	// A saved role makes a restarted server a replica. Its data is still its own if it cannot log in.
-	standsAlone := func(s *standpoint) bool {
-		isRestarted := s.runID != b.record.Primary && s.runID != b.record.replica(s.address).RunID
+	standsAlone := func(s *replicationStatus) bool {
+		isRestarted := s.runID != b.record.Primary && s.runID != b.record.Replica(s.address).RunID
 		return !s.isReplica || isRestarted && s.neverLinked && !s.syncing
 	}
-	hasKeys := func(s *standpoint) bool { return s.keys > 0 }
+	hasKeys := func(s *replicationStatus) bool { return s.keys > 0 }
 	withKeys := b.furthest(hasKeys)
-	best := b.furthest(func(s *standpoint) bool { return hadAll(s) && standsAlone(s) })
-	former := b.find(func(s *standpoint) bool { return b.record.replica(s.address).State == "" && standsAlone(s) })
+	best := b.furthest(func(s *replicationStatus) bool { return hadAll(s) && standsAlone(s) })
+	former := b.find(func(s *replicationStatus) bool { return b.record.Replica(s.address).State == "" && standsAlone(s) })
 	if former != nil && !best.isAhead(former) { // it has executed each write first
 		best = former
 	}
@@ -164,7 +168,7 @@ func (b *ballot) electRestarted() outcome {
 	}
 	// Without a proven record, any server may have become the primary. And any may have more than an empty one.
 	silent := b.silent(anyServer)
-	if silent != nil && (!b.proven || b.record.hasUnconfirmed() || best == nil || best.isEmpty()) {
+	if silent != nil && (!b.proven || b.record.HasUnconfirmed() || best == nil || best.isEmpty()) {
 		return waitsFor(silent, cmp.Or(withKeys, b.furthest(anyServer)))
 	}
 	switch {
@@ -174,15 +178,15 @@ func (b *ballot) electRestarted() outcome {
 		return outcome{waits: "has lost the data of its primary, and its replica was not in sync", candidate: withKeys}
 	}
 	// A replica in sync has another stream than the record knows if a failover has left no marker. The primary can be a replica then.
-	runsAhead := func(s *standpoint) bool {
-		entry := b.record.replica(s.address)
-		stillRuns := entry.State == ReplicaInSync && entry.RunID == s.runID || s.runID == b.record.Primary
+	runsAhead := func(s *replicationStatus) bool {
+		entry := b.record.Replica(s.address)
+		stillRuns := entry.State == state.ReplicaInSync && entry.RunID == s.runID || s.runID == b.record.Primary
 		return stillRuns && s.history != best.history && !s.isCoveredBy(best)
 	}
 	if ahead := b.furthest(runsAhead); ahead != nil {
 		return outcome{waits: unprovenReplica, candidate: ahead}
 	}
-	if ahead := b.furthest(func(s *standpoint) bool { return b.record.hasGap(s) && s.isAhead(best) }); ahead != nil {
+	if ahead := b.furthest(func(s *replicationStatus) bool { return hasGap(b.record, s) && s.isAhead(best) }); ahead != nil {
 		return outcome{waits: "has got its primary back with older data than a replica that cannot take over", candidate: ahead}
 	}
 	return outcome{winner: best}
@@ -191,7 +195,7 @@ func (b *ballot) electRestarted() outcome {
 // electFirst is for servers that have no record of a node with replicas.
 func (b *ballot) electFirst() outcome {
 	// Such a marker would have been replaced before any replica was attached.
-	alone := b.furthest(func(s *standpoint) bool { return s.marker != nil })
+	alone := b.furthest(func(s *replicationStatus) bool { return s.marker != nil })
 	if alone != nil && !alone.isReplica && alone.marker.RunID == alone.runID {
 		return outcome{winner: alone}
 	}
@@ -203,9 +207,9 @@ func (b *ballot) electFirst() outcome {
 		first = alone
 	}
 	if first.isReplica {
-		first = b.find(func(s *standpoint) bool { return !s.isReplica && s.history == first.history })
+		first = b.find(func(s *replicationStatus) bool { return !s.isReplica && s.history == first.history })
 	}
-	withKeys := b.furthest(func(s *standpoint) bool { return s.keys > 0 })
+	withKeys := b.furthest(func(s *replicationStatus) bool { return s.keys > 0 })
 	switch {
 	case first == nil:
 		return outcome{waits: "has no server that is a primary", candidate: b.furthest(anyServer)}
@@ -215,39 +219,21 @@ func (b *ballot) electFirst() outcome {
 	return outcome{winner: first}
 }
 
-func waitsFor(silent, candidate *standpoint) outcome {
+func waitsFor(silent, candidate *replicationStatus) outcome {
 	waits := fmt.Sprintf("waits for its server at %s, which %s and may have the latest writes", silent.address, silent.trouble())
 	return outcome{waits: waits, candidate: candidate}
 }
 
 // latestRecord returns the latest marker of the servers, or nil if that has no record. A primary that still runs knows its own best.
-func latestRecord(servers []standpoint) *marker {
+func latestRecord(servers []replicationStatus) *state.Marker {
 	b := ballot{servers: servers}
-	latest := b.furthest(func(s *standpoint) bool { return s.marker != nil })
+	latest := b.furthest(func(s *replicationStatus) bool { return s.marker != nil })
 	if latest == nil || latest.record() == nil {
 		return nil
 	}
-	k := slices.IndexFunc(servers, func(s standpoint) bool { return s.runID == latest.record().Primary })
+	k := slices.IndexFunc(servers, func(s replicationStatus) bool { return s.runID == latest.record().Primary })
 	if k >= 0 && servers[k].record() != nil && servers[k].record().Term == latest.record().Term {
 		return servers[k].marker
 	}
 	return latest.marker
-}
-
-// isLaterThan compares the markers of two servers of one node. The term counts first, because a start that reaches only a former primary
-// gives it a new epoch.
-func (m *marker) isLaterThan(other *marker) bool {
-	termsDiffer := m.Replication != nil && other.Replication != nil && m.Replication.Term != other.Replication.Term
-	if m.Epoch != other.Epoch && !termsDiffer {
-		return m.Epoch > other.Epoch
-	}
-	return m.Replication.isLaterThan(other.Replication)
-}
-
-// isLaterThan compares two records of one node. A nil record is neither earlier nor later.
-func (r *Replication) isLaterThan(other *Replication) bool {
-	if r == nil || other == nil {
-		return false
-	}
-	return r.Term > other.Term || r.Term == other.Term && r.Serial > other.Serial
 }

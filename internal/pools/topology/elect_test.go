@@ -4,37 +4,39 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"ringmain/internal/pools/state"
 )
 
 // The node in these tests has the servers a, b and c. Its record says that a is the primary, with the run id a1 and the stream h.
 
-func recordWith(b, c ReplicaState) *Replication {
-	return &Replication{Term: 5, Serial: 3, Primary: "a1", History: "h", Replicas: []Replica{
+func recordWith(b, c state.ReplicaState) *state.Replication {
+	return &state.Replication{Term: 5, Serial: 3, Primary: "a1", ReplID: "h", Replicas: []state.Replica{
 		{Address: "b", State: b, RunID: "b1"},
 		{Address: "c", State: c, RunID: "c1"},
 	}}
 }
 
-func markerWith(epoch uint64, r *Replication) *marker {
-	return &marker{Epoch: epoch, RunID: "a1", Replication: r}
+func markerWith(epoch uint64, r *state.Replication) *state.Marker {
+	return &state.Marker{Epoch: epoch, RunID: "a1", Replication: r}
 }
 
-func silentAt(address string) standpoint {
-	return standpoint{address: address, err: errors.New("timeout")}
+func silentAt(address string) replicationStatus {
+	return replicationStatus{address: address, err: errors.New("timeout")}
 }
 
-func emptyAt(address string) standpoint {
-	return standpoint{address: address, runID: address + "2", history: "new-" + address}
+func emptyAt(address string) replicationStatus {
+	return replicationStatus{address: address, runID: address + "2", history: "new-" + address}
 }
 
 // runningAt returns a server that has never been restarted, and has the stream up to an offset.
-func runningAt(address string, offset int64, r *Replication) standpoint {
-	return standpoint{address: address, runID: address + "1", isReplica: address != "a", history: "h", offset: offset,
+func runningAt(address string, offset int64, r *state.Replication) replicationStatus {
+	return replicationStatus{address: address, runID: address + "1", isReplica: address != "a", history: "h", offset: offset,
 		marker: markerWith(6, r), keys: 10}
 }
 
 // restartedAt returns a server that has loaded a dump with the stream up to an offset.
-func restartedAt(address string, offset int64, r *Replication) standpoint {
+func restartedAt(address string, offset int64, r *state.Replication) replicationStatus {
 	s := emptyAt(address)
 	s.previous = "h"
 	s.forkedAt = offset
@@ -43,24 +45,24 @@ func restartedAt(address string, offset int64, r *Replication) standpoint {
 	return s
 }
 
-func edited(s standpoint, edit func(*standpoint)) standpoint {
+func edited(s replicationStatus, edit func(*replicationStatus)) replicationStatus {
 	edit(&s)
 	return s
 }
 
 func TestElectionsFindThePrimaryOrWait(t *testing.T) {
-	both := recordWith(ReplicaInSync, ReplicaInSync)
-	one := recordWith(ReplicaInSync, ReplicaOut)
-	none := recordWith(ReplicaOut, ReplicaOut)
-	awaited := recordWith(ReplicaAwaited, ReplicaOut)
+	both := recordWith(state.ReplicaInSync, state.ReplicaInSync)
+	one := recordWith(state.ReplicaInSync, state.ReplicaOut)
+	none := recordWith(state.ReplicaOut, state.ReplicaOut)
+	awaited := recordWith(state.ReplicaAwaited, state.ReplicaOut)
 	a, b, c := runningAt("a", 100, both), runningAt("b", 90, both), runningAt("c", 95, both)
-	promoted := edited(b, func(s *standpoint) {
+	promoted := edited(b, func(s *replicationStatus) {
 		s.isReplica = false
 		s.previous = "h"
 		s.history = "next"
 	})
-	unmarked := edited(emptyAt("b"), func(s *standpoint) { s.keys = 7 })
-	servers := func(list ...standpoint) []standpoint { return list }
+	unmarked := edited(emptyAt("b"), func(s *replicationStatus) { s.keys = 7 })
+	servers := func(list ...replicationStatus) []replicationStatus { return list }
 	for name, test := range map[string]struct {
 		ballot ballot
 		// want is the address of the winner, followed by "=" if it is the same process, and by "?" if it may lack writes. If the
@@ -85,9 +87,9 @@ func TestElectionsFindThePrimaryOrWait(t *testing.T) {
 		"a replica in sync may still run": {
 			ballot{servers: servers(restartedAt("a", 50, one), silentAt("b"), c), record: one, proven: true}, "waits for its server at b"},
 		"the replica has copied the restarted primary": {ballot{record: one, proven: true, servers: servers(
-			restartedAt("a", 50, one), edited(b, func(s *standpoint) { s.history = "new-a" }), silentAt("c"))}, "a?"},
+			restartedAt("a", 50, one), edited(b, func(s *replicationStatus) { s.history = "new-a" }), silentAt("c"))}, "a?"},
 		"the replica has been emptied for a copy": {ballot{record: one, proven: true, servers: servers(
-			silentAt("a"), standpoint{address: "b", runID: "b1", isReplica: true, history: "h"}, c)}, "waits for its server at a"},
+			silentAt("a"), replicationStatus{address: "b", runID: "b1", isReplica: true, history: "h"}, c)}, "waits for its server at a"},
 		"all restart, and the replica's dump is later": {ballot{record: one, proven: true, servers: servers(
 			restartedAt("a", 50, one), restartedAt("b", 60, one), emptyAt("c"))}, "b?"},
 		"all restart, and only the replica has data": {ballot{record: one, proven: true, servers: servers(
@@ -99,12 +101,12 @@ func TestElectionsFindThePrimaryOrWait(t *testing.T) {
 		"a start finds the primary empty":  {ballot{servers: servers(emptyAt("a"), b, c), record: both}, "cannot tell"},
 		"a start finds the primary's dump": {ballot{servers: servers(restartedAt("a", 50, both), b, c), record: both}, "c?"},
 		"a start finds a replica that has followed a lost heir": {ballot{record: both, servers: servers(
-			emptyAt("a"), restartedAt("b", 50, both), edited(restartedAt("c", 95, both), func(s *standpoint) {
+			emptyAt("a"), restartedAt("b", 50, both), edited(restartedAt("c", 95, both), func(s *replicationStatus) {
 				s.runID = "c1"
 				s.isReplica = true
 			}))}, "cannot tell"},
 		"a start finds the primary as the replica of a lost heir": {ballot{record: one, servers: servers(
-			edited(a, func(s *standpoint) { s.isReplica = true }), restartedAt("b", 50, one), emptyAt("c"))}, "cannot tell"},
+			edited(a, func(s *replicationStatus) { s.isReplica = true }), restartedAt("b", 50, one), emptyAt("c"))}, "cannot tell"},
 		"a start finds only a dump": {ballot{servers: servers(restartedAt("a", 50, none), silentAt("b"), c), record: none},
 			"waits for its server at b"},
 
@@ -132,16 +134,16 @@ func TestElectionsFindThePrimaryOrWait(t *testing.T) {
 }
 
 func TestOnlyOffsetsOrALaterMarkerProveThatAServerHasNothingMore(t *testing.T) {
-	record := recordWith(ReplicaInSync, ReplicaOut)
-	fromLog := func(address string) standpoint {
-		return edited(restartedAt(address, -2, record), func(s *standpoint) { s.previous = strings.Repeat("0", 40) })
+	record := recordWith(state.ReplicaInSync, state.ReplicaOut)
+	fromLog := func(address string) replicationStatus {
+		return edited(restartedAt(address, -2, record), func(s *replicationStatus) { s.previous = strings.Repeat("0", 40) })
 	}
-	later := record.clone()
+	later := record.Clone()
 	later.Serial++
-	successor := record.clone()
+	successor := record.Clone()
 	successor.Term++
 	for name, test := range map[string]struct {
-		server, winner standpoint
+		server, winner replicationStatus
 		want           bool
 	}{
 		"an earlier dump":          {restartedAt("b", 50, record), restartedAt("a", 60, record), true},
@@ -150,7 +152,7 @@ func TestOnlyOffsetsOrALaterMarkerProveThatAServerHasNothingMore(t *testing.T) {
 		"only the winner has one":  {restartedAt("b", 50, record), fromLog("a"), false},
 		"an earlier marker":        {fromLog("b"), restartedAt("a", 60, later), true},
 		"a later marker":           {restartedAt("b", 50, later), restartedAt("a", 60, record), false},
-		"a later term, less epoch": {edited(fromLog("b"), func(s *standpoint) { s.marker = markerWith(1, successor) }), fromLog("a"), false},
+		"a later term, less epoch": {edited(fromLog("b"), func(s *replicationStatus) { s.marker = markerWith(1, successor) }), fromLog("a"), false},
 		"no keys":                  {emptyAt("b"), fromLog("a"), true},
 	} {
 		if got := test.server.isCoveredBy(&test.winner); got != test.want {
@@ -159,23 +161,8 @@ func TestOnlyOffsetsOrALaterMarkerProveThatAServerHasNothingMore(t *testing.T) {
 	}
 }
 
-func TestFailoversDoNotChangeWhatAFileAsksFor(t *testing.T) {
-	file := Layout{Servers: []Listed{
-		{Name: "x", Address: "a", Weight: 1, Replicas: NewAddresses("c", "b")},
-		{Name: "y", Address: "d", Weight: 1},
-	}}
-	used := Layout{Servers: []Listed{file.Servers[0].WithPrimary("c"), file.Servers[1]}}
-	if !used.Reaches(file) || Fingerprint(used) != Fingerprint(file) || len(Steps(used.Servers, file.Servers)) > 0 {
-		t.Errorf("%v differs from %v", used.Servers, file.Servers)
-	}
-	next := []Listed{{Name: "x", Address: "a", Weight: 1, Replicas: "e"}, {Name: "y", Address: "b", Weight: 1, Replicas: "d"}}
-	if got, want := Differences(used, Layout{Servers: next}), "replicas x a --replica e, replicas y d --replica b"; got != want {
-		t.Errorf("the steps are %q, want %q", got, want)
-	}
-}
-
 func TestAnEmptyReplicaIsKeptBecauseItsCopyMayStillArrive(t *testing.T) {
-	b := ballot{servers: []standpoint{{address: "restarted"}, {address: "joining", isReplica: true}, {address: "idle"}}}
+	b := ballot{servers: []replicationStatus{{address: "restarted"}, {address: "joining", isReplica: true}, {address: "idle"}}}
 	for address, want := range map[string]bool{"joining": true, "idle": false} {
 		if got := b.mayBeAhead(address, &b.servers[0]); got != want {
 			t.Errorf("%s: may be ahead: %v", address, got)

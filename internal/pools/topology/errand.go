@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 )
 
 // StrayOrder is what an operator wants done about the strays of a durable pool.
@@ -57,12 +58,12 @@ type errand struct {
 	touched []int
 }
 
-var errErrandCancelled = refusal("it was cancelled, and the remaining strays stay where they are")
+var errErrandCancelled = state.Refused("it was cancelled, and the remaining strays stay where they are")
 
 func (e *errand) run() (*move.Strays, error) {
 	c := e.c
 	if !c.isDurable() || c.set.Moves == nil {
-		return nil, refusal("only a durable pool keeps strays")
+		return nil, state.Refused("only a durable pool keeps strays")
 	}
 	outside, err := e.examineOutside()
 	if err != nil {
@@ -104,7 +105,7 @@ func (e *errand) prepare() (err error) {
 		return err
 	}
 	if len(c.inUse()) == 0 {
-		return refusal("no server is in use: ringmain servers " + c.set.Pool + " shows what they wait for")
+		return state.Refused("no server is in use: ringmain servers " + c.set.Pool + " shows what they wait for")
 	}
 	if !e.order.Preview {
 		// To a proxy with another layout, these keys are no strays.
@@ -241,7 +242,7 @@ func (e *errand) conclude(found *move.Strays, err error) error {
 	switch {
 	case errors.Is(err, ErrCancelled):
 		return errErrandCancelled
-	case err == nil, errors.Is(err, ErrStopping), errors.As(err, new(Refusal)):
+	case err == nil, errors.Is(err, state.ErrStopping), errors.As(err, new(state.Refusal)):
 		return err
 	}
 	return fmt.Errorf("%w. The remaining strays stay until you run the command again", err)

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
 
@@ -13,7 +15,7 @@ type findings struct {
 	runID string
 	// origin is the run id of the process whose writes the server has: its own, or that of the primary that it has replaced.
 	origin string
-	marker marker
+	marker state.Marker
 	marked bool  // the server has a marker of this pool
 	data   bool  // the server has keys other than Ringmain's own
 	refuge bool  // some of these keys are in the refuge
@@ -21,7 +23,7 @@ type findings struct {
 	notice bool  // it has a notice in the refuge
 
 	// record is the marker or note of any pool, or nil. It is in the database recordIn.
-	record   *marker
+	record   *state.Marker
 	recordIn int
 	retired  bool // it is a note
 	foreign  bool // see Controller.isForeign
@@ -36,20 +38,20 @@ func (g *findings) wasAt(address string) bool {
 }
 
 // isFrom reports whether the server has a valid marker of the same view as m.
-func (g *findings) isFrom(m *marker) bool {
+func (g *findings) isFrom(m *state.Marker) bool {
 	return g.hasValidMarker() && g.marker.Epoch == m.Epoch && g.marker.Incarnation == m.Incarnation
 }
 
 // setRecord takes the value of MarkerKey in a database of the server.
 func (c *Controller) setRecord(g *findings, database int, text string) {
-	m, ok := parseMarker(text)
+	m, ok := state.ParseMarker(text)
 	if !ok {
 		return
 	}
 	g.record = &m
 	g.recordIn = database
-	g.retired = m.retired
-	if m.Pool == c.set.Pool && database == c.set.Refuge && !m.retired {
+	g.retired = m.Retired
+	if m.Pool == c.set.Pool && database == c.set.Refuge && !m.Retired {
 		g.marker = m
 		g.marked = true
 	}
@@ -60,7 +62,7 @@ func (c *Controller) setRecord(g *findings, database int, text string) {
 func (u *startup) peek() []*findings {
 	c := u.c
 	seen := make([]*findings, len(c.servers))
-	var infos, markers []Call
+	var infos, markers []remote.Call
 	for i := range c.servers {
 		switch {
 		case c.servers[i].Name == "":
@@ -68,22 +70,22 @@ func (u *startup) peek() []*findings {
 		case c.set.Seed == "":
 			seen[i] = &findings{}
 		default:
-			infos = append(infos, Call{Server: i, Database: homeDatabase, Args: []string{"INFO", "server"}})
+			infos = append(infos, remote.Call{Server: i, Database: homeDatabase, Args: []string{"INFO", "server"}})
 		}
 	}
 	c.callAll(infos)
 	for _, k := range infos {
-		runID, err := runIDIn(k.text())
+		runID, err := runIDIn(k.Text())
 		if err != nil {
 			u.notReached(k.Server, err)
 			continue
 		}
 		seen[k.Server] = &findings{runID: runID, origin: runID}
-		markers = append(markers, Call{Server: k.Server, Database: c.set.Refuge, Args: []string{"GET", MarkerKey}})
+		markers = append(markers, remote.Call{Server: k.Server, Database: c.set.Refuge, Args: []string{"GET", state.MarkerKey}})
 	}
 	c.callAll(markers)
 	for _, k := range markers {
-		text, err := k.text()
+		text, err := k.Text()
 		if err != nil {
 			u.notReached(k.Server, err)
 			seen[k.Server] = nil
@@ -108,7 +110,7 @@ func (c *Controller) examine(server int) (*findings, error) {
 	}
 	c.setRecord(g, c.set.Refuge, text)
 	if c.agreement.terms().notices || c.isDurable() || g.retired {
-		notice, err := c.callString(server, c.set.Refuge, "GET", NoticeKey)
+		notice, err := c.callString(server, c.set.Refuge, "GET", state.NoticeKey)
 		if err != nil {
 			return nil, err
 		}
@@ -165,12 +167,12 @@ func (c *Controller) countOwnKeys(server, database int, g *findings) (own int64,
 	if g.record != nil || c.set.Seed == "" {
 		return 0, nil
 	}
-	text, err := c.callString(server, database, "GET", MarkerKey)
+	text, err := c.callString(server, database, "GET", state.MarkerKey)
 	c.setRecord(g, database, text)
 	if err != nil || !g.retired {
 		return 0, err
 	}
-	return c.callInteger(server, database, "EXISTS", MarkerKey, NoticeKey)
+	return c.callInteger(server, database, "EXISTS", state.MarkerKey, state.NoticeKey)
 }
 
 // databases returns the databases of a server that have keys, except for the refuge.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
 )
 
@@ -24,7 +26,7 @@ func (n *node) replacePrimary() {
 	case found.same:
 		n.useAddress(found.winner.address)
 	case found.lossless || found.winner.isReplica || n.forced != "":
-		n.change(func(r *Replication) { r.Heir = found.winner.address })
+		n.change(func(r *state.Replication) { r.Candidate = found.winner.address })
 		n.log().Warn("a replica becomes the primary", "replica", found.winner.address)
 	default:
 		n.install(found.winner, false, b)
@@ -50,11 +52,11 @@ func (n *node) elect() (outcome, *ballot) {
 		}
 	}
 	latest := latestRecord(b.servers)
-	if n.record == nil || latest != nil && latest.Replication.isLaterThan(n.record) {
+	if n.record == nil || latest != nil && latest.Replication.IsLaterThan(n.record) {
 		b.record = nil
 		b.proven = false
-		if latest != nil && n.server().Has(latest.self().Address) { // otherwise, it is a dump of other servers
-			b.record = n.fitted(latest.Replication, latest.self().Address)
+		if latest != nil && n.server().Has(latest.Node().Address) { // otherwise, it is a dump of other servers
+			b.record = n.fitted(latest.Replication, latest.Node().Address)
 		}
 	}
 	if b.proven && n.record != nil {
@@ -65,7 +67,7 @@ func (n *node) elect() (outcome, *ballot) {
 		b.preferred = n.preferred(b.servers)
 	}
 	found := b.elect()
-	isChosen := func(s *standpoint) bool { return s.address == n.forced }
+	isChosen := func(s *replicationStatus) bool { return s.address == n.forced }
 	switch chosen, silent := b.find(isChosen), b.silent(isChosen); {
 	case chosen != nil:
 		found = outcome{winner: chosen}
@@ -77,9 +79,9 @@ func (n *node) elect() (outcome, *ballot) {
 	switch {
 	case b.proven:
 	case found.same && found.winner.record() == nil: // the primary has lost its marker, and may have dropped any replica
-		n.use(b.record.unconfirmed(ReplicaAwaited))
+		n.use(markUnconfirmed(b.record, state.ReplicaAwaited))
 	case found.winner != nil && b.record != nil:
-		n.use(b.record.unconfirmed(ReplicaInSync))
+		n.use(markUnconfirmed(b.record, state.ReplicaInSync))
 	case found.winner != nil && (found.winner.isReplica || n.forced != ""):
 		n.use(n.newRecord(""))
 	default:
@@ -89,53 +91,50 @@ func (n *node) elect() (outcome, *ballot) {
 }
 
 // preferred returns the value of ballot.preferred. It only asks the servers if there is a choice.
-func (n *node) preferred(servers []standpoint) []string {
+func (n *node) preferred(servers []replicationStatus) []string {
 	var candidates []traits.Server
 	for k := range servers {
-		if n.record.mayInherit(&servers[k]) {
+		if mayBePromoted(n.record, &servers[k]) {
 			candidates = append(candidates, traits.Server{Address: servers[k].address})
 		}
 	}
-	if len(candidates) < 2 || n.record.hasUnconfirmed() {
+	if len(candidates) < 2 || n.record.HasUnconfirmed() {
 		return nil
 	}
 	for k := range candidates {
 		candidates[k].Traits, _ = n.readTraits(candidates[k].Address) // after an error, the earlier ones will do
 	}
-	return n.record.bestCandidates(candidates, traits.Traits{Memory: n.record.Memory})
+	return bestCandidates(n.record, candidates, traits.Traits{Memory: n.record.Memory})
 }
 
 // survey examines all servers of the node, with the present primary first. If their markers name further ones, it adds them to the node.
-func (n *node) survey() (servers []standpoint) {
+func (n *node) survey() (servers []replicationStatus) {
 	s := n.server()
 	addresses := s.Servers()
 	for k := 0; k < len(addresses); k++ {
-		found := n.at(addresses[k]).examine(addresses[k])
+		found := examineServer(n.at(addresses[k]), addresses[k])
 		servers = append(servers, found)
-		if n.record != nil || found.record() == nil || !found.marker.self().Has(found.address) || !n.mayOwn(found.marker) {
+		if n.record != nil || found.record() == nil || !found.marker.Node().Has(found.address) || !n.mayOwn(found.marker) {
 			continue
 		}
-		candidates := []string{found.marker.self().Address}
+		candidates := []string{found.marker.Node().Address}
 		for _, entry := range found.record().Awaited() {
 			if !n.c.started { // it may have been promoted before it could leave
 				candidates = append(candidates, entry.Address)
 			}
 		}
 		for _, address := range candidates {
-			if !s.Has(address) && len(addresses) <= maxReplicas {
+			if !s.Has(address) && len(addresses) <= state.MaxReplicas {
 				addresses = append(addresses, address)
-				s.Replicas = NewAddresses(addresses[1:]...)
+				s.Replicas = state.NewAddresses(addresses[1:]...)
 			}
 		}
 	}
 	return servers
 }
 
-// maxReplicas limits the replicas in a record.
-const maxReplicas = 32
-
 // mayOwn is owns for a Controller that may not know its pool yet.
-func (n *node) mayOwn(m *marker) bool {
+func (n *node) mayOwn(m *state.Marker) bool {
 	if n.c.id == "" {
 		return m.Pool == n.c.set.Pool && m.Layout != nil
 	}
@@ -143,8 +142,8 @@ func (n *node) mayOwn(m *marker) bool {
 }
 
 // disown makes the markers of other nodes count as mere data, and returns a clause about the node if it cannot tell which these are.
-func (n *node) disown(servers []standpoint) (problem string) {
-	var first *standpoint
+func (n *node) disown(servers []replicationStatus) (problem string) {
+	var first *replicationStatus
 	for k := range servers {
 		found := &servers[k]
 		switch {
@@ -155,7 +154,7 @@ func (n *node) disown(servers []standpoint) (problem string) {
 		case first == nil:
 			first = found
 		case n.c.id != "":
-		case first.marker.identity().differs(found.marker.identity(), true, ""), !first.marker.self().overlaps(found.marker.self()):
+		case first.marker.Identity().Differs(found.marker.Identity(), true, ""), !first.marker.Node().Overlaps(found.marker.Node()):
 			return fmt.Sprintf("has servers from different nodes or pools, at %s and %s: correct the addresses, then restart Ringmain",
 				first.address, found.address)
 		}
@@ -164,28 +163,28 @@ func (n *node) disown(servers []standpoint) (problem string) {
 }
 
 // fitted returns a copy of a record, with entries for the present servers. primary is the address of its primary.
-func (n *node) fitted(recorded *Replication, primary string) *Replication {
-	r := recorded.clone()
+func (n *node) fitted(recorded *state.Replication, primary string) *state.Replication {
+	r := recorded.Clone()
 	r.Serial++
-	r.Heir = ""
+	r.Candidate = ""
 	r.Held = false
 	r.Replicas = nil
 	for _, address := range n.server().WithPrimary(primary).Replicas.List() {
-		r.Replicas = append(r.Replicas, cmp.Or(recorded.replica(address), newReplica(address)))
+		r.Replicas = append(r.Replicas, cmp.Or(recorded.Replica(address), newReplica(address)))
 	}
 	return r
 }
 
-// unconfirmed returns a copy of a record from a marker. The replicas in sync get a state. All awaited ones have yet to confirm that they
+// markUnconfirmed returns a copy of a record from a marker. The replicas in sync get the state inSync. All awaited ones have yet to confirm that they
 // were not promoted, see node.drop.
-func (r *Replication) unconfirmed(state ReplicaState) *Replication {
-	next := r.clone()
+func markUnconfirmed(r *state.Replication, inSync state.ReplicaState) *state.Replication {
+	next := r.Clone()
 	for _, entry := range r.Awaited() {
-		if entry.State == ReplicaInSync {
-			entry.State = state
+		if entry.State == state.ReplicaInSync {
+			entry.State = inSync
 		}
 		entry.Unconfirmed = true
-		next.set(entry)
+		next.Set(entry)
 		next.Readable = false // such reads need no echo
 	}
 	return next
@@ -195,12 +194,12 @@ func (r *Replication) unconfirmed(state ReplicaState) *Replication {
 func (n *node) wait(found outcome) {
 	s := n.server()
 	reason := found.waits
-	if entry, found := n.record.onlyCopyWithGap(); found {
+	if entry, found := n.record.OnlyCopyWithGap(); found {
 		reason += ". Its replica at " + entry.Address + " " + entry.Audit.Gap.Clause()
 	}
 	if found.candidate != nil {
 		reason += fmt.Sprintf(". To accept lost writes and go on with the %s at %s, stop the other servers and run: %s",
-			counted(found.candidate.keys, "key"), found.candidate.address, n.forceCommand(found.candidate.address))
+			advice.Counted(found.candidate.keys, "key"), found.candidate.address, n.forceCommand(found.candidate.address))
 	}
 	if reason != s.reason {
 		s.reason = reason
@@ -235,7 +234,7 @@ const subscribeTime = 400 * time.Millisecond
 func (n *node) promote() {
 	c := n.c
 	s := n.server()
-	heir := n.record.Heir
+	heir := n.record.Candidate
 	if s.state == up {
 		ready, err := n.quieten()
 		if err != nil {
@@ -247,13 +246,13 @@ func (n *node) promote() {
 	}
 	found := n.detach(heir)
 	n.noteGap(&found)
-	lossless := n.record.mayInherit(&found) && !n.record.hasUnconfirmed() && n.forced != heir
+	lossless := mayBePromoted(n.record, &found) && !n.record.HasUnconfirmed() && n.forced != heir
 	if !found.answers() {
 		n.abandonHeir(found.err)
 		return
 	}
-	if !n.record.mayInherit(&found) && n.forced != heir { // the next election decides what its data is worth
-		gap := n.record.replica(heir).Audit.Gap
+	if !mayBePromoted(n.record, &found) && n.forced != heir { // the next election decides what its data is worth
+		gap := n.record.Replica(heir).Audit.Gap
 		n.abandonHeir(errors.New("it " + cmp.Or(gap.Clause(), "has been restarted, or has not kept the data of its primary")))
 		return
 	}
@@ -274,15 +273,15 @@ func (n *node) promote() {
 		c.beginRecord(s)
 	}
 	before := n.record
-	former := Replica{Address: s.Address, State: ReplicaInSync, RunID: before.Primary}
-	former.Audit = Audit{RunID: before.Primary, Counters: n.primaryCounters}
+	former := state.Replica{Address: s.Address, State: state.ReplicaInSync, RunID: before.Primary}
+	former.Audit = state.Audit{RunID: before.Primary, Counters: n.primaryCounters}
 	n.install(&found, lossless, nil)
 	if lossless {
-		n.change(func(r *Replication) {
-			r.inherit(before, &found, former, failed == "")
+		n.change(func(r *state.Replication) {
+			inherit(r, before, &found, former, failed == "")
 			for _, entry := range r.InSync() {
 				entry.Audit.MaySkip = entry.Audit.MaySkip || traits.MaySkip(n.profileOf(entry.Address).traits, n.profileOf(heir).traits)
-				r.set(entry)
+				r.Set(entry)
 			}
 		})
 	}
@@ -296,7 +295,7 @@ func (n *node) promote() {
 		for c.world.Now().Before(subscribed) && c.world.Wait(subscribed) {
 		}
 	}
-	n.change(func(r *Replication) { r.Held = false })
+	n.change(func(r *state.Replication) { r.Held = false })
 	s.retry = c.world.Now().Add(lookInterval)
 	if c.bringBack(n.slot) {
 		n.answer(nil)
@@ -308,16 +307,16 @@ func (n *node) promote() {
 
 // inherit completes the first record of an heir that has all acknowledged writes. The other servers that have them stay in sync, so they
 // can take over if the heir fails at once. former is the entry for the primary of the record before, and planned is set if that has not failed.
-func (r *Replication) inherit(before *Replication, heir *standpoint, former Replica, planned bool) {
+func inherit(r *state.Replication, before *state.Replication, heir *replicationStatus, former state.Replica, planned bool) {
 	r.Former = before.Primary
-	r.FormerHistory = heir.previous
-	r.History = heir.history
+	r.FormerReplID = heir.previous
+	r.ReplID = heir.history
 	r.Settings = before.Settings
 	for _, entry := range before.InSync() {
-		r.set(entry)
+		r.Set(entry)
 	}
 	if planned {
-		r.set(former)
+		r.Set(former)
 	}
 }
 
@@ -335,26 +334,26 @@ func (n *node) quieten() (ready bool, err error) {
 }
 
 // detach makes a server a primary, and returns what it says afterwards. What it has said before proves nothing.
-func (n *node) detach(address string) standpoint {
+func (n *node) detach(address string) replicationStatus {
 	ask := n.at(address)
 	err := n.closeEarlier(ask)
 	if err == nil {
 		err = n.prepareCandidate(address)
 	}
 	if err == nil {
-		err = ask.do("REPLICAOF", "NO", "ONE")
+		err = ask.Do("REPLICAOF", "NO", "ONE")
 	}
 	if err != nil {
-		return standpoint{address: address, err: err}
+		return replicationStatus{address: address, err: err}
 	}
-	return ask.examine(address)
+	return examineServer(ask, address)
 }
 
 // abandonHeir ends a failover. The heir has served nothing, and no write was acknowledged without it.
 func (n *node) abandonHeir(cause error) {
-	heir := n.record.Heir
-	n.change(func(r *Replication) {
-		r.Heir = ""
+	heir := n.record.Candidate
+	n.change(func(r *state.Replication) {
+		r.Candidate = ""
 		r.Held = false
 	})
 	n.publish()
@@ -375,7 +374,7 @@ func (n *node) answer(err error) {
 }
 
 // install begins the term of a new primary. b is the ballot that has elected a server which has not been a replica, or nil.
-func (n *node) install(winner *standpoint, lossless bool, b *ballot) {
+func (n *node) install(winner *replicationStatus, lossless bool, b *ballot) {
 	before := n.record
 	forced := n.forced == winner.address
 	n.useAddress(winner.address)
@@ -389,13 +388,13 @@ func (n *node) install(winner *standpoint, lossless bool, b *ballot) {
 	}
 	for k := range r.Replicas {
 		entry := &r.Replicas[k]
-		entry.Kept = before != nil && !forced && (before.replica(entry.Address).Kept || b != nil && b.mayBeAhead(entry.Address, winner))
-		entry.New = !forced && (before == nil || before.replica(entry.Address).New)
+		entry.Diverged = before != nil && !forced && (before.Replica(entry.Address).Diverged || b != nil && b.mayBeAhead(entry.Address, winner))
+		entry.New = !forced && (before == nil || before.Replica(entry.Address).New)
 		if before != nil {
-			entry.Audit = before.replica(entry.Address).Audit
+			entry.Audit = before.Replica(entry.Address).Audit
 		}
-		if before != nil && before.hasGap(winner) { // a partial resync would keep what the winner lacks
-			entry.Audit.Gap = cmp.Or(entry.Audit.Gap, GapPossible)
+		if before != nil && hasGap(before, winner) { // a partial resync would keep what the winner lacks
+			entry.Audit.Gap = cmp.Or(entry.Audit.Gap, state.GapPossible)
 		}
 	}
 	n.use(r)
@@ -405,49 +404,49 @@ func (n *node) install(winner *standpoint, lossless bool, b *ballot) {
 }
 
 // mayBeAhead reports whether the server at an address may have acknowledged writes that a restarted winner lacks.
-func (b *ballot) mayBeAhead(address string, winner *standpoint) bool {
-	if winner.record() != nil && winner.record().replica(address).Kept {
+func (b *ballot) mayBeAhead(address string, winner *replicationStatus) bool {
+	if winner.record() != nil && winner.record().Replica(address).Diverged {
 		return true
 	}
-	if found := b.find(func(s *standpoint) bool { return s.address == address }); found != nil {
+	if found := b.find(func(s *replicationStatus) bool { return s.address == address }); found != nil {
 		awaitsCopy := found.isReplica && found.keys == 0 // the former primary may have sent it before its end
 		return awaitsCopy || !found.isCoveredBy(winner)
 	}
 	// The winner has all of a replica that was out when it saved its data, unless that one has been attached since.
-	return winner.record() == nil || b.record.isLaterThan(winner.record()) || b.record.replica(address).State != ReplicaOut
+	return winner.record() == nil || b.record.IsLaterThan(winner.record()) || b.record.Replica(address).State != state.ReplicaOut
 }
 
 // attachAtOnce attaches the other servers. Those that catch up within a moment are in sync, and no command waits for the rest. No proxy
 // uses the new primary yet, so this needs no wait for permits. failed is the address of a server to leave out, or "".
 func (n *node) attachAtOnce(failed string) {
 	address := n.server().Address
-	var entries []Replica
+	var entries []state.Replica
 	for _, entry := range n.record.Replicas {
 		if entry.Address == failed { // it could delay the node by a timeout
 			continue
 		}
-		primary := n.at(address).glance(address)
+		primary := pollServer(n.at(address), address)
 		if primary.runID != n.record.Primary {
 			return
 		}
-		out := Replica{Address: entry.Address, State: ReplicaOut, Kept: entry.Kept, New: entry.New, Audit: entry.Audit}
+		out := state.Replica{Address: entry.Address, State: state.ReplicaOut, Diverged: entry.Diverged, New: entry.New, Audit: entry.Audit}
 		entries = append(entries, n.attach(out, &primary))
 	}
-	primary := n.at(address).glance(address)
+	primary := pollServer(n.at(address), address)
 	until := n.c.world.Now().Add(catchUpTime / 2)
 	for k, entry := range entries {
-		resumes := entry.State == ReplicaJoining && entry.Audit.Gap == NoGap
+		resumes := entry.State == state.ReplicaJoining && entry.Audit.Gap == state.NoGap
 		if resumes && primary.runID == n.record.Primary && n.record.Guarded && n.catchesUp(entry, &primary, until) {
-			entries[k].State = ReplicaInSync
+			entries[k].State = state.ReplicaInSync
 		}
 	}
-	if again := n.at(address).glance(address); again.runID != n.record.Primary { // those in sync must take over
+	if again := pollServer(n.at(address), address); again.runID != n.record.Primary { // those in sync must take over
 		return
 	}
-	n.change(func(r *Replication) {
-		r.History = primary.history
+	n.change(func(r *state.Replication) {
+		r.ReplID = primary.history
 		for _, entry := range entries {
-			r.set(entry)
+			r.Set(entry)
 		}
 	})
 }
@@ -493,7 +492,7 @@ func (u *startup) locateAll() {
 
 // locateNew finds the primary of a node that is about to join in an empty slot, which stays empty. It returns the node's entry with this
 // primary, and nil for a node without replicas.
-func (c *Controller) locateNew(slot int, new Listed) (Listed, *node, error) {
+func (c *Controller) locateNew(slot int, new state.Listed) (state.Listed, *node, error) {
 	c.servers[slot] = server{Listed: new, state: unserved}
 	defer func() { c.servers[slot] = server{state: unserved} }()
 	n := c.nodeIn(slot)
@@ -501,16 +500,16 @@ func (c *Controller) locateNew(slot int, new Listed) (Listed, *node, error) {
 		return new, nil, nil
 	}
 	found, b := n.elect()
-	if copies := b.latestCopies(found); copies != nil && n.server().sameServers(new) {
+	if copies := b.latestCopies(found); copies != nil && n.server().SameServers(new) {
 		detached := n.detach(copies.address)
 		if !detached.answers() {
 			return new, nil, fmt.Errorf("the server at %s %s", copies.address, detached.trouble())
 		}
 		found.winner = &detached
 	}
-	if found.winner == nil || found.winner.isReplica || !n.server().sameServers(new) {
+	if found.winner == nil || found.winner.isReplica || !n.server().SameServers(new) {
 		problem := cmp.Or(found.waits, "has servers that belong to another node")
-		return new, nil, refusal(fmt.Sprintf("the new node %q %s. Check its servers with ringmain check --servers", new.Name, problem))
+		return new, nil, state.Refused(fmt.Sprintf("the new node %q %s. Check its servers with ringmain check --servers", new.Name, problem))
 	}
 	n.use(nil)
 	n.install(found.winner, false, b)
@@ -522,12 +521,12 @@ func (c *Controller) locateNew(slot int, new Listed) (Listed, *node, error) {
 
 // latestCopies returns the server to promote in a joining node whose primary has failed in an earlier attempt, or nil. No client's write
 // was acknowledged there, so it needs no proof that it has all. What becomes of its keys is decided when it joins.
-func (b *ballot) latestCopies(found outcome) *standpoint {
+func (b *ballot) latestCopies(found outcome) *replicationStatus {
 	if found.winner != nil && !found.winner.isReplica || b.silent(anyServer) != nil {
 		return nil
 	}
 	best := b.furthest(anyServer)
-	if best.marker == nil || !best.marker.hasOnlyCopies() && best.marker.Phase != switching {
+	if best.marker == nil || !best.marker.HasOnlyCopies() && best.marker.Phase != state.Switching {
 		return nil
 	}
 	return best

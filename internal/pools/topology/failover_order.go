@@ -6,22 +6,23 @@ import (
 	"fmt"
 	"strings"
 
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
 )
 
 // This file checks and begins the failovers that are planned or forced. failover.go carries them out.
 
 // failOver gives a node another primary, and returns when that one is in use.
-func (c *Controller) failOver(ctx context.Context, name string, order Failover, wake func()) error {
+func (c *Controller) failOver(ctx context.Context, name string, order state.Failover, wake func()) error {
 	handover := newRequest(nil, false)
 	begin := newRequest(func(c *Controller) error {
-		slot := Find(c.list(), name)
+		slot := state.Find(c.list(), name)
 		if slot < 0 {
-			return refusal(fmt.Sprintf("no node is called %q: ringmain servers lists the names", name))
+			return state.Refused(fmt.Sprintf("no node is called %q: ringmain servers lists the names", name))
 		}
 		n := c.nodeIn(slot)
 		if n == nil {
-			return refusal(fmt.Sprintf("node %q has no replica: add one to its entry in nodes", name))
+			return state.Refused(fmt.Sprintf("node %q has no replica: add one to its entry in nodes", name))
 		}
 		return n.obey(order, handover)
 	}, order.Force)
@@ -35,21 +36,21 @@ func (c *Controller) failOver(ctx context.Context, name string, order Failover, 
 }
 
 // obey begins the failover that an operator has ordered. Unless it returns an error, handover is finished in the end.
-func (n *node) obey(order Failover, handover *request) error {
+func (n *node) obey(order state.Failover, handover *request) error {
 	s := n.server()
 	for _, address := range []string{order.From, order.To} {
 		if address != "" && !s.Has(address) {
-			return refusal(fmt.Sprintf("node %q has no server at %s, only at %s", s.Name, address, strings.Join(s.Servers(), ", ")))
+			return state.Refused(fmt.Sprintf("node %q has no server at %s, only at %s", s.Name, address, strings.Join(s.Servers(), ", ")))
 		}
 	}
 	isReplaced := order.From != "" && order.From != s.Address
 	switch {
 	case s.isFailingOver():
-		return refusal(fmt.Sprintf("node %q is just getting another primary: try again", s.Name))
+		return state.Refused(fmt.Sprintf("node %q is just getting another primary: try again", s.Name))
 	case order.Force && !isReplaced:
 		return n.force(order.To, handover)
 	case s.state != up:
-		return refusal(fmt.Sprintf("node %q is not in use: it %s", s.Name, s.reason))
+		return state.Refused(fmt.Sprintf("node %q is not in use: it %s", s.Name, s.reason))
 	case order.To == s.Address, isReplaced:
 		handover.finish(nil)
 		return nil
@@ -66,9 +67,9 @@ func (n *node) obey(order Failover, handover *request) error {
 // as well as the primary.
 func (n *node) chooseHeir(may func(address string) bool) (string, error) {
 	s := n.server()
-	addresses, why := n.record.promotable(may)
+	addresses, why := promotable(n.record, may)
 	if why != "" {
-		return "", refusal(fmt.Sprintf("node %q has no replica in sync to take over: %s", s.Name, why))
+		return "", state.Refused(fmt.Sprintf("node %q has no replica in sync to take over: %s", s.Name, why))
 	}
 	primary, _ := n.readTraits(s.Address) // the failover itself finds out whether the servers answer
 	n.noteMemory(primary.Memory)
@@ -84,16 +85,16 @@ func (n *node) chooseHeir(may func(address string) bool) (string, error) {
 		}
 	}
 	if len(candidates) == 0 {
-		return "", refusal(fmt.Sprintf("node %q keeps its primary: %s", s.Name, strings.Join(harms, "; ")))
+		return "", state.Refused(fmt.Sprintf("node %q keeps its primary: %s", s.Name, strings.Join(harms, "; ")))
 	}
-	return n.record.bestCandidates(candidates, primary)[0], nil
+	return bestCandidates(n.record, candidates, primary)[0], nil
 }
 
 // promotable returns the addresses of the replicas in sync, without a gap, for which counts returns true, or else says why there is none.
-func (r *Replication) promotable(counts func(address string) bool) (addresses []string, why string) {
+func promotable(r *state.Replication, counts func(address string) bool) (addresses []string, why string) {
 	var reasons []string
-	for _, entry := range r.replicasThat(func(entry Replica) bool { return counts(entry.Address) }) {
-		if entry.State == ReplicaInSync && entry.Audit.Gap == NoGap && !r.hasUnconfirmed() {
+	for _, entry := range r.ReplicasThat(func(entry state.Replica) bool { return counts(entry.Address) }) {
+		if entry.State == state.ReplicaInSync && entry.Audit.Gap == state.NoGap && !r.HasUnconfirmed() {
 			addresses = append(addresses, entry.Address)
 		}
 		reasons = append(reasons, "the server at "+entry.Address+" "+cmp.Or(entry.Reason, entry.Audit.Gap.Clause(), "is still catching up"))
@@ -107,8 +108,8 @@ func (r *Replication) promotable(counts func(address string) bool) (addresses []
 // handOver begins a planned failover.
 func (n *node) handOver(heir string, handover *request) {
 	n.handover = handover
-	n.change(func(r *Replication) {
-		r.Heir = heir
+	n.change(func(r *state.Replication) {
+		r.Candidate = heir
 		r.Held = true
 	})
 	n.publish()
@@ -121,10 +122,10 @@ func (n *node) force(address string, handover *request) error {
 	c := n.c
 	s := n.server()
 	if address == "" {
-		return refusal("--force needs --to with the address of the server whose data is to be used")
+		return state.Refused("--force needs --to with the address of the server whose data is to be used")
 	}
-	if found := n.at(address).examine(address); !found.answers() {
-		return refusal(fmt.Sprintf("the server at %s %s: bring it back, or choose another", address, found.trouble()))
+	if found := examineServer(n.at(address), address); !found.answers() {
+		return state.Refused(fmt.Sprintf("the server at %s %s: bring it back, or choose another", address, found.trouble()))
 	}
 	if err := n.checkMayStart(); err != nil {
 		return err
@@ -142,11 +143,11 @@ func (n *node) force(address string, handover *request) error {
 			n.replacePrimary()
 		}
 		if !s.isFailingOver() {
-			n.answer(refusal(fmt.Sprintf("node %q is not in use: it %s", s.Name, s.reason)))
+			n.answer(state.Refused(fmt.Sprintf("node %q is not in use: it %s", s.Name, s.reason)))
 		}
 	case n.record == nil:
 		n.forced = ""
-		return refusal(fmt.Sprintf("node %q has only just got its replicas: try again", s.Name))
+		return state.Refused(fmt.Sprintf("node %q has only just got its replicas: try again", s.Name))
 	default:
 		for _, found := range n.survey() { // the new term must be the latest
 			if found.marker != nil && n.owns(found.marker) {
@@ -166,10 +167,10 @@ func (n *node) checkMayStart() error {
 		return nil
 	}
 	if o := c.startup.obstacle.Load(); o != nil && !o.adoptable {
-		return refusal("no primary can be chosen, because " + o.text)
+		return state.Refused("no primary can be chosen, because " + o.text)
 	}
 	if problem := n.disown(n.survey()); problem != "" {
-		return refusal(fmt.Sprintf("node %q %s", n.server().Name, problem))
+		return state.Refused(fmt.Sprintf("node %q %s", n.server().Name, problem))
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ringmain/internal/pools/state"
 	"ringmain/router"
 )
 
@@ -39,13 +40,13 @@ func (c *Controller) serve() {
 
 // serverUses returns how event loops use each server in the current view. It also sets refugeUsed for each refuge to
 // which event loops can write in this view.
-func (c *Controller) serverUses() []Use {
+func (c *Controller) serverUses() []state.Use {
 	anyRerouted := slices.ContainsFunc(c.servers, func(s server) bool { return s.state == rerouted })
-	uses := make([]Use, len(c.servers))
+	uses := make([]state.Use, len(c.servers))
 	for i := range c.servers {
 		s := &c.servers[i]
 		s.refugeUsed = s.refugeUsed || anyRerouted && s.state == up && !s.dirty
-		uses[i] = Use{Listed: s.Listed, RunID: s.runID, Leftovers: s.leftovers, Recorded: s.state == rerouted && s.isRecorded()}
+		uses[i] = state.Use{Listed: s.Listed, RunID: s.runID, Leftovers: s.leftovers, Recorded: s.state == rerouted && s.isRecorded()}
 		uses[i].Drained = s.drained
 		uses[i].Holdings = s.holdings()
 		uses[i].Replication = s.replication()

@@ -6,7 +6,8 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
+
+	"ringmain/internal/pools/state"
 )
 
 // Final is the last state of a Controller. If the settings of a pool change, another Controller of the same process takes over
@@ -30,7 +31,7 @@ type Final struct {
 	handed    map[string]*handed
 	placement string
 	// layout is where the keys are, without empty slots. It is nil if that is not known.
-	layout *Layout
+	layout *state.Layout
 	// unmarked is set if the servers in known have no markers, see WithoutMarkers.
 	unmarked bool
 }
@@ -45,7 +46,7 @@ type handed struct {
 
 // Collect completes the records of the servers that are out, so that these servers can keep their other keys. Call it when the
 // event loops send no more commands to the pool. take works like World.TakeMissed. f may be nil.
-func (f *Final) Collect(take func(server int) Missed) {
+func (f *Final) Collect(take func(server int) state.Missed) {
 	if f == nil {
 		return
 	}
@@ -77,7 +78,7 @@ func (c *Controller) inherit(s *server) {
 // servers is current, except on those for which mayBeOld returns true. Otherwise, the data is current on servers that were in use, have
 // not been restarted since then, and have no leftovers.
 // placed is the layout of these servers, or nil if none describes where their keys are.
-func WithoutMarkers(previous *Final, servers []Listed, placed *Layout, mayBeOld func(Listed) bool) *Final {
+func WithoutMarkers(previous *Final, servers []state.Listed, placed *state.Layout, mayBeOld func(state.Listed) bool) *Final {
 	if previous != nil {
 		return &Final{epoch: previous.epoch, id: previous.id, limits: noLimits, runIDs: previous.runIDs, known: previous.known, leftovers: previous.leftovers, layout: previous.layout, unmarked: true}
 	}
@@ -100,7 +101,7 @@ func (c *Controller) Final() *Final {
 	}
 	f := &Final{epoch: c.epoch, incarnation: c.set.Incarnation, limits: c.limits, runIDs: map[string]string{}, drained: map[string]bool{}, known: map[string]bool{}, leftovers: map[string]bool{},
 		handed: map[string]*handed{}, placement: c.placement()}
-	l, _ := c.layout().compact()
+	l, _ := c.layout().Compact()
 	f.layout = &l
 	f.id = c.id
 	f.released = map[string]bool{}
@@ -140,17 +141,10 @@ func (f *Final) doubtWithoutMarker(member string, g *findings) string {
 	return ""
 }
 
-// A process can have several Controllers for a pool, one after the other. processOf gets the incarnation of a Controller, and
-// returns the part that is the same for all of them.
-func processOf(incarnation string) string {
-	process, _, _ := strings.Cut(incarnation, ".")
-	return process
-}
-
 // Freeze prepares the end of rerouting: from now on, the keys of a server that fails are not rerouted. So the servers have the current
 // values of all their keys, and can be used without a Controller. Freeze returns a Refusal if they do not have them now, because a server
 // is out. It ignores the servers for which leaves returns true. wake has the same meaning as in Drain.
-func (c *Controller) Freeze(ctx context.Context, leaves func(Listed) bool, wake func()) error {
+func (c *Controller) Freeze(ctx context.Context, leaves func(state.Listed) bool, wake func()) error {
 	return c.earlyRequest(ctx, wake, func(c *Controller) error {
 		previous := c.set.Previous
 		if err := c.checkNoStrays(); err != nil && c.move == nil {
@@ -158,14 +152,14 @@ func (c *Controller) Freeze(ctx context.Context, leaves func(Listed) bool, wake 
 		}
 		switch {
 		case c.move != nil || c.started && slices.ContainsFunc(c.servers, func(s server) bool { return s.Name != "" && s.Weight == 0 }):
-			return refusal("keys are moving")
+			return state.Refused("keys are moving")
 		case c.started && len(c.known) == 0 && (previous == nil || !previous.HasRerouted() || len(previous.known) == 0): // all servers wait for ringmain adopt, so no keys were ever rerouted
 		case c.started:
 			if err := c.checkAllInUse(leaves); err != nil {
 				return err
 			}
 		case previous == nil || previous.HasRerouted():
-			return refusal("the pool is not in use yet")
+			return state.Refused("the pool is not in use yet")
 		}
 		c.frozen = true
 		return nil
@@ -173,20 +167,20 @@ func (c *Controller) Freeze(ctx context.Context, leaves func(Listed) bool, wake 
 }
 
 // checkAllInUse returns a Refusal if a server is out or has been restarted. leaves has the same meaning as in Freeze.
-func (c *Controller) checkAllInUse(leaves func(Listed) bool) error {
+func (c *Controller) checkAllInUse(leaves func(state.Listed) bool) error {
 	for i := range c.servers {
 		s := &c.servers[i]
 		if s.Name == "" || leaves(s.Listed) {
 			continue
 		}
 		if s.vacated {
-			return refusal("node " + s.Name + " is drained")
+			return state.Refused("node " + s.Name + " is drained")
 		}
 		if s.state != up {
-			return refusal("node " + s.Name + " is out of use: it " + s.reason)
+			return state.Refused("node " + s.Name + " is out of use: it " + s.reason)
 		}
 		if runID, err := c.runID(i); err != nil || runID != s.runID {
-			return refusal("node " + s.Name + " does not answer, or has just been restarted")
+			return state.Refused("node " + s.Name + " does not answer, or has just been restarted")
 		}
 	}
 	return nil
@@ -213,7 +207,7 @@ func (c *Controller) HasLeftovers(ctx context.Context, wake func()) (found bool,
 // Leave deletes the markers on the servers for which leaves returns true, and the keys in their refuges. From then on, Ringmain no
 // longer considers the data on these servers as its own. Call it just before the Controller ends, because the Controller does nothing
 // after that: it could write markers again. wake has the same meaning as in Drain.
-func (c *Controller) Leave(ctx context.Context, leaves func(Listed) bool, wake func()) error {
+func (c *Controller) Leave(ctx context.Context, leaves func(state.Listed) bool, wake func()) error {
 	return c.earlyRequest(ctx, wake, func(c *Controller) error {
 		c.left = true
 		var errs []error
@@ -228,7 +222,7 @@ func (c *Controller) Leave(ctx context.Context, leaves func(Listed) bool, wake f
 
 // Dismiss deletes the records that a failed move has left on the servers of the configuration, except for those in next. Call it before
 // Leave. wake has the same meaning as in Drain.
-func (c *Controller) Dismiss(ctx context.Context, next []Listed, wake func()) error {
+func (c *Controller) Dismiss(ctx context.Context, next []state.Listed, wake func()) error {
 	return c.earlyRequest(ctx, wake, func(c *Controller) error {
 		c.dismissAllBut(next)
 		return nil
@@ -236,25 +230,25 @@ func (c *Controller) Dismiss(ctx context.Context, next []Listed, wake func()) er
 }
 
 // dismissAllBut does the work of Dismiss on Run's goroutine.
-func (c *Controller) dismissAllBut(next []Listed) {
+func (c *Controller) dismissAllBut(next []state.Listed) {
 	if !c.started || !c.records() {
 		return
 	}
 	list := c.list()
 	for _, s := range c.file {
-		if !hasAddress(next, s.Address) && !hasAddress(list, s.Address) {
+		if !state.HasAddress(next, s.Address) && !state.HasAddress(list, s.Address) {
 			c.dismiss(s)
 		}
 	}
 }
 
 // dismiss deletes the record on a server if it answers, and has nothing else.
-func (c *Controller) dismiss(s Listed) {
+func (c *Controller) dismiss(s state.Listed) {
 	_, _ = c.examineAt(s, func(slot int, g *findings) error { // the record does no harm if it stays
-		if g.data || !g.marker.hasOnlyCopies() || g.marker.identity().differs(c.identity(), c.isDurable(), "") {
+		if g.data || !g.marker.HasOnlyCopies() || g.marker.Identity().Differs(c.identity(), c.isDurable(), "") {
 			return nil
 		}
-		return c.eraser(slot, c.set.Refuge).Own(MarkerKey)
+		return c.eraser(slot, c.set.Refuge).Own(state.MarkerKey)
 	})
 }
 
@@ -266,5 +260,5 @@ func (c *Controller) leave(i int) error {
 		}
 	}
 	s.marker = unknownMarker
-	return c.eraser(i, c.set.Refuge).Own(MarkerKey)
+	return c.eraser(i, c.set.Refuge).Own(state.MarkerKey)
 }

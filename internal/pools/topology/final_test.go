@@ -1,11 +1,15 @@
 package topology
 
-import "testing"
+import (
+	"testing"
+
+	"ringmain/internal/pools/state"
+)
 
 func (s *scene) freeze() error { return s.controller().Freeze(s.t.Context(), nobody, noWake) }
 
-func nobody(Listed) bool    { return false }
-func everybody(Listed) bool { return true }
+func nobody(state.Listed) bool    { return false }
+func everybody(state.Listed) bool { return true }
 
 // successor returns a scene with the next Controller of the same process.
 func (s *scene) successor(previous *Final) *scene {

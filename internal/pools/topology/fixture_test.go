@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"ringmain/internal/pools/record"
+	"ringmain/internal/pools/state"
 )
 
 // This file has what the scripted tests of a Controller share. Whatever needs clients, a network or timing is in proxy/simtest.
@@ -31,11 +32,11 @@ type fakeData struct {
 func noData() fakeData { return fakeData{home: map[string]int{}} }
 
 // newFakeServers returns n empty servers, and their list.
-func newFakeServers(n int) (servers []*fakeServer, list []Listed) {
+func newFakeServers(n int) (servers []*fakeServer, list []state.Listed) {
 	for i := range n {
 		name := fmt.Sprint("n", i)
 		servers = append(servers, &fakeServer{name: name, runID: "r" + name, data: noData()})
-		list = append(list, Listed{Name: name, Address: fmt.Sprint("host:", i), Weight: 1})
+		list = append(list, state.Listed{Name: name, Address: fmt.Sprint("host:", i), Weight: 1})
 	}
 	return servers, list
 }
@@ -52,19 +53,19 @@ func (s *fakeServer) execute(args []string) []byte {
 		return fakeBulk(fmt.Sprintf("db0:keys=%d,expires=0\r\ndb%d:keys=%d,expires=0\r\n", len(d.home), testRefuge, own))
 	case is("DBSIZE"):
 		return fmt.Appendf(nil, ":%d\r\n", own)
-	case is("CLIENT", "LIST"), is("GET", FormatKey):
+	case is("CLIENT", "LIST"), is("GET", state.FormatKey):
 		return fakeBulk("")
-	case is("GET", MarkerKey):
+	case is("GET", state.MarkerKey):
 		return fakeBulk(d.marker)
-	case is("GET", NoticeKey):
+	case is("GET", state.NoticeKey):
 		return fakeBulk(d.notice)
 	case is("HGET"): // each record is empty
 		return fakeBulk(strconv.Itoa(maxRecord))
 	case is("SCAN"): // no key is a leftover
 		return []byte("*2\r\n$1\r\n0\r\n*0\r\n")
-	case is("SET", MarkerKey):
+	case is("SET", state.MarkerKey):
 		d.marker = args[2]
-	case is("UNLINK", MarkerKey):
+	case is("UNLINK", state.MarkerKey):
 		d.marker = ""
 	case is("UNLINK"):
 		for _, key := range args[1:] {
@@ -74,7 +75,7 @@ func (s *fakeServer) execute(args []string) []byte {
 		*d = noData()
 	case is("EVAL", FlushRefuge):
 		d.marker, d.notice = cmp.Or(args[4], d.marker), ""
-	case is("EVAL", PutNotice):
+	case is("EVAL", state.PutNotice):
 		d.notice = s.runID + " " + strings.Join(args[4:], " ")
 	case is("EVAL", record.Begin), is("CLIENT", "KILL"):
 	default:
@@ -87,9 +88,9 @@ func fakeBulk(text string) []byte { return fmt.Appendf(nil, "$%d\r\n%s\r\n", len
 
 // markLeftovers makes the server's marker say that it has leftovers.
 func (s *fakeServer) markLeftovers() {
-	m, _ := parseMarker(s.data.marker)
+	m, _ := state.ParseMarker(s.data.marker)
 	m.Leftovers = true
-	s.data.marker = m.encode()
+	s.data.marker = m.Encode()
 }
 
 // coroutine lets a test and Controller.Run take turns. The Controller's World calls yield in Wait.

@@ -4,6 +4,10 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"ringmain/internal/pools/coordination"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 )
 
 // FleetSettings are the Settings that only a coordinator has.
@@ -11,10 +15,10 @@ type FleetSettings struct {
 	// Resume says how the previous Controller of these proxies used the servers. The new Controller continues in the same
 	// way, and its first epoch is FirstEpoch. FirstEpoch must be higher than all earlier epochs. If Resume is nil, the
 	// Controller examines the servers to find out which data it can use.
-	Resume     []Planned
+	Resume     []state.Planned
 	FirstEpoch uint64
 	// Resumed is the rest of the plan that a coordinator has found.
-	Resumed Declaration
+	Resumed state.Declaration
 	// Lost reports whether another Controller may have replaced this one. It may be nil.
 	Lost func() bool
 	// Busy reports whether a server may be executing a slow command. Returns and the requests of operators then wait, because
@@ -23,15 +27,15 @@ type FleetSettings struct {
 	// Silent reports whether most members do not reach the replica at an address. It may be nil.
 	Silent func(address string) bool
 	// Outsiders is OutsidersIn. If it is nil, the Controller does not search for them.
-	Outsiders func(clientList string) []Outsider
+	Outsiders func(clientList string) []state.Outsider
 	// File has the servers in the coordinator's configuration.
-	File []Listed
+	File []state.Listed
 	// Dissenter is nil unless the pool may take over from sidecars, see founding.go. It takes a reply to CLIENT LIST, and returns the host
 	// of a proxy that places keys otherwise than File, or "". untold is set if a proxy does not show how it places them.
 	Dissenter func(clientList string) (host string, untold bool)
 	// These are the methods of the Coordinator. They may be nil if Settings.Moves is.
 	Hush    func(on bool)
-	Restart func(Layout)
+	Restart func(state.Layout)
 	Rival   func() (certain, possible bool)
 }
 
@@ -122,11 +126,11 @@ func (a *fleet) hush(on bool) {
 }
 
 // arrange puts the servers into slots in their order, because a plan has no other.
-func (*fleet) arrange(l Layout) Layout {
+func (*fleet) arrange(l state.Layout) state.Layout {
 	if !slices.IsSorted(l.Order) {
 		size := len(l.Servers)
-		l, _ = l.compact()
-		l.Servers = append(l.Servers, make([]Listed, size-len(l.Servers))...)
+		l, _ = l.Compact()
+		l.Servers = append(l.Servers, make([]state.Listed, size-len(l.Servers))...)
 	}
 	l.Order = nil
 	return l
@@ -134,13 +138,13 @@ func (*fleet) arrange(l Layout) Layout {
 
 func (*fleet) findLimits([]*findings) outLimits { return noLimits }
 func (*fleet) renewLimits()                     {}
-func (*fleet) wrote(*marker) bool               { return true }
+func (*fleet) wrote(*state.Marker) bool         { return true }
 func (a *fleet) lost() bool                     { return a.set.Lost != nil && a.set.Lost() }
 
 // mayHaveMarker accepts any marker of the same process while the coordinator does not know which to expect: it has not inspected
 // the server yet, or the server has failed while it got a new marker.
 func (a *fleet) mayHaveMarker(s *server, markerText string) bool {
-	m, ok := readMarker(markerText, a.c.set.Pool)
+	m, ok := state.ReadMarker(markerText, a.c.set.Pool)
 	return ok && s.marker == unknownMarker && s.emptying == "" && m.RunID == s.runID
 }
 
@@ -155,7 +159,7 @@ func (a *fleet) findsBusy() bool {
 		if c.servers[i].state != up {
 			continue
 		}
-		if _, err := c.call(i, c.set.Refuge, "GET", MarkerKey); err != nil && a.set.Busy() {
+		if _, err := c.call(i, c.set.Refuge, "GET", state.MarkerKey); err != nil && a.set.Busy() {
 			return true
 		}
 	}
@@ -168,14 +172,14 @@ func (a *fleet) findsSilent(address string) bool { return a.set.Silent == nil ||
 func (*fleet) finishCommands(int) {}
 
 func (a *fleet) mayDrainDurable() error {
-	if n := a.c.count(); a.c.countInUse() <= Quorum(n, true) {
-		return refusal(fmt.Sprintf("cannot be drained, because the proxies need a majority of the %d servers: add one first", n))
+	if n := a.c.count(); a.c.countInUse() <= coordination.Quorum(n, true) {
+		return state.Refused(fmt.Sprintf("cannot be drained, because the proxies need a majority of the %d servers: add one first", n))
 	}
 	return nil
 }
 
-func (a *fleet) abandonCommand(node string, next Layout) string {
-	if i := Find(next.Servers, node); i >= 0 {
+func (a *fleet) abandonCommand(node string, next state.Layout) string {
+	if i := state.Find(next.Servers, node); i >= 0 {
 		return fmt.Sprintf("ringmain servers %s move %s %s --yes", a.c.set.Pool, node, next.Servers[i].Address)
 	}
 	return fmt.Sprintf("ringmain servers %s remove %s --yes", a.c.set.Pool, node)
@@ -222,9 +226,9 @@ func (*fleet) inspect(int) bool { return true }
 
 // closes spares the health checks of outsiders, by which they are found. A pool that was not managed until now also spares their
 // commands, because they are about to follow.
-func (a *fleet) closes(conn listedConn) bool {
+func (a *fleet) closes(conn remote.Conn) bool {
 	isFounding := a.c.startup.founds && !a.c.started
-	return !conn.subscribes && !conn.showsBadge() && !(isFounding && conn.isUnplanned())
+	return !conn.Subscribes && !conn.ShowsBadge() && !(isFounding && conn.IsUnplanned())
 }
 
 func (a *fleet) othersAreBack() bool {
@@ -240,7 +244,7 @@ func (a *fleet) checkAlone() error {
 		return nil
 	}
 	if certain, _ := a.set.Rival(); certain {
-		return refusal("no key moves while proxies with another topology.store or prefix use the same servers: give all the same store")
+		return state.Refused("no key moves while proxies with another topology.store or prefix use the same servers: give all the same store")
 	}
 	return nil
 }

@@ -7,11 +7,17 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"ringmain/internal/pools/coordination"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 )
 
 // A fleetScene is a coordinator with any number of fakeServers. It implements FleetWorld.
 type fleetScene struct {
-	fakeWorld
+	coordination.FleetWorld
+	now   time.Time
+	value string
 	coroutine
 	t          *testing.T
 	controller *Controller
@@ -27,14 +33,14 @@ type fleetScene struct {
 
 func newFleetScene(t *testing.T, n int) *fleetScene {
 	servers, list := newFakeServers(n)
-	s := &fleetScene{fakeWorld: fakeWorld{now: time.Unix(1, 0)}, t: t, servers: servers, away: map[int]bool{}}
-	coordinator := TakeRole(CoordinatorSettings{Last: FirstPlan(list), Refuge: testRefuge, Permit: time.Second, Retry: time.Millisecond}, s, "f")
+	s := &fleetScene{now: time.Unix(1, 0), t: t, servers: servers, away: map[int]bool{}}
+	coordinator := coordination.TakeRole(coordination.CoordinatorSettings{Last: state.FirstPlan(list), Refuge: testRefuge, Permit: time.Second, Retry: time.Millisecond}, s, "f")
 	s.controller = New(Settings{
-		Pool: "main", Servers: list, Refuge: testRefuge, MaxOut: func(n int) int { return (n - 1) / 2 }, Incarnation: ControlName(1),
-		Interval: time.Second, Log: slog.New(slog.DiscardHandler), StatusChanged: func(int, Status) {},
+		Pool: "main", Servers: list, Refuge: testRefuge, MaxOut: func(n int) int { return (n - 1) / 2 }, Incarnation: remote.ControlName(1),
+		Interval: time.Second, Log: slog.New(slog.DiscardHandler), StatusChanged: func(int, state.Status) {},
 		Fleet: &FleetSettings{Busy: func() bool { return s.busy }},
 		Await: func(context.Context, <-chan struct{}) bool { return true }, // the tests look at the plan instead
-		Owner: func(Layout) (func([]byte) int, error) {
+		Owner: func(state.Layout) (func([]byte) int, error) {
 			s.placings++
 			return func([]byte) int { return 0 }, nil
 		},
@@ -70,8 +76,8 @@ func (s *fleetScene) Call(server, _ int, args ...string) ([]byte, error) {
 }
 
 // plan returns the plan in the store.
-func (s *fleetScene) plan() *Plan {
-	p, err := decodePlan(s.value)
+func (s *fleetScene) plan() *state.Plan {
+	p, err := state.DecodePlan(s.value)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -80,9 +86,9 @@ func (s *fleetScene) plan() *Plan {
 
 // reweighs gives the first server another weight, and waits for the sweep.
 func (s *fleetScene) reweighs() {
-	_ = s.controller.ChangeList(s.t.Context(), ListChange{Action: WeighServer, Name: "n0", Weight: 2}, noWake)
+	_ = s.controller.ChangeList(s.t.Context(), state.ListChange{Action: state.WeighServer, Name: "n0", Weight: 2}, noWake)
 	s.settles()
-	if list := s.plan().Servers; list[0].Weight != 2 || slices.ContainsFunc(list, func(p Planned) bool { return p.Leftovers }) {
+	if list := s.plan().Servers; list[0].Weight != 2 || slices.ContainsFunc(list, func(p state.Planned) bool { return p.Leftovers }) {
 		s.t.Fatalf("the change or its sweep has not ended: %+v", list)
 	}
 }
@@ -160,4 +166,13 @@ func TestPlannedChangesWaitForSlowCommandsButFailoversDoNot(t *testing.T) {
 	if list := s.plan().Servers; list[1].Down != "" || !list[2].Drained {
 		t.Errorf("afterwards, the plan has %+v", list)
 	}
+}
+
+func (s *fleetScene) Now() time.Time                { return s.now }
+func (s *fleetScene) MayActUntil(time.Time)         {}
+func (s *fleetScene) Connect(int, state.Listed)     {}
+func (s *fleetScene) Load() (string, uint64, error) { return s.value, 0, nil }
+func (s *fleetScene) Swap(_ uint64, value string) (uint64, bool, error) {
+	s.value = value
+	return 0, true, nil
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/serverinfo"
 )
 
@@ -31,9 +32,6 @@ const badgeTime = 15 * time.Second
 
 // searchPause is the time between two searches, each of which can read all keys.
 const searchPause = 5 * time.Second
-
-// JoinedName is the name of the health checks of a sidecar that has found a plan. To all releases, it is a claim without slots.
-const JoinedName = claimPrefix + "joined"
 
 // rejoinTime is the uptime after which the health checks of all sidecars have found a server again. Servers tell it in whole seconds.
 const rejoinTime = 3
@@ -92,7 +90,7 @@ func (u *startup) findDissent(peeked []*findings) *obstacle {
 			return &obstacle{adoptable: true, passing: true, text: "a server has just started, and proxies need a few seconds to show their lists"}
 		}
 		list, err := c.callString(i, homeDatabase, "CLIENT", "LIST")
-		if err != nil && !isRefusal(err) {
+		if err != nil && !remote.IsRefusal(err) {
 			return silentAtFounding(s.Name)
 		}
 		if f.earlier = cmp.Or(f.earlier, u.findEarlierPool(i, list)); f.earlier != nil {
@@ -118,7 +116,7 @@ func (u *startup) findDissent(peeked []*findings) *obstacle {
 func (u *startup) hasJustStarted(i int) bool {
 	text, err := u.c.callString(i, homeDatabase, "INFO", "server")
 	if err != nil {
-		return !isRefusal(err)
+		return !remote.IsRefusal(err)
 	}
 	uptime, err := strconv.Atoi(serverinfo.Info(text).Text("uptime_in_seconds"))
 	return err == nil && uptime >= 0 && uptime < rejoinTime
@@ -127,7 +125,7 @@ func (u *startup) hasJustStarted(i int) bool {
 // findEarlierPool returns an obstacle if a sidecar on a server without a record follows a plan. The server has then lost its data, and
 // so has the store. A new pool would lead the sidecars away from their other servers.
 func (u *startup) findEarlierPool(i int, clientList string) *obstacle {
-	if !slices.ContainsFunc(connsIn(clientList), func(conn listedConn) bool { return conn.name == JoinedName }) {
+	if !slices.ContainsFunc(remote.ConnsIn(clientList), func(conn remote.Conn) bool { return conn.Name == remote.JoinedName }) {
 		return nil
 	}
 	return &obstacle{adoptable: true, text: fmt.Sprintf("sidecars on node %q follow a plan that its servers have lost. Give this member all "+

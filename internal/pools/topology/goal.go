@@ -1,63 +1,48 @@
 package topology
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 )
 
-// Goal is a list of servers that the coordinator works towards, one ListChange at a time. It is kept in the store, so that the
-// next coordinator continues.
-type Goal struct {
-	// From is the list in use after the latest step, and To the list to reach.
-	From []Listed `json:"from"`
-	To   []Listed `json:"to"`
-	// Hashing has the hash settings to reach.
-	Hashing Hashing `json:"hashing"`
-	// Paused is set if the next step is not tried again before an operator asks for it.
-	Paused bool `json:"paused,omitempty"`
-	// Trouble says why the next step is not possible and what to do, or is "".
-	Trouble string `json:"trouble,omitempty"`
-}
-
 // ErrOverruled is the error for a Goal that must be given up, because continuing would undo what an operator has done since.
-var ErrOverruled = refusal("ringmain servers has changed the list in the meantime")
+var ErrOverruled = state.Refused("ringmain servers has changed the list in the meantime")
 
 // Approach takes the next step towards a goal, unless leftovers are still being deleted. It returns what remains, or nil if the
 // goal is reached. If the step fails, the error is also in the Trouble of the result. After any other error, the result is nil.
 // wake has the same meaning as in Drain.
-func (c *Controller) Approach(ctx context.Context, g Goal, wake func()) (*Goal, error) {
+func (c *Controller) Approach(ctx context.Context, g state.Goal, wake func()) (*state.Goal, error) {
 	type result struct {
-		rest *Goal
+		rest *state.Goal
 		err  error
 	}
 	var r result
 	if err := c.request(ctx, wake, func(c *Controller) error { r.rest, r.err = c.approach(g); return nil }); err != nil {
 		return nil, err
 	}
-	if errors.Is(r.err, ErrStopping) {
+	if errors.Is(r.err, state.ErrStopping) {
 		return nil, r.err
 	}
 	return r.rest, r.err
 }
 
 // approach does the work of Approach on Run's goroutine.
-func (c *Controller) approach(g Goal) (rest *Goal, err error) {
-	if !g.leadsThrough(c.list()) {
+func (c *Controller) approach(g state.Goal) (rest *state.Goal, err error) {
+	if !g.LeadsThrough(c.list()) {
 		return nil, ErrOverruled
 	}
-	step, more := nextStep(c.list(), g.To, func(slot int) bool { return c.servers[slot].state != up })
-	if next := (Layout{Hashing: g.Hashing, Servers: c.list()}); g.Hashing != c.hashing && (!more || c.checkValid(next) == nil) {
-		step, more = ListChange{Action: rehash, Name: g.Hashing.String(), hashing: g.Hashing}, true // first, if the weights allow it
+	step, more := state.NextStep(c.list(), g.To, func(slot int) bool { return c.servers[slot].state != up })
+	if next := (state.Layout{Hashing: g.Hashing, Servers: c.list()}); g.Hashing != c.hashing && (!more || c.checkValid(next) == nil) {
+		step, more = state.ListChange{Action: state.Rehash, Name: g.Hashing.String(), Hashing: g.Hashing}, true // first, if the weights allow it
 	}
-	switch undecided := slices.IndexFunc(c.servers, func(s server) bool { return s.unknownData && entry(g.To, s.Name).Has(s.Address) }); {
+	switch undecided := slices.IndexFunc(c.servers, func(s server) bool { return s.unknownData && state.Entry(g.To, s.Name).Has(s.Address) }); {
 	case undecided >= 0: // each further step could leave more keys without a server
-		err = refusal(fmt.Sprintf("node %q is not in use: it %s", c.servers[undecided].Name, c.servers[undecided].reason))
+		err = state.Refused(fmt.Sprintf("node %q is not in use: it %s", c.servers[undecided].Name, c.servers[undecided].reason))
 	case c.hasLeftovers() && more, !more && c.sweeper.swept != nil && c.keptKeys():
 	case !more:
 		return nil, nil
@@ -66,7 +51,7 @@ func (c *Controller) approach(g Goal) (rest *Goal, err error) {
 			err = fmt.Errorf("%v: %w", step, err)
 		}
 	}
-	rest = &Goal{From: withKeys(c.list()), To: g.To, Hashing: g.Hashing}
+	rest = &state.Goal{From: state.WithKeys(c.list()), To: g.To, Hashing: g.Hashing}
 	if err != nil {
 		rest.Trouble, rest.Paused = err.Error(), NeedsOperator(err)
 	}
@@ -77,149 +62,4 @@ func (c *Controller) approach(g Goal) (rest *Goal, err error) {
 // keys in vain.
 func NeedsOperator(err error) bool {
 	return errors.Is(err, ErrCancelled) || errors.Is(err, move.ErrImpossible)
-}
-
-// Layout returns the layout to reach.
-func (g *Goal) Layout() Layout { return Layout{Hashing: g.Hashing, Servers: g.To} }
-
-// leadsThrough reports whether a list lies between From and To. It need not be From: a coordinator can die right after a step,
-// and an operator can take one.
-func (g *Goal) leadsThrough(list []Listed) bool {
-	for _, s := range slices.Concat(list, g.From) {
-		is, from, to := entry(list, s.Name), entry(g.From, s.Name), entry(g.To, s.Name)
-		if is.Name != "" && (is.Replicas != "" || from.Replicas != "" || to.Replicas != "") { // its servers change in place
-			if (is.overlaps(from) || is.overlaps(to)) && (is.Weight == from.Weight || is.Weight == to.Weight) {
-				continue
-			}
-		}
-		moved := Listed{Name: s.Name, Address: to.Address, Weight: from.Weight, Replicas: to.Replicas}
-		makesRoom := is == Listed{} && from.Address != to.Address
-		if is != from && is != to && is != moved && !makesRoom {
-			return false
-		}
-	}
-	return true
-}
-
-// entry returns the server that has the keys of a name, or the zero Listed.
-func entry(list []Listed, name string) Listed {
-	if i := Find(list, name); i >= 0 {
-		return list[i]
-	}
-	return Listed{}
-}
-
-// withKeys returns a copy of a list without empty slots, and without servers that are joining or leaving.
-func withKeys(list []Listed) []Listed {
-	return slices.DeleteFunc(slices.Clone(list), func(s Listed) bool { return s.Weight == 0 })
-}
-
-// nextStep returns the first change on the way from list to the list to, or false if they have the same servers. Servers join
-// before others leave, so a mistake in an address stops the change before the pool shrinks. Servers that are out leave first,
-// because they can prevent the removal of others.
-func nextStep(list, to []Listed, isOut func(slot int) bool) (ListChange, bool) {
-	used := withKeys(list)
-	to = WithPrimariesOf(to, used)
-	if step, found := nextReplicas(used, to); found {
-		return step, true
-	}
-	var candidates []ListChange
-	for _, s := range to {
-		free := len(used) < MaxSlots && !slices.ContainsFunc(used, s.overlaps)
-		switch is := entry(list, s.Name); {
-		case free && is.Name != "":
-			return ListChange{Action: MoveServer, Name: s.Name, Address: s.Address, Replicas: s.Replicas}, true // first, because its old server may be gone
-		case free:
-			candidates = append(candidates, ListChange{Action: AddServer, Name: s.Name, Address: s.Address, Weight: s.Weight, Replicas: s.Replicas})
-		case is.Address == s.Address && is.Weight != s.Weight:
-			candidates = append(candidates, ListChange{Action: WeighServer, Name: s.Name, Weight: s.Weight})
-		}
-	}
-	var out, in, blocked []ListChange
-	for slot, s := range list {
-		switch remove, wanted := (ListChange{Action: RemoveServer, Name: s.Name}), entry(to, s.Name); {
-		case s.Weight == 0, wanted.Address == s.Address:
-		case wanted.Name != "": // servers exchange their addresses: one of them leaves, and joins again later
-			blocked = append(blocked, remove)
-		case isOut(slot):
-			out = append(out, remove)
-		default:
-			in = append(in, remove)
-		}
-	}
-	if candidates = slices.Concat(candidates, out, in, blocked); len(candidates) == 0 {
-		return ListChange{}, false
-	}
-	return candidates[0], true
-}
-
-// nextReplicas returns a change that gives a node which stays the servers that it has in the list to. If a server goes from one node
-// to another, the first node comes first.
-func nextReplicas(used, to []Listed) (step ListChange, found bool) {
-	for _, s := range to {
-		is := entry(used, s.Name)
-		if is.Name == "" || !is.overlaps(s) || is.sameServers(s) {
-			continue
-		}
-		step = ListChange{Action: SetReplicas, Name: s.Name, Address: s.Address, Replicas: s.Replicas}
-		found = true
-		if !slices.ContainsFunc(used, func(other Listed) bool { return other.Name != s.Name && other.overlaps(s) }) {
-			break
-		}
-	}
-	return step, found
-}
-
-// Steps returns the changes that lead from one list to another. It is empty if both have the same servers, in any order.
-func Steps(list, to []Listed) (steps []ListChange) {
-	for list = withKeys(list); len(steps) < 4*MaxSlots; { // only an invalid list needs more
-		step, more := nextStep(list, to, func(int) bool { return false })
-		if !more {
-			return steps
-		}
-		steps = append(steps, step)
-		next, _, _, err := step.Apply(list)
-		if err != nil {
-			return steps
-		}
-		list = withKeys(next)
-	}
-	return steps
-}
-
-// String returns the change as the arguments of ringmain servers, such as "add d 10.0.0.4:6379".
-func (c ListChange) String() string {
-	words := []string{c.Action, c.Name}
-	if c.Address != "" && (c.Address != c.Name || c.Action != AddServer) {
-		words = append(words, c.Address)
-	}
-	for _, address := range c.Replicas.List() {
-		words = append(words, "--replica", address)
-	}
-	switch {
-	case c.Action == WeighServer:
-		words = append(words, fmt.Sprint(c.Weight))
-	case c.Weight > 1:
-		words = append(words, "--weight", fmt.Sprint(c.Weight))
-	}
-	return strings.Join(words, " ")
-}
-
-// String names the settings for operators.
-func (h Hashing) String() string { return fmt.Sprintf("%s, %s, %q", h.Distribution, h.Hash, h.HashTag) }
-
-// Differences names the changes that lead from one layout to another, or the first of them.
-func Differences(from, to Layout) string {
-	const shown = 5
-	var texts []string
-	if from.Hashing != to.Hashing {
-		texts = append(texts, rehash+" "+to.Hashing.String())
-	}
-	for _, step := range Steps(from.Servers, to.Servers) {
-		texts = append(texts, step.String())
-	}
-	if more := len(texts) - shown; more > 0 {
-		texts = append(texts[:shown], fmt.Sprintf("and %d more", more))
-	}
-	return cmp.Or(strings.Join(texts, ", "), "another order of the nodes")
 }

@@ -4,78 +4,18 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
+
+	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/state"
 )
 
-// Names do not tell pools apart, because most are called main. So each pool has a random id in its markers and plans. Those of 0.3.0 have
-// none, and are told apart by their servers.
-
-// identity is what a marker, a plan or a Controller says about its pool.
-type identity struct {
-	id        string   // "" if it is not known
-	addresses []string // of the servers of the nodes with a weight, sorted
-}
-
-func identityOf(id string, list []Listed) identity {
-	found := identity{id: id}
-	for _, s := range withKeys(list) {
-		found.addresses = append(found.addresses, s.Servers()...)
-	}
-	slices.Sort(found.addresses)
-	return found
-}
-
-func (m *marker) identity() identity {
-	if m.Layout != nil {
-		return identityOf(m.id, m.Layout.Servers)
-	}
-	var list []Listed
-	for _, member := range m.Servers {
-		list = append(list, Listed{Address: member[strings.LastIndex(member, " ")+1:], Weight: 1})
-	}
-	return identityOf(m.id, list)
-}
-
-// differs reports whether two identities are those of different pools. A common server at the address except proves nothing.
-//
-// The same servers are the same pool, because 0.3.0 drops the id when it takes over. A cache also gets a new id if it starts while its
-// markers cannot be read, so ids only separate pools if these are durable.
-func (a identity) differs(b identity, durable bool, except string) bool {
-	bothNamed := a.id != "" && b.id != ""
-	switch {
-	case bothNamed && a.id == b.id, slices.Equal(a.addresses, b.addresses):
-		return false
-	case bothNamed && durable:
-		return true
-	}
-	others := slices.DeleteFunc(slices.Clone(a.addresses), func(address string) bool { return address == except })
-	return len(others) > 0 && !slices.ContainsFunc(others, b.has)
-}
-
-func (a identity) has(address string) bool { return slices.Contains(a.addresses, address) }
-
-// isPartOf reports whether b has all servers of a.
-func (a identity) isPartOf(b identity) bool {
-	return !slices.ContainsFunc(a.addresses, func(address string) bool { return !b.has(address) })
-}
-
-// String names the first servers, for operators.
-func (a identity) String() string {
-	const shown = 3
-	text := strings.Join(a.addresses[:min(shown, len(a.addresses))], ", ")
-	if more := len(a.addresses) - shown; more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
-}
-
 // identity returns that of the Controller's pool.
-func (c *Controller) identity() identity {
+func (c *Controller) identity() state.Identity {
 	if found := c.startup.found; found != nil && !c.started {
 		return *found
 	}
-	return identityOf(c.id, c.list())
+	return state.IdentityOf(c.id, c.list())
 }
 
 // ensureID gives the pool an id if it has none.
@@ -90,35 +30,24 @@ func (g *findings) isLive() bool { return g.record != nil && g.record.RunID == g
 
 // isOriginal reports whether the record was written to the server at this address, rather than copied there with a dump.
 func (g *findings) isOriginal(address string) bool {
-	switch {
-	case g.record == nil:
-		return false
-	case g.record.Layout != nil:
-		return g.isLive() || g.record.self().Has(address)
-	}
-	return g.isLive() || g.record.identity().has(address)
-}
-
-// isIdle reports whether the marker's server has left its pool, or never got keys.
-func (m *marker) isIdle() bool {
-	return m.retired || m.Layout != nil && m.self().Weight == 0 && m.Phase == settled && !m.Leftovers && !m.strays
+	return g.record != nil && g.record.IsOriginal(g.origin, address)
 }
 
 // isForeign reports whether the server at an address belongs to another pool.
 func (c *Controller) isForeign(address string, g *findings) bool {
-	if c.set.Seed == "" || !g.isOriginal(address) || g.record.isIdle() {
+	if c.set.Seed == "" || !g.isOriginal(address) || g.record.IsIdle() {
 		return false
 	}
 	// A pool that has got another name or kind in a restart still lists all its servers.
 	otherKind := c.set.Previous == nil && (g.recordIn == homeDatabase) != c.isDurable()
-	if (g.record.Pool != c.set.Pool || otherKind) && !g.record.identity().isPartOf(c.identity()) {
+	if (g.record.Pool != c.set.Pool || otherKind) && !g.record.Identity().IsPartOf(c.identity()) {
 		return true
 	}
 	except := ""
 	if c.started && g.isLive() { // the other pool has taken the server since
 		except = address
 	}
-	return g.record.identity().differs(c.identity(), c.isDurable(), except)
+	return g.record.Identity().Differs(c.identity(), c.isDurable(), except)
 }
 
 // setForeign makes the findings about another pool's server say so, and nothing about this pool.
@@ -126,7 +55,7 @@ func (c *Controller) setForeign(address string, g *findings) {
 	if c.isForeign(address, g) {
 		g.foreign = true
 		g.marked = false
-		g.marker = marker{}
+		g.marker = state.Marker{}
 	}
 }
 
@@ -134,26 +63,26 @@ func (c *Controller) setForeign(address string, g *findings) {
 // mistake in the address, because that pool has the same name and kind. But it may be a dump from before this pool began anew.
 func (c *Controller) mayAdoptForeign(g *findings) bool {
 	m := g.record
-	return m.Pool != c.set.Pool || g.recordIn != c.set.Refuge || !g.isLive() && m.identity().isPartOf(c.identity())
+	return m.Pool != c.set.Pool || g.recordIn != c.set.Refuge || !g.isLive() && m.Identity().IsPartOf(c.identity())
 }
 
 // describeForeign returns a clause about a server with the record of another pool.
-func describeForeign(m *marker) string {
-	return fmt.Sprintf("belongs to another pool, which is called %.64q and has the servers %v", m.Pool, m.identity())
+func describeForeign(m *state.Marker) string {
+	return fmt.Sprintf("belongs to another pool, which is called %.64q and has the servers %v", m.Pool, m.Identity())
 }
 
 // newestMarker returns the marker of this pool with the highest epoch, or nil. Of those, a settled one is the latest.
-func (c *Controller) newestMarker(seen []*findings) (newest *marker) {
+func (c *Controller) newestMarker(seen []*findings) (newest *state.Marker) {
 	known := c.id != "" || c.startup.found != nil
 	for _, g := range seen {
 		if g == nil || !g.marked || g.marker.Layout == nil {
 			continue
 		}
 		m := &g.marker
-		if known && m.identity().differs(c.identity(), c.isDurable(), "") {
+		if known && m.Identity().Differs(c.identity(), c.isDurable(), "") {
 			continue
 		}
-		if newest == nil || m.Epoch > newest.Epoch || m.Epoch == newest.Epoch && m.Phase == settled {
+		if newest == nil || m.Epoch > newest.Epoch || m.Epoch == newest.Epoch && m.Phase == state.Settled {
 			newest = m
 		}
 	}
@@ -177,7 +106,7 @@ func (u *startup) identify(peeked []*findings) *obstacle {
 	for i, g := range peeked {
 		switch {
 		case g == nil || !g.marked || !g.isOriginal(c.servers[i].Address):
-		case g.marker.isIdle():
+		case g.marker.IsIdle():
 			idle = append(idle, i)
 		default:
 			active = append(active, i)
@@ -190,24 +119,24 @@ func (u *startup) identify(peeked []*findings) *obstacle {
 		return nil
 	}
 	newest := slices.MaxFunc(active, func(a, b int) int { return cmp.Compare(peeked[a].marker.Epoch, peeked[b].marker.Epoch) })
-	found := peeked[newest].marker.identity()
+	found := peeked[newest].marker.Identity()
 	for _, i := range active {
-		other := peeked[i].marker.identity()
-		if other.differs(found, c.isDurable(), "") {
-			return mixedPools(c.servers[i].Listed, other, c.servers[newest].Listed, found)
+		other := peeked[i].marker.Identity()
+		if other.Differs(found, c.isDurable(), "") {
+			return &obstacle{text: advice.MixedPools(c.servers[i].Listed, other, c.servers[newest].Listed, found)}
 		}
-		found.id = cmp.Or(found.id, other.id)
+		found.ID = cmp.Or(found.ID, other.ID)
 	}
 	u.found = &found
-	if l, _ := u.findRecord(peeked); l != nil && c.records() && leadsAway(l.Servers, c.list()) {
+	if l, _ := u.findRecord(peeked); l != nil && c.records() && state.LeadsAway(l.Servers, c.list()) {
 		u.found = nil
-		return strangeRecord(c.servers[newest].Listed, l.Servers)
+		return &obstacle{text: advice.StrangeRecord(c.servers[newest].Listed, l.Servers)}
 	}
 	if u.awaitsWitness(peeked, found) {
 		u.found = nil
 		return unconfirmed
 	}
-	c.id = found.id
+	c.id = found.ID
 	return nil
 }
 
@@ -220,42 +149,20 @@ var unconfirmed = &obstacle{}
 
 // awaitsWitness reports whether the start should wait before it follows a record to servers that the file does not list, because the
 // file has other servers instead, which do not answer. These may be from another pool than the record.
-func (u *startup) awaitsWitness(peeked []*findings, found identity) bool {
+func (u *startup) awaitsWitness(peeked []*findings, found state.Identity) bool {
 	c := u.c
-	if c.set.Previous != nil || found.isPartOf(identityOf("", c.list())) {
+	if c.set.Previous != nil || found.IsPartOf(state.IdentityOf("", c.list())) {
 		return false
 	}
 	silent := false
 	for i, g := range peeked {
 		s := &c.servers[i]
-		silent = silent || g == nil && s.Name != "" && !slices.ContainsFunc(s.Servers(), found.has)
+		silent = silent || g == nil && s.Name != "" && !slices.ContainsFunc(s.Servers(), found.Has)
 	}
 	if silent && u.witnessUntil.IsZero() {
 		u.witnessUntil = c.world.Now().Add(witnessTime)
 	}
 	return silent && c.world.Now().Before(u.witnessUntil)
-}
-
-// leadsAway reports whether a record has servers that a file does not list, although the two have no node in common.
-func leadsAway(record, file []Listed) bool {
-	shared := slices.ContainsFunc(record, func(s Listed) bool {
-		return s.Name != "" && slices.ContainsFunc(file, func(own Listed) bool { return own.Name == s.Name && own.overlaps(s) })
-	})
-	return !shared && slices.ContainsFunc(withKeys(record), func(s Listed) bool { return !hasAddress(file, s.Address) })
-}
-
-func mixedPools(a Listed, aHas identity, b Listed, bHas identity) *obstacle {
-	return &obstacle{text: fmt.Sprintf("its nodes are from different pools: node %q at %s is from one with the servers %v, and node %q at %s "+
-		"from one with %v. Correct the addresses, then restart Ringmain", a.Name, a.Address, aHas, b.Name, b.Address, bHas)}
-}
-
-func strangeRecord(s Listed, record []Listed) *obstacle {
-	name := ""
-	if k := slices.IndexFunc(record, func(other Listed) bool { return other.Has(s.Address) }); k >= 0 {
-		name = record[k].Name
-	}
-	return &obstacle{text: fmt.Sprintf("node %q at %s is called %q in a pool with the servers %v, which may be somebody else's. Correct the "+
-		"address, or if that pool is yours, give this node its name there. Then restart Ringmain", s.Name, s.Address, name, identityOf("", record))}
 }
 
 // findRetired returns an obstacle if the configuration is from before all its servers were retired. The pool would begin empty, while
@@ -265,7 +172,7 @@ func (u *startup) findRetired(seen []*findings) *obstacle {
 	if c.set.Previous != nil || u.operatorDecides || !u.allAnswer(seen) {
 		return nil
 	}
-	var note *marker
+	var note *state.Marker
 	for _, g := range seen {
 		switch {
 		case g == nil:
@@ -279,7 +186,7 @@ func (u *startup) findRetired(seen []*findings) *obstacle {
 		return nil
 	}
 	return &obstacle{adoptable: true, text: fmt.Sprintf("its nodes have been retired, and their keys have moved to %v. List the present "+
-		"servers, then restart Ringmain. Or begin a new, empty pool with: ringmain adopt %s", note.identity(), c.set.Pool)}
+		"servers, then restart Ringmain. Or begin a new, empty pool with: ringmain adopt %s", note.Identity(), c.set.Pool)}
 }
 
 // setObstacle publishes why the start waits. o is nil if nothing is in its way.
@@ -325,7 +232,7 @@ func (c *Controller) retire(slot int) bool {
 		return false
 	}
 	note := c.markersOf(c.epoch)
-	note.common.retired = true
+	note.common.Retired = true
 	return c.writeMarkers(note, []int{slot})[0] == nil
 }
 
@@ -334,12 +241,12 @@ func (c *Controller) retire(slot int) bool {
 func (c *Controller) clearTraces(i int, g *findings) error {
 	if g.retired && g.recordIn != c.set.Refuge {
 		eraser := c.eraser(i, g.recordIn)
-		if err := cmp.Or(eraser.Own(NoticeKey), eraser.Own(MarkerKey)); err != nil {
+		if err := cmp.Or(eraser.Own(state.NoticeKey), eraser.Own(state.MarkerKey)); err != nil {
 			return err
 		}
 	}
 	if g.notice && !c.agreement.terms().notices {
-		return c.eraser(i, c.set.Refuge).Own(NoticeKey)
+		return c.eraser(i, c.set.Refuge).Own(state.NoticeKey)
 	}
 	return nil
 }

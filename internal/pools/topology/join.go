@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/state"
 )
 
-// Candidate is a server that is about to join a pool. A reload, a start and a move all judge it with Admission. The Controller
+// Joiner is a server that is about to join a pool. A reload, a start and a move all judge it with Admission. The Controller
 // also sets what only it knows, which lets more data count as disposable.
-type Candidate struct {
+type Joiner struct {
 	IsRingmain bool // it is a proxy, not a server
 	IsMember   bool // it is a server of the pool at another address
 	IsReplica  bool
@@ -25,13 +28,13 @@ type Candidate struct {
 }
 
 // WithMarker returns the candidate for a server with this value of MarkerKey.
-func (s Candidate) WithMarker(text, pool string) Candidate {
-	m, ok := readMarker(text, pool)
-	s.marked = ok && !m.retired
-	s.onlyCopies = s.marked && m.hasOnlyCopies()
-	s.missedSwitch = s.marked && s.ForDurable && m.Phase == switching
+func (s Joiner) WithMarker(text, pool string) Joiner {
+	m, ok := state.ReadMarker(text, pool)
+	s.marked = ok && !m.Retired
+	s.onlyCopies = s.marked && m.HasOnlyCopies()
+	s.missedSwitch = s.marked && s.ForDurable && m.Phase == state.Switching
 	if s.marked && m.Replication != nil {
-		s.ReplicaOf = m.self().Name
+		s.ReplicaOf = m.Node().Name
 	}
 	return s
 }
@@ -51,7 +54,7 @@ const (
 )
 
 // Admission is the rule for joining.
-func (s Candidate) Admission() Admission {
+func (s Joiner) Admission() Admission {
 	switch {
 	case s.IsRingmain:
 		return RefusedAsRingmain
@@ -68,15 +71,15 @@ func (s Candidate) Admission() Admission {
 }
 
 // isDisposable reports whether the data may be deleted. A durable pool still needs a proof, and otherwise keeps it as strays.
-func (s Candidate) isDisposable() bool { return s.onlyCopies || s.missedSwitch || s.wasMember }
+func (s Joiner) isDisposable() bool { return s.onlyCopies || s.missedSwitch || s.wasMember }
 
 // candidate returns what the findings alone say about a joining server.
-func (g *findings) candidate() Candidate {
-	return Candidate{HasData: g.data, marked: g.marked, onlyCopies: g.marker.hasOnlyCopies()}
+func (g *findings) candidate() Joiner {
+	return Joiner{HasData: g.data, marked: g.marked, onlyCopies: g.marker.HasOnlyCopies()}
 }
 
 // candidate adds what the list says.
-func (a *attempt) candidate(g *findings, new Listed) Candidate {
+func (a *attempt) candidate(g *findings, new state.Listed) Joiner {
 	c := a.c
 	s := g.candidate()
 	s.replaces = a.replaced >= 0
@@ -86,20 +89,22 @@ func (a *attempt) candidate(g *findings, new Listed) Candidate {
 		return s
 	}
 	// Another node's data must not take the place of a server that has the right keys.
-	if s.replaces && g.marker.Layout != nil && g.marker.self().Name != new.Name && c.servers[a.replaced].state == up {
+	if s.replaces && g.marker.Layout != nil && g.marker.Node().Name != new.Name && c.servers[a.replaced].state == up {
 		s.replaces = false
 	}
 	// The marker of a switch that names a server of this pool is out of date, because its own server is not in the list.
-	isMember := func(other Listed) bool { return other.Address != new.Address && hasAddress(c.list(), other.Address) }
-	s.missedSwitch = g.marker.Phase == switching && (c.isDurable() || slices.ContainsFunc(g.marker.Layout.Servers, isMember))
+	isMember := func(other state.Listed) bool {
+		return other.Address != new.Address && state.HasAddress(c.list(), other.Address)
+	}
+	s.missedSwitch = g.marker.Phase == state.Switching && (c.isDurable() || slices.ContainsFunc(g.marker.Layout.Servers, isMember))
 	return s
 }
 
 // mayJoin returns a Refusal if a new server, which no proxy knows yet, cannot join.
-func (a *attempt) mayJoin(g *findings, new Listed) error {
+func (a *attempt) mayJoin(g *findings, new state.Listed) error {
 	c := a.c
 	refuse := func(format string, args ...any) error {
-		return refusal("the server at " + new.Address + " " + fmt.Sprintf(format, args...))
+		return state.Refused("the server at " + new.Address + " " + fmt.Sprintf(format, args...))
 	}
 	twin := slices.IndexFunc(c.servers, func(s server) bool { return s.Name != "" && s.runID == g.runID })
 	if twin >= 0 && twin == a.replaced { // it only gets another address
@@ -125,12 +130,12 @@ func (a *attempt) mayJoin(g *findings, new Listed) error {
 
 // refuseData returns the Refusal for a new server whose data is in the way.
 func (c *Controller) refuseData(g *findings, address string) error {
-	advice := "Use an empty server"
+	remedy := "Use an empty server"
 	if c.isDurable() {
-		advice += ". To keep these keys, first copy them into the pool with ringmain rehome " + c.set.Pool + " --from " + address
+		remedy += ". To keep these keys, first copy them into the pool with ringmain rehome " + c.set.Pool + " --from " + address
 	}
-	return refusal(fmt.Sprintf("the server at %s holds data that is not known to be this pool's. %s. FLUSHALL there deletes %s",
-		address, advice, counted(g.keys, "key")))
+	return state.Refused(fmt.Sprintf("the server at %s holds data that is not known to be this pool's. %s. FLUSHALL there deletes %s",
+		address, remedy, advice.Counted(g.keys, "key")))
 }
 
 // join puts a new server into slot i, without keys. It is emptied, unless it replaces a server and has a copy of the pool's
@@ -138,7 +143,7 @@ func (c *Controller) refuseData(g *findings, address string) error {
 func (a *attempt) join(i int) error {
 	c := a.c
 	new := a.next.Servers[i]
-	if kept := slices.IndexFunc(c.list(), func(s Listed) bool { return s.Address == new.Address }); kept >= 0 && c.servers[kept].strays > 0 {
+	if kept := slices.IndexFunc(c.list(), func(s state.Listed) bool { return s.Address == new.Address }); kept >= 0 && c.servers[kept].strays > 0 {
 		if !c.removeServer(kept) { // it has only stayed for its strays
 			return fmt.Errorf("the former server at %s has not left the list yet", new.Address)
 		}
@@ -159,17 +164,17 @@ func (a *attempt) join(i int) error {
 	case mayBeOut: // it is judged when it has a weight, like a server that was down at the start
 		err = nil
 	default:
-		err = refusal(fmt.Sprintf("the server at %s cannot be used: %v. Check that it runs and accepts Ringmain's login", new.Address, err))
+		err = state.Refused(fmt.Sprintf("the server at %s cannot be used: %v. Check that it runs and accepts Ringmain's login", new.Address, err))
 	}
 	if err != nil {
-		c.lists.Connect(i, Listed{})
+		c.lists.Connect(i, state.Listed{})
 		return err
 	}
-	c.servers[i] = server{Listed: new, state: unserved, reason: unused, since: c.world.Now(), node: located}
+	c.servers[i] = server{Listed: new, state: unserved, reason: state.Unused, since: c.world.Now(), node: located}
 	if err := c.announce(); err != nil {
 		c.servers[i] = server{state: unserved}
 		c.serve()
-		c.lists.Connect(i, Listed{})
+		c.lists.Connect(i, state.Listed{})
 		return err
 	}
 	if g != nil && a.replaced >= 0 && a.joinWithData(i, g) {

@@ -5,8 +5,10 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"time"
+
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 )
 
 // Copies has the settings for nodes with replicas. Its functions are called on Run's goroutine.
@@ -28,7 +30,7 @@ type node struct {
 	c    *Controller
 	slot int
 	// record is nil until the primary is known.
-	record *Replication
+	record *state.Replication
 	due    time.Time // of the next call of tend
 
 	// isSpread is set once Nodes.Spread has succeeded for the latest change that proxies must know. effective is its result.
@@ -41,9 +43,9 @@ type node struct {
 	watches    map[string]*watch   // by address
 	profiles   map[string]*profile // by address
 	// primaryCounters has those of the primary at the latest look, for its audit as a replica.
-	primaryCounters Counters
+	primaryCounters state.Counters
 	// leaves reports whether a replica is about to leave the node. It may be nil.
-	leaves func(Replica) bool
+	leaves func(state.Replica) bool
 
 	// healthFrom is the time until which the health checks may still be about the former primary.
 	healthFrom time.Time
@@ -76,7 +78,7 @@ func (c *Controller) nodeIn(slot int) *node {
 }
 
 // replication returns the record of the server's node, or nil.
-func (s *server) replication() *Replication {
+func (s *server) replication() *state.Replication {
 	if s.node == nil {
 		return nil
 	}
@@ -84,7 +86,9 @@ func (s *server) replication() *Replication {
 }
 
 // isFailingOver reports whether a replica is being promoted.
-func (s *server) isFailingOver() bool { return s.replication() != nil && s.replication().Heir != "" }
+func (s *server) isFailingOver() bool {
+	return s.replication() != nil && s.replication().Candidate != ""
+}
 
 // hasNewPrimary reports whether reports about the slot may still be about its former primary. n may be nil.
 func (n *node) hasNewPrimary() bool { return n != nil && n.c.world.Now().Before(n.healthFrom) }
@@ -114,7 +118,7 @@ func (n *node) tend() {
 		n.promote()
 	}
 	if !s.isFailingOver() && s.replication() != nil && s.replication().Held { // the new primary has not come into use
-		n.change(func(r *Replication) { r.Held = false })
+		n.change(func(r *state.Replication) { r.Held = false })
 		n.publish()
 	}
 }
@@ -124,36 +128,38 @@ func (n *node) server() *server { return &n.c.servers[n.slot] }
 func (n *node) log() *slog.Logger { return n.c.log(n.slot) }
 
 // at returns the means to send commands to a server of the node.
-func (n *node) at(address string) Asker {
+func (n *node) at(address string) remote.Asker {
 	return func(args ...string) ([]byte, error) { return n.c.nodes.CallAt(address, args...) }
 }
 
 // change replaces the record by an edited copy. Nobody else knows it yet.
-func (n *node) change(edit func(*Replication)) {
-	next := n.record.clone()
+func (n *node) change(edit func(*state.Replication)) {
+	next := n.record.Clone()
 	edit(next)
 	next.Serial++
-	if !next.bindsLike(n.record) {
+	if !bindsLike(next, n.record) {
 		n.isSpread = false
 	}
 	n.record = next
 }
 
 // bindsLike reports whether a record demands no more of proxies than the one before it. They need not know that a replica is in sync.
-func (r *Replication) bindsLike(other *Replication) bool {
-	same := func(a, b Replica) bool { return a.RunID == b.RunID && (a.State == b.State || a.State == ReplicaInSync) }
-	return r.Term == other.Term && r.Heir == other.Heir && r.Readable == other.Readable && slices.EqualFunc(r.Awaited(), other.Awaited(), same)
+func bindsLike(r *state.Replication, other *state.Replication) bool {
+	same := func(a, b state.Replica) bool {
+		return a.RunID == b.RunID && (a.State == b.State || a.State == state.ReplicaInSync)
+	}
+	return r.Term == other.Term && r.Candidate == other.Candidate && r.Readable == other.Readable && slices.EqualFunc(r.Awaited(), other.Awaited(), same)
 }
 
 // commit changes the record on the primary, and then for all proxies. If the primary does not confirm it, the record stays as it is.
 // So a start that reaches the primary knows of each replica that has missed an acknowledged write.
-func (n *node) commit(edit func(*Replication)) error {
+func (n *node) commit(edit func(*state.Replication)) error {
 	before := n.record
 	n.change(edit)
 	if err := n.c.writeMarker(n.slot, n.c.epoch); err != nil {
-		n.change(func(r *Replication) {
+		n.change(func(r *state.Replication) {
 			serial := r.Serial
-			*r = *before.clone()
+			*r = *before.Clone()
 			r.Serial = serial
 		})
 		return err
@@ -190,10 +196,10 @@ func (n *node) isEffective(through string) (bool, error) {
 }
 
 // newRecord returns the record for a new primary. All its replicas are out.
-func (n *node) newRecord(primary string) *Replication {
+func (n *node) newRecord(primary string) *state.Replication {
 	c := n.c
 	c.epoch++
-	r := &Replication{Term: c.epoch, Primary: primary}
+	r := &state.Replication{Term: c.epoch, Primary: primary}
 	r.MinCopies, r.Readable = c.set.Copies.Policy()
 	for _, address := range n.server().Replicas.List() {
 		r.Replicas = append(r.Replicas, newReplica(address))
@@ -202,12 +208,12 @@ func (n *node) newRecord(primary string) *Replication {
 }
 
 // newReplica returns the entry for a server that has just been listed.
-func newReplica(address string) Replica {
-	return Replica{Address: address, State: ReplicaOut, Reason: notAttached, New: true}
+func newReplica(address string) state.Replica {
+	return state.Replica{Address: address, State: state.ReplicaOut, Reason: notAttached, New: true}
 }
 
 // use makes a record the node's, whatever it was before.
-func (n *node) use(r *Replication) {
+func (n *node) use(r *state.Replication) {
 	n.record = r
 	n.isSpread = false
 	clear(n.watches)
@@ -216,34 +222,10 @@ func (n *node) use(r *Replication) {
 
 // checkPrimary returns an error unless the process with a run id may come into use as the primary. n may be nil.
 func (n *node) checkPrimary(runID string) error {
-	if n != nil && (n.record == nil || n.record.Primary != runID || n.record.Heir != "") {
+	if n != nil && (n.record == nil || n.record.Primary != runID || n.record.Candidate != "") {
 		return errNoPrimary
 	}
 	return nil
 }
 
 var errNoPrimary = errors.New("it is not known to be the primary of its node")
-
-// replica returns the entry for an address. Its State is "" if there is none.
-func (r *Replication) replica(address string) Replica {
-	k := slices.IndexFunc(r.Replicas, func(entry Replica) bool { return entry.Address == address })
-	if k < 0 {
-		return Replica{}
-	}
-	return r.Replicas[k]
-}
-
-// set replaces the entry with the same address.
-func (r *Replication) set(entry Replica) {
-	const maxReason = 1000 // bytes; it can quote a server
-	entry.Reason = strings.ToValidUTF8(entry.Reason[:min(len(entry.Reason), maxReason)], "?")
-	for k := range r.Replicas {
-		if r.Replicas[k].Address == entry.Address {
-			r.Replicas[k] = entry
-		}
-	}
-}
-
-func (r *Replication) hasUnconfirmed() bool {
-	return slices.ContainsFunc(r.Replicas, func(entry Replica) bool { return entry.Unconfirmed })
-}

@@ -1,6 +1,10 @@
 package topology
 
-import "math"
+import (
+	"math"
+
+	"ringmain/internal/pools/state"
+)
 
 // Settings.MaxOut can change with a reload or restart. The markers say how many servers could be out at the same time. A starting
 // process only trusts servers with a marker if there are more of them. While some servers are out, they still have markers with the
@@ -17,7 +21,7 @@ var noLimits = outLimits{lowest: math.MaxInt}
 func (l outLimits) with(n int) outLimits { return outLimits{min(l.lowest, n), max(l.highest, n)} }
 
 // maxOutOf returns how many servers could be out at the same time when a marker was written.
-func (c *Controller) maxOutOf(m *marker) int {
+func (c *Controller) maxOutOf(m *state.Marker) int {
 	if m.MaxOut == 0 { // Ringmain did not always store it
 		return c.set.MaxOut(len(m.Servers))
 	}
@@ -58,4 +62,4 @@ func (a *sole) renewLimits() {
 // enough returns how many servers must have the marker m so that the data of these servers can be trusted. There may have been a
 // later view, in which all servers with this marker were out. So there must be more of them than could be out at the same time.
 // This also rules out a single marker that a delayed command of an earlier process has written.
-func (c *Controller) enough(m *marker) int { return c.maxOutOf(m) + 1 }
+func (c *Controller) enough(m *state.Marker) int { return c.maxOutOf(m) + 1 }

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 )
 
 // replaceMarker is a script that writes a marker even if the memory of the server is full. Redis then refuses SET, unless the script has
@@ -21,9 +24,9 @@ func (c *Controller) writeMarker(server int, epoch uint64) error {
 
 // writeMarkers is writeMarker for several servers, in no particular order. It returns an error or nil for each.
 func (c *Controller) writeMarkers(markers *markers, slots []int) []error {
-	calls := make([]Call, len(slots))
+	calls := make([]remote.Call, len(slots))
 	for n, i := range slots {
-		calls[n] = Call{Server: i, Database: c.set.Refuge, Args: []string{"SET", MarkerKey, markers.of(i, &c.servers[i])}}
+		calls[n] = remote.Call{Server: i, Database: c.set.Refuge, Args: []string{"SET", state.MarkerKey, markers.of(i, &c.servers[i])}}
 		c.servers[i].marker = unknownMarker
 	}
 	defer c.pin(slots...)()
@@ -31,10 +34,10 @@ func (c *Controller) writeMarkers(markers *markers, slots []int) []error {
 	errs := make([]error, len(slots))
 	for n, k := range calls {
 		text := k.Args[2]
-		_, err := k.result()
-		var refused replyError
+		_, err := k.Result()
+		var refused remote.ReplyError
 		if errors.As(err, &refused) && strings.HasPrefix(string(refused), "OOM ") {
-			_, err = c.callInteger(k.Server, k.Database, "EVAL", replaceMarker, "1", MarkerKey, text)
+			_, err = c.callInteger(k.Server, k.Database, "EVAL", replaceMarker, "1", state.MarkerKey, text)
 		}
 		if err == nil {
 			c.servers[k.Server].marker = text
@@ -66,15 +69,15 @@ func (c *Controller) markerOf(server int, epoch uint64) string {
 
 // markers has what the markers of all servers have in common in one view.
 type markers struct {
-	common marker
+	common state.Marker
 	slots  []int // of the servers in common.Layout
 }
 
 func (c *Controller) markersOf(epoch uint64) *markers {
-	m := marker{Pool: c.set.Pool, Epoch: epoch, Incarnation: c.set.Incarnation, Placement: c.placement()}
-	m.id = c.id
-	m.moves = c.moves
-	m.awaited = c.awaited()
+	m := state.Marker{Pool: c.set.Pool, Epoch: epoch, Incarnation: c.set.Incarnation, Placement: c.placement()}
+	m.ID = c.id
+	m.Moves = c.moves
+	m.Awaited = c.awaited()
 	m.MaxOut = max(c.maxOut(), c.limits.highest)
 	for i := range c.servers {
 		if name := c.member(i); c.known[name] {
@@ -84,11 +87,11 @@ func (c *Controller) markersOf(epoch uint64) *markers {
 	if !c.records() {
 		return &markers{common: m}
 	}
-	l, slots := c.layout().compact()
+	l, slots := c.layout().Compact()
 	m.Layout = &l
 	m.Phase = c.phase()
 	for k, i := range slots {
-		if m.Phase != settled && c.servers[i].state == up {
+		if m.Phase != state.Settled && c.servers[i].state == up {
 			m.Parties = append(m.Parties, k)
 		}
 	}
@@ -100,20 +103,20 @@ func (all *markers) of(slot int, s *server) string {
 	m := all.common
 	m.RunID = s.runID
 	m.Leftovers = s.leftovers
-	m.lacks = s.lacks
-	m.emptiedAt = s.emptiedAt
-	m.restartedAt = s.restartedAt
-	m.strays = s.mayHaveStrays()
-	m.origin = s.origin.epoch
+	m.Lacks = s.lacks
+	m.EmptiedAt = s.emptiedAt
+	m.RestartedAt = s.restartedAt
+	m.Strays = s.mayHaveStrays()
+	m.Origin = s.origin.epoch
 	if m.Layout != nil {
 		m.Self = slices.Index(all.slots, slot)
 		m.Replication = s.replication()
 	}
-	return m.encode()
+	return m.Encode()
 }
 
 // placement returns the result of Layout.placement for the present layout.
-func (c *Controller) placement() string { return c.layout().placement(c.set.Refuge) }
+func (c *Controller) placement() string { return c.layout().Placement(c.set.Refuge) }
 
 // markOthers writes markers with this epoch to all servers that are up. skipped is the index of a server that gets no
 // marker, or -1 if there is none.

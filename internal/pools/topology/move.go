@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 )
 
 // A plannedMove changes the layout, in one attempt or several. attempt.go has the steps of an attempt, copy.go the copy of the keys,
@@ -28,7 +29,7 @@ type Moves struct {
 }
 
 // ErrCancelled is the error for a change that an operator has cancelled.
-var ErrCancelled = refusal("the move was cancelled, and all keys are where they were")
+var ErrCancelled = state.Refused("the move was cancelled, and all keys are where they were")
 
 const (
 	// maxAttempts limits how often a move begins.
@@ -37,17 +38,15 @@ const (
 	recovery = 10 * time.Second
 	// poll is how often a waiting move looks at its copier.
 	poll = 10 * time.Millisecond
-	// CopierSuffix ends the names of the copier's connections.
-	CopierSuffix = "-copier"
 )
 
 // errForgets is the error for a drain that cannot keep the keys.
-var errForgets = refusal("the keys cannot be copied")
+var errForgets = state.Refused("the keys cannot be copied")
 
 // change is a planned change of the layout.
 type change struct {
 	// next has the servers that join in the slots joins, and empty slots where servers leave.
-	next  Layout
+	next  state.Layout
 	joins []int
 	// replaced is the slot of the server whose data the only joining one may have, or -1.
 	replaced int
@@ -60,7 +59,7 @@ type change struct {
 type plannedMove struct {
 	// what names the move for operators. intent is as in Declaration.
 	what   string
-	intent *ListChange
+	intent *state.ListChange
 	// plan returns the change from the present layout. Each attempt calls it again.
 	plan func() (*change, error)
 	// insists is set if a cache that forgets its keys must get the layout although servers fail: it tries again, and a new server
@@ -70,14 +69,14 @@ type plannedMove struct {
 	superseded func() bool
 
 	c     *Controller
-	phase phase
+	phase state.MovePhase
 	keeps bool // it tries to copy the keys, and is on the Board
 	// takesAll is set once a key has moved to a server for which the sample had none.
 	takesAll bool
 	// denied is what the servers have refused in the middle of the previous attempt, or nil.
 	denied error
 	// outsiders is what allFollow has found. If there are any, it does not search again before searchOutsiders.
-	outsiders       []Outsider
+	outsiders       []state.Outsider
 	searchOutsiders time.Time
 }
 
@@ -90,9 +89,9 @@ type moveResult struct {
 }
 
 // phase returns how far the present move has got.
-func (c *Controller) phase() phase {
+func (c *Controller) phase() state.MovePhase {
 	if c.move == nil {
-		return settled
+		return state.Settled
 	}
 	return c.move.phase
 }
@@ -198,7 +197,7 @@ func (m *plannedMove) conclude(err error) {
 	c := m.c
 	if c.intent != nil {
 		c.intent = nil
-		if !errors.Is(err, ErrStopping) {
+		if !errors.Is(err, state.ErrStopping) {
 			c.agreement.commitRequests()
 		}
 	}
@@ -230,7 +229,7 @@ func outcomeOf(err error) move.Phase {
 
 // isPassing reports whether another attempt can succeed although nobody does anything.
 func isPassing(err error) bool {
-	return !errors.As(err, new(Refusal)) && !errors.As(err, new(unfinished)) && !errors.Is(err, ErrStopping) && !errors.Is(err, move.ErrImpossible) &&
+	return !errors.As(err, new(state.Refusal)) && !errors.As(err, new(unfinished)) && !errors.Is(err, state.ErrStopping) && !errors.Is(err, move.ErrImpossible) &&
 		!errors.Is(err, move.ErrDenied)
 }
 
@@ -244,7 +243,7 @@ func (m *plannedMove) tendUntil(done func() bool) error {
 		c.step()
 		switch {
 		case c.left || c.agreement.lost():
-			return ErrStopping
+			return state.ErrStopping
 		case m.keeps && c.set.Moves.Board.Cancelled():
 			return ErrCancelled
 		case m.superseded != nil && m.superseded():
@@ -257,7 +256,7 @@ func (m *plannedMove) tendUntil(done func() bool) error {
 			at = soon
 		}
 		if !c.world.Wait(at) {
-			return ErrStopping
+			return state.ErrStopping
 		}
 	}
 }

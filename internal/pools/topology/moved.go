@@ -3,6 +3,7 @@ package topology
 import (
 	"strings"
 
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
 
@@ -62,7 +63,7 @@ func (c *Controller) continues(address, own, former, runID string) bool {
 }
 
 // formerAddress returns the address that a marker has for a server's name, or "" if it has none or the present one.
-func formerAddress(m *marker, s Listed) (former string) {
+func formerAddress(m *state.Marker, s state.Listed) (former string) {
 	for _, member := range m.Servers {
 		if address, found := strings.CutPrefix(member, s.Name+" "); found {
 			if address == s.Address {

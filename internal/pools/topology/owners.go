@@ -1,16 +1,20 @@
 package topology
 
-import "slices"
+import (
+	"slices"
+
+	"ringmain/internal/pools/state"
+)
 
 // owners remembers the latest results of Settings.Owner. Each takes time in proportion to the number of servers, and a sweep needs one
 // for every server.
 type owners struct {
-	find   func(Layout) (func(key []byte) int, error)
+	find   func(state.Layout) (func(key []byte) int, error)
 	recent []ownerOf // the latest first
 }
 
 type ownerOf struct {
-	layout Layout
+	layout state.Layout
 	owner  func(key []byte) int
 }
 
@@ -18,7 +22,7 @@ type ownerOf struct {
 const keptOwners = 2
 
 // of returns the result of Settings.Owner.
-func (o *owners) of(l Layout) (func(key []byte) int, error) {
+func (o *owners) of(l state.Layout) (func(key []byte) int, error) {
 	if i := slices.IndexFunc(o.recent, func(known ownerOf) bool { return known.layout.Equal(l) }); i >= 0 {
 		return o.recent[i].owner, nil
 	}

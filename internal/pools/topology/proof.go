@@ -1,52 +1,23 @@
 package topology
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strconv"
+
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 )
-
-// A durable pool deletes a misplaced key only with a proof that it is a leftover. Each attempt to move gets a name, which all markers have
-// before the first key is copied, when no party has strays. A marker is saved with the data. So the marker that a server comes back with
-// tells whether its misplaced keys are from this move (server.leftovers), and whether it has all that this move left there (server.lacks).
-
-// moveNames has the name of the latest move, followed by those of earlier ones since which no server has lost keys. It is empty until
-// this release has moved keys. Its elements must not be changed.
-type moveNames []string
-
-const (
-	// unnamedMove stands for the latest move of 0.3.0.
-	unnamedMove = "0"
-	// maxMoveNames limits how many moves a retired server can miss with its leftovers still proven.
-	maxMoveNames = 16
-)
-
-func (n moveNames) latest() string {
-	if len(n) == 0 {
-		return unnamedMove
-	}
-	return n[0]
-}
-
-// all returns the names, with unnamedMove in place of none.
-func (n moveNames) all() []string {
-	if len(n) == 0 {
-		return []string{unnamedMove}
-	}
-	return n
-}
 
 // nameMove begins the proof of an attempt. The caller must write the markers next.
 func (c *Controller) nameMove() {
 	if !c.isDurable() {
 		return
 	}
-	names := moveNames{c.newName()}
+	names := state.MoveNames{c.newName()}
 	if !c.anyLacks() {
-		earlier := c.moves.all()
-		names = append(names, earlier[:min(len(earlier), maxMoveNames-1)]...)
+		earlier := c.moves.All()
+		names = append(names, earlier[:min(len(earlier), state.MaxMoveNames-1)]...)
 	}
 	c.moves = names
 	for _, i := range c.inUse() {
@@ -62,7 +33,7 @@ func (r *roster) anyLacks() bool {
 // learnMoves takes the names of the moves from the newest marker.
 func (c *Controller) learnMoves(seen []*findings) {
 	if m := c.newestMarker(seen); m != nil && c.isDurable() {
-		c.moves = m.moves
+		c.moves = m.Moves
 	}
 }
 
@@ -84,23 +55,23 @@ func (c *Controller) standingOf(i int, g *findings) standing {
 		return standing{}
 	}
 	// The placement stays the same if a node only gets another server, or two nodes exchange theirs.
-	sameShare := m.Placement == c.placement() && m.Layout.hasKeys(m.Self) == s.hasKeys() && (m.self().Name == s.Name || !s.hasKeys())
-	ownData := m.self().Has(s.Address) || g.hasValidMarker()
+	sameShare := m.Placement == c.placement() && m.Layout.HasKeys(m.Self) == s.hasKeys() && (m.Node().Name == s.Name || !s.hasKeys())
+	ownData := m.Node().Has(s.Address) || g.hasValidMarker()
 	if s.adopted != notAdopted {
-		ownData = s.adopted == adoptData && m.self().Name == s.Name && sameShare && m.Phase == settled
+		ownData = s.adopted == adoptData && m.Node().Name == s.Name && sameShare && m.Phase == state.Settled
 	}
-	latest := m.moves.latest() == c.moves.latest()
-	earlier := slices.Contains(c.moves.all(), m.moves.latest())
+	latest := m.Moves.Latest() == c.moves.Latest()
+	earlier := slices.Contains(c.moves.All(), m.Moves.Latest())
 	// The switch of such a marker was revoked. Without a name, only the same process shows that it was the latest one.
-	revoked := latest && m.Phase == switching && (m.moves.latest() != unnamedMove || g.hasValidMarker())
+	revoked := latest && m.Phase == state.Switching && (m.Moves.Latest() != state.UnnamedMove || g.hasValidMarker())
 	current := latest && sameShare || revoked
 
 	var found standing
-	found.whole = ownData && !m.lacks && (current || earlier && sameShare && g.hasValidMarker())
+	found.whole = ownData && !m.Lacks && (current || earlier && sameShare && g.hasValidMarker())
 	// A server without keys can be out while others move.
-	stillRetired := earlier && !s.hasKeys() && (m.hasOnlyCopies() || m.Phase == switching) && !c.anyLacks()
-	found.leftovers = ownData && m.Leftovers && !m.strays && (current || stillRetired)
-	found.exposes = s.hasKeys() && (m.Leftovers || m.strays) && !sameShare && !revoked
+	stillRetired := earlier && !s.hasKeys() && (m.HasOnlyCopies() || m.Phase == state.Switching) && !c.anyLacks()
+	found.leftovers = ownData && m.Leftovers && !m.Strays && (current || stillRetired)
+	found.exposes = s.hasKeys() && (m.Leftovers || m.Strays) && !sameShare && !revoked
 	return found
 }
 
@@ -116,11 +87,11 @@ func (c *Controller) takeStanding(i int, g *findings, searches bool) {
 	s.saving = nil
 	s.strays = 0
 	s.strayHomes = nil
-	s.unsearched = g.data && !s.leftovers && (searches || g.marker.strays || g.marker.Leftovers)
+	s.unsearched = g.data && !s.leftovers && (searches || g.marker.Strays || g.marker.Leftovers)
 	s.origin = originOf(g)
 	if g.hasValidMarker() {
-		s.emptiedAt = g.marker.emptiedAt
-		s.restartedAt = g.marker.restartedAt
+		s.emptiedAt = g.marker.EmptiedAt
+		s.restartedAt = g.marker.RestartedAt
 	}
 	if s.lacks {
 		delete(c.sweeper.unsecured, i)
@@ -160,14 +131,14 @@ func (w *sweeper) sortOut(i int, progress *cleaning, misplaced []string) (leftov
 // confirmMarkers returns an error unless these servers still have the markers that this Controller has written. Otherwise, one may have
 // lost its data a moment ago, or another proxy moves keys.
 func (c *Controller) confirmMarkers(slots []int) error {
-	calls := make([]Call, len(slots))
+	calls := make([]remote.Call, len(slots))
 	for n, i := range slots {
-		calls[n] = Call{Server: i, Database: c.set.Refuge, Args: []string{"GET", MarkerKey}}
+		calls[n] = remote.Call{Server: i, Database: c.set.Refuge, Args: []string{"GET", state.MarkerKey}}
 	}
 	c.callAll(calls)
 	for _, k := range calls {
 		s := &c.servers[k.Server]
-		text, err := k.text()
+		text, err := k.Text()
 		if err != nil {
 			return fmt.Errorf("node %q: %w", s.Name, err)
 		}
@@ -198,10 +169,5 @@ func (c *Controller) pin(slots ...int) (unpin func()) {
 // newName returns a name that no other pool or move has.
 func (c *Controller) newName() string {
 	c.named++
-	return shortHash(c.set.Seed + " " + c.set.Incarnation + " " + c.set.Pool + " " + strconv.Itoa(c.named))
-}
-
-func shortHash(text string) string {
-	sum := sha256.Sum256([]byte(text))
-	return hex.EncodeToString(sum[:8])
+	return state.ShortHash(c.set.Seed + " " + c.set.Incarnation + " " + c.set.Pool + " " + strconv.Itoa(c.named))
 }

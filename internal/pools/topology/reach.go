@@ -5,15 +5,17 @@ import (
 	"context"
 	"errors"
 	"slices"
+
+	"ringmain/internal/pools/state"
 )
 
 // ErrSuperseded ends a call of Reach whose layout is no longer that of the configuration.
-var ErrSuperseded = refusal("a reload has changed the servers again")
+var ErrSuperseded = state.Refused("a reload has changed the servers again")
 
 // Reach gives the pool of a sole proxy the layout in its configuration, in one move. The layout can differ from that in Settings, and
 // from call to call. If abandons is set, the keys of leaving servers that are out are given up. If ctx ends with the cause
 // ErrSuperseded, a move that has not begun its switch is cancelled. wake has the same meaning as in Drain.
-func (c *Controller) Reach(ctx context.Context, file Layout, abandons bool, wake func()) error {
+func (c *Controller) Reach(ctx context.Context, file state.Layout, abandons bool, wake func()) error {
 	return c.moveRequest(ctx, wake, func(c *Controller) error {
 		c.setFile(file.Servers)
 		superseded := func() bool { return errors.Is(context.Cause(ctx), ErrSuperseded) }
@@ -28,7 +30,7 @@ func (c *Controller) Reach(ctx context.Context, file Layout, abandons bool, wake
 			abandoned = c.serversOut()
 		}
 		return c.carryOut(&plannedMove{
-			what:       Differences(c.layout(), file),
+			what:       state.Differences(c.layout(), file),
 			plan:       func() (*change, error) { return c.changeTo(file, abandoned) },
 			insists:    true,
 			superseded: superseded,
@@ -37,7 +39,7 @@ func (c *Controller) Reach(ctx context.Context, file Layout, abandons bool, wake
 }
 
 // setFile notes the servers in the configuration.
-func (c *Controller) setFile(servers []Listed) {
+func (c *Controller) setFile(servers []state.Listed) {
 	if slices.Equal(servers, c.file) {
 		return
 	}
@@ -47,7 +49,7 @@ func (c *Controller) setFile(servers []Listed) {
 }
 
 // changeTo plans the change to the layout in a configuration. abandoned is as in checkInUse.
-func (c *Controller) changeTo(file Layout, abandoned map[string]bool) (*change, error) {
+func (c *Controller) changeTo(file state.Layout, abandoned map[string]bool) (*change, error) {
 	next, err := file.InSlotsOf(c.list(), c.set.Slots)
 	if err != nil {
 		return nil, err
@@ -68,11 +70,11 @@ func (c *Controller) changeTo(file Layout, abandoned map[string]bool) (*change, 
 
 // AwaitStart waits until the Controller has tried to start. It returns a Refusal if that has failed, and keys still have to move
 // to the layout in the configuration. wake has the same meaning as in Drain.
-func (c *Controller) AwaitStart(ctx context.Context, file Layout, wake func()) error {
+func (c *Controller) AwaitStart(ctx context.Context, file state.Layout, wake func()) error {
 	return c.earlyRequest(ctx, wake, func(c *Controller) error {
 		if c.started || c.layout().Reaches(file) {
 			return nil
 		}
-		return refusal("no key moves while the pool is not in use: ringmain servers " + c.set.Pool + " shows what it waits for")
+		return state.Refused("no key moves while the pool is not in use: ringmain servers " + c.set.Pool + " shows what it waits for")
 	})
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"ringmain/internal/pools/record"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 )
 
 // A fleet keeps the record of a server in the refuges, see package record. This file has the coordinator's part. Whatever casts
@@ -22,7 +24,7 @@ type refugeRecords struct {
 
 // sharedRecord is what the coordinator knows about the record of a server that is out.
 type sharedRecord struct {
-	list []Listed // when the server went out
+	list []state.Listed // when the server went out
 	// parts has the run id of each server whose refuge has got a part of the record, by slot.
 	parts map[int]string
 }
@@ -51,7 +53,7 @@ func (r *refugeRecords) begin(s *server) {
 }
 
 // resume gives up the record that the previous coordinator may have kept for a server that is out.
-func (r *refugeRecords) resume(s *server, p *Planned, plan []Planned) {
+func (r *refugeRecords) resume(s *server, p *state.Planned, plan []state.Planned) {
 	if p.RunID == "" {
 		return
 	}
@@ -170,7 +172,7 @@ func (r *refugeRecords) examinePart(i, k int) (hasNames bool, lost string, err e
 		lost = lost[:min(len(lost), maxReason)]
 	}
 	switch {
-	case err != nil && (isRefusal(err) || isWrongType(err)):
+	case err != nil && (remote.IsRefusal(err) || isWrongType(err)):
 		return false, r.unusablePart(k, err), nil
 	case err != nil || lost != "":
 		return false, lost, err
@@ -179,7 +181,7 @@ func (r *refugeRecords) examinePart(i, k int) (hasNames bool, lost string, err e
 }
 
 func isWrongType(err error) bool {
-	var refused replyError
+	var refused remote.ReplyError
 	return errors.As(err, &refused) && strings.HasPrefix(string(refused), "WRONGTYPE ")
 }
 
@@ -216,7 +218,7 @@ func (r *refugeRecords) complete(i int) error {
 	names := &nameSet{names: map[string]struct{}{}}
 	for _, k := range slices.Sorted(maps.Keys(s.shared.parts)) {
 		lost, err := r.readPart(i, k, names)
-		if err != nil && c.servers[k].state == up && !isRefusal(err) {
+		if err != nil && c.servers[k].state == up && !remote.IsRefusal(err) {
 			return fmt.Errorf("node %q: %w", c.servers[k].Name, err)
 		}
 		if err != nil {
@@ -273,7 +275,7 @@ func (r *refugeRecords) scanPart(i, k int, into *nameSet) (lost string, err erro
 		}
 		next, fields, ok := parseScan(reply)
 		if !ok {
-			return "", fmt.Errorf("HSCAN: %w", errReply)
+			return "", fmt.Errorf("HSCAN: %w", remote.ErrReply)
 		}
 		for pair := range slices.Chunk(fields, 2) {
 			if _, known := into.names[pair[0]]; !known && pair[0] != record.Room {
@@ -293,8 +295,8 @@ func (r *refugeRecords) scanPart(i, k int, into *nameSet) (lost string, err erro
 // availability, but never leads to an old value, see Planned.Recorded.
 func (c *Controller) servesEarlierRelease(k int) bool {
 	list, _ := c.callString(k, homeDatabase, "CLIENT", "LIST") // asked again at the next inspection
-	return slices.ContainsFunc(connsIn(list), func(conn listedConn) bool {
-		return conn.name == NamePrefix+FollowerName && conn.database == strconv.Itoa(c.set.Refuge)
+	return slices.ContainsFunc(remote.ConnsIn(list), func(conn remote.Conn) bool {
+		return conn.Name == remote.NamePrefix+remote.FollowerName && conn.Database == strconv.Itoa(c.set.Refuge)
 	})
 }
 

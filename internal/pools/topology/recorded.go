@@ -1,19 +1,9 @@
 package topology
 
-import "slices"
+import (
+	"slices"
 
-// The markers of a sole proxy and of a durable pool have the whole layout. A starting Controller serves this *recorded* layout, whatever
-// the configuration says. A switch writes its markers while commands wait, so a crash can leave markers of both layouts behind.
-
-// phase says how far a move had got when a marker was written.
-type phase string
-
-const (
-	settled phase = ""
-	// copying: the marker has the layout before the move.
-	copying phase = "copying"
-	// switching: the marker has the layout after the move. No command has used it unless all parties have this marker.
-	switching phase = "switching"
+	"ringmain/internal/pools/state"
 )
 
 // maxHops limits how often one attempt to start follows a record to other servers.
@@ -48,7 +38,7 @@ func (u *startup) examineRecorded() (seen []*findings, reached bool) {
 
 // findRecord returns the layout to serve, or nil if it is that of the configuration. decided is false if servers that do not answer may
 // know better.
-func (u *startup) findRecord(seen []*findings) (l *Layout, decided bool) {
+func (u *startup) findRecord(seen []*findings) (l *state.Layout, decided bool) {
 	c := u.c
 	latest := c.newestMarker(seen)
 	mayBeginAnew := !c.isDurable() || c.set.Forced || u.operatorDecides || u.allAnswer(seen)
@@ -76,15 +66,15 @@ func (u *startup) findRecord(seen []*findings) (l *Layout, decided bool) {
 
 // preferNote returns the note of a retired server if it is newer than the latest marker of a durable pool, and else that marker. The marker
 // is then from a backup, and the note knows where the retired server's keys are.
-func (u *startup) preferNote(latest *marker, seen []*findings) *marker {
+func (u *startup) preferNote(latest *state.Marker, seen []*findings) *state.Marker {
 	c := u.c
-	own := latest.self().Address
+	own := latest.Node().Address
 	for _, g := range seen {
 		if g == nil || !g.retired || !c.isDurable() {
 			continue
 		}
 		note := g.record
-		if note.id != "" && note.id == latest.id && note.Epoch > latest.Epoch && note.Layout != nil && note.identity().has(own) {
+		if note.ID != "" && note.ID == latest.ID && note.Epoch > latest.Epoch && note.Layout != nil && note.Identity().Has(own) {
 			latest = note
 			c.epoch = max(c.epoch, note.Epoch)
 		}
@@ -103,9 +93,9 @@ func (u *startup) allAnswer(seen []*findings) bool {
 }
 
 // decide returns the layout that clients have used last. latest is the marker with the highest epoch.
-func (u *startup) decide(latest *marker, seen []*findings) (l *Layout, decided bool) {
+func (u *startup) decide(latest *state.Marker, seen []*findings) (l *state.Layout, decided bool) {
 	c := u.c
-	if latest.Phase == settled {
+	if latest.Phase == state.Settled {
 		return latest.Layout, true
 	}
 	c.epoch = max(c.epoch, latest.Epoch+1) // a server that does not answer can have the marker of the switch
@@ -114,11 +104,11 @@ func (u *startup) decide(latest *marker, seen []*findings) (l *Layout, decided b
 		if g == nil {
 			continue
 		}
-		for _, address := range slices.Concat(c.servers[i].Servers(), g.marker.self().Servers()) {
+		for _, address := range slices.Concat(c.servers[i].Servers(), g.marker.Node().Servers()) {
 			answering[address] = true
 		}
 		// A server that was restarted may have loaded an earlier marker.
-		if m := &g.marker; g.hasValidMarker() && m.Phase == copying && m.Incarnation == latest.Incarnation && latest.hasParty(m.self()) {
+		if m := &g.marker; g.hasValidMarker() && m.Phase == state.Copying && m.Incarnation == latest.Incarnation && latest.HasParty(m.Node()) {
 			return m.Layout, true
 		}
 	}
@@ -127,7 +117,7 @@ func (u *startup) decide(latest *marker, seen []*findings) (l *Layout, decided b
 
 // readdress returns a recorded layout with the addresses at which its servers have turned up. It returns nil if these servers are mere
 // copies of a part of another pool, whose other servers must be left alone.
-func (u *startup) readdress(l Layout, seen []*findings) *Layout {
+func (u *startup) readdress(l state.Layout, seen []*findings) *state.Layout {
 	c := u.c
 	recorded, found := l.Servers, make([]bool, len(l.Servers))
 	l.Servers = slices.Clone(recorded)
@@ -137,17 +127,17 @@ func (u *startup) readdress(l Layout, seen []*findings) *Layout {
 			if g == nil || !g.marked || g.marker.Layout == nil {
 				continue
 			}
-			self, address := g.marker.self(), c.servers[i].Address
-			k := slices.IndexFunc(recorded, func(s Listed) bool { return s.overlaps(self) })
+			self, address := g.marker.Node(), c.servers[i].Address
+			k := slices.IndexFunc(recorded, func(s state.Listed) bool { return s.Overlaps(self) })
 			if k >= 0 && !found[k] && atHome == self.Has(address) {
-				l.Servers[k] = l.Servers[k].foundAt(c.servers[i].Listed)
+				l.Servers[k] = l.Servers[k].FoundAt(c.servers[i].Listed)
 				found[k] = true
 				genuine = genuine || atHome || g.hasValidMarker()
 			}
 		}
 	}
 	for k, s := range l.Servers {
-		taken := !found[k] && slices.ContainsFunc(l.Servers, func(other Listed) bool { return other != s && other.Address == s.Address })
+		taken := !found[k] && slices.ContainsFunc(l.Servers, func(other state.Listed) bool { return other != s && other.Address == s.Address })
 		if taken || !genuine && !found[k] {
 			return nil
 		}
@@ -168,10 +158,10 @@ func (u *startup) withoutDumps(seen []*findings) []*findings {
 
 // mayFollow reports whether a cache moves its keys from a recorded layout to that of the configuration. It does not if it has chosen to
 // forget them, or if a new server has data, about which an operator must decide.
-func (u *startup) mayFollow(l Layout, seen []*findings) bool {
+func (u *startup) mayFollow(l state.Layout, seen []*findings) bool {
 	c := u.c
 	for i, g := range seen {
-		isNew := !hasAddress(l.Servers, c.servers[i].Address)
+		isNew := !state.HasAddress(l.Servers, c.servers[i].Address)
 		if g != nil && isNew && g.candidate().Admission() != Admitted {
 			return false
 		}
@@ -180,7 +170,7 @@ func (u *startup) mayFollow(l Layout, seen []*findings) bool {
 }
 
 // follow makes a recorded layout the present one, and reports whether this has changed anything.
-func (u *startup) follow(l Layout) (changed bool) {
+func (u *startup) follow(l state.Layout) (changed bool) {
 	c := u.c
 	next, err := l.InSlotsOf(c.list(), c.set.Slots)
 	if err == nil {
@@ -202,7 +192,7 @@ func (u *startup) follow(l Layout) (changed bool) {
 	}
 	for i, s := range next.Servers {
 		if c.makeSlot(i); c.servers[i].Address != s.Address {
-			c.servers[i] = server{state: unserved, reason: unused}
+			c.servers[i] = server{state: unserved, reason: state.Unused}
 			c.lists.Connect(i, s)
 		}
 		c.servers[i].Listed, c.servers[i].vacated = s, slices.Contains(next.Vacated, i)

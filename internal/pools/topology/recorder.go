@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"ringmain/internal/pools/record"
+	"ringmain/internal/pools/state"
 )
 
 // recorder keeps the record of each server that is out. Only New chooses the implementation: loopRecords for a sole proxy,
@@ -11,7 +12,7 @@ import (
 type recorder interface {
 	// begin is called when a server has gone out. resume is called instead if it is out in the plan that a coordinator has found.
 	begin(s *server)
-	resume(s *server, p *Planned, plan []Planned)
+	resume(s *server, p *state.Planned, plan []state.Planned)
 	// prepare is called before a view is served.
 	prepare()
 	// inspect is called for each server in use, and watch after all of them, once in each Settings.Interval.
@@ -26,13 +27,13 @@ type recorder interface {
 // noRecords is the recorder of a pool that reroutes no keys.
 type noRecords struct{}
 
-func (noRecords) begin(*server)                       {}
-func (noRecords) resume(*server, *Planned, []Planned) {}
-func (noRecords) prepare()                            {}
-func (noRecords) inspect(int)                         {}
-func (noRecords) watch()                              {}
-func (noRecords) collect(int)                         {}
-func (noRecords) complete(int) error                  { return nil }
+func (noRecords) begin(*server)                                   {}
+func (noRecords) resume(*server, *state.Planned, []state.Planned) {}
+func (noRecords) prepare()                                        {}
+func (noRecords) inspect(int)                                     {}
+func (noRecords) watch()                                          {}
+func (noRecords) collect(int)                                     {}
+func (noRecords) complete(int) error                              { return nil }
 
 // loopRecords takes the records from the event loops, which keep them in memory.
 type loopRecords struct {
@@ -61,7 +62,7 @@ const (
 )
 
 // note adds what a server has missed to its record.
-func (s *server) note(missed Missed) {
+func (s *server) note(missed state.Missed) {
 	switch {
 	case missed.Flushed:
 		s.recordLost = cmp.Or(s.recordLost, flushedByClient)

@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/serverinfo"
 )
 
@@ -59,12 +60,12 @@ func (e *errand) homeJob(outside []source) (move.Job, []source) {
 		s := &c.servers[i]
 		inUse := s.state == up
 		job.Servers = append(job.Servers, move.Server{
-			Name: s.Name, RunID: s.runID, Gives: inUse, Takes: inUse && layout.hasKeys(i), Out: !inUse,
-			Way: move.Way{Address: s.Address, Name: NamePrefix + c.set.Incarnation + CopierSuffix},
+			Name: s.Name, RunID: s.runID, Gives: inUse, Takes: inUse && layout.HasKeys(i), Out: !inUse,
+			Way: move.Way{Address: s.Address, Name: remote.NamePrefix + c.set.Incarnation + remote.CopierSuffix},
 		})
 		job.Servers[i].Traits, job.Servers[i].Replicas = s.node.copyTraits()
 		if inUse {
-			spared := layout.hasKeys(i) && slices.Contains(e.order.Spare, s.Name)
+			spared := layout.HasKeys(i) && slices.Contains(e.order.Spare, s.Name)
 			sources = append(sources, source{Source: move.Source{Server: i, Spared: spared}, origin: s.origin})
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 
+	"ringmain/internal/pools/coordination"
+	"ringmain/internal/pools/state"
 	"ringmain/router"
 )
 
@@ -14,13 +16,13 @@ import (
 type Lists interface {
 	// Connect puts a new server into a server slot, so that later calls for this slot go to the new server. If to.Name is
 	// "", the slot is empty from now on.
-	Connect(server int, to Listed)
+	Connect(server int, to state.Listed)
 	// Declare sets what the following calls of Announce and World.Serve pass on, besides their arguments.
-	Declare(Declaration)
+	Declare(state.Declaration)
 	// Announce tells all proxies which servers and which view will be used next, so that they stop using the places that
 	// keys will leave. It returns when no proxy uses these places any more. World.Serve then completes the change, or
 	// cancels it. After an error, it must cancel it.
-	Announce(servers []Use, view router.View) error
+	Announce(servers []state.Use, view router.View) error
 	// CloseOlder closes old connections to a server: all connections for clients' commands that may have been opened before the
 	// last change that gave keys to other servers.
 	CloseOlder(server int) error
@@ -28,8 +30,8 @@ type Lists interface {
 
 // ChangeList changes the list of servers. It returns when the new list is in use, and the keys have moved. A call of wake must make World.Wait
 // return.
-func (c *Controller) ChangeList(ctx context.Context, change ListChange, wake func()) error {
-	if change.Action == FailOver {
+func (c *Controller) ChangeList(ctx context.Context, change state.ListChange, wake func()) error {
+	if change.Action == state.FailOver {
 		return c.failOver(ctx, change.Name, change.Failover, wake)
 	}
 	return c.moveRequest(ctx, wake, func(c *Controller) error { return c.changeList(change, false) })
@@ -37,11 +39,11 @@ func (c *Controller) ChangeList(ctx context.Context, change ListChange, wake fun
 
 // changeList takes one step in a fleet. If byFiles is not set, an operator has asked for it, and so gives up the keys of a leaving server
 // that is out.
-func (c *Controller) changeList(step ListChange, byFiles bool) error {
-	if step.Action == SetReplicas {
+func (c *Controller) changeList(step state.ListChange, byFiles bool) error {
+	if step.Action == state.SetReplicas {
 		return c.setReplicas(step)
 	}
-	var intent *ListChange
+	var intent *state.ListChange
 	var abandoned map[string]bool
 	if !byFiles {
 		intent, abandoned = &step, c.serversOut()
@@ -59,15 +61,15 @@ func (c *Controller) changeList(step ListChange, byFiles bool) error {
 		if err != nil {
 			return nil, err
 		}
-		if next.Servers = servers; step.Action == rehash {
-			next.Hashing = step.hashing
+		if next.Servers = servers; step.Action == state.Rehash {
+			next.Hashing = step.Hashing
 		}
 		next.Vacated = slices.DeleteFunc(next.Vacated, func(i int) bool { return i == leaves })
 		ch := &change{next: next, replaced: -1}
 		if joins >= 0 {
 			ch.joins, ch.replaced = []int{joins}, leaves
 		}
-		if step.Action == RemoveServer {
+		if step.Action == state.RemoveServer {
 			err = c.mayRemove(leaves)
 		}
 		return ch, cmp.Or(c.checkValid(next), err, c.checkInUse(next, abandoned))
@@ -78,16 +80,16 @@ func (c *Controller) changeList(step ListChange, byFiles bool) error {
 	return err
 }
 
-func (c *Controller) checkValid(next Layout) error {
+func (c *Controller) checkValid(next state.Layout) error {
 	if _, err := c.owners.of(next); err != nil {
-		return refusal("the list would be invalid: " + err.Error())
+		return state.Refused("the list would be invalid: " + err.Error())
 	}
 	return nil
 }
 
 // isDone reports whether err is a Refusal that says that there is nothing to do.
 func isDone(err error) bool {
-	r := Refusal{}
+	r := state.Refusal{}
 	return errors.As(err, &r) && r.Done
 }
 
@@ -108,12 +110,12 @@ func (c *Controller) mayRemove(i int) error {
 		}
 		n++
 	}
-	if elsewhere > c.set.MaxOut(n) || c.servers[i].state == up && used < majority(n) {
+	if elsewhere > c.set.MaxOut(n) || c.servers[i].state == up && used < coordination.Majority(n) {
 		step := "try again when more of them are back"
 		if c.servers[i].state == up {
 			step = "remove those that are out first"
 		}
-		return refusal(fmt.Sprintf("too few of the other servers are in use (%d of %d): %s", used, n, step))
+		return state.Refused(fmt.Sprintf("too few of the other servers are in use (%d of %d): %s", used, n, step))
 	}
 	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
 )
 
@@ -56,7 +58,7 @@ func (n *node) tendReplicas() {
 	c := n.c
 	s := n.server()
 	asked := c.world.Now()
-	primary := n.at(s.Address).glance(s.Address)
+	primary := pollServer(n.at(s.Address), s.Address)
 	switch {
 	case !primary.answers():
 		if n.hasLostItsLink() {
@@ -75,7 +77,7 @@ func (n *node) tendReplicas() {
 			}
 		}
 		if s.state == up && n.isUnstored {
-			_ = n.commit(func(*Replication) {}) // after an error, the next look tries again
+			_ = n.commit(func(*state.Replication) {}) // after an error, the next look tries again
 		}
 		if s.state == up {
 			n.relieve()
@@ -85,8 +87,8 @@ func (n *node) tendReplicas() {
 
 // hasLostItsLink reports whether a replica in sync is a second witness of the primary's end. A primary that is merely busy keeps its links.
 func (n *node) hasLostItsLink() bool {
-	return slices.ContainsFunc(n.record.InSync(), func(entry Replica) bool {
-		found := n.at(entry.Address).glance(entry.Address)
+	return slices.ContainsFunc(n.record.InSync(), func(entry state.Replica) bool {
+		found := pollServer(n.at(entry.Address), entry.Address)
 		return found.runID == entry.RunID && found.isReplica && !found.linked && !found.syncing
 	})
 }
@@ -98,10 +100,10 @@ func (n *node) prepare() error {
 		n.use(n.newRecord(n.server().runID))
 	}
 	minCopies, readable := c.set.Copies.Policy()
-	isUnaudited := func(entry Replica) bool { return entry.Audit.RunID == "" }
-	readable = readable && !n.record.hasUnconfirmed() && !slices.ContainsFunc(n.record.InSync(), isUnaudited)
+	isUnaudited := func(entry state.Replica) bool { return entry.Audit.RunID == "" }
+	readable = readable && !n.record.HasUnconfirmed() && !slices.ContainsFunc(n.record.InSync(), isUnaudited)
 	if minCopies != n.record.MinCopies || readable != n.record.Readable {
-		err := n.commit(func(r *Replication) {
+		err := n.commit(func(r *state.Replication) {
 			r.MinCopies = minCopies
 			r.Readable = readable
 		})
@@ -122,24 +124,24 @@ func (n *node) prepare() error {
 	if err := c.nodes.Guard(n.slot); err != nil {
 		return err
 	}
-	return n.commit(func(r *Replication) { r.Guarded = true })
+	return n.commit(func(r *state.Replication) { r.Guarded = true })
 }
 
 // tendReplica takes the next step for a replica. The primary was asked for its standpoint at the time asked.
-func (n *node) tendReplica(entry Replica, primary *standpoint, asked time.Time) {
+func (n *node) tendReplica(entry state.Replica, primary *replicationStatus, asked time.Time) {
 	w := n.watchOf(entry.Address)
 	switch {
 	case entry.Unconfirmed:
 		n.confirm(entry)
 		return
-	case entry.State == ReplicaOut:
+	case entry.State == state.ReplicaOut:
 		n.tendOut(entry, primary)
 		return
 	case w.leaves != "":
 		n.drop(entry, w.leaves)
 		return
 	}
-	found := n.at(entry.Address).glance(entry.Address)
+	found := pollServer(n.at(entry.Address), entry.Address)
 	entry, stays := n.audit(entry, &found, primary)
 	if !stays {
 		return
@@ -161,13 +163,13 @@ func (n *node) tendReplica(entry Replica, primary *standpoint, asked time.Time) 
 }
 
 // audit stores the next audit of a replica that is not out, and drops it for a gap. stays is false if this look must do no more.
-func (n *node) audit(entry Replica, found, primary *standpoint) (next Replica, stays bool) {
+func (n *node) audit(entry state.Replica, found, primary *replicationStatus) (next state.Replica, stays bool) {
 	if found.runID != entry.RunID { // faultOf drops it, and attach looks at its next process
 		return entry, true
 	}
-	next = entry.withAudit(n.reviewReplica(entry.Audit.afterCopy(found, primary), found, primary))
-	drops := !next.Audit.Copying && n.record.dropsForGap(next)
-	if next != entry && n.commit(func(r *Replication) { r.set(next) }) != nil {
+	next = entry.WithAudit(n.reviewReplica(auditAfterCopy(entry.Audit, found, primary), found, primary))
+	drops := !next.Audit.Copying && dropsForGap(n.record, next)
+	if next != entry && n.commit(func(r *state.Replication) { r.Set(next) }) != nil {
 		return entry, false
 	}
 	if drops {
@@ -177,17 +179,17 @@ func (n *node) audit(entry Replica, found, primary *standpoint) (next Replica, s
 }
 
 // noteGap adds the gap that a server shows to the record, without the primary. The caller must publish the record.
-func (n *node) noteGap(found *standpoint) {
-	entry := n.record.replica(found.address)
-	if audit := entry.Audit.after(found); entry.IsAwaited() && audit.Gap != entry.Audit.Gap {
-		n.change(func(r *Replication) { r.set(entry.withAudit(audit)) })
+func (n *node) noteGap(found *replicationStatus) {
+	entry := n.record.Replica(found.address)
+	if audit := auditAfter(entry.Audit, found); entry.IsAwaited() && audit.Gap != entry.Audit.Gap {
+		n.change(func(r *state.Replication) { r.Set(entry.WithAudit(audit)) })
 		n.isUnstored = true
 		n.log().Warn("a replica cannot take over", "replica", entry.Address, "reason", "it "+audit.Gap.Clause())
 	}
 }
 
 // faultOf returns why a replica must be dropped now, or "". reached is set if it has reached the target of its watch.
-func (n *node) faultOf(entry Replica, found, primary *standpoint, reached bool) string {
+func (n *node) faultOf(entry state.Replica, found, primary *replicationStatus, reached bool) string {
 	w := n.watchOf(entry.Address)
 	now := n.c.world.Now()
 	if found.follows(primary) || found.syncing && !entry.IsAwaited() {
@@ -227,17 +229,17 @@ func (n *node) faultOf(entry Replica, found, primary *standpoint, reached bool) 
 }
 
 // advance gives a replica its next state if that is due. It has all that the primary had at the time since.
-func (n *node) advance(entry Replica, primary *standpoint, since time.Time) {
+func (n *node) advance(entry state.Replica, primary *replicationStatus, since time.Time) {
 	switch entry.State {
-	case ReplicaJoining:
+	case state.ReplicaJoining:
 		if n.c.world.Now().Sub(since) > joinLag {
 			return
 		}
-		entry.State = ReplicaAwaited
-		if n.commit(func(r *Replication) { r.set(entry) }) == nil {
+		entry.State = state.ReplicaAwaited
+		if n.commit(func(r *state.Replication) { r.Set(entry) }) == nil {
 			_, _ = n.isEffective(primary.address) // begins the wait; after an error, the next look tries again
 		}
-	case ReplicaAwaited:
+	case state.ReplicaAwaited:
 		// From the time effective on, all writes wait for the replica. And it has all earlier ones.
 		if effective, _ := n.isEffective(primary.address); !effective || since.Before(n.effective) {
 			return
@@ -245,10 +247,10 @@ func (n *node) advance(entry Replica, primary *standpoint, since time.Time) {
 		if n.shareSettings(entry.Address) != nil {
 			return
 		}
-		entry.State = ReplicaInSync
-		err := n.commit(func(r *Replication) {
-			r.set(entry)
-			r.History = primary.history
+		entry.State = state.ReplicaInSync
+		err := n.commit(func(r *state.Replication) {
+			r.Set(entry)
+			r.ReplID = primary.history
 		})
 		if err == nil {
 			n.log().Info("replica is in sync", "replica", entry.Address)
@@ -261,27 +263,27 @@ func (n *node) advance(entry Replica, primary *standpoint, since time.Time) {
 //
 // A replica in sync first becomes merely awaited. The primary may store a marker without confirming it, and the replica is then promoted.
 // A start that reaches only this former primary must still wait for the replica.
-func (n *node) drop(entry Replica, reason string) {
+func (n *node) drop(entry state.Replica, reason string) {
 	w := n.watchOf(entry.Address)
-	if entry.State == ReplicaInSync {
-		entry.State = ReplicaAwaited
-		if n.commit(func(r *Replication) { r.set(entry) }) != nil {
+	if entry.State == state.ReplicaInSync {
+		entry.State = state.ReplicaAwaited
+		if n.commit(func(r *state.Replication) { r.Set(entry) }) != nil {
 			return
 		}
 		w.leaves = reason
 	}
-	if entry.State == ReplicaAwaited && n.mayBeRead { // it must not miss a write while a proxy reads there
+	if entry.State == state.ReplicaAwaited && n.mayBeRead { // it must not miss a write while a proxy reads there
 		if effective, _ := n.isEffective(n.server().Address); !effective {
 			return
 		}
 	}
-	out := Replica{Address: entry.Address, State: ReplicaOut, Reason: reason, Audit: entry.Audit}
+	out := state.Replica{Address: entry.Address, State: state.ReplicaOut, Reason: reason, Audit: entry.Audit}
 	out.Audit.Copying = false
-	if n.commit(func(r *Replication) { r.set(out) }) != nil {
+	if n.commit(func(r *state.Replication) { r.Set(out) }) != nil {
 		return
 	}
 	*w = watch{}
-	if p := n.profileOf(entry.Address); entry.Audit.Gap != NoGap {
+	if p := n.profileOf(entry.Address); entry.Audit.Gap != state.NoGap {
 		p.relapses = p.relapses.after(entry.RunID, n.c.world.Now())
 	}
 	n.log().Warn("replica is out", "replica", entry.Address, "reason", "it "+reason, "copies", 1+len(n.record.InSync()))
@@ -289,7 +291,7 @@ func (n *node) drop(entry Replica, reason string) {
 
 // confirm finds out whether a replica has replaced the primary before this Controller began. Until then, it must stay awaited: if it
 // has, the former primary gets no echo, and so acknowledges nothing.
-func (n *node) confirm(entry Replica) {
+func (n *node) confirm(entry state.Replica) {
 	silent, successor := n.findSuccessor(entry)
 	switch {
 	case successor != "":
@@ -306,21 +308,21 @@ func (n *node) confirm(entry Replica) {
 		entry.Unconfirmed = false
 		entry.Reason = ""
 	}
-	if entry != n.record.replica(entry.Address) && n.commit(func(r *Replication) { r.set(entry) }) == nil && entry.Unconfirmed {
+	if entry != n.record.Replica(entry.Address) && n.commit(func(r *state.Replication) { r.Set(entry) }) == nil && entry.Unconfirmed {
 		n.log().Error("the node waits for a replica", "replica", entry.Address, "reason", "it "+entry.Reason)
 	}
 }
 
 // findSuccessor asks an unconfirmed replica whether there is a later term. A restarted one may have forgotten that, and passed its role
 // on, so all other servers are asked then. The results are the address of a server that does not answer, or of one with a later term.
-func (n *node) findSuccessor(entry Replica) (silent, successor string) {
+func (n *node) findSuccessor(entry state.Replica) (silent, successor string) {
 	addresses := []string{entry.Address}
 	for k := 0; k < len(addresses); k++ {
 		ask := n.at(addresses[k])
 		if n.closeEarlier(ask) != nil {
 			return addresses[k], ""
 		}
-		found := ask.examine(addresses[k])
+		found := examineServer(ask, addresses[k])
 		switch {
 		case !found.answers():
 			return found.address, ""
@@ -336,14 +338,14 @@ func (n *node) findSuccessor(entry Replica) (silent, successor string) {
 
 // closeEarlier closes the connections of a sole proxy's predecessors to a server, whose delayed commands could change its role. In a
 // fleet, Nodes.CallAt does that.
-func (n *node) closeEarlier(ask Asker) error {
+func (n *node) closeEarlier(ask remote.Asker) error {
 	c := n.c
 	if c.agreement.terms().notices {
 		return nil
 	}
-	list, err := ask.text("CLIENT", "LIST")
+	list, err := ask.Text("CLIENT", "LIST")
 	for _, conn := range c.foreignIn(list, allDatabases) {
-		err = cmp.Or(err, ask.do("CLIENT", "KILL", "ID", conn.id))
+		err = cmp.Or(err, ask.Do("CLIENT", "KILL", "ID", conn.ID))
 	}
 	return err
 }
@@ -355,7 +357,7 @@ func (n *node) awaitReplicas() error {
 		return nil
 	}
 	s := n.server()
-	primary := n.at(s.Address).glance(s.Address)
+	primary := pollServer(n.at(s.Address), s.Address)
 	if primary.runID != n.record.Primary {
 		return cmp.Or(primary.err, errRestarted)
 	}
@@ -370,13 +372,13 @@ func (n *node) awaitReplicas() error {
 }
 
 // catchesUp reports whether a replica gets as far as a standpoint of the primary before the time until, and skips nothing.
-func (n *node) catchesUp(entry Replica, primary *standpoint, until time.Time) bool {
+func (n *node) catchesUp(entry state.Replica, primary *replicationStatus, until time.Time) bool {
 	const eager, pause = 20, 5 * time.Millisecond // a few round trips are usually enough
 	world := n.c.world
 	for looks := 1; ; looks++ {
-		found := n.at(entry.Address).glance(entry.Address)
+		found := pollServer(n.at(entry.Address), entry.Address)
 		switch {
-		case found.runID != entry.RunID, entry.Audit.after(&found).Gap.isProven():
+		case found.runID != entry.RunID, auditAfter(entry.Audit, &found).Gap.IsProven():
 			return false
 		case found.follows(primary) && found.offset >= primary.offset:
 			return true

@@ -5,22 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"ringmain/internal/pools/state"
 )
-
-// Refusal is the error for a request that the state of the servers does not allow. If Drain or
-// Undrain returns it, Reason is a clause about the server, such as "is drained already".
-type Refusal struct {
-	Reason string
-	// Done is set if there is nothing to do, because the servers are already used as requested.
-	Done bool
-}
-
-func (r Refusal) Error() string { return r.Reason }
-
-func refusal(reason string) error { return Refusal{Reason: reason} }
-
-// ErrStopping is the error for requests after Run has ended.
-var ErrStopping = errors.New("this pool is just changing, or Ringmain is stopping: try again later")
 
 // Drain takes a server out of use for maintenance: pending commands finish, and the other servers
 // take over its keys. It returns when no event loop uses the server any more. A call of wake must
@@ -40,10 +27,10 @@ func (c *Controller) Undrain(ctx context.Context, server int, wake func()) error
 func (c *Controller) Adopt(ctx context.Context, empty bool, wake func()) error {
 	o := c.startup.obstacle.Load()
 	if o != nil && !o.adoptable {
-		return refusal("there is nothing to adopt, because " + o.text)
+		return state.Refused("there is nothing to adopt, because " + o.text)
 	}
 	if o != nil && empty {
-		return refusal("--empty deletes nothing before the pool has started. It waits, because " + o.text)
+		return state.Refused("--empty deletes nothing before the pool has started. It waits, because " + o.text)
 	}
 	if o != nil || c.startup.undecided.Load() && c.isDurable() && !empty {
 		return c.earlyRequest(ctx, wake, func(c *Controller) error {
@@ -85,7 +72,7 @@ func (c *Controller) earlyRequest(ctx context.Context, wake func(), f func(*Cont
 
 func (c *Controller) await(ctx context.Context, wake func(), r *request) error {
 	if !c.enqueue(r) {
-		return ErrStopping
+		return state.ErrStopping
 	}
 	wake()
 	if c.awaitClosed(ctx, r.done) {
@@ -119,7 +106,7 @@ func (c *Controller) adopt(empty bool) error {
 		}
 	}
 	if adopted == 0 {
-		return refusal("no server holds data that is not known to be this pool's, so there is nothing to adopt")
+		return state.Refused("no server holds data that is not known to be this pool's, so there is nothing to adopt")
 	}
 	return failed
 }

@@ -3,6 +3,9 @@ package topology
 import (
 	"slices"
 	"strings"
+
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 )
 
 // The store of a durable fleet can be outdated: a sole proxy may have served meanwhile. And only the markers have the proof of a move.
@@ -22,7 +25,7 @@ func (a *fleet) readRecords() (seen []*findings, current bool) {
 	}
 	all := slices.Clone(seen)
 	for _, s := range a.set.File {
-		if !kept && !hasAddress(c.list(), s.Address) {
+		if !kept && !state.HasAddress(c.list(), s.Address) {
 			if g, err := c.examineAt(s, nil); err == nil && g.isOriginal(s.Address) {
 				all = append(all, g)
 			}
@@ -33,7 +36,7 @@ func (a *fleet) readRecords() (seen []*findings, current bool) {
 	if newest == nil {
 		lastKnown := c.identity()
 		if newest = c.newestNote(seen); newest != nil {
-			lastKnown = newest.identity()
+			lastKnown = newest.Identity()
 		}
 		if successor := a.recordOfFile(seen, lastKnown); successor != nil {
 			newest, begunAnew = successor, true
@@ -43,7 +46,7 @@ func (a *fleet) readRecords() (seen []*findings, current bool) {
 		return seen, true
 	}
 	if begunAnew || c.id == "" {
-		c.id = newest.id
+		c.id = newest.ID
 	}
 	c.epoch = max(c.epoch, newest.Epoch+1)
 	if !begunAnew && !a.supersedes(newest) || !c.startup.follow(*newest.Layout) {
@@ -56,9 +59,9 @@ func (a *fleet) readRecords() (seen []*findings, current bool) {
 
 // newestNote returns the note of this pool with the highest epoch, or nil. If a sole proxy has retired all servers of the plan, only
 // their notes say where the keys are.
-func (c *Controller) newestNote(seen []*findings) (newest *marker) {
+func (c *Controller) newestNote(seen []*findings) (newest *state.Marker) {
 	for _, g := range seen {
-		if g == nil || !g.retired || g.record.Layout == nil || c.id == "" || g.record.id != c.id {
+		if g == nil || !g.retired || g.record.Layout == nil || c.id == "" || g.record.ID != c.id {
 			continue
 		}
 		if newest == nil || g.record.Epoch > newest.Epoch {
@@ -72,7 +75,7 @@ func (c *Controller) newestNote(seen []*findings) (newest *marker) {
 	l.Servers = slices.Clone(l.Servers)
 	for k, s := range l.Servers {
 		if s.Weight == 0 { // it has left since, and must not count for the majority of the next plan
-			l.Servers[k] = Listed{}
+			l.Servers[k] = state.Listed{}
 		}
 	}
 	note := *newest
@@ -82,14 +85,14 @@ func (c *Controller) newestNote(seen []*findings) (newest *marker) {
 
 // recordOfFile returns the record of a pool that has begun anew on the last known servers of this one, and has exactly those in the
 // configuration. It returns nil if there is none.
-func (a *fleet) recordOfFile(seen []*findings, lastKnown identity) *marker {
+func (a *fleet) recordOfFile(seen []*findings, lastKnown state.Identity) *state.Marker {
 	c := a.c
-	file := identityOf("", a.set.File)
+	file := state.IdentityOf("", a.set.File)
 	for _, g := range seen {
 		if g == nil || !g.foreign || g.record.Pool != c.set.Pool || g.record.Layout == nil {
 			continue
 		}
-		if found := g.record.identity(); slices.Equal(found.addresses, file.addresses) && lastKnown.isPartOf(found) {
+		if found := g.record.Identity(); slices.Equal(found.Addresses, file.Addresses) && lastKnown.IsPartOf(found) {
 			return g.record
 		}
 	}
@@ -97,21 +100,23 @@ func (a *fleet) recordOfFile(seen []*findings, lastKnown identity) *marker {
 }
 
 // supersedes reports whether a marker has another layout than the plan, and is newer.
-func (a *fleet) supersedes(m *marker) bool {
+func (a *fleet) supersedes(m *state.Marker) bool {
 	c := a.c
 	if m.Placement == c.placement() && c.layout().Reaches(*m.Layout) {
 		return false
 	}
-	if m.Phase == switching && isCoordinator(m.Incarnation) { // a fleet only switches with its plan
+	if m.Phase == state.Switching && isCoordinator(m.Incarnation) { // a fleet only switches with its plan
 		return false
 	}
 	// A process that is in use by the plan has got the markers of all its layouts.
-	inUse := slices.ContainsFunc(a.set.Resume, func(p Planned) bool { return p.RunID == m.RunID && p.Down == "" && p.Weight > 0 })
+	inUse := slices.ContainsFunc(a.set.Resume, func(p state.Planned) bool { return p.RunID == m.RunID && p.Down == "" && p.Weight > 0 })
 	recorded := a.set.Resumed.Epoch
 	return inUse || recorded > 0 && m.Epoch > recorded
 }
 
-func isCoordinator(incarnation string) bool { return strings.HasPrefix(incarnation, controlPrefix) }
+func isCoordinator(incarnation string) bool {
+	return strings.HasPrefix(incarnation, remote.ControlPrefix)
+}
 
 // resumeProof takes the state of the latest move from the markers. A server that cannot tell goes out, and is judged when it returns.
 func (a *fleet) resumeProof(seen []*findings) {
@@ -119,12 +124,12 @@ func (a *fleet) resumeProof(seen []*findings) {
 	c.learnMoves(seen)
 	c.learnAwaited(seen)
 	if a.hasMissedAMove(seen) {
-		c.moves = moveNames{c.newName()}
+		c.moves = state.MoveNames{c.newName()}
 	}
 	for _, i := range c.inUse() {
 		s := &c.servers[i]
 		g := seen[i]
-		knowsMore := g != nil && g.marker.Replication.isLaterThan(s.replication())
+		knowsMore := g != nil && g.marker.Replication.IsLaterThan(s.replication())
 		if g == nil || g.runID != s.runID || g.foreign || g.marked && !g.hasValidMarker() || knowsMore {
 			s.state = unserved
 			s.reason = "has not confirmed its marker"

@@ -4,18 +4,20 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"ringmain/internal/pools/state"
 )
 
 // roster has the servers of a Controller, and answers the questions that need nothing else.
 type roster struct {
 	servers []server // by slot
 	// hashing and order are as in Layout.
-	hashing Hashing
+	hashing state.Hashing
 	order   []int
 }
 
 // list returns all servers. The index of a server is its slot.
-func (r *roster) list() (list []Listed) {
+func (r *roster) list() (list []state.Listed) {
 	for i := range r.servers {
 		list = append(list, r.servers[i].Listed)
 	}
@@ -23,8 +25,8 @@ func (r *roster) list() (list []Listed) {
 }
 
 // layout returns the present layout.
-func (r *roster) layout() Layout {
-	l := Layout{Hashing: r.hashing, Servers: r.list(), Order: r.order}
+func (r *roster) layout() state.Layout {
+	l := state.Layout{Hashing: r.hashing, Servers: r.list(), Order: r.order}
 	for i := range r.servers {
 		if r.servers[i].vacated {
 			l.Vacated = append(l.Vacated, i)
@@ -37,7 +39,7 @@ func (r *roster) layout() Layout {
 // because a server with the same name at another address may belong to another application.
 func (r *roster) member(i int) string { return memberOf(r.servers[i].Listed) }
 
-func memberOf(s Listed) string { return s.Name + " " + s.Address }
+func memberOf(s state.Listed) string { return s.Name + " " + s.Address }
 
 // count returns the number of servers with keys.
 func (r *roster) count() (n int) {
@@ -109,10 +111,10 @@ func (r *roster) dirty() (list []bool) {
 
 // refugesOfOthers returns the refuges of all other servers that are up. These refuges may have keys of
 // server i.
-func (r *roster) refugesOfOthers(i int) (refuges []Vacated) {
+func (r *roster) refugesOfOthers(i int) (refuges []state.Vacated) {
 	for k := range r.servers {
 		if k != i && r.servers[k].state == up {
-			refuges = append(refuges, Vacated{Server: k, Refuge: true})
+			refuges = append(refuges, state.Vacated{Server: k, Refuge: true})
 		}
 	}
 	return refuges

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/pools/state"
 	"ringmain/router"
 )
 
@@ -24,9 +25,9 @@ type scene struct {
 	deaf     [sceneServers]bool // store markers, but do not reply
 	refuses  []string           // commands that all servers refuse
 	unlinked int                // the number of keys in all UNLINKs, even refused ones
-	missed   [sceneServers]Missed
-	uses     []Use                // as served last
-	status   [sceneServers]Status // by StatusChanged
+	missed   [sceneServers]state.Missed
+	uses     []state.Use                // as served last
+	status   [sceneServers]state.Status // by StatusChanged
 	now      time.Time
 }
 
@@ -36,8 +37,8 @@ func newScene(t *testing.T) *scene {
 	s := &scene{t: t, now: time.Unix(1, 0)}
 	s.set = Settings{
 		Pool: "main", Refuge: testRefuge, MaxOut: func(int) int { return 1 }, Incarnation: "me", Interval: time.Second,
-		Log: slog.New(slog.DiscardHandler), StatusChanged: func(i int, st Status) { s.status[i] = st },
-		Owner: Layout.Owner, Await: s.await,
+		Log: slog.New(slog.DiscardHandler), StatusChanged: func(i int, st state.Status) { s.status[i] = st },
+		Owner: state.Layout.Owner, Await: s.await,
 	}
 	s.servers, s.set.Servers = newFakeServers(sceneServers)
 	return s
@@ -105,17 +106,17 @@ func (s *scene) Call(server, _ int, args ...string) ([]byte, error) {
 	return s.servers[server].execute(args), nil
 }
 
-func (s *scene) TakeOut(int, string)              {}
-func (s *scene) Hold(int, router.View, []Vacated) {}
-func (s *scene) Serve(_ router.View, uses []Use)  { s.uses = uses }
+func (s *scene) TakeOut(int, string)                    {}
+func (s *scene) Hold(int, router.View, []state.Vacated) {}
+func (s *scene) Serve(_ router.View, uses []state.Use)  { s.uses = uses }
 
-func (s *scene) TakeMissed(server int) Missed {
+func (s *scene) TakeMissed(server int) state.Missed {
 	a := s.missed[server]
 	s.missed[server].Keys = nil
 	return a
 }
 
-func (s *scene) ForgetMissed(server int) { s.missed[server] = Missed{} }
+func (s *scene) ForgetMissed(server int) { s.missed[server] = state.Missed{} }
 
 // A server is healthy again but refuses to delete keys, so it stays out. Meanwhile, clients write 400 keys of 100 kB
 // elsewhere, more than the record may hold. Once the server deletes keys, it must be emptied.
@@ -307,7 +308,7 @@ func TestRequestsAreRefusedWhileTheProgramStops(t *testing.T) {
 	<-asked
 	s.end()
 	for when, err := range map[string]error{"before": <-early, "after": s.controller().Drain(t.Context(), 0, func() {})} {
-		if !errors.Is(err, ErrStopping) {
+		if !errors.Is(err, state.ErrStopping) {
 			t.Errorf("asked %s: %v", when, err)
 		}
 	}

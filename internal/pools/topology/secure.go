@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 )
 
 // secureLater makes the sweep wait until the replicas and the disks of the servers with keys have these keys. Only servers for which
@@ -31,7 +32,7 @@ func (w *sweeper) checkUnsecured() error {
 		if s := &c.servers[i]; w.awaitsReturn(s) && c.hasLeftovers() {
 			text := fmt.Sprintf("the pool waits for node %q, which %s", s.Name, s.reason)
 			if s.unknownData {
-				return refusal(text)
+				return state.Refused(text)
 			}
 			return errors.New(text)
 		}
@@ -100,7 +101,7 @@ func (n *node) awaitWholeCopy(securing *Securing) (waits string) {
 	if n.awaitReplicas() != nil {
 		return "its replicas"
 	}
-	entry, found := n.record.onlyCopyWithGap()
+	entry, found := n.record.OnlyCopyWithGap()
 	if !found {
 		return ""
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
@@ -285,7 +286,7 @@ func savesSoon(points []string, info serverinfo.Info) bool {
 
 // replyText returns the text of an error that a server has returned, through a Controller's World or through go-redis.
 func replyText(err error) (text string, isReply bool) {
-	var own replyError
+	var own remote.ReplyError
 	if errors.As(err, &own) {
 		return string(own), true
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ringmain/internal/pools/remote"
 )
 
 // savingServer is a server for a Securing, with a clock. It has save points, and accepts BGSAVE.
@@ -100,7 +102,7 @@ func (e libraryError) Error() string { return string(e) }
 func (libraryError) RedisError()     {}
 
 func TestAFailedForkIsRetriedWithPauses(t *testing.T) {
-	for _, failure := range []error{replyError("ERR"), libraryError("ERR"), replyError("ERR Background save failed")} {
+	for _, failure := range []error{remote.ReplyError("ERR"), libraryError("ERR"), remote.ReplyError("ERR Background save failed")} {
 		s := newSavingServer(t)
 		s.errs["BGSAVE"] = failure
 		s.waits(10*time.Second, "a snapshot that succeeds")
@@ -143,7 +145,7 @@ func TestASnapshotFromBeforeTheKeysDoesNotCount(t *testing.T) {
 func TestAnotherChildProcessIsNoRefusalOfASnapshot(t *testing.T) {
 	for _, text := range []string{"ERR Background save already in progress", "ERR Another child process is active (AOF?): can't BGSAVE right now."} {
 		s := newSavingServer(t)
-		s.errs["BGSAVE"] = replyError(text)
+		s.errs["BGSAVE"] = remote.ReplyError(text)
 		s.waits(5*time.Second, "its snapshot")
 		s.hasWarned(0)
 	}
@@ -155,7 +157,7 @@ func TestAServerThatSavesNothingIsNotWaitedFor(t *testing.T) {
 	s.isSecureAfter(0)
 
 	s = newSavingServer(t)
-	s.errs["BGSAVE"] = replyError("ERR")
+	s.errs["BGSAVE"] = remote.ReplyError("ERR")
 	s.waits(time.Second, "a snapshot that succeeds")
 	s.points = ""
 	s.isSecureAfter(lastSavePause)
@@ -163,13 +165,13 @@ func TestAServerThatSavesNothingIsNotWaitedFor(t *testing.T) {
 
 func TestAServerThatHidesItsSavePointsIsAskedForASnapshot(t *testing.T) {
 	s := newSavingServer(t)
-	s.errs["CONFIG"] = replyError("ERR unknown command 'CONFIG'")
+	s.errs["CONFIG"] = remote.ReplyError("ERR unknown command 'CONFIG'")
 	s.waits(time.Second, "its snapshot")
 	s.completeSnapshot()
 	s.isSecureAfter(0)
 
 	s = newSavingServer(t)
-	s.errs = map[string]error{"CONFIG": replyError("NOPERM no"), "BGSAVE": replyError("ERR"), "PING": replyError("MISCONF it cannot save")}
+	s.errs = map[string]error{"CONFIG": remote.ReplyError("NOPERM no"), "BGSAVE": remote.ReplyError("ERR"), "PING": remote.ReplyError("MISCONF it cannot save")}
 	s.waits(2*securePatience, "a snapshot that succeeds")
 	s.errs["PING"] = nil
 	s.isSecureAfter(lastSavePause)
@@ -186,7 +188,7 @@ func TestALostReplyToConfigDoesNotMeanThatNothingIsSaved(t *testing.T) {
 }
 
 func TestWithoutBGSAVEOnlyASnapshotThatIsDueIsWaitedFor(t *testing.T) {
-	for _, refusal := range []error{replyError("NOPERM no"), libraryError("ERR unknown command 'BGSAVE'")} {
+	for _, refusal := range []error{remote.ReplyError("NOPERM no"), libraryError("ERR unknown command 'BGSAVE'")} {
 		s := newSavingServer(t)
 		s.errs["BGSAVE"] = refusal
 		s.waits(time.Minute, "permit BGSAVE")

@@ -1,24 +1,28 @@
 package topology
 
-import "time"
+import (
+	"time"
 
-// state is the state of a server in the protocol.
-type state uint8
+	"ringmain/internal/pools/state"
+)
+
+// usage is the state of a server in the protocol.
+type usage uint8
 
 const (
-	up       state = iota // in use
+	up       usage = iota // in use
 	rerouted              // out, and other servers have its keys
 	unserved              // out, and commands on its keys fail
 )
 
 // server is the Controller's knowledge about a server. The groups of fields say when they have a meaning.
 type server struct {
-	Listed // without a name if the slot is empty, and then unserved
-	state  state
-	reason string // why it is out, a clause such as "is unreachable"
-	since  time.Time
-	runID  string // the run id of the server's process when it was last in use; "" if the server was never in use
-	marker string // the expected value of MarkerKey, "" if there should be none
+	state.Listed // without a name if the slot is empty, and then unserved
+	state        usage
+	reason       string // why it is out, a clause such as "is unreachable"
+	since        time.Time
+	runID        string // the run id of the server's process when it was last in use; "" if the server was never in use
+	marker       string // the expected value of MarkerKey, "" if there should be none
 	// retry is the earliest time at which settle tries again to improve the state of the server.
 	retry time.Time
 

@@ -5,27 +5,29 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"ringmain/internal/pools/state"
 )
 
 // This file gives a node in use other servers. No key moves: new servers are attached, a primary that must leave hands its role over,
 // and the servers that leave keep their data.
 
 // setReplicas carries out a ListChange with the action SetReplicas.
-func (c *Controller) setReplicas(step ListChange) error {
-	slot := Find(c.list(), step.Name)
+func (c *Controller) setReplicas(step state.ListChange) error {
+	slot := state.Find(c.list(), step.Name)
 	if slot < 0 {
-		return refusal(fmt.Sprintf("no server is called %q: ringmain servers lists the names", step.Name))
+		return state.Refused(fmt.Sprintf("no server is called %q: ringmain servers lists the names", step.Name))
 	}
-	wanted := Listed{Address: cmp.Or(step.Address, c.servers[slot].Address), Replicas: step.Replicas}
+	wanted := state.Listed{Address: cmp.Or(step.Address, c.servers[slot].Address), Replicas: step.Replicas}
 	return c.restaff(slot, wanted, nil)
 }
 
 // reachReplicas gives each node that stays the servers that it has in a file. superseded is as in plannedMove.
-func (c *Controller) reachReplicas(file []Listed, superseded func() bool) (err error) {
+func (c *Controller) reachReplicas(file []state.Listed, superseded func() bool) (err error) {
 	for range 2 { // a server can go from one node to an earlier one
 		err = nil
 		for _, wanted := range file {
-			if slot := findNode(c.list(), wanted); slot >= 0 {
+			if slot := state.FindNode(c.list(), wanted); slot >= 0 {
 				err = cmp.Or(err, c.restaff(slot, wanted, superseded))
 			}
 		}
@@ -34,9 +36,9 @@ func (c *Controller) reachReplicas(file []Listed, superseded func() bool) (err e
 }
 
 // restaff gives the node in a slot the servers of wanted, of which it must have at least one.
-func (c *Controller) restaff(slot int, wanted Listed, superseded func() bool) error {
+func (c *Controller) restaff(slot int, wanted state.Listed, superseded func() bool) error {
 	s := &c.servers[slot]
-	if s.sameServers(wanted) {
+	if s.SameServers(wanted) {
 		return nil
 	}
 	if err := c.mayRestaff(slot, wanted); err != nil {
@@ -48,7 +50,7 @@ func (c *Controller) restaff(slot int, wanted Listed, superseded func() bool) er
 		return err
 	}
 	n := c.nodeIn(slot)
-	leaves := func(entry Replica) bool { return !wanted.Has(entry.Address) }
+	leaves := func(entry state.Replica) bool { return !wanted.Has(entry.Address) }
 	if !wanted.Has(s.Address) || wanted.Replicas != "" && slices.ContainsFunc(n.record.InSync(), leaves) {
 		if err := n.awaitCopy(wanted.Has); err != nil {
 			return err
@@ -66,21 +68,21 @@ func (c *Controller) restaff(slot int, wanted Listed, superseded func() bool) er
 }
 
 // mayRestaff returns a Refusal if restaff cannot begin.
-func (c *Controller) mayRestaff(slot int, wanted Listed) error {
+func (c *Controller) mayRestaff(slot int, wanted state.Listed) error {
 	s := &c.servers[slot]
 	switch {
 	case c.nodes == nil || !c.isDurable():
-		return refusal("only the nodes of a durable pool can have replicas")
+		return state.Refused("only the nodes of a durable pool can have replicas")
 	case s.state != up || s.isFailingOver():
-		return refusal(fmt.Sprintf("node %q keeps its servers while it %s", s.Name, s.reason))
-	case !s.overlaps(wanted):
-		return refusal(fmt.Sprintf("node %q would keep none of its servers: add the new ones first", s.Name))
-	case len(wanted.Servers())+len(s.Servers()) > maxReplicas:
-		return refusal(fmt.Sprintf("node %q would have too many servers: replace them in several steps", s.Name))
+		return state.Refused(fmt.Sprintf("node %q keeps its servers while it %s", s.Name, s.reason))
+	case !s.Overlaps(wanted):
+		return state.Refused(fmt.Sprintf("node %q would keep none of its servers: add the new ones first", s.Name))
+	case len(wanted.Servers())+len(s.Servers()) > state.MaxReplicas:
+		return state.Refused(fmt.Sprintf("node %q would have too many servers: replace them in several steps", s.Name))
 	}
 	for k, other := range c.list() {
-		if k != slot && other.Name != "" && other.overlaps(wanted) {
-			return refusal(fmt.Sprintf("a new server of node %q still belongs to node %q: remove it there first", s.Name, other.Name))
+		if k != slot && other.Name != "" && other.Overlaps(wanted) {
+			return state.Refused(fmt.Sprintf("a new server of node %q still belongs to node %q: remove it there first", s.Name, other.Name))
 		}
 	}
 	return nil
@@ -92,7 +94,7 @@ func (c *Controller) listServers(slot int, addresses []string) error {
 	if s.state != up || s.isFailingOver() || !slices.Contains(addresses, s.Address) {
 		return fmt.Errorf("node %q has failed or failed over meanwhile", s.Name)
 	}
-	replicas := NewAddresses(slices.DeleteFunc(addresses, func(address string) bool { return address == s.Address })...)
+	replicas := state.NewAddresses(slices.DeleteFunc(addresses, func(address string) bool { return address == s.Address })...)
 	if replicas == s.Replicas && s.replication() != nil {
 		return nil
 	}
@@ -115,7 +117,7 @@ func (c *Controller) listServers(slot int, addresses []string) error {
 			s.node.record = record
 		}
 		if record != nil { // the marker may be stored, and must not look like a later record than this one
-			s.node.change(func(r *Replication) { r.Serial++ })
+			s.node.change(func(r *state.Replication) { r.Serial++ })
 		}
 		return c.aboutNode(slot, err)
 	}
@@ -135,8 +137,8 @@ func (n *node) awaitCopy(counts func(address string) bool) error {
 	c := n.c
 	name := n.server().Name
 	inUse := func() bool { return n.server().node == n && n.server().state == up }
-	catchesUp := func(entry Replica) bool {
-		return counts(entry.Address) && entry.State != ReplicaInSync && (entry.State != ReplicaOut || entry.Reason == notAttached)
+	catchesUp := func(entry state.Replica) bool {
+		return counts(entry.Address) && entry.State != state.ReplicaInSync && (entry.State != state.ReplicaOut || entry.Reason == notAttached)
 	}
 	giveUp := c.world.Now().Add(copyTime)
 	err := c.move.tendUntil(func() bool {
@@ -148,14 +150,14 @@ func (n *node) awaitCopy(counts func(address string) bool) error {
 	if !inUse() {
 		return fmt.Errorf("node %q has failed meanwhile", name)
 	}
-	if _, why := n.record.promotable(counts); why != "" {
-		return refusal(fmt.Sprintf("node %q would have no replica in sync: %s", name, why))
+	if _, why := promotable(n.record, counts); why != "" {
+		return state.Refused(fmt.Sprintf("node %q would have no replica in sync: %s", name, why))
 	}
 	return nil
 }
 
 // handOverTo makes one of the servers of wanted the primary.
-func (n *node) handOverTo(wanted Listed) error {
+func (n *node) handOverTo(wanted state.Listed) error {
 	s := n.server()
 	if s.isFailingOver() {
 		return fmt.Errorf("node %q is just getting another primary", s.Name)
@@ -173,17 +175,17 @@ func (n *node) handOverTo(wanted Listed) error {
 }
 
 // dismiss drops and detaches the replicas for which leaves returns true.
-func (n *node) dismiss(leaves func(Replica) bool) error {
+func (n *node) dismiss(leaves func(state.Replica) bool) error {
 	const reason = "leaves the node"
 	s := n.server()
 	n.leaves = leaves
 	defer func() { n.leaves = nil }()
-	stays := func(entry Replica) bool { return leaves(entry) && entry.State != ReplicaOut }
+	stays := func(entry state.Replica) bool { return leaves(entry) && entry.State != state.ReplicaOut }
 	err := n.c.move.tendUntil(func() bool {
-		if s.state != up || s.isFailingOver() || n.record.hasUnconfirmed() {
+		if s.state != up || s.isFailingOver() || n.record.HasUnconfirmed() {
 			return true
 		}
-		for _, entry := range n.record.replicasThat(stays) {
+		for _, entry := range n.record.ReplicasThat(stays) {
 			n.drop(entry, reason)
 		}
 		return !slices.ContainsFunc(n.record.Replicas, stays)
@@ -192,16 +194,16 @@ func (n *node) dismiss(leaves func(Replica) bool) error {
 	case err != nil:
 		return err
 	case s.state != up || s.isFailingOver() || slices.ContainsFunc(n.record.Replicas, stays):
-		return refusal(fmt.Sprintf("node %q keeps its replicas until it is in use: ringmain servers %s shows what it waits for",
+		return state.Refused(fmt.Sprintf("node %q keeps its replicas until it is in use: ringmain servers %s shows what it waits for",
 			s.Name, n.c.set.Pool))
 	}
 	// Errors do no harm: no write waits for these servers, and none is promoted.
-	for _, entry := range n.record.replicasThat(leaves) {
+	for _, entry := range n.record.ReplicasThat(leaves) {
 		ask := n.at(entry.Address)
-		if user, _ := ask.setting("masteruser"); user == userOf(entry.Address) { // Ringmain has attached it, even if it is out now
-			_ = ask.do("REPLICAOF", "NO", "ONE")
+		if user, _ := ask.Setting("masteruser"); user == userOf(entry.Address) { // Ringmain has attached it, even if it is out now
+			_ = ask.Do("REPLICAOF", "NO", "ONE")
 		}
-		_ = n.at(s.Address).do("ACL", "DELUSER", userOf(entry.Address))
+		_ = n.at(s.Address).Do("ACL", "DELUSER", userOf(entry.Address))
 	}
 	return nil
 }

@@ -1,64 +1,12 @@
 package topology
 
 import (
-	"slices"
 	"strings"
 
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
-
-// A server whose file or arguments have replicaof copies that other server when it restarts, even if it has become the primary since.
-// No command shows the file or the arguments, so this file concludes such a *saved role* from the server's statistics.
-
-// Setup is what the record remembers about the configuration of a server, because the server will not show it later.
-type Setup struct {
-	Address string    `json:"address"`
-	RunID   string    `json:"run_id"`
-	Role    SavedRole `json:"role,omitempty"`
-	// Rewrites is how many calls of CONFIG REWRITE Role accounts for.
-	Rewrites int64 `json:"rewrites,omitempty"`
-	// Suspended has the settings that the server had when Ringmain switched its eviction off, until somebody changes one.
-	Suspended traits.Memory `json:"suspended,omitzero"`
-}
-
-// IsSuspended reports whether Ringmain has switched the server's eviction off.
-func (s Setup) IsSuspended() bool { return s.Suspended.Policy != "" }
-
-// SavedRole says whether a server will start as a replica.
-type SavedRole string
-
-// The saved roles.
-const (
-	NoSavedRole SavedRole = ""
-	// RoleAtStart is from the arguments, or from a file that a person has written. Ringmain changes neither.
-	RoleAtStart SavedRole = "start"
-	// RolePerhapsAtStart is RoleAtStart after CONFIG REWRITE on a primary, which removes a line, but no argument.
-	RolePerhapsAtStart SavedRole = "argument"
-	// RoleInFile is from CONFIG REWRITE on a replica. RolePerhapsInFile is for a call when no controller has seen the server's role.
-	RoleInFile        SavedRole = "file"
-	RolePerhapsInFile SavedRole = "perhaps"
-	// RoleDisarmed is in the file with a password that no server accepts.
-	RoleDisarmed SavedRole = "disarmed"
-)
-
-// Danger returns sentences about a server with this role, without the subject of the first, or "" if the role is harmless.
-func (r SavedRole) Danger() string {
-	const harm = ", so a restart can replace its data by an older copy. "
-	const restart = ", and restart it while it is a replica."
-	switch r {
-	case RoleAtStart:
-		return "was started with replicaof" + harm + "Remove --replicaof from its arguments, or the line from its file" + restart
-	case RolePerhapsAtStart:
-		return "may have --replicaof among its arguments" + harm + "Remove that if it is there" + restart
-	case RoleInFile:
-		return "has replicaof in its file after CONFIG REWRITE" + harm +
-			"Permit CONFIG REWRITE for Ringmain's account (ringmain check --acl), which then makes it harmless. Or remove the line" + restart
-	case RolePerhapsInFile:
-		return "may have replicaof in its file after CONFIG REWRITE" + harm + "Remove that line if it is there" + restart
-	}
-	return ""
-}
 
 // past is what a process shows of how it has got its role.
 type past struct {
@@ -72,8 +20,8 @@ type past struct {
 	reset                      string // see resetIn
 }
 
-func (ask Asker) past() (past, error) {
-	text, err := ask.text("INFO", "server", "replication", "stats", "commandstats")
+func readPast(ask remote.Asker) (past, error) {
+	text, err := ask.Text("INFO", "server", "replication", "stats", "commandstats")
 	if err != nil {
 		return past{}, err
 	}
@@ -87,7 +35,7 @@ func (ask Asker) past() (past, error) {
 	p.hasReplicated = p.isReplica || info.Number("total_net_repl_input_bytes") > 0
 	if p.file != "" && p.hasReplicated {
 		var user string
-		user, err = ask.setting("masteruser")
+		user, err = ask.Setting("masteruser")
 		p.attached = strings.HasPrefix(user, replicaUser)
 	}
 	return p, err
@@ -101,72 +49,62 @@ func (p past) beganAsReplica() bool {
 	return p.hasReplicated && p.orders == 1 && p.rewrites == 0 // a single command has ended the replication
 }
 
-// after returns the setup once the server has shown its past. Call it before each change of the server's role.
-func (s Setup) after(p past) Setup {
+// setupAfter returns the setup once the server has shown its past. Call it before each change of the server's role.
+func setupAfter(s state.Setup, p past) state.Setup {
 	if s.RunID != p.runID {
-		return Setup{Address: s.Address, RunID: p.runID, Role: p.roleAtFirstSight(), Rewrites: p.rewrites}
+		return state.Setup{Address: s.Address, RunID: p.runID, Role: p.roleAtFirstSight(), Rewrites: p.rewrites}
 	}
 	switch {
 	case p.rewrites == 0 || p.rewrites == s.Rewrites:
-	case p.isReplica && (p.attached || s.Role != RoleAtStart):
-		s.Role = RoleInFile
+	case p.isReplica && (p.attached || s.Role != state.RoleAtStart):
+		s.Role = state.RoleInFile
 	case p.isReplica:
-	case s.Role == RoleAtStart || s.Role == RolePerhapsAtStart:
-		s.Role = RolePerhapsAtStart
+	case s.Role == state.RoleAtStart || s.Role == state.RolePerhapsAtStart:
+		s.Role = state.RolePerhapsAtStart
 	default:
-		s.Role = NoSavedRole
+		s.Role = state.NoSavedRole
 	}
 	s.Rewrites = p.rewrites
 	return s
 }
 
-func (p past) roleAtFirstSight() SavedRole {
+func (p past) roleAtFirstSight() state.SavedRole {
 	began := p.beganAsReplica() && !p.wasReset
 	switch {
 	case began && p.attached: // only CONFIG REWRITE puts that account into a file
-		return RoleInFile
+		return state.RoleInFile
 	case began:
-		return RoleAtStart
+		return state.RoleAtStart
 	case p.rewrites > 0 && (p.isReplica || p.attached):
-		return RolePerhapsInFile
+		return state.RolePerhapsInFile
 	case p.rewrites > 0 && p.hasReplicated && p.orders == 1:
-		return RolePerhapsAtStart
+		return state.RolePerhapsAtStart
 	}
-	return NoSavedRole
+	return state.NoSavedRole
 }
 
-// afterRewrite returns the role that a CONFIG REWRITE by Ringmain would leave, or the same role if there must be none. It never adds
+// roleAfterRewrite returns the role that a CONFIG REWRITE by Ringmain would leave, or the same role if there must be none. It never adds
 // replicaof to a file.
-func (r SavedRole) afterRewrite(isReplica bool) SavedRole {
+func roleAfterRewrite(r state.SavedRole, isReplica bool) state.SavedRole {
 	switch {
-	case isReplica && r == RoleInFile:
-		return RoleDisarmed
-	case isReplica, r == RoleAtStart:
+	case isReplica && r == state.RoleInFile:
+		return state.RoleDisarmed
+	case isReplica, r == state.RoleAtStart:
 		return r
 	}
-	return NoSavedRole
-}
-
-// Setup returns the entry for the server at an address, or one with only the address. r may be nil.
-func (r *Replication) Setup(address string) Setup {
-	if r != nil {
-		if k := slices.IndexFunc(r.Setups, func(s Setup) bool { return s.Address == address }); k >= 0 {
-			return r.Setups[k]
-		}
-	}
-	return Setup{Address: address}
+	return state.NoSavedRole
 }
 
 // FindSavedRole returns the saved role of the server at an address, by its statistics and the record in its marker. It needs no
 // Controller, and changes nothing.
-func FindSavedRole(ask Asker, address string) (SavedRole, error) {
-	found := ask.examine(address)
+func FindSavedRole(ask remote.Asker, address string) (state.SavedRole, error) {
+	found := examineServer(ask, address)
 	if !found.answers() {
-		return NoSavedRole, found.err
+		return state.NoSavedRole, found.err
 	}
-	p, err := ask.past()
+	p, err := readPast(ask)
 	if err != nil {
-		return NoSavedRole, err
+		return state.NoSavedRole, err
 	}
-	return found.record().Setup(address).after(p).Role, nil
+	return setupAfter(found.record().Setup(address), p).Role, nil
 }

@@ -3,6 +3,8 @@ package topology
 import (
 	"slices"
 
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/resp"
 )
 
@@ -19,18 +21,18 @@ func (n *node) shareSettings(address string) error {
 	onReplica, onPrimary := n.at(address), n.at(n.server().Address)
 	for _, setting := range changed {
 		// In this order, a value that a proxy is just setting is not taken back.
-		has, err := onReplica.setting(setting.Name)
+		has, err := onReplica.Setting(setting.Name)
 		if err != nil {
 			return err
 		}
-		wanted, err := onPrimary.setting(setting.Name)
+		wanted, err := onPrimary.Setting(setting.Name)
 		if err == nil && has != wanted {
-			err = onReplica.do("CONFIG", "SET", setting.Name, wanted)
+			err = onReplica.Do("CONFIG", "SET", setting.Name, wanted)
 		}
 		if err == nil {
-			err = onReplica.do("SCRIPT", "LOAD", setting.Script)
+			err = onReplica.Do("SCRIPT", "LOAD", setting.Script)
 		}
-		if err != nil && !isReplyError(err) { // an older server can lack the setting
+		if err != nil && !remote.IsReplyError(err) { // an older server can lack the setting
 			return err
 		}
 	}
@@ -57,7 +59,7 @@ func (n *node) changedSettings() (changed []SharedSetting, _ error) {
 		var element []byte
 		element, rest, _ = resp.Element(rest)
 		if exists, _ := resp.Integer(element); exists == 1 && !slices.Contains(n.record.Settings, setting.Name) {
-			n.change(func(r *Replication) { r.Settings = append(r.Settings, setting.Name) })
+			n.change(func(r *state.Replication) { r.Settings = append(r.Settings, setting.Name) })
 			n.isUnstored = true
 		}
 		isSuspended := setting.Name == "maxmemory-policy" && n.record.Setup(primary).IsSuspended()

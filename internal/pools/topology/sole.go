@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 )
 
 // sole is the agreement of a proxy whose servers no other one uses. Its successor has only the markers, or Final.
@@ -21,25 +24,27 @@ func (*sole) terms() terms {
 	return terms{maxSeals: 20, sealPause: 250 * time.Millisecond, shortestWait: poll}
 }
 
-func (*sole) hush(bool)                          {}
-func (*sole) resume() bool                       { return false }
-func (*sole) arrange(l Layout) Layout            { return l }
-func (*sole) mayHaveMarker(*server, string) bool { return false }
-func (*sole) lost() bool                         { return false }
+func (*sole) hush(bool)                           {}
+func (*sole) resume() bool                        { return false }
+func (*sole) arrange(l state.Layout) state.Layout { return l }
+func (*sole) mayHaveMarker(*server, string) bool  { return false }
+func (*sole) lost() bool                          { return false }
 
-func (a *sole) wrote(m *marker) bool {
-	return processOf(m.Incarnation) == processOf(a.c.set.Incarnation)
+func (a *sole) wrote(m *state.Marker) bool {
+	return state.ProcessOf(m.Incarnation) == state.ProcessOf(a.c.set.Incarnation)
 }
 
-func (*sole) findsBusy() bool                      { return false }
-func (*sole) mayDrainDurable() error               { return nil }
-func (*sole) abandonCommand(string, Layout) string { return "ringmain reload --force" }
-func (*sole) commitRequests()                      {}
-func (a *sole) commitSweep()                       { a.c.serve() }
+func (*sole) findsBusy() bool                            { return false }
+func (*sole) mayDrainDurable() error                     { return nil }
+func (*sole) abandonCommand(string, state.Layout) string { return "ringmain reload --force" }
+func (*sole) commitRequests()                            {}
+func (a *sole) commitSweep()                             { a.c.serve() }
 
 func (*sole) findsSilent(string) bool { return true }
 
-func (a *sole) finishCommands(slot int) { a.c.world.Hold(slot, a.c.view(), []Vacated{{Server: slot}}) }
+func (a *sole) finishCommands(slot int) {
+	a.c.world.Hold(slot, a.c.view(), []state.Vacated{{Server: slot}})
+}
 
 // admit forgets what the health checks have said about the slot's former server.
 func (a *sole) admit(slot int) { a.c.clearSlot(slot) }
@@ -50,7 +55,7 @@ func (a *sole) release(slot int) {
 	s := &c.servers[slot]
 	delete(c.known, c.member(slot))
 	// If a move has failed, the servers in the file keep their record, which leads a restarted proxy to the keys.
-	if s.state != up || c.records() && hasAddress(c.file, s.Address) {
+	if s.state != up || c.records() && state.HasAddress(c.file, s.Address) {
 		return
 	}
 	if s.hadKeys && c.retire(slot) {
@@ -70,9 +75,9 @@ func (a *sole) flushRefuges(due []int) {
 	}
 }
 
-func (a *sole) closes(conn listedConn) bool {
+func (a *sole) closes(conn remote.Conn) bool {
 	if !a.isOtherProcess(conn) {
-		return !conn.subscribes
+		return !conn.Subscribes
 	}
 	a.othersReturn = a.c.world.Now().Add(reconnectTime)
 	return true
@@ -96,19 +101,19 @@ func (a *sole) inspect(server int) bool {
 
 func (a *sole) checkAlone() error {
 	c := a.c
-	var calls []Call
+	var calls []remote.Call
 	for _, i := range c.inUse() {
-		calls = append(calls, Call{Server: i, Database: homeDatabase, Args: []string{"CLIENT", "LIST"}})
+		calls = append(calls, remote.Call{Server: i, Database: homeDatabase, Args: []string{"CLIENT", "LIST"}})
 	}
 	c.callAll(calls)
 	for _, k := range calls {
 		node := c.servers[k.Server].Name
-		list, err := k.text()
+		list, err := k.Text()
 		if err != nil {
 			return fmt.Errorf("node %q: %w", node, err)
 		}
 		if slices.ContainsFunc(c.foreignIn(list, allDatabases), a.isOtherProcess) {
-			return refusal(fmt.Sprintf("no key moves while another proxy is connected to node %q, because topology.sole_proxy is true: "+
+			return state.Refused(fmt.Sprintf("no key moves while another proxy is connected to node %q, because topology.sole_proxy is true: "+
 				"stop that proxy", node))
 		}
 	}
@@ -117,6 +122,6 @@ func (a *sole) checkAlone() error {
 
 // isOtherProcess reports whether a connection of Ringmain is from another process. During a reload, another pool of this process can
 // still be connected to a server that has just joined.
-func (a *sole) isOtherProcess(conn listedConn) bool {
-	return !strings.HasPrefix(conn.name, NamePrefix+processOf(a.c.set.Incarnation))
+func (a *sole) isOtherProcess(conn remote.Conn) bool {
+	return !strings.HasPrefix(conn.Name, remote.NamePrefix+state.ProcessOf(a.c.set.Incarnation))
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 )
 
 // source is a server whose strays go home.
@@ -81,7 +83,7 @@ func (c *Controller) supersededOn(s source, sources []source) map[int]bool {
 		if !other.Outside && c.servers[other.Server].Has(proof.address) { // it is no dump, and may be what the restore is for
 			continue
 		}
-		if k := slices.IndexFunc(o.layout.Servers, func(l Listed) bool { return l.Has(proof.address) }); k >= 0 {
+		if k := slices.IndexFunc(o.layout.Servers, func(l state.Listed) bool { return l.Has(proof.address) }); k >= 0 {
 			superseded[k] = true
 		}
 	}
@@ -94,7 +96,7 @@ func (e *errand) examineOutside() (sources []source, err error) {
 	for _, address := range e.order.From {
 		about, err := c.describeOutside(address)
 		if err != nil {
-			return nil, refusal(fmt.Sprintf("the server at %s cannot be used: %v. Check that it runs and accepts the pool's login", address, err))
+			return nil, state.Refused(fmt.Sprintf("the server at %s cannot be used: %v. Check that it runs and accepts the pool's login", address, err))
 		}
 		s := c.outsideSource(address, about)
 		why := c.whyNotOutside(s, about)
@@ -102,7 +104,7 @@ func (e *errand) examineOutside() (sources []source, err error) {
 			why = "is named twice: name it once"
 		}
 		if why != "" {
-			return nil, refusal("the server at " + address + " " + why)
+			return nil, state.Refused("the server at " + address + " " + why)
 		}
 		sources = append(sources, s)
 	}
@@ -112,7 +114,7 @@ func (e *errand) examineOutside() (sources []source, err error) {
 // outsideServer returns the entry of a job for a server outside of the pool. Another pool may be using it, so the connection has the
 // name of one that only reads.
 func outsideServer(address, runID string) move.Server {
-	return move.Server{Name: address, RunID: runID, Gives: true, Way: move.Way{Address: address, Name: NamePrefix + NoticesName}}
+	return move.Server{Name: address, RunID: runID, Gives: true, Way: move.Way{Address: address, Name: remote.NamePrefix + remote.NoticesName}}
 }
 
 func (c *Controller) describeOutside(address string) (move.Description, error) {
@@ -121,7 +123,7 @@ func (c *Controller) describeOutside(address string) (move.Description, error) {
 		return move.Description{}, err
 	}
 	defer copier.Close()
-	return copier.Describe(0, MarkerKey)
+	return copier.Describe(0, state.MarkerKey)
 }
 
 // outsideSource takes a record of any pool, because a restore may give the pool another name. A database other than 0 with a marker is
@@ -132,7 +134,7 @@ func (c *Controller) outsideSource(address string, about move.Description) sourc
 		if database != homeDatabase {
 			s.Refuges = append(s.Refuges, database)
 		}
-		if m, ok := parseMarker(about.Values[database]); ok && s.marked == "" {
+		if m, ok := state.ParseMarker(about.Values[database]); ok && s.marked == "" {
 			s.origin = originOf(&findings{record: &m})
 			s.marked = m.RunID
 			s.missedSweep = c.hasMissedSweep(s, &m)
@@ -143,14 +145,14 @@ func (c *Controller) outsideSource(address string, about move.Description) sourc
 
 // hasMissedSweep reports whether the sweep would delete all keys of a source with this marker if it joined again, see standingOf. A dump
 // at another address does not count, because it may be what a restore is for.
-func (c *Controller) hasMissedSweep(s source, m *marker) bool {
-	if m.id == "" || m.id != c.id || m.Layout == nil {
+func (c *Controller) hasMissedSweep(s source, m *state.Marker) bool {
+	if m.ID == "" || m.ID != c.id || m.Layout == nil {
 		return false
 	}
-	ownData := m.self().Has(s.address) || m.RunID == s.runID
-	retired := !m.Layout.hasKeys(m.Self)
-	poolIsWhole := slices.Contains(c.moves.all(), m.moves.latest()) && !c.anyLacks()
-	return ownData && retired && poolIsWhole && m.Leftovers && !m.strays
+	ownData := m.Node().Has(s.address) || m.RunID == s.runID
+	retired := !m.Layout.HasKeys(m.Self)
+	poolIsWhole := slices.Contains(c.moves.All(), m.Moves.Latest()) && !c.anyLacks()
+	return ownData && retired && poolIsWhole && m.Leftovers && !m.Strays
 }
 
 // whyNotOutside returns a clause that says why a server cannot be a source from outside, or "". The copies on a replica lag behind, so

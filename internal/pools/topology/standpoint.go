@@ -6,29 +6,13 @@ import (
 	"fmt"
 	"net"
 
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
 
-// Asker sends a command to database 0 of one server, like Nodes.CallAt.
-type Asker func(args ...string) (reply []byte, err error)
-
-// do sends a command. An error reply becomes an error.
-func (ask Asker) do(args ...string) error {
-	_, err := ask.call(args).result()
-	return err
-}
-
-// text sends a command whose reply is a string or null.
-func (ask Asker) text(args ...string) (string, error) { return ask.call(args).text() }
-
-func (ask Asker) call(args []string) *Call {
-	sent := &Call{Args: args}
-	sent.Reply, sent.Err = ask(args...)
-	return sent
-}
-
-// standpoint is what a server of a node says about its role and its data.
-type standpoint struct {
+// replicationStatus is what a server of a node says about its role and its data.
+type replicationStatus struct {
 	address string
 	// err is why the server has not said it. The other fields are zero then.
 	err   error
@@ -46,23 +30,23 @@ type standpoint struct {
 	offset, forkedAt  int64
 	// backlogFrom is the first offset that it can still send to a replica.
 	backlogFrom int64
-	counters    Counters
+	counters    state.Counters
 
 	// Only examine sets the other fields. marker is that of any pool, or nil. keys counts all but Ringmain's own.
-	marker *marker
+	marker *state.Marker
 	keys   int64
 }
 
-// glance asks a server for all of its standpoint that one command tells.
-func (ask Asker) glance(address string) standpoint {
-	text, err := ask.text("INFO", "server", "replication", "stats")
+// pollServer asks a server for all of its standpoint that one command tells.
+func pollServer(ask remote.Asker, address string) replicationStatus {
+	text, err := ask.Text("INFO", "server", "replication", "stats")
 	if err != nil {
-		return standpoint{address: address, err: err}
+		return replicationStatus{address: address, err: err}
 	}
 	info := serverinfo.Info(text)
-	s := standpoint{address: address, runID: info.RunID()}
+	s := replicationStatus{address: address, runID: info.RunID()}
 	if s.runID == "" || info.Text("master_replid") == "" {
-		return standpoint{address: address, err: fmt.Errorf("INFO: %w", replyError("the server does not tell its run_id and master_replid"))}
+		return replicationStatus{address: address, err: fmt.Errorf("INFO: %w", remote.ReplyError("the server does not tell its run_id and master_replid"))}
 	}
 	s.isReplica = ReadProcess(text).Replica
 	s.linked = info.Text("master_link_status") == "up"
@@ -74,7 +58,7 @@ func (ask Asker) glance(address string) standpoint {
 	s.offset = info.Number("master_repl_offset")
 	s.forkedAt = info.Number("second_repl_offset") - 1 // negative if it has left none
 	s.backlogFrom = info.Number("repl_backlog_first_byte_offset")
-	s.counters = Counters{
+	s.counters = state.Counters{
 		Errors: info.Number("unexpected_error_replies"), Evicted: info.Number("evicted_keys"), Commands: info.Number("total_commands_processed"),
 	}
 	if s.isReplica {
@@ -84,17 +68,17 @@ func (ask Asker) glance(address string) standpoint {
 	return s
 }
 
-// examine asks a server for its whole standpoint.
-func (ask Asker) examine(address string) standpoint {
-	s := ask.glance(address)
+// examineServer asks a server for its whole standpoint.
+func examineServer(ask remote.Asker, address string) replicationStatus {
+	s := pollServer(ask, address)
 	if s.err != nil {
 		return s
 	}
-	if err := ask.readData(&s); err != nil {
-		return standpoint{address: address, err: err}
+	if err := readData(ask, &s); err != nil {
+		return replicationStatus{address: address, err: err}
 	}
-	if again := ask.glance(address); again.runID != s.runID {
-		return standpoint{address: address, err: cmp.Or(again.err, errRestarted)}
+	if again := pollServer(ask, address); again.runID != s.runID {
+		return replicationStatus{address: address, err: cmp.Or(again.err, errRestarted)}
 	}
 	return s
 }
@@ -102,24 +86,24 @@ func (ask Asker) examine(address string) standpoint {
 var errRestarted = errors.New("the server has just been restarted")
 
 // readData sets the fields marker, keys and counters.Reset.
-func (ask Asker) readData(s *standpoint) error {
-	text, err := ask.text("GET", MarkerKey)
+func readData(ask remote.Asker, s *replicationStatus) error {
+	text, err := ask.Text("GET", state.MarkerKey)
 	if err != nil {
 		return err
 	}
-	notice, err := ask.text("GET", NoticeKey)
+	notice, err := ask.Text("GET", state.NoticeKey)
 	if err != nil {
 		return err
 	}
-	info, err := ask.text("INFO", "keyspace", "commandstats")
+	info, err := ask.Text("INFO", "keyspace", "commandstats")
 	if err != nil {
 		return err
 	}
 	s.counters.Reset = resetIn(serverinfo.Info(info))
 	s.keys = serverinfo.Info(info).AllKeys()
-	if m, ok := parseMarker(text); ok {
+	if m, ok := state.ParseMarker(text); ok {
 		s.keys--
-		if !m.retired {
+		if !m.Retired {
 			s.marker = &m
 		}
 	}
@@ -130,13 +114,13 @@ func (ask Asker) readData(s *standpoint) error {
 	return nil
 }
 
-func (s *standpoint) answers() bool { return s.err == nil }
+func (s *replicationStatus) answers() bool { return s.err == nil }
 
 // isEmpty reports whether the server has nothing of any pool.
-func (s *standpoint) isEmpty() bool { return s.marker == nil && s.keys == 0 }
+func (s *replicationStatus) isEmpty() bool { return s.marker == nil && s.keys == 0 }
 
 // record returns the Replication in the server's marker, or nil.
-func (s *standpoint) record() *Replication {
+func (s *replicationStatus) record() *state.Replication {
 	if s.marker == nil {
 		return nil
 	}
@@ -144,7 +128,7 @@ func (s *standpoint) record() *Replication {
 }
 
 // position returns how much of a replication stream the server has, or -1 if that is not known.
-func (s *standpoint) position(history string) int64 {
+func (s *replicationStatus) position(history string) int64 {
 	switch history {
 	case "":
 	case s.history:
@@ -156,19 +140,19 @@ func (s *standpoint) position(history string) int64 {
 }
 
 // follows reports whether the server gets the stream of a primary.
-func (s *standpoint) follows(primary *standpoint) bool {
+func (s *replicationStatus) follows(primary *replicationStatus) bool {
 	return s.isReplica && s.linked && s.history == primary.history
 }
 
 // canResume reports whether the server can follow a primary without a full copy.
-func (s *standpoint) canResume(primary *standpoint) bool {
+func (s *replicationStatus) canResume(primary *replicationStatus) bool {
 	isPrefix := s.history == primary.history || s.offset <= primary.position(s.history)
 	return s.follows(primary) || isPrefix && s.offset+1 >= primary.backlogFrom
 }
 
 // trouble returns a clause about a server that has not answered.
-func (s *standpoint) trouble() string {
-	if isReplyError(s.err) {
+func (s *replicationStatus) trouble() string {
+	if remote.IsReplyError(s.err) {
 		return "refuses a command (" + s.err.Error() + ")"
 	}
 	return "does not answer"

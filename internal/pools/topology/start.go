@@ -6,6 +6,9 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 )
 
 // startup finds out where the keys are and which servers have current data, and serves the first view.
@@ -21,7 +24,7 @@ type startup struct {
 	// founds is set if the start has found servers, and none of them had a record.
 	founds bool
 	// found is the pool whose record the servers in the configuration have, or nil.
-	found *identity
+	found *state.Identity
 	// witnessUntil is zero, or the end of the time in which the start waits, see awaitsWitness.
 	witnessUntil time.Time
 	// obstacle is why the start waits for an operator, or nil. Any goroutine may read it.
@@ -61,7 +64,7 @@ func (u *startup) run() bool {
 		}
 		s.state, s.since, s.complete, s.unknownData = unserved, now, false, false
 		c.inherit(s)
-		s.hadKeys = s.Weight == 0 && !hasAddress(c.file, s.Address)
+		s.hadKeys = s.Weight == 0 && !state.HasAddress(c.file, s.Address)
 		s.drained = c.set.Previous != nil && c.set.Previous.drained[c.member(i)] && (s.vacated || !c.isDurable())
 		switch {
 		case s.drained && !s.vacated:
@@ -108,7 +111,7 @@ func (u *startup) neverRerouted(seen []*findings) bool {
 
 // knownAtStart returns the servers that a starting Controller may empty without asking, see Controller.known. last is a marker
 // of the latest view, or nil.
-func (u *startup) knownAtStart(seen []*findings, last *marker) map[string]bool {
+func (u *startup) knownAtStart(seen []*findings, last *state.Marker) map[string]bool {
 	c := u.c
 	known := map[string]bool{}
 	switch {
@@ -209,7 +212,7 @@ func (u *startup) useAtStart(i int, g *findings, doubt string) {
 // returns false.
 func (u *startup) markFirstView() bool {
 	c := u.c
-	var refused replyError
+	var refused remote.ReplyError
 	marked := 0
 	for i := range c.servers {
 		s := &c.servers[i]
@@ -239,7 +242,7 @@ func (u *startup) notReached(i int, err error) {
 	s.state, s.since = unserved, c.world.Now()
 	if !s.unknownData {
 		s.reason = "does not answer"
-		if refused := replyError(""); errors.As(err, &refused) {
+		if refused := remote.ReplyError(""); errors.As(err, &refused) {
 			s.reason = "could not be taken over: " + err.Error()
 		}
 		c.logTrouble(i, err)

@@ -1,16 +1,16 @@
 package topology
 
-import "time"
+import (
+	"time"
+
+	"ringmain/internal/pools/state"
+)
 
 // This file lets a server announce that it is about to stop. A primary then hands its role over, and a replica is dropped. The server may
 // stop once it is out. Since the Controller takes both steps in turn, the last copy of a node is never out, even if all servers announce.
 
 const (
-	// StopSetting and StopValue are the setting of Redis with which a server announces its stop. A restart resets it.
-	StopSetting = "replica-priority"
-	StopValue   = "0"
-
-	aboutToStop = "is about to stop: it has " + StopSetting + " " + StopValue
+	aboutToStop = "is about to stop: it has " + state.StopSetting + " " + state.StopValue
 	// reliefInterval is the shortest time between two attempts to relieve a primary, each of which can hold its commands.
 	reliefInterval = 2 * time.Second
 )
@@ -20,8 +20,8 @@ func (n *node) announcesStop(address string) bool {
 	if heeds := n.c.set.Copies.HeedsStops; heeds == nil || !heeds() {
 		return false
 	}
-	value, _ := n.at(address).setting(StopSetting) // after an error, the next look asks again
-	return value == StopValue
+	value, _ := n.at(address).Setting(state.StopSetting) // after an error, the next look asks again
+	return value == state.StopValue
 }
 
 // relieve requests a planned failover if the primary has announced its stop. Like an operator's request, it waits for moves and for
@@ -39,7 +39,7 @@ func (n *node) relieve() {
 			return nil
 		}
 		heir, err := n.chooseHeir(func(address string) bool {
-			return n.record.replica(address).State == ReplicaInSync && !n.announcesStop(address)
+			return n.record.Replica(address).State == state.ReplicaInSync && !n.announcesStop(address)
 		})
 		if err == nil {
 			n.handOver(heir, nil)

@@ -7,30 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 )
 
-// A *stray* is a misplaced key in a durable pool that is no proven leftover. It may be the only copy, so the pool keeps it and hides it.
-// The sweep counts strays, and no key moves until an operator has dealt with them.
-
-// Holdings is what operators and other proxies must know about the data on a server.
-type Holdings struct {
-	// Strays is the number of its strays. Unsearched is set until they are counted again.
-	Strays     int  `json:"strays,omitempty"`
-	Unsearched bool `json:"unsearched,omitempty"`
-	// EmptiedAt is the Unix time at which it has come back without its keys, or 0.
-	EmptiedAt int64 `json:"emptied_at,omitempty"`
-	// RestartedAt is the Unix time at which it has come back with what an earlier process had saved, or 0.
-	RestartedAt int64 `json:"restarted_at,omitempty"`
-	// Foreign is set if it belongs to another pool, so that nothing may be written there.
-	Foreign bool `json:"foreign,omitempty"`
-}
-
-// MayHaveStrays reports whether commands on all keys must expect some.
-func (h Holdings) MayHaveStrays() bool { return h.Strays > 0 || h.Unsearched }
-
-func (s *server) holdings() Holdings {
-	return Holdings{Strays: s.strays, Unsearched: s.unsearched, EmptiedAt: s.emptiedAt, RestartedAt: s.restartedAt, Foreign: s.foreign}
+func (s *server) holdings() state.Holdings {
+	return state.Holdings{Strays: s.strays, Unsearched: s.unsearched, EmptiedAt: s.emptiedAt, RestartedAt: s.restartedAt, Foreign: s.foreign}
 }
 
 func (s *server) mayHaveStrays() bool { return s.holdings().MayHaveStrays() }
@@ -40,7 +23,7 @@ type origin struct {
 	// written is the epoch of the record, and so of the keys that it placed on the server. epoch is that of the other keys.
 	written, epoch uint64
 	// layout is nil unless some keys were misplaced by that record already. self is the index of the server in it.
-	layout *Layout
+	layout *state.Layout
 	self   int
 	// leftovers is set if these keys may be leftovers.
 	leftovers bool
@@ -63,17 +46,17 @@ func originOf(g *findings) origin {
 		return origin{}
 	}
 	o := origin{written: m.Epoch, epoch: m.Epoch, leftovers: m.Leftovers}
-	if m.strays { // the marker is newer than the strays
-		o.epoch = m.origin
+	if m.Strays { // the marker is newer than the strays
+		o.epoch = m.Origin
 	}
-	if m.strays || m.Leftovers {
+	if m.Strays || m.Leftovers {
 		o.layout = m.Layout
 		o.self = m.Self
 	}
-	if m.Layout != nil && m.Phase == settled {
+	if m.Layout != nil && m.Phase == state.Settled {
 		o.proof = dumpProof{
-			after: m.id + " " + m.moves.latest() + " " + m.Placement, address: m.self().Address,
-			whole: !m.lacks, leftovers: m.Leftovers && !m.strays,
+			after: m.ID + " " + m.Moves.Latest() + " " + m.Placement, address: m.Node().Address,
+			whole: !m.Lacks, leftovers: m.Leftovers && !m.Strays,
 		}
 	}
 	return o
@@ -113,7 +96,7 @@ func (c *Controller) releaseStrays(homes []move.StrayHome) error {
 	anyOut := false
 	for _, home := range homes {
 		if home.Out {
-			c.servers[Find(c.list(), home.Node)].released = true
+			c.servers[state.Find(c.list(), home.Node)].released = true
 			anyOut = true
 		}
 	}
@@ -130,7 +113,7 @@ func (c *Controller) releaseStrays(homes []move.StrayHome) error {
 func (c *Controller) awaited() (hashes []string) {
 	for i := range c.servers {
 		if s := &c.servers[i]; s.hasKeys() && c.isAwaited(i) {
-			hashes = append(hashes, shortHash(s.Name))
+			hashes = append(hashes, state.ShortHash(s.Name))
 		}
 	}
 	return hashes
@@ -143,7 +126,7 @@ func (c *Controller) learnAwaited(seen []*findings) {
 		return
 	}
 	for i := range c.servers {
-		if s := &c.servers[i]; s.hasKeys() && slices.Contains(m.awaited, shortHash(s.Name)) {
+		if s := &c.servers[i]; s.hasKeys() && slices.Contains(m.Awaited, state.ShortHash(s.Name)) {
 			s.released = true
 		}
 	}
@@ -155,10 +138,10 @@ func (c *Controller) isAwaited(home int) bool {
 }
 
 // checkStrays returns a Refusal if the change to a layout would show strays to clients, or mix them with its leftovers.
-func (c *Controller) checkStrays(next Layout) error {
+func (c *Controller) checkStrays(next state.Layout) error {
 	for _, i := range c.inUse() {
 		s := &c.servers[i]
-		if !s.hasKeys() && !next.hasKeys(i) {
+		if !s.hasKeys() && !next.HasKeys(i) {
 			continue
 		}
 		homes := slices.Sorted(maps.Keys(s.strayHomes))
@@ -167,13 +150,13 @@ func (c *Controller) checkStrays(next Layout) error {
 			continue
 		}
 		text := fmt.Sprintf("no key moves while node %q has %s, which clients could then see with old values. %s",
-			s.Name, counted(s.strays, "stray"), c.strayAdvice())
+			s.Name, advice.Counted(s.strays, "stray"), c.strayAdvice())
 		if home := &c.servers[homes[0]]; home.state != up {
 			text = fmt.Sprintf("no key moves while node %q has %s, among them what remains of the keys of node %q. Their values may be old. "+
 				"To serve them all the same, run ringmain rehome %s --yes, and then repeat %s",
-				s.Name, counted(s.strays, "stray"), home.Name, c.set.Pool, c.agreement.abandonCommand(home.Name, next))
+				s.Name, advice.Counted(s.strays, "stray"), home.Name, c.set.Pool, c.agreement.abandonCommand(home.Name, next))
 		}
-		return refusal(text)
+		return state.Refused(text)
 	}
 	return nil
 }
@@ -212,7 +195,7 @@ func (c *Controller) noteLoss(i int, g *findings) {
 // has chosen that data.
 func (c *Controller) noteRestart(i int, g *findings) {
 	s := &c.servers[i]
-	fromDisk := g.marked && !g.hasValidMarker() && g.marker.self().Has(s.Address)
+	fromDisk := g.marked && !g.hasValidMarker() && g.marker.Node().Has(s.Address)
 	inherited := s.replication() != nil && s.replication().Former != ""
 	chosen := s.adopted != notAdopted || s.node != nil && s.node.forced != ""
 	if s.hasKeys() && fromDisk && !inherited && !chosen && c.set.Moves != nil {
@@ -222,13 +205,13 @@ func (c *Controller) noteRestart(i int, g *findings) {
 
 // examineAt examines a server that is not in the list. It changes nothing there. If f is not nil, it is then called with the slot through
 // which calls reach this server.
-func (c *Controller) examineAt(s Listed, f func(slot int, g *findings) error) (*findings, error) {
-	slot := freeSlot(c.list(), c.set.Slots)
+func (c *Controller) examineAt(s state.Listed, f func(slot int, g *findings) error) (*findings, error) {
+	slot := state.FreeSlot(c.list(), c.set.Slots)
 	if slot < 0 {
-		return nil, refusal("the list has no room for another server")
+		return nil, state.Refused("the list has no room for another server")
 	}
 	c.lists.Connect(slot, s)
-	defer c.lists.Connect(slot, Listed{})
+	defer c.lists.Connect(slot, state.Listed{})
 	g, err := c.examine(slot)
 	if err == nil && f != nil {
 		err = f(slot, g)

@@ -8,6 +8,8 @@ import (
 
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 )
 
 const (
@@ -59,7 +61,7 @@ func (w *sweeper) deleteLeftovers(i int) {
 	case err != nil:
 		s.cleaning = nil
 		c.log(i).Debug("keys that have other servers now are not deleted yet", "cause", err)
-		if m := c.set.Moves; m != nil && isRefusal(err) {
+		if m := c.set.Moves; m != nil && remote.IsRefusal(err) {
 			m.Board.Update(func(st *move.Status) { st.Note = fmt.Sprintf("node %q cannot be swept: %v", s.Name, err) })
 		}
 	case done:
@@ -213,7 +215,7 @@ func (w *sweeper) report() {
 			m.Board.Update(func(s *move.Status) { s.Phase = move.Sweeping })
 			c.lastMove.outcome = move.Done
 		}
-	case sweeps && waits != nil && (errors.As(waits, new(Refusal)) || c.lastMove.outcome != move.Done || w.keepsOrdersWaiting()):
+	case sweeps && waits != nil && (errors.As(waits, new(state.Refusal)) || c.lastMove.outcome != move.Done || w.keepsOrdersWaiting()):
 		// A fleet would not begin the operator's request while another one waits.
 		w.swept.finish(waits)
 		w.swept = newRequest(nil, false)

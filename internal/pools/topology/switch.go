@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 )
 
 // switchOver waits for the copier, and switches to the next layout. Meanwhile, the Controller tends the servers.
@@ -54,7 +55,7 @@ func (a *attempt) giveKeys() error {
 		return err
 	}
 	for i := range before {
-		if s := &before[i]; was.hasKeys(i) && s.state != up && c.servers[i].Weight == 0 && heir < 0 {
+		if s := &before[i]; was.HasKeys(i) && s.state != up && c.servers[i].Weight == 0 && heir < 0 {
 			c.lastMove.lost = fmt.Sprintf("the keys of node %q are lost, because it was out of use", s.Name)
 			if s.released {
 				c.lastMove.lost = fmt.Sprintf("node %q was out of use, so only its strays on other servers remain of its keys", s.Name)
@@ -66,12 +67,12 @@ func (a *attempt) giveKeys() error {
 }
 
 // enterNext gives the roster the next layout in place of was. It returns the slots of the servers in use that had keys.
-func (a *attempt) enterNext(was Layout) (giving []int) {
+func (a *attempt) enterNext(was state.Layout) (giving []int) {
 	c := a.c
 	for i := range c.servers {
 		s := &c.servers[i]
 		next := a.next.Servers[i]
-		if was.hasKeys(i) && s.state == up {
+		if was.HasKeys(i) && s.state == up {
 			giving = append(giving, i)
 			gives := a.copier != nil && a.copier.Gives(i)
 			forgets := a.copier == nil && next.Weight > 0 && !c.isDurable()
@@ -110,7 +111,7 @@ func (a *attempt) seal(giving []int) error {
 // markSwitch writes the markers of the next layout. heir is the result of attempt.heir.
 func (a *attempt) markSwitch(heir int) error {
 	before := a.move.phase
-	a.move.phase = switching
+	a.move.phase = state.Switching
 	defer func() { a.move.phase = before }()
 	if heir >= 0 {
 		return a.handOver(heir, a.replaced)
@@ -143,7 +144,7 @@ func (a *attempt) completeSwitch() {
 		}
 		s.receives, s.retry = false, c.world.Now()
 	}
-	a.move.phase, c.intent = settled, nil
+	a.move.phase, c.intent = state.Settled, nil
 	c.startup.followed = max(c.startup.followed, c.epoch) // a server that loads an earlier marker has no better record
 	c.serve()
 	if c.records() {
@@ -186,7 +187,7 @@ func (a *attempt) handOver(i, replaced int) error {
 
 // cancelGiveKeys brings the layout was into force again. before has the servers of that time. marked is set if some of them may have the
 // marker of the next layout.
-func (a *attempt) cancelGiveKeys(before []server, was Layout, marked bool) {
+func (a *attempt) cancelGiveKeys(before []server, was state.Layout, marked bool) {
 	c := a.c
 	for i := range c.servers {
 		s, old := &c.servers[i], &before[i]

@@ -10,6 +10,8 @@ import (
 	"log/slog"
 	"time"
 
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/router"
 )
 
@@ -17,7 +19,7 @@ import (
 type Settings struct {
 	Pool string
 	// Servers has the servers of the pool. The index of a server is its server slot.
-	Servers []Listed
+	Servers []state.Listed
 	// Refuge is the number of the refuge database, or 0 for a durable pool.
 	Refuge int
 	// Flush is set if each server that returns must be emptied completely.
@@ -43,9 +45,9 @@ type Settings struct {
 	// If Ask is nil, promoted replicas are not recognised.
 	Ask func(address string) Process
 	// Hashing has the hash settings that belong to Servers.
-	Hashing Hashing
+	Hashing state.Hashing
 	// Owner is Layout.Owner, except in some tests.
-	Owner func(Layout) (func(key []byte) int, error)
+	Owner func(state.Layout) (func(key []byte) int, error)
 	// Slots is the number of server slots, or 0 for MaxSlots.
 	Slots int
 	// Moves is nil if keys never move with their servers. Otherwise, World must implement Lists.
@@ -63,37 +65,9 @@ type Settings struct {
 	// Await lets a request wait until done is closed, and returns false if ctx ends first. It may be nil.
 	Await func(ctx context.Context, done <-chan struct{}) bool
 	// StatusChanged is called on Run's goroutine whenever the status of a server changes.
-	StatusChanged func(server int, s Status)
+	StatusChanged func(server int, s state.Status)
 	// Ended is called on Run's goroutine when rerouting ends. It may be nil.
 	Ended func(reason string)
-}
-
-// NamePrefix begins the names of all connections from Ringmain to servers.
-const NamePrefix = "ringmain-"
-
-// Status says how a server is used.
-type Status struct {
-	// InUse is set if the server itself serves its keys, and Rerouted if other servers serve them.
-	// If neither is set, commands on these keys fail.
-	InUse, Rerouted bool
-	Since           time.Time
-	// Reason explains the status with a clause such as "is unreachable".
-	Reason string
-	Holdings
-	// Replication is nil unless the node has replicas, or has had some.
-	Replication *Replication
-}
-
-// Vacated returns the status that operators see if other servers have all keys of the server.
-func (s Status) Vacated(drained bool) Status {
-	switch {
-	case drained:
-		s.Reason = "is drained"
-	case s.InUse:
-		s.Reason = "is no longer drained, and is getting its keys back"
-	}
-	s.InUse, s.Rerouted = false, true
-	return s
 }
 
 // A Controller uses its World to control the servers and the event loops. A single goroutine calls its methods. Each
@@ -114,13 +88,13 @@ type World interface {
 	TakeOut(server int, reason string)
 	// Hold makes every event loop use the view, but commands for the server wait until Serve is called. When Hold
 	// returns, no commands are pending at the vacated places.
-	Hold(server int, view router.View, vacated []Vacated)
+	Hold(server int, view router.View, vacated []state.Vacated)
 	// Serve makes every event loop use the given view, and use each server in the given way.
-	Serve(view router.View, servers []Use)
+	Serve(view router.View, servers []state.Use)
 	// TakeMissed returns the keys that event loops have recorded for a server that is out, and
 	// removes them from the recording. The flags stay set until ForgetMissed is
 	// called.
-	TakeMissed(server int) Missed
+	TakeMissed(server int) state.Missed
 	// ForgetMissed ends the recording for a server.
 	ForgetMissed(server int)
 }
@@ -129,42 +103,5 @@ type World interface {
 // servers there are.
 type Batches interface {
 	// CallAll is World.Call for each element. It sets their results.
-	CallAll([]Call)
-}
-
-// Call is a command for Batches.CallAll, and its result.
-type Call struct {
-	Server, Database int
-	Args             []string
-	Reply            []byte
-	Err              error
-}
-
-// Vacated says which databases of a server lose keys in a change: only the refuge if Refuge is set, and otherwise all
-// databases except the refuge.
-type Vacated struct {
-	Server int
-	Refuge bool
-}
-
-// Use says how event loops use a server. If Down is not empty, they do not use the server, and Down
-// is the reason. Otherwise, they use it only while its process has the run id RunID. Drained,
-// Leftovers and Recorded have the same meaning as in Planned.
-type Use struct {
-	Listed
-	Down, RunID                  string
-	Drained, Leftovers, Recorded bool
-	// AwaitsOperator is set if the server stays out until Adopt. Plans do not have it.
-	AwaitsOperator bool
-	Holdings
-	// Replication is as in Status.
-	Replication *Replication
-}
-
-// Missed says which changes a server has missed while it was out. Keys has the names of the server's keys that clients
-// have written on other servers in the meantime. Incomplete is set if there were too many keys to record. Flushed is set
-// if a client has flushed the pool, and Undeclared if a script may have written keys that are not in Keys.
-type Missed struct {
-	Keys                            []string
-	Incomplete, Flushed, Undeclared bool
+	CallAll([]remote.Call)
 }

@@ -1,10 +1,12 @@
 package topology
 
+import "ringmain/internal/pools/state"
+
 // This file judges the data on a server of a cache that the Controller has not used yet. A doubt is the reason why this
 // data may be old: a clause about the server, such as "has lost its marker". It is "" if the data is current.
 
 // doubtAtStart judges a server before the first view. last is a marker of the latest view, or nil if too few servers have one.
-func (u *startup) doubtAtStart(i int, g *findings, last *marker) string {
+func (u *startup) doubtAtStart(i int, g *findings, last *state.Marker) string {
 	c := u.c
 	s, previous := &c.servers[i], c.set.Previous
 	switch {
@@ -66,7 +68,7 @@ func (c *Controller) doubtAfterReload(i int, g *findings) string {
 		return "was out of use, and " + s.recordLost
 	case !s.complete:
 		return "was out of use, and the keys that were written in the meantime are not known"
-	case g.origin != s.inherited || processOf(g.marker.Incarnation) != processOf(c.set.Previous.incarnation):
+	case g.origin != s.inherited || state.ProcessOf(g.marker.Incarnation) != state.ProcessOf(c.set.Previous.incarnation):
 		return "is not the server that this node had before the reload"
 	case c.set.Flush && (s.wasOut || c.started):
 		return "was out of use, and on_node_return is flush"

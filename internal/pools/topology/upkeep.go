@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
 )
 
@@ -45,43 +46,43 @@ func (n *node) readTraits(address string) (traits.Traits, error) {
 }
 
 // readProfile updates the profile of a process that has just answered, and its Setup in the record. It also completes found.counters.
-func (n *node) readProfile(found *standpoint) (traits.Traits, error) {
+func (n *node) readProfile(found *replicationStatus) (traits.Traits, error) {
 	own, err := n.readTraits(found.address)
 	if err != nil {
 		return own, err
 	}
-	p, err := n.at(found.address).past()
+	p, err := readPast(n.at(found.address))
 	if err != nil || p.runID != found.runID {
 		return own, cmp.Or(err, errRestarted)
 	}
 	n.profileOf(found.address).saves = p.rewrites + p.aclSaves
 	found.counters.Reset = p.reset
 	before := n.record.Setup(found.address)
-	setup := before.after(p)
+	setup := setupAfter(before, p)
 	if own.Memory.Policy != traits.NoEviction || own.Memory.Limit != setup.Suspended.Limit {
 		setup.Suspended = traits.Memory{}
 	}
-	if p.file == "" && setup.Role == NoSavedRole && !setup.IsSuspended() { // nothing is worth storing
-		setup = Setup{Address: found.address}
+	if p.file == "" && setup.Role == state.NoSavedRole && !setup.IsSuspended() { // nothing is worth storing
+		setup = state.Setup{Address: found.address}
 	}
-	if setup.Role != before.Role && setup.Role.Danger() != "" && setup.Role.afterRewrite(p.isReplica) == setup.Role {
+	if setup.Role != before.Role && setup.Role.Danger() != "" && roleAfterRewrite(setup.Role, p.isReplica) == setup.Role {
 		n.warnOfRole(setup)
 	}
 	n.setSetup(setup)
 	return own, nil
 }
 
-func (n *node) warnOfRole(setup Setup, args ...any) {
+func (n *node) warnOfRole(setup state.Setup, args ...any) {
 	n.log().With(args...).Warn("a server has a saved role", "server", setup.Address, "reason", "it "+setup.Role.Danger())
 }
 
 // setSetup changes a server's entry in the record, and forgets those of servers that have left.
-func (n *node) setSetup(setup Setup) {
+func (n *node) setSetup(setup state.Setup) {
 	if setup == n.record.Setup(setup.Address) {
 		return
 	}
-	n.change(func(r *Replication) {
-		r.Setups = slices.DeleteFunc(r.Setups, func(s Setup) bool { return s.Address == setup.Address || !n.server().Has(s.Address) })
+	n.change(func(r *state.Replication) {
+		r.Setups = slices.DeleteFunc(r.Setups, func(s state.Setup) bool { return s.Address == setup.Address || !n.server().Has(s.Address) })
 		if setup.RunID != "" {
 			r.Setups = append(r.Setups, setup)
 		}
@@ -90,7 +91,7 @@ func (n *node) setSetup(setup Setup) {
 }
 
 // reviewPrimary reviews the primary in use, if that is due. A server that refuses a question is no reason to stop tending the node.
-func (n *node) reviewPrimary(primary *standpoint) {
+func (n *node) reviewPrimary(primary *replicationStatus) {
 	if !n.watchOf(primary.address).beginsReview(n.c.world.Now()) {
 		return
 	}
@@ -107,22 +108,22 @@ func (n *node) reviewPrimary(primary *standpoint) {
 // predecessor remain the measure for the next primary.
 func (n *node) noteMemory(memory traits.Memory) {
 	if memory.Policy != "" && memory != n.record.Memory && !n.record.Setup(n.server().Address).IsSuspended() {
-		n.change(func(r *Replication) { r.Memory = memory })
+		n.change(func(r *state.Replication) { r.Memory = memory })
 		n.isUnstored = true
 	}
 }
 
 // reviewReplica reviews a replica that follows the primary, if that is due, and returns its next audit. After an error, the next review
 // tries again.
-func (n *node) reviewReplica(audit Audit, found, primary *standpoint) Audit {
+func (n *node) reviewReplica(audit state.Audit, found, primary *replicationStatus) state.Audit {
 	w := n.watchOf(found.address)
 	source := n.profileOf(primary.address)
 	if !found.follows(primary) || source.traits.RunID != primary.runID || !w.beginsReview(n.c.world.Now()) {
-		return audit.after(found)
+		return auditAfter(audit, found)
 	}
 	own, err := n.readProfile(found)
 	if err != nil {
-		return audit.after(found)
+		return auditAfter(audit, found)
 	}
 	// If the primary has saved the account, it would let the replica in after a restart with older data.
 	w.needsLogin = n.disarm(found) || w.needsLogin || w.saves != source.saves
@@ -133,7 +134,7 @@ func (n *node) reviewReplica(audit Audit, found, primary *standpoint) Audit {
 	if n.shield(found.address) == nil {
 		_ = n.shareSettings(found.address)
 	}
-	return audit.afterComparing(found, own, source.traits)
+	return auditAfterComparing(audit, found, own, source.traits)
 }
 
 // beginsReview reports whether a review is due, and if so, schedules the next one.
@@ -147,17 +148,17 @@ func (w *watch) beginsReview(now time.Time) bool {
 
 // disarm makes a saved role harmless: it rewrites the server's file with a login that no server accepts, which also defeats an argument.
 // On a primary, that removes the role from the file. The result is true if the server may have this login now.
-func (n *node) disarm(found *standpoint) bool {
+func (n *node) disarm(found *replicationStatus) bool {
 	setup, p := n.record.Setup(found.address), n.profileOf(found.address)
-	role := setup.Role.afterRewrite(found.isReplica)
+	role := roleAfterRewrite(setup.Role, found.isReplica)
 	if role == setup.Role || n.c.world.Now().Before(p.rewriteFrom) || n.announcesStop(found.address) { // which must not be saved
 		return false
 	}
 	defer n.pin(found)()
 	ask := n.at(found.address)
-	err := ask.do("CONFIG", "SET", "masteruser", userOf(found.address), "masterauth", n.c.set.Copies.Secret())
+	err := ask.Do("CONFIG", "SET", "masteruser", userOf(found.address), "masterauth", n.c.set.Copies.Secret())
 	if err == nil {
-		err = ask.do("CONFIG", "REWRITE")
+		err = ask.Do("CONFIG", "REWRITE")
 	}
 	if err != nil {
 		if p.rewriteFrom.IsZero() && setup.Role.Danger() != "" {
@@ -180,7 +181,7 @@ func (n *node) shield(address string) error {
 	if own.Swaps || traits.ReadsFullCopy(*own, n.profileOf(n.server().Address).traits) {
 		return nil
 	}
-	err := n.at(address).do("CONFIG", "SET", "repl-diskless-load", "swapdb")
+	err := n.at(address).Do("CONFIG", "SET", "repl-diskless-load", "swapdb")
 	own.Swaps = err == nil
 	return err
 }
@@ -190,7 +191,7 @@ func (n *node) prepareCandidate(address string) error {
 	if n.record == nil {
 		return nil
 	}
-	found := n.at(address).glance(address)
+	found := pollServer(n.at(address), address)
 	if !found.isReplica {
 		return found.err
 	}
@@ -199,7 +200,7 @@ func (n *node) prepareCandidate(address string) error {
 	if err != nil || !traits.WouldEvict(own, n.record.Memory) {
 		return err
 	}
-	if err := n.at(address).do("CONFIG", "SET", "maxmemory-policy", traits.NoEviction); err != nil {
+	if err := n.at(address).Do("CONFIG", "SET", "maxmemory-policy", traits.NoEviction); err != nil {
 		return err
 	}
 	setup := n.record.Setup(address)
@@ -222,7 +223,7 @@ func (n *node) copyTraits() (primary traits.Traits, replicas []traits.Server) {
 		}
 		return n.profileOf(address).traits
 	}
-	for _, entry := range n.record.replicasThat(func(entry Replica) bool { return entry.State != ReplicaOut }) {
+	for _, entry := range n.record.ReplicasThat(func(entry state.Replica) bool { return entry.State != state.ReplicaOut }) {
 		replicas = append(replicas, traits.Server{Address: entry.Address, Traits: known(entry.Address)})
 	}
 	return known(n.server().Address), replicas

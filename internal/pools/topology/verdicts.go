@@ -5,6 +5,7 @@ import (
 
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 )
 
 // This file describes a server's situation to the pool's table, and carries out the verdict.
@@ -54,15 +55,15 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt string) situation {
 		at.neverRerouted = c.startup.unmarked && !c.started
 		return at
 	}
-	self := g.marker.self()
+	self := g.marker.Node()
 	at.sameProcess = at.sameProcess && (!g.marked || g.hasValidMarker()) // a process can load a dump, too
 	at.exposes = c.standingOf(i, g).exposes
 	at.otherRecord = g.marked && c.contradicts(&g.marker)
-	at.onlyRecorded = c.set.Previous == nil && !hasAddress(c.set.Servers, s.Address) && !hasAddress(c.file, s.Address)
+	at.onlyRecorded = c.set.Previous == nil && !state.HasAddress(c.set.Servers, s.Address) && !state.HasAddress(c.file, s.Address)
 	at.markerName = self.Name
 	at.otherName = self.Name != s.Name
 	at.otherAddress = !self.Has(s.Address)
-	at.onlyCopies = g.marker.hasOnlyCopies()
+	at.onlyCopies = g.marker.HasOnlyCopies()
 	at.validMarker = g.hasValidMarker()
 	at.vouched = s.vouched == g.runID
 	at.unswept = g.marker.Placement != c.placement()
@@ -75,7 +76,7 @@ func (c *Controller) comebackOf(i int, runID, markerText string) situation {
 	at := c.situationOf(i, comeback)
 	at.sameProcess = runID == s.runID
 	at.recordLost = s.recordLost
-	at.foreignMarker = markerText != "" && !IsMarker(markerText, c.set.Pool)
+	at.foreignMarker = markerText != "" && !state.IsMarker(markerText, c.set.Pool)
 	at.otherMarker = markerText != s.marker && !c.agreement.mayHaveMarker(s, markerText)
 	at.flush = c.set.Flush
 	at.complete = s.complete
@@ -140,8 +141,8 @@ func (c *Controller) takeOverLate(i int) (emptied string, err error) {
 func (c *Controller) takeOverDurable(i int, g *findings, at situation) (emptied string, err error) {
 	s := &c.servers[i]
 	s.judged = g.runID
-	if s.node == nil && c.nodes != nil && g.hasValidMarker() && g.marker.Replication != nil && g.marker.self().Has(s.Address) {
-		s.Replicas = g.marker.self().WithPrimary(s.Address).Replicas // one of them may have replaced it
+	if s.node == nil && c.nodes != nil && g.hasValidMarker() && g.marker.Replication != nil && g.marker.Node().Has(s.Address) {
+		s.Replicas = g.marker.Node().WithPrimary(s.Address).Replicas // one of them may have replaced it
 		return "", errNoPrimary
 	}
 	v, err := c.obey(i, at)
@@ -231,7 +232,7 @@ func (c *Controller) findOtherPool(i int, at *situation) error {
 		return err
 	}
 	// This cache has used the address, so a durable pool has come later, even one that has no other server.
-	takenOver := g.isLive() && g.recordIn == homeDatabase && !g.record.isIdle()
+	takenOver := g.isLive() && g.recordIn == homeDatabase && !g.record.IsIdle()
 	if g.foreign || takenOver {
 		at.otherPool = describeForeign(g.record)
 		at.adoptable = c.mayAdoptForeign(g)
@@ -258,7 +259,7 @@ func (c *Controller) checkOwnKeys(i int, at situation) error {
 	}
 	for _, database := range databases {
 		if database != c.set.Refuge { // it is from a time with another on_node_down, and its record would be followed again one day
-			if err := c.eraser(i, database).Own(MarkerKey); err != nil {
+			if err := c.eraser(i, database).Own(state.MarkerKey); err != nil {
 				return err
 			}
 		}

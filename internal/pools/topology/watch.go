@@ -1,6 +1,10 @@
 package topology
 
-import "strconv"
+import (
+	"strconv"
+
+	"ringmain/internal/pools/state"
+)
 
 // watch inspects all servers that are up.
 func (c *Controller) watch() {
@@ -17,7 +21,7 @@ func (c *Controller) watch() {
 // isOwnMarker reports whether this process has written the given marker. If several proxies share the servers, the
 // markers of all these proxies count.
 func (c *Controller) isOwnMarker(markerText string) bool {
-	m, ok := readMarker(markerText, c.set.Pool)
+	m, ok := state.ReadMarker(markerText, c.set.Pool)
 	return ok && c.agreement.wrote(&m)
 }
 
@@ -51,7 +55,7 @@ func (c *Controller) inspect(i int) {
 // the current one.
 func (c *Controller) inspectMarker(i int) error {
 	s := &c.servers[i]
-	markerText, err := c.callString(i, c.set.Refuge, "GET", MarkerKey)
+	markerText, err := c.callString(i, c.set.Refuge, "GET", state.MarkerKey)
 	switch {
 	case err != nil:
 		return err

@@ -1,0 +1,28 @@
+// Package advice turns a state.Condition into the sentence and the command that operators see, in the log, in ringmain status, on the
+// dashboard and in alerts. Its results are only ever shown: nothing may decide by them.
+package advice
+
+import "ringmain/internal/pools/state"
+
+// Subject names what a condition is about, for the commands in the advice.
+type Subject struct{ Pool, Node string }
+
+// Clause returns what holds for a server or a node, such as "does not answer". It can end with advice, and is "" for no condition.
+func Clause(about Subject, c state.Condition) string {
+	switch c.Code {
+	case "":
+		return ""
+	case state.NoAnswer:
+		return "does not answer"
+	case state.RefusesCommand:
+		return "refuses a command (" + c.Detail + ")"
+	case state.Restarted:
+		return "has been restarted"
+	}
+	for _, clause := range []func(Subject, state.Condition) string{ofPrimary, ofElection, ofDrop, ofAttachment, ofUnfit} {
+		if text := clause(about, c); text != "" {
+			return text
+		}
+	}
+	return "has the condition " + string(c.Code) + ", which this release does not know"
+}

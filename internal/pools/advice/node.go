@@ -1,0 +1,156 @@
+package advice
+
+import (
+	"fmt"
+
+	"ringmain/internal/pools/state"
+)
+
+// This file has the clauses about nodes with replicas. Each function returns "" for the codes of the others.
+
+// forceCommand returns the command that makes the server at an address the primary, whatever writes it lacks.
+func forceCommand(about Subject, address string) string {
+	return fmt.Sprintf("ringmain failover %s %s --to %s --force", about.Pool, about.Node, address)
+}
+
+func ofPrimary(_ Subject, c state.Condition) string {
+	switch c.Code {
+	case state.PrimaryLost:
+		return "does not answer, and has lost its replica"
+	case state.PrimaryDemoted:
+		return "has been made a replica"
+	case state.Superseded:
+		return "has been replaced by the server at " + c.Address
+	case state.SwitchingOver:
+		return "gets another primary"
+	}
+	return ""
+}
+
+func ofElection(about Subject, c state.Condition) string {
+	var text string
+	switch c.Code {
+	case state.AwaitsServer:
+		trouble := state.Condition{Code: state.NoAnswer}
+		if c.Detail != "" {
+			trouble = state.Condition{Code: state.RefusesCommand, Detail: c.Detail}
+		}
+		text = fmt.Sprintf("waits for its server at %s, which %s and may have the latest writes", c.Address, Clause(about, trouble))
+	case state.UnprovenReplica:
+		text = "has lost its primary, and cannot tell whether its replica had all writes"
+	case state.NoPrimary:
+		text = "has no server that is a primary"
+	case state.PrimaryEmptied:
+		text = "has lost the data of its primary, and its replica was not in sync"
+	case state.PrimaryBehind:
+		text = "has got its primary back with older data than a replica that cannot take over"
+	case state.KeysElsewhere:
+		text = fmt.Sprintf("has no keys at %s, but some at %s", c.Address, c.Other)
+	case state.MixedNodes:
+		text = fmt.Sprintf("has servers from different nodes or pools, at %s and %s: correct the addresses, then restart Ringmain",
+			c.Address, c.Other)
+	default:
+		return ""
+	}
+	if c.GapAt != "" {
+		text += ". Its replica at " + c.GapAt + " " + c.Gap.Clause()
+	}
+	if c.Choice != "" {
+		text += fmt.Sprintf(". To accept lost writes and go on with the %s at %s, stop the other servers and run: %s",
+			Counted(c.Keys, "key"), c.Choice, forceCommand(about, c.Choice))
+	}
+	return text
+}
+
+func ofDrop(about Subject, c state.Condition) string {
+	const unconfirmed = "%s may have replaced the primary, so commands wait. Bring it back. If it is stopped and has not done so, run: %s"
+	switch c.Code {
+	case state.NotAttached:
+		return "is not attached yet"
+	case state.PromotedByOther:
+		return "has been promoted by somebody else"
+	case state.FollowsFormer:
+		return "still follows the former primary"
+	case state.LinkLost:
+		return "has lost its link to the primary"
+	case state.Lagging:
+		return "lags more than " + c.Detail + " behind"
+	case state.CannotLoadCopy:
+		return "needs a full copy that it cannot load"
+	case state.CannotConnect:
+		return "cannot connect to the primary at " + c.Address + ": see its log"
+	case state.AboutToStop:
+		return "is about to stop: it has " + state.StopSetting + " " + state.StopValue
+	case state.NeedsFullCopy:
+		return c.Gap.Clause() + ", and needs a full copy"
+	case state.LeavesNode:
+		return "leaves the node"
+	case state.UnconfirmedSilent:
+		return fmt.Sprintf(unconfirmed, "does not answer, and", forceCommand(about, c.Other))
+	case state.UnconfirmedRestarted:
+		return fmt.Sprintf(unconfirmed, "has been restarted, and the server at "+c.Address+" does not answer, which", forceCommand(about, c.Other))
+	}
+	return ""
+}
+
+func ofAttachment(about Subject, c state.Condition) string {
+	keys := Counted(c.Keys, "key")
+	choice := fmt.Sprintf("To use its data in place of the primary's, run: %s. To delete its %s instead, run: %s",
+		forceCommand(about, c.Address), keys, forceCommand(about, c.Other))
+	switch c.Code {
+	case state.AttachFailed:
+		return "cannot be attached: " + c.Detail
+	case state.SameAsPrimary:
+		return "is the primary itself, at another address: correct the address"
+	case state.OfOtherNode:
+		return fmt.Sprintf("belongs to node %.64q of a pool with the servers %s: correct the address. FLUSHALL there deletes %s", c.Name, c.Detail, keys)
+	case state.HasLaterTerm:
+		return "has the data of a later primary. " + choice
+	case state.Diverged:
+		return "may have writes that the primary has lost in a restart. " + choice
+	case state.DivergedWithGap:
+		return fmt.Sprintf("%s, so it cannot take over, but may have writes that the primary has lost in a restart. "+
+			"To keep the primary's data and rebuild the replica, run: %s", c.Gap.Clause(), forceCommand(about, c.Other))
+	case state.UnrelatedData:
+		return "holds data that is not known to be this node's: use an empty server. FLUSHALL there deletes " + keys
+	case state.GapAgain:
+		return c.Gap.Clause() + " again, so its next full copy waits: see its log, and set it up like the primary"
+	case state.IncompatibleCopy:
+		if c.Gap != state.NoGap {
+			return c.Gap.Clause() + ", and " + c.Detail
+		}
+		return c.Detail
+	}
+	return ""
+}
+
+func ofUnfit(_ Subject, c state.Condition) string {
+	const hosted = "If a provider runs it, leave replicas out, and use its primary endpoint as the address"
+	setting := c.Name + " " + c.Detail
+	var text string
+	switch c.Code {
+	case state.OldVersion:
+		text = "runs Redis " + c.Detail + ", and replicas need 7.0 or later: upgrade it"
+	case state.RefusesInspection:
+		text = "refuses a command that a failover needs (" + c.Detail + "): see ringmain check --acl. " + hosted
+	case state.LacksCommand:
+		text = "has no command " + c.Name + ", which a failover needs. " + hosted
+	case state.ForbidsCommand:
+		text = fmt.Sprintf("forbids %s, which a failover needs (%.200s): see ringmain check --acl. %s", c.Name, c.Detail, hosted)
+	case state.WatchedBySentinel:
+		text = "is watched by a sentinel, which would fail over by itself: run SENTINEL REMOVE on all sentinels, or stop them"
+	case state.DeletesBeforeLoad:
+		text = "deletes its data before it has a new copy (" + setting + "): set it to disabled or swapdb"
+	case state.HidesStaleData:
+		text = "would not answer when its primary has failed (" + setting + "): set it to yes, because Ringmain only reads from replicas in sync"
+	case state.NeedsOwnReplicas:
+		text = "could not record a failover or the loss of a replica (" + setting + "): set it to 0, and use min_copies in its place"
+	case state.HasReplicaofInFile:
+		text = fmt.Sprintf("seems to have replicaof in its file %.200q, so a restart could overwrite it: run REPLICAOF NO ONE and "+
+			"CONFIG REWRITE there, and Ringmain attaches it again. If --replicaof is among its arguments, remove that, too", c.Detail)
+	}
+	if text != "" && c.OfPrimary {
+		return "cannot be attached, because its primary " + text
+	}
+	return text
+}

@@ -1,0 +1,86 @@
+package remote
+
+import (
+	"errors"
+	"fmt"
+
+	"ringmain/resp"
+)
+
+// Setting returns the value of a server's setting, or "" if it has no such setting.
+func (ask Asker) Setting(name string) (string, error) {
+	reply, err := ask.Call([]string{"CONFIG", "GET", name}).Result()
+	count, rest, _ := resp.Array(reply)
+	if err != nil || count != 2 {
+		return "", err
+	}
+	_, rest, err = resp.Element(rest)
+	value, _ := resp.Bulk(rest)
+	return string(value), err
+}
+
+// Result returns the results of caller.call.
+func (k *Call) Result() ([]byte, error) {
+	if k.Err != nil {
+		return nil, fmt.Errorf("%s: %w", k.Args[0], k.Err)
+	}
+	if text, isError := resp.ErrorText(k.Reply); isError {
+		return nil, fmt.Errorf("%s: %w", k.Args[0], ReplyError(text))
+	}
+	return k.Reply, nil
+}
+
+// Text returns the results of caller.callString.
+func (k *Call) Text() (string, error) {
+	reply, err := k.Result()
+	if err != nil || resp.IsNull(reply) {
+		return "", err
+	}
+	b, ok := resp.Bulk(reply)
+	if !ok {
+		return "", fmt.Errorf("%s: %w", k.Args[0], ErrReply)
+	}
+	return string(b), nil
+}
+
+// ReplyError is an error that a server has returned. The server has then not executed the command.
+type ReplyError string
+
+func (e ReplyError) Error() string { return string(e) }
+
+var ErrReply = errors.New("the server does not reply like Redis")
+
+// IsReplyError reports whether err is an error that a server has returned.
+func IsReplyError(err error) bool { return errors.As(err, new(ReplyError)) }
+
+// IsRefusal reports whether err says that the server does not know a command, or does not permit it.
+func IsRefusal(err error) bool {
+	var reply ReplyError
+	return errors.As(err, &reply) && resp.IsUnsupported(string(reply))
+}
+
+// Asker sends a command to database 0 of one server, like Nodes.CallAt.
+type Asker func(args ...string) (reply []byte, err error)
+
+// Do sends a command. An error reply becomes an error.
+func (ask Asker) Do(args ...string) error {
+	_, err := ask.Call(args).Result()
+	return err
+}
+
+// Text sends a command whose reply is a string or null.
+func (ask Asker) Text(args ...string) (string, error) { return ask.Call(args).Text() }
+
+func (ask Asker) Call(args []string) *Call {
+	sent := &Call{Args: args}
+	sent.Reply, sent.Err = ask(args...)
+	return sent
+}
+
+// Call is a command for Batches.CallAll, and its result.
+type Call struct {
+	Server, Database int
+	Args             []string
+	Reply            []byte
+	Err              error
+}

@@ -1,0 +1,117 @@
+package state
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Annex is what a marker has beyond the fields that 0.3.0 knows. It follows the incarnation, as words such as id=3f9a. There, it is
+// written and saved in one piece with the marker, and 0.3.0 both accepts it and drops it when it takes over. DESIGN.md says why it has no
+// key of its own.
+type Annex struct {
+	// ID is the identity of the pool, or "" in a marker of 0.3.0.
+	ID string
+	// Retired is set if the marker is only the note on a server that has left the pool without keys.
+	Retired bool
+
+	// The other fields are only set in a durable pool. moves is as in Controller, and the rest as in server.
+	Moves  MoveNames
+	Lacks  bool
+	Strays bool // it may have some
+	Origin uint64
+	// EmptiedAt and restartedAt are as in Holdings.
+	EmptiedAt, RestartedAt int64
+	// Awaited is the result of Controller.awaited.
+	Awaited []string
+	// node is a nodeAnnex as a word. It is only set while a marker is encoded or parsed.
+	node string
+}
+
+// String returns the words of the annex, each with a space before it.
+func (a Annex) String() string {
+	var text strings.Builder
+	add := func(present bool, word string) {
+		if present {
+			text.WriteString(" " + word)
+		}
+	}
+	add(a.ID != "", "id="+a.ID)
+	add(a.Retired, "retired")
+	add(a.Moves.Latest() != UnnamedMove, "moves="+strings.Join(a.Moves, ","))
+	add(a.Lacks, "lacks")
+	add(a.Strays, "strays="+strconv.FormatUint(a.Origin, 10))
+	add(a.EmptiedAt != 0, "emptied="+strconv.FormatInt(a.EmptiedAt, 10))
+	add(a.RestartedAt != 0, "restarted="+strconv.FormatInt(a.RestartedAt, 10))
+	add(len(a.Awaited) > 0, "awaited="+strings.Join(a.Awaited, ","))
+	add(a.node != "", "node="+a.node)
+	return text.String()
+}
+
+// cutAnnex splits the field incarnation of a marker. It ignores the words of later releases.
+func cutAnnex(field string) (incarnation string, a Annex) {
+	incarnation, words, _ := strings.Cut(field, " ")
+	for word := range strings.FieldsSeq(words) {
+		name, value, _ := strings.Cut(word, "=")
+		switch name {
+		case "id":
+			a.ID = value
+		case "node":
+			a.node = value
+		case "retired":
+			a.Retired = true
+		case "moves":
+			names := strings.Split(value, ",")
+			a.Moves = slices.Clone(names[:min(len(names), MaxMoveNames)])
+		case "awaited":
+			a.Awaited = strings.Split(value, ",")
+		case "lacks":
+			a.Lacks = true
+		case "emptied":
+			a.EmptiedAt, _ = strconv.ParseInt(value, 10, 64) // 0 is never
+		case "restarted":
+			a.RestartedAt, _ = strconv.ParseInt(value, 10, 64) // 0 is never
+		case "strays":
+			a.Strays = true
+			a.Origin, _ = strconv.ParseUint(value, 10, 64) // 0 is the oldest origin
+		}
+	}
+	return incarnation, a
+}
+
+// A durable pool deletes a misplaced key only with a proof that it is a leftover. Each attempt to move gets a name, which all markers have
+// before the first key is copied, when no party has strays. A marker is saved with the data. So the marker that a server comes back with
+// tells whether its misplaced keys are from this move (server.leftovers), and whether it has all that this move left there (server.lacks).
+
+// MoveNames has the name of the latest move, followed by those of earlier ones since which no server has lost keys. It is empty until
+// this release has moved keys. Its elements must not be changed.
+type MoveNames []string
+
+const (
+	// UnnamedMove stands for the latest move of 0.3.0.
+	UnnamedMove = "0"
+	// MaxMoveNames limits how many moves a retired server can miss with its leftovers still proven.
+	MaxMoveNames = 16
+)
+
+func (n MoveNames) Latest() string {
+	if len(n) == 0 {
+		return UnnamedMove
+	}
+	return n[0]
+}
+
+// All returns the names, with unnamedMove in place of none.
+func (n MoveNames) All() []string {
+	if len(n) == 0 {
+		return []string{UnnamedMove}
+	}
+	return n
+}
+
+func ShortHash(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:8])
+}

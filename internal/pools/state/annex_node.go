@@ -1,0 +1,62 @@
+package state
+
+import (
+	"encoding/base64"
+	"encoding/json"
+
+	"ringmain/internal/pools/traits"
+)
+
+// nodeAnnex has the fields of a Replication that 0.4.0 does not know. It refuses a marker with further fields, so they are a word of
+// the annex there. Plans have them in place.
+type nodeAnnex struct {
+	Audits   map[string]Audit `json:"audits,omitempty"` // by address
+	Memory   traits.Memory    `json:"memory,omitzero"`
+	Setups   []Setup          `json:"setups,omitempty"`
+	Settings []string         `json:"settings,omitempty"`
+}
+
+// splitAnnex returns a copy of a record without these fields, and the fields as a word, or "" if all are zero. r may be nil.
+func (r *Replication) splitAnnex() (rest *Replication, word string) {
+	if r == nil {
+		return nil, ""
+	}
+	rest = r.Clone()
+	rest.Memory = traits.Memory{}
+	rest.Setups = nil
+	rest.Settings = nil
+	a := nodeAnnex{Audits: map[string]Audit{}, Memory: r.Memory, Setups: r.Setups, Settings: r.Settings}
+	for k, entry := range r.Replicas {
+		if entry.Audit != (Audit{}) {
+			a.Audits[entry.Address] = entry.Audit
+			rest.Replicas[k].Audit = Audit{}
+		}
+	}
+	text, err := json.Marshal(a)
+	if err != nil {
+		panic(err) // cannot happen: it has only strings and numbers
+	}
+	if string(text) == "{}" {
+		return rest, ""
+	}
+	return rest, base64.RawURLEncoding.EncodeToString(text)
+}
+
+// joinAnnex undoes splitAnnex in a record that has just been parsed, and reports whether the word is valid. r may be nil.
+func (r *Replication) joinAnnex(word string) bool {
+	if r == nil || word == "" {
+		return true
+	}
+	var a nodeAnnex
+	text, err := base64.RawURLEncoding.DecodeString(word)
+	if err != nil || json.Unmarshal(text, &a) != nil || len(a.Setups) > MaxRecordedReplicas {
+		return false
+	}
+	r.Memory = a.Memory
+	r.Setups = a.Setups
+	r.Settings = a.Settings
+	for k, entry := range r.Replicas {
+		r.Replicas[k].Audit = a.Audits[entry.Address]
+	}
+	return true
+}

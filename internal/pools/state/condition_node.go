@@ -1,0 +1,73 @@
+package state
+
+// Why the primary of a node with replicas goes out.
+const (
+	PrimaryLost    Code = "primary_lost"    // it is silent, and a replica has lost its link
+	PrimaryDemoted Code = "primary_demoted" // somebody has made it a replica
+	Superseded     Code = "superseded"      // the server at Address has a later term
+	SwitchingOver  Code = "switching_over"
+)
+
+// Why a node has no primary. Each can also have a Choice with its Keys, and a replica at GapAt with its Gap.
+const (
+	// AwaitsServer is for the server at Address, which may have the latest writes. Detail is its error, unless it is silent.
+	AwaitsServer    Code = "awaits_server"
+	UnprovenReplica Code = "unproven_replica" // it may have been dropped before the primary failed
+	NoPrimary       Code = "no_primary"       // all servers are replicas
+	PrimaryEmptied  Code = "primary_emptied"  // and no replica was in sync
+	PrimaryBehind   Code = "primary_behind"   // a replica with a gap has later data
+	KeysElsewhere   Code = "keys_elsewhere"   // the first server, at Address, is empty, unlike the one at Other
+	MixedNodes      Code = "mixed_nodes"      // the servers at Address and Other are from different nodes
+)
+
+// Why a replica is dropped. It can also be NoAnswer, RefusesCommand or Restarted.
+const (
+	NotAttached     Code = "not_attached"
+	PromotedByOther Code = "promoted_by_other"
+	FollowsFormer   Code = "follows_former"
+	LinkLost        Code = "link_lost"
+	Lagging         Code = "lagging" // Detail is the limit
+	CannotLoadCopy  Code = "cannot_load_copy"
+	CannotConnect   Code = "cannot_connect" // to the primary at Address
+	AboutToStop     Code = "about_to_stop"
+	NeedsFullCopy   Code = "needs_full_copy" // because of its Gap
+	LeavesNode      Code = "leaves_node"
+)
+
+// Why commands wait for a replica that may have replaced the primary at Other, before the present controller began.
+const (
+	UnconfirmedSilent    Code = "unconfirmed_silent"
+	UnconfirmedRestarted Code = "unconfirmed_restarted" // it may have passed its role on to the silent server at Address
+)
+
+// Why a server is not attached. Keys is the number that a full copy would delete, Address its own, and Other that of the primary.
+const (
+	AttachFailed     Code = "attach_failed" // Detail is the error
+	SameAsPrimary    Code = "same_as_primary"
+	OfOtherNode      Code = "of_other_node" // the node is called Name, and Detail lists the servers of its pool
+	HasLaterTerm     Code = "has_later_term"
+	Diverged         Code = "diverged" // it may have writes that the primary has lost in a restart
+	DivergedWithGap  Code = "diverged_with_gap"
+	UnrelatedData    Code = "unrelated_data"
+	GapAgain         Code = "gap_again"         // its next full copy waits
+	IncompatibleCopy Code = "incompatible_copy" // Detail is from package traits; it can have a Gap, too
+)
+
+// Why a server can be neither the primary nor a replica of a node with replicas. OfPrimary can be set.
+const (
+	OldVersion         Code = "old_version"        // Detail is the version
+	RefusesInspection  Code = "refuses_inspection" // Detail is the error
+	LacksCommand       Code = "lacks_command"      // Name
+	ForbidsCommand     Code = "forbids_command"    // Name; Detail is what ACL DRYRUN says
+	WatchedBySentinel  Code = "watched_by_sentinel"
+	DeletesBeforeLoad  Code = "deletes_before_load"   // the setting Name has the value Detail
+	HidesStaleData     Code = "hides_stale_data"      // likewise
+	NeedsOwnReplicas   Code = "needs_own_replicas"    // likewise
+	HasReplicaofInFile Code = "has_replicaof_in_file" // Detail is the path
+)
+
+// StopSetting and StopValue are the setting of Redis with which a server announces its stop. A restart resets it.
+const (
+	StopSetting = "replica-priority"
+	StopValue   = "0"
+)

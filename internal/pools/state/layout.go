@@ -1,0 +1,198 @@
+package state
+
+import (
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ringmain/router"
+)
+
+// Hashing has the settings of a pool that decide where keys are, besides its servers.
+type Hashing struct {
+	Distribution string `json:"distribution"`
+	Hash         string `json:"hash"`
+	HashTag      string `json:"hash_tag"`
+}
+
+// Placement returns a hash of the settings and the number of the refuge. Earlier releases compare it.
+func (h Hashing) Placement(refuge int) string {
+	sum := fnv.New64a()
+	_, _ = fmt.Fprintf(sum, "%q %q %q %d", h.Distribution, h.Hash, h.HashTag, refuge)
+	return strconv.FormatUint(sum.Sum64(), 16)
+}
+
+// Layout decides which server each key belongs to. It must not change once it is passed on.
+type Layout struct {
+	Hashing
+	// Servers has the list. The index of a server is its slot.
+	Servers []Listed `json:"servers"`
+	// Order has the slots in the order that some distributions depend on. Slots that it lacks follow in ascending order.
+	Order []int `json:"order,omitempty"`
+	// Vacated has the slots of the servers whose keys a drain has moved to their next choices, in ascending order.
+	Vacated []int `json:"vacated,omitempty"`
+}
+
+// InOrder returns the slots that have a server, see Order.
+func (l Layout) InOrder() (slots []int) {
+	ordered := make([]bool, len(l.Servers))
+	for _, i := range l.Order {
+		ordered[i] = true
+		if l.Servers[i].Name != "" {
+			slots = append(slots, i)
+		}
+	}
+	for i, s := range l.Servers {
+		if s.Name != "" && !ordered[i] {
+			slots = append(slots, i)
+		}
+	}
+	return slots
+}
+
+// Rule returns the rest of the layout in the form that package router needs.
+func (l Layout) Rule() router.Rule {
+	return router.Rule{Distribution: l.Distribution, Hash: l.Hash, HashTag: l.HashTag, Vacated: router.NewServerSet(l.Vacated...)}
+}
+
+// Listing places the keys of a pool with server slots.
+func (l Layout) Listing(in *router.Snapshot, pool router.Scope) (*router.Listing, error) {
+	var slots []router.Slot
+	for _, i := range l.InOrder() {
+		slots = append(slots, router.Slot{Index: i, Name: l.Servers[i].Name, Address: l.Servers[i].Address, Weight: l.Servers[i].Weight})
+	}
+	return in.ListBy(pool, slots, l.Rule())
+}
+
+// Owner returns a function that finds the slot of a key's server, or an error that says why the layout is invalid.
+func (l Layout) Owner() (func(key []byte) int, error) {
+	empty, err := router.New(1, []router.Pool{{Name: "any", Servers: []router.Server{{Name: "any", Weight: 1}}, Slots: len(l.Servers) + 1, KeepOrder: true}}, nil)
+	if err != nil {
+		return nil, err
+	}
+	listing, err := l.Listing(empty, 0)
+	if err != nil {
+		return nil, err
+	}
+	placed := empty.WithListing(0, listing)
+	return func(key []byte) int { return int(placed.Home(0, key).Server) }, nil
+}
+
+// HasKeys reports whether keys belong to the server in a slot.
+func (l Layout) HasKeys(slot int) bool {
+	return slot < len(l.Servers) && l.Servers[slot].Weight > 0 && !slices.Contains(l.Vacated, slot)
+}
+
+// Compact returns the layout with its servers in their order and without empty slots, and the former slot of each.
+func (l Layout) Compact() (_ Layout, slots []int) {
+	short := Layout{Hashing: l.Hashing}
+	slots = l.InOrder()
+	for k, i := range slots {
+		if short.Servers = append(short.Servers, l.Servers[i]); slices.Contains(l.Vacated, i) {
+			short.Vacated = append(short.Vacated, k)
+		}
+	}
+	return short, slots
+}
+
+// WithKeys returns the servers with a weight, in their order.
+func (l Layout) WithKeys() []Listed {
+	short, _ := l.Compact()
+	return WithKeys(short.Servers)
+}
+
+// InSlotsOf returns the layout with other slots. A server whose address is in the list gets its slot there, and all others get free ones.
+// A node keeps the primary that it has in the list.
+// slots is as in Settings.
+func (l Layout) InSlotsOf(list []Listed, slots int) (Layout, error) {
+	taken := slices.Clone(list)
+	next := Layout{Hashing: l.Hashing, Servers: make([]Listed, len(taken))}
+	for _, k := range l.InOrder() {
+		s := l.Servers[k]
+		i := slices.IndexFunc(taken, func(t Listed) bool { return t.Name != "" && s.Has(t.Address) })
+		if i >= 0 {
+			s = s.WithPrimary(taken[i].Address)
+		} else {
+			if i = FreeSlot(taken, slots); i < 0 {
+				return next, Refused("too many servers would be in the list during the move: replace them in several steps")
+			}
+			if i == len(taken) {
+				taken, next.Servers = append(taken, Listed{}), append(next.Servers, Listed{})
+			}
+			taken[i] = s
+		}
+		if next.Servers[i], next.Order = s, append(next.Order, i); slices.Contains(l.Vacated, k) {
+			next.Vacated = append(next.Vacated, i)
+		}
+	}
+	slices.Sort(next.Vacated)
+	return next, nil
+}
+
+// Equal reports whether two layouts are the same, including the slots.
+func (l Layout) Equal(other Layout) bool {
+	return l.Hashing == other.Hashing && slices.Equal(l.Servers, other.Servers) && slices.Equal(l.InOrder(), other.InOrder()) && slices.Equal(l.Vacated, other.Vacated)
+}
+
+// Reaches reports whether the layout has the servers and the hash settings of a configuration. Drains and failovers do not count.
+func (l Layout) Reaches(file Layout) bool {
+	return l.Hashing == file.Hashing && slices.Equal(l.WithKeys(), file.WithPrimariesOf(l).WithKeys())
+}
+
+// IsValid checks the indexes in a layout from outside.
+func (l Layout) IsValid() bool {
+	return !slices.ContainsFunc(slices.Concat(l.Order, l.Vacated), func(i int) bool { return i < 0 || i >= len(l.Servers) })
+}
+
+// Placement returns a hash of everything that decides which name a key belongs to, and the number of the refuge.
+func (l Layout) Placement(refuge int) string {
+	h := fnv.New64a()
+	_, _ = fmt.Fprintf(h, "%q", l.Hashing.Placement(refuge))
+	for _, i := range l.InOrder() {
+		if s := l.Servers[i]; s.Weight > 0 {
+			_, _ = fmt.Fprintf(h, " %q %d", s.Name, s.Weight)
+		}
+		if slices.Contains(l.Vacated, i) {
+			_, _ = fmt.Fprint(h, " vacated")
+		}
+	}
+	return strconv.FormatUint(h.Sum64(), 16)
+}
+
+// Stamp returns a hash of the whole layout, including slots and addresses. It is never 0.
+func (l Layout) Stamp() uint64 {
+	h := fnv.New64a()
+	_, _ = fmt.Fprint(h, l.Placement(0), l.Vacated)
+	for _, i := range l.InOrder() {
+		if s := l.Servers[i]; s.Weight > 0 {
+			_, _ = fmt.Fprint(h, i, s.Address)
+		}
+	}
+	return h.Sum64()>>16 + 1
+}
+
+// Declaration is what proxies must know besides the uses of the servers, see Lists.Declare.
+type Declaration struct {
+	Layout Layout
+	// Copies is set while keys are being copied. Earlier releases must not use such a plan.
+	Copies bool
+	// Intent is the request of an operator that the next coordinator must take up again, or nil.
+	Intent *ListChange
+	// ID is that of the pool, and Epoch that of its markers. They can be "" and 0 in a plan that a coordinator has found.
+	ID    string
+	Epoch uint64
+}
+
+// Fingerprint returns a short name for the hash settings and the servers of a layout, whatever their order and roles.
+func Fingerprint(l Layout) string {
+	list := WithKeys(l.Servers)
+	slices.SortFunc(list, func(a, b Listed) int { return strings.Compare(a.Name, b.Name) })
+	h := fnv.New64a()
+	_, _ = fmt.Fprint(h, l.Hashing)
+	for _, s := range list {
+		_, _ = fmt.Fprintf(h, "%q %q %d ", s.Name, NewAddresses(s.Servers()...), s.Weight)
+	}
+	return strconv.FormatUint(h.Sum64(), 16)
+}

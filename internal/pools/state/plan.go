@@ -1,0 +1,352 @@
+package state
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"ringmain/router"
+)
+
+// Unused is the reason in Planned.Down for a server that was never in use.
+const Unused = "is not in use yet"
+
+// SplitNotice returns the run id and the plan in a value of NoticeKey, see PutNotice.
+func SplitNotice(notice string) (runID, plan string, ok bool) {
+	runID, rest, _ := strings.Cut(notice, " ")
+	_, rest, _ = strings.Cut(rest, " ")
+	_, plan, ok = strings.Cut(rest, " ")
+	return runID, plan, ok
+}
+
+// Plan says how the proxies of a fleet use the servers of a pool. Only the coordinator changes the plan. It keeps the plan
+// in a store, and writes a copy to each server: the notice. All proxies read the notices.
+type Plan struct {
+	// Format is the format of the pool, as encode has stated it. A coordinator of 0.3.0 leaves it out.
+	Format int `json:"format,omitempty"`
+	// Fleet is a random name that the plan got when it was first stored.
+	Fleet string `json:"fleet"`
+	// ID is that of the pool. Recorded is the epoch of the markers when the plan was made. A coordinator of 0.3.0 leaves both out.
+	ID       string `json:"id,omitempty"`
+	Recorded uint64 `json:"recorded,omitempty"`
+	// Epoch grows with each change, Term with each new coordinator.
+	Epoch uint64 `json:"epoch"`
+	Term  uint64 `json:"term"`
+	// By is the name of the coordinator that stored the plan. Host is the address of its machine, or "" if the address is
+	// not known.
+	By   string `json:"by"`
+	Host string `json:"host,omitempty"`
+	// Placement is a hash of Hashing and Refuge. Earlier releases only use a plan with the hash of their own settings, and write
+	// neither of these fields. So a plan that they must not use has a suffix here.
+	Placement string `json:"placement"`
+	// Hashing has the hash settings that all proxies use. Refuge is the database of the notices.
+	Hashing *Hashing `json:"hashing,omitempty"`
+	Refuge  int      `json:"refuge,omitempty"`
+	// Vacated is as in Layout. Copies and Intent are as in Declaration.
+	Vacated []int       `json:"vacated,omitempty"`
+	Copies  bool        `json:"copies,omitempty"`
+	Intent  *ListChange `json:"intent,omitempty"`
+	// Servers says how each server is used. The index of a server is its server slot, see Listed.
+	Servers []Planned `json:"servers"`
+	// Moved is the epoch of the plan that announced the latest move of keys to other servers.
+	Moved uint64 `json:"moved,omitempty"`
+	// Change is the change that is being prepared, or nil.
+	Change *Change `json:"change,omitempty"`
+}
+
+// FirstPlan returns a plan with this list of servers. None of them is in use yet. Use it for CoordinatorSettings.Last if the
+// proxy knows no plan.
+func FirstPlan(list []Listed) *Plan {
+	p := &Plan{}
+	for _, s := range list {
+		p.Servers = append(p.Servers, Planned{Listed: s, Down: Unused})
+	}
+	return p
+}
+
+// Change is the first step of a change to the plan: proxies stop using the places that keys will leave, but do not use
+// the new places yet.
+type Change struct {
+	// Server is the server that fails, is drained, or returns. If Server is listChange, the list of servers changes. Then
+	// commands wait if the place of their key will change.
+	Server int `json:"server"`
+	// If a server fails, Down is the reason, as in Planned, and the server's pending commands fail. If a server is drained or
+	// returns, Down is "", and commands for this server wait.
+	Down string `json:"down,omitempty"`
+	// Next says how the servers will be used after the change. It is empty if a server fails. If a server returns, Next already
+	// places the server's keys on this server, so commands on these keys wait, too.
+	Next []Planned `json:"next,omitempty"`
+	// For a change of the list, Hashing and Vacated are those of the next plan.
+	Hashing *Hashing `json:"hashing,omitempty"`
+	Vacated []int    `json:"vacated,omitempty"`
+}
+
+// AllServers is the Server of a Change that concerns all servers.
+const AllServers = -1
+
+// Apply returns what event loops need to follow the plan: the view, how each server is used, and the server whose commands
+// wait, or -1 if there is none.
+func (p *Plan) Apply(refuge int) (view router.View, uses []Use, held int) {
+	servers, held := p.Servers, p.Held()
+	uses = make([]Use, len(servers))
+	for i, s := range servers {
+		uses[i] = s.use()
+	}
+	switch {
+	case p.Change == nil, p.Moves():
+	case p.Change.Down != "":
+		uses[p.Change.Server].Down = p.Change.Down
+	default:
+		servers = p.Change.Next
+	}
+	return viewOf(servers, refuge), uses, held
+}
+
+// Layout returns the layout of the plan. own has the hash settings of this proxy, which are those of a plan without any.
+func (p *Plan) Layout(own Hashing) Layout {
+	return Layout{Hashing: *cmp.Or(p.Hashing, &own), Servers: p.List(), Vacated: p.Vacated}
+}
+
+// Next returns the layout and the view after the change of the list that is being prepared. Call it only if Moves is true.
+func (p *Plan) Next(own Hashing, refuge int) (Layout, router.View) {
+	c := p.Change
+	return Layout{Hashing: *cmp.Or(c.Hashing, p.Hashing, &own), Servers: ListOf(c.Next), Vacated: c.Vacated}, viewOf(c.Next, refuge)
+}
+
+// Suits reports whether a proxy with these settings can use the plan.
+func (p *Plan) Suits(own Hashing, refuge int) bool {
+	if p.Format > Format {
+		return false
+	}
+	if p.Hashing == nil {
+		return p.Placement == own.Placement(refuge)
+	}
+	return p.Refuge == refuge
+}
+
+// Declare sets the fields that a Declaration has.
+func (p *Plan) Declare(d Declaration, refuge int) {
+	p.ID = d.ID
+	p.Recorded = d.Epoch
+	p.Hashing, p.Refuge, p.Vacated, p.Copies, p.Intent = &d.Layout.Hashing, refuge, d.Layout.Vacated, d.Copies, d.Intent
+	if p.Placement = d.Layout.Hashing.Placement(refuge); p.Copies || len(p.Vacated) > 0 {
+		p.Placement += " moves"
+	}
+}
+
+// Moves reports whether a change of the list is being prepared.
+func (p *Plan) Moves() bool { return p.Change != nil && p.Change.Server == AllServers }
+
+// List returns the list of servers.
+func (p *Plan) List() []Listed { return ListOf(p.Servers) }
+
+// Held returns the server whose commands wait until the next plan, or -1 if there is none.
+func (p *Plan) Held() int {
+	if p.Change == nil || p.Change.Down != "" || p.Moves() {
+		return -1
+	}
+	return p.Change.Server
+}
+
+// Planned says how a server is used.
+type Planned struct {
+	Listed
+	// If the server is out, Down is the reason, for example "is unreachable". If the server is in use, Down is "".
+	Down  string `json:"down,omitempty"`
+	RunID string `json:"run_id,omitempty"`
+	// Rerouted is set if other servers serve the server's keys. Dirty is set if this server's own refuge may have old
+	// values. A dirty refuge is not used.
+	Rerouted bool `json:"rerouted,omitempty"`
+	Dirty    bool `json:"dirty,omitempty"`
+	// Recorded is set if proxies must add the keys that they write in refuges to the server's record. The text of such a plan
+	// lacks Rerouted, so releases without records do not serve these keys at all.
+	Recorded bool `json:"recorded,omitempty"`
+	// Drained is set if the server stays out until an operator undrains it.
+	Drained bool `json:"drained,omitempty"`
+	// Leftovers is set if the server may still have keys that a change of the list has given to other servers.
+	Leftovers bool `json:"leftovers,omitempty"`
+	Holdings
+	// Replication is as in Status.
+	Replication *Replication `json:"replication,omitempty"`
+}
+
+// plannedText is Planned without its methods for JSON.
+type plannedText Planned
+
+// MarshalJSON implements json.Marshaler.
+func (s Planned) MarshalJSON() ([]byte, error) {
+	s.Rerouted, s.Recorded = s.Rerouted && !s.Recorded, s.Rerouted && s.Recorded
+	return json.Marshal(plannedText(s))
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (s *Planned) UnmarshalJSON(text []byte) error {
+	err := json.Unmarshal(text, (*plannedText)(s))
+	s.Rerouted = s.Rerouted || s.Recorded
+	return err
+}
+
+func (s *Planned) use() Use {
+	return Use{Listed: s.Listed, Down: s.Down, RunID: s.RunID, Drained: s.Drained, Leftovers: s.Leftovers, Recorded: s.Recorded,
+		Holdings: s.Holdings, Replication: s.Replication}
+}
+
+// PlanServers returns a list for Plan.Servers. For each server, it combines the information from the parameters uses and v.
+func PlanServers(uses []Use, v router.View) []Planned {
+	servers := make([]Planned, len(uses))
+	for i, u := range uses {
+		if u.Name != "" {
+			servers[i] = Planned{Listed: u.Listed, Down: u.Down, RunID: u.RunID, Rerouted: v.Rerouted.Has(i), Dirty: v.Dirty.Has(i), Drained: u.Drained, Leftovers: u.Leftovers, Recorded: u.Recorded}
+			servers[i].Holdings = u.Holdings
+			servers[i].Replication = u.Replication
+		}
+	}
+	return servers
+}
+
+// WithView returns a copy of servers in which the view v decides which servers are rerouted and dirty. In this copy, all
+// servers that are not out in v are in use.
+func WithView(servers []Planned, v router.View) []Planned {
+	next := slices.Clone(servers)
+	for i := range next {
+		s := &next[i]
+		s.Rerouted, s.Dirty = v.Rerouted.Has(i), v.Dirty.Has(i)
+		if !v.Out.Has(i) {
+			s.Down = ""
+		}
+	}
+	return next
+}
+
+// viewOf returns the view that belongs to the servers of a plan. refuge is the number of the refuge database.
+func viewOf(servers []Planned, refuge int) router.View {
+	v := router.View{Refuge: int32(refuge)}
+	var out, rerouted, dirty []int
+	for i, s := range servers {
+		if s.Down != "" && s.Name != "" {
+			out = append(out, i)
+		}
+		if s.Rerouted {
+			rerouted = append(rerouted, i)
+		}
+		if s.Dirty {
+			dirty = append(dirty, i)
+		}
+	}
+	v.Out, v.Rerouted, v.Dirty = router.NewServerSet(out...), router.NewServerSet(rerouted...), router.NewServerSet(dirty...)
+	return v
+}
+
+// EpochOf returns the epoch of the plan in a text from the store, or 0 if the text is not a plan.
+func EpochOf(text string) uint64 {
+	p, err := DecodePlan(text)
+	if err != nil {
+		return 0
+	}
+	return p.Epoch
+}
+
+// LayoutIn returns Plan.Layout for a text from the store. It has no servers if the text is not a plan.
+func LayoutIn(text string, own Hashing) Layout {
+	p, err := DecodePlan(text)
+	if err != nil {
+		return Layout{}
+	}
+	return p.Layout(own)
+}
+
+// consistent checks the rules that Apply relies on.
+func (p *Plan) consistent() bool {
+	if len(p.Servers) > MaxSlots || !p.Layout(Hashing{}).IsValid() {
+		return false
+	}
+	c := p.Change
+	if c == nil {
+		return true
+	}
+	if c.Server < AllServers || c.Server >= len(p.Servers) { // neither listChange nor a slot
+		return false
+	}
+	if len(c.Next) > MaxSlots || !(Layout{Servers: ListOf(c.Next), Vacated: c.Vacated}).IsValid() {
+		return false
+	}
+	// If a server is drained or returns, Next has all slots.
+	if c.Server != AllServers && c.Down == "" && len(c.Next) != len(p.Servers) {
+		return false
+	}
+	return true
+}
+
+// NoticeKey is a key in the refuge of each server. Its value is the notice, the server's copy of the plan.
+const NoticeKey = "__ringmain:plan"
+
+// PutNotice is the script that writes a plan to a server, unless the server has a newer plan of the same fleet. KEYS[1]
+// is NoticeKey, ARGV[1] is the name of the fleet, ARGV[2] is the epoch, and ARGV[3] is the plan. The script returns 0
+// if the server has a newer plan, 1 if the server now has this plan, and 2 if this plan has replaced the plan of
+// another fleet.
+//
+// The value begins with the server's run id, because a notice is valid only in the process that it was written to. A
+// restarted server may have loaded an old notice from its disk. A full server takes the notice as it takes a marker, see replaceMarker.
+const PutNotice = `local id = string.match(redis.call('INFO', 'server'), 'run_id:(%w+)')
+local old = redis.call('GET', KEYS[1])
+local done = 1
+if old then
+  local run, fleet, epoch = string.match(old, '^(%w+) (%w+) (%d+) ')
+  if run == id and fleet ~= ARGV[1] then done = 2 end
+  if run == id and fleet == ARGV[1] and tonumber(epoch) > tonumber(ARGV[2]) then return 0 end
+end
+local new = id .. ' ' .. ARGV[1] .. ' ' .. ARGV[2] .. ' ' .. ARGV[3]
+local set = redis.pcall('SET', KEYS[1], new)
+if set.err then
+  if not string.find(set.err, 'OOM') then return set end
+  redis.call('UNLINK', KEYS[1])
+  redis.call('SET', KEYS[1], new)
+end
+return done`
+
+// IsReplicated reports whether the node has replicas, or has had some.
+func (s *Planned) IsReplicated() bool { return s.Replication != nil || s.Replicas != "" }
+
+// KnowsReplica reports whether the plan has the process with a run id as a replica of the process primary.
+func (p *Plan) KnowsReplica(runID, primary string) bool {
+	for i := range p.Servers {
+		r := p.Servers[i].Replication
+		if r == nil || r.Primary != primary {
+			continue
+		}
+		for _, replica := range r.Replicas {
+			if replica.RunID == runID {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// IsOfSameFleet reports whether a text from the store is a plan of the same fleet.
+func (p *Plan) IsOfSameFleet(text string) bool {
+	stored, err := DecodePlan(text)
+	return err == nil && stored.Fleet != "" && stored.Fleet == p.Fleet
+}
+
+// UnusedServers returns Plan.Servers for a layout whose servers are not in use yet.
+func UnusedServers(l Layout) []Planned {
+	servers := make([]Planned, len(l.Servers))
+	for i, s := range l.Servers {
+		if s.Name != "" {
+			servers[i] = Planned{Listed: s, Down: Unused}
+		}
+	}
+	return servers
+}
+
+// IsUnused reports whether the plan is that of a pool which has never started.
+func (p *Plan) IsUnused() bool {
+	return p.ID == "" && p.Change == nil && !slices.ContainsFunc(p.Servers, func(s Planned) bool { return s.RunID != "" })
+}
+
+// UsesServers reports whether the plan has any server in use.
+func (p *Plan) UsesServers() bool {
+	return slices.ContainsFunc(p.Servers, func(s Planned) bool { return s.Name != "" && s.Down == "" })
+}

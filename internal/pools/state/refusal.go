@@ -1,0 +1,18 @@
+package state
+
+import "errors"
+
+// Refusal is the error for a request that the state of the servers does not allow. If Drain or
+// Undrain returns it, Reason is a clause about the server, such as "is drained already".
+type Refusal struct {
+	Reason string
+	// Done is set if there is nothing to do, because the servers are already used as requested.
+	Done bool
+}
+
+func (r Refusal) Error() string { return r.Reason }
+
+func Refused(reason string) error { return Refusal{Reason: reason} }
+
+// ErrStopping is the error for requests after Run has ended.
+var ErrStopping = errors.New("this pool is just changing, or Ringmain is stopping: try again later")
