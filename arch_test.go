@@ -39,7 +39,7 @@ var mayImport = map[string][]string{
 	"lock":     {"voting", "resp"},
 	"counter":  {"voting", "resp"},
 	"topology": {"advice", "coordination", "erase", "move", "pace", "record", "remote", "replio", "replset", "resp", "router", "serverinfo", "state", "traits"},
-	"move":     {"erase", "ioloop", "pace", "resp", "serverinfo", "traits"},
+	"move":     {"erase", "ioloop", "pace", "resp", "serverinfo", "state", "traits"},
 	"traits":   {"resp", "serverinfo"},
 	"pace":     {"backend", "ioloop"},
 

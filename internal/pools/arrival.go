@@ -335,9 +335,9 @@ func (p *pool) findArrival(ctx context.Context) {
 func (p *pool) finishArrival(ctx context.Context) {
 	r, a := p.arrival, p.access.Load()
 	defer close(r.swept)
-	report := func(phase move.Phase, note string) {
+	report := func(phase move.Phase, note string, awaited state.Condition) {
 		if b := p.handovers.Load(); b != nil {
-			b.Update(func(s *move.Status) { s.Phase, s.Note = phase, note })
+			b.Update(func(s *move.Status) { s.Phase, s.Note, s.Condition = phase, note, awaited })
 		}
 	}
 	note := ""
@@ -359,7 +359,7 @@ func (p *pool) finishArrival(ctx context.Context) {
 	if err := deleteArrival(ctx, a); err == nil {
 		p.log.Info("the keys have moved to the Redis Cluster: managed: true is no longer needed")
 	}
-	report(move.Done, note)
+	report(move.Done, note, state.Condition{})
 }
 
 // emptyFormer empties the former server at an address if it still is the same process, and no other proxy has managed it since, as after

@@ -12,10 +12,12 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/serverinfo"
 )
@@ -195,7 +197,7 @@ func (r *arrival) checkOriginals(ctx context.Context, from *pool, cluster side) 
 
 // secureCluster waits until the replicas and disks of all primaries have the keys that these have now. It returns the addresses of those
 // that are not the processes that got the copies, or ok is false if ctx ends. report gets what it waits for.
-func (p *pool) secureCluster(ctx context.Context, report func(move.Phase, string)) (restarted []string, ok bool) {
+func (p *pool) secureCluster(ctx context.Context, report func(move.Phase, string, state.Condition)) (restarted []string, ok bool) {
 	a := p.access.Load()
 	// Earlier releases did not record the processes, so those that answer first count.
 	learns := len(p.arrival.Primaries) == 0
@@ -204,9 +206,9 @@ func (p *pool) secureCluster(ctx context.Context, report func(move.Phase, string
 	secured := map[string]bool{}
 	for tick := pace.Every(a.World, handoverPause); ; {
 		primaries := primariesIn(p.Layout())
-		note := ""
+		var awaited state.Condition
 		if len(primaries) == 0 {
-			note = "the keys stay on their former servers, too, until a node of the Redis Cluster answers"
+			awaited.Code = state.AwaitsCluster
 		}
 		for _, address := range primaries {
 			if secured[address] {
@@ -225,17 +227,18 @@ func (p *pool) secureCluster(ctx context.Context, report func(move.Phase, string
 				takers = append(takers, securing.RunID)
 			}
 			if err != nil {
-				waits = "an answer: " + err.Error()
+				waits = state.Condition{Code: state.AwaitsAnswer, Detail: err.Error()}
 			}
-			secured[address] = waits == ""
-			if waits != "" {
-				note = fmt.Sprintf("the keys stay on their former servers, too, while node %s waits for %s", address, waits)
+			secured[address] = waits.IsZero()
+			if !waits.IsZero() {
+				awaited = waits
+				awaited.Node = address
 			}
 		}
-		if note == "" {
+		if awaited.IsZero() {
 			return slices.DeleteFunc(primaries, func(address string) bool { return slices.Contains(takers, securings[address].RunID) }), true
 		}
-		report(move.Securing, note)
+		report(move.Securing, advice.ArrivalWaits(awaited), awaited)
 		if !tick.Wait(ctx, nil) {
 			return nil, false
 		}
@@ -243,7 +246,7 @@ func (p *pool) secureCluster(ctx context.Context, report func(move.Phase, string
 }
 
 // checkArrived waits until the former servers can be emptied. It returns onlyCopies if they cannot, or the error of ctx.
-func (p *pool) checkArrived(ctx context.Context, report func(move.Phase, string)) error {
+func (p *pool) checkArrived(ctx context.Context, report func(move.Phase, string, state.Condition)) error {
 	r, a := p.arrival, p.access.Load()
 	if r.Refuge != 0 {
 		return nil

@@ -10,6 +10,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
 	"ringmain/proxy"
 	"ringmain/proxy/servers"
@@ -31,6 +32,7 @@ type checks struct {
 // status is the state of a server. If rerouted is set, the server is out, and other servers have taken over its keys.
 type status struct {
 	health.Verdict
+	condition   state.Condition // what Reason describes
 	rerouted    bool
 	holdings    state.Holdings
 	replication *state.Replication // see state.Status
@@ -82,7 +84,9 @@ func newChecks(p *pool) *checks {
 // first returns the state of a new server whose health checks begin with v.
 func (h *checks) first(v health.Verdict) status {
 	if h.pool.Config().IsManaged() {
-		v.State, v.Reason = health.Down, "is not in use yet"
+		unused := state.Condition{Code: state.NotInUseYet}
+		v.State, v.Reason = health.Down, advice.Clause(advice.Subject{}, unused)
+		return status{Verdict: v, condition: unused}
 	}
 	return status{Verdict: v}
 }
@@ -214,5 +218,5 @@ func (h *checks) setStatus(slot int, s state.Status) {
 	if s.Replication != nil && s.Replication != h.statuses[slot].replication {
 		h.pool.replicas.note(h.pool.Layout().Slots[slot].Name, s.Replication)
 	}
-	h.statuses[slot] = status{now, s.Rerouted, s.Holdings, s.Replication}
+	h.statuses[slot] = status{now, s.Condition, s.Rerouted, s.Holdings, s.Replication}
 }

@@ -112,6 +112,7 @@ func (h host) Status(slot int) state.Status {
 	s := h.checks.status(slot)
 	return state.Status{
 		InUse: s.State == health.Up, Rerouted: s.rerouted, Reason: s.Reason, Since: s.Since, Holdings: s.holdings, Replication: s.replication,
+		Condition: s.condition,
 	}
 }
 

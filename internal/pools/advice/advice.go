@@ -9,6 +9,9 @@ type Subject struct{ Pool, Node string }
 
 // Clause returns what holds for a server or a node, such as "does not answer". It can end with advice, and is "" for no condition.
 func Clause(about Subject, c state.Condition) string {
+	if c.Text != "" {
+		return c.Text
+	}
 	switch c.Code {
 	case "":
 		return ""
@@ -19,7 +22,10 @@ func Clause(about Subject, c state.Condition) string {
 	case state.Restarted:
 		return "has been restarted"
 	}
-	for _, clause := range []func(Subject, state.Condition) string{ofPrimary, ofElection, ofDrop, ofAttachment, ofUnfit} {
+	groups := []func(Subject, state.Condition) string{
+		ofHealth, ofUse, ofData, ofDoubt, ofPool, ofMove, ofPrimary, ofElection, ofDrop, ofAttachment, ofUnfit,
+	}
+	for _, clause := range groups {
 		if text := clause(about, c); text != "" {
 			return text
 		}

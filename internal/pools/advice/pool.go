@@ -2,7 +2,6 @@ package advice
 
 import (
 	"fmt"
-	"slices"
 
 	"ringmain/internal/pools/state"
 )
@@ -15,18 +14,62 @@ func Counted[N int | int64](n N, noun string) string {
 	return fmt.Sprint(n, " ", noun, "s")
 }
 
-// MixedPools is the clause for a pool whose nodes a and b are from the pools aHas and bHas.
-func MixedPools(a state.Listed, aHas state.Identity, b state.Listed, bHas state.Identity) string {
-	return fmt.Sprintf("its nodes are from different pools: node %q at %s is from one with the servers %v, and node %q at %s "+
-		"from one with %v. Correct the addresses, then restart Ringmain", a.Name, a.Address, aHas, b.Name, b.Address, bHas)
+// PoolWaits says why a pool does not start, or is "" for no condition.
+func PoolWaits(about Subject, c state.Condition) string {
+	switch c.Code {
+	case "":
+		return ""
+	case state.LayoutUndecided:
+		return "the pool waits: it " + Clause(about, c)
+	}
+	return "the pool waits, because " + Obstacle(about, c)
 }
 
-// StrangeRecord is the clause for a pool whose node s has a record with none of the nodes in the file.
-func StrangeRecord(s state.Listed, record []state.Listed) string {
-	name := ""
-	if k := slices.IndexFunc(record, func(other state.Listed) bool { return other.Has(s.Address) }); k >= 0 {
-		name = record[k].Name
+// ofPool returns the clause about a server of a pool that does not start.
+func ofPool(about Subject, c state.Condition) string {
+	switch {
+	case c.Code == state.LayoutUndecided:
+		return "is not in use, because the servers that do not answer may know better where the keys are. " +
+			"Bring them back, or accept old values and lost keys with: " + adoptCommand(about)
+	case c.HoldsStart():
+		return "is not in use, because the pool waits: " + Obstacle(about, c)
 	}
-	return fmt.Sprintf("node %q at %s is called %q in a pool with the servers %v, which may be somebody else's. Correct the "+
-		"address, or if that pool is yours, give this node its name there. Then restart Ringmain", s.Name, s.Address, name, state.IdentityOf("", record))
+	return ""
+}
+
+// Obstacle returns what keeps a pool from starting, as a clause that can follow "because".
+func Obstacle(about Subject, c state.Condition) string {
+	const sameURLs = "Give this member exactly the servers of the sidecars, and restart it"
+	switch c.Code {
+	case state.MixedPools:
+		return fmt.Sprintf("its nodes are from different pools: node %q at %s is from one with the servers %s, and node %q at %s "+
+			"from one with %s. Correct the addresses, then restart Ringmain", c.Node, c.Address, c.Servers, c.Name, c.Other, c.OtherServers)
+	case state.StrangeRecord:
+		return fmt.Sprintf("node %q at %s is called %q in a pool with the servers %s, which may be somebody else's. Correct the "+
+			"address, or if that pool is yours, give this node its name there. Then restart Ringmain", c.Node, c.Address, c.Name, c.Servers)
+	case state.NodesRetired:
+		return fmt.Sprintf("its nodes have been retired, and their keys have moved to %s. List the present "+
+			"servers, then restart Ringmain. Or begin a new, empty pool with: %s", c.Servers, adoptCommand(about))
+	case state.NodeWaits:
+		return fmt.Sprintf("node %q %s", c.Node, Clause(Subject{about.Pool, c.Node}, c.Underlying()))
+	case state.NodeSilent:
+		return fmt.Sprintf("node %q does not answer, and a new pool needs all its servers. "+
+			"Start it, or correct its address and restart this member", c.Node)
+	case state.ServerJustStarted:
+		return "a server has just started, and proxies need a few seconds to show their lists"
+	case state.AwaitsBadge:
+		return "a proxy on its servers has not shown its own list yet, which takes a few seconds"
+	case state.ProxyDissents:
+		return fmt.Sprintf("the proxy at %s uses node %q with another list of servers. %s. "+
+			"If only that proxy is wrong, correct or stop it", c.Address, c.Node, sameURLs)
+	case state.PlanLost:
+		return fmt.Sprintf("sidecars on node %q follow a plan that its servers have lost. Give this member all servers that "+
+			"ringmain servers shows on a sidecar, and restart it. If there are no others, begin a new pool with: %s", c.Node, adoptCommand(about))
+	case state.KeysUnreadable:
+		return fmt.Sprintf("the keys of node %q cannot be read: %s", c.Node, c.Detail)
+	case state.KeysMisplaced:
+		return fmt.Sprintf("node %q has keys that this list places on other servers. %s. "+
+			"If it has them already, keep those keys as strays with: %s", c.Node, sameURLs, adoptCommand(about))
+	}
+	return ""
 }

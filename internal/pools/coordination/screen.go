@@ -42,14 +42,14 @@ func (f *Follower) Screen(seen []Sighting, file, stored []state.Listed) (credibl
 			one = p.Identity()
 		}
 		if p.Identity().Differs(one, durable, "") {
-			return nil, advice.MixedPools(first, one, node, p.Identity())
+			return nil, advice.Obstacle(advice.Subject{}, state.MixedPoolsOf(first, one, node, p.Identity()))
 		}
 		if problem := findOtherRecord(seen, file, node, p.Identity(), durable); problem != "" {
 			return nil, problem
 		}
 		// Followers have always been free to list bare addresses.
 		if node.Name != node.Address && state.LeadsAway(p.List(), file) {
-			return nil, advice.StrangeRecord(node, p.List())
+			return nil, advice.Obstacle(advice.Subject{}, state.StrangeRecordOf(node, p.List()))
 		}
 	}
 	if len(credible) > 0 {
@@ -68,7 +68,7 @@ func findOtherRecord(seen []Sighting, file []state.Listed, node state.Listed, pl
 		}
 		m, ok := state.ParseMarker(seen[k].Marker)
 		if ok && m.IsOriginal(seen[k].RunID, own.Address) && !m.IsIdle() && m.Identity().Differs(planned, durable, "") {
-			return advice.MixedPools(own, m.Identity(), node, planned)
+			return advice.Obstacle(advice.Subject{}, state.MixedPoolsOf(own, m.Identity(), node, planned))
 		}
 	}
 	return ""

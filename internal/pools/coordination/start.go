@@ -14,12 +14,12 @@ func (c *Coordinator) Explain(server int, status state.Status) {
 	if status.InUse || server >= len(c.plan.Servers) || c.Resume() != nil {
 		return
 	}
-	if s := c.plan.Servers[server]; s.Replicas == "" || s.Down == status.Reason {
+	if s := c.plan.Servers[server]; s.Replicas == "" || s.Condition == status.Condition {
 		return
 	}
 	p := *c.plan
 	p.Servers = slices.Clone(p.Servers)
-	p.Servers[server].Down = status.Reason
+	p.Servers[server].Down, p.Servers[server].Condition = status.Reason, status.Condition
 	c.storePlan(p)
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
@@ -216,7 +217,7 @@ func (f *Fleet) obstacle() string {
 	if f.controller == nil {
 		return ""
 	}
-	return f.controller.Obstacle()
+	return advice.PoolWaits(advice.Subject{Pool: f.pool}, f.controller.Obstacle())
 }
 
 // name returns the name under which operators see this proxy.

@@ -14,6 +14,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
@@ -365,16 +366,17 @@ func (f *Fleet) use(ctx context.Context, p *state.Plan) error {
 // publish updates the state of a server for operators, and logs a message if this state has changed.
 func (f *Fleet) publish(i int, s state.Planned, p *state.Plan) {
 	was := f.host.Status(i)
-	now := state.Status{InUse: s.Down == "", Rerouted: s.Rerouted, Reason: s.Down, Since: f.world.Now(), Holdings: s.Holdings}
+	now := state.Status{InUse: s.Down == "", Rerouted: s.Rerouted, Condition: s.Condition, Since: f.world.Now(), Holdings: s.Holdings}
 	now.Replication = s.Replication
 	if now.InUse {
-		now.Reason = "is in use"
+		now.Condition = state.Condition{Code: state.InUse}
 	}
 	if slices.Contains(p.Vacated, i) {
 		now = now.Vacated(s.Drained)
 	}
+	now.Reason = advice.Clause(advice.Subject{Pool: f.pool, Node: s.Name}, now.Condition)
 	sameState := was.InUse == now.InUse && was.Rerouted == now.Rerouted
-	if sameState && (now.InUse || was.Reason == now.Reason) {
+	if sameState && (now.InUse || was.Condition == now.Condition) {
 		if was.Holdings != now.Holdings || was.Replication != now.Replication {
 			was.Holdings = now.Holdings
 			was.Replication = now.Replication

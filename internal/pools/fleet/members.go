@@ -227,7 +227,7 @@ func (f *Fleet) tellController() {
 		return
 	}
 	for i := range state.MaxSlots {
-		f.controller.HealthChanged(i, f.told[i])
+		f.controller.HealthChanged(i, state.Untyped(f.told[i]))
 	}
 	f.wakeUp()
 }

@@ -3,6 +3,8 @@ package move
 import (
 	"sync"
 	"time"
+
+	"ringmain/internal/pools/state"
 )
 
 // Phase is the part of a move that is in progress, or its outcome.
@@ -37,6 +39,8 @@ type Status struct {
 	Phase  Phase     `json:"phase"`
 	// Note says what the move waits for, why it has begun again or failed, or why it has forgotten keys.
 	Note string `json:"note,omitempty"`
+	// Condition is what Note describes, if that is a wait.
+	Condition state.Condition `json:"condition,omitzero"`
 	// The phase has Examined keys of an estimated Total.
 	Examined int64 `json:"examined"`
 	Total    int64 `json:"total"`
@@ -112,7 +116,12 @@ func (b *Board) Update(edit func(*Status)) {
 	if !b.status.Active() {
 		return
 	}
-	if edit(b.status); !b.status.Active() {
+	before := *b.status
+	edit(b.status)
+	if s := b.status; s.Condition == before.Condition && s.Note != before.Note {
+		s.Condition = state.Condition{} // it belongs to the former note
+	}
+	if !b.status.Active() {
 		b.order, b.status.Shifts = Order{}, nil
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
@@ -138,7 +139,7 @@ func (r *Sole) HealthChanged(ctx context.Context, server int, down string) {
 			s.SetDown(down)
 		}
 	})
-	r.controller.HealthChanged(server, down)
+	r.controller.HealthChanged(server, state.Untyped(down))
 	r.WakeUp()
 }
 
@@ -177,7 +178,9 @@ func (r *Sole) ChangeList(ctx context.Context, c state.ListChange) error {
 }
 
 // Trouble implements Rerouter.
-func (r *Sole) Trouble() string { return cmp.Or(r.controller.Obstacle(), EndedBecause(r.ended.Load())) }
+func (r *Sole) Trouble() string {
+	return cmp.Or(advice.PoolWaits(advice.Subject{Pool: r.pool}, r.controller.Obstacle()), EndedBecause(r.ended.Load()))
+}
 
 // EndedBecause says why rerouting has ended, and what to do. It returns "" if reason is nil.
 func EndedBecause(reason *string) string {
@@ -333,7 +336,7 @@ func (r *Sole) Serve(next router.View, uses []state.Use) {
 		panic("the controller has not checked a layout: " + err.Error())
 	}
 	r.forgetHealth(r.used.Swap(&l).Servers, l.Servers)
-	r.awaitsOperator.Store(slices.ContainsFunc(uses, func(u state.Use) bool { return u.AwaitsOperator }))
+	r.awaitsOperator.Store(slices.ContainsFunc(uses, func(u state.Use) bool { return u.Condition.AwaitsAdoption() }))
 	if !r.IsServed() {
 		close(r.served)
 	}
@@ -343,7 +346,7 @@ func (r *Sole) Serve(next router.View, uses []state.Use) {
 func (r *Sole) forgetHealth(before, now []state.Listed) {
 	for slot := range min(len(before), len(now)) {
 		if before[slot].Address != now[slot].Address && now[slot].Has(before[slot].Address) {
-			r.controller.HealthChanged(slot, "")
+			r.controller.HealthChanged(slot, state.Condition{})
 		}
 	}
 }

@@ -9,8 +9,12 @@ import (
 	"ringmain/router"
 )
 
-// Unused is the reason in Planned.Down for a server that was never in use.
+// Unused is Planned.Down for a server that was never in use. It is part of the format, because earlier releases compare with it.
 const Unused = "is not in use yet"
+
+func unused(s Listed) Planned {
+	return Planned{Listed: s, Down: Unused, Condition: Condition{Code: NotInUseYet}}
+}
 
 // SplitNotice returns the run id and the plan in a value of NoticeKey, see PutNotice.
 func SplitNotice(notice string) (runID, plan string, ok bool) {
@@ -60,7 +64,7 @@ type Plan struct {
 func FirstPlan(list []Listed) *Plan {
 	p := &Plan{}
 	for _, s := range list {
-		p.Servers = append(p.Servers, Planned{Listed: s, Down: Unused})
+		p.Servers = append(p.Servers, unused(s))
 	}
 	return p
 }
@@ -152,9 +156,10 @@ func (p *Plan) Held() int {
 // Planned says how a server is used.
 type Planned struct {
 	Listed
-	// If the server is out, Down is the reason, for example "is unreachable". If the server is in use, Down is "".
-	Down  string `json:"down,omitempty"`
-	RunID string `json:"run_id,omitempty"`
+	// Condition says why the server is out, and Down is its clause, which is all that 0.4.0 knows. Both are zero if it is in use.
+	Condition Condition `json:"condition,omitzero"`
+	Down      string    `json:"down,omitempty"`
+	RunID     string    `json:"run_id,omitempty"`
 	// Rerouted is set if other servers serve the server's keys. Dirty is set if this server's own refuge may have old
 	// values. A dirty refuge is not used.
 	Rerouted bool `json:"rerouted,omitempty"`
@@ -184,12 +189,13 @@ func (s Planned) MarshalJSON() ([]byte, error) {
 func (s *Planned) UnmarshalJSON(text []byte) error {
 	err := json.Unmarshal(text, (*plannedText)(s))
 	s.Rerouted = s.Rerouted || s.Recorded
+	s.Condition = cmp.Or(s.Condition, Untyped(s.Down))
 	return err
 }
 
 func (s *Planned) use() Use {
 	return Use{Listed: s.Listed, Down: s.Down, RunID: s.RunID, Drained: s.Drained, Leftovers: s.Leftovers, Recorded: s.Recorded,
-		Holdings: s.Holdings, Replication: s.Replication}
+		Condition: s.Condition, Holdings: s.Holdings, Replication: s.Replication}
 }
 
 // PlanServers returns a list for Plan.Servers. For each server, it combines the information from the parameters uses and v.
@@ -198,6 +204,7 @@ func PlanServers(uses []Use, v router.View) []Planned {
 	for i, u := range uses {
 		if u.Name != "" {
 			servers[i] = Planned{Listed: u.Listed, Down: u.Down, RunID: u.RunID, Rerouted: v.Rerouted.Has(i), Dirty: v.Dirty.Has(i), Drained: u.Drained, Leftovers: u.Leftovers, Recorded: u.Recorded}
+			servers[i].Condition = u.Condition
 			servers[i].Holdings = u.Holdings
 			servers[i].Replication = u.Replication
 		}
@@ -213,7 +220,7 @@ func WithView(servers []Planned, v router.View) []Planned {
 		s := &next[i]
 		s.Rerouted, s.Dirty = v.Rerouted.Has(i), v.Dirty.Has(i)
 		if !v.Out.Has(i) {
-			s.Down = ""
+			s.Down, s.Condition = "", Condition{}
 		}
 	}
 	return next
@@ -335,7 +342,7 @@ func UnusedServers(l Layout) []Planned {
 	servers := make([]Planned, len(l.Servers))
 	for i, s := range l.Servers {
 		if s.Name != "" {
-			servers[i] = Planned{Listed: s, Down: Unused}
+			servers[i] = unused(s)
 		}
 	}
 	return servers

@@ -27,20 +27,21 @@ type Status struct {
 	// If neither is set, commands on these keys fail.
 	InUse, Rerouted bool
 	Since           time.Time
-	// Reason explains the status with a clause such as "is unreachable".
-	Reason string
+	// Condition explains the status. Reason is its clause from package advice, such as "does not answer".
+	Condition Condition
+	Reason    string
 	Holdings
 	// Replication is nil unless the node has replicas, or has had some.
 	Replication *Replication
 }
 
-// Vacated returns the status that operators see if other servers have all keys of the server.
+// Vacated returns the status that operators see if other servers have all keys of the server. The caller must set Reason.
 func (s Status) Vacated(drained bool) Status {
 	switch {
 	case drained:
-		s.Reason = "is drained"
+		s.Condition = Condition{Code: Drained, Unadopted: s.Condition.Unadopted}
 	case s.InUse:
-		s.Reason = "is no longer drained, and is getting its keys back"
+		s.Condition = Condition{Code: Refilling}
 	}
 	s.InUse, s.Rerouted = false, true
 	return s
@@ -60,8 +61,8 @@ type Use struct {
 	Listed
 	Down, RunID                  string
 	Drained, Leftovers, Recorded bool
-	// AwaitsOperator is set if the server stays out until Adopt. Plans do not have it.
-	AwaitsOperator bool
+	// Condition is what Down describes.
+	Condition Condition
 	Holdings
 	// Replication is as in Status.
 	Replication *Replication

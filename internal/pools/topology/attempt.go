@@ -60,7 +60,7 @@ func (a *attempt) run() error {
 	case err != nil:
 		return fmt.Errorf("no key has moved: %w", err)
 	case heir >= 0 && c.servers[heir].unknownData:
-		return unfinished{fmt.Errorf("the list has changed, but node %q is not in use yet: it %s", c.servers[heir].Name, c.servers[heir].reason)}
+		return unfinished{fmt.Errorf("the list has changed, but node %q is not in use yet: it %s", c.servers[heir].Name, c.clause(heir))}
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/state"
 )
@@ -60,7 +61,7 @@ func New(set Settings, world World) *Controller {
 	c.startup.c = c
 	c.sweeper = sweeper{c: c, unsecured: map[int]*Securing{}}
 	for _, s := range set.Servers {
-		c.servers = append(c.servers, server{Listed: s, state: unserved, reason: "is not in use yet"})
+		c.servers = append(c.servers, server{Listed: s, state: unserved, condition: state.Condition{Code: state.NotInUseYet}})
 	}
 	c.hashing = set.Hashing
 	c.file = set.Servers
@@ -197,10 +198,10 @@ func (c *Controller) takeOutFailed() {
 		}
 		switch {
 		case s.state != up:
-		case found.down != "":
+		case !found.down.IsZero():
 			c.takeOut(i, found.down)
 		case found.changed:
-			c.takeOut(i, "has been restarted")
+			c.takeOut(i, state.Condition{Code: state.Restarted})
 		}
 		found.changed = false
 	}
@@ -251,7 +252,7 @@ func (c *Controller) mayReturn(i int) bool {
 	if s.isFailingOver() || s.node != nil && s.node.record == nil {
 		return false
 	}
-	return s.Weight > 0 && s.state != up && c.latest[i].down == "" && (!s.drained || s.vacated) && (!s.unknownData || s.adopted != notAdopted)
+	return s.Weight > 0 && s.state != up && c.latest[i].down.IsZero() && (!s.drained || s.vacated) && (!s.unknownData || s.adopted != notAdopted)
 }
 
 // mayReroute reports whether the keys of server i can be rerouted now. It returns false if a server already serves
@@ -265,16 +266,25 @@ func (c *Controller) log(i int) *slog.Logger {
 	return c.set.Log.With("pool", c.set.Pool, "node", c.servers[i].Name, "address", c.servers[i].Address)
 }
 
+// subject names a server for package advice.
+func (c *Controller) subject(i int) advice.Subject {
+	return advice.Subject{Pool: c.set.Pool, Node: c.servers[i].Name}
+}
+
+// clause describes the condition of a server, for messages.
+func (c *Controller) clause(i int) string { return advice.Clause(c.subject(i), c.servers[i].condition) }
+
 // publishStatus reports the status of a server with Settings.StatusChanged.
 func (c *Controller) publishStatus(i int) {
 	s := &c.servers[i]
 	if s.Name == "" {
 		return
 	}
-	status := state.Status{InUse: s.state == up, Rerouted: s.state == rerouted, Since: s.since, Reason: s.reason, Holdings: s.holdings()}
+	status := state.Status{InUse: s.state == up, Rerouted: s.state == rerouted, Since: s.since, Condition: s.published(), Holdings: s.holdings()}
 	status.Replication = s.replication()
 	if s.vacated {
 		status = status.Vacated(s.drained)
 	}
+	status.Reason = advice.Clause(c.subject(i), status.Condition)
 	c.set.StatusChanged(i, status)
 }

@@ -1,11 +1,6 @@
 package topology
 
-import (
-	"fmt"
-
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
-)
+import "ringmain/internal/pools/state"
 
 // What happens to a server is a pure function of its situation: the first row that applies, in cacheTable or durableTable.
 
@@ -25,8 +20,7 @@ const (
 // situation has all that a decision depends on. Fields that belong to other occasions are zero.
 type situation struct {
 	on     occasion
-	pool   string // for advice
-	refuge int    // for advice
+	refuge int // for advice
 
 	keyless bool // the server has no weight. In a failure, a vacated one counts, too.
 	adopted adoption
@@ -38,9 +32,9 @@ type situation struct {
 	// For an arrival: marked, hasData and refugeKeys are as in findings.
 	marked, hasData, refugeKeys bool
 	keys                        int64 // for advice; 0 if it is not known
-	// For an arrival or a comeback: otherPool is "", or a clause about the pool that the server belongs to. adoptable is set if an
+	// For an arrival or a comeback: otherPool is zero, or names the pool that the server belongs to. adoptable is set if an
 	// operator may take it.
-	otherPool string
+	otherPool state.Condition
 	adoptable bool
 	// For an arrival or a comeback: sameProcess is set if the server has not been restarted since its last use. recordLost is as
 	// in server.
@@ -49,7 +43,7 @@ type situation struct {
 
 	// For an arrival in a cache: doubt is from trust.go, and known is as in Controller. neverRerouted is set if the start has found
 	// no sign of earlier rerouting, and is not over yet.
-	doubt                string
+	doubt                state.Condition
 	known, neverRerouted bool
 
 	// For a comeback: foreignMarker is set if the marker is not this pool's, and otherMarker if it is not the expected one.
@@ -87,20 +81,22 @@ const (
 	awaitOperator // it stays out, and keeps its data
 )
 
-// verdict is the result of a decision. why is for the log if the server is emptied or its keys are refused. With awaitOperator,
-// it is a clause about the server, followed by advice.
+// verdict is the result of a decision. why is for the log if the server is emptied or its keys are refused. waits is the
+// server's condition with awaitOperator.
 type verdict struct {
-	do  action
-	why string
+	do    action
+	why   string
+	waits state.Condition
 }
 
-// row is a rule of a table. A nil when always applies, and why is nil if the action needs no explanation.
+// row is a rule of a table. A nil when always applies, and why is nil if the action needs no explanation. Only awaitOperator has waits.
 type row struct {
-	on   occasion
-	name string
-	when func(situation) bool
-	do   action
-	why  func(situation) string
+	on    occasion
+	name  string
+	when  func(situation) bool
+	do    action
+	why   func(situation) string
+	waits func(situation) state.Condition
 }
 
 // table has the rules for a kind of pool. The last row for each of its occasions always applies.
@@ -119,10 +115,14 @@ func (t table) rowFor(s situation) *row {
 // decide returns what to do in a situation.
 func (t table) decide(s situation) verdict {
 	r := t.rowFor(s)
-	if r.why == nil {
-		return verdict{do: r.do}
+	v := verdict{do: r.do}
+	if r.why != nil {
+		v.why = r.why(s)
 	}
-	return verdict{do: r.do, why: r.why(s)}
+	if r.waits != nil {
+		v.waits = r.waits(s)
+	}
+	return v
 }
 
 // because returns a row.why with a fixed text.
@@ -130,68 +130,47 @@ func because(text string) func(situation) string {
 	return func(situation) string { return text }
 }
 
-const (
-	adoptedEmpty = "an operator has run ringmain adopt --empty"
-	unprovenCopy = "has a copy of this pool's data, but is not known to have every write of the server that it replaces"
-)
+const adoptedEmpty = "an operator has run ringmain adopt --empty"
 
 // otherPoolsServer is the first row for an arrival in any kind of pool.
 var otherPoolsServer = row{
 	on: arrival, name: "another pool's",
-	when: func(s situation) bool { return s.otherPool != "" && !(s.adoptable && s.adopted != notAdopted) },
-	do:   awaitOperator,
-	why: func(s situation) string {
-		command := "ringmain adopt " + s.pool
-		if s.refuge != 0 && s.keys > 0 {
-			command += fmt.Sprintf(" (which deletes those of its %s that this list places elsewhere)", advice.Counted(s.keys, "key"))
-		}
-		return s.otherPoolAdvice(command)
-	},
+	when:  func(s situation) bool { return !s.otherPool.IsZero() && !(s.adoptable && s.adopted != notAdopted) },
+	do:    awaitOperator,
+	waits: func(s situation) state.Condition { return s.ofOtherPool(state.OtherPool) },
 }
 
-// otherPoolAdvice is the advice for another pool's server. command takes the server from that pool.
-func (s situation) otherPoolAdvice(command string) string {
-	if s.adoptable {
-		return s.otherPool + ". Correct the address. If that pool is gone, run: " + command
-	}
-	return fmt.Sprintf("%s. Correct the address. If that pool is gone, delete the key %s in database %d there, and run: %s",
-		s.otherPool, state.MarkerKey, s.refuge, command)
+// withData adds what an operator needs to decide about the server's data.
+func (s situation) withData(c state.Condition) state.Condition {
+	c.Keys, c.Refuge = s.keys, s.refuge
+	return c
 }
 
-// oldValues is the advice for data that is this pool's, but may be old.
-func (s situation) oldValues(doubt string) string {
-	when := "only if they are current"
-	if s.refuge == 0 { // a durable pool has no better ones
-		when = "to use them, as after a restore"
-	}
-	return fmt.Sprintf("%s. Its values may be old. Run: ringmain adopt %s (%s), "+
-		"or: ringmain adopt %[2]s --empty (to delete %[4]s)", doubt, s.pool, when, s.allKeys())
+func (s situation) ofOtherPool(code state.Code) state.Condition {
+	c := s.withData(s.otherPool)
+	c.Code, c.Claimed = code, !s.adoptable
+	return c
 }
 
-// foreignData is the advice for data that may belong to another application.
-func (s situation) foreignData() string {
+// possiblyStale is the condition for data that is this pool's, but may be old.
+func (s situation) possiblyStale(doubt state.Condition) state.Condition {
+	return s.withData(doubt.AsCauseOf(state.PossiblyStale))
+}
+
+// doubting returns a row.waits with a fixed doubt.
+func doubting(doubt state.Code) func(situation) state.Condition {
+	return func(s situation) state.Condition { return s.possiblyStale(state.Condition{Code: doubt}) }
+}
+
+// foreignData is the condition for data that may belong to another application.
+func (s situation) foreignData() state.Condition {
 	if s.refugeKeys {
 		return s.foreignRefuge()
 	}
-	others := "delete the others"
-	if s.refuge == 0 {
-		others = "keep the others as strays"
-	}
-	return fmt.Sprintf("holds data that is not known to be this pool's. Run: ringmain adopt %s (to use the keys that this list "+
-		"places there, and %s), or: ringmain adopt %[1]s --empty (to delete %[3]s)", s.pool, others, s.allKeys())
+	return s.withData(state.Condition{Code: state.ForeignData})
 }
 
-// allKeys names what ringmain adopt --empty deletes.
-func (s situation) allKeys() string {
-	const others = ", and the data of any other server that waits"
-	if s.keys == 0 {
-		return "its data" + others
-	}
-	return "its " + advice.Counted(s.keys, "key") + others
-}
-
-// foreignRefuge is the advice for such data in the refuge.
-func (s situation) foreignRefuge() string {
-	return fmt.Sprintf("holds foreign keys in database %d, the refuge_database. Delete them and run: ringmain adopt %s "+
-		"(to use the other data), or run: ringmain adopt %[2]s --empty (to delete %s)", s.refuge, s.pool, s.allKeys())
+// foreignRefuge is the condition for such data in the refuge.
+func (s situation) foreignRefuge() state.Condition {
+	return s.withData(state.Condition{Code: state.ForeignRefuge})
 }

@@ -1,6 +1,9 @@
 package topology
 
-import "fmt"
+import (
+	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/state"
+)
 
 // cacheTable decides about the servers of a cache. It empties a server whose data may be old, but only one that is known to be
 // the pool's.
@@ -37,13 +40,13 @@ var cacheTable = table{
 	otherPoolsServer,
 	{
 		on: arrival, name: "adopted with foreign keys in the refuge",
-		when: func(s situation) bool { return s.adopted == adoptData && !s.marked && s.refugeKeys },
-		do:   awaitOperator,
-		why:  situation.foreignRefuge,
+		when:  func(s situation) bool { return s.adopted == adoptData && !s.marked && s.refugeKeys },
+		do:    awaitOperator,
+		waits: situation.foreignRefuge,
 	},
 	{
 		on: arrival, name: "current",
-		when: func(s situation) bool { return s.doubt == "" },
+		when: func(s situation) bool { return s.doubt.IsZero() },
 		do:   use,
 	},
 	{
@@ -67,9 +70,8 @@ var cacheTable = table{
 		on: arrival, name: "adopted without a record",
 		when: func(s situation) bool { return s.adopted == adoptData && s.recordLost != "" },
 		do:   awaitOperator,
-		why: func(s situation) string {
-			return fmt.Sprintf("has old values, and it is not known which: %s. Run: ringmain adopt %s --empty (to delete %s)",
-				s.recordLost, s.pool, s.allKeys())
+		waits: func(s situation) state.Condition {
+			return s.withData(state.Condition{Code: state.Stale, Detail: s.recordLost})
 		},
 	},
 	{
@@ -81,13 +83,13 @@ var cacheTable = table{
 		on: arrival, name: "the pool's to empty",
 		when: func(s situation) bool { return !s.hasData || s.known || s.keyless }, // mayJoin has examined a keyless one
 		do:   emptyOutdated,
-		why:  func(s situation) string { return "it " + s.doubt },
+		why:  func(s situation) string { return "it " + advice.Clause(advice.Subject{}, s.doubt) },
 	},
 	{
 		on: arrival, name: "marked, but not known",
-		when: func(s situation) bool { return s.marked },
-		do:   awaitOperator,
-		why:  func(s situation) string { return s.oldValues(s.doubt) },
+		when:  func(s situation) bool { return s.marked },
+		do:    awaitOperator,
+		waits: func(s situation) state.Condition { return s.possiblyStale(s.doubt) },
 	},
 	{
 		on: arrival, name: "from before any rerouting",
@@ -96,17 +98,15 @@ var cacheTable = table{
 	},
 	{
 		on: arrival, name: "any other",
-		do:  awaitOperator,
-		why: situation.foreignData,
+		do:    awaitOperator,
+		waits: situation.foreignData,
 	},
 
 	{
 		on: comeback, name: "another pool's",
-		when: func(s situation) bool { return s.otherPool != "" && !(s.adoptable && s.adopted == adoptEmpty) },
-		do:   awaitOperator,
-		why: func(s situation) string {
-			return s.otherPoolAdvice(fmt.Sprintf("ringmain adopt %s --empty (to delete %s)", s.pool, s.allKeys()))
-		},
+		when:  func(s situation) bool { return !s.otherPool.IsZero() && !(s.adoptable && s.adopted == adoptEmpty) },
+		do:    awaitOperator,
+		waits: func(s situation) state.Condition { return s.ofOtherPool(state.ReusedByOtherPool) },
 	},
 	{
 		on: comeback, name: "adopted empty",
@@ -116,9 +116,9 @@ var cacheTable = table{
 	},
 	{
 		on: comeback, name: "used by others meanwhile",
-		when: func(s situation) bool { return s.foreignMarker },
-		do:   awaitOperator,
-		why:  situation.foreignRefuge,
+		when:  func(s situation) bool { return s.foreignMarker },
+		do:    awaitOperator,
+		waits: situation.foreignRefuge,
 	},
 	{
 		on: comeback, name: "flush on return",

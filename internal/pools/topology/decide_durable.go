@@ -1,6 +1,6 @@
 package topology
 
-import "fmt"
+import "ringmain/internal/pools/state"
 
 // durableTable decides about the servers of a durable pool. They miss no writes while they are out, so only an operator empties one.
 var durableTable = table{
@@ -26,22 +26,21 @@ var durableTable = table{
 		on: arrival, name: "another node's data",
 		when: func(s situation) bool { return s.isCopy() && s.otherName && !(s.keyless && s.onlyCopies) },
 		do:   awaitOperator,
-		why: func(s situation) string {
-			return fmt.Sprintf("holds the data of node %q: compare the addresses. To use it all the same, run: ringmain adopt %s, "+
-				"and then: ringmain rehome %[2]s", s.markerName, s.pool)
+		waits: func(s situation) state.Condition {
+			return s.withData(state.Condition{Code: state.OtherNodesData, Name: s.markerName})
 		},
 	},
 	{
 		on: arrival, name: "unproven copy",
-		when: func(s situation) bool { return s.isCopy() && !s.validMarker && !s.vouched && !s.keyless },
-		do:   awaitOperator,
-		why:  func(s situation) string { return s.oldValues(unprovenCopy) },
+		when:  func(s situation) bool { return s.isCopy() && !s.validMarker && !s.vouched && !s.keyless },
+		do:    awaitOperator,
+		waits: doubting(state.UnprovenCopy),
 	},
 	{
 		on: arrival, name: "another record",
-		when: func(s situation) bool { return s.otherRecord },
-		do:   awaitOperator,
-		why:  because(otherRecord),
+		when:  func(s situation) bool { return s.otherRecord },
+		do:    awaitOperator,
+		waits: func(situation) state.Condition { return state.Condition{Code: state.OtherLayout} },
 	},
 	{
 		on: arrival, name: "empty",
@@ -55,9 +54,9 @@ var durableTable = table{
 	},
 	{
 		on: arrival, name: "unmarked, and only in a record",
-		when: func(s situation) bool { return !s.marked && s.onlyRecorded },
-		do:   awaitOperator,
-		why:  situation.foreignData,
+		when:  func(s situation) bool { return !s.marked && s.onlyRecorded },
+		do:    awaitOperator,
+		waits: situation.foreignData,
 	},
 	{
 		on: arrival, name: "unmarked",
@@ -66,11 +65,9 @@ var durableTable = table{
 	},
 	{
 		on: arrival, name: "hidden keys would show",
-		when: func(s situation) bool { return s.exposes },
-		do:   awaitOperator,
-		why: func(s situation) string {
-			return s.oldValues("has come back with data from before the latest move, which has copies or strays that clients would now see")
-		},
+		when:  func(s situation) bool { return s.exposes },
+		do:    awaitOperator,
+		waits: doubting(state.ExposesHiddenKeys),
 	},
 	{
 		on: arrival, name: "may have strays",

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
 )
 
@@ -16,17 +17,22 @@ type example struct {
 	why string
 }
 
+var poolX = state.Condition{Code: state.TakenByOtherPool, Name: "x"}
+
 // checkTable checks the examples, and that each row has one.
 func checkTable(t *testing.T, rules table, examples map[occasion][]example) {
 	covered := map[*row]bool{}
 	for on, list := range examples {
 		for _, e := range list {
 			e.at.on = on
-			e.at.pool = "main"
 			e.at.refuge = 15
 			r := rules.rowFor(e.at)
 			covered[r] = true
 			v := rules.decide(e.at)
+			if v.waits.IsZero() == (v.do == awaitOperator) {
+				t.Errorf("row %q decides %+v", r.name, v)
+			}
+			v.why += advice.Clause(advice.Subject{Pool: "main"}, v.waits)
 			if r.name != e.row || v.do != e.do || !strings.Contains(v.why, e.why) || (v.why == "") != (e.why == "") {
 				t.Errorf("occasion %d, %q: row %q decides %+v, want action %d with %q", on, e.row, r.name, v, e.do, e.why)
 			}
@@ -40,7 +46,8 @@ func checkTable(t *testing.T, rules table, examples map[occasion][]example) {
 }
 
 func TestEachRowForCaches(t *testing.T) {
-	const doubt = "has lost its marker"
+	const lost = "has lost its marker"
+	doubt := state.Condition{Code: state.MarkerMissing}
 	checkTable(t, cacheTable, map[occasion][]example{
 		failure: {
 			{"no keys", situation{keyless: true, ended: "a rival"}, refuseKeys, "it has none"},
@@ -50,8 +57,8 @@ func TestEachRowForCaches(t *testing.T) {
 			{"any other", situation{}, rerouteKeys, ""},
 		},
 		arrival: {
-			{"another pool's", situation{otherPool: "belongs to x", marked: true, hasData: true, known: true}, awaitOperator, "belongs to x"},
-			{"another pool's", situation{otherPool: "belongs to x", adoptable: true, keys: 7}, awaitOperator, "deletes those of its 7 keys"},
+			{"another pool's", situation{otherPool: poolX, marked: true, hasData: true, known: true}, awaitOperator, `another pool, which is called "x"`},
+			{"another pool's", situation{otherPool: poolX, adoptable: true, keys: 7}, awaitOperator, "deletes those of its 7 keys"},
 			{"adopted with foreign keys in the refuge", situation{adopted: adoptData, hasData: true, refugeKeys: true},
 				awaitOperator, "foreign keys in database 15"},
 			{"current", situation{marked: true, hasData: true, refugeKeys: true, known: true}, use, ""},
@@ -63,20 +70,20 @@ func TestEachRowForCaches(t *testing.T) {
 				awaitOperator, "adopt main --empty"},
 			{"adopted", situation{doubt: doubt, hasData: true, adopted: adoptData, known: true}, useAndSweep, ""},
 			{"adopted", situation{doubt: doubt, hasData: true, adopted: adoptData, marked: true, refugeKeys: true}, useAndSweep, ""},
-			{"the pool's to empty", situation{doubt: doubt, marked: true}, emptyOutdated, "it " + doubt},
-			{"the pool's to empty", situation{doubt: doubt, marked: true, hasData: true, known: true}, emptyOutdated, doubt},
-			{"the pool's to empty", situation{doubt: doubt, marked: true, hasData: true, keyless: true}, emptyOutdated, doubt},
+			{"the pool's to empty", situation{doubt: doubt, marked: true}, emptyOutdated, "it " + lost},
+			{"the pool's to empty", situation{doubt: doubt, marked: true, hasData: true, known: true}, emptyOutdated, lost},
+			{"the pool's to empty", situation{doubt: doubt, marked: true, hasData: true, keyless: true}, emptyOutdated, lost},
 			{"marked, but not known", situation{doubt: doubt, marked: true, hasData: true, neverRerouted: true},
-				awaitOperator, doubt + ". Its values may be old"},
+				awaitOperator, lost + ". Its values may be old"},
 			{"from before any rerouting", situation{doubt: doubt, hasData: true, neverRerouted: true}, useIfOwnKeys, ""},
 			{"any other", situation{doubt: doubt, hasData: true}, awaitOperator, "not known to be this pool's"},
 			{"any other", situation{doubt: doubt, hasData: true, refugeKeys: true}, awaitOperator, "foreign keys in database 15"},
 		},
 		comeback: {
-			{"another pool's", situation{otherPool: "belongs to x", adopted: adoptEmpty}, awaitOperator, "delete the key " + state.MarkerKey},
-			{"another pool's", situation{otherPool: "belongs to x", adoptable: true, adopted: adoptData, keys: 7},
+			{"another pool's", situation{otherPool: poolX, adopted: adoptEmpty}, awaitOperator, "delete the key " + state.MarkerKey},
+			{"another pool's", situation{otherPool: poolX, adoptable: true, adopted: adoptData, keys: 7},
 				awaitOperator, "--empty (to delete its 7 keys"},
-			{"adopted empty", situation{otherPool: "belongs to x", adoptable: true, adopted: adoptEmpty}, emptyAdopted, "adopt --empty"},
+			{"adopted empty", situation{otherPool: poolX, adoptable: true, adopted: adoptEmpty}, emptyAdopted, "adopt --empty"},
 			{"adopted empty", situation{adopted: adoptEmpty, foreignMarker: true}, emptyAdopted, "adopt --empty"},
 			{"used by others meanwhile", situation{foreignMarker: true, flush: true, adopted: adoptData}, awaitOperator, "foreign keys"},
 			{"flush on return", situation{flush: true}, emptyOutdated, "on_node_return"},
@@ -99,9 +106,9 @@ func TestEachRowForDurablePools(t *testing.T) {
 	checkTable(t, durableTable, map[occasion][]example{
 		failure: {{"any", situation{}, refuseKeys, "on_node_down is not reroute"}},
 		arrival: {
-			{"another pool's", situation{otherPool: "belongs to x", adopted: adoptEmpty}, awaitOperator, "delete the key " + state.MarkerKey},
-			{"another pool's", situation{otherPool: "belongs to x", adoptable: true}, awaitOperator, "gone, run: ringmain adopt main"},
-			{"adopted empty", situation{adopted: adoptEmpty, otherPool: "belongs to x", adoptable: true}, emptyAdopted, "adopt --empty"},
+			{"another pool's", situation{otherPool: poolX, adopted: adoptEmpty}, awaitOperator, "delete the key " + state.MarkerKey},
+			{"another pool's", situation{otherPool: poolX, adoptable: true}, awaitOperator, "gone, run: ringmain adopt main"},
+			{"adopted empty", situation{adopted: adoptEmpty, otherPool: poolX, adoptable: true}, emptyAdopted, "adopt --empty"},
 			{"adopted", restarted(situation{adopted: adoptData, otherAddress: true, exposes: true}), useAndSearch, ""},
 			{"unproven copy", restarted(situation{otherAddress: true, otherRecord: true, keys: 7}), awaitOperator, "to delete its 7 keys"},
 			{"hidden keys would show", restarted(situation{exposes: true, unswept: true}), awaitOperator, "clients would now see"},
@@ -113,7 +120,7 @@ func TestEachRowForDurablePools(t *testing.T) {
 			{"another node's data", restarted(situation{markerName: "b", otherName: true, otherAddress: true, onlyCopies: true}),
 				awaitOperator, `the data of node "b"`},
 			{"another node's data", restarted(situation{otherName: true, otherAddress: true, keyless: true}), awaitOperator, "compare"},
-			{"unproven copy", restarted(situation{otherAddress: true}), awaitOperator, unprovenCopy},
+			{"unproven copy", restarted(situation{otherAddress: true}), awaitOperator, "not known to have every write"},
 			{"may have strays", restarted(situation{onlyRecorded: true}), useAndSearch, ""},
 			{"may have strays", restarted(situation{otherAddress: true, vouched: true}), useAndSearch, ""},
 			{"may have strays", restarted(situation{otherName: true, otherAddress: true, keyless: true, onlyCopies: true}), useAndSearch, ""},

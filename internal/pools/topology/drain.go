@@ -54,7 +54,7 @@ func (c *Controller) drain(i int) error {
 		return err
 	}
 	c.world.Hold(i, c.view(), []state.Vacated{{Server: i}})
-	s.state, s.reason, s.since = rerouted, "is drained", c.world.Now()
+	s.state, s.condition, s.since = rerouted, state.Condition{Code: state.Drained}, c.world.Now()
 	s.drained = true
 	c.beginRecord(s)
 	c.serve()
@@ -79,7 +79,7 @@ func (c *Controller) mayDrain(i int) error {
 		return state.Refusal{Reason: "is drained already", Done: true}
 	case s.vacated:
 	case s.state != up:
-		return state.Refused("is out already: it " + s.reason + ". To keep it out, drain it when it is back")
+		return state.Refused("is out already: it " + c.clause(i) + ". To keep it out, drain it when it is back")
 	case c.ended != "":
 		return state.Refused("cannot be drained: " + c.ended + "; correct this, then restart Ringmain")
 	case c.frozen:
@@ -103,15 +103,15 @@ func (c *Controller) undrain(i int) error {
 		return state.Refusal{Reason: "is not drained, so there is nothing to undo", Done: true}
 	}
 	if s.drained = false; s.state != up {
-		s.reason = "is no longer drained, but not in use yet"
+		s.condition = state.Condition{Code: state.Undrained}
 	}
-	if down := c.latest[i].down; down != "" {
-		s.reason = down
+	if down := c.latest[i].down; !down.IsZero() {
+		s.condition = down
 	}
 	c.agreement.commitRequests()
 	c.publishStatus(i)
-	if c.latest[i].down != "" {
-		return state.Refused("is no longer drained, but stays out: it " + s.reason + ". Ringmain uses it as soon as it works")
+	if !c.latest[i].down.IsZero() {
+		return state.Refused("is no longer drained, but stays out: it " + c.clause(i) + ". Ringmain uses it as soon as it works")
 	}
 	if s.state != up && !c.bringBack(i) {
 		return fmt.Errorf("node %q is no longer drained, but not in use yet: Ringmain keeps trying", s.Name)
@@ -126,7 +126,7 @@ func (c *Controller) undrain(i int) error {
 func (c *Controller) refill(i int) error {
 	err := c.carryOut(&plannedMove{what: "undrain " + c.servers[i].Name, plan: func() (*change, error) {
 		if s := &c.servers[i]; s.state != up {
-			return nil, fmt.Errorf("node %q %s", s.Name, s.reason)
+			return nil, fmt.Errorf("node %q %s", s.Name, c.clause(i))
 		}
 		next := c.layout()
 		next.Vacated = slices.DeleteFunc(next.Vacated, func(k int) bool { return k == i })
@@ -134,7 +134,7 @@ func (c *Controller) refill(i int) error {
 	}})
 	s := &c.servers[i]
 	if err == nil && s.state == up {
-		s.reason, s.since = "is back", c.world.Now()
+		s.condition, s.since = state.Condition{Code: state.Back}, c.world.Now()
 		c.publishStatus(i)
 	}
 	if s.refill = c.world.Now().Add(refillRetry); errors.Is(err, ErrCancelled) || errors.Is(err, move.ErrImpossible) || errors.Is(err, move.ErrDenied) {

@@ -11,9 +11,6 @@ import (
 
 func (c *Controller) isDurable() bool { return c.set.Refuge == 0 }
 
-const otherRecord = "has another record of the pool's servers than this proxy, so other servers may have its keys now. " +
-	"List all servers of the pool in nodes, then restart Ringmain"
-
 // contradicts reports whether another process has recorded a layout that this Controller does not know to be outdated.
 func (c *Controller) contradicts(m *state.Marker) bool {
 	return !c.agreement.wrote(m) && m.Placement != c.placement() && m.Phase != state.Switching && !m.HasOnlyCopies() && m.Epoch >= c.startup.followed
@@ -38,13 +35,13 @@ func (c *Controller) inspectDurable(i int) {
 	case g.record == nil:
 		s.lacks = true // whatever has deleted the marker may have deleted other keys
 	case c.isForeign(s.Address, g):
-		c.takeOut(i, describeForeign(g.record))
+		c.takeOut(i, foreignCondition(g.record))
 		return
 	case !g.isLive():
-		c.takeOut(i, "has loaded other data")
+		c.takeOut(i, state.Condition{Code: state.LoadedOtherData})
 		return
 	case g.marked && c.contradicts(&g.marker):
-		c.takeOut(i, otherRecord)
+		c.takeOut(i, state.Condition{Code: state.OtherLayout})
 		return
 	}
 	_ = c.writeMarker(i, c.epoch) // the next inspection tries again
@@ -53,7 +50,7 @@ func (c *Controller) inspectDurable(i int) {
 // reconsider lets a server that waits for an operator be judged again once it has been restarted, perhaps with the right data.
 func (c *Controller) reconsider(i int) {
 	s := &c.servers[i]
-	if s.judged == "" || c.latest[i].down != "" {
+	if s.judged == "" || !c.latest[i].down.IsZero() {
 		return
 	}
 	if runID, err := c.runID(i); err == nil && runID != s.judged {
@@ -73,11 +70,11 @@ func (c *Controller) checkInUse(next state.Layout, abandoned map[string]bool) er
 		case leaves && abandoned[s.Address]:
 			c.giveUp(i)
 		case s.unknownData && !leaves: // the reason says what to do
-			return state.Refused(fmt.Sprintf("no key moves while node %q %s", s.Name, s.reason))
+			return state.Refused(fmt.Sprintf("no key moves while node %q %s", s.Name, c.clause(i)))
 		case leaves:
-			return state.Refused(fmt.Sprintf("the keys of node %q would be lost, because it %s. Bring it back, or give them up with %s", s.Name, s.reason, c.agreement.abandonCommand(s.Name, next)))
+			return state.Refused(fmt.Sprintf("the keys of node %q would be lost, because it %s. Bring it back, or give them up with %s", s.Name, c.clause(i), c.agreement.abandonCommand(s.Name, next)))
 		default:
-			return state.Refused(fmt.Sprintf("no key moves while node %q %s: bring it back first", s.Name, s.reason))
+			return state.Refused(fmt.Sprintf("no key moves while node %q %s: bring it back first", s.Name, c.clause(i)))
 		}
 	}
 	return nil

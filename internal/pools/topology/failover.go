@@ -18,7 +18,7 @@ func (n *node) replacePrimary() {
 	c := n.c
 	s := n.server()
 	before := n.record
-	reason := s.reason
+	condition := s.condition
 	found, b := n.elect()
 	switch {
 	case found.winner == nil:
@@ -31,7 +31,7 @@ func (n *node) replacePrimary() {
 	default:
 		n.install(found.winner, false, b)
 	}
-	if n.record != before || s.reason != reason {
+	if n.record != before || s.condition != condition {
 		n.publish()
 	}
 	if n.record != before && found.winner != nil {
@@ -42,7 +42,7 @@ func (n *node) replacePrimary() {
 // elect asks all servers of the node, and decides. If their markers know more than the node's record, it takes the record from there.
 func (n *node) elect() (outcome, *ballot) {
 	c := n.c
-	b := &ballot{servers: n.survey(), record: n.record, proven: true, avoid: c.started && c.latest[n.slot].down != ""}
+	b := &ballot{servers: n.survey(), record: n.record, proven: true, avoid: c.started && !c.latest[n.slot].down.IsZero()}
 	if problem := n.disown(b.servers); problem != "" {
 		return outcome{waits: problem}, b
 	}
@@ -201,8 +201,8 @@ func (n *node) wait(found outcome) {
 		reason += fmt.Sprintf(". To accept lost writes and go on with the %s at %s, stop the other servers and run: %s",
 			advice.Counted(found.candidate.keys, "key"), found.candidate.address, n.forceCommand(found.candidate.address))
 	}
-	if reason != s.reason {
-		s.reason = reason
+	if state.Untyped(reason) != s.condition {
+		s.condition = state.Untyped(reason)
 		n.log().Error("the node is not in use: it " + reason)
 	}
 }
@@ -268,7 +268,7 @@ func (n *node) promote() {
 	if s.state == up {
 		failed = ""
 		s.state = unserved
-		s.reason = "gets another primary"
+		s.condition = state.Condition{Code: state.SwitchingOver}
 		s.since = c.world.Now()
 		c.beginRecord(s)
 	}
@@ -302,7 +302,7 @@ func (n *node) promote() {
 		return
 	}
 	n.publish()
-	n.answer(fmt.Errorf("the server at %s is the primary, but is not in use yet: %s", heir, cmp.Or(s.trouble, "it "+s.reason)))
+	n.answer(fmt.Errorf("the server at %s is the primary, but is not in use yet: %s", heir, cmp.Or(s.trouble, "it "+n.c.clause(n.slot))))
 }
 
 // inherit completes the first record of an heir that has all acknowledged writes. The other servers that have them stay in sync, so they

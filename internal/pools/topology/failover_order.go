@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
 )
@@ -50,7 +51,7 @@ func (n *node) obey(order state.Failover, handover *request) error {
 	case order.Force && !isReplaced:
 		return n.force(order.To, handover)
 	case s.state != up:
-		return state.Refused(fmt.Sprintf("node %q is not in use: it %s", s.Name, s.reason))
+		return state.Refused(fmt.Sprintf("node %q is not in use: it %s", s.Name, n.c.clause(n.slot)))
 	case order.To == s.Address, isReplaced:
 		handover.finish(nil)
 		return nil
@@ -143,7 +144,7 @@ func (n *node) force(address string, handover *request) error {
 			n.replacePrimary()
 		}
 		if !s.isFailingOver() {
-			n.answer(state.Refused(fmt.Sprintf("node %q is not in use: it %s", s.Name, s.reason)))
+			n.answer(state.Refused(fmt.Sprintf("node %q is not in use: it %s", s.Name, c.clause(n.slot))))
 		}
 	case n.record == nil:
 		n.forced = ""
@@ -166,8 +167,8 @@ func (n *node) checkMayStart() error {
 	if c.started {
 		return nil
 	}
-	if o := c.startup.obstacle.Load(); o != nil && !o.adoptable {
-		return state.Refused("no primary can be chosen, because " + o.text)
+	if o := c.startup.obstacle.Load(); o != nil && !o.YieldsToAdoption() {
+		return state.Refused("no primary can be chosen, because " + advice.Obstacle(advice.Subject{Pool: c.set.Pool}, *o))
 	}
 	if problem := n.disown(n.survey()); problem != "" {
 		return state.Refused(fmt.Sprintf("node %q %s", n.server().Name, problem))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
 	"ringmain/router"
 )
@@ -50,9 +51,8 @@ func (c *Controller) serverUses() []state.Use {
 		uses[i].Drained = s.drained
 		uses[i].Holdings = s.holdings()
 		uses[i].Replication = s.replication()
-		uses[i].AwaitsOperator = s.unknownData
 		if s.state != up && s.Name != "" {
-			uses[i].Down = s.reason
+			uses[i].Condition, uses[i].Down = s.published(), c.clause(i)
 		}
 	}
 	return uses
@@ -61,8 +61,8 @@ func (c *Controller) serverUses() []state.Use {
 // takeOut takes a failed server out of use. Its keys are rerouted only if all other servers have
 // acknowledged the marker of the new epoch. Without these markers, a Ringmain process that starts
 // later would trust the outdated data of the failed server.
-func (c *Controller) takeOut(i int, reason string) {
-	s := &c.servers[i]
+func (c *Controller) takeOut(i int, why state.Condition) {
+	s, reason := &c.servers[i], advice.Clause(c.subject(i), why)
 	c.epoch++
 	v := c.table().decide(c.failureOf(i))
 	next := unserved
@@ -74,7 +74,7 @@ func (c *Controller) takeOut(i int, reason string) {
 		}
 	}
 	c.world.TakeOut(i, reason)
-	s.state, s.reason, s.since = next, reason, c.world.Now()
+	s.state, s.condition, s.since = next, why, c.world.Now()
 	s.retry = s.since
 	if s.node != nil {
 		s.node.due = s.since
@@ -117,7 +117,7 @@ func (c *Controller) reroute(i int) error {
 	}
 	s.state = rerouted
 	c.serve()
-	c.log(i).Warn("the keys of a server that is out are rerouted", "reason", "it "+s.reason, "epoch", c.epoch)
+	c.log(i).Warn("the keys of a server that is out are rerouted", "reason", "it "+c.clause(i), "epoch", c.epoch)
 	c.publishStatus(i)
 	return nil
 }

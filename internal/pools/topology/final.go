@@ -127,16 +127,16 @@ func (c *Controller) Final() *Final {
 
 // doubtWithoutMarker judges a server of a Final from WithoutMarkers, see doubtAtStart. member is the result of
 // roster.member for this server.
-func (f *Final) doubtWithoutMarker(member string, g *findings) string {
+func (f *Final) doubtWithoutMarker(member string, g *findings) state.Code {
 	switch {
 	case !f.known[member]:
-		return "is new in the pool"
+		return state.NewInPool
 	case f.runIDs == nil && f.leftovers[member]:
-		return "could not be searched for leftovers when the pool began to reroute"
+		return state.Unsearched
 	case f.leftovers[member]:
-		return "still had leftovers of an earlier list when the refuge_database changed"
+		return state.UnsweptAtNewRefuge
 	case f.runIDs != nil && f.runIDs[member] != g.runID:
-		return "failed or was restarted while the refuge_database changed"
+		return state.FailedAtNewRefuge
 	}
 	return ""
 }
@@ -177,7 +177,7 @@ func (c *Controller) checkAllInUse(leaves func(state.Listed) bool) error {
 			return state.Refused("node " + s.Name + " is drained")
 		}
 		if s.state != up {
-			return state.Refused("node " + s.Name + " is out of use: it " + s.reason)
+			return state.Refused("node " + s.Name + " is out of use: it " + c.clause(i))
 		}
 		if runID, err := c.runID(i); err != nil || runID != s.runID {
 			return state.Refused("node " + s.Name + " does not answer, or has just been restarted")

@@ -67,7 +67,7 @@ func TestPoolThatHasReroutedIsOnlyFrozenWithAllServers(t *testing.T) {
 	if err := s.freeze(); err != nil {
 		t.Error(err)
 	}
-	s.controller().HealthChanged(1, "does not answer")
+	s.controller().HealthChanged(1, state.Condition{Code: state.NoAnswer})
 	s.goesOn()
 	if s.status[1].InUse || s.status[1].Rerouted {
 		t.Errorf("after that, a server fails: %+v", s.status[1])

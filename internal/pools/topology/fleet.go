@@ -81,7 +81,7 @@ func (a *fleet) resume() bool {
 	now := c.world.Now()
 	for i, p := range a.set.Resume {
 		s := &c.servers[i]
-		s.state, s.reason, s.since, s.runID = up, "is in use", now, p.RunID
+		s.state, s.condition, s.since, s.runID = up, state.Condition{Code: state.InUse}, now, p.RunID
 		s.dirty, s.drained, s.leftovers, s.marker = p.Dirty, p.Drained, p.Leftovers, unknownMarker
 		s.strays = p.Strays
 		s.unsearched = p.Unsearched
@@ -91,9 +91,9 @@ func (a *fleet) resume() bool {
 		s.hadKeys = p.Weight == 0 && p.Leftovers && a.set.Resumed.Intent == nil
 		switch {
 		case p.Rerouted:
-			s.state, s.reason = rerouted, p.Down
+			s.state, s.condition = rerouted, p.Condition
 		case p.Down != "":
-			s.state, s.reason = unserved, p.Down
+			s.state, s.condition = unserved, p.Condition
 		}
 		if s.state != up {
 			c.recorder.resume(s, &p, a.set.Resume)

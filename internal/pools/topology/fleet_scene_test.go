@@ -96,10 +96,10 @@ func (s *fleetScene) reweighs() {
 // failsAndReturns lets a server be out for a while.
 func (s *fleetScene) failsAndReturns(server int) {
 	s.away[server] = true
-	s.controller.HealthChanged(server, "refuses connections")
+	s.controller.HealthChanged(server, state.Condition{Code: state.RefusesConnections})
 	s.settles()
 	s.away[server] = false
-	s.controller.HealthChanged(server, "")
+	s.controller.HealthChanged(server, state.Condition{})
 	s.settles()
 }
 
@@ -148,16 +148,16 @@ func TestNoticesStayWhileRefugesAreFlushed(t *testing.T) {
 func TestPlannedChangesWaitForSlowCommandsButFailoversDoNot(t *testing.T) {
 	s := newFleetScene(t, 7)
 	s.busy = true // it only counts if a server does not answer
-	s.controller.HealthChanged(1, "refuses connections")
+	s.controller.HealthChanged(1, state.Condition{Code: state.RefusesConnections})
 	s.settles()
 	before := s.plan().Epoch
 	s.away[3] = true
-	s.controller.HealthChanged(1, "")
+	s.controller.HealthChanged(1, state.Condition{})
 	_ = s.controller.Drain(t.Context(), 2, noWake)
 	if s.settles(); s.plan().Epoch != before {
 		t.Errorf("while a server is busy, the plan has changed to %+v", s.plan())
 	}
-	s.controller.HealthChanged(4, "refuses connections")
+	s.controller.HealthChanged(4, state.Condition{Code: state.RefusesConnections})
 	if s.settles(); s.plan().Servers[4].Down == "" {
 		t.Error("a failed server stays in use")
 	}

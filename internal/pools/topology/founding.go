@@ -2,12 +2,12 @@ package topology
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strconv"
 	"time"
 
 	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
 
@@ -17,14 +17,14 @@ import (
 // founding is the state of that check.
 type founding struct {
 	// misplaced is the result of the latest search for keys in the wrong place, or nil. The search is not repeated before searchAfter.
-	misplaced   *obstacle
+	misplaced   *state.Condition
 	searchAfter time.Time
 	// confirmed is set if the latest search has found none.
 	confirmed bool
 	// badgesUntil is zero, or the end of the wait for proxies that show no badge.
 	badgesUntil time.Time
 	// earlier is the result of findEarlierPool. Once it is set it stays, because a sidecar can lose its connection for a moment.
-	earlier *obstacle
+	earlier *state.Condition
 }
 
 // badgeTime is how long a proxy can take to show its badge after its start. The wait must end, because not all releases have badges.
@@ -36,12 +36,9 @@ const searchPause = 5 * time.Second
 // rejoinTime is the uptime after which the health checks of all sidecars have found a server again. Servers tell it in whole seconds.
 const rejoinTime = 3
 
-// sameURLs is the advice for a list that may be wrong.
-const sameURLs = "Give this member exactly the servers of the sidecars, and restart it"
-
 // checkFounding returns an obstacle if no server has a record, and the list may not be the one by which their keys were placed. peeked is
 // the result of peek.
-func (u *startup) checkFounding(peeked []*findings) *obstacle {
+func (u *startup) checkFounding(peeked []*findings) *state.Condition {
 	c, f := u.c, &u.founding
 	f.confirmed = false
 	if c.set.Fleet == nil || c.set.Fleet.Dissenter == nil {
@@ -73,7 +70,7 @@ func (u *startup) checkFounding(peeked []*findings) *obstacle {
 }
 
 // findDissent returns an obstacle if a server does not answer, or has a proxy that places keys in another way.
-func (u *startup) findDissent(peeked []*findings) *obstacle {
+func (u *startup) findDissent(peeked []*findings) *state.Condition {
 	c, f := u.c, &u.founding
 	awaitsBadge := false
 	for i, g := range peeked {
@@ -82,24 +79,25 @@ func (u *startup) findDissent(peeked []*findings) *obstacle {
 		case s.Name == "":
 			continue
 		case g == nil && s.node != nil && s.node.record == nil:
-			return &obstacle{adoptable: true, text: fmt.Sprintf("node %q %s", s.Name, s.reason)}
+			waits := s.condition.AsCauseOf(state.NodeWaits)
+			waits.Node = s.Name
+			return &waits
 		case g == nil:
-			return silentAtFounding(s.Name)
+			return &state.Condition{Code: state.NodeSilent, Node: s.Name}
 		}
 		if u.hasJustStarted(i) {
-			return &obstacle{adoptable: true, passing: true, text: "a server has just started, and proxies need a few seconds to show their lists"}
+			return &state.Condition{Code: state.ServerJustStarted}
 		}
 		list, err := c.callString(i, homeDatabase, "CLIENT", "LIST")
 		if err != nil && !remote.IsRefusal(err) {
-			return silentAtFounding(s.Name)
+			return &state.Condition{Code: state.NodeSilent, Node: s.Name}
 		}
 		if f.earlier = cmp.Or(f.earlier, u.findEarlierPool(i, list)); f.earlier != nil {
 			return f.earlier
 		}
 		host, untold := c.set.Fleet.Dissenter(list)
 		if host != "" {
-			return &obstacle{adoptable: true, text: fmt.Sprintf("the proxy at %s uses node %q with another list of servers. %s. "+
-				"If only that proxy is wrong, correct or stop it", host, s.Name, sameURLs)}
+			return &state.Condition{Code: state.ProxyDissents, Address: host, Node: s.Name}
 		}
 		awaitsBadge = awaitsBadge || untold
 	}
@@ -107,7 +105,7 @@ func (u *startup) findDissent(peeked []*findings) *obstacle {
 		f.badgesUntil = c.world.Now().Add(badgeTime)
 	}
 	if awaitsBadge && c.world.Now().Before(f.badgesUntil) {
-		return &obstacle{adoptable: true, passing: true, text: "a proxy on its servers has not shown its own list yet, which takes a few seconds"}
+		return &state.Condition{Code: state.AwaitsBadge}
 	}
 	return nil
 }
@@ -124,22 +122,15 @@ func (u *startup) hasJustStarted(i int) bool {
 
 // findEarlierPool returns an obstacle if a sidecar on a server without a record follows a plan. The server has then lost its data, and
 // so has the store. A new pool would lead the sidecars away from their other servers.
-func (u *startup) findEarlierPool(i int, clientList string) *obstacle {
+func (u *startup) findEarlierPool(i int, clientList string) *state.Condition {
 	if !slices.ContainsFunc(remote.ConnsIn(clientList), func(conn remote.Conn) bool { return conn.Name == remote.JoinedName }) {
 		return nil
 	}
-	return &obstacle{adoptable: true, text: fmt.Sprintf("sidecars on node %q follow a plan that its servers have lost. Give this member all "+
-		"servers that ringmain servers shows on a sidecar, and restart it. If there are no others, begin a new pool with: ringmain adopt %s",
-		u.c.servers[i].Name, u.c.set.Pool)}
-}
-
-func silentAtFounding(node string) *obstacle {
-	return &obstacle{adoptable: true, text: fmt.Sprintf("node %q does not answer, and a new pool needs all its servers. "+
-		"Start it, or correct its address and restart this member", node)}
+	return &state.Condition{Code: state.PlanLost, Node: u.c.servers[i].Name}
 }
 
 // findMisplaced returns an obstacle if a server has a key that the list places on another one.
-func (u *startup) findMisplaced() *obstacle {
+func (u *startup) findMisplaced() *state.Condition {
 	c := u.c
 	for i := range c.servers {
 		s := &c.servers[i]
@@ -148,10 +139,9 @@ func (u *startup) findMisplaced() *obstacle {
 		}
 		switch own, err := c.hasOnlyOwnKeys(i); {
 		case err != nil:
-			return &obstacle{adoptable: true, text: fmt.Sprintf("the keys of node %q cannot be read: %v", s.Name, err)}
+			return &state.Condition{Code: state.KeysUnreadable, Node: s.Name, Detail: err.Error()}
 		case !own:
-			return &obstacle{adoptable: true, text: fmt.Sprintf("node %q has keys that this list places on other servers. %s. "+
-				"If it has them already, keep those keys as strays with: ringmain adopt %s", s.Name, sameURLs, c.set.Pool)}
+			return &state.Condition{Code: state.KeysMisplaced, Node: s.Name}
 		}
 	}
 	return nil

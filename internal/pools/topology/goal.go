@@ -42,7 +42,7 @@ func (c *Controller) approach(g state.Goal) (rest *state.Goal, err error) {
 	}
 	switch undecided := slices.IndexFunc(c.servers, func(s server) bool { return s.unknownData && state.Entry(g.To, s.Name).Has(s.Address) }); {
 	case undecided >= 0: // each further step could leave more keys without a server
-		err = state.Refused(fmt.Sprintf("node %q is not in use: it %s", c.servers[undecided].Name, c.servers[undecided].reason))
+		err = state.Refused(fmt.Sprintf("node %q is not in use: it %s", c.servers[undecided].Name, c.clause(undecided)))
 	case c.hasLeftovers() && more, !more && c.sweeper.swept != nil && c.keptKeys():
 	case !more:
 		return nil, nil

@@ -8,8 +8,8 @@ import (
 )
 
 func TestGoalWaitsWhileOneOfItsServersWaitsForAdopt(t *testing.T) {
-	c := New(Settings{Servers: listAt("1", "5", "3"), Owner: state.Layout.Owner}, nil)
-	c.servers[1].unknownData, c.servers[1].reason = true, "has a copy. Run: ringmain adopt main"
+	c := New(Settings{Pool: "main", Servers: listAt("1", "5", "3"), Owner: state.Layout.Owner}, nil)
+	c.servers[1].unknownData, c.servers[1].condition = true, state.Condition{Code: state.ForeignData}
 	for to, waits := range map[string]bool{"1 5 3": true, "1 5 3 4": true, "1 2 3": false} {
 		rest, _ := c.approach(state.Goal{From: c.list(), To: listAt(strings.Fields(to)...)})
 		if rest == nil || strings.Contains(rest.Trouble, "ringmain adopt main") != waits {

@@ -2,7 +2,6 @@ package topology
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -66,9 +65,11 @@ func (c *Controller) mayAdoptForeign(g *findings) bool {
 	return m.Pool != c.set.Pool || g.recordIn != c.set.Refuge || !g.isLive() && m.Identity().IsPartOf(c.identity())
 }
 
-// describeForeign returns a clause about a server with the record of another pool.
-func describeForeign(m *state.Marker) string {
-	return fmt.Sprintf("belongs to another pool, which is called %.64q and has the servers %v", m.Pool, m.Identity())
+// foreignCondition returns the condition of a server with the record of another pool.
+func foreignCondition(m *state.Marker) state.Condition {
+	const maxName = 64 // characters, as many as are shown
+	name := []rune(m.Pool)
+	return state.Condition{Code: state.TakenByOtherPool, Name: string(name[:min(len(name), maxName)]), Servers: m.Identity().String()}
 }
 
 // newestMarker returns the marker of this pool with the highest epoch, or nil. Of those, a settled one is the latest.
@@ -89,18 +90,11 @@ func (c *Controller) newestMarker(seen []*findings) (newest *state.Marker) {
 	return newest
 }
 
-// obstacle is why a start waits for an operator, and changes nothing.
-type obstacle struct {
-	text string
-	// adoptable is set if ringmain adopt removes it.
-	adoptable bool
-	// passing is set if it ends without an operator.
-	passing bool
-}
+// An *obstacle* is the condition for which a start waits, and changes nothing.
 
 // identify finds out which pool the servers in the configuration belong to. peeked is the result of peek. If all markers are from dumps
 // at new addresses, the pool is a new one, so that a copy never leads to the servers of the original.
-func (u *startup) identify(peeked []*findings) *obstacle {
+func (u *startup) identify(peeked []*findings) *state.Condition {
 	c := u.c
 	var active, idle []int
 	for i, g := range peeked {
@@ -123,14 +117,14 @@ func (u *startup) identify(peeked []*findings) *obstacle {
 	for _, i := range active {
 		other := peeked[i].marker.Identity()
 		if other.Differs(found, c.isDurable(), "") {
-			return &obstacle{text: advice.MixedPools(c.servers[i].Listed, other, c.servers[newest].Listed, found)}
+			return new(state.MixedPoolsOf(c.servers[i].Listed, other, c.servers[newest].Listed, found))
 		}
 		found.ID = cmp.Or(found.ID, other.ID)
 	}
 	u.found = &found
 	if l, _ := u.findRecord(peeked); l != nil && c.records() && state.LeadsAway(l.Servers, c.list()) {
 		u.found = nil
-		return &obstacle{text: advice.StrangeRecord(c.servers[newest].Listed, l.Servers)}
+		return new(state.StrangeRecordOf(c.servers[newest].Listed, l.Servers))
 	}
 	if u.awaitsWitness(peeked, found) {
 		u.found = nil
@@ -145,7 +139,7 @@ func (u *startup) identify(peeked []*findings) *obstacle {
 const witnessTime = 10 * time.Second
 
 // unconfirmed is the result of identify while awaitsWitness. It needs no operator, so it is never published.
-var unconfirmed = &obstacle{}
+var unconfirmed = &state.Condition{}
 
 // awaitsWitness reports whether the start should wait before it follows a record to servers that the file does not list, because the
 // file has other servers instead, which do not answer. These may be from another pool than the record.
@@ -167,7 +161,7 @@ func (u *startup) awaitsWitness(peeked []*findings, found state.Identity) bool {
 
 // findRetired returns an obstacle if the configuration is from before all its servers were retired. The pool would begin empty, while
 // its keys are elsewhere.
-func (u *startup) findRetired(seen []*findings) *obstacle {
+func (u *startup) findRetired(seen []*findings) *state.Condition {
 	c := u.c
 	if c.set.Previous != nil || u.operatorDecides || !u.allAnswer(seen) {
 		return nil
@@ -185,39 +179,39 @@ func (u *startup) findRetired(seen []*findings) *obstacle {
 	if note == nil {
 		return nil
 	}
-	return &obstacle{adoptable: true, text: fmt.Sprintf("its nodes have been retired, and their keys have moved to %v. List the present "+
-		"servers, then restart Ringmain. Or begin a new, empty pool with: ringmain adopt %s", note.Identity(), c.set.Pool)}
+	return &state.Condition{Code: state.NodesRetired, Servers: note.Identity().String()}
 }
 
 // setObstacle publishes why the start waits. o is nil if nothing is in its way.
-func (u *startup) setObstacle(o *obstacle) {
+func (u *startup) setObstacle(o *state.Condition) {
 	c := u.c
 	before := u.obstacle.Swap(o)
 	c.agreement.hush(o != nil)
 	if o == nil {
 		return
 	}
+	text := advice.PoolWaits(advice.Subject{Pool: c.set.Pool}, *o)
 	switch {
 	case before != nil && *before == *o:
-	case o.passing:
-		c.set.Log.Info("the pool waits, because "+o.text, "pool", c.set.Pool)
+	case o.IsPassing():
+		c.set.Log.Info(text, "pool", c.set.Pool)
 	default:
-		c.set.Log.Error("the pool waits, because "+o.text, "pool", c.set.Pool)
+		c.set.Log.Error(text, "pool", c.set.Pool)
 	}
 	for i := range c.servers {
-		if n := c.servers[i].node; o.adoptable && n != nil && n.record == nil {
-			continue // each attempt to start would set and log its own reason again
+		if n := c.servers[i].node; o.YieldsToAdoption() && n != nil && n.record == nil {
+			continue // each attempt to start would set and log its own condition again
 		}
-		c.servers[i].reason = "is not in use, because the pool waits: " + o.text
+		c.servers[i].condition = *o
 	}
 }
 
-// Obstacle says why the pool does not start without an operator, or returns "".
-func (c *Controller) Obstacle() string {
+// Obstacle says why the pool does not start without an operator. Any goroutine may call it.
+func (c *Controller) Obstacle() state.Condition {
 	if o := c.startup.obstacle.Load(); o != nil {
-		return "the pool waits, because " + o.text
+		return *o
 	}
-	return ""
+	return state.Condition{}
 }
 
 // retire leaves a note on a server that leaves the pool without keys, and reports whether it has done so. A start then knows that

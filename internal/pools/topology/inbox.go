@@ -3,6 +3,8 @@ package topology
 import (
 	"slices"
 	"sync"
+
+	"ringmain/internal/pools/state"
 )
 
 // inbox has what other goroutines pass to Run.
@@ -15,8 +17,8 @@ type inbox struct {
 
 // report is what health checks and connections have found out about a server.
 type report struct {
-	down    string // why the server is down; "" if the server is up
-	changed bool   // a connection has reached a new process, so the server was restarted
+	down    state.Condition // why the server is down; zero if the server is up
+	changed bool            // a connection has reached a new process, so the server was restarted
 }
 
 // request is a request from an operator.
@@ -37,9 +39,9 @@ func (r *request) finish(err error) {
 	close(r.done)
 }
 
-// HealthChanged tells the Controller the result of the health checks: the reason why a server is down, or "" if it is
+// HealthChanged tells the Controller the result of the health checks: why a server is down, or no condition if it is
 // up. After the call, the caller must make World.Wait return.
-func (c *Controller) HealthChanged(server int, down string) {
+func (c *Controller) HealthChanged(server int, down state.Condition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if server < len(c.reports) {
@@ -68,8 +70,8 @@ func (in *inbox) takeReports(latest []report) {
 	}
 }
 
-// down returns the present reason why a server is down, or "".
-func (in *inbox) down(slot int) string {
+// down returns why a server is down now.
+func (in *inbox) down(slot int) state.Condition {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	return in.reports[slot].down

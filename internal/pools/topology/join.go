@@ -111,7 +111,7 @@ func (a *attempt) mayJoin(g *findings, new state.Listed) error {
 		return nil
 	}
 	if twin < 0 && c.isForeign(new.Address, g) {
-		return refuse("%s: correct the address", describeForeign(g.record))
+		return refuse("%s: correct the address", advice.Clause(advice.Subject{}, foreignCondition(g.record)))
 	}
 	s := a.candidate(g, new)
 	s.IsMember = twin >= 0
@@ -170,7 +170,7 @@ func (a *attempt) join(i int) error {
 		c.lists.Connect(i, state.Listed{})
 		return err
 	}
-	c.servers[i] = server{Listed: new, state: unserved, reason: state.Unused, since: c.world.Now(), node: located}
+	c.servers[i] = server{Listed: new, state: unserved, condition: state.Condition{Code: state.NotInUseYet}, since: c.world.Now(), node: located}
 	if err := c.announce(); err != nil {
 		c.servers[i] = server{state: unserved}
 		c.serve()
@@ -205,7 +205,7 @@ func (a *attempt) joinWithData(i int, g *findings) bool {
 	s, old := &c.servers[i], &c.servers[a.replaced]
 	switch {
 	case old.state == up && c.continues(s.Address, g.runID, old.Address, old.runID):
-		s.state, s.reason, s.runID, s.marker = up, "is in use", g.runID, unknownMarker
+		s.state, s.condition, s.runID, s.marker = up, state.Condition{Code: state.InUse}, g.runID, unknownMarker
 		s.dirty = !c.isDurable() // it has the refuge of the replaced server
 		s.lacks = old.lacks
 		s.unsearched = old.mayHaveStrays()
@@ -213,9 +213,9 @@ func (a *attempt) joinWithData(i int, g *findings) bool {
 	case g.runID != old.runID && (!g.data || !g.marked || a.candidate(g, s.Listed).isDisposable()):
 		return false
 	case old.state == up:
-		_ = c.doubtValues(i, unprovenCopy) // changeList reports it
+		_ = c.doubtValues(i, state.UnprovenCopy) // changeList reports it
 	default:
-		_ = c.doubtValues(i, "replaces a server that was out of use, and clients may have written its keys elsewhere")
+		_ = c.doubtValues(i, state.ReplacesOutServer)
 	}
 	delete(c.known, c.member(i))
 	return true

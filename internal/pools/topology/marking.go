@@ -145,7 +145,7 @@ func (c *Controller) revoke() {
 	c.epoch++
 	for i := range c.servers {
 		if s := &c.servers[i]; s.state == up && c.writeMarker(i, c.epoch) != nil {
-			s.state, s.reason, s.since = unserved, "has not confirmed its marker", c.world.Now()
+			s.state, s.condition, s.since = unserved, state.Condition{Code: state.MarkerUnconfirmed}, c.world.Now()
 			c.beginRecord(s)
 			c.publishStatus(i)
 		}

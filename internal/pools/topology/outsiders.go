@@ -61,14 +61,14 @@ func (m *plannedMove) allFollow() bool {
 		return len(found) == 0
 	}
 	m.outsiders = found
-	note := ""
+	var awaited state.Condition
 	if len(found) > 0 {
-		note = "no key moves while " + advice.DescribeOutsiders(found) + ". " + advice.OutsiderAdvice + ". The move then goes on by itself"
-		c.set.Log.Warn(note, "pool", c.set.Pool, "change", m.what)
+		awaited = state.Condition{Code: state.AwaitsOutsiders, Detail: advice.DescribeOutsiders(found)}
+		c.set.Log.Warn(advice.MoveWaits(awaited), "pool", c.set.Pool, "change", m.what)
 	} else {
 		c.set.Log.Info("the move goes on, because all proxies follow the plan", "pool", c.set.Pool, "change", m.what)
 	}
-	c.set.Moves.Board.Update(func(s *move.Status) { s.Note = note })
+	c.set.Moves.Board.Update(func(s *move.Status) { s.Note, s.Condition = advice.MoveWaits(awaited), awaited })
 	return len(found) == 0
 }
 

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/record"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
@@ -116,7 +117,7 @@ func (r *refugeRecords) dropParts(i int) {
 	c := r.c
 	parts := c.servers[i].shared.parts
 	for _, k := range slices.Sorted(maps.Keys(parts)) {
-		if c.servers[k].state == up && c.latest[k].down == "" {
+		if c.servers[k].state == up && c.latest[k].down.IsZero() {
 			_ = c.eraser(k, c.set.Refuge).Own(record.Key(i))
 		}
 	}
@@ -242,8 +243,8 @@ type nameSet struct {
 // readPart reads the part of server i's record on server k. lost is a value for recordLost.
 func (r *refugeRecords) readPart(i, k int, into *nameSet) (lost string, err error) {
 	c := r.c
-	if down := c.latest[k].down; down != "" && c.servers[k].state != up {
-		return "", errors.New("it " + down)
+	if down := c.latest[k].down; !down.IsZero() && c.servers[k].state != up {
+		return "", errors.New("it " + advice.Clause(c.subject(k), down))
 	}
 	// A write that is still on its way must not be acknowledged after the part was read.
 	if err := c.killConns(k, c.set.Refuge); err != nil {

@@ -3,6 +3,7 @@ package topology
 import (
 	"slices"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
 )
 
@@ -192,7 +193,7 @@ func (u *startup) follow(l state.Layout) (changed bool) {
 	}
 	for i, s := range next.Servers {
 		if c.makeSlot(i); c.servers[i].Address != s.Address {
-			c.servers[i] = server{state: unserved, reason: state.Unused}
+			c.servers[i] = server{state: unserved, condition: state.Condition{Code: state.NotInUseYet}}
 			c.lists.Connect(i, s)
 		}
 		c.servers[i].Listed, c.servers[i].vacated = s, slices.Contains(next.Vacated, i)
@@ -204,19 +205,17 @@ func (u *startup) follow(l state.Layout) (changed bool) {
 	return true
 }
 
-const undecidedReason = "is not in use, because the servers that do not answer may know better where the keys are. " +
-	"Bring them back, or accept old values and lost keys with: ringmain adopt "
-
 // setUndecided says whether a start cannot tell where the keys are.
 func (u *startup) setUndecided(undecided bool, seen []*findings) {
 	c := u.c
 	if undecided && c.isDurable() {
+		why := state.Condition{Code: state.LayoutUndecided}
 		if !u.undecided.Load() {
-			c.set.Log.Error("the pool waits: it "+undecidedReason+c.set.Pool, "pool", c.set.Pool)
+			c.set.Log.Error(advice.PoolWaits(advice.Subject{Pool: c.set.Pool}, why), "pool", c.set.Pool)
 		}
 		for i, g := range seen {
 			if g != nil {
-				c.servers[i].reason = undecidedReason + c.set.Pool
+				c.servers[i].condition = why
 			}
 		}
 	}

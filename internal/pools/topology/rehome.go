@@ -3,13 +3,14 @@ package topology
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
 
@@ -140,7 +141,7 @@ func (e *errand) secure(homes []int) error {
 			return false
 		}
 		due = c.world.Now().Add(securePause)
-		note := ""
+		var awaited state.Condition
 		for _, i := range homes {
 			if securing[i] == nil {
 				continue
@@ -151,14 +152,15 @@ func (e *errand) secure(homes []int) error {
 				failed = c.aboutNode(i, err)
 				return true
 			case err != nil:
-				note = fmt.Sprintf("the strays stay, too, because node %q fails: %v", c.servers[i].Name, err)
-			case waits != "":
-				note = fmt.Sprintf("the strays stay, too, while node %q waits for %s", c.servers[i].Name, waits)
+				awaited = state.Condition{Code: state.SecuringFails, Node: c.servers[i].Name, Detail: err.Error()}
+			case !waits.IsZero():
+				awaited = waits
+				awaited.Node = c.servers[i].Name
 			default:
 				delete(securing, i)
 			}
 		}
-		c.set.Moves.Board.Update(func(s *move.Status) { s.Note = note })
+		c.set.Moves.Board.Update(func(s *move.Status) { s.Note, s.Condition = advice.RehomeWaits(awaited), awaited })
 		return len(securing) == 0
 	})
 	return cmp.Or(err, failed)

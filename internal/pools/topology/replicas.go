@@ -62,12 +62,12 @@ func (n *node) tendReplicas() {
 	switch {
 	case !primary.answers():
 		if n.hasLostItsLink() {
-			c.takeOut(n.slot, "does not answer, and has lost its replica")
+			c.takeOut(n.slot, state.Condition{Code: state.PrimaryLost})
 		}
 	case primary.runID != s.runID:
-		c.takeOut(n.slot, "has been restarted")
+		c.takeOut(n.slot, state.Condition{Code: state.Restarted})
 	case primary.isReplica:
-		c.takeOut(n.slot, "has been made a replica")
+		c.takeOut(n.slot, state.Condition{Code: state.PrimaryDemoted})
 	case n.prepare() == nil:
 		n.primaryCounters = primary.counters
 		n.reviewPrimary(&primary)
@@ -295,7 +295,7 @@ func (n *node) confirm(entry state.Replica) {
 	silent, successor := n.findSuccessor(entry)
 	switch {
 	case successor != "":
-		n.c.takeOut(n.slot, "has been replaced by the server at "+successor)
+		n.c.takeOut(n.slot, state.Condition{Code: state.Superseded, Address: successor})
 		return
 	case silent != "":
 		subject := "does not answer, and"

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
 )
 
@@ -26,11 +27,11 @@ func (c *Controller) Undrain(ctx context.Context, server int, wake func()) error
 // first. wake has the same meaning as in Drain.
 func (c *Controller) Adopt(ctx context.Context, empty bool, wake func()) error {
 	o := c.startup.obstacle.Load()
-	if o != nil && !o.adoptable {
-		return state.Refused("there is nothing to adopt, because " + o.text)
+	if o != nil && !o.YieldsToAdoption() {
+		return state.Refused("there is nothing to adopt, because " + advice.Obstacle(advice.Subject{Pool: c.set.Pool}, *o))
 	}
 	if o != nil && empty {
-		return state.Refused("--empty deletes nothing before the pool has started. It waits, because " + o.text)
+		return state.Refused("--empty deletes nothing before the pool has started. It waits, because " + advice.Obstacle(advice.Subject{Pool: c.set.Pool}, *o))
 	}
 	if o != nil || c.startup.undecided.Load() && c.isDurable() && !empty {
 		return c.earlyRequest(ctx, wake, func(c *Controller) error {
@@ -44,7 +45,7 @@ func (c *Controller) Adopt(ctx context.Context, empty bool, wake func()) error {
 // StartAwaitsAdoption reports whether the start waits for something that Adopt overrules. Any goroutine may call it.
 func (c *Controller) StartAwaitsAdoption() bool {
 	if o := c.startup.obstacle.Load(); o != nil {
-		return o.adoptable
+		return o.YieldsToAdoption()
 	}
 	return c.startup.undecided.Load() && c.isDurable()
 }
@@ -89,7 +90,7 @@ func (c *Controller) adopt(empty bool) error {
 	adopted, failed := 0, error(nil)
 	for i := range c.servers {
 		s := &c.servers[i]
-		if !s.unknownData {
+		if !s.published().AwaitsAdoption() {
 			continue
 		}
 		adopted++
@@ -98,7 +99,7 @@ func (c *Controller) adopt(empty bool) error {
 			s.adopted = adoptEmpty
 		}
 		if !c.bringBack(i) {
-			failed = fmt.Errorf("node %q is not in use yet: it %s", s.Name, s.reason)
+			failed = fmt.Errorf("node %q is not in use yet: it %s", s.Name, c.clause(i))
 			if s.adopted == adoptEmpty && s.unknownData { // the operator gets an error, so nothing may be deleted later
 				s.adopted = notAdopted
 				failed = fmt.Errorf("node %q is not in use yet, because a server has not answered or has refused a command: run the command again", s.Name)

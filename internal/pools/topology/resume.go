@@ -132,7 +132,7 @@ func (a *fleet) resumeProof(seen []*findings) {
 		knowsMore := g != nil && g.marker.Replication.IsLaterThan(s.replication())
 		if g == nil || g.runID != s.runID || g.foreign || g.marked && !g.hasValidMarker() || knowsMore {
 			s.state = unserved
-			s.reason = "has not confirmed its marker"
+			s.condition = state.Condition{Code: state.MarkerUnconfirmed}
 			s.foreign = g != nil && g.foreign
 			continue
 		}

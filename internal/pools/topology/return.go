@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"ringmain/internal/pools/erase"
+	"ringmain/internal/pools/state"
 	"ringmain/router"
 )
 
@@ -112,7 +113,7 @@ func (c *Controller) markBack(i int) (acknowledgement, error) {
 func (c *Controller) prepareReturn(i int, runID string) router.View {
 	c.epoch++
 	s := &c.servers[i]
-	s.state, s.runID, s.since, s.reason = up, runID, c.world.Now(), "is back"
+	s.state, s.runID, s.since, s.condition = up, runID, c.world.Now(), state.Condition{Code: state.Back}
 	s.dirty, s.refugeUsed = false, false
 	for k := range c.servers {
 		if k != i && c.servers[k].refugeUsed {

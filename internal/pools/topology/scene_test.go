@@ -123,10 +123,10 @@ func (s *scene) ForgetMissed(server int) { s.missed[server] = state.Missed{} }
 func TestRecordOfAServerThatCannotBeCleanedIsLimited(t *testing.T) {
 	s := newScene(t)
 	s.begin()
-	s.controller().HealthChanged(0, "does not answer")
+	s.controller().HealthChanged(0, state.Condition{Code: state.NoAnswer})
 	s.goesOn()
 	s.refuses = []string{"UNLINK", "FLUSHALL"}
-	s.controller().HealthChanged(0, "")
+	s.controller().HealthChanged(0, state.Condition{})
 	for turn := range 10 {
 		for i := range 40 {
 			s.missed[0].Keys = append(s.missed[0].Keys, strings.Repeat("k", 100_000)+strconv.Itoa(turn*40+i))
@@ -206,11 +206,11 @@ func TestServerThatWasUsedByOthersIsLeftAlone(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			s := newScene(t)
 			s.begin()
-			s.controller().HealthChanged(0, "does not answer")
+			s.controller().HealthChanged(0, state.Condition{Code: state.NoAnswer})
 			s.goesOn()
 			s.servers[0].data.marker = mark
 			s.servers[0].data.home["foreign"] = 1
-			s.controller().HealthChanged(0, "")
+			s.controller().HealthChanged(0, state.Condition{})
 			for range 3 {
 				s.goesOn()
 			}
@@ -287,7 +287,7 @@ func TestUndrainedServerThatIsDownShowsWhy(t *testing.T) {
 	if err := s.controller().Drain(t.Context(), 0, noWake); err != nil {
 		t.Fatal(err)
 	}
-	s.controller().HealthChanged(0, "does not answer")
+	s.controller().HealthChanged(0, state.Condition{Code: state.NoAnswer})
 	s.goesOn()
 	if err := s.controller().Undrain(t.Context(), 0, noWake); err == nil {
 		t.Error("a server that is down is taken back")
@@ -351,7 +351,7 @@ func TestLogSaysWhyAServerIsEmptied(t *testing.T) {
 		"has been restarted":            func(s, _ *scene) { s.servers[0].runID = "another" },
 		"has lost its marker":           func(s, _ *scene) { s.servers[0].data.marker = "" },
 		"too few servers have the same": func(_, next *scene) { next.away[1], next.away[2] = true, true },
-		"written its keys elsewhere":    func(s, _ *scene) { s.controller().HealthChanged(0, "does not answer"); s.goesOn() },
+		"written its keys elsewhere":    func(s, _ *scene) { s.controller().HealthChanged(0, state.Condition{Code: state.NoAnswer}); s.goesOn() },
 		"still had leftovers": func(s, next *scene) {
 			s.servers[0].markLeftovers()
 			next.set.Servers[1].Weight = 2

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/state"
 )
@@ -30,7 +31,7 @@ func (w *sweeper) checkUnsecured() error {
 	c := w.c
 	for i := range c.servers {
 		if s := &c.servers[i]; w.awaitsReturn(s) && c.hasLeftovers() {
-			text := fmt.Sprintf("the pool waits for node %q, which %s", s.Name, s.reason)
+			text := fmt.Sprintf("the pool waits for node %q, which %s", s.Name, c.clause(i))
 			if s.unknownData {
 				return state.Refused(text)
 			}
@@ -50,39 +51,41 @@ func (w *sweeper) keepsOrdersWaiting() bool {
 // secure reports whether the sweep may go on, see secureLater.
 func (w *sweeper) secure() bool {
 	c := w.c
-	note := ""
+	var awaited state.Condition
 	for i := range c.servers {
 		s, securing := &c.servers[i], w.unsecured[i]
 		if securing == nil && !w.awaitsReturn(s) {
 			continue
 		}
-		waits, err := "its return", error(nil)
+		waits, err := state.Condition{Code: state.AwaitsReturn}, error(nil)
 		if s.state == up {
 			waits, err = c.stepSecuring(i, securing)
 		}
 		switch {
 		case err != nil:
-			note = fmt.Sprintf("the keys stay on their former servers, too, because node %q fails: %v", s.Name, err)
-		case waits != "":
-			note = fmt.Sprintf("the keys stay on their former servers, too, while node %q waits for %s", s.Name, waits)
+			awaited = state.Condition{Code: state.SecuringFails, Node: s.Name, Detail: err.Error()}
+		case !waits.IsZero():
+			awaited = waits
+			awaited.Node = s.Name
 		default:
 			delete(w.unsecured, i)
 		}
 	}
-	if note != w.securing {
-		w.securing = note
+	if awaited != w.securing {
+		w.securing = awaited
+		note := advice.MoveWaits(awaited)
 		c.set.Moves.Board.Update(func(s *move.Status) {
 			switch {
-			case note != "" && s.Switched() && c.lastMove.outcome == move.Done:
-				s.Phase, s.Note = move.Securing, note
+			case !awaited.IsZero() && s.Switched() && c.lastMove.outcome == move.Done:
+				s.Phase, s.Note, s.Condition = move.Securing, note, awaited
 			case s.Phase == move.Securing:
 				s.Phase, s.Note = move.Sweeping, c.lastMove.lost
 			case s.Phase == move.Preparing:
-				s.Note = note
+				s.Note, s.Condition = note, awaited
 			}
 		})
 	}
-	return note == ""
+	return awaited.IsZero()
 }
 
 // secureInherited is secureLater for leftovers of an earlier Controller, which may be from a switch.
@@ -94,21 +97,20 @@ func (w *sweeper) secureInherited() {
 
 // awaitWholeCopy completes Securing.Step, to which a replica with a gap looks like any other. It returns what the keys wait for, or "".
 // n may be nil.
-func (n *node) awaitWholeCopy(securing *Securing) (waits string) {
+func (n *node) awaitWholeCopy(securing *Securing) (waits state.Condition) {
 	if n == nil {
-		return ""
+		return state.Condition{}
 	}
 	if n.awaitReplicas() != nil {
-		return "its replicas"
+		return state.Condition{Code: state.AwaitsReplicas}
 	}
 	entry, found := n.record.OnlyCopyWithGap()
 	if !found {
-		return ""
+		return state.Condition{}
 	}
 	if n.c.world.Now().Sub(securing.began) >= securePatience {
 		securing.warn("a move no longer waits for a replica that needs a full copy", "replica", entry.Address)
-		return ""
+		return state.Condition{}
 	}
-	return fmt.Sprintf("a full copy on its replica at %s, which %s: see ringmain status, or the wait ends after an hour",
-		entry.Address, entry.Audit.Gap.Clause())
+	return state.Condition{Code: state.AwaitsFullCopy, Address: entry.Address, Gap: entry.Audit.Gap}
 }

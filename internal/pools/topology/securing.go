@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
@@ -51,7 +52,7 @@ type snapshot struct {
 	due   time.Time
 	pause time.Duration
 	// waits is the result of Step until then.
-	waits string
+	waits state.Condition
 }
 
 // ErrRestarted is the error of Securing.Step if the server may have lost the keys.
@@ -71,20 +72,20 @@ const (
 // wordsCall executes a command. It returns the text of the reply, and the elements of an array separated by spaces.
 type wordsCall = func(args ...string) (string, error)
 
-// Step asks the server with call, and returns what it still waits for, or "" if the keys are safe. If that may need an operator, the
-// text says what to do. After an error other than ErrRestarted, Step can be called again.
-func (s *Securing) Step(now time.Time, call wordsCall) (waits string, err error) {
+// Step asks the server with call, and returns what it still waits for, or no condition if the keys are safe.
+// After an error other than ErrRestarted, Step can be called again.
+func (s *Securing) Step(now time.Time, call wordsCall) (waits state.Condition, err error) {
 	text, err := call("INFO") // in one reply, so that all parts are from one process
 	if err != nil {
-		return "", err
+		return state.Condition{}, err
 	}
 	info := serverinfo.Info(text)
 	s.RunID = cmp.Or(s.RunID, info.RunID())
 	if s.RunID != info.RunID() {
-		return "", ErrRestarted
+		return state.Condition{}, ErrRestarted
 	}
 	if info.Number("loading") == 1 {
-		return "its data to load", nil
+		return state.Condition{Code: state.AwaitsLoading}, nil
 	}
 	if s.began.IsZero() {
 		s.began = now
@@ -102,9 +103,9 @@ func (s *Securing) Step(now time.Time, call wordsCall) (waits string, err error)
 		waits, err = s.awaitSnapshot(now, info, call)
 	}
 	if err != nil {
-		return "", err
+		return state.Condition{}, err
 	}
-	s.onDisk = waits == ""
+	s.onDisk = waits.IsZero()
 	return cmp.Or(waits, forReplicas), nil
 }
 
@@ -123,10 +124,8 @@ func (s *Securing) isSavingRecord(now time.Time, call wordsCall) bool {
 		return false
 	}
 	waits, err := s.awaitSnapshot(now, info, call)
-	return err == nil && waits == snapshotInProgress && now.Sub(s.began) < recordPatience
+	return err == nil && waits.Code == state.AwaitsSnapshot && now.Sub(s.began) < recordPatience
 }
-
-const snapshotInProgress = "its snapshot"
 
 func (s *Securing) warn(message string, args ...any) {
 	if s.Log != nil && !s.warned[message] {
@@ -136,7 +135,7 @@ func (s *Securing) warn(message string, args ...any) {
 }
 
 // awaitReplicas is the part of Step for replicas. One that disconnects without the keys must return, or be replaced by another.
-func (s *Securing) awaitReplicas(now time.Time, info serverinfo.Info) (waits string) {
+func (s *Securing) awaitReplicas(now time.Time, info serverinfo.Info) (waits state.Condition) {
 	connected := map[string]bool{}
 	for _, r := range info.Replicas() {
 		if r.Port == "0" { // a backup or another tool, which need not return
@@ -145,27 +144,26 @@ func (s *Securing) awaitReplicas(now time.Time, info serverinfo.Info) (waits str
 		// The offset is 0 until a replica has loaded its first copy, and so is the server's until it has had a replica.
 		hasKeys := r.Online && r.Offset >= max(1, s.offset)
 		if !hasKeys {
-			waits = "its replicas"
+			waits = state.Condition{Code: state.AwaitsReplicas}
 		}
 		connected[r.Address()] = true
 		s.replicas[r.Address()] = hasKeys
 	}
 	s.mostReplicas = max(s.mostReplicas, len(connected))
 	lacking := slices.DeleteFunc(slices.Sorted(maps.Keys(s.replicas)), func(address string) bool { return s.replicas[address] })
-	if waits != "" || len(s.replicas)-len(lacking) >= s.mostReplicas {
+	if !waits.IsZero() || len(s.replicas)-len(lacking) >= s.mostReplicas {
 		return waits
 	}
 	if now.Sub(s.began) >= securePatience {
 		s.warn("a move no longer waits for a replica that has disconnected", "replica", lacking[0])
-		return ""
+		return state.Condition{}
 	}
 	s.warn("a replica has disconnected before it had the keys that have moved", "replica", lacking[0])
-	return fmt.Sprintf("its replica at %s, which has disconnected: bring it back or attach another one, or the wait ends after an hour",
-		lacking[0])
+	return state.Condition{Code: state.AwaitsLostReplica, Address: lacking[0]}
 }
 
 // awaitAppendOnlyFile is the part of Step for the disk of a server with appendonly yes.
-func (s *Securing) awaitAppendOnlyFile(now time.Time, info serverinfo.Info) (waits string) {
+func (s *Securing) awaitAppendOnlyFile(now time.Time, info serverinfo.Info) (waits state.Condition) {
 	// INFO does not tell a rewrite from the creation of the file, which is scheduled again until it succeeds.
 	rewrites := info.Number("aof_rewrite_in_progress") == 1 || info.Number("aof_rewrite_scheduled") == 1
 	hasChild := rewrites || info.Number("rdb_bgsave_in_progress") == 1
@@ -176,19 +174,19 @@ func (s *Securing) awaitAppendOnlyFile(now time.Time, info serverinfo.Info) (wai
 	switch {
 	case info.Text("aof_last_write_status") != "ok" || rewrites && info.Text("aof_last_bgrewrite_status") == "err":
 		s.warn("a server cannot write its append-only file, so the keys that have moved there also stay on their former servers")
-		return "its append-only file, which it cannot write: see its log"
+		return state.Condition{Code: state.AOFUnwritable}
 	case now.Before(s.synced), pending > 1, pending == 1 && now.Sub(s.synced) < busyDiskTime:
-		return "its append-only file"
+		return state.Condition{Code: state.AwaitsAOF}
 	}
-	return ""
+	return state.Condition{}
 }
 
 // awaitSnapshot is the part of Step for the disk of other servers.
-func (s *Securing) awaitSnapshot(now time.Time, info serverinfo.Info, call wordsCall) (waits string, err error) {
+func (s *Securing) awaitSnapshot(now time.Time, info serverinfo.Info, call wordsCall) (waits state.Condition, err error) {
 	p := &s.snapshot
 	hasChild := info.Number("rdb_bgsave_in_progress") == 1 || info.Number("aof_rewrite_in_progress") == 1
 	if p.hasSucceeded(info) {
-		return "", nil
+		return state.Condition{}, nil
 	}
 	if !p.watched && !hasChild {
 		p.watched = true
@@ -210,52 +208,52 @@ func (s *Securing) awaitSnapshot(now time.Time, info serverinfo.Info, call words
 	_, isReply := replyText(err)
 	isHidden := isForbidden(err) || isReply && now.Sub(s.began) >= lastSavePause // an error that seems to pass may never do so
 	if err != nil && !isHidden {
-		return "", err
+		return state.Condition{}, err
 	}
 	words := strings.Fields(text)
 	known := err == nil && len(words) > 0
 	switch {
 	case known && len(words) == 1:
-		return "", nil // it saves nothing
+		return state.Condition{}, nil // it saves nothing
 	case hasChild:
-		p.waits = cmp.Or(p.waits, snapshotInProgress)
+		p.waits = cmp.Or(p.waits, state.Condition{Code: state.AwaitsSnapshot})
 		p.due = now.Add(firstSavePause / 4)
 		return p.waits, nil
 	case !known && now.Sub(s.began) >= securePatience:
 		if _, err := call("PING"); err == nil { // MISCONF would show that it is meant to save
 			s.warn("a move no longer waits for a snapshot, because the server does not tell whether it saves any")
-			return "", nil
+			return state.Condition{}, nil
 		}
 	}
 
 	_, err = call("BGSAVE")
 	refusal, isReply := replyText(err)
 	if err != nil && !isReply {
-		return "", err
+		return state.Condition{}, err
 	}
 	p.pause = min(max(2*p.pause, firstSavePause), lastSavePause)
 	p.due = now.Add(p.pause)
 	switch {
 	case err == nil:
 		p.started = true
-		p.waits = cmp.Or(p.waits, snapshotInProgress)
+		p.waits = cmp.Or(p.waits, state.Condition{Code: state.AwaitsSnapshot})
 	case isAboutChild(refusal):
-		p.waits = cmp.Or(p.waits, snapshotInProgress)
+		p.waits = cmp.Or(p.waits, state.Condition{Code: state.AwaitsSnapshot})
 	case !isForbidden(err):
 		s.snapshotFails(fmt.Sprintf("BGSAVE returns %.100q", refusal))
 	case known && savesSoon(words[1:], info):
 		s.warn("a server refuses BGSAVE, so a move waits for its next own snapshot: permit BGSAVE")
-		p.waits = "its next own snapshot, which can take an hour: permit BGSAVE for Ringmain's account, or save on the server"
+		p.waits = state.Condition{Code: state.AwaitsOwnSnapshot}
 	default:
 		s.warn("a server refuses BGSAVE, so a move does not wait for a snapshot of its keys")
-		return "", nil
+		return state.Condition{}, nil
 	}
 	return p.waits, nil
 }
 
 func (s *Securing) snapshotFails(cause string) {
 	s.warn("a server cannot save a snapshot, so the keys that have moved there also stay on their former servers", "cause", cause)
-	s.snapshot.waits = fmt.Sprintf("a snapshot that succeeds (%s): see its log and correct the cause, Ringmain tries again", cause)
+	s.snapshot.waits = state.Condition{Code: state.SnapshotFails, Detail: cause}
 }
 
 // hasSucceeded reports whether a snapshot with the keys is complete. The status alone does not tell, because it stays ok if a snapshot

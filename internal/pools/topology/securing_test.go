@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 )
 
 // savingServer is a server for a Securing, with a clock. It has save points, and accepts BGSAVE.
@@ -63,15 +65,15 @@ func (s *savingServer) call(args ...string) (text string, err error) {
 // waits steps for a time, and expects a wait throughout, whose text has a part in the end.
 func (s *savingServer) waits(d time.Duration, part string) {
 	s.t.Helper()
-	var waits string
+	var waits state.Condition
 	for end := s.now.Add(d); s.now.Before(end); s.now = s.now.Add(max(100*time.Millisecond, d/1000)) {
 		var err error
-		if waits, err = s.securing.Step(s.now, s.call); waits == "" || err != nil {
+		if waits, err = s.securing.Step(s.now, s.call); waits.IsZero() || err != nil {
 			s.t.Fatalf("it does not wait for %q: %v", part, err)
 		}
 	}
-	if !strings.Contains(waits, part) {
-		s.t.Fatalf("it waits for %q, want %q", waits, part)
+	if text := advice.MoveWaits(waits); !strings.Contains(text, part) {
+		s.t.Fatalf("%q, want %q", text, part)
 	}
 }
 
@@ -79,8 +81,8 @@ func (s *savingServer) waits(d time.Duration, part string) {
 func (s *savingServer) isSecureAfter(d time.Duration) {
 	s.t.Helper()
 	s.now = s.now.Add(d)
-	if waits, err := s.securing.Step(s.now, s.call); waits != "" || err != nil {
-		s.t.Fatalf("it still waits for %q: %v", waits, err)
+	if waits, err := s.securing.Step(s.now, s.call); !waits.IsZero() || err != nil {
+		s.t.Fatalf("it still waits for %+v: %v", waits, err)
 	}
 }
 

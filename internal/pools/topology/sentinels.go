@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
 
@@ -26,9 +27,9 @@ func (c *Controller) hasSentinels(i int) bool {
 }
 
 // stepSecuring is Securing.Step for a server in the list. A replica that has lost its link is in no INFO, but Sentinel could promote it.
-func (c *Controller) stepSecuring(i int, securing *Securing) (waits string, err error) {
+func (c *Controller) stepSecuring(i int, securing *Securing) (waits state.Condition, err error) {
 	waits, err = securing.Step(c.world.Now(), func(args ...string) (string, error) { return c.callWords(i, args...) })
-	if waits != "" || err != nil {
+	if !waits.IsZero() || err != nil {
 		return waits, err
 	}
 	if !c.hasSentinels(i) {
@@ -38,13 +39,13 @@ func (c *Controller) stepSecuring(i int, securing *Securing) (waits string, err 
 	heirs, confirmed := c.set.Moves.Sentinels.Heirs(address)
 	switch {
 	case !confirmed:
-		return "most of its sentinels to confirm its primary, and to answer SENTINEL REPLICAS", nil
+		return state.Condition{Code: state.AwaitsSentinels}, nil
 	case securing.countSecured() < heirs:
-		return "a replica that Sentinel could promote, but that is not connected: see SENTINEL REPLICAS", nil
+		return state.Condition{Code: state.AwaitsPromotable}, nil
 	case c.set.Ask(address).RunID != securing.RunID: // the Controller's connection may still lead to the former primary
-		return "its failover", nil
+		return state.Condition{Code: state.AwaitsFailover}, nil
 	}
-	return "", nil
+	return state.Condition{}, nil
 }
 
 // countSecured returns how many replicas have the keys.

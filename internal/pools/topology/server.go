@@ -19,7 +19,7 @@ const (
 type server struct {
 	state.Listed // without a name if the slot is empty, and then unserved
 	state        usage
-	reason       string // why it is out, a clause such as "is unreachable"
+	condition    state.Condition // why it is out, or how it came into use; others get the result of published
 	since        time.Time
 	runID        string // the run id of the server's process when it was last in use; "" if the server was never in use
 	marker       string // the expected value of MarkerKey, "" if there should be none
@@ -121,6 +121,13 @@ const (
 	adoptData
 	adoptEmpty
 )
+
+// published returns the condition for plans and operators.
+func (s *server) published() state.Condition {
+	c := s.condition
+	c.Unadopted = s.unknownData
+	return c
+}
 
 // hasKeys reports whether keys belong to the server.
 func (s *server) hasKeys() bool { return s.Weight > 0 && !s.vacated }

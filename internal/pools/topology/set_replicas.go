@@ -74,7 +74,7 @@ func (c *Controller) mayRestaff(slot int, wanted state.Listed) error {
 	case c.nodes == nil || !c.isDurable():
 		return state.Refused("only the nodes of a durable pool can have replicas")
 	case s.state != up || s.isFailingOver():
-		return state.Refused(fmt.Sprintf("node %q keeps its servers while it %s", s.Name, s.reason))
+		return state.Refused(fmt.Sprintf("node %q keeps its servers while it %s", s.Name, c.clause(slot)))
 	case !s.Overlaps(wanted):
 		return state.Refused(fmt.Sprintf("node %q would keep none of its servers: add the new ones first", s.Name))
 	case len(wanted.Servers())+len(s.Servers()) > state.MaxReplicas:

@@ -28,7 +28,7 @@ type startup struct {
 	// witnessUntil is zero, or the end of the time in which the start waits, see awaitsWitness.
 	witnessUntil time.Time
 	// obstacle is why the start waits for an operator, or nil. Any goroutine may read it.
-	obstacle atomic.Pointer[obstacle]
+	obstacle atomic.Pointer[state.Condition]
 	founding founding
 }
 
@@ -68,7 +68,7 @@ func (u *startup) run() bool {
 		s.drained = c.set.Previous != nil && c.set.Previous.drained[c.member(i)] && (s.vacated || !c.isDurable())
 		switch {
 		case s.drained && !s.vacated:
-			s.reason = "is drained"
+			s.condition = state.Condition{Code: state.Drained}
 		case g == nil:
 		case s.Weight == 0 && !g.marked: // it may belong to somebody else by now, so it just leaves
 		default:
@@ -130,7 +130,7 @@ func (u *startup) knownAtStart(seen []*findings, last *state.Marker) map[string]
 // not reach any server, or has found an obstacle.
 func (u *startup) examineAll() (seen []*findings, reached bool) {
 	c := u.c
-	if o := u.obstacle.Load(); o != nil && !o.adoptable {
+	if o := u.obstacle.Load(); o != nil && !o.YieldsToAdoption() {
 		return nil, false // or the pool's own servers would only have to fail, and the other pool's record would be followed
 	}
 	u.locateAll()
@@ -191,7 +191,7 @@ func (u *startup) examineAlone(i int, peeked *findings) (*findings, error) {
 }
 
 // useAtStart takes over a server and changes its state to up. doubt has the same meaning as in takeOver.
-func (u *startup) useAtStart(i int, g *findings, doubt string) {
+func (u *startup) useAtStart(i int, g *findings, doubt state.Condition) {
 	c := u.c
 	s := &c.servers[i]
 	if _, err := c.takeOver(i, g, doubt); err != nil {
@@ -199,11 +199,11 @@ func (u *startup) useAtStart(i int, g *findings, doubt string) {
 		u.notReached(i, err)
 		return
 	}
-	if (doubt == "" || c.isDurable()) && formerAddress(&g.marker, s.Listed) != "" {
+	if (doubt.IsZero() || c.isDurable()) && formerAddress(&g.marker, s.Listed) != "" {
 		s.vouched = g.runID
 		c.log(i).Info("server has a new address, and keeps its data")
 	}
-	s.state, s.runID, s.reason = up, g.runID, "is in use"
+	s.state, s.runID, s.condition = up, g.runID, state.Condition{Code: state.InUse}
 	c.known[c.member(i)] = true
 }
 
@@ -241,9 +241,9 @@ func (u *startup) notReached(i int, err error) {
 	s := &c.servers[i]
 	s.state, s.since = unserved, c.world.Now()
 	if !s.unknownData {
-		s.reason = "does not answer"
+		s.condition = state.Condition{Code: state.NoAnswer}
 		if refused := remote.ReplyError(""); errors.As(err, &refused) {
-			s.reason = "could not be taken over: " + err.Error()
+			s.condition = state.Condition{Code: state.TakeoverRefused, Detail: err.Error()}
 		}
 		c.logTrouble(i, err)
 	}

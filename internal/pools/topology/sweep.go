@@ -28,7 +28,7 @@ const (
 type sweeper struct {
 	c         *Controller
 	unsecured map[int]*Securing // by slot, see secureLater
-	securing  string            // what the sweep waits for
+	securing  state.Condition   // what the sweep waits for
 	// swept is finished when no leftovers remain, and is nil from then on. The outcome of the move is then published.
 	swept  *request
 	logged string // the latest outcome in the log

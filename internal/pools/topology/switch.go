@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/state"
 )
@@ -171,7 +172,7 @@ func (a *attempt) handOver(i, replaced int) error {
 		return err
 	}
 	if !c.continues(s.Address, s.runID, old.Address, old.runID) {
-		return fmt.Errorf("the server at %s %s", s.Address, unprovenCopy)
+		return fmt.Errorf("the server at %s %s", s.Address, advice.Clause(advice.Subject{}, state.Condition{Code: state.UnprovenCopy}))
 	}
 	if err := c.markOthers(replaced, c.epoch); err != nil {
 		return err

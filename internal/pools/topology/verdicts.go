@@ -3,6 +3,7 @@ package topology
 import (
 	"errors"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/state"
@@ -21,7 +22,7 @@ func (c *Controller) table() table {
 // situationOf returns the fields that all occasions have.
 func (c *Controller) situationOf(i int, on occasion) situation {
 	s := &c.servers[i]
-	return situation{on: on, pool: c.set.Pool, refuge: c.set.Refuge, keyless: s.Weight == 0, adopted: s.adopted}
+	return situation{on: on, refuge: c.set.Refuge, keyless: s.Weight == 0, adopted: s.adopted}
 }
 
 func (c *Controller) failureOf(i int) situation {
@@ -36,7 +37,7 @@ func (c *Controller) failureOf(i int) situation {
 }
 
 // arrivalOf describes a server that has just been examined. doubt only matters in a cache.
-func (c *Controller) arrivalOf(i int, g *findings, doubt string) situation {
+func (c *Controller) arrivalOf(i int, g *findings, doubt state.Condition) situation {
 	s := &c.servers[i]
 	at := c.situationOf(i, arrival)
 	at.marked = g.marked
@@ -46,7 +47,7 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt string) situation {
 	at.recordLost = s.recordLost
 	at.keys = g.keys
 	if g.foreign {
-		at.otherPool = describeForeign(g.record)
+		at.otherPool = foreignCondition(g.record)
 		at.adoptable = c.mayAdoptForeign(g)
 	}
 	if !c.isDurable() {
@@ -97,7 +98,7 @@ func (c *Controller) obey(i int, at situation) (verdict, error) {
 	case emptyAdopted:
 		return v, c.flushAll(i, erase.AdoptedEmpty, v.why)
 	case awaitOperator:
-		return v, c.keepForOperator(i, v.why)
+		return v, c.keepForOperator(i, v.waits)
 	}
 	return v, nil
 }
@@ -111,7 +112,7 @@ func (v verdict) emptied() string {
 }
 
 // takeOver prepares a server on its arrival. doubt is from trust.go. emptied is the reason why all data was deleted, or "".
-func (c *Controller) takeOver(i int, g *findings, doubt string) (emptied string, err error) {
+func (c *Controller) takeOver(i int, g *findings, doubt state.Condition) (emptied string, err error) {
 	at := c.arrivalOf(i, g, doubt)
 	if c.isDurable() {
 		emptied, err = c.takeOverDurable(i, g, at)
@@ -131,7 +132,7 @@ func (c *Controller) takeOverLate(i int) (emptied string, err error) {
 	if err != nil {
 		return "", err
 	}
-	doubt := ""
+	var doubt state.Condition
 	if !c.isDurable() {
 		doubt = c.doubtLate(i, g)
 	}
@@ -168,7 +169,7 @@ func (c *Controller) takeOverCache(i int, g *findings, at situation) (emptied st
 	s := &c.servers[i]
 	v, err := c.obey(i, at)
 	emptied = v.emptied()
-	if at.doubt != "" && (err == nil || emptied != "") { // a flush can take effect without a reply
+	if !at.doubt.IsZero() && (err == nil || emptied != "") { // a flush can take effect without a reply
 		s.inherited = "" // from now on, the record is about this server
 	}
 	if err != nil {
@@ -210,7 +211,7 @@ func (c *Controller) cleanUp(i int, runID string) (emptied string, err error) {
 		return "", err
 	}
 	v, err := c.obey(i, at)
-	c.servers[i].foreign = at.otherPool != "" && err != nil
+	c.servers[i].foreign = !at.otherPool.IsZero() && err != nil
 	if err == nil && v.do == use {
 		err = c.deleteRecorded(i)
 	}
@@ -234,7 +235,7 @@ func (c *Controller) findOtherPool(i int, at *situation) error {
 	// This cache has used the address, so a durable pool has come later, even one that has no other server.
 	takenOver := g.isLive() && g.recordIn == homeDatabase && !g.record.IsIdle()
 	if g.foreign || takenOver {
-		at.otherPool = describeForeign(g.record)
+		at.otherPool = foreignCondition(g.record)
 		at.adoptable = c.mayAdoptForeign(g)
 		at.keys = g.keys
 		c.servers[i].judged = g.runID
@@ -301,19 +302,19 @@ func (c *Controller) hasOnlyOwnKeys(i int) (bool, error) {
 }
 
 // doubtValues keeps a server out of use because its data is this pool's, but may be old.
-func (c *Controller) doubtValues(i int, doubt string) error {
-	return c.keepForOperator(i, c.situationOf(i, arrival).oldValues(doubt))
+func (c *Controller) doubtValues(i int, doubt state.Code) error {
+	return c.keepForOperator(i, doubting(doubt)(c.situationOf(i, arrival)))
 }
 
 // keepForOperator keeps a server out of use, with its data, until an operator adopts it. It returns the reason as an error.
-func (c *Controller) keepForOperator(i int, reason string) error {
-	s := &c.servers[i]
-	if !s.unknownData || s.reason != reason {
+func (c *Controller) keepForOperator(i int, why state.Condition) error {
+	s, reason := &c.servers[i], advice.Clause(c.subject(i), why)
+	if !s.unknownData || s.condition != why {
 		c.log(i).Error("server is not used: it " + reason)
 	}
 	s.adopted = notAdopted
 	s.unknownData = true
-	s.reason = reason
+	s.condition = why
 	s.since = c.world.Now()
 	return errors.New(reason)
 }

@@ -1,0 +1,55 @@
+package state
+
+// Why a pool does not start. Its servers have the same condition.
+const (
+	// MixedPools is for the Node at Address, from a pool with the Servers, and the node with the Name at Other, from one with the
+	// OtherServers.
+	MixedPools        Code = "mixed_pools"
+	StrangeRecord     Code = "strange_record" // the Node at Address has the Name in a pool with the Servers
+	NodesRetired      Code = "nodes_retired"  // their keys are on the Servers
+	LayoutUndecided   Code = "layout_undecided"
+	NodeWaits         Code = "node_waits"  // the Node has the Cause
+	NodeSilent        Code = "node_silent" // Node
+	ServerJustStarted Code = "server_just_started"
+	AwaitsBadge       Code = "awaits_badge"
+	ProxyDissents     Code = "proxy_dissents"  // the one at Address, on the Node
+	PlanLost          Code = "plan_lost"       // sidecars on the Node still follow it
+	KeysUnreadable    Code = "keys_unreadable" // on the Node; Detail is the error
+	KeysMisplaced     Code = "keys_misplaced"  // on the Node
+)
+
+// HoldsStart reports whether the condition is that of a pool which does not start.
+func (c Condition) HoldsStart() bool {
+	return c.YieldsToAdoption() || c.Code == MixedPools || c.Code == StrangeRecord
+}
+
+// YieldsToAdoption reports whether ringmain adopt lets the pool start in spite of the condition.
+func (c Condition) YieldsToAdoption() bool {
+	switch c.Code {
+	case NodesRetired, LayoutUndecided, NodeWaits, NodeSilent, ProxyDissents, PlanLost, KeysUnreadable, KeysMisplaced:
+		return true
+	}
+	return c.IsPassing()
+}
+
+// IsPassing reports whether a start waits for something that ends without an operator.
+func (c Condition) IsPassing() bool { return c.Code == ServerJustStarted || c.Code == AwaitsBadge }
+
+// MixedPoolsOf returns the condition of a pool whose nodes a and b are from the pools aHas and bHas.
+func MixedPoolsOf(a Listed, aHas Identity, b Listed, bHas Identity) Condition {
+	return Condition{
+		Code: MixedPools, Node: a.Name, Address: a.Address, Servers: aHas.String(), Name: b.Name, Other: b.Address, OtherServers: bHas.String(),
+	}
+}
+
+// StrangeRecordOf returns the condition of a pool whose node s has a record with none of the nodes in the file.
+func StrangeRecordOf(s Listed, record []Listed) Condition {
+	c := Condition{Code: StrangeRecord, Node: s.Name, Address: s.Address, Servers: IdentityOf("", record).String()}
+	for _, other := range record {
+		if other.Has(s.Address) {
+			c.Name = other.Name
+			break
+		}
+	}
+	return c
+}
