@@ -19,7 +19,8 @@ import (
 // order is a request from an operator. Only the coordinator can execute it. So the other proxies write the order into the
 // store, and wait until the store has the answer.
 type order struct {
-	ID     string `json:"id"`
+	ID string `json:"id"`
+	// Action also carries the claim while the order is executed.
 	Action string `json:"action"`
 	Server int    `json:"server"`
 	// Node is the name of the server. The field Server has the index of the server, but if the list of servers has changed
@@ -32,9 +33,10 @@ type order struct {
 	// Beat grows while the sender waits for the answer, see orderWatch. Earlier versions do not set it, and drop it when they
 	// change the list of orders.
 	Beat uint64 `json:"beat,omitempty"`
-	// Started is set before a coordinator executes the order. If that coordinator stops before it has written the answer, the
-	// next coordinator finds out whether the order has taken effect.
+	// Started is stored before a coordinator executes the order, see claim. Nobody else executes it afterwards.
 	Started bool `json:"started,omitempty"`
+	// Primary is the address of the node's primary when a failover was claimed. Members of 0.4.0 drop it.
+	Primary string `json:"primary,omitempty"`
 	// Done is set once the coordinator has executed or refused the order. Refused is set if it has refused the order. Error is
 	// empty if the order was executed without an error.
 	Done    bool   `json:"done,omitempty"`
@@ -129,11 +131,11 @@ func (f *Fleet) submit(ctx context.Context, o *order) error {
 	f.mu.Unlock()
 	switch {
 	case c != nil:
-		if err := f.execute(ctx, c, o, false); errors.Is(err, topology.ErrWithdrawn) {
+		if err := f.execute(ctx, c, o); errors.Is(err, topology.ErrWithdrawn) {
 			return api.Refused("pool %q: %v", f.pool, err)
 		}
 		if !o.Done && ctx.Err() == nil {
-			return errors.New("another proxy is the coordinator now: check with ringmain top whether the request was executed")
+			return errors.New(outcomeUnknown)
 		}
 	case f.orders == nil:
 		return f.onlyFollows()
@@ -153,9 +155,8 @@ func (f *Fleet) submit(ctx context.Context, o *order) error {
 }
 
 // execute lets the controller execute an order, and sets the answer. If ctx ends or the
-// controller stops, there is no answer, and the error says why. again is set if another coordinator has perhaps executed the
-// order already.
-func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order, again bool) (err error) {
+// controller stops, there is no answer, and the error says why.
+func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order) (err error) {
 	switch {
 	case o.Action == changeList && o.Change != nil:
 		err = c.ChangeList(ctx, *o.Change, f.wakeUp)
@@ -176,11 +177,7 @@ func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order, a
 		return err
 	}
 	o.Done = true
-	refusal := state.Refusal{}
-	o.Refused = errors.As(err, &refusal)
-	if o.Refused && refusal.Done && again { // the other coordinator has already executed the order
-		o.Refused, err = false, nil
-	}
+	o.Refused = errors.As(err, new(state.Refusal))
 	if err != nil {
 		o.Error = err.Error()
 	}
@@ -236,10 +233,12 @@ func (f *Fleet) send(ctx context.Context, o *order) error {
 		}
 		found, err := f.changeOrder(ctx, o.ID, func(stored *order) {
 			stored.Beat = beat
+			stored.completeClaim()
 			*o = *stored
 		})
 		switch {
 		case o.Done:
+			o.translateAnswer()
 			f.withdraw(ctx, o.ID) // if this fails, the coordinator deletes the order later
 			return nil
 		case err == nil && !found:
@@ -296,77 +295,4 @@ func decodeOrders(text string) []order {
 		return nil
 	}
 	return list
-}
-
-// takeOrders executes the orders in the store, one after the other, until ctx ends.
-func (f *Fleet) takeOrders(ctx context.Context, c *topology.Controller) {
-	var watch orderWatch
-	tick := pace.Every(f.world, askInterval)
-	for tick.Wait(ctx, nil) {
-		asked := f.world.Clock()
-		text, _, err := f.orders.Load(ctx)
-		if err != nil {
-			continue
-		}
-		list := decodeOrders(text)
-		watch.observe(list, asked)
-		for _, o := range list {
-			if left := watch.left(&o, f.world.Clock()); left > 0 {
-				f.takeOrder(ctx, c, o, left)
-			}
-		}
-		f.endOldOrders(ctx, list, &watch)
-	}
-}
-
-// endOldOrders refuses the orders that their senders have abandoned, and deletes answers that nobody has fetched. list has the
-// orders that were in the store just now. If none of them is old, endOldOrders does not access the store.
-func (f *Fleet) endOldOrders(ctx context.Context, list []order, watch *orderWatch) {
-	abandoned := func(o order) bool { return !o.Done && watch.unchangedFor(&o) > abandonedAfter }
-	forgotten := func(o order) bool { return o.Done && watch.unchangedFor(&o) > keepAnswer }
-	if !slices.ContainsFunc(list, abandoned) && !slices.ContainsFunc(list, forgotten) {
-		return
-	}
-	_ = f.changeOrders(ctx, func(list []order) []order { // after an error, the next call tries again
-		for i := range list {
-			if o := &list[i]; abandoned(*o) {
-				o.Done, o.Refused, o.Error = true, true, "the request has waited too long for the coordinator: check the state in /api/pools, and send it again"
-			}
-		}
-		return slices.DeleteFunc(list, forgotten)
-	})
-}
-
-// takeOrder marks an order as started, executes it, and stores the answer. It does nothing if the order is withdrawn, or cannot be
-// begun within the time left.
-func (f *Fleet) takeOrder(ctx context.Context, c *topology.Controller, o order, left time.Duration) {
-	lease, cancel := f.world.WithTimeout(ctx, left)
-	defer cancel()
-	forced := o.Change != nil && o.Change.Failover.Force || o.Action == adopt && c.StartAwaitsAdoption()
-	if c.Idle(lease, forced, f.wakeUp) != nil {
-		return
-	}
-	again, done := o.Started, false // again: another coordinator has perhaps executed this order
-	if found, err := f.changeOrder(lease, o.ID, func(stored *order) { stored.Started, done = true, stored.Done }); err != nil || !found || done {
-		return
-	}
-	if f.execute(ctx, c, &o, again) == nil {
-		f.answer(ctx, &o)
-	}
-}
-
-// answer stores the answer to an order. If the store fails, answer tries again until ctx ends.
-func (f *Fleet) answer(ctx context.Context, o *order) {
-	for o.Done && ctx.Err() == nil {
-		_, err := f.changeOrder(ctx, o.ID, func(stored *order) {
-			stored.Done = true
-			stored.Refused = o.Refused
-			stored.Error = o.Error
-			stored.Strays = o.Strays
-		})
-		if err == nil {
-			return
-		}
-		f.world.Wait(ctx, f.world.Clock()+askInterval, nil)
-	}
 }

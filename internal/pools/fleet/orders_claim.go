@@ -1,0 +1,141 @@
+package fleet
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"ringmain/internal/pools/state"
+)
+
+// An order runs at most once: a coordinator claims it in the store before it executes it, and nobody executes an order that
+// somebody else has claimed. DESIGN.md has the reasons.
+
+// A claimed order has the Action "<action> begun by <owner>". A coordinator of 0.4.0 repeats an order that is only Started, and any
+// member of 0.4.0 drops new fields. But they keep an unknown action, and refuse to execute it.
+const claimSeparator = " begun by "
+
+// outcomeUnknown is the answer to an order whose coordinator has left without one.
+const outcomeUnknown = "the coordinator has changed before it answered, so the outcome is unknown: " +
+	"check with ringmain status whether the request was executed, and repeat it if not"
+
+// unknownAction040 is how a coordinator of 0.4.0 refuses an action that it does not know.
+const unknownAction040 = "the coordinator does not know the request: it runs another version. Upgrade all members first"
+
+// action returns Action without the claim.
+func (o *order) action() string {
+	action, _, _ := strings.Cut(o.Action, claimSeparator)
+	return action
+}
+
+// owner returns who has claimed the order, or "" if Action has no claim.
+func (o *order) owner() string {
+	_, owner, _ := strings.Cut(o.Action, claimSeparator)
+	return owner
+}
+
+func (o *order) isFailover() bool {
+	return o.action() == changeList && o.Change != nil && o.Change.Action == state.FailOver
+}
+
+// claim reserves the order for owner. It reports false if the order is claimed or answered already.
+func (o *order) claim(owner string) bool {
+	if o.Started || o.Done {
+		return false
+	}
+	o.Started = true
+	o.Action += claimSeparator + owner
+	return true
+}
+
+// release withdraws the claim of an owner that has not executed the order. Other claims stay.
+func (o *order) release(owner string) {
+	if o.owner() == owner && !o.Done {
+		o.Action, o.Started, o.Primary = o.action(), false, ""
+	}
+}
+
+// completeClaim lets the sender write the claim for a coordinator of 0.4.0, which only sets Started. The next one begins an order
+// only after a new beat, so it always finds the claim. Orders about strays are exempt: an earlier coordinator may really not know
+// them, and translateAnswer would hide that.
+func (o *order) completeClaim() {
+	if o.Started && !o.Done && o.owner() == "" && o.Action != tendStrays && o.Action != tendSomeStrays {
+		o.Action += claimSeparator + "an earlier release"
+	}
+}
+
+// translateAnswer corrects the answer of a coordinator of 0.4.0 to a claimed order: a refusal would say that nothing has happened.
+func (o *order) translateAnswer() {
+	if o.owner() != "" && o.Refused && o.Error == unknownAction040 {
+		o.Refused, o.Error = false, outcomeUnknown
+	}
+}
+
+// setAnswer takes the answer from result, unless the order has one, which the sender may have read.
+func (o *order) setAnswer(result *order) {
+	if !o.Done {
+		o.Action = o.action() // see translateAnswer
+		o.Done, o.Refused, o.Error, o.Strays = true, result.Refused, result.Error, result.Strays
+	}
+}
+
+// outcome is what a plan tells about an order that an earlier coordinator has claimed and not answered.
+type outcome int
+
+const (
+	unknown   outcome = iota
+	underWay          // this coordinator continues the work from the plan
+	fulfilled         // the pool is as the order demands
+)
+
+func (o *order) outcomeIn(p *state.Plan) outcome {
+	name := o.Node
+	if o.Change != nil {
+		name = o.Change.Name
+	}
+	if name == "" { // an adoption or a search for strays leaves no proof in the plan
+		return unknown
+	}
+	list := p.List()
+	slot := state.Find(list, name)
+	if o.isFailover() {
+		if slot < 0 {
+			return unknown
+		}
+		return o.failoverOutcome(&p.Servers[slot])
+	}
+	if p.Intent != nil && p.Intent.Name == name {
+		return underWay
+	}
+	done := false
+	switch action := o.action(); {
+	case action == changeList && o.Change != nil:
+		next, _, _, err := o.Change.Apply(list)
+		refusal, _ := errors.AsType[state.Refusal](err)
+		done = refusal.Done || err == nil && slices.Equal(next, list)
+	case action == drain && slot >= 0:
+		done = p.Servers[slot].Drained
+	case action == undrain && slot >= 0:
+		s := &p.Servers[slot]
+		done = !s.Drained && !s.Rerouted && s.Down == "" && !slices.Contains(p.Vacated, slot)
+	}
+	if done {
+		return fulfilled
+	}
+	return unknown
+}
+
+func (o *order) failoverOutcome(node *state.Planned) outcome {
+	f := o.Change.Failover
+	former := cmp.Or(f.From, o.Primary)
+	switch {
+	case node.Replication != nil && node.Replication.Candidate != "":
+		return underWay
+	case f.Force, node.Down != "": // the address does not tell whose data a forced failover has kept
+		return unknown
+	case f.To == node.Address, f.To == "" && former != "" && former != node.Address:
+		return fulfilled
+	}
+	return unknown
+}
