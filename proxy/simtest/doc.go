@@ -26,6 +26,8 @@
 // The progress tests put such a pool on machines, with the default timeouts. After a storm, they repair only what one node needs, and demand
 // that it serves without an operator. Then they repair the rest, and demand all copies back. knownStalls lists where this fails.
 //
+// The pause tests measure how long the failover of a node takes there: alone, together with others, and while the controller has other work.
+//
 // The job tests add queues to such a pool, and lose the replies to pops. Each missing job needs a failed pop of its worker.
 //
 // The outage tests let servers fail while workers are blocked, and while clients of a pool that waits send pipelines.

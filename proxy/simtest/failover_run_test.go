@@ -43,6 +43,7 @@ type failoverCase struct {
 	reads            string
 	minCopies        int
 	request          time.Duration // timeouts.request, or 0 for the defaults of all timeouts and health checks
+	moveRate         int           // moves.rate with the default timeouts, or 0 for its default
 	savesUsers       bool          // somebody runs ACL SAVE before a server crashes
 	handsOver        bool          // hand_over
 	unequal          bool          // some servers have fewer databases, and can skip commands
@@ -96,7 +97,7 @@ func newFailoverRunWith(seed uint64, trace io.Writer, c failoverCase, start func
 	r.poolRun = newTeam(scene{w: w, clients: w.NewLoop(clientHost), chaos: w.NewLoop("chaos")}, c.members > 0)
 	r.cfg = r.config(seed, trace, options{servers: 1, configure: func(*scene, *proxy.Config, router.Pool) {}})
 	for i := range c.nodes + 1 {
-		g := &replicaGroup{name: string(rune('a' + i)), key: i, swept: map[string]bool{}}
+		g := &replicaGroup{name: groupName(i), key: i, swept: map[string]bool{}}
 		g.held = map[string]bool{}
 		for k := range c.replicas + 2 {
 			g.servers = append(g.servers, r.startGroupServer(g, fmt.Sprintf("10.1.%d.%d:6379", i, k), seed<<8+uint64(16*i+k+1)))
@@ -124,6 +125,14 @@ func newFailoverRunWith(seed uint64, trace io.Writer, c failoverCase, start func
 		start(p)
 	}
 	return r
+}
+
+// groupName returns a to z, and then aa, ab and so on.
+func groupName(i int) string {
+	if i < 26 {
+		return string(rune('a' + i))
+	}
+	return groupName(i/26-1) + groupName(i%26)
 }
 
 func (r *failoverRun) startGroupServer(g *replicaGroup, address string, seed uint64) *groupServer {
@@ -160,6 +169,8 @@ func (r *failoverRun) file() *config.Config {
     moves: {rate: 300, max_pause: 100ms}
     timeouts: {connect: 100ms, request: %v, slow: 10s, wait: 5s}
 `, r.request)
+	} else if r.moveRate != 0 {
+		text += fmt.Sprintf("    moves: {rate: %d}\n", r.moveRate)
 	}
 	text += "    nodes:\n"
 	for _, g := range r.listedGroups() {

@@ -208,6 +208,9 @@ func missedElection(r *progressRun, s *groupServer) bool { return r.unheard[s] }
 // trackUnheard keeps unheard up to date. Call it after each change of a machine or a link, and after the end of a server.
 func (r *progressRun) trackUnheard() {
 	for _, s := range r.allServers() {
+		if len(s.group.records()) == 0 { // its node is joining
+			continue
+		}
 		primary := s.group.records()[0].Primary
 		hasEnded := slices.ContainsFunc(s.group.listed, func(other *groupServer) bool { return slices.Contains(other.ended, primary) })
 		if hasEnded && r.stateOf(s) == state.ReplicaOut && (s.down || r.isSilentTo(r.decider(), s)) {

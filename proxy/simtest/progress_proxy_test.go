@@ -18,7 +18,7 @@ import (
 // This file starts proxies whose probes take as long as real ones, because the check of progress measures time. The probes of simMonitor give
 // up much sooner, know nothing of slow commands, and take a server with a full disk for down.
 
-// startTimed starts a process with a timedMonitor. Its file must never change.
+// startTimed starts a process with a timedMonitor. A reload must not change health.timeout.
 func startTimed(p *process) {
 	p.r.starts++
 	number, file, model := p.r.starts, p.read(p.file), *p.r.cfg

@@ -45,6 +45,7 @@ type progressCase struct {
 	twoCopies          bool // min_copies: 2
 	readsAny           bool // reads: any
 	spread             int  // the number of machines with servers, or 0 for a machine for each process
+	moveRate           int  // moves.rate, or 0 for the default
 	persistence        persistence
 	mutant             failoverMutant
 	// storm has the faults. It may choose another victim and witness.
@@ -123,6 +124,7 @@ func runProgress(seed uint64, trace io.Writer, c progressCase) (*progressRun, er
 func newProgressRun(seed uint64, trace io.Writer, c progressCase) *progressRun {
 	pool := failoverCase{
 		proxies: max(1, c.members+c.followers), members: c.members, nodes: c.nodes, replicas: 1, minCopies: 1, reads: "primary", mutant: c.mutant,
+		moveRate: c.moveRate,
 	}
 	if c.twoReplicas {
 		pool.replicas = 2
@@ -145,8 +147,8 @@ func newProgressRun(seed uint64, trace io.Writer, c progressCase) *progressRun {
 	return r
 }
 
-// keyOfEachNode returns a key for each node of a pool.
-func keyOfEachNode(nodes []*replicaGroup) []string {
+// placeOf returns the placement of a pool with these nodes.
+func placeOf(nodes []*replicaGroup) *router.Snapshot {
 	pool := router.Pool{Name: "main", Distribution: "ketama"}
 	for _, g := range nodes {
 		pool.Servers = append(pool.Servers, router.Server{Name: g.name, Weight: 1})
@@ -155,7 +157,12 @@ func keyOfEachNode(nodes []*replicaGroup) []string {
 	if err != nil {
 		panic(err)
 	}
-	keys := make([]string, len(nodes))
+	return placed
+}
+
+// keyOfEachNode returns a key for each node of a pool.
+func keyOfEachNode(nodes []*replicaGroup) []string {
+	placed, keys := placeOf(nodes), make([]string, len(nodes))
 	for i := 0; slices.Contains(keys, ""); i++ {
 		keys[placed.Home(0, []byte(strconv.Itoa(i))).Server] = strconv.Itoa(i)
 	}
