@@ -64,7 +64,6 @@ const failoverHeading = `# A primary fails
 
 ` + "`make bench-failover`" + ` sets up each system anew for each fault, and measures it once. A cell has the acknowledged writes that
 are missing afterwards, and the longest time for which a client got no write acknowledged.
-
 `
 
 const failoverMethod = `
@@ -80,6 +79,9 @@ const failoverMethod = `
 - A lagging replica gets nothing for %v before the kill. Ringmain acknowledges nothing meanwhile, so its time includes this.
 - A freeze or a cut lasts for %v, or until service returns. In a cut, one client stays with the primary, and its wait does not
   count. In the fleet, it uses the follower, which is cut off too. A sole proxy stays with the primary, so it drops the replica.
+- Primaries that freeze together are in a pool of %d nodes, each with a replica and without relays, so that a fleet keeps its majority.
+  %d nodes have a client each. Either one of their primaries freezes, or all do. The time to notice a freeze varies by about a second
+  with the moment of the next health check, and the slowest node counts.
 `
 
 // runFailover measures the loss and the pause that each fault of a primary causes in each system, and writes failover.md.
@@ -88,7 +90,7 @@ func runFailover(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	faults, err := chosen("-only", o.only, primaryFaults, func(f primaryFault) string { return f.name })
+	faults, err := chosen("-only", o.only, append(slices.Clip(primaryFaults), manyFrozen), func(f primaryFault) string { return f.name })
 	if err != nil {
 		return err
 	}
@@ -100,25 +102,41 @@ func runFailover(ctx context.Context, o options) error {
 	}
 	var report strings.Builder
 	fmt.Fprintf(&report, failoverHeading, machine(), time.Now().Format(time.DateOnly))
-	report.WriteString("| the primary |")
+	single := slices.DeleteFunc(slices.Clone(faults), func(f primaryFault) bool { return f.name == manyFrozen.name })
+	if len(single) > 0 {
+		if err := reportFaults(ctx, &report, binary, systems, single); err != nil {
+			return err
+		}
+	}
+	if len(single) < len(faults) {
+		if err := reportManyFrozen(ctx, &report, binary, systems); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintf(&report, failoverMethod, firstKeys, writerCount, writerPause, writerTimeout, replicaLag, shortestOutage,
+		largePoolNodes, frozenTogether)
+	return publish(o, "failover.md", report.String())
+}
+
+// reportFaults measures each fault in each system, and adds the table to the report.
+func reportFaults(ctx context.Context, report *strings.Builder, binary string, systems []failoverSystem, faults []primaryFault) error {
+	report.WriteString("\n| the primary |")
 	for _, system := range systems {
-		fmt.Fprintf(&report, " %s |", system.title)
+		fmt.Fprintf(report, " %s |", system.title)
 	}
 	report.WriteString("\n|---|" + strings.Repeat("---|", len(systems)) + "\n")
 	for _, fault := range faults {
-		fmt.Fprintf(&report, "| %s |", fault.title)
+		fmt.Fprintf(report, "| %s |", fault.title)
 		for _, system := range systems {
 			result, err := measureFault(ctx, binary, system, fault)
 			if err != nil {
-				return fmt.Errorf("%s, %s: %w", system.name, fault.name, err)
+				return err
 			}
-			fmt.Fprintf(os.Stderr, "%s, %s: %v\n", system.name, fault.name, result)
-			fmt.Fprintf(&report, " %v |", result)
+			fmt.Fprintf(report, " %v |", result)
 		}
 		report.WriteString("\n")
 	}
-	fmt.Fprintf(&report, failoverMethod, firstKeys, writerCount, writerPause, writerTimeout, replicaLag, shortestOutage)
-	return publish(o, "failover.md", report.String())
+	return nil
 }
 
 // chosen returns the elements that a flag's list names, or all if it is empty.
@@ -150,8 +168,18 @@ func (r faultResult) String() string {
 	return fmt.Sprintf("%d of %d lost, %.2f s", r.lost, r.acknowledged, r.pause.Seconds())
 }
 
-func measureFault(ctx context.Context, binary string, system failoverSystem, fault primaryFault) (r faultResult, err error) {
-	d := &deployment{binary: binary}
+// measureFault sets up a system for one fault, and prints the result.
+func measureFault(ctx context.Context, binary string, system failoverSystem, fault primaryFault) (faultResult, error) {
+	result, err := playFault(ctx, binary, system, fault)
+	if err != nil {
+		return result, fmt.Errorf("%s, %s: %w", system.name, fault.name, err)
+	}
+	fmt.Fprintf(os.Stderr, "%s, %s: %v\n", system.name, fault.name, result)
+	return result, nil
+}
+
+func playFault(ctx context.Context, binary string, system failoverSystem, fault primaryFault) (r faultResult, err error) {
+	d := &deployment{binary: binary, tags: slices.Repeat([]string{writtenTag}, writerCount)}
 	defer d.close()
 	if err := system.start(d, ctx); err != nil {
 		return r, err

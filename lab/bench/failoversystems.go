@@ -40,6 +40,10 @@ type deployment struct {
 	neighbour *redistest.Server
 	// locate returns the address to which a client connects now, or "" if there is none.
 	locate func(client int) string
+	// tags has the hash tag of each client's keys.
+	tags []string
+	// primaries is only set in a large pool, which has no relays.
+	primaries []*redistest.Server
 }
 
 func (d *deployment) close() {
@@ -137,35 +141,51 @@ func (d *deployment) restartPrimary() error {
 }
 
 func (d *deployment) startSole(ctx context.Context) error {
-	return d.startProxies(ctx, []string{"sole_proxy: true"})
+	return d.startPair(ctx, (*deployment).soleTopology)
 }
 
-func (d *deployment) startFleet(ctx context.Context) (err error) {
+func (d *deployment) startFleet(ctx context.Context) error {
+	return d.startPair(ctx, (*deployment).fleetTopology)
+}
+
+// proxyTopology returns the section topology of each proxy.
+type proxyTopology func(*deployment) ([]string, error)
+
+func (*deployment) soleTopology() ([]string, error) { return []string{"sole_proxy: true"}, nil }
+
+func (d *deployment) fleetTopology() (topologies []string, err error) {
 	members, err := freeAddresses(3)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if d.scratch, err = os.MkdirTemp("", "ringmain-bench-"); err != nil {
-		return err
+		return nil, err
 	}
-	var topologies []string
 	for _, member := range members {
 		topologies = append(topologies, fmt.Sprintf("store: raft, raft: {address: %q, members: [%s], data: %q}",
 			member, strings.Join(quoted(members), ", "), filepath.Join(d.scratch, portOf(member))))
 	}
-	return d.startProxies(ctx, append(topologies, "store: follow"))
+	return append(topologies, "store: follow"), nil
 }
 
-// startProxies starts a proxy for each section topology. The last one is the primary's neighbour.
-func (d *deployment) startProxies(ctx context.Context, topologies []string) error {
+// startPair starts a pool of one node, and its proxies.
+func (d *deployment) startPair(ctx context.Context, kind proxyTopology) error {
 	if err := d.addRelayedPair(false); err != nil {
+		return err
+	}
+	return d.startProxies(ctx, kind, replicatedPool(d.addressOf(d.primary), d.addressOf(d.replica)), 1)
+}
+
+// startProxies starts the proxies of a pool, and waits until so many replicas are in sync. The last proxy is the primary's neighbour.
+func (d *deployment) startProxies(ctx context.Context, kind proxyTopology, pool string, replicas int) error {
+	topologies, err := kind(d)
+	if err != nil {
 		return err
 	}
 	admins, err := freeAddresses(len(topologies))
 	if err != nil {
 		return err
 	}
-	pool := replicatedPool(d.addressOf(d.primary), d.addressOf(d.replica))
 	for i, topology := range topologies {
 		t, err := d.add(ringmain, proxyProgram(d.binary, admins[i], "loops: 1\ntopology: {"+topology+"}\n"+pool))
 		if err != nil {
@@ -175,7 +195,7 @@ func (d *deployment) startProxies(ctx context.Context, topologies []string) erro
 	}
 	d.locate = func(client int) string { return d.targets[client%len(d.targets)].server.Addr() }
 	for _, admin := range admins {
-		if err := awaitInSync(ctx, admin, 1); err != nil {
+		if err := awaitInSync(ctx, admin, replicas); err != nil {
 			return err
 		}
 	}

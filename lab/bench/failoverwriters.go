@@ -19,8 +19,13 @@ const (
 	redialPause   = 10 * time.Millisecond
 )
 
-// writtenKey returns the name of a key. The hash tag is in the hash slots of the cluster's first primary.
-func writtenKey(writer, n int) string { return fmt.Sprintf("{written}:%d:%d", writer, n) }
+// writtenTag is in the hash slots of the cluster's first primary.
+const writtenTag = "{written}"
+
+// firstKey returns the name of a key that is stored before the writers start.
+func (d *deployment) firstKey(n int) string {
+	return fmt.Sprintf("%s:first:%d", d.tags[n%len(d.tags)], n)
+}
 
 // writers are clients that set new keys, and remember which were acknowledged.
 type writers struct {
@@ -32,7 +37,7 @@ type writers struct {
 
 // writer is one client. Only served may be read while it runs.
 type writer struct {
-	number       int
+	prefix       string // of its keys
 	locate       func() (address string)
 	acknowledged []string
 	longestWait  time.Duration
@@ -41,14 +46,14 @@ type writer struct {
 
 // startWriters stores the first keys, and starts the clients. If splits is set, the last one stays on the primary's side.
 func startWriters(ctx context.Context, d *deployment, splits bool) (*writers, error) {
-	if err := fill(d.locate(0), firstKeys, func(i int) []any { return []any{"SET", writtenKey(writerCount, i), movedText} }); err != nil {
+	if err := fill(d.locate(0), firstKeys, func(i int) []any { return []any{"SET", d.firstKey(i), movedText} }); err != nil {
 		return nil, err
 	}
 	w := &writers{deployment: d}
-	for i := range writerCount {
-		client := &writer{number: i, locate: func() string { return d.locate(i) }}
+	for i, tag := range d.tags {
+		client := &writer{prefix: fmt.Sprintf("%s:%d:", tag, i), locate: func() string { return d.locate(i) }}
 		w.all = append(w.all, client)
-		if splits && i == writerCount-1 {
+		if splits && i == len(d.tags)-1 {
 			client.locate = d.neighbour.Addr
 		} else {
 			w.counted = append(w.counted, client)
@@ -75,12 +80,12 @@ func (w *writer) run(ctx context.Context) {
 		}
 		for ; ctx.Err() == nil; pauseFor(ctx, writerPause) {
 			n++
-			sent := time.Now()
+			key, sent := fmt.Sprint(w.prefix, n), time.Now()
 			_ = c.SetDeadline(sent.Add(writerTimeout)) // Do fails, too
-			if _, err := c.Do("SET", writtenKey(w.number, n), movedText); err != nil {
+			if _, err := c.Do("SET", key, movedText); err != nil {
 				break
 			}
-			w.acknowledged = append(w.acknowledged, writtenKey(w.number, n))
+			w.acknowledged = append(w.acknowledged, key)
 			w.longestWait = max(w.longestWait, time.Since(latest))
 			w.served.Store(&sent)
 			latest = time.Now()
@@ -102,7 +107,7 @@ func (w *writers) servedSince(since time.Time) bool {
 func (w *writers) result(ctx context.Context) (r faultResult, err error) {
 	var keys []any
 	for i := range firstKeys {
-		keys = append(keys, writtenKey(writerCount, i))
+		keys = append(keys, w.deployment.firstKey(i))
 	}
 	for _, client := range w.all {
 		for _, key := range client.acknowledged {
