@@ -39,9 +39,15 @@ func startManagedFleet(t *testing.T, mode string, nodes []string, settings ...st
 
 func startManaged(t *testing.T, mode string, roles []option, nodes, settings []string) *managedPool {
 	t.Helper()
+	return startManagedWith(t, currentProgram(t), mode, roles, nodes, settings)
+}
+
+// startManagedWith is startManaged for any release's program.
+func startManagedWith(t *testing.T, program, mode string, roles []option, nodes, settings []string) *managedPool {
+	t.Helper()
 	p := &managedPool{t: t, mode: mode}
 	for _, role := range roles {
-		p.proxies = append(p.proxies, deployWith(t, currentProgram(t), role, nodes, p.lines(settings)...))
+		p.proxies = append(p.proxies, deployWith(t, program, role, nodes, p.lines(settings)...))
 	}
 	p.deployed = p.proxies[0]
 	p.awaitServing()

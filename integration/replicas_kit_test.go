@@ -123,6 +123,12 @@ const watchful = "timeouts: {request: 1500ms, connect: 1500ms, slow: 4s}\n    he
 // of each node.
 func startReplicated(t *testing.T, proxies proxyCount, shape []int, settings ...string) *replicatedPool {
 	t.Helper()
+	return startReplicatedWith(t, currentProgram(t), proxies, shape, settings...)
+}
+
+// startReplicatedWith is startReplicated for any release's program.
+func startReplicatedWith(t *testing.T, program string, proxies proxyCount, shape []int, settings ...string) *replicatedPool {
+	t.Helper()
 	p := &replicatedPool{managedPool: &managedPool{t: t}, network: &redistest.Network{}}
 	for i, size := range shape {
 		p.nodes = append(p.nodes, p.newNode(nodeName(i), size))
@@ -132,7 +138,7 @@ func startReplicated(t *testing.T, proxies proxyCount, shape []int, settings ...
 		p.raft = newRaftMembers(t, 3)
 		roles = []option{p.raft.inFleet, p.raft.inFleet, p.raft.inFleet, inFleet(nil)}
 	}
-	p.managedPool = startManaged(t, durablePool, roles, linesOf(p.nodes...), settings)
+	p.managedPool = startManagedWith(t, program, durablePool, roles, linesOf(p.nodes...), settings)
 	if p.raft != nil {
 		for i, link := range p.raft.links {
 			p.network.Add(link, p.proxies[i].Server)

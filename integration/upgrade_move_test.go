@@ -32,12 +32,7 @@ func TestReleasedFleetOrSoleProxyIsUpgradedUnderLoadInTheMiddleOfAMove(t *testin
 func upgradeDuringMove(t *testing.T, released, mode string, roles []option) {
 	list := startRedis(t, 4)
 	before, after := nodesAt(list[:3]...), nodesAt(list...)
-	p := &managedPool{t: t, mode: mode}
-	for _, role := range roles {
-		p.proxies = append(p.proxies, deployWith(t, released, role, before, p.lines(nil)...))
-	}
-	p.deployed = p.proxies[0]
-	p.awaitServing()
+	p := startManagedWith(t, released, mode, roles, before, nil)
 	p.uses(before)
 	storePlain(t, p.Addr())
 	load := loadThrough(t, p.proxies)
