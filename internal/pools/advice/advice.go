@@ -23,7 +23,7 @@ func Clause(about Subject, c state.Condition) string {
 		return "has been restarted"
 	}
 	groups := []func(Subject, state.Condition) string{
-		ofHealth, ofUse, ofData, ofDoubt, ofPool, ofMove, ofPrimary, ofElection, ofDrop, ofAttachment, ofUnfit,
+		ofHealth, ofFleet, ofUse, ofData, ofDoubt, ofPool, ofMove, ofPrimary, ofElection, ofDrop, ofAttachment, ofUnfit,
 	}
 	for _, clause := range groups {
 		if text := clause(about, c); text != "" {

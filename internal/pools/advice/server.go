@@ -32,6 +32,30 @@ func ofHealth(_ Subject, c state.Condition) string {
 		return "is a replica, where a primary is expected"
 	case state.OrphanedReplica:
 		return "is a replica that has lost its primary"
+	case state.RoleUnchecked:
+		return "has yet to show that it is a replica"
+	case state.RoleUnknown:
+		return "does not tell whether it is a replica"
+	case state.IsPrimary:
+		return "is a primary, where a replica is expected"
+	case state.StillCopying:
+		return "is still copying its primary's data"
+	case state.LostItsPrimary:
+		return "has lost its primary"
+	}
+	return ""
+}
+
+func ofFleet(_ Subject, c state.Condition) string {
+	switch c.Code {
+	case state.NoPermit:
+		return "cannot be used: this proxy does not reach a majority of the pool's servers"
+	case state.PlanUnconfirmed:
+		return "cannot be used: not all its servers confirm the fleet's plan to this proxy"
+	case state.ChangeUnfinished:
+		return "cannot be used yet: its drain or return has not finished"
+	case state.ListUnfinished:
+		return "cannot be used yet: the change of the list of servers has not finished"
 	}
 	return ""
 }

@@ -14,12 +14,12 @@ func (c *Coordinator) Explain(server int, status state.Status) {
 	if status.InUse || server >= len(c.plan.Servers) || c.Resume() != nil {
 		return
 	}
-	if s := c.plan.Servers[server]; s.Replicas == "" || s.Condition == status.Condition {
+	if s := c.plan.Servers[server]; s.Replicas == "" || s.Condition == status.Condition.Bounded() {
 		return
 	}
 	p := *c.plan
 	p.Servers = slices.Clone(p.Servers)
-	p.Servers[server].Down, p.Servers[server].Condition = status.Reason, status.Condition
+	p.Servers[server].Down, p.Servers[server].Condition = status.Reason, status.Condition.Bounded()
 	c.storePlan(p)
 }
 
@@ -30,7 +30,7 @@ func StartWaits(p *state.Plan) string {
 		if s.RunID != "" {
 			return ""
 		}
-		if s.Replicas != "" && s.Down != state.Unused {
+		if s.Replicas != "" && s.Condition.Code != state.NotInUseYet {
 			reasons = append(reasons, fmt.Sprintf("node %q %s", s.Name, s.Down))
 		}
 	}

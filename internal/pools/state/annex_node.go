@@ -10,10 +10,11 @@ import (
 // nodeAnnex has the fields of a Replication that 0.4.0 does not know. It refuses a marker with further fields, so they are a word of
 // the annex there. Plans have them in place.
 type nodeAnnex struct {
-	Audits   map[string]Audit `json:"audits,omitempty"` // by address
-	Memory   traits.Memory    `json:"memory,omitzero"`
-	Setups   []Setup          `json:"setups,omitempty"`
-	Settings []string         `json:"settings,omitempty"`
+	Audits     map[string]Audit     `json:"audits,omitempty"`     // by address
+	Conditions map[string]Condition `json:"conditions,omitempty"` // likewise
+	Memory     traits.Memory        `json:"memory,omitzero"`
+	Setups     []Setup              `json:"setups,omitempty"`
+	Settings   []string             `json:"settings,omitempty"`
 }
 
 // splitAnnex returns a copy of a record without these fields, and the fields as a word, or "" if all are zero. r may be nil.
@@ -25,11 +26,15 @@ func (r *Replication) splitAnnex() (rest *Replication, word string) {
 	rest.Memory = traits.Memory{}
 	rest.Setups = nil
 	rest.Settings = nil
-	a := nodeAnnex{Audits: map[string]Audit{}, Memory: r.Memory, Setups: r.Setups, Settings: r.Settings}
+	a := nodeAnnex{Audits: map[string]Audit{}, Conditions: map[string]Condition{}, Memory: r.Memory, Setups: r.Setups, Settings: r.Settings}
 	for k, entry := range r.Replicas {
 		if entry.Audit != (Audit{}) {
 			a.Audits[entry.Address] = entry.Audit
 			rest.Replicas[k].Audit = Audit{}
+		}
+		if entry.Condition != (Condition{}) {
+			a.Conditions[entry.Address] = entry.Condition
+			rest.Replicas[k].Condition = Condition{}
 		}
 	}
 	text, err := json.Marshal(a)
@@ -57,6 +62,7 @@ func (r *Replication) joinAnnex(word string) bool {
 	r.Settings = a.Settings
 	for k, entry := range r.Replicas {
 		r.Replicas[k].Audit = a.Audits[entry.Address]
+		r.Replicas[k].Condition = a.Conditions[entry.Address]
 	}
 	return true
 }

@@ -32,6 +32,11 @@ func (c Condition) YieldsToAdoption() bool {
 	return c.IsPassing()
 }
 
+// SuggestsAdoption reports whether ringmain adopt is one of the ways out, for a server or for a start.
+func (c Condition) SuggestsAdoption() bool {
+	return c.AwaitsAdoption() || c.Code == NodesRetired || c.Code == LayoutUndecided || c.Code == PlanLost || c.Code == KeysMisplaced
+}
+
 // IsPassing reports whether a start waits for something that ends without an operator.
 func (c Condition) IsPassing() bool { return c.Code == ServerJustStarted || c.Code == AwaitsBadge }
 

@@ -15,6 +15,28 @@ const (
 	OrphanedReplica    Code = "orphaned_replica"
 )
 
+// What the health checks find about a server that should be a replica, in a pool that does not set up replicas itself.
+const (
+	RoleUnchecked  Code = "role_unchecked"
+	RoleUnknown    Code = "role_unknown"
+	IsPrimary      Code = "is_primary"
+	StillCopying   Code = "still_copying"
+	LostItsPrimary Code = "lost_its_primary"
+)
+
+// Why a proxy refuses a server that the plan of its fleet uses.
+const (
+	NoPermit         Code = "no_permit"
+	PlanUnconfirmed  Code = "plan_unconfirmed"
+	ChangeUnfinished Code = "change_unfinished" // its drain or return
+	ListUnfinished   Code = "list_unfinished"
+)
+
+// IsOfFleet reports whether a server is refused because of its fleet, and has no fault of its own.
+func (c Condition) IsOfFleet() bool {
+	return c.Code == NoPermit || c.Code == PlanUnconfirmed || c.Code == ChangeUnfinished || c.Code == ListUnfinished
+}
+
 // How a managed pool uses a server.
 const (
 	InUse             Code = "in_use"

@@ -17,6 +17,8 @@ type Goal struct {
 	Hashing Hashing `json:"hashing"`
 	// Paused is set if the next step is not tried again before an operator asks for it.
 	Paused bool `json:"paused,omitempty"`
+	// Unconfirmed is set if it is paused until the operator accepts its costs, with the command at the end of Trouble.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// Trouble says why the next step is not possible and what to do, or is "".
 	Trouble string `json:"trouble,omitempty"`
 }

@@ -121,6 +121,7 @@ func ParseMarker(text string) (m Marker, ok bool) {
 		return Marker{}, false
 	}
 	m.node = ""
+	m.Replication.decodeConditions()
 	return m, true
 }
 

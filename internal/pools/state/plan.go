@@ -189,7 +189,8 @@ func (s Planned) MarshalJSON() ([]byte, error) {
 func (s *Planned) UnmarshalJSON(text []byte) error {
 	err := json.Unmarshal(text, (*plannedText)(s))
 	s.Rerouted = s.Rerouted || s.Recorded
-	s.Condition = cmp.Or(s.Condition, Untyped(s.Down))
+	s.Condition = s.Condition.Decoded(s.Down)
+	s.Replication.decodeConditions()
 	return err
 }
 
@@ -204,7 +205,7 @@ func PlanServers(uses []Use, v router.View) []Planned {
 	for i, u := range uses {
 		if u.Name != "" {
 			servers[i] = Planned{Listed: u.Listed, Down: u.Down, RunID: u.RunID, Rerouted: v.Rerouted.Has(i), Dirty: v.Dirty.Has(i), Drained: u.Drained, Leftovers: u.Leftovers, Recorded: u.Recorded}
-			servers[i].Condition = u.Condition
+			servers[i].Condition = u.Condition.Bounded()
 			servers[i].Holdings = u.Holdings
 			servers[i].Replication = u.Replication
 		}

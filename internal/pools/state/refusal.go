@@ -16,3 +16,14 @@ func Refused(reason string) error { return Refusal{Reason: reason} }
 
 // ErrStopping is the error for requests after Run has ended.
 var ErrStopping = errors.New("this pool is just changing, or Ringmain is stopping: try again later")
+
+// forcible marks an error, see Forcible.
+type forcible struct{ error }
+
+func (f forcible) Unwrap() error { return f.error }
+
+// Forcible marks an error whose text offers ringmain reload --force.
+func Forcible(err error) error { return forcible{err} }
+
+// IsForcible reports whether an error or one of its causes is from Forcible.
+func IsForcible(err error) bool { return errors.As(err, new(forcible)) }

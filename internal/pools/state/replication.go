@@ -2,7 +2,6 @@ package state
 
 import (
 	"slices"
-	"strings"
 
 	"ringmain/internal/pools/traits"
 )
@@ -49,12 +48,21 @@ func (r *Replication) Replica(address string) Replica {
 
 // Set replaces the entry with the same address.
 func (r *Replication) Set(entry Replica) {
-	const maxReason = 1000 // bytes; it can quote a server
-	entry.Reason = strings.ToValidUTF8(entry.Reason[:min(len(entry.Reason), maxReason)], "?")
+	entry.Condition, entry.Reason = entry.Condition.Bounded(), bounded(entry.Reason) // they can quote a server
 	for k := range r.Replicas {
 		if r.Replicas[k].Address == entry.Address {
 			r.Replicas[k] = entry
 		}
+	}
+}
+
+// decodeConditions completes a record that has just been parsed. r may be nil.
+func (r *Replication) decodeConditions() {
+	if r == nil {
+		return
+	}
+	for k, entry := range r.Replicas {
+		r.Replicas[k].Condition = entry.Condition.Decoded(entry.Reason)
 	}
 }
 
@@ -106,7 +114,7 @@ type Replica struct {
 	// RunID is that of the process which the state is about. It is "" if the replica is out.
 	RunID string `json:"run_id,omitempty"`
 	// Condition says why it is out. Reason is its clause from package advice, which is all that 0.4.0 knows.
-	Condition Condition `json:"-"`
+	Condition Condition `json:"condition,omitzero"`
 	Reason    string    `json:"reason,omitempty"`
 	// Diverged is set if it is out, and may have writes that the primary has lost in a restart.
 	Diverged bool `json:"kept,omitempty"`

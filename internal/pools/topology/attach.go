@@ -39,6 +39,7 @@ func (n *node) attach(entry state.Replica, primary *replicationStatus) state.Rep
 	found := examineServer(n.at(entry.Address), entry.Address)
 	if !found.answers() {
 		entry.Reason = found.trouble()
+		entry.Condition = state.Untyped(entry.Reason)
 		return entry
 	}
 	reason, err := n.compare(&entry, &found, primary)
@@ -53,6 +54,7 @@ func (n *node) attach(entry state.Replica, primary *replicationStatus) state.Rep
 	if err != nil {
 		entry.Reason = "cannot be attached: " + err.Error()
 	}
+	entry.Condition = state.Untyped(entry.Reason)
 	return entry
 }
 

@@ -209,7 +209,7 @@ func (n *node) newRecord(primary string) *state.Replication {
 
 // newReplica returns the entry for a server that has just been listed.
 func newReplica(address string) state.Replica {
-	return state.Replica{Address: address, State: state.ReplicaOut, Reason: notAttached, New: true}
+	return state.Replica{Address: address, State: state.ReplicaOut, Reason: notAttached, Condition: state.Condition{Code: state.NotAttached}, New: true}
 }
 
 // use makes a record the node's, whatever it was before.

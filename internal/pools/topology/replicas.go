@@ -277,7 +277,7 @@ func (n *node) drop(entry state.Replica, reason string) {
 			return
 		}
 	}
-	out := state.Replica{Address: entry.Address, State: state.ReplicaOut, Reason: reason, Audit: entry.Audit}
+	out := state.Replica{Address: entry.Address, State: state.ReplicaOut, Reason: reason, Condition: state.Untyped(reason), Audit: entry.Audit}
 	out.Audit.Copying = false
 	if n.commit(func(r *state.Replication) { r.Set(out) }) != nil {
 		return
@@ -308,6 +308,7 @@ func (n *node) confirm(entry state.Replica) {
 		entry.Unconfirmed = false
 		entry.Reason = ""
 	}
+	entry.Condition = state.Untyped(entry.Reason)
 	if entry != n.record.Replica(entry.Address) && n.commit(func(r *state.Replication) { r.Set(entry) }) == nil && entry.Unconfirmed {
 		n.log().Error("the node waits for a replica", "replica", entry.Address, "reason", "it "+entry.Reason)
 	}

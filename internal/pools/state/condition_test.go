@@ -1,0 +1,139 @@
+package state
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestEveryCodeIsKnownAndDocumented(t *testing.T) {
+	manual, err := os.ReadFile("../../../docs/conditions.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	files, _ := filepath.Glob("condition*.go") // the pattern is valid
+	var declared []Code
+	for _, name := range files {
+		source, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range regexp.MustCompile(`(?m)^\t\w+ +Code = "(\w+)"`).FindAllSubmatch(source, -1) {
+			declared = append(declared, Code(match[1]))
+		}
+	}
+	for k, code := range declared {
+		if slices.Index(declared, code) != k {
+			t.Errorf("%s is declared twice", code)
+		}
+		if !slices.Contains(codes, code) {
+			t.Errorf("%s is missing in codes", code)
+		}
+		if !strings.Contains(string(manual), "`"+string(code)+"`") {
+			t.Errorf("%s is missing in docs/conditions.md", code)
+		}
+	}
+	if len(declared) != len(codes) {
+		t.Errorf("%d codes are declared, and %d are known", len(declared), len(codes))
+	}
+}
+
+func TestClausesOfEarlierReleasesGetCodes(t *testing.T) {
+	const empty = "ringmain adopt main --empty (to delete its 7 keys, and the data of any other server that waits)"
+	const other = `belongs to another pool, which is called "x" and has the servers h:1`
+	for clause, want := range map[string]Condition{
+		"":                  {},
+		"does not answer":   {Code: NoAnswer},
+		"is not in use yet": {Code: NotInUseYet},
+		"is drained":        {Code: Drained},
+	} {
+		if got := (Condition{}).Decoded(clause); got != want {
+			t.Errorf("%q: %+v, want %+v", clause, got, want)
+		}
+	}
+	for _, want := range []Condition{
+		{Code: Unreachable, Text: "cannot be reached (EOF)"},
+		{Code: Unclassified, Text: "is of a kind that nobody knows"},
+		{Code: TakenByOtherPool, Text: other},
+		{Code: OtherPool, Unadopted: true, Text: other + ". Correct the address. If that pool is gone, run: ringmain adopt main"},
+		{Code: ReusedByOtherPool, Unadopted: true, Text: other + ". Correct the address. If that pool is gone, run: " + empty},
+		{Code: PossiblyStale, Unadopted: true, Text: "has lost its marker. Its values may be old. Run: ringmain adopt main, or: " + empty},
+		{Code: OtherLayout, Unadopted: true, Text: "has another record of the pool's servers than this proxy, so other servers may have"},
+		{Code: NodesRetired, Text: "is not in use, because the pool waits: its nodes have been retired, and … with: ringmain adopt main"},
+		{Code: OldVersion, OfPrimary: true, Text: "cannot be attached, because its primary runs Redis 6.2, and replicas need 7.0 or later"},
+		{Code: NoPrimary, Choice: "h:2", Text: "has no server that is a primary. To accept lost writes and go on with the 3 keys at h:2, " +
+			"stop the other servers and run: ringmain failover main a --to h:2 --force"},
+	} {
+		if got := (Condition{}).Decoded(want.Text); got != want {
+			t.Errorf("%+v, want %+v", got, want)
+		}
+	}
+}
+
+func TestPlansOfOtherReleasesHaveConditions(t *testing.T) {
+	for fields, want := range map[string]Condition{
+		`"down":"is loading its data"`:                                        {Code: Loading},
+		`"down":"reworded","condition":{"code":"loading"}`:                    {Code: Loading},
+		`"down":"is new","condition":{"code":"later","awaits_adoption":true}`: {Code: "later", Unadopted: true, Text: "is new"},
+		`"down":"is new","condition":{"code":"node_waits","cause":"later"}`:   {Code: NodeWaits, Cause: "later", Text: "is new"},
+	} {
+		p, err := DecodePlan(`[{"servers":[{"name":"a","address":"a","weight":1,` + fields + `,"replication":{"replicas":[` +
+			`{"address":"r","state":"out",` + strings.Replace(fields, "down", "reason", 1) + `}]}}]}]`)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s := p.Servers[0]; s.Condition != want || s.Replication.Replicas[0].Condition != want {
+			t.Errorf("%s: %+v with %+v, want %+v", fields, s.Condition, s.Replication.Replicas[0].Condition, want)
+		}
+		if back, err := DecodePlan(p.Encode()); err != nil || !reflect.DeepEqual(back.Servers, p.Servers) {
+			t.Errorf("%s: the next coordinator passes on %s: %v", fields, p.Encode(), err)
+		}
+	}
+}
+
+func TestMarkerHasTheConditionsOfReplicasOnlyInItsAnnex(t *testing.T) {
+	marker := func(why Condition) *Marker {
+		return &Marker{
+			Pool: "main", Epoch: 1, Incarnation: "i", Layout: &Layout{Servers: []Listed{{Name: "a", Address: "a", Weight: 1}}},
+			Replication: &Replication{Replicas: []Replica{{Address: "r", State: ReplicaOut, Condition: why, Reason: "lags more than 1s behind"}}},
+		}
+	}
+	why := Condition{Code: Lagging, Detail: "1s"}
+	text, earlier := marker(why).Encode(), marker(Condition{}).Encode()
+	if got := regexp.MustCompile(` node=[\w-]+`).ReplaceAllString(text, ""); got != earlier {
+		t.Errorf("without the word that 0.4.0 ignores, it is\n%s, want\n%s", got, earlier)
+	}
+	for text, want := range map[string]Condition{text: why, earlier: {Code: Lagging, Text: "lags more than 1s behind"}} {
+		if m, ok := ParseMarker(text); !ok || m.Replication.Replicas[0].Condition != want {
+			t.Errorf("%s is parsed as %+v, want %+v", text, m.Replication, want)
+		}
+	}
+}
+
+func TestRecordCutsTheTextsOfServers(t *testing.T) {
+	long := strings.Repeat("ü", 5000)
+	r := &Replication{Replicas: []Replica{{Address: "r"}}}
+	r.Set(Replica{Address: "r", Reason: long, Condition: Condition{Code: AttachFailed, Detail: long}})
+	if text, _ := json.Marshal(r); len(text) > 2500 {
+		t.Errorf("the record has %d bytes", len(text))
+	}
+}
+
+func TestGoalOfAnEarlierReleaseTellsWhetherItIsUnconfirmed(t *testing.T) {
+	for text, want := range map[string]bool{
+		`{"paused":true,"trouble":"keys are parted: run ringmain reload --force"}`: true,
+		`{"trouble":"give them up with ringmain reload --force"}`:                  false,
+		`{"paused":true,"trouble":"it was cancelled"}`:                             false,
+		`{"paused":true,"unconfirmed":true,"trouble":"reworded"}`:                  true,
+	} {
+		var g Goal
+		if err := json.Unmarshal([]byte(text), &g); err != nil || g.Unconfirmed != want {
+			t.Errorf("%s: %+v, %v", text, g, err)
+		}
+	}
+}
