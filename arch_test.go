@@ -34,7 +34,7 @@ var mayImport = map[string][]string{
 
 	"proxy":    {"backend", "command", "ioloop", "metric", "record", "resp", "router", "serverinfo"},
 	"backend":  {"ioloop", "metric", "resp", "serverinfo"},
-	"api":      {"move", "voting"},
+	"api":      {"move", "state", "voting"},
 	"admin":    {"api", "dashboard", "health", "metric", "move", "voting", "router", "advice", "state"},
 	"lock":     {"voting", "resp"},
 	"counter":  {"voting", "resp"},

@@ -25,7 +25,36 @@ const (
 	asksForPassword = "refuses the proxy's login (it asks for a password)"
 	rejectsPassword = "refuses the proxy's login (wrong user or password)"
 	isReplica       = "is a replica, where a primary is expected"
+	isRefusing      = "refuses connections"
+	hidesRole       = "does not tell whether it is a replica"
+	isPrimary       = "is a primary, where a replica is expected"
+	isCopying       = "is still copying its primary's data"
+	hasLostPrimary  = "has lost its primary"
+
+	// These are followed by an error and a closing parenthesis.
+	answersWithError = "answers with an error ("
+	isUnreachable    = "cannot be reached ("
 )
+
+// codes has the results of CodeOf.
+var codes = map[string]string{
+	isSilent: "no_answer", isLoading: "loading", isOrphan: "orphaned_replica", isBusy: "busy_with_script",
+	isFullReason: "too_many_clients", isSentinel: "is_sentinel", asksForPassword: "needs_password", rejectsPassword: "wrong_password",
+	isReplica: "is_replica", isRefusing: "refuses_connections", hidesRole: "role_unknown", isPrimary: "is_primary",
+	isCopying: "still_copying", hasLostPrimary: "lost_its_primary",
+}
+
+// CodeOf returns a name for the Reason of a Prober's Outcome that stays the same in all releases, such as "no_answer", and the error
+// that the reason quotes. code is "" for any other text.
+func CodeOf(reason string) (code, cause string) {
+	if cause, found := strings.CutPrefix(reason, answersWithError); found {
+		return "answers_with_error", strings.TrimSuffix(cause, ")")
+	}
+	if cause, found := strings.CutPrefix(reason, isUnreachable); found {
+		return "unreachable", strings.TrimSuffix(cause, ")")
+	}
+	return codes[reason], ""
+}
 
 // replies has the outcomes of probes that get an error reply. The key is the first word of this
 // reply.
@@ -73,15 +102,15 @@ func judgeError(err error) Outcome {
 		case isFull(err):
 			return Outcome{Failed, isFullReason}
 		}
-		return Outcome{Failed, "answers with an error (" + clip(err.Error()) + ")"}
+		return Outcome{Failed, answersWithError + clip(err.Error()) + ")"}
 	}
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ENOENT):
-		return Outcome{Failed, "refuses connections"}
+		return Outcome{Failed, isRefusing}
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, redis.ErrPoolTimeout), isTimeout(err):
 		return Outcome{Failed, isSilent}
 	}
-	return Outcome{Failed, "cannot be reached (" + clip(err.Error()) + ")"}
+	return Outcome{Failed, isUnreachable + clip(err.Error()) + ")"}
 }
 
 // isTimeout reports whether err is a timeout of the connection.
@@ -141,15 +170,15 @@ var refusing = regexp.MustCompile(`command|disabled|forbidden|not (allowed|permi
 func judgeReplica(role, link string) Outcome {
 	switch {
 	case role == "":
-		return Outcome{Failed, "does not tell whether it is a replica"}
+		return Outcome{Failed, hidesRole}
 	case role != "slave" || link == "":
-		return Outcome{Failed, "is a primary, where a replica is expected"}
+		return Outcome{Failed, isPrimary}
 	case link == "connected":
 		return Outcome{Kind: OK}
 	case link == "sync":
-		return Outcome{Failed, "is still copying its primary's data"}
+		return Outcome{Failed, isCopying}
 	}
-	return Outcome{Failed, "has lost its primary"}
+	return Outcome{Failed, hasLostPrimary}
 }
 
 // maxShown is the maximum length of a server's error text within a Reason, in bytes.

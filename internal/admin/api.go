@@ -59,7 +59,7 @@ func (a *Admin) api(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func notFound(w http.ResponseWriter) { refuse(w, http.StatusNotFound, errors.New("not found")) }
+func notFound(w http.ResponseWriter) { refuse(w, http.StatusNotFound, errors.New(api.UnknownRequest)) }
 
 // processAPI handles requests for /api/WHAT. These requests concern the whole process.
 func (a *Admin) processAPI(w http.ResponseWriter, r *http.Request, what string) {

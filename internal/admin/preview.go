@@ -4,12 +4,14 @@ import (
 	"errors"
 	"net/http"
 	"time"
+
+	"ringmain/internal/admin/api"
 )
 
 // preview sends what a reload would change.
 func (a *Admin) preview(w http.ResponseWriter, r *http.Request) {
 	if a.opt.Configuration == nil {
-		refuse(w, http.StatusNotFound, errors.New("not found"))
+		refuse(w, http.StatusNotFound, errors.New(api.UnknownRequest))
 		return
 	}
 	if !allow(w, r, http.MethodGet, http.MethodPost) {

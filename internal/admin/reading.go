@@ -5,6 +5,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
+	"ringmain/internal/pools/state"
 )
 
 // reading is the state of the process at one time. The status and the history compare two readings. It does not change once
@@ -74,7 +75,7 @@ func (r *reading) addStates() {
 		for i := range p.Servers {
 			s := &p.Servers[i]
 			*s = s.Here()
-			if s.Reason == "is not in use yet" && r.at.Sub(s.Since) < startGrace {
+			if s.Condition.Code == state.NotInUseYet && r.at.Sub(s.Since) < startGrace {
 				s.State = "starting"
 			}
 			one := r.servers[api.Server{Pool: p.Name, Node: s.Node}]

@@ -22,7 +22,7 @@ type ReloadStats struct {
 // config sends the configuration in force.
 func (a *Admin) config(w http.ResponseWriter, r *http.Request) {
 	if a.opt.Configuration == nil {
-		refuse(w, http.StatusNotFound, errors.New("not found"))
+		refuse(w, http.StatusNotFound, errors.New(api.UnknownRequest))
 	} else if allow(w, r, http.MethodGet, http.MethodHead) {
 		state := a.opt.Configuration.Config()
 		if last := state.Attempt; last != nil {
@@ -75,7 +75,7 @@ func (a *Admin) clean(w http.ResponseWriter, r *http.Request, pool string, metho
 // the value of the URL parameter that has the given name. If r is invalid, withParameter sends an error.
 func (a *Admin) withParameter(w http.ResponseWriter, r *http.Request, name string, f func(value bool)) {
 	if a.opt.Configuration == nil {
-		refuse(w, http.StatusNotFound, errors.New("not found"))
+		refuse(w, http.StatusNotFound, errors.New(api.UnknownRequest))
 		return
 	}
 	if !a.mayChange(w, r) {

@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/health"
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/state"
 )
 
 // This file has the advice for a server that is down. newAddress stands for the operator's choice in its commands.
@@ -22,7 +23,7 @@ func (d *poolFindings) repair(s api.ServerState) string {
 	if !isAtFault(s) { // there is nothing to bring back
 		return sentence(subject + s.Node + " " + s.Reason)
 	}
-	if strings.Contains(s.Reason, "ringmain ") { // it has advice of its own
+	if advice.RemedyOf(s.Condition) == advice.Command {
 		return sentence(subject+s.Node+" "+s.Reason) + d.onMember()
 	}
 	name := serverName(s)
@@ -39,9 +40,9 @@ func (d *poolFindings) repair(s api.ServerState) string {
 		return cause + "If it runs, check this proxy's connection to it. " + d.comeback(s)
 	case s.Unusable != nil:
 		return cause + "The fleet still uses it: check the server, and this proxy's connection to it."
-	case health.Loading(s.Reason):
+	case s.Condition.Code == state.Loading:
 		return cause + "Nothing to do: Ringmain uses it when it has finished."
-	case strings.Contains(s.Reason, "the proxy's login"):
+	case s.Condition.Code == state.NeedsPassword, s.Condition.Code == state.WrongPassword:
 		return cause + "Correct its account, or the pool's `auth`: Ringmain then uses it again by itself."
 	case s.Replica:
 		return cause + "Bring it back as a replica: Ringmain then reads from it again by itself."

@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 	"ringmain/router"
 )
 
@@ -72,7 +73,7 @@ var (
 )
 
 // isAtFault is false if a server is refused because of its fleet, as for lack of a permit.
-func isAtFault(s api.ServerState) bool { return !strings.HasPrefix(s.Reason, "cannot be used") }
+func isAtFault(s api.ServerState) bool { return !s.Condition.IsOfFleet() }
 
 func nodesOf(servers []api.ServerState) (nodes []string) {
 	for _, s := range servers {
@@ -88,7 +89,7 @@ func (d *poolFindings) checkStates() {
 	}
 	d.addFor(levelCritical, "down", down, d.repair, func(s api.ServerState) bool { return s.State == "down" && !s.Replica })
 	d.addFor(levelWarning, "rerouted", "out: the other servers stand in for {it|them}.", d.repair, func(s api.ServerState) bool {
-		return s.Word() == "rerouted" && !strings.HasPrefix(s.Reason, "is no longer drained")
+		return s.Word() == "rerouted" && s.Condition.Code != state.Undrained && s.Condition.Code != state.Refilling
 	})
 	d.addFor(levelWarning, "replica_down", "down: {its|their} reads go to other servers.", d.repair, func(s api.ServerState) bool { return s.State == "down" && s.Replica })
 	d.addFor(levelNotice, "drained", "drained.",
@@ -138,7 +139,7 @@ func (d *poolFindings) checkFleet() {
 	case d.View != nil && d.View.PermitSeconds <= 0:
 		d.add(levelCritical, "not_served", "This proxy does not serve pool "+d.Name+".",
 			sentence(cmp.Or(d.Trouble, "check that it reaches the servers, and that a member of its fleet reaches the `topology.store`")))
-	case strings.HasPrefix(d.Trouble, "the pool waits"):
+	case !d.Condition.IsZero():
 		d.add(levelCritical, "waits", "Pool "+d.Name+" waits for you.", sentence(d.Trouble))
 	case d.Trouble != "" && d.Setup == api.SetupDurable:
 		d.add(levelWarning, "trouble", "Pool "+d.Name+" can neither move keys nor fail over.", sentence(d.Trouble))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/advice"
 )
 
 // checkCopies reports the nodes that lack copies. One whose primary is down has a graver finding.
@@ -107,7 +108,7 @@ func (d *poolFindings) restoreCopies(nodes []api.ServerState) string {
 		if i := slices.IndexFunc(r.Replicas, isOut); i >= 0 {
 			reason := cmp.Or(r.Replicas[i].Reason, "is out")
 			text := sentence(fmt.Sprintf("replica %s of node %s %s", r.Replicas[i].Address, s.Node, reason))
-			if strings.Contains(reason, ": ") { // it has advice of its own
+			if advice.RemedyOf(r.Replicas[i].Condition) != advice.NoRemedy {
 				return text
 			}
 			return text + " Once it works, Ringmain attaches it again by itself. If it stays dead, " +

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 )
 
 var noon = time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC)
@@ -24,15 +26,21 @@ func readingAt(seconds int, edits ...func(*reading)) *reading {
 	return r
 }
 
+// conditionOf lets the tests state a server's condition by its reason.
+func conditionOf(reason string) state.Condition { return state.Condition{}.Decoded(reason) }
+
 func inState(server int, state, reason string) func(*reading) {
 	return func(r *reading) {
 		s := &r.pools[0].Servers[server]
 		s.State, s.Reason, s.Since = state, reason, r.at.Add(-time.Second)
+		s.Condition = conditionOf(reason)
 	}
 }
 
 func unusable(server int, reason string) func(*reading) {
-	return func(r *reading) { r.pools[0].Servers[server].Unusable = &api.Unusable{Reason: reason, Since: r.at} }
+	return func(r *reading) {
+		r.pools[0].Servers[server].Unusable = &api.Unusable{Reason: reason, Condition: conditionOf(reason), Since: r.at}
+	}
 }
 
 func reporting(node string, s serverReading) func(*reading) {
@@ -102,7 +110,7 @@ func TestTopLineSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 		"scaled down":       {edits{inFleet(api.FleetState{StoreAnswers: true, Members: []api.Member{{State: api.MemberLive}, {State: api.MemberGone}}})}, levelOK, "ok", "All is well"},
 		"no permit":         {edits{func(r *reading) { r.pools[0].View = &api.View{} }}, levelCritical, "not_served", "does not serve pool main"},
 		"unusable here":     {edits{unusable(1, "refuses connections")}, levelCritical, "down", "Server b of pool main is down: commands on its keys fail. Server b (b:6379) refuses connections. The fleet still"},
-		"all unusable":      {edits{unusable(0, "cannot be used: no majority"), unusable(1, "is dead"), unusable(2, "is dead")}, levelCritical, "down", "All 3 servers of pool main are down: commands on their keys fail. Server b"},
+		"all unusable":      {edits{unusable(0, advice.Clause(advice.Subject{}, state.Condition{Code: state.NoPermit})), unusable(1, "is dead"), unusable(2, "is dead")}, levelCritical, "down", "All 3 servers of pool main are down: commands on their keys fail. Server b"},
 		"lagging replica":   {edits{withPolicy("noeviction", 150, filled(190, 0))}, levelOK, "ok", "All is well"},
 		"before evictions":  {edits{withPolicy("allkeys-lru", 0, filled(100, 0))}, levelOK, "ok", "All is well"},
 		"nothing expires":   {edits{withPolicy("volatile-lru", 0, filled(95, 0))}, levelWarning, "nearly_full", "allkeys-lru"},
@@ -156,7 +164,7 @@ func TestAdviceDependsOnThePool(t *testing.T) {
 		"no majority":      {edits{durable, leader, dead(1), dead(2)}, "down", "at the same address"},
 		"no store":         {edits{durable, member(api.FleetState{}), dead(1)}, "down", "restore the store first"},
 		"loading":          {edits{durable, inState(1, "down", "is loading its data")}, "down", "Nothing to do"},
-		"password":         {edits{durable, inState(1, "down", "refuses the proxy's login (wrong)")}, "down", "the pool's `auth`"},
+		"password":         {edits{durable, inState(1, "down", "refuses the proxy's login (wrong user or password)")}, "down", "the pool's `auth`"},
 		"failing over":     {edits{durable, dead(1), replicated(api.Replication{Heir: "y:1", Replicas: twoReplicas})}, "down", "y:1 is taking over"},
 		"dead replica": {edits{durable, leader, replicated(api.Replication{Copies: 2, Replicas: twoReplicas})}, "replica_out",
 			"`ringmain servers main replicas b y:1 NEW_ADDRESS --yes`"},

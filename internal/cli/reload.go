@@ -124,7 +124,7 @@ func reload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 func waitingServers(pools []api.PoolState) (lines []string) {
 	for _, p := range pools {
 		for _, s := range p.Servers {
-			if strings.Contains(s.Reason, "ringmain adopt") {
+			if s.Condition.SuggestsAdoption() {
 				lines = append(lines, fmt.Sprintf("pool %s: node %s is not used: it %s", p.Name, s.Node, s.Reason))
 			}
 		}

@@ -136,7 +136,7 @@ func (o *operator) refusal(via route, status int, body io.Reader, aboutFile bool
 		return fmt.Errorf("%s: %d %s: the program at this address is not Ringmain, or an older version: check admin.address", o.address, status, http.StatusText(status))
 	case denies(status) && via.socket == nil:
 		return &refused{status, o.aboutToken(status)}
-	case status == http.StatusNotFound && answer.Error == "not found":
+	case status == http.StatusNotFound && answer.Error == api.UnknownRequest:
 		return &refused{status, "the running Ringmain does not know this request: upgrade it to the version of this program"}
 	}
 	lines, most := []string{answer.Error}, maxRefusal

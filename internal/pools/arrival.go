@@ -292,8 +292,8 @@ func checkEmpty(ctx context.Context, a *direct.Access, primaries []string, giver
 				inUse = slices.ContainsFunc(keys, func(key string) bool { return !strings.HasPrefix(key, config.Reserved) })
 			}
 			if inUse {
-				return fmt.Errorf("the node at %s of the Redis Cluster is in use already: to move the pool's keys, use an empty cluster. "+
-					"To serve only the keys that are there, without a move, run ringmain reload --force", primaries[i])
+				return state.Forcible(fmt.Errorf("the node at %s of the Redis Cluster is in use already: to move the pool's keys, use an empty cluster. "+
+					"To serve only the keys that are there, without a move, run ringmain reload --force", primaries[i]))
 			}
 			return err
 		})

@@ -190,9 +190,9 @@ func (r *arrival) checkOriginals(ctx context.Context, from *pool, cluster side) 
 	if silence != nil {
 		cause = fmt.Sprintf("the server at %s cannot be asked (%v). Bring it back", absent.servers(), silence)
 	}
-	return onlyCopies(fmt.Sprintf("the Redis Cluster may have the only copies of %d keys, because %s and reload, or serve the cluster "+
+	return state.Forcible(onlyCopies(fmt.Sprintf("the Redis Cluster may have the only copies of %d keys, because %s and reload, or serve the cluster "+
 		"with ringmain reload --force: its keys can be outdated, and those that were not copied stay behind. "+
-		"To delete these %[1]d keys and move the others, run FLUSHALL on each primary of the cluster, and reload", absent.total(), cause))
+		"To delete these %[1]d keys and move the others, run FLUSHALL on each primary of the cluster, and reload", absent.total(), cause)))
 }
 
 // secureCluster waits until the replicas and disks of all primaries have the keys that these have now. It returns the addresses of those

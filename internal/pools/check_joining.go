@@ -26,6 +26,8 @@ type hasData struct {
 	isPrecious bool
 }
 
+func (h hasData) Unwrap() error { return h.error }
+
 // checkNewServers returns an error if a server that joins a pool has data, unless it only has a new address. Ringmain does not
 // know whether this data is current, and whether it may delete it.
 func (c *Change) checkNewServers(ctx context.Context, pool string) (first error) {
@@ -101,18 +103,18 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 	case admission == topology.RefusedAsMember:
 		return hasData{fmt.Errorf("%s is the same server as node %s: correct the address", node, twin), true}
 	case cfg.Reroutes():
-		return hasData{fmt.Errorf("%s already has data, and its values may be old. "+copies.UnlessCurrent+"delete its %s with "+
-			"ringmain clean %s --yes, then reload again", node, countKeys(info), pool), false}
+		return hasData{state.Forcible(fmt.Errorf("%s already has data, and its values may be old. "+copies.UnlessCurrent+"delete its %s with "+
+			"ringmain clean %s --yes, then reload again", node, countKeys(info), pool)), false}
 	case p == nil || p.embedded != nil:
-		return hasData{fmt.Errorf("%s already has data: to let clients see it, run ringmain reload --force", node), true}
+		return hasData{state.Forcible(fmt.Errorf("%s already has data: to let clients see it, run ringmain reload --force", node)), true}
 	case admission == topology.RefusedWithOwnData && candidate.ReplicaOf != n.Name && p.isUp(candidate.ReplicaOf):
 		return hasData{fmt.Errorf("%s has been a server of node %s, and still has a copy of its keys. Check that this node has all it "+
 			"should, delete the copy with FLUSHALL there, then reload again", node, candidate.ReplicaOf), true}
 	case admission == topology.RefusedWithOwnData:
-		return hasData{fmt.Errorf("%s has keys of this pool from an earlier time, or of another pool with its name. "+
+		return hasData{state.Forcible(fmt.Errorf("%s has keys of this pool from an earlier time, or of another pool with its name. "+
 			"If it is a copy of the same node, run ringmain reload --force. "+
 			"If Ringmain was started without it by mistake, restart Ringmain with the file that it had before. "+
-			"To copy its keys into the pool, run ringmain rehome %s --from %s", node, pool, n.Address), true}
+			"To copy its keys into the pool, run ringmain rehome %s --from %s", node, pool, n.Address)), true}
 	}
 	return hasData{fmt.Errorf("%s already has data, which a move would mix with the pool's: use an empty server", node), true}
 }

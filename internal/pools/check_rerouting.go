@@ -17,6 +17,7 @@ import (
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 )
 
@@ -100,17 +101,18 @@ func (c *Change) checkAllUp(p *pool) error {
 	pool, next := p.name, c.Next.Pools[p.name]
 	for _, n := range p.served().Nodes {
 		stays := slices.ContainsFunc(next.Nodes, func(other config.Node) bool { return other.Address == n.Address })
-		switch state := p.stateOf(n.Name); {
-		case state != "down" || c.Moved[copies.Node{Pool: pool, Name: n.Name}]:
+		switch {
+		case p.stateOf(n.Name) != "down" || c.Moved[copies.Node{Pool: pool, Name: n.Name}]:
 		case p.adviceFor(n.Name) != "" && stays:
 			return fmt.Errorf("pool %s: no key moves while node %s %s. Then reload again", pool, n.Name, p.adviceFor(n.Name))
 		case p.adviceFor(n.Name) != "":
-			return fmt.Errorf("pool %s: the keys of node %s would be lost, because it %s. Or give them up with ringmain reload --force",
-				pool, n.Name, p.adviceFor(n.Name))
+			return state.Forcible(fmt.Errorf("pool %s: the keys of node %s would be lost, because it %s. Or give them up with ringmain reload --force",
+				pool, n.Name, p.adviceFor(n.Name)))
 		case stays:
 			return fmt.Errorf("pool %s: no key moves while node %s is down: bring it back, then reload again", pool, n.Name)
 		default:
-			return fmt.Errorf("pool %s: the keys of node %s would be lost, because it is down. Bring it back, or give them up with ringmain reload --force", pool, n.Name)
+			return state.Forcible(fmt.Errorf("pool %s: the keys of node %s would be lost, because it is down. "+
+				"Bring it back, or give them up with ringmain reload --force", pool, n.Name))
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/state"
 	"ringmain/proxy"
 	"ringmain/proxy/servers"
@@ -88,7 +89,18 @@ func (h *checks) first(v health.Verdict) status {
 		v.State, v.Reason = health.Down, advice.Clause(advice.Subject{}, unused)
 		return status{Verdict: v, condition: unused}
 	}
-	return status{Verdict: v}
+	return status{Verdict: v, condition: conditionOf(v)}
+}
+
+// conditionOf returns why the health checks consider a server down, or no condition if it is up.
+func conditionOf(v health.Verdict) state.Condition {
+	switch {
+	case v.State != health.Down:
+		return state.Condition{}
+	case v.Reason == servers.UnprovenReplica:
+		return state.Condition{Code: state.RoleUnchecked}
+	}
+	return direct.ConditionOf(v.Reason)
 }
 
 // healthSettings returns the settings for the health checks of a pool.
@@ -131,11 +143,11 @@ func (h *checks) changed(ctx context.Context, slot int, v health.Verdict) {
 		reason = v.Reason
 	}
 	if r := h.pool.rerouter; r != nil {
-		r.HealthChanged(ctx, slot, reason) // the rerouter then publishes the state of the server
+		r.HealthChanged(ctx, slot, conditionOf(v)) // the rerouter then publishes the state of the server
 		return
 	}
 	h.mu.Lock()
-	h.statuses[slot].Verdict = v
+	h.statuses[slot].Verdict, h.statuses[slot].condition = v, conditionOf(v)
 	h.mu.Unlock()
 	l := h.pool.Layout()
 	log := h.pool.log.With("node", l.Slots[slot].Name, "address", l.Slots[slot].Address)

@@ -183,7 +183,7 @@ func (all *Pools) reviewUnforced(ctx context.Context, costs *Costs) (*Change, []
 		all.leaveNotes(ctx) // so that a restart does not carry the change out
 	}
 	told := costs.Others
-	if c != nil && err != nil && strings.Contains(err.Error(), forceReload) {
+	if c != nil && state.IsForcible(err) {
 		for _, one := range c.skippedHandovers(ctx) {
 			one.Text += " This only happens with --force, which leaves out the move."
 			told = append(told, one)
@@ -250,17 +250,18 @@ func (c *Change) skippedHandovers(ctx context.Context) (costs []api.Cost) {
 	return costs
 }
 
-// refusedCosts returns why the latest reload has left a pool as it is, or "".
-func (p *pool) refusedCosts() string {
+// refusedCosts returns why the latest reload has left a pool as it is.
+func (p *pool) refusedCosts() rerouting.Outlook {
 	refusals := p.all.refusals.Load()
 	if refusals == nil {
-		return ""
+		return rerouting.Outlook{}
 	}
 	i := slices.IndexFunc(*refusals, func(c api.Cost) bool { return c.Pool == p.name })
 	if i < 0 {
-		return ""
+		return rerouting.Outlook{}
 	}
-	return "the latest reload was refused: " + cause((*refusals)[i])
+	refused := (*refusals)[i]
+	return rerouting.Outlook{Text: "the latest reload was refused: " + cause(refused), Unconfirmed: refused.Confirm == forceReload}
 }
 
 // cause is unconfirmed without the name of the pool.

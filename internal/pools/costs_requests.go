@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/cost"
@@ -56,7 +55,11 @@ func (all *Pools) tellCostsIn(ctx context.Context, name string, costs func(*pool
 func (p *pool) adoptCosts(ctx context.Context, empty bool) []api.Cost {
 	change := cost.Change{Pool: p.name, Claims: true}
 	for _, m := range p.members() {
-		if m.Name != "" && strings.Contains(m.Reason, "ringmain adopt") {
+		isAffected := m.condition.SuggestsAdoption()
+		if empty { // such a request outlasts an undecided start, after which any server may wait
+			isAffected = m.condition.AwaitsAdoption() || m.condition.Code == state.LayoutUndecided
+		}
+		if m.Name != "" && isAffected {
 			change.Before.Servers = append(change.Before.Servers, cost.Server{Name: m.Name, Address: m.Address, Keys: cost.Unknown})
 		}
 	}

@@ -44,9 +44,9 @@ func (o *operator) Servers(pool string) (*api.ServerList, error) {
 		}
 	}
 	if list.Move = p.move().Public(); p.rerouter != nil {
-		list.Outlook = move.WithoutKeys(p.rerouter.Outlook(p.Config()))
+		list.Outlook = move.WithoutKeys(p.rerouter.Outlook(p.Config()).Text)
 	}
-	list.Outlook = cmp.Or(p.refusedCosts(), list.Outlook)
+	list.Outlook = cmp.Or(p.refusedCosts().Text, list.Outlook)
 	list.Outsiders = p.outsiderStates()
 	keys := map[int]int{} // the number of sample keys, by server slot: while a server moves, two slots have its name
 	placed := l.Snapshot()
@@ -63,7 +63,7 @@ func (o *operator) Servers(pool string) (*api.ServerList, error) {
 			Share: float64(keys[slot]) / sampleKeys, Cleaning: slot < len(planned) && planned[slot].Leftovers}
 		listed.Replication = replication[slot]
 		if listed.State == "down" {
-			listed.Reason = state.Reason
+			listed.Reason, listed.Condition = state.Reason, state.condition
 		}
 		list.Servers = append(list.Servers, listed)
 	}

@@ -20,7 +20,7 @@ func (all *Pools) FleetLists(next *config.Config) map[string]FleetList {
 	lists := map[string]FleetList{}
 	for name, p := range all.current.Load().pools {
 		if f, ok := p.rerouter.(*fleet.Fleet); ok && next.Pools[name] != nil && f.Plan() != nil {
-			lists[name] = FleetList{p.served(), move.WithoutKeys(f.Outlook(next.Pools[name]))}
+			lists[name] = FleetList{p.served(), move.WithoutKeys(f.Outlook(next.Pools[name]).Text)}
 		}
 	}
 	return lists

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"ringmain/internal/admin/api"
@@ -31,15 +30,15 @@ func (p *pool) state() api.PoolState {
 	pool := api.PoolState{Name: p.name, OnNodeDown: p.Config().OnNodeDown, Managed: p.Config().IsManaged(), Move: p.move().Public()}
 	pool.Setup = p.Config().Setup()
 	pool.Discovery = p.Config().Discovery
+	outlook := p.refusedCosts()
 	if r := p.rerouter; r != nil {
-		pool.Trouble, pool.Differs, pool.View, pool.Outlook = r.Trouble(), r.Differs(), r.View(), move.WithoutKeys(r.Outlook(p.Config()))
-		pool.Retries = rerouting.Retries(pool.Outlook)
+		pool.Trouble, pool.Condition, pool.Differs, pool.View = r.Trouble(), r.Obstacle(), r.Differs(), r.View()
+		if outlook.Text == "" {
+			outlook = r.Outlook(p.Config())
+			outlook.Text = move.WithoutKeys(outlook.Text)
+		}
 	}
-	if refused := p.refusedCosts(); refused != "" {
-		pool.Outlook = refused
-		pool.Retries = false
-	}
-	pool.Unconfirmed = strings.HasSuffix(pool.Outlook, forceReload)
+	pool.Outlook, pool.Retries, pool.Unconfirmed = outlook.Text, outlook.Retries, outlook.Unconfirmed
 	pool.Recorded = p.recorded()
 	pool.Outsiders = p.outsiderStates()
 	f, inFleet := p.rerouter.(*fleet.Fleet)
@@ -66,6 +65,7 @@ func (p *pool) state() api.PoolState {
 			continue
 		}
 		state := api.ServerState{Node: s.Name, State: s.label(), Since: s.Since.UTC(), Reason: s.Reason, Falls: s.Falls}
+		state.Condition = s.condition
 		state.Address, state.Replica = s.Address, s.replica
 		state.Replication = replication[slot]
 		state.Strays = s.holdings.Strays

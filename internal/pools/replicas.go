@@ -14,6 +14,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
@@ -191,16 +192,18 @@ func (w *replicaWatch) describe(node state.Listed, s status, zoneOf func(address
 		Heir: record.Candidate, Zone: zone(node.Address), Replicas: []api.Replica{},
 	}
 	for _, address := range node.Replicas.List() {
-		replica := api.Replica{Address: address, State: api.ReplicaOut, Reason: "is not attached yet", Zone: zone(address)}
+		replica := api.Replica{Address: address, State: api.ReplicaOut, Zone: zone(address)}
+		replica.Condition.Code = state.NotAttached
+		replica.Reason = advice.Clause(advice.Subject{}, replica.Condition)
 		replica.Persistence = w.readings[address].persistence
 		if i := slices.IndexFunc(record.Replicas, func(r state.Replica) bool { return r.Address == address }); i >= 0 {
 			replica.State = string(record.Replicas[i].State)
-			replica.Reason = record.Replicas[i].Reason
+			replica.Reason, replica.Condition = record.Replicas[i].Reason, record.Replicas[i].Condition
 		}
 		if replica.State != api.ReplicaOut {
 			replica.LagBytes = w.readings[address].lag
 		} else if s.label() == "down" { // nobody tends it meanwhile, so its reason may be outdated
-			replica.Reason = ""
+			replica.Reason, replica.Condition = "", state.Condition{}
 		}
 		if replica.State == api.ReplicaInSync {
 			shown.Copies++

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"golang.org/x/mod/semver"
 
 	"ringmain/health"
 	"ringmain/internal/admin/api"
 	"ringmain/internal/backend"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/layout"
 	"ringmain/proxy/local"
 	"ringmain/proxy/near"
@@ -54,7 +54,7 @@ func (p *pool) stateOf(node string) string {
 // adviceFor returns the reason why a server is down if that tells operators what to run or restart, and otherwise "".
 func (p *pool) adviceFor(node string) string {
 	for _, m := range p.members() {
-		if m.Name == node && (strings.Contains(m.Reason, "ringmain ") || strings.Contains(m.Reason, "restart Ringmain")) {
+		if m.Name == node && advice.RemedyOf(m.condition) >= advice.Restart {
 			return m.Reason
 		}
 	}

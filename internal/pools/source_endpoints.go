@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/discovery"
 	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 	"ringmain/proxy"
 )
@@ -86,7 +87,7 @@ func (e *endpoints) reconnect(ctx context.Context, slot int, address string, had
 	}
 	p.checks.monitor.Replace(ctx, slot, "has another primary", func(health.Verdict) {
 		p.checks.setProber(slot, p.checks.newProber(slot, p.Layout().Slots[slot]))
-		p.rerouter.HealthChanged(ctx, slot, "")
+		p.rerouter.HealthChanged(ctx, slot, state.Condition{})
 	})
 }
 

@@ -237,7 +237,7 @@ func (h host) Permit(ctx context.Context, to state.Layout) error {
 	}
 	for _, c := range cost.Of(change) {
 		if c.Kind == api.CostParted && c.Confirm != "" && !h.isConfirmed(ctx, to) {
-			return move.Impossible("%s", cause(c))
+			return state.Forcible(move.Impossible("%s", cause(c)))
 		}
 	}
 	return nil

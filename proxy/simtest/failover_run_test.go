@@ -416,7 +416,7 @@ func (r *failoverRun) followAdvice() {
 // replaceOutdatedFiles follows the advice of a fleet that has forgotten an edit, because its store and all members were lost together.
 func (r *failoverRun) replaceOutdatedFiles() {
 	p := r.processes[len(r.processes)-1] // a follower gives no such advice
-	if !forgottenEdit.when(r.shared && r.forgotten) || p.rerouter == nil || !strings.Contains(p.rerouter.Outlook(p.Config()), "are outdated") {
+	if !forgottenEdit.when(r.shared && r.forgotten) || p.rerouter == nil || !strings.Contains(p.rerouter.Outlook(p.Config()).Text, "are outdated") {
 		return
 	}
 	for _, g := range r.groups {
@@ -467,7 +467,7 @@ func (r *failoverRun) describe() (text string) {
 		if p.rerouter == nil {
 			continue
 		}
-		text += fmt.Sprintf(" %q %q %+v", p.rerouter.Trouble(), p.rerouter.Outlook(p.Config()), p.rerouter.Move())
+		text += fmt.Sprintf(" %q %q %+v", p.rerouter.Trouble(), p.rerouter.Outlook(p.Config()).Text, p.rerouter.Move())
 		for slot, node := range p.rerouter.Layout().Servers {
 			text += fmt.Sprintf("\n  %s %q %q %+v", node.Name, node.Servers(), p.statuses[slot].Reason, p.statuses[slot].Replication)
 		}

@@ -265,7 +265,7 @@ func (r *moveRun) settled(undrains bool) bool {
 
 // followAdvice does what the messages of a process ask of the operator. A durable pool with its record never needs to have a server emptied.
 func (r *moveRun) followAdvice(p *process) {
-	l, outlook := p.rerouter.Layout(), p.rerouter.Outlook(p.Config())
+	l, outlook := p.rerouter.Layout(), p.rerouter.Outlook(p.Config()).Text
 	if strings.Contains(outlook, "undrain one first") && len(l.Vacated) > 0 {
 		r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Undrain(ctx, l.Vacated[0]) })
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 )
 
 // PoolList has the states of pools, sorted by name.
@@ -25,6 +26,8 @@ type PoolState struct {
 	// Trouble says why the pool does not reroute as configured, and what operators can do. It is empty if there is no
 	// problem.
 	Trouble string `json:"trouble,omitempty"`
+	// Condition is what Trouble describes if the pool does not start. In a fleet, only the coordinator knows it.
+	Condition state.Condition `json:"condition,omitzero"`
 	// Differs says how the nodes in this proxy's configuration differ from the servers that all proxies of the fleet use.
 	// If there is no difference, Differs is empty.
 	Differs string `json:"differs,omitempty"`
@@ -104,6 +107,8 @@ type ServerState struct {
 	Replica bool   `json:"replica,omitempty"`
 	// Reason says why the server is in this state. It is empty if the server has always been up.
 	Reason string `json:"reason,omitempty"`
+	// Condition is what Reason describes. In a pool that is not managed, it is zero while the server is up.
+	Condition state.Condition `json:"condition,omitzero"`
 	// Falls is how often the server has gone down since Ringmain was started.
 	Falls int `json:"falls"`
 	// If the server is a primary in a Redis Cluster, HashSlots is the number of its hash slots. Otherwise, it is nil.
@@ -122,21 +127,22 @@ type ServerState struct {
 
 // Unusable says why, and since when, this proxy cannot use a server.
 type Unusable struct {
-	Reason string    `json:"reason"`
-	Since  time.Time `json:"since"`
+	Reason    string          `json:"reason"`
+	Condition state.Condition `json:"condition,omitzero"`
+	Since     time.Time       `json:"since"`
 }
 
 // Here returns the state that this proxy's clients meet.
 func (s ServerState) Here() ServerState {
 	if u := s.Unusable; u != nil {
-		s.State, s.Reason, s.Since = "down", u.Reason, u.Since
+		s.State, s.Reason, s.Condition, s.Since = "down", u.Reason, u.Condition, u.Since
 	}
 	return s
 }
 
 // Word is State, except that it tells a drained server from a failed one.
 func (s ServerState) Word() string {
-	if s.State == "rerouted" && s.Reason == "is drained" {
+	if s.State == "rerouted" && s.Condition.Code == state.Drained {
 		return "drained"
 	}
 	return s.State

@@ -3,6 +3,8 @@ package api
 import (
 	"fmt"
 	"time"
+
+	"ringmain/internal/pools/state"
 )
 
 // Replication is the state of a node in a pool whose replicas Ringmain sets up.
@@ -43,9 +45,10 @@ const (
 type Replica struct {
 	Address string `json:"address"`
 	// State is one of ReplicaStates. Reason says why the replica is out, with a clause such as "does not answer".
-	State  string `json:"state"`
-	Reason string `json:"reason,omitempty"`
-	Zone   string `json:"zone,omitempty"`
+	State     string          `json:"state"`
+	Reason    string          `json:"reason,omitempty"`
+	Condition state.Condition `json:"condition,omitzero"`
+	Zone      string          `json:"zone,omitempty"`
 	// LagBytes is how much of the primary's replication stream it lacked at the latest look, or nil if that is not known.
 	LagBytes *int64 `json:"lag_bytes,omitempty"`
 	Persistence

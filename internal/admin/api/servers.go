@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 )
 
 // ServerList is the list of a pool's servers.
@@ -29,7 +30,8 @@ type ListedServer struct {
 	Weight  int    `json:"weight"`
 	State   string `json:"state"`
 	// Reason says why the server is not in use, as in ServerState.
-	Reason string `json:"reason,omitempty"`
+	Reason    string          `json:"reason,omitempty"`
+	Condition state.Condition `json:"condition,omitzero"`
 	// Share is the server's part of the keys, from 0 to 1.
 	Share float64 `json:"share"`
 	// Cleaning is set while Ringmain deletes the server's copies of keys that have moved to other servers. The list cannot

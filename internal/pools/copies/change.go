@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
+	"ringmain/internal/pools/state"
 	"ringmain/router"
 )
 
@@ -168,12 +169,12 @@ func (c *Change) checkCopies(ctx context.Context, pool string) error {
 		return &refusal{fmt.Sprintf("pool %s would begin to %s, but its servers have keys that its clients do not find there: %s. They are old copies, or belong to another program", pool, managing(c.Next.Pools[pool]), where),
 			"To keep them, move them to another server first. If nobody needs them, " + remove}
 	case before != nil && before.Embedded > 0 && c.Next.Pools[pool].Embedded == 0:
-		return &refusal{fmt.Sprintf("pool %s: its new servers already have keys: %s", pool, where), "To let clients see them, run ringmain reload --force"}
+		return state.Forcible(&refusal{fmt.Sprintf("pool %s: its new servers already have keys: %s", pool, where), "To let clients see them, run ringmain reload --force"})
 	case c.undoes:
-		return &refusal{cause + ". This proxy has used this configuration before, and its clients may have changed keys since then",
-			"If they have not, keep the keys with ringmain reload --force. Otherwise, " + remove + ". This also deletes the values that other proxies use"}
+		return state.Forcible(&refusal{cause + ". This proxy has used this configuration before, and its clients may have changed keys since then",
+			"If they have not, keep the keys with ringmain reload --force. Otherwise, " + remove + ". This also deletes the values that other proxies use"})
 	}
-	return &refusal{cause, UnlessCurrent + remove}
+	return state.Forcible(&refusal{cause, UnlessCurrent + remove})
 }
 
 // The servers of a pool may have copies of keys that clients do not see now, but would see with the next configuration.

@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
+	"ringmain/internal/pools/state"
 )
 
 // following says whether this proxy can follow other proxies to a new configuration.
@@ -79,11 +80,11 @@ func (f *following) explain(err error) error {
 	notFollowed := fmt.Sprintf("%s. Ringmain has not followed another proxy to this configuration, because %v", r.cause, f.refusal)
 	switch {
 	case slices.ContainsFunc(f.servers, func(s follow.Server) bool { return s.Err != nil }):
-		return &refusal{notFollowed, "Use ringmain reload --force, not ringmain clean, if another proxy already uses the new configuration"}
+		return state.Forcible(&refusal{notFollowed, "Use ringmain reload --force, not ringmain clean, if another proxy already uses the new configuration"})
 	case !errors.Is(f.refusal, follow.ErrNobody):
-		return &refusal{notFollowed, force}
+		return state.Forcible(&refusal{notFollowed, force})
 	case f.othersUse(follow.PlacementOf(f.next)):
-		return &refusal{r.cause + ". Another proxy already uses this configuration, but proxies cannot follow each other in this pool", force}
+		return state.Forcible(&refusal{r.cause + ". Another proxy already uses this configuration, but proxies cannot follow each other in this pool", force})
 	case f.thirdExists():
 		return &refusal{r.cause + ". Another proxy uses these servers with a different configuration, and its clients may have written these keys",
 			"So do not run ringmain clean, but give both proxies the same nodes, routes and other settings that decide where keys are stored"}

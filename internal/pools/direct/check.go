@@ -9,6 +9,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/backend"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
 
@@ -38,7 +39,7 @@ func (a *Access) CheckServer(ctx context.Context, address string, replica bool) 
 			return fmt.Sprintf("does not let Ringmain select database %d: %v", p.Database, err), false
 		}
 	}
-	return outcome.Reason + tlsHint(p.Secure.On, outcome.Reason), found.Replica && !p.ByCluster()
+	return outcome.Reason + tlsHint(p.Secure.On, ConditionOf(outcome.Reason)), found.Replica && !p.ByCluster()
 }
 
 // isClusterNode is for servers whose INFO is refused, or does not have their mode.
@@ -58,16 +59,22 @@ func selectDatabase(ctx context.Context, t health.Target, database int) error {
 	return client.Do(ctx, "SELECT", database).Err()
 }
 
-// tlsHint gets the reason why Ringmain cannot use a server. If the reason suggests that only one side uses TLS, either
-// Ringmain or the server, tlsHint returns a hint to append to the reason. Otherwise, it returns "". Set usesTLS if
-// Ringmain uses TLS.
-func tlsHint(usesTLS bool, reason string) string {
+// ConditionOf returns the condition for the reason of a health check.
+func ConditionOf(reason string) state.Condition {
+	if code, cause := health.CodeOf(reason); code != "" {
+		return state.Condition{Code: state.Code(code), Detail: cause}
+	}
+	return state.Untyped(reason)
+}
+
+// tlsHint returns a hint to append to a server's problem if that suggests that only one side uses TLS, and otherwise "".
+func tlsHint(usesTLS bool, problem state.Condition) string {
 	switch {
-	case usesTLS && strings.HasPrefix(reason, "does not answer"):
+	case usesTLS && problem.Code == state.NoAnswer:
 		return "; perhaps it does not use TLS on this port"
-	case usesTLS && strings.Contains(reason, "x509:"):
+	case usesTLS && strings.Contains(problem.Detail, "x509:"): // from package crypto/x509
 		return "; to trust this certificate, put it into tls.ca_file, and set tls.verify: ca (without a file, ringmain config prints one)"
-	case !usesTLS && strings.HasPrefix(reason, "cannot be reached"):
+	case !usesTLS && problem.Code == state.Unreachable:
 		return "; perhaps it expects TLS on this port"
 	}
 	return ""

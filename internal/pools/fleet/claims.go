@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/health"
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/state"
@@ -93,16 +92,16 @@ func (f *Fleet) keepVigil(ctx context.Context, p *state.Plan) {
 }
 
 // unrefuted returns the findings of this proxy's health checks, without those that the vigil refutes. mu must be locked.
-func (f *Fleet) unrefuted() map[int]string { return f.withoutSilent(f.down, f.vigil.Refutes) }
+func (f *Fleet) unrefuted() map[int]state.Condition { return f.withoutSilent(f.down, f.vigil.Refutes) }
 
 // unexcused returns the servers in down that the vigil does not excuse.
-func (f *Fleet) unexcused(down map[int]string) map[int]string {
+func (f *Fleet) unexcused(down map[int]state.Condition) map[int]state.Condition {
 	return f.withoutSilent(down, f.vigil.Excuses)
 }
 
 // withoutSilent returns a copy of down, without the servers that are only silent and for which drop returns true.
-func (f *Fleet) withoutSilent(down map[int]string, drop func(slot int, now time.Duration) bool) map[int]string {
+func (f *Fleet) withoutSilent(down map[int]state.Condition, drop func(slot int, now time.Duration) bool) map[int]state.Condition {
 	rest, now := maps.Clone(down), f.world.Clock()
-	maps.DeleteFunc(rest, func(slot int, reason string) bool { return health.Silent(reason) && drop(slot, now) })
+	maps.DeleteFunc(rest, func(slot int, why state.Condition) bool { return why.Code == state.NoAnswer && drop(slot, now) })
 	return rest
 }

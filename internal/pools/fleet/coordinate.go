@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
@@ -31,12 +30,12 @@ type membership struct {
 	checked chan struct{} // wakes exchangeReports when the findings of the health checks have changed
 
 	mu           sync.Mutex
-	down         map[int]string       // servers that this proxy's health checks consider down, and why
-	agreed       map[int]string       // servers that most proxies consider down, and why
-	told         map[int]string       // those of them that no slow command excuses
-	silent       []string             // the addresses of the awaited replicas that do not answer this proxy
-	agreedSilent []string             // those that do not answer most proxies
-	controller   *topology.Controller // nil unless this proxy is the coordinator
+	down         map[int]state.Condition // servers that this proxy's health checks consider down, and why
+	agreed       map[int]state.Condition // servers that most proxies consider down, and why
+	told         map[int]state.Condition // those of them that no slow command excuses
+	silent       []string                // the addresses of the awaited replicas that do not answer this proxy
+	agreedSilent []string                // those that do not answer most proxies
+	controller   *topology.Controller    // nil unless this proxy is the coordinator
 
 	leading atomic.Pointer[rerouting.Control] // the coordinator's connections, nil unless this proxy is the coordinator
 	rival   sync.Once                         // so that reportRival logs only once
@@ -211,14 +210,14 @@ func (f *Fleet) decides() bool {
 	return f.controller != nil
 }
 
-// obstacle says why the pool does not start without an operator, if this proxy is the coordinator.
-func (f *Fleet) obstacle() string {
+// Obstacle implements rerouting.Rerouter. Only the coordinator knows it.
+func (f *Fleet) Obstacle() state.Condition {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.controller == nil {
-		return ""
+		return state.Condition{}
 	}
-	return advice.PoolWaits(advice.Subject{Pool: f.pool}, f.controller.Obstacle())
+	return f.controller.Obstacle()
 }
 
 // name returns the name under which operators see this proxy.
@@ -250,10 +249,10 @@ func (f *Fleet) wakeUp() {
 }
 
 // HealthChanged implements rerouting.Rerouter.
-func (f *Fleet) HealthChanged(_ context.Context, server int, down string) {
+func (f *Fleet) HealthChanged(_ context.Context, server int, down state.Condition) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if down == "" {
+	if down.IsZero() {
 		delete(f.down, server)
 	} else {
 		f.down[server] = down

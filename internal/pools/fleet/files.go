@@ -136,7 +136,7 @@ func (f *Fleet) shareFile(ctx context.Context) {
 	for logged := ""; ctx.Err() == nil; {
 		f.findList(ctx)
 		if record, err := f.changeFiles(ctx, f.shareMove); err == nil && f.files.live.Load() != nil {
-			outlook, level := f.Outlook(f.file()), slog.LevelInfo
+			outlook, level := f.Outlook(f.file()).Text, slog.LevelInfo
 			if record.Goal != nil && record.Goal.Trouble != "" {
 				level = slog.LevelWarn
 			}

@@ -109,8 +109,8 @@ func TestOutlookNamesTheStepsAndWhatTheyWaitFor(t *testing.T) {
 		record.Enter("A", "host-a", list(test.own))
 		record.Enter("B", "host-b", list(test.other))
 		got := outlook("main", record, list(test.own), list("abc"), strings.Fields(test.live))
-		if !strings.Contains(got, test.want) || test.want == "" && got != "" {
-			t.Errorf("got  %q\nwant %q", got, test.want)
+		if !strings.Contains(got.Text, test.want) || test.want == "" && got.Text != "" {
+			t.Errorf("got  %q\nwant %q", got.Text, test.want)
 		}
 	}
 }

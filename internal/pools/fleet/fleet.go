@@ -89,14 +89,8 @@ type Fleet struct {
 	files files
 }
 
-const (
-	// maxHold is the maximum time for which commands wait while their server is drained or returns to service.
-	maxHold = 5 * time.Second
-	// Commands that have waited for maxHold fail with one of these reasons: unfinished if their server is drained or returns
-	// to service, and unfinishedList if their keys are about to move to another server.
-	unfinished     = "cannot be used yet: its drain or return has not finished"
-	unfinishedList = "cannot be used yet: the change of the list of servers has not finished"
-)
+// maxHold is the maximum time for which commands wait while their server is drained or returns to service.
+const maxHold = 5 * time.Second
 
 // StoreTimeout limits each operation of the store.
 const StoreTimeout = fleetPermit / 2
@@ -115,7 +109,7 @@ func New(set rerouting.Settings, shared store.Store, member, release string) *Fl
 		pool: name, cfg: pool, scope: scope, first: first, served: make(chan struct{}), heard: map[string]time.Duration{},
 		follower: coordination.NewFollower(file.Hashing, pool.Refuge(), fleetPermit), vigil: vigil, planConns: newPlanConns(set.World, set.Loop, set.Options[0], vigil),
 		hashing: file.Hashing, refuge: pool.Refuge(), board: rerouting.NewBoard(set.Pool), moves: set.Moves,
-		membership: membership{wake: make(chan struct{}, 1), checked: make(chan struct{}, 1), down: map[int]string{}},
+		membership: membership{wake: make(chan struct{}, 1), checked: make(chan struct{}, 1), down: map[int]state.Condition{}},
 	}
 	f.listed.Store(&file)
 	f.permit.Clock, f.files.free = set.World.Clock, make(chan struct{}, 1)
@@ -331,14 +325,14 @@ func (f *Fleet) report(problem string) {
 // Sometimes, a server is in use according to the plan, but this proxy cannot use it. refuseUnusable makes commands for such
 // servers fail at once.
 func (f *Fleet) refuseUnusable(ctx context.Context, p *state.Plan) {
-	general := ""
+	var general state.Condition
 	if !f.usable && !f.waiting && !coordination.NodesStandAlone(p, f.isDurable()) {
-		general = backend.ReasonNoPermit
+		general.Code = state.NoPermit
 	}
 	own := f.ownFindings()
 	defer f.publishRefusals(own)
 	for _, i := range f.refusals.update(p, general, f.withUnconfirmed(own, p), f.world.Clock()-f.since > maxHold) {
-		reason := f.refusals.reasons[i]
+		reason := advice.Clause(advice.Subject{Pool: f.pool}, f.refusals.reasons[i])
 		f.host.OnLoops(ctx, func(s *proxyservers.Set) {
 			if reason == "" {
 				s.SetDown(f.first+i, "")
@@ -401,8 +395,8 @@ func (f *Fleet) publish(i int, s state.Planned, p *state.Plan) {
 
 // Trouble implements rerouting.Rerouter.
 func (f *Fleet) Trouble() string {
-	if obstacle := f.obstacle(); obstacle != "" {
-		return obstacle
+	if obstacle := f.Obstacle(); !obstacle.IsZero() {
+		return advice.PoolWaits(advice.Subject{Pool: f.pool}, obstacle)
 	}
 	if waits := f.startWaits.Load(); waits != nil && *waits != "" {
 		return *waits

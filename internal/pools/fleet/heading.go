@@ -33,7 +33,6 @@ func (f *Fleet) approachIfPermitted(ctx context.Context, c *topology.Controller,
 	if err == nil {
 		return c.Approach(ctx, goal, f.wakeUp)
 	}
-	goal.Trouble = err.Error()
-	goal.Paused = topology.NeedsOperator(err)
+	topology.StopGoal(&goal, err)
 	return &goal, err
 }

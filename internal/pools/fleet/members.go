@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
 )
@@ -25,12 +26,42 @@ type report struct {
 	// Count grows with each report of the proxy.
 	Count uint64 `json:"count"`
 	// Down says why servers are down, by the index of the server.
-	Down map[int]string `json:"down,omitempty"`
+	Down map[int]state.Condition `json:"conditions,omitempty"`
 	// Busy lists the servers on which a long command of this proxy is running. Until this command ends, these servers are
 	// perhaps unable to answer other proxies. Coordinators of earlier releases know no claims (coordination.Vigil), only this.
 	Busy []int `json:"busy,omitempty"`
 	// Silent has the addresses of the awaited replicas that do not answer.
 	Silent []string `json:"silent,omitempty"`
+}
+
+// storedReport is a report with the clauses of its conditions, which are all that 0.4.0 writes and reads.
+type storedReport struct {
+	plainReport
+	Clauses map[int]string `json:"down,omitempty"`
+}
+
+// plainReport is report without its methods for JSON.
+type plainReport report
+
+// MarshalJSON implements json.Marshaler.
+func (r report) MarshalJSON() ([]byte, error) {
+	stored := storedReport{plainReport(r), map[int]string{}}
+	for server, why := range r.Down {
+		stored.Clauses[server] = advice.Clause(advice.Subject{}, why)
+	}
+	return json.Marshal(stored)
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (r *report) UnmarshalJSON(text []byte) error {
+	var stored storedReport
+	err := json.Unmarshal(text, &stored)
+	*r = report(stored.plainReport)
+	r.Down = map[int]state.Condition{}
+	for server, clause := range stored.Clauses {
+		r.Down[server] = stored.Down[server].Decoded(clause)
+	}
+	return err
 }
 
 // members are the proxies of a fleet that exchange reports through the store. One text in the store has the latest
@@ -129,21 +160,21 @@ func (m *members) agreedSilent(now time.Duration) (addresses []string) {
 
 // agreed returns the servers that more than half of the active proxies consider down, and why. While a server executes a
 // long command, it does not count as down.
-func (m *members) agreed(now time.Duration) map[int]string {
+func (m *members) agreed(now time.Duration) map[int]state.Condition {
 	reports, active := m.ballots(now)
-	votes, reasons, busy := map[int]int{}, map[int]string{}, map[int]bool{}
+	votes, reasons, busy := map[int]int{}, map[int]state.Condition{}, map[int]bool{}
 	for _, known := range reports {
 		for server, reason := range known.Down {
 			votes[server]++
 			reasons[server] = reason
 		}
 		for _, server := range known.Busy {
-			if known.Down[server] == "" { // otherwise, even the proxy that has sent the long command considers the server down
+			if known.Down[server].IsZero() { // otherwise, even the proxy that has sent the long command considers the server down
 				busy[server] = true
 			}
 		}
 	}
-	maps.DeleteFunc(reasons, func(server int, _ string) bool { return 2*votes[server] <= active || busy[server] })
+	maps.DeleteFunc(reasons, func(server int, _ state.Condition) bool { return 2*votes[server] <= active || busy[server] })
 	return reasons
 }
 
@@ -181,7 +212,7 @@ func (f *Fleet) exchange(ctx context.Context, m *members) (again bool) {
 }
 
 // ownFindings returns the servers that this proxy's health checks consider down, and why.
-func (f *Fleet) ownFindings() map[int]string {
+func (f *Fleet) ownFindings() map[int]state.Condition {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.unrefuted()
@@ -202,7 +233,7 @@ func (f *Fleet) isCutOff() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for i := range f.unexcused(f.unrefuted()) {
-		if f.agreed[i] == "" {
+		if f.agreed[i].IsZero() {
 			return true
 		}
 	}
@@ -210,7 +241,7 @@ func (f *Fleet) isCutOff() bool {
 }
 
 // setAgreed records which servers most proxies consider down, and tells the controller.
-func (f *Fleet) setAgreed(down map[int]string) {
+func (f *Fleet) setAgreed(down map[int]state.Condition) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if maps.Equal(f.agreed, down) {
@@ -227,7 +258,7 @@ func (f *Fleet) tellController() {
 		return
 	}
 	for i := range state.MaxSlots {
-		f.controller.HealthChanged(i, state.Untyped(f.told[i]))
+		f.controller.HealthChanged(i, f.told[i])
 	}
 	f.wakeUp()
 }

@@ -96,7 +96,7 @@ func (f *Fleet) takeUp(ctx context.Context) bool {
 	}
 	_, err := f.changeFiles(ctx, func(record *coordination.Files, file state.Layout) {
 		if isFor(record.Goal, file) {
-			record.Goal.Paused, record.Goal.Trouble = false, ""
+			record.Goal.Paused, record.Goal.Unconfirmed, record.Goal.Trouble = false, false, ""
 		}
 	})
 	return err == nil

@@ -12,45 +12,45 @@ import (
 )
 
 // Outlook tells operators how the list of servers is going to change if cfg is this proxy's configuration, and what the change
-// waits for. It is "" if there is nothing to tell. It does not wait for the store. Any goroutine may call it.
-func (f *Fleet) Outlook(cfg *config.Pool) string {
+// waits for. It is zero if there is nothing to tell. It does not wait for the store. Any goroutine may call it.
+func (f *Fleet) Outlook(cfg *config.Pool) rerouting.Outlook {
 	file, used := rerouting.LayoutOf(cfg), f.Layout()
 	known, live := f.files.known.Load(), f.files.liveAt(f.world.Clock())
 	switch {
 	case f.Plan() == nil, cfg.FromPlan:
-		return ""
+		return rerouting.Outlook{}
 	case known != nil && live != nil:
 		record := decodeFiles(*known)
 		record.Enter(f.incarnation, f.files.member, file)
 		return outlook(f.pool, record, file, used, live)
 	case state.Fingerprint(file) == state.Fingerprint(used):
-		return ""
+		return rerouting.Outlook{}
 	case f.files.register == nil:
-		return "this proxy only follows, so its nodes change nothing: the list changes when the files of all members have changed"
+		return rerouting.Outlook{Text: "this proxy only follows, so its nodes change nothing: the list changes when the files of all members have changed"}
 	}
-	return "the list cannot change while the topology.store does not answer"
+	return rerouting.Outlook{Text: "the list cannot change while the topology.store does not answer"}
 }
 
 // outlook is Outlook for a member. The parameters are those of coordination.Files.Judge.
-func outlook(pool string, record *coordination.Files, file, used state.Layout, live []string) string {
+func outlook(pool string, record *coordination.Files, file, used state.Layout, live []string) rerouting.Outlook {
 	if g := record.Goal; g != nil {
-		text := ""
+		var o rerouting.Outlook
 		if g.Trouble != "" {
-			text = "the change of the list has stopped: " + rerouting.Stopped(g.Trouble, g.Paused)
+			o = rerouting.Stopped("the change of the list has stopped: ", g)
 		} else if state.Fingerprint(used) != state.Fingerprint(g.Layout()) {
-			text = fmt.Sprintf("the list is changing (%s)", state.Differences(used, g.Layout()))
+			o.Text = fmt.Sprintf("the list is changing (%s)", state.Differences(used, g.Layout()))
 		}
 		if state.Fingerprint(file) == state.Fingerprint(g.Layout()) {
-			return text
+			return o
 		}
-		if text != "" {
-			return text + ". Then " + fileOutlook(pool, record, file, used, live)
+		if o.Text != "" {
+			return rerouting.Outlook{Text: o.Text + ". Then " + fileOutlook(pool, record, file, used, live), Retries: o.Retries}
 		}
 	}
 	if state.Fingerprint(file) == state.Fingerprint(used) {
-		return ""
+		return rerouting.Outlook{}
 	}
-	return fileOutlook(pool, record, file, used, live)
+	return rerouting.Outlook{Text: fileOutlook(pool, record, file, used, live)}
 }
 
 // fileOutlook says what becomes of the nodes in a member's file.

@@ -21,9 +21,6 @@ type nodePermit struct {
 	lapsed, refused bool
 }
 
-// unconfirmed is the reason for a node that lacks only its own confirmation.
-const unconfirmed = "cannot be used: not all its servers confirm the fleet's plan to this proxy"
-
 // renewPermits sets the permits for the latest plan of the follower. Event loops must use this plan, or none yet.
 func (f *Fleet) renewPermits() {
 	pool, nodes := f.follower.Permits()
@@ -131,13 +128,13 @@ func overdueAfter(node *state.Planned) time.Duration {
 }
 
 // withUnconfirmed adds the nodes whose commands fail for lack of a permit to the findings of the health checks, in a copy.
-func (f *Fleet) withUnconfirmed(findings map[int]string, p *state.Plan) map[int]string {
-	all := map[int]string{}
+func (f *Fleet) withUnconfirmed(findings map[int]state.Condition, p *state.Plan) map[int]state.Condition {
+	all := map[int]state.Condition{}
 	for i := range p.Servers {
-		if findings[i] != "" {
+		if !findings[i].IsZero() {
 			all[i] = findings[i]
 		} else if p.Servers[i].Name != "" && f.permits[i].refused {
-			all[i] = unconfirmed
+			all[i] = state.Condition{Code: state.PlanUnconfirmed}
 		}
 	}
 	return all

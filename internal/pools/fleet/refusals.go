@@ -4,14 +4,15 @@ import (
 	"cmp"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
 )
 
 // refusals are the servers that this proxy refuses to use, although they are in use according to the plan.
 type refusals struct {
-	// reasons has the reason for each server, or "" if this proxy uses the server. The last element is for keys that are about
+	// reasons has the reason for each server, or none if this proxy uses the server. The last element is for keys that are about
 	// to move.
-	reasons [state.MaxSlots + 1]string
+	reasons [state.MaxSlots + 1]state.Condition
 	// Some commands must wait for the end of a change: a drain, the return of a server to service, or a new list of
 	// servers. gaveUp is set if these commands no longer wait, because the change takes too long, or because the proxy
 	// has no permit.
@@ -21,24 +22,24 @@ type refusals struct {
 // begin is called when event loops begin to use a new plan. It clears the reasons that no longer apply.
 func (r *refusals) begin(p *state.Plan) {
 	r.gaveUp = false
-	r.reasons[state.MaxSlots] = ""
+	r.reasons[state.MaxSlots] = state.Condition{}
 	for i, s := range p.Servers {
 		if s.Down != "" {
-			r.reasons[i] = "" // event loops now use the reason in the plan, and clear it themselves when the server returns
+			r.reasons[i] = state.Condition{} // event loops now use the reason in the plan, and clear it themselves when the server returns
 		}
 	}
 }
 
 // update finds out the current reasons, and returns the servers whose reasons have changed. general is a reason to refuse
-// all servers, or "". unreachable has the reasons for the servers that this proxy cannot reach. late is set if commands
+// all servers, or none. unreachable has the reasons for the servers that this proxy cannot reach. late is set if commands
 // have waited too long for the end of a change.
-func (r *refusals) update(p *state.Plan, general string, unreachable map[int]string, late bool) (changed []int) {
-	r.gaveUp = r.gaveUp || late || general != ""
+func (r *refusals) update(p *state.Plan, general state.Condition, unreachable map[int]state.Condition, late bool) (changed []int) {
+	r.gaveUp = r.gaveUp || late || !general.IsZero()
 	for i, s := range p.Servers {
 		reason := cmp.Or(general, unreachable[i])
 		switch held := i == p.Held(); {
 		case held && r.gaveUp:
-			reason = unfinished // the server is refused until the next plan, because other servers possibly serve its keys by now
+			reason = state.Condition{Code: state.ChangeUnfinished} // the server is refused until the next plan, because other servers possibly serve its keys by now
 		case held, s.Down != "":
 			continue
 		}
@@ -47,21 +48,22 @@ func (r *refusals) update(p *state.Plan, general string, unreachable map[int]str
 			changed = append(changed, i)
 		}
 	}
-	if moving := state.MaxSlots; r.gaveUp && p.Moves() && r.reasons[moving] == "" {
-		r.reasons[moving] = unfinishedList
+	if moving := state.MaxSlots; r.gaveUp && p.Moves() && r.reasons[moving].IsZero() {
+		r.reasons[moving] = state.Condition{Code: state.ListUnfinished}
 		changed = append(changed, moving)
 	}
 	return changed
 }
 
 // publishRefusals updates the results of Unusable. A server's reason in own, from the health checks, tells more than a general one.
-func (f *Fleet) publishRefusals(own map[int]string) {
+func (f *Fleet) publishRefusals(own map[int]state.Condition) {
 	for i := range f.refused {
 		switch was, reason := f.refused[i].Load(), cmp.Or(own[i], f.refusals.reasons[i]); {
-		case f.refusals.reasons[i] == "":
+		case f.refusals.reasons[i].IsZero():
 			f.refused[i].Store(nil)
-		case was == nil || was.Reason != reason:
-			f.refused[i].Store(&api.Unusable{Reason: reason, Since: f.world.Now().UTC()})
+		case was == nil || was.Condition != reason:
+			clause := advice.Clause(advice.Subject{Pool: f.pool}, reason)
+			f.refused[i].Store(&api.Unusable{Reason: clause, Condition: reason, Since: f.world.Now().UTC()})
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"ringmain/internal/backend"
 	"ringmain/internal/pools/state"
 )
 
@@ -16,29 +15,29 @@ func TestServersAreRefusedOnlyWhileThereIsAReason(t *testing.T) {
 	for _, step := range []struct {
 		what    string
 		plan    *state.Plan
-		general string         // the reason to use no server at all
-		down    map[int]string // the servers that this proxy does not reach, and why
-		late    bool           // whether the drain takes too long
-		want    []string       // why each server is not used
+		general state.Code              // the reason to use no server at all
+		down    map[int]state.Condition // the servers that this proxy does not reach, and why
+		late    bool                    // whether the drain takes too long
+		want    []state.Code            // why each server is not used
 	}{
-		{"all is well", inUse, "", nil, false, []string{"", "", ""}},
-		{"one server is unreachable", inUse, "", map[int]string{2: "is dead"}, false, []string{"", "", "is dead"}},
-		{"no permit", inUse, backend.ReasonNoPermit, nil, false, []string{backend.ReasonNoPermit, backend.ReasonNoPermit, backend.ReasonNoPermit}},
-		{"a permit, for a plan that drains", draining, "", nil, false, []string{"", backend.ReasonNoPermit, ""}},
-		{"the drain was cancelled", inUse, "", nil, false, []string{"", "", ""}},
-		{"another drain", draining, "", nil, false, []string{"", "", ""}},
-		{"it takes too long", draining, "", nil, true, []string{"", unfinished, ""}},
-		{"it is not used again before the next plan", draining, "", nil, false, []string{"", unfinished, ""}},
-		{"it is out", out, "", map[int]string{1: "is dead"}, false, []string{"", "", ""}},
-		{"it is back", inUse, "", nil, false, []string{"", "", ""}},
+		{"all is well", inUse, "", nil, false, []state.Code{"", "", ""}},
+		{"one server is unreachable", inUse, "", map[int]state.Condition{2: refusing}, false, []state.Code{"", "", refusing.Code}},
+		{"no permit", inUse, state.NoPermit, nil, false, []state.Code{state.NoPermit, state.NoPermit, state.NoPermit}},
+		{"a permit, for a plan that drains", draining, "", nil, false, []state.Code{"", state.NoPermit, ""}},
+		{"the drain was cancelled", inUse, "", nil, false, []state.Code{"", "", ""}},
+		{"another drain", draining, "", nil, false, []state.Code{"", "", ""}},
+		{"it takes too long", draining, "", nil, true, []state.Code{"", state.ChangeUnfinished, ""}},
+		{"it is not used again before the next plan", draining, "", nil, false, []state.Code{"", state.ChangeUnfinished, ""}},
+		{"it is out", out, "", map[int]state.Condition{1: refusing}, false, []state.Code{"", "", ""}},
+		{"it is back", inUse, "", nil, false, []state.Code{"", "", ""}},
 	} {
 		if step.plan != plan {
 			plan = step.plan
 			r.begin(plan)
 		}
-		r.update(step.plan, step.general, step.down, step.late)
-		if !slices.Equal(r.reasons[:3], step.want) {
-			t.Errorf("%s: %q, want %q", step.what, r.reasons[:3], step.want)
+		r.update(step.plan, state.Condition{Code: step.general}, step.down, step.late)
+		if got := []state.Code{r.reasons[0].Code, r.reasons[1].Code, r.reasons[2].Code}; !slices.Equal(got, step.want) {
+			t.Errorf("%s: %q, want %q", step.what, got, step.want)
 		}
 	}
 }

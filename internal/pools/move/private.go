@@ -23,5 +23,6 @@ func (s *Status) Public() *Status {
 	}
 	public := *s
 	public.Note = WithoutKeys(s.Note)
+	public.Condition.Detail = WithoutKeys(s.Condition.Detail)
 	return &public
 }

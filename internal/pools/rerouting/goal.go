@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -148,7 +147,7 @@ func (r *Sole) reach(running context.Context) error {
 		err = state.ErrStopping
 	}
 	if r.goal.end(a, err) && err != nil && running.Err() == nil && !errors.Is(err, state.ErrStopping) {
-		r.log.Warn(cmp.Or(r.Outlook(nil), err.Error()), "pool", r.pool)
+		r.log.Warn(cmp.Or(r.Outlook(nil).Text, err.Error()), "pool", r.pool)
 	}
 	return cmp.Or(context.Cause(ctx), err)
 }
@@ -205,27 +204,31 @@ func (r *Sole) Settle(ctx context.Context, force bool) error {
 }
 
 // Outlook implements Rerouter.
-func (r *Sole) Outlook(*config.Pool) string {
+func (r *Sole) Outlook(*config.Pool) Outlook {
 	r.goal.mu.Lock()
 	defer r.goal.mu.Unlock()
 	if r.goal.trouble == nil || r.Layout().Reaches(r.goal.file) {
-		return ""
+		return Outlook{}
 	}
-	return "the pool keeps its earlier servers: " + Stopped(r.goal.trouble.Error(), topology.NeedsOperator(r.goal.trouble))
+	var stopped state.Goal
+	topology.StopGoal(&stopped, r.goal.trouble)
+	return Stopped("the pool keeps its earlier servers: ", &stopped)
 }
 
-// Stopped says why a change has stopped, and how it goes on. paused is as in state.Goal.
-func Stopped(trouble string, paused bool) string {
-	if paused && strings.HasSuffix(trouble, "ringmain reload --force") {
-		return trouble
-	}
-	if paused {
-		return trouble + ". To try again, run ringmain reload"
-	}
-	return trouble + keepsTrying
+// Outlook says how the list of servers is going to change. The fields are as in api.PoolState, and zero if there is nothing to tell.
+type Outlook struct {
+	Text                 string
+	Retries, Unconfirmed bool
 }
 
-const keepsTrying = ". Ringmain keeps trying"
-
-// Retries reports whether an outlook tells of a change that has Stopped, but is not paused.
-func Retries(outlook string) bool { return strings.Contains(outlook, keepsTrying) }
+// Stopped says why the change to a goal has stopped, and how it goes on. The text begins with lead.
+func Stopped(lead string, g *state.Goal) Outlook {
+	switch text := lead + g.Trouble; {
+	case g.Unconfirmed:
+		return Outlook{Text: text, Unconfirmed: true}
+	case g.Paused:
+		return Outlook{Text: text + ". To try again, run ringmain reload"}
+	default:
+		return Outlook{Text: text + ". Ringmain keeps trying", Retries: true}
+	}
+}

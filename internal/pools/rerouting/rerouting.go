@@ -29,19 +29,20 @@ type Rerouter interface {
 	TendStrays(ctx context.Context, o topology.StrayOrder) (*move.Strays, error)
 	// Slot returns the server slot of a node, or -1.
 	Slot(node string) int
-	// HealthChanged is called when the health checks consider a server down, or up again. down is the reason why the
-	// server is down, or "" if it is up.
-	HealthChanged(ctx context.Context, server int, down string)
+	// HealthChanged is called when the health checks consider a server down, or up again. down is zero if it is up.
+	HealthChanged(ctx context.Context, server int, down state.Condition)
 	// Reached is called when a new process answers at the address of a server.
 	Reached(ctx context.Context, server int, address, runID string)
 	// Trouble returns the reason why the pool does not reroute now, and what to do. It returns "" if the pool reroutes.
 	Trouble() string
+	// Obstacle returns the condition that Trouble describes if the pool does not start.
+	Obstacle() state.Condition
 	// Differs says how the servers in the configuration differ from those in use. It returns "" if they are the same.
 	Differs() string
 	// Layout returns the layout that the event loops use.
 	Layout() state.Layout
-	// Outlook says what the change to the layout in a configuration of this proxy waits for, or "".
-	Outlook(cfg *config.Pool) string
+	// Outlook says what the change to the layout in a configuration of this proxy waits for.
+	Outlook(cfg *config.Pool) Outlook
 	// Settle waits until the keys have moved to the layout in the configuration, and returns an error if they cannot. It takes a move
 	// up again that has stopped. force gives up the keys of leaving servers that are out.
 	Settle(ctx context.Context, force bool) error

@@ -128,18 +128,18 @@ func (r *Sole) WakeUp() {
 	}
 }
 
-// HealthChanged tells the controller why a server is down. If the server is up, down is "". If the
+// HealthChanged tells the controller why a server is down. If the server is up, down is zero. If the
 // controller is waiting for a reply from a server that is down, SetDown ends this wait, so that the
 // controller can react.
-func (r *Sole) HealthChanged(ctx context.Context, server int, down string) {
+func (r *Sole) HealthChanged(ctx context.Context, server int, down state.Condition) {
 	checked := r.Layout().Servers
 	r.control.OnServer(ctx, server, func(s *backend.Server) {
 		failedOver := server < len(checked) && checked[server].Replicas != "" && checked[server].Address != s.Address()
 		if !failedOver { // otherwise, the health checks still look at the former primary
-			s.SetDown(down)
+			s.SetDown(advice.Clause(advice.Subject{Pool: r.pool}, down))
 		}
 	})
-	r.controller.HealthChanged(server, state.Untyped(down))
+	r.controller.HealthChanged(server, down)
 	r.WakeUp()
 }
 
@@ -179,8 +179,11 @@ func (r *Sole) ChangeList(ctx context.Context, c state.ListChange) error {
 
 // Trouble implements Rerouter.
 func (r *Sole) Trouble() string {
-	return cmp.Or(advice.PoolWaits(advice.Subject{Pool: r.pool}, r.controller.Obstacle()), EndedBecause(r.ended.Load()))
+	return cmp.Or(advice.PoolWaits(advice.Subject{Pool: r.pool}, r.Obstacle()), EndedBecause(r.ended.Load()))
 }
+
+// Obstacle implements Rerouter.
+func (r *Sole) Obstacle() state.Condition { return r.controller.Obstacle() }
 
 // EndedBecause says why rerouting has ended, and what to do. It returns "" if reason is nil.
 func EndedBecause(reason *string) string {

@@ -53,9 +53,15 @@ func (c *Controller) approach(g state.Goal) (rest *state.Goal, err error) {
 	}
 	rest = &state.Goal{From: state.WithKeys(c.list()), To: g.To, Hashing: g.Hashing}
 	if err != nil {
-		rest.Trouble, rest.Paused = err.Error(), NeedsOperator(err)
+		StopGoal(rest, err)
 	}
 	return rest, err
+}
+
+// StopGoal notes in a goal why its next step has failed, and whether it waits for an operator.
+func StopGoal(g *state.Goal, err error) {
+	g.Trouble, g.Paused = err.Error(), NeedsOperator(err)
+	g.Unconfirmed = g.Paused && state.IsForcible(err)
 }
 
 // NeedsOperator reports whether a change must not be tried again unasked after this error, because it was cancelled, or would copy

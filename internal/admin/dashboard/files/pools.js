@@ -171,7 +171,7 @@ function described(pool, planned) {
   const made = {
     ...figures.get(keyOf(pool.name, s.node)), ...s, word: s.state, pool: pool.name, share: share ?? NaN,
   };
-  if (s.state === 'rerouted' && s.reason === 'is drained') return { ...made, word: 'drained', reason: '' };
+  if (s.state === 'rerouted' && s.condition?.code === 'drained') return { ...made, word: 'drained', reason: '' };
   if (s.state !== 'up') return made;
   const isFound = (kind) => latest[1].findings.some((f) => f.kind === kind && f.pool === pool.name && f.nodes?.includes(s.node));
   const holds = (kind) => (kind === 'one_copy' ? s.replication?.copies === 1 : isFound(kind));
