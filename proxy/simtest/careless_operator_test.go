@@ -220,7 +220,7 @@ func (r *carelessRun) order(c *consent, what string, send func(context.Context, 
 		err := send(ctx, p)
 		r.w.Logf("operator", "the result of %s is %v", what, err)
 		switch {
-		case err != nil && strings.Contains(err.Error(), "nothing to adopt"):
+		case err != nil && strings.Contains(plain(err.Error()), "nothing to adopt"):
 			lasts = -time.Hour
 		case ctx.Err() == nil:
 			lasts = 0

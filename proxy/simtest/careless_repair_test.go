@@ -79,7 +79,7 @@ func (r *carelessRun) messages() string {
 			}
 		}
 	}
-	return strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n")
+	return plain(strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n"))
 }
 
 // repair plays a sensible operator, who gives up no key. Then it checks that each key that had a copy is readable, and stored once.

@@ -395,10 +395,10 @@ func (r *failoverRun) followAdvice() {
 				reasons += " " + entry.Reason
 			}
 		}
-		if slot == 0 && !forceAdvice.MatchString(reasons) { // after a loss of the store, the statuses can be from the former plan
+		if slot == 0 && !forceAdvice.MatchString(plain(reasons)) { // after a loss of the store, the statuses can be from the former plan
 			reasons += " " + p.rerouter.Trouble()
 		}
-		advice := forceAdvice.FindAllStringSubmatch(reasons, -1)
+		advice := forceAdvice.FindAllStringSubmatch(plain(reasons), -1)
 		if advice == nil {
 			continue
 		}
@@ -416,7 +416,7 @@ func (r *failoverRun) followAdvice() {
 // replaceOutdatedFiles follows the advice of a fleet that has forgotten an edit, because its store and all members were lost together.
 func (r *failoverRun) replaceOutdatedFiles() {
 	p := r.processes[len(r.processes)-1] // a follower gives no such advice
-	if !forgottenEdit.when(r.shared && r.forgotten) || p.rerouter == nil || !strings.Contains(p.rerouter.Outlook(p.Config()).Text, "are outdated") {
+	if !forgottenEdit.when(r.shared && r.forgotten) || p.rerouter == nil || !strings.Contains(plain(p.rerouter.Outlook(p.Config()).Text), "are outdated") {
 		return
 	}
 	for _, g := range r.groups {

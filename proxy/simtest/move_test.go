@@ -265,12 +265,12 @@ func (r *moveRun) settled(undrains bool) bool {
 
 // followAdvice does what the messages of a process ask of the operator. A durable pool with its record never needs to have a server emptied.
 func (r *moveRun) followAdvice(p *process) {
-	l, outlook := p.rerouter.Layout(), p.rerouter.Outlook(p.Config()).Text
+	l, outlook := p.rerouter.Layout(), plain(p.rerouter.Outlook(p.Config()).Text)
 	if strings.Contains(outlook, "undrain one first") && len(l.Vacated) > 0 {
 		r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Undrain(ctx, l.Vacated[0]) })
 	}
 	for slot := range l.Servers {
-		if reason := p.statuses[slot].Reason; strings.Contains(reason, "adopt") && !r.durable || strings.Contains(reason, "would now see") && !r.lossless {
+		if reason := plain(p.statuses[slot].Reason); strings.Contains(reason, "adopt") && !r.durable || strings.Contains(reason, "would now see") && !r.lossless {
 			r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Adopt(ctx, !r.durable) })
 		}
 	}

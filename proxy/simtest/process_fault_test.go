@@ -56,7 +56,7 @@ func (r *poolRun) operate(request func(ctx context.Context, to rerouting.Reroute
 func (r *poolRun) adoptServers() {
 	statuses := r.processes[len(r.processes)-1].statuses
 	for _, slot := range slices.Sorted(maps.Keys(statuses)) {
-		if reason := statuses[slot].Reason; strings.Contains(reason, "adopt") {
+		if reason := plain(statuses[slot].Reason); strings.Contains(reason, "adopt") {
 			r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Adopt(ctx, true) })
 		} else if strings.Contains(reason, "drained") {
 			r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Undrain(ctx, slot) })

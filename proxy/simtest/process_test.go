@@ -105,7 +105,7 @@ func (p *process) catchUp() {
 		}
 		p.refusal = err.Error()
 		p.r.w.Logf(p.host, "the reload is refused: %v", err)
-		if strings.Contains(p.refusal, "ringmain clean main --yes") {
+		if strings.Contains(plain(p.refusal), "ringmain clean main --yes") {
 			_, err := p.pools.Clean(ctx, p.read(file), "main", true)
 			p.r.w.Logf(p.host, "the result of clean is %v", err)
 		}

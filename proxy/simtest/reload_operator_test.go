@@ -43,7 +43,7 @@ func (r *reloader) keepReloading() {
 func (r *reloader) change(next *config.Config) error {
 	if r.w.Rand().IntN(2) == 0 {
 		err := r.use(next, false)
-		if err == nil || !strings.Contains(err.Error(), "ringmain clean") {
+		if err == nil || !strings.Contains(plain(err.Error()), "ringmain clean") {
 			return err
 		}
 	}
@@ -51,7 +51,7 @@ func (r *reloader) change(next *config.Config) error {
 		return err
 	}
 	err := r.use(next, false)
-	if err != nil && strings.Contains(err.Error(), "delete the old copies yourself") {
+	if err != nil && strings.Contains(plain(err.Error()), "delete the old copies yourself") {
 		r.deleteByHand()
 		return r.use(next, true) // the remaining keys are those of the other listener's clients
 	}
