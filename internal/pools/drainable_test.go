@@ -6,11 +6,12 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/state"
 )
 
 func TestObstaclesToADrainFollowThePoolsState(t *testing.T) {
 	up, down := api.ServerState{State: "up"}, api.ServerState{State: "down"}
-	drained := api.ServerState{State: "rerouted", Reason: "is drained"}
+	drained := api.ServerState{State: "rerouted", Condition: state.Condition{Code: state.Drained}}
 	type servers = []api.ServerState
 	for name, c := range map[string]struct {
 		onNodeDown string
