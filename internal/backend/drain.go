@@ -91,6 +91,17 @@ func (s *Server) DropUnsent(database int) {
 	}
 }
 
+// GiveUp is called when nobody waits for the requests to a database any more. None of them is sent later, or executed after a later
+// request to database 0. For that, a connection to another database is closed, and becomes a pending kill.
+func (s *Server) GiveUp(database int) {
+	s.DropUnsent(database)
+	for _, c := range s.conns {
+		if database != 0 && inDatabase(c, database) && c.queue.len() > 0 {
+			c.abort("has not answered in time", nil)
+		}
+	}
+}
+
 // awaitsHandshake reports whether the connection cannot send requests yet.
 func (c *Conn) awaitsHandshake() bool {
 	return c.state == waiting || c.state == dialling || c.state == handshaking

@@ -142,7 +142,7 @@ func (c *Change) awaitCleaning(ctx context.Context, pool string) error {
 	defer cancel()
 	tick := pace.Every(c.all.world, cleaningInterval)
 	for {
-		found, err := alone.Controller().HasLeftovers(ctx, alone.WakeUp)
+		found, err := alone.Controller().HasLeftovers(ctx)
 		if err == nil && !found {
 			return nil
 		}

@@ -11,8 +11,8 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/replio"
 	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/pools/traits"
 )
 
@@ -37,7 +37,7 @@ func askForRisks(ctx context.Context, a *direct.Access, node config.Node) []api.
 		_ = a.Do(ctx, addresses[i], func(client *redis.Client) (err error) { // what is unknown is no risk
 			ask := direct.AskerOf(ctx, client)
 			if servers[i].Traits, err = traits.ReadAll(ask, traits.Traits{}); err == nil {
-				setups[i].Role, err = topology.FindSavedRole(ask, addresses[i])
+				setups[i].Role, err = replio.FindSavedRole(ask, addresses[i])
 			}
 			return err
 		})

@@ -27,7 +27,7 @@ func (c *Change) freeze(ctx context.Context) error {
 		}
 		err := alone.Controller().Freeze(ctx, func(s state.Listed) bool {
 			return !next.HasServer(config.Node{Name: s.Name, Address: s.Address}) && !c.keeps[p.name]
-		}, alone.WakeUp)
+		})
 		if err == nil && !next.IsManaged() && !c.keeps[p.name] && !c.forced && !alone.Layout().Reaches(rerouting.LayoutOf(p.file())) {
 			err = state.Refusal{Reason: "the keys have not moved to the nodes in the file"}
 		}
@@ -43,7 +43,7 @@ func (c *Change) freeze(ctx context.Context) error {
 func (c *Change) unfreeze() {
 	for _, r := range c.frozen {
 		ctx, cancel := c.all.world.WithTimeout(c.all.loops.ctx, startTimeout)
-		_ = r.Controller().Unfreeze(ctx, r.WakeUp) // an error does not matter: the controller receives the request later, or has ended
+		_ = r.Controller().Unfreeze(ctx) // an error does not matter: the controller receives the request later, or has ended
 		cancel()
 	}
 }

@@ -90,7 +90,7 @@ func (c *Change) awaitSearch(ctx context.Context, p *pool) {
 	ctx, cancel := c.all.world.WithTimeout(ctx, cleaningLimit)
 	defer cancel()
 	isBusy := func() bool {
-		if found, err := alone.Controller().HasLeftovers(ctx, alone.WakeUp); found || err != nil {
+		if found, err := alone.Controller().HasLeftovers(ctx); found || err != nil {
 			return found
 		}
 		for slot := range p.Layout().Primaries {

@@ -34,7 +34,9 @@ func (l *Loop) Flush(numbers []int32, done func()) {
 func (l *Loop) Listen(numbers []int32, done func()) {
 	for _, p := range l.pools {
 		for _, s := range p.subscribers {
-			s.flushed = s.flushed && p.parked
+			// The plan of one node can come while the commands for another one wait.
+			staysHeld := !p.parked && s.flushed && !slices.Contains(numbers, s.index) && l.core.Servers.Server(s.index).Held()
+			s.flushed = s.flushed && p.parked || staysHeld
 		}
 	}
 	awaited := slices.DeleteFunc(l.subscribersOf(numbers), (*subscriber).isReady)

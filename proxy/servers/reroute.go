@@ -41,6 +41,15 @@ func (s *Set) TakeOut(server int, reason string) {
 func (s *Set) Hold(pool router.Scope, server int, prepared router.View, abandoned []router.Place, settled func()) {
 	s.servers[server].Hold()
 	s.snapshot = s.snapshot.WithView(pool, prepared)
+	s.drainPlaces(abandoned, settled)
+}
+
+// Drain calls settled when no command is pending on a server whose commands a plan holds.
+func (s *Set) Drain(server int, settled func()) {
+	s.drainPlaces([]router.Place{{Server: int32(server)}}, settled)
+}
+
+func (s *Set) drainPlaces(abandoned []router.Place, settled func()) {
 	pending := len(abandoned) + 1 // one more for the call at the end, in case abandoned is empty
 	done := func() {
 		if pending--; pending == 0 {

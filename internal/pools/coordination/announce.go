@@ -1,85 +1,144 @@
 package coordination
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
+	"ringmain/router"
 )
 
 // This file has the first step of a change: the Coordinator announces it, and waits until no proxy uses the places that keys will leave.
 
-// insist announces a change, however long that takes. It returns early only if this proxy is no longer the coordinator.
-func (c *Coordinator) insist(change state.Change) {
-	if !c.storeChange(change) {
-		return
+// TakeOut implements topology.World. In a durable pool, no other node gets the keys, so it is enough that proxies read the next plan.
+func (c *Coordinator) TakeOut(server int, reason string) {
+	c.mon.Lock()
+	defer c.mon.Unlock()
+	if !c.isDurable() {
+		c.insist(func(p *state.Plan) { p.Change = &state.Change{Server: server, Down: reason} })
 	}
-	// Nodes that stand alone only get here with the first plan of a fleet. It moves no keys, so it need not reach a particular one.
-	alone := NodesStandAlone(c.plan, c.isDurable())
-	for c.writeNotices(); !c.hasQuorum() && !alone; c.writeNotices() {
-		if !c.Wait(c.world.Now().Add(c.set.Retry)) {
-			return
-		}
-	}
-	c.waitUntil(c.permitsExpired())
 }
 
-// propose announces a change of the list of a durable pool. It gives up soon, because no node can fail over meanwhile.
-func (c *Coordinator) propose(change state.Change) error {
-	if !c.storeChange(change) {
-		return state.ErrStopping
-	}
-	giveUp := c.world.Now().Add(c.set.Permit / 2)
-	for c.writeNotices(); c.checkAnnounced() != nil; c.writeNotices() {
-		if !c.world.Now().Before(giveUp) {
-			return c.checkAnnounced()
+// Hold implements topology.World.
+func (c *Coordinator) Hold(server int, prepared router.View, _ []state.Vacated) {
+	c.mon.Lock()
+	defer c.mon.Unlock()
+	c.insist(func(p *state.Plan) {
+		p.Change = &state.Change{Server: server, Next: state.WithView(p.Servers, prepared)}
+	})
+}
+
+// Announce implements topology.Lists. It only fails in a durable pool, where the nodes that are missing may need a failover.
+func (c *Coordinator) Announce(ctx context.Context, servers []state.Use, view router.View) error {
+	c.mon.Lock()
+	defer c.mon.Unlock()
+	next := c.declared.Layout
+	change := &state.Change{Server: state.AllServers, Next: state.PlanServers(servers, view), Hashing: &next.Hashing, Vacated: next.Vacated}
+	edit := func(p *state.Plan) {
+		p.Change = change
+		now := p.Layout(c.set.Hashing)
+		if !state.SameOwners(p.List(), state.ListOf(change.Next)) || now.Hashing != next.Hashing || !slices.Equal(now.Vacated, next.Vacated) {
+			p.Moved = p.Epoch
 		}
-		if !c.Wait(c.world.Now().Add(c.set.Retry)) {
-			return state.ErrStopping
-		}
 	}
-	if !c.waitUntil(c.permitsExpired()) {
-		return state.ErrStopping
+	if c.isDurable() {
+		return c.propose(ctx, edit)
 	}
+	c.insist(edit)
 	return nil
 }
 
-// storeChange stores a plan with a change. It returns false if this proxy is no longer the coordinator.
-func (c *Coordinator) storeChange(change state.Change) bool {
-	p := *c.plan
-	p.Change = &change
-	if now := p.Layout(c.set.Hashing); change.Server == state.AllServers &&
-		(!state.SameOwners(p.List(), state.ListOf(change.Next)) || now.Hashing != *change.Hashing || !slices.Equal(now.Vacated, change.Vacated)) {
-		p.Moved = p.Epoch + 1
+// insist announces a change, however long that takes. It returns early only if this proxy is no longer the coordinator.
+func (c *Coordinator) insist(edit func(*state.Plan)) {
+	p := c.storePlan(edit)
+	if p == nil {
+		return
 	}
-	return c.storePlan(p)
+	isHeard := func() bool { return c.hasQuorum(p.Epoch) }
+	if NodesStandAlone(p, c.isDurable()) {
+		// They only get here with the first plan of a fleet. It moves no keys, so it need not reach a particular one.
+		isHeard = func() bool { return c.hasTried(p.Epoch, func(*state.Planned) bool { return true }) }
+	}
+	if c.spreadUntil(c.ctx, pace.Never, isHeard) {
+		c.outlastPermits(c.ctx, p)
+	}
 }
 
-// hasQuorum reports whether a Quorum of the nodes has the present plan. Before the first view, another pool's server counts as such a
-// node. It must not get the plan, and the start could not show the mistake while it waited for that server.
-func (c *Coordinator) hasQuorum() bool {
-	isFirst := c.Resume() == nil
+// propose announces a change of the list of a durable pool. It gives up soon, because commands wait meanwhile.
+func (c *Coordinator) propose(ctx context.Context, edit func(*state.Plan)) error {
+	p := c.storePlan(edit)
+	if p == nil {
+		return state.ErrStopping
+	}
+	isHeard := func() bool { return c.checkAnnounced(p.Epoch) == nil }
+	if c.spreadBriefly(ctx, p.Epoch, isHeard) && c.outlastPermits(ctx, p) {
+		return nil
+	}
+	if c.Lost() {
+		return state.ErrStopping
+	}
+	return cmp.Or(context.Cause(ctx), c.checkAnnounced(p.Epoch)) // one of them is the reason
+}
+
+// spreadUntil keeps sending notices until a condition holds. It returns false if ctx or the role ends first, or the clock reaches giveUp.
+func (c *Coordinator) spreadUntil(ctx context.Context, giveUp time.Duration, holds func() bool) bool {
+	for ctx.Err() == nil && !c.Lost() && c.clock() < giveUp {
+		c.sendNotices()
+		if c.mon.Await(ctx, min(giveUp, c.clock()+c.set.Retry), holds) {
+			return true
+		}
+	}
+	return false
+}
+
+// spreadBriefly is spreadUntil for half a permit, or until each server has had one attempt at the plan with an epoch.
+func (c *Coordinator) spreadBriefly(ctx context.Context, epoch uint64, holds func() bool) bool {
+	if c.spreadUntil(ctx, c.clock()+c.set.Permit/2, holds) {
+		return true
+	}
+	c.mon.Await(ctx, pace.Never, func() bool { return holds() || c.hasTried(epoch, func(*state.Planned) bool { return true }) })
+	return holds()
+}
+
+// outlastPermits is called when enough servers have a plan. It waits until no proxy has a permit from an earlier one, and returns false
+// if ctx or the role ends first.
+func (c *Coordinator) outlastPermits(ctx context.Context, p *state.Plan) bool {
+	if c.mon.Await(ctx, c.permitsExpired(), c.Lost) || ctx.Err() != nil {
+		return false
+	}
+	c.closable = max(c.closable, p.Moved)
+	return true
+}
+
+// hasQuorum reports whether a Quorum of the nodes has the plan with an epoch. Before the first view, another pool's server counts as
+// such a node. It must not get the plan, and the start could not show the mistake while it waited for that server.
+func (c *Coordinator) hasQuorum(epoch uint64) bool {
+	isFirst := !hasBeenUsed(c.plan)
 	confirmed := 0
 	for server, s := range c.plan.Servers {
-		if s.Name != "" && (c.hasNotice(server) || isFirst && s.Foreign) {
+		if s.Name != "" && (c.hasNotice(server, epoch) || isFirst && s.Foreign) {
 			confirmed++
 		}
 	}
 	return confirmed >= Quorum(voters(c.plan.Servers), c.isDurable())
 }
 
-// checkAnnounced returns nil if no proxy gets a permit for any keys of a durable pool from a plan before the present one.
-func (c *Coordinator) checkAnnounced() error {
+// checkAnnounced returns nil if no proxy gets a permit for any keys of a durable pool from a plan before the one with an epoch.
+func (c *Coordinator) checkAnnounced(epoch uint64) error {
 	if !NodesStandAlone(c.plan, true) {
-		if !c.hasQuorum() {
+		if !c.hasQuorum(epoch) {
 			return errors.New("most nodes have not taken the plan")
 		}
 		return nil
 	}
 	for slot, s := range c.plan.Servers {
 		switch intent := c.declared.Intent; {
-		case c.hasNotice(slot) || !c.mustHear(slot):
+		case c.hasNotice(slot, epoch) || !c.mustHear(slot):
 		case s.Down != "" && intent != nil && intent.Name == s.Name:
 			return state.Refused(fmt.Sprintf("node %q does not answer. With fewer than three nodes, a proxy that still reaches it would go on "+
 				"using it. Stop its servers, then repeat the command with --force", s.Name))

@@ -1,75 +1,91 @@
 package coordination
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
 
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
 )
 
-// This file makes the Coordinator implement Nodes.
+// This file has what nodes with replicas need from a fleet. No node waits for another one here.
 
-// CallAt implements Nodes.
-func (c *Coordinator) CallAt(address string, args ...string) ([]byte, error) {
-	c.keepRole()
-	if c.stopped {
-		return nil, errNotCoordinator
-	}
-	if !c.fencedAt[address] {
-		call := func(args ...string) ([]byte, error) { return c.world.CallAt(address, args...) }
-		if err := kill(call, c.isEarlierControl); err != nil {
-			return nil, err
-		}
-		c.fencedAt[address] = true
-	}
-	return c.world.CallAt(address, args...)
+// renaming is about Plan.Moved. When it changes, proxies rename their connections, so older ones can be closed without harm.
+type renaming struct {
+	// closable is the latest Plan.Moved that all proxies with a permit know.
+	closable uint64
+	// renamed is the plan with which Guard has last changed it, or nil.
+	renamed *state.Plan
+	// replicatedFrom has the epoch from which this coordinator's plans have had a Replication for each slot, or 0.
+	replicatedFrom [state.MaxSlots]uint64
 }
 
-// Spread implements Nodes. A node's permit needs the answer of its primary and of each awaited replica, so one of them is enough.
-func (c *Coordinator) Spread(server int, address string) (time.Time, error) {
-	sent := remote.Call{Args: c.noticeCommand()}
-	sent.Reply, sent.Err = c.CallAt(address, sent.Args...)
-	reply, err := sent.Result()
-	if err != nil {
-		return time.Time{}, err
-	}
-	if !c.tookNotice(server, reply) {
-		return time.Time{}, errors.New("the server has a newer plan than this coordinator")
-	}
-	return c.permitsExpired(), nil
-}
-
-// Guard implements Nodes. Proxies rename their connections when Plan.Moved changes, so those that are older than the node's
-// Replication can be closed without harm.
-func (c *Coordinator) Guard(server int) error {
-	if !c.renamed[server] {
-		if err := c.rename(server); err != nil {
-			return err
+// noteReplicated is called with each plan before it replaces the present one.
+func (c *Coordinator) noteReplicated(next *state.Plan) {
+	for i, s := range next.Servers {
+		if s.Replication != nil && (i >= len(c.plan.Servers) || c.plan.Servers[i].Replication == nil) {
+			c.replicatedFrom[i] = next.Epoch
 		}
 	}
-	return c.CloseOlder(server)
 }
 
-// rename announces a new Plan.Moved, and waits until no proxy has a permit for the node in a slot from an earlier plan.
-func (c *Coordinator) rename(server int) error {
-	p := *c.plan
-	p.Moved = p.Epoch + 1
-	if !c.storePlan(p) {
+// Spread implements topology.Nodes. A node's permit needs the answer of its primary and of each awaited replica, so one of them is enough.
+func (c *Coordinator) Spread(ctx context.Context, server int, address string) (time.Time, error) {
+	c.mon.Lock()
+	defer c.mon.Unlock()
+	for {
+		epoch := c.plan.Epoch
+		sent := remote.Call{Args: c.noticeCommand()}
+		sent.Reply, sent.Err = c.callAt(ctx, address, sent.Args)
+		reply, err := sent.Result()
+		switch {
+		case err != nil:
+			return time.Time{}, err
+		case c.tookNotice(server, reply):
+			return timeOf(c.permitsExpired()), nil
+		case c.plan.Epoch == epoch: // otherwise, another node's plan has overtaken this one
+			return time.Time{}, errors.New("the server has a newer plan than this coordinator")
+		}
+	}
+}
+
+// Guard implements topology.Nodes. It waits until no proxy has a permit for the node from a plan without its Replication, and closes
+// the connections from that time. Nodes that get their replicas together share a plan for that.
+func (c *Coordinator) Guard(ctx context.Context, server int) error {
+	c.mon.Lock()
+	defer c.mon.Unlock()
+	if !c.mon.Await(ctx, pace.Never, func() bool { return !c.storing }) {
+		return context.Cause(ctx)
+	}
+	if c.renamed == nil || c.renamed.Epoch < c.replicatedFrom[server] {
+		c.renamed = c.storePlan(func(p *state.Plan) { p.Moved = p.Epoch })
+	}
+	p := c.renamed
+	if p == nil {
 		return errNotCoordinator
 	}
-	c.writeNotices()
-	if !c.hasNotice(server) || !c.hasQuorum() {
+	if !c.spreadBriefly(ctx, p.Epoch, func() bool { return c.hasNotice(server, p.Epoch) && c.hasQuorum(p.Epoch) }) {
 		return fmt.Errorf("node %q or too many others have not taken the plan", p.Servers[server].Name)
 	}
-	var renamed [state.MaxSlots]bool
-	for i, s := range p.Servers {
-		renamed[i] = s.Replication != nil && c.hasNotice(i)
-	}
-	if !c.waitUntil(c.permitsExpired()) {
+	if !c.outlastPermits(ctx, p) {
 		return errNotCoordinator
 	}
-	c.renamed = renamed
-	return nil
+	return c.closeOlder(ctx, server)
+}
+
+// FinishCommands implements topology.Nodes. It has nothing to do, because the commands have had the time of a permit.
+func (c *Coordinator) FinishCommands(context.Context, int) {}
+
+// CloseOlder implements topology.Lists.
+func (c *Coordinator) CloseOlder(ctx context.Context, server int) error {
+	c.mon.Lock()
+	defer c.mon.Unlock()
+	return c.closeOlder(ctx, server)
+}
+
+func (c *Coordinator) closeOlder(ctx context.Context, server int) error {
+	return kill(c.inSlot(ctx, server, 0), func(conn remote.Conn) bool { return conn.CarriesCommands() && conn.Moved() < c.closable })
 }

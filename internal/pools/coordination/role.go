@@ -1,19 +1,33 @@
 package coordination
 
 import (
+	"context"
 	"slices"
 	"time"
 
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
 )
+
+// role has the plan, and what the store has said about it.
+type role struct {
+	plan     *state.Plan
+	value    string // the plan as it is in the store
+	revision uint64 // the revision of value in the store
+	// confirmed is the time at which the Coordinator sent its latest successful request to the store. With the reply, the
+	// store has confirmed that this proxy is still the coordinator.
+	confirmed time.Duration
+	// loading and storing are set while keepRole and storePlan use the store. storeRequests counts the requests that have ended.
+	loading, storing bool
+	storeRequests    int
+}
 
 // TakeRole makes the caller the coordinator of a fleet. It begins a new fleet if the store has no plan, if the plan
 // there is older than the plan that this proxy knows, or if the plan there is from proxies with other settings for the
 // placement of keys. fleetName is the random name for this new fleet. TakeRole returns nil if the store does not answer
-// or another proxy was faster.
-func TakeRole(set CoordinatorSettings, world FleetWorld, fleetName string) *Coordinator {
-	c := &Coordinator{set: set, world: world, fencedAt: map[string]bool{}}
-	asked := world.Now()
+// or another proxy was faster. The role ends with ctx at the latest. The caller must call Coordinator.Run.
+func TakeRole(ctx context.Context, set CoordinatorSettings, world FleetWorld, fleetName string) *Coordinator {
+	asked := set.Pace.Clock()
 	value, revision, err := world.Load()
 	if err != nil {
 		return nil
@@ -43,11 +57,17 @@ func TakeRole(set CoordinatorSettings, world FleetWorld, fleetName string) *Coor
 	if err != nil || !swapped {
 		return nil
 	}
-	c.plan, c.value, c.revision = &next, value, revision
-	c.declared = c.Resumed()
+	c := &Coordinator{set: set, world: world, mon: pace.Monitor{World: set.Pace}, role: role{plan: &next, value: value, revision: revision}}
+	c.ctx, c.resign = context.WithCancel(ctx)
+	c.fencedAt = map[string]bool{}
+	c.declared = c.declarationOf(&next)
+	c.renaming = renaming{closable: next.Moved}
+	c.mon.Lock()
+	defer c.mon.Unlock()
 	c.confirm(asked)
-	// Wait, because the previous coordinator may act until its permit expires.
-	if !c.waitUntil(world.Now().Add(set.Permit + set.Margin)) {
+	c.mon.Sleep(c.ctx, c.permitsExpired()) // the previous coordinator may act until its permit expires
+	if c.keepRole(c.ctx, 0); c.Lost() {
+		c.stop()
 		return nil
 	}
 	return c
@@ -76,26 +96,44 @@ func (set *CoordinatorSettings) newFleet(stored *state.Plan, fleet string) state
 
 // confirm is called when the store has confirmed this proxy's role. sent is the time when the request was sent to the
 // store.
-func (c *Coordinator) confirm(sent time.Time) {
-	c.confirmed = sent
-	c.world.MayActUntil(sent.Add(c.set.Permit))
+func (c *Coordinator) confirm(sent time.Duration) {
+	if !c.Lost() && sent > c.confirmed {
+		c.confirmed = sent
+		c.world.MayActUntil(sent + c.set.Permit)
+	}
 }
 
 // stop ends this proxy's role as the coordinator.
 func (c *Coordinator) stop() {
-	c.stopped = true
-	c.world.MayActUntil(time.Time{})
+	c.resign()
+	c.world.MayActUntil(0)
+	c.mon.Changed()
 }
 
-// keepRole asks the store whether this proxy is still the coordinator, unless it has done so a short time ago.
-func (c *Coordinator) keepRole() {
-	if c.world.Now().Sub(c.confirmed) < c.set.Permit/3 {
+// checkRole returns an error if this proxy is no longer the coordinator. If Run is late with the renewal, it first asks the store.
+func (c *Coordinator) checkRole(ctx context.Context) error {
+	if c.keepRole(ctx, c.set.Permit*5/6); c.Lost() {
+		return errNotCoordinator
+	}
+	return context.Cause(ctx)
+}
+
+// keepRole asks the store whether this proxy is still the coordinator, unless the latest confirmation is younger than maxAge. If a
+// request to the store is under way, it waits for that instead, or until ctx ends.
+func (c *Coordinator) keepRole(ctx context.Context, maxAge time.Duration) {
+	if c.clock()-c.confirmed < maxAge || c.Lost() {
 		return
 	}
-	asked := c.world.Now()
-	value, revision, err := c.world.Load()
+	if ended := c.storeRequests; c.loading || c.storing {
+		c.mon.Await(ctx, pace.Never, func() bool { return c.storeRequests != ended || !c.loading && !c.storing })
+		return
+	}
+	c.loading = true
+	asked, known := c.clock(), c.revision
+	value, revision, err := c.load()
+	c.loading = false
 	switch {
-	case err != nil:
+	case err != nil, c.storing, c.revision != known: // a Swap that has begun meanwhile has the later news
 	case revision == c.revision && value == c.value:
 		c.confirm(asked)
 	default:
@@ -105,4 +143,67 @@ func (c *Coordinator) keepRole() {
 			c.stop()
 		}
 	}
+}
+
+// useStore makes a request to the store.
+func (c *Coordinator) useStore(request func()) {
+	c.mon.Unlocked(request)
+	c.storeRequests++
+	c.mon.Changed()
+}
+
+func (c *Coordinator) load() (value string, revision uint64, err error) {
+	c.useStore(func() { value, revision, err = c.world.Load() })
+	return value, revision, err
+}
+
+// storePlan writes the next plan to the store, after those of earlier calls. edit gets a copy of the latest one, with the next epoch.
+// The result is nil if this proxy is no longer the coordinator.
+func (c *Coordinator) storePlan(edit func(*state.Plan)) *state.Plan {
+	if !c.mon.Await(c.ctx, pace.Never, func() bool { return !c.storing }) {
+		return nil
+	}
+	c.storing = true
+	defer func() {
+		c.storing = false
+		c.mon.Changed()
+	}()
+	next := *c.plan
+	next.Epoch++
+	edit(&next)
+	text := next.Encode()
+	for !c.Lost() {
+		asked := c.clock()
+		revision, swapped, err := c.swap(text)
+		switch {
+		case err != nil:
+			c.mon.Sleep(c.ctx, c.clock()+c.set.Retry)
+		case !swapped:
+			c.stop()
+		default:
+			c.noteReplicated(&next)
+			c.plan, c.value, c.revision = &next, text, revision
+			c.confirm(asked)
+			return &next
+		}
+	}
+	return nil
+}
+
+// swap replaces the value in the store, like FleetWorld.Swap. If FleetWorld.Swap returns an error, the value may still
+// have been replaced. So swap then reads the store to find out.
+func (c *Coordinator) swap(text string) (revision uint64, swapped bool, err error) {
+	known := c.revision
+	c.useStore(func() { revision, swapped, err = c.world.Swap(known, text) })
+	if err == nil {
+		return revision, swapped, nil
+	}
+	value, latest, failed := c.load()
+	switch {
+	case failed == nil && value == text:
+		return latest, true, nil
+	case failed == nil && latest != known: // another coordinator has replaced the value
+		return 0, false, nil
+	}
+	return 0, false, err
 }

@@ -11,16 +11,20 @@ import (
 // Explain is Settings.StatusChanged for a fleet. While the start waits for a node with replicas, no plan is served that would tell operators
 // why, and which command decides. So it puts the reason into the unused plan.
 func (c *Coordinator) Explain(server int, status state.Status) {
-	if status.InUse || server >= len(c.plan.Servers) || c.Resume() != nil {
+	c.mon.Lock()
+	defer c.mon.Unlock()
+	if status.InUse || server >= len(c.plan.Servers) || hasBeenUsed(c.plan) {
 		return
 	}
 	if s := c.plan.Servers[server]; s.Replicas == "" || s.Condition == status.Condition.Bounded() {
 		return
 	}
-	p := *c.plan
-	p.Servers = slices.Clone(p.Servers)
-	p.Servers[server].Down, p.Servers[server].Condition = status.Reason, status.Condition.Bounded()
-	c.storePlan(p)
+	c.storePlan(func(p *state.Plan) {
+		if server < len(p.Servers) && !hasBeenUsed(p) { // another plan may have come first
+			p.Servers = slices.Clone(p.Servers)
+			p.Servers[server].Down, p.Servers[server].Condition = status.Reason, status.Condition.Bounded()
+		}
+	})
 }
 
 // StartWaits returns the reasons that Explain has put into a plan which is not in use yet, or "".

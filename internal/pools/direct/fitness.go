@@ -7,15 +7,16 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/tidwall/redcon"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/pools/replio"
 )
 
-// Unfit is topology.Unfit for the server at an address. It also checks that the server replicates with TLS if the pool uses it.
+// Unfit is replio.Unfit for the server at an address. It also checks that the server replicates with TLS if the pool uses it.
 func (a *Access) Unfit(ctx context.Context, address string) (reason string, err error) {
 	err = a.Do(ctx, address, func(client *redis.Client) error {
-		reason, err = topology.Unfit(AskerOf(ctx, client))
-		if reason != "" || err != nil || !a.Config.Secure.On {
+		why, err := replio.Unfit(AskerOf(ctx, client))
+		if reason = advice.Clause(advice.Subject{}, why); reason != "" || err != nil || !a.Config.Secure.On {
 			return err
 		}
 		setting, err := client.ConfigGet(ctx, "tls-replication").Result()
@@ -27,11 +28,12 @@ func (a *Access) Unfit(ctx context.Context, address string) (reason string, err 
 	return reason, err
 }
 
-// ForeignData is topology.ForeignData for the servers at two addresses.
+// ForeignData is replio.UnrelatedData for the servers at two addresses.
 func (a *Access) ForeignData(ctx context.Context, replica, primary string) (reason string, err error) {
 	err = a.Do(ctx, replica, func(atReplica *redis.Client) error {
 		return a.Do(ctx, primary, func(atPrimary *redis.Client) error {
-			reason, err = topology.ForeignData(AskerOf(ctx, atReplica), AskerOf(ctx, atPrimary))
+			why, err := replio.UnrelatedData(AskerOf(ctx, atReplica), AskerOf(ctx, atPrimary))
+			reason = advice.Clause(advice.Subject{}, why)
 			return err
 		})
 	})

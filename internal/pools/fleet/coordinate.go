@@ -26,7 +26,6 @@ type membership struct {
 	reports store.Register // the findings of each proxy's health checks
 	orders  store.Register // the requests of operators
 
-	wake    chan struct{} // wakes the controller when it waits
 	checked chan struct{} // wakes exchangeReports when the findings of the health checks have changed
 
 	mu           sync.Mutex
@@ -132,9 +131,9 @@ func (f *Fleet) lead(ctx context.Context) {
 		stop()
 		work.Wait()
 	}()
-	set := coordination.CoordinatorSettings{Name: f.name(), Host: f.host.AddressToward(ctx, latest.List()), Refuge: f.refuge, Hashing: f.hashing, Last: latest.Plan,
+	set := coordination.CoordinatorSettings{Pace: f.world, Name: f.name(), Host: f.host.AddressToward(ctx, latest.List()), Refuge: f.refuge, Hashing: f.hashing, Last: latest.Plan,
 		Permit: fleetPermit, Margin: fleetMargin, Retry: fleetMargin, Rival: f.reportRival()}
-	c := coordination.TakeRole(set, w, f.incarnation)
+	c := coordination.TakeRole(ctx, set, w, f.incarnation)
 	if c == nil {
 		return
 	}
@@ -142,6 +141,10 @@ func (f *Fleet) lead(ctx context.Context) {
 		return
 	}
 	defer w.control.Close()
+	work.Go(func() {
+		defer stop()
+		c.Run()
+	})
 	f.leading.Store(&w.control)
 	defer f.leading.Store(nil)
 	defer f.ended.Store(nil)
@@ -152,7 +155,7 @@ func (f *Fleet) lead(ctx context.Context) {
 	work.Go(func() { orders.run(ctx) })
 	work.Go(func() { f.followFiles(ctx, controller) })
 	work.Go(func() { f.resignIfCutOff(ctx, stop) })
-	controller.Run()
+	controller.Run(ctx)
 	f.setController(nil)
 	f.log.Info("this proxy no longer decides which servers are in use", "pool", f.pool, "term", c.Term())
 }
@@ -180,18 +183,18 @@ func (f *Fleet) settings(ctx context.Context, c *coordination.Coordinator, contr
 		Incarnation: remote.ControlName(c.Term()), Interval: time.Duration(f.cfg.Health.Interval),
 		Flush: f.cfg.OnNodeReturn == "flush",
 		Fleet: &topology.FleetSettings{
-			Resume: c.Resume(), Resumed: c.Resumed(), FirstEpoch: c.Term() << 20, Lost: c.Lost,
-			Busy: func() bool { return f.vigil.Busy(f.world.Clock()) },
-			File: rerouting.ListOf(f.file()), Hush: c.Hush, Restart: c.Restart, Rival: c.Rival,
-			Silent: f.isSilent, Outsiders: coordination.OutsidersIn, Dissenter: f.host.Dissenter(),
+			Coordinator: c,
+			Busy:        func() bool { return f.vigil.Busy(f.world.Clock()) },
+			File:        rerouting.ListOf(f.file()),
+			Silent:      f.isSilent, Dissenter: f.host.Dissenter(),
 		},
 		Copies: rerouting.CopiesOf(f.host),
 		Seed:   f.incarnation,
 		Pin:    func(server int, runID string) { control.Pin(ctx, server, runID) },
 		PinAt:  func(address, runID string) { control.PinAt(ctx, address, runID) },
 		Log:    f.log, StatusChanged: c.Explain, Ended: func(reason string) { f.ended.Store(&reason) },
-		Await: rerouting.Await(f.world),
-		Ask:   func(address string) topology.Process { return f.host.Ask(ctx, address) },
+		Pace: f.world,
+		Ask:  func(address string) topology.Process { return f.host.Ask(ctx, address) },
 	}
 }
 
@@ -240,14 +243,6 @@ func (f *Fleet) beat(ctx context.Context) {
 	}
 }
 
-// If the controller is waiting in the method World.Wait, wakeUp ends this wait.
-func (f *Fleet) wakeUp() {
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
-}
-
 // HealthChanged implements rerouting.Rerouter.
 func (f *Fleet) HealthChanged(_ context.Context, server int, down state.Condition) {
 	f.mu.Lock()
@@ -270,11 +265,10 @@ func (f *Fleet) processChanged(server int) {
 	defer f.mu.Unlock()
 	if f.controller != nil {
 		f.controller.ProcessChanged(server)
-		f.wakeUp()
 	}
 }
 
-// coordinatorWorld implements topology.FleetWorld.
+// coordinatorWorld implements coordination.FleetWorld.
 type coordinatorWorld struct {
 	*Fleet
 	ctx     context.Context // ends when this proxy is no longer the coordinator
@@ -282,43 +276,28 @@ type coordinatorWorld struct {
 	permit  backend.Permit
 }
 
-// Now implements topology.FleetWorld. The clock also runs while the machine sleeps.
-func (w *coordinatorWorld) Now() time.Time { return time.Unix(0, int64(w.world.Clock())) }
-
-// Wait implements topology.FleetWorld.
-func (w *coordinatorWorld) Wait(until time.Time) bool {
-	w.world.Wait(w.ctx, time.Duration(until.UnixNano()), w.wake)
-	return w.ctx.Err() == nil
+// Call implements coordination.FleetWorld.
+func (w *coordinatorWorld) Call(ctx context.Context, server, database int, args ...string) ([]byte, error) {
+	return w.control.Call(ctx, server, database, args...)
 }
 
-// Call implements topology.FleetWorld.
-func (w *coordinatorWorld) Call(server, database int, args ...string) ([]byte, error) {
-	return w.control.Call(w.ctx, server, database, args...)
+// CallAt implements coordination.FleetWorld.
+func (w *coordinatorWorld) CallAt(ctx context.Context, address string, args ...string) ([]byte, error) {
+	return w.control.CallAt(ctx, address, args...)
 }
 
-// CallAt implements topology.FleetWorld.
-func (w *coordinatorWorld) CallAt(address string, args ...string) ([]byte, error) {
-	return w.control.CallAt(w.ctx, address, args...)
-}
-
-// Connect implements topology.FleetWorld.
+// Connect implements coordination.FleetWorld.
 func (w *coordinatorWorld) Connect(server int, to state.Listed) {
 	w.control.Connect(w.ctx, server, to)
 }
 
-// MayActUntil implements topology.FleetWorld.
-func (w *coordinatorWorld) MayActUntil(t time.Time) {
-	if t.IsZero() {
-		w.permit.Set(0)
-		return
-	}
-	w.permit.Set(time.Duration(t.UnixNano()))
-}
+// MayActUntil implements coordination.FleetWorld.
+func (w *coordinatorWorld) MayActUntil(t time.Duration) { w.permit.Set(t) }
 
-// Load implements topology.FleetWorld.
+// Load implements coordination.FleetWorld.
 func (w *coordinatorWorld) Load() (string, uint64, error) { return w.plans.Load(w.ctx) }
 
-// Swap implements topology.FleetWorld.
+// Swap implements coordination.FleetWorld.
 func (w *coordinatorWorld) Swap(revision uint64, value string) (uint64, bool, error) {
 	return w.plans.Swap(w.ctx, revision, value)
 }

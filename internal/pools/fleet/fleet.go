@@ -109,7 +109,7 @@ func New(set rerouting.Settings, shared store.Store, member, release string) *Fl
 		pool: name, cfg: pool, scope: scope, first: first, served: make(chan struct{}), heard: map[string]time.Duration{},
 		follower: coordination.NewFollower(file.Hashing, pool.Refuge(), fleetPermit), vigil: vigil, planConns: newPlanConns(set.World, set.Loop, set.Options[0], vigil),
 		hashing: file.Hashing, refuge: pool.Refuge(), board: rerouting.NewBoard(set.Pool), moves: set.Moves,
-		membership: membership{wake: make(chan struct{}, 1), checked: make(chan struct{}, 1), down: map[int]state.Condition{}},
+		membership: membership{checked: make(chan struct{}, 1), down: map[int]state.Condition{}},
 	}
 	f.listed.Store(&file)
 	f.permit.Clock, f.files.free = set.World.Clock, make(chan struct{}, 1)

@@ -31,7 +31,7 @@ func (f *Fleet) HeadsFor(cfg *config.Pool) bool {
 func (f *Fleet) approachIfPermitted(ctx context.Context, c *topology.Controller, goal state.Goal) (*state.Goal, error) {
 	err := f.host.Permit(ctx, goal.Layout())
 	if err == nil {
-		return c.Approach(ctx, goal, f.wakeUp)
+		return c.Approach(ctx, goal)
 	}
 	topology.StopGoal(&goal, err)
 	return &goal, err

@@ -260,5 +260,4 @@ func (f *Fleet) tellController() {
 	for i := range state.MaxSlots {
 		f.controller.HealthChanged(i, f.told[i])
 	}
-	f.wakeUp()
 }

@@ -159,15 +159,15 @@ func (f *Fleet) submit(ctx context.Context, o *order) error {
 func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order) (err error) {
 	switch {
 	case o.Action == changeList && o.Change != nil:
-		err = c.ChangeList(ctx, *o.Change, f.wakeUp)
+		err = c.ChangeList(ctx, *o.Change)
 	case (o.Action == drain || o.Action == undrain) && (o.Node == "" || f.nodeAt(o.Server) != o.Node):
 		err = state.Refusal{Reason: "the list of servers has just changed: try again"}
 	case o.Action == drain:
-		err = f.nameNode(o.Server, c.Drain(ctx, o.Server, f.wakeUp))
+		err = f.nameNode(o.Server, c.Drain(ctx, o.Server))
 	case o.Action == undrain:
-		err = f.nameNode(o.Server, c.Undrain(ctx, o.Server, f.wakeUp))
+		err = f.nameNode(o.Server, c.Undrain(ctx, o.Server))
 	case o.Action == adopt, o.Action == adoptEmpty:
-		err = c.Adopt(ctx, o.Action == adoptEmpty, f.wakeUp)
+		err = c.Adopt(ctx, o.Action == adoptEmpty)
 	case o.Action == tendStrays, o.Action == tendSomeStrays:
 		err = f.executeStrayOrder(ctx, c, o)
 	default:

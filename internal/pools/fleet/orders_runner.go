@@ -40,8 +40,10 @@ func (f *Fleet) newOrderRunner(c *topology.Controller, term uint64) *orderRunner
 	return &orderRunner{
 		f: f, term: term, owner: fmt.Sprint(f.incarnation, "/", term),
 		ready: func(ctx context.Context, o *order) error {
-			forced := o.Change != nil && o.Change.Failover.Force || o.Action == adopt && c.StartAwaitsAdoption()
-			return c.Idle(ctx, forced, f.wakeUp)
+			if o.Change != nil && o.Change.Action == state.FailOver {
+				return c.IdleFor(ctx, o.Change.Name, o.Change.Failover.Force)
+			}
+			return c.Idle(ctx, o.Action == adopt && c.StartAwaitsAdoption())
 		},
 		execute: func(ctx context.Context, o *order) error { return f.execute(ctx, c, o) },
 	}

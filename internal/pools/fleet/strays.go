@@ -33,6 +33,6 @@ func (f *Fleet) executeStrayOrder(ctx context.Context, c *topology.Controller, o
 	if o.StrayOrder == nil || o.Action == tendSomeStrays && len(o.StrayOrder.Spare) == 0 {
 		return state.Refusal{Reason: droppedFields}
 	}
-	o.Strays, err = c.TendStrays(ctx, *o.StrayOrder, f.wakeUp)
+	o.Strays, err = c.TendStrays(ctx, *o.StrayOrder)
 	return err
 }

@@ -236,6 +236,9 @@ func (c *Copier) withdraw(sealed chan struct{}) bool {
 	return true
 }
 
+// Abort makes the Copier fail at once. Any goroutine may call it. Close must follow all the same.
+func (c *Copier) Abort() { c.cancel() }
+
 // Close ends the Copier, and waits for its goroutine. The takers must close its connections before anything else touches the copies.
 func (c *Copier) Close() {
 	c.cancel()

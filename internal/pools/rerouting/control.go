@@ -89,12 +89,14 @@ const maxReply = 32 << 20
 
 var errReplySize = errors.New("the reply is too long")
 
-// Call sends a command to a database of a server, and returns the reply.
+// Call implements topology.World.
 func (c *Control) Call(ctx context.Context, server, database int, args ...string) ([]byte, error) {
-	return c.await(ctx, c.send(ctx, server, database, args))
+	calls := []remote.Call{{Server: server, Database: database, Args: args}}
+	c.CallAll(ctx, calls)
+	return calls[0].Reply, calls[0].Err
 }
 
-// CallAll implements topology.Batches.
+// CallAll implements topology.World.
 func (c *Control) CallAll(ctx context.Context, calls []remote.Call) {
 	var pending []*receiver
 	for _, k := range calls {
@@ -111,7 +113,7 @@ func (c *Control) send(ctx context.Context, server, database int, args []string)
 	return a
 }
 
-// addressedTimeout limits each call of CallAt, because a server that hangs must not delay the failover of other nodes.
+// addressedTimeout limits each call of CallAt, because an election waits for the servers that hang.
 const addressedTimeout = time.Second
 
 // CallAt sends a command to database 0 of the server at an address, and returns the reply. All calls to an address share one
@@ -156,9 +158,26 @@ func (c *Control) serverAt(address string) *backend.Server {
 
 func (c *Control) await(ctx context.Context, a *receiver) ([]byte, error) {
 	if !c.World.Wait(ctx, pace.Never, a.done) {
+		c.abandon(a)
 		return nil, ctx.Err()
 	}
 	return a.reply, a.err
+}
+
+// abandon makes sure that a command for which nobody waits any more is not executed after a later one, nor by a process that is no
+// longer pinned. It gives up after a second if the loop accepts no more work.
+func (c *Control) abandon(a *receiver) {
+	ctx, stop := c.World.WithTimeout(context.Background(), time.Second)
+	defer stop()
+	ioloop.PostWithRetry(ctx, c.Loop, func() {
+		select {
+		case <-a.done:
+		default:
+			if a.to != nil && c.servers != nil {
+				a.to.GiveUp(a.database)
+			}
+		}
+	})
 }
 
 // receiver receives the reply to a command.
@@ -166,11 +185,15 @@ type receiver struct {
 	reply []byte
 	err   error
 	done  chan struct{}
+	// to and database say where the command has gone. They are used on the loop only.
+	to       *backend.Server
+	database int
 }
 
 // send sends the command. It must be called on the loop.
 func (a *receiver) send(to *backend.Server, database int, args []string) {
 	const protocol, mayWrite, slow = 2, true, false
+	a.to, a.database = to, database
 	to.Conn(protocol, database).Send(a, 0, resp.AppendCommand(nil, args...), mayWrite, slow)
 }
 

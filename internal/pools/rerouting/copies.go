@@ -3,28 +3,31 @@ package rerouting
 import (
 	"crypto/rand"
 
+	"ringmain/internal/pools/replio"
 	"ringmain/internal/pools/topology"
 	"ringmain/proxy/settings"
 )
 
 // CopiesOf returns the topology.Copies of a pool.
 func CopiesOf(pool Pool) *topology.Copies {
-	var shared []topology.SharedSetting
+	var shared []replio.SharedSetting
 	for _, note := range settings.Notes() {
-		shared = append(shared, topology.SharedSetting(note))
+		shared = append(shared, replio.SharedSetting(note))
 	}
 	return &topology.Copies{
 		Policy: func() (minCopies int, readable bool) {
 			cfg := pool.Config()
 			return cfg.MinCopies, cfg.Reads != "primary"
 		},
-		HeedsStops: func() bool { return pool.Config().HandOver },
-		SharedSettings: func() []topology.SharedSetting {
-			if !pool.Config().AllowConfigSet {
-				return nil
-			}
-			return shared
+		Settings: replio.Settings{
+			HeedsStops: func() bool { return pool.Config().HandOver },
+			Shared: func() []replio.SharedSetting {
+				if !pool.Config().AllowConfigSet {
+					return nil
+				}
+				return shared
+			},
+			Secret: rand.Text,
 		},
-		Secret: rand.Text,
 	}
 }

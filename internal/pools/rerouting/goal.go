@@ -141,7 +141,7 @@ func (r *Sole) reach(running context.Context) error {
 	a := r.goal.begin(cancel)
 	err := r.host.Permit(ctx, a.file)
 	if err == nil {
-		err = r.controller.Reach(ctx, a.file, a.abandons, r.WakeUp)
+		err = r.controller.Reach(ctx, a.file, a.abandons)
 	}
 	if err != nil && running.Err() != nil {
 		err = state.ErrStopping
@@ -180,7 +180,7 @@ func (r *Sole) TakeUp(context.Context) {
 func (r *Sole) Settle(ctx context.Context, force bool) error {
 	if !r.IsServed() {
 		file, _ := r.goal.state()
-		if err := r.controller.AwaitStart(ctx, file, r.WakeUp); err != nil || !r.IsServed() {
+		if err := r.controller.AwaitStart(ctx, file); err != nil || !r.IsServed() {
 			return err
 		}
 	}

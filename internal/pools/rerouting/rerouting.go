@@ -124,8 +124,3 @@ func ListOf(p *config.Pool) (list []state.Listed) {
 	}
 	return list
 }
-
-// Await returns the value of topology.Settings.Await for a world.
-func Await(w pace.World) func(context.Context, <-chan struct{}) bool {
-	return func(ctx context.Context, done <-chan struct{}) bool { return w.Wait(ctx, pace.Never, done) }
-}

@@ -27,7 +27,7 @@ import (
 )
 
 // Sole manages a pool that no other proxy uses. It executes the decisions of the pool's topology.Controller, for which it implements
-// topology.World, topology.Lists, topology.Nodes and topology.Batches.
+// topology.World, topology.Lists and topology.Nodes.
 type Sole struct {
 	host       Pool
 	log        *slog.Logger
@@ -39,14 +39,13 @@ type Sole struct {
 	refuge     int  // as in topology.Settings
 	isFirst    bool // the pool was not managed before the reload that made this rerouter
 	control    Control
-	ctx        context.Context // the context of the method Run
-	wake       chan struct{}
+	ctx        context.Context        // the context of the method Run
 	served     chan struct{}          // closed when the first view is in use
 	ended      atomic.Pointer[string] // the reason why rerouting has ended; nil if it has not
 
-	declared state.Layout                 // only used by the controller
-	uses     []state.Use                  // of the latest call of Serve; only used by the controller
-	holds    bool                         // commands wait for the next call of Serve; only used by the controller
+	declared state.Layout                 // only used by Declare, Announce and Serve, like the next two
+	uses     []state.Use                  // of the latest call of Serve
+	holds    bool                         // commands wait for the next call of Serve
 	used     atomic.Pointer[state.Layout] // by the event loops
 	board    *move.Board
 	goal     pursuit
@@ -66,22 +65,19 @@ func NewSole(s Settings, from Handover) *Sole {
 	scope, _ := s.Snapshot.ScopeOf(name)
 	r := &Sole{host: s.Pool, log: s.Log, options: s.Options[:len(s.Options)-1], pool: name, refuge: pool.Refuge(), isFirst: previous != nil && !previous.HasRerouted(),
 		scope: scope, first: int(s.Snapshot.AllPlaces(scope).First), control: Control{World: s.World, Loop: s.Loop}, board: NewBoard(s.Pool),
-		wake: make(chan struct{}, 1), served: make(chan struct{}), goal: pursuit{again: make(chan struct{}, 1)}}
+		served: make(chan struct{}), goal: pursuit{again: make(chan struct{}, 1)}}
 	file := LayoutOf(pool)
 	r.used.Store(&file)
 	r.goal.file = file
 	r.goal.due(from.Forced)
 	for i, opt := range r.options {
-		opt.Changed = func() {
-			r.controller.ProcessChanged(i)
-			r.WakeUp()
-		}
+		opt.Changed = func() { r.controller.ProcessChanged(i) }
 	}
 	r.controller = topology.New(topology.Settings{
 		Pool: name, Servers: file.Servers, Hashing: file.Hashing, Slots: len(r.options), Owner: state.Layout.Owner,
 		Refuge: r.refuge, Flush: pool.OnNodeReturn == "flush", MaxOut: pool.MaxDownOf, Interval: time.Duration(pool.Health.Interval),
 		Incarnation: strings.TrimPrefix(s.Options[0].ClientName, remote.NamePrefix), Previous: previous, Forced: from.Forced,
-		Moves: s.Moves(func() context.Context { return r.ctx }, r.board), Await: Await(s.World), Log: s.Log,
+		Moves: s.Moves(func() context.Context { return r.ctx }, r.board), Pace: s.World, Log: s.Log,
 		Copies:        CopiesOf(s.Pool),
 		Seed:          s.Incarnation,
 		Pin:           func(server int, runID string) { r.control.Pin(r.ctx, server, runID) },
@@ -112,20 +108,12 @@ func (r *Sole) Run(ctx context.Context) error {
 	work := pace.Group{World: r.control.World}
 	if r.control.Open(ctx, ControlOptions(r.options)) {
 		work.Go(func() { r.pursue(ctx) })
-		r.controller.Run()
+		r.controller.Run(ctx)
 		work.Wait()
 		r.control.Close()
 	}
 	r.goal.stop()
 	return nil
-}
-
-// If the controller is waiting in the method World.Wait, WakeUp ends this wait.
-func (r *Sole) WakeUp() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
 }
 
 // HealthChanged tells the controller why a server is down. If the server is up, down is zero. If the
@@ -140,7 +128,6 @@ func (r *Sole) HealthChanged(ctx context.Context, server int, down state.Conditi
 		}
 	})
 	r.controller.HealthChanged(server, down)
-	r.WakeUp()
 }
 
 // Reached implements Rerouter. It makes the controller's connection lead to the new process, too.
@@ -172,7 +159,7 @@ func (r *Sole) Slot(node string) int { return state.Find(r.Layout().Servers, nod
 // ChangeList implements Rerouter.
 func (r *Sole) ChangeList(ctx context.Context, c state.ListChange) error {
 	if c.Action == state.FailOver {
-		return r.namePool(r.controller.ChangeList(ctx, c, r.WakeUp))
+		return r.namePool(r.controller.ChangeList(ctx, c))
 	}
 	return api.ServerChange{Action: c.Action, Name: c.Name, Address: c.Address, Weight: c.Weight}.EditInstead(r.pool)
 }
@@ -195,17 +182,17 @@ func EndedBecause(reason *string) string {
 
 // Drain implements Rerouter.
 func (r *Sole) Drain(ctx context.Context, server int) error {
-	return r.nameNode(server, r.controller.Drain(ctx, server, r.WakeUp))
+	return r.nameNode(server, r.controller.Drain(ctx, server))
 }
 
 // Undrain implements Rerouter.
 func (r *Sole) Undrain(ctx context.Context, server int) error {
-	return r.nameNode(server, r.controller.Undrain(ctx, server, r.WakeUp))
+	return r.nameNode(server, r.controller.Undrain(ctx, server))
 }
 
 // Adopt implements Rerouter.
 func (r *Sole) Adopt(ctx context.Context, empty bool) error {
-	return r.namePool(r.controller.Adopt(ctx, empty, r.WakeUp))
+	return r.namePool(r.controller.Adopt(ctx, empty))
 }
 
 // namePool adds the name of the pool to a Refusal of the controller.
@@ -235,20 +222,13 @@ func (r *Sole) nameNode(server int, err error) error {
 // Now implements topology.World.
 func (r *Sole) Now() time.Time { return r.control.World.Now() }
 
-// Wait implements topology.World.
-func (r *Sole) Wait(until time.Time) bool {
-	w := r.control.World
-	w.Wait(r.ctx, w.Clock()+until.Sub(w.Now()), r.wake)
-	return r.ctx.Err() == nil
-}
-
 // Call implements topology.World.
-func (r *Sole) Call(server, database int, args ...string) ([]byte, error) {
-	return r.control.Call(r.ctx, server, database, args...)
+func (r *Sole) Call(ctx context.Context, server, database int, args ...string) ([]byte, error) {
+	return r.control.Call(ctx, server, database, args...)
 }
 
-// CallAll implements topology.Batches.
-func (r *Sole) CallAll(calls []remote.Call) { r.control.CallAll(r.ctx, calls) }
+// CallAll implements topology.World.
+func (r *Sole) CallAll(ctx context.Context, calls []remote.Call) { r.control.CallAll(ctx, calls) }
 
 // TakeOut implements topology.World.
 func (r *Sole) TakeOut(server int, reason string) {
@@ -263,24 +243,23 @@ func (r *Sole) Hold(server int, prepared router.View, vacated []state.Vacated) {
 		slots = append(slots, l.Server)
 		places = append(places, router.Place{Server: int32(r.first + l.Server), Database: prepared.Refuge, Rerouted: l.Refuge})
 	}
-	r.hold(slots, func(s *proxyservers.Set, settled func()) { s.Hold(r.scope, r.first+server, prepared, places, settled) })
+	r.hold(r.ctx, slots, func(s *proxyservers.Set, settled func()) { s.Hold(r.scope, r.first+server, prepared, places, settled) })
 }
 
-// hold lets the transactions on these server slots finish, and then takes a step that makes commands wait.
-func (r *Sole) hold(slots []int, step func(s *proxyservers.Set, settled func())) {
-	grace := AwaitTransactions(r.ctx, r.host, r.first, slots)
-	r.host.Await(r.ctx, func(s *proxyservers.Set, settled func()) {
+// hold lets the transactions on these server slots finish, and then takes a step that makes commands wait until the next call of Serve.
+// Then it lets all event loops read the messages of the servers. If ctx ends, it returns early.
+func (r *Sole) hold(ctx context.Context, slots []int, step func(s *proxyservers.Set, settled func())) {
+	grace := AwaitTransactions(ctx, r.host, r.first, slots)
+	r.host.Await(ctx, func(s *proxyservers.Set, settled func()) {
 		step(s, settled)
 		s.EndGrace(grace)
 	})
-	r.flush()
-}
-
-// flush lets all event loops read the messages of the servers, while commands wait for the next call of Serve.
-func (r *Sole) flush() {
+	if ctx.Err() != nil {
+		return
+	}
 	r.holds = true
 	numbers := r.numbersOf(r.uses)
-	r.host.Await(r.ctx, func(s *proxyservers.Set, done func()) { s.Flush(numbers, done) })
+	r.host.Await(ctx, func(s *proxyservers.Set, done func()) { s.Flush(numbers, done) })
 }
 
 // numbersOf returns the numbers of the servers that are in use.
@@ -355,15 +334,25 @@ func (r *Sole) forgetHealth(before, now []state.Listed) {
 }
 
 // CallAt implements topology.Nodes.
-func (r *Sole) CallAt(address string, args ...string) ([]byte, error) {
-	return r.control.CallAt(r.ctx, address, args...)
+func (r *Sole) CallAt(ctx context.Context, address string, args ...string) ([]byte, error) {
+	return r.control.CallAt(ctx, address, args...)
 }
 
 // Spread implements topology.Nodes. The event loops have confirmed the plan already.
-func (r *Sole) Spread(int, string) (time.Time, error) { return r.Now(), r.ctx.Err() }
+func (r *Sole) Spread(ctx context.Context, _ int, _ string) (time.Time, error) {
+	return r.Now(), ctx.Err()
+}
 
 // Guard implements topology.Nodes. The event loops apply a plan to pending commands, too.
-func (r *Sole) Guard(int) error { return r.ctx.Err() }
+func (r *Sole) Guard(ctx context.Context, _ int) error { return ctx.Err() }
+
+// FinishCommands implements topology.Nodes. It also lets all event loops read the server's last messages.
+func (r *Sole) FinishCommands(ctx context.Context, server int) {
+	r.host.Await(ctx, func(s *proxyservers.Set, settled func()) { s.Drain(r.first+server, settled) })
+	if ctx.Err() == nil {
+		r.host.Await(ctx, func(s *proxyservers.Set, done func()) { s.Flush([]int32{int32(r.first + server)}, done) })
+	}
+}
 
 // Connect implements topology.Lists.
 func (r *Sole) Connect(server int, to state.Listed) { r.control.Connect(r.ctx, server, to) }
@@ -372,19 +361,19 @@ func (r *Sole) Connect(server int, to state.Listed) { r.control.Connect(r.ctx, s
 func (r *Sole) Declare(d state.Declaration) { r.declared = d.Layout }
 
 // Announce implements topology.Lists. If any key moves, all commands for the pool wait.
-func (r *Sole) Announce(_ []state.Use, view router.View) error {
+func (r *Sole) Announce(ctx context.Context, _ []state.Use, view router.View) error {
 	if l := r.Layout(); !l.Reaches(r.declared) || !slices.Equal(l.Vacated, r.declared.Vacated) {
 		list, err := r.host.Listing(r.declared)
 		if err != nil {
 			panic("the controller has not checked a layout: " + err.Error())
 		}
-		r.hold(Disturbed(r.uses, r.uses, true), func(s *proxyservers.Set, settled func()) { s.HoldAll(r.scope, list, view, settled) })
+		r.hold(ctx, Disturbed(r.uses, r.uses, true), func(s *proxyservers.Set, settled func()) { s.HoldAll(r.scope, list, view, settled) })
 	}
-	return nil
+	return ctx.Err()
 }
 
 // CloseOlder implements topology.Lists. The event loops have drained all connections but those that they have lost.
-func (r *Sole) CloseOlder(server int) error {
+func (r *Sole) CloseOlder(ctx context.Context, server int) error {
 	lost := make(chan []backend.PendingKill, r.host.Count())
 	r.host.OnLoops(r.ctx, func(s *proxyservers.Set) {
 		n := s.Server(int32(r.first + server))
@@ -392,7 +381,7 @@ func (r *Sole) CloseOlder(server int) error {
 	})
 	for range len(lost) {
 		for _, k := range <-lost {
-			reply, err := r.Call(server, 0, "CLIENT", "KILL", "ID", strconv.FormatInt(k.ID, 10))
+			reply, err := r.Call(ctx, server, 0, "CLIENT", "KILL", "ID", strconv.FormatInt(k.ID, 10))
 			if text, refused := resp.ErrorText(reply); refused {
 				err = fmt.Errorf("CLIENT KILL: %s", text)
 			}
@@ -401,7 +390,7 @@ func (r *Sole) CloseOlder(server int) error {
 			}
 		}
 	}
-	return r.ctx.Err()
+	return ctx.Err()
 }
 
 // TakeMissed implements topology.World.
@@ -436,17 +425,17 @@ const leaveTimeout = 3 * time.Second
 func (r *Sole) Leave(ctx context.Context, next *config.Pool, stays func(node string) bool) {
 	ctx, cancel := r.control.World.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
-	_ = r.controller.Dismiss(ctx, ListOf(cmp.Or(next, &config.Pool{})), r.WakeUp) // Leave reports the same errors
+	_ = r.controller.Dismiss(ctx, ListOf(cmp.Or(next, &config.Pool{}))) // Leave reports the same errors
 	err := r.controller.Leave(ctx, func(s state.Listed) bool {
 		return next == nil || !next.IsManaged() || next.Refuge() != r.refuge ||
 			!next.HasServer(config.Node{Name: s.Name, Address: s.Address}) && !stays(s.Name)
-	}, r.WakeUp)
+	})
 	if err != nil {
 		r.log.Warn("a server that leaves the pool may still have a marker: empty it before it joins again", "pool", r.pool, "cause", err)
 	}
 }
 
-// Controller returns the controller of the pool. After a request to it, call WakeUp.
+// Controller returns the controller of the pool.
 func (r *Sole) Controller() *topology.Controller { return r.controller }
 
 // IsFirst reports whether the pool was not managed before the reload that made r.

@@ -48,12 +48,17 @@ func (r *Replication) Replica(address string) Replica {
 
 // Set replaces the entry with the same address.
 func (r *Replication) Set(entry Replica) {
-	entry.Condition, entry.Reason = entry.Condition.Bounded(), bounded(entry.Reason) // they can quote a server
 	for k := range r.Replicas {
 		if r.Replicas[k].Address == entry.Address {
-			r.Replicas[k] = entry
+			r.Replicas[k] = entry.Bounded()
 		}
 	}
+}
+
+// Bounded returns the entry as a record stores it: its texts can quote a server, so they are cut.
+func (r Replica) Bounded() Replica {
+	r.Condition, r.Reason = r.Condition.Bounded(), bounded(r.Reason)
+	return r
 }
 
 // decodeConditions completes a record that has just been parsed. r may be nil.

@@ -12,7 +12,7 @@ import (
 // loops confirm a step within milliseconds. In a fleet, each step is a plan for the store and all servers, the wait lasts for a
 // permit, and a proxy that was suspended can send commands long afterwards.
 //
-// Only New chooses the implementation. The methods run on Run's goroutine.
+// Only New chooses the implementation. The methods need the Controller's lock, and those that wait also a turn.
 type agreement interface {
 	terms() terms
 	succession
@@ -31,8 +31,11 @@ type terms struct {
 	// maxSeals limits how often an attempt to move makes commands wait. sealPause is the time in between.
 	maxSeals  int
 	sealPause time.Duration
-	// shortestWait is the shortest pause of a sweep that World.Wait can keep.
-	shortestWait time.Duration
+	// shortestPause is the shortest time for which a task waits, unless there are news. shortestWait is the shortest pause of a sweep
+	// that it can keep.
+	shortestPause, shortestWait time.Duration
+	// subscribeTime is as in replset.View.
+	subscribeTime time.Duration
 }
 
 // succession is how a Controller follows its predecessor, and is followed.
@@ -41,6 +44,8 @@ type succession interface {
 	resume() bool
 	// hush is told whether the start must write no notices, because it has an obstacle or has found another pool's server.
 	hush(on bool)
+	// awaitStart is called between two attempts to start.
+	awaitStart()
 	// arrange returns a recorded layout with the slots in which it can be served.
 	arrange(state.Layout) state.Layout
 	// findLimits returns the limits at the start. renewLimits ends those of predecessors as soon as that is safe.
@@ -60,8 +65,8 @@ type changes interface {
 	findsBusy() bool
 	// findsSilent reports whether the proxies agree that a replica does not answer, which the Controller has found.
 	findsSilent(address string) bool
-	// finishCommands is called when all proxies hold the commands for a server. It returns when those that are pending have ended.
-	finishCommands(slot int)
+	// awaitPlan is called after World.Serve. It waits until the servers in use have the plan, if they get one.
+	awaitPlan()
 	// mayDrainDurable returns a Refusal if a durable pool needs all servers that it has in use.
 	mayDrainDurable() error
 	// abandonCommand returns the command with which an operator gives up the keys of a node that is not in use.

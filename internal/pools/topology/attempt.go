@@ -77,7 +77,7 @@ func (a *attempt) heir() int {
 // mayChangeList returns an error if the list cannot be changed now. It first removes servers without keys. They are still
 // in the list if an earlier change was not completed.
 func (c *Controller) mayChangeList() error {
-	if c.lists == nil {
+	if c.world.lists == nil {
 		return state.Refused("the list of servers is in the configuration of this proxy")
 	}
 	if c.ended != "" {
@@ -136,12 +136,12 @@ func (c *Controller) removeServer(i int) bool {
 		return false
 	}
 	delete(c.sweeper.unsecured, i)
-	gone.node.answer(state.Refused(fmt.Sprintf("node %q has left the list meanwhile", gone.Name)))
+	c.stopNode(gone.node, state.Refused(fmt.Sprintf("node %q has left the list meanwhile", gone.Name)))
 	if gone.strays > 0 && gone.state != up {
 		c.log(i).Warn("a server with strays leaves the list. To get them, run: ringmain rehome "+c.set.Pool+" --from "+gone.Address, "keys", gone.strays)
 	}
 	c.serve()
-	c.lists.Connect(i, state.Listed{})
+	c.world.Connect(i, state.Listed{})
 	if c.records() {
 		_ = c.markOthers(-1, c.epoch) // inspect tries again
 	}

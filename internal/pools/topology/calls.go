@@ -14,7 +14,7 @@ import (
 const homeDatabase = 0
 
 // caller sends commands to the servers, and decodes their replies.
-type caller struct{ world World }
+type caller struct{ world lockedWorld }
 
 // call sends a command to a server. If the server replies with an error, call returns this error.
 func (c *caller) call(server, database int, args ...string) ([]byte, error) {
@@ -23,17 +23,8 @@ func (c *caller) call(server, database int, args ...string) ([]byte, error) {
 	return sent.Result()
 }
 
-// callAll makes calls, at the same time if the World can.
-func (c *caller) callAll(calls []remote.Call) {
-	if b, ok := c.world.(Batches); ok {
-		b.CallAll(calls)
-		return
-	}
-	for i := range calls {
-		k := &calls[i]
-		k.Reply, k.Err = c.world.Call(k.Server, k.Database, k.Args...)
-	}
-}
+// callAll makes calls at the same time.
+func (c *caller) callAll(calls []remote.Call) { c.world.CallAll(calls) }
 
 // callString sends a command, and returns the reply, which must be a string or null. If the reply is null, the result
 // is "".

@@ -37,11 +37,13 @@ func (a *attempt) keepKeys() error {
 	if err := a.beginCopies(job); err != nil {
 		return err
 	}
-	a.copier, err = c.set.Moves.Open(job)
-	if err != nil {
+	if a.copier, err = c.openCopier(job); err != nil {
 		return err
 	}
-	defer a.copier.Close()
+	defer c.closeCopier(a.copier)
+	if err := a.checkStates(); err != nil {
+		return err
+	}
 	// The next coordinator closes the copier's connections, but only those that had their names while this one had the role.
 	if _, err := c.runID(max(0, slices.IndexFunc(c.servers, func(s server) bool { return s.state == up }))); err != nil {
 		return err
@@ -60,6 +62,29 @@ func (a *attempt) keepKeys() error {
 	return err
 }
 
+// openCopier connects to the servers of a job, between two turns. After an error, there is nothing to close.
+func (c *Controller) openCopier(job move.Job) (copier *move.Copier, err error) {
+	if stops := c.aside(func() { copier, err = c.set.Moves.Open(job) }); stops != nil && err == nil {
+		c.closeCopier(copier)
+		return nil, stops
+	}
+	return copier, err
+}
+
+func (c *Controller) closeCopier(copier *move.Copier) { c.mon.Unlocked(copier.Close) }
+
+// withCopier calls f with a copier for a job, between two turns. f must only read from the servers.
+func (c *Controller) withCopier(job move.Job, f func(*move.Copier) error) (err error) {
+	stops := c.aside(func() {
+		var copier *move.Copier
+		if copier, err = c.set.Moves.Open(job); err == nil {
+			defer copier.Close()
+			err = f(copier)
+		}
+	})
+	return cmp.Or(stops, err)
+}
+
 // job returns the job for the copier. The new servers must have joined.
 func (a *attempt) job() (move.Job, error) {
 	c := a.c
@@ -71,7 +96,7 @@ func (a *attempt) job() (move.Job, error) {
 		j.RunID = c.servers[i].runID
 		if c.servers[i].node != nil { // it may have another primary than when the change was planned
 			j.Way.Address = c.servers[i].Address
-			j.Traits, j.Replicas = c.servers[i].node.copyTraits()
+			j.Traits, j.Replicas = c.copyTraits(i)
 		}
 		j.Way.Name = remote.NamePrefix + c.set.Incarnation + remote.CopierSuffix
 		if c.servers[i].state != up {
@@ -125,18 +150,17 @@ func (a *attempt) survey(job move.Job) error {
 	if err := c.agreement.mayCopy(); err != nil {
 		return err
 	}
-	if err := a.move.tendUntil(c.agreement.othersAreBack); err != nil {
+	if err := a.move.await(c.agreement.othersAreBack); err != nil {
 		return err
 	}
 	if err := c.agreement.checkAlone(); err != nil {
 		return err
 	}
-	copier, err := c.set.Moves.Open(job)
-	if err != nil {
+	var e move.Estimate
+	err := c.withCopier(job, func(copier *move.Copier) (err error) {
+		e, err = copier.Survey()
 		return err
-	}
-	defer copier.Close()
-	e, err := copier.Survey()
+	})
 	if err == nil && job.Lossless {
 		err = e.Full
 	}
@@ -158,6 +182,8 @@ func (a *attempt) forget(cause error) error {
 	return errForgets
 }
 
+var errStatesChanged = errors.New("a server has failed or returned")
+
 // checkStates returns an error unless the servers are used as they were when the copy was planned.
 func (a *attempt) checkStates() error {
 	c := a.c
@@ -165,7 +191,7 @@ func (a *attempt) checkStates() error {
 	case c.ended != "":
 		return state.Refused("no key moves, because " + c.ended + "; correct this, then restart Ringmain")
 	case c.states() != a.states:
-		return errors.New("a server has failed or returned")
+		return errStatesChanged
 	}
 	return nil
 }

@@ -113,7 +113,7 @@ func (c *Controller) undrain(i int) error {
 	if !c.latest[i].down.IsZero() {
 		return state.Refused("is no longer drained, but stays out: it " + c.clause(i) + ". Ringmain uses it as soon as it works")
 	}
-	if s.state != up && !c.bringBack(i) {
+	if s.state != up && !c.putBack(i) {
 		return fmt.Errorf("node %q is no longer drained, but not in use yet: Ringmain keeps trying", s.Name)
 	}
 	if !s.vacated {
@@ -145,6 +145,23 @@ func (c *Controller) refill(i int) error {
 	return err
 }
 
+// requestTakeUp queues takeUp if it has something to do.
+func (c *Controller) requestTakeUp() {
+	isQueued := c.takingUp != nil && !c.takingUp.isFinished()
+	if isQueued || c.inherited == nil && !slices.ContainsFunc(c.servers, c.isDueForRefill) {
+		return
+	}
+	c.takingUp = newRequest(func(c *Controller) error {
+		c.takeUp()
+		return nil
+	}, false)
+	c.enqueue(c.takingUp)
+}
+
+func (c *Controller) isDueForRefill(s server) bool {
+	return s.vacated && !s.drained && s.state == up && !c.frozen && !c.left && !c.world.Now().Before(s.refill)
+}
+
 // takeUp continues what operators have asked of an earlier Controller, or what has had to wait for a server.
 func (c *Controller) takeUp() {
 	if intent := c.inherited; intent != nil {
@@ -163,7 +180,7 @@ func (c *Controller) takeUp() {
 		}
 	}
 	for i := range c.servers {
-		if s := &c.servers[i]; s.vacated && !s.drained && s.state == up && !c.frozen && !c.left && !c.world.Now().Before(s.refill) && !c.agreement.findsBusy() {
+		if c.isDueForRefill(c.servers[i]) {
 			if err := c.refill(i); err != nil && !errors.Is(err, state.ErrStopping) {
 				c.log(i).Warn("server has not got its keys back", "cause", err)
 			}

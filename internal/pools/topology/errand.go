@@ -26,10 +26,10 @@ type StrayOrder struct {
 }
 
 // TendStrays carries an order out. After an error that is no Refusal, it may be done in part, and can be given again. Only a preview
-// ends with ctx. wake has the same meaning as in Drain.
-func (c *Controller) TendStrays(ctx context.Context, o StrayOrder, wake func()) (*move.Strays, error) {
+// ends with ctx.
+func (c *Controller) TendStrays(ctx context.Context, o StrayOrder) (*move.Strays, error) {
 	var found *move.Strays
-	err := c.request(ctx, wake, func(c *Controller) (err error) {
+	err := c.request(ctx, func(c *Controller) (err error) {
 		e := &errand{c: c, order: o, abandoned: func() bool { return o.Preview && ctx.Err() != nil }}
 		found, err = e.run()
 		return err
@@ -109,7 +109,7 @@ func (e *errand) prepare() (err error) {
 	}
 	if !e.order.Preview {
 		// To a proxy with another layout, these keys are no strays.
-		if err := cmp.Or(e.move.tendUntil(c.agreement.othersAreBack), c.agreement.checkAlone(), c.refuseOutsiders()); err != nil {
+		if err := cmp.Or(e.move.await(c.agreement.othersAreBack), c.agreement.checkAlone(), c.refuseOutsiders()); err != nil {
 			return err
 		}
 	}
@@ -124,14 +124,14 @@ func (e *errand) prepare() (err error) {
 func (e *errand) await(done func() bool) error {
 	c := e.c
 	var ended error
-	err := e.move.tendUntil(func() bool {
+	err := e.move.await(func() bool {
 		if board := c.set.Moves.Board; board.Cancelled() && e.giveUp.IsZero() {
 			e.giveUp = c.world.Now().Add(recovery)
 			board.Steer(move.Order{Rate: new(0)})
 		}
 		switch {
 		case c.states() != e.states:
-			ended = errors.New("a server has failed or returned")
+			ended = errStatesChanged
 		case !e.giveUp.IsZero() && c.world.Now().After(e.giveUp):
 			ended = ErrCancelled
 		}

@@ -57,7 +57,7 @@ func (c *Controller) setRecord(g *findings, database int, text string) {
 	}
 }
 
-// peek reads only the run ids and the markers of all servers, at the same time if the World can. The findings are nil for servers
+// peek reads only the run ids and the markers of all servers, at the same time. The findings are nil for servers
 // that it could not reach.
 func (u *startup) peek() []*findings {
 	c := u.c
@@ -66,7 +66,7 @@ func (u *startup) peek() []*findings {
 	for i := range c.servers {
 		switch {
 		case c.servers[i].Name == "":
-		case c.servers[i].node != nil && c.servers[i].node.record == nil: // its primary is not known
+		case c.servers[i].node != nil && c.servers[i].replication == nil: // its primary is not known
 		case c.set.Seed == "":
 			seen[i] = &findings{}
 		default:
@@ -109,14 +109,18 @@ func (c *Controller) examine(server int) (*findings, error) {
 		return nil, err
 	}
 	c.setRecord(g, c.set.Refuge, text)
-	if c.agreement.terms().notices || c.isDurable() || g.retired {
-		notice, err := c.callString(server, c.set.Refuge, "GET", state.NoticeKey)
-		if err != nil {
-			return nil, err
-		}
-		g.notice = notice != ""
+	if !c.agreement.terms().notices && !c.isDurable() && !g.retired {
+		err = c.findKeys(server, g)
+	} else {
+		uncounted := *g
+		readNotice := func() (string, error) { return c.callString(server, c.set.Refuge, "GET", state.NoticeKey) }
+		_, err = remote.AroundNotice(readNotice, func(hasNotice bool) error {
+			*g = uncounted
+			g.notice = hasNotice
+			return c.findKeys(server, g)
+		})
 	}
-	if err := c.findKeys(server, g); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	return g, nil

@@ -32,13 +32,6 @@ func (c *Controller) view() router.View {
 	return v
 }
 
-// serve makes every event loop use the current view.
-func (c *Controller) serve() {
-	c.recorder.prepare()
-	c.declare()
-	c.world.Serve(c.view(), c.serverUses())
-}
-
 // serverUses returns how event loops use each server in the current view. It also sets refugeUsed for each refuge to
 // which event loops can write in this view.
 func (c *Controller) serverUses() []state.Use {
@@ -50,7 +43,7 @@ func (c *Controller) serverUses() []state.Use {
 		uses[i] = state.Use{Listed: s.Listed, RunID: s.runID, Leftovers: s.leftovers, Recorded: s.state == rerouted && s.isRecorded()}
 		uses[i].Drained = s.drained
 		uses[i].Holdings = s.holdings()
-		uses[i].Replication = s.replication()
+		uses[i].Replication = s.replication
 		if s.state != up && s.Name != "" {
 			uses[i].Condition, uses[i].Down = s.published(), c.clause(i)
 		}
@@ -76,16 +69,14 @@ func (c *Controller) takeOut(i int, why state.Condition) {
 	c.world.TakeOut(i, reason)
 	s.state, s.condition, s.since = next, why, c.world.Now()
 	s.retry = s.since
-	if s.node != nil {
-		s.node.due = s.since
-	}
+	c.tellOut(i)
 	c.beginRecord(s)
 	c.serve()
 	switch {
 	case next == rerouted:
 		c.log(i).Warn("server is out, its keys are rerouted", "reason", "it "+reason, "epoch", c.epoch)
 	case s.node != nil:
-		c.log(i).Warn("primary is out", "reason", "it "+reason, "replicas_in_sync", len(s.replication().InSync()))
+		c.log(i).Warn("primary is out", "reason", "it "+reason, "replicas_in_sync", len(s.replication.InSync()))
 	default:
 		c.log(i).Warn("server is out, its keys are not rerouted", "reason", "it "+reason, "because", v.why)
 	}

@@ -143,9 +143,9 @@ func (f *Final) doubtWithoutMarker(member string, g *findings) state.Code {
 
 // Freeze prepares the end of rerouting: from now on, the keys of a server that fails are not rerouted. So the servers have the current
 // values of all their keys, and can be used without a Controller. Freeze returns a Refusal if they do not have them now, because a server
-// is out. It ignores the servers for which leaves returns true. wake has the same meaning as in Drain.
-func (c *Controller) Freeze(ctx context.Context, leaves func(state.Listed) bool, wake func()) error {
-	return c.earlyRequest(ctx, wake, func(c *Controller) error {
+// is out. It ignores the servers for which leaves returns true.
+func (c *Controller) Freeze(ctx context.Context, leaves func(state.Listed) bool) error {
+	return c.earlyRequest(ctx, func(c *Controller) error {
 		previous := c.set.Previous
 		if err := c.checkNoStrays(); err != nil && c.move == nil {
 			return err
@@ -187,17 +187,17 @@ func (c *Controller) checkAllInUse(leaves func(state.Listed) bool) error {
 }
 
 // Unfreeze undoes Freeze.
-func (c *Controller) Unfreeze(ctx context.Context, wake func()) error {
-	return c.earlyRequest(ctx, wake, func(c *Controller) error {
+func (c *Controller) Unfreeze(ctx context.Context) error {
+	return c.earlyRequest(ctx, func(c *Controller) error {
 		c.frozen = false
 		return nil
 	})
 }
 
 // HasLeftovers reports whether the Controller still deletes old copies of keys that belong to other servers now. If the list changed
-// again before that, keys could return to their old copies. wake has the same meaning as in Drain.
-func (c *Controller) HasLeftovers(ctx context.Context, wake func()) (found bool, err error) {
-	err = c.request(ctx, wake, func(c *Controller) error {
+// again before that, keys could return to their old copies.
+func (c *Controller) HasLeftovers(ctx context.Context) (found bool, err error) {
+	err = c.request(ctx, func(c *Controller) error {
 		found = c.hasLeftovers()
 		return nil
 	})
@@ -206,10 +206,11 @@ func (c *Controller) HasLeftovers(ctx context.Context, wake func()) (found bool,
 
 // Leave deletes the markers on the servers for which leaves returns true, and the keys in their refuges. From then on, Ringmain no
 // longer considers the data on these servers as its own. Call it just before the Controller ends, because the Controller does nothing
-// after that: it could write markers again. wake has the same meaning as in Drain.
-func (c *Controller) Leave(ctx context.Context, leaves func(state.Listed) bool, wake func()) error {
-	return c.earlyRequest(ctx, wake, func(c *Controller) error {
+// after that: it could write markers again.
+func (c *Controller) Leave(ctx context.Context, leaves func(state.Listed) bool) error {
+	return c.earlyRequest(ctx, func(c *Controller) error {
 		c.left = true
+		c.stopNodes(state.ErrStopping)
 		var errs []error
 		for i := range c.servers {
 			if s := &c.servers[i]; s.state == up && leaves(s.Listed) {
@@ -221,15 +222,15 @@ func (c *Controller) Leave(ctx context.Context, leaves func(state.Listed) bool, 
 }
 
 // Dismiss deletes the records that a failed move has left on the servers of the configuration, except for those in next. Call it before
-// Leave. wake has the same meaning as in Drain.
-func (c *Controller) Dismiss(ctx context.Context, next []state.Listed, wake func()) error {
-	return c.earlyRequest(ctx, wake, func(c *Controller) error {
+// Leave.
+func (c *Controller) Dismiss(ctx context.Context, next []state.Listed) error {
+	return c.earlyRequest(ctx, func(c *Controller) error {
 		c.dismissAllBut(next)
 		return nil
 	})
 }
 
-// dismissAllBut does the work of Dismiss on Run's goroutine.
+// dismissAllBut does the work of Dismiss in a task's turn.
 func (c *Controller) dismissAllBut(next []state.Listed) {
 	if !c.started || !c.records() {
 		return

@@ -12,60 +12,60 @@ import (
 
 // FleetSettings are the Settings that only a coordinator has.
 type FleetSettings struct {
-	// Resume says how the previous Controller of these proxies used the servers. The new Controller continues in the same
-	// way, and its first epoch is FirstEpoch. FirstEpoch must be higher than all earlier epochs. If Resume is nil, the
-	// Controller examines the servers to find out which data it can use.
-	Resume     []state.Planned
-	FirstEpoch uint64
-	// Resumed is the rest of the plan that a coordinator has found.
-	Resumed state.Declaration
-	// Lost reports whether another Controller may have replaced this one. It may be nil.
-	Lost func() bool
+	// Coordinator is the Controller's World. The Controller continues its latest plan.
+	Coordinator *coordination.Coordinator
 	// Busy reports whether a server may be executing a slow command. Returns and the requests of operators then wait, because
 	// they would fail, and could cost the command its reply. Busy may be nil.
 	Busy func() bool
 	// Silent reports whether most members do not reach the replica at an address. It may be nil.
 	Silent func(address string) bool
-	// Outsiders is OutsidersIn. If it is nil, the Controller does not search for them.
-	Outsiders func(clientList string) []state.Outsider
 	// File has the servers in the coordinator's configuration.
 	File []state.Listed
 	// Dissenter is nil unless the pool may take over from sidecars, see founding.go. It takes a reply to CLIENT LIST, and returns the host
 	// of a proxy that places keys otherwise than File, or "". untold is set if a proxy does not show how it places them.
 	Dissenter func(clientList string) (host string, untold bool)
-	// These are the methods of the Coordinator. They may be nil if Settings.Moves is.
-	Hush    func(on bool)
-	Restart func(state.Layout)
-	Rival   func() (certain, possible bool)
 }
 
 // fleet is the agreement of several proxies, through plans and permits. Its World is a Coordinator, and its successor has the plan.
 type fleet struct {
 	c   *Controller
 	set *FleetSettings
+	// planned says how the previous Controller of these proxies has used the servers, and resumed is the rest of its plan. If planned is
+	// nil, the start examines the servers to find out which data it can use.
+	planned []state.Planned
+	resumed state.Declaration
 	// restarted is set once the plan has turned out to be outdated.
 	restarted bool
 }
+
+func newFleet(c *Controller, set *FleetSettings) *fleet {
+	return &fleet{c: c, set: set, planned: set.Coordinator.Resume(), resumed: set.Coordinator.Resumed()}
+}
+
+// subscribeTime is how long the proxies get to subscribe on the new primary in a switchover. One that takes longer disconnects its
+// subscribers. After a failure, they subscribe during the wait for the permits.
+const subscribeTime = 400 * time.Millisecond
 
 // terms allows few seals, because each makes commands wait for more than a permit.
 func (*fleet) terms() terms {
 	return terms{
 		notices: true, stragglers: true, slowSteps: true,
-		maxSeals: 4, sealPause: 3 * time.Second, shortestWait: 15 * poll,
+		maxSeals: 4, sealPause: 3 * time.Second, shortestPause: 10 * poll, shortestWait: 15 * poll,
+		subscribeTime: subscribeTime,
 	}
 }
 
-// resume continues to use the servers as the previous Controller did, see FleetSettings.Resume.
+// resume continues to use the servers as the previous Controller did.
 func (a *fleet) resume() bool {
-	if a.set.Resume == nil || a.restarted {
+	if a.planned == nil || a.restarted {
 		return false
 	}
 	c := a.c
-	c.id = a.set.Resumed.ID
-	c.epoch = max(a.set.FirstEpoch, a.set.Resumed.Epoch+1)
-	for i, p := range a.set.Resume {
-		if n := c.nodeIn(i); n != nil {
-			n.use(p.Replication)
+	c.id = a.resumed.ID
+	c.epoch = max(a.set.Coordinator.Term()<<20, a.resumed.Epoch+1) // higher than all of earlier coordinators
+	for i, p := range a.planned {
+		if c.nodeIn(i) != nil {
+			c.servers[i].replication = p.Replication
 		}
 	}
 	var seen []*findings
@@ -79,7 +79,7 @@ func (a *fleet) resume() bool {
 	}
 	c.ensureID()
 	now := c.world.Now()
-	for i, p := range a.set.Resume {
+	for i, p := range a.planned {
 		s := &c.servers[i]
 		s.state, s.condition, s.since, s.runID = up, state.Condition{Code: state.InUse}, now, p.RunID
 		s.dirty, s.drained, s.leftovers, s.marker = p.Dirty, p.Drained, p.Leftovers, unknownMarker
@@ -88,7 +88,7 @@ func (a *fleet) resume() bool {
 		s.emptiedAt = p.EmptiedAt
 		s.restartedAt = p.RestartedAt
 		s.foreign = p.Foreign
-		s.hadKeys = p.Weight == 0 && p.Leftovers && a.set.Resumed.Intent == nil
+		s.hadKeys = p.Weight == 0 && p.Leftovers && a.resumed.Intent == nil
 		switch {
 		case p.Rerouted:
 			s.state, s.condition = rerouted, p.Condition
@@ -96,7 +96,7 @@ func (a *fleet) resume() bool {
 			s.state, s.condition = unserved, p.Condition
 		}
 		if s.state != up {
-			c.recorder.resume(s, &p, a.set.Resume)
+			c.recorder.resume(s, &p, a.planned)
 		}
 		s.refugeUsed = s.state == up && !c.isDurable() // the previous Controller may have used the refuge
 		if p.Name == "" {
@@ -105,7 +105,7 @@ func (a *fleet) resume() bool {
 			c.known[c.member(i)] = true
 		}
 	}
-	c.inherited, c.intent, c.startup.followed = a.set.Resumed.Intent, a.set.Resumed.Intent, c.epoch
+	c.inherited, c.intent, c.startup.followed = a.resumed.Intent, a.resumed.Intent, c.epoch
 	if c.records() {
 		a.resumeProof(seen)
 		c.revoke() // the previous coordinator may have ended between the markers of a switch and its plan
@@ -119,10 +119,12 @@ func (a *fleet) resume() bool {
 	return true
 }
 
-func (a *fleet) hush(on bool) {
-	if a.set.Hush != nil {
-		a.set.Hush(on)
-	}
+func (a *fleet) hush(on bool) { a.set.Coordinator.Hush(on) }
+func (a *fleet) awaitStart()  { a.set.Coordinator.Refresh() }
+
+func (a *fleet) awaitPlan() {
+	ctx := a.c.context()
+	a.c.mon.Unlocked(func() { a.set.Coordinator.AwaitNotices(ctx) })
 }
 
 // arrange puts the servers into slots in their order, because a plan has no other.
@@ -139,7 +141,7 @@ func (*fleet) arrange(l state.Layout) state.Layout {
 func (*fleet) findLimits([]*findings) outLimits { return noLimits }
 func (*fleet) renewLimits()                     {}
 func (*fleet) wrote(*state.Marker) bool         { return true }
-func (a *fleet) lost() bool                     { return a.set.Lost != nil && a.set.Lost() }
+func (a *fleet) lost() bool                     { return a.set.Coordinator.Lost() }
 
 // mayHaveMarker accepts any marker of the same process while the coordinator does not know which to expect: it has not inspected
 // the server yet, or the server has failed while it got a new marker.
@@ -155,21 +157,19 @@ func (a *fleet) findsBusy() bool {
 		return false
 	}
 	c := a.c
-	for i := range c.servers {
-		if c.servers[i].state != up {
-			continue
-		}
-		if _, err := c.call(i, c.set.Refuge, "GET", state.MarkerKey); err != nil && a.set.Busy() {
-			return true
-		}
+	var calls []remote.Call
+	for _, i := range c.inUse() {
+		calls = append(calls, remote.Call{Server: i, Database: c.set.Refuge, Args: []string{"GET", state.MarkerKey}})
 	}
-	return false
+	c.callAll(calls)
+	fails := func(k remote.Call) bool {
+		_, err := k.Result()
+		return err != nil
+	}
+	return slices.ContainsFunc(calls, fails) && a.set.Busy()
 }
 
 func (a *fleet) findsSilent(address string) bool { return a.set.Silent == nil || a.set.Silent(address) }
-
-// finishCommands has nothing to do, because the commands have had the time of a permit.
-func (*fleet) finishCommands(int) {}
 
 func (a *fleet) mayDrainDurable() error {
 	if n := a.c.count(); a.c.countInUse() <= coordination.Quorum(n, true) {
@@ -232,18 +232,12 @@ func (a *fleet) closes(conn remote.Conn) bool {
 }
 
 func (a *fleet) othersAreBack() bool {
-	if a.set.Rival == nil {
-		return true
-	}
-	certain, possible := a.set.Rival()
+	certain, possible := a.set.Coordinator.Rival()
 	return certain || !possible
 }
 
 func (a *fleet) checkAlone() error {
-	if a.set.Rival == nil {
-		return nil
-	}
-	if certain, _ := a.set.Rival(); certain {
+	if certain, _ := a.set.Coordinator.Rival(); certain {
 		return state.Refused("no key moves while proxies with another topology.store or prefix use the same servers: give all the same store")
 	}
 	return nil

@@ -78,7 +78,7 @@ func (u *startup) findDissent(peeked []*findings) *state.Condition {
 		switch {
 		case s.Name == "":
 			continue
-		case g == nil && s.node != nil && s.node.record == nil:
+		case g == nil && s.node != nil && s.replication == nil:
 			waits := s.condition.AsCauseOf(state.NodeWaits)
 			waits.Node = s.Name
 			return &waits

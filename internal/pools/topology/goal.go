@@ -15,14 +15,13 @@ var ErrOverruled = state.Refused("ringmain servers has changed the list in the m
 
 // Approach takes the next step towards a goal, unless leftovers are still being deleted. It returns what remains, or nil if the
 // goal is reached. If the step fails, the error is also in the Trouble of the result. After any other error, the result is nil.
-// wake has the same meaning as in Drain.
-func (c *Controller) Approach(ctx context.Context, g state.Goal, wake func()) (*state.Goal, error) {
+func (c *Controller) Approach(ctx context.Context, g state.Goal) (*state.Goal, error) {
 	type result struct {
 		rest *state.Goal
 		err  error
 	}
 	var r result
-	if err := c.request(ctx, wake, func(c *Controller) error { r.rest, r.err = c.approach(g); return nil }); err != nil {
+	if err := c.request(ctx, func(c *Controller) error { r.rest, r.err = c.approach(g); return nil }); err != nil {
 		return nil, err
 	}
 	if errors.Is(r.err, state.ErrStopping) {
@@ -31,7 +30,7 @@ func (c *Controller) Approach(ctx context.Context, g state.Goal, wake func()) (*
 	return r.rest, r.err
 }
 
-// approach does the work of Approach on Run's goroutine.
+// approach does the work of Approach in a task's turn.
 func (c *Controller) approach(g state.Goal) (rest *state.Goal, err error) {
 	if !g.LeadsThrough(c.list()) {
 		return nil, ErrOverruled

@@ -199,7 +199,7 @@ func (u *startup) setObstacle(o *state.Condition) {
 		c.set.Log.Error(text, "pool", c.set.Pool)
 	}
 	for i := range c.servers {
-		if n := c.servers[i].node; o.YieldsToAdoption() && n != nil && n.record == nil {
+		if n := c.servers[i].node; o.YieldsToAdoption() && n != nil && c.servers[i].replication == nil {
 			continue // each attempt to start would set and log its own condition again
 		}
 		c.servers[i].condition = *o

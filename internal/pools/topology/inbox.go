@@ -7,12 +7,17 @@ import (
 	"ringmain/internal/pools/state"
 )
 
-// inbox has what other goroutines pass to Run.
+// inbox has what other goroutines pass to Run. It has a lock of its own, so that an event loop never waits for the Controller.
 type inbox struct {
+	// wake is called after each change that a task may wait for.
+	wake func()
+
 	mu       sync.Mutex
 	reports  []report // by slot
 	requests []*request
 	stopped  bool // Run has ended
+	// news is set if the next step is due at once, and nodeNews if a report has changed since the nodes have been told.
+	news, nodeNews bool
 }
 
 // report is what health checks and connections have found out about a server.
@@ -21,13 +26,15 @@ type report struct {
 	changed bool            // a connection has reached a new process, so the server was restarted
 }
 
-// request is a request from an operator.
+// request is a request from an operator, or anything else whose end somebody waits for.
 type request struct {
 	do   func(*Controller) error
 	done chan struct{} // closed when err is set
 	err  error
-	// early is set if Run also executes the request before the first view is in use.
+	// early is set if it is also executed before the first view is in use, and during a move.
 	early bool
+	// node is the name of the node if it asks for a failover, and otherwise "".
+	node string
 }
 
 func newRequest(do func(*Controller) error, early bool) *request {
@@ -39,24 +46,68 @@ func (r *request) finish(err error) {
 	close(r.done)
 }
 
-// HealthChanged tells the Controller the result of the health checks: why a server is down, or no condition if it is
-// up. After the call, the caller must make World.Wait return.
-func (c *Controller) HealthChanged(server int, down state.Condition) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if server < len(c.reports) {
-		c.reports[server].down = down
+func (r *request) isFinished() bool {
+	select {
+	case <-r.done:
+		return true
+	default:
+		return false
 	}
 }
 
+func anyRequest(*request) bool { return true }
+
+// HealthChanged tells the Controller the result of the health checks: why a server is down, or no condition if it is up. It does not wait.
+func (in *inbox) HealthChanged(server int, down state.Condition) {
+	in.editReport(server, func(r *report) { r.down = down })
+}
+
 // ProcessChanged tells the Controller that a server was restarted. Call it when a connection has reached a process with
-// a new run id. After the call, the caller must make World.Wait return.
-func (c *Controller) ProcessChanged(server int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if server < len(c.reports) {
-		c.reports[server].changed = true
+// a new run id. It does not wait.
+func (in *inbox) ProcessChanged(server int) {
+	in.editReport(server, func(r *report) { r.changed = true })
+}
+
+func (in *inbox) editReport(slot int, edit func(*report)) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if slot >= len(in.reports) {
+		return
 	}
+	before := in.reports[slot]
+	if edit(&in.reports[slot]); in.reports[slot] != before {
+		in.news, in.nodeNews = true, true
+		in.wake()
+	}
+}
+
+// addNews makes the next step due at once.
+func (in *inbox) addNews() {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.news = true
+	in.wake()
+}
+
+// takeNews reports whether anything has happened since the previous call that needs a step.
+func (in *inbox) takeNews() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	news := in.news
+	in.news = false
+	return news
+}
+
+func (in *inbox) hasNodeNews() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.nodeNews
+}
+
+func (in *inbox) takeNodeNews() {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.nodeNews = false
 }
 
 // takeReports adds the reports to those in latest, which has an element for each slot.
@@ -70,7 +121,16 @@ func (in *inbox) takeReports(latest []report) {
 	}
 }
 
-// down returns why a server is down now.
+// takeChanged reports whether a server has been restarted since this was last asked.
+func (in *inbox) takeChanged(slot int) bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	changed := in.reports[slot].changed
+	in.reports[slot].changed = false
+	return changed
+}
+
+// down returns the present reason why a server is down, or zero.
 func (in *inbox) down(slot int) state.Condition {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -97,25 +157,22 @@ func (in *inbox) enqueue(r *request) (added bool) {
 	defer in.mu.Unlock()
 	if !in.stopped {
 		in.requests = append(in.requests, r)
+		in.news = in.news || r.early
+		in.wake()
 	}
 	return !in.stopped
 }
 
-// withdraw removes a request, unless Run has begun it.
+// withdraw removes a request, unless it has begun. r may be nil.
 func (in *inbox) withdraw(r *request) (removed bool) {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	i := slices.Index(in.requests, r)
-	if i >= 0 {
-		in.requests = slices.Delete(in.requests, i, i+1)
-	}
-	return i >= 0
+	return in.nextRequest(func(other *request) bool { return other == r }) != nil
 }
 
-func (in *inbox) hasRequests() bool {
+// hasRequest reports whether a request in the queue meets a condition.
+func (in *inbox) hasRequest(meets func(*request) bool) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return len(in.requests) > 0
+	return slices.ContainsFunc(in.requests, meets)
 }
 
 // refuseRequests makes enqueue fail from now on.
@@ -125,11 +182,11 @@ func (in *inbox) refuseRequests() {
 	in.stopped = true
 }
 
-// nextRequest removes the oldest request from the queue, and returns it. If onlyEarly is set, it ignores all requests that are not early.
-func (in *inbox) nextRequest(onlyEarly bool) *request {
+// nextRequest removes the oldest request that meets a condition from the queue, and returns it. It returns nil if there is none.
+func (in *inbox) nextRequest(meets func(*request) bool) *request {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	i := slices.IndexFunc(in.requests, func(r *request) bool { return r.early || !onlyEarly })
+	i := slices.IndexFunc(in.requests, meets)
 	if i < 0 {
 		return nil
 	}

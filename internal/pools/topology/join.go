@@ -115,7 +115,7 @@ func (a *attempt) mayJoin(g *findings, new state.Listed) error {
 	}
 	s := a.candidate(g, new)
 	s.IsMember = twin >= 0
-	s.IsReplica = !s.IsMember && c.set.Ask != nil && c.set.Ask(new.Address).Replica
+	s.IsReplica = !s.IsMember && c.set.Ask != nil && c.askProcess(new.Address).Replica
 	s.wasMember = s.wasMember || !c.records() && c.known[memberOf(new)]
 	switch s.Admission() {
 	case Admitted:
@@ -151,11 +151,12 @@ func (a *attempt) join(i int) error {
 	c.makeSlot(i)
 	new.Weight = 0
 	c.latest[i] = report{}
-	new, located, err := c.locateNew(i, new)
+	located, err := c.locateNew(i, new)
 	if err != nil {
 		return err
 	}
-	c.lists.Connect(i, new)
+	new = located.Listed
+	c.world.Connect(i, new)
 	mayBeOut := a.move.insists && !a.move.keeps
 	g, err := c.examine(i)
 	switch {
@@ -167,14 +168,15 @@ func (a *attempt) join(i int) error {
 		err = state.Refused(fmt.Sprintf("the server at %s cannot be used: %v. Check that it runs and accepts Ringmain's login", new.Address, err))
 	}
 	if err != nil {
-		c.lists.Connect(i, state.Listed{})
+		c.world.Connect(i, state.Listed{})
 		return err
 	}
-	c.servers[i] = server{Listed: new, state: unserved, condition: state.Condition{Code: state.NotInUseYet}, since: c.world.Now(), node: located}
+	located.condition, located.since = state.Condition{Code: state.NotInUseYet}, c.world.Now()
+	c.servers[i] = located
 	if err := c.announce(); err != nil {
 		c.servers[i] = server{state: unserved}
 		c.serve()
-		c.lists.Connect(i, state.Listed{})
+		c.world.Connect(i, state.Listed{})
 		return err
 	}
 	if g != nil && a.replaced >= 0 && a.joinWithData(i, g) {

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -24,20 +25,45 @@ func (c *Controller) writeMarker(server int, epoch uint64) error {
 
 // writeMarkers is writeMarker for several servers, in no particular order. It returns an error or nil for each.
 func (c *Controller) writeMarkers(markers *markers, slots []int) []error {
+	return c.writeMarkersWith(&c.caller, markers, slots)
+}
+
+func (c *Controller) writeMarkersWith(via *caller, markers *markers, slots []int) []error {
 	calls := make([]remote.Call, len(slots))
 	for n, i := range slots {
-		calls[n] = remote.Call{Server: i, Database: c.set.Refuge, Args: []string{"SET", state.MarkerKey, markers.of(i, &c.servers[i])}}
-		c.servers[i].marker = unknownMarker
+		calls[n] = c.markerCall(i, markers.of(i, &c.servers[i]))
 	}
 	defer c.pin(slots...)()
-	c.callAll(calls)
-	errs := make([]error, len(slots))
+	return c.sendMarkers(via, calls)
+}
+
+// writeDraft writes the marker that a server of a durable pool would have if its slot were like draft. The slot stays as it is.
+func (c *Controller) writeDraft(ctx context.Context, slot int, draft server) error {
+	present := c.servers[slot]
+	c.servers[slot] = draft
+	call := c.markerCall(slot, c.markerOf(slot, c.epoch))
+	defer c.pin(slot)()
+	c.servers[slot] = present
+	return c.sendMarkers(&caller{c.world.within(ctx)}, []remote.Call{call})[0]
+}
+
+func (c *Controller) markerCall(slot int, text string) remote.Call {
+	return remote.Call{Server: slot, Database: c.set.Refuge, Args: []string{"SET", state.MarkerKey, text}}
+}
+
+// sendMarkers makes some results of markerCall at the same time, and returns an error or nil for each.
+func (c *Controller) sendMarkers(via *caller, calls []remote.Call) []error {
+	for _, k := range calls {
+		c.servers[k.Server].marker = unknownMarker
+	}
+	via.callAll(calls)
+	errs := make([]error, len(calls))
 	for n, k := range calls {
 		text := k.Args[2]
 		_, err := k.Result()
 		var refused remote.ReplyError
 		if errors.As(err, &refused) && strings.HasPrefix(string(refused), "OOM ") {
-			_, err = c.callInteger(k.Server, k.Database, "EVAL", replaceMarker, "1", state.MarkerKey, text)
+			_, err = via.callInteger(k.Server, k.Database, "EVAL", replaceMarker, "1", state.MarkerKey, text)
 		}
 		if err == nil {
 			c.servers[k.Server].marker = text
@@ -47,12 +73,9 @@ func (c *Controller) writeMarkers(markers *markers, slots []int) []error {
 	return errs
 }
 
-// markAll is markOthers for all servers that are up, at the same time if the World can. Only a switch may use it, because its
-// markers are valid in any order.
+// markAll is markOthers for all servers that are up, at the same time. Only a switch may use it, because its markers are valid in any
+// order.
 func (c *Controller) markAll() error {
-	if _, atOnce := c.world.(Batches); !atOnce {
-		return c.markOthers(-1, c.epoch)
-	}
 	slots := c.inUse()
 	for n, err := range c.writeMarkers(c.markersOf(c.epoch), slots) {
 		if err != nil {
@@ -110,7 +133,7 @@ func (all *markers) of(slot int, s *server) string {
 	m.Origin = s.origin.epoch
 	if m.Layout != nil {
 		m.Self = slices.Index(all.slots, slot)
-		m.Replication = s.replication()
+		m.Replication = s.replication
 	}
 	return m.Encode()
 }
@@ -143,10 +166,16 @@ func (c *Controller) records() bool {
 // there, a later start could still take the switch for complete.
 func (c *Controller) revoke() {
 	c.epoch++
-	for i := range c.servers {
-		if s := &c.servers[i]; s.state == up && c.writeMarker(i, c.epoch) != nil {
+	ctx, cancel := c.outlastInterruption()
+	defer cancel()
+	asked := slices.DeleteFunc(c.inUse(), func(i int) bool { return c.servers[i].isGoingOut() })
+	errs := c.writeMarkersWith(&caller{c.world.within(ctx)}, c.markersOf(c.epoch), asked)
+	for _, i := range c.inUse() {
+		if k := slices.Index(asked, i); k < 0 || errs[k] != nil {
+			s := &c.servers[i]
 			s.state, s.condition, s.since = unserved, state.Condition{Code: state.MarkerUnconfirmed}, c.world.Now()
 			c.beginRecord(s)
+			c.tellOut(i)
 			c.publishStatus(i)
 		}
 	}

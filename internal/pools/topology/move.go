@@ -3,6 +3,7 @@ package topology
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"time"
 
 	"ringmain/internal/pools/move"
@@ -12,7 +13,7 @@ import (
 // A plannedMove changes the layout, in one attempt or several. attempt.go has the steps of an attempt, copy.go the copy of the keys,
 // and switch.go the switch. Package move does the copying, and its DESIGN.md has the protocol.
 
-// Moves is what a Controller needs to keep keys. Its functions are called on Run's goroutine.
+// Moves is what a Controller needs to keep keys. Any goroutine may call its functions.
 type Moves struct {
 	Board *move.Board
 	// Open is move.Open. It completes the Way to each server, of which only the address and the name are set.
@@ -54,8 +55,7 @@ type change struct {
 	drains bool
 }
 
-// plannedMove is a change of the layout that is in progress. It runs on Run's goroutine, and lets the Controller tend the servers
-// whenever it waits.
+// plannedMove is a change of the layout that is in progress. It is part of a request, and ends its turn whenever it waits.
 type plannedMove struct {
 	// what names the move for operators. intent is as in Declaration.
 	what   string
@@ -179,14 +179,18 @@ func (m *plannedMove) try() error {
 		return err
 	}
 	a := &attempt{c: m.c, move: m, change: ch}
-	return a.run()
+	err = a.run()
+	if isFinal := errors.Is(err, state.ErrStopping) || outcomeOf(err) != move.Failed; !isFinal && m.c.turns.isInterrupted() {
+		return fmt.Errorf("no key has moved: %w", errInterrupted) // err may blame a server for that
+	}
+	return err
 }
 
 // awaitRecovery pauses, and waits a while longer if fewer servers are up than answering.
 func (m *plannedMove) awaitRecovery(answering int) error {
 	c := m.c
 	began := c.world.Now()
-	return m.tendUntil(func() bool {
+	return m.await(func() bool {
 		waited := c.world.Now().Sub(began)
 		return waited > min(c.set.Interval, time.Second) && c.countUp() >= answering || waited > recovery
 	})
@@ -236,13 +240,12 @@ func isPassing(err error) bool {
 // unfinished is the error for a change that has left work for an operator.
 type unfinished struct{ error }
 
-// tendUntil looks after the servers until a condition holds. Requests wait meanwhile.
-func (m *plannedMove) tendUntil(done func() bool) error {
+// await lets the others have their turns until a condition holds, which it checks in a turn of its own. Requests wait meanwhile.
+func (m *plannedMove) await(done func() bool) error {
 	c := m.c
-	for {
-		c.step()
+	for c.pause(0); ; c.pause(poll) {
 		switch {
-		case c.left || c.agreement.lost():
+		case c.isStopping():
 			return state.ErrStopping
 		case m.keeps && c.set.Moves.Board.Cancelled():
 			return ErrCancelled
@@ -250,13 +253,6 @@ func (m *plannedMove) tendUntil(done func() bool) error {
 			return ErrSuperseded
 		case done():
 			return nil
-		}
-		at := c.next()
-		if soon := c.world.Now().Add(poll); soon.Before(at) {
-			at = soon
-		}
-		if !c.world.Wait(at) {
-			return state.ErrStopping
 		}
 	}
 }
@@ -266,7 +262,7 @@ func (m *plannedMove) tendUntil(done func() bool) error {
 func (m *plannedMove) awaitSweep() error {
 	c := m.c
 	var out error
-	err := m.tendUntil(func() bool {
+	err := m.await(func() bool {
 		if !c.needsSweep() {
 			return true
 		}

@@ -58,8 +58,14 @@ func (c *Controller) continues(address, own, former, runID string) bool {
 	if c.set.Ask == nil {
 		return false
 	}
-	p := c.set.Ask(address)
-	return p.RunID == own && p.Continues(runID, func() Process { return c.set.Ask(former) })
+	p := c.askProcess(address)
+	return p.RunID == own && p.Continues(runID, func() Process { return c.askProcess(former) })
+}
+
+// askProcess is Settings.Ask.
+func (c *Controller) askProcess(address string) (p Process) {
+	c.mon.Unlocked(func() { p = c.set.Ask(address) })
+	return p
 }
 
 // formerAddress returns the address that a marker has for a server's name, or "" if it has none or the present one.
@@ -78,7 +84,7 @@ func formerAddress(m *state.Marker, s state.Listed) (former string) {
 // traceOrigin makes the marker of a promoted replica valid if the replica has every write of its former primary.
 func (c *Controller) traceOrigin(i int, g *findings) {
 	s := c.servers[i].Listed
-	if r := c.servers[i].replication(); r != nil {
+	if r := c.servers[i].replication; r != nil {
 		if r.Former != "" && g.runID == r.Primary && g.marker.RunID == r.Former {
 			g.origin = r.Former
 		}

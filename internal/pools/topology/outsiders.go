@@ -17,16 +17,13 @@ import (
 func (*sole) findOutsiders() ([]state.Outsider, error) { return nil, nil }
 
 func (a *fleet) findOutsiders() (found []state.Outsider, err error) {
-	if a.set.Outsiders == nil {
-		return nil, nil
-	}
 	c := a.c
 	for _, i := range c.inUse() {
 		list, err := c.callString(i, homeDatabase, "CLIENT", "LIST")
 		if err != nil {
 			return found, fmt.Errorf("node %q: %w", c.servers[i].Name, err)
 		}
-		found = coordination.MergeOutsiders(found, a.set.Outsiders(list))
+		found = coordination.MergeOutsiders(found, coordination.OutsidersIn(list))
 	}
 	return found, nil
 }
@@ -87,7 +84,7 @@ func (m *plannedMove) awaitFollowers() error {
 	if m.c.intent != nil {
 		m.c.agreement.commitRequests() // the wait can outlast this coordinator
 	}
-	return cmp.Or(m.tendUntil(m.allFollow), errOutsiders)
+	return cmp.Or(m.await(m.allFollow), errOutsiders)
 }
 
 // checkFollowers is the last search before a switch, while commands wait.

@@ -14,9 +14,9 @@ var ErrSuperseded = state.Refused("a reload has changed the servers again")
 
 // Reach gives the pool of a sole proxy the layout in its configuration, in one move. The layout can differ from that in Settings, and
 // from call to call. If abandons is set, the keys of leaving servers that are out are given up. If ctx ends with the cause
-// ErrSuperseded, a move that has not begun its switch is cancelled. wake has the same meaning as in Drain.
-func (c *Controller) Reach(ctx context.Context, file state.Layout, abandons bool, wake func()) error {
-	return c.moveRequest(ctx, wake, func(c *Controller) error {
+// ErrSuperseded, a move that has not begun its switch is cancelled.
+func (c *Controller) Reach(ctx context.Context, file state.Layout, abandons bool) error {
+	return c.moveRequest(ctx, func(c *Controller) error {
 		c.setFile(file.Servers)
 		superseded := func() bool { return errors.Is(context.Cause(ctx), ErrSuperseded) }
 		if err := c.reachReplicas(file.Servers, superseded); err != nil {
@@ -69,9 +69,9 @@ func (c *Controller) changeTo(file state.Layout, abandoned map[string]bool) (*ch
 }
 
 // AwaitStart waits until the Controller has tried to start. It returns a Refusal if that has failed, and keys still have to move
-// to the layout in the configuration. wake has the same meaning as in Drain.
-func (c *Controller) AwaitStart(ctx context.Context, file state.Layout, wake func()) error {
-	return c.earlyRequest(ctx, wake, func(c *Controller) error {
+// to the layout in the configuration.
+func (c *Controller) AwaitStart(ctx context.Context, file state.Layout) error {
+	return c.earlyRequest(ctx, func(c *Controller) error {
 		if c.started || c.layout().Reaches(file) {
 			return nil
 		}

@@ -194,11 +194,12 @@ func (u *startup) follow(l state.Layout) (changed bool) {
 	for i, s := range next.Servers {
 		if c.makeSlot(i); c.servers[i].Address != s.Address {
 			c.servers[i] = server{state: unserved, condition: state.Condition{Code: state.NotInUseYet}}
-			c.lists.Connect(i, s)
+			c.world.Connect(i, s)
 		}
 		c.servers[i].Listed, c.servers[i].vacated = s, slices.Contains(next.Vacated, i)
 		if s.Replicas == "" {
 			c.servers[i].node = nil
+			c.servers[i].replication = nil
 		}
 	}
 	c.hashing, c.order = next.Hashing, next.Order

@@ -8,7 +8,7 @@ import (
 )
 
 // recorder keeps the record of each server that is out. Only New chooses the implementation: loopRecords for a sole proxy,
-// refugeRecords for a fleet, and noRecords for a durable pool. The methods run on Run's goroutine.
+// refugeRecords for a fleet, and noRecords for a durable pool. The methods run in a task's turn.
 type recorder interface {
 	// begin is called when a server has gone out. resume is called instead if it is out in the plan that a coordinator has found.
 	begin(s *server)

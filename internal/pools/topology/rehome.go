@@ -31,13 +31,13 @@ func (e *errand) rehome(outside []source) (*move.Strays, error) {
 			}
 		}
 	}
-	copier, err := c.set.Moves.Open(job)
+	copier, err := c.openCopier(job)
 	if err != nil {
 		return nil, err
 	}
 	homing := copier.Homing(plain, passes, e.order.Preview)
 	err = e.makeRounds(homing)
-	copier.Close()
+	c.closeCopier(copier)
 	if err != nil && !e.order.Preview {
 		for _, i := range c.inUse() {
 			_ = e.removeStaged(i) // these keys also expire
@@ -64,7 +64,7 @@ func (e *errand) homeJob(outside []source) (move.Job, []source) {
 			Name: s.Name, RunID: s.runID, Gives: inUse, Takes: inUse && layout.HasKeys(i), Out: !inUse,
 			Way: move.Way{Address: s.Address, Name: remote.NamePrefix + c.set.Incarnation + remote.CopierSuffix},
 		})
-		job.Servers[i].Traits, job.Servers[i].Replicas = s.node.copyTraits()
+		job.Servers[i].Traits, job.Servers[i].Replicas = c.copyTraits(i)
 		if inUse {
 			spared := layout.HasKeys(i) && slices.Contains(e.order.Spare, s.Name)
 			sources = append(sources, source{Source: move.Source{Server: i, Spared: spared}, origin: s.origin})
@@ -95,6 +95,9 @@ func (e *errand) removeStaged(i int) error {
 
 func (e *errand) makeRounds(homing *move.Homing) error {
 	c := e.c
+	if c.states() != e.states {
+		return errStatesChanged
+	}
 	// As in a move, this also proves that the copier's connections had their names while this coordinator had the role.
 	evicted, err := e.evictions(c.inUse())
 	if err != nil {

@@ -9,32 +9,14 @@ import (
 
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/state"
-	"ringmain/router"
 )
 
-// Lists has the methods that a Controller needs to change the list of servers. Its World implements them.
-type Lists interface {
-	// Connect puts a new server into a server slot, so that later calls for this slot go to the new server. If to.Name is
-	// "", the slot is empty from now on.
-	Connect(server int, to state.Listed)
-	// Declare sets what the following calls of Announce and World.Serve pass on, besides their arguments.
-	Declare(state.Declaration)
-	// Announce tells all proxies which servers and which view will be used next, so that they stop using the places that
-	// keys will leave. It returns when no proxy uses these places any more. World.Serve then completes the change, or
-	// cancels it. After an error, it must cancel it.
-	Announce(servers []state.Use, view router.View) error
-	// CloseOlder closes old connections to a server: all connections for clients' commands that may have been opened before the
-	// last change that gave keys to other servers.
-	CloseOlder(server int) error
-}
-
-// ChangeList changes the list of servers. It returns when the new list is in use, and the keys have moved. A call of wake must make World.Wait
-// return.
-func (c *Controller) ChangeList(ctx context.Context, change state.ListChange, wake func()) error {
+// ChangeList changes the list of servers. It returns when the new list is in use, and the keys have moved.
+func (c *Controller) ChangeList(ctx context.Context, change state.ListChange) error {
 	if change.Action == state.FailOver {
-		return c.failOver(ctx, change.Name, change.Failover, wake)
+		return c.failOver(ctx, change.Name, change.Failover)
 	}
-	return c.moveRequest(ctx, wake, func(c *Controller) error { return c.changeList(change, false) })
+	return c.moveRequest(ctx, func(c *Controller) error { return c.changeList(change, false) })
 }
 
 // changeList takes one step in a fleet. If byFiles is not set, an operator has asked for it, and so gives up the keys of a leaving server

@@ -7,25 +7,25 @@ import (
 	"fmt"
 
 	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
 )
 
 // Drain takes a server out of use for maintenance: pending commands finish, and the other servers
-// take over its keys. It returns when no event loop uses the server any more. A call of wake must
-// make World.Wait return.
-func (c *Controller) Drain(ctx context.Context, server int, wake func()) error {
-	return c.moveRequest(ctx, wake, func(c *Controller) error { return c.drain(server) })
+// take over its keys. It returns when no event loop uses the server any more.
+func (c *Controller) Drain(ctx context.Context, server int) error {
+	return c.moveRequest(ctx, func(c *Controller) error { return c.drain(server) })
 }
 
 // Undrain puts a drained server back into use. It returns nil when the server is in use, or an error if the server cannot be
-// used yet. wake has the same meaning as in Drain.
-func (c *Controller) Undrain(ctx context.Context, server int, wake func()) error {
-	return c.moveRequest(ctx, wake, func(c *Controller) error { return c.undrain(server) })
+// used yet.
+func (c *Controller) Undrain(ctx context.Context, server int) error {
+	return c.moveRequest(ctx, func(c *Controller) error { return c.undrain(server) })
 }
 
 // Adopt lets the pool use all servers that wait for a decision about their data. If empty is true, this data is deleted
-// first. wake has the same meaning as in Drain.
-func (c *Controller) Adopt(ctx context.Context, empty bool, wake func()) error {
+// first.
+func (c *Controller) Adopt(ctx context.Context, empty bool) error {
 	o := c.startup.obstacle.Load()
 	if o != nil && !o.YieldsToAdoption() {
 		return state.Refused("there is nothing to adopt, because " + advice.Obstacle(advice.Subject{Pool: c.set.Pool}, *o))
@@ -34,12 +34,12 @@ func (c *Controller) Adopt(ctx context.Context, empty bool, wake func()) error {
 		return state.Refused("--empty deletes nothing before the pool has started. It waits, because " + advice.Obstacle(advice.Subject{Pool: c.set.Pool}, *o))
 	}
 	if o != nil || c.startup.undecided.Load() && c.isDurable() && !empty {
-		return c.earlyRequest(ctx, wake, func(c *Controller) error {
+		return c.earlyRequest(ctx, func(c *Controller) error {
 			c.startup.operatorDecides = true
 			return nil
 		})
 	}
-	return c.request(ctx, wake, func(c *Controller) error { return c.adopt(empty) })
+	return c.request(ctx, func(c *Controller) error { return c.adopt(empty) })
 }
 
 // StartAwaitsAdoption reports whether the start waits for something that Adopt overrules. Any goroutine may call it.
@@ -51,9 +51,9 @@ func (c *Controller) StartAwaitsAdoption() bool {
 }
 
 // Idle returns nil as soon as the Controller can begin a request. forced is set for one that even a start that waits
-// accepts. wake has the same meaning as in Drain.
-func (c *Controller) Idle(ctx context.Context, forced bool, wake func()) error {
-	return c.await(ctx, wake, newRequest(func(*Controller) error { return nil }, forced))
+// accepts.
+func (c *Controller) Idle(ctx context.Context, forced bool) error {
+	return c.await(ctx, newRequest(func(*Controller) error { return nil }, forced))
 }
 
 // ErrWithdrawn is the error for a request whose context has ended before the request was begun. It is never executed.
@@ -62,21 +62,20 @@ var ErrWithdrawn = errors.New("the request could not be begun in time, and is wi
 
 // request passes f to Run, waits until Run has called it, and returns its result. If ctx ends, request returns ErrWithdrawn,
 // or the error of ctx if Run has already begun to call f.
-func (c *Controller) request(ctx context.Context, wake func(), f func(*Controller) error) error {
-	return c.await(ctx, wake, newRequest(f, false))
+func (c *Controller) request(ctx context.Context, f func(*Controller) error) error {
+	return c.await(ctx, newRequest(f, false))
 }
 
 // earlyRequest is like request, but Run also calls f before the first view is in use, and after ctx has ended.
-func (c *Controller) earlyRequest(ctx context.Context, wake func(), f func(*Controller) error) error {
-	return c.await(ctx, wake, newRequest(f, true))
+func (c *Controller) earlyRequest(ctx context.Context, f func(*Controller) error) error {
+	return c.await(ctx, newRequest(f, true))
 }
 
-func (c *Controller) await(ctx context.Context, wake func(), r *request) error {
+func (c *Controller) await(ctx context.Context, r *request) error {
 	if !c.enqueue(r) {
 		return state.ErrStopping
 	}
-	wake()
-	if c.awaitClosed(ctx, r.done) {
+	if c.awaitFinished(ctx, r) {
 		return r.err
 	}
 	if !r.early && c.withdraw(r) {
@@ -85,7 +84,7 @@ func (c *Controller) await(ctx context.Context, wake func(), r *request) error {
 	return ctx.Err()
 }
 
-// adopt does the work of Adopt on Run's goroutine.
+// adopt does the work of Adopt in a task's turn.
 func (c *Controller) adopt(empty bool) error {
 	adopted, failed := 0, error(nil)
 	for i := range c.servers {
@@ -98,7 +97,7 @@ func (c *Controller) adopt(empty bool) error {
 		if empty {
 			s.adopted = adoptEmpty
 		}
-		if !c.bringBack(i) {
+		if !c.putBack(i) {
 			failed = fmt.Errorf("node %q is not in use yet: it %s", s.Name, c.clause(i))
 			if s.adopted == adoptEmpty && s.unknownData { // the operator gets an error, so nothing may be deleted later
 				s.adopted = notAdopted
@@ -112,21 +111,13 @@ func (c *Controller) adopt(empty bool) error {
 	return failed
 }
 
-// awaitClosed is Settings.Await, or its default.
-func (c *Controller) awaitClosed(ctx context.Context, done <-chan struct{}) bool {
-	if c.set.Await != nil {
-		return c.set.Await(ctx, done)
-	}
-	select {
-	case <-done:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+// awaitFinished waits for a request, without the lock. It returns false if ctx ends first.
+func (c *Controller) awaitFinished(ctx context.Context, r *request) bool {
+	return c.set.Pace.Wait(ctx, pace.Never, r.done)
 }
 
 // moveRequest is request for a change that can move keys. It also waits for the sweep after such a move.
-func (c *Controller) moveRequest(ctx context.Context, wake func(), f func(*Controller) error) error {
+func (c *Controller) moveRequest(ctx context.Context, f func(*Controller) error) error {
 	var swept *request
 	r := newRequest(func(c *Controller) error {
 		c.lastMove.began = false
@@ -138,16 +129,11 @@ func (c *Controller) moveRequest(ctx context.Context, wake func(), f func(*Contr
 		}
 		return err
 	}, false)
-	err := c.await(ctx, wake, r)
-	select {
-	case <-r.done:
-	default:
-		return err
-	}
+	err := c.await(ctx, r)
 	switch {
-	case swept == nil:
+	case !r.isFinished(), swept == nil:
 		return err
-	case c.awaitClosed(ctx, swept.done):
+	case c.awaitFinished(ctx, swept):
 		return cmp.Or(err, swept.err)
 	}
 	return cmp.Or(err, ctx.Err())

@@ -53,7 +53,8 @@ func (a *fleet) readRecords() (seen []*findings, current bool) {
 		return seen, true
 	}
 	c.set.Log.Warn("the servers have a newer record than the plan in the store, so the fleet follows the record", "pool", c.set.Pool)
-	a.set.Restart(c.layout())
+	layout := c.layout()
+	c.mon.Unlocked(func() { a.set.Coordinator.Restart(layout) })
 	return nil, false
 }
 
@@ -109,8 +110,8 @@ func (a *fleet) supersedes(m *state.Marker) bool {
 		return false
 	}
 	// A process that is in use by the plan has got the markers of all its layouts.
-	inUse := slices.ContainsFunc(a.set.Resume, func(p state.Planned) bool { return p.RunID == m.RunID && p.Down == "" && p.Weight > 0 })
-	recorded := a.set.Resumed.Epoch
+	inUse := slices.ContainsFunc(a.planned, func(p state.Planned) bool { return p.RunID == m.RunID && p.Down == "" && p.Weight > 0 })
+	recorded := a.resumed.Epoch
 	return inUse || recorded > 0 && m.Epoch > recorded
 }
 
@@ -129,7 +130,7 @@ func (a *fleet) resumeProof(seen []*findings) {
 	for _, i := range c.inUse() {
 		s := &c.servers[i]
 		g := seen[i]
-		knowsMore := g != nil && g.marker.Replication.IsLaterThan(s.replication())
+		knowsMore := g != nil && g.marker.Replication.IsLaterThan(s.replication)
 		if g == nil || g.runID != s.runID || g.foreign || g.marked && !g.hasValidMarker() || knowsMore {
 			s.state = unserved
 			s.condition = state.Condition{Code: state.MarkerUnconfirmed}
@@ -151,5 +152,5 @@ func (a *fleet) hasMissedAMove(seen []*findings) bool {
 	if newest == nil || slices.ContainsFunc(seen, func(g *findings) bool { return g != nil && g.hasValidMarker() }) {
 		return false
 	}
-	return newest.Epoch < a.set.Resumed.Epoch && newest.Placement != c.placement()
+	return newest.Epoch < a.resumed.Epoch && newest.Placement != c.placement()
 }

@@ -3,16 +3,22 @@ package topology
 import (
 	"context"
 	"errors"
+	"time"
 
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/state"
 	"ringmain/router"
 )
 
-// bringBack tries to put a server back into use. If it returns false, the server is still out.
+// bringBack tries to put a server back into use, in a task's turn. If it returns false, the server is still out.
 func (c *Controller) bringBack(i int) bool {
-	s := &c.servers[i]
 	emptied, err := c.tryReturn(i)
+	return c.concludeReturn(i, emptied, err)
+}
+
+// concludeReturn tells operators the results of tryReturn, and reports whether the server is in use.
+func (c *Controller) concludeReturn(i int, emptied string, err error) bool {
+	s := &c.servers[i]
 	switch {
 	case err == nil:
 	case s.unknownData: // clients and operators must see that somebody has to run "ringmain adopt"
@@ -42,22 +48,7 @@ func (c *Controller) bringBack(i int) bool {
 func (c *Controller) tryReturn(i int) (emptied string, err error) {
 	s := &c.servers[i]
 	before, dirty := *s, c.dirty()
-	if err := c.killOthers(i); err != nil {
-		return "", err
-	}
-	runID, err := c.runID(i)
-	if err != nil {
-		return "", err
-	}
-	if err := s.node.checkPrimary(runID); err != nil {
-		return "", err
-	}
-	c.recorder.collect(i)
-	if s.runID == "" || c.isDurable() {
-		emptied, err = c.takeOverLate(i)
-	} else {
-		emptied, err = c.cleanUp(i, runID)
-	}
+	runID, emptied, err := c.takeOverAgain(i, s.replication)
 	if err != nil {
 		return "", err
 	}
@@ -76,11 +67,38 @@ func (c *Controller) tryReturn(i int) (emptied string, err error) {
 		c.cancelUncertainReturn(i, before, dirty)
 		return "", err
 	}
-	c.known[c.member(i)] = true
-	c.world.ForgetMissed(i)
-	s.record, s.shared, s.recordLost, s.adopted, s.unknownData = nil, nil, "", notAdopted, false
-	c.serve()
+	c.completeReturn(i)
 	return emptied, nil
+}
+
+// takeOverAgain examines a server that is out, and deletes what must not be served. record is that of its node, or nil.
+func (c *Controller) takeOverAgain(i int, record *state.Replication) (runID, emptied string, err error) {
+	s := &c.servers[i]
+	if err := c.killOthers(i); err != nil {
+		return "", "", err
+	}
+	if runID, err = c.runID(i); err != nil {
+		return "", "", err
+	}
+	if err := s.checkPrimary(record, runID); err != nil {
+		return "", "", err
+	}
+	c.recorder.collect(i)
+	if s.runID == "" || c.isDurable() {
+		emptied, err = c.takeOverLate(i)
+	} else {
+		emptied, err = c.cleanUp(i, runID)
+	}
+	return runID, emptied, err
+}
+
+// completeReturn serves a server that is up, and has confirmed its marker.
+func (c *Controller) completeReturn(i int) {
+	s := &c.servers[i]
+	c.known[c.member(i)] = true
+	s.record, s.shared, s.recordLost, s.adopted, s.unknownData = nil, nil, "", notAdopted, false
+	c.world.ForgetMissed(i)
+	c.serve()
 }
 
 // acknowledgement is the result of markBack, which writes the marker of a view to all servers.
@@ -95,11 +113,8 @@ const (
 // markBack writes the marker of the new view to all servers. In this view, server i is in use again.
 // Server i gets the marker last, because a starting process trusts every server that has it.
 func (c *Controller) markBack(i int) (acknowledgement, error) {
-	// A start asks the servers of a node with replicas for its primary, so a failover need not wait for other nodes.
-	if s := &c.servers[i]; s.node == nil || s.Weight == 0 {
-		if err := c.markOthers(i, c.epoch); err != nil {
-			return refused, err
-		}
+	if err := c.markOthers(i, c.epoch); err != nil {
+		return refused, err
 	}
 	if err := c.writeMarker(i, c.epoch); err != nil {
 		return unknown, err
@@ -112,15 +127,18 @@ func (c *Controller) markBack(i int) (acknowledgement, error) {
 // have copies of the returning server's keys, and these copies will become old.
 func (c *Controller) prepareReturn(i int, runID string) router.View {
 	c.epoch++
-	s := &c.servers[i]
-	s.state, s.runID, s.since, s.condition = up, runID, c.world.Now(), state.Condition{Code: state.Back}
-	s.dirty, s.refugeUsed = false, false
+	c.servers[i].putInUse(runID, c.world.Now())
 	for k := range c.servers {
 		if k != i && c.servers[k].refugeUsed {
 			c.servers[k].dirty = true
 		}
 	}
 	return c.view()
+}
+
+func (s *server) putInUse(runID string, now time.Time) {
+	s.state, s.runID, s.since, s.condition = up, runID, now, state.Condition{Code: state.Back}
+	s.dirty, s.refugeUsed = false, false
 }
 
 // deleteLateKeys deletes the keys that event loops have recorded since tryReturn cleaned up the
@@ -151,16 +169,20 @@ func (c *Controller) deleteLateKeys(i int, emptied *string) error {
 // server that should return does not have the marker of the new view. If it may have this marker,
 // call cancelUncertainReturn.
 func (c *Controller) cancelReturn(i int, before server, dirty []bool) {
-	s := &c.servers[i]
+	c.servers[i].restore(before)
+	for k := range c.servers {
+		c.servers[k].dirty = dirty[k]
+	}
+	c.serve()
+}
+
+// restore undoes a return that has failed, but keeps what has been found out or done on the server.
+func (s *server) restore(before server) {
 	before.record, before.recordLost, before.inherited, before.marker, before.killed = s.record, s.recordLost, s.inherited, s.marker, s.killed
 	before.leftovers = before.leftovers || s.leftovers
 	before.emptiedAt = s.emptiedAt
 	before.restartedAt = s.restartedAt
 	*s = before
-	for k := range c.servers {
-		c.servers[k].dirty = dirty[k]
-	}
-	c.serve()
 }
 
 // cancelUncertainReturn does the same as cancelReturn, but it first writes markers with a higher epoch
@@ -179,7 +201,7 @@ func (c *Controller) cancelUncertainReturn(i int, before server, dirty []bool) {
 // logTrouble logs why a server cannot be used yet. If the last message about this server gave the same reason, it logs
 // nothing.
 func (c *Controller) logTrouble(i int, err error) {
-	if errors.Is(err, context.Canceled) { // Ringmain is stopping
+	if errors.Is(err, context.Canceled) || errors.Is(err, errInterrupted) { // the server is not at fault
 		return
 	}
 	if s, cause := &c.servers[i], err.Error(); cause != s.trouble {

@@ -95,20 +95,16 @@ func (w *sweeper) secureInherited() {
 	}
 }
 
-// awaitWholeCopy completes Securing.Step, to which a replica with a gap looks like any other. It returns what the keys wait for, or "".
-// n may be nil.
-func (n *node) awaitWholeCopy(securing *Securing) (waits state.Condition) {
-	if n == nil {
-		return state.Condition{}
-	}
-	if n.awaitReplicas() != nil {
+// awaitWholeCopy completes Securing.Step, to which a replica with a gap looks like any other. It returns what the keys wait for, or zero.
+func (c *Controller) awaitWholeCopy(i int, securing *Securing) (waits state.Condition) {
+	if c.awaitReplicas(i) != nil {
 		return state.Condition{Code: state.AwaitsReplicas}
 	}
-	entry, found := n.record.OnlyCopyWithGap()
+	entry, found := c.servers[i].replication.OnlyCopyWithGap()
 	if !found {
 		return state.Condition{}
 	}
-	if n.c.world.Now().Sub(securing.began) >= securePatience {
+	if c.world.Now().Sub(securing.began) >= securePatience {
 		securing.warn("a move no longer waits for a replica that needs a full copy", "replica", entry.Address)
 		return state.Condition{}
 	}

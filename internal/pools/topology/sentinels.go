@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"ringmain/internal/pools/replset"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
@@ -33,7 +34,7 @@ func (c *Controller) stepSecuring(i int, securing *Securing) (waits state.Condit
 		return waits, err
 	}
 	if !c.hasSentinels(i) {
-		return c.servers[i].node.awaitWholeCopy(securing), nil
+		return c.awaitWholeCopy(i, securing), nil
 	}
 	address := c.servers[i].Address
 	heirs, confirmed := c.set.Moves.Sentinels.Heirs(address)
@@ -42,7 +43,7 @@ func (c *Controller) stepSecuring(i int, securing *Securing) (waits state.Condit
 		return state.Condition{Code: state.AwaitsSentinels}, nil
 	case securing.countSecured() < heirs:
 		return state.Condition{Code: state.AwaitsPromotable}, nil
-	case c.set.Ask(address).RunID != securing.RunID: // the Controller's connection may still lead to the former primary
+	case c.askProcess(address).RunID != securing.RunID: // the Controller's connection may still lead to the former primary
 		return state.Condition{Code: state.AwaitsFailover}, nil
 	}
 	return state.Condition{}, nil
@@ -58,7 +59,7 @@ func (s *Securing) countSecured() (n int) {
 	return n
 }
 
-// awaitHeirs is node.awaitReplicas for a server that Sentinel fails over for, and its connected replicas.
+// awaitHeirs is awaitReplicas for a server that Sentinel fails over for, and its connected replicas.
 func (c *Controller) awaitHeirs(i int) error {
 	if !c.hasSentinels(i) {
 		return nil
@@ -76,7 +77,7 @@ func (c *Controller) awaitHeirs(i int) error {
 	if online == 0 {
 		return nil
 	}
-	reached, err := c.callInteger(i, homeDatabase, "WAIT", fmt.Sprint(online), strconv.FormatInt(catchUpTime.Milliseconds(), 10))
+	reached, err := c.callInteger(i, homeDatabase, "WAIT", fmt.Sprint(online), strconv.FormatInt(replset.CatchUpTime.Milliseconds(), 10))
 	if err == nil && reached < online {
 		return errors.New("a replica has not caught up")
 	}

@@ -26,8 +26,9 @@ type server struct {
 	// retry is the earliest time at which settle tries again to improve the state of the server.
 	retry time.Time
 
-	// node is nil unless the slot has replicas, see Controller.nodeIn.
-	node *node
+	// node is nil unless the slot has replicas, see Controller.nodeIn. replication is the record that it has last published, or nil.
+	node        *node
+	replication *state.Replication
 
 	// In a cache:
 
@@ -131,6 +132,11 @@ func (s *server) published() state.Condition {
 
 // hasKeys reports whether keys belong to the server.
 func (s *server) hasKeys() bool { return s.Weight > 0 && !s.vacated }
+
+// mayReturn reports whether the server is out, and neither its weight nor an operator keeps it so.
+func (s *server) mayReturn() bool {
+	return s.Weight > 0 && s.state != up && (!s.drained || s.vacated) && (!s.unknownData || s.adopted != notAdopted)
+}
 
 // needsSweep reports whether the server is in use, and has leftovers to delete or strays to count.
 func (s *server) needsSweep() bool { return s.state == up && (s.leftovers || s.unsearched) }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/pools/replset"
 	"ringmain/internal/pools/state"
 )
 
@@ -44,34 +45,41 @@ func (c *Controller) restaff(slot int, wanted state.Listed, superseded func() bo
 	if err := c.mayRestaff(slot, wanted); err != nil {
 		return err
 	}
-	c.move = &plannedMove{c: c, superseded: superseded} // so that requests wait
+	c.move = &plannedMove{c: c, superseded: superseded} // so that it can wait, and be superseded
 	defer func() { c.move = nil }()
 	if err := c.listServers(slot, slices.Concat(s.Servers(), wanted.Servers())); err != nil {
 		return err
 	}
-	n := c.nodeIn(slot)
 	leaves := func(entry state.Replica) bool { return !wanted.Has(entry.Address) }
-	if !wanted.Has(s.Address) || wanted.Replicas != "" && slices.ContainsFunc(n.record.InSync(), leaves) {
-		if err := n.awaitCopy(wanted.Has); err != nil {
+	if !wanted.Has(s.Address) || wanted.Replicas != "" && slices.ContainsFunc(s.replication.InSync(), leaves) {
+		if err := c.awaitCopy(slot, wanted.Has); err != nil {
 			return err
 		}
 	}
 	if !wanted.Has(s.Address) {
-		if err := n.handOverTo(wanted); err != nil {
+		order := func(t replset.Ticket) replset.Event { return replset.Order{Ticket: t, Among: wanted.Servers()} }
+		if err := c.askAndWait(s.node, order); err != nil {
 			return err
 		}
 	}
-	if err := n.dismiss(leaves); err != nil {
+	return c.listServers(slot, wanted.Servers())
+}
+
+// askAndWait sends the event that newEvent makes to a node, and waits for its answer. A move must be in progress.
+func (c *Controller) askAndWait(n *node, newEvent func(replset.Ticket) replset.Event) error {
+	answer, ticket := c.ask(n, newEvent)
+	if err := c.move.await(answer.isFinished); err != nil {
+		c.deliver(n, replset.Withdraw{Ticket: ticket})
 		return err
 	}
-	return c.listServers(slot, wanted.Servers())
+	return answer.err
 }
 
 // mayRestaff returns a Refusal if restaff cannot begin.
 func (c *Controller) mayRestaff(slot int, wanted state.Listed) error {
 	s := &c.servers[slot]
 	switch {
-	case c.nodes == nil || !c.isDurable():
+	case c.nodes.world == nil || !c.isDurable():
 		return state.Refused("only the nodes of a durable pool can have replicas")
 	case s.state != up || s.isFailingOver():
 		return state.Refused(fmt.Sprintf("node %q keeps its servers while it %s", s.Name, c.clause(slot)))
@@ -88,61 +96,65 @@ func (c *Controller) mayRestaff(slot int, wanted state.Listed) error {
 	return nil
 }
 
-// listServers records the servers of a node in use. They must include the primary and all replicas that are not out.
-func (c *Controller) listServers(slot int, addresses []string) error {
+// listServers gives a node in use the servers at some addresses, which must include its primary. A move must be in progress.
+func (c *Controller) listServers(slot int, addresses []string) (err error) {
 	s := &c.servers[slot]
 	if s.state != up || s.isFailingOver() || !slices.Contains(addresses, s.Address) {
 		return fmt.Errorf("node %q has failed or failed over meanwhile", s.Name)
 	}
 	replicas := state.NewAddresses(slices.DeleteFunc(addresses, func(address string) bool { return address == s.Address })...)
-	if replicas == s.Replicas && s.replication() != nil {
+	switch n := s.node; {
+	case replicas == s.Replicas && s.replication != nil:
 		return nil
-	}
-	before := *s
-	record := s.replication()
-	s.Replicas = replicas
-	c.epoch++
-	switch n := c.nodeIn(slot); {
-	case replicas == "":
-		s.node = nil
-	case record == nil:
-		n.use(n.newRecord(s.runID))
+	case n == nil:
+		err = c.listFirstReplicas(slot, replicas)
 	default:
-		n.record = n.fitted(record, s.Address)
+		err = c.askAndWait(n, func(t replset.Ticket) replset.Event { return replset.SetReplicas{Ticket: t, Replicas: replicas} })
 	}
-	if err := c.writeMarker(slot, c.epoch); err != nil {
-		s.Replicas = before.Replicas
-		s.node = before.node
-		if s.node != nil {
-			s.node.record = record
-		}
-		if record != nil { // the marker may be stored, and must not look like a later record than this one
-			s.node.change(func(r *state.Replication) { r.Serial++ })
-		}
-		return c.aboutNode(slot, err)
+	if err != nil {
+		return err
 	}
-	c.serve()
-	c.publishStatus(slot)
 	_ = c.markOthers(slot, c.epoch) // inspect tries again
 	c.log(slot).Info("the node has other replicas", "replicas", s.Replicas.List())
 	return nil
 }
 
+// listFirstReplicas makes a server in use the primary of a node, which begins when the turn ends.
+func (c *Controller) listFirstReplicas(slot int, replicas state.Addresses) error {
+	s := &c.servers[slot]
+	c.epoch++
+	var policy replset.View
+	policy.MinCopies, policy.Readable = c.set.Copies.Policy()
+	draft := *s
+	draft.Replicas = replicas
+	draft.replication = replset.FirstRecord(c.epoch, s.runID, replicas, policy)
+	if err := c.writeDraft(c.context(), slot, draft); err != nil {
+		return c.aboutNode(slot, err)
+	}
+	s.Replicas, s.replication = draft.Replicas, draft.replication
+	c.publishNode(c.nodeIn(slot))
+	return nil
+}
+
+// isFailingOver reports whether a replica is being promoted.
+func (s *server) isFailingOver() bool { return s.replication != nil && s.replication.Candidate != "" }
+
 // copyTime limits how long a change waits for a replica to catch up. It is tried again later.
 const copyTime = 10 * time.Minute
 
-// awaitCopy tends the servers until each replica that counts is in sync or cannot be attached. It returns a Refusal if none is in sync
+// awaitCopy waits until each replica in a slot that counts is in sync or cannot be attached. It returns a Refusal if none is in sync
 // then. A move must be in progress.
-func (n *node) awaitCopy(counts func(address string) bool) error {
-	c := n.c
-	name := n.server().Name
-	inUse := func() bool { return n.server().node == n && n.server().state == up }
+func (c *Controller) awaitCopy(slot int, counts func(address string) bool) error {
+	s := &c.servers[slot]
+	n, name := s.node, s.Name
+	inUse := func() bool { return s.node == n && s.state == up }
 	catchesUp := func(entry state.Replica) bool {
-		return counts(entry.Address) && entry.State != state.ReplicaInSync && (entry.State != state.ReplicaOut || entry.Reason == notAttached)
+		isTried := entry.State == state.ReplicaOut && entry.Condition.Code != state.NotAttached
+		return counts(entry.Address) && entry.State != state.ReplicaInSync && !isTried
 	}
 	giveUp := c.world.Now().Add(copyTime)
-	err := c.move.tendUntil(func() bool {
-		return !inUse() || !slices.ContainsFunc(n.record.Replicas, catchesUp) || c.world.Now().After(giveUp)
+	err := c.move.await(func() bool {
+		return !inUse() || len(s.replication.ReplicasThat(catchesUp)) == 0 || c.world.Now().After(giveUp)
 	})
 	if err != nil {
 		return err
@@ -150,71 +162,19 @@ func (n *node) awaitCopy(counts func(address string) bool) error {
 	if !inUse() {
 		return fmt.Errorf("node %q has failed meanwhile", name)
 	}
-	if _, why := promotable(n.record, counts); why != "" {
+	if addresses, why := replset.Promotable(s.replication, counts); len(addresses) == 0 {
 		return state.Refused(fmt.Sprintf("node %q would have no replica in sync: %s", name, why))
 	}
 	return nil
 }
 
-// handOverTo makes one of the servers of wanted the primary.
-func (n *node) handOverTo(wanted state.Listed) error {
-	s := n.server()
-	if s.isFailingOver() {
-		return fmt.Errorf("node %q is just getting another primary", s.Name)
-	}
-	heir, err := n.chooseHeir(wanted.Has)
-	if err != nil {
-		return err
-	}
-	handover := newRequest(nil, false)
-	n.handOver(heir, handover)
-	if err := n.c.move.tendUntil(func() bool { return n.handover != handover }); err != nil {
-		return err
-	}
-	return handover.err
-}
-
-// dismiss drops and detaches the replicas for which leaves returns true.
-func (n *node) dismiss(leaves func(state.Replica) bool) error {
-	const reason = "leaves the node"
-	s := n.server()
-	n.leaves = leaves
-	defer func() { n.leaves = nil }()
-	stays := func(entry state.Replica) bool { return leaves(entry) && entry.State != state.ReplicaOut }
-	err := n.c.move.tendUntil(func() bool {
-		if s.state != up || s.isFailingOver() || n.record.HasUnconfirmed() {
-			return true
-		}
-		for _, entry := range n.record.ReplicasThat(stays) {
-			n.drop(entry, reason)
-		}
-		return !slices.ContainsFunc(n.record.Replicas, stays)
-	})
-	switch {
-	case err != nil:
-		return err
-	case s.state != up || s.isFailingOver() || slices.ContainsFunc(n.record.Replicas, stays):
-		return state.Refused(fmt.Sprintf("node %q keeps its replicas until it is in use: ringmain servers %s shows what it waits for",
-			s.Name, n.c.set.Pool))
-	}
-	// Errors do no harm: no write waits for these servers, and none is promoted.
-	for _, entry := range n.record.ReplicasThat(leaves) {
-		ask := n.at(entry.Address)
-		if user, _ := ask.Setting("masteruser"); user == userOf(entry.Address) { // Ringmain has attached it, even if it is out now
-			_ = ask.Do("REPLICAOF", "NO", "ONE")
-		}
-		_ = n.at(s.Address).Do("ACL", "DELUSER", userOf(entry.Address))
-	}
-	return nil
-}
-
-// awaitCopies waits until the nodes that join have their replicas, and returns a Refusal if one has none. It tends all servers
-// meanwhile. If one fails, the attempt must end, or the move would leave its keys behind.
+// awaitCopies waits until the nodes that join have their replicas, and returns a Refusal if one has none. If a server
+// fails meanwhile, the attempt must end, or the move would leave its keys behind.
 func (a *attempt) awaitCopies() error {
 	a.states = a.c.states()
 	for _, i := range a.joins {
-		if n := a.c.nodeIn(i); n != nil {
-			if err := n.awaitCopy(func(string) bool { return true }); err != nil {
+		if a.c.servers[i].node != nil {
+			if err := a.c.awaitCopy(i, func(string) bool { return true }); err != nil {
 				return cmp.Or(a.checkStates(), err)
 			}
 		}
@@ -222,10 +182,10 @@ func (a *attempt) awaitCopies() error {
 	return a.checkStates()
 }
 
-// awaitAllReplicas is node.awaitReplicas or awaitHeirs for all nodes in use.
+// awaitAllReplicas is awaitReplicas or awaitHeirs for all nodes in use.
 func (c *Controller) awaitAllReplicas() error {
 	for _, i := range c.inUse() {
-		if err := cmp.Or(c.servers[i].node.awaitReplicas(), c.awaitHeirs(i)); err != nil {
+		if err := cmp.Or(c.awaitReplicas(i), c.awaitHeirs(i)); err != nil {
 			return c.aboutNode(i, err)
 		}
 	}

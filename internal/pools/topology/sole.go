@@ -25,6 +25,8 @@ func (*sole) terms() terms {
 }
 
 func (*sole) hush(bool)                           {}
+func (*sole) awaitStart()                         {}
+func (*sole) awaitPlan()                          {}
 func (*sole) resume() bool                        { return false }
 func (*sole) arrange(l state.Layout) state.Layout { return l }
 func (*sole) mayHaveMarker(*server, string) bool  { return false }
@@ -42,10 +44,6 @@ func (a *sole) commitSweep()                             { a.c.serve() }
 
 func (*sole) findsSilent(string) bool { return true }
 
-func (a *sole) finishCommands(slot int) {
-	a.c.world.Hold(slot, a.c.view(), []state.Vacated{{Server: slot}})
-}
-
 // admit forgets what the health checks have said about the slot's former server.
 func (a *sole) admit(slot int) { a.c.clearSlot(slot) }
 
@@ -61,7 +59,7 @@ func (a *sole) release(slot int) {
 	if s.hadKeys && c.retire(slot) {
 		return
 	}
-	if err := c.leave(slot); err != nil {
+	if err := c.leave(slot); err != nil && !c.turns.isInterrupted() { // the server then stays for now
 		c.log(slot).Warn("a server that leaves the pool may still have a marker: empty it before it joins again")
 	}
 }

@@ -117,13 +117,12 @@ func outsideServer(address, runID string) move.Server {
 	return move.Server{Name: address, RunID: runID, Gives: true, Way: move.Way{Address: address, Name: remote.NamePrefix + remote.NoticesName}}
 }
 
-func (c *Controller) describeOutside(address string) (move.Description, error) {
-	copier, err := c.set.Moves.Open(move.Job{Servers: []move.Server{outsideServer(address, "")}})
-	if err != nil {
-		return move.Description{}, err
-	}
-	defer copier.Close()
-	return copier.Describe(0, state.MarkerKey)
+func (c *Controller) describeOutside(address string) (about move.Description, err error) {
+	err = c.withCopier(move.Job{Servers: []move.Server{outsideServer(address, "")}}, func(copier *move.Copier) (err error) {
+		about, err = copier.Describe(0, state.MarkerKey)
+		return err
+	})
+	return about, err
 }
 
 // outsideSource takes a record of any pool, because a restore may give the pool another name. A database other than 0 with a marker is

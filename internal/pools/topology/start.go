@@ -133,7 +133,7 @@ func (u *startup) examineAll() (seen []*findings, reached bool) {
 	if o := u.obstacle.Load(); o != nil && !o.YieldsToAdoption() {
 		return nil, false // or the pool's own servers would only have to fail, and the other pool's record would be followed
 	}
-	u.locateAll()
+	c.locateAll()
 	seen = u.peek()
 	if slices.ContainsFunc(seen, func(g *findings) bool { return g != nil }) {
 		u.founds = u.founds || !slices.ContainsFunc(seen, func(g *findings) bool { return g != nil && g.record != nil })
@@ -179,7 +179,7 @@ func (u *startup) examineAlone(i int, peeked *findings) (*findings, error) {
 		if err := c.killOthers(i); err != nil {
 			return nil, err
 		}
-		if err := s.node.establish(); err != nil {
+		if err := c.establish(i); err != nil {
 			return nil, err
 		}
 	}
@@ -187,7 +187,7 @@ func (u *startup) examineAlone(i int, peeked *findings) (*findings, error) {
 	if err != nil {
 		return nil, err
 	}
-	return g, s.node.checkPrimary(g.runID)
+	return g, s.checkPrimary(s.replication, g.runID)
 }
 
 // useAtStart takes over a server and changes its state to up. doubt has the same meaning as in takeOver.

@@ -196,8 +196,8 @@ func (c *Controller) noteLoss(i int, g *findings) {
 func (c *Controller) noteRestart(i int, g *findings) {
 	s := &c.servers[i]
 	fromDisk := g.marked && !g.hasValidMarker() && g.marker.Node().Has(s.Address)
-	inherited := s.replication() != nil && s.replication().Former != ""
-	chosen := s.adopted != notAdopted || s.node != nil && s.node.forced != ""
+	inherited := s.replication != nil && s.replication.Former != ""
+	chosen := s.adopted != notAdopted || s.node != nil && s.node.machine.IsForced()
 	if s.hasKeys() && fromDisk && !inherited && !chosen && c.set.Moves != nil {
 		s.restartedAt = c.set.Moves.Now().Unix()
 	}
@@ -210,8 +210,8 @@ func (c *Controller) examineAt(s state.Listed, f func(slot int, g *findings) err
 	if slot < 0 {
 		return nil, state.Refused("the list has no room for another server")
 	}
-	c.lists.Connect(slot, s)
-	defer c.lists.Connect(slot, state.Listed{})
+	c.world.Connect(slot, s)
+	defer c.world.Connect(slot, state.Listed{})
 	g, err := c.examine(slot)
 	if err == nil && f != nil {
 		err = f(slot, g)

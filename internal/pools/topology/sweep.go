@@ -123,7 +123,7 @@ func (w *sweeper) cleanStep(i int) (done bool, err error) {
 			return false, nil
 		}
 	}
-	if err := s.node.awaitReplicas(); err != nil { // a failover would bring the leftovers back
+	if err := c.awaitReplicas(i); err != nil { // a failover would bring the leftovers back
 		return false, err
 	}
 	runID, err := c.runID(i)
@@ -137,8 +137,8 @@ func (w *sweeper) cleanStep(i int) (done bool, err error) {
 // clean.
 func (w *sweeper) beginCleaning(i int) (*cleaning, error) {
 	c := w.c
-	if c.lists != nil {
-		if err := c.lists.CloseOlder(i); err != nil {
+	if c.world.lists != nil {
+		if err := c.world.CloseOlder(i); err != nil {
 			return nil, err
 		}
 	}

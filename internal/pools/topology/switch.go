@@ -2,6 +2,7 @@ package topology
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 
@@ -10,20 +11,28 @@ import (
 	"ringmain/internal/pools/state"
 )
 
-// switchOver waits for the copier, and switches to the next layout. Meanwhile, the Controller tends the servers.
-func (a *attempt) switchOver() error {
+// switchOver waits for the copier, and switches to the next layout.
+func (a *attempt) switchOver() (err error) {
 	c := a.c
 	terms := c.agreement.terms()
+	mayBegin := func() bool { return !c.agreement.findsBusy() && a.move.allFollow() && !c.turns.isInterrupted() }
 	await := func(ready func() bool) error {
-		err := a.move.tendUntil(func() bool {
-			return a.checkStates() != nil || a.copier.State().Err != nil || ready() && !c.agreement.findsBusy() && a.move.allFollow()
-		})
+		c.mon.Lock()
+		defer c.mon.Unlock()
+		err := a.move.await(func() bool { return a.checkStates() != nil || a.copier.State().Err != nil || ready() && mayBegin() })
 		return cmp.Or(err, a.checkStates())
 	}
-	return a.copier.SwitchOver(move.Switch{
-		MaxSeals: terms.maxSeals, Pause: terms.sealPause, MaxPause: c.set.Moves.MaxPause,
-		Now: c.world.Now, Await: await, Try: a.giveKeys,
+	try := func() error {
+		c.mon.Lock()
+		defer c.mon.Unlock()
+		return a.giveKeys()
+	}
+	c.mon.Unlocked(func() { // the copier also waits by itself
+		err = a.copier.SwitchOver(move.Switch{
+			MaxSeals: terms.maxSeals, Pause: terms.sealPause, MaxPause: c.set.Moves.MaxPause, Now: c.world.Now, Await: await, Try: try,
+		})
 	})
+	return err
 }
 
 // giveKeys brings the next layout into force. Servers that are not in it keep their slots, but have no keys any more. Without a
@@ -102,11 +111,17 @@ func (a *attempt) enterNext(was state.Layout) (giving []int) {
 func (a *attempt) seal(giving []int) error {
 	c := a.c
 	for _, i := range giving {
-		if err := c.lists.CloseOlder(i); err != nil {
+		if err := c.world.CloseOlder(i); err != nil {
 			return fmt.Errorf("node %q: %w", c.servers[i].Name, err)
 		}
 	}
-	return cmp.Or(c.agreement.checkAlone(), a.copier.Seal(c.set.Moves.MaxPause()))
+	if err := c.agreement.checkAlone(); err != nil {
+		return err
+	}
+	turn := c.turns.current
+	turn.onInterrupt = a.copier.Abort
+	defer func() { turn.onInterrupt = nil }()
+	return c.world.try(func(context.Context) error { return a.copier.Seal(c.set.Moves.MaxPause()) })
 }
 
 // markSwitch writes the markers of the next layout. heir is the result of attempt.heir.
@@ -168,7 +183,7 @@ func (a *attempt) handOver(i, replaced int) error {
 	if s.state != up {
 		return c.markOthers(replaced, c.epoch)
 	}
-	if err := c.lists.CloseOlder(i); err != nil { // writes to the old address may still be on their way to the same process
+	if err := c.world.CloseOlder(i); err != nil { // writes to the old address may still be on their way to the same process
 		return err
 	}
 	if !c.continues(s.Address, s.runID, old.Address, old.runID) {

@@ -6,13 +6,11 @@
 package topology
 
 import (
-	"context"
 	"log/slog"
 	"time"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
-	"ringmain/router"
 )
 
 // Settings are the parameters of New. The Controller only reads them.
@@ -32,6 +30,7 @@ type Settings struct {
 	Incarnation string
 	// Interval is the time between two inspections of each server, and the pause before a retry.
 	Interval time.Duration
+	Pace     pace.World
 	Log      *slog.Logger
 	// Fleet is nil for a sole proxy. Otherwise, World makes all proxies follow the Controller.
 	Fleet *FleetSettings
@@ -57,51 +56,13 @@ type Settings struct {
 	// Seed is a random text that differs in each process. Ids and the names of moves are made from it. If it is "", the pool
 	// neither has an id, nor looks for other pools.
 	Seed string
-	// Pin makes the later calls to a server fail unless they reach the process with a run id, or any process again if that is "". It may
-	// be nil.
+	// Pin makes the later calls to a server fail unless they reach the process with a run id, or any process again if that is "". It must
+	// not wait, and may be nil.
 	Pin func(server int, runID string)
 	// PinAt is Pin for Nodes.CallAt. It must be set if Copies is.
 	PinAt func(address, runID string)
-	// Await lets a request wait until done is closed, and returns false if ctx ends first. It may be nil.
-	Await func(ctx context.Context, done <-chan struct{}) bool
-	// StatusChanged is called on Run's goroutine whenever the status of a server changes.
+	// StatusChanged is called whenever the status of a server changes. It may wait. Calls for different servers can overlap.
 	StatusChanged func(server int, s state.Status)
-	// Ended is called on Run's goroutine when rerouting ends. It may be nil.
+	// Ended is called when rerouting ends. It must not wait, and may be nil.
 	Ended func(reason string)
-}
-
-// A Controller uses its World to control the servers and the event loops. A single goroutine calls its methods. Each
-// method returns when its work is done. When the Controller has to stop, all methods return at once, and Wait returns
-// false.
-type World interface {
-	Now() time.Time
-	// Wait blocks until the given time, or until there are new reports or requests for the Controller. If one of them has
-	// arrived since the last call, Wait returns at once.
-	Wait(until time.Time) bool
-
-	// Call sends a command to a database of a server, and returns the reply in RESP2. After an error, it is unknown
-	// whether the server has executed the command, or will still execute it. But the server never executes the command
-	// after a later one, even if this process has closed the connection in between.
-	Call(server, database int, args ...string) (reply []byte, err error)
-
-	// TakeOut makes every event loop stop using a server. Commands that are pending on this server fail.
-	TakeOut(server int, reason string)
-	// Hold makes every event loop use the view, but commands for the server wait until Serve is called. When Hold
-	// returns, no commands are pending at the vacated places.
-	Hold(server int, view router.View, vacated []state.Vacated)
-	// Serve makes every event loop use the given view, and use each server in the given way.
-	Serve(view router.View, servers []state.Use)
-	// TakeMissed returns the keys that event loops have recorded for a server that is out, and
-	// removes them from the recording. The flags stay set until ForgetMissed is
-	// called.
-	TakeMissed(server int) state.Missed
-	// ForgetMissed ends the recording for a server.
-	ForgetMissed(server int)
-}
-
-// Batches is a World that can call several servers at the same time. A switch then holds commands for a few round trips, however many
-// servers there are.
-type Batches interface {
-	// CallAll is World.Call for each element. It sets their results.
-	CallAll([]remote.Call)
 }

@@ -142,7 +142,7 @@ func (c *Controller) takeOverLate(i int) (emptied string, err error) {
 func (c *Controller) takeOverDurable(i int, g *findings, at situation) (emptied string, err error) {
 	s := &c.servers[i]
 	s.judged = g.runID
-	if s.node == nil && c.nodes != nil && g.hasValidMarker() && g.marker.Replication != nil && g.marker.Node().Has(s.Address) {
+	if s.node == nil && c.nodes.world != nil && g.hasValidMarker() && g.marker.Replication != nil && g.marker.Node().Has(s.Address) {
 		s.Replicas = g.marker.Node().WithPrimary(s.Address).Replicas // one of them may have replaced it
 		return "", errNoPrimary
 	}

@@ -6,16 +6,13 @@ import (
 	"ringmain/internal/pools/state"
 )
 
-// watch inspects all servers that are up.
-func (c *Controller) watch() {
-	for i := range c.servers {
-		if c.servers[i].state == up {
-			c.inspect(i)
-		} else if c.servers[i].unknownData && (c.isDurable() || c.servers[i].foreign) {
-			c.reconsider(i)
-		}
+// watch inspects a server, once in each Settings.Interval.
+func (c *Controller) watch(i int) {
+	if s := &c.servers[i]; s.state == up {
+		c.inspect(i)
+	} else if s.unknownData && (c.isDurable() || s.foreign) {
+		c.reconsider(i)
 	}
-	c.recorder.watch()
 }
 
 // isOwnMarker reports whether this process has written the given marker. If several proxies share the servers, the

@@ -1,4 +1,4 @@
-package topology
+package replset
 
 import (
 	"cmp"
@@ -14,19 +14,19 @@ func TestAuditFindsGapsAndNeverClosesOne(t *testing.T) {
 	equal := state.Audit{RunID: "1", Counters: known}
 	weaker := state.Audit{RunID: "1", Counters: known, MaySkip: true}
 	marked := state.Audit{RunID: "1", Counters: known, Gap: state.GapSkipped}
-	replica := func(runID string, c state.Counters) replicationStatus {
-		return replicationStatus{runID: runID, isReplica: true, counters: c}
+	replica := func(runID string, c state.Counters) Status {
+		return Status{RunID: runID, IsReplica: true, Counters: c}
 	}
 	for name, c := range map[string]struct {
 		audit state.Audit
-		found replicationStatus
+		found Status
 		want  state.Gap
 	}{
 		"counts from before its copy":     {weaker, replica("1", counters(2, 5, 900, "")), state.NoGap},
 		"an error":                        {equal, replica("1", counters(3, 5, 101, "")), state.GapSkipped},
-		"an error, seen after promotion":  {equal, replicationStatus{runID: "1", counters: counters(3, 5, 101, "a")}, state.GapSkipped},
+		"an error, seen after promotion":  {equal, Status{RunID: "1", Counters: counters(3, 5, 101, "a")}, state.GapSkipped},
 		"an eviction":                     {equal, replica("1", counters(2, 6, 101, "")), state.GapEvicted},
-		"an eviction after promotion":     {equal, replicationStatus{runID: "1", counters: counters(2, 6, 101, "a")}, state.NoGap},
+		"an eviction after promotion":     {equal, Status{RunID: "1", Counters: counters(2, 6, 101, "a")}, state.NoGap},
 		"an equal one is reset":           {equal, replica("1", counters(0, 0, 1, "")), state.NoGap},
 		"and then skips":                  {equal, replica("1", counters(1, 0, 9, "")), state.GapSkipped},
 		"a weaker one is reset":           {weaker, replica("1", counters(0, 0, 1, "")), state.GapPossible},
@@ -79,21 +79,21 @@ func TestASavedRoleIsRememberedUntilItIsCured(t *testing.T) {
 	var setup state.Setup
 	for _, step := range []struct {
 		event string
-		past  past
+		Past  past
 		want  state.SavedRole
 	}{
-		{"starts with --replicaof", past{runID: "1", isReplica: true}, state.RoleAtStart},
-		{"is attached and promoted", past{runID: "1", hasReplicated: true, orders: 2}, state.RoleAtStart},
-		{"loses its statistics", past{runID: "1", wasReset: true}, state.RoleAtStart},
-		{"restarts without it", past{runID: "2"}, state.NoSavedRole},
-		{"is rewritten as a replica", past{runID: "2", isReplica: true, orders: 1, rewrites: 1}, state.RoleInFile},
-		{"restarts with that file", past{runID: "3", isReplica: true, attached: true}, state.RoleInFile},
-		{"is rewritten as the primary", past{runID: "3", orders: 2, rewrites: 1}, state.NoSavedRole},
-		{"is attached again", past{runID: "3", isReplica: true, orders: 3, rewrites: 1}, state.NoSavedRole},
-		{"was rewritten unseen", past{runID: "4", isReplica: true, attached: true, orders: 1, rewrites: 1}, state.RolePerhapsInFile},
-		{"was reset unseen", past{runID: "5", isReplica: true, wasReset: true}, state.NoSavedRole},
+		{"starts with --replicaof", Past{RunID: "1", IsReplica: true}, state.RoleAtStart},
+		{"is attached and promoted", Past{RunID: "1", HasReplicated: true, Orders: 2}, state.RoleAtStart},
+		{"loses its statistics", Past{RunID: "1", WasReset: true}, state.RoleAtStart},
+		{"restarts without it", Past{RunID: "2"}, state.NoSavedRole},
+		{"is rewritten as a replica", Past{RunID: "2", IsReplica: true, Orders: 1, Rewrites: 1}, state.RoleInFile},
+		{"restarts with that file", Past{RunID: "3", IsReplica: true, Attached: true}, state.RoleInFile},
+		{"is rewritten as the primary", Past{RunID: "3", Orders: 2, Rewrites: 1}, state.NoSavedRole},
+		{"is attached again", Past{RunID: "3", IsReplica: true, Orders: 3, Rewrites: 1}, state.NoSavedRole},
+		{"was rewritten unseen", Past{RunID: "4", IsReplica: true, Attached: true, Orders: 1, Rewrites: 1}, state.RolePerhapsInFile},
+		{"was reset unseen", Past{RunID: "5", IsReplica: true, WasReset: true}, state.NoSavedRole},
 	} {
-		if setup = setupAfter(setup, step.past); setup.Role != step.want {
+		if setup = setupAfter(setup, step.Past); setup.Role != step.want {
 			t.Errorf("it %s: role %q, want %q", step.event, setup.Role, step.want)
 		}
 	}
@@ -113,11 +113,11 @@ func TestElectionAfterRestartsPassesOverAGapAndPrefersTheFormerPrimary(t *testin
 		saved := func(serial uint64) *state.Marker {
 			return &state.Marker{Replication: &state.Replication{Term: 1, Serial: serial}}
 		}
-		b := ballot{record: r, proven: true, servers: []replicationStatus{
-			{address: "replica", runID: "r2", isReplica: true, neverLinked: true, keys: 1, marker: saved(c.ahead)},
-			{address: "primary", runID: "p2", keys: 1, marker: saved(0)},
+		b := ballot{record: r, proven: true, servers: []Status{
+			{Address: "replica", RunID: "r2", IsReplica: true, NeverLinked: true, Keys: 1, Marker: saved(c.ahead)},
+			{Address: "primary", RunID: "p2", Keys: 1, Marker: saved(0)},
 		}}
-		if got := cmp.Or(b.elect().winner, &replicationStatus{}).address; got != c.want {
+		if got := cmp.Or(b.elect().winner, &Status{}).Address; got != c.want {
 			t.Errorf("%s: %q wins, want %q", name, got, c.want)
 		}
 	}
@@ -125,7 +125,7 @@ func TestElectionAfterRestartsPassesOverAGapAndPrefersTheFormerPrimary(t *testin
 
 func TestAResetBeforeTheFirstLookIsAPossibleGapOfAWeakerReplica(t *testing.T) {
 	for reset, want := range map[string]state.Gap{resetIn(""): state.NoGap, resetIn("cmdstat_config|resetstat:calls=1"): state.GapPossible} {
-		found := replicationStatus{runID: "1", isReplica: true, counters: state.Counters{Reset: reset}}
+		found := Status{RunID: "1", IsReplica: true, Counters: state.Counters{Reset: reset}}
 		if got := auditAfterComparing((state.Audit{}), &found, traits.Traits{Databases: 2}, traits.Traits{Databases: 16}).Gap; got != want {
 			t.Errorf("gap %q, want %q", got, want)
 		}

@@ -1,4 +1,4 @@
-package topology
+package replset
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package topology
+package replset
 
 import (
 	"errors"
@@ -21,31 +21,31 @@ func markerWith(epoch uint64, r *state.Replication) *state.Marker {
 	return &state.Marker{Epoch: epoch, RunID: "a1", Replication: r}
 }
 
-func silentAt(address string) replicationStatus {
-	return replicationStatus{address: address, err: errors.New("timeout")}
+func silentAt(address string) Status {
+	return Status{Address: address, Err: errors.New("timeout")}
 }
 
-func emptyAt(address string) replicationStatus {
-	return replicationStatus{address: address, runID: address + "2", history: "new-" + address}
+func emptyAt(address string) Status {
+	return Status{Address: address, RunID: address + "2", ReplID: "new-" + address}
 }
 
 // runningAt returns a server that has never been restarted, and has the stream up to an offset.
-func runningAt(address string, offset int64, r *state.Replication) replicationStatus {
-	return replicationStatus{address: address, runID: address + "1", isReplica: address != "a", history: "h", offset: offset,
-		marker: markerWith(6, r), keys: 10}
+func runningAt(address string, offset int64, r *state.Replication) Status {
+	return Status{Address: address, RunID: address + "1", IsReplica: address != "a", ReplID: "h", Offset: offset,
+		Marker: markerWith(6, r), Keys: 10}
 }
 
 // restartedAt returns a server that has loaded a dump with the stream up to an offset.
-func restartedAt(address string, offset int64, r *state.Replication) replicationStatus {
+func restartedAt(address string, offset int64, r *state.Replication) Status {
 	s := emptyAt(address)
-	s.previous = "h"
-	s.forkedAt = offset
-	s.marker = markerWith(6, r)
-	s.keys = 10
+	s.PreviousReplID = "h"
+	s.ForkedAt = offset
+	s.Marker = markerWith(6, r)
+	s.Keys = 10
 	return s
 }
 
-func edited(s replicationStatus, edit func(*replicationStatus)) replicationStatus {
+func edited(s Status, edit func(*Status)) Status {
 	edit(&s)
 	return s
 }
@@ -56,13 +56,13 @@ func TestElectionsFindThePrimaryOrWait(t *testing.T) {
 	none := recordWith(state.ReplicaOut, state.ReplicaOut)
 	awaited := recordWith(state.ReplicaAwaited, state.ReplicaOut)
 	a, b, c := runningAt("a", 100, both), runningAt("b", 90, both), runningAt("c", 95, both)
-	promoted := edited(b, func(s *replicationStatus) {
-		s.isReplica = false
-		s.previous = "h"
-		s.history = "next"
+	promoted := edited(b, func(s *Status) {
+		s.IsReplica = false
+		s.PreviousReplID = "h"
+		s.ReplID = "next"
 	})
-	unmarked := edited(emptyAt("b"), func(s *replicationStatus) { s.keys = 7 })
-	servers := func(list ...replicationStatus) []replicationStatus { return list }
+	unmarked := edited(emptyAt("b"), func(s *Status) { s.Keys = 7 })
+	servers := func(list ...Status) []Status { return list }
 	for name, test := range map[string]struct {
 		ballot ballot
 		// want is the address of the winner, followed by "=" if it is the same process, and by "?" if it may lack writes. If the
@@ -71,7 +71,7 @@ func TestElectionsFindThePrimaryOrWait(t *testing.T) {
 	}{
 		"the primary answers":       {ballot{servers: servers(a, b, c), record: both, proven: true}, "a="},
 		"the others cannot use it":  {ballot{servers: servers(a, b, c), record: both, proven: true, avoid: true}, "c"},
-		"but it has no heir":        {ballot{servers: servers(a, b, c), record: none, proven: true, avoid: true}, "a="},
+		"but it has no candidate":   {ballot{servers: servers(a, b, c), record: none, proven: true, avoid: true}, "a="},
 		"the furthest replica":      {ballot{servers: servers(silentAt("a"), b, c), record: both, proven: true}, "c"},
 		"only one in sync":          {ballot{servers: servers(silentAt("a"), b, c), record: one, proven: true}, "b"},
 		"the primary is back empty": {ballot{servers: servers(emptyAt("a"), b, c), record: one, proven: true}, "b"},
@@ -87,9 +87,9 @@ func TestElectionsFindThePrimaryOrWait(t *testing.T) {
 		"a replica in sync may still run": {
 			ballot{servers: servers(restartedAt("a", 50, one), silentAt("b"), c), record: one, proven: true}, "waits for its server at b"},
 		"the replica has copied the restarted primary": {ballot{record: one, proven: true, servers: servers(
-			restartedAt("a", 50, one), edited(b, func(s *replicationStatus) { s.history = "new-a" }), silentAt("c"))}, "a?"},
+			restartedAt("a", 50, one), edited(b, func(s *Status) { s.ReplID = "new-a" }), silentAt("c"))}, "a?"},
 		"the replica has been emptied for a copy": {ballot{record: one, proven: true, servers: servers(
-			silentAt("a"), replicationStatus{address: "b", runID: "b1", isReplica: true, history: "h"}, c)}, "waits for its server at a"},
+			silentAt("a"), Status{Address: "b", RunID: "b1", IsReplica: true, ReplID: "h"}, c)}, "waits for its server at a"},
 		"all restart, and the replica's dump is later": {ballot{record: one, proven: true, servers: servers(
 			restartedAt("a", 50, one), restartedAt("b", 60, one), emptyAt("c"))}, "b?"},
 		"all restart, and only the replica has data": {ballot{record: one, proven: true, servers: servers(
@@ -100,13 +100,13 @@ func TestElectionsFindThePrimaryOrWait(t *testing.T) {
 		"a start finds only the replica":   {ballot{servers: servers(silentAt("a"), b, c), record: both}, "waits for its server at a"},
 		"a start finds the primary empty":  {ballot{servers: servers(emptyAt("a"), b, c), record: both}, "cannot tell"},
 		"a start finds the primary's dump": {ballot{servers: servers(restartedAt("a", 50, both), b, c), record: both}, "c?"},
-		"a start finds a replica that has followed a lost heir": {ballot{record: both, servers: servers(
-			emptyAt("a"), restartedAt("b", 50, both), edited(restartedAt("c", 95, both), func(s *replicationStatus) {
-				s.runID = "c1"
-				s.isReplica = true
+		"a start finds a replica that has followed a lost candidate": {ballot{record: both, servers: servers(
+			emptyAt("a"), restartedAt("b", 50, both), edited(restartedAt("c", 95, both), func(s *Status) {
+				s.RunID = "c1"
+				s.IsReplica = true
 			}))}, "cannot tell"},
-		"a start finds the primary as the replica of a lost heir": {ballot{record: one, servers: servers(
-			edited(a, func(s *replicationStatus) { s.isReplica = true }), restartedAt("b", 50, one), emptyAt("c"))}, "cannot tell"},
+		"a start finds the primary as the replica of a lost candidate": {ballot{record: one, servers: servers(
+			edited(a, func(s *Status) { s.IsReplica = true }), restartedAt("b", 50, one), emptyAt("c"))}, "cannot tell"},
 		"a start finds only a dump": {ballot{servers: servers(restartedAt("a", 50, none), silentAt("b"), c), record: none},
 			"waits for its server at b"},
 
@@ -121,11 +121,11 @@ func TestElectionsFindThePrimaryOrWait(t *testing.T) {
 		switch {
 		case found.winner == nil:
 		case found.same:
-			got = found.winner.address + "="
+			got = found.winner.Address + "="
 		case found.lossless:
-			got = found.winner.address
+			got = found.winner.Address
 		default:
-			got = found.winner.address + "?"
+			got = found.winner.Address + "?"
 		}
 		if waits := len(test.want) > len("a="); waits && !strings.Contains(got, test.want) || !waits && got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
@@ -135,15 +135,15 @@ func TestElectionsFindThePrimaryOrWait(t *testing.T) {
 
 func TestOnlyOffsetsOrALaterMarkerProveThatAServerHasNothingMore(t *testing.T) {
 	record := recordWith(state.ReplicaInSync, state.ReplicaOut)
-	fromLog := func(address string) replicationStatus {
-		return edited(restartedAt(address, -2, record), func(s *replicationStatus) { s.previous = strings.Repeat("0", 40) })
+	fromLog := func(address string) Status {
+		return edited(restartedAt(address, -2, record), func(s *Status) { s.PreviousReplID = strings.Repeat("0", 40) })
 	}
 	later := record.Clone()
 	later.Serial++
 	successor := record.Clone()
 	successor.Term++
 	for name, test := range map[string]struct {
-		server, winner replicationStatus
+		server, winner Status
 		want           bool
 	}{
 		"an earlier dump":          {restartedAt("b", 50, record), restartedAt("a", 60, record), true},
@@ -152,7 +152,7 @@ func TestOnlyOffsetsOrALaterMarkerProveThatAServerHasNothingMore(t *testing.T) {
 		"only the winner has one":  {restartedAt("b", 50, record), fromLog("a"), false},
 		"an earlier marker":        {fromLog("b"), restartedAt("a", 60, later), true},
 		"a later marker":           {restartedAt("b", 50, later), restartedAt("a", 60, record), false},
-		"a later term, less epoch": {edited(fromLog("b"), func(s *replicationStatus) { s.marker = markerWith(1, successor) }), fromLog("a"), false},
+		"a later term, less epoch": {edited(fromLog("b"), func(s *Status) { s.Marker = markerWith(1, successor) }), fromLog("a"), false},
 		"no keys":                  {emptyAt("b"), fromLog("a"), true},
 	} {
 		if got := test.server.isCoveredBy(&test.winner); got != test.want {
@@ -162,7 +162,7 @@ func TestOnlyOffsetsOrALaterMarkerProveThatAServerHasNothingMore(t *testing.T) {
 }
 
 func TestAnEmptyReplicaIsKeptBecauseItsCopyMayStillArrive(t *testing.T) {
-	b := ballot{servers: []replicationStatus{{address: "restarted"}, {address: "joining", isReplica: true}, {address: "idle"}}}
+	b := ballot{servers: []Status{{Address: "restarted"}, {Address: "joining", IsReplica: true}, {Address: "idle"}}}
 	for address, want := range map[string]bool{"joining": true, "idle": false} {
 		if got := b.mayBeAhead(address, &b.servers[0]); got != want {
 			t.Errorf("%s: may be ahead: %v", address, got)

@@ -1,4 +1,4 @@
-package topology
+package replset
 
 import (
 	"cmp"
@@ -6,25 +6,19 @@ import (
 
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
-	"ringmain/internal/serverinfo"
 )
 
-// resetIn returns a name for the latest CONFIG RESETSTAT, by its duration in the section commandstats.
-func resetIn(info serverinfo.Info) string {
-	return state.ShortHash(info.Text("cmdstat_config|resetstat"))
-}
-
 // auditAfter returns the audit once the replica has said found.
-func auditAfter(a state.Audit, found *replicationStatus) state.Audit {
+func auditAfter(a state.Audit, found *Status) state.Audit {
 	if !found.answers() {
 		return a
 	}
-	now := found.counters
+	now := found.Counters
 	cleared := false
 	switch {
-	case a.RunID != found.runID:
+	case a.RunID != found.RunID:
 		cleared = a.RunID != ""
-		a.RunID = found.runID
+		a.RunID = found.RunID
 		a.Counters = state.Counters{Evicted: now.Evicted, Commands: now.Commands} // it may have evicted as a primary
 	case now.WereResetSince(a.Counters):
 		cleared = true
@@ -37,7 +31,7 @@ func auditAfter(a state.Audit, found *replicationStatus) state.Audit {
 	switch {
 	case now.Errors > a.Errors:
 		a.Gap = state.GapSkipped
-	case now.Evicted > a.Evicted && found.isReplica:
+	case now.Evicted > a.Evicted && found.IsReplica:
 		a.Gap = state.GapEvicted
 	case cleared && a.MaySkip:
 		a.Gap = cmp.Or(a.Gap, state.GapPossible)
@@ -45,32 +39,32 @@ func auditAfter(a state.Audit, found *replicationStatus) state.Audit {
 	return a
 }
 
-// auditAfterCopy closes the gap of a replica whose full copy has arrived. Call after next, which finds what it has skipped since.
-func auditAfterCopy(a state.Audit, found, primary *replicationStatus) state.Audit {
-	if a.Copying && found.runID == a.RunID && found.follows(primary) {
+// auditAfterCopy closes the gap of a replica whose full copy has arrived. Call auditAfter next, which finds what it has skipped since.
+func auditAfterCopy(a state.Audit, found, primary *Status) state.Audit {
+	if a.Copying && found.RunID == a.RunID && found.follows(primary) {
 		a.Gap = state.NoGap
 		a.Copying = false
 	}
 	return a
 }
 
-// auditAfterComparing is after, with the present traits of the replica and its primary. found must have Counters.Reset.
-func auditAfterComparing(a state.Audit, found *replicationStatus, replica, primary traits.Traits) state.Audit {
+// auditAfterComparing is auditAfter, with the present traits of the replica and its primary. found must have Counters.Reset.
+func auditAfterComparing(a state.Audit, found *Status, replica, primary traits.Traits) state.Audit {
 	isFirst := a.RunID == ""
 	if isFirst && replica.LimitsReplica { // its evictions so far count, too
-		a.RunID = found.runID
+		a.RunID = found.RunID
 	}
 	a = auditAfter(a, found)
 	a.MaySkip = traits.MaySkip(replica, primary)
-	if isFirst && a.MaySkip && a.Reset != resetIn("") {
+	if isFirst && a.MaySkip && a.Reset != state.ShortHash("") {
 		a.Gap = cmp.Or(a.Gap, state.GapPossible)
 	}
 	return a
 }
 
 // hasGap reports whether a server has a gap, by the record or by what it says.
-func hasGap(r *state.Replication, s *replicationStatus) bool {
-	entry := r.Replica(s.address)
+func hasGap(r *state.Replication, s *Status) bool {
+	entry := r.Replica(s.Address)
 	return entry.State != "" && auditAfter(entry.Audit, s).Gap != state.NoGap
 }
 

@@ -1,0 +1,144 @@
+package coordination
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+
+	"ringmain/internal/pools/erase"
+	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
+	"ringmain/resp"
+)
+
+// This file sends the coordinator's commands to the servers. Before its first one, it closes the connections of earlier coordinators
+// there. So a server never executes a delayed command of an earlier coordinator after a command of this one.
+
+var errOtherServer = errors.New("the node has got another server meanwhile")
+
+// fences says on which servers these connections have been closed.
+type fences struct {
+	fenced   [state.MaxSlots]bool
+	fencedAt map[string]bool // for CallAt, by address
+	// connects counts the calls of Connect for each slot. A reply from before the latest one is about another server.
+	connects [state.MaxSlots]int
+}
+
+// Connect implements topology.Lists.
+func (c *Coordinator) Connect(server int, to state.Listed) {
+	c.mon.Lock()
+	defer c.mon.Unlock()
+	c.connects[server]++
+	c.fenced[server] = false
+	c.forgetNotice(server)
+	c.slots[server].written = false
+	c.world.Connect(server, to)
+}
+
+// Call implements topology.World.
+func (c *Coordinator) Call(ctx context.Context, server, database int, args ...string) ([]byte, error) {
+	c.mon.Lock()
+	defer c.mon.Unlock()
+	reply, err := c.call(ctx, server, database, args)
+	if erase.Flushes(args) {
+		// The command deletes the notice. Proxies need a majority of the notices, so they cannot wait for the next plan.
+		c.forgetNotice(server)
+		if err == nil && server < len(c.plan.Servers) && c.plan.Servers[server].Name != "" {
+			c.writeNotice(ctx, server)
+		}
+	}
+	return reply, err
+}
+
+// CallAll implements topology.World.
+func (c *Coordinator) CallAll(ctx context.Context, calls []remote.Call) {
+	work := pace.Group{World: c.set.Pace}
+	for i := range calls {
+		k := &calls[i]
+		work.Go(func() { k.Reply, k.Err = c.Call(ctx, k.Server, k.Database, k.Args...) })
+	}
+	work.Wait()
+}
+
+func (c *Coordinator) call(ctx context.Context, server, database int, args []string) ([]byte, error) {
+	if err := c.checkRole(ctx); err != nil {
+		return nil, err
+	}
+	connects := c.connects[server]
+	if !c.fenced[server] {
+		if err := kill(c.inSlot(ctx, server, 0), c.isEarlierControl); err != nil {
+			return nil, err
+		}
+		if c.connects[server] != connects {
+			return nil, errOtherServer
+		}
+		c.fenced[server] = true
+	}
+	return c.inSlot(ctx, server, database)(args...)
+}
+
+// CallAt implements topology.Nodes.
+func (c *Coordinator) CallAt(ctx context.Context, address string, args ...string) ([]byte, error) {
+	c.mon.Lock()
+	defer c.mon.Unlock()
+	return c.callAt(ctx, address, args)
+}
+
+func (c *Coordinator) callAt(ctx context.Context, address string, args []string) ([]byte, error) {
+	if err := c.checkRole(ctx); err != nil {
+		return nil, err
+	}
+	ask := func(args ...string) (reply []byte, err error) {
+		c.mon.Unlocked(func() { reply, err = c.world.CallAt(ctx, address, args...) })
+		return reply, err
+	}
+	if !c.fencedAt[address] {
+		if err := kill(ask, c.isEarlierControl); err != nil {
+			return nil, err
+		}
+		c.fencedAt[address] = true
+	}
+	return ask(args...)
+}
+
+// inSlot returns the means to send commands to a database of the server that a slot has now, without a fence.
+func (c *Coordinator) inSlot(ctx context.Context, server, database int) remote.Asker {
+	connects := c.connects[server]
+	return func(args ...string) (reply []byte, err error) {
+		if c.connects[server] != connects {
+			return nil, errOtherServer
+		}
+		c.mon.Unlocked(func() { reply, err = c.world.Call(ctx, server, database, args...) })
+		return reply, err
+	}
+}
+
+// isEarlierControl reports whether a connection is from an earlier coordinator.
+func (c *Coordinator) isEarlierControl(conn remote.Conn) bool {
+	term, isControl := strings.CutPrefix(strings.TrimSuffix(conn.Name, remote.CopierSuffix), remote.NamePrefix+remote.ControlPrefix)
+	n, err := strconv.ParseUint(term, 10, 64)
+	return isControl && err == nil && n < c.plan.Term
+}
+
+// kill closes those connections to a server for which mustClose returns true.
+func kill(ask remote.Asker, mustClose func(remote.Conn) bool) error {
+	reply, err := ask("CLIENT", "LIST")
+	if err != nil {
+		return err
+	}
+	list, ok := resp.Bulk(reply)
+	if !ok {
+		return remote.ErrReply
+	}
+	for _, conn := range remote.ConnsIn(string(list)) {
+		if !mustClose(conn) {
+			continue
+		}
+		if _, err := ask("CLIENT", "KILL", "ID", conn.ID); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,174 @@
+package replio
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"strings"
+
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/replset"
+	"ringmain/internal/pools/state"
+	"ringmain/internal/serverinfo"
+)
+
+// This file reads what a server says about its role, its data and its past.
+
+// failed returns the status of a server that has not told its own.
+func failed(address string, err error) replset.Status {
+	return replset.Status{Address: address, Err: err, Refuses: remote.IsReplyError(err)}
+}
+
+// poll asks a server for all of its status that one command tells.
+func poll(ask remote.Asker, address string) replset.Status {
+	text, err := ask.Text("INFO", "server", "replication", "stats")
+	if err != nil {
+		return failed(address, err)
+	}
+	info := serverinfo.Info(text)
+	s := replset.Status{
+		Address:        address,
+		RunID:          info.RunID(),
+		IsReplica:      isReplica(info),
+		Linked:         info.Text("master_link_status") == "up",
+		Syncing:        info.Number("master_sync_in_progress") == 1,
+		NeverLinked:    info.Text("master_link_down_since_seconds") == "-1",
+		Followers:      int(info.Number("connected_slaves")),
+		ReplID:         info.Text("master_replid"),
+		PreviousReplID: info.Text("master_replid2"),
+		Offset:         info.Number("master_repl_offset"),
+		ForkedAt:       info.Number("second_repl_offset") - 1, // negative if it has left none
+		BacklogFrom:    info.Number("repl_backlog_first_byte_offset"),
+		Counters: state.Counters{
+			Errors: info.Number("unexpected_error_replies"), Evicted: info.Number("evicted_keys"), Commands: info.Number("total_commands_processed"),
+		},
+	}
+	if s.RunID == "" || s.ReplID == "" {
+		return failed(address, fmt.Errorf("INFO: %w", remote.ReplyError("the server does not tell its run_id and master_replid")))
+	}
+	if s.IsReplica {
+		s.Offset = info.Number("slave_repl_offset")
+		s.Upstream = net.JoinHostPort(info.Text("master_host"), info.Text("master_port"))
+	}
+	return s
+}
+
+func isReplica(info serverinfo.Info) bool {
+	role := info.Text("role")
+	return role == "slave" || role == "replica"
+}
+
+// inspect asks a server for its whole status, except whether it announces its stop.
+func inspect(ask remote.Asker, address string) replset.Status {
+	s := poll(ask, address)
+	if s.Err != nil {
+		return s
+	}
+	if err := readData(ask, &s); err != nil {
+		return failed(address, err)
+	}
+	if again := poll(ask, address); again.RunID != s.RunID {
+		return failed(address, cmp.Or(again.Err, replset.ErrRestarted))
+	}
+	return s
+}
+
+// inspectAfter asks a server for its whole status if a first step succeeds.
+func (s *Servers) inspectAfter(ask remote.Asker, address string, first func() error) replset.Status {
+	if err := first(); err != nil {
+		return failed(address, err)
+	}
+	return s.withStop(ask, inspect(ask, address))
+}
+
+// withStop completes a status with whether its server announces its stop.
+func (s *Servers) withStop(ask remote.Asker, found replset.Status) replset.Status {
+	found.AnnouncesStop = found.Err == nil && s.announcesStop(ask)
+	return found
+}
+
+func (s *Servers) announcesStop(ask remote.Asker) bool {
+	if !s.HeedsStops() {
+		return false
+	}
+	value, _ := ask.Setting(state.StopSetting) // after an error, the next poll asks again
+	return value == state.StopValue
+}
+
+// readData sets the fields Marker, Keys and Counters.Reset.
+func readData(ask remote.Asker, s *replset.Status) error {
+	text, err := ask.Text("GET", state.MarkerKey)
+	if err != nil {
+		return err
+	}
+	var info string
+	hasNotice, err := remote.AroundNotice(func() (string, error) { return ask.Text("GET", state.NoticeKey) }, func(bool) (err error) {
+		info, err = ask.Text("INFO", "keyspace", "commandstats")
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	s.Counters.Reset = resetIn(serverinfo.Info(info))
+	s.Keys = serverinfo.Info(info).AllKeys()
+	if m, ok := state.ParseMarker(text); ok {
+		s.Keys--
+		if !m.Retired {
+			s.Marker = &m
+		}
+	}
+	if hasNotice {
+		s.Keys--
+	}
+	s.Keys = max(0, s.Keys)
+	return nil
+}
+
+// resetIn returns a name for the latest CONFIG RESETSTAT, by its duration in the section commandstats.
+func resetIn(info serverinfo.Info) string {
+	return state.ShortHash(info.Text("cmdstat_config|resetstat"))
+}
+
+func readPast(ask remote.Asker) (replset.Past, error) {
+	text, err := ask.Text("INFO", "server", "replication", "stats", "commandstats")
+	if err != nil {
+		return replset.Past{}, err
+	}
+	info := serverinfo.Info(text)
+	p := replset.Past{
+		RunID: info.RunID(), File: info.Text("config_file"), IsReplica: isReplica(info),
+		Orders:   info.Calls("replicaof") + info.Calls("slaveof") + info.Calls("failover"),
+		Rewrites: info.Calls("config|rewrite"), ACLSaves: info.Calls("acl|save"), WasReset: info.Calls("config|resetstat") > 0,
+		Reset: resetIn(info),
+	}
+	p.HasReplicated = p.IsReplica || info.Number("total_net_repl_input_bytes") > 0
+	if p.File != "" && p.HasReplicated {
+		var user string
+		user, err = ask.Setting("masteruser")
+		p.Attached = strings.HasPrefix(user, replicaUser)
+	}
+	return p, err
+}
+
+// FindSavedRole returns the saved role of the server at an address, by its statistics and the record in its marker. It changes nothing.
+func FindSavedRole(ask remote.Asker, address string) (state.SavedRole, error) {
+	found := inspect(ask, address)
+	if found.Err != nil {
+		return state.NoSavedRole, found.Err
+	}
+	p, err := readPast(ask)
+	if err != nil {
+		return state.NoSavedRole, err
+	}
+	return p.SavedRole(&found), nil
+}
+
+// UnrelatedData returns a condition if a server has keys that a full copy from a primary must not replace, whatever node they form. It
+// returns an error if either does not answer, and changes nothing.
+func UnrelatedData(replica, primary remote.Asker) (state.Condition, error) {
+	found, source := inspect(replica, ""), poll(primary, "")
+	if err := cmp.Or(found.Err, source.Err); err != nil {
+		return state.Condition{}, err
+	}
+	return found.UnrelatedTo(&source), nil
+}

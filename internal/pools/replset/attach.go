@@ -1,0 +1,192 @@
+package replset
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+
+	"ringmain/internal/pools/state"
+	"ringmain/internal/pools/traits"
+)
+
+// This file makes a server that is out follow the primary.
+
+// tendOut tries to attach a replica that is out, if that is due.
+func (n *Node) tendOut(entry state.Replica, primary *Status) {
+	w := n.watchOf(entry.Address)
+	if n.now.Before(w.retry) || n.leaves(entry) {
+		return
+	}
+	n.attach(entry, primary, func(next state.Replica) {
+		*w = watch{retry: n.now.Add(n.view.AttachInterval)}
+		if next == entry {
+			return
+		}
+		n.commitReplica(next, func() {
+			if next.State != state.ReplicaOut {
+				n.log(slog.LevelInfo, "replica is attached, and catches up", "replica", entry.Address)
+			} else if next.Condition != entry.Condition {
+				n.log(slog.LevelWarn, "replica is not attached", "replica", entry.Address, "reason", "it "+next.Reason)
+			}
+		})
+	})
+}
+
+// attachment is one attempt to attach a server. Its methods are the steps, in their order.
+type attachment struct {
+	n              *Node
+	entry          state.Replica
+	found, primary *Status
+	// unread is the error of the server's review.
+	unread error
+	then   func(state.Replica)
+}
+
+// attach makes a server that is out follow the primary, and calls then with its next entry.
+func (n *Node) attach(entry state.Replica, primary *Status, then func(state.Replica)) {
+	a := &attachment{n: n, entry: entry, primary: primary, then: then}
+	n.ask(Inspect{Address: entry.Address}, a.inspected)
+}
+
+func (a *attachment) inspected(r Result) {
+	a.found = &r.Status
+	if !a.found.answers() {
+		a.staysOut(a.found.trouble())
+		return
+	}
+	a.n.review(a.found, a.reviewed) // a saved role also endangers a server that stays out
+}
+
+func (a *attachment) reviewed(err error) {
+	n := a.n
+	a.unread = err
+	switch why := n.objectionToOverwriting(a.entry, a.found, a.primary); {
+	case !why.IsZero():
+		a.staysOut(why)
+	case a.found.AnnouncesStop:
+		a.staysOut(state.Condition{Code: state.AboutToStop})
+	default:
+		n.ask(Vet{Replica: *a.found, Own: n.Traits(a.found.Address), Primary: a.primary.Address, Known: n.Traits(a.primary.Address)}, a.vetted)
+	}
+}
+
+// vetted brings the server's audit up to date, and decides whether it needs a full copy.
+func (a *attachment) vetted(r Result) {
+	n, audit := a.n, &a.entry.Audit
+	if !r.Unfit.IsZero() {
+		a.staysOut(r.Unfit)
+		return
+	}
+	if err := cmp.Or(a.unread, r.Err); err != nil {
+		a.fails(err)
+		return
+	}
+	n.profileOf(a.primary.Address).traits = r.Traits
+	own, source := n.Traits(a.found.Address), r.Traits
+	if a.found.IsReplica { // any other server gets a full copy, or has been the source of the stream
+		*audit = auditAfterComparing(*audit, a.found, own, source)
+	}
+	audit.MaySkip = traits.MaySkip(own, source)
+	// A replica that writes need keeps a possible gap, rather than stay out for a copy that might not load.
+	keepsGap := !dropsForGap(n.record, a.entry) && traits.CannotLoad(own, source, true) != ""
+	resumes := a.found.canResume(a.primary) && (audit.Gap == state.NoGap || keepsGap)
+	audit.Copying = audit.Gap != state.NoGap && !resumes
+	if resumes {
+		a.link()
+		return
+	}
+	switch harm := traits.CannotLoad(own, source, r.UsesModules || audit.Gap == state.GapSkipped); {
+	case harm != "":
+		a.forbidCopy(state.Condition{Code: state.IncompatibleCopy, Gap: audit.Gap, Detail: harm})
+	case audit.Gap != state.NoGap && n.profileOf(a.found.Address).relapses.delays(a.found.RunID, n.now):
+		a.staysOut(state.Condition{Code: state.GapAgain, Gap: audit.Gap})
+	default:
+		a.link()
+	}
+}
+
+// forbidCopy keeps a server from fetching a full copy by itself. One with a shield may go on following, because its data is the last
+// resort.
+func (a *attachment) forbidCopy(why state.Condition) {
+	own, source := a.n.Traits(a.found.Address), a.n.Traits(a.primary.Address)
+	if isShielded := own.Swaps && !traits.ReadsFullCopy(own, source); isShielded && a.found.follows(a.primary) {
+		a.staysOut(why)
+		return
+	}
+	a.n.ask(RevokeLogin{Replica: a.found.Address, Primary: a.primary.Address}, func(r Result) {
+		if r.Err != nil {
+			a.fails(r.Err)
+		} else {
+			a.staysOut(why)
+		}
+	})
+}
+
+// link sends the commands that make the server a replica.
+func (a *attachment) link() {
+	n, own := a.n, a.n.Traits(a.found.Address)
+	attach := func(bool) {
+		n.ask(Attach{
+			Replica: *a.found, Primary: *a.primary, Shield: n.needsShield(a.found.Address),
+			FullCopy: a.entry.Audit.Copying, ViaReplica: !a.found.IsReplica && a.primary.position(a.found.ReplID) >= 0,
+			MayEvict: own.Memory.Limit > 0 && !own.LimitsReplica,
+		}, a.linked)
+	}
+	if a.found.IsReplica {
+		attach(false)
+	} else {
+		n.disarm(a.found, attach) // now a rewrite adds no role
+	}
+}
+
+func (a *attachment) linked(r Result) {
+	if r.Shielded {
+		a.n.profileOf(a.found.Address).traits.Swaps = true
+	}
+	if r.Err != nil {
+		a.fails(r.Err)
+		return
+	}
+	audit := a.entry.Audit
+	audit.RunID = a.found.RunID
+	audit.Counters = r.Status.Counters
+	audit.Reset = a.found.Counters.Reset
+	a.then(state.Replica{Address: a.entry.Address, State: state.ReplicaJoining, RunID: a.found.RunID, Audit: audit})
+}
+
+func (a *attachment) fails(err error) {
+	a.staysOut(state.Condition{Code: state.AttachFailed, Detail: err.Error()})
+}
+
+func (a *attachment) staysOut(why state.Condition) {
+	a.entry.Audit.Copying = false
+	a.then(a.n.because(a.entry, why))
+}
+
+// objectionToOverwriting returns why a full copy from the primary must not replace the data of a server, or zero. entry is the
+// server's in the record. The copy deletes all keys there, so it needs a reason like any other deletion.
+func (n *Node) objectionToOverwriting(entry state.Replica, found, primary *Status) state.Condition {
+	choice := func(code state.Code) state.Condition {
+		return state.Condition{Code: code, Address: found.Address, Other: primary.Address, Keys: found.Keys}
+	}
+	switch {
+	case found.RunID == primary.RunID:
+		return state.Condition{Code: state.SameAsPrimary}
+	case found.Marker != nil && !n.owns(found.Marker):
+		return state.Condition{Code: state.OfOtherNode, Name: found.Marker.Node().Name, Detail: fmt.Sprint(found.Marker.Identity()), Keys: found.Keys}
+	case found.Keys == 0, found.follows(primary):
+		return state.Condition{}
+	case found.record() != nil && found.record().Term > n.record.Term:
+		return choice(state.HasLaterTerm)
+	case entry.Diverged && entry.Audit.Gap.IsProven():
+		return state.Condition{Code: state.DivergedWithGap, Other: primary.Address, Gap: entry.Audit.Gap}
+	case entry.Diverged, entry.New && found.Marker != nil && !n.record.HasAllWritesOf(found.Marker.RunID):
+		return choice(state.Diverged)
+	}
+	return found.UnrelatedTo(primary)
+}
+
+// owns reports whether a marker was written to a server of this node.
+func (n *Node) owns(m *state.Marker) bool {
+	return m.Pool == n.view.Pool && m.Node().Overlaps(n.entry) && !m.Identity().Differs(n.view.Identity, true, "")
+}

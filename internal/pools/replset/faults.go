@@ -1,0 +1,113 @@
+package replset
+
+import (
+	"slices"
+	"time"
+
+	"ringmain/internal/pools/state"
+	"ringmain/internal/pools/traits"
+)
+
+const (
+	// maxLag is how long replies may wait for a replica, before it is dropped.
+	maxLag = 2 * time.Second
+	// linkTime is how long a replica may need to connect, including the delay before a full copy.
+	linkTime = 20 * time.Second
+	// reconnectTime is how long a replica may fail to answer, because it may only have closed one connection.
+	reconnectTime = 50 * time.Millisecond
+)
+
+// dropRules has the reasons for which a replica that is not out is dropped. The first row that applies decides, and one without a code
+// keeps the replica. Only a gap is no row here, see Node.audit.
+var dropRules = []struct {
+	code    state.Code
+	applies func(*evidence) bool
+}{
+	{"", func(e *evidence) bool { return !e.found.answers() && e.failingFor < reconnectTime }},
+	{"", func(e *evidence) bool { // the other proxies may need it in place of the primary
+		return !e.found.answers() && e.entry.IsAwaited() && e.othersReachIt && e.primary.Followers >= len(e.record.Awaited())
+	}},
+	{state.RefusesCommand, func(e *evidence) bool { return e.found.Refuses }},
+	{state.NoAnswer, func(e *evidence) bool { return !e.found.answers() }},
+	{state.Restarted, func(e *evidence) bool { return e.found.RunID != e.entry.RunID }},
+	{state.NotAttached, func(e *evidence) bool { return !e.found.IsReplica && e.entry.RunID == e.record.Former }},
+	{state.PromotedByOther, func(e *evidence) bool { return !e.found.IsReplica }},
+	{state.FollowsFormer, func(e *evidence) bool { return e.found.Upstream != e.primary.Address && e.node.Has(e.found.Upstream) }},
+	{state.LinkLost, func(e *evidence) bool { return e.entry.IsAwaited() && !e.found.follows(e.primary) }},
+	{state.Lagging, func(e *evidence) bool { return e.entry.IsAwaited() && e.behindFor > maxLag }},
+	{state.CannotLoadCopy, func(e *evidence) bool {
+		return !e.found.canResume(e.primary) && traits.RejectsFullCopy(e.own, e.source)
+	}},
+	{state.CannotConnect, func(e *evidence) bool { return e.failingFor > linkTime }},
+	{state.AboutToStop, func(e *evidence) bool { return e.found.AnnouncesStop }},
+}
+
+// evidence is all that dropRules may look at.
+type evidence struct {
+	node   state.Listed
+	record *state.Replication
+	entry  state.Replica
+	// found is what the replica says, and primary what the primary has said just before. own and source are their traits.
+	found, primary *Status
+	own, source    traits.Traits
+	othersReachIt  bool
+
+	// reached is set if the replica has all that the primary had at the time since. Otherwise, behindFor has passed since then.
+	reached   bool
+	since     time.Time
+	behindFor time.Duration
+	// failingFor is how long it has neither followed the primary, nor got the full copy that it needs to join.
+	failingFor time.Duration
+}
+
+// gatherEvidence updates the watch of a replica with what it has just said.
+func (n *Node) gatherEvidence(entry state.Replica, found *Status, l look) *evidence {
+	e := &evidence{
+		node: n.entry, record: n.record, entry: entry, found: found, primary: l.primary,
+		own: n.Traits(entry.Address), source: n.Traits(l.primary.Address), othersReachIt: slices.Contains(n.view.Reached, entry.Address),
+	}
+	w := n.watchOf(entry.Address)
+	if w.since.IsZero() {
+		w.target = l.primary.Offset
+		w.since = l.asked
+	}
+	e.since = w.since
+	e.reached = found.follows(l.primary) && found.Offset >= w.target
+	if e.reached {
+		w.since = time.Time{}
+	} else {
+		e.behindFor = n.now.Sub(w.since)
+	}
+	switch {
+	case found.follows(l.primary) || found.Syncing && !entry.IsAwaited():
+		w.failing = time.Time{}
+	case w.failing.IsZero():
+		w.failing = n.now
+	default:
+		e.failingFor = n.now.Sub(w.failing)
+	}
+	return e
+}
+
+// fault returns why the replica must be dropped now, or zero.
+func (e *evidence) fault() state.Condition {
+	for _, rule := range dropRules {
+		if rule.applies(e) {
+			return e.condition(rule.code)
+		}
+	}
+	return state.Condition{}
+}
+
+// condition adds the fields that a code needs.
+func (e *evidence) condition(code state.Code) state.Condition {
+	switch code {
+	case state.RefusesCommand:
+		return e.found.trouble()
+	case state.Lagging:
+		return state.Condition{Code: code, Detail: maxLag.String()}
+	case state.CannotConnect:
+		return state.Condition{Code: code, Address: e.primary.Address}
+	}
+	return state.Condition{Code: code}
+}

@@ -1,0 +1,139 @@
+package replset
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"ringmain/internal/pools/state"
+	"ringmain/internal/pools/traits"
+)
+
+// This file makes the candidate in the record a primary. Each step can be repeated, so the next coordinator continues. Until term.go
+// takes over, the candidate has served nothing, and can be given up.
+
+var errCandidateChanged = errors.New("it has been restarted, or has not kept the data of its primary")
+
+// promote enters the phase Promoting.
+func (n *Node) promote() {
+	n.enter(Promoting)
+	detach := func() { n.detach(n.record.Candidate, n.checkPromoted) }
+	if n.State() == n.published {
+		detach()
+		return
+	}
+	n.ask(Publish{State: n.handOut()}, func(Result) { detach() }) // proxies must expect it before it drops their subscriptions
+}
+
+// detach makes a server a primary, and calls then with what it says afterwards. What it has said before proves nothing.
+func (n *Node) detach(address string, then func(*Status)) {
+	n.prepareCandidate(address, func(err error) {
+		if err != nil {
+			then(&Status{Address: address, Err: err})
+			return
+		}
+		n.ask(Promote{Address: address}, func(r Result) { then(&r.Status) })
+	})
+}
+
+// prepareCandidate takes the last look at a replica before its promotion. Afterwards, its evictions would look like a primary's.
+func (n *Node) prepareCandidate(address string, then func(error)) {
+	if n.record == nil {
+		then(nil)
+		return
+	}
+	n.poll(address, func(found *Status) {
+		if !found.IsReplica {
+			then(found.Err)
+			return
+		}
+		n.noteGap(found)
+		n.review(found, func(err error) {
+			if err != nil || !traits.WouldEvict(n.Traits(address), n.record.Memory) {
+				then(err)
+				return
+			}
+			n.stopEviction(found, then)
+		})
+	})
+}
+
+// stopEviction keeps a candidate from evicting the keys that its primary has held.
+func (n *Node) stopEviction(found *Status, then func(error)) {
+	own := n.Traits(found.Address)
+	n.ask(Configure{Address: found.Address, Name: evictionSetting, Value: traits.NoEviction}, func(r Result) {
+		if r.Err == nil {
+			setup := n.record.Setup(found.Address)
+			setup.RunID = found.RunID
+			setup.Suspended = own.Memory
+			n.setSetup(setup)
+			n.log(slog.LevelWarn, "eviction is switched off on the next primary (maxmemory-policy noeviction), so it refuses writes while it is full",
+				"replica", found.Address, "reason", "it "+traits.Evicts.Explain(own))
+		}
+		then(r.Err)
+	})
+}
+
+// checkPromoted goes on if the candidate has kept all acknowledged writes, or an operator has chosen it. Otherwise, the next election
+// decides what its data is worth.
+func (n *Node) checkPromoted(found *Status) {
+	n.noteGap(found)
+	switch gap := n.record.Replica(found.Address).Audit.Gap; {
+	case !found.answers():
+		n.abandonCandidate(found.Err)
+	case mayBePromoted(n.record, found), n.forced == found.Address:
+		n.fence(found)
+	case gap != state.NoGap:
+		n.abandonCandidate(errors.New("it " + gap.Clause()))
+	default:
+		n.abandonCandidate(errCandidateChanged)
+	}
+}
+
+// fence enters the phase Fencing. The former primary gets no echo any more, but proxies may still read from replicas or their near
+// caches until their permits expire.
+func (n *Node) fence(promoted *Status) {
+	n.enter(Fencing)
+	n.awaitPermits(promoted.Address, func(err error) {
+		if err != nil {
+			n.abandonCandidate(err)
+			return
+		}
+		n.checkCandidate(promoted, func() { n.install(promoted) })
+	})
+	var watch func()
+	watch = func() {
+		n.at(n.now.Add(n.view.PollInterval), func() { n.checkCandidate(promoted, watch) })
+	}
+	watch()
+}
+
+// checkCandidate calls then if the candidate still is what it was after its promotion, and gives it up otherwise.
+func (n *Node) checkCandidate(promoted *Status, then func()) {
+	n.poll(promoted.Address, func(found *Status) {
+		if found.RunID != promoted.RunID || found.IsReplica || found.Syncing {
+			n.abandonCandidate(cmp.Or(found.Err, errCandidateChanged))
+			return
+		}
+		then()
+	})
+}
+
+// abandonCandidate ends a failover. The candidate has served nothing, and no write was acknowledged without it. So a primary in use
+// serves again, and a node without one holds its next election.
+func (n *Node) abandonCandidate(cause error) {
+	candidate := n.record.Candidate
+	n.change(func(r *state.Replication) {
+		r.Candidate = ""
+		r.Held = false
+	})
+	n.publish()
+	n.log(slog.LevelWarn, "a replica could not become the primary", "replica", candidate, "cause", cause)
+	n.answer(fmt.Errorf("the server at %s could not become the primary: %w", candidate, cause))
+	if n.inUse {
+		n.serve()
+	} else {
+		n.awaitElection()
+	}
+}

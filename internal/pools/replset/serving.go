@@ -1,0 +1,136 @@
+package replset
+
+import (
+	"time"
+
+	"ringmain/internal/pools/state"
+)
+
+// This file watches a primary in use.
+
+// look is a poll that the primary has answered. It was asked at the time asked.
+type look struct {
+	primary *Status
+	asked   time.Time
+}
+
+// serve enters the phase Serving.
+func (n *Node) serve() {
+	n.enter(Serving)
+	n.inUse = true
+	n.forced = "" // the start has obeyed
+	n.waits = state.Condition{}
+	n.releaseCommands()
+	n.publish()
+	n.watchPrimary(n.tend)
+	n.resumeOrder()
+}
+
+// releaseCommands ends the wait of the commands in a switchover. The caller must publish that.
+func (n *Node) releaseCommands() {
+	if n.record != nil && n.record.Held {
+		n.change(func(r *state.Replication) { r.Held = false })
+	}
+}
+
+// watchPrimary polls the primary until the phase ends, and calls tend whenever it is well.
+func (n *Node) watchPrimary(tend func(look)) {
+	asked := n.now
+	n.poll(n.entry.Address, func(primary *Status) {
+		n.at(asked.Add(n.view.PollInterval), func() { n.watchPrimary(tend) })
+		switch {
+		case !primary.answers():
+			n.askWitnesses()
+		case primary.RunID != n.record.Primary:
+			n.primaryFails(state.Condition{Code: state.Restarted})
+		case primary.IsReplica:
+			n.primaryFails(state.Condition{Code: state.PrimaryDemoted})
+		default:
+			n.primaryCounters = primary.Counters
+			tend(look{primary, asked})
+		}
+	})
+}
+
+// askWitnesses takes a silent primary out if a replica in sync has lost its link. A primary that is merely busy keeps its links.
+func (n *Node) askWitnesses() {
+	for _, entry := range n.record.InSync() {
+		if n.isBusyWith(entry.Address) {
+			continue
+		}
+		n.poll(entry.Address, func(found *Status) {
+			if found.RunID == entry.RunID && found.IsReplica && !found.Linked && !found.Syncing {
+				n.primaryFails(state.Condition{Code: state.PrimaryLost})
+			}
+		})
+	}
+}
+
+// primaryFails takes a primary in use out. A candidate then takes over without it, and otherwise an election follows.
+func (n *Node) primaryFails(why state.Condition) {
+	if n.phase != Serving && n.phase != Quiescing {
+		return
+	}
+	n.inUse = false
+	next := n.holdElection
+	if n.phase == Quiescing {
+		n.enter(Promoting)
+		next = n.promote
+	} else {
+		n.enter(Electing)
+	}
+	n.ask(TakeOut{State: n.handOut(), Why: why}, func(Result) { next() })
+}
+
+// takenOut is primaryFails for a primary that the pool has taken out by itself.
+func (n *Node) takenOut() {
+	n.primaryFails(state.Condition{}) // the pool keeps its own reason
+	n.inUse = false
+}
+
+// tend takes the next step for each server that is not busy with an earlier one. So a replica that hangs delays no other.
+func (n *Node) tend(l look) {
+	if !n.prepare() {
+		return
+	}
+	if !n.isBusyWith(l.primary.Address) {
+		n.reviewPrimary(l.primary)
+	}
+	for _, entry := range n.record.Replicas {
+		if !n.isBusyWith(entry.Address) {
+			n.tendReplica(entry, l)
+		}
+	}
+	if n.isUnstored && len(n.edits) == 0 {
+		n.commit(edit{apply: noChange})
+	}
+	n.continueRelisting()
+	if l.primary.AnnouncesStop {
+		n.heedStop()
+	}
+}
+
+// prepare brings the parts of the record up to date that are about no single replica. It reports whether the replicas can be tended.
+func (n *Node) prepare() bool {
+	isUnaudited := func(entry state.Replica) bool { return entry.State == state.ReplicaInSync && entry.Audit.RunID == "" }
+	minCopies := n.view.MinCopies
+	readable := n.view.Readable && !n.record.HasUnconfirmed() && len(n.record.ReplicasThat(isUnaudited)) == 0
+	isCurrent := minCopies == n.record.MinCopies && readable == n.record.Readable
+	if !isCurrent && len(n.edits) == 0 {
+		n.commit(edit{apply: func(r *state.Replication) {
+			r.MinCopies = minCopies
+			r.Readable = readable
+		}})
+	}
+	if n.mayBeRead && !n.record.Readable && n.isEffective() {
+		n.mayBeRead = false
+	}
+	if !n.record.Guarded && len(n.edits) == 0 && !awaits[Guard](n) {
+		n.ask(Guard{}, func(r Result) {
+			if r.Err == nil { // otherwise, the next poll tries again
+				n.commit(edit{apply: func(r *state.Replication) { r.Guarded = true }})
+			}
+		})
+	}
+	return isCurrent && n.record.Guarded
+}

@@ -1,0 +1,102 @@
+package replset
+
+import "ringmain/internal/pools/state"
+
+// Status is what a server of a node says about its role and its data. It does not change once it is in a Result.
+type Status struct {
+	Address string
+	// Err is why the server has not said it. Refuses is set if Err is its reply. The other fields are zero then.
+	Err     error
+	Refuses bool
+	RunID   string
+
+	IsReplica   bool
+	Linked      bool   // it is a replica, and gets the stream
+	Syncing     bool   // it is a replica, and gets or loads a full copy
+	NeverLinked bool   // it is a replica, and has had no link since it became one
+	Upstream    string // the address that a replica was told to follow
+	Followers   int    // the number of its own replicas
+	// ReplID is the replication ID of its stream, and Offset how much of it the server has executed. It has left the stream
+	// PreviousReplID at the offset ForkedAt.
+	ReplID, PreviousReplID string
+	Offset, ForkedAt       int64
+	// BacklogFrom is the first offset that it can still send to a replica.
+	BacklogFrom int64
+	Counters    state.Counters
+	// AnnouncesStop is set if it has state.StopSetting, and the pool heeds that.
+	AnnouncesStop bool
+
+	// Poll does not set the other fields, nor Counters.Reset. Marker is that of any pool, or nil. Keys counts all but Ringmain's own.
+	Marker *state.Marker
+	Keys   int64
+}
+
+func (s *Status) answers() bool { return s.Err == nil }
+
+// isEmpty reports whether the server has nothing of any pool.
+func (s *Status) isEmpty() bool { return s.Marker == nil && s.Keys == 0 }
+
+// record returns the Replication in the server's marker, or nil.
+func (s *Status) record() *state.Replication {
+	if s.Marker == nil {
+		return nil
+	}
+	return s.Marker.Replication
+}
+
+// position returns how much of a replication stream the server has, or -1 if that is not known.
+func (s *Status) position(id string) int64 {
+	switch id {
+	case "":
+	case s.ReplID:
+		return s.Offset
+	case s.PreviousReplID:
+		return s.ForkedAt
+	}
+	return -1
+}
+
+// follows reports whether the server gets the stream of a primary.
+func (s *Status) follows(primary *Status) bool {
+	return s.IsReplica && s.Linked && s.ReplID == primary.ReplID
+}
+
+// canResume reports whether the server can follow a primary without a full copy.
+func (s *Status) canResume(primary *Status) bool {
+	isPrefix := s.ReplID == primary.ReplID || s.Offset <= primary.position(s.ReplID)
+	return s.follows(primary) || isPrefix && s.Offset+1 >= primary.BacklogFrom
+}
+
+// trouble returns why a server has not answered.
+func (s *Status) trouble() state.Condition {
+	if s.Refuses {
+		return state.Condition{Code: state.RefusesCommand, Detail: s.Err.Error()}
+	}
+	return state.Condition{Code: state.NoAnswer}
+}
+
+// UnrelatedTo returns a condition if the server has keys that nothing connects to a primary. s must be the result of Inspect.
+func (s *Status) UnrelatedTo(primary *Status) state.Condition {
+	hasOnlyItsWrites := s.position(primary.ReplID) >= s.Offset // otherwise, it has been promoted and written to
+	if s.Keys == 0 || s.Marker != nil || hasOnlyItsWrites || primary.position(s.ReplID) >= 0 {
+		return state.Condition{}
+	}
+	return state.Condition{Code: state.UnrelatedData, Keys: s.Keys}
+}
+
+// CatchesUp reports whether the replica with an entry has got as far as a status of its primary. If it is hopeless, it never will
+// without a gap.
+func (s *Status) CatchesUp(entry state.Replica, primary *Status) (reached, hopeless bool) {
+	if s.RunID != entry.RunID || auditAfter(entry.Audit, s).Gap.IsProven() {
+		return false, true
+	}
+	return s.follows(primary) && s.Offset >= primary.Offset, false
+}
+
+// IsPrimaryOf returns an error unless the server has answered, and is the process that a record has as the primary.
+func (s *Status) IsPrimaryOf(r *state.Replication) error {
+	if s.answers() && s.RunID != r.Primary {
+		return ErrRestarted
+	}
+	return s.Err
+}
