@@ -41,7 +41,7 @@ func StartWaits(p *state.Plan) string {
 	return strings.Join(reasons, "; ")
 }
 
-// StartWaitsIn is Plan.StartWaits for a text from the store. It is "" if the text is not a plan.
+// StartWaitsIn is StartWaits for a text from the store. It is "" if the text is not a plan.
 func StartWaitsIn(text string) string {
 	p, err := state.DecodePlan(text)
 	if err != nil {

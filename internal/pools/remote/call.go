@@ -19,7 +19,7 @@ func (ask Asker) Setting(name string) (string, error) {
 	return string(value), err
 }
 
-// Result returns the results of caller.call.
+// Result returns the reply. An error reply becomes a ReplyError.
 func (k *Call) Result() ([]byte, error) {
 	if k.Err != nil {
 		return nil, fmt.Errorf("%s: %w", k.Args[0], k.Err)
@@ -30,7 +30,7 @@ func (k *Call) Result() ([]byte, error) {
 	return k.Reply, nil
 }
 
-// Text returns the results of caller.callString.
+// Text returns the reply, which must be a string or null. Null is "".
 func (k *Call) Text() (string, error) {
 	reply, err := k.Result()
 	if err != nil || resp.IsNull(reply) {
@@ -59,7 +59,7 @@ func IsRefusal(err error) bool {
 	return errors.As(err, &reply) && resp.IsUnsupported(string(reply))
 }
 
-// Asker sends a command to database 0 of one server, like Nodes.CallAt.
+// Asker sends a command to database 0 of one server, like topology.Nodes.CallAt.
 type Asker func(args ...string) (reply []byte, err error)
 
 // Do sends a command. An error reply becomes an error.
@@ -77,7 +77,7 @@ func (ask Asker) Call(args []string) *Call {
 	return sent
 }
 
-// Call is a command for Batches.CallAll, and its result.
+// Call is a command for topology.World.CallAll, and its result.
 type Call struct {
 	Server, Database int
 	Args             []string

@@ -24,7 +24,7 @@ type Annex struct {
 	Origin uint64
 	// EmptiedAt and restartedAt are as in Holdings.
 	EmptiedAt, RestartedAt int64
-	// Awaited is the result of Controller.awaited.
+	// Awaited has hashes of the names of the nodes that are out, and whose strays an operator has released.
 	Awaited []string
 	// node is a nodeAnnex as a word. It is only set while a marker is encoded or parsed.
 	node string
@@ -83,7 +83,7 @@ func cutAnnex(field string) (incarnation string, a Annex) {
 
 // A durable pool deletes a misplaced key only with a proof that it is a leftover. Each attempt to move gets a name, which all markers have
 // before the first key is copied, when no party has strays. A marker is saved with the data. So the marker that a server comes back with
-// tells whether its misplaced keys are from this move (server.leftovers), and whether it has all that this move left there (server.lacks).
+// tells whether its misplaced keys are from this move, and whether it has all that this move left there.
 
 // MoveNames has the name of the latest move, followed by those of earlier ones since which no server has lost keys. It is empty until
 // this release has moved keys. Its elements must not be changed.

@@ -8,7 +8,7 @@ type Counters struct {
 	Errors  int64 `json:"errors,omitempty"`  // unexpected_error_replies
 	Evicted int64 `json:"evicted,omitempty"` // evicted_keys
 	// The other two only serve to notice a reset. Commands is total_commands_processed, which can grow back while nobody looks.
-	// Reset is a result of resetIn, which can be the same for two resets, or "" if it was not asked.
+	// Reset names the latest CONFIG RESETSTAT, and can be the same for two resets, or "" if it was not asked.
 	Commands int64  `json:"commands,omitempty"`
 	Reset    string `json:"reset,omitempty"`
 }
@@ -59,7 +59,7 @@ func (g Gap) Clause() string {
 	return "has skipped a command"
 }
 
-// WithAudit returns the entry with another audit. A proven gap ends the state in sync, and node.drop does the rest.
+// WithAudit returns the entry with another audit. A proven gap ends the state in sync, and the node then drops the replica.
 func (r Replica) WithAudit(a Audit) Replica {
 	r.Audit = a
 	if r.State == ReplicaInSync && a.Gap.IsProven() {

@@ -16,7 +16,7 @@ func (m *Marker) IsLaterThan(other *Marker) bool {
 	return m.Replication.IsLaterThan(other.Replication)
 }
 
-// A process can have several Controllers for a pool, one after the other. processOf gets the incarnation of a Controller, and
+// A process can have several Controllers for a pool, one after the other. ProcessOf gets the incarnation of a Controller, and
 // returns the part that is the same for all of them.
 func ProcessOf(incarnation string) string {
 	process, _, _ := strings.Cut(incarnation, ".")
@@ -51,17 +51,17 @@ type Marker struct {
 	// RunID is the run id of the server process that the marker was written to. In any other
 	// process, the marker is not valid.
 	RunID string `json:"run_id"`
-	// Servers are the servers of the pool that have ever been in use, in the form that roster.member returns.
+	// Servers are the servers of the pool that have ever been in use, each as its name, a space and its address.
 	Servers []string `json:"servers"`
 	// MaxOut is how many servers could be out at the same time when the marker was written.
 	MaxOut int `json:"max_out,omitempty"`
-	// Placement is the result of Layout.placement at the time when the marker was written. As long as that returns this
+	// Placement is the result of Layout.Placement at the time when the marker was written. As long as that returns this
 	// result, each key belongs to the same server as at that time. Leftovers has the same meaning as in Planned.
 	//
 	// Markers from earlier versions of Ringmain can lack MaxOut, Placement and Leftovers.
 	Placement string `json:"placement,omitempty"`
 	Leftovers bool   `json:"leftovers,omitempty"`
-	// Layout is the recorded layout, or nil, see Controller.records. Self is the index of the marker's own server in it. During a
+	// Layout is the recorded layout, or nil in a cache of a fleet. Self is the index of the marker's own server in it. During a
 	// move, Parties has the indexes of the servers that are in use.
 	Layout  *Layout   `json:"layout,omitempty"`
 	Self    int       `json:"self,omitempty"`
@@ -100,8 +100,8 @@ func (m *Marker) marshal() string {
 	return string(b)
 }
 
-// ParseMarker parses a marker of any pool. ok is true only if the text has exactly the form that encode writes. So if a later version
-// of Ringmain has written a marker with more fields, parseMarker refuses it.
+// ParseMarker parses a marker of any pool. ok is true only if the text has exactly the form that Encode writes. So if a later version
+// of Ringmain has written a marker with more fields, ParseMarker refuses it.
 func ParseMarker(text string) (m Marker, ok bool) {
 	if text == "" || len(text) > maxMarker || json.Unmarshal([]byte(text), &m) != nil {
 		return Marker{}, false
@@ -125,7 +125,7 @@ func ParseMarker(text string) (m Marker, ok bool) {
 	return m, true
 }
 
-// ReadMarker is parseMarker for the pool with a name.
+// ReadMarker is ParseMarker for the pool with a name.
 func ReadMarker(text, pool string) (m Marker, ok bool) {
 	m, ok = ParseMarker(text)
 	if !ok || m.Pool != pool {

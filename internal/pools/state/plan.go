@@ -27,7 +27,7 @@ func SplitNotice(notice string) (runID, plan string, ok bool) {
 // Plan says how the proxies of a fleet use the servers of a pool. Only the coordinator changes the plan. It keeps the plan
 // in a store, and writes a copy to each server: the notice. All proxies read the notices.
 type Plan struct {
-	// Format is the format of the pool, as encode has stated it. A coordinator of 0.3.0 leaves it out.
+	// Format is the format of the pool, as Encode has stated it. A coordinator of 0.3.0 leaves it out.
 	Format int `json:"format,omitempty"`
 	// Fleet is a random name that the plan got when it was first stored.
 	Fleet string `json:"fleet"`

@@ -86,10 +86,10 @@ type Replication struct {
 	// Term grows with each new primary, and Serial with each change of the record.
 	Term   uint64 `json:"term"`
 	Serial uint64 `json:"serial"`
-	// Primary is the run id of the primary. History is the id of its replication stream, or "" until a replica is in sync.
+	// Primary is the run id of the primary. ReplID is the id of its replication stream, or "" until a replica is in sync.
 	Primary string `json:"primary"`
 	ReplID  string `json:"history,omitempty"`
-	// Former is the run id of the earlier primary whose acknowledged writes this one has all, or "". FormerHistory is its History.
+	// Former is the run id of the earlier primary whose acknowledged writes this one has all, or "". FormerReplID is its ReplID.
 	Former       string `json:"former,omitempty"`
 	FormerReplID string `json:"former_history,omitempty"`
 	// Candidate is the address of the replica that is being promoted, or "".

@@ -27,7 +27,7 @@ type Final struct {
 	leftovers map[string]bool
 	// released has the servers for which server.released was set.
 	released map[string]bool
-	// handed has the servers whose data the next Controller may be able to keep, by name. placement is the result of Layout.placement.
+	// handed has the servers whose data the next Controller may be able to keep, by name. placement is the result of Layout.Placement.
 	handed    map[string]*handed
 	placement string
 	// layout is where the keys are, without empty slots. It is nil if that is not known.

@@ -138,7 +138,7 @@ func (all *markers) of(slot int, s *server) string {
 	return m.Encode()
 }
 
-// placement returns the result of Layout.placement for the present layout.
+// placement returns the result of Layout.Placement for the present layout.
 func (c *Controller) placement() string { return c.layout().Placement(c.set.Refuge) }
 
 // markOthers writes markers with this epoch to all servers that are up. skipped is the index of a server that gets no
