@@ -23,8 +23,6 @@ type knownStall struct {
 	overwrites func(*progressRun, *groupServer) bool
 	// stopsNode is set if a node for which costsCopy holds does not serve either.
 	stopsNode bool
-	// lingers reports whether the stall goes on although everything is repaired. It may be nil.
-	lingers func(*progressRun) bool
 }
 
 // harm returns the error of the check that the situation fails.
@@ -59,11 +57,6 @@ func untilRepairedIf(holds bool) time.Duration {
 
 // knownStalls has all situations in which Ringmain is known to fail the check of progress.
 var knownStalls = []*knownStall{
-	{
-		name: "a planned failover waits for a failed replica", scene: stuckSwitchoverScene,
-		delay: delayByStuckSwitchover, lingers: isSwitchoverStuck, isCommon: true,
-	},
-	{name: "silent servers of other nodes delay a failover", scene: manySilentPrimariesScene, delay: delayBySilentServers},
 	{name: "all copies restart", scene: fullRestartScene, costsCopy: keepsReplicaAfterFullRestart, isCommon: true},
 	{name: "the sole proxy restarts with a primary", scene: rebootWithProxyScene, costsCopy: keepsReplicaAfterProxyRestart},
 	{name: "a start is interrupted before it promotes a replica", scene: interruptedStartScene, costsCopy: staysReplica, stopsNode: true},
@@ -78,30 +71,6 @@ var knownStalls = []*knownStall{
 	{name: "a short script is pending on a silent primary", scene: shortScriptScene, delay: delayByScript},
 	{name: "an overdue write behind a script prevents the drop of a replica", scene: overdueWriteScene, delay: delayByOverdueWrite},
 	{name: "a dropped replica with later writes misses the restart of its primary", scene: droppedFollowerScene, overwrites: missedElection},
-}
-
-// delayByStuckSwitchover is for a victim that needs the controller during a stuck planned failover.
-func delayByStuckSwitchover(r *progressRun) time.Duration {
-	return untilRepairedIf(r.touched[r.victim] && isSwitchoverStuck(r))
-}
-
-// isSwitchoverStuck reports whether a sole proxy holds a node for a planned failover, while one of its servers has failed. The controller
-// waits for the pending commands, which get no echo, and so tends no node.
-func isSwitchoverStuck(r *progressRun) bool {
-	isStuck := func(g *replicaGroup) bool {
-		record := r.witness.statuses[g.key].Replication
-		return record != nil && record.Held && r.missesServer(g)
-	}
-	return !r.shared && slices.ContainsFunc(r.listedGroups(), isStuck)
-}
-
-// delayBySilentServers is for a victim that needs the controller, which waits for one silent server of the other nodes after the other.
-func delayBySilentServers(r *progressRun) time.Duration {
-	silent := howMany(r.allServers(), func(s *groupServer) bool { return s.group != r.victim && r.isSilentTo(r.decider(), s) })
-	if silent < 2 || !r.touched[r.victim] && !r.shared {
-		return 0
-	}
-	return time.Duration(silent) * defaultRequestTimeout
 }
 
 // keepsReplicaAfterFullRestart is for a node whose copies have all ended. Their files do not show which is ahead.

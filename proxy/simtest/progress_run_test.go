@@ -28,8 +28,6 @@ const (
 	joinTime     = 2 * time.Second
 	// rejoinTime is how long all copies may take to come back once everything is repaired.
 	rejoinTime = 30 * time.Second
-	// maxLingering limits how long a known stall may put that off.
-	maxLingering = 3 * time.Minute
 	// These are the defaults of timeouts.request and timeouts.slow.
 	defaultRequestTimeout = time.Second
 	defaultSlowTimeout    = 30 * time.Second
@@ -270,14 +268,8 @@ func (r *progressRun) checkAllCopies() error {
 	r.lastRepairs = len(r.story) - before
 	lacks := func(g *replicaGroup) bool { return !r.isInSync(g) && r.excuseOf(g) == nil }
 	repaired := r.w.Now()
-	for since := repaired; r.fault == nil && slices.ContainsFunc(r.listedGroups(), lacks); r.run(20 * time.Millisecond) {
-		for _, k := range r.known {
-			if k.lingers != nil && k.lingers(r) {
-				r.mayLackCopy[k] = true
-				since = min(r.w.Now(), repaired+maxLingering)
-			}
-		}
-		if r.w.Now()-since >= rejoinTime {
+	for ; r.fault == nil && slices.ContainsFunc(r.listedGroups(), lacks); r.run(20 * time.Millisecond) {
+		if r.w.Now()-repaired >= rejoinTime {
 			return fmt.Errorf("%w: node %s, after %v", errMissingCopy, bestFirst(r.listedGroups(), lacks)[0].name, r.w.Now()-repaired)
 		}
 	}

@@ -123,6 +123,8 @@ func TestScenesWithLastingFaultsPass(t *testing.T) {
 	scenes := []progressScene{
 		{progressCase{nodes: 2}, killPrimary},
 		{progressCase{members: 1, followers: 1, nodes: 2}, killPrimary},
+		stuckSwitchoverScene,
+		manySilentPrimariesScene,
 	}
 	explore(t, len(scenes)*tier.Seeds(3, 100), func(seed uint64, trace io.Writer) error {
 		_, err := runProgress(seed, trace, scenes[seed%uint64(len(scenes))].with(nil, false))
