@@ -79,7 +79,7 @@ func TestASavedRoleIsRememberedUntilItIsCured(t *testing.T) {
 	var setup state.Setup
 	for _, step := range []struct {
 		event string
-		Past  past
+		past  Past
 		want  state.SavedRole
 	}{
 		{"starts with --replicaof", Past{RunID: "1", IsReplica: true}, state.RoleAtStart},
@@ -93,7 +93,7 @@ func TestASavedRoleIsRememberedUntilItIsCured(t *testing.T) {
 		{"was rewritten unseen", Past{RunID: "4", IsReplica: true, Attached: true, Orders: 1, Rewrites: 1}, state.RolePerhapsInFile},
 		{"was reset unseen", Past{RunID: "5", IsReplica: true, WasReset: true}, state.NoSavedRole},
 	} {
-		if setup = setupAfter(setup, step.Past); setup.Role != step.want {
+		if setup = setupAfter(setup, step.past); setup.Role != step.want {
 			t.Errorf("it %s: role %q, want %q", step.event, setup.Role, step.want)
 		}
 	}
@@ -124,9 +124,9 @@ func TestElectionAfterRestartsPassesOverAGapAndPrefersTheFormerPrimary(t *testin
 }
 
 func TestAResetBeforeTheFirstLookIsAPossibleGapOfAWeakerReplica(t *testing.T) {
-	for reset, want := range map[string]state.Gap{resetIn(""): state.NoGap, resetIn("cmdstat_config|resetstat:calls=1"): state.GapPossible} {
+	for reset, want := range map[string]state.Gap{state.ShortHash(""): state.NoGap, state.ShortHash("calls=1"): state.GapPossible} {
 		found := Status{RunID: "1", IsReplica: true, Counters: state.Counters{Reset: reset}}
-		if got := auditAfterComparing((state.Audit{}), &found, traits.Traits{Databases: 2}, traits.Traits{Databases: 16}).Gap; got != want {
+		if got := auditAfterComparing(state.Audit{}, &found, traits.Traits{Databases: 2}, traits.Traits{Databases: 16}).Gap; got != want {
 			t.Errorf("gap %q, want %q", got, want)
 		}
 	}

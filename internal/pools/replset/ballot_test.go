@@ -62,11 +62,12 @@ func TestElectionsFindThePrimaryOrWait(t *testing.T) {
 		s.ReplID = "next"
 	})
 	unmarked := edited(emptyAt("b"), func(s *Status) { s.Keys = 7 })
+	waits := func(code state.Code, address string) string { return string(code) + " " + address }
 	servers := func(list ...Status) []Status { return list }
 	for name, test := range map[string]struct {
 		ballot ballot
 		// want is the address of the winner, followed by "=" if it is the same process, and by "?" if it may lack writes. If the
-		// node waits, want is a part of the reason.
+		// node waits, want has the code and the address of its condition.
 		want string
 	}{
 		"the primary answers":       {ballot{servers: servers(a, b, c), record: both, proven: true}, "a="},
@@ -77,19 +78,19 @@ func TestElectionsFindThePrimaryOrWait(t *testing.T) {
 		"the primary is back empty": {ballot{servers: servers(emptyAt("a"), b, c), record: one, proven: true}, "b"},
 		"a successor goes on":       {ballot{servers: servers(silentAt("a"), promoted, c), record: one, proven: true}, "b"},
 		"merely awaited": {ballot{servers: servers(silentAt("a"), b, c), record: awaited, proven: true},
-			"waits for its server at a"},
+			waits(state.AwaitsServer, "a")},
 		"dropped, and the primary is empty": {ballot{servers: servers(emptyAt("a"), b, c), record: none, proven: true},
-			"was not in sync"},
+			waits(state.PrimaryEmptied, "")},
 		"dropped, and the primary has a dump": {
 			ballot{servers: servers(restartedAt("a", 50, none), b, silentAt("c")), record: none, proven: true}, "a?"},
 		"an empty primary waits for any server": {
-			ballot{servers: servers(emptyAt("a"), emptyAt("b"), silentAt("c")), record: none, proven: true}, "waits for its server at c"},
+			ballot{servers: servers(emptyAt("a"), emptyAt("b"), silentAt("c")), record: none, proven: true}, waits(state.AwaitsServer, "c")},
 		"a replica in sync may still run": {
-			ballot{servers: servers(restartedAt("a", 50, one), silentAt("b"), c), record: one, proven: true}, "waits for its server at b"},
+			ballot{servers: servers(restartedAt("a", 50, one), silentAt("b"), c), record: one, proven: true}, waits(state.AwaitsServer, "b")},
 		"the replica has copied the restarted primary": {ballot{record: one, proven: true, servers: servers(
 			restartedAt("a", 50, one), edited(b, func(s *Status) { s.ReplID = "new-a" }), silentAt("c"))}, "a?"},
 		"the replica has been emptied for a copy": {ballot{record: one, proven: true, servers: servers(
-			silentAt("a"), Status{Address: "b", RunID: "b1", IsReplica: true, ReplID: "h"}, c)}, "waits for its server at a"},
+			silentAt("a"), Status{Address: "b", RunID: "b1", IsReplica: true, ReplID: "h"}, c)}, waits(state.AwaitsServer, "a")},
 		"all restart, and the replica's dump is later": {ballot{record: one, proven: true, servers: servers(
 			restartedAt("a", 50, one), restartedAt("b", 60, one), emptyAt("c"))}, "b?"},
 		"all restart, and only the replica has data": {ballot{record: one, proven: true, servers: servers(
@@ -97,27 +98,27 @@ func TestElectionsFindThePrimaryOrWait(t *testing.T) {
 		"all restart empty": {ballot{servers: servers(emptyAt("a"), emptyAt("b"), emptyAt("c")), record: one, proven: true}, "a?"},
 
 		"a start finds the primary":        {ballot{servers: servers(a, silentAt("b"), silentAt("c")), record: both}, "a="},
-		"a start finds only the replica":   {ballot{servers: servers(silentAt("a"), b, c), record: both}, "waits for its server at a"},
-		"a start finds the primary empty":  {ballot{servers: servers(emptyAt("a"), b, c), record: both}, "cannot tell"},
+		"a start finds only the replica":   {ballot{servers: servers(silentAt("a"), b, c), record: both}, waits(state.AwaitsServer, "a")},
+		"a start finds the primary empty":  {ballot{servers: servers(emptyAt("a"), b, c), record: both}, waits(state.UnprovenReplica, "")},
 		"a start finds the primary's dump": {ballot{servers: servers(restartedAt("a", 50, both), b, c), record: both}, "c?"},
 		"a start finds a replica that has followed a lost candidate": {ballot{record: both, servers: servers(
 			emptyAt("a"), restartedAt("b", 50, both), edited(restartedAt("c", 95, both), func(s *Status) {
 				s.RunID = "c1"
 				s.IsReplica = true
-			}))}, "cannot tell"},
+			}))}, waits(state.UnprovenReplica, "")},
 		"a start finds the primary as the replica of a lost candidate": {ballot{record: one, servers: servers(
-			edited(a, func(s *Status) { s.IsReplica = true }), restartedAt("b", 50, one), emptyAt("c"))}, "cannot tell"},
+			edited(a, func(s *Status) { s.IsReplica = true }), restartedAt("b", 50, one), emptyAt("c"))}, waits(state.UnprovenReplica, "")},
 		"a start finds only a dump": {ballot{servers: servers(restartedAt("a", 50, none), silentAt("b"), c), record: none},
-			"waits for its server at b"},
+			waits(state.AwaitsServer, "b")},
 
 		"new servers":                   {ballot{servers: servers(emptyAt("a"), emptyAt("b"))}, "a?"},
-		"a new server is silent":        {ballot{servers: servers(emptyAt("a"), silentAt("b"))}, "waits for its server at b"},
-		"only the second has keys":      {ballot{servers: servers(emptyAt("a"), unmarked)}, "has no keys at a"},
+		"a new server is silent":        {ballot{servers: servers(emptyAt("a"), silentAt("b"))}, waits(state.AwaitsServer, "b")},
+		"only the second has keys":      {ballot{servers: servers(emptyAt("a"), unmarked)}, waits(state.KeysElsewhere, "a")},
 		"the first is a replica":        {ballot{servers: servers(runningAt("b", 90, nil), runningAt("a", 100, nil))}, "a?"},
 		"a pool gets its first replica": {ballot{servers: servers(silentAt("b"), runningAt("a", 100, nil))}, "a?"},
 	} {
 		found := test.ballot.elect()
-		got := found.waits
+		got := waits(found.condition().Code, found.condition().Address)
 		switch {
 		case found.winner == nil:
 		case found.same:
@@ -127,7 +128,7 @@ func TestElectionsFindThePrimaryOrWait(t *testing.T) {
 		default:
 			got = found.winner.Address + "?"
 		}
-		if waits := len(test.want) > len("a="); waits && !strings.Contains(got, test.want) || !waits && got != test.want {
+		if got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
 	}
