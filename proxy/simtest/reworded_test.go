@@ -167,7 +167,8 @@ func rewordedFiles(t *testing.T) map[string]string {
 	return files
 }
 
-func buildReworded(t *testing.T) (program string) {
+// buildWith builds the tests of this package with other texts for some files, by absolute path.
+func buildWith(t *testing.T, files map[string]string) (program string) {
 	dir := t.TempDir()
 	write := func(name string, text []byte) string {
 		path := filepath.Join(dir, name)
@@ -177,7 +178,7 @@ func buildReworded(t *testing.T) (program string) {
 		return path
 	}
 	replace := map[string]string{}
-	for path, text := range rewordedFiles(t) {
+	for path, text := range files {
 		replace[path] = write(fmt.Sprint(len(replace), ".go"), []byte(text))
 	}
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})
@@ -240,7 +241,7 @@ func TestSimulationsDecideTheSameWithOtherWords(t *testing.T) {
 		return
 	}
 	tier.Long(t)
-	program, want := buildReworded(t), digestsOfRuns("")
+	program, want := buildWith(t, rewordedFiles(t)), digestsOfRuns("")
 	// differing returns the runs with another outcome. Unless mistakeIn is "", the mutant only does the runs with that in their name.
 	differing := func(mistakeIn string) []string {
 		run := osexec.Command(program, "-test.run", "^"+t.Name()+"$")
