@@ -73,7 +73,7 @@ var mayImport = map[string][]string{
 	"lab":         {"app", "cli", "config", "health", "testkit"},
 	"integration": {"app", "cli", "config", "testkit"},
 	"testkit": {"app", "backend", "command", "config", "counter", "embedded", "health", "ioloop", "lock",
-		"metric", "proxy", "voting", "resp", "router", "state", "topology"},
+		"metric", "pace", "proxy", "voting", "resp", "router", "state", "topology"},
 }
 
 // mayImportInProxy has the packages below proxy that each of them may import. Package proxy itself may import all of them, and none
