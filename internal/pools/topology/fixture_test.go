@@ -2,8 +2,8 @@ package topology
 
 import (
 	"cmp"
+	"context"
 	"fmt"
-	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/pools/record"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/testkit/pacetest"
 )
 
 // This file has what the scripted tests of a Controller share. Whatever needs clients, a network or timing is in proxy/simtest.
@@ -93,21 +94,15 @@ func (s *fakeServer) markLeftovers() {
 	s.data.marker = m.Encode()
 }
 
-// coroutine lets a test and Controller.Run take turns. The Controller's World calls yield in Wait.
-type coroutine struct {
-	resume func() (struct{}, bool) // runs it until its next yield
-	end    func()                  // makes yield return false, and waits for Run
-	yield  func(struct{}) bool
+// runBeside calls run on a new goroutine, and returns when that waits. end ends its context and waits for it, as the end of the test does.
+func runBeside(t *testing.T, w *pacetest.World, run func(context.Context)) (end func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := w.Go(func() { run(ctx) })
+	end = func() {
+		cancel()
+		<-ended
+	}
+	t.Cleanup(end)
+	w.Advance(0)
+	return end
 }
-
-// prepare makes the first resume call Run. The Controller ends with the test at the latest.
-func (r *coroutine) prepare(t *testing.T, c *Controller) {
-	r.resume, r.end = iter.Pull(func(yield func(struct{}) bool) {
-		r.yield = yield
-		c.Run()
-	})
-	t.Cleanup(r.end)
-}
-
-// noWake is the parameter wake for the requests to a Controller that a test resumes itself.
-func noWake() {}
