@@ -1,9 +1,9 @@
 package coordination
 
 import (
-	"errors"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ringmain/internal/pools/state"
@@ -71,82 +71,44 @@ func TestFollowerUsesAPlanWhileAMajorityKnowsNoNewerOne(t *testing.T) {
 	check("the majority has another fleet", 9, 8*time.Second)
 }
 
-// fakeWorld is a FleetWorld whose store can fail. Its servers reply 1 to every command.
-type fakeWorld struct {
-	now   time.Time
-	value string
-	rev   uint64
-	fails bool
-	calls int
-	until time.Time
-}
-
-func (w *fakeWorld) MayActUntil(t time.Time) { w.until = t }
-
-func (w *fakeWorld) mayAct() bool { return w.now.Before(w.until) }
-
-func (w *fakeWorld) Now() time.Time { return w.now }
-
-func (w *fakeWorld) Wait(until time.Time) bool {
-	w.now = until
-	return true
-}
-
-func (w *fakeWorld) Connect(int, state.Listed) {}
-
-func (w *fakeWorld) Call(int, int, ...string) ([]byte, error) {
-	w.calls++
-	return []byte(":1\r\n"), nil
-}
-
-func (w *fakeWorld) CallAt(string, ...string) ([]byte, error) { return w.Call(0, 0) }
-
-func (w *fakeWorld) Load() (string, uint64, error) {
-	if w.fails {
-		return "", 0, errors.New("unreachable")
-	}
-	return w.value, w.rev, nil
-}
-
-func (w *fakeWorld) Swap(revision uint64, value string) (uint64, bool, error) {
-	if w.fails {
-		return 0, false, errors.New("unreachable")
-	}
-	if revision != w.rev {
-		return w.rev, false, nil
-	}
-	w.value = value
-	w.rev++
-	return w.rev, true, nil
-}
-
 // A proxy takes the role of the coordinator. The store fails for longer than the coordinator's permit and comes back. Then
 // another proxy takes the role.
 func TestCoordinatorActsOnlyWhileTheStoreConfirmsItsRole(t *testing.T) {
-	set := CoordinatorSettings{Last: state.FirstPlan(firstList()), Permit: time.Second, Margin: time.Second, Retry: time.Millisecond}
-	w := &fakeWorld{now: time.Unix(1, 0)}
-	c := TakeRole(set, w, "f")
-	if c == nil || c.Term() != 1 {
-		t.Fatal("an empty store gives nobody the role")
-	}
-	c.Wait(w.now.Add(time.Second))
-	if !w.mayAct() {
-		t.Error("the coordinator may not act although the store has confirmed its role")
-	}
-	w.fails = true
-	w.now = w.now.Add(set.Permit)
-	if c.keepRole(); w.mayAct() {
-		t.Error("the coordinator acts although the store does not answer")
-	}
-	w.fails = false
-	if c.keepRole(); !w.mayAct() {
-		t.Error("the coordinator does not act again")
-	}
-	if next := TakeRole(set, w, "g"); next == nil || next.Term() != 2 || next.plan.Fleet != "f" {
-		t.Fatal("another proxy cannot take the role")
-	}
-	c.Serve(router.View{}, make([]state.Use, 3))
-	if w.mayAct() || c.Wait(w.now) {
-		t.Error("the former coordinator goes on")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newFakeWorld(t)
+		set := CoordinatorSettings{Pace: w, Last: state.FirstPlan(firstList()), Permit: time.Second, Margin: time.Second, Retry: time.Millisecond}
+		c := TakeRole(t.Context(), set, w, "f")
+		if c == nil || c.Term() != 1 {
+			t.Fatal("an empty store gives nobody the role")
+		}
+		running := w.run(c)
+		if w.Advance(time.Second); !w.mayAct() {
+			t.Error("the coordinator may not act although the store has confirmed its role")
+		}
+		w.storeFails = true
+		if w.Advance(set.Permit); w.mayAct() {
+			t.Error("the coordinator acts although the store does not answer")
+		}
+		w.storeFails = false
+		if w.Advance(set.Retry); !w.mayAct() {
+			t.Error("the coordinator does not act again")
+		}
+		var next *Coordinator
+		w.Begin(func() error {
+			next = TakeRole(t.Context(), set, withoutPermit{w}, "g")
+			return nil
+		})
+		c.Serve(router.View{}, make([]state.Use, 3))
+		if w.Advance(0); w.mayAct() || !c.Lost() || !running.HasEnded() {
+			t.Error("the former coordinator goes on")
+		}
+		if w.Advance(set.Permit + set.Margin); next == nil || next.Term() != 2 || next.Plan().Fleet != "f" {
+			t.Fatal("another proxy cannot take the role")
+		}
+	})
 }
+
+// withoutPermit is the world of a second proxy, whose permit the test does not follow.
+type withoutPermit struct{ FleetWorld }
+
+func (withoutPermit) MayActUntil(time.Duration) {}

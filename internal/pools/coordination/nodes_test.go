@@ -1,50 +1,17 @@
 package coordination
 
 import (
+	"fmt"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/testkit/pacetest"
 	"ringmain/router"
 )
-
-// willingWorld is a FleetWorld whose store and servers accept everything. The servers in deaf take no notices.
-type willingWorld struct {
-	FleetWorld
-	now      time.Time
-	value    string
-	revision uint64
-	deaf     map[int]bool
-}
-
-func (w *willingWorld) Now() time.Time { return w.now }
-
-func (w *willingWorld) Wait(until time.Time) bool { w.now = until; return true }
-
-func (w *willingWorld) MayActUntil(time.Time) {}
-
-func (w *willingWorld) Load() (string, uint64, error) { return w.value, w.revision, nil }
-
-func (w *willingWorld) Swap(_ uint64, value string) (uint64, bool, error) {
-	w.value = value
-	w.revision++
-	return w.revision, true, nil
-}
-
-func (w *willingWorld) Call(server, _ int, args ...string) ([]byte, error) {
-	switch {
-	case args[0] == "CLIENT":
-		return []byte("$0\r\n\r\n"), nil
-	case w.deaf[server]:
-		return []byte("-ERR no\r\n"), nil
-	}
-	return []byte(":1\r\n"), nil
-}
-
-func coordinate(w *willingWorld, p state.Plan) *Coordinator {
-	w.value = p.Encode()
-	return TakeRole(CoordinatorSettings{Last: &p, Permit: time.Second, Retry: 100 * time.Millisecond}, w, "next")
-}
 
 func usesOf(p state.Plan) []state.Use {
 	_, uses, _ := p.Apply(0)
@@ -53,43 +20,149 @@ func usesOf(p state.Plan) []state.Use {
 
 // A plan without replicas lets proxies use the node without its own confirmation.
 func TestNodeThatGetsReplicasAgainNeedsAMajorityAgain(t *testing.T) {
-	w := &willingWorld{}
-	plain, replicated := durablePlan("abc"), withReplica(durablePlan("abc"), state.ReplicaOut)
-	c := coordinate(w, replicated)
-	if err := c.Guard(0); err != nil {
-		t.Fatal(err)
-	}
-	c.Serve(router.View{}, usesOf(plain))
-	w.deaf = map[int]bool{1: true, 2: true}
-	c.Serve(router.View{}, usesOf(replicated))
-	if c.Guard(0) == nil {
-		t.Error("the node is guarded, although a majority confirms the plan without replicas")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newFakeWorld(t)
+		plain, replicated := durablePlan("abc"), withReplica(durablePlan("abc"), state.ReplicaOut)
+		c := w.coordinate(replicated)
+		if err := c.Guard(t.Context(), 0); err != nil {
+			t.Fatal(err)
+		}
+		c.Serve(router.View{}, usesOf(plain))
+		w.Advance(0)
+		w.deaf = map[int]bool{1: true, 2: true}
+		c.Serve(router.View{}, usesOf(replicated))
+		if c.Guard(t.Context(), 0) == nil {
+			t.Error("the node is guarded, although a majority confirms the plan without replicas")
+		}
+	})
 }
 
 func TestChangeOfADurableListIsGivenUpUnlessEnoughNodesHearOfIt(t *testing.T) {
-	for _, test := range []struct {
-		what, nodes string
-		deaf        map[int]bool
-		out         bool // the node b
-		stopped     string
-		succeeds    bool
-	}{
-		{"two of three", "abc", map[int]bool{1: true}, false, "", true},
-		{"one of three", "abc", map[int]bool{0: true, 1: true}, true, "b", false},
-		{"one of two", "ab", map[int]bool{1: true}, true, "", false},
-		{"the other is stopped", "ab", map[int]bool{1: true}, true, "b", true},
-		{"the word is about another node", "ab", map[int]bool{1: true}, true, "a", false},
-		{"the node is in use again", "ab", map[int]bool{1: true}, false, "b", false},
-	} {
-		p := durablePlan(test.nodes)
-		if test.out {
-			p.Servers[1].Down = "does not answer"
+	synctest.Test(t, func(t *testing.T) {
+		for _, test := range []struct {
+			what, nodes string
+			deaf        map[int]bool
+			out         bool // the node b
+			stopped     string
+			succeeds    bool
+		}{
+			{"two of three", "abc", map[int]bool{1: true}, false, "", true},
+			{"one of three", "abc", map[int]bool{0: true, 1: true}, true, "b", false},
+			{"one of two", "ab", map[int]bool{1: true}, true, "", false},
+			{"the other is stopped", "ab", map[int]bool{1: true}, true, "b", true},
+			{"the word is about another node", "ab", map[int]bool{1: true}, true, "a", false},
+			{"the node is in use again", "ab", map[int]bool{1: true}, false, "b", false},
+		} {
+			p := durablePlan(test.nodes)
+			if test.out {
+				p.Servers[1].Down = "does not answer"
+			}
+			w := newFakeWorld(t)
+			w.deaf = test.deaf
+			c := w.coordinate(p)
+			c.Declare(state.Declaration{Layout: p.Layout(state.Hashing{}), Intent: &state.ListChange{Name: test.stopped, Stopped: test.stopped != ""}})
+			if err := c.Announce(t.Context(), usesOf(p), router.View{}); (err == nil) != test.succeeds {
+				t.Errorf("%s: the result is %v", test.what, err)
+			}
 		}
-		c := coordinate(&willingWorld{deaf: test.deaf}, p)
-		c.Declare(state.Declaration{Layout: p.Layout(state.Hashing{}), Intent: &state.ListChange{Name: test.stopped, Stopped: test.stopped != ""}})
-		if err := c.Announce(usesOf(p), router.View{}); (err == nil) != test.succeeds {
-			t.Errorf("%s: the result is %v", test.what, err)
+	})
+}
+
+func TestSpreadSendsThePlanThatHasOvertakenIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, p := newFakeWorld(t), durablePlan("abc")
+		c := w.coordinate(p)
+		w.serve(c, p)
+		arrive := w.stall(noticeRequest(0))
+		var effective time.Time
+		spreading := w.Begin(func() (err error) {
+			effective, err = c.Spread(t.Context(), 0, "a")
+			return err
+		})
+		w.serve(c, p)
+		w.Advance(testRetry)
+		if arrive(); !spreading.HasSucceeded() || effective.Sub(c.Now()) != testPermit+testMargin {
+			t.Errorf("the result is %v, effective in %v", spreading.Err, effective.Sub(c.Now()))
 		}
+	})
+}
+
+func TestSpreadFailsIfTheServerHasALaterPlanThanTheCoordinator(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newFakeWorld(t)
+		c := w.coordinate(durablePlan("abc"))
+		w.notices[0] = c.Plan().Epoch + 1
+		if _, err := c.Spread(t.Context(), 0, "a"); err == nil {
+			t.Error("it succeeds")
+		}
+	})
+}
+
+// replicatedPlan returns a plan of three nodes, of which the first n have a replica.
+func replicatedPlan(n int) state.Plan {
+	p := durablePlan("abc")
+	for i := range n {
+		s := &p.Servers[i]
+		replica := s.Name + "2"
+		s.Replicas = state.NewAddresses(replica)
+		s.Replication = &state.Replication{Primary: s.RunID, Replicas: []state.Replica{{Address: replica, State: state.ReplicaOut}}}
 	}
+	return p
+}
+
+func (w *fakeWorld) guard(c *Coordinator, server int) *pacetest.Call {
+	return w.Begin(func() error { return c.Guard(w.t.Context(), server) })
+}
+
+func TestNodesThatGetReplicasTogetherShareThePlanOfTheirGuards(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newFakeWorld(t)
+		c := w.coordinate(durablePlan("abc"))
+		served := w.serve(c, replicatedPlan(3))
+		store := w.stall(swapRequest)
+		guards := []*pacetest.Call{w.guard(c, 0), w.guard(c, 1)}
+		store()
+		guards = append(guards, w.guard(c, 2))
+		if w.Advance(testPermit + testMargin - 1); slices.ContainsFunc(guards, (*pacetest.Call).HasEnded) {
+			t.Error("a node is guarded before the permits have expired")
+		}
+		w.Advance(1)
+		for server, guard := range guards {
+			if !guard.HasSucceeded() {
+				t.Errorf("node %d is not guarded: %v", server, guard.Err)
+			}
+		}
+		if p := c.Plan(); p.Epoch != served+1 || p.Moved != p.Epoch {
+			t.Errorf("after plan %d, the epoch is %d and Moved is %d", served, p.Epoch, p.Moved)
+		}
+	})
+}
+
+// Proxies may use a connection until their permit from its plan expires. Closing it earlier fails commands.
+func TestConnectionsStayUntilThePermitsOfTheirMovedHaveExpired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newFakeWorld(t)
+		c := w.coordinate(durablePlan("abc"))
+		w.serve(c, replicatedPlan(1))
+		first := w.guard(c, 0)
+		const client = "id=%d addr=proxy:1 name=" + remote.NamePrefix + "ab12@%d db=0\n"
+		w.clients[0] = fmt.Sprintf(client, 7, 0) + fmt.Sprintf(client, 8, c.Plan().Moved)
+		closesOlder := func(when string, want ...string) {
+			t.Helper()
+			w.killed = nil
+			if err := c.CloseOlder(t.Context(), 0); err != nil || !slices.Equal(w.killed, want) {
+				t.Errorf("%s, CloseOlder closes %v (%v), want %v", when, w.killed, err, want)
+			}
+		}
+		w.Advance(testPermit / 2)
+		closesOlder("before any permit has expired")
+		w.serve(c, replicatedPlan(2))
+		w.guard(c, 1)
+		if w.Advance(testPermit/2 + testMargin); !first.HasSucceeded() || !slices.Equal(w.killed, []string{"7"}) {
+			t.Errorf("the first Guard closes %v (%v)", w.killed, first.Err)
+		}
+		closesOlder("during the second Guard", "7")
+		w.Advance(testPermit / 2)
+		closesOlder("after it", "7", "8")
+	})
 }
