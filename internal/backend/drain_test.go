@@ -122,6 +122,47 @@ func TestUnsentRequestsFailWhenTheirKeysMove(t *testing.T) {
 	l.expect(1, ":1\r\n.")
 }
 
+func TestGivenUpRequestsAreNotSentLater(t *testing.T) {
+	l := newTestLoop(t)
+	c := l.server.Conn(2, 0)
+	l.write(c, 1)
+	l.server.GiveUp(0)
+	l.expect(1, leftRead)
+	if peer := l.ready(7, "r1"); strings.Contains(peer.received, incr) {
+		t.Errorf("sent %q", peer.received)
+	}
+}
+
+// The connection itself keeps the order within database 0.
+func TestGivingUpClosesOnlyBusyConnectionsToOtherDatabases(t *testing.T) {
+	l := newTestLoop(t)
+	c0, c5 := l.server.Conn(2, 0), l.server.Conn(3, 5)
+	peer0, peer5 := l.ready(7, "r1"), l.acceptDial()
+	peer5.replyHandshakeInDB(8, "r1")
+	l.write(c0, 1)
+	l.server.GiveUp(5)
+	l.write(c5, 2)
+	l.server.GiveUp(0)
+	l.server.GiveUp(6)
+	if peer0.aborted || peer5.aborted {
+		t.Errorf("closed: database 0 %v, database 5 %v", peer0.aborted, peer5.aborted)
+	}
+}
+
+func TestGivenUpRequestIsKilledBeforeALaterOneToDatabase0(t *testing.T) {
+	l := newTestLoop(t)
+	c0, c5 := l.server.Conn(2, 0), l.server.Conn(3, 5)
+	peer0, peer5 := l.ready(7, "r1"), l.acceptDial()
+	peer5.replyHandshakeInDB(8, "r1")
+	l.write(c5, 1)
+	l.server.GiveUp(5)
+	peer5.deliverAbort()
+	l.write(c0, 2)
+	if want := string(killRequest(pendingKill{id: 8})) + incr; peer0.received != want {
+		t.Errorf("sent %q, want %q", peer0.received, want)
+	}
+}
+
 func TestDrainClosesIdleDedicatedConnections(t *testing.T) {
 	for _, free := range []bool{false, true} {
 		l, h, d, peer := newDedicatedLoop(t)
