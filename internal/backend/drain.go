@@ -91,15 +91,26 @@ func (s *Server) DropUnsent(database int) {
 	}
 }
 
-// GiveUp is called when nobody waits for the requests to a database any more. None of them is sent later, or executed after a later
-// request to database 0. For that, a connection to another database is closed, and becomes a pending kill.
-func (s *Server) GiveUp(database int) {
+// GiveUp is called when nobody waits for the requests to a database any more. None of them is sent later, or executed after a request
+// to database 0 that follows the call of done. For that, a connection to another database is closed, and becomes a pending kill.
+func (s *Server) GiveUp(database int, done func()) {
 	s.DropUnsent(database)
-	for _, c := range s.conns {
-		if database != 0 && inDatabase(c, database) && c.queue.len() > 0 {
-			c.abort("has not answered in time", nil)
+	remaining := 1
+	partDone := func() {
+		if remaining--; remaining == 0 {
+			done()
 		}
 	}
+	for _, c := range s.conns {
+		if database == 0 || !inDatabase(c, database) || c.queue.len() == 0 {
+			continue
+		}
+		if c.abort("has not answered in time", nil); c.state == closing {
+			remaining++
+			c.whenClosed(partDone)
+		}
+	}
+	partDone()
 }
 
 // awaitsHandshake reports whether the connection cannot send requests yet.

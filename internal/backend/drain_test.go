@@ -126,7 +126,7 @@ func TestGivenUpRequestsAreNotSentLater(t *testing.T) {
 	l := newTestLoop(t)
 	c := l.server.Conn(2, 0)
 	l.write(c, 1)
-	l.server.GiveUp(0)
+	l.server.GiveUp(0, func() {})
 	l.expect(1, leftRead)
 	if peer := l.ready(7, "r1"); strings.Contains(peer.received, incr) {
 		t.Errorf("sent %q", peer.received)
@@ -140,10 +140,10 @@ func TestGivingUpClosesOnlyBusyConnectionsToOtherDatabases(t *testing.T) {
 	peer0, peer5 := l.ready(7, "r1"), l.acceptDial()
 	peer5.replyHandshakeInDB(8, "r1")
 	l.write(c0, 1)
-	l.server.GiveUp(5)
+	l.server.GiveUp(5, func() {})
 	l.write(c5, 2)
-	l.server.GiveUp(0)
-	l.server.GiveUp(6)
+	l.server.GiveUp(0, func() {})
+	l.server.GiveUp(6, func() {})
 	if peer0.aborted || peer5.aborted {
 		t.Errorf("closed: database 0 %v, database 5 %v", peer0.aborted, peer5.aborted)
 	}
@@ -155,8 +155,13 @@ func TestGivenUpRequestIsKilledBeforeALaterOneToDatabase0(t *testing.T) {
 	peer0, peer5 := l.ready(7, "r1"), l.acceptDial()
 	peer5.replyHandshakeInDB(8, "r1")
 	l.write(c5, 1)
-	l.server.GiveUp(5)
-	peer5.deliverAbort()
+	done := false
+	if l.server.GiveUp(5, func() { done = true }); done {
+		t.Error("done before the pending kill")
+	}
+	if peer5.deliverAbort(); !done {
+		t.Error("not done")
+	}
 	l.write(c0, 2)
 	if want := string(killRequest(pendingKill{id: 8})) + incr; peer0.received != want {
 		t.Errorf("sent %q, want %q", peer0.received, want)

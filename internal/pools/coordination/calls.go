@@ -63,12 +63,12 @@ func (c *Coordinator) CallAll(ctx context.Context, calls []remote.Call) {
 }
 
 func (c *Coordinator) call(ctx context.Context, server, database int, args []string) ([]byte, error) {
+	connects, forFence, ask := c.connects[server], c.inSlot(ctx, server, 0), c.inSlot(ctx, server, database)
 	if err := c.checkRole(ctx); err != nil {
 		return nil, err
 	}
-	connects := c.connects[server]
 	if !c.fenced[server] {
-		if err := kill(c.inSlot(ctx, server, 0), c.isEarlierControl); err != nil {
+		if err := kill(forFence, c.isEarlierControl); err != nil {
 			return nil, err
 		}
 		if c.connects[server] != connects {
@@ -76,7 +76,7 @@ func (c *Coordinator) call(ctx context.Context, server, database int, args []str
 		}
 		c.fenced[server] = true
 	}
-	return c.inSlot(ctx, server, database)(args...)
+	return ask(args...)
 }
 
 // CallAt implements topology.Nodes.

@@ -1,6 +1,7 @@
 package coordination
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,7 +72,7 @@ func (c *Coordinator) Guard(ctx context.Context, server int) error {
 		return fmt.Errorf("node %q or too many others have not taken the plan", p.Servers[server].Name)
 	}
 	if !c.outlastPermits(ctx, p) {
-		return errNotCoordinator
+		return cmp.Or(context.Cause(ctx), errNotCoordinator)
 	}
 	return c.closeOlder(ctx, server)
 }

@@ -108,8 +108,8 @@ func (c *Control) CallAll(ctx context.Context, calls []remote.Call) {
 }
 
 func (c *Control) send(ctx context.Context, server, database int, args []string) *receiver {
-	a := &receiver{done: make(chan struct{})}
-	c.OnServer(ctx, server, func(s *backend.Server) { a.send(s, database, args) })
+	a := &receiver{done: make(chan struct{}), database: database}
+	c.OnServer(ctx, server, func(s *backend.Server) { a.send(s, args) })
 	return a
 }
 
@@ -122,7 +122,7 @@ func (c *Control) CallAt(ctx context.Context, address string, args ...string) ([
 	a := &receiver{done: make(chan struct{})}
 	ioloop.PostWithRetry(ctx, c.Loop, func() {
 		if c.servers != nil {
-			a.send(c.serverAt(address), 0, args)
+			a.send(c.serverAt(address), args)
 		}
 	})
 	return c.await(ctx, a)
@@ -169,32 +169,37 @@ func (c *Control) await(ctx context.Context, a *receiver) ([]byte, error) {
 func (c *Control) abandon(a *receiver) {
 	ctx, stop := c.World.WithTimeout(context.Background(), time.Second)
 	defer stop()
+	done := make(chan struct{})
 	ioloop.PostWithRetry(ctx, c.Loop, func() {
 		select {
 		case <-a.done:
 		default:
 			if a.to != nil && c.servers != nil {
-				a.to.GiveUp(a.database)
+				a.to.GiveUp(a.database, func() { close(done) })
+				return
 			}
 		}
+		close(done)
 	})
+	if a.database != 0 { // otherwise, the loop takes the next command in its order
+		c.World.Wait(ctx, pace.Never, done)
+	}
 }
 
 // receiver receives the reply to a command.
 type receiver struct {
-	reply []byte
-	err   error
-	done  chan struct{}
-	// to and database say where the command has gone. They are used on the loop only.
-	to       *backend.Server
+	reply    []byte
+	err      error
+	done     chan struct{}
 	database int
+	to       *backend.Server // where the command has gone; used on the loop only
 }
 
 // send sends the command. It must be called on the loop.
-func (a *receiver) send(to *backend.Server, database int, args []string) {
+func (a *receiver) send(to *backend.Server, args []string) {
 	const protocol, mayWrite, slow = 2, true, false
-	a.to, a.database = to, database
-	to.Conn(protocol, database).Send(a, 0, resp.AppendCommand(nil, args...), mayWrite, slow)
+	a.to = to
+	to.Conn(protocol, a.database).Send(a, 0, resp.AppendCommand(nil, args...), mayWrite, slow)
 }
 
 // Reply implements backend.Receiver.

@@ -50,8 +50,11 @@ func (c *Controller) whenNodeIsReady(ctx context.Context, name string, forced bo
 func (c *Controller) callIfStarted(f func(*Controller) error) (started bool, err error) {
 	c.mon.Lock()
 	defer c.mon.Unlock()
-	if !c.started {
+	switch {
+	case !c.started:
 		return false, nil
+	case c.isStopping():
+		return true, state.ErrStopping
 	}
 	return true, f(c)
 }

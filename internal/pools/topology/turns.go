@@ -31,10 +31,21 @@ type turn struct {
 }
 
 // claim is a wait for a turn if urgent is nil, and otherwise for a share.
-type claim struct{ urgent func() bool }
+type claim struct {
+	urgent func() bool
+	// goesFirst is set once a task has let it go first. It then stays urgent, or each would wait for the other.
+	goesFirst bool
+}
 
 func (k *claim) isForTurn() bool { return k.urgent == nil }
-func (k *claim) isUrgent() bool  { return k.urgent != nil && k.urgent() }
+
+func (k *claim) isUrgent() bool { return k.goesFirst || k.urgent != nil && k.urgent() }
+
+// overtakes reports whether a task must let the claim go first.
+func (k *claim) overtakes() bool {
+	k.goesFirst = k.isUrgent()
+	return k.goesFirst
+}
 
 // patience is how long an urgent node waits before it interrupts a turn. Most turns end sooner, unless a server is silent.
 const patience = 100 * time.Millisecond
@@ -47,7 +58,7 @@ func (t *turns) begin(ctx context.Context) {
 	own := &claim{}
 	t.claims = append(t.claims, own)
 	t.mon.Await(context.Background(), pace.Never, func() bool {
-		return t.current == nil && t.shares == 0 && t.claims[0] == own && !slices.ContainsFunc(t.claims, (*claim).isUrgent)
+		return t.current == nil && t.shares == 0 && t.claims[0] == own && !slices.ContainsFunc(t.claims, (*claim).overtakes)
 	})
 	t.withdraw(own)
 	t.current = &turn{}
@@ -77,7 +88,7 @@ func (t *turns) share(needed, urgent func() bool) bool {
 	defer t.withdraw(own)
 	mayEnter := func() bool {
 		earlier := t.claims[:slices.Index(t.claims, own)]
-		return t.current == nil && (urgent() || !slices.ContainsFunc(earlier, (*claim).isForTurn))
+		return t.current == nil && (own.isUrgent() || !slices.ContainsFunc(earlier, (*claim).isForTurn))
 	}
 	isOver := func() bool { return mayEnter() || !needed() }
 	for !isOver() {
