@@ -8,7 +8,7 @@ import (
 	"ringmain/internal/pools/traits"
 )
 
-// Effect is something that a node wants done: a Request, a Cancel, an Answer or a Log.
+// Effect is something that a node wants done: a Request, a Cancel, a Hurry, an Answer or a Log.
 type Effect interface{ effect() }
 
 // ID identifies a Request of a node.
@@ -26,6 +26,9 @@ type Request struct {
 // Cancel says that a Request is no longer needed. It must send no further command.
 type Cancel struct{ ID ID }
 
+// Hurry says that a Request has become urgent.
+type Hurry struct{ ID ID }
+
 // Answer ends the event with a Ticket. It must not be passed on before the earlier requests to the pool have ended.
 type Answer struct {
 	Ticket Ticket
@@ -41,6 +44,7 @@ type Log struct {
 
 func (Request) effect() {}
 func (Cancel) effect()  {}
+func (Hurry) effect()   {}
 func (Answer) effect()  {}
 func (Log) effect()     {}
 

@@ -97,7 +97,7 @@ type SetReplicas struct {
 type Withdraw struct{ Ticket Ticket }
 
 // Locate finds the primary among the servers of an entry, while the pool starts. It changes nothing on these servers, which may be
-// another pool's. After the Answer, Node.State has the result.
+// another pool's. After the Answer, Node.State has the result. No other event with a Ticket may come before that.
 type Locate struct {
 	Ticket Ticket
 	Entry  state.Listed
@@ -109,7 +109,8 @@ type Establish struct{ Ticket Ticket }
 // Join is Locate and Establish for a node that is about to join a pool in use.
 type Join struct{ Ticket Ticket }
 
-// Begin ends the phase Starting, with the entry and the record that the pool has published. The record may be nil.
+// Begin ends the phase Starting, with the entry and the record that the pool has published. The record is only nil if the node is
+// not in use.
 type Begin struct {
 	Entry  state.Listed
 	Record *state.Replication

@@ -60,8 +60,8 @@ type evidence struct {
 	failingFor time.Duration
 }
 
-// gatherEvidence updates the watch of a replica with what it has just said.
-func (n *Node) gatherEvidence(entry state.Replica, found *Status, l look) *evidence {
+// gatherEvidence updates the watch of a replica with what it has said at the time polled.
+func (n *Node) gatherEvidence(entry state.Replica, found *Status, l look, polled time.Time) *evidence {
 	e := &evidence{
 		node: n.entry, record: n.record, entry: entry, found: found, primary: l.primary,
 		own: n.Traits(entry.Address), source: n.Traits(l.primary.Address), othersReachIt: slices.Contains(n.view.Reached, entry.Address),
@@ -76,15 +76,15 @@ func (n *Node) gatherEvidence(entry state.Replica, found *Status, l look) *evide
 	if e.reached {
 		w.since = time.Time{}
 	} else {
-		e.behindFor = n.now.Sub(w.since)
+		e.behindFor = polled.Sub(w.since)
 	}
 	switch {
 	case found.follows(l.primary) || found.Syncing && !entry.IsAwaited():
 		w.failing = time.Time{}
 	case w.failing.IsZero():
-		w.failing = n.now
+		w.failing = polled
 	default:
-		e.failingFor = n.now.Sub(w.failing)
+		e.failingFor = polled.Sub(w.failing)
 	}
 	return e
 }

@@ -18,7 +18,7 @@ var errCandidateChanged = errors.New("it has been restarted, or has not kept the
 // promote enters the phase Promoting.
 func (n *Node) promote() {
 	n.enter(Promoting)
-	detach := func() { n.detach(n.record.Candidate, n.checkPromoted) }
+	detach := func() { n.detach(n.record.Candidate, func(found *Status) { n.checkPromoted(found, n.fence) }) }
 	if n.State() == n.published {
 		detach()
 		return
@@ -75,15 +75,15 @@ func (n *Node) stopEviction(found *Status, then func(error)) {
 	})
 }
 
-// checkPromoted goes on if the candidate has kept all acknowledged writes, or an operator has chosen it. Otherwise, the next election
+// checkPromoted calls then if the candidate has kept all acknowledged writes, or an operator has chosen it. Otherwise, the next election
 // decides what its data is worth.
-func (n *Node) checkPromoted(found *Status) {
+func (n *Node) checkPromoted(found *Status, then func(*Status)) {
 	n.noteGap(found)
 	switch gap := n.record.Replica(found.Address).Audit.Gap; {
 	case !found.answers():
 		n.abandonCandidate(found.Err)
 	case mayBePromoted(n.record, found), n.forced == found.Address:
-		n.fence(found)
+		then(found)
 	case gap != state.NoGap:
 		n.abandonCandidate(errors.New("it " + gap.Clause()))
 	default:
@@ -95,29 +95,46 @@ func (n *Node) checkPromoted(found *Status) {
 // caches until their permits expire.
 func (n *Node) fence(promoted *Status) {
 	n.enter(Fencing)
+	began := n.now
+	n.watchCandidate(promoted)
 	n.awaitPermits(promoted.Address, func(err error) {
-		if err != nil {
+		switch {
+		case err != nil:
 			n.abandonCandidate(err)
-			return
+		case n.effective.After(began): // what it has said is old by now
+			n.ask(Inspect{Address: promoted.Address}, func(r Result) {
+				if n.isUnchanged(&r.Status, promoted) {
+					n.checkPromoted(&r.Status, n.install)
+				}
+			})
+		default:
+			n.poll(promoted.Address, func(found *Status) {
+				if n.isUnchanged(found, promoted) {
+					n.install(promoted)
+				}
+			})
 		}
-		n.checkCandidate(promoted, func() { n.install(promoted) })
 	})
-	var watch func()
-	watch = func() {
-		n.at(n.now.Add(n.view.PollInterval), func() { n.checkCandidate(promoted, watch) })
-	}
-	watch()
 }
 
-// checkCandidate calls then if the candidate still is what it was after its promotion, and gives it up otherwise.
-func (n *Node) checkCandidate(promoted *Status, then func()) {
-	n.poll(promoted.Address, func(found *Status) {
-		if found.RunID != promoted.RunID || found.IsReplica || found.Syncing {
-			n.abandonCandidate(cmp.Or(found.Err, errCandidateChanged))
-			return
-		}
-		then()
+// watchCandidate polls a candidate that has been promoted until the phase ends.
+func (n *Node) watchCandidate(promoted *Status) {
+	n.at(n.now.Add(n.view.PollInterval), func() {
+		n.poll(promoted.Address, func(found *Status) {
+			if n.isUnchanged(found, promoted) {
+				n.watchCandidate(promoted)
+			}
+		})
 	})
+}
+
+// isUnchanged reports whether the candidate is still the process that was promoted, and a primary. If not, it gives it up.
+func (n *Node) isUnchanged(found, promoted *Status) bool {
+	if found.RunID != promoted.RunID || found.IsReplica {
+		n.abandonCandidate(cmp.Or(found.Err, errCandidateChanged))
+		return false
+	}
+	return true
 }
 
 // abandonCandidate ends a failover. The candidate has served nothing, and no write was acknowledged without it. So a primary in use

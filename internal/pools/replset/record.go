@@ -28,8 +28,12 @@ type records struct {
 	edits []edit
 	// drafted is the Serial of the latest record that the primary may have stored.
 	drafted uint64
-	// isUnstored is set if the record has a change that the next poll must commit. storeFails is set if the latest Store has failed.
-	isUnstored, storeFails bool
+	// isUnstored is set if the record has a change that the next poll must commit.
+	isUnstored bool
+	// storing is the request for the first edit, and isHurried is set if that is urgent. None is before the time hurryFrom.
+	storing   ID
+	isHurried bool
+	hurryFrom time.Time
 
 	// published is the latest state that the pool has been given.
 	published State
@@ -122,7 +126,34 @@ func (n *Node) commit(e edit) {
 	n.edits = append(n.edits, e)
 	if len(n.edits) == 1 {
 		n.storeFirstEdit()
+	} else if e.urgent {
+		n.hurry()
 	}
+}
+
+// hurryPause is the time after an urgent Store has failed in which none is urgent. Futile attempts must not keep interrupting the pool.
+const hurryPause = 3 * time.Second
+
+// hurry makes the pending Store urgent, because a drop waits for it.
+func (n *Node) hurry() {
+	if len(n.edits) > 0 && !n.isHurried && !n.now.Before(n.hurryFrom) {
+		n.isHurried = true
+		n.emit(Hurry{ID: n.storing})
+	}
+}
+
+// hasUrgentEdit reports whether a drop is being stored, or waits for that.
+func (n *Node) hasUrgentEdit() bool {
+	return slices.ContainsFunc(n.edits, func(e edit) bool { return e.urgent })
+}
+
+// intended returns the record as it will be if the primary confirms all edits.
+func (n *Node) intended() *state.Replication {
+	next := n.record.Clone()
+	for _, e := range n.edits {
+		e.apply(next)
+	}
+	return next
 }
 
 // commitReplica commits the entry of a replica. then is only called after a success, and may be nil. After a failure, the next poll
@@ -142,16 +173,18 @@ func (n *Node) storeFirstEdit() {
 	base, draft := n.record, n.edited(e.apply)
 	n.drafted = draft.Serial
 	op := Store{State: n.stateWith(*cmp.Or(e.entry, &n.entry), draft)}
-	// An attempt that keeps failing must not keep interrupting the pool.
-	urgent := !n.storeFails && slices.ContainsFunc(n.edits, func(e edit) bool { return e.urgent })
-	n.send(pending{op: op, then: func(r Result) { n.stored(base, draft, r.Err) }}, urgent)
+	n.isHurried = n.hasUrgentEdit() && !n.now.Before(n.hurryFrom)
+	n.send(pending{op: op, then: func(r Result) { n.stored(base, draft, r.Err) }}, n.isHurried)
+	n.storing = n.lastID
 }
 
 // stored takes the result of the first edit, which has made a draft of the record base.
 func (n *Node) stored(base, draft *state.Replication, err error) {
 	e := n.edits[0]
 	n.edits = n.edits[1:]
-	n.storeFails = err != nil
+	if err != nil && n.isHurried {
+		n.hurryFrom = n.now.Add(hurryPause)
+	}
 	if err != nil {
 		n.change(noChange) // the primary may have the draft, which must not look like a later record
 		n.ask(Keep{State: n.handOut()}, ignore)

@@ -51,7 +51,8 @@ func (n *Node) tendReplica(entry state.Replica, l look) {
 		n.drop(entry, state.Condition{Code: state.LeavesNode})
 	default:
 		n.poll(entry.Address, func(found *Status) {
-			n.audit(entry, found, l.primary, func(entry state.Replica) { n.judge(entry, found, l) })
+			polled := n.now
+			n.audit(entry, found, l.primary, func(entry state.Replica) { n.judge(entry, n.gatherEvidence(entry, found, l, polled)) })
 		})
 	}
 }
@@ -65,7 +66,7 @@ func (n *Node) audit(entry state.Replica, found, primary *Status, then func(stat
 	n.reviewReplica(auditAfterCopy(entry.Audit, found, primary), found, primary, func(audit state.Audit) {
 		next := entry.WithAudit(audit)
 		goOn := func() {
-			if !audit.Copying && dropsForGap(n.record, next) {
+			if !audit.Copying && audit.Gap != state.NoGap && dropsForGap(n.intended(), next) {
 				n.drop(next, state.Condition{Code: state.NeedsFullCopy, Gap: audit.Gap})
 			} else {
 				then(next)
@@ -80,13 +81,12 @@ func (n *Node) audit(entry state.Replica, found, primary *Status, then func(stat
 }
 
 // judge drops a replica that is not out, or gives it its next state, if either is due.
-func (n *Node) judge(entry state.Replica, found *Status, l look) {
-	e := n.gatherEvidence(entry, found, l)
+func (n *Node) judge(entry state.Replica, e *evidence) {
 	switch fault := e.fault(); {
 	case !fault.IsZero():
 		n.drop(entry, fault)
 	case e.reached:
-		n.advance(entry, l.primary, e.since)
+		n.advance(entry, e.primary, e.since)
 	}
 }
 

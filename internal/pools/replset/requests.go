@@ -88,8 +88,12 @@ func awaits[O Op](n *Node) bool {
 
 // isBusyWith reports whether an earlier step for the server at an address has yet to end.
 func (n *Node) isBusyWith(address string) bool {
-	isAbout := func(p pending) bool { return cmp.Or(p.about, p.op.Server()) == address && !p.outlastsPhase }
-	return slices.ContainsFunc(n.pending, isAbout) || slices.ContainsFunc(n.edits, func(e edit) bool { return e.about == address })
+	return n.isAsking(address) || slices.ContainsFunc(n.edits, func(e edit) bool { return e.about == address })
+}
+
+// isAsking reports whether a step for the server at an address waits for a server.
+func (n *Node) isAsking(address string) bool {
+	return slices.ContainsFunc(n.pending, func(p pending) bool { return cmp.Or(p.about, p.op.Server()) == address && !p.outlastsPhase })
 }
 
 // at calls then at a time, unless the node has entered another phase by then.

@@ -90,7 +90,9 @@ func (n *Node) takenOut() {
 
 // tend takes the next step for each server that is not busy with an earlier one. So a replica that hangs delays no other.
 func (n *Node) tend(l look) {
-	if !n.prepare() {
+	isPrepared := n.prepare()
+	n.watchWhileStoring(l, isPrepared)
+	if !isPrepared {
 		return
 	}
 	if !n.isBusyWith(l.primary.Address) {
@@ -107,6 +109,27 @@ func (n *Node) tend(l look) {
 	n.continueRelisting()
 	if l.primary.AnnouncesStop {
 		n.heedStop()
+	}
+}
+
+// watchWhileStoring hurries a Store that keeps a failed replica from being dropped. It may wait for a task of the pool, which in turn
+// waits for that replica's echo.
+func (n *Node) watchWhileStoring(l look, isPrepared bool) {
+	if n.hasUrgentEdit() {
+		n.hurry()
+	}
+	if len(n.edits) == 0 || n.isHurried {
+		return
+	}
+	for _, entry := range n.record.Awaited() {
+		if n.isAsking(entry.Address) || isPrepared && !n.isBusyWith(entry.Address) {
+			continue
+		}
+		n.poll(entry.Address, func(found *Status) {
+			if !n.gatherEvidence(entry, found, l, n.now).fault().IsZero() {
+				n.hurry()
+			}
+		})
 	}
 }
 

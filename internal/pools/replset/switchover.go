@@ -44,12 +44,12 @@ func (n *Node) checkReplicas(l look) {
 			continue
 		}
 		n.poll(entry.Address, func(found *Status) {
-			switch fault := n.gatherEvidence(entry, found, l).fault(); {
+			switch fault := n.gatherEvidence(entry, found, l, n.now).fault(); {
 			case fault.IsZero(), fault.Code == state.AboutToStop: // it still echoes
-			case n.forced != "":
-				n.promote()
-			default:
+			case n.forced == "":
 				n.abandonCandidate(fmt.Errorf("the replica at %s %s", entry.Address, n.clause(fault)))
+			case awaits[FinishCommands](n): // the permits have expired
+				n.promote()
 			}
 		})
 	}

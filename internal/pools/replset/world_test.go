@@ -158,6 +158,8 @@ func (w *world) step(event Event) {
 			w.history.add("requests", nameOf(e.Op))
 		case Cancel:
 			w.jobs[slices.IndexFunc(w.jobs, func(j *job) bool { return j.ID == e.ID })].cancelled = true
+		case Hurry:
+			w.jobs[slices.IndexFunc(w.jobs, func(j *job) bool { return j.ID == e.ID })].Urgent = true
 		case Answer:
 			if w.answers[e.Ticket-1] != pendingAnswer {
 				w.fatalf("ticket %d gets a second answer: %v", e.Ticket, e.Err)

@@ -37,13 +37,20 @@ func (c *Controller) beginEffect(n *node, effect replset.Effect) {
 			c.enqueueJob(n, e.Op.Server(), &job{Request: e})
 		}
 	case replset.Cancel:
-		for _, lane := range n.lanes {
-			if k := slices.IndexFunc(lane, func(j *job) bool { return j.ID == e.ID }); k >= 0 {
-				lane[k].cancel()
-			}
-		}
-		c.mon.Changed()
+		c.editJob(n, e.ID, func(j *job) { j.cancel() })
+	case replset.Hurry:
+		c.editJob(n, e.ID, func(j *job) { j.Urgent = true })
 	}
+}
+
+// editJob changes the job for a request, unless it has ended.
+func (c *Controller) editJob(n *node, id replset.ID, edit func(*job)) {
+	for _, lane := range n.lanes {
+		if k := slices.IndexFunc(lane, func(j *job) bool { return j.ID == id }); k >= 0 {
+			edit(lane[k])
+		}
+	}
+	c.mon.Changed()
 }
 
 func (c *Controller) enqueueJob(n *node, key string, j *job) {
