@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"slices"
 
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
@@ -166,14 +167,20 @@ func (a *attachment) staysOut(why state.Condition) {
 // objectionToOverwriting returns why a full copy from the primary must not replace the data of a server, or zero. entry is the
 // server's in the record. The copy deletes all keys there, so it needs a reason like any other deletion.
 func (n *Node) objectionToOverwriting(entry state.Replica, found, primary *Status) state.Condition {
+	ofOtherNode := func() state.Condition {
+		return state.Condition{Code: state.OfOtherNode, Name: found.Marker.Node().Name, Detail: fmt.Sprint(found.Marker.Identity()), Keys: found.Keys}
+	}
 	choice := func(code state.Code) state.Condition {
+		if n.hasChangedNodes(found) { // its data is no alternative to the primary's
+			return ofOtherNode()
+		}
 		return state.Condition{Code: code, Address: found.Address, Other: primary.Address, Keys: found.Keys}
 	}
 	switch {
 	case found.RunID == primary.RunID:
 		return state.Condition{Code: state.SameAsPrimary}
 	case found.Marker != nil && !n.owns(found.Marker):
-		return state.Condition{Code: state.OfOtherNode, Name: found.Marker.Node().Name, Detail: fmt.Sprint(found.Marker.Identity()), Keys: found.Keys}
+		return ofOtherNode()
 	case found.Keys == 0, found.follows(primary):
 		return state.Condition{}
 	case found.record() != nil && found.record().Term > n.record.Term:
@@ -184,6 +191,15 @@ func (n *Node) objectionToOverwriting(entry state.Replica, found, primary *Statu
 		return choice(state.Diverged)
 	}
 	return found.UnrelatedTo(primary)
+}
+
+// hasChangedNodes reports whether a server has the marker of another node of the pool, with which this one shares only that server.
+func (n *Node) hasChangedNodes(found *Status) bool {
+	if found.Marker == nil || found.Marker.Node().Name == n.view.Name {
+		return false
+	}
+	isShared := func(address string) bool { return address != found.Address && n.entry.Has(address) }
+	return !slices.ContainsFunc(found.Marker.Node().Servers(), isShared)
 }
 
 // owns reports whether a marker was written to a server of this node.
