@@ -18,7 +18,7 @@ const (
 )
 
 // dropRules has the reasons for which a replica that is not out is dropped. The first row that applies decides, and one without a code
-// keeps the replica. Only a gap is no row here, see Node.audit.
+// keeps the replica. Only a gap (Node.audit) and the end of a membership (Node.leaves) are no rows here.
 var dropRules = []struct {
 	code    state.Code
 	applies func(*evidence) bool

@@ -148,7 +148,7 @@ func (n *Node) abandonCandidate(cause error) {
 	n.publish()
 	n.log(slog.LevelWarn, "a replica could not become the primary", "replica", candidate, "cause", cause)
 	n.answer(fmt.Errorf("the server at %s could not become the primary: %w", candidate, cause))
-	if n.inUse {
+	if n.abandoned++; n.inUse {
 		n.serve()
 	} else {
 		n.awaitElection()

@@ -34,7 +34,22 @@ type asker func(op Op, then func(Result))
 
 // ask requests an op, and calls then with its result, unless the node has entered another phase by then.
 func (n *Node) ask(op Op, then func(Result)) {
-	n.send(pending{op: op, then: then}, n.phase != Serving)
+	n.send(pending{op: op, then: then}, n.isUrgent())
+}
+
+// maxUrgentCandidates is how many promotions in a row may fail before the next ones wait for the pool's other work. Futile attempts
+// would otherwise keep an operator from removing the node.
+const maxUrgentCandidates = 3
+
+// isUrgent reports whether the requests of the present phase bring the node's clients their primary.
+func (n *Node) isUrgent() bool {
+	switch n.phase {
+	case Starting, Serving, Waiting, Retired:
+		return false
+	case Promoting, Fencing:
+		return n.abandoned < maxUrgentCandidates || n.forced != ""
+	}
+	return true
 }
 
 // askInAnyPhase is ask for the questions that an order needs.

@@ -18,6 +18,7 @@ type look struct {
 func (n *Node) serve() {
 	n.enter(Serving)
 	n.inUse = true
+	n.abandoned = 0
 	n.forced = "" // the start has obeyed
 	n.waits = state.Condition{}
 	n.releaseCommands()

@@ -84,7 +84,7 @@ func NewSole(s Settings, from Handover) *Sole {
 		PinAt:         func(address, runID string) { r.control.PinAt(r.ctx, address, runID) },
 		StatusChanged: s.Pool.SetStatus,
 		Ended:         func(reason string) { r.ended.Store(&reason) },
-		Ask:           func(address string) topology.Process { return s.Pool.Ask(r.ctx, address) },
+		Ask:           s.Pool.Ask,
 	}, r)
 	return r
 }

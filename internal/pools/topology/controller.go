@@ -40,18 +40,19 @@ type Controller struct {
 	id      string // see identity; "" until the start has found or made it
 	started bool   // the first view is in use
 
-	// The task that tends the servers has these.
-	latest []report  // the reports at the beginning of the turn
-	tick   time.Time // when all servers are inspected next
-	limits outLimits // see limits.go
-	ended  string    // the reason why rerouting has ended, "" if it has not
-	ending bool      // the field ended was set a moment ago, so step must call unserveAll next
-	frozen bool      // no more keys are rerouted, see Freeze
-	left   bool      // Leave was called, so the Controller does nothing any more
+	latest []report  // the reports at the beginning of the turn; they belong to the task that has it
+	tick   time.Time // when tend inspects all servers next
+	limits outLimits // of limits.go
+	// endRerouting sets these. ended is the reason, or "". ending is set until step has called unserveAll.
+	ended  string
+	ending bool
+	// The requests of a reload set these, in final.go.
+	frozen bool // no more keys are rerouted, see Freeze
+	left   bool // Leave was called, so the Controller does nothing any more
 
-	// The task that serves requests has these.
-	move     *plannedMove // nil unless one is in progress; servers without keys then stay
-	lastMove moveResult
+	// The task that serves requests has these, once the start has filled them in.
+	move     *plannedMove    // nil unless one is in progress; servers without keys then stay
+	lastMove moveResult      // the sweeper completes it
 	moves    state.MoveNames // see proof.go
 	named    int             // the number of calls of newName
 	file     []state.Listed  // the servers in the configuration, see Reach

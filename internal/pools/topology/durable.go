@@ -55,6 +55,9 @@ func (c *Controller) reconsider(i int) {
 	}
 	if runID, err := c.runID(i); err == nil && runID != s.judged {
 		s.unknownData = false
+		if s.adopted == adoptEmpty { // that decision was about other data
+			s.adopted = notAdopted
+		}
 		s.retry = c.world.Now()
 	}
 }

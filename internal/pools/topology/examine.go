@@ -132,7 +132,9 @@ func (c *Controller) examineMember(i int) (*findings, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.traceOrigin(i, g)
+	if c.traceOrigin(i, g); c.turns.isInterrupted() {
+		return nil, errInterrupted
+	}
 	c.setForeign(c.servers[i].Address, g)
 	return g, nil
 }

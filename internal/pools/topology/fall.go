@@ -66,9 +66,11 @@ func (c *Controller) takeOut(i int, why state.Condition) {
 			next = rerouted
 		}
 	}
-	c.world.TakeOut(i, reason)
 	s.state, s.condition, s.since = next, why, c.world.Now()
 	s.retry = s.since
+	if c.commits.ended == c.commits.begun { // otherwise, another node's plan would undo it; serve then has the same effect
+		c.world.TakeOut(i, reason)
+	}
 	c.tellOut(i)
 	c.beginRecord(s)
 	c.serve()

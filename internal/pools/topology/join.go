@@ -212,7 +212,7 @@ func (a *attempt) joinWithData(i int, g *findings) bool {
 		s.lacks = old.lacks
 		s.unsearched = old.mayHaveStrays()
 		s.origin = old.origin
-	case g.runID != old.runID && (!g.data || !g.marked || a.candidate(g, s.Listed).isDisposable()):
+	case c.turns.isInterrupted(), g.runID != old.runID && (!g.data || !g.marked || a.candidate(g, s.Listed).isDisposable()):
 		return false
 	case old.state == up:
 		_ = c.doubtValues(i, state.UnprovenCopy) // changeList reports it

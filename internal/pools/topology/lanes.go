@@ -137,14 +137,13 @@ func (c *Controller) needsShare(n *node, j *job) bool {
 	return false
 }
 
-// isUrgent reports whether clients wait for a node's pool lane. A node that has long been out does not interrupt a move, or its own
-// futile attempts could keep an operator from removing it.
+// isUrgent reports whether clients wait for a node's pool lane. A return that keeps failing must not keep interrupting the tasks.
 func (c *Controller) isUrgent(n *node) bool {
-	s := &c.servers[n.slot]
-	if c.move != nil && s.state != up && c.world.Now().Sub(s.since) > recovery {
-		return false
-	}
-	return slices.ContainsFunc(n.lanes[poolLane], func(j *job) bool { return j.Urgent && j.ctx.Err() == nil })
+	return slices.ContainsFunc(n.lanes[poolLane], func(j *job) bool {
+		op, returns := j.Op.(replset.Return)
+		isRetry := returns && !op.Promoted && c.servers[n.slot].trouble != ""
+		return j.Urgent && j.ctx.Err() == nil && !isRetry
+	})
 }
 
 func (c *Controller) passAnswer(n *node, a replset.Answer) {

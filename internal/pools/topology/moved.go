@@ -62,9 +62,10 @@ func (c *Controller) continues(address, own, former, runID string) bool {
 	return p.RunID == own && p.Continues(runID, func() Process { return c.askProcess(former) })
 }
 
-// askProcess is Settings.Ask.
+// askProcess is Settings.Ask. In an interrupted turn, the result proves nothing.
 func (c *Controller) askProcess(address string) (p Process) {
-	c.mon.Unlocked(func() { p = c.set.Ask(address) })
+	ctx := c.context()
+	c.mon.Unlocked(func() { p = c.set.Ask(ctx, address) })
 	return p
 }
 

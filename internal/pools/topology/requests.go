@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/pace"
@@ -84,31 +86,41 @@ func (c *Controller) await(ctx context.Context, r *request) error {
 	return ctx.Err()
 }
 
-// adopt does the work of Adopt in a task's turn.
-func (c *Controller) adopt(empty bool) error {
-	adopted, failed := 0, error(nil)
+// adopt does the work of Adopt. It only concerns the processes that wait for it now, although the turn can end in between.
+func (c *Controller) adopt(empty bool) (failed error) {
+	judged := map[int]string{}
 	for i := range c.servers {
-		s := &c.servers[i]
-		if !s.published().AwaitsAdoption() {
-			continue
-		}
-		adopted++
-		s.adopted = adoptData
-		if empty {
-			s.adopted = adoptEmpty
-		}
-		if !c.putBack(i) {
-			failed = fmt.Errorf("node %q is not in use yet: it %s", s.Name, c.clause(i))
-			if s.adopted == adoptEmpty && s.unknownData { // the operator gets an error, so nothing may be deleted later
-				s.adopted = notAdopted
-				failed = fmt.Errorf("node %q is not in use yet, because a server has not answered or has refused a command: run the command again", s.Name)
-			}
+		if s := &c.servers[i]; s.published().AwaitsAdoption() {
+			judged[i] = s.judged
 		}
 	}
-	if adopted == 0 {
+	if len(judged) == 0 {
 		return state.Refused("no server holds data that is not known to be this pool's, so there is nothing to adopt")
 	}
+	for _, i := range slices.Sorted(maps.Keys(judged)) {
+		if s := &c.servers[i]; s.unknownData && s.judged == judged[i] {
+			failed = cmp.Or(c.adoptServer(i, empty), failed)
+		} else if s.state != up && s.Name != "" {
+			failed = fmt.Errorf("node %q has been restarted meanwhile: see ringmain status before you run the command again", s.Name)
+		}
+	}
 	return failed
+}
+
+func (c *Controller) adoptServer(i int, empty bool) error {
+	s := &c.servers[i]
+	s.adopted = adoptData
+	if empty {
+		s.adopted = adoptEmpty
+	}
+	switch {
+	case c.putBack(i):
+		return nil
+	case s.adopted == adoptEmpty && s.unknownData: // the operator gets an error, so nothing may be deleted later
+		s.adopted = notAdopted
+		return fmt.Errorf("node %q is not in use yet, because a server has not answered or has refused a command: run the command again", s.Name)
+	}
+	return fmt.Errorf("node %q is not in use yet: it %s", s.Name, c.clause(i))
 }
 
 // awaitFinished waits for a request, without the lock. It returns false if ctx ends first.

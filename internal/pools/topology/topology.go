@@ -6,6 +6,7 @@
 package topology
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
@@ -40,9 +41,10 @@ type Settings struct {
 	// Forced is set if an operator has skipped the checks of the reload that starts this Controller. A server whose data may be
 	// old then waits for Adopt, instead of being emptied.
 	Forced bool
-	// Ask asks the server at any address about itself, and returns the zero Process if there is no answer in bounded time.
+	// Ask asks the server at any address about itself, and returns the zero Process if there is no answer in bounded time,
+	// or before ctx ends.
 	// If Ask is nil, promoted replicas are not recognised.
-	Ask func(address string) Process
+	Ask func(ctx context.Context, address string) Process
 	// Hashing has the hash settings that belong to Servers.
 	Hashing state.Hashing
 	// Owner is Layout.Owner, except in some tests.
