@@ -16,7 +16,7 @@ ON_NEWER = ClusterMap|WithWhichDataAServerIsBack|ANewAddress|AreNoLeftovers|Acco
 # Parts of the names of the integration tests in which the proxy's goroutines meet: event loops, reloads, discovery, stores and the API.
 # The race detector doubles a test's CPU time, and sees nothing of a proxy in another process. `make torture` uses it for all tests.
 WITH_RACE = Reload|Loops|Metrics|API|Monitor|NearCache|Tracking|EverySubscriber|SubscribersGetWhat|Sentinel|DNS|Quorum|TLS|Trace|ClientsWork|$\
-	Rerout|Blocked|Memory|FleetServes|FleetKeepsItsStore|ClusterMap|AnnouncedOnceAcrossMoves
+	Rerout|Blocked|Memory|FleetServes|FleetKeepsItsStore|ClusterMap|AnnouncedOnceAcrossMoves|GoOnAcrossAFailover
 
 # The parts of test-all. Like test and lint, each is a stage of .ci/run.
 LONG = test-simulations test-units test-integration test-servers test-lab
@@ -35,7 +35,7 @@ UNITS = GO="$(GO)" "$(CURDIR)/scripts/units.sh"
 INTEGRATION = GO="$(GO)" scripts/integration.sh
 PACKAGES = $(GO) list ./... | grep -v -e /integration
 # The packages whose tests need no race detector: simulations, and other code that runs on one goroutine.
-SEQUENTIAL = ^ringmain/(proxy|resp|router|internal/(command|config|ioloop/sim|metric/hotkeys|pools/topology|quorums/(lock|counter|voting)|testkit/simredis))
+SEQUENTIAL = ^ringmain/(proxy|resp|router|internal/(command|config|ioloop/sim|metric/hotkeys|quorums/(lock|counter|voting)|testkit/simredis))
 
 .DEFAULT_GOAL := all
 .PHONY: all help build install uninstall packages image deps test test-all lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-failover bench-replicas bench-features bench-ab profile
