@@ -108,6 +108,12 @@ func (i Info) Replicas() []Replica {
 // RunID returns the id of the server's process from the section server, or "".
 func (i Info) RunID() string { return i.Text("run_id") }
 
+// IsReplica reports whether the section replication says that the server is a replica.
+func (i Info) IsReplica() bool {
+	role := i.Text("role")
+	return role == "slave" || role == "replica"
+}
+
 // Mode returns standalone, sentinel or cluster from the section server, or "".
 func (i Info) Mode() string {
 	if mode := i.Text("redis_mode"); mode != "" {

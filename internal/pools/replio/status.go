@@ -29,7 +29,7 @@ func poll(ask remote.Asker, address string) replset.Status {
 	s := replset.Status{
 		Address:        address,
 		RunID:          info.RunID(),
-		IsReplica:      isReplica(info),
+		IsReplica:      info.IsReplica(),
 		Linked:         info.Text("master_link_status") == "up",
 		Syncing:        info.Number("master_sync_in_progress") == 1,
 		NeverLinked:    info.Text("master_link_down_since_seconds") == "-1",
@@ -51,11 +51,6 @@ func poll(ask remote.Asker, address string) replset.Status {
 		s.Upstream = net.JoinHostPort(info.Text("master_host"), info.Text("master_port"))
 	}
 	return s
-}
-
-func isReplica(info serverinfo.Info) bool {
-	role := info.Text("role")
-	return role == "slave" || role == "replica"
 }
 
 // inspect asks a server for its whole status, except whether it announces its stop.
@@ -136,7 +131,7 @@ func readPast(ask remote.Asker) (replset.Past, error) {
 	}
 	info := serverinfo.Info(text)
 	p := replset.Past{
-		RunID: info.RunID(), File: info.Text("config_file"), IsReplica: isReplica(info),
+		RunID: info.RunID(), File: info.Text("config_file"), IsReplica: info.IsReplica(),
 		Orders:   info.Calls("replicaof") + info.Calls("slaveof") + info.Calls("failover"),
 		Rewrites: info.Calls("config|rewrite"), ACLSaves: info.Calls("acl|save"), WasReset: info.Calls("config|resetstat") > 0,
 		Reset: resetIn(info),

@@ -20,9 +20,8 @@ type Process struct {
 // ReadProcess parses the sections server and replication of a reply to INFO. Missing fields stay empty.
 func ReadProcess(info string) (p Process) {
 	fields := serverinfo.Info(info)
-	role := fields.Text("role")
 	p.RunID = fields.RunID()
-	p.Replica = role == "slave" || role == "replica"
+	p.Replica = fields.IsReplica()
 	p.history = fields.Text("master_replid")
 	previous := fields.Text("master_replid2")
 	offset := fields.Text("second_repl_offset")
