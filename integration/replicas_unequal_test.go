@@ -140,9 +140,9 @@ func TestSmallReplicaIsNamedRefusedAndPromotedWithoutEviction(t *testing.T) {
 		if out := p.change(nodeWith(primary, replica)); !strings.Contains(out, warning) {
 			t.Errorf("the reload prints: %s", out)
 		}
-		p.prints(warning, "plan")
 		p.advises("weaker_server", warning)
 		p.awaitCopies(1)
+		p.prints(warning, "plan")
 		p.refuses("would evict keys", "failover", "a")
 
 		primary.Kill()

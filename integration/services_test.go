@@ -3,10 +3,12 @@ package integration
 import (
 	"bytes"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"ringmain/internal/testkit/redistest"
 )
@@ -146,6 +148,10 @@ func TestCheckTriesTheStore(t *testing.T) {
 	etcd := redistest.StartEtcd(t)
 	o := operatorWith(t, fmt.Sprintf("topology: {store: etcd, etcd: {endpoints: ['%s', '%s']}}\n", redistest.FreeAddress(t), etcd.Addr())+
 		poolText("managed: true, nodes: ['%s']", redistest.Start(t).Addr()))
+	eventually(t, "etcd has a leader", func() bool {
+		response, err := (&http.Client{Timeout: time.Second}).Get("http://" + etcd.Addr() + "/health")
+		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
+	})
 	o.prints("store: etcd works", "check", "--servers") // although its first member is down
 	etcd.Kill()
 	o.refuses("topology.etcd: the store cannot be used", "check", "--servers")

@@ -34,13 +34,18 @@ func askForRisks(ctx context.Context, a *direct.Access, node config.Node) []api.
 	direct.Each(a.World, addresses, func(i int) {
 		servers[i].Address = addresses[i]
 		setups[i].Address = addresses[i]
-		_ = a.Do(ctx, addresses[i], func(client *redis.Client) (err error) { // what is unknown is no risk
+		read := func(client *redis.Client) error {
 			ask := direct.AskerOf(ctx, client)
-			if servers[i].Traits, err = traits.ReadAll(ask, traits.Traits{}); err == nil {
+			found, err := traits.ReadAll(ask, traits.Traits{})
+			if err == nil {
+				servers[i].Traits = found
 				setups[i].Role, err = replio.FindSavedRole(ask, addresses[i])
 			}
 			return err
-		})
+		}
+		if a.Do(ctx, addresses[i], read) != nil && ctx.Err() == nil { // a server closes its connections as it becomes a replica
+			_ = a.Do(ctx, addresses[i], read) // what is unknown is no risk
+		}
 	})
 	return risksOf(servers, &state.Replication{Setups: setups})
 }

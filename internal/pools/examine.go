@@ -226,9 +226,10 @@ func ExamineStore(ctx context.Context, cfg *config.Config) (tried bool, _ error)
 		}
 		return err
 	}
-	// As for a running proxy, neither a member that is down nor a slow first reply is a failure.
+	// As for a running proxy, neither a member that is down nor a slow first reply is a failure. Each failure leads to the next member.
+	const triesPerMember = 4
 	err = try()
-	for retries := 2 + len(cfg.Topology.Etcd.Endpoints); err != nil && retries > 0 && ctx.Err() == nil; retries-- {
+	for retries := triesPerMember*max(1, len(cfg.Topology.Etcd.Endpoints)) - 1; err != nil && retries > 0 && ctx.Err() == nil; retries-- {
 		err = try()
 	}
 	return true, cmp.Or(err, s.Close())
