@@ -104,6 +104,28 @@ func TestAllServersAreReplacedAfterThePoolHasWaited(t *testing.T) {
 	})
 }
 
+// The file still lists a retired server, and the one that has got its keys restarts empty while no proxy runs. The keys may as well have moved
+// on from there, so only the operator can begin anew.
+func TestStartWaitsForTheOperatorIfOnlyARetiredServerKnowsThePool(t *testing.T) {
+	exploreScenario(t, moveCase{durable: true}, func(r *moveRun) error {
+		p := r.processes[0]
+		for _, size := range []int{2, 1} {
+			r.reloadWith(r.servers[:size])
+			if !r.await(func() bool { return r.settled(true) }) {
+				return errors.New("a move does not end")
+			}
+		}
+		r.listed = slices.Clone(r.servers[:2])
+		p.file = r.file(r.listed)
+		r.restart(p, time.Second)
+		wipeServer(r, r.servers[0], time.Millisecond)
+		if !r.await(func() bool { return p.serves && p.rerouter.Obstacle().Code == state.NodesRetired }) || r.usesAServer() {
+			return errors.New("the start does not wait for the operator")
+		}
+		return nil
+	})
+}
+
 func TestNextCoordinatorSweepsAfterTheStoreWasLostInAMove(t *testing.T) {
 	exploreScenario(t, moveCase{fleet: true}, func(r *moveRun) error {
 		r.reloadWith(r.servers)

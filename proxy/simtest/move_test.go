@@ -270,7 +270,9 @@ func (r *moveRun) followAdvice(p *process) {
 		r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Undrain(ctx, l.Vacated[0]) })
 	}
 	for slot := range l.Servers {
-		if reason := plain(p.statuses[slot].Reason); strings.Contains(reason, "adopt") && !r.durable || strings.Contains(reason, "would now see") && !r.lossless {
+		reason := plain(p.statuses[slot].Reason)
+		beginsAnew := p.statuses[slot].Condition.Code == state.NodesRetired && fileLostRecord.when(r.recordLost)
+		if strings.Contains(reason, "adopt") && !r.durable || strings.Contains(reason, "would now see") && !r.lossless || beginsAnew {
 			r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Adopt(ctx, !r.durable) })
 		}
 	}
