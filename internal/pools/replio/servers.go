@@ -104,10 +104,10 @@ func readTraits(ask remote.Asker, known traits.Traits) (traits.Traits, error) {
 	return found, nil
 }
 
-// AwaitReplicas returns nil once each replica that a record has in sync has all that the primary at an address has now. That makes the
-// pool's own writes survive a failover. The record may be nil.
+// AwaitReplicas returns nil once each awaited replica of a record has all that the primary at an address has now. That makes the pool's
+// own writes survive a failover, even to a replica that is just being declared in sync. The record may be nil.
 func (s *Servers) AwaitReplicas(ctx context.Context, address string, record *state.Replication) error {
-	if len(record.InSync()) == 0 {
+	if len(record.Awaited()) == 0 {
 		return nil
 	}
 	primary := poll(s.at(ctx, address), address)
@@ -115,7 +115,7 @@ func (s *Servers) AwaitReplicas(ctx context.Context, address string, record *sta
 		return err
 	}
 	until := s.Now().Add(replset.CatchUpTime)
-	for _, entry := range record.InSync() {
+	for _, entry := range record.Awaited() {
 		if err := s.catchUp(ctx, entry, &primary, until); err != nil {
 			return err
 		}

@@ -165,7 +165,7 @@ func (c *Controller) putBack(i int) bool {
 	return s.state == up
 }
 
-// awaitReplicas returns nil once each replica in sync of the server in a slot has all that this has now.
+// awaitReplicas returns nil once each awaited replica of the server in a slot has all that this has now.
 func (c *Controller) awaitReplicas(i int) error {
 	address, record := c.servers[i].Address, c.servers[i].replication
 	if record == nil {
