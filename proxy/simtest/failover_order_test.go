@@ -94,6 +94,34 @@ func (r *failoverRun) forceAny() error {
 	return nil
 }
 
+// An older server may be unable to load a full copy. The promotion lasts longer than the pauses between inspections, and between notices.
+func TestFormerPrimaryNeedsNoFullCopyAfterASwitchover(t *testing.T) {
+	explore(t, tier.Seeds(10, 200), func(seed uint64, trace io.Writer) error {
+		c := failoverCaseOf(seed, seed%2 == 0)
+		c.play = (*failoverRun).switchOverSlowly
+		c.unequal = false
+		c.request = time.Second
+		_, err := runFailover(seed, trace, c)
+		return err
+	})
+}
+
+func (r *failoverRun) switchOverSlowly() error {
+	former, candidate := r.victim.primary(), r.victim.others()[0]
+	before := r.counts["full copies"]
+	r.busily(r.between(0, 500*time.Millisecond))
+	r.order(r.victim, state.Failover{To: candidate.Address()}, nil)
+	r.until(func() bool { return candidate.Primary() == "" })
+	r.stall(700*time.Millisecond, func(c *wire, _ []byte) bool { return c.to == candidate && c.kind == forControl })
+	if !r.until(func() bool { return former.Primary() == candidate.Address() && former.Linked() }) {
+		return fmt.Errorf("%w: the former primary does not rejoin: %s", errNoProgress, r.describe())
+	}
+	if copies := r.counts["full copies"] - before; copies > 0 {
+		return fmt.Errorf("the switchover has cost %d full copies", copies)
+	}
+	return nil
+}
+
 // The operator's member is not the coordinator, so the orders wait for each other in the store.
 func TestOrdersAreTakenWhileASweepWaitsForADeadNode(t *testing.T) {
 	tier.Long(t)

@@ -30,6 +30,9 @@ func (c *Coordinator) noteReplicated(next *state.Plan) {
 		if s.Replication != nil && (i >= len(c.plan.Servers) || c.plan.Servers[i].Replication == nil) {
 			c.replicatedFrom[i] = next.Epoch
 		}
+		if !hasCandidate(next, i) {
+			c.slots[i].handsOver = false
+		}
 	}
 }
 
@@ -77,8 +80,19 @@ func (c *Coordinator) Guard(ctx context.Context, server int) error {
 	return c.closeOlder(ctx, server)
 }
 
-// FinishCommands implements topology.Nodes. It has nothing to do, because the commands have had the time of a permit.
-func (c *Coordinator) FinishCommands(context.Context, int) {}
+// FinishCommands implements topology.Nodes. The clients' commands have had the time of a permit, so only the notices remain. One that
+// reached the primary after its candidate's promotion would cost it a full copy.
+func (c *Coordinator) FinishCommands(ctx context.Context, server int) {
+	c.mon.Lock()
+	defer c.mon.Unlock()
+	s := &c.slots[server]
+	s.handsOver = hasCandidate(c.plan, server)
+	c.mon.Await(ctx, pace.Never, func() bool { return !s.handsOver || !s.writing })
+}
+
+func hasCandidate(p *state.Plan, server int) bool {
+	return server < len(p.Servers) && p.Servers[server].Replication != nil && p.Servers[server].Replication.Candidate != ""
+}
 
 // CloseOlder implements topology.Lists.
 func (c *Coordinator) CloseOlder(ctx context.Context, server int) error {

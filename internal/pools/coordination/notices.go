@@ -34,6 +34,8 @@ type noticeSlot struct {
 	written bool
 	// writing is set while the slot has a writer. due is set if it must write once more.
 	writing, due bool
+	// handsOver is set from FinishCommands until the plan has no candidate for the slot. The server gets no notice meanwhile.
+	handsOver bool
 }
 
 // Hush stops or resumes the writing of notices between two plans. Call it while the servers may be another pool's.
@@ -90,7 +92,10 @@ func (c *Coordinator) forgetNotice(server int) {
 
 // getsNotices reports whether the plan may be written to the server in a slot.
 func (c *Coordinator) getsNotices(server int) bool {
-	return server < len(c.plan.Servers) && c.plan.Servers[server].Name != "" && !c.plan.Servers[server].Foreign && !c.Lost()
+	if server >= len(c.plan.Servers) || c.slots[server].handsOver || c.Lost() {
+		return false
+	}
+	return c.plan.Servers[server].Name != "" && !c.plan.Servers[server].Foreign
 }
 
 // renewNotices is sendNotices, but twice in a permit also for the servers that have the plan.

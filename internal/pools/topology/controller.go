@@ -164,7 +164,8 @@ func (c *Controller) settleOut(i int) {
 // pending reports whether settle has something to do for a server.
 func (c *Controller) pending(i int) bool {
 	s := &c.servers[i]
-	return s.mustLeave() && c.move == nil || s.state == up && s.dirty || s.needsSweep() && !s.receives || c.mayReturn(i) || c.mayReroute(i)
+	maySweep := s.needsSweep() && !s.receives && !s.isHandingOver()
+	return s.mustLeave() && c.move == nil || s.state == up && s.dirty || maySweep || c.mayReturn(i) || c.mayReroute(i)
 }
 
 // mayReturn reports whether a task can put a server that is out back into use now. A node with replicas returns by itself.

@@ -191,3 +191,7 @@ func (c *Controller) tellOut(slot int) {
 func (s *server) isGoingOut() bool {
 	return s.node != nil && s.node.begun && s.node.machine.Phase() == replset.Electing
 }
+
+// isHandingOver reports whether the record in a slot has a candidate. The pool then leaves the primary alone, because a write would put it
+// ahead of its successor, and so cost it a full copy.
+func (s *server) isHandingOver() bool { return s.replication != nil && s.replication.Candidate != "" }

@@ -8,9 +8,11 @@ import (
 
 // watch inspects a server, once in each Settings.Interval.
 func (c *Controller) watch(i int) {
-	if s := &c.servers[i]; s.state == up {
+	switch s := &c.servers[i]; {
+	case s.state == up && s.isHandingOver():
+	case s.state == up:
 		c.inspect(i)
-	} else if s.unknownData && (c.isDurable() || s.foreign) {
+	case s.unknownData && (c.isDurable() || s.foreign):
 		c.reconsider(i)
 	}
 }
