@@ -62,6 +62,15 @@ func auditAfterComparing(a state.Audit, found *Status, replica, primary traits.T
 	return a
 }
 
+// auditWithoutComparing is auditAfter, but only begins an audit for a gap. Otherwise, the first comparison would overlook the past.
+func auditWithoutComparing(a state.Audit, found *Status) state.Audit {
+	next := auditAfter(a, found)
+	if a.RunID == "" && next.Gap == a.Gap {
+		return a
+	}
+	return next
+}
+
 // hasGap reports whether a server has a gap, by the record or by what it says.
 func hasGap(r *state.Replication, s *Status) bool {
 	entry := r.Replica(s.Address)

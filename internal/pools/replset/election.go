@@ -132,7 +132,7 @@ func (n *Node) findPreferred(b *ballot, then func()) {
 		then()
 		return
 	}
-	n.readTraits(n.ask, addresses, func() {
+	n.readTraits(addresses, func() {
 		var candidates []traits.Server
 		for _, address := range addresses {
 			candidates = append(candidates, traits.Server{Address: address, Traits: n.Traits(address)})

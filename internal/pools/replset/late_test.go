@@ -34,14 +34,14 @@ func TestLateRepliesChangeNothing(t *testing.T) {
 	}
 }
 
-// replyLate gives a node that has just changed its phase a success and a failure for each earlier request. Only the questions of an
-// order may go on.
+// replyLate gives a node that has just changed its phase a success and a failure for each earlier request. Only the questions of a
+// forced failover may go on.
 func replyLate(w *world, from Phase, earlier []Request, open []*job) {
 	n := w.node
 	goesOn := func(r Request) bool {
-		name := nameOf(r.Op)
-		onlyReads := slices.ContainsFunc([]string{"Poll ", "Inspect ", "ReadTraits "}, func(op string) bool { return name == op+r.Op.Server() })
-		return onlyReads && n.order != nil && slices.ContainsFunc(n.pending, func(p pending) bool { return p.id == r.ID && p.outlastsPhase })
+		_, onlyReads := r.Op.(Inspect)
+		isForced := n.order != nil && n.order.Force
+		return onlyReads && isForced && slices.ContainsFunc(n.pending, func(p pending) bool { return p.id == r.ID && p.outlastsPhase })
 	}
 	snapshot := func() string {
 		return fmt.Sprint(n.phase, n.State(), n.published, n.inUse, n.order, n.effective, len(n.edits), len(n.pending), len(n.timers))

@@ -38,9 +38,11 @@ type Node struct {
 	requests
 	records
 	// inUse is set while the pool uses the primary, even if its commands wait.
-	inUse    bool
-	watches  map[string]*watch   // by address
-	profiles map[string]*profile // by address
+	inUse bool
+	// servesFrom is when it has last entered the phase Serving.
+	servesFrom time.Time
+	watches    map[string]*watch   // by address
+	profiles   map[string]*profile // by address
 	// primaryCounters has those of the primary at the latest poll, for its audit as a replica.
 	primaryCounters state.Counters
 
@@ -108,14 +110,16 @@ func (n *Node) enter(phase Phase) {
 	n.abandonRequests()
 	n.abandonEdits()
 	n.abandonRelisting()
+	n.abandonOrder()
 }
 
 // Phase returns the present phase.
 func (n *Node) Phase() Phase { return n.phase }
 
-// IsBusy reports whether the node is getting a primary, or has an Order. A node that merely repeats its elections is not busy.
+// IsBusy reports whether the node is getting a primary, has an Order, or is taking its first look at its replicas. A node that merely
+// repeats its elections is not busy.
 func (n *Node) IsBusy() bool {
-	return n.order != nil || n.isFailingOver() || n.phase == Electing || n.phase == Returning
+	return n.order != nil || n.isFailingOver() || n.phase == Electing || n.phase == Returning || n.isTakingFirstLook()
 }
 
 // isFailingOver reports whether a candidate is being made the primary.

@@ -13,8 +13,8 @@ import (
 	"ringmain/internal/pools/traits"
 )
 
-// This file checks and begins switchovers and forced failovers. The checks only read, and go on across phases. So each step after a
-// reply looks at the phase again.
+// This file checks and begins switchovers and forced failovers. The checks of a forced one only read, and go on across phases. So each
+// of their steps looks at the phase again.
 
 // stopInterval is the shortest time between two attempts to replace a primary that announces its stop. Each can hold its commands.
 const stopInterval = 2 * time.Second
@@ -69,6 +69,17 @@ func (n *Node) endOrder(err error) {
 	n.order = nil
 }
 
+// abandonOrder refuses a switchover whose checks have ended with the phase Serving.
+func (n *Node) abandonOrder() {
+	switch {
+	case n.order == nil, n.order.begun, n.order.Force:
+	case n.phase == Retired:
+		n.endOrder(n.refusal("has no replicas any more"))
+	default:
+		n.endOrder(n.isJustChanging())
+	}
+}
+
 // answer is called at each end of a failover. It answers the order that has begun it, if there is one.
 func (n *Node) answer(err error) {
 	n.forced = ""
@@ -85,7 +96,7 @@ func (n *Node) chooseCandidate() {
 		return
 	}
 	// The switchover itself finds out whether the servers answer.
-	n.readTraits(n.askInAnyPhase, append(addresses, n.entry.Address), func() {
+	n.readTraits(append(addresses, n.entry.Address), func() {
 		candidate, err := n.bestCandidate()
 		if err != nil {
 			n.endOrder(err)
@@ -98,12 +109,6 @@ func (n *Node) chooseCandidate() {
 
 // promotable returns the replicas that the order allows, and that can take over now, or a state.Refusal.
 func (n *Node) promotable() ([]string, error) {
-	switch {
-	case n.isFailingOver():
-		return nil, n.isJustChanging()
-	case n.phase != Serving:
-		return nil, n.notInUse()
-	}
 	allowed := func(address string) bool { return n.order.Among == nil || slices.Contains(n.order.Among, address) }
 	addresses, why := Promotable(n.record, allowed)
 	if len(addresses) == 0 {
@@ -165,14 +170,14 @@ func (n *Node) heedStop() {
 			return
 		}
 		n.order = &order{Order: Order{Among: []string{}}}
-		primary, stillStops := n.entry.Address, false
-		asked := []string{primary}
+		stillStops := false
+		asked := []string{n.entry.Address}
 		for _, entry := range n.record.InSync() {
 			asked = append(asked, entry.Address)
 		}
 		forAll(asked, func(_ int, address string, done func()) {
-			n.askInAnyPhase(Poll{Address: address}, func(r Result) {
-				if address == primary {
+			n.ask(Poll{Address: address}, func(r Result) {
+				if address == n.entry.Address {
 					stillStops = r.Status.AnnouncesStop
 				} else if !r.Status.AnnouncesStop {
 					n.order.Among = append(n.order.Among, address)
@@ -180,7 +185,7 @@ func (n *Node) heedStop() {
 				done()
 			})
 		}, func() {
-			if stillStops && n.entry.Address == primary {
+			if stillStops {
 				n.chooseCandidate()
 			} else {
 				n.endOrder(nil)

@@ -52,7 +52,7 @@ func (n *Node) isUrgent() bool {
 	return true
 }
 
-// askInAnyPhase is ask for the questions that an order needs.
+// askInAnyPhase is ask for the questions that a forced failover needs.
 func (n *Node) askInAnyPhase(op Op, then func(Result)) {
 	n.send(pending{op: op, then: then, outlastsPhase: true}, false)
 }

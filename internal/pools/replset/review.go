@@ -45,9 +45,9 @@ func (n *Node) profileOf(address string) *profile {
 }
 
 // readTraits updates the traits of some servers. Those that do not answer keep their earlier ones.
-func (n *Node) readTraits(ask asker, addresses []string, then func()) {
+func (n *Node) readTraits(addresses []string, then func()) {
 	forAll(addresses, func(_ int, address string, done func()) {
-		ask(ReadTraits{Address: address, Known: n.Traits(address)}, func(r Result) {
+		n.ask(ReadTraits{Address: address, Known: n.Traits(address)}, func(r Result) {
 			n.profileOf(address).traits = r.Traits
 			done()
 		})
@@ -135,12 +135,12 @@ func (n *Node) noteMemory(memory traits.Memory) {
 // next review tries again.
 func (n *Node) reviewReplica(audit state.Audit, found, primary *Status, then func(state.Audit)) {
 	if !found.follows(primary) || n.Traits(primary.Address).RunID != primary.RunID || !n.watchOf(found.Address).beginsReview(n.now) {
-		then(auditAfter(audit, found))
+		then(auditWithoutComparing(audit, found))
 		return
 	}
 	n.review(found, func(err error) {
 		if err != nil {
-			then(auditAfter(audit, found))
+			then(auditWithoutComparing(audit, found))
 			return
 		}
 		audit = auditAfterComparing(audit, found, n.Traits(found.Address), n.Traits(primary.Address))

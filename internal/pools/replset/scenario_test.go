@@ -98,6 +98,14 @@ var events = map[string]func(w *world, s *server, x string){
 		w.replaceNode()
 		w.begin()
 	},
+	"a coordinator of 0.4.0 is upgraded": func(w *world, _ *server, _ string) {
+		w.plan.Record = w.plan.Record.Clone()
+		for k := range w.plan.Record.Replicas {
+			w.plan.Record.Replicas[k].Audit = state.Audit{}
+		}
+		w.replaceNode()
+		w.begin()
+	},
 }
 
 func number(text string) int {
@@ -164,6 +172,8 @@ func (w *world) fact(name string) string {
 		return string(w.node.Phase())
 	case name == "primary": // the one in use
 		return pick(w.inUse, w.plan.Primary, "none")
+	case name == "busy":
+		return pick(w.node.IsBusy(), "yes", "no")
 	case name == "candidate":
 		return cmp.Or(w.plan.Record.Candidate, "none")
 	case name == "replicas":

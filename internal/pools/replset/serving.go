@@ -1,6 +1,7 @@
 package replset
 
 import (
+	"slices"
 	"time"
 
 	"ringmain/internal/pools/state"
@@ -18,6 +19,7 @@ type look struct {
 func (n *Node) serve() {
 	n.enter(Serving)
 	n.inUse = true
+	n.servesFrom = n.now
 	n.abandoned = 0
 	n.forced = "" // the start has obeyed
 	n.waits = state.Condition{}
@@ -25,6 +27,21 @@ func (n *Node) serve() {
 	n.publish()
 	n.watchPrimary(n.tend)
 	n.resumeOrder()
+}
+
+// firstLookTime limits how long requests wait for the first look at the replicas, whose result the primary may refuse to store.
+const firstLookTime = 2 * time.Second
+
+// isTakingFirstLook reports whether a replica from an earlier controller's record has yet to be confirmed or audited.
+func (n *Node) isTakingFirstLook() bool {
+	isUnseen := func(entry state.Replica) bool {
+		return entry.Unconfirmed && entry.Condition.IsZero() || isUnaudited(entry)
+	}
+	return n.phase == Serving && n.now.Sub(n.servesFrom) < firstLookTime && slices.ContainsFunc(n.record.Replicas, isUnseen)
+}
+
+func isUnaudited(entry state.Replica) bool {
+	return entry.State == state.ReplicaInSync && entry.Audit.RunID == ""
 }
 
 // releaseCommands ends the wait of the commands in a switchover. The caller must publish that.
@@ -136,7 +153,6 @@ func (n *Node) watchWhileStoring(l look, isPrepared bool) {
 
 // prepare brings the parts of the record up to date that are about no single replica. It reports whether the replicas can be tended.
 func (n *Node) prepare() bool {
-	isUnaudited := func(entry state.Replica) bool { return entry.State == state.ReplicaInSync && entry.Audit.RunID == "" }
 	minCopies := n.view.MinCopies
 	readable := n.view.Readable && !n.record.HasUnconfirmed() && len(n.record.ReplicasThat(isUnaudited)) == 0
 	isCurrent := minCopies == n.record.MinCopies && readable == n.record.Readable
