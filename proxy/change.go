@@ -141,6 +141,9 @@ func (c *serverChanges) Flush(numbers []int32, done func()) { c.channels.Flush(n
 // Listen implements servers.Observer.
 func (c *serverChanges) Listen(numbers []int32, done func()) { c.channels.Listen(numbers, done) }
 
+// EndListen implements servers.Observer.
+func (c *serverChanges) EndListen(numbers []int32) { c.channels.EndListen(numbers) }
+
 // hashSlotMoved is called when a hash slot of a Redis Cluster gets a new owner.
 func (c *Core) hashSlotMoved() {
 	for _, s := range c.Sessions() {

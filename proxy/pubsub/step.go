@@ -54,6 +54,15 @@ func (l *Loop) Listen(numbers []int32, done func()) {
 	w.partDone()
 }
 
+// EndListen ends the wait of Listen for these servers, as its timeout would.
+func (l *Loop) EndListen(numbers []int32) {
+	for _, s := range l.subscribersOf(numbers) {
+		if s.awaited != nil {
+			s.awaited.end()
+		}
+	}
+}
+
 // subscribersOf returns the subscribers of the servers with these numbers.
 func (l *Loop) subscribersOf(numbers []int32) (list []*subscriber) {
 	for _, p := range l.pools {

@@ -57,9 +57,10 @@ type Observer interface {
 	// HashSlotMoved reports that a hash slot of a Redis Cluster has another owner. first is the first server of the pool.
 	// If several hash slots may have moved, hashSlot is AllHashSlots.
 	HashSlotMoved(first int32, hashSlot int)
-	// Flush and Listen do the work of the methods of Set with these names.
+	// Flush, Listen and EndListen do the work of the methods of Set with these names.
 	Flush(numbers []int32, done func())
 	Listen(numbers []int32, done func())
+	EndListen(numbers []int32)
 }
 
 // AllHashSlots stands for all hash slots.

@@ -12,6 +12,9 @@ func (s *Set) Flush(numbers []int32, done func()) { s.observer.Flush(numbers, do
 // Listen calls done when the loop gets the messages of the awaited servers, perhaps before it returns.
 func (s *Set) Listen(awaited []int32, done func()) { s.observer.Listen(awaited, done) }
 
+// EndListen ends the wait of Listen for these servers, as its timeout would.
+func (s *Set) EndListen(awaited []int32) { s.observer.EndListen(awaited) }
+
 // await makes the commands for these servers wait until Proceed.
 func (s *Set) await(awaited []int32) {
 	for _, server := range awaited {

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -67,6 +68,16 @@ var otherWork = []struct {
 		r.pause(r.between(0, 50*time.Millisecond))
 		return nil
 	}},
+	{"a node joins, and its primary confirms no subscription", func(r *pauseRun) error {
+		return r.stallSubscription(r.spare.servers[0], func() {
+			r.moves = true
+			r.spare.listed = r.spare.servers[:r.replicas+1]
+			r.reloadAll()
+		})
+	}},
+	{"the next primary of a switchover confirms no subscription", func(r *pauseRun) error {
+		return r.stallSubscription(r.other.others()[0], func() { r.order(r.other, state.Failover{}, nil) })
+	}},
 	{"a sweep waits for a frozen replica", func(r *pauseRun) error { return r.freezeInMove(move.Sweeping, r.other.others()[0]) }},
 	{"a sweep waits for a frozen primary", func(r *pauseRun) error { return r.freezeInMove(move.Sweeping, r.other.primary()) }},
 	{"a search for strays waits for a frozen primary", func(r *pauseRun) error {
@@ -101,6 +112,27 @@ func (r *pauseRun) stallSwitchover(d time.Duration) error {
 	return r.askInVain(d, func(ctx context.Context, to rerouting.Rerouter) error {
 		return to.ChangeList(ctx, state.ListChange{Action: state.FailOver, Name: r.other.name})
 	})
+}
+
+// stallSubscription lets a client subscribe on all servers, and calls bringIntoUse. It returns when a proxy subscribes on s in vain.
+func (r *pauseRun) stallSubscription(s *groupServer, bringIntoUse func()) error {
+	subscriber := &client{s: &r.scene, address: r.processes[0].address(0), greeting: []string{"HELLO", "3"}}
+	subscriber.think = func() time.Duration { return 0 }
+	subscriber.pushed = func([]byte) {}
+	subscriber.done = func([]string, []byte) {}
+	subscriber.next = func() []string { return []string{"PSUBSCRIBE", "news*"} } // its reply is a push, so the client goes on waiting
+	subscriber.start()
+	r.pause(100 * time.Millisecond)
+	stalled := false
+	r.stall(10*time.Second, func(c *wire, requests []byte) bool {
+		hits := c.to == s && bytes.Contains(requests, []byte("psubscribe"))
+		stalled = stalled || hits
+		return hits
+	})
+	if bringIntoUse(); !r.until(func() bool { return stalled }) {
+		return errors.New("no proxy subscribes, so the scene shows nothing")
+	}
+	return nil
 }
 
 // freezeInSwitch freezes a server as a move under load begins to switch.

@@ -167,7 +167,7 @@ func (c *Coordinator) Restart(l state.Layout) {
 }
 
 // Serve implements topology.World. It returns when the store has the plan. Its notices are on their way then, see AwaitNotices.
-func (c *Coordinator) Serve(view router.View, uses []state.Use) {
+func (c *Coordinator) Serve(_ context.Context, view router.View, uses []state.Use) {
 	c.mon.Lock()
 	defer c.mon.Unlock()
 	if !hasBeenUsed(c.plan) { // if the previous store was lost, other proxies may still be using the last plan from that store

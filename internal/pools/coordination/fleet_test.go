@@ -1,6 +1,7 @@
 package coordination
 
 import (
+	"context"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -98,7 +99,7 @@ func TestCoordinatorActsOnlyWhileTheStoreConfirmsItsRole(t *testing.T) {
 			next = TakeRole(t.Context(), set, withoutPermit{w}, "g")
 			return nil
 		})
-		c.Serve(router.View{}, make([]state.Use, 3))
+		c.Serve(context.Background(), router.View{}, make([]state.Use, 3))
 		if w.Advance(0); w.mayAct() || !c.Lost() || !running.HasEnded() {
 			t.Error("the former coordinator goes on")
 		}

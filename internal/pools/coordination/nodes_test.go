@@ -1,6 +1,7 @@
 package coordination
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -27,10 +28,10 @@ func TestNodeThatGetsReplicasAgainNeedsAMajorityAgain(t *testing.T) {
 		if err := c.Guard(t.Context(), 0); err != nil {
 			t.Fatal(err)
 		}
-		c.Serve(router.View{}, usesOf(plain))
+		c.Serve(context.Background(), router.View{}, usesOf(plain))
 		w.Advance(0)
 		w.deaf = map[int]bool{1: true, 2: true}
-		c.Serve(router.View{}, usesOf(replicated))
+		c.Serve(context.Background(), router.View{}, usesOf(replicated))
 		if c.Guard(t.Context(), 0) == nil {
 			t.Error("the node is guarded, although a majority confirms the plan without replicas")
 		}

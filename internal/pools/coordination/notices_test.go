@@ -1,6 +1,7 @@
 package coordination
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 
@@ -11,7 +12,7 @@ import (
 // serve serves a plan, which must take no time, and returns its epoch.
 func (w *fakeWorld) serve(c *Coordinator, p state.Plan) uint64 {
 	w.t.Helper()
-	if !w.begin(func() { c.Serve(router.View{}, usesOf(p)) }).HasEnded() {
+	if !w.begin(func() { c.Serve(context.Background(), router.View{}, usesOf(p)) }).HasEnded() {
 		w.t.Fatal("Serve waits")
 	}
 	return c.Plan().Epoch

@@ -1,6 +1,7 @@
 package coordination
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 
@@ -28,7 +29,7 @@ func TestLoadThatOverlapsASwapDoesNotEndTheRole(t *testing.T) {
 				c := w.coordinate(p)
 				first, second := w.stall(at), w.stall(swapReply)
 				w.Advance(testPermit / 2) // Run asks the store
-				serving := w.begin(func() { c.Serve(router.View{}, usesOf(p)) })
+				serving := w.begin(func() { c.Serve(context.Background(), router.View{}, usesOf(p)) })
 				if swapEndsFirst {
 					first, second = second, first
 				}
@@ -64,7 +65,7 @@ func TestPlansAreStoredOneAtATime(t *testing.T) {
 		before := c.Plan().Epoch
 		store := w.stall(swapRequest)
 		for range 2 {
-			w.begin(func() { c.Serve(router.View{}, usesOf(p)) })
+			w.begin(func() { c.Serve(context.Background(), router.View{}, usesOf(p)) })
 		}
 		if store(); c.Lost() || c.Plan().Epoch != before+2 {
 			t.Errorf("after plan %d and two more, the epoch is %d; the role is lost: %v", before, c.Plan().Epoch, c.Lost())

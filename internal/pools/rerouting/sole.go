@@ -283,21 +283,34 @@ func (r *Sole) awaited(uses []state.Use) []int32 {
 	return slices.DeleteFunc(numbers, func(number int32) bool { return slices.Contains(before, number) })
 }
 
-// follow makes the event loops use a plan. grace may be nil.
-func (r *Sole) follow(plan *proxyservers.Plan, grace *proxyservers.Grace) {
-	r.host.Await(r.ctx, func(s *proxyservers.Set, done func()) {
+// hurriedListenTime is how long a server has to confirm subscriptions, even if another plan waits.
+const hurriedListenTime = 250 * time.Millisecond
+
+// follow makes the event loops use a plan. grace may be nil. Once hurry has ended, subscribers are disconnected rather than waited for.
+func (r *Sole) follow(hurry context.Context, plan *proxyservers.Plan, grace *proxyservers.Grace) {
+	listening := make(chan struct{}, r.host.Count())
+	r.host.OnLoops(r.ctx, func(s *proxyservers.Set) {
 		s.Follow(r.scope, plan)
 		s.EndGrace(grace)
-		s.Listen(plan.Awaited, done)
+		s.Listen(plan.Awaited, func() { listening <- struct{}{} })
 	})
-	if len(plan.Awaited) > 0 {
-		r.host.OnLoops(r.ctx, func(s *proxyservers.Set) { s.Proceed(plan.Awaited) })
+	if len(plan.Awaited) == 0 {
+		return
 	}
+	world := r.control.World
+	earliest := world.Clock() + hurriedListenTime
+	for range r.host.Count() {
+		if !world.Wait(r.ctx, earliest, listening) && !world.Wait(hurry, pace.Never, listening) {
+			r.host.OnLoops(r.ctx, func(s *proxyservers.Set) { s.EndListen(plan.Awaited) })
+			break
+		}
+	}
+	r.host.OnLoops(r.ctx, func(s *proxyservers.Set) { s.Proceed(plan.Awaited) })
 }
 
-// Serve implements topology.World. If ctx has ended, Serve does nothing: TakeOut and Hold have possibly returned
+// Serve implements topology.World. If the context of Run has ended, Serve does nothing: TakeOut and Hold have possibly returned
 // before all event loops stopped using the old places.
-func (r *Sole) Serve(next router.View, uses []state.Use) {
+func (r *Sole) Serve(hurry context.Context, next router.View, uses []state.Use) {
 	var grace *proxyservers.Grace
 	if !r.holds {
 		grace = AwaitTransactions(r.ctx, r.host, r.first, Disturbed(r.uses, uses, !SameServers(r.uses, uses)))
@@ -313,7 +326,7 @@ func (r *Sole) Serve(next router.View, uses []state.Use) {
 	r.holds = false
 	if _, err := r.host.Relist(l, func(listing *router.Listing, joined []int) {
 		plan.List, plan.Joined = listing, joined
-		r.follow(plan, grace)
+		r.follow(hurry, plan, grace)
 	}); err != nil {
 		panic("the controller has not checked a layout: " + err.Error())
 	}

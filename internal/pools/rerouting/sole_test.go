@@ -21,7 +21,7 @@ func TestNoViewIsServedAfterTheContextHasEnded(t *testing.T) {
 	cancel()
 	v := &Sole{host: noLoops{}, ctx: ctx, served: make(chan struct{})}
 	v.TakeOut(0, "does not answer")
-	v.Serve(router.View{}, nil)
+	v.Serve(context.Background(), router.View{}, nil)
 	select {
 	case <-v.served:
 		t.Error("the view is served")

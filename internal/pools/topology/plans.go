@@ -10,18 +10,28 @@ import (
 // This file passes the state of the pool on to the proxies.
 
 // commits counts the calls of World.Serve that have begun, and those that have ended.
-type commits struct{ begun, ended int }
+type commits struct {
+	begun, ended int
+	// hurry tells the latest call that another one waits.
+	hurry context.CancelFunc
+}
 
 // serve makes every event loop use the present state. Plans are committed one at a time, and all who wait meanwhile share the next one.
 // The caller must have a turn or a share.
 func (c *Controller) serve() {
 	c.recorder.prepare()
 	needed := c.commits.begun + 1
+	if c.commits.ended < c.commits.begun {
+		c.commits.hurry()
+	}
 	c.mon.Await(context.Background(), pace.Never, func() bool { return c.commits.ended >= needed || c.commits.ended == c.commits.begun })
 	if c.commits.ended < needed {
 		c.commits.begun++
 		c.declare()
-		c.world.Serve(c.view(), c.serverUses())
+		var hurry context.Context
+		hurry, c.commits.hurry = context.WithCancel(c.context())
+		c.world.Serve(hurry, c.view(), c.serverUses())
+		c.commits.hurry()
 		c.commits.ended++
 		c.mon.Changed()
 	}

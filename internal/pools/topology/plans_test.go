@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -17,7 +18,7 @@ type slowCommits struct {
 	commit chan struct{}
 }
 
-func (w slowCommits) Serve(_ router.View, uses []state.Use) {
+func (w slowCommits) Serve(_ context.Context, _ router.View, uses []state.Use) {
 	w.begun <- uses
 	<-w.commit
 }
@@ -28,6 +29,7 @@ func TestCallersWhoWaitForACommitShareTheNextPlan(t *testing.T) {
 		w := slowCommits{World: s, begun: make(chan []state.Use, sceneServers), commit: make(chan struct{})}
 		defer close(w.commit)
 		c := New(s.set, w)
+		c.ctx = t.Context()
 		var calls []*pacetest.Call
 		for slot := range sceneServers {
 			calls = append(calls, s.pace.Begin(func() error {

@@ -129,9 +129,9 @@ func (s *scene) Call(_ context.Context, server, _ int, args ...string) ([]byte, 
 	return s.servers[server].execute(args), nil
 }
 
-func (s *scene) TakeOut(int, string)                    {}
-func (s *scene) Hold(int, router.View, []state.Vacated) {}
-func (s *scene) Serve(_ router.View, uses []state.Use)  { s.uses = uses }
+func (s *scene) TakeOut(int, string)                                      {}
+func (s *scene) Hold(int, router.View, []state.Vacated)                   {}
+func (s *scene) Serve(_ context.Context, _ router.View, uses []state.Use) { s.uses = uses }
 
 func (s *scene) TakeMissed(server int) state.Missed {
 	a := s.missed[server]

@@ -29,8 +29,9 @@ type World interface {
 	// Hold makes every event loop use the view, but commands for the server wait until Serve is called. When Hold
 	// returns, no commands are pending at the vacated places.
 	Hold(server int, view router.View, vacated []state.Vacated)
-	// Serve makes every event loop use the given view, and use each server in the given way.
-	Serve(view router.View, servers []state.Use)
+	// Serve makes every event loop use the given view, and use each server in the given way. It does so even if hurry ends, but then
+	// soon stops waiting for silent servers.
+	Serve(hurry context.Context, view router.View, servers []state.Use)
 	// TakeMissed returns the keys that event loops have recorded for a server that is out, and
 	// removes them from the recording. The flags stay set until ForgetMissed is
 	// called.
@@ -130,8 +131,8 @@ func (w *lockedWorld) Hold(server int, view router.View, vacated []state.Vacated
 	w.mon.Unlocked(func() { w.world.Hold(server, view, vacated) })
 }
 
-func (w *lockedWorld) Serve(view router.View, servers []state.Use) {
-	w.mon.Unlocked(func() { w.world.Serve(view, servers) })
+func (w *lockedWorld) Serve(hurry context.Context, view router.View, servers []state.Use) {
+	w.mon.Unlocked(func() { w.world.Serve(hurry, view, servers) })
 }
 
 func (w *lockedWorld) TakeMissed(server int) (missed state.Missed) {
