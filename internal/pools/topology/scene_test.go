@@ -337,6 +337,22 @@ func TestUndrainedServerThatIsDownShowsWhy(t *testing.T) {
 	})
 }
 
+func TestRequestWaitsForTheOneThatThePreviousCoordinatorHasBegun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t)
+		s.begin()
+		c := s.controller()
+		c.mon.Lock()
+		c.inherited = &state.ListChange{Action: drainAction, Name: s.set.Servers[0].Name}
+		c.mon.Unlock()
+		undrain := s.pace.Begin(func() error { return undrainFirst(t.Context(), c) })
+		s.goesOn()
+		if !undrain.HasEnded() || undrain.Err != nil || !s.status[0].InUse {
+			t.Errorf("the answer is %v, and the status %+v", undrain.Err, s.status[0])
+		}
+	})
+}
+
 func TestRequestsAreRefusedWhileTheProgramStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene(t)

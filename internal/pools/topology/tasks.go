@@ -224,8 +224,12 @@ func (c *Controller) serveRequests() {
 	}
 }
 
-// mayBegin reports whether a request need not wait for a node that is getting a primary. A switchover only waits for its own node.
+// mayBegin reports whether a request need not wait for the previous coordinator's, nor for a node that is getting a primary. A switchover
+// only waits for its own node.
 func (c *Controller) mayBegin(r *request) bool {
+	if c.inherited != nil && r != c.takingUp {
+		return false
+	}
 	waitsFor := func(s server) bool {
 		return s.node != nil && (r.node == "" || r.node == s.Name) && s.node.machine.IsBusy()
 	}
