@@ -283,7 +283,7 @@ func (r *Sole) awaited(uses []state.Use) []int32 {
 	return slices.DeleteFunc(numbers, func(number int32) bool { return slices.Contains(before, number) })
 }
 
-// hurriedListenTime is how long a server has to confirm subscriptions, even if another plan waits.
+// hurriedListenTime is how long a server has to confirm subscriptions, even if a failover waits.
 const hurriedListenTime = 250 * time.Millisecond
 
 // follow makes the event loops use a plan. grace may be nil. Once hurry has ended, subscribers are disconnected rather than waited for.

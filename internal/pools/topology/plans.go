@@ -2,6 +2,7 @@ package topology
 
 import (
 	"context"
+	"slices"
 
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
@@ -12,7 +13,7 @@ import (
 // commits counts the calls of World.Serve that have begun, and those that have ended.
 type commits struct {
 	begun, ended int
-	// hurry tells the latest call that another one waits.
+	// hurry ends the context of the call in progress. It is nil if there is none, or it has been hurried.
 	hurry context.CancelFunc
 }
 
@@ -21,23 +22,40 @@ type commits struct {
 func (c *Controller) serve() {
 	c.recorder.prepare()
 	needed := c.commits.begun + 1
-	if c.commits.ended < c.commits.begun {
-		c.commits.hurry()
-	}
-	c.mon.Await(context.Background(), pace.Never, func() bool { return c.commits.ended >= needed || c.commits.ended == c.commits.begun })
-	if c.commits.ended < needed {
-		c.commits.begun++
-		c.declare()
-		var hurry context.Context
-		hurry, c.commits.hurry = context.WithCancel(c.context())
-		c.world.Serve(hurry, c.view(), c.serverUses())
-		c.commits.hurry()
-		c.commits.ended++
-		c.mon.Changed()
+	if c.awaitCommit(needed); c.commits.ended < needed {
+		c.commit()
 	}
 	if c.turns.isHeld() { // a node must not wait for the servers of others
 		c.agreement.awaitPlan()
 	}
+}
+
+// awaitCommit waits until the commit with a number has ended, or none is in progress. If clients wait for any node meanwhile, it hurries
+// the commits.
+func (c *Controller) awaitCommit(number int) {
+	isOver := func() bool { return c.commits.ended >= number || c.commits.ended == c.commits.begun }
+	isUrgent := func(s server) bool { return s.node != nil && c.isUrgent(s.node) }
+	mustHurry := func() bool { return c.commits.hurry != nil && slices.ContainsFunc(c.servers, isUrgent) }
+	for !isOver() {
+		if mustHurry() {
+			c.commits.hurry()
+			c.commits.hurry = nil
+		}
+		c.mon.Await(context.Background(), pace.Never, func() bool { return isOver() || mustHurry() })
+	}
+}
+
+func (c *Controller) commit() {
+	hurry, cancel := context.WithCancel(c.context())
+	defer cancel()
+	c.commits.begun++
+	c.commits.hurry = cancel
+	c.mon.Changed()
+	c.declare()
+	c.world.Serve(hurry, c.view(), c.serverUses())
+	c.commits.hurry = nil
+	c.commits.ended++
+	c.mon.Changed()
 }
 
 // declare tells the world the present layout, for its next call of Announce or Serve.
