@@ -126,6 +126,33 @@ func TestStartWaitsForTheOperatorIfOnlyARetiredServerKnowsThePool(t *testing.T) 
 	})
 }
 
+// A cache does not wait for a silent server. So it begins anew, and that server then has the marker of the former pool.
+func TestOperatorCanAdoptAFormerServerAfterACacheHasBegunAnew(t *testing.T) {
+	exploreScenario(t, moveCase{}, func(r *moveRun) error {
+		p, former := r.processes[0], r.servers[2]
+		r.reloadWith([]*server{r.servers[0], former})
+		if !r.await(func() bool { return r.settled(true) }) {
+			return errors.New("the first move does not end")
+		}
+		const outage = 20 * time.Second
+		r.faultsEnd = r.w.Now() + outage
+		r.mayLose(cacheForgets)
+		r.partition(p.host, former.Loop.Host(), outage)
+		r.run(2 * time.Second)
+		r.reloadWith(r.servers[:1])
+		if !r.await(func() bool { return r.settled(true) }) {
+			return errors.New("the second move does not end")
+		}
+		r.listed = slices.Clone(r.servers[1:4])
+		p.file = r.file(r.listed)
+		r.restartWithFile(p)
+		if !r.await(func() bool { return p.serves && p.statuses[1].Condition.Code == state.OtherPool }) {
+			return errors.New("the former server does not wait for the operator")
+		}
+		return nil
+	})
+}
+
 func TestNextCoordinatorSweepsAfterTheStoreWasLostInAMove(t *testing.T) {
 	exploreScenario(t, moveCase{fleet: true}, func(r *moveRun) error {
 		r.reloadWith(r.servers)

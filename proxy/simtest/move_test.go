@@ -40,6 +40,7 @@ type moveRun struct {
 	copyDelay      time.Duration // for the next RESTORE
 	byCommand      bool          // the latest change began with ringmain servers
 	recordLost     bool          // a wiped server was the only one with the record in the file of a sole proxy
+	mayBeginAnew   bool          // a sole proxy of a cache has restarted with none of the servers that it used
 	wiped          bool          // a server has come back empty, so copies of its keys may be strays
 	failed         error         // the first command that should not have failed
 	restoredAhead  int           // keys, while writes to busy keys have waited
@@ -210,12 +211,19 @@ func (r *moveRun) change() {
 	file := r.file(r.listed)
 	for _, p := range r.processes {
 		if p.file = file; len(r.faults) > 0 && !r.shared && rng.IntN(3) == 0 && r.listsRecord() {
-			r.calm = false
-			r.restart(p, 10*time.Millisecond)
+			r.restartWithFile(p)
 		} else {
 			p.reload()
 		}
 	}
+}
+
+// restartWithFile lets a sole proxy learn of its new file by a restart.
+func (r *moveRun) restartWithFile(p *process) {
+	isUsed := func(s *server) bool { return state.HasAddress(p.rerouter.Layout().Servers, s.Address()) }
+	r.mayBeginAnew = r.mayBeginAnew || !r.durable && p.serves && !slices.ContainsFunc(r.listed, isUsed)
+	r.calm = false
+	r.restart(p, 10*time.Millisecond)
 }
 
 // usesAServer reports whether the first process serves the keys of any server.
@@ -270,6 +278,10 @@ func (r *moveRun) followAdvice(p *process) {
 		r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Undrain(ctx, l.Vacated[0]) })
 	}
 	for slot := range l.Servers {
+		if p.statuses[slot].Condition.Code == state.OtherPool && fileListsFormerServers.when(r.mayBeginAnew) {
+			host := r.servers[slices.IndexFunc(r.servers, func(s *server) bool { return s.Address() == l.Servers[slot].Address })]
+			host.Remove(p.Config().Refuge(), state.MarkerKey)
+		}
 		reason := plain(p.statuses[slot].Reason)
 		beginsAnew := p.statuses[slot].Condition.Code == state.NodesRetired && fileLostRecord.when(r.recordLost)
 		if strings.Contains(reason, "adopt") && !r.durable || strings.Contains(reason, "would now see") && !r.lossless || beginsAnew {
