@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/testkit/simredis"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -113,6 +115,33 @@ func TestScenesWithReplicasLoseNoWrite(t *testing.T) {
 	}
 	explore(t, len(cases)*tier.Seeds(3, 50), func(seed uint64, trace io.Writer) error {
 		_, err := runFailover(seed, trace, cases[int(seed)%len(cases)])
+		return err
+	})
+}
+
+// An empty replica has asked for a full copy, which is still on its way when the primary is back without its data.
+func TestCopyFromACrashedPrimaryDoesNotArriveAfterTheReplicaWasFoundEmpty(t *testing.T) {
+	c := failoverCase{proxies: 1, nodes: 1, replicas: 1, minCopies: 1, reads: "primary", request: time.Second}
+	c.play = func(r *failoverRun) error {
+		primary, replica := r.victim.primary(), r.victim.others()[0]
+		r.busily(500 * time.Millisecond)
+		r.crashTo(replica, simredis.Snapshot{}, true)()
+		asks := false
+		r.observe = func(host *server, id int64, args [][]byte) {
+			asks = asks || string(args[0]) == "PSYNC"
+			r.executes(host, id, args)
+		}
+		if !r.until(func() bool { return asks }) {
+			return errors.New("the replica asks for no copy")
+		}
+		replica.Lag(2 * time.Second)
+		r.pause(400 * time.Millisecond)
+		r.crashTo(primary, simredis.Snapshot{}, true)()
+		r.pause(5 * time.Second)
+		return nil
+	}
+	explore(t, tier.Seeds(5, 50), func(seed uint64, trace io.Writer) error {
+		_, err := runFailover(seed, trace, c)
 		return err
 	})
 }

@@ -66,9 +66,17 @@ func (a *attachment) reviewed(err error) {
 		a.staysOut(why)
 	case a.found.AnnouncesStop:
 		a.staysOut(state.Condition{Code: state.AboutToStop})
+	case a.mayGetEarlierCopy():
+		n.ask(Promote{Address: a.found.Address}, a.inspected)
 	default:
 		n.ask(Vet{Replica: *a.found, Own: n.Traits(a.found.Address), Primary: a.primary.Address, Known: n.Traits(a.primary.Address)}, a.vetted)
 	}
+}
+
+// mayGetEarlierCopy reports whether an empty replica may still get a full copy from a primary that has been restarted since. That could
+// have the only copies of some writes, so the replica must give its link up before its emptiness counts.
+func (a *attachment) mayGetEarlierCopy() bool {
+	return a.entry.Diverged && a.found.IsReplica && !a.found.follows(a.primary)
 }
 
 // vetted brings the server's audit up to date, and decides whether it needs a full copy.
