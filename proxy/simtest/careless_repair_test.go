@@ -227,10 +227,27 @@ func (r *carelessRun) follow(text string, unchanged int) {
 	}
 }
 
-// hasOnlyConflicts reports whether a preview finds strays whose places are taken, and no others but those whose home is out.
+// hasOnlyConflicts reports whether a preview finds strays whose places are taken, and no others but those whose home stays out.
 func (r *carelessRun) hasOnlyConflicts() bool {
 	return isThrough(r.tendAndWait(topology.StrayOrder{Preview: true})) &&
-		r.tended.Conflicts > 0 && r.tended.Conflicts+r.tended.Waiting == r.tended.Keys
+		r.tended.Conflicts > 0 && r.tended.Conflicts+r.tended.Waiting == r.tended.Keys && (r.tended.Waiting == 0 || r.homesStayOut())
+}
+
+// homesStayOut reports whether a server is out, and none is about to return. Clean only spares strays while their home is out.
+func (r *carelessRun) homesStayOut() bool {
+	anyOut := false
+	for _, p := range r.deployed() {
+		for slot, status := range p.statuses {
+			if status.InUse {
+				continue
+			}
+			if d := r.diskAt(p.layout.Slots[slot].Address); d != nil && !d.down && !status.Condition.AwaitsAdoption() {
+				return false
+			}
+			anyOut = true
+		}
+	}
+	return anyOut
 }
 
 // isThrough reports whether tendAndWait has dealt with all strays whose homes are in use.
