@@ -71,13 +71,14 @@ func TestFailoverOrderRunsAtMostOnceWhenItsCoordinatorDies(t *testing.T) {
 	}
 }
 
-// exploreOrders plays a scene in a fleet with a cache that keeps the keys that move. play must start the processes.
+// orderSettings are those of a cache that keeps the keys that move.
+const orderSettings = "    on_node_down: reroute\n    distribution: ketama\n    timeouts: {connect: 100ms, request: 200ms, slow: 1s}\n"
+
+// exploreOrders plays a scene in a fleet with orderSettings. play must start the processes.
 func exploreOrders(t *testing.T, play func(*poolRun) error) {
 	explore(t, tier.Seeds(5, 200), func(seed uint64, trace io.Writer) error {
 		r := newPoolServers(seed, trace, true, poolMutant{})
-		r.settings = func() string {
-			return "    on_node_down: reroute\n    distribution: ketama\n    timeouts: {connect: 100ms, request: 200ms, slow: 1s}\n"
-		}
+		r.settings = func() string { return orderSettings }
 		defer func() {
 			for _, p := range r.processes {
 				p.kill()

@@ -1,8 +1,10 @@
 package simtest
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -19,6 +21,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -207,6 +210,27 @@ var rewordedRuns = []struct {
 	{"moves", func(seed uint64, w io.Writer) error { return errorOf(runMoves(seed, w, caseOf(seed))) }},
 	{"careless operator", func(seed uint64, w io.Writer) error { return errorOf(runCareless(seed, w, carelessCaseOf(seed))) }},
 	{"reloads", func(seed uint64, w io.Writer) error { return errorOf(reloadUnderFaults(seed, w, reloadMutant{})) }},
+	{"adoption", adoptServerWithData},
+}
+
+// adoptServerWithData starts a fleet's cache on a server that has a key, and lets the operator give that up.
+func adoptServerWithData(seed uint64, trace io.Writer) error {
+	r := newPoolServers(seed, trace, true, poolMutant{})
+	r.settings = func() string { return orderSettings }
+	r.servers[1].Set(0, serverTags()[0], "given up")
+	r.startProcesses(r.servers[:3])
+	for _, p := range r.processes {
+		defer p.kill()
+	}
+	p := r.processes[len(r.processes)-1]
+	if !r.await(func() bool { return strings.Contains(plain(p.statuses[1].Reason), "adopt") }) {
+		return fmt.Errorf("the server needs no adoption: %s", r.describe())
+	}
+	r.operate(func(ctx context.Context, to rerouting.Rerouter) error { return to.Adopt(ctx, true) })
+	if !r.await(r.healthy) {
+		return errors.New("the server is not adopted")
+	}
+	return nil
 }
 
 func errorOf[Run any](_ Run, err error) error { return err }
@@ -241,6 +265,9 @@ func TestSimulationsDecideTheSameWithOtherWords(t *testing.T) {
 		return
 	}
 	tier.Long(t)
+	if err := adoptServerWithData(1, nil); err != nil {
+		t.Fatal(err)
+	}
 	program, want := buildWith(t, rewordedFiles(t)), digestsOfRuns("")
 	// differing returns the runs with another outcome. Unless mistakeIn is "", the mutant only does the runs with that in their name.
 	differing := func(mistakeIn string) []string {
@@ -258,7 +285,7 @@ func TestSimulationsDecideTheSameWithOtherWords(t *testing.T) {
 	for _, line := range differing("") {
 		t.Errorf("other words change the run: %s", line)
 	}
-	if len(differing("careless operator")) == 0 {
+	if len(differing("adoption")) == 0 {
 		t.Error("a decision by words changes no run")
 	}
 }
