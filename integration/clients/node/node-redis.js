@@ -166,6 +166,8 @@ run({
   async restarted() {
     ask('restart');
     await done();
+    // Both must be back, because a client that is destroyed while it reconnects can keep the process alive.
+    await worksAgain(() => other.set('again', 'not yet'));
     await worksAgain(() => r.set('again', 'yes'));
     same(await r.get('again'), 'yes');
   },
