@@ -1,6 +1,8 @@
 package proxy
 
 import (
+	"time"
+
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/locate"
@@ -45,6 +47,7 @@ type inSyncRead struct {
 	primary, replica *backend.Server
 	conn             *backend.Conn // to the replica
 	state            readState
+	since            time.Duration // when the replica failed, by the loop's Elapsed
 }
 
 type readState uint8
@@ -115,8 +118,12 @@ func (r *inSyncRead) Failed(seq uint64, f *backend.Failure) {
 func (r *inSyncRead) askPrimaryLater(seq uint64) {
 	r.seq = seq
 	r.state = atPrimary
+	r.since = r.s.core.Elapsed()
 	r.Writable()
 }
+
+// WaitsSince implements backend.TimedWaiter.
+func (r *inSyncRead) WaitsSince() time.Duration { return r.since }
 
 // Writable implements backend.Waiter. The read is sent later, because the loop may be in the middle of a change.
 func (r *inSyncRead) Writable() { r.s.core.After(0, r.askPrimary) }

@@ -38,8 +38,17 @@ func (s *Session) waitsAsBusy(cmd *command.Command, args [][]byte) bool {
 		s.tx().EachServerCommand(func(queued *command.Command, args [][]byte) { busy = busy || s.IsBusy(queued, args) })
 	}
 	if busy {
-		s.AwaitWritable()
-		s.core.Servers.AwaitBusy(&s.Session)
+		s.WaitForMove(s.firstServer(cmd, args))
 	}
 	return busy
+}
+
+// firstServer returns the server of a command's first key, or the first server of the default pool if it has no key.
+func (s *Session) firstServer(cmd *command.Command, args [][]byte) int32 {
+	if cmd.ArityOK(len(args)) {
+		if key := cmd.FirstKey(args); key != nil && !s.IsQuorumKey(key) {
+			return s.Place(key).Server
+		}
+	}
+	return s.core.Servers.Snapshot().AllPlaces(s.Scope()).First
 }

@@ -92,8 +92,7 @@ func waitsForSwitch(s Client, place router.Place) bool {
 	case tx != nil && tx.Dedicated != nil: // the change waits for this transaction
 		return false
 	case set.HoldsWatches(place.Server):
-		s.AwaitWritable()
-		set.AwaitBusy(s.Session)
+		s.WaitForMove(place.Server)
 	case s.Tracker() != nil && set.Relisting(place.Server) != nil: // its connection ends even if the keys stay
 		s.WaitFor(set.Relisting(place.Server))
 	default:

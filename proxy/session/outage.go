@@ -48,6 +48,7 @@ type outage struct {
 	// since is when the next command first had to wait, or 0. down is set if it waits for a server that is down.
 	since time.Duration
 	down  bool
+	needs uint64 // the servers of that command, see attempt
 
 	stalled int            // the number of reply slots whose commands have failed
 	queue   []*keptRequest // what rewind has taken out of the reply slots
@@ -69,11 +70,12 @@ func (s *Session) patiently(r *resp.Request, execute func() (done bool)) (done b
 		}
 	}
 	done = execute()
-	d := a.delay
+	d, needs := a.delay, a.servers
 	*a = attempt{}
 	switch {
 	case d.reason != "":
 		s.awaitServer(d)
+		s.outage.needs = needs
 		return false
 	case done && s.outage != nil:
 		s.outage.since = 0

@@ -53,13 +53,14 @@ type Session struct {
 	inSync  inSyncReads
 
 	// State that few clients have; nil for the others.
-	conns    *Conns
-	tx       Transaction
-	tracker  Tracker
-	backlog  *backlog    // requests that were read ahead, see readahead.go
-	outage   *outage     // while the session waits for a server
-	manyKeys LongRequest // a request with very many keys that is still arriving
-	writes   near.PendingWrites
+	conns      *Conns
+	tx         Transaction
+	tracker    Tracker
+	backlog    *backlog    // requests that were read ahead, see readahead.go
+	outage     *outage     // while the session waits for a server
+	serverWait *serverWait // once a server has not admitted a command
+	manyKeys   LongRequest // a request with very many keys that is still arriving
+	writes     near.PendingWrites
 
 	index int32 // the session's index in Loop.sessions
 	flood fairness.FloodClient

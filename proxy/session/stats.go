@@ -32,6 +32,8 @@ type ServerStats struct {
 	InFlight, Queued int
 	// Dedicated is how many dedicated connections to the server are in use.
 	Dedicated int
+	// Waits has the commands that have waited for the server for long.
+	Waits metric.Waits
 }
 
 // Families returns the names of the command families that are counted separately: the groups of the
@@ -64,12 +66,13 @@ func (l *Loop) Stats() Stats {
 	for _, n := range l.Servers.Servers() {
 		stats.Servers = append(stats.Servers, serverStats(n))
 	}
+	l.addWaits(stats.Servers)
 	return stats
 }
 
 func serverStats(n *backend.Server) ServerStats {
 	dedicated, _ := n.DedicatedCount()
-	return ServerStats{Server: n.Stats(), Down: n.Down(), InFlight: n.InFlight(), Queued: n.Queued(), Dedicated: dedicated}
+	return ServerStats{Server: n.Stats(), Down: n.Down(), InFlight: n.InFlight(), Queued: n.Queued(), Dedicated: dedicated, Waits: n.Waits()}
 }
 
 // isFailure reports whether a reply is an error. It only needs the beginning of the reply.

@@ -2,6 +2,7 @@ package session
 
 import (
 	"ringmain/internal/backend"
+	"ringmain/internal/metric"
 	"ringmain/proxy/fairness"
 )
 
@@ -100,12 +101,14 @@ func (s *Session) MayBlock() (ok, done bool) {
 // WaitFor makes the session continue when the server's queue has room.
 func (s *Session) WaitFor(server *backend.Server) {
 	s.waits.add(forWritable)
+	s.noteWait(server, metric.WaitQueue)
 	server.Wait(s)
 }
 
 // Writable implements backend.Waiter.
 func (s *Session) Writable() {
 	s.waits.remove(forWritable)
+	s.serverWait.wake(s.Loop.Elapsed())
 	s.ResumeInput()
 }
 
