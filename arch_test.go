@@ -55,7 +55,8 @@ var mayImport = map[string][]string{
 
 	"command":    {"resp"},
 	"config":     nil,
-	"dashboard":  nil,
+	"dashboard":  {"docs"},
+	"docs":       nil,
 	"embedded":   nil,
 	"erase":      nil,
 	"health":     {"hostname", "resp", "serverinfo"},

@@ -10,6 +10,8 @@ import (
 	"io/fs"
 	"net/http"
 	"path"
+
+	"ringmain/docs"
 )
 
 //go:embed files
@@ -40,7 +42,7 @@ func Files() map[string]http.Handler {
 	if err != nil {
 		panic(err) // the folder is part of the binary
 	}
-	all := map[string]http.Handler{}
+	all := map[string]http.Handler{runbooksPath: serve(runbooksPath, runbooksPage(docs.Runbooks))}
 	for _, e := range entries {
 		if e.Name() != "index.html" {
 			all[prefix+e.Name()] = file(e.Name())
@@ -55,6 +57,11 @@ func file(name string) http.Handler {
 	if err != nil {
 		panic(err) // the file is part of the binary
 	}
+	return serve(name, text)
+}
+
+// serve returns a handler that sends text, with the type that the extension of name has.
+func serve(name string, text []byte) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		header := w.Header()
 		header.Set("Content-Type", types[path.Ext(name)])

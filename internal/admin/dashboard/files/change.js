@@ -71,7 +71,7 @@ async function problemOf(request) {
     return '';
   } catch (e) {
     if (!(e instanceof Refusal)) return 'Ringmain has not replied. The request may have been executed.';
-    if (!e.unauthorized) return visible(e.message, 1000);
+    if (!e.unauthorized) return visible(e.message, Infinity);
     setToken('');
     return 'This token is wrong.';
   }

@@ -29,7 +29,7 @@ async function show() {
   try {
     const state = await read('/api/config');
     const failed = state.last_reload?.error;
-    setText(byID('config-note'), `In force since ${format.moment(new Date(state.since))}. Secrets are not shown.${failed ? ` The latest reload was refused: ${visible(failed, 1000)}` : ''}`);
+    setText(byID('config-note'), `In force since ${format.moment(new Date(state.since))}. Secrets are not shown.${failed ? ` The latest reload was refused: ${visible(failed, Infinity)}` : ''}`);
     setText(byID('config-text'), lines(state.config, '').join('\n'));
   } catch (e) {
     setText(byID('config-note'), visible(e.message));

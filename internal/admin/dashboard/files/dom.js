@@ -5,7 +5,7 @@ import * as format from './format.js';
 // narrow is set if the page was opened on a phone.
 export const narrow = matchMedia('(max-width: 48rem)').matches;
 
-const longest = 200; // the maximum length of a name or a message, in characters
+const longest = 200; // the maximum length of a name, in characters
 
 // Characters without a visible form, and those that change the direction of text.
 // eslint-disable-next-line no-control-regex
@@ -18,6 +18,9 @@ export function visible(text, limit = longest) {
   const shown = text.slice(0, limit).replace(invisible, (c) => '\\u' + c.charCodeAt(0).toString(16).padStart(4, '0'));
   return cut ? `${shown}… (${text.length.toLocaleString('en')} characters)` : shown;
 }
+
+// whole is visible for reasons and advice, which are never cut: their end is often the step to take.
+export const whole = (text) => visible(text, Infinity);
 
 // element returns a new element with a class and children. Strings become text.
 export function element(tag, className, ...children) {
@@ -33,11 +36,21 @@ export function setText(node, text) {
   if (node.textContent !== text) node.textContent = text;
 }
 
-// setMarked shows a text in which commands and settings are in backticks.
+// linked returns a text as nodes, with a link for the section of the runbooks that it names.
+function linked(text) {
+  return text.split(/"([\w ]+)" in docs\/runbooks\.md/).map((part, i) => {
+    if (i % 2 === 0) return part;
+    const link = element('a', '', `the runbook "${part}"`);
+    link.href = `/dashboard/runbooks.html#${part.toLowerCase().replaceAll(' ', '-')}`;
+    return link;
+  });
+}
+
+// setMarked shows a whole text in which commands and settings are in backticks.
 export function setMarked(node, text = '') {
   if (node.source === text) return;
   node.source = text;
-  node.replaceChildren(...visible(text, 1000).split('`').map((part, i) => (i % 2 ? element('code', '', part) : part)));
+  node.replaceChildren(...whole(text).split('`').flatMap((part, i) => (i % 2 ? element('code', '', part) : linked(part))));
 }
 
 export function setHidden(node, hidden) {
@@ -153,6 +166,6 @@ export const stateColumn = {
     setText(cell.word, item.word);
     setText(cell.since, item.since ? format.age(Date.now() - new Date(item.since)) : '');
     cell.since.title = item.since ? `since ${new Date(item.since).toLocaleString()}` : '';
-    setText(cell.reason, visible(item.reason));
+    setText(cell.reason, whole(item.reason));
   },
 };

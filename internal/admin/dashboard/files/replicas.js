@@ -1,6 +1,6 @@
 // The replicas that Ringmain sets up for the nodes of a pool.
 
-import { element, folded, narrow, setHidden, setText, showEach, visible } from './dom.js';
+import { element, folded, narrow, setHidden, setText, showEach, visible, whole } from './dom.js';
 import * as format from './format.js';
 import { keyOf } from './history.js';
 import { paint } from './inks.js';
@@ -18,7 +18,7 @@ function replicaView({ pool, node }) {
     setText(address, visible(r.address));
     const lag = r.lag_bytes === undefined ? '' : `lag ${format.bytes(r.lag_bytes)}`;
     const saving = r.state === 'out' && !r.saving ? '' : savingClause(r);
-    setText(about, [visible(r.zone), lag, saving, visible(r.reason)].filter(Boolean).join(' · '));
+    setText(about, [visible(r.zone), lag, saving, whole(r.reason)].filter(Boolean).join(' · '));
   };
   return made;
 }
