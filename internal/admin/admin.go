@@ -80,6 +80,7 @@ type Admin struct {
 	lastStatus  lastStatus
 	history     history
 	speeds      speedWatch
+	joins       joinWatch
 }
 
 // New returns an Admin. It starts nothing.

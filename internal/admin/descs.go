@@ -19,6 +19,8 @@ type descriptions struct {
 
 	serverFailed, memory, memoryLimit, fill, keys, hits, misses, evictions *prometheus.Desc
 
+	waiting, longestWait *prometheus.Desc
+
 	hedges, hedgesWon, hedgesRefused *prometheus.Desc
 
 	reloads, reloadFailed, configSince *prometheus.Desc
@@ -72,6 +74,8 @@ func describe() *descriptions {
 	d.up = d.add("server_up", "0 while commands for the server fail at once in any event loop, otherwise 1.", "pool", "node")
 	d.slow = d.add("server_slow", "1 if the server has been much slower than the others of its pool for a while.", "pool", "node")
 	d.inFlight = d.add("server_requests_in_flight", "Requests without a reply yet.", "pool", "node")
+	d.waiting = d.add("node_commands_waiting", "Commands that have waited for the node for a second or more, by cause.", "pool", "node", "cause")
+	d.longestWait = d.add("node_longest_wait_seconds", "How long the oldest of these commands has waited; 0 if there is none.", "pool", "node", "cause")
 	d.queued = d.add("server_queue_bytes", "Bytes of requests that are not sent yet.", "pool", "node")
 	d.dedicated = d.add("server_leases", "Dedicated connections, for clients that wait for elements, watch keys or use client-side caching.", "pool", "node")
 	d.serverErrors = d.add("server_errors_total", "Errors of the server and its connections, by kind.", "pool", "node", "kind")

@@ -65,7 +65,7 @@ func (a *Admin) readFigures() api.Figures {
 		}
 		counted := &total.Servers[i]
 		one := api.ServerFigures{Pool: s.Pool, Node: s.Node, Requests: durationsOf(&counted.Duration), InFlight: counted.InFlight,
-			Causes: map[string]uint64{}, Full: usages[s].Reaches(1), Usage: usages[s]}
+			Causes: map[string]uint64{}, Full: usages[s].Reaches(1), Usage: usages[s], Waits: waitsOf(counted.Waits)}
 		for cause, n := range counted.Failed {
 			one.Errors += n
 			one.Causes[metric.Failure(cause).String()] = n

@@ -17,6 +17,8 @@ type reading struct {
 	servers map[api.Server]serverReading
 	quorums []quorumState
 	reloads ReloadStats
+	// unsynced says since when replicas have not been in sync, see joinWatch.
+	unsynced map[replicaName]time.Time
 
 	buffers, bufferLimit int // bytes
 	blocked, stopping    bool
@@ -44,6 +46,7 @@ type serverReading struct {
 	falls         int
 	oom           uint64    // commands that it refused because it was full
 	slow          *slowness // nil unless the speedWatch finds it slow
+	waits         []api.Wait
 }
 
 // read takes a reading. Its counters can be figuresAge old.
@@ -59,17 +62,20 @@ func (a *Admin) read() *reading {
 	}
 	r.traffic = trafficOf(f.Commands.Duration, r.commands, r.commands-f.Commands.Results[metric.ResultOK.String()])
 	for _, s := range f.Servers {
-		r.servers[api.Server{Pool: s.Pool, Node: s.Node}] = serverReading{traffic: trafficOf(s.Requests, s.Requests.Count, s.Errors), Usage: s.Usage, oom: s.Causes[metric.FailedOOM.String()]}
+		r.servers[api.Server{Pool: s.Pool, Node: s.Node}] = serverReading{traffic: trafficOf(s.Requests, s.Requests.Count, s.Errors), Usage: s.Usage,
+			waits: s.Waits, oom: s.Causes[metric.FailedOOM.String()]}
 	}
 	r.addStates()
 	a.speeds.observe(r)
+	a.joins.observe(r)
 	return r
 }
 
 // startGrace is how long a server of a pool that has just been started or reloaded does not count as down.
 const startGrace = 5 * time.Second
 
-// addStates completes r.servers from r.pools. Unusable servers become "down", and those in their startGrace "starting".
+// addStates completes r.servers from r.pools, and gives those their waits. Unusable servers become "down", and those in their
+// startGrace "starting".
 func (r *reading) addStates() {
 	for _, p := range r.pools {
 		for i := range p.Servers {
@@ -79,6 +85,7 @@ func (r *reading) addStates() {
 				s.State = "starting"
 			}
 			one := r.servers[api.Server{Pool: p.Name, Node: s.Node}]
+			s.Waits = one.waits
 			one.address, one.word, one.falls, one.inFleet = s.Address, s.Word(), s.Falls, p.View != nil
 			r.servers[api.Server{Pool: p.Name, Node: s.Node}] = one
 		}

@@ -48,7 +48,7 @@ func TestNodeWithTooFewCopiesIsAFinding(t *testing.T) {
 	}{
 		{2, 2, []api.Replica{inSync}, levelOK, "ok", "all 4 servers are up"},
 		{1, 1, []api.Replica{dead}, levelWarning, "one_copy", "Replica r:3 of node a refuses connections. Once it works"},
-		{1, 1, []api.Replica{joining}, levelWarning, "one_copy", "Nothing to do"},
+		{1, 1, []api.Replica{joining}, levelWarning, "one_copy", "Replica r:2 of node a is joining. If it does not catch up"},
 		{1, 1, nil, levelWarning, "one_copy", "Give node a a replica"},
 		{1, 2, []api.Replica{dead}, levelCritical, "too_few_copies", "writes are refused"},
 		{2, 1, []api.Replica{inSync, dead}, levelWarning, "replica_out", "r:3"},

@@ -37,6 +37,8 @@ type ServerStats struct {
 	Queued int
 	// Dedicated is the number of dedicated connections.
 	Dedicated int
+	// Waits has the commands that have waited for the server for long.
+	Waits metric.Waits
 }
 
 // ProcessStats are the counters of the whole process.
@@ -90,4 +92,7 @@ func (s *ServerStats) add(o *ServerStats) {
 	s.InFlight += o.InFlight
 	s.Queued += o.Queued
 	s.Dedicated += o.Dedicated
+	for _, w := range o.Waits {
+		s.Waits.Add(w)
+	}
 }

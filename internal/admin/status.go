@@ -39,6 +39,8 @@ type finding struct {
 	Text   string   `json:"text"`
 	// Action has commands and settings in backticks.
 	Action string `json:"action,omitempty"`
+	// Runbook is the section that Action names, such as docs/runbooks.md#commands-wait.
+	Runbook string `json:"runbook,omitempty"`
 }
 
 func (f finding) isLike(o finding) bool {
@@ -52,7 +54,7 @@ const (
 	levelOK       level = iota
 	levelNotice         // planned work
 	levelWarning        // clients are served, but somebody should look
-	levelCritical       // commands fail
+	levelCritical       // commands fail, or wait for long
 )
 
 // MarshalText implements encoding.TextMarshaler.
@@ -179,7 +181,7 @@ func diagnoseQuorum(q quorumState) []finding {
 	}
 	switch {
 	case broken < 0:
-		f.Action += " This ends by itself."
+		f.Action += " This ends by itself if the servers stay up. If it lasts, read the log."
 	case f.Kind == "quorum_lost":
 		f.Action += fmt.Sprintf(" Bring back at least %d of the %d that are out.", q.Majority-q.Voting, len(out))
 	default:

@@ -35,13 +35,13 @@ func (d *poolFindings) repair(s api.ServerState) string {
 	case d.Fleet != nil && !d.Fleet.StoreAnswers:
 		return cause + "The fleet cannot react without its store, even if the server is back: restore the store first."
 	case s.Replication != nil && s.Replication.Heir != "":
-		return cause + "Nothing to do: its replica " + s.Replication.Heir + " is taking over."
+		return cause + "Its replica " + s.Replication.Heir + " is taking over. If that takes more than a few seconds, check that server, and read the log."
 	case s.Unusable != nil && d.View != nil && d.View.PermitSeconds <= 0: // the plan may not be able to change
 		return cause + "If it runs, check this proxy's connection to it. " + d.comeback(s)
 	case s.Unusable != nil:
 		return cause + "The fleet still uses it: check the server, and this proxy's connection to it."
 	case s.Condition.Code == state.Loading:
-		return cause + "Nothing to do: Ringmain uses it when it has finished."
+		return cause + "Ringmain uses it when it has finished. If `INFO persistence` shows no progress there, read its log."
 	case s.Condition.Code == state.NeedsPassword, s.Condition.Code == state.WrongPassword:
 		return cause + "Correct its account, or the pool's `auth`: Ringmain then uses it again by itself."
 	case s.Replica:

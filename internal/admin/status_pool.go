@@ -15,12 +15,13 @@ import (
 // poolFindings collects the findings about a pool.
 type poolFindings struct {
 	api.PoolState
-	list []finding
+	reading *reading
+	list    []finding
 }
 
 // diagnosePool is the part of diagnose for the pool p of the reading r.
 func diagnosePool(before, r *reading, p api.PoolState) []finding {
-	d := &poolFindings{PoolState: p}
+	d := &poolFindings{PoolState: p, reading: r}
 	d.checkStates()
 	d.checkCopies()
 	d.checkFailovers(r.at)
@@ -33,6 +34,7 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d.checkFleet()
 	d.checkFollowing()
 	d.checkMove(r)
+	d.checkWaits()
 	if len(p.Recorded) > 0 {
 		text := fmt.Sprintf("Pool %s is not managed, but has the record of a managed pool on %s.", p.Name, enumerate(p.Recorded))
 		d.add(levelWarning, "recorded", text, sentence(api.RecordAdvice))
@@ -42,6 +44,7 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 		d.add(levelCritical, "hash_slots", fmt.Sprintf("%d hash slots of pool %s have no primary.", router.HashSlots-c.HashSlots, p.Name),
 			"Run `redis-cli --cluster check` with the address of one of its nodes.")
 	}
+	d.linkRunbooks()
 	return d.list
 }
 
@@ -150,7 +153,7 @@ func (d *poolFindings) checkFleet() {
 }
 
 func (d *poolFindings) checkMove(r *reading) {
-	steer := "Nothing to do: " + d.command("move %s", d.Name) + " shows the progress, and has --rate and --cancel."
+	steer := d.command("move %s", d.Name) + " shows the progress and what it waits for, and has --rate and --cancel."
 	switch s := d.Move; {
 	case s.Active() && s.Phase == move.Searching:
 		d.add(levelNotice, "move", "Pool "+d.Name+" is being searched for strays.", steer)

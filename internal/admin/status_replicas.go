@@ -22,9 +22,21 @@ func (d *poolFindings) checkCopies() {
 	d.addForNodes(levelWarning, "replica_out", "a replica that is out", func(r *api.Replication) bool {
 		return r.Shortage() == "" && slices.ContainsFunc(r.Replicas, isOut)
 	})
-	d.addForNodes(levelNotice, "replica_joins", "a replica that is catching up", func(r *api.Replication) bool {
+	d.addForNodes(d.joinLevel(), "replica_joins", "a replica that is catching up", func(r *api.Replication) bool {
 		return r.Shortage() == "" && !slices.ContainsFunc(r.Replicas, isOut) && r.Copies <= len(r.Replicas)
 	})
+}
+
+// joinLevel returns the level for replicas that are catching up: a warning once one of them has needed longJoin.
+func (d *poolFindings) joinLevel() level {
+	for _, s := range d.Servers {
+		for _, r := range cmp.Or(s.Replication, &api.Replication{}).Replicas {
+			if !isOut(r) && d.unsyncedFor(s, r) >= longJoin {
+				return levelWarning
+			}
+		}
+	}
+	return levelNotice
 }
 
 // riskFindings has the text for each kind of risk, as for addForNodes.
@@ -118,5 +130,24 @@ func (d *poolFindings) restoreCopies(nodes []api.ServerState) string {
 			return fmt.Sprintf("Give node %s a replica: %s.", s.Node, d.replicaReplacement(s, ""))
 		}
 	}
-	return "Nothing to do: this ends when the replica has caught up."
+	return d.catchingUp(nodes)
+}
+
+// catchingUp returns the action for the replica of these nodes that has been joining or awaited for longest. Nothing here tells a
+// long copy from one that keeps failing, so it promises no end.
+func (d *poolFindings) catchingUp(nodes []api.ServerState) string {
+	text, longest := "", time.Duration(-1)
+	for _, s := range nodes {
+		for _, r := range s.Replication.Replicas {
+			if age := d.unsyncedFor(s, r); r.State != api.ReplicaInSync && age > longest {
+				text, longest = fmt.Sprintf("Replica %s of node %s is %s", r.Address, s.Node, r.State), age
+				if age >= time.Minute {
+					text += fmt.Sprintf(", and has not been in sync for %d min", int(age.Minutes()))
+				}
+				text += ". "
+			}
+		}
+	}
+	return text + "If it does not catch up, look in the primary's log for copies that begin again and again, " +
+		"as when `client-output-buffer-limit replica` is too low."
 }

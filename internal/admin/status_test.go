@@ -163,7 +163,7 @@ func TestAdviceDependsOnThePool(t *testing.T) {
 		"follower":         {edits{durable, follower, dead(1)}, "down", "--yes --force` on a member"},
 		"no majority":      {edits{durable, leader, dead(1), dead(2)}, "down", "at the same address"},
 		"no store":         {edits{durable, member(api.FleetState{}), dead(1)}, "down", "restore the store first"},
-		"loading":          {edits{durable, inState(1, "down", "is loading its data")}, "down", "Nothing to do"},
+		"loading":          {edits{durable, inState(1, "down", "is loading its data")}, "down", "uses it when it has finished"},
 		"password":         {edits{durable, inState(1, "down", "refuses the proxy's login (wrong user or password)")}, "down", "the pool's `auth`"},
 		"failing over":     {edits{durable, dead(1), replicated(api.Replication{Heir: "y:1", Replicas: twoReplicas})}, "down", "y:1 is taking over"},
 		"dead replica": {edits{durable, leader, replicated(api.Replication{Copies: 2, Replicas: twoReplicas})}, "replica_out",

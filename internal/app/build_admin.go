@@ -111,7 +111,9 @@ func (w *worker) Stats() admin.LoopStats {
 		Iterations: w.loop.Iterations(), Posted: w.loop.Posted(), Buffers: w.loop.Memory(),
 	}
 	for _, s := range counted.Servers {
-		stats.Servers = append(stats.Servers, admin.ServerStats{Server: s.Server, Down: s.Down, InFlight: s.InFlight, Queued: s.Queued, Dedicated: s.Dedicated})
+		stats.Servers = append(stats.Servers, admin.ServerStats{
+			Server: s.Server, Down: s.Down, InFlight: s.InFlight, Queued: s.Queued, Dedicated: s.Dedicated, Waits: s.Waits,
+		})
 	}
 	stats.Quorums = w.quorums.StatsOn(w.loop)
 	return stats

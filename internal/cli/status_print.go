@@ -11,7 +11,7 @@ import (
 	"ringmain/internal/config"
 )
 
-// describe returns the output of ringmain status. It has no figures that change by themselves: those are for ringmain top.
+// describe returns the output of ringmain status. Figures of the load are for ringmain top.
 func (v verdict) describe() string {
 	var b strings.Builder
 	for _, f := range v.Findings {
@@ -79,6 +79,13 @@ func (v verdict) stateOf(p api.PoolState, s api.ServerState) string {
 		if note := stateNotes[f.Kind]; note != "" && f.Pool == p.Name && slices.Contains(f.Nodes, s.Node) {
 			words = append(words, note)
 		}
+	}
+	if len(s.Waits) > 0 {
+		commands := 0
+		for _, w := range s.Waits {
+			commands += w.Commands
+		}
+		words = append(words, fmt.Sprintf("%s waiting (%d s)", config.Count(commands, "command"), int(s.Waits[0].Seconds)))
 	}
 	if s.Strays > 0 {
 		words = append(words, config.Count(s.Strays, "stray"))

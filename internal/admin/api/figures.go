@@ -45,7 +45,19 @@ type ServerFigures struct {
 	InFlight         int    `json:"in_flight"`
 	// Full is set if the server has reached its limit, and does not evict.
 	Full bool `json:"full,omitempty"`
+	// Waits has the longest wait first.
+	Waits []Wait `json:"waits,omitempty"`
 	Usage
+}
+
+// Wait describes the commands of this proxy that have waited for a node for a second or more, with the same cause.
+type Wait struct {
+	// Cause is a metric.WaitCause. If it is "replica", Replica is the address of the one whose confirmation is missing.
+	Cause    string `json:"cause"`
+	Replica  string `json:"replica,omitempty"`
+	Commands int    `json:"commands"`
+	// Seconds is how long the oldest has waited.
+	Seconds float64 `json:"seconds"`
 }
 
 // Durations is a metric.Histogram of durations, for JSON.

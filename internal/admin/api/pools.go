@@ -123,6 +123,8 @@ type ServerState struct {
 	Replication *Replication `json:"replication,omitempty"`
 	// In a fleet, State comes from the plan. Unusable is set if the server is up there, but this proxy fails its commands.
 	Unusable *Unusable `json:"unusable,omitempty"`
+	// Waits is as in ServerFigures. Only /api/status has it.
+	Waits []Wait `json:"waits,omitempty"`
 }
 
 // Unusable says why, and since when, this proxy cannot use a server.

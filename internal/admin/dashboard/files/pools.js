@@ -164,6 +164,13 @@ function cluster(state) {
   return [`Redis Cluster with ${state.hash_slots} of ${hashSlots} hash slots`, format.things(state.replicas, 'replica')];
 }
 
+// waitingClause says how many commands wait for a server, and for how long the oldest has. It is empty if none waits.
+function waitingClause(waits = []) {
+  if (waits.length === 0) return '';
+  const commands = waits.reduce((sum, w) => sum + w.commands, 0);
+  return `${format.things(commands, 'command')} waiting for ${Math.floor(waits[0].seconds)} s`;
+}
+
 // described returns all that the page shows of a server.
 function described(pool, planned) {
   const s = planned.unusable ? { ...planned, ...planned.unusable, state: 'down' } : planned;
@@ -172,10 +179,12 @@ function described(pool, planned) {
     ...figures.get(keyOf(pool.name, s.node)), ...s, word: s.state, pool: pool.name, share: share ?? NaN,
   };
   if (s.state === 'rerouted' && s.condition?.code === 'drained') return { ...made, word: 'drained', reason: '' };
-  if (s.state !== 'up') return made;
+  const waiting = waitingClause(made.waits);
+  if (s.state !== 'up') return { ...made, reason: [s.reason, waiting].filter(Boolean).join(' · ') };
   const isFound = (kind) => latest[1].findings.some((f) => f.kind === kind && f.pool === pool.name && f.nodes?.includes(s.node));
   const holds = (kind) => (kind === 'one_copy' ? s.replication?.copies === 1 : isFound(kind));
   const [word, ...more] = notedKinds.filter(holds).map((kind) => kind.replace('_', ' '));
+  if (waiting) return { ...made, word: 'waiting', since: null, reason: [waiting, word, ...more].filter(Boolean).join(', ') };
   return word ? { ...made, word, since: null, reason: more.join(', ') } : { ...made, reason: '' };
 }
 
@@ -184,8 +193,8 @@ function described(pool, planned) {
 export function show(pools, status, stats) {
   latest = [pools, status, stats];
   figures = new Map(status.servers.map((s) => [keyOf(s.pool, s.node), s]));
-  for (const { pool, node, in_flight, saving, save_failed } of stats.servers) {
-    figures.set(keyOf(pool, node), { ...figures.get(keyOf(pool, node)), in_flight, saving, save_failed });
+  for (const { pool, node, in_flight, saving, save_failed, waits } of stats.servers) {
+    figures.set(keyOf(pool, node), { ...figures.get(keyOf(pool, node)), in_flight, saving, save_failed, waits });
   }
   const shown = pools.map((p) => ({ ...p, servers: (p.servers ?? []).map((s) => described(p, s)) }));
   for (const p of shown) for (const s of p.servers) s.verb = verbFor(p, s);

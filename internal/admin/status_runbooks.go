@@ -1,0 +1,43 @@
+package admin
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/dashboard"
+)
+
+// durableRunbooks has the section for each kind of finding about a durable pool whose action names none.
+var durableRunbooks = map[string]string{
+	"down": "A server is down", "rerouted": "A server is down", "replica_down": "A server is down", "starting": "A server is down",
+	"failed_over": "A server is down",
+
+	"too_few_copies": "A node has one copy", "one_copy": "A node has one copy", "replica_out": "A node has one copy",
+	"replica_joins": "A node has one copy", api.RiskUnproven: "A node has one copy",
+
+	api.RiskEvictionOff: "A server is a risk", api.RiskSavedRole: "A server is a risk", api.RiskWeaker: "A server is a risk",
+	"unsaved": "A server is a risk",
+
+	"not_served": "Commands wait", "store_silent": "The store is lost", "members": "The store is lost", "no_coordinator": "The store is lost",
+}
+
+// otherRunbook is the section for all other kinds.
+const otherRunbook = "A change does not finish"
+
+// namedRunbook matches the result of runbook.
+var namedRunbook = regexp.MustCompile(`[Ss]ee "([^"]+)" in docs/runbooks\.md\.`)
+
+// linkRunbooks sets the Runbook of the findings. In a durable pool, each action then names a section.
+func (d *poolFindings) linkRunbooks() {
+	for i := range d.list {
+		f := &d.list[i]
+		if d.Setup == api.SetupDurable && !namedRunbook.MatchString(f.Action) {
+			f.Action = strings.TrimSpace(f.Action + " " + runbook(cmp.Or(durableRunbooks[f.Kind], otherRunbook)))
+		}
+		if named := namedRunbook.FindStringSubmatch(f.Action); named != nil {
+			f.Runbook = "docs/runbooks.md#" + dashboard.Anchor(named[1])
+		}
+	}
+}

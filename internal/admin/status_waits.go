@@ -1,0 +1,107 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/metric"
+)
+
+// criticalWait is the wait from which the finding is critical: most clients have given up by then, and a failover is over.
+const criticalWait = 5 * time.Second
+
+// waitsOf converts a node's waits for the API, the longest first.
+func waitsOf(waits metric.Waits) (list []api.Wait) {
+	for _, w := range waits {
+		list = append(list, api.Wait{Cause: string(w.Cause), Replica: w.Replica, Commands: w.Commands, Seconds: w.Oldest.Seconds()})
+	}
+	slices.SortStableFunc(list, func(a, b api.Wait) int { return cmp.Compare(b.Seconds, a.Seconds) })
+	return list
+}
+
+// checkWaits reports the nodes for which commands wait, the longest wait first.
+func (d *poolFindings) checkWaits() {
+	type nodeWait struct {
+		api.Wait
+		server api.ServerState
+	}
+	var waits []nodeWait
+	var nodes []string
+	for _, s := range d.Servers {
+		if len(s.Waits) > 0 && !slices.Contains(nodes, s.Node) { // while a node moves to other servers, two entries have its name
+			nodes = append(nodes, s.Node)
+			for _, w := range s.Waits {
+				waits = append(waits, nodeWait{w, s})
+			}
+		}
+	}
+	if len(waits) == 0 {
+		return
+	}
+	slices.SortStableFunc(waits, func(a, b nodeWait) int { return cmp.Compare(b.Seconds, a.Seconds) })
+	const maxShown = 6
+	var sentences []string
+	for _, w := range waits[:min(len(waits), maxShown)] {
+		count := "1 command has waited for"
+		if w.Commands > 1 {
+			count = fmt.Sprintf("%d commands have waited for up to", w.Commands)
+		}
+		cause, _ := d.explainWait(w.server, w.Wait)
+		sentences = append(sentences, fmt.Sprintf("At node %s, %s %d s, because %s.", w.server.Node, count, int(w.Seconds), cause))
+	}
+	if len(waits) > maxShown {
+		sentences = append(sentences, "`ringmain status --json` lists the rest.")
+	}
+	_, step := d.explainWait(waits[0].server, waits[0].Wait)
+	l := levelWarning
+	if waits[0].Seconds >= criticalWait.Seconds() {
+		l = levelCritical
+	}
+	d.add(l, "commands_wait", fmt.Sprintf("Commands wait for %s of pool %s.", counted("node", nodes), d.Name),
+		strings.Join(append(sentences, step, runbook("Commands wait")), " "))
+	d.list[len(d.list)-1].Nodes = nodes
+}
+
+// explainWait returns a clause with the cause of a wait, and a sentence with the next step.
+func (d *poolFindings) explainWait(s api.ServerState, w api.Wait) (cause, step string) {
+	switch metric.WaitCause(w.Cause) {
+	case metric.WaitDown:
+		if s.State == "down" {
+			return "it is down", "They go on when the node is back."
+		}
+		return "this proxy cannot use " + serverName(s), "Check the server, and this proxy's connection to it."
+	case metric.WaitHeld:
+		if d.Move.Active() {
+			return "a move holds its commands", d.command("move %s", d.Name) + " says what the move waits for."
+		}
+		return "a switchover or another change holds its commands", "If this lasts, the log says what the change waits for."
+	case metric.WaitPermit:
+		return "this proxy has no permit", "Check that it reaches most of the pool's servers, and that the fleet has a coordinator."
+	case metric.WaitReplica:
+		return "replica " + w.Replica + " does not confirm them",
+			"Check that " + w.Replica + " follows its primary, and accepts connections from this proxy (network, `maxclients`, account)."
+	case metric.WaitQueue:
+		return "its queue is full, or no dedicated connection is free", "Check the server's load and network, and how many clients block or watch keys."
+	}
+	return serverName(s) + " has not answered them", "Look for a long script or command in its `SLOWLOG GET`, and check its machine and network."
+}
+
+// waits reports every cause for every node, so that the series exist before anything waits.
+func (e emitter) waits(waits metric.Waits, name api.Server) {
+	for _, cause := range metric.WaitCauses() {
+		var commands int
+		var oldest time.Duration
+		for _, w := range waits {
+			if w.Cause == cause {
+				commands += w.Commands
+				oldest = max(oldest, w.Oldest)
+			}
+		}
+		e.gauge(descs.waiting, float64(commands), name.Pool, name.Node, string(cause))
+		e.gauge(descs.longestWait, oldest.Seconds(), name.Pool, name.Node, string(cause))
+	}
+}

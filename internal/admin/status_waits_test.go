@@ -1,0 +1,88 @@
+package admin
+
+import (
+	"maps"
+	"net/http/httptest"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/dashboard"
+	"ringmain/internal/pools/move"
+)
+
+func durably(r *reading) { r.pools[0].Setup, r.pools[0].Managed = api.SetupDurable, true }
+
+func withReplica(state string) func(*reading) {
+	return func(r *reading) {
+		r.pools[0].Servers[0].Replication = &api.Replication{Copies: 2, Replicas: []api.Replica{
+			{Address: "r:1", State: api.ReplicaInSync}, {Address: "r:2", State: state}}}
+	}
+}
+
+func TestWaitingCommandsAreAFindingWithTheirCause(t *testing.T) {
+	for _, c := range []struct {
+		wait  api.Wait
+		level level
+		says  string
+	}{
+		{api.Wait{Cause: "replica", Replica: "r:1", Commands: 3, Seconds: 7.5}, levelCritical, "3 commands have waited for up to 7 s, because replica r:1"},
+		{api.Wait{Cause: "permit", Commands: 1, Seconds: 1}, levelWarning, "1 command has waited for 1 s, because this proxy has no permit"},
+		{api.Wait{Cause: "held", Commands: 1, Seconds: 2}, levelWarning, "a switchover"},
+		{api.Wait{Cause: "down", Commands: 1, Seconds: 2}, levelWarning, "cannot use b (b:6379)"},
+		{api.Wait{Cause: "queue", Commands: 1, Seconds: 2}, levelWarning, "queue is full"},
+		{api.Wait{Cause: "reply", Commands: 1, Seconds: 2}, levelWarning, "has not answered"},
+	} {
+		f := diagnose(readingAt(0), readingAt(10, reporting("b", serverReading{waits: []api.Wait{c.wait}})))[0]
+		if f.Text != "Commands wait for node b of pool main." || f.Level != c.level || !strings.Contains(f.Action, c.says) ||
+			f.Runbook != "docs/runbooks.md#commands-wait" {
+			t.Errorf("%+v: %+v", c.wait, f)
+		}
+	}
+}
+
+func TestReplicaThatStaysOutOfSyncBecomesAWarning(t *testing.T) {
+	var w joinWatch
+	for _, step := range []struct {
+		second int
+		state  string
+		level  level
+	}{
+		{0, api.ReplicaJoining, levelNotice}, {100, api.ReplicaOut, levelWarning}, {299, api.ReplicaJoining, levelNotice},
+		{300, api.ReplicaAwaited, levelWarning}, {310, api.ReplicaInSync, levelNotice}, {320, api.ReplicaJoining, levelNotice},
+	} {
+		r := readingAt(step.second, withReplica(step.state))
+		w.observe(r)
+		if f := diagnose(readingAt(0), r)[0]; f.Level != step.level && step.state != api.ReplicaInSync {
+			t.Errorf("%+v: %+v", step, f)
+		}
+	}
+}
+
+func TestFindingsAboutADurablePoolNameARunbookAndPromiseNoEnd(t *testing.T) {
+	promise := regexp.MustCompile(`(?i)nothing to do|all is well`)
+	for _, edit := range []func(*reading){
+		inState(1, "down", "is loading its data"), inState(1, "down", "is dead"), inState(1, "rerouted", "is drained"),
+		withReplica(api.ReplicaJoining), withReplica(api.ReplicaOut), withMove(move.Status{Phase: move.Switching}),
+		func(r *reading) { r.pools[0].View = &api.View{} },
+	} {
+		for _, f := range diagnose(readingAt(0), readingAt(10, durably, edit)) {
+			if promise.MatchString(f.Text+f.Action) || f.Runbook == "" || strings.Count(f.Action, "docs/runbooks.md") != 1 {
+				t.Errorf("%+v", f)
+			}
+		}
+	}
+}
+
+func TestDashboardServesTheRunbookOfEachKind(t *testing.T) {
+	const path = "/dashboard/runbooks.html"
+	w := httptest.NewRecorder()
+	dashboard.Files()[path].ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+	for _, section := range append(slices.Collect(maps.Values(durableRunbooks)), otherRunbook) {
+		if !strings.Contains(w.Body.String(), `id="`+dashboard.Anchor(section)+`"`) {
+			t.Errorf("there is no runbook %q", section)
+		}
+	}
+}
