@@ -51,6 +51,16 @@ groups:
           action: Run `ringmain status` there. Look at `SLOWLOG GET` on the server, and at its CPU, swap and network.
           runbook: docs/runbooks.md#a-server-is-slow
 
+      # The window bridges the moments after clients have given up. A single failover is over before the alert fires.
+      - alert: RingmainCommandsWait
+        expr: max without (cause) (max_over_time(ringmain_node_longest_wait_seconds[1m])) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Commands on {{ $labels.instance }} wait for node {{ $labels.node }} of pool {{ $labels.pool }}
+          action: Run `ringmain status` there, which says what they wait for.
+          runbook: docs/runbooks.md#commands-wait
+
       # All proxies report the same copies of a node, hence min.
       - alert: RingmainNodeHasOneCopy
         expr: min by (namespace, release, job, pool, node) (ringmain_node_copies) == 1

@@ -63,6 +63,10 @@ var alertCases = []alertCase{
 	{alert: "RingmainServerDown", labels: ofNode + `,setup="durable"`, samples: inPool("durable", serverDown), advice: "with its data"},
 	{alert: "RingmainServerDown", labels: ofNode + `,setup="pass-through"`, samples: inPool("pass-through", serverDown), advice: "provider"},
 	{alert: "RingmainServerSlow", labels: ofNode, samples: []sample{{`ringmain_server_slow{` + ofNode + `}`, one, zero}}},
+	{alert: "RingmainCommandsWait", labels: ofNode, samples: []sample{
+		{`ringmain_node_longest_wait_seconds{` + ofNode + `,cause="replica"}`, two, "0+0x14 3 0+0x120"},
+		{`ringmain_node_longest_wait_seconds{` + ofNode + `,cause="down"}`, zero, zero},
+	}},
 	{alert: "RingmainNodeHasOneCopy", labels: ofNode, shared: true, samples: []sample{{`ringmain_node_copies{` + ofNode + `}`, one, two}}},
 	{alert: "RingmainNodeRefusesWrites", labels: ofNode, shared: true, samples: []sample{
 		{`ringmain_node_copies{` + ofNode + `}`, two, two},
