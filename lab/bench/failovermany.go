@@ -86,16 +86,16 @@ func (d *deployment) startLargePool(ctx context.Context, kind proxyTopology) err
 	if err := d.startProxies(ctx, kind, pool, largePoolNodes); err != nil {
 		return err
 	}
-	return d.aimClients()
+	return d.aimClients(d.primaries[:frozenTogether])
 }
 
-// aimClients gives each primary that can freeze a client. It stores hash tags through a proxy, and looks where they arrive.
-func (d *deployment) aimClients() error {
-	if err := fill(d.locate(0), 50*largePoolNodes, func(i int) []any { return []any{"SET", fmt.Sprintf("{%d}", i), ""} }); err != nil {
+// aimClients gives each of these primaries a client. It stores hash tags through a proxy, and looks where they arrive.
+func (d *deployment) aimClients(primaries []*redistest.Server) error {
+	if err := fill(d.locate(0), 50*len(d.primaries), func(i int) []any { return []any{"SET", fmt.Sprintf("{%d}", i), ""} }); err != nil {
 		return err
 	}
 	d.tags = nil
-	for _, primary := range d.primaries[:frozenTogether] {
+	for _, primary := range primaries {
 		reply, err := primary.Do("KEYS", "{*}")
 		keys, _ := reply.([]any)
 		if len(keys) == 0 {

@@ -28,6 +28,9 @@ var failoverSystems = []failoverSystem{
 // othersTimeout is the time after which sentinels and the nodes of a cluster suspect a server, in milliseconds.
 const othersTimeout = "1000"
 
+// hashSlots is the number of hash slots in a Redis Cluster.
+const hashSlots = 16384
+
 // deployment is a running failoverSystem. Its servers are reached through relays.
 type deployment struct {
 	fleet
@@ -42,8 +45,10 @@ type deployment struct {
 	locate func(client int) string
 	// tags has the hash tag of each client's keys.
 	tags []string
-	// primaries is only set in a large pool, which has no relays.
+	// primaries is only set in a large pool and on three machines, which have no relays.
 	primaries []*redistest.Server
+	// admins has the address of each proxy's API, in the order of targets.
+	admins []string
 }
 
 func (d *deployment) close() {
@@ -182,19 +187,18 @@ func (d *deployment) startProxies(ctx context.Context, kind proxyTopology, pool 
 	if err != nil {
 		return err
 	}
-	admins, err := freeAddresses(len(topologies))
-	if err != nil {
+	if d.admins, err = freeAddresses(len(topologies)); err != nil {
 		return err
 	}
 	for i, topology := range topologies {
-		t, err := d.add(ringmain, proxyProgram(d.binary, admins[i], "loops: 1\ntopology: {"+topology+"}\n"+pool))
+		t, err := d.add(ringmain, proxyProgram(d.binary, d.admins[i], "loops: 1\ntopology: {"+topology+"}\n"+pool))
 		if err != nil {
 			return err
 		}
 		d.neighbour = t.server
 	}
 	d.locate = func(client int) string { return d.targets[client%len(d.targets)].server.Addr() }
-	for _, admin := range admins {
+	for _, admin := range d.admins {
 		if err := awaitInSync(ctx, admin, replicas); err != nil {
 			return err
 		}
@@ -214,29 +218,48 @@ func (d *deployment) startSentinel(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if _, err := t.server.Do("SENTINEL", "MONITOR", "a", "127.0.0.1", portOf(d.addressOf(d.primary)), 2); err != nil {
-			return err
-		}
-		if _, err := t.server.Do("SENTINEL", "SET", "a", "down-after-milliseconds", othersTimeout, "failover-timeout", 5000); err != nil {
+		if err := monitor(t.server, "a", d.addressOf(d.primary)); err != nil {
 			return err
 		}
 	}
-	for _, t := range d.targets {
-		if err := awaitReply(ctx, t.server, "num-other-sentinels 2", "SENTINEL", "MASTER", "a"); err != nil {
-			return err
-		}
-		if err := awaitReply(ctx, t.server, "master-link-status ok", "SENTINEL", "REPLICAS", "a"); err != nil {
-			return err
-		}
+	if err := d.awaitSentinels(ctx, "a"); err != nil {
+		return err
 	}
 	d.locate = func(client int) string {
 		reply, _ := d.targets[client%len(d.targets)].server.Do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "a")
-		if address, ok := reply.([]any); ok {
-			return fmt.Sprint(address[0], ":", address[1])
-		}
-		return ""
+		return addressIn(reply)
 	}
 	return nil
+}
+
+// monitor makes one of three sentinels watch a primary.
+func monitor(sentinel *redistest.Server, name, primary string) error {
+	if _, err := sentinel.Do("SENTINEL", "MONITOR", name, "127.0.0.1", portOf(primary), 2); err != nil {
+		return err
+	}
+	_, err := sentinel.Do("SENTINEL", "SET", name, "down-after-milliseconds", othersTimeout, "failover-timeout", 5000)
+	return err
+}
+
+// awaitSentinels waits until the sentinels of a primary know each other and its replica.
+func (d *deployment) awaitSentinels(ctx context.Context, name string) error {
+	for _, t := range d.targets {
+		if err := awaitReply(ctx, t.server, "num-other-sentinels 2", "SENTINEL", "MASTER", name); err != nil {
+			return err
+		}
+		if err := awaitReply(ctx, t.server, "master-link-status ok", "SENTINEL", "REPLICAS", name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addressIn returns host:port from a reply that begins with these two, or "".
+func addressIn(reply any) string {
+	if fields, _ := reply.([]any); len(fields) >= 2 {
+		return fmt.Sprint(fields[0], ":", fields[1])
+	}
+	return ""
 }
 
 // startRedisCluster gives the primary all hash slots but two. Their owners are there to vote.
@@ -244,7 +267,7 @@ func (d *deployment) startRedisCluster(ctx context.Context) error {
 	if err := d.addRelayedPair(true); err != nil {
 		return err
 	}
-	if _, err := d.primary.Do("CLUSTER", "ADDSLOTSRANGE", 2, 16383); err != nil {
+	if _, err := d.primary.Do("CLUSTER", "ADDSLOTSRANGE", 2, hashSlots-1); err != nil {
 		return err
 	}
 	var voters []*redistest.Server
@@ -266,14 +289,26 @@ func (d *deployment) startRedisCluster(ctx context.Context) error {
 	if err := d.awaitCluster(ctx); err != nil {
 		return err
 	}
-	id, err := d.primary.Do("CLUSTER", "MYID")
+	if err := replicateInCluster(ctx, d.replica, d.primary, voters); err != nil {
+		return err
+	}
+	d.locate = func(client int) string {
+		reply, _ := voters[client%len(voters)].Do("CLUSTER", "SLOTS")
+		return ownerIn(reply, hashSlots-1)
+	}
+	return nil
+}
+
+// replicateInCluster makes a node a replica, and waits until it has its copy and the voters know its role.
+func replicateInCluster(ctx context.Context, replica, primary *redistest.Server, voters []*redistest.Server) error {
+	id, err := primary.Do("CLUSTER", "MYID")
 	if err != nil {
 		return err
 	}
-	if err := awaitReply(ctx, d.replica, "OK", "CLUSTER", "REPLICATE", id); err != nil {
+	if err := awaitReply(ctx, replica, "OK", "CLUSTER", "REPLICATE", id); err != nil {
 		return err
 	}
-	if err := awaitReply(ctx, d.replica, "master_link_status:up", "INFO", "replication"); err != nil {
+	if err := awaitReply(ctx, replica, "master_link_status:up", "INFO", "replication"); err != nil {
 		return err
 	}
 	for _, voter := range voters {
@@ -281,18 +316,15 @@ func (d *deployment) startRedisCluster(ctx context.Context) error {
 			return err
 		}
 	}
-	d.locate = func(client int) string { return ownerOfLastSlot(voters[client%len(voters)]) }
 	return nil
 }
 
-// ownerOfLastSlot returns the address of the primary of hash slot 16383 according to a node, or "".
-func ownerOfLastSlot(node *redistest.Server) string {
-	reply, _ := node.Do("CLUSTER", "SLOTS")
+// ownerIn returns the address of a hash slot's primary from a reply to CLUSTER SLOTS, or "".
+func ownerIn(reply any, slot int64) string {
 	ranges, _ := reply.([]any)
 	for _, r := range ranges {
-		if fields := r.([]any); fields[1] == int64(16383) {
-			owner := fields[2].([]any)
-			return fmt.Sprint(owner[0], ":", owner[1])
+		if fields := r.([]any); fields[0].(int64) <= slot && slot <= fields[1].(int64) {
+			return addressIn(fields[2])
 		}
 	}
 	return ""

@@ -22,23 +22,18 @@ const (
 // writtenTag is in the hash slots of the cluster's first primary.
 const writtenTag = "{written}"
 
-// firstKey returns the name of a key that is stored before the writers start.
-func (d *deployment) firstKey(n int) string {
-	return fmt.Sprintf("%s:first:%d", d.tags[n%len(d.tags)], n)
-}
-
 // writers are clients that set new keys, and remember which were acknowledged.
 type writers struct {
-	deployment *deployment
-	all        []*writer
-	counted    []*writer // those whose waits count
-	stop       func()    // waits for them
+	all     []*writer
+	counted []*writer // those whose waits count
+	stop    func()    // waits for them
 }
 
 // writer is one client. Only served may be read while it runs.
 type writer struct {
 	prefix       string // of its keys
 	locate       func() (address string)
+	home         func() (address string) // where its keys are looked for; differs from locate on the primary's side of a cut
 	acknowledged []string
 	longestWait  time.Duration
 	served       atomic.Pointer[time.Time] // when its latest acknowledged write was sent
@@ -46,12 +41,17 @@ type writer struct {
 
 // startWriters stores the first keys, and starts the clients. If splits is set, the last one stays on the primary's side.
 func startWriters(ctx context.Context, d *deployment, splits bool) (*writers, error) {
-	if err := fill(d.locate(0), firstKeys, func(i int) []any { return []any{"SET", d.firstKey(i), movedText} }); err != nil {
-		return nil, err
-	}
-	w := &writers{deployment: d}
+	w := &writers{}
 	for i, tag := range d.tags {
-		client := &writer{prefix: fmt.Sprintf("%s:%d:", tag, i), locate: func() string { return d.locate(i) }}
+		home := func() string { return d.locate(i) }
+		client := &writer{prefix: fmt.Sprintf("%s:%d:", tag, i), locate: home, home: home}
+		for n := i; n < firstKeys; n += len(d.tags) {
+			client.acknowledged = append(client.acknowledged, fmt.Sprint(client.prefix, "first:", n))
+		}
+		err := fill(home(), len(client.acknowledged), func(n int) []any { return []any{"SET", client.acknowledged[n], movedText} })
+		if err != nil {
+			return nil, err
+		}
 		w.all = append(w.all, client)
 		if splits && i == len(d.tags)-1 {
 			client.locate = d.neighbour.Addr
@@ -97,49 +97,58 @@ func (w *writer) run(ctx context.Context) {
 
 // servedSince reports whether each client that counts has had a write acknowledged that it sent after a time.
 func (w *writers) servedSince(since time.Time) bool {
-	return !slices.ContainsFunc(w.counted, func(client *writer) bool {
-		served := client.served.Load()
-		return served == nil || served.Before(since)
-	})
+	return !slices.ContainsFunc(w.counted, func(client *writer) bool { return !client.servedSince(since) })
+}
+
+func (w *writer) servedSince(since time.Time) bool {
+	served := w.served.Load()
+	return served != nil && !served.Before(since)
 }
 
 // result looks for all acknowledged keys. Call it after stop.
 func (w *writers) result(ctx context.Context) (r faultResult, err error) {
-	var keys []any
-	for i := range firstKeys {
-		keys = append(keys, w.deployment.firstKey(i))
-	}
-	for _, client := range w.all {
-		for _, key := range client.acknowledged {
-			keys = append(keys, key)
-		}
-	}
 	for _, client := range w.counted {
 		r.pause = max(r.pause, client.longestWait)
 	}
-	r.acknowledged = len(keys)
-	for batch := range slices.Chunk(keys, 1000) {
-		err := await(ctx, "the keys can be read", func() bool {
-			found, err := countExisting(w.deployment.locate(0), batch)
-			if err == nil {
-				r.lost += len(batch) - found
-			}
-			return err == nil
-		})
+	for _, client := range w.all {
+		lost, err := client.countLost(ctx)
 		if err != nil {
 			return r, err
 		}
+		r.lost += lost
+		r.acknowledged += len(client.acknowledged)
 	}
 	return r, nil
 }
 
-func countExisting(address string, keys []any) (int, error) {
+// countLost returns how many of the acknowledged keys are missing. It fails if they cannot be read within runLimit.
+func (w *writer) countLost(ctx context.Context) (lost int, err error) {
+	for batch := range slices.Chunk(w.acknowledged, 1000) {
+		err := await(ctx, "the keys can be read", func() bool {
+			found, err := countExisting(w.home(), batch)
+			if err == nil {
+				lost += len(batch) - found
+			}
+			return err == nil
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	return lost, nil
+}
+
+func countExisting(address string, keys []string) (int, error) {
 	c, err := redistest.Dial(address, time.Second)
 	if err != nil {
 		return 0, err
 	}
 	defer c.Close()
-	reply, err := c.Do(append([]any{"EXISTS"}, keys...)...)
+	command := []any{"EXISTS"}
+	for _, key := range keys {
+		command = append(command, key)
+	}
+	reply, err := c.Do(command...)
 	found, _ := reply.(int64)
 	return int(found), err
 }

@@ -155,16 +155,22 @@ func proxyProgram(binary, admin, text string) redistest.Program {
 
 // awaitInSync waits until the API of a proxy reports so many replicas in sync.
 func awaitInSync(ctx context.Context, admin string, replicas int) error {
+	return await(ctx, "the replica is in sync", func() bool { return replicasInSync(admin) >= replicas })
+}
+
+// replicasInSync returns how many replicas the API of a proxy reports in sync, or 0 if it does not answer.
+func replicasInSync(admin string) int { return strings.Count(poolsAt(admin), `"in_sync"`) }
+
+// poolsAt returns /api/pools of a proxy, or "" if it does not answer.
+func poolsAt(admin string) string {
 	client := http.Client{Timeout: time.Second}
-	return await(ctx, "the replica is in sync", func() bool {
-		response, err := client.Get("http://" + admin + "/api/pools")
-		if err != nil {
-			return false
-		}
-		defer response.Body.Close()
-		body, _ := io.ReadAll(response.Body)
-		return strings.Count(string(body), `"in_sync"`) >= replicas
-	})
+	response, err := client.Get("http://" + admin + "/api/pools")
+	if err != nil {
+		return ""
+	}
+	defer response.Body.Close()
+	body, _ := io.ReadAll(response.Body)
+	return string(body)
 }
 
 // replicate makes a server an asynchronous replica, and waits until it has its copy.
