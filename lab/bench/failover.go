@@ -84,13 +84,13 @@ const failoverMethod = `
   with the moment of the next health check, and the slowest node counts.
 `
 
-// runFailover measures the loss and the pause that each fault of a primary causes in each system, and writes failover.md.
+// runFailover measures the loss and the pause that each fault causes in each system, and writes failover.md.
 func runFailover(ctx context.Context, o options) error {
 	systems, err := chosen("-systems", o.systems, failoverSystems, func(s failoverSystem) string { return s.name })
 	if err != nil {
 		return err
 	}
-	faults, err := chosen("-only", o.only, append(slices.Clip(primaryFaults), manyFrozen), func(f primaryFault) string { return f.name })
+	names, err := chosen("-only", o.only, faultNames(), func(name string) string { return name })
 	if err != nil {
 		return err
 	}
@@ -102,20 +102,40 @@ func runFailover(ctx context.Context, o options) error {
 	}
 	var report strings.Builder
 	fmt.Fprintf(&report, failoverHeading, machine(), time.Now().Format(time.DateOnly))
-	single := slices.DeleteFunc(slices.Clone(faults), func(f primaryFault) bool { return f.name == manyFrozen.name })
+	single := slices.DeleteFunc(slices.Clone(primaryFaults), func(f primaryFault) bool { return !slices.Contains(names, f.name) })
 	if len(single) > 0 {
 		if err := reportFaults(ctx, &report, binary, systems, single); err != nil {
 			return err
 		}
 	}
-	if len(single) < len(faults) {
+	if slices.Contains(names, manyFrozen.name) {
 		if err := reportManyFrozen(ctx, &report, binary, systems); err != nil {
 			return err
 		}
 	}
+	for _, fault := range machineFaults {
+		if slices.Contains(names, fault.name) {
+			if err := reportMachineFault(ctx, &report, binary, systems, fault); err != nil {
+				return err
+			}
+		}
+	}
 	fmt.Fprintf(&report, failoverMethod, firstKeys, writerCount, writerPause, writerTimeout, replicaLag, shortestOutage,
 		largePoolNodes, frozenTogether)
+	fmt.Fprintf(&report, machinesMethod, shortestOutage, longestOutage)
 	return publish(o, "failover.md", report.String())
+}
+
+// faultNames returns what -only can choose.
+func faultNames() (names []string) {
+	for _, fault := range primaryFaults {
+		names = append(names, fault.name)
+	}
+	names = append(names, manyFrozen.name)
+	for _, fault := range machineFaults {
+		names = append(names, fault.name)
+	}
+	return names
 }
 
 // reportFaults measures each fault in each system, and adds the table to the report.

@@ -15,7 +15,7 @@
 //	go run -C lab ./bench -pipelines         # the effect of very long pipelines on other clients
 //	go run -C lab ./bench -large             # the effect of very large replies on other clients
 //	go run -C lab ./bench -moves             # keys move from three servers to four, under ten minutes
-//	go run -C lab ./bench -failover          # a primary fails behind Ringmain, Sentinel and Redis Cluster, about six minutes
+//	go run -C lab ./bench -failover          # primaries and machines fail behind Ringmain, Sentinel and Redis Cluster, about ten minutes
 //	go run -C lab ./bench -replicas          # the cost of waiting for a replica, about two minutes
 //	go run -C lab ./bench -features          # the cost of a managed pool, a fleet, replicas, TLS and guards, about eight minutes
 //	go run -C lab ./bench -quorum            # locks and counters, under ten minutes
@@ -150,7 +150,7 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.near, "near", false, "compare reads of a hot key from the near cache with those from one redis-server")
 	f.BoolVar(&o.cluster, "cluster", false, "compare Ringmain's CPU time for commands to a Redis Cluster with that for commands to plain servers")
 	f.BoolVar(&o.moves, "moves", false, "measure how keys move from three servers to four, and compare with redis-cli --cluster rebalance")
-	f.BoolVar(&o.failover, "failover", false, "measure lost writes and the pause when a primary fails; -only takes some of kill,lag,freeze,cut,restart,many")
+	f.BoolVar(&o.failover, "failover", false, "measure lost writes and the pause when a primary or a machine fails; -only takes some of "+strings.Join(faultNames(), ","))
 	f.StringVar(&o.systems, "systems", "", "the systems of -failover (default sole,fleet,sentinel,cluster)")
 	f.BoolVar(&o.replicas, "replicas", false, "compare the throughput with a managed replica to that with an asynchronous one")
 	f.BoolVar(&o.features, "features", false, "compare a managed pool, a fleet, replicas, TLS and guarded scripts with a plain pool")
