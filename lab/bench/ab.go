@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -21,6 +22,39 @@ var abNumbers = []struct {
 	{"p99", p99, false},
 }
 
+// abCase is a load, with the samples of the old and the new build.
+type abCase struct {
+	benchCase
+	replica bool // it runs on one node with a managed replica, not in a plain pool
+	samples [2]series
+}
+
+func (c *abCase) String() string {
+	if c.replica {
+		return c.benchCase.String() + " with a replica"
+	}
+	return c.benchCase.String()
+}
+
+// abCasesOf returns the cases that the options choose.
+func abCasesOf(o options) (inPlainPool, withReplica []*abCase) {
+	for _, load := range abCases(o.quick) {
+		inPlainPool = append(inPlainPool, &abCase{benchCase: load})
+	}
+	if !o.quick {
+		for _, load := range replicaCases() {
+			withReplica = append(withReplica, &abCase{benchCase: load, replica: true})
+		}
+	}
+	return matching(inPlainPool, o.only), matching(withReplica, o.only)
+}
+
+// abBuild is a running binary, and the fleet that has its servers.
+type abBuild struct {
+	fleet  *fleet
+	target *target
+}
+
 // runAB compares two binaries of Ringmain in several rounds, called pairs. In each pair, every case runs on both binaries,
 // one after the other. The order of the binaries changes from pair to pair. Each pair starts both binaries again, so that
 // random effects of the memory layout average out.
@@ -30,11 +64,11 @@ func runAB(ctx context.Context, o options) error {
 		return err
 	}
 	defer f.close()
-	cases := matching(abCases(o.quick), o.only)
+	inPlainPool, withReplica := abCasesOf(o)
+	cases := slices.Concat(inPlainPool, withReplica)
 	if len(cases) == 0 {
 		return fmt.Errorf("no case has %q in its name", o.only)
 	}
-	before, after := make([][]sample, len(cases)), make([][]sample, len(cases)) // the samples of each case
 	pairs := 0
 	for began := time.Now(); pairs < o.pairs; pairs++ {
 		deadline, _ := ctx.Deadline()
@@ -42,72 +76,102 @@ func runAB(ctx context.Context, o options) error {
 		if pairs >= minPairs && time.Until(deadline) < spent/time.Duration(pairs) {
 			break
 		}
-		if err := abPair(ctx, f, o, cases, pairs, before, after); err != nil {
+		err := abPlainPair(ctx, f, o, inPlainPool, pairs)
+		if err == nil {
+			err = abReplicaPair(ctx, o, withReplica, pairs)
+		}
+		if err != nil {
 			return fmt.Errorf("pair %d: %w", pairs+1, err)
 		}
 		fmt.Fprintf(os.Stderr, "pair %d/%d after %v\n", pairs+1, o.pairs, time.Since(began).Round(time.Second))
 	}
-	text := abReport(o, cases, before, after)
+	text := abReport(o, cases)
 	fmt.Print(text)
 	return writeResult(o.out, "ab.md", text)
 }
 
-// abPair measures every case once on both builds.
-func abPair(ctx context.Context, f *fleet, o options, cases []benchCase, pair int, before, after [][]sample) error {
+// abPlainPair starts both builds in front of the servers of f, and measures every case once.
+func abPlainPair(ctx context.Context, f *fleet, o options, cases []*abCase, pair int) error {
+	if len(cases) == 0 {
+		return nil
+	}
 	defer f.removeAll()
-	o.binary = o.args[0]
-	old, err := f.start(ctx, ringmain, o, 0, false)
-	if err != nil {
-		return err
-	}
-	o.binary = o.args[1]
-	changed, err := f.start(ctx, ringmain, o, 0, false)
-	if err != nil {
-		return err
-	}
-	old.name, changed.name = "old", "new"
-	builds := []struct {
-		target  *target
-		samples [][]sample
-	}{{old, before}, {changed, after}}
-	if pair%2 == 1 { // change the order, because the second build can have an advantage or a disadvantage, such as warm caches or a hot CPU
-		slices.Reverse(builds)
-	}
-	size := 0
-	for i, load := range cases {
-		if load.size != size {
-			size = load.size
-			if err := f.preload(ctx, size); err != nil {
-				return err
-			}
-		}
-		n, err := requestsFor(ctx, old, load, o.slice)
+	var builds [2]abBuild
+	for i := range builds {
+		o.binary = o.args[i]
+		t, err := f.start(ctx, ringmain, o, 0, false)
 		if err != nil {
 			return err
 		}
-		for _, build := range builds {
-			s, err := f.sideOf(build.target, load, n).measure(ctx, o.slice)
-			if err != nil {
-				return fmt.Errorf("%v on the %s build: %w", load, build.target.name, err)
+		builds[i] = abBuild{f, t}
+	}
+	return abPair(ctx, builds, o, cases, pair)
+}
+
+// abReplicaPair gives each build a primary and a replica of its own, and measures every case once.
+func abReplicaPair(ctx context.Context, o options, cases []*abCase, pair int) error {
+	if len(cases) == 0 {
+		return nil
+	}
+	var builds [2]abBuild
+	for i := range builds {
+		f := &fleet{}
+		defer f.close()
+		if err := f.startManagedReplica(ctx, o.args[i], o.loops); err != nil {
+			return err
+		}
+		builds[i] = abBuild{f, f.targets[0]}
+	}
+	// Each pair begins with another case, because scripts/profile.sh only records the first seconds of a process.
+	first := pair % len(cases)
+	if err := abPair(ctx, builds, o, slices.Concat(cases[first:], cases[:first]), pair); err != nil {
+		return err
+	}
+	return errors.Join(builds[0].fleet.checkReplicaStayed(), builds[1].fleet.checkReplicaStayed())
+}
+
+// abPair measures every case once on the old and the new build.
+func abPair(ctx context.Context, builds [2]abBuild, o options, cases []*abCase, pair int) error {
+	builds[0].target.name, builds[1].target.name = "old", "new"
+	size := 0
+	for _, c := range cases {
+		if c.size != size {
+			size = c.size
+			for _, build := range builds {
+				if err := preload(ctx, build.target.addr(), size); err != nil {
+					return err
+				}
 			}
-			build.samples[i] = append(build.samples[i], s)
+		}
+		n, err := requestsFor(ctx, builds[0].target, c.benchCase, o.slice)
+		if err != nil {
+			return err
+		}
+		// The order changes, because the second build can have an advantage or a disadvantage, such as warm caches or a hot CPU.
+		for _, i := range []int{pair % 2, 1 - pair%2} {
+			build := builds[i]
+			s, err := build.fleet.sideOf(build.target, c.benchCase, n).measure(ctx, o.slice)
+			if err != nil {
+				return fmt.Errorf("%v on the %s build: %w", c, build.target.name, err)
+			}
+			c.samples[i] = append(c.samples[i], s)
 		}
 	}
 	return nil
 }
 
-func abReport(o options, cases []benchCase, before, after [][]sample) string {
+func abReport(o options, cases []*abCase) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Two builds of Ringmain\n\n%s; %s.\n\n", machine(), time.Now().Format(time.DateOnly))
 	fmt.Fprintf(&b, "%d interleaved pairs of about %v, %d loops. Ratios are new / old with their 95 %% interval;\n"+
 		"a difference counts only if all of the interval lies beyond %.0f %%. \"Not shown\": the interval is\n"+
-		"too wide for a verdict, so more pairs are needed.\n\n", len(before[0]), o.slice, o.loops, relevant*100)
+		"too wide for a verdict, so more pairs are needed.\n\n", len(cases[0].samples[0]), o.slice, o.loops, relevant*100)
 	b.WriteString("| case | number | old | new | ratio | 95 % interval | verdict |\n|---|---|---|---|---|---|---|\n")
-	for i, load := range cases {
+	for _, c := range cases {
 		for _, number := range abNumbers {
-			x, y := series(before[i]).values(number.pick), series(after[i]).values(number.pick)
+			x, y := c.samples[0].values(number.pick), c.samples[1].values(number.pick)
 			r := pairedRatio(x, y)
-			fmt.Fprintf(&b, "| %v | %s | %s | %s | %.3f | %.3f to %.3f | %s |\n", load, number.name,
+			fmt.Fprintf(&b, "| %v | %s | %s | %s | %.3f | %.3f to %.3f | %s |\n", c, number.name,
 				short(median(x)), short(median(y)), r.mid, r.low, r.high, r.verdict(number.higherIsBetter))
 		}
 	}

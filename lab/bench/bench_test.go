@@ -260,6 +260,36 @@ func TestEverySetUpOfTheFeaturesServesALoad(t *testing.T) {
 	}
 }
 
+func TestTwoBuildsAreComparedOnANodeWithAReplica(t *testing.T) {
+	tier.All(t, "runs the benchmarks")
+	o, err := parse(strings.Fields("-slice 100ms -only replica"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	scratch := &fleet{}
+	defer scratch.close()
+	binary, err := scratch.ringmainBinary(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o.args = []string{binary, binary}
+	inPlainPool, cases := abCasesOf(o)
+	if len(inPlainPool) != 0 || len(cases) != 4 {
+		t.Fatalf("the cases are %v and %v", inPlainPool, cases)
+	}
+	if err := abReplicaPair(t.Context(), o, cases, 1); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range cases {
+		if len(c.samples[0]) != 1 || len(c.samples[1]) != 1 {
+			t.Errorf("%v has the samples %v", c, c.samples)
+		}
+	}
+	if text := abReport(o, cases); !strings.Contains(text, "| GET P=16 c=50 64 B with a replica | throughput |") {
+		t.Errorf("the report is:\n%s", text)
+	}
+}
+
 func TestTheFileSystemOfAFolderIsThatOfItsNearestMount(t *testing.T) {
 	table := "/dev/vda / ext4 rw 0 0\ntmpfs /tmp tmpfs rw 0 0\n/dev/vdb /tmp/data xfs rw 0 0\n/dev/vdc /data ext4 rw 0 0\ntmpfs /data tmpfs rw 0 0\n"
 	for folder, want := range map[string]string{

@@ -90,7 +90,12 @@ func quickCases() []benchCase {
 	}
 }
 
-// abCases returns the cases of a comparison of two builds.
+// replicaCases returns the loads for a node with a replica.
+func replicaCases() []benchCase {
+	return []benchCase{{opSet, 1, 50, 64}, {opGet, 1, 50, 64}, {opSet, 16, 50, 64}, {opGet, 16, 50, 64}}
+}
+
+// abCases returns the cases of a comparison of two builds in a plain pool.
 func abCases(quick bool) []benchCase {
 	if quick {
 		return quickCases()

@@ -8,7 +8,7 @@
 //	go run -C lab ./bench -predixy PATH      # the same, with predixy
 //	go run -C lab ./bench -only "64 KiB"     # only some of the loads
 //	go run -C lab ./bench -quick             # fewer and shorter runs, under two minutes
-//	go run -C lab ./bench -ab OLD NEW        # two binaries of Ringmain
+//	go run -C lab ./bench -ab OLD NEW        # two binaries of Ringmain; with -only replica, just on a node with a replica
 //	go run -C lab ./bench -startup           # time from start to the first reply
 //	go run -C lab ./bench -tls               # clients with TLS, under two minutes
 //	go run -C lab ./bench -cluster           # CPU time with a Redis Cluster and with plain servers, under three minutes

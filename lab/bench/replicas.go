@@ -22,7 +22,7 @@ const (
 
 // runReplicas measures what it costs to wait for a replica, and writes replicas.md.
 func runReplicas(ctx context.Context, o options) error {
-	cases := matching([]benchCase{{opSet, 1, 50, 64}, {opGet, 1, 50, 64}, {opSet, 16, 50, 64}, {opGet, 16, 50, 64}}, o.only)
+	cases := matching(replicaCases(), o.only)
 	if len(cases) == 0 {
 		return fmt.Errorf("no case has %q in its name", o.only)
 	}
@@ -57,10 +57,18 @@ func runReplicas(ctx context.Context, o options) error {
 		ratio := c.ratio(managedReplica, asyncReplica, rps)
 		fmt.Fprintf(&report, "%s %.2f | %s | %s | %s | %s |\n", caseCells(load), ratio, both(rps), both(p99), both(cpu), both(serversCPU))
 	}
-	if log := managed.nodes[0].Log(); strings.Contains(log, "Connection with replica") {
-		return fmt.Errorf("the managed replica was away for a part of the measurement:\n%s", managed.targets[0].server.Log())
+	if err := managed.checkReplicaStayed(); err != nil {
+		return err
 	}
 	return publish(o, "replicas.md", report.String())
+}
+
+// checkReplicaStayed fails if the replica of startManagedReplica has lost its link, because the proxy is faster without it.
+func (f *fleet) checkReplicaStayed() error {
+	if strings.Contains(f.nodes[0].Log(), "Connection with replica") {
+		return fmt.Errorf("the managed replica was away for a part of the measurement:\n%s", f.targets[0].server.Log())
+	}
+	return nil
 }
 
 const replicasHeading = `# The cost of waiting for a replica
