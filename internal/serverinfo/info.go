@@ -75,6 +75,8 @@ type Replica struct {
 	Online bool
 	// Offset is what the replica has acknowledged, or 0 if that is no number.
 	Offset int64
+	// Lag is how long ago it has acknowledged an offset, in whole seconds.
+	Lag int64
 }
 
 // Address returns where the replica listens.
@@ -98,6 +100,8 @@ func (i Info) Replicas() []Replica {
 				r.Online = text == "online"
 			case "offset":
 				r.Offset, _ = strconv.ParseInt(text, 10, 64)
+			case "lag":
+				r.Lag, _ = strconv.ParseInt(text, 10, 64)
 			}
 		}
 		replicas = append(replicas, r)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
@@ -26,7 +27,7 @@ const (
 // an error, the result has what INFO has told.
 func Read(ask Asker, info serverinfo.Info) (Traits, error) {
 	settings, err := Settings(ask, "notify-keyspace-events", "save", "appendfsync", "stop-writes-on-bgsave-error", "databases",
-		"replica-ignore-maxmemory", "replica-priority", "repl-diskless-load", "rdb-version-check")
+		"replica-ignore-maxmemory", "replica-priority", "repl-diskless-load", "rdb-version-check", "busy-reply-threshold")
 	t := Traits{
 		RunID: info.RunID(), Release: short(info.Release()), Compatible: short(info.Text("redis_version")), Modules: modulesIn(info),
 		Memory:    Memory{Limit: info.Number("maxmemory"), Policy: short(info.Text("maxmemory_policy"))},
@@ -39,6 +40,10 @@ func Read(ask Asker, info serverinfo.Info) (Traits, error) {
 		t.LastDatabase = max(t.LastDatabase, database.Number)
 	}
 	t.Databases, _ = strconv.Atoi(settings["databases"]) // 0 is unknown
+	t.HasAllClients = info.Number("maxclients") > 0 && info.Number("connected_clients") >= info.Number("maxclients")
+	if milliseconds, err := strconv.ParseUint(settings["busy-reply-threshold"], 10, 32); err == nil {
+		t.BusyAfter = time.Duration(milliseconds) * time.Millisecond
+	}
 	t.TriesAnyFormat = settings["rdb-version-check"] == "relaxed"
 	t.LimitsReplica = t.Memory.Limit > 0 && settings["replica-ignore-maxmemory"] == "no"
 	needsSnapshots := settings["save"] != "" && settings["stop-writes-on-bgsave-error"] == "yes"

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Traits is what a server has said about itself. Zero values are unknown, and compare as equal to anything. Copies share its slices, so
@@ -29,6 +30,11 @@ type Traits struct {
 	Used int64
 	// LimitsReplica is set if the limit also applies while the server is a replica: replica-ignore-maxmemory no.
 	LimitsReplica bool
+
+	// HasAllClients is set if it takes no further connection: maxclients.
+	HasAllClients bool
+	// BusyAfter is its busy-reply-threshold. It is 0 if it never answers BUSY.
+	BusyAfter time.Duration
 
 	Saving Saving
 	// SaveFails is set if its latest attempt to save has failed, and StopsWrites if it answers writes with MISCONF for this reason.
