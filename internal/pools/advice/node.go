@@ -13,6 +13,11 @@ func forceCommand(about Subject, address string) string {
 	return fmt.Sprintf("ringmain failover %s %s --to %s --force", about.Pool, about.Node, address)
 }
 
+// rebuildCommand returns the command that replaces the data of the replica at an address by a copy of its primary's.
+func rebuildCommand(about Subject, address string) string {
+	return fmt.Sprintf("ringmain rebuild %s %s %s", about.Pool, about.Node, address)
+}
+
 func ofPrimary(_ Subject, c state.Condition) string {
 	switch c.Code {
 	case state.PrimaryLost:
@@ -23,6 +28,8 @@ func ofPrimary(_ Subject, c state.Condition) string {
 		return "has been replaced by the server at " + c.Address
 	case state.SwitchingOver:
 		return "gets another primary"
+	case state.CannotSave:
+		return "cannot save, so it refuses writes (MISCONF): free its disk, or see its log"
 	}
 	return ""
 }
@@ -56,8 +63,8 @@ func ofElection(about Subject, c state.Condition) string {
 		text += ". Its replica at " + c.GapAt + " " + c.Gap.Clause()
 	}
 	if c.Choice != "" {
-		text += fmt.Sprintf(". To accept lost writes and go on with the %s at %s, stop the other servers and run: %s",
-			Counted(c.Keys, "key"), c.Choice, forceCommand(about, c.Choice))
+		text += fmt.Sprintf(". To lose nothing, bring back the server with the latest data. To accept lost writes and go on with the %s at %s, "+
+			"stop the other servers and run: %s", Counted(c.Keys, "key"), c.Choice, forceCommand(about, c.Choice))
 	}
 	return text
 }
@@ -85,6 +92,16 @@ func ofDrop(about Subject, c state.Condition) string {
 		return c.Gap.Clause() + ", and needs a full copy"
 	case state.LeavesNode:
 		return "leaves the node"
+	case state.EchoesMissing:
+		return "does not confirm writes to the proxies: check that they can connect to it"
+	case state.CopyFails:
+		return "does not get to the end of its full copy: see its log and that of " + c.Address +
+			", which may need a higher client-output-buffer-limit for replicas"
+	case state.Rebuilt:
+		return "is being rebuilt"
+	case state.DropUnstored:
+		return fmt.Sprintf("has failed, and commands wait for it, because its primary at %s cannot record that (%s). "+
+			"Let the primary save again, or bring the replica back", c.Other, c.Detail)
 	case state.UnconfirmedSilent:
 		return fmt.Sprintf(unconfirmed, "does not answer, and", forceCommand(about, c.Other))
 	case state.UnconfirmedRestarted:
@@ -95,8 +112,8 @@ func ofDrop(about Subject, c state.Condition) string {
 
 func ofAttachment(about Subject, c state.Condition) string {
 	keys := Counted(c.Keys, "key")
-	choice := fmt.Sprintf("To use its data in place of the primary's, run: %s. To delete its %s instead, run: %s",
-		forceCommand(about, c.Address), keys, forceCommand(about, c.Other))
+	choice := fmt.Sprintf("The node serves without it. First save its %s if you need them, with redis-cli --rdb. Then replace them by a copy "+
+		"of the primary's: %s", keys, rebuildCommand(about, c.Address))
 	switch c.Code {
 	case state.AttachFailed:
 		return "cannot be attached: " + c.Detail
@@ -109,8 +126,7 @@ func ofAttachment(about Subject, c state.Condition) string {
 	case state.Diverged:
 		return "may have writes that the primary has lost in a restart. " + choice
 	case state.DivergedWithGap:
-		return fmt.Sprintf("%s, so it cannot take over, but may have writes that the primary has lost in a restart. "+
-			"To keep the primary's data and rebuild the replica, run: %s", c.Gap.Clause(), forceCommand(about, c.Other))
+		return c.Gap.Clause() + ", so it cannot take over, but may have writes that the primary has lost in a restart. " + choice
 	case state.UnrelatedData:
 		return "holds data that is not known to be this node's: use an empty server. FLUSHALL there deletes " + keys
 	case state.GapAgain:

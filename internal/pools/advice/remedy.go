@@ -29,7 +29,8 @@ func RemedyOf(c state.Condition) Remedy {
 		return Command
 	case state.CannotConnect, state.AboutToStop, state.AttachFailed, state.SameAsPrimary, state.OfOtherNode, state.UnrelatedData,
 		state.GapAgain, state.IncompatibleCopy, state.OldVersion, state.LacksCommand, state.WatchedBySentinel, state.DeletesBeforeLoad,
-		state.HidesStaleData, state.NeedsOwnReplicas, state.HasReplicaofInFile:
+		state.HidesStaleData, state.NeedsOwnReplicas, state.HasReplicaofInFile, state.CannotSave, state.EchoesMissing, state.CopyFails,
+		state.DropUnstored:
 		return Hint
 	}
 	if c.SuggestsAdoption() {

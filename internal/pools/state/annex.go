@@ -24,6 +24,8 @@ type Annex struct {
 	Origin uint64
 	// EmptiedAt and restartedAt are as in Holdings.
 	EmptiedAt, RestartedAt int64
+	// Allowed is as in Declaration.
+	Allowed int
 	// Awaited has hashes of the names of the nodes that are out, and whose strays an operator has released.
 	Awaited []string
 	// node is a nodeAnnex as a word. It is only set while a marker is encoded or parsed.
@@ -46,6 +48,7 @@ func (a Annex) String() string {
 	add(a.EmptiedAt != 0, "emptied="+strconv.FormatInt(a.EmptiedAt, 10))
 	add(a.RestartedAt != 0, "restarted="+strconv.FormatInt(a.RestartedAt, 10))
 	add(len(a.Awaited) > 0, "awaited="+strings.Join(a.Awaited, ","))
+	add(a.Allowed != 0, "allowed="+strconv.Itoa(a.Allowed))
 	add(a.node != "", "node="+a.node)
 	return text.String()
 }
@@ -67,6 +70,8 @@ func cutAnnex(field string) (incarnation string, a Annex) {
 			a.Moves = slices.Clone(names[:min(len(names), MaxMoveNames)])
 		case "awaited":
 			a.Awaited = strings.Split(value, ",")
+		case "allowed":
+			a.Allowed, _ = strconv.Atoi(value) // 0 allows no later format
 		case "lacks":
 			a.Lacks = true
 		case "emptied":

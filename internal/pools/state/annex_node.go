@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/base64"
 	"encoding/json"
+	"time"
 
 	"ringmain/internal/pools/traits"
 )
@@ -12,7 +13,9 @@ import (
 type nodeAnnex struct {
 	Audits     map[string]Audit     `json:"audits,omitempty"`     // by address
 	Conditions map[string]Condition `json:"conditions,omitempty"` // likewise
+	Setbacks   map[string]Setbacks  `json:"setbacks,omitempty"`   // likewise
 	Memory     traits.Memory        `json:"memory,omitzero"`
+	BusyAfter  time.Duration        `json:"busy_after,omitempty"`
 	Setups     []Setup              `json:"setups,omitempty"`
 	Settings   []string             `json:"settings,omitempty"`
 }
@@ -24,9 +27,13 @@ func (r *Replication) splitAnnex() (rest *Replication, word string) {
 	}
 	rest = r.Clone()
 	rest.Memory = traits.Memory{}
+	rest.BusyAfter = 0
 	rest.Setups = nil
 	rest.Settings = nil
-	a := nodeAnnex{Audits: map[string]Audit{}, Conditions: map[string]Condition{}, Memory: r.Memory, Setups: r.Setups, Settings: r.Settings}
+	a := nodeAnnex{
+		Audits: map[string]Audit{}, Conditions: map[string]Condition{}, Setbacks: map[string]Setbacks{},
+		Memory: r.Memory, BusyAfter: r.BusyAfter, Setups: r.Setups, Settings: r.Settings,
+	}
 	for k, entry := range r.Replicas {
 		if entry.Audit != (Audit{}) {
 			a.Audits[entry.Address] = entry.Audit
@@ -35,6 +42,10 @@ func (r *Replication) splitAnnex() (rest *Replication, word string) {
 		if entry.Condition != (Condition{}) {
 			a.Conditions[entry.Address] = entry.Condition
 			rest.Replicas[k].Condition = Condition{}
+		}
+		if entry.Setbacks != (Setbacks{}) {
+			a.Setbacks[entry.Address] = entry.Setbacks
+			rest.Replicas[k].Setbacks = Setbacks{}
 		}
 	}
 	text, err := json.Marshal(a)
@@ -58,11 +69,13 @@ func (r *Replication) joinAnnex(word string) bool {
 		return false
 	}
 	r.Memory = a.Memory
+	r.BusyAfter = a.BusyAfter
 	r.Setups = a.Setups
 	r.Settings = a.Settings
 	for k, entry := range r.Replicas {
 		r.Replicas[k].Audit = a.Audits[entry.Address]
 		r.Replicas[k].Condition = a.Conditions[entry.Address]
+		r.Replicas[k].Setbacks = a.Setbacks[entry.Address]
 	}
 	return true
 }

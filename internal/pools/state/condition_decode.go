@@ -21,7 +21,8 @@ var codes = []Code{
 	KeysElsewhere, MixedNodes, NotAttached, PromotedByOther, FollowsFormer, LinkLost, Lagging, CannotLoadCopy, CannotConnect,
 	AboutToStop, NeedsFullCopy, LeavesNode, UnconfirmedSilent, UnconfirmedRestarted, AttachFailed, SameAsPrimary, OfOtherNode,
 	HasLaterTerm, Diverged, DivergedWithGap, UnrelatedData, GapAgain, IncompatibleCopy, OldVersion, RefusesInspection, LacksCommand,
-	ForbidsCommand, WatchedBySentinel, DeletesBeforeLoad, HidesStaleData, NeedsOwnReplicas, HasReplicaofInFile,
+	ForbidsCommand, WatchedBySentinel, DeletesBeforeLoad, HidesStaleData, NeedsOwnReplicas, HasReplicaofInFile, CannotSave,
+	EchoesMissing, CopyFails, Rebuilt, DropUnstored,
 
 	MixedPools, StrangeRecord, NodesRetired, LayoutUndecided, NodeWaits, NodeSilent, ServerJustStarted, AwaitsBadge, ProxyDissents,
 	PlanLost, KeysUnreadable, KeysMisplaced,

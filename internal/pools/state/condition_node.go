@@ -6,6 +6,8 @@ const (
 	PrimaryDemoted Code = "primary_demoted" // somebody has made it a replica
 	Superseded     Code = "superseded"      // the server at Address has a later term
 	SwitchingOver  Code = "switching_over"
+	// CannotSave is for a server that answers writes with MISCONF. It also keeps a replica out.
+	CannotSave Code = "cannot_save"
 )
 
 // Why a node has no primary. Each can also have a Choice with its Keys, and a replica at GapAt with its Gap.
@@ -32,7 +34,14 @@ const (
 	AboutToStop     Code = "about_to_stop"
 	NeedsFullCopy   Code = "needs_full_copy" // because of its Gap
 	LeavesNode      Code = "leaves_node"
+	EchoesMissing   Code = "echoes_missing" // most proxies do not get them
+	CopyFails       Code = "copy_fails"     // its full copy from the primary at Address begins again and again
+	Rebuilt         Code = "rebuilt"        // on an operator's order
 )
+
+// DropUnstored is for a replica that is still awaited in spite of its Cause, because the primary at Other refuses the record of its drop.
+// Detail is the error.
+const DropUnstored Code = "drop_unstored"
 
 // Why commands wait for a replica that may have replaced the primary at Other, before the present controller began.
 const (

@@ -183,6 +183,8 @@ type Declaration struct {
 	// ID is that of the pool, and Epoch that of its markers. They can be "" and 0 in a plan that a coordinator has found.
 	ID    string
 	Epoch uint64
+	// Allowed is the highest format that the pool may use, or 0 for ReplicasFormat.
+	Allowed int
 }
 
 // Fingerprint returns a short name for the hash settings and the servers of a layout, whatever their order and roles.

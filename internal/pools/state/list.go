@@ -34,6 +34,10 @@ const (
 	SetReplicas = "replicas"
 	// FailOver makes another server the primary of a node, see Failover.
 	FailOver = "failover"
+	// Rebuild gives the replica at Address a full copy in place of its data.
+	Rebuild = "rebuild"
+	// SetFormat makes the pool use the Format of the change. It needs no Name.
+	SetFormat = "format"
 	// Rehash only changes the hash settings. It is a step towards a Goal.
 	Rehash = "hash"
 )
@@ -42,14 +46,17 @@ const (
 type ListChange struct {
 	Action string `json:"action"`
 	Name   string `json:"name"`
-	// Address is only used with AddServer, MoveServer and SetReplicas, and Weight only with AddServer and WeighServer.
+	// Address is only used with AddServer, MoveServer, SetReplicas and Rebuild, and Weight only with AddServer and WeighServer.
 	Address string `json:"address,omitempty"`
 	Weight  int    `json:"weight,omitempty"`
 	// Replicas is used with AddServer, MoveServer and SetReplicas.
 	Replicas Addresses `json:"replicas,omitempty"`
 	// Failover is only used with FailOver.
 	Failover Failover `json:"failover,omitzero"`
-	// Stopped is the operator's word that the servers of the node, which is out, do not run. See Coordinator.mustHear.
+	// Format is only used with SetFormat.
+	Format int `json:"format,omitempty"`
+	// Stopped is the operator's word that the servers of the node, which is out, do not run, see Coordinator.mustHear. With SetFormat,
+	// it lets the proxies of earlier releases stop serving.
 	Stopped bool    `json:"stopped,omitempty"`
 	Hashing Hashing `json:"-"` // for rehash
 }

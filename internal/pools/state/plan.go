@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
 
 	"ringmain/router"
@@ -34,6 +35,8 @@ type Plan struct {
 	// ID is that of the pool. Recorded is the epoch of the markers when the plan was made. A coordinator of 0.3.0 leaves both out.
 	ID       string `json:"id,omitempty"`
 	Recorded uint64 `json:"recorded,omitempty"`
+	// Allowed is as in Declaration. A coordinator of 0.4.0 leaves it out.
+	Allowed int `json:"allowed,omitempty"`
 	// Epoch grows with each change, Term with each new coordinator.
 	Epoch uint64 `json:"epoch"`
 	Term  uint64 `json:"term"`
@@ -53,6 +56,10 @@ type Plan struct {
 	Intent  *ListChange `json:"intent,omitempty"`
 	// Servers says how each server is used. The index of a server is its server slot, see Listed.
 	Servers []Planned `json:"servers"`
+	// Voters has the servers of which a majority is enough for a permit, or none. While they are being replaced, NextVoters is not nil,
+	// and a permit needs a majority of both. See package coordination.
+	Voters     Addresses  `json:"voters,omitempty"`
+	NextVoters *Addresses `json:"next_voters,omitempty"`
 	// Moved is the epoch of the plan that announced the latest move of keys to other servers.
 	Moved uint64 `json:"moved,omitempty"`
 	// Change is the change that is being prepared, or nil.
@@ -133,6 +140,7 @@ func (p *Plan) Suits(own Hashing, refuge int) bool {
 func (p *Plan) Declare(d Declaration, refuge int) {
 	p.ID = d.ID
 	p.Recorded = d.Epoch
+	p.Allowed = d.Allowed
 	p.Hashing, p.Refuge, p.Vacated, p.Copies, p.Intent = &d.Layout.Hashing, refuge, d.Layout.Vacated, d.Copies, d.Intent
 	if p.Placement = d.Layout.Hashing.Placement(refuge); p.Copies || len(p.Vacated) > 0 {
 		p.Placement += " moves"
@@ -312,6 +320,31 @@ if set.err then
   redis.call('SET', KEYS[1], new)
 end
 return done`
+
+// HasNotice is the script that returns 1 if a server has a valid notice of the fleet ARGV[1] with the epoch ARGV[2], and otherwise 0.
+// KEYS[1] is NoticeKey. It writes nothing, and keeps the notice from being evicted.
+const HasNotice = `local id = string.match(redis.call('INFO', 'server'), 'run_id:(%w+)')
+local head = id .. ' ' .. ARGV[1] .. ' ' .. ARGV[2] .. ' '
+return string.sub(redis.call('GET', KEYS[1]) or '', 1, #head) == head and 1 or 0`
+
+// MaxNoticeHead is the length in bytes that is enough for the head of a notice.
+const MaxNoticeHead = 128
+
+// NoticeHead is the beginning of a notice. Notices with the same head are the same.
+type NoticeHead struct {
+	RunID, Fleet string
+	Epoch        uint64
+}
+
+// HeadOf returns the head of a notice, of which the first MaxNoticeHead bytes are enough.
+func HeadOf(notice string) (head NoticeHead, ok bool) {
+	words := strings.SplitN(notice[:min(len(notice), MaxNoticeHead)], " ", 4)
+	if len(words) < 4 {
+		return NoticeHead{}, false
+	}
+	epoch, err := strconv.ParseUint(words[2], 10, 64)
+	return NoticeHead{RunID: words[0], Fleet: words[1], Epoch: epoch}, err == nil
+}
 
 // IsReplicated reports whether the node has replicas, or has had some.
 func (s *Planned) IsReplicated() bool { return s.Replication != nil || s.Replicas != "" }

@@ -7,11 +7,8 @@ import (
 	"strings"
 )
 
-// A plan with replicas has format 2. Its text is an array with the plan as the only element, which 0.3.0 cannot decode. So 0.3.0
+// A plan with replicas has format 2 or later. Its text is an array with the plan as the only element, which 0.3.0 cannot decode. So 0.3.0
 // neither acknowledges writes that no replica has, nor begins a new fleet in place of this one.
-
-// replicasFormat is the first Format with replicas.
-const replicasFormat = 2
 
 // MaxRecordedReplicas bounds Replication.Replicas in a plan from outside.
 const MaxRecordedReplicas = 64
@@ -24,13 +21,26 @@ func (p *Plan) HasReplicas() bool {
 		p.Intent != nil && p.Intent.Replicas != ""
 }
 
-// Encode returns the plan as text for a store, in the earliest format that can describe it.
+// NeededFormat returns the earliest format that can describe the plan.
+func (p *Plan) NeededFormat() int {
+	counts := func(s Planned) bool { return s.Replication.Counts() }
+	switch {
+	case p.Voters != "" || p.NextVoters != nil || slices.ContainsFunc(p.Servers, counts):
+		return CountingFormat
+	case !p.HasReplicas():
+		return 1
+	case p.Allowed >= CountingFormat:
+		return CountingFormat
+	}
+	return ReplicasFormat
+}
+
+// Encode returns the plan as text for a store, in its NeededFormat.
 func (p *Plan) Encode() string {
 	stated := *p
-	stated.Format = 1
+	stated.Format = p.NeededFormat()
 	var value any = stated
-	if p.HasReplicas() {
-		stated.Format = replicasFormat
+	if stated.Format >= ReplicasFormat {
 		value = []Plan{stated}
 	}
 	b, err := json.Marshal(value)

@@ -9,20 +9,20 @@ import (
 )
 
 func planWithReplica(replica Replica) *Plan {
-	p := &Plan{Format: replicasFormat, Fleet: "f", Epoch: 3, Servers: threeNodes()}
+	p := &Plan{Format: ReplicasFormat, Fleet: "f", Epoch: 3, Servers: threeNodes()}
 	p.Servers[1].Replication = &Replication{Term: 1, Primary: "p", Replicas: []Replica{replica}}
 	return p
 }
 
 func TestOnlyPlansWithReplicasAreUnreadableForFormat1(t *testing.T) {
-	listed := &Plan{Format: replicasFormat, Servers: threeNodes()}
+	listed := &Plan{Format: ReplicasFormat, Servers: threeNodes()}
 	listed.Servers[0].Replicas = NewAddresses("r")
 	for name, p := range map[string]*Plan{
 		"none":      {Format: 1, Servers: threeNodes()},
 		"recorded":  planWithReplica(Replica{Address: "r", State: ReplicaInSync, RunID: "id"}),
 		"listed":    listed,
-		"announced": {Format: replicasFormat, Servers: threeNodes(), Change: &Change{Server: AllServers, Next: listed.Servers}},
-		"requested": {Format: replicasFormat, Servers: threeNodes(), Intent: &ListChange{Action: AddServer, Replicas: "r"}},
+		"announced": {Format: ReplicasFormat, Servers: threeNodes(), Change: &Change{Server: AllServers, Next: listed.Servers}},
+		"requested": {Format: ReplicasFormat, Servers: threeNodes(), Intent: &ListChange{Action: AddServer, Replicas: "r"}},
 	} {
 		text := p.Encode()
 		if err := json.Unmarshal([]byte(text), &Plan{}); (err == nil) != (p.Format == 1) { // as 0.3.0 decodes it

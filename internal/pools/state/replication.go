@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"time"
 
 	"ringmain/internal/pools/traits"
 )
@@ -58,6 +59,7 @@ func (r *Replication) Set(entry Replica) {
 // Bounded returns the entry as a record stores it: its texts can quote a server, so they are cut.
 func (r Replica) Bounded() Replica {
 	r.Condition, r.Reason = r.Condition.Bounded(), bounded(r.Reason)
+	r.Setbacks.Last = r.Setbacks.Last.Bounded()
 	return r
 }
 
@@ -102,10 +104,14 @@ type Replication struct {
 	Readable bool `json:"readable,omitempty"`
 	// Guarded is set once no proxy can acknowledge a command on this node without looking at its permit, see Nodes.Guard.
 	Guarded bool `json:"guarded,omitempty"`
+	// Counting says how the node uses its write counter. 0.4.0 refuses a marker in which it is set, and so it does for Replica.Fork.
+	Counting Counting `json:"counting,omitempty"`
 	// Replicas has an element for each server of the node but the primary, in the order of their addresses.
 	Replicas []Replica `json:"replicas,omitempty"`
 	// Memory is the primary's, for the time when it no longer answers.
 	Memory traits.Memory `json:"memory,omitzero"`
+	// BusyAfter is how long a script keeps the primary silent before it answers BUSY, or 0 if that is not known.
+	BusyAfter time.Duration `json:"busy_after,omitempty"`
 	// Setups has an element for some of the node's servers, in any role.
 	Setups []Setup `json:"setups,omitempty"`
 	// Settings has the names of those that clients have changed on the primary, because SCRIPT FLUSH deletes their notes.
@@ -123,12 +129,25 @@ type Replica struct {
 	Reason    string    `json:"reason,omitempty"`
 	// Diverged is set if it is out, and may have writes that the primary has lost in a restart.
 	Diverged bool `json:"kept,omitempty"`
+	// Fork is the progress with which the primary has gone on then, or zero. If the replica turns out to be within it, it has no such writes.
+	Fork Progress `json:"fork,omitzero"`
 	// New is set if it has not been attached since it was listed. No election has compared its data with the primary's then.
 	New bool `json:"new,omitempty"`
 	// Unconfirmed is set if the record is from a marker, and the replica has not shown yet that it has not been promoted since. It is
 	// then neither dropped nor counted as having every write. Reason can say what it waits for.
-	Unconfirmed bool  `json:"unconfirmed,omitempty"`
-	Audit       Audit `json:"audit,omitzero"`
+	Unconfirmed bool     `json:"unconfirmed,omitempty"`
+	Audit       Audit    `json:"audit,omitzero"`
+	Setbacks    Setbacks `json:"setbacks,omitzero"`
+}
+
+// Setbacks tells operators about a replica that is not in sync how its earlier attempts have ended.
+type Setbacks struct {
+	// Count is how often it has been dropped in a row, without staying in sync for long.
+	Count int `json:"count"`
+	// Last is the reason for the latest drop.
+	Last Condition `json:"last"`
+	// Pause is the time from that drop to the next attempt, or 0.
+	Pause time.Duration `json:"pause,omitempty"`
 }
 
 // ReplicaState says how far a replica is trusted.
