@@ -24,6 +24,8 @@ type server struct {
 	// If the latest probes have found the server busy, busy is the time of the first of these probes. Otherwise, it is
 	// zero.
 	busy time.Time
+	// heard is when a probe has last found the server well or busy, or when its checks have begun.
+	heard time.Time
 	// refused is set if Ringmain could not open a connection to the server, and no probe has succeeded since. In this
 	// case, a single failed probe is enough to mark the server as down.
 	refused bool
@@ -53,6 +55,7 @@ func NewDetector(n int, settings Settings, now time.Time, random func() float64)
 	for i := range d.servers {
 		s := &d.servers[i]
 		s.verdict.Since = now
+		s.heard = now
 		// The first probe is at a random time. Otherwise, all proxies could probe all servers at the same moments.
 		s.next = now.Add(time.Duration(random() * float64(settings.Interval)))
 	}
@@ -79,6 +82,11 @@ func (d *Detector) StartDown(server int, reason string) {
 
 // Verdict returns the current state of a server.
 func (d *Detector) Verdict(server int) Verdict { return d.servers[server].verdict }
+
+// Silence returns for how long all probes of a server have failed. One that finds it busy with a script has not failed.
+func (d *Detector) Silence(now time.Time, server int) time.Duration {
+	return now.Sub(d.servers[server].heard)
+}
 
 // Due returns the servers that the caller must probe now. At the end of each probe, the caller must call Probed.
 func (d *Detector) Due(now time.Time) (due []int) {
@@ -129,7 +137,7 @@ func (d *Detector) Replaced(now time.Time, server int, reason string) Verdict {
 	s := &d.servers[server]
 	s.verdict = Verdict{Since: now, Reason: reason}
 	s.next, s.probing, s.refused, s.unproven, s.retired = now, false, false, false, false
-	s.failures, s.successes, s.busy = 0, 0, time.Time{}
+	s.failures, s.successes, s.busy, s.heard = 0, 0, time.Time{}, now
 	return s.verdict
 }
 
@@ -147,6 +155,9 @@ func (d *Detector) ReplacedByUnproven(now time.Time, server int, reason string) 
 func (d *Detector) Probed(now time.Time, server int, o Outcome, slow bool) (Change, bool) {
 	s := &d.servers[server]
 	s.probing = false
+	if o.Kind != Failed {
+		s.heard = now
+	}
 	// The interval begins at the start of a probe, not at its end. So a probe that ends with a timeout does not delay
 	// the next one.
 	s.next = d.nextProbe(s.started)

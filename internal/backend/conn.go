@@ -106,7 +106,12 @@ func (c *Conn) Send(to Receiver, seq uint64, request []byte, mayWrite, slow bool
 // SendQueued is Send for a command between MULTI and EXEC. The server only queues it, so an error is the server's own
 // even if the command calls a script.
 func (c *Conn) SendQueued(to Receiver, seq uint64, request []byte, slow bool) {
-	c.submit(&entry{to: to, seq: seq, slow: slow}, request, nil)
+	c.submit(&entry{to: to, seq: seq, slow: slow, brief: true}, request, nil) // its EXEC says how long the server can be silent
+}
+
+// SendExec is Send for EXEC. brief is set if only scripts can make the transaction slow.
+func (c *Conn) SendExec(to Receiver, seq uint64, request []byte, mayWrite, slow, brief bool) {
+	c.submit(&entry{to: to, seq: seq, mayWrite: mayWrite, slow: slow, brief: brief}, request, nil)
 }
 
 // submit sends a request and its further pieces, unless the connection refuses it. It copies the entry e.
@@ -165,6 +170,9 @@ func (c *Conn) enqueue(e *entry, request []byte) (pending bool) {
 	e.end = c.write(request)
 	c.countSlow(e)
 	c.queue.push(e)
+	if e.mayWrite && !e.keyless {
+		c.passage.afterWrites = c.queue.tail
+	}
 	c.deadlines.added(e.deadline)
 	return true
 }
@@ -380,6 +388,9 @@ func (c *Conn) replyPiece(b []byte, last bool) {
 		}
 		if len(c.errorStart) == 0 {
 			c.countError(e, b)
+		}
+		if e.barrier {
+			c.passage.hasScript = false
 		}
 	}
 	if beginsError && (c.server.opt.Cluster && !e.script || e.blocking) || len(c.errorStart) > 0 { // only the whole error shows whether it is a redirect or an interruption

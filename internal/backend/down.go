@@ -72,23 +72,6 @@ func (s *Server) suspect(refused bool) {
 	}
 }
 
-// If a request can take long, countSlow counts it in Facts.slow. So the health checks do not mark the server as down
-// just because it answers nothing else in the meantime. Requests on the connection for subscriptions also have the long
-// timeout, but do not keep the server from answering other requests. So they are not counted.
-func (c *Conn) countSlow(e *entry) {
-	if e.slow && c.pubSub == nil {
-		e.countedSlow = true
-		c.server.opt.Facts.slow.Add(1)
-	}
-}
-
-func (c *Conn) uncountSlow(e *entry) {
-	if e.countedSlow {
-		e.countedSlow = false
-		c.server.opt.Facts.slow.Add(-1)
-	}
-}
-
 // stop closes the connection for good. Pending requests fail with an error that gives the reason.
 func (c *Conn) stop(reason string) {
 	if c.state == stopped {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"ringmain/internal/ioloop"
 	"ringmain/resp"
 )
 
@@ -29,6 +30,9 @@ type echoLink struct {
 	conn       *PubSubConn
 	subscribed bool
 	refused    bool // the log already says that the replica refuses SSUBSCRIBE
+	// mute is set while the link counts in Facts.mute. muteTimer runs while it has not subscribed.
+	mute      bool
+	muteTimer ioloop.Timer
 }
 
 func (g *gate) openLink(replica Replica) *echoLink {
@@ -36,7 +40,14 @@ func (g *gate) openLink(replica Replica) *echoLink {
 	l.conn = &PubSubConn{conn: newConn(l.server, 2, 0), handler: l, max: maxEcho, pinned: true}
 	l.server.pubSub = l.conn
 	l.conn.open()
+	l.awaitSubscription()
 	return l
+}
+
+func (l *echoLink) close() {
+	l.server.Close()
+	l.stopMuteTimer()
+	l.setMute(false)
 }
 
 // newChild returns a Server for a link or for reads, which only uses the replica's process. The caller must close it.
@@ -79,7 +90,10 @@ func (l *echoLink) Up() {
 }
 
 // Down implements PubSubHandler.
-func (l *echoLink) Down(bool) { l.subscribed = false }
+func (l *echoLink) Down(bool) {
+	l.subscribed = false
+	l.awaitSubscription()
+}
 
 // Unrequested implements PubSubHandler.
 func (l *echoLink) Unrequested([]byte) bool { return false }
@@ -92,6 +106,8 @@ func (l *echoLink) Reply(_ uint64, b []byte, _ bool) {
 	}
 	l.subscribed = true
 	l.refused = false
+	l.stopMuteTimer()
+	l.setMute(false)
 	l.g.subscriptions++
 	if len(l.g.holding) > 0 {
 		l.g.reviewAfter(0)
@@ -128,24 +144,32 @@ func (l *echoLink) probe() {
 
 // Published implements PubSubHandler.
 func (l *echoLink) Published(_ []byte, p *resp.Published) {
-	idText, positionText, _ := bytes.Cut(p.Payload, []byte(":"))
+	l.setMute(false)
+	message, outcome := p.Payload, byte(0)
+	if n := len(message); n > 0 && (message[n-1] == counterRaised || message[n-1] == counterRefused) {
+		message, outcome = message[:n-1], message[n-1]
+	}
+	idText, positionText, _ := bytes.Cut(message, []byte(":"))
 	id, _ := resp.ParseInteger(idText)
 	position, _ := resp.ParseInteger(positionText)
 	if c := l.g.conns[uint64(id)]; c != nil && uint64(position) <= c.queue.tail {
-		c.echoed(l, uint64(position))
+		c.echoed(l, uint64(position), outcome)
 	}
 }
 
 // publish sends a barrier on via. Its echo will confirm the requests before a position on the connection with this id.
-func (g *gate) publish(via *Conn, id, position uint64) {
+func (g *gate) publish(via *Conn, id, position uint64, raises bool) {
 	var buffer [48]byte
 	message := strconv.AppendUint(buffer[:0], id, 10)
 	message = append(message, ':')
 	message = strconv.AppendUint(message, position, 10)
 
-	b := append(g.buffer[:0], "*3\r\n$8\r\nSPUBLISH\r\n"...)
-	b = appendWord(b, g.channel)
-	g.buffer = appendWord(b, message)
+	if raises {
+		g.buffer = g.appendRaise(g.buffer[:0], via, message)
+	} else {
+		b := append(g.buffer[:0], "*3\r\n$8\r\nSPUBLISH\r\n"...)
+		g.buffer = appendWord(appendWord(b, g.channel), message)
+	}
 	via.enqueue(&entry{internal: true, barrier: true}, g.buffer)
 }
 

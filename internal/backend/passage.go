@@ -27,6 +27,10 @@ type passage struct {
 	publishedAt   time.Duration
 	subscriptions uint64
 
+	// afterWrites is the position behind the latest write. hasScript is set once RaiseCounter has been sent, until the server has lost it.
+	afterWrites uint64
+	hasScript   bool
+
 	holds   bool   // Conn.held begins with a reply that may not pass yet
 	arrived uint64 // the requests up to here have been executed, as the held input shows
 	// In Elapsed time: when this reply was first held, and when it was last tried.
@@ -41,6 +45,8 @@ type passage struct {
 type echoPosition struct {
 	link     *echoLink
 	position uint64
+	// The counter was raised behind the requests up to raised, and refused behind those up to refused.
+	raised, refused uint64
 }
 
 // gated reports whether the connection's replies pass the gate.
@@ -57,7 +63,8 @@ func (c *Conn) enterGate(e *entry) {
 	if c.passage.holds {
 		c.deadlines.standStill(c.server.loop.Elapsed())
 	}
-	if len(g.links) > 0 && g.needsEcho(e) && !e.blocking && c.gated() {
+	needsBarrier := len(g.links) > 0 && g.needsEcho(e) || g.Counter != "" && e.mayWrite && !e.keyless
+	if needsBarrier && !e.blocking && c.gated() {
 		g.want(c)
 	}
 }
@@ -85,11 +92,11 @@ func (c *Conn) sendBarrier(g *gate) {
 	p.published = position
 	p.publishedAt = c.server.loop.Elapsed()
 	p.subscriptions = g.subscriptions
-	g.publish(via, p.id, position)
+	g.publish(via, p.id, position, c.mustRaise(g))
 }
 
-// echoed is called when a replica has executed the requests up to a position.
-func (c *Conn) echoed(l *echoLink, position uint64) {
+// echoed is called when a replica has executed the requests up to a position. outcome is counterRaised, counterRefused or 0.
+func (c *Conn) echoed(l *echoLink, position uint64, outcome byte) {
 	p := &c.passage
 	i := slices.IndexFunc(p.echoes, func(e echoPosition) bool { return e.link == l })
 	if i < 0 {
@@ -97,18 +104,30 @@ func (c *Conn) echoed(l *echoLink, position uint64) {
 		i = len(p.echoes)
 		p.echoes = append(p.echoes, echoPosition{link: l})
 	}
-	p.echoes[i].position = max(p.echoes[i].position, position)
+	echo := &p.echoes[i]
+	echo.position = max(echo.position, position)
+	switch outcome {
+	case counterRaised:
+		echo.raised = max(echo.raised, position)
+	case counterRefused:
+		echo.refused = max(echo.refused, position)
+	}
 	c.retryHeld()
 }
 
-// lacking returns a link whose replica has not echoed the request at a position, or nil.
-func (c *Conn) lacking(position uint64) *echoLink {
+// lacking returns a link whose replica has not echoed the request at a position, or nil. If needsRaise is set, the echo must say that the
+// counter was raised, and refused is set if it says the opposite.
+func (c *Conn) lacking(position uint64, needsRaise bool) (lacking *echoLink, refused bool) {
 	for _, l := range c.server.gate.links {
-		if !slices.ContainsFunc(c.passage.echoes, func(e echoPosition) bool { return e.link == l && e.position > position }) {
-			return l
+		var echo echoPosition
+		if i := slices.IndexFunc(c.passage.echoes, func(e echoPosition) bool { return e.link == l }); i >= 0 {
+			echo = c.passage.echoes[i]
+		}
+		if echo.position <= position || needsRaise && echo.raised <= position {
+			return l, needsRaise && echo.refused > position
 		}
 	}
-	return nil
+	return nil, false
 }
 
 // holdsReply is called with all input that has not been passed on. If it begins with a reply that may not pass yet, holdsReply
@@ -147,7 +166,11 @@ func (c *Conn) passes(b []byte, last uint64) (passes bool, lacking *echoLink) {
 			return false, nil
 		}
 		if g.needsEcho(e) {
-			lacking = c.lacking(position)
+			var refused bool
+			if lacking, refused = c.lacking(position, c.needsRaise(position, b)); refused {
+				c.abort(reasonUncounted, nil)
+				return false, nil
+			}
 		}
 		if lacking != nil {
 			return false, lacking
@@ -173,6 +196,13 @@ func (c *Conn) holdAtGate(b []byte, arrived uint64, lacking *echoLink) {
 	if now-p.since >= c.holdLimit() {
 		c.abort(reasonHeld(lacking), nil)
 		return
+	}
+	if lacking != nil && now-p.since >= muteAfter {
+		lacking.setMute(true)
+		if c.overdue > 0 && !lacking.subscribed { // that write also keeps the controller from the server, which must store the drop of the replica
+			c.abort(reasonHeld(lacking), nil)
+			return
+		}
 	}
 	c.keep(b)
 	p.holds = true

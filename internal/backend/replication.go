@@ -1,9 +1,9 @@
 package backend
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"ringmain/internal/ioloop"
@@ -27,6 +27,10 @@ type Replication struct {
 	// RefusesWrites is set while fewer than MinCopies servers are in sync.
 	RefusesWrites bool
 	MinCopies     int
+	// Counter is the key that barriers raise behind writes, or "". See counter.go.
+	Counter string
+	// ScriptSilence is for how long a pending script explains that the server is silent, or 0 if it is like any other slow command.
+	ScriptSilence time.Duration
 }
 
 // Replica is a server process that replicates a primary.
@@ -72,6 +76,7 @@ func (s *Server) Replicate(r *Replication) {
 	}
 	g.followLineage(r)
 	g.Replication = r
+	s.opt.Facts.slow.scriptSilence.Store(int64(r.ScriptSilence))
 	g.await(r.Awaited)
 	g.readFrom(r.Readable)
 	if len(g.holding) > 0 {
@@ -109,6 +114,7 @@ func (s *Server) removeGate() {
 		return
 	}
 	s.gate = nil
+	s.opt.Facts.slow.scriptSilence.Store(0)
 	g.await(nil)
 	g.readFrom(nil)
 	g.reviewAfter(0)
@@ -119,7 +125,7 @@ func (g *gate) await(replicas []Replica) {
 	g.links = slices.DeleteFunc(g.links, func(l *echoLink) bool {
 		stays := slices.Contains(replicas, l.replica)
 		if !stays {
-			l.server.Close()
+			l.close()
 		}
 		return !stays
 	})
@@ -145,7 +151,7 @@ func (g *gate) want(c *Conn) {
 func (g *gate) sendBarriers() {
 	for _, c := range g.wanting {
 		c.passage.wants = false
-		if c.state == ready && len(g.links) > 0 {
+		if c.state == ready && (len(g.links) > 0 || c.mustRaise(g)) {
 			c.sendBarrier(g)
 		}
 	}
@@ -180,7 +186,9 @@ func (g *gate) review() {
 		c.passage.watched = false
 		c.retryHeld()
 	}
-	g.holding = slices.Delete(g.holding, 0, n)
+	if g.holding = slices.Delete(g.holding, 0, n); len(g.holding) == 0 {
+		g.forgetLateEchoes()
+	}
 }
 
 // WriteRefusal returns the error for commands that may write, or nil if the server has enough copies for them.
@@ -199,11 +207,10 @@ func (g *gate) lackOfCopies() string {
 
 // refusesWrite fails a request that may write if the server lacks copies, and reports whether it has done so.
 func (c *Conn) refusesWrite(e *entry, request []byte) bool {
-	if !e.mayWrite || !c.server.gate.RefusesWrites || c.control {
+	if !e.mayWrite || c.control {
 		return false
 	}
-	if changesNoKey(request) {
-		e.keyless = true
+	if e.keyless = changesNoKey(request); e.keyless || !c.server.gate.RefusesWrites {
 		return false
 	}
 	c.refuseWrite(e.to, e.seq)
@@ -221,9 +228,14 @@ func (c *Conn) refuseWrite(to Receiver, seq uint64) {
 // changesNoKey reports whether a request that must not be sent twice leaves all keys alone.
 func changesNoKey(request []byte) bool {
 	words := wordsOf(request)
-	switch strings.ToLower(string(words.next())) {
-	case "publish", "spublish", "script", "config":
-		return true
+	name := words.next()
+	if len(name) < len("script") || len(name) > len("spublish") { // most writes, quickly
+		return false
+	}
+	for _, keyless := range [...]string{"publish", "spublish", "script", "config"} {
+		if len(name) == len(keyless) && bytes.EqualFold(name, []byte(keyless)) {
+			return true
+		}
 	}
 	return false
 }

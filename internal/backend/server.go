@@ -128,9 +128,9 @@ type Facts struct {
 	// connected is the number of connections to the server that can carry writes, on all loops. It includes connections whose
 	// handshake is nearly complete.
 	connected atomic.Int32
-	// slow is the number of pending requests that can take long, on all loops.
-	slow     atomic.Int64
-	problems problems
+	slow      slowRequests
+	mute      muteReplicas
+	problems  problems
 	// faultyCommands has the commands that did not get exactly one reply, so that each is logged once.
 	faultyCommands problems
 	lacks          lacks
@@ -168,10 +168,6 @@ func (f *Facts) Reset() {
 
 // SetDatabases stores the number of databases of the server.
 func (f *Facts) SetDatabases(n int) { f.databases.Store(int32(n)) }
-
-// Slow reports whether any pending request can take long. While the server executes such a request, it may not answer
-// others.
-func (f *Facts) Slow() bool { return f.slow.Load() > 0 }
 
 // Server has the connections of one event loop to one server. Only this loop may use it.
 type Server struct {

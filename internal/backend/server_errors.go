@@ -102,7 +102,8 @@ func (s *Server) connectFailure(address, reason string, cause error) *Failure {
 		f.Denied = servesOthers && f.Rebuffed && (reason == reasonClosed || errors.Is(cause, ioloop.ErrTLS))
 		return f
 	}
-	f.Rebuffed = !strings.HasPrefix(r.text, "BUSY ")
+	f.Busy = strings.HasPrefix(r.text, "BUSY ")
+	f.Rebuffed = !f.Busy
 	f.Denied, f.Full = servesOthers, strings.HasPrefix(r.text, tooManyClients)
 	lacksDatabase := strings.HasPrefix(r.command, "SELECT ") && (strings.HasPrefix(r.text, "ERR ") || strings.HasPrefix(r.text, "NOPERM "))
 	if lacksDatabase && (s.opt.Cluster || s.opt.Facts.Cluster()) { // CLUSTERDOWN would make the client try again

@@ -101,7 +101,7 @@ func (c *Conn) withCause(w metric.Wait) metric.Wait {
 		w.Cause = metric.WaitReply
 	default:
 		w.Cause = metric.WaitPermit
-		if l := c.lacking(c.passage.arrived - 1); l != nil && !c.server.lacksPermit() {
+		if l, _ := c.lacking(c.passage.arrived-1, false); l != nil && !c.server.lacksPermit() {
 			w.Cause, w.Replica = metric.WaitReplica, l.replica.Address
 		}
 	}

@@ -76,8 +76,10 @@ func newChecks(p *pool) *checks {
 		Slots:    n,
 		Address:  func(slot int) string { return p.Layout().Slots[slot].Address },
 		Probe:    h.probe,
-		Slow:     func(slot int) bool { return p.Options[slot].Facts.Slow() },
-		Changed:  func(c health.Change) { h.changed(p.watching.ctx, c.Server, c.Verdict) },
+		Slow: func(slot int) bool { // on the goroutine that owns the detector
+			return detector.Silence(p.all.world.Now(), slot) < p.Options[slot].Facts.Excuse(time.Duration(p.Config().Timeouts.Slow))
+		},
+		Changed: func(c health.Change) { h.changed(p.watching.ctx, c.Server, c.Verdict) },
 	})
 	return h
 }

@@ -135,7 +135,8 @@ func (x *execution) SendAgain(conn *backend.Conn) {
 			conn.SendQueued(x, uint64(i)+1, tx.Request(&q), tx.Slow)
 		}
 	}
-	conn.Send(x, x.execNumber, session.RequestExec, tx.Writes, tx.Slow)
+	hasSlowCommand := slices.ContainsFunc(tx.Queued, func(q Queued) bool { return q.Cmd.Slow && q.script == nil })
+	conn.SendExec(x, x.execNumber, session.RequestExec, tx.Writes, tx.Slow, !hasSlowCommand)
 }
 
 // Reply implements backend.Receiver.
