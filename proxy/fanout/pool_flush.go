@@ -21,14 +21,17 @@ const Marker = locate.Reserved + "marker"
 // servers (see "notice" in the glossary).
 const Notice = locate.Reserved + "plan"
 
+// Counter and Format are further keys of a node with replicas, in database 0: its write counter, and the statement of its format.
+const Counter, Format = locate.Reserved + "writes", locate.Reserved + "format"
+
 // FlushHome is the script that executes FLUSHALL or FLUSHDB on a server of a managed pool. ARGV[1] is the number
 // of the refuge or 0, and the rest of ARGV is the command. For clients, keys in the refuge belong to database 0, so FLUSHDB
-// empties the refuge and database 0. The first two KEYS are Marker and Notice, which the script keeps. The others
-// are a fleet's records, in which it leaves the reason why they are gone.
+// empties the refuge and database 0. The first four KEYS are Marker, Notice, Counter and Format, which the script keeps.
+// The others are a fleet's records, in which it leaves the reason why they are gone.
 const FlushHome = `redis.call('SELECT', ARGV[1])
 local kept = {}
 for i, key in ipairs(KEYS) do
-  if i <= 2 then kept[i] = redis.call('GET', key) else kept[i] = redis.call('EXISTS', key) == 1 and '` + record.Flushed + `' end
+  if i <= 4 then kept[i] = redis.call('GET', key) else kept[i] = redis.call('EXISTS', key) == 1 and '` + record.Flushed + `' end
 end
 redis.call(unpack(ARGV, 2))
 if ARGV[2] == 'FLUSHDB' then
@@ -83,7 +86,7 @@ func validFlush(args [][]byte) bool {
 
 // ownKeys returns the keys that Ringmain itself can have in a refuge.
 func ownKeys(s *session.Session) []string {
-	return append([]string{Marker, Notice}, s.Servers().RecordKeys(s.Scope())...)
+	return append([]string{Marker, Notice, Counter, Format}, s.Servers().RecordKeys(s.Scope())...)
 }
 
 // flushAt sends a request to all servers that must be emptied. The request is a FLUSHALL, a FLUSHDB, or an EVAL of

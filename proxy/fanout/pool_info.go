@@ -21,10 +21,13 @@ func Info(s *session.Session, seq uint64, cmd *command.Command, view *local.View
 		if places.Refuge != 0 && s.Options(places.First).Permit != nil { // several proxies reroute
 			view.Totals.RefugeKeys = int64(2 + len(s.Servers().RecordKeys(scope))) // Marker, Notice and the records
 		}
-		view.Totals.HomeKeys = int64(keepingOf(s).OwnKeys)
 		refugeInUse := map[int32]bool{}
 		snapshot.EachRefugeOf(scope, func(p router.Place) { refugeInUse[p.Server] = true })
 		for i := range parts {
+			view.Totals.HomeKeys = int64(keepingOf(s).OwnKeys)
+			if s.Servers().Server(places.Place(i).Server).CountsWrites() {
+				view.Totals.HomeKeys += 2 // Counter and Format
+			}
 			view.Totals.Add(parts[i].Node, parts[i].Reply, refugeInUse[places.Place(i).Server])
 		}
 		return reply()

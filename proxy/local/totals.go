@@ -15,7 +15,7 @@ type Totals struct {
 	// RefugeKeys is how many keys Ringmain itself has stored in each refuge. Clients do not see these keys, so Totals does
 	// not count them.
 	RefugeKeys int64
-	// HomeKeys is the number of Ringmain's own keys in database 0 of each server.
+	// HomeKeys is the number of Ringmain's own keys in database 0 of the server that is added next.
 	HomeKeys int64
 
 	ownDatabase int      // the only database that clients see, or 0, see NewTotals
