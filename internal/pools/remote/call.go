@@ -71,6 +71,16 @@ func (ask Asker) Do(args ...string) error {
 // Text sends a command whose reply is a string or null.
 func (ask Asker) Text(args ...string) (string, error) { return ask.Call(args).Text() }
 
+// Integer sends a command whose reply is a number.
+func (ask Asker) Integer(args ...string) (int64, error) {
+	reply, err := ask.Call(args).Result()
+	n, ok := resp.Integer(reply)
+	if err == nil && !ok {
+		err = fmt.Errorf("%s: %w", args[0], ErrReply)
+	}
+	return n, err
+}
+
 func (ask Asker) Call(args []string) *Call {
 	sent := &Call{Args: args}
 	sent.Reply, sent.Err = ask(args...)

@@ -9,12 +9,15 @@ func DataName(incarnation string, moved uint64) string {
 	return incarnation + "@" + strconv.FormatUint(moved, 10)
 }
 
-// The connections on which the proxies of a fleet only read are named NamePrefix + NoticesName if they read notices, and
-// otherwise NamePrefix + FollowerName. Releases without records use FollowerName for both, by which they are recognised.
+// The connections on which the proxies of a fleet only read are named NamePrefix + FollowerName. For notices, 0.2.0 also uses that,
+// 0.3.0 and 0.4.0 use NamePrefix + NoticesName, and later releases PlansName. So the name shows what a follower can do.
 const (
 	FollowerName = "follower"
 	NoticesName  = "notices"
 )
+
+// PlansName states the latest format that the proxy knows. To all releases, it is a claim without slots, and further slots can follow.
+const PlansName = ClaimPrefix + "format-3"
 
 // ControlName is the part after NamePrefix in the names of a coordinator's connections.
 func ControlName(term uint64) string { return ControlPrefix + strconv.FormatUint(term, 10) }

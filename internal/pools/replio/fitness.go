@@ -51,11 +51,16 @@ var failoverCommands = [][]string{
 }
 
 func lacksCommand(ask remote.Asker) (state.Condition, error) {
+	return lacksOneOf(ask, failoverCommands)
+}
+
+// lacksOneOf returns a condition if the server would refuse one of some commands.
+func lacksOneOf(ask remote.Asker, commands [][]string) (state.Condition, error) {
 	user, err := ask.Text("ACL", "WHOAMI")
 	if err != nil {
 		return state.Condition{}, err
 	}
-	for _, command := range failoverCommands {
+	for _, command := range commands {
 		answer, err := ask.Text(append([]string{"ACL", "DRYRUN", user}, command...)...)
 		if remote.IsReplyError(err) && strings.Contains(err.Error(), "not found") {
 			return state.Condition{Code: state.LacksCommand, Name: command[0]}, nil

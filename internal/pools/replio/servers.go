@@ -72,6 +72,10 @@ func (s *Servers) Do(ctx context.Context, op replset.Op) (r replset.Result) {
 		r.Err = release(ask, s.at(ctx, op.Primary), op.Replica)
 	case replset.CatchUp:
 		r.Err = s.catchUp(ctx, op.Replica, &op.Primary, s.Now().Add(op.Within))
+	case replset.CheckCounter:
+		r = checkCounter(ask, op)
+	case replset.BeginCounter:
+		r = s.beginCounter(ask, op)
 	case replset.FindSettings:
 		r.Settings, r.Err = findSettings(ask, s.Shared())
 	case replset.ShareSettings:

@@ -2,6 +2,7 @@ package replio
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -33,7 +34,8 @@ func poll(ask remote.Asker, address string) replset.Status {
 		Linked:         info.Text("master_link_status") == "up",
 		Syncing:        info.Number("master_sync_in_progress") == 1,
 		NeverLinked:    info.Text("master_link_down_since_seconds") == "-1",
-		Followers:      int(info.Number("connected_slaves")),
+		Followers:      countFollowers(info),
+		FullCopies:     info.Number("sync_full"),
 		ReplID:         info.Text("master_replid"),
 		PreviousReplID: info.Text("master_replid2"),
 		Offset:         info.Number("master_repl_offset"),
@@ -53,6 +55,19 @@ func poll(ask remote.Asker, address string) replset.Status {
 	return s
 }
 
+// maxAckAge is how long ago a replica whose link works can have confirmed its offset, in whole seconds. It does so once a second.
+const maxAckAge = 2
+
+// countFollowers returns Status.Followers. A primary lists a replica whose link is silent until its repl-timeout.
+func countFollowers(info serverinfo.Info) (n int) {
+	for _, replica := range info.Replicas() {
+		if replica.Lag <= maxAckAge {
+			n++
+		}
+	}
+	return n
+}
+
 // inspect asks a server for its whole status, except whether it announces its stop.
 func inspect(ask remote.Asker, address string) replset.Status {
 	s := poll(ask, address)
@@ -60,6 +75,12 @@ func inspect(ask remote.Asker, address string) replset.Status {
 		return s
 	}
 	if err := readData(ask, &s); err != nil {
+		return failed(address, err)
+	}
+	err := ask.Do("PING")
+	if refusal, isReply := errors.AsType[remote.ReplyError](err); isReply {
+		s.CannotSave = strings.HasPrefix(string(refusal), "MISCONF ")
+	} else if err != nil {
 		return failed(address, err)
 	}
 	if again := poll(ask, address); again.RunID != s.RunID {
@@ -90,11 +111,20 @@ func (s *Servers) announcesStop(ask remote.Asker) bool {
 	return value == state.StopValue
 }
 
-// readData sets the fields Marker, Keys and Counters.Reset.
+// readData sets the fields Marker, Keys, Writes and Counters.Reset.
 func readData(ask remote.Asker, s *replset.Status) error {
 	text, err := ask.Text("GET", state.MarkerKey)
 	if err != nil {
 		return err
+	}
+	countingKeys, err := ask.Integer(append([]string{"EXISTS"}, state.CountingKeys...)...) // first, so that no client's key counts as one
+	if err != nil {
+		return err
+	}
+	if countingKeys > 0 {
+		if s.Writes, err = readCounter(ask); err != nil {
+			return err
+		}
 	}
 	var info string
 	hasNotice, err := remote.AroundNotice(func() (string, error) { return ask.Text("GET", state.NoticeKey) }, func(bool) (err error) {
@@ -105,7 +135,7 @@ func readData(ask remote.Asker, s *replset.Status) error {
 		return err
 	}
 	s.Counters.Reset = resetIn(serverinfo.Info(info))
-	s.Keys = serverinfo.Info(info).AllKeys()
+	s.Keys = serverinfo.Info(info).AllKeys() - countingKeys
 	if m, ok := state.ParseMarker(text); ok {
 		s.Keys--
 		if !m.Retired {

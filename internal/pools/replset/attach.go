@@ -18,8 +18,12 @@ func (n *Node) tendOut(entry state.Replica, primary *Status) {
 	if n.now.Before(w.retry) || n.leaves(entry) {
 		return
 	}
+	isRebuild := n.processToRebuild(entry.Address) != ""
 	n.attach(entry, primary, func(next state.Replica) {
-		*w = watch{retry: n.now.Add(n.view.AttachInterval)}
+		*w = watch{retry: n.now.Add(n.view.AttachInterval), fullCopies: primary.FullCopies}
+		if isRebuild {
+			n.endRebuild(next)
+		}
 		if next == entry {
 			return
 		}
@@ -40,12 +44,14 @@ type attachment struct {
 	found, primary *Status
 	// unread is the error of the server's review.
 	unread error
-	then   func(state.Replica)
+	// rebuilt is the result of Node.processToRebuild at the beginning.
+	rebuilt string
+	then    func(state.Replica)
 }
 
 // attach makes a server that is out follow the primary, and calls then with its next entry.
 func (n *Node) attach(entry state.Replica, primary *Status, then func(state.Replica)) {
-	a := &attachment{n: n, entry: entry, primary: primary, then: then}
+	a := &attachment{n: n, entry: entry, primary: primary, rebuilt: n.processToRebuild(entry.Address), then: then}
 	n.ask(Inspect{Address: entry.Address}, a.inspected)
 }
 
@@ -61,11 +67,13 @@ func (a *attachment) inspected(r Result) {
 func (a *attachment) reviewed(err error) {
 	n := a.n
 	a.unread = err
-	switch why := n.objectionToOverwriting(a.entry, a.found, a.primary); {
+	why := n.objectionToOverwriting(a.entry, a.found, a.primary)
+	if a.isRebuild() && yieldsToRebuild(why) {
+		why = state.Condition{}
+	}
+	switch why = cmp.Or(why, a.objectionToServing()); {
 	case !why.IsZero():
 		a.staysOut(why)
-	case a.found.AnnouncesStop:
-		a.staysOut(state.Condition{Code: state.AboutToStop})
 	case a.mayGetEarlierCopy():
 		n.ask(Promote{Address: a.found.Address}, a.inspected)
 	default:
@@ -73,10 +81,35 @@ func (a *attachment) reviewed(err error) {
 	}
 }
 
+func (a *attachment) isRebuild() bool { return a.rebuilt == a.found.RunID }
+
+// objectionToServing returns why the server would soon be dropped again, or zero.
+func (a *attachment) objectionToServing() state.Condition {
+	n, address, last := a.n, a.found.Address, a.entry.Setbacks.Last
+	switch {
+	case a.found.AnnouncesStop:
+		return state.Condition{Code: state.AboutToStop}
+	case a.found.CannotSave: // it would exit at its first write
+		return state.Condition{Code: state.CannotSave}
+	case n.Traits(address).HasAllClients:
+		return state.Condition{Code: state.TooManyClients}
+	case slices.Contains(n.view.Missed, address):
+		return state.Condition{Code: state.EchoesMissing}
+	case backsOff(last) && a.mustPause() && !(last.Code == state.EchoesMissing && n.record.RefusesWrites()):
+		return last
+	}
+	return state.Condition{}
+}
+
+// mustPause reports whether the server's next attempt is not due yet.
+func (a *attachment) mustPause() bool {
+	return !a.isRebuild() && a.n.profileOf(a.found.Address).relapses.delays(a.found.RunID, a.n.now)
+}
+
 // mayGetEarlierCopy reports whether an empty replica may still get a full copy from a primary that has been restarted since. That could
 // have the only copies of some writes, so the replica must give its link up before its emptiness counts.
 func (a *attachment) mayGetEarlierCopy() bool {
-	return a.entry.Diverged && a.found.IsReplica && !a.found.follows(a.primary)
+	return a.entry.Diverged && a.found.IsReplica && !a.found.follows(a.primary) && !a.isRebuild()
 }
 
 // vetted brings the server's audit up to date, and decides whether it needs a full copy.
@@ -98,6 +131,9 @@ func (a *attachment) vetted(r Result) {
 	audit.MaySkip = traits.MaySkip(own, source)
 	// A replica that writes need keeps a possible gap, rather than stay out for a copy that might not load.
 	keepsGap := !dropsForGap(n.record, a.entry) && traits.CannotLoad(own, source, true) != ""
+	if a.isRebuild() { // only a gap rules out a partial resync
+		audit.Gap, keepsGap = cmp.Or(audit.Gap, state.GapPossible), false
+	}
 	resumes := a.found.canResume(a.primary) && (audit.Gap == state.NoGap || keepsGap)
 	audit.Copying = audit.Gap != state.NoGap && !resumes
 	if resumes {
@@ -107,7 +143,7 @@ func (a *attachment) vetted(r Result) {
 	switch harm := traits.CannotLoad(own, source, r.UsesModules || audit.Gap == state.GapSkipped); {
 	case harm != "":
 		a.forbidCopy(state.Condition{Code: state.IncompatibleCopy, Gap: audit.Gap, Detail: harm})
-	case audit.Gap != state.NoGap && n.profileOf(a.found.Address).relapses.delays(a.found.RunID, n.now):
+	case audit.Gap != state.NoGap && a.mustPause():
 		a.staysOut(state.Condition{Code: state.GapAgain, Gap: audit.Gap})
 	default:
 		a.link()
@@ -160,7 +196,7 @@ func (a *attachment) linked(r Result) {
 	audit.RunID = a.found.RunID
 	audit.Counters = r.Status.Counters
 	audit.Reset = a.found.Counters.Reset
-	a.then(state.Replica{Address: a.entry.Address, State: state.ReplicaJoining, RunID: a.found.RunID, Audit: audit})
+	a.then(state.Replica{Address: a.entry.Address, State: state.ReplicaJoining, RunID: a.found.RunID, Audit: audit, Setbacks: a.entry.Setbacks})
 }
 
 func (a *attachment) fails(err error) {
@@ -193,8 +229,10 @@ func (n *Node) objectionToOverwriting(entry state.Replica, found, primary *Statu
 		return state.Condition{}
 	case found.record() != nil && found.record().Term > n.record.Term:
 		return choice(state.HasLaterTerm)
+	case entry.Diverged && found.progress().IsWithin(entry.Fork):
+		return state.Condition{}
 	case entry.Diverged && entry.Audit.Gap.IsProven():
-		return state.Condition{Code: state.DivergedWithGap, Other: primary.Address, Gap: entry.Audit.Gap}
+		return state.Condition{Code: state.DivergedWithGap, Address: found.Address, Keys: found.Keys, Other: primary.Address, Gap: entry.Audit.Gap}
 	case entry.Diverged, entry.New && found.Marker != nil && !n.record.HasAllWritesOf(found.Marker.RunID):
 		return choice(state.Diverged)
 	}

@@ -43,6 +43,8 @@ func (b *ballot) elect() outcome {
 	candidate := b.candidate()
 	mayPromote := candidate != nil && b.proven && !b.record.HasUnconfirmed()
 	switch {
+	case primary != nil && candidate != nil && b.replacesUnwritable(primary, candidate):
+		return outcome{winner: candidate, lossless: true}
 	case primary != nil && !(b.avoid && mayPromote):
 		return outcome{winner: primary, same: true, lossless: true}
 	case mayPromote:
@@ -51,6 +53,13 @@ func (b *ballot) elect() outcome {
 		return b.electUnproven(candidate)
 	}
 	return b.electRestarted()
+}
+
+// replacesUnwritable reports whether a candidate takes over because the primary cannot store its marker. A primary that still runs has the
+// latest record of its term, and the other servers would tell of a later one.
+func (b *ballot) replacesUnwritable(primary, candidate *Status) bool {
+	isCurrent := b.proven && !b.record.HasUnconfirmed() || primary.record() != nil && b.silent(anyServer) == nil
+	return primary.CannotSave && !candidate.CannotSave && isCurrent
 }
 
 // find returns the first server that answers and meets a condition, or nil.
@@ -95,19 +104,22 @@ func (s *Status) isAhead(other *Status) bool {
 	case other.Marker.IsLaterThan(s.Marker), s.record() == nil:
 		return false
 	}
+	if order, _ := s.progress().Compare(other.progress()); order != 0 {
+		return order > 0
+	}
 	theirs := other.position(s.record().ReplID)
 	return theirs >= 0 && s.position(s.record().ReplID) > theirs
 }
 
 // isCoveredBy reports whether a server is known to have no write that another one lacks. Markers are rare in the stream, so equal ones
-// prove nothing, and an append-only file has no offset.
+// need the write counter, or offsets, which an append-only file lacks.
 func (s *Status) isCoveredBy(other *Status) bool {
 	switch {
 	case s.Keys == 0:
 		return true
 	case s.Marker == nil || other.Marker == nil, s.Marker.IsLaterThan(other.Marker):
 		return false
-	case other.Marker.IsLaterThan(s.Marker):
+	case other.Marker.IsLaterThan(s.Marker), s.progress().IsWithin(other.progress()):
 		return true
 	}
 	return slices.ContainsFunc([]string{other.ReplID, other.PreviousReplID}, func(id string) bool {
@@ -138,10 +150,29 @@ func (b *ballot) electUnproven(candidate *Status) outcome {
 	}
 	// If the primary's data is still there, and no newer than the replica's, then nothing better exists.
 	primary := b.find(func(s *Status) bool { return b.record.Replica(s.Address).State == "" })
-	if primary != nil && primary.Marker != nil && !primary.isAhead(candidate) {
-		return outcome{winner: candidate}
+	switch {
+	case primary == nil || primary.Marker == nil:
+	case !primary.isAhead(candidate):
+		return outcome{winner: b.furthestBeyond(candidate)}
+	case b.counts() && candidate.isCoveredBy(primary):
+		return outcome{winner: b.furthestBeyond(primary)}
 	}
 	return outcome{waits: state.UnprovenReplica, choice: candidate}
+}
+
+// counts reports whether the node's copies can be ordered by their write counters.
+func (b *ballot) counts() bool { return b.record.Counting == state.CountOrders }
+
+// furthestBeyond returns the server that has all writes of best and the most beyond these, which may be best. A replica that was not in sync
+// can have followed for longer than the primary's file shows. One that could have skipped commands has a counter that proves nothing.
+func (b *ballot) furthestBeyond(best *Status) *Status {
+	leads := func(s *Status) bool {
+		entry := b.record.Replica(s.Address)
+		isWhole := entry.State == "" || entry.Audit.RunID != "" && !entry.Audit.MaySkip && !hasGap(b.record, s)
+		order, _ := s.progress().Compare(best.progress())
+		return b.counts() && order > 0 && s.progress().Primary == best.progress().Primary && isWhole && !entry.Diverged && !entry.New
+	}
+	return cmp.Or(b.furthest(leads), best)
 }
 
 // electRestarted is for a node in which no process with all acknowledged writes is known to run.
@@ -176,6 +207,7 @@ func (b *ballot) electRestarted() outcome {
 	case best.isEmpty() && withKeys != nil:
 		return outcome{waits: state.PrimaryEmptied, choice: withKeys}
 	}
+	best = b.furthestBeyond(best)
 	// A replica in sync has another stream than the record knows if a failover has left no marker. The primary can be a replica then.
 	runsAhead := func(s *Status) bool {
 		entry := b.record.Replica(s.Address)
@@ -248,8 +280,22 @@ func (b *ballot) mayBeAhead(address string, winner *Status) bool {
 		awaitsCopy := found.IsReplica && found.Keys == 0 // the former primary may have sent it before its end
 		return awaitsCopy || !found.isCoveredBy(winner)
 	}
-	// The winner has all of a replica that was out when it saved its data, unless that one has been attached since.
+	if b.counts() { // its fork will tell
+		return true
+	}
+	// The winner has all of a replica that was out when it saved its data, unless that one has been attached since, or has gone on following.
 	return winner.record() == nil || b.record.IsLaterThan(winner.record()) || b.record.Replica(address).State != state.ReplicaOut
+}
+
+// forkOf returns Replica.Fork for the server at an address, for which mayBeAhead holds.
+func (b *ballot) forkOf(address string, winner *Status) state.Progress {
+	switch r := winner.record(); {
+	case r == nil || !b.counts():
+		return state.Progress{}
+	case r.Replica(address).Diverged:
+		return r.Replica(address).Fork
+	}
+	return winner.progress()
 }
 
 // latestRecord returns the latest marker of the servers, or nil if that has no record. A primary that still runs knows its own best.

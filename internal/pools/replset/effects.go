@@ -158,6 +158,15 @@ type (
 		Primary Status
 		Within  time.Duration
 	}
+	// CheckCounter sets Result.Counts if a primary has a write counter that orders copies, and states its format. If Vets is set, it
+	// first sets Result.Unfit if the account may not raise the counter.
+	CheckCounter struct {
+		Primary string
+		Vets    bool
+	}
+	// BeginCounter gives a primary what CheckCounter looks for. It leaves a counter alone that has begun. If the server refuses, it sets
+	// Result.Unfit.
+	BeginCounter struct{ Primary, RunID string }
 	// FindSettings sets Result.Settings.
 	FindSettings struct{ Primary string }
 	// ShareSettings is FindSettings, and then gives a replica the primary's values of these settings and of those in Known, except for
@@ -194,5 +203,7 @@ func (o Attach) Server() string        { return o.Replica.Address }
 func (o Promote) Server() string       { return o.Address }
 func (o Release) Server() string       { return o.Replica }
 func (o CatchUp) Server() string       { return o.Replica.Address }
+func (o CheckCounter) Server() string  { return o.Primary }
+func (o BeginCounter) Server() string  { return o.Primary }
 func (o FindSettings) Server() string  { return o.Primary }
 func (o ShareSettings) Server() string { return o.Replica }

@@ -27,6 +27,8 @@ func (n *Node) holdElection() {
 			n.entry = n.entry.WithPrimary(found.winner.Address)
 			n.publish()
 			n.comeBack(false)
+		case found.winner.IsReplica && !mayBePromoted(n.record, found.winner) && n.forced == "":
+			n.detach(found.winner.Address, func(*Status) { n.awaitElection() }) // it can still get writes until then, or a full copy
 		case found.lossless || found.winner.IsReplica || n.forced != "":
 			n.change(func(r *state.Replication) { r.Candidate = found.winner.Address })
 			n.log(slog.LevelWarn, "a replica becomes the primary", "replica", found.winner.Address)

@@ -34,10 +34,14 @@ type View struct {
 	Down state.Condition
 	// Reached has the replicas that most proxies of a fleet reach, even if the coordinator does not.
 	Reached []string
+	// Missed has the replicas whose echoes or notices most proxies do not get.
+	Missed []string
 
 	// MinCopies and Readable are the settings for the fields of state.Replication with these names.
 	MinCopies int
 	Readable  bool
+	// Counts is set if the pool's format allows a write counter.
+	Counts bool
 	// PollInterval is the time from one poll of the primary to the next, and from one election to the next.
 	PollInterval time.Duration
 	// AttachInterval is the pause between two attempts to attach a replica.
@@ -66,8 +70,8 @@ type Result struct {
 	Settings []string
 	// Effective is the time from which no proxy has a permit from an earlier plan.
 	Effective time.Time
-	// UsesModules, Shielded and Skipped belong to Vet, Attach and Disarm.
-	UsesModules, Shielded, Skipped bool
+	// UsesModules, Shielded, Skipped and Counts belong to Vet, Attach, Disarm and CheckCounter.
+	UsesModules, Shielded, Skipped, Counts bool
 }
 
 // ProcessChanged says that a connection for clients has reached another process than the primary's.
@@ -85,6 +89,13 @@ type Order struct {
 	state.Failover
 	// Among has the servers that may become the primary in a switchover, or is nil for all.
 	Among []string
+}
+
+// Rebuild gives the replica at an address a full copy, even if it may have writes that the primary lacks. The Answer comes when the copy
+// has begun.
+type Rebuild struct {
+	Ticket  Ticket
+	Address string
 }
 
 // SetReplicas gives a node in use other replicas. Those that leave are dropped and detached first, and keep their data.
@@ -122,6 +133,7 @@ func (Reply) event()          {}
 func (ProcessChanged) event() {}
 func (TakenOut) event()       {}
 func (Order) event()          {}
+func (Rebuild) event()        {}
 func (SetReplicas) event()    {}
 func (Withdraw) event()       {}
 func (Locate) event()         {}

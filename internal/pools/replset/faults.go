@@ -13,6 +13,10 @@ const (
 	maxLag = 2 * time.Second
 	// linkTime is how long a replica may need to connect, including the delay before a full copy.
 	linkTime = 20 * time.Second
+	// missTime is how long proxies may report that they miss a replica, while its primary answers.
+	missTime = time.Second
+	// copiesPerAttempt is how many full copies a replica may begin before it is dropped, and has to pause.
+	copiesPerAttempt = 2
 	// reconnectTime is how long a replica may fail to answer, because it may only have closed one connection.
 	reconnectTime = 50 * time.Millisecond
 )
@@ -35,11 +39,21 @@ var dropRules = []struct {
 	{state.FollowsFormer, func(e *evidence) bool { return e.found.Upstream != e.primary.Address && e.node.Has(e.found.Upstream) }},
 	{state.LinkLost, func(e *evidence) bool { return e.entry.IsAwaited() && !e.found.follows(e.primary) }},
 	{state.Lagging, func(e *evidence) bool { return e.entry.IsAwaited() && e.behindFor > maxLag }},
+	{state.EchoesMissing, func(e *evidence) bool { return e.entry.IsAwaited() && e.missedFor >= missTime }},
+	{state.CopyFails, func(e *evidence) bool { // the primary does not tell which replica has asked
+		return !e.entry.IsAwaited() && !e.found.follows(e.primary) && e.fullCopies > int64(copiesPerAttempt*len(e.record.Replicas))
+	}},
 	{state.CannotLoadCopy, func(e *evidence) bool {
 		return !e.found.canResume(e.primary) && traits.RejectsFullCopy(e.own, e.source)
 	}},
 	{state.CannotConnect, func(e *evidence) bool { return e.failingFor > linkTime }},
 	{state.AboutToStop, func(e *evidence) bool { return e.found.AnnouncesStop }},
+}
+
+// backsOff reports whether a replica that is dropped for a reason again and again must pause in between, because each attempt makes
+// clients wait, or the primary fork. A gap has this effect, too.
+func backsOff(why state.Condition) bool {
+	return why.Code == state.EchoesMissing || why.Code == state.CopyFails
 }
 
 // evidence is all that dropRules may look at.
@@ -58,6 +72,10 @@ type evidence struct {
 	behindFor time.Duration
 	// failingFor is how long it has neither followed the primary, nor got the full copy that it needs to join.
 	failingFor time.Duration
+	// missedFor is how long it has been in View.Missed while the primary has answered. A primary that hangs stops the echoes, too.
+	missedFor time.Duration
+	// fullCopies counts those that the primary has been asked for since the replica was attached.
+	fullCopies int64
 }
 
 // gatherEvidence updates the watch of a replica with what it has said at the time polled.
@@ -86,6 +104,18 @@ func (n *Node) gatherEvidence(entry state.Replica, found *Status, l look, polled
 	default:
 		e.failingFor = polled.Sub(w.failing)
 	}
+	switch {
+	case !slices.Contains(n.view.Missed, entry.Address):
+		w.missed = time.Time{}
+	case w.missed.IsZero() || w.missed.Before(n.answersSince):
+		w.missed = l.asked
+	default:
+		e.missedFor = l.asked.Sub(w.missed)
+	}
+	if w.retry.IsZero() && w.fullCopies == 0 { // it was attached in another phase, or by another controller
+		w.fullCopies = l.primary.FullCopies
+	}
+	e.fullCopies = l.primary.FullCopies - w.fullCopies
 	return e
 }
 
@@ -106,7 +136,7 @@ func (e *evidence) condition(code state.Code) state.Condition {
 		return e.found.trouble()
 	case state.Lagging:
 		return state.Condition{Code: code, Detail: maxLag.String()}
-	case state.CannotConnect:
+	case state.CannotConnect, state.CopyFails:
 		return state.Condition{Code: code, Address: e.primary.Address}
 	}
 	return state.Condition{Code: code}

@@ -60,6 +60,7 @@ func (n *Node) storeReplicas() {
 			err = fmt.Errorf("node %q: %w", n.view.Name, err)
 		}
 		n.endRelisting(err)
+		n.abandonRebuilds()
 		if n.entry.Replicas == "" {
 			n.enter(Retired)
 		}

@@ -56,6 +56,13 @@ type Node struct {
 	stopFrom time.Time
 	// relisting is nil unless a SetReplicas has no answer yet.
 	relisting *relisting
+	// rebuilds has the events Rebuild that have no answer yet.
+	rebuilds []rebuild
+	// counter is about the primary in use. answersSince is the time from which it has answered each poll promptly.
+	counter      counterWatch
+	answersSince time.Time
+	// replacements spaces out the failovers from primaries that cannot save.
+	replacements replacements
 	// foundReplica is set if Locate has chosen a server that is still a replica.
 	foundReplica bool
 }
@@ -86,6 +93,8 @@ func (n *Node) Step(now time.Time, event Event) []Effect {
 		n.takenOut()
 	case Order:
 		n.takeOrder(e)
+	case Rebuild:
+		n.takeRebuild(e)
 	case SetReplicas:
 		n.setReplicas(e)
 	case Withdraw:
@@ -111,6 +120,7 @@ func (n *Node) enter(phase Phase) {
 	n.abandonEdits()
 	n.abandonRelisting()
 	n.abandonOrder()
+	n.abandonRebuilds()
 }
 
 // Phase returns the present phase.

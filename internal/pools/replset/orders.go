@@ -24,6 +24,8 @@ type order struct {
 	Order
 	// surveyed is set once all servers have been asked for a forced failover. deferred is set while it waits for the end of a phase.
 	surveyed, deferred bool
+	// primaryFault is why the primary can take no part in a forced failover by that survey, or zero.
+	primaryFault state.Condition
 	// begun is set once the checks have passed. The end of the failover then answers it.
 	begun bool
 }
@@ -103,7 +105,11 @@ func (n *Node) chooseCandidate() {
 			return
 		}
 		n.order.begun = true
-		n.switchOver(candidate)
+		if n.Traits(n.entry.Address).StopsWrites {
+			n.replaceUnwritable(candidate)
+		} else {
+			n.switchOver(candidate)
+		}
 	})
 }
 
@@ -232,6 +238,8 @@ func (n *Node) force() {
 	switch {
 	case n.phase == Starting: // the next Locate obeys
 		n.endOrder(nil)
+	case n.phase == Serving && !o.primaryFault.IsZero(): // its health checks may be excused, or lack a majority
+		n.primaryFails(o.primaryFault)
 	case n.phase == Serving:
 		n.switchOver(o.To)
 	case !awaits[TakeOut](n): // an election that has begun could bring the node back, and overwrite the chosen data
@@ -248,6 +256,12 @@ func (n *Node) surveyedForForce(servers []Status) {
 		return
 	}
 	n.noteEpochs(servers)
+	switch primary := &servers[0]; {
+	case !primary.answers():
+		n.order.primaryFault = primary.trouble()
+	case primary.CannotSave:
+		n.order.primaryFault = state.Condition{Code: state.CannotSave}
+	}
 	n.order.surveyed = true
 	n.force()
 }

@@ -103,6 +103,7 @@ func (n *Node) use(r *state.Replication) {
 	n.mayBeRead = n.mayBeRead || r != nil && r.Readable
 	n.rebind()
 	clear(n.watches)
+	n.counter = counterWatch{}
 	maps.DeleteFunc(n.profiles, func(address string, _ *profile) bool { return !n.entry.Has(address) })
 }
 
@@ -116,7 +117,7 @@ func bindsLike(r, before *state.Replication) bool {
 	same := func(a, b state.Replica) bool {
 		return a.RunID == b.RunID && (a.State == b.State || a.State == state.ReplicaInSync)
 	}
-	return r.Term == before.Term && r.Candidate == before.Candidate && r.Readable == before.Readable &&
+	return r.Term == before.Term && r.Candidate == before.Candidate && r.Readable == before.Readable && r.Counts() == before.Counts() &&
 		slices.EqualFunc(r.Awaited(), before.Awaited(), same)
 }
 
@@ -159,8 +160,7 @@ func (n *Node) intended() *state.Replication {
 // commitReplica commits the entry of a replica. then is only called after a success, and may be nil. After a failure, the next poll
 // decides anew.
 func (n *Node) commitReplica(entry state.Replica, then func()) {
-	isDrop := entry.State == state.ReplicaOut && n.record.Replica(entry.Address).IsAwaited() ||
-		entry.State == state.ReplicaAwaited && n.record.Replica(entry.Address).State == state.ReplicaInSync
+	isDrop := entry.State == state.ReplicaAwaited && n.record.Replica(entry.Address).State == state.ReplicaInSync // for a gap
 	n.commit(edit{about: entry.Address, urgent: isDrop, apply: func(r *state.Replication) { r.Set(entry) }, then: func(err error) {
 		if err == nil && then != nil {
 			then()

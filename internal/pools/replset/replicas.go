@@ -17,8 +17,17 @@ type watch struct {
 	since  time.Time
 	// failing is when the replica began to fail, or zero.
 	failing time.Time
-	// drop is the reason for a drop that has begun, or zero.
-	drop state.Condition
+	// missed is since when it has been in View.Missed, or zero.
+	missed time.Time
+	// fullCopies is Status.FullCopies of the primary when it was attached.
+	fullCopies int64
+	// drop is the reason for a drop that has begun, or zero. unstored is since when the primary has failed to store that, or zero.
+	drop     state.Condition
+	unstored time.Time
+	// synced is when it has got in sync, or zero if that was before this watch.
+	synced time.Time
+	// wasInSync is set if its drop has begun in that state.
+	wasInSync bool
 	// retry is the earliest time for the next attempt to attach it.
 	retry time.Time
 	// review is the time of its next review.
@@ -49,6 +58,8 @@ func (n *Node) tendReplica(entry state.Replica, l look) {
 		n.drop(entry, w.drop)
 	case n.leaves(entry):
 		n.drop(entry, state.Condition{Code: state.LeavesNode})
+	case n.processToRebuild(entry.Address) != "":
+		n.drop(entry, state.Condition{Code: state.Rebuilt})
 	default:
 		n.poll(entry.Address, func(found *Status) {
 			polled := n.now
@@ -85,6 +96,9 @@ func (n *Node) judge(entry state.Replica, e *evidence) {
 	switch fault := e.fault(); {
 	case !fault.IsZero():
 		n.drop(entry, fault)
+	case !n.watchOf(entry.Address).unstored.IsZero() || entry.Condition.Code == state.DropUnstored:
+		n.watchOf(entry.Address).unstored = time.Time{}
+		n.noteCondition(entry.Address, state.Condition{})
 	case e.reached:
 		n.advance(entry, e.primary, e.since)
 	}
@@ -100,7 +114,7 @@ func (n *Node) advance(entry state.Replica, primary *Status, since time.Time) {
 		}
 	case state.ReplicaAwaited:
 		// From the time effective on, all writes wait for the replica. And it has all earlier ones.
-		if !n.isEffective() || since.Before(n.effective) {
+		if !n.isEffective() || since.Before(n.effective) || n.awaitsCounter() {
 			return
 		}
 		n.shareSettings(entry.Address, func(err error) {
@@ -119,6 +133,7 @@ func (n *Node) markInSync(entry state.Replica, primary *Status) {
 	}
 	n.commit(edit{about: entry.Address, apply: apply, then: func(err error) {
 		if err == nil {
+			n.watchOf(entry.Address).synced = n.now
 			n.log(slog.LevelInfo, "replica is in sync", "replica", entry.Address)
 		}
 	}})
@@ -134,22 +149,71 @@ func (n *Node) drop(entry state.Replica, why state.Condition) {
 	switch {
 	case entry.State == state.ReplicaInSync:
 		entry.State = state.ReplicaAwaited
-		n.commitReplica(entry, func() {
+		n.commitDrop(entry, why, func() {
 			w.drop = why
+			w.wasInSync = true
 			n.drop(entry, why)
 		})
 	case entry.State == state.ReplicaAwaited && n.mayBeRead && !n.isEffective():
 		w.drop = why // it must not miss a write while a proxy reads there, so continueDrops goes on
 	default:
-		out := n.because(state.Replica{Address: entry.Address, State: state.ReplicaOut, Audit: entry.Audit}, why)
-		out.Audit.Copying = false
-		n.commitReplica(out, func() {
-			*w = watch{}
-			if p := n.profileOf(entry.Address); entry.Audit.Gap != state.NoGap {
-				p.relapses = p.relapses.after(entry.RunID, n.now)
-			}
-			n.log(slog.LevelWarn, "replica is out", "replica", entry.Address, "reason", "it "+out.Reason, "copies", 1+len(n.record.InSync()))
-		})
+		n.putOut(entry, why)
+	}
+}
+
+// stableTime is how long a replica must stay in sync, so that its earlier setbacks no longer count.
+const stableTime = 10 * time.Minute
+
+// putOut is the last step of a drop.
+func (n *Node) putOut(entry state.Replica, why state.Condition) {
+	w, p := n.watchOf(entry.Address), n.profileOf(entry.Address)
+	out := state.Replica{Address: entry.Address, State: state.ReplicaOut, Audit: entry.Audit}
+	out.Audit.Copying = false
+	out.Setbacks = state.Setbacks{Count: entry.Setbacks.Count + 1, Last: why}
+	if w.wasInSync && n.now.Sub(w.synced) > stableTime {
+		out.Setbacks.Count = 1
+	}
+	relapses := p.relapses
+	if entry.Audit.Gap != state.NoGap || backsOff(why) {
+		relapses = relapses.after(entry.RunID, n.now)
+		out.Setbacks.Pause = relapses.pause
+	}
+	out = n.because(out, why)
+	n.commitDrop(out, why, func() {
+		*w = watch{}
+		p.relapses = relapses
+		n.log(slog.LevelWarn, "replica is out", "replica", entry.Address, "reason", "it "+out.Reason, "copies", 1+len(n.record.InSync()))
+		if why.Code == state.CopyFails { // it would go on asking by itself
+			n.ask(RevokeLogin{Replica: entry.Address, Primary: n.entry.Address}, ignore)
+		}
+	})
+}
+
+// commitDrop is commitReplica for a step of a drop. If the primary keeps refusing it, operators learn why clients wait.
+func (n *Node) commitDrop(next state.Replica, why state.Condition, then func()) {
+	w, isAwaited := n.watchOf(next.Address), n.record.Replica(next.Address).IsAwaited()
+	n.commit(edit{about: next.Address, urgent: isAwaited, apply: func(r *state.Replication) { r.Set(next) }, then: func(err error) {
+		switch {
+		case err == nil:
+			then()
+		case !isAwaited:
+		case w.unstored.IsZero():
+			w.unstored = n.now
+		case n.now.Sub(w.unstored) >= maxLag:
+			n.noteCondition(next.Address, state.Condition{Code: state.DropUnstored, Cause: why.Code, Other: n.entry.Address, Detail: err.Error()})
+		}
+	}})
+}
+
+// noteCondition gives an awaited replica a condition or none, without the primary.
+func (n *Node) noteCondition(address string, c state.Condition) {
+	entry := n.record.Replica(address)
+	if next := n.because(entry, c); next != entry {
+		n.change(func(r *state.Replication) { r.Set(next) })
+		n.publish()
+		if !c.IsZero() {
+			n.log(slog.LevelError, "the node waits for a replica", "replica", address, "reason", "it "+next.Reason)
+		}
 	}
 }
 

@@ -116,10 +116,15 @@ func (n *Node) reviewPrimary(polled *Status) {
 		if err != nil {
 			return
 		}
-		n.noteMemory(n.Traits(primary.Address).Memory)
+		own := n.Traits(primary.Address)
+		n.noteMemory(own.Memory)
+		if own.BusyAfter != n.record.BusyAfter {
+			n.note(func(r *state.Replication) { r.BusyAfter = own.BusyAfter })
+		}
 		n.disarm(&primary, func(bool) {
 			n.ask(FindSettings{Primary: primary.Address}, n.noteSettings) // also while all replicas are out
 		})
+		n.heedFullDisk()
 	})
 }
 

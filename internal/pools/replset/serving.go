@@ -56,6 +56,9 @@ func (n *Node) watchPrimary(tend func(look)) {
 	asked := n.now
 	n.poll(n.entry.Address, func(primary *Status) {
 		n.at(asked.Add(n.view.PollInterval), func() { n.watchPrimary(tend) })
+		if !primary.answers() || n.now.Sub(asked) > missTime/2 {
+			n.answersSince = n.now
+		}
 		switch {
 		case !primary.answers():
 			n.askWitnesses()
@@ -110,12 +113,13 @@ func (n *Node) takenOut() {
 func (n *Node) tend(l look) {
 	isPrepared := n.prepare()
 	n.watchWhileStoring(l, isPrepared)
+	if !n.isBusyWith(l.primary.Address) {
+		n.reviewPrimary(l.primary) // also if it does not store what prepare asks for
+	}
 	if !isPrepared {
 		return
 	}
-	if !n.isBusyWith(l.primary.Address) {
-		n.reviewPrimary(l.primary)
-	}
+	n.tendCounter()
 	for _, entry := range n.record.Replicas {
 		if !n.isBusyWith(entry.Address) {
 			n.tendReplica(entry, l)

@@ -22,6 +22,9 @@ func (n *Node) locate(e Locate) {
 			n.entry = n.entry.WithPrimary(found.winner.Address)
 		default:
 			n.foundReplica = found.winner.IsReplica
+			if found.lossless { // the primary cannot save, and has acknowledged nothing without the winner
+				b = nil
+			}
 			n.beginTerm(found.winner, false, b)
 		}
 		n.emit(Answer{Ticket: e.Ticket})

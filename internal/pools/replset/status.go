@@ -15,7 +15,8 @@ type Status struct {
 	Syncing     bool   // it is a replica, and gets or loads a full copy
 	NeverLinked bool   // it is a replica, and has had no link since it became one
 	Upstream    string // the address that a replica was told to follow
-	Followers   int    // the number of its own replicas
+	Followers   int    // the number of its own replicas that have lately confirmed their offsets
+	FullCopies  int64  // how many full copies it has been asked for
 	// ReplID is the replication ID of its stream, and Offset how much of it the server has executed. It has left the stream
 	// PreviousReplID at the offset ForkedAt.
 	ReplID, PreviousReplID string
@@ -29,6 +30,10 @@ type Status struct {
 	// Poll does not set the other fields, nor Counters.Reset. Marker is that of any pool, or nil. Keys counts all but Ringmain's own.
 	Marker *state.Marker
 	Keys   int64
+	// Writes is its write counter, or 0.
+	Writes int64
+	// CannotSave is set if it answers writes with MISCONF.
+	CannotSave bool
 }
 
 func (s *Status) answers() bool { return s.Err == nil }
@@ -43,6 +48,8 @@ func (s *Status) record() *state.Replication {
 	}
 	return s.Marker.Replication
 }
+
+func (s *Status) progress() state.Progress { return state.ProgressOf(s.Marker, s.Writes) }
 
 // position returns how much of a replication stream the server has, or -1 if that is not known.
 func (s *Status) position(id string) int64 {

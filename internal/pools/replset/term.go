@@ -44,12 +44,19 @@ func (n *Node) beginTerm(winner *Status, lossless bool, b *ballot) {
 	if before != nil {
 		r.Guarded = before.Guarded
 		r.Held = before.Held
+		r.Counting = before.Counting
 		r.Memory = before.Memory
 		r.Setups = before.Setups
 	}
 	for k := range r.Replicas {
 		entry := &r.Replicas[k]
-		entry.Diverged = before != nil && !forced && (before.Replica(entry.Address).Diverged || b != nil && b.mayBeAhead(entry.Address, winner))
+		switch {
+		case before == nil || forced:
+		case before.Replica(entry.Address).Diverged:
+			entry.Diverged, entry.Fork = true, before.Replica(entry.Address).Fork
+		case b != nil && b.mayBeAhead(entry.Address, winner):
+			entry.Diverged, entry.Fork = true, b.forkOf(entry.Address, winner)
+		}
 		entry.New = !forced && (before == nil || before.Replica(entry.Address).New)
 		if before != nil {
 			entry.Audit = before.Replica(entry.Address).Audit
@@ -98,7 +105,8 @@ func (n *Node) attachAll(except string, then func()) {
 	entries := slices.DeleteFunc(slices.Clone(n.record.Replicas), func(entry state.Replica) bool { return entry.Address == except })
 	attach := func(primary *Status, next func()) {
 		forAll(entries, func(k int, entry state.Replica, done func()) {
-			out := state.Replica{Address: entry.Address, State: state.ReplicaOut, Diverged: entry.Diverged, New: entry.New, Audit: entry.Audit}
+			out := state.Replica{Address: entry.Address, State: state.ReplicaOut, New: entry.New, Audit: entry.Audit}
+			out.Diverged, out.Fork = entry.Diverged, entry.Fork
 			n.attach(out, primary, func(attached state.Replica) {
 				entries[k] = attached
 				done()

@@ -1,0 +1,92 @@
+package replset
+
+import (
+	"log/slog"
+	"time"
+
+	"ringmain/internal/pools/state"
+)
+
+// This file keeps up the write counter of a serving node, with which ballot.go orders the copies after a restart.
+
+// counterVetInterval is the time between two checks that the account may raise the counter.
+const counterVetInterval = 10 * time.Second
+
+// counterWatch is what a node remembers about the counter on its primary.
+type counterWatch struct {
+	// check is the time of the next check, and vet that of the next one which includes the permissions.
+	check, vet time.Time
+	// isRefused is set while the primary does not allow a counter.
+	isRefused bool
+}
+
+// awaitsCounter reports whether the node is about to get a counter that orders its copies.
+func (n *Node) awaitsCounter() bool {
+	return n.view.Counts && n.record.Counting != state.CountOrders && !n.counter.isRefused
+}
+
+// tendCounter takes the next step that the counter needs.
+func (n *Node) tendCounter() {
+	switch {
+	case len(n.edits) > 0 || awaits[CheckCounter](n) || awaits[BeginCounter](n):
+	case !n.view.Counts:
+		n.commitCounting(state.NotCounted)
+	case n.record.Counting == state.CountRaised && n.isEffective():
+		n.commitCounting(state.CountOrders)
+	case !n.now.Before(n.counter.check):
+		n.checkCounter()
+	}
+}
+
+func (n *Node) commitCounting(next state.Counting) {
+	if n.record.Counting != next {
+		n.commit(edit{apply: func(r *state.Replication) { r.Counting = next }})
+	}
+}
+
+func (n *Node) checkCounter() {
+	op := CheckCounter{Primary: n.entry.Address, Vets: !n.now.Before(n.counter.vet)}
+	n.counter.check = n.now.Add(reviewInterval)
+	n.ask(op, func(r Result) {
+		if op.Vets && r.Err == nil {
+			n.counter.vet = n.now.Add(counterVetInterval)
+		}
+		switch {
+		case r.Err != nil: // the next check tries again
+		case !r.Unfit.IsZero():
+			n.endCounting(r.Unfit)
+		case !n.record.Counts():
+			n.beginCounter()
+		case !r.Counts:
+			// It has been evicted. Copies with the former counter must have an earlier record than those with the new one.
+			n.commit(edit{apply: noChange, then: func(err error) {
+				if err == nil {
+					n.beginCounter()
+				}
+			}})
+		}
+	})
+}
+
+func (n *Node) beginCounter() {
+	n.ask(BeginCounter{Primary: n.entry.Address, RunID: n.record.Primary}, func(r Result) {
+		switch {
+		case !r.Unfit.IsZero():
+			n.endCounting(r.Unfit)
+		case r.Err == nil && !n.record.Counts():
+			n.counter.isRefused = false
+			n.commitCounting(state.CountRaised)
+		}
+	})
+}
+
+// endCounting lets the node go on without a counter, because no write could be acknowledged otherwise.
+func (n *Node) endCounting(why state.Condition) {
+	if !n.counter.isRefused {
+		n.log(slog.LevelWarn, "the node does not count its writes, so it may need an operator after all its servers have restarted",
+			"reason", "its primary "+n.clause(why))
+	}
+	next := n.now.Add(counterVetInterval)
+	n.counter = counterWatch{check: next, vet: next, isRefused: true}
+	n.commitCounting(state.NotCounted)
+}
