@@ -76,13 +76,26 @@ func (c *Coordinator) propose(ctx context.Context, edit func(*state.Plan)) error
 		return state.ErrStopping
 	}
 	isHeard := func() bool { return c.checkAnnounced(p.Epoch) == nil }
-	if c.spreadBriefly(ctx, p.Epoch, isHeard) && c.outlastPermits(ctx, p) {
+	if c.spreadChange(ctx, p.Epoch, isHeard) && c.outlastPermits(ctx, p) {
 		return nil
 	}
 	if c.Lost() {
 		return state.ErrStopping
 	}
 	return cmp.Or(context.Cause(ctx), c.checkAnnounced(p.Epoch)) // one of them is the reason
+}
+
+// spreadChange is spreadBriefly for a change of the list. If the primaries are not enough, it also reads the plan back from replicas.
+func (c *Coordinator) spreadChange(ctx context.Context, epoch uint64, isHeard func() bool) bool {
+	c.spreadBriefly(ctx, epoch, func() bool { return isHeard() || c.plan.Voters != "" && c.hasQuorum(epoch) })
+	for giveUp := c.clock() + c.set.Permit/2; !isHeard(); {
+		if c.plan.Voters == "" || !c.hasQuorum(epoch) || ctx.Err() != nil || c.Lost() || c.clock() >= giveUp {
+			return false
+		}
+		c.readVoters(epoch)
+		c.mon.Await(ctx, c.clock()+c.set.Retry, isHeard)
+	}
+	return true
 }
 
 // spreadUntil keeps sending notices until a condition holds. It returns false if ctx or the role ends first, or the clock reaches giveUp.
@@ -130,18 +143,28 @@ func (c *Coordinator) hasQuorum(epoch uint64) bool {
 
 // checkAnnounced returns nil if no proxy gets a permit for any keys of a durable pool from a plan before the one with an epoch.
 func (c *Coordinator) checkAnnounced(epoch uint64) error {
-	if !NodesStandAlone(c.plan, true) {
-		if !c.hasQuorum(epoch) {
-			return errors.New("most nodes have not taken the plan")
-		}
+	switch {
+	case NodesStandAlone(c.plan, true):
+	case !c.hasQuorum(epoch):
+		return errors.New("most nodes have not taken the plan")
+	case c.hasSilencedVoters(epoch):
 		return nil
+	}
+	return c.checkEachNode(epoch)
+}
+
+// checkEachNode returns nil if each node that must hear of a change has the plan with an epoch.
+func (c *Coordinator) checkEachNode(epoch uint64) error {
+	few := "fewer than three nodes"
+	if !NodesStandAlone(c.plan, true) {
+		few = "so few other servers"
 	}
 	for slot, s := range c.plan.Servers {
 		switch intent := c.declared.Intent; {
 		case c.hasNotice(slot, epoch) || !c.mustHear(slot):
 		case s.Down != "" && intent != nil && intent.Name == s.Name:
-			return state.Refused(fmt.Sprintf("node %q does not answer. With fewer than three nodes, a proxy that still reaches it would go on "+
-				"using it. Stop its servers, then repeat the command with --force", s.Name))
+			return state.Refused(fmt.Sprintf("node %q does not answer. With %s, a proxy that still reaches it would go on "+
+				"using it. Stop its servers, then repeat the command with --force", s.Name, few))
 		default:
 			return fmt.Errorf("node %q has not taken the plan", s.Name)
 		}

@@ -33,6 +33,7 @@ type Coordinator struct {
 	notices
 	fences
 	renaming
+	electorate
 }
 
 // CoordinatorSettings are the parameters of a Coordinator.
@@ -56,6 +57,8 @@ type CoordinatorSettings struct {
 	// Rival, if not nil, is called when another fleet has replaced this coordinator's notice on a server. The proxies of
 	// that fleet use a different store, so the two fleets do not agree on where keys are.
 	Rival func(server string)
+	// Prepare, if not nil, is called with the first plan of the term, while the previous coordinator may still act.
+	Prepare func(*state.Plan)
 }
 
 // A Coordinator uses a FleetWorld to send commands to the servers and to the store, from several goroutines. Call works like that of
@@ -87,6 +90,7 @@ func (c *Coordinator) Run() {
 		c.keepRole(c.ctx, c.set.Permit/3)
 		if c.serves {
 			c.renewNotices()
+			c.tendVoters()
 		}
 	}
 	c.stop()
@@ -129,7 +133,7 @@ func hasBeenUsed(p *state.Plan) bool {
 func (c *Coordinator) Resumed() state.Declaration { return c.declarationOf(c.Plan()) }
 
 func (c *Coordinator) declarationOf(p *state.Plan) state.Declaration {
-	return state.Declaration{Layout: p.Layout(c.set.Hashing), Intent: p.Intent, ID: p.ID, Epoch: p.Recorded}
+	return state.Declaration{Layout: p.Layout(c.set.Hashing), Intent: p.Intent, ID: p.ID, Epoch: p.Recorded, Allowed: p.Allowed}
 }
 
 // Lost reports whether this proxy is no longer the coordinator.
@@ -161,7 +165,7 @@ func (c *Coordinator) Restart(l state.Layout) {
 	c.storePlan(func(p *state.Plan) {
 		p.Servers = state.UnusedServers(l)
 		p.Change = nil
-		c.declared = state.Declaration{Layout: l, ID: p.ID}
+		c.declared = state.Declaration{Layout: l, ID: p.ID, Allowed: p.Allowed}
 		p.Declare(c.declared, c.set.Refuge)
 	})
 }

@@ -132,6 +132,10 @@ func (w *fakeWorld) Call(_ context.Context, server, _ int, args ...string) ([]by
 		w.killed = append(w.killed, args[3])
 	case args[0] == "FLUSHALL":
 		delete(w.notices, server)
+	case args[0] == "EVAL" && args[1] == state.HasNotice:
+		if strconv.FormatUint(w.notices[server], 10) != args[5] {
+			return []byte(":0\r\n"), nil
+		}
 	case args[0] == "EVAL":
 		w.pass(noticeRequest(server))
 		defer w.pass(noticeReply(server))

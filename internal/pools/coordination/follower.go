@@ -172,6 +172,11 @@ func (f *Follower) Until() time.Duration {
 	if f.plan == nil {
 		return 0
 	}
+	return max(f.untilByNodes(), f.endOfPermit(f.votersAsked(f.plan)))
+}
+
+// untilByNodes is Until without the voters.
+func (f *Follower) untilByNodes() time.Duration {
 	return f.endOfPermit(f.nodesAsked(f.plan, quorumOf(f.plan, f.isDurable())))
 }
 
@@ -187,12 +192,12 @@ func (f *Follower) Permits() (pool time.Duration, nodes []time.Duration) {
 	if f.plan == nil {
 		return 0, nil
 	}
-	pool = f.Until()
+	pool, byNodes := f.Until(), f.untilByNodes()
 	nodes = make([]time.Duration, len(f.plan.Servers))
 	for i := range nodes {
-		nodes[i] = pool
-		if f.ConfirmsItself(i) {
-			nodes[i] = min(pool, f.endOfPermit(f.nodeAsked(f.plan, &f.plan.Servers[i])))
+		nodes[i] = min(pool, f.endOfPermit(f.nodeAsked(f.plan, &f.plan.Servers[i])))
+		if !f.ConfirmsItself(i) {
+			nodes[i] = max(nodes[i], byNodes)
 		}
 	}
 	return pool, nodes

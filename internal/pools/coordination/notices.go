@@ -2,6 +2,8 @@ package coordination
 
 import (
 	"context"
+	"crypto/sha1"
+	"fmt"
 	"strconv"
 	"time"
 
@@ -15,7 +17,7 @@ import (
 // notices says which plan each server has.
 type notices struct {
 	slots [state.MaxSlots]noticeSlot
-	// renewed is when all notices were last written again, because servers can evict them.
+	// renewed is when all notices were last checked, because servers can evict them.
 	renewed time.Duration
 	// serves is set once a plan has been served. hushed is set while no notices are renewed, see Hush.
 	serves, hushed bool
@@ -34,6 +36,8 @@ type noticeSlot struct {
 	written bool
 	// writing is set while the slot has a writer. due is set if it must write once more.
 	writing, due bool
+	// hidesScripts is set once the server has refused SCRIPT EXISTS.
+	hidesScripts bool
 	// handsOver is set from FinishCommands until the plan has no candidate for the slot. The server gets no notice meanwhile.
 	handsOver bool
 }
@@ -98,7 +102,7 @@ func (c *Coordinator) getsNotices(server int) bool {
 	return c.plan.Servers[server].Name != "" && !c.plan.Servers[server].Foreign
 }
 
-// renewNotices is sendNotices, but twice in a permit also for the servers that have the plan.
+// renewNotices is sendNotices, and twice in a permit also checks the servers that have the plan.
 func (c *Coordinator) renewNotices() {
 	if c.hushed {
 		return
@@ -144,11 +148,16 @@ func (c *Coordinator) sendNotice(server int) {
 func (c *Coordinator) writeNotice(ctx context.Context, server int) {
 	s, epoch := &c.slots[server], c.plan.Epoch
 	losses := s.losses
-	reply, err := c.call(ctx, server, c.set.Refuge, c.noticeCommand())
+	has, err := c.stillHasNotice(ctx, server)
+	if !has && err == nil && !s.handsOver {
+		var reply []byte
+		reply, err = c.call(ctx, server, c.set.Refuge, c.noticeCommand())
+		has = err == nil && s.losses == losses && c.tookNotice(server, reply)
+	}
 	switch {
 	case s.losses != losses:
 		s.due = true
-	case err == nil && c.tookNotice(server, reply):
+	case has:
 		s.confirmed = max(s.confirmed, epoch)
 		s.tried = max(s.tried, epoch)
 	default:
@@ -158,6 +167,27 @@ func (c *Coordinator) writeNotice(ctx context.Context, server int) {
 		}
 	}
 	c.mon.Changed()
+}
+
+// putDigest is the SHA-1 of state.PutNotice.
+var putDigest = fmt.Sprintf("%x", sha1.Sum([]byte(state.PutNotice)))
+
+// stillHasNotice reports whether a server that has confirmed the latest plan need not get it again, which would make its append-only file
+// grow. Sidecars find a fleet by the script, so the server must also have that.
+func (c *Coordinator) stillHasNotice(ctx context.Context, server int) (bool, error) {
+	s := &c.slots[server]
+	if !c.hasNotice(server, c.plan.Epoch) {
+		return false, nil
+	}
+	check := []string{"EVAL", state.HasNotice, "1", state.NoticeKey, c.plan.Fleet, strconv.FormatUint(c.plan.Epoch, 10)}
+	reply, err := c.call(ctx, server, c.set.Refuge, check)
+	if has, _ := resp.Integer(reply); has != 1 || s.hidesScripts {
+		return has == 1, err
+	}
+	reply, err = c.call(ctx, server, c.set.Refuge, []string{"SCRIPT", "EXISTS", putDigest})
+	text, isError := resp.ErrorText(reply)
+	s.hidesScripts = isError && resp.IsUnsupported(string(text))
+	return err == nil && string(reply) != "*1\r\n:0\r\n", err
 }
 
 // noticeCommand returns the command that writes the latest plan to a server.

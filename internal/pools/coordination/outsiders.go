@@ -1,6 +1,8 @@
 package coordination
 
 import (
+	"cmp"
+	"net"
 	"slices"
 	"strings"
 
@@ -25,6 +27,26 @@ func OutsidersIn(clientList string) (found []state.Outsider) {
 		}
 	}
 	return found
+}
+
+// EarlierProxiesIn returns the hosts in a reply to CLIENT LIST whose proxies may not know state.CountingFormat: those that read notices
+// under another name than remote.PlansName, and outsiders, which do not tell their release.
+func EarlierProxiesIn(clientList string) (hosts []string) {
+	var addresses []string
+	for _, conn := range remote.ConnsIn(clientList) {
+		claims := strings.HasPrefix(conn.Name, remote.ClaimPrefix) && conn.Name != remote.JoinedName
+		if conn.Name == remote.NamePrefix+remote.NoticesName || claims && !strings.HasPrefix(conn.Name, remote.PlansName) {
+			addresses = append(addresses, conn.Address)
+		}
+	}
+	for _, outsider := range OutsidersIn(clientList) {
+		addresses = append(addresses, outsider.Address)
+	}
+	for _, address := range addresses {
+		host, _, _ := net.SplitHostPort(address) // a socket has none
+		hosts = append(hosts, cmp.Or(host, address))
+	}
+	return hosts
 }
 
 // MergeOutsiders returns each proxy in the lists once, in the order of their names.

@@ -1,6 +1,7 @@
 package coordination
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -60,12 +61,17 @@ func TakeRole(ctx context.Context, set CoordinatorSettings, world FleetWorld, fl
 	c := &Coordinator{set: set, world: world, mon: pace.Monitor{World: set.Pace}, role: role{plan: &next, value: value, revision: revision}}
 	c.ctx, c.resign = context.WithCancel(ctx)
 	c.fencedAt = map[string]bool{}
+	c.electorate = electorate{readBack: map[string]uint64{}, reading: map[string]bool{}}
 	c.declared = c.declarationOf(&next)
 	c.renaming = renaming{closable: next.Moved}
 	c.mon.Lock()
 	defer c.mon.Unlock()
 	c.confirm(asked)
-	c.mon.Sleep(c.ctx, c.permitsExpired()) // the previous coordinator may act until its permit expires
+	expired := c.permitsExpired() // the previous coordinator may act until then
+	if set.Prepare != nil {
+		c.mon.Unlocked(func() { set.Prepare(&next) })
+	}
+	c.mon.Sleep(c.ctx, expired)
 	if c.keepRole(c.ctx, 0); c.Lost() {
 		c.stop()
 		return nil
@@ -90,7 +96,10 @@ func (set *CoordinatorSettings) newFleet(stored *state.Plan, fleet string) state
 	}
 	// Terms and epochs continue to grow, because they show which connections are older.
 	next := state.Plan{Fleet: fleet, Term: max(stored.Term, last.Term), Epoch: max(stored.Epoch, last.Epoch), Servers: state.UnusedServers(l)}
-	next.Declare(state.Declaration{Layout: l, ID: latest.ID}, set.Refuge)
+	next.Declare(state.Declaration{Layout: l, ID: latest.ID, Allowed: latest.Allowed}, set.Refuge)
+	if latest.Suits(set.Hashing, set.Refuge) { // a proxy that is cut off may still get permits from these
+		next.Voters, next.NextVoters = latest.Voters, latest.NextVoters
+	}
 	return next
 }
 
@@ -190,13 +199,13 @@ func (c *Coordinator) storePlan(edit func(*state.Plan)) *state.Plan {
 	return nil
 }
 
-// swap replaces the value in the store, like FleetWorld.Swap. If FleetWorld.Swap returns an error, the value may still
-// have been replaced. So swap then reads the store to find out.
+// swap replaces the value in the store, like FleetWorld.Swap. A request that has failed can still replace the value, even after it has been
+// repeated. So unless it succeeds, swap reads the store to find out.
 func (c *Coordinator) swap(text string) (revision uint64, swapped bool, err error) {
 	known := c.revision
 	c.useStore(func() { revision, swapped, err = c.world.Swap(known, text) })
-	if err == nil {
-		return revision, swapped, nil
+	if err == nil && swapped {
+		return revision, true, nil
 	}
 	value, latest, failed := c.load()
 	switch {
@@ -205,5 +214,5 @@ func (c *Coordinator) swap(text string) (revision uint64, swapped bool, err erro
 	case failed == nil && latest != known: // another coordinator has replaced the value
 		return 0, false, nil
 	}
-	return 0, false, err
+	return 0, false, cmp.Or(err, failed)
 }

@@ -39,9 +39,12 @@ type watched struct {
 	address string        // "" for an empty slot
 	inUse   bool          // by the plan
 	heard   time.Duration // the latest answer or rebuff
+	busy    time.Duration // the latest time at which it has answered BUSY
 	rebuffs bool          // the server is neither busy nor hangs, but cannot be used: for example, it refuses connections
 	missed  int           // rounds of requests since then
 	claimed bool          // by this proxy
+	// claimLimit is the silence at which the claim ends, unless a slow command is still pending.
+	claimLimit time.Duration
 	// excused is the latest time at which the server was claimed, or has ended a silence; 0 if there is none.
 	excused time.Duration
 	hopeful time.Duration // see PatienceWith
@@ -96,9 +99,20 @@ func (v *Vigil) Heard(address string, rebuffed bool, now time.Duration) {
 	}
 }
 
+// HeardBusy is called when a server has answered that it runs a long script. It still counts as silent.
+func (v *Vigil) HeardBusy(address string, now time.Duration) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for i := range v.servers {
+		if v.servers[i].address == address {
+			v.servers[i].busy = now
+		}
+	}
+}
+
 // Update is called after each round of requests, with the plan in use and the end of its permit. slow is timeouts.slow, and
-// runs reports whether a slow command of this proxy is pending on the server in a slot.
-func (v *Vigil) Update(p *state.Plan, until, now, slow time.Duration, runs func(slot int) bool) {
+// excuse returns backend.Facts.Excuse for the server in a slot.
+func (v *Vigil) Update(p *state.Plan, until, now, slow time.Duration, excuse func(slot int) time.Duration) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.slow = slow
@@ -124,8 +138,12 @@ func (v *Vigil) Update(p *state.Plan, until, now, slow time.Duration, runs func(
 		// A command that was sent long after the silence began is not its cause. A claim outlasts its command, because the next
 		// slow command, of any proxy, can begin before the server answers anybody else.
 		s.missed++
-		pending := runs(i)
-		s.claimed = pending && (s.claimed || s.missed <= claimRounds) || s.claimed && now-s.heard < slow
+		silence := now - max(s.heard, s.busy)
+		pending := silence < excuse(i)
+		if pending && (!s.claimed || excuse(i) > s.claimLimit) {
+			s.claimLimit = min(excuse(i), slow)
+		}
+		s.claimed = pending && (s.claimed || s.missed <= claimRounds) || s.claimed && now-s.heard < slow && silence < s.claimLimit
 		if s.claimed {
 			s.excused = now
 		}
@@ -143,16 +161,13 @@ func (v *Vigil) Update(p *state.Plan, until, now, slow time.Duration, runs func(
 func (v *Vigil) ConnName() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	var slots []string
+	words := []string{remote.PlansName}
 	for i := range v.servers {
 		if v.servers[i].claimed {
-			slots = append(slots, strconv.Itoa(i))
+			words = append(words, strconv.Itoa(i))
 		}
 	}
-	if slots == nil {
-		return remote.NamePrefix + remote.NoticesName
-	}
-	return remote.ClaimPrefix + strings.Join(slots, ",")
+	return strings.Join(words, ",")
 }
 
 // Witness returns the address of a server whose CLIENT LIST the proxy must now pass to ReadClaims, or "". Only the coordinator
@@ -274,7 +289,8 @@ func (v *Vigil) excuses(s *watched, now time.Duration) bool {
 	if !s.inUse || s.rebuffs {
 		return false
 	}
-	if latest := max(s.excused, v.outvoted); latest > 0 && now-latest < v.grace() {
+	isRecent := func(at time.Duration) bool { return at > 0 && now-at < v.grace() }
+	if isRecent(s.excused) || isRecent(v.outvoted) && now-s.heard < 2*v.slow {
 		return true
 	}
 	if s.excused > 0 && !v.silent(s, now) && now-s.excused < v.slow {

@@ -103,7 +103,12 @@ func (l *lull) run(lasts time.Duration, check func() string) string {
 // round ends a proxy's round of requests, and begins the next one.
 func (l *lull) round(proxy int, p *lullProxy) {
 	v := p.vigil
-	v.Update(&l.plan, p.follower.Until(), l.now, lullSlow, func(slot int) bool { return p.pending[slot].has(l.now) })
+	v.Update(&l.plan, p.follower.Until(), l.now, lullSlow, func(slot int) time.Duration {
+		if p.pending[slot].has(l.now) {
+			return 2 * lullSlow
+		}
+		return 0
+	})
 	l.mutate(p)
 	if address := v.Witness(proxy == 0, l.now < p.follower.Until(), l.now); address != "" {
 		if s := l.servers[state.Find(l.plan.List(), address)]; !s.silent.has(l.now) {
@@ -268,7 +273,7 @@ func TestEveryMutantOfTheVigilIsCaught(t *testing.T) {
 
 func TestInvalidClaimsAreIgnored(t *testing.T) {
 	v, plan := NewVigil(lullPermit, false), &state.Plan{Servers: three()}
-	none := func(int) bool { return false }
+	none := func(int) time.Duration { return 0 }
 	v.Update(plan, 0, time.Minute, lullSlow, none)
 	now := time.Minute + 2*lullFall
 	v.ReadClaims("id=1 name="+remote.ClaimPrefix+"-1,255,99999999999,x,,1 idle=0\nid=2 name=other lib-name="+remote.ClaimPrefix+"0,0 idle=0\n", now)
@@ -279,7 +284,7 @@ func TestInvalidClaimsAreIgnored(t *testing.T) {
 
 func TestCommandsWaitNoLongerThanASlowCommandIfClaimsAreAssumed(t *testing.T) {
 	v := NewVigil(lullPermit, false)
-	v.Update(&state.Plan{Servers: three()}, 0, time.Minute, lullSlow, func(int) bool { return false })
+	v.Update(&state.Plan{Servers: three()}, 0, time.Minute, lullSlow, func(int) time.Duration { return 0 })
 	for _, silence := range []time.Duration{lullSlow / 2, 2 * lullSlow} {
 		now := time.Minute + silence
 		if v.AssumeClaims(now); now < v.Patience() != (silence < lullSlow) {
