@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -103,9 +104,32 @@ func (m *member) try(ctx context.Context, r *request) (*outcome, error) {
 	case m.set.Address:
 		return m.execute(ctx, r)
 	default:
-		o := &outcome{}
-		return o, m.wire.call(ctx, leader, askRegister, r, o)
+		return m.forward(ctx, leader, r)
 	}
+}
+
+// forward lets another member execute a request. It gives up as soon as a third one leads, because a leader whose machine has died
+// would keep it waiting for the whole timeout.
+func (m *member) forward(ctx context.Context, leader string, r *request) (*outcome, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancel()
+	watching.Go(func() {
+		tick := time.NewTicker(retryAfter)
+		defer tick.Stop()
+		for ctx.Err() == nil {
+			select {
+			case <-ctx.Done():
+			case <-tick.C:
+				if now := m.leader(); now != "" && now != leader {
+					cancel()
+				}
+			}
+		}
+	})
+	o := &outcome{}
+	return o, m.wire.call(ctx, leader, askRegister, r, o)
 }
 
 // execute executes a request if this member is the leader.
