@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
@@ -26,7 +27,7 @@ import (
 // This file collects the facts of a cost.Change.
 
 // ownKeys are the keys that Ringmain can have among those of a managed pool's clients.
-var ownKeys = []string{state.MarkerKey, state.NoticeKey, arrivalKey}
+var ownKeys = []string{state.MarkerKey, state.NoticeKey, state.CounterKey, state.FormatKey, arrivalKey}
 
 // sideIn returns the servers of a layout. They have not been asked yet.
 func sideIn(l *layout.Layout, cfg *config.Pool) cost.Side {
@@ -144,7 +145,7 @@ func (p *pool) knownScripts(to state.Layout) (known []string) {
 	if p.all.clients != nil {
 		known = slices.Clone(p.all.clients.Scripts())
 	}
-	for _, text := range append(topology.Scripts(), fanout.FlushHome, direct.TrialScript, recordScript) {
+	for _, text := range append(topology.Scripts(), backend.RaiseCounter, fanout.FlushHome, direct.TrialScript, recordScript) {
 		digest := scripts.DigestOf([]byte(text))
 		known = append(known, string(digest[:]))
 	}

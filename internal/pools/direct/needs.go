@@ -74,6 +74,11 @@ var features = []Feature{
 		applies: isDurable},
 	{Without: "a change may part keys that clients of other proxies use together", applies: isDurable,
 		tries: []string{"SCRIPT EXISTS KEY"}},
+	{Without: "a node with replicas does not count its writes, so it may need an operator after all its servers have restarted",
+		queued:  []string{"EVAL " + TrialScript + " 0", "EVALSHA " + invalid + " 0", "INCR KEY", "PERSIST KEY"},
+		applies: func(_ *config.Config, p *config.Pool) bool { return p.Replicates() }},
+	{Without: "each proxy reads the whole plan four times a second", tries: []string{"GETRANGE KEY 0 0"},
+		applies: func(c *config.Config, p *config.Pool) bool { return p.IsManaged() && c.Topology.Shared() }},
 	{Without: "only database 0 can be used, and FLUSHDB and FLUSHALL fail", tries: []string{"SELECT 0"}, applies: isDurable},
 
 	{Name: "moves", Without: "keys cannot move with their servers", applies: movesKeys,

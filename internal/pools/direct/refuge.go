@@ -54,7 +54,7 @@ func foreignKeys(ctx context.Context, conn *redis.Conn, pool string) (n int64, m
 	if err != nil || marker != "" { // another pool or another program has written this marker
 		return all, false, err
 	}
-	own, err := conn.Exists(ctx, state.NoticeKey).Result()
+	own, err := conn.Exists(ctx, state.NoticeKey, state.CounterKey, state.FormatKey).Result()
 	return all - own, false, err
 }
 

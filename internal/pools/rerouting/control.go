@@ -128,6 +128,17 @@ func (c *Control) CallAt(ctx context.Context, address string, args ...string) ([
 	return c.await(ctx, a)
 }
 
+// Dial opens the connections to the server in a slot, and to those at some addresses. Later calls to a silent one then fail at once,
+// instead of waiting for a timeout each. It does not wait.
+func (c *Control) Dial(ctx context.Context, server int, addresses []string) {
+	c.OnServer(ctx, server, func(s *backend.Server) {
+		s.Conn(2, 0)
+		for _, address := range addresses {
+			c.serverAt(address).Conn(2, 0)
+		}
+	})
+}
+
 // PinAt implements topology.Settings.PinAt.
 func (c *Control) PinAt(ctx context.Context, address, runID string) {
 	ioloop.PostWithRetry(ctx, c.Loop, func() {

@@ -1,10 +1,15 @@
 package rerouting
 
 import (
+	"time"
+
 	"ringmain/internal/backend"
 	"ringmain/internal/pools/state"
 	proxyservers "ringmain/proxy/servers"
 )
+
+// busyMargin is how long after its busy-reply-threshold a server that runs a script has certainly answered some request with BUSY.
+const busyMargin = time.Second
 
 // loopUse returns what event loops must know about one server slot.
 func loopUse(u state.Use) proxyservers.Use {
@@ -17,6 +22,12 @@ func loopUse(u state.Use) proxyservers.Use {
 	use.Replication = &backend.Replication{
 		Term: r.Term, Primary: r.Primary, Former: r.Former,
 		ReadsPass: r.Readable, RefusesWrites: r.RefusesWrites(), MinCopies: r.MinCopies,
+	}
+	if r.Counts() {
+		use.Replication.Counter = state.CounterKey
+	}
+	if r.BusyAfter > 0 && len(r.InSync()) > 0 { // without a replica to take over, a mistake would only make commands fail
+		use.Replication.ScriptSilence = r.BusyAfter + busyMargin
 	}
 	for _, replica := range r.Awaited() {
 		use.Replication.Awaited = append(use.Replication.Awaited, processOf(replica))

@@ -79,6 +79,7 @@ func NewSole(s Settings, from Handover) *Sole {
 		Incarnation: strings.TrimPrefix(s.Options[0].ClientName, remote.NamePrefix), Previous: previous, Forced: from.Forced,
 		Moves: s.Moves(func() context.Context { return r.ctx }, r.board), Pace: s.World, Log: s.Log,
 		Copies:        CopiesOf(s.Pool),
+		Misses:        func(slot int, address string) bool { return r.options[slot].Facts.IsMute(address) },
 		Seed:          s.Incarnation,
 		Pin:           func(server int, runID string) { r.control.Pin(r.ctx, server, runID) },
 		PinAt:         func(address, runID string) { r.control.PinAt(r.ctx, address, runID) },
@@ -158,7 +159,7 @@ func (r *Sole) Slot(node string) int { return state.Find(r.Layout().Servers, nod
 
 // ChangeList implements Rerouter.
 func (r *Sole) ChangeList(ctx context.Context, c state.ListChange) error {
-	if c.Action == state.FailOver {
+	if c.Action == state.FailOver || c.Action == state.Rebuild || c.Action == state.SetFormat {
 		return r.namePool(r.controller.ChangeList(ctx, c))
 	}
 	return api.ServerChange{Action: c.Action, Name: c.Name, Address: c.Address, Weight: c.Weight}.EditInstead(r.pool)

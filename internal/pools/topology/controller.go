@@ -39,6 +39,8 @@ type Controller struct {
 	// The start sets these.
 	id      string // see identity; "" until the start has found or made it
 	started bool   // the first view is in use
+	// allowed is as in state.Declaration. Operators can change it, see format.go.
+	allowed int
 
 	latest []report  // the reports at the beginning of the turn; they belong to the task that has it
 	tick   time.Time // when tend inspects all servers next

@@ -21,6 +21,7 @@ func (c *Controller) contradicts(m *state.Marker) bool {
 func (c *Controller) inspectDurable(i int) {
 	s := &c.servers[i]
 	c.recountStrays(i)
+	c.tidyCounter(i)
 	text, err := c.callString(i, homeDatabase, "GET", state.MarkerKey)
 	if err != nil {
 		return

@@ -21,6 +21,8 @@ type findings struct {
 	refuge bool  // some of these keys are in the refuge
 	keys   int64 // their number
 	notice bool  // it has a notice in the refuge
+	// counting is how many of state.CountingKeys it has.
+	counting int64
 
 	// record is the marker or note of any pool, or nil. It is in the database recordIn.
 	record   *state.Marker
@@ -141,6 +143,12 @@ func (c *Controller) examineMember(i int) (*findings, error) {
 
 // findKeys sets the fields data and refuge, and looks for a record in the other databases if the refuge has none.
 func (c *Controller) findKeys(server int, g *findings) error {
+	var err error
+	if c.isDurable() { // first, so that no client's key counts as one
+		if g.counting, err = c.callInteger(server, homeDatabase, append([]string{"EXISTS"}, state.CountingKeys...)...); err != nil {
+			return err
+		}
+	}
 	info, err := c.callString(server, homeDatabase, "INFO", "keyspace")
 	if err != nil {
 		return err
@@ -168,7 +176,7 @@ func (c *Controller) countOwnKeys(server, database int, g *findings) (own int64,
 		if g.notice {
 			own++
 		}
-		return own, nil
+		return own + g.counting, nil
 	}
 	if g.record != nil || c.set.Seed == "" {
 		return 0, nil

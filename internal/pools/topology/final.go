@@ -249,6 +249,9 @@ func (c *Controller) dismiss(s state.Listed) {
 		if g.data || !g.marker.HasOnlyCopies() || g.marker.Identity().Differs(c.identity(), c.isDurable(), "") {
 			return nil
 		}
+		if g.counting > 0 {
+			_ = c.deleteCounter(slot) // it counts as no data
+		}
 		return c.eraser(slot, c.set.Refuge).Own(state.MarkerKey)
 	})
 }
@@ -257,6 +260,11 @@ func (c *Controller) leave(i int) error {
 	s := &c.servers[i]
 	if s.refugeUsed || s.dirty {
 		if err := c.flushRefuge(i, ""); err != nil {
+			return err
+		}
+	}
+	if s.replication.Counts() || !s.countedAt.IsZero() {
+		if err := c.deleteCounter(i); err != nil {
 			return err
 		}
 	}

@@ -78,7 +78,13 @@ func (s *fakeServer) execute(args []string) []byte {
 		d.marker, d.notice = cmp.Or(args[4], d.marker), ""
 	case is("EVAL", state.PutNotice):
 		d.notice = s.runID + " " + strings.Join(args[4:], " ")
-	case is("EVAL", record.Begin), is("CLIENT", "KILL"):
+	case is("EVAL", state.HasNotice) && !strings.HasPrefix(d.notice, s.runID+" "+strings.Join(args[4:], " ")+" "):
+		return []byte(":0\r\n")
+	case is("SCRIPT", "EXISTS"):
+		return []byte("*1\r\n:1\r\n")
+	case is("EXISTS", state.CounterKey):
+		return []byte(":0\r\n")
+	case is("EVAL", state.HasNotice), is("EVAL", record.Begin), is("CLIENT", "KILL"):
 	default:
 		panic(fmt.Sprintf("unknown command %q", args))
 	}

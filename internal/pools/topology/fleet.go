@@ -62,6 +62,7 @@ func (a *fleet) resume() bool {
 	}
 	c := a.c
 	c.id = a.resumed.ID
+	c.allowed = a.resumed.Allowed
 	c.epoch = max(a.set.Coordinator.Term()<<20, a.resumed.Epoch+1) // higher than all of earlier coordinators
 	for i, p := range a.planned {
 		if c.nodeIn(i) != nil {
@@ -169,7 +170,31 @@ func (a *fleet) findsBusy() bool {
 	return slices.ContainsFunc(calls, fails) && a.set.Busy()
 }
 
-func (a *fleet) findsSilent(address string) bool { return a.set.Silent == nil || a.set.Silent(address) }
+func (a *fleet) othersReach(address string) bool {
+	return a.set.Silent != nil && !a.set.Silent(address)
+}
+
+// earlierProxies asks the servers in some slots, because followers leave no trace in the store.
+func (a *fleet) earlierProxies(slots []int) (hosts []string, _ error) {
+	calls := make([]remote.Call, len(slots))
+	for n, i := range slots {
+		calls[n] = remote.Call{Server: i, Database: homeDatabase, Args: []string{"CLIENT", "LIST"}}
+	}
+	a.c.callAll(calls)
+	for _, k := range calls {
+		list, err := k.Text()
+		if err != nil {
+			return nil, a.c.aboutNode(k.Server, err)
+		}
+		hosts = append(hosts, coordination.EarlierProxiesIn(list)...)
+	}
+	slices.Sort(hosts)
+	return slices.Compact(hosts), nil
+}
+
+func (a *fleet) hasLeftCountingFormat() bool {
+	return a.set.Coordinator.Plan().NeededFormat() < state.CountingFormat
+}
 
 func (a *fleet) mayDrainDurable() error {
 	if n := a.c.count(); a.c.countInUse() <= coordination.Quorum(n, true) {

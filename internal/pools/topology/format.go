@@ -3,6 +3,9 @@ package topology
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
+	"strings"
+	"time"
 
 	"ringmain/internal/pools/state"
 )
@@ -23,4 +26,132 @@ func (c *Controller) markerText(server int) (string, error) {
 		return "", fmt.Errorf("its data has format %d, and this release only knows format %d: run Ringmain %.40q or later", s.Format, state.Format, s.Release)
 	}
 	return text, nil
+}
+
+// findFormat finds out at a start which format the pool may use. A new durable pool may use the latest.
+func (u *startup) findFormat(seen []*findings) {
+	c := u.c
+	if !c.isDurable() || c.set.Copies == nil {
+		return
+	}
+	var reached []int
+	c.allowed = state.CountingFormat
+	for i, g := range seen {
+		if g != nil {
+			reached = append(reached, i)
+		}
+	}
+	if m := c.newestMarker(seen); m != nil {
+		c.allowed = m.Allowed
+	} else if c.hasReplicas() {
+		c.spareEarlierProxies(reached)
+	}
+}
+
+// hasReplicas reports whether any node has some.
+func (c *Controller) hasReplicas() bool {
+	return slices.ContainsFunc(c.servers, func(s server) bool { return s.Replicas != "" })
+}
+
+// spareEarlierProxies is called before a pool gets its first replicas. It keeps the pool from a format that a proxy on the servers in some
+// slots cannot follow.
+func (c *Controller) spareEarlierProxies(slots []int) {
+	if c.allowed < state.CountingFormat {
+		return
+	}
+	if hosts, err := c.agreement.earlierProxies(slots); len(hosts) > 0 || err != nil {
+		c.allowed = 0
+		c.set.Log.Warn("the pool keeps format 2, because proxies of an earlier release may use it: upgrade them, then run ringmain format",
+			"pool", c.set.Pool, "proxies", hosts, "cause", err)
+	}
+}
+
+// formatTime limits how long setFormat waits for the nodes.
+const formatTime = 20 * time.Second
+
+// setFormat carries out a ListChange with the action SetFormat. If forced is set, proxies of earlier releases do not prevent it.
+func (c *Controller) setFormat(format int, forced bool) error {
+	if err := c.maySetFormat(format, forced); err != nil {
+		return err
+	}
+	c.allowed = format
+	if format < state.CountingFormat {
+		c.allowed = 0
+		for _, i := range c.inUse() { // an earlier attempt may have left the keys behind
+			c.servers[i].countedAt = c.world.Now()
+		}
+	}
+	c.epoch++
+	err := c.markOthers(-1, c.epoch)
+	if c.serve(); err != nil {
+		return err
+	}
+	for giveUp := c.world.Now().Add(formatTime); !c.hasFormat(); c.pause(poll) {
+		if c.isStopping() {
+			return state.ErrStopping
+		}
+		if c.world.Now().After(giveUp) {
+			return fmt.Errorf("not all nodes have format %d yet: see ringmain status, then run the command again", format)
+		}
+	}
+	c.set.Log.Info("the pool has another format", "pool", c.set.Pool, "format", format)
+	return c.awaitAllReplicas()
+}
+
+// maySetFormat returns a Refusal if setFormat cannot begin.
+func (c *Controller) maySetFormat(format int, forced bool) error {
+	switch {
+	case !c.isDurable() || c.set.Copies == nil:
+		return state.Refused("only a durable pool has a choice of formats")
+	case format != state.ReplicasFormat && format != state.CountingFormat:
+		return state.Refused(fmt.Sprintf("there is no format %d to choose: use %d or %d", format, state.ReplicasFormat, state.CountingFormat))
+	}
+	isBehind := func(entry state.Replica) bool { return entry.State != state.ReplicaInSync }
+	for i := range c.servers {
+		s := &c.servers[i]
+		if s.Name != "" && s.state != up {
+			return state.Refused(fmt.Sprintf("the format stays while node %q %s", s.Name, c.clause(i)))
+		}
+		if behind := s.replication.ReplicasThat(isBehind); len(behind) > 0 && format < state.CountingFormat {
+			return state.Refused(fmt.Sprintf("the replica at %s is not in sync, so it would keep format %d: bring it back, or remove it",
+				behind[0].Address, state.CountingFormat))
+		}
+	}
+	if format < state.CountingFormat || forced {
+		return nil
+	}
+	hosts, err := c.agreement.earlierProxies(c.inUse())
+	if len(hosts) > 0 {
+		return state.Refused(fmt.Sprintf("proxies of an earlier release are connected from %.300s, and would stop serving the pool: "+
+			"upgrade them, or add --force", strings.Join(hosts, ", ")))
+	}
+	return err
+}
+
+// hasFormat reports whether all nodes use the format that the pool allows.
+func (c *Controller) hasFormat() bool {
+	if c.allowed >= state.CountingFormat {
+		return !slices.ContainsFunc(c.servers, func(s server) bool { return s.replication != nil && s.replication.Counting != state.CountOrders })
+	}
+	mayHaveCounter := func(s server) bool { return s.replication.Counts() || !s.countedAt.IsZero() }
+	return !slices.ContainsFunc(c.servers, mayHaveCounter) && c.agreement.hasLeftCountingFormat()
+}
+
+// counterTime is how long proxies may go on raising a counter after a plan has ended that.
+const counterTime = 2 * time.Second
+
+// tidyCounter deletes the counter on a server in use whose node no longer counts its writes. Earlier releases take it for a client's key.
+func (c *Controller) tidyCounter(i int) {
+	s := &c.servers[i]
+	isBeginning := s.replication != nil && c.allowed >= state.CountingFormat
+	if s.countedAt.IsZero() || s.replication.Counts() || isBeginning || c.world.Now().Sub(s.countedAt) < counterTime {
+		return
+	}
+	if c.deleteCounter(i) == nil { // otherwise, the next inspection tries again
+		s.countedAt = time.Time{}
+	}
+}
+
+func (c *Controller) deleteCounter(i int) error {
+	return c.eraser(i, homeDatabase).Own(state.CountingKeys...)
 }

@@ -225,6 +225,9 @@ func (c *Controller) retire(slot int) bool {
 	if err != nil || g.data || g.runID != s.runID {
 		return false
 	}
+	if g.counting > 0 && c.deleteCounter(slot) != nil {
+		return false
+	}
 	note := c.markersOf(c.epoch)
 	note.common.Retired = true
 	return c.writeMarkers(note, []int{slot})[0] == nil
@@ -238,6 +241,9 @@ func (c *Controller) clearTraces(i int, g *findings) error {
 		if err := cmp.Or(eraser.Own(state.NoticeKey), eraser.Own(state.MarkerKey)); err != nil {
 			return err
 		}
+	}
+	if g.counting > 0 {
+		c.servers[i].countedAt = c.world.Now()
 	}
 	if g.notice && !c.agreement.terms().notices {
 		return c.eraser(i, c.set.Refuge).Own(state.NoticeKey)

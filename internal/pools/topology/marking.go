@@ -100,6 +100,7 @@ func (c *Controller) markersOf(epoch uint64) *markers {
 	m := state.Marker{Pool: c.set.Pool, Epoch: epoch, Incarnation: c.set.Incarnation, Placement: c.placement()}
 	m.ID = c.id
 	m.Moves = c.moves
+	m.Allowed = c.allowed
 	m.Awaited = c.awaited()
 	m.MaxOut = max(c.maxOut(), c.limits.highest)
 	for i := range c.servers {

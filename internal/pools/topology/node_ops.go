@@ -89,6 +89,9 @@ func (c *Controller) listState(n *node, st replset.State) {
 	if s.state != up && !st.Waits.IsZero() {
 		s.condition = st.Waits
 	}
+	if s.replication.Counts() {
+		s.countedAt = c.world.Now()
+	}
 	s.replication = st.Record
 }
 

@@ -15,9 +15,19 @@ import (
 
 // failOver gives a node another primary, and returns when that one is in use.
 func (c *Controller) failOver(ctx context.Context, name string, order state.Failover) error {
+	return c.orderNode(ctx, name, order.Force, func(t replset.Ticket) replset.Event { return replset.Order{Ticket: t, Failover: order} })
+}
+
+// rebuild gives the replica at an address a full copy, and returns when that has begun.
+func (c *Controller) rebuild(ctx context.Context, name, address string) error {
+	return c.orderNode(ctx, name, true, func(t replset.Ticket) replset.Event { return replset.Rebuild{Ticket: t, Address: address} })
+}
+
+// orderNode sends the event that newEvent makes to the node with a name, and returns its answer. forced is as for whenNodeIsReady.
+func (c *Controller) orderNode(ctx context.Context, name string, forced bool, newEvent func(replset.Ticket) replset.Event) error {
 	var answer *request
-	err := c.whenNodeIsReady(ctx, name, order.Force, func(c *Controller) (err error) {
-		answer, err = c.giveOrder(name, order)
+	err := c.whenNodeIsReady(ctx, name, forced, func(c *Controller) (err error) {
+		answer, err = c.giveOrder(name, newEvent)
 		return err
 	})
 	if err != nil {
@@ -60,7 +70,7 @@ func (c *Controller) callIfStarted(f func(*Controller) error) (started bool, err
 }
 
 // giveOrder passes an operator's order to the node with a name. The result is finished when the node has carried it out.
-func (c *Controller) giveOrder(name string, order state.Failover) (*request, error) {
+func (c *Controller) giveOrder(name string, newEvent func(replset.Ticket) replset.Event) (*request, error) {
 	slot := state.Find(c.list(), name)
 	if slot < 0 {
 		return nil, state.Refused(fmt.Sprintf("no node is called %q: ringmain servers lists the names", name))
@@ -75,7 +85,7 @@ func (c *Controller) giveOrder(name string, order state.Failover) (*request, err
 	if c.started && !n.begun {
 		return nil, state.Refused(fmt.Sprintf("node %q has only just got its replicas: try again", name))
 	}
-	answer, _ := c.ask(n, func(t replset.Ticket) replset.Event { return replset.Order{Ticket: t, Failover: order} })
+	answer, _ := c.ask(n, newEvent)
 	if !c.started { // the next attempt to start must find the choice made
 		return answer, c.awaitAnswer(answer)
 	}

@@ -142,10 +142,13 @@ func (c *Controller) tickNode(n *node) {
 	v.Epoch = c.epoch
 	v.Down = c.primaryDown(n)
 	v.MinCopies, v.Readable = c.set.Copies.Policy()
-	v.Reached = nil
-	for _, entry := range n.machine.State().Record.Awaited() {
-		if !c.agreement.findsSilent(entry.Address) {
-			v.Reached = append(v.Reached, entry.Address)
+	v.Counts = c.allowed >= state.CountingFormat
+	v.Reached, v.Missed = nil, nil
+	for _, address := range n.machine.State().Replicas.List() {
+		if c.agreement.othersReach(address) {
+			v.Reached = append(v.Reached, address)
+		} else if c.set.Misses != nil && c.set.Misses(n.slot, address) {
+			v.Missed = append(v.Missed, address)
 		}
 	}
 	c.deliver(n, replset.Tick{View: *v})

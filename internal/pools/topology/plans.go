@@ -61,7 +61,9 @@ func (c *Controller) commit() {
 // declare tells the world the present layout, for its next call of Announce or Serve.
 func (c *Controller) declare() {
 	if lists := c.world.lists; lists != nil {
-		lists.Declare(state.Declaration{Layout: c.layout(), Copies: c.phase() != state.Settled, Intent: c.intent, ID: c.id, Epoch: c.epoch})
+		lists.Declare(state.Declaration{
+			Layout: c.layout(), Copies: c.phase() != state.Settled, Intent: c.intent, ID: c.id, Epoch: c.epoch, Allowed: c.allowed,
+		})
 	}
 }
 

@@ -13,8 +13,13 @@ import (
 
 // ChangeList changes the list of servers. It returns when the new list is in use, and the keys have moved.
 func (c *Controller) ChangeList(ctx context.Context, change state.ListChange) error {
-	if change.Action == state.FailOver {
+	switch change.Action {
+	case state.FailOver:
 		return c.failOver(ctx, change.Name, change.Failover)
+	case state.Rebuild:
+		return c.rebuild(ctx, change.Name, change.Address)
+	case state.SetFormat:
+		return c.request(ctx, func(c *Controller) error { return c.setFormat(change.Format, change.Stopped) })
 	}
 	return c.moveRequest(ctx, func(c *Controller) error { return c.changeList(change, false) })
 }

@@ -3,10 +3,11 @@ package topology
 import (
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/record"
+	"ringmain/internal/pools/replio"
 	"ringmain/internal/pools/state"
 )
 
 // Scripts returns the scripts that the servers of a managed pool get because it is managed.
 func Scripts() []string {
-	return []string{replaceMarker, state.PutNotice, erase.FlushRefuge, record.Begin, record.Add, record.Void}
+	return []string{replaceMarker, state.PutNotice, state.HasNotice, replio.BeginCounter, erase.FlushRefuge, record.Begin, record.Add, record.Void}
 }

@@ -29,6 +29,8 @@ type server struct {
 	// node is nil unless the slot has replicas, see Controller.nodeIn. replication is the record that it has last published, or nil.
 	node        *node
 	replication *state.Replication
+	// countedAt is the latest time at which the server is known to have had a write counter, or zero once that is deleted.
+	countedAt time.Time
 
 	// In a cache:
 

@@ -81,7 +81,7 @@ func (c *Controller) mayRestaff(slot int, wanted state.Listed) error {
 	switch {
 	case c.nodes.world == nil || !c.isDurable():
 		return state.Refused("only the nodes of a durable pool can have replicas")
-	case s.state != up || s.isFailingOver():
+	case s.state != up || s.isHandingOver():
 		return state.Refused(fmt.Sprintf("node %q keeps its servers while it %s", s.Name, c.clause(slot)))
 	case !s.Overlaps(wanted):
 		return state.Refused(fmt.Sprintf("node %q would keep none of its servers: add the new ones first", s.Name))
@@ -99,7 +99,7 @@ func (c *Controller) mayRestaff(slot int, wanted state.Listed) error {
 // listServers gives a node in use the servers at some addresses, which must include its primary. A move must be in progress.
 func (c *Controller) listServers(slot int, addresses []string) (err error) {
 	s := &c.servers[slot]
-	if s.state != up || s.isFailingOver() || !slices.Contains(addresses, s.Address) {
+	if s.state != up || s.isHandingOver() || !slices.Contains(addresses, s.Address) {
 		return fmt.Errorf("node %q has failed or failed over meanwhile", s.Name)
 	}
 	replicas := state.NewAddresses(slices.DeleteFunc(addresses, func(address string) bool { return address == s.Address })...)
@@ -122,6 +122,9 @@ func (c *Controller) listServers(slot int, addresses []string) (err error) {
 // listFirstReplicas makes a server in use the primary of a node, which begins when the turn ends.
 func (c *Controller) listFirstReplicas(slot int, replicas state.Addresses) error {
 	s := &c.servers[slot]
+	if !c.hasReplicas() { // the format has meant nothing until now
+		c.spareEarlierProxies([]int{slot})
+	}
 	c.epoch++
 	var policy replset.View
 	policy.MinCopies, policy.Readable = c.set.Copies.Policy()
@@ -135,9 +138,6 @@ func (c *Controller) listFirstReplicas(slot int, replicas state.Addresses) error
 	c.publishNode(c.nodeIn(slot))
 	return nil
 }
-
-// isFailingOver reports whether a replica is being promoted.
-func (s *server) isFailingOver() bool { return s.replication != nil && s.replication.Candidate != "" }
 
 // copyTime limits how long a change waits for a replica to catch up. It is tried again later.
 const copyTime = 10 * time.Minute

@@ -63,6 +63,9 @@ type Settings struct {
 	Pin func(server int, runID string)
 	// PinAt is Pin for Nodes.CallAt. It must be set if Copies is.
 	PinAt func(address, runID string)
+	// Misses reports whether most proxies do not get the echoes or notices of the replica at an address, which belongs to the node in a
+	// slot. It must not wait, and may be nil.
+	Misses func(slot int, address string) bool
 	// StatusChanged is called whenever the status of a server changes. It may wait. Calls for different servers can overlap.
 	StatusChanged func(server int, s state.Status)
 	// Ended is called when rerouting ends. It must not wait, and may be nil.
