@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"ringmain/internal/backend"
@@ -30,16 +31,28 @@ type planConns struct {
 	// The other fields are used on the loop only, and have the address as their key.
 	servers map[string]*backend.Server
 	named   map[string]bool // the name of the connection may have claims
+	known   map[string]*knownNotice
+}
+
+// knownNotice is the latest notice of a server. While its head stays the same, the rest need not be read again.
+type knownNotice struct {
+	head state.NoticeHead
+	text string
+	// readsAll is set once the server has refused GETRANGE.
+	readsAll bool
 }
 
 // newPlanConns prepares the connections. opt has the options with which event loops connect to one of the pool's
 // servers. The new connections use most of these options.
 func newPlanConns(world pace.World, loop ioloop.Loop, opt *backend.Options, vigil *coordination.Vigil) *planConns {
 	own := *rerouting.ControlOptions([]*backend.Options{opt})[0]
-	own.ClientName = remote.NamePrefix + remote.NoticesName
+	own.ClientName = remote.PlansName
 	own.Log = slog.New(slog.DiscardHandler)                               // the health checks already log which servers do not work
 	own.Backoff = backend.Backoff{Min: askInterval / 4, Max: askInterval} // commands wait for the permit after a slow command
-	return &planConns{world: world, loop: loop, template: &own, vigil: vigil, servers: map[string]*backend.Server{}, named: map[string]bool{}}
+	return &planConns{
+		world: world, loop: loop, template: &own, vigil: vigil,
+		servers: map[string]*backend.Server{}, named: map[string]bool{}, known: map[string]*knownNotice{},
+	}
 }
 
 // server returns the connections to the server at an address. It must be called on the loop.
@@ -68,6 +81,7 @@ func (a *planConns) closeExcept(addresses map[string]bool) {
 			a.servers[address].Close()
 			delete(a.servers, address)
 			delete(a.named, address)
+			delete(a.known, address)
 		}
 	}
 }
@@ -124,15 +138,15 @@ func (a *planConns) ask(ctx context.Context, database int, addresses map[string]
 			if readsMarkers {
 				send(conn, func(reply []byte, _ *backend.Failure) { marker, _ = resp.Bulk(reply) }, "GET", state.MarkerKey)
 			}
-			send(conn, func(reply []byte, failure *backend.Failure) {
+			a.readNotice(address, conn, func(text string, reply []byte, failure *backend.Failure) {
 				a.tellVigil(address, reply, failure, asked+prompt)
 				n := notice{address: address, rebuffed: failure != nil && failure.Rebuffed}
-				if text, ok := resp.Bulk(reply); failure == nil {
-					n = notice{address, conn.RunID(), string(text), ok || resp.IsNull(reply), false, string(marker)}
+				if _, ok := resp.Bulk(reply); failure == nil {
+					n = notice{address, conn.RunID(), text, ok || resp.IsNull(reply), false, string(marker)}
 				}
 				answers <- n
 				arrived <- struct{}{}
-			}, "GET", state.NoticeKey)
+			})
 		}
 	})
 	end := a.world.Clock() + askInterval
@@ -142,6 +156,41 @@ func (a *planConns) ask(ctx context.Context, database int, addresses map[string]
 		}
 		f(<-answers)
 	}
+}
+
+// readNotice asks the server at an address for its notice, on conn. It calls done with the notice or "", and the last reply or the failure.
+// It must be called on the loop.
+func (a *planConns) readNotice(address string, conn *backend.Conn, done func(text string, reply []byte, f *backend.Failure)) {
+	known := a.known[address]
+	if known == nil {
+		known = &knownNotice{}
+		a.known[address] = known
+	}
+	readAll := func() {
+		send(conn, func(reply []byte, failure *backend.Failure) {
+			text, _ := resp.Bulk(reply)
+			known.text = string(text)
+			known.head, _ = state.HeadOf(known.text)
+			done(known.text, reply, failure)
+		}, "GET", state.NoticeKey)
+	}
+	if known.readsAll || known.head == (state.NoticeHead{}) {
+		readAll()
+		return
+	}
+	send(conn, func(reply []byte, failure *backend.Failure) {
+		text, isText := resp.Bulk(reply)
+		refusal, isError := resp.ErrorText(reply)
+		known.readsAll = isError && resp.IsUnsupported(string(refusal))
+		switch head, _ := state.HeadOf(string(text)); {
+		case isText && head == known.head:
+			done(known.text, reply, nil)
+		case isText || known.readsAll:
+			readAll()
+		default:
+			done("", reply, failure)
+		}
+	}, "GETRANGE", state.NoticeKey, "0", strconv.Itoa(state.MaxNoticeHead-1))
 }
 
 // reached is called when a new process answers at the address of a server. runID is the run id of this process. The

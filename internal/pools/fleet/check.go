@@ -51,7 +51,7 @@ func OutdatedNodes(ctx context.Context, p *config.Pool, targetAt func(address st
 // plan: the refuge.
 func readNotice(ctx context.Context, t health.Target, refuge int, address string) notice {
 	n := notice{address: address}
-	t.ClientName = remote.NamePrefix + remote.NoticesName
+	t.ClientName = remote.PlansName
 	client := health.NewClient(t)
 	defer func() { _ = client.Close() }() // an error does not matter, because no request is pending
 	var text, info *redis.StringCmd

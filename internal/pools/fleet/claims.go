@@ -18,11 +18,12 @@ import (
 // tellVigil passes on the outcome of a request for the plan. A reply that arrives after the time due is no sign of health.
 func (a *planConns) tellVigil(address string, reply []byte, failure *backend.Failure, due time.Duration) {
 	now := a.world.Clock()
-	if failure != nil {
-		if failure.Rebuffed {
-			a.vigil.Heard(address, true, now)
-		}
-	} else if text, isError := resp.ErrorText(reply); now <= due && !strings.HasPrefix(string(text), "BUSY ") {
+	switch text, isError := resp.ErrorText(reply); {
+	case failure != nil && failure.Rebuffed:
+		a.vigil.Heard(address, true, now)
+	case failure != nil && failure.Busy, strings.HasPrefix(string(text), "BUSY "):
+		a.vigil.HeardBusy(address, now)
+	case failure == nil && now <= due:
 		a.vigil.Heard(address, isError, now)
 	}
 }
@@ -79,8 +80,8 @@ func connectedClients(info string) int {
 
 // keepVigil updates the vigil after a round of requests. p is the plan in use.
 func (f *Fleet) keepVigil(ctx context.Context, p *state.Plan) {
-	now, decides := f.world.Clock(), f.decides()
-	f.vigil.Update(p, f.follower.Until(), now, time.Duration(f.file().Timeouts.Slow), func(slot int) bool { return f.options[slot].Facts.Slow() })
+	now, decides, slow := f.world.Clock(), f.decides(), time.Duration(f.file().Timeouts.Slow)
+	f.vigil.Update(p, f.follower.Until(), now, slow, func(slot int) time.Duration { return f.options[slot].Facts.Excuse(slow) })
 	if address := f.vigil.Witness(decides, f.hasAllPermits(p), now); address != "" {
 		f.planConns.readClaims(ctx, f.refuge, address, decides)
 	}

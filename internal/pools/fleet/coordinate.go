@@ -32,97 +32,48 @@ type membership struct {
 	down         map[int]state.Condition // servers that this proxy's health checks consider down, and why
 	agreed       map[int]state.Condition // servers that most proxies consider down, and why
 	told         map[int]state.Condition // those of them that no slow command excuses
-	silent       []string                // the addresses of the awaited replicas that do not answer this proxy
+	silent       []string                // the addresses of the replicas that do not answer this proxy
 	agreedSilent []string                // those that do not answer most proxies
-	controller   *topology.Controller    // nil unless this proxy is the coordinator
+	reach        reach
+	controller   *topology.Controller // nil unless this proxy is the coordinator
+
+	// storeFailed is the latest time at which a request for the reports or the heartbeat has failed, or 0.
+	storeFailed atomic.Int64
+	// awaited is set while clients of this proxy wait for a decision, or soon will.
+	awaited atomic.Bool
 
 	leading atomic.Pointer[rerouting.Control] // the coordinator's connections, nil unless this proxy is the coordinator
 	rival   sync.Once                         // so that reportRival logs only once
 	ended   atomic.Pointer[string]            // why this coordinator no longer reroutes; nil if it still does
 }
 
-const (
-	// When the coordinator's heartbeat has not changed for heartbeatTimeout, another proxy takes over. But if a proxy is
-	// cut off from a server that most other proxies reach, it waits for cutOffHeartbeatTimeout instead. So a proxy that
-	// reaches all servers takes over first.
-	heartbeatTimeout       = 2 * fleetPermit
-	cutOffHeartbeatTimeout = 3 * heartbeatTimeout
-	// If the coordinator is cut off from a server for longer than resignAfter, it resigns.
-	resignAfter = 2 * heartbeatTimeout
-)
-
 // coordinate makes this proxy the coordinator whenever there is no other coordinator. It returns when ctx ends.
 func (f *Fleet) coordinate(ctx context.Context) {
-	tick := pace.Every(f.world, fleetPermit/2)
-	seen := &heartbeat{}
+	var watch heartbeatWatch
 	yielding := false
 	for ctx.Err() == nil {
-		missing := f.coordinatorIsMissing(ctx, seen)
+		missing := f.coordinatorIsMissing(ctx, &watch)
 		yielding = missing && f.yields(ctx, yielding)
-		if missing && !yielding {
+		if missing && !yielding && f.knowsLatestPlan() && f.claimHeartbeat(ctx, watch.revision) {
 			f.lead(ctx)
-			seen.text, seen.since = "", 0
+			watch = heartbeatWatch{}
 		}
-		tick.Wait(ctx, nil)
+		f.world.Wait(ctx, watch.nextLook(f.world.Clock()), nil)
 	}
 }
 
-// heartbeat is the coordinator's latest heartbeat, as this proxy has seen it in the store.
-type heartbeat struct {
-	text  string        // as it is in the store
-	since time.Duration // when this proxy first saw this text; 0 if it has not seen any heartbeat yet
-	// storeFails is set if the store did not answer the latest request.
-	storeFails bool
-}
+// latestPlanAge is for how long a proxy that has learnt the latest plan can become the coordinator.
+const latestPlanAge = 2 * fleetPermit
 
-// coordinatorIsMissing reads the coordinator's heartbeat, and reports whether this proxy should try to become the
-// coordinator. If the store does not answer, the result is false.
-func (f *Fleet) coordinatorIsMissing(ctx context.Context, seen *heartbeat) bool {
-	text, _, err := f.beats.Load(ctx)
-	if fails := err != nil && ctx.Err() == nil; fails != seen.storeFails {
-		seen.storeFails = fails
-		if fails {
-			f.log.Warn("the topology.store does not answer, so no server is taken out of service or put back into service", "pool", f.pool, "cause", err)
-		} else {
-			f.log.Info("the topology.store answers again", "pool", f.pool)
-		}
-	}
-	if err != nil {
-		return false
-	}
-	now := f.world.Clock()
-	if text != seen.text || seen.since == 0 {
-		seen.text, seen.since = text, now
-	}
-	if f.isCutOff() {
-		return now-seen.since > cutOffHeartbeatTimeout
-	}
-	return text == "" || now-seen.since > heartbeatTimeout
-}
-
-// resignIfCutOff calls resign if this coordinator has been cut off from a server for longer than resignAfter. It returns
-// then, or when ctx ends.
-func (f *Fleet) resignIfCutOff(ctx context.Context, resign func()) {
-	tick := pace.Every(f.world, fleetPermit/2)
-	since := f.world.Clock()
-	for tick.Wait(ctx, nil) {
-		if now := f.world.Clock(); !f.isCutOff() {
-			since = now
-		} else if now-since > resignAfter {
-			f.log.Warn("another proxy should decide which servers are in use: this one does not reach a server that others reach", "pool", f.pool)
-			resign()
-			return
-		}
-	}
+func (f *Fleet) knowsLatestPlan() bool {
+	latest := f.latest.Load()
+	return latest != nil && f.world.Clock()-latest.askedAt <= latestPlanAge
 }
 
 // lead tries to make this proxy the coordinator. If this succeeds, lead returns when another proxy takes over, when this
 // proxy resigns, or when ctx ends.
 func (f *Fleet) lead(ctx context.Context) {
 	latest := f.latest.Load()
-	if latest == nil || f.world.Clock()-latest.askedAt > heartbeatTimeout {
-		return // only a proxy that knows the latest plan can become the coordinator
-	}
 	ctx, stop := context.WithCancel(ctx)
 	w := &coordinatorWorld{Fleet: f, ctx: ctx, control: rerouting.Control{World: f.world, Loop: f.loop}, permit: backend.Permit{Clock: f.world.Clock}}
 	work := pace.Group{World: f.world}
@@ -133,14 +84,15 @@ func (f *Fleet) lead(ctx context.Context) {
 	}()
 	set := coordination.CoordinatorSettings{Pace: f.world, Name: f.name(), Host: f.host.AddressToward(ctx, latest.List()), Refuge: f.refuge, Hashing: f.hashing, Last: latest.Plan,
 		Permit: fleetPermit, Margin: fleetMargin, Retry: fleetMargin, Rival: f.reportRival()}
+	isOpen := false
+	set.Prepare = func(p *state.Plan) { isOpen = w.open(p) }
 	c := coordination.TakeRole(ctx, set, w, f.incarnation)
-	if c == nil {
+	if isOpen {
+		defer w.control.Close()
+	}
+	if c == nil || !isOpen {
 		return
 	}
-	if !w.control.Open(ctx, w.controlOptions(c)) {
-		return
-	}
-	defer w.control.Close()
 	work.Go(func() {
 		defer stop()
 		c.Run()
@@ -160,15 +112,29 @@ func (f *Fleet) lead(ctx context.Context) {
 	f.log.Info("this proxy no longer decides which servers are in use", "pool", f.pool, "term", c.Term())
 }
 
+// open prepares the coordinator's connections for the first plan of its term. It returns false if the role ends first. Nodes with replicas
+// are dialled at once, so that a failover knows which servers are silent when the coordinator may begin.
+func (w *coordinatorWorld) open(p *state.Plan) bool {
+	if !w.control.Open(w.ctx, w.controlOptions(p)) {
+		return false
+	}
+	for slot, s := range p.Servers {
+		if s.Replication != nil {
+			w.control.Dial(w.ctx, slot, s.Servers())
+		}
+	}
+	return true
+}
+
 // controlOptions returns the options for the coordinator's connections to the servers, by server slot.
-func (w *coordinatorWorld) controlOptions(c *coordination.Coordinator) []*backend.Options {
-	options, list := rerouting.ControlOptions(w.options), c.List()
+func (w *coordinatorWorld) controlOptions(p *state.Plan) []*backend.Options {
+	options, list := rerouting.ControlOptions(w.options), p.List()
 	for slot, opt := range options {
 		opt.Name, opt.Address, opt.NoAddress = "", "", "is not in the list"
 		if slot < len(list) {
 			opt.Name, opt.Address = list[slot].Name, list[slot].Address
 		}
-		opt.ClientName, opt.Permit = remote.NamePrefix+remote.ControlName(c.Term()), &w.permit
+		opt.ClientName, opt.Permit = remote.NamePrefix+remote.ControlName(p.Term), &w.permit
 		opt.Request = min(opt.Request, fleetPermit) // a server that hangs must not delay changes to the other servers
 	}
 	return options
@@ -189,6 +155,7 @@ func (f *Fleet) settings(ctx context.Context, c *coordination.Coordinator, contr
 			Silent:      f.isSilent, Dissenter: f.host.Dissenter(),
 		},
 		Copies: rerouting.CopiesOf(f.host),
+		Misses: func(_ int, address string) bool { return f.isSilent(address) },
 		Seed:   f.incarnation,
 		Pin:    func(server int, runID string) { control.Pin(ctx, server, runID) },
 		PinAt:  func(address, runID string) { control.PinAt(ctx, address, runID) },
@@ -230,17 +197,6 @@ func (f *Fleet) name() string {
 		host = "unknown"
 	}
 	return host + "/" + f.incarnation[:min(8, len(f.incarnation))]
-}
-
-// beat renews the coordinator's heartbeat in the store until ctx ends.
-func (f *Fleet) beat(ctx context.Context) {
-	tick := pace.Every(f.world, fleetPermit/3)
-	for ctx.Err() == nil {
-		if _, revision, err := f.beats.Load(ctx); err == nil {
-			_, _, _ = f.beats.Swap(ctx, revision, f.incarnation+" "+f.world.Now().Format(time.RFC3339Nano))
-		}
-		tick.Wait(ctx, nil)
-	}
 }
 
 // HealthChanged implements rerouting.Rerouter.

@@ -146,6 +146,9 @@ func (f *Fleet) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		f.ask(ctx)
 		f.apply(ctx)
+		if f.plans != nil {
+			f.noteAwaited(f.applied.Load())
+		}
 		tick.Wait(ctx, nil)
 	}
 	work.Wait()
@@ -213,6 +216,7 @@ func (f *Fleet) ask(ctx context.Context) {
 	}
 	f.learnLatest()
 	f.findSilentReplicas(asked)
+	f.countReached(asked)
 	f.suspectSilentPrimaries(asked)
 }
 

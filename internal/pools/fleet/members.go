@@ -30,8 +30,10 @@ type report struct {
 	// Busy lists the servers on which a long command of this proxy is running. Until this command ends, these servers are
 	// perhaps unable to answer other proxies. Coordinators of earlier releases know no claims (coordination.Vigil), only this.
 	Busy []int `json:"busy,omitempty"`
-	// Silent has the addresses of the awaited replicas that do not answer.
+	// Silent has the addresses of the replicas that do not answer, or do not echo.
 	Silent []string `json:"silent,omitempty"`
+	// Reached is reach.own. Members of 0.4.0 leave it out, and drop it.
+	Reached int `json:"reached,omitempty"`
 }
 
 // storedReport is a report with the clauses of its conditions, which are all that 0.4.0 writes and reads.
@@ -109,7 +111,8 @@ func (m *members) read(text string, now time.Duration) {
 // for a new report.
 func (m *members) write(found report, now time.Duration) (text string, ok bool) {
 	own := m.known[m.own]
-	if own.Count > 0 && now-own.changed < reportInterval && maps.Equal(own.Down, found.Down) && slices.Equal(own.Silent, found.Silent) {
+	isSame := maps.Equal(own.Down, found.Down) && slices.Equal(own.Silent, found.Silent) && own.Reached == found.Reached
+	if own.Count > 0 && now-own.changed < reportInterval && isSame {
 		return "", false
 	}
 	found.Count = own.Count + 1
@@ -199,14 +202,17 @@ func (f *Fleet) exchange(ctx context.Context, m *members) (again bool) {
 	}
 	now := f.world.Clock()
 	m.read(text, now)
-	if text, ok := m.write(report{Down: f.ownFindings(), Busy: f.busy(), Silent: f.silentReplicas()}, now); ok {
+	if text, ok := m.write(report{Down: f.ownFindings(), Busy: f.busy(), Silent: f.silentReplicas(), Reached: f.reached()}, now); ok {
 		if _, swapped, err := f.reports.Swap(ctx, revision, text); err != nil || !swapped {
 			m.known[m.own].changed = 0 // write makes a new report at the next attempt
-			again = err == nil
+			if again = err == nil; !again {
+				f.storeFailed.Store(int64(f.world.Clock()))
+			}
 		}
 	}
 	f.setAgreed(m.agreed(now))
 	f.setAgreedSilent(m.agreedSilent(now))
+	f.compareReach(m, now)
 	f.files.live.Store(&liveMembers{m.live(now), now})
 	return again
 }
@@ -226,18 +232,6 @@ func (f *Fleet) busy() (list []int) {
 		}
 	}
 	return list
-}
-
-// isCutOff reports whether this proxy does not reach a server that most other proxies reach.
-func (f *Fleet) isCutOff() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for i := range f.unexcused(f.unrefuted()) {
-		if f.agreed[i].IsZero() {
-			return true
-		}
-	}
-	return false
 }
 
 // setAgreed records which servers most proxies consider down, and tells the controller.

@@ -7,8 +7,8 @@ import (
 
 // This file tells the health checks and the coordinator which servers of nodes with replicas do not answer requests for the plan.
 
-// findSilentReplicas notes the awaited replicas that have answered no request for a permit's time. asked is the time of the latest.
-// The members vote on them, because a coordinator that alone is cut off from a replica must not drop it.
+// findSilentReplicas notes the replicas that have answered no request for a permit's time, or whose echoes do not arrive. asked is the
+// time of the latest request. The members vote on them, because a proxy that alone is cut off from a replica must not have it dropped.
 func (f *Fleet) findSilentReplicas(asked time.Duration) {
 	p := f.follower.Plan()
 	if p == nil {
@@ -16,9 +16,9 @@ func (f *Fleet) findSilentReplicas(asked time.Duration) {
 	}
 	var silent []string
 	for i := range p.Servers {
-		for _, replica := range p.Servers[i].Replication.Awaited() {
-			if asked-f.heard[replica.Address] >= fleetPermit {
-				silent = append(silent, replica.Address)
+		for _, address := range p.Servers[i].Replicas.List() {
+			if asked-f.heard[address] >= fleetPermit || f.options[i].Facts.IsMute(address) {
+				silent = append(silent, address)
 			}
 		}
 	}

@@ -1,0 +1,106 @@
+package fleet
+
+import (
+	"context"
+	"time"
+
+	"ringmain/internal/pools/pace"
+)
+
+// A coordinator cannot promote, attach or store through a server that it does not reach. So it leaves its role to a member that does.
+
+const (
+	// resignAfter is how long the coordinator keeps its role while its health checks fail on a server that most members reach.
+	resignAfter = 4 * fleetPermit
+	// yieldAfter is the same for a pool with replicas, while another member reaches more of its servers.
+	yieldAfter = fleetPermit
+	// noticeTime is how much later than this member another one can notice that a server has fallen silent.
+	noticeTime = 2 * askInterval
+)
+
+// reach compares how many servers of a pool with replicas the members reach.
+type reach struct {
+	// own is the number of servers that answer this member, and fell when that has last become less.
+	own  int
+	fell time.Duration
+	// isOutdone is set if another member has reported more since.
+	isOutdone bool
+}
+
+// countReached counts the servers that have answered a request within a permit's time. asked is the time of the latest.
+func (f *Fleet) countReached(asked time.Duration) {
+	p, reached := f.follower.Plan(), 0
+	if p == nil || !p.HasReplicas() {
+		return
+	}
+	for _, s := range p.Servers {
+		for _, address := range s.Servers() {
+			if heard := f.heard[address]; heard > 0 && asked-heard < fleetPermit {
+				reached++
+			}
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if reached < f.reach.own {
+		f.reach.fell = f.world.Clock()
+	}
+	f.reach.own = reached
+}
+
+func (f *Fleet) reached() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.reach.own
+}
+
+// compareReach updates reach.isOutdone with the reports of the members.
+func (f *Fleet) compareReach(m *members, now time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.reach.isOutdone = false
+	for _, name := range m.live(now) {
+		other := m.known[name]
+		if name != m.own && !other.undated && other.Reached > f.reach.own && other.changed > f.reach.fell+noticeTime {
+			f.reach.isOutdone = true
+		}
+	}
+}
+
+func (f *Fleet) isOutdone() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.reach.isOutdone
+}
+
+// isCutOff reports whether this proxy does not reach a server that most other proxies reach, or fewer than another member.
+func (f *Fleet) isCutOff() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for i := range f.unexcused(f.unrefuted()) {
+		if f.agreed[i].IsZero() {
+			return true
+		}
+	}
+	return f.reach.isOutdone
+}
+
+// resignIfCutOff calls resign if this coordinator has been cut off for too long. It returns then, or when ctx ends.
+func (f *Fleet) resignIfCutOff(ctx context.Context, resign func()) {
+	tick := pace.Every(f.world, askInterval)
+	cutOff, outdone := f.world.Clock(), f.world.Clock()
+	for tick.Wait(ctx, nil) {
+		now := f.world.Clock()
+		if !f.isCutOff() {
+			cutOff = now
+		}
+		if !f.isOutdone() {
+			outdone = now
+		}
+		if now-cutOff > resignAfter || now-outdone >= yieldAfter {
+			f.log.Warn("another proxy should decide which servers are in use: this one does not reach a server that others reach", "pool", f.pool)
+			resign()
+			return
+		}
+	}
+}
