@@ -86,7 +86,7 @@ func newCarelessRun(seed uint64, trace io.Writer, c carelessCase) (*carelessRun,
 	r.poolRun = newTeam(scene{w: w, clients: w.NewLoop(clientHost), chaos: w.NewLoop("chaos")}, c.fleet)
 	r.cfg = r.config(seed, trace, options{servers: ownServers + 2, configure: func(*scene, *proxy.Config, router.Pool) {}})
 	for i, host := range r.servers {
-		host.DefineScript(state.PutNotice, putNotice(host))
+		defineOwnScripts(host)
 		r.disks = append(r.disks, &disk{server: host, neighbours: i >= ownServers, dumps: map[string]keyCopy{}})
 		r.disks[i].copies = map[string]keyCopy{}
 	}

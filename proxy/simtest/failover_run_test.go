@@ -137,7 +137,7 @@ func groupName(i int) string {
 
 func (r *failoverRun) startGroupServer(g *replicaGroup, address string, seed uint64) *groupServer {
 	s := &groupServer{server: r.startServer(address, seed), group: g}
-	s.DefineScript(state.PutNotice, putNotice(s.server))
+	defineOwnScripts(s.server)
 	s.OnFullSync = func() { r.getsFullCopy(s) }
 	if r.unequal {
 		s.Databases = []int{16, 4, oneOf(r, 16, 2), 4}[len(g.servers)]

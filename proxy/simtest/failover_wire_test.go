@@ -79,7 +79,7 @@ func (c *wire) Write(b []byte) {
 	switch {
 	case c.kind == forClients && bytes.Contains(b, []byte("SSUBSCRIBE")):
 		c.kind = forEchoes
-	case c.kind == forControl && bytes.Contains(b[:min(len(b), 200)], []byte(remote.NamePrefix+remote.NoticesName)):
+	case c.kind == forControl && bytes.Contains(b[:min(len(b), 200)], []byte(remote.PlansName)):
 		c.kind = forNotices
 	}
 	if r.mutant.isSet() {

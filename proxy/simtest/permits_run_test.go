@@ -45,6 +45,7 @@ func newPermitRun(seed uint64, trace io.Writer, m permitMutant) *permitRun {
 	r.victim = r.nodes[r.w.Rand().IntN(len(r.nodes))]
 	r.spare = r.servers[3]
 	for _, host := range r.servers {
+		defineOwnScripts(host)
 		put := putNotice(host)
 		host.DefineScript(state.PutNotice, func(call func(...string) []byte, keys, argv [][]byte) []byte {
 			if host == r.victim && r.deaf {

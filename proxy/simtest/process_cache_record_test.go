@@ -171,7 +171,7 @@ func (s *cacheScene) downgrade(p *process) {
 	p.file.Pools["main"].OnNodeReturn = "flush"
 	s.addRule(func(q query) []byte {
 		if notice := s.noticeOn(q.to); q.isFrom(p) && q.readsNotice() && notice != "" {
-			if q.name() == remote.NamePrefix+remote.NoticesName {
+			if q.name() == remote.PlansName {
 				q.raw("CLIENT", "SETNAME", remote.NamePrefix+remote.FollowerName)
 			}
 			return bulkReply(withoutRecords(notice))

@@ -34,7 +34,7 @@ func (c *distantConn) Opened(conn ioloop.Conn, err error) {
 func (c *distantConn) WritePieces(pieces [][]byte) { c.Write(bytes.Join(pieces, nil)) }
 
 func (c *distantConn) Write(b []byte) {
-	c.other = c.other || bytes.Contains(b, []byte(remote.CopierSuffix)) || bytes.Contains(b, []byte(remote.FollowerName))
+	c.other = c.other || bytes.Contains(b, []byte(remote.CopierSuffix)) || bytes.Contains(b, []byte(remote.FollowerName+"\r\n"))
 	trip := controllerTrip
 	if c.other {
 		trip = c.otherTrip

@@ -74,7 +74,7 @@ func flushRefuge(call func(...string) []byte, keys, argv [][]byte) []byte {
 }
 
 // flushHome is the script fanout.FlushHome for the model servers: it executes FLUSHALL or FLUSHDB, but
-// keeps the marker and the notice, and marks the records as incomplete.
+// keeps Ringmain's own keys, and marks the records as incomplete.
 func flushHome(call func(...string) []byte, keys, argv [][]byte) []byte {
 	flush := []string{string(argv[1])}
 	for _, arg := range argv[2:] {
@@ -83,7 +83,7 @@ func flushHome(call func(...string) []byte, keys, argv [][]byte) []byte {
 	call("select", string(argv[0]))
 	kept := map[string]string{}
 	for i, key := range keys {
-		if isRecord := i >= 2; isRecord && string(call("exists", string(key))) == ":1\r\n" {
+		if isRecord := i >= 4; isRecord && string(call("exists", string(key))) == ":1\r\n" {
 			kept[string(key)] = record.Flushed
 		} else if value, ok := resp.Bulk(call("get", string(key))); ok {
 			kept[string(key)] = string(value)

@@ -14,7 +14,6 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop/sim"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
@@ -74,7 +73,7 @@ func newPoolServers(seed uint64, trace io.Writer, shared bool, m poolMutant) *po
 	r.cfg = r.config(seed, trace, options{servers: 4, configure: func(*scene, *proxy.Config, router.Pool) {}})
 	for _, host := range r.servers {
 		r.defineRecordScripts(host)
-		host.DefineScript(state.PutNotice, putNotice(host))
+		defineOwnScripts(host)
 	}
 	return r
 }
@@ -107,7 +106,7 @@ func (r *poolRun) newProcess(host string, file *config.Config, member bool, loop
 func (r *poolRun) addFifthServer(seed uint64) {
 	host := r.startServer("10.0.1.5:6379", seed<<8+4)
 	r.defineRecordScripts(host)
-	host.DefineScript(state.PutNotice, putNotice(host))
+	defineOwnScripts(host)
 }
 
 // file returns a configuration with these servers.

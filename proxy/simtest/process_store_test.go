@@ -3,14 +3,10 @@ package simtest
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	realfleet "ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/store"
-	"ringmain/resp"
 )
 
 // modelStore is the store of a fleet.
@@ -71,23 +67,4 @@ func (m modelRegister) Swap(ctx context.Context, revision uint64, text string) (
 		return 0, false, err
 	}
 	return revision + 1, true, nil
-}
-
-// putNotice is the script state.PutNotice for a model server.
-func putNotice(on *server) func(call func(...string) []byte, keys, argv [][]byte) []byte {
-	return func(call func(...string) []byte, keys, argv [][]byte) []byte {
-		reply := ":1\r\n"
-		old, _ := resp.Bulk(call("get", string(keys[0])))
-		if words := strings.SplitN(string(old), " ", 4); words[0] == on.RunID() {
-			has, _ := strconv.Atoi(words[2])
-			next, _ := strconv.Atoi(string(argv[1]))
-			if words[1] != string(argv[0]) {
-				reply = ":2\r\n"
-			} else if has > next {
-				return []byte(":0\r\n")
-			}
-		}
-		call("set", string(keys[0]), fmt.Sprintf("%s %s %s %s", on.RunID(), argv[0], argv[1], argv[2]))
-		return []byte(reply)
-	}
 }

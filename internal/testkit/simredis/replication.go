@@ -36,6 +36,8 @@ type replication struct {
 type downstream struct {
 	online bool // it gets the stream
 	acked  int64
+	// ackedAt is the time of its latest acknowledgement, or of its PSYNC.
+	ackedAt time.Time
 }
 
 // Primary returns the address that the server replicates, or "" if it is a primary.
@@ -132,7 +134,7 @@ func runReplConf(c *client, args [][]byte) {
 	if len(args) != 3 || string(args[1]) != "ack" {
 		c.ok()
 	} else if c.replica != nil {
-		c.replica.acked = number(args[2])
+		c.replica.acked, c.replica.ackedAt = number(args[2]), c.s.loop.Now()
 	}
 }
 
@@ -144,7 +146,7 @@ func runPSync(c *client, args [][]byte) {
 		return
 	}
 	s.propagate()
-	c.replica = &downstream{}
+	c.replica = &downstream{ackedAt: c.s.loop.Now()}
 	history := string(args[1])
 	next := number(args[2])
 	missing := s.offset + 1 - next
@@ -225,7 +227,8 @@ func (s *Server) writeReplication(text *strings.Builder) {
 			state = "online"
 		}
 		host, _, _ := net.SplitHostPort(c.conn.RemoteAddr())
-		replicas = append(replicas, fmt.Sprintf("ip=%s,port=6379,state=%s,offset=%d,lag=0", host, state, c.replica.acked))
+		lag := s.loop.Now().Sub(c.replica.ackedAt) / time.Second
+		replicas = append(replicas, fmt.Sprintf("ip=%s,port=6379,state=%s,offset=%d,lag=%d", host, state, c.replica.acked, lag))
 	}
 	field("connected_slaves", strconv.Itoa(len(replicas)))
 	for i, replica := range replicas {

@@ -19,8 +19,12 @@ var (
 
 // Effect is a Go function that does the same as a script. Its parameter call corresponds to redis.call: it executes a
 // command, and returns the reply in RESP2. After a SELECT, the later commands of the script use the selected database. The
-// Effect returns the reply of the script, also in RESP2.
+// Effect returns the reply of the script, also in RESP2. A write that the server refuses makes the script fail, unless the first argument
+// is Protected.
 type Effect func(call func(args ...string) []byte, keys, argv [][]byte) (reply []byte)
+
+// Protected before the arguments of a call makes it a redis.pcall.
+const Protected = "pcall"
 
 // DefineScript makes EVAL and EVALSHA call the given Go function instead of the script with this body. This still works after a
 // restart of the server.
@@ -181,6 +185,10 @@ func callArguments(body string, keys, argv [][]byte) (args [][]byte, ok bool) {
 
 // callFromScript executes a command for an Effect. If the command is refused, the reply is an error.
 func (c *client) callFromScript(args ...string) []byte {
+	if args[0] == Protected {
+		args = args[1:]
+		defer func(before string) { c.refusal = before }(c.refusal)
+	}
 	words := make([][]byte, len(args))
 	for i, a := range args {
 		words[i] = []byte(a)

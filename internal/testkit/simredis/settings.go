@@ -47,7 +47,7 @@ func runConfigGet(c *client, args [][]byte) {
 	var found []string
 	for _, parameter := range [][]string{
 		{"databases", strconv.Itoa(cmp.Or(c.s.Databases, databases))}, {"masteruser", c.s.primaryUser}, {"masterauth", c.s.primaryPassword},
-		{"repl-diskless-load", "disabled"}, {"replica-priority", cmp.Or(c.s.priority, "100")},
+		{"busy-reply-threshold", "5000"}, {"repl-diskless-load", "disabled"}, {"replica-priority", cmp.Or(c.s.priority, "100")},
 	} {
 		wanted := func(pattern []byte) bool { return matches(strings.ToLower(string(pattern)), parameter[0]) }
 		if slices.ContainsFunc(args[2:], wanted) {
