@@ -33,7 +33,7 @@ var mayImport = map[string][]string{
 		"proxy", "voting", "resp", "store"},
 
 	"proxy":    {"backend", "command", "ioloop", "metric", "record", "resp", "router", "serverinfo"},
-	"backend":  {"ioloop", "metric", "resp", "serverinfo"},
+	"backend":  {"hostname", "ioloop", "metric", "resp", "serverinfo"},
 	"api":      {"move", "state", "voting"},
 	"admin":    {"api", "dashboard", "health", "metric", "move", "voting", "router", "advice", "state"},
 	"lock":     {"voting", "resp"},

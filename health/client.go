@@ -113,7 +113,8 @@ func (t *Target) dial(ctx context.Context) (net.Conn, error) {
 	return &refusedConn{Conn: alertConn{secure}}, nil
 }
 
-// connect opens a socket. Of the addresses of a name, it chooses the same one as the connections for clients' commands.
+// connect opens a socket. Of the addresses of a name, it chooses the same one as the connections for clients' commands. While
+// the resolver fails, it uses the last known ones.
 func (t *Target) connect(ctx context.Context) (net.Conn, error) {
 	if t.Dial != nil {
 		return t.Dial(ctx)
@@ -123,7 +124,7 @@ func (t *Target) connect(ctx context.Context) (net.Conn, error) {
 	if _, notIP := netip.ParseAddr(host); t.Network != "tcp" || host == "" || notIP == nil || noPort != nil {
 		return new(net.Dialer).DialContext(ctx, t.Network, t.Address)
 	}
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	ips, err := hostname.System.LookUp(ctx, host)
 	if err != nil {
 		return nil, err
 	}

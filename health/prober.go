@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"ringmain/internal/hostname"
 	"ringmain/internal/serverinfo"
 
 	"github.com/redis/go-redis/v9"
@@ -123,6 +124,11 @@ func (p *Prober) Probe(ctx context.Context) Outcome {
 	fresh := NewClient(p.target)
 	outcome, found := p.ask(ctx, fresh, true)
 	p.dialled = time.Now()
+	if outcome.Kind == OK || found.RunID != "" {
+		if err := hostname.System.Admit(p.target.Address, found.RunID); err != nil {
+			outcome = Outcome{Failed, clip(err.Error())}
+		}
+	}
 	// If only the new connection has failed, keep the old one. The server works, but perhaps it has too many clients, or
 	// requires a new password.
 	if outcome.Kind == Failed && former.Kind != Failed {

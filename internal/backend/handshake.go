@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/internal/hostname"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
@@ -200,6 +201,9 @@ func (c *Conn) handshakePiece(b []byte, last bool) {
 		if changed := c.server.opt.Changed; changed != nil {
 			changed()
 		}
+	case errors.Is(err, hostname.ErrTaken):
+		c.server.suspect(true)
+		c.abort("is unreachable", err)
 	case errors.Is(err, errReplica):
 		c.server.suspect(false)
 		c.abort(err.Error(), nil)
@@ -389,9 +393,15 @@ func (c *Conn) readID(reply []byte) error {
 func (c *Conn) readRunID(reply []byte) error {
 	text, ok := resp.Bulk(reply)
 	if !ok || reply[0] == '+' {
-		return c.allowRefusal("INFO server", reply)
+		if err := c.allowRefusal("INFO server", reply); err != nil {
+			return err
+		}
+		return hostname.System.Admit(c.attempt.address, "")
 	}
 	info := serverinfo.Info(text)
+	if err := hostname.System.Admit(c.attempt.address, strings.Clone(info.RunID())); err != nil {
+		return err
+	}
 	c.handshake.runID = strings.Clone(info.RunID())
 	c.handshake.zone = strings.Clone(info.Text("availability_zone"))
 	if version := info.Text("redis_version"); version != "" {

@@ -1,5 +1,6 @@
-// Package hostname connects to a server whose host name has several addresses. All connections of all proxies try them in the same
-// order, so that they agree even if the addresses belong to different servers by mistake.
+// Package hostname connects to servers by name. A Book remembers the addresses of each name for the time when the resolver fails. If a
+// name has several, all connections of all proxies try them in the same order, so that they agree even if the addresses belong to
+// different servers by mistake.
 package hostname
 
 import (

@@ -125,7 +125,8 @@ type Loop interface {
 	// AtEnd calls f once at the end of this iteration, before output is sent.
 	AtEnd(f func())
 	// Dial connects to an address, which is host:port or unix:/path. If the host is a name, each call looks it up again,
-	// without blocking the loop. The timeout includes the time for this. Opened is called later, never during Dial.
+	// without blocking the loop, and falls back to its last known addresses. The timeout includes the time for this. Opened is
+	// called later, never during Dial.
 	Dial(address string, timeout time.Duration, h Handler)
 	// Post calls f on the loop. It can be called from any goroutine. It returns false, without
 	// calling f, if the loop has stopped or its queue is full.

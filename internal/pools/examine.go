@@ -200,7 +200,7 @@ func hasSeveralProcesses(ctx context.Context, a *direct.Access, address string) 
 	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil || host == "unix" {
 		return false
 	}
-	ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // the handshake has succeeded
+	ips, _ := hostname.System.LookUp(ctx, host) // the handshake has succeeded
 	var others []string
 	for _, ip := range hostname.Order(ips) {
 		others = append(others, net.JoinHostPort(ip.String(), port))

@@ -10,6 +10,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/backend"
+	"ringmain/internal/hostname"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/remote"
@@ -57,7 +58,13 @@ func (h *checks) newProber(slot int, server layout.Server) *prober {
 	if cfg.Embedded == 0 && !cfg.IsManaged() {
 		t.NameSuffix = h.pool.all.guard.Badge
 	}
+	var unresolved atomic.Bool
 	t.Resolved = func(ips []netip.Addr) {
+		_, failure := hostname.System.Known(t.Address)
+		if before := unresolved.Swap(failure != nil); failure != nil && !before {
+			h.pool.log.Warn("looking a name up fails: using its last addresses", "node", server.Name, "address", server.Address,
+				"addresses", fmt.Sprint(ips), "cause", failure)
+		}
 		if len(ips) > 1 && h.pool.Options[slot].Facts.Lack(backend.LackOneAddress) {
 			h.pool.log.Warn("a host name has several addresses: they must all lead to the same data, which ringmain check --servers tries",
 				"node", server.Name, "address", server.Address, "addresses", fmt.Sprint(ips))

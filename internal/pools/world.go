@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"ringmain/health"
+	"ringmain/internal/hostname"
 	"ringmain/internal/pools/direct"
 	"ringmain/proxy/near"
 )
@@ -65,6 +66,10 @@ func (Real) NewProber(t health.Target) *health.Prober { return health.NewProber(
 
 // AddressToward implements World.
 func (Real) AddressToward(ctx context.Context, address string) string {
+	if ips, _ := hostname.System.Known(address); len(ips) > 0 { // a new coordinator must not wait for the resolver
+		_, port, _ := net.SplitHostPort(address)
+		address = net.JoinHostPort(ips[0].String(), port)
+	}
 	conn, err := new(net.Dialer).DialContext(ctx, "udp", address) // opens a UDP socket, but sends nothing
 	if err != nil {
 		return ""

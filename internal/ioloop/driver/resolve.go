@@ -15,12 +15,9 @@ import (
 // because a stopping loop waits for it. It can be called concurrently.
 type Resolver func(ctx context.Context, host string) ([]netip.Addr, error)
 
-// goResolver does not use the C library, whose resolver cannot be interrupted.
-var goResolver = net.Resolver{PreferGo: true}
-
-// LookUp is the default Resolver, which asks the system's name servers.
+// LookUp is the default Resolver. It asks the system's name servers, and returns the last known addresses if these fail.
 func LookUp(ctx context.Context, host string) ([]netip.Addr, error) {
-	return goResolver.LookupNetIP(ctx, "ip", host)
+	return hostname.System.LookUp(ctx, host)
 }
 
 // Resolve returns the addresses of a host name, in the order of hostname.Order. It returns an error if there is none.
