@@ -83,6 +83,18 @@ func (s *Server) ProcessChanged(address, runID string, moved bool) {
 	}
 }
 
+// followName closes the idle shared connections whose peer has lost the server's host name. No health check tells Ringmain's own
+// connections to a replica of that.
+func (s *Server) followName() {
+	s.conns = slices.DeleteFunc(s.conns, func(c *Conn) bool {
+		if c.state != ready || c.queue.len() > 0 || !s.opt.HasLeft(s.address, c.conn.RemoteAddr()) {
+			return false
+		}
+		c.stop(reasonReplaced)
+		return true
+	})
+}
+
 // abortUnless closes the connection if it leads to a process whose run id is not runID. It reports whether it has
 // closed the connection.
 func (c *Conn) abortUnless(runID string) bool {

@@ -100,6 +100,9 @@ type Options struct {
 	// FailAtOnce is for Ringmain's own requests. A write without a reply then fails although the server may still execute it,
 	// see witness.go.
 	FailAtOnce bool
+	// HasLeft, if not nil, reports whether the host name in an address no longer leads to a connection's peer. Server.Conn then
+	// replaces this connection once it is idle, so callers must not keep a Conn. HasLeft must not block.
+	HasLeft func(address, peer string) bool
 	// If Permit is not nil, Ringmain only sends commands while this permit is valid.
 	Permit *Permit
 	// Suspect, if not nil, is called when the server may have failed, for example when a connection was lost or a reply is
@@ -274,6 +277,9 @@ func (s *Server) ParallelConn(index int) *Conn { return s.conn(2, 0, index) }
 // conn returns the shared connection for the given protocol version, database and index (see ParallelConn). If there is
 // none yet, conn opens it.
 func (s *Server) conn(protocol, database, index int) *Conn {
+	if s.opt.HasLeft != nil {
+		s.followName()
+	}
 	for _, c := range s.conns {
 		if c.protocol == protocol && c.database == database && c.index == index {
 			return c

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
+	"ringmain/internal/hostname"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
@@ -232,12 +233,13 @@ func (a *receiver) Failed(_ uint64, f *backend.Failure) {
 }
 
 // ControlOptions returns the options for the connections of a control. These connections do not report errors to the
-// health checks, and do not need a permit.
+// health checks, do not need a permit, and follow a host name to its new address.
 func ControlOptions(options []*backend.Options) []*backend.Options {
 	var list []*backend.Options
 	for _, opt := range options {
 		own := *opt
 		own.Suspect, own.Changed, own.Permit, own.FailAtOnce = nil, nil, nil, true
+		own.HasLeft = hostname.System.HasLeft
 		list = append(list, &own)
 	}
 	return list
