@@ -44,7 +44,7 @@ var mayImport = map[string][]string{
 	"pace":     {"backend", "ioloop"},
 
 	"coordination": {"advice", "erase", "move", "pace", "remote", "resp", "router", "state"},
-	"replio":       {"erase", "remote", "replset", "resp", "serverinfo", "state", "traits"},
+	"replio":       {"erase", "hostname", "remote", "replset", "resp", "serverinfo", "state", "traits"},
 	"replset":      {"advice", "state", "traits"},
 	"remote":       {"resp", "serverinfo"},
 	"advice":       {"state"},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 
+	"ringmain/internal/hostname"
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
@@ -81,6 +82,10 @@ func (s *Servers) renewLogin(ctx context.Context, replica, primary replset.Statu
 }
 
 func (s *Servers) attach(ctx context.Context, op replset.Attach) (r replset.Result) {
+	var upstream string
+	if upstream, r.Err = chooseUpstream(hostname.System, s.at(ctx, op.Primary.Address), op); r.Err != nil {
+		return r
+	}
 	if r.Err = s.renewLogin(ctx, op.Replica, op.Primary); r.Err != nil {
 		return r
 	}
@@ -92,13 +97,13 @@ func (s *Servers) attach(ctx context.Context, op replset.Attach) (r replset.Resu
 		}
 		r.Shielded = true
 	}
-	r.Status, r.Err = follow(ask, op)
+	r.Status, r.Err = follow(ask, op, upstream)
 	return r
 }
 
-// follow makes a server a replica. The result has its counters from the time before.
-func follow(ask remote.Asker, op replset.Attach) (before replset.Status, err error) {
-	host, port, err := net.SplitHostPort(op.Primary.Address)
+// follow makes a server a replica of the primary at upstream. The result has its counters from the time before.
+func follow(ask remote.Asker, op replset.Attach, upstream string) (before replset.Status, err error) {
+	host, port, err := net.SplitHostPort(upstream)
 	if err != nil {
 		return before, err
 	}
