@@ -51,7 +51,7 @@ var mayImport = map[string][]string{
 	"state":        {"router", "traits"},
 
 	"credentials": {"config", "ioloop"},
-	"discovery":   {"health", "serverinfo"},
+	"discovery":   {"health", "hostname", "serverinfo"},
 
 	"command":    {"resp"},
 	"config":     nil,
@@ -68,7 +68,7 @@ var mayImport = map[string][]string{
 	"resp":       nil,
 	"router":     nil,
 	"serverinfo": nil,
-	"store":      nil,
+	"store":      {"hostname"},
 
 	// Test kits and measurements, which are not part of the program.
 	"lab":         {"app", "cli", "config", "health", "testkit"},

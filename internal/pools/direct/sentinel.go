@@ -11,6 +11,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/hostname"
 	"ringmain/internal/pools/discovery"
 )
 
@@ -60,7 +61,7 @@ func (a *Access) throughSentinels(t *health.Target, address string) {
 		if err != nil {
 			return nil, err
 		}
-		return new(net.Dialer).DialContext(ctx, "tcp", cmp.Or(a.Config.Through[at], at))
+		return hostname.System.Connect(ctx, cmp.Or(a.Config.Through[at], at), 0, nil)
 	}
 	if a.Certificates != nil {
 		t.TLS = func() *tls.Config {

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"ringmain/internal/hostname"
 )
 
 // sentinel is a Redis Sentinel process, with Ringmain's connections to it.
@@ -29,11 +31,12 @@ type sentinel struct {
 // newSentinel returns a sentinel. It does not connect yet.
 func newSentinel(address string, s Settings) *sentinel {
 	login := &login{settings: s}
-	var dial func(ctx context.Context, network, address string) (net.Conn, error)
-	if s.TLS != nil {
-		dial = func(ctx context.Context, network, address string) (net.Conn, error) {
-			return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: s.Timeout}, Config: s.TLS(address)}).DialContext(ctx, network, address)
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+		var secure *tls.Config
+		if s.TLS != nil {
+			secure = s.TLS(address)
 		}
+		return hostname.System.Connect(ctx, address, s.Timeout, secure)
 	}
 	return &sentinel{address: address, soon: make(chan struct{}, 1), login: login, client: redis.NewSentinelClient(&redis.Options{
 		Addr: address, Dialer: dial, CredentialsProvider: login.credentials, ClientName: s.ClientName, Protocol: 2, DisableIdentity: true,

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"ringmain/internal/hostname"
 )
 
 // EtcdSettings are the settings of a Store in etcd.
@@ -64,13 +66,22 @@ func OpenEtcd(set EtcdSettings) Store {
 	return &etcd{set: set, apis: [2]etcdAPI{newEtcdGRPC(&set), etcdJSON{set.client(&http.Transport{MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute})}}}
 }
 
-// client adds TLS and the timeout to a transport. protocols are those to offer in the TLS handshake.
+// client adds the dialler, TLS and the timeout to a transport. protocols are those to offer in the TLS handshake.
 func (set *EtcdSettings) client(transport *http.Transport, protocols ...string) *http.Client {
+	connect := func(ctx context.Context, address string, cfg *tls.Config) (net.Conn, error) {
+		for _, other := range set.Endpoints { // the resolver may fail together with this member
+			if other != address {
+				hostname.System.Prepare(other)
+			}
+		}
+		return hostname.System.Connect(ctx, address, set.Timeout, cfg)
+	}
+	transport.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) { return connect(ctx, address, nil) }
 	if set.TLS != nil {
-		transport.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		transport.DialTLSContext = func(ctx context.Context, _, address string) (net.Conn, error) {
 			cfg := set.TLS(address).Clone()
 			cfg.NextProtos = protocols
-			return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: set.Timeout}, Config: cfg}).DialContext(ctx, network, address)
+			return connect(ctx, address, cfg)
 		}
 	}
 	return &http.Client{Transport: transport, Timeout: set.Timeout}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"ringmain/internal/hostname"
 )
 
 // A member with an empty folder may have lost its data. If it no longer knows its earlier votes, but votes again, the
@@ -38,6 +40,9 @@ const (
 // run lets this member join the cluster. Then it calls tend at regular intervals.
 func (m *member) run(ctx context.Context) {
 	for ctx.Err() == nil {
+		for _, address := range m.set.Members { // followers first need each other when the leader dies
+			hostname.System.Prepare(address)
+		}
 		var next time.Duration
 		if r := m.raft.Load(); r == nil {
 			next = m.enter(ctx)

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"ringmain/internal/hostname"
 )
 
 // Members send each other requests. Each member receives all requests of the other members on one port. A request has
@@ -325,10 +327,11 @@ func (w *wire) connect(ctx context.Context, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	defer context.AfterFunc(w.ctx, cancel)()
+	var secure *tls.Config
 	if w.set.ClientTLS != nil {
-		return (&tls.Dialer{Config: w.set.ClientTLS(address)}).DialContext(ctx, "tcp", address)
+		secure = w.set.ClientTLS(address)
 	}
-	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	return hostname.System.Connect(ctx, address, 0, secure)
 }
 
 // keep makes a connection available to later calls.

@@ -9,12 +9,12 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"ringmain/internal/hostname"
 	"ringmain/internal/pools/store"
 )
 
@@ -161,13 +161,16 @@ func (s *Store) connect(ctx context.Context, server uint32, password string) (*c
 		c.end()
 	}
 	address := s.address(server)
-	var dialer interface {
-		DialContext(ctx context.Context, network, address string) (net.Conn, error)
-	} = &net.Dialer{}
-	if s.set.TLS != nil {
-		dialer = &tls.Dialer{Config: s.set.TLS(address)}
+	for _, other := range s.set.Servers { // the resolver may fail together with this server
+		if other != address {
+			hostname.System.Prepare(other)
+		}
 	}
-	opened, err := dialer.DialContext(ctx, "tcp", address)
+	var secure *tls.Config
+	if s.set.TLS != nil {
+		secure = s.set.TLS(address)
+	}
+	opened, err := hostname.System.Connect(ctx, address, 0, secure)
 	if err != nil {
 		return nil, err
 	}
