@@ -47,7 +47,10 @@ func (s *Servers) Do(ctx context.Context, op replset.Op) (r replset.Result) {
 	case replset.Inspect:
 		r.Status = s.inspectAfter(ask, op.Address, func() error { return s.closeEarlierIf(op.Fences, ask) })
 	case replset.Promote:
-		r.Status = s.inspectAfter(ask, op.Address, func() error { return s.promote(ask) })
+		r.Status = s.inspectAfter(ask, op.Address, func() error {
+			defer s.pin(op.Address, op.RunID)()
+			return s.promote(ask)
+		})
 	case replset.ReadTraits:
 		r.Traits, r.Err = readTraits(ask, op.Known)
 	case replset.Review:

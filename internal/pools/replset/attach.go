@@ -75,7 +75,7 @@ func (a *attachment) reviewed(err error) {
 	case !why.IsZero():
 		a.staysOut(why)
 	case a.mayGetEarlierCopy():
-		n.ask(Promote{Address: a.found.Address}, a.inspected)
+		n.ask(Promote{Address: a.found.Address, RunID: a.found.RunID}, a.inspected)
 	default:
 		n.ask(Vet{Replica: *a.found, Own: n.Traits(a.found.Address), Primary: a.primary.Address, Known: n.Traits(a.primary.Address)}, a.vetted)
 	}
@@ -223,6 +223,8 @@ func (n *Node) objectionToOverwriting(entry state.Replica, found, primary *Statu
 	switch {
 	case found.RunID == primary.RunID:
 		return state.Condition{Code: state.SameAsPrimary}
+	case !entry.Diverged && n.isSpareCopy(found):
+		return state.Condition{}
 	case found.Marker != nil && !n.owns(found.Marker):
 		return ofOtherNode()
 	case found.Keys == 0, found.follows(primary):
@@ -237,6 +239,17 @@ func (n *Node) objectionToOverwriting(entry state.Replica, found, primary *Statu
 		return choice(state.Diverged)
 	}
 	return found.UnrelatedTo(primary)
+}
+
+// isSpareCopy reports whether a server still follows the primary of another node of this pool, which has dropped it. That happens if it
+// was attached there while DNS had outdated addresses. This primary runs, and has all of its data.
+func (n *Node) isSpareCopy(found *Status) bool {
+	m, r := found.Marker, found.record()
+	if r == nil || m.Pool != n.view.Pool || m.Identity().Differs(n.view.Identity, true, "") || m.Node().Overlaps(n.entry) {
+		return false
+	}
+	counts := func(entry state.Replica) bool { return entry.RunID == found.RunID }
+	return found.IsReplica && found.Linked && found.ReplID == r.ReplID && found.RunID != r.Primary && !slices.ContainsFunc(r.Replicas, counts)
 }
 
 // hasChangedNodes reports whether a server has the marker of another node of the pool, with which this one shares only that server.

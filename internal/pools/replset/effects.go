@@ -148,8 +148,9 @@ type (
 		// MayEvict is set if it can evict keys until it has become a replica.
 		MayEvict bool
 	}
-	// Promote closes the connections of earlier proxies, and makes a server a primary. Then it does what Inspect does.
-	Promote struct{ Address string }
+	// Promote closes the connections of earlier proxies, and makes a server a primary. Then it does what Inspect does. It fails
+	// on another process than RunID, unless that is "".
+	Promote struct{ Address, RunID string }
 	// Release makes a server that Ringmain has attached a primary, and deletes its account on its former primary.
 	Release struct{ Replica, Primary string }
 	// CatchUp fails unless a replica gets as far as a status of the primary within a time, see Status.CatchesUp.

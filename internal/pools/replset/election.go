@@ -24,7 +24,7 @@ func (n *Node) holdElection() {
 			n.explainWait(found)
 			n.awaitElection()
 		case found.same:
-			n.entry = n.entry.WithPrimary(found.winner.Address)
+			n.followPrimary(found.winner.Address)
 			n.publish()
 			n.comeBack(false)
 		case found.winner.IsReplica && !mayBePromoted(n.record, found.winner) && n.forced == "":
@@ -38,6 +38,22 @@ func (n *Node) holdElection() {
 			n.publish()
 			n.comeBack(false)
 		}
+	})
+}
+
+// followPrimary is for a primary that has kept its role. If it now answers at a replica's address, their host names were swapped, and
+// the entry of that replica gets the other one.
+func (n *Node) followPrimary(address string) {
+	former := n.entry.Address
+	n.entry = n.entry.WithPrimary(address)
+	if n.record.Replica(address).State == "" || n.record.Replica(former).State != "" {
+		return
+	}
+	n.change(func(r *state.Replication) {
+		moved := r.Replica(address)
+		moved.Address = former
+		r.Replicas = append(r.Replicas, moved)
+		fit(r, n.entry.Replicas)
 	})
 }
 
@@ -169,6 +185,7 @@ func (n *Node) decide(b *ballot) outcome {
 	default:
 		n.use(nil)
 	}
+	n.elected = found.winner
 	return found
 }
 

@@ -50,6 +50,8 @@ type Node struct {
 	order *order
 	// forced is the address that an operator has chosen, until that server is the primary.
 	forced string
+	// elected is the winner of the latest election, or nil once the node serves.
+	elected *Status
 	// abandoned counts the candidates that were given up since the node has last served.
 	abandoned int
 	// stopFrom is the earliest time for the next attempt to replace a primary that has announced its stop.

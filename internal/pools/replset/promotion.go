@@ -33,8 +33,20 @@ func (n *Node) detach(address string, then func(*Status)) {
 			then(&Status{Address: address, Err: err})
 			return
 		}
-		n.ask(Promote{Address: address}, func(r Result) { then(&r.Status) })
+		n.ask(Promote{Address: address, RunID: n.chosenAt(address)}, func(r Result) { then(&r.Status) })
 	})
+}
+
+// chosenAt returns the run id of the process that was chosen at an address, or "" if it is not known. A host name may lead to a
+// server of another node by now.
+func (n *Node) chosenAt(address string) string {
+	switch {
+	case n.elected != nil && n.elected.Address == address:
+		return n.elected.RunID
+	case n.record == nil:
+		return ""
+	}
+	return n.record.Replica(address).RunID
 }
 
 // prepareCandidate takes the last look at a replica before its promotion. Afterwards, its evictions would look like a primary's.

@@ -21,6 +21,7 @@ func (n *Node) serve() {
 	n.inUse = true
 	n.servesFrom = n.now
 	n.abandoned = 0
+	n.elected = nil
 	n.forced = "" // the start has obeyed
 	n.waits = state.Condition{}
 	n.releaseCommands()
