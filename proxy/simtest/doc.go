@@ -24,7 +24,7 @@
 // servers' data, while servers, links, proxies and the store fail at random, within a step of the controller, or in scripted scenes.
 //
 // The progress tests put such a pool on machines, with the default timeouts. After a storm, they repair only what one node needs, and demand
-// that it serves without an operator. Then they repair the rest, and demand all copies back. knownStalls lists where this fails.
+// that it serves without an operator. Then they repair the rest, and demand all copies back.
 //
 // The pause tests measure how long the failover of a node takes there: alone, together with others, and while the controller has other work.
 //

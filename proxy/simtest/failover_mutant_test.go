@@ -163,7 +163,13 @@ func skipsNotice(states ...state.ReplicaState) func() failoverMutant {
 			runID string
 		}
 		notices := map[source][]byte{}
-		return failoverMutant{gets: func(c *wire, request []string, reply []byte) {
+		readsAll := func(c *wire, args []string) []string { // so that each reply is a whole notice
+			if is(args, "GETRANGE", state.NoticeKey) {
+				return []string{"GET", state.NoticeKey}
+			}
+			return args
+		}
+		return failoverMutant{sends: readsAll, gets: func(c *wire, request []string, reply []byte) {
 			if c.kind == forNotices && !c.p.member && is(request, "GET", state.NoticeKey) {
 				notices[source{c.p, c.to.RunID()}] = slices.Clone(reply)
 				for _, status := range c.p.statuses {

@@ -49,7 +49,9 @@ func (q query) is(words ...string) bool {
 }
 
 func (q query) writesMarker() bool { return q.is("SET", state.MarkerKey) }
-func (q query) readsNotice() bool  { return q.is("GET", state.NoticeKey) }
+func (q query) readsNotice() bool {
+	return q.is("GET", state.NoticeKey) || q.is("GETRANGE", state.NoticeKey)
+}
 func (q query) addsToRecord() bool { return q.is("EVAL", record.Add) }
 func (q query) sweeps() bool {
 	return q.is("SCAN") && q.isFromRerouter() && !strings.HasSuffix(q.name(), remote.CopierSuffix)

@@ -1,9 +1,12 @@
 package simtest
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"ringmain/internal/pools/state"
 )
 
 // A later release has stored the plan, but died before it has written the notices.
@@ -18,7 +21,7 @@ func TestNoMemberTakesOverAPlanInALaterFormat(t *testing.T) {
 		t.Fatal("the pool does not start")
 	}
 	r.run(time.Second)
-	later := strings.Replace(r.store.texts["plan/main"], `"format":1,`, `"format":3,`, 1)
+	later := strings.Replace(r.store.texts["plan/main"], `"format":1,`, fmt.Sprintf(`"format":%d,`, state.Format+1), 1)
 	if later == r.store.texts["plan/main"] {
 		t.Fatalf("the plan states no format: %s", later)
 	}

@@ -114,9 +114,6 @@ func (r *progressRun) endServer(s *groupServer, saves bool) {
 	if s.down {
 		return
 	}
-	if g := s.group; s.promoted || s.ended != nil || s == g.primary() && len(g.records()[0].InSync()) < r.replicas {
-		r.unordered[g] = true
-	}
 	data := s.saved
 	if saves {
 		data = s.Snapshot()
@@ -126,7 +123,6 @@ func (r *progressRun) endServer(s *groupServer, saves bool) {
 	}
 	m := r.machineOf(s)
 	m.boots = append(m.boots, r.crashTo(s, data, !saves))
-	r.trackUnheard()
 }
 
 // repair makes all processes of a machine run. It leaves its links and disks as they are.
@@ -192,8 +188,6 @@ func (r *progressRun) rewire(m *machine) {
 			}
 		}
 	}
-	r.trackSilence()
-	r.trackUnheard()
 	members := r.memberMachines()
 	if slices.Contains(members, m) {
 		r.memberChanged = r.w.Now()

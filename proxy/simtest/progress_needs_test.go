@@ -7,7 +7,7 @@ import (
 )
 
 // This file says what a node needs in order to serve without the risk of losing a write. It must not ask for more because Ringmain happens
-// to need more: that belongs in knownStalls.
+// to need more.
 
 // healNeeds repairs what the victim needs to serve the clients of the witness, and nothing else:
 //

@@ -48,7 +48,6 @@ type progressCase struct {
 	mutant             failoverMutant
 	// storm has the faults. It may choose another victim and witness.
 	storm func(*progressRun)
-	known []*knownStall
 }
 
 // progressRun checks that a pool with replicas goes on while faults last, with the default timeouts and without an operator. The audit of
@@ -57,28 +56,21 @@ type progressRun struct {
 	*failoverRun
 	spread      int
 	persistence persistence
-	known       []*knownStall
 	machines    []*machine
 	homes       map[string]*machine // by host
 	witness     *process            // whose clients the victim must serve
 
-	story     []string               // the faults and repairs
-	lastNote  time.Duration          // the time of the last line in story
-	touched   map[*replicaGroup]bool // the nodes with a fault of a server or of its links, or a planned failover
-	unordered map[*replicaGroup]bool // see lacksOffsets
-	scripts   bool                   // a client sends the victim short scripts
+	story    []string               // the faults and repairs
+	lastNote time.Duration          // the time of the last line in story
+	touched  map[*replicaGroup]bool // the nodes with a fault of a server or of its links, or a planned failover
+	scripts  bool                   // a client sends the victim short scripts
 	// memberChanged is the time of the latest fault or repair of a member's machine or its links, or 0.
 	memberChanged time.Duration
-	// silentSince has the victim's servers that are silent to the witness. latePrimary is the latest primary that has come back from a
-	// silence of at least timeouts.request, or nil.
-	silentSince map[*groupServer]time.Duration
-	latePrimary *groupServer
-	unheard     map[*groupServer]bool // see missedElection
 
 	longestPause time.Duration // of the victim, once it had what it needs
 	lastRepairs  int           // the number of faults that have outlasted checkService
-	// mayStall has the entries of known that allow the victim a longer pause, and mayLackCopy those that excuse a missing or overwritten copy.
-	mayStall, mayLackCopy map[*knownStall]bool
+	// isExcused is set if a node may lack a copy, see keptCopy.
+	isExcused bool
 }
 
 // runProgress plays a storm, and then checks the victim's service and all copies.
@@ -107,12 +99,6 @@ func runProgress(seed uint64, trace io.Writer, c progressCase) (*progressRun, er
 	if err == nil {
 		err = r.checkAllCopies()
 	}
-	for _, k := range r.known {
-		if k.overwrites != nil && errors.Is(r.fault, errOverwritten) && k.overwrites(r, r.overwritten) {
-			r.mayLackCopy[k] = true
-			return r, nil
-		}
-	}
 	if err = cmp.Or(r.fault, err); err != nil {
 		return r, fmt.Errorf("%w\n%s%s", err, strings.Join(r.story, "\n"), r.describe())
 	}
@@ -134,9 +120,8 @@ func newProgressRun(seed uint64, trace io.Writer, c progressCase) *progressRun {
 		pool.reads = "any"
 	}
 	r := &progressRun{
-		failoverRun: newFailoverRunWith(seed, trace, pool, startTimed), spread: c.spread, persistence: c.persistence, known: c.known,
-		homes: map[string]*machine{}, touched: map[*replicaGroup]bool{}, unordered: map[*replicaGroup]bool{}, unheard: map[*groupServer]bool{},
-		mayStall: map[*knownStall]bool{}, mayLackCopy: map[*knownStall]bool{}, silentSince: map[*groupServer]time.Duration{},
+		failoverRun: newFailoverRunWith(seed, trace, pool, startTimed), spread: c.spread, persistence: c.persistence,
+		homes: map[string]*machine{}, touched: map[*replicaGroup]bool{},
 	}
 	r.keys = keyOfEachNode(r.listedGroups())
 	r.writes = make([][]*appended, len(r.keys))
@@ -228,6 +213,9 @@ func (r *progressRun) failoverTime() time.Duration {
 	if r.minCopies > 1 {
 		limit += joinTime
 	}
+	if scriptExcuse.when(r.scripts) {
+		limit += scriptTime
+	}
 	return limit
 }
 
@@ -238,22 +226,15 @@ func (r *progressRun) checkService() error {
 	r.healNeeds()
 	began, usual := r.w.Now(), r.failoverTime()
 	served := began
-	delays := map[*knownStall]time.Duration{}
 	for r.fault == nil && served < began+usual {
 		r.visit(r.witness, r.victim, func() { served = r.w.Now() })
-		allowed := usual
-		for _, k := range r.known {
-			if delays[k] = max(delays[k], k.delayOfVictim(r)); delays[k] > 0 {
-				r.mayStall[k] = true
-				allowed += delays[k]
-			}
-		}
 		r.longestPause = max(r.longestPause, r.w.Now()-served)
-		if r.longestPause > allowed {
-			return fmt.Errorf("%w: node %s pauses for more than %v", errStalled, r.victim.name, allowed)
+		if r.minCopies > 1 && r.keepsOnlyCopy(r.victim) {
+			r.isExcused = true
+			return nil
 		}
-		if r.longestPause > usual && allowed >= untilRepaired {
-			break
+		if r.longestPause > usual {
+			return fmt.Errorf("%w: node %s pauses for more than %v", errStalled, r.victim.name, usual)
 		}
 		r.run(visitInterval)
 	}
@@ -266,7 +247,7 @@ func (r *progressRun) checkAllCopies() error {
 	before := len(r.story)
 	r.healTogether(r.machines, r.allServers()...)
 	r.lastRepairs = len(r.story) - before
-	lacks := func(g *replicaGroup) bool { return !r.isInSync(g) && r.excuseOf(g) == nil }
+	lacks := func(g *replicaGroup) bool { return !r.isInSync(g) && !r.keepsOnlyCopy(g) }
 	repaired := r.w.Now()
 	for ; r.fault == nil && slices.ContainsFunc(r.listedGroups(), lacks); r.run(20 * time.Millisecond) {
 		if r.w.Now()-repaired >= rejoinTime {
@@ -274,24 +255,15 @@ func (r *progressRun) checkAllCopies() error {
 		}
 	}
 	for _, g := range r.listedGroups() {
-		if k := r.excuseOf(g); k != nil && (r.minCopies > 1 || k.stopsNode) {
-			continue
+		if r.keepsOnlyCopy(g) {
+			if r.isExcused = true; r.minCopies > 1 {
+				continue
+			}
 		}
 		for _, p := range r.processes {
 			if !r.servesSoon(p, g) {
 				return fmt.Errorf("%w: node %s for %s, after all repairs", errStalled, g.name, p.host)
 			}
-		}
-	}
-	return nil
-}
-
-// excuseOf returns the known situation that keeps a node from getting its copies back, or nil.
-func (r *progressRun) excuseOf(g *replicaGroup) *knownStall {
-	for _, k := range r.known {
-		if k.costsCopy != nil && k.costsCopy(r, g) {
-			r.mayLackCopy[k] = true
-			return k
 		}
 	}
 	return nil

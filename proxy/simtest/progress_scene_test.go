@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// progressScene is a scripted storm that leads to a known stall. Its control differs in one circumstance, and passes.
+// progressScene is a scripted storm. Its control differs in one circumstance, and must pass, too.
 type progressScene struct {
 	pool progressCase
 	play func(r *progressRun, control bool)
@@ -13,9 +13,8 @@ type progressScene struct {
 
 // with returns the case for the scene or its control. Unless the scene chooses others, the victim is the first node, and the witness is
 // the first proxy, which is the follower if there is one.
-func (s progressScene) with(known []*knownStall, control bool) progressCase {
+func (s progressScene) with(control bool) progressCase {
 	c := s.pool
-	c.known = known
 	c.storm = func(r *progressRun) {
 		r.victim, r.witness = r.groups[0], r.processes[0]
 		s.play(r, control)

@@ -21,7 +21,7 @@ func progressCaseOf(seed uint64) progressCase {
 		nodes: pick(1, 2, 2, 3, 3, 4), spread: pick(0, 0, 3, 3, 5),
 		persistence: []persistence{fsyncAlways, fsyncEverySecond, snapshotsOnly}[rng.IntN(3)],
 		twoReplicas: rng.IntN(5) == 0, twoCopies: rng.IntN(8) == 0, readsAny: rng.IntN(4) == 0,
-		storm: (*progressRun).rage, known: knownStalls,
+		storm: (*progressRun).rage,
 	}
 	if rng.IntN(12) == 0 {
 		c.nodes = pick(6, 8, 16)
@@ -36,18 +36,15 @@ func progressCaseOf(seed uint64) progressCase {
 }
 
 func TestNodeServesOnceItHasWhatItNeeds(t *testing.T) {
-	var service, despiteFaults, copies atomic.Int64
+	var despiteFaults, copies atomic.Int64
 	seeds := tier.Seeds(80, 5_000) // 16 in make test
 	if tier.IsAll() {
 		seeds = tier.Seeds(300, 5_000)
 	}
 	explore(t, seeds, func(seed uint64, trace io.Writer) error {
 		r, err := runProgress(seed, trace, progressCaseOf(seed))
-		if len(r.mayStall) == 0 {
-			service.Add(1)
-			despiteFaults.Add(int64(min(1, r.lastRepairs)))
-		}
-		if len(r.mayLackCopy) == 0 {
+		despiteFaults.Add(int64(min(1, r.lastRepairs)))
+		if !r.isExcused {
 			copies.Add(1)
 		}
 		return err
@@ -55,64 +52,12 @@ func TestNodeServesOnceItHasWhatItNeeds(t *testing.T) {
 	if _, _, replay := oneSeed(t); replay {
 		return
 	}
-	t.Logf("of %d runs, %d demand service in the usual time, %d of them while faults last, and %d demand all copies",
-		seeds, service.Load(), despiteFaults.Load(), copies.Load())
+	t.Logf("of %d runs, %d demand service while faults last, and %d demand all copies", seeds, despiteFaults.Load(), copies.Load())
 	if seeds < 300 && (seeds < 16 || tier.FirstSeed(t) != 1) { // a few random seeds can miss these shares by chance
 		return
 	}
-	if n := int64(seeds); 5*service.Load() < 3*n || 3*despiteFaults.Load() < n || 5*copies.Load() < 3*n {
-		t.Error("too many runs are excused by a known stall, or have all their faults repaired")
-	}
-}
-
-// knownStallsBut returns knownStalls without one entry.
-func knownStallsBut(k *knownStall) []*knownStall {
-	return slices.DeleteFunc(slices.Clone(knownStalls), func(other *knownStall) bool { return other == k })
-}
-
-// A stall can depend on what the controller is doing at the moment of the fault, so each scene gets a few seeds.
-func TestKnownStallsStillHappen(t *testing.T) {
-	for _, k := range knownStalls {
-		t.Run(k.name, func(t *testing.T) {
-			seed, err := firstFailure(10, func(seed uint64, trace io.Writer) error {
-				_, err := runProgress(seed, trace, k.scene.with(knownStallsBut(k), false))
-				return err
-			})
-			if err == nil {
-				t.Fatal("the scene passes: delete its entry in knownStalls, and add the scene to TestScenesWithLastingFaultsPass")
-			}
-			if !errors.Is(err, k.harm()) {
-				t.Fatalf("seed %d fails for another reason: %v", seed, err)
-			}
-			t.Logf("seed %d: %.90v", seed, err)
-			if _, err := runProgress(seed, nil, k.scene.with(knownStalls, false)); err != nil {
-				t.Errorf("seed %d: the entry does not cover its scene: %v", seed, err)
-			}
-			if r, err := runProgress(seed, nil, k.scene.with(knownStalls, true)); err != nil || len(r.mayStall)+len(r.mayLackCopy) > 0 {
-				t.Errorf("seed %d: the control must pass without an excuse: %v", seed, err)
-			}
-		})
-	}
-}
-
-// Storms that never led to a known stall would not find its like either. Large pools and fleets cost too much for this search.
-func TestStormsFindKnownStalls(t *testing.T) {
-	tier.Long(t)
-	for _, k := range knownStalls {
-		if !k.isCommon {
-			continue
-		}
-		seed, err := firstFailure(1000, func(seed uint64, trace io.Writer) (err error) {
-			if c := progressCaseOf(seed); c.members == 0 && c.nodes <= 3 && !c.twoCopies {
-				c.known = knownStallsBut(k)
-				_, err = runProgress(seed, trace, c)
-			}
-			return err
-		})
-		if !errors.Is(err, k.harm()) {
-			t.Errorf("%s: want %q, got %v", k.name, k.harm(), err)
-		}
-		t.Logf("%s: seed %d", k.name, seed)
+	if n := int64(seeds); 3*despiteFaults.Load() < n || 10*copies.Load() < 9*n {
+		t.Error("too many runs are excused, or have all their faults repaired")
 	}
 }
 
@@ -120,16 +65,33 @@ func TestStormsFindKnownStalls(t *testing.T) {
 func killPrimary(r *progressRun, _ bool) { r.strike(r.machineOf(r.victim.primary()), machineDead) }
 
 func TestScenesWithLastingFaultsPass(t *testing.T) {
-	scenes := []progressScene{
-		{progressCase{nodes: 2}, killPrimary},
-		{progressCase{members: 1, followers: 1, nodes: 2}, killPrimary},
-		stuckSwitchoverScene,
-		manySilentPrimariesScene,
+	for name, scene := range map[string]progressScene{
+		"the primary of a sole proxy dies":                     {progressCase{nodes: 2}, killPrimary},
+		"the primary of a fleet dies":                          {progressCase{members: 1, followers: 1, nodes: 2}, killPrimary},
+		"another node is stuck in a switchover":                stuckSwitchoverScene,
+		"many primaries are silent":                            manySilentPrimariesScene,
+		"all copies restart":                                   fullRestartScene,
+		"the sole proxy restarts with a primary":               rebootWithProxyScene,
+		"a start is interrupted before it promotes a replica":  interruptedStartScene,
+		"the restarted primary is ahead of its replica":        undecidedScene,
+		"most nodes miss a server without the store":           deadMachineScene,
+		"a replica is cut off from primary and coordinator":    cutLinkScene,
+		"only the coordinator misses the next primary":         hiddenCandidateScene,
+		"only the coordinator misses a replica that must join": hiddenJoinerScene,
+		"only the coordinator misses a primary":                hiddenPrimaryScene,
+		"only the coordinator misses the last server in use":   hiddenLonePrimaryScene,
+		"the disk of a primary is full":                        fullDiskScene,
+		"a short script is pending on a silent primary":        shortScriptScene,
+		"a write is overdue while a replica fails":             overdueWriteScene,
+		"a dropped replica misses the restart of its primary":  droppedFollowerScene,
+	} {
+		t.Run(name, func(t *testing.T) {
+			explore(t, tier.Seeds(10, 200), func(seed uint64, trace io.Writer) error {
+				_, err := runProgress(seed, trace, scene.with(seed%5 == 0))
+				return err
+			})
+		})
 	}
-	explore(t, len(scenes)*tier.Seeds(3, 100), func(seed uint64, trace io.Writer) error {
-		_, err := runProgress(seed, trace, scenes[seed%uint64(len(scenes))].with(nil, false))
-		return err
-	})
 }
 
 // A primary that refuses connections costs no timeout, so the limits for a silent one would be far too generous.
@@ -140,7 +102,7 @@ func TestCrashedPrimaryIsReplacedWithoutATimeout(t *testing.T) {
 		if seed%2 == 0 {
 			pool, limit = progressCase{members: 1, followers: 1, nodes: 2}, 2500*time.Millisecond
 		}
-		r, err := runProgress(seed, trace, progressScene{pool, crash}.with(nil, false))
+		r, err := runProgress(seed, trace, progressScene{pool, crash}.with(false))
 		if err == nil && r.longestPause > limit {
 			return fmt.Errorf("the node pauses for %v, want at most %v", r.longestPause, limit)
 		}
@@ -167,7 +129,7 @@ func givesUpRestartedServers(c *wire, args []string) []string {
 
 func TestMistakesThatStallANodeAreCaught(t *testing.T) {
 	for harm, sends := range map[error]func(*wire, []string) []string{errStalled: needsFormerPrimary, errMissingCopy: givesUpRestartedServers} {
-		c := progressScene{progressCase{nodes: 1, mutant: failoverMutant{sends: sends}}, killPrimary}.with(knownStalls, false)
+		c := progressScene{progressCase{nodes: 1, mutant: failoverMutant{sends: sends}}, killPrimary}.with(false)
 		if _, err := runProgress(1, nil, c); !errors.Is(err, harm) {
 			t.Errorf("want %q, got %v", harm, err)
 		}

@@ -61,8 +61,8 @@ func TestRemedyAgreesWithTheClause(t *testing.T) {
 func TestNodeThatHoldsAStartKeepsItsCommand(t *testing.T) {
 	c := state.Condition{Code: state.NoPrimary, Choice: "h:2", Keys: 1}.AsCauseOf(state.NodeWaits)
 	c.Node = "b"
-	const want = `the pool waits, because node "b" has no server that is a primary. To accept lost writes and go on with the 1 key at h:2, ` +
-		"stop the other servers and run: ringmain failover main b --to h:2 --force"
+	const want = `the pool waits, because node "b" has no server that is a primary. To lose nothing, bring back the server with the latest data. ` +
+		"To accept lost writes and go on with the 1 key at h:2, stop the other servers and run: ringmain failover main b --to h:2 --force"
 	if got := PoolWaits(about, c); got != want || RemedyOf(c) != Command {
 		t.Errorf("%q with remedy %d", got, RemedyOf(c))
 	}

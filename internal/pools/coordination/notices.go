@@ -36,6 +36,8 @@ type noticeSlot struct {
 	written bool
 	// writing is set while the slot has a writer. due is set if it must write once more.
 	writing, due bool
+	// isMissed is set if a replica lacks the notice, which it only gets with the next write.
+	isMissed bool
 	// hidesScripts is set once the server has refused SCRIPT EXISTS.
 	hidesScripts bool
 	// handsOver is set from FinishCommands until the plan has no candidate for the slot. The server gets no notice meanwhile.
@@ -55,6 +57,17 @@ func (c *Coordinator) Refresh() {
 	c.mon.Lock()
 	defer c.mon.Unlock()
 	c.renewNotices()
+}
+
+// MissesNotice is called when the server at an address has shown no notice. If it is an awaited replica, its primary soon gets the plan again.
+func (c *Coordinator) MissesNotice(address string) {
+	c.mon.Lock()
+	defer c.mon.Unlock()
+	for slot, s := range c.plan.Servers {
+		if s.Replication != nil && s.Replication.Replica(address).IsAwaited() {
+			c.slots[slot].isMissed = true
+		}
+	}
 }
 
 // AwaitNotices waits until each server in use has confirmed the latest plan or has failed to, or until ctx ends.
@@ -176,7 +189,8 @@ var putDigest = fmt.Sprintf("%x", sha1.Sum([]byte(state.PutNotice)))
 // grow. Sidecars find a fleet by the script, so the server must also have that.
 func (c *Coordinator) stillHasNotice(ctx context.Context, server int) (bool, error) {
 	s := &c.slots[server]
-	if !c.hasNotice(server, c.plan.Epoch) {
+	if !c.hasNotice(server, c.plan.Epoch) || s.isMissed {
+		s.isMissed = false
 		return false, nil
 	}
 	check := []string{"EVAL", state.HasNotice, "1", state.NoticeKey, c.plan.Fleet, strconv.FormatUint(c.plan.Epoch, 10)}

@@ -42,9 +42,10 @@ type membership struct {
 	// awaited is set while clients of this proxy wait for a decision, or soon will.
 	awaited atomic.Bool
 
-	leading atomic.Pointer[rerouting.Control] // the coordinator's connections, nil unless this proxy is the coordinator
-	rival   sync.Once                         // so that reportRival logs only once
-	ended   atomic.Pointer[string]            // why this coordinator no longer reroutes; nil if it still does
+	coordinator atomic.Pointer[coordination.Coordinator] // nil unless this proxy is the coordinator
+	leading     atomic.Pointer[rerouting.Control]        // the coordinator's connections, nil unless this proxy is the coordinator
+	rival       sync.Once                                // so that reportRival logs only once
+	ended       atomic.Pointer[string]                   // why this coordinator no longer reroutes; nil if it still does
 }
 
 // coordinate makes this proxy the coordinator whenever there is no other coordinator. It returns when ctx ends.
@@ -97,6 +98,8 @@ func (f *Fleet) lead(ctx context.Context) {
 		defer stop()
 		c.Run()
 	})
+	f.coordinator.Store(c)
+	defer f.coordinator.Store(nil)
 	f.leading.Store(&w.control)
 	defer f.leading.Store(nil)
 	defer f.ended.Store(nil)

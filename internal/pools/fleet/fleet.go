@@ -186,6 +186,9 @@ func (f *Fleet) ask(ctx context.Context) {
 		if n.answered {
 			f.heard[n.address] = asked
 		}
+		if c := f.coordinator.Load(); c != nil && n.answered && n.text == "" {
+			c.MissesNotice(n.address)
+		}
 		if n.rebuffed {
 			f.suspect(n.address)
 		}

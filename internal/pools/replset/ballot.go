@@ -52,7 +52,15 @@ func (b *ballot) elect() outcome {
 	case candidate != nil:
 		return b.electUnproven(candidate)
 	}
+	if chosen := b.find(b.awaitsPromotion); chosen != nil {
+		return outcome{winner: chosen}
+	}
 	return b.electRestarted()
+}
+
+// awaitsPromotion reports whether a start has elected the server, but has failed to promote it. Its term has no marker then.
+func (b *ballot) awaitsPromotion(s *Status) bool {
+	return s.RunID == b.record.Primary && s.IsReplica && !s.Syncing && s.record() != nil && s.record().Term < b.record.Term
 }
 
 // replacesUnwritable reports whether a candidate takes over because the primary cannot store its marker. A primary that still runs has the

@@ -19,7 +19,7 @@ func (n *Node) locate(e Locate) {
 		case found.winner == nil:
 			n.explainWait(found)
 		case found.same:
-			n.entry = n.entry.WithPrimary(found.winner.Address)
+			n.followPrimary(found.winner.Address)
 		default:
 			n.foundReplica = found.winner.IsReplica
 			if found.lossless { // the primary cannot save, and has acknowledged nothing without the winner

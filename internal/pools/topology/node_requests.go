@@ -102,6 +102,7 @@ func (c *Controller) locateAll() {
 			answers[i], _ = c.ask(n, func(t replset.Ticket) replset.Event { return replset.Locate{Ticket: t, Entry: c.servers[i].Listed} })
 		}
 	}
+	reconnects := false
 	for i, answer := range answers {
 		if answer == nil || c.awaitAnswer(answer) != nil {
 			continue
@@ -111,12 +112,19 @@ func (c *Controller) locateAll() {
 		c.takeState(s.node, s.node.machine.State())
 		if s.node.machine.NeedsPromotion() { // the health checks take a replica for down, and calls would fail until it is promoted
 			c.world.Connect(i, s.Listed)
+			reconnects = true
 		}
 		if s.replication != nil {
 			s.node.healthFrom = c.world.Now().Add(healthDelay)
 		}
 	}
+	if reconnects { // a call fails while the former connection is being closed
+		c.mon.Sleep(c.context(), c.set.Pace.Clock()+closeTime)
+	}
 }
+
+// closeTime is enough for an event loop to close a connection.
+const closeTime = 10 * time.Millisecond
 
 // establish completes locateAll for a slot whose server belongs to this pool.
 func (c *Controller) establish(slot int) error {

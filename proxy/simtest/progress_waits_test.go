@@ -1,0 +1,34 @@
+package simtest
+
+import (
+	"slices"
+	"time"
+
+	"ringmain/internal/pools/state"
+)
+
+// This file has the waits that the check of progress allows although the node has all that it needs. The manual's table has the others:
+// healNeeds ends these.
+
+// scriptExcuse is for a silent primary that has been sent a script. It may be running that script until its busy-reply-threshold.
+var scriptExcuse = exempt("the node's primary is silent while a script is pending",
+	"docs/replicas.md", "While a script is pending, the failover first waits for the server's `busy-reply-threshold`, and a second more.")
+
+// scriptTime is that wait for a model server.
+const scriptTime = 6 * time.Second
+
+// keptCopy is for a replica that keeps writes which exist nowhere else.
+var keptCopy = exempt("the server has an acknowledged write that the node's restarted primary lacks",
+	"docs/replicas.md", "A replica turns out to have writes that its restarted primary has lost")
+
+// keepsOnlyCopy reports whether a node in use leaves a server out that really has more than its primary.
+func (r *progressRun) keepsOnlyCopy(g *replicaGroup) bool {
+	status := r.witness.statuses[g.key]
+	return status.InUse && slices.ContainsFunc(status.Replication.Replicas, func(entry state.Replica) bool {
+		hasMore := false
+		r.eachWrite(g, func(w *appended) {
+			hasMore = hasMore || w.isOn(r.serverAt(entry.Address)) && !w.isOn(g.primary())
+		})
+		return entry.Diverged && keptCopy.when(hasMore)
+	})
+}
