@@ -106,7 +106,7 @@ func (c *Conn) Send(to Receiver, seq uint64, request []byte, mayWrite, slow bool
 // SendQueued is Send for a command between MULTI and EXEC. The server only queues it, so an error is the server's own
 // even if the command calls a script.
 func (c *Conn) SendQueued(to Receiver, seq uint64, request []byte, slow bool) {
-	c.submit(&entry{to: to, seq: seq, slow: slow, brief: true}, request, nil) // its EXEC says how long the server can be silent
+	c.submit(&entry{to: to, seq: seq, slow: slow, queued: true}, request, nil)
 }
 
 // SendExec is Send for EXEC. brief is set if only scripts can make the transaction slow.
@@ -390,7 +390,7 @@ func (c *Conn) replyPiece(b []byte, last bool) {
 			c.countError(e, b)
 		}
 		if e.barrier {
-			c.passage.hasScript = false
+			c.barrierRefused(b)
 		}
 	}
 	if beginsError && (c.server.opt.Cluster && !e.script || e.blocking) || len(c.errorStart) > 0 { // only the whole error shows whether it is a redirect or an interruption

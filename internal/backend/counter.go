@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"bytes"
 	"crypto/sha1"
 	"encoding/hex"
 )
@@ -33,9 +34,11 @@ var raiseDigest = func() string {
 // CountsWrites reports whether barriers raise a counter on the server.
 func (s *Server) CountsWrites() bool { return s.gate != nil && s.gate.Counter != "" }
 
-// mustRaise reports whether a barrier for the connection must raise the counter, because a write is pending.
+// mustRaise reports whether a barrier for the connection must raise the counter, because a write is pending. A blocking request that has
+// taken nothing is none, so idle workers do not make the servers' files grow.
 func (c *Conn) mustRaise(g *gate) bool {
-	return g.Counter != "" && c.passage.afterWrites > c.queue.head
+	head := c.queue.head
+	return g.Counter != "" && c.passage.afterWrites > head && !(c.passage.afterWrites == head+1 && c.queue.at(head).tookNothing)
 }
 
 // appendRaise appends a barrier with a message that raises the counter, to be sent on via.
@@ -63,6 +66,37 @@ func (g *gate) appendRaise(b []byte, via *Conn, message []byte) []byte {
 // An error acknowledges nothing, so clients get the MISCONF of a server that cannot save.
 func (c *Conn) needsRaise(position uint64, b []byte) bool {
 	e := c.queue.at(position)
-	isError := position == c.queue.head && !c.inReply && b[0] == '-'
-	return c.server.gate.Counter != "" && e.mayWrite && !e.keyless && !isError
+	if c.server.gate.Counter == "" || !e.mayWrite || e.keyless || e.tookNothing {
+		return false
+	}
+	first := c.queue.head
+	for first < position && c.queue.at(first).queued { // the refusal of one of these aborts the transaction
+		first++
+	}
+	return b[0] != '-' || c.inReply || first != position
+}
+
+// raiseSoon raises the counter at the end of the iteration, for writes that no replica had to echo, and that no barrier has followed.
+func (g *gate) raiseSoon() {
+	if g.owesRaise {
+		return
+	}
+	g.owesRaise = true
+	g.s.loop.AtEnd(func() {
+		g.owesRaise = false
+		if g.s.gate != g || g.Counter == "" {
+			return
+		}
+		if via := g.s.Conn(2, 0); via.state == ready && !via.transaction.open {
+			g.publish(via, 0, 0, true)
+		}
+	})
+}
+
+// barrierRefused is called with the beginning of the error with which the server has answered a barrier.
+func (c *Conn) barrierRefused(b []byte) {
+	c.passage.hasScript = false
+	if g := c.server.gate; g != nil && len(g.links) == 0 && bytes.HasPrefix(b, []byte("-NOSCRIPT")) {
+		g.raiseSoon()
+	}
 }

@@ -89,6 +89,9 @@ func (c *Conn) sendBarrier(g *gate) {
 		p.id = g.lastID
 		g.conns[p.id] = c
 	}
+	if p.holds && p.published >= p.arrived { // the former barrier may have met NOSCRIPT, which waits behind the held reply
+		via.passage.hasScript = false
+	}
 	p.published = position
 	p.publishedAt = c.server.loop.Elapsed()
 	p.subscriptions = g.subscriptions
@@ -166,8 +169,11 @@ func (c *Conn) passes(b []byte, last uint64) (passes bool, lacking *echoLink) {
 			return false, nil
 		}
 		if g.needsEcho(e) {
-			var refused bool
-			if lacking, refused = c.lacking(position, c.needsRaise(position, b)); refused {
+			needsRaise, refused := c.needsRaise(position, b), false
+			if needsRaise && len(g.links) == 0 && position >= c.passage.published {
+				g.raiseSoon()
+			}
+			if lacking, refused = c.lacking(position, needsRaise); refused {
 				c.abort(reasonUncounted, nil)
 				return false, nil
 			}

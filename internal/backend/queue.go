@@ -12,6 +12,7 @@ type entry struct {
 	mayWrite    bool
 	slow        bool
 	script      bool // the server runs a script, whose errors can have any text
+	queued      bool // see Conn.SendQueued
 	brief       bool // see Conn.SendExec
 	started     bool // a piece of the reply has already arrived
 	blocking    bool // the server can delay the reply by up to Dedicated.wait

@@ -57,6 +57,8 @@ type gate struct {
 	holding []*Conn // all connections that hold a reply, and some that did
 	timer   ioloop.Timer
 	buffer  []byte // for barriers
+	// owesRaise is set from raiseSoon to the end of the iteration.
+	owesRaise bool
 	// The methods sendBarriers and review, allocated once.
 	atEnd, onTimer func()
 }

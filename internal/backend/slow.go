@@ -16,7 +16,7 @@ type slowRequests struct {
 }
 
 func (s *slowRequests) counterFor(e *entry) *atomic.Int64 {
-	if e.script || e.brief {
+	if e.script || e.brief || e.queued { // EXEC stands for its whole transaction
 		return &s.scripts
 	}
 	return &s.others
