@@ -34,6 +34,7 @@ func (c *Coordinator) Connect(server int, to state.Listed) {
 	c.fenced[server] = false
 	c.forgetNotice(server)
 	c.slots[server].written = false
+	c.slots[server].address = to.Address
 	c.world.Connect(server, to)
 }
 

@@ -30,6 +30,8 @@ type noticeSlot struct {
 	// confirmed is the epoch of the latest notice that the server has confirmed, or 0 if it may have lost that. tried is the epoch
 	// of the latest attempt that has ended.
 	confirmed, tried uint64
+	// address is that of the latest call of Connect, or "". During a failover, the plan may still have the former primary.
+	address string
 	// losses counts the moments at which the server has lost its notice. A reply from before the latest one confirms nothing.
 	losses int
 	// written is set once this coordinator has written a notice to the server.

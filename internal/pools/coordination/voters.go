@@ -1,6 +1,7 @@
 package coordination
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -96,8 +97,12 @@ type electorate struct {
 // hasSilencedVoters reports whether the voters of the plan give no permit for a plan before the one with an epoch.
 func (c *Coordinator) hasSilencedVoters(epoch uint64) bool {
 	heard := func(address string) bool {
-		slot := slices.IndexFunc(c.plan.Servers, func(s state.Planned) bool { return s.Name != "" && s.Address == address })
-		return slot >= 0 && c.hasNotice(slot, epoch) || c.readBack[address] >= epoch
+		for slot, s := range c.plan.Servers {
+			if cmp.Or(c.slots[slot].address, s.Address) == address && c.hasNotice(slot, epoch) {
+				return true
+			}
+		}
+		return c.readBack[address] >= epoch
 	}
 	silenced := true
 	for _, set := range voterSets(c.plan) {
