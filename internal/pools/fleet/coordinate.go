@@ -56,7 +56,9 @@ func (f *Fleet) coordinate(ctx context.Context) {
 		missing := f.coordinatorIsMissing(ctx, &watch)
 		yielding = missing && f.yields(ctx, yielding)
 		if missing && !yielding && f.knowsLatestPlan() && f.claimHeartbeat(ctx, watch.revision) {
-			f.lead(ctx)
+			if hasResigned := f.lead(ctx); hasResigned || ctx.Err() != nil {
+				f.endHeartbeat(ctx)
+			}
 			watch = heartbeatWatch{}
 		}
 		f.world.Wait(ctx, watch.nextLook(f.world.Clock()), nil)
@@ -73,7 +75,7 @@ func (f *Fleet) knowsLatestPlan() bool {
 
 // lead tries to make this proxy the coordinator. If this succeeds, lead returns when another proxy takes over, when this
 // proxy resigns, or when ctx ends.
-func (f *Fleet) lead(ctx context.Context) {
+func (f *Fleet) lead(ctx context.Context) (hasResigned bool) {
 	latest := f.latest.Load()
 	ctx, stop := context.WithCancel(ctx)
 	w := &coordinatorWorld{Fleet: f, ctx: ctx, control: rerouting.Control{World: f.world, Loop: f.loop}, permit: backend.Permit{Clock: f.world.Clock}}
@@ -92,7 +94,7 @@ func (f *Fleet) lead(ctx context.Context) {
 		defer w.control.Close()
 	}
 	if c == nil || !isOpen {
-		return
+		return false
 	}
 	work.Go(func() {
 		defer stop()
@@ -109,10 +111,15 @@ func (f *Fleet) lead(ctx context.Context) {
 	orders := f.newOrderRunner(controller, c.Term())
 	work.Go(func() { orders.run(ctx) })
 	work.Go(func() { f.followFiles(ctx, controller) })
-	work.Go(func() { f.resignIfCutOff(ctx, stop) })
+	var resigns atomic.Bool
+	work.Go(func() {
+		resigns.Store(f.awaitCutOff(ctx))
+		stop()
+	})
 	controller.Run(ctx)
 	f.setController(nil)
 	f.log.Info("this proxy no longer decides which servers are in use", "pool", f.pool, "term", c.Term())
+	return resigns.Load()
 }
 
 // open prepares the coordinator's connections for the first plan of its term. It returns false if the role ends first. Nodes with replicas

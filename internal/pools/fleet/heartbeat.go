@@ -118,17 +118,21 @@ func (f *Fleet) claimHeartbeat(ctx context.Context, revision uint64) bool {
 	return swapped && err == nil
 }
 
-// beat renews the heartbeat until ctx ends. Then it deletes it, so that another member takes over at once.
+// beat renews the heartbeat until ctx ends.
 func (f *Fleet) beat(ctx context.Context) {
 	for pause := beatInterval; ; {
 		if f.world.Wait(ctx, f.world.Clock()+pause, nil); ctx.Err() != nil {
-			break
+			return
 		}
 		pause = closeLookInterval
 		if _, revision, err := f.beats.Load(ctx); err == nil && f.claimHeartbeat(ctx, revision) {
 			pause = beatInterval
 		}
 	}
+}
+
+// endHeartbeat deletes this member's heartbeat, even if ctx has ended, so that another member takes over at once.
+func (f *Fleet) endHeartbeat(ctx context.Context) {
 	ctx, cancel := f.world.WithTimeout(context.WithoutCancel(ctx), StoreTimeout)
 	defer cancel()
 	if text, revision, err := f.beats.Load(ctx); err == nil && strings.HasPrefix(text, f.incarnation+" ") {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/state"
 )
 
 // A coordinator cannot promote, attach or store through a server that it does not reach. So it leaves its role to a member that does.
@@ -29,11 +30,12 @@ type reach struct {
 
 // countReached counts the servers that have answered a request within a permit's time. asked is the time of the latest.
 func (f *Fleet) countReached(asked time.Duration) {
-	p, reached := f.follower.Plan(), 0
-	if p == nil || !p.HasReplicas() {
-		return
+	var nodes []state.Planned
+	if p := f.follower.Plan(); p != nil && p.HasReplicas() {
+		nodes = p.Servers
 	}
-	for _, s := range p.Servers {
+	reached := 0
+	for _, s := range nodes {
 		for _, address := range s.Servers() {
 			if heard := f.heard[address]; heard > 0 && asked-heard < fleetPermit {
 				reached++
@@ -85,8 +87,8 @@ func (f *Fleet) isCutOff() bool {
 	return f.reach.isOutdone
 }
 
-// resignIfCutOff calls resign if this coordinator has been cut off for too long. It returns then, or when ctx ends.
-func (f *Fleet) resignIfCutOff(ctx context.Context, resign func()) {
+// awaitCutOff returns true once this coordinator has been cut off for too long, and false if ctx ends first.
+func (f *Fleet) awaitCutOff(ctx context.Context) bool {
 	tick := pace.Every(f.world, askInterval)
 	cutOff, outdone := f.world.Clock(), f.world.Clock()
 	for tick.Wait(ctx, nil) {
@@ -99,8 +101,8 @@ func (f *Fleet) resignIfCutOff(ctx context.Context, resign func()) {
 		}
 		if now-cutOff > resignAfter || now-outdone >= yieldAfter {
 			f.log.Warn("another proxy should decide which servers are in use: this one does not reach a server that others reach", "pool", f.pool)
-			resign()
-			return
+			return true
 		}
 	}
+	return false
 }
