@@ -89,6 +89,7 @@ func New(set Settings, world World) *Controller {
 	} else {
 		c.agreement = newFleet(c, set.Fleet)
 		c.recorder = &refugeRecords{c: c}
+		c.allowed = set.Fleet.Coordinator.Resumed().Allowed
 		for _, i := range set.Fleet.Coordinator.Resumed().Layout.Vacated {
 			c.servers[i].vacated = true
 		}
@@ -99,6 +100,7 @@ func New(set Settings, world World) *Controller {
 	if set.Previous != nil {
 		c.epoch = set.Previous.epoch
 		c.id = set.Previous.id
+		c.allowed = set.Previous.allowed
 	}
 	return c
 }

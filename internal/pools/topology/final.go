@@ -15,6 +15,7 @@ import (
 type Final struct {
 	epoch       uint64
 	id          string
+	allowed     int // see Controller.allowed
 	incarnation string
 	limits      outLimits
 	// runIDs has the run ids of the servers that were in use. drained has the servers that an operator has drained. The keys of
@@ -80,7 +81,7 @@ func (c *Controller) inherit(s *server) {
 // placed is the layout of these servers, or nil if none describes where their keys are.
 func WithoutMarkers(previous *Final, servers []state.Listed, placed *state.Layout, mayBeOld func(state.Listed) bool) *Final {
 	if previous != nil {
-		return &Final{epoch: previous.epoch, id: previous.id, limits: noLimits, runIDs: previous.runIDs, known: previous.known, leftovers: previous.leftovers, layout: previous.layout, unmarked: true}
+		return &Final{epoch: previous.epoch, id: previous.id, allowed: previous.allowed, limits: noLimits, runIDs: previous.runIDs, known: previous.known, leftovers: previous.leftovers, layout: previous.layout, unmarked: true}
 	}
 	f := &Final{limits: noLimits, known: map[string]bool{}, leftovers: map[string]bool{}, layout: placed, unmarked: true}
 	for _, s := range servers {
@@ -104,6 +105,7 @@ func (c *Controller) Final() *Final {
 	l, _ := c.layout().Compact()
 	f.layout = &l
 	f.id = c.id
+	f.allowed = c.allowed
 	f.released = map[string]bool{}
 	for i := range c.servers {
 		s := &c.servers[i]

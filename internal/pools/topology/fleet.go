@@ -62,7 +62,6 @@ func (a *fleet) resume() bool {
 	}
 	c := a.c
 	c.id = a.resumed.ID
-	c.allowed = a.resumed.Allowed
 	c.epoch = max(a.set.Coordinator.Term()<<20, a.resumed.Epoch+1) // higher than all of earlier coordinators
 	for i, p := range a.planned {
 		if c.nodeIn(i) != nil {

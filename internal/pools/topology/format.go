@@ -28,23 +28,26 @@ func (c *Controller) markerText(server int) (string, error) {
 	return text, nil
 }
 
-// findFormat finds out at a start which format the pool may use. A new durable pool may use the latest.
+// findFormat finds out at a start which format the pool may use. A new durable pool may use the latest. Call it before ensureID.
 func (u *startup) findFormat(seen []*findings) {
 	c := u.c
-	if !c.isDurable() || c.set.Copies == nil {
-		return
-	}
-	var reached []int
-	c.allowed = state.CountingFormat
-	for i, g := range seen {
-		if g != nil {
-			reached = append(reached, i)
-		}
-	}
-	if m := c.newestMarker(seen); m != nil {
+	m := c.newestMarker(seen)
+	switch isNew := c.id == "" && (c.set.Fleet == nil || c.set.Fleet.Coordinator.Resumed().ID == ""); {
+	case !c.isDurable() || c.set.Copies == nil:
+		c.allowed = 0
+	case m != nil:
 		c.allowed = m.Allowed
-	} else if c.hasReplicas() {
-		c.spareEarlierProxies(reached)
+	case isNew:
+		c.allowed = state.CountingFormat
+		var reached []int
+		for i, g := range seen {
+			if g != nil {
+				reached = append(reached, i)
+			}
+		}
+		if c.hasReplicas() {
+			c.spareEarlierProxies(reached)
+		}
 	}
 }
 

@@ -30,6 +30,9 @@ func (c *Controller) changeList(step state.ListChange, byFiles bool) error {
 	if step.Action == state.SetReplicas {
 		return c.setReplicas(step)
 	}
+	if step.Replicas != "" && !c.hasReplicas() { // the format has meant nothing until now
+		c.spareEarlierProxies(c.inUse())
+	}
 	var intent *state.ListChange
 	var abandoned map[string]bool
 	if !byFiles {

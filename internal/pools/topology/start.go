@@ -51,8 +51,8 @@ func (u *startup) run() bool {
 	}
 	c.learnMoves(seen)
 	c.learnAwaited(seen)
-	c.ensureID()
 	u.findFormat(seen)
+	c.ensureID()
 	last := lastView(seen, c.enough)
 	u.unmarked = c.set.Moves != nil && c.set.Previous == nil && u.neverRerouted(seen)
 	c.limits, c.known = c.agreement.findLimits(seen), u.knownAtStart(seen, last)
