@@ -48,6 +48,8 @@ type appended struct {
 	// on is the server that has executed it, or nil. by is the run id of that process.
 	on *groupServer
 	by string
+	// counter is the write counter of that server at the time.
+	counter int64
 	// kept is the time from which it must last, or 0. That is when it was acknowledged, or read with reads: primary.
 	kept time.Duration
 	// forgiven is set if the manual allows its loss, and givenUp if an operator has allowed its deletion.
@@ -173,7 +175,9 @@ func (r *failoverRun) getsFullCopy(s *groupServer) {
 	g := s.group
 	var had []*appended
 	r.eachWrite(g, func(w *appended) {
-		if w.kept != 0 && !w.givenUp && !g.swept[w.name] && w.isOn(s) && !lateStream.when(slices.Contains(w.lateOn, s)) {
+		isExempt := lateStream.when(slices.Contains(w.lateOn, s)) ||
+			uncountedWrite.when(w.forgiven && w.counter >= state.CounterBase && s.counter() == w.counter)
+		if w.kept != 0 && !w.givenUp && !g.swept[w.name] && w.isOn(s) && !isExempt {
 			had = append(had, w)
 		}
 	})
@@ -189,6 +193,13 @@ func (r *failoverRun) getsFullCopy(s *groupServer) {
 			r.fail(errOverwritten, "the server at %s loses write %s to a copy from %s", s.Address(), had[lacks].token, s.Primary())
 		}
 	})
+}
+
+// counter returns the server's write counter, or 0.
+func (s *groupServer) counter() int64 {
+	text, _ := s.Get(0, state.CounterKey)
+	counter, _ := strconv.ParseInt(text, 10, 64)
+	return counter
 }
 
 // term returns the node's latest term.
@@ -253,6 +264,7 @@ func (r *failoverRun) appends(s *groupServer, w *appended) {
 	}
 	w.on = s
 	w.by = s.RunID()
+	w.counter = s.counter()
 	w.givenUp = forcedPrimary.when(g.forced)
 	w.forgiven = w.givenUp
 }

@@ -18,6 +18,8 @@ var (
 		"docs/guarantees.md", primaryFailsAlone)
 	lateStream = exempt("the write has reached a replica that was not in sync, and only after the primary had lost it in a crash",
 		"docs/guarantees.md", primaryFailsAlone)
+	uncountedWrite = exempt("the primary has lost the write in a crash, and the replica has it without the count behind it",
+		"docs/replicas.md", "A write survives if the file of any copy has it, together with the count that follows it.")
 	unlistedNode = exempt("the node has left the file, all listed nodes have lost data, and a controller has begun without a record",
 		"docs/replicas.md", unlistedServerIsHidden)
 	forcedPrimary = exempt("an operator has forced a primary on the node",

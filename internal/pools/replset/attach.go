@@ -231,7 +231,7 @@ func (n *Node) objectionToOverwriting(entry state.Replica, found, primary *Statu
 		return state.Condition{}
 	case found.record() != nil && found.record().Term > n.record.Term:
 		return choice(state.HasLaterTerm)
-	case entry.Diverged && found.progress().IsWithin(entry.Fork):
+	case entry.Diverged && !entry.New && found.progress().IsWithin(entry.Fork):
 		return state.Condition{}
 	case entry.Diverged && entry.Audit.Gap.IsProven():
 		return state.Condition{Code: state.DivergedWithGap, Address: found.Address, Keys: found.Keys, Other: primary.Address, Gap: entry.Audit.Gap}

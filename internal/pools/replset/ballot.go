@@ -178,7 +178,8 @@ func (b *ballot) furthestBeyond(best *Status) *Status {
 		entry := b.record.Replica(s.Address)
 		isWhole := entry.State == "" || entry.Audit.RunID != "" && !entry.Audit.MaySkip && !hasGap(b.record, s)
 		order, _ := s.progress().Compare(best.progress())
-		return b.counts() && order > 0 && s.progress().Primary == best.progress().Primary && isWhole && !entry.Diverged && !entry.New
+		hasOurStream := s.progress().Primary == best.progress().Primary || s.progress().Primary == b.record.Primary
+		return b.counts() && order > 0 && hasOurStream && isWhole && !entry.Diverged && !entry.New
 	}
 	return cmp.Or(b.furthest(leads), best)
 }
@@ -288,7 +289,7 @@ func (b *ballot) mayBeAhead(address string, winner *Status) bool {
 		awaitsCopy := found.IsReplica && found.Keys == 0 // the former primary may have sent it before its end
 		return awaitsCopy || !found.isCoveredBy(winner)
 	}
-	if b.counts() { // its fork will tell
+	if b.counts() && !b.record.Replica(address).New { // its fork will tell
 		return true
 	}
 	// The winner has all of a replica that was out when it saved its data, unless that one has been attached since, or has gone on following.

@@ -10,13 +10,14 @@ import (
 
 // This file replaces a primary that cannot save. It refuses all writes, including markers and notices, so a switchover is not possible.
 
-// replacements spaces out these failovers, so that the role does not go back and forth between two bad disks.
+// replacements keeps a server that was replaced from taking over for a pause, so that the role does not go back and forth between two bad
+// disks.
 type replacements struct {
 	last  time.Time
 	pause time.Duration
 }
 
-const firstReplacementPause, lastReplacementPause = time.Minute, time.Hour
+const firstReplacementPause, lastReplacementPause = 5 * time.Minute, 24 * time.Hour
 
 // after counts a failover.
 func (r replacements) after(now time.Time) replacements {
@@ -28,11 +29,13 @@ func (r replacements) after(now time.Time) replacements {
 
 // heedFullDisk begins a failover if the primary cannot save, and a replica in sync can.
 func (n *Node) heedFullDisk() {
-	isDue := n.Traits(n.entry.Address).StopsWrites && n.now.Sub(n.replacements.last) >= n.replacements.pause
-	if !isDue || n.order != nil {
+	if !n.Traits(n.entry.Address).StopsWrites || n.order != nil {
 		return
 	}
-	addresses, _ := Promotable(n.record, func(string) bool { return true })
+	addresses, _ := Promotable(n.record, func(address string) bool {
+		replaced := n.profileOf(address).replaced
+		return n.now.Sub(replaced.last) >= replaced.pause
+	})
 	var candidates []traits.Server
 	forAll(addresses, func(_ int, address string, done func()) {
 		n.ask(ReadTraits{Address: address, Known: n.Traits(address)}, func(r Result) {
@@ -47,7 +50,6 @@ func (n *Node) heedFullDisk() {
 		}
 		best := bestCandidates(n.record, candidates, traits.Traits{Memory: n.record.Memory})[0]
 		if n.record.Replica(best).State == state.ReplicaInSync {
-			n.replacements = n.replacements.after(n.now)
 			n.replaceUnwritable(best)
 		}
 	})
@@ -56,6 +58,8 @@ func (n *Node) heedFullDisk() {
 // replaceUnwritable takes a primary that cannot save out, and promotes a candidate.
 func (n *Node) replaceUnwritable(candidate string) {
 	n.log(slog.LevelWarn, "a replica becomes the primary, because the primary cannot save", "replica", candidate)
+	p := n.profileOf(n.entry.Address)
+	p.replaced = p.replaced.after(n.now)
 	n.inUse = false
 	n.enter(Promoting) // first, so that no edit of the record is pending
 	n.change(func(r *state.Replication) { r.Candidate = candidate })

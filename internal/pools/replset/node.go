@@ -63,8 +63,6 @@ type Node struct {
 	// counter is about the primary in use. answersSince is the time from which it has answered each poll promptly.
 	counter      counterWatch
 	answersSince time.Time
-	// replacements spaces out the failovers from primaries that cannot save.
-	replacements replacements
 	// foundReplica is set if Locate has chosen a server that is still a replica.
 	foundReplica bool
 }

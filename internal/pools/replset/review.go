@@ -35,6 +35,8 @@ type profile struct {
 	saves       int64
 	rewriteFrom time.Time
 	relapses    relapses
+	// replaced says when the server has last lost its role because it could not save.
+	replaced replacements
 }
 
 func (n *Node) profileOf(address string) *profile {
