@@ -54,7 +54,29 @@ const (
 	tendStrays = "tend strays"
 	// tendSomeStrays is tendStrays with StrayOrder.Spare. A coordinator of 0.4.0 would ignore that field, but refuses this action.
 	tendSomeStrays = "tend some strays"
+	// These stand for changeList with state.Rebuild and state.SetFormat, which a coordinator of 0.4.0 would take for a move. The format
+	// is part of the action, because members of 0.4.0 drop ListChange.Format.
+	rebuildReplica = "rebuild"
+	raiseFormat    = "raise format to 3"
+	lowerFormat    = "lower format to 2"
 )
+
+// formatOf has the format that each of these actions sets.
+var formatOf = map[string]int{raiseFormat: state.CountingFormat, lowerFormat: state.ReplicasFormat}
+
+// orderFor returns the order that carries a change.
+func orderFor(change state.ListChange) order {
+	o := order{Action: changeList, Change: &change}
+	switch {
+	case change.Action == state.Rebuild:
+		o.Action = rebuildReplica
+	case change.Action == state.SetFormat && change.Format == state.CountingFormat:
+		o.Action = raiseFormat
+	case change.Action == state.SetFormat && change.Format == state.ReplicasFormat:
+		o.Action = lowerFormat
+	}
+	return o
+}
 
 const (
 	// maxOrders is the maximum number of orders in the store for a pool.
@@ -87,7 +109,7 @@ func (f *Fleet) Adopt(ctx context.Context, empty bool) error {
 // ChangeList implements rerouting.Rerouter. It waits until this proxy uses the new list, too. Otherwise, this proxy would still check
 // the operator's next request against the old list.
 func (f *Fleet) ChangeList(ctx context.Context, change state.ListChange) error {
-	err := f.request(ctx, order{Action: changeList, Change: &change})
+	err := f.request(ctx, orderFor(change))
 	if err == nil {
 		f.catchUp(ctx)
 	}
@@ -158,8 +180,10 @@ func (f *Fleet) submit(ctx context.Context, o *order) error {
 // controller stops, there is no answer, and the error says why.
 func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order) (err error) {
 	switch {
-	case o.Action == changeList && o.Change != nil:
+	case (o.Action == changeList || o.Action == rebuildReplica) && o.Change != nil:
 		err = c.ChangeList(ctx, *o.Change)
+	case formatOf[o.Action] != 0 && o.Change != nil:
+		err = c.ChangeList(ctx, state.ListChange{Action: state.SetFormat, Format: formatOf[o.Action], Stopped: o.Change.Stopped})
 	case (o.Action == drain || o.Action == undrain) && (o.Node == "" || f.nodeAt(o.Server) != o.Node):
 		err = state.Refusal{Reason: "the list of servers has just changed: try again"}
 	case o.Action == drain:

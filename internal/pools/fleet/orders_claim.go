@@ -39,6 +39,11 @@ func (o *order) isFailover() bool {
 	return o.action() == changeList && o.Change != nil && o.Change.Action == state.FailOver
 }
 
+func (o *order) isRebuild() bool { return o.action() == rebuildReplica && o.Change != nil }
+
+// runsAtOnce reports whether the order goes to a node, without waiting for other orders.
+func (o *order) runsAtOnce() bool { return o.isFailover() || o.isRebuild() }
+
 // claim reserves the order for owner. It reports false if the order is claimed or answered already.
 func (o *order) claim(owner string) bool {
 	if o.Started || o.Done {
@@ -57,10 +62,11 @@ func (o *order) release(owner string) {
 }
 
 // completeClaim lets the sender write the claim for a coordinator of 0.4.0, which only sets Started. The next one begins an order
-// only after a new beat, so it always finds the claim. Orders about strays are exempt: an earlier coordinator may really not know
-// them, and translateAnswer would hide that.
+// only after a new beat, so it always finds the claim. Orders about strays, rebuilds and formats are exempt: an earlier coordinator
+// may really not know them, and translateAnswer would hide that.
 func (o *order) completeClaim() {
-	if o.Started && !o.Done && o.owner() == "" && o.Action != tendStrays && o.Action != tendSomeStrays {
+	isExempt := o.Action == tendStrays || o.Action == tendSomeStrays || o.isRebuild() || formatOf[o.Action] != 0
+	if o.Started && !o.Done && o.owner() == "" && !isExempt {
 		o.Action += claimSeparator + "an earlier release"
 	}
 }
@@ -94,7 +100,7 @@ func (o *order) outcomeIn(p *state.Plan) outcome {
 	if o.Change != nil {
 		name = o.Change.Name
 	}
-	if name == "" { // an adoption or a search for strays leaves no proof in the plan
+	if name == "" || o.isRebuild() { // the plan proves no adoption, search for strays, rebuild, or complete change of the format
 		return unknown
 	}
 	list := p.List()

@@ -15,8 +15,8 @@ import (
 // unknown.
 const failoverPatience = 15 * time.Second
 
-// orderRunner executes the orders in the store for one term of a coordinator. Each failover has its own goroutine. All other orders
-// share one, because the controller executes them one at a time, and a sender can withdraw an order until it is claimed.
+// orderRunner executes the orders in the store for one term of a coordinator. Each failover or rebuild has its own goroutine. The
+// others share one, because the controller executes them one at a time, and a sender can withdraw an order until it is claimed.
 type orderRunner struct {
 	f     *Fleet
 	term  uint64
@@ -31,17 +31,17 @@ type orderRunner struct {
 }
 
 type runningOrder struct {
-	id       string
-	failover bool
-	ended    <-chan struct{}
+	id     string
+	atOnce bool // see order.runsAtOnce
+	ended  <-chan struct{}
 }
 
 func (f *Fleet) newOrderRunner(c *topology.Controller, term uint64) *orderRunner {
 	return &orderRunner{
 		f: f, term: term, owner: fmt.Sprint(f.incarnation, "/", term),
 		ready: func(ctx context.Context, o *order) error {
-			if o.Change != nil && o.Change.Action == state.FailOver {
-				return c.IdleFor(ctx, o.Change.Name, o.Change.Failover.Force)
+			if o.runsAtOnce() {
+				return c.IdleFor(ctx, o.Change.Name, o.isRebuild() || o.Change.Failover.Force)
 			}
 			return c.Idle(ctx, o.Action == adopt && c.StartAwaitsAdoption())
 		},
@@ -100,14 +100,14 @@ func (r *orderRunner) isRunning(id string) bool {
 
 // hasRoomFor also counts the orders that still run after their senders have deleted them.
 func (r *orderRunner) hasRoomFor(o *order) bool {
-	isOther := func(o runningOrder) bool { return !o.failover }
-	return len(r.running) < maxOrders && (o.isFailover() || !slices.ContainsFunc(r.running, isOther))
+	isOther := func(o runningOrder) bool { return !o.atOnce }
+	return len(r.running) < maxOrders && (o.runsAtOnce() || !slices.ContainsFunc(r.running, isOther))
 }
 
 func (r *orderRunner) start(ctx context.Context, o order) {
 	world := r.f.world
 	lease, cancel := world.WithTimeout(ctx, r.watch.left(&o, world.Clock()))
-	r.running = append(r.running, runningOrder{id: o.ID, failover: o.isFailover(), ended: world.Go(func() {
+	r.running = append(r.running, runningOrder{id: o.ID, atOnce: o.runsAtOnce(), ended: world.Go(func() {
 		defer cancel()
 		if r.ready(lease, &o) == nil && r.claim(ctx, lease, &o) && r.execute(ctx, &o) == nil {
 			r.insist(ctx, o.ID, func(stored *order) { stored.setAnswer(&o) })
