@@ -39,6 +39,7 @@ func (p *pool) state() api.PoolState {
 		}
 	}
 	pool.Outlook, pool.Retries, pool.Unconfirmed = outlook.Text, outlook.Retries, outlook.Unconfirmed
+	pool.Format, pool.AllowedFormat = p.formats()
 	pool.Recorded = p.recorded()
 	pool.Outsiders = p.outsiderStates()
 	f, inFleet := p.rerouter.(*fleet.Fleet)

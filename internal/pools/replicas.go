@@ -189,16 +189,21 @@ func (w *replicaWatch) describe(node state.Listed, s status, zoneOf func(address
 	zone := func(address string) string { return cmp.Or(zoneOf(address), w.readings[address].zone) }
 	shown := &api.Replication{
 		Copies: 1, MinCopies: max(1, record.MinCopies), Failovers: w.reigns[node.Name].failovers, FailedOverAt: w.reigns[node.Name].since,
-		Heir: record.Candidate, Zone: zone(node.Address), Replicas: []api.Replica{},
+		CountsWrites: record.Counts(), Heir: record.Candidate, Zone: zone(node.Address), Replicas: []api.Replica{},
 	}
 	for _, address := range node.Replicas.List() {
 		replica := api.Replica{Address: address, State: api.ReplicaOut, Zone: zone(address)}
 		replica.Condition.Code = state.NotAttached
 		replica.Reason = advice.Clause(advice.Subject{}, replica.Condition)
 		replica.Persistence = w.readings[address].persistence
-		if i := slices.IndexFunc(record.Replicas, func(r state.Replica) bool { return r.Address == address }); i >= 0 {
-			replica.State = string(record.Replicas[i].State)
-			replica.Reason, replica.Condition = record.Replicas[i].Reason, record.Replicas[i].Condition
+		if entry := record.Replica(address); entry.State != "" {
+			replica.State, replica.Reason, replica.Condition = string(entry.State), entry.Reason, entry.Condition
+			if replica.Stalls = stalls(entry); replica.Stalls { // the record may still call it in sync
+				replica.State = api.ReplicaAwaited
+			}
+			if replica.State != api.ReplicaInSync {
+				replica.Setbacks = setbacksOf(entry.Setbacks)
+			}
 		}
 		if replica.State != api.ReplicaOut {
 			replica.LagBytes = w.readings[address].lag
@@ -216,6 +221,20 @@ func (w *replicaWatch) describe(node state.Listed, s status, zoneOf func(address
 	}
 	shown.Risks = risksOf(servers, record)
 	return shown
+}
+
+// stalls reports whether commands wait for a replica that has failed, because it cannot be dropped.
+func stalls(entry state.Replica) bool {
+	code := entry.Condition.Code
+	return entry.IsAwaited() && (code == state.DropUnstored || code == state.UnconfirmedSilent || code == state.UnconfirmedRestarted)
+}
+
+// setbacksOf converts a replica's setbacks for the API. It returns nil if there are none.
+func setbacksOf(s state.Setbacks) *api.Setbacks {
+	if s.Count == 0 {
+		return nil
+	}
+	return &api.Setbacks{Count: s.Count, Reason: advice.Clause(advice.Subject{}, s.Last), Condition: s.Last, PauseSeconds: s.Pause.Seconds()}
 }
 
 // replicationFields returns the fields about a node's replicas for its line in INFO. r can be nil.

@@ -23,6 +23,10 @@ type PoolState struct {
 	// Managed is set if keys move with their servers. Move is the present or latest move, or nil.
 	Managed bool         `json:"managed,omitempty"`
 	Move    *move.Status `json:"move,omitempty"`
+	// Format is that of what a managed pool stores: 1 without replicas, and otherwise 2 or 3. AllowedFormat is the one that a durable
+	// pool uses if it has replicas. Both are 0 until the pool is in use, and releases up to 0.4.0 do not state them.
+	Format        int `json:"format,omitempty"`
+	AllowedFormat int `json:"allowed_format,omitempty"`
 	// Trouble says why the pool does not reroute as configured, and what operators can do. It is empty if there is no
 	// problem.
 	Trouble string `json:"trouble,omitempty"`

@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"ringmain/internal/pools/state"
@@ -15,6 +16,8 @@ type Replication struct {
 	// Failovers is how often this proxy has seen the node get a new primary, and FailedOverAt when that was last a replica.
 	Failovers    uint64    `json:"failovers"`
 	FailedOverAt time.Time `json:"failed_over_at,omitzero"`
+	// CountsWrites is set if the node has a write counter, which orders its copies after a restart.
+	CountsWrites bool `json:"counts_writes"`
 	// Heir is the address of the replica that is being promoted, or "".
 	Heir string `json:"heir,omitempty"`
 	// Zone is that of the primary, or "".
@@ -44,14 +47,53 @@ const (
 // Replica is a server of a node that is not its primary.
 type Replica struct {
 	Address string `json:"address"`
-	// State is one of ReplicaStates. Reason says why the replica is out, with a clause such as "does not answer".
+	// State is one of ReplicaStates. Reason says why the replica is out or stalls, with a clause such as "does not answer".
 	State     string          `json:"state"`
 	Reason    string          `json:"reason,omitempty"`
 	Condition state.Condition `json:"condition,omitzero"`
 	Zone      string          `json:"zone,omitempty"`
+	// Stalls is set if it is awaited although it has failed, so that the node's commands wait.
+	Stalls bool `json:"stalls,omitempty"`
+	// Setbacks is nil if it is in sync, or has not been dropped.
+	Setbacks *Setbacks `json:"setbacks,omitempty"`
 	// LagBytes is how much of the primary's replication stream it lacked at the latest look, or nil if that is not known.
 	LagBytes *int64 `json:"lag_bytes,omitempty"`
 	Persistence
+}
+
+// Setbacks says how a replica's earlier attempts have ended.
+type Setbacks struct {
+	// Count is how often it has been dropped in a row. Reason and Condition are those of the latest drop.
+	Count     int             `json:"count"`
+	Reason    string          `json:"reason"`
+	Condition state.Condition `json:"condition,omitzero"`
+	// PauseSeconds is the time from that drop to the next attempt, or 0.
+	PauseSeconds float64 `json:"pause_seconds,omitempty"`
+}
+
+// KeepsFailing reports whether the replica's next attempt is likely to end like the last one.
+func (r Replica) KeepsFailing() bool {
+	const many = 3
+	return r.Setbacks != nil && (r.Setbacks.PauseSeconds > 0 || r.Setbacks.Count >= many)
+}
+
+// History returns sentences about the replica's setbacks, or "" if they add nothing to its Reason.
+func (r Replica) History() string {
+	s := r.Setbacks
+	if s == nil || s.Count == 1 && !r.KeepsFailing() {
+		return ""
+	}
+	text := "It has been dropped once."
+	if s.Count > 1 {
+		text = fmt.Sprintf("It has been dropped %d times in a row.", s.Count)
+	}
+	if s.Condition.Code != r.Condition.Code {
+		text += " Last cause: it " + s.Reason + "."
+	}
+	if r.State == ReplicaOut && s.PauseSeconds > 0 {
+		text += fmt.Sprintf(" The pause between attempts is now %.0f s.", s.PauseSeconds)
+	}
+	return text
 }
 
 // The states of a Replica.
@@ -67,11 +109,18 @@ func ReplicaStates() []string {
 	return []string{ReplicaOut, ReplicaJoining, ReplicaAwaited, ReplicaInSync}
 }
 
+// IsStalled reports whether the node's commands wait for a replica that has failed.
+func (r *Replication) IsStalled() bool {
+	return slices.ContainsFunc(r.Replicas, func(replica Replica) bool { return replica.Stalls })
+}
+
 // Shortage returns a clause about a node that has too few copies, or "". r can be nil.
 func (r *Replication) Shortage() string {
 	switch {
 	case r == nil:
 		return ""
+	case r.IsStalled():
+		return "keeps commands waiting for a replica that has failed"
 	case r.Copies < r.MinCopies:
 		return fmt.Sprintf("refuses writes: it has %d of the %d copies that min_copies requires", r.Copies, r.MinCopies)
 	case r.Copies == 1:
@@ -93,3 +142,19 @@ type FailedOver struct {
 	Primary string `json:"primary"`
 	Costs   []Cost `json:"costs,omitempty"`
 }
+
+// Rebuilt is the result of a rebuild, or its preview unless Done is set.
+type Rebuilt struct {
+	Done    bool   `json:"done"`
+	Replica string `json:"replica"`
+	Primary string `json:"primary"`
+	// Keys is how many keys of clients the replica had before, or nil if it did not answer.
+	Keys *int64 `json:"keys,omitempty"`
+	// Copies is how many the node had before, and CopiesMeanwhile how many it has until the replica is in sync.
+	Copies          int `json:"copies"`
+	CopiesMeanwhile int `json:"copies_meanwhile"`
+	MinCopies       int `json:"min_copies"`
+}
+
+// FormatGains says what format 3 adds to format 2, as a clause.
+const FormatGains = "a node heals by itself after all its servers have restarted, and in a fleet, a dead machine stops only its own nodes"

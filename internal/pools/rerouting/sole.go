@@ -47,8 +47,11 @@ type Sole struct {
 	uses     []state.Use                  // of the latest call of Serve
 	holds    bool                         // commands wait for the next call of Serve
 	used     atomic.Pointer[state.Layout] // by the event loops
-	board    *move.Board
-	goal     pursuit
+	// declaredFormat is Declaration.Allowed of the latest call of Declare, and allowed that of the plan in use.
+	declaredFormat int
+	allowed        atomic.Int32
+	board          *move.Board
+	goal           pursuit
 	// awaitsOperator is set while a server stays out until Adopt.
 	awaitsOperator atomic.Bool
 }
@@ -332,6 +335,7 @@ func (r *Sole) Serve(hurry context.Context, next router.View, uses []state.Use) 
 		panic("the controller has not checked a layout: " + err.Error())
 	}
 	r.forgetHealth(r.used.Swap(&l).Servers, l.Servers)
+	r.allowed.Store(int32(r.declaredFormat))
 	r.awaitsOperator.Store(slices.ContainsFunc(uses, func(u state.Use) bool { return u.Condition.AwaitsAdoption() }))
 	if !r.IsServed() {
 		close(r.served)
@@ -372,7 +376,10 @@ func (r *Sole) FinishCommands(ctx context.Context, server int) {
 func (r *Sole) Connect(server int, to state.Listed) { r.control.Connect(r.ctx, server, to) }
 
 // Declare implements topology.Lists.
-func (r *Sole) Declare(d state.Declaration) { r.declared = d.Layout }
+func (r *Sole) Declare(d state.Declaration) { r.declared, r.declaredFormat = d.Layout, d.Allowed }
+
+// AllowedFormat returns Declaration.Allowed of the plan in use.
+func (r *Sole) AllowedFormat() int { return int(r.allowed.Load()) }
 
 // Announce implements topology.Lists. If any key moves, all commands for the pool wait.
 func (r *Sole) Announce(ctx context.Context, _ []state.Use, view router.View) error {

@@ -1,0 +1,54 @@
+package pools
+
+import (
+	"context"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/fleet"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/state"
+)
+
+// SetFormat implements api.Operator.
+func (o *operator) SetFormat(ctx context.Context, pool string, format int, force bool) error {
+	p := o.pools.pool(pool)
+	switch {
+	case p == nil:
+		return api.NoPool(pool, o.pools.cfg().Pools)
+	case !p.Config().MayReplicate():
+		return api.Refused("pool %q has no choice of formats: only a durable pool in which Ringmain can set up replicas does", pool)
+	}
+	r, err := o.controls(pool)
+	if err != nil {
+		return err
+	}
+	if used, _ := p.formats(); used == 0 { // the request would wait
+		return api.Refused("pool %q is not in use yet: see ringmain status", pool)
+	}
+	return r.ChangeList(ctx, state.ListChange{Action: state.SetFormat, Format: format, Stopped: force})
+}
+
+// formats returns the values for Format and AllowedFormat of api.PoolState.
+func (p *pool) formats() (used, allowed int) {
+	var plan *state.Plan
+	switch r := p.rerouter.(type) {
+	case *fleet.Fleet:
+		plan = r.Plan()
+	case *rerouting.Sole:
+		if r.IsServed() {
+			plan = &state.Plan{Allowed: r.AllowedFormat()}
+			for slot, s := range r.Layout().Servers {
+				node := state.Planned{Listed: s}
+				node.Replication = p.checks.status(slot).replication
+				plan.Servers = append(plan.Servers, node)
+			}
+		}
+	}
+	if plan == nil {
+		return 0, 0
+	}
+	if p.Config().MayReplicate() {
+		allowed = max(plan.Allowed, state.ReplicasFormat)
+	}
+	return plan.NeededFormat(), allowed
+}
