@@ -121,6 +121,8 @@ func (a *Admin) poolAPI(w http.ResponseWriter, r *http.Request, pool, what strin
 		a.servers(w, r, pool)
 	case "move":
 		a.steerMove(w, r, pool)
+	case "format":
+		a.setFormat(w, r, pool)
 	case "rehome":
 		a.rehome(w, r, pool)
 	case "adopt":
@@ -131,7 +133,8 @@ func (a *Admin) poolAPI(w http.ResponseWriter, r *http.Request, pool, what strin
 }
 
 // serverAPI handles requests for /api/pools/POOL/KIND/SERVER/ACTION. If the kind is "servers", the request
-// changes the list of servers. If it is "nodes", the request drains a node, puts it back into use, or fails it over.
+// changes the list of servers. If it is "nodes", the request drains a node, puts it back into use, fails it over, or
+// rebuilds a replica.
 func (a *Admin) serverAPI(w http.ResponseWriter, r *http.Request, pool, kind, server, action string) {
 	switch {
 	case kind == "servers":
@@ -140,6 +143,8 @@ func (a *Admin) serverAPI(w http.ResponseWriter, r *http.Request, pool, kind, se
 		a.change(w, r, func(ctx context.Context, _ bool) error { return a.opt.Operator.Drain(ctx, pool, server) })
 	case kind == "nodes" && action == "failover":
 		a.failOver(w, r, pool, server)
+	case kind == "nodes" && action == "rebuild":
+		a.rebuild(w, r, pool, server)
 	case kind == "nodes" && action == "undrain":
 		a.change(w, r, func(ctx context.Context, _ bool) error { return a.opt.Operator.Undrain(ctx, pool, server) })
 	default:

@@ -63,3 +63,35 @@ func TestNodeWithTooFewCopiesIsAFinding(t *testing.T) {
 		}
 	}
 }
+
+func (operator *fakeOperator) Rebuild(ctx context.Context, pool, node, address string, preview bool) (api.Rebuilt, error) {
+	return api.Rebuilt{Done: !preview}, operator.record(ctx, "rebuild", pool, node, address, fmt.Sprint(preview))
+}
+
+func (operator *fakeOperator) SetFormat(ctx context.Context, pool string, format int, force bool) error {
+	return operator.record(ctx, "format", pool, fmt.Sprint(format, force))
+}
+
+func TestRebuildAndFormatNeedTheTokenAndValidParameters(t *testing.T) {
+	for path, want := range map[string]string{
+		"nodes/a/rebuild?address=h:2":              "rebuild main a h:2 false",
+		"nodes/a/rebuild?address=h:2&preview=true": "rebuild main a h:2 true",
+		"nodes/a/rebuild?address=h:2&prevew=true":  "",
+		"nodes/a/rebuild?address=h:2&address=h:3":  "",
+		"nodes/a/rebuild":                          "",
+		"format?to=2":                              "format main 2 false",
+		"format?to=3&force=true":                   "format main 3 true",
+		"format?to=4":                              "",
+		"format":                                   "",
+	} {
+		operator := &fakeOperator{}
+		a, _ := newOperatedAdmin(operator, rightToken)
+		if w := postChange(a, "/api/pools/main/"+path, "Bearer wrong"); w.Code != 401 || operator.requests != nil {
+			t.Errorf("%s with a wrong token: %d %s", path, w.Code, w.Body)
+		}
+		w := postChange(a, "/api/pools/main/"+path, "Bearer "+rightToken)
+		if got := strings.Join(operator.requests, ","); got != want || (w.Code == 200) != (want != "") {
+			t.Errorf("%s: %d %s, asked %q", path, w.Code, w.Body, got)
+		}
+	}
+}

@@ -22,7 +22,8 @@ With --from, nothing changes unless that server is the primary. Run this before 
 
 With --to and --force, the node goes on with the data of that server, even if it lacks acknowledged
 writes. These are lost: the other servers get a copy of its data in place of theirs. Use it if a
-node waits for you, because no server is known to have all writes.` + operatorDetails,
+node waits for you, because no server is known to have all writes. For a replica that stays out
+beside a primary that serves, use ringmain rebuild instead.` + operatorDetails,
 }
 
 // failOver runs `ringmain failover`.

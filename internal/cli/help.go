@@ -13,8 +13,8 @@ import (
 var groups = []struct{ title, names string }{
 	{"Every day", "status top servers reload"},
 	{"Start", "serve demo check generate config import"},
-	{"Change servers", "plan move failover drain undrain"},
-	{"Repair data", "adopt rehome clean"},
+	{"Change servers", "plan move failover drain undrain format"},
+	{"Repair data", "rebuild adopt rehome clean"},
 	{"Look things up", "explain version"},
 	{"Set up locks and Kubernetes", "quorum probe scale attend"},
 }
@@ -87,6 +87,7 @@ var guesses = []struct{ words, advice string }{
 	{"diff preview dry-run", "To see what a reload would change, run `ringmain plan`."},
 	{"init new setup create", "To get a configuration file, see `ringmain generate --help`."},
 	{"promote switchover", "To make a replica the primary, run `ringmain failover NODE`."},
+	{"resync reinit reseed", "To replace a replica's data by a copy of its primary's, run `ringmain rebuild NODE ADDRESS`."},
 	{"maintenance cordon disable", "To take a server out of use, run `ringmain drain NODE`."},
 	{"uncordon enable", "To put a drained server back into use, run `ringmain undrain NODE`."},
 	{"where locate key keyslot", "To see which server has a key, run `ringmain explain KEY`."},

@@ -157,6 +157,9 @@ func checkListChange(c *state.ListChange) error {
 	if c.Action == state.FailOver {
 		return state.Refusal{Reason: "a failover is no change of the list: use ringmain failover"}
 	}
+	if c.Action == state.Rebuild || c.Action == state.SetFormat {
+		return state.Refusal{Reason: "this is no change of the list: use ringmain " + c.Action}
+	}
 	if c.Action == state.WeighServer && c.Weight < 1 {
 		return state.Refusal{Reason: "a weight of at least 1 is required"}
 	}

@@ -32,6 +32,12 @@ type Operator interface {
 	ChangeServers(ctx context.Context, pool string, change ServerChange, preview bool) ([]Move, error)
 	// FailOver makes another server the primary of a node, and returns when that one is in use.
 	FailOver(ctx context.Context, pool, node string, request Failover) (FailedOver, error)
+	// Rebuild replaces the data of the replica at an address by a copy of its primary's, and returns when that copy has begun. If
+	// preview is set, it changes nothing.
+	Rebuild(ctx context.Context, pool, node, address string, preview bool) (Rebuilt, error)
+	// SetFormat makes a durable pool use format 2 or 3, and returns when all its nodes do. With force, proxies of earlier releases do
+	// not prevent format 3.
+	SetFormat(ctx context.Context, pool string, format int, force bool) error
 	// SteerMove passes an order to the move of a pool's keys, and returns when it has taken effect.
 	SteerMove(ctx context.Context, pool string, order move.Order) error
 }
