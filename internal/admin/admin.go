@@ -81,6 +81,7 @@ type Admin struct {
 	history     history
 	speeds      speedWatch
 	joins       joinWatch
+	counters    counterWatch
 }
 
 // New returns an Admin. It starts nothing.

@@ -19,6 +19,8 @@ type reading struct {
 	reloads ReloadStats
 	// unsynced says since when replicas have not been in sync, see joinWatch.
 	unsynced map[replicaName]time.Time
+	// uncounted says since when nodes have lacked the write counter that they should have, see counterWatch.
+	uncounted map[api.Server]time.Time
 
 	buffers, bufferLimit int // bytes
 	blocked, stopping    bool
@@ -68,6 +70,7 @@ func (a *Admin) read() *reading {
 	r.addStates()
 	a.speeds.observe(r)
 	a.joins.observe(r)
+	a.counters.observe(r)
 	return r
 }
 

@@ -42,6 +42,8 @@ func (d *poolFindings) repair(s api.ServerState) string {
 		return cause + "The fleet still uses it: check the server, and this proxy's connection to it."
 	case s.Condition.Code == state.Loading:
 		return cause + "Ringmain uses it when it has finished. If `INFO persistence` shows no progress there, read its log."
+	case s.Condition.Code == state.CannotSave: // it has all its data
+		return cause + runbook("A disk is full")
 	case s.Condition.Code == state.NeedsPassword, s.Condition.Code == state.WrongPassword:
 		return cause + "Correct its account, or the pool's `auth`: Ringmain then uses it again by itself."
 	case s.Replica:

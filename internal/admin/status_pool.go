@@ -23,6 +23,7 @@ type poolFindings struct {
 func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d := &poolFindings{PoolState: p, reading: r}
 	d.checkStates()
+	d.checkStalls()
 	d.checkCopies()
 	d.checkFailovers(r.at)
 	d.checkMemory(before, r)
@@ -35,6 +36,7 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d.checkFollowing()
 	d.checkMove(r)
 	d.checkWaits()
+	d.checkFormat()
 	if len(p.Recorded) > 0 {
 		text := fmt.Sprintf("Pool %s is not managed, but has the record of a managed pool on %s.", p.Name, enumerate(p.Recorded))
 		d.add(levelWarning, "recorded", text, sentence(api.RecordAdvice))

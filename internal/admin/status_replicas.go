@@ -9,9 +9,28 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/state"
 )
 
-// checkCopies reports the nodes that lack copies. One whose primary is down has a graver finding.
+// checkStalls reports the nodes whose commands wait for a replica that cannot be dropped, also while no client sends any.
+func (d *poolFindings) checkStalls() {
+	var nodes []string
+	var action string
+	for _, s := range d.Servers {
+		if s.Replication == nil || s.State != "up" {
+			continue
+		}
+		if i := slices.IndexFunc(s.Replication.Replicas, func(r api.Replica) bool { return r.Stalls }); i >= 0 {
+			nodes = append(nodes, s.Node)
+			action = cmp.Or(action, d.aboutReplica(s, s.Replication.Replicas[i]))
+		}
+	}
+	if len(nodes) > 0 {
+		d.addAbout(nodes, levelCritical, "replica_stalls", "a failed replica that cannot be dropped: commands wait", action)
+	}
+}
+
+// checkCopies reports the nodes that lack copies. One that is down or stalled has a graver finding.
 func (d *poolFindings) checkCopies() {
 	d.addForNodes(levelCritical, "too_few_copies", "fewer copies than `min_copies`: writes are refused", func(r *api.Replication) bool {
 		return r.Copies < r.MinCopies
@@ -27,11 +46,11 @@ func (d *poolFindings) checkCopies() {
 	})
 }
 
-// joinLevel returns the level for replicas that are catching up: a warning once one of them has needed longJoin.
+// joinLevel returns the level for replicas that are catching up: a warning once one keeps failing, or has needed longJoin.
 func (d *poolFindings) joinLevel() level {
 	for _, s := range d.Servers {
 		for _, r := range cmp.Or(s.Replication, &api.Replication{}).Replicas {
-			if !isOut(r) && d.unsyncedFor(s, r) >= longJoin {
+			if !isOut(r) && (r.KeepsFailing() || d.unsyncedFor(s, r) >= longJoin) {
 				return levelWarning
 			}
 		}
@@ -96,7 +115,7 @@ func isOut(r api.Replica) bool { return r.State == api.ReplicaOut }
 // addForNodes adds a finding if there are nodes in use for which has returns true. text follows their names and "has" or "have".
 func (d *poolFindings) addForNodes(l level, kind, text string, has func(*api.Replication) bool) {
 	nodes := slices.DeleteFunc(slices.Clone(d.Servers), func(s api.ServerState) bool {
-		return s.Replication == nil || s.State != "up" || !has(s.Replication)
+		return s.Replication == nil || s.State != "up" || s.Replication.IsStalled() || !has(s.Replication)
 	})
 	if len(nodes) > 0 {
 		d.addAbout(nodesOf(nodes), l, kind, text, d.restoreCopies(nodes))
@@ -118,13 +137,7 @@ func (d *poolFindings) restoreCopies(nodes []api.ServerState) string {
 	for _, s := range nodes {
 		r := s.Replication
 		if i := slices.IndexFunc(r.Replicas, isOut); i >= 0 {
-			reason := cmp.Or(r.Replicas[i].Reason, "is out")
-			text := sentence(fmt.Sprintf("replica %s of node %s %s", r.Replicas[i].Address, s.Node, reason))
-			if advice.RemedyOf(r.Replicas[i].Condition) != advice.NoRemedy {
-				return text
-			}
-			return text + " Once it works, Ringmain attaches it again by itself. If it stays dead, " +
-				d.replicaReplacement(s, r.Replicas[i].Address) + ". " + runbook("A node has one copy")
+			return d.aboutReplica(s, r.Replicas[i])
 		}
 		if 1+len(r.Replicas) < max(2, r.MinCopies) {
 			return fmt.Sprintf("Give node %s a replica: %s.", s.Node, d.replicaReplacement(s, ""))
@@ -133,21 +146,53 @@ func (d *poolFindings) restoreCopies(nodes []api.ServerState) string {
 	return d.catchingUp(nodes)
 }
 
-// catchingUp returns the action for the replica of these nodes that has been joining or awaited for longest. Nothing here tells a
-// long copy from one that keeps failing, so it promises no end.
+// aboutReplica returns the action for a replica of the node s that is out or stalls.
+func (d *poolFindings) aboutReplica(s api.ServerState, r api.Replica) string {
+	text := sentence(fmt.Sprintf("replica %s of node %s %s", r.Address, s.Node, cmp.Or(r.Reason, "is out")))
+	var step string
+	switch remedy := advice.RemedyOf(r.Condition); {
+	case remedy == advice.Command:
+		step = strings.TrimSpace(d.onMember())
+	case remedy != advice.NoRemedy:
+	case r.Condition.Code == state.TooManyClients:
+		step = "Raise its `maxclients`, or close connections there: Ringmain then attaches it again by itself."
+	case r.Condition.Code == state.Rebuilt:
+		step = "It gets a full copy of the primary's data next."
+	default:
+		step = "Once it works, Ringmain attaches it again by itself. If it stays dead, " + d.replicaReplacement(s, r.Address) + "."
+	}
+	return joinSentences(text, r.History(), step, replicaRunbook(r.Condition))
+}
+
+// catchingUp returns the action for a replica of these nodes that is joining or awaited: one that keeps failing, or else the one that
+// has not been in sync for longest. A first attempt can fail, too, so it promises no end.
 func (d *poolFindings) catchingUp(nodes []api.ServerState) string {
-	text, longest := "", time.Duration(-1)
+	var worst api.Replica
+	node, longest := "", time.Duration(-1)
 	for _, s := range nodes {
 		for _, r := range s.Replication.Replicas {
-			if age := d.unsyncedFor(s, r); r.State != api.ReplicaInSync && age > longest {
-				text, longest = fmt.Sprintf("Replica %s of node %s is %s", r.Address, s.Node, r.State), age
-				if age >= time.Minute {
-					text += fmt.Sprintf(", and has not been in sync for %d min", int(age.Minutes()))
-				}
-				text += ". "
+			age := d.unsyncedFor(s, r)
+			isWorse := age > longest
+			if r.KeepsFailing() != worst.KeepsFailing() {
+				isWorse = r.KeepsFailing()
+			}
+			if r.State != api.ReplicaInSync && isWorse {
+				worst, node, longest = r, s.Node, age
 			}
 		}
 	}
-	return text + "If it does not catch up, look in the primary's log for copies that begin again and again, " +
-		"as when `client-output-buffer-limit replica` is too low."
+	text := fmt.Sprintf("Replica %s of node %s is %s", worst.Address, node, worst.State)
+	if longest >= time.Minute {
+		text += fmt.Sprintf(", and has not been in sync for %d min", int(longest.Minutes()))
+	}
+	if worst.KeepsFailing() {
+		return joinSentences(text+".", worst.History(), replicaRunbook(worst.Setbacks.Condition))
+	}
+	return joinSentences(text+".", worst.History(), "If it does not catch up, look in the primary's log for copies that begin again and again, "+
+		"as when `client-output-buffer-limit replica` is too low.")
+}
+
+// joinSentences leaves out the empty ones.
+func joinSentences(sentences ...string) string {
+	return strings.Join(slices.DeleteFunc(sentences, func(s string) bool { return s == "" }), " ")
 }

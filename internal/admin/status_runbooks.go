@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/dashboard"
+	"ringmain/internal/pools/state"
 )
 
 // durableRunbooks has the section for each kind of finding about a durable pool whose action names none.
@@ -18,9 +19,25 @@ var durableRunbooks = map[string]string{
 	"replica_joins": "A node has one copy", api.RiskUnproven: "A node has one copy",
 
 	api.RiskEvictionOff: "A server is a risk", api.RiskSavedRole: "A server is a risk", api.RiskWeaker: "A server is a risk",
-	"unsaved": "A server is a risk",
+	"unsaved": "A disk is full",
+
+	"earlier_format": "A node does not count its writes", "uncounted": "A node does not count its writes",
 
 	"not_served": "Commands wait", "store_silent": "The store is lost", "members": "The store is lost", "no_coordinator": "The store is lost",
+}
+
+// replicaRunbooks has the section for each condition of a replica that "A node has one copy" does not cover.
+var replicaRunbooks = map[state.Code]string{
+	state.CannotSave: "A disk is full", state.DropUnstored: "A disk is full",
+	state.CopyFails: "A replica keeps failing", state.EchoesMissing: "A replica keeps failing", state.TooManyClients: "A replica keeps failing",
+	state.Rebuilt: "Rebuild a replica", state.Diverged: "Rebuild a replica", state.DivergedWithGap: "Rebuild a replica",
+	state.HasLaterTerm:      "Rebuild a replica",
+	state.UnconfirmedSilent: "Commands wait", state.UnconfirmedRestarted: "Commands wait",
+}
+
+// replicaRunbook returns the sentence that refers to the section for a replica's condition.
+func replicaRunbook(c state.Condition) string {
+	return runbook(cmp.Or(replicaRunbooks[c.Code], "A node has one copy"))
 }
 
 // otherRunbook is the section for all other kinds.

@@ -82,6 +82,9 @@ func (d *poolFindings) explainWait(s api.ServerState, w api.Wait) (cause, step s
 	case metric.WaitPermit:
 		return "this proxy has no permit", "Check that it reaches most of the pool's servers, and that the fleet has a coordinator."
 	case metric.WaitReplica:
+		if s.Replication != nil && s.Replication.IsStalled() {
+			return "replica " + w.Replica + " does not confirm them", "They go on when it is back, or can be dropped."
+		}
 		return "replica " + w.Replica + " does not confirm them",
 			"Check that " + w.Replica + " follows its primary, and accepts connections from this proxy (network, `maxclients`, account)."
 	case metric.WaitQueue:

@@ -68,8 +68,11 @@ func printShortage(w io.Writer, s api.ListedServer) {
 		lines = append(lines, fmt.Sprintf("Node %s %s", s.Name, shortage))
 	}
 	for _, replica := range r.Replicas {
-		if replica.Reason != "" {
-			lines = append(lines, fmt.Sprintf("Replica %s of node %s %s", replica.Address, s.Name, replica.Reason))
+		line := fmt.Sprintf("Replica %s of node %s %s", replica.Address, s.Name, cmp.Or(replica.Reason, "is "+replica.State))
+		if history := replica.History(); history != "" {
+			lines = append(lines, line+". "+history)
+		} else if replica.Reason != "" {
+			lines = append(lines, line)
 		}
 	}
 	if len(lines) > 0 {

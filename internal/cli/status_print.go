@@ -54,6 +54,10 @@ func (v verdict) serverRows(p api.PoolState) [][]string {
 			state := strings.ReplaceAll(r.State, "_", " ")
 			if s.State == "down" && r.State != api.ReplicaOut { // nobody tends the replicas of such a node
 				state = "was " + state
+			} else if r.Stalls {
+				state += ", failed"
+			} else if r.KeepsFailing() {
+				state += ", dropped " + config.Count(r.Setbacks.Count, "time")
 			}
 			rows = append(rows, []string{s.Node, r.Address, "replica", state})
 		}
@@ -69,7 +73,8 @@ func (v verdict) serverRows(p api.PoolState) [][]string {
 // stateNotes has what a finding adds to the state of its servers, by its kind. A finding names three servers at most.
 var stateNotes = map[string]string{
 	"slow": "slow", "full": "full", "nearly_full": "nearly full", "emptied": "came back empty", "from_dump": "back from a dump",
-	"one_copy": "one copy", "too_few_copies": "too few copies", "unsaved": "cannot save",
+	"one_copy": "one copy", "too_few_copies": "too few copies", "unsaved": "cannot save", "replica_stalls": "stalled",
+	"uncounted": "writes not counted",
 }
 
 // stateOf returns the state of a server, such as "up, slow".

@@ -6,6 +6,13 @@ import { keyOf } from './history.js';
 import { paint } from './inks.js';
 import { savingClause } from './saving.js';
 
+// setbacksClause says how often a replica has been dropped, and why, unless its reason does.
+function setbacksClause({ setbacks, condition }) {
+  if (!setbacks || (setbacks.count === 1 && !setbacks.pause_seconds)) return '';
+  const cause = setbacks.condition?.code === condition?.code ? '' : `, last cause: it ${whole(setbacks.reason)}`;
+  return `dropped ${format.things(setbacks.count, 'time')}${cause}`;
+}
+
 function replicaView({ pool, node }) {
   const state = element('span', 'word');
   const address = element('span', 'address');
@@ -18,13 +25,16 @@ function replicaView({ pool, node }) {
     setText(address, visible(r.address));
     const lag = r.lag_bytes === undefined ? '' : `lag ${format.bytes(r.lag_bytes)}`;
     const saving = r.state === 'out' && !r.saving ? '' : savingClause(r);
-    setText(about, [visible(r.zone), lag, saving, whole(r.reason)].filter(Boolean).join(' · '));
+    setText(about, [visible(r.zone), lag, saving, whole(r.reason), setbacksClause(r)].filter(Boolean).join(' · '));
   };
   return made;
 }
 
 // stateOf returns the state of a replica. While its node is down, nobody checks whether it is still in sync.
-const stateOf = (replica, node) => (node.state === 'down' && replica.state === 'in_sync' ? 'was_in_sync' : replica.state);
+function stateOf(replica, node) {
+  if (replica.stalls) return 'stalls_its_node';
+  return node.state === 'down' && replica.state === 'in_sync' ? 'was_in_sync' : replica.state;
+}
 
 // replicasView returns an element with a function update(pool). It is hidden unless a node has replicas.
 export function replicasView() {
@@ -33,7 +43,7 @@ export function replicasView() {
   list.update = (replicas) => showEach(list, replicas, (r) => JSON.stringify([r.node, r.address]), replicaView);
   const some = folded(list, narrow ? 3 : 9);
   const made = element('div', 'members replicas', element('div', 'title', element('h4', '', 'Replicas'), about), some);
-  const order = ['out', 'was_in_sync', 'joining', 'awaited', 'in_sync'];
+  const order = ['stalls_its_node', 'out', 'was_in_sync', 'joining', 'awaited', 'in_sync'];
   made.update = (pool) => {
     const nodes = (pool.servers ?? []).filter((s) => s.replication);
     const replicas = nodes.flatMap((s) => s.replication.replicas.map((r) => ({ ...r, state: stateOf(r, s), pool: pool.name, node: s.node })));
