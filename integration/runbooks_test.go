@@ -39,7 +39,11 @@ type incident struct {
 var incidents = map[string]incident{
 	"A server is down":                {cause: func(s *runbookSite) { s.server("b1").Kill() }},
 	"All servers of a node were down": {cause: (*runbookSite).cutPower},
-	"Another server has taken over":   {spares: "b3", cause: func(s *runbookSite) { s.server("b1").Kill() }},
+	"Rebuild a replica": {cause: func(s *runbookSite) {
+		s.run("ringmain format 2", "…")
+		s.cutPower()
+	}},
+	"Another server has taken over": {spares: "b3", cause: func(s *runbookSite) { s.server("b1").Kill() }},
 	"Only an outdated replica is left": {cause: func(s *runbookSite) {
 		s.dropReplica()
 		s.server("b1").Kill()
@@ -178,6 +182,7 @@ func (s *runbookSite) killNode() {
 
 func (s *runbookSite) cutPower() {
 	s.killNode()
+	s.run("ringmain status", "CRITICAL: …\n…\nb redis-b1:6379 primary down\n…")
 	succeed(s.t, s.server("b1").Restart())
 	succeed(s.t, s.server("b2").Restart())
 }
