@@ -35,19 +35,20 @@ func (r *rerouteScene) keyAt(owner, refuge int, prefix string) string {
 
 func TestDBSIZEExcludesMarkersAndUnusedRefuges(t *testing.T) {
 	r := newRerouteScene(t, 3)
+	existsOwn := strings.Join([]string{"EXISTS", fanout.Marker, fanout.Notice, fanout.Counter, fanout.Format}, " ")
 	r.takesOut(0)
 	r.sends("DBSIZE\r\n")
 	r.expects(r.home(1), "DBSIZE").replies(":10\r\n")
 	r.expects(r.home(2), "DBSIZE").replies(":20\r\n")
-	r.expects(r.refuge(1), "DBSIZE", "EXISTS "+fanout.Marker+" "+fanout.Notice).replies(":4\r\n:1\r\n")
-	r.expects(r.refuge(2), "DBSIZE", "EXISTS "+fanout.Marker+" "+fanout.Notice).replies(":5\r\n:0\r\n")
+	r.expects(r.refuge(1), "DBSIZE", existsOwn).replies(":4\r\n:1\r\n")
+	r.expects(r.refuge(2), "DBSIZE", existsOwn).replies(":5\r\n:0\r\n")
 	r.gets(":38\r\n")
 	r.dirty = router.NewServerSet(2)
 	r.serves(r.view(0))
 	r.sends("DBSIZE\r\n")
 	r.expects(r.home(1), "DBSIZE").replies(":10\r\n")
 	r.expects(r.home(2), "DBSIZE").replies(":20\r\n")
-	r.expects(r.refuge(1), "DBSIZE", "EXISTS "+fanout.Marker+" "+fanout.Notice).replies(":4\r\n:1\r\n")
+	r.expects(r.refuge(1), "DBSIZE", existsOwn).replies(":4\r\n:1\r\n")
 	r.gets(":33\r\n")
 	r.expectsNothing()
 }

@@ -24,6 +24,8 @@ var (
 		"docs/replicas.md", unlistedServerIsHidden)
 	forcedPrimary = exempt("an operator has forced a primary on the node",
 		"docs/replicas.md", "The node's other servers then get a copy of that server's data, in place of theirs.")
+	rebuiltReplica = exempt("an operator has rebuilt a replica, and the primary has lost the write in a crash",
+		"docs/replicas.md", "It deletes the replica's data, and never changes the primary's.")
 	savedReplicaLogin = exempt("the node's primary has crashed right after ACL SAVE, and a replica has copied it",
 		"docs/replicas.md", "If it restarts before that, they copy whatever it has loaded.")
 )
@@ -40,10 +42,10 @@ var (
 		"docs/replicas.md", unlistedServerIsHidden)
 )
 
-// After these events, a node may wait for ringmain failover --force.
+// After these events, a node may wait for ringmain failover --force or ringmain rebuild.
 var (
 	noRunningCopy = exempt("the node's primary and replicas in sync have all crashed",
-		"docs/replicas.md", "the others then stay `out`, with their data, until you choose one with `ringmain failover --force`.")
+		"docs/replicas.md", "All copies have restarted, and nothing proves their order")
 	lonePromotedPrimary = exempt("the node's new primary has crashed before its first marker, without a replica in sync",
 		"docs/replicas.md", newPrimaryIsAlone)
 	loneForcedPrimary = exempt("a primary of the node has crashed after a forced failover, before the node was whole",
@@ -51,15 +53,14 @@ var (
 	loneAfterAnnouncedStop = exempt("the node's only copy has crashed before its first marker, after an announced stop in this node",
 		"docs/replicas.md", newPrimaryIsAlone)
 	primaryLostWithRecord = exempt("the node's primary has crashed, and was not replaced before a controller began without a record",
-		"docs/replicas.md", "The same command decides if a start cannot tell the primary, as after a sole proxy and the primary have died together.")
+		"docs/replicas.md", "The primary is gone or empty, and so is the proxy or store that knew whether its replica was in sync")
 )
 
 const unlistedServerIsHidden = "A server that is no longer in the file is only found if a listed one still has the record."
 
 const primaryFailsAlone = "The primary fails while no replica is in sync | error until it returns; then as in a pass-through pool"
 
-const newPrimaryIsAlone = "So it does if a new primary crashes while it has the only copy, " +
-	"as after a failure, a forced failover or an announced stop."
+const newPrimaryIsAlone = "The primary is gone or empty while it has the only copy, as after a failure, a forced failover or an announced stop"
 
 // These events excuse other things: a node that stays out, a lost edit, a refused write, and a lost job.
 var (

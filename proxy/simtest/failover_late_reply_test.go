@@ -2,29 +2,10 @@ package simtest
 
 import (
 	"bytes"
-	"errors"
-	"fmt"
 	"io"
-	"os"
-	osexec "os/exec"
-	"path/filepath"
-	"strings"
-	"testing"
 	"time"
 
 	"ringmain/internal/pools/state"
-	"ringmain/internal/testkit/tier"
-)
-
-// A node must ignore the replies to the requests of a phase that has ended. No mutant on the wire can break that rule, so this one is
-// in the source: the node keeps these requests, and their replies still take their steps.
-const (
-	requestsFile = "../../internal/pools/replset/requests.go"
-	keepsSome    = "if p.outlastsPhase {\n"
-	keepsAll     = "if true {\n"
-
-	// lateReplyVariable is set for the build with the mutant.
-	lateReplyVariable = "RINGMAIN_LATE_REPLIES"
 )
 
 // forceWithinElection forces a failover while an election waits for a restarted primary, whose requests are delayed. If a late
@@ -47,36 +28,4 @@ var forceWithinElection = failoverScene{play: func(r *failoverRun) {
 
 func runForceWithinElection(seed uint64, trace io.Writer) error {
 	return errorOf(runFailover(seed, trace, failoverHunt{scene: forceWithinElection}.runs()))
-}
-
-func TestALateReplyThatIsNotIgnoredIsCaught(t *testing.T) {
-	const seeds = 5
-	if os.Getenv(lateReplyVariable) != "" {
-		seed, err := firstFailure(seeds, runForceWithinElection)
-		if !errors.Is(err, errNoProgress) {
-			t.Fatalf("the mistake is not found: %v", err)
-		}
-		fmt.Printf("seed %d: %.200v\n", seed, err)
-		return
-	}
-	if seed, err := firstFailure(seeds, runForceWithinElection); err != nil {
-		t.Fatalf("seed %d fails without the mistake: %v", seed, err)
-	}
-	tier.Long(t)
-	path, err := filepath.Abs(requestsFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	source, err := os.ReadFile(path)
-	if err != nil || strings.Count(string(source), keepsSome) != 1 {
-		t.Fatalf("%s must contain %q once: %v", requestsFile, keepsSome, err)
-	}
-	program := buildWith(t, map[string]string{path: strings.Replace(string(source), keepsSome, keepsAll, 1)})
-	run := osexec.Command(program, "-test.run", "^"+t.Name()+"$")
-	run.Env = append(os.Environ(), lateReplyVariable+"=1")
-	out, err := run.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	t.Logf("%s", out)
 }

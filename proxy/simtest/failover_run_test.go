@@ -363,6 +363,11 @@ func (r *failoverRun) order(g *replicaGroup, f state.Failover, done func(error))
 
 // orderWithin is order for an operator who waits for the answer no longer than limit.
 func (r *failoverRun) orderWithin(limit time.Duration, g *replicaGroup, f state.Failover, done func(error)) {
+	r.askFor(limit, state.ListChange{Action: state.FailOver, Name: g.name, Failover: f}, done)
+}
+
+// askFor is orderWithin for any change.
+func (r *failoverRun) askFor(limit time.Duration, change state.ListChange, done func(error)) {
 	p := r.processes[len(r.processes)-1]
 	if !p.runs || p.rerouter == nil {
 		return
@@ -370,15 +375,18 @@ func (r *failoverRun) orderWithin(limit time.Duration, g *replicaGroup, f state.
 	p.pace.Go(func() {
 		ctx, cancel := p.pace.WithTimeout(context.Background(), limit)
 		defer cancel()
-		err := p.rerouter.ChangeList(ctx, state.ListChange{Action: state.FailOver, Name: g.name, Failover: f})
-		r.w.Logf("operator", "the answer to %+v is %v", f, err)
+		err := p.rerouter.ChangeList(ctx, change)
+		r.w.Logf("operator", "the answer to %+v is %v", change, err)
 		if done != nil {
 			done(err)
 		}
 	})
 }
 
-var forceAdvice = regexp.MustCompile(`ringmain failover main \w --to (\S+) --force`)
+var (
+	forceAdvice   = regexp.MustCompile(`ringmain failover main \w --to (\S+) --force`)
+	rebuildAdvice = regexp.MustCompile(`ringmain rebuild main \w ([0-9.:]+)`)
+)
 
 // followAdvice plays an operator who runs the commands that ringmain servers names. Only a node that the manual leaves to an operator
 // gets this help.
@@ -400,6 +408,7 @@ func (r *failoverRun) followAdvice() {
 		}
 		advice := forceAdvice.FindAllStringSubmatch(plain(reasons), -1)
 		if advice == nil {
+			r.rebuildAsAdvised(reasons)
 			continue
 		}
 		to := r.serverAt(oneOf(r, advice...)[1])
@@ -411,6 +420,24 @@ func (r *failoverRun) followAdvice() {
 			r.order(g, state.Failover{To: to.Address(), Force: true}, nil)
 		}
 	}
+}
+
+// rebuildAsAdvised rebuilds the replicas that some reasons name. That gives up only the writes which the primary lacks.
+func (r *failoverRun) rebuildAsAdvised(reasons string) {
+	for _, advice := range rebuildAdvice.FindAllStringSubmatch(plain(reasons), -1) {
+		if s := r.serverAt(advice[1]); s.group.mayWait != nil {
+			r.counts["exempt: "+s.group.mayWait.event]++
+			r.rebuild(s)
+		}
+	}
+}
+
+func (r *failoverRun) rebuild(s *groupServer) {
+	r.counts["rebuilds"]++
+	r.eachWrite(s.group, func(w *appended) {
+		w.givenUp = w.givenUp || rebuiltReplica.when(w.forgiven && !w.isOn(s.group.primary()))
+	})
+	r.askFor(10*time.Second, state.ListChange{Action: state.Rebuild, Name: s.group.name, Address: s.Address()}, nil)
 }
 
 // replaceOutdatedFiles follows the advice of a fleet that has forgotten an edit, because its store and all members were lost together.

@@ -360,6 +360,9 @@ var (
 func misreadPlans(edit func(*state.Plan)) queryRule {
 	return editReplies(query.readsNotice, func(_ query, notice string) string {
 		head, plan := parseNotice(notice)
+		if plan == nil { // the proxy has only asked for the head
+			return notice
+		}
 		edit(plan)
 		text, _ := json.Marshal(plan) // it has just been decoded
 		return head + string(text)

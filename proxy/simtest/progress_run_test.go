@@ -71,6 +71,10 @@ type progressRun struct {
 	lastRepairs  int           // the number of faults that have outlasted checkService
 	// isExcused is set if a node may lack a copy, see keptCopy.
 	isExcused bool
+	// checkOutcome is a scene's own check, for the time when all is repaired. It may be nil.
+	checkOutcome func() error
+	// isOver is set by a scene that has removed the victim, and made its own checks.
+	isOver bool
 }
 
 // runProgress plays a storm, and then checks the victim's service and all copies.
@@ -95,9 +99,15 @@ func runProgress(seed uint64, trace io.Writer, c progressCase) (*progressRun, er
 		r.tendDisk(s)
 	}
 	c.storm(r)
+	if r.isOver {
+		return r, r.fault
+	}
 	err := r.checkService()
 	if err == nil {
 		err = r.checkAllCopies()
+	}
+	if err == nil && r.checkOutcome != nil {
+		err = r.checkOutcome()
 	}
 	if err = cmp.Or(r.fault, err); err != nil {
 		return r, fmt.Errorf("%w\n%s%s", err, strings.Join(r.story, "\n"), r.describe())
