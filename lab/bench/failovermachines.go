@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/sentineltest"
 )
@@ -54,9 +53,11 @@ func (s *site) coordinator(ctx context.Context) (machine int, err error) {
 	}
 	err = await(ctx, "a member coordinates", func() bool {
 		machine = slices.IndexFunc(s.admins, func(admin string) bool {
-			var list api.PoolList
+			var list struct {
+				Pools []struct{ View struct{ Decides bool } }
+			}
 			err := json.Unmarshal([]byte(poolsAt(admin)), &list)
-			return err == nil && len(list.Pools) > 0 && list.Pools[0].View != nil && list.Pools[0].View.Decides
+			return err == nil && len(list.Pools) > 0 && list.Pools[0].View.Decides
 		})
 		return machine >= 0
 	})
