@@ -2,6 +2,7 @@ package advice
 
 import (
 	"fmt"
+	"strings"
 
 	"ringmain/internal/pools/state"
 )
@@ -100,8 +101,9 @@ func ofDrop(about Subject, c state.Condition) string {
 	case state.Rebuilt:
 		return "is being rebuilt"
 	case state.DropUnstored:
+		cause, _, _ := strings.Cut(c.Detail, ". ") // Redis explains MISCONF at length
 		return fmt.Sprintf("has failed, and commands wait for it, because its primary at %s cannot record that (%s). "+
-			"Let the primary save again, or bring the replica back", c.Other, c.Detail)
+			"Let the primary save again, or bring the replica back", c.Other, cause)
 	case state.UnconfirmedSilent:
 		return fmt.Sprintf(unconfirmed, "does not answer, and", forceCommand(about, c.Other))
 	case state.UnconfirmedRestarted:
@@ -112,8 +114,7 @@ func ofDrop(about Subject, c state.Condition) string {
 
 func ofAttachment(about Subject, c state.Condition) string {
 	keys := Counted(c.Keys, "key")
-	choice := fmt.Sprintf("The node serves without it. First save its %s if you need them, with redis-cli --rdb. Then replace them by a copy "+
-		"of the primary's: %s", keys, rebuildCommand(about, c.Address))
+	choice := fmt.Sprintf("Save its %s with redis-cli --rdb if you need them. Then replace them by a copy of the primary's: %s", keys, rebuildCommand(about, c.Address))
 	switch c.Code {
 	case state.AttachFailed:
 		return "cannot be attached: " + c.Detail

@@ -39,9 +39,10 @@ const (
 	Rebuilt         Code = "rebuilt"        // on an operator's order
 )
 
-// DropUnstored is for a replica that is still awaited in spite of its Cause, because the primary at Other refuses the record of its drop.
-// Detail is the error.
-const DropUnstored Code = "drop_unstored"
+// Why a replica is still awaited in spite of its Cause.
+const (
+	DropUnstored Code = "drop_unstored" // the primary at Other refuses the record of its drop; Detail is the error
+)
 
 // Why commands wait for a replica that may have replaced the primary at Other, before the present controller began.
 const (
