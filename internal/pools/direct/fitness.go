@@ -49,7 +49,9 @@ func AskerOf(ctx context.Context, client *redis.Client) remote.Asker {
 		}
 		reply, err := client.Do(ctx, args...).Result()
 		var refusal redis.Error
-		switch {
+		switch number, isNumber := reply.(int64); {
+		case isNumber: // AppendAny would make it a string
+			return redcon.AppendInt(nil, number), nil
 		case err == nil, errors.Is(err, redis.Nil):
 			return redcon.AppendAny(nil, reply), nil
 		case errors.As(err, &refusal):
