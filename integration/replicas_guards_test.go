@@ -38,7 +38,7 @@ func TestAFormerReplicaIsOnlyOverwrittenByAPrimaryThatHasItsWrites(t *testing.T)
 	p.change(linesOf(n))
 	p.awaitReason("may have writes that the primary has lost")
 	succeed(t, p.proxies[0].Restart())
-	p.awaitReason("--to " + replica.Addr() + " --force")
+	p.awaitReason("ringmain rebuild main a " + replica.Addr())
 	p.prints("the primary is "+replica.Addr(), "failover", "a", "--to", replica.Addr(), "--force")
 	p.expectValue("k", "v")
 }
