@@ -111,7 +111,7 @@ func follow(ctx context.Context, server *redistest.Server, refuge int, ready *at
 			prober.Probe(ctx)
 			nextCheck = now.Add(time.Duration(checks.Interval))
 		}
-		if _, err := conn.Do("GET", noticeKey); err != nil {
+		if _, err := conn.Do("GETRANGE", noticeKey, 0, 127); err != nil {
 			return err
 		}
 		pauseFor(ctx, followerAsks)
