@@ -11,7 +11,7 @@ ON_NEWER = ClusterMap|WithWhichDataAServerIsBack|ANewAddress|AreNoLeftovers|Acco
 	EveryAcknowledgedChange|ALockNeverHasTwoHolders|NothingStaleIsReadWhereServers|ScriptsThatUseKeys|ScriptsWithoutKeys|StrictKeys|ReportedScripts|LostItsScripts|$\
 	OwnErrors|ScriptsFollowTheirKeys|WhileTheirHashSlotMoves|SELECTInACluster|RedirectedTracking|ConfigSet|$\
 	KeepsAllKeysOfASoleProxy|IsReportedToAMove|BigKeysMove|BusyConsumerGroups|KeysMoveToARedisCluster|NobodySeesAWrite|DoesNotWipeItsReplica|$\
-	UnfitReplicas
+	UnfitReplicas|WriteCounter(Reaches|IsRaised|Survives|Orders|ThatBecomes|IsHidden|Rests)
 
 # Parts of the names of the integration tests in which the proxy's goroutines meet: event loops, reloads, discovery, stores and the API.
 # The race detector doubles a test's CPU time, and sees nothing of a proxy in another process. `make torture` uses it for all tests.

@@ -87,6 +87,7 @@ type replicatedPool struct {
 	nodes   []*replicatedNode
 	network *redistest.Network // has the relays of the servers, and of the members of a fleet
 	raft    *raftMembers       // nil with a sole proxy
+	options []string           // of each new server
 	// away is a proxy that a test has frozen or cut off, or nil. It is not asked about the pool.
 	away *deployed
 }
@@ -129,10 +130,23 @@ func startReplicated(t *testing.T, proxies proxyCount, shape []int, settings ...
 // startReplicatedWith is startReplicated for any release's program.
 func startReplicatedWith(t *testing.T, program string, proxies proxyCount, shape []int, settings ...string) *replicatedPool {
 	t.Helper()
-	p := &replicatedPool{managedPool: &managedPool{t: t}, network: &redistest.Network{}}
+	return newReplicated(t, shape).start(program, proxies, settings...)
+}
+
+// newReplicated starts only the servers of a pool, with options as for redistest.Start.
+func newReplicated(t *testing.T, shape []int, options ...string) *replicatedPool {
+	t.Helper()
+	p := &replicatedPool{managedPool: &managedPool{t: t}, network: &redistest.Network{}, options: options}
 	for i, size := range shape {
 		p.nodes = append(p.nodes, p.newNode(nodeName(i), size))
 	}
+	return p
+}
+
+// start starts the proxies after newReplicated, and returns p when all replicas are in sync.
+func (p *replicatedPool) start(program string, proxies proxyCount, settings ...string) *replicatedPool {
+	t := p.t
+	t.Helper()
 	roles := []option{soleProxy}
 	if proxies == fourProxies {
 		p.raft = newRaftMembers(t, 3)
@@ -166,7 +180,7 @@ func (p *replicatedPool) newNode(name string, size int) *replicatedNode {
 
 func (p *replicatedPool) newServer() *nodeServer {
 	p.t.Helper()
-	server := redistest.Start(p.t, "repl-diskless-sync-delay", "0")
+	server := redistest.Start(p.t, slices.Concat(noSyncDelay, p.options)...)
 	s := &nodeServer{Server: server, t: p.t, relay: redistest.StartRelay(p.t, server.Addr())}
 	p.network.Add(s.relay, server)
 	return s
