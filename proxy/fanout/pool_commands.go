@@ -29,7 +29,7 @@ func Execute(s *session.Session, cmd *command.Command, r *resp.Request, size int
 	case command.PoolRandom:
 		each := 2 // see appendRandomRequest
 		if keeping.Strays || keeping.OwnKeys > 0 {
-			each *= randomDraws
+			each *= randomDraws(s, places)
 		}
 		place := func(part int) router.Place { return places.Place(part / each) }
 		return sendToPlaces(s, cmd, places, each*places.Count, place, size, appendRandomRequest)
@@ -39,8 +39,16 @@ func Execute(s *session.Session, cmd *command.Command, r *resp.Request, size int
 	return sendToPlaces(s, cmd, places, places.Count, places.Place, size, func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, r.Args...) })
 }
 
-// randomDraws is how many random keys RANDOMKEY asks a server for if it has keys that clients must not see.
-const randomDraws = 32
+// randomDraws returns how many random keys RANDOMKEY asks a server for if it has keys that clients must not see. All draws miss the only
+// key of a client about once in a million times.
+func randomDraws(s *session.Session, places router.PoolPlaces) int {
+	for i := range places.Count {
+		if s.Servers().Server(places.Place(i).Server).CountsWrites() {
+			return 64 // Counter and Format double the hidden keys
+		}
+	}
+	return 32
+}
 
 // keepingOf returns the state of the session's default pool.
 func keepingOf(s *session.Session) servers.Keeping {
