@@ -243,6 +243,7 @@ func TestUnequalPoolOf040ServesAsBeforeAndCanGoBack(t *testing.T) {
 		}
 		writes(p.deployed)
 		execute(t, p.Server, "SET", "k", "v")
+		p.prints("format 2", "format", "main", "2")
 		for _, program := range []string{released, currentProgram(t)} {
 			for _, d := range p.proxies {
 				d.replaceBy(program)
