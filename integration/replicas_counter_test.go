@@ -150,21 +150,19 @@ func TestWriteCounterBeginsOnceTheAccountMayRaiseIt(t *testing.T) {
 func TestWriteCounterThatBecomesForbiddenHoldsWritesUntilTheRecordSaysSo(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	// Without EVAL, no echo arrives either, so the replica is dropped first. That record orders the copies, too.
-	for rule, dropsReplica := range map[string]bool{"-incr": false, "-evalsha": false, "-@scripting": true} {
+	for _, rule := range []string{"-incr", "-evalsha", "-@scripting"} {
 		t.Run(rule, func(t *testing.T) {
 			t.Parallel()
 			p := startWithAccount(t, "")
 			p.awaitCounting()
 			primary, _ := p.pair(p.nodes[0])
-			former := primary.record()
 			p.changeAccount(rule)
 			eventually(t, "a write is acknowledged without the counter", func() bool {
 				before := primary.counter()
 				_, err := p.Do("SET", "k", "1")
 				return err == nil && primary.counter() <= before
 			})
-			if primary.trustsCounter() && !(dropsReplica && primary.record().IsLaterThan(former)) {
+			if primary.trustsCounter() {
 				t.Fatal("a write was not counted, but the record still trusts the counter")
 			}
 			p.statusIs(3, "no write counter", "`INCR`", "ringmain check --acl")

@@ -9,13 +9,10 @@ import (
 
 // This file keeps up the write counter of a serving node, with which ballot.go orders the copies after a restart.
 
-// counterVetInterval is the time between two checks that the account may raise the counter.
-const counterVetInterval = 10 * time.Second
-
 // counterWatch is what a node remembers about the counter on its primary.
 type counterWatch struct {
-	// check is the time of the next check, and vet that of the next one which includes the permissions.
-	check, vet time.Time
+	// check is the time of the next check.
+	check time.Time
 	// isRefused is set while the primary does not allow a counter.
 	isRefused bool
 }
@@ -45,12 +42,8 @@ func (n *Node) commitCounting(next state.Counting) {
 }
 
 func (n *Node) checkCounter() {
-	op := CheckCounter{Primary: n.entry.Address, Vets: !n.now.Before(n.counter.vet)}
 	n.counter.check = n.now.Add(reviewInterval)
-	n.ask(op, func(r Result) {
-		if op.Vets && r.Err == nil {
-			n.counter.vet = n.now.Add(counterVetInterval)
-		}
+	n.ask(CheckCounter{Primary: n.entry.Address}, func(r Result) {
 		switch {
 		case r.Err != nil: // the next check tries again
 		case !r.Unfit.IsZero():
@@ -86,7 +79,6 @@ func (n *Node) endCounting(why state.Condition) {
 		n.log(slog.LevelWarn, "the node does not count its writes, so it may need an operator after all its servers have restarted",
 			"reason", "its primary "+n.clause(why))
 	}
-	next := n.now.Add(counterVetInterval)
-	n.counter = counterWatch{check: next, vet: next, isRefused: true}
+	n.counter.isRefused = true
 	n.commitCounting(state.NotCounted)
 }

@@ -159,12 +159,9 @@ type (
 		Primary Status
 		Within  time.Duration
 	}
-	// CheckCounter sets Result.Counts if a primary has a write counter that orders copies, and states its format. If Vets is set, it
-	// first sets Result.Unfit if the account may not raise the counter.
-	CheckCounter struct {
-		Primary string
-		Vets    bool
-	}
+	// CheckCounter sets Result.Counts if a primary has a write counter that orders copies, and states its format. It sets Result.Unfit
+	// instead if the account may not raise the counter.
+	CheckCounter struct{ Primary string }
 	// BeginCounter gives a primary what CheckCounter looks for. It leaves a counter alone that has begun. If the server refuses, it sets
 	// Result.Unfit.
 	BeginCounter struct{ Primary, RunID string }
