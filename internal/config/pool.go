@@ -214,7 +214,7 @@ type Health struct {
 	// Hold is the minimum time for which a server stays marked down: 0s to 1h. If the server fails again soon after
 	// it was marked up, this minimum doubles, up to HoldMax.
 	Hold Duration `yaml:"hold"`
-	// HoldMax is the value at which Hold stops doubling: from Hold to 24h.
+	// HoldMax is the value at which Hold stops doubling: from Hold to 24h. In a pool with replicas, Hold does not double.
 	HoldMax Duration `yaml:"hold_max"`
 	// MaxDownPercent is the maximum share of failed servers whose keys are rerouted at the same time, in percent of
 	// the pool's servers: 0 to 100. The resulting number of servers is rounded down. If more servers fail, their keys

@@ -107,9 +107,13 @@ func conditionOf(v health.Verdict) state.Condition {
 
 // healthSettings returns the settings for the health checks of a pool.
 func healthSettings(pool *config.Pool) health.Settings {
+	holdMax := pool.Health.HoldMax
+	if pool.Replicates() { // no other server takes the place of a primary that is back, so its clients would only wait longer
+		holdMax = pool.Health.Hold
+	}
 	return health.Settings{
 		Interval: time.Duration(pool.Health.Interval), Fall: pool.Health.Fall, Rise: pool.Health.Rise,
-		Hold: time.Duration(pool.Health.Hold), HoldMax: time.Duration(pool.Health.HoldMax), Slow: time.Duration(pool.Timeouts.Slow),
+		Hold: time.Duration(pool.Health.Hold), HoldMax: time.Duration(holdMax), Slow: time.Duration(pool.Timeouts.Slow),
 	}
 }
 
