@@ -81,6 +81,20 @@ var twoFullDisksScene = progressScene{progressCase{nodes: 1}, func(r *progressRu
 	}
 }}
 
+// The primary's disk fills up while the sole proxy restarts. One of two replicas has long been dead.
+var fullDiskAtAStartScene = progressScene{progressCase{nodes: 1, twoReplicas: true}, func(r *progressRun, _ bool) {
+	dead, proxy := r.victim.others()[1], r.homes[r.witness.host]
+	r.strike(r.machineOf(dead), machineCrashed)
+	r.untilState(dead, state.ReplicaOut)
+	r.pause(time.Second)
+	r.strike(proxy, machineCrashed)
+	r.setDiskFull(r.victim.primary(), true)
+	r.repair(proxy)
+	if !r.servesSoon(r.witness, r.victim) {
+		r.fail(errStalled, "the replica in sync does not take over")
+	}
+}}
+
 // The first primary saves again once it has been replaced. Then the disk of the second one fills up for a while.
 var alternatingDisksScene = progressScene{progressCase{nodes: 1}, func(r *progressRun, _ bool) {
 	g, first := r.victim, r.victim.primary()

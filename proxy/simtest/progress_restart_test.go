@@ -36,14 +36,17 @@ func (r *progressRun) restartFrom(s *groupServer, file simredis.Snapshot) {
 		r.endServer(each, true)
 	}
 	r.bootMachines(len(r.machines))
-	r.checkOutcome = func() (err error) {
-		r.eachWrite(r.victim, func(w *appended) {
-			if w.kept != 0 && !w.isOn(r.victim.primary()) {
-				err = fmt.Errorf("%w: a file had write %s, but the primary lacks it", errLostWrite, w.token)
-			}
-		})
-		return err
-	}
+	r.checkOutcome = r.checkAllWrites
+}
+
+// checkAllWrites returns an error unless the victim's primary has all acknowledged writes.
+func (r *progressRun) checkAllWrites() (err error) {
+	r.eachWrite(r.victim, func(w *appended) {
+		if w.kept != 0 && !w.isOn(r.victim.primary()) {
+			err = fmt.Errorf("%w: a file had write %s, but the primary lacks it", errLostWrite, w.token)
+		}
+	})
+	return err
 }
 
 // The power fails, and only the replica's file has the latest writes.
@@ -52,6 +55,22 @@ var replicaAheadScene = progressScene{progressCase{nodes: 1}, func(r *progressRu
 	file := primary.Snapshot()
 	r.write()
 	r.restartFrom(primary, file)
+}}
+
+// The replica loses its power first, and is dropped. The primary is back long before it, with a file from before the drop.
+var staggeredPowerCutScene = progressScene{progressCase{members: 1, nodes: 1}, func(r *progressRun, _ bool) {
+	primary, replica := r.victim.primary(), r.victim.others()[0]
+	file := primary.Snapshot()
+	r.write()
+	r.closing = true // the clients end, so that the primary has no write of its own
+	r.pause(time.Second)
+	r.strike(r.machineOf(replica), machineCrashed)
+	r.untilState(replica, state.ReplicaOut)
+	primary.saved = file
+	r.endServer(primary, false)
+	r.repair(r.machineOf(primary))
+	r.pause(fleetFailoverTime)
+	r.checkOutcome = r.checkAllWrites
 }}
 
 // A primary that is cut off has counted more writes than its successor. Then everything restarts.

@@ -68,6 +68,7 @@ func sourceMutants() []sourceMutant {
 		{"the higher counter does not lead", progress, "«cmp.Compare(p.Writes, other.Writes)»", "0", replicaAheadScene.run, errOverwritten},
 		{"the counter comes before the term", ballot, "best == nil || «s.isAhead(best)»",
 			"best != nil && s.Writes > best.Writes", deposedAheadScene.run, errLostWrite},
+		{"a file from before a drop is enough", ballot, "«b.hasOutlivedFile(s.Address, best)»", "false", staggeredPowerCutScene.run, errLostWrite},
 		{"at a tie, the first server leads", ballot, "if «former != nil && !best.isAhead(former)» {", "false", tieScene.run, errNeedlessChange},
 		{"a restart keeps the term", "pools/replset/term.go", "n.use(«r»)\n\tif before != nil {",
 			"func() *state.Replication { kept := *r; kept.Term = cmp.Or(before, r).Term; return &kept }()", tieScene.run, errSameTerm},
@@ -92,6 +93,7 @@ func sourceMutants() []sourceMutant {
 		{"one proxy has a replica dropped", "pools/topology/nodes.go", "if «c.agreement.othersReach(address)» {", "false",
 			hiddenReplicaScene.run, errNeedlessChange},
 		{"a primary that cannot save stays", disk, "«!n.Traits(n.entry.Address).StopsWrites» ||", "true", fullDiskScene.run, errStalled},
+		{"a replica that is out keeps such a primary", ballot, "b.silent(«isAwaited»)", "anyServer", fullDiskAtAStartScene.run, errStalled},
 		{"a replica that cannot save takes over", disk, "«!r.Traits.SaveFails»", "true", twoFullDisksScene.run, errNeedlessChange},
 		{"the role goes back at once", disk, "«n.now.Sub(replaced.last) >= replaced.pause»", "true", alternatingDisksScene.run, errNeedlessChange},
 

@@ -45,6 +45,8 @@ func (b *ballot) elect() outcome {
 	switch {
 	case primary != nil && candidate != nil && b.replacesUnwritable(primary, candidate):
 		return outcome{winner: candidate, lossless: true}
+	case primary != nil && primary.CannotSave && !(b.avoid && mayPromote): // it could not store the marker for its return
+		return outcome{waits: state.CannotSave, about: primary}
 	case primary != nil && !(b.avoid && mayPromote):
 		return outcome{winner: primary, same: true, lossless: true}
 	case mayPromote:
@@ -64,9 +66,10 @@ func (b *ballot) awaitsPromotion(s *Status) bool {
 }
 
 // replacesUnwritable reports whether a candidate takes over because the primary cannot store its marker. A primary that still runs has the
-// latest record of its term, and the other servers would tell of a later one.
+// latest record of its term, and the awaited replicas would tell of a later one.
 func (b *ballot) replacesUnwritable(primary, candidate *Status) bool {
-	isCurrent := b.proven && !b.record.HasUnconfirmed() || primary.record() != nil && b.silent(anyServer) == nil
+	isAwaited := func(s *Status) bool { return b.record.Replica(s.Address).IsAwaited() }
+	isCurrent := b.proven && !b.record.HasUnconfirmed() || primary.record() != nil && b.silent(isAwaited) == nil
 	return primary.CannotSave && !candidate.CannotSave && isCurrent
 }
 
@@ -217,6 +220,9 @@ func (b *ballot) electRestarted() outcome {
 		return outcome{waits: state.PrimaryEmptied, choice: withKeys}
 	}
 	best = b.furthestBeyond(best)
+	if silent := b.silent(func(s *Status) bool { return b.hasOutlivedFile(s.Address, best) }); silent != nil {
+		return waitsFor(silent, best)
+	}
 	// A replica in sync has another stream than the record knows if a failover has left no marker. The primary can be a replica then.
 	runsAhead := func(s *Status) bool {
 		entry := b.record.Replica(s.Address)
@@ -230,6 +236,14 @@ func (b *ballot) electRestarted() outcome {
 		return outcome{waits: state.PrimaryBehind, choice: ahead}
 	}
 	return outcome{winner: best}
+}
+
+// hasOutlivedFile reports whether the replica at an address was dropped after the end of the file that a restarted server has loaded. So
+// it may have acknowledged writes that the file lacks.
+func (b *ballot) hasOutlivedFile(address string, restarted *Status) bool {
+	loaded := restarted.record()
+	return b.counts() && loaded != nil && loaded.Term == b.record.Term && loaded.Replica(address).IsAwaited() &&
+		b.record.Replica(address).State == state.ReplicaOut
 }
 
 // electFirst is for servers that have no record of a node with replicas.

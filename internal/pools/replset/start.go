@@ -20,11 +20,13 @@ func (n *Node) locate(e Locate) {
 			n.explainWait(found)
 		case found.same:
 			n.followPrimary(found.winner.Address)
+		case found.lossless: // the primary cannot save, and has acknowledged nothing without the winner
+			n.foundReplica = found.winner.IsReplica
+			former := n.record.Primary
+			n.beginTerm(found.winner, true, nil)
+			n.change(func(r *state.Replication) { r.Former = former })
 		default:
 			n.foundReplica = found.winner.IsReplica
-			if found.lossless { // the primary cannot save, and has acknowledged nothing without the winner
-				b = nil
-			}
 			n.beginTerm(found.winner, false, b)
 		}
 		n.emit(Answer{Ticket: e.Ticket})
