@@ -56,8 +56,19 @@ func (d *poolFindings) checkSaving(r *reading) {
 	action := func(s api.ServerState) string {
 		return "Look for the cause in the log of " + serverName(s) + ", such as a full disk. This ends when it has saved again, as after `BGSAVE`."
 	}
+	refusesWrites := func(s api.ServerState) bool {
+		return s.State == "up" && s.Replication != nil && s.Replication.CannotSave
+	}
+	orFailOver := func(s api.ServerState) string {
+		if s.Replication.Copies < 2 {
+			return action(s)
+		}
+		return action(s) + " A replica takes over by itself only if it can save, and has not lately failed to. Otherwise, " +
+			d.command("failover %s %s", d.Name, s.Node) + " lets it."
+	}
+	d.addFor(levelCritical, "unsaved", "unable to save {its|their} data: writes fail with MISCONF.", orFailOver, refusesWrites)
 	text := "unable to save {its|their} data: writes may fail with MISCONF."
 	d.addFor(levelWarning, "unsaved", text, action, func(s api.ServerState) bool {
-		return s.State == "up" && !s.Replica && r.servers[api.Server{Pool: d.Name, Node: s.Node}].SaveFailed
+		return s.State == "up" && !s.Replica && r.servers[api.Server{Pool: d.Name, Node: s.Node}].SaveFailed && !refusesWrites(s)
 	})
 }

@@ -44,7 +44,7 @@ func (d *poolFindings) checkMembers() {
 			"Start "+missing+": the store needs a majority. A member that has lost its disk starts with an empty data folder, never with a backup.")
 	case d.View != nil && !slices.ContainsFunc(f.Members, func(m api.Member) bool { return m.Coordinator && m.State == api.MemberLive }):
 		d.add(levelWarning, "no_coordinator", "The fleet of pool "+d.Name+" has no coordinator: it cannot react if a server fails.",
-			"A member takes over within seconds. If none does, their logs say why.")
+			"A member takes over within seconds, if enough servers take writes. If none does, their logs say why.")
 	case len(silent) > 0:
 		d.add(levelNotice, "members", fmt.Sprintf("The fleet of pool %s has no news from %s.", d.Name, enumerate(silent)),
 			"This is normal while a member restarts or leaves.")

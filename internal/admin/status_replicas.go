@@ -62,6 +62,7 @@ func (d *poolFindings) joinLevel() level {
 var riskFindings = []struct{ kind, text string }{
 	{api.RiskEvictionOff, "a server whose eviction is switched off"},
 	{api.RiskUnproven, "a replica that cannot take over"},
+	{api.RiskAllClients, "a replica that takes no more connections"},
 	{api.RiskSavedRole, "a server that restarts as a replica"},
 	{api.RiskWeaker, "a server that is weaker than another"},
 }
@@ -158,6 +159,8 @@ func (d *poolFindings) aboutReplica(s api.ServerState, r api.Replica) string {
 		step = "Raise its `maxclients`, or close connections there: Ringmain then attaches it again by itself."
 	case r.Condition.Code == state.Rebuilt:
 		step = "It gets a full copy of the primary's data next."
+	case s.Replication.CannotSave:
+		step = "It cannot rejoin before the primary saves again."
 	default:
 		step = "Once it works, Ringmain attaches it again by itself. If it stays dead, " + d.replicaReplacement(s, r.Address) + "."
 	}

@@ -58,6 +58,10 @@ func risksOf(servers []traits.Server, record *state.Replication) (risks []api.Ri
 		if danger := setup.Role.Danger(); danger != "" {
 			risks = append(risks, api.Risk{Address: s.Address, Kind: api.RiskSavedRole, Text: danger})
 		}
+		if s.HasAllClients && record.Replica(s.Address).IsAwaited() {
+			text := "has reached its maxclients, so commands wait on each proxy that is not connected to it yet: raise that limit."
+			risks = append(risks, api.Risk{Address: s.Address, Kind: api.RiskAllClients, Text: text})
+		}
 		if setup.IsSuspended() {
 			servers[i].Memory = setup.Suspended
 			text := fmt.Sprintf("would evict keys that the former primary kept, so Ringmain has replaced its maxmemory-policy %s by noeviction. "+

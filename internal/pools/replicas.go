@@ -219,6 +219,7 @@ func (w *replicaWatch) describe(node state.Listed, s status, zoneOf func(address
 	for _, address := range node.Servers() {
 		servers = append(servers, traits.Server{Address: address, Traits: w.readings[address].traits})
 	}
+	shown.CannotSave = w.readings[node.Address].traits.StopsWrites
 	shown.Risks = risksOf(servers, record)
 	return shown
 }

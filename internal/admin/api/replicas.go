@@ -18,6 +18,8 @@ type Replication struct {
 	FailedOverAt time.Time `json:"failed_over_at,omitzero"`
 	// CountsWrites is set if the node has a write counter, which orders its copies after a restart.
 	CountsWrites bool `json:"counts_writes"`
+	// CannotSave is set if the primary answers writes with MISCONF.
+	CannotSave bool `json:"cannot_save,omitempty"`
 	// Heir is the address of the replica that is being promoted, or "".
 	Heir string `json:"heir,omitempty"`
 	// Zone is that of the primary, or "".
@@ -42,6 +44,7 @@ const (
 	RiskUnproven    = "unproven_replica"
 	RiskSavedRole   = "saved_role"
 	RiskWeaker      = "weaker_server"
+	RiskAllClients  = "all_clients"
 )
 
 // Replica is a server of a node that is not its primary.

@@ -30,7 +30,7 @@ func ofPrimary(_ Subject, c state.Condition) string {
 	case state.SwitchingOver:
 		return "gets another primary"
 	case state.CannotSave:
-		return "cannot save, so it refuses writes (MISCONF): free its disk, or see its log"
+		return "cannot save, so it refuses writes (MISCONF): free its disk or mend what its log names, then run BGSAVE there"
 	}
 	return ""
 }
