@@ -32,7 +32,7 @@ var (
 // The exemptions of the careless ledger for the deletion of a last copy.
 var (
 	emptiedByAdopt = exempt("a server is flushed during adopt --empty",
-		"docs/guarantees.md", "All else needs `adopt --empty`, `failover --force` or [`clean --yes`](reload.md#remove-leftovers)")
+		"docs/guarantees.md", "All else needs `rebuild --yes`, `adopt --empty`, `failover --force` or [`clean --yes`](reload.md#remove-leftovers)")
 	deletedByClean = exempt("a stray is deleted during clean --leftovers",
 		"docs/backup.md", "`ringmain rehome` brings strays home, and `ringmain clean --leftovers` deletes them")
 	revivedLeftover = exempt("a server without weight has an overwritten value from a dump of the middle of a move",

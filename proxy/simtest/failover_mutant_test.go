@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/backend"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
@@ -27,6 +28,17 @@ func (m failoverMutant) isSet() bool { return m.sends != nil || m.gets != nil }
 
 func is(request []string, words ...string) bool {
 	return len(request) >= len(words) && slices.Equal(request[:len(words)], words)
+}
+
+// asBarrier returns the SPUBLISH that a request executes, or nil if it is no barrier.
+func asBarrier(request []string) []string {
+	switch {
+	case is(request, "SPUBLISH"):
+		return request
+	case len(request) > 5 && request[3] == state.CounterKey && (is(request, "EVALSHA") || is(request, "EVAL", backend.RaiseCounter)):
+		return []string{"SPUBLISH", request[4], request[5] + "+"}
+	}
+	return nil
 }
 
 // echo gives the process the echo of a barrier, which is a request.
@@ -57,8 +69,8 @@ func (p *process) withPermit(f func()) {
 func needsNoEcho() failoverMutant {
 	return failoverMutant{gets: func(c *wire, request []string, reply []byte) {
 		c.Handler.Data(reply)
-		if is(request, "SPUBLISH") {
-			c.r.echoAll(request)
+		if barrier := asBarrier(request); barrier != nil {
+			c.r.echoAll(barrier)
 		}
 	}}
 }
@@ -77,8 +89,8 @@ func takesAnyEcho() failoverMutant {
 type barrierLog [][]string
 
 func (l *barrierLog) note(_ *wire, args []string) []string {
-	if is(args, "SPUBLISH") {
-		*l = append(*l, args)
+	if barrier := asBarrier(args); barrier != nil {
+		*l = append(*l, barrier)
 	}
 	return args
 }

@@ -46,7 +46,7 @@ func failoverCaseOf(seed uint64, fleet bool) failoverCase {
 // leastFailoverCounts has how often things must happen in 100 runs, so that these prove something.
 var leastFailoverCounts = map[string]int{
 	"acknowledged writes": 1000, "reads": 1000, "uncertain writes": 20, "failovers": 30, "drops": 20, "joins": 100,
-	"lasting faults": 10, "faults within a step": 10, "keys that move": 4, "forced failovers": 2,
+	"lasting faults": 10, "faults within a step": 10, "keys that move": 4, "restarted or chosen primaries": 8,
 }
 
 func exploreFailovers(t *testing.T, n int, fleet bool) {
@@ -69,7 +69,11 @@ func exploreFailovers(t *testing.T, n int, fleet bool) {
 	if _, _, replay := oneSeed(t); replay || n < 120 {
 		return
 	}
-	for what, least := range leastFailoverCounts {
+	leastCounts := maps.Clone(leastFailoverCounts)
+	if !fleet { // a fleet keeps its records in the store, so it hardly ever needs one
+		leastCounts["forced failovers"] = 2
+	}
+	for what, least := range leastCounts {
 		if total[what] < least*n/100 {
 			t.Errorf("%s: %d times in %d runs is too seldom to prove anything", what, total[what], n)
 		}
