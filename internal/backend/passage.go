@@ -89,11 +89,12 @@ func (c *Conn) sendBarrier(g *gate) {
 		p.id = g.lastID
 		g.conns[p.id] = c
 	}
-	if p.holds && p.published >= p.arrived { // the former barrier may have met NOSCRIPT, which waits behind the held reply
+	now := c.server.loop.Elapsed()
+	if p.holds && now-p.since >= lateEcho/2 { // the former barrier may have met NOSCRIPT, which waits behind the held reply
 		via.passage.hasScript = false
 	}
 	p.published = position
-	p.publishedAt = c.server.loop.Elapsed()
+	p.publishedAt = now
 	p.subscriptions = g.subscriptions
 	g.publish(via, p.id, position, c.mustRaise(g))
 }
