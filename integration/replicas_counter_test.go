@@ -136,13 +136,13 @@ func (p *replicatedPool) changeAccount(rule string) {
 func TestWriteCounterBeginsOnceTheAccountMayRaiseIt(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	p := startWithAccount(t, "-evalsha")
-	p.statusIs(3, "no write counter", "`EVALSHA`", "ringmain check --acl")
+	p := startWithAccount(t, "-multi")
+	p.statusIs(3, "no write counter", "`MULTI`", "ringmain check --acl")
 	expect(t, "SET", dial(t, p.Addr()).do("SET", "k", "1"), "+OK\r\n")
 	for _, s := range p.allServers() {
 		expectEqual(t, "the record trusts a counter", s.trustsCounter(), false)
 	}
-	p.changeAccount("+evalsha")
+	p.changeAccount("+multi")
 	p.awaitCounting()
 	p.statusIs(0, "All is well")
 }
@@ -150,7 +150,7 @@ func TestWriteCounterBeginsOnceTheAccountMayRaiseIt(t *testing.T) {
 func TestWriteCounterThatBecomesForbiddenHoldsWritesUntilTheRecordSaysSo(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	for _, rule := range []string{"-incr", "-evalsha", "-@scripting"} {
+	for _, rule := range []string{"-incr", "-exec", "-@scripting"} {
 		t.Run(rule, func(t *testing.T) {
 			t.Parallel()
 			p := startWithAccount(t, "")

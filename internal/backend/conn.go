@@ -390,7 +390,7 @@ func (c *Conn) replyPiece(b []byte, last bool) {
 			c.countError(e, b)
 		}
 		if e.barrier {
-			c.barrierRefused(b)
+			c.barrierRefused()
 		}
 	}
 	if beginsError && (c.server.opt.Cluster && !e.script || e.blocking) || len(c.errorStart) > 0 { // only the whole error shows whether it is a redirect or an interruption

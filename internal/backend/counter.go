@@ -1,13 +1,15 @@
 package backend
 
 import (
-	"bytes"
-	"crypto/sha1"
-	"encoding/hex"
+	"strconv"
+	"time"
+
+	"ringmain/resp"
 )
 
 // A barrier behind a write can also raise a counter in the data, so that the files of a node's servers show which has the most writes.
-// Such a barrier is a script, whose message says whether the counter was raised.
+// Such a barrier is a transaction, which a server refuses as a whole if it takes no writes. A script costs the server several times as
+// much, so it is only the second choice. Its message says whether the counter was raised.
 
 // RaiseCounter is that script. KEYS[1] is the counter, ARGV[1] the channel, and ARGV[2] the message. ARGV[3] is present unless the
 // connection uses database 0. A full server refuses INCR, unless the script has already called a writing command, such as a PERSIST that
@@ -26,10 +28,15 @@ const counterRaised, counterRefused = '+', '-'
 // reasonUncounted is the reason that errors give when a write was executed, but the counter could not be raised behind it.
 const reasonUncounted = "has refused to count a write, perhaps because it cannot save"
 
-var raiseDigest = func() string {
-	sum := sha1.Sum([]byte(RaiseCounter))
-	return hex.EncodeToString(sum[:])
-}()
+// scriptTime is how long barriers are scripts after the server has refused one.
+const scriptTime = time.Minute
+
+// The parts of the transaction that never change.
+var (
+	beginRaise  = resp.AppendCommand(nil, "MULTI")
+	selectFirst = resp.AppendCommand(nil, "SELECT", "0")
+	endRaise    = resp.AppendCommand(nil, "EXEC")
+)
 
 // CountsWrites reports whether barriers raise a counter on the server.
 func (s *Server) CountsWrites() bool { return s.gate != nil && s.gate.Counter != "" }
@@ -41,25 +48,34 @@ func (c *Conn) mustRaise(g *gate) bool {
 	return g.Counter != "" && c.passage.afterWrites > head && !(c.passage.afterWrites == head+1 && c.queue.at(head).tookNothing)
 }
 
-// appendRaise appends a barrier with a message that raises the counter, to be sent on via.
-func (g *gate) appendRaise(b []byte, via *Conn, message []byte) []byte {
-	if via.database == 0 {
-		b = append(b, "*6\r\n"...)
-	} else {
-		b = append(b, "*7\r\n"...)
+// raise sends a barrier on via that raises the counter. isLate is set if an earlier one has had no echo.
+func (g *gate) raise(via *Conn, message []byte, isLate bool) {
+	// The refusal of an earlier transaction would wait behind the held reply. And EXEC would end the watches of a dedicated connection.
+	if isLate || via.dedicated != nil || g.s.loop.Elapsed() < g.scriptsUntil {
+		g.raiseByScript(via, message)
+		return
 	}
-	if via.passage.hasScript {
-		b = appendWord(appendWord(b, "EVALSHA"), raiseDigest)
-	} else {
-		b = appendWord(appendWord(b, "EVAL"), RaiseCounter)
-	}
-	via.passage.hasScript = true
-	b = appendWord(appendWord(b, "1"), g.Counter)
-	b = appendWord(appendWord(b, g.channel), message)
+	via.sendInBarrier(beginRaise)
 	if via.database != 0 {
-		b = appendWord(b, "0")
+		via.sendInBarrier(selectFirst)
 	}
-	return b
+	g.buffer = appendWord(append(g.buffer[:0], "*2\r\n$4\r\nINCR\r\n"...), g.Counter)
+	via.sendInBarrier(g.buffer)
+	if via.database != 0 {
+		g.buffer = resp.AppendCommand(g.buffer[:0], "SELECT", strconv.Itoa(via.database))
+		via.sendInBarrier(g.buffer)
+	}
+	g.publish(via, append(message, counterRaised))
+	via.sendInBarrier(endRaise)
+}
+
+func (g *gate) raiseByScript(via *Conn, message []byte) {
+	args := []string{"EVAL", RaiseCounter, "1", g.Counter, g.channel, string(message)}
+	if via.database != 0 {
+		args = append(args, "0")
+	}
+	g.buffer = resp.AppendCommand(g.buffer[:0], args...)
+	via.sendInBarrier(g.buffer)
 }
 
 // needsRaise reports whether the reply to the request at a position waits until the counter has been raised. b is as for Conn.passes.
@@ -88,15 +104,19 @@ func (g *gate) raiseSoon() {
 			return
 		}
 		if via := g.s.Conn(2, 0); via.state == ready && !via.transaction.open {
-			g.publish(via, 0, 0, true)
+			g.raise(via, appendPlace(nil, 0, 0), false)
 		}
 	})
 }
 
-// barrierRefused is called with the beginning of the error with which the server has answered a barrier.
-func (c *Conn) barrierRefused(b []byte) {
-	c.passage.hasScript = false
-	if g := c.server.gate; g != nil && len(g.links) == 0 && bytes.HasPrefix(b, []byte("-NOSCRIPT")) {
+// barrierRefused is called when the server has answered a command of a barrier with an error.
+func (c *Conn) barrierRefused() {
+	g, now := c.server.gate, c.server.loop.Elapsed()
+	if g == nil || now < g.scriptsUntil {
+		return
+	}
+	g.scriptsUntil = now + scriptTime
+	if len(g.links) == 0 { // no held reply asks again
 		g.raiseSoon()
 	}
 }

@@ -157,20 +157,22 @@ func (l *echoLink) Published(_ []byte, p *resp.Published) {
 	}
 }
 
-// publish sends a barrier on via. Its echo will confirm the requests before a position on the connection with this id.
-func (g *gate) publish(via *Conn, id, position uint64, raises bool) {
-	var buffer [48]byte
-	message := strconv.AppendUint(buffer[:0], id, 10)
-	message = append(message, ':')
-	message = strconv.AppendUint(message, position, 10)
+// appendPlace appends the message of a barrier. Its echo will confirm the requests before a position on the connection with this id.
+func appendPlace(b []byte, id, position uint64) []byte {
+	b = append(strconv.AppendUint(b, id, 10), ':')
+	return strconv.AppendUint(b, position, 10)
+}
 
-	if raises {
-		g.buffer = g.appendRaise(g.buffer[:0], via, message)
-	} else {
-		b := append(g.buffer[:0], "*3\r\n$8\r\nSPUBLISH\r\n"...)
-		g.buffer = appendWord(appendWord(b, g.channel), message)
-	}
-	via.enqueue(&entry{internal: true, barrier: true}, g.buffer)
+// publish sends the message of a barrier on via.
+func (g *gate) publish(via *Conn, message []byte) {
+	b := append(g.buffer[:0], "*3\r\n$8\r\nSPUBLISH\r\n"...)
+	g.buffer = appendWord(appendWord(b, g.channel), message)
+	via.sendInBarrier(g.buffer)
+}
+
+// sendInBarrier sends a command of a barrier, and copies it.
+func (c *Conn) sendInBarrier(request []byte) {
+	c.enqueue(&entry{internal: true, barrier: true}, request)
 }
 
 // appendWord appends a bulk string. Unlike the functions of redcon, it lets word stay on the stack.

@@ -27,9 +27,8 @@ type passage struct {
 	publishedAt   time.Duration
 	subscriptions uint64
 
-	// afterWrites is the position behind the latest write. hasScript is set once RaiseCounter has been sent, until the server has lost it.
+	// afterWrites is the position behind the latest write.
 	afterWrites uint64
-	hasScript   bool
 
 	holds   bool   // Conn.held begins with a reply that may not pass yet
 	arrived uint64 // the requests up to here have been executed, as the held input shows
@@ -89,14 +88,15 @@ func (c *Conn) sendBarrier(g *gate) {
 		p.id = g.lastID
 		g.conns[p.id] = c
 	}
-	now := c.server.loop.Elapsed()
-	if p.holds && now-p.since >= lateEcho/2 { // the former barrier may have met NOSCRIPT, which waits behind the held reply
-		via.passage.hasScript = false
-	}
 	p.published = position
-	p.publishedAt = now
+	p.publishedAt = c.server.loop.Elapsed()
 	p.subscriptions = g.subscriptions
-	g.publish(via, p.id, position, c.mustRaise(g))
+	var buffer [48]byte
+	if message := appendPlace(buffer[:0], p.id, position); c.mustRaise(g) {
+		g.raise(via, message, p.holds && p.publishedAt-p.since >= lateEcho/2)
+	} else {
+		g.publish(via, message)
+	}
 }
 
 // echoed is called when a replica has executed the requests up to a position. outcome is counterRaised, counterRefused or 0.

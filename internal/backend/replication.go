@@ -59,6 +59,8 @@ type gate struct {
 	buffer  []byte // for barriers
 	// owesRaise is set from raiseSoon to the end of the iteration.
 	owesRaise bool
+	// scriptsUntil is the Elapsed time until which barriers raise the counter with a script.
+	scriptsUntil time.Duration
 	// The methods sendBarriers and review, allocated once.
 	atEnd, onTimer func()
 }

@@ -35,7 +35,7 @@ func asBarrier(request []string) []string {
 	switch {
 	case is(request, "SPUBLISH"):
 		return request
-	case len(request) > 5 && request[3] == state.CounterKey && (is(request, "EVALSHA") || is(request, "EVAL", backend.RaiseCounter)):
+	case is(request, "EVAL", backend.RaiseCounter):
 		return []string{"SPUBLISH", request[4], request[5] + "+"}
 	}
 	return nil

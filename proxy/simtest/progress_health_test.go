@@ -138,7 +138,7 @@ var idleFleetScene = progressScene{progressCase{members: 1, followers: 1, nodes:
 		command := fmt.Sprintf("%s", args[:min(2, len(args))])
 		_, sender := host.Sender(id)
 		readsPlan := command == "[GET "+state.NoticeKey+"]" && strings.HasPrefix(sender, remote.PlansName)
-		if readsPlan || command == "[EVAL "+state.PutNotice+"]" || string(args[0]) == "SET" || string(args[0]) == "EVALSHA" {
+		if readsPlan || command == "[EVAL "+state.PutNotice+"]" || string(args[0]) == "SET" || string(args[0]) == "INCR" {
 			r.fail(errNoise, "%s gets %.60s", host.Address(), command)
 		}
 	}

@@ -130,10 +130,17 @@ func (r *progressRun) expectCountedWrites(d time.Duration) {
 	}
 }
 
-// Somebody overwrites the counter with a word, so that it cannot be raised until the controller has repaired it.
-var brokenCounterScene = progressScene{progressCase{nodes: 1}, func(r *progressRun, _ bool) {
-	r.victim.primary().Set(0, state.CounterKey, "word")
-	r.expectCountedWrites(500 * time.Millisecond)
+// The primary's disk fills up between a write and its barrier.
+var refusedRaiseScene = progressScene{progressCase{nodes: 1}, func(r *progressRun, _ bool) {
+	r.observe = func(host *server, id int64, args [][]byte) {
+		if string(args[0]) == "MULTI" {
+			r.setDiskFull(r.serverAt(host.Address()), true)
+			r.observe = r.executes
+		}
+		r.executes(host, id, args)
+	}
+	r.expectCountedWrites(50 * time.Millisecond)
+	r.pause(time.Second)
 }}
 
 // carryOut asks for a change, and returns the answer.

@@ -76,7 +76,7 @@ func sourceMutants() []sourceMutant {
 		{"a counter that began again counts", progress, "&& «counter >= CounterBase» {", "true", evictedCounterScene.run, errOverwritten},
 		{"a replica is compared with later writes", attach, "IsWithin(«entry.Fork»)", "state.Progress{Term: n.record.Term}", rebuildScene.run, errOverwritten},
 		{"a write is acknowledged although the raise has failed", "backend/passage.go", "|| «needsRaise» && echo.raised", "false",
-			brokenCounterScene.run, errUncounted},
+			refusedRaiseScene.run, errUncounted},
 		{"the counter counts before all proxies raise it", "pools/replset/counter.go", "state.CountRaised && «n.isEffective()»:", "true",
 			unseenFormatScene.run, errUncounted},
 

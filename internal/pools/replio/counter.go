@@ -21,7 +21,8 @@ return 1`
 // counterCommands has an example of each command with which proxies raise the counter.
 var counterCommands = [][]string{
 	{"EVAL", "return", "1", state.CounterKey},
-	{"EVALSHA", "0", "1", state.CounterKey},
+	{"MULTI"},
+	{"EXEC"},
 	{"INCR", state.CounterKey},
 	{"PERSIST", state.CounterKey},
 }
