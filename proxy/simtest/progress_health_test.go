@@ -110,6 +110,8 @@ var alternatingDisksScene = progressScene{progressCase{nodes: 1}, func(r *progre
 // The primary runs a script for a little less than its busy-reply-threshold.
 var longScriptScene = progressScene{progressCase{nodes: 1}, func(r *progressRun, _ bool) {
 	primary := r.machineOf(r.victim.primary())
+	r.closing = true // the other clients end, because a script behind an unanswered command does not explain the silence
+	r.pause(time.Second)
 	r.strike(primary, machineFrozen)
 	r.sendScripts()
 	r.expectNoChange(4500 * time.Millisecond)
