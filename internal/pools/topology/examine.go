@@ -145,8 +145,12 @@ func (c *Controller) examineMember(i int) (*findings, error) {
 func (c *Controller) findKeys(server int, g *findings) error {
 	var err error
 	if c.isDurable() { // first, so that no client's key counts as one
-		if g.counting, err = c.callInteger(server, homeDatabase, append([]string{"EXISTS"}, state.CountingKeys...)...); err != nil {
-			return err
+		for _, key := range state.CountingKeys { // one by one, because a node of a cluster refuses them together
+			n, err := c.callInteger(server, homeDatabase, "EXISTS", key)
+			if err != nil {
+				return err
+			}
+			g.counting += n
 		}
 	}
 	info, err := c.callString(server, homeDatabase, "INFO", "keyspace")
