@@ -95,6 +95,15 @@ var fullDiskAtAStartScene = progressScene{progressCase{nodes: 1, twoReplicas: tr
 	}
 }}
 
+// The primary is cut off from the proxy for a while. The disk of its replica fills up as that is promoted.
+var unwritableSuccessorScene = progressScene{progressCase{nodes: 1}, func(r *progressRun, _ bool) {
+	replica := r.victim.others()[0]
+	r.setCut(r.machineOf(r.victim.primary()), r.homes[r.witness.host], true)
+	r.until(func() bool { return replica.promoted })
+	r.setDiskFull(replica, true)
+	r.pause(time.Second)
+}}
+
 // The first primary saves again once it has been replaced. Then the disk of the second one fills up for a while.
 var alternatingDisksScene = progressScene{progressCase{nodes: 1}, func(r *progressRun, _ bool) {
 	g, first := r.victim, r.victim.primary()

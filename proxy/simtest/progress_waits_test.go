@@ -21,6 +21,10 @@ const scriptTime = 6 * time.Second
 var keptCopy = exempt("the server has an acknowledged write that the node's restarted primary lacks",
 	"docs/replicas.md", "A replica turns out to have writes that its restarted primary has lost")
 
+// unorderedCopy is for a replica that may have such writes, and may also have skipped others.
+var unorderedCopy = exempt("the primary has lost its promotion in a crash, and a server that has never been a replica has the later term",
+	"docs/replicas.md", "or the primary has lost its promotion while its first replica was joining")
+
 // keepsOnlyCopy reports whether a node in use leaves a server out that really has more than its primary.
 func (r *progressRun) keepsOnlyCopy(g *replicaGroup) bool {
 	status := r.witness.statuses[g.key]
@@ -29,6 +33,9 @@ func (r *progressRun) keepsOnlyCopy(g *replicaGroup) bool {
 		r.eachWrite(g, func(w *appended) {
 			hasMore = hasMore || w.isOn(r.serverAt(entry.Address)) && !w.isOn(g.primary())
 		})
-		return entry.Diverged && keptCopy.when(hasMore)
+		text, _ := r.serverAt(entry.Address).Get(0, state.MarkerKey)
+		m, ok := state.ParseMarker(text)
+		hasLaterTerm := ok && m.Replication != nil && entry.Fork.Term != 0 && m.Replication.Term > entry.Fork.Term
+		return entry.Diverged && (keptCopy.when(hasMore) || unorderedCopy.when(hasLaterTerm && entry.Audit.RunID == ""))
 	})
 }

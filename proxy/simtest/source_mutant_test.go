@@ -94,6 +94,7 @@ func sourceMutants() []sourceMutant {
 			hiddenReplicaScene.run, errNeedlessChange},
 		{"a primary that cannot save stays", disk, "«!n.Traits(n.entry.Address).StopsWrites» ||", "true", fullDiskScene.run, errStalled},
 		{"a replica that is out keeps such a primary", ballot, "b.silent(«isAwaited»)", "anyServer", fullDiskAtAStartScene.run, errStalled},
+		{"a successor that cannot save keeps its role", ballot, "if «hasServedNothing» &&", "false", unwritableSuccessorScene.run, errStalled},
 		{"a replica that cannot save takes over", disk, "«!r.Traits.SaveFails»", "true", twoFullDisksScene.run, errNeedlessChange},
 		{"the role goes back at once", disk, "«n.now.Sub(replaced.last) >= replaced.pause»", "true", alternatingDisksScene.run, errNeedlessChange},
 

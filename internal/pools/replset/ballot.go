@@ -45,8 +45,8 @@ func (b *ballot) elect() outcome {
 	switch {
 	case primary != nil && candidate != nil && b.replacesUnwritable(primary, candidate):
 		return outcome{winner: candidate, lossless: true}
-	case primary != nil && primary.CannotSave && !(b.avoid && mayPromote): // it could not store the marker for its return
-		return outcome{waits: state.CannotSave, about: primary}
+	case primary != nil && primary.CannotSave && !(b.avoid && mayPromote):
+		return b.electBesideUnwritable(primary)
 	case primary != nil && !(b.avoid && mayPromote):
 		return outcome{winner: primary, same: true, lossless: true}
 	case mayPromote:
@@ -71,6 +71,17 @@ func (b *ballot) replacesUnwritable(primary, candidate *Status) bool {
 	isAwaited := func(s *Status) bool { return b.record.Replica(s.Address).IsAwaited() }
 	isCurrent := b.proven && !b.record.HasUnconfirmed() || primary.record() != nil && b.silent(isAwaited) == nil
 	return primary.CannotSave && !candidate.CannotSave && isCurrent
+}
+
+// electBesideUnwritable is for a primary that cannot store the marker for its return, and has no candidate. If it has never stored one,
+// it has served nothing, so its predecessor still has all writes.
+func (b *ballot) electBesideUnwritable(primary *Status) outcome {
+	hasServedNothing := b.proven && primary.record() != nil && primary.record().Term < b.record.Term
+	former := b.find(func(s *Status) bool { return s.RunID == b.record.Former && !s.IsReplica && !s.CannotSave })
+	if hasServedNothing && former != nil && primary.isCoveredBy(former) {
+		return outcome{winner: former}
+	}
+	return outcome{waits: state.CannotSave, about: primary}
 }
 
 // find returns the first server that answers and meets a condition, or nil.
