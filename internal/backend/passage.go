@@ -206,7 +206,8 @@ func (c *Conn) holdAtGate(b []byte, arrived uint64, lacking *echoLink) {
 	}
 	if lacking != nil && now-p.since >= muteAfter {
 		lacking.setMute(true)
-		if c.overdue > 0 && !lacking.subscribed { // that write also keeps the controller from the server, which must store the drop of the replica
+		// An overdue write also keeps the controller from the server, which must store the drop of the replica.
+		if c.overdue > 0 && (!lacking.subscribed || now-p.since >= 2*muteAfter) {
 			c.abort(reasonHeld(lacking), nil)
 			return
 		}

@@ -61,6 +61,22 @@ var muteAndHungScene = progressScene{progressCase{nodes: 1}, func(r *progressRun
 	r.expectNoChange(3 * time.Second)
 }}
 
+// Both servers freeze with a script and then writes pending, and later the proxy. The replica stays frozen, with its subscription intact.
+var frozenSubscriptionScene = progressScene{progressCase{nodes: 1}, func(r *progressRun, _ bool) {
+	primary, proxy := r.machineOf(r.victim.primary()), r.homes[r.witness.host]
+	r.sendScripts()
+	r.pause(time.Second)
+	r.strike(primary, machineFrozen)
+	r.strike(r.machineOf(r.victim.others()[0]), machineFrozen)
+	r.pause(200 * time.Millisecond)
+	for range 8 { // so that one shares the script's event loop
+		r.visit(r.witness, r.victim, func() {})
+	}
+	r.pause(2500 * time.Millisecond)
+	r.strike(proxy, machineFrozen)
+	r.pause(5 * time.Second)
+}}
+
 // The coordinator and a follower lose their links to the replica, which the other members reach.
 var hiddenReplicaScene = progressScene{progressCase{members: 3, followers: 1, nodes: 1}, func(r *progressRun, _ bool) {
 	replica := r.machineOf(r.victim.others()[0])
