@@ -354,7 +354,7 @@ var leastCounts = map[string]int{
 func TestCarelessOperatorLosesNoKeyUnawares(t *testing.T) {
 	var mu sync.Mutex
 	total := map[string]int{}
-	n := costlySeeds(200, 20_000)
+	n := max(40, costlySeeds(200, 20_000)) // strays go home in few runs, so fewer would miss leastCounts by chance
 	explore(t, n, func(seed uint64, trace io.Writer) error {
 		c := carelessCaseOf(seed)
 		if seed%25 == 0 { // otherwise, adopt --empty rarely meets a server that waits with keys
