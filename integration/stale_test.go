@@ -47,10 +47,14 @@ func TestTwemproxyThatEjectsServersServesStaleValues(t *testing.T) {
 	succeed(t, l.Fill(testTimeout))
 	l.Begin()
 	injector := &faultInjector{faulty: newFaultyServers(list, 2, time.Second, 1), faults: append(pauses, crashes...)}
+	began := time.Now()
 	err := injector.run(lasts)
+	for err == nil && l.Wrong.Load() == 0 && time.Since(began) < 10*lasts { // a few faults can all miss the keys that are written
+		err = injector.run(lasts)
+	}
 	l.End()
 	succeed(t, err)
-	t.Logf("twemproxy for %v: %v; faults: %v", lasts, l, injector.counts)
+	t.Logf("twemproxy for %v: %v; faults: %v", time.Since(began).Round(time.Second), l, injector.counts)
 	if l.Wrong.Load() == 0 {
 		t.Error("no stale read was found")
 	}
