@@ -379,6 +379,11 @@ func (s *cacheScene) handOver(before func()) string {
 	replica.ReplicaOf(former.Address())
 	s.until("the replica has its copy", replica.Linked)
 	before()
+	s.until("the replica has the last write", func() bool {
+		written, _ := former.Get(0, s.key)
+		copied, _ := replica.Get(0, s.key)
+		return copied == written
+	})
 	replica.ReplicaOf("")
 	former.ReplicaOf(replica.Address())
 	s.until("the former primary follows", former.Linked)
