@@ -73,6 +73,24 @@ var staggeredPowerCutScene = progressScene{progressCase{members: 1, nodes: 1}, f
 	r.checkOutcome = r.checkAllWrites
 }}
 
+// The successor of a dead primary loses its power at once, with a file that lacks its promotion and the latest write. It is back
+// long before the former primary.
+var lostPromotionScene = progressScene{progressCase{nodes: 1}, func(r *progressRun, _ bool) {
+	former, successor := r.victim.primary(), r.victim.others()[0]
+	file := successor.Snapshot()
+	r.write()
+	r.closing = true // the clients end, so that the successor has no write of its own
+	r.pause(time.Second)
+	r.endServer(former, true)
+	r.until(func() bool { return r.victim.primary() == successor })
+	r.pause(100 * time.Millisecond)
+	successor.saved = file
+	r.endServer(successor, false)
+	r.repair(r.machineOf(successor))
+	r.pause(fleetFailoverTime)
+	r.checkOutcome = r.checkAllWrites
+}}
+
 // A primary that is cut off has counted more writes than its successor. Then everything restarts.
 var deposedAheadScene = progressScene{progressCase{nodes: 1}, func(r *progressRun, _ bool) {
 	deposed := r.victim.primary()

@@ -190,12 +190,17 @@ func (b *ballot) counts() bool { return b.record.Counting == state.CountOrders }
 func (b *ballot) furthestBeyond(best *Status) *Status {
 	leads := func(s *Status) bool {
 		entry := b.record.Replica(s.Address)
-		isWhole := entry.State == "" || entry.Audit.RunID != "" && !entry.Audit.MaySkip && !hasGap(b.record, s)
+		isWhole := entry.State == "" || s.hasWrittenItsData() || entry.Audit.RunID != "" && !entry.Audit.MaySkip && !hasGap(b.record, s)
 		order, _ := s.progress().Compare(best.progress())
 		hasOurStream := s.progress().Primary == best.progress().Primary || s.progress().Primary == b.record.Primary
 		return b.counts() && order > 0 && hasOurStream && isWhole && !entry.Diverged && !entry.New
 	}
 	return cmp.Or(b.furthest(leads), best)
+}
+
+// hasWrittenItsData reports whether the server was the primary when it got its marker, so that it cannot have skipped anything since.
+func (s *Status) hasWrittenItsData() bool {
+	return s.record() != nil && s.Marker.Node().Address == s.Address
 }
 
 // electRestarted is for a node in which no process with all acknowledged writes is known to run.
@@ -249,12 +254,15 @@ func (b *ballot) electRestarted() outcome {
 	return outcome{winner: best}
 }
 
-// hasOutlivedFile reports whether the replica at an address was dropped after the end of the file that a restarted server has loaded. So
-// it may have acknowledged writes that the file lacks.
+// hasOutlivedFile reports whether the server at an address had all writes by the file that a restarted server has loaded, and has gone
+// out since, as a replica or as the primary. So it may have acknowledged writes that the file lacks.
 func (b *ballot) hasOutlivedFile(address string, restarted *Status) bool {
-	loaded := restarted.record()
-	return b.counts() && loaded != nil && loaded.Term == b.record.Term && loaded.Replica(address).IsAwaited() &&
-		b.record.Replica(address).State == state.ReplicaOut
+	loaded, entry := restarted.record(), b.record.Replica(address)
+	if !b.counts() || loaded == nil || entry.State != state.ReplicaOut || entry.Diverged || entry.New {
+		return false
+	}
+	wasPrimary := restarted.Marker.Node().Address == address
+	return wasPrimary || loaded.Replica(address).IsAwaited()
 }
 
 // electFirst is for servers that have no record of a node with replicas.
