@@ -121,7 +121,10 @@ func (a *attempt) seal(giving []int) error {
 	turn := c.turns.current
 	turn.onInterrupt = a.copier.Abort
 	defer func() { turn.onInterrupt = nil }()
-	return c.world.try(func(context.Context) error { return a.copier.Seal(c.set.Moves.MaxPause()) })
+	if err := c.world.try(func(context.Context) error { return a.copier.Seal(c.set.Moves.MaxPause()) }); err != nil {
+		return err
+	}
+	return c.awaitAllReplicas() // after a crash, the primaries' markers alone prove that the copies are complete
 }
 
 // markSwitch writes the markers of the next layout. heir is the result of attempt.heir.
@@ -135,7 +138,7 @@ func (a *attempt) markSwitch(heir int) error {
 	if err := a.c.markAll(); err != nil {
 		return err
 	}
-	return a.c.awaitAllReplicas() // they get the copies before the markers
+	return a.c.awaitAllReplicas() // a failover must not bring the earlier markers back
 }
 
 // completeSwitch serves the layout whose markers all servers have confirmed.
