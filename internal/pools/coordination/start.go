@@ -29,23 +29,32 @@ func (c *Coordinator) Explain(server int, status state.Status) {
 
 // StartWaits returns the reasons that Explain has put into a plan which is not in use yet, or "".
 func StartWaits(p *state.Plan) string {
+	if slices.ContainsFunc(p.Servers, func(s state.Planned) bool { return s.RunID != "" }) {
+		return ""
+	}
+	return nodesWait(p)
+}
+
+// UnseenWaits returns what the nodes wait for by a text from the store, if the plan that a proxy has cannot show that. known may be nil.
+// After a loss of the store, it can be the former fleet's, because a node that waits does not confirm the new one.
+func UnseenWaits(text string, known *state.Plan) string {
+	switch p, err := state.DecodePlan(text); {
+	case err != nil:
+		return ""
+	case known != nil && known.Fleet != p.Fleet:
+		return nodesWait(p)
+	default:
+		return StartWaits(p)
+	}
+}
+
+// nodesWait says why the nodes with replicas in a plan are out.
+func nodesWait(p *state.Plan) string {
 	var reasons []string
 	for _, s := range p.Servers {
-		if s.RunID != "" {
-			return ""
-		}
-		if s.Replicas != "" && s.Condition.Code != state.NotInUseYet {
+		if s.Replicas != "" && s.Down != "" && s.Condition.Code != state.NotInUseYet {
 			reasons = append(reasons, fmt.Sprintf("node %q %s", s.Name, s.Down))
 		}
 	}
 	return strings.Join(reasons, "; ")
-}
-
-// StartWaitsIn is StartWaits for a text from the store. It is "" if the text is not a plan.
-func StartWaitsIn(text string) string {
-	p, err := state.DecodePlan(text)
-	if err != nil {
-		return ""
-	}
-	return StartWaits(p)
 }

@@ -162,7 +162,7 @@ func (f *Fleet) findList(ctx context.Context) {
 		return
 	}
 	text, _, err := f.plans.Load(ctx)
-	waits := coordination.StartWaitsIn(text) // after a loss of the store, this proxy may still have the former fleet's plan
+	waits := coordination.UnseenWaits(text, f.Plan())
 	f.startWaits.Store(&waits)
 	switch {
 	case err != nil:

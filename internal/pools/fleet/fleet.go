@@ -63,7 +63,7 @@ type Fleet struct {
 	fetched     atomic.Pointer[string]       // a text from the store that the follower has not seen yet, see findList
 	heard       map[string]time.Duration     // when this proxy sent the latest request that a server has answered, by the server's address
 	differ      atomic.Pointer[string]       // the result of Differs; nil until a plan is in use
-	// startWaits is nil, or coordination.StartWaitsIn for the plan that findList has fetched.
+	// startWaits is nil, or coordination.UnseenWaits for the plan that findList has fetched.
 	startWaits atomic.Pointer[string]
 	// compared is the result of the method file when compareWithFile was last called.
 	compared *config.Pool
