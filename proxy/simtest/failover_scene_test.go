@@ -32,9 +32,10 @@ func (s failoverScene) with(c failoverCase) failoverCase {
 func failoverScenes(fleet bool) []failoverScene {
 	both := []failoverScene{lateBatch, slowJoin, unseenRestart, heirDiesAtOnce, powerFailure, outageBeforeACopy, deciderDiesWithPrimary}
 	if fleet {
-		return append(both, unseenJoin, unseenDrop, strandedPrimary, strandedJoin, lateWriteOfATerm, lateMarker)
+		return append(both, unseenJoin, unseenDrop, strandedPrimary, strandedJoin, lateWriteOfATerm, lateMarker, emptiedInATakeover)
 	}
-	return append(both, savedUser, restartWithinAttach, unconfirmedList, heirLeavesTheFile, unconfirmedDrop, formerPrimaryAlone)
+	return append(both, savedUser, restartWithinAttach, unconfirmedList, heirLeavesTheFile, unconfirmedDrop, formerPrimaryAlone,
+		crashInASwitch)
 }
 
 // readsPass makes the case one in which reads need no echo.
@@ -340,6 +341,25 @@ var outageBeforeACopy = failoverScene{play: func(r *failoverRun) {
 	r.pause(r.slowness() * 2 * time.Second)
 }}
 
+// crashInASwitch kills a sole proxy in the switch of a move, while the replicas of the new node get none of its copies.
+var crashInASwitch = failoverScene{needs: readsPass, play: func(r *failoverRun) {
+	next, victim := r.groups[r.nodes], r.victim
+	r.victim = next // clients prefer its key, which is the one that moves
+	defer func() { r.victim = victim }()
+	r.busily(500 * time.Millisecond)
+	next.listed = next.servers[:r.replicas+1]
+	r.moves = true
+	r.reloadAll()
+	r.watchMove()
+	if !r.until(func() bool { return next.held[r.keys[next.key]] }) { // no client has written it
+		return
+	}
+	defer r.begin(cutLink, next.primary())()
+	r.pause(300 * time.Millisecond)
+	r.begin(killDecider, next.primary())()
+	r.busily(1500 * time.Millisecond)
+}}
+
 // deciderDiesWithPrimary kills the primary, and all who know the record. The address in the file is that of a replica by then.
 var deciderDiesWithPrimary = failoverScene{play: func(r *failoverRun) {
 	first := r.victim.primary()
@@ -355,6 +375,17 @@ var deciderDiesWithPrimary = failoverScene{play: func(r *failoverRun) {
 		p.start()
 	}
 	r.pause(2 * time.Second)
+}}
+
+// emptiedInATakeover loses the store. The primary restarts empty while the next coordinator begins, so no replica gets that one's plan.
+var emptiedInATakeover = failoverScene{play: func(r *failoverRun) {
+	r.busily(500 * time.Millisecond)
+	primary := r.victim.primary()
+	r.begin(storeLost, primary)()
+	r.until(func() bool { return r.victim.marked.HasUnconfirmed() })
+	r.run(r.between(0, time.Millisecond))
+	defer r.crashTo(primary, simredis.Snapshot{}, true)()
+	r.pause(time.Second)
 }}
 
 // startReader starts a client that only reads the victim's key for a while, so that no write holds it up.

@@ -217,5 +217,5 @@ func runSkipperAhead(seed uint64, trace io.Writer) error {
 			defer r.crashTo(primary, file.AppendOnly(), true)()
 		})(r)
 	}}
-	return errorOf(runFailover(seed, trace, failoverHunt{scene: scene}.runs()))
+	return scene.run(seed, trace)
 }

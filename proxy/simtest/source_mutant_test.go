@@ -51,6 +51,14 @@ func (s progressScene) run(seed uint64, trace io.Writer) error {
 	return errorOf(runProgress(seed, trace, s.with(false)))
 }
 
+func (s failoverScene) run(seed uint64, trace io.Writer) error {
+	return errorOf(runFailover(seed, trace, failoverHunt{scene: s}.runs()))
+}
+
+func (s failoverScene) runInAFleet(seed uint64, trace io.Writer) error {
+	return errorOf(runFailover(seed, trace, failoverHunt{scene: s, fleet: true}.runs()))
+}
+
 func sourceMutants() []sourceMutant {
 	const (
 		attach    = "pools/replset/attach.go"
@@ -63,6 +71,8 @@ func sourceMutants() []sourceMutant {
 	)
 	return []sourceMutant{
 		{"a late reply takes its step", "pools/replset/requests.go", "if «p.outlastsPhase» {", "true", runForceWithinElection, errNoProgress},
+		{"a switch is marked before the replicas have the copies", "pools/topology/switch.go", "\treturn «c.awaitAllReplicas»()", "func() error { return nil }",
+			crashInASwitch.run, errOldValue},
 
 		{"equal counters prove nothing", progress, "if «p.Writes == 0 || other.Writes == 0» {", "true", fullRestartScene.run, errMissingCopy},
 		{"the higher counter does not lead", progress, "«cmp.Compare(p.Writes, other.Writes)»", "0", replicaAheadScene.run, errOverwritten},
@@ -106,6 +116,8 @@ func sourceMutants() []sourceMutant {
 		{"a script excuses nothing", "backend/slow.go", "«min(limit, longest)»", "0", longScriptScene.run, errNeedlessChange},
 
 		{"a forced failover needs the primary", "pools/replset/orders.go", "«!o.primaryFault.IsZero()»", "false", lastResortScene.run, errRefused},
+		{"the plan of a former fleet hides the advice", "pools/coordination/start.go", "&& «known.Fleet != p.Fleet»:", "false",
+			emptiedInATakeover.runInAFleet, errNoProgress},
 		{"a rebuild spares a kept replica", attach, "&& «yieldsToRebuild(why)» {", "false", rebuildScene.run, errMissingCopy},
 
 		{"an unchanged plan is written again", "pools/coordination/notices.go", "|| «s.isMissed» {", "true", idleFleetScene.run, errNoise},
