@@ -35,7 +35,7 @@ func failoverScenes(fleet bool) []failoverScene {
 		return append(both, unseenJoin, unseenDrop, strandedPrimary, strandedJoin, lateWriteOfATerm, lateMarker, emptiedInATakeover)
 	}
 	return append(both, savedUser, restartWithinAttach, unconfirmedList, heirLeavesTheFile, unconfirmedDrop, formerPrimaryAlone,
-		crashInASwitch)
+		crashInASwitch, giverFailsInAMove)
 }
 
 // readsPass makes the case one in which reads need no echo.
@@ -339,6 +339,19 @@ var outageBeforeACopy = failoverScene{play: func(r *failoverRun) {
 		defer r.crashTo(s, s.Snapshot(), false)()
 	}
 	r.pause(r.slowness() * 2 * time.Second)
+}}
+
+// giverFailsInAMove restarts the primary of a node that leaves. Its replicas have heard nothing since before the move.
+var giverFailsInAMove = failoverScene{needs: func(c *failoverCase) { c.nodes = max(c.nodes, 2) }, play: func(r *failoverRun) {
+	r.busily(500 * time.Millisecond)
+	giver := r.victim.primary()
+	r.victim.listed = nil
+	r.moves = true
+	r.reloadAll()
+	r.watchMove()
+	defer r.begin(cutLink, giver)()
+	r.pause(300 * time.Millisecond)
+	r.crashTo(giver, giver.Snapshot(), false)()
 }}
 
 // crashInASwitch kills a sole proxy in the switch of a move, while the replicas of the new node get none of its copies.

@@ -227,6 +227,9 @@ func (a *attempt) beginCopies(job move.Job) error {
 	if err := c.markOthers(-1, c.epoch); err != nil {
 		return err
 	}
+	if err := c.awaitAllReplicas(); err != nil { // after a failover, a marker without the move's name would turn the copies into strays
+		return err
+	}
 	c.serve()
 	c.set.Moves.Board.Update(func(s *move.Status) { s.Phase, s.Examined = move.Copying, 0 })
 	return nil
