@@ -29,7 +29,8 @@ var unorderedCopy = exempt("the primary has lost its promotion in a crash, and a
 func (r *progressRun) keepsOnlyCopy(g *replicaGroup) bool {
 	status := r.witness.statuses[g.key]
 	return status.InUse && slices.ContainsFunc(status.Replication.Replicas, func(entry state.Replica) bool {
-		hasMore := false
+		// The ledger has no scripts, but any of them may write.
+		hasMore := r.scripts && g == r.victim && entry.Fork.Writes != 0 && r.serverAt(entry.Address).counter() > entry.Fork.Writes
 		r.eachWrite(g, func(w *appended) {
 			hasMore = hasMore || w.isOn(r.serverAt(entry.Address)) && !w.isOn(g.primary())
 		})
