@@ -113,6 +113,18 @@ var hiddenCandidateScene = progressScene{progressCase{members: 3, nodes: 1}, fun
 	r.strike(r.machineOf(r.victim.primary()), machineCrashed)
 }}
 
+// All machines but the coordinator's reboot, and the primary has lost its link to that one. So the other members find no plan.
+var planlessMembersScene = progressScene{progressCase{members: 3, nodes: 1}, func(r *progressRun, _ bool) {
+	coordinator := r.homes[r.decider().host]
+	r.cutFromMember(r.victim.primary(), true)
+	for _, m := range r.machines {
+		if m != coordinator {
+			r.strike(m, machineCrashed)
+		}
+	}
+	r.pause(time.Second)
+}}
+
 // The replica loses its link to the coordinator and reboots, with min_copies: 2. In the control, it loses that to another member.
 var hiddenJoinerScene = progressScene{progressCase{members: 3, nodes: 1, twoCopies: true}, func(r *progressRun, control bool) {
 	r.strike(r.cutFromMember(r.victim.others()[0], !control), machineCrashed)

@@ -129,6 +129,8 @@ func sourceMutants() []sourceMutant {
 		{"a starved member hurries", heartbeat, "«hasPassed(starvedTime, w.late)»", "true", starvedFleetScene.run, errNeedlessChange},
 		{"a coordinator that misses a server keeps its role", "pools/fleet/reach.go", "«other.Reached > f.reach.own»", "false",
 			hiddenCandidateScene.run, errStalled},
+		{"a member without a plan reaches no server", "pools/fleet/reach.go", "FirstPlan(«f.files.storedLayout().Servers»)", "nil",
+			planlessMembersScene.run, errStalled},
 	}
 }
 

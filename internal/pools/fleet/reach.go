@@ -30,8 +30,12 @@ type reach struct {
 
 // countReached counts the servers that have answered a request within a permit's time. asked is the time of the latest.
 func (f *Fleet) countReached(asked time.Duration) {
+	p := f.follower.Plan()
+	if p == nil { // no server has a notice if they have restarted out of the coordinator's reach
+		p = state.FirstPlan(f.files.storedLayout().Servers)
+	}
 	var nodes []state.Planned
-	if p := f.follower.Plan(); p != nil && p.HasReplicas() {
+	if p.HasReplicas() {
 		nodes = p.Servers
 	}
 	reached := 0
