@@ -221,7 +221,7 @@ func (r *progressRun) failoverTime() time.Duration {
 		limit += max(0, r.memberChanged+takeoverTime-r.w.Now())
 	}
 	if r.minCopies > 1 {
-		limit += joinTime
+		limit += joinTime + r.timeToNextDial()
 	}
 	if scriptExcuse.when(r.scripts) {
 		limit += scriptTime

@@ -17,6 +17,21 @@ var scriptExcuse = exempt("the node's primary is silent while a script is pendin
 // scriptTime is that wait for a model server.
 const scriptTime = 6 * time.Second
 
+// lostDial is for a replica that min_copies needs, and whose kernel doubles the pause before each attempt to reach the primary.
+var lostDial = exempt("a replica has been attached while its link to the primary was cut",
+	"docs/replicas.md", "Its kernel tries less and less often, so after the repair it can need as long again to connect.")
+
+// timeToNextDial returns how long the victim's replicas may need to connect to their primary.
+func (r *progressRun) timeToNextDial() (longest time.Duration) {
+	const firstPause = time.Second
+	for _, s := range r.victim.listed {
+		if lostDial.when(!s.down && s.DialingFor() > firstPause) {
+			longest = max(longest, s.DialingFor()+firstPause)
+		}
+	}
+	return longest
+}
+
 // keptCopy is for a replica that keeps writes which exist nowhere else.
 var keptCopy = exempt("the server has an acknowledged write that the node's restarted primary lacks",
 	"docs/replicas.md", "A replica turns out to have writes that its restarted primary has lost")

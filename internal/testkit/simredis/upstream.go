@@ -20,6 +20,8 @@ type upstream struct {
 	s     *Server
 	conn  ioloop.Conn // nil until it is open
 	state linkState
+	// dialed is when the replica began to connect.
+	dialed time.Time
 	// history and offset are the position of the data that the replica is receiving.
 	history string
 	offset  int64
@@ -53,8 +55,16 @@ func (s *Server) DropLink() {
 	s.link()
 }
 
+// DialingFor returns how long a replica has waited for its primary to accept its connection, or 0.
+func (s *Server) DialingFor() time.Duration {
+	if u := s.upstream; u != nil && u.conn == nil {
+		return s.loop.Now().Sub(u.dialed)
+	}
+	return 0
+}
+
 func (s *Server) link() {
-	s.upstream = &upstream{s: s}
+	s.upstream = &upstream{s: s, dialed: s.loop.Now()}
 	s.loop.Dial(s.primary, linkTimeout, s.upstream)
 }
 
