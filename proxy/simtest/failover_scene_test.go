@@ -32,7 +32,8 @@ func (s failoverScene) with(c failoverCase) failoverCase {
 func failoverScenes(fleet bool) []failoverScene {
 	both := []failoverScene{lateBatch, slowJoin, unseenRestart, heirDiesAtOnce, powerFailure, outageBeforeACopy, deciderDiesWithPrimary}
 	if fleet {
-		return append(both, unseenJoin, unseenDrop, strandedPrimary, strandedJoin, lateWriteOfATerm, lateMarker, emptiedInATakeover)
+		return append(both, unseenJoin, unseenDrop, strandedPrimary, strandedJoin, lateWriteOfATerm, lateMarker, emptiedInATakeover,
+			halfMarkedReplica)
 	}
 	return append(both, savedUser, restartWithinAttach, unconfirmedList, heirLeavesTheFile, unconfirmedDrop, formerPrimaryAlone,
 		crashInASwitch, giverFailsInAMove)
@@ -398,6 +399,19 @@ var emptiedInATakeover = failoverScene{play: func(r *failoverRun) {
 	r.until(func() bool { return r.victim.marked.HasUnconfirmed() })
 	r.run(r.between(0, time.Millisecond))
 	defer r.crashTo(primary, simredis.Snapshot{}, true)()
+	r.pause(time.Second)
+}}
+
+// halfMarkedReplica kills the coordinator when only the plan and one node know of a new replica. That node's primary restarts empty.
+var halfMarkedReplica = failoverScene{needs: func(c *failoverCase) { c.nodes = max(c.nodes, 2) }, play: func(r *failoverRun) {
+	r.busily(500 * time.Millisecond)
+	g, primary := r.victim, r.victim.primary()
+	g.listed = g.servers[:r.replicas+2]
+	r.reloadAll()
+	r.until(func() bool { return len(g.planned.Replicas) > r.replicas })
+	restart := r.begin(killDecider, primary)
+	r.crashTo(primary, simredis.Snapshot{}, true)()
+	restart()
 	r.pause(time.Second)
 }}
 

@@ -120,6 +120,8 @@ func sourceMutants() []sourceMutant {
 		{"a forced failover needs the primary", "pools/replset/orders.go", "«!o.primaryFault.IsZero()»", "false", lastResortScene.run, errRefused},
 		{"the plan of a former fleet hides the advice", "pools/coordination/start.go", "&& «known.Fleet != p.Fleet»:", "false",
 			emptiedInATakeover.runInAFleet, errNoProgress},
+		{"a marker without the latest replica replaces the plan", "pools/topology/resume.go", "if «keepsNodes» &&", "false",
+			halfMarkedReplica.runInAFleet, errNoProgress},
 		{"a rebuild spares a kept replica", attach, "&& «yieldsToRebuild(why)» {", "false", rebuildScene.run, errMissingCopy},
 
 		{"an unchanged plan is written again", "pools/coordination/notices.go", "|| «s.isMissed» {", "true", idleFleetScene.run, errNoise},

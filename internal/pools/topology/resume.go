@@ -109,9 +109,13 @@ func (a *fleet) supersedes(m *state.Marker) bool {
 	if m.Phase == state.Switching && isCoordinator(m.Incarnation) { // a fleet only switches with its plan
 		return false
 	}
-	// A process that is in use by the plan has got the markers of all its layouts.
-	inUse := slices.ContainsFunc(a.planned, func(p state.Planned) bool { return p.RunID == m.RunID && p.Down == "" && p.Weight > 0 })
 	recorded := a.resumed.Epoch
+	keepsNodes := m.Placement == c.placement() && slices.EqualFunc(m.Layout.WithKeys(), c.layout().WithKeys(), state.Listed.Overlaps)
+	if keepsNodes && m.Epoch < recorded && isCoordinator(m.Incarnation) { // other replicas reach the plan before the other nodes' markers
+		return false
+	}
+	// A process that is in use by the plan has got the markers of all its other layouts.
+	inUse := slices.ContainsFunc(a.planned, func(p state.Planned) bool { return p.RunID == m.RunID && p.Down == "" && p.Weight > 0 })
 	return inUse || recorded > 0 && m.Epoch > recorded
 }
 

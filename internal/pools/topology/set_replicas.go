@@ -109,6 +109,7 @@ func (c *Controller) listServers(slot int, addresses []string) (err error) {
 	case n == nil:
 		err = c.listFirstReplicas(slot, replicas)
 	default:
+		c.epoch++ // so that the other nodes' markers are older than the plan until they have the new list
 		err = c.askAndWait(n, func(t replset.Ticket) replset.Event { return replset.SetReplicas{Ticket: t, Replicas: replicas} })
 	}
 	if err != nil {
