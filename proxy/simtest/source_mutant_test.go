@@ -71,10 +71,10 @@ func sourceMutants() []sourceMutant {
 	)
 	return []sourceMutant{
 		{"a late reply takes its step", "pools/replset/requests.go", "if «p.outlastsPhase» {", "true", runForceWithinElection, errNoProgress},
-		{"a switch is marked before the replicas have the copies", "pools/topology/switch.go", "\treturn «c.awaitAllReplicas»()", "func() error { return nil }",
-			crashInASwitch.run, errOldValue},
-		{"keys are copied before the replicas know of the move", "pools/topology/copy.go", "«c.awaitAllReplicas»()", "func() error { return nil }",
-			giverFailsInAMove.run, errNoProgress},
+		{"a switch is marked before the replicas have the copies", "pools/topology/switch.go", "\treturn «c.awaitAllReplicas»()",
+			"func() error { return nil }", crashInASwitch.run, errOldValue},
+		{"keys are copied before the replicas know of the move", "pools/topology/copy.go", "«c.awaitAllReplicas»()",
+			"func() error { return nil }", giverFailsInAMove.run, errNoProgress},
 
 		{"equal counters prove nothing", progress, "if «p.Writes == 0 || other.Writes == 0» {", "true", fullRestartScene.run, errMissingCopy},
 		{"the higher counter does not lead", progress, "«cmp.Compare(p.Writes, other.Writes)»", "0", replicaAheadScene.run, errOverwritten},
