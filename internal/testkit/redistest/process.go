@@ -12,6 +12,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // process is a running program. The channel done is closed when the program has ended.
@@ -49,6 +50,17 @@ func (p *process) signal(sig syscall.Signal) error { return p.cmd.Process.Signal
 func (p *process) kill() {
 	_ = p.cmd.Process.Kill() // it may have ended by itself
 	<-p.done
+}
+
+// killWithStacks is kill for a process that hangs. A Go program first writes the stacks of its goroutines to its log.
+func (p *process) killWithStacks() {
+	if p.signal(syscall.SIGQUIT) == nil {
+		select {
+		case <-p.done:
+		case <-time.After(time.Second):
+		}
+	}
+	p.kill()
 }
 
 type spawnRequest struct {

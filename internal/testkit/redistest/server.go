@@ -136,7 +136,7 @@ func (s *Server) start() error {
 		return err
 	}
 	if err := s.waitReady(p); err != nil {
-		p.kill()
+		p.killWithStacks()
 		return err
 	}
 	s.mu.Lock()
