@@ -70,6 +70,9 @@ type Listener struct {
 	// write unix: and the absolute path of the socket. Ringmain creates the socket with mode 0660. Each address can
 	// be used only once.
 	Address string `yaml:"address"`
+	// Mode is the kind of server that clients see. With `standalone`, it is a plain Redis, which refuses CLUSTER. With
+	// `sentinel`, it is a Sentinel, which serves no keys. If empty, it is a plain Redis that also answers cluster clients.
+	Mode string `yaml:"mode"`
 	// Announce is the host:port that CLUSTER SLOTS, SHARDS and NODES return, for cluster clients behind a port mapping or a
 	// load balancer. Without a host, only the port is replaced. If empty, they return the address at which Ringmain has
 	// accepted the client.
@@ -82,6 +85,12 @@ type Listener struct {
 	// Ringmain refuses to start with a listener that other machines could use in this way.
 	AllowOpen bool `yaml:"allow_open"`
 }
+
+// The values of Listener.Mode, besides "".
+const (
+	ModeStandalone = "standalone"
+	ModeSentinel   = "sentinel"
+)
 
 // UnmarshalText reads a listener that is written as just its address.
 func (l *Listener) UnmarshalText(text []byte) error {

@@ -105,6 +105,7 @@ func (v *validator) listeners(c *Config) {
 		if l.Pool != "" {
 			v.poolName(path+".pool", l.Pool, c.Pools)
 		}
+		v.listenerMode(path+".mode", &c.Listeners[i].Mode)
 		v.announce(path+".announce", l.Announce)
 		a, err := splitAddress(l.Address)
 		before = append(before, a)
@@ -133,6 +134,16 @@ func (v *validator) listener(path string, l Listener, a address, protected bool)
 		v.problem(path, "must be an IP address or localhost, with a port, or unix:/path, is %q", clip(l.Address))
 	case !l.AllowOpen && !protected:
 		v.problem(path, "other machines could connect to %q without a login: use a loopback address, add users, require client certificates (tls.client_ca_file), or set allow_open: true", clip(l.Address))
+	}
+}
+
+// listenerMode checks the mode of a listener, and corrects its case.
+func (v *validator) listenerMode(path string, mode *string) {
+	switch lower := strings.ToLower(*mode); lower {
+	case "", ModeStandalone, ModeSentinel:
+		*mode = lower
+	default:
+		v.problem(path, "must be %s or %s, is %q; leave it out to serve ordinary and cluster clients alike", ModeStandalone, ModeSentinel, clip(*mode))
 	}
 }
 
