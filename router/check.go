@@ -67,7 +67,8 @@ func (p *Pool) hash() string {
 // nil. New returns the same errors, with the name of the pool.
 func Check(p Pool) error {
 	_, tagErr := newHashTag(p.HashTag)
-	errs := []error{tagErr}
+	_, spreadErr := newSpread(p.Spread)
+	errs := []error{tagErr, spreadErr}
 	if _, ok := hashes[p.hash()]; !ok {
 		errs = append(errs, fmt.Errorf("hash %q: must be one of %s", p.Hash, strings.Join(hashNames, ", ")))
 	}

@@ -52,7 +52,7 @@ func (p *pool) explainCluster(e *Explanation) {
 
 // addCluster appends a pool whose servers form a Redis Cluster. At first, no hash slot has an owner.
 func (s *Snapshot) addCluster(prepared pool, p *Pool) error {
-	prepared.count, prepared.cluster, prepared.spread = int32(p.Slots), true, false
+	prepared.count, prepared.cluster, prepared.expands = int32(p.Slots), true, false
 	prepared.tag = hashTag{true, '{', '}', "{}"}
 	var slots []Slot
 	for i, server := range p.Servers {

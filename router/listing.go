@@ -28,6 +28,7 @@ type Listing struct {
 	distribution distribution
 	hashing      *hashing  // nil if the pool keeps its own
 	vacated      ServerSet // see Rule
+	anchor       int       // the slot of the anchor, see Spread
 }
 
 var errAllVacated = errors.New("all its servers are drained: undrain one first")
@@ -89,11 +90,11 @@ func (l *listed) indexesOf(slots ServerSet) ServerSet {
 // put the servers in different slots. But if the pool uses the distribution jump and reroutes, the
 // placement also depends on the order of the slots. See also Pool.KeepOrder.
 func (s *Snapshot) List(scope Scope, slots []Slot) (*Listing, error) {
-	return s.pools[scope].list(slots)
+	return s.pools[scope].list(slots, nil)
 }
 
-// list checks the servers in slots, and builds the distribution for them.
-func (p *pool) list(slots []Slot) (*Listing, error) {
+// list checks the servers in slots, and builds the distribution for them. vacated is as in Rule.
+func (p *pool) list(slots []Slot, vacated ServerSet) (*Listing, error) {
 	inOrder := slices.SortedFunc(slices.Values(slots), func(a, b Slot) int { return cmp.Compare(a.Index, b.Index) })
 	placed := inOrder
 	switch {
@@ -104,6 +105,7 @@ func (p *pool) list(slots []Slot) (*Listing, error) {
 	}
 	l := &listed{}
 	var servers []Server
+	var withKeys []Slot
 	for _, slot := range placed {
 		if slot.Index < 0 || slot.Index >= int(p.count) {
 			return nil, fmt.Errorf("server slot %d: must be 0 to %d", slot.Index, p.count-1)
@@ -113,6 +115,9 @@ func (p *pool) list(slots []Slot) (*Listing, error) {
 		}
 		servers = append(servers, Server{Name: slot.Name, Weight: slot.Weight})
 		l.slots = append(l.slots, int32(slot.Index))
+		if !vacated.Has(slot.Index) {
+			withKeys = append(withKeys, slot)
+		}
 	}
 	err := errors.Join(checkServers(servers), p.kind.check(servers))
 	if err != nil {
@@ -121,7 +126,15 @@ func (p *pool) list(slots []Slot) (*Listing, error) {
 	if l.distribution, err = p.kind.build(servers); err != nil {
 		return nil, err
 	}
-	return &Listing{slots: inOrder, distribution: l}, nil
+	if len(withKeys) == 0 {
+		return nil, errAllVacated
+	}
+	made := &Listing{slots: inOrder, distribution: l}
+	if vacated.nonEmpty() {
+		l.vacated, made.vacated = l.indexesOf(vacated), vacated
+	}
+	made.anchor = p.anchorAmong(withKeys, l, p.keepOrder)
+	return made, nil
 }
 
 // WithListing returns a copy of the snapshot in which one pool has the servers of l. scope selects this pool.
@@ -155,10 +168,10 @@ func (p *pool) setListing(l *Listing) {
 			p.homes = append(p.homes, Place{Server: p.first + int32(slot.Index), Database: p.database})
 		}
 	}
-	p.distribution, p.ring = l.distribution, nil
+	p.distribution, p.ring, p.anchor = l.distribution, nil, l.anchor
 	if d, ok := l.distribution.(*listed); ok && d.sameIndexes() { // no index has to be converted, so the wrapper is not needed
 		p.distribution = d.distribution
-		if ring, ok := p.distribution.(*Ring); ok && !p.spread {
+		if ring, ok := p.distribution.(*Ring); ok && !p.expands {
 			p.ring = ring
 		}
 	}

@@ -54,6 +54,8 @@ type Explanation struct {
 	Route string
 	// HashedPart is the hash tag, or the whole key if it has none. It is a slice of the key.
 	HashedPart []byte
+	// Anchored is set if the pool's Spread does not name the key. Its hash then does not matter.
+	Anchored bool
 	// HashName is the name of the hash function, and Hash is its result.
 	HashName     string
 	Hash         uint64
@@ -80,12 +82,13 @@ func (s *Snapshot) Explain(scope Scope, key []byte) Explanation {
 		p.explainCluster(&e)
 		return e
 	}
-	hash := p.hashOf(part)
-	if d, ok := p.distribution.(*shared); ok {
-		e.Name = d.shares[d.share(hash, nil)].Name
+	at := p.spotOf(part)
+	e.Anchored = at.anchored
+	if d, ok := p.distribution.(*shared); ok && !at.anchored {
+		e.Name = d.shares[d.share(at.hash, nil)].Name
 	}
 	down := make(ServerSet, (p.count+63)/64)
-	for owner := p.distribution.owner(hash, down); owner >= 0; owner = p.distribution.owner(hash, down) {
+	for owner := p.ownerOf(at); owner >= 0; owner = p.distribution.owner(at.hash, down) {
 		e.Choices = append(e.Choices, p.first+int32(owner))
 		down.add(owner)
 	}

@@ -41,6 +41,8 @@ type Pool struct {
 	Distribution string
 	// Hash is one of the names that the function Hashes returns. The default is xxh64.
 	Hash string
+	// Spread is nil if all keys are hashed.
+	Spread *Spread
 	// Servers must not be empty. Their order only matters for the distribution jump.
 	Servers []Server
 	// If servers have several names, Shares has these names, and decides where keys are placed. If Shares is nil,
@@ -53,7 +55,7 @@ type Pool struct {
 	// Otherwise, it sorts them by name, or by slot in a pool that reroutes.
 	KeepOrder bool
 	// If Cluster is set, the servers are the primaries of a Redis Cluster, and this cluster decides where keys are.
-	// Such a pool has server slots. HashTag, Distribution and Hash are not used.
+	// Such a pool has server slots. HashTag, Distribution, Hash and Spread are not used.
 	Cluster bool
 }
 
@@ -103,9 +105,11 @@ type pool struct {
 	ring         *Ring // the distribution, if it is a Ring and the hash function is xxh64; otherwise nil
 	distribution distribution
 	hash         keyHash
-	spread       bool  // hashOf must expand the hashes: they have 32 bits, but the distribution needs 64
-	cluster      bool  // distribution is a *hashSlots
-	view         *view // nil if no server is out and no keys are about to move
+	expands      bool    // hashOf must expand the hashes: they have 32 bits, but the distribution needs 64
+	cluster      bool    // distribution is a *hashSlots
+	view         *view   // nil if no server is out and no keys are about to move
+	spread       *spread // nil if all keys are hashed
+	anchor       int     // the index of the anchor in the pool, if spread is set
 
 	name  string
 	kind  *distributionKind
@@ -120,7 +124,7 @@ type pool struct {
 // hashOf returns the hash of part in the form that the distribution needs.
 func (p *pool) hashOf(part []byte) uint64 {
 	h := p.hash.value(part)
-	if p.spread {
+	if p.expands {
 		h = mix64(h, 0)
 	}
 	return h
@@ -175,9 +179,12 @@ func (s *Snapshot) add(p *Pool) error {
 		tag: tag, database: p.Database, refuge: p.Refuge, first: int32(len(s.Servers)), count: int32(len(p.Servers)),
 		name: p.Name, kind: p.kind(), hash: hashes[p.hash()], keepOrder: p.KeepOrder,
 	}
-	prepared.spread = prepared.kind.evenHashes && prepared.hash.of32 != nil
+	prepared.expands = prepared.kind.evenHashes && prepared.hash.of32 != nil
 	if p.Cluster {
 		return s.addCluster(prepared, p)
+	}
+	if prepared.spread, err = newSpread(p.Spread); err != nil {
+		return err
 	}
 	if p.Slots > 0 {
 		return s.addSlots(prepared, p)
@@ -187,9 +194,10 @@ func (s *Snapshot) add(p *Pool) error {
 	}
 	if p.Shares != nil {
 		prepared.distribution = &shared{prepared.distribution, p.Shares}
-	} else if ring, ok := prepared.distribution.(*Ring); ok && !prepared.spread {
+	} else if ring, ok := prepared.distribution.(*Ring); ok && !prepared.expands {
 		prepared.ring = ring
 	}
+	prepared.anchor = prepared.anchorAmong(p.slots(), prepared.distribution, true)
 	s.pools = append(s.pools, prepared)
 	for _, server := range p.Servers {
 		server.Pool = p.Name
@@ -198,14 +206,18 @@ func (s *Snapshot) add(p *Pool) error {
 	return nil
 }
 
-// addSlots appends a pool with server slots.
-func (s *Snapshot) addSlots(prepared pool, p *Pool) error {
-	prepared.count = int32(p.Slots)
-	var slots []Slot
+// slots returns the servers, each in the slot of its index.
+func (p *Pool) slots() (slots []Slot) {
 	for i, server := range p.Servers {
 		slots = append(slots, Slot{Index: i, Name: server.Name, Address: server.Address, Weight: server.Weight})
 	}
-	l, err := prepared.list(slots)
+	return slots
+}
+
+// addSlots appends a pool with server slots.
+func (s *Snapshot) addSlots(prepared pool, p *Pool) error {
+	prepared.count = int32(p.Slots)
+	l, err := prepared.list(p.slots(), nil)
 	if err != nil {
 		return err
 	}
@@ -222,7 +234,10 @@ func (s *Snapshot) Pick(scope Scope, key []byte) Place {
 	p := s.poolOf(scope, key)
 	part := p.tag.hashedPart(key)
 	if p.view != nil {
-		return p.place(p.hashOf(part))
+		return p.place(p.spotOf(part))
+	}
+	if p.anchors(part) {
+		return Place{Server: p.first + int32(p.anchor), Database: p.database}
 	}
 	if p.ring != nil {
 		return Place{Server: p.first + int32(p.ring.Owner(xxhash.Sum64(part), nil)), Database: p.database}

@@ -100,24 +100,24 @@ func (p *pool) prepare(v View) *view {
 	return prepared
 }
 
-// place returns the place of all keys with this hash. It is only called while the pool has a view. If no server serves
+// place returns the place of all keys with this spot. It is only called while the pool has a view. If no server serves
 // these keys now, place returns their home, where commands fail. If the keys are about to move, it returns movingPlace.
-func (p *pool) place(hash uint64) Place {
-	at := p.placeNow(hash)
-	if next := p.view.next; next != nil && (p.view.rehashes || next.placeNow(hash) != at) {
+func (p *pool) place(key spot) Place {
+	at := p.placeNow(key)
+	if next := p.view.next; next != nil && (p.view.rehashes || next.placeNow(key) != at) {
 		return p.movingPlace()
 	}
 	return at
 }
 
-// placeNow returns the current place of all keys with this hash, even if these keys are about to move.
-func (p *pool) placeNow(hash uint64) Place {
+// placeNow returns the current place of all keys with this spot, even if these keys are about to move.
+func (p *pool) placeNow(key spot) Place {
 	v := p.view
-	owner := p.distribution.owner(hash, nil)
+	owner := p.ownerOf(key)
 	if v != nil && v.Rerouted.Has(owner) {
 		// If the refuge of the next choice is dirty, the key is not served. If a later choice
 		// served it, the key would have to move again when this refuge is clean.
-		if next := p.nextChoice(hash); next >= 0 && !v.Dirty.Has(next) {
+		if next := p.nextChoice(key.hash); next >= 0 && !v.Dirty.Has(next) {
 			return Place{Server: p.first + int32(next), Database: v.Refuge, Rerouted: true}
 		}
 	}
@@ -139,7 +139,7 @@ func (s *Snapshot) Home(scope Scope, key []byte) Place {
 	if p.cluster {
 		return p.clusterPlace(p.tag.hashedPart(key))
 	}
-	return Place{Server: p.first + int32(p.distribution.owner(p.hashOf(p.tag.hashedPart(key)), nil)), Database: p.database}
+	return Place{Server: p.first + int32(p.ownerOf(p.spotOf(p.tag.hashedPart(key)))), Database: p.database}
 }
 
 // nonEmpty reports whether the set has any elements.
