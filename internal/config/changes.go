@@ -110,6 +110,9 @@ func (d *differ) compareFields(path string, before, after reflect.Value) {
 			}
 			d.compareSecrets(join(path, key), a.Interface().(Secret), b.Interface().(Secret))
 			continue
+		case Prefixes:
+			d.add(join(path, key), fmt.Sprint(a.Interface()), fmt.Sprint(b.Interface()))
+			continue
 		case []Node:
 			d.compareNodes(join(path, key), before.Addr().Interface().(*Pool), after.Addr().Interface().(*Pool))
 			continue
@@ -144,10 +147,11 @@ func (d *differ) compareSecrets(path string, before, after Secret) {
 	d.add(path+"_file", before.file, after.file)
 }
 
-// compareNodes compares the nodes of two versions of a pool. The order of the nodes only matters if distribution is jump.
+// compareNodes compares the nodes of two versions of a pool. The order of the nodes only matters if distribution is jump, or if
+// the first node has the keys that are not spread.
 func (d *differ) compareNodes(path string, before, after *Pool) {
-	jump := before.Distribution == "jump" || after.Distribution == "jump"
-	d.compareLists(path, reflect.ValueOf(before.writtenNodes()), reflect.ValueOf(after.writtenNodes()), jump)
+	ordered := before.Distribution == "jump" || after.Distribution == "jump" || after.Spread != nil && !after.IsManaged()
+	d.compareLists(path, reflect.ValueOf(before.writtenNodes()), reflect.ValueOf(after.writtenNodes()), ordered)
 }
 
 // writtenNodes returns the nodes as they are in the file. If several nodes in the file have the same address, p.Nodes

@@ -251,6 +251,9 @@ func InlineText(c *Config) string {
 	if p.FromPlan {
 		fmt.Fprintf(&b, "    distribution: %s\n    hash: %s\n    hash_tag: %s\n", p.Distribution, p.Hash, quoteYAML(p.HashTag))
 	}
+	if p.Spread != nil {
+		fmt.Fprintf(&b, "    spread: %s\n", listText(p.Spread))
+	}
 	if p.Managed {
 		fmt.Fprintf(&b, "    managed: true\n    on_node_down: %s\n    moves: {max_pause: %v}\n", p.OnNodeDown, p.Moves.MaxPause)
 	}

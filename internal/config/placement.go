@@ -39,6 +39,7 @@ func Hashes() []string {
 func (v *validator) placement(path string, p *Pool) {
 	v.oneOf(path+".distribution", &p.Distribution, Distributions()...)
 	v.oneOf(path+".hash", &p.Hash, Hashes()...)
+	v.spread(path+".spread", p)
 	most := maxWeight
 	switch p.Distribution {
 	case "jump":

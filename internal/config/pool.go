@@ -41,7 +41,13 @@ type Pool struct {
 	// HashTag is a pair of characters, such as {}. If a key contains text between them, only this text selects the
 	// server. So keys with the same text are on the same server. "" turns this off.
 	HashTag string `yaml:"hash_tag"`
-	// StrictKeys refuses commands, transactions and scripts that use keys with different hash tags together, as a Redis
+	// Spread has up to 100 prefixes, such as `["cache:", "session:"]`. A key is only hashed if its hash tag, or else the key itself, begins
+	// with one of them. All other keys [stay together on one node](keys.md#spread-only-what-is-named). Without this setting, all keys are
+	// hashed, and with `[]`, none.
+	Spread Prefixes `yaml:"spread"`
+	// Anchor is the node of a managed pool in use that has the keys which are not spread, or "" for the first node.
+	Anchor string `yaml:"-"`
+	// StrictKeys refuses commands, transactions and scripts that use hashed keys with different hash tags together, as a Redis
 	// Cluster does, even if the keys share a server. This includes keys that a script does not declare. Otherwise,
 	// Ringmain only [reports such uses](keys.md).
 	StrictKeys bool `yaml:"strict_keys"`

@@ -35,7 +35,7 @@ var (
 	// stay open, see changesInPlace.
 	changeableNodes = regexp.MustCompile(`^pools\.([^.]+)\.(nodes|min_copies)\b`)
 	zoneSettings    = regexp.MustCompile(`^pools\.[^.]+\.zones\b`)
-	hashSettings    = regexp.MustCompile(`^pools\.[^.]+\.(distribution|hash|hash_tag)$`)
+	hashSettings    = regexp.MustCompile(`^pools\.[^.]+\.(distribution|hash|hash_tag|spread)$`)
 	// wholePool matches the path of a whole pool. There is a Change with this path if the pool is only in one of the two
 	// configurations.
 	wholePool = regexp.MustCompile(`^pools\.([^.]+)$`)
@@ -206,8 +206,8 @@ func (c *Config) GainingPools(next *Config) []string {
 
 // SamePlacement reports whether two versions of a pool store every key on the same server, in the same database.
 func SamePlacement(a, b *Pool) bool {
-	return SameNodes(a, b) && sameDiscovery(a, b) && a.Database == b.Database && a.Distribution == b.Distribution && a.Hash == b.Hash && a.HashTag == b.HashTag &&
-		slices.Equal(a.Shares, b.Shares)
+	return SameNodes(a, b) && sameDiscovery(a, b) && a.Database == b.Database && SameHashing(a, b) && slices.Equal(a.Shares, b.Shares) &&
+		(b.IsManaged() || a.AnchorName() == b.AnchorName()) // a managed pool keeps its anchor
 }
 
 // sameDiscovery reports whether two versions of a pool find their servers in the same way.

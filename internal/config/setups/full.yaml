@@ -217,6 +217,9 @@ pools:
     # If a key has text between these two characters, only that text is hashed. So {user1}:a
     # and {user1}:b are on the same server. "" means that the whole key is always hashed.
     hash_tag: "{}"
+    # The prefixes of the keys to hash, such as ["cache:", "session:"]. All other keys then stay
+    # together on one server, as job queues need. If left empty, all keys are hashed.
+    spread:
     # With true, a command, transaction or script can only use keys with the same hash tag
     # together, as in a Redis Cluster. MGET, MSET, DEL and the like still take any keys. With
     # false, Ringmain only reports such uses: run `ringmain plan` to see them.
