@@ -33,6 +33,7 @@ var notClientsKeys = map[string]string{
 	"internal/admin/waiting.go reportProgress":       "deletes an HTTP header",
 	"internal/pools/replset/review.go ShieldSetting": "names the value swapdb of a setting",
 	"proxy/local/redact.go secret":                   "describes clients' commands",
+	"proxy/scripts/search.go searchPatterns":         "describes clients' commands",
 	"proxy/tenant/rules.go refusedCommands":          "describes clients' commands",
 	"proxy/quorumkeys/lock_watch.go Call":            "passes on a client's release of a lock",
 	"proxy/fanout/pool_flush.go flush":               "passes on a client's FLUSHALL or FLUSHDB",

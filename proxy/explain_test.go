@@ -40,7 +40,8 @@ func TestExplainShowsServersAndEffectOfTheirFailure(t *testing.T) {
 	f.explains("SET "+a+" 1", "executed by one server", keyA, upA, writeA)
 	f.explains("MGET "+a+" "+b, "split into 2 commands, one for each server, which are not executed as a whole", keyA, keyB,
 		upA, `if node "a" fails: the reply is CLUSTERDOWN`+later, upB, `if node "b" fails: the reply is CLUSTERDOWN`+later)
-	f.explains("RENAME "+a+" "+b, "refused: CROSSSLOT Keys in request don't hash to the same slot", keyA, keyB)
+	f.explains("RENAME "+a+" "+b, "refused: CROSSSLOT Keys in request don't hash to the same slot. "+
+		"To keep these keys on one node, set the pool's spread to the prefixes of other keys only", keyA, keyB)
 	f.explains("PING", "executed by the proxy")
 	f.explains("DBSIZE", "executed by all servers; the numbers are added")
 	f.explains("SAVE", "not supported: each server saves its data itself")

@@ -20,7 +20,7 @@ func TestKeysOnDifferentServersAreRefused(t *testing.T) {
 		"SORT " + a + " STORE " + b, "GEORADIUS " + a + " 1 1 1 km STORE " + b, "LMPOP 2 " + a + " " + b + " LEFT",
 	} {
 		f.sends(words + "\r\n")
-		f.gets("-" + resp.TextCrossSlot + "\r\n")
+		f.gets("-" + locate.ErrCrossSlot + "\r\n")
 	}
 	f.sends("SINTER " + a + " " + a2 + "\r\n")
 	f.answers(0, "*0\r\n")
@@ -103,12 +103,12 @@ func TestOptionsFollowedByNULAreRecognised(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"SORT", a, "STORE\x00", b}, "-" + resp.TextCrossSlot},
+		{[]string{"SORT", a, "STORE\x00", b}, "-" + locate.ErrCrossSlot},
 		{[]string{"SORT", a, "store\x00x", "__ringmain:x"}, "-" + locate.ErrReserved},
 		{[]string{"GEORADIUS", a, "1", "1", "1", "km", "STORE\x00", "__ringmain:x"}, "-" + locate.ErrReserved},
 		{[]string{"SORT", a, "BY\x00", "w*"}, "-" + locate.ErrSortBy},
 		{[]string{"SORT", a, "BY", "nosort", "GET\x00", "w*"}, "-" + locate.ErrSortGet},
-		{[]string{"XREAD", "STREAMS\x00", a, b, "0", "0"}, "-" + resp.TextCrossSlot},
+		{[]string{"XREAD", "STREAMS\x00", a, b, "0", "0"}, "-" + locate.ErrCrossSlot},
 	} {
 		f.sends(string(resp.AppendCommand(nil, test.args...)))
 		if got := f.client.takeOutput(); !strings.HasPrefix(got, test.want) {

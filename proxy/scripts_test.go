@@ -308,7 +308,7 @@ func TestKeysOfScriptsMustBeOnOneServer(t *testing.T) {
 	sc, lone := newScriptScene(t, 3), newScriptScene(t, 1)
 	for _, name := range strings.Fields("EVAL EVALSHA EVAL_RO EVALSHA_RO FCALL FCALL_RO") {
 		sc.sends(request(name, "x", "2", sc.keyOf(0, "k"), sc.keyOf(1, "k"), sc.keyOf(0, "k")))
-		sc.gets("-" + resp.TextCrossSlot + "\r\n")
+		sc.gets("-" + locate.ErrCrossSlot + "\r\n")
 		sc.sends(request(name, "x", "1", "__ringmain:x"))
 		sc.gets("-" + locate.ErrReserved + "\r\n")
 		for _, count := range []string{"x", "9"} {

@@ -62,8 +62,11 @@ func (s *Session) sendWhole(p router.Place, cmd *command.Command, r *resp.Reques
 func (s *Session) sameServer(cmd *command.Command, r *resp.Request, size int) (done bool) {
 	var keys locate.Keys
 	s.Checker().Check(&keys, cmd, r.Args)
-	if done = s.sendTogether(&keys, cmd, r, size); done && keys.Mixed {
+	switch done = s.sendTogether(&keys, cmd, r, size); {
+	case done && keys.Mixed:
 		s.Checker().CountKeys(&keys, cmd, r.Args)
+	case done:
+		s.Checker().NoteAnchored(&keys, cmd, r.Args)
 	}
 	return done
 }

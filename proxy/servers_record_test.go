@@ -70,7 +70,7 @@ func TestFleetRecordsEveryKindOfWriteFirstOnTheSameConnection(t *testing.T) {
 		keys := strings.NewReplacer("@a", r.a, "@b", r.b, "@up", r.keyOf(1, "k"))
 		r.sends(keys.Replace(test.input) + "\r\n")
 		sent := slices.DeleteFunc(r.pending(), func(request string) bool {
-			return strings.HasPrefix(request, "SCRIPT LOAD") || strings.HasPrefix(request, "FUNCTION LIST")
+			return strings.HasPrefix(request, "SCRIPT LOAD")
 		})
 		if want := keys.Replace(test.first); sent[0] != want || len(sent) == 1 && test.first != test.input {
 			t.Errorf("%q: sent %q, want %q first", test.input, sent, want)

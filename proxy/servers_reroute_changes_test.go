@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/proxy/fanout"
+	"ringmain/proxy/locate"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/tracking"
 	"ringmain/proxy/users"
@@ -56,7 +57,7 @@ func TestTransactionIsRefusedIfItsKeysMoveApart(t *testing.T) {
 	r.sends("MULTI\r\nSET " + a + " 1\r\nSET " + b + " 1\r\n")
 	r.takesOut(0)
 	r.sends("GET " + a + "\r\nEXEC\r\n")
-	r.gets("+OK\r\n+QUEUED\r\n+QUEUED\r\n-" + multi.ErrCrossSlot + "\r\n-" + multi.ErrAbort + "\r\n")
+	r.gets("+OK\r\n+QUEUED\r\n+QUEUED\r\n-" + locate.ErrCrossSlot + "\r\n-" + multi.ErrAbort + "\r\n")
 	r.expectsNothing()
 	r.takesRecorded(0)
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ringmain/internal/ioloop"
+	"ringmain/proxy/locate"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
@@ -89,6 +90,8 @@ func (w *serverConn) handlesRequests() {
 			w.replies(fmt.Sprintf("$8\r\nrun_id:%c\r\n", 'a'+w.place.Server))
 		case strings.HasPrefix(request, "CLIENT KILL"):
 			w.replies(":1\r\n")
+		case request == "FUNCTION LIST WITHCODE":
+			w.replies("*0\r\n")
 		case words[0] == "SELECT":
 			n, _ := strconv.Atoi(words[1])
 			w.place.Database, w.place.Rerouted = int32(n), n == testRefuge
@@ -336,10 +339,10 @@ func TestRefugeAndHomeOnSameServerAreDifferentPlaces(t *testing.T) {
 	r.takesOut(0)
 	for _, request := range []string{"RENAME " + out + " " + up, "SINTER " + up + " " + out} {
 		r.sends(request + "\r\n")
-		r.gets("-" + resp.TextCrossSlot + "\r\n")
+		r.gets("-" + locate.ErrCrossSlot + "\r\n")
 	}
 	r.sends("MULTI\r\nSET " + out + " 1\r\nSET " + up + " 1\r\nEXEC\r\n")
-	r.gets("+OK\r\n+QUEUED\r\n-" + multi.ErrCrossSlot + "\r\n-" + multi.ErrAbort + "\r\n")
+	r.gets("+OK\r\n+QUEUED\r\n-" + locate.ErrCrossSlot + "\r\n-" + multi.ErrAbort + "\r\n")
 	r.expectsNothing()
 }
 

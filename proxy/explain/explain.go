@@ -115,7 +115,7 @@ func (x *explanation) explain() {
 	x.lines = append(x.lines, "") // to be replaced by the summary, which depends on the keys
 	keys := x.explainKeys()
 	if text := x.refusal(); text != "" {
-		x.lines[0] = "refused: " + strings.TrimSuffix(text, resp.SeeExplain)
+		x.lines[0] = "refused: " + strings.Replace(text, resp.SeeExplain, "", 1)
 		return
 	}
 	x.lines[0] = x.summary(keys)
@@ -130,17 +130,22 @@ func (x *explanation) refusal() string {
 	if x.reserved {
 		return locate.ErrReserved
 	}
-	if x.cmd.Policy != command.SameServer {
-		return ""
+	return x.checked().Text
+}
+
+// checked returns what the check of a command whose keys must share a server finds. For other commands, it finds nothing.
+func (x *explanation) checked() (keys locate.Keys) {
+	if x.cmd.Policy == command.SameServer {
+		x.s.Checker().Check(&keys, x.cmd, x.args)
 	}
-	var keys locate.Keys
-	x.s.Checker().Check(&keys, x.cmd, x.args)
-	return keys.Text
+	return keys
 }
 
 // summary returns the first line, which says where the command is executed. keys is the number of its keys.
 func (x *explanation) summary(keys int) string {
 	switch {
+	case keys == 0 && x.checked().Implied:
+		return fmt.Sprintf("executed by node %q, which has the keys that are not spread", x.s.Servers().Server(x.checked().Place.Server).Name())
 	case keys == 0:
 		return "executed by any of the servers, because the request has no keys, or they cannot be found"
 	case len(x.places) > 1:
@@ -191,6 +196,8 @@ func (x *explanation) explainKey(key []byte, p router.Place) {
 	}
 	hashed := ""
 	switch {
+	case e.Anchored:
+		hashed = ", which is not spread"
 	case len(e.HashedPart) == len(key):
 	case bytes.Contains(shown, e.HashedPart):
 		hashed = ", of which " + quoted(e.HashedPart) + " is hashed"

@@ -2,7 +2,6 @@
 package locate
 
 import (
-	"bytes"
 	"fmt"
 
 	"ringmain/internal/command"
@@ -31,7 +30,9 @@ func (f Finder) Place(key []byte) router.Place {
 type Keys struct {
 	// Found is false if the request has no keys, or is invalid. Any server returns the right error for an invalid request.
 	Found, Invalid bool
-	// If Mixed is set, Other is a key, or a pattern of SORT, that does not have the hash tag of First.
+	// Implied is set for a script that declares no keys, but may use anchored ones. First is then the empty key, which is anchored.
+	Implied bool
+	// If Mixed is set, Other is a key, or a pattern of SORT, that is not Together with First.
 	Mixed        bool
 	First, Other []byte
 	Place        router.Place // of First
@@ -53,12 +54,12 @@ func (f Finder) Find(keys *Keys, cmd *command.Command, args [][]byte) {
 			keys.Text = ErrReserved
 		case !keys.Found:
 			keys.Place, keys.First, keys.Found = p, key, true
-		case !keys.Mixed && (p != keys.Place || !f.SameTag(keys.First, key)):
+		case !keys.Mixed && (p != keys.Place || !f.Together(keys.First, key)):
 			keys.Mixed, keys.Other = true, key
 			fallthrough
 		default:
 			if p != keys.Place && keys.Text == "" {
-				keys.Text = resp.TextCrossSlot
+				keys.Text = f.CrossSlot(keys.Place, p)
 			}
 		}
 	}
@@ -67,10 +68,22 @@ func (f Finder) Find(keys *Keys, cmd *command.Command, args [][]byte) {
 	}
 }
 
-// SameTag reports whether two keys have the same hash tag.
-func (f Finder) SameTag(a, b []byte) bool {
-	return bytes.Equal(f.Snapshot.HashedPart(f.Scope, a), f.Snapshot.HashedPart(f.Scope, b))
+// Together reports whether two keys have the same hash tag, or are both anchored.
+func (f Finder) Together(a, b []byte) bool { return f.Snapshot.Together(f.Scope, a, b) }
+
+// ErrCrossSlot is the error for keys that their pool could keep together.
+const ErrCrossSlot = resp.TextCrossSlot + ". To keep these keys on one node, set the pool's spread to the prefixes of other keys only"
+
+// CrossSlot returns the error for keys at two places. The setting spread helps neither across pools nor in a Redis Cluster.
+func (f Finder) CrossSlot(a, b router.Place) string {
+	if a.HashSlot != 0 || f.Snapshot.Servers[a.Server].Pool != f.Snapshot.Servers[b.Server].Pool {
+		return resp.TextCrossSlot
+	}
+	return ErrCrossSlot
 }
+
+// IsApart reports whether the error in Text is from CrossSlot.
+func (keys *Keys) IsApart() bool { return keys.Text == ErrCrossSlot || keys.Text == resp.TextCrossSlot }
 
 // SentByKey reports whether a command is sent to the servers of its keys. All other commands have no keys, or have channels
 // instead, except for WATCH and the commands that Ringmain does not support.

@@ -79,7 +79,7 @@ func FindPattern(args [][]byte, wanted func(pattern []byte) bool) (option string
 
 // patternStaysAt reports whether the given place has all keys that match a BY or GET pattern of SORT. SORT replaces the
 // '*' in the pattern with each element of the list, and reads the keys with these names. So the pattern must have a
-// complete hash tag before the '*', or the pool must have only one server. Also, all these keys must belong to the same
+// complete hash tag before the '*', or only match anchored keys, or the pool must have only one server. Also, all these keys must belong to the same
 // pool. If the pattern has no '*', SORT reads no keys.
 func (f Finder) patternStaysAt(place router.Place, pattern []byte) bool {
 	prefix, _, hasStar := bytes.Cut(pattern, []byte("*"))
@@ -87,7 +87,7 @@ func (f Finder) patternStaysAt(place router.Place, pattern []byte) bool {
 		return true
 	}
 	places := f.Snapshot.AllPlaces(f.Scope)
-	together := places.Count == 1 || len(f.Snapshot.HashedPart(f.Scope, prefix)) < len(prefix)
+	together := places.Count == 1 || f.Snapshot.ExtensionsTogether(f.Scope, prefix)
 	return !mayMatchReserved(prefix) && !places.OtherPools && together && f.Place(prefix) == place
 }
 

@@ -9,9 +9,6 @@ import (
 	"ringmain/router"
 )
 
-// ErrCrossSlot is the error for keys that a transaction could use together with split_transactions.
-const ErrCrossSlot = resp.TextCrossSlot + ". If the transaction need not be atomic, set split_transactions: true in the pools of its keys"
-
 // argumentsPerKey returns 2 for MSET, 1 for other requests that can be divided by key, and otherwise 0.
 func argumentsPerKey(cmd *command.Command, args [][]byte) int {
 	switch {
@@ -29,14 +26,16 @@ func (tx *Transaction) checkDivisible(c scripts.Checker, keys *locate.Keys, cmd 
 		c.Check(keys, cmd, args)
 	} else {
 		c.Find(keys, cmd, args)
-		if keys.Mixed = false; keys.Text == resp.TextCrossSlot {
+		if keys.Mixed = false; keys.IsApart() {
 			keys.Text, tx.spread = "", true
 		}
 	}
 	if keys.Mixed {
 		c.CountKeys(keys, cmd, args)
+	} else if argumentsPerKey(cmd, args) == 0 {
+		c.NoteAnchored(keys, cmd, args)
 	}
-	tx.spread = tx.maySpread(c.Snapshot) || keys.Found && tx.crossSlot(keys.Place) != ""
+	tx.spread = tx.maySpread(c.Snapshot) || keys.Found && tx.isElsewhere(keys.Place)
 }
 
 // maySpread reports whether EXEC must divide the transaction to find out where its keys are.
@@ -80,13 +79,15 @@ func divide(s Client, tx *Transaction) *division {
 		var keys locate.Keys
 		var part int32
 		switch c.Find(&keys, q.Cmd, args); {
-		case keys.Text == resp.TextCrossSlot && argumentsPerKey(q.Cmd, args) > 0:
+		case keys.IsApart() && argumentsPerKey(q.Cmd, args) > 0:
 			d.addPieces(c, q.Cmd, args)
 			continue
 		case keys.Text != "" || keys.Found && c.OptionError(q.Cmd, args, keys.Place) != "":
 			return nil
 		case keys.Found:
 			part = d.partOf(c, keys.First)
+		case q.script != nil && q.script.anchored:
+			part = d.partOf(c, nil)
 		default:
 			part = d.partAt(s.AnyPlace())
 		}

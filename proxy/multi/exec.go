@@ -132,6 +132,9 @@ func sendTransaction(s Client, conn *backend.Conn, size int) {
 func recordWrites(s Client, tx *Transaction, conn *backend.Conn) {
 	set := s.Servers()
 	owner := func(key []byte) int32 { return set.Snapshot().Home(s.Scope(), key).Server }
+	if tx.anchored && tx.Unproven {
+		set.RecordUndeclared(owner(nil))
+	}
 	tx.EachServerCommand(func(cmd *command.Command, args [][]byte) {
 		if !cmd.MayWrite() {
 			return

@@ -6,7 +6,6 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/proxy/locate"
-	"ringmain/resp"
 	"ringmain/router"
 )
 
@@ -15,22 +14,18 @@ func (tx *Transaction) setPlace(p router.Place, snapshot *router.Snapshot) {
 	tx.Place, tx.Placed, tx.epoch = p, true, snapshot.Epoch
 }
 
-// All commands of a transaction must be for the same place. If the transaction is already at another place than p,
-// crossSlot returns the error for a command whose keys are at p. Otherwise, it returns "". If the connection with the
-// watched keys was lost, EXEC will execute nothing, so there is no error either.
-func (tx *Transaction) crossSlot(p router.Place) string {
-	if !tx.Placed || tx.WatchLost || tx.Place == p {
-		return ""
-	}
-	return tx.crossSlotText()
+// isElsewhere reports whether the transaction is already at another place than p, and so cannot have a command whose keys are there. If
+// the connection with the watched keys was lost, EXEC will execute nothing, so any place will do.
+func (tx *Transaction) isElsewhere(p router.Place) bool {
+	return tx.Placed && !tx.WatchLost && tx.Place != p
 }
 
-// crossSlotText returns the error for keys at several places. It names split_transactions if this setting would help.
-func (tx *Transaction) crossSlotText() string {
-	if tx.watches || !tx.InMulti {
-		return resp.TextCrossSlot
+// crossSlot returns the error for a command whose keys are at p if the transaction isElsewhere, and otherwise "".
+func (tx *Transaction) crossSlot(s Client, p router.Place) string {
+	if !tx.isElsewhere(p) {
+		return ""
 	}
-	return ErrCrossSlot
+	return s.Finder().CrossSlot(tx.Place, p)
 }
 
 // If keys may have moved since the transaction got its place, updatePlace determines the place again. It returns false
@@ -65,11 +60,14 @@ func (tx *Transaction) updateWatched(s Client, snapshot *router.Snapshot) {
 func (tx *Transaction) placeQueued(s Client, snapshot *router.Snapshot) bool {
 	tx.Placed = false
 	finder, together := s.Finder(), true
+	if tx.anchored {
+		tx.setPlace(finder.Place(nil), snapshot)
+	}
 	tx.EachServerCommand(func(cmd *command.Command, args [][]byte) {
 		var keys locate.Keys
 		switch finder.Find(&keys, cmd, args); {
 		case keys.Text == "" && !keys.Found:
-		case keys.Text != "" || finder.OptionError(cmd, args, keys.Place) != "" || tx.crossSlot(keys.Place) != "":
+		case keys.Text != "" || finder.OptionError(cmd, args, keys.Place) != "" || tx.isElsewhere(keys.Place):
 			together = false
 		default:
 			tx.setPlace(keys.Place, snapshot)

@@ -67,7 +67,7 @@ func queueWithKeys(s Client, cmd *command.Command, r *resp.Request) {
 		tx.setPlace(keys.Place, s.Servers().Snapshot())
 	}
 	if scripts.Runs(cmd.ID()) && !keys.Invalid {
-		queueScript(s, s.PlanScript(keys, cmd, r.Args), cmd, r)
+		queueScript(s, s.PlanScript(keys, cmd, r.Args), keys.Implied, cmd, r)
 	} else {
 		queueForServer(s, cmd, r)
 	}
@@ -79,22 +79,20 @@ func (tx *Transaction) checkWhole(s Client, c scripts.Checker, keys *locate.Keys
 	c.Check(keys, cmd, args)
 	tx.whole = tx.whole || keys.Found
 	switch {
-	case keys.Text == resp.TextCrossSlot && argumentsPerKey(cmd, args) > 0:
-		keys.Text = tx.crossSlotText()
 	case keys.Text != "" || !keys.Found:
 	case c.RefusesInTransaction(tx.Tags(), keys):
 		return false
 	case !tx.updatePlace(s):
-		keys.Text = tx.crossSlotText()
+		keys.Text = c.CrossSlot(keys.Place, keys.Place)
 	default:
-		keys.Text = tx.crossSlot(keys.Place)
+		keys.Text = tx.crossSlot(s, keys.Place)
 	}
 	c.AddToTransaction(tx.Tags(), keys, cmd, args)
 	return true
 }
 
-// queueScript adds a valid call of a script or function to the transaction.
-func queueScript(s Client, plan scripts.Plan, cmd *command.Command, r *resp.Request) {
+// queueScript adds a valid call of a script or function to the transaction. anchored is locate.Keys.Implied.
+func queueScript(s Client, plan scripts.Plan, anchored bool, cmd *command.Command, r *resp.Request) {
 	tx, sent := s.Transaction(), r
 	if plan.Failure != nil {
 		tx.Abort()
@@ -107,7 +105,7 @@ func queueScript(s Client, plan scripts.Plan, cmd *command.Command, r *resp.Requ
 	if !queueForServer(s, cmd, sent) {
 		return
 	}
-	tx.addScript(&scriptNeeds{[...]*scripts.Script{plan.Original, plan.Called}, plan.Unproven})
+	tx.addScript(&scriptNeeds{[...]*scripts.Script{plan.Original, plan.Called}, plan.Unproven, anchored})
 	if sent != r {
 		tx.Queued[len(tx.Queued)-1].Called = session.CopyArgs(r.Args[:2])
 	}

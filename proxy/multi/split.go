@@ -33,7 +33,7 @@ func execSpread(s Client, size int) (done bool) {
 		return execWhole(s, size)
 	case d.refused: // since a reload
 		End(s)
-		s.Fail(ErrCrossSlot)
+		s.Fail(resp.TextCrossSlot)
 	case !d.ready(s, tx):
 		return false
 	case s.FailIfDown(len(d.parts), d.place), tx.Writes && s.FailIfRefused(len(d.parts), d.place):

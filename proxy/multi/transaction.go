@@ -50,6 +50,7 @@ type Transaction struct {
 	Scripts     []*scripts.Script // the scripts that the server must have
 	// Unproven is set if it is in the scripts.Plan of a script.
 	Unproven bool
+	anchored bool // as in the scriptNeeds of any script
 	// Settings has the servers' settings, if a queued command such as CONFIG GET needs them.
 	Settings *local.Settings
 }
@@ -73,6 +74,7 @@ type Queued struct {
 type scriptNeeds struct {
 	scripts  [2]*scripts.Script // can be nil
 	unproven bool
+	anchored bool // it declares no keys, but must run where the anchored ones are
 }
 
 // addScript notes what the latest command needs. n may be nil.
@@ -82,6 +84,7 @@ func (tx *Transaction) addScript(n *scriptNeeds) {
 	}
 	tx.Queued[len(tx.Queued)-1].script = n
 	tx.Unproven = tx.Unproven || n.unproven
+	tx.anchored = tx.anchored || n.anchored
 	for _, script := range n.scripts {
 		if script != nil {
 			tx.Scripts = append(tx.Scripts, script)

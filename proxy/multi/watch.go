@@ -29,7 +29,7 @@ func watchKeys(s Client, cmd *command.Command, r *resp.Request, size int) (done 
 	s.Checker().Check(&keys, cmd, r.Args)
 	if keys.Text == "" && s.Transaction() != nil {
 		s.Transaction().updatePlace(s)
-		if keys.Text = s.Transaction().crossSlot(keys.Place); s.Checker().RefusesInTransaction(s.Transaction().Tags(), &keys) {
+		if keys.Text = s.Transaction().crossSlot(s, keys.Place); s.Checker().RefusesInTransaction(s.Transaction().Tags(), &keys) {
 			keys.Text = scripts.ErrMixedKeys
 		}
 	}

@@ -49,6 +49,7 @@ func (r *watchRequest) StaysIn(next *router.Snapshot) bool {
 func (tx *Transaction) keepsPlace(s Client, snapshot *router.Snapshot) bool {
 	finder := locate.Finder{Snapshot: snapshot, Scope: s.ListenerScope(), Database: s.Client().Database}
 	kept := !slices.ContainsFunc(tx.watched.keys, func(key []byte) bool { return finder.Place(key) != tx.Place })
+	kept = kept && (!tx.anchored || finder.Place(nil) == tx.Place)
 	tx.EachServerCommand(func(cmd *command.Command, args [][]byte) {
 		var keys locate.Keys
 		finder.Find(&keys, cmd, args)

@@ -27,6 +27,8 @@ type analysis struct {
 	anyName bool
 	// writes is set if one of the commands in names can change data.
 	writes bool
+	// searches is set if one of them concerns keys that it does not name, see search.go.
+	searches bool
 	// reflects is set if the script can reach redis.call without naming it, through _G or code that it compiles.
 	reflects bool
 	// fields says which fields of the table redis the script names. If anyName is set, it may use others.
@@ -443,6 +445,7 @@ func (w *walker) command(list []ast.Expr) {
 	}
 	w.names = append(w.names, string(args.texts[0]))
 	w.writes = w.writes || cmd.IsContainer() || cmd.MayWrite()
+	w.searches = w.searches || isSearch(cmd)
 	w.anyServer = w.anyServer && keyless(cmd) && runsAnywhere(cmd)
 	if cmd.IsContainer() && !keyless(cmd) {
 		cmd = command.Lookup(args.texts)

@@ -10,7 +10,8 @@ import (
 
 // A check is the Lua code with which a guard examines the arguments of one command. It sees the command's name in `name`
 // and its n arguments in the table `a`. If the script must not send the command, the check sets `bad` to the offending
-// key, or to an empty string. It can set `text` to a special error. stray(k) returns k unless the script may use it.
+// key, or to an empty string. It can set `text` to a special error.
+// guard_keys.go has stray and wide.
 
 // checks has a check for each command.
 type checks struct {
@@ -23,10 +24,13 @@ type checks struct {
 // checkFirstKey is the check of most commands. The guard has a shortcut for it.
 const checkFirstKey = "bad=bad or stray(a[1]) "
 
+// unlistedKeyCheck asks the server for the keys of a command.
+const unlistedKeyCheck = `local _,keys=pcall(P,'command','getkeys',name,...)
+	if type(keys)=='table' then for _,k in ipairs(keys) do bad=bad or stray(k) end end `
+
 // keyChecks is for scripts that declare keys, and keylessChecks for the others.
 var (
-	keyChecks = newChecks(keyCheck, `local _,keys=pcall(P,'command','getkeys',name,...)
-		if type(keys)=='table' then for _,k in ipairs(keys) do bad=bad or stray(k) end end `)
+	keyChecks     = newChecks(keyCheck, unlistedKeyCheck)
 	keylessChecks = newChecks(keylessCheck, refuseKeys)
 )
 
@@ -86,14 +90,14 @@ func specCheck(s command.KeySpec) string {
 	return fmt.Sprintf(each, fmt.Sprint(s.Begin), fmt.Sprint(s.Begin+s.Last), s.Step)
 }
 
-// checkSort checks the options of SORT. A pattern needs the hash tag before its '*', so that all its keys have this tag.
+// checkSort checks the options of SORT. The part of a pattern before its '*' must keep all its keys with the script's.
 const checkSort = `local i=2
 	while i<n and not bad do
 		local option,k=tostring(a[i]):upper(),tostring(a[i+1])
 		if option=='STORE' then bad=stray(a[i+1]) i=i+1
 		elseif option=='BY' or option=='GET' then
 			local star=k:find('*',1,true)
-			if star and (stray(k:sub(1,star-1)..'1') or stray(k:sub(1,star-1)..'2')) then
+			if star and wide(k:sub(1,star-1)) then
 				bad,text=k,option..'` + sortDenied + `'
 			end
 			i=i+1

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -21,31 +20,16 @@ import (
 type guardRule struct {
 	// Refuse makes a command with other keys fail. Otherwise, it is executed, and the reply has a report (see cutReport).
 	Refuse bool
-	// Keyless is for a call that declares no keys. It may use none, and the following fields are empty.
+	// Keyless is for a call that declares no keys. Unless Spread is set, it may use none, and the following fields are empty.
 	Keyless bool
 	// HashTag has the pool's characters around hash tags. A key must have the hash tag of KEYS[1].
 	HashTag string
 	// Routes is the result of the function Routes. A key must be in the pool of KEYS[1].
 	Routes string
-}
-
-// Routes returns the value of guardRule.Routes for the result of router.Snapshot.Borders.
-func Routes(borders map[string]bool) string {
-	if len(borders) == 0 {
-		return ""
-	}
-	var table strings.Builder
-	var lengths []int
-	for _, prefix := range slices.Sorted(maps.Keys(borders)) {
-		fmt.Fprintf(&table, "[%s]=%t,", quote(prefix), borders[prefix])
-		lengths = append(lengths, len(prefix))
-	}
-	slices.Sort(lengths)
-	code := "routes=routes or {" + table.String() + "} local inside "
-	for _, n := range slices.Backward(slices.Compact(lengths)) {
-		code += fmt.Sprintf("if inside==nil then inside=routes[k:sub(1,%d)] end ", n)
-	}
-	return code + "if not inside then return k end "
+	// Spread is the result of spreadCode if the script is anchored. It may then use all anchored keys, whatever their hash tags.
+	Spread string
+	// Several is set in a pool of several servers, see search.go. With OnlySearches, nothing else is checked.
+	Several, OnlySearches bool
 }
 
 // quote returns a Lua literal for any string.
@@ -67,15 +51,6 @@ func isAlphanumeric(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c|0x20 
 const (
 	luaBegin = `local R,type,used=redis,type local P,t,s=R.pcall,{} `
 
-	// luaStray has placeholders for guardRule.Routes, and for the expressions for the hash tags of `first` and `k`.
-	luaStray = `local first,tag,routes=KEYS[1]
-		local function stray(k)
-			if k==first then return end
-			if type(k)=='number' then k=('%%.17g'):format(k) elseif type(k)~='string' then return end
-			%s tag=tag or %s
-			if (%s)~=tag then return k end
-		end `
-
 	// luaCheck returns the error for a refused command. Its placeholders are the numbers of the checks by name, luaLookUp, the
 	// checks, and luaRefuse or luaReport. Arguments of a wrong type are left to the server, which refuses them.
 	luaCheck = `local checks={%s}
@@ -95,7 +70,9 @@ const (
 			c=at and tonumber(all:sub(at+1,at+2)) or %d
 			checks[name]=c
 		end`
-	luaRefuse = `return {err='ERR '..(text or 'Script attempted to access a non local key in a cluster node')}`
+	luaRefuse        = `return {err='ERR '..(text or 'Script attempted to access a non local key in a cluster node')}`
+	luaRefuseKeyless = `return {err='ERR '..(text or "the script calls '"..name:lower()..
+		"' on a key that is spread, but declares no keys: pass the name of each key in KEYS, so that Ringmain can find its server.")}`
 	luaReport = `used=used or (name..' '..bad:sub(1,64)):sub(1,100):gsub('[^ -~]','?')`
 
 	luaPcall = `function t.pcall(...) return check(...) or P(...) end `
@@ -170,32 +147,21 @@ func replacements(code string, used usedFields, all bool) string {
 	return parts.String()
 }
 
-// strayFunction returns the Lua function stray.
-func strayFunction(rule guardRule) string {
-	if rule.Keyless {
-		return ""
-	}
-	tagOf := func(key string) string { return key }
-	if rule.HashTag != "" {
-		var ends [2]string
-		for i := range ends {
-			if ends[i] = rule.HashTag[i : i+1]; !isAlphanumeric(rule.HashTag[i]) {
-				ends[i] = "%" + ends[i]
-			}
-		}
-		pattern := quote(fmt.Sprintf("^[^%[1]s]*%[1]s([^%[2]s]+)%[2]s", ends[0], ends[1]))
-		tagOf = func(key string) string { return key + ":match(" + pattern + ") or " + key }
-	}
-	return fmt.Sprintf(luaStray, rule.Routes, tagOf("first"), tagOf("k"))
-}
-
-// checkFunction returns the Lua function check.
+// checkFunction returns the Lua function check, and before it wide if a check needs that.
 func checkFunction(a *analysis, rule guardRule) string {
 	c, lookUp, verdict := keyChecks, "", luaReport
-	if rule.Keyless {
+	switch {
+	case rule.Keyless && rule.Spread == "":
 		c = keylessChecks
+	case rule.OnlySearches:
+		c = onlySearchChecks
+	case rule.Several:
+		c = searchingChecks
 	}
-	if rule.Refuse {
+	switch {
+	case rule.Refuse && rule.Keyless && rule.Spread != "":
+		verdict = luaRefuseKeyless
+	case rule.Refuse:
 		verdict = luaRefuse
 	}
 	if a.anyName {
@@ -213,7 +179,11 @@ func checkFunction(a *analysis, rule guardRule) string {
 			fmt.Fprintf(&code, "if c==%d then %send ", i, check)
 		}
 	}
-	return fmt.Sprintf(luaCheck, numbers.String(), lookUp, code.String(), verdict)
+	wide := ""
+	if strings.Contains(code.String(), "wide(") {
+		wide = wideFunction(rule)
+	}
+	return wide + fmt.Sprintf(luaCheck, numbers.String(), lookUp, code.String(), verdict)
 }
 
 // withoutTailCalls changes `return redis.call(…)` into `return true and redis.call(…)`, because Lua forgets the line of a

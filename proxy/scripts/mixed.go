@@ -38,6 +38,8 @@ type MixedList struct {
 	kinds [metric.MixedKinds]atomic.Pointer[map[MixedSource]*entry]
 	// Pairs has the keys of the latest uses.
 	Pairs Pairs
+	// Families has the beginnings of their keys, and of anchored keys that are used together.
+	Families Families
 	// Sites has the nodes of the latest scripts that may use strays.
 	Sites Sites
 }

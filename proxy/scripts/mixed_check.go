@@ -7,8 +7,8 @@ import (
 	"ringmain/proxy/locate"
 )
 
-// Keys are mixed if one command, transaction or script uses them together although their hash tags differ. A pool with
-// strict_keys refuses this. Other pools count it.
+// Keys are mixed if one command, transaction or script uses them together although their hash tags differ, and they are not
+// all anchored. A pool with strict_keys refuses this. Other pools count it.
 
 // Checker checks and counts the keys of one client. It is only valid while the client's current command is executed.
 type Checker struct {
@@ -19,7 +19,7 @@ type Checker struct {
 	Client  interface{ RemoteAddr() string }
 }
 
-// ErrMixedKeys is the error of a Redis Cluster, without the hint in resp.TextCrossSlot: the keys may share a server.
+// ErrMixedKeys is the error of a Redis Cluster, without the hints in locate.ErrCrossSlot: the keys may share a server.
 const ErrMixedKeys = "CROSSSLOT Keys in request don't hash to the same slot"
 
 // PoolName returns the name of a key's pool.
@@ -39,7 +39,10 @@ func (c Checker) ReachesStrictPool() bool {
 // Check is like locate.Finder.Find, but also sets the errors for strict_keys and for the options of a command. Afterwards,
 // keys.Mixed says whether the request must be counted.
 func (c Checker) Check(keys *locate.Keys, cmd *command.Command, args [][]byte) {
-	if c.Find(keys, cmd, args); !keys.Found || keys.Text == locate.ErrReserved {
+	if c.Find(keys, cmd, args); !keys.Found && !keys.Invalid && c.needsAnchor(cmd, args) {
+		*keys = locate.Keys{Found: true, Implied: true, First: []byte{}, Place: c.Place(nil)}
+	}
+	if !keys.Found || keys.Implied || keys.Text == locate.ErrReserved {
 		return
 	}
 	refusal := ErrMixedKeys
@@ -49,27 +52,50 @@ func (c Checker) Check(keys *locate.Keys, cmd *command.Command, args [][]byte) {
 		keys.Mixed, refusal = option != "", "ERR "+option+sortDenied
 	}
 	switch {
-	case keys.Mixed && (c.IsStrict(keys.First) || c.isProbe(keys, cmd, args)):
+	case keys.Mixed && c.IsStrict(keys.First), c.isProbe(keys, cmd, args):
 		keys.Mixed, keys.Text = false, refusal
 	case keys.Text == "":
 		keys.Text = c.OptionError(cmd, args, keys.Place)
 	}
 }
 
-// patternHasTag reports whether all keys that SORT forms from a pattern have the hash tag of key.
-func (c Checker) patternHasTag(pattern, key []byte) bool {
-	prefix, _, formsKeys := bytes.Cut(pattern, []byte("*"))
-	return !formsKeys || len(c.Snapshot.HashedPart(c.Scope, prefix)) < len(prefix) && c.SameTag(prefix, key)
+// needsAnchor reports whether a request without keys is a call of a script or function that may use the anchored keys of the default
+// pool. The empty key is one of these.
+func (c Checker) needsAnchor(cmd *command.Command, args [][]byte) bool {
+	if !Runs(cmd.ID()) || !c.Snapshot.IsAnchored(c.Scope, nil) {
+		return false
+	}
+	var script *Script
+	switch {
+	case ByText(cmd):
+		script = c.Counter.Scripts.Keep(args[1])
+	case ByDigest(cmd):
+		script = c.Counter.Scripts.FindText(args[1])
+	}
+	return script == nil || !script.proven(true)
 }
 
-// isProbe reports whether a request with mixed keys is a script on test1 and test2 in a pool of several servers. Redisson
+// patternHasTag reports whether all keys that SORT forms from a pattern are together with key.
+func (c Checker) patternHasTag(pattern, key []byte) bool {
+	prefix, _, formsKeys := bytes.Cut(pattern, []byte("*"))
+	return !formsKeys || c.Snapshot.ExtensionsTogether(c.Scope, prefix) && c.Together(prefix, key)
+}
+
+// isProbe reports whether a request is a script on test1 and test2 in a pool that spreads any keys over several servers. Redisson
 // asks in this way whether keys are spread. Unless it gets CROSSSLOT, it renews all its locks with a single script.
 func (c Checker) isProbe(keys *locate.Keys, cmd *command.Command, args [][]byte) bool {
-	return isRedissonProbe(keys, cmd, args) && c.Snapshot.PoolOf(c.Scope, keys.First).Servers > 1
+	if !isRedissonProbe(cmd, args) {
+		return false
+	}
+	spread, isSet := c.Snapshot.SpreadOf(c.Scope, keys.First)
+	return (!isSet || len(spread.Prefixes) > 0) && c.Snapshot.PoolOf(c.Scope, keys.First).Servers > 1
 }
 
 // isRedissonProbe is isProbe for a pool of any size.
-func isRedissonProbe(keys *locate.Keys, cmd *command.Command, args [][]byte) bool {
-	a, b := string(keys.First), string(keys.Other)
-	return (ByText(cmd) || ByDigest(cmd)) && string(args[2]) == "2" && (a == "test1" && b == "test2" || a == "test2" && b == "test1")
+func isRedissonProbe(cmd *command.Command, args [][]byte) bool {
+	if !ByText(cmd) && !ByDigest(cmd) || len(args) < 5 || string(args[2]) != "2" {
+		return false
+	}
+	a, b := args[3], args[4]
+	return string(a) == "test1" && string(b) == "test2" || string(a) == "test2" && string(b) == "test1"
 }

@@ -32,7 +32,7 @@ func (c Checker) CountKeys(keys *locate.Keys, cmd *command.Command, args [][]byt
 		kind, name = metric.MixedCommand, []byte(cmd.Name)
 	}
 	c.Count(c.PoolName(keys.First), kind, name, keys.Describe)
-	if keys.Text == "" && !isRedissonProbe(keys, cmd, args) {
+	if keys.Text == "" && !isRedissonProbe(cmd, args) {
 		c.pairKeys(keys.First, cmd, args, kind, name)
 	}
 }
@@ -47,7 +47,7 @@ func (c Checker) Count(pool string, kind metric.Mixed, name []byte, describe fun
 		return
 	}
 	if use := describe(); c.Counter.List.Add(MixedSource{Pool: pool, Kind: kind, Name: string(name)}, use) {
-		c.Counter.Log.Warn("keys that are used together may be on different servers: give them one hash tag, and declare them in scripts",
+		c.Counter.Log.Warn("keys that are used together may be on different servers: leave them out of the setting spread, or give them one hash tag and declare them in scripts",
 			"pool", pool, kind.String(), string(name), "use", use, "client", c.Client.RemoteAddr())
 	}
 }

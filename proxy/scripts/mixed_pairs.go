@@ -67,11 +67,13 @@ func (c Checker) pairKeys(first []byte, cmd *command.Command, args [][]byte, kin
 	pool, place := c.PoolName(first), c.Place(first)
 	positions := cmd.KeyPositions(args)
 	for i, ok := positions.Next(); ok; i, ok = positions.Next() {
-		if !c.SameTag(first, args[i]) && c.Place(args[i]) == place {
+		if !c.Together(first, args[i]) && c.Place(args[i]) == place {
 			c.Counter.List.Pairs.add(pool, first, args[i], kind, name)
 		}
 	}
+	c.noteFamilies(first, cmd, args, kind, name)
 	if c.hidesKeys(cmd, args) {
+		c.noteFamily(first, kind, name)
 		c.Counter.List.Pairs.add(pool, nil, nil, kind, name)
 	}
 }

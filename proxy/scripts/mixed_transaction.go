@@ -32,7 +32,7 @@ func (c Checker) SplitsAll(cmd *command.Command, args [][]byte) bool {
 
 // joinsOtherTag reports whether the keys of a request have another hash tag than those of the transaction.
 func (c Checker) joinsOtherTag(tx *Tags, keys *locate.Keys) bool {
-	return keys.Found && tx.FirstKey != nil && !c.SameTag(tx.FirstKey, keys.First)
+	return keys.Found && tx.FirstKey != nil && !c.Together(tx.FirstKey, keys.First)
 }
 
 // RefusesInTransaction reports whether strict_keys forbids the transaction to watch or use these keys, too.
@@ -62,6 +62,9 @@ func (c Checker) AddToTransaction(tx *Tags, keys *locate.Keys, cmd *command.Comm
 		tx.FirstKey = append([]byte{}, keys.First...)
 	}
 	tx.watches = tx.watches || cmd.Name == "watch"
+	if !tx.Mixed && keys.Found && keys.Text == "" && c.Snapshot.IsAnchored(c.Scope, tx.FirstKey) {
+		c.noteFamilies(tx.FirstKey, cmd, args, metric.MixedTransaction, []byte(cmd.Name))
+	}
 	if tx.Mixed && tx.FirstKey != nil && keys.Text == "" && (keys.Mixed || tx.watches || !c.Splits(tx.FirstKey)) {
 		c.pairKeys(tx.FirstKey, cmd, args, metric.MixedTransaction, []byte(cmd.Name))
 	}

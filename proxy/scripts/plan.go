@@ -59,10 +59,22 @@ type Planner struct {
 	known   *Known
 	loop    ioloop.Loop
 	servers *servers.Set
-	// routes has guardRule.Routes for each pool, as of the snapshot routesOf.
-	routes   map[string]string
-	routesOf *router.Snapshot
-	surveys  map[MixedSource]*libraries // when the library of a function is examined again, see survey
+	// code has the Lua code for each pool, as of the snapshot codeOf.
+	code    map[poolInScope]poolCode
+	codeOf  *router.Snapshot
+	surveys map[MixedSource]*libraries // when the library of a function is examined again, see survey
+}
+
+// poolInScope is a pool, and whether a client reaches it by routes.
+type poolInScope struct {
+	name     string
+	byRoutes bool
+}
+
+// poolCode has the values for guardRule.Routes and guardRule.Spread. isWhole is set if no key of the client can be on another server.
+type poolCode struct {
+	routes, spread string
+	isWhole        bool
 }
 
 // NewPlanner returns the Planner of a loop with these scripts and servers.
@@ -79,19 +91,32 @@ func (g *Planner) ruleFor(s Session, keys *locate.Keys) (pool string, rule guard
 		return places.Pool, guardRule{Keyless: true, Refuse: places.Count > 1 || c.Strict[places.Pool]}
 	}
 	p := snapshot.PoolOf(c.Scope, keys.First)
-	rule = guardRule{HashTag: p.HashTag, Refuse: c.Strict[p.Name]}
-	if c.Scope != router.ByRoutes {
-		return p.Name, rule
+	code := g.codeFor(c, p.Name, keys.First)
+	rule = guardRule{HashTag: p.HashTag, Routes: code.routes, Refuse: c.Strict[p.Name], Several: p.Servers > 1}
+	if snapshot.IsAnchored(c.Scope, keys.First) {
+		rule.Spread = code.spread
 	}
-	if g.routesOf != snapshot {
-		g.routes, g.routesOf = map[string]string{}, snapshot
-	}
-	var known bool
-	if rule.Routes, known = g.routes[p.Name]; !known {
-		rule.Routes = Routes(snapshot.Borders(c.Scope, keys.First))
-		g.routes[p.Name] = rule.Routes
+	if keys.Implied {
+		rule.Keyless, rule.Refuse = true, rule.Refuse || rule.Several && !code.isWhole
 	}
 	return p.Name, rule
+}
+
+// codeFor returns the poolCode for the pool of a key.
+func (g *Planner) codeFor(c Checker, pool string, key []byte) poolCode {
+	if g.codeOf != c.Snapshot {
+		g.code, g.codeOf = map[poolInScope]poolCode{}, c.Snapshot
+	}
+	at := poolInScope{pool, c.Scope == router.ByRoutes}
+	code, known := g.code[at]
+	if !known {
+		code.routes = Routes(c.Snapshot.Borders(c.Scope, key))
+		if spread, isSet := c.Snapshot.SpreadOf(c.Scope, key); isSet {
+			code.spread, code.isWhole = spreadCode(spread.Prefixes), len(spread.Prefixes) == 0 && code.routes == ""
+		}
+		g.code[at] = code
+	}
+	return code
 }
 
 // Script fills plan, which must be zero, for a valid call of a script. When the call has been sent, queued or answered,
@@ -105,17 +130,24 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 	} else {
 		script = g.known.Keep(args[1])
 	}
-	if script != nil && script.proven(!keys.Found) {
+	isProven := script != nil && script.proven(!keys.Found)
+	if isProven && !script.analysed().searches {
 		return
 	}
-	plan.Unproven = keys.Found && cmd.MayWrite() && (script == nil || script.MayWrite())
-	if keys.Mixed { // counted anyway
-		s.Checker().watchUnguarded(plan, script, keys)
-		return
-	}
+	plan.Unproven = !isProven && keys.Found && cmd.MayWrite() && (script == nil || script.MayWrite())
+	c := s.Checker()
 	pool, rule := g.ruleFor(s, keys)
 	plan.pool = pool
+	if keys.Mixed && !isProven { // counted anyway
+		c.watchUnguarded(plan, script, keys)
+	}
+	if rule.Spread != "" && script != nil {
+		c.noteFamily(keys.First, metric.MixedScript, script.Digest[:])
+	}
+	rule.OnlySearches = keys.Mixed || isProven
 	switch {
+	case rule.OnlySearches && !(rule.Several && script != nil && script.maySearch()):
+	case rule.Spread != "" && g.codeFor(c, pool, keys.First).isWhole:
 	case script != nil:
 		g.guard(s, plan, script, rule, cmd, keys)
 	case !byDigest:
@@ -147,6 +179,7 @@ func (g *Planner) guard(s Session, plan *Plan, script *Script, rule guardRule, c
 		sites.add(site)
 	}
 	guarded, pool := g.known.Guarded(script, rule), plan.pool
+	first := string(familyPrefix(c.Snapshot.HashedPart(c.Scope, keys.First)))
 	plan.Name, plan.Argument = cmd.Name, guarded.Body
 	if plan.Called != nil {
 		plan.Called, plan.Argument = guarded, string(guarded.Digest[:])
@@ -160,6 +193,9 @@ func (g *Planner) guard(s Session, plan *Plan, script *Script, rule guardRule, c
 		if use != nil {
 			sites.add(site)
 			s.Checker().Counter.List.Pairs.add(pool, nil, nil, metric.MixedScript, script.Digest[:])
+			_, stray, _ := bytes.Cut(use, []byte(" "))
+			s.Checker().Counter.List.Families.add(pool, []byte(first), rule.Spread != "", metric.MixedScript, script.Digest[:])
+			s.Checker().noteFamily(stray, metric.MixedScript, script.Digest[:])
 			s.Checker().Count(pool, metric.MixedScript, script.Digest[:], func() string {
 				return fmt.Sprintf("calls %q; the script begins with %.64q", use, script.Body)
 			})

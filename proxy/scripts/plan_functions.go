@@ -14,7 +14,8 @@ import (
 
 // Ringmain cannot add a guard to a function on a server. Where a guard would refuse keys, Ringmain asks the server for its
 // libraries before each FCALL, because any other client can replace them. Unless the library provably keeps the rule,
-// Ringmain calls it as a guarded script. Elsewhere, functions run unchanged.
+// Ringmain calls it as a guarded script. It does the same in a pool of several servers if the library searches for keys. Elsewhere,
+// functions run unchanged.
 
 var requestLibraries = resp.AppendCommand(nil, "FUNCTION", "LIST", "WITHCODE")
 
@@ -34,6 +35,8 @@ type libraries struct {
 	// In a survey, sites has those of the calls before the result, and unproven is set if the library may use undeclared keys.
 	sites    []Site
 	unproven bool
+	// maySearch is set unless the latest survey that has ended has ruled this out.
+	maySearch bool
 }
 
 // Reply implements backend.Receiver.
@@ -100,8 +103,9 @@ func (g *Planner) LibrariesReady(s Session, call *Call, unchecked *MixedList, cm
 		keys.Place = s.AnyPlace()
 	}
 	if pool, rule := g.ruleFor(s, &keys); !rule.Refuse {
-		g.survey(s, unchecked, &keys, pool, args[1])
-		return true
+		if maySearch := g.survey(s, unchecked, &keys, pool, args[1]); !maySearch || !rule.Several {
+			return true
+		}
 	}
 	if !s.Admits(keys.Place, len(requestLibraries)) {
 		return false
@@ -122,7 +126,12 @@ func (g *Planner) LibrariesReady(s Session, call *Call, unchecked *MixedList, cm
 // Function is Script for an FCALL. If a server would refuse the FCALL, the plan has the same error.
 func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, cmd *command.Command) {
 	l := call.libraries
-	if l == nil {
+	_, rule := g.ruleFor(s, keys)
+	if rule.Spread != "" {
+		s.Checker().noteFamily(keys.First, metric.MixedFunction, []byte(cmd.Name))
+	}
+	searches := l != nil && l.failure == nil && rule.Several && g.known.Library(&l.function).analysed().searches
+	if l == nil || !rule.Refuse && !searches {
 		plan.Unproven = keys.Found && cmd.MayWrite()
 		return
 	}
@@ -130,11 +139,11 @@ func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, 
 	switch {
 	case l.failure != nil:
 		plan.Failure = l.failure
-	case readOnly && !f.ReadOnly(), g.known.Library(f).proven(!keys.Found): // the server refuses the former
+	case readOnly && !f.ReadOnly(), g.known.Library(f).proven(!keys.Found) && !searches: // the server refuses the former
 	default:
-		_, rule := g.ruleFor(s, keys)
+		rule.OnlySearches, rule.Refuse = !rule.Refuse, true
 		guarded, name := g.known.guardedFunction(f, rule), bytes.Clone(f.Name)
-		plan.Unproven = !rule.Keyless && !f.ReadOnly() && g.known.Library(f).MayWrite()
+		plan.Unproven = keys.Found && !f.ReadOnly() && g.known.Library(f).MayWrite()
 		if plan.Name, plan.Argument = "EVAL", guarded.Body; readOnly {
 			plan.Name = "EVAL_RO"
 		}
@@ -149,31 +158,32 @@ const (
 )
 
 // survey examines the library of a function that runs without a guard, and warns if it may use undeclared keys.
-// No client waits for this.
-func (g *Planner) survey(s Session, unchecked *MixedList, keys *locate.Keys, pool string, name []byte) {
+// No client waits for this. The result is libraries.maySearch.
+func (g *Planner) survey(s Session, unchecked *MixedList, keys *locate.Keys, pool string, name []byte) (maySearch bool) {
 	loop, c, keyless := g.loop, s.Checker(), !keys.Found
 	sites, site := &c.Counter.List.Sites, c.siteOf(keys)
 	source := MixedSource{Pool: pool, Kind: metric.MixedFunction, Name: string(loggedName(name))}
-	switch l := g.surveys[source]; {
+	l := g.surveys[source]
+	switch {
 	case l == nil && len(g.surveys) >= MaxSources:
 		sites.add(site)
-		return
+		return true
 	case l == nil:
 	case !l.ended:
 		if !slices.Contains(l.sites, site) {
 			l.sites = append(l.sites, site)
 		}
-		return
+		return l.maySearch
 	case loop.Elapsed() < l.expires:
 		if l.unproven {
 			sites.add(site)
 		}
-		return
+		return l.maySearch
 	}
 	if g.surveys == nil {
 		g.surveys = map[MixedSource]*libraries{}
 	}
-	l := &libraries{name: bytes.Clone(name[:min(len(name), 1<<10)]), sites: []Site{site}}
+	l = &libraries{name: bytes.Clone(name[:min(len(name), 1<<10)]), sites: []Site{site}, maySearch: l == nil || l.maySearch}
 	g.surveys[source] = l
 	log := c.Counter.Log
 	l.then = func() {
@@ -191,7 +201,11 @@ func (g *Planner) survey(s Session, unchecked *MixedList, keys *locate.Keys, poo
 		if l.unproven && unchecked.Add(source, whyFunction) {
 			log.Warn("a function may use keys that it does not declare: set strict_keys to check them", "pool", pool, "function", source.Name)
 		}
+		if l.failure == nil || l.unproven { // otherwise, the library may be about to be loaded
+			l.maySearch = l.failure == nil && g.known.Library(&l.function).analysed().searches
+		}
 		l.function, l.failure = Function{}, nil
 	}
 	g.servers.Server(keys.Place.Server).Control().Send(l, 0, requestLibraries, false, true)
+	return l.maySearch
 }

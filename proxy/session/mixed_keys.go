@@ -21,5 +21,10 @@ func (p *Peers) MixedKeys() (found, unchecked []scripts.Finding) {
 // TakePairs returns the mixed keys that requests have used together since the previous call. Any goroutine may call it.
 func (p *Peers) TakePairs() map[scripts.Pair]scripts.MixedSource { return p.mixedKeys.Pairs.Take() }
 
+// TakeFamilies returns the families of the keys that requests have used together since the previous call.
+func (p *Peers) TakeFamilies() map[scripts.Family]scripts.MixedSource {
+	return p.mixedKeys.Families.Take()
+}
+
 // TakeSites returns the nodes on which scripts may have used strays since the previous call.
 func (p *Peers) TakeSites() map[scripts.Site]bool { return p.mixedKeys.Sites.Take() }

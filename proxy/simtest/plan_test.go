@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ringmain/proxy/locate"
 	"ringmain/proxy/multi"
 	"ringmain/resp"
 )
@@ -517,7 +518,7 @@ func (c *planner) refusal(keys []string, oneServer bool, args []string) string {
 // crossSlot returns the error for keys on several servers. divisible is set if a transaction could be split for them.
 func (c *planner) crossSlot(divisible bool) string {
 	if divisible && c.multi && !c.watched {
-		return "-" + multi.ErrCrossSlot + "\r\n"
+		return "-" + locate.ErrCrossSlot + "\r\n"
 	}
 	return crossSlot
 }
