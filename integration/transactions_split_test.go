@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
+	"ringmain/proxy/locate"
 	"ringmain/proxy/multi"
 	"ringmain/resp"
 )
@@ -100,16 +101,16 @@ func TestSplitTransactionsAreRefusedAfterWatchAndInPoolsWithoutTheSetting(t *tes
 		}
 		expect(t, "the keys", w.do(strings.Fields("EXISTS other:a "+keys)...), ":0\r\n")
 	}
-	refused(multi.ErrCrossSlot, forEachKey("INCR @")...)
-	refused(multi.ErrCrossSlot, "INCR k0", "DEL "+keys)
+	refused(locate.ErrCrossSlot, forEachKey("INCR @")...)
+	refused(locate.ErrCrossSlot, "INCR k0", "DEL "+keys)
 	refused(resp.TextCrossSlot, "INCR k0", "SUNION "+keys)
 
 	r.text = keysConfig(list, "split_transactions: true") + other
 	r.apply(false)
 	refused(resp.TextCrossSlot, "INCR k0", "SUNION "+keys)
-	refused(multi.ErrCrossSlot, "INCR k0", "INCR other:a")
-	refused(multi.ErrCrossSlot, "INCR other:a", "INCR k0")
-	refused(multi.ErrCrossSlot, "MSET k0 1 other:a 1")
+	refused(locate.ErrCrossSlot, "INCR k0", "INCR other:a")
+	refused(locate.ErrCrossSlot, "INCR other:a", "INCR k0")
+	refused(locate.ErrCrossSlot, "MSET k0 1 other:a 1")
 	w.do("WATCH", "k0")
 	refused(resp.TextCrossSlot, forEachKey("INCR @")...)
 	w.do("WATCH", "k0")

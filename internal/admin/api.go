@@ -260,28 +260,35 @@ func onlyParameter(query string, allowed []string) (set bool, err error) {
 // authorized reports whether the request r has the correct token or, if none is configured, comes from an admitted caller on the
 // socket. If not, authorized sends an error.
 func (a *Admin) authorized(w http.ResponseWriter, r *http.Request) bool {
+	status, err := a.authorize(r)
+	if status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", "Bearer")
+	}
+	if err != nil {
+		refuse(w, status, err)
+	}
+	return err == nil
+}
+
+// authorize returns the error that authorized would send, with its status, or nil.
+func (a *Admin) authorize(r *http.Request) (status int, _ error) {
 	wanted := a.token.Load()
 	if wanted == nil {
 		c, onSocket := r.Context().Value(callerKey{}).(caller)
 		if !onSocket {
 			c.refusal = errors.New("over HTTP, a token is required, but none is configured: set admin.token_file or admin.token_env, then run ringmain reload. If Ringmain runs without a file, ringmain config prints one")
 		}
-		if c.refusal != nil {
-			refuse(w, http.StatusForbidden, c.refusal)
-		}
-		return c.refusal == nil
+		return http.StatusForbidden, c.refusal
 	}
 	given := r.Header.Values("Authorization")
 	if len(given) == 1 {
 		scheme, token, _ := strings.Cut(given[0], " ")
 		digest := sha256.Sum256([]byte(token))
 		if strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(digest[:], wanted[:]) == 1 {
-			return true
+			return http.StatusOK, nil
 		}
 	}
-	w.Header().Set("WWW-Authenticate", "Bearer")
-	refuse(w, http.StatusUnauthorized, errors.New("a token is required, as Authorization: Bearer TOKEN: see admin.token_file and admin.token_env"))
-	return false
+	return http.StatusUnauthorized, errors.New("a token is required, as Authorization: Bearer TOKEN: see admin.token_file and admin.token_env")
 }
 
 // statusOf returns the HTTP status for p.

@@ -31,5 +31,10 @@ func (a *Admin) preview(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusConflict, err)
 		return
 	}
+	if p, ok := made.(interface{ HidePrefixes() }); ok && !a.activityIsPublic() {
+		if _, err := a.authorize(r); err != nil {
+			p.HidePrefixes()
+		}
+	}
 	reply(w, http.StatusOK, made)
 }

@@ -42,7 +42,8 @@ func (w *counterWatch) observe(r *reading) {
 
 // checkFormat reports a pool with replicas that could have a later format, and the nodes that do not get its benefit.
 func (d *poolFindings) checkFormat() {
-	if d.Format == state.ReplicasFormat && slices.ContainsFunc(d.Servers, hasReplicas) {
+	isEarlier := d.Format == state.ReplicasFormat || d.Format == state.SpreadFormat && d.AllowedFormat == state.ReplicasFormat
+	if isEarlier && slices.ContainsFunc(d.Servers, hasReplicas) {
 		d.add(levelNotice, "earlier_format", "Pool "+d.Name+" has format 2, which needs an operator more often than format 3.",
 			"In format 3, "+api.FormatGains+". First upgrade all proxies to "+state.CountingRelease+" or later, including followers. Then run "+
 				d.command("format %s 3", d.Name)+".")

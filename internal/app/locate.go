@@ -45,7 +45,7 @@ func placesOf(s *router.Snapshot, scopes []router.Scope, key []byte) []api.KeyPl
 			continue
 		}
 		seen[pool] = true
-		p := api.KeyPlace{Pool: pool, Hashed: string(s.HashedPart(scope, key))}
+		p := api.KeyPlace{Pool: pool, Hashed: string(s.HashedPart(scope, key)), Anchored: s.IsAnchored(scope, key)}
 		if !s.IsCluster(home) || len(s.Explain(scope, key).Choices) > 0 {
 			p.Node = s.Servers[home].Name
 		}

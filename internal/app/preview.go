@@ -16,7 +16,8 @@ func (a *App) Preview() (any, error) {
 	}
 	forecasts := a.pools.Forecasts(a.reloading.checking, next)
 	a.pools.ForeseePauses(a.reloading.checking, next, forecasts)
-	p, err := preview.CompareRunning(a.pools.Served(), next, a.pools.FleetLists(next), forecasts)
+	known := preview.Running{Fleets: a.pools.FleetLists(next), Forecasts: forecasts, Contents: a.pools.Contents(a.reloading.checking, next)}
+	p, err := preview.CompareRunning(a.pools.Served(), next, known)
 	if err != nil {
 		return nil, err
 	}

@@ -197,7 +197,11 @@ type explanation struct {
 	Hash      string  `json:"hash"`
 	HashHex   string  `json:"hash_hex"`
 	// HashDecimal is a string, because some JSON parsers cannot read 64-bit numbers.
-	HashDecimal  string `json:"hash_decimal"`
+	HashDecimal string `json:"hash_decimal"`
+	// Anchored is set if the pool does not spread the key, so that its hash does not matter. Guessed is set if the pool is managed, and
+	// may then have kept such keys on another node than Server.
+	Anchored     bool   `json:"anchored,omitempty"`
+	Guessed      bool   `json:"guessed,omitempty"`
 	Distribution string `json:"distribution"`
 	// HashSlot is the key's hash slot if the pool is a Redis Cluster.
 	HashSlot *int   `json:"hash_slot,omitempty"`
@@ -221,6 +225,8 @@ func explanationOf(cfg *config.Config, snapshot *router.Snapshot, scope router.S
 		Hash: e.HashName, HashHex: fmt.Sprintf("0x%x", e.Hash), HashDecimal: strconv.FormatUint(e.Hash, 10),
 		Distribution: e.Distribution, Database: cfg.Pools[e.Pool].Database, Next: []server{},
 	}
+	pool := cfg.Pools[e.Pool]
+	out.Anchored, out.Guessed = e.Anchored, e.Anchored && pool.IsManaged() && len(pool.Nodes) > 1
 	if scope == router.ByRoutes && len(cfg.Routes) > 0 {
 		out.Route = &e.Route
 	}
@@ -258,13 +264,7 @@ func (e *explanation) print(w io.Writer) error {
 		fmt.Fprintf(t, "plain\tby %s, which has mode: owner\n", e.Plain)
 	}
 	fmt.Fprintf(t, "pool\t%s%s\n", e.Pool, e.selectedBy())
-	fmt.Fprintf(t, "hashed\t\"%s\"\n", e.Hashed)
-	fmt.Fprintf(t, "hash\t%s\t%s\t%s\n", e.Hash, e.HashHex, e.HashDecimal)
-	if e.HashSlot != nil {
-		fmt.Fprintf(t, "hash slot\t%d\n", *e.HashSlot)
-	} else {
-		fmt.Fprintf(t, "distribution\t%s\n", e.Distribution)
-	}
+	e.printHashing(t)
 	fmt.Fprintf(t, "server\t%v\tdatabase %d\n", e.Server, e.Database)
 	if e.Reads != "" {
 		fmt.Fprintf(t, "replicas\t%s\treads: %s\n", strings.Join(e.Replicas, ", "), e.Reads)
@@ -281,6 +281,24 @@ func (e *explanation) print(w io.Writer) error {
 		fmt.Fprintf(t, "%s\t%v\n", label, next)
 	}
 	return t.Flush()
+}
+
+// printHashing writes the rows about the key's hash.
+func (e *explanation) printHashing(t io.Writer) {
+	if e.Anchored {
+		fmt.Fprintf(t, "spread\tno: \"%s\" begins with none of the prefixes\n", e.Hashed)
+		if e.Guessed {
+			fmt.Fprintln(t, "\tA managed pool may have kept such keys on another node than the first: see ringmain status.")
+		}
+		return
+	}
+	fmt.Fprintf(t, "hashed\t\"%s\"\n", e.Hashed)
+	fmt.Fprintf(t, "hash\t%s\t%s\t%s\n", e.Hash, e.HashHex, e.HashDecimal)
+	if e.HashSlot != nil {
+		fmt.Fprintf(t, "hash slot\t%d\n", *e.HashSlot)
+	} else {
+		fmt.Fprintf(t, "distribution\t%s\n", e.Distribution)
+	}
 }
 
 // selectedBy returns a text that says how the pool was selected. In the output, this text comes after the name of

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/state"
 )
 
 var formatCommand = Command{
@@ -84,6 +85,9 @@ func (o *operator) format(ctx context.Context, args []string, force bool) (strin
 	if err := o.ask(ctx, http.MethodPost, path, nil); err != nil {
 		return "", err
 	}
+	if i := indexOf(pool); to == "2" && i >= 0 && known.Pools[i].Spread != nil {
+		return fmt.Sprintf("Pool %s uses format 2 for replicas. Proxies of 0.4.0 can serve it once you have removed spread.", printable(pool)), nil
+	}
 	if to == "2" {
 		return fmt.Sprintf("Pool %s uses format 2 for replicas, so proxies of 0.4.0 can serve it.", printable(pool)), nil
 	}
@@ -99,6 +103,12 @@ func describeFormat(p api.PoolState) string {
 		return fmt.Sprintf("Pool %s is not managed, so it has no format.", name)
 	case p.Format == 0:
 		return fmt.Sprintf("Pool %s states no format: it is not in use yet, or the running Ringmain is of an earlier release.", name)
+	case p.Format == state.SpreadFormat:
+		text = fmt.Sprintf("Pool %s has format %d, because of its setting spread. To go back to 0.4.0, first remove that.", name, p.Format)
+		if p.AllowedFormat == 0 {
+			return text
+		}
+		return text + fmt.Sprintf("\nReplicas work as in format %d.", p.AllowedFormat)
 	case p.AllowedFormat == 0:
 		return text + " Only pools with replicas have another one."
 	case p.Format == 1:

@@ -94,6 +94,26 @@ func printKeyUses(out *textWriter, p *preview.Preview) {
 	}
 	out.list("Uses of keys with different hash tags since the start, which strict_keys refuses and more servers can break", "", found)
 	out.list("Not checked for such uses", "", unchecked)
+	printPrefixes(out, p)
+}
+
+// printPrefixes writes the candidates for the setting spread.
+func printPrefixes(out *textWriter, p *preview.Preview) {
+	var lines []string
+	for _, found := range p.Prefixes {
+		line := fmt.Sprintf("%8s  pool %s: %q is spread", preview.Percent(found.Share), found.Pool, found.Prefix)
+		if !found.Spread {
+			line = strings.TrimSuffix(line, "is spread") + "is not spread"
+		}
+		if found.UsedTogetherBy != "" {
+			line += ", and used together with other keys by " + found.UsedTogetherBy
+		}
+		lines = append(lines, line)
+	}
+	out.list("The largest prefixes in a sample of the keys. The setting spread should only name those that are not used together", "", lines)
+	if p.PrefixesHidden {
+		out.section("To see the largest prefixes of the keys, run this command as you would run ringmain reload.")
+	}
 }
 
 // changeLines returns a line for each change. If many elements of a list were added or removed, there is a single line

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/preview"
 	"ringmain/internal/config"
 )
 
@@ -25,6 +27,9 @@ func (v verdict) describe() string {
 	}
 	for _, p := range v.Pools {
 		printTable(&b, fmt.Sprintf("Pool %s (%s)", p.Name, p.Setup), v.serverRows(p))
+		if p.Spread != nil {
+			fmt.Fprintf(&b, "  %s\n", printable(describeSpread(p.Spread)))
+		}
 		if p.Fleet != nil {
 			printTable(&b, "Fleet of pool "+p.Name, memberRows(p.Fleet))
 		} else if p.View != nil && p.View.Coordinator != "" {
@@ -39,6 +44,18 @@ func (v verdict) describe() string {
 		printTable(&b, fmt.Sprintf("Quorum %s (%d must agree)", q.Name, q.Majority), rows)
 	}
 	return b.String()
+}
+
+// describeSpread says where the keys are that a pool does not spread.
+func describeSpread(s *api.Spread) string {
+	if len(s.Prefixes) == 0 {
+		return "All keys stay together on node " + s.Anchor + "."
+	}
+	var quoted []string
+	for _, prefix := range s.Prefixes {
+		quoted = append(quoted, strconv.Quote(prefix))
+	}
+	return "Keys with " + preview.Enumerate(quoted, "or") + " are spread. All others stay together on node " + s.Anchor + "."
 }
 
 // serverRows returns a heading, and a row for each server of a pool. Only pools with replicas have the column ROLE.

@@ -270,12 +270,13 @@ func cause(c api.Cost) string { return strings.TrimPrefix(unconfirmed(c), "pool 
 // stepsBetween returns the owners in the layouts through which a fleet goes to another one.
 func stepsBetween(r rerouting.Rerouter, to state.Layout) (owners []cost.Owner) {
 	l := r.Layout()
-	l = state.Layout{Hashing: to.Hashing, Servers: l.WithKeys()}
+	l = state.Layout{Hashing: to.Hashing, Servers: l.WithKeys()}.WithAnchorOf(l)
 	for _, step := range state.Steps(l.Servers, to.Servers) {
-		var err error
-		if l.Servers, _, _, err = step.Apply(l.Servers); err != nil {
+		servers, _, _, err := step.Apply(l.Servers)
+		if err != nil {
 			break
 		}
+		l = state.Layout{Hashing: l.Hashing, Servers: servers}.WithAnchorOf(l)
 		if owner, err := l.Owner(); err == nil {
 			owners = append(owners, owner)
 		}

@@ -32,7 +32,7 @@ var ownKeys = []string{state.MarkerKey, state.NoticeKey, state.CounterKey, state
 // sideIn returns the servers of a layout. They have not been asked yet.
 func sideIn(l *layout.Layout, cfg *config.Pool) cost.Side {
 	placed := l.Snapshot()
-	side := cost.Side{Database: cfg.Database, HashTag: cfg.HashTag}
+	side := cost.Side{Database: cfg.Database, HashTag: cfg.HashTag, Spread: cfg.Spread, IsCluster: cfg.ByCluster()}
 	side.Owner = func(key []byte) int { return int(placed.Home(l.Scope, key).Server) - l.First }
 	for _, s := range l.Slots[:l.Primaries] {
 		side.Servers = append(side.Servers, cost.Server{Name: s.Name, Address: s.Address, Keys: cost.Unknown})
@@ -46,7 +46,7 @@ func managedSide(l state.Layout) cost.Side {
 	if err != nil {
 		return cost.Side{}
 	}
-	side := cost.Side{Owner: owner, HashTag: l.HashTag}
+	side := cost.Side{Owner: owner, HashTag: l.HashTag, Spread: l.Spread.Prefixes()}
 	for _, s := range l.Servers {
 		side.Servers = append(side.Servers, cost.Server{Name: s.Name, Address: s.Address, Keys: cost.Unknown})
 	}
@@ -117,7 +117,8 @@ func (p *pool) askAbout(ctx context.Context, change *cost.Change, after *direct.
 	if q.Settings || p.embedded != nil {
 		cost.Ask(ctx, after, change.After.Servers, cost.Questions{OwnKeys: q.OwnKeys, Settings: q.Settings})
 	}
-	change.Together, _ = p.usedTogether(ctx) // Permit asks again before a key moves
+	change.Sample = p.sampleFor(ctx, change.After.Spread)
+	_ = p.addUses(ctx, change) // Permit asks again before a key moves
 }
 
 // outsiders returns the value of cost.Questions.IsOutsider for a change to the configuration next.
@@ -154,6 +155,9 @@ func (p *pool) knownScripts(to state.Layout) (known []string) {
 	}
 	if now := p.all.world.Now(); p.rerouter != nil && isDurable(p.Config()) {
 		known = append(known, cost.UsedTogether(p.name).Digests(now, noteDays)...)
+		for _, note := range cost.FamilyNotes(p.name, p.all.together.memory.Families(p.name)) {
+			known = append(known, note.Digests(now, noteDays)...)
+		}
 		known = append(known, cost.Confirmed(p.name, state.Fingerprint(p.rerouter.Layout())).Digests(now, noteDays)...)
 		known = append(known, cost.Confirmed(p.name, state.Fingerprint(to)).Digests(now, cost.RecentDays)...)
 		known = append(known, cost.LeftForCluster(p.name).Digests(now, noteDays)...)
@@ -258,7 +262,7 @@ func countOn(ctx context.Context, client *redis.Client, cfg *config.Pool, enough
 	}
 	pages := 0
 	for _, database := range databases {
-		if cfg.Database != 0 && database != cfg.Database || cfg.Reroutes() && database == cfg.RefugeDatabase {
+		if !holdsKeys(cfg, database) {
 			continue
 		}
 		for cursor, more := uint64(0), true; more; more = cursor != 0 {

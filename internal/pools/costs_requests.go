@@ -40,7 +40,7 @@ func (p *pool) drainCosts(ctx context.Context, node string, drains bool) []api.C
 		return nil
 	}
 	change := cost.Change{Pool: p.name, Before: p.present(), After: managedSide(to), Copies: true}
-	change.Together, _ = p.usedTogether(ctx) // it is only a warning
+	_ = p.addUses(ctx, &change) // it is only a warning
 	return cost.Of(change)
 }
 

@@ -36,7 +36,8 @@ func (p *pool) formats() (used, allowed int) {
 		plan = r.Plan()
 	case *rerouting.Sole:
 		if r.IsServed() {
-			plan = &state.Plan{Allowed: r.AllowedFormat()}
+			hashing := r.Layout().Hashing
+			plan = &state.Plan{Allowed: r.AllowedFormat(), Hashing: &hashing}
 			for slot, s := range r.Layout().Servers {
 				node := state.Planned{Listed: s}
 				node.Replication = p.checks.status(slot).replication

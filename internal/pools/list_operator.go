@@ -4,27 +4,17 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strconv"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/sample"
 	"ringmain/internal/pools/state"
 )
 
 // sampleKeys is how many sample keys Ringmain places on the servers to estimate the share of each server.
 const sampleKeys = 100_000
-
-// owners returns the result of describe for each sample key.
-func owners[T any](describe func(key []byte) T) []T {
-	list, key := make([]T, sampleKeys), []byte(nil)
-	for i := range list {
-		key = strconv.AppendInt(append(key[:0], "key:"...), int64(i), 10)
-		list[i] = describe(key)
-	}
-	return list
-}
 
 // Servers implements api.Operator.
 func (o *operator) Servers(pool string) (*api.ServerList, error) {
@@ -48,11 +38,11 @@ func (o *operator) Servers(pool string) (*api.ServerList, error) {
 	}
 	list.Outlook = cmp.Or(p.refusedCosts().Text, list.Outlook)
 	list.Outsiders = p.outsiderStates()
-	keys := map[int]int{} // the number of sample keys, by server slot: while a server moves, two slots have its name
+	keys := map[int]int64{} // the weight of the sample keys, by server slot: while a server moves, two slots have its name
 	placed := l.Snapshot()
-	for _, slot := range owners(func(key []byte) int { return int(placed.Home(l.Scope, key).Server) - l.First }) {
-		keys[slot]++
-	}
+	total := p.sampleFor(o.pools.loops.ctx, nil).Each(sampleKeys, func(key []byte, weight int64) {
+		keys[int(placed.Home(l.Scope, key).Server)-l.First] += weight
+	})
 	replication := p.replication()
 	for slot, s := range l.Slots[:l.Primaries] {
 		if s.Name == "" {
@@ -60,7 +50,7 @@ func (o *operator) Servers(pool string) (*api.ServerList, error) {
 		}
 		state := p.checks.status(slot)
 		listed := api.ListedServer{Name: s.Name, Address: s.Address, Weight: s.Weight, State: state.label(),
-			Share: float64(keys[slot]) / sampleKeys, Cleaning: slot < len(planned) && planned[slot].Leftovers}
+			Share: float64(keys[slot]) / float64(total), Cleaning: slot < len(planned) && planned[slot].Leftovers}
 		listed.Replication = replication[slot]
 		if listed.State == "down" {
 			listed.Reason, listed.Condition = state.Reason, state.condition
@@ -109,7 +99,7 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change api.Se
 		o.pools.Tell(ctx, p.listedRiskCosts(ctx, next))
 		return nil, c.ChangeList(ctx, next)
 	}
-	moves, err := movesIn(f.Layout(), &next)
+	moves, err := movesIn(f.Layout(), &next, p.sampleFor(ctx, nil))
 	if err != nil {
 		return nil, api.Refused("pool %q: %v", pool, err)
 	}
@@ -176,44 +166,44 @@ func checkListedReplicas(c api.ServerChange) error {
 
 // movesIn returns which keys would move if the change c was applied to the list. Each element has the share of the keys that
 // would move from one server to another.
-func movesIn(current state.Layout, c *state.ListChange) (_ []api.Move, err error) {
+func movesIn(current state.Layout, c *state.ListChange, keys sample.Sample) (_ []api.Move, err error) {
 	next := current
 	if next.Servers, _, _, err = c.Apply(current.Servers); err != nil {
 		return nil, err
 	}
-	before, err := ownersIn(current)
+	before, err := ownerIn(current)
 	if err != nil {
 		return nil, err
 	}
-	after, err := ownersIn(next)
+	after, err := ownerIn(next.WithAnchorOf(current))
 	if err != nil {
 		return nil, err
 	}
-	counts := map[[2]string]int{}
-	for i := range before {
-		if from, to := before[i], after[i]; from != to {
-			counts[[2]string{from, to}]++
+	counts := map[[2]string]int64{}
+	total := keys.Each(sampleKeys, func(key []byte, weight int64) {
+		if from, to := before(key), after(key); from != to {
+			counts[[2]string{from, to}] += weight
 		}
-	}
+	})
 	var moves []api.Move
 	for m, n := range counts {
-		moves = append(moves, api.Move{From: m[0], To: m[1], Share: float64(n) / sampleKeys})
+		moves = append(moves, api.Move{From: m[0], To: m[1], Share: float64(n) / float64(total)})
 	}
 	slices.SortFunc(moves, func(a, b api.Move) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
 	return moves, nil
 }
 
-// ownersIn returns the name and the address of each sample key's owner in a layout.
-func ownersIn(l state.Layout) ([]string, error) {
+// ownerIn returns a function that finds the name and the address of a key's owner in a layout.
+func ownerIn(l state.Layout) (func(key []byte) string, error) {
 	owner, err := l.Owner()
 	if err != nil {
 		return nil, err
 	}
-	return owners(func(key []byte) string {
+	return func(key []byte) string {
 		s := l.Servers[owner(key)]
 		if s.Name == s.Address {
 			return s.Name
 		}
 		return s.Name + " at " + s.Address
-	}), nil
+	}, nil
 }

@@ -31,7 +31,7 @@ func (p *pool) served() *config.Pool {
 	return rerouting.WithLayout(p.Config(), p.rerouter.Layout())
 }
 
-// Served returns the configuration in force. If a move of a sole proxy has not switched, its pool has the servers that are in use.
+// Served returns the configuration in force, with the anchors in use. If a move of a sole proxy has not switched, its pool has the servers that are in use.
 func (all *Pools) Served() *config.Config {
 	s := all.current.Load()
 	served := *s.Config
@@ -40,6 +40,8 @@ func (all *Pools) Served() *config.Config {
 		sole, ok := s.pools[name].rerouter.(*rerouting.Sole)
 		if ok && !sole.Layout().Reaches(rerouting.LayoutOf(s.pools[name].withPrimaries(cfg))) {
 			served.Pools[name] = s.pools[name].served()
+		} else if cfg.Spread != nil {
+			served.Pools[name] = rerouting.WithAnchorOf(cfg, s.pools[name].served())
 		}
 	}
 	return &served

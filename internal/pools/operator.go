@@ -30,6 +30,9 @@ func (p *pool) state() api.PoolState {
 	pool := api.PoolState{Name: p.name, OnNodeDown: p.Config().OnNodeDown, Managed: p.Config().IsManaged(), Move: p.move().Public()}
 	pool.Setup = p.Config().Setup()
 	pool.Discovery = p.Config().Discovery
+	if spread, isSet := p.Layout().Snapshot().SpreadOf(p.Layout().Scope, nil); isSet {
+		pool.Spread = &api.Spread{Prefixes: spread.Prefixes, Anchor: spread.Anchor}
+	}
 	outlook := p.refusedCosts()
 	if r := p.rerouter; r != nil {
 		pool.Trouble, pool.Condition, pool.Differs, pool.View = r.Trouble(), r.Obstacle(), r.Differs(), r.View()

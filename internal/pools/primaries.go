@@ -5,13 +5,17 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/rerouting"
 )
 
 // After a failover, the address of a node in the file is that of a replica, or of a dead server. So the checks of a reload see each
-// file with the primaries in use. Only the pools get the file as it is written.
+// file with the primaries in use, and with the anchor that it would get. Only the pools get the file as it is written.
 
 // withPrimaries returns a version of the pool with the primaries in use, see config.Pool.WithPrimariesOf.
 func (p *pool) withPrimaries(cfg *config.Pool) *config.Pool {
+	if cfg.Spread != nil {
+		cfg = rerouting.WithAnchorOf(cfg, p.served())
+	}
 	if !cfg.MayReplicate() {
 		return cfg
 	}

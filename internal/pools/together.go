@@ -25,6 +25,8 @@ type Clients interface {
 	Scripts() []string
 	// TakePairs returns the mixed keys that were used together since the previous call.
 	TakePairs() map[scripts.Pair]scripts.MixedSource
+	// TakeFamilies returns the families of such keys, and of anchored ones.
+	TakeFamilies() map[scripts.Family]scripts.MixedSource
 	// TakeSites returns the nodes on which scripts may have used strays since the previous call.
 	TakeSites() map[scripts.Site]bool
 }
@@ -66,10 +68,10 @@ func (t *together) addPlacement(placement string) {
 
 // noted is the state of a pool's notes.
 type noted struct {
-	// written names the day and the servers of the latest cost.UsedTogether, or is "". Until due, it is not written again.
+	// written names the day, the servers and the latest notes about uses, or is "". Until due, they are not written again.
 	written string
 	due     time.Time
-	// inherited is when the servers had that note before this process wrote any, or zero.
+	// inherited is when the servers had such notes before this process wrote any, or zero.
 	inherited time.Time
 	// confirmed is the state.Fingerprint of the latest layout that an operator has confirmed here, and confirmedAt when.
 	confirmed   string
@@ -108,6 +110,7 @@ func (all *Pools) watchPairs(ctx context.Context) error {
 func (all *Pools) takePairs() {
 	if all.clients != nil {
 		all.together.memory.Add(all.clients.TakePairs(), all.world.Now())
+		all.together.memory.AddFamilies(all.clients.TakeFamilies(), all.world.Now())
 		all.together.sites.add(all.clients.TakeSites(), all.world.Now())
 	}
 }
@@ -126,27 +129,30 @@ func (all *Pools) leaveNotes(ctx context.Context) {
 	}
 }
 
-// leaveNote writes cost.UsedTogether for a use at this time, unless the servers have got it lately.
+// leaveNote writes the notes about the uses until this time, unless the servers have got them lately.
 func (p *pool) leaveNote(ctx context.Context, used time.Time) {
 	t, now, addresses := &p.all.together, p.all.world.Now(), p.addressesInUse()
-	before, written := t.get(p.name), fmt.Sprint(cost.Day(used), addresses)
+	notes := cost.FamilyNotes(p.name, t.memory.Families(p.name))
+	if t.memory.HasUses(p.name) {
+		notes = append(notes, cost.UsedTogether(p.name))
+	}
+	before, written := t.get(p.name), fmt.Sprint(cost.Day(used), addresses, notes)
 	if len(addresses) == 0 || written == before.written && now.Before(before.due) {
 		return
 	}
-	note := cost.UsedTogether(p.name)
 	if before.written == "" {
-		found, err := note.Read(ctx, p.access.Load(), addresses, now, cost.RecentDays)
+		found, err := p.readNotes(ctx, []cost.Note{cost.UsedTogether(p.name), cost.HasFamilies(p.name, true)})
 		if err != nil {
 			return
 		}
 		t.update(p.name, func(n *noted) {
-			if found && n.written == "" { // otherwise, another goroutine has just written it
+			if len(found) > 0 && n.written == "" { // otherwise, another goroutine has just written it
 				n.inherited = now
 			}
 			n.written = "nothing yet"
 		})
 	}
-	err := note.Write(ctx, p.access.Load(), addresses, used)
+	err := cost.WriteNotes(ctx, p.access.Load(), addresses, used, notes)
 	if ctx.Err() != nil {
 		return
 	}
@@ -171,6 +177,42 @@ func (p *pool) addressesInUse() (list []string) {
 	return list
 }
 
+// readNotes returns those of some notes that the servers in use have recently got.
+func (p *pool) readNotes(ctx context.Context, notes []cost.Note) (map[cost.Note]bool, error) {
+	return cost.ReadNotes(ctx, p.access.Load(), p.addressesInUse(), p.all.world.Now(), cost.RecentDays, notes)
+}
+
+// addUses fills the fields Together and Families of a change that has its sides. After an error, the uses of other processes are missing.
+func (p *pool) addUses(ctx context.Context, change *cost.Change) (err error) {
+	change.Together, err = p.usedTogether(ctx)
+	if change.Before.Spread == nil && change.After.Spread == nil {
+		return err
+	}
+	change.Families = p.all.together.memory.Families(p.name)
+	by := p.otherClients()
+	if by == "" || err != nil {
+		return err
+	}
+	noted, err := cost.FamiliesIn(p.name, change.After.Spread, func(notes []cost.Note) (map[cost.Note]bool, error) { return p.readNotes(ctx, notes) })
+	for _, u := range noted {
+		u.By = by
+		change.Families = append(change.Families, u)
+	}
+	return err
+}
+
+// otherClients names the clients of other processes of which the notes can tell, or returns "" if there are none.
+func (p *pool) otherClients() string {
+	switch own := p.all.together.get(p.name); {
+	case p.all.clients == nil || !p.Config().IsManaged() || !isDurable(p.Config()):
+	case p.all.cfg().Topology.Shared():
+		return "clients of the fleet, see ringmain plan on each proxy"
+	case own.written == "", p.all.world.Now().Sub(own.inherited) < cost.Recent:
+		return "clients of the previous process, see its log"
+	}
+	return ""
+}
+
 // usedTogether returns the recent uses in the pool. After an error, those of other processes are missing.
 func (p *pool) usedTogether(ctx context.Context) (uses []cost.Use, err error) {
 	all := p.all
@@ -179,14 +221,10 @@ func (p *pool) usedTogether(ctx context.Context) (uses []cost.Use, err error) {
 	if all.clients == nil || !p.Config().IsManaged() || !isDurable(p.Config()) || slices.ContainsFunc(uses, hasUnknownKeys) {
 		return uses, nil
 	}
-	now, shared := all.world.Now(), all.cfg().Topology.Shared()
-	found, err := cost.UsedTogether(p.name).Read(ctx, p.access.Load(), p.addressesInUse(), now, cost.RecentDays)
-	own := all.together.get(p.name)
-	switch {
-	case shared && found:
-		uses = append(uses, cost.Use{By: "clients of the fleet, see ringmain plan on each proxy"})
-	case own.written == "" && found, now.Sub(own.inherited) < cost.Recent:
-		uses = append(uses, cost.Use{By: "clients of the previous process, see its log"})
+	found, err := p.readNotes(ctx, []cost.Note{cost.UsedTogether(p.name)})
+	hasInherited := !all.cfg().Topology.Shared() && all.together.get(p.name).written != "" // the servers may have lost the note since
+	if by := p.otherClients(); by != "" && (len(found) > 0 || hasInherited) {
+		uses = append(uses, cost.Use{By: by})
 	}
 	return uses, err
 }
@@ -224,14 +262,13 @@ func (h host) Permit(ctx context.Context, to state.Layout) error {
 	if !isDurable(h.Config()) || h.rerouter.Layout().Reaches(to) {
 		return nil
 	}
-	uses, err := h.usedTogether(ctx)
-	if err != nil {
+	change := cost.Change{Pool: h.name, Confirm: forceReload, Before: h.present(), After: managedSide(to.WithAnchorOf(h.rerouter.Layout())), Copies: true}
+	if err := h.addUses(ctx, &change); err != nil {
 		return fmt.Errorf("its servers do not tell whether keys are used together: %w", err)
 	}
-	if len(uses) == 0 {
+	if len(change.Together)+len(change.Families) == 0 {
 		return nil
 	}
-	change := cost.Change{Pool: h.name, Confirm: forceReload, Before: h.present(), After: managedSide(to), Copies: true, Together: uses}
 	if h.all.cfg().Topology.Shared() {
 		change.Via = stepsBetween(h.rerouter, to)
 	}

@@ -23,7 +23,10 @@ type PoolState struct {
 	// Managed is set if keys move with their servers. Move is the present or latest move, or nil.
 	Managed bool         `json:"managed,omitempty"`
 	Move    *move.Status `json:"move,omitempty"`
-	// Format is that of what a managed pool stores: 1 without replicas, and otherwise 2 or 3. AllowedFormat is the one that a durable
+	// Spread is nil if all keys are hashed.
+	Spread *Spread `json:"spread,omitempty"`
+	// Format is that of what a managed pool stores: 4 with a Spread, else 1 without replicas, and otherwise 2 or 3.
+	// AllowedFormat is the one that a durable
 	// pool uses if it has replicas. Both are 0 until the pool is in use, and releases up to 0.4.0 do not state them.
 	Format        int `json:"format,omitempty"`
 	AllowedFormat int `json:"allowed_format,omitempty"`
@@ -60,6 +63,12 @@ type PoolState struct {
 	// Cluster is nil if the pool is not a Redis Cluster, or if no node of the cluster has answered yet.
 	Cluster *ClusterState `json:"cluster,omitempty"`
 	Servers []ServerState `json:"servers"`
+}
+
+// Spread has the prefixes of the keys that a pool hashes, and the node that has all other keys.
+type Spread struct {
+	Prefixes []string `json:"prefixes"`
+	Anchor   string   `json:"anchor"`
 }
 
 // The set-ups of a pool.
@@ -163,6 +172,8 @@ type KeyPlace struct {
 	Pool string `json:"pool,omitempty"`
 	// Hashed is the part of the key that is hashed.
 	Hashed string `json:"hashed,omitempty"`
+	// Anchored is set if the pool does not spread the key.
+	Anchored bool `json:"anchored,omitempty"`
 	// Node is empty if no server has the key's hash slot. Admin adds Address and State.
 	Node    string `json:"node,omitempty"`
 	Address string `json:"address,omitempty"`

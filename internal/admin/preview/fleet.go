@@ -19,8 +19,8 @@ func (k *movingKeys) inFleet(name string, before, after *config.Pool, list pools
 	if list.Used != nil {
 		from = *list.Used
 	}
-	if before.Distribution == after.Distribution && before.Hash == after.Hash && before.HashTag == after.HashTag {
-		to.Distribution, to.Hash, to.HashTag = from.Distribution, from.Hash, from.HashTag
+	if config.SameHashing(before, after) {
+		to.Distribution, to.Hash, to.HashTag, to.Spread = from.Distribution, from.Hash, from.HashTag, from.Spread
 	}
 	if to.Nodes = from.Nodes; edited {
 		to.Nodes = pools.InFleetOrder(&from, after)

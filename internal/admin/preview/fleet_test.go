@@ -26,7 +26,7 @@ func TestKeysOfAFleetMoveFromTheListInUse(t *testing.T) {
 		"an outdated file is updated": {four, running(four, ""), false, ""},
 		"an outdated file stays":      {three, running(four, "it is outdated"), false, "Pool main: it is outdated."},
 	} {
-		p, err := CompareRunning(three, test.next, test.fleets, nil)
+		p, err := CompareRunning(three, test.next, Running{Fleets: test.fleets})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -6,12 +6,12 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strconv"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
-	"ringmain/internal/pools"
 	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/sample"
 	"ringmain/router"
 )
 
@@ -129,7 +129,7 @@ func (p *placement) matching(next *placement) []int {
 }
 
 // keysThatMove compares where two configurations place the keys.
-func keysThatMove(current, next *config.Config, fleets map[string]pools.FleetList) (*movingKeys, error) {
+func keysThatMove(current, next *config.Config, known Running) (*movingKeys, error) {
 	made := &movingKeys{}
 	for _, name := range slices.Sorted(maps.Keys(current.Pools)) {
 		before, after := current.Pools[name], next.Pools[name]
@@ -138,11 +138,11 @@ func keysThatMove(current, next *config.Config, fleets map[string]pools.FleetLis
 		}
 		made.noteReplicas(name, before, after)
 		if current.Topology.Shared() && next.Topology.Shared() && before.IsManaged() && after.IsManaged() {
-			before, after = made.inFleet(name, before, after, fleets[name])
+			before, after = made.inFleet(name, before, after, known.Fleets[name])
 		}
 		if current.HandsOver(next, name) {
 			made.note("Pool %s: Ringmain copies all keys to the new servers, and then switches to them.", name)
-		} else if err := made.compare(name, before, after.WithPrimariesOf(before)); err != nil {
+		} else if err := made.compare(name, before, rerouting.WithAnchorOf(after, before).WithPrimariesOf(before), known.Contents[name].Keys); err != nil {
 			return nil, err
 		}
 	}
@@ -163,8 +163,9 @@ func (k *movingKeys) noteMove(format string, args ...any) {
 // listed reports whether the servers of a pool are known from the configuration. Only then can two configurations be compared.
 func listed(p *config.Pool) bool { return !p.ByDNS() && !p.ByCluster() }
 
-// compare adds a pool to k if some of its keys would move. before and after are its current and its new configuration.
-func (k *movingKeys) compare(name string, before, after *config.Pool) error {
+// compare adds a pool to k if some of its keys would move. before and after are its current and its new configuration, and
+// stored is a sample of its keys, or nil.
+func (k *movingKeys) compare(name string, before, after *config.Pool, stored []sample.Key) error {
 	sameNodes := slices.EqualFunc(before.Nodes, after.Nodes, func(a, b config.Node) bool { return a.Endpoint() == b.Endpoint() })
 	switch {
 	case sameNodes && reflect.DeepEqual(routerPool(name, before), routerPool(name, after)),
@@ -188,7 +189,12 @@ func (k *movingKeys) compare(name string, before, after *config.Pool) error {
 		k.noteMove("Pool %s: all keys move, because it uses database %d instead of %d.", name, after.Database, before.Database)
 		return nil
 	}
-	if p := poolOf(name, from, to); p.Moved > 0 {
+	var keys sample.Sample
+	if before.Spread != nil || after.Spread != nil {
+		keys = sample.Sample{Real: stored, Prefixes: slices.Concat(before.Spread, after.Spread)}
+	}
+	k.noteAnchor(name, before, after, keys)
+	if p := poolOf(name, from, to, keys); p.Moved > 0 {
 		k.pools = append(k.pools, p)
 		k.noteNewAddresses(name, from, to)
 		movable := before.IsManaged() || before.UsesListedServers() && before.Shares == nil && before.Database == 0
@@ -259,57 +265,56 @@ func movedShare(from, to *placement, key func(i int) string) float64 {
 	return float64(moved) / keys
 }
 
-// sample says on which servers the sample keys are with the current configuration (from) and with the new one (to). Each
+// placedSample says on which servers the sample keys are with the current configuration (from) and with the new one (to). Each
 // server is represented by its index in from.servers or to.servers.
-type sample struct {
+type placedSample struct {
 	from, to      *placement
 	same          []int // see placement.matching
 	before, after []keyCount
-	moves         map[[2]int]int // the number of keys that move, by old and new server
+	moves         map[[2]int]int64 // the weight of the keys that move, by old and new server
+	total         int64            // the weight of all keys
 }
 
-// keyCount counts the sample keys of a server in one configuration. all is the number of these keys. moved is the number of
+// keyCount counts the sample keys of a server in one configuration. all is the weight of these keys. moved is that of the
 // keys that the server does not have in the other configuration.
-type keyCount struct{ all, moved int }
+type keyCount struct{ all, moved int64 }
 
-// share divides a number of sample keys by the number of all sample keys. The result is from 0 to 1.
-func share(keys int) float64 { return float64(keys) / sampleKeys }
+// share returns the share of the keys with this weight, from 0 to 1.
+func (s *placedSample) share(weight int64) float64 { return float64(weight) / float64(s.total) }
 
 // newSample places all sample keys with both configurations, and counts them.
-func newSample(from, to *placement) *sample {
-	s := &sample{from: from, to: to, same: from.matching(to), before: make([]keyCount, len(from.servers)), after: make([]keyCount, len(to.servers)), moves: map[[2]int]int{}}
-	var key []byte
-	for i := range sampleKeys {
-		key = strconv.AppendInt(append(key[:0], "key:"...), int64(i), 10)
+func newSample(from, to *placement, keys sample.Sample) *placedSample {
+	s := &placedSample{from: from, to: to, same: from.matching(to), before: make([]keyCount, len(from.servers)), after: make([]keyCount, len(to.servers)), moves: map[[2]int]int64{}}
+	s.total = keys.EachPossible(sampleKeys, func(key []byte, weight int64) {
 		a, b := from.owner(key), to.owner(key)
-		s.before[a].all++
-		s.after[b].all++
+		s.before[a].all += weight
+		s.after[b].all += weight
 		if s.same[a] != b {
-			s.before[a].moved++
-			s.after[b].moved++
-			s.moves[[2]int{a, b}]++
+			s.before[a].moved += weight
+			s.after[b].moved += weight
+			s.moves[[2]int{a, b}] += weight
 		}
-	}
+	})
 	return s
 }
 
 // poolOf says which keys of a pool would move.
-func poolOf(name string, from, to *placement) Pool {
-	s := newSample(from, to)
+func poolOf(name string, from, to *placement, keys sample.Sample) Pool {
+	s := newSample(from, to, keys)
 	p := Pool{Pool: name, Moves: s.largestMoves(), Servers: s.servers()}
-	moved := 0
+	var moved int64
 	for _, n := range s.moves {
 		moved += n
 	}
-	p.Moved = share(moved)
+	p.Moved = s.share(moved)
 	return p
 }
 
 // largestMoves returns the largest moves from one server to another, at most MaxMoves.
-func (s *sample) largestMoves() []api.Move {
+func (s *placedSample) largestMoves() []api.Move {
 	moves, label := []api.Move{}, labels(s.from, s.to, s.same)
 	for m, n := range s.moves {
-		moves = append(moves, api.Move{From: label(s.from, m[0]), To: label(s.to, m[1]), Share: share(n)})
+		moves = append(moves, api.Move{From: label(s.from, m[0]), To: label(s.to, m[1]), Share: s.share(n)})
 	}
 	slices.SortFunc(moves, func(a, b api.Move) int {
 		return cmp.Or(cmp.Compare(b.Share, a.Share), cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To))
@@ -319,18 +324,18 @@ func (s *sample) largestMoves() []api.Move {
 
 // servers returns the servers of both configurations: first the servers of the current configuration, and then the servers
 // that are only in the new configuration.
-func (s *sample) servers() (list []Server) {
+func (s *placedSample) servers() (list []Server) {
 	for i, old := range s.from.servers {
-		one := Server{Name: old.name, Address: old.where, Before: share(s.before[i].all), Lost: share(s.before[i].moved)}
+		one := Server{Name: old.name, Address: old.where, Before: s.share(s.before[i].all), Lost: s.share(s.before[i].moved)}
 		if k := s.same[i]; k >= 0 {
 			stays := s.to.servers[k]
-			one.Name, one.Address, one.After, one.Gained = stays.name, stays.where, share(s.after[k].all), share(s.after[k].moved)
+			one.Name, one.Address, one.After, one.Gained = stays.name, stays.where, s.share(s.after[k].all), s.share(s.after[k].moved)
 		}
 		list = append(list, one)
 	}
 	for k, added := range s.to.servers {
 		if !slices.Contains(s.same, k) {
-			list = append(list, Server{Name: added.name, Address: added.where, After: share(s.after[k].all), Gained: share(s.after[k].moved)})
+			list = append(list, Server{Name: added.name, Address: added.where, After: s.share(s.after[k].all), Gained: s.share(s.after[k].moved)})
 		}
 	}
 	return list

@@ -34,6 +34,10 @@ type Preview struct {
 	// for which this is not known. Only a running Ringmain fills these lists.
 	MixedKeys []KeyUse `json:"mixed_keys,omitempty"`
 	Unchecked []KeyUse `json:"unchecked,omitempty"`
+	// Prefixes has the largest ones of each pool. Only a running Ringmain fills this list, and only for those who may see the names of
+	// keys. For others, it sets PrefixesHidden.
+	Prefixes       []Prefix `json:"prefixes,omitempty"`
+	PrefixesHidden bool     `json:"prefixes_hidden,omitempty"`
 }
 
 // KeyUse says how a command, transaction, script or function has used keys.
@@ -50,11 +54,18 @@ type KeyUse struct {
 // Compare returns the difference between the configuration in use (current) and a new configuration (next). Both must be
 // valid. Compare takes up to 0.1 s for each pool whose servers differ.
 func Compare(current, next *config.Config) (*Preview, error) {
-	return CompareRunning(current, next, nil, nil)
+	return CompareRunning(current, next, Running{})
 }
 
-// CompareRunning is Compare for a running proxy, which knows the lists that its fleet uses, and has asked its servers.
-func CompareRunning(current, next *config.Config, fleets map[string]pools.FleetList, forecasts map[string]pools.Forecast) (*Preview, error) {
+// Running is what a running proxy knows of its fleets and has asked its servers, by pool.
+type Running struct {
+	Fleets    map[string]pools.FleetList
+	Forecasts map[string]pools.Forecast
+	Contents  map[string]pools.Contents
+}
+
+// CompareRunning is Compare for a running proxy.
+func CompareRunning(current, next *config.Config, known Running) (*Preview, error) {
 	changes := current.Changes(next)
 	p := &Preview{Changes: []api.ConfigChange{}, Refused: []string{}, Warnings: newWarnings(current, next), Effects: []string{}, Pools: []Pool{}}
 	refused := newSentences()
@@ -69,7 +80,7 @@ func CompareRunning(current, next *config.Config, fleets map[string]pools.FleetL
 	if err := current.CheckEndOfRerouting(next, current.GainingPools(next)); err != nil {
 		p.Refused = append(p.Refused, err.Error())
 	}
-	keys, err := keysThatMove(current, next, fleets)
+	keys, err := keysThatMove(current, next, known)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +89,8 @@ func CompareRunning(current, next *config.Config, fleets map[string]pools.FleetL
 		p.Effects = append(p.Effects, atRestart)
 	}
 	p.Effects = append(append(p.Effects, effectsOf(current, next, changes)...), keys.notes...)
-	p.addForecasts(current, next, forecasts)
+	p.addForecasts(current, next, known.Forecasts)
+	p.Prefixes = largestPrefixes(next, known.Contents)
 	switch {
 	case keys.some && len(p.Refused) > 0:
 		p.Effects = append(p.Effects, afterRestart)

@@ -39,10 +39,12 @@ func (c *Coordinator) Announce(ctx context.Context, servers []state.Use, view ro
 	defer c.mon.Unlock()
 	next := c.declared.Layout
 	change := &state.Change{Server: state.AllServers, Next: state.PlanServers(servers, view), Hashing: &next.Hashing, Vacated: next.Vacated}
+	change.Anchor = next.AnchorName()
 	edit := func(p *state.Plan) {
 		p.Change = change
 		now := p.Layout(c.set.Hashing)
-		if !state.SameOwners(p.List(), state.ListOf(change.Next)) || now.Hashing != next.Hashing || !slices.Equal(now.Vacated, next.Vacated) {
+		if !state.SameOwners(p.List(), state.ListOf(change.Next)) || now.Hashing != next.Hashing || !slices.Equal(now.Vacated, next.Vacated) ||
+			now.AnchorName() != change.Anchor {
 			p.Moved = p.Epoch
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/sample"
 )
 
 // Change is all that is known about a change of one pool.
@@ -27,6 +28,10 @@ type Change struct {
 	Claims bool
 	// Together has the recent uses of keys with different hash tags.
 	Together []Use
+	// Families is only needed if a side has a Spread.
+	Families []FamilyUse
+	// Sample has the keys from which shares are estimated.
+	Sample sample.Sample
 	// Departures has the keys that other pools take over, and Deletions those that the operator deletes.
 	Departures []Departure
 	Deletions  []Deletion
@@ -44,6 +49,9 @@ type Side struct {
 	Owner    Owner // nil if no key is placed
 	Database int
 	HashTag  string
+	// Spread is the setting of this name, or nil. A Redis Cluster cannot have it.
+	Spread    []string
+	IsCluster bool
 }
 
 // Departure counts the keys that a route gives to another pool, which does not have them. If Partial is set, not all were seen.
@@ -62,6 +70,7 @@ type Deletion struct {
 // Of returns the costs of a change, beginning with the gravest.
 func Of(c Change) []api.Cost {
 	w := &weighing{Change: c, heirs: heirs(c.Before.Servers, c.After.Servers)}
+	w.Sample.Prefixes = slices.Concat(c.Before.Spread, c.After.Spread)
 	w.sample()
 	w.deleted()
 	w.lost()

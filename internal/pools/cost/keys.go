@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 
 	"ringmain/internal/admin/api"
 )
@@ -12,39 +11,30 @@ import (
 // sampleKeys is how many made-up keys are placed to estimate shares.
 const sampleKeys = 20_000
 
-// eachSample calls f with each made-up key. f must not keep it.
-func eachSample(f func(key []byte)) {
-	var key []byte
-	for i := range sampleKeys {
-		key = strconv.AppendInt(append(key[:0], "key:"...), int64(i), 10)
-		f(key)
-	}
-}
-
 // sample sets gives and moved.
 func (w *weighing) sample() {
 	w.gives = make([]float64, len(w.Before.Servers))
 	if w.Before.Owner == nil || w.After.Owner == nil {
 		return
 	}
-	has := make([]int, len(w.gives))
-	moved := 0
-	place := func(key []byte) {
+	has := make([]int64, len(w.gives))
+	var moved int64
+	place := func(key []byte, weight int64) {
 		from := w.Before.Owner(key)
 		if from < 0 || from >= len(has) { // a hash slot without a primary
 			return
 		}
-		has[from]++
+		has[from] += weight
 		if w.heirs[from] < 0 || w.heirs[from] != w.After.Owner(key) || w.Before.Database != w.After.Database {
-			w.gives[from]++
-			moved++
+			w.gives[from] += float64(weight)
+			moved += weight
 		}
 	}
-	eachSample(place)
+	total := w.Sample.EachPossible(sampleKeys, place)
 	for i := range w.gives {
 		w.gives[i] /= float64(max(1, has[i]))
 	}
-	w.moved = float64(moved) / sampleKeys
+	w.moved = float64(moved) / float64(total)
 }
 
 // deleted adds the keys that the operator deletes.
@@ -145,8 +135,13 @@ func (w *weighing) parted() {
 		return
 	}
 	owners := append(slices.Clip(w.Via), w.After.Owner)
-	splits := len(w.Together) > 0 && slices.ContainsFunc(owners, w.splits)
+	splits := w.After.Spread == nil && len(w.Together) > 0 && slices.ContainsFunc(owners, w.splits)
 	var by, examples []string
+	addSource := func(name string) {
+		if !slices.Contains(by, name) {
+			by = append(by, name)
+		}
+	}
 	for _, u := range w.Together {
 		switch {
 		case !u.HasKeys() && splits:
@@ -155,14 +150,21 @@ func (w *weighing) parted() {
 		default:
 			continue
 		}
-		if !slices.Contains(by, u.By) {
-			by = append(by, u.By)
+		addSource(u.By)
+	}
+	for _, u := range w.Families {
+		start, parts := w.partsFamily(owners, u)
+		if parts {
+			addSource(u.By)
+		}
+		if parts && start != "" {
+			examples = append(examples, fmt.Sprintf("keys that begin with %.64q", start))
 		}
 	}
 	if len(by) > 0 {
 		c := api.Cost{Kind: api.CostParted, Confirm: w.Confirm}
 		c.Text = "keys that were recently used together (by " + some(by) + ") will be on different servers. " +
-			"Scripts then miss their data, and commands fail with CROSSSLOT. To keep such keys together, give them one hash tag first."
+			"Scripts then miss their data, and commands fail with CROSSSLOT. To keep such keys together, " + w.cure() + "."
 		if len(examples) > 0 {
 			c.Detail = "Among them are " + examples[0] + "."
 		}
@@ -173,6 +175,14 @@ func (w *weighing) parted() {
 	}
 }
 
+// cure says how keys that are used together can stay so.
+func (w *weighing) cure() string {
+	if w.After.IsCluster {
+		return "give them one hash tag first"
+	}
+	return "set the pool's spread to the prefixes of other keys only, which ringmain plan shows"
+}
+
 // parts reports whether two keys have one server now, and two with any of the owners.
 func (w *weighing) parts(owners []Owner, a, b []byte) bool {
 	return w.Before.Owner(a) == w.Before.Owner(b) && slices.ContainsFunc(owners, func(o Owner) bool { return o(a) != o(b) })
@@ -181,7 +191,7 @@ func (w *weighing) parts(owners []Owner, a, b []byte) bool {
 // splits reports whether the keys of some server get several servers.
 func (w *weighing) splits(next Owner) (found bool) {
 	takers := map[int]int{}
-	eachSample(func(key []byte) {
+	w.Sample.EachPossible(sampleKeys, func(key []byte, _ int64) {
 		from, to := w.Before.Owner(key), next(key)
 		if other, seen := takers[from]; seen && other != to {
 			found = true

@@ -29,8 +29,9 @@ func (u Use) HasKeys() bool { return u.First != u.Other }
 
 // Memory has the recent uses by the clients of this proxy. The zero value is ready. Any goroutine may use it.
 type Memory struct {
-	mu    sync.Mutex
-	pools map[string]map[scripts.Pair]latestUse
+	mu       sync.Mutex
+	pools    map[string]map[scripts.Pair]latestUse
+	families map[scripts.Family]latestUse
 }
 
 type latestUse struct {
@@ -77,12 +78,24 @@ func (m *Memory) Uses(pool string) (list []Use) {
 	return list
 }
 
-// Latest returns the time of the latest use in a pool, or the zero Time.
+// HasUses reports whether Uses would return any.
+func (m *Memory) HasUses(pool string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.pools[pool]) > 0
+}
+
+// Latest returns the time of the latest use of a pair or a family in a pool, or the zero Time.
 func (m *Memory) Latest(pool string) (at time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, u := range m.pools[pool] {
 		if u.at.After(at) {
+			at = u.at
+		}
+	}
+	for family, u := range m.families {
+		if family.Pool == pool && u.at.After(at) {
 			at = u.at
 		}
 	}

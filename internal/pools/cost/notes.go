@@ -74,31 +74,54 @@ func (n Note) Digests(now time.Time, days int) (list []string) {
 
 // Write leaves the note on the servers at these addresses.
 func (n Note) Write(ctx context.Context, a *direct.Access, addresses []string, at time.Time) error {
+	return WriteNotes(ctx, a, addresses, at, []Note{n})
+}
+
+// WriteNotes is Note.Write for several notes.
+func WriteNotes(ctx context.Context, a *direct.Access, addresses []string, at time.Time, notes []Note) error {
 	return errors.Join(onEach(ctx, a, addresses, func(ctx context.Context, _ int, client *redis.Client) error {
-		return client.ScriptLoad(ctx, n.script(at)).Err()
+		_, err := client.Pipelined(ctx, func(p redis.Pipeliner) error {
+			for _, n := range notes {
+				p.ScriptLoad(ctx, n.script(at))
+			}
+			return nil
+		})
+		return err
 	})...)
 }
 
 // Read reports whether any of the servers has the note for one of the latest days. A server that refuses the question has none.
 // The error is set if none has answered.
 func (n Note) Read(ctx context.Context, a *direct.Access, addresses []string, now time.Time, days int) (bool, error) {
-	if len(addresses) == 0 {
-		return false, nil
+	found, err := ReadNotes(ctx, a, addresses, now, days, []Note{n})
+	return found[n], err
+}
+
+// ReadNotes is Note.Read for several notes. The result has those that it has found.
+func ReadNotes(ctx context.Context, a *direct.Access, addresses []string, now time.Time, days int, notes []Note) (map[Note]bool, error) {
+	var digests []string
+	for _, n := range notes {
+		digests = append(digests, n.Digests(now, days)...)
 	}
-	found := make([]bool, len(addresses))
-	digests := n.Digests(now, days)
-	errs := onEach(ctx, a, addresses, func(ctx context.Context, i int, client *redis.Client) error {
-		exist, err := client.ScriptExists(ctx, digests...).Result()
-		found[i] = slices.Contains(exist, true)
-		if direct.IsUnsupported(err) {
+	replies := make([][]bool, len(addresses))
+	errs := onEach(ctx, a, addresses, func(ctx context.Context, i int, client *redis.Client) (err error) {
+		if replies[i], err = client.ScriptExists(ctx, digests...).Result(); direct.IsUnsupported(err) {
 			return nil
 		}
 		return err
 	})
-	if !slices.Contains(errs, nil) {
-		return false, errs[0]
+	if len(errs) > 0 && !slices.Contains(errs, nil) {
+		return nil, errs[0]
 	}
-	return slices.Contains(found, true), nil
+	found := map[Note]bool{}
+	for _, reply := range replies {
+		for i, exists := range reply[:min(len(reply), len(digests))] {
+			if exists {
+				found[notes[i/days]] = true
+			}
+		}
+	}
+	return found, nil
 }
 
 // Glance reports whether all servers are known to have no key at all, and returns those that have any scripts.

@@ -42,6 +42,9 @@ func PlacementOf(c *config.Config) string {
 // writePool writes the settings of a pool that decide on which server and in which database a key is.
 func writePool(b *strings.Builder, name string, p *config.Pool) {
 	fmt.Fprintf(b, "pool %q %d %q %q %q %d\n", name, p.Embedded, p.Distribution, p.Hash, p.HashTag, p.Database)
+	if p.Spread != nil {
+		fmt.Fprintf(b, "spread %v\n", p.Spread)
+	}
 	fmt.Fprintf(b, "discovery %q %q %q\n", p.Discovery, p.DNS.Server, p.Sentinel.Addresses)
 	if p.IsManaged() {
 		fmt.Fprintf(b, "refuge %d\n", p.Refuge())

@@ -36,6 +36,9 @@ func Placement(cfg *config.Config) (pools []router.Pool, routes []router.Route) 
 // poolOf converts one pool, see Placement.
 func poolOf(name string, p *config.Pool) router.Pool {
 	pool := router.Pool{Name: name, HashTag: p.HashTag, Database: int32(p.Database), Distribution: p.Distribution, Hash: p.Hash}
+	if p.Spread != nil {
+		pool.Spread = &router.Spread{Prefixes: p.Spread, Anchor: p.Anchor}
+	}
 	if p.ByDNS() || p.ByCluster() {
 		pool.Slots, pool.Cluster = discovery.MaxAddresses, p.ByCluster()
 		pool.Servers = []router.Server{{Name: p.Nodes[0].Name, Weight: 1}}

@@ -15,13 +15,25 @@ import (
 
 // LayoutOf returns the layout in the configuration of a pool.
 func LayoutOf(p *config.Pool) state.Layout {
-	return state.Layout{Hashing: state.Hashing{Distribution: p.Distribution, Hash: p.Hash, HashTag: p.HashTag}, Servers: ListOf(p)}
+	hashing := state.Hashing{Distribution: p.Distribution, Hash: p.Hash, HashTag: p.HashTag, Spread: state.NewSpread(p.Spread)}
+	return state.Layout{Hashing: hashing, Servers: ListOf(p), Anchor: p.Anchor}
+}
+
+// WithAnchorOf returns the configuration of a pool with the anchor that it gets if it follows the configuration before.
+func WithAnchorOf(p, before *config.Pool) *config.Pool {
+	if p.Spread == nil || !p.IsManaged() {
+		return p
+	}
+	with := *p
+	with.Anchor = LayoutOf(p).WithAnchorOf(LayoutOf(before)).Anchor
+	return &with
 }
 
 // WithLayout returns a copy of a pool's configuration with the servers and hash settings of a layout.
 func WithLayout(p *config.Pool, l state.Layout) *config.Pool {
 	with := *p
 	with.Distribution, with.Hash, with.HashTag, with.Nodes = l.Distribution, l.Hash, l.HashTag, nil
+	with.Spread, with.Anchor = l.Spread.Prefixes(), l.AnchorName()
 	for _, s := range l.WithKeys() {
 		n := config.Node{Name: s.Name, Address: s.Address, Weight: s.Weight, Replicas: s.Replicas.List()}
 		n.Master, _ = config.MasterAt(s.Address)

@@ -2,21 +2,23 @@ package state
 
 // Format is the latest version of all that this release stores about a pool: markers, plans and registers. 1 is the format of 0.3.0, and
 // of all that states no version. A pool only gets a higher one when it uses a feature that the former format cannot describe.
-const Format = CountingFormat
+const Format = SpreadFormat
 
 const (
 	// ReplicasFormat is the first Format with replicas.
 	ReplicasFormat = 2
 	// CountingFormat is the first with write counters and Plan.Voters. A pool with replicas uses it once it is allowed to.
 	CountingFormat = 3
+	// SpreadFormat is that of a pool with a Spread, for as long as it has one. Its nodes count their writes if CountingFormat is allowed.
+	SpreadFormat = 4
 )
 
 // CountingRelease is the first release that knows CountingFormat.
 const CountingRelease = "0.5.0"
 
-// FormatKey is the key beside the marker in which a node states a format above 2, as a Statement. Servers in format 1 must not have it:
+// FormatKey is the key beside the marker in which a node states CountingFormat, as a Statement. Servers in format 1 must not have it:
 // 0.3.0 would count it as a client's key, in DBSIZE and when it decides whether a server is empty. Format 2 needs none, because each
-// release that reads the key knows it. A higher format also has a marker that the earlier releases refuse.
+// release that reads the key knows it. SpreadFormat is stated by the marker itself, see coverPlacement.
 const FormatKey = "__ringmain:format"
 
 // CountingKeys are the keys that a node only has in CountingFormat. The slice must not be changed.

@@ -150,7 +150,13 @@ func (c ListChange) String() string {
 }
 
 // String names the settings for operators.
-func (h Hashing) String() string { return fmt.Sprintf("%s, %s, %q", h.Distribution, h.Hash, h.HashTag) }
+func (h Hashing) String() string {
+	text := fmt.Sprintf("%s, %s, %q", h.Distribution, h.Hash, h.HashTag)
+	if h.Spread != "" {
+		text += ", spread " + string(h.Spread)
+	}
+	return text
+}
 
 // Differences names the changes that lead from one layout to another, or the first of them.
 func Differences(from, to Layout) string {

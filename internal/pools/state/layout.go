@@ -15,12 +15,14 @@ type Hashing struct {
 	Distribution string `json:"distribution"`
 	Hash         string `json:"hash"`
 	HashTag      string `json:"hash_tag"`
+	Spread       Spread `json:"spread,omitempty"`
 }
 
 // Placement returns a hash of the settings and the number of the refuge. Earlier releases compare it.
 func (h Hashing) Placement(refuge int) string {
 	sum := fnv.New64a()
 	_, _ = fmt.Fprintf(sum, "%q %q %q %d", h.Distribution, h.Hash, h.HashTag, refuge)
+	_, _ = fmt.Fprint(sum, h.Spread)
 	return strconv.FormatUint(sum.Sum64(), 16)
 }
 
@@ -33,6 +35,8 @@ type Layout struct {
 	Order []int `json:"order,omitempty"`
 	// Vacated has the slots of the servers whose keys a drain has moved to their next choices, in ascending order.
 	Vacated []int `json:"vacated,omitempty"`
+	// Anchor is the name of the node for the keys that are not spread. It is "" in the layout of a file, see AnchorSlot.
+	Anchor string `json:"anchor,omitempty"`
 }
 
 // InOrder returns the slots that have a server, see Order.
@@ -54,7 +58,11 @@ func (l Layout) InOrder() (slots []int) {
 
 // Rule returns the rest of the layout in the form that package router needs.
 func (l Layout) Rule() router.Rule {
-	return router.Rule{Distribution: l.Distribution, Hash: l.Hash, HashTag: l.HashTag, Vacated: router.NewServerSet(l.Vacated...)}
+	rule := router.Rule{Distribution: l.Distribution, Hash: l.Hash, HashTag: l.HashTag, Vacated: router.NewServerSet(l.Vacated...)}
+	if l.Spread != "" {
+		rule.Spread = &router.Spread{Prefixes: l.Spread.Prefixes(), Anchor: l.AnchorName()}
+	}
+	return rule
 }
 
 // Listing places the keys of a pool with server slots.
@@ -87,7 +95,7 @@ func (l Layout) HasKeys(slot int) bool {
 
 // Compact returns the layout with its servers in their order and without empty slots, and the former slot of each.
 func (l Layout) Compact() (_ Layout, slots []int) {
-	short := Layout{Hashing: l.Hashing}
+	short := Layout{Hashing: l.Hashing, Anchor: l.AnchorName()}
 	slots = l.InOrder()
 	for k, i := range slots {
 		if short.Servers = append(short.Servers, l.Servers[i]); slices.Contains(l.Vacated, i) {
@@ -108,7 +116,7 @@ func (l Layout) WithKeys() []Listed {
 // slots is as in Settings.
 func (l Layout) InSlotsOf(list []Listed, slots int) (Layout, error) {
 	taken := slices.Clone(list)
-	next := Layout{Hashing: l.Hashing, Servers: make([]Listed, len(taken))}
+	next := Layout{Hashing: l.Hashing, Servers: make([]Listed, len(taken)), Anchor: l.Anchor}
 	for _, k := range l.InOrder() {
 		s := l.Servers[k]
 		i := slices.IndexFunc(taken, func(t Listed) bool { return t.Name != "" && s.Has(t.Address) })
@@ -133,10 +141,11 @@ func (l Layout) InSlotsOf(list []Listed, slots int) (Layout, error) {
 
 // Equal reports whether two layouts are the same, including the slots.
 func (l Layout) Equal(other Layout) bool {
-	return l.Hashing == other.Hashing && slices.Equal(l.Servers, other.Servers) && slices.Equal(l.InOrder(), other.InOrder()) && slices.Equal(l.Vacated, other.Vacated)
+	return l.Hashing == other.Hashing && slices.Equal(l.Servers, other.Servers) && slices.Equal(l.InOrder(), other.InOrder()) &&
+		slices.Equal(l.Vacated, other.Vacated) && l.AnchorSlot() == other.AnchorSlot()
 }
 
-// Reaches reports whether the layout has the servers and the hash settings of a configuration. Drains and failovers do not count.
+// Reaches reports whether the layout has the servers and the hash settings of a configuration. Drains, failovers and the anchor do not count.
 func (l Layout) Reaches(file Layout) bool {
 	return l.Hashing == file.Hashing && slices.Equal(l.WithKeys(), file.WithPrimariesOf(l).WithKeys())
 }
@@ -158,6 +167,7 @@ func (l Layout) Placement(refuge int) string {
 			_, _ = fmt.Fprint(h, " vacated")
 		}
 	}
+	_, _ = fmt.Fprint(h, l.AnchorName())
 	return strconv.FormatUint(h.Sum64(), 16)
 }
 

@@ -75,14 +75,18 @@ type Marker struct {
 
 // coverPlacement is the placement of a *cover*, and of no layout. A cover is a marker in format 1 whose incarnation is the text of a
 // marker with replicas. 0.3.0 would replace that marker, and serve what may be a former primary. It takes a cover for another record of
-// the pool, and waits for an operator.
-const coverPlacement = "format 2"
+// the pool, and waits for an operator. The cover of a marker with a Spread has spreadCoverPlacement, at which 0.4.0 stops in the same way.
+const coverPlacement, spreadCoverPlacement = "format 2", "format 4"
 
 func (m *Marker) Encode() string {
 	written := *m
 	written.Replication, written.node = m.Replication.splitAnnex()
 	written.Incarnation += written.Annex.String()
-	if m.hasReplicas() {
+	switch {
+	case m.Layout != nil && m.Layout.Spread != "":
+		covered := strings.ReplaceAll(written.marshal(), " ", `\u0020`) // 0.4.0 would read an Annex after a space
+		written = Marker{Pool: m.Pool, Epoch: m.Epoch, Incarnation: covered, Placement: spreadCoverPlacement}
+	case m.hasReplicas():
 		written = Marker{Pool: m.Pool, Epoch: m.Epoch, Incarnation: written.marshal(), Placement: coverPlacement}
 	}
 	return written.marshal()
@@ -106,7 +110,7 @@ func ParseMarker(text string) (m Marker, ok bool) {
 	if text == "" || len(text) > maxMarker || json.Unmarshal([]byte(text), &m) != nil {
 		return Marker{}, false
 	}
-	if m.Placement == coverPlacement {
+	if m.Placement == coverPlacement || m.Placement == spreadCoverPlacement {
 		covered := m.Incarnation
 		m = Marker{}
 		if json.Unmarshal([]byte(covered), &m) != nil {

@@ -50,8 +50,9 @@ type Plan struct {
 	// Hashing has the hash settings that all proxies use. Refuge is the database of the notices.
 	Hashing *Hashing `json:"hashing,omitempty"`
 	Refuge  int      `json:"refuge,omitempty"`
-	// Vacated is as in Layout. Copies and Intent are as in Declaration.
+	// Vacated and Anchor are as in Layout. Copies and Intent are as in Declaration.
 	Vacated []int       `json:"vacated,omitempty"`
+	Anchor  string      `json:"anchor,omitempty"`
 	Copies  bool        `json:"copies,omitempty"`
 	Intent  *ListChange `json:"intent,omitempty"`
 	// Servers says how each server is used. The index of a server is its server slot, see Listed.
@@ -88,9 +89,10 @@ type Change struct {
 	// Next says how the servers will be used after the change. It is empty if a server fails. If a server returns, Next already
 	// places the server's keys on this server, so commands on these keys wait, too.
 	Next []Planned `json:"next,omitempty"`
-	// For a change of the list, Hashing and Vacated are those of the next plan.
+	// For a change of the list, Hashing, Vacated and Anchor are those of the next plan.
 	Hashing *Hashing `json:"hashing,omitempty"`
 	Vacated []int    `json:"vacated,omitempty"`
+	Anchor  string   `json:"anchor,omitempty"`
 }
 
 // AllServers is the Server of a Change that concerns all servers.
@@ -116,13 +118,13 @@ func (p *Plan) Apply(refuge int) (view router.View, uses []Use, held int) {
 
 // Layout returns the layout of the plan. own has the hash settings of this proxy, which are those of a plan without any.
 func (p *Plan) Layout(own Hashing) Layout {
-	return Layout{Hashing: *cmp.Or(p.Hashing, &own), Servers: p.List(), Vacated: p.Vacated}
+	return Layout{Hashing: *cmp.Or(p.Hashing, &own), Servers: p.List(), Vacated: p.Vacated, Anchor: p.Anchor}
 }
 
 // Next returns the layout and the view after the change of the list that is being prepared. Call it only if Moves is true.
 func (p *Plan) Next(own Hashing, refuge int) (Layout, router.View) {
 	c := p.Change
-	return Layout{Hashing: *cmp.Or(c.Hashing, p.Hashing, &own), Servers: ListOf(c.Next), Vacated: c.Vacated}, viewOf(c.Next, refuge)
+	return Layout{Hashing: *cmp.Or(c.Hashing, p.Hashing, &own), Servers: ListOf(c.Next), Vacated: c.Vacated, Anchor: c.Anchor}, viewOf(c.Next, refuge)
 }
 
 // Suits reports whether a proxy with these settings can use the plan.
@@ -141,6 +143,7 @@ func (p *Plan) Declare(d Declaration, refuge int) {
 	p.ID = d.ID
 	p.Recorded = d.Epoch
 	p.Allowed = d.Allowed
+	p.Anchor = d.Layout.AnchorName()
 	p.Hashing, p.Refuge, p.Vacated, p.Copies, p.Intent = &d.Layout.Hashing, refuge, d.Layout.Vacated, d.Copies, d.Intent
 	if p.Placement = d.Layout.Hashing.Placement(refuge); p.Copies || len(p.Vacated) > 0 {
 		p.Placement += " moves"

@@ -23,6 +23,14 @@ func (p *Plan) HasReplicas() bool {
 
 // NeededFormat returns the earliest format that can describe the plan.
 func (p *Plan) NeededFormat() int {
+	if p.HasSpread() {
+		return SpreadFormat
+	}
+	return p.FormatOfNodes()
+}
+
+// FormatOfNodes is NeededFormat without regard to a Spread.
+func (p *Plan) FormatOfNodes() int {
 	counts := func(s Planned) bool { return s.Replication.Counts() }
 	switch {
 	case p.Voters != "" || p.NextVoters != nil || slices.ContainsFunc(p.Servers, counts):

@@ -81,7 +81,7 @@ func New(set Settings, world World) *Controller {
 	for _, s := range set.Servers {
 		c.servers = append(c.servers, server{Listed: s, state: unserved, condition: state.Condition{Code: state.NotInUseYet}})
 	}
-	c.hashing = set.Hashing
+	c.useRule(state.Layout{Hashing: set.Hashing, Servers: set.Servers})
 	c.file = set.Servers
 	if set.Fleet == nil {
 		c.agreement = &sole{c: c}
@@ -89,8 +89,9 @@ func New(set Settings, world World) *Controller {
 	} else {
 		c.agreement = newFleet(c, set.Fleet)
 		c.recorder = &refugeRecords{c: c}
-		c.allowed = set.Fleet.Coordinator.Resumed().Allowed
-		for _, i := range set.Fleet.Coordinator.Resumed().Layout.Vacated {
+		resumed := set.Fleet.Coordinator.Resumed()
+		c.allowed, c.anchor = resumed.Allowed, resumed.Layout.AnchorName()
+		for _, i := range resumed.Layout.Vacated {
 			c.servers[i].vacated = true
 		}
 	}

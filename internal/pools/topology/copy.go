@@ -119,14 +119,17 @@ func JobBetween(from, to state.Layout, owner func(state.Layout) (func(key []byte
 	}
 	job.Servers = make([]move.Server, max(len(from.Servers), len(to.Servers)))
 	const sampleKeys = 20_000
-	for i, key := 0, []byte(nil); i < min(sampleKeys, 500*len(job.Servers)); i++ {
-		if key = strconv.AppendInt(key[:0], int64(i), 36); job.From(key) != job.To(key) {
+	prefixes := slices.Concat([]string{""}, from.Spread.Prefixes(), to.Spread.Prefixes())
+	for i, key := 0, []byte(nil); i < min(sampleKeys, 500*len(job.Servers)*len(prefixes)); i++ {
+		key = append(key[:0], prefixes[i%len(prefixes)]...)
+		if key = strconv.AppendInt(key, int64(i), 36); job.From(key) != job.To(key) {
 			job.Servers[job.To(key)].Takes = true
 		}
 	}
 	// If all names keep their shares, a server only loses keys if it loses all.
 	allGive := !slices.EqualFunc(from.WithKeys(), to.WithKeys(), func(a, b state.Listed) bool { return a.Name == b.Name && a.Weight == b.Weight }) ||
-		from.Hashing != to.Hashing || slices.ContainsFunc(from.Vacated, to.HasKeys) || len(from.Vacated) > 0 && !slices.Equal(from.Servers, to.Servers)
+		from.Hashing != to.Hashing || from.AnchorName() != to.AnchorName() ||
+		slices.ContainsFunc(from.Vacated, to.HasKeys) || len(from.Vacated) > 0 && !slices.Equal(from.Servers, to.Servers)
 	for i := range job.Servers {
 		s := &job.Servers[i]
 		switch {

@@ -192,7 +192,7 @@ func (a *fleet) earlierProxies(slots []int) (hosts []string, _ error) {
 }
 
 func (a *fleet) hasLeftCountingFormat() bool {
-	return a.set.Coordinator.Plan().NeededFormat() < state.CountingFormat
+	return a.set.Coordinator.Plan().FormatOfNodes() < state.CountingFormat
 }
 
 func (a *fleet) mayDrainDurable() error {

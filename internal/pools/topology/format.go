@@ -69,6 +69,16 @@ func (c *Controller) spareEarlierProxies(slots []int) {
 	}
 }
 
+// mayBeginSpread returns an error while proxies are connected that would stop serving the pool in state.SpreadFormat.
+func (c *Controller) mayBeginSpread() error {
+	hosts, err := c.agreement.earlierProxies(c.inUse())
+	if len(hosts) > 0 {
+		return state.Refused(fmt.Sprintf("proxies of an earlier release are connected from %.300s, and do not know spread: upgrade or stop them",
+			strings.Join(hosts, ", ")))
+	}
+	return err
+}
+
 // formatTime limits how long setFormat waits for the nodes.
 const formatTime = 20 * time.Second
 

@@ -178,6 +178,7 @@ func (m *plannedMove) try() error {
 	if err != nil {
 		return err
 	}
+	ch.next = ch.next.WithAnchorOf(m.c.layout())
 	a := &attempt{c: m.c, move: m, change: ch}
 	err = a.run()
 	if isFinal := errors.Is(err, state.ErrStopping) || outcomeOf(err) != move.Failed; !isFinal && m.c.turns.isInterrupted() {

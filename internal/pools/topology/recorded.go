@@ -60,6 +60,9 @@ func (u *startup) findRecord(seen []*findings) (l *state.Layout, decided bool) {
 	}
 	if l == nil || !c.isDurable() && !u.mayFollow(*l, seen) {
 		u.followed = 0
+		if !c.isDurable() {
+			c.useRule(c.layout().WithAnchorOf(recorded))
+		}
 		return nil, mayBeginAnew || c.set.Previous != nil || u.found != nil // beside mere dumps, a silent server may have the only record
 	}
 	return l, decided
@@ -202,7 +205,7 @@ func (u *startup) follow(l state.Layout) (changed bool) {
 			c.servers[i].replication = nil
 		}
 	}
-	c.hashing, c.order = next.Hashing, next.Order
+	c.useRule(next)
 	return true
 }
 

@@ -33,6 +33,11 @@ func (c *Controller) changeList(step state.ListChange, byFiles bool) error {
 	if step.Replicas != "" && !c.hasReplicas() { // the format has meant nothing until now
 		c.spareEarlierProxies(c.inUse())
 	}
+	if step.Hashing.Spread != "" && c.hashing.Spread == "" {
+		if err := c.mayBeginSpread(); err != nil {
+			return err
+		}
+	}
 	var intent *state.ListChange
 	var abandoned map[string]bool
 	if !byFiles {

@@ -11,9 +11,15 @@ import (
 // roster has the servers of a Controller, and answers the questions that need nothing else.
 type roster struct {
 	servers []server // by slot
-	// hashing and order are as in Layout.
+	// hashing, order and anchor are as in Layout.
 	hashing state.Hashing
 	order   []int
+	anchor  string
+}
+
+// useRule takes all that places the keys in a layout, besides its servers.
+func (r *roster) useRule(l state.Layout) {
+	r.hashing, r.order, r.anchor = l.Hashing, l.Order, l.AnchorName()
 }
 
 // list returns all servers. The index of a server is its slot.
@@ -26,7 +32,7 @@ func (r *roster) list() (list []state.Listed) {
 
 // layout returns the present layout.
 func (r *roster) layout() state.Layout {
-	l := state.Layout{Hashing: r.hashing, Servers: r.list(), Order: r.order}
+	l := state.Layout{Hashing: r.hashing, Servers: r.list(), Order: r.order, Anchor: r.anchor}
 	for i := range r.servers {
 		if r.servers[i].vacated {
 			l.Vacated = append(l.Vacated, i)

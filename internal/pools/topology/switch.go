@@ -102,8 +102,7 @@ func (a *attempt) enterNext(was state.Layout) (giving []int) {
 			c.known[c.member(i)] = known
 		}
 	}
-	c.hashing = a.next.Hashing
-	c.order = a.next.Order
+	c.useRule(a.next)
 	return giving
 }
 
@@ -212,7 +211,7 @@ func (a *attempt) cancelGiveKeys(before []server, was state.Layout, marked bool)
 		s, old := &c.servers[i], &before[i]
 		s.Listed, s.leftovers, s.dirty, s.drained, s.vacated = old.Listed, old.leftovers, old.dirty, old.drained, old.vacated
 	}
-	c.hashing, c.order = was.Hashing, was.Order
+	c.useRule(was)
 	if c.epoch++; marked && c.records() {
 		c.revoke()
 	}

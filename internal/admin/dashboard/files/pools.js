@@ -145,7 +145,7 @@ function poolView(pool) {
     const waits = p.on_node_down === 'wait' ? 'commands wait for a server that is down' : 'does not reroute';
     const otherwise = failsOver ? 'fails over to replicas' : waits;
     const rule = p.on_node_down === 'reroute' ? 'reroutes if one fails' : otherwise;
-    setText(about, [`${up} of ${format.things(list.length, failsOver ? 'node' : 'server')} up`, rule, ...cluster(p.cluster)].join(' · '));
+    setText(about, [`${up} of ${format.things(list.length, failsOver ? 'node' : 'server')} up`, rule, ...cluster(p.cluster), ...spread(p.spread)].join(' · '));
     picture.update(list, p.move);
     servers.classList.toggle('fixed', list.every((s) => s.verb === ''));
     servers.update(list.length > firstRows ? list.toSorted((a, b) => interest(b) - interest(a)) : list);
@@ -162,6 +162,16 @@ const interest = (s) => (s.word === 'up' ? Number(hasInk(keyOf(s.pool, s.node)))
 function cluster(state) {
   if (!state) return [];
   return [`Redis Cluster with ${state.hash_slots} of ${hashSlots} hash slots`, format.things(state.replicas, 'replica')];
+}
+
+// spread says which keys are hashed, and where the others are.
+function spread(setting) {
+  if (!setting) return [];
+  const shown = 5;
+  const { prefixes, anchor } = setting;
+  if (prefixes.length === 0) return [`all keys stay on ${visible(anchor)}`];
+  const more = prefixes.length > shown ? ` and ${prefixes.length - shown} more` : '';
+  return [`spreads ${prefixes.slice(0, shown).map(visible).join(', ')}${more}`, `all other keys stay on ${visible(anchor)}`];
 }
 
 // waitingClause says how many commands wait for a server, and for how long the oldest has. It is empty if none waits.

@@ -19,6 +19,7 @@ function sentence(key, p) {
   } else {
     made.append(p.home ? ' is rerouted to ' : ' belongs to ', element('strong', '', visible(`${p.pool}/${p.node}`)), p.address ? ` at ${visible(p.address)}` : '');
     made.append(p.home ? ` while ${visible(p.home)} is out` : '', p.state && p.state !== 'up' ? `, which is ${p.state}.` : '.');
+    if (p.anchored) made.append(' It is not spread.');
     if (p.hashed && p.hashed !== key) made.append(' Its hash tag is ', element('code', '', visible(p.hashed)), '.');
   }
   return made;
