@@ -165,6 +165,9 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 		s.Unsupported(s.Quorum().OrdinaryKeyError(cmd, r.Args))
 		return true
 	default:
+		if s.Client().DeniesCluster(cmd) {
+			return s.answerLocally(cmd, r.Args)
+		}
 		s.Unsupported(session.NotSupported(cmd, cmd.Reason))
 		return true
 	}

@@ -17,7 +17,7 @@ func (s *Session) ServerSettings() *local.Settings { return s.core.settings.Curr
 
 // AppendLocal implements multi.Features.
 func (s *Session) AppendLocal(dst []byte, tx *multi.Transaction, q *multi.Queued) []byte {
-	if q.Cmd.Policy != command.Local { // UNWATCH
+	if q.Cmd.Policy == command.Transaction { // UNWATCH
 		return append(dst, session.ReplyOK...)
 	}
 	call := &local.Call{Command: q.Cmd, Args: q.Args, Client: s.Client(), Session: s, Settings: tx.Settings}

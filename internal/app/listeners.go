@@ -101,7 +101,8 @@ func (a *App) listenerSettings(cfg *config.Config, l config.Listener) local.List
 	if !ok { // impossible, because the configuration has been checked
 		panic("unknown pool of listener " + l.Address)
 	}
-	return local.ListenerSettings{Scope: scope, Users: a.users[l.Pool], Guarded: len(cfg.Users) > 0, Announce: l.Announce}
+	return local.ListenerSettings{Scope: scope, Users: a.users[l.Pool], Guarded: len(cfg.Users) > 0, Announce: l.Announce,
+		Standalone: l.Mode == config.ModeStandalone}
 }
 
 // serve accepts clients on a listener until it is stopped or closed.

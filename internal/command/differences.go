@@ -127,7 +127,7 @@ var Differences = []Difference{
 		"If the request is invalid, they may return other keys than Redis, or none.",
 		"Redis guesses the keys of invalid requests."},
 	{[]string{"cluster|info", "cluster|nodes", "cluster|slots", "cluster|shards", "cluster|keyslot", "cluster|myid", "cluster|myshardid", "cluster|links", "cluster|replicas", "cluster|slaves", "cluster|count-failure-reports", "asking", "readonly", "readwrite"},
-		"Describe a Redis Cluster with a single node that has all slots. The node's address is the listener's `announce`, or else the one that the client has connected to. Clients that identify themselves as `rueidis` or `SE.Redis` (with `CLIENT SETINFO`) are told that there is no cluster.",
+		"Describe a Redis Cluster with a single node that has all slots. The node's address is the listener's `announce`, or else the one that the client has connected to. Clients that identify themselves as `rueidis` or `SE.Redis` (with `CLIENT SETINFO`) are told that there is no cluster. So are all clients of a listener with [`mode: standalone`](clients.md#cluster-clients), for every subcommand of CLUSTER.",
 		"This way, both cluster clients and other clients work. The two named clients ask every server whether it belongs to a cluster. If a server does, they reject commands whose keys have different slots."},
 	{[]string{"monitor"},
 		"Shows the commands of the proxy's clients, but not those that scripts call.",

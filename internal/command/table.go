@@ -110,6 +110,7 @@ const (
 	movesKeys        = "it would move keys to a server where the proxy does not look for them"
 	notAtOnce        = "databases cannot be swapped on all servers at the same moment"
 	oneNode          = "clients see a cluster with a single node, which has all slots"
+	importsSlot      = "it is for cluster nodes that import a slot: use RESTORE"
 	noKeysBySlot     = "the servers do not group their keys by slot"
 	savesItself      = "each server saves its data itself"
 	usersElsewhere   = "users are managed in the proxy's configuration"

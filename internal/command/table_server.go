@@ -207,7 +207,7 @@ var serverRows = []Command{
 		Access: AccessAdmin, Policy: Refused, Reason: changesPrimary, Since: "5.0.0",
 		Summary: "Makes the server a replica of another, or a primary", Args: `args(host-port(host port:int)|no-one(NO ONE))`},
 	{Name: "restore-asking", Arity: -4, Flags: Write | DenyOOM | Asking, Categories: CatKeyspace | CatDangerous,
-		Access: AccessWrite, Keys: oneKey(KeyOW | KeyUpdate), Policy: Refused, Reason: oneNode, Since: "3.0.0", System: true,
+		Access: AccessWrite, Keys: oneKey(KeyOW | KeyUpdate), Policy: Refused, Reason: importsSlot, Since: "3.0.0", System: true,
 		Summary: "Creates a key from the output of DUMP, while its slot is being imported", Args: `key@0 ttl:int serialized-value [REPLACE^3.0.0] [ABSTTL^5.0.0] [IDLETIME=seconds:int^5.0.0] [FREQ=frequency:int^5.0.0]`},
 	{Name: "role", Arity: 1, Flags: NoScript | Loading | Stale | Fast, Categories: CatAdmin | CatDangerous,
 		Access: AccessRead, Policy: Local, Since: "2.8.12",

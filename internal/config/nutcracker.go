@@ -214,6 +214,7 @@ func (i *nutcrackerImport) write(name string, allowOpen bool) []byte {
 	b.WriteString("\nlisteners:\n")
 	for _, l := range i.cfg.Listeners {
 		fmt.Fprintf(&b, "  - address: %s\n", quoteYAML(l.Address))
+		fmt.Fprintf(&b, "    mode: %s\n", l.Mode)
 		if l.Pool != "" {
 			fmt.Fprintf(&b, "    pool: %s\n", quoteYAML(l.Pool))
 		}

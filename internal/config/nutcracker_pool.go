@@ -27,6 +27,7 @@ func (i *nutcrackerImport) convert() {
 		p := i.pool(join("", name), i.pools[name])
 		i.cfg.Pools[ours] = p
 		listener := i.listener(join("", name), i.pools[name])
+		listener.Mode = ModeStandalone // twemproxy does not answer CLUSTER either
 		if len(i.names) > 1 {
 			listener.Pool = ours
 		}

@@ -34,6 +34,9 @@ func TestSetupsAreShortAndHaveNoWarnings(t *testing.T) {
 		if c := mustParse(t, text); len(c.Warnings) > 0 || !fits(c.Pools["main"]) {
 			t.Errorf("%s has the pool %+v, and the warnings %q", name, c.Pools["main"], c.Warnings)
 		}
+		if mode := mustParse(t, text).Listeners[0].Mode; mode != ModeStandalone {
+			t.Errorf("%s has a listener in mode %q", name, mode)
+		}
 		if err := check(text); err != nil {
 			t.Errorf("%s does not fit the schema: %v", name, err)
 		}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ringmain/internal/command"
 	"ringmain/resp"
 	"ringmain/router/keyhash"
 )
@@ -25,6 +26,12 @@ const slots = 16384
 var detectsClusters = map[string]bool{"rueidis": true, "SE.Redis": true}
 
 const textNoCluster = "ERR This instance has cluster support disabled"
+
+// DeniesCluster reports whether cmd is a command for clusters on a listener in standalone mode. Answers.Answer then replies like a
+// plain Redis, even if the command table refuses the command.
+func (c *Client) DeniesCluster(cmd *command.Command) bool {
+	return cmd.Group == "cluster" && c.Listener != nil && c.Listener.Settings().Standalone
+}
 
 // clusterHandler returns a handler that calls f. But if the client uses a library in detectsClusters, the handler returns
 // an error instead.

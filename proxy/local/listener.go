@@ -24,6 +24,8 @@ type ListenerSettings struct {
 	Guarded bool
 	// Announce is the host:port for cluster clients, or "". The host may be empty.
 	Announce string
+	// Standalone is set if the clients are told that there is no cluster, see DeniesCluster.
+	Standalone bool
 	// Closed is set when the listener is no longer in the configuration. Its clients are disconnected.
 	Closed bool
 }

@@ -220,8 +220,12 @@ func idsOf(names ...string) map[int]bool {
 	return ids
 }
 
-// Answer answers a command whose policy is Local.
+// Answer answers a command whose policy is Local, or for which DeniesCluster was true when it arrived.
 func (a *Answers) Answer(c *Call) {
+	if c.Client.DeniesCluster(c.Command) || c.Command.Policy == command.Refused { // a reload can change the mode before EXEC
+		c.fail(textNoCluster)
+		return
+	}
 	if len(c.Args) > maxNames && takesNames[c.Command.ID()] {
 		c.fail("ERR too many names in one request, at most " + strconv.Itoa(maxNames))
 		return

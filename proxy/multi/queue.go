@@ -38,6 +38,10 @@ func Queue(s Client, cmd *command.Command, r *resp.Request) {
 		s.Transaction().Abort()
 		s.Unsupported(session.NotSupported(cmd, "not within MULTI"))
 	case command.Refused:
+		if s.Client().DeniesCluster(cmd) {
+			queueLocal(s, cmd, r)
+			return
+		}
 		s.Transaction().Abort()
 		s.Unsupported(session.NotSupported(cmd, cmd.Reason))
 	default:

@@ -93,6 +93,9 @@ func (s *sentences) listener(c config.Change) {
 	if address, ok := elementOf(c.Path, "listeners", ".pool"); ok {
 		s.add("Clients of %s are disconnected, because they use another pool from now on.", address)
 	}
+	if address, ok := elementOf(c.Path, "listeners", ".mode"); ok && c.After == config.ModeStandalone {
+		s.add("Cluster clients can no longer use %s.", address)
+	}
 	if address, ok := elementOf(c.Path, "listeners", ".tls"); ok {
 		if c.After == "on" {
 			s.add("New clients of %s must connect with TLS.", address)

@@ -10,6 +10,9 @@
 # unix:/run/ringmain.sock, which only the socket's owner and group can use (mode 0660).
 listeners:
   - address: 127.0.0.1:6380
+    # With standalone, clients see a plain Redis, which refuses CLUSTER. If empty, cluster
+    # clients are served, too.
+    mode:
     # The host:port that cluster clients are told to connect to, if they come through a port
     # mapping or a load balancer. If empty, it is the address at which they were accepted.
     announce:

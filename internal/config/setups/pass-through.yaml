@@ -4,6 +4,7 @@
 
 listeners:
   - address: 127.0.0.1:6380   # for clients
+    mode: standalone          # like a plain Redis; remove this line for cluster clients
 admin:
   address: 127.0.0.1:9380     # for the dashboard, metrics and commands such as `ringmain reload`
 
