@@ -70,7 +70,7 @@ func TestSortPatternsCannotMatchReservedKeys(t *testing.T) {
 			f.gets("*0\r\n*0\r\n")
 			continue
 		}
-		f.gets("-" + locate.ErrSortGet + "\r\n-" + locate.ErrSortBy + "\r\n")
+		f.gets("-ERR GET" + locate.ErrSortReserved + "\r\n-ERR BY" + locate.ErrSortReserved + "\r\n")
 	}
 }
 

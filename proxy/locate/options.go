@@ -41,10 +41,12 @@ func (f Finder) OptionError(cmd *command.Command, args [][]byte, place router.Pl
 const (
 	ErrSortBy  = "ERR BY option of SORT denied in cluster mode when keys formed by the pattern may be in different slots."
 	ErrSortGet = "ERR GET option of SORT denied in cluster mode when keys formed by the pattern may be in different slots."
+	// ErrSortReserved follows "ERR BY" or "ERR GET".
+	ErrSortReserved = " option of SORT denied, because the pattern can match keys that begin with " + Reserved + ", which are reserved for the proxy: put a prefix before the *"
 )
 
-// sortError returns an error if the BY or GET pattern of a SORT can match keys at other places. Otherwise, it returns
-// "". place is the place of the sorted key. A Redis Cluster returns the same errors.
+// sortError returns an error if the BY or GET pattern of a SORT can match keys at other places, or reserved ones. Otherwise, it
+// returns "". place is the place of the sorted key. For other places, a Redis Cluster returns the same errors.
 func (f Finder) sortError(args [][]byte, place router.Place) string {
 	option, _ := FindPattern(args, func(pattern []byte) bool { return !f.patternStaysAt(place, pattern) })
 	switch option {
@@ -53,7 +55,16 @@ func (f Finder) sortError(args [][]byte, place router.Place) string {
 	case "GET":
 		return ErrSortGet
 	}
+	if option, _ = FindPattern(args, patternMayBeReserved); option != "" {
+		return "ERR " + option + ErrSortReserved
+	}
 	return ""
+}
+
+// patternMayBeReserved reports whether a pattern of SORT can match one of Ringmain's own keys.
+func patternMayBeReserved(pattern []byte) bool {
+	prefix, _, hasStar := bytes.Cut(pattern, []byte("*"))
+	return hasStar && mayMatchReserved(prefix)
 }
 
 // FindPattern returns the first pattern of a SORT for which wanted is true, and its option: BY or GET, or "" if there is none.
@@ -88,7 +99,7 @@ func (f Finder) patternStaysAt(place router.Place, pattern []byte) bool {
 	}
 	places := f.Snapshot.AllPlaces(f.Scope)
 	together := places.Count == 1 || f.Snapshot.ExtensionsTogether(f.Scope, prefix)
-	return !mayMatchReserved(prefix) && !places.OtherPools && together && f.Place(prefix) == place
+	return !places.OtherPools && together && f.Place(prefix) == place
 }
 
 // databaseError checks the number of the database to which COPY or MOVE writes. It returns an error if the client must
