@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // agentFields are the fields of INFO that redis_exporter, telegraf and the agents of Datadog, Zabbix and New Relic
@@ -101,9 +103,6 @@ func TestInfoHasTheFieldsThatMonitoringAgentsRead(t *testing.T) {
 
 func TestInfoShowsProblemsOfASingleServer(t *testing.T) {
 	list := startRedis(t, 3, "maxmemory", "100mb")
-	replica := startRedis(t, 1)[0]
-	mustDo(t, list[1], "CONFIG", "SET", "repl-diskless-sync-delay", "0")
-	setReplicaOf(t, replica, list[1])
 	mustDo(t, list[2], "CONFIG", "SET", "maxmemory", "0")
 	// A folder with the name of the dump file makes saving fail.
 	if err := os.Mkdir(filepath.Join(list[2].Dir(), "dump.rdb"), 0o700); err != nil {
@@ -115,10 +114,46 @@ func TestInfoShowsProblemsOfASingleServer(t *testing.T) {
 	eventually(t, "INFO shows the failed BGSAVE", func() bool {
 		return strings.Contains(w.do("INFO", "persistence"), "\r\nrdb_last_bgsave_status:err\r\n")
 	})
-	eventually(t, "the replica is counted", func() bool {
-		return strings.Contains(w.do("INFO", "replication"), "# Replication\r\nrole:master\r\nconnected_slaves:1\r\n")
-	})
 	if got := w.do("INFO", "memory"); !strings.Contains(got, "\r\nmaxmemory:0\r\n") {
 		t.Errorf("a server without a limit: %q", got)
 	}
+}
+
+// promisedReplicas returns connected_slaves.
+func promisedReplicas(w *wire) string {
+	_, rest, _ := strings.Cut(w.do("INFO", "replication"), "# Replication\r\nrole:master\r\nconnected_slaves:")
+	number, _, _ := strings.Cut(rest, "\r\n")
+	return number
+}
+
+func TestInfoCountsTheReplicasThatWaitReachesInAllPoolsOfTheClient(t *testing.T) {
+	t.Parallel()
+	list := startRedis(t, 6, "repl-diskless-sync-delay", "0")
+	w := dial(t, startWithSessions(t, list[:3], 1).Addr())
+	for i := range 20 {
+		w.do("MSET", fmt.Sprint("key", i), "v", "session:1", "v")
+	}
+	for i, primary := range list[:3] { // the last one is in the pool of sessions
+		expect(t, fmt.Sprint("with ", i, " replicas for three servers"), promisedReplicas(w), "0")
+		setReplicaOf(t, list[3+i], primary)
+		direct := dial(t, primary.Addr())
+		eventually(t, "the replica is online", func() bool { return strings.Contains(direct.do("INFO", "replication"), "state=online") })
+	}
+	expect(t, "with a replica for each server", promisedReplicas(w), "1")
+	expect(t, "WAIT", w.do("WAIT", "1", "0"), ":1\r\n")
+}
+
+func TestInfoLeavesOutAReplicaThatItsNodeHasDropped(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	withSoleProxyFirst(t, func(t *testing.T, proxies proxyCount) {
+		p := startReplicated(t, proxies, []int{2, 2})
+		w := dial(t, p.last().Addr())
+		eventually(t, "INFO has one replica", func() bool { return promisedReplicas(w) == "1" })
+		_, replica := p.pair(p.nodes[0])
+		succeed(t, replica.Stop())
+		defer replica.Continue()
+		p.awaitDropped(p.nodes[0], replica)
+		eventually(t, "INFO has none", func() bool { return promisedReplicas(w) == "0" })
+	})
 }

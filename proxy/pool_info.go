@@ -52,7 +52,7 @@ func (s *Session) infoFrom(seq uint64, cmd *command.Command, sections []string, 
 	listening := s.core.channels.Counts()
 	view.Channels, view.Patterns = listening.Names(places.First, pubsub.Channel), listening.Names(places.First, pubsub.Pattern)
 	view.ShardChannels = listening.Names(places.First, pubsub.Shard)
-	fanout.Info(&s.Session, seq, cmd, view, reply)
+	fanout.Info(&s.Session, seq, cmd, view, local.InfoShowsReplicas(sections), reply)
 }
 
 // serverStates returns the state of each server and replica for INFO. It leaves out unused server slots, and the servers of

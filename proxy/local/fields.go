@@ -79,8 +79,7 @@ var (
 	backlogFields = []field{
 		{name: "repl_backlog_active", combination: most}, {name: "repl_backlog_size"}, {name: "repl_backlog_histlen"},
 	}
-	slavesFields = []field{{name: "connected_slaves"}}
-	cpuFields    = []field{
+	cpuFields = []field{
 		{name: "used_cpu_sys", combination: decimals}, {name: "used_cpu_user", combination: decimals},
 		{name: "used_cpu_sys_children", combination: decimals}, {name: "used_cpu_user_children", combination: decimals},
 		{name: "used_cpu_sys_main_thread", combination: decimals}, {name: "used_cpu_user_main_thread", combination: decimals},
@@ -91,14 +90,14 @@ var (
 var alwaysShown = map[string]bool{
 	"used_memory": true, "used_memory_rss": true, "used_memory_peak": true, "used_memory_dataset": true, "maxmemory": true, "maxmemory_policy": true,
 	"instantaneous_ops_per_sec": true, "expired_keys": true, "evicted_keys": true, "keyspace_hits": true, "keyspace_misses": true,
-	"connected_slaves": true, "mem_fragmentation_ratio": true,
+	"mem_fragmentation_ratio": true,
 }
 
 // combinations says how to combine the servers' values of a field. It is indexed by the name of the
 // field.
 var combinations = func() map[string]combination {
 	all := map[string]combination{}
-	for _, section := range [][]field{memoryFields, persistenceFields, statsFields, backlogFields, slavesFields, cpuFields} {
+	for _, section := range [][]field{memoryFields, persistenceFields, statsFields, backlogFields, cpuFields} {
 		for _, f := range section {
 			if f.combination != computed {
 				all[f.name] = f.combination

@@ -94,6 +94,9 @@ func InfoNeeds(names []string) (ofServers, ofLoops bool) {
 	return ofServers, ofLoops
 }
 
+// InfoShowsReplicas reports whether these sections include connected_slaves, which needs Totals.AddReplicas.
+func InfoShowsReplicas(names []string) bool { return (&section{name: "Replication"}).wanted(names) }
+
 // TenantSections returns the sections of INFO that a client gets if its account has a key_prefix. names has the
 // sections that the client asks for, or is empty for the default sections.
 func TenantSections(names []string) []string {
@@ -182,16 +185,15 @@ func (a *Answers) statsSection(v *View) string {
 	return text.String()
 }
 
-// replicationSection describes Ringmain as a primary. It shows how many replicas the servers have,
+// replicationSection describes Ringmain as a primary. It shows how many replicas WAIT can reach,
 // but not their addresses, because clients would connect to them directly.
 func (a *Answers) replicationSection(v *View) string {
 	var text strings.Builder
-	text.WriteString("role:master\r\n")
-	if v.Totals != nil {
-		v.Totals.appendFields(&text, slavesFields)
-	} else {
-		text.WriteString("connected_slaves:0\r\n")
+	replicas := 0
+	if v.Totals != nil && len(v.Totals.replicas) > 0 {
+		replicas = slices.Min(v.Totals.replicas)
 	}
+	fmt.Fprintf(&text, "role:master\r\nconnected_slaves:%d\r\n", replicas)
 	text.WriteString("master_failover_state:no-failover\r\nmaster_replid:" + a.Incarnation + "\r\nmaster_repl_offset:0\r\n")
 	if v.Totals != nil {
 		v.Totals.appendFields(&text, backlogFields)

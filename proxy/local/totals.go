@@ -22,6 +22,7 @@ type Totals struct {
 	refuge      int      // the number of the refuge, or 0, see NewTotals
 	answering   int      // how many servers have answered
 	missing     []string // names of servers that did not answer
+	replicas    []int    // for each call of AddReplicas
 
 	// sums, words and decimals have the combined value of each field in the replies, see addField.
 	sums      map[string]int64
@@ -66,6 +67,20 @@ func (t *Totals) Add(server string, reply [][]byte, usesRefuge bool) {
 	for database := range info.Databases() {
 		t.addKeyspace(database, usesRefuge)
 	}
+}
+
+// AddReplicas adds the reply to INFO from a server that can get the client's writes. WAIT returns the lowest number of all these servers,
+// and so does connected_slaves. At most limit replicas count, none that still waits for its copy, and none if the reply is an error.
+func (t *Totals) AddReplicas(reply [][]byte, limit int) {
+	text, _ := resp.Bulk(bytes.Join(reply, nil))
+	info := serverinfo.Info(text)
+	n := int(min(info.Count("connected_slaves"), int64(math.MaxInt32)))
+	for _, replica := range info.Replicas() {
+		if !replica.Online {
+			n--
+		}
+	}
+	t.replicas = append(t.replicas, max(0, min(n, limit)))
 }
 
 // agreed returns the value of a field if it is the same on all servers, and otherwise "mixed".

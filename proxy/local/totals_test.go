@@ -3,6 +3,7 @@ package local
 import (
 	"math"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/tidwall/redcon"
@@ -50,5 +51,34 @@ func TestTotalsIgnoreInvalidValues(t *testing.T) {
 	}
 	if len(totals.keyspaces) != maxDatabases {
 		t.Errorf("%d databases are kept", len(totals.keyspaces))
+	}
+}
+
+func TestConnectedSlavesIsTheLowestNumberThatWaitCanReach(t *testing.T) {
+	const (
+		online  = "slave0:ip=a,port=1,state=online,offset=7,lag=0\r\n"
+		copying = "slave1:ip=b,port=1,state=wait_bgsave,offset=0,lag=0\r\n"
+	)
+	bulk := func(text string) string { return string(redcon.AppendBulkString(nil, text)) }
+	three := bulk("connected_slaves:3\r\n")
+	for name, test := range map[string]struct {
+		replies     []string
+		limit, want int
+	}{
+		"no server has answered":    {nil, 9, 0},
+		"the lowest":                {[]string{three, bulk("connected_slaves:2\r\n"), three}, 9, 2},
+		"one awaits its copy":       {[]string{bulk("connected_slaves:2\r\n" + online + copying)}, 9, 1},
+		"the node awaits fewer":     {[]string{three}, 1, 1},
+		"a server refuses INFO":     {[]string{three, "-NOPERM no\r\n"}, 9, 0},
+		"a server does not tell it": {[]string{three, bulk("role:master\r\n")}, 9, 0},
+	} {
+		v := &View{Totals: NewTotals(0, 0)}
+		for _, reply := range test.replies {
+			v.Totals.AddReplicas([][]byte{[]byte(reply)}, test.limit)
+		}
+		text := string(testAnswers().AppendInfo(nil, 2, []string{"replication"}, v))
+		if !strings.Contains(text, "\r\nconnected_slaves:"+strconv.Itoa(test.want)+"\r\n") {
+			t.Errorf("%s: %q, want %d", name, text, test.want)
+		}
 	}
 }
