@@ -79,7 +79,7 @@ func newControl(t *testing.T) *testbed {
 // serves reports whether Ringmain knows and supports a request.
 func (a *testbed) serves(args []string) bool {
 	c := lookup(args)
-	return a.control || c != nil && c.Policy != command.Refused && (!a.tenant || tenant.Serves(c))
+	return a.control || c != nil && c.Reason == "" && (!a.tenant || tenant.Serves(c))
 }
 
 // learnCommands asks the reference server for the commands that it knows.

@@ -86,7 +86,7 @@ func (a *testbed) tolerate(args []string, got, want *difftest.Reply) string {
 // notShown are documented differences that single requests do not show: they involve servers that fail, time between
 // the replies of two servers, several pools, or keys of locks and counters.
 var notShown = []string{"set", "get", "ttl", "pttl", "move", "client|tracking", "multi", "exec", "watch", "wait", "waitaof", "select", "copy", "keys", "dbsize", "flushall", "flushdb", "mset", "mget", "del", "unlink", "exists", "touch", "time", "quit", "client|no-evict",
-	"bgsave", "lastsave",
+	"bgsave", "lastsave", "swapdb",
 	"command|getkeysandflags", "eval", "evalsha", "evalsha_ro", "script|load", "script|exists", "script|kill", "script|flush", "function|kill",
 	"publish", "spublish", "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe",
 	"pubsub|channels", "pubsub|numsub", "pubsub|numpat", "pubsub|shardchannels", "pubsub|shardnumsub",

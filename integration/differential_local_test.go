@@ -333,7 +333,7 @@ func TestRefusedCommandsReturnTheReasonAndKeepTheConnection(t *testing.T) {
 	w, reference := dial(t, a.proxy.Addr()), dial(t, a.reference.Addr())
 	n := 0
 	refuse := func(c *command.Command) {
-		if c.Policy != command.Refused || c.IsContainer() {
+		if c.Policy != command.Refused && c.Policy != command.OnlyServer || c.IsContainer() {
 			return
 		}
 		n++
@@ -372,7 +372,7 @@ func TestCommandsThatTheServerLacksAreForwardedToIt(t *testing.T) {
 	n, reached := 0, 0
 	try := func(c *command.Command) {
 		_, known := a.known[c.Name]
-		answeredByProxy := c.Policy == command.Refused || c.Policy == command.Local || c.Product == command.Own
+		answeredByProxy := c.Reason != "" || c.Policy == command.Local || c.Product == command.Own
 		if known || answeredByProxy || c.IsContainer() {
 			return
 		}
@@ -421,7 +421,7 @@ func TestEveryCommandThatIsServedHasACase(t *testing.T) {
 		}
 	}
 	look := func(c *command.Command) {
-		if c.Policy != command.Refused && !c.Untested && !cases[c.Name] {
+		if c.Reason == "" && !c.Untested && !cases[c.Name] {
 			t.Errorf("%s is served and has no case here", c.Name)
 		}
 	}

@@ -64,7 +64,7 @@ func syntaxesOf(t *testing.T, server *redistest.Server) map[string][]difftest.Va
 	docs, err := difftest.NewReader(strings.NewReader(dial(t, server.Addr()).do("COMMAND", "DOCS"))).Read()
 	succeed(t, err)
 	own := []command.Policy{command.Refused, command.Local, command.Transaction, command.Tracking, command.Unblock, command.Select,
-		command.AllLoops, command.Subscribe}
+		command.AllLoops, command.Subscribe, command.OnlyServer}
 	syntaxes := map[string][]difftest.Value{}
 	var add func(commands []difftest.Value)
 	add = func(commands []difftest.Value) {

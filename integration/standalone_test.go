@@ -8,7 +8,7 @@ import (
 	"ringmain/internal/command"
 )
 
-const noCluster = "-ERR This instance has cluster support disabled\r\n"
+const clusterDisabled = "-ERR This instance has cluster support disabled\r\n"
 
 func listenerIn(mode string) string {
 	return fmt.Sprintf("listeners: [{address: '127.0.0.1:0', mode: '%s'}]\nadmin: {address: ''}\npools: {main: {embedded: 1}}\n", mode)
@@ -57,11 +57,11 @@ func TestReloadChangesWhetherConnectedClientsSeeACluster(t *testing.T) {
 	w := dial(t, r.addr)
 	expect(t, "by default", w.do("CLUSTER", "KEYSLOT", "a"), ":15495\r\n")
 	r.reload(listenerIn("standalone"))
-	expect(t, "in standalone mode", w.do("CLUSTER", "KEYSLOT", "a"), noCluster)
+	expect(t, "in standalone mode", w.do("CLUSTER", "KEYSLOT", "a"), clusterDisabled)
 	w.do("MULTI")
 	expect(t, "a subcommand that only this mode answers", w.do("CLUSTER", "SAVECONFIG"), "+QUEUED\r\n")
 	r.reload(listenerIn(""))
-	expect(t, "EXEC after the reload", w.do("EXEC"), "*1\r\n"+noCluster)
+	expect(t, "EXEC after the reload", w.do("EXEC"), "*1\r\n"+clusterDisabled)
 	expect(t, "without a mode again", w.do("READONLY"), "+OK\r\n")
 	expectBeginning(t, "that subcommand", w.do("CLUSTER", "SAVECONFIG"), refused("cluster|saveconfig"))
 }

@@ -16,7 +16,7 @@ func (s *Session) changesServers(cmd *command.Command, args [][]byte) bool {
 func (s *Session) changeServers(cmd *command.Command, args [][]byte) (done bool) {
 	if s.InMulti() {
 		s.AbortTransaction()
-		s.Unsupported(session.NotSupported(cmd, "not within MULTI, because it also concerns other servers"))
+		s.Unsupported(session.NotSupported(cmd, "not within MULTI, because the proxy reads the settings before and after the change"))
 		return true
 	}
 	if !s.CaughtUp() {

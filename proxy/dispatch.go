@@ -84,9 +84,9 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 		return s.changeServers(cmd, r.Args)
 	}
 	if s.tx().Queues(cmd) {
-		multi.Queue(s.multi(), cmd, r)
+		done = multi.Queue(s.multi(), cmd, r)
 		s.function = scripts.Call{}
-		return true
+		return done
 	}
 	if s.core.Servers.AnyBusy() && s.waitsAsBusy(cmd, r.Args) {
 		return false
@@ -161,6 +161,8 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 			return done
 		}
 		return fanout.Save(&s.Session, cmd, r.Args)
+	case command.OnlyServer:
+		return s.sendToOnlyServer(cmd, r, size)
 	case command.QuorumKeys:
 		s.Unsupported(s.Quorum().OrdinaryKeyError(cmd, r.Args))
 		return true

@@ -6,7 +6,7 @@ import "ringmain/proxy/explain"
 func (s *Session) AppendExplanation(dst []byte, args [][]byte) []byte {
 	c := s.core
 	f := explain.Features{
-		WithPrefix: s.withPrefix, Quorum: s.Quorum(), Replicas: c.Readers != nil, Reader: s.Reader(),
+		WithPrefix: s.withPrefix, OnlyServer: s.OnlyServer, Quorum: s.Quorum(), Replicas: c.Readers != nil, Reader: s.Reader(),
 		Hedgers: &c.hedgers, Near: c.NearLoop,
 	}
 	return explain.Append(dst, &s.Session, f, args)

@@ -44,7 +44,7 @@ func TestExplainShowsServersAndEffectOfTheirFailure(t *testing.T) {
 		"To keep these keys on one node, set the pool's spread to the prefixes of other keys only", keyA, keyB)
 	f.explains("PING", "executed by the proxy")
 	f.explains("DBSIZE", "executed by all servers; the numbers are added")
-	f.explains("SAVE", "not supported: each server saves its data itself")
+	f.explains("SAVE", "not supported: it would block a shared server: use BGSAVE")
 	f.explains("GET "+locate.Reserved, "refused: "+locate.ErrReserved, `key "__ringmain:": pool main, node "b"`)
 	f.explains("RINGMAIN.UNLOCK k t", "refused: "+f.s.Quorum().OrdinaryKeyError(command.ByName([]byte("ringmain.unlock")), [][]byte{nil, []byte("k")}))
 	f.explains("GET", "-ERR wrong number of arguments for 'get' command\r\n")

@@ -12,7 +12,8 @@ const errUnsealed = "CLUSTERDOWN keys are moving to other servers, and the switc
 // waitsForSeal holds a command back while a fleet completes the copies of moving keys, if it can change keys that it does not name.
 // done is as for Dispatch, and only counts if held is set.
 func (s *Session) waitsForSeal(cmd *command.Command) (held, done bool) {
-	changesAny := scripts.Runs(cmd.ID()) || cmd.ID() == execID && s.Tx() != nil || cmd.Policy == command.PoolOK || cmd.Policy == command.PoolSame
+	changesAny := scripts.Runs(cmd.ID()) || cmd.ID() == execID && s.Tx() != nil || cmd.Policy == command.PoolOK || cmd.Policy == command.PoolSame ||
+		cmd.Policy == command.OnlyServer && cmd.MayWrite()
 	if !changesAny {
 		return false, false
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/command"
+	"ringmain/proxy/fanout"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/users"
 	"ringmain/resp"
@@ -186,4 +187,25 @@ func TestTransactionWithForbiddenCommandIsAborted(t *testing.T) {
 	sc.s.Opened(sc.client, nil)
 	sc.sends("AUTH reader secret\r\nMULTI\r\nSET a b\r\nEXEC\r\n")
 	sc.gets("+OK\r\n+OK\r\n-NOPERM this user has no permissions to run the 'set' command\r\n-" + resp.TextExecAborted + "\r\n")
+}
+
+func TestInfoIsQueuedOnceAllLoopsHaveAnswered(t *testing.T) {
+	sc, otherLoop, _ := newTwoLoops(t)
+	sc.sends("MULTI\r\nINFO cluster\r\nEXEC\r\n")
+	sc.gets("+OK\r\n")
+	otherLoop.runPosted()
+	sc.loop.runPosted()
+	sc.gets("+QUEUED\r\n")
+	if left := sc.sends("EXEC\r\n"); left != "" {
+		t.Fatalf("%q is not executed", left)
+	}
+	sc.server("+OK\r\n*0\r\n")
+	sc.gets("*1\r\n$30\r\n# Cluster\r\ncluster_enabled:0\r\n\r\n")
+}
+
+func TestCommandsForAWholePoolCountWithTheirStepsTowardsTheSizeOfATransaction(t *testing.T) {
+	sc := newScene(t)
+	sc.core.Limits.Request.Request = 2*fanout.MaxStepsSize + 100
+	sc.sends("MULTI\r\nRANDOMKEY\r\nRANDOMKEY\r\nRANDOMKEY\r\n")
+	sc.gets("+OK\r\n+QUEUED\r\n+QUEUED\r\n-" + multi.ErrTooLarge + "\r\n")
 }

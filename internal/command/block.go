@@ -69,9 +69,9 @@ func (c *Command) blockOption(args [][]byte) int {
 }
 
 // MayBlockUnannounced reports whether the server could delay the reply although Blocks is false. A module need not flag the
-// commands that block, so this holds for all its unlisted ones, unless it calls them fast.
+// commands that block, so this holds for all its unlisted ones and its searches, unless it calls them fast.
 func (c *Command) MayBlockUnannounced() bool {
-	return c.id == Unlisted() && c.Flags&(Module|Fast) == Module
+	return (c.id == Unlisted() || c.Policy == OnlyServer) && c.Flags&(Module|Fast) == Module
 }
 
 // BlockPosition returns the position of the timeout in a request for which Blocks is true, or 0 if it is not known.

@@ -37,8 +37,8 @@ type Command struct {
 	Keys []KeySpec
 	// Policy is what the proxy does with the command.
 	Policy Policy
-	// If Policy is Refused, Reason explains why. It continues the sentence "command 'x' is not
-	// supported: ". For all other commands, Reason is empty.
+	// If Policy is Refused or OnlyServer, Reason explains the refusal. It continues the sentence
+	// "command 'x' is not supported: ". For all other commands, Reason is empty.
 	Reason string
 	// Slow is set if the command can take seconds. Such commands have a longer timeout
 	// (timeouts.slow).
@@ -181,6 +181,9 @@ const (
 	// QuorumKeys: the command only works with quorum keys, for example locks. Quorum keys are in no
 	// pool.
 	QuorumKeys
+	// OnlyServer: if the default pool has one node, its server gets the request. Otherwise, the proxy
+	// refuses the command, and the field Reason says why. Only the flag Write counts as a write.
+	OnlyServer
 )
 
 // mayWrite reports whether commands with this policy can change data on servers.
@@ -220,7 +223,7 @@ func EachKeyHasValue(args [][]byte) bool { return len(args)%2 == 1 }
 // it twice. MayWrite returns true for every command without the flag ReadOnly, unless the policy of
 // the command shows that it changes no data.
 func (c *Command) MayWrite() bool {
-	return c.Flags&ReadOnly == 0 && c.Policy.mayWrite()
+	return c.Flags&ReadOnly == 0 && c.Policy.mayWrite() && (c.Policy != OnlyServer || c.Flags&Write != 0)
 }
 
 // CLIENT PAUSE WRITE pauses all commands with the flag Write, and also the commands in

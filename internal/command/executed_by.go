@@ -33,5 +33,6 @@ var executedBy = map[Policy]string{
 	Subscribe:    "the proxy, which subscribes on all servers",
 	Publish:      "one server, chosen by the channel; the proxy adds its own subscribers to the reply",
 	PoolPubSub:   "all servers that are up, which know the subscriptions of all proxies",
+	OnlyServer:   "the only server of the pool",
 	QuorumKeys:   "the quorum that stores the key, if there is one (`locks` in the configuration)",
 }

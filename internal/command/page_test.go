@@ -173,6 +173,8 @@ func writeGroup(b *strings.Builder, name string) {
 			supported, explanation = "not yet", strings.TrimSuffix(c.Reason, " yet")
 		case c.Policy == Refused:
 			supported, explanation = "no", c.Reason
+		case c.Policy == OnlyServer:
+			supported, explanation = "with one node", explanation+"; with several, "+c.Reason
 		}
 		fmt.Fprintf(b, "| %s | %s | %s | %s | %s |\n", title(c.Name), since, supported, accessNames[c.Access], explanation)
 	}

@@ -83,7 +83,7 @@ var scriptingRows = []Command{
 		Access: AccessWrite, Policy: ScriptLoad,
 		Tips: []string{"request_policy:all_nodes", "response_policy:all_succeeded"}, Since: "2.6.0",
 		Summary: "Caches a script", Args: `script`},
-	{Name: "script|show", Arity: 3, Flags: NoScript, Categories: CatScripting, Access: AccessRead, Policy: Refused, Reason: scriptsDiffer,
+	{Name: "script|show", Arity: 3, Flags: NoScript, Categories: CatScripting, Access: AccessRead, Policy: OnlyServer, Reason: scriptsDiffer,
 		Since: "8.0.0", Product: "Valkey",
 		Summary: "Returns the source of a cached script", Args: `sha1`},
 }

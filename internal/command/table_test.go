@@ -33,7 +33,7 @@ func checkRow(t *testing.T, c *Command) {
 	failIf(c.Name != strings.ToLower(c.Name), "the name is not in lower case")
 	failIf(c.Arity == 0, "no arity")
 	failIf(versionNumber(c.Since) < 0, "Since is not a version")
-	failIf((c.Policy == Refused) != (c.Reason != ""), "only refused commands have a reason, and all of them need one")
+	failIf((c.Policy == Refused || c.Policy == OnlyServer) != (c.Reason != ""), "only commands that can be refused have a reason, and all of them need one")
 	failIf(strings.Contains(c.Reason, "."), "the reason contains a full stop")
 	hasOneFixedKey := len(c.Keys) == 1 && c.Keys[0].Last == 0 && c.firstKey != 0
 	failIf(c.Policy == Forward && !hasOneFixedKey, "the policy is Forward, but there is not exactly one key at a fixed position")

@@ -26,6 +26,8 @@ import (
 type Features struct {
 	// WithPrefix adds the key_prefix of the client's account to the keys of a request, like tenant.Tenant.Request.
 	WithPrefix func(cmd *command.Command, args [][]byte) (out [][]byte, reply tenant.Kind, text string)
+	// OnlyServer returns the place for a command with this policy, or else why it is refused.
+	OnlyServer func(cmd *command.Command) (place router.Place, reason string)
 	Quorum     quorumkeys.Client
 	Replicas   bool // a pool reads from replicas
 	Reader     replica.Reader
@@ -92,6 +94,12 @@ func (x *explanation) explain() {
 	if cmd.Policy == command.Refused {
 		x.add("not supported: %s", cmd.Reason)
 		return
+	}
+	if cmd.Policy == command.OnlyServer {
+		if _, reason := x.OnlyServer(cmd); reason != "" {
+			x.add("not supported: %s", reason)
+			return
+		}
 	}
 	if x.Quorum.Configured() {
 		switch quorumKeys, _, text := x.Quorum.PatternFor(cmd, x.args); {

@@ -71,7 +71,7 @@ func dbsize(s *session.Session, cmd *command.Command, places router.PoolPlaces, 
 	for refuges < places.Count && places.Place(places.Count-refuges-1).Rerouted {
 		refuges++
 	}
-	if keepingOf(s).OwnKeys > 0 && s.Client().Database == 0 { // a pool without refuges has these keys in all homes
+	if sharesDatabase(s) {
 		refuges = places.Count
 	}
 	place := func(part int) router.Place {
@@ -82,10 +82,20 @@ func dbsize(s *session.Session, cmd *command.Command, places router.PoolPlaces, 
 	}
 	return sendToPlaces(s, cmd, places, places.Count+refuges, place, size, func(dst []byte, part int) []byte {
 		if part >= places.Count {
-			return resp.AppendCommand(dst, append([]string{"EXISTS"}, ownKeys(s)...)...)
+			return appendCountOwnKeys(dst, s)
 		}
 		return resp.AppendCommand(dst, "DBSIZE")
 	})
+}
+
+// sharesDatabase reports whether all homes have Ringmain's own keys in the client's database, as in a managed pool without refuges.
+func sharesDatabase(s *session.Session) bool {
+	return keepingOf(s).OwnKeys > 0 && s.Client().Database == 0
+}
+
+// appendCountOwnKeys appends the request that counts Ringmain's own keys at a place.
+func appendCountOwnKeys(dst []byte, s *session.Session) []byte {
+	return resp.AppendCommand(dst, append([]string{"EXISTS"}, ownKeys(s)...)...)
 }
 
 // sendToPlaces sends several requests for one command, and merges the replies. Each of these requests is called a part,

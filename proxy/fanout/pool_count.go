@@ -28,9 +28,31 @@ type keyCount struct {
 	pending  int               // the number of places that may have more keys
 	buffer   tenant.Buffer
 	pages    heldReplies // for each place, the reply that is arriving
-	count    int64
-	chosen   []byte // one of the counted keys, chosen at random, for RANDOMKEY
+	found    keyTally
 	failure  []byte // the first error, as a reply
+}
+
+// keyTally computes the reply to DBSIZE or RANDOMKEY from the names of all keys.
+type keyTally struct {
+	count  int64
+	chosen []byte // one of the counted keys, chosen at random, for RANDOMKEY
+}
+
+// add counts a key. It does not keep key.
+func (k *keyTally) add(cmd *command.Command, key []byte) {
+	if k.count++; cmd.Policy == command.PoolRandom && rand.Int64N(k.count) == 0 {
+		k.chosen = append(k.chosen[:0], key...)
+	}
+}
+
+func (k *keyTally) reply(cmd *command.Command, protocol int) []byte {
+	switch {
+	case cmd.Policy == command.PoolSum:
+		return redcon.AppendInt(nil, k.count)
+	case k.count == 0:
+		return resp.AppendNull(nil, protocol)
+	}
+	return redcon.AppendBulk(nil, k.chosen)
 }
 
 // countPage is the COUNT of each SCAN: roughly how many keys the server looks at.
@@ -66,7 +88,7 @@ func beginCount(s *session.Session, cmd *command.Command, size int) (done bool) 
 
 // scan asks each place for its first page.
 func (t *keyCount) scan(places router.PoolPlaces) {
-	t.snapshot, t.places, t.pending, t.pages, t.count = t.s.Servers().Snapshot(), places, places.Count, newHeldReplies(t.s, places.Count), 0
+	t.snapshot, t.places, t.pending, t.pages, t.found = t.s.Servers().Snapshot(), places, places.Count, newHeldReplies(t.s, places.Count), keyTally{}
 	for part := range places.Count {
 		t.requestPage(part, []byte("0"))
 	}
@@ -170,8 +192,7 @@ func (t *keyCount) readPage(part int, page []byte) (cursor []byte, ok bool) {
 }
 
 // countKey counts a key if it belongs to the account, and if the account's commands on this key go to the place where
-// it was found. For RANDOMKEY, countKey also selects a random key among those that were counted so far, and stores it
-// in t.chosen.
+// it was found.
 func (t *keyCount) countKey(part int, key []byte) {
 	own, belongs := key, true
 	if t.s.Tenant() != nil {
@@ -179,11 +200,8 @@ func (t *keyCount) countKey(part int, key []byte) {
 	}
 	f := t.s.Finder()
 	f.Snapshot = t.snapshot
-	if !belongs || !isAt(f, key, t.places.Place(part)) {
-		return
-	}
-	if t.count++; t.cmd.Policy == command.PoolRandom && rand.Int64N(t.count) == 0 {
-		t.chosen = append(t.chosen[:0], own...)
+	if belongs && isAt(f, key, t.places.Place(part)) {
+		t.found.add(t.cmd, own)
 	}
 }
 
@@ -202,14 +220,8 @@ func (t *keyCount) serverDone() {
 		t.fail([]byte(errCount))
 	}
 	reply := t.failure
-	switch {
-	case reply != nil:
-	case t.cmd.Policy == command.PoolSum:
-		reply = redcon.AppendInt(nil, t.count)
-	case t.count == 0:
-		reply = resp.AppendNull(nil, s.Client().Protocol)
-	default:
-		reply = redcon.AppendBulk(nil, t.chosen)
+	if reply == nil {
+		reply = t.found.reply(t.cmd, s.Client().Protocol)
 	}
 	s.Reply(t.seq, reply, true)
 }

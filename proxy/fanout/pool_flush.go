@@ -54,18 +54,26 @@ func isFlush(cmd *command.Command) bool { return cmd.ID() == flushallID || cmd.I
 // later. If other servers have taken over the keys, flush empties those servers. The server that is out is emptied
 // before it returns to service.
 func flush(s *session.Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
+	request := flushRequest(s, cmd, r.Args)
+	if request == nil {
+		s.Fail(resp.TextSyntax)
+		return true
+	}
+	return flushAt(s, cmd, size, request)
+}
+
+// flushRequest returns what each server gets for a client's FLUSHALL or FLUSHDB, or nil if its options are invalid.
+func flushRequest(s *session.Session, cmd *command.Command, args [][]byte) []byte {
 	places := s.Servers().Snapshot().PlacesToFlush(s.Scope())
-	args := r.Args
 	switch {
 	case places.Refuge == 0 && cmd.ID() == flushallID && places.Database != 0:
 		// The pool only uses this one database of its servers, so the other databases must not be emptied.
 		args = append([][]byte{[]byte("FLUSHDB")}, args[1:]...)
 		fallthrough
 	case places.Refuge == 0 && keepingOf(s).OwnKeys == 0 || cmd.ID() == flushdbID && s.Client().Database != 0:
-		return flushAt(s, cmd, size, resp.AppendCommand(nil, args...))
+		return resp.AppendCommand(nil, args...)
 	case !validFlush(args):
-		s.Fail("ERR syntax error")
-		return true
+		return nil
 	}
 	own := ownKeys(s)
 	words := slices.Concat([]string{"EVAL", FlushHome, strconv.Itoa(len(own))}, own, []string{strconv.Itoa(int(places.Refuge)), "FLUSHALL"})
@@ -75,7 +83,7 @@ func flush(s *session.Session, cmd *command.Command, r *resp.Request, size int) 
 	for _, arg := range args[1:] {
 		words = append(words, string(bytes.ToUpper(arg)))
 	}
-	return flushAt(s, cmd, size, resp.AppendCommand(nil, words...))
+	return resp.AppendCommand(nil, words...)
 }
 
 // validFlush reports whether the options of FLUSHALL, FLUSHDB or SCRIPT FLUSH are valid. If they are not, servers

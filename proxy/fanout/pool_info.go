@@ -51,6 +51,19 @@ func Info(s *session.Session, seq uint64, cmd *command.Command, view *local.View
 	}
 }
 
+// InfoSteps is Info for a transaction at a pool's only place. It cannot ask other pools, so their clients see no replicas.
+func InfoSteps(s *session.Session, place router.Place, view *local.View, reply func() []byte) Steps {
+	snapshot := s.Servers().Snapshot()
+	places := snapshot.AllPlaces(s.Scope())
+	return Steps{Requests: [][]byte{infoRequest}, Reply: func(replies [][]byte) []byte {
+		view.Totals = totalsOf(s, snapshot, places, []Part{{Node: snapshot.Servers[place.Server].Name, Reply: replies}})
+		if !places.OtherPools {
+			view.Totals.AddReplicas(replies, replicaLimit(s, place))
+		}
+		return reply()
+	}}
+}
+
 // totalsOf adds up the replies to INFO. parts[i] is from places.Place(i).
 func totalsOf(s *session.Session, snapshot *router.Snapshot, places router.PoolPlaces, parts []Part) *local.Totals {
 	totals := local.NewTotals(int(places.Database), int(places.Refuge))

@@ -15,7 +15,36 @@ const stamps = 1 << 14
 // which is normal for SCAN. In a managed pool, the cursor also has a stamp of the layout. If keys have moved since, the iteration begins
 // again, so that it misses none.
 func Scan(s *session.Session, cmd *command.Command, r *resp.Request, size int) (done bool) {
-	all, places := s.Servers().Snapshot().AllPlaces(s.Scope()), KeyPlaces(s)
+	places := KeyPlaces(s)
+	page, ok := nextPage(s, places, r.Args[1])
+	switch {
+	case !ok:
+		s.Fail(errCursor)
+		return true
+	case places.Count == 0:
+		FailNoServers(s, places)
+		return true
+	case !s.Admits(page.place, size):
+		return false
+	}
+	m := NewParts(s, s.OpenSlot(size), cmd, places, 1, func(int) router.Place { return page.place })
+	m.How.Cursors = page.cursors
+	m.Send(func(dst []byte, _ int) []byte { return AppendScanRequest(dst, r.Args, page.serverCursor) })
+	return true
+}
+
+const errCursor = "ERR invalid cursor"
+
+// pageStart is where a SCAN continues.
+type pageStart struct {
+	place        router.Place
+	serverCursor uint64
+	cursors      Cursors // for the reply
+}
+
+// nextPage reads a client's cursor, and returns false if it is invalid. The result is zero if there are no places.
+func nextPage(s *session.Session, places router.PoolPlaces, cursor []byte) (page pageStart, ok bool) {
+	all := s.Servers().Snapshot().AllPlaces(s.Scope())
 	cursors := Cursors{Places: all.Span}
 	if all.Refuge != 0 {
 		cursors.Places *= 2 // each server has two numbers: one for its home, and one in the upper half for its refuge
@@ -24,17 +53,12 @@ func Scan(s *session.Session, cmd *command.Command, r *resp.Request, size int) (
 	if layout := s.Servers().Keeping(all.First).Stamp; layout != 0 {
 		cursors.Places, stamp = numbers*stamps, int(layout%stamps)*numbers
 	}
-	wanted, serverCursor, ok := ParseCursor(r.Args[1], cursors.Places)
+	wanted, serverCursor, ok := ParseCursor(cursor, cursors.Places)
 	if wanted -= stamp; wanted < 0 || wanted >= numbers {
 		wanted, serverCursor = 0, 0
 	}
-	switch {
-	case !ok:
-		s.Fail("ERR invalid cursor")
-		return true
-	case places.Count == 0:
-		FailNoServers(s, places)
-		return true
+	if !ok || places.Count == 0 {
+		return page, ok
 	}
 	at := ScanAt(all, places, wanted)
 	if cursors.Place = ScanNumber(all, places.Place(at)); cursors.Place != wanted {
@@ -43,14 +67,7 @@ func Scan(s *session.Session, cmd *command.Command, r *resp.Request, size int) (
 	if cursors.Place += stamp; at+1 < places.Count {
 		cursors.Next = stamp + ScanNumber(all, places.Place(at+1))
 	}
-	place := func(int) router.Place { return places.Place(at) }
-	if !s.Admits(place(0), size) {
-		return false
-	}
-	m := NewParts(s, s.OpenSlot(size), cmd, places, 1, place)
-	m.How.Cursors = cursors
-	m.Send(func(dst []byte, _ int) []byte { return AppendScanRequest(dst, r.Args, serverCursor) })
-	return true
+	return pageStart{places.Place(at), serverCursor, cursors}, true
 }
 
 // ScanAt finds the place with this number (see ScanNumber), and returns its index in the list places. If this place is

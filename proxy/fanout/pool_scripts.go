@@ -31,30 +31,49 @@ func Script(s *session.Session, cmd *command.Command, r *resp.Request, size int)
 		return true
 	}
 	m := NewParts(s, s.OpenSlot(size), cmd, places, places.Count, places.Place)
-	updateKeptScripts(s, m.Merge, r.Args, kept)
+	changeKeptScripts(s, cmd, r.Args)
+	noteKeptScripts(s, m.Merge, r.Args, kept)
 	args := r.Args
-	if cmd.Policy == command.ScriptExists && s.Checker().ReachesStrictPool() {
-		// EVALSHA will fail if Ringmain lacks the script, so the client must not hear that it exists.
-		args = slices.Clone(args)
-		for i, stored := range m.How.Stored {
-			if !stored {
-				args[2+i] = []byte(scripts.UnknownDigest)
-			}
-		}
+	if cmd.Policy == command.ScriptExists {
+		args = hideUnknownScripts(s, args)
 	}
 	m.Send(func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, args...) })
 	return true
 }
 
-// updateKeptScripts applies SCRIPT LOAD and FLUSH to the scripts that Ringmain itself stores. For LOAD and EXISTS, it
-// also tells the merge which of the request's scripts Ringmain has, because Ringmain can load these on servers that
-// lack them. kept is set if Ringmain stores the script of a LOAD.
-func updateKeptScripts(s *session.Session, m *Merge, args [][]byte, kept bool) {
-	switch m.Cmd.Policy {
-	case command.ScriptLoad:
+// hideUnknownScripts returns the arguments of SCRIPT EXISTS for the servers. With strict_keys, EVALSHA will fail if Ringmain lacks the
+// script, so the client must not hear that it exists.
+func hideUnknownScripts(s *session.Session, args [][]byte) [][]byte {
+	if !s.Checker().ReachesStrictPool() {
+		return args
+	}
+	args = slices.Clone(args)
+	for i := 2; i < len(args); i++ {
+		if s.Loop.Scripts.FindText(args[i]) == nil {
+			args[i] = []byte(scripts.UnknownDigest)
+		}
+	}
+	return args
+}
+
+// changeKeptScripts applies SCRIPT LOAD and FLUSH to the scripts that Ringmain itself stores, and ignores other commands. After the
+// reply to a FLUSH, the caller must call scripts.Shared.Flushed.
+func changeKeptScripts(s *session.Session, cmd *command.Command, args [][]byte) {
+	switch {
+	case cmd.Policy == command.ScriptLoad:
 		if script := s.Loop.Scripts.Keep(args[2]); script != nil {
 			s.Loop.Scripts.Shared.ClientLoads(script)
 		}
+	case cmd.Policy == command.ScriptFlush && validFlush(args[1:]):
+		s.Loop.Scripts.Shared.Flush()
+	}
+}
+
+// noteKeptScripts tells the merge which scripts of a SCRIPT LOAD or EXISTS Ringmain has, because Ringmain can load these on servers
+// that lack them. kept is set if Ringmain stores the script of a LOAD.
+func noteKeptScripts(s *session.Session, m *Merge, args [][]byte, kept bool) {
+	switch m.Cmd.Policy {
+	case command.ScriptLoad:
 		m.How.Stored = append(m.How.Stored, kept)
 	case command.ScriptExists:
 		for _, digest := range args[2:] {
@@ -65,9 +84,6 @@ func updateKeptScripts(s *session.Session, m *Merge, args [][]byte, kept bool) {
 		}
 	case command.ScriptFlush:
 		m.Complete = func(*Command) { s.Loop.Scripts.Shared.Flushed() }
-		if validFlush(args[1:]) {
-			s.Loop.Scripts.Shared.Flush()
-		}
 	}
 }
 

@@ -5,12 +5,14 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/proxy/cluster"
+	"ringmain/proxy/fanout"
 	"ringmain/proxy/local"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/resp"
+	"ringmain/router"
 )
 
 // Client is a session whose transaction this package executes. It only refers to the state, so it is passed by value.
@@ -33,6 +35,12 @@ type Features interface {
 	ServerSettings() *local.Settings
 	// AppendLocal executes a queued command that needs no server, and appends its reply to dst.
 	AppendLocal(dst []byte, tx *Transaction, q *Queued) []byte
+	// OnlyServer returns the place for a command with this policy, or else why it is refused.
+	OnlyServer(cmd *command.Command) (place router.Place, reason string)
+	// Steps says how tx.Place executes a command for its whole pool. It does not keep args.
+	Steps(tx *Transaction, cmd *command.Command, args [][]byte) fanout.Steps
+	// StepsSize returns about how many bytes the requests of these Steps take at most, besides args.
+	StepsSize(cmd *command.Command, args [][]byte) int
 }
 
 // Transaction returns the client's transaction, or nil.

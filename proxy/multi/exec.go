@@ -51,6 +51,11 @@ func exec(s Client, size int) (done bool) {
 
 // execWhole executes EXEC for a transaction that runs at one place.
 func execWhole(s Client, size int) (done bool) {
+	if text := s.Transaction().checkPool(s); text != "" {
+		End(s)
+		s.Fail(text)
+		return true
+	}
 	conn := connForExec(s)
 	if conn == nil {
 		return false
@@ -81,7 +86,7 @@ func connForExec(s Client) (conn *backend.Conn) {
 		s.TrackedConn(tx.At()) // with CLIENT TRACKING, the server now also tracks keys on the dedicated connection
 		conn = tx.Dedicated.Conn()
 	} else {
-		if !tx.Placed {
+		if !tx.Placed && len(tx.forPool) == 0 {
 			tx.Place = placeWithoutKeys(s, tx)
 		}
 		conn = s.ConnTo(tx.Place)
@@ -118,6 +123,7 @@ func sendTransaction(s Client, conn *backend.Conn, size int) {
 	tx.Place = tx.At()
 	limitWaits(s, tx, conn)
 	showQueued(s, tx)
+	tx.planSteps(s)
 	x := newExecution(s, tx, s.Session)
 	x.prepareMessages(false)
 	x.announce(conn)

@@ -131,11 +131,15 @@ func (x *execution) SendAgain(conn *backend.Conn) {
 	}
 	conn.SendMulti(x, 0, session.RequestMulti, tx.Writes)
 	for i, q := range tx.Queued {
-		if !q.Local() && q.deferred == nil {
+		if q.steps != nil {
+			for _, request := range q.steps.Requests {
+				conn.SendQueued(x, uint64(i)+1, request, tx.Slow)
+			}
+		} else if !q.Local() && q.deferred == nil {
 			conn.SendQueued(x, uint64(i)+1, tx.Request(&q), tx.Slow)
 		}
 	}
-	hasSlowCommand := slices.ContainsFunc(tx.Queued, func(q Queued) bool { return q.Cmd.Slow && q.script == nil })
+	hasSlowCommand := slices.ContainsFunc(tx.Queued, func(q Queued) bool { return q.Cmd.Slow && q.script == nil || q.steps != nil && q.steps.Slow })
 	conn.SendExec(x, x.execNumber, session.RequestExec, tx.Writes, tx.Slow, !hasSlowCommand)
 }
 
@@ -244,6 +248,9 @@ func (x *execution) GiveUp(f *backend.Failure) {
 // transaction, it stops using this connection, because the client watches no keys any more. clean is set if the server
 // has replied to EXEC, so that other sessions can use this connection.
 func (x *execution) release(clean bool) {
+	if x.tx.flushesScripts {
+		x.s.Loop.Scripts.Shared.Flushed()
+	}
 	if x.node != nil {
 		x.node.Done()
 		x.s.CountCopy(-len(x.tx.Raw))
@@ -269,7 +276,7 @@ func (x *execution) explainAbort(reply []byte) []byte {
 // Edit returns the Edit for the reply to EXEC, or nil if the client gets the server's reply.
 func (x *execution) Edit() session.Edit {
 	for i := range x.tx.Queued {
-		if q := &x.tx.Queued[i]; q.Local() || q.deferred != nil || q.Edit != nil {
+		if q := &x.tx.Queued[i]; q.Local() || q.deferred != nil || q.Edit != nil || q.steps != nil {
 			return x.mergeReplies
 		}
 	}
@@ -294,7 +301,7 @@ func (x *execution) mergeReplies(reply []byte) []byte {
 			out = append(out, q.deferred.reply...)
 			continue
 		}
-		element, after, err := resp.Element(rest)
+		element, after, err := q.takeReply(rest)
 		if err != nil {
 			return redcon.AppendError(nil, session.ErrMismatch)
 		}

@@ -18,10 +18,11 @@ func (tx *Transaction) Queues(cmd *command.Command) bool {
 	return tx.Queueing() && cmd.Policy != command.Transaction && cmd.ID() != quitID && cmd.ID() != resetID
 }
 
-// Queue adds a command to the transaction, or refuses it. Redis makes the same checks at this point.
-func Queue(s Client, cmd *command.Command, r *resp.Request) {
+// Queue adds a command to the transaction, or refuses it. Redis makes the same checks at this point. If done is false, the session
+// waits, and then tries again.
+func Queue(s Client, cmd *command.Command, r *resp.Request) (done bool) {
 	if s.Quorum().Configured() && queueQuorumCommand(s, cmd, r) {
-		return
+		return true
 	}
 	switch cmd.Policy {
 	case command.Forward, command.SumInts, command.MultiGet, command.MultiSet, command.SameServer:
@@ -33,21 +34,31 @@ func Queue(s Client, cmd *command.Command, r *resp.Request) {
 	case command.Local:
 		if allowedInMulti(cmd) {
 			queueLocal(s, cmd, r)
-			return
+		} else {
+			refuseQueued(s, cmd, "not within MULTI")
 		}
-		s.Transaction().Abort()
-		s.Unsupported(session.NotSupported(cmd, "not within MULTI"))
 	case command.Refused:
 		if s.Client().DeniesCluster(cmd) {
 			queueLocal(s, cmd, r)
-			return
+		} else {
+			refuseQueued(s, cmd, cmd.Reason)
 		}
-		s.Transaction().Abort()
-		s.Unsupported(session.NotSupported(cmd, cmd.Reason))
+	case command.Select, command.Tracking, command.Subscribe:
+		refuseQueued(s, cmd, "not within MULTI, because it changes the state of the connection: send it before MULTI")
+	case command.AllLoops, command.Unblock:
+		refuseQueued(s, cmd, "not within MULTI, because it concerns all clients of the proxy: send it outside the transaction")
+	case command.QuorumKeys:
+		refuseQueued(s, cmd, "not within MULTI, and only on keys that match a pattern of `locks`")
 	default:
-		s.Transaction().Abort()
-		s.Unsupported(session.NotSupported(cmd, "not within MULTI, because it also concerns other servers"))
+		return queueForPool(s, cmd, r)
 	}
+	return true
+}
+
+// refuseQueued refuses a command after MULTI, so that EXEC will fail.
+func refuseQueued(s Client, cmd *command.Command, reason string) {
+	s.Transaction().Abort()
+	s.Unsupported(session.NotSupported(cmd, reason))
 }
 
 // queueWithKeys adds a command to the transaction, if the command's keys are at the place of the transaction or the
@@ -153,24 +164,42 @@ const ErrTooLarge = "ERR the transaction is larger than a request may be (limits
 
 // acceptQueued answers a command that is being queued, usually with QUEUED. It returns false if EXEC will fail anyway,
 // so that the command need not be stored.
-func acceptQueued(s Client, r *resp.Request) bool {
-	tx, size := s.Transaction(), 0
+func acceptQueued(s Client, r *resp.Request) bool { return acceptSize(s, requestSize(r)) }
+
+// acceptSize is acceptQueued for a command that takes size bytes.
+func acceptSize(s Client, size int) bool {
+	tx := s.Transaction()
 	if tx.Aborted {
 		s.Answer(replyQueued)
 		return false
 	}
-	for _, arg := range r.Args {
-		size += len(arg) + queuedOverhead
-	}
-	if tx.Size+size > s.Loop.Limits.Request.Request || len(tx.Queued) >= s.Loop.Limits.Request.Arguments {
+	if !tx.fits(s, size) {
 		tx.Aborted = true
 		s.Fail(ErrTooLarge)
 		return false
 	}
-	tx.Size += size
-	s.CountQueued(size)
+	tx.grow(s, size)
 	s.Answer(replyQueued)
 	return true
+}
+
+// requestSize returns roughly how much memory a queued request takes, in bytes.
+func requestSize(r *resp.Request) (size int) {
+	for _, arg := range r.Args {
+		size += len(arg) + queuedOverhead
+	}
+	return size
+}
+
+// fits reports whether the limits allow another command of size bytes.
+func (tx *Transaction) fits(s Client, size int) bool {
+	return tx.Size+size <= s.Loop.Limits.Request.Request && len(tx.Queued) < s.Loop.Limits.Request.Arguments
+}
+
+// grow counts the memory of another command.
+func (tx *Transaction) grow(s Client, size int) {
+	tx.Size += size
+	s.CountQueued(size)
 }
 
 // queuedOverhead is roughly how many bytes of memory an argument takes besides its text.

@@ -2,6 +2,7 @@ package multi
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -31,6 +32,9 @@ func execSpread(s Client, size int) (done bool) {
 		tx.setPlace(d.places[0], s.Servers().Snapshot())
 		tx.spread = false
 		return execWhole(s, size)
+	case len(tx.forPool) > 0:
+		End(s)
+		s.Fail(cmp.Or(tx.checkPool(s), ErrOtherPool))
 	case d.refused: // since a reload
 		End(s)
 		s.Fail(resp.TextCrossSlot)

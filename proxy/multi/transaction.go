@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/fanout"
 	"ringmain/proxy/local"
 	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/scripts"
@@ -53,6 +54,11 @@ type Transaction struct {
 	anchored bool // as in the scriptNeeds of any script
 	// Settings has the servers' settings, if a queued command such as CONFIG GET needs them.
 	Settings *local.Settings
+	// Counts has the statistics of all loops, from when the first INFO was queued.
+	Counts *local.Counts
+	// forPool has the indexes in Queued of the commands for a whole pool. flushesScripts is set once a SCRIPT FLUSH among them has Steps.
+	forPool        []int
+	flushesScripts bool
 }
 
 // Queued is a command between MULTI and EXEC.
@@ -68,6 +74,7 @@ type Queued struct {
 	// Publish is set for PUBLISH and SPUBLISH.
 	Publish  Message
 	deferred *deferredPublish // set if Ringmain publishes the message itself, after EXEC
+	steps    *fanout.Steps    // set on EXEC if the server gets other requests than the one in Transaction.Raw
 }
 
 // scriptNeeds is what a transaction keeps of a scripts.Plan.

@@ -127,11 +127,12 @@ func (c *Cache) matches(key []byte) bool {
 
 // Caches reports whether a key may be cached in the pool of the server with this number.
 func (c *Cache) Caches(number int32, key []byte) bool {
-	if int(number) >= len(c.servers) { // the server's pool was added by a reload, and the cache does not know it
-		return false
-	}
-	s := c.servers[number]
-	return s != nil && s.pool.matches(key)
+	return c.Covers(number) && c.servers[number].pool.matches(key)
+}
+
+// Covers reports whether the pool of the server with this number has a near cache. The cache does not know pools that a reload has added.
+func (c *Cache) Covers(number int32) bool {
+	return int(number) < len(c.servers) && c.servers[number] != nil
 }
 
 // get returns the valid entry of a key, or nil.

@@ -3,11 +3,16 @@ package pubsub
 import (
 	"bytes"
 
+	"github.com/tidwall/redcon"
+
 	"ringmain/resp"
 )
 
-// censusSize is how many channels a census should have at most. Each one adds about 1 KiB to the requests.
+// censusSize is how many channels a census should have at most.
 const censusSize = 64
+
+// CensusBytes is about how many bytes each channel adds to the requests of a census, besides its name.
+const CensusBytes = 1 << 10
 
 // census counts the subscribers of channels, at all proxies and directly on the servers. It adds up the servers' own
 // numbers and their tallies.
@@ -99,6 +104,14 @@ func readNumbers(b []byte) (numbers []int64, ok bool) {
 		}
 	}
 	return numbers, true
+}
+
+// appendNumbers appends each channel and its number of subscribers, as in the reply to PUBSUB NUMSUB.
+func (c *census) appendNumbers(dst []byte, counts *Counts, pool int32) []byte {
+	for i, name := range c.names {
+		dst = redcon.AppendInt(redcon.AppendBulk(dst, name), c.subscribers(i, counts, pool))
+	}
+	return dst
 }
 
 // subscribers returns the number of subscribers of channel i. counts and pool supply the clients of this process that

@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/locate"
+	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -40,6 +41,34 @@ func Count(s Caller, cmd *command.Command, r *resp.Request, size int) (done bool
 	m.Complete = func(how *fanout.Command) { s.loop.describeSubscriptions(how, pool.First) }
 	m.Send(func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, r.Args...) })
 	return true
+}
+
+// CountSteps is Count for a transaction at the only place of the pool. It does not keep args.
+func CountSteps(s Caller, place router.Place, cmd *command.Command, args [][]byte) fanout.Steps {
+	pool := s.Servers().Snapshot().AllPlaces(s.ListenerScope()).First
+	if cmd.ID() != numsubID && cmd.ID() != shardNumsubID {
+		how := &fanout.Command{Kind: fanout.KindOf(cmd)}
+		s.loop.describeSubscriptions(how, pool)
+		return fanout.MergedSteps(s.Session, place, how, resp.AppendCommand(nil, args...))
+	}
+	c := newCensus(kindCounted(cmd), session.CopyArgs(args)[2:])
+	return fanout.Steps{Requests: c.requests(), Reply: func(replies [][]byte) []byte {
+		if i := slices.IndexFunc(replies, resp.IsError); i >= 0 {
+			return replies[i]
+		}
+		if !c.add(bytes.Join(replies, nil)) {
+			return redcon.AppendError(nil, errNoCount)
+		}
+		return c.appendNumbers(redcon.AppendArray(nil, 2*len(c.names)), s.loop.counts, pool)
+	}}
+}
+
+// kindCounted returns the subscriptions that PUBSUB NUMSUB or SHARDNUMSUB counts.
+func kindCounted(cmd *command.Command) Kind {
+	if cmd.ID() == shardNumsubID {
+		return Shard
+	}
+	return Channel
 }
 
 // subscriptionPlaces returns the places that are asked for a PUBSUB command. Each server knows the subscriptions of all
@@ -110,12 +139,8 @@ func (c *subscriberCount) next() {
 		c.finish(c.out)
 		return
 	}
-	kind := Channel
-	if c.cmd.ID() == shardNumsubID {
-		kind = Shard
-	}
 	pool, places := subscriptionPlaces(s, c.cmd)
-	c.pool, c.census, c.failure = pool.First, newCensus(kind, c.batch()), nil
+	c.pool, c.census, c.failure = pool.First, newCensus(kindCounted(c.cmd), c.batch()), nil
 	requests := c.census.requests()
 	c.replies, c.pending = make([][]byte, len(places)), 1+len(places)*len(requests)
 	for i, p := range places {
@@ -168,10 +193,7 @@ func (c *subscriberCount) answered() {
 		c.finish(c.failure)
 		return
 	}
-	for i, name := range c.batch() {
-		c.out = redcon.AppendBulk(c.out, name)
-		c.out = redcon.AppendInt(c.out, c.census.subscribers(i, c.s.loop.counts, c.pool))
-	}
+	c.out = c.census.appendNumbers(c.out, c.s.loop.counts, c.pool)
 	c.names = c.names[len(c.batch()):]
 	c.next()
 }

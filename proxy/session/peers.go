@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/fairness"
+	"ringmain/proxy/local"
 	"ringmain/proxy/monitor"
 	"ringmain/proxy/pause"
 	"ringmain/proxy/scripts"
@@ -136,6 +137,17 @@ func QueryLoops[T any](s *Session, question func(*Loop) T, done func(seq uint64,
 		}
 	}
 	return true
+}
+
+// QueryCounts is QueryLoops for the statistics in INFO. done gets their sum.
+func (s *Session) QueryCounts(done func(seq uint64, sum *local.Counts)) (sent bool) {
+	return QueryLoops(s, (*Loop).InfoCounts, func(seq uint64, counts []*local.Counts, _ bool) {
+		sum := &local.Counts{}
+		for _, c := range counts {
+			sum.Add(c)
+		}
+		done(seq, sum)
+	})
 }
 
 // add adds the answer of a loop.

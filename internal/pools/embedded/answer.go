@@ -20,7 +20,7 @@ import (
 const redisVersion = "8.4.0"
 
 // answer replies to the commands that miniredis does not support, and to those for which miniredis returns invented
-// values. Even within a transaction, it replies at once and does not queue the command. For all other commands, answer
+// values. Even within a transaction, it replies at once, and only queues INFO. For all other commands, answer
 // returns false, and the caller must pass them to miniredis.
 func (c *conn) answer(name string, args []string) bool {
 	switch name {
@@ -28,7 +28,11 @@ func (c *conn) answer(name string, args []string) bool {
 		c.hello(args)
 		return true
 	case "INFO":
-		c.verbatim(c.server.info(args))
+		if c.inMulti { // miniredis queues the text as it is now
+			c.server.commands.Dispatch(c.peer, []string{"ECHO", c.server.info(args)})
+		} else {
+			c.verbatim(c.server.info(args))
+		}
 		return true
 	case "XLEN":
 		// If the key is not a stream, miniredis sends two replies. Only the first one is passed on.

@@ -28,6 +28,7 @@ type conn struct {
 
 	ended      atomic.Bool // the connection executes no more commands
 	subscribed bool        // the client has subscribed to a channel at some time; only used by runCommands
+	inMulti    bool        // between MULTI and EXEC or DISCARD; only used by runCommands
 	// executing is locked while a command runs.
 	executing sync.Mutex
 }
@@ -152,6 +153,7 @@ func (c *conn) dispatch(name string, args []string) (ok bool) {
 		}
 	}()
 	c.subscribed = c.subscribed || name == "SUBSCRIBE" || name == "PSUBSCRIBE"
+	c.inMulti = name == "MULTI" || c.inMulti && name != "EXEC" && name != "DISCARD"
 	if !c.answer(name, args[1:]) {
 		c.server.commands.Dispatch(c.peer, args)
 	}
