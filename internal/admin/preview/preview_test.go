@@ -220,3 +220,14 @@ func TestKeysOfAServerWithANewAddressMayStay(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestSaysThatStandaloneModeLocksClusterClientsOut(t *testing.T) {
+	const lockedOut = "Cluster clients can no longer use 127.0.0.1:1."
+	open, standalone := "listeners: ['127.0.0.1:1']\n"+abc("", ""), "listeners: [{address: '127.0.0.1:1', mode: standalone}]\n"+abc("", "")
+	if p := of(t, open, standalone); !slices.Contains(p.Effects, lockedOut) {
+		t.Errorf("effects %q", p.Effects)
+	}
+	if p := of(t, standalone, open); slices.Contains(p.Effects, lockedOut) {
+		t.Errorf("on the way back: effects %q", p.Effects)
+	}
+}
