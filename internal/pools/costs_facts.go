@@ -111,7 +111,7 @@ func (p *pool) askAbout(ctx context.Context, change *cost.Change, after *direct.
 		q.Settings = slices.ContainsFunc(change.After.Servers, isNew)
 	}
 	if q.Settings {
-		q.KnownScripts = p.knownScripts(rerouting.LayoutOf(after.Config))
+		q.KnownScripts = p.knownScripts(ctx, rerouting.LayoutOf(after.Config))
 	}
 	cost.Ask(ctx, p.access.Load(), change.Before.Servers, q)
 	if q.Settings || p.embedded != nil {
@@ -142,7 +142,7 @@ const noteDays = 1000
 
 // knownScripts returns the digests of the scripts that this process can load on new servers, or that no client needs. to is the
 // layout that the pool is to get.
-func (p *pool) knownScripts(to state.Layout) (known []string) {
+func (p *pool) knownScripts(ctx context.Context, to state.Layout) (known []string) {
 	if p.all.clients != nil {
 		known = slices.Clone(p.all.clients.Scripts())
 	}
@@ -155,7 +155,7 @@ func (p *pool) knownScripts(to state.Layout) (known []string) {
 	}
 	if now := p.all.world.Now(); p.rerouter != nil && isDurable(p.Config()) {
 		known = append(known, cost.UsedTogether(p.name).Digests(now, noteDays)...)
-		for _, note := range cost.FamilyNotes(p.name, p.all.together.memory.Families(p.name)) {
+		for _, note := range p.familyNotes(ctx) {
 			known = append(known, note.Digests(now, noteDays)...)
 		}
 		known = append(known, cost.Confirmed(p.name, state.Fingerprint(p.rerouter.Layout())).Digests(now, noteDays)...)

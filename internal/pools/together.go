@@ -3,6 +3,7 @@ package pools
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -180,6 +181,15 @@ func (p *pool) addressesInUse() (list []string) {
 // readNotes returns those of some notes that the servers in use have recently got.
 func (p *pool) readNotes(ctx context.Context, notes []cost.Note) (map[cost.Note]bool, error) {
 	return cost.ReadNotes(ctx, p.access.Load(), p.addressesInUse(), p.all.world.Now(), cost.RecentDays, notes)
+}
+
+// familyNotes returns the notes about families that the servers have recently got from any process, as far as they tell.
+func (p *pool) familyNotes(ctx context.Context) []cost.Note {
+	found, _ := p.readNotes(ctx, []cost.Note{cost.HasFamilies(p.name, false), cost.HasFamilies(p.name, true)})
+	if len(found) > 0 {
+		found, _ = p.readNotes(ctx, cost.PossibleFamilyNotes(p.name))
+	}
+	return slices.Sorted(maps.Keys(found))
 }
 
 // addUses fills the fields Together and Families of a change that has its sides. After an error, the uses of other processes are missing.

@@ -58,8 +58,10 @@ func (m *Memory) Families(pool string) (list []FamilyUse) {
 }
 
 const (
-	// stemLength is how many bytes of a family's prefix a note has. That is enough to tell most apart, and can be asked for.
-	stemLength = 3
+	// A note only has the *stem* of a family: the first stemLength bytes of its prefix, each replaced by one of stemLetters. That tells
+	// most families apart, and a process can ask for all such notes.
+	stemLength  = 2
+	stemLetters = "abcdefghijklmnopqrstuvwxyz_"
 	// maxStems limits the notes for the families of a pool. Beyond it, one note stands for all keys.
 	maxStems = 32
 )
@@ -69,15 +71,38 @@ func HasFamilies(pool string, anchored bool) Note {
 	return Note(fmt.Sprintf("pool %q: families are noted, anchored: %t", pool, anchored))
 }
 
-func stemNote(pool, stem string, anchored bool) Note {
+// stemNote returns the note for the stem of a prefix.
+func stemNote(pool, prefix string, anchored bool) Note {
+	stem := []byte(prefix[:min(len(prefix), stemLength)])
+	for i, c := range stem {
+		if strings.IndexByte(stemLetters, c) < 0 {
+			stem[i] = '_'
+		}
+	}
 	return Note(fmt.Sprintf("pool %q: keys with %q are used together, anchored: %t", pool, stem, anchored))
+}
+
+// PossibleFamilyNotes returns each note that FamilyNotes can return for a pool.
+func PossibleFamilyNotes(pool string) (notes []Note) {
+	for _, anchored := range []bool{false, true} {
+		notes = append(notes, HasFamilies(pool, anchored))
+		for stems := []string{""}; len(stems) > 0; stems = stems[1:] {
+			notes = append(notes, stemNote(pool, stems[0], anchored))
+			for _, c := range stemLetters {
+				if len(stems[0]) < stemLength {
+					stems = append(stems, stems[0]+string(c))
+				}
+			}
+		}
+	}
+	return notes
 }
 
 // FamilyNotes returns the notes that tell other processes of some families, sorted.
 func FamilyNotes(pool string, uses []FamilyUse) []Note {
 	stems, kinds := map[Note]bool{}, map[bool]bool{}
 	for _, u := range uses {
-		stems[stemNote(pool, u.Prefix[:min(len(u.Prefix), stemLength)], u.Anchored)] = true
+		stems[stemNote(pool, u.Prefix, u.Anchored)] = true
 		kinds[u.Anchored] = true
 	}
 	if len(stems) > maxStems {
@@ -99,7 +124,8 @@ func FamiliesIn(pool string, spread []string, has func([]Note) (map[Note]bool, e
 	for _, prefix := range orAllKeys(spread) {
 		for _, anchored := range []bool{false, true} {
 			for n := range min(len(prefix), stemLength) + 1 {
-				meaning[stemNote(pool, prefix[:n], anchored)] = []FamilyUse{{Prefix: prefix[:n], Anchored: anchored}}
+				note := stemNote(pool, prefix[:n], anchored)
+				meaning[note] = append(meaning[note], FamilyUse{Prefix: prefix, Anchored: anchored})
 			}
 			if note := HasFamilies(pool, anchored); len(prefix) < stemLength { // any longer stem may begin with it
 				meaning[note] = append(meaning[note], FamilyUse{Prefix: prefix, Anchored: anchored})

@@ -65,7 +65,7 @@ func (l Layout) AnchorName() string {
 // WithAnchorOf returns the layout with the anchor that it gets if it follows the layout before. The anchor stays on its servers, or else
 // with its name. Only if neither has keys any more, it goes to the first node.
 func (l Layout) WithAnchorOf(before Layout) Layout {
-	l.Anchor = ""
+	l.Anchor, before.Spread = "", l.Spread // if before hashes all keys, its first node stands for its anchor
 	if slot := before.AnchorSlot(); slot >= 0 {
 		was := before.Servers[slot]
 		l.Anchor = was.Name
