@@ -45,6 +45,7 @@ var features = []feature{
 	{"~database~", draft{"pool.database": 1}, ""},
 	{"~distribution: jump~", draft{"pool.distribution": "jump"}, ""},
 	{"~hash~ or ~hash_tag~", draft{"pool.hash_tag": "[]"}, ""},
+	{"~spread~", draft{"pool.spread": []string{"cache:"}}, ""},
 	{"~strict_keys~", draft{"pool.strict_keys": true}, ""},
 	{"~split_transactions~", draft{"pool.split_transactions": true}, ""},
 	{"names of nodes", draft{"nodes.name": "n#"}, ""},

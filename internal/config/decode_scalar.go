@@ -55,6 +55,12 @@ func (d *decoder) decodeScalar(n ast.Node, text string, scalar bool, v reflect.V
 		d.unreadable(n, path, "must be a single value: write only the address")
 		return
 	}
+	if below := mappingValues(n); len(below) == 1 && v.Kind() == reflect.String && strings.HasSuffix(path, "]") {
+		if _, hasNoValue := below[0].Value.(*ast.NullNode); hasNoValue {
+			d.unreadable(n, path, "must be a single value; put a text that ends with a colon in quotes")
+			return
+		}
+	}
 	if !scalar {
 		d.unreadable(n, path, "must be a single value; put a text that begins with [ or { in quotes")
 		return

@@ -1,0 +1,10 @@
+pools:
+  main:
+    embedded: 3
+    spread:
+      - ""
+      - "cache:*"
+      - "*"
+      - "{cache}:"
+      - "{user:"
+      - "page:{"

@@ -1,0 +1,5 @@
+pools:
+  main:
+    embedded: 3
+    spread:
+      - cache:
