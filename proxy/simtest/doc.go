@@ -11,6 +11,8 @@
 // ringmain clean. Only the probes and the store are models. Servers, processes and the store fail, while operators drain servers,
 // change their list, and move the keys to a Redis Cluster.
 //
+// The move tests change the layout of such a pool again and again, including the prefixes that it spreads, with faults at each step.
+//
 // The cache scenes script one situation for each rule of rerouting, and must show an old value with the mutant that breaks the rule. The
 // mixed tests give a sole proxy's cache pipelines of all kinds of commands, under short and dense faults. Package history defines which
 // replies are allowed.

@@ -29,8 +29,11 @@ import (
 type moveRun struct {
 	*poolRun
 	moveCase
-	hashing string    // the settings in the file
-	listed  []*server // in the file
+	hashing  string       // the settings in the file
+	spread   string       // in the file, or ""
+	watched  state.Layout // see watchAnchor
+	respread int          // how often watchAnchor has seen other hash settings
+	listed   []*server    // in the file
 	// lossless is set as long as no key may be missing, and calm as long as no command may fail.
 	lossless, calm bool
 	denseUntil     time.Duration // until then, clients hardly pause
@@ -51,6 +54,7 @@ type moveRun struct {
 type moveCase struct {
 	fleet, durable bool
 	split          bool        // the pool has split_transactions, and clients send only transactions
+	spreads        bool        // the operator also changes the setting spread
 	forgets        bool        // the cache has moves.keys: forget
 	heavy          bool        // the values of half of the hot keys are so large that their writes wait ahead of the switch
 	faults         []moveFault // to choose from
@@ -73,10 +77,13 @@ func newMoveRun(seed uint64, trace io.Writer, c moveCase) *moveRun {
 	if c.split {
 		mode += "\n    split_transactions: true"
 	}
+	if c.spreads {
+		r.changeSpread()
+	}
 	// A long timeout lets a proxy accept the reply to a write that was delayed for longer than its permit.
 	r.settings = func() string {
-		return fmt.Sprintf("    %s\n    %s\n    moves: {rate: 300, max_pause: 100ms}\n    timeouts: {connect: 100ms, request: %s, slow: 3s}\n",
-			mode, r.hashing, []string{"200ms", "3s"}[seed/4%2])
+		return fmt.Sprintf("    %s\n    %s\n    spread: %s\n    moves: {rate: 300, max_pause: 100ms}\n    timeouts: {connect: 100ms, request: %s, slow: 3s}\n",
+			mode, r.hashing, r.spread, []string{"200ms", "3s"}[seed/4%2])
 	}
 	if c.forgets {
 		keeping := r.settings
@@ -92,7 +99,7 @@ func newMoveRun(seed uint64, trace io.Writer, c moveCase) *moveRun {
 // executes is called before a server executes a command.
 func (r *moveRun) executes(host *server, _ int64, args [][]byte) {
 	step := strings.ToUpper(string(args[0]))
-	switch last := string(args[len(args)-1]); {
+	switch last := strings.ReplaceAll(string(args[len(args)-1]), `\"`, `"`); { // a marker can be inside a cover
 	case step == "RESTORE" && last != "invalid":
 		r.restored++
 		if r.heavy && slices.ContainsFunc(r.processes[0].cores, func(c *proxy.Core) bool { return c.Servers.AnyBusy() }) {
@@ -188,6 +195,8 @@ func (r *moveRun) change() {
 	least := map[bool]int{false: 1, true: 3}[r.shared && !r.durable]
 	step := state.ListChange{Name: r.nameOf(host)}
 	switch kind := rng.IntN(8); {
+	case r.spreads && kind%3 == 0:
+		r.changeSpread()
 	case kind == 0:
 		r.hashing = map[bool]string{true: "distribution: modula", false: "distribution: ketama"}[strings.HasSuffix(r.hashing, "ketama")]
 	case kind == 1 && len(r.listed) > 1 && !r.forgets: // its drains reroute, which is no move
@@ -202,6 +211,9 @@ func (r *moveRun) change() {
 	default:
 		step = state.ListChange{Action: state.AddServer, Name: r.nameOf(others[0]), Address: others[0].Address(), Weight: 1}
 		r.listed = append(r.listed, others[0])
+	}
+	if r.spreads && step.Action != "" && rng.IntN(3) == 0 {
+		r.changeSpread()
 	}
 	// The command removes a server even if it is out, and so may lose its keys.
 	if step.Action == state.AddServer && r.shared {
@@ -249,6 +261,7 @@ func (r *moveRun) settled(undrains bool) bool {
 	if slices.ContainsFunc(r.processes, func(p *process) bool { return !p.serves }) {
 		return false
 	}
+	r.watchAnchor()
 	last := r.processes[len(r.processes)-1]
 	if r.w.Rand().IntN(20) == 0 { // also during a move, which can be waiting for it
 		r.followAdvice(last)

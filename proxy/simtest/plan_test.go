@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"ringmain/proxy/locate"
-	"ringmain/proxy/multi"
 	"ringmain/resp"
 )
 
@@ -472,7 +471,7 @@ func (c *planner) doOn(keys []string, oneServer bool, args ...string) {
 	c.note(strings.ToLower(args[0]), args, keys)
 }
 
-const crossSlot = "-CROSSSLOT Keys in request don't hash to the same slot (see RINGMAIN EXPLAIN)\r\n"
+const crossSlot = "-" + locate.ErrCrossSlot + "\r\n"
 
 // notInMulti lists commands that the proxy refuses in a transaction, because they do not only concern the transaction's
 // server.
@@ -502,25 +501,17 @@ func (c *planner) refusal(keys []string, oneServer bool, args []string) string {
 	owner := c.s.owner(keys[0])
 	for _, key := range keys {
 		if c.s.owner(key) != owner {
-			return c.crossSlot(!oneServer)
+			return crossSlot
 		}
 	}
 	if !c.multi && name != "watch" {
 		return "" // only a transaction ties later commands to this server
 	}
 	if c.pinned != nil && c.pinned != owner {
-		return c.crossSlot(true)
+		return crossSlot
 	}
 	c.pinned = owner
 	return ""
-}
-
-// crossSlot returns the error for keys on several servers. divisible is set if a transaction could be split for them.
-func (c *planner) crossSlot(divisible bool) string {
-	if divisible && c.multi && !c.watched {
-		return "-" + locate.ErrCrossSlot + "\r\n"
-	}
-	return crossSlot
 }
 
 // collect records out, which the twin has sent, as the replies and pushes that the client must get. If refused is not empty,

@@ -75,6 +75,9 @@ func sourceMutants() []sourceMutant {
 			"func() error { return nil }", crashInASwitch.run, errOldValue},
 		{"keys are copied before the replicas know of the move", "pools/topology/copy.go", "«c.awaitAllReplicas»()",
 			"func() error { return nil }", giverFailsInAMove.run, errNoProgress},
+		{"the anchor is always the first node", "pools/topology/move.go", "ch.next = «ch.next.WithAnchorOf(m.c.layout())»",
+			"ch.next.WithAnchorOf(state.Layout{})", anchorScene{}.run, errAnchorMoved},
+		{"a plan lacks the anchor", "pools/state/plan.go", "p.Anchor = «d.Layout.AnchorName()»", `""`, anchorScene{fleet: true}.run, errAnchorMoved},
 
 		{"equal counters prove nothing", progress, "if «p.Writes == 0 || other.Writes == 0» {", "true", fullRestartScene.run, errMissingCopy},
 		{"the higher counter does not lead", progress, "«cmp.Compare(p.Writes, other.Writes)»", "0", replicaAheadScene.run, errOverwritten},
