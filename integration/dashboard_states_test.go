@@ -24,6 +24,14 @@ func (b *browser) where(key, text string) {
 	b.await("the answer is "+text, shows("where-answer", text))
 }
 
+func TestDashboardShowsWhereKeysStayTogether(t *testing.T) {
+	b := openBrowser(t)
+	b.visit(startFrom(t, keysConfig(nil, `spread: ["<b>:"]`)))
+	b.await("the pool names the node", shows("pools", "spreads <b>: · all other keys stay on embedded-1"))
+	b.where("job", "It is not spread.")
+	b.expectNoErrors()
+}
+
 func TestDashboardTellsOfFullAndDeadServers(t *testing.T) {
 	b := openBrowser(t)
 	list := startRedis(t, 3)

@@ -139,7 +139,8 @@ func (a *testbed) expectTolerated(t *testing.T) {
 	}
 }
 
-const crossSlot = "-CROSSSLOT Keys in request don't hash to the same slot (see RINGMAIN EXPLAIN)\r\n"
+const crossSlot = "-CROSSSLOT Keys in request don't hash to the same slot (see RINGMAIN EXPLAIN). " +
+	"To keep these keys on one node, set the pool's spread to the prefixes of other keys only\r\n"
 
 // refused returns the beginning of the error for a command that is not supported.
 func refused(name string) string {

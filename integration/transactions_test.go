@@ -241,14 +241,13 @@ func TestTransactionsReplyAsThoseOfRedis(t *testing.T) {
 func TestTransactionMustStayOnOneServer(t *testing.T) {
 	st := newSceneTest(t, 3)
 	w := dial(t, st.proxy.addr)
-	crossSlot := "-CROSSSLOT Keys in request don't hash to the same slot (see RINGMAIN EXPLAIN)\r\n"
 	expect(t, "MULTI", w.do("MULTI"), "+OK\r\n")
 	// Some of the twenty keys are on a different server from the first key.
 	crossed := 0
 	for _, key := range strings.Split("abcdefghijklmnopqrst", "") {
 		switch got := w.do("SET", key, "1"); got {
 		case "+QUEUED\r\n":
-		case strings.TrimSpace(crossSlot) + ". If the transaction need not be atomic, set split_transactions: true in the pools of its keys\r\n":
+		case crossSlot:
 			crossed++
 		default:
 			t.Fatalf("SET within MULTI: %q", got)

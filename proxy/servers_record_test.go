@@ -68,7 +68,10 @@ func TestFleetRecordsEveryKindOfWriteFirstOnTheSameConnection(t *testing.T) {
 		r := newRecordScene(t)
 		r.core.Scripts.Keep([]byte(script))
 		keys := strings.NewReplacer("@a", r.a, "@b", r.b, "@up", r.keyOf(1, "k"))
-		r.sends(keys.Replace(test.input) + "\r\n")
+		if left := r.sends(keys.Replace(test.input) + "\r\n"); left != "" { // a function waits for its library
+			r.settle()
+			r.resumes(left)
+		}
 		sent := slices.DeleteFunc(r.pending(), func(request string) bool {
 			return strings.HasPrefix(request, "SCRIPT LOAD")
 		})

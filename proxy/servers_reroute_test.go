@@ -91,7 +91,7 @@ func (w *serverConn) handlesRequests() {
 		case strings.HasPrefix(request, "CLIENT KILL"):
 			w.replies(":1\r\n")
 		case request == "FUNCTION LIST WITHCODE":
-			w.replies("*0\r\n")
+			w.replies("-NOPERM this user may not list functions\r\n")
 		case words[0] == "SELECT":
 			n, _ := strconv.Atoi(words[1])
 			w.place.Database, w.place.Rerouted = int32(n), n == testRefuge
@@ -259,7 +259,11 @@ func TestWritesInRefugesAreRecorded(t *testing.T) {
 	r.expects(refuge, "SCRIPT LOAD x", "EVALSHA "+sha+" 1 "+b).replies("$1\r\nx\r\n:1\r\n")
 	r.gets(":1\r\n")
 	r.takesRecorded(0, b)
-	r.forwards(refuge, "FCALL f 1 "+b, ":1\r\n")
+	left := r.sends("FCALL f 1 " + b + "\r\n") // the first call waits for its library
+	r.settle()
+	r.resumes(left)
+	r.expects(refuge, "FCALL f 1 "+b).replies(":1\r\n")
+	r.gets(":1\r\n")
 	r.takesRecorded(0, b)
 	r.forwards(refuge, "FCALL_RO f 1 "+b, ":1\r\n")
 	r.takesRecorded(0)

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"ringmain/internal/pools/record"
-	"ringmain/proxy/locate"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/session"
 	"ringmain/resp"
@@ -75,8 +74,8 @@ func TestSplitTransactionPublishesAfterAllPartsEvenIfItsClientHasLeft(t *testing
 func TestSplitTransactionSendsNothingIfAPartCannotRun(t *testing.T) {
 	for want, change := range map[string]func(*rerouteScene){
 		`CLUSTERDOWN node "b" (b) of pool "main" is down: it hangs`: func(r *rerouteScene) { r.core.Servers.SetDown(1, "hangs") },
-		multi.ErrKeysMoved:  func(r *rerouteScene) { r.takesOut(0) }, // a refuge cannot execute MOVE
-		locate.ErrCrossSlot: func(r *rerouteScene) { r.core.SplitTransactions = nil },
+		multi.ErrKeysMoved: func(r *rerouteScene) { r.takesOut(0) }, // a refuge cannot execute MOVE
+		resp.TextCrossSlot: func(r *rerouteScene) { r.core.SplitTransactions = nil },
 	} {
 		r, a, b := newSplitScene(t)
 		r.queues("MOVE "+a+" 1", "INCR "+b)

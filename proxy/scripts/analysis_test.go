@@ -92,7 +92,8 @@ func FuzzGuard(f *testing.F) {
 	f.Add("local s = 'return redis.call(1)' -- return\r\nreturn--[[\n]]redis.call(s, ...) -- end")
 	f.Fuzz(func(t *testing.T, body string) {
 		a := analyse(body)
-		for _, rule := range []guardRule{{HashTag: "{}"}, {Refuse: true, Keyless: true}} {
+		for _, rule := range []guardRule{{HashTag: "{}"}, {Refuse: true, Keyless: true}, {Several: true, OnlySearches: true},
+			{HashTag: "{}", Several: true, Spread: spreadCode([]string{"a\n", "bcd"}), Routes: Routes(map[string]bool{"": true})}} {
 			if !a.parsed || len(body) > maxAnalysed/2 {
 				return
 			}

@@ -248,7 +248,7 @@ static void errors(void) {
     same(ask(r, "SET from%d x", i), "OK");
     redisReply *got = ask(r, "RENAME from%d to%d", i, i);
     if (got->type != REDIS_REPLY_ERROR) continue;
-    same(got, "error CROSSSLOT Keys in request don't hash to the same slot (see RINGMAIN EXPLAIN)");
+    same(got, "error CROSSSLOT Keys in request don't hash to the same slot (see RINGMAIN EXPLAIN). To keep these keys on one node, set the pool's spread to the prefixes of other keys only");
     crossed++;
   }
   if ((crossed > 0) != sharded) fail("%d of 50 RENAMEs cross servers", crossed);

@@ -25,7 +25,7 @@ run({
   async refused() {
     const queue = part(Queue, 'refused', options);
     if (sharded && kind === 'defaults') {
-      same((await refused(queue.add('job', {}))).message, "CROSSSLOT Keys in request don't hash to the same slot (see RINGMAIN EXPLAIN)");
+      same((await refused(queue.add('job', {}))).message, "CROSSSLOT Keys in request don't hash to the same slot (see RINGMAIN EXPLAIN). To keep these keys on one node, set the pool's spread to the prefixes of other keys only");
     } else {
       same((await queue.add('job', {})).id, '1');
     }

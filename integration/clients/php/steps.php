@@ -212,7 +212,7 @@ $steps = [
             try {
                 same($r->rename("from$i", "to$i"), true);
             } catch (RedisException $e) { // for error codes that the library does not know
-                same($e->getMessage(), "CROSSSLOT Keys in request don't hash to the same slot (see RINGMAIN EXPLAIN)");
+                same($e->getMessage(), "CROSSSLOT Keys in request don't hash to the same slot (see RINGMAIN EXPLAIN). To keep these keys on one node, set the pool's spread to the prefixes of other keys only");
                 $crossed++;
             }
         }

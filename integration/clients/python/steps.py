@@ -199,7 +199,7 @@ def errors():
         try:
             r.rename(f"from{i}", f"to{i}")
         except redis.ResponseError as e:
-            same(str(e), "CROSSSLOT Keys in request don't hash to the same slot (see RINGMAIN EXPLAIN)")
+            same(str(e), "CROSSSLOT Keys in request don't hash to the same slot (see RINGMAIN EXPLAIN). To keep these keys on one node, set the pool's spread to the prefixes of other keys only")
             crossed += 1
     same(crossed > 0, KIND == "sharded")
     same(r.client_id(), before)

@@ -168,7 +168,7 @@ STEPS = {
       R.set("from#{i}", "x")
       R.rename("from#{i}", "to#{i}")
     rescue Redis::CommandError => e
-      same(e.message, "CROSSSLOT Keys in request don't hash to the same slot (see RINGMAIN EXPLAIN)")
+      same(e.message, "CROSSSLOT Keys in request don't hash to the same slot (see RINGMAIN EXPLAIN). To keep these keys on one node, set the pool's spread to the prefixes of other keys only")
       crossed += 1
     end
     same(crossed.positive?, KIND == "sharded")

@@ -171,7 +171,7 @@ function spread(setting) {
   const { prefixes, anchor } = setting;
   if (prefixes.length === 0) return [`all keys stay on ${visible(anchor)}`];
   const more = prefixes.length > shown ? ` and ${prefixes.length - shown} more` : '';
-  return [`spreads ${prefixes.slice(0, shown).map(visible).join(', ')}${more}`, `all other keys stay on ${visible(anchor)}`];
+  return [`spreads ${prefixes.slice(0, shown).map((p) => visible(p)).join(', ')}${more}`, `all other keys stay on ${visible(anchor)}`];
 }
 
 // waitingClause says how many commands wait for a server, and for how long the oldest has. It is empty if none waits.

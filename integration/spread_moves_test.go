@@ -1,0 +1,215 @@
+//go:build linux
+
+package integration
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
+)
+
+// expectAnchor checks that status on each proxy names a node for the keys that are not spread, and that only this one has the lists of
+// a mirroredLoad.
+func (p *managedPool) expectAnchor(node string, list []*redistest.Server) {
+	p.t.Helper()
+	for _, d := range p.proxies {
+		d.await("status names node "+node, func() bool {
+			out, _ := d.runWithin(testTimeout, "status") // a drained node is a finding
+			return strings.Contains(out, "stay together on node "+node+".")
+		})
+	}
+	if got := serversWith(p.t, list, 0, "list:"); got != node {
+		p.t.Fatalf("the lists are on %q, want %q", got, node)
+	}
+}
+
+// changeSpreadAndNodes makes each kind of change under load. The pool begins with the second of four servers, and no spread.
+func changeSpreadAndNodes(t *testing.T, p *managedPool, s []*redistest.Server) {
+	const strs, more = `spread: ["string:"]`, `spread: ["string:", "hash:", "stream:"]`
+	all, load := nodesAt(s...), newMirroredLoad(t, p.addresses(), 0, 3)
+	load.during("spread begins, and nodes join in front", s, func() { p.change(all[:3], strs) })
+	p.expectAnchor("b", s)
+	load.during("more prefixes", s, func() { p.change(all[:3], more) })
+	if got := serversWith(t, s, 0, "hash:"); got != "abc" {
+		t.Errorf("the hashes are on %q", got)
+	}
+	load.during("drain", s, func() { p.prints("is drained", "drain", "b") })
+	load.during("undrain", s, func() { p.prints("is back in use", "undrain", "b") })
+	anchor := p.http.poolState(t).Spread.Anchor
+	if anchor == "b" {
+		t.Fatal("the keys that are not spread have returned")
+	}
+	p.expectAnchor(anchor, s)
+
+	slices.Reverse(all)
+	p.write(all[1:], more)
+	for _, d := range p.proxies {
+		succeed(t, d.Terminate(testTimeout))
+		succeed(t, d.Restart())
+		p.awaitServing()
+	}
+	load.during("a node joins after a restart", s, func() { p.change(all, more) })
+	p.expectAnchor(anchor, s)
+	rest := slices.DeleteFunc(slices.Clone(all), func(n string) bool { return strings.HasPrefix(n, anchor) })
+	load.during("the anchor leaves", s, func() { p.change(rest, "spread: []") })
+	p.expectAnchor(p.http.poolState(t).Spread.Anchor, s)
+	load.during("all keys are spread", s, func() { p.change(rest) })
+	if got := serversWith(t, s, 0, "list:"); len(got) != 3 {
+		t.Errorf("the lists are on %q", got)
+	}
+}
+
+func TestSpreadChangesWithAMoveAndOtherKeysStayOnTheirNode(t *testing.T) {
+	tier.Long(t)
+	s := startRedis(t, 4)
+	changeSpreadAndNodes(t, startSole(t, durablePool, nodesAt(s...)[1:2]), s)
+}
+
+func TestFleetChangesItsSpreadAndOtherKeysStayOnTheirNode(t *testing.T) {
+	tier.Long(t)
+	s := startRedis(t, 4)
+	changeSpreadAndNodes(t, startManagedFleet(t, durablePool, nodesAt(s...)[1:2]), s)
+}
+
+func TestKeysThatAreNotSpreadAreReroutedTogether(t *testing.T) {
+	s := startRedis(t, 3)
+	p := startSole(t, cachePool, nodesAt(s...), spreadCache)
+	w := dial(t, p.Addr())
+	storeNumbered(w, "job:")
+	s[0].Kill()
+	p.await("the keys are rerouted", func() bool { return w.do("GET", "job:1") == "$-1\r\n" })
+	storeNumbered(w, "job:")
+	expect(t, "a script", w.do("EVAL", incrArgument, "0", "job:1"), ":2\r\n")
+	expect(t, "RENAME", w.do("RENAME", "job:2", "job:3"), "+OK\r\n")
+	if got := serversWith(t, s[1:], 15, "job:"); len(got) != 1 {
+		t.Errorf("the keys are in %d refuges", len(got))
+	}
+}
+
+// useJobsTogether uses more keys together than a proxy remembers.
+func useJobsTogether(w *wire) {
+	for i := range 300 {
+		w.transact(fmt.Sprintf("SET rq:job:%d 1", i), fmt.Sprint("RPUSH rq:queue ", i))
+	}
+}
+
+func TestPlanAndARefusedMoveLeadToASpreadThatNeedsNoForce(t *testing.T) {
+	tier.Long(t)
+	for _, restarts := range []bool{false, true} {
+		s := startRedis(t, 3)
+		p := startSole(t, durablePool, nodesAt(s[0]))
+		w := dial(t, p.Addr())
+		useJobsTogether(w)
+		for i := range 15 {
+			storeNumbered(w, fmt.Sprint("cache:", i, "-"))
+		}
+		p.prints(`74.9%  pool main: "cache:" is spread`+"\n", "plan")
+		p.prints(`25.1%  pool main: "rq:" is spread, and used together with other keys by transaction rpush`, "plan")
+		if restarts { // then only the notes on the server tell of the uses
+			succeed(t, p.Terminate(testTimeout))
+			succeed(t, p.Restart())
+			p.awaitServing()
+		}
+		p.write(nodesAt(s...))
+		p.refuses("set the pool's spread to the prefixes of other keys only", "reload")
+		p.write(nodesAt(s...), `spread: ["cache:", "rq:"]`)
+		p.refuses("recently used together", "reload")
+
+		p.write(nodesAt(s...), spreadCache)
+		out := p.prints("the keys that are not spread stay together on node a", "plan")
+		if out := p.prints("reloaded", "reload"); strings.Contains(out, "script") {
+			t.Errorf("the notes count as scripts of clients:\n%s", out)
+		}
+		moved := fmt.Sprintf("Pool main: %.1f%% of the keys move", 100*float64(len(keysOnServers(t, s[1:], 0)))/1201)
+		if !strings.Contains(out, moved) || serversWith(t, s, 0, "rq:") != "a" {
+			t.Errorf("want %q, and the jobs on a, but the plan was:\n%s", moved, out)
+		}
+	}
+}
+
+func TestAFleetOnlySpreadsKeysThatAreUsedTogetherByForce(t *testing.T) {
+	tier.Long(t)
+	s := startRedis(t, 3)
+	p := startManagedFleet(t, durablePool, nodesAt(s...), spreadCache)
+	useJobsTogether(dial(t, p.proxies[3].Addr())) // the follower
+	p.write(nodesAt(s...), "spread: [rq]")
+	p.await("a member has heard of the uses", func() bool { return strings.Contains(p.prints("", "plan"), "recently used together") })
+	p.change(nodesAt(s...), `spread: ["cache:", "session:"]`)
+	p.uses(nodesAt(s...))
+
+	p.write(nodesAt(s...), `spread: ["cache:", "rq:"]`)
+	for _, d := range p.proxies {
+		d.hangUp()
+	}
+	p.expects("recently used together")
+	if got := serversWith(t, s, 0, "rq:"); got != "a" {
+		t.Fatalf("the jobs are on %q", got)
+	}
+	p.prints("reloaded", "reload", "--force")
+	p.await("the jobs are spread", func() bool { return serversWith(t, s, 0, "rq:") == "abc" })
+}
+
+// The file of a rollback cannot have spread, so the earlier release would look for the keys on the other node, which is empty.
+func TestEarlierReleasesServeAPoolOnlyAfterItsSpreadIsRemoved(t *testing.T) {
+	tier.Long(t)
+	for release, shape := range map[string][]int{release030: {1, 1}, release040: {2, 2}} {
+		released := buildRelease(t, release)
+		t.Run(release, func(t *testing.T) {
+			withSoleProxyFirst(t, func(t *testing.T, proxies proxyCount) {
+				const fails = "on_node_down: fail"
+				p := startReplicated(t, proxies, shape, fails, "spread: []")
+				storePlain(t, p.Addr())
+				p.prints("has format 4, because of its setting spread", "format", "main")
+				p.killProxies()
+				p.runProgram(released)
+				p.write(linesOf(p.nodes...), fails)
+				logged := len(p.wholeLog())
+				p.startProxies()
+				refusal := "server is not used"
+				if proxies != oneProxy {
+					refusal = map[string]string{release040: "it has format 4"}[release] // 0.3.0 finds no coordinator, which it does not log
+				}
+				p.await("the release refuses the pool", func() bool { return strings.Contains(p.wholeLog()[logged:], refusal) })
+				for i := range 8 {
+					p.expectUnserved(fmt.Sprint("plain", i))
+				}
+				p.killProxies()
+
+				p.runProgram(currentProgram(t))
+				p.write(linesOf(p.nodes...), fails, "spread: []")
+				p.startProxies()
+				p.expectValue("plain1", "plain1")
+				p.change(linesOf(p.nodes...), fails)
+				p.await("the format is lowered", func() bool { _, err := p.runWithin(4*testTimeout, "format", "main", "2"); return err == nil })
+				for _, d := range p.proxies {
+					d.replaceBy(released)
+					p.expectValue("plain1", "plain1")
+				}
+				p.awaitServing()
+				if found := countPlain(t, p.Addr()); found != plainKeys {
+					t.Errorf("the release finds %d keys", found)
+				}
+			})
+		})
+	}
+}
+
+func TestSpreadWaitsForAFollowerOf040(t *testing.T) {
+	tier.Long(t)
+	s := startRedis(t, 3)
+	p := startManaged(t, durablePool, []option{newRaftMembers(t, 1).inFleet}, nodesAt(s...), nil)
+	storePlain(t, p.Addr())
+	follower := deployWith(t, buildRelease(t, release040), inFleet(nil), nodesAt(s...), durablePool)
+	follower.await("the follower serves", func() bool { _, err := follower.Do("DBSIZE"); return err == nil })
+	p.write(nodesAt(s...), spreadCache)
+	p.hangUp()
+	p.expects("do not know spread: upgrade or stop them")
+	expectPlain(t, follower.Addr(), s...)
+	follower.replaceBy(currentProgram(t))
+	p.await("the keys have moved", func() bool { return serversWith(t, s, 0, "plain") == "a" })
+	expectPlain(t, follower.Addr(), s...)
+}
