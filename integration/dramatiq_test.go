@@ -16,26 +16,35 @@ return redis.call('RPUSH', KEYS[1] .. ':' .. ARGV[1], 'id')`
 return redis.call('HGET', KEYS[1] .. ':' .. ARGV[1] .. '.msgs', id)`
 )
 
-func TestQueuesLikeDramatiqsMoveOnlyWithATaggedNamespace(t *testing.T) {
+func TestQueuesLikeDramatiqsMoveOnlyWithATaggedNamespaceOrSpread(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	const queues = 10
-	start := func(t *testing.T, namespace string) (p *managedPool, grown []string) {
+	start := func(t *testing.T, namespace string, settings ...string) (p *managedPool, grown []string) {
 		grown = nodesAt(startRedis(t, 3)...)
-		p = startSole(t, durablePool, grown[:1])
+		p = startSole(t, durablePool, grown[:1], settings...)
 		for i := range queues {
 			execute(t, p.Server, "EVAL", enqueueLikeDramatiq, 1, namespace, fmt.Sprint("queue", i))
 		}
 		return p, grown
 	}
-	t.Run("with a hash tag", func(t *testing.T) {
-		p, grown := start(t, "{dramatiq}")
-		p.change(grown[1:]) // so that the keys move, whichever server gets them
+	expectJobs := func(t *testing.T, p *managedPool, namespace string) {
 		for i := range queues {
-			if job := execute(t, p.Server, "EVAL", fetchLikeDramatiq, 1, "{dramatiq}", fmt.Sprint("queue", i)); job != "job" {
+			if job := execute(t, p.Server, "EVAL", fetchLikeDramatiq, 1, namespace, fmt.Sprint("queue", i)); job != "job" {
 				t.Errorf("queue %d has %v", i, job)
 			}
 		}
+	}
+	t.Run("with a hash tag", func(t *testing.T) {
+		p, grown := start(t, "{dramatiq}")
+		p.change(grown[1:]) // so that the keys move, whichever server gets them
+		expectJobs(t, p, "{dramatiq}")
+	})
+	t.Run("with spread", func(t *testing.T) {
+		p, grown := start(t, "dramatiq", spreadCache)
+		p.change(grown, spreadCache)
+		p.change(grown[1:], spreadCache)
+		expectJobs(t, p, "dramatiq")
 	})
 	t.Run("without", func(t *testing.T) {
 		p, grown := start(t, "dramatiq")

@@ -151,14 +151,25 @@ func TestClientsThatWrapUnrelatedKeysInMultiWorkWithSplitTransactions(t *testing
 	for name, c := range map[string]struct {
 		program func(*testing.T) []string
 		steps   []string
+		prefix  string // of its keys
 	}{
-		"redis-py": {interpreted("/usr/bin/python3", "python/steps.py"), []string{"default_pipeline"}},
-		"Django":   {django("defaults"), []string{"many", "work", "sessions"}},
-		"Laravel":  {interpreted("/usr/bin/php", "php/laravel.php"), []string{"many"}},
+		"redis-py": {interpreted("/usr/bin/python3", "python/steps.py"), []string{"default_pipeline"}, "wrapped"},
+		"Django":   {django("defaults"), []string{"many", "work", "sessions"}, ":1:"},
+		"Laravel":  {interpreted("/usr/bin/php", "php/laravel.php"), []string{"many"}, "lock:laravel:"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			program, redis := c.program(t), startRedis(t, 3)
 			clientTarget{inside: start(t, servers(redis...), splitTransactions), sharded: true}.try(t, program, c.steps)
+		})
+		t.Run(name+", spread", func(t *testing.T) {
+			program, redis := c.program(t), startRedis(t, 3)
+			r := startFrom(t, keysConfig(redis, "split_transactions: true, spread: ['"+c.prefix+"']"))
+			clientTarget{inside: r, sharded: true}.try(t, program, c.steps)
+			for _, server := range redis {
+				if calls(t, server, "exec") == 0 {
+					t.Errorf("%s has got no part of the transaction", server.Addr())
+				}
+			}
 		})
 	}
 }
