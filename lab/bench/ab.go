@@ -26,6 +26,7 @@ var abNumbers = []struct {
 type abCase struct {
 	benchCase
 	replica bool // it runs on one node with a managed replica, not in a plain pool
+	spread  bool // both sides have the new build, and the second one has spreadPrefixes
 	samples [2]series
 }
 
@@ -33,11 +34,20 @@ func (c *abCase) String() string {
 	if c.replica {
 		return c.benchCase.String() + " with a replica"
 	}
+	if c.spread {
+		return fmt.Sprintf("%v with %d prefixes", c.benchCase, len(spreadPrefixes()))
+	}
 	return c.benchCase.String()
 }
 
+// spreadPrefixes returns a long list for the setting spread. It names all keys of the loads, so that they are both looked up and hashed.
+func spreadPrefixes() []string {
+	return strings.Fields("key:0 key:1 key:_ keyring: kb: cache: cart: catalog: feed: fragment: geo: image: page: price: profile: rate: " +
+		"search: session: token: user:")
+}
+
 // abCasesOf returns the cases that the options choose.
-func abCasesOf(o options) (inPlainPool, withReplica []*abCase) {
+func abCasesOf(o options) (inPlainPool, withSpread, withReplica []*abCase) {
 	for _, load := range abCases(o.quick) {
 		inPlainPool = append(inPlainPool, &abCase{benchCase: load})
 	}
@@ -45,8 +55,11 @@ func abCasesOf(o options) (inPlainPool, withReplica []*abCase) {
 		for _, load := range replicaCases() {
 			withReplica = append(withReplica, &abCase{benchCase: load, replica: true})
 		}
+		for _, load := range spreadCases() {
+			withSpread = append(withSpread, &abCase{benchCase: load, spread: true})
+		}
 	}
-	return matching(inPlainPool, o.only), matching(withReplica, o.only)
+	return matching(inPlainPool, o.only), matching(withSpread, o.only), matching(withReplica, o.only)
 }
 
 // abBuild is a running binary, and the fleet that has its servers.
@@ -64,8 +77,8 @@ func runAB(ctx context.Context, o options) error {
 		return err
 	}
 	defer f.close()
-	inPlainPool, withReplica := abCasesOf(o)
-	cases := slices.Concat(inPlainPool, withReplica)
+	inPlainPool, withSpread, withReplica := abCasesOf(o)
+	cases := slices.Concat(inPlainPool, withSpread, withReplica)
 	if len(cases) == 0 {
 		return fmt.Errorf("no case has %q in its name", o.only)
 	}
@@ -77,6 +90,9 @@ func runAB(ctx context.Context, o options) error {
 			break
 		}
 		err := abPlainPair(ctx, f, o, inPlainPool, pairs)
+		if err == nil {
+			err = abPlainPair(ctx, f, o, withSpread, pairs)
+		}
 		if err == nil {
 			err = abReplicaPair(ctx, o, withReplica, pairs)
 		}
@@ -90,7 +106,7 @@ func runAB(ctx context.Context, o options) error {
 	return writeResult(o.out, "ab.md", text)
 }
 
-// abPlainPair starts both builds in front of the servers of f, and measures every case once.
+// abPlainPair starts both builds in front of the servers of f, and measures every case once. The cases must be of one kind.
 func abPlainPair(ctx context.Context, f *fleet, o options, cases []*abCase, pair int) error {
 	if len(cases) == 0 {
 		return nil
@@ -99,6 +115,9 @@ func abPlainPair(ctx context.Context, f *fleet, o options, cases []*abCase, pair
 	var builds [2]abBuild
 	for i := range builds {
 		o.binary = o.args[i]
+		if cases[0].spread {
+			o.binary, o.spread = o.args[1], i == 1
+		}
 		t, err := f.start(ctx, ringmain, o, 0, false)
 		if err != nil {
 			return err
@@ -165,7 +184,7 @@ func abReport(o options, cases []*abCase) string {
 	fmt.Fprintf(&b, "# Two builds of Ringmain\n\n%s; %s.\n\n", machine(), time.Now().Format(time.DateOnly))
 	fmt.Fprintf(&b, "%d interleaved pairs of about %v, %d loops. Ratios are new / old with their 95 %% interval;\n"+
 		"a difference counts only if all of the interval lies beyond %.0f %%. \"Not shown\": the interval is\n"+
-		"too wide for a verdict, so more pairs are needed.\n\n", len(cases[0].samples[0]), o.slice, o.loops, relevant*100)
+		"too wide for a verdict, so more pairs are needed. With prefixes, old is the new build without spread.\n\n", len(cases[0].samples[0]), o.slice, o.loops, relevant*100)
 	b.WriteString("| case | number | old | new | ratio | 95 % interval | verdict |\n|---|---|---|---|---|---|---|\n")
 	for _, c := range cases {
 		for _, number := range abNumbers {

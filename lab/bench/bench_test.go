@@ -273,8 +273,8 @@ func TestTwoBuildsAreComparedOnANodeWithAReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.args = []string{binary, binary}
-	inPlainPool, cases := abCasesOf(o)
-	if len(inPlainPool) != 0 || len(cases) != 4 {
+	inPlainPool, withSpread, cases := abCasesOf(o)
+	if len(inPlainPool)+len(withSpread) != 0 || len(cases) != 4 {
 		t.Fatalf("the cases are %v and %v", inPlainPool, cases)
 	}
 	if err := abReplicaPair(t.Context(), o, cases, 1); err != nil {

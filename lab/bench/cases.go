@@ -95,6 +95,11 @@ func replicaCases() []benchCase {
 	return []benchCase{{opSet, 1, 50, 64}, {opGet, 1, 50, 64}, {opSet, 16, 50, 64}, {opGet, 16, 50, 64}}
 }
 
+// spreadCases returns the loads for a pool with the setting spread.
+func spreadCases() []benchCase {
+	return []benchCase{{opGet, 1, 50, 64}, {opGet, 16, 50, 64}, {opMget, 1, 50, 64}}
+}
+
 // abCases returns the cases of a comparison of two builds in a plain pool.
 func abCases(quick bool) []benchCase {
 	if quick {

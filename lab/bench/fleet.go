@@ -185,6 +185,9 @@ func (f *fleet) program(ctx context.Context, name string, o options) (redistest.
 		admin, err := redistest.UnusedAddress()
 		p := ringmainProgram(binary, f.addresses(), o.loops)
 		p.Args = withText(p.Args, "admin: {address: ''}", fmt.Sprintf("admin: {address: %q}", admin)) // as users run it
+		if o.spread {
+			p.Args = withText(p.Args, "    nodes:", "    spread: ["+strings.Join(quoted(spreadPrefixes()), ", ")+"]\n    nodes:")
+		}
 		return p, err
 	case twemproxy:
 		return redistest.Twemproxy(f.addresses(), "ketama", "murmur", "backlog", "4096") // fnv1a_64 puts similar keys on one server

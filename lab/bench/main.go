@@ -52,6 +52,7 @@ type options struct {
 	replicas  bool
 	features  bool
 	systems   string        // the systems of -failover, with commas; "" for all
+	spread    bool          // Ringmain's pool has spreadPrefixes; only -ab sets this
 	rounds    int           // number of rounds of the comparison
 	pairs     int           // number of pairs for -ab
 	loops     int           // number of Ringmain's event loops
