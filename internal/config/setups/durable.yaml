@@ -14,6 +14,7 @@ topology:
 pools:
   main:
     managed: true             # all keys on the servers belong to this pool
+    # spread: ["cache:"]      # only these keys are spread; all others share a node, as job queues need
     # Start the servers with `appendonly yes`, and without `replicaof`: Ringmain sets up the replication.
     # The first server may have your data. All others must be empty.
     nodes:                    # to add a node, list it here and run `ringmain reload`
