@@ -52,7 +52,7 @@ var frameworks = map[string]framework{
 	"bullmq":            {program: node("bullmq.js", "defaults"), via: jobsListener, long: bullSteps},
 	"bullmq, hash tag":  {program: node("bullmq.js", "tags"), steps: bullSteps},
 	"bullmq, scattered": {program: node("bullmq.js", "defaults"), steps: []string{"refused"}},
-	"bullmq, spread":    {program: node("bullmq.js", "defaults"), via: spreadPool, steps: bullSteps},
+	"bullmq, spread":    {program: node("bullmq.js", "defaults"), via: spreadPool, long: bullSteps},
 
 	"asynq":         {program: golang("asynq"), steps: []string{"work", "cancel"}, long: []string{"group", "periodic"}},
 	"asynq, spread": {program: golang("asynq"), via: spreadPool, steps: []string{"work", "cancel"}, long: []string{"group", "periodic"}},
