@@ -52,6 +52,9 @@ func explain(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err != nil {
 		return flags.Fail(err)
 	}
+	if *listener == 0 { // a Sentinel in front of the others leaves the default as it is
+		*listener = slices.IndexFunc(cfg.Listeners, func(l config.Listener) bool { return !l.IsSentinel() })
+	}
 	scope, err := scopeOf(cfg, snapshot, *listener, *pool)
 	if err != nil {
 		return flags.Fail(err)
@@ -142,6 +145,9 @@ func scopeOf(cfg *config.Config, snapshot *router.Snapshot, listener int, pool s
 	if pool == "" {
 		if listener < 0 || listener >= len(cfg.Listeners) {
 			return 0, fmt.Errorf("there is no listeners[%d]: use 0 to %d", listener, len(cfg.Listeners)-1)
+		}
+		if cfg.Listeners[listener].IsSentinel() {
+			return 0, fmt.Errorf("listeners[%d] is a Sentinel, which serves no keys: choose another one with --listener", listener)
 		}
 		pool = cfg.Listeners[listener].Pool
 	}

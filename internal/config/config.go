@@ -73,7 +73,12 @@ type Listener struct {
 	// Mode is the kind of server that clients see. With `standalone`, it is a plain Redis, which refuses CLUSTER. With
 	// `sentinel`, it is a Sentinel, which serves no keys. If empty, it is a plain Redis that also answers cluster clients.
 	Mode string `yaml:"mode"`
-	// Announce is the host:port that CLUSTER SLOTS, SHARDS and NODES return, for cluster clients behind a port mapping or a
+	// SentinelNames are the master names under which [Sentinel listeners](sentinel.md) name this listener. If empty, one listener
+	// of each pool has the pool's name, and also `mymaster` if no other listener has a name.
+	SentinelNames []string `yaml:"sentinel_names"`
+	// Auth is the login that a listener with `mode: sentinel` requires. Users do not apply there.
+	Auth Auth `yaml:"auth"`
+	// Announce is the host:port that CLUSTER SLOTS, SHARDS and NODES and Sentinel listeners return, for clients behind a port mapping or a
 	// load balancer. Without a host, only the port is replaced. If empty, they return the address at which Ringmain has
 	// accepted the client.
 	Announce string `yaml:"announce"`
@@ -119,11 +124,11 @@ func (t *ListenerTLS) turnOn() { t.On = true }
 // Admin is the HTTP server for monitoring and operators. Its two addresses need different ports, and no listener may use
 // these ports.
 type Admin struct {
-	// Address is where Ringmain serves /livez, /readyz, /metrics, /version and /api, the API for operators. Reading
+	// Address is where Ringmain serves /livez, /readyz, /servez, /metrics, /version and /api, the API for operators. Reading
 	// requires no login, so only this machine can connect: the address is a host:port with a loopback IP address or
 	// localhost. Port 0 selects a free port. With "", Ringmain opens no such port.
 	Address string `yaml:"address"`
-	// ProbeAddress is a second address, to which other machines can also connect. It serves only /livez, /readyz and
+	// ProbeAddress is a second address, to which other machines can also connect. It serves only /livez, /readyz, /servez and
 	// /metrics. It is a host:port with an IP address or localhost; without a host, Ringmain listens on all
 	// interfaces. Port 0 selects a free port. If empty, there is no second address.
 	ProbeAddress string `yaml:"probe_address"`
@@ -178,6 +183,9 @@ type User struct {
 
 // RequiresLogin reports whether clients of l have to log in with an account.
 func (c *Config) RequiresLogin(l Listener) bool {
+	if l.IsSentinel() {
+		return l.Auth.hasLogin()
+	}
 	return slices.ContainsFunc(c.Users, func(u User) bool { return u.ValidFor(l.Pool) })
 }
 

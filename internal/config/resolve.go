@@ -113,6 +113,9 @@ func (c *Config) readSecrets() *validator {
 	for name, q := range c.Quorums {
 		v.readSecret(join("quorums", name)+".auth", q.Auth.source())
 	}
+	for i := range c.Listeners {
+		v.readSecret(fmt.Sprintf("listeners[%d].auth", i), c.Listeners[i].Auth.source())
+	}
 	for i := range c.Users {
 		v.readSecret(fmt.Sprintf("users[%d]", i), c.Users[i].source())
 		v.readSecret(fmt.Sprintf("users[%d]", i), c.Users[i].previousSource())

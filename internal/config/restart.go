@@ -193,8 +193,8 @@ func (c *Config) GainingPools(next *Config) []string {
 			gains[to] = true
 		}
 	}
-	for _, l := range next.Listeners {
-		if slices.ContainsFunc(c.Listeners, func(old Listener) bool { return old.Pool == l.Pool }) {
+	for _, l := range next.KeyListeners() {
+		if slices.ContainsFunc(c.KeyListeners(), func(old Listener) bool { return old.Pool == l.Pool }) {
 			continue
 		}
 		for name := range next.Pools { // before, no listener was bound to l.Pool, so perhaps no client could use these keys

@@ -119,6 +119,7 @@ func (v *validator) listeners(c *Config) {
 			v.problem(path+".address", "is already used by listeners[%d], %q", first, clip(c.Listeners[first].Address))
 		}
 	}
+	v.sentinelListeners(c)
 }
 
 // isProtected reports whether clients of l need an account or a certificate.
@@ -132,6 +133,8 @@ func (v *validator) listener(path string, l Listener, a address, protected bool)
 	case a.local():
 	case !a.ip.IsValid() && a.host != "":
 		v.problem(path, "must be an IP address or localhost, with a port, or unix:/path, is %q", clip(l.Address))
+	case !l.AllowOpen && !protected && l.IsSentinel():
+		v.problem(path, "other machines could ask %q for the addresses of the proxies without a login: set allow_open: true, as most Sentinel clients need, or set auth or tls.client_ca_file", clip(l.Address))
 	case !l.AllowOpen && !protected:
 		v.problem(path, "other machines could connect to %q without a login: use a loopback address, add users, require client certificates (tls.client_ca_file), or set allow_open: true", clip(l.Address))
 	}
@@ -223,7 +226,7 @@ func (v *validator) withoutRoutes(c *Config) {
 		return
 	}
 	for i, l := range c.Listeners {
-		if l.Pool == "" {
+		if l.Pool == "" && !l.IsSentinel() {
 			v.problem("pools", "with %d pools, either add routes, or set the pool of each listener (listeners[%d] has none)",
 				len(c.Pools), i)
 			return
@@ -234,7 +237,7 @@ func (v *validator) withoutRoutes(c *Config) {
 // unusedPools adds an error for each pool that stores no keys.
 func (v *validator) unusedPools(c *Config) {
 	used := map[string]bool{}
-	for _, l := range c.Listeners {
+	for _, l := range c.KeyListeners() {
 		used[l.Pool] = true
 	}
 	for _, r := range c.Routes {

@@ -73,7 +73,7 @@ func (v *validator) userPools(c *Config) {
 		limited = i
 	}
 	for i, l := range c.Listeners {
-		if limited >= 0 && l.Pool == "" && !c.RequiresLogin(l) {
+		if limited >= 0 && l.Pool == "" && !l.IsSentinel() && !c.RequiresLogin(l) {
 			v.problem(fmt.Sprintf("listeners[%d]", i), "has no pool, so its clients could reach all keys without a login, although users[%d] is limited to one pool: set the pool of the listener, or add a user without a pool", limited)
 		}
 	}

@@ -18,6 +18,7 @@ func (c *Config) warnings(d *decoder) []Problem {
 		a, err := splitAddress(l.Address)
 		switch {
 		case err != nil || a.local():
+		case l.IsSentinel() && !c.RequiresLogin(l): // it has neither keys nor passwords
 		case !c.isProtected(l):
 			w.problem(fmt.Sprintf("listeners[%d].address", i), "every machine that can reach %s can run all commands, without a login",
 				clip(l.Address))

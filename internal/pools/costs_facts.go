@@ -189,7 +189,7 @@ const (
 func (c *Change) departures(ctx context.Context, p *pool) (list []cost.Departure) {
 	now := c.from.Config
 	usesRoutes := func(l config.Listener) bool { return l.Pool == "" }
-	if !slices.ContainsFunc(now.Listeners, usesRoutes) || !slices.ContainsFunc(c.Next.Listeners, usesRoutes) {
+	if !slices.ContainsFunc(now.KeyListeners(), usesRoutes) || !slices.ContainsFunc(c.Next.KeyListeners(), usesRoutes) {
 		return nil
 	}
 	takers := map[string]bool{}

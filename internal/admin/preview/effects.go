@@ -96,6 +96,9 @@ func (s *sentences) listener(c config.Change) {
 	if address, ok := elementOf(c.Path, "listeners", ".mode"); ok && c.After == config.ModeStandalone {
 		s.add("Cluster clients can no longer use %s.", address)
 	}
+	if address, ok := elementOf(c.Path, "listeners", ".mode"); ok && strings.Contains(c.Before+c.After, config.ModeSentinel) {
+		s.add("Clients of %s are disconnected, because a Sentinel serves no keys.", address)
+	}
 	if address, ok := elementOf(c.Path, "listeners", ".tls"); ok {
 		if c.After == "on" {
 			s.add("New clients of %s must connect with TLS.", address)

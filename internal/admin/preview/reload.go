@@ -24,7 +24,7 @@ func duringReload(current, next *config.Config, changes []config.Change) []strin
 	}
 	s.subscribers(current, next)
 	for i, l := range next.Listeners {
-		if k := sameListener(current, l); k >= 0 && usesDatabase(next, next.Listeners[i]) && !usesDatabase(current, current.Listeners[k]) {
+		if k := sameListener(current, l); k >= 0 && !l.IsSentinel() && usesDatabase(next, next.Listeners[i]) && !usesDatabase(current, current.Listeners[k]) {
 			s.add("Clients of %s are disconnected if they have selected a database with SELECT.", l.Address)
 		}
 	}
@@ -63,14 +63,14 @@ func drainedPools(current, next *config.Config) []string {
 // this listener stay connected during a reload.
 func sameListener(c *config.Config, l config.Listener) int {
 	return slices.IndexFunc(c.Listeners, func(other config.Listener) bool {
-		return config.SameAddress(other.Address, l.Address) && other.Pool == l.Pool
+		return config.SameAddress(other.Address, l.Address) && other.Pool == l.Pool && other.IsSentinel() == l.IsSentinel()
 	})
 }
 
 // subscribers adds a sentence if clients have to subscribe in another pool. They subscribe in the pool of their listener. If it has
 // none, they subscribe in the default pool.
 func (s *sentences) subscribers(current, next *config.Config) {
-	for _, l := range next.Listeners {
+	for _, l := range next.KeyListeners() {
 		if to := next.PoolFor(""); l.Pool == "" && sameListener(current, l) >= 0 && to != current.PoolFor("") {
 			s.add("Subscribers can miss messages for a few milliseconds, until the servers of %s have confirmed the subscriptions. "+
 				"This only concerns messages that are not published through this proxy.", "pool "+to)

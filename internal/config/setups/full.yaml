@@ -11,10 +11,25 @@
 listeners:
   - address: 127.0.0.1:6380
     # With standalone, clients see a plain Redis, which refuses CLUSTER. If empty, cluster
-    # clients are served, too.
+    # clients are served, too. With sentinel, it serves no keys, and tells Sentinel clients
+    # which proxy to use.
     mode:
-    # The host:port that cluster clients are told to connect to, if they come through a port
-    # mapping or a load balancer. If empty, it is the address at which they were accepted.
+    # The names for which Sentinel listeners return this listener. If empty: its pool's name,
+    # and mymaster if no other listener has a name.
+    sentinel_names:
+    # The login of a listener with mode: sentinel, to which users do not apply.
+    auth:
+      # If empty, it is the default user.
+      username:
+      # The password itself. Give at most one of password, password_file and password_env.
+      password:
+      # A file with the password, which is read again when it changes.
+      password_file:
+      # An environment variable with the password.
+      password_env:
+    # The host:port that cluster and Sentinel clients are told to connect to, if they come
+    # through a port mapping or a load balancer. If empty, it is the address at which they
+    # were accepted.
     announce:
     # The pool that stores all keys of this listener's clients. If empty, the routes below decide.
     pool:

@@ -13,7 +13,7 @@ import (
 
 // Scopes returns the scopes of all listeners. A scope says in which pool the clients of a listener find each key.
 func Scopes(placed *router.Snapshot, cfg *config.Config) (scopes []router.Scope) {
-	for _, l := range cfg.Listeners {
+	for _, l := range cfg.KeyListeners() {
 		if scope, ok := placed.ScopeOf(l.Pool); ok && !slices.Contains(scopes, scope) {
 			scopes = append(scopes, scope)
 		}
@@ -26,8 +26,8 @@ type keptScope struct{ before, after router.Scope }
 
 // keptScopes returns the scopes of the listeners that are in both configurations, cfg and next.
 func keptScopes(before, after *router.Snapshot, cfg, next *config.Config) (kept []keptScope) {
-	for _, l := range cfg.Listeners {
-		if slices.ContainsFunc(next.Listeners, func(other config.Listener) bool { return other.Pool == l.Pool }) {
+	for _, l := range cfg.KeyListeners() {
+		if slices.ContainsFunc(next.KeyListeners(), func(other config.Listener) bool { return other.Pool == l.Pool }) {
 			old, _ := before.ScopeOf(l.Pool)
 			later, _ := after.ScopeOf(l.Pool)
 			kept = append(kept, keptScope{old, later})

@@ -46,13 +46,14 @@ type liveMembers struct {
 	at           time.Duration
 }
 
-// MemberName returns the name by which a fleet recognises this proxy after a restart: its host and its first listener.
+// MemberName returns the name by which a fleet recognises this proxy after a restart: its host and its first listener for keys.
 func MemberName(cfg *config.Config, incarnation string) string {
 	host, err := os.Hostname()
-	if err != nil || len(cfg.Listeners) == 0 || strings.HasSuffix(cfg.Listeners[0].Address, ":0") { // others could have the same name
+	listeners := cfg.KeyListeners()
+	if err != nil || len(listeners) == 0 || strings.HasSuffix(listeners[0].Address, ":0") { // others could have the same name
 		return host + "/" + incarnation[:min(8, len(incarnation))]
 	}
-	return host + "/" + cfg.Listeners[0].Address
+	return host + "/" + listeners[0].Address
 }
 
 // liveAt returns the incarnations of the live members, or nil if the store has not answered lately.

@@ -24,7 +24,7 @@ func PlacementOf(c *config.Config) string {
 		fmt.Fprintf(&b, "route %q %q\n", r.Prefix, r.Pool)
 	}
 	var bound []string
-	for _, l := range c.Listeners {
+	for _, l := range c.KeyListeners() {
 		bound = append(bound, l.Pool)
 	}
 	slices.Sort(bound)
