@@ -96,12 +96,15 @@ var mayImportInProxy = map[string][]string{
 
 	// The core, which imports no feature.
 	"session": {"chunks", "fairness", "local", "locate", "login", "monitor", "near", "observe", "pause", "replica", "scripts",
-		"servers", "tenant", "users"},
+		"servers", "tenant", "tenure", "users"},
+
+	// The clients of Sentinel listeners, which have no session.
+	"sentinel": {"local", "login", "users"},
 
 	// What the core is built from.
 	"chunks":   nil,
 	"fairness": {"chunks"},
-	"local":    {"users"},
+	"local":    {"tenure", "users"},
 	"locate":   nil,
 	"login":    {"local"},
 	"monitor":  {"local"},
@@ -112,6 +115,7 @@ var mayImportInProxy = map[string][]string{
 	"scripts":  {"local", "locate", "servers"},
 	"servers":  nil,
 	"tenant":   nil,
+	"tenure":   nil,
 	"users":    {"tenant"},
 
 	"simtest": nil, // has only tests

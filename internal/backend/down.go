@@ -100,3 +100,21 @@ func (c *Conn) stop(reason string) {
 
 // TakesCommands reports whether the server is not marked as down, and any loop has a connection for commands to it.
 func (s *Server) TakesCommands() bool { return s.markedDown == nil && s.opt.Facts.connected.Load() > 0 }
+
+// Pool returns the name of the server's pool.
+func (s *Server) Pool() string { return s.opt.Pool }
+
+// DiscardRequests resets the shared connections on which requests of clients are pending, so that neither this process nor its kernel
+// sends the rest of them. The requests fail with an error that gives the reason. The server stays in use.
+func (s *Server) DiscardRequests(reason string) {
+	for _, c := range s.conns {
+		switch {
+		case !c.hasClientRequests():
+		case c.state != waiting && c.state != dialling:
+			c.abort(reason, nil)
+		default:
+			c.backlog = nil
+			c.failAll(s.failures(reason), 0)
+		}
+	}
+}

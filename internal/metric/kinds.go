@@ -18,11 +18,12 @@ const (
 	CutAccount                    // the client's account has been removed from the configuration
 	CutMessages                   // the client may have missed messages of its subscriptions
 	CutServer                     // a server has failed, and the client must not get the error
+	CutSwitched                   // the proxy was frozen or cut off, so the client may have followed a Sentinel listener elsewhere
 	Cuts               int = iota // the number of reasons
 )
 
 var cutNames = [Cuts]string{"stall", "output", "memory", "lost_reply", "protocol", "http", "idle", "unauthenticated", "killed", "tracking", "account",
-	"messages", "server"}
+	"messages", "server", "switched"}
 
 // String returns the value for the label of the metric.
 func (c Cut) String() string { return cutNames[c] }

@@ -3,6 +3,7 @@ package local
 import (
 	"sync/atomic"
 
+	"ringmain/proxy/tenure"
 	"ringmain/proxy/users"
 	"ringmain/router"
 )
@@ -26,6 +27,11 @@ type ListenerSettings struct {
 	Announce string
 	// Standalone is set if the clients are told that there is no cluster, see DeniesCluster.
 	Standalone bool
+	// Office is nil unless a Sentinel listener names this one, and clients can go to another proxy.
+	Office *tenure.Office
+	// Sentinel is set if the listener answers as a Sentinel. SentinelRank is then the number of such listeners before it.
+	Sentinel     bool
+	SentinelRank int
 	// Closed is set when the listener is no longer in the configuration. Its clients are disconnected.
 	Closed bool
 }

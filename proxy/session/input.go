@@ -50,6 +50,11 @@ func (s *Session) Announced() int { return s.parser.Needs() }
 // serve executes the complete requests in b, until the client's turn ends or the session has to wait. It returns how
 // many bytes of b it has processed, and how many commands it has executed.
 func (s *Session) serve(b []byte) (used, commands int) {
+	if len(s.Loop.tenures.held) > 0 {
+		if s.Loop.guardTenures(); s.gone {
+			return len(b), 0
+		}
+	}
 	s.waits.remove(forTurn)
 	if s.manyKeys != nil && !s.waits.has(forServer) {
 		return s.readManyKeys(b)

@@ -74,6 +74,7 @@ type Loop struct {
 	monitors     *monitor.Loop
 	slowCommands int // see MaxSlow
 	replicaTurns replica.Turns
+	tenures      tenures
 }
 
 // current has buffers for the command that is being executed. The next command overwrites them.
@@ -127,7 +128,7 @@ func (l *Loop) Close() {
 	l.Paused.Stop()
 	l.Logins.Stop()
 	l.ClientMemory.Stop()
-	for _, timer := range []ioloop.Timer{l.idleTimer, l.nextTimer} {
+	for _, timer := range []ioloop.Timer{l.idleTimer, l.nextTimer, l.tenures.timer} {
 		if timer != nil {
 			timer.Stop()
 		}

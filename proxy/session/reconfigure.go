@@ -30,11 +30,14 @@ func (s *Session) Reconfigure() {
 	}
 	l := s.listener()
 	user := l.Users.Find(s.user)
+	s.followOffice(l.Office)
 	switch {
+	case s.gone:
+		return
 	case s.closing: // the session executes no more commands, and ends after its pending replies
 		s.drained = true
 		return
-	case l.Closed || l.Scope != s.listenerScope:
+	case l.Closed || l.Sentinel || l.Scope != s.listenerScope:
 		s.Drain()
 		return
 	case s.user != nil && user == nil:

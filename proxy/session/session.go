@@ -20,6 +20,7 @@ import (
 	"ringmain/proxy/local"
 	"ringmain/proxy/login"
 	"ringmain/proxy/near"
+	"ringmain/proxy/tenure"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -56,10 +57,11 @@ type Session struct {
 	conns      *Conns
 	tx         Transaction
 	tracker    Tracker
-	backlog    *backlog    // requests that were read ahead, see readahead.go
-	outage     *outage     // while the session waits for a server
-	serverWait *serverWait // once a server has not admitted a command
-	manyKeys   LongRequest // a request with very many keys that is still arriving
+	backlog    *backlog       // requests that were read ahead, see readahead.go
+	outage     *outage        // while the session waits for a server
+	serverWait *serverWait    // once a server has not admitted a command
+	manyKeys   LongRequest    // a request with very many keys that is still arriving
+	tenure     *tenure.Tenure // if a Sentinel listener names the client's listener
 	writes     near.PendingWrites
 
 	index int32 // the session's index in Loop.sessions
@@ -156,7 +158,9 @@ func (s *Session) Opened(conn ioloop.Conn, err error) {
 	s.lastInput = s.openedAt
 	s.Loop.addSession(s)
 	s.Identify(nil)
-	if l := s.listener(); s.Loop.draining() || l.Closed || l.Scope != s.listenerScope {
+	l := s.listener()
+	s.followOffice(l.Office)
+	if s.Loop.draining() || l.Closed || l.Sentinel || l.Scope != s.listenerScope {
 		s.End()
 	}
 }

@@ -34,6 +34,8 @@
 //
 // The outage tests let servers fail while workers are blocked, and while clients of a pool that waits send pipelines.
 //
+// The tenure tests freeze one of two proxies, whose client writes again through the other.
+//
 // Half of the seeds of the tests with rerouting or a cluster run with a near cache (nearOn).
 //
 // The reload tests run such a proxy with plain pools, and change its pools, routes, limits and accounts. Some clients

@@ -1,0 +1,127 @@
+package proxy
+
+import (
+	"testing"
+	"time"
+
+	"ringmain/internal/metric"
+	"ringmain/proxy/local"
+	"ringmain/proxy/tenure"
+	"ringmain/router"
+)
+
+const setOld = "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$3\r\nold\r\n"
+
+// tenureScene is a client of a named listener, whose tenure lasts for a second.
+type tenureScene struct {
+	*scene
+	listener *local.Listener
+	office   *tenure.Office
+	tenure   *tenure.Tenure
+	toServer *fakeConn
+	// unseen is how far the tenure's clock is ahead of the iteration's.
+	unseen time.Duration
+}
+
+func newTenureScene(t *testing.T) *tenureScene {
+	core, loop := newUnconnectedCore(t, router.Pool{}, 1, nil)
+	sc := &tenureScene{scene: &scene{T: t, core: core, loop: loop, client: &fakeConn{keep: true}}, toServer: &fakeConn{keep: true}}
+	loop.dialled[0].Opened(sc.toServer, nil)
+	sc.server(handshakeReplies)
+	sc.toServer.takeOutput()
+	sc.office = tenure.NewOffice(func() time.Duration { return loop.Elapsed() + sc.unseen })
+	sc.office.SetPools([]string{"main"})
+	sc.tenure = sc.office.Begin(loop.Elapsed() + time.Second)
+	sc.listener = local.NewListener(local.ListenerSettings{Scope: router.ByRoutes, Office: sc.office})
+	sc.s = core.NewSession(1, router.ByRoutes).Through(sc.listener)
+	sc.s.SetTenure(sc.tenure)
+	sc.s.Opened(sc.client, nil)
+	return sc
+}
+
+func (sc *tenureScene) freezes() { sc.loop.now = sc.loop.now.Add(2 * time.Second) }
+
+func (sc *tenureScene) expectsAborted(client, server bool) {
+	sc.Helper()
+	if sc.client.aborted != client || sc.toServer.aborted != server {
+		sc.Errorf("the client's connection is aborted: %v, the server's: %v, want %v and %v", sc.client.aborted, sc.toServer.aborted, client, server)
+	}
+}
+
+func TestInputFromAFreezeIsNotExecuted(t *testing.T) {
+	sc := newTenureScene(t)
+	sc.freezes()
+	sc.sends(setOld)
+	sc.expectsAborted(true, false)
+	if sent, cut := sc.toServer.takeOutput(), sc.core.Stats().Cut[metric.CutSwitched]; sent != "" || cut != 1 {
+		t.Errorf("the server gets %q, and %d clients are counted", sent, cut)
+	}
+}
+
+func TestFreezeWithinAnIterationDiscardsItsRequests(t *testing.T) {
+	sc := newTenureScene(t)
+	sc.sends(setOld)
+	sc.expectsAborted(false, false)
+	sc.unseen = 2 * time.Second
+	sc.loop.endIteration()
+	sc.expectsAborted(true, true)
+}
+
+func TestSilentClientIsDisconnectedInTheFirstIterationAfterAFreeze(t *testing.T) {
+	sc := newTenureScene(t)
+	sc.freezes()
+	sc.runIteration()
+	sc.expectsAborted(true, false)
+}
+
+func TestClientThatIsAttachedAfterItsTenureIsDisconnected(t *testing.T) {
+	sc := newTenureScene(t)
+	sc.freezes()
+	sc.office.Begin(sc.loop.Elapsed() + time.Second)
+	late, conn := sc.core.NewSession(2, router.ByRoutes).Through(sc.listener), &fakeConn{}
+	late.SetTenure(sc.tenure)
+	late.Opened(conn, nil)
+	if !conn.aborted {
+		t.Error("the client stays")
+	}
+}
+
+func TestCutDiscardsTheRequestsOfClientsThatHaveLeft(t *testing.T) {
+	for pool, want := range map[string]bool{"main": true, "other": false} {
+		sc := newTenureScene(t)
+		sc.office.SetPools([]string{pool})
+		sc.sends(setOld)
+		sc.s.Closed(nil)
+		sc.tenure.Revoke()
+		sc.loop.endIteration()
+		sc.expectsAborted(false, want)
+	}
+}
+
+func TestFreezeSparesTheClientsOfOtherListeners(t *testing.T) {
+	sc := newTenureScene(t)
+	other := sc.newClient(2)
+	other.sends(setOld)
+	sc.freezes()
+	other.sends("PING\r\n")
+	sc.loop.endIteration()
+	sc.expectsAborted(true, false)
+	sc.server("+OK\r\n")
+	other.gets("+OK\r\n+PONG\r\n")
+}
+
+func TestClientsFollowTheNameOfTheirListenerInAReload(t *testing.T) {
+	for _, isNamedAgain := range []bool{false, true} {
+		sc := newTenureScene(t)
+		sc.listener.Use(local.ListenerSettings{Scope: router.ByRoutes})
+		sc.core.Reconfigure(sc.core.Config)
+		if isNamedAgain {
+			sc.listener.Use(local.ListenerSettings{Scope: router.ByRoutes, Office: sc.office})
+			sc.core.Reconfigure(sc.core.Config)
+		}
+		sc.expectsAborted(false, false)
+		sc.freezes()
+		sc.runIteration()
+		sc.expectsAborted(isNamedAgain, false)
+	}
+}
