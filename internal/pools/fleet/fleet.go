@@ -63,6 +63,7 @@ type Fleet struct {
 	fetched     atomic.Pointer[string]       // a text from the store that the follower has not seen yet, see findList
 	heard       map[string]time.Duration     // when this proxy sent the latest request that a server has answered, by the server's address
 	differ      atomic.Pointer[string]       // the result of Differs; nil until a plan is in use
+	contacts    atomic.Pointer[contacts]     // see Reach
 	// startWaits is nil, or coordination.UnseenWaits for the plan that findList has fetched.
 	startWaits atomic.Pointer[string]
 	// compared is the result of the method file when compareWithFile was last called.
@@ -180,9 +181,11 @@ func (f *Fleet) addresses() map[string]bool {
 func (f *Fleet) ask(ctx context.Context) {
 	addresses, asked := f.addresses(), f.world.Clock()
 	var seen []coordination.Sighting
+	reached := map[string]bool{}
 	f.planConns.readsMarkers = f.follower.Plan() == nil
 	f.planConns.ask(ctx, f.refuge, addresses, time.Duration(f.file().Health.Timeout), func(n notice) {
 		seen = append(seen, coordination.Sighting{Address: n.address, RunID: n.runID, Notice: n.text, Marker: n.marker})
+		reached[n.address] = n.answered || n.rebuffed
 		if n.answered {
 			f.heard[n.address] = asked
 		}
@@ -220,6 +223,7 @@ func (f *Fleet) ask(ctx context.Context) {
 	f.learnLatest()
 	f.findSilentReplicas(asked)
 	f.countReached(asked)
+	f.noteContacts(reached, asked)
 	f.suspectSilentPrimaries(asked)
 }
 

@@ -1,0 +1,155 @@
+package pools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ringmain/health"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/fleet"
+	"ringmain/internal/pools/presence"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
+	"ringmain/internal/serverinfo"
+)
+
+// This file tells load balancers and Sentinel listeners whether this proxy can serve keys.
+
+// ServesKeys reports whether this proxy can serve any key of any pool.
+func (all *Pools) ServesKeys() bool {
+	for _, p := range all.current.Load().pools {
+		if p.reach().Serves {
+			return true
+		}
+	}
+	return false
+}
+
+// reach is from the permits in a fleet, and otherwise from the states of the primaries.
+func (p *pool) reach() (r presence.Reach) {
+	if f, inFleet := p.rerouter.(*fleet.Fleet); inFleet {
+		return f.Reach()
+	}
+	for _, m := range p.members() {
+		if m.Name == "" || m.replica {
+			continue
+		}
+		r.Servers++
+		r.Serves = r.Serves || m.State == health.Up
+		if code := m.condition.Code; m.State == health.Down && (code == state.NoAnswer || code == state.Unreachable) {
+			r.Silent++
+		}
+	}
+	return r
+}
+
+// Charge says what the tenures of a named listener depend on. It is comparable.
+type Charge struct {
+	// Pool is the pool whose state decides, or "" if no other proxy can serve the listener's keys, so that it needs no tenures.
+	Pool string
+	// Member is set if this proxy is a member of that pool's fleet.
+	Member bool
+}
+
+// ChargeOf returns the Charge of a listener in the configuration in force, and the pools that its clients can use. Of several, the first
+// one in a fleet decides, or else the default pool.
+func (all *Pools) ChargeOf(l config.Listener) (c Charge, names []string) {
+	now := all.current.Load()
+	names = []string{l.Pool}
+	if l.Pool == "" {
+		names[0] = now.Config.PoolFor("")
+		for _, r := range now.Config.Routes {
+			names = append(names, r.Pool)
+		}
+	}
+	for _, name := range names {
+		if _, inFleet := now.pools[name].rerouter.(*fleet.Fleet); inFleet {
+			return Charge{Pool: name, Member: all.store != nil}, names
+		}
+	}
+	isShared := func(name string) bool {
+		return !now.Config.Pools[name].IsManaged() && now.Config.Pools[name].Embedded == 0
+	}
+	if i := slices.IndexFunc(names, isShared); i >= 0 {
+		c.Pool = names[i]
+	}
+	return c, names
+}
+
+// Watch returns a new presence.Watch for a Charge with a pool. changed is presence.Settings.Changed.
+func (all *Pools) Watch(c Charge, changed func()) *presence.Watch {
+	set := presence.Settings{World: all.world, Pool: watched{all, c.Pool}, Incarnation: all.incarnation, Changed: changed, Log: all.log.With("pool", c.Pool)}
+	if c.Member {
+		set.Register = all.store.Register("sentinels/" + c.Pool)
+	}
+	return presence.New(set)
+}
+
+// watched is the current version of a pool, which a reload may have removed. It implements presence.Pool.
+type watched struct {
+	all  *Pools
+	name string
+}
+
+// Reach implements presence.Pool.
+func (w watched) Reach() presence.Reach {
+	if p := w.all.pool(w.name); p != nil {
+		return p.reach()
+	}
+	return presence.Reach{}
+}
+
+// planned returns the pool with the nodes in its fleet's plan, of which there may be none.
+func (w watched) planned() (*pool, []state.Listed) {
+	p := w.all.pool(w.name)
+	if p == nil {
+		return nil, nil
+	}
+	if f, inFleet := p.rerouter.(*fleet.Fleet); inFleet && f.Plan() != nil {
+		return p, f.Plan().List()
+	}
+	return p, nil
+}
+
+// Host implements presence.Pool.
+func (w watched) Host(ctx context.Context) string {
+	p, list := w.planned()
+	if list == nil {
+		return ""
+	}
+	return host{p}.AddressToward(ctx, list)
+}
+
+// Evict implements presence.Pool.
+func (w watched) Evict(ctx context.Context, incarnation string) error {
+	p, list := w.planned()
+	var addresses []string
+	for _, s := range list {
+		if s.Name != "" {
+			addresses = append(addresses, s.Address)
+		}
+	}
+	errs := make([]error, len(addresses))
+	direct.Each(w.all.world, addresses, func(i int) {
+		errs[i] = killNamed(ctx, p.access.Load(), addresses[i], remote.NamePrefix+incarnation+"@")
+	})
+	return errors.Join(errs...)
+}
+
+// killNamed closes a server's connections whose names begin with prefix, except for subscriptions.
+func killNamed(ctx context.Context, a *direct.Access, address, prefix string) error {
+	clients, err := a.Words(ctx, address, "CLIENT", "LIST")
+	for c := range serverinfo.Clients(clients) {
+		if err == nil && strings.HasPrefix(c.Name, prefix) && !c.Subscribes {
+			_, err = a.Words(ctx, address, "CLIENT", "KILL", "ID", c.ID)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", address, err)
+	}
+	return nil
+}
