@@ -59,6 +59,8 @@ type Options struct {
 	Locate func(ctx context.Context, key []byte) ([]api.KeyPlace, error)
 	// Awaited says what the proxy waits for before it is ready, or returns "". Any goroutine may call it. It may be nil.
 	Awaited func() string
+	// Unserved says why the proxy can serve no keys, or returns "". Any goroutine may call it. It may be nil.
+	Unserved func() string
 	// MayHaveLogin reports whether an argument of a request may contain a password. Any goroutine may call it. It may be nil.
 	MayHaveLogin func(text string) bool
 	// Token is required for every change through the API. If it is empty, changes are only accepted on the socket of package owner.
@@ -97,6 +99,7 @@ func New(opt Options) *Admin {
 	probes := map[string]http.Handler{
 		"/livez":   http.HandlerFunc(a.livez),
 		"/readyz":  http.HandlerFunc(a.readyz),
+		"/servez":  http.HandlerFunc(a.servez),
 		"/metrics": a.metrics(),
 	}
 	a.probes = addSafetyHeaders(guard(probes))

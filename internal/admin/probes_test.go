@@ -132,3 +132,23 @@ func TestVersionIsJSON(t *testing.T) {
 		t.Errorf("%v %v", got, w.Header())
 	}
 }
+
+func TestServezAlsoFailsWhileNoKeysAreServed(t *testing.T) {
+	a, why := newAdmin(), ""
+	a.opt.Unserved = func() string { return why }
+	expect := func(path string, code int, body string) {
+		t.Helper()
+		if w := get(a, path); w.Code != code || w.Body.String() != body+"\n" {
+			t.Errorf("%s: got %d %s, want %d %s", path, w.Code, w.Body, code, body)
+		}
+	}
+	expect("/servez", http.StatusServiceUnavailable, "starting")
+	a.SetReady()
+	expect("/servez", http.StatusOK, "ok")
+	why = "cut off"
+	expect("/servez", http.StatusServiceUnavailable, "cut off")
+	expect("/readyz", http.StatusOK, "ok")
+	why = ""
+	a.SetDraining()
+	expect("/servez", http.StatusServiceUnavailable, "draining")
+}

@@ -46,6 +46,17 @@ func (a *Admin) readyz(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
+// servez is readyz for load balancers in front of several proxies. It also fails while this proxy can serve no keys.
+func (a *Admin) servez(w http.ResponseWriter, r *http.Request) {
+	if a.opt.Unserved != nil && a.phase.Load() == ready {
+		if why := a.opt.Unserved(); why != "" {
+			answer(w, http.StatusServiceUnavailable, why+"\n")
+			return
+		}
+	}
+	a.readyz(w, r)
+}
+
 func (a *Admin) version(w http.ResponseWriter, _ *http.Request) {
 	reply(w, http.StatusOK, struct {
 		Version string `json:"version"`
@@ -58,6 +69,7 @@ func (a *Admin) version(w http.ResponseWriter, _ *http.Request) {
 const indexText = `Ringmain (browsers get a dashboard here: they ask for text/html)
 /livez      200 if all event loops work, else 503
 /readyz     200 if clients can connect, else 503
+/servez     200 if clients can connect and keys are served, else 503
 /metrics    for Prometheus
 /version    as JSON
 /api/status  what is wrong and what to do, as JSON

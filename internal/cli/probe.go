@@ -12,12 +12,12 @@ import (
 )
 
 var probeCommand = Command{
-	Name: "probe", Arguments: "live|ready [--config FILE | --address HOST:PORT]",
-	Summary: "Check whether a running Ringmain is live or ready",
-	Details: `Exits with 0 if Ringmain works (live) or accepts clients (ready). Otherwise, it exits with 1
-and prints the reason to standard error. It connects to admin.probe_address in the
-configuration or, if there is none, to admin.address. The rest of the configuration need not be
-valid.`,
+	Name: "probe", Arguments: "live|ready|serving [--config FILE | --address HOST:PORT]",
+	Summary: "Check whether a running Ringmain is live, ready or serving",
+	Details: `Exits with 0 if Ringmain works (live), accepts clients (ready), or can also serve keys (serving).
+Otherwise, it exits with 1 and prints the reason to standard error. It connects to
+admin.probe_address in the configuration or, if there is none, to admin.address. The rest of the
+configuration need not be valid.`,
 }
 
 const (
@@ -25,6 +25,8 @@ const (
 	// If a response is unexpected, the error contains its first maxReason bytes.
 	maxReason = 200
 )
+
+var probePaths = map[string]string{"live": "/livez", "ready": "/readyz", "serving": "/servez"}
 
 // probe runs `ringmain probe`.
 func probe(ctx context.Context, args []string, stdout, stderr io.Writer) int {
@@ -36,9 +38,9 @@ func probe(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case done:
 		return code
 	case len(rest) == 0:
-		return flags.UsageError("missing argument live or ready")
-	case rest[0] != "live" && rest[0] != "ready":
-		return flags.UsageError("unknown probe %q: use live or ready", rest[0])
+		return flags.UsageError("missing argument live, ready or serving")
+	case probePaths[rest[0]] == "":
+		return flags.UsageError("unknown probe %q: use live, ready or serving", rest[0])
 	case len(rest) > 1:
 		return flags.UsageError("unexpected argument %q", rest[1])
 	}
@@ -48,7 +50,7 @@ func probe(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 			return flags.Fail(err)
 		}
 	}
-	if err := askProbe(ctx, at, "/"+rest[0]+"z"); err != nil {
+	if err := askProbe(ctx, at, probePaths[rest[0]]); err != nil {
 		return flags.Fail(fmt.Errorf("%s: %w", at, err))
 	}
 	fmt.Fprintln(stdout, "ok")
