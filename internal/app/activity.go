@@ -23,7 +23,7 @@ const (
 // socket's file decide who can connect.
 func (a activity) Public() bool {
 	cfg := a.app.cfg()
-	for _, l := range cfg.Listeners {
+	for _, l := range cfg.KeyListeners() {
 		if cfg.RequiresLogin(l) || l.Secure.ClientCAFile != "" || strings.HasPrefix(l.Address, "unix:") {
 			return false
 		}

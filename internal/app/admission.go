@@ -8,6 +8,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/local"
+	"ringmain/proxy/tenure"
 	"ringmain/resp"
 )
 
@@ -66,8 +67,8 @@ type admission struct {
 const maxRefused = 128
 
 // assign passes a new client to the event loop with the fewest clients. acceptedBy is the listener that has accepted
-// this client. If there are too many clients, the new client only gets an error.
-func (d *admission) assign(c *netClient, acceptedBy *local.Listener) {
+// this client, in the tenure t, which may be nil. If there are too many clients, the new client only gets an error.
+func (d *admission) assign(c *netClient, acceptedBy *local.Listener, t *tenure.Tenure) {
 	workers, limit := d.app.loops, int(d.limit.Load())
 	best, total := workers[0], 0
 	for _, w := range workers {
@@ -77,8 +78,12 @@ func (d *admission) assign(c *netClient, acceptedBy *local.Listener) {
 		}
 	}
 	switch {
+	case total < limit && acceptedBy.Settings().Sentinel:
+		c.Attach(best.loop, best.sentinel.NewClient(d.app.nextID.next(), acceptedBy))
 	case total < limit:
-		c.Attach(best.loop, best.core.NewSession(d.app.nextID.next(), 0).Through(acceptedBy))
+		s := best.core.NewSession(d.app.nextID.next(), 0).Through(acceptedBy)
+		s.SetTenure(t)
+		c.Attach(best.loop, s)
 	case total < limit+maxRefused:
 		d.app.refused.Add(1)
 		c.Attach(best.loop, refusal{})

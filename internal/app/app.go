@@ -24,6 +24,7 @@ import (
 	"ringmain/proxy"
 	"ringmain/proxy/fairness"
 	"ringmain/proxy/local"
+	"ringmain/proxy/sentinel"
 	"ringmain/proxy/users"
 )
 
@@ -51,11 +52,12 @@ type App struct {
 	refusedTLS atomic.Int64 // clients whose TLS handshake failed
 	handshakes *handshakes
 	passwords  *credentials.Passwords
-	users      map[string]*users.Set // the accounts for the listeners of each pool, see useAccounts
+	users      map[string]*users.Set // the accounts for the listeners, by accountsKey
 	proxy      *proxy.Config         // the settings that the event loops use
 	peers      proxy.Peers
 	reloading  reloading
 	tracer     tracer
+	sentinels  sentinels
 
 	pools   *pools.Pools
 	sidecar *pools.Sidecar // nil unless the configuration is from URLs, and may have to follow a plan
@@ -73,9 +75,10 @@ type App struct {
 
 // worker is an event loop with the parts that run on it.
 type worker struct {
-	loop    *netLoop
-	core    *proxy.Core
-	quorums *quorums.Quorums
+	loop     *netLoop
+	core     *proxy.Core
+	sentinel *sentinel.Loop
+	quorums  *quorums.Quorums
 }
 
 // New returns an App for a valid configuration. It starts nothing.

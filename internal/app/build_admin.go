@@ -21,7 +21,7 @@ func (a *App) buildAdmin() error {
 		Version: Version, Loops: a.adminLoops(), Families: proxy.Families(), Servers: a.pools.Servers, Usage: a.pools.Usage,
 		Process: a.processStats, Operator: a.pools.Operator(), Configuration: a.configuration(), Activity: activity{a}, Token: a.cfg().Admin.Token.Reveal(), Log: a.log,
 		MayHaveLogin: config.MayHaveLogin,
-		Locate:       a.locate, Awaited: a.awaitedPlan(),
+		Locate:       a.locate, Awaited: a.awaitedPlan(), Unserved: a.unserved,
 	})
 	a.startTasks()
 	servers, err := a.planHTTP(a.cfg())

@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/quorums"
 	"ringmain/proxy"
 	"ringmain/proxy/fairness"
+	"ringmain/proxy/sentinel"
 	"ringmain/resp"
 )
 
@@ -35,7 +36,8 @@ func (a *App) buildLoops() error {
 		if err != nil {
 			return fmt.Errorf("event loop: %w", err)
 		}
-		a.run(&worker{loop: loop, core: proxy.NewCore(loop, cfg), quorums: a.quorums})
+		core := proxy.NewCore(loop, cfg)
+		a.run(&worker{loop: loop, core: core, sentinel: sentinel.NewLoop(loop, &core.Logins, cfg.Local, &a.sentinels.directory), quorums: a.quorums})
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"fmt"
 
 	"ringmain/internal/command"
@@ -16,7 +17,7 @@ import (
 func (a *App) useAccounts(cfg *config.Config) map[string]*users.Set {
 	sets := map[string]*users.Set{}
 	var followed []credentials.Account
-	for _, l := range cfg.Listeners {
+	for _, l := range cfg.KeyListeners() {
 		if _, known := sets[l.Pool]; known || !cfg.RequiresLogin(l) {
 			continue
 		}
@@ -24,8 +25,27 @@ func (a *App) useAccounts(cfg *config.Config) map[string]*users.Set {
 		followed = append(followed, addAccounts(set, cfg, l.Pool)...)
 		sets[l.Pool] = set.Complete()
 	}
+	for i, l := range cfg.Listeners {
+		if !l.IsSentinel() || !cfg.RequiresLogin(l) {
+			continue
+		}
+		key, name := accountsKey(i, l), cmp.Or(l.Auth.Username, users.Default)
+		set := users.New(a.users[key])
+		set.Add(users.User{Name: name}, l.Auth.Password.Reveal(), "")
+		followed = append(followed, credentials.Account{Place: listenerPath(i) + ".auth", Password: l.Auth.Password,
+			Changed: func(password, previous string) { set.SetPasswords(name, password, previous) }})
+		sets[key] = set.Complete()
+	}
 	a.passwords.SetAccounts(followed)
 	return sets
+}
+
+// accountsKey returns the key of listener number i in the result of useAccounts. A Sentinel listener has an account of its own.
+func accountsKey(i int, l config.Listener) string {
+	if l.IsSentinel() {
+		return listenerPath(i) // no pool has such a name
+	}
+	return l.Pool
 }
 
 // addAccounts fills a Set with all accounts that can log in on the listeners of a pool. It also returns these

@@ -23,7 +23,8 @@ func (a *App) drain(draining context.Context) {
 	a.log.Info("stopping", "clients", a.clients(), "delay", a.cfg().Drain.Delay, "timeout", a.cfg().Drain.Timeout)
 	a.notify(daemon.SdNotifyStopping)
 	began := time.Now()
-	sleep(draining, time.Duration(a.cfg().Drain.Delay))
+	leave(draining, a.sentinels.currentWatches())
+	sleep(draining, time.Duration(a.cfg().Drain.Delay)-time.Since(began))
 	a.stopListening()
 	ctx, cancel := context.WithTimeout(draining, time.Duration(a.cfg().Drain.Timeout))
 	defer cancel()
@@ -34,7 +35,9 @@ func (a *App) drain(draining context.Context) {
 // have ended, or when ctx ends. The other parameters are only for the log. secondSignal is a context that ends when
 // Ringmain gets a second signal to stop. stoppingSince is the time at which the App began to stop.
 func (a *App) endSessions(ctx, secondSignal context.Context, stoppingSince time.Time) {
-	gone := ioloop.AwaitAll(ctx, ioloop.Receive, a.loops, func(w *worker, done func()) { w.core.Drain(done) })
+	gone := ioloop.AwaitAll(ctx, ioloop.Receive, a.loops, func(w *worker, done func()) {
+		w.core.Drain(func() { w.sentinel.Drain(done) })
+	})
 	if !gone {
 		why := "drain.timeout has passed"
 		if secondSignal.Err() != nil {

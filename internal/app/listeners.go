@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
 	"ringmain/proxy/local"
+	"ringmain/proxy/tenure"
 )
 
 // listener accepts clients at one address.
@@ -89,10 +90,26 @@ func (a *App) serveListeners() {
 		}
 		return errors.Join(errs...)
 	})
-	for _, l := range a.listeners {
-		l.shared = local.NewListener(a.listenerSettings(a.cfg(), l.cfg))
-		a.serve(l)
+	for i, settings := range a.settingsOfAll(a.cfg(), a.listeners) {
+		a.listeners[i].shared = local.NewListener(settings)
+		a.serve(a.listeners[i])
 	}
+}
+
+// settingsOfAll returns the settings for each listener of a configuration, and gives them their Sentinel names. list has these listeners.
+func (a *App) settingsOfAll(cfg *config.Config, list []*listener) (all []local.ListenerSettings) {
+	offices, rank := a.nameListeners(cfg, list), 0
+	for i, l := range cfg.Listeners {
+		if l.IsSentinel() {
+			all = append(all, local.ListenerSettings{Sentinel: true, SentinelRank: rank, Users: a.users[accountsKey(i, l)], Announce: l.Announce})
+			rank++
+			continue
+		}
+		settings := a.listenerSettings(cfg, l)
+		settings.Office = offices[i]
+		all = append(all, settings)
+	}
+	return all
 }
 
 // listenerSettings returns those settings of the listener l that its sessions use.
@@ -108,8 +125,15 @@ func (a *App) listenerSettings(cfg *config.Config, l config.Listener) local.List
 // serve accepts clients on a listener until it is stopped or closed.
 func (a *App) serve(l *listener) {
 	l.stopped = make(chan struct{})
-	assign := func(c *netClient) { a.admission.assign(c, l.shared) }
 	accepted := func(c *netClient) {
+		var t *tenure.Tenure
+		if office := l.shared.Settings().Office; office != nil {
+			if t = office.Current(); t == nil { // the connection may have waited in the kernel's queue during a freeze
+				c.Refuse(nil)
+				return
+			}
+		}
+		assign := func(c *netClient) { a.admission.assign(c, l.shared, t) }
 		if certificates := l.certificates.Load(); certificates != nil {
 			a.handshakes.begin(c, l.Addr(), certificates.Config, assign)
 			return
@@ -122,6 +146,10 @@ func (a *App) serve(l *listener) {
 			a.fail(err)
 		}
 	})
+	if l.cfg.IsSentinel() {
+		a.log.Info("listening as a Sentinel", "address", l.Addr(), "tls", l.cfg.Secure.On)
+		return
+	}
 	pool := l.cfg.Pool
 	if pool == "" && len(a.cfg().Routes) == 0 {
 		pool = a.cfg().PoolFor("") // the only pool
@@ -142,12 +170,12 @@ func (a *App) stopAccepting(l *listener) {
 	}
 }
 
-// port returns the port that INFO shows. This is the port of the first TCP listener, or 0 if there is no TCP
+// port returns the port that INFO shows. This is the port of the first TCP listener for keys, or 0 if there is no TCP
 // listener.
 func (a *App) port() int {
 	for _, l := range a.listeners {
 		_, port, _ := net.SplitHostPort(l.Addr())
-		if n, err := strconv.Atoi(port); err == nil { // Unix sockets have no port
+		if n, err := strconv.Atoi(port); err == nil && !l.cfg.IsSentinel() { // Unix sockets have no port
 			return n
 		}
 	}

@@ -139,7 +139,10 @@ func (a *App) reconfigureLoops(next *config.Config, queue *observe.TraceQueue) {
 	a.pools.Configure(&cfg)
 	cfg.QuorumKeys, cfg.QuorumKeysEpoch, cfg.Locks = a.quorums.QuorumKeys(), a.quorums.Epoch(), a.quorums.Locks()
 	a.proxy = &cfg
-	a.onAllLoops(func(w *worker) { w.core.Reconfigure(&cfg) })
+	a.onAllLoops(func(w *worker) {
+		w.core.Reconfigure(&cfg)
+		w.sentinel.Reconfigure()
+	})
 	a.awaitUnblocked()
 }
 

@@ -85,8 +85,8 @@ func (p *listenerChanges) explain(l config.Listener, err error) error {
 // announce gives the listeners their new settings. Clients that are already connected get these settings when the event
 // loops are reconfigured.
 func (p *listenerChanges) announce(a *App, next *config.Config) {
-	for i, l := range p.all {
-		settings := a.listenerSettings(next, next.Listeners[i])
+	for i, settings := range a.settingsOfAll(next, p.all) {
+		l := p.all[i]
 		if l.shared == nil {
 			l.shared = local.NewListener(settings)
 		} else {

@@ -65,7 +65,7 @@ func sharedSettings(cfg *config.Config) string {
 	for _, name := range slices.Sorted(maps.Keys(cfg.Quorums)) {
 		fmt.Fprintf(h, "quorum %q %q %q\n", name, cfg.Quorums[name].SetHash(), cfg.SettingsHash(name))
 	}
-	for _, l := range cfg.Listeners {
+	for _, l := range cfg.KeyListeners() {
 		fmt.Fprintf(h, "listener %q %q\n", l.Address, l.Pool)
 	}
 	for _, u := range cfg.Users {

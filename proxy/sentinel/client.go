@@ -1,0 +1,149 @@
+package sentinel
+
+import (
+	"cmp"
+
+	"ringmain/internal/ioloop"
+	"ringmain/proxy/local"
+	"ringmain/proxy/login"
+	"ringmain/resp"
+)
+
+const (
+	// maxTurn is how many commands a client executes before the loop serves others.
+	maxTurn = 16
+	// Above maxUnread bytes of output, no further command is executed. A subscriber with maxEvents more is disconnected.
+	maxUnread = 2 * ioloop.LowWater
+	maxEvents = 4 << 20
+)
+
+// requestLimits leave room for a password, and for all channels of a Sentinel in one SUBSCRIBE.
+var requestLimits = resp.Limits{Request: 64 << 10, Arguments: 1 + maxSubscriptions, Bulk: 16 << 10, Inline: resp.MaxInline}
+
+// Client is the connection of one client. It implements ioloop.Handler.
+type Client struct {
+	loop    *Loop
+	conn    ioloop.Conn
+	parser  resp.Parser
+	request resp.Request
+	state   local.Client
+	login   login.Client
+	out     []byte // the reply to the current command
+
+	channels, patterns []string
+
+	needsLogin bool
+	waits      bool // for the next turn, or for the client to read
+	eof, ended bool
+}
+
+// NewClient returns the handler for a client of a listener. id is unique in the process. Any goroutine may call NewClient.
+func (l *Loop) NewClient(id int64, listener *local.Listener) *Client {
+	return &Client{loop: l, state: local.Client{ID: id, Protocol: 2, Listener: listener}}
+}
+
+// Opened implements ioloop.Handler.
+func (c *Client) Opened(conn ioloop.Conn, err error) {
+	if err != nil {
+		return
+	}
+	c.conn = conn
+	c.loop.clients[c] = struct{}{}
+	if c.needsLogin = c.settings().Users != nil; c.needsLogin {
+		c.loop.logins.Await(c, &c.login)
+	}
+	c.reconfigure()
+}
+
+func (c *Client) settings() local.ListenerSettings { return c.state.Listener.Settings() }
+
+// reconfigure ends the connection if its listener is no Sentinel any more, or if its login is no longer sufficient.
+func (c *Client) reconfigure() {
+	l := c.settings()
+	switch {
+	case c.loop.stopped || l.Closed || !l.Sentinel:
+		c.End()
+	case l.Users == nil:
+		c.needsLogin = false
+	case !c.needsLogin && l.Users.Find(c.state.User) == nil:
+		c.End()
+	}
+}
+
+// Data implements ioloop.Handler.
+func (c *Client) Data(b []byte) (used int) {
+	c.loop.Refresh()
+	c.waits = false
+	defer c.request.Reset()
+	for commands := 0; !c.ended && used < len(b); commands++ {
+		if c.conn.Buffered() > maxUnread {
+			c.waits = true
+			c.conn.Pause()
+			return used
+		}
+		if commands == maxTurn {
+			c.waits = true
+			c.conn.Resume()
+			return used
+		}
+		n, err := c.parser.Next(b[used:], &requestLimits, &c.request)
+		if err != nil {
+			c.conn.Write(resp.AppendProtocolError(nil, err))
+			c.End()
+		}
+		if n == 0 || err != nil {
+			break
+		}
+		used += n
+		if len(c.request.Args) > 0 {
+			c.execute(c.request.Args)
+		}
+	}
+	if c.eof {
+		c.End()
+	}
+	return used
+}
+
+// Drained implements ioloop.Handler.
+func (c *Client) Drained() { c.conn.Resume() }
+
+// HalfClosed implements ioloop.Handler.
+func (c *Client) HalfClosed() {
+	if c.eof = true; !c.waits {
+		c.End()
+	}
+}
+
+// Closed implements ioloop.Handler.
+func (c *Client) Closed(error) {
+	c.ended = true
+	delete(c.loop.clients, c)
+	c.loop.reportDrained()
+}
+
+// End implements login.Session. It closes the connection after the output, unless the client has stopped reading.
+func (c *Client) End() {
+	switch {
+	case c.ended:
+	case c.conn.Buffered() > maxUnread && !c.eof:
+		c.conn.Abort()
+	default:
+		c.conn.CloseAfterFlush()
+	}
+	c.ended = true
+}
+
+// Client implements login.Session.
+func (c *Client) Client() *local.Client { return &c.state }
+
+// RemoteAddr implements login.Session.
+func (c *Client) RemoteAddr() string { return c.conn.RemoteAddr() }
+
+// AwaitsLogin implements login.Session.
+func (c *Client) AwaitsLogin() bool { return c.needsLogin && !c.ended }
+
+// host returns the host at which the client reaches this proxy.
+func (c *Client) host() string {
+	return cmp.Or(ParseAddress(c.settings().Announce).Host, ParseAddress(c.conn.LocalAddr()).Host)
+}

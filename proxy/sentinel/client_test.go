@@ -1,0 +1,227 @@
+package sentinel
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"ringmain/internal/ioloop"
+	"ringmain/internal/metric"
+	"ringmain/proxy/local"
+	"ringmain/proxy/login"
+	"ringmain/proxy/users"
+	"ringmain/resp"
+)
+
+// testLoop has a clock, and drops timers.
+type testLoop struct {
+	ioloop.Loop
+	now time.Duration
+}
+
+func (l *testLoop) Now() time.Time                           { return time.Unix(0, int64(l.now)) }
+func (l *testLoop) Elapsed() time.Duration                   { return l.now }
+func (l *testLoop) After(time.Duration, func()) ioloop.Timer { return nil }
+
+// testConn keeps its output until take is called.
+type testConn struct {
+	ioloop.Conn
+	*Client
+	out                     []byte
+	paused, closed, aborted bool
+}
+
+func (c *testConn) Write(b []byte)     { c.out = append(c.out, b...) }
+func (c *testConn) Buffered() int      { return len(c.out) }
+func (c *testConn) Pause()             { c.paused = true }
+func (c *testConn) Resume()            { c.paused = false }
+func (c *testConn) CloseAfterFlush()   { c.closed = true }
+func (c *testConn) Abort()             { c.aborted = true }
+func (c *testConn) RemoteAddr() string { return "10.0.0.9:1" }
+func (c *testConn) LocalAddr() string  { return "10.0.0.1:26379" }
+
+func (c *testConn) take() string {
+	defer func() { c.out = nil }()
+	return string(c.out)
+}
+
+func (c *testConn) do(request string) string {
+	c.Data([]byte(request + "\r\n"))
+	return c.take()
+}
+
+// fixture is the first of three members. Its listeners are on all interfaces.
+type fixture struct {
+	*Loop
+	clock    testLoop
+	listener *local.Listener
+}
+
+func newFixture(settings local.ListenerSettings) *fixture {
+	settings.Sentinel = true
+	f := &fixture{listener: local.NewListener(settings)}
+	logins := login.NewLoop(&f.clock, &metric.Clients{}, slog.New(slog.DiscardHandler))
+	f.Loop = NewLoop(&f.clock, &logins, &local.Answers{RedisVersion: func() string { return "7.0.15" }}, &Directory{})
+	f.setAway("")
+	return f
+}
+
+// setAway says which of the members 1, 2 and 3 are away. The first is then cut off.
+func (f *fixture) setAway(members string) {
+	proxy := func(id, host string) Proxy {
+		return Proxy{ID: id, Address: Address{host, "6380"}, Sentinels: []Address{{host, "26379"}}, Away: strings.Contains(members, id)}
+	}
+	m := Master{Name: "main", Own: proxy("1", ""), Others: []Proxy{proxy("2", "10.0.0.2"), proxy("3", "10.0.0.3")}}
+	m.CutOff = m.Own.Away
+	f.directory.Set([]Master{m})
+	f.Refresh()
+}
+
+func (f *fixture) connect() *testConn {
+	c := &testConn{Client: f.NewClient(1, f.listener)}
+	c.Opened(c, nil)
+	return c
+}
+
+func words(list ...string) string { return string(resp.AppendCommand(nil, list...)) }
+
+func expect(t *testing.T, what, got, want string) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: got %q, want %q", what, got, want)
+	}
+}
+
+func TestSubscribersHearWhichProxyToLeave(t *testing.T) {
+	f := newFixture(local.ListenerSettings{})
+	subscriber, asker := f.connect(), f.connect()
+	subscriber.do("SUBSCRIBE +switch-master")
+	for _, step := range []struct{ away, named, event string }{
+		{"3", "10.0.0.1", "10.0.0.3 6380 10.0.0.1 6380"},
+		{"", "10.0.0.1", ""},
+		{"1", "10.0.0.2", "10.0.0.1 6380 10.0.0.2 6380"},
+		{"12", "10.0.0.3", "10.0.0.2 6380 10.0.0.3 6380"},
+		{"123", "10.0.0.1", ""},
+		{"13", "10.0.0.2", "10.0.0.1 6380 10.0.0.2 6380"},
+		{"3", "10.0.0.1", ""},
+	} {
+		f.setAway(step.away)
+		want := ""
+		if step.event != "" {
+			want = words("message", "+switch-master", "main "+step.event)
+		}
+		expect(t, "the event without "+step.away, subscriber.take(), want)
+		expect(t, "the master without "+step.away, asker.do("SENTINEL get-master-addr-by-name main"), words(step.named, "6380"))
+		if isDown := strings.Contains(asker.do("SENTINEL MASTER main"), "s_down,master"); isDown != (step.away == "123") {
+			t.Errorf("without %s, the master is down: %v", step.away, isDown)
+		}
+	}
+}
+
+func TestPatternsGetPushesInRESP3(t *testing.T) {
+	f := newFixture(local.ListenerSettings{Announce: "proxy.example.com:26379"})
+	c := f.connect()
+	c.do("HELLO 3\r\nPSUBSCRIBE switch-master [-+]sdown")
+	f.setAway("1")
+	expect(t, "the event", c.take(), ">"+words("pmessage", "[-+]sdown", "+sdown", "master main proxy.example.com 6380")[1:])
+}
+
+func TestListenerListsOnlyItsCounterparts(t *testing.T) {
+	expect(t, "the second listener", newFixture(local.ListenerSettings{SentinelRank: 1}).connect().do("SENTINEL SENTINELS main"), "*0\r\n")
+	c := newFixture(local.ListenerSettings{}).connect()
+	if info := c.do("INFO sentinel"); !strings.Contains(info, "master0:name=main,status=ok,address=10.0.0.1:6380,slaves=1,sentinels=3\r\n") {
+		t.Errorf("INFO returns %q", info)
+	}
+}
+
+func TestCommandsThatChangeSomethingAreRefused(t *testing.T) {
+	c := newFixture(local.ListenerSettings{}).connect()
+	for _, request := range []string{"SENTINEL FAILOVER main", "SENTINEL SET main quorum 1", "SENTINEL REMOVE main", "SENTINEL RESET *",
+		"SENTINEL MONITOR other 10.0.0.7 6379 1", "SENTINEL CONFIG SET a b", "SENTINEL FLUSHCONFIG", "PUBLISH +switch-master x", "SHUTDOWN"} {
+		if reply := c.do(request); !strings.HasPrefix(reply, "-ERR this Sentinel is a Ringmain proxy") {
+			t.Errorf("%s returns %q", request, reply)
+		}
+	}
+}
+
+func TestClientMustLogInOnTime(t *testing.T) {
+	accounts := users.New(nil)
+	accounts.Add(users.User{Name: "ann"}, "secret", "")
+	f := newFixture(local.ListenerSettings{Users: accounts})
+	late, prompt := f.connect(), f.connect()
+	for _, request := range []string{"SENTINEL MASTERS", "SUBSCRIBE x", "INFO", "ROLE", "HELLO 3"} {
+		expect(t, request, late.do(request)[:7], "-NOAUTH")
+	}
+	expect(t, "a wrong password", late.do("HELLO 3 AUTH ann wrong")[:10], "-WRONGPASS")
+	expect(t, "HELLO", prompt.do("HELLO 3 AUTH ann secret")[:2], "%6")
+	f.clock.now += login.Timeout
+	f.logins.CloseLate()
+	if f.Reconfigure(); !late.closed || prompt.closed {
+		t.Errorf("the late client is closed: %v, the other one: %v", late.closed, prompt.closed)
+	}
+	f.listener.Use(local.ListenerSettings{Sentinel: true, Users: users.New(nil)})
+	if f.Reconfigure(); !prompt.closed {
+		t.Error("the client stays without its account")
+	}
+}
+
+func TestClientsCannotTakeUnboundedMemory(t *testing.T) {
+	f := newFixture(local.ListenerSettings{})
+	c := f.connect()
+	for i := range maxSubscriptions {
+		c.do(fmt.Sprintf("PSUBSCRIBE +[s%d]*", i))
+	}
+	expect(t, "one more", c.do("SUBSCRIBE more")[:4], "-ERR")
+	expect(t, "a long name", f.connect().do("SUBSCRIBE " + strings.Repeat("x", maxChannel+1))[:4], "-ERR")
+	for i := 0; i < 1000 && !c.aborted; i++ {
+		f.setAway("2")
+		f.setAway("")
+	}
+	if !c.aborted {
+		t.Errorf("a subscriber has %d unread bytes", c.Buffered())
+	}
+
+	c = f.connect()
+	for input := []byte(strings.Repeat("SENTINEL MASTERS\r\n", 1000)); !c.paused && len(input) > 0; {
+		input = input[c.Data(input):]
+	}
+	if c.Buffered() > maxUnread+1024 {
+		t.Errorf("a client has %d unread bytes", c.Buffered())
+	}
+
+	c = f.connect()
+	if reply := c.do("*1\r\n$1000000"); !strings.HasPrefix(reply, "-ERR Protocol error") || !c.closed {
+		t.Errorf("a huge request gets %q, and the connection is closed: %v", reply, c.closed)
+	}
+}
+
+func TestHalfClosedClientGetsAllItsReplies(t *testing.T) {
+	c := newFixture(local.ListenerSettings{}).connect()
+	input := []byte(strings.Repeat("PING\r\n", maxTurn+1))
+	input = input[c.Data(input):]
+	if c.HalfClosed(); c.closed {
+		t.Fatal("the connection is closed before the last command")
+	}
+	c.Data(input)
+	if n := strings.Count(c.take(), "PONG"); n != maxTurn+1 || !c.closed {
+		t.Errorf("%d replies, and the connection is closed: %v", n, c.closed)
+	}
+}
+
+func TestDrainPublishesBeforeItCloses(t *testing.T) {
+	f := newFixture(local.ListenerSettings{})
+	c, isDone := f.connect(), false
+	c.do("SUBSCRIBE +switch-master")
+	stopping := f.view.Masters[0]
+	stopping.Own.Away = true
+	f.directory.Set([]Master{stopping})
+	f.Drain(func() { isDone = true })
+	if event := c.take(); !strings.Contains(event, "main 10.0.0.1 6380 10.0.0.2 6380") || !c.closed || isDone {
+		t.Errorf("the client gets %q, is closed: %v, and Drain is done: %v", event, c.closed, isDone)
+	}
+	if c.Closed(nil); !isDone {
+		t.Error("Drain is not done")
+	}
+}

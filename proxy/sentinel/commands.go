@@ -1,0 +1,268 @@
+package sentinel
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/redcon"
+
+	"ringmain/internal/command"
+	"ringmain/proxy/users"
+	"ringmain/resp"
+)
+
+// handler is a command or subcommand.
+type handler struct {
+	// arity counts all words, as in Redis. If it is negative, it is the minimum.
+	arity int
+	run   func(c *Client, args [][]byte)
+	// beforeLogin and whileSubscribed say when the command is allowed besides.
+	beforeLogin, whileSubscribed bool
+}
+
+func (h handler) accepts(words int) bool { return words == h.arity || h.arity < 0 && words >= -h.arity }
+
+var commands = map[string]handler{
+	"auth":         {arity: -2, run: (*Client).auth, beforeLogin: true},
+	"client":       {arity: -2, run: subcommand("client", clientCommands)},
+	"hello":        {arity: -1, run: (*Client).hello, beforeLogin: true},
+	"info":         {arity: -1, run: (*Client).info},
+	"ping":         {arity: -1, run: (*Client).ping, whileSubscribed: true},
+	"psubscribe":   {arity: -2, run: (*Client).psubscribe, whileSubscribed: true},
+	"publish":      {arity: 3, run: (*Client).refuse},
+	"punsubscribe": {arity: -1, run: (*Client).punsubscribe, whileSubscribed: true},
+	"quit":         {arity: -1, run: (*Client).ok, beforeLogin: true, whileSubscribed: true},
+	"role":         {arity: 1, run: (*Client).role},
+	"sentinel":     {arity: -2, run: subcommand("sentinel", sentinelCommands)},
+	"shutdown":     {arity: -1, run: (*Client).refuse},
+	"subscribe":    {arity: -2, run: (*Client).subscribe, whileSubscribed: true},
+	"unsubscribe":  {arity: -1, run: (*Client).unsubscribe, whileSubscribed: true},
+}
+
+var clientCommands = map[string]handler{
+	"getname": {arity: 2, run: (*Client).getName},
+	"id":      {arity: 2, run: func(c *Client, _ [][]byte) { c.out = redcon.AppendInt(c.out, c.state.ID) }},
+	"setinfo": {arity: 4, run: (*Client).ok},
+	"setname": {arity: 3, run: (*Client).setName},
+}
+
+// execute answers a request that has at least one word.
+func (c *Client) execute(args [][]byte) {
+	name := strings.ToLower(string(args[0]))
+	switch h, known := commands[name]; {
+	case name == "post" || name == "host:":
+		c.loop.logins.WrongProtocol(c)
+		return
+	case !known:
+		c.out = resp.AppendUnknownCommand(c.out, args)
+	case !h.accepts(len(args)):
+		c.out = resp.AppendWrongArity(c.out, name)
+	case c.needsLogin && !h.beforeLogin:
+		c.fail(resp.TextNoAuth)
+	case c.isInSubscribeMode() && !h.whileSubscribed:
+		c.fail("ERR Can't execute '" + name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+	default:
+		h.run(c, args)
+	}
+	c.conn.Write(c.out)
+	c.out = nil
+	if name == "quit" {
+		c.End()
+	}
+}
+
+// subcommand returns the function that executes the subcommands of a command.
+func subcommand(parent string, table map[string]handler) func(*Client, [][]byte) {
+	return func(c *Client, args [][]byte) {
+		name := strings.ToLower(string(args[1]))
+		switch h, known := table[name]; {
+		case !known:
+			c.out = resp.AppendUnknownSubcommand(c.out, strings.ToUpper(parent), args[1])
+		case !h.accepts(len(args)):
+			c.out = resp.AppendWrongArity(c.out, parent+"|"+name)
+		default:
+			h.run(c, args)
+		}
+	}
+}
+
+func (c *Client) ok([][]byte)      { c.out = redcon.AppendOK(c.out) }
+func (c *Client) fail(text string) { c.out = redcon.AppendError(c.out, text) }
+
+func (c *Client) bulks(texts ...string) {
+	for _, text := range texts {
+		c.out = redcon.AppendBulkString(c.out, text)
+	}
+}
+
+// refuse answers the commands that would change a real Sentinel.
+func (c *Client) refuse([][]byte) {
+	c.fail("ERR this Sentinel is a Ringmain proxy, which clients cannot change: edit its configuration, or run ringmain failover")
+}
+
+func (c *Client) ping(args [][]byte) {
+	text := ""
+	if len(args) > 1 {
+		text = string(args[1])
+	}
+	switch {
+	case len(args) > 2:
+		c.out = resp.AppendWrongArity(c.out, "ping")
+	case c.isInSubscribeMode():
+		c.out = resp.AppendCommand(c.out, "pong", text)
+	case len(args) == 2:
+		c.bulks(text)
+	default:
+		c.out = redcon.AppendString(c.out, "PONG")
+	}
+}
+
+func (c *Client) auth(args [][]byte) {
+	switch {
+	case len(args) > 3:
+		c.fail(resp.TextSyntax)
+	case len(args) == 3:
+		if c.authenticate(args[1], args[2]) {
+			c.ok(nil)
+		}
+	case c.settings().Users == nil:
+		c.fail(resp.TextNoPassword)
+	case c.authenticate([]byte(users.Default), args[1]):
+		c.ok(nil)
+	}
+}
+
+// authenticate logs the client in, or answers with an error and returns false.
+func (c *Client) authenticate(name, password []byte) bool {
+	accounts := c.settings().Users
+	if accounts == nil && string(name) == users.Default {
+		return true
+	}
+	if accounts != nil {
+		if u := accounts.Authenticate(name, password); u != nil {
+			c.state.User = u
+			c.needsLogin = false
+			return true
+		}
+	}
+	c.loop.logins.WrongPassword(c)
+	c.fail(resp.TextWrongPassword)
+	return false
+}
+
+// hello answers HELLO [protover [AUTH username password] [SETNAME clientname]].
+func (c *Client) hello(args [][]byte) {
+	protocol := c.state.Protocol
+	if len(args) > 1 {
+		n, isNumber := resp.ParseInteger(args[1])
+		if !isNumber {
+			c.fail(resp.TextProtocolVersion)
+			return
+		}
+		if n != 2 && n != 3 {
+			c.fail(resp.TextNoProtocol)
+			return
+		}
+		protocol = int(n)
+	}
+	if !c.helloOptions(args[min(2, len(args)):]) {
+		return
+	}
+	if c.needsLogin {
+		c.fail(resp.TextNoAuthHello)
+		return
+	}
+	c.state.Protocol = protocol
+	c.out = resp.AppendMap(c.out, protocol, 6)
+	c.bulks("server", "redis", "version", c.loop.answers.RedisVersion(), "proto")
+	c.out = redcon.AppendInt(c.out, int64(protocol))
+	c.bulks("id")
+	c.out = redcon.AppendInt(c.out, c.state.ID)
+	c.bulks("mode", "sentinel", "modules")
+	c.out = redcon.AppendArray(c.out, 0)
+}
+
+// helloOptions applies the options of HELLO, or answers with an error and returns false.
+func (c *Client) helloOptions(rest [][]byte) (ok bool) {
+	for ok = true; ok && len(rest) > 0; {
+		switch {
+		case len(rest) >= 3 && command.IsWord(rest[0], "auth"):
+			ok, rest = c.authenticate(rest[1], rest[2]), rest[3:]
+		case len(rest) >= 2 && command.IsWord(rest[0], "setname"):
+			ok, rest = c.rename(rest[1]), rest[2:]
+		default:
+			c.out = resp.AppendHelloOption(c.out, rest[0])
+			return false
+		}
+	}
+	return ok
+}
+
+// rename sets the client's name, or answers with an error and returns false.
+func (c *Client) rename(name []byte) bool {
+	if slices.ContainsFunc(name, func(b byte) bool { return b < '!' || b > '~' }) {
+		c.fail(resp.TextClientName)
+		return false
+	}
+	c.state.Name = string(name)
+	return true
+}
+
+func (c *Client) setName(args [][]byte) {
+	if c.rename(args[2]) {
+		c.ok(nil)
+	}
+}
+
+func (c *Client) getName([][]byte) {
+	if c.state.Name == "" {
+		c.out = resp.AppendNull(c.out, c.state.Protocol)
+		return
+	}
+	c.bulks(c.state.Name)
+}
+
+func (c *Client) role([][]byte) {
+	c.out = redcon.AppendArray(c.out, 2)
+	c.bulks("sentinel")
+	c.out = redcon.AppendArray(c.out, len(c.loop.view.Masters))
+	for _, m := range c.loop.view.Masters {
+		c.bulks(m.Name)
+	}
+}
+
+// info answers INFO with the sections Server and Sentinel.
+func (c *Client) info(args [][]byte) {
+	wants := func(section string) bool {
+		return len(args) == 1 || slices.ContainsFunc(args[1:], func(arg []byte) bool {
+			return slices.Contains([]string{section, "default", "all", "everything"}, strings.ToLower(string(arg)))
+		})
+	}
+	var sections []string
+	if a := c.loop.answers; wants("server") {
+		sections = append(sections, fmt.Sprintf("# Server\r\nredis_version:%s\r\nringmain_version:%s\r\nredis_mode:sentinel\r\n"+
+			"process_id:%d\r\nrun_id:%s\r\ntcp_port:%s\r\nuptime_in_seconds:%d\r\n", a.RedisVersion(), a.Version, os.Getpid(), a.Incarnation,
+			ParseAddress(c.conn.LocalAddr()).Port, int64(c.loop.events.Now().Sub(a.Started).Seconds())))
+	}
+	if wants("sentinel") {
+		sections = append(sections, c.sentinelSection())
+	}
+	c.out = resp.AppendVerbatim(c.out, c.state.Protocol, strings.Join(sections, "\r\n"))
+}
+
+func (c *Client) sentinelSection() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "# Sentinel\r\nsentinel_masters:%d\r\nsentinel_tilt:0\r\nsentinel_tilt_since_seconds:-1\r\nsentinel_running_scripts:0\r\n"+
+		"sentinel_scripts_queue_length:0\r\nsentinel_simulate_failure_flags:0\r\n", len(c.loop.view.Masters))
+	for i := range c.loop.view.Masters {
+		m, status := &c.loop.view.Masters[i], "ok"
+		if m.isDown() {
+			status = "sdown"
+		}
+		at := c.addressOf(m)
+		fmt.Fprintf(&b, "master%d:name=%s,status=%s,address=%s:%s,slaves=1,sentinels=%d\r\n", i, m.Name, status, at.Host, at.Port, 1+len(c.peers(m)))
+	}
+	return b.String()
+}

@@ -1,0 +1,75 @@
+// Package sentinel answers the clients of a listener with `mode: sentinel`, as Redis Sentinel does. It tells them which proxy to use, and
+// serves no keys. See DESIGN.md.
+//
+// A Loop and its clients are state machines that belong to one event loop.
+package sentinel
+
+import (
+	"ringmain/internal/ioloop"
+	"ringmain/proxy/local"
+	"ringmain/proxy/login"
+)
+
+// Loop has the Sentinel clients of one event loop.
+type Loop struct {
+	events    ioloop.Loop
+	logins    *login.Loop
+	answers   *local.Answers
+	directory *Directory
+	view      *View // the latest one whose events are published
+
+	clients map[*Client]struct{}
+	drained func() // see Drain
+	stopped bool
+}
+
+// NewLoop returns the Loop for an event loop, whose limits for logins it shares. Of answers, it uses what describes the process.
+func NewLoop(events ioloop.Loop, logins *login.Loop, answers *local.Answers, directory *Directory) *Loop {
+	return &Loop{events: events, logins: logins, answers: answers, directory: directory, view: directory.View(), clients: map[*Client]struct{}{}}
+}
+
+// Refresh adopts the directory's current View, and tells subscribers which proxies they must leave.
+func (l *Loop) Refresh() {
+	earlier := l.view
+	if l.view = l.directory.View(); l.view == earlier {
+		return
+	}
+	for i := range l.view.Masters {
+		m := &l.view.Masters[i]
+		was := earlier.find(m.Name)
+		if was == nil {
+			continue
+		}
+		for _, left := range m.departures(was) {
+			for c := range l.clients {
+				c.announceSwitch(m, left)
+			}
+		}
+	}
+}
+
+// Reconfigure applies the current settings of the listeners to their clients.
+func (l *Loop) Reconfigure() {
+	l.Refresh()
+	for c := range l.clients {
+		c.reconfigure()
+	}
+}
+
+// Drain publishes the pending events, and then disconnects all clients. It calls done once they are gone.
+func (l *Loop) Drain(done func()) {
+	l.Refresh()
+	l.stopped = true
+	l.drained = done
+	for c := range l.clients {
+		c.End()
+	}
+	l.reportDrained()
+}
+
+func (l *Loop) reportDrained() {
+	if done := l.drained; done != nil && len(l.clients) == 0 {
+		l.drained = nil
+		done()
+	}
+}

@@ -1,0 +1,143 @@
+package sentinel
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/tidwall/redcon"
+
+	"ringmain/resp"
+)
+
+// This file has the command SENTINEL. Its replies have the fields of Redis 7.0, in the same order. Those that have no meaning here are
+// constants.
+
+// downAfter is the time in milliseconds after which the other members give up a silent one.
+const downAfter = "4000"
+
+var sentinelCommands = map[string]handler{
+	"ckquorum":                {arity: 3, run: named((*Client).checkQuorum)},
+	"get-master-addr-by-name": {arity: 3, run: (*Client).masterAddress},
+	"help":                    {arity: 2, run: (*Client).help},
+	"master":                  {arity: 3, run: named((*Client).master)},
+	"masters":                 {arity: 2, run: (*Client).masters},
+	"myid":                    {arity: 2, run: func(c *Client, _ [][]byte) { c.bulks(c.loop.answers.Incarnation) }},
+	"pending-scripts":         {arity: 2, run: func(c *Client, _ [][]byte) { c.out = redcon.AppendArray(c.out, 0) }},
+	"replicas":                {arity: 3, run: named((*Client).replicas)},
+	"sentinels":               {arity: 3, run: named((*Client).sentinels)},
+	"slaves":                  {arity: 3, run: named((*Client).replicas)},
+
+	"config":                 refused,
+	"debug":                  refused,
+	"failover":               refused,
+	"flushconfig":            refused,
+	"is-master-down-by-addr": refused, // a request for a vote
+	"monitor":                refused,
+	"remove":                 refused,
+	"reset":                  refused,
+	"set":                    refused,
+	"simulate-failure":       refused,
+}
+
+var refused = handler{arity: -2, run: (*Client).refuse}
+
+var helpLines = []string{
+	"SENTINEL <subcommand> [<name>]. This Sentinel is a Ringmain proxy, and has these subcommands:",
+	"GET-MASTER-ADDR-BY-NAME <name>, MASTER <name>, MASTERS: the proxy to use",
+	"REPLICAS <name>: the same proxy",
+	"SENTINELS <name>, CKQUORUM <name>: the other members of the fleet",
+	"MYID, PENDING-SCRIPTS, HELP",
+}
+
+func (c *Client) help([][]byte) {
+	c.out = redcon.AppendArray(c.out, len(helpLines))
+	for _, line := range helpLines {
+		c.out = redcon.AppendString(c.out, line)
+	}
+}
+
+// named returns a subcommand whose argument is a name.
+func named(answer func(*Client, *Master)) func(*Client, [][]byte) {
+	return func(c *Client, args [][]byte) {
+		if m := c.loop.view.find(string(args[2])); m != nil {
+			answer(c, m)
+		} else {
+			c.fail("ERR No such master with that name")
+		}
+	}
+}
+
+// addressOf returns the address to which this client is sent.
+func (c *Client) addressOf(m *Master) Address { return m.named().Address.on(c.host()) }
+
+// peers returns the other proxies that have a Sentinel listener for this client.
+func (c *Client) peers(m *Master) []Proxy {
+	return slices.DeleteFunc(slices.Clone(m.Others), func(p Proxy) bool {
+		_, has := p.sentinel(c.settings().SentinelRank)
+		return !has
+	})
+}
+
+func (c *Client) masterAddress(args [][]byte) {
+	m := c.loop.view.find(string(args[2]))
+	if m == nil {
+		c.out = resp.AppendNullArray(c.out, c.state.Protocol)
+		return
+	}
+	at := c.addressOf(m)
+	c.out = resp.AppendCommand(c.out, at.Host, at.Port)
+}
+
+func (c *Client) masters([][]byte) {
+	c.out = redcon.AppendArray(c.out, len(c.loop.view.Masters))
+	for i := range c.loop.view.Masters {
+		c.master(&c.loop.view.Masters[i])
+	}
+}
+
+func (c *Client) master(m *Master) {
+	c.instance(m.Name, c.addressOf(m), m.named().ID, "master", m.isDown(),
+		"info-refresh", "0", "role-reported", "master", "role-reported-time", "0",
+		"config-epoch", strconv.FormatUint(c.loop.view.Epoch, 10), "num-slaves", "1", "num-other-sentinels", strconv.Itoa(len(c.peers(m))),
+		"quorum", "1", "failover-timeout", "180000", "parallel-syncs", "1")
+}
+
+// replicas lists the named proxy as its own replica, because some clients fail on an empty list.
+func (c *Client) replicas(m *Master) {
+	at := c.addressOf(m)
+	c.out = redcon.AppendArray(c.out, 1)
+	c.instance(net.JoinHostPort(at.Host, at.Port), at, m.named().ID, "slave", m.isDown(),
+		"info-refresh", "0", "role-reported", "slave", "role-reported-time", "0",
+		"master-link-down-time", "0", "master-link-status", "ok", "master-host", at.Host, "master-port", at.Port,
+		"slave-priority", "100", "slave-repl-offset", "0", "replica-announced", "1")
+}
+
+func (c *Client) sentinels(m *Master) {
+	peers := c.peers(m)
+	c.out = redcon.AppendArray(c.out, len(peers))
+	for _, p := range peers {
+		at, _ := p.sentinel(c.settings().SentinelRank)
+		c.instance(p.ID, at, p.ID, "sentinel", p.Away, "last-hello-message", "0", "voted-leader", "?", "voted-leader-epoch", "0")
+	}
+}
+
+func (c *Client) checkQuorum(m *Master) {
+	usable := 1 + len(slices.DeleteFunc(c.peers(m), func(p Proxy) bool { return p.Away }))
+	c.out = redcon.AppendString(c.out, fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", usable))
+}
+
+// instance appends the fields that masters, replicas and sentinels have in common, and then more, which has names and values.
+func (c *Client) instance(name string, at Address, id, flags string, isDown bool, more ...string) {
+	var down []string
+	if isDown {
+		flags = "s_down," + flags
+		down = []string{"s-down-time", "0"}
+	}
+	fields := slices.Concat([]string{"name", name, "ip", at.Host, "port", at.Port, "runid", id, "flags", flags,
+		"link-pending-commands", "0", "link-refcount", "1", "last-ping-sent", "0", "last-ok-ping-reply", "0", "last-ping-reply", "0"},
+		down, []string{"down-after-milliseconds", downAfter}, more)
+	c.out = resp.AppendMap(c.out, c.state.Protocol, len(fields)/2)
+	c.bulks(fields...)
+}
