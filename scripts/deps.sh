@@ -34,6 +34,7 @@ if wants all; then
   need nc netcat-openbsd
   need nutcracker nutcracker
   need stunnel4 stunnel4
+  need haproxy haproxy
   need etcd etcd-server
   need java default-jre-headless
   need_file /usr/share/java/zookeeper.jar libzookeeper-java # a server without a service
@@ -145,7 +146,7 @@ export DEBIAN_FRONTEND=noninteractive
 # list, and stay as they are.
 for package in "${packages[@]}"; do
   case $package in
-    redis-server | nutcracker | stunnel4 | prometheus) service=$package ;;
+    redis-server | nutcracker | stunnel4 | prometheus | haproxy) service=$package ;;
     etcd-server) service=etcd ;;
     *) continue ;;
   esac

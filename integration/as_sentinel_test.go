@@ -1,0 +1,139 @@
+package integration
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
+)
+
+var (
+	bulkString = regexp.MustCompile(`\$\d+\r\n([^\r]*)\r\n`)
+	// varying matches the values that differ between any two sentinels: numbers, ids, addresses and versions.
+	varying = regexp.MustCompile(`^(-?[\d.:]+|[0-9a-f]{40})$`)
+	helloID = regexp.MustCompile(`id\r\n:\d+`)
+)
+
+// shapeOf keeps the types, names and fixed texts of a reply.
+func shapeOf(reply string) string {
+	return bulkString.ReplaceAllStringFunc(helloID.ReplaceAllString(reply, "id\r\n:0"), func(bulk string) string {
+		text := bulkString.FindStringSubmatch(bulk)[1]
+		return "$" + varying.ReplaceAllString(text, "#") + " "
+	})
+}
+
+func TestSentinelListenerRepliesLikeARealSentinel(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	reference, f := startRealSentinels(t), startSentinelFleet(t, fleetShape{})
+	requests := []string{
+		"SENTINEL MASTER mymaster", "SENTINEL REPLICAS mymaster", "SENTINEL SLAVES mymaster", "SENTINEL SENTINELS mymaster",
+		"SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "SENTINEL GET-MASTER-ADDR-BY-NAME other", "SENTINEL MASTER other", "SENTINEL REPLICAS other",
+		"SENTINEL SENTINELS other", "SENTINEL CKQUORUM mymaster", "SENTINEL MYID", "SENTINEL PENDING-SCRIPTS", "SENTINEL", "SENTINEL MASTER",
+		"SENTINEL NOTHING", "PING", "PING text", "PING a b", "GET key", "SELECT 0", "AUTH secret", "AUTH default secret", "AUTH ann secret",
+		"HELLO 4", "HELLO x", "CLIENT GETNAME", "CLIENT SETNAME ann", "CLIENT GETNAME", "UNSUBSCRIBE", "SUBSCRIBE none", "PSUBSCRIBE no*",
+		"PING", "PUNSUBSCRIBE", "UNSUBSCRIBE none",
+	}
+	for _, protocol := range []string{"2", "3"} {
+		// A starved sentinel marks others as down for a while, which shows in the replies.
+		var difference string
+		isSame := happens(testTimeout, func() bool {
+			theirs, ours := dial(t, reference.sentinels[1]), dial(t, f.members[0].sentinel)
+			defer theirs.Close()
+			defer ours.Close()
+			for _, request := range append([]string{"HELLO " + protocol}, requests...) {
+				args := strings.Fields(request)
+				if got, want := shapeOf(ours.do(args...)), shapeOf(theirs.do(args...)); got != want {
+					difference = fmt.Sprintf("%s:\n got %q\nwant %q", request, got, want)
+					return false
+				}
+			}
+			one := shapeOf(theirs.do("SENTINEL", "MASTER", "mymaster"))
+			got := shapeOf(ours.do("SENTINEL", "MASTERS"))
+			difference = fmt.Sprintf("SENTINEL MASTERS: got %q, want two of %q", got, one)
+			return got == "*2\r\n"+strings.Replace(one, "mymaster", "main", 1)+one
+		})
+		if !isSame {
+			t.Errorf("RESP%s: %s", protocol, difference)
+		}
+	}
+}
+
+func addressReply(address string) string {
+	host, port, _ := net.SplitHostPort(address)
+	return array(host, port)
+}
+
+func TestSentinelListenerNamesOneListenerForEachPool(t *testing.T) {
+	t.Parallel()
+	r := startFrom(t, `
+listeners:
+  - {address: '127.0.0.1:0', mode: sentinel}
+  - {address: '127.0.0.1:0', pool: cache}
+  - {address: '127.0.0.1:0', pool: jobs, sentinel_names: [queue, mymaster], announce: 'jobs.example.com:7000'}
+pools: {cache: {embedded: 1}, jobs: {embedded: 1}}`)
+	w := dial(t, r.addrs[0])
+	expect(t, "ROLE", w.do("ROLE"), "*2\r\n$8\r\nsentinel\r\n"+array("cache", "mymaster", "queue"))
+	expect(t, "cache", w.do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "cache"), addressReply(r.addrs[1]))
+	expect(t, "queue", w.do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "queue"), array("jobs.example.com", "7000"))
+	expect(t, "SENTINELS", w.do("SENTINEL", "SENTINELS", "cache"), "*0\r\n")
+	if role := dial(t, r.addrs[1]).do("ROLE"); !strings.Contains(role, "master") {
+		t.Errorf("the named listener has the role %q", role)
+	}
+}
+
+func TestSentinelListenerHasTLSAndALoginOfItsOwn(t *testing.T) {
+	t.Parallel()
+	certs, file := newTestCerts(t), filepath.Join(t.TempDir(), "password")
+	succeed(t, os.WriteFile(file, []byte("for sentinels\n"), 0o600))
+	r := startFrom(t, fmt.Sprintf(`
+listeners:
+  - '127.0.0.1:0'
+  - {address: '127.0.0.1:0', mode: sentinel}
+  - {address: '127.0.0.1:0', mode: sentinel, auth: {password_file: '%s'}, tls: {cert_file: '%s', key_file: '%s'}}
+users: [{name: default, password: for keys, access: admin}]
+pools: {main: {embedded: 1}}`, file, certs.files().Cert, certs.files().Key))
+	ask := []string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"}
+	expect(t, "without a login", dial(t, r.addrs[1]).do(ask...), addressReply(r.addr))
+
+	w := dialTLS(t, r.addrs[2], certs.client(t, "", ""))
+	expect(t, "before the login", w.do(ask...), "-NOAUTH Authentication required.\r\n")
+	expect(t, "a user's password", w.do("AUTH", "for keys")[:10], "-WRONGPASS")
+	expect(t, "its own password", w.do("AUTH", "for sentinels"), "+OK\r\n")
+	expect(t, "after the login", w.do(ask...), addressReply(r.addr))
+	expect(t, "its password for keys", dial(t, r.addr).do("AUTH", "for sentinels")[:10], "-WRONGPASS")
+}
+
+func TestReloadAddsChangesAndRemovesASentinelListener(t *testing.T) {
+	t.Parallel()
+	server, first, second := redistest.Start(t), redistest.FreeAddress(t), redistest.FreeAddress(t)
+	text := func(names, mode string) string {
+		return fmt.Sprintf("listeners: [{address: '%s', sentinel_names: [%s]}, {address: '%s', mode: '%s'}]\n", first, names, second, mode) + plainPool(server)
+	}
+	r := startReloadable(t, text("", ""))
+	staying, leaving := dial(t, first), dial(t, second)
+	expect(t, "SET", staying.do("SET", "key", "1"), "+OK\r\n")
+	expect(t, "SET", leaving.do("SET", "key", "1"), "+OK\r\n")
+
+	r.reload(text("", "sentinel"))
+	expectClosedInSilence(t, "a client of what is now a Sentinel", leaving)
+	w := dial(t, second)
+	expect(t, "the default name", w.do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"), addressReply(first))
+
+	r.reload(text("shop", "sentinel"))
+	expect(t, "the former name", w.do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"), "*-1\r\n")
+	expect(t, "the new name", w.do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "shop"), addressReply(first))
+
+	r.reload(text("", ""))
+	expectClosedInSilence(t, "a client of the former Sentinel", w)
+	expect(t, "GET", dial(t, second).do("GET", "key"), "$1\r\n1\r\n")
+	if !r.log.contains("it was frozen") { // by a busy machine
+		expect(t, "the client of the named listener", staying.do("GET", "key"), "$1\r\n1\r\n")
+	}
+}
