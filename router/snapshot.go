@@ -41,8 +41,8 @@ type Pool struct {
 	Distribution string
 	// Hash is one of the names that the function Hashes returns. The default is xxh64.
 	Hash string
-	// Spread is nil if all keys are hashed.
-	Spread *Spread
+	// Spread is nil if all keys are hashed. The JSON of such a pool stays as in earlier releases, which compare its hash.
+	Spread *Spread `json:",omitempty"`
 	// Servers must not be empty. Their order only matters for the distribution jump.
 	Servers []Server
 	// If servers have several names, Shares has these names, and decides where keys are placed. If Shares is nil,
