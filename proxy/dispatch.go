@@ -83,6 +83,9 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 	if s.core.settings.Current != nil && s.changesServers(cmd, r.Args) {
 		return s.changeServers(cmd, r.Args)
 	}
+	if cmd.Policy == command.PoolOK || cmd.Policy == command.PoolSame {
+		s.core.guards.NoteLibraries(cmd)
+	}
 	if s.tx().Queues(cmd) {
 		done = multi.Queue(s.multi(), cmd, r)
 		s.function = scripts.Call{}

@@ -19,9 +19,15 @@ type Family struct {
 	Anchored bool
 }
 
-// Coarse returns the family with only the first byte of the prefix, of which there are few.
-func (f Family) Coarse() Family {
-	f.Prefix = f.Prefix[:min(len(f.Prefix), 1)]
+// Fit returns the family to add to a collection with n of them and a soft limit. Beyond the limit, that is the wider family of the
+// first word, and beyond twice as many that of the first byte, of which there are few.
+func (f Family) Fit(n, limit int) Family {
+	switch {
+	case n >= 2*limit:
+		f.Prefix = f.Prefix[:min(len(f.Prefix), 1)]
+	case n >= limit:
+		f.Prefix = string(firstWords([]byte(f.Prefix), 1))
+	}
 	return f
 }
 
@@ -29,19 +35,24 @@ const (
 	// A prefix has at most maxFamilyWords words, and maxFamilyPrefix bytes.
 	maxFamilyWords  = 3
 	maxFamilyPrefix = 48
-	// maxFamilies is how many families a Families keeps as they are. Further ones are Coarse.
+	// maxFamilies is the limit of a Families, see Family.Fit.
 	maxFamilies = 128
 )
 
-// familyPrefix returns the beginning of a hashed part that is likely to be no id: its first words with their separators, up to a digit.
-func familyPrefix(part []byte) []byte {
+// familyPrefix returns the beginning of a hashed part that is likely to be no id: its first words with their separators.
+func familyPrefix(part []byte) []byte { return firstWords(part, maxFamilyWords) }
+
+// firstWords returns up to limit words of a hashed part. They end before a word with a digit, or with this digit if it is in the first one.
+func firstWords(part []byte, limit int) []byte {
 	end, words := 0, 0
 	for i, c := range part[:min(len(part), maxFamilyPrefix)] {
 		switch {
+		case '0' <= c && c <= '9' && words == 0:
+			return part[:i+1]
 		case '0' <= c && c <= '9':
-			return part[:max(end, 1)]
+			return part[:end]
 		case !isAlphanumeric(c):
-			if end, words = i+1, words+1; words == maxFamilyWords {
+			if end, words = i+1, words+1; words == limit {
 				return part[:end]
 			}
 		case words == 0:
@@ -79,12 +90,9 @@ func (f *Families) add(pool string, prefix []byte, anchored bool, kind metric.Mi
 	if _, known := seen[Family{pool, string(prefix), anchored}]; known {
 		return
 	}
-	family := Family{pool, string(prefix), anchored}
-	if len(seen) >= maxFamilies {
-		family = family.Coarse()
-		if _, known := seen[family]; known {
-			return
-		}
+	family := Family{pool, string(prefix), anchored}.Fit(len(seen), maxFamilies)
+	if _, known := seen[family]; known {
+		return
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -97,6 +105,11 @@ func (f *Families) add(pool string, prefix []byte, anchored bool, kind metric.Mi
 func (c Checker) noteFamily(key []byte, kind metric.Mixed, name []byte) {
 	prefix := familyPrefix(c.Snapshot.HashedPart(c.Scope, key))
 	c.Counter.List.Families.add(c.PoolName(key), prefix, c.Snapshot.IsAnchored(c.Scope, key), kind, name)
+}
+
+// noteAnyAnchored adds the family of all anchored keys, for a script that may use some without declaring them. A guard lets these pass.
+func (c Checker) noteAnyAnchored(pool string, kind metric.Mixed, name []byte) {
+	c.Counter.List.Families.add(pool, nil, true, kind, name)
 }
 
 // noteFamilies adds the families of first and of each key or pattern in a request that has another hashed part, and the same place.

@@ -49,7 +49,7 @@ func isAlphanumeric(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c|0x20 
 
 // The parts of a guard. R is the real table redis, and t replaces it.
 const (
-	luaBegin = `local R,type,used=redis,type local P,t,s=R.pcall,{} `
+	luaBegin = `local R,type,used,words=redis,type local P,t,s=R.pcall,{} `
 
 	// luaCheck returns the error for a refused command. Its placeholders are the numbers of the checks by name, luaLookUp, the
 	// checks, and luaRefuse or luaReport. Arguments of a wrong type are left to the server, which refuses them.
@@ -73,7 +73,14 @@ const (
 	luaRefuse        = `return {err='ERR '..(text or 'Script attempted to access a non local key in a cluster node')}`
 	luaRefuseKeyless = `return {err='ERR '..(text or "the script calls '"..name:lower()..
 		"' on a key that is spread, but declares no keys: pass the name of each key in KEYS, so that Ringmain can find its server.")}`
-	luaReport = `used=used or (name..' '..bad:sub(1,64)):sub(1,100):gsub('[^ -~]','?')`
+	// luaReport has a placeholder for the hashed part of `k`. After the first use, the report has the first word of each hashed part, and
+	// an empty one for those that do not fit. Each follows a tab.
+	luaReport = `used=used or (name..' '..bad:sub(1,64)):sub(1,100):gsub('[^ -~]','?')
+		local k=bad~='' and bad or tostring(a[1] or '')
+		local word=(%s):match('^%%p?%%a*[%%p%%d]?'):sub(1,16):match('^[!-~]*')
+		words=words or {[0]=0}
+		if words[0]>=7 and not words[word] then word='' end
+		if not words[word] then words[word],words[0],used=true,words[0]+1,used..'\t'..word end`
 
 	luaPcall = `function t.pcall(...) return check(...) or P(...) end `
 
@@ -149,7 +156,7 @@ func replacements(code string, used usedFields, all bool) string {
 
 // checkFunction returns the Lua function check, and before it wide if a check needs that.
 func checkFunction(a *analysis, rule guardRule) string {
-	c, lookUp, verdict := keyChecks, "", luaReport
+	c, lookUp, verdict := keyChecks, "", fmt.Sprintf(luaReport, rule.tagOf("k"))
 	switch {
 	case rule.Keyless && rule.Spread == "":
 		c = keylessChecks
@@ -220,21 +227,22 @@ const reportMark = "__ringmain:uses "
 const MaxReport = 256
 
 // cutReport separates a guard's report from the script's own reply. It only needs the first MaxReport bytes of the reply.
-// use is the first command that has broken the rule, followed by its key, or nil if there is no report. protocol is the
-// version of RESP. The results may be slices of reply.
-func cutReport(reply []byte, protocol int) (own, use []byte) {
+// use is the first command that has broken the rule, followed by its key, or nil if there is no report. words has the beginnings of
+// all such keys. protocol is the version of RESP. The results may be slices of reply.
+func cutReport(reply []byte, protocol int) (own, use []byte, words [][]byte) {
 	if len(reply) < len("*2\r\n") || reply[0] != '*' {
-		return reply, nil
+		return reply, nil, nil
 	}
 	rest, found := bytes.CutPrefix(reply[len("*2"):], []byte("\r\n+"+reportMark))
 	if !found {
-		return reply, nil
+		return reply, nil, nil
 	}
 	use, own, _ = bytes.Cut(rest, []byte("\r\n"))
 	if reply[1] == '1' { // nil ends a Lua array
 		own = resp.AppendNull(nil, protocol)
 	}
-	return own, bytes.TrimSpace(use)
+	fields := bytes.Split(use, []byte("\t"))
+	return own, bytes.TrimSpace(fields[0]), fields[1:]
 }
 
 // renameScript replaces the digest of a guarded script in an error reply by the name that the client knows.

@@ -141,8 +141,8 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 	if keys.Mixed && !isProven { // counted anyway
 		c.watchUnguarded(plan, script, keys)
 	}
-	if rule.Spread != "" && script != nil {
-		c.noteFamily(keys.First, metric.MixedScript, script.Digest[:])
+	if rule.Spread != "" && script != nil && !isProven {
+		c.noteAnyAnchored(pool, metric.MixedScript, script.Digest[:])
 	}
 	rule.OnlySearches = keys.Mixed || isProven
 	switch {
@@ -189,13 +189,17 @@ func (g *Planner) guard(s Session, plan *Plan, script *Script, rule guardRule, c
 		plan.Original = script
 	}
 	plan.Edit = func(reply []byte) []byte {
-		own, use := cutReport(reply, s.Client().Protocol)
+		own, use, words := cutReport(reply, s.Client().Protocol)
 		if use != nil {
 			sites.add(site)
 			s.Checker().Counter.List.Pairs.add(pool, nil, nil, metric.MixedScript, script.Digest[:])
-			_, stray, _ := bytes.Cut(use, []byte(" "))
-			s.Checker().Counter.List.Families.add(pool, []byte(first), rule.Spread != "", metric.MixedScript, script.Digest[:])
-			s.Checker().noteFamily(stray, metric.MixedScript, script.Digest[:])
+			families := &s.Checker().Counter.List.Families
+			if !rule.Keyless && rule.Spread == "" {
+				words = append(words, []byte(first))
+			}
+			for _, word := range words {
+				families.add(pool, word, false, metric.MixedScript, script.Digest[:])
+			}
 			s.Checker().Count(pool, metric.MixedScript, script.Digest[:], func() string {
 				return fmt.Sprintf("calls %q; the script begins with %.64q", use, script.Body)
 			})

@@ -37,6 +37,8 @@ type libraries struct {
 	unproven bool
 	// maySearch is set unless the latest survey that has ended has ruled this out.
 	maySearch bool
+	// changes is Shared.libraryChanges at the beginning of the survey.
+	changes uint64
 }
 
 // Reply implements backend.Receiver.
@@ -126,9 +128,9 @@ func (g *Planner) LibrariesReady(s Session, call *Call, unchecked *MixedList, cm
 // Function is Script for an FCALL. If a server would refuse the FCALL, the plan has the same error.
 func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, cmd *command.Command) {
 	l := call.libraries
-	_, rule := g.ruleFor(s, keys)
+	pool, rule := g.ruleFor(s, keys)
 	if rule.Spread != "" {
-		s.Checker().noteFamily(keys.First, metric.MixedFunction, []byte(cmd.Name))
+		s.Checker().noteAnyAnchored(pool, metric.MixedFunction, []byte(cmd.Name))
 	}
 	searches := l != nil && l.failure == nil && rule.Several && g.known.Library(&l.function).analysed().searches
 	if l == nil || !rule.Refuse && !searches {
@@ -151,6 +153,13 @@ func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, 
 	}
 }
 
+// NoteLibraries must be called for each command that goes to all servers of a pool. It may change their libraries.
+func (g *Planner) NoteLibraries(cmd *command.Command) {
+	if cmd.Name == "function|load" || cmd.Name == "function|restore" {
+		g.known.Shared.libraryChanges.Add(1)
+	}
+}
+
 // A loop examines the library of a function again after surveyAgain, or after surveyRetry if it has not found it.
 const (
 	surveyAgain = time.Minute
@@ -163,12 +172,13 @@ func (g *Planner) survey(s Session, unchecked *MixedList, keys *locate.Keys, poo
 	loop, c, keyless := g.loop, s.Checker(), !keys.Found
 	sites, site := &c.Counter.List.Sites, c.siteOf(keys)
 	source := MixedSource{Pool: pool, Kind: metric.MixedFunction, Name: string(loggedName(name))}
-	l := g.surveys[source]
+	l, changes := g.surveys[source], g.known.Shared.libraryChanges.Load()
+	isOutdated := l != nil && l.changes != changes
 	switch {
 	case l == nil && len(g.surveys) >= MaxSources:
 		sites.add(site)
 		return true
-	case l == nil:
+	case l == nil, isOutdated:
 	case !l.ended:
 		if !slices.Contains(l.sites, site) {
 			l.sites = append(l.sites, site)
@@ -183,7 +193,8 @@ func (g *Planner) survey(s Session, unchecked *MixedList, keys *locate.Keys, poo
 	if g.surveys == nil {
 		g.surveys = map[MixedSource]*libraries{}
 	}
-	l = &libraries{name: bytes.Clone(name[:min(len(name), 1<<10)]), sites: []Site{site}, maySearch: l == nil || l.maySearch}
+	l = &libraries{name: bytes.Clone(name[:min(len(name), 1<<10)]), sites: []Site{site}, changes: changes,
+		maySearch: l == nil || isOutdated || l.maySearch}
 	g.surveys[source] = l
 	log := c.Counter.Log
 	l.then = func() {
@@ -198,10 +209,13 @@ func (g *Planner) survey(s Session, unchecked *MixedList, keys *locate.Keys, poo
 				sites.add(site)
 			}
 		}
+		if isOutdated { // the change may have reached the server after the survey
+			l.expires, l.maySearch = loop.Elapsed()+surveyRetry, true
+		}
 		if l.unproven && unchecked.Add(source, whyFunction) {
 			log.Warn("a function may use keys that it does not declare: set strict_keys to check them", "pool", pool, "function", source.Name)
 		}
-		if l.failure == nil || l.unproven { // otherwise, the library may be about to be loaded
+		if (l.failure == nil || l.unproven) && !isOutdated { // otherwise, the library may be about to be loaded
 			l.maySearch = l.failure == nil && g.known.Library(&l.function).analysed().searches
 		}
 		l.function, l.failure = Function{}, nil

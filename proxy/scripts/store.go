@@ -173,9 +173,11 @@ func (st *store) drop(e *list.Element) {
 type Shared struct {
 	// flushes counts the calls of Flush and Flushed. After each call, all loops forget their scripts, see Known.current.
 	flushes atomic.Uint64
-	loads   [256]atomic.Uint32 // see loadsOf
-	mu      sync.Mutex
-	store   store
+	// libraryChanges counts the commands that may have replaced a library of functions.
+	libraryChanges atomic.Uint64
+	loads          [256]atomic.Uint32 // see loadsOf
+	mu             sync.Mutex
+	store          store
 	// supplied has the servers that have got the pinned scripts, see Supply. derived has the guarded forms of all loops.
 	supplied map[string]bool
 	derived  map[Digest]bool
