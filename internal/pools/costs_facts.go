@@ -32,7 +32,7 @@ var ownKeys = []string{state.MarkerKey, state.NoticeKey, state.CounterKey, state
 // sideIn returns the servers of a layout. They have not been asked yet.
 func sideIn(l *layout.Layout, cfg *config.Pool) cost.Side {
 	placed := l.Snapshot()
-	side := cost.Side{Database: cfg.Database, HashTag: cfg.HashTag, Spread: cfg.Spread, IsCluster: cfg.ByCluster()}
+	side := cost.Side{Database: cfg.Database, HashTag: cfg.HashTag, Spread: cfg.Spread, Anchor: cfg.AnchorName(), IsCluster: cfg.ByCluster()}
 	side.Owner = func(key []byte) int { return int(placed.Home(l.Scope, key).Server) - l.First }
 	for _, s := range l.Slots[:l.Primaries] {
 		side.Servers = append(side.Servers, cost.Server{Name: s.Name, Address: s.Address, Keys: cost.Unknown})
@@ -46,7 +46,7 @@ func managedSide(l state.Layout) cost.Side {
 	if err != nil {
 		return cost.Side{}
 	}
-	side := cost.Side{Owner: owner, HashTag: l.HashTag, Spread: l.Spread.Prefixes()}
+	side := cost.Side{Owner: owner, HashTag: l.HashTag, Spread: l.Spread.Prefixes(), Anchor: l.AnchorName()}
 	for _, s := range l.Servers {
 		side.Servers = append(side.Servers, cost.Server{Name: s.Name, Address: s.Address, Keys: cost.Unknown})
 	}

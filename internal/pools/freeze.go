@@ -28,7 +28,7 @@ func (c *Change) freeze(ctx context.Context) error {
 		err := alone.Controller().Freeze(ctx, func(s state.Listed) bool {
 			return !next.HasServer(config.Node{Name: s.Name, Address: s.Address}) && !c.keeps[p.name]
 		})
-		if err == nil && !next.IsManaged() && !c.keeps[p.name] && !c.forced && !alone.Layout().Reaches(rerouting.LayoutOf(p.file())) {
+		if err == nil && !next.IsManaged() && !c.keeps[p.name] && !c.forced && !placesLike(alone.Layout(), rerouting.LayoutOf(p.file())) {
 			err = state.Refusal{Reason: "the keys have not moved to the nodes in the file"}
 		}
 		c.frozen = append(c.frozen, alone) // even after an error, because the controller can still receive the request later
@@ -37,6 +37,11 @@ func (c *Change) freeze(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// placesLike reports whether a layout has reached that of a file, but for an order of the nodes that makes no reload move keys.
+func placesLike(used, file state.Layout) bool {
+	return used.Reaches(file) || used.Distribution != "jump" && state.Fingerprint(used) == state.Fingerprint(file)
 }
 
 // unfreeze undoes freeze.

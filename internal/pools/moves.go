@@ -41,7 +41,7 @@ func (all *Pools) Served() *config.Config {
 		if ok && !sole.Layout().Reaches(rerouting.LayoutOf(s.pools[name].withPrimaries(cfg))) {
 			served.Pools[name] = s.pools[name].served()
 		} else if cfg.Spread != nil {
-			served.Pools[name] = rerouting.WithAnchorOf(cfg, s.pools[name].served())
+			served.Pools[name] = rerouting.WithAnchorOf(cfg, s.pools[name].served(), false)
 		}
 	}
 	return &served

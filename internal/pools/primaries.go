@@ -14,7 +14,7 @@ import (
 // withPrimaries returns a version of the pool with the primaries in use, see config.Pool.WithPrimariesOf.
 func (p *pool) withPrimaries(cfg *config.Pool) *config.Pool {
 	if cfg.Spread != nil {
-		cfg = rerouting.WithAnchorOf(cfg, p.served())
+		cfg = rerouting.WithAnchorOf(cfg, p.served(), p.all.cfg().Topology.Shared())
 	}
 	if !cfg.MayReplicate() {
 		return cfg

@@ -140,9 +140,10 @@ func keysThatMove(current, next *config.Config, known Running) (*movingKeys, err
 		if current.Topology.Shared() && next.Topology.Shared() && before.IsManaged() && after.IsManaged() {
 			before, after = made.inFleet(name, before, after, known.Fleets[name])
 		}
+		after = rerouting.WithAnchorOf(after, before, next.Topology.Shared())
 		if current.HandsOver(next, name) {
 			made.note("Pool %s: Ringmain copies all keys to the new servers, and then switches to them.", name)
-		} else if err := made.compare(name, before, rerouting.WithAnchorOf(after, before).WithPrimariesOf(before), known.Contents[name].Keys); err != nil {
+		} else if err := made.compare(name, before, after.WithPrimariesOf(before), known.Contents[name].Keys); err != nil {
 			return nil, err
 		}
 	}

@@ -44,7 +44,8 @@ func largestPrefixes(next *config.Config, contents map[string]pools.Contents) (l
 		for _, found := range largest[:min(len(largest), maxPrefixes)] {
 			p := Prefix{Pool: name, Prefix: found.Text, Share: found.Share, Spread: !placed.snapshot.IsAnchored(router.ByRoutes, []byte(found.Text))}
 			for _, use := range has.Families {
-				if _, overlaps := use.Overlap(found.Text); overlaps {
+				isAnyAnchored := use.Anchored && use.Prefix == "" // it says nothing about one prefix
+				if _, overlaps := use.Overlap(found.Text); overlaps && !isAnyAnchored {
 					p.UsedTogetherBy = use.By
 					break
 				}

@@ -50,7 +50,9 @@ type Side struct {
 	Database int
 	HashTag  string
 	// Spread is the setting of this name, or nil. A Redis Cluster cannot have it.
-	Spread    []string
+	Spread []string
+	// Anchor is the name of the node for the keys that are not spread, or "".
+	Anchor    string
 	IsCluster bool
 }
 

@@ -37,8 +37,8 @@ func (m *Memory) AddFamilies(families map[scripts.Family]scripts.MixedSource, no
 		m.families = map[scripts.Family]latestUse{}
 	}
 	for family, source := range families {
-		if _, known := m.families[family]; !known && len(m.families) >= maxUses {
-			family = family.Coarse()
+		if _, known := m.families[family]; !known {
+			family = family.Fit(len(m.families), maxUses)
 		}
 		m.families[family] = latestUse{source.Kind.String() + " " + source.Name, now}
 	}

@@ -94,6 +94,10 @@ func (w *weighing) missing() {
 			what = fmt.Sprintf("about %s (%.0f%%)", countKeys(int64(math.Ceil(keys))), math.Ceil(100*w.moved))
 		}
 		text := what + " will be missing, because they get another place and are not copied."
+		was := w.Before.Anchor
+		if w.After.Anchor != "" && was != w.After.Anchor && slices.ContainsFunc(w.After.Servers, func(s Server) bool { return was != "" && s.Name == was }) {
+			text += " The keys that are not spread stay if you list node " + was + " first."
+		}
 		w.add(api.Cost{Kind: api.CostMissing, Text: text, Confirm: w.Confirm})
 	}
 	for _, d := range w.Departures {

@@ -20,12 +20,15 @@ func LayoutOf(p *config.Pool) state.Layout {
 }
 
 // WithAnchorOf returns the configuration of a pool with the anchor that it gets if it follows the configuration before.
-func WithAnchorOf(p, before *config.Pool) *config.Pool {
+func WithAnchorOf(p, before *config.Pool, inFleet bool) *config.Pool {
 	if p.Spread == nil || !p.IsManaged() {
 		return p
 	}
 	with := *p
 	with.Anchor = LayoutOf(p).WithAnchorOf(LayoutOf(before)).Anchor
+	if inFleet {
+		with.Anchor = LayoutOf(p).WithAnchorAfterSteps(LayoutOf(before)).Anchor
+	}
 	return &with
 }
 

@@ -77,6 +77,33 @@ func (l Layout) WithAnchorOf(before Layout) Layout {
 	return l
 }
 
+// WithAnchorAfterSteps is WithAnchorOf in a fleet, which changes one node at a time.
+func (l Layout) WithAnchorAfterSteps(before Layout) Layout {
+	on := Layout{Hashing: l.Hashing, Servers: before.WithKeys()}.WithAnchorOf(before)
+	for _, step := range Steps(on.Servers, l.Servers) {
+		servers, _, _, err := step.Apply(on.Servers)
+		if err != nil {
+			break
+		}
+		on = Layout{Hashing: l.Hashing, Servers: servers}.WithAnchorOf(on)
+	}
+	return l.WithAnchorOf(on)
+}
+
+// WithAnchorIn returns the layout with the anchor that gives it a Placement, or unchanged if there is none.
+func (l Layout) WithAnchorIn(placement string, refuge int) Layout {
+	if l.Spread == "" {
+		return l
+	}
+	for _, s := range l.WithKeys() {
+		other := l
+		if other.Anchor = s.Name; other.Placement(refuge) == placement {
+			return other
+		}
+	}
+	return l
+}
+
 // HasSpread reports whether the plan has a Spread, or announces one.
 func (p *Plan) HasSpread() bool {
 	has := func(h *Hashing) bool { return h != nil && h.Spread != "" }

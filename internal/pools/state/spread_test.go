@@ -41,6 +41,12 @@ func TestAnchorOnlyChangesWhenItsNodeHasNoKeys(t *testing.T) {
 	}
 }
 
+func TestAFleetRenamesTheAnchorByRemovingIt(t *testing.T) {
+	if got := spreadLayout("", "a@1", "z@2").WithAnchorAfterSteps(spreadLayout("b", "a@1", "b@2")).Anchor; got != "a" {
+		t.Errorf("the anchor is %q", got)
+	}
+}
+
 func TestSpreadAndAnchorArePartOfThePlacement(t *testing.T) {
 	l := spreadLayout("", "a@1", "b@2")
 	placements := map[string]bool{spreadLayout("b", "a@1", "b@2").Placement(0): true}

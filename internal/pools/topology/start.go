@@ -49,6 +49,7 @@ func (u *startup) run() bool {
 	if slices.ContainsFunc(seen, func(g *findings) bool { return g != nil && g.foreign }) {
 		c.agreement.hush(true) // only the plan of the first view says which server to leave out
 	}
+	u.findAnchor(seen)
 	c.learnMoves(seen)
 	c.learnAwaited(seen)
 	u.findFormat(seen)
@@ -97,6 +98,19 @@ func (u *startup) run() bool {
 		c.publishStatus(i)
 	}
 	return true
+}
+
+// findAnchor takes the anchor of a cache from the newest marker. In a fleet, the markers of a cache have no layout, and a new
+// fleet follows none. So this keeps the anchor when a sole proxy becomes a member, and the other way round.
+func (u *startup) findAnchor(seen []*findings) {
+	c := u.c
+	if c.isDurable() || c.set.Previous != nil {
+		return
+	}
+	latest := latestEpoch(seen)
+	if i := slices.IndexFunc(seen, func(g *findings) bool { return g != nil && g.marked && g.marker.Epoch == latest }); i >= 0 {
+		c.useRule(c.layout().WithAnchorIn(seen[i].marker.Placement, c.set.Refuge))
+	}
 }
 
 // neverRerouted reports whether all servers have answered, and none has a marker or a key in its refuge.
