@@ -3,6 +3,7 @@
 package integration
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -129,6 +130,58 @@ func TestPlanAndARefusedMoveLeadToASpreadThatNeedsNoForce(t *testing.T) {
 			t.Errorf("want %q, and the jobs on a, but the plan was:\n%s", moved, out)
 		}
 	}
+}
+
+func TestAMoveAsksBeforeItSpreadsTheUndeclaredKeysOfAScript(t *testing.T) {
+	tier.Long(t)
+	const script = "redis.call('get', 'rq:x') for i = 1, 20 do redis.call('get', 'session:' .. i) end return 1"
+	for _, before := range []string{"", spreadCache, "spread: []"} {
+		s := startRedis(t, 2)
+		p := startSole(t, durablePool, nodesAt(s[0]), before)
+		w := dial(t, p.Addr())
+		expect(t, "the script", w.do("EVAL", script, "1", "jobs"), ":1\r\n")
+		p.write(nodesAt(s...), `spread: ["cache:", "session:"]`)
+		p.refuses("recently used together", "reload")
+
+		// None of these uses concerns the cache.
+		expect(t, "a script without keys", w.do("EVAL", incrArgument, "0", "limit:x"), ":1\r\n")
+		w.transact("INCR c3f2a1:1:abcd", "INCR processes")
+		for i := range 300 {
+			cart := fmt.Sprintf("cart:%c%c:", 'a'+i%26, 'a'+i/26)
+			w.transact("INCR "+cart+"items", "INCR "+cart+"total")
+		}
+		p.change(nodesAt(s...), cmp.Or(before, spreadCache))
+	}
+}
+
+func TestACacheKeepsItsAnchorAsAFleetAndWithoutManagement(t *testing.T) {
+	tier.Long(t)
+	s := startRedis(t, 3)
+	p := startSole(t, cachePool, nodesAt(s...)[1:2], spreadCache)
+	storeNumbered(dial(t, p.Addr()), "list:")
+	p.change(nodesAt(s...), spreadCache)
+	for _, role := range []option{newRaftMembers(t, 1).inFleet, soleProxy} {
+		succeed(t, p.Terminate(testTimeout))
+		p = startManaged(t, cachePool, []option{role}, nodesAt(s...), []string{spreadCache})
+		p.await("the keys are there", func() bool { n, _ := p.Do("DBSIZE"); return n == int64(60) })
+		p.expectAnchor("b", s)
+	}
+
+	p.mode = durablePool
+	p.change(nodesAt(s...), spreadCache)
+	unmanage := func(nodes []string) {
+		p.settings = []string{spreadCache}
+		p.edit(nodes)
+	}
+	unmanage(nodesAt(s...))
+	p.refuses("stay if you list node b first", "reload")
+	nodes := nodesAt(s...)
+	nodes[0], nodes[1] = nodes[1], nodes[0]
+	p.change(nodes, spreadCache)
+	unmanage(nodes)
+	p.prints("reloaded", "reload")
+	p.expectAnchor("b", s)
+	expect(t, "GET", dial(t, p.Addr()).do("GET", "list:1"), "$1\r\n1\r\n")
 }
 
 func TestAFleetOnlySpreadsKeysThatAreUsedTogetherByForce(t *testing.T) {

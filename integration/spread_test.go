@@ -155,6 +155,18 @@ func TestScriptsThatSearchGetAllMatchesOrAnError(t *testing.T) {
 	}
 }
 
+func TestAFunctionCannotSearchAfterItsLibraryIsReplaced(t *testing.T) {
+	w := dial(t, startFrom(t, keysConfig(startRedis(t, 2), "")).Addr())
+	w.do("FUNCTION", "LOAD", strings.Replace(searchLibrary, "#redis.call('KEYS', args[1])", "7", 1))
+	for range 3 {
+		expect(t, "a harmless function", w.do("FCALL", "count", "1", "x", "*"), ":7\r\n")
+	}
+	w.do("FUNCTION", "LOAD", "REPLACE", searchLibrary)
+	for range 3 {
+		w.refused(errSearch, "FCALL", "count", "1", "x", "*")
+	}
+}
+
 func TestAScriptWhoseKeysShareAServerByLuckCannotSearch(t *testing.T) {
 	list := startRedis(t, 3)
 	w := dial(t, startFrom(t, keysConfig(list, "")).Addr())
