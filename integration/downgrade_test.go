@@ -87,9 +87,9 @@ func TestServersInALaterFormatAreNeitherUsedNorEmptied(t *testing.T) {
 		writeKeys(t, server, "k")
 		server.do("SELECT", database)
 		server.do("SET", state.MarkerKey, `{"pool":"main","epoch":7,"replicas":[]}`)
-		server.do("SET", state.FormatKey, `{"format":4,"release":"9.0.0","more":true}`)
+		server.do("SET", state.FormatKey, `{"format":5,"release":"9.0.0","more":true}`)
 		r := startReloadable(t, "topology: {sole_proxy: true}\n"+sharedBy(slices.Concat(list, startRedis(t, 2)), 3)+"    "+mode+"\n")
-		eventually(t, "the log names the release", func() bool { return r.log.contains("format 4", "9.0.0") })
+		eventually(t, "the log names the release", func() bool { return r.log.contains("format 5", "9.0.0") })
 		if reply := dial(t, r.addr).do("KEYS", "k*"); strings.Contains(reply, "k1") {
 			t.Errorf("%s: the server is used: %.60q", mode, reply)
 		}
@@ -120,15 +120,15 @@ func TestFleetStatesItsFormatAndAFollowerRefusesALaterOne(t *testing.T) {
 	p := startManaged(t, cachePool, []option{newRaftMembers(t, 1).inFleet}, nodes, nil)
 	p.await("the member has stated its release and its format", func() bool {
 		state := p.http.poolState(t).Fleet
-		return state != nil && slices.ContainsFunc(state.Members, func(m api.Member) bool { return m.Release == app.Version && m.Format == 3 })
+		return state != nil && slices.ContainsFunc(state.Members, func(m api.Member) bool { return m.Release == app.Version && m.Format == 4 })
 	})
 	p.uses(nodes)
 	p.Kill()
-	if !changeNotices(t, list, `{"format":1,`, `{"format":4,`) {
+	if !changeNotices(t, list, `{"format":1,`, `{"format":5,`) {
 		t.Fatal("the plan states no format")
 	}
 	follower := deploy(t, currentProgram(t), inFleet(nil), nodes)
-	follower.await("the follower names the format", func() bool { return strings.Contains(follower.http.poolState(t).Trouble, "format 4") })
+	follower.await("the follower names the format", func() bool { return strings.Contains(follower.http.poolState(t).Trouble, "format 5") })
 	if _, err := follower.Do("GET", "k"); err == nil {
 		t.Error("the follower serves the pool")
 	}
