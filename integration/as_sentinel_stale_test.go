@@ -16,8 +16,13 @@ import (
 func servedConn(t *testing.T, address string) *wire {
 	t.Helper()
 	awaitReply(t, address, "OK", "SET", "key", "first")
-	w := dial(t, address)
-	expect(t, "SET", w.do("SET", "key", "first"), "+OK\r\n")
+	var w *wire
+	eventually(t, "a connection is served", func() bool { // a stall of the machine can end a tenure
+		w = dial(t, address)
+		w.command("SET", "key", "first")
+		reply, _ := w.receive()
+		return reply == "+OK\r\n"
+	})
 	return w
 }
 
@@ -113,6 +118,20 @@ func TestThawedProxyWithoutAFleetDropsOnlyTheClientsOfNamedListeners(t *testing.
 	expect(t, "the other listener", plain.next(), "$3\r\nnew\r\n")
 	awaitReply(t, proxy.Addr(), "OK", "SET", "other", "x")
 	expect(t, "the key", askOnce(server.Addr(), "GET", "key"), "new")
+}
+
+func TestPendingScriptDoesNotHideACutFromAProxyWithoutAFleet(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	server := redistest.Start(t)
+	proxy := startText(t, fmt.Sprintf("listeners: ['127.0.0.1:$PORT', {address: '127.0.0.1:0', mode: sentinel}]\nadmin: {address: ''}\n"+
+		"pools: {main: {nodes: [{name: a, address: '%s'}], timeouts: {request: 60s, slow: 120s}}}", server.Addr()))
+	client := servedConn(t, proxy.Addr())
+
+	succeed(t, server.Stop())
+	client.command("EVAL", "return redis.call('set', KEYS[1], 'old')", "1", "key")
+	expectClosedInSilence(t, "the client of the script", client)
+	succeed(t, server.Continue())
 }
 
 func TestStoppingMemberSendsItsClientsOnBeforeItCloses(t *testing.T) {

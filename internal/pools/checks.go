@@ -22,6 +22,8 @@ type checks struct {
 	pool    *pool
 	monitor Monitor
 	probers []atomic.Pointer[prober] // nil if the address of the server is not known
+	// unanswered is set if the latest probe of a server has got no reply.
+	unanswered []atomic.Bool
 
 	mu       sync.Mutex
 	statuses []status
@@ -58,7 +60,8 @@ type availability struct {
 func newChecks(p *pool) *checks {
 	l, now := p.Layout(), p.all.world.Now()
 	n := len(l.Slots)
-	h := &checks{pool: p, probers: make([]atomic.Pointer[prober], n), statuses: make([]status, n), uses: make([]availability, n)}
+	h := &checks{pool: p, probers: make([]atomic.Pointer[prober], n), statuses: make([]status, n), uses: make([]availability, n),
+		unanswered: make([]atomic.Bool, n)}
 	detector := health.NewDetector(n, healthSettings(p.Config()), now, rand.New(p.all.world).Float64)
 	for slot, server := range l.Slots {
 		switch {

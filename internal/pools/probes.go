@@ -135,6 +135,7 @@ func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome he
 	defer p.mu.Unlock()
 	outcome = p.Probe(ctx)
 	p.publishUsage()
+	h.unanswered[slot].Store(outcome.Kind == health.Failed && health.Silent(outcome.Reason))
 	switch {
 	case ctx.Err() != nil:
 	case h.probers[slot].Load() != p:

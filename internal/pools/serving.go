@@ -34,13 +34,17 @@ func (p *pool) reach() (r presence.Reach) {
 	if f, inFleet := p.rerouter.(*fleet.Fleet); inFleet {
 		return f.Reach()
 	}
-	for _, m := range p.members() {
+	for slot, m := range p.members() {
 		if m.Name == "" || m.replica {
 			continue
 		}
 		r.Servers++
-		r.Serves = r.Serves || m.State == health.Up
-		if code := m.condition.Code; m.State == health.Down && (code == state.NoAnswer || code == state.Unreachable) {
+		switch code := m.condition.Code; {
+		case m.State == health.Up && p.checks.unanswered[slot].Load() && p.Options[slot].Facts.Slow():
+			r.Excused++
+		case m.State == health.Up:
+			r.Serves = true
+		case code == state.NoAnswer || code == state.Unreachable:
 			r.Silent++
 		}
 	}
@@ -72,7 +76,7 @@ func (all *Pools) ChargeOf(l config.Listener) (c Charge, names []string) {
 		}
 	}
 	isShared := func(name string) bool {
-		return !now.Config.Pools[name].IsManaged() && now.Config.Pools[name].Embedded == 0
+		return !now.Config.Topology.SoleProxy && !now.Config.Pools[name].IsManaged() && now.Config.Pools[name].Embedded == 0
 	}
 	if i := slices.IndexFunc(names, isShared); i >= 0 {
 		c.Pool = names[i]

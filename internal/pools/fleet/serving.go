@@ -9,8 +9,12 @@ import (
 
 // This file tells load balancers and Sentinel listeners whether this proxy can serve the pool.
 
-// contacts has the latest time at which each server in the plan has shown that this proxy reaches its machine. It is immutable.
-type contacts map[string]time.Duration
+// contacts has the contact of each server in the plan. It is immutable.
+type contacts map[string]contact
+
+// contact has the latest times at which a server has shown that this proxy reaches its machine, and at which it had a slow command of
+// this proxy.
+type contact struct{ reached, excused time.Duration }
 
 // noteContacts is called after a round of requests for the plan. reached has the servers that have answered or refused the connection.
 func (f *Fleet) noteContacts(reached map[string]bool, asked time.Duration) {
@@ -28,9 +32,14 @@ func (f *Fleet) noteContacts(reached map[string]bool, asked time.Duration) {
 			continue
 		}
 		for _, address := range s.Servers() {
-			if next[address] = before[address]; reached[address] || i < len(f.options) && f.options[i].Facts.Slow() {
-				next[address] = asked
+			c := before[address]
+			if reached[address] {
+				c.reached = asked
 			}
+			if i < len(f.options) && f.options[i].Facts.Slow() {
+				c.excused = asked
+			}
+			next[address] = c
 		}
 	}
 	f.contacts.Store(&next)
@@ -43,11 +52,15 @@ func (f *Fleet) Reach() (r presence.Reach) {
 			r.Serves = r.Serves || s.Name != "" && s.Down == "" && f.permits[i].Valid() && f.refused[i].Load() == nil
 		}
 	}
-	if c := f.contacts.Load(); c != nil {
+	if all := f.contacts.Load(); all != nil {
 		now := f.world.Clock()
-		r.Servers = len(*c)
-		for _, reached := range *c {
-			if now-reached >= fleetPermit {
+		r.Servers = len(*all)
+		for _, c := range *all {
+			switch {
+			case now-c.reached < fleetPermit:
+			case now-c.excused < fleetPermit:
+				r.Excused++
+			default:
 				r.Silent++
 			}
 		}

@@ -15,7 +15,8 @@ const (
 	permitGrace = time.Second
 	// outdoneAfter is how long another member must serve while this one cannot. Members learn of a failover at different times.
 	outdoneAfter = 2 * time.Second
-	// failoverGrace is how long a proxy without a store may be unable to serve while it reaches a part of the servers.
+	// failoverGrace is how long a proxy without a store may be unable to serve while it reaches a part of the servers, or waits for
+	// a slow command.
 	failoverGrace = 6 * time.Second
 )
 
@@ -23,9 +24,12 @@ const (
 type Reach struct {
 	// Serves is set if it can serve any key.
 	Serves bool
-	// Of the pool's Servers, Silent have neither answered nor refused a connection lately, without a slow command as an excuse.
-	Servers, Silent int
+	// Of the pool's Servers, Silent have neither answered nor refused a connection lately. Excused are silent, too, but may be executing
+	// a slow command of this proxy.
+	Servers, Silent, Excused int
 }
+
+func (r Reach) missesServers() bool { return r.Silent+r.Excused > 0 }
 
 // judge decides whether this proxy is cut off, or only shares the trouble of all others.
 type judge struct {
@@ -48,11 +52,17 @@ func (j *judge) cutOff(r Reach, now time.Duration) string {
 	case !j.hasServed: // no client can have been sent away, and operators need to connect
 		return ""
 	case j.roll == nil:
-		if isolated || r.Silent > 0 && unserved > failoverGrace {
+		if isolated || r.missesServers() && unserved > failoverGrace {
 			return "it can serve no keys, and servers do not answer it"
 		}
 	case isolated && now-j.roll.read > storeLimit, unserved > permitGrace && now-j.roll.writtenAt > storeGrace:
 		return "it can serve no keys, and does not reach the store"
 	}
 	return ""
+}
+
+// partlyCutOff reports whether a tenure that began at this time must end although the member may still serve some keys: the others are
+// about to give it up, and commands wait for servers that can return before the store does. Later clients have reached it in the cut.
+func (j *judge) partlyCutOff(r Reach, began, now time.Duration) bool {
+	return j.roll != nil && j.roll.hasWrittenSince(began) && r.missesServers() && now-j.roll.writtenAt > storeGrace
 }

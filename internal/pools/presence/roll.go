@@ -155,6 +155,11 @@ func (m *member) with(e entry, now time.Duration) *member {
 	return next
 }
 
+// hasWrittenSince reports whether the other members can have sent clients to this proxy since a time.
+func (r *roll) hasWrittenSince(at time.Duration) bool {
+	return r.written.Count > 0 && at <= r.writtenAt
+}
+
 func (r *roll) isSilent(m *member) bool { return r.read-max(m.changed, r.steady) > goneAfter }
 
 // silent returns the members that should be given up now.

@@ -208,7 +208,7 @@ func TestMemberThatAloneCannotServeSendsItsClientsOn(t *testing.T) {
 	f.run(outdoneAfter + 2*beatInterval)
 	a.expects(false, "b c")
 	b.expects(true, "c -a")
-	if !a.first.Revoked() || !a.Standing().CutOff {
+	if !a.Standing().CutOff {
 		t.Error("the member does not count as cut off")
 	}
 	f.run(time.Minute)
@@ -250,6 +250,29 @@ func TestMemberThatTheOthersHaveMissedDropsItsClientsWhenItReturns(t *testing.T)
 	a.noStore = false
 	f.run(2 * time.Second)
 	a.expects(false, "b c")
+	b.expects(true, "c a")
+}
+
+func TestMemberThatIsCutOffWithOneNodeDropsItsEarlierClientsBeforeTheOthersGiveItUp(t *testing.T) {
+	f, a, b, _ := newTestFleet(t)
+	a.noStore, a.reach = true, Reach{Serves: true, Servers: 2, Silent: 1}
+	f.run(storeGrace + reviewInterval)
+	a.expects(false, "b c")
+	b.expects(true, "c a")
+	f.run(time.Second)
+	second := a.Office().Current()
+	if f.run(time.Minute); second == nil || !second.Valid() {
+		t.Error("the member does not go on to serve the keys of its node")
+	}
+}
+
+func TestListenerThatAReloadAddsAgainKeepsTheClients(t *testing.T) {
+	f, a, b, _ := newTestFleet(t)
+	a.frozen = true // its watch has ended
+	f.run(2 * goneAfter)
+	again := f.start("a", "10.0.0.1", true)
+	f.run(time.Minute)
+	again.expects(true, "b c")
 	b.expects(true, "c a")
 }
 
@@ -316,6 +339,8 @@ func TestProxyWithoutAStoreJudgesByTheServers(t *testing.T) {
 		{"servers refuse connections", Reach{Servers: 2}, time.Minute, true},
 		{"a failover", failing, 5 * time.Second, true},
 		{"cut off with a server", failing, failoverGrace + time.Second, false},
+		{"a slow command", Reach{Servers: 1, Excused: 1}, 5 * time.Second, true},
+		{"cut off in a slow command", Reach{Servers: 1, Excused: 1}, failoverGrace + time.Second, false},
 		{"cut off", isolated, 2 * reviewInterval, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
