@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -129,6 +130,23 @@ func (v *validator) sentinelListener(path string, l *Listener) {
 	}
 	if len(l.SentinelNames) > 0 {
 		v.problem(path+".sentinel_names", "move this to the listener that the names stand for, which serves the keys")
+	}
+}
+
+// sentinelWarnings warns if clients on other machines would be sent to a loopback address.
+func (v *validator) sentinelWarnings(c *Config) {
+	isLocal := func(l Listener) bool {
+		a, err := splitAddress(l.Address)
+		return err != nil || a.local() && l.Announce == ""
+	}
+	if !slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.IsSentinel() && !isLocal(l) }) {
+		return
+	}
+	for _, i := range slices.Compact(slices.Sorted(maps.Values(c.SentinelNames()))) {
+		if l := c.Listeners[i]; isLocal(l) {
+			v.problem(fmt.Sprintf("listeners[%d].address", i), "a Sentinel listener sends clients on other machines to %s, which they cannot reach: "+
+				"use an address of this machine's network, or set announce", clip(l.Address))
+		}
 	}
 }
 

@@ -51,6 +51,21 @@ func TestMistakesWithSentinelListenersNameTheCure(t *testing.T) {
 	}
 }
 
+func TestSentinelListenerThatSendsOtherMachinesToLoopbackGetsAWarning(t *testing.T) {
+	const open = ", {address: ':2', mode: sentinel, allow_open: true}"
+	for listeners, want := range map[string]int{
+		"'127.0.0.1:1'" + open:                                    1,
+		"{address: '127.0.0.1:1', announce: 'a:1'}" + open:        0,
+		"'127.0.0.1:3', {address: ':1', allow_open: true}" + open: 0,
+		"'127.0.0.1:1', " + aSentinel:                             0,
+	} {
+		got := fmt.Sprint(asErrors(mustParse(t, "listeners: ["+listeners+onlyPool).Warnings))
+		if strings.Count(got, "or set announce") != want {
+			t.Errorf("%s\ngot %s, want %d such warnings", listeners, got, want)
+		}
+	}
+}
+
 func TestUsersDoNotProtectASentinelListener(t *testing.T) {
 	const users = "\nusers: [{name: default, password: a long enough secret, access: write}]"
 	if _, c := messagesOf("listeners: [':1', {address: ':2', mode: sentinel}" + onlyPool + users); c != nil {

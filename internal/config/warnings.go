@@ -26,6 +26,7 @@ func (c *Config) warnings(d *decoder) []Problem {
 			w.problem(fmt.Sprintf("listeners[%d].address", i), "connections to %s are not encrypted, so others on the network can read passwords and data: set tls", clip(l.Address))
 		}
 	}
+	w.sentinelWarnings(c)
 	w.tracingWarnings(&c.Tracing)
 	w.userWarnings(c, d)
 	for _, name := range slices.Sorted(maps.Keys(c.Pools)) {
