@@ -62,7 +62,7 @@ func (c *Client) execute(args [][]byte) {
 	case c.needsLogin && !h.beforeLogin:
 		c.fail(resp.TextNoAuth)
 	case c.isInSubscribeMode() && !h.whileSubscribed:
-		c.fail("ERR Can't execute '" + name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+		c.fail("ERR Can't execute '" + name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT are allowed in this context")
 	default:
 		h.run(c, args)
 	}
