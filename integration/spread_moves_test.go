@@ -115,6 +115,8 @@ func TestPlanAndARefusedMoveLeadToASpreadThatNeedsNoForce(t *testing.T) {
 			succeed(t, p.Restart())
 			p.awaitServing()
 		}
+		p.write(nodesAt(s...), `spread: ["cahce:"]`)
+		p.prints(`"cahce:" is spread, but matches no key in the sample`, "plan")
 		p.write(nodesAt(s...))
 		p.refuses("set the pool's spread to the prefixes of other keys only", "reload")
 		p.write(nodesAt(s...), `spread: ["cache:", "rq:"]`)

@@ -105,12 +105,18 @@ func printPrefixes(out *textWriter, p *preview.Preview) {
 		if !found.Spread {
 			line = strings.TrimSuffix(line, "is spread") + "is not spread"
 		}
+		if found.Share == 0 {
+			line += ", but matches no key in the sample"
+		}
 		if found.UsedTogetherBy != "" {
 			line += ", and used together with other keys by " + found.UsedTogetherBy
 		}
 		lines = append(lines, line)
 	}
 	out.list("The largest prefixes in a sample of the keys. The setting spread should only name those that are not used together", "", lines)
+	if len(lines) > 0 && !slices.ContainsFunc(p.Prefixes, func(found preview.Prefix) bool { return found.UsedTogetherBy != "" }) {
+		out.section("This proxy has seen none of them used together. Make sure that all applications have run through it.")
+	}
 	if p.PrefixesHidden {
 		out.section("To see the largest prefixes of the keys, run this command as you would run ringmain reload.")
 	}

@@ -1,6 +1,7 @@
 package preview
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 
@@ -25,7 +26,7 @@ type Prefix struct {
 	UsedTogetherBy string `json:"used_together_by,omitempty"`
 }
 
-// largestPrefixes returns those of each pool, as the configuration next sees its keys.
+// largestPrefixes returns those of each pool, as the configuration next sees its keys, and the prefixes in its spread that no key has.
 func largestPrefixes(next *config.Config, contents map[string]pools.Contents) (list []Prefix) {
 	for _, name := range slices.Sorted(maps.Keys(contents)) {
 		cfg, has := next.Pools[name], contents[name]
@@ -52,8 +53,17 @@ func largestPrefixes(next *config.Config, contents map[string]pools.Contents) (l
 			}
 			list = append(list, p)
 		}
+		for _, prefix := range cfg.Spread {
+			if len(parts) > 0 && !hasPrefix(parts, prefix) {
+				list = append(list, Prefix{Pool: name, Prefix: prefix, Spread: true})
+			}
+		}
 	}
 	return list
+}
+
+func hasPrefix(keys []sample.Key, prefix string) bool {
+	return slices.ContainsFunc(keys, func(k sample.Key) bool { return bytes.HasPrefix(k.Name, []byte(prefix)) })
 }
 
 // HidePrefixes removes the prefixes, for a reader who must not see the names of keys.
