@@ -114,7 +114,7 @@ func diagnose(before, r *reading) (list []finding) {
 	explained := slices.ContainsFunc(list, func(f finding) bool { return f.Level == levelCritical })
 	if errors >= minErrors && errors >= manyErrors*commands && !explained {
 		f := finding{Level: levelWarning, Kind: "errors", Text: fmt.Sprintf("%.0f %% of the commands have failed in the last seconds.", 100*errors/commands),
-			Action: "`ringmain top` shows which servers have errors. If none has, see what the clients log."}
+			Action: "`ringmain top` shows which servers have errors. If none has, see what the clients log. If that is CROSSSLOT, run `ringmain plan`."}
 		if 2*errors >= commands {
 			f.Level = levelCritical
 		}
