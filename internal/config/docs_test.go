@@ -305,6 +305,8 @@ func (p *page) defaultOf(path string, v reflect.Value) string {
 		return "required"
 	}
 	switch {
+	case v.Type() == reflect.TypeFor[Prefixes]():
+		return v.Interface().(Prefixes).String()
 	case v.Kind() == reflect.Slice:
 		var elements []string
 		for i := range v.Len() {
