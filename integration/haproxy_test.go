@@ -70,4 +70,10 @@ func TestHAProxyLeavesAMemberThatIsCutOff(t *testing.T) {
 
 	succeed(t, f.network.Heal())
 	eventually(t, "a client reaches the member again", reachesMember)
+
+	succeed(t, cut.RequestStop())
+	<-cut.Done()
+	for range 2 * len(f.members) { // before the probes have failed often enough
+		expect(t, "a new client after a member has stopped", askOnce(balancer.Addr(), "PING"), "PONG")
+	}
 }
