@@ -91,8 +91,8 @@ func (s anchorScene) run(seed uint64, trace io.Writer) error {
 	for _, step := range []func(){reload(3), drain, restart, reload(4)} {
 		step()
 		r.run(100 * time.Millisecond)
-		if !r.await(func() bool { return r.settled(true) }) {
-			return cmp.Or(r.history.Check(), r.failed, fmt.Errorf("%w: %s", errNoProgress, r.describe()))
+		if !r.await(func() bool { return r.settled(true) }) || r.failed != nil {
+			return cmp.Or(r.failed, r.history.Check(), fmt.Errorf("%w: %s", errNoProgress, r.describe()))
 		}
 	}
 	if anchor := r.processes[0].rerouter.Layout().AnchorName(); anchor == "a" {
