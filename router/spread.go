@@ -89,8 +89,11 @@ func (t *prefixTree) matches(text []byte) bool {
 		if t.at >= len(text) {
 			return false
 		}
-		i := strings.IndexByte(t.labels, text[t.at])
-		if i < 0 {
+		i := 0
+		for i < len(t.labels) && t.labels[i] != text[t.at] { // faster than strings.IndexByte for so few bytes
+			i++
+		}
+		if i == len(t.labels) {
 			return false
 		}
 		t = &t.children[i]
