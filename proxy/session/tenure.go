@@ -102,13 +102,18 @@ func (l *Loop) reviewTenures() {
 	}
 }
 
-// endTenure disconnects the clients of a tenure, and discards their requests on the way to the servers, including those of clients
-// that have already left.
+// endTenure disconnects the clients of a tenure, and discards their requests on the way to the servers. In a cut, the kernel can also
+// have requests of clients that have left.
 func (l *Loop) endTenure(t *tenure.Tenure) {
+	hasRequests := t.Revoked()
 	for _, s := range l.sessions {
 		if s.tenure == t {
+			hasRequests = hasRequests || !s.replies.empty()
 			s.dismiss()
 		}
+	}
+	if !hasRequests {
+		return
 	}
 	for _, server := range l.Servers.Servers() {
 		if t.Covers(server.Pool()) {

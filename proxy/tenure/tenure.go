@@ -15,22 +15,25 @@ import (
 // Valid has returned false, it never returns true again.
 type Tenure struct {
 	office *Office
-	until  atomic.Int64 // by the office's clock, or ended
+	until  atomic.Int64 // by the office's clock, or expired or revoked
 }
 
-// ended is the last value of Tenure.until.
-const ended = -1
+// The values of Tenure.until after the end.
+const (
+	expired = -1
+	revoked = -2
+)
 
 // Valid reports whether the tenure lasts. It reads the clock.
 func (t *Tenure) Valid() bool {
 	for {
 		until := t.until.Load()
 		switch {
-		case until == ended:
+		case until < 0:
 			return false
 		case int64(t.office.clock()) < until:
 			return true
-		case t.until.CompareAndSwap(until, ended):
+		case t.until.CompareAndSwap(until, expired):
 			return false
 		}
 	}
@@ -45,8 +48,11 @@ func (t *Tenure) Extend(until time.Duration) bool {
 // Perpetuate is Extend for a tenure that nobody will extend again, because its listeners no longer have a name.
 func (t *Tenure) Perpetuate() { t.Extend(math.MaxInt64) }
 
-// Revoke ends the tenure at once.
-func (t *Tenure) Revoke() { t.until.Store(ended) }
+// Revoke ends the tenure because the proxy is cut off.
+func (t *Tenure) Revoke() { t.until.Store(revoked) }
+
+// Revoked reports whether Revoke was called.
+func (t *Tenure) Revoked() bool { return t.until.Load() == revoked }
 
 // Covers reports whether the tenure's clients can use a pool.
 func (t *Tenure) Covers(pool string) bool {

@@ -13,14 +13,14 @@ func TestTenureThatHasEndedNeverReturns(t *testing.T) {
 		t.Fatal("the tenure cannot be extended in time")
 	}
 	now = 3 * time.Second
-	if first.Extend(time.Hour) || first.Valid() || o.Current() != nil {
+	if first.Extend(time.Hour) || first.Valid() || first.Revoked() || o.Current() != nil {
 		t.Error("the tenure lasts beyond its end")
 	}
 	second := o.Begin(4 * time.Second)
 	if first.Perpetuate(); first.Valid() || o.Current() != second {
 		t.Error("the next tenure has revived the first")
 	}
-	if second.Revoke(); second.Valid() || second.Extend(time.Hour) {
+	if second.Revoke(); second.Valid() || !second.Revoked() {
 		t.Error("a revoked tenure lasts")
 	}
 }

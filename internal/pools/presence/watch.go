@@ -169,18 +169,23 @@ func (w *Watch) review() {
 		case !w.tenure.Valid():
 			w.endTenure("it was frozen for more than "+freezeLimit.String(), now)
 		case why != "":
-			w.endTenure(why, now)
+			w.revokeTenure(why, now)
 		case w.judge.partlyCutOff(reach, w.began, now):
-			w.endTenure("it reaches neither the store nor all servers", now)
+			w.revokeTenure("it reaches neither the store nor all servers", now)
 		default:
 			w.tenure.Extend(now + freezeLimit)
 		}
 	})
 }
 
-// endTenure is called with mu locked.
-func (w *Watch) endTenure(why string, now time.Duration) {
+// revokeTenure ends the tenure because of a cut. mu must be locked.
+func (w *Watch) revokeTenure(why string, now time.Duration) {
 	w.tenure.Revoke()
+	w.endTenure(why, now)
+}
+
+// endTenure is called with mu locked, when the tenure is no longer valid.
+func (w *Watch) endTenure(why string, now time.Duration) {
 	w.tenure = nil
 	w.healthy = now
 	w.set.Log.Warn("this proxy disconnects its Sentinel clients, because they may have gone elsewhere", "reason", why)
@@ -215,7 +220,7 @@ func (w *Watch) exchange(ctx context.Context, host string) (again bool) {
 		now := w.set.World.Clock()
 		isGone := r.observe(text, asked, now)
 		if isGone && w.tenure != nil && r.hasWrittenSince(w.began) {
-			w.endTenure("the other members have missed it in the store", now)
+			w.revokeTenure("the other members have missed it in the store", now)
 		}
 		own = entry{Listeners: w.listeners.on(host), Count: r.written.Count + 1, Serves: w.serves, Leaving: w.leaving}
 		own.Away = w.leaving || w.tenure == nil

@@ -208,7 +208,7 @@ func TestMemberThatAloneCannotServeSendsItsClientsOn(t *testing.T) {
 	f.run(outdoneAfter + 2*beatInterval)
 	a.expects(false, "b c")
 	b.expects(true, "c -a")
-	if !a.Standing().CutOff {
+	if !a.first.Revoked() || !a.Standing().CutOff {
 		t.Error("the member does not count as cut off")
 	}
 	f.run(time.Minute)
