@@ -45,9 +45,11 @@ func TestFleetTakesItsListFromTheFilesOfItsMembers(t *testing.T) {
 	second.lists(old)
 	load.Begin()
 	third.edit(edited)
-	third.must("reload")
-
 	const refusal = "holds data that is not known to be this pool's. Use an empty server. FLUSHALL there deletes"
+	if out, err := third.run("reload"); err != nil && !strings.Contains(out, refusal) { // it may still be waiting at that step
+		t.Fatalf("reload: %v\n%s", err, out)
+	}
+
 	second.expects(refusal)
 	load.End()
 	second.await("the log and ringmain servers have the refusal", func() bool {
