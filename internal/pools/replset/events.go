@@ -126,6 +126,8 @@ type Begin struct {
 	Entry  state.Listed
 	Record *state.Replication
 	InUse  bool
+	// IsByPredecessor is nil unless Record is from the last plan of an earlier coordinator. It reports whether that one has written a marker.
+	IsByPredecessor func(*state.Marker) bool
 }
 
 func (Tick) event()           {}

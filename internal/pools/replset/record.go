@@ -21,6 +21,9 @@ type records struct {
 	record *state.Replication
 	// epoch is the highest that the node has seen in a marker, or has used for a term.
 	epoch uint64
+	// inherited and isByPredecessor are from the event Begin.
+	inherited       *state.Replication
+	isByPredecessor func(*state.Marker) bool
 	// waits is as in State.
 	waits state.Condition
 

@@ -98,6 +98,8 @@ var events = map[string]func(w *world, s *server, x string){
 		w.replaceNode()
 		w.begin()
 	},
+	"a coordinator finds a later marker of its predecessor": func(w *world, _ *server, _ string) { w.resumeBehindMarker(true) },
+	"a coordinator finds a later marker of a sole proxy":    func(w *world, _ *server, _ string) { w.resumeBehindMarker(false) },
 	"a coordinator of 0.4.0 is upgraded": func(w *world, _ *server, _ string) {
 		w.plan.Record = w.plan.Record.Clone()
 		for k := range w.plan.Record.Replicas {

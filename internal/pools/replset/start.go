@@ -104,6 +104,7 @@ func (n *Node) begin(e Begin) {
 	if e.Record != n.record {
 		n.use(e.Record)
 	}
+	n.inherited, n.isByPredecessor = e.Record, e.IsByPredecessor
 	n.published = n.State()
 	switch hasCandidate := n.record != nil && n.record.Candidate != ""; {
 	case hasCandidate && n.inUse:

@@ -118,6 +118,13 @@ func (w *world) begin() {
 	w.step(Begin{Entry: listed(w.plan), Record: w.plan.Record, InUse: w.inUse})
 }
 
+// resumeBehindMarker begins a node whose primary the pool does not use, because its marker is later than the plan.
+func (w *world) resumeBehindMarker(isByPredecessor bool) {
+	w.inUse = false
+	w.replaceNode()
+	w.step(Begin{Entry: listed(w.plan), Record: w.plan.Record, IsByPredecessor: func(*state.Marker) bool { return isByPredecessor }})
+}
+
 func (w *world) tick() {
 	w.view.Down = w.health()
 	w.step(Tick{View: w.view})

@@ -103,7 +103,9 @@ func (c *Controller) briefNodes() {
 		if s := &c.servers[i]; c.started && !n.begun {
 			n.begun = true
 			c.tickNode(n)
-			c.deliver(n, replset.Begin{Entry: s.Listed, Record: s.replication, InUse: s.state == up})
+			c.deliver(n, replset.Begin{
+				Entry: s.Listed, Record: s.replication, InUse: s.state == up, IsByPredecessor: c.agreement.predecessorOf(s.replication),
+			})
 		}
 	}
 }

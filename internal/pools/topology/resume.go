@@ -123,6 +123,13 @@ func isCoordinator(incarnation string) bool {
 	return strings.HasPrefix(incarnation, remote.ControlPrefix)
 }
 
+func (a *fleet) predecessorOf(r *state.Replication) func(*state.Marker) bool {
+	if r == nil || a.restarted || !slices.ContainsFunc(a.planned, func(p state.Planned) bool { return p.Replication == r }) {
+		return nil
+	}
+	return func(m *state.Marker) bool { return isCoordinator(m.Incarnation) && m.Epoch >= a.resumed.Epoch }
+}
+
 // resumeProof takes the state of the latest move from the markers. A server that cannot tell goes out, and is judged when it returns.
 func (a *fleet) resumeProof(seen []*findings) {
 	c := a.c

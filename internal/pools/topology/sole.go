@@ -36,6 +36,8 @@ func (a *sole) wrote(m *state.Marker) bool {
 	return state.ProcessOf(m.Incarnation) == state.ProcessOf(a.c.set.Incarnation)
 }
 
+func (*sole) predecessorOf(*state.Replication) func(*state.Marker) bool { return nil }
+
 func (*sole) findsBusy() bool                            { return false }
 func (*sole) mayDrainDurable() error                     { return nil }
 func (*sole) abandonCommand(string, state.Layout) string { return "ringmain reload --force" }
