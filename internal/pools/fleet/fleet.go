@@ -62,6 +62,7 @@ type Fleet struct {
 	latest      atomic.Pointer[latestPlan]   // see learnLatest; nil until the latest plan is known
 	fetched     atomic.Pointer[string]       // a text from the store that the follower has not seen yet, see findList
 	heard       map[string]time.Duration     // when this proxy sent the latest request that a server has answered, by the server's address
+	firstAsked  map[string]time.Duration     // when it sent the first request to a server, likewise
 	differ      atomic.Pointer[string]       // the result of Differs; nil until a plan is in use
 	contacts    atomic.Pointer[contacts]     // see Reach
 	// startWaits is nil, or coordination.UnseenWaits for the plan that findList has fetched.
@@ -107,7 +108,8 @@ func New(set rerouting.Settings, shared store.Store, member, release string) *Fl
 	vigil := coordination.NewVigil(fleetPermit, pool.Refuge() == 0)
 	f := &Fleet{
 		host: set.Pool, world: set.World, log: set.Log, incarnation: set.Incarnation, loop: set.Loop, snapshot: set.Snapshot, options: set.Options[:state.MaxSlots],
-		pool: name, cfg: pool, scope: scope, first: first, served: make(chan struct{}), heard: map[string]time.Duration{},
+		pool: name, cfg: pool, scope: scope, first: first, served: make(chan struct{}),
+		heard: map[string]time.Duration{}, firstAsked: map[string]time.Duration{},
 		follower: coordination.NewFollower(file.Hashing, pool.Refuge(), fleetPermit), vigil: vigil, planConns: newPlanConns(set.World, set.Loop, set.Options[0], vigil),
 		hashing: file.Hashing, refuge: pool.Refuge(), board: rerouting.NewBoard(set.Pool), moves: set.Moves,
 		membership: membership{checked: make(chan struct{}, 1), down: map[int]state.Condition{}},
@@ -196,7 +198,7 @@ func (f *Fleet) ask(ctx context.Context) {
 			f.suspect(n.address)
 		}
 	})
-	maps.DeleteFunc(f.heard, func(address string, _ time.Duration) bool { return !addresses[address] })
+	f.noteAsked(addresses, asked)
 	if f.follower.Plan() == nil {
 		file := rerouting.ListOf(f.file())
 		if slices.Equal(file, f.mistaken) { // even if the servers that have shown this fail
@@ -225,6 +227,18 @@ func (f *Fleet) ask(ctx context.Context) {
 	f.countReached(asked)
 	f.noteContacts(reached, asked)
 	f.suspectSilentPrimaries(asked)
+}
+
+// noteAsked notes the time of a request to some servers, and forgets all others.
+func (f *Fleet) noteAsked(addresses map[string]bool, asked time.Duration) {
+	for address := range addresses {
+		if _, isKnown := f.firstAsked[address]; !isKnown {
+			f.firstAsked[address] = asked
+		}
+	}
+	isGone := func(address string, _ time.Duration) bool { return !addresses[address] }
+	maps.DeleteFunc(f.heard, isGone)
+	maps.DeleteFunc(f.firstAsked, isGone)
 }
 
 // lastHeard returns when this proxy sent the latest request that any server of a node has answered, or 0.

@@ -17,7 +17,7 @@ func (f *Fleet) findSilentReplicas(asked time.Duration) {
 	var silent []string
 	for i := range p.Servers {
 		for _, address := range p.Servers[i].Replicas.List() {
-			if asked-f.heard[address] >= fleetPermit || f.options[i].Facts.IsMute(address) {
+			if f.silenceOf(address, asked) >= fleetPermit || f.options[i].Facts.IsMute(address) {
 				silent = append(silent, address)
 			}
 		}
@@ -25,6 +25,16 @@ func (f *Fleet) findSilentReplicas(asked time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.silent = silent
+}
+
+// silenceOf returns for how long a server has left requests unanswered, up to the one at the time asked. It is 0 for a server that has not
+// been asked yet, because the answers to that request have only just listed it.
+func (f *Fleet) silenceOf(address string, asked time.Duration) time.Duration {
+	first, isAsked := f.firstAsked[address]
+	if !isAsked {
+		return 0
+	}
+	return asked - max(first, f.heard[address])
 }
 
 // suspectSilentPrimaries begins the health check of each primary that has just missed its first request, which saves a failover up to
