@@ -71,11 +71,14 @@ if ! compgen -G "$logs/*.failed" >/dev/null; then
 fi
 cat "$logs"/*.failed
 echo "FAIL	$what: these tests failed, and their logs are in tmp/logs/$run:" # once more without the servers' logs, which can be long
-awk 'FNR == 1 { shown = race = 0 }
-  /^ *--- FAIL/ || /^panic: / { print; next }
-  /^ +[a-z0-9_]+\.go:[0-9]+: / { show = !/: log of / && shown++ < 12 }
-  /^ / && show && !/^ *--- / { print substr($0, 1, 400) }
-  /^[^ ]/ { show = 0 }
+# A test's last messages say why it has failed. The lines that begin with === tell whose messages follow.
+awk 'FNR == 1 { race = 0 }
+  /^=== / { test = $3 }
+  /^ *--- FAIL/ { print; for (n = count[$3] - 2; n <= count[$3]; n++) printf "%s", message[$3, n]; next }
+  /^panic: / { print; next }
+  /^    [a-z0-9_]+\.go:[0-9]+: / { room = /: log of / ? 0 : 12; if (room) count[test]++ }
+  /^[^ ]/ || /^ *--- / { room = 0 }
+  room-- > 0 { message[test, count[test]] = message[test, count[test]] substr($0, 1, 400) "\n" }
   /^WARNING: DATA RACE/ { race = 25 }
   race-- > 0 { print }' "$logs"/*.failed
 exit 1
