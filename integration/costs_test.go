@@ -378,7 +378,9 @@ func TestAPlainPoolWarnsOfARecordOnItsServers(t *testing.T) {
 	for name, keys := range map[string]int{"few keys": 10, "more keys than a search reads": 300_000} {
 		t.Run(name, func(t *testing.T) {
 			s := startRedis(t, 2, "enable-debug-command", "yes")
-			execute(t, s[0], "DEBUG", "POPULATE", keys)
+			for part := range 10 { // on a busy machine, one command would time out
+				execute(t, s[0], "DEBUG", "POPULATE", keys/10, fmt.Sprint("key", part))
+			}
 			startSole(t, durablePool, nodesAt(s[0])).Kill()
 
 			execute(t, s[0], "ACL", "SETUSER", "app", "on", "nopass", "~app:*", "&*", "+@all")
