@@ -119,17 +119,18 @@ func (n *Node) elect(then func(outcome, *ballot)) {
 }
 
 // isUnpublished reports whether a marker has a change that the previous coordinator has committed, but not published. No proxy has acted on
-// it, and a failover would be in the store. So it is as proven as the plan's record. m may be nil.
+// it, so it is as proven as the plan's record. m may be nil.
 func (n *Node) isUnpublished(m *state.Marker, servers []Status) bool {
 	r := n.record
-	if m == nil || n.isByPredecessor == nil || r != n.inherited || !m.Replication.IsLaterThan(r) {
+	if m == nil || n.isByPredecessor == nil || r != n.inherited || r.HasUnconfirmed() || !m.Replication.IsLaterThan(r) {
 		return false
 	}
-	// A restarted server has no valid notice, which would show that the store is from a backup.
+	keepsPrimary := m.Replication.Term == r.Term && m.Replication.Primary == r.Primary && n.entry.Has(m.Node().Address)
+	// Only such a process has a valid notice, by which the coordinator would have recognised a store from a backup.
 	isOnKnownProcess := slices.ContainsFunc(servers, func(s Status) bool {
 		return s.Marker == m && (s.RunID == r.Primary || s.RunID == r.Replica(s.Address).RunID)
 	})
-	return isOnKnownProcess && m.Replication.Term == r.Term && n.entry.Has(m.Node().Address) && n.isByPredecessor(m)
+	return keepsPrimary && isOnKnownProcess && n.isByPredecessor(m)
 }
 
 // noteEpochs makes the next term later than the markers of some servers, from which disown has removed those of other nodes.

@@ -126,7 +126,7 @@ type Begin struct {
 	Entry  state.Listed
 	Record *state.Replication
 	InUse  bool
-	// IsByPredecessor is nil unless Record is from the last plan of an earlier coordinator. It reports whether that one has written a marker.
+	// IsByPredecessor is nil unless Record is from the last plan of an earlier coordinator. It reports whether a marker is that one's.
 	IsByPredecessor func(*state.Marker) bool
 }
 

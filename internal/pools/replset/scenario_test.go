@@ -100,6 +100,15 @@ var events = map[string]func(w *world, s *server, x string){
 	},
 	"a coordinator finds a later marker of its predecessor": func(w *world, _ *server, _ string) { w.resumeBehindMarker(true) },
 	"a coordinator finds a later marker of a sole proxy":    func(w *world, _ *server, _ string) { w.resumeBehindMarker(false) },
+	"the marker of S has X confirmed": func(w *world, s *server, x string) {
+		m := *s.Marker
+		m.Replication = w.plan.Record.Clone()
+		m.Replication.Serial++
+		entry := m.Replication.Replica(x)
+		entry.Unconfirmed = false
+		m.Replication.Set(entry)
+		s.Marker = &m
+	},
 	"a coordinator of 0.4.0 is upgraded": func(w *world, _ *server, _ string) {
 		w.plan.Record = w.plan.Record.Clone()
 		for k := range w.plan.Record.Replicas {

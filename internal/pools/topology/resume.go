@@ -123,6 +123,7 @@ func isCoordinator(incarnation string) bool {
 	return strings.HasPrefix(incarnation, remote.ControlPrefix)
 }
 
+// predecessorOf rejects the markers from before the plan's epoch: a coordinator in between may have changed the record without them.
 func (a *fleet) predecessorOf(r *state.Replication) func(*state.Marker) bool {
 	if r == nil || a.restarted || !slices.ContainsFunc(a.planned, func(p state.Planned) bool { return p.Replication == r }) {
 		return nil
