@@ -72,23 +72,23 @@ func TestLocksOfRedisPyAreSeparateForUsersWithAKeyPrefix(t *testing.T) {
 	r := startFrom(t, `listeners: [{address: '127.0.0.1:0'}]
 pools: {main: {embedded: 1}}
 quorums: {safe: {embedded: 3, node_timeout: 400ms}}
-locks: [{keys: '?:lock:*', quorum: safe, max_ttl: 10s, node_timeout_factor: 0.25}]
+locks: [{keys: '?:lock:*', quorum: safe, max_ttl: 10m, node_timeout_factor: 0.25}]
 users: [{name: a, password: pa, access: write, key_prefix: 'a:'}, {name: b, password: pb, access: write, key_prefix: 'b:'}]
 `)
 	w := map[string]*wire{}
-	for _, name := range []string{"a", "b"} { // b runs while a still holds the lock of its first step
+	for _, name := range []string{"a", "b"} { // b runs while a still holds the lock of its last step
 		c := lockClients["redis-py"]
 		program := append([]string{"env", "LOCKS_USER=" + name, "LOCKS_PASSWORD=p" + name}, c.program(t)...)
-		t.Run(name, func(t *testing.T) { clientTarget{inside: r}.try(t, program, c.steps()) })
+		t.Run(name, func(t *testing.T) { clientTarget{inside: r}.try(t, program, append(c.steps(), "keep")) })
 		w[name] = dial(t, r.Addr())
 		expect(t, "AUTH", w[name].do("AUTH", name, "p"+name), "+OK\r\n")
 	}
-	a, b := w["a"].do("GET", "lock:py:acquire"), w["b"].do("GET", "lock:py:acquire")
+	a, b := w["a"].do("GET", "lock:py:keep"), w["b"].do("GET", "lock:py:keep")
 	if a == b || a[0] != '$' || b[0] != '$' || a == "$-1\r\n" || b == "$-1\r\n" {
 		t.Errorf("the lock of a is %q, that of b %q", a, b)
 	}
-	expect(t, "another script", w["a"].do("EVAL", "return redis.call('get', 'b:lock:py:acquire')", "1", "k"), "-NOPERM this user has no permissions to run the 'eval' command\r\n")
-	if reply := w["a"].do("EVAL", "return redis.call('get', 'b:lock:py:acquire')", "1", "lock:x"); !strings.HasPrefix(reply, "-ERR the script ") {
+	expect(t, "another script", w["a"].do("EVAL", "return redis.call('get', 'b:lock:py:keep')", "1", "k"), "-NOPERM this user has no permissions to run the 'eval' command\r\n")
+	if reply := w["a"].do("EVAL", "return redis.call('get', 'b:lock:py:keep')", "1", "lock:x"); !strings.HasPrefix(reply, "-ERR the script ") {
 		t.Errorf("another script on a lock: %q", reply)
 	}
 }

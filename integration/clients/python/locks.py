@@ -109,6 +109,11 @@ def stranger():
     lock.release()
 
 
+def keep():
+    """Takes a lock that outlasts the test, even on a busy machine."""
+    same(r.lock("lock:py:keep", timeout=600).acquire(blocking=False), True)
+
+
 for step in sys.argv[4:]:
     try:
         globals()[step]()
