@@ -107,27 +107,15 @@ var deadMachineScene = progressScene{progressCase{members: 1, followers: 1, node
 // The replica dies, and then the coordinator, which has begun the drop in the primary's marker but in no plan. In the control, the store has
 // that plan.
 var unpublishedDropScene = progressScene{progressCase{members: 3, nodes: 1}, func(r *progressRun, control bool) {
-	r.killCoordinatorInADrop(r.victim.others()[0], control)
-}}
-
-// Likewise, but the primary dies, too. The marker has reached its other replica, which must take over.
-var unpublishedDropOfAnotherScene = progressScene{progressCase{members: 3, nodes: 1, twoReplicas: true}, func(r *progressRun, control bool) {
-	primary := r.victim.primary()
-	r.killCoordinatorInADrop(r.victim.others()[0], control)
-	r.pause(100 * time.Millisecond)
-	r.strike(r.machineOf(primary), machineCrashed)
-}}
-
-// killCoordinatorInADrop crashes a replica, and then the coordinator as soon as the primary's marker has begun the drop. If isPublished is
-// set, it also waits for the plan. Another member becomes the witness.
-func (r *progressRun) killCoordinatorInADrop(s *groupServer, isPublished bool) {
-	g, coordinator := s.group, r.decider()
+	g, replica, coordinator := r.victim, r.victim.others()[0], r.decider()
 	r.witness = bestFirst(r.processes, func(p *process) bool { return p != coordinator })[0]
-	hasDrop := func(record *state.Replication) bool { return record.Replica(s.Address()).State != state.ReplicaInSync }
-	r.strike(r.machineOf(s), machineCrashed)
-	r.until(func() bool { return hasDrop(g.marked) && (!isPublished || hasDrop(g.planned)) })
+	hasDrop := func(record *state.Replication) bool {
+		return record.Replica(replica.Address()).State != state.ReplicaInSync
+	}
+	r.strike(r.machineOf(replica), machineCrashed)
+	r.until(func() bool { return hasDrop(g.marked) && (!control || hasDrop(g.planned)) })
 	r.strike(r.homes[coordinator.host], machineCrashed)
-}
+}}
 
 // The replica loses its links to the primary and to the coordinator, as if these two shared a machine. The control has another member there.
 var cutLinkScene = progressScene{progressCase{members: 3, nodes: 1}, func(r *progressRun, control bool) {

@@ -76,7 +76,6 @@ func TestScenesWithLastingFaultsPass(t *testing.T) {
 		"the restarted primary is ahead of its replica":        undecidedScene,
 		"most nodes miss a server without the store":           deadMachineScene,
 		"the coordinator dies before it publishes a drop":      unpublishedDropScene,
-		"the primary dies with a drop that is not published":   unpublishedDropOfAnotherScene,
 		"a replica is cut off from primary and coordinator":    cutLinkScene,
 		"only the coordinator misses the next primary":         hiddenCandidateScene,
 		"only the coordinator misses a replica that must join": hiddenJoinerScene,

@@ -126,11 +126,9 @@ func (n *Node) isUnpublished(m *state.Marker, servers []Status) bool {
 		return false
 	}
 	keepsPrimary := m.Replication.Term == r.Term && m.Replication.Primary == r.Primary && n.entry.Has(m.Node().Address)
-	// Only such a process has a valid notice, by which the coordinator would have recognised a store from a backup.
-	isOnKnownProcess := slices.ContainsFunc(servers, func(s Status) bool {
-		return s.Marker == m && (s.RunID == r.Primary || s.RunID == r.Replica(s.Address).RunID)
-	})
-	return keepsPrimary && isOnKnownProcess && n.isByPredecessor(m)
+	// A replica's marker is not enough: a sole proxy may have served since, and dropped that replica.
+	isOnPrimary := slices.ContainsFunc(servers, func(s Status) bool { return s.Marker == m && s.RunID == r.Primary })
+	return keepsPrimary && isOnPrimary && n.isByPredecessor(m)
 }
 
 // noteEpochs makes the next term later than the markers of some servers, from which disown has removed those of other nodes.
