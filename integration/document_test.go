@@ -76,7 +76,7 @@ func TestMetricsInDocumentsExist(t *testing.T) {
 }
 
 func TestFailoverExampleInDocumentsIsValid(t *testing.T) {
-	data, err := os.ReadFile("../docs/failover.md")
+	data, err := os.ReadFile("../docs/caches.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func TestFailoverExampleInDocumentsIsValid(t *testing.T) {
 	if !found {
 		t.Fatal("there is no example")
 	}
-	c, err := config.Parse("docs/failover.md", []byte(example))
+	c, err := config.Parse("docs/caches.md", []byte(example))
 	if err != nil {
 		t.Fatal(err)
 	}

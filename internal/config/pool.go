@@ -72,7 +72,7 @@ type Pool struct {
 	// until the server is back. `wait`, for queues and sessions: they wait for up to `timeouts.wait`, and then the client is
 	// disconnected. `reroute`, for caches: the other servers take over the keys until the server is back.
 	// For this, Ringmain deletes data on all servers of the pool, so these servers must not be used for anything
-	// else: see docs/failover.md. In a managed pool with `replicas`, the default is `wait`.
+	// else: see docs/caches.md. In a managed pool with `replicas`, the default is `wait`.
 	OnNodeDown string `yaml:"on_node_down"`
 	// OnNodeReturn is what Ringmain deletes from a server that is back. This is only for pools with on_node_down:
 	// reroute. `invalidate`: the keys that were written on other servers in the meantime, or everything if Ringmain

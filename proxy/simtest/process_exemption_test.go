@@ -6,9 +6,9 @@ var (
 		"So any key can be missing at any time, as if it were evicted, but a failure does not bring back a value that was overwritten or deleted.")
 	cacheOwnerOut = exempt("the view changes while the key's owner is out or returns", "docs/guarantees.md",
 		"When a server dies, the others take over its keys without their values. When it returns, Ringmain first deletes whatever may be old there.")
-	cacheServerRestarted = exempt("the key's owner in a cache restarts", "docs/failover.md",
+	cacheServerRestarted = exempt("the key's owner in a cache restarts", "docs/caches.md",
 		"It is emptied if it has restarted")
-	emptiedAtStart = exempt("a starting proxy empties the key's owner", "docs/failover.md",
+	emptiedAtStart = exempt("a starting proxy empties the key's owner", "docs/caches.md",
 		"It empties the others, except those with a new name or address, and logs why.")
 	evictedKey = exempt("a server evicts the key", "docs/guarantees.md",
 		"*missing*: keys may be gone, as if they were evicted.")

@@ -279,7 +279,7 @@ pools:
     # can use the same servers. For a managed pool with replicas, use wait, its default.
     on_node_down: fail
     # With reroute, for caches, the other servers take over these keys until the server is
-    # back; docs/failover.md explains how. Ringmain DELETES data: some or all keys on the server
+    # back; docs/caches.md explains how. Ringmain DELETES data: some or all keys on the server
     # that is back, and everything in refuge_database on every server. So only this pool may use
     # the servers, and only through this proxy: confirm this with `sole_proxy: true` in
     # `topology` below. (docs/fleet.md explains how several proxies can use reroute.) If a
