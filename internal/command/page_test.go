@@ -100,13 +100,12 @@ Ringmain cannot forward some of these commands safely. They return ` + "`ERR com
 Accounts with a ` + "`key_prefix`" + ` can only use commands that are on this page. If you use modules, load the same modules on all servers
 of a pool.
 
-In the tables below, † means that the command has not been tested with a real server: its row follows the documentation of a newer
-version or of a module. All other commands are compared with Redis 7.0, Redis 8.0, Valkey 8.1 or Valkey 9.1.
+In the tables below, "since" is empty for the commands that Redis 7.0 has. † means that a command has not been tested with a real server:
+its row follows the documentation of a newer version or of a module. All other commands are compared with Redis 7.0, Redis 8.0, Valkey 8.1 or Valkey 9.1.
 
 ## Differences from a single Redis
 
-Some rows mention **leftover keys**. When you add or remove a server, some keys move to a different server, but copies of them stay on
-their earlier server. These copies are the leftover keys. Clients cannot read them.
+**Leftover keys** are copies that have stayed on a server after their keys have got another one. Clients cannot read them.
 
 `
 
@@ -151,31 +150,60 @@ func writeSummary(b *strings.Builder) {
 	fmt.Fprintf(b, "and %d will not be supported.\n", refused)
 }
 
-// writeGroup writes the table of a group of commands.
+// oldestTested is the oldest release of Redis that Ringmain is tested with. The page gives the version only of later commands.
+const oldestTested = "7.0.0"
+
+// writeGroup writes the table of a group of commands. Commands that are treated alike share a row.
 func writeGroup(b *strings.Builder, name string) {
 	heading := strings.ToUpper(name[:1]) + name[1:]
-	fmt.Fprintf(b, "\n## %s\n\n| command | since | supported | access | executed by, or why not supported |\n|---|---|---|---|---|\n", heading)
-	var rows []*Command
+	fmt.Fprintf(b, "\n## %s\n\n| commands | since | supported | access | executed by, or why not supported |\n|---|---|---|---|---|\n", heading)
+	var commands []*Command
 	for i := range table {
 		if c := &table[i]; c.Group == name && !(c.IsContainer() && c.Policy == Refused) {
-			rows = append(rows, c)
+			commands = append(commands, c)
 		}
 	}
-	slices.SortFunc(rows, func(a, b *Command) int { return strings.Compare(title(a.Name), title(b.Name)) })
-	for _, c := range rows {
-		since := strings.TrimSpace(c.Product + " " + c.Since)
-		if c.Untested && c.Product != Own {
-			since += " †"
+	slices.SortFunc(commands, func(a, b *Command) int { return strings.Compare(title(a.Name), title(b.Name)) })
+	var rows []string
+	names := map[string][]string{} // by row
+	for _, c := range commands {
+		row := treatment(c)
+		if names[row] == nil {
+			rows = append(rows, row)
 		}
-		supported, explanation := "yes", executedBy[c.Policy]
-		switch {
-		case c.Planned():
-			supported, explanation = "not yet", strings.TrimSuffix(c.Reason, " yet")
-		case c.Policy == Refused:
-			supported, explanation = "no", c.Reason
-		case c.Policy == OnlyServer:
-			supported, explanation = "with one node", explanation+"; with several, "+c.Reason
-		}
-		fmt.Fprintf(b, "| %s | %s | %s | %s | %s |\n", title(c.Name), since, supported, accessNames[c.Access], explanation)
+		names[row] = append(names[row], title(c.Name))
 	}
+	for _, row := range rows {
+		fmt.Fprintf(b, "| %s | %s |\n", strings.Join(names[row], ", "), row)
+	}
+}
+
+// treatment returns the cells of a command's row that follow its name.
+func treatment(c *Command) string {
+	since := strings.TrimSpace(c.Product + " " + c.Since)
+	switch {
+	case c.Product == Own:
+		since = Own
+	case c.Untested:
+		since += " †"
+	case c.Product == "" && slices.Compare(versionNumbers(c.Since), versionNumbers(oldestTested)) <= 0:
+		since = ""
+	}
+	supported, explanation := "yes", executedBy[c.Policy]
+	switch {
+	case c.Planned():
+		supported, explanation = "not yet", strings.TrimSuffix(c.Reason, " yet")
+	case c.Policy == Refused:
+		supported, explanation = "no", c.Reason
+	case c.Policy == OnlyServer:
+		supported, explanation = "with one node", explanation+"; with several, "+c.Reason
+	}
+	return strings.Join([]string{since, supported, accessNames[c.Access], explanation}, " | ")
+}
+
+// versionNumbers returns the parts of a version such as 7.0.0.
+func versionNumbers(version string) []int {
+	numbers := make([]int, 3)
+	fmt.Sscanf(version, "%d.%d.%d", &numbers[0], &numbers[1], &numbers[2])
+	return numbers
 }

@@ -98,10 +98,17 @@ func TestConfigurationReferenceHasEveryKey(t *testing.T) {
 	}
 }
 
+// sharedSections has the only section of each type that many settings have. The rows of the others refer to it.
+var sharedSections = map[reflect.Type]string{reflect.TypeFor[Auth](): "pools.NAME.auth", reflect.TypeFor[PoolTLS](): "pools.NAME.tls"}
+
+// sameKeys precedes the path of a shared section in a row that refers to it.
+const sameKeys = "It has the same keys as [`"
+
 // documentedKeys returns the paths of all keys in the page's tables, with the names and indexes that keysOf uses.
 func documentedKeys(page string) map[string]bool {
 	paths := strings.NewReplacer("quorums.NAME", "quorums.safe", "NAME", "main", "[]", "[0]")
 	section, documented := "", map[string]bool{}
+	keys, refersTo := map[string][]string{}, map[string]string{} // by section
 	for line := range strings.Lines(page) {
 		if heading, ok := strings.CutPrefix(strings.TrimSpace(line), "## `"); ok {
 			section = strings.TrimSuffix(heading, "`") + "."
@@ -109,9 +116,26 @@ func documentedKeys(page string) map[string]bool {
 		if row, ok := strings.CutPrefix(line, "| `"); ok {
 			key, _, _ := strings.Cut(row, "`")
 			documented[paths.Replace(section+key)] = true
+			keys[section] = append(keys[section], key)
+			if _, link, ok := strings.Cut(row, sameKeys); ok {
+				shared, _, _ := strings.Cut(link, "`")
+				refersTo[section+key+"."] = shared + "."
+			}
+		}
+	}
+	for section, shared := range refersTo {
+		for _, key := range keys[shared] {
+			documented[paths.Replace(section+key)] = true
 		}
 	}
 	return documented
+}
+
+// sharedSection returns the path of the other section that explains the keys below path, if there is one. v has the defaults
+// at path, which must be those of that section.
+func sharedSection(path string, v reflect.Value) (shared string, ok bool) {
+	shared, ok = sharedSections[v.Type()]
+	return shared, ok && shared != path && v.IsZero()
 }
 
 // page generates the reference from the types of the configuration.
@@ -202,8 +226,12 @@ func (p *page) section(path string, v reflect.Value) {
 		p.row(path+f.Tag.Get("yaml"), v.Type(), f, v.FieldByIndex(f.Index))
 	}
 	for _, f := range fields {
-		if suffix, below, ok := below(v.FieldByIndex(f.Index)); ok {
-			p.section(path+f.Tag.Get("yaml")+suffix, below)
+		key, field := path+f.Tag.Get("yaml"), v.FieldByIndex(f.Index)
+		if _, shared := sharedSection(key, field); shared {
+			continue
+		}
+		if suffix, below, ok := below(field); ok {
+			p.section(key+suffix, below)
 		}
 	}
 }
@@ -235,7 +263,9 @@ func (p *page) row(path string, in reflect.Type, f reflect.StructField, v reflec
 		}
 	}
 	meaning := p.prose(in, p.sentence(path, comment, f.Name, sub.Type().Name()))
-	if hasBelow {
+	if shared, ok := sharedSection(path, v); ok {
+		meaning += fmt.Sprintf(" %s%s`](#%s).", sameKeys, shared, anchor(shared))
+	} else if hasBelow {
 		meaning += fmt.Sprintf(" See [below](#%s).", anchor(path+suffix))
 	}
 	fmt.Fprintf(&p.b, "| `%s` | %s | %s | %s |\n", f.Tag.Get("yaml"), kind(v), p.defaultOf(path, v), meaning)
