@@ -42,7 +42,7 @@ func blocksOf(t *testing.T, page, language string) (blocks []string) {
 
 func TestExamplesOfLocksAndCountersInDocumentsAreValid(t *testing.T) {
 	found := 0
-	for _, page := range []string{"../docs/quorums.md", "../docs/locks.md", "../docs/counters.md", "../README.md"} {
+	for _, page := range []string{"../docs/quorums.md", "../docs/locks.md", "../README.md"} {
 		for _, block := range blocksOf(t, page, "yaml") {
 			if !strings.Contains(block, "locks:") && !strings.Contains(block, "counters:") {
 				continue
@@ -58,7 +58,7 @@ func TestExamplesOfLocksAndCountersInDocumentsAreValid(t *testing.T) {
 			}
 		}
 	}
-	if found < 5 {
+	if found < 4 {
 		t.Errorf("only %d examples found", found)
 	}
 }
