@@ -75,7 +75,7 @@ func TestMetricsInDocumentsExist(t *testing.T) {
 	}
 }
 
-func TestFailoverExampleInDocumentsIsValid(t *testing.T) {
+func TestExampleOfACacheInDocumentsIsValid(t *testing.T) {
 	data, err := os.ReadFile("../docs/caches.md")
 	if err != nil {
 		t.Fatal(err)
@@ -99,7 +99,11 @@ func TestExamplesOfFleetsInDocumentsAreValid(t *testing.T) {
 	if len(blocks) < 4 {
 		t.Fatalf("there are %d examples, want one for members with each kind of store, and one for sidecars", len(blocks))
 	}
-	for _, block := range blocks {
+	_, pools, _ := strings.Cut(blocks[0], "\npools:")
+	for i, block := range blocks {
+		if i > 0 { // the others only show what differs
+			block += "pools:" + pools
+		}
 		c, err := config.Parse("docs/fleet.md", []byte(block))
 		if err != nil {
 			t.Errorf("%s%v", block, err)
@@ -108,8 +112,8 @@ func TestExamplesOfFleetsInDocumentsAreValid(t *testing.T) {
 		unexpected := slices.DeleteFunc(c.Warnings, func(p config.Problem) bool {
 			return strings.HasSuffix(p.Message, "set tls, or let only the members connect")
 		})
-		if !c.Pools["main"].Reroutes() || !c.Topology.Shared() || len(unexpected) > 0 {
-			t.Errorf("%sit does not reroute with others, or has warnings: %v", block, unexpected)
+		if !c.Pools["main"].Replicates() || !c.Topology.Shared() || len(unexpected) > 0 {
+			t.Errorf("%sit does not fail over with others, or has warnings: %v", block, unexpected)
 		}
 	}
 }
