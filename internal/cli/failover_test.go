@@ -10,6 +10,9 @@ import (
 )
 
 func (f *fakeOperator) FailOver(ctx context.Context, pool, node string, request api.Failover) (api.FailedOver, error) {
+	if f.machines != nil {
+		return f.machines.failOver(ctx, pool, node, request)
+	}
 	f.requests = append(f.requests, fmt.Sprintf("failover %s %s %v", pool, node, request))
 	if request.Force {
 		api.TellCosts(ctx, []api.Cost{{Pool: pool, Kind: api.CostLost, Text: "Writes are lost."}})

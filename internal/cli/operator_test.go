@@ -27,6 +27,7 @@ type fakeOperator struct {
 	configuration api.Configuration
 	replication   *api.Replication // of server a
 	only          string           // the name of the only pool, or "" for the pools main and rest
+	machines      *fakeMachines    // has the pools, unless it is nil
 }
 
 func (f *fakeOperator) Pools() []api.PoolState {
@@ -35,6 +36,9 @@ func (f *fakeOperator) Pools() []api.PoolState {
 			list = append(list, api.ServerState{Node: name, State: "up"})
 		}
 		return list
+	}
+	if f.machines != nil {
+		return f.machines.read()
 	}
 	if f.only != "" {
 		return []api.PoolState{{Name: f.only, Servers: nodes("a", "b")}}

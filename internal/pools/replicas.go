@@ -172,10 +172,15 @@ func (p *pool) replication() map[int]*api.Replication {
 	if p.rerouter == nil || !cfg.MayReplicate() || len(p.replicatedNodes()) == 0 && cfg.MinCopies <= 1 {
 		return nil
 	}
+	configured := map[string]string{}
+	for _, n := range cfg.Nodes {
+		configured[cmp.Or(n.Name, n.Address)] = n.Address
+	}
 	nodes := map[int]*api.Replication{}
 	for slot, s := range p.rerouter.Layout().Servers {
 		if s.Weight > 0 || s.Replicas != "" { // also while a node joins or leaves
 			nodes[slot] = p.replicas.describe(s, p.checks.status(slot), cfg.ZoneOf)
+			nodes[slot].Configured = configured[s.Name]
 		}
 	}
 	return nodes
@@ -196,6 +201,9 @@ func (w *replicaWatch) describe(node state.Listed, s status, zoneOf func(address
 		replica.Condition.Code = state.NotAttached
 		replica.Reason = advice.Clause(advice.Subject{}, replica.Condition)
 		replica.Persistence = w.readings[address].persistence
+		if priority := w.readings[address].traits.Priority; priority != nil {
+			replica.LastResort = *priority == 0
+		}
 		if entry := record.Replica(address); entry.State != "" {
 			replica.State, replica.Reason, replica.Condition = string(entry.State), entry.Reason, entry.Condition
 			if replica.Stalls = stalls(entry); replica.Stalls { // the record may still call it in sync

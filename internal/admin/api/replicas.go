@@ -22,6 +22,8 @@ type Replication struct {
 	CannotSave bool `json:"cannot_save,omitempty"`
 	// Heir is the address of the replica that is being promoted, or "".
 	Heir string `json:"heir,omitempty"`
+	// Configured is the address that this proxy's file gives the node, or "". It need not be that of the primary.
+	Configured string `json:"configured,omitempty"`
 	// Zone is that of the primary, or "".
 	Zone     string    `json:"zone,omitempty"`
 	Replicas []Replica `json:"replicas"`
@@ -57,6 +59,8 @@ type Replica struct {
 	Zone      string          `json:"zone,omitempty"`
 	// Stalls is set if it is awaited although it has failed, so that the node's commands wait.
 	Stalls bool `json:"stalls,omitempty"`
+	// LastResort is set if its replica-priority is 0.
+	LastResort bool `json:"last_resort,omitempty"`
 	// Setbacks is nil if it is in sync, or has not been dropped.
 	Setbacks *Setbacks `json:"setbacks,omitempty"`
 	// LagBytes is how much of the primary's replication stream it lacked at the latest look, or nil if that is not known.
