@@ -58,7 +58,7 @@ func TestDashboardColoursOnlyWhatStandsOutAmongManyServers(t *testing.T) {
 	succeed(t, err)
 	b.visit(start(t, servers(list...), withAdminToken))
 	b.await("the largest server has a colour", "[...document.querySelectorAll('#legend button')].some((b) => b.innerText.trim() === 'g')")
-	b.await("others are grey", "document.querySelector('#chart-memory .crowd').getAttribute('d').includes('L') && "+shows("legend", "other server"))
+	b.await("others are grey", "document.querySelector('#chart-memory .crowd').getAttribute('d').includes('L') && "+shows("legend", "other node"))
 	b.press("#legend-picker", "d")
 	b.await("any server can be singled out",
 		"document.querySelector('#legend [aria-pressed=true]')?.innerText.startsWith('d') && "+matches("#chart-memory .chosen", 1))

@@ -46,7 +46,7 @@ func TestDashboardTellsOfFullAndDeadServers(t *testing.T) {
 		}
 	}
 	b.visit(r)
-	b.expectTopLine("ok", "all 3 servers are up")
+	b.expectTopLine("ok", "all 3 nodes are up")
 	b.await("rows have addresses", shows("pools", list[0].Addr()))
 	b.await("the picture has the servers", "document.querySelectorAll('#pools .part').length === 3")
 	b.where(key, fmt.Sprintf("%s belongs to main/%s at %s.", key, nodeName(home), list[home].Addr()))
@@ -58,11 +58,11 @@ func TestDashboardTellsOfFullAndDeadServers(t *testing.T) {
 	for i := range 60 { // some for each server
 		w.do("SET", fmt.Sprint("k", i), "v")
 	}
-	b.expectTopLine("critical", "All 3 servers of pool main are full")
+	b.expectTopLine("critical", "All 3 nodes of pool main are full")
 	b.await("the row says so", serverInState("a", "full"))
 
 	list[home].Kill()
-	b.expectTopLine("critical", fmt.Sprintf("Server %s of pool main is down", nodeName(home)))
+	b.expectTopLine("critical", fmt.Sprintf("Node %s of pool main is down", nodeName(home)))
 	b.where(key, "which is down")
 	b.await("the charts mark one of the failures", "/ (full|down)/.test(document.getElementById('marks').innerText) && document.querySelector('#chart-errors .flag') !== null")
 	b.await("a chart has a line", "document.querySelector('#chart-commands .line')?.getAttribute('d').includes('L')")
@@ -87,15 +87,15 @@ func TestDashboardShowsKeysOnTheirWay(t *testing.T) {
 	b.await("nothing can be drained meanwhile", offers()+" && "+shows("pools", "a move is in progress"))
 	p.finishMove()
 	p.change(nodesAt(list...)) // without the low rate
-	b.expectTopLine("ok", "all 3 servers are up")
+	b.expectTopLine("ok", "all 3 nodes are up")
 
 	p.prints("", "drain", "b")
-	b.expectTopLine("notice", "Server b of pool main is drained")
+	b.expectTopLine("notice", "Node b of pool main is drained")
 	b.await("nothing is called rerouted", serverInState("b", "drained")+" && !"+shows("pools", "rerouted"))
 	p.prints("", "undrain", "b")
 	keys := keysOnServers(t, list[:1], 0)
 	list[0].Kill()
-	b.expectTopLine("warning", "Server a of pool main is out")
+	b.expectTopLine("warning", "Node a of pool main is out")
 	b.where(keys[0], "while a is out")
 }
 

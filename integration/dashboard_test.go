@@ -69,7 +69,7 @@ func TestDashboardShowsAndDrainsServers(t *testing.T) {
 		t.Errorf("it took %v until the dashboard showed that a server is down", took)
 	}
 	b.await("the event is listed", shows("events", "refuses connections"))
-	b.await("it is a sentence", shows("events", "Server c of pool main is out, its keys are rerouted: it "))
+	b.await("it is a sentence", shows("events", "Node c of pool main is out, its keys are rerouted: it "))
 	b.await("no further server may be out", offers()+" && "+shows("pools", "health.max_down_percent"))
 	b.expectNoErrors()
 	b.screenshotAllStyles()

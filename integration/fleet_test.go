@@ -57,7 +57,7 @@ func TestFleetServesWhileItsStoreIsDown(t *testing.T) {
 	list[0].Kill()
 	everywhere("only the keys of the server that is down are refused", func(refused int) bool { return refused > 0 && refused < fleetKeys*2/3 })
 	for _, proxy := range f.proxies {
-		proxy.awaitTopLine(t, "critical", "Server a of pool main is down")
+		proxy.awaitTopLine(t, "critical", "Node a of pool main is down")
 	}
 	succeed(t, etcd.Continue())
 	everywhere("the other servers have taken over the keys", none)
@@ -176,7 +176,7 @@ func TestOneProxyAloneTakesNoServerOut(t *testing.T) {
 	proxies := f.proxies
 	onRedis(t, f.servers[0], "0", "ACL SETUSER "+firstAccount+" off", "CLIENT KILL USER "+firstAccount)
 	eventually(t, "the proxy that cannot log in refuses the server's keys", func() bool { return refusals(t, proxies[0].Addr()) > 0 })
-	proxies[0].awaitTopLine(t, "critical", "Server a of pool main is down")
+	proxies[0].awaitTopLine(t, "critical", "Node a of pool main is down")
 	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); { // longer than it takes to reroute
 		tier.Think()
 		for i, r := range proxies[1:] {

@@ -12,7 +12,7 @@ import (
 // rebuildAndChangeFormat uses both commands on a site with all its keys. flags selects the proxy.
 func (s *runbookSite) rebuildAndChangeFormat(flags string) {
 	s.t.Helper()
-	const healthy = "All is well: all 4 servers are up.\n…"
+	const healthy = "All is well: all 2 nodes are up, with 4 servers.\n…"
 	s.run("ringmain status"+flags, healthy)
 	s.run("ringmain rebuild b redis-b1:6379 --yes"+flags, "ringmain rebuild: … is the primary …")
 	s.run("ringmain rebuild b redis-b2:6379"+flags, "… would lose its 509 keys…\n…\n… only one copy instead of 2.\nNothing has changed yet…")

@@ -132,7 +132,7 @@ func startRunbookSite(t *testing.T, introduction string, in incident) *runbookSi
 	} else {
 		s.start(rehearsalProxy, "ringmain")
 	}
-	const healthy = "All is well: all 4 servers are up.\n…"
+	const healthy = "All is well: all 2 nodes are up, with 4 servers.\n…"
 	s.run("ringmain status", healthy)
 	s.run("redis-cli -p 6380 MSET $(seq 1000 | sed 's/.*/session:& user-&/')", "OK")
 	// A replica's copy is on its disk only after this rewrite.

@@ -255,7 +255,7 @@ func TestNodeThatComesBackFromAnOldDumpIsAFinding(t *testing.T) {
 		s[0].Kill()
 		succeed(t, s[0].Restart())
 		succeed(t, s[1].Restart())
-		p.statusIs(3, "WARNING: Server a of pool main is back from a dump", ", back from a dump")
+		p.statusIs(3, "WARNING: Node a of pool main is back from a dump", ", back from a dump")
 		p.Kill()
 		succeed(t, p.Restart())
 		p.advises("from_dump", "came back with a dump")

@@ -58,7 +58,7 @@ func TestSlowServerIsAFindingButBlockingCommandsAreNot(t *testing.T) {
 	p.await("server c alone is slow", func() bool {
 		return slices.ContainsFunc(p.findings(), func(f verdictFinding) bool { return f.Kind == "slow" && slices.Equal(f.Nodes, []string{"c"}) })
 	})
-	p.statusIs(3, "WARNING: Server c of pool main is slow", "up, slow")
+	p.statusIs(3, "WARNING: Node c of pool main is slow", "up, slow")
 	p.await("the metric says so", func() bool {
 		_, metrics := p.http.get(t, "/metrics")
 		return strings.Contains(metrics, `ringmain_server_slow{node="c",pool="main"} 1`)

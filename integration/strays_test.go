@@ -128,7 +128,7 @@ func TestServersThatHaveSwappedTheirDataLoseNoKey(t *testing.T) {
 	expectPlain(t, p.Addr(), s...)
 
 	swap()
-	p.prints(`Server a holds the data of node "b"`, "servers", "main")
+	p.prints(`Node a holds the data of node "b"`, "servers", "main")
 	p.must("adopt", "main")
 	p.await("all keys are strays", func() bool { return p.awaitStrays() == plainKeys })
 	p.must("rehome", "main", "--yes")

@@ -128,9 +128,9 @@ func TestHistoryMarksFailuresAndMoves(t *testing.T) {
 		got = append(got, fmt.Sprint((m.At-noon.UnixMilli())/1000, " ", m.Text))
 	}
 	want := []string{
-		"19 Servers a and b of pool main went down.", "19 Server c of pool main got drained.", "20 Servers a and b of pool main came back.",
-		"30 Quorum safe is lost: its locks and counters fail.", "30 Server c of pool main came back.", "35 A move began in pool main: add d.",
-		"40 Server a of pool main went down for a moment.", "50 Quorum safe is back.", "60 The move in pool main finished.",
+		"19 Nodes a and b of pool main went down.", "19 Node c of pool main got drained.", "20 Nodes a and b of pool main came back.",
+		"30 Quorum safe is lost: its locks and counters fail.", "30 Node c of pool main came back.", "35 A move began in pool main: add d.",
+		"40 Node a of pool main went down for a moment.", "50 Quorum safe is back.", "60 The move in pool main finished.",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
@@ -201,7 +201,7 @@ func TestHistoryMarksAFailoverWithinSeconds(t *testing.T) {
 	for _, m := range h.report(h.newest.at, historyQuery{}).Marks {
 		got = append(got, fmt.Sprint((m.At-noon.UnixMilli())/1000, " ", m.Text))
 	}
-	want := []string{"11 Server a of pool main went down.", "14 Node a of pool main failed over to a replica.",
+	want := []string{"11 Node a of pool main went down.", "14 Node a of pool main failed over to a replica.",
 		"14 Node a of pool main went down to one copy.", "16 Node a of pool main got a replica in sync."}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

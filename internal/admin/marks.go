@@ -28,8 +28,8 @@ func newMark(at time.Time, l level, format string, args ...any) mark {
 
 // endings has the kinds of findings that are marked, with a sentence for their end. It takes the name of the pool or quorum.
 var endings = map[string]string{
-	"full":         "No server of pool %s is full any more.",
-	"slow":         "No server of pool %s is slow any more.",
+	"full":         "No node of pool %s is full any more.",
+	"slow":         "No node of pool %s is slow any more.",
 	"strays":       "Pool %s has no strays any more.",
 	"quorum_lost":  "Quorum %s is back.",
 	"store_silent": "The fleet of pool %s has its store back.",
@@ -66,22 +66,24 @@ func marksBetween(before, r *reading, stood, stands []finding, first bool) (mark
 	return marks
 }
 
-// serverChange is something that happens to servers. text follows "Server a of pool main", or "Servers a and b of pool main".
+// serverChange is something that happens to servers. text follows "Node a of pool main", or "Nodes a and b of pool main".
 type serverChange struct {
-	level      level
-	noun, text string
+	level level
+	text  string
+	// ofCopies is set if the state of the node, and so its Since, need not have changed.
+	ofCopies bool
 }
 
 var (
-	wentDown    = serverChange{levelCritical, "Server", "went down"}
-	wentOut     = serverChange{levelWarning, "Server", "went out of use, and the others stood in"}
-	blinked     = serverChange{levelWarning, "Server", "went down for a moment"}
-	wasDrained  = serverChange{levelNotice, "Server", "got drained"}
-	joined      = serverChange{levelOK, "Server", "joined"}
-	cameBack    = serverChange{levelOK, "Server", "came back"}
-	failedOver  = serverChange{levelWarning, "Node", "failed over to a replica"}
-	lostCopies  = serverChange{levelWarning, "Node", "went down to one copy"}
-	gainsCopies = serverChange{levelOK, "Node", "got a replica in sync"}
+	wentDown    = serverChange{level: levelCritical, text: "went down"}
+	wentOut     = serverChange{level: levelWarning, text: "went out of use, and the others stood in"}
+	blinked     = serverChange{level: levelWarning, text: "went down for a moment"}
+	wasDrained  = serverChange{level: levelNotice, text: "got drained"}
+	joined      = serverChange{level: levelOK, text: "joined"}
+	cameBack    = serverChange{level: levelOK, text: "came back"}
+	failedOver  = serverChange{level: levelWarning, text: "failed over to a replica", ofCopies: true}
+	lostCopies  = serverChange{level: levelWarning, text: "went down to one copy", ofCopies: true}
+	gainsCopies = serverChange{level: levelOK, text: "got a replica in sync", ofCopies: true}
 
 	serverChanges = []serverChange{wentDown, wentOut, blinked, wasDrained, joined, cameBack, failedOver, lostCopies, gainsCopies}
 )
@@ -103,17 +105,14 @@ func serverMarks(before, r *reading, stood, p api.PoolState, first bool) (marks 
 		if len(list) == 0 {
 			continue
 		}
-		at, subject := list[0].Since, c.noun
-		if c.noun == "Node" { // Since is about the primary's state
+		at := list[0].Since
+		if c.ofCopies {
 			at = r.at
 		}
 		if at.Before(before.at) { // Since does not change with every state
 			at = before.at
 		}
-		if len(list) > 1 {
-			subject += "s"
-		}
-		marks = append(marks, newMark(at, c.level, "%s %s of pool %s %s.", subject, enumerate(nodesOf(list)), p.Name, c.text))
+		marks = append(marks, newMark(at, c.level, "%s of pool %s %s.", subjectOf(list), p.Name, c.text))
 	}
 	return marks
 }

@@ -27,7 +27,7 @@ var wordings = map[string]string{
 	"primary is out":                  "the primary of node {node} of pool {pool}, at {address}, is out",
 	"a replica becomes the primary":   "replica {replica} becomes the primary of node {node} of pool {pool}",
 	"the node has a new primary":      "node {node} of pool {pool} has a new primary at {address}",
-	"connection to server lost":       "Ringmain has lost a connection to server {node} of pool {pool}",
+	"connection to server lost":       "Ringmain has lost a connection to a server of node {node} of pool {pool}",
 	"cluster found":                   "pool {pool} is a Redis Cluster with the primaries {primaries}",
 	"servers found in DNS":            "DNS gives pool {pool} the servers {servers}",
 	"keys begin to move":              "about {keys} keys ({size}) of pool {pool} begin to move",
@@ -41,7 +41,7 @@ var wordings = map[string]string{
 // subjects replace the first words of other messages, if these have the details. The first one that fits counts.
 var subjects = [][2]string{
 	{"server of a quorum ", "server {server} of quorum {quorum} "},
-	{"server ", "server {node} of pool {pool} "},
+	{"server ", "node {node} of pool {pool} "},
 	{"replica ", "replica {replica} of node {node} of pool {pool} "},
 	{"the node ", "node {node} of pool {pool} "},
 	{"the pool ", "pool {pool} "},
@@ -53,7 +53,8 @@ var subjects = [][2]string{
 }
 
 var (
-	placeholder = regexp.MustCompile(`\{\w+\}`)
+	placeholder   = regexp.MustCompile(`\{\w+\}`)
+	nameOfReplica = regexp.MustCompile(`./.+:\d+$`)
 	// causes are the details that explain an event, and internals those that only a reader of the log needs.
 	causes    = []string{"reason", "because", "cause", "why", "note"}
 	internals = []string{"epoch", "term", "falls", "run_id", "loops", "kind", "query", "attempt", "tls", "pending"}
@@ -100,11 +101,19 @@ func mainClause(e api.Event) (string, [][2]string) {
 	for _, s := range subjects {
 		if predicate, found := strings.CutPrefix(e.Text, s[0]); found {
 			if subject, rest, complete := fill(s[1], e.Details); complete {
+				if s[0] == "server " && isOfReplica(e) {
+					subject = "server" + strings.TrimPrefix(subject, "node")
+				}
 				return subject + predicate, rest
 			}
 		}
 	}
 	return e.Text, e.Details
+}
+
+// isOfReplica reports whether an event's detail "node" names a replica of a pass-through pool, as in a/10.0.0.2:6379.
+func isOfReplica(e api.Event) bool {
+	return slices.ContainsFunc(e.Details, func(d [2]string) bool { return d[0] == "node" && nameOfReplica.MatchString(d[1]) })
 }
 
 // fill replaces the placeholders in a wording, and returns the other details. A node's name also stands for its address.

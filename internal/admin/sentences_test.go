@@ -15,10 +15,11 @@ import (
 func TestEventsAreSentences(t *testing.T) {
 	const node = "|pool|main|node|a|address|a:1"
 	for logged, want := range map[string]string{
-		"server is down" + node + "|reason|it refuses connections|falls|1": "Server a of pool main is down: it refuses connections.",
+		"server is down" + node + "|reason|it refuses connections|falls|1": "Node a of pool main is down: it refuses connections.",
+		"server is down|pool|main|node|a/b:1|address|b:1":                  "Server a/b:1 of pool main is down.",
 		"replica is out" + node + "|replica|b:1|reason|it lags|copies|1":   "Replica b:1 of node a of pool main is out: it lags (copies: 1).",
 		"the node has a new primary" + node + "|term|2":                    "Node a of pool main has a new primary at a:1.",
-		"server is not in use yet: it is tried" + node + "|cause|timeout":  "Server a of pool main is not in use yet: it is tried; timeout.",
+		"server is not in use yet: it is tried" + node + "|cause|timeout":  "Node a of pool main is not in use yet: it is tried; timeout.",
 		"server of a quorum may vote|quorum|safe|server|x":                 "Server x of quorum safe may vote.",
 		"pool removed|pool|{node}":                                         "Pool {node} was removed.",
 		"listening|address|:6380|pool|main|loops|2":                        "Ringmain accepts clients at :6380 (pool: main).",

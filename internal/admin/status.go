@@ -135,8 +135,9 @@ func diagnose(before, r *reading) (list []finding) {
 }
 
 func allWell(r *reading) finding {
-	servers := 0
+	nodes, servers := 0, 0
 	for _, p := range r.pools {
+		nodes += countNodes(p.Servers)
 		servers += len(p.Servers)
 		for _, s := range p.Servers {
 			if s.Replication != nil {
@@ -144,9 +145,12 @@ func allWell(r *reading) finding {
 			}
 		}
 	}
-	text := "All is well: the server is up"
-	if servers != 1 {
-		text = fmt.Sprintf("All is well: all %d servers are up", servers)
+	text := "All is well: the node is up"
+	if nodes != 1 {
+		text = fmt.Sprintf("All is well: all %d nodes are up", nodes)
+	}
+	if servers > nodes {
+		text += fmt.Sprintf(", with %d servers", servers)
 	}
 	if len(r.quorums) > 0 {
 		text += ", and every quorum is complete"

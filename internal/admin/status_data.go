@@ -13,7 +13,7 @@ const emptiedSpan = 24 * time.Hour
 // checkData reports the servers of a durable pool that have lost their keys, or have strays. now is the time of the reading.
 func (d *poolFindings) checkData(now time.Time) {
 	restore := func(s api.ServerState) string {
-		return fmt.Sprintf("Server %s came back empty at %s UTC. Let it save its data (`appendonly yes`). If you have its dump, "+
+		return fmt.Sprintf("Node %s came back empty at %s UTC. Let it save its data (`appendonly yes`). If you have its dump, "+
 			"load that into a temporary server, and run %s. This warning ends after a day. %s", s.Node, s.EmptiedAt.UTC().Format(time.DateTime),
 			d.command("rehome %s --from %s --yes", d.Name, newAddress), runbook("Restore a backup"))
 	}
@@ -29,9 +29,9 @@ func (d *poolFindings) checkData(now time.Time) {
 		return fmt.Sprintf("They may be the only copies. %s brings them to their servers, and without --yes only counts them. "+
 			"No key moves until then. %s", d.command("rehome %s --yes", d.Name), runbook("Strays"))
 	}
-	text := fmt.Sprintf("holding %d strays: keys of other servers, which clients cannot see.", strays)
+	text := fmt.Sprintf("holding %d strays: keys of other nodes, which clients cannot see.", strays)
 	if strays == 1 {
-		text = "holding a stray: a key of another server, which clients cannot see."
+		text = "holding a stray: a key of another node, which clients cannot see."
 	}
 	d.addFor(levelWarning, "strays", text, rehome, func(s api.ServerState) bool { return s.Strays > 0 })
 }
@@ -40,7 +40,7 @@ func (d *poolFindings) checkData(now time.Time) {
 // clean shutdown, or long before. An append-only file is written before each reply.
 func (d *poolFindings) checkRestarts(r *reading) {
 	action := func(s api.ServerState) string {
-		return fmt.Sprintf("Server %s came back with a dump at %s UTC. Unless it saved that as it stopped, the later writes are lost. "+
+		return fmt.Sprintf("Node %s came back with a dump at %s UTC. Unless it saved that as it stopped, the later writes are lost. "+
 			"Give it an append-only file (`CONFIG SET appendonly yes`, also in its redis.conf). This warning ends then, or after a day. %s",
 			s.Node, s.RestartedAt.UTC().Format(time.DateTime), runbook("Restore a backup"))
 	}

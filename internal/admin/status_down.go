@@ -16,9 +16,9 @@ const newAddress = "NEW_ADDRESS"
 
 // repair returns the action for a server that is down or rerouted: its cause, the way back, and what to do if there is none.
 func (d *poolFindings) repair(s api.ServerState) string {
-	subject := "server "
-	if hasReplicas(s) {
-		subject = "node "
+	subject := "node "
+	if s.Replica {
+		subject = "server "
 	}
 	if !isAtFault(s) { // there is nothing to bring back
 		return sentence(subject + s.Node + " " + s.Reason)

@@ -61,12 +61,12 @@ func (d *poolFindings) addFor(l level, kind, text string, action func(api.Server
 	if len(servers) == 0 {
 		return
 	}
-	subject, words := fmt.Sprintf("Server %s of pool %s is ", servers[0].Node, d.Name), singular
+	subject, words := fmt.Sprintf("%s of pool %s is ", subjectOf(servers), d.Name), singular
 	switch n := len(servers); {
-	case n > 1 && n == len(d.Servers):
-		subject, words = fmt.Sprintf("All %d servers of pool %s are ", n, d.Name), plural
+	case n > 1 && n == countNodes(servers) && n == countNodes(d.Servers):
+		subject, words = fmt.Sprintf("All %d nodes of pool %s are ", n, d.Name), plural
 	case n > 1:
-		subject, words = fmt.Sprintf("Servers %s of pool %s are ", enumerate(nodesOf(servers)), d.Name), plural
+		subject, words = fmt.Sprintf("%s of pool %s are ", subjectOf(servers), d.Name), plural
 	}
 	d.add(l, kind, subject+words.Replace(text), action(servers[max(0, slices.IndexFunc(servers, isAtFault))]))
 	d.list[len(d.list)-1].Nodes = nodesOf(servers)
@@ -79,6 +79,24 @@ var (
 
 // isAtFault is false if a server is refused because of its fleet, as for lack of a permit.
 func isAtFault(s api.ServerState) bool { return !s.Condition.IsOfFleet() }
+
+// countNodes counts the nodes in a pool's list. The list of a pass-through pool also has the replicas that answer reads.
+func countNodes(servers []api.ServerState) (n int) {
+	for _, s := range servers {
+		if !s.Replica {
+			n++
+		}
+	}
+	return n
+}
+
+// subjectOf returns "Node a" or "Nodes a and b". It calls them servers if one is a replica.
+func subjectOf(servers []api.ServerState) string {
+	if countNodes(servers) < len(servers) {
+		return counted("Server", nodesOf(servers))
+	}
+	return counted("Node", nodesOf(servers))
+}
 
 func nodesOf(servers []api.ServerState) (nodes []string) {
 	for _, s := range servers {
@@ -93,7 +111,7 @@ func (d *poolFindings) checkStates() {
 		down = "down: commands on {its|their} keys wait for {it|them}, up to `timeouts.wait`."
 	}
 	d.addFor(levelCritical, "down", down, d.repair, func(s api.ServerState) bool { return s.State == "down" && !s.Replica })
-	d.addFor(levelWarning, "rerouted", "out: the other servers stand in for {it|them}.", d.repair, func(s api.ServerState) bool {
+	d.addFor(levelWarning, "rerouted", "out: the other nodes stand in for {it|them}.", d.repair, func(s api.ServerState) bool {
 		return s.Word() == "rerouted" && s.Condition.Code != state.Undrained && s.Condition.Code != state.Refilling
 	})
 	d.addFor(levelWarning, "replica_down", "down: {its|their} reads go to other servers.", d.repair, func(s api.ServerState) bool { return s.State == "down" && s.Replica })
@@ -130,7 +148,7 @@ func (d *poolFindings) makeRoom(s api.ServerState, u api.Usage) string {
 	case d.Setup == api.SetupDurable && hasReplicas(s):
 		return "Raise `maxmemory` on all servers of the node, replicas first. Then add a node. Evictions would delete data."
 	case d.Setup == api.SetupDurable:
-		return "Raise `maxmemory`, then add a server. Evictions would delete the only copy of keys."
+		return "Raise `maxmemory`, then add a node. Evictions would delete the only copy of keys."
 	case u.EvictsAnyKey():
 		return "Raise `maxmemory`: it is too low even with evictions."
 	case d.Setup == api.SetupCache:

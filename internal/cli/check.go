@@ -90,12 +90,12 @@ func printWarnings(w io.Writer, warnings []string) {
 func printSummary(w io.Writer, file string, cfg *config.Config) {
 	fmt.Fprintf(w, "%s is valid: %s, %s, %s%s, %s%s\n", file,
 		config.Count(len(cfg.Listeners), "listener"), config.Count(len(cfg.Pools), "pool"),
-		serverCount(cfg), replicaCount(cfg), config.Count(len(cfg.Routes), "route"), quorumSummary(cfg))
+		nodeCount(cfg), replicaCount(cfg), config.Count(len(cfg.Routes), "route"), quorumSummary(cfg))
 	printQuorums(w, cfg)
 	for _, name := range slices.Sorted(maps.Keys(cfg.Pools)) {
 		if p := cfg.Pools[name]; p.Reroutes() {
-			fmt.Fprintf(w, "reroutes: pools.%s: %s of %s may be out; Ringmain deletes keys of these servers, and everything in their database %d\n",
-				name, mayBeOut(cfg, p), config.Count(len(p.Nodes), "server"), p.RefugeDatabase)
+			fmt.Fprintf(w, "reroutes: pools.%s: %s of %s may be out; Ringmain deletes keys on their servers, and everything in their database %d\n",
+				name, mayBeOut(cfg, p), config.Count(len(p.Nodes), "node"), p.RefugeDatabase)
 		} else if p.IsManaged() {
 			fmt.Fprintf(w, "managed: pools.%s: keys move with their servers; Ringmain deletes keys on these servers only where they do not belong\n", name)
 		}
@@ -108,7 +108,7 @@ func printSummary(w io.Writer, file string, cfg *config.Config) {
 	}
 }
 
-// mayBeOut says how many servers of a pool that reroutes may be out at the same time.
+// mayBeOut says how many nodes of a pool that reroutes may be out at the same time.
 func mayBeOut(cfg *config.Config, p *config.Pool) string {
 	n := p.MaxDown()
 	if cfg.Topology.Shared() {
@@ -132,24 +132,24 @@ func checkRunning(ctx context.Context, cfg *config.Config) (warnings, notes []st
 	return append(<-outdated, warnings...), notes
 }
 
-// serverCount returns the number of servers as text, for example "3 servers and those of 2 DNS names". If a pool finds its
-// servers with DNS, the configuration only has the DNS names.
-func serverCount(cfg *config.Config) string {
-	servers, names := 0, 0
+// nodeCount returns the number of nodes as text, for example "3 nodes and those of 2 DNS names". If a pool finds its
+// nodes with DNS, the configuration only has the DNS names.
+func nodeCount(cfg *config.Config) string {
+	nodes, names := 0, 0
 	for _, p := range cfg.Pools {
 		if p.ByDNS() {
 			names += len(p.Nodes)
 		} else {
-			servers += len(p.Nodes) + p.Embedded
+			nodes += len(p.Nodes) + p.Embedded
 		}
 	}
 	switch {
 	case names == 0:
-		return config.Count(servers, "server")
-	case servers == 0:
-		return "the servers of " + config.Count(names, "DNS name")
+		return config.Count(nodes, "node")
+	case nodes == 0:
+		return "the nodes of " + config.Count(names, "DNS name")
 	}
-	return config.Count(servers, "server") + " and those of " + config.Count(names, "DNS name")
+	return config.Count(nodes, "node") + " and those of " + config.Count(names, "DNS name")
 }
 
 // replicaCount returns the number of replicas as text, for example " with 2 replicas", or "" if there are none.

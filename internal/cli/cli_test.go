@@ -63,7 +63,7 @@ routes:
 
 func TestCheckPrintsASummaryAndWarnings(t *testing.T) {
 	code, stdout, stderr := call(t, twoPools, "check")
-	want := "config.yaml is valid: 2 listeners, 2 pools, 4 servers, 2 routes\n" +
+	want := "config.yaml is valid: 2 listeners, 2 pools, 4 nodes, 2 routes\n" +
 		"warning: config.yaml:14: routes[1]: commands on all keys, such as SCAN, KEYS, DBSIZE and FLUSHALL, " + "only go to the servers of this pool (main), not to those of other routes\n"
 	if code != ExitOK || stdout != want || stderr != "" {
 		t.Errorf("exit code %d, output\n%s\nerrors\n%s", code, stdout, stderr)
@@ -96,8 +96,8 @@ func TestCheckShowsNamesAndExpiryOfCertificates(t *testing.T) {
 func TestCheckShowsWhatAPoolThatReroutesDeletes(t *testing.T) {
 	code, stdout, _ := call(t, "topology: {sole_proxy: true}\npools:\n  main:\n    on_node_down: reroute\n    refuge_database: 9\n"+
 		"    nodes: [{name: a, address: 'h:1'}, {name: b, address: 'h:2'}, {name: c, address: 'h:3'}]\n", "check")
-	want := "config.yaml is valid: 1 listener, 1 pool, 3 servers, 0 routes\n" +
-		"reroutes: pools.main: at most 1 of 3 servers may be out; Ringmain deletes keys of these servers, and everything in their database 9\n"
+	want := "config.yaml is valid: 1 listener, 1 pool, 3 nodes, 0 routes\n" +
+		"reroutes: pools.main: at most 1 of 3 nodes may be out; Ringmain deletes keys on their servers, and everything in their database 9\n"
 	if code != ExitOK || stdout != want {
 		t.Errorf("exit code %d, output\n%s", code, stdout)
 	}
@@ -106,8 +106,8 @@ func TestCheckShowsWhatAPoolThatReroutesDeletes(t *testing.T) {
 func TestCheckCountsOnlyAMinorityOfAFleetsServersAsDispensable(t *testing.T) {
 	const two = "{name: a, address: 'h:1'}, {name: b, address: 'h:2'}"
 	for nodes, want := range map[string]string{
-		two: "none of 2 servers may be out",
-		two + ", {name: c, address: 'h:3'}, {name: d, address: 'h:4'}": "at most 1 of 4 servers may be out",
+		two: "none of 2 nodes may be out",
+		two + ", {name: c, address: 'h:3'}, {name: d, address: 'h:4'}": "at most 1 of 4 nodes may be out",
 	} {
 		var out strings.Builder
 		cfg, err := config.Parse("f", []byte("topology: {store: follow}\npools: {main: {on_node_down: reroute, nodes: ["+nodes+"]}}\n"))
@@ -206,7 +206,7 @@ hash          xxh64  0x`
 func TestCheckAndExplainShowReplicas(t *testing.T) {
 	const text = "listeners: [{address: '127.0.0.1:6380'}]\npools:\n  main:\n    reads: any\n    nodes: [{name: a, address: 'h:1', replicas: ['h:2', 'h:3']}]\n"
 	_, stdout, _ := call(t, text, "check")
-	if !strings.Contains(stdout, ", 1 server with 2 replicas, ") {
+	if !strings.Contains(stdout, ", 1 node with 2 replicas, ") {
 		t.Errorf("check says %s", stdout)
 	}
 	if _, stdout, _ = call(t, text, "explain", "k"); !strings.Contains(stdout, "h:2, h:3") || !strings.Contains(stdout, "reads: any") {
@@ -322,7 +322,7 @@ func TestCheckShowsPatternsAndHashesOfQuorums(t *testing.T) {
 		t.Fatal(err)
 	}
 	safe := fmt.Sprintf("quorum: safe: 2 of 3 servers must agree on locks[1] \"lock:*\", counters[0] \"n:[0-9]*\"; "+"all proxies must show the same hashes: servers %s, settings %s\n", cfg.Quorums["safe"].SetHash(), cfg.SettingsHash("safe"))
-	for _, want := range []string{"4 servers, 2 routes, 2 quorums, 2 lock patterns, 2 counter patterns\n", safe,
+	for _, want := range []string{"4 nodes, 2 routes, 2 quorums, 2 lock patterns, 2 counter patterns\n", safe,
 		`quorum: toy: 1 of 1 server must agree on counters[1] "toy:*"; `} {
 		if code != ExitOK || !strings.Contains(stdout, want) {
 			t.Errorf("exit code %d, %q is not in\n%s", code, want, stdout)
@@ -340,7 +340,7 @@ pools:
 
 func TestExplainShowsTheSentinelsNameOfAServer(t *testing.T) {
 	for line, want := range map[string]string{
-		"check":            "is valid: 1 listener, 1 pool, 2 servers",
+		"check":            "is valid: 1 listener, 1 pool, 2 nodes",
 		"explain x":        "primary \"two\" in Sentinel",
 		"explain --json x": `"server":{"name":"a","address":"","master":"one"},"next":[{"name":"two","address":"","master":"two"}]`,
 	} {

@@ -46,7 +46,7 @@ token (admin.token_file or admin.token_env), the command needs that instead.`
 
 // drain runs `ringmain drain`.
 func drain(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	return nodeCommand(ctx, NewFlags(drainCommand, stdout, stderr), args, "drained: the other servers have taken over its keys")
+	return nodeCommand(ctx, NewFlags(drainCommand, stdout, stderr), args, "drained: the other nodes have taken over its keys")
 }
 
 // undrain runs `ringmain undrain`.

@@ -124,14 +124,14 @@ func TestOperatorCommandsReachTheRunningProgram(t *testing.T) {
 		args            []string
 		request, stdout string
 	}{
-		{[]string{"drain", "a"}, "drain main a", "main/a is drained: the other servers have taken over its keys\n"},
+		{[]string{"drain", "a"}, "drain main a", "main/a is drained: the other nodes have taken over its keys\n"},
 		{[]string{"undrain", "a"}, "undrain main a", "main/a is back in use\n"},
-		{[]string{"drain", "main/b"}, "drain main b", "main/b is drained: the other servers have taken over its keys\n"},
-		{[]string{"drain", "rest/b"}, "drain rest b", "rest/b is drained: the other servers have taken over its keys\n"},
-		{[]string{"drain", "main/rest/b"}, "drain main rest/b", "main/rest/b is drained: the other servers have taken over its keys\n"},
-		{[]string{"drain", "c"}, "drain rest c", "rest/c is drained: the other servers have taken over its keys\n"},
-		{[]string{"drain", "unix:/run/x y.sock"}, "drain main unix:/run/x y.sock", "main/unix:/run/x y.sock is drained: the other servers have taken over its keys\n"},
-		{[]string{"drain", ".."}, "drain main ..", "main/.. is drained: the other servers have taken over its keys\n"},
+		{[]string{"drain", "main/b"}, "drain main b", "main/b is drained: the other nodes have taken over its keys\n"},
+		{[]string{"drain", "rest/b"}, "drain rest b", "rest/b is drained: the other nodes have taken over its keys\n"},
+		{[]string{"drain", "main/rest/b"}, "drain main rest/b", "main/rest/b is drained: the other nodes have taken over its keys\n"},
+		{[]string{"drain", "c"}, "drain rest c", "rest/c is drained: the other nodes have taken over its keys\n"},
+		{[]string{"drain", "unix:/run/x y.sock"}, "drain main unix:/run/x y.sock", "main/unix:/run/x y.sock is drained: the other nodes have taken over its keys\n"},
+		{[]string{"drain", ".."}, "drain main ..", "main/.. is drained: the other nodes have taken over its keys\n"},
 		{[]string{"adopt", "main"}, "adopt main false", "pool main is adopted\n"},
 		{[]string{"adopt", "main", "--empty"}, "adopt main true", "pool main is adopted\n"},
 		{[]string{"adopt", "--empty", "a/b?empty=false"}, "adopt a/b?empty=false true", "pool a/b?empty=false is adopted\n"},

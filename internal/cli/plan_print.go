@@ -169,7 +169,7 @@ func printPool(out *textWriter, p *preview.Pool) {
 		}
 		out.add("")
 	}
-	out.add("  %6s  %6s  %6s  %6s  %s", "BEFORE", "AFTER", "LOST", "GAINED", "SERVER")
+	out.add("  %6s  %6s  %6s  %6s  %s", "BEFORE", "AFTER", "LOST", "GAINED", "NODE")
 	servers := p.Servers
 	if len(servers) > maxRows {
 		servers = slices.DeleteFunc(slices.Clone(servers), func(s preview.Server) bool { return s.Lost+s.Gained < max(s.Before, s.After)/10 })
@@ -184,6 +184,6 @@ func printPool(out *textWriter, p *preview.Pool) {
 		out.add("  %6s  %6s  %6s  %6s  %s%s", preview.Percent(s.Before), preview.Percent(s.After), preview.Percent(s.Lost), preview.Percent(s.Gained), s.Name, where)
 	}
 	if more := len(p.Servers) - len(servers); more > 0 {
-		out.add("  and %s that lose and gain less", config.Count(more, "server"))
+		out.add("  and %s that lose and gain less", config.Count(more, "node"))
 	}
 }

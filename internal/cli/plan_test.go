@@ -48,13 +48,13 @@ func TestPlanOfManyServersIsShort(t *testing.T) {
 		return "pools: {main: {distribution: " + distribution + ", nodes: [" + strings.Join(nodes, ", ") + "]}}"
 	}
 	got := callPlan(t, pool("ring", 0, 200), pool("ring", 1, 201))
-	for _, want := range []string{"%      0%    0.5%      0%  redis-0.example:6379\n", "      0%    0.5%      0%    0.5%  redis-200.example:6379\n", "  and 199 servers that lose and gain less\n"} {
+	for _, want := range []string{"%      0%    0.5%      0%  redis-0.example:6379\n", "      0%    0.5%      0%    0.5%  redis-200.example:6379\n", "  and 199 nodes that lose and gain less\n"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is not in\n%s", want, got)
 		}
 	}
 	got = callPlan(t, pool("ring", 0, 200), pool("modula", 0, 150))
-	for _, want := range []string{"51 changes:\n", "  pools.main.nodes: 50 removed: redis-150.example:6379, ", " and 42 more\n", "  pools.main.distribution: ring -> modula\n", "  and 180 servers that lose"} {
+	for _, want := range []string{"51 changes:\n", "  pools.main.nodes: 50 removed: redis-150.example:6379, ", " and 42 more\n", "  pools.main.distribution: ring -> modula\n", "  and 180 nodes that lose"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is not in\n%s", want, got)
 		}

@@ -178,11 +178,7 @@ func (o *operator) listServers(ctx context.Context, path string, asJSON bool, w 
 	}
 	for _, s := range list.Servers {
 		if s.Reason != "" {
-			subject := "Server"
-			if s.Replication != nil {
-				subject = "Node"
-			}
-			fmt.Fprintf(w, "\n%s %s %s\n", subject, printable(s.Name), printable(s.Reason))
+			fmt.Fprintf(w, "\nNode %s %s\n", printable(s.Name), printable(s.Reason))
 		}
 		printShortage(w, s)
 	}

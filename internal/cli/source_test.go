@@ -14,8 +14,8 @@ func TestFlagsVariablesAndFilesAreNeverMixed(t *testing.T) {
 		code                  int
 		want                  string
 	}{
-		"flag before variable":      {"", "NODES=127.0.0.1:2,127.0.0.1:3", "--node " + url, ExitOK, "1 server"},
-		"variables":                 {"", "NODES=127.0.0.1:2,127.0.0.1:3,", "", ExitOK, "2 servers"},
+		"flag before variable":      {"", "NODES=127.0.0.1:2,127.0.0.1:3", "--node " + url, ExitOK, "1 node"},
+		"variables":                 {"", "NODES=127.0.0.1:2,127.0.0.1:3,", "", ExitOK, "2 nodes"},
 		"flag before config.yaml":   {file, "", "--node " + url, ExitOK, "config.yaml is not used"},
 		"nodes before config.yaml":  {file, "NODES=" + url, "", ExitOK, "config.yaml is not used"},
 		"named file before nodes":   {file, "NODES=" + url, "--config config.yaml", ExitOK, "RINGMAIN_NODES is not used"},

@@ -192,6 +192,6 @@ func (v *validator) rerouteWarnings(path string, p *Pool, t *Topology) {
 	case n == 1:
 		v.problem(path+".on_node_down", "reroute has no effect in a pool with one server")
 	case n > 1 && p.MaxDown() == 0:
-		v.problem(path+".health.max_down_percent", "is %d, so none of %d servers may be out: no keys are rerouted", p.Health.MaxDownPercent, n)
+		v.problem(path+".health.max_down_percent", "is %d, so none of %d nodes may be out: no keys are rerouted", p.Health.MaxDownPercent, n)
 	}
 }

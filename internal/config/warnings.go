@@ -64,8 +64,8 @@ func (v *validator) poolWarnings(path string, p *Pool, d *decoder) {
 		}
 	}
 	if nameless > 0 && len(p.Nodes) > 1 && p.Distribution != "jump" && !p.ByDNS() && !p.ByCluster() {
-		v.problem(path+".nodes", "%s without a name: the address of such a server decides which keys it gets, "+
-			"so it loses its keys if it moves to another address", Count(nameless, "server"))
+		v.problem(path+".nodes", "%s without a name: the address of such a node decides which keys it gets, "+
+			"so it loses its keys if it moves to another address", Count(nameless, "node"))
 	}
 	if p.hashTooSmall() {
 		v.problem(path+".hash", "with ketama, %s puts nearly all keys on one server, as in twemproxy", p.Hash)

@@ -12,7 +12,7 @@ func TestWarningsHaveTheirPlaces(t *testing.T) {
 	for name, test := range map[string]struct{ text, want string }{
 		"nothing": {"pools: {main: {nodes: [{name: a, address: 'h:1'}]}}", ""},
 		"addresses for names": {"pools:\n  main:\n    nodes:\n      - h:1\n      - {name: b, address: 'h:2'}",
-			"f:4: pools.main.nodes: 1 server without a name: "},
+			"f:4: pools.main.nodes: 1 node without a name: "},
 		"names that do not matter": {"pools: {main: {distribution: jump, nodes: ['h:1', 'h:2']}}", ""},
 		"crc32 with ketama": {"pools:\n  main:\n    distribution: ketama\n    hash: crc32\n    nodes: [{name: a, address: 'h:1'}]",
 			"f:4: pools.main.hash: with ketama, crc32 puts nearly all keys on one server"},
@@ -50,7 +50,7 @@ func TestWarningsHaveTheirPlaces(t *testing.T) {
 		"a server alone in a pool that reroutes": {"topology: {sole_proxy: true}\npools:\n  main:\n    nodes: [{name: a, address: 'h:1'}]\n    on_node_down: reroute",
 			"f:5: pools.main.on_node_down: reroute has no effect in a pool with one server"},
 		"no server may be out": {"topology: {sole_proxy: true}\npools:\n  main:\n    nodes: [{name: a, address: 'h:1'}, {name: b, address: 'h:2'}]\n    on_node_down: reroute\n    health: {max_down_percent: 49}",
-			"f:6: pools.main.health.max_down_percent: is 49, so none of 2 servers may be out"},
+			"f:6: pools.main.health.max_down_percent: is 49, so none of 2 nodes may be out"},
 		"a fleet with two servers": {"topology: {store: follow}\npools:\n  main:\n    nodes: [{name: a, address: 'h:1'}, {name: b, address: 'h:2'}]\n    on_node_down: reroute",
 			"f:4: pools.main.nodes: are 2: if one of them fails, all keys of the pool fail"},
 		"a durable fleet with two servers": {"topology: {store: follow}\npools: {main: {managed: true, nodes: [{name: a, address: 'h:1'}, {name: b, address: 'h:2'}]}}", ""},

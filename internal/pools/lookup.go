@@ -74,7 +74,7 @@ func (l *lookup) Failed(_ uint64, f *backend.Failure) {
 		l.end(nil)
 		return
 	}
-	l.end(fmt.Errorf("server %s %s", f.Node, f.Reason))
+	l.end(fmt.Errorf("node %s %s", f.Node, f.Reason))
 }
 
 func (l *lookup) end(err error) {

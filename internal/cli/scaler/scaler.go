@@ -84,7 +84,7 @@ func (s *Scaler) scale(ctx context.Context) error {
 		}
 		for node, up := range r.up {
 			if needed = max(needed, s.ordinal(node)+1); !up && down == nil {
-				down = fmt.Errorf("member %s: a server is down: run ringmain servers %s there", r.member, r.pool)
+				down = fmt.Errorf("member %s: a node is down: run ringmain servers %s there", r.member, r.pool)
 			}
 		}
 	}
@@ -133,7 +133,7 @@ func (s *Scaler) check(r report) error {
 		}
 	}
 	if wanted != s.Servers || len(r.up) != wanted {
-		return fmt.Errorf("uses %d servers instead of %s-0 to %[2]s-%d: it may not have its new file yet", len(r.up), s.Name, s.Servers-1)
+		return fmt.Errorf("uses %d nodes instead of %s-0 to %[2]s-%d: it may not have its new file yet", len(r.up), s.Name, s.Servers-1)
 	}
 	return nil
 }

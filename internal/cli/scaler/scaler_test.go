@@ -120,16 +120,16 @@ func TestServersAreAddedWithoutTheMembers(t *testing.T) {
 }
 
 func TestServerThatThePoolUsesIsBroughtBack(t *testing.T) {
-	newWorld(t, 1, using(0, 1, 2, 4)).after(t, 1, 5, "uses 4 servers")
+	newWorld(t, 1, using(0, 1, 2, 4)).after(t, 1, 5, "uses 4 nodes")
 }
 
 func TestServerStaysWhileOneMemberHasNotConfirmed(t *testing.T) {
 	settled := using(0, 1, 2)
 	with := func(old, new string) string { return strings.Replace(settled, old, new, 1) }
 	for name, c := range map[string]struct{ metrics, status string }{
-		"old file":       {using(0, 1, 2, 3), "uses 4 servers"},
+		"old file":       {using(0, 1, 2, 3), "uses 4 nodes"},
 		"other Pods":     {using(0, 1, 3), "instead of redis-0 to redis-2"},
-		"too few":        {using(0, 1), "uses 2 servers"},
+		"too few":        {using(0, 1), "uses 2 nodes"},
 		"foreign name":   {with("redis-2", "redis-02"), "instead of"},
 		"huge number":    {with("redis-2", "redis-2000000"), "instead of"},
 		"edit to come":   {with(`differ{pool="main"} 0`, `differ{pool="main"} 1`), "not in use yet"},
@@ -166,7 +166,7 @@ func TestDecisionIsDroppedIfTheStatefulSetHasChanged(t *testing.T) {
 }
 
 func TestDeadServerIsNotReadyButPreventsNoRemoval(t *testing.T) {
-	newWorld(t, 4, strings.Replace(using(0, 1, 2), `"main"} 1`, `"main"} 0`, 1)).after(t, confirmations, 3, "a server is down")
+	newWorld(t, 4, strings.Replace(using(0, 1, 2), `"main"} 1`, `"main"} 0`, 1)).after(t, confirmations, 3, "a node is down")
 }
 
 func TestRenewedTokenIsUsed(t *testing.T) {

@@ -139,7 +139,7 @@ func (s *Step) Listing() *router.Listing {
 // Fits returns an error if the pool has too few server slots for n servers.
 func (l *Layout) Fits(n int) error {
 	if n > l.Primaries {
-		return fmt.Errorf("pools.%s.nodes: at most %d servers while Ringmain runs, are %d: restart Ringmain", l.Pool, l.Primaries, n)
+		return fmt.Errorf("pools.%s.nodes: at most %d nodes while Ringmain runs, are %d: restart Ringmain", l.Pool, l.Primaries, n)
 	}
 	return nil
 }

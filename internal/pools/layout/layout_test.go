@@ -115,7 +115,7 @@ func TestInvalidListsAreRefused(t *testing.T) {
 	for i := range spareSlots + 2 {
 		many = append(many, fmt.Sprint("h:", i+1))
 	}
-	for want, w := range map[string]Wanted{"at most 33 servers": wanted(many...), "pool main: ": {}} {
+	for want, w := range map[string]Wanted{"at most 33 nodes": wanted(many...), "pool main: ": {}} {
 		if _, err := l.Next(w, time.Now()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}

@@ -97,7 +97,7 @@ func (c *ListChange) Apply(list []Listed) (next []Listed, joining, leaving int, 
 	next, joining, leaving = slices.Clone(list), -1, -1
 	if c.Action == AddServer || c.Action == MoveServer {
 		if joining = FreeSlot(list, 0); joining < 0 {
-			return nil, -1, -1, Refused(fmt.Sprintf("the list has %d servers, which is the maximum: remove one first", MaxSlots))
+			return nil, -1, -1, Refused(fmt.Sprintf("the list has %d nodes, which is the maximum: remove one first", MaxSlots))
 		}
 		if joining == len(next) {
 			next = append(next, Listed{})
@@ -128,7 +128,7 @@ func (c *ListChange) Apply(list []Listed) (next []Listed, joining, leaving int, 
 func (c *ListChange) conflict(list []Listed, slot int) error {
 	switch {
 	case c.Action == AddServer && slot >= 0:
-		return Refusal{fmt.Sprintf("server %q is in the list already, at %s: choose another name", c.Name, list[slot].Address), list[slot].Address == c.Address}
+		return Refusal{fmt.Sprintf("node %q is in the list already, at %s: choose another name", c.Name, list[slot].Address), list[slot].Address == c.Address}
 	case c.Action != AddServer && slot < 0:
 		return Refusal{fmt.Sprintf("no server is called %q: ringmain servers lists the names", c.Name), c.Action == RemoveServer}
 	case c.Action != AddServer && c.Action != MoveServer:
@@ -137,7 +137,7 @@ func (c *ListChange) conflict(list []Listed, slot int) error {
 	if i := slices.IndexFunc(list, func(s Listed) bool {
 		return s.Name != "" && s.Overlaps(Listed{Address: c.Address, Replicas: c.Replicas})
 	}); i >= 0 {
-		return Refusal{fmt.Sprintf("%s is the address of server %q already: choose another address", c.Address, list[i].Name), i == slot}
+		return Refusal{fmt.Sprintf("%s is the address of node %q already: choose another address", c.Address, list[i].Name), i == slot}
 	}
 	return nil
 }

@@ -89,7 +89,7 @@ func (c *Controller) mayChangeList() error {
 	c.removeFormer()
 	for i := range c.servers {
 		if s := &c.servers[i]; s.state == up && s.leftovers {
-			return state.Refused(fmt.Sprintf("server %q still has copies of keys that an earlier change gave to other servers. Ringmain is deleting them: try again later", s.Name))
+			return state.Refused(fmt.Sprintf("node %q still has copies of keys that an earlier change gave to other nodes. Ringmain is deleting them: try again later", s.Name))
 		}
 	}
 	return nil

@@ -105,7 +105,7 @@ func (e *errand) prepare() (err error) {
 		return err
 	}
 	if len(c.inUse()) == 0 {
-		return state.Refused("no server is in use: ringmain servers " + c.set.Pool + " shows what they wait for")
+		return state.Refused("no node is in use: ringmain servers " + c.set.Pool + " shows what they wait for")
 	}
 	if !e.order.Preview {
 		// To a proxy with another layout, these keys are no strays.

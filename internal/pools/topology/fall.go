@@ -98,7 +98,7 @@ func (c *Controller) beginRecord(s *server) {
 
 // tooMany returns the reason why the keys of one more server cannot be rerouted.
 func (c *Controller) tooMany() string {
-	return fmt.Sprintf("too many servers are out already (%d of %d): the keys of at most %d can be rerouted (health.max_down_percent)", c.countOut(), c.count(), c.maxOut())
+	return fmt.Sprintf("too many nodes are out already (%d of %d): the keys of at most %d can be rerouted (health.max_down_percent)", c.countOut(), c.count(), c.maxOut())
 }
 
 // reroute reroutes the keys of a server that is out. Until now, commands on these keys have failed.

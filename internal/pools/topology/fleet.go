@@ -197,7 +197,7 @@ func (a *fleet) hasLeftCountingFormat() bool {
 
 func (a *fleet) mayDrainDurable() error {
 	if n := a.c.count(); a.c.countInUse() <= coordination.Quorum(n, true) {
-		return state.Refused(fmt.Sprintf("cannot be drained, because the proxies need a majority of the %d servers: add one first", n))
+		return state.Refused(fmt.Sprintf("cannot be drained, because the proxies need a majority of the %d nodes: add one first", n))
 	}
 	return nil
 }

@@ -121,7 +121,7 @@ func (a *attempt) mayJoin(g *findings, new state.Listed) error {
 	case Admitted:
 		return nil
 	case RefusedAsMember:
-		return refuse("is server %q: correct the address", c.servers[twin].Name)
+		return refuse("is the server of node %q: correct the address", c.servers[twin].Name)
 	case RefusedAsReplica:
 		return refuse("is a replica: promote it first, with FAILOVER on its primary")
 	}

@@ -110,7 +110,7 @@ func (c *Controller) mayRemove(i int) error {
 		if c.servers[i].state == up {
 			step = "remove those that are out first"
 		}
-		return state.Refused(fmt.Sprintf("too few of the other servers are in use (%d of %d): %s", used, n, step))
+		return state.Refused(fmt.Sprintf("too few of the other nodes are in use (%d of %d): %s", used, n, step))
 	}
 	return nil
 }

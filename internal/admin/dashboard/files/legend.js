@@ -44,7 +44,7 @@ export function showLegend(lines) {
   showEach(list, inked, (l) => l.key, entryView);
   setHidden(others, rest === 0);
   setHidden(picker, rest === 0);
-  setText(others.lastElementChild, format.things(rest, inked.length ? 'other server' : 'server'));
+  setText(others.lastElementChild, format.things(rest, inked.length ? 'other node' : 'node'));
   showEach(picker, [{ key: '', name: 'Single out a server…' }, ...rest ? lines : []], (l) => l.key, optionView);
   const chosen = lines.find((l) => l.chosen)?.key ?? '';
   if (picker.value !== chosen) picker.value = chosen;

@@ -32,7 +32,7 @@ const notedKinds = ['full', 'slow', 'nearly_full', 'emptied', 'from_dump', 'unsa
 
 // Narrower screens leave out the columns of the class wide, and phones also those of the class medium.
 const columns = [
-  { title: 'Server', fill: fillName },
+  { title: 'Node', fill: fillName },
   { title: 'Address', className: 'address', text: (s) => (s.address === s.node ? '' : visible(s.address)) },
   stateColumn,
   { title: 'Saves', className: 'saving', hint: 'How the server keeps its data across a restart', fill: fillSaving },
@@ -110,9 +110,9 @@ function maintenance(pool, servers) {
     hints.push(`Before you stop a primary, run \`ringmain failover ${node}\`.`);
   }
   if (pool.no_drain) {
-    hints.push(`No server can be drained here: ${pool.no_drain}.`);
+    hints.push(`No node can be drained here: ${pool.no_drain}.`);
   } else if (!mayChange()) {
-    hints.push(`To take a server out of use, run \`ringmain drain ${node}\`. With \`admin.token_file\`, this page has a button for it.`);
+    hints.push(`To take a node out of use, run \`ringmain drain ${node}\`. With \`admin.token_file\`, this page has a button for it.`);
   }
   return hints.join(' ');
 }
@@ -122,16 +122,16 @@ function proposeFor(s) {
   const path = `/api/pools/${encodeURIComponent(s.pool)}/nodes/${encodeURIComponent(s.node)}`;
   if (s.word === 'drained') {
     propose({ title: `Undrain ${name}?`, verb: 'Undrain', run: () => change(`${path}/undrain`), done: `${name} is back in use.`,
-      text: 'The server gets its keys back.' });
+      text: 'The node gets its keys back.' });
   } else {
-    propose({ title: `Drain ${name}?`, verb: 'Drain', run: () => change(`${path}/drain`), done: `${name} is drained: the other servers have taken over its keys.`,
-      text: 'Its keys move to the other servers, or are missing at first with moves.keys: forget. The server stays out of use until you undrain it.' });
+    propose({ title: `Drain ${name}?`, verb: 'Drain', run: () => change(`${path}/drain`), done: `${name} is drained: the other nodes have taken over its keys.`,
+      text: 'Its keys move to the other nodes, or are missing at first with moves.keys: forget. The node stays out of use until you undrain it.' });
   }
 }
 
 function poolView(pool) {
   const [title, about, picture, members] = [element('h3'), element('p', 'about'), sharesView(), membersView()];
-  const servers = folded(table(`Servers of pool ${visible(pool.name)}`, columns, (s) => s.node), firstRows);
+  const servers = folded(table(`Nodes of pool ${visible(pool.name)}`, columns, (s) => s.node), firstRows);
   const replicas = replicasView();
   const [setup, hint] = [element('span', 'setup'), element('p', 'hint about')];
   const made = element('article', 'card pool', element('div', 'title', title, setup, about), picture, servers, replicas, members, hint);
@@ -140,12 +140,13 @@ function poolView(pool) {
     setText(title, visible(p.name));
     setText(setup, p.setup);
     setup.title = setups[p.setup];
-    const up = list.filter((s) => s.state === 'up').length;
+    const nodes = list.filter((s) => !s.replica);
+    const up = nodes.filter((s) => s.state === 'up').length;
     const failsOver = list.some((s) => s.replication);
-    const waits = p.on_node_down === 'wait' ? 'commands wait for a server that is down' : 'does not reroute';
+    const waits = p.on_node_down === 'wait' ? 'commands wait for a node that is down' : 'does not reroute';
     const otherwise = failsOver ? 'fails over to replicas' : waits;
     const rule = p.on_node_down === 'reroute' ? 'reroutes if one fails' : otherwise;
-    setText(about, [`${up} of ${format.things(list.length, failsOver ? 'node' : 'server')} up`, rule, ...cluster(p.cluster), ...spread(p.spread)].join(' · '));
+    setText(about, [`${up} of ${format.things(nodes.length, 'node')} up`, rule, ...cluster(p.cluster), ...spread(p.spread)].join(' · '));
     picture.update(list, p.move);
     servers.classList.toggle('fixed', list.every((s) => s.verb === ''));
     servers.update(list.length > firstRows ? list.toSorted((a, b) => interest(b) - interest(a)) : list);

@@ -15,7 +15,7 @@ function sentence(key, p) {
   if (p.quorum) {
     made.append(' belongs to quorum ', element('strong', '', visible(p.quorum)), `, by ${visible(p.pattern)}.`);
   } else if (!p.node) {
-    made.append(` has no server in pool ${visible(p.pool)} at the moment.`);
+    made.append(` has no node in pool ${visible(p.pool)} at the moment.`);
   } else {
     made.append(p.home ? ' is rerouted to ' : ' belongs to ', element('strong', '', visible(`${p.pool}/${p.node}`)), p.address ? ` at ${visible(p.address)}` : '');
     made.append(p.home ? ` while ${visible(p.home)} is out` : '', p.state && p.state !== 'up' ? `, which is ${p.state}.` : '.');
