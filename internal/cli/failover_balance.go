@@ -10,7 +10,6 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/traits"
 )
 
 // balance spreads the primaries evenly over the machines. It begins once all the replicas that this needs are in sync. At the deadline,
@@ -86,7 +85,7 @@ func (s *switcher) evenWith(counts func(replicatedNode, api.Replica) bool) []str
 // mixesVersions reports whether the node is amid an upgrade. A newer primary could cost it its replicas, which evenness is not worth.
 func (n replicatedNode) mixesVersions() bool {
 	return slices.ContainsFunc(n.Replication.Risks, func(r api.Risk) bool {
-		return r.Kind == api.RiskWeaker && r.Aspect == string(traits.Version)
+		return r.Kind == api.RiskWeaker && r.Aspect == api.AspectVersion
 	})
 }
 

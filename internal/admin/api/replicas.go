@@ -49,6 +49,9 @@ const (
 	RiskAllClients  = "all_clients"
 )
 
+// AspectVersion is the Aspect of a server that is older than another, or of another product.
+const AspectVersion = "version"
+
 // Replica is a server of a node that is not its primary.
 type Replica struct {
 	Address string `json:"address"`
