@@ -1,7 +1,9 @@
 package integration
 
 import (
+	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -65,4 +67,18 @@ func TestPrimariesLeaveAMachineAndAreSpreadAgain(t *testing.T) {
 		expectPrimaries(other, hosts[1], hosts[2], hosts[0]) // one switch, where the order of the file needs two
 		finish()
 	})
+}
+
+func TestNodeOnOneMachineServesWithANotice(t *testing.T) {
+	a, beside, b, elsewhere := startNamed(t), startNamed(t), startNamed(t), startNamed(t)
+	r := startWithNames(t, []string{a.address, fmt.Sprint(a.host, ":", beside.Port())}, []string{b.address, elsewhere.address})
+	var status struct{ Findings []verdictFinding }
+	_, body := r.get(t, "/api/status")
+	succeed(t, json.Unmarshal([]byte(body), &status))
+	if !slices.ContainsFunc(status.Findings, func(f verdictFinding) bool {
+		return f.Kind == "one_machine" && f.Level == "notice" && slices.Equal(f.Nodes, []string{"a"}) && strings.Contains(f.Action, a.host)
+	}) {
+		t.Errorf("the findings are %+v", status.Findings)
+	}
+	eventually(t, "the proxy is ready", func() bool { code, _ := r.get(t, "/readyz"); return code == http.StatusOK })
 }

@@ -95,3 +95,13 @@ func TestRebuildAndFormatNeedTheTokenAndValidParameters(t *testing.T) {
 		}
 	}
 }
+
+func TestAllCopiesOnOneMachineAreANotice(t *testing.T) {
+	found := diagnose(readingAt(0), readingAt(10, func(r *reading) {
+		replicas := []api.Replica{{Address: "db:2", State: api.ReplicaInSync}}
+		r.pools[0].Servers[0].Replication = &api.Replication{Copies: 2, MinCopies: 1, OneMachine: "db", Replicas: replicas}
+	}))
+	if f := found[0]; len(found) != 1 || f.Kind != "one_machine" || f.Level != levelNotice || !strings.Contains(f.Action, "If db fails") {
+		t.Errorf("%+v", found)
+	}
+}

@@ -37,6 +37,7 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d.checkMove(r)
 	d.checkWaits()
 	d.checkFormat()
+	d.checkMachines()
 	if len(p.Recorded) > 0 {
 		text := fmt.Sprintf("Pool %s is not managed, but has the record of a managed pool on %s.", p.Name, enumerate(p.Recorded))
 		d.add(levelWarning, "recorded", text, sentence(api.RecordAdvice))

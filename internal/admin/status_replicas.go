@@ -89,6 +89,23 @@ func (d *poolFindings) checkRisks() {
 	}
 }
 
+// checkMachines reports the nodes that have all their copies on one machine. That can be meant, so it is only a notice, which leaves the
+// exit status of `ringmain status` at 0.
+func (d *poolFindings) checkMachines() {
+	var nodes []string
+	var action string
+	for _, s := range d.Servers {
+		if r := s.Replication; r != nil && r.OneMachine != "" {
+			nodes = append(nodes, s.Node)
+			action = cmp.Or(action, fmt.Sprintf("If %s fails, no replica of node %s can take over. Give it one on another machine: %s.",
+				r.OneMachine, s.Node, d.replicaReplacement(s, "")))
+		}
+	}
+	if len(nodes) > 0 {
+		d.addAbout(nodes, levelNotice, "one_machine", "all copies on one machine", action)
+	}
+}
+
 // failoverSpan is how long a failover stays a finding.
 const failoverSpan = 5 * time.Minute
 

@@ -19,7 +19,7 @@ var durableRunbooks = map[string]string{
 	"replica_joins": "A node has one copy", api.RiskUnproven: "A node has one copy",
 
 	api.RiskEvictionOff: "A server is a risk", api.RiskSavedRole: "A server is a risk", api.RiskWeaker: "A server is a risk",
-	api.RiskAllClients: "A server is a risk", "unsaved": "A disk is full",
+	api.RiskAllClients: "A server is a risk", "one_machine": "A server is a risk", "unsaved": "A disk is full",
 
 	"earlier_format": "A node does not count its writes", "uncounted": "A node does not count its writes",
 

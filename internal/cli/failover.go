@@ -118,7 +118,7 @@ func (o *operator) serverOn(ctx context.Context, pool, node string, machine orig
 	if err := s.read(ctx); err != nil {
 		return "", err
 	}
-	servers := serversOf(s.nodes[0].ServerState)
+	servers := s.nodes[0].Addresses()
 	if i := slices.IndexFunc(servers, machine.has); i >= 0 {
 		return servers[i], nil
 	}

@@ -29,7 +29,7 @@ func (f origin) checkKnown(pools []api.PoolState) error {
 	var hosts []string
 	for _, p := range pools {
 		for _, s := range p.Servers {
-			for _, address := range serversOf(s) {
+			for _, address := range s.Addresses() {
 				if f.has(address) {
 					return nil
 				}
@@ -108,7 +108,7 @@ func (s *switcher) vacate(ctx context.Context, from origin) error {
 		choices := make([]primaryChoice, len(s.nodes))
 		for i, n := range s.nodes {
 			choices[i] = n.choice(n.Address)
-			if !slices.ContainsFunc(serversOf(n.ServerState), from.has) {
+			if !slices.ContainsFunc(n.Addresses(), from.has) {
 				continue
 			}
 			d := s.departureOf(n, from)

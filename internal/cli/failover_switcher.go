@@ -37,15 +37,6 @@ type replicatedNode struct {
 // String returns the name for messages.
 func (n replicatedNode) String() string { return n.pool + "/" + n.Node }
 
-// serversOf returns the addresses of a node's servers, with the primary first.
-func serversOf(s api.ServerState) []string {
-	servers := []string{s.Address}
-	for _, r := range cmp.Or(s.Replication, &api.Replication{}).Replicas {
-		servers = append(servers, r.Address)
-	}
-	return servers
-}
-
 // unsettled returns a clause that says why it is not certain which server is the node's primary, or "".
 func (n replicatedNode) unsettled() string {
 	switch {

@@ -1,7 +1,9 @@
 package config
 
 import (
+	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -39,4 +41,30 @@ func Machine(host string) string {
 		return strings.TrimSuffix(name, ".")
 	}
 	return ""
+}
+
+// SoleMachine returns the machine that has all these servers of a node. It returns "" if they are on several, if there is only one
+// server, or if they are on loopback, where they can only be meant for a trial.
+func SoleMachine(servers []string) string {
+	if len(servers) < 2 {
+		return ""
+	}
+	machine := MachineOf(servers[0])
+	if ip, _ := netip.ParseAddr(machine); ip.IsLoopback() || slices.ContainsFunc(servers, func(s string) bool { return MachineOf(s) != machine }) {
+		return ""
+	}
+	return machine
+}
+
+// machineWarnings warns about the nodes that one machine would take with it.
+func (v *validator) machineWarnings(path string, p *Pool) {
+	if !p.Replicates() {
+		return
+	}
+	for i, n := range p.Nodes {
+		if machine := SoleMachine(n.Servers()); machine != "" {
+			v.problem(fmt.Sprintf("%s.nodes[%d]", path, i), "has all its copies on %s, so no replica can take over if that machine fails: "+
+				"add a replica on another one", clip(machine))
+		}
+	}
 }

@@ -9,7 +9,7 @@ func withReplicas(settings, nodes string) string {
 	return "topology: {sole_proxy: true}\npools: {main: {managed: true, " + settings + "nodes: [" + nodes + "]}}"
 }
 
-const replicatedNode = "{name: a, address: 'h:1', replicas: ['h:2']}"
+const replicatedNode = "{name: a, address: 'h:1', replicas: ['i:2']}"
 
 func TestManagedPoolWithReplicasWaitsUnlessTheFileSaysOtherwise(t *testing.T) {
 	for text, want := range map[string]string{
@@ -46,10 +46,10 @@ func TestSettingsForReplicasAreChecked(t *testing.T) {
 
 func TestZonesComeFromTheFileAndFromVariables(t *testing.T) {
 	t.Setenv("ZONE", "eu-1b")
-	c := mustParse(t, "zone: ${ZONE}\n"+withReplicas("zones: [{name: eu-1b, servers: ['H:2', 'h:9']}], ", replicatedNode))
+	c := mustParse(t, "zone: ${ZONE}\n"+withReplicas("zones: [{name: eu-1b, servers: ['I:2', 'h:9']}], ", replicatedNode))
 	p := c.Pools["main"]
-	if c.Zone != "eu-1b" || p.ZoneOf("h:2") != "eu-1b" || p.ZoneOf("h:1") != "" {
-		t.Errorf("the proxy is in %q, the servers in %q and %q", c.Zone, p.ZoneOf("h:1"), p.ZoneOf("h:2"))
+	if c.Zone != "eu-1b" || p.ZoneOf("i:2") != "eu-1b" || p.ZoneOf("h:1") != "" {
+		t.Errorf("the proxy is in %q, the servers in %q and %q", c.Zone, p.ZoneOf("h:1"), p.ZoneOf("i:2"))
 	}
 	if len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0].Message, "is no server of the pool") {
 		t.Errorf("warnings: %v", c.Warnings)
@@ -60,7 +60,7 @@ func TestEditsOfReplicasKeepThePool(t *testing.T) {
 	versions := []string{
 		withReplicas("", "{name: a, address: 'h:1'}"),
 		withReplicas("", replicatedNode),
-		withReplicas("", "{name: a, address: 'h:2', replicas: ['h:1', 'h:3']}"),
+		withReplicas("", "{name: a, address: 'i:2', replicas: ['h:1', 'h:3']}"),
 		withReplicas("min_copies: 2, ", replicatedNode),
 		withReplicas("zones: [{name: x, servers: ['h:1']}], ", replicatedNode),
 	}

@@ -33,6 +33,7 @@ func (c *Config) warnings(d *decoder) []Problem {
 		w.poolWarnings(join("pools", name), c.Pools[name], d)
 		w.rerouteWarnings(join("pools", name), c.Pools[name], &c.Topology)
 		w.zoneWarnings(join("pools", name), c.Pools[name], &c.Topology)
+		w.machineWarnings(join("pools", name), c.Pools[name])
 		w.sharedWarnings(join("pools", name), c.Pools[name])
 	}
 	c.eachServerTLS(func(path string, t *PoolTLS) {

@@ -102,7 +102,12 @@ func (p *pool) listedRiskCosts(ctx context.Context, change state.ListChange) []a
 	if slot := state.Find(list, change.Name); slot >= 0 && change.Action == state.SetReplicas {
 		node.Address = list[slot].Address
 	}
-	return riskCosts(ctx, p.access.Load(), p.name, node)
+	costs := riskCosts(ctx, p.access.Load(), p.name, node)
+	if machine := config.SoleMachine(node.Servers()); machine != "" { // for a file, this is a warning of the configuration
+		text := fmt.Sprintf("Pool %s: node %s has all its copies on %s, so no replica can take over if that machine fails.", p.name, node.Name, machine)
+		costs = append(costs, api.Cost{Pool: p.name, Kind: api.CostOneMachine, Text: text})
+	}
+	return costs
 }
 
 // noteRisks adds the risks of the pool's nodes to the results of Examine.

@@ -14,6 +14,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/admin/api"
+	"ringmain/internal/config"
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
@@ -181,6 +182,7 @@ func (p *pool) replication() map[int]*api.Replication {
 		if s.Weight > 0 || s.Replicas != "" { // also while a node joins or leaves
 			nodes[slot] = p.replicas.describe(s, p.checks.status(slot), cfg.ZoneOf)
 			nodes[slot].Configured = configured[s.Name]
+			nodes[slot].OneMachine = config.SoleMachine(s.Servers())
 		}
 	}
 	return nodes

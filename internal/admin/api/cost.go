@@ -21,13 +21,14 @@ type Cost struct {
 
 // The kinds of a Cost, beginning with the gravest.
 const (
-	CostDeleted   = "deleted"
-	CostLost      = "lost"
-	CostMissing   = "missing"
-	CostParted    = "parted"
-	CostOutsiders = "outsiders"
-	CostWeaker    = "weaker_server"
-	CostScripts   = "scripts"
+	CostDeleted    = "deleted"
+	CostLost       = "lost"
+	CostMissing    = "missing"
+	CostParted     = "parted"
+	CostOutsiders  = "outsiders"
+	CostWeaker     = "weaker_server"
+	CostOneMachine = "one_machine"
+	CostScripts    = "scripts"
 )
 
 // String returns the cost for an operator who may see keys and clients.

@@ -155,6 +155,17 @@ func (s ServerState) Here() ServerState {
 	return s
 }
 
+// Addresses returns Address, and those of the replicas that Ringmain sets up.
+func (s ServerState) Addresses() []string {
+	addresses := []string{s.Address}
+	if s.Replication != nil {
+		for _, r := range s.Replication.Replicas {
+			addresses = append(addresses, r.Address)
+		}
+	}
+	return addresses
+}
+
 // Word is State, except that it tells a drained server from a failed one.
 func (s ServerState) Word() string {
 	if s.State == "rerouted" && s.Condition.Code == state.Drained {

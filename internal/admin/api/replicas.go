@@ -24,6 +24,8 @@ type Replication struct {
 	Heir string `json:"heir,omitempty"`
 	// Configured is the address that this proxy's file gives the node, or "". It need not be that of the primary.
 	Configured string `json:"configured,omitempty"`
+	// OneMachine is the host of all the node's servers, if there are several, and it is not loopback. Otherwise, it is "".
+	OneMachine string `json:"one_machine,omitempty"`
 	// Zone is that of the primary, or "".
 	Zone     string    `json:"zone,omitempty"`
 	Replicas []Replica `json:"replicas"`

@@ -107,7 +107,7 @@ function maintenance(pool, servers) {
   const node = `${pool.name}/NODE`;
   const hints = [];
   if (servers.some((s) => s.replication?.copies > 1) && !(pool.view && !pool.fleet?.store_answers)) {
-    hints.push(`Before you stop a primary, run \`ringmain failover ${node}\`.`);
+    hints.push(`Before you stop a primary, run \`ringmain failover ${node}\`, or \`ringmain failover --from HOST\` for a whole machine.`);
   }
   if (pool.no_drain) {
     hints.push(`No node can be drained here: ${pool.no_drain}.`);
