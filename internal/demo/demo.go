@@ -12,6 +12,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"ringmain/internal/localserver"
 )
 
 // Options are the settings of a demo.
@@ -40,13 +42,16 @@ var errStopped = errors.New("stopped before the end; nothing is left behind")
 // Run runs the demo. It returns an error if a write was lost, a reply was wrong, a step has failed, or ctx has ended first. By then,
 // all servers and goroutines have ended.
 func Run(ctx context.Context, o Options) error {
-	program, err := findProgram(ctx, o.Program)
-	if err != nil {
-		return err
+	programs, err := localserver.Find(ctx, o.Program)
+	switch {
+	case ctx.Err() != nil:
+		return errStopped
+	case err != nil:
+		return fmt.Errorf("%w.\nThe demo %s\nTo try Ringmain without any server, run it without a command", err, localserver.HowToInstall)
 	}
 	running, stop := context.WithCancel(ctx)
 	defer stop()
-	d := &demo{program: program, password: rand.Text(), wait: o.Wait, input: o.Input, screen: newScreen(o.Output, stop)}
+	d := &demo{program: programs[0], password: rand.Text(), wait: o.Wait, input: o.Input, screen: newScreen(o.Output, stop)}
 	result, err := d.run(running)
 	d.screen.clearStatus()
 	switch {
@@ -63,13 +68,13 @@ func Run(ctx context.Context, o Options) error {
 
 // demo is the state of Run, and belongs to its goroutine.
 type demo struct {
-	program  program
+	program  localserver.Program
 	password string // of the servers, so that Ringmain never uses another server that takes a killed one's port
 	wait     time.Duration
 	input    *os.File
 	screen   *screen
 
-	servers []*server
+	servers []*localserver.Server
 	proxy   *proxy
 	load    *load
 }
@@ -93,7 +98,7 @@ func (d *demo) close() (err error) {
 		err = d.proxy.close()
 	}
 	for _, s := range d.servers {
-		s.kill()
+		s.Kill()
 	}
 	return err
 }

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"ringmain/internal/localserver"
 )
 
 // installed makes PATH a folder with programs that print these texts.
@@ -38,7 +40,7 @@ func TestWithoutAUsableServerTheDemoSaysHowToGetOne(t *testing.T) {
 func TestValkeyIsUsedIfRedisIsTooOld(t *testing.T) {
 	for line, want := range map[string]string{"Valkey server v=8.1.1 sha=0": "Valkey 8.1.1", "Server v=7.2.5 sha=0": "Valkey 7.2.5"} {
 		installed(t, map[string]string{"redis-server": "Redis server v=6.0.16 sha=0", "valkey-server": line})
-		if found, err := findProgram(t.Context(), ""); err != nil || found.title != want || found.client != "valkey-cli" {
+		if found, err := localserver.Find(t.Context(), ""); err != nil || found[0].Title != want || found[0].Client != "valkey-cli" {
 			t.Errorf("%s: %+v, %v", line, found, err)
 		}
 	}

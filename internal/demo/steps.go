@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/localserver"
 )
 
 // start brings up two nodes and the proxy, stores the keys, and starts the clients.
@@ -17,7 +18,7 @@ func (d *demo) start(ctx context.Context) (err error) {
 	d.screen.say("This demo adds a server and kills a primary, while clients check every reply.")
 	d.screen.say("It stays on this machine, and leaves nothing behind. Ctrl-C ends it.")
 	d.screen.heading("1. Start")
-	d.screen.say("Ringmain spreads the keys over two nodes. Their servers are %s.", d.program.title)
+	d.screen.say("Ringmain spreads the keys over two nodes. Their servers are %s.", d.program.Title)
 	var nodes []node
 	for _, name := range []string{"a", "b"} {
 		n, err := d.startNode(ctx, name)
@@ -41,7 +42,7 @@ func (d *demo) start(ctx context.Context) (err error) {
 	host, port, _ := net.SplitHostPort(d.proxy.address)
 	d.screen.say("They have %s keys now. %d clients keep reading and writing them.\n", number(keyCount), clientCount)
 	d.screen.say("  Watch the dashboard:  http://%s/", d.proxy.admin)
-	d.screen.say("  Try it yourself:      %s -h %s -p %s SET greeting hello", d.program.client, host, port)
+	d.screen.say("  Try it yourself:      %s -h %s -p %s SET greeting hello", d.program.Client, host, port)
 	return nil
 }
 
@@ -49,12 +50,14 @@ func (d *demo) start(ctx context.Context) (err error) {
 func (d *demo) startNode(ctx context.Context, name string) (node, error) {
 	var addresses [2]string
 	for i := range addresses {
-		s, err := startServer(ctx, d.program.path, d.password)
+		starting, cancel := context.WithTimeout(ctx, patience)
+		s, err := d.program.Start(starting, localserver.Options{Password: d.password})
+		cancel()
 		if err != nil {
 			return node{}, err
 		}
 		d.servers = append(d.servers, s)
-		addresses[i] = s.address
+		addresses[i] = s.Address
 	}
 	n := node{name: name, primary: addresses[0], replica: addresses[1]}
 	d.screen.say("  node %s:  primary %s,  replica %s", n.name, n.primary, n.replica)
@@ -120,12 +123,12 @@ func (d *demo) killPrimary(ctx context.Context) error {
 	}
 	last := len(pool.Servers) - 1
 	victim := pool.Servers[last]
-	i := slices.IndexFunc(d.servers, func(s *server) bool { return s.address == victim.Address })
+	i := slices.IndexFunc(d.servers, func(s *localserver.Server) bool { return s.Address == victim.Address })
 	if i < 0 {
 		return fmt.Errorf("the primary of node %s, %q, is no server of this demo", victim.Node, victim.Address)
 	}
 	d.load.takePause()
-	d.servers[i].kill()
+	d.servers[i].Kill()
 	d.screen.say("The primary of node %s, %s, is killed without warning.", victim.Node, victim.Address)
 	err = await(ctx, "the failover", func() (err error) {
 		if pool, err = d.proxy.pool(ctx); err != nil {

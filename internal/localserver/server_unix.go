@@ -1,13 +1,13 @@
 //go:build unix
 
-package demo
+package localserver
 
 import (
 	"os/exec"
 	"syscall"
 )
 
-// isolate gives a server a process group of its own. So Ctrl-C reaches only the demo, and a kill also reaches the server's forks.
+// isolate gives a server a process group of its own. So Ctrl-C reaches only this process, and a kill also reaches the server's forks.
 func isolate(command *exec.Cmd) {
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	endWithParent(command.SysProcAttr)

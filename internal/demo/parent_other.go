@@ -1,8 +1,0 @@
-//go:build unix && !linux
-
-package demo
-
-import "syscall"
-
-// endWithParent has no means here: a server outlives a demo that gets SIGKILL.
-func endWithParent(*syscall.SysProcAttr) {}

@@ -1,0 +1,172 @@
+// Package localserver runs temporary Redis or Valkey servers on this machine. They save nothing, and on Linux end with this process.
+package localserver
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"time"
+)
+
+// serverSettings has a port and a password to fill in. With these settings, a server needs no file, not even as a replica.
+const serverSettings = `bind 127.0.0.1
+port %d
+requirepass %s
+save ""
+appendonly no
+repl-diskless-sync yes
+repl-diskless-sync-delay 0
+repl-diskless-load swapdb
+`
+
+// Options says how to start a server.
+type Options struct {
+	// Password is required, and must have only letters and digits.
+	Password string
+	// Settings has further lines of redis.conf.
+	Settings string
+	// File is the absolute path of an RDB file to load, or "". The server never changes it.
+	File string
+}
+
+// Server is a running server program.
+type Server struct {
+	Address string
+	folder  string // its working directory
+	stop    context.CancelFunc
+	ended   chan struct{} // closed when the process has ended
+}
+
+// StartError says why a server has ended during its start.
+type StartError struct {
+	// Exit is the result of its process, and Log the end of its output.
+	Exit error
+	Log  string
+}
+
+// Error implements error. It has the last lines of the log.
+func (e *StartError) Error() string {
+	const shown = 4
+	lines := strings.Split(strings.TrimSpace(e.Log), "\n")
+	return e.Exit.Error() + "\n" + strings.Join(lines[max(0, len(lines)-shown):], "\n")
+}
+
+// errPortTaken means that another program has taken a port between freePort and the server's start.
+var errPortTaken = errors.New("its port is in use")
+
+// Start returns when a new server has loaded its file, and accepts connections on a free port of 127.0.0.1. ctx only limits the start.
+// The caller must call Kill, unless there is an error, which may wrap a *StartError.
+func (p Program) Start(ctx context.Context, o Options) (s *Server, err error) {
+	const attempts = 5
+	for range attempts {
+		var port int
+		if port, err = freePort(); err != nil {
+			break
+		}
+		if s, err = p.startOn(ctx, o, port); !errors.Is(err, errPortTaken) {
+			break
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s does not start: %w", p.Path, err)
+	}
+	return s, nil
+}
+
+func freePort() (int, error) {
+	l, err := net.Listen("tcp4", "127.0.0.1:0")
+	if err != nil {
+		return 0, err
+	}
+	return l.Addr().(*net.TCPAddr).Port, l.Close()
+}
+
+// startOn is Start for one port. It trusts the server's log, because a connection might reach another program.
+func (p Program) startOn(ctx context.Context, o Options, port int) (*Server, error) {
+	folder, err := os.MkdirTemp("", "ringmain-server-") // elsewhere, the server might load another dump.rdb
+	if err != nil {
+		return nil, err
+	}
+	if o.File != "" {
+		if err := os.Symlink(o.File, filepath.Join(folder, "dump.rdb")); err != nil {
+			return nil, errors.Join(err, os.Remove(folder))
+		}
+	}
+	life, stop := context.WithCancel(context.Background())
+	s := &Server{Address: fmt.Sprint("127.0.0.1:", port), folder: folder, stop: stop, ended: make(chan struct{})}
+	log := &startLog{ready: make(chan struct{})}
+	command := exec.CommandContext(life, p.Path, "-")
+	command.Stdin = strings.NewReader(fmt.Sprintf(serverSettings, port, o.Password) + o.Settings) // other users can see arguments
+	command.Dir, command.Stdout, command.Stderr, command.WaitDelay = folder, log, log, time.Second
+	isolate(command)
+	var exit error
+	go func() {
+		runtime.LockOSThread() // Linux kills the server when the thread that has started it ends
+		defer runtime.UnlockOSThread()
+		exit = command.Run()
+		close(s.ended)
+	}()
+	select {
+	case <-log.ready:
+		if o.File == "" || log.hasLoaded {
+			_ = os.RemoveAll(folder) // now, in case this process is killed; Windows refuses it until Kill
+			return s, nil
+		}
+		err = errors.New("it has not loaded the file")
+	case <-s.ended:
+		err = log.failure(exit)
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	s.Kill()
+	return nil, err
+}
+
+// Kill ends the server at once, and waits for that. It can be called again.
+func (s *Server) Kill() {
+	s.stop()
+	<-s.ended
+	_ = os.RemoveAll(s.folder) // usually gone already
+}
+
+// startLog keeps the end of a server's output until the server is ready. Only one goroutine at a time may use it.
+type startLog struct {
+	ready   chan struct{} // closed when the server accepts connections
+	isReady bool
+	// hasLoaded is set if the server has found its file. It no longer changes once ready is closed.
+	hasLoaded bool
+	text      []byte
+}
+
+// Write implements io.Writer.
+func (l *startLog) Write(p []byte) (int, error) {
+	const kept = 4 << 10
+	if l.isReady {
+		return len(p), nil
+	}
+	l.text = append(l.text, p...)
+	l.hasLoaded = l.hasLoaded || bytes.Contains(l.text, []byte("DB loaded from disk"))
+	if l.isReady = bytes.Contains(l.text, []byte("Ready to accept connections")); l.isReady {
+		close(l.ready)
+	}
+	l.text = l.text[max(0, len(l.text)-kept):]
+	return len(p), nil
+}
+
+// failure explains why a server has ended during its start. exit is the result of its process.
+func (l *startLog) failure(exit error) error {
+	if bytes.Contains(l.text, []byte("Address already in use")) {
+		return errPortTaken
+	}
+	if exit == nil {
+		exit = errors.New("it has ended")
+	}
+	return &StartError{Exit: exit, Log: string(l.text)}
+}
