@@ -79,6 +79,9 @@ type Replica struct {
 	Lag int64
 }
 
+// IsTool reports whether the connection only fetches a snapshot, as for a backup. It listens on no port.
+func (r Replica) IsTool() bool { return r.Port == "0" }
+
 // Address returns where the replica listens.
 func (r Replica) Address() string { return net.JoinHostPort(r.IP, r.Port) }
 

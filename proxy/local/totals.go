@@ -76,7 +76,7 @@ func (t *Totals) AddReplicas(reply [][]byte, limit int) {
 	info := serverinfo.Info(text)
 	n := int(min(info.Count("connected_slaves"), int64(math.MaxInt32)))
 	for _, replica := range info.Replicas() {
-		if !replica.Online {
+		if !replica.Online || replica.IsTool() {
 			n--
 		}
 	}

@@ -61,7 +61,7 @@ const maxAckAge = 2
 // countFollowers returns Status.Followers. A primary lists a replica whose link is silent until its repl-timeout.
 func countFollowers(info serverinfo.Info) (n int) {
 	for _, replica := range info.Replicas() {
-		if replica.Lag <= maxAckAge {
+		if replica.Lag <= maxAckAge && !replica.IsTool() {
 			n++
 		}
 	}

@@ -138,7 +138,7 @@ func (s *Securing) warn(message string, args ...any) {
 func (s *Securing) awaitReplicas(now time.Time, info serverinfo.Info) (waits state.Condition) {
 	connected := map[string]bool{}
 	for _, r := range info.Replicas() {
-		if r.Port == "0" { // a backup or another tool, which need not return
+		if r.IsTool() { // it need not return
 			continue
 		}
 		// The offset is 0 until a replica has loaded its first copy, and so is the server's until it has had a replica.

@@ -70,7 +70,7 @@ func (c *Controller) awaitHeirs(i int) error {
 	}
 	var online int64
 	for _, r := range serverinfo.Info(info).Replicas() {
-		if r.Online && r.Port != "0" {
+		if r.Online && !r.IsTool() {
 			online++
 		}
 	}
